@@ -10,7 +10,10 @@ import (
 )
 
 // secrets are the settings that have a variant NAME_FILE.
-var secrets = []string{"FASTPACA_API_KEY", "FASTPACA_TOKEN_SECRET", "FASTPACA_CLUSTER_SECRET", "DATABASE_URL"}
+var secrets = []string{
+	"FASTPACA_API_KEY", "FASTPACA_TOKEN_SECRET", "FASTPACA_CLUSTER_SECRET", "DATABASE_URL",
+	"FASTPACA_OPENAI_API_KEY", "FASTPACA_ANTHROPIC_API_KEY",
+}
 
 // secretFile returns the row of the _FILE variant of a secret. It must follow the secret's own row,
 // whose value it replaces.

@@ -124,6 +124,8 @@ func serve(ctx context.Context, cfg *settings, log *ops.Logger) (err error) {
 	}
 	stopPacing := process.PaceCollector(ctx)
 	defer stopPacing()
+	cfg.upstreams.open()
+	defer cfg.upstreams.close()
 	arch := startArchive(&cfg.archive, store, node, logEvents(say))
 	promoter := standby.NewPromoter(node, arch.forPromotion(), logEvents(say))
 	srv := newServer(cfg, log, node, counter, arch, promoter, certs, dir.Identity.Name)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -82,6 +83,8 @@ type settings struct {
 	tailKeep  int
 	parkAfter time.Duration
 
+	upstreams upstreams
+
 	readMode string // parsed and refused until there is another than the default
 }
 
@@ -110,6 +113,11 @@ const blockBytes = 4096
 
 // table lists every variable once. docs/configuration.md is checked against it by a test.
 func table() []setting {
+	return slices.Concat(storeSettings(), upstreamSettings())
+}
+
+// storeSettings returns the rows of the table for the store itself.
+func storeSettings() []setting {
 	return []setting{
 		{"FASTPACA_LISTEN", "listen", ":4000", "address to listen on, host:port; without a host: all interfaces",
 			func(s *settings, v string) error { s.listen = v; return checkAddress(v) }},
@@ -344,7 +352,7 @@ func load(args []string, env func(string) (string, bool), out io.Writer) (s sett
 
 // refuse stops the start for what this build cannot do yet, rather than run without it in silence.
 func (s *settings) refuse() error {
-	if err := cmp.Or(s.refuseTokens(), s.protectPeers()); err != nil {
+	if err := cmp.Or(s.refuseTokens(), s.protectPeers(), s.upstreams.check()); err != nil {
 		return err
 	}
 	switch {

@@ -1,0 +1,55 @@
+package upstream
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+)
+
+// forwardedHeaders are the caller's headers that reach the provider. It is an allowlist, so that
+// cookies and the credentials of this server or of a proxy in front of it never leave. The
+// organization and project headers are left out, because they choose who is billed.
+var forwardedHeaders = []string{"Accept", "Anthropic-Beta", "Anthropic-Version", "Openai-Beta", "X-Client-Request-Id"}
+
+// returnedHeaders and returnedPrefixes select the provider's headers that reach the caller: those
+// that the SDKs read to retry and to report errors.
+var (
+	returnedHeaders  = []string{"Content-Type", "Retry-After", "Retry-After-Ms", "X-Should-Retry", "Request-Id", "Openai-Processing-Ms"}
+	returnedPrefixes = []string{"X-Ratelimit-", "Anthropic-Ratelimit-"}
+)
+
+func (c *Client) setHeaders(r *http.Request, req Request) {
+	for _, name := range forwardedHeaders {
+		if values := req.Header[name]; len(values) > 0 {
+			r.Header[name] = values
+		}
+	}
+	r.Header.Set("User-Agent", "fastpaca")
+	if req.Body != nil {
+		r.Header.Set("Content-Type", "application/json")
+	}
+	if c.protocol == Anthropic && r.Header.Get("Anthropic-Version") == "" {
+		r.Header.Set("Anthropic-Version", anthropicVersion)
+	}
+	switch {
+	case c.key == "":
+	case c.protocol == Anthropic:
+		r.Header.Set("X-Api-Key", c.key)
+	default:
+		r.Header.Set("Authorization", "Bearer "+c.key)
+	}
+}
+
+// CopyHeader copies the headers of a provider's response that a caller should see. The provider's
+// X-Request-Id becomes X-Upstream-Request-Id, because this server sets its own.
+func CopyHeader(dst, src http.Header) {
+	for name, values := range src {
+		hasPrefix := func(prefix string) bool { return strings.HasPrefix(name, prefix) }
+		if slices.Contains(returnedHeaders, name) || slices.ContainsFunc(returnedPrefixes, hasPrefix) {
+			dst[name] = values
+		}
+	}
+	if id := src.Get("X-Request-Id"); id != "" {
+		dst.Set("X-Upstream-Request-Id", id)
+	}
+}

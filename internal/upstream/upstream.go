@@ -1,0 +1,250 @@
+// Package upstream is the HTTP client for model providers, shared by the gateway and the
+// summarizer. It calls only the base URL that the operator configured: there is no default
+// address, a request cannot name a host, and redirects are not followed.
+//
+// The provider sees the operator's key and none of the caller's credentials. The key appears in
+// no error and no error response that this package returns.
+package upstream
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+)
+
+const (
+	// dialTimeout limits the TCP connection and the TLS handshake, each.
+	dialTimeout = 10 * time.Second
+	// silenceTimeout limits the wait for the response headers and for each read of the body. It
+	// equals the official SDKs' timeout, because a reasoning model can be silent for minutes.
+	silenceTimeout = 10 * time.Minute
+	// idleConnsMax is the number of connections kept for reuse. Open ones are not limited here.
+	idleConnsMax = 1024
+	// idleConnTimeout is how long an unused connection is kept.
+	idleConnTimeout = 90 * time.Second
+	// responseHeadMax limits the response headers.
+	responseHeadMax = 256 << 10
+	// errorBodyMax is the length at which the body of an error response is cut.
+	errorBodyMax = 1 << 20
+	// ReplyMax limits a response body that is read whole.
+	ReplyMax = 64 << 20
+)
+
+// anthropicVersion is sent when the caller names no version. Anthropic requires the header.
+const anthropicVersion = "2023-06-01"
+
+// Errors of Client.Do and of reads from a response body.
+var (
+	ErrRedirect = errors.New("the upstream returned a redirect, which is not followed; set the base URL to the final address")
+	ErrTimeout  = errors.New("the upstream sent nothing within the timeout")
+	ErrTooLarge = errors.New("the upstream's response is too large")
+)
+
+// Protocol is the API that a provider speaks.
+type Protocol uint8
+
+// The protocols.
+const (
+	OpenAI Protocol = iota
+	Anthropic
+)
+
+// Config is the address and key of one provider.
+type Config struct {
+	// BaseURL follows the provider's SDK: OpenAI's includes /v1, and Anthropic's does not. It
+	// is nil if the provider is not configured.
+	BaseURL *url.URL
+	// APIKey is empty for servers that need none, such as Ollama.
+	APIKey string
+}
+
+// ParseBaseURL parses a base URL, and returns nil for an empty one. Its errors do not quote the
+// text, which may hold a secret.
+func ParseBaseURL(text string) (*url.URL, error) {
+	if text == "" {
+		return nil, nil
+	}
+	u, err := url.Parse(text)
+	switch {
+	case err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "":
+		return nil, errors.New("not a URL that starts with http:// or https:// and names a host")
+	case u.User != nil:
+		return nil, errors.New("the URL has a user name or password: remove it, and set the API key instead")
+	case u.Fragment != "":
+		return nil, errors.New("the URL has a fragment: remove # and the text after it")
+	}
+	return u, nil
+}
+
+// Client calls one provider. It is safe for concurrent use.
+type Client struct {
+	protocol  Protocol
+	root      string // the base URL without its query; it stands for /v1 of the API's paths
+	query     string // of the base URL, such as Azure's api-version
+	key       string
+	transport *http.Transport
+	silence   time.Duration
+}
+
+// New returns a client, or nil if cfg has no base URL.
+func New(protocol Protocol, cfg Config) *Client {
+	if cfg.BaseURL == nil {
+		return nil
+	}
+	root := cfg.BaseURL.Scheme + "://" + cfg.BaseURL.Host + strings.TrimRight(cfg.BaseURL.EscapedPath(), "/")
+	if protocol == Anthropic && !strings.HasSuffix(root, "/v1") {
+		root += "/v1" // the AI SDK's convention includes it already
+	}
+	return &Client{
+		protocol: protocol, root: root, query: cfg.BaseURL.RawQuery, key: cfg.APIKey, silence: silenceTimeout,
+		transport: &http.Transport{
+			Proxy:       http.ProxyFromEnvironment,
+			DialContext: (&net.Dialer{Timeout: dialTimeout}).DialContext, TLSHandshakeTimeout: dialTimeout,
+			MaxIdleConnsPerHost: idleConnsMax, IdleConnTimeout: idleConnTimeout,
+			MaxResponseHeaderBytes: responseHeadMax,
+			DisableCompression:     true, // a compressing proxy would hold back the events of a stream
+			ForceAttemptHTTP2:      true,
+			// Without pings, one dead HTTP/2 connection would stall every later request.
+			HTTP2: &http.HTTP2Config{SendPingTimeout: 30 * time.Second},
+		},
+	}
+}
+
+// Protocol returns the API that the provider speaks.
+func (c *Client) Protocol() Protocol { return c.protocol }
+
+// Close closes the idle connections. c may be nil.
+func (c *Client) Close() {
+	if c != nil {
+		c.transport.CloseIdleConnections()
+	}
+}
+
+// Request is one call to a provider.
+type Request struct {
+	// Method defaults to POST.
+	Method string
+	// Path is the escaped path in the provider's API, starting with /v1/.
+	Path string
+	// Query is an encoded query without "?".
+	Query string
+	// Header may be the caller's whole header: only forwardedHeaders are sent.
+	Header http.Header
+	// Body is JSON, or nil.
+	Body []byte
+}
+
+// Do sends req once and returns the response, whatever its status, except for redirects. The body
+// streams, and the caller must close it. Canceling ctx or closing the body early ends the call.
+// The connection is reused only if the body was read to its end.
+func (c *Client) Do(ctx context.Context, req Request) (*http.Response, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	r, err := c.newRequest(ctx, req)
+	if err != nil {
+		cancel(nil)
+		return nil, err
+	}
+	body := &watchedBody{ctx: ctx, cancel: cancel, silence: c.silence}
+	body.timer = time.AfterFunc(c.silence, func() { cancel(ErrTimeout) })
+	// Unlike http.Client, a transport follows no redirects and puts no URL in its errors.
+	response, err := c.transport.RoundTrip(r)
+	body.timer.Stop()
+	if err != nil {
+		err = body.explain(err)
+		cancel(nil)
+		return nil, err
+	}
+	body.source, response.Body = response.Body, body
+	response.Request = nil // its headers hold the key
+	switch {
+	case response.StatusCode/100 == 3:
+		body.Close()
+		return nil, ErrRedirect
+	case response.StatusCode >= 400:
+		c.redactError(response)
+	}
+	return response, nil
+}
+
+func (c *Client) newRequest(ctx context.Context, req Request) (*http.Request, error) {
+	below, ok := strings.CutPrefix(req.Path, "/v1/")
+	decoded, err := url.PathUnescape(below)
+	if !ok || err != nil || strings.ContainsAny(below, "?#") || slices.Contains(strings.Split(decoded, "/"), "..") {
+		return nil, fmt.Errorf("%q is not a path below /v1/", req.Path)
+	}
+	if req.Method == "" {
+		req.Method = http.MethodPost
+	}
+	r, err := http.NewRequestWithContext(ctx, req.Method, c.root+"/"+below, bytes.NewReader(req.Body))
+	if err != nil {
+		return nil, err
+	}
+	r.URL.RawQuery = strings.Trim(c.query+"&"+req.Query, "&")
+	c.setHeaders(r, req)
+	return r, nil
+}
+
+// redactError replaces the body of an error response by a copy without the key, because some
+// servers quote a key that they reject. A body that breaks off keeps the part that arrived.
+func (c *Client) redactError(response *http.Response) {
+	text, _ := io.ReadAll(io.LimitReader(response.Body, errorBodyMax))
+	response.Body.Close()
+	// Local servers take placeholders such as "ollama", which are words of the message too.
+	if len(c.key) >= 12 {
+		text = bytes.ReplaceAll(text, []byte(c.key), []byte("[redacted]"))
+	}
+	response.Body, response.ContentLength = io.NopCloser(bytes.NewReader(text)), int64(len(text))
+}
+
+// ReadBody reads and closes the body of a response. Past ReplyMax it returns ErrTooLarge.
+func ReadBody(response *http.Response) ([]byte, error) {
+	defer response.Body.Close()
+	text, err := io.ReadAll(io.LimitReader(response.Body, ReplyMax+1))
+	if len(text) > ReplyMax {
+		return nil, ErrTooLarge
+	}
+	return text, err
+}
+
+// watchedBody fails a read that waits longer than silence. Time between reads does not count, so
+// a slow consumer is not mistaken for a silent provider.
+type watchedBody struct {
+	source  io.ReadCloser
+	ctx     context.Context
+	cancel  context.CancelCauseFunc
+	timer   *time.Timer
+	silence time.Duration
+}
+
+// Read implements io.Reader.
+func (b *watchedBody) Read(p []byte) (int, error) {
+	b.timer.Reset(b.silence)
+	n, err := b.source.Read(p)
+	b.timer.Stop()
+	if err != nil && err != io.EOF {
+		err = b.explain(err)
+	}
+	return n, err
+}
+
+// Close implements io.Closer.
+func (b *watchedBody) Close() error {
+	defer b.cancel(nil)
+	return b.source.Close()
+}
+
+// explain returns ErrTimeout in place of err if the timer canceled the call.
+func (b *watchedBody) explain(err error) error {
+	if context.Cause(b.ctx) == ErrTimeout {
+		return ErrTimeout
+	}
+	return err
+}
