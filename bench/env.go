@@ -59,6 +59,7 @@ type server struct {
 	kind string
 	data string        // ours: the data directory
 	took time.Duration // ours: from the start of the process to ready
+	env  []string      // ours: the variables that it was launched with
 	log  string
 	rest []*server // the other nodes of a cluster whose first node this is
 }
@@ -206,7 +207,7 @@ func (b *bench) startOurs(data string, env ...string) (*server, error) {
 
 // launch starts the process of a node without waiting for it.
 func (b *bench) launch(data string, addr netip.AddrPort, env ...string) (*server, error) {
-	s := &server{kind: kindOurs, data: data, log: b.path("fastpaca.log")}
+	s := &server{kind: kindOurs, data: data, env: env, log: b.path("fastpaca.log")}
 	if b.opt.profiles != "" {
 		env = append(env, "FASTPACA_CPU_PROFILE="+filepath.Join(b.opt.profiles, fmt.Sprintf("%d-%d.pprof", os.Getpid(), b.seq)))
 	}
@@ -232,7 +233,7 @@ func (b *bench) awaitReady(s *server, start time.Time) (err error) {
 
 // startCluster starts three nodes that find one another, each with so many processors, and waits until all are ready.
 // Where that is what they choose by themselves (docs/operations.md, "Several nodes on one machine"), nobody tells them.
-func (b *bench) startCluster(procs int) (*server, error) {
+func (b *bench) startCluster(procs int, env ...string) (*server, error) {
 	var addrs [clusterNodes]netip.AddrPort
 	var seeds []string
 	for i := range addrs {
@@ -249,8 +250,8 @@ func (b *bench) startCluster(procs int) (*server, error) {
 	start := time.Now()
 	var all []*server
 	for i, addr := range addrs {
-		s, err := b.launch(b.path("data"), addr, told,
-			"FASTPACA_CLUSTER_SEED="+strings.Join(seeds, ","), fmt.Sprintf("FASTPACA_NODE_NAME=bench-%d", i+1))
+		s, err := b.launch(b.path("data"), addr, append([]string{told,
+			"FASTPACA_CLUSTER_SEED=" + strings.Join(seeds, ","), fmt.Sprintf("FASTPACA_NODE_NAME=bench-%d", i+1)}, env...)...)
 		if err != nil {
 			return nil, err
 		}

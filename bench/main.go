@@ -70,6 +70,7 @@ type options struct {
 	keep     bool
 	longer   int
 	profiles string
+	storage  storageOptions
 }
 
 // scenario is one part of the benchmark.
@@ -117,6 +118,7 @@ func run(ctx context.Context, args []string) int {
 	fs.BoolVar(&o.keep, "keep", false, "keep data directories and logs")
 	fs.StringVar(&o.profiles, "profiles", "", "write the CPU profile of every server into this `directory`")
 	fs.IntVar(&o.longer, "longer", 1, "the writes scenario with so many times the messages (some 80 MB each)")
+	o.storage.register(fs)
 	if err := fs.Parse(args); err != nil {
 		if errors.Is(err, flag.ErrHelp) {
 			return 0
@@ -133,7 +135,7 @@ func run(ctx context.Context, args []string) int {
 	}
 	if o.list {
 		if o.only == "" {
-			picked = append(picked, turnsScenario, peersScenario)
+			picked = append(picked, turnsScenario, peersScenario, storageScenario, replaceScenario)
 		}
 		for _, s := range picked {
 			fmt.Printf("%-13s %s\n", s.name, s.about)
@@ -162,7 +164,7 @@ func pick(only string) ([]scenario, error) {
 	if only == "" {
 		return all, nil
 	}
-	all = append(all, turnsScenario, peersScenario)
+	all = append(all, turnsScenario, peersScenario, storageScenario, replaceScenario)
 	var names []string
 	for _, s := range all {
 		names = append(names, s.name)

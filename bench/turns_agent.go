@@ -20,9 +20,16 @@ type agent struct {
 const agentTexts = 4096
 
 // newAgent takes its source code from Go's standard library.
-func newAgent() (*agent, error) {
-	// The pattern is valid.
-	files, _ := filepath.Glob(filepath.Join(output("go", "env", "GOROOT"), "src", "net", "http", "*.go"))
+func newAgent() (*agent, error) { return newAgentOf(agentTexts, "net/http") }
+
+// newAgentOf returns an agent with so many texts of each kind, and source code from these packages.
+func newAgentOf(texts int, packages ...string) (*agent, error) {
+	var files []string
+	root := output("go", "env", "GOROOT")
+	for _, p := range packages {
+		found, _ := filepath.Glob(filepath.Join(root, "src", p, "*.go")) // the pattern is valid
+		files = append(files, found...)
+	}
 	var code, prose strings.Builder
 	for _, name := range files {
 		text, err := os.ReadFile(name)
@@ -32,14 +39,14 @@ func newAgent() (*agent, error) {
 		code.Write(text)
 	}
 	if code.Len() == 0 {
-		return nil, errors.New("no source code in `go env GOROOT`/src/net/http")
+		return nil, errors.New("no source code in `go env GOROOT`/src")
 	}
 	rng := rand.New(rand.NewPCG(1, 2))
-	for prose.Len() < 1<<20 {
+	for prose.Len() < 256*texts {
 		prose.WriteString(words[rng.IntN(len(words))] + " ")
 	}
 	excerpts := func(text string, mean int) (all []string) {
-		for range agentTexts {
+		for range texts {
 			n := min(20+int(rng.ExpFloat64()*float64(mean)), 10*mean)
 			at := rng.IntN(len(text) - n)
 			// A string always encodes.

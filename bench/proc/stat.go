@@ -162,6 +162,18 @@ func Size(dir string) (n int64, err error) {
 	return n, err
 }
 
+// Allocated is the number of bytes that the files under dir occupy on the device, as du counts.
+func Allocated(dir string) (n int64, err error) {
+	const block = 512 // the unit of st_blocks
+	err = eachFile(dir, func(path string) error {
+		var st syscall.Stat_t
+		err := syscall.Stat(path, &st)
+		n += st.Blocks * block
+		return err
+	})
+	return n, err
+}
+
 // eachFile calls f for every regular file under dir. A file that vanishes meanwhile is skipped.
 func eachFile(dir string, f func(path string) error) error {
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
