@@ -3,13 +3,14 @@ package httpd
 import (
 	"testing"
 
+	"github.com/fastpaca/context-store/internal/logtest"
 	"github.com/fastpaca/context-store/internal/ops"
 	"github.com/stretchr/testify/require"
 )
 
 // TestLogNeverQuotesClients: what fasthttp could not parse may be a key or a piece of a message.
 func TestLogNeverQuotesClients(t *testing.T) {
-	var sink lockedBuffer
+	var sink logtest.Buffer
 	log := ops.NewLogger(&sink, ops.LevelDebug)
 	g := newRig(t, func(c *Config) { c.Logger = log })
 	const post = "POST /v1/contexts/c/messages HTTP/1.1\r\nHost: x\r\n"
@@ -28,7 +29,7 @@ func TestLogNeverQuotesClients(t *testing.T) {
 	}
 	var lines []map[string]any
 	// Log lines follow their answers.
-	eventually(t, func() bool { lines = sink.lines(t); return len(lines) >= 9 })
+	eventually(t, func() bool { lines = sink.Lines(t); return len(lines) >= 9 })
 	log.Close()
 	for _, line := range lines {
 		require.NotContains(t, line["msg"], "secret")

@@ -8,11 +8,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fastpaca/context-store/internal/logtest"
 	"github.com/stretchr/testify/require"
 )
 
 func TestTerminalLinesAreText(t *testing.T) {
-	var sink lockedBuffer
+	var sink logtest.Buffer
 	l := NewTerminalLogger(&sink, LevelWarn)
 	noon := time.Date(2025, 1, 24, 12, 0, 15, 120e6, time.Local)
 	l.now = func() time.Time { return noon }
@@ -31,22 +32,22 @@ func TestTerminalLinesAreText(t *testing.T) {
 		"12:00:15 error: no_sentence",
 		`12:00:15 warning: a\x1b[2Jb (id="x\n12:00:15 error: y" rtl="\u202e" é=ü)`,
 		"",
-	}, "\n"), sink.b.String())
+	}, "\n"), sink.String())
 }
 
 // A notice is for people: where programs read the log it changes nothing.
 func TestNoticeIsForTerminals(t *testing.T) {
-	var sink lockedBuffer
+	var sink logtest.Buffer
 	l := NewLogger(&sink, LevelDebug)
 	l.Notice("hello")
 	l.Close()
-	require.Empty(t, sink.b.String())
+	require.Empty(t, sink.String())
 	(*Logger)(nil).Notice("hello")
 
 	l = NewTerminalLogger(&sink, LevelError)
 	l.Notice("hello")
 	l.Close()
-	require.Equal(t, "hello\n", sink.b.String())
+	require.Equal(t, "hello\n", sink.String())
 }
 
 func TestPipesFilesAndBuffersAreNoTerminals(t *testing.T) {
@@ -60,7 +61,7 @@ func TestPipesFilesAndBuffersAreNoTerminals(t *testing.T) {
 	file, err := os.Create(t.TempDir() + "/log")
 	require.NoError(t, err)
 	defer file.Close()
-	for _, sink := range []io.Writer{w, null, file, &lockedBuffer{}} {
+	for _, sink := range []io.Writer{w, null, file, &logtest.Buffer{}} {
 		require.False(t, IsTerminal(sink))
 	}
 }

@@ -6,11 +6,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fastpaca/context-store/internal/logtest"
 	"github.com/stretchr/testify/require"
 )
 
 func TestLogLinesAreJSON(t *testing.T) {
-	var sink lockedBuffer
+	var sink logtest.Buffer
 	l := NewLogger(&sink, LevelInfo)
 	l.now = func() time.Time { return time.Date(2025, 1, 24, 12, 0, 15, 120e6, time.UTC) }
 	l.Line(LevelDebug, "hidden").Send("below the level")
@@ -20,18 +21,18 @@ func TestLogLinesAreJSON(t *testing.T) {
 	l.Func()(LevelError, "boxed", "with kv", "a", 1, "b", "two", "c", time.Second, "d", errors.New("e"), "f", 1.5, "odd")
 	l.Close()
 
-	got := sink.lines(t)
+	got := sink.Lines(t)
 	require.Equal(t, []map[string]any{
 		{"time": "2025-01-24T12:00:15.120Z", "level": "info", "type": "snapshot", "context_id": "a\"b\n\x00\u2028é",
 			"raw": "\ufffdx", "seq": 42.0, "delta": -1.0, "ok": true, "took_ms": 1.5, "error": "no", "msg": "taken"},
 		{"time": "2025-01-24T12:00:15.120Z", "level": "error", "type": "boxed", "a": 1.0, "b": "two", "c": 1000.0,
 			"d": "e", "f": "1.5", "msg": "with kv"},
 	}, got)
-	require.Equal(t, 2, strings.Count(sink.b.String(), "\n"), "no value may break a line")
+	require.Equal(t, 2, strings.Count(sink.String(), "\n"), "no value may break a line")
 }
 
 func TestLogLineIsBounded(t *testing.T) {
-	var sink lockedBuffer
+	var sink logtest.Buffer
 	l := NewLogger(&sink, LevelDebug)
 	e := l.Line(LevelInfo, "long")
 	for range 10 {
@@ -42,17 +43,17 @@ func TestLogLineIsBounded(t *testing.T) {
 	}
 	e.Send("end")
 	l.Close()
-	require.Less(t, sink.b.Len(), logLineMax+200)
-	require.Equal(t, true, sink.lines(t)[0]["truncated"])
+	require.Less(t, len(sink.String()), logLineMax+200)
+	require.Equal(t, true, sink.Lines(t)[0]["truncated"])
 }
 
 // stuckSink blocks until it is opened.
 type stuckSink struct {
-	lockedBuffer
+	logtest.Buffer
 	open chan struct{}
 }
 
-func (s *stuckSink) Write(p []byte) (int, error) { <-s.open; return s.lockedBuffer.Write(p) }
+func (s *stuckSink) Write(p []byte) (int, error) { <-s.open; return s.Buffer.Write(p) }
 
 func TestLogNeverBlocksAndCountsWhatItDrops(t *testing.T) {
 	sink := &stuckSink{open: make(chan struct{})}
@@ -69,7 +70,7 @@ func TestLogNeverBlocksAndCountsWhatItDrops(t *testing.T) {
 	l.Close()
 
 	flood, told := 0, 0.0
-	for _, m := range sink.lines(t) {
+	for _, m := range sink.Lines(t) {
 		switch m["type"] {
 		case "flood":
 			flood++
@@ -90,7 +91,7 @@ func TestLogNilAndClosed(t *testing.T) {
 	l.Close()
 	require.Zero(t, l.Dropped())
 
-	l = NewLogger(&lockedBuffer{}, LevelInfo)
+	l = NewLogger(&logtest.Buffer{}, LevelInfo)
 	l.Close()
 	l.Close()
 	l.Line(LevelInfo, "late").Send("lost, without harm")
@@ -125,7 +126,7 @@ func TestAuditLogAccountsForEveryLine(t *testing.T) {
 	audit.Close()
 	<-audit.done
 	written, dropped := 0.0, 0.0
-	for _, m := range sink.lines(t) {
+	for _, m := range sink.Lines(t) {
 		if m["type"] == "audit_dropped" {
 			dropped += m["count"].(float64)
 		} else {
