@@ -1,7 +1,6 @@
 package body
 
 import (
-	"encoding/json"
 	"strconv"
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
@@ -172,28 +171,11 @@ func importedEdits(m *jsonscan.Members, e *Edit) *Error {
 	if v == nil {
 		return nil
 	}
-	var ok bool
-	if e.Edits, ok = Edits(v); !ok {
+	var err error
+	if e.Edits, err = state.ParseEdits(v); err != nil {
 		return refuse(InvalidMessage, `field "edits" must be as GET /v1/contexts/{id}?edits=true shows it`)
 	}
 	return nil
-}
-
-// Edits reads the edits of a history from the JSON that GET /v1/contexts/{id}?edits=true has for
-// them.
-func Edits(text []byte) (_ *ring.Edits, ok bool) {
-	var edits struct{ Away, Moved [][2]uint64 }
-	if json.Unmarshal(text, &edits) != nil {
-		return nil, false
-	}
-	away, moved := make([]ring.Range, len(edits.Away)), make([]ring.Move, len(edits.Moved))
-	for i, r := range edits.Away {
-		away[i] = ring.Range{From: r[0], To: r[1]}
-	}
-	for i, m := range edits.Moved {
-		moved[i] = ring.Move{Place: m[0], Seq: m[1]}
-	}
-	return ring.NewEdits(away, moved), true
 }
 
 func (p *Parser) onSameID(m *jsonscan.Members, e *Edit) *Error {
