@@ -150,8 +150,8 @@ func noEmpty(got []turn) error {
 
 type object = map[string]any
 
-// read understands the messages that New makes, by members and not by shape.
-func read(s string) (t turn) {
+// parse understands the messages that New makes, by members and not by shape.
+func parse(s string) (t turn) {
 	var m object
 	if err := json.Unmarshal([]byte(s), &m); err != nil {
 		panic(fmt.Sprintf("%s: %v", s, err))
