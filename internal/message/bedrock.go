@@ -23,7 +23,10 @@ var _ = register(provider{
 		},
 		keeps: func(_ *Message, key, _ []byte) bool { return isMember(key, "role", "content") },
 		write: writeBedrock, part: bedrockPart, marks: bedrockMarks,
-		limits: limits{bytes: 20_000_000, images: 20, documents: 5, imageBytes: 5 << 20, imageSide: 8000},
+		limits: limits{
+			bytes: 20_000_000, images: 20, documents: 5, documentsAreImages: true,
+			imageBytes: 5 << 20, imageSide: 8000, documentBytes: 6 << 20, // 3.75 and 4.5 MiB decoded
+		},
 		system: func(texts []*Piece) []byte { return jsonArray(each(texts, bedrockPart)) },
 		// Claude rejects a document beside a result.
 		separates: func(t *turn) bool { return slices.ContainsFunc(t.pieces, isBedrockDocument) },
@@ -44,6 +47,16 @@ var _ = register(provider{
 		{name: "cachePoint", kind: KindMarker, shape: Bedrock},
 		{name: "toolAddition", kind: KindOther, shape: Bedrock},
 		{name: "toolRemoval", kind: KindOther, shape: Bedrock},
+	},
+	whole: func(m *Message) {
+		// Converse rejects a cache point right after a document, so clients put white space
+		// between them. It has to stay.
+		for i := 1; i+1 < len(m.Parts) && !m.Legacy; i++ {
+			p, next := &m.Parts[i], &m.Parts[i+1]
+			if p.Empty && p.Shape == Bedrock && len(p.Text.Of(m.b)) > len(`""`) && next.Kind == KindMarker && m.Parts[i-1].Kind == KindMedia {
+				p.Kind, p.Empty = KindMarker, false
+			}
+		}
 	},
 })
 

@@ -19,6 +19,8 @@ type conversation struct {
 	ids   *idSet
 	step  *turn // the assistant's turn that may go on
 	asked *turn // the newest turn with a call
+	// opaque are the ids of calls that are sent as they are, and have no pieces: tool searches.
+	opaque []uint64
 
 	// late is the place of a turn whose calls may still get results: the user went on, but the
 	// model did not. It counts from the end of the turns, and is -1 if there is none.

@@ -1,5 +1,7 @@
 package message
 
+import "slices"
+
 // decode fills in the pieces of the message at hand. What only another provider can read is left
 // out.
 func (c *conversation) decode(from *stored) {
@@ -40,7 +42,7 @@ func (c *conversation) decodePart(all []Piece, i int, from *stored) []Piece {
 	m, part, n := c.m, &c.m.Parts[i], len(all)
 	raw, shape := part.Raw.Of(m.b), part.Shape
 	mine := shape == c.to.shape
-	if f := formats[shape]; f != nil && !(mine && m.hosted(part) && !c.to.whole) {
+	if f := formats[shape]; f != nil && !(mine && (m.hosted(part) && !c.to.whole || c.answersOpaque(part))) {
 		all = append(all, f.decode(m, part)...)
 	}
 	switch {
@@ -52,7 +54,9 @@ func (c *conversation) decodePart(all []Piece, i int, from *stored) []Piece {
 			shape = c.to.shape
 		}
 	case mine:
-		all = append(all, Piece{Kind: KindOther})
+		if all = append(all, Piece{Kind: KindOther}); part.Kind == KindCall && c.to.loose {
+			c.opaque = append(c.opaque, part.ID)
+		}
 	case shape == Any || part.Kind == KindMedia:
 		if f := looseFile(raw); f != nil {
 			all = append(all, Piece{Kind: KindMedia, Media: *f})
@@ -81,6 +85,14 @@ func (c *conversation) decodePart(all []Piece, i int, from *stored) []Piece {
 		}
 	}
 	return all
+}
+
+// opaqueMax bounds the parallel calls that answersOpaque looks at.
+const opaqueMax = 64
+
+// answersOpaque reports whether p is the result of a call in c.opaque. It stays as it is, too.
+func (c *conversation) answersOpaque(p *Part) bool {
+	return p.Kind == KindResult && p.ID != 0 && slices.Contains(c.opaque[max(len(c.opaque)-opaqueMax, 0):], p.ID)
 }
 
 // partField returns a field of part i, nil if it has none.

@@ -10,6 +10,10 @@ type limits struct {
 	manyImages int
 	// imageBytes (in base64) and imageSide (in pixels) bound a single image.
 	imageBytes, imageSide int
+	// documentsAreImages says that documents count against images, too.
+	documentsAreImages bool
+	// documentBytes (in base64) bounds a single document other than a PDF.
+	documentBytes int
 }
 
 const (
@@ -99,14 +103,20 @@ func (c *conversation) checkFiles(from *stored) {
 			}
 		}
 		count, side := f.count()
+		size := len(f.Data) - len(`""`)
 		switch {
 		case !verbatim && c.to.part(&Piece{Kind: KindMedia, Media: f.sample()}) == nil:
 			if a.file != a.owner { // a message gets a note only if it has nothing else
 				a.replace(c.to, NotConverted, cannotShow)
 			}
-		case count.images > 0 && (l.imageBytes > 0 && len(f.Data) > l.imageBytes || l.imageSide > 0 && side > l.imageSide):
+		case count.images > 0 && (l.imageBytes > 0 && size > l.imageBytes || l.imageSide > 0 && side > l.imageSide):
 			a.replace(c.to, OverLimit, "an image that is too large for the model")
+		case count.documents > 0 && l.documentBytes > 0 && size > l.documentBytes && f.kind() != "application/pdf":
+			a.replace(c.to, OverLimit, "a document that is too large for the model")
 		default:
+			if l.documentsAreImages {
+				count.images += count.documents
+			}
 			a.file.counted = count
 			from.files.add(count, 1)
 		}

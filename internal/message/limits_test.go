@@ -4,6 +4,7 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -67,6 +68,32 @@ func TestByteLimit(t *testing.T) {
 	require.Less(t, len(out), 20_000_000)
 	require.Equal(t, 3, strings.Count(out, "iVBOR"))
 	require.Equal(t, message.Omission{Seq: 1, Type: "image_url", Reason: message.OverLimit}, result.Omitted[0])
+}
+
+func TestLimitsOfSingleFiles(t *testing.T) {
+	file := func(kind, data string) string {
+		return `{"role":"user","content":[{"type":"text","text":"See."},{"type":"file","mediaType":"` + kind + `","data":"` + data + `"}]}`
+	}
+	large := strings.Repeat("QUFB", 3<<19+1) // 4.5 MiB and three bytes
+	for _, c := range []struct {
+		format, message string
+		sent            bool
+	}{
+		{"bedrock", file("text/plain", large[4:]), true},
+		{"bedrock", file("text/plain", large), false},
+		{"bedrock", file("application/pdf", "JVBERi0x"+large), true},
+		{"openai-strict", file("image/png", png(10_000, 30)), true},
+		{"openai-strict", file("image/png", png(10_001, 30)), false},
+	} {
+		out := render(t, c.format, store([]string{c.message}))
+		require.Equal(t, c.sent, !strings.Contains(out, "too large"), "%s: %.120s", c.format, c.message)
+	}
+
+	// Bedrock counts documents and images together.
+	sent := slices.Repeat([]string{file("image/png", png(10, 30))}, 19)
+	sent = append(sent, file("text/plain", "QUFB"))
+	require.NotContains(t, render(t, "bedrock", store(sent)), "was removed")
+	require.Contains(t, render(t, "bedrock", store(append(sent, sent[19]))), "was removed")
 }
 
 func TestCacheMarks(t *testing.T) {

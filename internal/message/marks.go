@@ -170,8 +170,8 @@ func (s *markSyntax) insert(dst []byte, start int) []byte {
 	end := 0
 	for list := jsonscan.Array(dst, content.From); list.Next(); {
 		block := list.Value()
-		thinking := hasType(block, "thinking", "redacted_thinking") || s.block && member(block, "reasoningContent") != nil
-		if !thinking && block[0] == '{' && Lookup(block, Span{0, len(block)}, s.field).None() {
+		rejected := hasType(block, "thinking", "redacted_thinking") || s.block && member(block, "reasoningContent", "document", "video") != nil
+		if !rejected && block[0] == '{' && Lookup(block, Span{0, len(block)}, s.field).None() {
 			end = list.Start() + len(block)
 		}
 	}

@@ -97,6 +97,7 @@ var _ = register(provider{
 			}
 		}
 		if !m.Item && !tools || jsonscan.Equal(typ.Of(r.b), "message") || !m.RoleRaw.None() && r.list != "" {
+			m.keepEmptyReply()
 			m.Item = m.Item || !m.Legacy && m.wrapsItems()
 			return
 		}
@@ -108,6 +109,15 @@ var _ = register(provider{
 		m.Content, m.Parts = Span{}, append(m.Parts[:0], item)
 	},
 })
+
+// keepEmptyReply makes a "message" item of OpenAI's count although its text is empty. OpenAI accepts
+// it, and rejects the reasoning before it without it.
+func (m *Message) keepEmptyReply() {
+	if m.Legacy || !m.Item || len(m.Parts) != 1 || !m.Parts[0].Empty || m.Parts[0].Shape != Responses {
+		return
+	}
+	m.Parts[0].Empty = !jsonscan.HasPrefix(m.find(m.top, "id").Of(m.b), "msg_")
+}
 
 // keepsResponses reports whether a field of an item is sent. Responses rejects fields that it does
 // not know even if they are null, and ids that it did not make.
