@@ -122,7 +122,7 @@ func (e *editing) command(dst []byte) []byte {
 		msg := e.w.parser.Message(i)
 		dst = state.AppendMessage(dst, &msg)
 	}
-	return dst
+	return e.s.withGoneTokens(e.w, dst, c.Gone(&e.w.view))
 }
 
 // write adds message i of the body to the command, in the place of the message replaced, or at the

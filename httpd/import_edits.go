@@ -29,6 +29,7 @@ func (s *Server) importEdits(ctx *fasthttp.RequestCtx, w *work, edits *ring.Edit
 	}
 	r := shard.AcquireRequest()
 	r.Cmd, r.For = state.EncodeImportEdits(r.Cmd[:0], w.id, edits, restored), w.view.Context()
+	r.Cmd = s.withGoneTokens(w, r.Cmd, edits.Gone())
 	s.store.Do(state.Of(w.id), r)
 	switch r.Result.Conflict {
 	case state.ConflictEdited:

@@ -71,7 +71,7 @@ func (s *Server) purgeIn(ctx *fasthttp.RequestCtx, w *work, rules uint32, plan p
 		if r.Cmd = state.EncodePurgeMessages(r.Cmd[:0], w.id, w.view.Ext.Born, key, seqs); s.cfg.Archive != nil {
 			r.Cmd = state.PurgeInArchive(r.Cmd)
 		}
-		r.Cmd = guard.apply(state.PurgeInSummary(r.Cmd, summary.command()))
+		r.Cmd = s.withGoneTokens(w, guard.apply(state.PurgeInSummary(r.Cmd, summary.command())), seqs)
 		s.store.Do(state.Of(w.id), r)
 		switch res := &r.Result; {
 		case res.Code == state.CodeConflict && res.Conflict == state.ConflictEdited:

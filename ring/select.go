@@ -208,6 +208,9 @@ func (s *Selection) chooseCut(ceiling uint64) {
 	lead, summary := s.sum(0, s.lead), s.sum(s.lead, s.fixed)
 	least += s.findPins(user, step, ceiling-min(least+lead, ceiling))
 	state := s.compaction(step)
+	if s.opt.Keep && state >= 0 && s.compaction(n) != state {
+		state = -1 // the newest step has a newer one
+	}
 	if state >= 0 { // the provider's own summary stands for the client's
 		c := s.cut(ceiling, lead+summary, s.fixed, user, step)
 		if least+lead+summary <= ceiling && c.start <= state {
@@ -329,6 +332,12 @@ func (s *Selection) keepCut(c cut, state int) {
 // compaction returns the position of the newest compaction of a provider before hi, -1 if there is
 // none.
 func (s *Selection) compaction(hi int) int {
+	if end := s.opt.CompactionEnd; end > 0 {
+		if pos := s.after(end-1) - 1; pos >= s.fixed && pos < hi && s.s.place(pos) == end-1 {
+			return pos
+		}
+		return -1
+	}
 	seq := s.s.t.compaction
 	if s.s.edits != nil && seq >= s.s.from {
 		return s.compactionEdited(hi)

@@ -20,6 +20,9 @@ type Options struct {
 	// LeadEnd, unless 0, is one more than the number of system messages at the start that no cut
 	// removes.
 	LeadEnd int
+	// CompactionEnd, unless 0, is one more than the place of the only compaction of a provider
+	// that no cut removes. 1 means none.
+	CompactionEnd uint64
 	// Trimmed means that a policy has removed messages from the window.
 	Trimmed bool
 	// Sliding means that the start of a trimmed window may move with every message.

@@ -78,6 +78,16 @@ func LeadEnd[E any](v *View[E], w Window, s *Selection) int {
 	return end
 }
 
+// CompactionEnd returns the Options.CompactionEnd with which a wider window keeps the newest
+// compaction of w. One that only the wider window has would be found by some replicas alone.
+func CompactionEnd[E any](v *View[E], w Window, s *Selection) uint64 {
+	s.begin(&v.Tail, w)
+	if pos := s.compaction(s.s.len()); pos >= 0 {
+		return s.s.place(pos) + 1
+	}
+	return 1
+}
+
 // Described returns a stored message with its facts.
 func (s *Selection) Described(msg HeadMsg) HeadMsg {
 	s.readFacts(&msg)

@@ -54,6 +54,7 @@ type command struct {
 	born uint64       // purge messages
 
 	summary *SummaryChange // edit, purge messages; nil: none
+	gone    uint64         // with flagGone
 	recover *recoverCommand
 }
 
@@ -79,13 +80,13 @@ var kindFlags = [...]uint16{
 	kindSummarize:     flagIfVersion | flagKey | flagClaim,
 	kindClaim:         flagClaim,
 	kindReportUsage:   0,
-	kindEdit:          flagIfVersion | flagKey | flagSummary,
-	kindImportEdits:   0,
+	kindEdit:          flagIfVersion | flagKey | flagSummary | flagGone,
+	kindImportEdits:   flagGone,
 	kindRestore:       0,
 	kindPurge:         flagExpired | flagInArchive | flagIfVersion,
 	kindErased:        0,
 	kindStopDraft:     0,
-	kindPurgeMessages: flagInArchive | flagSummary | flagIfVersion,
+	kindPurgeMessages: flagInArchive | flagSummary | flagIfVersion | flagGone,
 	kindRecover:       0,
 }
 
@@ -126,11 +127,14 @@ func (c *command) decode(b []byte) error {
 		return errValue
 	}
 	r := reader{b: b[headerSize:]}
+	var err error
 	if c.has&flagDefaults != 0 {
-		var err error
-		if r.b, err = c.decodeDefaults(r.b); err != nil {
-			return err
-		}
+		r.b, err = c.decodeDefaults(r.b)
+	} else if c.hasGone() {
+		r.b, err = c.decodeGone(r.b)
+	}
+	if err != nil {
+		return err
 	}
 	c.id = r.take(idLen)
 	if c.dated {

@@ -110,9 +110,15 @@ func (k *editor) edit(e Edit, msgs ...string) *Result {
 	for _, s := range msgs {
 		cmd = AppendMessage(cmd, clientMessage(s, 1+k.rng.Uint32N(20)))
 	}
-	res := k.apply(cmd)
+	res := k.apply(v.AppendGoneTokens(cmd, e.Gone(v), k.stored))
 	require.Equal(k.t, CodeOK, res.Code)
 	return res
+}
+
+// stored is the History of the messages in memory.
+func (k *editor) stored(seq uint64) ([]byte, bool) {
+	json, _, _ := k.view().Message(seq)
+	return json, json != nil
 }
 
 func (k *editor) shown(first uint64, msgs []string) (out []shownMsg) {

@@ -17,6 +17,8 @@ type Cuts struct {
 	Stale  ring.Stale // signed thinking that a summary, an edit or a new setting has invalidated
 	Room   uint64     // the token budget by our count, once usage was reported; else 0
 	Refill Refill
+
+	fromEnd bool // only in backups: see portableCuts
 }
 
 // Refill says whether reads need messages from before the stored window.
@@ -123,10 +125,9 @@ func (c *Cuts) refill(how Refill, v *ring.View[Ext], w ring.Window, p *Policy) {
 }
 
 // aboveTrigger reports whether the live view is above the trigger of the policy. It errs on the
-// high side where messages were summarized, or removed from before the window.
+// high side where messages were summarized.
 func (c *Cuts) aboveTrigger(v *ring.View[Ext], e *Ext) bool {
-	total := v.Cum(v.Last)
-	return e.Config.exceeded(e.Usage.theirs(total - min(c.Skew, total)))
+	return e.Config.exceeded(e.Usage.theirs(uint64(max(int64(v.Cum(v.Last)-c.Skew), 0))))
 }
 
 // holdsLimit reports whether a policy that counts messages allows no more than those of w.
@@ -250,27 +251,6 @@ func (m *Machine) noteEdit(next *Ext, w ring.Window, t *EditTrace, replaces []ui
 	return c
 }
 
-// noteGone adds the messages that an edit has taken out of w to c.Skew, and returns the first place
-// that has changed. The tokens of messages before the window are not known to every replica.
-func (m *Machine) noteGone(c *Cuts, w ring.Window, t *EditTrace) (first uint64) {
-	v := &m.view
-	gone := ring.Union(t.Gone, nil)
-	add := func(msg ring.HeadMsg) { c.Skew += uint64(msg.Tokens) - m.cut.Shortening(msg) }
-	first = v.Last + 1
-	for _, seq := range w.Edits.Standing(gone) {
-		place, _ := w.Edits.Place(seq)
-		if first = min(first, place); place >= w.LiveFrom {
-			add(v.HeadMsg(seq))
-		}
-	}
-	for i := 0; w.Head != nil && i < len(w.Head.Msgs); i++ {
-		if msg := w.Head.Msgs[i]; ring.Overlap(gone, msg.Seq, msg.Seq) {
-			add(msg)
-		}
-	}
-	return first
-}
-
 // lostUser reports whether an edit has removed the last user message of a window.
 func (m *Machine) lostUser(before, after ring.Window) bool {
 	return !ring.HasUser(&m.view, after, &m.cut) && ring.HasUser(&m.view, before, &m.cut)
@@ -282,6 +262,8 @@ func (m *Machine) notePublished(h *ring.Header, old, ext *Ext) {
 	v := &m.view
 	c, w, trimmed := old.cuts(v.LiveFrom), ext.window(h), ext.trimmed(h.LiveFrom)
 	switch {
+	case m.cmd.kind == kindRecover: // the context brings its own
+		return
 	case ext.CompactionCount != old.CompactionCount || m.cmd.kind == kindSummarize:
 		c.invalidate(0, v.Last)
 		if c.Refill = RefillNone; trimmed {
@@ -356,19 +338,23 @@ func (m *Machine) noteSettings(c *Cuts, e *Ext, w ring.Window) {
 }
 
 // cutsSize is the size of Cuts in a snapshot: skew, stale after, stale through, room (u64 each) and
-// refill (u8).
-const cutsSize = 33
+// refill (u8), which has the bit cutsFromEnd in a backup.
+const cutsSize, cutsFromEnd = 33, 0x80
 
 func appendCuts(dst []byte, c *Cuts) []byte {
 	dst = appendMember(dst, moreCuts, cutsSize)
 	for _, n := range [...]uint64{c.Skew, c.Stale.After, c.Stale.Through, c.Room} {
 		dst = binary.LittleEndian.AppendUint64(dst, n)
 	}
+	if c.fromEnd {
+		return append(dst, byte(c.Refill)|cutsFromEnd)
+	}
 	return append(dst, byte(c.Refill))
 }
 
 func decodeCuts(r *reader) *Cuts {
 	c := &Cuts{Skew: r.u64(), Stale: ring.Stale{After: r.u64(), Through: r.u64()}, Room: r.u64(), Refill: Refill(r.u8())}
+	c.Refill, c.fromEnd = c.Refill&^cutsFromEnd, c.Refill&cutsFromEnd != 0
 	r.bad = r.bad || c.Refill > RefillStart
 	return c
 }

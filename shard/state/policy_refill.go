@@ -64,6 +64,7 @@ func (v *View) refill(history History, ceiling uint64, w *Window, use func(ring.
 	if s.Use(options); cuts.Refill != RefillStart {    // not every replica would see further ones
 		options.LeadEnd = ring.LeadEnd(&v.View, e.window(&v.Header), s)
 	}
+	options.CompactionEnd = ring.CompactionEnd(&v.View, e.window(&v.Header), s)
 	inMemory := max(floor, v.First)
 	oldest := inMemory
 	for run := refillRun; ; run *= 2 {

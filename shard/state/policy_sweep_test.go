@@ -107,13 +107,6 @@ func (k *editor) fresh(put Put) *talk {
 	return f
 }
 
-// sameGrid reports whether two contexts count the same tokens in their live views. They do not
-// after an edit of a message that the stored window no longer had.
-func sameGrid(a, b *talk) bool {
-	total := func(v *View) uint64 { return v.Cum(v.Last) - v.Ext.cuts(v.LiveFrom).Skew }
-	return total(a.view()) == total(b.view())
-}
-
 // TestWindowFollowsFromLiveView edits conversations and changes their settings. Each window must be
 // valid, and with the policies budget and manual equal to that of a context without that past.
 func TestWindowFollowsFromLiveView(t *testing.T) {
@@ -130,10 +123,14 @@ func TestWindowFollowsFromLiveView(t *testing.T) {
 		}
 		put := settings(Strategy(seed % 4))
 		k := &editor{rng: rng, talk: newTalk(t, put)}
+		sameGrid := true // until max_tool_result_tokens changes for messages that were cut
 		for i := range 24 {
 			switch next := convtest.New(rng, shape, 1); rng.IntN(8) {
 			case 0:
+				was := put.Policy.MaxResult
 				put = settings([]Strategy{Budget, Budget, Manual, LastN, SkipParts}[rng.IntN(5)])
+				v := k.view()
+				sameGrid = sameGrid && (was == put.Policy.MaxResult || v.LiveFrom <= 1)
 				k.put(put)
 			case 1, 2, 3:
 				k.step(next)
@@ -155,7 +152,7 @@ func TestWindowFollowsFromLiveView(t *testing.T) {
 				what := fmt.Sprintf("%s, ceiling %d: %v", what, ceiling, convtest.Seqs(window))
 				require.NoError(t, convtest.Check(shape, live, window), what)
 				require.True(t, a.OverBudget || a.Used <= max(ceiling, put.TokenBudget), what)
-				if !put.Policy.countsMessages() && (ceiling == 1<<40 || sameGrid(k.talk, fresh)) {
+				if !put.Policy.countsMessages() && (ceiling == 1<<40 || sameGrid) {
 					want, _ := fresh.refilled(ceiling)
 					require.True(t, slices.Equal(contents(want), contents(a)), "%s, fresh %v", what, convtest.Seqs(want.texts()))
 					compared++
@@ -341,5 +338,89 @@ func TestAgentRunsAreCached(t *testing.T) {
 			require.Greater(t, share, 0.9)
 			require.Greater(t, c.sent, 3*len(c.prefix))
 		})
+	}
+}
+
+// spare returns the view of a replica that keeps as few messages in memory as it may, after a
+// restart.
+func (k *talk) spare() *View {
+	m := NewMachine(0)
+	m.KeepTail(1)
+	for i, cmd := range k.log {
+		require.NoError(k.t, m.Apply(uint64(i+1), slices.Clone(cmd), new(Result)))
+		if sp := m.BeginSpill(); sp != nil {
+			m.EndSpill(sp)
+		}
+	}
+	m.BeginSnapshot(k.index, 1)
+	var v View
+	loadCaptured(k.t, m.CaptureSome(10)).Lookup(talkID).View(&v)
+	require.Greater(k.t, v.First, uint64(1))
+	return &v
+}
+
+// addExchanges appends plain exchanges of 20 tokens. The first ones are long, since pages stay
+// small once there are several.
+func (k *talk) addExchanges(n int) {
+	for range n {
+		pad := ""
+		if len(k.msgs) < 4 {
+			pad = strings.Repeat("x", 35_000)
+		}
+		k.append(10, `{"role":"user","content":"Go on.`+pad+`"}`)
+		k.append(10, `{"role":"assistant","content":"Done."}`)
+	}
+}
+
+// TestReplicasAgreeOnCompactions has a provider's compaction that is older than the stored window,
+// and so in the memory of only some replicas.
+func TestReplicasAgreeOnCompactions(t *testing.T) {
+	const item = `{"type":"compaction","encrypted_content":"e30="}`
+	for _, distance := range []int{30, 200} {
+		k := &editor{rng: rand.New(rand.NewPCG(1, 1)), talk: newTalk(t, settings(400, budgetPolicy(ring.Retention{})))}
+		compare := func(what string) {
+			spare := k.spare()
+			for _, ceiling := range []uint64{0, 100, 500, 1500, Whole} {
+				var got Window
+				require.True(t, spare.WindowFrom(k.history(new(int)), ceiling, &got))
+				_, want := k.refilled(ceiling)
+				require.Equal(t, string(want.AppendFacts(nil)), string(got.AppendFacts(nil)), "%s, distance %d, ceiling %d", what, distance, ceiling)
+			}
+		}
+		k.addExchanges(3)
+		first := k.append(5, item).FirstSeq
+		k.addExchanges(distance)
+		require.Contains(t, k.seqsAt(0), int(first))
+		k.append(10, `{"role":"user","content":"More."}`)
+		second := k.append(5, item).FirstSeq
+		compare("a newer one in the newest step")
+		k.addExchanges(distance)
+		compare("a newer one")
+		require.NotContains(t, k.seqsAt(0), int(first))
+		k.edit(Edit{Removed: []uint64{second}})
+		compare("the newer one removed")
+		k.edit(Edit{Replaces: []uint64{first + 2}}, item)
+		compare("one in the place of a message that was cut")
+	}
+}
+
+// TestRestoreKeepsCuts restores a context whose first messages have left memory.
+func TestRestoreKeepsCuts(t *testing.T) {
+	k := newTalk(t, settings(400, budgetPolicy(ring.Retention{})))
+	k.addExchanges(100)
+	var v View
+	p := k.m.Lookup(talkID).Portable(&v)
+	for first := v.LiveFrom - 3; first <= v.LiveFrom; first++ {
+		restored, err := RestoreMachine(Of(talkID), &PortableShard{Rules: RulesKeep})
+		require.NoError(t, err)
+		require.NoError(t, restored.Restore(&p, v.AppendStored(nil, first, v.Last, 1<<30)))
+		var again View
+		restored.Lookup(talkID).View(&again)
+		for ceiling := uint64(100); ceiling < 1000; ceiling += 70 {
+			var got Window
+			require.True(t, again.WindowFrom(k.history(new(int)), ceiling, &got))
+			_, want := k.refilled(ceiling)
+			require.Equal(t, string(want.AppendFacts(nil)), string(got.AppendFacts(nil)), "from %d, ceiling %d", first, ceiling)
+		}
 	}
 }

@@ -48,7 +48,7 @@ type Portable struct {
 func (c *Context) Portable(v *View) Portable {
 	item := c.captured()
 	c.View(v)
-	item.view.Tail = ring.Tail{}
+	item.view.Tail, item.view.Ext = ring.Tail{}, portableCuts(v)
 	var out rawBuffer
 	(&stateEncoder{out: &out}).context(&item)
 	return Portable{
@@ -153,6 +153,8 @@ func decodeContext(shared *sharing, id string, fields []byte, pages []ring.PageI
 	if errors.As(d.err, &corrupt) {
 		return nil, fmt.Errorf("context %q is malformed: %s", id, corrupt.Reason)
 	}
-	*shared = d.sharing
+	if *shared = d.sharing; d.err == nil {
+		anchorCuts(ctx)
+	}
 	return ctx, d.err
 }

@@ -63,7 +63,7 @@ func (c *command) rulesNeeded() uint32 {
 	if c.summary != nil || c.merge != nil || c.has&flagIfVersion != 0 && (c.kind == kindPurge || c.kind == kindPurgeMessages) {
 		return RulesKeep
 	}
-	if c.dated || c.kind == kindImportState || c.kind == kindRecover {
+	if c.dated || c.hasGone() || c.kind == kindImportState || c.kind == kindRecover {
 		return RulesKeep
 	}
 	if c.kind >= kindStopDraft {
