@@ -7,6 +7,7 @@ import "fmt"
 type HardState struct{ Term, Vote, Commit uint64 }
 
 // Entry is one entry of a group's raft log. Data is never changed by anyone. Kind is raft's, opaque here.
+// Kind 255 is reserved for Erase.
 type Entry struct {
 	Index, Term uint64
 	Kind        uint8

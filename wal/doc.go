@@ -66,6 +66,11 @@
 // When no entries are accepted because the log is at its hard limit, maintenance asks for a rotation for
 // the sake of the copies, if that frees more than the new segment takes.
 //
+// # Erasing
+//
+// See erase.go for how dead entries are overwritten in place, journal.go for what makes that safe
+// in a crash, and scrub.go for the slow path that rewrites the whole log.
+//
 // # The end of the log
 //
 // See recovery_rule.go: the table that tells a torn tail from rot. See end.go for how a

@@ -24,6 +24,10 @@ type DumpOptions struct {
 //
 // The error is one of reading or of w; findings about the log are in the output.
 func Dump(w io.Writer, fsys FS, dir string, o DumpOptions) error {
+	fsys, err := withJournal(fsys, dir)
+	if err != nil {
+		return err
+	}
 	d := dumper{out: bufio.NewWriter(w), o: o, fs: fsys, dir: dir}
 	if err := d.run(); err != nil {
 		return err
@@ -52,6 +56,8 @@ func (d *dumper) run() error {
 	for _, name := range names {
 		n, suffix, ok := parseName(name)
 		switch {
+		case name == journalName:
+			d.printf("%s: an erasure is in progress, and is shown as finished\n", name)
 		case !ok:
 			d.printf("foreign file %s\n", name)
 		case suffix == spareSuffix && n == 0:
@@ -200,7 +206,9 @@ func (d *dumper) record(off int64, r *record) {
 	case kindEntry, kindCarry:
 		commit, e := r.entry()
 		d.printf("index %d term %d kind %d commit %d, %d bytes", e.Index, e.Term, e.Kind, commit, len(e.Data))
-		if n := min(d.o.Data, len(e.Data)); n > 0 {
+		if r.erased() {
+			d.printf(", erased")
+		} else if n := min(d.o.Data, len(e.Data)); n > 0 {
 			more := ""
 			if n < len(e.Data) {
 				more = "..."

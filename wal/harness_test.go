@@ -342,6 +342,9 @@ func (s *session) writeManually(g *generator, n int, rng *rand.Rand) bool {
 		if sent%40 == 20 && rng.IntN(10) == 0 {
 			s.w.Scrub()
 		}
+		if sent%140 == 25 && rng.IntN(3) == 0 {
+			s.w.Erase(everyOther)
+		}
 		s.w.Step()
 		s.clock = s.clock.Add(time.Duration(rng.IntN(int(time.Millisecond))))
 	}
@@ -359,6 +362,9 @@ func (s *session) write(g *generator, n int) bool {
 		}
 		if i%70 == 50 {
 			s.w.Scrub()
+		}
+		if i%140 == 25 {
+			s.w.Erase(everyOther)
 		}
 		s.submit(g.batch(), func() { <-slots })
 	}

@@ -75,8 +75,9 @@ func (w *WAL) maintainOnce(tick bool) (again bool) {
 	w.prepare()
 	w.relieve(tick)
 	w.scrubSome(tick)
+	w.eraseSome()
 	w.updateFull()
-	return w.pressed() || w.scrubbing()
+	return w.pressed() || w.scrubbing() || w.erasing() != nil
 }
 
 func (w *WAL) stopping() bool {
@@ -300,7 +301,7 @@ func (w *WAL) release(path string, size int64) error {
 		}
 		return nil
 	}
-	sp := spare{file: f, path: to, size: size, used: true}
+	sp := spare{file: f, path: to, size: size, used: true, former: formerLife(f)}
 	if w.scrubbing() && !w.wipe(&sp) {
 		return nil // the next start finds the file
 	}
@@ -308,6 +309,9 @@ func (w *WAL) release(path string, size int64) error {
 		_ = f.Close() // it holds nothing
 		w.count.removed.Add(1)
 		return w.o.FS.Remove(to)
+	}
+	if e := w.erasing(); e != nil && e.selects != nil && sp.used && !w.eraseSpare(e, &sp) {
+		return nil
 	}
 	w.count.recycled.Add(1)
 	w.pool.put(sp)

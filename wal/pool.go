@@ -27,6 +27,9 @@ type spare struct {
 	path string
 	size int64
 	used bool // it holds bytes of an earlier life
+
+	former life     // that life, if known
+	erased *Erasure // the last pass that handled it
 }
 
 func (p *pool) init(manual bool) { p.cond.L, p.manual = &p.mu, manual }
@@ -71,11 +74,11 @@ func (p *pool) put(s spare) {
 	p.mu.Unlock()
 }
 
-// takeUsed takes a spare out that holds bytes of an earlier life.
-func (p *pool) takeUsed() (s spare, found bool) {
+// takeIf takes the first spare out that matches.
+func (p *pool) takeIf(matches func(spare) bool) (s spare, found bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	i := slices.IndexFunc(p.free, func(s spare) bool { return s.used })
+	i := slices.IndexFunc(p.free, matches)
 	if i < 0 {
 		return spare{}, false
 	}

@@ -35,8 +35,9 @@ func (w *WAL) Read(group uint32, lo, hi uint64, maxBytes int, dst []Entry) ([]En
 	if lo >= hi {
 		return dst, nil
 	}
-	// A segment may be recycled, or its entries carried forward, between the look at the table and the
-	// read. The checksum, seeded with the segment's salt, notices; a second look tells that from rot.
+	// A segment may be recycled, or its entries carried forward or erased, between the look at the
+	// table and the read. The checksum, seeded with the segment's salt, or the kind of an erased
+	// entry shows that; a second look tells it from rot.
 	var places []place
 	var last error
 	for range 3 {
@@ -147,7 +148,7 @@ func (w *WAL) readPlaces(group uint32, lo uint64, places []place, lives map[uint
 			off := places[i].at.offset()
 			var r record
 			v, _ := decodeRecord(buf[off-start:], lives[id], off, maxSegmentBytes, &r)
-			if v != valid || (r.kind != kindEntry && r.kind != kindCarry) || r.group != group || r.words[0] != index {
+			if v != valid || r.erased() || (r.kind != kindEntry && r.kind != kindCarry) || r.group != group || r.words[0] != index {
 				return dst, &CorruptionError{Path: path, Offset: off, Reason: fmt.Sprintf("entry %d of group %d cannot be read back", index, group)}
 			}
 			_, e := r.entry()

@@ -104,9 +104,12 @@ func (r *recovery) list() error {
 		return fmt.Errorf("wal: list %s: %w", w.o.Dir, err)
 	}
 	var spares []string
+	journal := false
 	for _, name := range names {
 		n, suffix, ok := parseName(name)
 		switch {
+		case name == journalName:
+			journal = true
 		case !ok:
 			w.o.Logf("wal_foreign_file", "path", filepath.Join(w.o.Dir, name))
 		case suffix == segmentSuffix:
@@ -130,6 +133,11 @@ func (r *recovery) list() error {
 			return fmt.Errorf("wal: sync of %s: %w", w.o.Dir, err)
 		}
 	}
+	if journal {
+		if err := w.redoJournal(); err != nil {
+			return err
+		}
+	}
 	for _, path := range spares {
 		if err := r.adopt(path); err != nil {
 			return err
@@ -148,7 +156,7 @@ func (r *recovery) adopt(path string) error {
 	}
 	size, err := f.Size()
 	if err == nil && size == w.o.SegmentBytes && len(w.pool.free) < max(w.o.FreeSegments, 1) {
-		w.pool.put(spare{file: f, path: path, size: size, used: true})
+		w.pool.put(spare{file: f, path: path, size: size, used: true, former: formerLife(f)})
 		return nil
 	}
 	_ = f.Close() // nothing was written
@@ -379,7 +387,7 @@ func (r *recovery) replay() error {
 	w := r.w
 	var spans []span
 	for _, s := range r.segs {
-		w.tab.segs = append(w.tab.segs, segment{id: s.h.id, life: s.h.life(), size: s.size})
+		w.tab.segs = append(w.tab.segs, segment{id: s.h.id, life: s.h.life(), size: s.size, written: &extent{end: s.end}, recycled: true})
 		spans = append(spans,
 			span{file: s.file, fs: w.o.FS, path: s.path, from: headerBytes, to: s.h.preambleEnd},
 			span{file: s.file, fs: w.o.FS, path: s.path, from: s.h.preambleEnd, to: s.end})
@@ -467,6 +475,9 @@ func (r *recovery) entry(sc *scanner, s *foundSegment, off int64, rec *record) e
 	commit, e := rec.entry()
 	if at < r.cuts[rec.group].floor {
 		return nil
+	}
+	if rec.erased() {
+		return s.corrupt(foundBadSequence, off, "group %d: entry %d was erased, and the truncation that covers it is missing", rec.group, e.Index)
 	}
 	if why := g.checkEntry(e.Index, e.Term); why != "" {
 		return s.corrupt(foundBadSequence, off, "group %d: %s", rec.group, why)

@@ -52,7 +52,7 @@ func (w *WAL) rotate() error {
 		return err
 	}
 
-	w.act = active{file: sp.file, path: path, id: h.id, salt: h.salt, size: sp.size, enc: enc}
+	w.act = active{file: sp.file, path: path, id: h.id, salt: h.salt, size: sp.size, enc: enc, written: &extent{end: h.preambleEnd}}
 	a := &w.act
 	a.direct, _ = sp.file.(walfs.BlockWriter)
 	a.enc.start = int64(len(enc.buf))
@@ -63,7 +63,7 @@ func (w *WAL) rotate() error {
 	a.enc.buf = a.enc.blocks.wrote(enc.buf, keepBuffer)
 
 	w.tab.mu.Lock()
-	w.tab.addSegmentLocked(segment{id: a.id, life: h.life(), size: a.size})
+	w.tab.addSegmentLocked(segment{id: a.id, life: h.life(), size: a.size, written: a.written, recycled: sp.used, former: sp.former})
 	w.count.live.Store(w.tab.bytes)
 	w.tab.mu.Unlock()
 	w.durable.Store(uint64(a.enc.durable))

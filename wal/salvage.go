@@ -61,6 +61,9 @@ type remnant struct {
 
 // Salvage reads all that is left of the log in dir. It changes nothing. Close the result.
 func Salvage(fsys FS, dir string, groups int) (_ *Remains, err error) {
+	if fsys, err = withJournal(fsys, dir); err != nil {
+		return nil, err
+	}
 	r := &Remains{Groups: make([]GroupRemains, groups), fs: fsys}
 	for i := range r.Groups {
 		r.Groups[i].entries = map[uint64]remnant{}
@@ -277,6 +280,9 @@ func (r *Remains) take(rec *record, at remnant) {
 	switch rec.kind {
 	case kindEntry, kindCarry:
 		at.term = rec.words[1]
+		if rec.erased() && at.condition != Corrupt {
+			at.condition = Missing // it still replaces an entry of an older term
+		}
 		if !g.add(rec.words[0], at) {
 			r.Unattributed = true
 		}
@@ -303,6 +309,8 @@ func (g *GroupRemains) cut(c cut) {
 func (g *GroupRemains) add(index uint64, at remnant) bool {
 	old, known := g.entries[index]
 	switch {
+	case at.condition == Missing && known && at.term == old.term:
+		return true // an erased copy
 	case at.condition == Corrupt && (known || index != g.Last+1):
 		return known && at.term == old.term // a copy of an entry that is there
 	case known && old.condition != Corrupt && old.term != at.term:

@@ -9,7 +9,7 @@ import (
 
 // Scrubbing. What a snapshot has made superfluous stays in the log's files until these are written
 // over, which in a quiet log may be never. Who deletes for good wants it gone. A pass of Scrub does
-// that:
+// that by rewriting the whole log. It is the slow path of Erase (erase.go):
 //
 //  1. Spares that hold old bytes are filled with zeros. A segment that was one of them, the active
 //     one at most or the one that a rotation is about to begin, counts as old.
@@ -82,7 +82,7 @@ func (w *WAL) scrubSome(tick bool) {
 // wipeSpares fills spares that hold old bytes with zeros. It returns false if it was interrupted.
 func (w *WAL) wipeSpares() bool {
 	for {
-		sp, found := w.pool.takeUsed()
+		sp, found := w.pool.takeIf(func(s spare) bool { return s.used })
 		if !found {
 			return true
 		}
@@ -101,19 +101,25 @@ func (w *WAL) wipe(sp *spare) bool {
 		err = w.zero(sp.file, sp.path, alignUp(max(size, sp.size), blockBytes), true)
 	}
 	if err != nil {
-		_ = sp.file.Close() // the error is the one to tell
-		if isNoSpace(err) {
-			if err = w.o.FS.Remove(sp.path); err == nil {
-				err = w.syncDir()
-			}
-		}
-		if err != nil && !errors.Is(err, errStopped) {
-			w.fail(err)
-		}
+		w.dropSpare(sp, err)
 		return false
 	}
 	sp.used = false
 	return true
+}
+
+// dropSpare closes a spare that could not be cleaned because of err. It removes the file, or fails
+// the log, or leaves the file to the next start if the log stops.
+func (w *WAL) dropSpare(sp *spare, err error) {
+	_ = sp.file.Close() // the error is the one to tell
+	if isNoSpace(err) || errors.Is(err, errNotInPlace) {
+		if err = w.o.FS.Remove(sp.path); err == nil {
+			err = w.syncDir()
+		}
+	}
+	if err != nil && !errors.Is(err, errStopped) {
+		w.fail(err)
+	}
 }
 
 // pushForward has the live logs that stand in old segments copied into the next one, and asks for

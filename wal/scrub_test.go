@@ -75,7 +75,12 @@ func TestScrubAsksBigGroupsForSnapshots(t *testing.T) {
 	mem := walfs.NewMem()
 	o := testOptions(mem, 2)
 	asked := make(chan []uint32, 100)
-	o.RequestSnapshot = func(groups []uint32) { asked <- groups }
+	o.RequestSnapshot = func(groups []uint32) {
+		select {
+		case asked <- groups:
+		default: // it repeats the request every millisecond, and must not block
+		}
+	}
 	w, err := Open(o, nil)
 	require.NoError(t, err)
 	next := uint64(1)

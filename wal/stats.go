@@ -28,6 +28,7 @@ type Stats struct {
 	CarriedBytes  uint64 // copied forward at rotations
 	CarriedGroups uint64
 	ZeroedBytes   uint64 // written ahead to make segments
+	ErasedBytes   uint64 // overwritten in place by Erase
 	Recycled      uint64 // segments given another life
 	Removed       uint64 // segments deleted
 	SnapshotAsks  uint64 // groups named to RequestSnapshot
@@ -57,6 +58,7 @@ type counters struct {
 	rotations, rotationNanos         atomic.Uint64
 	carriedBytes, carriedGroups      atomic.Uint64
 	zeroed, recycled, removed, asks  atomic.Uint64
+	erased                           atomic.Uint64
 	room, live                       atomic.Int64
 }
 
@@ -75,7 +77,7 @@ func (w *WAL) Stats(s *Stats) {
 		Syncs: c.syncs.Load(), SyncNanos: c.syncNanos.Load(),
 		Rotations: c.rotations.Load(), RotationNanos: c.rotationNanos.Load(),
 		CarriedBytes: c.carriedBytes.Load(), CarriedGroups: c.carriedGroups.Load(),
-		ZeroedBytes: c.zeroed.Load(), Recycled: c.recycled.Load(), Removed: c.removed.Load(),
+		ZeroedBytes: c.zeroed.Load(), ErasedBytes: c.erased.Load(), Recycled: c.recycled.Load(), Removed: c.removed.Load(),
 		SnapshotAsks: c.asks.Load(), RoomBytes: c.room.Load(), Full: w.Full(),
 		ReplayBytes: w.replay.bytes, ReplayRecords: w.replay.records, ReplayEntries: w.replay.entries,
 		ReplaySegments: w.replay.segments, ReplayTook: w.replay.took,

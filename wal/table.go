@@ -16,6 +16,10 @@ type segment struct {
 	id   uint64
 	life life
 	size int64 // of the file, and what it counts against the limits
+
+	written  *extent // nil if Open did not need the segment
+	recycled bool    // other bytes than zeros may follow what is written
+	former   life    // whose records these are, if known
 }
 
 // oldestLocked returns the id of the oldest live segment. REQUIRES: mu, or being the writer with at least

@@ -80,6 +80,7 @@ type WAL struct {
 	evaluated uint64
 	spareSeq  uint64
 	scrub     scrub
+	erasures  erasures
 	activeID  atomic.Uint64 // set by the writer
 
 	// The writer's own.

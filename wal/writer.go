@@ -17,9 +17,10 @@ type active struct {
 	id, salt uint64
 	size     int64
 	enc      encoder // enc.start is where the next write goes
-	unsynced bool    // something was written since the last sync
-	cut      bool    // a truncation was encoded since the last sync: segments may come free with it
-	unmarked bool    // something was synced that no record has yet promised
+	written  *extent
+	unsynced bool // something was written since the last sync
+	cut      bool // a truncation was encoded since the last sync: segments may come free with it
+	unmarked bool // something was synced that no record has yet promised
 }
 
 // writeChunk bounds the encode buffer and with it a single pwrite: 1 MiB takes 0.27 ms on a pre-written
@@ -75,6 +76,9 @@ func (w *WAL) round() (closing bool) {
 // serve does one round of work.
 func (w *WAL) serve(job *job) error {
 	if err := w.commit(job); err != nil {
+		return err
+	}
+	if err := w.serveBarrier(); err != nil {
 		return err
 	}
 	if job.rotate && !job.left() && w.q.idle() {
@@ -340,7 +344,7 @@ func (w *WAL) flush() error {
 	}
 	if a.direct != nil && !a.unsynced && len(a.enc.buf) > 0 {
 		began := w.o.Now()
-		done, err := a.direct.WriteBlocks(a.enc.blocks.whole(a.enc.buf), a.enc.start-int64(a.enc.blocks.front))
+		done, err := a.writeDirect()
 		if err != nil {
 			return fmt.Errorf("wal: write and sync of %d bytes at %d of %s: %w", len(a.enc.buf), a.enc.start, a.path, err)
 		}
@@ -370,11 +374,32 @@ func (w *WAL) write() error {
 	if a.direct != nil { // the cache has nothing of the block that was written past it
 		b, at = a.enc.blocks.whole(a.enc.buf), a.enc.start-int64(a.enc.blocks.front)
 	}
-	if _, err := a.file.WriteAt(b, at); err != nil {
+	if err := a.writeAt(b, at); err != nil {
 		return fmt.Errorf("wal: write of %d bytes at %d of %s: %w", n, a.enc.start, a.path, err)
 	}
 	w.wrote()
 	return nil
+}
+
+// writeDirect writes and syncs the encoded records in one operation, if the file can.
+func (a *active) writeDirect() (done bool, err error) {
+	a.written.mu.Lock()
+	defer a.written.mu.Unlock()
+	if done, err = a.direct.WriteBlocks(a.enc.blocks.whole(a.enc.buf), a.enc.start-int64(a.enc.blocks.front)); done {
+		a.written.end = a.enc.offset()
+	}
+	return done, err
+}
+
+// writeAt writes b, which holds the encoded records.
+func (a *active) writeAt(b []byte, at int64) error {
+	a.written.mu.Lock()
+	defer a.written.mu.Unlock()
+	_, err := a.file.WriteAt(b, at)
+	if err == nil {
+		a.written.end = a.enc.offset()
+	}
+	return err
 }
 
 // wrote goes on behind what is encoded, which the file has.

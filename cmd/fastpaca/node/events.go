@@ -44,6 +44,7 @@ func eventTable() map[string]event {
 		"wal_remove_failed":   {warn, "an old log segment could not be removed; the next start does it"},
 		"wal_truncate_failed": {warn, "a log segment could not be shortened and keeps its room"},
 		"wal_carry_failed":    {warn, "live log could not be copied out of an old segment, which stays; it is tried again"},
+		"wal_erase_failed":    {warn, "purged text could not be overwritten in the log; it is tried again, or the log is rewritten"},
 		"wal_close_failed":    {warn, "a log segment could not be closed; what is in it is on disk"},
 
 		// Groups.

@@ -1,0 +1,74 @@
+package wal
+
+import (
+	"encoding/binary"
+	"fmt"
+	"io"
+)
+
+// region is a range of a file that holds records of one incarnation. from is a multiple of 8.
+type region struct {
+	file     File
+	path     string
+	life     life
+	from, to int64
+}
+
+// regionWindow is how much of a region is read at a time. A longer record is read whole.
+const regionWindow = 1 << 20
+
+// walk calls visit for each valid record, with its bytes, and with a nil record for each run of
+// other bytes. Zeros between records are skipped, unless the region must be dense. Unlike the
+// scanner of recovery, walk finds the next valid record after a bad one.
+func (g region) walk(visit func(off, size int64, r *record, raw []byte) error, dense bool) error {
+	var buf, rest []byte // rest begins at off
+	var r record
+	junk, need := g.from, 0 // a run of invalid bytes reaches from junk to off
+	endJunk := func(off int64) error {
+		if junk == off {
+			return nil
+		}
+		return visit(junk, off-junk, nil, nil)
+	}
+	for off := g.from; off < g.to; {
+		if len(rest) < max(need, int(min(recordHeaderV1, g.to-off))) {
+			n := int(min(int64(max(need, regionWindow)), g.to-off))
+			if n > len(buf) {
+				buf = make([]byte, n)
+			}
+			rest = buf[:n]
+			if _, err := g.file.ReadAt(rest, off); err != nil {
+				if err == io.EOF {
+					err = io.ErrUnexpectedEOF
+				}
+				return fmt.Errorf("read at %d of %s: %w, so it %w", off, g.path, err, errNotInPlace)
+			}
+		}
+		// No record begins with 8 zeros, since they include its length.
+		step := 0
+		for !dense && step+alignBytes <= len(rest) && binary.LittleEndian.Uint64(rest[step:]) == 0 {
+			step += alignBytes
+		}
+		v := bad
+		if need = 0; step == 0 {
+			if v, step = decodeRecord(rest, g.life, off, g.to, &r); v == short {
+				need = step
+				continue
+			}
+		}
+		if step == 0 {
+			step = min(alignBytes, len(rest))
+		} else {
+			err := endJunk(off)
+			if err == nil && v == valid {
+				err = visit(off, int64(step), &r, rest[:step])
+			}
+			if err != nil {
+				return err
+			}
+			junk = off + int64(step)
+		}
+		off, rest = off+int64(step), rest[step:]
+	}
+	return endJunk(max(g.to, g.from))
+}
