@@ -410,8 +410,16 @@ func EncodeReportUsage(dst, id []byte, used, input uint64) []byte {
 	return binary.LittleEndian.AppendUint64(dst, input)
 }
 
-// Frees says whether the encoded command makes room where there is none.
-func Frees(cmd []byte) bool { return len(cmd) > 1 && commandKind(cmd[1]) == kindAckArchived }
+// Frees says whether the encoded command makes room where there is none, or reports that a
+// purge has.
+func Frees(cmd []byte) bool {
+	return len(cmd) > 1 && (commandKind(cmd[1]) == kindAckArchived || commandKind(cmd[1]) == kindErased)
+}
+
+// Erases reports whether the encoded command purges a context or messages.
+func Erases(cmd []byte) bool {
+	return Purges(cmd) || len(cmd) > 1 && commandKind(cmd[1]) == kindPurgeMessages
+}
 
 // Purges says whether the encoded command purges a context.
 func Purges(cmd []byte) bool { return len(cmd) > 1 && commandKind(cmd[1]) == kindPurge }

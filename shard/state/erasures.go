@@ -53,6 +53,7 @@ type erasures struct {
 	nodes   []NodeClean
 	newest  atomic.Uint64       // see NewestPurge
 	byName  map[[16]byte]uint64 // Index of the newest of each name in list
+	urgent  uint64              // see UrgentPurge
 
 	inArchive inArchive
 	messages  messageErasures
@@ -63,7 +64,7 @@ func (e *erasures) add(x Erasure) {
 	if e.byName == nil {
 		e.byName = map[[16]byte]uint64{}
 	}
-	e.byName[x.Name] = x.Index
+	e.byName[x.Name], e.urgent = x.Index, x.Index
 	if x.DoneMs == 0 {
 		e.pending++
 	}

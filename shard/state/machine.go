@@ -32,6 +32,7 @@ type Machine struct {
 	erasures   erasures
 	departures departures
 	ttls       ttls
+	nextExpiry atomic.Int64 // see NextExpiry
 	fence      fence
 	captures   uint32 // how many were begun
 	sharing

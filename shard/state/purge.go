@@ -74,7 +74,11 @@ func (m *Machine) applyPurge(ctx *Context, res *Result) (changed bool) {
 		x.Version = max(h.Version, old.PriorVersion)
 	}
 	e.mu.Lock()
-	e.add(x)
+	if m.cmd.has&flagExpired != 0 {
+		e.addExpired(x)
+	} else {
+		e.add(x)
+	}
 	e.messages.forget(eraseName(m.cmd.id))
 	if m.cmd.has&flagInArchive != 0 {
 		e.inArchive.add(string(m.cmd.id), m.index)

@@ -2,6 +2,7 @@ package state
 
 import (
 	"cmp"
+	"math"
 	"slices"
 )
 
@@ -26,7 +27,33 @@ func (m *Machine) watchTTL(ordinal uint32, updatedMs int64, ttlSeconds uint64) {
 	if m.ttls == nil {
 		m.ttls = ttls{}
 	}
-	m.ttls[ordinal] = m.fence.expiry(updatedMs, ttlSeconds)
+	due := m.fence.expiry(updatedMs, ttlSeconds)
+	m.ttls[ordinal] = due
+	if due < m.NextExpiry() {
+		m.nextExpiry.Store(due)
+	}
+}
+
+// Never is the NextExpiry of a shard without a TTL.
+const Never = math.MaxInt64
+
+// NextExpiry returns a time in Unix ms before which no context expires. Expired moves it forward.
+// Any goroutine.
+func (m *Machine) NextExpiry() int64 { return cmp.Or(m.nextExpiry.Load(), Never) }
+
+// Overdue reports whether the TTL of c has passed at nowMs, and a purge would be accepted. Any
+// goroutine.
+func (m *Machine) Overdue(c *Context, nowMs int64) bool {
+	if nowMs < m.NextExpiry() {
+		return false
+	}
+	var v View
+	if c.View(&v); v.Ext.TTLSeconds == 0 || nowMs < m.fence.expiry(v.UpdatedMs, v.Ext.TTLSeconds) {
+		return false
+	}
+	m.erasures.mu.RLock()
+	defer m.erasures.mu.RUnlock()
+	return !m.erasures.full()
 }
 
 // Expired returns at most that many contexts that seem to have been without a write for their time
@@ -36,19 +63,20 @@ func (m *Machine) Expired(nowMs int64, most int) (ordinals []uint32) {
 	if m.erasures.full() {
 		return nil
 	}
+	next := int64(Never)
 	for ordinal, due := range m.ttls {
-		if due > nowMs {
-			continue
-		}
-		if c := m.contexts.live(ordinal).Load(); c != nil {
-			ext, h := m.current(c, 0)
-			if due = m.fence.expiry(h.UpdatedMs, ext.TTLSeconds); due > nowMs {
+		if due <= nowMs {
+			if c := m.contexts.live(ordinal).Load(); c != nil {
+				ext, h := m.current(c, 0)
+				due = m.fence.expiry(h.UpdatedMs, ext.TTLSeconds)
 				m.ttls[ordinal] = due
-				continue
 			}
 		}
-		ordinals = append(ordinals, ordinal)
+		if next = min(next, due); due <= nowMs {
+			ordinals = append(ordinals, ordinal)
+		}
 	}
+	m.nextExpiry.Store(next)
 	slices.SortFunc(ordinals, func(a, b uint32) int {
 		return cmp.Or(cmp.Compare(m.ttls[a], m.ttls[b]), cmp.Compare(a, b))
 	})

@@ -1,0 +1,55 @@
+package state
+
+// PurgedCommands returns a function that reports whether a command of the shard's log may hold text
+// that was purged up to an index. Text reaches the log only in commands of its own context, so
+// these are the commands with the id of a purged context, or of one with purged messages.
+//
+// The list of purges drops old ones that are done. If one was done without the report of node, as
+// after an absence, the list may be incomplete for it, and every command is selected. Any
+// goroutine.
+func (m *Machine) PurgedCommands(node, upTo uint64) func(cmd []byte) bool {
+	reported := m.Reported(node)
+	e := &m.erasures
+	e.mu.RLock()
+	defer e.mu.RUnlock()
+	names, missed := map[[16]byte]bool{}, false
+	note := func(name [16]byte, index uint64, doneMs int64) {
+		if index <= upTo {
+			names[name] = true
+			missed = missed || doneMs != 0 && index > reported
+		}
+	}
+	for i := range e.list {
+		note(e.list[i].Name, e.list[i].Index, e.list[i].DoneMs)
+	}
+	for i := range e.messages.list {
+		x := &e.messages.list[i]
+		note(x.Context, x.Index, x.DoneMs)
+	}
+	return func(cmd []byte) bool { return missed || names[eraseName(CommandID(cmd))] }
+}
+
+// UrgentPurge returns the index of the newest purge whose erasure must not wait for a batch, 0 if
+// there is none. That is any purge but an expiry that this machine has applied itself: a snapshot
+// does not say why a context was purged. Any goroutine.
+func (m *Machine) UrgentPurge() uint64 {
+	e := &m.erasures
+	e.mu.RLock()
+	defer e.mu.RUnlock()
+	if n := len(e.messages.list); n > 0 {
+		return max(e.urgent, e.messages.list[n-1].Index)
+	}
+	return e.urgent
+}
+
+// expiriesBatchMax bounds the unfinished purges of a shard that wait for a batch, so that they
+// leave room below ErasuresMax for explicit ones.
+const expiriesBatchMax = ErasuresMax / 4
+
+// addExpired is add for a context whose TTL has passed.
+func (e *erasures) addExpired(x Erasure) {
+	urgent := e.urgent
+	if e.add(x); e.pending < expiriesBatchMax {
+		e.urgent = urgent
+	}
+}
