@@ -39,6 +39,7 @@ type Selector func(group uint32, data []byte) bool
 type Erasure struct {
 	selects Selector
 	done    atomic.Bool
+	starved atomic.Bool
 
 	// barrier is set by the writer.
 	barrier atomic.Pointer[barrier]
@@ -51,6 +52,9 @@ type Erasure struct {
 
 // Done reports whether the selected entries are durably gone from all files of the log.
 func (e *Erasure) Done() bool { return e.done.Load() }
+
+// NeedsSpace reports whether the pass is waiting for disk space.
+func (e *Erasure) NeedsSpace() bool { return e.starved.Load() }
 
 // barrier is a moment at which everything encoded was durable.
 type barrier struct {
@@ -122,9 +126,12 @@ func (w *WAL) eraseSome() {
 		if w.Scrubbed() >= e.scrub {
 			w.endErasure(e)
 		}
+		e.starved.Store(w.pool.starved())
 		return
 	}
-	switch more, err := w.eraseStep(e); {
+	more, err := w.eraseStep(e)
+	e.starved.Store(isNoSpace(err))
+	switch {
 	case errors.Is(err, errNotBegun): // retried after RetryEvery
 		w.o.Logf("wal_erase_failed", "error", err.Error())
 	case errors.Is(err, errNotInPlace):

@@ -258,9 +258,32 @@ func TestEraseWaitsForRoomForItsJournal(t *testing.T) {
 		}
 		return walfs.Fault{}
 	}
-	r.finish(r.w.Erase(secrets))
+	e := r.w.Erase(secrets)
+	for r.w.Step() {
+	}
+	require.True(t, e.NeedsSpace())
+	r.finish(e)
 	require.Equal(t, 3, failures)
 	r.requireErased()
+}
+
+func TestHeldLogDoesNotGrow(t *testing.T) {
+	r := newEraseRig(t, inBlocks)
+	r.w.HoldGrowth(true)
+	before := r.mem.Used()
+	for !r.w.Full() {
+		r.append(1, 1, "filling")
+		require.Equal(t, before, r.mem.Used())
+	}
+	require.False(t, r.w.Exhausted())
+	for !r.w.Exhausted() {
+		r.append(1, 1, "filling")
+		require.Equal(t, before, r.mem.Used())
+	}
+	r.w.HoldGrowth(false)
+	r.clock = r.clock.Add(time.Second)
+	r.append(1, 1, "more")
+	require.False(t, r.w.Full())
 }
 
 // An erased entry must not be replayed as a command, nor must the entry that it had overwritten.

@@ -124,6 +124,10 @@ func (w *WAL) prepare() {
 	if w.pool.len() > 0 {
 		return
 	}
+	if w.growthHeld.Load() && !w.scrubbing() && !w.pool.urgent() {
+		w.pool.setNoSpace(true)
+		return
+	}
 	sp, err := w.makeSpare(w.o.SegmentBytes, true)
 	switch {
 	case err == nil:
@@ -367,9 +371,7 @@ const softSegments = 64
 
 // pressure collects the policy's input. pressed is false while there is no reason to act.
 func (w *WAL) pressure(active uint64) (p pressure, pressed bool) {
-	w.pool.mu.Lock()
-	noSpace := w.pool.noSpace && len(w.pool.free) == 0
-	w.pool.mu.Unlock()
+	noSpace := w.pool.starved()
 	w.tab.mu.Lock()
 	defer w.tab.mu.Unlock()
 	soft := w.softLimit()

@@ -102,6 +102,13 @@ func (p *pool) setNoSpace(v bool) (changed bool) {
 	return changed
 }
 
+// starved reports whether there is no spare for lack of space.
+func (p *pool) starved() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.noSpace && len(p.free) == 0
+}
+
 func (p *pool) urgent() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

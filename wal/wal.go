@@ -53,7 +53,8 @@ func (w *WAL) softLimit() int64 {
 type WAL struct {
 	o Options
 
-	softScale atomic.Int64 // see ScaleSoftLimit
+	softScale  atomic.Int64 // see ScaleSoftLimit
+	growthHeld atomic.Bool  // see HoldGrowth
 
 	q       queue
 	act     active // the writer's
@@ -145,6 +146,18 @@ func (w *WAL) Submit(b *Batch) { w.q.submit(b, w.o.Now) }
 // what room is left is for batches under way (up to SegmentBytes/2) and raft's own records. It clears by
 // itself.
 func (w *WAL) Full() bool { return w.full.Load() }
+
+// Exhausted reports that the log is full, and that only raft's own records should use the rest.
+func (w *WAL) Exhausted() bool {
+	return w.Full() && w.count.room.Load() < min(lastRoom, w.o.SegmentBytes/16)
+}
+
+// lastRoom is enough for several elections in every group.
+const lastRoom = 256 << 10
+
+// HoldGrowth makes the log act as on a full disk while held, so that space which was freed for a
+// purge is not turned into a segment. The log still grows for Scrub, or if the writer has to wait.
+func (w *WAL) HoldGrowth(held bool) { w.growthHeld.Store(held) }
 
 // Stalled returns how long the oldest batch that is not durable has waited. A disk that hangs shows here.
 func (w *WAL) Stalled() time.Duration { return w.q.stalled(w.o.Now) }
