@@ -17,7 +17,7 @@ export class ApiError extends Error {
    * @param {any} body
    */
   constructor(status, body) {
-    super(body?.message ?? `The server answered ${status}.`);
+    super(body?.message ?? `The server returned ${status}.`);
     this.status = status;
     this.body = body;
   }
@@ -41,7 +41,7 @@ export async function send(path, init = {}) {
     return await fetch(address(path), { ...init, headers, credentials: 'omit', cache: 'no-store' });
   } catch (error) {
     if (init.signal?.aborted) throw error;
-    throw new ApiError(0, { message: 'The server does not answer. It may be restarting.' });
+    throw new ApiError(0, { message: 'The server does not respond. It may be restarting.' });
   }
 }
 
@@ -66,7 +66,7 @@ export async function call(method, path, body, signal) {
   try {
     answer = text ? JSON.parse(text) : undefined;
   } catch {
-    answer = { message: `The answer is not JSON (status ${response.status}). Is there a proxy in between?` };
+    answer = { message: `The response is not JSON (status ${response.status}). Is there a proxy in between?` };
     if (response.ok) throw new ApiError(response.status, answer);
   }
   if (response.ok) return answer;

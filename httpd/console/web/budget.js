@@ -82,7 +82,7 @@ export class Budget extends HTMLElement {
     put(this.facts, window.stable
       ? [`The first ${window.stable === 1 ? 'message stays' : count(window.stable) + ' messages stay'} the same in the next requests. `,
         `With a prompt cache this input costs about ${Math.max(1, Math.round(window.price * 100))}% of its full price.`]
-      : 'No beginning is stable yet, so a prompt cache saves nothing.');
+      : 'No prefix is stable yet, so a prompt cache saves nothing.');
   }
 }
 customElements.define('fp-budget', Budget);

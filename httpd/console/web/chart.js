@@ -31,7 +31,7 @@ export class Chart extends HTMLElement {
     const known = this.values.filter(v => v !== undefined);
     const top = Math.max(0, ...known);
     put(this.value, value === undefined ? '–' : this.format(value));
-    put(this.peak, known.length ? `most ${this.format(top)}` : 'nothing yet');
+    put(this.peak, known.length ? `peak ${this.format(top)}` : 'no data yet');
     const first = points - this.values.length;
     const runs = [];
     let pen = 'M';

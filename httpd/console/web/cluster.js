@@ -37,13 +37,13 @@ export class Cluster extends HTMLElement {
     this.moves = el('section');
     this.where = el('h2', {}, 'This node');
     this.charts = [
-      { chart: new Chart('Messages a second', v => compact(v)), of: (/** @type {any} */ a, /** @type {any} */ b) => rate(a, b, 'fastpaca_messages_append_total') },
-      { chart: new Chart('Appends and reads, 99% within', time), of: (/** @type {any} */ a, /** @type {any} */ b) => quantile(a, b, appends, 0.99) },
-      { chart: new Chart('Disk sync, 99% within', time), of: (/** @type {any} */ a, /** @type {any} */ b) => quantile(a, b, 'fastpaca_wal_fsync_duration_seconds', 0.99) },
+      { chart: new Chart('Messages per second', v => compact(v)), of: (/** @type {any} */ a, /** @type {any} */ b) => rate(a, b, 'fastpaca_messages_append_total') },
+      { chart: new Chart('Request latency, p99', time), of: (/** @type {any} */ a, /** @type {any} */ b) => quantile(a, b, appends, 0.99) },
+      { chart: new Chart('Disk sync latency, p99', time), of: (/** @type {any} */ a, /** @type {any} */ b) => quantile(a, b, 'fastpaca_wal_fsync_duration_seconds', 0.99) },
       { chart: new Chart('Log and history on disk', bytes), of: (/** @type {any} */ _, /** @type {any} */ b) => (b.sums.get('fastpaca_wal_live_bytes') ?? 0) + (b.sums.get('fastpaca_history_bytes') ?? 0) },
     ];
     put(this, el('header', { class: 'title' }, el('h1', {}, 'Cluster')), this.summary, this.nodes, this.moves,
-      el('h2', {}, 'Leaders of the shards'), this.shards, this.where, el('div', { class: 'charts' }, this.charts.map(({ chart }) => chart)));
+      el('h2', {}, 'Shard leaders'), this.shards, this.where, el('div', { class: 'charts' }, this.charts.map(({ chart }) => chart)));
     this.read();
   }
 
@@ -74,10 +74,10 @@ export class Cluster extends HTMLElement {
     const { shards, nodes, moves = [] } = status;
     const headless = shards.count - shards.with_leader;
     const away = nodes.filter((/** @type {any} */ node) => stateOf(node) === 'away').length;
-    this.say(this.summary, headless ? `${some(headless, 'shard')} of ${shards.count} without a leader: their conversations take no writes now`
+    this.say(this.summary, headless ? `${some(headless, 'shard')} of ${shards.count} without a leader: their conversations reject writes`
       : away ? `All shards have a leader, but ${some(away, 'node')} cannot be reached`
         : !status.ready ? `All shards have a leader, but ${status.node} is not ready: ${status.reason}`
-          : `All well: each of the ${shards.count} shards has a leader`, headless ? 'bad' : away || !status.ready ? 'warn' : 'good');
+          : `Healthy: each of the ${shards.count} shards has a leader`, headless ? 'bad' : away || !status.ready ? 'warn' : 'good');
     this.drawNodes(nodes, shards.count);
     this.say(this.where, `This node: ${status.node}`);
     put(/** @type {Element} */ (this.moves), moves.length > 0 && [el('h2', {}, `${some(moves.length, 'shard')} moving`),
@@ -112,8 +112,8 @@ export class Cluster extends HTMLElement {
       const lag = node.lag ?? 0;
       return el('li', { class: state },
         el('h2', {}, el('span', { class: `dot node-${i % colours}`, 'aria-hidden': 'true' }), foreign(node.name)),
-        el('p', {}, el('span', { class: 'chip ' + state }, state), node.self && el('span', { class: 'chip' }, 'answers this page')),
-        state === 'removed' ? el('p', {}, 'It is empty: stop it. To join again it needs an empty data directory.') : el('dl', {}, [['Address', node.address], ['Leads', `${node.leading} of ${shards} shards`], ['Replicas', count(node.replicas)], ['Behind by', lag ? some(lag, 'entry').replace('entrys', 'entries') : 'nothing']]
+        el('p', {}, el('span', { class: 'chip ' + state }, state), node.self && el('span', { class: 'chip' }, 'serves this page')),
+        state === 'removed' ? el('p', {}, 'It is empty: stop it. To join again it needs an empty data directory.') : el('dl', {}, [['Address', node.address], ['Leads', `${node.leading} of ${shards} shards`], ['Replicas', count(node.replicas)], ['Lag', some(lag, 'entry').replace('entrys', 'entries')]]
           .map(([name, value]) => el('div', {}, el('dt', {}, name), el('dd', {}, foreign(value))))),
         nodes.length > 1 && state !== 'removed' && (state === 'draining'
           ? el('button', { 'data-node': node.name, onclick: () => this.change(node.name, 'undrain') }, 'Undrain')
@@ -139,8 +139,8 @@ export class Cluster extends HTMLElement {
 
   /** @param {string} name */
   drain(name) {
-    const dialog = openDialog('Drain a node', el('p', {}, 'All replicas and leaderships move away from ', foreign(name, 'strong'), '. Clients notice nothing.'),
-      el('p', {}, 'When it is empty, the cluster removes it. Until then you can take that back.'),
+    const dialog = openDialog('Drain a node', el('p', {}, 'All replicas and leaderships move away from ', foreign(name, 'strong'), '. Clients are not affected.'),
+      el('p', {}, 'When it is empty, the cluster removes it. Until then you can cancel the drain.'),
       el('button', { class: 'main', onclick: () => { dialog.close(); this.change(name, 'drain'); } }, 'Drain'));
   }
 
@@ -151,7 +151,7 @@ export class Cluster extends HTMLElement {
   async change(name, what) {
     try {
       await call('POST', `/v1/cluster/nodes/${encodeURIComponent(name)}/${what}`);
-      notice(what === 'drain' ? `${name} is draining.` : `${name} stays.`);
+      notice(what === 'drain' ? `${name} is draining.` : `The drain of ${name} is canceled.`);
       clearTimeout(this.timer);
       this.read();
     } catch (error) {

@@ -51,7 +51,7 @@ export class Conversation extends HTMLElement {
     } catch (error) {
       const missing = error instanceof ApiError && error.status === 404;
       put(this, el('div', { class: 'empty' }, el('h1', {}, missing ? 'No such conversation' : 'This conversation cannot be shown'),
-        el('p', {}, missing ? ['Nothing has the id ', foreign(this.id_), '.'] : /** @type {Error} */ (error).message),
+        el('p', {}, missing ? ['No conversation has the id ', foreign(this.id_), '.'] : /** @type {Error} */ (error).message),
         el('p', {}, el('a', { href: '#/' }, 'All conversations'))));
       return;
     }
@@ -250,7 +250,7 @@ export class Conversation extends HTMLElement {
       el('button', { tabindex: -1, class: 'open', onclick: () => showMessage(this.id_, seq, this.window, next => this.go(next)) },
         el('span', { class: 'meta' }, el('span', { class: 'seq' }, count(seq)), message && [el('b', { class: 'role ' + message.role }, foreign(message.role)),
           el('span', {}, `${compact(message.tokens)} tokens`), el('time', { datetime: message.at }, clock(message.at)),
-          place && el('span', {}, `in place of ${count(place)}`)]),
+          place && el('span', {}, `replaces ${count(place)}`)]),
         el('span', { class: 'text' }, message ? line(message) : '…'))),
     el('div', { role: 'cell', class: 'cell window' }, reason
       ? el('span', { class: 'chip ' + reason, title: reasons[reason].why }, reasons[reason].label)
@@ -267,14 +267,14 @@ export class Conversation extends HTMLElement {
     put(row, el('div', { role: 'cell', class: 'cell' },
       el('div', { class: 'meta' }, el('b', {}, draft.ended ? `Draft, ${draft.ended}` : 'Being written'), el('span', {}, `${count(draft.text.length)} characters`)),
       el('div', { class: 'text end' }, foreign(draft.text.slice(-280)))),
-    el('div', { role: 'cell', class: 'cell window' }, el('span', { class: 'dim' }, 'Not for the model before it is appended')));
+    el('div', { role: 'cell', class: 'cell window' }, el('span', { class: 'dim' }, 'Not in the window until it is appended')));
   }
 
   /** @param {'live' | 'paused' | 'waiting' | 'ended'} state */
   showState(state) {
     this.state.className = 'state ' + state;
     this.state.disabled = state === 'ended';
-    this.state.setAttribute('aria-label', { live: 'Live. Pause', paused: 'Paused. Go on', waiting: 'Connecting. Pause', ended: 'No more events' }[state]);
+    this.state.setAttribute('aria-label', { live: 'Live. Pause', paused: 'Paused. Resume', waiting: 'Connecting. Pause', ended: 'No more events' }[state]);
     put(this.state, states[state]);
   }
 
@@ -333,7 +333,7 @@ export class Conversation extends HTMLElement {
       if (this.isConnected) this.show();
     } catch (error) {
       const { body, message } = /** @type {ApiError} */ (error);
-      put(this.problem, body?.needed_tokens ? `The newest question and step alone need ${count(body.needed_tokens)} tokens. ` : message,
+      put(this.problem, body?.needed_tokens ? `The latest user message and tool step need ${count(body.needed_tokens)} tokens. ` : message,
         body?.needed_tokens && el('button', { class: 'link', onclick: () => this.budget.choose(body.needed_tokens) }, `Try ${count(body.needed_tokens)}`));
     }
   }

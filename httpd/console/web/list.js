@@ -132,7 +132,7 @@ export class List extends HTMLElement {
     if (turn !== this.turn) return;
     put(this.status, all ? `${some(all, 'conversation')}${cursor ? ', the most recently updated' : ''}` : matching ? ''
       : this.field.value ? 'Nothing matches. The search looks at words in messages and titles, the start of ids, and metadata.'
-        : ['No conversations yet. ', el('code', {}, 'curl -X PUT ' + new URL('v1/contexts/chat-1', document.baseURI.replace(/#.*/, '')).href), ' makes one.']);
+        : ['No conversations yet. ', el('code', {}, 'curl -X PUT ' + new URL('v1/contexts/chat-1', document.baseURI.replace(/#.*/, '')).href), ' creates one.']);
   }
 
   /** @param {any} context */

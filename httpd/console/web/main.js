@@ -40,21 +40,21 @@ function ask(message) {
   if (view.querySelector('form.key')) return;
   const field = el('input', { type: 'password', name: 'key', autocomplete: 'current-password', required: true, 'aria-describedby': 'key-help' });
   const problem = el('p', { class: 'error', role: 'alert' }, key.get() && message);
-  document.title = 'Key wanted · Fastpaca';
+  document.title = 'Authentication required · Fastpaca';
   put(view, el('form', {
     class: 'key',
     onsubmit: (/** @type {Event} */ event) => {
       event.preventDefault();
       const value = field.value.trim();
       if (!/^[\x21-\x7e]+$/.test(value)) {
-        put(problem, 'A key has letters, digits and signs of ASCII only, and no spaces.');
+        put(problem, 'A key consists of printable ASCII characters, without spaces.');
         return;
       }
       key.set(value);
       route();
     },
   }, /* for password managers */ el('input', { type: 'text', name: 'username', autocomplete: 'username', value: 'fastpaca', hidden: true }),
-  el('h1', {}, 'This server wants a key'), el('label', {}, 'API key, or a token for one conversation', field),
+  el('h1', {}, 'This server requires authentication'), el('label', {}, 'API key, or a token for one conversation', field),
   el('p', { class: 'dim', id: 'key-help' }, 'It stays in this tab and is gone when you close it.'), problem, el('button', { class: 'main' }, 'Open')));
   field.focus();
 }

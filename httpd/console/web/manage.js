@@ -78,16 +78,16 @@ function remove(context, done) {
   const path = contextPath(context.id);
   const deleted = context.status !== 'active';
   const again = el('input', { autocomplete: 'off', spellcheck: 'false', oninput: () => (purge.disabled = again.value !== context.id) });
-  const purge = el('button', { class: 'danger', disabled: true, onclick: () => attempt(dialog, () => call('POST', path + '/purge'), 'Purged.', () => (location.hash = '#/')) }, 'Purge for good');
+  const purge = el('button', { class: 'danger', disabled: true, onclick: () => attempt(dialog, () => call('POST', path + '/purge'), 'Purged.', () => (location.hash = '#/')) }, 'Purge permanently');
   /** @type {HTMLDialogElement} */
   const dialog = openDialog('Delete', el('p', {}, foreign(titleOf(context), 'strong')),
     deleted
-      ? [el('p', {}, 'It is deleted: it takes no messages, and stays readable.'),
+      ? [el('p', {}, 'It is deleted: it rejects new messages, and stays readable.'),
         el('button', { class: 'main', onclick: () => attempt(dialog, () => call('POST', path + '/restore'), 'Restored.', done) }, 'Restore')]
-      : [el('p', {}, 'It will take no more messages. It stays readable, and you can restore it.'),
+      : [el('p', {}, 'It will reject new messages. It stays readable, and you can restore it.'),
         el('button', { class: 'danger', onclick: () => attempt(dialog, () => call('DELETE', path), 'Deleted.', done) }, 'Delete')],
-    el('details', {}, el('summary', {}, 'Delete its text for good'),
-      el('p', {}, 'Purging removes all messages from every node. Nobody can take that back.'),
+    el('details', {}, el('summary', {}, 'Erase it permanently'),
+      el('p', {}, 'Purging removes all messages from every node. This cannot be undone.'),
       el('label', {}, 'Type its id to confirm: ', foreign(context.id, 'id'), again), purge),
     el('p', { class: 'error', role: 'alert' }));
 }

@@ -54,7 +54,7 @@ export class Transcript extends HTMLElement {
     } catch (error) {
       const missing = error instanceof ApiError && error.status === 404;
       put(this, el('div', { class: 'empty' }, el('h1', {}, missing ? 'No such conversation' : 'This conversation cannot be shown'),
-        el('p', {}, missing ? ['Nothing has the id ', foreign(this.id_), '.'] : /** @type {Error} */ (error).message),
+        el('p', {}, missing ? ['No conversation has the id ', foreign(this.id_), '.'] : /** @type {Error} */ (error).message),
         el('p', {}, el('a', { href: '#/' }, 'All conversations'))));
       return;
     }

@@ -9,9 +9,9 @@ import { preview } from './text.js';
 export const reasons = {
   budget: { label: 'over the budget', why: 'It is older than the messages that fit into the budget.' },
   policy: { label: 'cut by the policy', why: 'The policy of this conversation has cut it from the window.' },
-  summary: { label: 'in a summary', why: 'A summary or a compaction stands in its place.' },
+  summary: { label: 'in a summary', why: 'A summary or a compaction replaces it.' },
   edited: { label: 'replaced or removed', why: 'A newer message has replaced it, or it was removed.' },
-  incomplete: { label: 'incomplete', why: 'No model provider accepts it there: a tool call without its result, a result without its call, an answer before the first question, or an empty text.' },
+  incomplete: { label: 'incomplete', why: 'No model provider accepts it there: a tool call without its result, a result without its call, a reply before the first question, or an empty text.' },
 };
 
 /** @typedef {keyof typeof reasons} Reason */

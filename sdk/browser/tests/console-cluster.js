@@ -7,7 +7,7 @@ export default async ({ server, open }) => {
   await server.start({});
   const page = await open(server.url + '/#/cluster');
   page.setDefaultTimeout(busy);
-  await page.getByText('All well').waitFor();
+  await page.getByText('Healthy').waitFor();
   const node = page.getByRole('listitem').filter({ hasText: 'fastpaca-3' });
   await node.getByRole('button', { name: 'Drain' }).click();
   await page.getByRole('dialog').getByRole('button', { name: 'Drain' }).click();

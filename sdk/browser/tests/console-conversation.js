@@ -94,7 +94,7 @@ async function seesWriting(page, api) {
   await page.getByText('It is at your neighbour’s.').waitFor();
   await page.getByRole('button', { name: /Pause/ }).click();
   await api('chat-7311-x/messages', { messages: [{ role: 'user', content: 'Unseen while paused.' }] });
-  await page.getByRole('button', { name: /Go on/ }).click();
+  await page.getByRole('button', { name: /Resume/ }).click();
   await page.getByText('Unseen while paused.').first().waitFor();
 }
 
@@ -167,7 +167,7 @@ async function isAccessible(browser, server) {
   await page.goto(server.url);
   await page.evaluate(() => sessionStorage.setItem('fastpaca.key', 'secret'));
   for (const [view, text] of [['#/?q=chat-7311', '1 conversation'], ['#/c/chat-7311-x', 'over the budget'],
-    ['#/c/chat-7311-x?view=window', 'over the budget'], ['#/cluster', 'All well']]) {
+    ['#/c/chat-7311-x?view=window', 'over the budget'], ['#/cluster', 'Healthy']]) {
     for (const colorScheme of ['light', 'dark']) {
       await page.emulateMedia({ colorScheme });
       await page.goto(server.url + '/' + view);
