@@ -70,13 +70,13 @@ var ErrLost = errors.New("the archive has lost messages")
 
 // The kinds of errors. All of them are worth another try, some only after somebody has done something.
 var (
-	ErrUnavailable = errors.New("the archive cannot be reached")             // network, timeout, restart, 503
-	ErrDenied      = errors.New("the archive refuses us")                    // wrong password, no permission
-	ErrNotReady    = errors.New("the archive is not set up")                 // missing table, database or bucket; newer schema
-	ErrFull        = errors.New("the archive is full")                       // its disk, its quota
-	ErrConflict    = errors.New("the archive holds something else")          // another message under the same context and seq
-	ErrRefused     = errors.New("the archive refuses a row")                 // and will again: the table was changed
-	ErrDamaged     = errors.New("the archive gave back what cannot be ours") // failed checksum, undecodable
+	ErrUnavailable = errors.New("the archive cannot be reached")     // network, timeout, restart, 503
+	ErrDenied      = errors.New("the archive denies access")         // wrong password, no permission
+	ErrNotReady    = errors.New("the archive is not set up")         // missing table, database or bucket; newer schema
+	ErrFull        = errors.New("the archive is full")               // its disk, its quota
+	ErrConflict    = errors.New("the archive holds different data")  // another message under the same context and seq
+	ErrRefused     = errors.New("the archive rejects a row")         // and will again: the table was changed
+	ErrDamaged     = errors.New("the archive returned corrupt data") // failed checksum, undecodable
 )
 
 // Kind returns which of the kinds err wraps as a word for logs and labels: unavailable, denied, not_ready, full,

@@ -71,13 +71,13 @@ func (c *Claim) Wait(ctx context.Context) error {
 	case <-c.ours:
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("%w: whose it is could not be asked yet", ErrUnavailable)
+		return fmt.Errorf("%w: its owner could not be checked yet", ErrUnavailable)
 	}
 }
 
 // Foreign is the error of Store.Claim for a store of another cluster.
 func Foreign(owner, cluster string) error {
 	return fmt.Errorf("%w: it belongs to cluster %s, and this is cluster %s; give this one a database or a bucket prefix "+
-		"of its own, or, if it has taken the place of the other for good, set FASTPACA_ARCHIVE_FROM_CLUSTER=%s",
+		"of its own, or, if it permanently replaces the other, set FASTPACA_ARCHIVE_FROM_CLUSTER=%s",
 		ErrConflict, owner, cluster, owner)
 }

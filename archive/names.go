@@ -91,7 +91,7 @@ func (s sinceLive) Erase(ctx context.Context, name string, seqs []ring.Range) er
 // live returns an error while older nodes may write to the store.
 func (s sinceLive) live(id string) error {
 	if s.liveSince(state.Of([]byte(id))) == 0 {
-		return fmt.Errorf("%w for purges: it can be as soon as all nodes run a version that knows them", ErrNotReady)
+		return fmt.Errorf("%w for purges: finish the upgrade of all nodes first", ErrNotReady)
 	}
 	return nil
 }

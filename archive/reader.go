@@ -61,7 +61,7 @@ func (r *Reader) Append(dst []byte, id []byte, from, to uint64, maxBytes int) (_
 	case r.requests <- struct{}{}:
 		defer func() { <-r.requests }()
 	case <-ctx.Done():
-		return dst, next, fmt.Errorf("%w: %d reads are under way already", ErrUnavailable, readerParallel)
+		return dst, next, fmt.Errorf("%w: %d reads are already in flight", ErrUnavailable, readerParallel)
 	}
 	if r.claim != nil {
 		if err := r.claim.Wait(ctx); err != nil {

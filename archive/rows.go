@@ -15,7 +15,7 @@ type ConflictError struct {
 }
 
 func (e *ConflictError) Error() string {
-	return fmt.Sprintf("%v: context %q, seq %d: do two clusters share this archive, or was the cluster set up anew over "+
+	return fmt.Sprintf("%v: context %q, seq %d: do two clusters share this archive, or was the cluster recreated over "+
 		"an old one? Give each its own database or bucket prefix", ErrConflict, ContextID(e.Context), e.Seq)
 }
 

@@ -78,7 +78,7 @@ func (a *Archiver) WriteMetrics(w *ops.MetricsWriter) {
 		float64(max(s.pendingRows.Load(), 0))) // another leader may have been faster than this one
 	w.Gauge("fastpaca_archive_pending_contexts", "Contexts that have such messages.", float64(max(s.pendingContexts.Load(), 0)))
 	w.Gauge("fastpaca_archive_stuck_contexts",
-		"Contexts that the archive refuses; the log says why (archive_context_stuck).", float64(s.stuck.Load()))
+		"Contexts that the archive rejects; the log says why (archive_context_stuck).", float64(s.stuck.Load()))
 	w.Counter("fastpaca_archive_attempted_total", "Rows sent to the archive.", s.attempted.Load())
 	w.Counter("fastpaca_archive_inserted_total", "Rows that the archive did not have yet.", s.inserted.Load())
 	w.Counter("fastpaca_archive_trimmed_total", "Messages that left memory after they were archived.", a.cfg.Source.Trimmed())

@@ -107,7 +107,7 @@ func parseAddr(list string) (nodes []string, err error) {
 			return nil, fmt.Errorf("fastpaca: %q is not the address of a store, such as http://localhost:4000", addr)
 		}
 		if u.User != nil {
-			return nil, errors.New("fastpaca: the address of a store has no user and password; set Key in their place")
+			return nil, errors.New("fastpaca: the address of a store must not contain a user or password; set Key instead")
 		}
 		path := strings.TrimSuffix(strings.TrimRight(u.EscapedPath(), "/"), "/v1")
 		nodes = append(nodes, u.Scheme+"://"+u.Host+strings.TrimRight(path, "/"))

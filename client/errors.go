@@ -94,7 +94,7 @@ const (
 	errorBytes    = 1 << 20 // of an answer other than 2xx that are read
 	errorShown    = 200     // bytes of a proxy's answer that an error shows
 	retryAfterMax = 3600    // seconds
-	textOfProxy   = "%s answered %s: %q"
+	textOfProxy   = "%s returned %s: %q"
 )
 
 // readError makes an error of an answer other than 2xx.
@@ -145,9 +145,9 @@ type lostError struct {
 
 func (e *lostError) Error() string {
 	if e.cut {
-		return "fastpaca: the answer of " + e.node + " broke off: " + e.err.Error()
+		return "fastpaca: the response from " + e.node + " was interrupted: " + e.err.Error()
 	}
-	return "fastpaca: no answer from " + e.node + ": " + e.err.Error()
+	return "fastpaca: no response from " + e.node + ": " + e.err.Error()
 }
 
 func (e *lostError) Unwrap() error { return e.err }

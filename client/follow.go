@@ -121,7 +121,7 @@ func (c *Client) sendStream(ctx context.Context, node string, patience time.Dura
 	}
 	if media := resp.Header.Get("Content-Type"); !strings.HasPrefix(media, "text/event-stream") {
 		_ = resp.Body.Close()
-		return nil, &lostError{node: node, err: fmt.Errorf("it sent %q in place of events", media)}
+		return nil, &lostError{node: node, err: fmt.Errorf("it sent %q instead of events", media)}
 	}
 	return resp, nil
 }

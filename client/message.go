@@ -96,7 +96,7 @@ func (m Message) MarshalJSON() ([]byte, error) {
 	return m.JSON, nil
 }
 
-var errEmptyMessage = errors.New("fastpaca: a Message has no JSON; make one with client.User(text), or send a struct of your own in its place")
+var errEmptyMessage = errors.New("fastpaca: a Message has no JSON; make one with client.User(text), or send a struct of your own instead")
 
 // UnmarshalJSON keeps raw. It reads the members that the store wrote, and of the application's
 // those that have the usual type.
@@ -221,7 +221,7 @@ func list(messages any) ([]json.RawMessage, error) {
 	if text := bytes.TrimLeft(raw, " \t\r\n"); len(text) > 0 && text[0] == '[' {
 		var out []json.RawMessage
 		if err := json.Unmarshal(raw, &out); err != nil {
-			return nil, fmt.Errorf("fastpaca: the messages are no JSON: %w", err)
+			return nil, fmt.Errorf("fastpaca: the messages are not valid JSON: %w", err)
 		}
 		return out, nil
 	}

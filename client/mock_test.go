@@ -116,12 +116,12 @@ func TestOddAnswers(t *testing.T) {
 // TestRefusals: what another attempt cannot mend is returned at once, in words.
 func TestRefusals(t *testing.T) {
 	for text, a := range map[string]answer{
-		`fastpaca: invalid_json: add a brace`:                                   says(400, `{"error":"invalid_json","message":"add a brace"}`),
-		`fastpaca: no key`:                                                      says(401, `{"error":{"message":"no key","type":"x","param":null,"code":"c"}}`),
-		` answered 403 Forbidden: "<html>no"`:                                   says(403, "<html>no"),
-		` answered 500 Internal Server Error: ""`:                               says(500, ""),
-		`the answer to GET /v1/contexts/a is none of a store: "<html>Welcome!"`: says(200, "<html>Welcome!"),
-		`the answer to GET /v1/contexts/a is none of a store: ""`:               says(200, ""),
+		`fastpaca: invalid_json: add a brace`:                         says(400, `{"error":"invalid_json","message":"add a brace"}`),
+		`fastpaca: no key`:                                            says(401, `{"error":{"message":"no key","type":"x","param":null,"code":"c"}}`),
+		` returned 403 Forbidden: "<html>no"`:                         says(403, "<html>no"),
+		` returned 500 Internal Server Error: ""`:                     says(500, ""),
+		`unexpected response to GET /v1/contexts/a: "<html>Welcome!"`: says(200, "<html>Welcome!"),
+		`unexpected response to GET /v1/contexts/a: ""`:               says(200, ""),
 	} {
 		c, requests := mock(t, a)
 		_, err := c.Conversation("a").Info(t.Context())
@@ -208,7 +208,7 @@ func TestSilentNode(t *testing.T) {
 func TestTimeouts(t *testing.T) {
 	refused := says(503, `{"error":"unavailable","message":"no leader"}`)
 	for text, a := range map[string]answer{
-		"no answer from http": hangs(""),
+		"no response from http": hangs(""),
 		"fastpaca: ":          hangs(`{"seq":`),
 		"no leader":           refused,
 		"Bad Gateway":         says(502, ""),

@@ -86,7 +86,7 @@ func (c *Client) do(ctx context.Context, r *Request) (status int, answer []byte,
 		}
 		if len(answer) > answerMax {
 			return &Error{Status: resp.StatusCode,
-				Message: fmt.Sprintf("an answer of %s is larger than %d MiB; ask for a smaller page", node, answerMax>>20)}
+				Message: fmt.Sprintf("a response from %s is larger than %d MiB; request a smaller page", node, answerMax>>20)}
 		}
 		return nil
 	})

@@ -35,7 +35,7 @@ func (c *Client) call(ctx context.Context, r Request, out any, fields ...string)
 }
 
 func unexpectedResponse(r *Request, body []byte, cause error) error {
-	return fmt.Errorf("fastpaca: the answer to %s %s is none of a store: %.200q: %w", r.method(), r.Path, body, cause)
+	return fmt.Errorf("fastpaca: unexpected response to %s %s: %.200q: %w", r.method(), r.Path, body, cause)
 }
 
 // hasField reports whether body is a JSON object with one of these fields at its top level.

@@ -60,7 +60,7 @@ func (c *Client) retry(ctx context.Context, attempt func(node string, patience t
 			wait = max(wait, refused.RetryAfter)
 		}
 		if until, ok := ctx.Deadline(); ok && time.Until(until) < wait {
-			return fmt.Errorf("%w (%w, with all retries)", err, context.DeadlineExceeded)
+			return fmt.Errorf("%w (%w, after all retries)", err, context.DeadlineExceeded)
 		}
 		select {
 		case <-time.After(wait):
@@ -85,7 +85,7 @@ func (c *Client) patience(ctx context.Context, others int) time.Duration {
 // one.
 func ended(ctx context.Context, last error) error {
 	if last == nil {
-		return fmt.Errorf("fastpaca: the call was ended: %w", ctx.Err())
+		return fmt.Errorf("fastpaca: the call was canceled: %w", ctx.Err())
 	}
 	if errors.Is(last, ctx.Err()) {
 		return last

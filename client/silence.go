@@ -9,7 +9,7 @@ import (
 )
 
 // errSilent is the cause of the end of a request whose node was silent for too long.
-var errSilent = errors.New("it does not answer")
+var errSilent = errors.New("it does not respond")
 
 // silence ends a request whose node is silent: while it should take the connection, and again from
 // the request's last byte to the answer's first. In between the request may take its time, since a

@@ -36,6 +36,6 @@ func (n *Node) checkCopy(m *member) error {
 		return nil
 	}
 	return fmt.Errorf("data directory %s is one of two copies: node %q runs on the other one, at %s. "+
-		"Stop the wrong one of the two. To make another node of it, empty its directory and give it a name of its own (FASTPACA_NODE_NAME)",
+		"Stop the wrong one of the two. To use it as another node, empty its directory and give it a name of its own (FASTPACA_NODE_NAME)",
 		n.opt.Dir.Path, n.self.Name, own.Addr)
 }

@@ -173,7 +173,7 @@ func (n *Node) startOrDie(contacts []place.Node) {
 func (n *Node) exchange(h peer.Hello, req []byte) []byte {
 	a, err := found.DecodeAsk(req)
 	if err == nil && (a.From.Name != h.Name || a.From.Incarnation != h.Incarnation) {
-		err = errors.New("the exchange is not of the node that shook hands")
+		err = errors.New("the exchange does not come from the node of the handshake")
 	}
 	var r found.Reply
 	if err == nil {
@@ -188,7 +188,7 @@ func (n *Node) exchange(h peer.Hello, req []byte) []byte {
 	m := n.member.Load()
 	switch {
 	case m == nil && a.Join:
-		r.Refused = "this node starts: ask again"
+		r.Refused = "this node is starting: retry"
 	case m == nil:
 	case a.Join:
 		r.Welcome, r.Refused = n.admit(a.From)

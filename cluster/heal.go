@@ -47,7 +47,7 @@ func (n *Node) fetchMessages(m *member, id []byte, from, to uint64, most int) (m
 		case cerr != nil:
 			err = cerr
 		case len(answer) < messagesAnswer || binary.LittleEndian.Uint64(answer) <= from:
-			err = fmt.Errorf("node %d has not got message %d of context %q", peer, from, id)
+			err = fmt.Errorf("node %d does not have message %d of context %q", peer, from, id)
 		default:
 			return answer[messagesAnswer:], binary.LittleEndian.Uint64(answer), nil
 		}

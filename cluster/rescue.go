@@ -63,7 +63,7 @@ type Survey struct {
 func Look(dir *found.Directory, opt shard.Options) (*Survey, error) {
 	id := dir.Identity
 	if id.Version != found.IdentityVersion || id.ClusterID == "" {
-		return nil, fmt.Errorf("data directory %s is not one of a cluster of several nodes: there is nothing to rescue", dir.Path)
+		return nil, fmt.Errorf("data directory %s does not belong to a multi-node cluster: there is nothing to rescue", dir.Path)
 	}
 	m := newMachine(id.Genesis, func() {})
 	opt.Dir, opt.ID, opt.Placement, opt.Genesis = dir.Path, id.RaftID, m, firstConf(&id)

@@ -14,7 +14,7 @@ import (
 
 var (
 	// ErrOlder: some node does not know this yet, or its operator wants to be able to go back.
-	ErrOlder = errors.New("not all nodes of the cluster know this yet")
+	ErrOlder = errors.New("not all nodes of the cluster support this yet")
 	// ErrRevokedFull: place.MaxRevoked tokens are revoked, and have not ended.
 	ErrRevokedFull = errors.New(place.RevokedFull.String())
 )

@@ -18,8 +18,8 @@ func (s *Server) admit(ctx *fasthttp.RequestCtx, w *work, size int) bool {
 		return false
 	}
 	if !s.answers.Take(size) {
-		writeError(ctx, errOverloaded, "this node holds as many large answers as it takes, until their clients have read them; "+
-			"retry after a pause, or ask for fewer messages at a time")
+		writeError(ctx, errOverloaded, "this node is buffering too many large responses that clients have not read yet; "+
+			"retry with backoff, or request fewer messages at a time")
 		return false
 	}
 	w.admitted += size

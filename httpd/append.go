@@ -36,7 +36,7 @@ const maxIdempotencyKey = 255
 // validKey says whether an Idempotency-Key may be used.
 func validKey(key []byte) bool { return len(key) > 0 && len(key) <= maxIdempotencyKey }
 
-const badKey = "the header Idempotency-Key must be 1 to 255 bytes long; leave it out to send without"
+const badKey = "the header Idempotency-Key must be 1 to 255 bytes long, or omitted"
 
 // serveAppend answers POST /v1/contexts/{id}/messages.
 func (s *Server) serveAppend(ctx *fasthttp.RequestCtx, w *work) {

@@ -118,7 +118,7 @@ func TestBadBodies(t *testing.T) {
 	one(`{"role":"u","parts":[{"type":"text"}],"metadata":[]}`, `.metadata" must be an object`)
 	one(`{"role":"u","parts":[{"type":"text"}],"metadata":null}`, `.metadata" must be an object`)
 	for _, v := range []string{"-1", "1.0", "1e3", "1.5", `"5"`, "null", "2147483648", strings.Repeat("9", 400), "1e400"} {
-		one(`{"role":"u","parts":[{"type":"text"}],"token_count":`+v+`}`, `.token_count" must be a plain integer from 0 to 2147483647`)
+		one(`{"role":"u","parts":[{"type":"text"}],"token_count":`+v+`}`, `.token_count" must be an integer from 0 to 2147483647`)
 	}
 	twice := func(message, field string) {
 		t.Helper()
@@ -135,7 +135,7 @@ func TestBadBodies(t *testing.T) {
 	// Configuration.
 	put := func(body, code, message string) { t.Helper(); f("PUT", "", body, code, message) }
 	for _, v := range []string{"0", "-1", "1.0", "1e3", `"8000"`, "null", "9007199254740992", strings.Repeat("9", 400)} {
-		put(`{"token_budget":`+v+`}`, "invalid_context_config", `"token_budget" must be a plain integer`)
+		put(`{"token_budget":`+v+`}`, "invalid_context_config", `"token_budget" must be an integer`)
 	}
 	for _, v := range []string{"0", "-0.5", "1.0000000000000000000000000000000000000000001", "2", `"0.7"`, "null", "0e5", "1e1", "1e-10", "1e400", "1e-400", "0." + strings.Repeat("0", 1000) + "1"} {
 		put(`{"trigger_ratio":`+v+`}`, "invalid_context_config", `"trigger_ratio" must be a number above 0 and at most 1`)

@@ -22,7 +22,7 @@ var nodeItself = access.Principal{Role: access.Admin, Name: "(node)"}
 // apiKeyName is the name of Config.APIKey. No named key can have it.
 const apiKeyName = "(api-key)"
 
-const unauthorizedMessage = "this node wants an API key; send the header Authorization: Bearer <key>"
+const unauthorizedMessage = "authentication is required; send the header Authorization: Bearer <key>"
 
 var (
 	headerProtocol = []byte("Sec-WebSocket-Protocol")
@@ -47,7 +47,7 @@ func (s *Server) enter(ctx *fasthttp.RequestCtx, w *work) bool {
 	switch {
 	case w.local:
 		if s.expired(&w.who) {
-			e, message = errUnauthorized, "the token has ended, or the key was withdrawn"
+			e, message = errUnauthorized, "the token has expired, or the key was revoked"
 		}
 	case s.refusesPage(ctx, w):
 		return false
@@ -189,14 +189,14 @@ func allows(ctx *fasthttp.RequestCtx, w *work) bool {
 	case who.Grant != nil:
 		_, query := target(ctx)
 		if imports, _ := flagIn(query, "import"); op.scopes == 0 || imports {
-			problem = "a token does not allow this call; it takes the API key"
+			problem = "this endpoint requires an API key, not a token"
 		} else if who.Grant.Scopes&op.scopes == 0 {
 			problem = "the token lacks the scope " + op.scopes.Names()[0]
 		}
 	case who.Role < role:
-		problem = "this call needs a key with the role " + role.String()
+		problem = "this endpoint requires a key with the role " + role.String()
 	case who.Prefix != "" && !op.anyPrefix && !op.namesContext() && (op.feature == nil || role == access.Admin):
-		problem = "this call is about the whole store, and needs a key without a prefix"
+		problem = "this endpoint affects the whole store and requires a key without a prefix"
 	}
 	if problem != "" {
 		writeError(ctx, errForbidden, problem)

@@ -202,10 +202,10 @@ func TestTokensAreRefused(t *testing.T) {
 	require.Equal(t, forged.do("GET", "/v1/contexts/c", ""), forged.do("GET", "/v1/contexts/none", ""))
 	forged.refused(401, "unauthorized", "POST", "/v1/contexts/c/messages", strings.Repeat("x", 200<<10))
 	clock.advance(time.Minute)
-	require.Contains(t, page.refused(401, "unauthorized", "GET", "/v1/contexts/c", "").message(), "ended")
+	require.Contains(t, page.refused(401, "unauthorized", "GET", "/v1/contexts/c", "").message(), "expired")
 	require.Equal(t, page.do("GET", "/v1/contexts/c", ""), page.do("GET", "/v1/contexts/none", ""))
-	saysWhy(t, page, "ended")
-	saysWhy(t, g.with("a wrong key"), "neither the API key nor a token")
+	saysWhy(t, page, "expired")
+	saysWhy(t, g.with("a wrong key"), "neither an API key nor a token")
 
 	page = g.with(g.token(`{"contexts":["c"]}`))
 	back := g.with("key")

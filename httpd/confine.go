@@ -71,7 +71,7 @@ func (s *Server) confineList(ctx *fasthttp.RequestCtx, w *work) bool {
 	}
 	if w.untrusted() {
 		if f.Status == state.TombstonedOnly {
-			writeError(ctx, errForbidden, "a list of deleted contexts needs the scope read")
+			writeError(ctx, errForbidden, "listing deleted contexts requires the scope read")
 			return false
 		}
 		setQuery(ctx, "status", statuses[state.ActiveOnly])
@@ -103,12 +103,12 @@ func filtersOwn(ctx *fasthttp.RequestCtx, w *work, asked []state.Pair) bool {
 	}
 	for _, p := range g.Pairs {
 		if !slices.ContainsFunc(asked, func(q state.Pair) bool { return string(q.Name) == p.Name && string(q.Value) == p.Value }) {
-			writeError(ctx, errForbidden, "the token lists contexts with its own metadata only; add the parameter metadata["+p.Name+"]="+p.Value)
+			writeError(ctx, errForbidden, "the token can list only contexts that match its metadata; add the parameter metadata["+p.Name+"]="+p.Value)
 			return false
 		}
 	}
 	if len(g.Pairs) == 0 {
-		writeError(ctx, errForbidden, "the token is for single contexts, and cannot list any")
+		writeError(ctx, errForbidden, "the token is limited to specific context ids and cannot list contexts")
 	}
 	return len(g.Pairs) > 0
 }

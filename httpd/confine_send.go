@@ -90,7 +90,7 @@ func (s *Server) checkSentIDs(ctx *fasthttp.RequestCtx, w *work, ids []string) b
 			s.writeClientError(ctx, w, err)
 			return false
 		case !jsonscan.Equal(untrusted.Field(found.Message, "role"), "user"):
-			writeError(ctx, errForbidden, "a message that is not a user's has one of these ids; send the message with a new id")
+			writeError(ctx, errForbidden, "one of these ids belongs to a message that is not a user message; use a new id")
 			return false
 		}
 	}

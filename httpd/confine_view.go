@@ -74,7 +74,7 @@ func (s *Server) viewMessage(ctx *fasthttp.RequestCtx, w *work) {
 }
 
 func writeHiddenMessage(ctx *fasthttp.RequestCtx) {
-	writeError(ctx, errMessageNotFound, "the live view has no such message; GET .../messages?view=live lists those that are there")
+	writeError(ctx, errMessageNotFound, "the live view has no such message; GET .../messages?view=live lists the current messages")
 }
 
 // visibility returns a function that reports whether a message of the log is visible now. If it

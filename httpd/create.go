@@ -90,7 +90,7 @@ func (s *Server) createFor(ctx *fasthttp.RequestCtx, w *work, b *body.Edit, text
 		writeNoMessage(ctx, string(b.From), 0)
 		return false
 	case b.FromSeq > 1:
-		writeSeqBeyondEnd(ctx, "from_seq", b.FromSeq, &state.Result{}, "name a message that is there")
+		writeSeqBeyondEnd(ctx, "from_seq", b.FromSeq, &state.Result{}, "specify an existing message")
 		return false
 	}
 	settings := w.parser.Settings(utf.CutMark(text))

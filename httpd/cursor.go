@@ -60,7 +60,7 @@ func queryCursor(ctx *fasthttp.RequestCtx) (c listCursor, ok bool) {
 		return c, true
 	}
 	if n > 1 || !c.parse(value) {
-		writeError(ctx, errInvalidQuery, `parameter "cursor" must be the "next_cursor" of an earlier page, given once; leave it out to begin at the beginning`)
+		writeError(ctx, errInvalidQuery, `parameter "cursor" must be the "next_cursor" of an earlier page, given once; omit it for the first page`)
 		return c, false
 	}
 	return c, true

@@ -116,7 +116,7 @@ func (s *Server) serveWriteDraft(ctx *fasthttp.RequestCtx, w *work) {
 	now, hash := time.Now(), draft.HashKey(key)
 	if _, saved := c.Keyed(hash); saved {
 		b.Settle(stream.KeyedIn(c), now)
-		writeError(ctx, errDraftEnded, "the message with this key is there, and the draft has ended; use a new key for another answer")
+		writeError(ctx, errDraftEnded, "the draft is finished: the message with this key was appended; use a new key for another reply")
 		return
 	}
 	if slices.Contains(w.view.Ext.Stops, hash) {
@@ -141,19 +141,19 @@ func writeDraftAnswer(ctx *fasthttp.RequestCtx, sent, offset uint64, code draft.
 		endBody(ctx, append(strconv.AppendUint(dst, offset, 10), '}'))
 	case draft.Differs:
 		at := strconv.FormatUint(offset, 10)
-		dst := beginError(ctx, errConflict, "the draft ends at offset "+at+", not at "+strconv.FormatUint(sent, 10)+
-			"; go on from there, with the text from byte "+at+" on, or chunk "+at)
+		dst := beginError(ctx, errConflict, "offset mismatch: the draft ends at offset "+at+", not at "+strconv.FormatUint(sent, 10)+
+			"; resend the text from byte "+at+", or from chunk "+at)
 		endBody(ctx, append(append(append(dst, `,"offset":`...), at...), '}'))
 	case draft.IsOver:
-		writeError(ctx, errDraftEnded, "the draft was stopped; end the answer, and append what there is of it with this key as Idempotency-Key")
+		writeError(ctx, errDraftEnded, "the draft was stopped; stop generating, and append the partial reply with this key as Idempotency-Key")
 	case draft.OtherKind:
-		writeError(ctx, errInvalidDraft, "a draft holds either text or chunks; go on with the kind that it began with")
+		writeError(ctx, errInvalidDraft, "a draft holds either text or chunks; continue with the kind that it started with")
 	case draft.TooLong:
 		writeError(ctx, errPayloadTooLarge, "the draft would have more than "+strconv.Itoa(draft.BytesMax>>20)+" MiB; append the message")
 	case draft.TooMany:
-		writeError(ctx, errTooManyDrafts, "this context has "+strconv.Itoa(draft.ContextMax)+" open drafts, as many as it may have; append their messages, or stop some")
+		writeError(ctx, errTooManyDrafts, "this context has "+strconv.Itoa(draft.ContextMax)+" open drafts, which is the maximum; append their messages, or stop some")
 	case draft.Full:
-		writeError(ctx, errOverloaded, "the drafts on this node take as much memory as they may; append without a draft, or retry later")
+		writeError(ctx, errOverloaded, "the drafts on this node have reached their memory limit; append without a draft, or retry later")
 	}
 }
 

@@ -29,7 +29,7 @@ func (s *Server) decide(ctx *fasthttp.RequestCtx, w *work, state string, do func
 			writeError(ctx, errNodeNotFound, noSuchNode)
 			return
 		}
-		writeError(ctx, errDrainRefused, "this node is alone: there is no other that could take its shards; add nodes first")
+		writeError(ctx, errDrainRefused, "this is the only node, so no other can take over its shards; add nodes first")
 		return
 	}
 	name := string(w.id)
@@ -41,7 +41,7 @@ func (s *Server) decide(ctx *fasthttp.RequestCtx, w *work, state string, do func
 	case errors.Is(err, cluster.ErrNoSuchNode):
 		writeError(ctx, errNodeNotFound, noSuchNode)
 	case errors.Is(err, cluster.ErrUnavailable):
-		writeError(ctx, errUnavailable, "no quorum could decide on this now; it may still be decided: look at GET /v1/cluster, and retry shortly")
+		writeError(ctx, errUnavailable, "no quorum confirmed the change in time, but it may still take effect; check GET /v1/cluster, and retry shortly")
 	default:
 		writeError(ctx, errDrainRefused, err.Error())
 	}

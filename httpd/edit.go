@@ -96,7 +96,7 @@ func (s *Server) edit(ctx *fasthttp.RequestCtx, w *work, key, text []byte, plan 
 		return nil, nil
 	}
 	if ctx.Response.StatusCode() == fasthttp.StatusOK && !w.notLeader {
-		writeError(ctx, errOverloaded, "others edit this context all the time and nothing was written; retry after a pause")
+		writeError(ctx, errOverloaded, "too many concurrent edits of this context and nothing was written; retry with backoff")
 	}
 	shard.ReleaseRequest(r)
 	return nil, nil
@@ -104,7 +104,7 @@ func (s *Server) edit(ctx *fasthttp.RequestCtx, w *work, key, text []byte, plan 
 
 func writeTooManyEdits(ctx *fasthttp.RequestCtx) {
 	writeError(ctx, errTooManyEdits, "the history of this context has "+strconv.Itoa(state.EditsMax)+
-		" edits, as many as it may have, and nothing was written; rewrite it from an earlier message on, or go on in a new context")
+		" edits, which is the maximum, and nothing was written; rewrite it from an earlier message, or continue in a new context")
 }
 
 // command appends the command for e.change and the messages in e.sent.

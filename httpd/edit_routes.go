@@ -42,7 +42,7 @@ func (s *Server) editBody(ctx *fasthttp.RequestCtx, w *work) (text, key []byte, 
 func guardInPlace(ctx *fasthttp.RequestCtx, w *work, text []byte) bool {
 	if string(ctx.Method()) == fasthttp.MethodDelete {
 		if w.parser.HasVersionGuard(text) {
-			writeError(ctx, errInvalidQuery, `a DELETE takes the parameter "if_version", not a field in the body`)
+			writeError(ctx, errInvalidQuery, `a DELETE accepts "if_version" as a query parameter, not in the body`)
 			return false
 		}
 		return true
@@ -50,7 +50,7 @@ func guardInPlace(ctx *fasthttp.RequestCtx, w *work, text []byte) bool {
 	_, query := target(ctx)
 	var buf [64]byte
 	if _, n := parameter(&buf, query, "if_version"); n > 0 {
-		writeError(ctx, errInvalidQuery, `this request takes a field "if_version" in the body, not a parameter`)
+		writeError(ctx, errInvalidQuery, `this request accepts "if_version" in the body, not as a query parameter`)
 		return false
 	}
 	return true
@@ -226,7 +226,7 @@ func (e *editing) rewrite(b *body.Edit) (ok bool) {
 		}
 	}
 	if seq > v.Last+1 {
-		writeSeqBeyondEnd(e.ctx, "from_seq", seq, &state.Result{Version: v.Version, LastSeq: v.Last}, "name a message that is there")
+		writeSeqBeyondEnd(e.ctx, "from_seq", seq, &state.Result{Version: v.Version, LastSeq: v.Last}, "specify an existing message")
 		return false
 	}
 	if place, live := v.Ext.Edits.Place(seq); live {
@@ -247,7 +247,7 @@ func (s *Server) serveDeleteMessage(ctx *fasthttp.RequestCtx, w *work) {
 
 // serveDeleteSeq answers DELETE /v1/contexts/{id}/messages?seq=.
 func (s *Server) serveDeleteSeq(ctx *fasthttp.RequestCtx, w *work) {
-	if seq, ok := seqGiven(ctx, "which message goes; DELETE /v1/contexts/{id} deletes the context"); ok {
+	if seq, ok := seqGiven(ctx, "which message to remove; DELETE /v1/contexts/{id} deletes the context"); ok {
 		s.deleteMessage(ctx, w, "", seq)
 	}
 }
@@ -256,7 +256,7 @@ func (s *Server) serveDeleteSeq(ctx *fasthttp.RequestCtx, w *work) {
 func seqGiven(ctx *fasthttp.RequestCtx, missing string) (seq uint64, ok bool) {
 	n, given, ok := queryOptional(ctx, "seq", 1, body.MaxInteger)
 	if ok && !given {
-		writeError(ctx, errInvalidQuery, `parameter "seq" must say `+missing)
+		writeError(ctx, errInvalidQuery, `parameter "seq" must specify `+missing)
 	}
 	return uint64(n), ok && given
 }
@@ -306,5 +306,5 @@ func writeNoMessage(ctx *fasthttp.RequestCtx, id string, seq uint64) {
 		name = "seq " + strconv.FormatUint(seq, 10)
 	}
 	writeError(ctx, errMessageNotFound, "the history has no message with "+name+
-		", or it was removed; GET .../messages?view=live lists those that are there")
+		", or it was removed; GET .../messages?view=live lists the current messages")
 }

@@ -212,7 +212,7 @@ func TestEditsRefuse(t *testing.T) {
 		status             int
 		says               string
 	}{
-		{"PUT", "/messages/m1", `{"message":{"id":"m2","role":"user","content":"x"}}`, 400, `is \"m2\" and the path says \"m1\"`},
+		{"PUT", "/messages/m1", `{"message":{"id":"m2","role":"user","content":"x"}}`, 400, `is \"m2\" but the path has \"m1\"`},
 		{"PUT", "/messages/m1", `{"message":{"id":7,"role":"user","content":"x"}}`, 400, `must be a string`},
 		{"PUT", "/messages/m1", `{"role":"user","content":"x"}`, 400, `must have a field \"message\"`},
 		{"PUT", "/messages/m1", `{"message":{"role":"user","content":"x"},"if_version":9}`, 409, `if_version is 9`},
@@ -228,16 +228,16 @@ func TestEditsRefuse(t *testing.T) {
 		{"POST", "/rewrite", `{"from_seq":9}`, 409, `newest message has seq 1`},
 		{"POST", "/rewrite", `{"from_seq":1,"if_version":7}`, 409, `if_version is 7`},
 		{"DELETE", "/messages", ``, 400, `DELETE /v1/contexts/{id}`},
-		{"DELETE", "/messages?seq=1", `{"if_version":9}`, 400, `the parameter \"if_version\"`},
-		{"DELETE", "/messages/m1", `{"if_version":9}`, 400, `the parameter \"if_version\"`},
+		{"DELETE", "/messages?seq=1", `{"if_version":9}`, 400, `\"if_version\" as a query parameter`},
+		{"DELETE", "/messages/m1", `{"if_version":9}`, 400, `\"if_version\" as a query parameter`},
 		{"DELETE", "/messages/m1", `{}`, 404, `message_not_found`},
-		{"PUT", "/messages/m1?if_version=9", `{"message":{"role":"user","content":"x"}}`, 400, `a field \"if_version\"`},
-		{"POST", "/messages/upsert?if_version=9", `{"messages":[` + msg("a", "user", "x") + `]}`, 400, `a field \"if_version\"`},
-		{"POST", "/rewrite?if_version=9", `{"from_seq":1}`, 400, `a field \"if_version\"`},
+		{"PUT", "/messages/m1?if_version=9", `{"message":{"role":"user","content":"x"}}`, 400, `\"if_version\" in the body`},
+		{"POST", "/messages/upsert?if_version=9", `{"messages":[` + msg("a", "user", "x") + `]}`, 400, `\"if_version\" in the body`},
+		{"POST", "/rewrite?if_version=9", `{"from_seq":1}`, 400, `\"if_version\" in the body`},
 		{"DELETE", "/messages?seq=2", ``, 404, `seq 2`},
 		{"GET", "/messages?seq=2", ``, 404, `seq 2`},
 		{"GET", "/messages?view=all", ``, 400, `must be live`},
-		{"GET", "/messages?view=live&seq=1", ``, 400, `exclude`},
+		{"GET", "/messages?view=live&seq=1", ``, 400, `mutually exclusive`},
 	} {
 		require.Contains(t, c.do(r.method, c.base+r.path, r.body).want(t, r.status), r.says, r.path+r.body)
 	}

@@ -60,7 +60,7 @@ func (s *Server) receipt(ctx *fasthttp.RequestCtx, w *work, status int) {
 		w.notLeader = true
 		return
 	case state.CodeNotFound:
-		writeError(ctx, errContextNotFound, "no context with this id was purged lately")
+		writeError(ctx, errContextNotFound, "no context with this id was purged recently")
 		return
 	default:
 		w.notLeader = w.forwarded && code == state.CodeShuttingDown

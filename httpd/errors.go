@@ -76,20 +76,20 @@ var outcomes = map[state.Code]struct {
 	message string
 }{
 	state.CodeNotFound:     {errContextNotFound, "no context has this id; create it with PUT /v1/contexts/{id}"},
-	state.CodeTombstoned:   {errContextTombstoned, "the context was deleted and takes no writes; its history stays readable, and POST /v1/contexts/{id}/restore takes the deletion back"},
+	state.CodeTombstoned:   {errContextTombstoned, "the context was deleted and rejects writes; its history stays readable, and POST /v1/contexts/{id}/restore restores it"},
 	state.CodeKeyReused:    {errKeyReused, "this Idempotency-Key was used on this context with a different body; use a new key for a new request"},
 	state.CodeTimeout:      {errRaftTimeout, "the write was not confirmed in time and may still take effect; read the context, or retry with the same Idempotency-Key"},
 	state.CodeUnavailable:  {errUnavailable, "the shard of this context has no leader now and nothing was written; retry shortly"},
 	state.CodeNotLeader:    {errUnavailable, "the shard of this context is led by another node and nothing was written; retry shortly"},
-	state.CodeStorageFull:  {errStorageFull, "the node has no room left, on its disk or within its memory limit, and nothing was written; reads still work, retry when there is room"},
-	state.CodeOverloaded:   {errOverloaded, "too many requests wait on this node and nothing was written; retry after a pause"},
-	state.CodeTooLarge:     {errPayloadTooLarge, "the request is larger than one log entry may be and nothing was written; send fewer messages at a time"},
-	state.CodeMetadataFull: {errInvalidMetadata, "the metadata of this context would grow beyond 1 MiB and nothing was written; remove members by setting them to null"},
+	state.CodeStorageFull:  {errStorageFull, "the node's disk or memory is full and nothing was written; reads still work, retry when space is available"},
+	state.CodeOverloaded:   {errOverloaded, "too many requests are queued on this node and nothing was written; retry with backoff"},
+	state.CodeTooLarge:     {errPayloadTooLarge, "the request exceeds the maximum size of a log entry and nothing was written; send fewer messages at a time"},
+	state.CodeMetadataFull: {errInvalidMetadata, "the metadata of this context would grow beyond 1 MiB and nothing was written; remove fields by setting them to null"},
 	state.CodeArchived:     {errPurgeRefused, archivedMessage},
 	state.CodeShuttingDown: {errUnavailable, "the node is shutting down and nothing was written; retry on another node"},
 }
 
-const archivedMessage = "it has messages in an archive that this server is not configured for, and nothing was done; configure it, or hide the context with DELETE"
+const archivedMessage = "the context has messages in an archive that this server is not configured for, and nothing was done; configure it, or soft-delete the context with DELETE"
 
 // bodyErrors has the error for each kind of body.Error.
 var bodyErrors = [...]*apiError{
@@ -118,7 +118,7 @@ func writeConflict(ctx *fasthttp.RequestCtx, member string, guard, current uint6
 	dst = strconv.AppendUint(append(dst, ` is `...), guard, 10)
 	dst = append(append(dst, ` but the context has `...), member...)
 	dst = strconv.AppendUint(append(dst, ' '), current, 10)
-	dst = append(append(dst, `; read the context again and decide anew","`...), member...)
+	dst = append(append(dst, `; reload the context and retry","`...), member...)
 	dst = append(dst, `":`...)
 	dst = strconv.AppendUint(dst, current, 10)
 	endBody(ctx, append(dst, '}'))

@@ -99,7 +99,7 @@ func (s *Server) explain(ctx *fasthttp.RequestCtx, err error) (*apiError, string
 			return e, message
 		}
 		if h := &ctx.Request.Header; h.ContentLength() > retainBody && h.ContentLength() <= s.maxBody(h) {
-			return errRateLimited, "this caller was over its limits a moment ago and nothing was done; retry"
+			return errRateLimited, "this caller exceeded its rate limit and nothing was done; retry"
 		}
 		return errPayloadTooLarge, s.tooLargeMessage()
 	case errors.As(err, &small):

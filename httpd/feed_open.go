@@ -86,10 +86,10 @@ func feedFilter(ctx *fasthttp.RequestCtx, f *state.Filter) (problem string) {
 			}
 		case !isPair:
 			if looksLikeFilter(name) {
-				return strconv.Quote(name) + " is no filter of feeds; there are metadata[NAME] and needs_compaction, and cursor"
+				return strconv.Quote(name) + " is an unknown filter; supported: metadata[NAME], needs_compaction and cursor"
 			}
 		case len(f.Pairs) == listPairs:
-			return "a feed can ask for " + strconv.Itoa(listPairs) + " pairs of metadata at most"
+			return "a feed can filter by " + strconv.Itoa(listPairs) + " metadata fields at most"
 		default:
 			f.Pairs = append(f.Pairs, state.Pair{Name: []byte(key), Value: []byte(value)})
 		}
@@ -122,7 +122,7 @@ func (s *Server) feedPlace(ctx *fasthttp.RequestCtx, p *stream.ManyParams) (prob
 	}
 	place, ok := stream.ParsePlace(cursors[0])
 	if !ok {
-		return `parameter "cursor" must be the cursor of an event of a feed, or 0 for all contexts; leave it out to begin now`
+		return `parameter "cursor" must be the cursor of a feed event, or 0 for all contexts; omit it to start from now`
 	}
 	if p.Reset = place.Store != store; p.Reset {
 		place = stream.Place{Store: store}

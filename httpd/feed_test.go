@@ -197,10 +197,10 @@ func TestFeedOfAnotherStore(t *testing.T) {
 func TestFeedRefuses(t *testing.T) {
 	g := newRig(t)
 	for query, message := range map[string]string{
-		"user=u1": "is no filter", "metadata[user]=a&metadata[user]=b": "twice", "cursor=x": "cursor",
+		"user=u1": "unknown filter", "metadata[user]=a&metadata[user]=b": "twice", "cursor=x": "cursor",
 		"cursor=0&cursor=0": "twice", "needs_compaction=maybe": "true or false",
-		"needs_compaction": "true or false", "metadata[user": "is no filter", "metadata[a]=%E9": "UTF-8",
-		"prefix=a": "is no filter", "metadata[a]=1&metadata[b]=1&metadata[c]=1&metadata[d]=1&metadata[e]=1": "4 pairs",
+		"needs_compaction": "true or false", "metadata[user": "unknown filter", "metadata[a]=%E9": "UTF-8",
+		"prefix=a": "unknown filter", "metadata[a]=1&metadata[b]=1&metadata[c]=1&metadata[d]=1&metadata[e]=1": "4 metadata fields",
 	} {
 		require.Contains(t, g.refused(400, "invalid_query", "GET", "/v1/events?"+query, "").message(), message, query)
 	}

@@ -39,7 +39,7 @@ func (s *Server) openFinder(ctx *fasthttp.RequestCtx, w *work) (f *finder, ok bo
 	until := time.Now().Add(findWait)
 	index, ok := s.ids.Acquire(w.id, findWait)
 	if !ok {
-		writeError(ctx, errOverloaded, "other requests edit this context and take long, and nothing was written; retry after a pause")
+		writeError(ctx, errOverloaded, "timed out waiting for other edits of this context, and nothing was written; retry with backoff")
 		return nil, false
 	}
 	f = &finder{past: past{s: s, ctx: ctx, w: w}, index: index, until: until}
@@ -118,7 +118,7 @@ func (f *finder) follow() (ok bool) {
 		}
 		f.index.Add(seq, hash)
 		if (seq-first+1)%followRun == 0 && seq < v.Last && time.Now().After(f.until) {
-			writeError(f.ctx, errUnavailable, "the ids of this long history are read for the first time, and nothing was written; retry shortly")
+			writeError(f.ctx, errUnavailable, "the message ids of this long history are still being indexed, and nothing was written; retry shortly")
 			return false
 		}
 	}

@@ -351,7 +351,7 @@ func TestForkWhileTheSourceIsPurged(t *testing.T) {
 		g.ok(202, "POST", "/v1/contexts/chat/purge", "")
 		g.long("chat", 2600)
 	})
-	require.Contains(t, busy.refused(409, "conflict", "POST", "/v1/contexts/chat/fork", `{"id":"copy"}`).message(), "purge the copy")
+	require.Contains(t, busy.refused(409, "conflict", "POST", "/v1/contexts/chat/fork", `{"id":"copy"}`).message(), "purge the incomplete fork")
 	require.Contains(t, g.ok(200, "GET", "/v1/contexts/copy", ""), "fork_copying")
 	g.refused(409, "conflict", "POST", "/v1/contexts/chat/fork", `{"id":"copy"}`)
 }

@@ -23,12 +23,12 @@ func queryRendering(ctx *fasthttp.RequestCtx) (o message.Options, ok bool) {
 	}
 	if n > 1 || len(value) > 0 && o.Format == "" {
 		writeError(ctx, errInvalidQuery, `parameter "format" must be one of `+strings.Join(renderings, ", ")+
-			"; leave it out for messages as they were stored")
+			"; omit it to get the messages as stored")
 		return o, false
 	}
 	value, n = parameter(&buf, query, "thinking")
 	if o.KeepThinking = string(value) == "keep"; n > 1 || len(value) > 0 && !o.KeepThinking {
-		writeError(ctx, errInvalidQuery, `parameter "thinking" must be keep, given once; leave it out to omit thinking that is no longer valid`)
+		writeError(ctx, errInvalidQuery, `parameter "thinking" must be keep, given once; by default, thinking that is no longer valid is omitted`)
 		return o, false
 	}
 	o.Cache, ok = queryFlag(ctx, "cache")

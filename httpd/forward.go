@@ -88,7 +88,7 @@ func (s *Server) forwardedAnswer(ctx *fasthttp.RequestCtx, w *work, answer []byt
 		}
 		if err := takeAnswer(ctx, answer); err != nil {
 			s.log.Line(ops.LevelError, "forward_answer").Str("error", err.Error()).Int("bytes", int64(len(answer))).
-				Send("the leader's answer cannot be read; nodes of very different versions run side by side")
+				Send("the leader's response cannot be read; the nodes run incompatible versions")
 			code = state.CodeTimeout // a write may have taken effect
 		} else if w.unsure && ctx.Response.StatusCode() == fasthttp.StatusServiceUnavailable {
 			code = state.CodeTimeout // what refused this attempt does not know of the one before
@@ -143,9 +143,9 @@ func (s *Server) answerForwarded(ctx *fasthttp.RequestCtx, w *work, req []byte) 
 	var f forwarded
 	if err := f.decode(req); err != nil {
 		s.log.Line(ops.LevelError, "forward_request").Str("error", err.Error()).Int("bytes", int64(len(req))).
-			Send("a forwarded request cannot be read; nodes of very different versions run side by side")
-		writeError(ctx, errUnavailable, "the node that leads this shard runs a version that does not understand this one's and nothing was written; "+
-			"bring all nodes to the same version")
+			Send("a forwarded request cannot be read; the nodes run incompatible versions")
+		writeError(ctx, errUnavailable, "the node that leads this shard runs an incompatible version and nothing was written; "+
+			"run the same version on all nodes")
 		return false, false
 	}
 	ctx.Response.Header.SetNoDefaultContentType(true) // as newFast does for connections

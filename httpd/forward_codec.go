@@ -64,8 +64,8 @@ const forwardPost = 2
 // The ways in which a frame can be no request or no answer. An operator meets them, if ever, while nodes of
 // different versions run side by side.
 var (
-	errForwardVersion = errors.New("a forwarded request or answer has a version that this node does not know")
-	errForwardShort   = errors.New("a forwarded request or answer is cut short")
+	errForwardVersion = errors.New("a forwarded request or response has a version that this node does not know")
+	errForwardShort   = errors.New("a forwarded request or response is truncated")
 	errForwardUnknown = errors.New("a forwarded request has a method or a header that this node does not know")
 )
 

@@ -17,7 +17,7 @@ type framing struct {
 
 const (
 	faultTwoLengths = "the request has both Content-Length and Transfer-Encoding; send one of them"
-	faultCoding     = "the only Transfer-Encoding is chunked; send that, or Content-Length"
+	faultCoding     = "the only supported Transfer-Encoding is chunked; send that, or Content-Length"
 	faultOldCoding  = "HTTP/1.0 has no Transfer-Encoding; send Content-Length, or use HTTP/1.1"
 )
 

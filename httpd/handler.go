@@ -96,7 +96,7 @@ func (s *Server) panicked(ctx *fasthttp.RequestCtx, w *work, v any, stack []byte
 	writeError(ctx, errInternal, internalMessage)
 }
 
-const internalMessage = "the server met a bug while answering; the node's log has the details"
+const internalMessage = "internal server error; the node's log has the details"
 
 // dispatch checks a request in the order that helps a client most: credentials, path, method, id.
 // Then it runs the operation.
@@ -118,13 +118,13 @@ func (s *Server) dispatch(ctx *fasthttp.RequestCtx, w *work) {
 		return
 	}
 	if at == nil || w.route == routePeer && s.cfg.Peer == nil || w.forwarded && !at.acceptsForwarded() {
-		writeError(ctx, errNotFound, "there is nothing at this path; /openapi.json lists what there is")
+		writeError(ctx, errNotFound, "unknown path; /openapi.json lists the endpoints")
 		return
 	}
 	if op == nil {
 		allow := at.allow()
 		ctx.Response.Header.Set("Allow", allow)
-		writeError(ctx, errMethodNotAllowed, "this path does not take this method; use one of "+allow)
+		writeError(ctx, errMethodNotAllowed, "method not allowed on this path; use one of "+allow)
 		return
 	}
 	if w.who.Grant != nil { // removing the token from the query has replaced the target
@@ -215,7 +215,7 @@ func (s *Server) body(ctx *fasthttp.RequestCtx) (body []byte, ok bool) {
 		return nil, false
 	}
 	if encoding := h.PeekBytes(headerEncoding); len(encoding) > 0 && !bytes.EqualFold(encoding, []byte("identity")) {
-		writeError(ctx, errUnsupportedMediaType, "send the body without Content-Encoding; compressed bodies are not taken")
+		writeError(ctx, errUnsupportedMediaType, "send the body without Content-Encoding; compressed bodies are not supported")
 		return nil, false
 	}
 	if encoding := utf.Wide(body); encoding != "" {

@@ -32,7 +32,7 @@ func writeSeqConflict(ctx *fasthttp.RequestCtx, first uint64, r *state.Result) {
 	dst = strconv.AppendUint(dst, first, 10)
 	dst = append(dst, ` but the context's newest message has seq `...)
 	dst = strconv.AppendUint(dst, r.LastSeq, 10)
-	dst = append(dst, `; go on behind that one","version":`...)
+	dst = append(dst, `; continue after that message","version":`...)
 	dst = strconv.AppendUint(dst, r.Version, 10)
 	dst = append(dst, `,"last_seq":`...)
 	dst = strconv.AppendUint(dst, r.LastSeq, 10)

@@ -17,7 +17,7 @@ func (s *Server) importEdits(ctx *fasthttp.RequestCtx, w *work, edits *ring.Edit
 		return
 	}
 	if !edits.Valid(w.view.Last) {
-		writeError(ctx, errInvalidMessage, `field "edits" does not fit the messages of this context; import all of them first`)
+		writeError(ctx, errInvalidMessage, `field "edits" does not match the messages of this context; import all of them first`)
 		return
 	}
 	p := past{s: s, ctx: ctx, w: w}
@@ -33,7 +33,7 @@ func (s *Server) importEdits(ctx *fasthttp.RequestCtx, w *work, edits *ring.Edit
 	s.store.Do(state.Of(w.id), r)
 	switch r.Result.Conflict {
 	case state.ConflictEdited:
-		writeError(ctx, errConflict, "the history of this context was edited in another way, and nothing was overwritten; import into an empty store")
+		writeError(ctx, errConflict, "the history of this context has different edits, and nothing was overwritten; import into an empty store")
 	case state.ConflictEditsFull:
 		writeTooManyEdits(ctx)
 	default:

@@ -43,7 +43,7 @@ func (s *Server) serveImportState(ctx *fasthttp.RequestCtx, w *work) {
 		return
 	}
 	if w.view.Last != lastSeq {
-		writeError(ctx, errConflict, `field "last_seq" is not that of this context, and nothing was changed; import exactly its messages first`)
+		writeError(ctx, errConflict, `field "last_seq" does not match this context, and nothing was changed; import exactly its messages first`)
 		return
 	}
 	imported.Version = w.view.Version

@@ -136,7 +136,7 @@ func TestImportIsGuarded(t *testing.T) {
 		bad(`"message.inserted_at"`, strings.Replace(message(5), `"2024-02-29T23:59:59.999Z"`, at, 1))
 	}
 	a := g.refused(400, "invalid_message", "POST", post, `{"messages":[`+message(5)+`,`+message(7)+`]}`)
-	require.Contains(t, a.message(), `"messages[1].seq" is 7 where 6 follows`)
+	require.Contains(t, a.message(), `"messages[1].seq" is 7 but 6 is expected`)
 	g.refused(400, "invalid_query", "POST", post+"&import=true", `{"message":`+message(5)+`}`)
 	g.refused(400, "invalid_query", "POST", "/v1/contexts/x/messages?import=", `{"message":`+message(5)+`}`)
 	require.Len(t, g.history("x"), 4, "nothing of all that was written")

@@ -73,7 +73,7 @@ func (s *Server) allFollow(ctx *fasthttp.RequestCtx, rules uint32, feature strin
 }
 
 func writeNeedsUpgrade(ctx *fasthttp.RequestCtx, feature string) {
-	writeError(ctx, errUnavailable, feature+" works as soon as all nodes of the cluster run a version that knows it, and nothing was written; "+
+	writeError(ctx, errUnavailable, feature+" requires a newer state machine version on all nodes of the cluster, and nothing was written; "+
 		"finish the upgrade, then retry")
 }
 

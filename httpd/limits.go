@@ -106,7 +106,7 @@ func (s *Server) writeNoStream(ctx *fasthttp.RequestCtx, w *work) {
 	if share := s.streamShare(&w.who); s.streams.UsedUp(share) {
 		_, subject := s.limitsOf(&w.who)
 		writeError(ctx, &apiError{errRateLimited.status, errRateLimited.code, errTooManyStreams.retryAfter},
-			fmt.Sprintf("this caller has %d open streams, as many as %s allows; close one", share.Max, limitSettings[subject.Class]))
+			fmt.Sprintf("this caller has %d open streams, the maximum that %s allows; close one", share.Max, limitSettings[subject.Class]))
 		return
 	}
 	writeError(ctx, errTooManyStreams, tooManyStreams)

@@ -48,7 +48,7 @@ func queryFilter(ctx *fasthttp.RequestCtx) (f *listFilter, ok bool) {
 			problem = "parameter " + strconv.Quote(name) + " must be UTF-8, percent-encoded"
 		case !isFilter(name):
 			if looksLikeFilter(name) {
-				problem = strconv.Quote(name) + " is no filter; there are metadata[NAME], prefix and status, and order, limit and cursor"
+				problem = strconv.Quote(name) + " is an unknown filter; supported: metadata[NAME], prefix, status, order, limit and cursor"
 			}
 		case given[name]:
 			problem = "parameter " + strconv.Quote(name) + " is given twice; send it once"
@@ -91,12 +91,12 @@ func (f *listFilter) set(name, value string) (problem string) {
 		by, descending := strings.CutPrefix(value, "-")
 		i := slices.Index(orders[:], by)
 		if i < 0 && value != "" {
-			return `parameter "order" must be updated_at, created_at or id, or one of them with a "-" in front for the reverse`
+			return `parameter "order" must be updated_at, created_at or id, with an optional "-" prefix for descending order`
 		}
 		f.Order, f.Descending, f.order = state.ListOrder(max(i, 0)), descending, value
 	default:
 		if len(f.Pairs) == listPairs {
-			return "a list can ask for " + strconv.Itoa(listPairs) + " pairs of metadata at most"
+			return "a list can filter by " + strconv.Itoa(listPairs) + " metadata fields at most"
 		}
 		key := strings.TrimSuffix(strings.TrimPrefix(name, "metadata["), "]")
 		f.Pairs = append(f.Pairs, state.Pair{Name: []byte(key), Value: []byte(value)})

@@ -156,7 +156,7 @@ func (l *listener) closeConns() {
 	l.group.Wait()
 }
 
-const overloadedMessage = "this node has as many connections as it takes; close idle ones or retry after a pause"
+const overloadedMessage = "this node has reached its connection limit; close idle connections or retry with backoff"
 
 const overloadedAnswer = "HTTP/1.1 503 Service Unavailable\r\nContent-Type: application/json\r\nRetry-After: 1\r\nCache-Control: no-store\r\nConnection: close\r\nContent-Length: "
 

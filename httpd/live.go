@@ -12,9 +12,9 @@ import (
 func (s *Server) serveMessages(ctx *fasthttp.RequestCtx, w *work) {
 	switch view, live, seq, ok := messagesQuery(ctx); {
 	case !ok:
-		writeError(ctx, errInvalidQuery, `parameters "view" and "seq" exclude each other; send one of them, once`)
+		writeError(ctx, errInvalidQuery, `parameters "view" and "seq" are mutually exclusive; send one of them, once`)
 	case view && !live:
-		writeError(ctx, errInvalidQuery, `parameter "view" must be live; leave it out for the whole log`)
+		writeError(ctx, errInvalidQuery, `parameter "view" must be live; omit it for the whole log`)
 	case view:
 		s.serveLive(ctx, w)
 	case seq:
@@ -101,7 +101,7 @@ func (s *Server) serveLive(ctx *fasthttp.RequestCtx, w *work) {
 		return
 	}
 	if paged && fromSeq != 0 {
-		writeError(ctx, errInvalidQuery, `parameters "from_seq" and "before_seq" exclude each other; send one of them`)
+		writeError(ctx, errInvalidQuery, `parameters "from_seq" and "before_seq" are mutually exclusive; send one of them`)
 		return
 	}
 	limit, ok := queryInt(ctx, "limit", 1, maxPage, defaultPage)

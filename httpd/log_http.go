@@ -21,7 +21,7 @@ func (l requestLog) appended(id []byte, firstSeq uint64, count int, version uint
 // failed logs an answer of 500 and above, at warn: all but 500 are the node protecting itself.
 func (l requestLog) failed(r route, id []byte, status int, code string) {
 	l.Line(ops.LevelWarn, "request_failed").Str("route", r.String()).Bytes("context_id", id).
-		Int("status", int64(status)).Str("error", code).Send("a request was answered with an error of the server's")
+		Int("status", int64(status)).Str("error", code).Send("a request failed with a server error")
 }
 
 // historyUnreadable logs that old messages could not be read from disk or archive; err names the file.

@@ -95,30 +95,30 @@ var metricsHelp = map[string]string{
 	"fastpaca_build_info":                "1, with the version of this build and the name of the node.",
 	"fastpaca_ready":                     "1 while the node can serve all shards, as /health/ready says.",
 	"fastpaca_messages_append_total":     "Messages appended, by role; source says who counted the tokens, the client or the server.",
-	"fastpaca_http_requests_total":       "Requests answered, by route and status code. A stream counts when it begins.",
+	"fastpaca_http_requests_total":       "Requests served, by route and status code. A stream counts when it begins.",
 	"fastpaca_http_connections":          "TCP connections open now, streams included.",
 	"fastpaca_http_connections_total":    "TCP connections accepted.",
-	"fastpaca_http_requests_in_flight":   "Requests being answered now, streams not included.",
+	"fastpaca_http_requests_in_flight":   "Requests in flight, streams not included.",
 	"fastpaca_http_received_bytes_total": "Bytes read from clients.",
 	"fastpaca_http_sent_bytes_total":     "Bytes written to clients.",
-	"fastpaca_http_forwarded_total": "Requests sent to the node that leads their shard, by how that ended; their answers count in " +
+	"fastpaca_http_forwarded_total": "Requests sent to the node that leads their shard, by outcome; their responses count in " +
 		"fastpaca_http_requests_total.",
-	"fastpaca_http_followed_total":          "Reads for shards that another node leads, by whether this node's replica answered them.",
-	"fastpaca_http_forwarded_served_total":  "Requests of other nodes answered here; they count in fastpaca_http_requests_total there only.",
+	"fastpaca_http_followed_total":          "Reads for shards that another node leads, by whether this node's replica served them.",
+	"fastpaca_http_forwarded_served_total":  "Requests forwarded by other nodes and served here; they count in fastpaca_http_requests_total there only.",
 	"fastpaca_http_forwarded_refused_total": "Requests of other nodes for shards that this node does not lead.",
 	"fastpaca_http_rerouted_total":          "Requests that looked for their shard's leader again, since it was not this node.",
-	"fastpaca_draft_bytes":                  "Memory of answers that are being written, or just were, copies for readers here included.",
+	"fastpaca_draft_bytes":                  "Memory of responses that are being written, or just were, copies for readers here included.",
 	"fastpaca_feed_connections":             "Feeds of many contexts (GET /v1/events) open now.",
-	"fastpaca_feed_events_total":            "Events of contexts that feeds were given.",
+	"fastpaca_feed_events_total":            "Context events delivered to feeds.",
 	"fastpaca_stream_connections":           "Streams open now, by transport (relay: to a client of another node, through that node), those that linger for a slow client to read its end included.",
 	"fastpaca_stream_opened_total":          "Streams opened, by transport.",
-	"fastpaca_stream_rejected_total":        "Streams refused with 429: FASTPACA_STREAM_MAX_CONNECTIONS were open.",
-	"fastpaca_stream_reattached_total":      "Streams that went on from another replica, or from the state that replaced this node's.",
+	"fastpaca_stream_rejected_total":        "Streams rejected with 429: FASTPACA_STREAM_MAX_CONNECTIONS were open.",
+	"fastpaca_stream_reattached_total":      "Streams that resumed from another replica, or from the state that replaced this node's.",
 	"fastpaca_stream_events_total":          "Events written to streams, by type.",
 	"fastpaca_stream_sent_bytes_total":      "Bytes of streams handed to the kernel, framing included.",
 	"fastpaca_stream_closed_total":          "Streams ended, by reason.",
 	"fastpaca_log_dropped_total":            "Log lines lost because the log sink did not keep up.",
-	"fastpaca_log_write_errors_total":       "Writes that the log sink refused.",
+	"fastpaca_log_write_errors_total":       "Writes that the log sink rejected.",
 }
 
 func newMetrics(s *Server) *Metrics {
@@ -221,7 +221,7 @@ func (m *Metrics) write(w io.Writer) {
 	for _, r := range slices.Sorted(maps.Keys(m.routes)) {
 		if h := m.routes[r].duration; h.Count() > 0 {
 			mw.Observed(`fastpaca_http_request_duration_seconds{route="`+r.String()+`"}`,
-				"From the last byte of a request's head to its answer, by route. A stream ends here when it begins.", h)
+				"Time from the last byte of the request headers to the response, by route. For a stream, until it starts.", h)
 		}
 	}
 	if m.log != nil {

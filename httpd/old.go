@@ -11,7 +11,7 @@ import (
 // those do without them or are damaged, from the archive; what is still in memory follows them in the same answer.
 
 // errHistory is told to clients when old messages cannot be read; the log says why.
-const errHistory = "older messages of this context cannot be read at the moment; newer ones can, and nothing is lost for good where a replica or the archive has them"
+const errHistory = "older messages of this context cannot be read at the moment; newer ones can, and nothing is lost if a replica or the archive has them"
 
 // lostMessages is an error of Config.Archive: the archive has confirmed the messages once, and has
 // lost them.
@@ -66,7 +66,7 @@ func (s *Server) old(ctx *fasthttp.RequestCtx, w *work, dst []byte, from, to uin
 		s.log.historyUnreadable(w.id, from, lost)
 		through := lost.LostThrough()
 		writeError(ctx, errMessagesLost, fmt.Sprintf("messages %d to %d are lost: neither this node nor the archive has them any more; "+
-			"read on with from_seq=%d", from, through, through+1))
+			"continue with from_seq=%d", from, through, through+1))
 		return nil, from, false
 	}
 	s.log.historyUnreadable(w.id, from, err)

@@ -282,7 +282,7 @@ func TestLostMessages(t *testing.T) {
 	require.Equal(t, http.StatusGone, status, string(body))
 	require.Contains(t, string(body), `"error":"messages_lost"`)
 	require.Contains(t, string(body), "messages 101 to 150 are lost")
-	require.Contains(t, string(body), "read on with from_seq=151")
+	require.Contains(t, string(body), "continue with from_seq=151")
 	status, _ = call(s, "GET", "/v1/contexts/x/messages?from_seq=151&limit=10")
 	require.Equal(t, http.StatusOK, status)
 }

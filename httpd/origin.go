@@ -45,7 +45,7 @@ func (s *Server) refusesPage(ctx *fasthttp.RequestCtx, w *work) bool {
 	}
 	sender.Host, sender.ForwardedHost = h.Host(), h.PeekBytes(headerForwardedHost)
 	if sender.Foreign() && !s.cfg.Origins.Has(sender.Origin) {
-		writeError(ctx, errOriginNotAllowed, "pages of "+originText(sender.Origin)+" may not do this; name their origin in FASTPACA_ALLOWED_ORIGINS on every node")
+		writeError(ctx, errOriginNotAllowed, "CORS: the origin "+originText(sender.Origin)+" is not allowed; add it to FASTPACA_ALLOWED_ORIGINS on every node")
 		return true
 	}
 	if preflight {

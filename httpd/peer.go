@@ -22,7 +22,7 @@ func (s *Server) servePeer(ctx *fasthttp.RequestCtx, _ *work) {
 	}
 	h := &ctx.Request.Header
 	if !bytes.EqualFold(h.Peek(fasthttp.HeaderUpgrade), []byte(upgradePeer)) || !h.ConnectionUpgrade() {
-		writeError(ctx, errInvalidRequest, "this path is for the nodes of a cluster among themselves; clients find theirs in /openapi.json")
+		writeError(ctx, errInvalidRequest, "this path is internal to the cluster; /openapi.json lists the client endpoints")
 		return
 	}
 	ctx.SetStatusCode(fasthttp.StatusSwitchingProtocols)

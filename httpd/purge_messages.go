@@ -19,8 +19,8 @@ func (s *Server) servePurgeMessage(ctx *fasthttp.RequestCtx, w *work) {
 
 // servePurgeSeq answers POST /v1/contexts/{id}/messages/purge?seq=, for messages without an id.
 func (s *Server) servePurgeSeq(ctx *fasthttp.RequestCtx, w *work) {
-	if seq, ok := seqGiven(ctx, `which message goes for good; a message whose id is "purge" `+
-		`goes with POST .../messages/purge/purge, and the context with POST .../purge`); ok {
+	if seq, ok := seqGiven(ctx, `which message to purge; a message whose id is "purge" `+
+		`is purged with POST .../messages/purge/purge, and the context with POST .../purge`); ok {
 		s.purgeMessage(ctx, w, "", seq)
 	}
 }

@@ -93,12 +93,12 @@ func readPurge(ctx *fasthttp.RequestCtx, w *work) (guard purgeGuard, ok bool) {
 		}
 		version, valid := body.ParseInteger(fields[name], body.MaxInteger)
 		if !valid || guard.given && guard.version != version {
-			return reject(`"if_version" must be one plain integer, the version of the context; nothing was purged`)
+			return reject(`"if_version" must be a single integer, the version of the context; nothing was purged`)
 		}
 		guard = purgeGuard{version, true}
 	}
 	if w.route == routePurgeIf && !guard.given {
-		return reject(`this route needs "if_version"; POST .../purge purges whatever the version is`)
+		return reject(`this route needs "if_version"; POST .../purge purges unconditionally`)
 	}
 	return guard, true
 }

@@ -81,7 +81,7 @@ func queryRecall(ctx *fasthttp.RequestCtx, whole bool) (r *recall, ok bool) {
 	case tokens == 0:
 		return nil, true
 	case whole:
-		problem = `parameters "scope" and "recall_tokens" exclude each other; send one of them`
+		problem = `parameters "scope" and "recall_tokens" are mutually exclusive; send one of them`
 	case len(values.Get("recall_query")) > fulltext.QueryMax:
 		problem = `parameter "recall_query" must have at most ` + strconv.Itoa(fulltext.QueryMax) + " bytes"
 	case r.scope != "" && json.Unmarshal([]byte(values.Get(recallWithin)), &r.spec) != nil:

@@ -41,7 +41,7 @@ func (f *listFilter) queryAfter(ctx *fasthttp.RequestCtx) (ok bool) {
 		}
 	}
 	writeError(ctx, errInvalidQuery, `parameter "cursor" must be the "next_cursor" of an earlier page of the same list, given once, with the same filter and order; `+
-		`leave it out to begin at the beginning`)
+		`omit it for the first page`)
 	return false
 }
 

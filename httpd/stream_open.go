@@ -69,8 +69,8 @@ func (s *Server) beginStream(ctx *fasthttp.RequestCtx, w *work, kind stream.Kind
 	return st
 }
 
-const tooManyStreams = "this node serves as many streams as FASTPACA_STREAM_MAX_CONNECTIONS allows; " +
-	"close some, or try again later or on another node"
+const tooManyStreams = "this node has reached FASTPACA_STREAM_MAX_CONNECTIONS; " +
+	"close some streams, or retry later or on another node"
 
 // isClosed says whether nothing happened to a context since it was deleted at this version.
 func (s *Server) isClosed(id []byte, version uint64) bool {
@@ -185,7 +185,7 @@ var upgrader = websocket.FastHTTPUpgrader{
 	CheckOrigin:     func(*fasthttp.RequestCtx) bool { return true },
 	Error: func(ctx *fasthttp.RequestCtx, _ int, _ error) {
 		ctx.Response.Header.Set("Sec-WebSocket-Version", "13")
-		writeError(ctx, errInvalidQuery, "this path speaks WebSocket version 13; connect with a WebSocket client, or use /events for Server-Sent Events")
+		writeError(ctx, errInvalidQuery, "this path requires WebSocket version 13; connect with a WebSocket client, or use /events for Server-Sent Events")
 	},
 }
 

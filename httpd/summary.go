@@ -114,7 +114,7 @@ func appendMoment(dst []byte, ms int64) []byte {
 func writeSummaryConflict(ctx *fasthttp.RequestCtx, w *work, r *state.Result) {
 	switch r.Conflict {
 	case state.ConflictClaimed:
-		dst := beginError(ctx, errSummaryClaimed, "another worker writes the summary; ask again when its claim is over")
+		dst := beginError(ctx, errSummaryClaimed, "another worker is writing the summary; retry when its claim has expired")
 		dst = append(dst, `,"expires_at":"`...)
 		endBody(ctx, append(appendMoment(dst, r.UntilMs), `"}`...))
 	case state.ConflictSummaryLate:
@@ -123,11 +123,11 @@ func writeSummaryConflict(ctx *fasthttp.RequestCtx, w *work, r *state.Result) {
 	case state.ConflictClaimLost:
 		writeError(ctx, errClaimLost, "this claim has expired or its work is done; drop this summary and make a new claim")
 	default:
-		message := "a summary covers everything through seq " + strconv.FormatUint(r.Through, 10) +
-			` already; summarize the messages after it, or send "if_version" to replace it`
+		message := "a summary already covers everything through seq " + strconv.FormatUint(r.Through, 10) +
+			`; summarize the messages after it, or send "if_version" to replace it`
 		if w.route == routeClaim {
-			message = "there is nothing to summarize: behind the last summary is only the exchange under way; " +
-				"ask again when needs_compaction is true"
+			message = "there is nothing to summarize: only the current exchange follows the last summary; " +
+				"retry when needs_compaction is true"
 		}
 		dst := beginError(ctx, errSummaryExists, message)
 		dst = append(dst, `,"through_seq":`...)
@@ -137,7 +137,7 @@ func writeSummaryConflict(ctx *fasthttp.RequestCtx, w *work, r *state.Result) {
 
 // writeBeyondEnd is the 409 of a summary of messages that do not exist.
 func writeBeyondEnd(ctx *fasthttp.RequestCtx, through uint64, r *state.Result) {
-	writeSeqBeyondEnd(ctx, "through_seq", through, r, "summarize up to that one at most")
+	writeSeqBeyondEnd(ctx, "through_seq", through, r, "a summary cannot cover later messages")
 }
 
 // writeSeqBeyondEnd is the 409 of a member that names a message behind the newest one.

@@ -89,7 +89,7 @@ func (s *Server) serveTokens(ctx *fasthttp.RequestCtx, w *work) {
 // they have heard of it.
 func (s *Server) serveRevoke(ctx *fasthttp.RequestCtx, w *work) {
 	if s.cfg.Tokens == nil || s.cfg.Revoke == nil {
-		writeError(ctx, errTokensOff, "this node takes no tokens; set FASTPACA_TOKEN_SECRET or FASTPACA_JWKS_URL on every node")
+		writeError(ctx, errTokensOff, "this node is not configured for tokens; set FASTPACA_TOKEN_SECRET or FASTPACA_JWKS_URL on every node")
 		return
 	}
 	var which struct {
@@ -114,7 +114,7 @@ func (s *Server) serveRevoke(ctx *fasthttp.RequestCtx, w *work) {
 	default:
 		grant, err := s.cfg.Tokens.Read(which.Token)
 		if err != nil {
-			writeError(ctx, errInvalidToken, "it cannot be revoked, since no node takes it: "+err.Error())
+			writeError(ctx, errInvalidToken, "it cannot be revoked, because it is not valid: "+err.Error())
 			return
 		}
 		id, ends, w.tokenID = grant.ID, grant.Ends, grant.Name
@@ -125,9 +125,9 @@ func (s *Server) serveRevoke(ctx *fasthttp.RequestCtx, w *work) {
 	case errors.Is(err, cluster.ErrOlder):
 		writeNeedsUpgrade(ctx, "this call")
 	case errors.Is(err, cluster.ErrRevokedFull):
-		writeError(ctx, errStorageFull, err.Error()+"; wait until some have ended, or change FASTPACA_TOKEN_SECRET, which ends all")
+		writeError(ctx, errStorageFull, err.Error()+"; wait until some have expired, or change FASTPACA_TOKEN_SECRET, which invalidates all tokens")
 	default:
-		writeError(ctx, errUnavailable, "no quorum could write this down now; it may still be revoked: retry shortly")
+		writeError(ctx, errUnavailable, "no quorum confirmed the revocation in time, but it may still take effect; retry shortly")
 	}
 }
 

@@ -87,10 +87,10 @@ func queryScope(ctx *fasthttp.RequestCtx, limited bool) (whole, ok bool) {
 	case n == 0:
 		return false, true
 	case n > 1 || string(value) != "all":
-		writeError(ctx, errInvalidQuery, `parameter "scope" must be all, given once; leave it out for the part that fits the budget`)
+		writeError(ctx, errInvalidQuery, `parameter "scope" must be all, given once; omit it for the part that fits the budget`)
 		return false, false
 	case limited:
-		writeError(ctx, errInvalidQuery, `parameters "scope" and "budget_tokens" exclude each other; send one of them`)
+		writeError(ctx, errInvalidQuery, `parameters "scope" and "budget_tokens" are mutually exclusive; send one of them`)
 		return false, false
 	}
 	return true, true
@@ -99,8 +99,8 @@ func queryScope(ctx *fasthttp.RequestCtx, limited bool) (whole, ok bool) {
 // writeBudgetTooSmall is the 422 of a read whose ceiling does not hold the least that a window can
 // be.
 func writeBudgetTooSmall(ctx *fasthttp.RequestCtx, budget, needed uint64) {
-	dst := beginError(ctx, errBudgetTooSmall, "the newest user message and the newest step have "+strconv.FormatUint(needed, 10)+
-		" tokens and do not fit into budget_tokens="+strconv.FormatUint(budget, 10)+"; ask for at least that many")
+	dst := beginError(ctx, errBudgetTooSmall, "the latest user message and tool step have "+strconv.FormatUint(needed, 10)+
+		" tokens and do not fit into budget_tokens="+strconv.FormatUint(budget, 10)+"; request at least that many")
 	dst = append(dst, `,"needed_tokens":`...)
 	endBody(ctx, append(strconv.AppendUint(dst, needed, 10), '}'))
 }

@@ -32,7 +32,7 @@ func (s *Server) outcome(ctx *fasthttp.RequestCtx, w *work, r *shard.Request) bo
 		case state.ConflictMetadata:
 			writeConflict(ctx, "metadata_version", r.Result.IfVersion, r.Result.CurrentVersion)
 		case state.ConflictExists:
-			writeError(ctx, errContextExists, "there is a context with this id and it was not changed; PUT without If-None-Match changes it")
+			writeError(ctx, errContextExists, "a context with this id already exists and was not changed; PUT without If-None-Match updates it")
 		default:
 			writeSummaryConflict(ctx, w, &r.Result)
 		}

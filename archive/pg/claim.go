@@ -35,7 +35,7 @@ func (s *Store) Claim(ctx context.Context, cluster, from string) error {
 	case unusable(err):
 		return nil
 	case err != nil:
-		return s.failed("asking whose archive it is", ctx, err)
+		return s.failed("checking the archive's owner", ctx, err)
 	case owner != cluster:
 		return archive.Foreign(owner, cluster)
 	}

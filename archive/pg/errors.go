@@ -61,13 +61,13 @@ func classify(code string) (hint string, kind error) {
 	}
 	switch {
 	case class == "28", code == "42501":
-		return " (check the user, its password and its rights in DATABASE_URL; docs/archive.md has the grants)", archive.ErrDenied
+		return " (check the user, its password and its privileges in DATABASE_URL; docs/archive.md has the grants)", archive.ErrDenied
 	case code == "42P01", code == "42703", code == "3F000":
 		return " (start one node with MIGRATE_ON_BOOT=true, or apply the migrations by hand)", archive.ErrNotReady
 	case code == "3D000":
 		return " (create the database that DATABASE_URL names)", archive.ErrNotReady
 	case code == poolerSetting:
-		return " (PgBouncer refuses that in DATABASE_URL: use ALTER ROLE ... SET)", archive.ErrNotReady
+		return " (PgBouncer rejects that in DATABASE_URL: use ALTER ROLE ... SET)", archive.ErrNotReady
 	case code == "42704", code == "55P02":
 		return " (remove the setting that Postgres names from DATABASE_URL)", archive.ErrNotReady
 	case code == "53100":

@@ -113,7 +113,7 @@ func migrate(ctx context.Context, tx pgx.Tx, files fs.FS) error {
 		}
 		if _, err := tx.Exec(ctx, string(sql)); err != nil {
 			if pgCode(err) == "42P07" {
-				return fmt.Errorf("%w: %v, and it is not ours; give fastpaca a database or a schema (search_path) of its own",
+				return fmt.Errorf("%w: %v, and fastpaca did not create it; give fastpaca a database or a schema (search_path) of its own",
 					archive.ErrNotReady, err)
 			}
 			return err

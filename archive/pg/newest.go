@@ -25,7 +25,7 @@ var selectBorn = strings.NewReplacer(`AND m.seq <= t."Seq"`, `AND m.seq <= t."Se
 func (s *Store) Newest(ctx context.Context, tips []archive.Tip) error {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()
-	return s.failed("looking for what is stored", ctx, newest(ctx, s.pool, tips))
+	return s.failed("checking which messages are stored", ctx, newest(ctx, s.pool, tips))
 }
 
 // querier is a pool or a transaction.

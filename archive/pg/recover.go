@@ -35,7 +35,7 @@ func (s *Store) Owner(ctx context.Context) (string, error) {
 	if unusable(err) || err == nil && len(rows) == 0 {
 		return "", nil
 	} else if err != nil {
-		return "", s.failed("asking whose archive it is", ctx, err)
+		return "", s.failed("checking the archive's owner", ctx, err)
 	}
 	return rows[0].ID, nil
 }

@@ -210,7 +210,7 @@ func TestMigrateRefuses(t *testing.T) {
 	}
 	foreign := server.NewDatabase(t)
 	server.Exec(t, foreign, "CREATE TABLE messages (id int)")
-	if err := open(t, server.URL(foreign)).Migrate(ctx); archive.Kind(err) != "not_ready" || !strings.Contains(err.Error(), "not ours") {
+	if err := open(t, server.URL(foreign)).Migrate(ctx); archive.Kind(err) != "not_ready" || !strings.Contains(err.Error(), "fastpaca did not create it") {
 		t.Errorf("foreign table: %v", err)
 	}
 	server.Exec(t, "postgres", "CREATE DATABASE latin ENCODING 'LATIN1' LOCALE 'C' TEMPLATE template0")

@@ -38,7 +38,7 @@ func parseURL(s string) (*pgxpool.Config, error) {
 		case key == "ssl":
 			return nil, errors.New("DATABASE_URL: ssl must be true or false, in a URL; or use sslmode")
 		case strings.Trim(strings.ToLower(key), "abcdefghijklmnopqrstuvwxyz0123456789_.") != "":
-			return nil, errors.New("DATABASE_URL has a setting whose name is none; " + spelling)
+			return nil, errors.New("DATABASE_URL has a setting with an invalid name; " + spelling)
 		}
 	}
 	if !strings.Contains(s, "pool_max_conns=") {
@@ -81,13 +81,13 @@ func normalizeURL(s string) (string, error) {
 	}
 	rest, query, _ := strings.Cut(rest, "?")
 	if strings.Contains(rest, "@") {
-		return "", errors.New("DATABASE_URL has an @ behind the host; " + spelling)
+		return "", errors.New("DATABASE_URL has an @ after the host; " + spelling)
 	}
 	var pairs []string
 	for pair := range strings.SplitSeq(query, "&") {
 		key, value, _ := strings.Cut(pair, "=")
 		if strings.Contains(pair, "@") && key != "user" && key != "password" {
-			return "", errors.New("DATABASE_URL has an @ behind the ?; " + spelling)
+			return "", errors.New("DATABASE_URL has an @ after the ?; " + spelling)
 		}
 		if pair = ectoSetting(key, value, pair); pair != "" {
 			pairs = append(pairs, pair)

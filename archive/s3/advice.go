@@ -43,10 +43,10 @@ func classify(r *minio.ErrorResponse) (hint string, kind error) {
 	case "NoSuchBucket":
 		return " (create the bucket)", archive.ErrNotReady
 	case "ExpiredToken", "ExpiredTokenException", "TokenRefreshRequired":
-		return " (the keys have expired: renew them; those in AWS_* variables take a restart)",
+		return " (the keys have expired: renew them; those in AWS_* variables need a restart)",
 			archive.ErrDenied
 	case "RequestTimeTooSkewed":
-		return " (this machine's clock and the store's differ too much: have both set by NTP)",
+		return " (this machine's clock and the store's differ too much: synchronize both with NTP)",
 			archive.ErrDenied
 	case "QuotaExceeded", "XMinioStorageFull":
 		return "", archive.ErrFull

@@ -42,12 +42,12 @@ type client struct {
 
 var (
 	errMissing  = errors.New("no such object")
-	errLostRace = errors.New("somebody else was faster")
+	errLostRace = errors.New("a concurrent write came first")
 	errSame     = errors.New("not modified")
 )
 
 // errUnconditional: without conditional writes two leaders would overwrite each other's index.
-var errUnconditional = fmt.Errorf("%w: s3: the server has no conditional writes (it ignores or refuses "+
+var errUnconditional = fmt.Errorf("%w: s3: the server has no conditional writes (it ignores or rejects "+
 	"If-Match or If-None-Match), which keep nodes from overwriting each other's index; use one that has "+
 	"them (AWS, MinIO, versitygw, ...)", archive.ErrNotReady)
 

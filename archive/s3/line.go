@@ -78,7 +78,7 @@ func lineContext(line []byte) (quoted []byte, born uint64, err error) {
 	return rest[:end], born, nil
 }
 
-var errLine = errors.New("a line that does not make sense")
+var errLine = errors.New("a malformed line")
 
 // parseLine reads the line at the start of b and returns what follows it. Where mine is false, the line is of another
 // context, and r holds nothing. r.Message is part of b unless it has line feeds.

@@ -61,7 +61,7 @@ func (s *Store) format(ctx context.Context, change func(*format)) (f format, err
 		}
 		f = format{}
 		if err := json.Unmarshal(b, &f); err != nil || f.Format != formatName {
-			return f, fmt.Errorf("%w: s3: %s is not ours; give fastpaca a bucket or a FASTPACA_S3_PREFIX of its own",
+			return f, fmt.Errorf("%w: s3: %s was not written by fastpaca; give fastpaca a bucket or a FASTPACA_S3_PREFIX of its own",
 				archive.ErrNotReady, s.name(formatKey))
 		}
 		if f.Version > versionPurges || f.Partitions != partitions {
@@ -98,7 +98,7 @@ func (s *Store) probe(ctx context.Context) error {
 	// Several nodes may be probing: each writes the same bytes, so that the tag is the same.
 	if _, err := s.client.put(ctx, probeKey, []byte("1"), etag); err != nil {
 		if errors.Is(err, errLostRace) {
-			return fmt.Errorf("%w: s3: the server refuses to replace an object If-Match the tag that it gave it", archive.ErrNotReady)
+			return fmt.Errorf("%w: s3: the server rejects If-Match with an ETag that it returned itself", archive.ErrNotReady)
 		}
 		return err
 	}

@@ -316,7 +316,7 @@ func (s *Store) subtract(ctx context.Context, p *partition, m *manifest, add tab
 // ignoreStale turns errMissing, a segment that went while we were at it, into something that is worth another try.
 func ignoreStale(err error) error {
 	if errors.Is(err, errMissing) {
-		return fmt.Errorf("%w: s3: the index changes all the time", archive.ErrUnavailable)
+		return fmt.Errorf("%w: s3: the index keeps changing", archive.ErrUnavailable)
 	}
 	return err
 }

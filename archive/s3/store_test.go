@@ -373,8 +373,8 @@ func TestMigrateRefuses(t *testing.T) {
 	ctx := context.Background()
 	for body, want := range map[string]string{
 		`{"format":"fastpaca-archive","version":3,"partitions":16}`: "newer",
-		`{"something":"else"}`: "not ours",
-		`hello`:                "not ours",
+		`{"something":"else"}`: "not written by fastpaca",
+		`hello`:                "not written by fastpaca",
 	} {
 		cfg := config(server.NewBucket(t))
 		s := open(t, cfg)

@@ -103,7 +103,7 @@ func (c *codec) seal(magic string, version byte, body []byte) []byte {
 func (c *codec) unseal(magic string, newest byte, b []byte) (version byte, body []byte, err error) {
 	rest, ours := bytes.CutPrefix(b, []byte(magic))
 	if !ours || len(rest) == 0 {
-		return 0, nil, errors.New("it is not one of ours")
+		return 0, nil, errors.New("it was not written by fastpaca")
 	}
 	if version = rest[0]; version > newest {
 		return 0, nil, fmt.Errorf("it has version %d and this server knows %d; run the newer fastpaca", version, newest)
@@ -299,7 +299,7 @@ func (r *reader) table() table {
 
 func (r *reader) end() error {
 	if r.bad || len(r.b) > 0 {
-		return errors.New("it does not make sense")
+		return errors.New("it is malformed")
 	}
 	return nil
 }

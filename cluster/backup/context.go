@@ -24,7 +24,7 @@ const (
 // CheckID reports what is wrong with a context id.
 func CheckID(id string) error {
 	if id == "" || len(id) > 255 || !utf8.ValidString(id) || strings.ContainsFunc(id, unicode.IsControl) || strings.Contains(id, "/") {
-		return fmt.Errorf("%q is no context id: use 1 to 255 bytes of UTF-8 without control characters and without /", id)
+		return fmt.Errorf("%q is not a valid context id: use 1 to 255 bytes of UTF-8 without control characters and without /", id)
 	}
 	return nil
 }

@@ -100,7 +100,7 @@ func (d *Directory) missesLog() error {
 		return err
 	}
 	return fmt.Errorf("data directory %s: node.json belongs to a node with a log, but there is none in %s; if that is a volume, mount it; if the log "+
-		"is lost, so is what this node acknowledged: one of several nodes starts anew with an empty directory (move this one away, "+
+		"is lost, so is what this node acknowledged: one of several nodes starts again with an empty directory (move this one away, "+
 		"node.json too), and a single node from a backup", d.Path, filepath.Join(d.Path, "wal"))
 }
 

@@ -245,7 +245,7 @@ func (d *Discovery) Heard(addr string, a *Ask, r *Reply) error {
 	d.Learn(r.View)
 	if own := d.ids.identity().ClusterID; own != "" && r.ClusterID != "" && own != r.ClusterID {
 		d.Warn("other_cluster", r.ClusterID+" "+addr, "at", addr, "name", r.From.Name, "cluster", r.ClusterID, "own_cluster", own,
-			"advice", "the seeds lead to a node of another cluster; it is left alone")
+			"advice", "the seeds lead to a node of another cluster; it is ignored")
 	}
 
 	g := d.ids.identity().Pending

@@ -83,7 +83,7 @@ type Welcome struct {
 
 func (w *Welcome) check() error {
 	if w.ClusterID == "" || w.RaftID == 0 || w.Genesis == nil || w.Genesis.ClusterID != w.ClusterID || len(w.Nodes) == 0 {
-		return fmt.Errorf("the answer to a join lacks a field")
+		return fmt.Errorf("the response to a join lacks a field")
 	}
 	return w.Genesis.Validate()
 }

@@ -54,7 +54,7 @@ func TestDamagedIdentityIsRefused(t *testing.T) {
 		_, err := OpenDirectory(dir, "")
 		require.ErrorContains(t, err, want)
 	}
-	f(`{"version":1,`, "is damaged")
+	f(`{"version":1,`, "is corrupt")
 	f(`{"version":3,"cluster_id":"c","name":"n","incarnation":"i"}`, "another version")
 	f(`{"version":1,"cluster_id":"c","name":"n"}`, "lacks a name or an incarnation")
 	f(`{"version":1,"name":"n","incarnation":"i"}`, "lacks a cluster id")

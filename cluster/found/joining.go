@@ -41,10 +41,10 @@ func (d *Discovery) waitFor(g *place.Genesis) error {
 	waited := d.round - d.since
 	switch {
 	case founderOf(g).Incarnation == d.self.Incarnation && waited > offerRounds:
-		return d.release(g, "not all nodes answered")
+		return d.release(g, "not all nodes responded")
 	case waited == stuckRounds:
 		d.logf("promise_stuck", "cluster", g.ClusterID, "waits_for", founderOf(g).Name, "at", founderOf(g).Addr,
-			"advice", "start that node; if its disk is gone for good, stop these nodes and remove their data directories: nothing was ever written in this cluster")
+			"advice", "start that node; if its disk is permanently lost, stop these nodes and remove their data directories: nothing was ever written in this cluster")
 	}
 	return nil
 }

@@ -55,7 +55,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 var (
 	errFrameLength   = errors.New("peer: frame length out of bounds")
-	errFrameChecksum = errors.New("peer: frame checksum does not match: damaged on the way, or not this protocol")
+	errFrameChecksum = errors.New("peer: frame checksum does not match: corrupted in transit, or not this protocol")
 )
 
 // beginFrame appends the header of a frame whose body follows; endFrame(dst, at) with at = len(dst) before it completes it.

@@ -54,7 +54,7 @@ func (e refusedError) Error() string {
 	case refusedUnknown:
 		return "peer: refused: the other node does not know this node's id or incarnation (yet)"
 	case refusedBusy:
-		return "peer: refused: the other node has as many of these connections as it takes"
+		return "peer: refused: the other node has reached its limit of these connections"
 	}
 	return fmt.Sprintf("peer: refused with code %d", byte(e))
 }

@@ -110,9 +110,9 @@ var (
 	ErrUnknown = errors.New("peer: connection lost, outcome unknown")
 	// ErrDropped is an ErrUnknown: the other node carried it out, and there is no room for its
 	// answer.
-	ErrDropped = fmt.Errorf("%w: too many large answers are under way", ErrUnknown)
+	ErrDropped = fmt.Errorf("%w: too many large responses are in flight", ErrUnknown)
 	// ErrTimeout: no answer in time. It may have been, or may yet be, carried out.
-	ErrTimeout = errors.New("peer: no answer in time, outcome unknown")
+	ErrTimeout = errors.New("peer: no response in time, outcome unknown")
 	// ErrSelf is Ask's answer when the address is this node's own.
 	ErrSelf = errors.New("peer: the address is this node's own")
 	// ErrClosed: the transport was closed. It is an ErrNotSent.

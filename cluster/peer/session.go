@@ -22,9 +22,9 @@ const (
 )
 
 var (
-	errReplaced = errors.New("peer: the other node opened this lane anew")
-	errSilent   = errors.New("peer: nothing was heard for too long: cut off, stopped, or overloaded beyond use")
-	errStalled  = errors.New("peer: the other node takes no bytes")
+	errReplaced = errors.New("peer: the other node reopened this lane")
+	errSilent   = errors.New("peer: heartbeat timeout: the other node is unreachable, stopped or overloaded")
+	errStalled  = errors.New("peer: the other node is not reading")
 )
 
 // session is one established connection of the control or data lane.

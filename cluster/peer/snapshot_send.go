@@ -59,7 +59,7 @@ const (
 )
 
 var (
-	errBusy     = errors.New("peer: the other node receives as many snapshots as it takes")
+	errBusy     = errors.New("peer: the other node has reached its limit of concurrent snapshots")
 	errTransfer = errors.New("peer: not the frame that a snapshot's transfer expects")
 )
 

@@ -116,7 +116,7 @@ func requestUpgrade(c net.Conn, addr string) error {
 			return nil
 		case !ours, end >= 0, len(head) == cap(head):
 			line, _, _ := bytes.Cut(head, endOfHead[:2])
-			return fmt.Errorf("peer: %s answered the upgrade with %q: not a fastpaca node of this version", addr, line[:min(len(line), 100)])
+			return fmt.Errorf("peer: %s responded to the upgrade with %q: not a fastpaca node of this version", addr, line[:min(len(line), 100)])
 		case err != nil:
 			return unexpected(err)
 		}

@@ -36,9 +36,9 @@ const (
 func (r Reason) String() string {
 	return [...]string{
 		"", "there is no such node", "the node was removed from the cluster: wipe its data directory to let it join again",
-		"another node has the same incarnation: one data directory is a copy of the other", "the cluster has as many nodes as it may have",
+		"another node has the same incarnation: one data directory is a copy of the other", "the cluster has the maximum number of nodes",
 		"it is the last active node", "drain the node first", "the node still holds replicas", "the set names a node that cannot take a replica",
-		"the cluster remembers as many revoked tokens as it can",
+		"the cluster has the maximum number of revoked tokens",
 	}[r]
 }
 

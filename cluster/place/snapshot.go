@@ -194,7 +194,7 @@ func AppendGenesis(dst []byte, g *Genesis) []byte {
 func DecodeGenesis(b []byte) (*Genesis, error) {
 	r := &reader{b: b}
 	if v := r.u8(); r.err == nil && v != genesisVersion {
-		return nil, fmt.Errorf("place: the genesis has format %d, this version reads %d: found the cluster with one version", v, genesisVersion)
+		return nil, fmt.Errorf("place: the genesis has format %d, this version reads %d: bootstrap the cluster with one version", v, genesisVersion)
 	}
 	g := &Genesis{ClusterID: r.string()}
 	for i := range int(r.u8()) {

@@ -50,7 +50,7 @@ func (c *copier) copy(ctx context.Context, from, to uint64) error {
 			}
 			msg, ok := state.ParseStored(json, from)
 			if !ok {
-				return fmt.Errorf("%w: row %d is no message of this store", archive.ErrDamaged, from)
+				return fmt.Errorf("%w: row %d is not a message of this store", archive.ErrDamaged, from)
 			}
 			if state.IsErased(from, json) {
 				erased = append(erased, ring.Range{From: from, To: from})

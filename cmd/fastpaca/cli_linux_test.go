@@ -48,7 +48,7 @@ func inLinuxTerminal(t *testing.T) {
 		require.Equal(t, none == "", strings.Contains(text, "\x1b[2m1 user"))
 		text += screenful(t, "tail", "chat-1") + screenful(t, "top", "-n", "2", "--every", "100ms")
 		require.Contains(t, text, "\x1b[H", "top draws over its last look")
-		require.Contains(t, text, "a second on the node asked")
+		require.Contains(t, text, "per second on the queried node")
 		text = plain.Replace(text)
 		require.NotContains(t, text, "\x1b")
 		require.Contains(t, text, `\x1b[31mred`)

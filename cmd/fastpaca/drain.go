@@ -11,16 +11,16 @@ import (
 
 // drain empties a node, undrain takes that back. verb is which.
 func drain(verb string, args []string, stdout, stderr io.Writer) int {
-	about := "Has the node give its replicas and leaderships to others, to be stopped for good then. It goes on serving meanwhile."
+	about := "Moves all replicas and leaderships off the node, so that it can be removed. It keeps serving meanwhile."
 	done := "%s is being drained; `fastpaca status` shows when it holds no replica any more and can be stopped\n"
 	if verb == "undrain" {
-		about = "Takes a drain back: the node may hold replicas again."
+		about = "Cancels a drain: the node can hold replicas again."
 		done = "%s is active again\n"
 	}
 	fs := flag.NewFlagSet("fastpaca "+verb, flag.ContinueOnError)
 	fs.SetOutput(stderr)
 	fs.Usage = func() {
-		fmt.Fprintf(fs.Output(), "usage: fastpaca %s [flags] NAME\n\n%s\nAny node can be asked.\n\n", verb, about)
+		fmt.Fprintf(fs.Output(), "usage: fastpaca %s [flags] NAME\n\n%s\n--addr can be any node.\n\n", verb, about)
 		fs.PrintDefaults()
 	}
 	flags := ask.NewFlags(fs)

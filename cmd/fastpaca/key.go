@@ -16,7 +16,7 @@ const keyUsage = "usage: fastpaca key new [--role read|write|admin] [--prefix PR
 func key(args []string, stdout, stderr io.Writer) int {
 	fs := flag.NewFlagSet("key new", flag.ContinueOnError)
 	fs.SetOutput(stderr)
-	name := fs.String("name", "", "name of the key in the audit log, in place of the argument")
+	name := fs.String("name", "", "name of the key in the audit log, instead of the argument")
 	role := fs.String("role", "write", "read, write or admin")
 	prefix := fs.String("prefix", "", "limit the key to contexts whose id starts with this")
 	fs.Usage = func() {

@@ -16,7 +16,7 @@ import (
 
 func main() { os.Exit(run(os.Args[1:], os.Stdout, os.Stderr)) }
 
-const help = `fastpaca keeps every message of every LLM conversation, and hands out the part that fits the budget.
+const help = `fastpaca stores every message of every LLM conversation, and returns the part that fits the budget.
 
 usage:
   fastpaca server [flags]       run a node (fastpaca server -h lists the flags)
@@ -24,15 +24,15 @@ usage:
   fastpaca status [flags]       show the cluster: nodes, leaders, lag, moves; --check for health checks
   fastpaca drain [flags] NAME   move all replicas off a node
   fastpaca undrain [flags] NAME cancel a drain
-  fastpaca key new [flags] NAME make an API key, and its line for FASTPACA_API_KEYS_FILE
-  fastpaca rescue [--yes] DIR   make one node a cluster of its own after the majority is lost, or salvage corrupt files
+  fastpaca key new [flags] NAME create an API key, and its line for FASTPACA_API_KEYS_FILE
+  fastpaca rescue [--yes] DIR   force a new cluster from one node after quorum loss, or salvage corrupt files
   fastpaca verify PATH          check a backup, or the data directory of a stopped node
   fastpaca backup [flags] DEST  back up the running store to a directory or an S3 bucket
   fastpaca restore [flags] SRC  restore a backup to a data directory, or one context to a running store
   fastpaca promote [flags]      end the standby of a restored store
   fastpaca export [flags]       write contexts with their histories to a file of JSON lines
-  fastpaca import [flags]       read them back, into this store or another
-  fastpaca wal dump [flags] DIR print the log of a stopped node, for people
+  fastpaca import [flags]       import an export, or conversations in other formats
+  fastpaca wal dump [flags] DIR print the log of a stopped node
   fastpaca version              print the version
 `
 

@@ -19,9 +19,9 @@ func rescue(args []string, stdout, stderr io.Writer) int {
 	fs := flag.NewFlagSet("fastpaca rescue", flag.ContinueOnError)
 	fs.SetOutput(stderr)
 	fs.Usage = func() {
-		fmt.Fprint(fs.Output(), "usage: fastpaca rescue [--yes] DIR\n\nFor a cluster that lost the majority of its disks for good: makes the data directory of a stopped node\n"+
-			"a cluster of one, with everything that this node has. Also for a single node with corrupt or missing files:\n"+
-			"salvages the rest, and names the affected contexts. Without --yes it only says what it would do.\ndocs/operations.md says when, and what comes after.\n\n")
+		fmt.Fprint(fs.Output(), "usage: fastpaca rescue [--yes] DIR\n\nAfter a permanent loss of quorum, turns the data directory of a stopped node into\n"+
+			"a new single-node cluster with all data of that node. On a single node with corrupt or missing files, it\n"+
+			"salvages the rest and lists the affected contexts. Without --yes it only reports what it would do.\nSee docs/recovery.md.\n\n")
 		fs.PrintDefaults()
 	}
 	yes := fs.Bool("yes", false, "do it")
@@ -31,7 +31,7 @@ func rescue(args []string, stdout, stderr io.Writer) int {
 	}
 	corrupt, err := salvageDir(dirs[0], *yes, stdout)
 	if err == nil && corrupt && !*yes {
-		fmt.Fprintln(stdout, "nothing was changed; --yes salvages the rest, and makes this node a cluster of one. If other nodes of its cluster run, wipe it instead.")
+		fmt.Fprintln(stdout, "nothing was changed; --yes salvages the rest, and makes this node a single-node cluster. If other nodes of its cluster run, wipe it instead.")
 		return 0
 	}
 	var s *cluster.Survey
@@ -42,7 +42,7 @@ func rescue(args []string, stdout, stderr io.Writer) int {
 		fmt.Fprintf(stderr, "fastpaca rescue: %v\n", err)
 		return 1
 	}
-	fmt.Fprintf(stdout, "node %s has %d log entries in all (of several nodes' directories take the one with most)\n", s.Name, s.Entries)
+	fmt.Fprintf(stdout, "node %s has %d log entries in all (of several survivors, use the one with the most)\n", s.Name, s.Entries)
 	if len(s.Others) > 0 {
 		fmt.Fprintf(stdout, "other nodes of its cluster: %s\n", strings.Join(s.Others, ", "))
 	}
@@ -53,10 +53,10 @@ func rescue(args []string, stdout, stderr io.Writer) int {
 		fmt.Fprintf(stdout, "its replica of %d groups may be incomplete: %s\n", n, numbers(s.Partial))
 	}
 	if !*yes {
-		fmt.Fprintln(stdout, "nothing was changed; --yes makes this node a cluster of one. The disks of the other nodes are worthless then.")
+		fmt.Fprintln(stdout, "nothing was changed; --yes makes this node a single-node cluster. The other nodes must then be wiped.")
 		return 0
 	}
-	fmt.Fprintf(stdout, "it is a cluster of one now, %s: start it, then start the others with empty data directories, or drain them\n", s.ClusterID)
+	fmt.Fprintf(stdout, "it is a single-node cluster now, %s: start it, then start the others with empty data directories, or drain them\n", s.ClusterID)
 	fmt.Fprintf(stdout, "if it has an archive, start it with FASTPACA_ARCHIVE_FROM_CLUSTER=%s\n", s.Before)
 	return 0
 }

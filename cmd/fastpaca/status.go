@@ -40,12 +40,12 @@ func status(args []string, stdout, stderr io.Writer) int {
 	fs := flag.NewFlagSet("fastpaca status", flag.ContinueOnError)
 	fs.SetOutput(stderr)
 	fs.Usage = func() {
-		fmt.Fprint(fs.Output(), "usage: fastpaca status [flags]\n\nShows the nodes of the cluster, who leads how many shards, who is behind, and what moves where.\n\n")
+		fmt.Fprint(fs.Output(), "usage: fastpaca status [flags]\n\nShows the nodes of the cluster with their replicas, leaderships and lag, and the shards that are moving.\n\n")
 		fs.PrintDefaults()
 	}
 	flags := ask.NewFlags(fs)
-	raw := fs.Bool("json", false, "print the node's answer as it is")
-	check := fs.Bool("check", false, "print nothing but a reason, and exit 0 if the node is ready, 1 if not: for health checks")
+	raw := fs.Bool("json", false, "print the node's JSON response")
+	check := fs.Bool("check", false, "health check: exit 0 if the node is ready; otherwise print the reason and exit 1")
 	if _, code, done := ask.ParseArgs(fs, args, 0); done {
 		return code
 	}

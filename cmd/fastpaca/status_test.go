@@ -103,7 +103,7 @@ func TestOperatorsCommands(t *testing.T) {
 	}{503, `{"status":"starting","reason":"raft_sync"}`}
 	f(1, "", "starting: raft_sync", "status", "--check", at)
 	s.Close()
-	f(1, "", "no answer from the node", "status", "--check", at)
+	f(1, "", "no response from the node", "status", "--check", at)
 }
 
 func TestDefaultURL(t *testing.T) {

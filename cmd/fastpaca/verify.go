@@ -16,7 +16,7 @@ import (
 const verifyUsage = `usage: fastpaca verify PATH
 
 Checks the data directory of a stopped node, or a copy of one, and changes nothing: that no file is missing or truncated,
-all checksums, and that each message is somewhere. PATH may also be the directory or s3:// bucket of backups;
+all checksums, and that no message is missing. PATH may also be the directory or s3:// bucket of backups;
 then the newest one is checked. Exits 0 if it is intact, and 1 if not.
 `
 

@@ -34,7 +34,7 @@ func ParseScopes(names []string) (s Scope, err error) {
 	for _, name := range names {
 		i := slices.Index(scopes[:], name)
 		if i < 0 {
-			return 0, fmt.Errorf("there is no scope %q; the scopes are view, send, read, append and draft", name)
+			return 0, fmt.Errorf("unknown scope %q; supported: view, send, read, append and draft", name)
 		}
 		s |= 1 << i
 	}
@@ -132,9 +132,9 @@ func (g *Grant) setContexts(ids []string, metadata map[string]any) error {
 	case len(ids) > MaxContexts:
 		return fmt.Errorf(`"contexts" has more than %d ids; use "metadata" for many contexts`, MaxContexts)
 	case len(metadata) > MaxPairs:
-		return fmt.Errorf(`"metadata" has more than %d members`, MaxPairs)
+		return fmt.Errorf(`"metadata" has more than %d fields`, MaxPairs)
 	case len(ids) == 0 && len(metadata) == 0:
-		return errors.New(`name the contexts: "contexts" with their ids, or "metadata" that they have`)
+		return errors.New(`either "contexts" (a list of ids) or "metadata" (a filter) is required`)
 	case slices.Contains(ids, ""):
 		return errors.New(`an id in "contexts" is empty`)
 	}
@@ -142,7 +142,7 @@ func (g *Grant) setContexts(ids []string, metadata map[string]any) error {
 	for name, value := range metadata {
 		text, ok := scalar(value)
 		if !ok {
-			return fmt.Errorf(`"metadata" member %q must be a string, a number, true or false, and not empty`, name)
+			return fmt.Errorf(`"metadata" field %q must be a string, a number, true or false, and not empty`, name)
 		}
 		g.Pairs = append(g.Pairs, Pair{name, text})
 	}

@@ -32,10 +32,10 @@ type Keys struct{ list []jose.JSONWebKey }
 func ParseKeys(text []byte) (*Keys, error) {
 	var set struct{ Keys []json.RawMessage }
 	if err := json.Unmarshal(text, &set); err != nil {
-		return nil, fmt.Errorf("it is no JSON Web Key Set: %w", err)
+		return nil, fmt.Errorf("it is not a JSON Web Key Set: %w", err)
 	}
 	if len(set.Keys) > MaxKeys {
-		return nil, fmt.Errorf("it has %d keys, and %d are the most", len(set.Keys), MaxKeys)
+		return nil, fmt.Errorf("it has %d keys, and the maximum is %d", len(set.Keys), MaxKeys)
 	}
 	k := &Keys{}
 	for _, raw := range set.Keys {

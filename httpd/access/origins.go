@@ -27,7 +27,7 @@ const maxOrigins = 256
 func ParseOrigins(list string) (o Origins, err error) {
 	names := strings.FieldsFunc(list, func(r rune) bool { return r == ',' || strings.ContainsRune(" \t\r\n", r) })
 	if len(names) > maxOrigins {
-		return o, fmt.Errorf("the list has %d origins, and %d are the most; use https://*.example.com for many hosts", len(names), maxOrigins)
+		return o, fmt.Errorf("the list has %d origins, and the maximum is %d; use https://*.example.com for many hosts", len(names), maxOrigins)
 	}
 	for _, name := range names {
 		if name == "*" {
@@ -37,14 +37,14 @@ func ParseOrigins(list string) (o Origins, err error) {
 		scheme, host, ok := strings.Cut(name, "://")
 		u, err := url.Parse(name)
 		if !ok || err != nil || host == "" || u.User != nil || strings.ContainsAny(host, "/?#") {
-			return o, fmt.Errorf("%q is no origin; write scheme://host or scheme://host:port, as in https://app.example.com", name)
+			return o, fmt.Errorf("%q is not an origin; write scheme://host or scheme://host:port, as in https://app.example.com", name)
 		}
 		name = canonical(strings.ToLower(name))
 		if domain, ok := strings.CutPrefix(host, "*"); ok && strings.HasPrefix(domain, ".") && len(domain) > 1 {
 			scheme = strings.ToLower(scheme) + "://"
 			o.below = append(o.below, originsBelow{scheme, name[len(scheme)+1:]})
 		} else if strings.Contains(host, "*") {
-			return o, fmt.Errorf("%q: a * can stand for the first part of the host only, as in https://*.example.com", name)
+			return o, fmt.Errorf("%q: a wildcard is allowed only as the first label of the host, as in https://*.example.com", name)
 		} else {
 			o.names = append(o.names, name)
 		}

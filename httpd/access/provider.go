@@ -73,11 +73,11 @@ func (p *Provider) readContexts(all map[string]any, c *claims) error {
 	value, ok := findClaim(all, name)
 	switch {
 	case !ok:
-		return fmt.Errorf("the token has no claim %q, which says which contexts it is for", name)
+		return fmt.Errorf("the token has no claim %q, which selects its contexts", name)
 	case matches:
 		c.Metadata = map[string]any{field: value}
 	case !asTexts(value, &c.Contexts):
-		return fmt.Errorf("the claim %q of the token must be a list of ids of contexts", name)
+		return fmt.Errorf("the claim %q of the token must be a list of context ids", name)
 	}
 	return nil
 }

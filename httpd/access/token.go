@@ -69,13 +69,13 @@ func idOf(kind string, b []byte) (id ID) {
 
 // Why a token is refused. None says anything about contexts.
 var (
-	ErrKeysMissing = errors.New("the keys of the identity provider are not here yet")
-	errForm        = errors.New("this is neither the API key nor a token that this node takes; " +
+	ErrKeysMissing = errors.New("the keys of the identity provider have not been loaded yet")
+	errForm        = errors.New("the credential is neither an API key nor a token that this node accepts; " +
 		"tokens are JWTs, signed with HS256 and FASTPACA_TOKEN_SECRET, or by the identity provider")
-	errSignature = errors.New("no key of this node has signed the token")
-	errEnded     = errors.New("the token has ended; get a new one")
-	errNoEnd     = errors.New(`the token has no end; set the claim "exp"`)
-	errLong      = errors.New("the token is good for more than 31 days; set an earlier exp")
+	errSignature = errors.New("the token's signature does not match any key of this node")
+	errEnded     = errors.New("the token has expired; get a new one")
+	errNoEnd     = errors.New(`the token has no expiry; set the claim "exp"`)
+	errLong      = errors.New("the token is valid for more than 31 days; set an earlier exp")
 	errRevoked   = errors.New("the token was revoked")
 )
 
@@ -122,7 +122,7 @@ func (t *Tokens) Read(text string) (*Grant, error) {
 	}
 	g.Ends = std.Expiry.Time()
 	if err := std.ValidateWithLeeway(want, skew); err != nil {
-		return nil, errors.New("the token is refused: " + strings.TrimPrefix(err.Error(), "go-jose/go-jose/jwt: "))
+		return nil, errors.New("the token is rejected: " + strings.TrimPrefix(err.Error(), "go-jose/go-jose/jwt: "))
 	}
 	return g, t.setClaims(g, payload, own)
 }
@@ -248,7 +248,7 @@ func (t *Tokens) Sign(w *Wish, random [8]byte) (text, jti string, ends time.Time
 	}
 	text, err = signClaims(signer, c)
 	if err == nil && len(text) > maxSigned {
-		err = fmt.Errorf(`the token would have %d bytes, and %d fit a request; name fewer contexts, or use "metadata"`, len(text), maxSigned)
+		err = fmt.Errorf(`the token would have %d bytes, and the maximum is %d; list fewer contexts, or use "metadata"`, len(text), maxSigned)
 	}
 	return text, jti, ends, err
 }

@@ -75,29 +75,29 @@ func TestOwnTokens(t *testing.T) {
 		_, err := tokens.Check(text)
 		require.ErrorContains(t, err, why)
 	}
-	refused("", "neither the API key nor a token")
-	refused("a.b.c", "neither the API key nor a token")
-	refused(own(t, strings.Repeat("x", MinSecret), good(nil)), "no key")
-	refused(own(t, newSecret, good(m{"exp": now.Unix()})), "ended")
-	refused(own(t, newSecret, good(m{"exp": now.Add(-time.Second).Unix()})), "ended")
-	refused(own(t, newSecret, good(m{"exp": nil})), "no end")
+	refused("", "neither an API key nor a token")
+	refused("a.b.c", "neither an API key nor a token")
+	refused(own(t, strings.Repeat("x", MinSecret), good(nil)), "does not match any key")
+	refused(own(t, newSecret, good(m{"exp": now.Unix()})), "expired")
+	refused(own(t, newSecret, good(m{"exp": now.Add(-time.Second).Unix()})), "expired")
+	refused(own(t, newSecret, good(m{"exp": nil})), "no expiry")
 	refused(own(t, newSecret, good(m{"exp": now.Add(32 * 24 * time.Hour).Unix()})), "31 days")
 	refused(own(t, newSecret, good(m{"nbf": now.Add(2 * time.Minute).Unix()})), "not valid yet")
 	refused(own(t, newSecret, good(m{"iat": now.Add(2 * time.Minute).Unix()})), "in the future")
-	refused(own(t, newSecret, good(m{"contexts": nil})), "name the contexts")
+	refused(own(t, newSecret, good(m{"contexts": nil})), "(a filter) is required")
 	refused(own(t, newSecret, good(m{"contexts": 7})), "cannot be read")
 	refused(own(t, newSecret, good(m{"metadata": m{"user": "u7"}})), "not both")
 	refused(own(t, newSecret, good(m{"contexts": nil, "metadata": m{"user": ""}})), "not empty")
-	refused(sign(t, jose.HS512, []byte(strings.Repeat(newSecret, 2)), good(nil)), "neither the API key nor a token")
+	refused(sign(t, jose.HS512, []byte(strings.Repeat(newSecret, 2)), good(nil)), "neither an API key nor a token")
 
 	// Without a signature, in the ways in which that was tried.
 	parts := strings.Split(own(t, newSecret, good(nil)), ".")
 	for _, alg := range []string{"none", "None", "NONE", ""} {
 		head := base64.RawURLEncoding.EncodeToString([]byte(`{"alg":"` + alg + `"}`))
-		refused(head+"."+parts[1]+".", "neither the API key nor a token")
-		refused(head+"."+parts[1]+"."+parts[2], "neither the API key nor a token")
+		refused(head+"."+parts[1]+".", "neither an API key nor a token")
+		refused(head+"."+parts[1]+"."+parts[2], "neither an API key nor a token")
 	}
-	refused(parts[0]+"."+parts[1]+".", "no ")
+	refused(parts[0]+"."+parts[1]+".", "does not match any key")
 
 	// A revoked token stays revoked in every spelling of its text.
 	text := own(t, newSecret, good(nil))
@@ -128,7 +128,7 @@ func TestSign(t *testing.T) {
 	_, err = NewTokens(Config{Secrets: []string{oldSecret}, Now: func() time.Time { return now }}).Check(text)
 	require.ErrorIs(t, err, errSignature)
 	_, _, _, err = tokens.Sign(&Wish{Contexts: []string{"c"}, Scopes: []string{"write"}}, [8]byte{})
-	require.ErrorContains(t, err, `no scope "write"`)
+	require.ErrorContains(t, err, `unknown scope "write"`)
 }
 
 func TestProviderTokens(t *testing.T) {
@@ -174,7 +174,7 @@ func TestProviderTokens(t *testing.T) {
 	refused(sign(t, jose.RS256, byRSA, with("iss", "https://evil.test")), "issuer")
 	refused(sign(t, jose.RS256, byRSA, with("aud", "other")), "audience")
 	refused(sign(t, jose.RS256, byRSA, with("sub", "")), "not empty")
-	refused(sign(t, jose.RS512, byRSA, claims), "no key") // the key is for RS256
+	refused(sign(t, jose.RS512, byRSA, claims), "does not match any key") // the key is for RS256
 	require.Len(t, tokens.Misses(), 1)
 
 	// The public key is no secret, in whatever form somebody takes it for one.
@@ -185,7 +185,7 @@ func TestProviderTokens(t *testing.T) {
 	both.SetKeys(keys)
 	for _, secret := range [][]byte{der, pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der}), rsaKey.N.Bytes()} {
 		text := sign(t, jose.HS256, jose.JSONWebKey{Key: secret, KeyID: "r"}, claims)
-		refused(text, "neither the API key nor a token")
+		refused(text, "neither an API key nor a token")
 		_, err := both.Check(text)
 		require.ErrorIs(t, err, errSignature)
 	}

@@ -50,7 +50,7 @@ func (p *Parser) putBody(put *state.Put) *Error {
 		case memberTokenBudget:
 			n, ok := ParseInteger(v, MaxInteger)
 			if !ok || n == 0 {
-				return refuse(InvalidContextConfig, `field "token_budget" must be a plain integer`+
+				return refuse(InvalidContextConfig, `field "token_budget" must be an integer`+
 					` from 1 to 9007199254740991, without quotes, fraction or exponent`)
 			}
 			put.HasBudget, put.TokenBudget = true, n
@@ -76,7 +76,7 @@ func (p *Parser) putBody(put *state.Put) *Error {
 		case memberTTLSeconds:
 			n, ok := ParseInteger(v, MaxInteger)
 			if !ok {
-				return refuse(InvalidContextConfig, `field "ttl_seconds" must be a plain integer`+
+				return refuse(InvalidContextConfig, `field "ttl_seconds" must be an integer`+
 					` from 0, which means never, to 9007199254740991`)
 			}
 			put.HasTTL, put.TTLSeconds = true, n
@@ -242,7 +242,7 @@ func (p *Parser) policyConfig(config []byte, policy *state.Policy) *Error {
 			n, ok := ParseInteger(m.Value(), maxPolicyLimit)
 			if !ok || n == 0 {
 				return refuse(InvalidContextConfig,
-					`field "policy.config.limit" must be a plain integer from 1 to 2147483647`)
+					`field "policy.config.limit" must be an integer from 1 to 2147483647`)
 			}
 			policy.Limit = uint32(n)
 			continue
@@ -309,7 +309,7 @@ func (p *Parser) patchBody(patch *Patch) *Error {
 			}
 		} else if patch.Metadata = m.Value(); patch.Metadata != nil && patch.Metadata[0] != '{' {
 			return refuse(InvalidMetadata,
-				`field "metadata" must be an object; a member that is null removes that key`)
+				`field "metadata" must be an object; a null value removes its key`)
 		}
 	}
 	if err := p.end(&m); err != nil {
@@ -317,7 +317,7 @@ func (p *Parser) patchBody(patch *Patch) *Error {
 	}
 	if patch.Metadata == nil {
 		return refuse(InvalidMetadata, `the body must have a field "metadata", an object;`+
-			` a member that is null removes that key`)
+			` a null value removes its key`)
 	}
 	return nil
 }

@@ -44,12 +44,12 @@ func (p *Parser) ParseMessage(body, id []byte) (Edit, *Error) {
 	case err != nil:
 		return e, err
 	case !seen.has(memberMessage):
-		return e, refuse(InvalidMessage, `the body must have a field "message", the message to put there`)
+		return e, refuse(InvalidMessage, `the body must have a field "message", the new message`)
 	case p.ID(0) == nil && p.hasID(0):
-		return e, refuse(InvalidMessage, `field "message.id" must be a string; leave it out for the id of the path`)
+		return e, refuse(InvalidMessage, `field "message.id" must be a string; omit it to use the id in the path`)
 	case p.ID(0) != nil && !jsonscan.Equal(p.ID(0), string(id)):
 		return e, refuse(InvalidMessage, `field "message.id" is `+string(p.ID(0))+
-			` and the path says `+strconv.Quote(string(id))+`; send the same id twice, or leave it out of the message`)
+			` but the path has `+strconv.Quote(string(id))+`; use the same id, or omit it from the message`)
 	}
 	if p.ID(0) == nil {
 		p.giveID(id)
@@ -83,15 +83,15 @@ func (p *Parser) ParseUpsert(body []byte) (Edit, *Error) {
 		}
 		raw := p.ID(i)
 		if raw == nil {
-			return e, at.refuse("id", "must be a string that is not empty: an upsert finds messages by it;"+
-				" append messages without one by POST .../messages")
+			return e, at.refuse("id", "must be a non-empty string: an upsert matches messages by id;"+
+				" append messages without an id with POST .../messages")
 		}
 		id := string(p.unescape(raw))
 		if len(id) > MessageIDMax {
 			return e, at.refuse("id", "must have at most "+strconv.Itoa(MessageIDMax)+" bytes")
 		}
 		if first, twice := known[id]; twice {
-			return e, at.refuse("id", "is that of messages["+strconv.Itoa(first)+"], too; send each message once")
+			return e, at.refuse("id", "duplicates that of messages["+strconv.Itoa(first)+"]; send each message once")
 		}
 		known[id] = i
 	}
@@ -103,10 +103,10 @@ func (p *Parser) ParseRewrite(body []byte) (Edit, *Error) {
 	e, seen, err := p.parseEdit(body, false)
 	if err == nil && seen.has(memberEdits) {
 		if seen.has(memberFrom) || seen.has(memberFromSeq) || len(p.messages) > 0 {
-			err = refuse(InvalidMessage, `field "edits" is for imports and stands alone in its body`)
+			err = refuse(InvalidMessage, `field "edits" is for imports and must be the only field of the body`)
 		}
 	} else if err == nil && seen.has(memberFrom) == seen.has(memberFromSeq) {
-		err = refuse(InvalidMessage, `the body must have either a field "from", the id of the first message that goes,`+
+		err = refuse(InvalidMessage, `the body must have either a field "from", the id of the first message to remove,`+
 			` or "from_seq", its seq`)
 	}
 	return e, err
@@ -143,7 +143,7 @@ func (p *Parser) parseEdit(body []byte, later bool) (e Edit, seen seen, _ *Error
 		case memberFrom:
 			v := m.Value()
 			if v != nil && (v[0] != '"' || len(v) == 2) {
-				return refuse(InvalidMessage, `field "from" must be the id of a message, a string; send "from_seq" for one without`)
+				return refuse(InvalidMessage, `field "from" must be the id of a message, a string; send "from_seq" for a message without an id`)
 			}
 			e.From = v
 		case memberFromSeq:
@@ -173,7 +173,7 @@ func importedEdits(m *jsonscan.Members, e *Edit) *Error {
 	}
 	var err error
 	if e.Edits, err = state.ParseEdits(v); err != nil {
-		return refuse(InvalidMessage, `field "edits" must be as GET /v1/contexts/{id}?edits=true shows it`)
+		return refuse(InvalidMessage, `field "edits" must be as GET /v1/contexts/{id}?edits=true returns it`)
 	}
 	return nil
 }

@@ -57,7 +57,7 @@ func (p *Parser) name(m *jsonscan.Members, name member, to *string) *Error {
 		return nil // malformed JSON: the end of the walk reports it
 	}
 	if v[0] != '"' || len(v) == 2 {
-		return refuse(InvalidContextConfig, `field "`+name.String()+`" must be a string that is not empty`)
+		return refuse(InvalidContextConfig, `field "`+name.String()+`" must be a non-empty string`)
 	}
 	*to = string(p.unescape(v))
 	return nil

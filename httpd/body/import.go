@@ -21,13 +21,13 @@ func (p *Parser) importedMember(name member, v []byte, at place, msg *entry) *Er
 func (p *Parser) importedSeq(v []byte, at place) *Error {
 	n, ok := ParseInteger(v, MaxInteger)
 	if !ok || n == 0 {
-		return at.refuse("seq", "must be a plain integer from 1 to 9007199254740991")
+		return at.refuse("seq", "must be an integer from 1 to 9007199254740991")
 	}
 	if len(p.messages) == 0 {
 		p.firstSeq = n
 	} else if want := p.firstSeq + uint64(len(p.messages)); n != want {
 		return at.refuse("seq", fmt.Sprintf(
-			"is %d where %d follows; the messages of one import must be consecutive", n, want))
+			"is %d but %d is expected; the messages of one import must be consecutive", n, want))
 	}
 	return nil
 }
@@ -36,7 +36,7 @@ func (p *Parser) importedSeq(v []byte, at place) *Error {
 func (s seen) checkImported(at place, withoutSeq bool) *Error {
 	for _, name := range [...]member{memberSeq, memberInsertedAt} {
 		if !s.has(name) && (name != memberSeq || !withoutSeq) {
-			return at.refuse(name.String(), "is missing; an imported message brings its own")
+			return at.refuse(name.String(), "is missing; an imported message must have it")
 		}
 	}
 	return nil

@@ -46,7 +46,7 @@ func (p *Parser) explain(own, other *Error, at place) *Error {
 	case read.RoleRaw.None():
 		return at.refuse("role", "is missing; it must be a non-empty string")
 	case read.HasMember("content") && !read.HasMember("parts"):
-		return at.refuse("content", "must be a string, or an array of at least one part as your model provider has them")
+		return at.refuse("content", "must be a string, or an array of at least one part in your model provider's format")
 	}
 	return own
 }
@@ -171,7 +171,7 @@ func (p *Parser) messageMember(
 		m.LeaveArray(&parts)
 	case memberMetadata:
 		if m.Kind() != '{' {
-			return false, at.refuse("metadata", "must be an object; leave it out if there is none")
+			return false, at.refuse("metadata", "must be an object, or omitted")
 		}
 		if p.importing && addedByServer(m.Value(), seen) {
 			msg.flags |= state.FlagNoMetadata
@@ -181,7 +181,7 @@ func (p *Parser) messageMember(
 		if v := m.Value(); v != nil {
 			n, ok := ParseInteger(v, maxTokenCount)
 			if !ok {
-				return false, at.refuse("token_count", "must be a plain integer from 0"+
+				return false, at.refuse("token_count", "must be an integer from 0"+
 					" to 2147483647, without quotes, fraction or exponent")
 			}
 			msg.tokens = uint32(n)

@@ -263,7 +263,7 @@ func (p *Parser) appendBody() *Error {
 		case memberMessage:
 			if m.Kind() != '{' {
 				return refuse(InvalidMessage,
-					`field "message" must be an object with "role" and "parts"`)
+					`field "message" must be an object; use "messages" for a list`)
 			}
 			object := m.Object()
 			at := place{InvalidMessage, "message", -1}
@@ -374,7 +374,7 @@ func (p *Parser) parseIfVersion(m *jsonscan.Members, kind Kind) *Error {
 	}
 	n, ok := ParseInteger(v, MaxInteger)
 	if !ok {
-		return refuse(kind, `field "if_version" must be a plain integer from 0`+
+		return refuse(kind, `field "if_version" must be an integer from 0`+
 			` to 9007199254740991, without quotes, fraction or exponent`)
 	}
 	p.hasIfVersion, p.ifVersion = true, n

@@ -48,8 +48,8 @@ func addRetention(policy *state.Policy, config []byte) *Error {
 		}
 		n, ok := ParseInteger(values[i], s.most)
 		if !ok || n < s.least {
-			return refuse(InvalidContextConfig, `field "policy.config.`+s.name+`" must be a plain integer from `+
-				strconv.FormatUint(s.least, 10)+` to `+strconv.FormatUint(s.most, 10)+`; leave it out to turn it off`)
+			return refuse(InvalidContextConfig, `field "policy.config.`+s.name+`" must be an integer from `+
+				strconv.FormatUint(s.least, 10)+` to `+strconv.FormatUint(s.most, 10)+`; omit it to disable the setting`)
 		}
 		if *field = uint32(n); field == &policy.Results {
 			*field++

@@ -42,7 +42,7 @@ func (p *Parser) summaryBody() *Error {
 		return err
 	case !seen.has(memberThroughSeq):
 		return refuse(InvalidSummary,
-			`the body must have a field "through_seq", the seq of the newest message that the summary stands for`)
+			`the body must have a field "through_seq", the seq of the newest message that the summary covers`)
 	case !seen.has(memberMessages):
 		return refuse(InvalidSummary, `the body must have a field "messages", an array with the summary`)
 	}
@@ -102,7 +102,7 @@ func (p *Parser) integer(m *jsonscan.Members, name member, kind Kind, low, high 
 	}
 	n, ok := ParseInteger(v, high)
 	if !ok || n < low {
-		return refuse(kind, "field "+strconv.Quote(name.String())+" must be a plain integer from "+
+		return refuse(kind, "field "+strconv.Quote(name.String())+" must be an integer from "+
 			strconv.FormatUint(low, 10)+" to "+strconv.FormatUint(high, 10))
 	}
 	*to = n
@@ -122,5 +122,5 @@ func (p *Parser) claimID(m *jsonscan.Members) *Error {
 			return nil
 		}
 	}
-	return refuse(InvalidSummary, `field "claim_id" must be the text that POST .../summaries/claim has answered`)
+	return refuse(InvalidSummary, `field "claim_id" must be the value that POST .../summaries/claim returned`)
 }

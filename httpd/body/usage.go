@@ -29,8 +29,8 @@ func (p *Parser) ParseUsage(body []byte) (used, input uint64, _ *Error) {
 		input = inputTokens(usage[jsonscan.SkipSpace(usage, 0):])
 	}
 	if !seen.has(memberUsedTokens) || input == 0 || input > state.UsageMax {
-		return 0, 0, refuse(InvalidUsage, `the body must have the fields "used_tokens", as a window said,`+
-			` and "input_tokens", as the model provider counted for it (at least 1), or the provider's "usage" object with that count`)
+		return 0, 0, refuse(InvalidUsage, `the body must have the fields "used_tokens" (from the window response)`+
+			` and either "input_tokens" (the provider's count for that window, at least 1) or the provider's "usage" object`)
 	}
 	return used, input, nil
 }

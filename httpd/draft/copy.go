@@ -20,7 +20,7 @@ type relayed struct {
 	Seq    uint64            `json:"seq"`
 }
 
-var errApart = errors.New("the drafts of the leader do not follow on those that are here")
+var errApart = errors.New("the drafts of the leader do not continue this node's copy")
 
 // Follow claims the board for a goroutine that copies the leader's drafts. It returns false if
 // there is one, or no reader, or this node leads itself.

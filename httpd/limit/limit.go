@@ -52,7 +52,7 @@ func Parse(text string, base Limits) (Limits, error) {
 		field := fields[strings.TrimSpace(name)]
 		n, err := strconv.Atoi(strings.TrimSpace(value))
 		if field == nil || err != nil || n < 0 || n > maxValue {
-			return Limits{}, fmt.Errorf("%q is no limit; write off, or NAME=NUMBER separated by commas, with the names "+
+			return Limits{}, fmt.Errorf("%q is not a valid limit; write off, or NAME=NUMBER separated by commas, with the names "+
 				"streams, concurrent, requests, bytes and response_bytes; 0 is unlimited", item)
 		}
 		*field = n

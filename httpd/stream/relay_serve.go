@@ -73,7 +73,7 @@ func (set *Set) openRelay(open []byte) (s *Stream, version uint64, code state.Co
 	switch {
 	case err != nil:
 		set.log.Line(ops.LevelError, "relay_request").Str("error", err.Error()).
-			Send("another node's request for a stream cannot be read; nodes of very different versions run side by side")
+			Send("another node's request for a stream cannot be read; the nodes run incompatible versions")
 		return nil, 0, state.CodeUnavailable
 	case set.stopped():
 		return nil, 0, state.CodeShuttingDown

@@ -26,20 +26,20 @@ const (
 
 var reasons = [...]string{
 	Truncated:        "the text ends in the middle of a value",
-	NoValue:          "a value must begin here",
-	NoKey:            "a member name in double quotes must stand here",
-	NoColon:          "a colon must follow the member name",
-	NoCommaOrBrace:   "a comma or a closing brace must follow the member",
-	NoCommaOrBracket: "a comma or a closing bracket must follow the element",
+	NoValue:          "expected a value",
+	NoKey:            "expected a field name in double quotes",
+	NoColon:          "expected a colon after the field name",
+	NoCommaOrBrace:   "expected a comma or a closing brace after the field",
+	NoCommaOrBracket: "expected a comma or a closing bracket after the element",
 	BadLiteral:       "a word other than true, false and null",
 	BadNumber:        "a malformed number",
 	BadEscape:        "an unknown escape sequence in a string",
 	BadUTF8:          "a string that is not valid UTF-8",
 	ControlCharacter: "a control character in a string, which must be escaped",
-	Depth:            "more than 128 arrays and objects inside one another",
-	Trailing:         "more text after the end of the value",
-	NotObject:        "an object must stand here",
-	NotArray:         "an array must stand here",
+	Depth:            "more than 128 nested arrays and objects",
+	Trailing:         "unexpected text after the end of the value",
+	NotObject:        "expected an object",
+	NotArray:         "expected an array",
 }
 
 // String returns the reason in words.

@@ -120,7 +120,7 @@ func TestDepth(t *testing.T) {
 	require.Nil(t, a.Value())
 	require.False(t, m.LeaveArray(&a))
 	_, err := m.End()
-	require.EqualError(t, err, "more than 128 arrays and objects inside one another (byte 132)")
+	require.EqualError(t, err, "more than 128 nested arrays and objects (byte 132)")
 }
 
 func TestWalk(t *testing.T) {
@@ -175,11 +175,11 @@ func TestWalkOfTheWrongKind(t *testing.T) {
 	m := Object([]byte(`[1]`), 0)
 	require.False(t, m.Next())
 	_, err := m.End()
-	require.EqualError(t, err, "an object must stand here (byte 0)")
+	require.EqualError(t, err, "expected an object (byte 0)")
 	a := Array([]byte(`{"a":1}`), 0)
 	require.False(t, a.Next())
 	_, err = a.End()
-	require.EqualError(t, err, "an array must stand here (byte 0)")
+	require.EqualError(t, err, "expected an array (byte 0)")
 	m = Object(nil, 0)
 	_, err = m.End()
 	require.EqualError(t, err, "the text ends in the middle of a value (byte 0)")

@@ -32,8 +32,8 @@ func NewFlags(fs *flag.FlagSet) Flags {
 	addr := cmp.Or(os.Getenv("FASTPACA_ADDR"), DefaultURL(os.Getenv("FASTPACA_LISTEN")))
 	return Flags{
 		set:  fs,
-		addr: fs.String("addr", addr, "`URL` of a node, or a name from the file of servers"),
-		key:  fs.String("api-key", "", "bearer token, where the node asks for one; default: FASTPACA_API_KEY or FASTPACA_API_KEY_FILE"),
+		addr: fs.String("addr", addr, "`URL` of a node, or a name from the servers file"),
+		key:  fs.String("api-key", "", "API key or token, if the node requires authentication; default: FASTPACA_API_KEY or FASTPACA_API_KEY_FILE"),
 	}
 }
 
@@ -122,7 +122,7 @@ func ExplainOne(c *client.Client, err error) error {
 		return nil
 	}
 	err = Explain(err)
-	return &explained{strings.Replace(err.Error(), "no answer from "+c.Addr+":", "no answer from the node:", 1), err}
+	return &explained{strings.Replace(err.Error(), "no response from "+c.Addr+":", "no response from the node:", 1), err}
 }
 
 // explained is err in other words.

@@ -41,7 +41,7 @@ func parseError(fs *flag.FlagSet, err error) error {
 	}
 	name = strings.TrimPrefix(name, "-")
 	if strings.ContainsAny(name, " \t\n") {
-		return fmt.Errorf("there is no flag %q; write -- before a text that begins with -", "-"+name)
+		return fmt.Errorf("unknown flag %q; write -- before a text that begins with -", "-"+name)
 	}
 	var all []string
 	fs.VisitAll(func(f *flag.Flag) { all = append(all, f.Name) })
@@ -49,7 +49,7 @@ func parseError(fs *flag.FlagSet, err error) error {
 	if near != "" {
 		near = Dashed(near)
 	}
-	return fmt.Errorf("there is no flag %q%s", Dashed(name), hint(near))
+	return fmt.Errorf("unknown flag %q%s", Dashed(name), hint(near))
 }
 
 // Dashed writes the name of a flag as people do: -n, --addr.

@@ -46,7 +46,7 @@ func Servers() ([]Server, error) {
 		text, err = os.ReadFile(path)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("the file of servers cannot be read: %w", err)
+		return nil, fmt.Errorf("the servers file cannot be read: %w", err)
 	}
 	var all []Server
 	for i, line := range strings.Split(strings.TrimPrefix(string(text), "\ufeff"), "\n") {
@@ -55,7 +55,7 @@ func Servers() ([]Server, error) {
 			continue
 		}
 		if len(words) == 1 || len(words) > 3 {
-			return nil, fmt.Errorf("%s, line %d: write a name, an address and, if the server wants one, its API key", path, i+1)
+			return nil, fmt.Errorf("%s, line %d: write a name, an address and, if the server requires one, its API key", path, i+1)
 		}
 		all = append(all, Server{Name: words[0], Addr: words[1], Key: strings.Join(words[2:], "")})
 	}

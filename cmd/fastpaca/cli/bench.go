@@ -33,22 +33,22 @@ type load struct {
 }
 
 var benchCommand = command{
-	name: "bench", about: "measure appends and window reads of a store",
-	more: "It makes conversations of its own, and purges them in the end. A store with conversations is left alone unless you add --force.",
+	name: "bench", about: "benchmark appends and window reads",
+	more: "It creates its own conversations and purges them afterwards. It refuses to run on a store that has conversations unless you add --force.",
 	setup: func(fs *flag.FlagSet) func(context.Context, *call) error {
 		l := &load{}
-		fs.IntVar(&l.clients, "clients", 8, "`COUNT` of conversations that are written at the same time")
-		fs.DurationVar(&l.time, "time", 5*time.Second, "`TIME` to measure")
+		fs.IntVar(&l.clients, "clients", 8, "`COUNT` of concurrent conversations")
+		fs.DurationVar(&l.time, "time", 5*time.Second, "`TIME` to run")
 		fs.IntVar(&l.size, "size", 200, "`BYTES` of text in a message")
-		fs.BoolVar(&l.force, "force", false, "load the store even if it has conversations")
+		fs.BoolVar(&l.force, "force", false, "run even if the store has conversations")
 		return func(ctx context.Context, c *call) error {
 			switch {
 			case l.clients < 1 || l.clients > benchClientsMax:
-				return usagef("--clients is not from 1 to %d", benchClientsMax)
+				return usagef("--clients must be from 1 to %d", benchClientsMax)
 			case l.time <= 0 || l.time > benchTimeMax:
-				return usagef("--time is not above 0 and up to %v", benchTimeMax)
+				return usagef("--time must be above 0 and at most %v", benchTimeMax)
 			case l.size < 1 || l.size > benchTextMax:
-				return usagef("--size is not from 1 to %d", benchTextMax)
+				return usagef("--size must be from 1 to %d", benchTextMax)
 			}
 			return c.bench(ctx, l)
 		}
@@ -61,7 +61,7 @@ func (c *call) bench(ctx context.Context, l *load) error {
 			if err != nil {
 				return err
 			}
-			return errors.New("this store has conversations, which the load would slow down; take an empty one, or add --force")
+			return errors.New("this store has conversations, which the load would slow down; use an empty one, or add --force")
 		}
 	}
 	transport := http.DefaultTransport.(*http.Transport).Clone()
@@ -90,7 +90,7 @@ func purge(c *call, chats []*client.Conversation) {
 	defer cancel()
 	for _, chat := range chats {
 		if _, err := chat.Purge(ctx); err != nil && !errors.Is(err, client.ErrNotFound) {
-			fmt.Fprintf(c.errs, "fastpaca bench: %s is still there: %s\n", chat.ID(), line(err.Error()))
+			fmt.Fprintf(c.errs, "fastpaca bench: %s could not be purged: %s\n", chat.ID(), line(err.Error()))
 		}
 	}
 }

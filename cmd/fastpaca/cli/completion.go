@@ -21,10 +21,10 @@ const completeCommand = "__complete"
 
 const completionHelp = `usage: fastpaca completion bash|zsh|fish
 
-Prints a script that completes commands, flags, names of servers and ids of conversations.
+Prints a script that completes commands, flags, server names and conversation ids.
 
   bash   echo 'source <(fastpaca completion bash)' >>~/.bashrc
-  zsh    echo 'source <(fastpaca completion zsh)' >>~/.zshrc     (below compinit)
+  zsh    echo 'source <(fastpaca completion zsh)' >>~/.zshrc     (after compinit)
   fish   fastpaca completion fish >~/.config/fish/completions/fastpaca.fish
 `
 

@@ -37,7 +37,7 @@ func Usage(p *Program) string {
 	for _, cmd := range commands() {
 		fmt.Fprintf(&b, "  fastpaca %-20s %s\n", strings.TrimSpace(cmd.name+" "+cmd.args), cmd.about)
 	}
-	b.WriteString("\n`fastpaca help COMMAND` explains a command, `fastpaca help completion` the completion of your shell.\n")
+	b.WriteString("\n`fastpaca help COMMAND` explains a command, `fastpaca help completion` sets up shell completion.\n")
 	return b.String()
 }
 

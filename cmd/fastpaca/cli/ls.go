@@ -16,7 +16,7 @@ func (m metadata) String() string { return "" }
 func (m metadata) Set(s string) error {
 	name, value, ok := strings.Cut(s, "=")
 	if !ok {
-		return fmt.Errorf("write it as member=value")
+		return fmt.Errorf("write it as field=value")
 	}
 	m[name] = value
 	return nil
@@ -25,17 +25,17 @@ func (m metadata) Set(s string) error {
 const listPage = 100
 
 var lsCommand = command{
-	name: "ls", args: "[PREFIX]", about: "list conversations, the last changed first", max: 1,
-	more: "PREFIX is the beginning of their ids.",
+	name: "ls", args: "[PREFIX]", about: "list conversations, most recently updated first", max: 1,
+	more: "PREFIX filters by id prefix.",
 	setup: func(fs *flag.FlagSet) func(context.Context, *call) error {
 		opts := client.ListOptions{Metadata: metadata{}}
-		fs.Var(metadata(opts.Metadata), "metadata", "`member=value` that the metadata have; may be given several times")
-		fs.StringVar(&opts.Status, "status", "", "only those that are `active`, or tombstoned (deleted)")
-		fs.StringVar(&opts.Order, "order", "-updated_at", "`MEMBER` to sort by: updated_at, created_at or id; - in front reverses")
+		fs.Var(metadata(opts.Metadata), "metadata", "`field=value` filter on metadata; repeatable")
+		fs.StringVar(&opts.Status, "status", "", "filter by status: `active` or tombstoned (soft-deleted)")
+		fs.StringVar(&opts.Order, "order", "-updated_at", "`FIELD` to sort by: updated_at, created_at or id; a - prefix sorts in descending order")
 		count := fs.Int("n", listPage, "`COUNT` of conversations to list; 0: all")
 		return func(ctx context.Context, c *call) error {
 			if *count < 0 {
-				return usagef("-n is below 0")
+				return usagef("-n must not be negative")
 			}
 			if len(c.args) > 0 {
 				opts.Prefix = c.args[0]

@@ -10,13 +10,13 @@ import (
 )
 
 var searchCommand = command{
-	name: "search", args: "WORDS...", about: "find messages by their words", min: 1, max: -1,
+	name: "search", args: "WORDS...", about: "search messages by keywords", min: 1, max: -1,
 	more: "A phrase in double quotes must match: fastpaca search '\"in stock\"'.\n" +
 		"Without --context, --metadata or --prefix it searches all active conversations.",
 	setup: func(fs *flag.FlagSet) func(context.Context, *call) error {
 		opts := client.SearchOptions{Metadata: metadata{}}
 		fs.StringVar(&opts.Context, "context", "", "`ID` of the one conversation to search")
-		fs.Var(metadata(opts.Metadata), "metadata", "`field=value` that the metadata have; may be given several times")
+		fs.Var(metadata(opts.Metadata), "metadata", "`field=value` filter on metadata; repeatable")
 		fs.StringVar(&opts.Prefix, "prefix", "", "`PREFIX` of the ids of the conversations")
 		fs.StringVar(&opts.Cursor, "cursor", "", "`CURSOR` of a partial search, to search the rest")
 		fs.IntVar(&opts.Limit, "n", 20, "`COUNT` of hits, at most 100")

@@ -19,15 +19,15 @@ const (
 )
 
 var showCommand = command{
-	name: "show", args: "ID", about: "show history and window side by side, with reasons", min: 1, max: 1,
-	more: "On the left is each message of the history. On the right is what the model gets, or why it does not.",
+	name: "show", args: "ID", about: "show history and window side by side, and why messages were dropped", min: 1, max: 1,
+	more: "The left column lists the history. The right column shows what the model gets, or why a message was dropped.",
 	setup: func(fs *flag.FlagSet) func(context.Context, *call) error {
-		budget := fs.Int64("budget", 0, "`TOKENS` that the model would get, in place of the conversation's budget")
+		budget := fs.Int64("budget", 0, "budget in `TOKENS`, instead of the conversation's own")
 		count := fs.Int64("n", 50, "`COUNT` of the last messages to show; 0: all")
 		full := fs.Bool("full", false, "show long messages in full")
 		return func(ctx context.Context, c *call) error {
 			if *count < 0 {
-				return usagef("-n is below 0")
+				return usagef("-n must not be negative")
 			}
 			return c.show(ctx, *budget, *count, *full)
 		}

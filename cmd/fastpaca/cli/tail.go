@@ -14,13 +14,13 @@ import (
 const historyPage = 1000
 
 var tailCommand = command{
-	name: "tail", args: "ID", about: "print the last messages; with -f also those to come", min: 1, max: 1,
+	name: "tail", args: "ID", about: "print the last messages; -f follows new ones", min: 1, max: 1,
 	setup: func(fs *flag.FlagSet) func(context.Context, *call) error {
-		follow := fs.Bool("f", false, "go on with each new message, until Ctrl-C")
-		count := fs.Int64("n", 10, "`COUNT` of messages to begin with")
+		follow := fs.Bool("f", false, "follow new messages until Ctrl-C")
+		count := fs.Int64("n", 10, "`COUNT` of recent messages to print first")
 		return func(ctx context.Context, c *call) error {
 			if *count < 0 {
-				return usagef("-n is below 0")
+				return usagef("-n must not be negative")
 			}
 			chat := c.client.Conversation(c.args[0])
 			version, err := history(ctx, chat, *count, c.printMessage)
@@ -102,7 +102,7 @@ func (c *call) printEvent(e *client.Event) error {
 	case client.EventTombstoned:
 		note = "-- the conversation was deleted\n"
 	case client.EventReset:
-		return errors.New("messages are missing here: the server no longer knows what happened meanwhile; start again")
+		return errors.New("messages are missing here: the stream could not be resumed; run the command again")
 	}
 	_, err := c.out.WriteString(note)
 	return err

@@ -16,13 +16,13 @@ const shortestPause = 100 * time.Millisecond
 
 var topCommand = command{
 	name: "top", about: "show the cluster, live",
-	more: "It ends with Ctrl-C. If the output is no terminal, it prints the cluster once.",
+	more: "Ctrl-C exits. If the output is not a terminal, it prints the cluster once.",
 	setup: func(fs *flag.FlagSet) func(context.Context, *call) error {
-		every := fs.Duration("every", 2*time.Second, "`TIME` between two looks")
-		count := fs.Int("n", 0, "`COUNT` of looks; 0: until Ctrl-C")
+		every := fs.Duration("every", 2*time.Second, "`TIME` between refreshes")
+		count := fs.Int("n", 0, "`COUNT` of refreshes; 0: until Ctrl-C")
 		return func(ctx context.Context, c *call) error {
 			if *count < 0 || *every < shortestPause {
-				return usagef("-n is below 0, or --every below %v", shortestPause)
+				return usagef("-n must not be negative, and --every must be at least %v", shortestPause)
 			}
 			if *count == 0 && !c.screen.terminal {
 				*count = 1
@@ -139,9 +139,9 @@ func (c *call) read(ctx context.Context) reading {
 func (r reading) since(last reading) string {
 	switch {
 	case !r.ok:
-		return "appends      not known: the node does not show its metrics"
+		return "appends      unknown: the node does not expose its metrics"
 	case !last.ok || r.appends < last.appends: // the first look, or the node has restarted
 		return fmt.Sprintf("appends      %.0f since the node started", r.appends)
 	}
-	return fmt.Sprintf("appends      %.0f a second on the node asked", (r.appends-last.appends)/r.at.Sub(last.at).Seconds())
+	return fmt.Sprintf("appends      %.0f per second on the queried node", (r.appends-last.appends)/r.at.Sub(last.at).Seconds())
 }

@@ -31,7 +31,7 @@ var reasons = map[string]string{
 	"policy":     "cut by the policy",
 	"summary":    "in a summary",
 	"edited":     "replaced or removed",
-	"incomplete": "incomplete: a call without result, or an answer without question",
+	"incomplete": "incomplete: a tool call without result, or a reply without question",
 }
 
 // window asks for the window of a conversation, and returns the answer as it came, too.
@@ -57,7 +57,7 @@ func (c *call) window(ctx context.Context, id string, budget int64, format strin
 	}
 	w = &windowAnswer{}
 	if err := json.Unmarshal(body, w); err != nil {
-		return nil, nil, fmt.Errorf("the answer is none of a store: %w", err)
+		return nil, nil, fmt.Errorf("unexpected response: %w", err)
 	}
 	return w, body, nil
 }
@@ -66,7 +66,7 @@ var contextCommand = command{
 	name: "context", args: "ID", about: "print the messages that the model gets", min: 1, max: 1,
 	more: "With --format it prints JSON: `messages` are ready for the provider.",
 	setup: func(fs *flag.FlagSet) func(context.Context, *call) error {
-		budget := fs.Int64("budget", 0, "`TOKENS` that the messages may have, in place of the conversation's budget")
+		budget := fs.Int64("budget", 0, "budget in `TOKENS`, instead of the conversation's own")
 		format := fs.String("format", "", "`PROVIDER`: openai, openai-strict, responses, anthropic, gemini, bedrock, ai-sdk or ai-sdk-model")
 		return func(ctx context.Context, c *call) error {
 			w, raw, err := c.window(ctx, c.args[0], *budget, *format, false)

@@ -43,19 +43,19 @@ func messages(text, role string, isJSON bool) (any, error) {
 		return client.Text(role, text), nil
 	}
 	if !json.Valid([]byte(text)) {
-		return nil, errors.New("the text is no JSON, as --raw wants it; write a message such as {\"role\":\"user\",\"content\":\"Hello\"}, or a list")
+		return nil, errors.New("the text is not valid JSON, which --raw requires; write a message such as {\"role\":\"user\",\"content\":\"Hello\"}, or a list")
 	}
 	return json.RawMessage(text), nil
 }
 
 var appendCommand = command{
 	name: "append", args: "ID [TEXT]", about: "append a message", min: 1, max: 2,
-	more: "Without TEXT it takes the standard input.",
+	more: "Without TEXT it reads standard input.",
 	setup: func(fs *flag.FlagSet) func(context.Context, *call) error {
 		role := fs.String("role", "user", "`ROLE` of the message: user, assistant or system")
-		raw := fs.Bool("raw", false, "TEXT is JSON: a message as your provider's SDK has it, or a list of them")
-		create := fs.Bool("create", false, "make the conversation if there is none")
-		key := fs.String("key", "", "`KEY` by which a repeated command is known: it appends nothing")
+		raw := fs.Bool("raw", false, "TEXT is JSON: a message in your provider's format, or a list of them")
+		create := fs.Bool("create", false, "create the conversation if it does not exist")
+		key := fs.String("key", "", "idempotency `KEY`: repeating the command with it appends nothing")
 		return func(ctx context.Context, c *call) error {
 			text, err := c.text(1)
 			if err != nil {
@@ -71,7 +71,7 @@ var appendCommand = command{
 			}
 			done, err := c.client.Conversation(c.args[0]).Append(ctx, all, opts)
 			if errors.Is(err, client.ErrNotFound) {
-				return errors.New("no conversation has this id; --create makes it")
+				return errors.New("no conversation has this id; --create creates it")
 			}
 			return c.printWritten(done, err)
 		}
@@ -96,21 +96,21 @@ func (c *call) printWritten(w *client.Written, err error) error {
 	if w.Seq > 0 {
 		_, err = fmt.Fprintf(c.out, "message %d is stored%s\n", w.Seq, again)
 	} else {
-		_, err = fmt.Fprintln(c.out, "the summary is in the window; the history is as before")
+		_, err = fmt.Fprintln(c.out, "the summary is in the window; the history is unchanged")
 	}
 	return err
 }
 
 var compactCommand = command{
-	name: "compact", args: "ID [TEXT]", about: "put your summary in the place of older messages", min: 1, max: 2,
-	more: "The history stays. Without TEXT it takes the standard input.",
+	name: "compact", args: "ID [TEXT]", about: "replace older messages in the window with your summary", min: 1, max: 2,
+	more: "The history is unchanged. Without TEXT it reads standard input.",
 	setup: func(fs *flag.FlagSet) func(context.Context, *call) error {
-		keep := fs.Int64("keep", 0, "`COUNT` of the newest messages that stay beside the summary")
+		keep := fs.Int64("keep", 0, "`COUNT` of the newest messages to keep after the summary")
 		role := fs.String("role", "system", "`ROLE` of the summary")
-		raw := fs.Bool("raw", false, "TEXT is JSON: a message as your provider's SDK has it, or a list of them")
+		raw := fs.Bool("raw", false, "TEXT is JSON: a message in your provider's format, or a list of them")
 		return func(ctx context.Context, c *call) error {
 			if *keep < 0 {
-				return usagef("--keep is below 0")
+				return usagef("--keep must not be negative")
 			}
 			chat := c.client.Conversation(c.args[0])
 			info, err := chat.Info(ctx) // before the text: later messages are in no summary of it
@@ -118,7 +118,7 @@ var compactCommand = command{
 				return err
 			}
 			if info.LastSeq <= *keep {
-				return fmt.Errorf("the conversation has %d messages, so there is nothing to summarise", info.LastSeq)
+				return fmt.Errorf("the conversation has %d messages, so there is nothing to summarize", info.LastSeq)
 			}
 			text, err := c.text(1)
 			if err != nil {
@@ -134,10 +134,10 @@ var compactCommand = command{
 }
 
 var rmCommand = command{
-	name: "rm", args: "ID...", about: "delete conversations; with --purge for good", min: 1, max: -1,
-	more: "Without --purge they stay readable, and POST /v1/contexts/ID/restore opens them again.",
+	name: "rm", args: "ID...", about: "soft-delete conversations; --purge erases them", min: 1, max: -1,
+	more: "Without --purge they stay readable, and POST /v1/contexts/ID/restore restores them.",
 	setup: func(fs *flag.FlagSet) func(context.Context, *call) error {
-		purge := fs.Bool("purge", false, "remove the text from all disks of the cluster; nothing brings it back")
+		purge := fs.Bool("purge", false, "erase the content from all disks of the cluster; this cannot be undone")
 		return func(ctx context.Context, c *call) error {
 			for _, id := range c.args {
 				if err := c.remove(ctx, id, *purge); errors.Is(err, client.ErrNotFound) {
@@ -170,9 +170,9 @@ func (c *call) remove(ctx context.Context, id string, purge bool) error {
 	if c.json {
 		return c.printJSON(e)
 	}
-	state := "GET /v1/contexts/ID/erasure says when its text is gone from all disks"
+	state := "GET /v1/contexts/ID/erasure reports when it is erased from all disks"
 	if e.DoneAt != nil {
-		state = "its text is gone since " + e.DoneAt.Local().Format(time.DateTime)
+		state = "it was erased at " + e.DoneAt.Local().Format(time.DateTime)
 	}
 	if len(e.ArchiveRetention) > 0 {
 		state += "; the archive's bucket may keep old versions of it (" + line(strings.Join(e.ArchiveRetention, ", ")) + ")"

@@ -126,7 +126,7 @@ func (k *keysFile) watch(ctx context.Context, hangup <-chan os.Signal) {
 			k.refused = ""
 		} else if err.Error() != k.refused {
 			k.refused = err.Error()
-			k.say(ops.LevelError, "api_keys_failed", "the keys file cannot be used, and the keys from before stay in force",
+			k.say(ops.LevelError, "api_keys_failed", "the keys file cannot be used, and the previous keys stay in use",
 				"file", k.path, "error", k.refused)
 		}
 	}

@@ -23,13 +23,13 @@ func raftMetrics(m *ops.MetricsWriter, s *shard.Stats, p *peer.Stats, lag []peer
 		m.Gauge("fastpaca_raft_peer_groups{peer="+ops.LabelValue(lag[i].name)+"}",
 			"Groups led by this node that a node has a replica of.", float64(lag[i].groups))
 	}
-	m.Counter("fastpaca_raft_dropped_messages_total", "Messages of other nodes dropped for want of room, or because the disk hangs; they come again.", s.DroppedMessages)
+	m.Counter("fastpaca_raft_dropped_messages_total", "Messages of other nodes dropped because a queue is full or the disk hangs; they are resent.", s.DroppedMessages)
 	m.Counter("fastpaca_raft_invalid_messages_total", "Messages of other nodes dropped because no correct node sends them.", s.InvalidMessages)
 	m.Counter("fastpaca_raft_diverged_total", "Groups stopped because another node's history contradicts what is on this disk.", s.Diverged)
 	m.Counter("fastpaca_raft_rebuilt_total", "Replicas whose disk had lost confirmed entries, and that have them again from the others.", s.Rebuilt)
 	m.Counter("fastpaca_raft_retired_total", "Leaderships given up because the disk hangs.", s.Retired)
-	m.Counter("fastpaca_raft_snapshots_sent_total", "Snapshots begun to be sent to other nodes.", s.SnapshotsSent)
-	m.Counter("fastpaca_raft_snapshots_failed_total", "Snapshots to other nodes that broke off; they are sent again.", p.SnapshotsFailed)
+	m.Counter("fastpaca_raft_snapshots_sent_total", "Snapshot transfers to other nodes started.", s.SnapshotsSent)
+	m.Counter("fastpaca_raft_snapshots_failed_total", "Snapshots to other nodes that were interrupted; they are sent again.", p.SnapshotsFailed)
 	m.Counter("fastpaca_raft_snapshots_received_total", "Snapshots of other nodes installed.", s.SnapshotsReceived)
 	m.Counter("fastpaca_raft_snapshot_receive_errors_total", "Snapshots of other nodes that could not be installed.", s.ReceiveErrors)
 	m.Counter(`fastpaca_raft_snapshot_bytes_total{direction="out"}`, "Bytes of snapshots between nodes, as on the wire.", p.SnapshotBytesOut)
@@ -62,15 +62,15 @@ func peerMetrics(m *ops.MetricsWriter, p *peer.Stats) {
 	m.Counter("fastpaca_peer_connects_total", "Connections to other nodes established by this one.", p.Connects)
 	m.Counter("fastpaca_peer_dial_errors_total", "Connections to other nodes that could not be established.", p.DialErrors)
 	for r := range p.Refused {
-		m.Counter(`fastpaca_peer_refused_total{reason="`+peer.Reason(r).String()+`"}`, "Connections from outside that were refused.", p.Refused[r])
+		m.Counter(`fastpaca_peer_refused_total{reason="`+peer.Reason(r).String()+`"}`, "Connections from outside that were rejected.", p.Refused[r])
 	}
 	m.Counter("fastpaca_peer_calls_total", "Requests sent to other nodes: forwarded ones of clients, and the nodes' own.", p.Calls)
-	const failed = "Requests to other nodes without an answer: not_sent is safe to repeat, the others may have had an effect."
+	const failed = "Requests to other nodes without a response: not_sent is safe to repeat, the others may have had an effect."
 	m.Counter(`fastpaca_peer_calls_failed_total{why="not_sent"}`, failed, p.CallsNotSent)
 	m.Counter(`fastpaca_peer_calls_failed_total{why="timeout"}`, failed, p.CallsTimeout)
 	m.Counter(`fastpaca_peer_calls_failed_total{why="lost"}`, failed, p.CallsUnknown)
-	m.Counter("fastpaca_peer_calls_served_total", "Requests of other nodes answered.", p.Served)
-	m.Counter("fastpaca_peer_calls_refused_total", "Requests of other nodes refused because too many were under way.", p.ServeOverloaded)
+	m.Counter("fastpaca_peer_calls_served_total", "Requests of other nodes served.", p.Served)
+	m.Counter("fastpaca_peer_calls_refused_total", "Requests of other nodes rejected because too many were in flight.", p.ServeOverloaded)
 	m.Gauge(`fastpaca_peer_streams{direction="out"}`, "Streams of clients carried between nodes: out from another node's replica, in from this one's.", float64(p.StreamsOut))
 	m.Gauge(`fastpaca_peer_streams{direction="in"}`, "", float64(p.StreamsIn))
 	for i := range p.Peers {

@@ -22,7 +22,7 @@ func shareProcessors(cfg *settings, say ops.LogFunc) {
 		return
 	}
 	runtime.GOMAXPROCS(share)
-	say(ops.LevelInfo, "processors_shared", "seeds are on this machine: this node takes its share of the processors; GOMAXPROCS sets another",
+	say(ops.LevelInfo, "processors_shared", "several nodes share this machine, so this node uses its share of the CPU cores; set GOMAXPROCS to override",
 		"nodes", nodes, "processors", all, "gomaxprocs", share)
 }
 

@@ -105,7 +105,7 @@ func serve(ctx context.Context, cfg *settings, log *ops.Logger) (err error) {
 	}
 	defer func() { err = errors.Join(err, dir.Close()) }()
 	if cfg.blankSeeds && dir.Identity.ClusterID == "" {
-		return errors.New("FASTPACA_CLUSTER_SEED has white space only: name the nodes, or remove it for a cluster of one")
+		return errors.New("FASTPACA_CLUSTER_SEED has white space only: name the nodes, or remove it for a single-node cluster")
 	}
 	metrics, err := listenMetrics(cfg.metricsListen)
 	if err != nil {
@@ -160,7 +160,7 @@ func serveClients(
 	case err = <-served:
 		err = fmt.Errorf("listener: %w", err)
 	case <-ctx.Done():
-		log.Notice("Stopping. Requests that are under way are finished first.")
+		log.Notice("Stopping. Requests in flight are finished first.")
 		stop(cfg, srv, node, say)
 	}
 	greeted()
@@ -231,11 +231,11 @@ func newServer(
 func stop(cfg *settings, srv *httpd.Server, node *cluster.Node, say ops.LogFunc) {
 	srv.Leave()
 	if cfg.shutdownDelay > 0 {
-		say(ops.LevelInfo, "leaving", "not ready any more, serving on until load balancers have noticed",
+		say(ops.LevelInfo, "leaving", "no longer ready; still serving until load balancers have noticed",
 			"delay", cfg.shutdownDelay)
 		time.Sleep(cfg.shutdownDelay)
 	}
-	say(ops.LevelInfo, "stopping", "handing over, then finishing what is under way")
+	say(ops.LevelInfo, "stopping", "transferring leadership, then finishing requests in flight")
 	bounded, cancel := context.WithTimeout(context.Background(), cfg.shutdownWait)
 	defer cancel()
 	half, enough := context.WithTimeout(bounded, cfg.shutdownWait/2)

@@ -121,7 +121,7 @@ func storeSettings() []setting {
 	return []setting{
 		{"FASTPACA_LISTEN", "listen", ":4000", "address to listen on, host:port; without a host: all interfaces",
 			func(s *settings, v string) error { s.listen = v; return checkAddress(v) }},
-		{"FASTPACA_ADVERTISE", "advertise", "", "host:port at which other nodes reach this one; default: found by the node (docs/configuration.md)",
+		{"FASTPACA_ADVERTISE", "advertise", "", "host:port at which other nodes reach this one; default: detected (docs/configuration.md)",
 			func(s *settings, v string) error {
 				s.advertise = v
 				if v == "" {
@@ -139,87 +139,87 @@ func storeSettings() []setting {
 			}},
 		{"FASTPACA_RAFT_DATA_DIR", "raft-data-dir", "priv/raft", "directory of the log, snapshots and history files",
 			func(s *settings, v string) error { s.dataDir = v; return notEmpty(v) }},
-		{"FASTPACA_API_KEY", "api-key", "", "key that clients send as a bearer token; default: whoever reaches the port can read and write",
+		{"FASTPACA_API_KEY", "api-key", "", "API key that clients send as a bearer token; default: no authentication",
 			func(s *settings, v string) error { s.apiKey = v; return checkKey(v) }},
-		{"FASTPACA_API_KEYS_FILE", "api-keys-file", "", "file of named keys with roles and prefixes; read again when it changes and on SIGHUP (docs/security.md#named-keys)",
+		{"FASTPACA_API_KEYS_FILE", "api-keys-file", "", "file of named API keys with roles and prefixes; reloaded on change and on SIGHUP (docs/security.md#named-keys)",
 			func(s *settings, v string) error { s.apiKeysFile = v; return nil }},
 		{"FASTPACA_AUDIT", "audit", "security", "what the audit log records: off, security, writes or reads; each includes those before it",
 			func(s *settings, v string) (err error) { s.audit, err = httpd.ParseAuditLevel(v); return err }},
-		{"FASTPACA_CLIENT_LIMITS", "client-limits", "", "changes to the limits per subject of tokens with the scope send or view, such as streams=8,requests=20, or off",
+		{"FASTPACA_CLIENT_LIMITS", "client-limits", "", "rate limits per subject of tokens with the scope send or view, as overrides such as streams=8,requests=20, or off",
 			func(s *settings, v string) (err error) {
 				s.limits.Client, err = limit.Parse(v, limit.ClientDefault)
 				return err
 			}},
-		{"FASTPACA_TOKEN_LIMITS", "token-limits", "off", "limits per subject of other tokens",
+		{"FASTPACA_TOKEN_LIMITS", "token-limits", "off", "rate limits per subject of other tokens",
 			func(s *settings, v string) (err error) {
 				s.limits.Token, err = limit.Parse(v, limit.Limits{})
 				return err
 			}},
-		{"FASTPACA_KEY_LIMITS", "key-limits", "off", "limits per API key",
+		{"FASTPACA_KEY_LIMITS", "key-limits", "off", "rate limits per API key",
 			func(s *settings, v string) (err error) {
 				s.limits.Key, err = limit.Parse(v, limit.Limits{})
 				return err
 			}},
-		{"FASTPACA_ALLOWED_ORIGINS", "allowed-origins", "", "origins whose pages may use the API from another origin, separated by commas: https://app.example.com, https://*.example.com, or *",
+		{"FASTPACA_ALLOWED_ORIGINS", "allowed-origins", "", "origins allowed by CORS, comma-separated: https://app.example.com, https://*.example.com, or *",
 			func(s *settings, v string) (err error) { s.origins, err = access.ParseOrigins(v); return err }},
-		{"FASTPACA_CONSOLE", "console", "true", "true: browsers find the console at /, and the API reference at /docs",
+		{"FASTPACA_CONSOLE", "console", "true", "true: serve the console at / and the API reference at /docs",
 			boolSetting(func(s *settings, b bool) { s.console = b })},
-		{"FASTPACA_TOKEN_SECRET", "token-secret", "", "secrets for tokens of single contexts, separated by commas: the first signs, all verify; at least 32 bytes each; default: no tokens",
+		{"FASTPACA_TOKEN_SECRET", "token-secret", "", "secrets that sign scoped tokens, comma-separated: the first signs, all verify; at least 32 bytes each; default: no tokens",
 			func(s *settings, v string) (err error) { s.tokens.Secrets, err = parseSecrets(v); return err }},
-		{"FASTPACA_JWKS_URL", "jwks-url", "", "URL of the keys of your identity provider, whose tokens are then taken, too",
+		{"FASTPACA_JWKS_URL", "jwks-url", "", "JWKS URL of your identity provider, whose tokens are then accepted",
 			func(s *settings, v string) error { s.jwksURL = v; return checkKeysURL(v) }},
-		{"FASTPACA_JWKS_FILE", "jwks-file", "", "file with these keys, in place of the URL; read again when it changes",
+		{"FASTPACA_JWKS_FILE", "jwks-file", "", "JWKS file, instead of the URL; reloaded on change",
 			func(s *settings, v string) error { s.jwksFile = v; return nil }},
-		{"FASTPACA_JWKS_ISSUER", "jwks-issuer", "", "claim iss that the provider's tokens must have; without a URL or file, the keys are discovered from it; default: any",
+		{"FASTPACA_JWKS_ISSUER", "jwks-issuer", "", "required iss claim of the provider's tokens; without a URL or file, the keys are discovered from it; default: any",
 			func(s *settings, v string) error { s.tokens.Provider.Issuer = v; return nil }},
-		{"FASTPACA_JWKS_AUDIENCE", "jwks-audience", "", "claim aud that they must have; default: any",
+		{"FASTPACA_JWKS_AUDIENCE", "jwks-audience", "", "required aud claim of the provider's tokens; default: any",
 			func(s *settings, v string) error { s.tokens.Provider.Audience = v; return nil }},
-		{"FASTPACA_JWKS_CLIENTS", "jwks-clients", "", "values that their claim azp or client_id may have, separated by commas; default: any",
+		{"FASTPACA_JWKS_CLIENTS", "jwks-clients", "", "allowed values of the azp or client_id claim, comma-separated; default: any",
 			func(s *settings, v string) (err error) { s.tokens.Provider.Clients, err = parseClients(v); return err }},
-		{"FASTPACA_JWKS_SCOPE_CLAIM", "jwks-scope-claim", "", "their claim with OAuth scopes, such as scope; a token then has those of FASTPACA_JWKS_SCOPES that it names",
+		{"FASTPACA_JWKS_SCOPE_CLAIM", "jwks-scope-claim", "", "claim that holds OAuth scopes, such as scope; a token gets those of FASTPACA_JWKS_SCOPES that it lists",
 			func(s *settings, v string) error { s.tokens.Provider.ScopeClaim = v; return nil }},
-		{"FASTPACA_JWKS_CLAIM", "jwks-claim", "", "their claim with ids of contexts, or user=sub for the contexts whose metadata user is the claim sub; default: contexts or metadata, as in tokens of your own",
+		{"FASTPACA_JWKS_CLAIM", "jwks-claim", "", "claim that holds context ids, or user=sub for the contexts whose metadata user equals the sub claim; default: contexts or metadata, as in the store's own tokens",
 			func(s *settings, v string) error { s.tokens.Provider.Claim = v; return checkClaim(v) }},
-		{"FASTPACA_JWKS_SCOPES", "jwks-scopes", "read", "scopes of the provider's tokens that have no claim scopes: view, send, read, append, draft",
+		{"FASTPACA_JWKS_SCOPES", "jwks-scopes", "read", "scopes of provider tokens that have no scopes claim: view, send, read, append, draft",
 			func(s *settings, v string) (err error) {
 				s.tokens.Provider.Scopes, err = access.ParseScopes(strings.Split(strings.ReplaceAll(v, " ", ""), ","))
 				return err
 			}},
-		{"FASTPACA_DEFAULT_TOKEN_BUDGET", "default-token-budget", "8000", "token_budget of new contexts that name none",
+		{"FASTPACA_DEFAULT_TOKEN_BUDGET", "default-token-budget", "8000", "default token_budget of new contexts",
 			intSetting(func(s *settings, n int64) { s.defaults.TokenBudget = uint64(n) }, 1, 1<<53-1)},
-		{"FASTPACA_DEFAULT_POLICY", "default-policy", "last_n", "policy of new contexts that name none: a strategy, or the JSON of a policy",
+		{"FASTPACA_DEFAULT_POLICY", "default-policy", "last_n", "default policy of new contexts: a strategy name, or a policy as JSON",
 			setDefaultPolicy},
-		{"FASTPACA_TOKEN_ESTIMATOR", "token-estimator", "tiktoken:gpt-4o", "how tokens are counted: as a model does (tiktoken:gpt-4o), or one for so many characters (chars:4)",
+		{"FASTPACA_TOKEN_ESTIMATOR", "token-estimator", "tiktoken:gpt-4o", "token counter: a model's tokenizer (tiktoken:gpt-4o), or characters per token (chars:4)",
 			func(s *settings, v string) error { s.estimator = v; return tokenize.Check(v) }},
-		{"FASTPACA_MEDIA_TOKENS", "media-tokens", "1000", "tokens of a picture or file whose size is not known, such as one behind a URL",
+		{"FASTPACA_MEDIA_TOKENS", "media-tokens", "1000", "token count of an image or file of unknown size, such as one given by URL",
 			intSetting(func(s *settings, n int64) { s.mediaTokens = int(n) }, 1, 1<<20)},
-		{"FASTPACA_STREAM_MAX_CONNECTIONS", "stream-max-connections", "512", "streams (WebSocket and SSE) that are open at a time",
+		{"FASTPACA_STREAM_MAX_CONNECTIONS", "stream-max-connections", "512", "maximum number of open streams (WebSocket and SSE)",
 			intSetting(func(s *settings, n int64) { s.streamMax = int(n) }, 1, 1<<20)},
-		{"FASTPACA_MAX_BODY_BYTES", "max-body-bytes", "8388608", "longest request body",
+		{"FASTPACA_MAX_BODY_BYTES", "max-body-bytes", "8388608", "maximum size of a request body",
 			intSetting(func(s *settings, n int64) { s.maxBodyBytes = int(n) }, 1<<10, 16<<20)},
-		{"FASTPACA_MAX_CONNECTIONS", "max-connections", "16384", "client connections that are open at a time",
+		{"FASTPACA_MAX_CONNECTIONS", "max-connections", "16384", "maximum number of client connections",
 			intSetting(func(s *settings, n int64) { s.maxConns = int(n) }, 1, 1<<20)},
 		{"FASTPACA_IDLE_TIMEOUT_MS", "idle-timeout-ms", "3900000",
-			"longest wait of a connection for its next request; more than load balancers wait",
+			"idle timeout of client connections; keep it above that of your load balancer",
 			msSetting(func(s *settings, d time.Duration) { s.idleTimeout = d }, 100, 86_400_000)},
-		{"FASTPACA_REQUEST_TIMEOUT_MS", "request-timeout-ms", "5000", "longest wait of a write for its majority, before 503 raft_timeout",
+		{"FASTPACA_REQUEST_TIMEOUT_MS", "request-timeout-ms", "5000", "time that a write waits for a quorum before 503 raft_timeout",
 			msSetting(func(s *settings, d time.Duration) { s.requestTimeout = d }, 100, 600_000)},
 		{"FASTPACA_SHUTDOWN_DELAY_MS", "shutdown-delay-ms", "0",
-			"time that a stopping node serves on, each answer closing its connection, until load balancers turn away; FASTPACA_SHUTDOWN_TIMEOUT_MS comes on top",
+			"time that a stopping node keeps serving, with Connection: close, so that load balancers can remove it; FASTPACA_SHUTDOWN_TIMEOUT_MS starts afterwards",
 			msSetting(func(s *settings, d time.Duration) { s.shutdownDelay = d }, 0, 600_000)},
-		{"FASTPACA_SHUTDOWN_TIMEOUT_MS", "shutdown-timeout-ms", "15000", "longest wait of a stop for requests and streams",
+		{"FASTPACA_SHUTDOWN_TIMEOUT_MS", "shutdown-timeout-ms", "15000", "time that a stopping node waits for requests and streams to finish",
 			msSetting(func(s *settings, d time.Duration) { s.shutdownWait = d }, 0, 600_000)},
-		{"FASTPACA_INFLIGHT_BYTES", "inflight-bytes", "33554432", "bytes of writes under way at which others get 503 overloaded",
+		{"FASTPACA_INFLIGHT_BYTES", "inflight-bytes", "33554432", "maximum size of writes in flight; further writes get 503 overloaded",
 			intSetting(func(s *settings, n int64) { s.inflightBytes = n }, 1<<20, 1<<30)},
-		{"FASTPACA_MEMORY_LIMIT_BYTES", "memory-limit-bytes", "0", "bytes of messages in memory at which appends get 503 storage_full; 0: 60% of the machine's, container's or systemd unit's memory",
+		{"FASTPACA_MEMORY_LIMIT_BYTES", "memory-limit-bytes", "0", "memory for messages, above which appends get 503 storage_full; 0: 60% of the memory of the machine, container or systemd unit",
 			intSetting(func(s *settings, n int64) { s.memoryBytes = n }, 0, 1<<50)},
-		{"FASTPACA_WAL_SEGMENT_BYTES", "wal-segment-bytes", "67108864", "size of a log file",
+		{"FASTPACA_WAL_SEGMENT_BYTES", "wal-segment-bytes", "67108864", "size of a write-ahead log segment",
 			intSetting(func(s *settings, n int64) { s.segmentBytes = n / blockBytes * blockBytes }, 4<<20, 1<<30)},
-		{"FASTPACA_WAL_SOFT_LIMIT_BYTES", "wal-soft-limit-bytes", "1073741824", "size of the log at which shards write snapshots, so that it can shrink; grows with the state, up to half of the hard limit",
+		{"FASTPACA_WAL_SOFT_LIMIT_BYTES", "wal-soft-limit-bytes", "1073741824", "log size at which shards write snapshots so that the log can shrink; grows with the state, up to half of the hard limit",
 			intSetting(func(s *settings, n int64) { s.walSoftBytes = n }, 1<<20, 1<<50)},
-		{"FASTPACA_WAL_HARD_LIMIT_BYTES", "wal-hard-limit-bytes", "17179869184", "size of the log at which appends get 503 storage_full",
+		{"FASTPACA_WAL_HARD_LIMIT_BYTES", "wal-hard-limit-bytes", "17179869184", "log size at which appends get 503 storage_full",
 			intSetting(func(s *settings, n int64) { s.walHardBytes = n }, 1<<20, 1<<50)},
-		{"FASTPACA_SNAPSHOT_LOG_BYTES", "snapshot-log-bytes", "4194304", "smallest log of a shard that is worth a snapshot",
+		{"FASTPACA_SNAPSHOT_LOG_BYTES", "snapshot-log-bytes", "4194304", "minimum log size of a shard before it writes a snapshot",
 			intSetting(func(s *settings, n int64) { s.snapshotBytes = n }, 4<<10, 1<<40)},
 		{"FASTPACA_LOG_LEVEL", "log-level", "info", "debug, info, warn or error",
 			func(s *settings, v string) (err error) { s.logLevel, err = ops.ParseLevel(v); return err }},
@@ -234,56 +234,56 @@ func storeSettings() []setting {
 		{"FASTPACA_CPU_PROFILE", "cpu-profile", "", "file for a CPU profile (pprof) of the whole run; default: no profile",
 			func(s *settings, v string) error { s.cpuProfile = v; return nil }},
 
-		{"FASTPACA_CLUSTER_SEED", "cluster-seed", "", "host:port of each node, separated by commas, or of one name that resolves to all; default: a cluster of one",
+		{"FASTPACA_CLUSTER_SEED", "cluster-seed", "", "host:port of each node, comma-separated, or of one DNS name that resolves to all; default: a single-node cluster",
 			func(s *settings, v string) (err error) {
 				s.seeds, err = parseSeeds(v)
 				s.blankSeeds = v != "" && err == nil && len(s.seeds) == 0
 				return err
 			}},
-		{"FASTPACA_CLUSTER_SIZE", "cluster-size", "3", "nodes that found a cluster together, with FASTPACA_CLUSTER_SEED only",
+		{"FASTPACA_CLUSTER_SIZE", "cluster-size", "3", "number of nodes that bootstrap a new cluster; used only with FASTPACA_CLUSTER_SEED",
 			intSetting(func(s *settings, n int64) { s.clusterSize = int(n) }, 1, 99)},
-		{"FASTPACA_CLUSTER_SECRET", "cluster-secret", "", "secret that nodes prove to each other without sending it; default: the API key",
+		{"FASTPACA_CLUSTER_SECRET", "cluster-secret", "", "shared secret that authenticates nodes to each other and is never sent; default: the API key",
 			func(s *settings, v string) error { s.clusterSecret = v; return nil }},
-		{"FASTPACA_CLUSTER_GRACE_MS", "cluster-grace-ms", "300000", "time that a node may be away before its replicas move to others",
+		{"FASTPACA_CLUSTER_GRACE_MS", "cluster-grace-ms", "300000", "time that a node may be down before its replicas move to others",
 			msSetting(func(s *settings, d time.Duration) { s.clusterGrace = d }, 1000, 7*86_400_000)},
-		{"FASTPACA_UPGRADE", "upgrade", "finish", "finish: new rules for windows are in force as soon as all nodes know them; hold: not while any node has this value, so that the nodes can go back to the older version",
+		{"FASTPACA_UPGRADE", "upgrade", "finish", "finish: switch to a new state machine version once all nodes support it; hold: do not switch while any node has this value, which keeps rollback possible",
 			func(s *settings, v string) error { s.holdRules = v == "hold"; return oneOf(v, "finish", "hold") }},
-		{"FASTPACA_STANDBY", "standby", "false", "true: the start puts the store in standby, as a restore does: nothing expires and the archive is read-only until fastpaca promote; for copies of data directories (docs/backup.md)",
+		{"FASTPACA_STANDBY", "standby", "false", "true: start in standby, as after a restore: nothing expires and the archive is read-only until fastpaca promote; for copies of data directories (docs/backup.md)",
 			boolSetting(func(s *settings, b bool) { s.standby = b })},
-		{"FASTPACA_CLUSTER_TLS_CERT", "cluster-tls-cert", "", "PEM file of this node's certificate; nodes then use TLS between them, and clients may; default: no TLS",
+		{"FASTPACA_CLUSTER_TLS_CERT", "cluster-tls-cert", "", "PEM file of this node's certificate; enables TLS between nodes, and optionally for clients; default: no TLS",
 			func(s *settings, v string) error { s.tlsCert = v; return nil }},
 		{"FASTPACA_CLUSTER_TLS_KEY", "cluster-tls-key", "", "PEM file of its private key",
 			func(s *settings, v string) error { s.tlsKey = v; return nil }},
-		{"FASTPACA_CLUSTER_TLS_CA", "cluster-tls-ca", "", "PEM file of the authority that signed the nodes' certificates; default: the system's",
+		{"FASTPACA_CLUSTER_TLS_CA", "cluster-tls-ca", "", "PEM file of the CA that signed the nodes' certificates; default: the system's CAs",
 			func(s *settings, v string) error { s.tlsCA = v; return nil }},
-		{"FASTPACA_READ_MODE", "read-mode", "readindex", "readindex: no read is stale. It is the only mode",
+		{"FASTPACA_READ_MODE", "read-mode", "readindex", "readindex: linearizable reads, the only mode",
 			func(s *settings, v string) error { s.readMode = v; return oneOf(v, "readindex", "lease") }},
-		{"FASTPACA_ARCHIVER_ENABLED", "archiver-enabled", "false", "true: store every message in Postgres or S3 as well, and let old ones leave the nodes (docs/archive.md)",
+		{"FASTPACA_ARCHIVER_ENABLED", "archiver-enabled", "false", "true: also copy every message to Postgres or S3, and evict old messages from the nodes (docs/archive.md)",
 			boolSetting(func(s *settings, b bool) { s.archiver = b })},
-		{"FASTPACA_ARCHIVE_ADAPTER", "archive-adapter", "postgres", "kind of the archive: postgres or s3",
+		{"FASTPACA_ARCHIVE_ADAPTER", "archive-adapter", "postgres", "archive backend: postgres or s3",
 			func(s *settings, v string) error { s.archive.adapter = v; return oneOf(v, "postgres", "s3") }},
 		{"DATABASE_URL", "database-url", "", "URL of the archive's Postgres database",
 			func(s *settings, v string) error { s.archive.databaseURL = v; return nil }},
 		{"FASTPACA_S3_BUCKET", "s3-bucket", "", "bucket of the archive, which must exist; credentials come from AWS_* variables",
 			func(s *settings, v string) error { s.archive.s3.Bucket = v; return nil }},
-		{"FASTPACA_S3_PREFIX", "s3-prefix", "fastpaca/", "beginning of every key of the archive in its bucket",
+		{"FASTPACA_S3_PREFIX", "s3-prefix", "fastpaca/", "key prefix of the archive in its bucket",
 			func(s *settings, v string) error { s.archive.s3.Prefix = v; return nil }},
 		{"FASTPACA_S3_ENDPOINT", "s3-endpoint", "", "URL of the archive's S3 server, https://host:port or http://host:port; default: AWS",
 			func(s *settings, v string) error { s.archive.s3.Endpoint = v; return nil }},
-		{"FASTPACA_ARCHIVE_FLUSH_INTERVAL_MS", "archive-flush-interval-ms", "5000", "longest time that a message waits for the archive",
+		{"FASTPACA_ARCHIVE_FLUSH_INTERVAL_MS", "archive-flush-interval-ms", "5000", "maximum time before a message is archived",
 			msSetting(func(s *settings, d time.Duration) { s.archive.interval = d }, 1, 3_600_000)},
-		{"FASTPACA_ARCHIVER_BATCH_SIZE", "archiver-batch-size", "5000", "messages that are archived at a time",
+		{"FASTPACA_ARCHIVER_BATCH_SIZE", "archiver-batch-size", "5000", "messages per archive batch",
 			intSetting(func(s *settings, n int64) { s.archive.batch = int(n) }, 1, 1<<20)},
 		{"FASTPACA_ARCHIVE_KEEP_MS", "archive-keep-ms", "172800000",
-			"time that archived messages stay on disk",
+			"retention of archived messages on the nodes' disks",
 			msSetting(func(s *settings, d time.Duration) { s.archive.keep = d }, 0, 366*86_400_000)},
-		{"FASTPACA_ARCHIVE_FROM_CLUSTER", "archive-from-cluster", "", "id of the cluster whose archive this one takes over for good",
+		{"FASTPACA_ARCHIVE_FROM_CLUSTER", "archive-from-cluster", "", "id of the cluster whose archive this one takes over permanently",
 			func(s *settings, v string) error { s.archive.from = v; return nil }},
-		{"MIGRATE_ON_BOOT", "migrate-on-boot", "true", "true: create the tables or the index of the archive, and bring them up to date",
+		{"MIGRATE_ON_BOOT", "migrate-on-boot", "true", "true: create and migrate the archive's tables or index at startup",
 			boolSetting(func(s *settings, b bool) { s.archive.migrate = b })},
-		{"FASTPACA_TAIL_KEEP", "tail-keep", "1000", "newest messages of a context that stay in memory, at least; older ones are read from disk or the archive",
+		{"FASTPACA_TAIL_KEEP", "tail-keep", "1000", "minimum number of recent messages per context kept in memory; older ones are read from disk or the archive",
 			intSetting(func(s *settings, n int64) { s.tailKeep = int(n) }, 1, 1<<40)},
-		{"FASTPACA_PARK_AFTER_MS", "park-after-ms", "300000", "time without use after which a context leaves memory until its next use; 0: never",
+		{"FASTPACA_PARK_AFTER_MS", "park-after-ms", "300000", "idle time after which a context is evicted from memory until its next use; 0: never",
 			msSetting(func(s *settings, d time.Duration) { s.parkAfter = d }, 0, 86_400_000)},
 
 		secretFile("FASTPACA_API_KEY", "api-key-file"),
@@ -357,11 +357,11 @@ func (s *settings) refuse() error {
 	}
 	switch {
 	case (s.tlsCert == "") != (s.tlsKey == ""):
-		return errors.New("FASTPACA_CLUSTER_TLS_CERT and FASTPACA_CLUSTER_TLS_KEY go together: set both or none")
+		return errors.New("FASTPACA_CLUSTER_TLS_CERT and FASTPACA_CLUSTER_TLS_KEY must be set together")
 	case s.tlsCA != "" && s.tlsCert == "":
 		return errors.New("FASTPACA_CLUSTER_TLS_CA does nothing without FASTPACA_CLUSTER_TLS_CERT and FASTPACA_CLUSTER_TLS_KEY: set them too, or remove it")
 	case s.readMode == "lease":
-		return errors.New("FASTPACA_READ_MODE (flag --read-mode): leader leases do not exist in this version: use readindex, which asks a quorum and never answers stale")
+		return errors.New("FASTPACA_READ_MODE (flag --read-mode): leader leases do not exist in this version: use readindex, which confirms each read with a quorum")
 	case s.walSoftBytes > s.walHardBytes:
 		return errors.New("FASTPACA_WAL_SOFT_LIMIT_BYTES is above FASTPACA_WAL_HARD_LIMIT_BYTES: raise the hard limit or lower the soft one")
 	case s.walHardBytes < 4*s.segmentBytes:
@@ -373,7 +373,7 @@ func (s *settings) refuse() error {
 }
 
 func usage(out io.Writer, rows []setting) {
-	fmt.Fprint(out, "usage: fastpaca server [flags]\n\nEvery flag is also an environment variable; a flag wins.\n\n")
+	fmt.Fprint(out, "usage: fastpaca server [flags]\n\nEvery flag is also an environment variable; the flag takes precedence.\n\n")
 	for _, row := range rows {
 		def := ""
 		if row.def != "" {
@@ -465,7 +465,7 @@ func parseSeeds(v string) (seeds []string, err error) {
 func checkKey(v string) error {
 	for _, b := range []byte(v) {
 		if b <= ' ' || b >= 0x7f {
-			return errors.New("the key must be printable ASCII without spaces, as it travels in a header")
+			return errors.New("the key must be printable ASCII without spaces, because it is sent in a header")
 		}
 	}
 	return nil

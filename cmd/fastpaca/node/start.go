@@ -54,7 +54,7 @@ func warnOpen(cfg *settings, listen net.Addr, say ops.LogFunc) {
 	if tcp, ok := listen.(*net.TCPAddr); cfg.apiKey != "" || cfg.apiKeysFile != "" || ok && tcp.IP.IsLoopback() {
 		return
 	}
-	say(ops.LevelWarn, "no_api_key", "whoever reaches this address can read and change every context: set FASTPACA_API_KEY, "+
+	say(ops.LevelWarn, "no_api_key", "authentication is off, so any client of this address can read and change every context: set FASTPACA_API_KEY, "+
 		"or listen on 127.0.0.1 only (FASTPACA_LISTEN)", "address", listen.String())
 }
 
@@ -116,18 +116,18 @@ func greeting(cfg *settings, listen string, nodes int, own []netip.Addr) string 
 		if needed := max(cfg.clusterSize, len(cfg.seeds)/2+1); needed > 1 {
 			when = fmt.Sprintf(" when %d nodes run", needed)
 		}
-		return fmt.Sprintf("%s listens on %s and looks for the other nodes of FASTPACA_CLUSTER_SEED. It joins their cluster, or founds one%s.", name, url, when)
+		return fmt.Sprintf("%s listens on %s and looks for the other nodes of FASTPACA_CLUSTER_SEED. It joins their cluster, or forms one%s.", name, url, when)
 	case nodes == 0: // it was stopped while it waited for the founder of its cluster
-		return fmt.Sprintf("%s listens on %s and waits for the nodes that it began to found a cluster with.", name, url)
+		return fmt.Sprintf("%s listens on %s and waits for the nodes that it began to form a cluster with.", name, url)
 	case nodes > 1:
 		return fmt.Sprintf("%s listens on %s, in %s. It serves when most of them run.", name, url, clusterOf(nodes))
 	case elsewhere:
-		return fmt.Sprintf("%s serves %s as a cluster of one, to which its data directory %s belongs. "+
+		return fmt.Sprintf("%s serves %s as a single-node cluster, to which its data directory %s belongs. "+
 			"To join the nodes of FASTPACA_CLUSTER_SEED, start it with a new data directory.", name, url, cfg.dataDir)
 	case len(cfg.seeds) == 0 && (cfg.nodeName != "" || port != defaultPort):
-		return fmt.Sprintf("%s serves %s as a cluster of one, because FASTPACA_CLUSTER_SEED is not set. Its data is in %s.", name, url, cfg.dataDir)
+		return fmt.Sprintf("%s serves %s as a single-node cluster, because FASTPACA_CLUSTER_SEED is not set. Its data is in %s.", name, url, cfg.dataDir)
 	}
-	return fmt.Sprintf("%s serves %s as a cluster of one. Its data is in %s.", name, url, cfg.dataDir)
+	return fmt.Sprintf("%s serves %s as a single-node cluster. Its data is in %s.", name, url, cfg.dataDir)
 }
 
 // defaultPort is the port of FASTPACA_LISTEN's default. A node on another one often has neighbours
@@ -156,7 +156,7 @@ func members(m *place.Map) (n int) {
 
 func clusterOf(nodes int) string {
 	if nodes == 1 {
-		return "a cluster of one"
+		return "a single-node cluster"
 	}
 	return fmt.Sprintf("a cluster of %d nodes", nodes)
 }

@@ -27,28 +27,28 @@ func TestGreeting(t *testing.T) {
 		got := greeting(&cfg, listen, nodes, own)
 		require.Equal(t, want, got)
 	}
-	f("Fastpaca serves http://127.0.0.1:4000 as a cluster of one. Its data is in priv/raft.", "127.0.0.1:4000", 1)
-	f("Fastpaca serves http://localhost:4000 as a cluster of one. Its data is in priv/raft.", "[::]:4000", 1)
-	f("Fastpaca serves http://localhost:4000 as a cluster of one. Its data is in priv/raft.", "0.0.0.0:4000", 1)
-	f("Fastpaca serves http://[::1]:4000 as a cluster of one. Its data is in priv/raft.", "[::1]:4000", 1)
+	f("Fastpaca serves http://127.0.0.1:4000 as a single-node cluster. Its data is in priv/raft.", "127.0.0.1:4000", 1)
+	f("Fastpaca serves http://localhost:4000 as a single-node cluster. Its data is in priv/raft.", "[::]:4000", 1)
+	f("Fastpaca serves http://localhost:4000 as a single-node cluster. Its data is in priv/raft.", "0.0.0.0:4000", 1)
+	f("Fastpaca serves http://[::1]:4000 as a single-node cluster. Its data is in priv/raft.", "[::1]:4000", 1)
 
 	// One that was perhaps meant to have company is told why it has none.
-	const unset = " as a cluster of one, because FASTPACA_CLUSTER_SEED is not set. Its data is in priv/raft."
+	const unset = " as a single-node cluster, because FASTPACA_CLUSTER_SEED is not set. Its data is in priv/raft."
 	f("Fastpaca n3 serves http://127.0.0.1:4000"+unset, "127.0.0.1:4000", 1, "--node-name", "n3")
 	f("Fastpaca serves http://127.0.0.1:4003"+unset, "127.0.0.1:4003", 1)
-	const stays = "Fastpaca serves http://127.0.0.1:4003 as a cluster of one, to which its data directory priv/raft belongs. " +
+	const stays = "Fastpaca serves http://127.0.0.1:4003 as a single-node cluster, to which its data directory priv/raft belongs. " +
 		"To join the nodes of FASTPACA_CLUSTER_SEED, start it with a new data directory."
 	f(stays, "127.0.0.1:4003", 1, "--cluster-seed", "127.0.0.1:4001,127.0.0.1:4002,127.0.0.1:4003")
 	f(stays, "127.0.0.1:4003", 1, "--cluster-seed", "10.0.0.2:4003")
 	for _, itself := range []string{"127.0.0.1:4003", "localhost:4003", "10.0.0.1:4003", "fastpaca.internal:4003"} {
-		f("Fastpaca serves http://127.0.0.1:4003 as a cluster of one. Its data is in priv/raft.", "127.0.0.1:4003", 1, "--cluster-seed", itself)
+		f("Fastpaca serves http://127.0.0.1:4003 as a single-node cluster. Its data is in priv/raft.", "127.0.0.1:4003", 1, "--cluster-seed", itself)
 	}
 
-	const looks = "Fastpaca n1 listens on http://127.0.0.1:4001 and looks for the other nodes of FASTPACA_CLUSTER_SEED. It joins their cluster, or founds one"
+	const looks = "Fastpaca n1 listens on http://127.0.0.1:4001 and looks for the other nodes of FASTPACA_CLUSTER_SEED. It joins their cluster, or forms one"
 	f(looks+".", "127.0.0.1:4001", 0, "--node-name", "n1", "--cluster-seed", "127.0.0.1:4001", "--cluster-size", "1")
 	f(looks+" when 3 nodes run.", "127.0.0.1:4001", 0, "--node-name", "n1", "--cluster-seed", "127.0.0.1:4001,127.0.0.1:4002,127.0.0.1:4003")
 	f(looks+" when 4 nodes run.", "127.0.0.1:4001", 0, "--node-name", "n1", "--cluster-seed", "a:1,b:1,c:1,d:1,e:1,f:1")
-	f("Fastpaca listens on http://127.0.0.1:4001 and waits for the nodes that it began to found a cluster with.", "127.0.0.1:4001", 0)
+	f("Fastpaca listens on http://127.0.0.1:4001 and waits for the nodes that it began to form a cluster with.", "127.0.0.1:4001", 0)
 	f("Fastpaca listens on http://127.0.0.1:4001, in a cluster of 3 nodes. It serves when most of them run.", "127.0.0.1:4001", 3)
 }
 
@@ -209,7 +209,7 @@ func TestStartAtATerminal(t *testing.T) {
 	log.Close()
 	lines := strings.Split(strings.TrimSpace(screen.String()), "\n")
 	require.Len(t, lines, 2, "%s", screen)
-	require.Regexp(t, `^Fastpaca serves http://127\.0\.0\.1:\d+ as a cluster of one`, lines[0])
+	require.Regexp(t, `^Fastpaca serves http://127\.0\.0\.1:\d+ as a single-node cluster`, lines[0])
 	require.Contains(t, lines[1], "Stopping.")
 
 	pipe := &lockedBuffer{}

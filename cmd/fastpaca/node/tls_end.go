@@ -53,10 +53,10 @@ func (c *certificates) remind(now time.Time) {
 	switch {
 	case left <= 0:
 		level, typ = ops.LevelError, "certificate_ended"
-		text = "a TLS certificate of this node has ended: replace its file, without a restart"
+		text = "a TLS certificate of this node has expired: replace its file; no restart is needed"
 	case left < soon:
 		typ = "certificate_ends_soon"
-		text = "a TLS certificate of this node ends soon: replace its file, without a restart"
+		text = "a TLS certificate of this node expires soon: replace its file; no restart is needed"
 	}
 	if c.ending.due(typ, now) {
 		c.say(level, typ, text, "subject", cert.Subject.String(), "ends", cert.NotAfter.UTC().Format(time.RFC3339))
@@ -67,7 +67,7 @@ func (c *certificates) remind(now time.Time) {
 func (c *certificates) metrics(m *ops.MetricsWriter) {
 	if c != nil {
 		m.Gauge("fastpaca_tls_certificate_end_timestamp_seconds",
-			"Unix time at which this node's TLS certificate or its authority ends.",
+			"Unix time at which this node's TLS certificate or its CA expires.",
 			float64(c.current.Load().ends.NotAfter.Unix()))
 	}
 }

@@ -72,7 +72,7 @@ func (c *certificates) look(host string, now time.Time) {
 		// The sum names the fault: the text of an error may hold the time.
 		if c.refused.due(sum, now) {
 			c.say(ops.LevelWarn, "certificate_refused", "the changed TLS files cannot be used, or not yet; "+
-				"the old ones stay in force, and the files are read again every few seconds", "error", err)
+				"the old ones stay in use, and the files are read again every few seconds", "error", err)
 		}
 		return
 	}

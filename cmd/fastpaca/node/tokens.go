@@ -24,7 +24,7 @@ func parseSecrets(list string) (secrets []string, err error) {
 			continue
 		}
 		if len(secret) < access.MinSecret {
-			return nil, fmt.Errorf("a secret has %d bytes, and %d are the fewest; make one with openssl rand -hex 32", len(secret), access.MinSecret)
+			return nil, fmt.Errorf("a secret has %d bytes, and the minimum is %d; make one with openssl rand -hex 32", len(secret), access.MinSecret)
 		}
 		secrets = append(secrets, secret)
 	}
@@ -62,7 +62,7 @@ func (s *settings) headBytes() int {
 
 func checkClaim(claim string) error {
 	if member, name, match := strings.Cut(claim, "="); match && (member == "" || name == "") {
-		return errors.New("write the name of a claim, or a member of the metadata and a claim, as in user=sub")
+		return errors.New("write the name of a claim, or a metadata field and a claim, as in user=sub")
 	}
 	return nil
 }
@@ -72,9 +72,9 @@ func (s *settings) refuseTokens() error {
 	p := &s.tokens.Provider
 	switch {
 	case s.jwksURL != "" && s.jwksFile != "":
-		return errors.New("FASTPACA_JWKS_URL and FASTPACA_JWKS_FILE are two places for the same keys: set one")
+		return errors.New("FASTPACA_JWKS_URL and FASTPACA_JWKS_FILE are mutually exclusive: set one")
 	case s.apiKey == "" && s.apiKeysFile == "" && (len(s.tokens.Secrets) > 0 || p.On):
-		return errors.New("tokens protect nothing without an API key, since everybody may do everything: set FASTPACA_API_KEY, too")
+		return errors.New("tokens protect nothing without an API key, because authentication is then off: set FASTPACA_API_KEY, too")
 	case p.On && p.Claim != "" && p.Issuer == "" && p.Audience == "" && len(p.Clients) == 0:
 		return errors.New("with FASTPACA_JWKS_CLAIM, set FASTPACA_JWKS_AUDIENCE or FASTPACA_JWKS_ISSUER, too: the provider may sign the same claim for others' applications")
 	}
@@ -177,8 +177,8 @@ func (k *keyReader) load(ctx context.Context) bool {
 	if err != nil {
 		if ctx.Err() == nil && err.Error() != k.refused {
 			k.refused = err.Error()
-			k.say(ops.LevelWarn, "jwks_failed", "the keys of the identity provider cannot be read, which is tried again; "+
-				"the keys from before stay in force", "error", k.refused)
+			k.say(ops.LevelWarn, "jwks_failed", "the keys of the identity provider cannot be read and will be fetched again; "+
+				"the previous keys stay in use", "error", k.refused)
 		}
 		return false
 	}

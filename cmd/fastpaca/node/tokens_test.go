@@ -46,8 +46,8 @@ func TestTokenSettings(t *testing.T) {
 	f("FASTPACA_JWKS_AUDIENCE", key, "--jwks-file", "keys.json", "--jwks-claim", "user=sub")
 	f("user=sub", key, "--jwks-claim", "user=")
 	f("https://", key, "--jwks-url", "id.test/keys")
-	f("no scope", key, "--jwks-scopes", "write")
-	f("no origin", nil, "--allowed-origins", "app.example.com")
+	f("unknown scope", key, "--jwks-scopes", "write")
+	f("not an origin", nil, "--allowed-origins", "app.example.com")
 }
 
 // provider is an identity provider with one key at a time.

@@ -30,9 +30,9 @@ func Backup(args []string, stdout, stderr io.Writer) int {
 	fs.BoolVar(&opt.Full, "full", false, "transfer everything again, for example after fastpaca verify found corruption")
 	fs.IntVar(&opt.Keep.Count, "keep", 0, "afterwards delete all but the newest `N` backups; default: keep all")
 	days := fs.Int("keep-days", 0, "afterwards delete backups older than `N` days, except those that --keep keeps")
-	rate := fs.Float64("max-rate", 0, "read at most so many `MB` per second from the store; default: no limit")
+	rate := fs.Float64("max-rate", 0, "read at most this many `MB` per second from the store; default: no limit")
 	list := fs.Bool("list", false, "list the backups in DEST instead")
-	archived := fs.Bool("list-archived", false, "list the messages that the newest backup leaves to the archive instead, as JSON lines")
+	archived := fs.Bool("list-archived", false, "list the messages that the newest backup omits because only the archive has them, as JSON lines")
 	rest, code, done := ask.ParseArgs(fs, args, 1)
 	if done {
 		return code

@@ -58,7 +58,7 @@ func (a *transferAPI) send(ctx context.Context, method, path string, body []byte
 		now := time.Now()
 		if deadline.IsZero() {
 			deadline = now.Add(a.patience)
-			a.say(fmt.Sprintf("%v; trying again for %v", err, a.patience))
+			a.say(fmt.Sprintf("%v; retrying for %v", err, a.patience))
 		}
 		if now.After(deadline) {
 			return nil, fmt.Errorf("%w after %v: %w", errGivenUp, a.patience, err)
@@ -124,7 +124,7 @@ func (a *transferAPI) list(ctx context.Context, cursor string, limit int) (conte
 	}
 	if page.Next != nil {
 		if *page.Next == cursor {
-			return nil, "", errors.New("the list of contexts does not go on")
+			return nil, "", errors.New("the list of contexts does not advance")
 		}
 		next = *page.Next
 	}
@@ -162,11 +162,11 @@ func (a *transferAPI) messages(ctx context.Context, id string, from uint64, limi
 	}
 	for i, m := range page.Messages {
 		if seq, err := seqOf(m); err != nil || seq != from+uint64(i) {
-			return nil, fmt.Errorf("the node gave message %d in place of message %d", seq, from+uint64(i))
+			return nil, fmt.Errorf("the node returned message %d instead of message %d", seq, from+uint64(i))
 		}
 	}
 	if len(page.Messages) == 0 || len(page.Messages) > limit {
-		return nil, fmt.Errorf("asked for messages from %d on, the node gave %d", from, len(page.Messages))
+		return nil, fmt.Errorf("requested messages from %d on, the node returned %d", from, len(page.Messages))
 	}
 	return page.Messages, nil
 }

@@ -42,7 +42,7 @@ func Export(args []string, stdout, stderr io.Writer) int {
 	}
 	flags := ask.NewFlags(fs)
 	var only names
-	fs.Var(&only, "context", "`ID` of a context to export; may be given several times; default: all")
+	fs.Var(&only, "context", "`ID` of a context to export; repeatable; default: all")
 	file := fs.String("o", "-", "`FILE` to write; - is standard output")
 	skipLost := fs.Bool("skip-lost", false, "write empty placeholders for messages that the archive has lost, instead of failing")
 	if _, code, done := ask.ParseArgs(fs, args, 0); done {
@@ -67,7 +67,7 @@ func Export(args []string, stdout, stderr io.Writer) int {
 	bar.close()
 	switch {
 	case err != nil && ctx.Err() != nil && *file != "-":
-		fmt.Fprintf(stderr, "fastpaca export: interrupted; the same command goes on with %s\n", *file)
+		fmt.Fprintf(stderr, "fastpaca export: interrupted; run the same command to resume %s\n", *file)
 		return 1
 	case err != nil:
 		fmt.Fprintf(stderr, "fastpaca export: %v\n", err)

@@ -70,7 +70,7 @@ func readHeader(lines *lineReader, only []string) (begun bool, _ error) {
 	case err != nil:
 		return false, err
 	case !slices.Equal(header.Only, only):
-		return false, fmt.Errorf("it is an export of %s, not of %s; call it as then, or write another file", selection(header.Only), selection(only))
+		return false, fmt.Errorf("it is an export of %s, not of %s; use the same arguments as before, or another file", selection(header.Only), selection(only))
 	}
 	return true, nil
 }
@@ -96,11 +96,11 @@ func readExport(r io.Reader, only []string) (p resumePoint, err error) {
 		case err != nil:
 			return p, err
 		case p.ended:
-			return p, lines.wrong(errors.New("it stands behind the end"))
+			return p, lines.wrong(errors.New("it comes after the end record"))
 		}
 		if bytes.HasPrefix(b, []byte(messagePrefix)) {
 			if p.open == nil {
-				return p, lines.wrong(errors.New("it is a message too many for its context"))
+				return p, lines.wrong(errors.New("its context has more messages than it declares"))
 			}
 			message = append(message[:0], b...)
 			p.openSeq++
@@ -124,7 +124,7 @@ func (p *resumePoint) line(b []byte) error {
 		return err
 	}
 	if p.open != nil {
-		return fmt.Errorf("context %q has %d messages, and %d are there before it", p.open.ID, p.open.LastSeq, p.openSeq)
+		return fmt.Errorf("context %q has %d messages, but %d precede this line", p.open.ID, p.open.LastSeq, p.openSeq)
 	}
 	switch l.Type {
 	case "context":
@@ -161,7 +161,7 @@ func (p *resumePoint) closeMessage(lines *lineReader, b []byte) error {
 	}
 	seq, err := seqOf(l.Message)
 	if err == nil && (seq != p.openSeq || l.ContextID != p.tail.ID) {
-		err = fmt.Errorf("it is message %d of %q, where message %d of %q belongs; the file is damaged", seq, l.ContextID, p.openSeq, p.tail.ID)
+		err = fmt.Errorf("it is message %d of %q, where message %d of %q belongs; the file is corrupt", seq, l.ContextID, p.openSeq, p.tail.ID)
 	}
 	if err != nil {
 		return lines.wrong(err)
@@ -194,7 +194,7 @@ func (p *resumePoint) verify(ctx context.Context, api *transferAPI) error {
 	return differs
 }
 
-var errOtherStore = errors.New("it is of another store")
+var errOtherStore = errors.New("it belongs to another store")
 
 func (p *resumePoint) compareTail(ctx context.Context, api *transferAPI) error {
 	now, err := api.context(ctx, p.tail.ID)
@@ -202,7 +202,7 @@ func (p *resumePoint) compareTail(ctx context.Context, api *transferAPI) error {
 		return fmt.Errorf("its last context, %q: %w", p.tail.ID, err)
 	}
 	if now.LastSeq < p.tail.LastSeq || now.CreatedAt != p.tail.CreatedAt {
-		return fmt.Errorf("its last context, %q, is another one at the node; %w", p.tail.ID, errOtherStore)
+		return fmt.Errorf("its last context, %q, differs on the node; %w", p.tail.ID, errOtherStore)
 	}
 	if p.last == nil {
 		return nil
@@ -214,7 +214,7 @@ func (p *resumePoint) compareTail(ctx context.Context, api *transferAPI) error {
 	case err != nil:
 		return fmt.Errorf("its last message, %d of %q: %w", p.openSeq, p.tail.ID, err)
 	case !bytes.Equal(messages[0], p.last):
-		return fmt.Errorf("its last message, %d of %q, is another one at the node; %w", p.openSeq, p.tail.ID, errOtherStore)
+		return fmt.Errorf("its last message, %d of %q, differs on the node; %w", p.openSeq, p.tail.ID, errOtherStore)
 	}
 	return nil
 }

@@ -99,7 +99,7 @@ func parseContext(raw json.RawMessage) (*contextEntry, error) {
 func parseLine(b []byte) (*line, error) {
 	l := &line{}
 	if err := json.Unmarshal(b, l); err != nil {
-		return nil, fmt.Errorf("it is no JSON object of an export: %w", err)
+		return nil, fmt.Errorf("it is not a JSON record of an export: %w", err)
 	}
 	if l.ContextText != nil {
 		l.Context = json.RawMessage(*l.ContextText)

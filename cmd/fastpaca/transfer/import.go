@@ -20,7 +20,7 @@ const importUsage = `usage: fastpaca import [flags] [FILE]
 
 Reads conversations into a store: an export of fastpaca, OpenAI-style JSONL, a JSON array of messages, ShareGPT,
 a ChatGPT or Claude export (conversations.json or the zip file), or a CSV dump of a messages table.
-It is safe to repeat: what the store has already is compared and skipped.
+It is safe to repeat: messages that the store already has are compared and skipped.
 
 `
 
@@ -41,7 +41,7 @@ func Import(args []string, _, stderr io.Writer) int {
 	}
 	c, err := flags.Client()
 	if len(rest) > 0 && *file != "-" {
-		err = errors.New("name one file, with -i or without")
+		err = errors.New("specify one file, as an argument or with -i")
 	} else if len(rest) > 0 {
 		*file = rest[0]
 	}
@@ -58,7 +58,7 @@ func Import(args []string, _, stderr io.Writer) int {
 	m.bar.close()
 	switch {
 	case err != nil && ctx.Err() != nil:
-		fmt.Fprintln(stderr, "fastpaca import: interrupted; the same command goes on")
+		fmt.Fprintln(stderr, "fastpaca import: interrupted; run the same command to resume")
 		return 1
 	case err == nil || m.bar.contexts.Load() > 0:
 		m.report(stderr)
@@ -73,11 +73,11 @@ func Import(args []string, _, stderr io.Writer) int {
 // define defines the flags of an import, and returns that of the file.
 func (m *importer) define(fs *flag.FlagSet) (file *string) {
 	fs.BoolVar(&m.dryRun, "dry-run", false, "check the file, compare it with the store if that responds, and write nothing")
-	fs.Var(&m.only, "context", "`ID` of a conversation in the file to import; may be given several times; default: all")
-	fs.StringVar(&m.prefix, "prefix", "", "`TEXT` to put before each id")
+	fs.Var(&m.only, "context", "`ID` of a conversation in the file to import; repeatable; default: all")
+	fs.StringVar(&m.prefix, "prefix", "", "`TEXT` to prefix each id with")
 	fs.StringVar(&m.id, "id", "", "`ID` for a file with one conversation; default: the file's, or a hash of the messages")
 	m.reading = chatfile.Options{Columns: map[string]string{}, Roles: map[string]string{}}
-	fs.Func("column", "`MEANING=NAME` of a column or field, for "+strings.Join(chatfile.Meanings, ", ")+"; without a name, none has it",
+	fs.Func("column", "`MEANING=NAME` of a column or field, for "+strings.Join(chatfile.Meanings, ", ")+"; an empty name disables it",
 		func(s string) error {
 			meaning, name, ok := strings.Cut(s, "=")
 			if !ok || !slices.Contains(chatfile.Meanings, meaning) {

@@ -46,7 +46,7 @@ func (f *feed) run() error {
 		case err != nil:
 			return err
 		case f.ended:
-			return f.lines.wrong(errors.New("it stands behind the end"))
+			return f.lines.wrong(errors.New("it comes after the end record"))
 		}
 		if err := f.line(b); err != nil {
 			return f.lines.wrong(err)
@@ -108,14 +108,14 @@ func (f *feed) message(l *line) error {
 		return nil
 	}
 	if f.open == nil || f.m.prefix+l.ContextID != f.open.entry.ID {
-		return fmt.Errorf("it is a message of %q, whose context does not stand before it", l.ContextID)
+		return fmt.Errorf("it is a message of %q, but its context record does not precede it", l.ContextID)
 	}
 	seq, err := seqOf(l.Message)
 	if err != nil {
 		return err
 	}
 	if seq != f.next {
-		return fmt.Errorf("it is message %d of %q where message %d follows; the file is damaged", seq, l.ContextID, f.next)
+		return fmt.Errorf("it is message %d of %q where message %d is expected; the file is corrupt", seq, l.ContextID, f.next)
 	}
 	if f.m.dryRun { // otherwise the store checks it
 		if err := f.m.check(l.Message); err != nil {
@@ -162,7 +162,7 @@ func (f *feed) close(whole bool) error {
 	t.whole = f.next > t.entry.LastSeq
 	close(t.batches)
 	if whole && !t.whole {
-		return fmt.Errorf("context %q has %d messages, and %d are there before it; the file is damaged", t.entry.ID, t.entry.LastSeq, f.next-1)
+		return fmt.Errorf("context %q has %d messages, but %d precede this line; the file is corrupt", t.entry.ID, t.entry.LastSeq, f.next-1)
 	}
 	return nil
 }

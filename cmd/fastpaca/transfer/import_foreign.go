@@ -101,7 +101,7 @@ func (t *target) compareAll(ctx context.Context, seq uint64, want []json.RawMess
 		}
 		for i, stored := range got {
 			if !chatfile.Same(stored, want[i]) && !state.IsErased(seq, stored) {
-				return fmt.Errorf("message %d is another one in the store; nothing was overwritten. Import under other ids with --prefix", seq)
+				return fmt.Errorf("message %d differs in the store; nothing was overwritten. Import under other ids with --prefix", seq)
 			}
 			seq++
 		}

@@ -88,7 +88,7 @@ func TestForeignImportErrors(t *testing.T) {
 		code, said = s.importText(file, flags...)
 		require.Equal(t, 1, code)
 		for _, want := range []string{
-			`line 1: context "a": message 1 is another one in the store`, `line 3: the conversation in line 2 has the id "b", too`,
+			`line 1: context "a": message 1 differs in the store`, `line 3: the conversation in line 2 has the id "b", too`,
 			`line 4: "x/y" cannot be an id`, `line 5: message 2: field "content" must be`, "found 4 errors",
 		} {
 			require.Contains(t, said, want)

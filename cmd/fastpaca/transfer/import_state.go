@@ -101,7 +101,7 @@ func (t *target) repeatPurges(ctx context.Context) error {
 		case err != nil:
 		case bytes.Equal(got[0], erased) || isLost(seq, got[0]):
 		case !sameMessage(seq, got[0], erased):
-			err = errors.New("it is another one in the store, and was kept")
+			err = errors.New("it differs in the store, and was kept")
 		default:
 			_, err = t.m.write(ctx, "POST", fmt.Sprintf("%s/messages/purge?seq=%d", contextPath(t.entry.ID), seq), nil)
 		}

@@ -144,7 +144,7 @@ func (t *target) compare(ctx context.Context, seq uint64, want json.RawMessage) 
 		return err
 	}
 	if !sameMessage(seq, got[0], want) {
-		return fmt.Errorf("message %d is another one in the store; nothing was overwritten. Import into an empty store, or export under another id", seq)
+		return fmt.Errorf("message %d differs in the store; nothing was overwritten. Import into an empty store, or export under another id", seq)
 	}
 	return nil
 }
@@ -208,7 +208,7 @@ func (t *target) append(ctx context.Context, b batch) error {
 			// An earlier attempt went through after all, or somebody else writes.
 			both := min(uint64(r.LastSeq), b.last())
 			if both < b.first {
-				return fmt.Errorf("the store has %d messages where it had %d; somebody removed it in the middle of the import", r.LastSeq, b.first-1)
+				return fmt.Errorf("the store has %d messages where it had %d; it was removed during the import", r.LastSeq, b.first-1)
 			}
 			if err := t.compare(ctx, both, b.messages[both-b.first]); err != nil {
 				return err
@@ -273,7 +273,7 @@ func (t *target) end(ctx context.Context) error {
 		return nil
 	}
 	if deleted && !t.entry.tombstoned() {
-		return errors.New("it is deleted in the store; take that back with POST /v1/contexts/{id}/restore, or import into an empty store")
+		return errors.New("it is deleted in the store; restore it with POST /v1/contexts/{id}/restore, or import into an empty store")
 	}
 	if t.entry.Edits != nil && !deleted {
 		if err := t.edit(ctx); err != nil {

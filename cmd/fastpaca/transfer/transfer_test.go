@@ -224,11 +224,11 @@ func TestExportOfSome(t *testing.T) {
 		require.NoError(t, os.WriteFile(name, bytes.Replace(file[:cut], []byte(old), []byte(new), 1), 0o600))
 		refused(what, "c", "a")
 	}
-	damage("a message too many", `"last_seq":3`, `"last_seq":2`)
-	damage("line 6: context \"c\" has 4 messages, and 3 are there", `"last_seq":3`, `"last_seq":4`)
+	damage("more messages than it declares", `"last_seq":3`, `"last_seq":2`)
+	damage("line 6: context \"c\" has 4 messages, but 3 precede", `"last_seq":3`, `"last_seq":4`)
 	damage("line 2", `{"type":"context"`, `{"type":"con`)
 	require.NoError(t, os.WriteFile(name, append(append([]byte(nil), file...), "{}\n"...), 0o600))
-	refused("behind the end", "c", "a")
+	refused("after the end record", "c", "a")
 
 	// Another store that has the same contexts, but not the same messages.
 	other := openTestStore(t, shard.Options{})
@@ -237,7 +237,7 @@ func TestExportOfSome(t *testing.T) {
 	}
 	require.NoError(t, os.WriteFile(name, file[:len(file)-60], 0o600))
 	err := (&exporter{api: other.api, bar: quiet(), only: []string{"c", "a"}}).file(context.Background(), name)
-	require.ErrorContains(t, err, "it is of another store")
+	require.ErrorContains(t, err, "it belongs to another store")
 
 	errs.Reset()
 	require.Equal(t, 1, Export([]string{"--addr", s.base, "--context", "nobody"}, io.Discard, &errs))
@@ -274,7 +274,7 @@ func TestImportRefuses(t *testing.T) {
 	}
 	other := openTestStore(t, shard.Options{})
 	other.long("a", 3)
-	refused(other, `context "a": message 3 is another one in the store`, file)
+	refused(other, `context "a": message 3 differs in the store`, file)
 	deleted := openTestStore(t, shard.Options{})
 	_, err := importBytesOf(deleted, []byte(file))
 	require.NoError(t, err)
@@ -285,10 +285,10 @@ func TestImportRefuses(t *testing.T) {
 	refused(other, "the first line is not that of an export", "{}\n")
 	refused(other, "unpack it with gunzip first", "\x1f\x8b\x08\x00\n\x00")
 	refused(other, "the export has version 9", `{"type":"fastpaca-export","version":9}`+"\n")
-	refused(nil, "line 4: it is message 9 of \"a\" where message 2 follows", strings.Replace(file, `{"seq":2,`, `{"seq":9,`, 1))
+	refused(nil, "line 4: it is message 9 of \"a\" where message 2 is expected", strings.Replace(file, `{"seq":2,`, `{"seq":9,`, 1))
 	refused(nil, "line 3: it is a message of \"b\"", strings.Replace(file, `"context_id":"a"`, `"context_id":"b"`, 1))
-	refused(nil, `has 6 messages, and 5 are there`, strings.Replace(file, `"last_seq":5`, `"last_seq":6`, 1))
-	refused(nil, "line 3: it is no JSON object", strings.Replace(file, messagePrefix, messagePrefix+"x", 1))
+	refused(nil, `has 6 messages, but 5 precede`, strings.Replace(file, `"last_seq":5`, `"last_seq":6`, 1))
+	refused(nil, "line 3: it is not a JSON record", strings.Replace(file, messagePrefix, messagePrefix+"x", 1))
 	refused(nil, "an export that was interrupted", file[:strings.LastIndex(file, `{"type":"end"`)])
 	refused(nil, `messages 1 to 1: field "message.role"`, strings.Replace(file, `"role"`, `"rule"`, 1))
 
@@ -362,9 +362,9 @@ func TestTransferGivesUp(t *testing.T) {
 	defer a.close()
 	a.patience = 10 * time.Millisecond
 	_, err := a.send(context.Background(), "GET", "/v1/contexts", nil)
-	require.ErrorContains(t, err, "given up after 10ms: no answer from http://127.0.0.1:1")
+	require.ErrorContains(t, err, "given up after 10ms: no response from http://127.0.0.1:1")
 	require.Len(t, said, 1)
-	require.Contains(t, said[0], "trying again for 10ms")
+	require.Contains(t, said[0], "retrying for 10ms")
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	_, err = a.send(ctx, "GET", "/v1/contexts", nil)

@@ -110,7 +110,7 @@ func update(w http.ResponseWriter, r *http.Request, store *client.Client) error 
 		return err
 	}
 	if metadata == nil {
-		return badRequest("invalid_metadata", `the body must have a field "metadata", which replaces all that there is`)
+		return badRequest("invalid_metadata", `the body must have a field "metadata", which replaces all existing metadata`)
 	}
 	if err := checkMetadata(metadata); err != nil {
 		return err

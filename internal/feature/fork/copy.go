@@ -132,9 +132,9 @@ func (c *copier) target() (*copied, error) {
 	case err != nil:
 		return nil, errUnreadable
 	case !there.isOf(c.source):
-		return nil, conflict(`there is a context with the new "id" that is no copy of this one, and it was not changed; use another id`)
+		return nil, conflict(`a context with the new "id" already exists, is not a fork of this one, and was not changed; use another id`)
 	case there.Status == "tombstoned":
-		return nil, feature.Reject(http.StatusConflict, client.ErrDeleted, "the copy with this id was deleted; restore it, or use another id")
+		return nil, feature.Reject(http.StatusConflict, client.ErrDeleted, "the fork with this id was deleted; restore it, or use another id")
 	default:
 		return there, nil
 	}
@@ -155,7 +155,7 @@ func (c *copier) fill(has, goal uint64) (uint64, error) {
 			return has, err
 		}
 		if there == nil || there.LastSeq <= has {
-			return has, conflict("the copy was changed while it was made; use another id")
+			return has, conflict("the fork was modified while it was being created; use another id")
 		}
 		has = there.LastSeq
 	}
@@ -169,8 +169,8 @@ func (c *copier) checkSource() error {
 		return err
 	}
 	if now.Created != c.described.Created {
-		return conflict("the context was purged while it was copied, and there is another one with its id; " +
-			"purge the copy, which is not complete")
+		return conflict("the source was purged and recreated while it was being forked; " +
+			"purge the incomplete fork")
 	}
 	return nil
 }
@@ -187,7 +187,7 @@ func (c *copier) checkMessage(n uint64) error {
 	}
 	got, err := c.page(c.want.ID, n, 1)
 	if err == nil && !bytes.Equal(want[0], got[0]) {
-		return conflict("somebody has written to the copy before it was complete, and nothing was overwritten; use another id")
+		return conflict("another client wrote to the fork before it was complete, and nothing was overwritten; use another id")
 	}
 	return err
 }

@@ -84,7 +84,7 @@ func (j *Job) Result() ([]byte, error) { return j.result, j.err }
 func (j *Job) Progress(ctx context.Context) ([]byte, error) {
 	text, err := feature.Call(ctx, j.store, http.MethodGet, feature.ContextPath(j.want.ID, ""), nil)
 	if there, _ := parseCopy(text); err != nil || !there.isOf(j.source) {
-		return nil, unavailable("the copy has not begun yet, since its shards answer late; send the same request again")
+		return nil, unavailable("the fork has not started yet, because its shards are slow to respond; send the same request again")
 	}
 	return text, nil
 }
@@ -102,8 +102,8 @@ func conflict(message string) error {
 // Start begins a fork that acts through store, or returns the job of an equal request.
 func (j *Jobs) Start(store *client.Client, source string, want Request) (*Job, error) {
 	if hasForkMembers(want.Metadata) || hasForkMembers(want.Merge) {
-		return nil, feature.Reject(http.StatusBadRequest, "invalid_metadata", `the server writes the members "`+
-			forkedFrom+`", "`+forkedThrough+`" and "`+forkCopying+`" of a copy's metadata; leave them out`)
+		return nil, feature.Reject(http.StatusBadRequest, "invalid_metadata", `the server sets the fields "`+
+			forkedFrom+`", "`+forkedThrough+`" and "`+forkCopying+`" in a fork's metadata; omit them`)
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -111,12 +111,12 @@ func (j *Jobs) Start(store *client.Client, source string, want Request) (*Job, e
 	case same != nil && same.source == source && reflect.DeepEqual(same.want, want):
 		return same, nil
 	case same != nil:
-		return nil, conflict("another request copies messages to this id; use another one")
+		return nil, conflict("another fork to this id is in progress; use another id")
 	case j.ctx.Err() != nil:
 		return nil, errShutdown
 	case len(j.running) == MaxForks:
 		return nil, feature.Reject(http.StatusServiceUnavailable, "overloaded",
-			"this node makes as many copies as it can and nothing was written; retry after a pause")
+			"this node has reached its limit of concurrent forks and nothing was written; retry with backoff")
 	}
 	job := &Job{source: source, want: want, store: store, done: make(chan struct{})}
 	j.running[want.ID] = job

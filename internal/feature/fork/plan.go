@@ -83,8 +83,8 @@ func (c *copier) plan(there *copied) (err error) {
 	}
 	var itself copied
 	if json.Unmarshal(d.Metadata, &itself.Metadata) == nil && itself.incomplete() {
-		return conflict(`this context is a copy that is not complete, and nothing was written; ` +
-			`send the request that makes it again, and this one afterwards`)
+		return conflict(`this context is an incomplete fork, and nothing was written; ` +
+			`repeat the request that creates it, then retry this one`)
 	}
 	if d.Edits != nil {
 		if d.edits, err = state.ParseEdits(d.Edits); err != nil {
@@ -96,7 +96,7 @@ func (c *copier) plan(there *copied) (err error) {
 		var live bool
 		if c.end, live = d.edits.Place(seq); !live || seq > d.LastSeq {
 			return feature.Reject(http.StatusNotFound, client.ErrMessageNotFound, "the history has no message with seq "+
-				strconv.FormatUint(seq, 10)+", or it was removed; GET .../messages?view=live lists those that are there")
+				strconv.FormatUint(seq, 10)+", or it was removed; GET .../messages?view=live lists the current messages")
 		}
 	case there != nil:
 		c.end = min(there.through(), d.LastSeq)
@@ -146,7 +146,7 @@ func (c *copier) create() (*copied, error) {
 	}
 	there, err := c.target()
 	if err == nil && there == nil {
-		err = feature.Reject(http.StatusNotFound, client.ErrNotFound, "the copy was purged while it was made; send the request again")
+		err = feature.Reject(http.StatusNotFound, client.ErrNotFound, "the fork was purged while it was being created; send the request again")
 	}
 	return there, err
 }
@@ -194,11 +194,11 @@ func (c *copier) appendMetadata(dst, metadata []byte) []byte {
 func (c *copier) checkSame(there *copied) error {
 	switch begun := there.text(forkCopying); {
 	case c.end > 0 && c.end != there.through():
-		return conflict("there is a copy with this id that ends at seq " + strconv.FormatUint(there.through(), 10) +
+		return conflict("a fork with this id already exists that ends at seq " + strconv.FormatUint(there.through(), 10) +
 			" of the source, and it was not changed; use another id")
 	case there.incomplete() && begun != c.hash(c.described.Created) && begun != c.hash(""):
-		return conflict("messages of the source were replaced, removed or purged after this copy had begun; " +
-			"use another id, or purge the incomplete copy first")
+		return conflict("messages of the source were replaced, removed or purged after this fork had started; " +
+			"use another id, or purge the incomplete fork first")
 	}
 	return nil
 }

@@ -137,7 +137,7 @@ func TestCases(t *testing.T) {
 			`line 5: "chat_id" is empty`, "line 6: \"content\" is not UTF-8; save the file as CSV UTF-8, or convert it with iconv\n{Format"}},
 		{csv + "c,user,hi,01/02/2024\n", Options{Columns: map[string]string{"time": ""}}, []string{`"metadata":{"created_at":"01/02/2024"}`}},
 		{csv + "c,user,\"open,\nd,user,x,\n", Options{}, []string{"error: line 2: extraneous or missing \""}},
-		{"room,role,content\nr,user,hi\n", Options{}, []string{"error: line 1: no column is known to be the conversation", "conversation=room"}},
+		{"room,role,content\nr,user,hi\n", Options{}, []string{"error: line 1: no column was recognized as the conversation id", "conversation=room"}},
 		{"room,who,said\nr,user,hi\n", Options{Columns: map[string]string{"conversation": "room", "role": "who", "content": "said"}}, []string{"r - - \n  - " + hi}},
 		{"role,content\nuser,hi\n", Options{}, []string{"import-", hi}},
 		{csv, Options{Columns: map[string]string{"order": "nr"}}, []string{`there is no column "nr"`}},

@@ -79,7 +79,7 @@ func (r *reader) check(h *header) error {
 	// would be worse than asking.
 	for i, f := range h.columns {
 		if f.name != "" && !slices.ContainsFunc(Meanings, func(meaning string) bool { return r.find(h.columns, meaning) == i }) {
-			return fmt.Errorf("no column is known to be the conversation; name it, as in --column conversation=%s, "+
+			return fmt.Errorf("no column was recognized as the conversation id; name it, as in --column conversation=%s, "+
 				"or import the file as one conversation with --id ID", f.name)
 		}
 	}

@@ -112,7 +112,7 @@ func Store(dst, json []byte, unique string) (out []byte, id string, own bool, er
 	}
 	if it.id != nil {
 		if it.id[0] != '"' {
-			return dst, "", false, errors.New(`must have a string as "id"; leave it out to get one`)
+			return dst, "", false, errors.New(`must have a string as "id"; omit it to have one generated`)
 		}
 		id = string(jsonscan.Text(nil, it.id))
 		own = id != "" && id != fakeID && (!known || strings.HasPrefix(id, prefix))
