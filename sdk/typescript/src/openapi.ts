@@ -3,14 +3,14 @@ export type paths = Record<string, never>;
 export type webhooks = Record<string, never>;
 export interface components {
     schemas: {
-        /** @description Every error. */
+        /** @description The body of every error response. */
         Error: {
             /**
-             * @description Code of the error, for programs.
+             * @description Stable error code, for programs.
              * @enum {string}
              */
             error: "budget_too_small" | "claim_lost" | "too_many_edits" | "too_many_drafts" | "draft_ended" | "conflict" | "context_exists" | "context_not_found" | "context_tombstoned" | "message_not_found" | "drain_refused" | "headers_too_large" | "idempotency_key_reused" | "internal_error" | "invalid_context_config" | "invalid_context_id" | "invalid_message_id" | "invalid_draft" | "invalid_json" | "invalid_message" | "invalid_metadata" | "invalid_query" | "invalid_replacement" | "invalid_request" | "invalid_summary" | "invalid_usage" | "messages_lost" | "method_not_allowed" | "node_not_found" | "not_found" | "overloaded" | "payload_too_large" | "purge_refused" | "raft_timeout" | "rate_limited" | "request_timeout" | "storage_full" | "summary_claimed" | "summary_exists" | "too_many_streams" | "unauthorized" | "origin_not_allowed" | "forbidden" | "invalid_token" | "tokens_off" | "unavailable" | "unsupported_media_type";
-            /** @description What to change, for people: one sentence. */
+            /** @description Explanation for people. Its wording may change. */
             message: string;
         };
         ConflictError: {
@@ -19,7 +19,7 @@ export interface components {
              * @enum {string}
              */
             error: "conflict" | "tokens_off" | "context_tombstoned" | "drain_refused" | "idempotency_key_reused" | "summary_exists" | "summary_claimed" | "claim_lost" | "purge_refused" | "too_many_edits" | "too_many_drafts";
-            /** @description What to change, for people: one sentence. */
+            /** @description Explanation for people. Its wording may change. */
             message: string;
             /**
              * Format: int64
@@ -39,31 +39,31 @@ export interface components {
             last_seq?: number;
             /**
              * Format: int64
-             * @description Seq through which there is a summary, with error summary_exists. 0: there is none.
+             * @description With error summary_exists: the last seq that the current summary covers, or 0.
              */
             through_seq?: number;
             /**
              * Format: date-time
-             * @description End of the other worker's claim, with error summary_claimed.
+             * @description When the other worker's claim expires, with error summary_claimed.
              */
             expires_at?: string;
         };
         BudgetTooSmallError: {
             /** @description Code of the error. */
             error: string;
-            /** @description What to change, for people: one sentence. */
+            /** @description Explanation for people. Its wording may change. */
             message: string;
             /**
              * Format: int64
-             * @description The least budget_tokens with which this read succeeds.
+             * @description The smallest budget_tokens with which this read succeeds.
              */
             needed_tokens: number;
         };
-        /** @description Free members, kept as sent. */
+        /** @description Any JSON object, stored as sent. */
         Metadata: {
             [key: string]: unknown;
         };
-        /** @description A part of a message. It has a type, or the member that tells its kind with Gemini and Bedrock, such as functionCall or toolUse. All members are kept as sent. */
+        /** @description A part of a message. It has a type or, for Gemini and Bedrock, a field that identifies its kind, such as functionCall or toolUse. All fields are stored as sent. */
         Part: {
             /** @description Kind of the part: text, tool_call, tool_result, reasoning, or another. A call and its result stay together when the window is cut. */
             type?: string;
@@ -72,13 +72,13 @@ export interface components {
         } & {
             [key: string]: unknown;
         };
-        /** @description A message as a client sends it: role and parts, or the message of a model provider's API as it is. It comes back byte for byte. */
+        /** @description A message to store: role and parts, or an unchanged message of a model provider's API. It is returned byte for byte. */
         NewMessage: {
-            /** @description Who speaks: system, user, assistant, tool, or any other. */
+            /** @description system, user, assistant, tool, or any other role. */
             role?: string;
-            /** @description At least one; an answer that was stopped may have none. */
+            /** @description At least one, except in a reply that was stopped. */
             parts?: components["schemas"]["Part"][];
-            /** @description In the place of parts: a text, an array of parts, or null where tool_calls follow. */
+            /** @description Instead of parts: a string, an array of parts, or null if there are tool_calls. */
             content?: unknown;
             /** @description Calls of an assistant's message, as in Chat Completions. */
             tool_calls?: {
@@ -88,18 +88,18 @@ export interface components {
             tool_call_id?: string;
             /**
              * Format: int64
-             * @description Taken verbatim. Without it the server counts with FASTPACA_TOKEN_ESTIMATOR.
+             * @description Used as given. By default, the server counts with FASTPACA_TOKEN_ESTIMATOR.
              */
             token_count?: number;
             metadata?: components["schemas"]["Metadata"];
-            /** @description The client's own id. Any other members are kept as well. */
+            /** @description An id chosen by the client. Any other fields are stored as well. */
             id?: string;
             /**
              * Format: int64
-             * @description With import=true the message's place, required. Else ignored.
+             * @description Required with import=true: the position of the message. Otherwise ignored.
              */
             seq?: number;
-            /** @description With import=true the message's time (RFC 3339, from 1970, kept to milliseconds), required. Else ignored. */
+            /** @description Required with import=true: the time of the message (RFC 3339, from 1970, millisecond precision). Otherwise ignored. */
             inserted_at?: string;
         } & {
             [key: string]: unknown;
@@ -108,12 +108,12 @@ export interface components {
         Message: {
             /**
              * Format: int64
-             * @description Place in the history: from 1, without gaps. Messages that a compaction put into the window have none.
+             * @description Position in the history: from 1, without gaps. Messages of a summary or compaction have none.
              */
             seq?: number;
             /** @description As sent. */
             role?: string;
-            /** @description As sent. So are content, tool_calls and all other members. */
+            /** @description As sent, like content, tool_calls and all other fields. */
             parts?: components["schemas"]["Part"][];
             metadata: components["schemas"]["Metadata"];
             /** @description As sent. */
@@ -133,10 +133,10 @@ export interface components {
         } & {
             [key: string]: unknown;
         };
-        /** @description Rule that shortens the window, never the history, when an append lifts it above token_budget x trigger_ratio. */
+        /** @description How the window is truncated as the conversation grows. A policy never changes the history. */
         Policy: {
             /**
-             * @description budget cuts when the window is above token_budget, down to the share `keep` of it. last_n keeps the newest `limit` messages. skip_parts first removes the parts whose type starts with one of `skip_kinds`, then messages left without parts, then does as last_n. manual leaves all.
+             * @description budget truncates a window above token_budget to about the share `keep` of it. last_n and skip_parts act above token_budget x trigger_ratio: last_n keeps the newest `limit` messages; skip_parts first removes the parts whose type starts with one of `skip_kinds`, then messages left without parts, then acts like last_n. manual leaves truncation to each read.
              * @enum {string}
              */
             strategy: "budget" | "last_n" | "skip_parts" | "manual";
@@ -151,7 +151,7 @@ export interface components {
                 keep?: number;
                 /**
                  * Format: int64
-                 * @description User messages at the start that no cut removes. Any strategy.
+                 * @description Number of initial user messages that are never dropped. Any strategy.
                  */
                 keep_first?: number;
                 /**
@@ -161,28 +161,28 @@ export interface components {
                 max_tool_result_tokens?: number;
                 /**
                  * Format: int64
-                 * @description A cut replaces all but so many of the newest tool results with a note. Any strategy.
+                 * @description Truncation replaces all but this many of the newest tool results with a placeholder. Any strategy.
                  */
                 keep_tool_results?: number;
                 /** @description Prefixes of part types. Default ["tool","reasoning"]. */
                 skip_kinds?: string[];
             };
         };
-        /** @description All optional: on an update, members left out keep their value. */
+        /** @description All fields are optional. In an update, omitted fields keep their value. */
         ContextConfig: {
             /**
              * Format: int64
-             * @description Ceiling of the window. Default 8000.
+             * @description Target size of the window, in tokens. Default 8000.
              */
             token_budget?: number;
             /** @description Default 0.7. */
             trigger_ratio?: number;
             policy?: components["schemas"]["Policy"];
-            /** @description Counts the messages of this context: a value of FASTPACA_TOKEN_ESTIMATOR. Empty: that of the server. */
+            /** @description Token counter for this context: a value of FASTPACA_TOKEN_ESTIMATOR. Empty: the server's. */
             token_estimator?: string;
             /**
              * Format: int64
-             * @description Purges the context when it was not written to for so long; 0: never. Refused where there is an archive.
+             * @description Retention: purges the context after this long without a write; 0: never. Rejected if the configured archive cannot purge.
              */
             ttl_seconds?: number;
             /** @description Merged into the metadata field by field; null removes a field. */
@@ -190,7 +190,7 @@ export interface components {
             metadata?: components["schemas"]["Metadata"];
             /**
              * Format: int64
-             * @description Answer 409 unless the metadata has this metadata_version.
+             * @description Return 409 unless the metadata has this metadata_version.
              */
             if_metadata_version?: number;
         };
@@ -198,29 +198,29 @@ export interface components {
             /** @description Chosen by the client: 1 to 255 bytes of UTF-8, no control characters, no slash. */
             id: string;
             /**
-             * @description active, or tombstoned: deleted, still readable, takes no writes.
+             * @description active, or tombstoned: soft-deleted, still readable, rejects writes.
              * @enum {string}
              */
             status: "active" | "tombstoned";
             /**
              * Format: int64
-             * @description Ceiling of the window.
+             * @description Target size of the window, in tokens.
              */
             token_budget: number;
-            /** @description Share of the budget above which the policy acts. */
+            /** @description Share of the budget above which needs_compaction is true, and the policies last_n and skip_parts act. */
             trigger_ratio: number;
             policy: components["schemas"]["Policy"];
-            /** @description As set; absent if the server's counts. */
+            /** @description Absent if the server's default is used. */
             token_estimator?: string;
             /**
              * Format: int64
-             * @description As set; absent if the context stays.
+             * @description Absent if the context does not expire.
              */
             ttl_seconds?: number;
             metadata: components["schemas"]["Metadata"];
             /**
              * Format: int64
-             * @description Rises by 1 with each write of the metadata. Absent until all nodes of a cluster know it.
+             * @description Rises by 1 with each write of the metadata. Absent until all nodes of a cluster support it.
              */
             metadata_version?: number;
             /**
@@ -235,12 +235,12 @@ export interface components {
             last_seq: number;
             /**
              * Format: int64
-             * @description Up to here messages are in the archive.
+             * @description Messages up to this seq are in the archive.
              */
             archived_seq: number;
             /**
              * Format: int64
-             * @description Tokens of the whole window, before any ceiling.
+             * @description Tokens of the whole window, before the budget is applied.
              */
             used_tokens: number;
             /**
@@ -262,7 +262,7 @@ export interface components {
             edited?: true;
             edits?: components["schemas"]["Edits"];
         };
-        /** @description How the live view differs from the log, for exports: ranges of seqs that do not stand at their own place, and pairs of a place and the seq of the newer message there. */
+        /** @description How the live view differs from the log, for exports: ranges of seqs that are not at their own position, and pairs of a position and the seq of the replacement there. */
         Edits: {
             away: number[][];
             moved: number[][];
@@ -280,7 +280,7 @@ export interface components {
         /** @description The newest usage reports, for exports: pairs of the store's token count and the provider's. */
         ExportedUsage: number[][];
         ImportedState: {
-            /** @description Must be that of the context. */
+            /** @description Must equal the context's last_seq. */
             last_seq: number;
             /**
              * Format: date-time
@@ -292,7 +292,7 @@ export interface components {
         };
         ContextList: {
             contexts: components["schemas"]["Context"][];
-            /** @description cursor of the next page, null at the end. */
+            /** @description Cursor of the next page; null on the last page. */
             next_cursor: string | null;
             filter?: components["schemas"]["ContextFilter"];
         };
@@ -311,7 +311,7 @@ export interface components {
             metadata: components["schemas"]["Metadata"];
             /**
              * Format: int64
-             * @description Answer 409 unless the metadata has this metadata_version.
+             * @description Return 409 unless the metadata has this metadata_version.
              */
             if_metadata_version?: number;
         };
@@ -322,7 +322,7 @@ export interface components {
             through?: string;
             /**
              * Format: int64
-             * @description The seq of the last message to copy, in place of through.
+             * @description The seq of the last message to copy, instead of through.
              */
             through_seq?: number;
             metadata?: components["schemas"]["Metadata"];
@@ -330,23 +330,23 @@ export interface components {
             merge_metadata?: components["schemas"]["Metadata"];
         };
         AppendOne: {
-            /** @description With create=true: of the context, if there is none yet. */
+            /** @description With create=true: the initial settings and metadata, used if the context does not exist. */
             context?: components["schemas"]["ContextConfig"];
             message: components["schemas"]["NewMessage"];
             /**
              * Format: int64
-             * @description Guard: answer 409 unless the context is at this version.
+             * @description Precondition: return 409 unless the context is at this version.
              */
             if_version?: number;
         };
         AppendBatch: {
-            /** @description With create=true: of the context, if there is none yet. */
+            /** @description With create=true: the initial settings and metadata, used if the context does not exist. */
             context?: components["schemas"]["ContextConfig"];
             /** @description Atomic: one version, all or none. */
             messages: components["schemas"]["NewMessage"][];
             /**
              * Format: int64
-             * @description Guard: answer 409 unless the context is at this version.
+             * @description Precondition: return 409 unless the context is at this version.
              */
             if_version?: number;
         };
@@ -366,7 +366,7 @@ export interface components {
              * @description token_count of the message.
              */
             token_estimate: number;
-            /** @description True if the Idempotency-Key was used before: this is the first answer again, and nothing was written. */
+            /** @description True if the Idempotency-Key was used before: this is the original response, and nothing was written. */
             deduplicated?: boolean;
         };
         AppendedBatch: {
@@ -411,7 +411,7 @@ export interface components {
             version: number;
             /** @description from_seq of the next page, null at the end. */
             next_seq: number | null;
-            /** @description before_seq of the page before, null at the beginning. */
+            /** @description before_seq of the previous page, null at the beginning. */
             prev_seq: number | null;
         };
         SameID: {
@@ -422,17 +422,17 @@ export interface components {
              * @description Rises by exactly 1 with each append request, edit or compaction, and with nothing else. A new context has 0.
              */
             version: number;
-            /** @description before_seq of the page before, null at the beginning. */
+            /** @description before_seq of the previous page, null at the beginning. */
             prev_seq: number | null;
         };
         UpsertedOne: {
             /**
              * Format: int64
-             * @description Seq of the message that is there now; 0 for a message of the summary.
+             * @description Seq of the current message with this id; 0 for a message of the summary.
              */
             seq: number;
             /**
-             * @description skipped: the message is there as it is, or on_same_id is skip.
+             * @description skipped: the message is unchanged, or on_same_id is skip.
              * @enum {unknown}
              */
             status: "created" | "replaced" | "skipped";
@@ -446,23 +446,23 @@ export interface components {
              * @description Rises by exactly 1 with each append request, edit or compaction, and with nothing else. A new context has 0.
              */
             version: number;
-            /** @description True if the Idempotency-Key was used before: this is the first answer again, and nothing was written. */
+            /** @description True if the Idempotency-Key was used before: this is the original response, and nothing was written. */
             deduplicated?: boolean;
         };
         Upserted: {
             results: {
                 /**
                  * Format: int64
-                 * @description Seq of the message that is there now.
+                 * @description Seq of the current message with this id.
                  */
                 seq: number;
                 /**
-                 * @description skipped: the message is there as it is, or on_same_id is skip.
+                 * @description skipped: the message is unchanged, or on_same_id is skip.
                  * @enum {unknown}
                  */
                 status: "created" | "replaced" | "skipped";
                 /**
-                 * @description With skipped: the message was deleted, and stays so. seq is then that of the deleted message.
+                 * @description With skipped: the message was deleted and stays deleted. seq is then that of the deleted message.
                  * @enum {unknown}
                  */
                 reason?: "removed" | "purged";
@@ -477,53 +477,53 @@ export interface components {
              * @description Rises by exactly 1 with each append request, edit or compaction, and with nothing else. A new context has 0.
              */
             version: number;
-            /** @description True if the Idempotency-Key was used before: this is the first answer again, and nothing was written. */
+            /** @description True if the Idempotency-Key was used before: this is the original response, and nothing was written. */
             deduplicated?: boolean;
         };
         PutMessage: {
-            /** @description With create=true: of the context, if there is none yet. */
+            /** @description With create=true: the initial settings and metadata, used if the context does not exist. */
             context?: components["schemas"]["ContextConfig"];
             message: components["schemas"]["NewMessage"];
             /**
              * Format: int64
-             * @description Guard: answer 409 unless the context is at this version.
+             * @description Precondition: return 409 unless the context is at this version.
              */
             if_version?: number;
         };
         Upsert: {
-            /** @description With create=true: of the context, if there is none yet. */
+            /** @description With create=true: the initial settings and metadata, used if the context does not exist. */
             context?: components["schemas"]["ContextConfig"];
             /** @description Atomic: one version, all or none. */
             messages: components["schemas"]["NewMessage"][];
             /**
-             * @description What to do where the id is there with another content.
+             * @description What to do if the id exists with different content.
              * @default replace
              * @enum {unknown}
              */
             on_same_id: "replace" | "skip";
             /**
              * Format: int64
-             * @description Guard: answer 409 unless the context is at this version.
+             * @description Precondition: return 409 unless the context is at this version.
              */
             if_version?: number;
         };
-        /** @description Either from, from_seq, or edits alone: those of an imported history. */
+        /** @description Exactly one of from, from_seq and edits. edits is for imports. */
         Rewrite: {
-            /** @description With create=true: of the context, if there is none yet. */
+            /** @description With create=true: the initial settings and metadata, used if the context does not exist. */
             context?: components["schemas"]["ContextConfig"];
-            /** @description Id of the first message that goes. */
+            /** @description Id of the first message to remove. */
             from?: string;
             edits?: components["schemas"]["Edits"];
             /**
              * Format: int64
-             * @description Its seq.
+             * @description Seq of the first message to remove.
              */
             from_seq?: number;
             /** @description Atomic: one version, all or none. */
             messages?: components["schemas"]["NewMessage"][];
             /**
              * Format: int64
-             * @description Guard: answer 409 unless the context is at this version.
+             * @description Precondition: return 409 unless the context is at this version.
              */
             if_version?: number;
         };
@@ -556,21 +556,21 @@ export interface components {
              */
             reason: "max_tool_result_tokens" | "keep_tool_results" | "budget";
         };
-        /** @description Messages that a window does not have, for one reason. */
+        /** @description Messages that were dropped from a window for the same reason. */
         LeftOut: {
             /** Format: int64 */
             from_seq: number;
             /** Format: int64 */
             to_seq: number;
             /**
-             * @description budget: older than what fits; incomplete: no model provider accepts it there, such as a call without its result; summary: a summary or compaction stands for it; policy: the policy has cut it; edited: replaced or removed.
+             * @description budget: too old to fit; incomplete: no model provider accepts it there, such as a tool call without its result; summary: covered by a summary or compaction; policy: truncated by the policy; edited: replaced or removed.
              * @enum {string}
              */
             reason: "budget" | "incomplete" | "summary" | "policy" | "edited";
         };
         Segment: {
             /**
-             * @description summary: the messages that a compaction put in the place of these seqs. live: messages of the history.
+             * @description summary: a summary or compaction replaces these seqs. live: messages of the history.
              * @enum {string}
              */
             type: "summary" | "live";
@@ -595,22 +595,22 @@ export interface components {
             messages: components["schemas"]["Message"][];
             /**
              * Format: int64
-             * @description Tokens of these messages, with what usage reports say about tools and overhead.
+             * @description Tokens of these messages, calibrated by usage reports.
              */
             used_tokens: number;
-            /** @description The window, before any ceiling, uses more than budget x trigger_ratio. */
+            /** @description The whole window has more than budget x trigger_ratio tokens. */
             needs_compaction: boolean;
             segments: components["schemas"]["Segment"][];
-            /** @description With explain: all messages of the history that the window does not have. */
+            /** @description With explain: all messages of the history that are not in the window. */
             left_out?: components["schemas"]["LeftOut"][];
             /** @description With explain: the messages that have fewer tokens than in the history. Absent if there are none. */
             shortened?: components["schemas"]["Shortened"][];
             /**
              * Format: int64
-             * @description Number of messages left out: to stay below the ceiling, or because no provider accepts them, such as an empty text. Absent if none.
+             * @description Number of messages dropped to fit the budget, or because no provider accepts them, such as an empty text. Absent if none.
              */
             truncated?: number;
-            /** @description True if the newest user message and the newest step alone have more tokens than token_budget; absent if not. */
+            /** @description True if the latest user message and tool step alone exceed token_budget; otherwise absent. */
             over_budget?: boolean;
             /** @description With recall_tokens: the messages that the window quotes. */
             recalled?: {
@@ -620,17 +620,17 @@ export interface components {
             }[];
             /**
              * Format: int64
-             * @description So many messages from the beginning will most likely begin the next windows, too: the place for a cache breakpoint.
+             * @description Number of leading messages that will most likely start the next windows too. Put a prompt cache breakpoint after them.
              */
             stable_messages?: number;
         };
-        /** @description The window with the parameter format. The other members are those of Window. */
+        /** @description The window as returned with the parameter format. The other fields are those of Window. */
         RenderedWindow: {
             /** Format: int64 */
             version: number;
-            /** @description Text of the system messages, where the provider has it apart: anthropic, bedrock and gemini. Absent if there is none. */
+            /** @description The system prompt, for providers that take it separately: anthropic, bedrock and gemini. Absent if there is none. */
             system?: unknown;
-            /** @description Messages in the form of the provider. */
+            /** @description Messages in the provider's format. */
             messages: Record<string, never>[];
             /** @description With explain: the parts of the window's messages that the format left out or replaced by a note. */
             omitted?: {
@@ -649,7 +649,7 @@ export interface components {
             used_tokens: number;
             needs_compaction: boolean;
             segments: components["schemas"]["Segment"][];
-            /** @description With explain: all messages of the history that the window does not have. */
+            /** @description With explain: all messages of the history that are not in the window. */
             left_out?: components["schemas"]["LeftOut"][];
             /** @description With explain: the messages that have fewer tokens than in the history. Absent if there are none. */
             shortened?: components["schemas"]["Shortened"][];
@@ -664,16 +664,16 @@ export interface components {
             }[];
             /**
              * Format: int64
-             * @description Counts these messages, of which one may stand for several stored ones.
+             * @description Counts the converted messages, each of which may combine several stored ones.
              */
             stable_messages?: number;
         };
         Compact: {
-            /** @description Replaces the whole window; may be empty. The history stays as it is. */
+            /** @description Replaces the whole window; may be empty. The history is unchanged. */
             replacement: components["schemas"]["NewMessage"][];
             /**
              * Format: int64
-             * @description Guard: answer 409 unless the context is at this version.
+             * @description Precondition: return 409 unless the context is at this version.
              */
             if_version?: number;
         };
@@ -689,26 +689,26 @@ export interface components {
         Summary: {
             /**
              * Format: int64
-             * @description Newest message that the summary stands for. Later ones stay in the window.
+             * @description Seq of the newest message that the summary covers. Later ones stay in the window.
              */
             through_seq: number;
             /** @description The summary, as messages; may be empty. */
             messages: components["schemas"]["NewMessage"][];
-            /** @description The claim under which it was written: 409 if that is over. */
+            /** @description The claim under which it was written. 409 if that has expired. */
             claim_id?: string;
             /**
              * Format: int64
-             * @description Guard: answer 409 unless the context is at this version.
+             * @description Precondition: return 409 unless the context is at this version.
              */
             if_version?: number;
         };
         ClaimSummary: {
             /**
              * Format: int64
-             * @description Time after which others may have the job. Default 60000.
+             * @description Time until the claim expires. Default 60000.
              */
             ttl_ms?: number;
-            /** @description Renews this claim instead of making one. */
+            /** @description Renews this claim instead of creating one. */
             claim_id?: string;
         };
         Claim: {
@@ -716,7 +716,7 @@ export interface components {
             claim_id: string;
             /**
              * Format: date-time
-             * @description End of the claim.
+             * @description When the claim expires.
              */
             expires_at: string;
             /**
@@ -729,7 +729,7 @@ export interface components {
              * @description Rises by exactly 1 with each append request, edit or compaction, and with nothing else. A new context has 0.
              */
             version: number;
-            /** @description Messages to summarize, with the last summary. */
+            /** @description Messages to summarize, including the previous summary. */
             messages: components["schemas"]["Message"][];
             /**
              * Format: int64
@@ -770,28 +770,28 @@ export interface components {
             purged_at: string;
             /**
              * Format: date-time
-             * @description when neither a replica nor the archive had anything of it any more
+             * @description When the purge finished on all replicas and in the archive; null until then.
              */
             done_at: string | null;
-            /** @description nodes whose files may still have something of it, and "archive" */
+            /** @description Nodes whose files may still hold the content, and "archive" if the archive may. */
             left_on?: string[];
-            /** @description why the archive cannot delete it, such as a missing right */
+            /** @description Why the archive cannot delete the content, such as a missing privilege. */
             archive_error?: string;
-            /** @description why the S3 bucket may keep the text in old versions of objects, even after done_at: versioning, object_lock, or unknown if its configuration cannot be read */
+            /** @description Why the S3 bucket may keep the text in old object versions, even after done_at: versioning, object_lock, or unknown if its configuration cannot be read. */
             archive_retention?: string[];
         };
         Usage: {
             /**
              * Format: int64
-             * @description As the window said that was sent to the model.
+             * @description used_tokens of the window that was sent to the model.
              */
             used_tokens: number;
             /**
              * Format: int64
-             * @description As the model provider counted for that request, cached tokens included. Required without usage.
+             * @description The provider's count for that request, including cached tokens. Required without usage.
              */
             input_tokens?: number;
-            /** @description The provider's usage object as it is, in place of input_tokens. */
+            /** @description The provider's unchanged usage object, instead of input_tokens. */
             usage?: {
                 [key: string]: unknown;
             };
@@ -810,7 +810,7 @@ export interface components {
         NewToken: {
             /** @description Ids of the contexts that the token is for. They need not exist yet. */
             contexts?: string[];
-            /** @description The token is for all contexts whose metadata have these members. */
+            /** @description The token is for all contexts whose metadata has these fields. */
             metadata?: {
                 [key: string]: string | number | boolean;
             };
@@ -832,7 +832,7 @@ export interface components {
         Token: {
             /** @description A JWT. */
             token: string;
-            /** @description To revoke it by. */
+            /** @description Id for revoking the token. */
             id: string;
             /** Format: date-time */
             expires_at: string;
@@ -864,7 +864,7 @@ export interface components {
                 [key: string]: unknown;
             }[];
         };
-        /** @description An item as OpenAI's Responses have it. */
+        /** @description An item in the format of OpenAI's Responses API. */
         Item: {
             id: string;
             type: string;
@@ -880,7 +880,7 @@ export interface components {
             last_id: string | null;
             has_more: boolean;
         };
-        /** @description An error in OpenAI's form. */
+        /** @description An error in OpenAI's format. */
         ConversationError: {
             error: {
                 message: string;
@@ -947,7 +947,7 @@ export interface components {
             recovered?: string[];
         };
         Cluster: {
-            /** @description The node that answers. */
+            /** @description The responding node. */
             node: string;
             /** @description Version of the node's build. */
             version: string;
@@ -962,27 +962,27 @@ export interface components {
              * @description When the newest complete backup began.
              */
             last_backup_at?: string;
-            /** @description Id of the cluster, given when it was founded. */
+            /** @description Id of the cluster, assigned at bootstrap. */
             cluster_id?: string;
-            /** @description Node that decides on placement: the lowest name among those that live. */
+            /** @description Node that decides on placement: the live node with the lowest name. */
             coordinator?: string | null;
             /**
              * Format: int64
              * @description Version of the map of nodes and replicas: rises with every change.
              */
             map_version?: number;
-            /** @description Versions of the rules for windows. While the one in force is not the newest, the nodes can go back to the older version. */
+            /** @description State machine versions. Rollback to an older build is possible while in_force is below newest. */
             rules?: {
-                /** @description Version that the cluster follows. */
+                /** @description Version that the cluster uses. */
                 in_force: number;
-                /** @description Newest version that the node that answers knows. */
+                /** @description Newest version that the responding node supports. */
                 newest: number;
-                /** @description Nodes because of which the newest is not in force. */
+                /** @description Nodes that block the switch to the newest version. */
                 waits_for: {
                     /** @description Name of the node. */
                     node: string;
                     /**
-                     * @description It does not answer, runs an older version, or has FASTPACA_UPGRADE=hold.
+                     * @description The node is down, runs an older version, or has FASTPACA_UPGRADE=hold.
                      * @enum {unknown}
                      */
                     reason: "down" | "older" | "hold";
@@ -991,13 +991,13 @@ export interface components {
             nodes: {
                 /** @description Name of the node. */
                 name: string;
-                /** @description Address at which other nodes reach it: FASTPACA_ADVERTISE, or the one that it found. */
+                /** @description Address at which other nodes reach it: FASTPACA_ADVERTISE, or the detected one. */
                 address: string;
-                /** @description This is the node that answers. */
+                /** @description This is the responding node. */
                 self: boolean;
-                /** @description It can serve; only of a node without a cluster. */
+                /** @description Whether it can serve; reported only for a node without a cluster. */
                 ready?: boolean;
-                /** @description The node that answers hears it. */
+                /** @description The responding node can reach it. */
                 alive: boolean;
                 /** @description Id of its data directory. */
                 incarnation?: string;
@@ -1007,13 +1007,13 @@ export interface components {
                  */
                 id?: number;
                 /**
-                 * @description State that the cluster has given to the node.
+                 * @description Its membership state.
                  * @enum {unknown}
                  */
                 state?: "active" | "draining" | "removed";
                 /**
                  * Format: int64
-                 * @description Log entries that its replicas are behind, all together.
+                 * @description Total lag of its replicas, in log entries.
                  */
                 lag?: number;
                 /** @description Shards whose replica there is stopped until the node is repaired; 256 is the map of nodes and replicas. */
@@ -1037,21 +1037,21 @@ export interface components {
                 count: number;
                 /**
                  * Format: int64
-                 * @description Shards with a leader: they take writes.
+                 * @description Shards with a leader, which accept writes.
                  */
                 with_leader: number;
                 /**
                  * Format: int64
-                 * @description Shards with a replica on its way to another node.
+                 * @description Shards with a replica that is moving to another node.
                  */
                 moving?: number;
                 /**
                  * Format: int64
-                 * @description Log entries that the slowest replica is behind.
+                 * @description Lag of the slowest replica, in log entries.
                  */
                 max_lag: number;
             };
-            /** @description Shards on their way, at most as many as are moved at a time. */
+            /** @description The moves in progress. */
             moves?: {
                 /**
                  * Format: int64
@@ -1069,7 +1069,7 @@ export interface components {
                  * @description Number of the shard.
                  */
                 shard: number;
-                /** @description Name of its leader, null while it elects one. */
+                /** @description Name of its leader, null during an election. */
                 leader: string | null;
                 /** @description Nodes with a replica. */
                 replicas: string[];
@@ -1085,7 +1085,7 @@ export interface components {
                 applied: number;
                 /**
                  * Format: int64
-                 * @description Log entries that its slowest replica is behind.
+                 * @description Lag of its slowest replica, in log entries.
                  */
                 lag: number;
             }[];
@@ -1094,7 +1094,7 @@ export interface components {
             /** @description The node's name. */
             node: string;
             /**
-             * @description State that the cluster has given to the node.
+             * @description Its membership state.
              * @enum {unknown}
              */
             state: "active" | "draining";
@@ -1103,34 +1103,34 @@ export interface components {
         FeedEvent: {
             /** @enum {unknown} */
             type: "created" | "changed" | "deleted";
-            /** @description Its window is above the trigger. */
+            /** @description Its window needs a summary. */
             needs_compaction: boolean;
             context: components["schemas"]["Context"];
-            /** @description On a WebSocket, with some events: the feed goes on from here. */
+            /** @description On a WebSocket, with some events: the cursor to resume from. */
             cursor?: string;
         } | {
             /** @enum {unknown} */
             type: "purged" | "left";
             /** @description Id of the context. */
             id: string;
-            /** @description See above. */
+            /** @description On a WebSocket: the cursor to resume from. */
             cursor?: string;
         } | {
             /** @enum {unknown} */
             type: "synced" | "reset";
-            /** @description See above. */
+            /** @description On a WebSocket: the cursor to resume from. */
             cursor?: string;
         };
         /**
          * Format: int64
-         * @description A place in a draft: bytes of UTF-8, or a number of chunks.
+         * @description A position in a draft: bytes of UTF-8, or a number of chunks.
          */
         DraftOffset: number;
-        /** @description Text or chunks; neither only says that the writer is alive. */
+        /** @description Text or chunks. A request with neither is a heartbeat. */
         DraftPiece: {
             /**
              * Format: int64
-             * @description Where the piece begins: 0, or the offset of the last answer.
+             * @description Where the piece begins: 0, or the offset of the previous response.
              * @default 0
              */
             offset: number;
@@ -1138,7 +1138,7 @@ export interface components {
             /** @description Chunks of the AI SDK's UI message stream. */
             chunks?: Record<string, never>[];
             /**
-             * @description The draft is aborted after so long without a call.
+             * @description The draft is aborted after this long without a request.
              * @default 30000
              */
             ttl_ms: number;
@@ -1158,7 +1158,7 @@ export interface components {
              */
             seq: number;
             message?: components["schemas"]["Message"];
-            /** @description Key of the draft whose place it takes. */
+            /** @description Key of the draft that this message replaces. */
             draft?: string;
         } | {
             /** @constant */
@@ -1166,7 +1166,7 @@ export interface components {
             key: string;
             /**
              * Format: int64
-             * @description Where the piece begins: 0, where the text begins anew, or the end of the piece before.
+             * @description Where the piece begins: the end of the previous piece, or 0 if the text restarts.
              */
             offset: number;
             text?: string;
@@ -1175,7 +1175,7 @@ export interface components {
             ended?: "aborted" | "stopped" | "saved";
             /**
              * Format: int64
-             * @description Of the message that a saved one has become.
+             * @description With a saved draft: the seq of its message.
              */
             seq?: number;
         } | {
@@ -1192,7 +1192,7 @@ export interface components {
                 /** Format: int64 */
                 to_seq: number;
             }[];
-            /** @description Messages that were purged, also of those that did not count any more. */
+            /** @description Messages that were purged, including ones that had already been replaced or removed. */
             erased?: {
                 /** Format: int64 */
                 from_seq: number;
@@ -1207,7 +1207,7 @@ export interface components {
                 seq: number;
                 /**
                  * Format: int64
-                 * @description It stands where this one stood in the log.
+                 * @description Its position in the live view: that of the message with this seq.
                  */
                 at_seq: number;
             }[];
