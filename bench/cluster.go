@@ -14,7 +14,7 @@ import (
 // by two of the three before its answer. The floor is the durable floor of one node, and the client, the three nodes
 // and their three logs share the processors and the disk that the floor has for itself.
 //
-// Nodes that share a machine take their share of its processors (docs/operations.md, "Several nodes on one machine"):
+// Nodes that share a machine take their share of its processors (docs/deployment.md, "Several nodes on one machine"):
 // with two cores, one each. What three nodes do that are told to take two each is measured, too.
 func clusterAppends(b *bench) error {
 	durable, err := b.durableFloor()

@@ -232,7 +232,7 @@ func (b *bench) awaitReady(s *server, start time.Time) (err error) {
 }
 
 // startCluster starts three nodes that find one another, each with so many processors, and waits until all are ready.
-// Where that is what they choose by themselves (docs/operations.md, "Several nodes on one machine"), nobody tells them.
+// Where that is what they choose by themselves (docs/deployment.md, "Several nodes on one machine"), nobody tells them.
 func (b *bench) startCluster(procs int, env ...string) (*server, error) {
 	var addrs [clusterNodes]netip.AddrPort
 	var seeds []string

@@ -231,9 +231,13 @@ func TestSystemd(t *testing.T) {
 	}
 }
 
-// TestOperations: what docs/operations.md names exists.
+// TestOperations: what the pages for operators name exists.
 func TestOperations(t *testing.T) {
-	text := read(t, "../docs/operations.md")
+	night := read(t, "../docs/monitoring.md") + read(t, "../docs/troubleshooting.md")
+	text := night
+	for _, page := range []string{"deployment", "scaling", "upgrades", "recovery"} {
+		text += read(t, "../docs/"+page+".md")
+	}
 	known := read(t, "../docs/configuration.md")
 	for _, v := range regexp.MustCompile(`FASTPACA_[A-Z0-9_]+`).FindAllString(text, -1) {
 		if !strings.Contains(known, "`"+v+"`") {
@@ -257,13 +261,12 @@ func TestOperations(t *testing.T) {
 			t.Errorf("there is no series %s", m[1])
 		}
 	}
-	// Events, reasons and codes: `word_word` in the chapter on troubleshooting.
-	night := text[strings.Index(text, "\n## Troubleshooting"):]
+	// Events, reasons and codes: `word_word` in the pages on monitoring and troubleshooting.
 	words := regexp.MustCompile("`([a-z]+_[a-z_]+)`").FindAllStringSubmatch(night, -1)
 	if len(words) < 40 {
 		t.Errorf("only %d names found: the pattern is broken", len(words))
 	}
-	fields := map[string]bool{"context_id": true}
+	fields := map[string]bool{"context_id": true, "runbook_url": true}
 	for _, m := range words {
 		if !strings.HasPrefix(m[1], "fastpaca_") && !fields[m[1]] && !strings.Contains(source.String(), `"`+m[1]+`"`) {
 			t.Errorf("nothing in the server says %q", m[1])

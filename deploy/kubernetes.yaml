@@ -6,7 +6,7 @@
 #   kubectl -n fastpaca apply -f deploy/kubernetes.yaml
 #   kubectl -n fastpaca rollout status statefulset/fastpaca
 #
-# Set the image and the storage class to yours. docs/operations.md has what comes after.
+# Set the image and the storage class to yours. docs/deployment.md has what comes after.
 #
 # To go on with the Helm chart, which is a minute without service; disks and secret stay:
 #

@@ -64,12 +64,12 @@ func TestAlerts(t *testing.T) {
 	require.NoError(t, err, out)
 	out, err = promtool(t, "test", "rules", "prometheus/alerts_test.yml")
 	require.NoError(t, err, out)
-	manual := read(t, "../docs/operations.md")
+	manual := read(t, "../docs/monitoring.md")
 	for _, a := range alerts(t) {
 		require.Contains(t, []string{"critical", "warning"}, a.Labels["severity"], a.Alert)
-		require.Equal(t, "https://github.com/fastpaca/context-store/blob/main/docs/operations.md#"+strings.ToLower(a.Alert),
+		require.Equal(t, "https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#"+strings.ToLower(a.Alert),
 			a.Annotations["runbook_url"])
-		require.Contains(t, manual, "\n#### "+a.Alert+"\n")
+		require.Contains(t, manual, "\n### "+a.Alert+"\n")
 	}
 }
 

@@ -34,7 +34,7 @@ func TestDrill(t *testing.T) {
 		require.NoError(t, n.proc.Terminate(30*time.Second))
 	}
 
-	p := openPage(t, "docs/operations.md")
+	p := openPage(t, "docs/recovery.md")
 	backup := filepath.Join(t.TempDir(), "backup")
 	require.NoError(t, os.Mkdir(backup, 0o755))
 	p.path = map[string]string{"/backup/": backup + "/"}

@@ -36,7 +36,7 @@ func TestFromElixir(t *testing.T) {
 				"INSERT INTO messages SELECT 'long', 2 * n, 'user', "+value(`[{"type":"text","text":"x"}]`)+", "+value(`{}`)+
 					", 1, '2025-10-30 12:00:04Z' FROM generate_series(1, 2500) AS n")
 
-			p := openPage(t, "docs/operations.md")
+			p := openPage(t, "docs/import-export.md")
 			t.Setenv("PATH", filepath.Join(p.dir, "bin")+":"+os.Getenv("PATH"))
 			t.Setenv("DATABASE_URL", pg.URL(database))
 			p.start("bin/fastpaca server --listen 127.0.0.1:4000 --raft-data-dir priv/raft")

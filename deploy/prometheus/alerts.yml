@@ -25,7 +25,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: No node of {{ $labels.job }} is ready. Conversations can be neither read nor written.
-          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/operations.md#fastpacaunavailable
+          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacaunavailable
 
       # With more than three nodes, the survivors of two failures stay ready for the other shards.
       - alert: FastpacaShardsUnavailable
@@ -34,7 +34,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} of the 256 shards of {{ $labels.job }} have no leader. Their conversations are unavailable."
-          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/operations.md#fastpacashardsunavailable
+          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacashardsunavailable
 
       # Each shard has three replicas. With more nodes, others take the replicas of a lost one
       # after five minutes. A node counts if it was ready at some time in five minutes, so that the
@@ -47,7 +47,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Only {{ $value }} nodes of {{ $labels.job }} are ready. One more loss stops the cluster.
-          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/operations.md#fastpacanosparenode
+          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacanosparenode
 
       # Replicas grow alike: where one disk is full, the next is soon.
       - alert: FastpacaDiskFull
@@ -56,7 +56,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The log of {{ $labels.instance }} has no room. The node refuses appends.
-          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/operations.md#fastpacadiskfull
+          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacadiskfull
 
       # Single errors are elections, which clients retry. Load balancers get 503 from
       # /health/ready, so only the API counts.
@@ -69,7 +69,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $value | humanizePercentage }} of the requests to {{ $labels.job }} fail."
-          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/operations.md#fastpacaerrors
+          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacaerrors
 
       # The others report a node that is gone, with its name as peer. A node that runs reports
       # itself. Ten minutes are enough to restart one with a long log.
@@ -81,7 +81,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ or $labels.peer $labels.instance }} is down or not ready."
-          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/operations.md#fastpacanodedown
+          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacanodedown
 
       - alert: FastpacaDiskFilling
         expr: fastpaca_disk_free_bytes / fastpaca_disk_size_bytes < 0.15
@@ -89,7 +89,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The disk of {{ $labels.instance }} has {{ $value | humanizePercentage }} left.
-          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/operations.md#fastpacadiskfilling
+          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacadiskfilling
 
       # From 75% on, idle contexts leave memory within seconds. More than that is in use.
       - alert: FastpacaMemoryFilling
@@ -98,7 +98,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its memory for messages. At 100% it refuses appends."
-          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/operations.md#fastpacamemoryfilling
+          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacamemoryfilling
 
       # One failure is enough: a healthy disk has none.
       - alert: FastpacaDiskErrors
@@ -109,7 +109,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} could not write or read files of its data directory."
-          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/operations.md#fastpacadiskerrors
+          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacadiskerrors
 
       # Appends take milliseconds; people notice half a second. With less than one request a
       # second, a single slow one would decide.
@@ -123,7 +123,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: One in a hundred appends to {{ $labels.job }} takes {{ $value | humanizeDuration }} or more.
-          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/operations.md#fastpacaslow
+          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacaslow
 
       # Some hundred entries are normal under load. A node that stays behind does not protect the
       # newest writes.
@@ -135,7 +135,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.peer }} is up, but {{ $value }} log entries behind."
-          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/operations.md#fastpacareplicabehind
+          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacareplicabehind
 
       - alert: FastpacaStreamsRefused
         expr: increase(fastpaca_stream_rejected_total[5m]) > 0
@@ -143,7 +143,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} refuses streams, because too many are open."
-          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/operations.md#fastpacastreamsrefused
+          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacastreamsrefused
 
       # The restart of a database is over sooner. Messages wait on the nodes meanwhile.
       - alert: FastpacaArchiveFailing
@@ -156,7 +156,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The archive does not take all messages or purges of {{ $labels.instance }}.
-          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/operations.md#fastpacaarchivefailing
+          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacaarchivefailing
 
       # certbot and cert-manager renew 30 days before the end. For certificates that live for
       # days, lower the number.
@@ -166,7 +166,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A TLS certificate of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}.
-          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/operations.md#fastpacacertificateends
+          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacacertificateends
 
       # For a daily backup. A store that was never backed up reports -1.
       - alert: FastpacaBackupOld
@@ -175,7 +175,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The newest backup is older than 26 hours.
-          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/operations.md#fastpacabackupold
+          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacabackupold
 
       # Nothing expires and nothing is archived meanwhile.
       - alert: FastpacaStandby
@@ -184,4 +184,4 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The store is in standby, and waits for its promotion.
-          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/operations.md#fastpacastandby
+          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacastandby

@@ -69,7 +69,7 @@ tests:
           - exp_labels: {severity: critical, job: five}
             exp_annotations:
               summary: 74 of the 256 shards of five have no leader. Their conversations are unavailable.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/operations.md#fastpacashardsunavailable
+              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacashardsunavailable
 
   - name: FastpacaUnavailable, all nodes of one of two clusters are away or not ready
     interval: 1m
@@ -88,7 +88,7 @@ tests:
           - exp_labels: {severity: critical, namespace: a, job: fastpaca}
             exp_annotations:
               summary: No node of fastpaca is ready. Conversations can be neither read nor written.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/operations.md#fastpacaunavailable
+              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacaunavailable
       - {alertname: FastpacaNoSpareNode, eval_time: 21m}
 
   - name: FastpacaNoSpareNode, a node of three is lost; of four, and of two, that is no reason to get up
@@ -117,7 +117,7 @@ tests:
           - exp_labels: {severity: critical, job: three}
             exp_annotations:
               summary: Only 2 nodes of three are ready. One more loss stops the cluster.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/operations.md#fastpacanosparenode
+              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacanosparenode
 
   - name: FastpacaDiskFull
     interval: 1m
@@ -132,7 +132,7 @@ tests:
           - exp_labels: {severity: critical, job: fastpaca, instance: n1}
             exp_annotations:
               summary: The log of n1 has no room. The node refuses appends.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/operations.md#fastpacadiskfull
+              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacadiskfull
 
   - name: FastpacaErrors, by share and by number; load balancers may get any
     interval: 1m
@@ -155,11 +155,11 @@ tests:
           - exp_labels: {severity: critical, job: share}
             exp_annotations:
               summary: 1.5% of the requests to share fail.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/operations.md#fastpacaerrors
+              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacaerrors
           - exp_labels: {severity: critical, job: few}
             exp_annotations:
               summary: 15% of the requests to few fail.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/operations.md#fastpacaerrors
+              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacaerrors
 
   - name: FastpacaNodeDown, one that nobody reaches and one that says so itself
     interval: 1m
@@ -178,11 +178,11 @@ tests:
           - exp_labels: {severity: warning, job: fastpaca, peer: n3}
             exp_annotations:
               summary: n3 is down or not ready.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/operations.md#fastpacanodedown
+              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacanodedown
           - exp_labels: {severity: warning, job: fastpaca, instance: n4}
             exp_annotations:
               summary: n4 is down or not ready.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/operations.md#fastpacanodedown
+              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacanodedown
 
   - name: FastpacaDiskFilling
     interval: 1m
@@ -199,7 +199,7 @@ tests:
           - exp_labels: {severity: warning, job: fastpaca, instance: n1}
             exp_annotations:
               summary: The disk of n1 has 10% left.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/operations.md#fastpacadiskfilling
+              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacadiskfilling
 
   - name: FastpacaMemoryFilling
     interval: 1m
@@ -216,7 +216,7 @@ tests:
           - exp_labels: {severity: warning, job: fastpaca, instance: n1}
             exp_annotations:
               summary: n1 uses 90% of its memory for messages. At 100% it refuses appends.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/operations.md#fastpacamemoryfilling
+              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacamemoryfilling
 
   - name: FastpacaDiskErrors, one failure of each kind
     interval: 1m
@@ -232,15 +232,15 @@ tests:
           - exp_labels: {severity: warning, job: fastpaca, instance: n1}
             exp_annotations:
               summary: n1 could not write or read files of its data directory.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/operations.md#fastpacadiskerrors
+              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacadiskerrors
           - exp_labels: {severity: warning, job: fastpaca, instance: n2}
             exp_annotations:
               summary: n2 could not write or read files of its data directory.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/operations.md#fastpacadiskerrors
+              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacadiskerrors
           - exp_labels: {severity: warning, job: fastpaca, instance: n3}
             exp_annotations:
               summary: n3 could not write or read files of its data directory.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/operations.md#fastpacadiskerrors
+              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacadiskerrors
       - {alertname: FastpacaDiskErrors, eval_time: 41m}
 
   - name: FastpacaSlow, from the fifth minute on; not for a fast store, nor for one with little to do
@@ -266,7 +266,7 @@ tests:
           - exp_labels: {severity: warning, job: slow}
             exp_annotations:
               summary: One in a hundred appends to slow takes 995ms or more.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/operations.md#fastpacaslow
+              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacaslow
 
   - name: FastpacaReplicaBehind, n3; n4 is not far behind, n5 is down
     interval: 1m
@@ -286,7 +286,7 @@ tests:
           - exp_labels: {severity: warning, job: fastpaca, peer: n3}
             exp_annotations:
               summary: n3 is up, but 15000 log entries behind.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/operations.md#fastpacareplicabehind
+              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacareplicabehind
 
   - name: FastpacaStreamsRefused, again and again; a rush after a restart is over soon
     interval: 1m
@@ -301,7 +301,7 @@ tests:
           - exp_labels: {severity: warning, job: fastpaca, instance: n1}
             exp_annotations:
               summary: n1 refuses streams, because too many are open.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/operations.md#fastpacastreamsrefused
+              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacastreamsrefused
 
   - name: FastpacaArchiveFailing, for each reason; n5 sees a restart of the database
     interval: 1m
@@ -319,19 +319,19 @@ tests:
           - exp_labels: {severity: warning, job: fastpaca, instance: n1}
             exp_annotations:
               summary: The archive does not take all messages or purges of n1.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/operations.md#fastpacaarchivefailing
+              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacaarchivefailing
           - exp_labels: {severity: warning, job: fastpaca, instance: n2}
             exp_annotations:
               summary: The archive does not take all messages or purges of n2.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/operations.md#fastpacaarchivefailing
+              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacaarchivefailing
           - exp_labels: {severity: warning, job: fastpaca, instance: n3}
             exp_annotations:
               summary: The archive does not take all messages or purges of n3.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/operations.md#fastpacaarchivefailing
+              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacaarchivefailing
           - exp_labels: {severity: warning, job: fastpaca, instance: n4}
             exp_annotations:
               summary: The archive does not take all messages or purges of n4.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/operations.md#fastpacaarchivefailing
+              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacaarchivefailing
 
   - name: FastpacaCertificateEnds, in ten days; n2 has twenty
     interval: 1m
@@ -346,7 +346,7 @@ tests:
           - exp_labels: {severity: warning, job: fastpaca, instance: n1}
             exp_annotations:
               summary: A TLS certificate of n1 ends in 10d 0h 0m 0s.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/operations.md#fastpacacertificateends
+              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacacertificateends
 
   - name: FastpacaBackupOld, after 27 hours; the other store has 24
     interval: 1m
@@ -361,7 +361,7 @@ tests:
           - exp_labels: {severity: warning, job: fastpaca}
             exp_annotations:
               summary: The newest backup is older than 26 hours.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/operations.md#fastpacabackupold
+              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacabackupold
 
   - name: FastpacaStandby, in one of two stores
     interval: 1m
@@ -376,4 +376,4 @@ tests:
           - exp_labels: {severity: warning, job: fastpaca}
             exp_annotations:
               summary: The store is in standby, and waits for its promotion.
-              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/operations.md#fastpacastandby
+              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacastandby

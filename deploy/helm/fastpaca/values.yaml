@@ -1,4 +1,4 @@
-# Three nodes. docs/operations.md tells how to install, upgrade and scale.
+# Three nodes. See docs/deployment.md, docs/upgrades.md and docs/scaling.md.
 
 # 1, or 3 and more. With two, the loss of either stops both. Before you lower it, drain the node
 # with the highest number, and go down one by one.
@@ -47,7 +47,7 @@ settings: {}
 extraVolumes: []
 extraVolumeMounts: []
 
-# The server keeps messages in 60% of the memory's limit; PERF.md, "Size a machine", has the bytes
+# The server keeps messages in 60% of the memory's limit; docs/deployment.md, "Size a node", has the bytes
 # of a message. There is no limit of cpu: a throttled node looks like one that hangs.
 resources:
   requests: {cpu: "2", memory: 4Gi}
