@@ -13,6 +13,7 @@ import (
 	"github.com/fastpaca/context-store/cluster/place"
 	"github.com/fastpaca/context-store/raft"
 	"github.com/fastpaca/context-store/shard"
+	"github.com/fastpaca/context-store/shard/history"
 )
 
 // Node is one node of a cluster: its identity, its connections to the others, its shards, and the part it
@@ -131,6 +132,7 @@ func (n *Node) start(contacts []place.Node) error {
 	opt.FetchMessages = func(key []byte, from, to uint64, most int) ([]byte, uint64, error) {
 		return n.fetchMessages(m, key, from, to, most)
 	}
+	opt.FetchRecord = func(group uint32, ref history.Ref) ([]byte, error) { return n.fetchRecord(m, group, ref) }
 	var err error
 	if m.store, err = shard.Open(opt); err != nil {
 		return err
@@ -149,7 +151,7 @@ func (n *Node) start(contacts []place.Node) error {
 	n.mu.Unlock()
 	n.transport.Start(peer.Hello{
 		ClusterID: id.ClusterID, ID: id.RaftID, Name: id.Name, Incarnation: id.Incarnation, Address: n.opt.Advertise,
-	}, m.store)
+	}, snapshotPeer{m.store, n})
 	if first {
 		n.raiseFirst(m)
 	} else {

@@ -29,6 +29,10 @@ func (n *Node) serve(from uint64, kind uint8, req, dst []byte) []byte {
 		return n.serveMembers(req, dst)
 	case KindMessages:
 		return n.serveMessages(req, dst)
+	case KindInventory:
+		return n.serveInventory(req, dst)
+	case KindRecord:
+		return n.serveRecord(req, dst)
 	case KindRules:
 		if !n.opt.oldBuild {
 			return n.serveRules(dst)

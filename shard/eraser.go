@@ -21,7 +21,7 @@ import (
 // stands in five kinds of files, and each replica removes it there by itself:
 //
 //	snap/      the next snapshot is written without it, at once, and the older ones go
-//	park/      goes with that snapshot: none begins beside the parker while there is a purge
+//	idle/      records that this snapshot does not refer to are overwritten (history.Idle.Erase)
 //	history/   files that have something of it are written anew (history.Store.Erase)
 //	wal/       what the snapshot has made superfluous is overwritten (wal.Scrub)
 //	archive    the shard's leader has it deleted there (purge_archive.go)
@@ -87,7 +87,7 @@ type erasePass struct {
 type eraseJob struct {
 	group *group
 	upTo  uint64 // newest purge that the pass is for
-	state bool   // done with snapshots and parking files
+	state bool   // done with snapshots and idle contexts
 	done  bool   // with all but the log
 }
 
@@ -308,7 +308,7 @@ func (e *eraser) eraseShard(j *eraseJob) (done bool, err error) {
 	}
 	busy := true
 	var purged *history.Purged
-	var parked string
+	var inUse history.Refs
 	err = g.loop.call(func() {
 		if busy = !g.tasks.begin(step); !busy {
 			upTo := j.upTo
@@ -319,7 +319,9 @@ func (e *eraser) eraseShard(j *eraseJob) (done bool, err error) {
 			if planted.On(planted.MessageNotErased) {
 				purged = &history.Purged{Context: g.machine.PurgedKeys(upTo)}
 			}
-			parked = g.machine.ParkingPath()
+			if !j.state {
+				inUse = g.machine.ColdRefs()
+			}
 			g.raft.Release(j.upTo) // a learner gets a snapshot in place of the text
 		}
 	})
@@ -334,9 +336,11 @@ func (e *eraser) eraseShard(j *eraseJob) (done bool, err error) {
 		more, err := n.history.Erase(g.id, purged)
 		return err == nil && !more, err
 	}
-	err = n.removeAllBut(snapDir(n.opt.Dir), g.id, snapSuffix, "")
+	if err = n.keepNewestSnapshot(g.id); err == nil && !n.idle.Empty(g.id) {
+		inUse, err = n.liveRecords(g.id, inUse)
+	}
 	if err == nil {
-		err = n.removeAllBut(parkDir(n.opt.Dir), g.id, parkSuffix, filepath.Base(parked))
+		err = n.idle.Erase(g.id, inUse) // also without files: their removal may not be durable yet
 	}
 	j.state = err == nil
 	return false, err
@@ -355,22 +359,21 @@ func purgedOf(m *state.Machine, clean, upTo uint64) *history.Purged {
 	return p
 }
 
-// removeAllBut removes the files of a shard in dir but the one to keep, durably; without a name,
-// that is the newest.
-func (n *Node) removeAllBut(dir string, shard uint32, suffix, keep string) error {
+// keepNewestSnapshot removes the other snapshots of a shard, unfinished ones too, durably.
+func (n *Node) keepNewestSnapshot(shard uint32) error {
+	dir := snapDir(n.opt.Dir)
 	names, err := n.opt.FS.List(dir)
 	if err != nil {
 		return err
 	}
 	prefix := fmt.Sprintf("%03d-", shard)
 	names = slices.DeleteFunc(names, func(name string) bool {
-		return !strings.HasPrefix(name, prefix) || !strings.HasSuffix(name, suffix) && !strings.HasSuffix(name, tmpSuffix)
+		return !strings.HasPrefix(name, prefix) || !strings.HasSuffix(name, snapSuffix) && !strings.HasSuffix(name, tmpSuffix)
 	})
-	if keep == "" {
-		for _, name := range names {
-			if strings.HasSuffix(name, suffix) {
-				keep = name // they are sorted
-			}
+	keep := ""
+	for _, name := range names {
+		if strings.HasSuffix(name, snapSuffix) {
+			keep = name // they are sorted
 		}
 	}
 	for _, name := range names {

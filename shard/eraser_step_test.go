@@ -99,23 +99,20 @@ func (r *eraserRig) finish() {
 	r.t.Fatal("the files are never clean")
 }
 
-// A batch for the parking file is captured, then a snapshot is due, then a context of the batch is
-// purged. The snapshot is without it, and must not leave the parking file behind.
-func TestPurgeBetweenParkingAndSnapshot(t *testing.T) {
+// A snapshot that moves a context to the cold tier is captured, and then the context is purged. Its
+// record is written after the purge, and must not be left behind.
+func TestPurgeBetweenCaptureAndColdFile(t *testing.T) {
 	r := newEraserRig(t)
 	r.pass(2000)     // both are idle by now
-	r.n.parks.step() // captures the batch
-	r.work()
-	r.g.snap.wanted = true
-	r.pass(50)
-	require.True(t, r.g.tasks.any(taskPark) && r.g.tasks.any(taskSnapshot))
-	r.do(state.EncodePurge(nil, []byte("gone")))
 	r.n.snaps.step() // captures the state
 	r.work()
-	r.n.parks.step() // writes the batch
+	r.do(state.EncodePurge(nil, []byte("gone")))
+	r.n.snaps.step() // writes it
 	r.work()
+	require.True(t, inDir(filesWith(t, r.disk, "gone text"), "idle"))
 	r.finish()
 	require.Empty(t, filesWith(t, r.disk, "gone text"))
+	require.True(t, inDir(filesWith(t, r.disk, "stays text"), "idle"))
 	require.NoError(t, r.n.Close())
 }
 

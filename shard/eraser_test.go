@@ -20,7 +20,7 @@ import (
 
 // filesWith returns the files of a node that have text in them, also behind compression.
 func filesWith(t *testing.T, disk walfs.FS, text string) (found []string) {
-	for _, dir := range []string{"wal", "snap", "park", "history"} {
+	for _, dir := range []string{"wal", "snap", "idle", "history"} {
 		names, err := disk.List(filepath.Join("/data", dir))
 		require.NoError(t, err)
 		for _, name := range names {
@@ -126,7 +126,7 @@ func TestPurgeLeavesNoFileWithTheText(t *testing.T) {
 	raiseRules(t, n)
 	converse(t, n, "gone", "gone text")
 	converse(t, n, "stays", "stays text")
-	for _, dir := range []string{"wal", "history", "snap"} {
+	for _, dir := range []string{"wal", "history", "idle"} {
 		require.Eventually(t, func() bool { return inDir(filesWith(t, mem, "gone text"), dir) }, 40*time.Second, 5*time.Millisecond, dir)
 	}
 	require.Equal(t, state.CodeOK, doCmd(n, "gone", state.EncodePurge(nil, []byte("gone"))))
@@ -147,7 +147,7 @@ func TestPurgeLeavesNoFileWithTheText(t *testing.T) {
 	require.NoError(t, n.Close())
 }
 
-// A context that was written to the parking file and is purged while it is there only.
+// A context that was written to the cold tier and is purged while it is there only.
 func TestPurgeOfAParkedContext(t *testing.T) {
 	mem := walfs.NewMem()
 	o := testOptions(mem)
@@ -157,7 +157,7 @@ func TestPurgeOfAParkedContext(t *testing.T) {
 	require.Equal(t, state.CodeOK, put(n, "gone"))
 	_, code := appendText(n, "gone", "gone text")
 	require.Equal(t, state.CodeOK, code)
-	require.Eventually(t, func() bool { return inDir(filesWith(t, mem, "gone text"), "park") }, 40*time.Second, 5*time.Millisecond)
+	require.Eventually(t, func() bool { return inDir(filesWith(t, mem, "gone text"), "idle") }, 40*time.Second, 5*time.Millisecond)
 	require.Equal(t, state.CodeOK, doCmd(n, "gone", state.EncodePurge(nil, []byte("gone"))))
 	awaitErased(t, n, "gone")
 	require.Empty(t, filesWith(t, mem, "gone text"))

@@ -31,7 +31,7 @@ var ErrBusy = errors.New("shard: the group is busy")
 //  2. The log is told. When that is durable, memory begins anew. A crash leaves the snapshot of a log that is empty;
 //     the start takes it for this node's state, which it once was, and Forget is called again.
 //  3. The snapshot files go. (Before the log is told, it would have been cut for the sake of a file that is missing.)
-//  4. The history files go. (Before the snapshot files, one of them would tell of messages that are
+//  4. The cold tier goes. (Before the snapshot files, one of them would tell of messages that are
 //     missing.) A crash in the middle leaves some, which hurt nobody; the next start removes them.
 //  5. The eraser has old files of the log overwritten, in the background.
 func (n *Node) Forget(id uint32) error {
@@ -39,19 +39,28 @@ func (n *Node) Forget(id uint32) error {
 	if g == nil || id == PlacementGroup {
 		return fmt.Errorf("shard: group %d cannot be forgotten by this node", id)
 	}
+	return n.forget(g, false)
+}
+
+// forget is Forget. With rebuild it is for a replica whose state cannot be read, and which is about
+// to get the leader's: the cold tier stays, so that only what it lacks is transferred.
+func (n *Node) forget(g *group, rebuild bool) error {
+	id := g.id
 	var refused error
 	var last uint64
 	var diverged bool
 	err := g.loop.call(func() {
 		diverged = g.stopped
-		refused = g.standStill()
+		refused = g.standStill(rebuild)
 		last = max(g.leftTo, g.raft.Status().Last)
 	})
 	if err != nil || refused != nil {
 		return errors.Join(err, refused)
 	}
 	gone := make(chan struct{})
-	err = n.markLeft(id, last)
+	if !rebuild { // which has its own mark
+		err = n.markLeft(id, last)
+	}
 	if err == nil {
 		err = g.loop.call(func() {
 			g.leftTo = last
@@ -65,15 +74,17 @@ func (n *Node) Forget(id uint32) error {
 	if err == nil {
 		err = n.removeSnapshots(id)
 	}
-	if err == nil {
-		err = n.history.Forget(id)
+	if err == nil && !rebuild {
+		err = n.forgetCold(id)
 	}
 	if err == nil {
 		n.erases.left.Store(true)
 	}
 	return errors.Join(err, g.loop.call(func() {
 		g.tasks.end(taskForget)
-		g.stopped = diverged && g.applied > 0 // what went wrong goes with the state, and not before
+		g.compactIn(resumeWithin)
+		// What went wrong goes with the state, and not before. Rebuild lets its replica go on.
+		g.stopped = diverged && (g.applied > 0 || rebuild)
 		g.halted.Store(g.stopped)
 		g.publishRole()
 	}))
@@ -83,12 +94,12 @@ func (n *Node) Forget(id uint32) error {
 const forgetQuiet = 2
 
 // standStill stops the group, if it may be forgotten: raft hands out nothing more.
-func (g *group) standStill() error {
+func (g *group) standStill(rebuild bool) error {
 	l := g.loop
 	switch {
-	case g.lost.Load():
+	case g.lost.Load() && !rebuild:
 		return fmt.Errorf("%w: it is not known yet how much of its log this node acknowledged", ErrBusy)
-	case g.heardAt != 0 && l.now-g.heardAt < int64(forgetQuiet*l.node.opt.ElectionTicks), g.raft.IsLeader():
+	case !rebuild && (g.heardAt != 0 && l.now-g.heardAt < int64(forgetQuiet*l.node.opt.ElectionTicks) || g.raft.IsLeader()):
 		return fmt.Errorf("%w: it was told by its leader just now that it is a member", ErrBusy)
 	case !g.tasks.begin(taskForget):
 		return ErrBusy
@@ -124,8 +135,9 @@ func (g *group) beginAnew() {
 	old := g.machine
 	g.raft = rg
 	g.lives.Add(1) // before anybody can see the new state
-	g.setMachine(state.NewMachine(g.id))
-	n.parks.remove(old.Retire())
+	g.setMachine(n.newMachine(g.id))
+	old.Retire()
+	g.corrupt.Store(0)
 	g.applied, g.appliedTerm, g.oldApplied, g.campaignAt = 0, 0, 0, 0
 	g.logBytes, g.lateBytes = 0, 0
 	g.snap = snapState{}
@@ -207,7 +219,15 @@ func (n *Node) dropLeftovers(r *recovered) error {
 	if !r.left || r.last() > 0 {
 		return nil
 	}
-	return n.history.Forget(r.id)
+	return n.forgetCold(r.id)
+}
+
+// forgetCold removes the old messages and idle contexts of a shard.
+func (n *Node) forgetCold(id uint32) error {
+	if err := n.idle.Forget(id); err != nil {
+		return err
+	}
+	return n.history.Forget(id)
 }
 
 // waitFor waits for what a loop will close, in manual mode by doing the work.

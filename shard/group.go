@@ -40,8 +40,7 @@ type group struct {
 	lateBytes            int64 // log written since entries were applied last
 	snap                 snapState
 	tasks                tasks
-	quietApplied         uint64 // applied at tick quietSince, and still
-	quietSince           int64
+	compact              compactState
 	sweepDue             int64     // contexts that the sweep owes, times its period in ticks
 	incoming             *received // the snapshot that raft is about to be told of
 	purging              []purging // see planned.go
@@ -58,22 +57,24 @@ type group struct {
 	// serving: leads, is the only voter and has an entry of its term applied: reads need no round.
 	serving atomic.Bool
 	// current: leads and has an entry of its term applied, and so everything that was committed before.
-	current     atomic.Bool
-	leads       atomic.Bool
-	member      atomic.Bool // of the newest membership
-	marked      atomic.Bool // leftTo > 0
-	crowded     atomic.Bool // see SetCrowded
-	halted      atomic.Bool // stopped for a fault, and not for Forget
-	lost        atomic.Bool // halted, and to be rebuilt from its peers (rebuild.go)
-	refused     atomic.Bool // lost, and was rebuilt too often
-	rebuilding  atomic.Bool // was lost, takes part again, and does not vote yet
-	leaderNow   atomic.Uint64
-	appliedNow  atomic.Uint64
-	termNow     atomic.Uint64
-	stateBytes  atomic.Int64
-	memoryBytes atomic.Int64
-	seconding   seconding     // second.go
-	lives       atomic.Uint64 // see Node.Lives
+	current      atomic.Bool
+	leads        atomic.Bool
+	member       atomic.Bool // of the newest membership
+	marked       atomic.Bool // leftTo > 0
+	crowded      atomic.Bool // see SetCrowded
+	halted       atomic.Bool // stopped for a fault, and not for Forget
+	lost         atomic.Bool // halted, and to be rebuilt from its peers (rebuild.go)
+	refused      atomic.Bool // lost, and was rebuilt too often
+	rebuilding   atomic.Bool // was lost, takes part again, and does not vote yet
+	leaderNow    atomic.Uint64
+	appliedNow   atomic.Uint64
+	termNow      atomic.Uint64
+	snapshotCost atomic.Int64
+	corrupt      atomic.Int64 // idle contexts that the healer could not repair
+	discardState atomic.Bool  // lost, since its state cannot be read (repair.go)
+	memoryBytes  atomic.Int64
+	seconding    seconding     // second.go
+	lives        atomic.Uint64 // see Node.Lives
 }
 
 // publishRole makes what others need to know of raft visible to them.
@@ -120,14 +121,6 @@ func (g *group) apply(index uint64, cmd []byte, res *state.Result) error {
 	code, err := g.place.Apply(index, cmd)
 	*res = state.Result{Code: code}
 	return err
-}
-
-// bytes estimates what a snapshot of the state takes.
-func (g *group) bytes() int64 {
-	if g.machine == nil {
-		return 0
-	}
-	return g.machine.StateBytes()
 }
 
 // setMachine puts m in the place of the state that was, for the loop and for readers.

@@ -31,14 +31,20 @@ type healer struct {
 	background
 
 	mu     sync.Mutex
-	queued map[uint32]bool // shards in jobs, or being healed
+	queued map[hurtKind]bool // in jobs, or being healed
 }
 
 // hurt is a shard whose history is damaged; file is nil where the store knows already.
 type hurt struct {
-	shard uint32
+	hurtKind
 	file  *history.DamagedError
 	tries int
+}
+
+// hurtKind names a shard's old messages, or its idle contexts (repair.go).
+type hurtKind struct {
+	shard uint32
+	idle  bool
 }
 
 // healPause is how long a heal that failed waits for its next try, twice as long each time and healPauseMax at most: the
@@ -52,7 +58,7 @@ const (
 const healPage = 1 << 20
 
 func newHealer(n *Node) *healer {
-	h := &healer{node: n, queued: map[uint32]bool{}}
+	h := &healer{node: n, queued: map[hurtKind]bool{}}
 	h.background.init(n)
 	h.jobs.init()
 	return h
@@ -62,12 +68,19 @@ func (h *healer) run() { h.jobs.run(h.step, h.stop, h.done) }
 
 // damaged notes damage. It does not block; any goroutine.
 func (h *healer) damaged(shard uint32, file *history.DamagedError) {
+	h.note(hurt{hurtKind: hurtKind{shard: shard}, file: file})
+}
+
+// recordDamaged is damaged for the idle contexts of a shard.
+func (h *healer) recordDamaged(shard uint32) { h.note(hurt{hurtKind: hurtKind{shard, true}}) }
+
+func (h *healer) note(job hurt) {
 	h.mu.Lock()
-	known := h.queued[shard]
-	h.queued[shard] = true
+	known := h.queued[job.hurtKind]
+	h.queued[job.hurtKind] = true
 	h.mu.Unlock()
 	if !known {
-		h.jobs.push(hurt{shard: shard, file: file})
+		h.jobs.push(job)
 	}
 }
 
@@ -80,7 +93,7 @@ func (h *healer) step() bool {
 	err := h.heal(job)
 	switch {
 	case err == nil, errors.Is(err, errAlone), errors.Is(err, history.ErrClosed):
-		h.forget(job.shard) // until it is met again
+		h.forget(job.hurtKind) // until it is met again
 	case history.SyncFailed(err):
 		h.node.fatal(err)
 	case errors.Is(err, ErrBusy):
@@ -108,10 +121,10 @@ func (h *healer) later(job hurt, pause time.Duration) bool {
 	return true
 }
 
-func (h *healer) forget(shard uint32) {
+func (h *healer) forget(kind hurtKind) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	delete(h.queued, shard)
+	delete(h.queued, kind)
 }
 
 // errAlone: there is nobody to ask.
@@ -119,6 +132,9 @@ var errAlone = errors.New("shard: no other replica")
 
 // heal makes the history of a shard whole.
 func (h *healer) heal(job hurt) error {
+	if job.idle {
+		return h.repair(job)
+	}
 	n := h.node
 	g := n.groups[job.shard]
 	m, err := h.claim(g)

@@ -111,7 +111,7 @@ func TestDamagedHistoryIsFetched(t *testing.T) {
 			if oldMessages(t, n, written) != nil || n.history.Damage(group) != nil {
 				return false
 			}
-			tr, err := n.history.Transfer(group)
+			tr, err := n.history.Transfer(group, nil)
 			if err != nil {
 				return false
 			}

@@ -36,6 +36,7 @@ type loop struct {
 	arena  arena
 	dirty  []*group     // have something for Ready in this pass
 	now    int64        // ticks since the start
+	logged int64        // bytes of log since the last tick
 	nanos  func() int64 // of a clock that never goes back, for latencies
 
 	scratch state.Scratch // of the machines

@@ -178,6 +178,7 @@ func (l *loop) persist(g *group, rd *raft.Ready) {
 		bytes := int64(len(e.Data)) + entryOverhead
 		g.logBytes += bytes
 		g.lateBytes += bytes
+		l.logged += bytes
 	}
 	b.marks = append(b.marks, batchMark{group: g, mark: rd.Mark, state: rd.StateChanged})
 }
@@ -203,7 +204,7 @@ func (l *loop) apply(g *group, entries []raft.Entry) {
 		}
 		if e.Kind == raft.KindNormal {
 			if err := g.apply(e.Index, e.Data, res); err != nil {
-				l.node.fatal(fatalApply(g.id, e.Index, err))
+				l.applyFailed(g, e.Index, err, ours, waits)
 				return
 			}
 		}
@@ -225,6 +226,22 @@ func (l *loop) apply(g *group, entries []raft.Entry) {
 	if g.raft.IsLeader() && !g.raft.SoleVoter() {
 		l.share = append(l.share, g)
 	}
+}
+
+// applyFailed ends the process, or only this replica if the leader can replace its state. ours is
+// the proposal of the entry, if it waits.
+func (l *loop) applyFailed(g *group, index uint64, err error, ours proposal, waits bool) {
+	if !canRebuild(&l.node.opt, err, g.raft.SoleVoter()) {
+		l.node.fatal(fatalApply(g.id, index, err))
+		return
+	}
+	if waits {
+		l.release(ours.bytes)
+		if ours.req != nil {
+			l.late(ours.req)
+		}
+	}
+	l.corruptionFound(g, err)
 }
 
 // shareCommits tells the followers what has just been committed, if nothing else is under way that would carry the news:

@@ -5,6 +5,8 @@ import "github.com/fastpaca/context-store/raft"
 // tick advances the clocks of all groups and answers requests whose time is up.
 func (l *loop) tick() {
 	l.now++
+	l.node.stats.logged.Add(l.logged)
+	l.logged = 0
 	stalled := l.node.stalled.Load()
 	release := l.now%retainTicks == 0
 	for _, g := range l.groups {
@@ -32,6 +34,7 @@ func (l *loop) tick() {
 		g.maybeErase()
 		g.maybeSnapshot()
 		g.maybeSpill()
+		g.maybeCompact()
 		g.sweep()
 	}
 }

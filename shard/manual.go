@@ -22,15 +22,15 @@ func (n *Node) StepLoops() (worked bool) {
 // StepWAL runs the log's writer and its background work once.
 func (n *Node) StepWAL() (worked bool) { return n.wal.Step() }
 
-// StepSnapshots does one piece of the background work of snapshots, one of history files, one of parking files, and one read
+// StepSnapshots does one piece of the background work of snapshots, one of history files, one compaction, and one read
 // of entries for a lagging follower.
 func (n *Node) StepSnapshots() (worked bool) {
 	fetched := n.fetcher.step()
 	spilled := n.spills.step()
-	parked := n.parks.step()
+	compacted := n.compacts.step()
 	healed := n.heals.step()
 	erased := n.erases.step()
-	return n.snaps.step() || fetched || spilled || parked || healed || erased
+	return n.snaps.step() || fetched || spilled || compacted || healed || erased
 }
 
 // TickAll gives every loop a tick, as the ticker would every 50 ms.

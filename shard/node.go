@@ -28,7 +28,9 @@ type Node struct {
 	snaps        *snapshotter
 	history      *history.Store
 	spills       *spiller
-	parks        *parker
+	idle         *history.Idle
+	compacts     *compactor
+	scrubs       *scrubber
 	heals        *healer
 	erases       *eraser
 	archived     archivePurges
@@ -78,7 +80,8 @@ func Open(opt Options) (*Node, error) {
 	n.clock.stored(n.newestMs())
 	n.snaps = newSnapshotter(n)
 	n.spills = newSpiller(n)
-	n.parks = newParker(n)
+	n.compacts = newCompactor(n)
+	n.scrubs = newScrubber(n)
 	n.erases = newEraser(n)
 	n.start()
 	return n, nil
@@ -105,7 +108,8 @@ func (n *Node) start() {
 	go n.hub.run()
 	go n.snaps.run()
 	go n.spills.run()
-	go n.parks.run()
+	go n.compacts.run()
+	go n.scrubs.run()
 	go n.heals.run()
 	go n.erases.run()
 	go n.fetcher.run()
@@ -158,7 +162,7 @@ func (n *Node) tick() {
 	for _, l := range n.loops {
 		l.box.tick()
 	}
-	n.wal.ScaleSoftLimit(n.stats.stateBytes.Load())
+	n.wal.ScaleSoftLimit(n.stats.snapshotCost.Load())
 }
 
 // fatal reports an error after which this process must not go on, once.
@@ -329,7 +333,8 @@ func (n *Node) shutdown() {
 	}
 	n.snaps.close()
 	n.spills.close()
-	n.parks.close()
+	n.compacts.close()
+	n.scrubs.close()
 	n.heals.close()
 	n.erases.close()
 	close(n.stop)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/raft"
+	"github.com/fastpaca/context-store/shard/history"
 	"github.com/fastpaca/context-store/wal"
 )
 
@@ -86,6 +87,13 @@ type Options struct {
 	// history file of this node should hold is fetched so. Called by one goroutine. Default: there is none; a damaged file
 	// then stays an error.
 	FetchMessages func(id []byte, from, to uint64, maxBytes int) (messages []byte, next uint64, err error)
+
+	// FetchRecord asks the other replicas for the record of an idle context (Node.Record). It
+	// returns nil and no error if all of them lack it. Called by one goroutine. Default: there are
+	// none.
+	FetchRecord func(shard uint32, ref history.Ref) ([]byte, error)
+	// ScrubEvery is how often all snapshots and the cold tier are verified. Default: never.
+	ScrubEvery time.Duration
 
 	NowMs func() int64 // wall clock in milliseconds since 1970, which people may turn back; default the system's
 	// Nanos is what waiting is measured with: nanoseconds since any moment, never less than before. Default: the process's

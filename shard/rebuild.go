@@ -158,6 +158,14 @@ func (n *Node) Rebuild(id uint32, leader, term, last uint64) error {
 	if g == nil || !g.lost.Load() {
 		return fmt.Errorf("shard: group %d does not wait to be rebuilt", id)
 	}
+	if g.discardState.Load() {
+		if err := n.forget(g, true); errors.Is(err, ErrBusy) {
+			return nil // it asks again
+		} else if err != nil {
+			return err
+		}
+		g.discardState.Store(false)
+	}
 	durable := make(chan struct{})
 	err := g.loop.call(func() {
 		g.raft.Refill(leader, term, last)

@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/fastpaca/context-store/raft"
 	"github.com/fastpaca/context-store/shard/history"
+	"github.com/fastpaca/context-store/shard/state"
 )
 
 // A snapshot from the leader replaces the state of a group on this node. The order of things, and what a crash
@@ -17,7 +19,8 @@ import (
 //
 //  1. The bytes go to a temporary file, which is synced. A crash leaves the temporary file; the next start removes it.
 //  2. The file is read back: every checksum, the whole state, and that it is what the message says. What does not load
-//     goes no further; nor does a map of a version that this one cannot read. The history that comes with it becomes one more history file.
+//     goes no further; nor does a map of a version that this one cannot read. The idle contexts and old messages that come with
+//     it are added to the cold tier, and stay there if the transfer breaks.
 //  3. It gets its name, and the directory is synced. From the rename on, a crash may leave the file as the group's
 //     newest snapshot, although raft was never told and the log knows nothing of it. The start takes it: it is the
 //     state after committed entries, so that it holds everything this node ever acknowledged. What the log has of
@@ -166,6 +169,9 @@ func (n *Node) download(m *raft.Message, r io.Reader) (*received, error) {
 	if in.loaded, _, err = n.loadFile(path, true); err == nil {
 		err = in.matches(m)
 	}
+	if err == nil && in.info.Cold {
+		err = n.receiveIdle(n.groups[m.Group], in.machine, r)
+	}
 	if err == nil && m.Group != PlacementGroup {
 		// Before the snapshot, which relies on it, gets its name. It is worth having even if the snapshot is refused: what is in a
 		// history file is committed, and the same on every node.
@@ -187,6 +193,35 @@ func (n *Node) download(m *raft.Message, r io.Reader) (*received, error) {
 		return nil, fmt.Errorf("%w: from node %d: %w", ErrRefused, m.From, err)
 	}
 	return in, nil
+}
+
+// receiveIdle takes the records that come with the snapshot of m, and verifies that this node has
+// all that m refers to. Those that it does not use already are read: an index may list what is
+// corrupt or was erased. The next inventory then leaves them out.
+func (n *Node) receiveIdle(g *group, m *state.Machine, r io.Reader) error {
+	var head [4]byte
+	if _, err := io.ReadFull(r, head[:]); err != nil || m == nil {
+		return cmp.Or(err, errors.New("the snapshot is of no shard"))
+	}
+	if relied := binary.LittleEndian.Uint32(head[:]); relied != 0 {
+		if have, err := n.idle.Inventory(g.id); err != nil || have.MessagesSum() != relied {
+			return cmp.Or(err, errors.New("the history files here have changed since the sender asked for them"))
+		}
+	}
+	err := n.idle.Receive(g.id, r)
+	if history.SyncFailed(err) {
+		n.fatal(err)
+	}
+	var inUse history.Refs
+	if err := cmp.Or(err, g.loop.call(func() { inUse = g.machine.ColdRefs() })); err != nil {
+		return err
+	}
+	for _, ref := range m.ColdRefs() {
+		if !inUse.Has(ref) || !n.idle.Has(g.id, ref) {
+			err = cmp.Or(err, m.CheckCold(ref))
+		}
+	}
+	return err
 }
 
 // refusedMap tells the operator, once for each snapshot: the leader sends it again and again. Until this node is upgraded it keeps
@@ -242,7 +277,13 @@ func (g *group) discard(in *received) {
 	g.release()
 }
 
-func (g *group) release() { _ = g.loop.call(func() { g.tasks.end(taskReceive) }) }
+// release ends a reception that installed nothing. The records that came wait for the next.
+func (g *group) release() {
+	_ = g.loop.call(func() {
+		g.tasks.end(taskReceive)
+		g.compactIn(resumeWithin)
+	})
+}
 
 // install is step 4, for raft's word that the snapshot which it has just been told of is to replace the state.
 func (l *loop) install(g *group, rd *raft.Ready) {
@@ -262,11 +303,12 @@ func (l *loop) install(g *group, rd *raft.Ready) {
 	} else {
 		old := g.machine
 		g.setMachine(in.machine)
-		l.node.parks.remove(old.Retire())
+		old.Retire()
+		g.corrupt.Store(0)
 	}
 	g.applied, g.appliedTerm, g.oldApplied = s.Index, s.Term, s.Index
 	g.logBytes, g.lateBytes = 0, 0
-	g.snap.index, g.snap.term, g.snap.state, g.snap.wanted = s.Index, s.Term, g.bytes(), false
+	g.snap.index, g.snap.term, g.snap.wanted = s.Index, s.Term, false
 	// Nothing of what was proposed here is in the log any more, and whether it is in the snapshot nobody can tell.
 	g.pending.abandon(l.late, l.release)
 
@@ -275,6 +317,7 @@ func (l *loop) install(g *group, rd *raft.Ready) {
 	b.marks = append(b.marks, batchMark{group: g, then: func() {
 		g.snap.covered, g.snap.told = s.Index, s.Index
 		g.tasks.end(taskSnapshot)
+		g.compactIn(retryAfter) // the older snapshot is gone by then
 		l.node.snaps.old.push(snapFile{g.id, in.name})
 		l.node.snaps.queue.signal()
 	}})

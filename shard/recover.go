@@ -50,10 +50,11 @@ type recovered struct {
 	head  int
 	owned int // tail[:owned] does not refer to the log's read buffers
 
-	snapBytes int64 // Machine.Bytes of the snapshot
-	logBytes  int64 // of the log behind it
-	res       state.Result
-	err       error
+	opt      *Options
+	corrupt  error // why the replay has stopped at applied, in a replica that can be rebuilt
+	logBytes int64 // of the log behind the snapshot
+	res      state.Result
+	err      error
 
 	told func(group uint32, e *raft.Entry) // Options.Applied, in manual mode
 }
@@ -133,7 +134,7 @@ func soleVoter(c *raft.Conf, id uint64) bool {
 
 // applyTo runs the entries up to commit through the state machine.
 func (r *recovered) applyTo(commit uint64) {
-	for r.head < len(r.tail) && r.tail[r.head].Index <= commit {
+	for r.corrupt == nil && r.head < len(r.tail) && r.tail[r.head].Index <= commit {
 		e := &r.tail[r.head]
 		if r.told != nil {
 			r.told(r.id, e)
@@ -143,7 +144,10 @@ func (r *recovered) applyTo(commit uint64) {
 				_ = r.applyEntry(e)
 			}
 		}
-		if err := r.applyEntry(e); err != nil {
+		if err := r.applyEntry(e); canRebuild(r.opt, err, r.solo) {
+			r.corrupt = err
+			return
+		} else if err != nil {
 			r.err = fatalApply(r.id, e.Index, err)
 			return
 		}
@@ -377,8 +381,8 @@ func (n *Node) recover() error {
 	if err := n.openHistory(); err != nil {
 		return err
 	}
-	if err := n.clearParking(); err != nil {
-		return fmt.Errorf("parking files: %w", err)
+	if err := n.removeScratch(); err != nil {
+		return fmt.Errorf("removing scratch files: %w", err)
 	}
 	groups, err := n.loadSnapshots()
 	if err != nil {
@@ -453,16 +457,24 @@ func (n *Node) addGroup(r *recovered) error {
 	g.stopped, g.noted = r.lost, r.lost
 	g.halted.Store(r.lost)
 	g.lost.Store(r.lost)
-	g.snap.state = r.snapBytes
+	n.stats.logged.Add(r.logBytes)
 	g.snap.index, g.snap.term, g.snap.covered, g.snap.told = r.snapIndex, r.snapTerm, r.cut, r.cut
 	if r.machine != nil {
 		if err := n.dropLeftovers(r); err != nil {
+			return err
+		}
+		if err := n.checkIdle(r); err != nil {
 			return err
 		}
 		if err := n.checkHistory(r); err != nil {
 			return err
 		}
 		g.setMachine(r.machine)
+		g.compactIn(resumeWithin)
+	}
+	if r.corrupt != nil {
+		g.discardState.Store(true)
+		l.lossFound(g, 0, r.corrupt)
 	}
 	n.groups[r.id] = g
 	l.groups = append(l.groups, g)

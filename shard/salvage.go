@@ -74,6 +74,9 @@ func Salvage(dir string, write bool) (_ *Loss, err error) {
 		return nil, err
 	}
 	defer s.history.Close()
+	if s.node.idle, err = s.history.OpenIdle(idleDir(dir), nil); err != nil {
+		return nil, err
+	}
 	if err := s.survey(); err != nil {
 		return nil, err
 	}
@@ -215,17 +218,19 @@ func (s *salvager) snapshot(id uint32) (base loaded, blind bool, err error) {
 	_, index, _ := parseSnapName(name)
 	var file []byte
 	if name != "" && index >= g.CutIndex {
-		if base, _, err = s.node.loadFile(path, false); err == nil {
-			return base, false, s.out.link(path)
-		}
 		var damage *state.SnapshotError
-		if !errors.As(err, &damage) || damage.Newer {
+		if base, _, err = s.node.loadFile(path, false); err == nil && s.idleIntact(id, base.machine) {
+			return base, false, errors.Join(s.out.link(path), s.out.linkIdle(id))
+		} else if errors.As(err, &damage) && !damage.Newer {
+			s.loss.Files = append(s.loss.Files, fmt.Sprintf("%s is corrupt at offset %d", path, damage.Offset))
+		} else if err != nil {
 			return base, false, err
 		}
+		base.drop()
+		base = loaded{}
 		if file, err = os.ReadFile(path); err != nil {
 			return base, false, err
 		}
-		s.loss.Files = append(s.loss.Files, fmt.Sprintf("%s is corrupt at offset %d", path, damage.Offset))
 	} else if index = g.CutIndex; index > 0 {
 		s.loss.Files = append(s.loss.Files, filepath.Join(snapDir(s.node.opt.Dir), snapName(id, index))+" is missing")
 	}
@@ -238,10 +243,13 @@ func (s *salvager) snapshot(id uint32) (base loaded, blind bool, err error) {
 	case id == PlacementGroup:
 		return base, false, errors.New("its snapshot cannot be salvaged; restore a backup")
 	}
-	if blind = !state.RepairSnapshot(file); blind {
-		if file, err = s.rewriteSnapshot(id, index, file); err != nil {
+	blind = !state.RepairSnapshot(file)
+	if info, err := state.ReadSnapshotInfo(bytes.NewReader(file)); blind || err != nil || info.Cold {
+		var lost bool
+		if file, lost, err = s.rewriteSnapshot(id, index, file, blind); err != nil {
 			return base, false, err
 		}
+		blind = blind || lost
 	}
 	records := state.NewRecordFile(walfs.Bytes(file), path)
 	if base.machine, base.info, err = state.OpenSnapshot(records, int64(len(file)), true); err != nil {
@@ -250,20 +258,42 @@ func (s *salvager) snapshot(id uint32) (base loaded, blind bool, err error) {
 	return base, blind, s.out.writeSnapshot(snapName(id, index), file)
 }
 
-// rewriteSnapshot returns a snapshot with the contexts that are left of file.
-func (s *salvager) rewriteSnapshot(id uint32, index uint64, file []byte) ([]byte, error) {
+// idleIntact reports whether all idle contexts of m can be read, and notes the first that cannot.
+func (s *salvager) idleIntact(id uint32, m *state.Machine) bool {
+	if m == nil {
+		return true
+	}
+	for _, ref := range m.ColdRefs() {
+		if _, err := s.node.idle.Check(id, ref); err != nil {
+			s.loss.Files = append(s.loss.Files, err.Error())
+			return false
+		}
+	}
+	return true
+}
+
+// rewriteSnapshot returns a snapshot that holds all contexts which are left of file and of the cold
+// tier, and whether one that is known was lost. corrupt says that file itself has lost something.
+func (s *salvager) rewriteSnapshot(id uint32, index uint64, file []byte, corrupt bool) (_ []byte, someLost bool, err error) {
 	g := &s.log.Groups[id]
-	m, lost := state.SalvageSnapshot(file, id, index, s.rules)
+	info := state.SnapshotInfo{Term: max(g.CutTerm, 1), Meta: g.CutMeta}
+	if own, err := state.ReadSnapshotInfo(bytes.NewReader(file)); err == nil && !corrupt {
+		info = own
+	}
+	bySum := s.node.idle.BySum(id)
+	m, lost := state.SalvageSnapshot(file, id, index, s.rules, func(sum uint64) []byte {
+		record, _ := s.node.idle.Salvage(nil, id, bySum[sum]) // what is wrong fails the sum
+		return state.Matching(record, sum)
+	})
 	for _, context := range lost {
 		s.loss.affect(context, "it is lost up to its last snapshot; only messages appended since are kept")
 	}
-	m.BeginSnapshot(index, max(g.CutTerm, 1))
+	m.BeginSnapshot(index, info.Term)
 	c := m.CaptureSome(math.MaxInt)
-	defer c.Release()
-	c.SetMeta(g.CutMeta)
+	c.SetMeta(info.Meta)
 	var out bytes.Buffer
-	_, err := c.WriteTo(&out)
-	return out.Bytes(), err
+	_, err = c.WriteTo(&out)
+	return out.Bytes(), len(lost) > 0, err
 }
 
 // shardHistory keeps the history files of a shard, or writes one anew with exactly the messages

@@ -32,14 +32,18 @@ type salvageFiles struct {
 	failed   error
 	history  *history.Store
 	oldFiles []string // of the history
+	oldIdle  []string
 }
 
 func beginSalvage(dir string) (_ *salvageFiles, err error) {
 	f := &salvageFiles{dir: dir, tmp: filepath.Join(dir, salvageTmp)}
-	if err := errors.Join(os.RemoveAll(f.tmp), wal.OS().MkdirAll(snapDir(f.tmp))); err != nil {
+	if err := errors.Join(os.RemoveAll(f.tmp), wal.OS().MkdirAll(snapDir(f.tmp)), wal.OS().MkdirAll(idleDir(f.tmp))); err != nil {
 		return nil, err
 	}
 	if f.oldFiles, err = wal.OS().List(histDir(dir)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	if f.oldIdle, err = wal.OS().List(idleDir(dir)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
 	if f.history, err = history.Open(history.Options{Dir: histDir(f.tmp), Shards: state.Shards}); err != nil {
@@ -100,7 +104,7 @@ func (f *salvageFiles) flush() error {
 	return nil
 }
 
-// link keeps the snapshot or history file at path.
+// link keeps the snapshot or cold file at path.
 func (f *salvageFiles) link(path string) error {
 	if f == nil {
 		return nil
@@ -112,9 +116,21 @@ func (f *salvageFiles) linkHistory(id uint32) error {
 	if f == nil {
 		return nil
 	}
-	for _, name := range f.oldFiles {
+	return f.linkShard(id, histDir(f.dir), f.oldFiles)
+}
+
+func (f *salvageFiles) linkIdle(id uint32) error {
+	if f == nil {
+		return nil
+	}
+	return f.linkShard(id, idleDir(f.dir), f.oldIdle)
+}
+
+// linkShard keeps those of the files in dir that belong to a shard.
+func (f *salvageFiles) linkShard(id uint32, dir string, names []string) error {
+	for _, name := range names {
 		if of, ok := history.ShardOf(name); ok && of == id {
-			if err := f.link(filepath.Join(histDir(f.dir), name)); err != nil {
+			if err := f.link(filepath.Join(dir, name)); err != nil {
 				return err
 			}
 		}
@@ -157,7 +173,8 @@ func (f *salvageFiles) commit() (kept string, err error) {
 	if err := f.flush(); err != nil {
 		return "", err
 	}
-	if err := errors.Join(f.log.Close(), disk.SyncDir(snapDir(f.tmp)), disk.SyncDir(histDir(f.tmp)), disk.SyncDir(f.tmp)); err != nil {
+	if err := errors.Join(f.log.Close(), disk.SyncDir(snapDir(f.tmp)), disk.SyncDir(histDir(f.tmp)),
+		disk.SyncDir(idleDir(f.tmp)), disk.SyncDir(f.tmp)); err != nil {
 		return "", err
 	}
 	if err := moveDurably(f.tmp, filepath.Join(f.dir, salvageNew)); err != nil {
@@ -176,14 +193,14 @@ func FinishSalvage(dir string) (kept string, err error) {
 	if err := wal.OS().MkdirAll(old); err != nil {
 		return "", err
 	}
-	for _, in := range []func(string) string{walDir, snapDir, histDir} {
+	for _, in := range []func(string) string{walDir, snapDir, histDir, idleDir} {
 		if _, err := os.Stat(in(next)); err == nil { // or else the new one is in place already
 			if err := moveDurably(in(dir), in(old)); err != nil {
 				return "", fmt.Errorf("moving the old files away, which cannot be on a volume of their own: %w", err)
 			}
 		}
 	}
-	for _, in := range []func(string) string{histDir, snapDir, walDir} {
+	for _, in := range []func(string) string{idleDir, histDir, snapDir, walDir} {
 		if err := moveDurably(in(next), in(dir)); err != nil {
 			return "", err
 		}

@@ -35,7 +35,9 @@ func (n *Node) Search(shards state.ShardSet, q *state.ListQuery) (page state.Lis
 	case errors.Is(err, state.ErrDropped):
 		return state.ListPage{}, state.ShardSet{}, n.notLeader() // another leader's snapshot came
 	case err != nil:
-		n.fatal(err)
+		if !coldError(err) {
+			n.fatal(err)
+		}
 		return state.ListPage{}, state.ShardSet{}, state.CodeUnavailable
 	}
 	return page, served, b.code

@@ -10,12 +10,17 @@ import (
 	"path/filepath"
 
 	"github.com/fastpaca/context-store/raft"
+	"github.com/fastpaca/context-store/shard/history"
 	"github.com/fastpaca/context-store/shard/state"
 )
 
-// A snapshot on its way to another node, version 1, integers little-endian:
+// A snapshot on its way to another node, integers little-endian:
 //
-//	length of the file u64 | the snapshot file | the shard's history (package history, transfer.go)
+//	length of the file u64 | the snapshot file
+//	from snapshot version 3 on: Inventory.MessagesSum u32 | idle contexts (history.Idle.Transfer)
+//	old messages (history.Store.Transfer)
+//
+// From version 3 on, what the receiver's inventory lists is left out.
 //
 // The placement group has no history. The file is opened before the history is listed: what the
 // snapshot does without left memory, and so was in a history file, before the snapshot was captured.
@@ -26,11 +31,30 @@ import (
 // error is returned, and one is taken. An error, too, where the snapshot has entries of a later term: what was asked for by
 // raft waited while this node lost the leadership, and no leader sends what is newer than its term.
 func (n *Node) OpenSnapshot(group uint32, index, term uint64) (meta raft.SnapshotMeta, size int64, r io.ReadCloser, err error) {
+	return n.OpenSnapshotFor(nil, group, index, term)
+}
+
+// Inventory returns what this node's cold tier holds of a shard, for the leader's OpenSnapshotFor.
+// nil: it cannot tell.
+func (n *Node) Inventory(shard uint32) []byte {
+	if shard >= state.Shards {
+		return nil
+	}
+	have, err := n.idle.Inventory(shard)
+	if err != nil {
+		return nil
+	}
+	return have.Append(nil)
+}
+
+// OpenSnapshotFor is OpenSnapshot for a receiver with this Inventory, which may be empty.
+func (n *Node) OpenSnapshotFor(inventory []byte, group uint32, index, term uint64) (meta raft.SnapshotMeta, size int64, r io.ReadCloser, err error) {
+	have, _ := history.ParseInventory(inventory) // nil, if there is none: all is sent
 	g := n.group(group)
 	if g == nil {
 		return meta, 0, nil, fmt.Errorf("group %d is not on this node", group)
 	}
-	meta, size, r, err = n.openNewest(group)
+	meta, size, r, err = n.openNewest(group, have)
 	if err == nil && meta.Index < index {
 		_ = r.Close()
 		err = fmt.Errorf("the newest snapshot of %s covers index %d, not %d", groupName(group), meta.Index, index)
@@ -49,7 +73,7 @@ func (n *Node) OpenSnapshot(group uint32, index, term uint64) (meta raft.Snapsho
 // openTries is how often a newer snapshot may take the place of the one that is about to be opened.
 const openTries = 3
 
-func (n *Node) openNewest(group uint32) (meta raft.SnapshotMeta, size int64, r io.ReadCloser, err error) {
+func (n *Node) openNewest(group uint32, have *history.Inventory) (meta raft.SnapshotMeta, size int64, r io.ReadCloser, err error) {
 	disk, dir := n.opt.FS, snapDir(n.opt.Dir)
 	for range openTries {
 		var names []string
@@ -65,14 +89,14 @@ func (n *Node) openNewest(group uint32) (meta raft.SnapshotMeta, size int64, r i
 		if newest == "" {
 			return meta, 0, nil, fmt.Errorf("there is no snapshot of %s yet", groupName(group))
 		}
-		if meta, size, r, err = n.openSnapshot(filepath.Join(dir, newest)); err == nil || !errors.Is(err, fs.ErrNotExist) {
+		if meta, size, r, err = n.openSnapshot(filepath.Join(dir, newest), have); err == nil || !errors.Is(err, fs.ErrNotExist) {
 			return meta, size, r, err
 		}
 	}
 	return meta, 0, nil, err
 }
 
-func (n *Node) openSnapshot(path string) (meta raft.SnapshotMeta, size int64, r io.ReadCloser, err error) {
+func (n *Node) openSnapshot(path string, have *history.Inventory) (meta raft.SnapshotMeta, size int64, r io.ReadCloser, err error) {
 	f, err := n.opt.FS.Open(path)
 	if err != nil {
 		return meta, 0, nil, err
@@ -97,23 +121,45 @@ func (n *Node) openSnapshot(path string) (meta raft.SnapshotMeta, size int64, r 
 	head := binary.LittleEndian.AppendUint64(nil, uint64(size))
 	s := &snapshotStream{Reader: io.MultiReader(bytes.NewReader(head), io.NewSectionReader(f, 0, size)), closers: []io.Closer{f}}
 	total := int64(len(head)) + size
-	if info.Shard != PlacementGroup {
-		h, err := n.history.Transfer(info.Shard)
-		if err != nil {
-			_ = f.Close() // read only
-			return meta, 0, nil, err
-		}
-		s.Reader, s.closers = io.MultiReader(s.Reader, h), append(s.closers, h)
-		total += h.Size()
-		// The eraser removes older snapshots before it takes from the history what they rely on.
-		again, err := n.opt.FS.Open(path)
-		if err != nil {
-			_ = s.Close()
-			return meta, 0, nil, err
-		}
+	if info.Shard == PlacementGroup {
+		return meta, total, s, nil
+	}
+	cold, err := n.openCold(s, io.NewSectionReader(f, 0, size), &info, have)
+	// Older snapshots are removed before the cold tier loses what they rely on.
+	if again, gone := n.opt.FS.Open(path); gone != nil {
+		err = gone
+	} else {
 		_ = again.Close() // nothing was read
 	}
-	return meta, total, s, nil
+	if err != nil {
+		_ = s.Close()
+		return meta, 0, nil, err
+	}
+	return meta, total + cold, s, nil
+}
+
+// openCold adds to s what a snapshot needs of the cold tier, and returns its length.
+func (n *Node) openCold(s *snapshotStream, snapshot io.Reader, info *state.SnapshotInfo, have *history.Inventory) (size int64, err error) {
+	if info.Cold {
+		refs, err := state.ReadColdRefs(snapshot)
+		if err != nil {
+			return 0, err
+		}
+		records, length, err := n.idle.Transfer(info.Shard, have.Lacking(refs))
+		if err != nil {
+			return 0, err
+		}
+		head := binary.LittleEndian.AppendUint32(nil, have.MessagesSum())
+		s.Reader, size = io.MultiReader(s.Reader, bytes.NewReader(head), records), int64(len(head))+length
+	} else {
+		have = nil // the receiver could not tell that something is left out
+	}
+	h, err := n.history.Transfer(info.Shard, have)
+	if err != nil {
+		return 0, err
+	}
+	s.Reader, s.closers = io.MultiReader(s.Reader, h), append(s.closers, h)
+	return size + h.Size(), nil
 }
 
 // snapshotStream reads a snapshot and the history that goes with it.

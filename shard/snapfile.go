@@ -13,6 +13,7 @@ import (
 
 	"github.com/fastpaca/context-store/internal/planted"
 	"github.com/fastpaca/context-store/raft"
+	"github.com/fastpaca/context-store/shard/history"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/wal"
 	"github.com/fastpaca/context-store/wal/walfs"
@@ -51,10 +52,7 @@ func (w *fileWriter) sync() error {
 // name that is not durable yet. A sync that fails ends the process, as the log's do: the log is cut on its word.
 func (s *snapshotter) write(shard uint32, c capture) (name string, size int64, fresh bool, err error) {
 	name = snapName(shard, c.Info().Index)
-	size, err = s.node.writeTemp(name+tmpSuffix, func(w io.Writer) error {
-		_, err := c.WriteTo(w)
-		return err
-	})
+	size, err = s.node.writeTemp(name+tmpSuffix, func(w io.Writer) error { return s.node.writeCapture(w, shard, c) })
 	if err == nil {
 		fresh, err = s.node.publish(name+tmpSuffix, name)
 	}
@@ -62,6 +60,34 @@ func (s *snapshotter) write(shard uint32, c capture) (name string, size int64, f
 		return "", 0, false, err
 	}
 	return name, size, fresh, nil
+}
+
+// writeCapture writes a snapshot to w, and makes its idle contexts durable in the cold tier.
+func (n *Node) writeCapture(w io.Writer, shard uint32, c capture) error {
+	records := idleWriter{IdleWriter: n.idle.Writer(shard)}
+	defer records.Abort()
+	if contexts, ok := c.(*state.Captured); ok {
+		contexts.MoveIdleTo(&records)
+	}
+	_, err := c.WriteTo(w)
+	if err == nil {
+		err = records.Commit()
+		records.failed = err
+	}
+	n.idleFailed(shard, records.failed)
+	return err
+}
+
+// idleWriter remembers its own error, as opposed to those of the snapshot file.
+type idleWriter struct {
+	*history.IdleWriter
+	failed error
+}
+
+// Add implements state.ColdWriter.
+func (w *idleWriter) Add(ref history.Ref, record []byte) error {
+	w.failed = w.IdleWriter.Add(ref, record)
+	return w.failed
 }
 
 // writeTemp makes a complete, synced file with a temporary name out of what fill writes. After an error it is removed,
@@ -255,7 +281,7 @@ const replayShare = 4
 // loadGroup starts a group from the snapshot file called name; an empty name means from nothing. left: this node has
 // left it at some time (Forget), so that what it was founded with does not count.
 func (n *Node) loadGroup(id uint32, name string, left bool) (*recovered, int64, error) {
-	r := &recovered{id: id, self: n.opt.ID}
+	r := &recovered{id: id, self: n.opt.ID, opt: &n.opt}
 	if !left {
 		r.conf = n.opt.Genesis(id)
 	}
@@ -265,7 +291,7 @@ func (n *Node) loadGroup(id uint32, name string, left bool) (*recovered, int64, 
 			return nil, 0, fmt.Errorf("snapshot %s belongs to a cluster, but this node was started without one", name)
 		}
 	} else if name == "" {
-		r.machine = state.NewMachine(id)
+		r.machine = n.newMachine(id)
 		r.machine.KeepTail(uint64(n.opt.TailKeep)) // the replay takes nothing out of memory that was archived
 	}
 	r.snapConf, r.solo = r.conf, soleVoter(&r.conf, r.self)
@@ -284,7 +310,7 @@ func (n *Node) loadGroup(id uint32, name string, left bool) (*recovered, int64, 
 		r.conf, r.snapConf, r.solo = *in.conf, *in.conf, soleVoter(in.conf, r.self)
 	}
 	if in.machine != nil {
-		r.machine, r.snapBytes = in.machine, in.machine.StateBytes()
+		r.machine = in.machine
 		r.machine.KeepTail(uint64(n.opt.TailKeep))
 		r.machine.BeginReplay(n.opt.MemoryBytes / replayShare / state.Shards) // until setMachine
 	} else if err := r.place.Load(in.placement); err != nil {
@@ -292,6 +318,13 @@ func (n *Node) loadGroup(id uint32, name string, left bool) (*recovered, int64, 
 	}
 	r.snapIndex, r.snapTerm, r.applied, r.appliedTerm = in.info.Index, in.info.Term, in.info.Index, in.info.Term
 	return r, size, nil
+}
+
+// newMachine returns the empty state of a shard.
+func (n *Node) newMachine(shard uint32) *state.Machine {
+	m := state.NewMachine(shard)
+	m.ReadColdWith(n.coldReader(shard))
+	return m
 }
 
 // loaded is a snapshot file that was read and verified.
@@ -321,6 +354,9 @@ func (n *Node) loadFile(path string, foreign bool) (in loaded, size int64, err e
 		in.placement, in.info, err = loadPlacement(read())
 	} else {
 		in.machine, in.info, err = state.OpenSnapshot(file.Retain(), size, foreign)
+	}
+	if err == nil && in.machine != nil && in.info.Shard < state.Shards {
+		in.machine.ReadColdWith(n.coldReader(in.info.Shard))
 	}
 	if err == nil {
 		in.conf, err = snapshotConf(&in.info)

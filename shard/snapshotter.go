@@ -16,8 +16,9 @@ type snapState struct {
 	index  uint64
 	term   uint64
 	mark   int64 // logBytes when the capture began
-	state  int64 // Machine.Bytes at the last snapshot
-	next   int64 // Machine.Bytes at the one being taken
+
+	// Positions in stats.logged: of the first entry that no snapshot covers, and of the capture.
+	logFrom, logMark int64
 
 	covered uint64 // index up to which this life has told the WAL to forget
 	told    uint64 // the same, when the WAL has it durably
@@ -26,52 +27,6 @@ type snapState struct {
 // captureStep is how many contexts one pass captures: a few tens of microseconds, so that a snapshot of a
 // shard with many contexts does not hold up its appends.
 const captureStep = 64
-
-// maybeSnapshot queues the group when a snapshot is due: the log since the last one has outgrown both the
-// configured least and the state that the last one wrote. A state that only grows is thus about twice as
-// long at each snapshot as at the one before, so that all of them together cost at most twice the last
-// one's bytes; a state that does not grow is written at most once per its own size of log.
-func (g *group) maybeSnapshot() {
-	bytes, written := g.bytes(), g.logBytes
-	if old := g.stateBytes.Swap(bytes); old != bytes {
-		g.loop.node.stats.stateBytes.Add(bytes - old)
-	}
-	if m := g.machine; m != nil {
-		if now := m.Bytes(); g.memoryBytes.Load() != now {
-			g.loop.node.stats.memoryBytes.Add(now - g.memoryBytes.Swap(now))
-		}
-		written += m.ParkingBytes() // so that the parking file is never longer than the state
-	}
-	due := written >= max(g.loop.node.opt.SnapshotBytes, g.snap.state)
-	if n := g.quiet(); n > 0 && written >= max(quietBytes, g.snap.state/(quietShare*n)) {
-		due = true
-	}
-	if g.unclean() && g.tasks.any(taskPark) {
-		return // what is parked beside a snapshot keeps the parking file, and that may hold what is to be erased
-	}
-	if (due || g.snap.wanted) && g.applied > g.snap.covered && g.tasks.begin(taskSnapshot) {
-		g.loop.node.snaps.queue.push(g)
-	}
-}
-
-// A shard in which nothing happens any more is snapshotted when its log is worth quietBytes and a quietShare of the state, or
-// less the longer it is quiet: a start then finds its contexts in the snapshot and builds none of them. At most quietShare
-// times the bytes of the log are written for that if the next change comes soon after, and not more often than once per
-// Options.ParkAfter.
-const (
-	quietBytes = 64 << 10
-	quietShare = 8
-)
-
-// quiet says for how many times Options.ParkAfter nothing was applied. On the loop, once a tick.
-func (g *group) quiet() int64 {
-	after := int64(g.loop.node.opt.ParkAfter / tickInterval)
-	if after == 0 || g.quietApplied != g.applied {
-		g.quietApplied, g.quietSince = g.applied, g.loop.now
-		return 0
-	}
-	return (g.loop.now - g.quietSince) / after
-}
 
 // snapshotter takes the node's snapshots, one at a time, so that they cost a bounded share of the disk. It goes by
 // steps, so that a node without goroutines can take them, too; between two steps, a loop has the snapshot.
@@ -146,7 +101,8 @@ func (s *snapshotter) drop() {
 
 // step does the next piece of work, from capture to the truncation of the log. False: there is none now.
 //
-// Order is everything: the file is complete and durable under its final name (file synced, renamed,
+// Order is everything: the records of idle contexts are durable before the snapshot that refers to
+// them has its name; the file is complete and durable under its final name (file synced, renamed,
 // directory synced) before the WAL is told that entries up to its index are not needed any more, and the
 // older file goes only when that record is durable. A crash between any two steps leaves the newest
 // complete file and all the log behind it.
@@ -178,6 +134,7 @@ func (s *snapshotter) step() bool {
 		s.node.stats.snapshotBytes.Add(uint64(j.size))
 		s.drop()
 		s.failed(j.group.id, s.removeOldSnapshots(j.group.id, j.name))
+		j.group.loop.box.do(func() { j.group.compactIn(0) })
 		return true
 	}
 	return false
@@ -191,7 +148,8 @@ func (s *snapshotter) begin(g *group) {
 	s.mu.Unlock()
 	g.loop.box.do(func() {
 		g.snap.wanted = false
-		g.snap.index, g.snap.term, g.snap.mark, g.snap.next = g.applied, g.appliedTerm, g.logBytes, g.bytes()
+		g.snap.index, g.snap.term, g.snap.mark = g.applied, g.appliedTerm, g.logBytes
+		g.snap.logMark = s.node.stats.logged.Load()
 		conf := g.raft.ConfAt(g.applied).Conf
 		j.meta = raft.AppendConf(nil, &conf)
 		if g.place != nil {
@@ -233,7 +191,8 @@ func (s *snapshotter) cut(j *snapJob) {
 			// What is in a file that was there already may lie elsewhere than in what was captured now: contexts stay in the
 			// files that they are in, which are open, until the next snapshot.
 			if g.machine == j.machine && fresh {
-				s.node.parks.remove(g.machine.EndSnapshot(c, file))
+				g.machine.EndSnapshot(c, file)
+				s.node.stats.parks.Add(uint64(c.Moved()))
 			} else {
 				file.Release()
 			}
@@ -243,7 +202,7 @@ func (s *snapshotter) cut(j *snapJob) {
 		b.marks = append(b.marks, batchMark{group: g, then: func() {
 			g.raft.Compact(g.snap.index, g.snap.term)
 			g.logBytes -= g.snap.mark
-			g.snap.state = g.snap.next
+			g.snap.logFrom = g.snap.logMark
 			g.snap.covered, g.snap.told = g.snap.index, g.snap.index
 			g.tasks.end(taskSnapshot)
 			s.advance(j, snapDurable)

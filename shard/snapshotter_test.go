@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fastpaca/context-store/shard/history"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/wal"
 	"github.com/fastpaca/context-store/wal/walfs"
@@ -27,6 +28,7 @@ func snapshotterOn(fs wal.FS) *snapshotter {
 	o := testOptions(fs)
 	o.setDefaults()
 	n := &Node{opt: o}
+	n.idle = new(history.Idle) // these snapshots have no contexts
 	return newSnapshotter(n)
 }
 

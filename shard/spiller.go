@@ -191,8 +191,9 @@ func (n *Node) historyFailed(shard uint32, err error) {
 }
 
 func histDir(dir string) string { return filepath.Join(dir, "history") }
+func idleDir(dir string) string { return filepath.Join(dir, "idle") }
 
-// openHistory opens the history files.
+// openHistory opens the cold tier.
 func (n *Node) openHistory() (err error) {
 	n.history, err = history.Open(history.Options{
 		FS: n.opt.FS, Dir: histDir(n.opt.Dir), Shards: state.Shards, Logf: n.opt.Logf,
@@ -201,15 +202,23 @@ func (n *Node) openHistory() (err error) {
 	if err != nil {
 		return fmt.Errorf("history: %w", err)
 	}
-	return nil
+	if n.idle, err = n.history.OpenIdle(idleDir(n.opt.Dir), n.heals.recordDamaged); err != nil {
+		return fmt.Errorf("idle contexts: %w", err)
+	}
+	return n.opt.FS.SyncDir(n.opt.Dir) // the directories may be new
 }
 
 // checkEvicted looks for the newest message of every context that has left memory and is in no archive: a history file that
 // was lost, or the whole directory, stops the start and not a client's page, or a replica that would be given the hole. A
 // lookup costs some 100 us, and only contexts with two thousand messages and more need one.
 func (n *Node) checkEvicted(r *recovered) error {
-	for _, ordinal := range r.machine.TakeSpilled() {
-		c, err := r.machine.Peek(ordinal)
+	for _, spilled := range r.machine.TakeSpilled() {
+		if has, err := n.history.Has(r.id, spilled.Key, spilled.Newest); err != nil {
+			return err
+		} else if has {
+			continue
+		}
+		c, err := r.machine.Peek(spilled.Ordinal)
 		if err != nil {
 			return err
 		}

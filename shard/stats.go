@@ -12,8 +12,9 @@ import (
 // stats counts what the node does, for /metrics.
 type stats struct {
 	timeouts       atomic.Uint64
-	stateBytes     atomic.Int64 // of all contexts, wherever they are
-	memoryBytes    atomic.Int64 // of those in memory
+	logged         atomic.Int64 // bytes of log since the start, with what that replayed
+	snapshotCost   atomic.Int64 // of all shards
+	memoryBytes    atomic.Int64 // of the contexts in memory
 	snapshots      atomic.Uint64
 	snapshotErrors atomic.Uint64
 	snapshotBytes  atomic.Uint64
@@ -22,6 +23,9 @@ type stats struct {
 	trimmed        atomic.Uint64
 	parks          atomic.Uint64
 	parkErrors     atomic.Uint64
+	repaired       atomic.Uint64
+	scrubs         atomic.Uint64
+	scrubbed       atomic.Uint64
 
 	invalid           atomic.Uint64
 	dropped           atomic.Uint64
@@ -59,8 +63,13 @@ type Stats struct {
 	Parked         int64  // of those, that are on disk only
 	ParkedBytes    int64  // of their states
 	HistoryHealed  uint64 // times that a shard's history was made whole by what other replicas have
-	Parks          uint64 // contexts written to parking files
+	Parks          uint64 // contexts written to the cold tier
 	ParkErrors     uint64
+	Idle           history.IdleStats
+	Corrupt        int64  // idle contexts that are corrupt and not repaired
+	Repaired       uint64 // idle contexts
+	Scrubs         uint64 // that were completed
+	ScrubbedBytes  uint64
 	Leading        int // groups that this node leads
 	LeaderUnknown  int // groups that it is a member of and knows no leader of
 	Stopped        int // groups whose replica here is stopped, see Node.Stopped
@@ -112,6 +121,8 @@ func (n *Node) Stats(s *Stats) {
 		l.applies.add(&s.Apply)
 	}
 	n.history.Stats(&s.History)
+	s.Idle, s.Repaired = n.idle.Stats(), n.stats.repaired.Load()
+	s.Scrubs, s.ScrubbedBytes = n.stats.scrubs.Load(), n.stats.scrubbed.Load()
 	s.HistoryErrors = n.stats.historyErrors.Load()
 	for _, g := range n.groups {
 		if g == nil {
@@ -132,6 +143,7 @@ func (n *Node) Stats(s *Stats) {
 			s.Parked += parked
 			s.ParkedBytes += bytes
 		}
+		s.Corrupt += g.corrupt.Load()
 		s.Elections += g.termNow.Load()
 		s.Applied += g.appliedNow.Load()
 	}

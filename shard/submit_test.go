@@ -100,13 +100,14 @@ func TestSubmitAllAtAClosedMailbox(t *testing.T) {
 func TestSubmitAllWaitsForNoDisk(t *testing.T) {
 	var hang atomic.Pointer[chan struct{}]
 	o := testOptions(walfs.NewFaulty(walfs.NewMem(), func(c walfs.Call) (f walfs.Fault) {
-		if h := hang.Load(); h != nil && c.Op == walfs.OpRead && strings.HasSuffix(c.Path, parkSuffix) {
+		if h := hang.Load(); h != nil && c.Op == walfs.OpRead && strings.HasPrefix(c.Path, idleDir("/data")) {
 			f.Hang = *h
 		}
 		return f
 	}))
 	o.Loops, o.ParkAfter, o.RequestTimeout = 1, time.Hour, time.Minute
 	n := openNode(t, o)
+	raiseRules(t, n)
 	for _, id := range []string{"asleep", "awake"} {
 		require.Equal(t, state.CodeOK, put(n, id))
 	}
@@ -115,8 +116,7 @@ func TestSubmitAllWaitsForNoDisk(t *testing.T) {
 		for range 2 {
 			g.machine.Sweep(g.machine.Len())
 		}
-		g.tasks.begin(taskPark)
-		n.parks.queue.push(g)
+		g.snap.wanted = true
 	}))
 	parked(t, n, 1)
 	back := make(chan struct{})

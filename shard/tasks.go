@@ -7,8 +7,8 @@ const (
 	taskSnapshot task = 1 << iota // a snapshot is queued, captured, written, or being installed
 	taskSpill                     // old messages are queued for a history file, or leave memory
 	taskHistory                   // history files are written, merged, trimmed or erased from
-	taskPark                      // idle contexts are queued for the parking file, or written to it
-	taskHeal                      // damaged history is fetched from another replica
+	taskCompact                   // files of idle contexts are compacted
+	taskHeal                      // damaged history or idle contexts are fetched from another replica
 	taskReceive                   // a snapshot and its history arrive from the leader
 	taskForget                    // the group's files are removed
 	taskErase                     // files that have purged contexts are removed
@@ -17,17 +17,17 @@ const (
 // tasksApart lists, for each task, those that must have ended before it begins.
 //
 // Arriving data (taskHeal, taskReceive) takes as long as the other end likes. So nothing that all
-// groups of the node wait for, as the spiller's work, begins beside it. taskPark stays out of the
-// way of snapshots, which make its file superfluous; a snapshot that begins beside it is harmless.
+// groups of the node wait for, as the spiller's work, begins beside it. Which records of idle contexts
+// are live must not change beside taskCompact and taskErase.
 var tasksApart = map[task]task{
-	taskSnapshot: taskSnapshot | taskReceive | taskForget | taskErase,
+	taskSnapshot: taskSnapshot | taskCompact | taskReceive | taskForget | taskErase,
 	taskSpill:    taskSpill | taskHeal | taskReceive | taskForget,
 	taskHistory:  taskHistory | taskHeal | taskReceive | taskForget | taskErase,
-	taskPark:     taskPark | taskSnapshot | taskReceive | taskForget | taskErase,
-	taskHeal:     taskHistory | taskHeal | taskReceive | taskForget | taskErase,
-	taskReceive:  taskSnapshot | taskHistory | taskHeal | taskReceive | taskForget | taskErase,
-	taskForget:   taskSnapshot | taskSpill | taskHistory | taskHeal | taskReceive | taskForget | taskErase,
-	taskErase:    taskSnapshot | taskHistory | taskPark | taskHeal | taskReceive | taskForget | taskErase,
+	taskCompact:  taskSnapshot | taskCompact | taskHeal | taskReceive | taskForget | taskErase,
+	taskHeal:     taskHistory | taskCompact | taskHeal | taskReceive | taskForget | taskErase,
+	taskReceive:  taskSnapshot | taskHistory | taskCompact | taskHeal | taskReceive | taskForget | taskErase,
+	taskForget:   taskSnapshot | taskSpill | taskHistory | taskCompact | taskHeal | taskReceive | taskForget | taskErase,
+	taskErase:    taskSnapshot | taskHistory | taskCompact | taskHeal | taskReceive | taskForget | taskErase,
 }
 
 // tasks are the tasks under way on one group. They belong to its loop.

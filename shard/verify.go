@@ -13,15 +13,15 @@ import (
 type Contents struct {
 	Contexts, Snapshots int
 	Entries             uint64 // of the log, after the snapshots
-	HistoryFiles        int64
+	HistoryFiles        int64  // of the cold tier
 }
 
 // Verify checks the data directory of a stopped node, and changes nothing in it. It runs the
 // recovery of a start, and also reads what a start leaves for later: every context in the
-// snapshots, and every block of the history files.
+// snapshots and the cold tier, and every block of the history files.
 func Verify(opt Options) (c Contents, err error) {
 	opt.setDefaults()
-	opt.FS, opt.Manual, opt.FetchMessages = walfs.ReadOnly(opt.FS), true, nil
+	opt.FS, opt.Manual, opt.FetchMessages, opt.FetchRecord = walfs.ReadOnly(opt.FS), true, nil, nil
 	opt.SegmentBytes = maxVerifySegment // no spare has this size, so none is begun as a segment
 	opt.Fatal = func(error) {}          // nothing is written
 	n, err := Open(opt)
@@ -36,7 +36,7 @@ func Verify(opt Options) (c Contents, err error) {
 	}
 	var st history.Stats
 	n.history.Stats(&st)
-	c.Snapshots, c.Entries, c.HistoryFiles = int(n.replay.Snapshots), uint64(n.replay.Entries), st.Files
+	c.Snapshots, c.Entries, c.HistoryFiles = int(n.replay.Snapshots), uint64(n.replay.Entries), st.Files+n.idle.Stats().Files
 	return c, errors.Join(errs...)
 }
 

@@ -28,8 +28,8 @@ import (
 //
 //	flags   bit 0: data is one s2 block, else it is as in the file
 //
-// The follower may say done at any time. A transfer that breaks is restarted from the beginning, by raft, with the newest
-// snapshot of that time: the pieces of an old one are worth nothing.
+// The follower may say done at any time. Raft restarts a transfer that breaks, with the newest
+// snapshot of that time. The node leaves out of it what has arrived before.
 const (
 	// chunkSize is how much of the file one frame carries: the unit of checksum, pacing and acknowledgement.
 	chunkSize = 256 << 10
@@ -163,7 +163,7 @@ func (p *peer) sendSnapshots() {
 // sendSnapshot does one transfer.
 func (p *peer) sendSnapshot(m raft.Message) error {
 	t := p.t
-	meta, size, file, err := t.view.Load().node.OpenSnapshot(m.Group, m.Snapshot.Index, m.Term)
+	meta, size, file, err := t.view.Load().node.OpenSnapshot(m.To, m.Group, m.Snapshot.Index, m.Term)
 	if err != nil {
 		return fmt.Errorf("opening the snapshot of group %d: %w", m.Group, err)
 	}

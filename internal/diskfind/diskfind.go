@@ -1,5 +1,5 @@
 // Package diskfind searches the files of a node for a text, as somebody would who has the disk: in
-// snapshots and history files behind their compression, in all others as they lie. For tests of
+// snapshots and cold files behind their compression, in all others as they lie. For tests of
 // deletion.
 package diskfind
 
@@ -7,6 +7,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+	"hash/crc32"
 	"path/filepath"
 
 	"github.com/klauspost/compress/s2"
@@ -55,24 +56,29 @@ func snapshot(b []byte) (raw []byte, err error) {
 	}
 }
 
-// history joins the blocks of a history file: shard/history, format.go.
+// history joins the blocks of a cold file (shard/history, format.go). It looks for them at every
+// offset by their checksums, since erased ones leave holes.
 func history(b []byte) (raw []byte, err error) {
-	const head, block, foot = 64, 28, 64
+	const block = 28
+	le, castagnoli := binary.LittleEndian, crc32.MakeTable(crc32.Castagnoli)
 	dec, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1))
 	if err != nil {
 		return nil, err
 	}
 	defer dec.Close()
-	at := head
-	for blocks := binary.LittleEndian.Uint64(b[len(b)-foot+24:]); blocks > 0; blocks-- {
-		stored, codec := int(binary.LittleEndian.Uint32(b[at+4:])), b[at+25]
-		at += block + int(b[at+24])
-		if codec == 0 {
-			raw = append(raw, b[at:at+stored]...)
-		} else if raw, err = dec.DecodeAll(b[at:at+stored], raw); err != nil {
+	for at := 0; at+block <= len(b); at++ {
+		from := at + block + int(b[at+24])
+		to := from + int(le.Uint32(b[at+4:]))
+		if b[at+24] == 0 || b[at+25] > 1 || le.Uint16(b[at+26:]) != 0 || to > len(b) ||
+			crc32.Checksum(b[at+4:to], castagnoli) != le.Uint32(b[at:]) {
+			continue
+		}
+		if b[at+25] == 0 {
+			raw = append(raw, b[from:to]...)
+		} else if raw, err = dec.DecodeAll(b[from:to], raw); err != nil {
 			return nil, err
 		}
-		at += stored
+		at = to - 1
 	}
 	return raw, nil
 }

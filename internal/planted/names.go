@@ -12,7 +12,7 @@ var names = [End]string{
 	HistoryNotSynced: "history_not_synced", KeysNotInSnapshot: "keys_not_in_snapshot", LostAnsweredOK: "lost_answered_ok", UnknownAnsweredLost: "unknown_answered_lost",
 	FollowerUnasked: "follower_unasked", ApplyTwice: "apply_twice", GuardIgnored: "guard_ignored",
 	EditOfOldView: "edit_of_old_view", LogNotErased: "log_not_erased", ReturnedNotErased: "returned_not_erased",
-	MessageNotErased: "message_not_erased", ErasedTooSoon: "erased_too_soon",
+	MessageNotErased: "message_not_erased", ErasedTooSoon: "erased_too_soon", IdleNotErased: "idle_not_erased",
 }
 
 // String is the bug's name, for test output.

@@ -53,6 +53,7 @@ const (
 	ReturnedNotErased     // who was no member when a purge was done keeps the text as a member
 	MessageNotErased      // history files keep the text of a message that was purged
 	ErasedTooSoon         // history goes while the newest snapshot still relies on it
+	IdleNotErased         // the cold tier keeps the records of a purged context
 
 	End // one past the last
 )

@@ -328,9 +328,12 @@ func (t *transport) SendSnapshot(msg raft.Message) {
 		})
 	}
 	m.in(w.rng.Int64N(5*millisecond), func() {
-		var file []byte
+		var file, inventory []byte
+		if to := w.machineOf(msg.To); to != nil && to.running() { // it may be outdated on arrival
+			to.guard("inventory", func() { inventory = to.node.Inventory(msg.Group) })
+		}
 		m.guard("open snapshot", func() {
-			meta, size, r, err := m.node.OpenSnapshot(msg.Group, msg.Snapshot.Index, msg.Term)
+			meta, size, r, err := m.node.OpenSnapshotFor(inventory, msg.Group, msg.Snapshot.Index, msg.Term)
 			if err != nil {
 				w.trace("snapshot of %d does not open: %v", msg.Group, err)
 				return

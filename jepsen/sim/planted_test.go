@@ -41,6 +41,7 @@ var within = [planted.End]uint64{
 	planted.ReturnedNotErased:     400, // 69
 	planted.MessageNotErased:      60,  // 8
 	planted.ErasedTooSoon:         200, // 29
+	planted.IdleNotErased:         60,
 	planted.CommitOldTerm:         0,   // raft's own simulation finds it: raft/planted_test.go
 	planted.ConfBeforeTermCommit:  0,   // in no 25,000 seeds; a transcript shows it: raft/planted_test.go
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // dataDirs are the directories of a node with files that have text.
-var dataDirs = [...]string{"wal", "snap", "park", "history"}
+var dataDirs = [...]string{"wal", "snap", "idle", "history"}
 
 // searchDisks looks for purged text, all that these ops have sent, on the disks of all members of a
 // shard, as somebody would who has the disks after a power cut. The receipts say that nothing is

@@ -95,7 +95,7 @@ func TestCloseUnderWay(t *testing.T) {
 				return err
 			},
 			func() error {
-				tr, err := s.Transfer(0)
+				tr, err := s.Transfer(0, nil)
 				if err != nil {
 					return err
 				}

@@ -54,7 +54,7 @@ func TestEraseLeavesTheOthers(t *testing.T) {
 			require.NoError(t, spill(s, 0, m, 3, 20))
 		}
 		require.True(t, holds(t, disk, isB))
-		before, err := s.Transfer(0)
+		before, err := s.Transfer(0, nil)
 		require.NoError(t, err)
 		require.NoError(t, erase(s, 0, isB))
 		require.False(t, holds(t, disk, isB), "round %d", round)

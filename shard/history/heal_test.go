@@ -186,7 +186,7 @@ func TestLateWordOfDamage(t *testing.T) {
 	s := open(t, Options{FS: disk, Dir: "/h", Heal: true, OnDamage: func(_ uint32, e *DamagedError) { met = e }})
 	m := model{}
 	require.NoError(t, spill(s, 0, m, 0, 5))
-	tr, err := s.Transfer(0)
+	tr, err := s.Transfer(0, nil)
 	require.NoError(t, err)
 	defer tr.Close()
 	spoil(t, disk, fileName(0, 1, 1), 100)

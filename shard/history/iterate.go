@@ -6,6 +6,7 @@ type iterator struct {
 	scans []*scan
 	at    *scan // gave the block before
 	r     rooms
+	skip  *Inventory // blocks that it covers are left out
 }
 
 func (s *Store) iterate(files []*file) *iterator {
@@ -19,7 +20,7 @@ func (s *Store) iterate(files []*file) *iterator {
 // next returns the next block and its stored form, which are valid until the next call; nil at the end.
 func (it *iterator) next() (*block, []byte, error) {
 	for _, sc := range it.scans {
-		if sc == it.at || !sc.begun {
+		for move := sc == it.at || !sc.begun; move; move = !sc.done && it.skip.covers(&sc.it.e) {
 			if err := sc.advance(); err != nil {
 				return nil, nil, err
 			}

@@ -30,7 +30,7 @@ func TestEraseMessages(t *testing.T) {
 		}
 		return nil
 	}}
-	before, err := s.Transfer(0)
+	before, err := s.Transfer(0, nil)
 	require.NoError(t, err)
 	whole, err := io.ReadAll(before)
 	require.NoError(t, err)

@@ -12,8 +12,11 @@ import (
 // A shard's history on its way to another replica, version 1: every stored block with its length (u32) before it, in
 // the order of their keys, and a length of 0 at the end. Blocks have their own checksums.
 //
-// The receiver adds the stream to what it has as one generation, so that taking it is one rename, whatever it held
-// before. Messages that it has already are left out.
+// The sender leaves out blocks that the receiver's Inventory covers. The receiver adds a generation
+// for every receiveBytes, so a transfer that breaks resumes there.
+
+// receiveBytes is the size of the files that a transfer makes.
+const receiveBytes = 16 << 20
 
 // storedMax bounds a block in a stream.
 const storedMax = maxRaw + blockHeader + 255
@@ -29,9 +32,44 @@ type Transfer struct {
 	ended bool
 }
 
-// Transfer begins to read the history of shard. What is written to it from now on may be missing from the stream. After
-// Close it is ErrClosed, and not a stream without anything in it: a replica would believe that.
-func (s *Store) Transfer(shard uint32) (*Transfer, error) {
+// Transfer begins to read the history of shard, without the blocks that have covers; nil covers
+// none. What is written from now on may be missing from the stream. After Close it is ErrClosed,
+// and not an empty stream: a replica would believe that.
+func (s *Store) Transfer(shard uint32, have *Inventory) (*Transfer, error) {
+	t, err := s.retainAll(shard)
+	if err != nil || have == nil {
+		return t, err
+	}
+	t.it.skip = have
+	err = t.eachBlock(func(e *entry) {
+		if have.covers(e) {
+			t.size -= 4 + int64(e.length)
+		}
+	})
+	if err != nil {
+		_ = t.Close()
+		return nil, err
+	}
+	return t, nil
+}
+
+// eachBlock calls f with the index entry of every block.
+func (t *Transfer) eachBlock(f func(e *entry)) error {
+	for _, h := range t.files {
+		for sc := (scan{h: h}); !sc.done; {
+			if err := sc.advance(); err != nil {
+				return t.it.s.hurt(t.shard, err)
+			}
+			if !sc.done {
+				f(&sc.it.e)
+			}
+		}
+	}
+	return nil
+}
+
+// retainAll returns a Transfer of all files of shard.
+func (s *Store) retainAll(shard uint32) (*Transfer, error) {
 	sf := &s.shards[shard]
 	sf.mu.RLock()
 	defer sf.mu.RUnlock()
@@ -86,27 +124,35 @@ func (t *Transfer) Close() error {
 }
 
 // Receive adds a stream that a Transfer gave to the history of shard. When it returns nil all of it
-// is durable; otherwise nothing of it is there. It reads exactly the stream. What is
-// purged is left out: the sender may not have erased it yet.
+// is durable; otherwise only the files that were complete are kept. It reads exactly the stream.
+// What is purged is left out: the sender may not have erased it yet.
 func (s *Store) Receive(shard uint32, r io.Reader, purged *Purged) error {
-	w, err := s.Writer(shard)
-	if err != nil {
-		return err
+	var newest key
+	for {
+		w, err := s.Writer(shard)
+		if err != nil {
+			return err
+		}
+		err = s.receive(w, r, purged, &newest)
+		more := errors.Is(err, errFileFull)
+		if err != nil && !more || w.w.foot.blocks == 0 && w.w.build.empty() {
+			w.Abort()
+			return err
+		}
+		if err := w.Commit(); err != nil || !more {
+			return err
+		}
 	}
-	err = s.receive(w, r, purged)
-	if err != nil || w.w.foot.blocks == 0 && w.w.build.empty() {
-		w.Abort()
-		return err
-	}
-	return w.Commit()
 }
 
-func (s *Store) receive(w *Writer, r io.Reader, purged *Purged) error {
+var errFileFull = errors.New("history: the stream goes on in the next file")
+
+// receive writes blocks to w until the stream ends, or with errFileFull until w has receiveBytes.
+func (s *Store) receive(w *Writer, r io.Reader, purged *Purged, newest *key) error {
 	in := inserter{w: w.w}
 	var stored, raw []byte
 	var head [4]byte
-	var newest key
-	for first := true; ; first = false {
+	for w.w.size() < receiveBytes {
 		if _, err := io.ReadFull(r, head[:]); err != nil {
 			return fmt.Errorf("history stream: %w", unexpected(err))
 		}
@@ -127,10 +173,10 @@ func (s *Store) receive(w *Writer, r io.Reader, purged *Purged) error {
 			return fmt.Errorf("history stream: %s", problem)
 		}
 		k := key{string(blk.id), blk.first}
-		if !first && k.less(newest) {
+		if k.less(*newest) {
 			return fmt.Errorf("history stream: %q seq %d comes after seq %d of %q", k.id, k.first, newest.first, newest.id)
 		}
-		newest = k
+		*newest = k
 		if purged.context(k.id) {
 			continue
 		}
@@ -148,6 +194,7 @@ func (s *Store) receive(w *Writer, r io.Reader, purged *Purged) error {
 			}
 		}
 	}
+	return errFileFull
 }
 
 // has reports whether the shard holds all messages of b. The writer's lock keeps its files as they are, but for Close.

@@ -55,7 +55,7 @@ func TestTransfer(t *testing.T) {
 }
 
 func transfer(t testing.TB, s *Store, shard uint32) []byte {
-	tr, err := s.Transfer(shard)
+	tr, err := s.Transfer(shard, nil)
 	require.NoError(t, err)
 	b, err := io.ReadAll(tr)
 	require.NoError(t, err)

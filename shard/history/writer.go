@@ -127,6 +127,9 @@ func (w *fileWriter) endPage() {
 	w.entries = 0
 }
 
+// size is how long the file is so far.
+func (w *fileWriter) size() int64 { return w.off + int64(len(w.buf)) }
+
 // write hands buf to the file.
 func (w *fileWriter) write() error {
 	n, err := w.file.WriteAt(w.buf, w.off)

@@ -17,7 +17,8 @@ type Context struct {
 	changes  uint32 // writer only: how often it was changed since it was made or loaded
 	entry    uint64 // writer only: index of the command that changed it last; see noteChange
 	home     place  // writer only, and while it is on disk: where its present state lies on disk as well; nowhere after a change
-	idle     bool   // writer only: in parking.idle
+	idle     bool   // writer only: the sweep has found it untouched, and it waits for a snapshot
+	spilled  bool   // writer only: what lies at home has messages that have left memory since
 	overTail bool   // writer only: in Machine.tails.over
 
 	touched atomic.Bool // since the sweep came by

@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 
 	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/history"
 )
 
 // contextList is the contexts of a shard in the order of their creation. A context's place in it, its ordinal, is its
@@ -17,7 +18,7 @@ type contextList struct {
 	empty *contextChunk // see emptyChunk
 }
 
-// chunkContexts make a chunk of 2 KiB. Shards with a handful of contexts, of which a node has 256, waste little, and a
+// chunkContexts make a chunk of 2.5 KiB. Shards with a handful of contexts, of which a node has 256, waste little, and a
 // million contexts are some sixteen thousand objects for the garbage collector.
 const chunkContexts = 64
 
@@ -27,7 +28,7 @@ type contextChunk struct {
 	seat [chunkContexts]seat
 }
 
-// seat is what stays in memory of a context whose state is on disk: 24 bytes, and its pointer and its slot in the
+// seat is what stays in memory of a context whose state is on disk: 32 bytes, and its pointer and its slot in the
 // table.
 type seat struct {
 	hash  uint64 // immutable
@@ -36,9 +37,13 @@ type seat struct {
 
 // place is where the encoded state of a context lies. The zero value is nowhere.
 type place struct {
-	at   uint64 // see recordFile
-	size uint64 // in bytes, and behindBit
+	at   uint64 // of the record or its stub in the snapshot; see record_file.go
+	size uint64 // of the record in bytes, and behindBit
+	sum  uint64 // of a record in the cold tier; 0: it is in the snapshot
 }
+
+func (p place) cold() bool                     { return p.sum != 0 }
+func (p place) ref(ordinal uint32) history.Ref { return history.Ref{Ordinal: ordinal, Sum: p.sum} }
 
 // behindBit marks the state of a context that has messages which are in no archive.
 const behindBit = 1 << 63
@@ -100,6 +105,17 @@ func (l *contextList) each(f func(ordinal uint32, c *Context) bool) {
 		if !f(i, l.live(i).Load()) {
 			return
 		}
+	}
+}
+
+// eachPlace is each without the chunks whose contexts were all purged. Writer only.
+func (l *contextList) eachPlace(f func(ordinal uint32, c *Context)) {
+	for i := uint32(0); i < l.n.Load(); i++ {
+		if l.purged(i) {
+			i += chunkContexts - 1
+			continue
+		}
+		f(i, l.live(i).Load())
 	}
 }
 

@@ -15,5 +15,5 @@
 //	view_window.go    the LLM context as one read serves it
 //	policy*.go        what leaves the window when it is too large
 //	snapshot_*.go     the state as a file
-//	parking.go        conversations that nobody touches live on disk only
+//	parking.go        idle conversations are on disk only: in the snapshot, or in the cold tier
 package state

@@ -88,9 +88,6 @@ func (m *Machine) Len() int { return m.contexts.len() - int(m.contexts.gone.Load
 // Bytes estimates the memory of the state. Any goroutine.
 func (m *Machine) Bytes() int64 { return m.bytes.Load() + m.catalog.bytes.Load() }
 
-// StateBytes estimates what a snapshot of the state takes: Bytes, and what is on disk only. Any goroutine.
-func (m *Machine) StateBytes() int64 { return m.Bytes() + m.parking.bytes.Load() }
-
 // LastMs returns the newest time of any command applied, in Unix ms. Same goroutine as Apply.
 func (m *Machine) LastMs() int64 { return m.lastMs }
 

@@ -170,7 +170,7 @@ func scalarText(room, value []byte) (text []byte, ok bool) {
 	return value, true
 }
 
-// pairHash is no part of any format.
+// pairHash and appendPairs are part of snapshot version 3, whose stubs hold their results.
 func pairHash(key, value []byte) uint32 {
 	return uint32((bits.RotateLeft64(hash64(key), 29) ^ hash64(value)) * prime1 >> 32)
 }

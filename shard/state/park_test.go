@@ -12,6 +12,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/fastpaca/context-store/shard/history"
 	"github.com/fastpaca/context-store/wal/walfs"
 	"github.com/stretchr/testify/require"
 )
@@ -24,11 +25,13 @@ type lot struct {
 	m     *Machine
 	files int
 	names []string // files that are there
+	cold  coldRecords
 }
 
 func newLot(t testing.TB, seed uint64, fs walfs.FS) *lot {
 	l := &lot{t: t, rng: rand.New(rand.NewPCG(seed, 77)), fs: fs, m: NewMachine(5)}
 	require.NoError(t, fs.MkdirAll("/lot"))
+	l.m.ReadColdWith(l.cold.read)
 	return l
 }
 
@@ -41,8 +44,24 @@ func (l *lot) create() walfs.File {
 	return f
 }
 
-// park parks what nobody has touched lately; all: everything.
-func (l *lot) park(all bool, between func()) {
+// coldRecords is a cold tier in memory.
+type coldRecords struct{ sync.Map }
+
+func (c *coldRecords) Add(ref history.Ref, record []byte) error {
+	c.Store(ref, bytes.Clone(record))
+	return nil
+}
+
+func (c *coldRecords) read(dst []byte, ref history.Ref) ([]byte, error) {
+	record, ok := c.Load(ref)
+	if !ok {
+		return dst, os.ErrNotExist
+	}
+	return append(dst, record.([]byte)...), nil
+}
+
+// sweep lets the sweep go around; all: as if nothing had been touched.
+func (l *lot) sweep(all bool) {
 	if all {
 		l.m.contexts.each(func(_ uint32, c *Context) bool {
 			if c != nil {
@@ -51,18 +70,20 @@ func (l *lot) park(all bool, between func()) {
 			return true
 		})
 	}
-	l.m.Sweep(l.m.Len())
-	b := l.m.BeginPark()
-	if b == nil {
-		return
+	l.m.Sweep(l.m.contexts.len())
+}
+
+// park parks what has not been touched lately; all: everything.
+func (l *lot) park(all bool, between func()) {
+	l.sweep(all)
+	if waiting, _ := l.m.Waiting(); waiting > 0 {
+		calls := 0
+		l.snapshot(func() {
+			if calls++; calls <= 2 {
+				between()
+			}
+		})
 	}
-	between()
-	require.NoError(l.t, b.Write(func() (*RecordFile, error) {
-		return NewRecordFile(l.create(), l.names[len(l.names)-1]), nil
-	}))
-	between()
-	l.m.EndPark(b)
-	b.file.Release()
 }
 
 // snapshot takes one, with something else going on between any two steps, and gives its bytes and file.
@@ -75,6 +96,7 @@ func (l *lot) snapshot(between func()) ([]byte, *RecordFile, int64) {
 	}
 	between()
 	var b bytes.Buffer
+	c.MoveIdleTo(&l.cold)
 	size, err := c.WriteTo(&b)
 	require.NoError(l.t, err)
 	between()
@@ -83,6 +105,16 @@ func (l *lot) snapshot(between func()) ([]byte, *RecordFile, int64) {
 	require.NoError(l.t, err)
 	file := NewRecordFile(f, l.names[len(l.names)-1])
 	l.m.EndSnapshot(c, file)
+	live, err := ReadColdRefs(bytes.NewReader(b.Bytes()))
+	require.NoError(l.t, err)
+	for _, ref := range l.m.ColdRefs() {
+		require.True(l.t, live.Has(ref))
+	}
+	for ref := range l.cold.Range { // all garbage goes at once
+		if !live.Has(ref.(history.Ref)) {
+			l.cold.Delete(ref)
+		}
+	}
 	return b.Bytes(), file, size
 }
 
@@ -94,6 +126,7 @@ func (l *lot) restart() {
 	m, info, err := OpenSnapshot(file, size, l.rng.IntN(2) == 0)
 	require.NoError(l.t, err)
 	require.EqualValues(l.t, l.m.contexts.len(), info.Contexts)
+	m.ReadColdWith(l.cold.read)
 	m.parking.replay = l.rng.IntN(2) == 0
 	parked, _ := m.Parked()
 	require.EqualValues(l.t, m.Len(), parked)
@@ -164,7 +197,7 @@ func TestParkedMachineAnswersTheSame(t *testing.T) {
 				l.snapshot(func() {
 					between()
 					if r.rng.IntN(3) == 0 {
-						l.park(true, between)
+						l.sweep(true)
 					}
 				})
 			case 4:
@@ -205,6 +238,7 @@ func TestReadersBesideParking(t *testing.T) {
 	const contexts, rounds = 20, 400
 	l := newLot(t, 3, walfs.NewMem())
 	l.m.OnPublish((*Context).WakeSubscribers)
+	l.m.raiseRules(RulesKeep)
 	var res Result
 	index := uint64(0)
 	apply := func(cmd []byte) {
@@ -306,71 +340,67 @@ func follow(m *Machine, id []byte, last int) error {
 	}
 }
 
-// TestDamagedRecordIsNamed flips every byte of a parking file and of a snapshot in turn: what is read back is what was
+// TestDamagedRecordIsNamed flips every byte of a snapshot in turn: what is read back is what was
 // written, or an error that names the file.
 func TestDamagedRecordIsNamed(t *testing.T) {
-	for _, parked := range []bool{true, false} {
-		disk := walfs.NewMem()
-		l := newLot(t, 9, disk)
-		var res Result
-		for i := range 3 {
-			id := fmt.Sprintf("c%d", i)
-			require.NoError(t, l.m.Apply(l.m.index+1, EncodePut(nil, &Put{ID: []byte(id)}), &res))
-			require.NoError(t, l.m.Apply(l.m.index+1, encodeText(nil, id, "hello"), &res))
-		}
-		want := snapshotOf(t, l.m)
-		if !parked {
-			l.snapshot(func() {})
-		}
-		l.park(true, func() {})
-		n, _ := l.m.Parked()
-		require.EqualValues(t, 3, n)
-		name := l.names[len(l.names)-1]
-		f, err := disk.Open(name)
-		require.NoError(t, err)
-		size, err := f.Size()
-		require.NoError(t, err)
-		good := make([]byte, size)
-		_, err = f.ReadAt(good, 0)
-		require.NoError(t, err)
-		failed := 0
-		for i := range good {
-			_, err := f.WriteAt([]byte{good[i] ^ 1<<(i%8)}, int64(i))
-			require.NoError(t, err)
-			for ordinal := range uint32(3) {
-				c, err := l.m.Peek(ordinal)
-				var unread *RecordError
-				switch {
-				case err == nil:
-					require.Equal(t, fmt.Sprintf("c%d", ordinal), c.ID())
-					var v View
-					c.View(&v)
-					require.Contains(t, string(v.AppendWindow(nil, 0)), "hello")
-				case errors.As(err, &unread):
-					require.Contains(t, err.Error(), name)
-					failed++
-				default:
-					t.Fatal(err)
-				}
-			}
-			_, err = f.WriteAt(good[i:i+1], int64(i))
-			require.NoError(t, err)
-		}
-		require.Greater(t, failed, 200)
-		require.Equal(t, want, snapshotOf(t, l.m))
-		require.NoError(t, f.Truncate(size/2))
-		l.m.BeginSnapshot(1, 1)
-		var out bytes.Buffer
-		_, err = l.m.CaptureSome(100).WriteTo(&out)
-		require.ErrorContains(t, err, name)
+	disk := walfs.NewMem()
+	l := newLot(t, 9, disk)
+	var res Result
+	for i := range 3 {
+		id := fmt.Sprintf("c%d", i)
+		require.NoError(t, l.m.Apply(l.m.index+1, EncodePut(nil, &Put{ID: []byte(id)}), &res))
+		require.NoError(t, l.m.Apply(l.m.index+1, encodeText(nil, id, "hello"), &res))
 	}
+	want := snapshotOf(t, l.m)
+	l.park(true, func() {})
+	n, _ := l.m.Parked()
+	require.EqualValues(t, 3, n)
+	name := l.names[len(l.names)-1]
+	f, err := disk.Open(name)
+	require.NoError(t, err)
+	size, err := f.Size()
+	require.NoError(t, err)
+	good := make([]byte, size)
+	_, err = f.ReadAt(good, 0)
+	require.NoError(t, err)
+	failed := 0
+	for i := range good {
+		_, err := f.WriteAt([]byte{good[i] ^ 1<<(i%8)}, int64(i))
+		require.NoError(t, err)
+		for ordinal := range uint32(3) {
+			c, err := l.m.Peek(ordinal)
+			var unread *RecordError
+			switch {
+			case err == nil:
+				require.Equal(t, fmt.Sprintf("c%d", ordinal), c.ID())
+				var v View
+				c.View(&v)
+				require.Contains(t, string(v.AppendWindow(nil, 0)), "hello")
+			case errors.As(err, &unread):
+				require.Contains(t, err.Error(), name)
+				failed++
+			default:
+				t.Fatal(err)
+			}
+		}
+		_, err = f.WriteAt(good[i:i+1], int64(i))
+		require.NoError(t, err)
+	}
+	require.Greater(t, failed, 200)
+	require.Equal(t, want, snapshotOf(t, l.m))
+	require.NoError(t, f.Truncate(size/2))
+	l.m.BeginSnapshot(1, 1)
+	var out bytes.Buffer
+	_, err = l.m.CaptureSome(100).WriteTo(&out)
+	require.ErrorContains(t, err, name)
 }
 
 // TestLateReaderOfAnOlderRecord: a reader has taken its time over a record. Meanwhile the context was loaded by somebody else,
 // changed, and parked again, in another file at the very same place. What the reader has is not put in the place of that.
 func TestLateReaderOfAnOlderRecord(t *testing.T) {
-	for _, parked := range []bool{true, false} {
+	for _, rules := range []uint32{RulesFirst, RulesKeep} {
 		l := newLot(t, 9, walfs.NewMem())
+		l.m.raiseRules(rules)
 		var res Result
 		apply := func(cmd []byte) {
 			require.NoError(t, l.m.Apply(l.m.index+1, cmd, &res))
@@ -378,27 +408,23 @@ func TestLateReaderOfAnOlderRecord(t *testing.T) {
 		}
 		set := func(a int) { apply(EncodePatchMetadata(nil, []byte("c"), fmt.Appendf(nil, `{"a":%d}`, a))) }
 		away := func(a int) place { // out of memory, as of its metadata being a
-			l.snapshot(func() {}) // which a parking file goes with
 			set(a)
-			if !parked {
-				l.snapshot(func() {})
-			}
 			l.park(true, func() {})
 			require.EqualValues(t, 1, l.m.parking.count.Load())
 			return l.m.contexts.seat(0).place
 		}
 		apply(EncodePut(nil, &Put{ID: []byte("c")}))
 		at := away(1)
-		f := l.m.parking.files.of(at).Retain()
+		f := l.m.parking.file.Retain()
 		r := acquireRecords()
-		late, err := r.context(f, at, 0)
+		late, err := r.context(recordSource{f, l.cold.read}, at, 0)
 		require.NoError(t, err)
 		releaseRecords(r)
 
 		_, err = l.m.load(0)
 		require.NoError(t, err)
-		require.Equal(t, at, away(2), "the same place")
-		require.NotSame(t, f, l.m.parking.files.of(at), "of another file")
+		require.Equal(t, at.at, away(2).at, "the same place")
+		require.NotSame(t, f, l.m.parking.file, "of another file")
 		require.False(t, l.m.seatBack(late, f))
 		f.Release()
 		c, err := l.m.load(0)
@@ -533,10 +559,7 @@ func TestIdleContextsCostLittle(t *testing.T) {
 		require.NoError(t, l.m.Apply(l.m.index+1, EncodePut(nil, &Put{ID: []byte(id)}), &res))
 		require.NoError(t, l.m.Apply(l.m.index+1, encodeText(nil, id, "a message of an ordinary length, as people write them in chats"), &res))
 		if (i+1)%batch == 0 {
-			for n := int64(-1); n != l.m.parking.count.Load(); {
-				n = l.m.parking.count.Load()
-				l.park(true, func() {})
-			}
+			l.park(true, func() {})
 		}
 	}
 	res = Result{}

@@ -7,13 +7,18 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+
+	"github.com/fastpaca/context-store/shard/history"
 )
 
-// Parking. A context that nobody touches for a while leaves memory: what stays is a seat of 24 bytes, a pointer that is
-// nil, and a slot in the table. Its state lies as a record in a file (record_file.go) and is built from it when somebody
-// touches the context: a request, a stream, a command that is applied. Where a context is, in memory or on disk, is each
-// replica's own affair: a record is what a snapshot says of a context, building a context from a snapshot gives one that
-// goes on exactly like the one that was captured, and so no answer, no hash and no snapshot depends on it.
+// Parking. A context that nobody touches for a while leaves memory: what stays is a seat of 32
+// bytes, a pointer that is nil, and a slot in the table. Its state lies on disk as a record
+// (record_file.go), and is built from it when it is touched: by a request, a stream, a command that
+// is applied. Where a context lies is each replica's own affair: building a context from its record
+// gives one that goes on exactly like the one that was captured, so no answer depends on it.
+//
+// Only snapshots write records. So whatever is on disk is durable, and the newest snapshot knows
+// every record that is needed.
 //
 // Who does what:
 //
@@ -25,13 +30,11 @@ import (
 //     For those who read it once that is as good as any: they looked it up after their read began, and it held
 //     everything that was acknowledged by then. Streams are told: a context with subscribers is not parked, and one who
 //     subscribes in that moment is woken and finds it Replaced, or subscribes later and finds the same.
-//
-// Parking files are scratch. All that is in them is in the snapshot and the log, too: a crash costs nothing, and the
-// next start removes them. A record that cannot be read back ends the process by its name.
 type parking struct {
 	mu     sync.Mutex
-	files  recordFiles // in which the places of this machine are; each holds a reference
-	closed bool        // the machine has been replaced
+	file   *RecordFile // the snapshot in which the places of this machine are; holds a reference
+	cold   ColdReader
+	closed bool // the machine has been replaced
 
 	detached bool // whoever follows a context of it is to look elsewhere (Detach)
 
@@ -39,47 +42,25 @@ type parking struct {
 	bytes atomic.Int64 // of their records
 
 	// The loop's.
-	scratch   *scratchFile // behind files.parked
-	cursor    uint32       // of the sweep
-	idle      []*Context   // found by the sweep, to be written
-	idleBytes int64
-	replay    bool     // the log is being replayed: see loadNear
-	room      int64    // bytes in memory from which on loadNear is left alone; 0: no limit
-	spilled   []uint32 // those whose oldest messages are in history files, as indexed; until checkEvicted
-}
-
-// recordFiles are the files that the places of a machine are in.
-type recordFiles struct{ snapshot, parked *RecordFile }
-
-// of is the file that p is in, nil if there is none.
-func (f *recordFiles) of(p place) *RecordFile {
-	if p.at&parkedBit != 0 {
-		return f.parked
-	}
-	return f.snapshot
-}
-
-func (f *recordFiles) release() {
-	f.snapshot.Release()
-	f.parked.Release()
-	*f = recordFiles{}
+	index   uint64 // of file
+	whole   bool   // file holds all contexts
+	cost    int64  // see SnapshotCost
+	idle    idleness
+	replay  bool      // the log is being replayed: see loadNear
+	room    int64     // bytes in memory from which on loadNear is left alone; 0: no limit
+	spilled []Spilled // until TakeSpilled
 }
 
 // ErrDropped answers who looks for a context in a machine that has been replaced: the one in its place has it.
 var ErrDropped = errors.New("shard: the state was replaced meanwhile")
 
-// Drop lets go of the files. What is not in memory cannot be loaded any more: errDropped. It returns the name of a parking
-// file that may be removed, or "".
-func (m *Machine) Drop() (unused string) {
+// Drop lets go of the snapshot file. What is not in memory cannot be loaded any more: ErrDropped.
+func (m *Machine) Drop() {
 	p := &m.parking
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.scratch != nil {
-		unused, p.scratch = p.scratch.path, nil
-	}
-	p.closed = true
-	p.files.release()
-	return unused
+	p.file.Release()
+	p.file, p.closed = nil, true
 }
 
 // Find returns the context with this id, nil if there is none, and loads it if need be. Any goroutine; id is not kept. No
@@ -174,22 +155,41 @@ func (m *Machine) fetchBy(r *recordReader, ordinal uint32, keep bool) (*Context,
 			p.mu.Unlock()
 			return nil, nil // purged
 		}
-		f, hash := p.files.of(at).Retain(), m.contexts.hashOf(ordinal) // a purge may take the seat from here on
+		f, hash := p.file.Retain(), m.contexts.hashOf(ordinal) // a purge may take the seat from here on
 		p.mu.Unlock()
 
-		c, err := r.context(f, at, ordinal)
+		c, err := r.context(recordSource{f, p.cold}, at, ordinal)
 		if err == nil && c.hash != hash {
-			err = &RecordError{Path: f.path, Parked: at.at&parkedBit != 0, Err: fmt.Errorf("context %q is where another one should be", c.id)}
+			err = at.unreadable(f, fmt.Errorf("context %q is where another one should be", c.id))
 		}
 		if err == nil {
 			c.of = &m.shared // a copy is read by the shard's rules, too
 		}
 		back := err == nil && keep && m.seatBack(c, f)
 		f.Release()
+		if err != nil && at.cold() && !m.liesAt(ordinal, at) {
+			continue // the record became garbage meanwhile, and may be gone
+		}
 		if back || err != nil || !keep {
-			return c, err
+			return c, m.named(err, at.ref(ordinal))
 		}
 	}
+}
+
+// liesAt reports whether the record at at is still the only state of a context.
+func (m *Machine) liesAt(ordinal uint32, at place) bool {
+	p := &m.parking
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return !p.closed && m.contexts.live(ordinal).Load() == nil && m.contexts.seat(ordinal).sum == at.sum
+}
+
+// named adds the id of the context to an error about its record in the cold tier.
+func (m *Machine) named(err error, ref history.Ref) error {
+	if unread, ok := err.(*RecordError); ok && unread.Cold {
+		unread.ID = m.ColdID(ref)
+	}
+	return err
 }
 
 // seatBack puts c, which was built from the record at c.home in f, back into memory. False: somebody was faster, or what is there
@@ -200,7 +200,7 @@ func (m *Machine) seatBack(c *Context, f *RecordFile) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	live := m.contexts.live(c.ordinal)
-	if p.closed || live.Load() != nil || m.contexts.seat(c.ordinal).place != at || p.files.of(at) != f {
+	if p.closed || live.Load() != nil || m.contexts.seat(c.ordinal).place != at || p.file != f {
 		return false
 	}
 	c.touched.Store(true)
@@ -218,11 +218,17 @@ func (m *Machine) seatBack(c *Context, f *RecordFile) bool {
 // parking.room on contexts are loaded one by one, some 100 us each.
 func (m *Machine) loadNear(ordinal uint32) (*Context, error) {
 	l := &m.contexts
+	if l.seat(ordinal).cold() {
+		return m.load(ordinal) // it shares no chunk with another record
+	}
 	chunk := l.seat(ordinal).at >> chunkShift
 	r := acquireRecords()
 	defer releaseRecords(r)
 	for _, step := range [...]func(uint32) (uint32, bool){l.next, l.previous} {
 		for i, is := ordinal, true; is && l.seat(i).at>>chunkShift == chunk; i, is = step(i) {
+			if l.seat(i).cold() {
+				continue
+			}
 			if _, err := m.fetchBy(r, i, true); err != nil {
 				return nil, err
 			}
@@ -339,12 +345,11 @@ func (m *Machine) List(from uint32, limit int, dst []*Context) (_ []*Context, mo
 	return dst, i < total, nil
 }
 
-// replaced tells everybody who holds a context of m that it will not change any more. What m has on disk only is gone. It returns
-// the name of a parking file that may be removed, or "".
-func (m *Machine) Retire() (unused string) {
-	unused = m.Drop() // before: nobody loads one from here on
+// Retire tells all who hold a context of m that it will not change any more. What m has on disk
+// only is gone.
+func (m *Machine) Retire() {
+	m.Drop() // before: nobody loads one from here on
 	m.tell()
-	return unused
 }
 
 // tell marks all contexts in memory as replaced and wakes their subscribers.
@@ -392,13 +397,19 @@ func (m *Machine) BeginReplay(room int64) { m.parking.replay, m.parking.room = t
 func (m *Machine) EndReplay() { m.parking.replay = false }
 
 // NameSnapshot sets the path that errors about the machine's snapshot file name. Nobody else may have the machine yet.
-func (m *Machine) NameSnapshot(path string) { m.parking.files.snapshot.path = path }
+func (m *Machine) NameSnapshot(path string) { m.parking.file.path = path }
 
-// TakeSpilled returns the ordinals of the contexts whose oldest messages had left memory when the machine was indexed,
-// and forgets the list. Peek reads them.
-func (m *Machine) TakeSpilled() (ordinals []uint32) {
-	ordinals, m.parking.spilled = m.parking.spilled, nil
-	return ordinals
+// Spilled is a context whose oldest messages are in history files and in no archive.
+type Spilled struct {
+	Ordinal uint32
+	Key     string // its name in history files
+	Newest  uint64 // of those messages
+}
+
+// TakeSpilled returns them as the machine's snapshot had them, and forgets the list.
+func (m *Machine) TakeSpilled() (list []Spilled) {
+	list, m.parking.spilled = m.parking.spilled, nil
+	return list
 }
 
 // Detach tells all followers of a context to look it up again, now and from now on. The state stays.

@@ -21,6 +21,7 @@ func TestPurgesBesideParking(t *testing.T) {
 		r := newPurgeRig(t, 1)
 		l := newLot(t, seed, walfs.NewMem())
 		l.m = NewMachine(0)
+		l.m.ReadColdWith(l.cold.read)
 		apply := func(cmd []byte) {
 			want := r.apply(cmd)
 			var res Result
@@ -65,7 +66,7 @@ func TestPurgesBesideParking(t *testing.T) {
 					case 0, 1:
 						step()
 					case 2:
-						l.park(true, step)
+						l.sweep(true)
 					}
 				})
 			case 4:

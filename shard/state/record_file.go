@@ -4,37 +4,25 @@ import (
 	"bufio"
 	"encoding/binary"
 	"fmt"
-	"hash/crc32"
-	"io"
+	"slices"
 	"sync"
 	"sync/atomic"
 
 	"github.com/fastpaca/context-store/wal/walfs"
 )
 
-// The encoded state of a context, its record, is what a snapshot says of it (snapshot_state.go). It lies in one of two
-// files of its shard:
+// The encoded state of a context, its record, is described in snapshot_state.go. It lies in the
+// newest snapshot file, where it begins at a byte of a chunk and may go on in the chunks behind it;
+// or in the cold tier, and then the snapshot has its stub (snapshot_cold.go). place.at says where:
 //
-//   - the newest snapshot file, where it begins at a byte of a chunk and may go on in the chunks behind it;
-//   - the parking file, for contexts that left memory since. It is scratch: named anew in every life of the process, and
-//     removed by the next start, which has all of it in the snapshot and the log.
-//
-// A parking file, version 1, is records one behind the other, integers little-endian:
-//
-//	crc u32 | zero u32 | length of the record u64 | record
-//
-// The crc is CRC-32C over the record's offset in the file (u64), its length, and itself: bytes that were written to another
-// place, or that an earlier use of the place has left, do not pass.
-//
-// place.at tells the two apart and says where in the file:
-//
-//	snapshot:      offset of the chunk << 20 | offset in its raw bytes
-//	parking file:  parkedBit | offset of the crc
-const (
-	parkedBit  = 1 << 63
-	parkHeader = 16
-	chunkShift = 20 // chunkMax is 1 << chunkShift
-)
+//	offset of the chunk << chunkShift | offset in its raw bytes
+const chunkShift = 20 // chunkMax is 1 << chunkShift
+
+// recordSource is where the records of a machine are.
+type recordSource struct {
+	file *RecordFile
+	cold ColdReader
+}
 
 // RecordFile is an open file with records. Whoever reads from it holds a reference; the last one closes it. The name may be
 // gone by then.
@@ -62,23 +50,28 @@ func (f *RecordFile) Retain() *RecordFile {
 // Release gives a reference back; the last one closes the file.
 func (f *RecordFile) Release() {
 	if f != nil && f.refs.Add(-1) == 0 {
-		_ = f.f.Close() // read only, or scratch
+		_ = f.f.Close() // read only
 	}
 }
 
 // RecordError says that the state of a context cannot be read back from disk.
 type RecordError struct {
-	Path   string
-	Parked bool // in a parking file, which the next start does without
-	Err    error
+	Path string // of the snapshot
+	Cold bool   // the record is in the cold tier, and Err names its file
+	ID   string // of the context, with Cold
+	Err  error
 }
 
 func (e *RecordError) Error() string {
-	if e.Parked {
-		return fmt.Sprintf("the parking file %s cannot be read: %v; start the node again: it has everything in its snapshots and its log",
-			e.Path, e.Err)
+	if e.Cold {
+		return fmt.Sprintf("the idle context %q cannot be read: %v", e.ID, e.Err)
 	}
 	return fmt.Sprintf("the snapshot %s cannot be read: %v", e.Path, e.Err)
+}
+
+// unreadable is the error about the record at p.
+func (p place) unreadable(f *RecordFile, err error) error {
+	return &RecordError{Path: f.path, Cold: p.cold(), Err: err}
 }
 
 // Unwrap returns what is wrong with it.
@@ -92,7 +85,7 @@ type recordReader struct {
 	buf  *bufio.Reader
 	c    chunkReader
 	d    stateDecoder
-	room []byte // a record of a parking file
+	room []byte // a record of the cold tier
 }
 
 // recordBuffer is about a chunk as it is stored: most records come with one read.
@@ -133,12 +126,9 @@ func (p *filePos) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// seek places r at the record at p.
+// seek places r at p in the snapshot.
 func (r *recordReader) seek(f *RecordFile, p place) error {
 	r.d.err = nil
-	if p.at&parkedBit != 0 {
-		return r.parked(f, p)
-	}
 	chunk, off := int64(p.at>>chunkShift), int(p.at&(chunkMax-1))
 	if r.file != f || r.c.at != chunk {
 		r.file = nil
@@ -157,58 +147,66 @@ func (r *recordReader) seek(f *RecordFile, p place) error {
 	return nil
 }
 
-// parked places r at a record of a parking file: all of it is read.
-func (r *recordReader) parked(f *RecordFile, p place) error {
-	r.file = nil
-	off, size := int64(p.at&^parkedBit), int(p.bytes())
-	if cap(r.room) < parkHeader+size {
-		r.room = make([]byte, parkHeader+size)
+// open places r at the record of a context. One of the cold tier is read as a whole, into r.room.
+func (r *recordReader) open(from recordSource, p place, ordinal uint32) (err error) {
+	if !p.cold() {
+		return r.seek(from.file, p)
 	}
-	b := r.room[:parkHeader+size]
-	if n, err := f.f.ReadAt(b, off); n < len(b) {
-		return &RecordError{Path: f.path, Parked: true, Err: fmt.Errorf("%d bytes at offset %d: %w", len(b), off, err)}
+	r.file, r.d.err = nil, nil
+	if err = errNoColdTier; from.cold != nil {
+		r.room, err = from.cold(slices.Grow(r.room[:0], int(min(p.bytes(), recordsRetain))), p.ref(ordinal))
 	}
-	if binary.LittleEndian.Uint64(b[8:]) != uint64(size) || binary.LittleEndian.Uint32(b) != parkCRC(b, off) {
-		return &RecordError{Path: f.path, Parked: true, Err: fmt.Errorf("the checksum of the record at offset %d does not match", off)}
+	if err == nil && int64(len(r.room)) != p.bytes() {
+		err = fmt.Errorf("its record has %d bytes, not %d", len(r.room), p.bytes())
 	}
-	r.c.from(nothing{}, off)
-	r.c.raw, r.c.done = b[parkHeader:], true
+	if err != nil {
+		return p.unreadable(from.file, err)
+	}
+	r.c.from(nil, 0)
+	r.c.raw, r.c.done = r.room, true
 	return nil
 }
 
-// nothing is an empty file.
-type nothing struct{}
-
-func (nothing) Read([]byte) (int, error) { return 0, io.EOF }
-
-// parkCRC is the checksum of the record b, header included, at offset off.
-func parkCRC(b []byte, off int64) uint32 {
-	var at [8]byte
-	binary.LittleEndian.PutUint64(at[:], uint64(off))
-	return crc32.Update(crc32.Checksum(at[:], castagnoli), castagnoli, b[4:])
-}
-
 // context builds the context of the record at p.
-func (r *recordReader) context(f *RecordFile, p place, ordinal uint32) (*Context, error) {
-	if err := r.seek(f, p); err != nil {
+func (r *recordReader) context(from recordSource, p place, ordinal uint32) (*Context, error) {
+	if err := r.open(from, p, ordinal); err != nil {
 		return nil, err
 	}
 	r.d.n = int(ordinal)
 	ctx := r.d.context()
 	if r.d.err != nil {
 		r.file = nil
-		return nil, &RecordError{Path: f.path, Parked: p.at&parkedBit != 0, Err: r.d.err}
+		return nil, p.unreadable(from.file, r.d.err)
 	}
 	ctx.ordinal, ctx.home = ordinal, p
 	return ctx, nil
 }
 
 // copyTo gives the record at p to w.
-func (r *recordReader) copyTo(w rawWriter, f *RecordFile, p place) error {
+func (r *recordReader) copyTo(w rawWriter, from recordSource, p place, ordinal uint32) error {
+	if err := r.open(from, p, ordinal); err != nil {
+		return err
+	}
+	return r.copyNext(w, from.file, p.bytes())
+}
+
+// copyStub gives the stub at p to w.
+func (r *recordReader) copyStub(w rawWriter, f *RecordFile, p place) error {
 	if err := r.seek(f, p); err != nil {
 		return err
 	}
-	for left := p.bytes(); left > 0; {
+	head := r.d.next(stubMark + 4)
+	if r.d.err != nil {
+		r.file = nil
+		return &RecordError{Path: f.path, Err: r.d.err}
+	}
+	w.write(head)
+	return r.copyNext(w, f, int64(binary.LittleEndian.Uint32(head[stubMark:])))
+}
+
+// copyNext gives the next n raw bytes to w.
+func (r *recordReader) copyNext(w rawWriter, f *RecordFile, n int64) error {
+	for n > 0 {
 		if len(r.c.raw) == 0 {
 			if err := r.c.more(); err != nil {
 				r.file = nil
@@ -216,10 +214,10 @@ func (r *recordReader) copyTo(w rawWriter, f *RecordFile, p place) error {
 			}
 			continue
 		}
-		b := r.c.raw[:min(int64(len(r.c.raw)), left)]
+		b := r.c.raw[:min(int64(len(r.c.raw)), n)]
 		w.write(b)
 		r.c.raw = r.c.raw[len(b):]
-		left -= int64(len(b))
+		n -= int64(len(b))
 	}
 	return nil
 }

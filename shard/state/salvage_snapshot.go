@@ -74,14 +74,18 @@ func intactChunk(file []byte, at int) bool {
 
 // SalvageSnapshot returns a machine with the contexts of a corrupt snapshot that lie in intact
 // chunks, as of index. lost are the ids of others, as far as they can still be made out. rules is
-// its state machine version if the file does not tell.
-func SalvageSnapshot(file []byte, shard uint32, index uint64, rules uint32) (m *Machine, lost []string) {
+// its state machine version if the file does not tell. find returns the record with a sum from the
+// cold tier, or nil: after a corrupt chunk the ordinals are not known.
+func SalvageSnapshot(file []byte, shard uint32, index uint64, rules uint32, find func(sum uint64) []byte) (m *Machine, lost []string) {
 	m = NewMachine(shard)
 	m.index = index
 	d := stateDecoder{}
 	one := func() {
-		ctx := d.context()
-		if d.err == nil && Of([]byte(ctx.id)) == shard && m.Lookup([]byte(ctx.id)) == nil {
+		ctx, id := d.salvage(find)
+		if id != "" {
+			lost = append(lost, id)
+		}
+		if ctx != nil && Of([]byte(ctx.id)) == shard && m.Lookup([]byte(ctx.id)) == nil {
 			ctx.of = &m.shared
 			m.add(ctx)
 		}
@@ -106,12 +110,30 @@ func SalvageSnapshot(file []byte, shard uint32, index uint64, rules uint32) (m *
 		// A chunk begins with a context, unless it continues a very long one.
 		d = stateDecoder{c: &chunkReader{}}
 		d.c.from(bytes.NewReader(file[at:]), int64(at))
+		d.c.version = snapshotCold
 		for end, err := d.c.atEnd(); !end && err == nil && d.err == nil; end, err = d.c.atEnd() {
 			one()
 		}
 		at, expected = max(int(d.c.at), at+len(chunkAt(file, at)))-1, true
 	}
 	return m, slices.DeleteFunc(lost, func(id string) bool { return m.Lookup([]byte(id)) != nil })
+}
+
+// salvage reads the next context, or the id of an idle one whose record is lost.
+func (d *stateDecoder) salvage(find func(sum uint64) []byte) (ctx *Context, lost string) {
+	if !d.atStub() {
+		return d.context(), ""
+	}
+	var o outline
+	p := d.stub(&o)
+	if d.err != nil {
+		return nil, ""
+	}
+	record := stateDecoder{c: &chunkReader{raw: find(p.sum), done: true}}
+	if ctx = record.context(); ctx == nil {
+		return nil, string(o.id)
+	}
+	return ctx, ""
 }
 
 // idsIn looks for the beginnings of contexts in a corrupt chunk: a length, an id of the shard, and

@@ -23,8 +23,14 @@ type Captured struct {
 	slots  []int32 // of each chunk of contexts: where it begins in items and marks; -1: all were purged
 	items  []capturedContext
 	marks  []captureMark
-	files  recordFiles // that marks refer to
+	file   *RecordFile // that marks refer to
 	purged []byte      // encoded, see erasures.go; nil: nothing was ever purged
+
+	activeFrom uint64 // contexts changed after this entry stay in the snapshot
+	coldReader ColdReader
+	coldWriter ColdWriter // nil: the snapshot holds all contexts
+	moved      int        // contexts that coldWriter got
+	rawBytes   int64      // of what was written
 }
 
 // capturedContext is the state of a context in memory. The zero value stands for one on disk.
@@ -34,6 +40,9 @@ type capturedContext struct {
 	entry     uint64
 	view      ring.View[Ext]
 	keys      []keyEntry
+
+	memory          int64 // Context.bytes
+	active, spilled bool
 }
 
 // captureMark tells later whether a context is still what was captured. The zero value: not captured yet.
@@ -81,6 +90,21 @@ func (c *Captured) SetMeta(meta []byte) {
 	c.info.Meta = append([]byte(nil), meta...)
 }
 
+// MoveIdleTo has WriteTo give the records of idle contexts to w, and only refer to them. It does
+// nothing while an older release may still have to read the snapshot.
+func (c *Captured) MoveIdleTo(w ColdWriter) {
+	if c.rules >= RulesKeep {
+		c.coldWriter = w
+	}
+}
+
+// Moved returns how many contexts WriteTo has given to the cold tier.
+func (c *Captured) Moved() int { return c.moved }
+
+// activeShare: a context is active if it was changed in the last eighth of the log since the
+// previous snapshot. It will probably change again, and its record would be garbage at once.
+const activeShare = 8
+
 // BeginSnapshot starts capturing the state as it is now, which is that after the entry at index and term.
 // CaptureSome does the work. A capture that was under way is abandoned.
 func (m *Machine) BeginSnapshot(index, term uint64) {
@@ -93,6 +117,9 @@ func (m *Machine) BeginSnapshot(index, term uint64) {
 		fence:  m.fence.encode(),
 		id:     m.captures,
 		purged: m.appendPurged(nil),
+
+		activeFrom: index - (index-min(m.parking.index, index))/activeShare,
+		coldReader: m.parking.cold,
 	}
 	m.capture.makeSlots(&m.contexts)
 }
@@ -124,6 +151,9 @@ func (m *Machine) CaptureSome(n int) *Captured {
 		return nil
 	}
 	m.capture = nil
+	m.parking.mu.Lock()
+	defer m.parking.mu.Unlock()
+	c.file = m.parking.file.Retain()
 	return c
 }
 
@@ -135,7 +165,10 @@ func (m *Machine) beforeChange(ctx *Context) {
 			m.take(c, ctx.ordinal)
 		}
 	}
-	ctx.home = place{}
+	if ctx.home.cold() {
+		m.parking.cost += ctx.home.bytes()
+	}
+	ctx.home, ctx.idle = place{}, false
 	ctx.changes++
 }
 
@@ -149,24 +182,14 @@ func (m *Machine) take(c *Captured, ordinal uint32) {
 		p.mu.Lock()
 		if ctx = m.contexts.live(ordinal).Load(); ctx == nil {
 			mark.was = m.contexts.seat(ordinal).place
-			c.files.hold(&p.files, mark.was)
 		}
 		p.mu.Unlock()
 	}
 	if ctx != nil {
 		*mark = captureMark{ctx: ctx, changes: ctx.changes, was: ctx.home}
-		c.items[i] = ctx.captured()
-	}
-}
-
-// hold sees to it that f has the file of p that all has.
-func (f *recordFiles) hold(all *recordFiles, p place) {
-	if f.of(p) == nil {
-		if p.at&parkedBit != 0 {
-			f.parked = all.parked.Retain()
-		} else {
-			f.snapshot = all.snapshot.Retain()
-		}
+		item := ctx.captured()
+		item.memory, item.active, item.spilled = ctx.bytes(), ctx.entry > c.activeFrom && !ctx.idle, ctx.spilled
+		c.items[i], ctx.spilled = item, false
 	}
 }
 
@@ -181,56 +204,64 @@ func (c *Context) captured() capturedContext {
 	return item
 }
 
-// EndSnapshot makes the snapshot file f, which c was written to and which is durable, the place of everything that is on
-// disk only and of everything that is unchanged since. The file before is let go of, and so is the parking file, unless
-// something was parked meanwhile. f is the machine's from now on. It returns the name of a parking file that may be
-// removed, or "".
-func (m *Machine) EndSnapshot(c *Captured, f *RecordFile) (unused string) {
+// EndSnapshot makes the snapshot file f, which c was written to and which is durable, the place of
+// everything that is on disk only and of everything that is unchanged since. The contexts that have
+// waited for it leave memory. f is the machine's from now on, and the file before is let go of.
+func (m *Machine) EndSnapshot(c *Captured, f *RecordFile) {
 	p := &m.parking
 	p.mu.Lock()
-	defer p.mu.Unlock()
-	old := p.files
-	p.files.snapshot = f
-	parked := false
-	for i := 0; i < m.contexts.len(); i++ {
-		if m.contexts.purged(uint32(i)) {
-			i += chunkContexts - 1
-			continue
-		}
-		live, seat := m.contexts.live(uint32(i)).Load(), m.contexts.seat(uint32(i))
+	old := p.file
+	p.file, p.index, p.cost, p.whole = f, c.info.Index, c.rawBytes, c.coldWriter == nil
+	var leaving []*Context
+	m.contexts.eachPlace(func(ordinal uint32, live *Context) {
 		k := &captureMark{} // of what is younger than the snapshot
-		if at := c.slot(i); at >= 0 {
+		if at := c.slot(int(ordinal)); at >= 0 {
 			k = &c.marks[at]
 		}
-		switch {
-		case live != nil && (live == k.ctx && live.changes == k.changes || k.was.known() && live.home == k.was):
-			live.home = k.now
-		case live != nil:
-			live.home = place{} // if in the parking file, then it is not worth keeping the file for that
-		case k.was.known() && k.was == seat.place:
-			seat.place = k.now
-		case seat.at&parkedBit != 0:
-			parked = true // since the capture
-		case !seat.known(): // purged
-		default:
-			panic("shard: a context is in a snapshot that another one replaces: this is a bug, please report it")
+		if m.rehome(ordinal, live, k) && live.idle {
+			leaving = append(leaving, live)
+		}
+	})
+	p.mu.Unlock()
+	old.Release()
+	p.idle = idleness{cursor: p.idle.cursor}
+	for _, ctx := range leaving {
+		if m.parkable(ctx) {
+			m.parkAt(ctx, ctx.home)
 		}
 	}
-	old.snapshot.Release()
-	if p.scratch != nil && !parked {
-		unused = p.scratch.path
-		p.files.parked, p.scratch = nil, nil
-		old.parked.Release()
-	}
-	return unused
 }
 
-// WriteTo writes the snapshot. Equal states give equal bytes, on every architecture. It can be called once,
-// on any goroutine: it lets go of the captured pages as it writes them.
+// rehome points a context to where the new snapshot has it. It reports whether the context is in
+// memory and unchanged since. Under parking.mu.
+func (m *Machine) rehome(ordinal uint32, live *Context, k *captureMark) bool {
+	seat := m.contexts.seat(ordinal)
+	switch {
+	case live != nil && (live == k.ctx && live.changes == k.changes || k.was.known() && live.home == k.was):
+		live.home = k.now
+		return true
+	case live != nil:
+		if live.home = (place{}); k.now.cold() {
+			m.parking.cost += k.now.bytes()
+		}
+	case k.was.known() && k.was == seat.place:
+		m.parking.bytes.Add(k.now.bytes() - seat.bytes()) // less, if messages had left memory
+		seat.place = k.now
+	case seat.known(): // and not purged
+		panic("shard: a context is in a snapshot that another one replaces: this is a bug, please report it")
+	}
+	return false
+}
+
+// WriteTo writes the snapshot. Without MoveIdleTo, equal states give equal bytes, on every
+// architecture. It can be called once, on any goroutine: it lets go of the captured pages as it
+// writes them.
 func (c *Captured) WriteTo(w io.Writer) (int64, error) {
-	defer c.files.release()
+	defer c.Release()
 	version := uint32(snapshotVersion)
-	if c.rules > 0 {
+	if c.coldWriter != nil {
+		version = snapshotCold
+	} else if c.rules > 0 {
 		version = snapshotRules
 	}
 	out := newChunkWriter(w, version, &c.info)
@@ -238,11 +269,15 @@ func (c *Captured) WriteTo(w io.Writer) (int64, error) {
 	if err := e.state(c, out); err != nil {
 		return out.written, err
 	}
+	c.rawBytes = int64(out.rawBytes())
 	return out.finish(uint64(c.places))
 }
 
-// Release lets go of the files that c reads from, for one that EndSnapshot does not get.
-func (c *Captured) Release() { c.files.release() }
+// Release lets go of the file that c reads from, for one that is not written.
+func (c *Captured) Release() {
+	c.file.Release()
+	c.file = nil
+}
 
 // Capturing says whether a snapshot is being captured: BeginSnapshot came, and CaptureSome has not taken all yet.
 func (m *Machine) Capturing() bool { return m.capture != nil }

@@ -12,7 +12,7 @@ import (
 
 // A snapshot file, all integers little-endian:
 //
-//	header   magic "fastpaca" | version u32 = 1 or 2 | shard u32 | index u64 | term u64 | meta len u32 | meta | crc u32
+//	header   magic "fastpaca" | version u32 = 1 to 3 | shard u32 | index u64 | term u64 | meta len u32 | meta | crc u32
 //	chunk    raw len u32 (1 to 1 MiB) | stored len u32 | crc u32 | stored: a Snappy block
 //	...
 //	trailer  0 u32 | 24 u32 | crc u32 | contexts u64 | raw bytes u64 | raw crc u32 | 0 u32
@@ -28,6 +28,7 @@ const (
 	snapshotMagic   = "fastpaca"
 	snapshotVersion = 1 // until the rules are raised
 	snapshotRules   = 2 // says by which rules its windows are cut (snapshot_state.go)
+	snapshotCold    = 3 // refers to the cold tier for idle contexts (snapshot_cold.go)
 
 	snapshotHeaderSize = 8 + 4 + 4 + 8 + 8 + 4
 	chunkHeaderSize    = 12
@@ -44,10 +45,11 @@ type SnapshotInfo struct {
 	Shard       uint32
 	Index, Term uint64 // of the last log entry that is in it
 	Meta        []byte // opaque: what the runtime stored with it, for example the membership
+	Cold        bool   // it may refer to the cold tier
 
 	Contexts uint64 // from the trailer
 	RawBytes uint64 // size before compression
-	RawCRC   uint32 // of the state itself: equal on every replica at this index
+	RawCRC   uint32 // of the raw bytes
 }
 
 // SnapshotError says why a snapshot cannot be loaded.
@@ -231,9 +233,9 @@ func newChunkReader(r io.Reader) (*chunkReader, error) {
 	if string(b[:8]) != snapshotMagic {
 		return nil, c.fail("it does not begin like a snapshot")
 	}
-	if c.version = binary.LittleEndian.Uint32(b[8:]); c.version < snapshotVersion || c.version > snapshotRules {
-		reason := fmt.Sprintf("it has format version %d, this build knows up to %d: install the newer release", c.version, snapshotRules)
-		return nil, &SnapshotError{Offset: c.at, Reason: reason, Newer: c.version > snapshotRules}
+	if c.version = binary.LittleEndian.Uint32(b[8:]); c.version < snapshotVersion || c.version > snapshotCold {
+		reason := fmt.Sprintf("it has format version %d, this build knows up to %d: install the newer release", c.version, snapshotCold)
+		return nil, &SnapshotError{Offset: c.at, Reason: reason, Newer: c.version > snapshotCold}
 	}
 	metaLen := binary.LittleEndian.Uint32(b[32:])
 	if metaLen > SnapshotMetaMax {
@@ -252,6 +254,7 @@ func newChunkReader(r io.Reader) (*chunkReader, error) {
 		Index: binary.LittleEndian.Uint64(b[16:]),
 		Term:  binary.LittleEndian.Uint64(b[24:]),
 		Meta:  body[snapshotHeaderSize:],
+		Cold:  c.version >= snapshotCold,
 	}
 	c.offset = int64(len(b))
 	c.at = c.offset

@@ -25,7 +25,7 @@ func OpenSnapshot(f *RecordFile, size int64, verify bool) (_ *Machine, _ Snapsho
 	}
 	m := NewMachine(c.info.Shard)
 	m.index = c.info.Index
-	m.parking.files.snapshot = f
+	m.parking.file, m.parking.index, m.parking.whole = f, c.info.Index, !c.info.Cold
 	d := stateDecoder{c: c}
 	var o outline
 	err = d.state(m, func() {
@@ -34,32 +34,42 @@ func OpenSnapshot(f *RecordFile, size int64, verify bool) (_ *Machine, _ Snapsho
 			d.err = err
 			return
 		}
-		before := c.consumed()
-		if verify {
-			if ctx := d.context(); d.err == nil {
-				o.hash, o.first, o.listed = ctx.hash, ctx.log.First(), *ctx.listed()
-				o.Last, o.Archived, o.ttl = ctx.log.Last(), ctx.archived(), ctx.log.Ext().TTLSeconds
-			}
-		} else {
-			d.outline(&o)
-		}
+		p := d.entry(&o, verify)
 		if d.err != nil {
 			return
 		}
-		p := place{at: at, size: c.consumed() - before}
+		p.at = at
 		p.setBehind(&o.Header)
 		ordinal := m.addAsleep(o.hash, p, &o.listed)
 		if o.ttl > 0 {
 			m.watchTTL(ordinal, o.updatedMs, o.ttl)
 		}
 		if o.first > 1 && o.first-1 > o.Archived {
-			m.parking.spilled = append(m.parking.spilled, ordinal)
+			_, key := SplitHistoryID(historyID(string(o.id), o.born))
+			m.parking.spilled = append(m.parking.spilled, Spilled{ordinal, key, o.first - 1})
 		}
 	})
 	if err != nil {
 		return nil, SnapshotInfo{}, err
 	}
+	m.parking.cost = int64(c.info.RawBytes)
 	return m, c.info, nil
+}
+
+// entry reads the next record or stub into o, and returns its place without the offset.
+func (d *stateDecoder) entry(o *outline, verify bool) place {
+	if d.atStub() {
+		return d.stub(o)
+	}
+	before := d.c.consumed()
+	if !verify {
+		d.outline(o)
+	} else if ctx := d.context(); d.err == nil {
+		o.hash, o.first, o.listed = ctx.hash, ctx.log.First(), *ctx.listed()
+		o.Last, o.Archived, o.ttl = ctx.log.Last(), ctx.archived(), ctx.log.Ext().TTLSeconds
+		o.born = ctx.log.Ext().Born
+	}
+	return place{size: d.c.consumed() - before}
 }
 
 // outline is what indexing needs to know of a context.
@@ -67,6 +77,7 @@ type outline struct {
 	hash  uint64
 	first uint64 // oldest seq in the record, 0 if there are no messages
 	ttl   uint64 // Ext.TTLSeconds
+	born  uint64 // Ext.Born
 	ring.Header
 	listed
 }
@@ -107,10 +118,10 @@ func (d *stateDecoder) outline(o *outline) {
 	if flags&stateKeys != 0 {
 		d.skip(uint64(d.u16()) * (16 + 16 + 8 + 8 + 4))
 	}
-	o.ttl, o.entry = 0, 0
+	o.ttl, o.entry, o.born = 0, 0, 0
 	if flags&stateMore != 0 {
 		members := d.next(uint64(d.u32()))
-		o.ttl, o.entry = numberOf(members, moreTTL), numberOf(members, moreEntry)
+		o.ttl, o.entry, o.born = numberOf(members, moreTTL), numberOf(members, moreEntry), numberOf(members, moreBorn)
 	}
 	for n := d.u32(); n > 0 && d.err == nil; n-- {
 		head := d.next(pageImageHeader)

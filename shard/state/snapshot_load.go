@@ -9,7 +9,7 @@ import (
 	"github.com/fastpaca/context-store/ring"
 )
 
-// LoadMachine reads a snapshot. The machine continues exactly as the one that was captured would: the same
+// LoadMachine reads a snapshot that holds all contexts. The machine continues exactly as the one that was captured would: the same
 // commands lead to the same state, byte for byte. A damaged or foreign file is a *SnapshotError, never a
 // panic, and costs no more memory than its bytes justify.
 func LoadMachine(r io.Reader) (*Machine, SnapshotInfo, error) {

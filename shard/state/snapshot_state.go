@@ -59,7 +59,6 @@ type stateEncoder struct {
 
 // state writes c to out, and notes where each context lies then.
 func (e *stateEncoder) state(c *Captured, out *chunkWriter) error {
-	e.out = out
 	e.b = binary.LittleEndian.AppendUint64(e.b[:0], uint64(c.lastMs))
 	if c.fence != nil {
 		e.b = binary.LittleEndian.AppendUint32(e.b, c.rules|hasFence)
@@ -77,32 +76,23 @@ func (e *stateEncoder) state(c *Captured, out *chunkWriter) error {
 		e.b = binary.LittleEndian.AppendUint32(e.b, uint32(c.places))
 	}
 	out.write(e.b)
-	r := acquireRecords()
-	defer releaseRecords(r)
-	for i := range c.items {
-		item, mark := &c.items[i], &c.marks[i]
-		if item.view.Ext == nil && !mark.was.known() {
+	w := slotWriter{c: c, file: out, records: acquireRecords()}
+	defer releaseRecords(w.records)
+	for ordinal := 0; ordinal < c.places && out.err == nil; ordinal++ {
+		i := c.slot(ordinal)
+		if i < 0 {
+			ordinal += chunkContexts - 1
+			continue
+		}
+		if !c.marks[i].taken() {
 			continue // purged
 		}
-		mark.now.at = out.place()
-		before := out.rawBytes()
-		if item.view.Ext != nil {
-			e.context(item)
-		} else if err := r.copyTo(out, c.files.of(mark.was), mark.was); err != nil {
+		if err := w.slot(uint32(ordinal), &c.items[i], &c.marks[i]); err != nil {
 			return err
 		}
-		mark.now.size = out.rawBytes() - before
-		if item.view.Ext != nil {
-			mark.now.setBehind(&item.view.Header)
-		} else if mark.was.behind() {
-			mark.now.size |= behindBit
-		}
 		c.items[i] = capturedContext{} // its pages may go as soon as they are written
-		if out.err != nil {
-			return out.err
-		}
 	}
-	return nil
+	return out.err
 }
 
 func (e *stateEncoder) context(c *capturedContext) {

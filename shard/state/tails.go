@@ -155,8 +155,7 @@ func (m *Machine) EndSpill(sp *Spill) {
 		if !m.inMemory(r.ctx) {
 			continue // it left as a whole, these messages included
 		}
-		r.ctx.home = place{} // what lies there holds more
-		r.ctx.changes++
+		r.ctx.spilled = true
 		before := r.ctx.log.Bytes()
 		r.ctx.log.EvictBefore(r.to + 1)
 		r.ctx.log.Pending(&m.view)

@@ -21,7 +21,14 @@ func eventTable() map[string]event {
 		"history_healed":       {info, "the shard's history is repaired"},
 		"history_not_healed":   {warn, "the messages of a corrupt history file could not be fetched from another replica; retrying"},
 		"erase_failed":         {warn, "purged contexts could not be removed from the files of a shard; retrying"},
-		"park_failed":          {warn, "idle contexts could not be written to disk and stay in memory; retrying"},
+		"park_failed":          {warn, "a file of idle contexts could not be written or compacted; nothing is lost; retrying"},
+		"idle_context_corrupt": {
+			fail, "idle contexts cannot be read from disk; other replicas repair them, and a single node needs a backup or fastpaca rescue; check the disk",
+		},
+		"idle_context_repaired": {info, "corrupt idle contexts were repaired"},
+		"scrub_found_corruption": {
+			fail, "a snapshot or history file is corrupt; other replicas repair it, and a single node needs a backup or fastpaca rescue; check the disk",
+		},
 		"history_remove_failed": {
 			warn, "an obsolete history file could not be removed and still uses disk space; the next start tries again",
 		},

@@ -28,6 +28,7 @@ func writeMetrics(w io.Writer, node *cluster.Node, lag *lagSampler, arch *archiv
 	m.Gauge("fastpaca_rules", "State machine version that this node's shards use.", float64(rules))
 	m.Gauge("fastpaca_rules_newest", "Newest state machine version that this node supports.", float64(newest))
 	historyMetrics(m, &s)
+	idleMetrics(m, &s)
 	recoveryMetrics(m, node.Recovery(), time.Now())
 	arch.metrics(m)
 	certs.metrics(m)
@@ -61,8 +62,8 @@ func shardMetrics(m *ops.MetricsWriter, s *shard.Stats) {
 	m.Gauge("fastpaca_shard_state_bytes", "Bytes of the contexts in memory.", float64(s.StateBytes))
 	m.Gauge("fastpaca_shard_contexts", "Contexts of the shards that this node holds, tombstones included.", float64(s.Contexts))
 	m.Gauge("fastpaca_shard_contexts_parked", "Contexts among them that are on disk only.", float64(s.Parked))
-	m.Counter("fastpaca_shard_parks_total", "Contexts written to parking files.", s.Parks)
-	m.Counter("fastpaca_shard_park_errors_total", "Parking files that could not be written.", s.ParkErrors)
+	m.Counter("fastpaca_shard_parks_total", "Idle contexts written to the cold tier.", s.Parks)
+	m.Counter("fastpaca_shard_park_errors_total", "Files of idle contexts that could not be written or compacted.", s.ParkErrors)
 	m.Counter("fastpaca_clock_jumps_total", "Times that this machine's clock jumped by 10 s or more.", s.ClockJumps)
 	m.Counter("fastpaca_shard_timeouts_total", "Writes that failed with raft_timeout.", s.Timeouts)
 	m.Counter("fastpaca_shard_snapshots_total", "Snapshots written.", s.Snapshots)
@@ -81,6 +82,18 @@ func historyMetrics(m *ops.MetricsWriter, s *shard.Stats) {
 	m.Counter("fastpaca_history_reads_total", "Blocks of history files read for clients.", h.Reads)
 	m.Counter("fastpaca_history_healed_total", "Times that a shard's corrupt history was repaired from other replicas.", s.HistoryHealed)
 	m.Counter("fastpaca_history_errors_total", "History files that could not be written or read.", s.HistoryErrors)
+}
+
+func idleMetrics(m *ops.MetricsWriter, s *shard.Stats) {
+	m.Gauge("fastpaca_idle_files", "Files of idle contexts.", float64(s.Idle.Files))
+	m.Gauge("fastpaca_idle_bytes", "Size of these files.", float64(s.Idle.Bytes))
+	m.Counter("fastpaca_idle_written_bytes_total", "Bytes of such files written by snapshots, transfers and repairs.", s.Idle.WrittenBytes)
+	m.Counter("fastpaca_idle_compacted_bytes_total", "Bytes written by compacting them.", s.Idle.CompactedBytes)
+	m.Counter("fastpaca_idle_erased_bytes_total", "Bytes overwritten in them after purges.", s.Idle.ErasedBytes)
+	m.Gauge("fastpaca_idle_corrupt_contexts", "Idle contexts that are corrupt on this node and not repaired.", float64(s.Corrupt))
+	m.Counter("fastpaca_idle_repaired_total", "Corrupt idle contexts that were repaired.", s.Repaired)
+	m.Counter("fastpaca_scrubs_total", "Completed checks of all snapshots and cold files.", s.Scrubs)
+	m.Counter("fastpaca_scrub_read_bytes_total", "Bytes of cold files that these checks have read.", s.ScrubbedBytes)
 }
 
 func bit(b bool) float64 {

@@ -287,6 +287,7 @@ func nodeOptions(cfg *settings, log *ops.Logger) shard.Options {
 		PurgeArchive:    cfg.archiver,
 		PurgeRules:      cfg.archive.purgeRules(),
 		ParkAfter:       cfg.parkAfter,
+		ScrubEvery:      cfg.scrubEvery,
 		Logf:            nodeEvents(log),
 		// After a failed write or fsync nothing the page cache says can be believed (DESIGN.md, promise 7):
 		// no cleaning up, the next start reads what the disk really has.

@@ -1,0 +1,78 @@
+package history
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"io/fs"
+
+	"github.com/fastpaca/context-store/internal/planted"
+)
+
+// eraseChunk is how much is overwritten at a time.
+const eraseChunk = 256 << 10
+
+// Erase overwrites every record of a shard that is not live with zeros, durably. After a snapshot
+// that follows a purge no live record has the purged text, so then no file has it, in whichever
+// version of whichever context.
+//
+// This is the one write into a finished file. It needs no free space and copies nothing. A crash
+// in the middle harms nothing, since only dead records change and nobody relies on those.
+func (d *Idle) Erase(shard uint32, live Refs) error {
+	if planted.On(planted.IdleNotErased) {
+		return nil
+	}
+	if d.unreadable(shard) != nil && len(d.Missing(shard, live)) > 0 {
+		return ErrDamaged
+	}
+	for _, f := range d.list(shard) {
+		if err := d.eraseDead(f, live); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return d.removeUnlisted(shard)
+}
+
+// eraseDead is Erase for one file.
+func (d *Idle) eraseDead(f *idleFile, live Refs) error {
+	var dead []*idleRecord
+	for i := range f.records {
+		if r := &f.records[i]; r.state.Load() != recordErased && !live.Has(r.ref()) {
+			r.state.Store(recordCorrupt) // from the first write on it is no copy
+			dead = append(dead, r)
+		}
+	}
+	if len(dead) == 0 {
+		return nil
+	}
+	file, err := d.store.opt.FS.Open(f.path)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = file.Close() }() // synced, or failed already
+	room, zeros := make([]byte, eraseChunk), make([]byte, eraseChunk)
+	for _, r := range dead {
+		for at := int64(r.offset); at < int64(r.end()); at += eraseChunk {
+			// After a start it is not known what was erased before: reading is cheaper.
+			chunk := room[:min(eraseChunk, int64(r.end())-at)]
+			n, err := file.ReadAt(chunk, at)
+			if err != nil && !errors.Is(err, io.EOF) {
+				n, chunk[0] = len(chunk), 1 // unreadable, which writing often cures
+			}
+			if bytes.Equal(chunk[:n], zeros[:n]) {
+				continue
+			}
+			if _, err := file.WriteAt(zeros[:n], at); err != nil {
+				return err
+			}
+			d.erased.Add(uint64(n))
+		}
+	}
+	if err := file.Sync(); err != nil { // also without a write: a killed process may have made it
+		return &syncError{err}
+	}
+	for _, r := range dead {
+		r.state.Store(recordErased)
+	}
+	return nil
+}

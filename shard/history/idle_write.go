@@ -1,0 +1,106 @@
+package history
+
+import (
+	"fmt"
+	"sync/atomic"
+)
+
+const (
+	// partBytes of a record make a block.
+	partBytes = 1 << 20
+	// RecordMax bounds a record. A larger context stays in its shard's snapshot.
+	RecordMax = 1 << 30
+	// idleFileBytes is the size from which the next record begins a new file.
+	idleFileBytes = 64 << 20
+)
+
+// IdleWriter adds records to a shard, in new files. Records come in the order of their Refs.
+type IdleWriter struct {
+	d       *Idle
+	shard   uint32
+	w       *fileWriter    // nil between two files
+	counter *atomic.Uint64 // of bytes written
+}
+
+// Writer begins to add records to a shard. It makes no file before the first.
+func (d *Idle) Writer(shard uint32) *IdleWriter {
+	return &IdleWriter{d: d, shard: shard, counter: &d.written}
+}
+
+// Add adds a record, which is not kept.
+func (w *IdleWriter) Add(ref Ref, record []byte) error {
+	if len(record) == 0 || len(record) > RecordMax {
+		return fmt.Errorf("a record of %d bytes cannot be stored", len(record))
+	}
+	if err := w.next(); err != nil {
+		return err
+	}
+	id := ref.Append(nil)
+	for part := uint64(1); len(record) > 0; part++ {
+		n := min(len(record), partBytes)
+		if err := w.w.message(id, part, record[:n]); err != nil {
+			return err
+		}
+		record = record[n:]
+	}
+	return w.w.flushBlock()
+}
+
+// addStored adds a record as the blocks that checkBlocks has verified.
+func (w *IdleWriter) addStored(stored []byte) error {
+	if err := w.next(); err != nil {
+		return err
+	}
+	for len(stored) > 0 {
+		b := nextBlock(stored)
+		part := block{id: b[blockHeader:][:RefBytes], first: le.Uint64(b[16:]), count: 1, raw: int(le.Uint32(b[8:]))}
+		if err := w.w.copyBlock(&part, b); err != nil {
+			return err
+		}
+		stored = stored[len(b):]
+	}
+	return nil
+}
+
+// next opens a file for the next record, unless the current one has room.
+func (w *IdleWriter) next() (err error) {
+	if w.w != nil && w.w.size() < idleFileBytes {
+		return nil
+	}
+	if err := w.Commit(); err != nil {
+		return err
+	}
+	sh, s := &w.d.shards[w.shard], w.d.store
+	sh.mu.Lock()
+	sh.generation++
+	generation := sh.generation
+	sh.mu.Unlock()
+	w.w, err = newFileWriter(s.opt.FS, w.d.dir, fileName(w.shard, generation, generation), w.shard, generation, generation, s.enc)
+	return err
+}
+
+// Commit makes all records durable and readable. SyncFailed tells whether an error allows to go on.
+func (w *IdleWriter) Commit() error {
+	file := w.w
+	if w.w = nil; file == nil {
+		return nil
+	}
+	if err := file.finish(); err != nil {
+		return err
+	}
+	f, err := w.d.index(file.name)
+	if err != nil {
+		return err
+	}
+	w.counter.Add(uint64(f.size))
+	w.d.swap(w.shard, nil, f)
+	return nil
+}
+
+// Abort removes the file that is not committed. Earlier files of the writer stay, as garbage.
+func (w *IdleWriter) Abort() {
+	if w.w != nil {
+		w.w.abort()
+		w.w = nil
+	}
+}

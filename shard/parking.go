@@ -1,0 +1,102 @@
+package shard
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+
+	"github.com/fastpaca/context-store/shard/history"
+	"github.com/fastpaca/context-store/shard/state"
+)
+
+// pressure is the share of Options.MemoryBytes from which on contexts are parked sooner, after pressureTicks and not after
+// Options.ParkAfter: what nobody has touched for two seconds or so makes room for what would be refused otherwise.
+const (
+	pressureNum, pressureDen = 3, 4
+	pressureTicks            = 20
+)
+
+// memoryShort reports whether the node is under that pressure.
+func (n *Node) memoryShort() bool {
+	limit := n.opt.MemoryBytes
+	return limit > 0 && n.stats.memoryBytes.Load() > limit/pressureDen*pressureNum
+}
+
+// sweepMax bounds the contexts that one tick of one shard looks at: some microseconds.
+const sweepMax = 512
+
+// sweep moves the hand of the clock on, such that it goes around once in Options.ParkAfter. On the loop, once a tick.
+func (g *group) sweep() {
+	n := g.loop.node
+	period := int64(n.opt.ParkAfter / tickInterval)
+	if g.machine == nil || period == 0 {
+		return
+	}
+	if n.memoryShort() {
+		period = min(period, pressureTicks)
+	}
+	g.sweepDue += int64(g.machine.Len())
+	looks := g.sweepDue / period
+	g.sweepDue -= looks * period
+	g.machine.Sweep(int(min(looks, sweepMax)))
+}
+
+// coldReader returns where the machines of a shard read their idle contexts.
+func (n *Node) coldReader(shard uint32) state.ColdReader {
+	return func(dst []byte, ref history.Ref) ([]byte, error) { return n.idle.Read(dst, shard, ref) }
+}
+
+// removeScratch removes park/, in which releases before the cold tier kept copies of idle contexts.
+func (n *Node) removeScratch() error {
+	disk, dir := n.opt.FS, filepath.Join(n.opt.Dir, "park")
+	names, err := disk.List(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	for _, name := range names {
+		err = errors.Join(err, disk.Remove(filepath.Join(dir, name)))
+	}
+	if err == nil {
+		err = disk.SyncDir(dir) // purged text must not come back with them
+		_ = disk.Remove(dir)    // it may be a mount point
+	}
+	return err
+}
+
+// preload sees to it that the context of cmd is in memory, so that the loop does not wait for the disk when it applies it.
+// Called by who brings the request.
+func (g *group) preload(cmd []byte) state.Code {
+	if _, id := g.mayBeParked(cmd); id != nil {
+		if _, code := g.lookup(id); code != state.CodeNotFound {
+			return code
+		}
+	}
+	return state.CodeOK // in memory, about to be made, or Apply says so
+}
+
+// mayBeParked returns the machine of the group and the id of cmd's context; a nil id where that is surely not on disk only, or is not
+// this node's business, or where cmd has none: decode says what is wrong with it. Any goroutine.
+func (g *group) mayBeParked(cmd []byte) (m *state.Machine, id []byte) {
+	if m = g.live.Load(); m == nil || !g.leads.Load() {
+		return nil, nil
+	}
+	if parked, _ := m.Parked(); parked == 0 {
+		return nil, nil
+	}
+	return m, state.CommandID(cmd)
+}
+
+// unread handles an error of a context that was to be read from disk. One in the cold tier concerns
+// that context alone, and the healer has heard of it. Without its snapshot a shard cannot go on.
+func (n *Node) unread(g *group, err error) state.Code {
+	if !errors.Is(err, state.ErrDropped) && !coldError(err) {
+		n.fatal(fmt.Errorf("%s: %w", groupName(g.id), err))
+	}
+	return state.CodeUnavailable
+}
+
+func coldError(err error) bool {
+	var unread *state.RecordError
+	return errors.As(err, &unread) && unread.Cold
+}

@@ -1,0 +1,241 @@
+package state
+
+import (
+	"bufio"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/fastpaca/context-store/shard/history"
+)
+
+// From version 3 on, a snapshot holds only the active contexts. For an idle one it has a stub: the
+// checksum of its record, which lies in the cold tier, and what lists and TTLs need to know of it.
+//
+//	0 u16 | length of the rest u32 | sum u64 | record length u32 | id len u16 | id
+//	created i64 | updated i64 | first u64 | last u64 | archived u64 | ttl u64 | entry u64
+//	born u64 | tombstoned u8 | until the end: hash of a metadata pair u32
+//
+// A record begins with the length of its id, which is never 0.
+const stubMark = 2
+
+// ColdReader appends a record of the cold tier to dst. Any goroutine may call it.
+type ColdReader func(dst []byte, ref history.Ref) ([]byte, error)
+
+// ColdWriter takes records for the cold tier, in the order of their Refs.
+type ColdWriter interface {
+	Add(ref history.Ref, record []byte) error
+}
+
+// ReadColdWith sets where the records of idle contexts come from. Nobody else may have m yet.
+func (m *Machine) ReadColdWith(read ColdReader) { m.parking.cold = read }
+
+// recordSum is the first 8 bytes of the SHA-256 of a record, but never 0.
+func recordSum(record []byte) uint64 {
+	sum := sha256.Sum256(record)
+	return max(binary.BigEndian.Uint64(sum[:]), 1)
+}
+
+// appendStub appends the stub of the record at p.
+func appendStub(b []byte, p place, o *outline) []byte {
+	le := binary.LittleEndian
+	b = append(b, 0, 0, 0, 0, 0, 0)
+	at := len(b)
+	b = le.AppendUint32(le.AppendUint64(b, p.sum), uint32(p.bytes()))
+	b = append(le.AppendUint16(b, uint16(len(o.id))), o.id...)
+	for _, n := range [...]uint64{uint64(o.createdMs), uint64(o.updatedMs), o.first, o.Last, o.Archived, o.ttl, o.entry, o.born} {
+		b = le.AppendUint64(b, n)
+	}
+	if b = append(b, 0); o.tombstoned {
+		b[len(b)-1] = 1
+	}
+	for _, hash := range o.pairs {
+		b = le.AppendUint32(b, hash)
+	}
+	le.PutUint32(b[at-4:], uint32(len(b)-at))
+	return b
+}
+
+// atStub reports whether a stub comes next. A stub begins with its mark in one chunk, since a chunk
+// has room for more wherever a context begins.
+func (d *stateDecoder) atStub() bool {
+	if d.err != nil || d.c.version < snapshotCold {
+		return false
+	}
+	if _, d.err = d.c.place(); d.err != nil {
+		return false
+	}
+	return len(d.c.raw) >= stubMark && binary.LittleEndian.Uint16(d.c.raw) == 0
+}
+
+// stub reads one into o, and returns the sum and length of its record.
+func (d *stateDecoder) stub(o *outline) (p place) {
+	d.skip(stubMark)
+	r := reader{b: d.next(uint64(d.u32()))}
+	p.sum, p.size = r.u64(), uint64(r.u32())
+	o.id = append(o.id[:0], r.take(int(r.u16()))...)
+	o.hash, o.createdMs, o.updatedMs = hash64(o.id), int64(r.u64()), int64(r.u64())
+	o.first, o.Last, o.Archived, o.ttl, o.entry = r.u64(), r.u64(), r.u64(), r.u64(), r.u64()
+	o.born, o.tombstoned, o.pairs = r.u64(), r.u8() != 0, o.pairs[:0]
+	for len(r.b) > 0 && !r.bad {
+		o.pairs = append(o.pairs, r.u32())
+	}
+	if r.bad || p.sum == 0 || len(o.id) == 0 {
+		d.fail("the index entry of context %d is malformed", d.n)
+	}
+	return p
+}
+
+// ReadColdRefs reads a snapshot file, verifies its checksums, and returns the records that it
+// refers to.
+func ReadColdRefs(r io.Reader) (refs history.Refs, err error) {
+	c, err := newChunkReader(bufio.NewReaderSize(r, recordBuffer))
+	if err != nil {
+		return nil, err
+	}
+	d := stateDecoder{c: c}
+	var o outline
+	err = d.state(NewMachine(c.info.Shard), func() {
+		if !d.atStub() {
+			d.outline(&o)
+			return
+		}
+		refs = append(refs, d.stub(&o).ref(uint32(d.n)))
+	})
+	return refs, err
+}
+
+// ColdRefs returns the records that m can still ask for. Same goroutine as Apply.
+func (m *Machine) ColdRefs() (refs history.Refs) {
+	m.parking.mu.Lock()
+	defer m.parking.mu.Unlock()
+	m.contexts.eachPlace(func(ordinal uint32, c *Context) {
+		at := m.contexts.seat(ordinal).place
+		if c != nil {
+			at = c.home
+		}
+		if at.cold() {
+			refs = append(refs, at.ref(ordinal))
+		}
+	})
+	return refs
+}
+
+// ColdID returns the id of the context that a record belongs to. Any goroutine.
+func (m *Machine) ColdID(ref history.Ref) string {
+	if ref.Ordinal >= m.catalog.n.Load() {
+		return ""
+	}
+	ch, i := m.catalog.chunk(ref.Ordinal), ref.Ordinal%chunkContexts
+	return string((*ch.ids.Load())[ch.start(i):ch.end[i]])
+}
+
+// CheckCold reads a record that m refers to, and verifies that it is a well-formed context with the
+// right sum. It is for records from another node. Nobody else may have m yet.
+func (m *Machine) CheckCold(ref history.Ref) error {
+	r := acquireRecords()
+	defer releaseRecords(r)
+	c, err := m.fetchBy(r, ref.Ordinal, false)
+	if err == nil && recordSum(r.room) != ref.Sum {
+		err = fmt.Errorf("the record of context %q has another checksum than its index entry", c.id)
+	}
+	return err
+}
+
+// Encoder captures c for its record, which the result encodes on any goroutine; nil unless it has
+// this sum. That repairs a corrupt record from any replica with the context in the same state,
+// wherever it lies there. Same goroutine as Apply.
+func (c *Context) Encoder(sum uint64) func() []byte {
+	item := c.captured()
+	return func() []byte {
+		var buf rawBuffer
+		(&stateEncoder{out: &buf}).context(&item)
+		return Matching(buf.b, sum)
+	}
+}
+
+// Matching returns record if it has this sum, and otherwise nil.
+func Matching(record []byte, sum uint64) []byte {
+	if recordSum(record) != sum {
+		return nil
+	}
+	return record
+}
+
+var errNoColdTier = errors.New("the snapshot refers to the cold tier, which is not open")
+
+// rawBuffer gathers what an encoder writes.
+type rawBuffer struct{ b []byte }
+
+func (r *rawBuffer) write(b []byte) { r.b = append(r.b, b...) }
+
+// slotWriter writes the contexts of a capture: each into the snapshot, or to the cold tier.
+type slotWriter struct {
+	stateEncoder
+	c       *Captured
+	file    *chunkWriter
+	records *recordReader
+	record  rawBuffer
+	outline outline
+}
+
+// slot writes one context, and notes where it lies then.
+func (w *slotWriter) slot(ordinal uint32, item *capturedContext, mark *captureMark) (err error) {
+	inMemory := item.view.Ext != nil
+	at := w.file.place()
+	switch cold := w.c.coldWriter != nil; {
+	case cold && mark.was.cold() && !item.spilled:
+		mark.now, err = mark.was, w.records.copyStub(w.file, w.c.file, mark.was)
+	case cold && !item.active && item.size(mark.was) <= history.RecordMax/2:
+		mark.now, err = w.toCold(ordinal, item, mark.was)
+	default:
+		before := w.file.rawBytes()
+		err = w.emit(w.file, ordinal, item, mark.was)
+		mark.now.size = w.file.rawBytes() - before
+		if inMemory {
+			mark.now.setBehind(&item.view.Header)
+		} else if mark.was.behind() {
+			mark.now.size |= behindBit
+		}
+	}
+	mark.now.at = at
+	return err
+}
+
+// size is about the length of the record: of item, or else of the one at was.
+func (item *capturedContext) size(was place) int64 {
+	if item.view.Ext == nil {
+		return was.bytes()
+	}
+	return item.memory
+}
+
+// emit gives out the record of item, or else the one at was.
+func (w *slotWriter) emit(out rawWriter, ordinal uint32, item *capturedContext, was place) error {
+	if item.view.Ext == nil {
+		return w.records.copyTo(out, recordSource{w.c.file, w.c.coldReader}, was, ordinal)
+	}
+	w.out = out
+	w.context(item)
+	return nil
+}
+
+// toCold writes a record to the cold tier, and its stub to the snapshot.
+func (w *slotWriter) toCold(ordinal uint32, item *capturedContext, was place) (p place, err error) {
+	w.record.b = w.record.b[:0]
+	if err := w.emit(&w.record, ordinal, item, was); err != nil {
+		return p, err
+	}
+	d := stateDecoder{c: &chunkReader{raw: w.record.b, done: true}, n: int(ordinal)}
+	if d.outline(&w.outline); d.err != nil {
+		return p, d.err
+	}
+	p = place{sum: recordSum(w.record.b), size: uint64(len(w.record.b))}
+	p.setBehind(&w.outline.Header)
+	w.b = appendStub(w.b[:0], p, &w.outline)
+	w.file.write(w.b)
+	w.c.moved++
+	return p, w.c.coldWriter.Add(p.ref(ordinal), w.record.b)
+}
