@@ -10,8 +10,9 @@ import (
 	"github.com/fastpaca/context-store/shard/state"
 )
 
-// pressure is the share of Options.MemoryBytes from which on contexts are parked sooner, after pressureTicks and not after
-// Options.ParkAfter: what nobody has touched for two seconds or so makes room for what would be refused otherwise.
+// pressure is the share of Options.MemoryBytes from which on contexts are parked sooner, after
+// pressureTicks and not after Options.ParkAfter: what nobody has touched for two seconds or so
+// makes room for what would be refused otherwise.
 const (
 	pressureNum, pressureDen = 3, 4
 	pressureTicks            = 20
@@ -26,7 +27,8 @@ func (n *Node) memoryShort() bool {
 // sweepMax bounds the contexts that one tick of one shard looks at: some microseconds.
 const sweepMax = 512
 
-// sweep moves the hand of the clock on, such that it goes around once in Options.ParkAfter. On the loop, once a tick.
+// sweep moves the hand of the clock on, such that it goes around once in Options.ParkAfter. On the
+// loop, once a tick.
 func (g *group) sweep() {
 	n := g.loop.node
 	period := int64(n.opt.ParkAfter / tickInterval)
@@ -64,8 +66,8 @@ func (n *Node) removeScratch() error {
 	return err
 }
 
-// preload sees to it that the context of cmd is in memory, so that the loop does not wait for the disk when it applies it.
-// Called by who brings the request.
+// preload sees to it that the context of cmd is in memory, so that the loop does not wait for the
+// disk when it applies it. Called by who brings the request.
 func (g *group) preload(cmd []byte) state.Code {
 	if _, id := g.mayBeParked(cmd); id != nil {
 		if _, code := g.lookup(id); code != state.CodeNotFound {
@@ -75,8 +77,9 @@ func (g *group) preload(cmd []byte) state.Code {
 	return state.CodeOK // in memory, about to be made, or Apply says so
 }
 
-// mayBeParked returns the machine of the group and the id of cmd's context; a nil id where that is surely not on disk only, or is not
-// this node's business, or where cmd has none: decode says what is wrong with it. Any goroutine.
+// mayBeParked returns the machine of the group and the id of cmd's context; a nil id where that is
+// surely not on disk only, or is not this node's business, or where cmd has none: decode says what
+// is wrong with it. Any goroutine.
 func (g *group) mayBeParked(cmd []byte) (m *state.Machine, id []byte) {
 	if m = g.live.Load(); m == nil || !g.leads.Load() {
 		return nil, nil

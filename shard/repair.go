@@ -80,7 +80,8 @@ func (h *healer) restoreRecords(g *group, missing history.Refs, alone, first boo
 			n.opt.Logf("idle_context_corrupt", "shard", g.id, "contexts", len(missing), "error", damage.Error())
 		}
 		record, failed := n.Record(g.id, ref), damage
-		if record == nil && !alone && (err == nil || errors.Is(err, errNoCopy)) { // else one is away
+		reachable := err == nil || errors.Is(err, errNoCopy)
+		if record == nil && !alone && reachable {
 			if record, failed = n.opt.FetchRecord(g.id, ref); failed == nil {
 				record, failed = state.Matching(record, ref.Sum), errNoCopy
 			}

@@ -280,13 +280,24 @@ func (s *salvager) rewriteSnapshot(id uint32, index uint64, file []byte, corrupt
 	if own, err := state.ReadSnapshotInfo(bytes.NewReader(file)); err == nil && !corrupt {
 		info = own
 	}
-	bySum := s.node.idle.BySum(id)
-	m, lost := state.SalvageSnapshot(file, id, index, s.rules, func(sum uint64) []byte {
+	all, bySum := s.node.idle.All(id), map[uint64]history.Ref{}
+	for _, ref := range all {
+		bySum[ref.Sum] = ref
+	}
+	find := func(sum uint64) []byte {
 		record, _ := s.node.idle.Salvage(nil, id, bySum[sum]) // what is wrong fails the sum
 		return state.Matching(record, sum)
-	})
+	}
+	m, lost := state.SalvageSnapshot(file, id, index, s.rules, find)
+	for i := 0; (corrupt || len(lost) > 0) && i < len(all); i++ {
+		if context := m.SalvageRecord(find(all[i].Sum)); context != "" {
+			s.loss.affect(context, "it is restored from its newest intact copy in the cold tier; later writes may be lost")
+		}
+	}
 	for _, context := range lost {
-		s.loss.affect(context, "it is lost up to its last snapshot; only messages appended since are kept")
+		if m.Lookup([]byte(context)) == nil {
+			s.loss.affect(context, "it is lost up to its last snapshot; only messages appended since are kept")
+		}
 	}
 	m.BeginSnapshot(index, info.Term)
 	c := m.CaptureSome(math.MaxInt)

@@ -8,7 +8,7 @@ const (
 	taskSpill                     // old messages are queued for a history file, or leave memory
 	taskHistory                   // history files are written, merged, trimmed or erased from
 	taskCompact                   // files of idle contexts are compacted
-	taskHeal                      // damaged history or idle contexts are fetched from another replica
+	taskHeal                      // corrupt data is fetched from another replica
 	taskReceive                   // a snapshot and its history arrive from the leader
 	taskForget                    // the group's files are removed
 	taskErase                     // files that have purged contexts are removed
@@ -17,8 +17,8 @@ const (
 // tasksApart lists, for each task, those that must have ended before it begins.
 //
 // Arriving data (taskHeal, taskReceive) takes as long as the other end likes. So nothing that all
-// groups of the node wait for, as the spiller's work, begins beside it. Which records of idle contexts
-// are live must not change beside taskCompact and taskErase.
+// groups of the node wait for, as the spiller's work, begins beside it. Which records of idle
+// contexts are live must not change beside taskCompact and taskErase.
 var tasksApart = map[task]task{
 	taskSnapshot: taskSnapshot | taskCompact | taskReceive | taskForget | taskErase,
 	taskSpill:    taskSpill | taskHeal | taskReceive | taskForget,

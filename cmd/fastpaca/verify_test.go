@@ -81,7 +81,7 @@ func (n *single) texts(id string) (texts []string) {
 	return texts
 }
 
-// filledDir returns a stopped node. Context "long" is in a snapshot and history files, and its log
+// filledDir returns a stopped node. Context "long" is in the cold tier, and its log
 // is gone. "alice" and "bob" are in the log only, "bob" in the newest segment.
 func filledDir(t *testing.T) (path string, want map[string][]string) {
 	path, want = t.TempDir(), map[string][]string{}
@@ -100,7 +100,9 @@ func filledDir(t *testing.T) (path string, want map[string][]string) {
 	for i := 0; state.Of([]byte(other)) != state.Of([]byte("long")); i++ {
 		other = fmt.Sprint("x", i)
 	}
-	n.do(other, state.EncodePut(nil, &state.Put{ID: []byte(other)}))
+	for range 50 { // after which "long" counts as idle
+		n.do(other, state.EncodePut(nil, &state.Put{ID: []byte(other)}))
+	}
 	n.do(other, state.EncodePurge(nil, []byte(other)))
 	require.Eventually(t, func() bool { e, _ := n.Erasure([]byte(other)); return e.DoneMs > 0 }, time.Minute, time.Millisecond)
 	fill(n, "alice", 10)
@@ -172,6 +174,8 @@ func TestVerifyAndSalvage(t *testing.T) {
 
 	const log, repaired = "wal/*.wal", `context "alice": nothing is lost`
 	snapshot := fmt.Sprintf("snap/%03d-*.snap", state.Of([]byte("long")))
+	idle := fmt.Sprintf("idle/%03d-*.hist", state.Of([]byte("long")))
+	const restored = `context "long": it is restored from its newest intact copy`
 	// The snapshot may still have the messages of the newest history file.
 	oldest := filepath.Join("history", filepath.Base(files(t, source, fmt.Sprintf("history/%03d-*.hist", state.Of([]byte("long"))))[0]))
 	remove := func([]byte, int) []byte { return nil }
@@ -194,11 +198,13 @@ func TestVerifyAndSalvage(t *testing.T) {
 			`context "bob": its creation is lost`, "bob", slices.Clone[[]string]},
 		"truncated segment": {harm(log, "bob says 0007", func(b []byte, at int) []byte { return b[:at] }), "not all that is lost can be named", "bob",
 			func(s []string) []string { return s[:7] }},
-		"missing segment":  {harm(log, "bob says", remove), "the newest writes are lost", "bob", func([]string) []string { return nil }},
-		"bit in snapshot":  {harm: harm(snapshot, "long", xor(200, 1)), said: "no context is affected"},
-		"corrupt snapshot": {harm(snapshot, "long", xor(900, 0x55)), `context "long": it is lost`, "long", func([]string) []string { return nil }},
-		"missing snapshot": {harm(snapshot, "long", remove), "not all that is lost can be named", "long", func([]string) []string { return nil }},
-		"corrupt history":  {harm(oldest, "long", xor(60, 0x55)), `context "long": the content of`, "long", nil},
+		"missing segment":   {harm(log, "bob says", remove), "the newest writes are lost", "bob", func([]string) []string { return nil }},
+		"bit in snapshot":   {harm: harm(snapshot, "long", xor(20, 1)), said: "no context is affected"},
+		"corrupt snapshot":  {harm(snapshot, "long", xor(20, 0x55)), restored, "long", slices.Clone[[]string]},
+		"missing snapshot":  {harm(snapshot, "long", remove), restored, "long", slices.Clone[[]string]},
+		"bit in idle file":  {harm: harm(idle, "fphist", xor(200, 1)), said: "no context is affected"},
+		"corrupt idle file": {harm(idle, "fphist", xor(200, 0x55)), `context "long": it is lost`, "long", func([]string) []string { return nil }},
+		"corrupt history":   {harm(oldest, "long", xor(60, 0x55)), `context "long": the content of`, "long", nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := filepath.Join(t.TempDir(), "data")

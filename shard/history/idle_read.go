@@ -157,12 +157,11 @@ func (d *Idle) decode(dst []byte, ref Ref, stored []byte, room *rooms) (_ []byte
 	return dst, ""
 }
 
-// BySum returns all records of a shard that an index lists, intact or not, by their sums.
-func (d *Idle) BySum(shard uint32) map[uint64]Ref {
-	refs := map[uint64]Ref{}
-	for _, f := range d.list(shard) {
+// All returns every record of a shard that an index lists, live or not, the newest first.
+func (d *Idle) All(shard uint32) (refs []Ref) {
+	for _, f := range slices.Backward(d.list(shard)) {
 		for i := range f.records {
-			refs[f.records[i].sum] = f.records[i].ref()
+			refs = append(refs, f.records[i].ref())
 		}
 	}
 	return refs

@@ -104,7 +104,7 @@ func compactAll(d *Idle, live Refs) error {
 
 func TestIdleRecordsSurviveARestart(t *testing.T) {
 	disk := walfs.NewMem()
-	refs := append(someRefs(0, 500, 7), Ref{1000, 1}) // several index pages, and a record of three parts
+	refs := append(someRefs(0, 500, 7), Ref{1000, 1}) // several index pages; three parts
 	require.NoError(t, addRecords(openIdle(t, disk), refs...))
 	d := openIdle(t, disk.Crash(rand.New(rand.NewPCG(1, 1)), walfs.CrashOptions{}))
 	requireRecords(t, d, refs)

@@ -9,7 +9,8 @@ import (
 
 // Inventory is what a replica holds of a shard, so that a transfer can leave it out. Encoded:
 //
-//	records uvarint | records times Ref | until the end: id length u8 | id | first uvarint | count uvarint
+//	records uvarint | records times Ref
+//	until the end: id length u8 | id | first uvarint | count uvarint
 //
 // Listing less than the replica holds only makes the transfer longer.
 type Inventory struct {

@@ -136,6 +136,22 @@ func (d *stateDecoder) salvage(find func(sum uint64) []byte) (ctx *Context, lost
 	return ctx, ""
 }
 
+// SalvageRecord adds the context of a record from the cold tier to a machine of SalvageSnapshot,
+// and returns its id. It adds none that the machine has, or knows to be purged since.
+func (m *Machine) SalvageRecord(record []byte) (id string) {
+	d := stateDecoder{c: &chunkReader{raw: record, done: true}}
+	ctx := d.context()
+	if ctx == nil || m.Lookup([]byte(ctx.id)) != nil {
+		return ""
+	}
+	if purge, _ := m.Erasure([]byte(ctx.id)); purge.Index > ctx.entry {
+		return ""
+	}
+	ctx.of = &m.shared
+	m.add(ctx)
+	return ctx.id
+}
+
 // idsIn looks for the beginnings of contexts in a corrupt chunk: a length, an id of the shard, and
 // a time of creation.
 func idsIn(chunk []byte, shard uint32) (ids []string) {
