@@ -60,6 +60,27 @@ func TestTutorialShowsItsFiles(t *testing.T) {
 	require.Contains(t, string(program), excerpt[2], "docs/tutorial.md shows what examples/chat/index.html does not have")
 }
 
+// TestRecipePages runs the pages whose commands need only one new store.
+func TestRecipePages(t *testing.T) {
+	haveProgram(t, "jq", "jq")
+	for name, outputs := range map[string]int{"conversations": 2, "deletion": 1} {
+		t.Run(name, func(t *testing.T) {
+			p := openPage(t, "docs/"+name+".md")
+			p.start("bin/fastpaca server --listen 127.0.0.1:4000 --raft-data-dir priv/raft")
+			p.run(nil)
+			require.Equal(t, outputs, p.outputs)
+		})
+	}
+}
+
+// TestLocalCluster starts the three nodes of the page on deployment.
+func TestLocalCluster(t *testing.T) {
+	p := openPage(t, "docs/deployment.md")
+	p.run(func(b pageBlock) bool { return b.kind == "text" || strings.HasPrefix(b.text, "bin/fastpaca ") })
+	require.Equal(t, 4, p.commands)
+	require.Equal(t, 1, p.outputs)
+}
+
 // TestMessagesPage does the same with the page on messages. internal/message tests its other
 // examples.
 func TestMessagesPage(t *testing.T) {
