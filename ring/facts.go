@@ -128,6 +128,12 @@ func emptyBesideCalls(json []byte, flags uint16) bool {
 	return false
 }
 
+// isPlainReply reports whether a message begins as a reply whose content is a string.
+func isPlainReply(json []byte) bool {
+	json = json[bytes.IndexByte(json, ',')+1:] // after the seq
+	return bytes.HasPrefix(json, []byte(`"role":"assistant","content":"`)) || bytes.HasPrefix(json, []byte(`"role": "assistant", "content": "`))
+}
+
 // hasUnknownContent reports whether m, read from json, has no parts but a field that may hold its
 // content in a shape that package message does not know.
 func hasUnknownContent(m *message.Message, json []byte) bool {

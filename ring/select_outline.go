@@ -161,7 +161,14 @@ func (s *Selection) holdsSteps(pos int) bool {
 	if flags&FlagToolCall != 0 && flags&FlagToolResult != 0 {
 		return true
 	}
-	return flags&(FlagBegins|FlagSystem) == 0 && bytes.Contains(s.s.json(pos), []byte(`"toolCallId"`))
+	if flags&(FlagBegins|FlagSystem) != 0 {
+		return false
+	}
+	json := s.s.json(pos)
+	if onePart := flags&FlagCurrent != 0 && len(s.s.auxOn(pos)) == 0; onePart && isPlainReply(json) {
+		return false
+	}
+	return bytes.Contains(json, []byte(`"toolCallId"`))
 }
 
 // userBefore returns the last position in [lo, hi) that begins an exchange, or -1 if the limit

@@ -22,6 +22,7 @@ func (p *Parser) understand(msg *entry, raw span, plain bool) bool {
 			return true
 		}
 	}
+	p.read.Valid = true // the walk over the body has checked it
 	return p.read.Read(raw.of(p.body)) == nil && p.read.Fits()
 }
 

@@ -27,13 +27,26 @@ func (p *Parser) message(m *jsonscan.Members, start int, at place) *Error {
 	again, fields := *m, len(p.fields)
 	err := p.messageAs(m, start, at, false)
 	if err == nil || err.Kind == InvalidJSON || err.repeated || !p.shapes {
-		return err
+		return err.about(at)
 	}
+	again.AssumeValid(m)
 	*m, p.fields = again, p.fields[:fields]
 	if other := p.messageAs(m, start, at, true); other != nil {
-		return p.explain(err, other, at)
+		return p.explain(err.about(at), other, at)
 	}
 	return nil
+}
+
+// errNoParts stands for the error about a message without "parts". Most such messages have a
+// provider's shape, so its text is only made by about.
+var errNoParts = &Error{Kind: InvalidMessage}
+
+// about returns e, the result of messageAs for the message at this place, with its text.
+func (e *Error) about(at place) *Error {
+	if e == errNoParts {
+		return at.refuse("parts", "is missing; it must be an array of at least one object")
+	}
+	return e
 }
 
 // explain chooses the error of a message that has no known shape. own is about the shape of this
@@ -98,7 +111,7 @@ func (p *Parser) messageAs(m *jsonscan.Members, start int, at place, foreign boo
 	case !seen.has(memberRole):
 		return at.refuse("role", "is missing; it must be a non-empty string")
 	case !seen.has(memberParts):
-		return at.refuse("parts", "is missing; it must be an array of at least one object")
+		return errNoParts
 	case len(p.parts) == 0 && !(p.importing && seen.has(memberErased)): // see isErased
 		return at.refuse("parts", "must have at least one part")
 	}

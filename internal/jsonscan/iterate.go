@@ -31,6 +31,7 @@ type walk struct {
 	depth int // containers around the current value, this one included
 	state state
 	code  Code
+	valid bool // see valid.go
 }
 
 type state uint8
@@ -42,13 +43,13 @@ const (
 )
 
 // Object starts a walk over the object whose brace is b[i].
-func Object(b []byte, i int) Members { return Members{start(b, i, 0, '{')} }
+func Object(b []byte, i int) Members { return Members{start(b, i, 0, '{', false)} }
 
 // Array starts a walk over the array whose bracket is b[i].
-func Array(b []byte, i int) Elements { return Elements{start(b, i, 0, '[')} }
+func Array(b []byte, i int) Elements { return Elements{start(b, i, 0, '[', false)} }
 
-func start(b []byte, i, depth int, bracket byte) walk {
-	w := walk{b: b, at: i, depth: depth + 1}
+func start(b []byte, i, depth int, bracket byte, valid bool) walk {
+	w := walk{b: b, at: i, depth: depth + 1, valid: valid}
 	switch {
 	case i >= len(b):
 		w.fail(Truncated, len(b))
@@ -140,7 +141,13 @@ func (w *walk) finish() {
 	if w.end != 0 || w.state != inside {
 		return
 	}
-	end, code := scanValue(w.b, w.at, w.depth)
+	var end int
+	var code Code
+	if w.valid {
+		end, code = skipValue(w.b, w.at)
+	} else {
+		end, code = scanValue(w.b, w.at, w.depth)
+	}
 	if code != 0 {
 		w.fail(code, end)
 		return
@@ -175,10 +182,10 @@ func (w *walk) Value() []byte {
 }
 
 // Object starts a walk over the current value. Hand it to LeaveObject afterwards.
-func (w *walk) Object() Members { return Members{start(w.b, w.at, w.depth, '{')} }
+func (w *walk) Object() Members { return Members{start(w.b, w.at, w.depth, '{', w.valid)} }
 
 // Array starts a walk over the current value. Hand it to LeaveArray afterwards.
-func (w *walk) Array() Elements { return Elements{start(w.b, w.at, w.depth, '[')} }
+func (w *walk) Array() Elements { return Elements{start(w.b, w.at, w.depth, '[', w.valid)} }
 
 // LeaveObject takes up the walk after the current value, over which m is a walk (from Object). A walk
 // that was left early is finished first. It returns false if the value is malformed.

@@ -2,6 +2,9 @@ package jsonscan
 
 import (
 	"bytes"
+	"encoding/binary"
+	"math/bits"
+	"slices"
 	"unicode/utf8"
 )
 
@@ -16,19 +19,35 @@ func HasEscapes(raw []byte) bool { return bytes.IndexByte(raw, '\\') >= 0 }
 // encoding/json.
 func Unescape(dst, raw []byte) []byte {
 	s := trim(raw)
-	for {
-		n := bytes.IndexByte(s, '\\')
-		if n < 0 {
-			return append(dst, s...)
+	n := len(dst)
+	dst = slices.Grow(dst, len(s))[:n+len(s)]
+	for len(s) > 0 {
+		// Source code has an escape every few bytes: too often for a call of IndexByte.
+		if len(s) >= 8 {
+			word := binary.LittleEndian.Uint64(s)
+			binary.LittleEndian.PutUint64(dst[n:], word)
+			slash := word ^ '\\'*ones
+			plain := bits.TrailingZeros64((slash-ones)&^slash&highs) >> 3
+			if plain == 8 {
+				n, s = n+8, s[8:]
+				continue
+			}
+			n, s = n+plain, s[plain:]
+		} else if s[0] != '\\' {
+			dst[n], n, s = s[0], n+1, s[1:]
+			continue
 		}
-		dst = append(dst, s[:n]...)
-		r, size := escape(s[n:])
+		if len(s) > 1 && s[1] != 'u' {
+			dst[n], n, s = unescaped[s[1]], n+1, s[2:]
+			continue
+		}
+		r, size := escape(s)
 		if size == 0 {
-			return dst
+			break
 		}
-		dst = utf8.AppendRune(dst, r)
-		s = s[n+size:]
+		n, s = n+utf8.EncodeRune(dst[n:], r), s[size:]
 	}
+	return dst[:n]
 }
 
 // Text returns the text of the raw string: part of raw itself where nothing is escaped, else unescaped
@@ -43,6 +62,9 @@ func Text(buf, raw []byte) []byte {
 
 // Equal says whether the text of the raw string is want. "ro\u006ce" equals role.
 func Equal(raw []byte, want string) bool {
+	if len(raw) > 2 && want != "" && raw[1] != want[0] && raw[1] != '\\' {
+		return false
+	}
 	s := trim(raw)
 	if string(s) == want {
 		return bytes.IndexByte(s, '\\') < 0 // a want with a backslash: `"\\n"` is not \\n

@@ -136,7 +136,7 @@ func bedrockFile(v []byte) *File {
 func isBlock(v []byte) bool {
 	n := 0
 	if v[0] == '{' {
-		for o := jsonscan.Object(v, 0); o.Next(); {
+		for o := jsonscan.ValidObject(v, 0); o.Next(); {
 			n++
 		}
 	}

@@ -34,6 +34,18 @@ func (c *calls) add(p *Piece) {
 	}
 }
 
+// emptied returns no calls, in the memory of c unless that is large.
+func (c *calls) emptied() calls {
+	const retain = 8
+	if len(c.all) > retain {
+		return calls{}
+	}
+	clear(c.all)
+	clear(c.byID)
+	clear(c.step)
+	return calls{all: c.all[:0], byID: c.byID, step: c.step}
+}
+
 // endStep says that no more calls are made before the model has seen results, or another question.
 func (c *calls) endStep() { c.ended = true }
 

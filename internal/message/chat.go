@@ -132,7 +132,7 @@ func (m *Message) addCalls(calls Span) {
 		return
 	}
 	blocks := !m.Legacy && m.Has(KindCall)
-	for list := jsonscan.Array(r.b, calls.From); list.Next(); {
+	for list := jsonscan.ValidArray(r.b, calls.From); list.Next(); {
 		call := Part{Kind: KindCall, Shape: Chat, Raw: Span{list.Start(), list.Start() + len(list.Value())}}
 		r.tie(&call, Lookup(r.b, call.Raw, "id"))
 		if blocks && m.hasCall(call.ID) {
@@ -176,8 +176,12 @@ func decodeChat(m *Message, p *Part) []Piece {
 		}
 		return []Piece{call}
 	case KindResult:
+		name := m.find(m.top, "name").Of(m.b)
+		if len(name) <= len(`""`) || name[0] != '"' {
+			name = nil
+		}
 		return []Piece{{
-			Kind: KindResult, ID: p.IDRaw.Of(m.b), Name: text(m.body.Of(m.b), "name"),
+			Kind: KindResult, ID: p.IDRaw.Of(m.b), Name: name,
 			Output: outputOf(raw, anyOutput), Failed: m.is(m.find(m.top, "status"), "error"),
 		}}
 	case KindReasoning:

@@ -15,6 +15,7 @@ type conversation struct {
 	turns  []*turn
 	system []*Piece // texts of system messages, where they stand apart
 
+	room  []byte // holds stored.json
 	calls calls
 	ids   *idSet
 	step  *turn // the assistant's turn that may go on
@@ -113,7 +114,7 @@ func (c *conversation) read(json []byte) error {
 	from := &stored{shape: m.Shape, role: m.Role, item: m.Item, index: c.first + len(c.stored), size: len(json)}
 	from.fits = c.to.fits(m)
 	from.native = from.fits || c.to.native != nil && c.to.native(m)
-	from.takeFields(m, c.to)
+	c.room = from.takeFields(c.room, m, c.to)
 	if !hasSeq(json) {
 		c.extra++
 	}

@@ -119,7 +119,7 @@ func geminiOutput(response []byte) (output []Piece, failed bool) {
 	var only, key []byte
 	n := 0
 	if len(response) > 0 && response[0] == '{' {
-		for o := jsonscan.Object(response, 0); o.Next(); n++ {
+		for o := jsonscan.ValidObject(response, 0); o.Next(); n++ {
 			key, only = o.Key(), o.Value()
 		}
 	}

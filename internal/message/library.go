@@ -43,7 +43,7 @@ func (m *Message) readLangChain() {
 	role, nested := r.find(r.top, "type"), r.find(r.top, "data")
 	if id := r.find(r.top, "id"); r.is(role, "constructor") && !id.None() && r.b[id.From] == '[' {
 		nested = r.find(r.top, "kwargs")
-		for list := jsonscan.Array(r.b, id.From); list.Next(); {
+		for list := jsonscan.ValidArray(r.b, id.From); list.Next(); {
 			role = Span{list.Start(), list.Start() + len(list.Value())}
 		}
 	}
@@ -82,7 +82,7 @@ func (m *Message) addOllama() {
 	if images.None() || r.b[images.From] != '[' {
 		return
 	}
-	for list := jsonscan.Array(r.b, images.From); list.Next(); {
+	for list := jsonscan.ValidArray(r.b, images.From); list.Next(); {
 		if image := (Span{list.Start(), list.Start() + len(list.Value())}); r.isString(image) {
 			m.Parts = append(m.Parts, Part{Kind: KindMedia, Shape: Chat, Raw: image})
 			m.Library = true

@@ -40,12 +40,12 @@ const markDepth = 4
 // inputs and outputs of tools.
 func (s *markSyntax) each(b []byte, at, depth int, visit func(mark Span)) {
 	if b[at] == '[' {
-		for list := jsonscan.Array(b, at); list.Next(); {
+		for list := jsonscan.ValidArray(b, at); list.Next(); {
 			s.each(b, list.Start(), depth+1, visit)
 		}
 		return
 	}
-	for o := jsonscan.Object(b, at); o.Next(); {
+	for o := jsonscan.ValidObject(b, at); o.Next(); {
 		switch {
 		case jsonscan.Equal(o.Key(), "content") && o.Kind() == '[' && depth < markDepth:
 			s.each(b, o.Start(), depth+1, visit)
@@ -168,7 +168,7 @@ func (s *markSyntax) insert(dst []byte, start int) []byte {
 		return dst
 	}
 	end := 0
-	for list := jsonscan.Array(dst, content.From); list.Next(); {
+	for list := jsonscan.ValidArray(dst, content.From); list.Next(); {
 		block := list.Value()
 		rejected := hasType(block, "thinking", "redacted_thinking") || s.block && member(block, "reasoningContent", "document", "video") != nil
 		if !rejected && block[0] == '{' && Lookup(block, Span{0, len(block)}, s.field).None() {

@@ -71,6 +71,9 @@ type Message struct {
 	// wrapped blocks, library messages or other role spellings. Replicas must agree on what a
 	// message is, whichever build they run. Read does not change this field.
 	Legacy bool
+	// Valid says that the JSON has been checked before, which makes Read faster. Read does not
+	// change this field.
+	Valid bool
 
 	Shape Shape
 	Role  Role
@@ -112,13 +115,13 @@ func (m *Message) TypeOf(i int) []byte {
 func (m *Message) Forget() { m.b, m.Parts = nil, m.Parts[:0] }
 
 // Lookup returns the value of the first of the names that the object at s has, nothing if it has
-// none of them or is no object. For escaped names and values use package jsonscan.
+// none of them or is no object. b must be valid JSON.
 func Lookup(b []byte, s Span, names ...string) Span {
 	if s.None() || b[s.From] != '{' {
 		return Span{}
 	}
 	found, best := Span{}, len(names)
-	for o := jsonscan.Object(b, s.From); o.Next(); {
+	for o := jsonscan.ValidObject(b, s.From); o.Next(); {
 		for i := range best {
 			if jsonscan.Equal(o.Key(), names[i]) {
 				v := o.Value()

@@ -98,7 +98,7 @@ func (c meter) output(s Span) (n int) {
 	}
 	if m.b[s.From] == '[' {
 		blocks := false
-		for list := jsonscan.Array(m.b, s.From); list.Next(); {
+		for list := jsonscan.ValidArray(m.b, s.From); list.Next(); {
 			element := Span{list.Start(), list.Start() + len(list.Value())}
 			tokens, ok := c.block(element)
 			if !ok && !blocks { // rows of data
@@ -139,11 +139,11 @@ func (c meter) texts(s Span, depth int) (n int) {
 	switch b := c.m.b; {
 	case depth > walkMost:
 	case b[s.From] == '[':
-		for list := jsonscan.Array(b, s.From); list.Next(); {
+		for list := jsonscan.ValidArray(b, s.From); list.Next(); {
 			n += c.texts(Span{list.Start(), list.Start() + len(list.Value())}, depth+1)
 		}
 	case b[s.From] == '{':
-		for o := jsonscan.Object(b, s.From); o.Next(); {
+		for o := jsonscan.ValidObject(b, s.From); o.Next(); {
 			value := valueOf(&o)
 			if c.m.isString(value) && isMember(o.Key(), "text", "thinking", "reasoning") {
 				n += c.count(c.m.textOf(value))

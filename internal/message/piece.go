@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
 )
@@ -89,8 +90,14 @@ func (p *Piece) place() string {
 
 // blank reports whether a text has nothing but spaces. Some providers refuse it.
 func (p *Piece) blank() bool {
-	if len(p.Text) > 2 && p.Text[1] > ' ' && p.Text[1] < 0x7f && p.Text[1] != '\\' {
-		return false
+	for i := 1; i < len(p.Text)-1 && p.Text[i] < utf8.RuneSelf; i++ {
+		if c := p.Text[i]; c == '\\' && strings.IndexByte("nrt", p.Text[i+1]) >= 0 {
+			i++
+		} else if c == '\\' {
+			break
+		} else if c != ' ' {
+			return false
+		}
 	}
 	return strings.TrimSpace(plain(p.Text)) == ""
 }
@@ -147,7 +154,7 @@ func elements(v []byte) (all [][]byte) {
 	if len(v) == 0 || v[0] != '[' {
 		return nil
 	}
-	for list := jsonscan.Array(v, 0); list.Next(); {
+	for list := jsonscan.ValidArray(v, 0); list.Next(); {
 		all = append(all, list.Value())
 	}
 	return all
@@ -155,10 +162,14 @@ func elements(v []byte) (all [][]byte) {
 
 // without returns the object v without the members that drop names. The other bytes stay.
 func without(v []byte, drop func(key, value []byte) bool) []byte {
-	out := make([]byte, 0, len(v))
+	return appendWithout(make([]byte, 0, len(v)), v, drop)
+}
+
+func appendWithout(out, v []byte, drop func(key, value []byte) bool) []byte {
 	out = append(out, '{')
+	empty := len(out)
 	last := 0 // end of the member before, if that was kept
-	for o := jsonscan.Object(v, 0); o.Next(); {
+	for o := jsonscan.ValidObject(v, 0); o.Next(); {
 		key, value := o.Key(), o.Value()
 		end := o.Start() + len(value)
 		switch {
@@ -168,7 +179,7 @@ func without(v []byte, drop func(key, value []byte) bool) []byte {
 		case last > 0:
 			out = append(out, v[last:end]...)
 		default:
-			if len(out) > 1 {
+			if len(out) > empty {
 				out = append(out, ',')
 			}
 			out = append(out, v[o.KeyStart():end]...)
@@ -189,7 +200,7 @@ func merged(v, more []byte) []byte {
 		return v
 	}
 	has := map[string]bool{}
-	for o := jsonscan.Object(v, 0); o.Next(); {
+	for o := jsonscan.ValidObject(v, 0); o.Next(); {
 		has[plain(o.Key())] = true
 	}
 	more = without(more, func(key, _ []byte) bool { return has[plain(key)] })
@@ -347,17 +358,18 @@ func joined(texts [][]byte, between string) []byte {
 
 // fields builds a JSON object in dst from names and values. A member without a value is left out.
 func fields(dst []byte, members ...any) []byte {
-	dst = append(dst, '{')
+	size := len("{}")
+	for _, m := range members {
+		text, _ := m.(string)
+		value, _ := m.([]byte)
+		size += len(text) + len(value) + len(`"":`)
+	}
+	dst = append(slices.Grow(dst, size), '{')
 	first := true
 	for i := 0; i < len(members); i += 2 {
-		var value []byte
-		switch v := members[i+1].(type) {
-		case string:
-			value = quoted(v)
-		case []byte:
-			value = v
-		}
-		if len(value) == 0 {
+		text, isText := members[i+1].(string)
+		value, _ := members[i+1].([]byte)
+		if !isText && len(value) == 0 {
 			continue
 		}
 		if !first {
@@ -365,7 +377,9 @@ func fields(dst []byte, members ...any) []byte {
 		}
 		first = false
 		dst = append(append(append(dst, '"'), members[i].(string)...), `":`...)
-		dst = append(dst, value...)
+		if dst = append(dst, value...); isText {
+			dst = jsonscan.AppendQuoted(dst, text)
+		}
 	}
 	return append(dst, '}')
 }

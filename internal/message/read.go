@@ -59,7 +59,7 @@ func (m *Message) Read(b []byte) error {
 // reset empties m for reading b, and keeps its memory.
 func (m *Message) reset(b []byte) {
 	r := &m.reader
-	*m = Message{Legacy: m.Legacy, Parts: m.Parts[:0], reader: reader{
+	*m = Message{Legacy: m.Legacy, Valid: m.Valid, Parts: m.Parts[:0], reader: reader{
 		b: b, legacy: m.Legacy, top: r.top[:0], fields: r.fields[:0], parts: r.parts[:0], text: r.text[:0],
 	}}
 }
@@ -68,6 +68,9 @@ func (m *Message) reset(b []byte) {
 func (m *Message) readFields(start int) error {
 	r := &m.reader
 	o := jsonscan.Object(r.b, start)
+	if m.Valid {
+		o = jsonscan.ValidObject(r.b, start)
+	}
 	for o.Next() {
 		switch key := o.Key(); {
 		case jsonscan.Equal(key, "role"):

@@ -145,12 +145,16 @@ type Renderer struct {
 	own   Plan // stands in where the caller has no plan
 	text  []byte
 	peek  Message
+	// room and calls are the memory of one rendering, kept for the next.
+	room  []byte
+	calls calls
 	// omitted and reusable describe the last rendering of a whole window.
 	omitted  []Omission
 	reusable bool
 }
 
-// Add adds the next stored message of the window. It must not change before Append returns.
+// Add adds the next stored message of the window. It must be valid JSON, and must not change before
+// Append returns.
 func (r *Renderer) Add(json []byte) { r.messages = append(r.messages, json) }
 
 // Append appends the messages that were added, and forgets them: "messages":[...], and "system":...
@@ -168,7 +172,7 @@ func (r *Renderer) Append(dst []byte, o Options, plan *Plan) ([]byte, Result, er
 	if r.to = formats[Shape(o.Format)]; r.to == nil || r.to.write == nil {
 		return dst, Result{}, &FormatError{o.Format}
 	}
-	if o.KeepThinking {
+	if r.peek.Valid = true; o.KeepThinking {
 		o.StaleThinking = Span{}
 	}
 	if r.options, r.reusable = o, true; plan == nil || o.Explain {
@@ -194,7 +198,7 @@ const (
 
 // release lets go of the stored messages, and of memory beyond the usual.
 func (r *Renderer) release() {
-	if len(r.messages) > retainMessages || cap(r.text)+r.next.Bytes()+r.own.Bytes() > retainBytes {
+	if len(r.messages) > retainMessages || cap(r.text)+cap(r.room)+r.next.Bytes()+r.own.Bytes() > retainBytes {
 		*r = Renderer{}
 		return
 	}

@@ -13,6 +13,8 @@ import (
 func (r *Renderer) render(plan *Plan, from, to int) (ok bool, err error) {
 	c := &conversation{to: r.to, ids: &r.ids, begun: from > 0, first: from, stale: r.options.StaleThinking}
 	c.m, c.explain = &r.peek, r.options.Explain
+	c.room, c.calls = r.room[:0], r.calls
+	defer func() { r.room, r.calls = c.room, c.calls.emptied() }()
 	for _, json := range r.messages[:from] {
 		if !hasSeq(json) {
 			c.extra++
@@ -131,8 +133,8 @@ func (r *Renderer) compile(plan *Plan, text []byte, t *turn, base int) uint32 {
 			break
 		}
 		start := at + quote
-		end, err := jsonscan.Value(text, start)
-		if at = end; err != nil {
+		end := jsonscan.StringEnd(text, start)
+		if at = end; end == 0 {
 			break
 		}
 		// A message that is sent as it was stored is one copy from its first field on.

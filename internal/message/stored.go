@@ -33,10 +33,16 @@ type stored struct {
 // hasSeq reports whether a stored message is of the log, and not of a summary.
 func hasSeq(json []byte) bool { return bytes.HasPrefix(json, []byte(`{"seq":`)) }
 
-// takeFields fills in what the fields of m say, beside its content.
-func (s *stored) takeFields(m *Message, to *format) {
-	counted := false
-	s.json = without(m.b, func(key, value []byte) bool {
+// roomSize is enough for the messages of a usual step.
+const roomSize = 32 << 10
+
+// takeFields fills in what the fields of m say, beside its content. It appends s.json to room.
+func (s *stored) takeFields(room []byte, m *Message, to *format) []byte {
+	if cap(room)-len(room) < len(m.b) { // what is in it stays where it is
+		room = make([]byte, 0, max(len(m.b), roomSize))
+	}
+	counted, start := false, len(room)
+	room = appendWithout(room, m.b, func(key, value []byte) bool {
 		switch {
 		case jsonscan.Equal(key, "seq"):
 			s.seq = string(value)
@@ -55,6 +61,8 @@ func (s *stored) takeFields(m *Message, to *format) {
 		}
 		return !s.native || to.keeps != nil && !to.keeps(m, key, value)
 	})
+	s.json = room[start:len(room):len(room)]
+	return room
 }
 
 // omitPieces removes the pieces for which drop returns true.

@@ -118,7 +118,7 @@ const walkMost = 6
 func (c *coster) walk(s Span, depth int) {
 	switch b := c.m.b; b[s.From] {
 	case '{':
-		for o := jsonscan.Object(b, s.From); o.Next(); {
+		for o := jsonscan.ValidObject(b, s.From); o.Next(); {
 			v := Span{o.Start(), 0}
 			v.To = v.From + len(o.Value())
 			key := o.Key()
@@ -132,7 +132,7 @@ func (c *coster) walk(s Span, depth int) {
 			}
 		}
 	case '[':
-		for a := jsonscan.Array(b, s.From); a.Next(); {
+		for a := jsonscan.ValidArray(b, s.From); a.Next(); {
 			v := Span{a.Start(), 0}
 			v.To = v.From + len(a.Value())
 			if b[v.From] == '"' {

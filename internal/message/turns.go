@@ -123,7 +123,7 @@ func (c *conversation) grows(t *turn) bool {
 // dropOpen leaves out calls that never got a result, and reasoning that would then end the turn. It
 // returns false if there are none.
 func (t *turn) dropOpen() bool {
-	if !t.calls {
+	if !t.calls || !t.waits() {
 		return false
 	}
 	open := map[string]bool{}
@@ -131,9 +131,6 @@ func (t *turn) dropOpen() bool {
 		if p.Kind == KindCall && p.done == nil {
 			open[plain(p.ID)] = true
 		}
-	}
-	if len(open) == 0 {
-		return false
 	}
 	t.aside = nil
 	t.pieces = slices.DeleteFunc(t.pieces, func(p *Piece) bool {

@@ -20,7 +20,7 @@ func (m *Message) AppendWithout(dst []byte, drop func(i int) bool) (out []byte, 
 	if nested {
 		dst = append(dst, m.b[:m.body.From]...)
 	}
-	for o := jsonscan.Object(m.b, m.body.From); o.Next(); {
+	for o := jsonscan.ValidObject(m.b, m.body.From); o.Next(); {
 		key, value := o.Key(), o.Value()
 		at := Span{o.Start(), o.Start() + len(value)}
 		from := len(dst)
