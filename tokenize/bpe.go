@@ -34,40 +34,21 @@ func newBPE(file string, asLibrary bool) *bpe {
 	return e
 }
 
-// count is the number of tokens of the piece text[i:end], which is not empty.
-func (e *bpe) count(text []byte, i, end int) int {
-	n := end - i
-	if n == 1 {
+// count is the number of tokens of the piece text[i:end], which is not empty. A short one is added
+// to b instead, and the result is that of flushing b if it is full.
+func (e *bpe) count(b *batch, text []byte, i, end int) int {
+	switch n := end - i; {
+	case n == 1:
 		return 1
-	}
-	if n <= maxShort {
-		lo, hi := shortKeyAt(text, i, n)
-		return e.countShort(text[i:end], lo, hi)
-	}
-	if e.pieces.hasLong(text[i:end]) {
+	case n <= maxShort:
+		if b.add(shortKeyAt(text, i, n)) {
+			return e.flush(b)
+		}
+		return 0
+	case e.pieces.hasLong(text[i:end]):
 		return 1
 	}
 	return e.merge(text[i:end])
-}
-
-// countShort is count of a piece of at most maxShort bytes, which has this key.
-func (e *bpe) countShort(piece []byte, lo, hi uint64) int {
-	hot, word := e.hot.slot(lo, hi)
-	if hot != nil && hot.Load() == word {
-		return 1
-	}
-	if e.pieces.hasShort(lo, hi) {
-		if hot != nil {
-			hot.Store(word)
-		}
-		return 1
-	}
-	if n := e.merged.get(lo, hi); n != 0 {
-		return n
-	}
-	n := e.pairs.mergeShort(piece)
-	e.merged.put(lo, hi, n)
-	return n
 }
 
 // merge is the number of tokens of one piece that is not a token itself (or is: the answer is the same, as

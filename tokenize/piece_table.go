@@ -135,6 +135,12 @@ func (t *pieceTable) addShort(lo, hi uint64) {
 	}
 }
 
+// firstWord loads the first bucket of a key. It returns 0 if that is empty, and the key absent.
+func (t *pieceTable) firstWord(lo, hi uint64) uint64 {
+	h, _ := t.probe(lo, hi)
+	return t.short[h][0].hi
+}
+
 func (t *pieceTable) hasShort(lo, hi uint64) bool {
 	for h, step := t.probe(lo, hi); ; h = (h + step) & uint64(len(t.short)-1) {
 		b := &t.short[h]

@@ -26,6 +26,7 @@ import (
 func (e *bpe) countO200k(text []byte) (tokens int, valid bool) {
 	i := 0
 	var pad [16]byte
+	var short batch
 	for i < len(text) {
 		// The way of most pieces: at most one character, then ASCII letters, without a loop over bytes or a
 		// branch on the length. A quotation mark may start a suffix ('s), a byte beyond ASCII may be a letter,
@@ -46,7 +47,9 @@ func (e *bpe) countO200k(text []byte) (tokens int, valid bool) {
 			// Bit 5 of an upper-case letter is 0. The first letter may be one.
 			humps := (lettersLo&^(lo<<2)&^(0x80|uint64(first)<<15))&mask.lo | lettersHi&^(hi<<2)&mask.hi
 			if humps == 0 {
-				tokens += e.countShort(text[i:i+int(n)], lo&mask.lo, hi&mask.hi|uint64(n)<<56)
+				if short.add(lo&mask.lo, hi&mask.hi|uint64(n)<<56) {
+					tokens += e.flush(&short)
+				}
 				i += int(n)
 				continue
 			}
@@ -64,10 +67,10 @@ func (e *bpe) countO200k(text []byte) (tokens int, valid bool) {
 			}
 			return 0, false
 		}
-		tokens += e.count(text, i, end)
+		tokens += e.count(&short, text, i, end)
 		i = end
 	}
-	return tokens, true
+	return tokens + e.flush(&short), true
 }
 
 // countCL100K is countO200k for the other encoding, where the case of letters does not matter and a
@@ -75,6 +78,7 @@ func (e *bpe) countO200k(text []byte) (tokens int, valid bool) {
 func (e *bpe) countCL100K(text []byte) (tokens int, valid bool) {
 	i := 0
 	var pad [16]byte
+	var short batch
 	for i < len(text) {
 		window := &pad
 		if i+16 <= len(text) {
@@ -87,7 +91,9 @@ func (e *bpe) countCL100K(text []byte) (tokens int, valid bool) {
 		n := wordLen(letters(lo)|0x80, letters(hi))
 		if n > uint(wordStart[byte(lo)]) && n <= maxShort && window[n&15] < utf8.RuneSelf && byte(lo) != '\'' {
 			mask := &keyMask[n&31]
-			tokens += e.countShort(text[i:i+int(n)], lo&mask.lo, hi&mask.hi|uint64(n)<<56)
+			if short.add(lo&mask.lo, hi&mask.hi|uint64(n)<<56) {
+				tokens += e.flush(&short)
+			}
 			i += int(n)
 			continue
 		}
@@ -104,10 +110,10 @@ func (e *bpe) countCL100K(text []byte) (tokens int, valid bool) {
 			}
 			return 0, false
 		}
-		tokens += e.count(text, i, end)
+		tokens += e.count(&short, text, i, end)
 		i = end
 	}
-	return tokens, true
+	return tokens + e.flush(&short), true
 }
 
 const (
