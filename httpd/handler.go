@@ -27,6 +27,7 @@ func (s *Server) handle(ctx *fasthttp.RequestCtx) {
 	if framing.closes || s.stopping() {
 		ctx.SetConnectionClose()
 	}
+	writeDirectly(ctx)
 }
 
 // forbidCaching marks the answer in ctx. A cache in front may keep one without the mark, and then

@@ -212,6 +212,7 @@ func (c *conn) Read(b []byte) (int, error) {
 	if c.peer.Load() {
 		return 0, errNoneBuffered
 	}
+	c.window.alone = false
 	n, err := c.Conn.Read(b)
 	c.l.s.metrics.bytesIn.Add(n)
 	return n, err
@@ -221,12 +222,12 @@ func (c *conn) Write(b []byte) (int, error) {
 	if !c.direct.Load() {
 		c.write.set(c.l.after(c.l.s.cfg.WriteTimeout), c.Conn.SetWriteDeadline)
 	}
-	n, err := c.window.write(c.Conn, b)
+	n, err := c.writeWithBody(b)
 	c.write.at.Store(0)
 	if !c.peer.Load() {
 		c.l.s.metrics.bytesOut.Add(n)
 	}
-	return n, err
+	return min(n, len(b)), err
 }
 
 // NetConn returns the connection below, which knows socket options.

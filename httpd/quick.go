@@ -140,16 +140,21 @@ func (c *conn) readQuick(b []byte) (int, error) {
 			c.read.set(c.l.after(s.cfg.ReadTimeout), c.Conn.SetReadDeadline)
 		}
 		q.served, q.boundary, q.streak = false, false, 0
+		c.window.alone = endsWithHead(request)
 		return c.handOver(b, request), err
 	}
 }
 
 // next returns the first bytes of the next request, in quickServing; or nothing: see park.
-func (c *conn) next(b []byte) (int, error) {
+func (c *conn) next(b []byte) (n int, err error) {
 	if c.quick.poller != nil && c.quick.streak >= pollAfter {
 		return c.park(b)
 	}
-	n, err := c.Conn.Read(b)
+	if c.quick.sock != nil {
+		n, err = c.quick.sock.waitRead(b)
+	} else {
+		n, err = c.Conn.Read(b)
+	}
 	c.quick.stage.CompareAndSwap(quickWaiting, quickServing)
 	return n, err
 }

@@ -17,10 +17,11 @@ import (
 type quickSock struct {
 	raw syscall.RawConn
 	// They try once, and are made once for all, so that a call allocates nothing.
-	read, write func(fd uintptr) bool
-	buf         []byte // of the call under way
-	n           int    // its result
-	errno       syscall.Errno
+	read, write, writeBoth func(fd uintptr) bool
+	wait                   func(fd uintptr) bool // read, until something has come
+	buf, second            []byte                // of the call under way
+	n                      int                   // its result
+	errno                  syscall.Errno
 }
 
 // newQuickSock returns nil for a connection without a socket of its own (TLS, tests) and where the
@@ -43,13 +44,23 @@ func newQuickSock(c net.Conn) *quickSock {
 		s.n, s.errno = sock.Write(fd, s.buf)
 		return true
 	}
+	s.writeBoth = func(fd uintptr) bool {
+		s.n, s.errno = sock.WriteBoth(fd, s.buf, s.second)
+		return true
+	}
+	s.wait = func(fd uintptr) bool { return s.read(fd) && s.errno != syscall.EAGAIN }
 	return s
 }
 
 // tryRead is net.Conn's Read without waiting: 0 and no error where nothing has come.
-func (s *quickSock) tryRead(b []byte) (int, error) {
+func (s *quickSock) tryRead(b []byte) (int, error) { return s.readBy(s.read, b) }
+
+// waitRead is net.Conn's Read.
+func (s *quickSock) waitRead(b []byte) (int, error) { return s.readBy(s.wait, b) }
+
+func (s *quickSock) readBy(read func(fd uintptr) bool, b []byte) (int, error) {
 	s.buf = b
-	err := s.raw.Read(s.read)
+	err := s.raw.Read(read)
 	s.buf = nil
 	switch {
 	case err != nil:
@@ -66,10 +77,15 @@ func (s *quickSock) tryRead(b []byte) (int, error) {
 
 // tryWrite writes what the socket takes at once, and returns how much that was; errors show to
 // whoever writes the rest.
-func (s *quickSock) tryWrite(b []byte) int {
-	s.buf = b
-	err := s.raw.Write(s.write)
-	s.buf = nil
+func (s *quickSock) tryWrite(b []byte) int { return s.writeBy(s.write, b, nil) }
+
+// tryWriteBoth is tryWrite for a followed by b. Neither may be empty.
+func (s *quickSock) tryWriteBoth(a, b []byte) int { return s.writeBy(s.writeBoth, a, b) }
+
+func (s *quickSock) writeBy(write func(fd uintptr) bool, a, b []byte) int {
+	s.buf, s.second = a, b
+	err := s.raw.Write(write)
+	s.buf, s.second = nil, nil
 	if err != nil || s.errno != 0 {
 		return 0
 	}

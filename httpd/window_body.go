@@ -1,14 +1,14 @@
 package httpd
 
 import (
-	"net"
+	"bytes"
 	"sync"
 
 	"github.com/valyala/fasthttp"
 )
 
 // A window is the largest response that clients ask for all the time. Allocating its body, and
-// writing it in two system calls, would cost more than selecting and rendering it.
+// copying it through fasthttp's buffer, would cost more than selecting and rendering it.
 
 // pooledMax is the largest buffer that returns to windowBodies.
 const pooledMax = 8 << 20
@@ -35,60 +35,64 @@ func (s *Server) endWindow(ctx *fasthttp.RequestCtx, w *work, buf *[]byte) {
 		ctx.Response.SetBodyRaw(body)
 		c.window.body = buf
 	}
-	if ok {
-		c.window.joins = len(ctx.Response.Body()) > writeBufferSize && !ctx.IsHead()
-	}
 }
 
-// windowWrite is the state of a connection while it writes a window.
+// directMin is the size from which a body is not copied into fasthttp's buffer.
+const directMin = 4 << 10
+
+// windowWrite is the state of a connection while it writes a window, or another long response.
 type windowWrite struct {
 	body *[]byte // to return to windowBodies
-	// joins says that the body exceeds fasthttp's buffer. fasthttp then writes that buffer, and
-	// the rest in a second call.
-	joins bool
-	held  *heldWrite
+	// alone says that nothing has followed the request's head. fasthttp then writes the response
+	// before it reads another request.
+	alone bool
+	// direct is the body that goes with the head that fasthttp writes next.
+	direct []byte
 }
 
-// heldWrite is the first of these two writes, waiting for the second.
-type heldWrite struct {
-	bytes [writeBufferSize]byte
-	both  [2][]byte
-	list  net.Buffers
-}
-
-var heldWrites = sync.Pool{New: func() any { return new(heldWrite) }}
-
-// write is writePieces, but joins the two writes of a window into one system call.
-func (w *windowWrite) write(c net.Conn, b []byte) (int, error) {
-	if w.joins {
-		if w.joins = false; len(b) == writeBufferSize && w.held == nil {
-			w.held = heldWrites.Get().(*heldWrite)
-			return copy(w.held.bytes[:], b), nil
+// endsWithHead reports whether b, the first bytes of a request, is a head and nothing else.
+func endsWithHead(b []byte) bool {
+	for at := 0; ; {
+		line, next, ok := crlfLine(b, at)
+		if at = next; !ok || len(line) == 0 {
+			return ok && at == len(b)
 		}
 	}
-	h := w.held
-	if h == nil {
-		return writePieces(c, b)
+}
+
+// writeDirectly makes fasthttp write only the head of a long response. conn.Write adds the body, in
+// the same system call.
+func writeDirectly(ctx *fasthttp.RequestCtx) {
+	c, ok := ctx.Conn().(*conn)
+	if !ok || !c.window.alone || c.quick.sock == nil || ctx.IsHead() || ctx.Response.IsBodyStream() {
+		return
 	}
-	piece := min(len(b), movePiece)
-	h.both = [2][]byte{h.bytes[:], b[:piece]}
-	h.list = h.both[:]
-	_, err := h.list.WriteTo(c)
-	h.both, w.held = [2][]byte{}, nil
-	heldWrites.Put(h)
-	switch {
-	case err != nil:
-		return 0, err
-	case piece == len(b):
-		return piece, nil
+	if body := ctx.Response.Body(); len(body) >= directMin && ctx.Response.StatusCode() == fasthttp.StatusOK {
+		c.window.direct, ctx.Response.SkipBody = body, true
 	}
-	n, err := writePieces(c, b[piece:])
-	return piece + n, err
+}
+
+// writeWithBody is writePieces, followed by windowWrite.direct if b ends a head. n counts both.
+func (c *conn) writeWithBody(b []byte) (n int, err error) {
+	body := c.window.direct
+	if body == nil || !bytes.HasSuffix(b, []byte("\r\n\r\n")) {
+		return writePieces(c.Conn, b)
+	}
+	c.window.direct = nil
+	n = c.quick.sock.tryWriteBoth(b, body[:min(len(body), movePiece)])
+	for _, rest := range [...][]byte{b[min(n, len(b)):], body[max(n-len(b), 0):]} {
+		if len(rest) > 0 && err == nil {
+			var more int
+			more, err = writePieces(c.Conn, rest)
+			n += more
+		}
+	}
+	return n, err
 }
 
 // done returns the body of a window that has been written, or never will be.
 func (w *windowWrite) done() {
-	if w.joins = false; w.body != nil {
+	if w.alone, w.direct = false, nil; w.body != nil {
 		returnWindowBody(w.body)
 		w.body = nil
 	}

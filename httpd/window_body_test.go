@@ -45,3 +45,12 @@ func TestPipelinedWindows(t *testing.T) {
 		require.True(t, want[i] == string(body), "response %d", i)
 	}
 }
+
+// A body may only bypass fasthttp's buffer if no other response can get between it and its head.
+func TestEndsWithHead(t *testing.T) {
+	const get = "GET / HTTP/1.1\r\nHost: x\r\n\r\n"
+	require.True(t, endsWithHead([]byte(get)))
+	for _, b := range []string{"", get[:len(get)-1], get + "G", get + get, "\r\n" + get, "GET / HTTP/1.1\n\n" + get} {
+		require.False(t, endsWithHead([]byte(b)), "%q", b)
+	}
+}

@@ -16,7 +16,15 @@ func Read(fd uintptr, b []byte) (int, syscall.Errno) { return call(syscall.SYS_R
 // Write is write(2). A signal does not interrupt it.
 func Write(fd uintptr, b []byte) (int, syscall.Errno) { return call(syscall.SYS_WRITE, fd, b) }
 
-func call(number, fd uintptr, b []byte) (int, syscall.Errno) {
+// WriteBoth is writev(2) for two slices that are not empty. A signal does not interrupt it.
+func WriteBoth(fd uintptr, a, b []byte) (int, syscall.Errno) {
+	both := [2]syscall.Iovec{{Base: &a[0]}, {Base: &b[0]}}
+	both[0].SetLen(len(a))
+	both[1].SetLen(len(b))
+	return call(syscall.SYS_WRITEV, fd, both[:])
+}
+
+func call[T any](number, fd uintptr, b []T) (int, syscall.Errno) {
 	for {
 		n, _, e := syscall.RawSyscall(number, fd, uintptr(unsafe.Pointer(unsafe.SliceData(b))), uintptr(len(b)))
 		switch e {

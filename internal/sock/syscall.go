@@ -18,6 +18,16 @@ func Read(fd uintptr, b []byte) (int, syscall.Errno) { return retried(syscall.Re
 // Write is write(2). A signal does not interrupt it.
 func Write(fd uintptr, b []byte) (int, syscall.Errno) { return retried(syscall.Write, fd, b) }
 
+// WriteBoth writes a and then b, as far as the socket takes them.
+func WriteBoth(fd uintptr, a, b []byte) (int, syscall.Errno) {
+	n, e := Write(fd, a)
+	if n < len(a) {
+		return n, e
+	}
+	more, _ := Write(fd, b) // the next write meets the error
+	return n + more, 0
+}
+
 func retried(call func(int, []byte) (int, error), fd uintptr, b []byte) (int, syscall.Errno) {
 	for {
 		n, err := call(int(fd), b)
