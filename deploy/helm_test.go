@@ -20,17 +20,20 @@ import (
 
 const chart = "helm/fastpaca"
 
-// tool returns the path of a program of deploy/tools/helm, which Go builds once and caches.
-func tool(name string) func() (string, error) {
+// tool returns a function that runs command once, and returns the path that it printed.
+func tool(command ...string) func() (string, error) {
 	return sync.OnceValues(func() (string, error) {
-		cmd := exec.Command("go", "tool", "-modfile=tools/helm/go.mod", "-n", name)
+		cmd := exec.Command(command[0], command[1:]...)
 		cmd.Stderr = os.Stderr
 		out, err := cmd.Output()
 		return strings.TrimSpace(string(out)), err
 	})
 }
 
-var helmPath, kubeconformPath = tool("helm"), tool("kubeconform")
+var (
+	helmPath        = tool("tools/helm.sh", "path")
+	kubeconformPath = tool("go", "tool", "-modfile=tools/kubeconform/go.mod", "-n", "kubeconform")
+)
 
 // helm runs Helm with values.yaml changed by values. It knows no cluster but the one at api.
 func helm(t *testing.T, api, values string, args ...string) (string, error) {
@@ -38,7 +41,7 @@ func helm(t *testing.T, api, values string, args ...string) (string, error) {
 	suite.Need(t, suite.Packages)
 	path, err := helmPath()
 	require.NoError(t, err)
-	// A Helm that go builds takes the cluster for a very old one.
+	// Without a cluster, the default version of Kubernetes depends on how Helm was built.
 	cmd := exec.Command(path, append(args, "--kube-version=1.35.0", "--namespace=chats", "--values=-")...)
 	cmd.Env = []string{"HOME=" + t.TempDir(), "KUBECONFIG=/dev/null", "HELM_KUBEAPISERVER=" + api}
 	cmd.Stdin = strings.NewReader(values)
