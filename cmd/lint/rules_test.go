@@ -54,8 +54,17 @@ type source struct {
 	file *ast.File
 }
 
+// parsed holds the result of load. The tests run one at a time and do not modify it.
+var parsed struct {
+	fset *token.FileSet
+	all  []source
+}
+
 func load(t *testing.T) (*token.FileSet, []source) {
 	t.Helper()
+	if parsed.fset != nil {
+		return parsed.fset, parsed.all
+	}
 	root, err := filepath.Abs("../..")
 	if err != nil {
 		t.Fatal(err)
@@ -94,6 +103,7 @@ func load(t *testing.T) (*token.FileSet, []source) {
 	if len(all) < 10 {
 		t.Fatalf("only %d Go files found below %s: the walk is broken", len(all), root)
 	}
+	parsed.fset, parsed.all = fset, all
 	return fset, all
 }
 
