@@ -52,7 +52,7 @@ func StartS3In(region string) (*S3, error) { return startS3(region, false) }
 func StartVersionedS3() (*S3, error) { return startS3(Region, true) }
 
 func startS3(region string, versioned bool) (*S3, error) {
-	bin, err := versitygw()
+	bin, err := InstallS3()
 	if err != nil {
 		return nil, err
 	}
@@ -149,8 +149,8 @@ func (s *S3) Client(t testing.TB) *minio.Client {
 	return c
 }
 
-// versitygw returns the path of the pinned version's binary, built into the user's cache where it is not there yet.
-func versitygw() (string, error) {
+// InstallS3 returns the path of versitygw in the user's cache directory, and builds it if needed.
+func InstallS3() (string, error) {
 	if err := checkMarked("versitygw"); err != nil {
 		return "", err
 	}
@@ -185,7 +185,8 @@ func versitygw() (string, error) {
 	defer os.RemoveAll(tmp)
 	cmd := exec.Command("go", "install", versitygwModule+"@"+versitygwVersion)
 	cmd.Dir = tmp
-	cmd.Env = append(os.Environ(), "GOBIN="+tmp, "CGO_ENABLED=0", "GOFLAGS=", "GOWORK=off")
+	// With the flags of `make build`, the standard library is already in Go's build cache.
+	cmd.Env = append(os.Environ(), "GOBIN="+tmp, "CGO_ENABLED=0", "GOFLAGS=-trimpath", "GOWORK=off")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("the tests need the S3 server versitygw: go install %s@%s: %v (no network? build it elsewhere and put it at %s)\n%s",
 			versitygwModule, versitygwVersion, err, bin, out)
