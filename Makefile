@@ -16,7 +16,8 @@ FUZZTIME ?= 30s
 
 .DEFAULT_GOAL := help
 .PHONY: help build install dist sdk run clean
-.PHONY: test test-all test-deps check vet-darwin unit race test-archive test-sdk test-browser test-packages e2e sim
+.PHONY: test test-all test-deps precompile check vet-darwin unit race integration
+.PHONY: test-archive test-sdk test-browser test-packages e2e sim
 .PHONY: sim-long planted jepsen jepsen-long jepsen-short build-faults build-older jepsen-plant perturb upgrade-all
 .PHONY: archive-outage silence proxies bench bench-quick bench-peers fuzz
 # The suites have deadlines, and share bin/.
@@ -58,23 +59,45 @@ sdk: ## the clients as packages for npm and pip, in dist/
 run: build ## build, then serve one node on 127.0.0.1:4000 with its data in priv/raft
 	./bin/fastpaca server --listen '$(LISTEN)' --raft-data-dir '$(DATA)'
 
-test: check unit ## everything that needs only Go, in about 7 minutes
+test: check unit ## everything that needs only Go, in about 5 minutes once compiled
 	@$(RUNNER) others
 
-test-all: test race e2e sim jepsen-short vet-darwin ## every suite; needs make test-deps
+test-all: test race integration e2e sim jepsen-short vet-darwin ## every suite; needs make test-deps
 
-test-deps: ## install what make test-all needs: Debian packages (as root or by sudo), Python environments
+test-deps: ## install what make test-all needs: Debian packages (as root or by sudo), Python environments, Helm
 	.ci/install-packages
 	sdk/python/test-envs.sh
+	deploy/tools/helm.sh install
 
+# The compiler, the linker and the linters take a seventh less time if they collect less often.
+LAZY_GC := GOGC=400
 # The flags of `make build`, so that the binary, the linters and the tests share compiled packages.
-STATIC := CGO_ENABLED=0 GOFLAGS="$$($(GO) env GOFLAGS) -trimpath -buildvcs=false"
+# Any other flag, also in a build that a test starts, compiles the standard library once more.
+TRIMPATH := GOFLAGS="$$($(GO) env GOFLAGS) -trimpath -buildvcs=false"
+STATIC := CGO_ENABLED=0 $(TRIMPATH)
 RUNNER := bin/test-runner
 # `make check` has vetted the tests. Go's test cache does not notice a new server binary.
-TEST = FASTPACA_BIN='$(abspath $(BIN))' $(RUNNER) test -vet=off -count=1 $(TESTFLAGS)
-# Enables the tests that call suite.Need. Two packages run at a time: with more, real clusters under
-# the race detector miss their deadlines on two cores.
-RACE = FASTPACA_TEST_ALL=1 CGO_ENABLED=1 $(TEST) -race -p 2 -timeout 14m
+TEST = FASTPACA_BIN='$(abspath $(BIN))' $(LAZY_GC) $(RUNNER) test -exec 'env -u GOGC' -vet=off -count=1 $(TESTFLAGS)
+# FASTPACA_TEST_ALL enables the tests that call suite.Need.
+# SUITE is for tests that drive other processes, which the race detector cannot see into.
+SUITE = FASTPACA_TEST_ALL=1 $(STATIC) $(TEST) -p 2 -timeout 14m
+# Two packages run at a time: with more, clusters under the race detector miss their deadlines on
+# two cores. By default, a program with the race detector sleeps for a second before it exits.
+RACE = FASTPACA_TEST_ALL=1 CGO_ENABLED=1 $(TRIMPATH) GORACE="atexit_sleep_ms=0 $$GORACE" $(TEST) -race -p 2 -timeout 14m
+
+# sdk/script, sdk/surface and sdk/transport need only Go, so `make test` runs all their tests.
+SDK_PKGS = $(shell $(GO) list ./sdk/... | grep -vE '/sdk/(browser|script|surface|transport)$$') \
+  ./cmd/lint/scripts ./jepsen/released/clients
+# Every package runs under the race detector unless it is named here, because it only drives other
+# processes or has no concurrency. `make test`, `make integration` or `make e2e` runs those.
+NO_RACE := /(jepsen|cmd/lint|deploy|sdk)(/|$$)|/(raft|cluster/place|cluster/found|internal/suite/runner)$$
+# The longest packages come first, so that none is left to run alone at the end.
+RACE_PKGS = ./cluster ./shard ./httpd ./cmd/fastpaca/node ./archive/... ./wal ./sdk/transport \
+  $(shell $(GO) list ./... | grep -vE '$(NO_RACE)')
+# Long tests on a single goroutine, in packages that also have concurrent tests. `make test` runs
+# them at full size.
+SEQUENTIAL := .*Breaks?NoRule|RulesRaisedAnywhere|WindowFollowsFromLiveView|EqualLogsGiveEqualUnits
+SEQUENTIAL := $(SEQUENTIAL)|PlanGivesTheSameOutput|Render(RandomConversations|Stable|AsStored)
 
 .PHONY: $(RUNNER)
 $(RUNNER):
@@ -83,41 +106,50 @@ $(RUNNER):
 check: ## gofmt, vet and staticcheck
 	@out="$$(find . \( -name bin -o -name node_modules \) -prune -o -name '*.go' -print | xargs "$$($(GO) env GOROOT)/bin/gofmt" -l)" && \
 	  if [ -n "$$out" ]; then echo "gofmt wants to change:"; echo "$$out"; exit 1; fi
-	$(STATIC) $(GO) vet ./...
-	$(STATIC) $(GO) tool staticcheck ./...
+	$(STATIC) $(LAZY_GC) $(GO) vet ./...
+	$(STATIC) $(LAZY_GC) $(GO) tool staticcheck ./...
 
+# Vet compiles every dependency only to learn its types, so optimization is off.
 vet-darwin: ## check that the product, the tests and their helpers compile for macOS
-	GOOS=darwin $(STATIC) $(GO) vet ./...
+	GOOS=darwin $(STATIC) $(LAZY_GC) $(GO) vet -gcflags='all=-N -l -dwarf=false' ./...
 
 # The longest packages come first, so that none is left to run alone at the end. Tests of clusters
 # mostly wait, so four packages run at a time.
 unit: build $(RUNNER) ## the tests of make test, without the linters
 	$(STATIC) $(TEST) -p 4 ./cluster ./httpd ./jepsen ./shard ./wal ./...
 
-# The packages of test-archive, test-sdk, test-browser and test-packages run here in one go, which
-# keeps both cores busy.
-race: build $(RUNNER) ## every test outside jepsen/ under the race detector, with the four suites below
-	$(RACE) ./cluster ./sdk/conformance ./deploy ./httpd ./archive/... ./shard ./sdk/... $$($(GO) list ./... | grep -v -e /jepsen -e '/cmd/lint$$')
+race: build $(RUNNER) ## all concurrent code under the race detector, with the long tests and test-archive
+	$(RACE) -skip '^Test($(SEQUENTIAL))$$' $(RACE_PKGS)
 
 test-archive: build $(RUNNER) ## Postgres, PgBouncer and S3
 	$(RACE) ./archive/... ./cmd/fastpaca/node
 
+integration: build $(RUNNER) ## the next three suites at once, which keeps two cores busy
+	$(SUITE) ./sdk/conformance ./sdk/browser ./sdk/python ./deploy $(SDK_PKGS)
+
 test-sdk: build $(RUNNER) ## the TypeScript and Python clients, and their linters
-	$(RACE) $$($(GO) list ./sdk/... | grep -v /sdk/browser) ./cmd/lint/scripts ./jepsen/released/clients
+	$(SUITE) $(SDK_PKGS)
 
 test-browser: build $(RUNNER) ## the console and the examples in Chromium
-	$(RACE) ./sdk/browser
+	$(SUITE) ./sdk/browser
 
 test-packages: build $(RUNNER) ## deb, rpm, Helm chart, Dockerfile, Prometheus rules, workflows; needs root
-	$(RACE) ./deploy
+	$(SUITE) ./deploy
 
-# The server is not built with the race detector, so repeating these tests of `make test` shows nothing.
+# `make test` has run these in the same way.
 E2E_DONE := KillNine|Shutdown|FlippedBit|TornTail|ClusterColdStart|ClusterKillNine|API|DataDirectory|Export
 e2e: build $(RUNNER) ## the real binary: upgrades, faults, a full disk (needs root), the manual's commands
-	$(RACE) -p 1 -skip '^Test($(E2E_DONE))$$' ./jepsen ./jepsen/released/...
+	$(SUITE) -p 1 -parallel 4 -skip '^Test($(E2E_DONE))$$' ./jepsen ./jepsen/released
 
+# .ci/run runs this at low priority, while tests that mostly wait leave the processors idle.
+precompile: ## fill the caches with the tools and packages that the suites would otherwise build
+	$(STATIC) $(LAZY_GC) $(GO) run ./archive/testserver/install
+	CGO_ENABLED=1 $(TRIMPATH) $(LAZY_GC) $(GO) list -race -test -deps -export $(RACE_PKGS) >/dev/null
+	$(STATIC) $(LAZY_GC) $(GO) tool -modfile=deploy/tools/go.mod -n nfpm
+
+# The timeout allows for .ci/run, which runs this at low priority.
 sim: $(RUNNER) ## whole clusters in one goroutine each, 200 seeds; a failing one prints the line that replays it
-	$(STATIC) $(TEST) -run 'TestSeeds$$' ./jepsen/sim -seeds=200
+	$(STATIC) $(TEST) -timeout 40m -run 'TestSeeds$$' ./jepsen/sim -seeds=200
 
 SEEDS ?= 20000
 FIRST ?= 1
@@ -174,10 +206,10 @@ proxies: build ## Chromium behind nginx, haproxy and Caddy with the files of dep
 silence: build ## streams of the usual client libraries, over 100 s in which nobody writes
 	FASTPACA_TEST_ALL=1 FASTPACA_BIN=$(CURDIR)/bin/fastpaca $(GO) test -count=1 -timeout 15m -v ./sdk/streams -silence 100s
 
-bench: build ## speed as ratios to floors measured in the same run; writes bench/out/result.json
+bench: build ## speed as ratios to baselines measured in the same run; writes bench/out/result.json
 	$(GO) run ./bench
 
-bench-quick: build ## the same, shorter and coarser (under a minute)
+bench-quick: build ## the same, shorter and coarser
 	$(GO) run ./bench -quick
 
 # PEERS=-quick takes three minutes.

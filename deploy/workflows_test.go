@@ -46,7 +46,7 @@ func TestCIRunsEverySuite(t *testing.T) {
 	all := regexp.MustCompile(`(?m)^test-all:([^#\n]*)`).FindStringSubmatch(makefile)[1]
 	run := read(t, "../.ci/run")
 	steps := strings.Fields(regexp.MustCompile(`for suite in (.*);`).FindStringSubmatch(run)[1])
-	for _, m := range regexp.MustCompile(`(?m)^step (\S+) .*\bmake `).FindAllStringSubmatch(run, -1) {
+	for _, m := range regexp.MustCompile(`(?m)^\t?step ([a-z-]+) .*\bmake `).FindAllStringSubmatch(run, -1) {
 		steps = append(steps, m[1])
 	}
 	require.ElementsMatch(t, append(strings.Fields(all), "test-deps"), steps)

@@ -23,7 +23,7 @@ func TestReleases(t *testing.T) {
 		require.Contains(t, string(readme), fmt.Sprintf("| `testdata/%d` | `%s` |", i+1, r.Commit))
 		if int(r.Rules) > rules {
 			rules = int(r.Rules)
-			require.Regexp(t, fmt.Sprintf("from `%s` on for\\s+rules %d", r.Commit, rules), string(manual))
+			require.Contains(t, string(manual), fmt.Sprintf("| state machine | %d | `shard/state` | %s |", rules, r.Commit))
 		}
 	}
 }
