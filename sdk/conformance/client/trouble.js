@@ -114,7 +114,7 @@ const tests = {
     const chat = await createClient({ baseUrl: url, timeoutMs: 200 }).context('chat');
     const late = await failureOf(chat.append(message));
     assert.deepEqual([late.status, late.code], [0, 'no_answer']);
-    assert.match(late.message, /no answer from http:.*: the time is over$/);
+    assert.match(late.message, /no response from http:.*: timed out$/);
     const abort = new AbortController();
     const cancelled = failureOf(chat.append(message, { signal: abort.signal, timeoutMs: 60_000 }));
     const stream = failureOf(chat.events({ cursor: 0, signal: abort.signal }).next());

@@ -14,7 +14,7 @@ export type Answerer<M extends UIMessage> = (chat: { messages: M[]; signal: Abor
 /** A model gets this long to end its stream after it was stopped. */
 const STOP_GRACE_MS = 1_000;
 const FAILED = 'An error occurred.';
-const LOST = 'The answer could not be stored. Load the page again.';
+const LOST = 'The reply could not be stored. Reload the page.';
 
 /** One answer while it is written. It goes on when its page has gone. */
 export class AnswerWriter {

@@ -13,7 +13,7 @@ const ANEW = 'the answer began anew';
 /** The writer of a draft calls at least so often, also after a change of leader. */
 const REOPEN_MS = 4_000;
 const REOPEN_PAUSE_MS = 200;
-const CUT = 'The connection broke. Load the page again.';
+const CUT = 'The connection was lost. Reload the page.';
 
 /** Answers with a stream. */
 export function respond(stream: ReadableStream<UIMessageChunk>): Response {

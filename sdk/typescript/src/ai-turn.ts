@@ -151,7 +151,7 @@ async function goOn(chat: Chat, sent: UIMessage, again: boolean): Promise<Opened
   for (let attempt = 0; ; attempt++) {
     const stored = await chat.message(sent.id);
     if (stored?.message.role !== 'assistant') {
-      throw refuse(400, 'invalid_message', 'the last message must be of the user, or an answer that is stored');
+      throw refuse(400, 'invalid_message', 'the last message must be a user message or a stored reply');
     }
     const { message, version } = stored;
     const { parts, news } = mergeTools(message.parts ?? [], sent.parts);

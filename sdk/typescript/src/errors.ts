@@ -81,7 +81,7 @@ export function errorOf(call: string, { status, statusText, headers, type }: Res
   }
   const body = parse(text);
   if (typeof body?.error !== 'string' || typeof body.message !== 'string') {
-    const message = `${call}: the answer is not from Fastpaca; check baseUrl: ${ending}`;
+    const message = `${call}: the response is not from Fastpaca; check baseUrl: ${ending}`;
     return new FastpacaError(message, { status, code: 'unexpected_answer' });
   }
   const { error, message, ...details } = body;
@@ -112,7 +112,7 @@ export function expecting(...fields: string[]): (response: Response) => Promise<
 
 /** The error of a successful answer that is not what Fastpaca answers. */
 export function unexpected({ url, status }: Response, what: string): FastpacaError {
-  const message = `${url} answered with ${what}; check that baseUrl is the address of a Fastpaca server`;
+  const message = `${url} responded with ${what}; check that baseUrl is the address of a Fastpaca server`;
   return new FastpacaError(message, { status, code: 'unexpected_answer' });
 }
 

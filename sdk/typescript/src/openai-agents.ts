@@ -104,7 +104,7 @@ export class FastpacaSession implements Session {
     const items = replaces ? transaction.replacement : transaction.items;
     if (items.length === 0) {
       if (!replaces) return;
-      throw new Error('a transaction of a session needs items to put in; popItem() takes items away');
+      throw new Error('a transaction of a session needs items to add; use popItem() to remove items');
     }
     const id = `operation-${operationId}`;
     const operation = await sha256(canonical(transaction));

@@ -163,7 +163,7 @@ export class Transport {
   ): Promise<{ value: T } | Failure> {
     const abort = new AbortController();
     const release = signal && onAbort(signal, () => abort.abort(signal.reason));
-    const late = () => abort.abort(new Error('the time is over'));
+    const late = () => abort.abort(new Error('timed out'));
     const left = end - Date.now();
     let timer = after(Math.min(left, patience), late);
     let open = false;
@@ -245,7 +245,7 @@ function silence(call: string, base: string, thrown: unknown): Failure {
   const { message, code, cause } = thrown as Error & { code?: string; cause?: { message?: string; code?: string } };
   const reasons = [message, cause?.message || cause?.code].filter(Boolean).join(': ') || String(thrown);
   return {
-    error: new FastpacaError(`${call}: no answer from ${base}: ${reasons}`, {
+    error: new FastpacaError(`${call}: no response from ${base}: ${reasons}`, {
       status: 0,
       code: 'no_answer',
       cause: thrown,
