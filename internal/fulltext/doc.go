@@ -1,9 +1,11 @@
 // Package fulltext finds and ranks messages by their words, without an index. A search scans the
 // messages of its scope, so appends pay nothing for it and a purge has no index to erase.
 //
-//	words.go    splits and folds text
+//	chars.go    classifies and folds characters
+//	words.go    splits text into words, and stems them
 //	query.go    parses a query, and counts its terms in a text
 //	text.go     the searchable text of a stored message
+//	plain.go    its fast path, for a message that is only text
 //	scan.go     collects statistics and candidates, context by context
 //	rank.go     BM25 over the results of all nodes
 //	excerpt.go  the part of a text around its best match

@@ -6,8 +6,12 @@ import (
 	"unicode/utf8"
 )
 
-// matchesWeighed bounds the matches among which Excerpt chooses.
-const matchesWeighed = 256
+const (
+	// matchesWeighed bounds the matches among which Excerpt chooses.
+	matchesWeighed = 256
+	// boundaryReach is how far a cut moves to find a space, in bytes.
+	boundaryReach = 16
+)
 
 // Excerpt returns text if it has at most size bytes. Of a longer one it returns about size bytes
 // with as many different terms as possible, and marks the cuts with an ellipsis.
@@ -51,11 +55,10 @@ func (q *Query) Excerpt(text []byte, size int) string {
 
 // wordBoundary moves a cut forward to a space nearby, or else to the start of a character.
 func wordBoundary(text []byte, at int) int {
-	const nearby = 16
 	if at == 0 {
 		return 0
 	}
-	if i := bytes.IndexAny(text[at:min(at+nearby, len(text))], " \n"); i >= 0 {
+	if i := bytes.IndexAny(text[at:min(at+boundaryReach, len(text))], " \n"); i >= 0 {
 		return at + i
 	}
 	for at < len(text) && !utf8.RuneStart(text[at]) {

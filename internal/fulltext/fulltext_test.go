@@ -1,8 +1,11 @@
 package fulltext
 
 import (
+	"encoding/json"
 	"fmt"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -52,6 +55,33 @@ func TestMatching(t *testing.T) {
 		{"iPhone退款", "iphone", "phone"},
 		{"환불", "환불 요청", "요청"},
 		{"Anna's", "anna", "it's"},
+		{"Anna", "Anna’s order", "Annabel"},
+		{"O'Brien", "Mr O’Brien", "five o'clock"},
+		{"l'été", "un été chaud", "l'hiver"},
+		{"won't ship", "shipped", "we won"},
+		{"won't", "It won’t.", "wont"},
+		{"A-19's price", "A-19", "B-19's"},
+		{"3.14", "pi is 3.14.", "14 of 3"},
+		{"1,299.00", "$1,299.00", "299"},
+		{"v2.1", "in V2.1", "v2"},
+		{"order", "order_id", "border_id"},
+		{"example.com", "anna@example.com", "for example"},
+		{"https://example.com/help", "See <https://example.com/help?x=1>.", "https://example.com/"},
+		{"config.yaml?", "edit config.yaml", "the yaml config"},
+		{"follow-up", "a follow up", "fellow"},
+		{"well...maybe", "maybe", "may"},
+		{"dying", "it died", "dye"},
+		{"boat", "a bóat", "boatón"},
+		{"Rückgabe", "Rück\u00adgabe", "gabe"},
+		{"환불", "환불을 원합니다", "불만 환영"},
+		{"환불을", "환불이 안 돼요", "요청을"},
+		{"คืนเงิน", "ฉันต้องการคืนเงินค่ะ", "สวัสดีครับ"},
+		{"ข้าว", "กินข้าวแล้ว", "ขาย ข่าย"},
+		{"データ", "ﾃﾞｰﾀ", "ﾃｽﾄ"},
+		{"возврат", "ВОЗВРАТ денег", "возраст"},
+		{"كتاب", "كِتَاب", "كاتب"},
+		{"שלום", "שָׁלוֹם", "שלם"},
+		{"किताब", "यह किताब है", "कातिब"},
 	} {
 		require.Equal(t, []uint64{1}, search(parse(t, c.query), false, c.hit, c.miss), c.query)
 	}
@@ -117,6 +147,77 @@ func TestTextOfMessages(t *testing.T) {
 		role, text := new(Extractor).Text([]byte(stored))
 		require.Equal(t, strings.Fields(want), strings.Fields(role+" "+string(text)), stored)
 	}
+}
+
+// Whatever is skipped or dropped early, a scan ranks as if it had kept every message.
+func TestScanFindsTheSameAsKeepingEverything(t *testing.T) {
+	rng := rand.New(rand.NewPCG(3, 4))
+	vocabulary := strings.Fields("red RED zebras zébra zeal r ré rest 19 a-19 退款 the of x y z w v u , .")
+	for _, neighbors := range []bool{false, true} {
+		q := parse(t, "red zebra A-19")
+		s, all := NewScan(q, neighbors), []*Result{}
+		for c := range 30 {
+			s.Begin(fmt.Sprint(c))
+			r := &Result{Context: fmt.Sprint(c), Having: make([]int, 3)}
+			for i := range 300 {
+				text := "x"
+				for range rng.IntN(9) {
+					text += " " + vocabulary[rng.IntN(len(vocabulary))]
+				}
+				s.Add(Doc{Seq: uint64(i)}, []byte(text))
+				words := strings.Join(wordsOf(text), "  ")
+				d := Doc{Seq: uint64(i), Number: i, Words: len(wordsOf(text)), Text: text}
+				for k, term := range []string{" red ", " zebra", " a  19 "} {
+					d.Counts = append(d.Counts, strings.Count(words+" ", term))
+					r.Having[k] += min(d.Counts[k], 1)
+				}
+				r.Messages, r.Words, r.Candidates = i+1, r.Words+d.Words, append(r.Candidates, d)
+			}
+			all = append(all, r)
+		}
+		got := Rank(s.Results, neighbors)
+		for i, want := range Rank(all, neighbors)[:50] {
+			require.Equal(t, fmt.Sprint(want.Context, want.Seq, want.Text), fmt.Sprint(got[i].Context, got[i].Seq, got[i].Text))
+		}
+	}
+}
+
+func TestStemFilterAdmitsEveryInflection(t *testing.T) {
+	for root := range strings.FieldsSeq("a b d l t y é sk ab go id ug ow hop fly happ sens rel gener") {
+		for suffix := range strings.FieldsSeq("s y ies ied ying ing ed ly ably ibility bility ational izer ency ivity ness") {
+			var f stemFilter
+			f.add(stem(root + suffix))
+			require.True(t, f.admits([]byte(root+suffix)), root+suffix)
+		}
+	}
+}
+
+func FuzzPlainMessages(f *testing.F) {
+	files, err := filepath.Glob("../message/testdata/conversations/*.json")
+	require.NoError(f, err)
+	require.NotEmpty(f, files)
+	for _, file := range files {
+		data, err := os.ReadFile(file)
+		require.NoError(f, err)
+		var messages []json.RawMessage
+		require.NoError(f, json.Unmarshal(data, &messages))
+		for _, m := range messages {
+			f.Add([]byte(m))
+		}
+	}
+	for _, fields := range []string{
+		`"content": "a\n", "refusal": null, "annotations": []`, `"parts":[{"text":"a","type":"text"},{"type":"text","text":""}]`,
+		`"content":"a","refusal":"b"`, `"content":"a","parts":[]`, `"parts":"a"`, `"content":["a"]`, `"content":null`,
+		`"parts":[{"type":"text","text":"a","thought":true}]`, `"content":"a","role":"tool"`, `"content":"a",`,
+	} {
+		f.Add([]byte(`{"role":"assistant",` + fields + `}`))
+	}
+	require.Equal(f, "user", new(Extractor).readPlain([]byte(`{"seq":1,"role":"user","content":"a"}`)))
+	f.Fuzz(func(t *testing.T, stored []byte) {
+		role, text := new(Extractor).Text(stored)
+		slowRole, slowText := new(Extractor).readAny(stored)
+		require.Equal(t, slowRole+" "+string(slowText), role+" "+string(text))
+	})
 }
 
 func TestExcerpt(t *testing.T) {

@@ -3,6 +3,7 @@ package fulltext
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -24,7 +25,7 @@ type Query struct {
 	terms   []term
 	stems   map[string]int // of all words of the terms: their numbers, from 1
 	known   map[string]int // words of texts: the number of their stem, 0 for none
-	initial [256]bool      // the first bytes of the stems; a stem starts like its word
+	filter  stemFilter     // of stems
 	longest int            // words of the longest term
 	split   splitter
 	recent  []seenWord
@@ -85,10 +86,12 @@ func newQuery() *Query { return &Query{stems: map[string]int{}, known: map[strin
 // addFree adds the terms of text outside quotes.
 func (q *Query) addFree(text string, withStopWords bool) {
 	for chunk := range strings.FieldsSeq(text) {
+		if !withStopWords {
+			chunk = clitics.ReplaceAllString(chunk, "$1$2")
+		}
 		words := wordsOf(chunk)
-		// An identifier such as A-19 or user_id is a phrase, or "a" would match everywhere.
-		if len(words) > 1 && !strings.ContainsFunc(chunk, unspaced) &&
-			strings.ContainsFunc(chunk, func(r rune) bool { return unicode.IsDigit(r) || r == '_' || r == '@' }) {
+		// An identifier is a phrase, or the "a" of A-19 would match everywhere.
+		if len(words) > 1 && isIdentifier(chunk) {
 			q.add(words, false)
 			continue
 		}
@@ -99,12 +102,26 @@ func (q *Query) addFree(text string, withStopWords bool) {
 					q.add(words[i:i+1], false)
 				}
 			case i+1 < len(words) && isUnspaced(words[i+1]):
-				q.add(words[i:i+2], false) // Chinese and Japanese are matched by bigrams
+				q.add(words[i:i+2], false) // these scripts are matched by bigrams
 			case i == 0 || !isUnspaced(words[i-1]):
 				q.add(words[i:i+1], false)
 			}
 		}
 	}
+}
+
+// clitics matches what an apostrophe attaches to a word and means nothing without it: the ends of
+// "Anna's" and "we'll", the starts of "O'Brien" and "l'été", and a whole "won't", which is not
+// about winning.
+var clitics = regexp.MustCompile(`(?i)\pL+n['’]t\b|([\pL\pN])['’](?:s|d|m|ll|re|ve)\b|^\PL*\pL['’](\pL{3})`)
+
+// isIdentifier reports whether the words of a chunk without spaces belong together, as in A-19,
+// 3.14, user_id, an email address, a host name or a URL. Those of "follow-up" do not.
+func isIdentifier(chunk string) bool {
+	inner := strings.TrimFunc(chunk, func(r rune) bool { return classOf(r) == 0 })
+	inner = strings.ReplaceAll(inner, "...", "") // "well...maybe"
+	return !strings.ContainsFunc(inner, unspaced) &&
+		(strings.ContainsFunc(inner, unicode.IsDigit) || strings.ContainsAny(inner, "_@."))
 }
 
 func isUnspaced(word string) bool {
@@ -131,7 +148,7 @@ func (q *Query) add(words []string, required bool) {
 		if q.stems[s] == 0 {
 			q.stems[s] = len(q.stems) + 1
 		}
-		q.initial[word[0]] = true
+		q.filter.add(s)
 		t.words = append(t.words, q.stems[s])
 	}
 	if i := slices.IndexFunc(q.terms, func(o term) bool { return slices.Equal(o.words, t.words) }); i >= 0 {
@@ -143,7 +160,7 @@ func (q *Query) add(words []string, required bool) {
 
 // number returns the number of the stem of a word, 0 if no term has it.
 func (q *Query) number(word []byte) int {
-	if !q.initial[word[0]] {
+	if !q.filter.admits(word) {
 		return 0
 	}
 	n, ok := q.known[string(word)]
@@ -159,7 +176,13 @@ func (q *Query) number(word []byte) int {
 // the number of words in text.
 func (q *Query) match(text []byte, found func(term, from, to int)) (words int) {
 	s, recent := &q.split, q.recent[:0]
-	for s.text, s.to = text, 0; s.next(); words++ {
+	for s.text, s.to = text, 0; ; words++ {
+		if skipped := s.skip(&q.filter); skipped > 0 {
+			words, recent = words+skipped, recent[:0]
+		}
+		if !s.next() {
+			break
+		}
 		n := q.number(s.word)
 		if n == 0 {
 			recent = recent[:0]

@@ -34,10 +34,11 @@ func Rank(results []*Result, neighbors bool) (hits []Hit) {
 			own = append(own, bm25(&r.Candidates[i], weights, meanWords))
 		}
 		for i := range r.Candidates {
-			d, score, reach := &r.Candidates[i], own[i], len(neighborShares)
-			for k := max(i-reach, 0); neighbors && k <= min(i+reach, len(own)-1); k++ {
-				if away := max(r.Candidates[k].Number-d.Number, d.Number-r.Candidates[k].Number); away > 0 && away <= reach {
-					score += neighborShares[away-1] * own[k]
+			d, score := &r.Candidates[i], own[i]
+			if neighbors {
+				r.eachNeighbor(i, func(k int, share float64) { score += share * own[k] })
+				for term, part := range d.Inherited[:min(len(d.Inherited), len(weights))] {
+					score += weights[term] * part
 				}
 			}
 			if score > 0 {
@@ -47,6 +48,16 @@ func Rank(results []*Result, neighbors bool) (hits []Hit) {
 	}
 	slices.SortStableFunc(hits, func(x, y Hit) int { return cmp.Compare(y.Score, x.Score) })
 	return hits
+}
+
+// eachNeighbor calls f with the index and the share of each candidate near candidate i.
+func (r *Result) eachNeighbor(i int, f func(k int, share float64)) {
+	reach, number := len(neighborShares), r.Candidates[i].Number
+	for k := max(i-reach, 0); k <= min(i+reach, len(r.Candidates)-1); k++ {
+		if away := max(r.Candidates[k].Number-number, number-r.Candidates[k].Number); away > 0 && away <= reach {
+			f(k, neighborShares[away-1])
+		}
+	}
 }
 
 // statistics returns the inverse document frequency of each term, and the mean length of a message.
@@ -69,7 +80,14 @@ func statistics(results []*Result) (weights []float64, meanWords float64) {
 
 func bm25(d *Doc, weights []float64, meanWords float64) (score float64) {
 	for i, n := range d.Counts[:min(len(d.Counts), len(weights))] {
-		score += weights[i] * float64(n) * (k1 + 1) / (float64(n) + k1*(1-b+b*float64(d.Words)/meanWords))
+		if n > 0 {
+			score += weights[i] * saturate(n, d.Words, meanWords)
+		}
 	}
 	return score
+}
+
+// saturate returns what n occurrences of a term count in a message of so many words.
+func saturate(n, words int, meanWords float64) float64 {
+	return float64(n) * (k1 + 1) / (float64(n) + k1*(1-b+b*float64(words)/meanWords))
 }

@@ -33,6 +33,9 @@ type Doc struct {
 	Words  int    `json:"words"`
 	Counts []int  `json:"tf,omitempty"` // of each term; nil: it does not match
 	Text   string `json:"text"`
+	// Inherited is for each term what neighbors that were pruned add to the score, before the
+	// term's weight.
+	Inherited []float64 `json:"inherited,omitempty"`
 }
 
 // Scan collects the results of the contexts that one node scans. Its memory does not grow with the
@@ -44,6 +47,23 @@ type Scan struct {
 	neighbors bool
 	counts    []int
 	held      int // candidates in Results
+	matches   int // since the last Prune
+
+	// The statistics of the last Prune and, once CandidatesKept are held, the lowest score it kept.
+	weights           []float64
+	meanWords, cutoff float64
+
+	// With neighbors: the last messages of the current context that no match is near to yet, by
+	// Number modulo their count, and the Number of the first one that the last match is too far
+	// from.
+	waiting [len(neighborShares)]waitingDoc
+	beyond  int
+}
+
+// waitingDoc is a message that becomes a candidate if a match follows soon.
+type waitingDoc struct {
+	Doc
+	start []byte // of its text
 }
 
 // NewScan returns an empty scan. With neighbors, messages near a match share its score.
@@ -53,7 +73,7 @@ func NewScan(q *Query, neighbors bool) *Scan {
 
 // Begin starts the result of the next context.
 func (s *Scan) Begin(context string) *Result {
-	s.Results = append(s.Results, &Result{Context: context})
+	s.Results, s.beyond = append(s.Results, &Result{Context: context}), 0
 	return s.Results[len(s.Results)-1]
 }
 
@@ -77,18 +97,48 @@ func (s *Scan) Add(d Doc, text []byte) {
 			matched = false
 		}
 	}
-	if matched {
-		d.Counts = slices.Clone(s.counts)
-	} else if !s.neighbors {
-		return
+	switch {
+	case matched:
+		s.addMatch(r, d, text)
+	case !s.neighbors:
+	case d.Number < s.beyond:
+		s.hold(r, d, opening(text))
+	default:
+		w := &s.waiting[d.Number%len(s.waiting)]
+		w.Doc, w.start = d, append(w.start[:0], opening(text)...)
 	}
-	d.Text = s.q.Excerpt(text, TextMax)
-	r.Candidates = append(r.Candidates, d)
+}
+
+// addMatch makes candidates of a message whose terms are in s.counts, and of the neighbors before
+// it.
+func (s *Scan) addMatch(r *Result, d Doc, text []byte) {
+	if s.neighbors {
+		for n := max(d.Number-len(s.waiting), s.beyond); n < d.Number; n++ {
+			w := &s.waiting[n%len(s.waiting)]
+			s.hold(r, w.Doc, w.start)
+		}
+		s.beyond = d.Number + len(s.waiting) + 1
+	}
+	// Most matches of a common word would not survive the next Prune. With neighbors, the score
+	// of a message is not known yet.
+	if d.Counts = s.counts; s.neighbors || s.cutoff == 0 || bm25(&d, s.weights, s.meanWords) > s.cutoff {
+		d.Counts = slices.Clone(s.counts)
+		s.hold(r, d, text)
+	}
 	// Ranking costs as much as there are contexts and candidates, so it waits for as many new ones.
-	if s.held++; s.held > 4*CandidatesKept+len(s.Results) {
+	if s.matches++; max(s.held, s.matches) > 4*CandidatesKept+len(s.Results) {
 		s.Prune()
 	}
 }
+
+func (s *Scan) hold(r *Result, d Doc, text []byte) {
+	d.Text = s.q.Excerpt(text, TextMax)
+	r.Candidates = append(r.Candidates, d)
+	s.held++
+}
+
+// opening returns enough of a text without a match to make the same excerpt as all of it.
+func opening(text []byte) []byte { return text[:min(len(text), TextMax+2*boundaryReach)] }
 
 // Prune drops all but the best candidates.
 func (s *Scan) Prune() {
@@ -99,15 +149,42 @@ func (s *Scan) Prune() {
 	for _, h := range hits[:min(len(hits), CandidatesKept)] {
 		keep[h.Doc] = true
 	}
-	s.held = 0
-	for i, r := range s.Results {
+	if s.weights, s.meanWords = statistics(s.Results); len(hits) >= CandidatesKept {
+		s.cutoff = hits[CandidatesKept-1].Score
+	}
+	// The last messages that were scanned may be neighbors of a match still to come.
+	last := s.Results[len(s.Results)-1]
+	for k := len(last.Candidates) - 1; k >= 0 && last.Candidates[k].Number >= last.Messages-len(neighborShares); k-- {
+		keep[&last.Candidates[k]] = true
+	}
+	s.held, s.matches = len(keep), 0
+	for _, r := range s.Results {
 		var kept []Doc
 		for k := range r.Candidates {
-			// The last messages that were scanned may be neighbors of a match still to come.
-			if d := &r.Candidates[k]; keep[d] || i == len(s.Results)-1 && d.Number >= r.Messages-len(neighborShares) {
+			if d := &r.Candidates[k]; keep[d] {
+				if s.neighbors {
+					s.inherit(r, k, keep)
+				}
 				kept = append(kept, *d)
 			}
 		}
-		r.Candidates, s.held = kept, s.held+len(kept)
+		r.Candidates = kept
 	}
+}
+
+// inherit gives candidate i of r the shares of its neighbors that are not kept.
+func (s *Scan) inherit(r *Result, i int, keep map[*Doc]bool) {
+	d := &r.Candidates[i]
+	r.eachNeighbor(i, func(k int, share float64) {
+		neighbor := &r.Candidates[k]
+		if keep[neighbor] || neighbor.Counts == nil {
+			return
+		}
+		if d.Inherited == nil {
+			d.Inherited = make([]float64, len(s.counts))
+		}
+		for term, n := range neighbor.Counts {
+			d.Inherited[term] += share * saturate(n, neighbor.Words, s.meanWords)
+		}
+	})
 }

@@ -18,6 +18,15 @@ type Extractor struct {
 // what was said, and the values in tool calls and results. Media and reasoning are left out. The
 // text is valid until the next call.
 func (x *Extractor) Text(stored []byte) (role string, text []byte) {
+	x.text = x.text[:0]
+	if role = x.readPlain(stored); role != "" {
+		return role, x.text
+	}
+	return x.readAny(stored)
+}
+
+// readAny is Text for a message of any format.
+func (x *Extractor) readAny(stored []byte) (role string, text []byte) {
 	m := &x.m
 	defer m.Forget()
 	if x.text = x.text[:0]; m.Read(stored) != nil {

@@ -1,12 +1,10 @@
 package fulltext
 
 import (
-	"unicode"
 	"unicode/utf8"
 
 	"github.com/blevesearch/snowballstem"
 	"github.com/blevesearch/snowballstem/english"
-	"golang.org/x/text/unicode/norm"
 )
 
 // maxWord is the longest word that is compared in full, in bytes. Of a longer one, such as a hash,
@@ -14,7 +12,11 @@ import (
 const maxWord = 64
 
 // splitter walks over the words of a text. A word is a run of letters and digits or, in scripts
-// without spaces, one character. Punctuation only separates: A-19 is the words a and 19.
+// without spaces, one character with its marks. Punctuation only separates: A-19 is the words a and
+// 19, and the query makes a phrase of them.
+//
+// This differs from the word boundaries of Unicode (UAX #29) on purpose. Those keep Anna's,
+// order_id, example.com and 환불을 whole, so Anna, order, example and 환불 would not find them.
 type splitter struct {
 	text     []byte
 	from, to int    // the current word in text
@@ -24,9 +26,10 @@ type splitter struct {
 // next moves to the next word, and reports whether there is one.
 func (s *splitter) next() bool {
 	text, word, at := s.text, s.word[:0], s.to
+	alone := false // word is a character that only marks may follow
 	for s.from = at; at < len(text); {
 		if c := text[at]; c < utf8.RuneSelf {
-			if lower := asciiWord[c]; lower != 0 {
+			if lower := asciiWord[c]; lower != 0 && !alone {
 				if at++; len(word) < maxWord {
 					word = append(word, lower)
 				}
@@ -40,63 +43,66 @@ func (s *splitter) next() bool {
 			continue
 		}
 		r, size := utf8.DecodeRune(text[at:])
-		alone := unspaced(r)
-		inWord := unicode.IsLetter(r) || unicode.IsNumber(r) || unicode.IsMark(r) && len(word) > 0
-		if len(word) > 0 && (alone || !inWord) {
+		c := classOf(r)
+		if len(word) > 0 && c&classMark == 0 && (alone || c == 0 || c&classAlone != 0) {
 			break
 		}
-		if at += size; !inWord {
+		char := text[at : at+size]
+		at, alone = at+size, alone || c&classAlone != 0
+		switch {
+		case len(word) == 0 && c&classLetter == 0:
 			s.from = at
-			continue
-		}
-		if len(word) < maxWord {
-			word = appendFolded(word, text[at-size:at])
-		}
-		if alone {
-			// A voicing mark that is stored apart belongs to its kana.
-			if mark, size := utf8.DecodeRune(text[at:]); mark == '\u3099' || mark == '\u309a' {
-				word, at = append(word, text[at:at+size]...), at+size
-			}
-			break
+		case len(word) >= maxWord:
+		case c&classFolds != 0:
+			word = appendFolded(word, char)
+		default:
+			word = append(word, char...)
 		}
 	}
 	s.to, s.word = at, word
 	return len(word) > 0
 }
 
-// asciiWord maps a letter or digit to its lower case, and other bytes to 0.
-var asciiWord = func() (table [utf8.RuneSelf]byte) {
-	for c := range rune(len(table)) {
-		if unicode.IsLetter(c) || unicode.IsDigit(c) {
-			table[c] = byte(unicode.ToLower(c))
+// skip moves past the ASCII words that f rules out, and returns their number. Most of a scan is
+// spent here. The loop does not branch at word boundaries, which a processor cannot predict.
+func (s *splitter) skip(f *stemFilter) (words int) {
+	text, at := s.text[s.to:], 0
+	var inWord uint32
+	for ; at+1 < len(text) && text[at] < utf8.RuneSelf; at++ {
+		lower := asciiWord[text[at]]
+		letter := (uint32(lower) + 0xff) >> 8 // 1 unless lower is 0
+		begins := letter &^ inWord
+		if begins&(f[lower]>>(text[at+1]%32)) != 0 {
+			break
+		}
+		words, inWord = words+int(begins), letter
+	}
+	if inWord != 0 { // the last word may go on with an accented letter: leave it to next
+		for words--; at > 0 && asciiWord[text[at-1]] != 0; {
+			at--
 		}
 	}
-	return table
-}()
-
-// unspaced reports whether r belongs to a script that has no spaces between its words.
-func unspaced(r rune) bool {
-	return r >= 0xe00 && (r == 'ー' || unicode.In(r, unicode.Han, unicode.Hiragana, unicode.Katakana, unicode.Thai))
+	s.to += at
+	return words
 }
 
-// plainLetters are the letters that have a plain spelling, but no decomposition in Unicode.
-var plainLetters = map[rune]string{'ß': "ss", 'æ': "ae", 'œ': "oe", 'ø': "o", 'ł': "l", 'đ': "d", 'ı': "i", 'ς': "σ"}
+// stemFilter rules out most words that have none of a set of stems, without stemming them. For each
+// first byte it has a bit for each second byte modulo 32, which is the same in both ASCII cases.
+type stemFilter [256]uint32
 
-// appendFolded appends one character in lower case, in its compatibility form, and without
-// accents. Marks of other scripts, such as the vowels of Devanagari, stay.
-func appendFolded(dst, char []byte) []byte {
-	if parts := norm.NFKD.Properties(char).Decomposition(); parts != nil {
-		char = parts
+// add admits the words that have this stem. Stemming keeps the first byte, and all but the last two
+// of the stem: "dying" becomes "die".
+func (f *stemFilter) add(stem string) {
+	if len(stem) >= 4 || stem[0] >= utf8.RuneSelf {
+		f[stem[0]] |= 1 << (stem[1] % 32)
+	} else {
+		f[stem[0]] = 1<<32 - 1
 	}
-	for _, r := range string(char) {
-		r = unicode.ToLower(r)
-		if plain, ok := plainLetters[r]; ok {
-			dst = append(dst, plain...)
-		} else if r < 0x300 || r > 0x36f {
-			dst = utf8.AppendRune(dst, r)
-		}
-	}
-	return dst
+}
+
+// admits reports whether a folded word may have one of the stems.
+func (f *stemFilter) admits(word []byte) bool {
+	return f[word[0]]>>(word[min(1, len(word)-1)]%32)&1 != 0
 }
 
 // stem returns the English stem of a folded word: refunds and refunded become refund.
