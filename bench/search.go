@@ -58,14 +58,19 @@ func search(b *bench) error {
 	b.stop(s)
 
 	b.stepOf(0.5, "three nodes")
-	if s, err = b.startCluster(b.share()); err != nil {
+	if s, err = b.startCluster(b.share(), parkSoon); err != nil {
 		return err
 	}
 	if err := b.fillUsers(s, others, map[string]int{"small": searchChats}); err != nil {
 		return err
 	}
+	for _, node := range append([]*server{s}, s.rest...) {
+		if err := b.awaitParked(node, others+searchChats); err != nil {
+			return err
+		}
+	}
 	if small, err = b.medianSearch(s, "small", 21); err == nil {
-		b.claimAtScale("search.cluster.p50", of+", three nodes, contexts in memory", []float64{small}, "ms", atMost(searchMs))
+		b.claimAtScale("search.cluster.p50", of+", three nodes", []float64{small}, "ms", atMost(searchMs))
 	}
 	return err
 }

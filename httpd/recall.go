@@ -19,25 +19,21 @@ import (
 // Recall spends a part of a window's budget on earlier messages that match the newest user message.
 // They are quoted in one user message right before it, so the messages before that stay cached.
 
-const (
-	// recallWithin is the parameter in which the node that accepted a request tells the others
-	// which contexts the caller may read.
-	recallWithin = "recall_within"
-	// recallQueryMax bounds how much of a user message is the query, in bytes.
-	recallQueryMax = 8 << 10
-	// quotationOverhead is about what providers add to the tokens of a message.
-	quotationOverhead = 4
-)
+// recallWithin is the parameter in which the node that accepted a request tells the others which
+// contexts the caller may read.
+const recallWithin = "recall_within"
 
 // recall is the recall of one window.
 type recall struct {
-	tokens uint64
-	scope  string // a key of the metadata; "": this context alone
-	spec   scanSpec
+	tokens  uint64
+	ceiling uint64 // budget_tokens; 0: the budget of the context
+	scope   string // a key of the metadata; "": this context alone
+	spec    scanSpec
 
-	messages [][]byte // of the window
-	user     int      // index of the newest user message among them; -1: there is none
-	quoted   []fulltext.Hit
+	messages     [][]byte // of the window
+	user         int      // index of the newest user message among them; -1: there is none
+	quoted       []fulltext.Hit
+	staleThrough uint64 // see recallPin
 }
 
 // confineRecall is the precheck of windows. The node that serves one does not know the caller, so
@@ -97,6 +93,11 @@ func queryRecall(ctx *fasthttp.RequestCtx, whole bool) (r *recall, ok bool) {
 // serveRecall serves a window with recall. ceiling is budget_tokens, a hard limit for both
 // together; 0 stands for the budget of the context.
 func (s *Server) serveRecall(ctx *fasthttp.RequestCtx, w *work, r *recall, ceiling uint64, o message.Options) {
+	if w.replica {
+		w.notLeader = true // the leader has the pins
+		return
+	}
+	r.ceiling = ceiling
 	window, budget := &w.window, cmp.Or(ceiling, w.view.Ext.Config.TokenBudget)
 	if r.tokens >= budget {
 		writeError(ctx, errInvalidQuery, `parameter "recall_tokens" is a part of the budget, and must be less than `+strconv.FormatUint(budget, 10))
@@ -112,19 +113,11 @@ func (s *Server) serveRecall(ctx *fasthttp.RequestCtx, w *work, r *recall, ceili
 		window.Needed = 0 // the newest exchange may take the room of recall
 	}
 	r.readWindow(w)
-	quotation, ok := s.quote(ctx, w, r, min(r.tokens, budget-min(window.Used, budget)))
+	quotation, ok := s.quote(ctx, w, r, budget-min(window.Used, budget))
 	if !ok {
 		return
 	}
-	if r.user >= 0 {
-		// Earlier replies were signed with their own quotations before them, which are gone now.
-		_, stale := window.StaleThinking()
-		o.StaleThinking, window.Stable = message.Span{To: max(stale, r.user)}, min(window.Stable, r.user)
-		if quotation != nil {
-			r.messages = slices.Insert(r.messages, r.user, quotation)
-			o.StaleThinking.To++
-		}
-	}
+	o.StaleThinking = r.insert(quotation, window)
 	dst := strconv.AppendUint(append(beginBody(ctx, fasthttp.StatusOK), `{"version":`...), window.Version, 10)
 	dst = r.appendMessages(append(dst, ','), window, o)
 	if dst = append(window.AppendFacts(dst), `,"recalled":[`...); len(r.quoted) > 0 {
@@ -138,6 +131,31 @@ func (s *Server) serveRecall(ctx *fasthttp.RequestCtx, w *work, r *recall, ceili
 		dst = w.view.AppendLeftOut(dst, window)
 	}
 	s.endLarge(ctx, w, append(dst, '}'))
+}
+
+// insert puts the quotation, unless it is nil, before the newest user message. It returns the
+// messages whose signed thinking is invalid.
+func (r *recall) insert(quotation []byte, window *state.Window) message.Span {
+	at := r.user
+	if at < 0 { // a summary without a user message has replaced the question
+		var m message.Message
+		for at = 0; at < len(r.messages) && m.Read(r.messages[at]) == nil && m.Role == message.RoleSystem; {
+			at++
+		}
+	}
+	// Earlier replies were signed with their own quotations before them, which are gone now.
+	_, stale := window.StaleThinking()
+	stale, window.Stable = max(stale, at), min(window.Stable, at)
+	for i := stale; i < len(r.messages) && r.staleThrough > 0; i++ {
+		if seqOf(r.messages[i]) <= r.staleThrough {
+			stale = i + 1
+		}
+	}
+	if quotation != nil {
+		r.messages = slices.Insert(r.messages, at, quotation)
+		stale++
+	}
+	return message.Span{To: stale}
 }
 
 // appendMessages appends the messages in a format. It bypasses the cache of rendered windows: a
@@ -178,68 +196,4 @@ func seqOf(stored []byte) uint64 {
 	digits, _, _ := bytes.Cut(bytes.TrimPrefix(stored, []byte(`{"seq":`)), []byte{','})
 	seq, _ := body.ParseInteger(digits, body.MaxInteger)
 	return seq
-}
-
-// quote returns the quotation as a stored message of at most so many tokens, nil if nothing matches
-// or fits, and adds its tokens to w.window. If ok is false the error is written.
-func (s *Server) quote(ctx *fasthttp.RequestCtx, w *work, r *recall, tokens uint64) (stored []byte, ok bool) {
-	if r.user < 0 {
-		return nil, true
-	}
-	v, question := &w.view, r.messages[r.user]
-	spec := r.scan(v, question)
-	q := spec.parse()
-	if q == nil {
-		return nil, true
-	}
-	found, ok := s.scan(ctx, spec)
-	if !ok {
-		return nil, false
-	}
-	// The window is scanned too, so that the scores do not change when a tool loop moves its start.
-	inWindow := map[uint64]bool{}
-	for _, m := range r.messages {
-		inWindow[seqOf(m)] = true
-	}
-	hits := slices.DeleteFunc(fulltext.Rank(found.results, true), func(h fulltext.Hit) bool {
-		return h.Context == v.ID() && inWindow[h.Seq]
-	})
-	count := s.counters.of(s.cfg.Counter, v.Ext.Config.Estimator)
-	if count == nil {
-		count = s.cfg.Counter.Count
-	}
-	cost := func(text []byte) int { return int(v.Ext.Usage.Scaled(uint64(count(text)))) }
-	text, quoted := q.Quote(hits, v.ID(), int(tokens)-quotationOverhead, cost)
-	if r.quoted = quoted; text == nil {
-		return nil, true
-	}
-	w.window.Used += uint64(cost(text)) + quotationOverhead
-	fields := jsonscan.AppendQuoted([]byte(`"role":"user","parts":[{"type":"text","text":`), string(text))
-	return state.StoredLike(question, append(fields, `}],"metadata":{"recalled":true}`...), uint32(count(text))+quotationOverhead), true
-}
-
-// scan returns the scan for the newest user message of v.
-func (r *recall) scan(v *state.View, question []byte) *scanSpec {
-	spec := &r.spec
-	if spec.Query == "" {
-		_, text := new(fulltext.Extractor).Text(question)
-		spec.Query = string(text[:min(len(text), recallQueryMax)])
-	}
-	spec.Recall = &recallSpec{Context: v.ID(), Before: v.Last + 1}
-	if seq := seqOf(question); seq > 0 {
-		spec.Recall.Before, _ = v.Ext.Edits.Place(seq)
-	}
-	_, spec.Recall.BeforeMs, _ = state.StoredFacts(question)
-	metadata := v.Ext.Metadata
-	value := message.Lookup(metadata, message.Span{To: len(metadata)}, r.scope).Of(metadata)
-	if len(value) > 0 && value[0] == '"' {
-		value = jsonscan.Unescape(nil, value)
-	} else if len(value) > 0 && bytes.ContainsAny(value[:1], "{[n") {
-		value = nil
-	}
-	if r.scope == "" || len(value) == 0 { // contexts without an owner do not belong together
-		return &scanSpec{Query: spec.Query, Recall: spec.Recall, Contexts: []string{v.ID()}}
-	}
-	spec.Pairs, spec.Status = append(spec.Pairs, state.Pair{Name: []byte(r.scope), Value: value}), state.ActiveOnly
-	return spec
 }

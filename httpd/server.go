@@ -235,6 +235,7 @@ type Server struct {
 
 	scans      chan struct{} // one element for each large scan in flight
 	scanLimit  atomic.Int64  // replaces scanBytes in tests
+	pins       recallPins
 	reachEvery time.Duration // tests lower it
 	counters   counters      // of contexts that name their estimator
 	ids        ids.Set

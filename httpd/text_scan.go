@@ -41,6 +41,8 @@ type recallSpec struct {
 	Context  string // whose window is read
 	Before   uint64 // its position of the newest user message; nothing from there on counts
 	BeforeMs int64  // of other contexts, only messages up to this time count
+	// Only, unless nil, lists seqs by context. They are all returned, and nothing else is read.
+	Only map[string][]uint64
 }
 
 // scanCursor is where a scan resumes.
@@ -167,7 +169,9 @@ func (s *Server) scanShards(shards state.ShardSet, spec *scanSpec) (page state.L
 		return []byte(v.ID())
 	}
 	page, served, code = s.store.Search(shards, q)
-	x.scan.Prune() // only now is it known which candidates are worth sending
+	if spec.Recall == nil || spec.Recall.Only == nil {
+		x.scan.Prune() // only now is it known which candidates are worth sending
+	}
 	for i := range page.Items {
 		item := &page.Items[i]
 		r := results[string(item.JSON)]

@@ -2,12 +2,13 @@ package httpd
 
 import (
 	"cmp"
-	"runtime"
+	"slices"
 	"time"
 
 	"github.com/fastpaca/context-store/internal/fulltext"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/message"
+	"github.com/fastpaca/context-store/internal/oneproc"
 	"github.com/fastpaca/context-store/shard/state"
 )
 
@@ -26,12 +27,13 @@ const (
 
 // scanner scans the contexts of one node for one request.
 type scanner struct {
-	s     *Server
-	spec  *scanSpec
-	scan  *fulltext.Scan
-	text  fulltext.Extractor
-	past  past
-	until time.Time
+	s       *Server
+	spec    *scanSpec
+	scan    *fulltext.Scan
+	text    fulltext.Extractor
+	past    past
+	until   time.Time
+	yielder oneproc.Yielder
 
 	bytes, checked int  // read so far, and when the limits were last checked
 	slot, over     bool // it holds one of Server.scans; it has reached a limit
@@ -46,6 +48,7 @@ func (s *Server) newScanner(spec *scanSpec) *scanner {
 }
 
 func (x *scanner) close() {
+	x.yielder.Close()
 	if x.s.releaseContext(x.past.ctx); x.slot {
 		<-x.s.scans
 	}
@@ -57,7 +60,7 @@ func (x *scanner) exhausted() bool {
 		return x.over
 	}
 	x.checked = x.bytes
-	runtime.Gosched()
+	x.yielder.Yield()
 	if x.bytes > smallScan && !x.slot {
 		late := time.NewTimer(time.Until(x.until))
 		defer late.Stop()
@@ -76,6 +79,10 @@ func (x *scanner) context(v *state.View) *fulltext.Result {
 	r, edits, recall := x.scan.Begin(v.ID()), v.Ext.Edits, x.spec.Recall
 	x.past.w.id, x.past.w.view, x.past.run = []byte(v.ID()), *v, x.past.run[:0]
 	x.bytes += 256 + len(v.Ext.Metadata) // an empty context is not free
+	if recall != nil && recall.Only != nil {
+		x.fetch(v, recall.Only[v.ID()])
+		return r
+	}
 	current, place := recall != nil && recall.Context == v.ID(), v.Last
 	switch from := &x.spec.From; {
 	case current:
@@ -109,6 +116,20 @@ func (x *scanner) context(v *state.View) *fulltext.Result {
 		}
 	}
 	return r
+}
+
+// fetch makes candidates of those of the seqs that are in the live view.
+func (x *scanner) fetch(v *state.View, seqs []uint64) {
+	for _, seq := range slices.Sorted(slices.Values(seqs)) { // history is read in runs
+		if _, live := v.Ext.Edits.Place(seq); !live || seq > v.Last {
+			continue
+		}
+		if stored, ok := x.past.message(seq); ok {
+			role, text := x.text.Text(stored)
+			_, ms, _ := state.StoredFacts(stored)
+			x.scan.Keep(fulltext.Doc{Seq: seq, Role: role, Ms: ms}, text)
+		}
+	}
 }
 
 // title scans metadata.title, as a message with seq 0.

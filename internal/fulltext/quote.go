@@ -18,14 +18,15 @@ const (
 	bytesPerToken = 4
 )
 
-// Quote returns a quotation of the best hits that has at most so many tokens, and those hits in its
-// order: by conversation and time, each day under its date. The text is empty if none fits.
+// Quote returns a quotation of the first hits that has at most so many tokens, and those hits in
+// its order: by conversation and time, each day under its date. The text is empty if none fits. Long
+// messages are shortened to a share of planned, so that their lines do not depend on tokens.
 //
 // Each message is one JSON string on one line, so that its text cannot end the quotation or pass
 // for another speaker. current is the context whose window gets the quotation.
-func (q *Query) Quote(hits []Hit, current string, tokens int, count func([]byte) int) (text []byte, quoted []Hit) {
+func (q *Query) Quote(hits []Hit, current string, planned, tokens int, count func([]byte) int) (text []byte, quoted []Hit) {
 	left, headings := tokens-count([]byte(quoteIntro)), map[string]bool{}
-	size := max(min(tokens, TextMax)*bytesPerToken/quoteShare, quoteLeast)
+	size := max(min(planned, TextMax)*bytesPerToken/quoteShare, quoteLeast)
 	for _, h := range hits {
 		short := *h.Doc
 		short.Text, h.Doc = q.Excerpt([]byte(h.Text), size), &short

@@ -99,10 +99,10 @@ func (s *Scan) Add(d Doc, text []byte) {
 	}
 	switch {
 	case matched:
-		s.addMatch(r, d, text)
+		s.addMatch(d, text)
 	case !s.neighbors:
 	case d.Number < s.beyond:
-		s.hold(r, d, opening(text))
+		s.Keep(d, opening(text))
 	default:
 		w := &s.waiting[d.Number%len(s.waiting)]
 		w.Doc, w.start = d, append(w.start[:0], opening(text)...)
@@ -111,11 +111,11 @@ func (s *Scan) Add(d Doc, text []byte) {
 
 // addMatch makes candidates of a message whose terms are in s.counts, and of the neighbors before
 // it.
-func (s *Scan) addMatch(r *Result, d Doc, text []byte) {
+func (s *Scan) addMatch(d Doc, text []byte) {
 	if s.neighbors {
 		for n := max(d.Number-len(s.waiting), s.beyond); n < d.Number; n++ {
 			w := &s.waiting[n%len(s.waiting)]
-			s.hold(r, w.Doc, w.start)
+			s.Keep(w.Doc, w.start)
 		}
 		s.beyond = d.Number + len(s.waiting) + 1
 	}
@@ -123,7 +123,7 @@ func (s *Scan) addMatch(r *Result, d Doc, text []byte) {
 	// of a message is not known yet.
 	if d.Counts = s.counts; s.neighbors || s.cutoff == 0 || bm25(&d, s.weights, s.meanWords) > s.cutoff {
 		d.Counts = slices.Clone(s.counts)
-		s.hold(r, d, text)
+		s.Keep(d, text)
 	}
 	// Ranking costs as much as there are contexts and candidates, so it waits for as many new ones.
 	if s.matches++; max(s.held, s.matches) > 4*CandidatesKept+len(s.Results) {
@@ -131,7 +131,9 @@ func (s *Scan) addMatch(r *Result, d Doc, text []byte) {
 	}
 }
 
-func (s *Scan) hold(r *Result, d Doc, text []byte) {
+// Keep makes a message a candidate of the current context, whether it matches or not.
+func (s *Scan) Keep(d Doc, text []byte) {
+	r := s.Results[len(s.Results)-1]
 	d.Text = s.q.Excerpt(text, TextMax)
 	r.Candidates = append(r.Candidates, d)
 	s.held++

@@ -6,8 +6,9 @@
 //
 //	Arrivals  lets the log's writer wait for the requests that lie in sockets (arrivals.go)
 //	Disk      keeps the processor while a short sync runs (disk_linux.go)
+//	Yielder   lets a long computation give way to those requests (yield.go)
 //
-// Both ask Here each time they are used, and do nothing if it says no.
+// They ask Here each time they are used, and do nothing special if it says no.
 package oneproc
 
 import "runtime"

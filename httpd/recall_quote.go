@@ -1,0 +1,189 @@
+package httpd
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"maps"
+	"slices"
+
+	"github.com/fastpaca/context-store/internal/fulltext"
+	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/internal/message"
+	"github.com/fastpaca/context-store/shard/state"
+	"github.com/valyala/fasthttp"
+)
+
+const (
+	// recallQueryMax bounds how much of a user message is the query, in bytes.
+	recallQueryMax = 8 << 10
+	// quotationOverhead is about what providers add to the tokens of a message.
+	quotationOverhead = 4
+)
+
+// quote returns the quotation as a stored message, nil if nothing matches or fits, and adds its
+// tokens to w.window. room is what the window has left of the budget. If ok is false the error is
+// written.
+func (s *Server) quote(ctx *fasthttp.RequestCtx, w *work, r *recall, room uint64) (stored []byte, ok bool) {
+	v, key := &w.view, s.pinKey(w, r)
+	pin, pinned := s.pins.get(key)
+	question, ok := s.findQuestion(ctx, w, r, &pin)
+	if question == nil {
+		return nil, ok
+	}
+	if pinned = pinned && pin.isFor(question); !pinned {
+		pin = recallPin{seq: seqOf(question)}
+		_, pin.ms, _ = state.StoredFacts(question)
+	}
+	spec := r.scan(v, question)
+	q := spec.parse()
+	if q == nil {
+		return nil, true
+	}
+	hits, ok := s.fetchPinned(ctx, *spec, pin.selected)
+	selects := !pinned || len(hits) < len(pin.selected) // the turn is new, or quoted text is gone
+	if ok && selects {
+		room = min(room, r.tokens)
+		hits, ok = s.rankOutsideWindow(ctx, spec, r.messages)
+	}
+	if !ok {
+		return nil, false
+	}
+	count := s.counters.of(s.cfg.Counter, v.Ext.Config.Estimator)
+	if count == nil {
+		count = s.cfg.Counter.Count
+	}
+	cost := func(text []byte) int { return int(v.Ext.Usage.Scaled(uint64(count(text)))) }
+	text, quoted := q.Quote(hits, v.ID(), int(r.tokens), int(room)-quotationOverhead, cost)
+	if selects {
+		pin.selected = pinHits(quoted)
+	}
+	// Without a pin, another leader may have served this turn with another selection.
+	served := sha256.Sum256(append(bytes.Join(r.messages[:max(r.user, 0)], nil), text...))
+	pin.record(v, served, pinned && served != pin.served || !pinned && !r.repeatable(w))
+	s.pins.put(key, pin)
+	if r.quoted, r.staleThrough = quoted, pin.staleThrough; text == nil {
+		return nil, true
+	}
+	w.window.Used += uint64(cost(text)) + quotationOverhead
+	fields := jsonscan.AppendQuoted([]byte(`"role":"user","parts":[{"type":"text","text":`), string(text))
+	return state.StoredLike(question, append(fields, `}],"metadata":{"recalled":true}`...), uint32(count(text))+quotationOverhead), true
+}
+
+// pinKey returns the key of a recall's pin. A pin from an earlier term does not count, because
+// another leader may have served the turn since.
+func (s *Server) pinKey(w *work, r *recall) pinKey {
+	var term uint64
+	if groups, shard := s.store.Status().Groups, int(state.Of(w.id)); shard < len(groups) {
+		term = groups[shard].Term
+	}
+	return sha256.Sum256(mustJSON([]any{w.id, term, r.ceiling, r.tokens, r.scope, r.spec}))
+}
+
+// findQuestion returns the user message that the model is working on, nil if there is none. That
+// is the newest one of the window, unless a summary has taken the place of the pin's. If ok is
+// false the error is written.
+func (s *Server) findQuestion(ctx *fasthttp.RequestCtx, w *work, r *recall, pin *recallPin) (question []byte, ok bool) {
+	v, log, seq := &w.view, past{s: s, ctx: ctx, w: w}, uint64(0)
+	if r.user >= 0 {
+		question = r.messages[r.user]
+		seq = seqOf(question)
+	}
+	newest, _ := v.Ext.Edits.Place(seq)
+	if place, live := v.Ext.Edits.Place(pin.seq); live && place > newest && pin.seq <= v.Last {
+		if summarized, ok := log.message(pin.seq); !ok || pin.isFor(summarized) {
+			return summarized, ok
+		}
+	}
+	if seq == 0 {
+		return question, true
+	}
+	return log.message(seq) // the window's copy may be shortened, and differently at each read
+}
+
+// repeatable reports whether any earlier read of this turn must have made the same selection as
+// this one: only appends have happened, and they have not moved the window.
+func (r *recall) repeatable(w *work) bool {
+	_, stale := w.window.StaleThinking()
+	return r.scope == "" && w.view.Ext.Edits.Empty() && w.view.Ext.Usage == nil && stale <= r.user+1
+}
+
+// rankOutsideWindow returns the hits that are not among the messages of the window, best first.
+func (s *Server) rankOutsideWindow(ctx *fasthttp.RequestCtx, spec *scanSpec, window [][]byte) (hits []fulltext.Hit, ok bool) {
+	found, ok := s.scan(ctx, spec)
+	if !ok {
+		return nil, false
+	}
+	inWindow := map[uint64]bool{}
+	for _, m := range window {
+		inWindow[seqOf(m)] = true
+	}
+	return slices.DeleteFunc(fulltext.Rank(found.results, true), func(h fulltext.Hit) bool {
+		return h.Context == spec.Recall.Context && inWindow[h.Seq]
+	}), true
+}
+
+func pinHits(hits []fulltext.Hit) (selected []pinnedMessage) {
+	byScore := func(x, y fulltext.Hit) int { return cmp.Compare(y.Score, x.Score) }
+	for _, h := range slices.SortedStableFunc(slices.Values(hits), byScore) {
+		selected = append(selected, pinnedMessage{context: h.Context, seq: h.Seq, ms: h.Ms, number: h.Number})
+	}
+	return selected
+}
+
+// fetchPinned returns those of the selected messages that are still in the scope of spec.
+func (s *Server) fetchPinned(ctx *fasthttp.RequestCtx, spec scanSpec, selected []pinnedMessage) (hits []fulltext.Hit, ok bool) {
+	only := map[string][]uint64{}
+	for _, m := range selected {
+		if len(spec.Contexts) == 0 || slices.Contains(spec.Contexts, m.context) {
+			only[m.context] = append(only[m.context], m.seq)
+		}
+	}
+	if len(only) == 0 {
+		return nil, true
+	}
+	spec.Contexts, spec.Recall = slices.Sorted(maps.Keys(only)), &recallSpec{Only: only}
+	found, ok := s.scan(ctx, &spec)
+	if !ok {
+		return nil, false
+	}
+	docs := map[pinnedMessage]*fulltext.Doc{}
+	for _, r := range found.results {
+		for i, d := range r.Candidates {
+			docs[pinnedMessage{context: r.Context, seq: d.Seq, ms: d.Ms}] = &r.Candidates[i]
+		}
+	}
+	for _, m := range selected {
+		if d := docs[pinnedMessage{context: m.context, seq: m.seq, ms: m.ms}]; d != nil {
+			d.Number = m.number
+			hits = append(hits, fulltext.Hit{Doc: d, Context: m.context})
+		}
+	}
+	return hits, true
+}
+
+// scan returns the scan for a user message of v.
+func (r *recall) scan(v *state.View, question []byte) *scanSpec {
+	spec := &r.spec
+	if spec.Query == "" {
+		_, text := new(fulltext.Extractor).Text(question)
+		spec.Query = string(text[:min(len(text), recallQueryMax)])
+	}
+	spec.Recall = &recallSpec{Context: v.ID(), Before: v.Last + 1}
+	if seq := seqOf(question); seq > 0 {
+		spec.Recall.Before, _ = v.Ext.Edits.Place(seq)
+	}
+	_, spec.Recall.BeforeMs, _ = state.StoredFacts(question)
+	metadata := v.Ext.Metadata
+	value := message.Lookup(metadata, message.Span{To: len(metadata)}, r.scope).Of(metadata)
+	if len(value) > 0 && value[0] == '"' {
+		value = jsonscan.Unescape(nil, value)
+	} else if len(value) > 0 && bytes.ContainsAny(value[:1], "{[n") {
+		value = nil
+	}
+	if r.scope == "" || len(value) == 0 { // contexts without an owner do not belong together
+		return &scanSpec{Query: spec.Query, Recall: spec.Recall, Contexts: []string{v.ID()}}
+	}
+	spec.Pairs, spec.Status = append(spec.Pairs, state.Pair{Name: []byte(r.scope), Value: value}), state.ActiveOnly
+	return spec
+}
