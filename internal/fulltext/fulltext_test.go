@@ -209,12 +209,18 @@ func FuzzPlainMessages(f *testing.F) {
 		`"content": "a\n", "refusal": null, "annotations": []`, `"parts":[{"text":"a","type":"text"},{"type":"text","text":""}]`,
 		`"content":"a","refusal":"b"`, `"content":"a","parts":[]`, `"parts":"a"`, `"content":["a"]`, `"content":null`,
 		`"parts":[{"type":"text","text":"a","thought":true}]`, `"content":"a","role":"tool"`, `"content":"a",`,
+		`"content":"\\\"\\","metadata":{"a":["}"]}`,
 	} {
 		f.Add([]byte(`{"role":"assistant",` + fields + `}`))
 	}
-	require.Equal(f, "user", new(Extractor).readPlain([]byte(`{"seq":1,"role":"user","content":"a"}`)))
-	f.Fuzz(func(t *testing.T, stored []byte) {
+	const end = `,"token_count":1,"metadata":{},"inserted_at":"2026-01-24T12:00:00.000Z"}`
+	require.Equal(f, "user", new(Extractor).readPlain([]byte(`{"seq":1,"role":"user","content":"a"`+end)))
+	f.Fuzz(func(t *testing.T, sent []byte) {
+		stored := []byte(strings.TrimSuffix(string(sent), "}") + end)
 		role, text := new(Extractor).Text(stored)
+		if !json.Valid(stored) || !utf8.Valid(stored) || strings.Contains(string(sent), "token_count") {
+			return // the server stores no such message; it only must not panic
+		}
 		slowRole, slowText := new(Extractor).readAny(stored)
 		require.Equal(t, slowRole+" "+string(slowText), role+" "+string(text))
 	})
@@ -229,6 +235,7 @@ func TestExcerpt(t *testing.T) {
 func FuzzSearch(f *testing.F) {
 	f.Add(`"a b" A-19 退款 é`, `{"role":"user","content":"a b é 退款 `+strings.Repeat("x ", 40)+`"}`)
 	f.Add("x", `{"role":"tool","parts":[{"type":"tool_result","output":[{"a":[-1,"x\ud83d"]}]}]}`)
+	f.Add("zz", strings.Repeat("Az@[`{09/: naïve ", 9)+strings.Repeat("x", 130)+"é")
 	f.Fuzz(func(t *testing.T, query, stored string) {
 		q, err := Parse(query)
 		if err != nil {
@@ -237,12 +244,13 @@ func FuzzSearch(f *testing.F) {
 		_, text := new(Extractor).Text([]byte(stored))
 		require.True(t, utf8.ValidString(q.Excerpt(text, 24)))
 		require.True(t, utf8.ValidString(q.Excerpt([]byte(stored), 24)))
+		require.Equal(t, len(wordsOf(stored)), q.match([]byte(stored), func(int, int, int) {}), "words skipped")
 		require.NotEmpty(t, search(q, false, query), "a query finds itself")
 	})
 }
 
 func BenchmarkScan(b *testing.B) {
-	stored := []byte(`{"seq":1,"role":"user","content":"` + strings.Repeat("Please check whether the replacement order arrived in time. ", 6) + `"}`)
+	stored := []byte(`{"seq":1,"role":"user","content":"` + strings.Repeat("Please check whether the replacement order arrived in time. ", 6) + `","token_count":9}`)
 	s, x := NewScan(parse(b, "refund for order 4411"), false), new(Extractor)
 	s.Begin("c")
 	b.SetBytes(int64(len(stored)))

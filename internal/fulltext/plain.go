@@ -1,41 +1,47 @@
 package fulltext
 
-import "github.com/fastpaca/context-store/internal/jsonscan"
+import (
+	"bytes"
 
-// Most messages are a role and text. Classifying their parts by the rules of every provider would
-// take longer than the rest of a search, so they have a fast path. It accepts only fields that it
-// knows, and a test compares it with the slow path.
+	"github.com/fastpaca/context-store/internal/jsonscan"
+)
+
+// Most messages are a role and text. Validating their JSON again and classifying their parts by the
+// rules of every provider would take longer than the rest of a search, so they have a fast path.
+// It accepts only fields that it knows, and FuzzPlainMessages compares it with the slow path.
 
 // readPlain adds the text of a message that has nothing else, and returns its role. For any other
 // message it returns "".
 func (x *Extractor) readPlain(stored []byte) (role string) {
-	hasContent := false
-	o := jsonscan.Object(stored, 0)
-	for o.Next() {
-		switch string(o.Key()) {
-		case `"seq"`, `"id"`, `"name"`, `"metadata"`, `"token_count"`, `"inserted_at"`:
+	c, hasContent := cursor{b: stored}, false
+	for more := c.take('{'); more; more = c.take(',') {
+		ok := false
+		switch key := c.key(); string(key) {
+		case `"token_count"`:
+			return role // the server has put it after all fields of the client
+		case `"seq"`, `"id"`, `"name"`, `"metadata"`:
+			ok = c.value() != nil
 		case `"role"`:
-			if role = plainRole(o.Value()); role == "" {
-				return ""
-			}
+			role = plainRole(c.str())
+			ok = role != ""
 		case `"content"`, `"parts"`:
-			if hasContent || !x.readPlainContent(&o) {
-				return ""
+			if text := c.str(); text != nil {
+				x.add(text)
+				ok = string(key) == `"content"`
+			} else {
+				ok = x.readPlainParts(&c)
 			}
-			hasContent = true
+			ok, hasContent = ok && !hasContent, true
 		case `"refusal"`, `"annotations"`, `"audio"`, `"function_call"`, `"tool_calls"`:
 			// OpenAI's SDKs write these out even if they are not set.
-			if v := string(o.Value()); v != "null" && v != "[]" {
-				return ""
-			}
-		default:
+			value := c.value()
+			ok = string(value) == "null" || string(value) == "[]"
+		}
+		if !ok {
 			return ""
 		}
 	}
-	if _, err := o.End(); err != nil {
-		return ""
-	}
-	return role
+	return ""
 }
 
 func plainRole(quoted []byte) string {
@@ -48,30 +54,80 @@ func plainRole(quoted []byte) string {
 	return ""
 }
 
-// readPlainContent adds the current value of o, and reports whether it is all text.
-func (x *Extractor) readPlainContent(o *jsonscan.Members) bool {
-	if o.Kind() == '"' && string(o.Key()) == `"content"` {
-		x.add(o.Value())
-		return true
+// readPlainParts adds the list at c, and reports whether each part is {"type":"text","text":"..."}.
+func (x *Extractor) readPlainParts(c *cursor) bool {
+	if !c.take('[') {
+		return false
 	}
-	list := o.Array()
-	for list.Next() {
-		var typ, text []byte
-		part := list.Object()
-		for part.Next() {
-			switch key := part.Key(); {
-			case string(key) == `"type"` && typ == nil:
-				typ = part.Value()
-			case string(key) == `"text"` && text == nil && part.Kind() == '"':
-				text = part.Value()
-			default:
-				return false
-			}
-		}
-		if !list.LeaveObject(&part) || string(typ) != `"text"` || text == nil {
+	for more := true; more; more = c.take(',') {
+		if !c.take('{') || string(c.key()) != `"type"` || string(c.str()) != `"text"` ||
+			!c.take(',') || string(c.key()) != `"text"` {
 			return false
 		}
-		x.add(text)
+		if x.add(c.str()); !c.take('}') {
+			return false
+		}
 	}
-	return o.LeaveArray(&list)
+	return c.take(']')
+}
+
+// cursor reads JSON that was validated when it was stored. On other bytes it does not panic.
+type cursor struct {
+	b  []byte
+	at int
+}
+
+// take moves past white space and want, and reports whether that came next.
+func (c *cursor) take(want byte) bool {
+	for ; c.at < len(c.b); c.at++ {
+		if next := c.b[c.at]; next == want {
+			c.at++
+			return true
+		} else if next > ' ' {
+			break
+		}
+	}
+	return false
+}
+
+// str returns the string that comes next with its quotes, nil if something else does.
+func (c *cursor) str() []byte {
+	if !c.take('"') {
+		return nil
+	}
+	for from := c.at - 1; ; {
+		n := bytes.IndexByte(c.b[c.at:], '"')
+		if n < 0 {
+			return nil
+		}
+		c.at += n + 1
+		slashes := 0
+		for c.b[c.at-2-slashes] == '\\' {
+			slashes++
+		}
+		if slashes%2 == 0 {
+			return c.b[from:c.at]
+		}
+	}
+}
+
+// key is str for the name of a field, and moves past the colon.
+func (c *cursor) key() []byte {
+	key := c.str()
+	c.take(':')
+	return key
+}
+
+// value returns the value that comes next, nil if there is none.
+func (c *cursor) value() []byte {
+	if text := c.str(); text != nil {
+		return text
+	}
+	from := c.at
+	end, err := jsonscan.Value(c.b, from)
+	if err != nil {
+		return nil
+	}
+	c.at = end
+	return c.b[from:end]
 }

@@ -1,6 +1,8 @@
 package fulltext
 
 import (
+	"encoding/binary"
+	"math/bits"
 	"unicode/utf8"
 
 	"github.com/blevesearch/snowballstem"
@@ -64,26 +66,56 @@ func (s *splitter) next() bool {
 }
 
 // skip moves past the ASCII words that f rules out, and returns their number. Most of a scan is
-// spent here. The loop does not branch at word boundaries, which a processor cannot predict.
+// spent here, so it finds the words of 64 bytes at a time, as bits.
 func (s *splitter) skip(f *stemFilter) (words int) {
 	text, at := s.text[s.to:], 0
-	var inWord uint32
-	for ; at+1 < len(text) && text[at] < utf8.RuneSelf; at++ {
-		lower := asciiWord[text[at]]
-		letter := (uint32(lower) + 0xff) >> 8 // 1 unless lower is 0
-		begins := letter &^ inWord
-		if begins&(f[lower]>>(text[at+1]%32)) != 0 {
-			break
+	var inWord uint64 // 1 if the byte before at is a letter
+	for at < len(text) && text[at] < utf8.RuneSelf {
+		letters, n := asciiLetters(text[at:])
+		for starts := letters &^ (letters<<1 | inWord); starts != 0; starts &= starts - 1 {
+			i := at + bits.TrailingZeros64(starts)
+			if f[asciiWord[text[i]]]>>(text[min(i+1, len(text)-1)]%32)&1 != 0 {
+				s.to += i
+				return words
+			}
+			words++
 		}
-		words, inWord = words+int(begins), letter
+		at, inWord = at+n, letters>>(n-1)
 	}
-	if inWord != 0 { // the last word may go on with an accented letter: leave it to next
+	if inWord != 0 && at < len(text) { // the last word may go on with an accent: leave it to next
 		for words--; at > 0 && asciiWord[text[at-1]] != 0; {
 			at--
 		}
 	}
 	s.to += at
 	return words
+}
+
+// asciiLetters examines the first n bytes of text: up to 64, while they are ASCII. Bit i of letters
+// is set if byte i is a letter or digit.
+func asciiLetters(text []byte) (letters uint64, n int) {
+	const ones, highs = 0x0101010101010101, 0x8080808080808080
+	for ; n < 64; n += 8 {
+		var x uint64
+		if len(text)-n >= 8 {
+			x = binary.LittleEndian.Uint64(text[n:])
+		} else {
+			x = highs // the end of the text counts as not ASCII
+			for i := len(text) - 1; i >= n; i-- {
+				x = x<<8 | uint64(text[i])
+			}
+		}
+		// Adding 0x80-c to an ASCII byte sets its high bit if it is c or above.
+		lower := x | 0x20*ones
+		found := (lower+(0x80-'a')*ones)&^(lower+(0x7f-'z')*ones) | (x+(0x80-'0')*ones)&^(x+(0x7f-'9')*ones)
+		// The multiplication gathers the eight high bits in the top byte.
+		letters |= (found & highs) * 0x0002040810204081 >> 56 << n
+		if x&highs != 0 {
+			n += bits.TrailingZeros64(x&highs) / 8
+			return letters & (1<<n - 1), n
+		}
+	}
+	return letters, n
 }
 
 // stemFilter rules out most words that have none of a set of stems, without stemming them. For each
