@@ -226,6 +226,26 @@ func FuzzPlainMessages(f *testing.F) {
 	})
 }
 
+func TestJSONInAStringIsDecoded(t *testing.T) {
+	for nested, want := range map[string]string{
+		`{"city": "Z\u00fcrich", "note": "a\nb"}`:  `{"city": "Zürich", "note": "a b"}`,
+		`[{"png":"data:image/png;base64,QUJD"},1]`: `[{"png":""},1]`,
+		`{"body":"{\"to\":\"\\u6771\\u4eac\"}"}`:   `{"body":"{"to":"東京"}"}`,
+		`[not JSON] C:\new`:                        `[not JSON] C:\new`,
+	} {
+		quoted, err := json.Marshal(nested)
+		require.NoError(t, err)
+		for _, format := range []string{
+			`{"role":"assistant","tool_calls":[{"id":"c","type":"function","function":{"arguments":%s}}]}`,
+			`{"role":"tool","tool_call_id":"c","content":%s}`,
+			`{"role":"user","content":[{"type":"tool_result","tool_use_id":"c","content":[{"type":"text","text":%s}]}]}`,
+		} {
+			_, text := new(Extractor).Text(fmt.Appendf(nil, format, quoted))
+			require.Equal(t, strings.Fields(want), strings.Fields(string(text)))
+		}
+	}
+}
+
 func TestExcerpt(t *testing.T) {
 	text := "red " + strings.Repeat("filler ", 500) + "red zebra " + strings.Repeat("filler ", 500)
 	got := parse(t, "red zebra").Excerpt([]byte(text), 40)

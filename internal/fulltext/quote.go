@@ -19,8 +19,8 @@ const (
 )
 
 // Quote returns a quotation of the first hits that has at most so many tokens, and those hits in
-// its order: by conversation and time, each day under its date. The text is empty if none fits. Long
-// messages are shortened to a share of planned, so that their lines do not depend on tokens.
+// its order: by conversation and time, each day under its date. The text is empty if none fits.
+// Long messages are shortened to a share of planned, so that their lines do not depend on tokens.
 //
 // Each message is one JSON string on one line, so that its text cannot end the quotation or pass
 // for another speaker. current is the context whose window gets the quotation.

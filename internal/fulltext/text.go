@@ -78,7 +78,9 @@ func (x *Extractor) walk(v []byte, depth int) {
 	case len(v) == 0 || depth > maxDepth:
 	case v[0] == '"':
 		if !isBlob(v) {
+			from := len(x.text)
 			x.add(v)
+			x.decodeNested(from, depth)
 		}
 	case v[0] == '[':
 		for list := jsonscan.Array(v, 0); list.Next(); {
@@ -88,6 +90,34 @@ func (x *Extractor) walk(v []byte, depth int) {
 		x.walkObject(v, depth)
 	case v[0] == '-' || v[0] >= '0' && v[0] <= '9':
 		x.text = append(append(x.text, '\n'), v...)
+	}
+}
+
+// decodeNested decodes the strings in x.text[from:] if that is a JSON object or array, and empties
+// those that are encoded data. OpenAI's arguments and most tool results are JSON in a string, in
+// which Python writes Zürich as Z\u00fcrich.
+func (x *Extractor) decodeNested(from, depth int) {
+	nested := x.text[from:]
+	if at := jsonscan.SkipSpace(nested, 0); at == len(nested) || nested[at] != '{' && nested[at] != '[' || depth > maxDepth {
+		return
+	}
+	if _, _, err := jsonscan.Document(nested); err != nil {
+		return
+	}
+	c := cursor{b: bytes.Clone(nested)}
+	for x.text = x.text[:from]; ; {
+		n := bytes.IndexByte(c.b[c.at:], '"')
+		if n < 0 {
+			x.text = append(x.text, c.b[c.at:]...)
+			return
+		}
+		x.text = append(x.text, c.b[c.at:c.at+n+1]...)
+		c.at += n
+		if quoted, inner := c.str(), len(x.text); !isBlob(quoted) {
+			x.text = jsonscan.Unescape(x.text, quoted)
+			x.decodeNested(inner, depth+1)
+		}
+		x.text = append(x.text, '"')
 	}
 }
 
