@@ -14,8 +14,8 @@ import (
 // remembers which messages it has quoted. It keeps no text: each read fetches the messages again,
 // which is how removed and purged ones disappear.
 
-// recallPinBytes bounds the memory for pins. It holds the newest 5,000 turns or more, at 50 quoted
-// messages each.
+// recallPinBytes bounds the memory for pins. At 50 quoted messages each, it holds those of the
+// 5,000 most recently read contexts or more.
 const recallPinBytes = 48 << 20
 
 // pinKey is a hash of a context's id, the leader's term, and the parameters and rights of a recall.

@@ -44,7 +44,7 @@ func (s *Server) quote(ctx *fasthttp.RequestCtx, w *work, r *recall, room uint64
 	selects := !pinned || len(hits) < len(pin.selected) // the turn is new, or quoted text is gone
 	if ok && selects {
 		room = min(room, r.tokens)
-		hits, ok = s.rankOutsideWindow(ctx, spec, r.messages)
+		hits, ok = s.rankOutsideWindow(ctx, spec, q, r.messages)
 	}
 	if !ok {
 		return nil, false
@@ -108,19 +108,33 @@ func (r *recall) repeatable(w *work) bool {
 	return r.scope == "" && w.view.Ext.Edits.Empty() && w.view.Ext.Usage == nil && stale <= r.user+1
 }
 
-// rankOutsideWindow returns the hits that are not among the messages of the window, best first.
-func (s *Server) rankOutsideWindow(ctx *fasthttp.RequestCtx, spec *scanSpec, window [][]byte) (hits []fulltext.Hit, ok bool) {
+// rankOutsideWindow returns the hits that are not among the messages of the window, best first. Of
+// a message that a fork has copied it returns one copy, and none if the window has one.
+func (s *Server) rankOutsideWindow(ctx *fasthttp.RequestCtx, spec *scanSpec, q *fulltext.Query, window [][]byte) (hits []fulltext.Hit, ok bool) {
 	found, ok := s.scan(ctx, spec)
 	if !ok {
 		return nil, false
 	}
-	inWindow := map[uint64]bool{}
-	for _, m := range window {
-		inWindow[seqOf(m)] = true
+	type content struct {
+		ms         int64
+		role, text string
 	}
-	return slices.DeleteFunc(fulltext.Rank(found.results, true), func(h fulltext.Hit) bool {
-		return h.Context == spec.Recall.Context && inWindow[h.Seq]
-	}), true
+	current, inWindow, firstIn := spec.Recall.Context, map[uint64]bool{}, map[content]string{}
+	var extractor fulltext.Extractor
+	for _, m := range window {
+		if inWindow[seqOf(m)] = true; len(found.results) > 1 {
+			_, ms, _ := state.StoredFacts(m)
+			role, text := extractor.Text(m)
+			firstIn[content{ms, role, q.Excerpt(text, fulltext.TextMax)}] = current
+		}
+	}
+	for _, h := range fulltext.Rank(found.results, true) {
+		key := content{h.Ms, h.Role, h.Text}
+		if cmp.Or(firstIn[key], h.Context) == h.Context && (h.Context != current || !inWindow[h.Seq]) {
+			hits, firstIn[key] = append(hits, h), h.Context
+		}
+	}
+	return hits, true
 }
 
 func pinHits(hits []fulltext.Hit) (selected []pinnedMessage) {

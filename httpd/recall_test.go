@@ -92,6 +92,14 @@ func TestRecallScope(t *testing.T) {
 	require.Empty(t, dogs(g.with(g.token(`{"contexts":["c"],"scopes":["read"]}`)), "recall_scope=user"))
 }
 
+func TestRecallQuotesForkedMessagesOnce(t *testing.T) {
+	g := newRig(t)
+	g.longChat("c", `{"user":"u7"}`, "My dog is Biscuit.", "Noted.").post("/fork", `{"id":"copy"}`, 201)
+	body := (&chatRig{g, "/v1/contexts/copy"}).recall("recall_scope=user").body
+	require.Equal(t, 1, strings.Count(body, "Biscuit"), body)
+	require.Equal(t, 1, strings.Count(body, "Remind me"), body)
+}
+
 func TestRecallOmitsEarlierThinking(t *testing.T) {
 	c := newChat(t)
 	reply := func(signature, block string) string {
