@@ -14,6 +14,9 @@ type span struct {
 	from  uint64 // place of position len(head)
 	last  uint64 // the newest place that has a message
 
+	near    entry  // the page that was looked at last
+	nearEnd uint64 // the seq after its last message
+
 	lead, summary int       // of the head
 	covers        [2]uint64 // seqs that the summary stands for
 }
@@ -141,11 +144,22 @@ func (s *span) hole(pos int) bool {
 	return is
 }
 
+// slot returns the page and the slot of a seq in memory. Selections look at neighbors, which mostly
+// share a page.
+func (s *span) slot(seq uint64) (page, slot) {
+	if seq < s.near.first || seq >= s.nearEnd {
+		i := s.t.find(seq)
+		s.near, s.nearEnd = s.t.pages[i], s.t.end(i)
+	}
+	return s.near.page, s.near.page.slot(int(seq - s.near.first))
+}
+
 func (s *span) flags(pos int) uint16 {
 	if pos < len(s.head) {
 		return s.head[pos].Flags
 	}
-	return s.t.slot(s.at(pos)).flags()
+	_, slot := s.slot(s.at(pos))
+	return slot.flags()
 }
 
 func (s *span) aux(pos int) []byte {
@@ -161,13 +175,11 @@ func (s *span) auxOn(pos int) []byte {
 	if pos < len(s.head) {
 		return s.head[pos].Aux
 	}
-	seq := s.at(pos)
-	e := &s.t.pages[s.t.find(seq)]
-	slot := e.page.slot(int(seq - e.first))
+	page, slot := s.slot(s.at(pos))
 	if slot.flags()&FlagAux == 0 {
 		return nil
 	}
-	return e.page[slot.start()+slot.len()+1:]
+	return page[slot.start()+slot.len()+1:]
 }
 
 func (s *span) tokens(pos int) uint32 {

@@ -25,7 +25,8 @@ var _ = register(provider{
 		write: writeBedrock, part: bedrockPart, marks: bedrockMarks,
 		limits: limits{
 			bytes: 20_000_000, images: 20, documents: 5, documentsAreImages: true,
-			imageBytes: 5 << 20, imageSide: 8000, documentBytes: 6 << 20, // 3.75 and 4.5 MiB decoded
+			// The sizes are 3.75 and 4.5 MiB once decoded.
+			imageBytes: 5 << 20, imageSide: 8000, documentBytes: 6 << 20,
 		},
 		system: func(texts []*Piece) []byte { return jsonArray(each(texts, bedrockPart)) },
 		// Claude rejects a document beside a result.

@@ -19,7 +19,8 @@ var strictChat = &format{
 	rejects: func(key, _ []byte) bool {
 		return isLibraryField(key) || isMember(key, "cache_control", "prompt_cache_breakpoint")
 	},
-	limits: limits{bytes: openAILimits.bytes, images: 8, imageBytes: 20 << 20 / 3 * 4, imageSide: 10_000}, // Mistral's
+	// The limits on images are Mistral's.
+	limits: limits{bytes: openAILimits.bytes, images: 8, imageBytes: 20 << 20 / 3 * 4, imageSide: 10_000},
 	id: func(id string) bool {
 		return len(id) == strictIDLen && !slices.ContainsFunc([]byte(id), func(c byte) bool { return digit(c) >= alphanumerics })
 	},

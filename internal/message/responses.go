@@ -110,8 +110,8 @@ var _ = register(provider{
 	},
 })
 
-// keepEmptyReply makes a "message" item of OpenAI's count although its text is empty. OpenAI accepts
-// it, and rejects the reasoning before it without it.
+// keepEmptyReply makes a "message" item of OpenAI's count although its text is empty. OpenAI
+// accepts it, and rejects the reasoning before it without it.
 func (m *Message) keepEmptyReply() {
 	if m.Legacy || !m.Item || len(m.Parts) != 1 || !m.Parts[0].Empty || m.Parts[0].Shape != Responses {
 		return
