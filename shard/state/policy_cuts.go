@@ -13,10 +13,11 @@ import (
 
 // Cuts is what a context remembers about its cuts, from RulesKeep on. Immutable.
 type Cuts struct {
-	Skew   uint64     // see ring.Options.Skew
-	Stale  ring.Stale // signed thinking that a summary, an edit or a new setting has invalidated
-	Room   uint64     // the token budget by our count, once usage was reported; else 0
-	Refill Refill
+	Skew    uint64     // see ring.Options.Skew
+	Stale   ring.Stale // signed thinking that a summary, an edit or a new setting has invalidated
+	Room    uint64     // the token budget by our count, once usage was reported; else 0
+	Refill  Refill
+	Settled Settled
 
 	fromEnd bool // only in backups: see portableCuts
 }
@@ -33,9 +34,6 @@ const (
 )
 
 const (
-	// Usage reports move the budget a little each time, and any change moves the grid of cuts. So
-	// Cuts.Room stays 1/roomSlack below the budget, and rises only by more than 1/roomRise.
-	roomSlack, roomRise = 50, 16
 	// reducedFactor is how many budgets the policy "budget" stores where tool results may be served
 	// with fewer tokens. Reads cut the live view, and so find what they need in memory.
 	reducedFactor = 2
@@ -77,14 +75,6 @@ func (e *Ext) setCuts(c Cuts, liveFrom uint64) {
 		e.Cuts = new(Cuts)
 		*e.Cuts = c
 	}
-}
-
-// room returns a ceiling by our count.
-func (e *Ext) room(ceiling uint64) uint64 {
-	if e.Cuts != nil && e.Cuts.Room > 0 && ceiling == e.Config.TokenBudget {
-		return e.Cuts.Room
-	}
-	return max(e.Usage.ours(ceiling), 1)
 }
 
 // options returns the options for selecting from a stored window.
@@ -290,24 +280,6 @@ func (c *Config) cutsAlike(o *Config) bool {
 	return c.TokenBudget == o.TokenBudget && c.Policy.equal(&o.Policy) && (c.RatioPPB == o.RatioPPB || !c.Policy.countsMessages())
 }
 
-// noteUsage records a usage report, which may have changed the room for messages.
-func (m *Machine) noteUsage(c *Cuts, e *Ext, w ring.Window) {
-	v, budget := &m.view, e.Config.TokenBudget
-	was, room := v.Ext.room(budget), max(e.Usage.ours(budget), 1)
-	switch {
-	case c.Room == 0:
-		c.Room = room
-	case room < was || room > was+was/roomRise:
-		c.Room = room - room/roomSlack
-	}
-	if trimmed := e.trimmed(w.LiveFrom); c.Room != was && (trimmed || w.Used > min(was, c.Room)) {
-		// The reply that the report is about may be appended after it.
-		if c.invalidate(0, v.Last+1); trimmed && e.Config.Policy.Strategy == Budget {
-			c.Refill = max(c.Refill, RefillUntilCut)
-		}
-	}
-}
-
 // noteSettings records a new budget or policy.
 func (m *Machine) noteSettings(c *Cuts, e *Ext, w ring.Window) {
 	v, old := &m.view, m.view.Ext
@@ -338,23 +310,36 @@ func (m *Machine) noteSettings(c *Cuts, e *Ext, w ring.Window) {
 }
 
 // cutsSize is the size of Cuts in a snapshot: skew, stale after, stale through, room (u64 each) and
-// refill (u8), which has the bit cutsFromEnd in a backup.
-const cutsSize, cutsFromEnd = 33, 0x80
+// refill (u8), which has the bit cutsFromEnd in a backup. Settled follows (3 u64) unless it is
+// zero.
+const cutsSize, settledSize, cutsFromEnd = 33, 24, 0x80
 
 func appendCuts(dst []byte, c *Cuts) []byte {
-	dst = appendMember(dst, moreCuts, cutsSize)
+	size, refill, s := cutsSize, byte(c.Refill), &c.Settled
+	if s.ScalePPM > 0 {
+		size += settledSize
+	}
+	if c.fromEnd {
+		refill |= cutsFromEnd
+	}
+	dst = appendMember(dst, moreCuts, size)
 	for _, n := range [...]uint64{c.Skew, c.Stale.After, c.Stale.Through, c.Room} {
 		dst = binary.LittleEndian.AppendUint64(dst, n)
 	}
-	if c.fromEnd {
-		return append(dst, byte(c.Refill)|cutsFromEnd)
+	if dst = append(dst, refill); s.ScalePPM > 0 {
+		for _, n := range [...]uint64{s.Overhead, s.ScalePPM, s.Through} {
+			dst = binary.LittleEndian.AppendUint64(dst, n)
+		}
 	}
-	return append(dst, byte(c.Refill))
+	return dst
 }
 
 func decodeCuts(r *reader) *Cuts {
 	c := &Cuts{Skew: r.u64(), Stale: ring.Stale{After: r.u64(), Through: r.u64()}, Room: r.u64(), Refill: Refill(r.u8())}
 	c.Refill, c.fromEnd = c.Refill&^cutsFromEnd, c.Refill&cutsFromEnd != 0
+	if len(r.b) > 0 {
+		c.Settled = Settled{r.u64(), r.u64(), r.u64()}
+	}
 	r.bad = r.bad || c.Refill > RefillStart
 	return c
 }

@@ -251,14 +251,14 @@ func (c *claude) request(t *testing.T, w *Window, what string) string {
 }
 
 // runAgent has an agent work on tasks with up to so many steps. between is called before each task.
-func runAgent(k *editor, tasks, steps int, size uint32, what string, between func()) *claude {
+func runAgent(k *editor, ceiling uint64, tasks, steps int, size uint32, what string, between func()) *claude {
 	c, rng := &claude{prefix: map[string]uint64{}, previous: map[string]string{}}, k.rng
 	add := func(tokens uint32, m string) {
 		k.live = append(k.live, shownMsg{k.append(1+rng.Uint32N(tokens), m).FirstSeq, m})
 	}
 	reply := func(block string) {
 		w := new(Window)
-		require.True(k.t, k.view().WindowFrom(k.history(new(int)), 0, w))
+		require.True(k.t, k.view().WindowFrom(k.history(new(int)), ceiling, w))
 		signature := c.request(k.t, w, fmt.Sprintf("%s, seq %d, %+v, %+v", what, k.view().Last, k.view().Ext.Config, k.view().Ext.Cuts))
 		add(size, `{"role":"assistant","content":[{"type":"thinking","thinking":"Hm.","signature":"`+signature+`"},`+block+`]}`)
 	}
@@ -283,7 +283,7 @@ func TestThinkingStaysValid(t *testing.T) {
 		rng := rand.New(rand.NewPCG(seed, 35))
 		put := randomSettings(rng, Strategy(seed%4))
 		k := &editor{rng: rng, talk: newTalk(t, put)}
-		c := runAgent(k, 16, 10, 20, fmt.Sprintf("seed %d, %+v", seed, put.Policy), func() {
+		c := runAgent(k, 0, 16, 10, 20, fmt.Sprintf("seed %d, %+v", seed, put.Policy), func() {
 			n, v := len(k.live), k.view()
 			if n < 4 || seed%8 < 4 {
 				return
@@ -317,18 +317,23 @@ func TestThinkingStaysValid(t *testing.T) {
 // TestAgentRunsAreCached measures the prompt cache for requests without their stale thinking.
 func TestAgentRunsAreCached(t *testing.T) {
 	for name, policy := range map[string]Policy{
-		"default":                DefaultPolicy(),
-		"budget":                 budgetPolicy(ring.Retention{}),
-		"keep_first":             budgetPolicy(ring.Retention{First: 1}),
-		"max_tool_result_tokens": budgetPolicy(ring.Retention{MaxResult: 100}),
-		"keep_tool_results":      budgetPolicy(ring.Retention{Results: 4}),
-		"usage reports":          budgetPolicy(ring.Retention{}),
+		"default":                         DefaultPolicy(),
+		"budget":                          budgetPolicy(ring.Retention{}),
+		"keep_first":                      budgetPolicy(ring.Retention{First: 1}),
+		"max_tool_result_tokens":          budgetPolicy(ring.Retention{MaxResult: 100}),
+		"keep_tool_results":               budgetPolicy(ring.Retention{Results: 4}),
+		"usage reports":                   budgetPolicy(ring.Retention{}),
+		"usage reports and budget_tokens": {Strategy: Manual},
 	} {
 		t.Run(name, func(t *testing.T) {
-			k := &editor{rng: rand.New(rand.NewPCG(1, 36)), talk: newTalk(t, settings(8000, policy))}
-			c := runAgent(k, 40, 24, 70, name, func() {
-				if name == "usage reports" {
-					a, _ := k.refilled(0)
+			budget, ceiling := uint64(8000), uint64(0)
+			if strings.HasSuffix(name, "budget_tokens") {
+				budget, ceiling = 1_000_000, 8000
+			}
+			k := &editor{rng: rand.New(rand.NewPCG(1, 36)), talk: newTalk(t, settings(budget, policy))}
+			c := runAgent(k, ceiling, 40, 24, 70, name, func() {
+				if strings.HasPrefix(name, "usage reports") {
+					a, _ := k.refilled(ceiling)
 					ours := k.view().Ext.Usage.ours(a.Used)
 					k.apply(EncodeReportUsage(nil, talkID, a.Used, 500+ours+k.rng.Uint64N(40)))
 				}

@@ -62,7 +62,6 @@ func (v *View) WindowFrom(history History, ceiling uint64, w *Window) bool {
 		return true
 	}
 	s, ours := &w.s, e.room(ceiling)
-	w.stale = e.cuts(h.LiveFrom).Stale
 	if history == nil || !v.refills(ceiling) {
 		s.Use(v.options())
 		ring.Select(&v.View, whole, ours, s)
@@ -79,6 +78,7 @@ func (v *View) WindowFrom(history History, ceiling uint64, w *Window) bool {
 			w.Truncated = max(v.refilledCount()-s.Messages, 0)
 		}
 	}
+	w.stale = v.staleAt(ceiling, whole.Used)
 	w.Used, w.Needed, w.Messages = e.Usage.theirs(s.Used), e.Usage.theirs(s.Needed), s.Messages
 	if w.Used > ceiling { // also where the overhead alone is more than the ceiling
 		w.Needed = max(w.Needed, w.Used)
