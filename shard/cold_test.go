@@ -196,7 +196,7 @@ func TestCompactionSparesAnUnconfirmedSnapshot(t *testing.T) {
 		return f
 	}
 	r.pass(2000)
-	for r.n.snaps.step() {
+	for r.n.snaps[0].step() {
 		r.work()
 	}
 	require.True(t, failed)

@@ -104,10 +104,10 @@ func (r *eraserRig) finish() {
 func TestPurgeBetweenCaptureAndColdFile(t *testing.T) {
 	r := newEraserRig(t)
 	r.pass(2000)     // both are idle by now
-	r.n.snaps.step() // captures the state
+	r.n.snaps[0].step() // captures the state
 	r.work()
 	r.do(state.EncodePurge(nil, []byte("gone")))
-	r.n.snaps.step() // writes it
+	r.n.snaps[0].step() // writes it
 	r.work()
 	require.True(t, inDir(filesWith(t, r.disk, "gone text"), "idle"))
 	r.finish()

@@ -30,7 +30,7 @@ func (n *Node) StepSnapshots() (worked bool) {
 	compacted := n.compacts.step()
 	healed := n.heals.step()
 	erased := n.erases.step()
-	return n.snaps.step() || fetched || spilled || compacted || healed || erased
+	return n.snaps[0].step() || fetched || spilled || compacted || healed || erased
 }
 
 // TickAll gives every loop a tick, as the ticker would every 50 ms.

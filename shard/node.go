@@ -25,7 +25,7 @@ type Node struct {
 	clock        *wallClock
 	loops        []*loop
 	groups       [groupCount]*group // the last is nil where there is no Placement
-	snaps        *snapshotter
+	snaps        []*snapshotter
 	history      *history.Store
 	spills       *spiller
 	idle         *history.Idle
@@ -78,7 +78,7 @@ func Open(opt Options) (*Node, error) {
 		return nil, err
 	}
 	n.clock.stored(n.newestMs())
-	n.snaps = newSnapshotter(n)
+	n.snaps = newSnapshotters(n)
 	n.spills = newSpiller(n)
 	n.compacts = newCompactor(n)
 	n.scrubs = newScrubber(n)
@@ -106,7 +106,9 @@ func (n *Node) start() {
 		return
 	}
 	go n.hub.run()
-	go n.snaps.run()
+	for _, s := range n.snaps {
+		go s.run()
+	}
 	go n.spills.run()
 	go n.compacts.run()
 	go n.scrubs.run()
@@ -331,7 +333,9 @@ func (n *Node) shutdown() {
 		}
 		time.Sleep(time.Millisecond)
 	}
-	n.snaps.close()
+	for _, s := range n.snaps {
+		s.close()
+	}
 	n.spills.close()
 	n.compacts.close()
 	n.scrubs.close()

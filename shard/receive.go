@@ -318,8 +318,8 @@ func (l *loop) install(g *group, rd *raft.Ready) {
 		g.snap.covered, g.snap.told = s.Index, s.Index
 		g.tasks.end(taskSnapshot)
 		g.compactIn(retryAfter) // the older snapshot is gone by then
-		l.node.snaps.old.push(snapFile{g.id, in.name})
-		l.node.snaps.queue.signal()
+		g.snapshotter().old.push(snapFile{g.id, in.name})
+		g.snapshotter().queue.signal()
 	}})
 	g.raft.Applied(s.Index)
 }

@@ -36,7 +36,7 @@ func TestOldRemovalAfterForget(t *testing.T) {
 	n.TickAll()
 	work()
 	require.Positive(t, g.snap.covered)
-	n.snaps.old.push(snapFile{g.id, snapName(g.id, g.snap.covered+1)}) // forgotten since
+	g.snapshotter().old.push(snapFile{g.id, snapName(g.id, g.snap.covered+1)}) // forgotten since
 	work()
 	require.NoError(t, n.Close())
 

@@ -56,6 +56,6 @@ func (g *group) maybeSnapshot() {
 		}
 	}
 	if (need.due() || migrates || g.snap.wanted) && g.applied > g.snap.covered && g.tasks.begin(taskSnapshot) {
-		n.snaps.queue.push(g)
+		g.snapshotter().queue.push(g)
 	}
 }

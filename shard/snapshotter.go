@@ -28,7 +28,7 @@ type snapState struct {
 // shard with many contexts does not hold up its appends.
 const captureStep = 64
 
-// snapshotter takes the node's snapshots, one at a time, so that they cost a bounded share of the disk. It goes by
+// snapshotter takes the snapshots of some groups, one at a time, so that they cost a bounded share of the disk. It goes by
 // steps, so that a node without goroutines can take them, too; between two steps, a loop has the snapshot.
 type snapshotter struct {
 	node  *Node
@@ -71,6 +71,23 @@ const (
 type capture interface {
 	Info() state.SnapshotInfo
 	WriteTo(w io.Writer) (int64, error)
+}
+
+// snapshotLanes is how many snapshots a node takes at once. A small snapshot mostly waits, for the
+// loop, the disk and its turn on a busy processor: one lane falls behind the log under load.
+const snapshotLanes = 8
+
+func newSnapshotters(n *Node) []*snapshotter {
+	lanes := []*snapshotter{newSnapshotter(n)}
+	for !n.opt.Manual && len(lanes) < snapshotLanes {
+		lanes = append(lanes, newSnapshotter(n))
+	}
+	return lanes
+}
+
+func (g *group) snapshotter() *snapshotter {
+	lanes := g.loop.node.snaps
+	return lanes[int(g.id)%len(lanes)]
 }
 
 func newSnapshotter(n *Node) *snapshotter {
@@ -237,7 +254,7 @@ func (g *group) capture(j *snapJob) {
 	if c := g.machine.CaptureSome(captureStep); c != nil {
 		c.SetMeta(j.meta)
 		j.captured = c
-		g.loop.node.snaps.advance(j, snapCaptured)
+		g.snapshotter().advance(j, snapCaptured)
 		return
 	}
 	g.loop.box.do(func() { g.capture(j) })
