@@ -178,6 +178,21 @@ func TestCommandsForPeople(t *testing.T) {
 		require.Contains(t, errs, "line 1: write a name, an address")
 	})
 
+	out, _ = f(0, "create", "titled", "--budget", "500", "--policy", "budget", "--metadata", "title=Refund\n"+evil, "--output", "json")
+	var created client.Info
+	require.NoError(t, json.Unmarshal([]byte(out), &created))
+	require.EqualValues(t, 500, created.TokenBudget)
+	require.Equal(t, "budget", created.Policy.Strategy)
+	_, errs = f(1, "create", "titled")
+	require.Contains(t, errs, "already exists")
+	f(0, "rm", "titled")
+	out, _ = f(0, "undelete", "titled")
+	require.Equal(t, "titled is restored\n", out)
+	out, _ = f(0, "ls", "titled")
+	require.Contains(t, out, `titled  "Refund\n\x1b[31mred`)
+	f(0, "rm", "--purge", "titled")
+	f(1, "undelete", "titled")
+
 	out, _ = f(0, "rm", "chat-1")
 	require.Equal(t, "chat-1 is deleted\n", out)
 	out, _ = f(0, "ls")

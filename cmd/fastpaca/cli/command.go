@@ -33,7 +33,8 @@ type command struct {
 // commands returns the table of commands, in the order of help.
 func commands() []command {
 	return []command{
-		lsCommand, searchCommand, showCommand, tailCommand, contextCommand, appendCommand, compactCommand, rmCommand, topCommand, benchCommand,
+		lsCommand, searchCommand, showCommand, tailCommand, contextCommand, createCommand, appendCommand, compactCommand,
+		rmCommand, undeleteCommand, topCommand, benchCommand,
 	}
 }
 

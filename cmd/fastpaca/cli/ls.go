@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"encoding/json"
 	"flag"
 	"fmt"
 	"strings"
@@ -22,7 +23,10 @@ func (m metadata) Set(s string) error {
 	return nil
 }
 
-const listPage = 100
+const (
+	listPage     = 100
+	titleColumns = 60
+)
 
 var lsCommand = command{
 	name: "ls", args: "[PREFIX]", about: "list conversations, most recently updated first", max: 1,
@@ -69,7 +73,18 @@ func (c *call) list(ctx context.Context, opts *client.ListOptions, count int) er
 			deleted = "  (deleted)"
 		}
 		updated := info.UpdatedAt.Local().Format("2006-01-02 15:04")
-		fmt.Fprintf(c.out, "%s  %8d  %8d  %s%s\n", updated, info.LastSeq, info.UsedTokens, line(info.ID), deleted)
+		fmt.Fprintf(c.out, "%s  %8d  %8d  %s%s%s\n", updated, info.LastSeq, info.UsedTokens, line(info.ID), deleted, titleOf(&info))
 	}
 	return nil
+}
+
+// titleOf returns the quoted title in a conversation's metadata, to follow its id, or "".
+func titleOf(info *client.Info) string {
+	var fields struct {
+		Title string `json:"title"`
+	}
+	if json.Unmarshal(info.Metadata, &fields) != nil || fields.Title == "" {
+		return ""
+	}
+	return `  "` + cut(fields.Title, titleColumns) + `"`
 }

@@ -1,14 +1,11 @@
 package cli
 
 import (
-	"bytes"
-	"encoding/json"
 	"strconv"
 	"strings"
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/fastpaca/context-store/client"
 	"golang.org/x/text/width"
 )
 
@@ -123,51 +120,4 @@ func pad(s string, columns int) string {
 		columns -= columnsOf(r)
 	}
 	return s + strings.Repeat(" ", max(columns, 0))
-}
-
-// bodyOf is the body of a message for people: its text, and other parts as JSON.
-func bodyOf(m client.Message) string {
-	if m.Erased {
-		return "(purged)"
-	}
-	var members map[string]json.RawMessage
-	if json.Unmarshal(m.JSON, &members) != nil {
-		return string(m.JSON)
-	}
-	var pieces []string
-	if text := m.Text(); text != "" {
-		pieces = append(pieces, text)
-	}
-	for _, name := range []string{"parts", "content", "tool_calls"} {
-		var parts []json.RawMessage
-		if json.Unmarshal(members[name], &parts) != nil {
-			continue
-		}
-		for _, part := range parts {
-			var typed struct {
-				Type string  `json:"type"`
-				Text *string `json:"text"`
-			}
-			if json.Unmarshal(part, &typed) != nil || typed.Text == nil || typed.Type != "" && !strings.HasSuffix(typed.Type, "text") {
-				pieces = append(pieces, compact(part))
-			}
-		}
-	}
-	if len(pieces) > 0 {
-		return strings.Join(pieces, "\n")
-	}
-	for _, name := range []string{"seq", "role", "id", "token_count", "inserted_at", "metadata"} {
-		delete(members, name)
-	}
-	rest, _ := json.Marshal(members) // it was JSON
-	return string(rest)
-}
-
-// compact takes the spaces out of JSON.
-func compact(raw []byte) string {
-	var b bytes.Buffer
-	if json.Compact(&b, raw) != nil {
-		return string(raw)
-	}
-	return b.String()
 }

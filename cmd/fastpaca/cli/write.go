@@ -135,7 +135,7 @@ var compactCommand = command{
 
 var rmCommand = command{
 	name: "rm", args: "ID...", about: "soft-delete conversations; --purge erases them", min: 1, max: -1,
-	more: "Without --purge they stay readable, and POST /v1/contexts/ID/restore restores them.",
+	more: "Without --purge they stay readable, and fastpaca undelete restores them.",
 	setup: func(fs *flag.FlagSet) func(context.Context, *call) error {
 		purge := fs.Bool("purge", false, "erase the content from all disks of the cluster; this cannot be undone")
 		return func(ctx context.Context, c *call) error {

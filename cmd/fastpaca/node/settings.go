@@ -305,6 +305,7 @@ func load(args []string, env func(string) (string, bool), out io.Writer) (s sett
 	for _, row := range rows {
 		given[row.flag] = fs.String(row.flag, row.def, row.help)
 	}
+	fs.Func("data-dir", "", func(dir string) error { return fs.Set("raft-data-dir", dir) })
 	rest, err := ask.Parse(fs, args)
 	if errors.Is(err, flag.ErrHelp) {
 		usage(out, rows)
@@ -376,7 +377,7 @@ func (s *settings) refuse() error {
 }
 
 func usage(out io.Writer, rows []setting) {
-	fmt.Fprint(out, "usage: fastpaca server [flags]\n\nEvery flag is also an environment variable; the flag takes precedence.\n\n")
+	fmt.Fprint(out, "usage: fastpaca server [flags]\n\nEvery flag is also an environment variable; the flag takes precedence.\n--data-dir is short for --raft-data-dir.\n\n")
 	for _, row := range rows {
 		def := ""
 		if row.def != "" {

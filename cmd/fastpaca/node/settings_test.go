@@ -140,6 +140,12 @@ func TestSettingsWithoutEffectAreNoted(t *testing.T) {
 	require.Empty(t, notes)
 }
 
+func TestDataDirIsAnAlias(t *testing.T) {
+	s, _, err := loadWith([]string{"--data-dir", "mine"}, map[string]string{"FASTPACA_RAFT_DATA_DIR": "other"})
+	require.NoError(t, err)
+	require.Equal(t, "mine", s.dataDir)
+}
+
 func TestLimitsFitTogether(t *testing.T) {
 	_, _, err := loadWith([]string{"--wal-segment-bytes", "4194304"}, nil)
 	require.ErrorContains(t, err, "FASTPACA_MAX_BODY_BYTES")

@@ -39,6 +39,7 @@ func Restore(args []string, stdout, stderr io.Writer) int {
 	fs := c.flags(restoreUsage)
 	f := restoreFlags{node: ask.NewFlags(fs)}
 	fs.StringVar(&f.dir, "raft-data-dir", "", "the empty `directory` to restore to")
+	fs.StringVar(&f.dir, "data-dir", "", "short for --raft-data-dir `directory`")
 	fs.StringVar(&f.id, "backup", "", "`id` of the backup, as fastpaca backup --list shows it; default: the newest")
 	fs.BoolVar(&f.fromArchive, "from-archive", false, "recover from the archive alone")
 	fs.BoolVar(&f.dryRun, "dry-run", false, "read and check the whole backup, and write nothing")
