@@ -62,7 +62,7 @@ type Settings struct {
 
 // Policy is the rule by which the server shortens a window.
 type Policy struct {
-	Strategy string       `json:"strategy"` // "budget", "last_n", "skip_parts" or "manual"
+	Strategy string       `json:"strategy"` // budget, summarize, last_n, skip_parts or manual
 	Config   PolicyConfig `json:"config,omitzero"`
 }
 

@@ -165,12 +165,19 @@ type Claim struct {
 	Version    int64     `json:"version"`
 	Messages   []Message `json:"messages"`
 	UsedTokens int64     `json:"used_tokens"`
+	// System is the text of the system messages, for formats that have it apart.
+	System json.RawMessage `json:"system"`
 }
 
 // ClaimOptions are options of a claim.
 type ClaimOptions struct {
 	TTL   time.Duration // time for the job, up to a day; default: a minute
 	Renew string        // Claim.ID of a claim that gets more time
+	// BudgetTokens limits the claim to the oldest messages that no summary covers, including those
+	// that the policy has cut. Only a single large step can exceed it.
+	BudgetTokens int64
+	// Format is as in WindowOptions.
+	Format string
 }
 
 // ClaimSummary takes the job of writing the next summary. It fails with ErrSummaryClaimed if
@@ -182,7 +189,13 @@ func (c *Conversation) ClaimSummary(ctx context.Context, opts *ClaimOptions) (*C
 	}
 	body := object{{"ttl_ms", given(opts.TTL.Milliseconds())}, {"claim_id", given(opts.Renew)}}
 	claim := &Claim{}
-	r := Request{Method: http.MethodPost, Path: c.path("/summaries/claim"), Body: body}
+	r := Request{Method: http.MethodPost, Path: c.path("/summaries/claim"), Query: url.Values{}, Body: body}
+	if opts.BudgetTokens != 0 {
+		r.Query.Set("budget_tokens", strconv.FormatInt(opts.BudgetTokens, 10))
+	}
+	if opts.Format != "" {
+		r.Query.Set("format", opts.Format)
+	}
 	if err := c.client.call(ctx, r, claim, "claim_id"); err != nil {
 		return nil, err
 	}

@@ -230,6 +230,7 @@ func windowOperations() []operation {
 			query: []string{"if_version"}, fields: body.FieldsOfPurge, precheck: (*Server).purgeHolds, older: noSuchRoute,
 			audit: "summary_purge"},
 		{method: "POST", route: routeClaim, serve: (*Server).serveClaim, runs: onLeader,
+			query: []string{"budget_tokens", "format"}, precheck: (*Server).claimHolds,
 			role: access.Writer, fields: body.FieldsOfClaim, older: noSuchRoute, audit: "claim"},
 		{method: "POST", route: routeContext + "/usage", serve: (*Server).serveUsage, runs: onLeader,
 			role: access.Writer, fields: body.FieldsOfUsage, older: noSuchRoute, audit: "usage"},

@@ -49,40 +49,6 @@ func (s *Server) serveSummary(ctx *fasthttp.RequestCtx, w *work) {
 	s.rewrite(ctx, w, text, key, state.BeginSummarize)
 }
 
-// serveClaim answers POST /v1/contexts/{id}/summaries/claim.
-func (s *Server) serveClaim(ctx *fasthttp.RequestCtx, w *work) {
-	text, ok := s.body(ctx)
-	if !ok {
-		return
-	}
-	ttlMs, claim, err := w.parser.ParseClaim(text)
-	if err != nil {
-		writeBodyError(ctx, err)
-		return
-	}
-	if !s.intake(ctx, w) || !s.follows(ctx, w, state.RulesUnits, "a claim") {
-		return
-	}
-	r := shard.AcquireRequest()
-	r.Cmd = state.EncodeClaim(r.Cmd[:0], w.id, ttlMs, claim)
-	ok = s.do(ctx, w, r)
-	if w.view = r.Result.View; ok && s.selectClaimed(ctx, w, r.Result.Through) {
-		result := &r.Result
-		dst := append(beginBody(ctx, fasthttp.StatusOK), `{"claim_id":"`...)
-		dst = strconv.AppendUint(dst, result.Claim, 10)
-		dst = append(dst, `","expires_at":"`...)
-		dst = appendMoment(dst, result.UntilMs)
-		dst = append(dst, `","through_seq":`...)
-		dst = strconv.AppendUint(dst, result.Through, 10)
-		dst = appendVersion(append(dst, ','), result)
-		dst = append(dst, `,"messages":[`...)
-		dst = append(w.window.AppendMessages(dst), `],"used_tokens":`...)
-		dst = strconv.AppendUint(dst, w.window.Used, 10)
-		endBody(ctx, append(dst, '}'))
-	}
-	shard.ReleaseRequest(r)
-}
-
 // serveUsage answers POST /v1/contexts/{id}/usage.
 func (s *Server) serveUsage(ctx *fasthttp.RequestCtx, w *work) {
 	text, ok := s.body(ctx)
@@ -126,8 +92,8 @@ func writeSummaryConflict(ctx *fasthttp.RequestCtx, w *work, r *state.Result) {
 		message := "a summary already covers everything through seq " + strconv.FormatUint(r.Through, 10) +
 			`; summarize the messages after it, or send "if_version" to replace it`
 		if w.route == routeClaim {
-			message = "there is nothing to summarize: only the current exchange follows the last summary; " +
-				"retry when needs_compaction is true"
+			message = "there is nothing to summarize: only recent messages follow the last summary; " +
+				"retry when needs_compaction is true and more messages have arrived"
 		}
 		dst := beginError(ctx, errSummaryExists, message)
 		dst = append(dst, `,"through_seq":`...)

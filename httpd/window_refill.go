@@ -12,12 +12,6 @@ func (s *Server) selectWindow(ctx *fasthttp.RequestCtx, w *work, ceiling uint64)
 	return w.view.WindowFrom(history.message, ceiling, &w.window)
 }
 
-// selectClaimed is selectWindow for the messages through a seq, which a claim returns.
-func (s *Server) selectClaimed(ctx *fasthttp.RequestCtx, w *work, through uint64) bool {
-	history := past{s: s, ctx: ctx, w: w}
-	return w.view.WindowThrough(history.message, through, &w.window)
-}
-
 // withGoneTokens completes a command that takes messages out of the live view: see
 // state.View.AppendGoneTokens. The request does not fail if history cannot be read.
 func (s *Server) withGoneTokens(w *work, cmd []byte, gone []ring.Range) []byte {

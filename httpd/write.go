@@ -114,8 +114,8 @@ func (s *Server) submitPut(ctx *fasthttp.RequestCtx, w *work, body []byte, put s
 	if put.MergeMetadata != nil && (!s.intake(ctx, w) || !s.follows(ctx, w, state.RulesKeep, `"merge_metadata"`)) {
 		return nil
 	}
-	const retention = `"keep_first", "max_tool_result_tokens" or "keep_tool_results"`
-	if p := &put.Policy; (p.First > 0 || p.Reduces()) && (!s.intake(ctx, w) || !s.follows(ctx, w, state.RulesKeep, retention)) {
+	const retention = `the policy "summarize", "keep_first", "max_tool_result_tokens" or "keep_tool_results"`
+	if p := &put.Policy; (p.Summarize || p.First > 0 || p.Reduces()) && (!s.intake(ctx, w) || !s.follows(ctx, w, state.RulesKeep, retention)) {
 		return nil
 	}
 	if put.TTLSeconds > 0 && s.cfg.Archive != nil && !s.cfg.PurgeArchive {

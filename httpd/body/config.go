@@ -151,11 +151,15 @@ func (p *Parser) policy(v []byte) (state.Policy, *Error) {
 			config = m.Value()
 		}
 	}
-	const strategies = `field "policy.strategy" must be "budget", "last_n", "skip_parts" or "manual"`
+	const strategies = `field "policy.strategy" must be "budget", "summarize", "last_n", "skip_parts" or "manual"`
 	if strategy == nil || strategy[0] != '"' {
 		return bad(strategies)
 	}
-	kind, ok := state.ParseStrategy(string(p.unescape(strategy)))
+	name := string(p.unescape(strategy))
+	kind, ok := state.ParseStrategy(name)
+	if name == state.SummarizeName {
+		kind, ok = state.Budget, true
+	}
 	if !ok {
 		return bad(strategies)
 	}
@@ -163,7 +167,7 @@ func (p *Parser) policy(v []byte) (state.Policy, *Error) {
 		return bad(`field "policy.config" must be an object`)
 	}
 	policy, err := p.fillPolicy(kind, config)
-	if err == nil {
+	if policy.Summarize = name == state.SummarizeName; err == nil {
 		err = addRetention(&policy, config)
 	}
 	return policy, err

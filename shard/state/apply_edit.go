@@ -140,6 +140,8 @@ func (m *Machine) applyEdit(ctx *Context, res *Result) bool {
 	w = m.changeSummary(w, h.UpdatedMs)
 	if restored {
 		w = ring.Restore(w, e.cut, e.headMsgs(&m.facts), &m.cut)
+	} else if restored = m.outdates(old, &trace); restored {
+		w = withoutSummary(w)
 	}
 	w = ring.Rewrite(v, w, edits, first, &m.cut)
 	ctx.clean = cleanMark{} // skip_parts has not seen what took the place of older messages

@@ -37,6 +37,8 @@ func (m *Machine) applyImportEdits(ctx *Context, res *Result) bool {
 	w.Edits = edits
 	if old.summarized() == 0 {
 		w = ring.Restore(w, edits.Up(v.LiveFrom), m.cmd.edit.headMsgs(&m.facts), &m.cut)
+	} else if m.follows(old, old.Head.SummaryMsgs()) {
+		w = withoutSummary(w) // it was made from the log, with the messages that edits remove
 	}
 	w = ring.Rewrite(v, w, edits, v.Last+1, &m.cut)
 	ctx.clean = cleanMark{}

@@ -8,6 +8,7 @@ type Claim struct {
 	ID      uint64 // never used again in this shard
 	Through uint64 // seq up to which the worker has the messages
 	UntilMs int64  // Unix time; later it is nobody's
+	Planned bool   // see summary_plan.go
 }
 
 // ClaimMaxMs is the longest time that a claim may ask for: a day. A worker that takes longer renews
@@ -46,7 +47,14 @@ func (m *Machine) applySummarize(ctx *Context, res *Result) bool {
 	h := m.nextVersion(v)
 	w := v.Ext.window(&v.Header)
 	from, _ := ring.ReplacedRange(v, w)
-	w = ring.Summarize(v, w, through, m.replacement(m.stamp(h.UpdatedMs)), true, &m.cut)
+	msgs := m.replacement(m.stamp(h.UpdatedMs))
+	w = ring.Summarize(v, w, through, msgs, true, &m.cut)
+	if v.Ext.Config.Policy.Summarize || c.claim != 0 && v.Ext.Claim.Planned {
+		from, w = min(from, v.Ext.origin()), coverCut(v.Ext, w)
+	}
+	if m.rules.Load() >= RulesKeep && generated(msgs) {
+		h.UpdatedMs = v.UpdatedMs // background work neither extends a TTL nor reorders lists
+	}
 	m.replaceWindow(ctx, h, w, Compaction{From: min(max(from, 1), through), To: through}, res)
 	return true
 }
@@ -78,14 +86,19 @@ func (m *Machine) applyClaim(ctx *Context, res *Result) bool {
 		res.Code, res.Conflict = CodeConflict, ConflictClaimLost
 		return false
 	case c.claim != 0:
-		next = Claim{ID: held.ID, Through: held.Through, UntilMs: until}
+		next = Claim{ID: held.ID, Through: held.Through, UntilMs: until, Planned: held.Planned}
 	case held != nil && m.lastMs < held.UntilMs:
 		res.Code, res.Conflict, res.UntilMs = CodeConflict, ConflictClaimed, held.UntilMs
 		return false
 	default:
-		w := old.window(&h)
-		next = Claim{ID: m.index, Through: ring.Covered(&m.view, w, &m.cut), UntilMs: until}
+		next = Claim{ID: m.index, Through: min(c.through, h.Last), UntilMs: until, Planned: c.has&flagPlanned != 0}
+		if !next.Planned {
+			next.Through = ring.Covered(&m.view, old.window(&h), &m.cut)
+		}
 		if end := old.summarized(); next.Through <= end {
+			if next.Planned && c.ifVersion == h.Version {
+				m.due.remove(ctx.ordinal) // until its next change
+			}
 			res.Code, res.Conflict, res.Through = CodeConflict, ConflictSummarized, end
 			return false
 		}

@@ -60,6 +60,7 @@ import (
 //	claim:
 //	    ttl u64 (ms)
 //	    claim u64                      with flagClaim: renew it
+//	    through u64 | seen u64         with flagPlanned (summary_plan.go)
 //	report usage:
 //	    used tokens u64 | input tokens u64
 //	edit:
@@ -342,11 +343,18 @@ func EncodePut(dst []byte, p *Put) []byte {
 // strategyRetains in the byte of a strategy says that ring.Retention follows it, as three u32.
 const strategyRetains = 1 << 7
 
+// strategySummarizes in the byte of a strategy is Policy.Summarize.
+const strategySummarizes = 1 << 6
+
 func appendPolicy(dst []byte, p *Policy) []byte {
+	strategy := byte(p.Strategy)
+	if p.Summarize {
+		strategy |= strategySummarizes
+	}
 	if p.Retention == (ring.Retention{}) {
-		dst = append(dst, byte(p.Strategy))
+		dst = append(dst, strategy)
 	} else {
-		dst = append(dst, byte(p.Strategy)|strategyRetains)
+		dst = append(dst, strategy|strategyRetains)
 		for _, n := range [...]uint32{p.First, p.MaxResult, p.Results} {
 			dst = binary.LittleEndian.AppendUint32(dst, n)
 		}

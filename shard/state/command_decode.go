@@ -78,7 +78,7 @@ var kindFlags = [...]uint16{
 	kindAckArchived:   0,
 	kindRaiseRules:    0,
 	kindSummarize:     flagIfVersion | flagKey | flagClaim,
-	kindClaim:         flagClaim,
+	kindClaim:         flagClaim | flagPlanned,
 	kindReportUsage:   0,
 	kindEdit:          flagIfVersion | flagKey | flagSummary | flagGone,
 	kindImportEdits:   flagGone,
@@ -179,6 +179,9 @@ func (c *command) decodeBody(r *reader) error {
 		c.ttlMs = r.u64()
 		if c.has&flagClaim != 0 {
 			c.claim = r.u64()
+		}
+		if c.has&flagPlanned != 0 {
+			c.through, c.ifVersion = r.u64(), r.u64()
 		}
 		if c.ttlMs > ClaimMaxMs {
 			return errValue
@@ -297,6 +300,9 @@ func (p *Policy) decode(r *reader) bool {
 	if p.Strategy = Strategy(r.u8()); p.Strategy&strategyRetains != 0 {
 		p.Strategy &^= strategyRetains
 		p.Retention = ring.Retention{First: r.u32(), MaxResult: r.u32(), Results: r.u32()}
+	}
+	if p.Summarize = p.Strategy == Budget|strategySummarizes; p.Summarize {
+		p.Strategy = Budget
 	}
 	p.Limit = r.u32()
 	n := int(r.u16())

@@ -125,6 +125,9 @@ func (m *Machine) add(ctx *Context) {
 	m.contexts.add(ctx, ctx.hash, place{})
 	m.catalog.add(ctx.ordinal, ctx.listed())
 	m.watchNew(ctx)
+	if ctx.log.Ext().Config.Policy.Summarize {
+		m.noteDue(ctx)
+	}
 	m.table.insert(ctx.ordinal, ctx.hash, m.contexts.hashOf) // last: whoever finds it finds it complete
 	m.catalog.newest.Store(max(ctx.entry, m.catalog.newest.Load(), 1))
 }

@@ -145,6 +145,12 @@ func (m *Machine) applyImportState(ctx *Context, res *Result) bool {
 		ext.Usage.fit()
 	}
 	summarizes := s.HasSummary && !old.Tombstoned && (!old.hasSummary() || s.Through > old.summarized())
+	// A purge or an edit in this store may have withdrawn the very summary that the file has.
+	if changed := len(old.Erased) > 0 || old.CompactionCount > 0 && old.Edited.restoredSince(0); summarizes && changed {
+		unread := m.cmd.messages
+		summarizes = !m.follows(old, m.replacement(m.stamp(h.UpdatedMs)))
+		m.cmd.messages = unread
+	}
 	if summarizes {
 		m.bytes.Add(extBytes(&ext) - extBytes(old))
 		v.Ext = &ext // replaceWindow goes on from it
@@ -165,6 +171,9 @@ func (m *Machine) importSummary(ctx *Context, h ring.Header, res *Result) {
 		w = ring.Restore(w, v.LiveFrom, m.cmd.edit.headMsgs(&m.facts), &m.cut)
 	}
 	w = ring.Summarize(v, w, s.Through, m.replacement(m.stamp(h.UpdatedMs)), s.KeepSystem, &m.cut)
+	if v.Ext.Config.Policy.Summarize {
+		w = coverCut(v.Ext, w)
+	}
 	m.replaceWindow(ctx, h, w, Compaction{From: min(1, s.Through), To: s.Through}, res)
 }
 

@@ -33,6 +33,7 @@ type Machine struct {
 	departures departures
 	ttls       ttls
 	nextExpiry atomic.Int64 // see NextExpiry
+	due        dueIndex
 	fence      fence
 	captures   uint32 // how many were begun
 	sharing
@@ -163,6 +164,9 @@ func (m *Machine) Apply(index uint64, cmd []byte, res *Result) error {
 		}
 		if res.Code == CodeOK && !res.Deduplicated && !c.kind.unseen() {
 			m.noteChange(ctx, old.Metadata)
+		}
+		if res.Code == CodeOK && c.kind != kindAckArchived && (old.Config.Policy.Summarize || ctx.log.Ext().Config.Policy.Summarize) {
+			m.noteDue(ctx)
 		}
 	}
 	if changed && m.onPublish != nil && ctx.HasSubscribers() {

@@ -55,6 +55,20 @@ type Policy struct {
 	Config    []byte   // JSON object shown to clients: what they sent, with defaults filled in
 	// Retention applies to every strategy. From RulesKeep on.
 	ring.Retention
+	// Summarize makes Budget the policy "summarize": it cuts alike, and the context becomes due
+	// for summaries (summary_due.go). From RulesKeep on.
+	Summarize bool
+}
+
+// SummarizeName is the name in the API of a Policy with Summarize.
+const SummarizeName = "summarize"
+
+// Name returns the policy's strategy as the API spells it.
+func (p *Policy) Name() string {
+	if p.Summarize {
+		return SummarizeName
+	}
+	return p.Strategy.String()
 }
 
 // DefaultPolicy is last_n with a limit of 200.
@@ -63,7 +77,7 @@ func DefaultPolicy() Policy {
 }
 
 func (p *Policy) equal(o *Policy) bool {
-	return p.Strategy == o.Strategy && p.Retention == o.Retention && p.Limit == o.Limit && slices.Equal(p.SkipKinds, o.SkipKinds) && bytes.Equal(p.Config, o.Config)
+	return p.Strategy == o.Strategy && p.Summarize == o.Summarize && p.Retention == o.Retention && p.Limit == o.Limit && slices.Equal(p.SkipKinds, o.SkipKinds) && bytes.Equal(p.Config, o.Config)
 }
 
 // Config is what a client configures on a context, other than its metadata. Immutable and shared by the

@@ -107,6 +107,7 @@ func (m *Machine) remove(ctx *Context) {
 	}
 	m.tails.forget(ctx)
 	delete(m.ttls, ctx.ordinal)
+	m.due.remove(ctx.ordinal)
 	m.bytes.Add(-bytes - seatBytes)
 	m.view = ring.View[Ext]{} // it may show ctx
 }

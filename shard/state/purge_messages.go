@@ -65,14 +65,19 @@ func (m *Machine) applyPurgeMessages(ctx *Context, res *Result) (changed bool) {
 		trace.Gone = ring.Union(trace.Gone, nil)
 		edits = d.Done()
 	}
+	w = m.changeSummary(w, h.UpdatedMs)
+	outdated := m.outdates(old, &trace)
+	if outdated {
+		w, inSummary = withoutSummary(w), true
+	}
 	if len(gone) > 0 || inSummary {
-		w = ring.Rewrite(v, m.changeSummary(w, h.UpdatedMs), edits, v.Last+1, &m.cut)
+		w = ring.Rewrite(v, w, edits, v.Last+1, &m.cut)
 		ctx.clean = cleanMark{}
 	}
 	h.LiveFrom, h.Used, trace.Used = w.LiveFrom, w.Used, w.Used
 	ext := *old
 	ext.Head, ext.Edits, ext.Erased = w.Head.Detached(), edits, all
-	ext.Edited = old.Edited.with(trace, c.summary.withdraws())
+	ext.Edited = old.Edited.with(trace, outdated || c.summary.withdraws())
 	if c := old.Claim; c != nil && (trace.touches(old.Edits, c.Through) || inSummary) {
 		ext.Claim = nil // its worker has read them
 	}

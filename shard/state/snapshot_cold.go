@@ -16,10 +16,16 @@ import (
 //
 //	0 u16 | length of the rest u32 | sum u64 | record length u32 | id len u16 | id
 //	created i64 | updated i64 | first u64 | last u64 | archived u64 | ttl u64 | entry u64
-//	born u64 | tombstoned u8 | until the end: hash of a metadata pair u32
+//	born u64 | flags u8 | due i64, with stubDue | until the end: hash of a metadata pair u32
 //
 // A record begins with the length of its id, which is never 0.
 const stubMark = 2
+
+// The flags of a stub.
+const (
+	stubTombstoned = 1 << iota
+	stubDue        // see summary_due.go
+)
 
 // ColdReader appends a record of the cold tier to dst. Any goroutine may call it.
 type ColdReader func(dst []byte, ref history.Ref) ([]byte, error)
@@ -48,8 +54,14 @@ func appendStub(b []byte, p place, o *outline) []byte {
 	for _, n := range [...]uint64{uint64(o.createdMs), uint64(o.updatedMs), o.first, o.Last, o.Archived, o.ttl, o.entry, o.born} {
 		b = le.AppendUint64(b, n)
 	}
-	if b = append(b, 0); o.tombstoned {
-		b[len(b)-1] = 1
+	flags := byte(0)
+	if o.tombstoned {
+		flags = stubTombstoned
+	}
+	if o.due == 0 {
+		b = append(b, flags)
+	} else {
+		b = le.AppendUint64(append(b, flags|stubDue), uint64(o.due))
 	}
 	for _, hash := range o.pairs {
 		b = le.AppendUint32(b, hash)
@@ -78,7 +90,11 @@ func (d *stateDecoder) stub(o *outline) (p place) {
 	o.id = append(o.id[:0], r.take(int(r.u16()))...)
 	o.hash, o.createdMs, o.updatedMs = hash64(o.id), int64(r.u64()), int64(r.u64())
 	o.first, o.Last, o.Archived, o.ttl, o.entry = r.u64(), r.u64(), r.u64(), r.u64(), r.u64()
-	o.born, o.tombstoned, o.pairs = r.u64(), r.u8() != 0, o.pairs[:0]
+	o.born, o.due, o.pairs = r.u64(), 0, o.pairs[:0]
+	flags := r.u8()
+	if o.tombstoned = flags&stubTombstoned != 0; flags&stubDue != 0 {
+		o.due = int64(r.u64())
+	}
 	for len(r.b) > 0 && !r.bad {
 		o.pairs = append(o.pairs, r.u32())
 	}

@@ -44,6 +44,9 @@ func OpenSnapshot(f *RecordFile, size int64, verify bool) (_ *Machine, _ Snapsho
 		if o.ttl > 0 {
 			m.watchTTL(ordinal, o.updatedMs, o.ttl)
 		}
+		if o.due != 0 {
+			m.due.set(ordinal, Due{ID: string(o.id), UpdatedMs: o.updatedMs, FromMs: o.due})
+		}
 		if o.first > 1 && o.first-1 > o.Archived {
 			_, key := SplitHistoryID(historyID(string(o.id), o.born))
 			m.parking.spilled = append(m.parking.spilled, Spilled{ordinal, key, o.first - 1})
@@ -67,7 +70,9 @@ func (d *stateDecoder) entry(o *outline, verify bool) place {
 	} else if ctx := d.context(); d.err == nil {
 		o.hash, o.first, o.listed = ctx.hash, ctx.log.First(), *ctx.listed()
 		o.Last, o.Archived, o.ttl = ctx.log.Last(), ctx.archived(), ctx.log.Ext().TTLSeconds
-		o.born = ctx.log.Ext().Born
+		var v ring.View[Ext]
+		ctx.log.Pending(&v)
+		o.born, o.due = v.Ext.Born, dueFrom(&v)
 	}
 	return place{size: d.c.consumed() - before}
 }
@@ -78,6 +83,7 @@ type outline struct {
 	first uint64 // oldest seq in the record, 0 if there are no messages
 	ttl   uint64 // Ext.TTLSeconds
 	born  uint64 // Ext.Born
+	due   int64  // dueFrom
 	ring.Header
 	listed
 }
@@ -118,10 +124,11 @@ func (d *stateDecoder) outline(o *outline) {
 	if flags&stateKeys != 0 {
 		d.skip(uint64(d.u16()) * (16 + 16 + 8 + 8 + 4))
 	}
-	o.ttl, o.entry, o.born = 0, 0, 0
+	o.ttl, o.entry, o.born, o.due = 0, 0, 0, 0
 	if flags&stateMore != 0 {
 		members := d.next(uint64(d.u32()))
 		o.ttl, o.entry, o.born = numberOf(members, moreTTL), numberOf(members, moreEntry), numberOf(members, moreBorn)
+		o.due = int64(numberOf(members, moreDue))
 	}
 	for n := d.u32(); n > 0 && d.err == nil; n-- {
 		head := d.next(pageImageHeader)

@@ -14,7 +14,7 @@ import (
 //	lead:     u32                              ring.Head.Lead
 //	waiting:  messages times
 //	          (seq u64 | tokens u32 | flags u16 | json len u32 | aux len u32 | json | aux)
-//	claim:    id u64 | through u64 | until i64 (Unix ms)
+//	claim:    id u64 | through u64 | until i64 (Unix ms) | 1 u8, if it is planned
 //	usage:    overhead u64 | scale u64 (ppm) | reports times (ours u64 | input u64)
 //	metadata: version u64
 //	edits, edited: see snapshot_edits.go
@@ -26,6 +26,7 @@ import (
 //	purged ids: see purged_ids.go
 //	prior:    u64                              Ext.PriorVersion
 //	entry:    u64                              Context.entry; from RulesLive on
+//	due:      i64                              dueFrom, derived; from RulesKeep on
 //
 // A new tag needs new rules (rules.go): builds that do not know a tag refuse the snapshot.
 const (
@@ -46,6 +47,7 @@ const (
 	morePrior     = 21
 
 	moreEntry = 32 // behind all that appendMore appends
+	moreDue   = 33
 )
 
 // appendMore appends the members of x.
@@ -70,10 +72,15 @@ func appendMore(dst []byte, x *Ext) []byte {
 		}
 	}
 	if c := x.Claim; c != nil {
-		dst = appendMember(dst, moreClaim, 24)
+		at := len(dst)
+		dst = appendMember(dst, moreClaim, 0)
 		for _, n := range [...]uint64{c.ID, c.Through, uint64(c.UntilMs)} {
 			dst = binary.LittleEndian.AppendUint64(dst, n)
 		}
+		if c.Planned {
+			dst = append(dst, 1)
+		}
+		endMember(dst, at)
 	}
 	if u := x.Usage; u != nil {
 		dst = appendMember(dst, moreUsage, 16+16*len(u.Reports))
@@ -168,7 +175,7 @@ func (d *stateDecoder) more(x *Ext) (entry uint64) {
 		case tag == moreCuts:
 			x.Cuts = decodeCuts(&v)
 		case tag == moreClaim:
-			x.Claim = &Claim{ID: v.u64(), Through: v.u64(), UntilMs: int64(v.u64())}
+			x.Claim = &Claim{ID: v.u64(), Through: v.u64(), UntilMs: int64(v.u64()), Planned: len(v.b) > 0 && v.u8() == 1}
 		case tag == moreUsage:
 			x.Usage = &Usage{Overhead: v.u64(), ScalePPM: v.u64()}
 			for len(v.b) > 0 && !v.bad {
@@ -189,6 +196,8 @@ func (d *stateDecoder) more(x *Ext) (entry uint64) {
 			x.PriorVersion = v.u64()
 		case tag == moreEntry:
 			entry = v.u64()
+		case tag == moreDue:
+			v.u64()
 		default:
 			d.fail("context %d has a member %d that this build does not know", d.n, tag)
 		}

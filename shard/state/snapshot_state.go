@@ -110,7 +110,7 @@ func (e *stateEncoder) context(c *capturedContext) {
 	if len(c.keys) > 0 {
 		flags |= stateKeys
 	}
-	e.more = appendEntry(appendMore(e.more[:0], x), c.entry)
+	e.more = appendDue(appendEntry(appendMore(e.more[:0], x), c.entry), v)
 	if len(e.more) > 0 {
 		flags |= stateMore
 	}

@@ -21,7 +21,7 @@ func (v *View) AppendContext(dst []byte) []byte {
 	dst = append(dst, `,"trigger_ratio":`...)
 	dst = AppendRatio(dst, e.Config.RatioPPB)
 	dst = append(dst, `,"policy":{"strategy":"`...)
-	dst = append(dst, e.Config.Policy.Strategy.String()...)
+	dst = append(dst, e.Config.Policy.Name()...)
 	dst = append(dst, `","config":`...)
 	dst = appendObject(dst, e.Config.Policy.Config)
 	dst = append(dst, '}')

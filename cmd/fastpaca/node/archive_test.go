@@ -53,7 +53,14 @@ func startServer(t *testing.T, dir string, env map[string]string) *archivingServ
 	t.Helper()
 	port, err := testserver.FreePort()
 	require.NoError(t, err)
-	addr := fmt.Sprint("127.0.0.1:", port)
+	s := launchServer(t, fmt.Sprint("127.0.0.1:", port), dir, env)
+	s.ready()
+	return s
+}
+
+// launchServer is startServer without the wait, for nodes that need each other to become ready.
+func launchServer(t *testing.T, addr, dir string, env map[string]string) *archivingServer {
+	t.Helper()
 	all := map[string]string{"FASTPACA_TAIL_KEEP": "20", "FASTPACA_ARCHIVER_ENABLED": "true", "FASTPACA_ARCHIVE_FLUSH_INTERVAL_MS": "20",
 		"FASTPACA_WAL_SEGMENT_BYTES": "16777216", "FASTPACA_REQUEST_TIMEOUT_MS": "60000"}
 	maps.Copy(all, env)
@@ -70,7 +77,6 @@ func startServer(t *testing.T, dir string, env map[string]string) *archivingServ
 		log.Close()
 	})
 	t.Cleanup(s.stop)
-	s.ready()
 	return s
 }
 

@@ -129,8 +129,10 @@ func serve(ctx context.Context, cfg *settings, log *ops.Logger) (err error) {
 	arch := startArchive(&cfg.archive, store, node, logEvents(say))
 	promoter := standby.NewPromoter(node, arch.forPromotion(), logEvents(say))
 	srv := newServer(cfg, log, node, counter, arch, promoter, certs, dir.Identity.Name)
+	stopSummaries := cfg.summaries.start(ctx, &cfg.upstreams, srv, node, counter, say)
 	metrics.start(srv.ServeMetrics, say)
 	err = serveClients(ctx, cfg, log, ln, certs, srv, node, dir.Identity.Name)
+	stopSummaries()
 	promoter.Close()
 	arch.close() // before the log that it acknowledges through
 	if cerr := node.Close(); cerr != nil {
@@ -213,6 +215,7 @@ func newServer(
 		Metrics: func(w io.Writer) {
 			writeMetrics(w, node, lag, arch, certs)
 			roomMetrics(&ops.MetricsWriter{W: w}, cfg)
+			cfg.summaries.metrics(&ops.MetricsWriter{W: w}, node)
 		},
 		ArchiveRetention: arch.retained,
 		Archive:          arch.reading(), PurgeArchive: cfg.archiver, PurgeRules: cfg.archive.purgeRules(), StoreID: node.FeedID,

@@ -85,6 +85,7 @@ type settings struct {
 	scrubEvery time.Duration
 
 	upstreams upstreams
+	summaries summaries
 
 	readMode string // parsed and refused until there is another than the default
 }
@@ -114,7 +115,7 @@ const blockBytes = 4096
 
 // table lists every variable once. docs/configuration.md is checked against it by a test.
 func table() []setting {
-	return slices.Concat(storeSettings(), upstreamSettings())
+	return slices.Concat(storeSettings(), upstreamSettings(), summarySettings())
 }
 
 // storeSettings returns the rows of the table for the store itself.
@@ -356,7 +357,7 @@ func load(args []string, env func(string) (string, bool), out io.Writer) (s sett
 
 // refuse stops the start for what this build cannot do yet, rather than run without it in silence.
 func (s *settings) refuse() error {
-	if err := cmp.Or(s.refuseTokens(), s.protectPeers(), s.upstreams.check()); err != nil {
+	if err := cmp.Or(s.refuseTokens(), s.protectPeers(), s.upstreams.check(), s.summaries.check(&s.upstreams)); err != nil {
 		return err
 	}
 	switch {

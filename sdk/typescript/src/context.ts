@@ -212,13 +212,18 @@ export class Context {
   /**
    * Takes the job to summarise what is older than the newest exchange. Fails with `summary_claimed`
    * while another worker has it, and with `summary_exists` while there is nothing to summarise.
+   * `budgetTokens` limits it to the oldest messages that no summary covers, including those that
+   * the policy has cut. `format` is as for `window`.
    */
   claimSummary<Message = any>({
     ttlMs,
     claimId,
+    budgetTokens,
+    format,
     ...options
-  }: CallOptions & { ttlMs?: number; claimId?: string } = {}): Promise<SummaryClaim<Message>> {
-    return this.call('POST', '/summaries/claim', { ...options, body: { ttl_ms: ttlMs, claim_id: claimId } });
+  }: CallOptions & Pick<WindowOptions, 'budgetTokens' | 'format'> & { ttlMs?: number; claimId?: string } = {}): Promise<SummaryClaim<Message>> {
+    const query = { budget_tokens: budgetTokens, format };
+    return this.call('POST', '/summaries/claim', { ...options, query, body: { ttl_ms: ttlMs, claim_id: claimId } });
   }
 
   /**

@@ -136,10 +136,10 @@ export interface components {
         /** @description How the window is truncated as the conversation grows. A policy never changes the history. */
         Policy: {
             /**
-             * @description budget truncates a window above token_budget to about the share `keep` of it. last_n and skip_parts act above token_budget x trigger_ratio: last_n keeps the newest `limit` messages; skip_parts first removes the parts whose type starts with one of `skip_kinds`, then messages left without parts, then acts like last_n. manual leaves truncation to each read.
+             * @description budget truncates a window above token_budget to about the share `keep` of it. summarize truncates as budget does, and has older messages summarized. last_n and skip_parts act above token_budget x trigger_ratio: last_n keeps the newest `limit` messages; skip_parts first removes the parts whose type starts with one of `skip_kinds`, then messages left without parts, then acts like last_n. manual leaves truncation to each read.
              * @enum {string}
              */
-            strategy: "budget" | "last_n" | "skip_parts" | "manual";
+            strategy: "budget" | "summarize" | "last_n" | "skip_parts" | "manual";
             /** @description Options of the strategy. */
             config?: {
                 /**
@@ -729,8 +729,10 @@ export interface components {
              * @description Rises by exactly 1 with each append request, edit or compaction, and with nothing else. A new context has 0.
              */
             version: number;
-            /** @description Messages to summarize, including the previous summary. */
-            messages: components["schemas"]["Message"][];
+            /** @description Messages to summarize, including the previous summary: as they were stored, or in the provider's format. */
+            messages: (components["schemas"]["Message"] | Record<string, never>)[];
+            /** @description With format: text of the system messages, where the provider has it apart. Absent if there is none. */
+            system?: unknown;
             /**
              * Format: int64
              * @description Tokens of these messages.

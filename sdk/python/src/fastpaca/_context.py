@@ -450,14 +450,25 @@ class AsyncContext:
         body = {"replacement": replacement, "if_version": if_version}
         return await self._call(Changed, "POST", "compact", body=body, key=key)
 
-    async def claim_summary(self, *, seconds: float = 60, claim_id: str | None = None) -> Claim:
+    async def claim_summary(
+        self,
+        *,
+        seconds: float = 60,
+        claim_id: str | None = None,
+        budget_tokens: int | None = None,
+        format: Format | None = None,
+    ) -> Claim:
         """Gives this worker the messages to summarise. `claim_id` renews a claim.
+
+        `budget_tokens` limits it to the oldest messages that no summary covers, including those
+        that the policy has cut. `format` is as for `window`.
 
         Raises "summary_claimed" while another worker has the job, until the error's `expires_at`,
         and "summary_exists" if there is nothing to do.
         """
         body = {"ttl_ms": round(seconds * 1000), "claim_id": claim_id}
-        return await self._call(Claim, "POST", "summaries", "claim", body=body)
+        params: Params = {"budget_tokens": budget_tokens, "format": format}
+        return await self._call(Claim, "POST", "summaries", "claim", body=body, params=params)
 
     async def summarize(
         self,

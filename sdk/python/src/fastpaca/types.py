@@ -58,7 +58,7 @@ class PolicyConfig(TypedDict, total=False):
 
 
 class Policy(TypedDict, total=False):
-    strategy: Literal["budget", "last_n", "skip_parts", "manual"]
+    strategy: Literal["budget", "summarize", "last_n", "skip_parts", "manual"]
     config: PolicyConfig | dict[str, Any]
 
 
@@ -187,7 +187,11 @@ class Window(_Window):
     segments: list[Segment]
 
 
-class Claim(TypedDict):
+class _Claim(TypedDict, total=False):
+    system: str | list[dict[str, Any]]  # with a format that has it apart from the messages
+
+
+class Claim(_Claim):
     claim_id: str
     expires_at: str
     through_seq: int

@@ -1,0 +1,158 @@
+package summarizer
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/fastpaca/context-store/internal/upstream"
+)
+
+// reply is a model's usable text, and the tokens that the call was billed for.
+type reply struct {
+	text                      string
+	inputTokens, outputTokens uint64
+}
+
+// callModel makes one call. Its error is a *failure.
+func callModel(ctx context.Context, provider *upstream.Client, s *Settings, p prompt) (reply, error) {
+	type turn struct {
+		Role    string `json:"role"`
+		Content string `json:"content"`
+	}
+	// OpenAI's reasoning models reject max_tokens and any temperature but the default.
+	path, body := "/v1/chat/completions", map[string]any{
+		"model": s.Model, "max_completion_tokens": s.OutputTokens, "messages": []turn{{"system", p.system}, {"user", p.user}},
+	}
+	if provider.Protocol() == upstream.Anthropic {
+		path, body = "/v1/messages", map[string]any{
+			"model": s.Model, "max_tokens": s.OutputTokens, "system": p.system, "messages": []turn{{"user", p.user}},
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	response, err := provider.Do(ctx, upstream.Request{Path: path, Body: encodeJSON(body)})
+	var text []byte
+	if err == nil {
+		text, err = upstream.ReadBody(response)
+	}
+	switch {
+	case err != nil:
+		return reply{}, &failure{outcome: providerError, reason: err.Error(), tooLarge: ctx.Err() != nil}
+	case response.StatusCode != http.StatusOK:
+		return reply{}, statusFailure(response, text)
+	}
+	return parseReply(text)
+}
+
+// statusFailure describes an error response.
+func statusFailure(response *http.Response, body []byte) *failure {
+	var parsed struct {
+		Error struct {
+			Type, Param, Message string
+			Code                 any
+		}
+	}
+	_ = json.Unmarshal(body, &parsed) // a proxy's error page has only its status
+	e := &parsed.Error
+	f := &failure{outcome: providerError, reason: fmt.Sprintf("status %d %.100s", response.StatusCode, e.Type)}
+	switch response.StatusCode {
+	case http.StatusBadRequest, http.StatusRequestEntityTooLarge, http.StatusUnprocessableEntity:
+		// Providers do not agree on a code for too long an input. The message stays out of the
+		// log, because some quote the input.
+		code, _ := e.Code.(string)
+		f.outcome, f.tooLarge = rejected, true
+		f.reason += fmt.Sprintf(" %.100s %.100s", code, e.Param)
+	default:
+		f.reason += fmt.Sprintf(" %.300s", e.Message)
+	}
+	f.reason = strings.Join(strings.Fields(f.reason), " ")
+	after := response.Header.Get("Retry-After")
+	if seconds, err := strconv.ParseFloat(after, 64); err == nil && seconds > 0 {
+		f.retryAfter = time.Duration(min(seconds, retryAfterMax.Seconds()) * float64(time.Second))
+	} else if at, err := http.ParseTime(after); err == nil {
+		f.retryAfter = time.Until(at)
+	}
+	return f
+}
+
+// content is the text of a reply: a string, or the text blocks of a list.
+type content string
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (c *content) UnmarshalJSON(b []byte) error {
+	if b[0] != '[' {
+		return json.Unmarshal(b, (*string)(c))
+	}
+	var blocks []struct{ Type, Text string }
+	err := json.Unmarshal(b, &blocks)
+	for _, block := range blocks {
+		if block.Type == "text" {
+			*c += content(block.Text)
+		}
+	}
+	return err
+}
+
+// parseReply reads a response of Chat Completions or of Anthropic's Messages. Only text that the
+// model has finished by itself is usable.
+func parseReply(body []byte) (reply, error) {
+	var r struct {
+		Choices []struct {
+			FinishReason string `json:"finish_reason"`
+			Message      struct {
+				Content content
+				Refusal string
+			}
+		}
+		Content    content
+		StopReason string `json:"stop_reason"`
+		Usage      struct {
+			Prompt     uint64 `json:"prompt_tokens"`
+			Completion uint64 `json:"completion_tokens"`
+			Input      uint64 `json:"input_tokens"`
+			Output     uint64 `json:"output_tokens"`
+		}
+	}
+	if json.Unmarshal(body, &r) != nil || len(r.Choices) == 0 && r.StopReason == "" {
+		return reply{}, &failure{outcome: providerError, reason: "the response is not a model's reply; check the base URL"}
+	}
+	out := reply{inputTokens: cmp.Or(r.Usage.Prompt, r.Usage.Input), outputTokens: cmp.Or(r.Usage.Completion, r.Usage.Output)}
+	text, stop := string(r.Content), r.StopReason
+	if len(r.Choices) > 0 {
+		choice := &r.Choices[0]
+		if text, stop = string(choice.Message.Content), choice.FinishReason; choice.Message.Refusal != "" {
+			stop = "refusal"
+		}
+	}
+	switch stop {
+	case "stop", "end_turn":
+	case "length", "max_tokens", "model_context_window_exceeded":
+		return out, &failure{outcome: truncated, tooLarge: true, reason: "the reply ended at the token limit; raise FASTPACA_SUMMARY_OUTPUT_TOKENS"}
+	default:
+		return out, &failure{outcome: rejected, reason: fmt.Sprintf("the model stopped with the reason %.100q", stop)}
+	}
+	if out.text = withoutReasoning(text); out.text == "" {
+		return out, &failure{outcome: empty, reason: "the reply has no text"}
+	}
+	return out, nil
+}
+
+// withoutReasoning removes the reasoning that local servers leave at the start of a reply. Some
+// chat templates put the opening tag into the prompt, so only the closing one appears.
+func withoutReasoning(text string) string {
+	for _, tag := range []string{"think", "thinking"} {
+		if _, after, found := strings.Cut(text, "</"+tag+">"); found {
+			text = after
+		}
+		if strings.HasPrefix(strings.TrimSpace(text), "<"+tag+">") {
+			return ""
+		}
+	}
+	return strings.TrimSpace(text)
+}
