@@ -20,11 +20,11 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// session1 is a data directory of version 1.0, which knew no memberships: three contexts with 20 messages each in
+// format1 is a data directory of version 1.0, which knew no memberships: three contexts with 20 messages each in
 // snapshots, and one more behind them in the log. Made by that version's own code; it cannot be made again by this one.
-func session1(t *testing.T) *walfs.Mem {
+func format1(t *testing.T) *walfs.Mem {
 	t.Helper()
-	f, err := os.Open("testdata/session1.tar.gz")
+	f, err := os.Open("testdata/format1.tar.gz")
 	require.NoError(t, err)
 	defer f.Close()
 	unzip, err := gzip.NewReader(f)
@@ -52,7 +52,7 @@ func session1(t *testing.T) *walfs.Mem {
 	}
 }
 
-func checkSession1(t *testing.T, have []string) {
+func checkFormat1(t *testing.T, have []string) {
 	t.Helper()
 	require.GreaterOrEqual(t, len(have), 21)
 	for i := range 20 {
@@ -64,21 +64,21 @@ func checkSession1(t *testing.T, have []string) {
 // TestDirectoryOfVersion1: it is a cluster of one with id 1. It serves at once, and can take in others, although its
 // snapshots do not say who its members are.
 func TestDirectoryOfVersion1(t *testing.T) {
-	o := testOptions(session1(t))
+	o := testOptions(format1(t))
 	n := openNode(t, o)
 	for i := range 3 {
-		checkSession1(t, texts(t, n, fmt.Sprint("context-", i)))
+		checkFormat1(t, texts(t, n, fmt.Sprint("context-", i)))
 	}
 	_, code := appendText(n, "context-0", "by this version")
 	require.Equal(t, state.CodeOK, code)
 	require.NoError(t, n.Close())
 	n = openNode(t, o)
-	checkSession1(t, texts(t, n, "context-0"))
+	checkFormat1(t, texts(t, n, "context-0"))
 	require.NoError(t, n.Close())
 
 	c := newTestCluster(t, 1, nil)
 	c.stop(1)
-	c.disks[1] = session1(t)
+	c.disks[1] = format1(t)
 	c.start(1)
 	group := state.Of([]byte("context-1"))
 	require.Equal(t, uint64(1), c.leader(group))
@@ -91,7 +91,7 @@ func TestDirectoryOfVersion1(t *testing.T) {
 	require.Positive(t, st.SnapshotsReceived, "the entries before its snapshot are gone")
 	require.NoError(t, c.node(1).Transfer(group, 2))
 	require.Equal(t, uint64(2), c.leader(group, 1))
-	checkSession1(t, texts(t, c.node(2), "context-1"))
+	checkFormat1(t, texts(t, c.node(2), "context-1"))
 }
 
 // replayed feeds a group's log to recovery.

@@ -139,7 +139,7 @@ func storeSettings() []setting {
 				}
 				return found.CheckName(v)
 			}},
-		{"FASTPACA_RAFT_DATA_DIR", "raft-data-dir", "priv/raft", "directory of the log, snapshots and history files",
+		{"FASTPACA_RAFT_DATA_DIR", "raft-data-dir", "priv/raft", "directory of the log, snapshots and cold tier",
 			func(s *settings, v string) error { s.dataDir = v; return notEmpty(v) }},
 		{"FASTPACA_API_KEY", "api-key", "", "API key that clients send as a bearer token; default: no authentication",
 			func(s *settings, v string) error { s.apiKey = v; return checkKey(v) }},
@@ -217,11 +217,11 @@ func storeSettings() []setting {
 			intSetting(func(s *settings, n int64) { s.memoryBytes = n }, 0, 1<<50)},
 		{"FASTPACA_WAL_SEGMENT_BYTES", "wal-segment-bytes", "67108864", "size of a write-ahead log segment",
 			intSetting(func(s *settings, n int64) { s.segmentBytes = n / blockBytes * blockBytes }, 4<<20, 1<<30)},
-		{"FASTPACA_WAL_SOFT_LIMIT_BYTES", "wal-soft-limit-bytes", "1073741824", "log size at which shards write snapshots so that the log can shrink; grows with the state, up to half of the hard limit",
+		{"FASTPACA_WAL_SOFT_LIMIT_BYTES", "wal-soft-limit-bytes", "1073741824", "log size at which shards write snapshots so that the log can shrink; grows with the snapshots, up to half of the hard limit",
 			intSetting(func(s *settings, n int64) { s.walSoftBytes = n }, 1<<20, 1<<50)},
 		{"FASTPACA_WAL_HARD_LIMIT_BYTES", "wal-hard-limit-bytes", "17179869184", "log size at which appends get 503 storage_full",
 			intSetting(func(s *settings, n int64) { s.walHardBytes = n }, 1<<20, 1<<50)},
-		{"FASTPACA_SNAPSHOT_LOG_BYTES", "snapshot-log-bytes", "4194304", "minimum log size of a shard before it writes a snapshot",
+		{"FASTPACA_SNAPSHOT_LOG_BYTES", "snapshot-log-bytes", "4194304", "log size of a shard from which it writes a snapshot",
 			intSetting(func(s *settings, n int64) { s.snapshotBytes = n }, 4<<10, 1<<40)},
 		{"FASTPACA_LOG_LEVEL", "log-level", "info", "debug, info, warn or error",
 			func(s *settings, v string) (err error) { s.logLevel, err = ops.ParseLevel(v); return err }},
