@@ -55,7 +55,8 @@ func (n *Node) EachContext(group uint32, f func(place int, c *state.Context)) {
 		return
 	}
 	m.EachToArchive(f, func(err error) (goOn bool) {
-		return n.unread(n.groups[group], err) != state.CodeUnavailable
+		n.unread(n.groups[group], err)
+		return coldError(err) // the other contexts are intact
 	})
 }
 

@@ -77,6 +77,7 @@ func (h *healer) restoreRecords(g *group, missing history.Refs, alone, first boo
 			continue
 		}
 		if first && (left+restored == 0) && (!alone || g.corrupt.Load() != int64(len(missing))) {
+			n.stats.historyErrors.Add(1)
 			n.opt.Logf("idle_context_corrupt", "shard", g.id, "contexts", len(missing), "error", damage.Error())
 		}
 		record, failed := n.Record(g.id, ref), damage

@@ -65,10 +65,11 @@ func SortRefs(refs []Ref) Refs {
 // Idle holds the records of the idle contexts of a node. Reads are for any goroutine. Per shard,
 // the caller runs Compact, Erase and Forget neither beside each other nor beside a writer.
 type Idle struct {
-	store    *Store
-	dir      string
-	onDamage func(shard uint32)
-	shards   []idleShard
+	store     *Store
+	dir       string
+	onDamage  func(shard uint32)
+	shards    []idleShard
+	fileBytes int64 // idleFileBytes; less in tests
 
 	files, bytes               atomic.Int64
 	written, compacted, erased atomic.Uint64
@@ -138,7 +139,7 @@ func (d *Idle) Stats() IdleStats {
 // corrupt index is left out: Missing tells whether that matters. onDamage is told when a record
 // could not be read; it must not block.
 func (s *Store) OpenIdle(dir string, onDamage func(shard uint32)) (*Idle, error) {
-	d := &Idle{store: s, dir: dir, onDamage: onDamage, shards: make([]idleShard, len(s.shards))}
+	d := &Idle{store: s, dir: dir, onDamage: onDamage, shards: make([]idleShard, len(s.shards)), fileBytes: idleFileBytes}
 	disk := s.opt.FS
 	if err := disk.MkdirAll(dir); err != nil {
 		return nil, err

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"path/filepath"
 	"slices"
+	"syscall"
 	"testing"
 
 	"github.com/fastpaca/context-store/internal/diskfind"
@@ -114,6 +115,28 @@ func TestIdleRecordsSurviveARestart(t *testing.T) {
 	require.NoError(t, d.Forget(0))
 	require.True(t, d.Empty(0))
 	require.Zero(t, d.Stats().Bytes)
+}
+
+// TestFailedWriterLeavesNothing: the disk is full after several files of one snapshot.
+func TestFailedWriterLeavesNothing(t *testing.T) {
+	mem, room := walfs.NewMem(), 3
+	d := openIdle(t, walfs.NewFaulty(mem, func(c walfs.Call) (f walfs.Fault) {
+		if c.Op == walfs.OpCreate {
+			if room--; room < 0 {
+				f.Err = syscall.ENOSPC
+			}
+		}
+		return f
+	}))
+	d.fileBytes = 10_000
+	refs := someRefs(0, 50, 1)
+	require.ErrorIs(t, addRecords(d, refs...), syscall.ENOSPC)
+	require.True(t, d.Empty(0))
+	require.Empty(t, idleText(t, mem))
+	room = 100
+	require.NoError(t, addRecords(d, refs...))
+	require.Greater(t, d.Stats().Files, int64(3))
+	requireRecords(t, d, refs)
 }
 
 // TestCompactionIsBounded: contexts come, change and go. Files, space and rewriting stay in

@@ -19,6 +19,7 @@ type IdleWriter struct {
 	d       *Idle
 	shard   uint32
 	w       *fileWriter    // nil between two files
+	full    []*idleFile    // that were finished before Commit
 	counter *atomic.Uint64 // of bytes written
 }
 
@@ -64,10 +65,10 @@ func (w *IdleWriter) addStored(stored []byte) error {
 
 // next opens a file for the next record, unless the current one has room.
 func (w *IdleWriter) next() (err error) {
-	if w.w != nil && w.w.size() < idleFileBytes {
+	if w.w != nil && w.w.size() < w.d.fileBytes {
 		return nil
 	}
-	if err := w.Commit(); err != nil {
+	if err := w.finish(); err != nil {
 		return err
 	}
 	sh, s := &w.d.shards[w.shard], w.d.store
@@ -81,6 +82,15 @@ func (w *IdleWriter) next() (err error) {
 
 // Commit makes all records durable and readable. SyncFailed tells whether an error allows to go on.
 func (w *IdleWriter) Commit() error {
+	err := w.finish()
+	if err == nil {
+		w.full = nil
+	}
+	return err
+}
+
+// finish makes the current file durable and readable.
+func (w *IdleWriter) finish() error {
 	file := w.w
 	if w.w = nil; file == nil {
 		return nil
@@ -94,13 +104,19 @@ func (w *IdleWriter) Commit() error {
 	}
 	w.counter.Add(uint64(f.size))
 	w.d.swap(w.shard, nil, f)
+	w.full = append(w.full, f)
 	return nil
 }
 
-// Abort removes the file that is not committed. Earlier files of the writer stay, as garbage.
+// Abort removes what was not committed, so that attempts on a full disk leave nothing behind.
 func (w *IdleWriter) Abort() {
 	if w.w != nil {
 		w.w.abort()
 		w.w = nil
 	}
+	for _, f := range w.full {
+		w.d.swap(w.shard, []*idleFile{f}, nil)
+		_ = w.d.store.opt.FS.Remove(f.path) // or else Erase or the next start finds it
+	}
+	w.full = nil
 }

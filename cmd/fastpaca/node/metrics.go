@@ -81,7 +81,7 @@ func historyMetrics(m *ops.MetricsWriter, s *shard.Stats) {
 	m.Counter("fastpaca_history_merged_bytes_total", "Bytes written by merging history files.", h.MergedBytes)
 	m.Counter("fastpaca_history_reads_total", "Blocks of history files read for clients.", h.Reads)
 	m.Counter("fastpaca_history_healed_total", "Times that a shard's corrupt history was repaired from other replicas.", s.HistoryHealed)
-	m.Counter("fastpaca_history_errors_total", "History files that could not be written or read.", s.HistoryErrors)
+	m.Counter("fastpaca_history_errors_total", "Cold files that could not be written or read.", s.HistoryErrors)
 }
 
 func idleMetrics(m *ops.MetricsWriter, s *shard.Stats) {
