@@ -338,6 +338,7 @@ func TestClusterMajorityGone(t *testing.T) {
 // TestClusterWipedDisk: a node that lost its disk comes back under its old name, catches up, and then another may die.
 func TestClusterWipedDisk(t *testing.T) {
 	suite.Need(t, suite.E2E)
+	t.Parallel() // mostly waits for the cluster
 	c := newCluster(t, 3)
 	c.pause = 10 * time.Millisecond
 	c.start()
@@ -368,6 +369,7 @@ func TestClusterWipedDisk(t *testing.T) {
 // TestClusterGrowsAndShrinks: one node with data becomes three, then five, then three again by drains, under load.
 func TestClusterGrowsAndShrinks(t *testing.T) {
 	suite.Need(t, suite.E2E)
+	t.Parallel() // mostly waits for the cluster
 	c := &cluster{t: t, pause: 20 * time.Millisecond} // everything is read back from every node
 	addr, err := proc.FreeAddr()
 	require.NoError(t, err)

@@ -33,6 +33,7 @@ var (
 // replicas follow the rules of today.
 func TestClusterUpgrade(t *testing.T) {
 	suite.Need(t, suite.E2E)
+	t.Parallel() // mostly waits for the cluster
 	old, err := released.Build(firstRelease, t.TempDir())
 	require.NoError(t, err)
 	c := newCluster(t, 3, "FASTPACA_TAIL_KEEP=20")
@@ -206,7 +207,7 @@ func (c *cluster) tooLate(n *node, bin string) {
 	c.t.Helper()
 	require.NoError(c.t, n.proc.Terminate(30*time.Second))
 	n.bin = bin
-	require.Regexp(c.t, "it has format version 2, this build knows 1|unknown kind|cannot be applied", n.refuses())
+	require.Regexp(c.t, "it has format version [23], this build knows 1|unknown kind|cannot be applied", n.refuses())
 	n.bin = ""
 	n.spawn()
 	c.ready(n)

@@ -73,6 +73,7 @@ func (n *node) reads(id string) (all string) {
 // three and promotes it. The backup and the restore are each killed once.
 func TestDisaster(t *testing.T) {
 	suite.Need(t, suite.E2E)
+	t.Parallel() // mostly waits for the cluster
 	pg, err := testserver.StartPostgres()
 	require.NoError(t, err)
 	defer pg.Stop()
