@@ -16,8 +16,8 @@ FUZZTIME ?= 30s
 
 .DEFAULT_GOAL := help
 .PHONY: help build install dist sdk run clean
-.PHONY: test test-all test-deps precompile check vet-darwin unit race integration
-.PHONY: test-archive test-sdk test-browser test-packages e2e sim
+.PHONY: test test-all test-deps precompile check vet-darwin unit race race-clusters race-others
+.PHONY: integration test-archive test-sdk test-browser test-packages e2e sim
 .PHONY: sim-long planted jepsen jepsen-long jepsen-short build-faults build-older jepsen-plant perturb upgrade-all
 .PHONY: archive-outage silence proxies bench bench-quick bench-peers fuzz
 # The suites have deadlines, and share bin/.
@@ -81,8 +81,7 @@ TEST = FASTPACA_BIN='$(abspath $(BIN))' $(LAZY_GC) $(RUNNER) test -exec 'env -u 
 # FASTPACA_TEST_ALL enables the tests that call suite.Need.
 # SUITE is for tests that drive other processes, which the race detector cannot see into.
 SUITE = FASTPACA_TEST_ALL=1 $(STATIC) $(TEST) -p 2 -timeout 14m
-# Two packages run at a time: with more, clusters under the race detector miss their deadlines on
-# two cores. By default, a program with the race detector sleeps for a second before it exits.
+# By default, a program with the race detector sleeps for a second before it exits.
 RACE = FASTPACA_TEST_ALL=1 CGO_ENABLED=1 $(TRIMPATH) GORACE="atexit_sleep_ms=0 $$GORACE" $(TEST) -race -p 2 -timeout 14m
 
 # sdk/script, sdk/surface and sdk/transport need only Go, so `make test` runs all their tests.
@@ -91,9 +90,12 @@ SDK_PKGS = $(shell $(GO) list ./sdk/... | grep -vE '/sdk/(browser|script|surface
 # Every package runs under the race detector unless it is named here, because it only drives other
 # processes or has no concurrency. `make test`, `make integration` or `make e2e` runs those.
 NO_RACE := /(jepsen|cmd/lint|deploy|sdk)(/|$$)|/(raft|cluster/place|cluster/found|internal/suite/runner)$$
-# The longest packages come first, so that none is left to run alone at the end.
-RACE_PKGS = ./cluster ./shard ./httpd ./cmd/fastpaca/node ./archive/... ./wal ./sdk/transport \
-  $(shell $(GO) list ./... | grep -vE '$(NO_RACE)')
+# These run whole clusters in one process. Under the race detector on two cores, they miss their
+# deadlines if more than two packages run at a time. In both lists the longest packages come first,
+# so that none is left to run alone at the end.
+RACE_CLUSTERS := ./cluster ./shard ./cmd/fastpaca/node ./archive ./cmd/fastpaca
+RACE_OTHERS = ./httpd ./archive/s3 ./wal ./sdk/transport \
+  $(filter-out $(shell $(GO) list $(RACE_CLUSTERS)),$(shell $(GO) list ./... | grep -vE '$(NO_RACE)'))
 # Long tests on a single goroutine, in packages that also have concurrent tests. `make test` runs
 # them at full size.
 SEQUENTIAL := .*Breaks?NoRule|RulesRaisedAnywhere|WindowFollowsFromLiveView|EqualLogsGiveEqualUnits
@@ -118,8 +120,13 @@ vet-darwin: ## check that the product, the tests and their helpers compile for m
 unit: build $(RUNNER) ## the tests of make test, without the linters
 	$(STATIC) $(TEST) -p 4 ./cluster ./httpd ./jepsen ./shard ./wal ./...
 
-race: build $(RUNNER) ## all concurrent code under the race detector, with the long tests and test-archive
-	$(RACE) -skip '^Test($(SEQUENTIAL))$$' $(RACE_PKGS)
+race: race-clusters race-others ## all concurrent code under the race detector, with the long tests and test-archive
+
+race-clusters: build $(RUNNER)
+	$(RACE) $(RACE_CLUSTERS)
+
+race-others: build $(RUNNER)
+	$(RACE) -p 3 -skip '^Test($(SEQUENTIAL))$$' $(RACE_OTHERS)
 
 test-archive: build $(RUNNER) ## Postgres, PgBouncer and S3
 	$(RACE) ./archive/... ./cmd/fastpaca/node
@@ -144,7 +151,7 @@ e2e: build $(RUNNER) ## the real binary: upgrades, faults, a full disk (needs ro
 # .ci/run runs this at low priority, while tests that mostly wait leave the processors idle.
 precompile: ## fill the caches with the tools and packages that the suites would otherwise build
 	$(STATIC) $(LAZY_GC) $(GO) run ./archive/testserver/install
-	CGO_ENABLED=1 $(TRIMPATH) $(LAZY_GC) $(GO) list -race -test -deps -export $(RACE_PKGS) >/dev/null
+	CGO_ENABLED=1 $(TRIMPATH) $(LAZY_GC) $(GO) list -race -test -deps -export $(RACE_CLUSTERS) $(RACE_OTHERS) >/dev/null
 	$(STATIC) $(LAZY_GC) $(GO) tool -modfile=deploy/tools/go.mod -n nfpm
 
 # The timeout allows for .ci/run, which runs this at low priority.
