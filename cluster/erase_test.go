@@ -1,9 +1,11 @@
 package cluster
 
 import (
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -134,4 +136,33 @@ func TestTimeToLivePurges(t *testing.T) {
 	require.Equal(t, state.CodeOK, a.get("long"))
 	require.False(t, a.has("note of short"))
 	require.True(t, a.has("note of long"))
+}
+
+// A follower serves reads and streams from its replica, but not of a context whose TTL has passed.
+func TestFollowersHideExpiredContexts(t *testing.T) {
+	r := newRig(t)
+	var ahead atomic.Int64
+	r.found(func(o *Options) {
+		o.Shard.NowMs = func() int64 { return time.Now().UnixMilli() + ahead.Load() }
+	}, "a", "b", "c")
+	r.follows(state.NewestRules, "a", "b", "c")
+	for i, name := range []string{"a", "b", "c", "a", "b", "c"} {
+		n, id := r.nodes[name], fmt.Sprint("short", i/3)
+		r.answer("a put", func() state.Code {
+			put, _ := n.CallShard(&ShardCall{
+				Op: OpSubmit, Shard: state.Of([]byte(id)), Cmd: state.EncodePut(nil, &state.Put{ID: []byte(id), HasTTL: true, TTLSeconds: 9}),
+			})
+			return put.Code
+		})
+		r.wait("the replica has it", func() bool { _, code := n.Replica([]byte(id)); return code == state.CodeOK })
+		ahead.Add(9000)
+		if i < 3 {
+			require.NotEqual(t, state.CodeOK, n.Follow([]byte(id), new(state.View)))
+			require.Equal(t, state.CodeNotFound, r.answer("a read", func() state.Code { return n.get(id) }))
+		} else {
+			_, code := n.Stream([]byte(id))
+			require.NotEqual(t, state.CodeOK, code)
+		}
+		r.wait("the replica has purged it", func() bool { _, code := n.Replica([]byte(id)); return code == state.CodeNotFound })
+	}
 }

@@ -3,38 +3,33 @@ package cluster
 import (
 	"time"
 
-	"github.com/fastpaca/context-store/cluster/place"
+	"github.com/fastpaca/context-store/internal/pulse"
 	"github.com/fastpaca/context-store/shard/state"
 )
 
-// expireMost bounds the contexts that are purged at a time in each shard.
-const expireMost = 256
+// expire purges contexts whose time to live has passed, in the shards that this node leads, until
+// Close. That ends their streams and tells feeds. Requests do not depend on it: see package shard.
+func (n *Node) expire(m *member) {
+	t := pulse.NewTicker(n.opt.pace.lead)
+	defer t.Stop()
+	for {
+		select {
+		case <-t.C:
+			t.Next()
+			m.store.ExpireDue(state.AllShards())
+		case <-n.ctx.Done():
+			return
+		}
+	}
+}
 
-// expire purges, in the shards that this node leads, contexts whose time to live has passed, if it
-// is time to look. It returns when to look next.
-func (n *Node) expire(m *member, next time.Time) time.Time {
-	now := n.opt.Now()
-	if now.Before(next) {
-		return next
+// expiryWait bounds how long a new stream waits for the expiry of its context. The clock of the
+// leader may be behind that of this node.
+const expiryWait = time.Second
+
+// awaitExpiry waits until this replica has applied the expiry of a context, if that is overdue.
+func (n *Node) awaitExpiry(m *member, id []byte) {
+	for end := n.opt.Now().Add(expiryWait); m.store.Overdue(id) && n.opt.Now().Before(end) && n.ctx.Err() == nil; {
+		n.pause(nil, retryPause)
 	}
-	t := tries{m: m}
-	for g := range uint32(place.Shards) {
-		if !m.store.Leads(g) || !n.mayExpire(m, g) || n.opt.Shard.PurgeArchive && m.store.Rules(g) < n.opt.Shard.PurgeRules {
-			continue
-		}
-		for _, id := range m.store.Expired(g, expireMost) {
-			t.submitThen(g, func(dst []byte) []byte {
-				if dst = state.EncodePurgeExpired(dst, id); n.opt.Shard.PurgeArchive {
-					dst = state.PurgeInArchive(dst)
-				}
-				return dst
-			}, func() {
-				if n.opt.Expired != nil {
-					n.opt.Expired(id)
-				}
-			})
-		}
-	}
-	t.wait()
-	return now.Add(n.opt.pace.expire)
 }

@@ -133,6 +133,8 @@ func (n *Node) start(contacts []place.Node) error {
 		return n.fetchMessages(m, key, from, to, most)
 	}
 	opt.FetchRecord = func(group uint32, ref history.Ref) ([]byte, error) { return n.fetchRecord(m, group, ref) }
+	opt.Expired = n.opt.Expired
+	opt.MayExpire = func(g uint32) bool { return n.member.Load() == m && n.mayExpire(m, g) }
 	var err error
 	if m.store, err = shard.Open(opt); err != nil {
 		return err

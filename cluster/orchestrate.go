@@ -39,8 +39,6 @@ type pace struct {
 	// full is for how long a node does not lead after it last said that its disk is full: longer
 	// than the snapshots take that make room, which may be gone again at once.
 	full time.Duration
-	// expire is how often a node looks for contexts whose time to live has passed.
-	expire time.Duration
 }
 
 // defaultPace is the product's.
@@ -48,7 +46,7 @@ func defaultPace() pace {
 	return pace{
 		lead: 200 * time.Millisecond, coordinate: time.Second, spread: 500 * time.Millisecond, spreadMost: 4,
 		spreadAfter: 4 * time.Second, settleIn: 3 * time.Second, forgetAfter: 5 * time.Second,
-		full: 10 * time.Second, expire: 10 * time.Second,
+		full: 10 * time.Second,
 	}
 }
 
@@ -71,6 +69,7 @@ func (n *Node) orchestrate() {
 	m := n.member.Load()
 	n.tasks.Go(func() { n.coordinate(m) })
 	n.tasks.Go(func() { n.agree(m) })
+	n.tasks.Go(func() { n.expire(m) })
 	l := leads{n: n, m: m}
 	t := pulse.NewTicker(n.opt.pace.lead)
 	defer t.Stop()

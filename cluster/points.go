@@ -90,6 +90,9 @@ func (n *Node) Follow(id []byte, v *state.View) state.Code {
 	if code != state.CodeOK {
 		return state.CodeNotLeader
 	}
+	if m.store.Overdue(id) {
+		return state.CodeNotLeader // the leader purges it first
+	}
 	c, code := m.store.Replica(id)
 	if code == state.CodeOK {
 		c.View(v)

@@ -236,6 +236,7 @@ func (n *Node) Stream(id []byte) (*state.Context, state.Code) {
 	if code := m.store.WaitApplied(group, index, deadline.Sub(n.opt.Now())); code != state.CodeOK {
 		return nil, state.CodeNotLeader // this replica is behind; another one may not be
 	}
+	n.awaitExpiry(m, id)
 	c, code := m.store.Replica(id)
 	if code == state.CodeUnavailable {
 		code = state.CodeNotLeader

@@ -65,20 +65,17 @@ func (n *Node) leadsAll(m *member) bool {
 	return true
 }
 
-// agree keeps the rules, and the receipts of purges, up to date until Close, and purges what has
-// outlived its time. It looks once a second: a shard whose leader died before it raised the rules
-// has another one by then.
+// agree keeps the rules, and the receipts of purges, up to date until Close. It looks once a
+// second: a shard whose leader died before it raised the rules has another one by then.
 func (n *Node) agree(m *member) {
 	n.agreeFirst(m)
 	t := pulse.NewTicker(n.opt.pace.coordinate)
 	defer t.Stop()
-	var look time.Time
 	for {
 		n.raiseMap(m)
 		n.raiseShards(m)
 		n.keepStandby(m)
 		n.noteErased(m)
-		look = n.expire(m, look)
 		select {
 		case <-t.C:
 			t.Next()

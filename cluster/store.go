@@ -100,6 +100,7 @@ func (n *Node) Erasure(id []byte) (shard.Erasure, state.Code) {
 // Search returns a page of a list of what this node leads; see shard.Node.
 func (n *Node) Search(shards state.ShardSet, q *state.ListQuery) (state.ListPage, state.ShardSet, state.Code) {
 	if s := n.Shard(); s != nil {
+		s.ExpireDue(shards)
 		return s.Search(shards, q)
 	}
 	return state.ListPage{}, state.ShardSet{}, state.CodeUnavailable

@@ -217,6 +217,10 @@ func TestFullDisk(t *testing.T) {
 	n := newNode(t, filepath.Join(dir, "data"), "FASTPACA_WAL_SEGMENT_BYTES=4194304", "FASTPACA_MAX_BODY_BYTES=1048576")
 	n.start()
 	acked := n.fill("full", 10, 1000)
+	for _, id := range purgedOnAFullDisk {
+		n.fill(id, 10, 1000)
+	}
+	awaitReserve(n)
 
 	ballast := filepath.Join(dir, "ballast")
 	fillDisk(t, ballast)
@@ -239,6 +243,7 @@ func TestFullDisk(t *testing.T) {
 	}
 	require.True(t, full, "40 MB went into a file system that has no room")
 	n.checkHistory("full", acked) // reads go on
+	purgeOnAFullDisk(n, filepath.Join(dir, "more-ballast"))
 
 	require.NoError(t, os.Remove(ballast))
 	deadline := time.Now().Add(10 * time.Second)

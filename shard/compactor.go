@@ -67,7 +67,7 @@ func (c *compactor) step() bool {
 	n, begun := c.node, false
 	var inUse history.Refs
 	_ = g.loop.call(func() { // closed: nothing is begun
-		if g.compact.queued = false; g.tasks.begin(taskCompact) {
+		if g.compact.queued = false; !n.reserve.exclusive.Load() && g.tasks.begin(taskCompact) {
 			begun, inUse = true, g.machine.ColdRefs()
 		} else if g.compact.at == 0 {
 			g.compactIn(retryAfter)

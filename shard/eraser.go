@@ -14,6 +14,7 @@ import (
 	"github.com/fastpaca/context-store/internal/planted"
 	"github.com/fastpaca/context-store/shard/history"
 	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/wal"
 )
 
 // eraser removes purged contexts and messages from this node's files. A purge is a command: when it
@@ -23,7 +24,7 @@ import (
 //	snap/      the next snapshot is written without it, at once, and the older ones go
 //	idle/      records that this snapshot does not refer to are overwritten (history.Idle.Erase)
 //	history/   files that have something of it are written anew (history.Store.Erase)
-//	wal/       what the snapshot has made superfluous is overwritten (wal.Scrub)
+//	wal/       the entries of the purged contexts, which the snapshot covers, are overwritten
 //	archive    the shard's leader has it deleted there (purge_archive.go)
 //
 // This order is needed: a start from an older snapshot would miss its history, and so would a
@@ -31,10 +32,11 @@ import (
 // while a pass is under way waits for the next one, with all that is its own.
 //
 // Passes. All this is done for all purges of the node together, in passes, one at a time. A pass
-// writes one snapshot of each shard with a purge, the history files with purged contexts and the
-// live log, once, however many purges there were. The next begins after erasePause times as long,
-// so that a store in which something is always purged spends a bounded share of its disk on that.
-// The first purge after a quiet time waits for nothing.
+// writes one snapshot of each shard with a purge and the history files with purged contexts, and
+// reads the log, once, however many purges there were. The next begins after erasePause times as
+// long, so that a store in which something is always purged spends a bounded share of its disk on
+// that. The first purge after a quiet time waits for nothing. Shards whose only purges are expiries
+// wait for a batch (Options.EraseDeadline). A pass that finds the disk full gets the reserve.
 //
 // Progress. A pass knows for each shard up to which index of its log purges are erased
 // (group.clean). The cluster's nodes tell the shard's leader, which writes it to the log
@@ -63,10 +65,12 @@ type eraser struct {
 	node  *Node
 	queue worklist[struct{}] // only its signal
 	background
-	next atomic.Int64 // when a pass may begin, by Options.Nanos
+	next  atomic.Int64 // when a pass may begin, by Options.Nanos
+	batch atomic.Int64 // when the waiting expiries are due, by Options.Nanos; 0: there are none
 	// left: this node has left a shard (Forget), whose entries still stand in old files of the log.
 	// Nobody would ask it for what is purged there later, so they go at once.
-	left atomic.Bool
+	left      atomic.Bool
+	forgotten [state.Shards]atomic.Bool // which ones
 
 	pass *erasePass // the goroutine's; nil: none
 }
@@ -75,12 +79,13 @@ type eraser struct {
 type erasePass struct {
 	began int64
 	jobs  []eraseJob
-	log   uint64 // wal.Scrub's number; 0: the shards' own files come first
-	sent  uint64 // number of the newest sending that may have something of it
-	wrote int64  // when the log was scrubbed; the archive may take longer
+	log   *wal.Erasure // nil: the shards' own files come first
+	sent  uint64       // number of the newest sending that may have something of it
+	wrote int64        // when the log was done; the archive may take longer
 
-	left   bool // see eraser
-	failed bool // in a shard at least
+	left     bool // see eraser
+	failed   bool // in a shard at least
+	rewrites bool // the whole log
 }
 
 // eraseJob is one shard of a pass.
@@ -133,13 +138,31 @@ func (g *group) reporter() uint64 {
 // unclean says whether this node has to erase something of the group. On the loop.
 func (g *group) unclean() bool { return g.member.Load() && g.toErase() > g.clean.Load() }
 
+// urgent reports whether the group has a purge to erase that must not wait for a batch. Any
+// goroutine.
+func (g *group) urgent() bool {
+	m := g.live.Load()
+	return g.loop.node.opt.EraseDeadline == 0 || g.returned.Load() ||
+		m.UrgentPurge() > max(g.clean.Load(), m.Reported(g.reporter()))
+}
+
+// tick wakes the eraser for work that belongs to no group.
+func (e *eraser) tick() {
+	now, batch := e.node.opt.Nanos(), e.batch.Load()
+	if now >= e.next.Load() && (e.left.Load() || batch != 0 && now >= batch) || e.node.reserve.due() {
+		e.queue.signal()
+	}
+}
+
 // maybeErase wakes the eraser, and has the snapshot taken that it waits for. On the loop, once a
 // tick.
 func (g *group) maybeErase() {
-	if e := g.loop.node.erases; g.unclean() && !g.stopped || e.left.Load() {
-		if g.loop.nanos() >= e.next.Load() {
-			e.queue.signal()
-		}
+	switch e := g.loop.node.erases; {
+	case !g.unclean() || g.stopped || g.toErase() <= g.eraseTo.Load():
+	case !g.urgent():
+		e.batch.CompareAndSwap(0, g.loop.nanos()+int64(e.node.opt.EraseDeadline/2)+1)
+	case g.loop.nanos() >= e.next.Load():
+		e.queue.signal()
 	}
 	if to := g.eraseTo.Load(); to > 0 {
 		g.told.Store(g.snap.told)
@@ -172,16 +195,18 @@ func (e *eraser) run() {
 
 // step does the next piece of work. False: there is none now.
 func (e *eraser) step() bool {
+	e.manageReserve()
 	switch p := e.pass; {
 	case p == nil:
 		e.pass = e.begin()
 		return e.pass != nil
-	case p.log == 0:
+	case p.log == nil:
 		return e.files(p)
-	case !e.scrubbed(p):
+	case !p.log.Done():
 		return false
 	case p.wrote == 0:
 		p.wrote = e.node.opt.Nanos()
+		e.manageReserve()
 	}
 	if !e.node.archived.sent(e.pass.sent) {
 		return false
@@ -203,20 +228,27 @@ func (e *eraser) step() bool {
 	return true
 }
 
-// scrub has the log's old files written over, and returns the number of that.
-func (e *eraser) scrub() uint64 {
-	if planted.On(planted.LogNotErased) {
-		return 1
+// manageReserve releases the reserve to a pass that lacks space, and takes it back afterwards.
+func (e *eraser) manageReserve() {
+	r, p := &e.node.reserve, e.pass
+	switch {
+	case p == nil || p.wrote != 0 || p.rewrites: // the reserve is too small for a rewrite
+		r.wanted.Store(false)
+		r.refill()
+	case r.lapsed():
+		// The snapshots of all shards do not fit. The others can finish, which may free space.
+		p.jobs = slices.DeleteFunc(p.jobs, func(j eraseJob) bool {
+			stuck := j.group.told.Load() < j.upTo
+			if stuck {
+				j.group.eraseTo.Store(0)
+				p.failed = true
+			}
+			return stuck
+		})
+		r.refill()
+	case p.log == nil && r.wanted.Load(), p.log != nil && p.log.NeedsSpace():
+		r.release()
 	}
-	return e.node.wal.Scrub()
-}
-
-// scrubbed says whether the log has nothing any more of what the pass is for.
-func (e *eraser) scrubbed(p *erasePass) bool {
-	if planted.On(planted.LogNotErased) {
-		return true
-	}
-	return e.node.wal.Scrubbed() >= p.log
 }
 
 // begin returns a pass for what is to be erased now, nil if that is nothing.
@@ -226,9 +258,14 @@ func (e *eraser) begin() *erasePass {
 		return nil
 	}
 	p := &erasePass{began: now, left: e.left.Swap(false)}
+	batch := e.batch.Load()
+	batchDue := batch != 0 && now >= batch
+	if batchDue {
+		defer e.batch.Store(0) // after eraseTo, or a loop would start a batch for the same purges
+	}
 	for _, g := range e.node.groups[:state.Shards] {
 		upTo := g.toErase()
-		if upTo <= g.clean.Load() || !g.member.Load() || g.halted.Load() {
+		if upTo <= g.clean.Load() || !g.member.Load() || g.halted.Load() || !batchDue && !g.urgent() {
 			continue
 		}
 		g.eraseTo.Store(upTo)
@@ -250,6 +287,9 @@ func (e *eraser) end() {
 	if e.pass.wrote != 0 {
 		pause = erasePause * (e.pass.wrote - e.pass.began)
 	}
+	if deadline := int64(e.node.opt.EraseDeadline); !e.pass.rewrites && deadline > 0 {
+		pause = min(pause, deadline/2)
+	}
 	if e.pass.failed {
 		pause = max(pause, int64(eraseRetry))
 	}
@@ -257,7 +297,7 @@ func (e *eraser) end() {
 	e.pass = nil
 }
 
-// files does the next shard whose snapshot is there. When all are done, it has the log scrubbed.
+// files does the next shard whose snapshot is there. When all are done, it has the log erased.
 func (e *eraser) files(p *erasePass) (worked bool) {
 	left := 0
 	var err error
@@ -277,6 +317,9 @@ func (e *eraser) files(p *erasePass) (worked bool) {
 			if j.done, err = e.eraseShard(j); err == nil {
 				return true
 			}
+			if outOfSpace(err) && e.node.reserve.release() {
+				return true
+			}
 			if !errors.Is(err, ErrBusy) {
 				e.failed(g.id, err)
 				g.eraseTo.Store(0)
@@ -292,7 +335,7 @@ func (e *eraser) files(p *erasePass) (worked bool) {
 	case len(p.jobs) == 0 && !p.left:
 		e.end()
 	default:
-		p.log, p.sent = e.scrub(), e.node.archived.newest()
+		p.log, p.sent = e.eraseLog(p), e.node.archived.newest()
 	}
 	return true
 }

@@ -121,7 +121,7 @@ func TestPurgeBetweenCaptureAndColdFile(t *testing.T) {
 func TestForgottenShardIsNotClean(t *testing.T) {
 	r := newEraserRig(t)
 	r.do(state.EncodePurge(nil, []byte("gone")))
-	for r.n.erases.pass == nil || r.n.erases.pass.log == 0 {
+	for r.n.erases.pass == nil || r.n.erases.pass.log == nil {
 		r.n.StepSnapshots()
 		r.pass(50)
 	}

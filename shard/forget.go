@@ -78,7 +78,7 @@ func (n *Node) forget(g *group, rebuild bool) error {
 		err = n.forgetCold(id)
 	}
 	if err == nil {
-		n.erases.left.Store(true)
+		n.erases.noteLeft(id)
 	}
 	return errors.Join(err, g.loop.call(func() {
 		g.tasks.end(taskForget)

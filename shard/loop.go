@@ -242,6 +242,7 @@ func (l *loop) propose(r *Request, now, at int64) {
 		r.fail(l.node.notLeader())
 		return
 	}
+	l.expireBefore(r, now, at)
 	if r.For != nil && g.raft.IsLeader() && !g.meets(r.For) {
 		l.node.inflight.Add(-int64(len(r.Cmd)))
 		r.Result.Conflict = state.ConflictEdited

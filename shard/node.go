@@ -33,6 +33,8 @@ type Node struct {
 	scrubs       *scrubber
 	heals        *healer
 	erases       *eraser
+	reserve      reserve
+	expiring     sync.Mutex // see ExpireDue
 	archived     archivePurges
 	fetcher      fetcher
 	receiving    chan struct{} // one token for each snapshot that may be received at a time
@@ -82,7 +84,7 @@ func Open(opt Options) (*Node, error) {
 	n.spills = newSpiller(n)
 	n.compacts = newCompactor(n)
 	n.scrubs = newScrubber(n)
-	n.erases = newEraser(n)
+	n.erases, n.reserve.node = newEraser(n), n
 	n.start()
 	return n, nil
 }
@@ -164,6 +166,7 @@ func (n *Node) tick() {
 	for _, l := range n.loops {
 		l.box.tick()
 	}
+	n.erases.tick()
 	n.wal.ScaleSoftLimit(n.stats.snapshotCost.Load())
 }
 
@@ -223,6 +226,8 @@ func (n *Node) enter(group uint32, r *Request) bool {
 // admit takes a command for g out of the node's budget, or says why there is no room. alone:
 // nothing else is under way.
 //
+// Purges pass on a full disk, unless they would have to rewrite the log (reserve.go).
+//
 // What is needed to make room passes when there is none: what is archived can leave memory, and a cluster that cannot
 // change its placement could not be given more nodes. The log keeps half a segment for it when it is full.
 func (n *Node) admit(g *group, cmd []byte) (code state.Code, alone bool) {
@@ -235,6 +240,7 @@ func (n *Node) admit(g *group, cmd []byte) (code state.Code, alone bool) {
 	case size > n.opt.MaxCommandBytes:
 		return state.CodeTooLarge, false
 	case g.id == PlacementGroup || state.Frees(cmd):
+	case state.Erases(cmd) && !n.wal.Exhausted() && (!n.wal.Full() || n.erasesInPlace()):
 	case n.wal.Full() || g.crowded.Load():
 		return state.CodeStorageFull, false
 	case n.opt.MemoryBytes > 0 && n.stats.memoryBytes.Load() > n.opt.MemoryBytes:

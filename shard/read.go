@@ -64,6 +64,9 @@ func (n *Node) Context(id []byte) (*state.Context, state.Code) {
 			return nil, code
 		}
 	}
+	if n.Overdue(id) {
+		n.expireNow(g, id)
+	}
 	c, code := g.lookup(id)
 	if code == state.CodeNotFound && !g.member.Load() {
 		return nil, n.notLeader() // it may have been in a state that is gone meanwhile (Forget)
@@ -73,13 +76,14 @@ func (n *Node) Context(id []byte) (*state.Context, state.Code) {
 
 // Intake returns what a server has to know before it writes messages to the context. It waits for nothing.
 // ok is false where this node cannot tell now: it does not lead the shard, or has just begun to, or has the
-// context on disk only. After Context has returned it can.
+// context on disk only, or it is about to expire. After Context has returned it can.
 func (n *Node) Intake(id []byte) (in state.Intake, ok bool) {
 	g := n.groups[state.Of(id)]
 	if !g.current.Load() {
 		return in, false
 	}
-	return g.live.Load().Intake(id)
+	in, ok = g.live.Load().Intake(id)
+	return in, ok && !n.Overdue(id)
 }
 
 // lookup waits for the disk if the context is only there.

@@ -139,7 +139,9 @@ func (s *snapshotter) step() bool {
 	switch {
 	case j == nil:
 		g, ok := s.queue.pop()
-		if ok {
+		if ok && s.node.reserve.withholds(g) {
+			g.loop.box.do(func() { g.tasks.end(taskSnapshot) }) // it is still due at the next tick
+		} else if ok {
 			s.begin(g)
 		}
 		return ok
@@ -234,6 +236,7 @@ func (s *snapshotter) failed(group uint32, err error) {
 		return
 	}
 	s.pause = true
+	s.node.reserve.note(err)
 	s.node.stats.snapshotErrors.Add(1)
 	s.node.opt.Logf("snapshot_failed", "shard", group, "error", err.Error())
 }

@@ -101,7 +101,7 @@ func (s *spiller) collect(g *group) {
 	s.set(j, spillCollecting)
 	g.loop.box.do(func() {
 		j.machine = g.machine
-		if g.tasks.begin(taskHistory) {
+		if !s.node.reserve.exclusive.Load() && g.tasks.begin(taskHistory) {
 			if j.spill = g.machine.BeginSpill(); j.spill == nil {
 				g.tasks.end(taskHistory)
 			}

@@ -53,7 +53,7 @@ type Erasure struct {
 // Done reports whether the selected entries are durably gone from all files of the log.
 func (e *Erasure) Done() bool { return e.done.Load() }
 
-// NeedsSpace reports whether the pass is waiting for disk space.
+// NeedsSpace reports whether the pass is waiting for disk space for its journal.
 func (e *Erasure) NeedsSpace() bool { return e.starved.Load() }
 
 // barrier is a moment at which everything encoded was durable.
@@ -126,7 +126,6 @@ func (w *WAL) eraseSome() {
 		if w.Scrubbed() >= e.scrub {
 			w.endErasure(e)
 		}
-		e.starved.Store(w.pool.starved())
 		return
 	}
 	more, err := w.eraseStep(e)

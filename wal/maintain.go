@@ -124,7 +124,7 @@ func (w *WAL) prepare() {
 	if w.pool.len() > 0 {
 		return
 	}
-	if w.growthHeld.Load() && !w.scrubbing() && !w.pool.urgent() {
+	if w.growthHeld.Load() && !w.pool.urgent() {
 		w.pool.setNoSpace(true)
 		return
 	}

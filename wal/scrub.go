@@ -146,8 +146,8 @@ func (w *WAL) pushForward() {
 		w.count.asks.Add(uint64(len(ask)))
 		w.o.RequestSnapshot(ask)
 	}
-	if w.overHard() {
-		return // another segment would have clients refused; snapshots make room
+	if w.overHard() || w.pool.starved() {
+		return // another segment would have clients refused, or stall the writer; snapshots make room
 	}
 	w.setUnits(units)
 	w.q.ask(func(q *queue) { q.rotate = true })

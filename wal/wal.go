@@ -156,7 +156,7 @@ func (w *WAL) Exhausted() bool {
 const lastRoom = 256 << 10
 
 // HoldGrowth makes the log act as on a full disk while held, so that space which was freed for a
-// purge is not turned into a segment. The log still grows for Scrub, or if the writer has to wait.
+// purge is not turned into a segment. The log still grows if the writer has to wait.
 func (w *WAL) HoldGrowth(held bool) { w.growthHeld.Store(held) }
 
 // Stalled returns how long the oldest batch that is not durable has waited. A disk that hangs shows here.

@@ -14,14 +14,16 @@ func eventTable() map[string]event {
 	const info, warn, fail = ops.LevelInfo, ops.LevelWarn, ops.LevelError
 	return map[string]event{
 		// The node and its log.
-		"snapshot_failed":      {warn, "a snapshot could not be written and will be retried; the log grows until it works"},
-		"snapshot_not_removed": {warn, "an old snapshot file could not be removed and still uses disk space"},
-		"history_failed":       {warn, "old messages could not be written to a history file and stay in memory; retrying"},
-		"history_damaged":      {fail, "a history file is corrupt or missing; its messages are fetched from the other replicas"},
-		"history_healed":       {info, "the shard's history is repaired"},
-		"history_not_healed":   {warn, "the messages of a corrupt history file could not be fetched from another replica; retrying"},
-		"erase_failed":         {warn, "purged contexts could not be removed from the files of a shard; retrying"},
-		"park_failed":          {warn, "a file of idle contexts could not be written or compacted; nothing is lost; retrying"},
+		"snapshot_failed":        {warn, "a snapshot could not be written and will be retried; the log grows until it works"},
+		"snapshot_not_removed":   {warn, "an old snapshot file could not be removed and still uses disk space"},
+		"history_failed":         {warn, "old messages could not be written to a history file and stay in memory; retrying"},
+		"history_damaged":        {fail, "a history file is corrupt or missing; its messages are fetched from the other replicas"},
+		"history_healed":         {info, "the shard's history is repaired"},
+		"history_not_healed":     {warn, "the messages of a corrupt history file could not be fetched from another replica; retrying"},
+		"erase_failed":           {warn, "purged contexts could not be removed from the files of a shard; retrying"},
+		"purge_reserve_released": {warn, "the disk is full, so a purge uses the space that is reserved for it"},
+		"purge_reserve_failed":   {warn, "the file that reserves disk space for purges could not be changed; retrying"},
+		"park_failed":            {warn, "a file of idle contexts could not be written or compacted; nothing is lost; retrying"},
 		"idle_context_corrupt": {
 			fail, "idle contexts cannot be read from disk; other replicas repair them, and a single node needs a backup or fastpaca rescue; check the disk",
 		},

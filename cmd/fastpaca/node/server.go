@@ -289,6 +289,8 @@ func nodeOptions(cfg *settings, log *ops.Logger) shard.Options {
 		TailKeep:        cfg.tailKeep,
 		PurgeArchive:    cfg.archiver,
 		PurgeRules:      cfg.archive.purgeRules(),
+		ReserveBytes:    shard.DefaultReserveBytes,
+		EraseDeadline:   cfg.eraseDeadline,
 		ParkAfter:       cfg.parkAfter,
 		ScrubEvery:      cfg.scrubEvery,
 		Logf:            nodeEvents(log),

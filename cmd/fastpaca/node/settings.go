@@ -78,11 +78,12 @@ type settings struct {
 	tlsCA         string
 	tlsEvery      time.Duration // how often these files are read; 0: lookEvery
 
-	archiver   bool
-	archive    archiveSettings
-	tailKeep   int
-	parkAfter  time.Duration
-	scrubEvery time.Duration
+	archiver      bool
+	archive       archiveSettings
+	tailKeep      int
+	parkAfter     time.Duration
+	eraseDeadline time.Duration
+	scrubEvery    time.Duration
 
 	upstreams upstreams
 	summaries summaries
@@ -287,6 +288,8 @@ func storeSettings() []setting {
 			intSetting(func(s *settings, n int64) { s.tailKeep = int(n) }, 1, 1<<40)},
 		{"FASTPACA_PARK_AFTER_MS", "park-after-ms", "300000", "idle time after which a context is evicted from memory until its next use; 0: never",
 			msSetting(func(s *settings, d time.Duration) { s.parkAfter = d }, 0, 86_400_000)},
+		{"FASTPACA_ERASE_DEADLINE_MS", "erase-deadline-ms", "20000", "time within which expired contexts are erased from the files, in batches; 0: no batches",
+			msSetting(func(s *settings, d time.Duration) { s.eraseDeadline = d }, 0, 86_400_000)},
 		{"FASTPACA_SCRUB_INTERVAL_MS", "scrub-interval-ms", "86400000", "time between two checks of all snapshots and cold files for corruption; 0: never",
 			msSetting(func(s *settings, d time.Duration) { s.scrubEvery = d }, 0, 366*86_400_000)},
 

@@ -1,0 +1,122 @@
+package shard
+
+import (
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/wal/walfs"
+	"github.com/stretchr/testify/require"
+)
+
+func reserveSize(disk walfs.FS) int64 {
+	f, err := disk.Open(reservePath("/data"))
+	if err != nil {
+		return 0
+	}
+	size, _ := f.Size()
+	return size
+}
+
+// The disk has no byte left and the log rejects appends. Purges finish, one after the other.
+func TestPurgeOnAFullDisk(t *testing.T) {
+	mem := walfs.NewMem()
+	o := testOptions(mem)
+	o.TailKeep, o.SpillBytes, o.ReserveBytes = 10, 1<<10, 1<<20
+	o.EraseDeadline = 100 * time.Millisecond // bounds the pause between the passes
+	n := openNode(t, o)
+	for _, id := range []string{"gone", "stays", "edited"} {
+		require.Equal(t, state.CodeOK, doCmd(n, id, state.EncodeRaiseRules(nil, state.NewestRules)))
+		converse(t, n, id, id+" text")
+	}
+	require.Eventually(t, func() bool { return reserveSize(mem) > 0 && inDir(filesWith(t, mem, "gone text"), "history") },
+		40*time.Second, 5*time.Millisecond)
+	require.Equal(t, state.CodeOK, put(n, "filler"))
+	for code := state.CodeOK; code != state.CodeStorageFull; {
+		mem.SetCapacity(mem.Used())
+		_, code = appendText(n, "filler", strings.Repeat("filler ", 5000))
+		require.Contains(t, []state.Code{state.CodeOK, state.CodeStorageFull}, code)
+	}
+	for id, purge := range map[string][]byte{
+		"gone":   state.EncodePurge(nil, []byte("gone")),
+		"edited": state.EncodePurgeMessages(nil, []byte("edited"), 0, [16]byte{}, []ring.Range{{From: 7, To: 7}}),
+	} {
+		mem.SetCapacity(mem.Used())
+		require.Equal(t, state.CodeOK, doCmd(n, id, purge))
+		awaitErased(t, n, id)
+		report := n.AppendErased(nil, state.Of([]byte(id)), func(uint64) uint64 { _, clean := n.Purges(state.Of([]byte(id))); return clean })
+		require.Equal(t, state.CodeOK, doCmd(n, id, report))
+		receipt, _ := n.Erasure([]byte(id))
+		require.NotZero(t, receipt.DoneMs)
+		require.Positive(t, reserveSize(mem))
+	}
+	require.Empty(t, filesWith(t, mem, "gone text"))
+	require.Empty(t, filesWith(t, mem, "edited text 6 "))
+	requireConversation(t, n, "stays", "stays text")
+	require.NoError(t, n.Close())
+}
+
+// Each kind of file that a purge creates may be the one that finds the disk full.
+func TestReserveIsReleasedForEachStep(t *testing.T) {
+	for _, part := range []string{"/snap/", "/history/", "erase.journal"} {
+		t.Run(part, func(t *testing.T) {
+			t.Parallel()
+			mem := walfs.NewMem()
+			var full, failed atomic.Bool
+			o := testOptions(walfs.NewFaulty(mem, func(c walfs.Call) walfs.Fault {
+				if full.Load() && c.Op == walfs.OpWrite && strings.Contains(c.Path, part) && reserveSize(mem) > 0 {
+					failed.Store(true)
+					return walfs.Fault{Err: syscall.ENOSPC}
+				}
+				return walfs.Fault{}
+			}))
+			o.TailKeep, o.SpillBytes, o.ReserveBytes = 10, 1<<10, 1<<20
+			n := openNode(t, o)
+			require.Equal(t, state.CodeOK, doCmd(n, "chat", state.EncodeRaiseRules(nil, state.NewestRules)))
+			converse(t, n, "chat", "my text")
+			require.Eventually(t, func() bool { return reserveSize(mem) > 0 && inDir(filesWith(t, mem, "my text 6 "), "history") },
+				40*time.Second, 5*time.Millisecond)
+			full.Store(true)
+			require.Equal(t, state.CodeOK, doCmd(n, "chat", state.EncodePurgeMessages(nil, []byte("chat"), 0, [16]byte{}, []ring.Range{{From: 7, To: 7}})))
+			awaitErased(t, n, "chat")
+			require.True(t, failed.Load())
+			require.Empty(t, filesWith(t, mem, "my text 6 "))
+			require.Positive(t, reserveSize(mem))
+			require.False(t, n.reserve.exclusive.Load())
+			require.NoError(t, n.Close())
+		})
+	}
+}
+
+// A purge for which even the reserve is too small must not stop other work for good.
+func TestReleaseOfTheReserveLapses(t *testing.T) {
+	full := false
+	r := newEraserRigOn(t, func(o *Options) {
+		o.ReserveBytes, o.SnapshotBytes = 1<<20, 1<<20
+		o.FS = walfs.NewFaulty(o.FS, func(c walfs.Call) walfs.Fault {
+			if full && c.Op == walfs.OpCreate && strings.Contains(c.Path, "/snap/") {
+				return walfs.Fault{Err: syscall.ENOSPC}
+			}
+			return walfs.Fault{}
+		})
+	})
+	full = true
+	r.do(state.EncodePurge(nil, []byte("gone")))
+	r.background(1000)
+	require.True(t, r.n.reserve.exclusive.Load())
+	r.background(releaseFor.Milliseconds())
+	require.False(t, r.n.reserve.exclusive.Load())
+	require.Positive(t, reserveSize(r.disk))
+	_, clean := r.n.Purges(r.g.id)
+	require.Zero(t, clean)
+
+	full = false
+	r.ms += time.Hour.Milliseconds()
+	r.finish()
+	require.Empty(t, filesWith(t, r.disk, "gone text"))
+	require.NoError(t, r.n.Close())
+}
