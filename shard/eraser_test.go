@@ -126,9 +126,10 @@ func TestPurgeLeavesNoFileWithTheText(t *testing.T) {
 	raiseRules(t, n)
 	converse(t, n, "gone", "gone text")
 	converse(t, n, "stays", "stays text")
-	for _, dir := range []string{"wal", "history", "idle"} {
-		require.Eventually(t, func() bool { return inDir(filesWith(t, mem, "gone text"), dir) }, 40*time.Second, 5*time.Millisecond, dir)
-	}
+	require.Eventually(t, func() bool { // in "snap" if the last snapshot found it active
+		files := filesWith(t, mem, "gone text")
+		return inDir(files, "wal") && inDir(files, "history") && (inDir(files, "idle") || inDir(files, "snap"))
+	}, 40*time.Second, 5*time.Millisecond)
 	require.Equal(t, state.CodeOK, doCmd(n, "gone", state.EncodePurge(nil, []byte("gone"))))
 	require.Equal(t, state.CodeNotFound, doCmd(n, "gone", state.EncodeDelete(nil, []byte("gone"))))
 
