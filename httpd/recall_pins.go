@@ -28,7 +28,7 @@ type recallPin struct {
 	selected []pinnedMessage
 
 	served [sha256.Size]byte // hash of the last window served, up to the user message
-	// staleThrough is the last message whose thinking may have been signed with another quotation.
+	// staleThrough is the last seq whose thinking may be signed with another quotation.
 	staleThrough uint64
 }
 

@@ -49,7 +49,7 @@ type Scan struct {
 	held      int // candidates in Results
 	matches   int // since the last Prune
 
-	// The statistics of the last Prune and, once CandidatesKept are held, the lowest score it kept.
+	// The statistics of the last Prune, and the lowest score that it kept if it was full.
 	weights           []float64
 	meanWords, cutoff float64
 
