@@ -119,8 +119,10 @@ func parseBlock(b, room []byte, dec *zstd.Decoder) (blk block, _ []byte, problem
 	switch codec {
 	case codecRaw:
 	case codecZstd:
-		if cap(room) < int(raw) {
-			room = make([]byte, 0, raw)
+		// The decoder uses its fast copy loop only if it may write this far past the end.
+		const slack = 16
+		if cap(room) < int(raw)+slack {
+			room = make([]byte, 0, raw+slack)
 		}
 		out, err := dec.DecodeAll(payload, room[:0])
 		if err != nil {
