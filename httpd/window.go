@@ -4,6 +4,7 @@ import (
 	"strconv"
 
 	"github.com/fastpaca/context-store/httpd/body"
+	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/valyala/fasthttp"
 )
@@ -46,6 +47,7 @@ func (s *Server) serveWindow(ctx *fasthttp.RequestCtx, w *work) {
 	if whole {
 		ceiling = state.Whole
 	}
+	window.IgnoreThinking = rendering.KeepThinking || !message.CarriesThinking(rendering.Format)
 	if !s.selectWindow(ctx, w, ceiling) {
 		return
 	}

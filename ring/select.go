@@ -63,6 +63,7 @@ type Selection struct {
 	// leads has the first part that is no reasoning of each message of a step: see strip.go.
 	leads  []message.Kind
 	edited []byte
+	loaded byte // see warm
 
 	keeping
 
@@ -123,6 +124,7 @@ func Select[E any](v *View[E], w Window, ceiling uint64, s *Selection) {
 	if s.opt.Keep {
 		s.findGap()
 	}
+	s.warm()
 	s.clean()
 	s.count()
 }

@@ -138,6 +138,9 @@ func (s *Selection) firstFit(lo, hi int, candidate func(s *Selection, at int) cu
 // measureOlder lowers search.excess to that of the candidates of lines before distance. None of
 // them is a better cut, but one of them may have been the window before this one.
 func (s *Selection) measureOlder(lo, hi int, distance uint64, candidate func(s *Selection, at int) cut) {
+	if s.opt.IgnoreThinking {
+		return
+	}
 	q, n := &s.search, s.s.len()
 	at := s.suffix(lo, n, distance)
 	for left := olderMax; at > lo && (!s.opt.Thinned || at > len(s.s.head)); left-- {
@@ -161,7 +164,7 @@ func (s *Selection) measureOlder(lo, hi int, distance uint64, candidate func(s *
 // Such a candidate neither fits nor was the previous window, whatever stays before its tail.
 func (s *Selection) irrelevant(start int) bool {
 	tail, q := s.sum(start, s.s.len()), &s.search
-	return tail > q.room && tail-q.room >= q.excess
+	return tail > q.room && (tail-q.room >= q.excess || s.opt.IgnoreThinking)
 }
 
 // accepts reports whether a candidate fits. s.before holds what it keeps before its tail.

@@ -23,6 +23,9 @@ type Options struct {
 	// CompactionEnd, unless 0, is one more than the place of the only compaction of a provider
 	// that no cut removes. 1 means none.
 	CompactionEnd uint64
+	// IgnoreThinking says that StaleThinking will not be called, which spares the search for the
+	// cut before this one. It must not be set for a trim.
+	IgnoreThinking bool
 	// Trimmed means that a policy has removed messages from the window.
 	Trimmed bool
 	// Sliding means that the start of a trimmed window may move with every message.
@@ -47,6 +50,9 @@ func (r Retention) Reduces() bool { return r.MaxResult > 0 || r.Results > 0 }
 
 // Use sets the options for the calls that follow.
 func (s *Selection) Use(o Options) { s.opt = o }
+
+// IgnoreThinking sets Options.IgnoreThinking until the next Use.
+func (s *Selection) IgnoreThinking(ignore bool) { s.opt.IgnoreThinking = ignore }
 
 // read parses a message into s.msg as the state machine version does. It returns false for invalid
 // JSON.

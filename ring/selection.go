@@ -161,3 +161,29 @@ func (t *Tail) eachMessage(from, to uint64, f func(json []byte)) {
 		}
 	}
 }
+
+const (
+	cacheLine = 64
+	// warmMax bounds the bytes that warm loads, so that they fit the second-level cache.
+	warmMax = 256 << 10
+)
+
+// warm loads the newest messages that are kept into the processor's cache. They are rarely there,
+// and all are read next, one after the other. These loads do not wait for each other.
+func (s *Selection) warm() {
+	if len(s.kept) == 0 || s.s.edits != nil {
+		return
+	}
+	k, t := s.kept[len(s.kept)-1], &s.s.t
+	from, sum := s.s.seq(max(k.lo, len(s.s.head))), byte(0)
+	for left, seq := warmMax, s.s.seq(k.hi-1); k.hi > len(s.s.head) && seq >= from && left > 0; {
+		e := &t.pages[t.find(seq)]
+		first, last := max(from, e.first), e.page.slot(int(seq-e.first))
+		b := e.page[e.page.slot(int(first-e.first)).start() : last.start()+last.len()]
+		for i := 0; i < min(len(b), left); i += cacheLine {
+			sum += b[i]
+		}
+		left, seq = left-len(b), first-1
+	}
+	s.loaded = sum // so that the compiler keeps the loads
+}

@@ -196,6 +196,9 @@ func TestReplicasRefillAlike(t *testing.T) {
 				show := func(w *Window) string {
 					return fmt.Sprintln(w.StaleThinking()) + string(w.AppendFacts(nil)) + fmt.Sprint(crc32.ChecksumIEEE(w.AppendMessages(nil)))
 				}
+				quick := Window{IgnoreThinking: true}
+				require.True(t, v.WindowFrom(k.history(new(int)), ceiling, &quick))
+				require.Equal(t, string(want.AppendFacts(nil)), string(quick.AppendFacts(nil)), "seed %d, step %d, ceiling %d", seed, i, ceiling)
 				require.Equal(t, show(&want), show(&got), "seed %d, step %d, ceiling %d, %+v %+v", seed, i, ceiling, v.Ext.Config, v.Ext.Cuts)
 			}
 		}

@@ -24,6 +24,8 @@ type Window struct {
 	// Stable is how many messages from the beginning the next windows will most likely begin with,
 	// too.
 	Stable int
+	// IgnoreThinking, until Reset, tells WindowFrom that StaleThinking will not be called.
+	IgnoreThinking bool
 
 	judge uint64 // tokens that NeedsCompaction compares with
 	units bool
@@ -64,11 +66,13 @@ func (v *View) WindowFrom(history History, ceiling uint64, w *Window) bool {
 	s, ours := &w.s, e.room(ceiling)
 	if history == nil || !v.refills(ceiling) {
 		s.Use(v.options())
+		s.IgnoreThinking(w.IgnoreThinking)
 		ring.Select(&v.View, whole, ours, s)
 		w.Truncated = s.Truncated
 	} else {
 		ok := v.refill(history, ceiling, w, func(wide ring.Window) {
 			whole = wide
+			s.IgnoreThinking(w.IgnoreThinking)
 			ring.Select(&v.View, wide, ours, s)
 		})
 		if !ok {
@@ -172,7 +176,7 @@ func (c *Config) slides(used uint64, messages int) bool {
 func (w *Window) Reset() {
 	w.s.Reset()
 	w.refiller.reset()
-	w.plan = ring.Plan{}
+	w.plan, w.IgnoreThinking = ring.Plan{}, false
 }
 
 // Each calls f with the JSON of every message served, in order. The bytes are valid until the
