@@ -3,6 +3,7 @@ package jepsen
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -15,9 +16,10 @@ import (
 // that it shows.
 func TestReadme(t *testing.T) {
 	p := openPage(t, "README.md")
+	p.useVirtualEnv()
 	p.run(nil)
 	require.GreaterOrEqual(t, p.commands, 10)
-	require.GreaterOrEqual(t, p.outputs, 2)
+	require.Equal(t, 1, p.outputs)
 
 	// "Stop the server, even with kill -9, and start it again: all messages are still there."
 	p.kill["make run"]()
@@ -25,15 +27,73 @@ func TestReadme(t *testing.T) {
 	compared := p.outputs
 	p.run(func(b pageBlock) bool { return b.kind == "json" || strings.Contains(b.text, "/chat-1/context?") })
 	require.Equal(t, compared+1, p.outputs, "the window was not read again")
+
+	// The application code continues that conversation, with the tutorial's mock as its model.
+	p.start("python3 examples/tutorial/mock_model.py")
+	p.exports = append(p.exports, "export OPENAI_BASE_URL=http://127.0.0.1:8000/v1 OPENAI_API_KEY=mock")
+	p.python = "python3"
+	p.run(func(b pageBlock) bool { return b.kind == "python" })
+	require.Contains(t, p.shell("curl localhost:4000/v1/contexts/chat-1/messages?seq=7"), "This is message 6 of the request.")
 }
 
-// TestTutorial does the same with the tutorial, once with each of its two back ends.
+// TestGoClientInstalls builds the example of the page on clients in a module of its own, with the
+// commands that the page gives, and runs it.
+func TestGoClientInstalls(t *testing.T) {
+	p := openPage(t, "docs/clients.md")
+	text, err := os.ReadFile("../docs/clients.md")
+	require.NoError(t, err)
+	install := regexp.MustCompile("(?m)^\\| Go \\| `(.*?)`.*`(.*?)` \\|$").FindStringSubmatch(string(text))
+	require.NotNil(t, install)
+	example := pageFence.FindStringSubmatch(string(text))
+	require.Equal(t, "go", example[1])
+	app := filepath.Join(p.dir, "app")
+	require.NoError(t, os.Mkdir(app, 0o755))
+	require.NoError(t, os.WriteFile(filepath.Join(app, "main.go"), []byte(`package main
+import ("context"; "fmt"; "github.com/fastpaca/context-store/client")
+func main() {
+ctx := context.Background()
+`+example[2]+`fmt.Println(len(window.Messages), err)
+}`), 0o644))
+	checkout, err := filepath.Abs("..")
+	require.NoError(t, err)
+	t.Setenv("CHECKOUT", checkout)
+	t.Setenv("GOSUMDB", "off") // the checkout's own build has verified the module cache
+	p.start("bin/fastpaca server --listen 127.0.0.1:4000 --raft-data-dir priv/raft")
+	out := p.shell("cd app; go mod init app\n" + install[1] + "\n" + install[2] + "\nFASTPACA_ADDR=http://localhost:4000 go run .")
+	require.Equal(t, "1 <nil>\n", out)
+}
+
+// TestTutorial does the same with the tutorial. Its model is the mock that the tutorial starts.
 func TestTutorial(t *testing.T) {
+	haveProgram(t, "jq", "jq")
+	p := openPage(t, "docs/tutorial.md")
+	p.useVirtualEnv()
+	p.run(nil)
+	require.GreaterOrEqual(t, p.commands, 13)
+	require.Equal(t, 4, p.outputs)
+}
+
+// useVirtualEnv gives the page's commands a new Python environment, in which the client finds the
+// page's store. OpenAI's SDK and the build tools come from the test environment, so that pip needs
+// no index.
+func (p *page) useVirtualEnv() {
+	p.t.Helper()
+	base, venv := script.Python(p.t), filepath.Join(p.dir, "venv")
+	const packages = ` -c "import sysconfig; print(sysconfig.get_path('purelib'))"`
+	p.shell(base + " -m venv --without-pip venv\n" + base + packages + ` >"$(venv/bin/python` + packages + `)/base.pth"`)
+	p.exports = append(p.exports,
+		`pip() { python3 -m pip --disable-pip-version-check "$@" --no-index --no-build-isolation; }`,
+		"export FASTPACA_ADDR=http://localhost:4000")
+	p.t.Setenv("PATH", filepath.Join(venv, "bin")+string(os.PathListSeparator)+os.Getenv("PATH"))
+}
+
+// TestChatExample runs the README of examples/chat, once with each of its two back ends.
+func TestChatExample(t *testing.T) {
 	python := script.Python(t) // it has httpx
 	haveProgram(t, "node", "nodejs")
 	for language, start := range map[string]string{"Python": "python3 examples/", "JavaScript": "node examples/"} {
 		t.Run(language, func(t *testing.T) {
-			p := openPage(t, "docs/tutorial.md")
+			p := openPage(t, "examples/chat/README.md")
 			p.env = append(p.env, "PATH="+filepath.Dir(python)+string(os.PathListSeparator)+os.Getenv("PATH"))
 			p.start("bin/fastpaca server --listen 127.0.0.1:4000 --raft-data-dir priv/raft")
 			p.run(func(b pageBlock) bool { return !pageServer.MatchString(b.text) || strings.HasPrefix(b.text, start) })
@@ -43,21 +103,20 @@ func TestTutorial(t *testing.T) {
 	}
 }
 
-// TestTutorialShowsItsFiles keeps the program in the tutorial equal to that in examples/.
-func TestTutorialShowsItsFiles(t *testing.T) {
-	page, err := os.ReadFile("../docs/tutorial.md")
-	require.NoError(t, err)
-	program, err := os.ReadFile("../examples/chat/chat.py")
-	require.NoError(t, err)
-	shown := strings.Contains(string(page), "```python\n"+string(program)+"```\n")
-	require.True(t, shown, "docs/tutorial.md shows another program than examples/chat/chat.py has: copy it")
-	// Of the page only the beginning of its script is shown.
-	program, err = os.ReadFile("../examples/chat/index.html")
-	require.NoError(t, err)
-	_, rest, _ := strings.Cut(string(page), "### The page")
+// TestPagesShowTheirFiles keeps the code on the pages equal to that in examples/.
+func TestPagesShowTheirFiles(t *testing.T) {
+	read := func(name string) string {
+		text, err := os.ReadFile(filepath.Join("..", name))
+		require.NoError(t, err)
+		return string(text)
+	}
+	shown := strings.Contains(read("docs/tutorial.md"), "```python\n"+read("examples/tutorial/assistant.py")+"```\n")
+	require.True(t, shown, "docs/tutorial.md differs from examples/tutorial/assistant.py: copy the program")
+	// Only the beginning of the page's script is shown.
+	_, rest, _ := strings.Cut(read("examples/chat/README.md"), "## The page")
 	excerpt := pageFence.FindStringSubmatch(rest)
 	require.NotNil(t, excerpt)
-	require.Contains(t, string(program), excerpt[2], "docs/tutorial.md shows what examples/chat/index.html does not have")
+	require.Contains(t, read("examples/chat/index.html"), excerpt[2], "examples/chat/README.md shows what index.html does not have")
 }
 
 // TestRecipePages runs the pages whose commands need only one new store.

@@ -29,7 +29,8 @@ import (
 // each server in a terminal of its own. Only addresses differ: each printed port stands for a free
 // one.
 //
-// A block marked sh holds commands. A json or text block right behind it shows their output.
+// A block marked sh holds commands, and one marked python a program. A json or text block right
+// behind it shows their output.
 type page struct {
 	t    *testing.T
 	name string
@@ -40,6 +41,9 @@ type page struct {
 	env  []string          // of the servers
 	kill map[string]func() // command of a server -> ends it with SIGKILL
 
+	exports []string // the export lines so far, which later blocks of the same terminal see
+	python  string   // runs the python blocks; without it they are only shown
+
 	commands, outputs int // that were run, and compared
 }
 
@@ -49,7 +53,7 @@ type pageBlock struct{ kind, text string }
 var (
 	pageFence  = regexp.MustCompile("(?ms)^```([a-z]*)\n(.*?)^```$")
 	pagePort   = regexp.MustCompile(`(?:localhost|127\.0\.0\.1):(\d{4})\b`)
-	pageServer = regexp.MustCompile(`^(make run|bin/fastpaca server|python3 examples/|node examples/)`)
+	pageServer = regexp.MustCompile(`^(make run|bin/fastpaca server|python3 examples/(chat/|tutorial/mock)|node examples/)`)
 	pageMoment = regexp.MustCompile(`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z`)
 	pageUUID   = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`)
 	pageClaim  = regexp.MustCompile(`"claim_id":"\d+"`)
@@ -71,7 +75,7 @@ func openPage(t *testing.T, name string) *page {
 	require.NoError(t, err)
 	require.NoError(t, os.Mkdir(filepath.Join(p.dir, "bin"), 0o755))
 	require.NoError(t, os.Symlink(program, filepath.Join(p.dir, "bin", "fastpaca")))
-	for _, name := range []string{"examples", "deploy"} {
+	for _, name := range []string{"examples", "deploy", "sdk"} {
 		of, err := filepath.Abs(filepath.Join("..", name))
 		require.NoError(t, err)
 		require.NoError(t, os.Symlink(of, filepath.Join(p.dir, name)))
@@ -113,6 +117,8 @@ func (p *page) run(want func(pageBlock) bool) {
 			command = ""
 		case b.kind == "sh":
 			output, command = p.block(b.text), b.text
+		case b.kind == "python" && p.python != "":
+			output, command = p.shell(p.python+" - <<'EOF'\n"+b.text+"EOF"), b.text
 		case command != "" && (b.kind == "json" || b.kind == "text"):
 			p.outputs++
 			require.Equal(p.t, p.settle(b.kind, command, b.text), p.settle(b.kind, command, output),
@@ -133,6 +139,8 @@ func (p *page) block(text string) string {
 		switch {
 		case pageServer.MatchString(line):
 			p.start(line)
+		case strings.HasPrefix(line, "export "):
+			p.exports = append(p.exports, line)
 		default:
 			script = append(script, line)
 		}
@@ -140,10 +148,16 @@ func (p *page) block(text string) string {
 	if len(script) == 0 {
 		return ""
 	}
+	return p.shell(strings.Join(script, "\n"))
+}
+
+// shell runs a script once all servers serve, and returns what it prints.
+func (p *page) shell(text string) string {
+	p.t.Helper()
 	p.awaitServers()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, "bash", "-e", "-o", "pipefail", "-c", p.here(strings.Join(script, "\n")))
+	cmd := exec.CommandContext(ctx, "bash", "-e", "-o", "pipefail", "-c", p.here(strings.Join(p.exports, "\n")+"\n"+text))
 	cmd.Dir = p.dir
 	cmd.WaitDelay = time.Second // a child of bash may keep the output open
 	var stderr bytes.Buffer

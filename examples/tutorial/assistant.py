@@ -1,0 +1,70 @@
+"""A shop assistant with a tool. It reads the user's messages from standard input.
+
+Usage: assistant.py USER CHAT    continue or start a conversation
+       assistant.py USER         list the user's conversations
+"""
+
+import json
+import os
+import sys
+
+from fastpaca import Client
+from openai import OpenAI
+from openai.types.chat import ChatCompletionMessageFunctionToolCall as ToolCall
+
+MODEL = os.environ.get("MODEL", "gpt-5-mini")
+BUDGET = int(os.environ.get("BUDGET", "100000"))
+MAX_STEPS = 10
+SYSTEM = {"role": "system", "content": "You sell bicycle parts. Be brief."}
+STOCK_TOOL = {
+    "type": "function",
+    "function": {
+        "name": "stock",
+        "description": "Returns how many units of a part are in stock.",
+        "parameters": {"type": "object", "properties": {"sku": {"type": "string"}}},
+    },
+}
+
+store, openai = Client(), OpenAI()
+
+
+def run_tool(call: ToolCall) -> dict[str, str]:
+    sku = json.loads(call.function.arguments).get("sku")
+    units = {"A-19": 17, "C-30": 4}.get(sku, 0)
+    return {"role": "tool", "tool_call_id": call.id, "content": str(units)}
+
+
+def reply(user: str, chat_id: str, text: str) -> str:
+    chat = store.context(chat_id)
+    info = chat.get_or_create(
+        token_budget=BUDGET,
+        policy={"strategy": "summarize"},
+        metadata={"user": user, "title": text[:40]},
+    )
+    if info["metadata"].get("user") != user:
+        sys.exit(f"{chat_id} belongs to another user")
+
+    chat.append({"role": "user", "content": text})
+    for _ in range(MAX_STEPS):
+        window = chat.window(format="openai")
+        completion = openai.chat.completions.create(
+            model=MODEL, messages=[SYSTEM, *window["messages"]], tools=[STOCK_TOOL]
+        )
+        chat.report_usage(window["used_tokens"], usage=completion.usage)
+        message = completion.choices[0].message
+        results = [run_tool(call) for call in message.tool_calls or []]
+        chat.append_all([message, *results])
+        if not results:
+            return message.content or ""
+    sys.exit(f"no reply after {MAX_STEPS} tool calls")
+
+
+match sys.argv[1:]:
+    case [user]:
+        for info in store.contexts(metadata={"user": user}, status="active"):
+            print(info["id"], info["metadata"].get("title", ""))
+    case [user, chat_id]:
+        for line in filter(None, map(str.strip, sys.stdin)):
+            print(reply(user, chat_id, line), flush=True)
+    case _:
+        sys.exit(__doc__)
