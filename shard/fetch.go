@@ -72,5 +72,5 @@ func (f *fetcher) failed(g *group, err error) {
 	}
 	g.snap.wanted = true
 	f.node.opt.Logf("log_read_failed", "level", "error", "group", g.id, "error", err.Error(),
-		"what_to_do", "the entries are sent to the follower as a snapshot instead; if this node's disk rots, replace it")
+		"what_to_do", "the entries are sent to the follower as a snapshot instead; check this node's disk")
 }

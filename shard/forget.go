@@ -100,7 +100,7 @@ func (g *group) standStill(rebuild bool) error {
 	case g.lost.Load() && !rebuild:
 		return fmt.Errorf("%w: it is not known yet how much of its log this node acknowledged", ErrBusy)
 	case !rebuild && (g.heardAt != 0 && l.now-g.heardAt < int64(forgetQuiet*l.node.opt.ElectionTicks) || g.raft.IsLeader()):
-		return fmt.Errorf("%w: it was told by its leader just now that it is a member", ErrBusy)
+		return fmt.Errorf("%w: its leader has just confirmed that it is a member", ErrBusy)
 	case !g.tasks.begin(taskForget):
 		return ErrBusy
 	}
@@ -247,7 +247,7 @@ func (n *Node) waitFor(l *loop, done chan struct{}) error {
 		default:
 		}
 		if loops, wal := n.StepLoops(), n.StepWAL(); !loops && !wal {
-			return fmt.Errorf("%w: the disk does not answer", ErrBusy)
+			return fmt.Errorf("%w: the disk is stalled", ErrBusy)
 		}
 	}
 }

@@ -178,6 +178,6 @@ func fatalApply(id uint32, index uint64, err error) error {
 	if errors.As(err, &unread) {
 		return fmt.Errorf("%s cannot apply the log entry at index %d: %w", groupName(id), index, err)
 	}
-	return fmt.Errorf("%s cannot apply the log entry at index %d: %w; the entry was written by a newer version or is damaged: "+
+	return fmt.Errorf("%s cannot apply the log entry at index %d: %w; the entry was written by a newer version or is corrupt: "+
 		"start the version that wrote it, or restore this node's data directory from a replica", groupName(id), index, err)
 }

@@ -284,7 +284,7 @@ func (n *Node) Messages(dst []byte, id []byte, from, to uint64, maxBytes int) (_
 	var v state.View
 	c.View(&v)
 	if v.HistoryID() != string(id) {
-		return dst, from, fmt.Errorf("context %q is another one here: it was purged and made again", name)
+		return dst, from, fmt.Errorf("context %q was purged and recreated", name)
 	}
 	if from < v.First {
 		at := len(dst)

@@ -271,7 +271,7 @@ func TestDamagedSnapshotIsRefused(t *testing.T) {
 	require.NoError(t, f.Close())
 	_, err = Open(testOptions(disk))
 	require.ErrorContains(t, err, file)
-	require.ErrorContains(t, err, "damaged")
+	require.ErrorContains(t, err, "corrupt")
 	names, err := disk.List(snapDir("/data"))
 	require.NoError(t, err)
 	require.Contains(t, names, older, "there is nothing else to go back to")

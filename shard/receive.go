@@ -40,7 +40,7 @@ import (
 const receivesMax = 2
 
 // ErrRefused says that a snapshot was not installed; the leader tries again if it is still needed.
-var ErrRefused = errors.New("shard: snapshot refused")
+var ErrRefused = errors.New("shard: snapshot rejected")
 
 // received is a snapshot whose file is durable, on its way into raft.
 type received struct {
@@ -85,7 +85,7 @@ func (g *group) claim(m *raft.Message) (needed bool, err error) {
 			err = fmt.Errorf("%w: %s is stopped on this node", ErrRefused, groupName(g.id))
 		case g.superseded(m):
 		case !g.tasks.begin(taskReceive):
-			err = fmt.Errorf("%w: %s takes or receives a snapshot, or writes history, just now", ErrRefused, groupName(g.id))
+			err = fmt.Errorf("%w: %s is busy with a snapshot or its cold files", ErrRefused, groupName(g.id))
 		default:
 			needed = true
 		}
@@ -241,7 +241,7 @@ func ended(r io.Reader) error {
 	case err != nil:
 		return err
 	}
-	return errors.New("the stream goes on behind the history")
+	return errors.New("the stream continues after the history")
 }
 
 // receiveBuffer is how much of a snapshot goes to the file at a time.

@@ -203,7 +203,7 @@ func (s *salvager) placementEntry(e *wal.Entry, condition wal.Condition) {
 	if condition >= wal.Repaired {
 		return
 	}
-	const what = "changes of the cluster's map may be lost: revoke tokens again, and check fastpaca status"
+	const what = "changes of the placement map may be lost: revoke tokens again, and check fastpaca status"
 	if raft.EntryKind(e.Kind) == raft.KindNormal && !slices.Contains(s.loss.Files, what) {
 		s.loss.Files = append(s.loss.Files, what)
 	}

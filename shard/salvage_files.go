@@ -98,7 +98,7 @@ func (f *salvageFiles) flush() error {
 	for !f.durable && f.log.Step() {
 	}
 	if !f.durable {
-		return errors.Join(errors.New("the new log cannot be written; it needs as much room as the old one"), f.failed)
+		return errors.Join(errors.New("the new log cannot be written; it needs as much disk space as the old one"), f.failed)
 	}
 	f.batch.Reset()
 	return nil

@@ -301,7 +301,7 @@ func (n *Node) loadGroup(id uint32, name string, left bool) (*recovered, int64, 
 	path := filepath.Join(snapDir(n.opt.Dir), name)
 	in, size, err := n.loadFile(path, false)
 	if err != nil {
-		return nil, 0, fmt.Errorf("snapshot %s is damaged: %w; restore it from a backup or a replica: the log before it is gone, so that the node cannot do without it", path, err)
+		return nil, 0, fmt.Errorf("snapshot %s is corrupt: %w; restore it from a backup or a replica: the node needs it, because the log before it is truncated", path, err)
 	}
 	if in.info.Shard != id || snapName(id, in.info.Index) != name {
 		return nil, 0, fmt.Errorf("snapshot %s holds shard %d at index %d: the file was renamed; restore it from a backup or a replica", path, in.info.Shard, in.info.Index)

@@ -154,7 +154,7 @@ func (r *recovery) checkEnd(s *foundSegment) error {
 		return s.corrupt(foundEndLost, s.end, "the records end here, they were durable up to %d", r.end.end)
 	case short && !r.end.sealed && s.size < s.end+alignBytes:
 		// Zeros in place of the next record's checksum and length would prove the end.
-		return s.corrupt(foundEndLost, s.end, "the file is truncated: it has %d bytes, it was made with %d", s.size, s.h.segmentBytes)
+		return s.corrupt(foundEndLost, s.end, "the file is truncated: it has %d bytes, it was created with %d", s.size, s.h.segmentBytes)
 	}
 	return nil
 }

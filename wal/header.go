@@ -64,7 +64,7 @@ func (h *header) decode(b []byte) (reason string) {
 		h.prevEnd > maxSegmentBytes || h.prevEnd%alignBytes != 0,
 		h.checkpointOff < headerBytes || h.checkpointOff%alignBytes != 0,
 		h.preambleEnd < h.checkpointOff || h.preambleEnd > h.segmentBytes || h.preambleEnd%blockBytes != 0:
-		return "the segment header makes no sense"
+		return "the segment header is invalid"
 	}
 	return ""
 }

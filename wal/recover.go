@@ -288,7 +288,7 @@ func (r *recovery) judgeTail(s *foundSegment, limit int64) error {
 			return err
 		}
 		if !zero {
-			return s.corrupt(foundCutShort, s.end, "the file has %d bytes, it was made with %d, and it ends inside a record", s.size, s.h.segmentBytes)
+			return s.corrupt(foundCutShort, s.end, "the file has %d bytes, it was created with %d, and it ends inside a record", s.size, s.h.segmentBytes)
 		}
 	}
 	if t.found == foundBadLaterValid {
@@ -428,9 +428,9 @@ func (r *recovery) replaySegment(sc *scanner, s *foundSegment, first, newest boo
 			case off == s.end:
 				return nil
 			case sc.eof:
-				return s.corrupt(foundFileShort, off, "the file ends here, the log goes on to %d", s.end)
+				return s.corrupt(foundFileShort, off, "the file ends here, the log continues to %d", s.end)
 			}
-			return s.corrupt(foundBadBeforeEnd, off, "no valid record here, the log goes on to %d", s.end)
+			return s.corrupt(foundBadBeforeEnd, off, "no valid record here, the log continues to %d", s.end)
 		}
 		r.w.replay.records++
 		if int(rec.group) >= r.w.o.Groups || !inBody(rec.kind) {

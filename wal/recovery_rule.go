@@ -54,7 +54,7 @@ func recoveryRules() []rule {
 	return []rule{
 		{foundFileMissing, refuse, "a segment that holds live entries is missing: segments go oldest first, and only when a durable record says that nothing in them is needed"},
 		{foundHeaderBad, refuse, "the header was durable before the file had its name"},
-		{foundChainBroken, refuse, "the file belongs to another log or another time"},
+		{foundChainBroken, refuse, "the file belongs to another log, or is an old copy"},
 		{foundPreambleBad, refuse, "the preamble was durable before the file had its name"},
 		{foundFileShort, refuse, "the segment was durable up to its end before the next one was made"},
 		{foundBadBeforeEnd, refuse, "the segment was durable up to its end before the next one was made"},

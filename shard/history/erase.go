@@ -22,7 +22,7 @@ import (
 
 // ErrDamaged answers Erase where a part of the history is missing: the damaged file may hold what
 // is to go, and stays until it is healed.
-var ErrDamaged = errors.New("history: a part of the shard's history is damaged, and its file is still there")
+var ErrDamaged = errors.New("history: a corrupt cold file of the shard is not repaired yet")
 
 // Erase removes what is purged from the next file of shard that has any of it. When it returns
 // false and nil, there was none: no file of the shard has anything of that, whatever a crash does.

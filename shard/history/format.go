@@ -91,7 +91,7 @@ type DamagedError struct {
 }
 
 func (e *DamagedError) Error() string {
-	return fmt.Sprintf("history file %s is damaged at offset %d: %s; restore it from a backup or a replica", e.Path, e.Offset, e.Reason)
+	return fmt.Sprintf("history file %s is corrupt at offset %d: %s; restore it from a backup or a replica", e.Path, e.Offset, e.Reason)
 }
 
 func appendHeader(dst []byte, shard uint32, from, to uint64) []byte {

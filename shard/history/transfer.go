@@ -145,7 +145,7 @@ func (s *Store) Receive(shard uint32, r io.Reader, purged *Purged) error {
 	}
 }
 
-var errFileFull = errors.New("history: the stream goes on in the next file")
+var errFileFull = errors.New("history: the stream continues in the next file")
 
 // receive writes blocks to w until the stream ends, or with errFileFull until w has receiveBytes.
 func (s *Store) receive(w *Writer, r io.Reader, purged *Purged, newest *key) error {

@@ -64,7 +64,7 @@ var (
 	errVersion   = errors.New("this build does not know its version")
 	errKind      = errors.New("this build does not know its kind")
 	errFlags     = errors.New("it carries flags that this build does not know")
-	errRules     = errors.New("this build does not know the rules that it raises: install the newer release")
+	errRules     = errors.New("this build does not support the state machine version that it sets: install the newer release")
 	errValue     = errors.New("a value is outside its range")
 )
 

@@ -256,7 +256,7 @@ func (d *stateDecoder) purged(m *Machine, places uint32) (gaps []gap) {
 		e.list[i].Version = r.u64()
 	}
 	if r.bad || len(r.b) > 0 {
-		d.fail("its list of purged contexts cannot be")
+		d.fail("its list of purged contexts is invalid")
 	}
 	e.note()
 	return gaps

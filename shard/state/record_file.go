@@ -141,7 +141,7 @@ func (r *recordReader) seek(f *RecordFile, p place) error {
 		r.file = f
 	}
 	if off >= len(r.c.whole) {
-		return &RecordError{Path: f.path, Err: r.c.fail("a record begins behind its chunk")}
+		return &RecordError{Path: f.path, Err: r.c.fail("a record begins after its chunk")}
 	}
 	r.c.raw = r.c.whole[off:]
 	return nil

@@ -63,7 +63,7 @@ func (e *SnapshotError) Error() string {
 	if e.Newer {
 		return "the snapshot was written by a newer release: " + e.Reason
 	}
-	return fmt.Sprintf("the snapshot is damaged at offset %d: %s; remove the file if an older snapshot and its log are there, "+
+	return fmt.Sprintf("the snapshot is corrupt at offset %d: %s; remove the file if an older snapshot and its log are there, "+
 		"else restore the data directory from a backup or a replica", e.Offset, e.Reason)
 }
 
@@ -239,7 +239,7 @@ func newChunkReader(r io.Reader) (*chunkReader, error) {
 	}
 	metaLen := binary.LittleEndian.Uint32(b[32:])
 	if metaLen > SnapshotMetaMax {
-		return nil, c.fail("its meta data are longer than can be")
+		return nil, c.fail("its metadata is too long")
 	}
 	b = append(b, make([]byte, metaLen+4)...)
 	if err := c.read(b[snapshotHeaderSize:]); err != nil {
@@ -279,7 +279,7 @@ func (c *chunkReader) read(b []byte) error {
 func (c *chunkReader) more() error {
 	c.at, c.raw, c.whole = c.offset, nil, nil
 	if c.done {
-		return c.fail("the state goes on after the trailer")
+		return c.fail("the state continues after the trailer")
 	}
 	if cap(c.stored) < chunkHeaderSize {
 		c.stored = make([]byte, chunkHeaderSize, 4<<10)
@@ -290,7 +290,7 @@ func (c *chunkReader) more() error {
 	}
 	raw, stored := binary.LittleEndian.Uint32(head), binary.LittleEndian.Uint32(head[4:])
 	if raw > chunkMax || int64(stored) > int64(maxBlockLen(chunkMax)) || raw == 0 && stored != trailerSize {
-		return c.fail("a chunk has lengths that cannot be")
+		return c.fail("a chunk has invalid lengths")
 	}
 	if need := chunkHeaderSize + int(stored); cap(c.stored) < need {
 		c.stored = append(make([]byte, 0, need), head...)

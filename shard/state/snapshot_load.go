@@ -115,7 +115,7 @@ func (d *stateDecoder) state(m *Machine, one func()) error {
 		word := d.u32()
 		rules := word &^ hasFence
 		if rules > NewestRules {
-			d.fail("its windows follow rules %d, this build knows %d: install the newer release", rules, NewestRules)
+			d.fail("it needs state machine version %d, this build supports %d: install the newer release", rules, NewestRules)
 		}
 		m.rules.Store(rules)
 		if rules >= RulesLive {
@@ -238,7 +238,7 @@ func (d *stateDecoder) configuration() *Config {
 	valid := c.Policy.decode(&r)
 	c.Estimator = string(r.b)
 	if !valid || r.bad || len(r.b) > EstimatorMax || c.TokenBudget == 0 || c.RatioPPB == 0 || c.RatioPPB > RatioOne {
-		d.fail("context %d has a configuration that cannot be", d.n)
+		d.fail("context %d has an invalid configuration", d.n)
 		return nil
 	}
 	c.Policy = c.Policy.clone()
@@ -287,10 +287,10 @@ func (d *stateDecoder) head() *ring.Head {
 			}
 		case inLog == 1 && jsonLen == 0 && auxLen == 0 && m.Seq > 0:
 		default:
-			d.fail("context %d has a head that cannot be", d.n)
+			d.fail("context %d has an invalid head", d.n)
 		}
 		if d.err == nil && !validHeadMsg(&m) {
-			d.fail("context %d has a head message that cannot be", d.n)
+			d.fail("context %d has an invalid head message", d.n)
 		}
 		tokens += uint64(m.Tokens)
 		h.Msgs = append(h.Msgs, m)
@@ -326,7 +326,7 @@ func (d *stateDecoder) window(ctx *Context) bool {
 	ctx.log.Pending(&v)
 	edits := v.Ext.Edits
 	if edits != nil && !edits.Valid(v.Last) {
-		d.fail("context %q: its history was edited in a way that cannot be", ctx.id)
+		d.fail("context %q: its edits are invalid", ctx.id)
 		return false
 	}
 	if h := v.Ext.Head; h != nil {

@@ -143,7 +143,7 @@ func (d *stateDecoder) more(x *Ext) (entry uint64) {
 		v := reader{b: r.bytes()}
 		switch {
 		case r.bad || tag <= last:
-			d.fail("context %d has members that cannot be", d.n)
+			d.fail("context %d has invalid fields", d.n)
 		case tag == moreLead && x.Head != nil:
 			if x.Head.Lead = int(v.u32()); x.Head.Lead+x.Head.Summary > len(x.Head.Msgs) {
 				d.fail("context %d has %d system messages in a head of %d", d.n, x.Head.Lead, len(x.Head.Msgs))
@@ -157,7 +157,7 @@ func (d *stateDecoder) more(x *Ext) (entry uint64) {
 					m.Aux = nil
 				}
 				if v.bad || m.JSON == nil || !validHeadMsg(&m) {
-					d.fail("context %d waits for a message that cannot be", d.n)
+					d.fail("context %d waits for an invalid message", d.n)
 					return 0
 				}
 				x.Head.Waiting = append(x.Head.Waiting, m)
@@ -166,7 +166,7 @@ func (d *stateDecoder) more(x *Ext) (entry uint64) {
 			x.Born = v.u64()
 		case tag == moreTTL:
 			if x.TTLSeconds = v.u64(); x.TTLSeconds > 1<<53 {
-				d.fail("context %d has a time to live that cannot be", d.n)
+				d.fail("context %d has an invalid TTL", d.n)
 			}
 		case tag == moreStops:
 			x.Stops = decodeStops(&v)
@@ -182,7 +182,7 @@ func (d *stateDecoder) more(x *Ext) (entry uint64) {
 				x.Usage.Reports = append(x.Usage.Reports, Report{Ours: v.u64(), Input: v.u64()})
 			}
 			if x.Usage.ScalePPM < scaleLeast || x.Usage.ScalePPM > scaleMost || len(x.Usage.Reports) > reportsKept {
-				d.fail("context %d has counts of a provider that cannot be", d.n)
+				d.fail("context %d has invalid usage counts", d.n)
 			}
 		case tag == moreMetadata:
 			x.MetadataVersion = v.u64()
