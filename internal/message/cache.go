@@ -58,7 +58,7 @@ func (c *Cache) Append(dst []byte, r *Renderer, id string, o Options) ([]byte, R
 		return r.Append(dst, o, nil)
 	}
 	s := c.stripe(id)
-	e := s.use(id)
+	e := s.use(id, c.stripeLimit)
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.plans[0].to != formats[Shape(o.Format)] {
@@ -69,13 +69,16 @@ func (c *Cache) Append(dst []byte, r *Renderer, id string, o Options) ([]byte, R
 	return dst, result, err
 }
 
-// use returns the entry for id, and makes it the most recently used.
-func (s *stripe) use(id string) *entry {
+// use returns the entry for id, and makes it the most recently used. Far below the limit the order
+// does not matter yet, and keeping it would touch three more entries.
+func (s *stripe) use(id string, limit int) *entry {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	e := s.entries[id]
 	if e != nil {
-		s.used.MoveToFront(e.element)
+		if s.bytes > limit/2 {
+			s.used.MoveToFront(e.element)
+		}
 		return e
 	}
 	if s.entries == nil {
