@@ -156,6 +156,36 @@ func TestCutMessagesReturn(t *testing.T) {
 	})
 }
 
+// TestEditsOfCutMessages changes a message that was cut long ago. Later cuts must be those of a
+// context that never had it.
+func TestEditsOfCutMessages(t *testing.T) {
+	const budget = `{"token_budget":2000,"policy":{"strategy":"budget"}}`
+	sizes := func(k keeper) (all []int) {
+		for range 4 {
+			k.talk(2)
+			all = append(all, len(k.seqs("")))
+		}
+		return all
+	}
+	fresh := newKeeper(t, budget)
+	fresh.talk(40)
+	want := sizes(fresh)
+	for name, remove := range map[string]func(k keeper){
+		"removed": func(k keeper) { k.do("DELETE", k.base+"/messages/paste", "").want(t, 200) },
+		"purged":  func(k keeper) { k.post("/messages/paste/purge", "", 202) },
+		"imported": func(k keeper) {
+			k.post("/rewrite", `{"edits":{"away":[[3,3]],"moved":[]}}`, 200)
+		},
+	} {
+		k := newKeeper(t, budget)
+		k.talk(2)
+		k.add(300, `{"id":"paste","role":"user","content":"Paste"}`)
+		k.talk(38)
+		remove(k)
+		require.Equal(t, want, sizes(k), name)
+	}
+}
+
 func TestEarlierExchangesLoseStepsFirst(t *testing.T) {
 	for _, policy := range []string{"last_n", "budget", "manual"} {
 		t.Run(policy, func(t *testing.T) {
