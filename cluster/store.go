@@ -82,19 +82,35 @@ func (n *Node) List(group, from uint32, limit int, dst []*state.Context) ([]*sta
 func (n *Node) Erasure(id []byte) (shard.Erasure, state.Code) {
 	if s := n.Shard(); s != nil {
 		e, code := s.Erasure(id)
-		pm := n.Map()
-		for _, id := range e.Left {
-			name := "#" + strconv.FormatUint(id, 10)
-			if id == state.ArchiveNode {
-				name = "archive"
-			} else if x := pm.Node(id); x != nil {
-				name = x.Name
-			}
-			e.Names = append(e.Names, name)
-		}
+		e.Names = n.eraserNames(e.Left)
 		return e, code
 	}
 	return shard.Erasure{}, state.CodeUnavailable
+}
+
+// Erasures summarizes the purges in the shards that this node leads; see shard.Node.
+func (n *Node) Erasures(shards state.ShardSet, q state.ErasureQuery) (shard.ErasureSummary, state.ShardSet, state.Code) {
+	if s := n.Shard(); s != nil {
+		sum, served, code := s.Erasures(shards, q)
+		sum.Names = n.eraserNames(sum.Left)
+		return sum, served, code
+	}
+	return shard.ErasureSummary{}, state.ShardSet{}, state.CodeUnavailable
+}
+
+// eraserNames returns the names that a receipt shows for nodes and the archive.
+func (n *Node) eraserNames(nodes []uint64) (names []string) {
+	pm := n.Map()
+	for _, id := range nodes {
+		name := "#" + strconv.FormatUint(id, 10)
+		if id == state.ArchiveNode {
+			name = "archive"
+		} else if x := pm.Node(id); x != nil {
+			name = x.Name
+		}
+		names = append(names, name)
+	}
+	return names
 }
 
 // Search returns a page of a list of what this node leads; see shard.Node.

@@ -109,7 +109,7 @@ func (s *Server) audit(ctx *fasthttp.RequestCtx, w *work) {
 	line := s.auditLine(typ, w.route, &w.who, &w.trace, status).Bytes("method", ctx.Method())
 	if w.route == routeDrain || w.route == routeUndrain {
 		line.Bytes("node", id)
-	} else if id != nil {
+	} else if id != nil && w.route != routePurgeReceipt {
 		line.Bytes("context_id", id)
 	}
 	if code != "" {
@@ -117,6 +117,11 @@ func (s *Server) audit(ctx *fasthttp.RequestCtx, w *work) {
 	}
 	if w.tokenID != "" {
 		line.Str("target_token", clip(w.tokenID))
+	}
+	if p := w.purge; p != nil && p.dryRun {
+		line.Bool("dry_run", true).Uint("count", p.count)
+	} else if p != nil {
+		line.Str("purge_id", p.id).Uint("count", p.count)
 	}
 	if w.entered {
 		auditMessage(line, ctx, w)

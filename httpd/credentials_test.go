@@ -52,6 +52,7 @@ var tokenRoutes = map[string]string{
 // prefixRoutes are the operations without a context id that a key with a prefix may call.
 var prefixRoutes = []string{
 	"GET /v1/contexts", "GET /v1/events", "GET /openapi.json", "POST /v1/conversations", "POST /v1/tokens", "POST /v1/tokens/revoke",
+	"POST /v1/purges", "GET /v1/purges/{purge_id}",
 	"GET /v1/search", "POST /mcp",
 }
 
@@ -66,6 +67,7 @@ var sampleBodies = map[string]string{
 	"PUT C":                             `{"metadata":{"a":1}}`,
 	"PATCH C/metadata":                  `{"metadata":{"a":1}}`,
 	"POST C/drafts/{key}":               `{"offset":0,"text":"x"}`,
+	"POST /v1/purges":                   `{"metadata":{"user":"u7"},"dry_run":true}`,
 	"POST /v1/tokens":                   `{"contexts":["ID"]}`,
 	"POST /v1/conversations/{id}":       `{"metadata":{"a":"b"}}`,
 	"POST /v1/conversations/{id}/items": `{"items":[{"role":"user","content":"x"}]}`,
@@ -92,7 +94,7 @@ func (c *credential) verdict(op *operation, name string) string {
 	case c.scope != "":
 		return "allowed"
 	case c.role < cmp.Or(op.role, access.Admin), c.role == access.Reader && op.method != "GET" && op.route != "/mcp",
-		c.role < access.Admin && (strings.Contains(name, "purge") || strings.Contains(name, "drain")),
+		c.role < access.Admin && (strings.Contains(name, "purge") && op.method != "GET" || strings.Contains(name, "drain")),
 		c.prefix && !op.namesContext() && !slices.Contains(prefixRoutes, name),
 		c.foreign && (op.namesContext() || name == "POST /v1/tokens"):
 		return "403"

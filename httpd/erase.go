@@ -35,10 +35,15 @@ func (s *Server) servePurge(ctx *fasthttp.RequestCtx, w *work) {
 	if r.Cmd = state.EncodePurge(r.Cmd[:0], w.id); s.cfg.Archive != nil {
 		r.Cmd = state.PurgeInArchive(r.Cmd)
 	}
+	if guard.match != nil {
+		r.Cmd = state.MatchPurge(r.Cmd, guard.match)
+	}
 	r.Cmd = guard.apply(r.Cmd)
 	s.store.Do(state.Of(w.id), r)
 	if r.Result.Code == state.CodeNotFound {
 		s.receipt(ctx, w, fasthttp.StatusAccepted)
+	} else if r.Result.Code == state.CodeConflict && guard.match != nil {
+		writeError(ctx, errConflict, "the context no longer matches the filter, and was not purged")
 	} else if s.outcome(ctx, w, r) {
 		// Without a question to the shard: where its leader has changed since, this would be done
 		// again, to a new context perhaps.
@@ -72,7 +77,11 @@ func (s *Server) receipt(ctx *fasthttp.RequestCtx, w *work, status int) {
 
 func (s *Server) writeReceipt(ctx *fasthttp.RequestCtx, w *work, status int, e *shard.Erasure) {
 	dst := append(beginBody(ctx, status), `{"id":`...)
-	dst = jsonscan.AppendQuoted(dst, string(w.id))
+	s.endReceipt(ctx, jsonscan.AppendQuoted(dst, string(w.id)), e)
+}
+
+// endReceipt completes the response that dst begins with the fields that all receipts have.
+func (s *Server) endReceipt(ctx *fasthttp.RequestCtx, dst []byte, e *shard.Erasure) {
 	dst = append(dst, `,"purged_at":"`...)
 	dst = append(appendMoment(dst, e.PurgedMs), `","done_at":`...)
 	if e.DoneMs == 0 {

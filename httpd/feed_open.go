@@ -105,11 +105,7 @@ func (s *Server) feedPlace(ctx *fasthttp.RequestCtx, p *stream.ManyParams) (prob
 	if last := ctx.Request.Header.Peek("Last-Event-ID"); len(last) > 0 {
 		cursors = [][]byte{last}
 	}
-	id := ""
-	if s.cfg.StoreID != nil {
-		id = s.cfg.StoreID()
-	}
-	store := stream.StoreHash(id)
+	store := stream.StoreHash(s.storeID())
 	switch {
 	case len(cursors) > 1:
 		return `parameter "cursor" is given twice; send it once`

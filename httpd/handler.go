@@ -133,7 +133,7 @@ func (s *Server) dispatch(ctx *fasthttp.RequestCtx, w *work) {
 		_, _, rawID = s.routes.find(ctx.Method(), path)
 	}
 	nameParameters(ctx, w)
-	if (op.feature == nil && rawID != nil || op.feature != nil && op.namesContext()) && !setID(ctx, w, rawID) {
+	if (op.feature == nil && rawID != nil && w.route != routePurgeReceipt || op.feature != nil && op.namesContext()) && !setID(ctx, w, rawID) {
 		return
 	}
 	if (w.who.Grant != nil || w.who.Prefix != "") && !s.confine(ctx, w) {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/fastpaca/context-store/httpd/body"
+	"github.com/fastpaca/context-store/internal/feature/purge"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/utf"
 	"github.com/valyala/fasthttp"
@@ -51,7 +52,8 @@ func nameParameters(ctx *fasthttp.RequestCtx, w *work) {
 			name = bytes.TrimSuffix(name, []byte("[]"))
 		}
 		pairs := (w.route == routeContexts || w.route == routeFeed) && bytes.HasPrefix(name, []byte("metadata["))
-		if len(raw) > 0 && !pairs && (!slices.Contains(known, string(name)) || needsView(ctx, w, name)) {
+		match := w.local && w.route == routePurge && string(name) == purge.MatchParameter
+		if len(raw) > 0 && !pairs && !match && (!slices.Contains(known, string(name)) || needsView(ctx, w, name)) {
 			ignored = append(ignored, raw)
 		}
 	}

@@ -147,6 +147,8 @@ func TestAnswersAreDocumented(t *testing.T) {
 		{"POST", "/v1/contexts/c/purge", ``, nil, 202},
 		{"GET", "/v1/contexts/c/erasure", ``, nil, 200},
 		{"GET", "/v1/contexts/c", ``, nil, 404},
+		{"POST", "/v1/purges", `{}`, jsonHead, 400}, // its successes are checked in purges_test.go
+		{"GET", "/v1/purges/{purge_id}", ``, nil, 404},
 		{"POST", "/v1/conversations", ``, nil, 200},
 		{"POST", "/v1/conversations", `{`, jsonHead, 400},
 		{"GET", "/v1/conversations/new", ``, nil, 200},

@@ -164,6 +164,9 @@ func contextOperations() []operation {
 			older: noSuchRoute, audit: "purge"},
 		{method: "GET", route: routeContext + "/erasure", serve: (*Server).serveErasure, runs: onLeader,
 			role: access.Reader, older: noSuchRoute},
+		{method: "POST", route: routePurges, serve: (*Server).servePurges, anyPrefix: true, audit: "bulk_purge"},
+		{method: "GET", route: routePurgeReceipt, serve: (*Server).servePurgeReceipt, runs: onLeader,
+			role: access.Reader, anyPrefix: true},
 		{method: "POST", route: routeFork, serve: (*Server).serveFork,
 			role: access.Writer, fields: body.FieldsOfFork, audit: "fork"},
 	}

@@ -2,6 +2,7 @@ package httpd
 
 import (
 	"bytes"
+	"encoding/hex"
 	"encoding/json"
 	"maps"
 	"net/url"
@@ -9,6 +10,7 @@ import (
 	"strconv"
 
 	"github.com/fastpaca/context-store/httpd/body"
+	"github.com/fastpaca/context-store/internal/feature/purge"
 	"github.com/fastpaca/context-store/internal/utf"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/valyala/fasthttp"
@@ -22,13 +24,14 @@ var transportParameters = []string{
 	"api-version", "api_version", "api_key", "access_token", "request_id", "trace_id", "pretty", "nocache", "_",
 }
 
-// purgeGuard is the if_version of a purge.
+// purgeGuard holds the preconditions of a purge.
 type purgeGuard struct {
 	version uint64
-	given   bool
+	given   bool        // if_version
+	match   state.Match // in a purge by filter
 }
 
-// apply makes cmd conditional, if there is a guard.
+// apply adds if_version to cmd, if it is given.
 func (g purgeGuard) apply(cmd []byte) []byte {
 	if !g.given {
 		return cmd
@@ -49,7 +52,8 @@ const guardedPurge = `a purge with "if_version"`
 // error response is written, or the request goes to another node.
 func (s *Server) beginPurge(ctx *fasthttp.RequestCtx, w *work, rules uint32, name string) (guard purgeGuard, ok bool) {
 	if guard, ok = readPurge(ctx, w); !ok || !s.intake(ctx, w) || !s.follows(ctx, w, rules, name) ||
-		guard.given && !s.follows(ctx, w, state.RulesKeep, guardedPurge) {
+		guard.given && !s.follows(ctx, w, state.RulesKeep, guardedPurge) ||
+		guard.match != nil && !s.follows(ctx, w, state.RulesKeep, purgeByFilter) {
 		return guard, false
 	}
 	if s.cfg.Archive != nil && !s.cfg.PurgeArchive {
@@ -73,13 +77,19 @@ func readPurge(ctx *fasthttp.RequestCtx, w *work) (guard purgeGuard, ok bool) {
 	if err != nil {
 		return reject("the query is malformed" + advice)
 	}
+	if w.route == routePurge && (w.local || w.forwarded) && values.Has(purge.MatchParameter) {
+		if guard.match, err = hex.DecodeString(values.Get(purge.MatchParameter)); err != nil || !guard.match.Valid() {
+			return reject("the query is malformed" + advice)
+		}
+		values.Del(purge.MatchParameter)
+	}
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		if !slices.Contains(w.op.query, name) && !slices.Contains(transportParameters, name) {
 			return reject("unknown parameter " + quoteName(name) + advice)
 		}
 	}
 	n, given, ok := queryOptional(ctx, "if_version", 0, body.MaxInteger)
-	if guard = (purgeGuard{uint64(n), given}); !ok {
+	if guard.version, guard.given = uint64(n), given; !ok {
 		return guard, false
 	}
 	var fields map[string]json.RawMessage
@@ -95,7 +105,7 @@ func readPurge(ctx *fasthttp.RequestCtx, w *work) (guard purgeGuard, ok bool) {
 		if !valid || guard.given && guard.version != version {
 			return reject(`"if_version" must be a single integer, the version of the context; nothing was purged`)
 		}
-		guard = purgeGuard{version, true}
+		guard.version, guard.given = version, true
 	}
 	if w.route == routePurgeIf && !guard.given {
 		return reject(`this route needs "if_version"; POST .../purge purges unconditionally`)

@@ -70,6 +70,8 @@ type Store interface {
 	// Erasure returns the receipt of the newest purge of a context with this id; CodeNotFound if
 	// there is none, or it was long ago. id is not kept.
 	Erasure(id []byte) (shard.Erasure, state.Code)
+	// Erasures summarizes the purges of contexts in the shards that this node leads, as Search.
+	Erasures(shards state.ShardSet, q state.ErasureQuery) (sum shard.ErasureSummary, served state.ShardSet, code state.Code)
 	// Search returns a page of a list with a filter or an order, of those shards that this node
 	// leads: served says which. code says why there are others, CodeNotLeader where another node
 	// has them.
@@ -231,6 +233,9 @@ type Server struct {
 	forks    *fork.Jobs
 	forkWait time.Duration // tests lower it
 
+	bulkPurges atomic.Int32  // in flight
+	purgeTime  time.Duration // tests lower it
+
 	checks chan struct{} // semaphore for running checks of pairsLost
 
 	scans      chan struct{} // one element for each large scan in flight
@@ -272,7 +277,7 @@ func New(cfg Config) *Server {
 	orDuration(&cfg.WriteTimeout, DefaultWriteTimeout)
 	orDuration(&cfg.IdleTimeout, DefaultIdleTimeout)
 
-	s := &Server{cfg: cfg, store: cfg.Store, router: cfg.Router, log: requestLog{cfg.Logger}, maxAnswer: maxAnswer, forkWait: forkWait}
+	s := &Server{cfg: cfg, store: cfg.Store, router: cfg.Router, log: requestLog{cfg.Logger}, maxAnswer: maxAnswer, forkWait: forkWait, purgeTime: purgeTime}
 	s.routes = newRouteTree(allOperations(cfg.Routes))
 	s.self = newLocalClient(&localTransport{s: s, who: nodeItself}, true)
 	s.life, s.endLife = context.WithCancel(context.Background())

@@ -89,6 +89,20 @@ func (m *memoryStore) Erasure(id []byte) (e shard.Erasure, code state.Code) {
 	return e, state.CodeOK
 }
 
+// Erasures has node 1 left while a purge is pending.
+func (m *memoryStore) Erasures(shards state.ShardSet, q state.ErasureQuery) (sum shard.ErasureSummary, served state.ShardSet, code state.Code) {
+	for i := range m.shards {
+		if shards.Has(uint32(i)) {
+			totals, _ := m.shards[i].machine.ErasureTotals(q)
+			sum.ErasureTotals.Add(totals)
+		}
+	}
+	if sum.PendingMs != 0 {
+		sum.Left = []uint64{1}
+	}
+	return sum, shards, state.CodeOK
+}
+
 func (m *memoryStore) Do(n uint32, r *shard.Request) {
 	m.writes.Add(1)
 	if m.hold != nil {

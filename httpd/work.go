@@ -23,6 +23,7 @@ type work struct {
 	trace    trace
 	hiddenID []byte // the requested id, if hide has replaced it
 	tokenID  string // of the token that the request has issued or revoked
+	purge    *purgeAudit
 
 	local     bool // from the in-process client, which has set who
 	forwarded bool // by another node: authenticated there, and not to be forwarded again
@@ -48,7 +49,7 @@ type work struct {
 func (w *work) release() {
 	w.route, w.id, w.forwarded, w.notLeader, w.unsure = routeNone, nil, false, false, false
 	w.rules, w.creates, w.local, w.who = 0, false, false, access.Principal{}
-	w.path, w.op = nil, nil
+	w.path, w.op, w.purge = nil, nil, nil
 	w.ticket, w.entered, w.hiddenID, w.tokenID = limit.Ticket{}, false, nil, ""
 	w.view = state.View{}
 	w.window.Reset()

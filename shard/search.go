@@ -14,15 +14,7 @@ import (
 // The shards are asked for their barriers at once. So a page costs about one round trip to the
 // other replicas, and not one for each shard.
 func (n *Node) Search(shards state.ShardSet, q *state.ListQuery) (page state.ListPage, served state.ShardSet, code state.Code) {
-	b := searchBarrier{node: n}
-	b.wait.Add(1)
-	for id := range uint32(state.Shards) {
-		if shards.Has(id) {
-			b.ask(n.groups[id])
-		}
-	}
-	b.wait.Done()
-	b.wait.Wait()
+	b := n.passBarriers(shards)
 	machines := make([]*state.Machine, 0, state.Shards)
 	for id, m := range b.machines {
 		if m != nil {
@@ -41,6 +33,20 @@ func (n *Node) Search(shards state.ShardSet, q *state.ListQuery) (page state.Lis
 		return state.ListPage{}, state.ShardSet{}, state.CodeUnavailable
 	}
 	return page, served, b.code
+}
+
+// passBarriers waits for the barriers of those shards that this node leads.
+func (n *Node) passBarriers(shards state.ShardSet) *searchBarrier {
+	b := &searchBarrier{node: n}
+	b.wait.Add(1)
+	for id := range uint32(state.Shards) {
+		if shards.Has(id) {
+			b.ask(n.groups[id])
+		}
+	}
+	b.wait.Done()
+	b.wait.Wait()
+	return b
 }
 
 // searchBarrier waits for the barriers of many groups. A group's machine is taken when its barrier

@@ -193,6 +193,19 @@ func TestCommandsForPeople(t *testing.T) {
 	f(0, "rm", "--purge", "titled")
 	f(1, "undelete", "titled")
 
+	_, err := (&client.Client{}).Conversation("of-u7").Put(t.Context(), &client.Settings{Metadata: map[string]string{"user": "u7"}})
+	require.NoError(t, err)
+	for _, wider := range []string{"--prefix=", "--metadata=user=u8", "--receipt=x", "of-u7"} {
+		f(2, "purge", "--metadata", "user=u7", wider)
+	}
+	f(2, "purge")
+	out, _ = f(0, "purge", "--metadata", "user=u7", "--prefix", "of-", "--dry-run")
+	require.Equal(t, "of-u7\nmatches: 1; nothing was purged\n", out)
+	out, _ = f(0, "purge", "--metadata", "user=u7", "--status", "active")
+	require.Contains(t, out, "purged:  1\n")
+	out, _ = f(0, "purge", "--receipt", strings.Fields(out)[1], "--wait")
+	require.Contains(t, out, "purged:  1\ndone:")
+
 	out, _ = f(0, "rm", "chat-1")
 	require.Equal(t, "chat-1 is deleted\n", out)
 	out, _ = f(0, "ls")

@@ -47,6 +47,7 @@ import (
 //	delete, restore: nothing
 //	purge:
 //	    nothing                        with flagExpired: only if its ttl has passed
+//	    match len u32 | match          with flagMatch (purge_match.go)
 //	    if_version u64                 with flagIfVersion
 //	patch metadata:
 //	    patch len u32 | patch

@@ -53,6 +53,8 @@ type command struct {
 	seqs []ring.Range // purge messages
 	born uint64       // purge messages
 
+	match Match // purge; nil: none
+
 	summary *SummaryChange // edit, purge messages; nil: none
 	gone    uint64         // with flagGone
 	recover *recoverCommand
@@ -83,7 +85,7 @@ var kindFlags = [...]uint16{
 	kindEdit:          flagIfVersion | flagKey | flagSummary | flagGone,
 	kindImportEdits:   flagGone,
 	kindRestore:       0,
-	kindPurge:         flagExpired | flagInArchive | flagIfVersion,
+	kindPurge:         flagExpired | flagInArchive | flagIfVersion | flagMatch,
 	kindErased:        0,
 	kindStopDraft:     0,
 	kindPurgeMessages: flagInArchive | flagSummary | flagIfVersion | flagGone,
@@ -189,6 +191,12 @@ func (c *command) decodeBody(r *reader) error {
 	case kindReportUsage:
 		if c.used, c.input = r.u64(), r.u64(); c.used > UsageMax || c.input > UsageMax {
 			return errValue
+		}
+	case kindPurge:
+		if c.has&flagMatch != 0 {
+			if c.match = r.bytes(); !r.bad && !c.match.Valid() {
+				return errValue
+			}
 		}
 	case kindErased:
 		if !c.decodeErased(r) {

@@ -18,7 +18,8 @@ import (
 //	erasures u32 | erasures times (name [16] | born u64 | index u64 | purged i64 | done i64)
 //	what the archive has of them, if it may have something (purge_archive.go)
 //	purges of messages, if there are any (message_erasures.go)
-//	erasures times version u64                           if one of them has an Erasure.Version
+//	erasures times version u64                           if one of them has a Version or a Batch
+//	erasures times batch u64                             if one of them has a Batch
 const (
 	// ErasuresMax bounds the purges of a shard that are not done everywhere. Past it purges are
 	// refused, until the node that is missing comes back or leaves the cluster: a thousand purges a
@@ -39,6 +40,8 @@ type Erasure struct {
 	DoneMs   int64 // 0: some replica still has something of it
 	// Version is the highest that a context with this id reached. From RulesKeep on.
 	Version uint64
+	// Batch is that of the purge's Match, or 0. From RulesKeep on.
+	Batch uint64
 }
 
 // NodeClean says that a replica has removed all purges up to an index of the shard's log from its
@@ -219,11 +222,15 @@ func (m *Machine) appendPurged(dst []byte) []byte {
 			dst = binary.LittleEndian.AppendUint64(dst, n)
 		}
 	}
-	versions := slices.ContainsFunc(e.list, func(x Erasure) bool { return x.Version > 0 })
+	batches := slices.ContainsFunc(e.list, func(x Erasure) bool { return x.Batch != 0 })
+	versions := batches || slices.ContainsFunc(e.list, func(x Erasure) bool { return x.Version > 0 })
 	dst = e.inArchive.append(dst, versions || len(e.messages.list) > 0)
 	dst = e.messages.append(dst, versions)
 	for i := 0; versions && i < len(e.list); i++ {
 		dst = binary.LittleEndian.AppendUint64(dst, e.list[i].Version)
+	}
+	for i := 0; batches && i < len(e.list); i++ {
+		dst = binary.LittleEndian.AppendUint64(dst, e.list[i].Batch)
 	}
 	return dst
 }
@@ -254,6 +261,9 @@ func (d *stateDecoder) purged(m *Machine, places uint32) (gaps []gap) {
 	e.messages.read(&r)
 	for i, versions := 0, len(r.b) > 0; versions && i < len(e.list); i++ {
 		e.list[i].Version = r.u64()
+	}
+	for i, batches := 0, len(r.b) > 0; batches && i < len(e.list); i++ {
+		e.list[i].Batch = r.u64()
 	}
 	if r.bad || len(r.b) > 0 {
 		d.fail("its list of purged contexts is invalid")

@@ -56,6 +56,9 @@ func (m *Machine) applyPurge(ctx *Context, res *Result) (changed bool) {
 	switch {
 	case !m.versionMatches(h.Version, res):
 		return false
+	case m.cmd.match != nil && !m.cmd.match.holds(old):
+		res.Code = CodeConflict
+		return false
 	case m.cmd.has&flagExpired != 0 && (old.TTLSeconds == 0 || due > m.cmd.timeMs):
 		m.watchTTL(ctx.ordinal, h.UpdatedMs, old.TTLSeconds)
 		res.Code = CodeConflict
@@ -69,7 +72,7 @@ func (m *Machine) applyPurge(ctx *Context, res *Result) (changed bool) {
 		return false
 	}
 	res.PurgedMs = m.cmd.timeMs
-	x := Erasure{Name: eraseName(m.cmd.id), Born: old.Born, Index: m.index, PurgedMs: res.PurgedMs}
+	x := Erasure{Name: eraseName(m.cmd.id), Born: old.Born, Index: m.index, PurgedMs: res.PurgedMs, Batch: m.cmd.match.batch()}
 	if m.rules.Load() >= RulesKeep {
 		x.Version = max(h.Version, old.PriorVersion)
 	}

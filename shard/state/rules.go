@@ -66,7 +66,7 @@ func (c *command) rulesNeeded() uint32 {
 	if c.policy.Summarize || c.kind == kindClaim && c.has&flagPlanned != 0 {
 		return RulesKeep
 	}
-	if c.dated || c.hasGone() || c.kind == kindImportState || c.kind == kindRecover {
+	if c.dated || c.match != nil || c.hasGone() || c.kind == kindImportState || c.kind == kindRecover {
 		return RulesKeep
 	}
 	if c.kind >= kindStopDraft {

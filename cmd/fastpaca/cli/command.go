@@ -34,7 +34,7 @@ type command struct {
 func commands() []command {
 	return []command{
 		lsCommand, searchCommand, showCommand, tailCommand, contextCommand, createCommand, appendCommand, compactCommand,
-		rmCommand, undeleteCommand, topCommand, benchCommand,
+		rmCommand, undeleteCommand, purgeCommand, topCommand, benchCommand,
 	}
 }
 

@@ -66,6 +66,18 @@ test('cache breakpoints, provider usage and search', async () => {
   assert.deepEqual((await client.search('stock', { context: chat.id })).hits.map(({ seq }) => seq), [1]);
 });
 
+test('purge by filter', async () => {
+  const metadata = { user: crypto.randomUUID() };
+  const chat = await client.getOrCreate(crypto.randomUUID(), { metadata });
+  for (const wider of [{ metadata: { ...metadata, org: undefined } }, { metadata, prefix: undefined }, { metadata, dryRun: true }]) {
+    await assert.rejects(client.purgeContexts(wider), { code: 'invalid_query' });
+  }
+  assert.deepEqual((await client.previewPurge({ metadata })).ids, [chat.id]);
+  const { id } = await client.purgeContexts({ metadata, status: 'active' });
+  assert.equal((await client.purgeReceipt(id)).count, 1);
+  await assert.rejects(chat.info(), { code: 'context_not_found' });
+});
+
 test('versions, pages, drafts and explanations', async () => {
   const chat = await client.getOrCreate(crypto.randomUUID());
   for (const content of ['a', 'b', 'c']) await chat.putMessage('m', say(content));

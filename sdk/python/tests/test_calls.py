@@ -121,6 +121,16 @@ class Calls(unittest.TestCase):
             hits = self.client.search("llamas & alpacas", limit=5, **scope)["hits"]
             self.assertEqual([(hit["context_id"], hit["seq"]) for hit in hits], [(self.chat.id, 2)])
 
+    def test_purge_by_filter(self):
+        owner = {"purge": self.chat.id}
+        self.chat.put(metadata=owner)
+        for wider in ({"metadata": {**owner, "org": None}}, {"metadata": owner, "prefix": ""}):
+            self.refused("invalid_query", self.client.purge_contexts, **wider)
+        self.assertEqual(self.client.preview_purge(metadata=owner)["ids"], [self.chat.id])
+        receipt = self.client.purge_contexts(metadata=owner, status="active")
+        self.assertEqual(self.client.purge_receipt(receipt["id"])["count"], 1)
+        self.assertEqual(list(self.client.contexts(metadata=owner)), [])
+
     def test_recall(self):
         owner = {"user": self.chat.id}
         earlier = self.client.get_or_create(f"{self.chat.id} earlier", metadata=owner)

@@ -3,7 +3,7 @@ import { Context } from './context.js';
 import { expecting, jsonOf } from './errors.js';
 import { follow } from './follow.js';
 import { Transport, type CallOptions, type FastpacaClientConfig, type RequestOptions } from './transport.js';
-import type { ClusterInfo, ContextInfo, ContextConfig, FeedEvent, NodeState, Promotion, SearchResult, Token } from './types.js';
+import type { ClusterInfo, ContextInfo, ContextConfig, FeedEvent, NodeState, Promotion, PurgePreview, PurgeReceipt, SearchResult, Token } from './types.js';
 
 /** Members of the metadata that a context has. */
 export type MetadataFilter = Record<string, string | number | boolean>;
@@ -31,6 +31,15 @@ export interface SearchOptions extends CallOptions {
   limit?: number;
   /** The `next_cursor` of a partial result. */
   cursor?: string;
+}
+
+/** Selects the contexts of a purge, deleted ones and forks included. */
+export interface PurgeFilter {
+  /** One to four fields, none empty. */
+  metadata: MetadataFilter;
+  /** Begins the ids. */
+  prefix?: string;
+  status?: 'active' | 'tombstoned';
 }
 
 export interface FeedOptions {
@@ -129,6 +138,24 @@ export class FastpacaClient {
     return this.transport.send('GET', '/search', { ...options, query }, expecting('hits'));
   }
 
+  /**
+   * Permanently erases all contexts that match, for example those of a user. It needs an admin key.
+   * After an error some may be purged; call it again.
+   */
+  purgeContexts(filter: PurgeFilter, options: CallOptions = {}): Promise<PurgeReceipt> {
+    return this.transport.send('POST', '/purges', { ...options, body: purgeBody(filter) }, expecting('purged_at'));
+  }
+
+  /** The dry run of `purgeContexts`. It changes nothing. */
+  previewPurge(filter: PurgeFilter, options: CallOptions = {}): Promise<PurgePreview> {
+    return this.transport.send('POST', '/purges', { ...options, body: { ...purgeBody(filter), dry_run: true } }, expecting('ids'));
+  }
+
+  /** Returns a receipt. `done_at` is set once the text has left all nodes and the archive. */
+  purgeReceipt(id: string, options: CallOptions = {}): Promise<PurgeReceipt> {
+    return this.transport.send('GET', `/purges/${encodeURIComponent(id)}`, options, expecting('purged_at'));
+  }
+
   /** Makes a token for a page, which then needs no API key. */
   createToken({ contexts, metadata, scopes, subject, expiresIn, ...options }: TokenOptions): Promise<Token> {
     const body = { contexts, metadata, scopes, subject, expires_in: expiresIn };
@@ -182,6 +209,15 @@ export function createClient(config?: FastpacaClientConfig): FastpacaClient {
 
 function belowV1(path: string): string {
   return path.replace(/^\/v1(?=\/)/, '');
+}
+
+/**
+ * JSON omits `undefined` and functions, which would widen the match. They are sent as null, which
+ * the server rejects.
+ */
+function purgeBody(filter: PurgeFilter): object {
+  const omitted = ['undefined', 'function', 'symbol'];
+  return JSON.parse(JSON.stringify(filter, (_, value: unknown) => (omitted.includes(typeof value) ? null : value))) as object;
 }
 
 function pairsOf(metadata: MetadataFilter = {}): Record<string, string> {

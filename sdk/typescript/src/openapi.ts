@@ -766,6 +766,52 @@ export interface components {
             /** @description With partial: the cursor for the rest, unless that is unreadable. */
             next_cursor?: string;
         };
+        PurgeFilter: {
+            /** @description One to four fields that a context's metadata must all have. Values are compared as text, as in a list. */
+            metadata: {
+                [key: string]: string | number | boolean;
+            };
+            /** @description Only contexts whose id starts with it. */
+            prefix?: string;
+            /**
+             * @description Default: both.
+             * @enum {string}
+             */
+            status?: "active" | "tombstoned";
+            /** @description Count the matches, and purge nothing. */
+            dry_run?: boolean;
+        };
+        PurgePreview: {
+            /** @constant */
+            dry_run: true;
+            /** Format: int64 */
+            count: number;
+            /** @description The first matches, in the order of their ids. */
+            ids: string[];
+            /** @description The server ran out of time, so count is a lower bound. */
+            partial: boolean;
+        };
+        PurgeReceipt: {
+            id: string;
+            /**
+             * Format: int64
+             * @description Contexts that were purged.
+             */
+            count: number;
+            /** Format: date-time */
+            purged_at: string;
+            /**
+             * Format: date-time
+             * @description Since when no replica and no archive has text of these contexts, or of any that was purged or expired before.
+             */
+            done_at: string | null;
+            /** @description Nodes that may still have the text, and "archive". */
+            left_on?: string[];
+            /** @description As in Erasure. */
+            archive_error?: string;
+            /** @description As in Erasure. */
+            archive_retention?: string[];
+        };
         Erasure: {
             id: string;
             /** Format: date-time */

@@ -87,6 +87,10 @@ export type AppendResponse = Schemas['AppendedOne'];
 export type AppendBatchResponse = Schemas['AppendedBatch'];
 export type UpsertResponse = Schemas['Upserted'];
 export type Erasure = Schemas['Erasure'];
+/** What a purge by filter would erase. */
+export type PurgePreview = Schemas['PurgePreview'];
+/** The receipt of a purge by filter. */
+export type PurgeReceipt = Schemas['PurgeReceipt'];
 export type ClusterInfo = Schemas['Cluster'];
 export type NodeState = Schemas['NodeState'];
 export type PutMessageResponse = Schemas['UpsertedOne'];

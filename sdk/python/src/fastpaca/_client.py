@@ -17,7 +17,18 @@ from ._pool import Pool
 from ._request import path, request
 from ._response import NO_CONTENT
 from ._transport import Transport
-from .types import ContextInfo, Id, Order, Promotion, Scope, SearchResult, Settings, Token
+from .types import (
+    ContextInfo,
+    Id,
+    Order,
+    Promotion,
+    PurgePreview,
+    PurgeReceipt,
+    Scope,
+    SearchResult,
+    Settings,
+    Token,
+)
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack  # type checkers bundle it
@@ -128,6 +139,38 @@ class AsyncClient:
         params = {**_pairs(metadata), "needs_compaction": needs_compaction or None}
         return Follower(self._transport, "/v1/events", params, self._timeout, cursor, pings)
 
+    async def purge_contexts(
+        self,
+        *,
+        metadata: Mapping[str, object],
+        prefix: str | None = None,
+        status: Literal["active", "tombstoned"] | None = None,
+    ) -> PurgeReceipt:
+        """Permanently erases all conversations that match, for example those of a user.
+
+        It needs an admin key. After an error some may be purged; call it again.
+        """
+        body = _purge_filter(metadata, prefix, status)
+        receipt: PurgeReceipt = await self._call("purged_at", "POST", "/v1/purges", body=body)
+        return receipt
+
+    async def preview_purge(
+        self,
+        *,
+        metadata: Mapping[str, object],
+        prefix: str | None = None,
+        status: Literal["active", "tombstoned"] | None = None,
+    ) -> PurgePreview:
+        """The dry run of `purge_contexts`. It changes nothing."""
+        body = {**_purge_filter(metadata, prefix, status), "dry_run": True}
+        preview: PurgePreview = await self._call("ids", "POST", "/v1/purges", body=body)
+        return preview
+
+    async def purge_receipt(self, id: str) -> PurgeReceipt:
+        """Returns a receipt. `done_at` is set once the text has left all nodes and the archive."""
+        receipt: PurgeReceipt = await self._call("purged_at", "GET", path("purges", id))
+        return receipt
+
     async def create_token(
         self,
         contexts: Sequence[Id] | None = None,
@@ -206,6 +249,13 @@ class AsyncClient:
 
     async def __aexit__(self, *_: object) -> None:
         await self.close()
+
+
+def _purge_filter(
+    metadata: Mapping[str, object], prefix: str | None, status: str | None
+) -> dict[str, object]:
+    named = {"metadata": metadata, "prefix": prefix, "status": status}
+    return {name: value for name, value in named.items() if value is not None}
 
 
 def _pairs(metadata: Mapping[str, object] | None) -> Params:

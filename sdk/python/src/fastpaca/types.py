@@ -212,6 +212,17 @@ class Erasure(_Erasure):
     done_at: str | None
 
 
+class PurgeReceipt(Erasure):
+    count: int
+
+
+class PurgePreview(TypedDict):
+    dry_run: bool
+    count: int
+    ids: list[str]
+    partial: bool
+
+
 class DraftState(TypedDict):
     offset: int
     open: bool

@@ -1,0 +1,27 @@
+package cli
+
+import (
+	"bytes"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestPurgeContinuesAfterAnIncompleteRequest(t *testing.T) {
+	keys := make(chan string, 2)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if keys <- r.Header.Get("Idempotency-Key"); len(keys) == 1 {
+			http.Error(w, `{"error":"raft_timeout","message":"the purge is incomplete"}`, http.StatusServiceUnavailable)
+			return
+		}
+		_, _ = io.WriteString(w, `{"id":"purge_x","count":10000,"purged_at":"2026-01-24T12:00:15.120Z","left_on":["n1"]}`)
+	}))
+	defer server.Close()
+	var out bytes.Buffer
+	require.Zero(t, purgeCommand.run([]string{"--addr", server.URL, "--metadata", "user=u7"}, nil, &out, &out), out.String())
+	require.Equal(t, "receipt: purge_x\npurged:  10000\npending: n1\n", out.String())
+	require.Equal(t, <-keys, <-keys)
+}

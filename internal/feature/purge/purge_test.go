@@ -1,0 +1,57 @@
+package purge
+
+import (
+	"encoding/json"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestReceiptIDs(t *testing.T) {
+	r := Receipt{Count: 10_000, PurgedMs: 1769256015120, throughMs: 1769256015100}
+	const id = "purge_kE6QqoH_vjP8qYH_vjND5NlKvc2Txw" // users keep ids, so this must stay readable
+	require.Equal(t, id, r.ID("store"))
+	got, ok := ParseID(id, "store")
+	require.True(t, ok)
+	require.Equal(t, r, got)
+	_, ok = ParseID(id, "restored store")
+	require.False(t, ok)
+	for i := range id {
+		for _, bad := range []string{id[:i], id[:i] + "~" + id[i+1:], id[:i] + string(id[i]^1) + id[i+1:]} {
+			_, ok = ParseID(bad, "store")
+			require.False(t, ok, bad)
+		}
+	}
+}
+
+// FuzzParse checks that an accepted request has exactly the filter that encoding/json sees.
+func FuzzParse(f *testing.F) {
+	for _, seed := range []string{
+		` {"metadata":{"user":"u\u00377","n":1.0,"b":true},"prefix":"p","status":"active","dry_run":true}`,
+		`{"metadata":{"user":"a","user":"b"}}`, `{"metadata":{}}`, `[]`, ``,
+	} {
+		f.Add([]byte(seed))
+	}
+	f.Fuzz(func(t *testing.T, body []byte) {
+		r, err := Parse(body)
+		if err != nil {
+			return
+		}
+		var want struct {
+			Metadata       map[string]json.RawMessage
+			Prefix, Status string
+			DryRun         bool `json:"dry_run"`
+		}
+		require.NoError(t, json.Unmarshal(body, &want))
+		require.Equal(t, []any{want.Prefix, want.Status, want.DryRun}, []any{r.prefix, r.status, r.DryRun})
+		require.NotEmpty(t, r.pairs)
+		require.Len(t, r.pairs, len(want.Metadata))
+		for _, p := range r.pairs {
+			text := string(want.Metadata[string(p.Name)])
+			if text[0] == '"' {
+				require.NoError(t, json.Unmarshal([]byte(text), &text))
+			}
+			require.Equal(t, text, string(p.Value))
+		}
+	})
+}
