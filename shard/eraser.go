@@ -236,7 +236,7 @@ func (e *eraser) manageReserve() {
 		r.wanted.Store(false)
 		r.refill()
 	case r.lapsed():
-		// The snapshots of all shards do not fit. The others can finish, which may free space.
+		// Not all snapshots fit. Shards that have theirs can finish, which may free space.
 		p.jobs = slices.DeleteFunc(p.jobs, func(j eraseJob) bool {
 			stuck := j.group.told.Load() < j.upTo
 			if stuck {
@@ -261,7 +261,8 @@ func (e *eraser) begin() *erasePass {
 	batch := e.batch.Load()
 	batchDue := batch != 0 && now >= batch
 	if batchDue {
-		defer e.batch.Store(0) // after eraseTo, or a loop would start a batch for the same purges
+		// After eraseTo is set, or a loop would start a batch for the same purges.
+		defer e.batch.Store(0)
 	}
 	for _, g := range e.node.groups[:state.Shards] {
 		upTo := g.toErase()

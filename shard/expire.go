@@ -7,10 +7,10 @@ import (
 	"github.com/fastpaca/context-store/shard/state"
 )
 
-// A context expires when the shard's leader purges it (state.EncodePurgeExpired). The command checks
-// the TTL again, so a write that comes first in the log keeps the context. ExpireDue finds such
-// contexts in the background. A request that meets one earlier has it purged first: hiding it would
-// not be enough, because a write in flight could bring it back after a read had missed it.
+// A context expires when the shard's leader purges it (state.EncodePurgeExpired). The command
+// checks the TTL again, so a write that comes first in the log keeps the context. ExpireDue finds
+// such contexts in the background. A request that meets one earlier has it purged first: hiding it
+// would not be enough, because a write in flight could bring it back after a read had missed it.
 
 // expireMost bounds the contexts of each shard that one call of ExpireDue purges.
 const expireMost = 16
@@ -98,7 +98,7 @@ func (g *group) overdue(id []byte, nowMs int64) bool {
 		return false
 	}
 	c, _ := m.Find(id) // the request itself meets the error again
-	// NowMs may have jumped ahead, which the clock that dates commands does not believe at once.
+	// NowMs may have jumped ahead, which the clock of the commands does not follow at once.
 	return c != nil && m.Overdue(c, nowMs) && g.mayExpire() && m.Overdue(c, g.loop.node.clock.now())
 }
 

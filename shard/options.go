@@ -82,14 +82,14 @@ type Options struct {
 	// Default: none.
 	ReserveBytes int64
 
-	// MayExpire reports whether contexts of a shard may be purged for their TTL now. Any goroutine
-	// calls it, and it must not block. Default: never.
+	// MayExpire reports whether contexts of a shard may be purged for their TTL now. Any
+	// goroutine calls it, and it must not block. Default: never.
 	MayExpire func(shard uint32) bool
 	// Expired is told of each context that this node has purged for its TTL. It runs on a loop,
 	// and must neither block nor keep id.
 	Expired func(id []byte)
-	// EraseDeadline is the time within which expired contexts leave the files. Their erasure waits
-	// for half of it, so that it can be done in batches. Default: it does not wait.
+	// EraseDeadline is the time within which expired contexts leave the files. Their erasure
+	// waits for half of it, so that it can be done in batches. Default: it does not wait.
 	EraseDeadline time.Duration
 
 	// ParkAfter is for how long a context may go untouched before it leaves memory; some take twice as long. Whatever touches

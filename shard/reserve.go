@@ -39,7 +39,7 @@ const (
 	reserveStep, reserveStepMin = 4 << 20, 64 << 10
 	// reserveEvery is how often its size is checked.
 	reserveEvery = 5 * time.Second
-	// releaseFor bounds a release, since the work that waits for its end may be what frees the log.
+	// releaseFor bounds a release, since the work that waits for it may be what frees the log.
 	releaseFor = 30 * time.Second
 )
 

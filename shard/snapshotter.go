@@ -140,7 +140,8 @@ func (s *snapshotter) step() bool {
 	case j == nil:
 		g, ok := s.queue.pop()
 		if ok && s.node.reserve.withholds(g) {
-			g.loop.box.do(func() { g.tasks.end(taskSnapshot) }) // it is still due at the next tick
+			// It is still due at the next tick.
+			g.loop.box.do(func() { g.tasks.end(taskSnapshot) })
 		} else if ok {
 			s.begin(g)
 		}

@@ -153,7 +153,7 @@ func (w *WAL) eraseStep(e *Erasure) (more bool, err error) {
 	}
 	b := e.barrier.Load()
 	if b == nil {
-		// After the spares: one that the writer took earlier is a segment when the barrier comes.
+		// After the spares: one that the writer took earlier is a segment by then.
 		if !e.requested {
 			e.requested = true
 			w.erasures.wantsBarrier.Store(e)
@@ -312,7 +312,7 @@ func (w *WAL) eraseRemains(selects Selector, r region, written *extent) (left bo
 	if err != nil {
 		return left, err
 	}
-	// Also if nothing was written: a killed process may have left zeros that are not durable yet.
+	// Also if nothing was written: a killed process may have left unsynced zeros.
 	if err := r.file.Sync(); err != nil {
 		return left, fmt.Errorf("wal: sync of %s: %w", r.path, err)
 	}

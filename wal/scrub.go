@@ -147,7 +147,8 @@ func (w *WAL) pushForward() {
 		w.o.RequestSnapshot(ask)
 	}
 	if w.overHard() || w.pool.starved() {
-		return // another segment would have clients refused, or stall the writer; snapshots make room
+		// Another segment would reject clients or stall the writer. Snapshots make room.
+		return
 	}
 	w.setUnits(units)
 	w.q.ask(func(q *queue) { q.rotate = true })
