@@ -25,10 +25,12 @@ func newToolLoop(t *testing.T, query string) *toolLoop {
 	g := cluster.nodes[1]
 	g.chatWith("other", `{"user":"u7"}`, "My dog likes carrots.")
 	g.chatWith("noise", `{"user":"u7"}`, "a", "b", "c")
+	g.chatWith("stranger", `{"user":"u8"}`, "Biscuit the dog and carrots")
 	texts := []string{"My dog is Biscuit.", "Noted."}
 	for i := range 80 {
 		texts = append(texts, fmt.Sprint("Small talk ", i, [...]string{" on a name.", " on a dog.", "."}[i%3], strings.Repeat(" Yes.", i%4)))
 	}
+	texts[62] = "Biscuit and carrots." // in the window, and too far from its start to lift a message outside
 	c := g.chatWith("c", `{"user":"u7"}`, append(texts, "Is Biscuit the name of my dog, and what about carrots?")...)
 	// This leaves room for a few steps without a cut.
 	c.post("/summaries", `{"through_seq":60,"messages":[{"role":"user","content":"So far: talk."}]}`, 200)
@@ -76,14 +78,14 @@ func TestQuotationOutlastsChangesInAToolLoop(t *testing.T) {
 	for name, change := range map[string]func(*toolLoop){
 		"nothing": func(*toolLoop) {},
 		"cut":     func(l *toolLoop) { l.step(150); l.step(150); l.step(150) },
-		"removal": func(l *toolLoop) { l.steps("remove m81; remove m79; remove m78; remove m76; remove m75; remove m73") },
-		"edit":    func(l *toolLoop) { l.steps("put m80 carrots") },
-		"purge":   func(l *toolLoop) { l.steps("purge m79; purge m76; purge m73") },
+		"removal": func(l *toolLoop) { l.steps("remove m61; remove m62") },
+		"edit":    func(l *toolLoop) { l.steps("put m61 carrots") },
+		"purge":   func(l *toolLoop) { l.steps("purge m61; purge m62") },
 		"purge of another context": func(l *toolLoop) {
 			l.do("POST", "/v1/contexts/noise/purge", "").want(l.t, 202)
 		},
 		"new member of the scope": func(l *toolLoop) {
-			l.chatWith("new", `{"user":"u7"}`, "Biscuit the dog and carrots")
+			l.do("PUT", "/v1/contexts/stranger", `{"metadata":{"user":"u7"}}`).want(l.t, 200)
 		},
 		"usage":                         func(l *toolLoop) { l.post("/usage", `{"used_tokens":500,"input_tokens":800}`, 200) },
 		"summary":                       summary(70, "user"),
