@@ -99,6 +99,7 @@ func scenarios() []scenario {
 		{"lists", "first pages of a user's conversations among 1 million contexts on disk", 100, 20, lists},
 		{"search", "one user's 10 and 100 MB among 100,000 contexts, one node and three; appends beside searches", 100, 80, search},
 		{"drafts", "1,000 readers of an answer that is being written; appends beside 1,000 such answers", 75, 20, drafts},
+		{"gateway", "time added to the first token of a 100,000-token request; memory of 500 concurrent streams", 20, 15, gateway},
 		{"tokens", "token counting against the reference library, in process", 8, 3, tokens},
 	}
 }

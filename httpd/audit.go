@@ -144,7 +144,7 @@ func (s *Server) auditUnread(ctx *fasthttp.RequestCtx) {
 		w.route = at.route
 	}
 	if ctx.Response.StatusCode() == errRateLimited.status {
-		w.who, _, _ = s.authenticate(bearer(ctx.Request.Header.PeekBytes(headerAuthorization)), keysAndTokens)
+		w.who, _, _ = s.authenticate(credentialOf(&ctx.Request.Header), keysAndTokens)
 	}
 	w.trace.read(ctx, s.cfg.AuditLevel)
 	s.audit(ctx, w)
@@ -196,7 +196,7 @@ func (c *conn) auditQuick(w *work, status int) {
 func (s *Server) auditLine(typ string, r route, who *access.Principal, t *trace, status int) *ops.LogLine {
 	t.ensureID()
 	line := s.cfg.Audit.Line(ops.LevelInfo, typ)
-	if g := who.Grant; g != nil {
+	if g := cmp.Or(who.Grant, who.OnBehalfOf); g != nil {
 		line.Str("caller", "token").Str("subject", clip(g.Holder())).Str("token_id", clip(g.Name))
 	} else {
 		line.Str("caller", cmp.Or(who.Name, "(anonymous)"))

@@ -37,6 +37,7 @@ const (
 	// The server accepts this one, so that the answer does not repeat the token.
 	tokenProtocol = "fastpaca"
 	tokenQuery    = "access_token"
+	headerAPIKey  = "X-Api-Key"
 )
 
 // enter sets w.who, and reports whether the request may go on as far as that does not depend on the
@@ -52,7 +53,7 @@ func (s *Server) enter(ctx *fasthttp.RequestCtx, w *work) bool {
 	case s.refusesPage(ctx, w):
 		return false
 	default:
-		credential := bearer(ctx.Request.Header.PeekBytes(headerAuthorization))
+		credential := credentialOf(&ctx.Request.Header)
 		accepted := keysAndTokens
 		if len(credential) == 0 && w.streams() && s.cfg.Tokens != nil {
 			credential, accepted = streamToken(ctx), tokensOnly // URLs end up in logs
@@ -129,11 +130,21 @@ func (s *Server) mayNotSend(h *fasthttp.RequestHeader) (e *apiError, message str
 	if !isAPI(h.RequestURI()) {
 		return nil, ""
 	}
-	who, e, message := s.authenticate(bearer(h.PeekBytes(headerAuthorization)), keysAndTokens)
+	who, e, message := s.authenticate(credentialOf(h), keysAndTokens)
 	if e == nil && h.ContentLength() > retainBody {
 		return s.overLimit(&who)
 	}
 	return e, message
+}
+
+// credentialOf returns the key or token of a request. Anthropic's SDKs send it as X-Api-Key, so the
+// paths of their API accept that header, too.
+func credentialOf(h *fasthttp.RequestHeader) []byte {
+	credential, path := bearer(h.PeekBytes(headerAuthorization)), h.RequestURI()
+	if credential == nil && (bytes.HasPrefix(path, []byte("/v1/messages")) || bytes.HasPrefix(path, []byte("/v1/models"))) {
+		return h.Peek(headerAPIKey)
+	}
+	return credential
 }
 
 // bearer returns the token in a value of the header Authorization, nil if there is none.

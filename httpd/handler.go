@@ -77,7 +77,7 @@ func (s *Server) finish(ctx *fasthttp.RequestCtx, w *work) {
 	if status >= 500 && w.route != routeHealthReady { // a node that starts says "not ready" by design
 		s.log.failed(w.route, w.id, status, errorCode(ctx.Response.Body()))
 	}
-	if status >= 400 && w.path != nil && w.path.writeError != nil {
+	if status >= 400 && w.path != nil && w.path.writeError != nil && !w.ownResponse {
 		formatError(ctx, w.path.writeError)
 	}
 	passes := status == fasthttp.StatusTooManyRequests || status == fasthttp.StatusServiceUnavailable
@@ -104,6 +104,9 @@ const internalMessage = "internal server error; the node's log has the details"
 func (s *Server) dispatch(ctx *fasthttp.RequestCtx, w *work) {
 	path, _ := target(ctx)
 	at, op, rawID := s.routes.find(ctx.Method(), path)
+	if at == nil && (w.local || w.forwarded) {
+		at, op, rawID = internalRoutes.find(ctx.Method(), path)
+	}
 	if w.path, w.op = at, op; at != nil {
 		w.route = at.route
 	}
@@ -172,6 +175,7 @@ func (s *Server) run(ctx *fasthttp.RequestCtx, w *work) {
 		w.op.view(s, ctx, w)
 	default:
 		s.place(ctx, w)
+		s.afterPurge(ctx, w)
 	}
 	nameFields(ctx, w)
 }

@@ -40,6 +40,9 @@ func allOperations(routes []feature.Route) []operation {
 			panic("httpd: the route " + r.Pattern + " is outside " + apiPrefix + ", where requests are authenticated")
 		}
 		needs := permissions[r.Needs]
+		if r.Generates {
+			needs.scopes |= access.Generate
+		}
 		table = append(table, operation{
 			method: r.Method, route: route(r.Pattern), serve: (*Server).serveFeature, feature: &r,
 			role: needs.role, scopes: needs.scopes, query: r.Query,
@@ -55,16 +58,24 @@ func (s *Server) serveFeature(ctx *fasthttp.RequestCtx, w *work) {
 	if !ok {
 		return
 	}
-	life, cancel := context.WithCancel(feature.WithPrefix(s.life, w.who.Prefix))
-	r := featureRequest(ctx, bytes.Clone(text)).WithContext(life)
+	r := featureRequest(ctx, bytes.Clone(text))
 	if !setPathValues(ctx, r, w.route) {
-		cancel()
 		writeError(ctx, errInvalidRequest, "the path has an invalid percent-encoding; write % as %25")
 		return
 	}
-	out := newFeatureWriter(life)
 	handler, store, route, id := w.op.feature.Handler, s.clientFor(w), w.route, bytes.Clone(w.id)
+	parent, leave := s.life, func() {}
+	if w.op.feature.Generates {
+		if !s.replies.enter(ctx) {
+			return
+		}
+		parent, leave = feature.WithDelegate(s.replies.life, s.delegate(w, store)), s.replies.leave
+	}
+	life, cancel := context.WithCancel(feature.WithPrefix(parent, w.who.Prefix))
+	r = r.WithContext(life)
+	out := newFeatureWriter(life)
 	go func() {
+		defer leave()
 		defer close(out.done)
 		defer func() {
 			if v := recover(); v != nil {
@@ -83,6 +94,7 @@ func (s *Server) serveFeature(ctx *fasthttp.RequestCtx, w *work) {
 				s.writeClientError(ctx, w, out.err)
 			} else if s.admit(ctx, w, len(out.body)) {
 				out.copyTo(ctx)
+				w.ownResponse = true
 			}
 			return
 		case <-out.flushed:
@@ -109,6 +121,7 @@ func featureRequest(ctx *fasthttp.RequestCtx, body []byte) *http.Request {
 		r.Header.Add(string(name), string(value))
 	}
 	r.Header.Del("Authorization")
+	r.Header.Del(headerAPIKey)
 	return r
 }
 

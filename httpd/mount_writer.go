@@ -111,18 +111,23 @@ func (s *Server) streamFeature(ctx *fasthttp.RequestCtx, w *work, f *featureWrit
 		s.writeNoStream(ctx, w)
 		return
 	}
-	s.bind(w, slot)
+	generates := w.op.feature.Generates
+	if !generates { // a reply that has begun may outlast its token
+		s.bind(w, slot)
+	}
 	ctx.Response.SetStatusCode(f.sentStatus) // for the metrics
 	status, header := f.sentStatus, f.sentHeader
-	header.Set("Connection", "close")
 	header.Set("Cache-Control", "no-store")
 	header.Del("Content-Length")
 	if client.Chunked {
+		// With Connection: close, Node's fetch would not notice an incomplete body.
 		header.Set("Transfer-Encoding", "chunked")
+	} else {
+		header.Set("Connection", "close")
 	}
 	hijack(ctx, func(c net.Conn) {
 		defer cancel()
-		slot.ServeHeld(c, func() {
+		slot.ServeHeld(c, func() (last []byte) {
 			t := &flushTarget{conn: c, buffer: bufio.NewWriter(c), timeout: s.cfg.WriteTimeout}
 			fmt.Fprintf(t.buffer, "HTTP/1.1 %d %s\r\n%s", status, http.StatusText(status), client.Head)
 			_ = header.Write(t.buffer) // the buffer keeps the error for Flush
@@ -134,12 +139,14 @@ func (s *Server) streamFeature(ctx *fasthttp.RequestCtx, w *work, f *featureWrit
 			case f.conn <- t:
 			case <-f.done:
 			}
+			<-f.done
 			// Without the last chunk, the client sees that the response is incomplete.
-			if <-f.done; client.Chunked && f.err == nil && f.life.Err() == nil {
-				t.buffer.WriteString("0\r\n\r\n")
+			if f.Flush(); client.Chunked && f.err == nil && f.broken == nil && (generates || f.life.Err() == nil) {
+				return []byte("0\r\n\r\n")
 			}
-			f.Flush()
+			return nil
 		})
+		s.serveNext(c, slot)
 	})
 }
 

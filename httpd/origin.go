@@ -23,7 +23,8 @@ var (
 	headerExposeHeaders = []byte("Access-Control-Expose-Headers")
 	headerVary          = []byte("Vary")
 	varyOrigin          = []byte("Origin")
-	exposedHeaders      = []byte("Allow, Retry-After, WWW-Authenticate, X-Fastpaca-Ignored, X-Request-Id, X-Should-Retry")
+	exposedHeaders      = []byte("Allow, Retry-After, WWW-Authenticate, X-Fastpaca-Ignored, X-Request-Id, X-Should-Retry, " +
+		"X-Fastpaca-Context, X-Fastpaca-Draft, X-Fastpaca-Truncated")
 )
 
 const (

@@ -40,6 +40,7 @@ import (
 	"github.com/fastpaca/context-store/httpd/stream"
 	"github.com/fastpaca/context-store/internal/feature"
 	"github.com/fastpaca/context-store/internal/feature/fork"
+	"github.com/fastpaca/context-store/internal/feature/gateway/turns"
 	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/internal/ops"
 	"github.com/fastpaca/context-store/internal/quota"
@@ -123,6 +124,9 @@ type Config struct {
 
 	// Routes are those of features: see package feature.
 	Routes []feature.Route
+	// AfterPurge is called before the response to a client's purge, on the node that accepted it.
+	// An error replaces that response. May be nil.
+	AfterPurge func(feature.Purge) error
 
 	// APIKey is an admin key, and Keys has the named ones. Without both, every caller is an
 	// admin.
@@ -230,6 +234,9 @@ type Server struct {
 	taken        atomic.Int64 // of them under way
 	longBuffers  sync.Pool    // *longBuffer
 
+	turns   turns.Locks
+	replies replies
+
 	forks    *fork.Jobs
 	forkWait time.Duration // tests lower it
 
@@ -281,6 +288,7 @@ func New(cfg Config) *Server {
 	s.routes = newRouteTree(allOperations(cfg.Routes))
 	s.self = newLocalClient(&localTransport{s: s, who: nodeItself}, true)
 	s.life, s.endLife = context.WithCancel(context.Background())
+	s.replies.life, s.replies.interrupt = context.WithCancelCause(s.life)
 	s.forks = fork.NewJobs(func(source string, v any, stack []byte) { s.log.panicked(routeFork, []byte(source), v, stack) })
 	s.nobody = "none-" + rand.Text()
 	s.checks, s.reachEvery = make(chan struct{}, maxChecks), reachEvery
@@ -339,10 +347,12 @@ func (s *Server) Leave() { s.leaving.Store(true) }
 // stopping says whether Leave or Shutdown has been called.
 func (s *Server) stopping() bool { return s.leaving.Load() || s.draining.Load() }
 
-// Shutdown stops accepting, closes streams with a close frame (1001), lets requests under way finish,
-// and closes what is left when ctx ends. The Store must stay open until it returns.
+// Shutdown lets the replies of models finish, stops accepting, closes streams with a close frame
+// (1001), lets other requests finish, and closes what is left when ctx ends. The Store must stay
+// open until it returns.
 func (s *Server) Shutdown(ctx context.Context) error {
 	defer s.endLife()
+	s.replies.drain(ctx)
 	s.forks.Stop()
 	s.mu.Lock()
 	if !s.draining.Swap(true) {

@@ -32,6 +32,10 @@ type work struct {
 	unsure    bool // an attempt on another node may have been carried out
 	creates   bool // the append makes the context if there is none
 
+	// ownResponse says that a feature has written the response, even if it looks like an error of
+	// ours.
+	ownResponse bool
+
 	rules uint32 // of the shard, after intake
 
 	admitted int // bytes of the answer that admit has reserved
@@ -51,7 +55,7 @@ func (w *work) release() {
 	w.rules, w.creates, w.local, w.who = 0, false, false, access.Principal{}
 	w.path, w.op, w.purge = nil, nil, nil
 	w.ticket, w.entered, w.hiddenID, w.tokenID = limit.Ticket{}, false, nil, ""
-	w.view = state.View{}
+	w.view, w.ownResponse = state.View{}, false
 	w.window.Reset()
 	w.parser.Reset()
 	if cap(w.answer) > retainBody {

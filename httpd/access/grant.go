@@ -15,11 +15,12 @@ type Scope uint8
 
 // The scopes. The API key allows more than all of them.
 const (
-	Read   Scope = 1 << iota // history, window and events
-	Append                   // new messages
-	Draft                    // answers while they are written
-	Send                     // user messages, counted by the server; stop a draft; start a chat
-	View                     // the live view and its events, without system messages
+	Read     Scope = 1 << iota // history, window and events
+	Append                     // new messages
+	Draft                      // answers while they are written
+	Send                       // user messages, counted by the server; stop a draft; start a chat
+	View                       // the live view and its events, without system messages
+	Generate                   // turns through the gateway, which calls a model
 
 	// Untrusted are the scopes that are safe to give to a browser or app. The others are for
 	// trusted code.
@@ -27,14 +28,14 @@ const (
 )
 
 // scopes are the names of the scopes, in the order of their bits.
-var scopes = [...]string{"read", "append", "draft", "send", "view"}
+var scopes = [...]string{"read", "append", "draft", "send", "view", "generate"}
 
 // ParseScopes reads names of scopes.
 func ParseScopes(names []string) (s Scope, err error) {
 	for _, name := range names {
 		i := slices.Index(scopes[:], name)
 		if i < 0 {
-			return 0, fmt.Errorf("unknown scope %q; supported: view, send, read, append and draft", name)
+			return 0, fmt.Errorf("unknown scope %q; supported: view, send, read, append, draft and generate", name)
 		}
 		s |= 1 << i
 	}

@@ -24,6 +24,8 @@ type Principal struct {
 	Name   string // of a key
 	Prefix string // limits a key or token to the contexts whose ids start with it
 	Grant  *Grant // of a token
+	// OnBehalfOf is the token whose turn the gateway carries out with this role.
+	OnBehalfOf *Grant
 
 	hash [32]byte // of a key from a Keyring
 }

@@ -17,8 +17,9 @@ func (set *Set) Hold(client Client, cancel func()) *Stream {
 	return s
 }
 
-// ServeHeld calls write, which writes the whole response to conn, and then frees the slot of Hold.
-func (s *Stream) ServeHeld(conn net.Conn, write func()) {
+// ServeHeld calls write, which writes the response to conn, and then frees the slot of Hold. write
+// returns the last bytes of a complete response, after which the client may send its next request.
+func (s *Stream) ServeHeld(conn net.Conn, write func() (last []byte)) {
 	defer s.Release()
 	if !s.set.begin(s) {
 		return
@@ -30,7 +31,12 @@ func (s *Stream) ServeHeld(conn net.Conn, write func()) {
 		<-s.quit
 		s.feed.close()
 	}()
-	write()
+	if last := write(); last != nil {
+		// The reader must end first, or it would swallow that request.
+		reusable := s.params.Client.KeepsOn && r.release()
+		_, err := conn.Write(last)
+		s.whole = reusable && err == nil
+	}
 }
 
 // heldFeed is a feed without events, whose close cancels the writer of the response.

@@ -27,6 +27,10 @@ type Route struct {
 	Needs Permission
 	// Forwarded marks a route that older nodes forward to the leader, already authorized.
 	Forwarded bool
+	// Generates marks a route of the gateway. It also admits tokens with the scope generate, whose
+	// calls go through DelegateOf. A shutdown waits for its handler, and ends r.Context() with the
+	// cause ErrShutdown only when time runs out. A stream outlasts the caller's credentials.
+	Generates bool
 
 	// Handler runs on the node that accepted the connection, and store acts as the caller. The
 	// body is empty or has a JSON media type. r.Context() ends on disconnect or shutdown.
@@ -70,6 +74,42 @@ func Call(ctx context.Context, store *client.Client, method, path string, body [
 func Reject(status int, code client.Code, message string) error {
 	return &client.Error{Status: status, Code: code, Message: message}
 }
+
+// ErrShutdown is the cause with which a shutdown interrupts a route that Generates.
+var ErrShutdown = Reject(http.StatusServiceUnavailable, client.ErrUnavailable,
+	"the node shut down before the reply was complete, and nothing was stored; retry")
+
+// Delegate returns the client for the work on one context and its forks. For a token with the scope
+// generate it checks that the token is for the context, and returns a client with the role write.
+// With create, a token for some metadata first gets a context with them. Other callers get their
+// own client.
+type Delegate func(id string, create bool) (*client.Client, error)
+
+type delegateKey struct{}
+
+// WithDelegate returns a context that carries the caller's Delegate.
+func WithDelegate(ctx context.Context, d Delegate) context.Context {
+	return context.WithValue(ctx, delegateKey{}, d)
+}
+
+// DelegateOf returns the Delegate of a request to a route that Generates.
+func DelegateOf(ctx context.Context) Delegate { return ctx.Value(delegateKey{}).(Delegate) }
+
+// Purge describes a purge that has succeeded, for features that have made copies.
+type Purge struct {
+	Context string
+	Kind    PurgeKind
+}
+
+// PurgeKind says what was purged.
+type PurgeKind uint8
+
+// The kinds of purges.
+const (
+	PurgeContext PurgeKind = iota
+	PurgeMessages
+	PurgeSummary
+)
 
 type prefixKey struct{}
 

@@ -155,7 +155,9 @@ func (c *Client) Do(ctx context.Context, req Request) (*http.Response, error) {
 	body := &watchedBody{ctx: ctx, cancel: cancel, silence: c.silence}
 	body.timer = time.AfterFunc(c.silence, func() { cancel(ErrTimeout) })
 	// Unlike http.Client, a transport follows no redirects and puts no URL in its errors.
+	release := setBody(r, req.Body)
 	response, err := c.transport.RoundTrip(r)
+	release()
 	body.timer.Stop()
 	if err != nil {
 		err = body.explain(err)
@@ -183,7 +185,7 @@ func (c *Client) newRequest(ctx context.Context, req Request) (*http.Request, er
 	if req.Method == "" {
 		req.Method = http.MethodPost
 	}
-	r, err := http.NewRequestWithContext(ctx, req.Method, c.root+"/"+below, bytes.NewReader(req.Body))
+	r, err := http.NewRequestWithContext(ctx, req.Method, c.root+"/"+below, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -150,6 +150,7 @@ func serveClients(
 	node *cluster.Node, name string,
 ) (err error) {
 	say := log.Func()
+	defer cfg.forks.Start(srv.Client(gatewayItself))()
 	served := make(chan error, 1)
 	go func() { served <- srv.Serve(peer.SniffTLS(ln, certs.accept())) }()
 	say(ops.LevelInfo, "listening", "serving", "address", ln.Addr().String(), "advertise", cfg.advertise, "node", name,
@@ -171,6 +172,7 @@ func serveClients(
 
 // rebuild opens the node, which reads the whole log, and makes the token counter meanwhile.
 func rebuild(cfg *settings, opt cluster.Options, log *ops.Logger) (*cluster.Node, *tokenize.Counter, error) {
+	cfg.forks = newGatewayForks(cfg, log.Func()) // an open node reports expiries to it
 	counted := countInBackground(cfg.estimator)
 	recovered := process.CollectForRecovery()
 	open := cfg.build.Open
@@ -206,7 +208,8 @@ func newServer(
 	srv := httpd.New(httpd.Config{
 		Tokens: newTokens(cfg, node), Revoke: func(id access.ID, ends time.Time) error { return node.Revoke(id, ends) },
 		Store: node, Submit: node.SubmitAll, ForwardLater: node.ForwardLater, FlushForwards: node.FlushForwards,
-		Router: node, Peer: node.ServePeer, Routes: slices.Concat(conversations.Routes(), markdown.Routes(), mcp.Routes(cfg.build.Version)),
+		Router: node, Peer: node.ServePeer, AfterPurge: cfg.forks.Purged,
+		Routes:  slices.Concat(conversations.Routes(), markdown.Routes(), mcp.Routes(cfg.build.Version), gatewayRoutes(cfg, log.Func())),
 		Counter: counter, MediaTokens: cfg.mediaTokens, NodeName: name, Advertise: cfg.advertise, Version: cfg.build.Version,
 		APIKey: cfg.apiKey, Origins: cfg.origins, NoConsole: !cfg.console, MaxBodyBytes: cfg.maxBodyBytes, StreamMax: cfg.streamMax, MaxConns: cfg.maxConns, MemoryBytes: cfg.memoryBytes,
 		IdleTimeout: cfg.idleTimeout, Logger: log, Keys: cfg.keys, Limits: cfg.limits, Audit: cfg.auditLog, AuditLevel: cfg.audit,
@@ -270,7 +273,7 @@ func clusterOptions(cfg *settings, dir *found.Directory, certs *certificates, lo
 	return cluster.Options{
 		Dir: dir, Shard: opt, Advertise: cfg.advertise, Seeds: cfg.seeds, Size: cfg.clusterSize, Secret: []byte(cfg.clusterSecret),
 		TLS: certs.dial(), Grace: cfg.clusterGrace, Version: cfg.build.Version, Logf: opt.Logf, Streams: cfg.streamMax,
-		HoldRules: cfg.holdRules, Expired: func(id []byte) { httpd.AuditExpiry(cfg.auditLog, id) },
+		HoldRules: cfg.holdRules, Expired: cfg.expired,
 		Standby: cfg.standby, AwaitArchive: cfg.archiver,
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/fastpaca/context-store/httpd"
 	"github.com/fastpaca/context-store/httpd/access"
 	"github.com/fastpaca/context-store/httpd/limit"
+	"github.com/fastpaca/context-store/internal/feature/gateway"
 	"github.com/fastpaca/context-store/internal/ops"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/tokenize"
@@ -87,6 +88,7 @@ type settings struct {
 
 	upstreams upstreams
 	summaries summaries
+	forks     *gateway.Forks
 
 	readMode string // parsed and refused until there is another than the default
 }
@@ -183,7 +185,7 @@ func storeSettings() []setting {
 			func(s *settings, v string) error { s.tokens.Provider.ScopeClaim = v; return nil }},
 		{"FASTPACA_JWKS_CLAIM", "jwks-claim", "", "claim that holds context ids, or user=sub for the contexts whose metadata user equals the sub claim; default: contexts or metadata, as in the store's own tokens",
 			func(s *settings, v string) error { s.tokens.Provider.Claim = v; return checkClaim(v) }},
-		{"FASTPACA_JWKS_SCOPES", "jwks-scopes", "read", "scopes of provider tokens that have no scopes claim: view, send, read, append, draft",
+		{"FASTPACA_JWKS_SCOPES", "jwks-scopes", "read", "scopes of provider tokens that have no scopes claim: view, send, read, append, draft, generate",
 			func(s *settings, v string) (err error) {
 				s.tokens.Provider.Scopes, err = access.ParseScopes(strings.Split(strings.ReplaceAll(v, " ", ""), ","))
 				return err

@@ -59,7 +59,7 @@ export interface TokenOptions extends CallOptions {
   /** In their place: the token opens all contexts with these members. */
   metadata?: MetadataFilter;
   /** `view` and `send` are for browsers, the others for trusted code. Default: read */
-  scopes?: readonly ('view' | 'send' | 'read' | 'append' | 'draft')[];
+  scopes?: readonly ('view' | 'send' | 'read' | 'append' | 'draft' | 'generate')[];
   /** The user, for rate limits and the audit log. Default: derived from contexts or metadata */
   subject?: string;
   /** Seconds. Default: 900 */

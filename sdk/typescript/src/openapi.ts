@@ -868,7 +868,7 @@ export interface components {
              *       "read"
              *     ]
              */
-            scopes: ("view" | "send" | "read" | "append" | "draft")[];
+            scopes: ("view" | "send" | "read" | "append" | "draft" | "generate")[];
             /** @description The user, for limits and the audit log. Default: derived from contexts or metadata. */
             subject?: string;
             /**

@@ -43,7 +43,7 @@ Format = Literal[
 #: The order of a list of contexts. A leading "-" reverses it.
 Order = Literal["updated_at", "-updated_at", "created_at", "-created_at", "id", "-id"]
 #: What a token allows. "view" and "send" are for browsers, the others for trusted code.
-Scope = Literal["view", "send", "read", "append", "draft"]
+Scope = Literal["view", "send", "read", "append", "draft", "generate"]
 
 
 class PolicyConfig(TypedDict, total=False):

@@ -1,0 +1,118 @@
+package httpd
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/httpd/access"
+	"github.com/fastpaca/context-store/internal/feature"
+	"github.com/fastpaca/context-store/shard/state"
+	"github.com/valyala/fasthttp"
+)
+
+// What the routes with feature.Route.Generates need beyond those of other features.
+
+const (
+	// maxReplies bounds the requests that wait for a model on one node.
+	maxReplies = 4096
+	// interruptTime is the part of a shutdown in which interrupted replies send their errors.
+	interruptTime = time.Second
+)
+
+// replies counts the requests that wait for a model, so that a shutdown can let them finish.
+type replies struct {
+	life      context.Context // the parent of their contexts
+	interrupt context.CancelCauseFunc
+
+	mu      sync.Mutex
+	running int
+	closed  bool
+}
+
+// enter admits a request, or writes the error. An admitted one calls leave.
+func (r *replies) enter(ctx *fasthttp.RequestCtx) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch {
+	case r.closed:
+		writeError(ctx, errUnavailable, "the node is shutting down; retry, or send the request to another node")
+	case r.running == maxReplies:
+		writeError(ctx, errOverloaded, "this node has as many model calls in flight as it allows; retry after a pause")
+	default:
+		r.running++
+		return true
+	}
+	return false
+}
+
+func (r *replies) leave() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.running--
+}
+
+// drain rejects new requests and waits for the others. Shortly before ctx ends it interrupts them.
+func (r *replies) drain(ctx context.Context) {
+	if end, ok := ctx.Deadline(); ok {
+		left := time.Until(end)
+		late := time.AfterFunc(left-min(interruptTime, left/2), func() { r.interrupt(feature.ErrShutdown) })
+		defer late.Stop()
+	}
+	for ; ctx.Err() == nil; time.Sleep(5 * time.Millisecond) {
+		r.mu.Lock()
+		r.closed = true
+		running := r.running
+		r.mu.Unlock()
+		if running == 0 {
+			return
+		}
+	}
+	r.interrupt(feature.ErrShutdown)
+}
+
+// delegate returns the feature.Delegate of a request whose own client is store.
+func (s *Server) delegate(w *work, store *client.Client) feature.Delegate {
+	who, trace := w.who, w.trace
+	return func(id string, create bool) (*client.Client, error) {
+		g := who.Grant
+		if g == nil || g.Scopes&access.Generate == 0 {
+			return store, nil
+		}
+		if err := s.checkReach(&who, id, create); err != nil {
+			return nil, err
+		}
+		writer := access.Principal{Role: access.Writer, Prefix: id, OnBehalfOf: g}
+		return newLocalClient(&localTransport{s: s, who: writer, trace: trace}, true), nil
+	}
+}
+
+// checkReach returns an error unless a token is for the context id. With create, a token for some
+// metadata gets a context with them, if the id is free.
+func (s *Server) checkReach(who *access.Principal, id string, create bool) error {
+	g := who.Grant
+	found, code := slices.Contains(g.Contexts, id), state.CodeOK
+	if len(g.Pairs) > 0 && validID(id) && who.Covers([]byte(id)) {
+		found, code = s.hasPairs([]byte(id), g.Pairs, state.AnyStatus)
+		if !found && code == state.CodeOK && create {
+			settings, _ := json.Marshal(map[string]any{"metadata": g.Metadata}) // it was JSON
+			_, err := feature.Call(context.Background(), s.self, http.MethodPost, feature.ContextPath(id, "/create"), settings)
+			if err != nil && !errors.Is(err, client.ErrExists) {
+				return err
+			}
+			found, code = s.hasPairs([]byte(id), g.Pairs, state.AnyStatus) // the id may be another user's
+		}
+	}
+	switch {
+	case code != state.CodeOK:
+		return feature.Reject(http.StatusServiceUnavailable, client.ErrUnavailable, "the context's shard has no leader now; retry shortly")
+	case !found || !who.Covers([]byte(id)):
+		return feature.Reject(http.StatusNotFound, client.ErrNotFound, "the token is for no context with this id")
+	}
+	return nil
+}

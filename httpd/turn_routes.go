@@ -1,0 +1,129 @@
+package httpd
+
+import (
+	"strconv"
+	"time"
+
+	"github.com/fastpaca/context-store/httpd/access"
+	"github.com/fastpaca/context-store/httpd/draft"
+	"github.com/fastpaca/context-store/internal/feature/gateway/turns"
+	"github.com/fastpaca/context-store/shard/state"
+	"github.com/valyala/fasthttp"
+)
+
+// The gateway's calls to the leader of a context; package turns describes them. They are not part
+// of the API, so they have a route tree of their own.
+
+const routeTurn = routeContext + "/turns/{key}"
+
+// internalRoutes serves in-process and forwarded requests that no public route matches.
+var internalRoutes *pathNode
+
+func init() {
+	internalRoutes = newRouteTree([]operation{
+		{method: "POST", route: routeTurn, serve: (*Server).serveBeginTurn, runs: onLeader, resend: always,
+			role: access.Writer, older: noSuchRoute, audit: "generate"},
+		{method: "GET", route: routeTurn, serve: (*Server).serveRenewTurn, runs: onLeader,
+			role: access.Writer, older: noSuchRoute, query: []string{"anchor"}},
+		{method: "DELETE", route: routeTurn, serve: (*Server).serveEndTurn, runs: onLeader, resend: always,
+			role: access.Writer, older: noSuchRoute, query: []string{"failed", "overlapped"}, audit: "generate_end"},
+	})
+}
+
+// serveBeginTurn serves the POST.
+func (s *Server) serveBeginTurn(ctx *fasthttp.RequestCtx, w *work) {
+	key, ok := messageID(ctx)
+	if !ok {
+		return
+	}
+	r, err := turns.DecodeRequest(ctx.Request.Body())
+	if err != nil {
+		writeError(ctx, errInvalidRequest, err.Error())
+		return
+	}
+	if !s.intake(ctx, w) || !s.follows(ctx, w, state.RulesKeep, "the gateway") {
+		return
+	}
+	t := &turnStart{past: past{s: s, ctx: ctx, w: w}, Request: r}
+	// The lock comes first, so that the view has the turn that held it before.
+	if !r.ReadOnly {
+		t.out.Busy, t.out.Held = s.turns.Lock(string(w.id), string(key), true, time.Now())
+	}
+	if t.out.Busy && r.After == 0 {
+		endBody(ctx, t.out.AppendHead(beginBody(ctx, fasthttp.StatusOK)))
+		return
+	}
+	ok = s.readTurnState(ctx, w, &t.out.State) && !keyWasUsed(ctx, w, key) && t.locate() && t.respond()
+	if !ok || t.out.Fork {
+		s.turns.Unlock(string(w.id), string(key))
+	}
+}
+
+// keyWasUsed rejects a turn whose Idempotency-Key belongs to a stored write.
+func keyWasUsed(ctx *fasthttp.RequestCtx, w *work, key []byte) (used bool) {
+	if c := w.view.Context(); c != nil {
+		_, used = c.Keyed(draft.HashKey(string(key)))
+	}
+	if used {
+		writeError(ctx, errKeyReused, "the turn with this Idempotency-Key is stored already, and the model was not called; "+
+			"read its reply from the context, or send a new key")
+	}
+	return used
+}
+
+// readTurnState fills w.view and st. A context that does not exist leaves both as they are.
+func (s *Server) readTurnState(ctx *fasthttp.RequestCtx, w *work, st *turns.State) (ok bool) {
+	v := &w.view
+	if !s.read(ctx, w) {
+		v.Reset()
+		return !w.notLeader && errorCode(ctx.Response.Body()) == errContextNotFound.code
+	}
+	if v.Ext.Tombstoned {
+		writeOutcome(ctx, state.CodeTombstoned)
+		return false
+	}
+	st.Incarnation = strconv.FormatInt(v.CreatedMs(), 10) + "." + strconv.FormatUint(v.Ext.Born, 10)
+	st.Version, st.LastSeq, st.Anchor = v.Version, v.Last, v.Ext.Edits.Down(v.Last)
+	return true
+}
+
+// serveRenewTurn serves the GET.
+func (s *Server) serveRenewTurn(ctx *fasthttp.RequestCtx, w *work) {
+	key, ok := messageID(ctx)
+	if !ok {
+		return
+	}
+	var out turns.Window
+	out.Busy, out.Held = s.turns.Lock(string(w.id), string(key), false, time.Now())
+	if !s.readTurnState(ctx, w, &out.State) {
+		return
+	}
+	if out.Anchor = queryUint(ctx, "anchor"); out.Anchor > out.LastSeq || out.Anchor > 0 && w.view.Ext.Edits.Shown(out.Anchor) == 0 {
+		out.Anchor = 0
+	}
+	endBody(ctx, out.AppendHead(beginBody(ctx, fasthttp.StatusOK)))
+}
+
+// serveEndTurn serves the DELETE. The parameter failed is the digest of a request that stored
+// nothing.
+func (s *Server) serveEndTurn(ctx *fasthttp.RequestCtx, w *work) {
+	key, ok := messageID(ctx)
+	if !ok {
+		return
+	}
+	if digest := queryUint(ctx, "failed"); digest != 0 {
+		overlapped, _ := queryFlag(ctx, "overlapped")
+		s.turns.NoteFailure(string(w.id), digest, overlapped, time.Now())
+	}
+	s.turns.Unlock(string(w.id), string(key))
+	ctx.Response.SetStatusCode(fasthttp.StatusNoContent)
+}
+
+// queryUint returns a parameter of an internal call, or 0 if it is missing.
+func queryUint(ctx *fasthttp.RequestCtx, name string) uint64 {
+	var buf [64]byte
+	_, query := target(ctx)
+	value, _ := parameter(&buf, query, name)
+	n, _ := strconv.ParseUint(string(value), 10, 64)
+	return n
+}

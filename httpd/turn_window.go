@@ -1,0 +1,213 @@
+package httpd
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/fastpaca/context-store/internal/feature/gateway/turns"
+	"github.com/fastpaca/context-store/internal/message"
+	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state"
+	"github.com/valyala/fasthttp"
+)
+
+// reserveSteps is the number of sizes that the room for tools and instructions can have. Every
+// change of the ceiling moves the cut, so a date in the instructions would defeat the prompt cache.
+const reserveSteps = 20
+
+// turnStart builds the window of a turn: the one that the context would have if the input were
+// stored. Methods that return false have written the error, or set w.notLeader.
+type turnStart struct {
+	past
+	turns.Request
+	out turns.Window
+}
+
+// locate finds which messages of the request are new, and where they continue the live view.
+func (t *turnStart) locate() (ok bool) {
+	v, out := &t.w.view, &t.out
+	switch {
+	case t.After > 0 && v.Ext == nil:
+		writeOutcome(t.ctx, state.CodeNotFound)
+		return false
+	case t.After > 0:
+		place, live := v.Ext.Edits.Place(t.After)
+		if !live || t.After > v.Last {
+			writeNoMessage(t.ctx, "", t.After)
+			return false
+		}
+		if place < out.Anchor {
+			out.Cut = v.Ext.Edits.Up(place + 1)
+		}
+		out.Fork, out.Kept = out.Busy || out.Cut > 0, uint64(v.Ext.Edits.Count(1, place))
+		return true
+	case v.Ext == nil:
+		return true
+	}
+	failed, overlapped := t.s.turns.TakeFailure(string(t.w.id), t.Digest)
+	out.Overlapped = t.Overlapped || t.Retry && overlapped
+	recent := time.Since(time.UnixMilli(v.UpdatedMs)) < turns.RetryWindow
+	ok, after := true, v.Last+1
+	out.First, out.Cut = turns.Match(t.Input, func() (m turns.Stored, _ bool) {
+		m.Place = v.Ext.Edits.Down(after - 1)
+		if m.Hidden = int(after - 1 - m.Place); m.Hidden > 0 {
+			m.Erased = m.Hidden
+			for _, r := range ring.Without([]ring.Range{{From: m.Place + 1, To: after - 1}}, v.Ext.Erased) {
+				m.Erased -= int(r.To + 1 - r.From)
+			}
+		}
+		if after = m.Place; m.Place > 0 {
+			m.JSON, ok = t.message(v.Ext.Edits.Shown(m.Place))
+		}
+		return m, ok
+	}, turns.Options{Retry: t.Retry && !failed && recent, Overlapped: out.Overlapped})
+	if out.Cut > 0 { // a rewrite would take an empty place for the seq of a message that has moved
+		out.Cut = v.Ext.Edits.Up(out.Cut)
+	}
+	return ok
+}
+
+// respond writes the response.
+func (t *turnStart) respond() (ok bool) {
+	s, ctx, w := t.s, t.ctx, t.w
+	input := t.Input[t.out.First:]
+	if len(input) > turns.MaxInput {
+		writeError(ctx, errInvalidMessage, "a turn stores at most "+strconv.Itoa(turns.MaxInput)+" new messages, and this one has "+
+			strconv.Itoa(len(input))+"; append the older ones with POST /v1/contexts/{id}/messages first")
+		return false
+	}
+	if t.Format == "" {
+		endBody(ctx, t.out.AppendHead(beginBody(ctx, fasthttp.StatusOK)))
+		return true
+	}
+	lead, tokens, ok := t.instructions()
+	if !ok {
+		return false
+	}
+	stored := w.view
+	if !t.preview(input) {
+		return false
+	}
+	skip, ok := t.fit(tokens)
+	if !ok {
+		return false
+	}
+	t.out.UsedTokens, t.out.Truncated = w.window.Used, w.window.Truncated
+	buf, r := windowBodies.Get().(*[]byte), renderers.Get().(*message.Renderer)
+	o := message.Options{Format: t.Format, Cache: t.Cache, KeepThinking: t.KeepThinking}
+	*buf = stored.RenderPreview(t.out.AppendHead((*buf)[:0]), r, &w.window, o, lead, skip)
+	renderers.Put(r)
+	s.endWindow(ctx, w, buf)
+	return ctx.Response.StatusCode() == fasthttp.StatusOK
+}
+
+// parse checks messages as an append does, and leaves them in the parser.
+func (t *turnStart) parse(messages [][]byte) (ok bool) {
+	err := t.w.parser.ParseAppend(slices.Concat([]byte(`{"messages":[`), bytes.Join(messages, []byte{','}), []byte(`]}`)))
+	if err != nil {
+		writeBodyError(t.ctx, err)
+	}
+	return err == nil
+}
+
+// instructions returns the instructions in the form of stored messages, and the tokens of all that
+// the request has beside the window.
+func (t *turnStart) instructions() (lead [][]byte, tokens uint64, ok bool) {
+	count := t.s.cfg.Counter.Count
+	if e := t.w.view.Ext; e != nil {
+		if own := t.s.counters.of(t.s.cfg.Counter, e.Config.Estimator); own != nil {
+			count = own
+		}
+	}
+	tokens = uint64(count(t.Overhead))
+	if len(t.Instructions) > 0 && !t.parse(t.Instructions) {
+		return nil, 0, false
+	}
+	for i := range t.Instructions {
+		m := t.w.parser.Message(i)
+		lead, tokens = append(lead, state.StoredLike(nil, m.Fields, m.Tokens)), tokens+uint64(m.Tokens)
+	}
+	return lead, tokens, true
+}
+
+// preview replaces w.view by the view after the cut and the input.
+func (t *turnStart) preview(input [][]byte) (ok bool) {
+	s, ctx, w := t.s, t.ctx, t.w
+	var cmd []byte
+	switch {
+	case len(input) > 0 && !t.parse(input):
+		return false
+	case t.out.Cut > 0:
+		e := editing{finder: &finder{past: t.past}, change: state.Edit{Seen: w.view.Version}, summary: planSummary(&w.view)}
+		for i := range input {
+			e.write(i, 0)
+		}
+		if !e.cut(t.out.Cut) {
+			return false
+		}
+		cmd = e.command(nil)
+	case len(input) > 0:
+		cmd = w.parser.AppendCommand(nil, state.BeginAppend, state.AppendHeader{ID: w.id, Create: w.view.Ext == nil})
+		if w.view.Ext == nil && s.cfg.Defaults != nil {
+			cmd = s.cfg.Defaults.AppendTo(cmd)
+		}
+	case t.out.Anchor == 0:
+		writeError(ctx, errInvalidMessage, "the first turn of a context needs at least one message that is not a system message")
+		return false
+	default:
+		return true
+	}
+	var res state.Result
+	switch w.view, res = w.view.Preview(w.rules, cmd); {
+	case res.Conflict == state.ConflictEditsFull:
+		writeTooManyEdits(ctx)
+	case res.Code != state.CodeOK:
+		writeOutcome(ctx, res.Code)
+	}
+	return res.Code == state.CodeOK
+}
+
+// fit selects the window that leaves room for so many other tokens. It returns the number of stored
+// instructions that those of the request replace.
+func (t *turnStart) fit(others uint64) (skip int, ok bool) {
+	w, e := t.w, t.w.view.Ext
+	if !t.s.selectWindow(t.ctx, w, t.Budget) {
+		return 0, false
+	}
+	if leading := len(t.Instructions) > 0; leading {
+		w.window.Each(func(json []byte) {
+			if leading = leading && bytes.Contains(json, []byte(turns.InstructionsMark)); leading {
+				tokens, _, _ := state.StoredFacts(json)
+				skip, others = skip+1, others-min(others, uint64(tokens))
+			}
+		})
+	}
+	budget, reserve := cmp.Or(t.Budget, e.Config.TokenBudget), e.Usage.Scaled(others)
+	if reserve >= budget {
+		writeError(t.ctx, errBudgetTooSmall, "the tools and instructions alone have "+strconv.FormatUint(reserve, 10)+
+			" tokens, and the budget is "+strconv.FormatUint(budget, 10)+"; raise token_budget of the context, or FASTPACA_DEFAULT_TOKEN_BUDGET")
+		return 0, false
+	}
+	if e.Usage != nil { // the window already leaves room for the overhead that was reported
+		reserve -= min(reserve, e.Usage.Overhead)
+	}
+	if reserve == 0 {
+		return skip, true
+	}
+	step := max(budget/reserveSteps, 1)
+	reserve = min((reserve+step-1)/step*step, budget-1)
+	if !t.s.selectWindow(t.ctx, w, budget-reserve) {
+		return 0, false
+	}
+	if n := 0; skip > 0 { // the smaller window may have lost them
+		w.window.Each(func(json []byte) {
+			if n++; n <= skip && !bytes.Contains(json, []byte(turns.InstructionsMark)) {
+				skip = n - 1
+			}
+		})
+	}
+	return skip, true
+}

@@ -1,0 +1,184 @@
+package gateway
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/internal/feature"
+)
+
+// messages serves POST /v1/messages.
+func (g *gateway) messages(w http.ResponseWriter, httpRequest *http.Request, _ *client.Client) error {
+	r, err := g.readRequest(httpRequest, "messages")
+	if err != nil {
+		return err
+	}
+	if r.context == "" {
+		return g.relay(w, r, r.body, &anthropicReply{stateless: true}, nil)
+	}
+	if r.fields.get("thread") != nil {
+		return unsupported(`field "thread" is not supported with the header ` + headerContext + "; the context keeps the conversation")
+	}
+	want, err := r.window("anthropic", "tools")
+	if err == nil {
+		err = r.checkMessages("messages")
+	}
+	if err != nil {
+		return err
+	}
+	if system := r.fields.get("system"); len(unquote(system)) > 0 || len(elements(system)) > 0 {
+		want.Instructions = [][]byte{object{{"role", quote("system")}, {"content", system}}.encode()}
+	} else if system != nil && system[0] != '"' && system[0] != '[' {
+		return badRequest(`field "system" must be a string or an array of text blocks`)
+	}
+	// With automatic caching the provider places the breakpoint, for as long as the client says.
+	want.Input, want.Cache = r.messages, want.Cache && r.fields.get("cache_control") == nil
+	store, err := feature.DelegateOf(r.Context())(r.context, true)
+	if err != nil {
+		return err
+	}
+	t, err := g.begin(r, store, r.context, want)
+	if err != nil {
+		return err
+	}
+	fields := r.fields.without("messages", "system")
+	if tools := elements(fields.get("tools")); want.Cache && keepLastBreakpoint(tools) {
+		fields = fields.with("tools", encodeArray(tools))
+	}
+	return g.relay(w, r, fields.encode(t.Fields), &anthropicReply{}, t)
+}
+
+// keepLastBreakpoint removes the cache breakpoints of all tools but the last that has one, and
+// reports whether there were any. A request may have four, and the window has three.
+func keepLastBreakpoint(tools [][]byte) (changed bool) {
+	kept := false
+	for i, text := range slices.Backward(tools) {
+		if tool := parseObject(text); tool.get("cache_control") == nil {
+			continue
+		} else if kept {
+			tools[i], changed = tool.without("cache_control").encode(), true
+		}
+		kept = true
+	}
+	return changed
+}
+
+// anthropicReply is the protocol of Anthropic's Messages.
+type anthropicReply struct {
+	stateless bool
+
+	content     []byte // of a reply that came whole
+	blocks      []*merged
+	open        []byte // the index of the block that has not ended, or nil
+	started     bool
+	inputTokens uint64
+	hostedTools bool // the usage includes text that is not in the request
+}
+
+func (a *anthropicReply) read(body []byte) ([]byte, error) {
+	if a.stateless {
+		return body, nil
+	}
+	message := parseObject(body)
+	if a.content = message.get("content"); a.content == nil || a.content[0] != '[' {
+		return nil, notAReply(message)
+	}
+	for _, block := range elements(a.content) {
+		a.noteBlock(parseObject(block))
+	}
+	a.noteUsage(message.object("usage"))
+	return body, nil
+}
+
+func (a *anthropicReply) noteBlock(block object) {
+	typ := block.text("type")
+	a.hostedTools = a.hostedTools || strings.HasSuffix(typ, "_tool_use") || typ == "compaction"
+}
+
+// noteUsage reads a usage object. That of the last event may lack the counts of the first.
+func (a *anthropicReply) noteUsage(usage object) {
+	a.inputTokens = max(a.inputTokens,
+		usage.number("input_tokens")+usage.number("cache_read_input_tokens")+usage.number("cache_creation_input_tokens"))
+}
+
+func (a *anthropicReply) add(e event, data object) (s step, err error) {
+	s.out = e.raw
+	switch data.text("type") {
+	case "message_start":
+		a.started = true
+		a.noteUsage(data.object("message").object("usage"))
+	case "content_block_start":
+		block := data.object("content_block")
+		a.noteBlock(block)
+		a.open, s.text = encodeNumber(data.number("index")), block.text("text")
+		if a.blocks = append(a.blocks, &merged{}); !a.blocks[len(a.blocks)-1].addFields(block) || len(a.blocks) > maxMergedParts {
+			return s, errLargeReply
+		}
+	case "content_block_delta":
+		index, delta := data.number("index"), data.object("delta").without("type")
+		if index >= uint64(len(a.blocks)) {
+			return s, errBadReply
+		}
+		if citation := delta.get("citation"); citation != nil {
+			delta = object{{"citations", encodeArray([][]byte{citation})}}
+		}
+		if s.text = delta.text("text"); !a.stateless && !a.blocks[index].addFields(delta) {
+			return s, errLargeReply
+		}
+	case "content_block_stop":
+		a.open = nil
+	case "message_delta":
+		a.noteUsage(data.object("usage"))
+		s.phase = closing
+	case "message_stop":
+		if s.phase = ended; !a.started {
+			return s, errBadReply
+		}
+	case "error":
+		// The SDKs go by the name of an event.
+		s.out, s.phase = appendEvent(nil, "error", e.data), failed
+	default:
+		if len(e.data) > 0 && data == nil {
+			return s, errBadReply
+		}
+	}
+	return s, nil
+}
+
+func (a *anthropicReply) stop(text string) (events []byte) {
+	a.content, a.inputTokens = encodeArray([][]byte{object{{"type", quote("text")}, {"text", quote(text)}}.encode()}), 0
+	if a.open != nil {
+		events = appendEvent(events, "content_block_stop", object{{"type", quote("content_block_stop")}, {"index", a.open}}.encode())
+	}
+	events = appendEvent(events, "message_delta",
+		[]byte(`{"type":"message_delta","delta":{"stop_reason":"end_turn","stop_sequence":null},"usage":{"output_tokens":0}}`))
+	return appendEvent(events, "message_stop", []byte(`{"type":"message_stop"}`))
+}
+
+func (a *anthropicReply) reply() ([][]byte, uint64) {
+	blocks := elements(a.content)
+	for i := 0; a.content == nil && i < len(a.blocks); i++ {
+		block := parseObject(a.blocks[i].encode())
+		input := []byte(block.text("partial_json"))
+		if block = block.without("partial_json"); parseObject(input) != nil {
+			block = block.with("input", input)
+		} else if len(input) > 0 {
+			continue // max_tokens has cut the call short
+		}
+		blocks = append(blocks, block.encode())
+	}
+	content := encodeArray(blocks)
+	if len(blocks) == 0 {
+		content = quote("")
+	}
+	if a.hostedTools {
+		a.inputTokens = 0
+	}
+	return [][]byte{object{{"role", quote("assistant")}, {"content", content}}.encode()}, a.inputTokens
+}
+
+func (*anthropicReply) failure(e *client.Error) []byte {
+	return appendEvent(nil, "error", anthropicError(e))
+}

@@ -1,0 +1,111 @@
+// Package gateway gives the APIs of OpenAI and Anthropic a memory. A client points its SDK at this
+// server and names a context. The gateway sends the context's window to the configured upstream in
+// the same protocol, relays the reply, and stores input and reply in one write.
+//
+//	gateway.go    routes                          request.go   what a request asks for
+//	turn.go       lock, window and commit         keeper.go    the lease and the draft of a turn
+//	relay.go      the call to the upstream        sse.go       reading and writing events
+//	chat.go       Chat Completions                anthropic.go Messages
+//	responses.go  Responses                       stored.go    response ids, get and delete
+//	forks.go      forks of older responses        purge.go     purges that reach those forks
+//	merge.go      deltas into messages            object.go    JSON objects, without decoding
+//	errors.go     errors as each SDK reads them   turns/       the part on the shard's leader
+package gateway
+
+import (
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/internal/feature"
+	"github.com/fastpaca/context-store/internal/upstream"
+)
+
+// Config is what a Gateway is built from.
+type Config struct {
+	// OpenAI and Anthropic are the upstreams. The routes of a nil one return 404.
+	OpenAI, Anthropic *upstream.Client
+	// Forks cleans up the fork of a turn that has failed.
+	Forks *Forks
+	// Warn logs a failure whose details are not for the caller, such as the upstream's address.
+	Warn func(message string, err error)
+}
+
+// gateway serves the routes.
+type gateway struct{ Config }
+
+// Routes returns the routes of the feature.
+func Routes(cfg Config) []feature.Route {
+	const response = "/v1/responses/{response_id}"
+	g := &gateway{cfg}
+	routes := []feature.Route{
+		{Method: "POST", Pattern: "/v1/chat/completions", Handler: g.chat, Needs: feature.Write},
+		{Method: "POST", Pattern: "/v1/messages", Handler: g.messages, Needs: feature.Write, Query: []string{"beta"}},
+		{Method: "POST", Pattern: "/v1/responses", Handler: g.responses, Needs: feature.Write},
+		{Method: "GET", Pattern: "/v1/responses", Handler: rejectWebSocket, Needs: feature.Write},
+		{Method: "GET", Pattern: response, Handler: retrieveResponse, Needs: feature.Read, Query: []string{"include", "stream"}},
+		{Method: "DELETE", Pattern: response, Handler: deleteResponse, Needs: feature.Write},
+		{Method: "GET", Pattern: response + "/input_items", Handler: listInputItems, Needs: feature.Read,
+			Query: []string{"after", "limit", "order", "include"}},
+		{Method: "GET", Pattern: "/v1/models", Handler: g.models, Needs: feature.Write, Query: []string{"limit", "after_id", "before_id", "beta"}},
+		{Method: "GET", Pattern: "/v1/models/{model}", Handler: g.models, Needs: feature.Write, Query: []string{"beta"}},
+	}
+	for i := range routes {
+		// No token deletes messages, whichever route it takes.
+		routes[i].WriteError, routes[i].Generates = writeError, routes[i].Method != "DELETE"
+	}
+	return routes
+}
+
+// isAnthropic reports whether a request comes from one of Anthropic's SDKs.
+func isAnthropic(r *http.Request) bool {
+	return r.URL.Path == "/v1/messages" || strings.HasPrefix(r.URL.Path, "/v1/models") && r.Header.Get("Anthropic-Version") != ""
+}
+
+// upstreamFor returns the upstream that speaks the protocol of r.
+func (g *gateway) upstreamFor(r *http.Request) (*upstream.Client, error) {
+	to, variable := g.OpenAI, "FASTPACA_OPENAI_BASE_URL"
+	if isAnthropic(r) {
+		to, variable = g.Anthropic, "FASTPACA_ANTHROPIC_BASE_URL"
+	}
+	if to == nil {
+		return nil, feature.Reject(http.StatusNotFound, "not_found", "this server has no upstream for this API; set "+variable)
+	}
+	return to, nil
+}
+
+// models serves GET /v1/models and GET /v1/models/{model}.
+func (g *gateway) models(w http.ResponseWriter, r *http.Request, _ *client.Client) error {
+	to, err := g.upstreamFor(r)
+	if err != nil {
+		return err
+	}
+	path := "/v1/models"
+	if model := r.PathValue("model"); strings.Contains(model, "..") {
+		return badRequest(`the name of a model cannot contain ".."`)
+	} else if model != "" {
+		path += "/" + url.PathEscape(model)
+	}
+	response, err := to.Do(r.Context(), upstream.Request{Method: http.MethodGet, Path: path, Query: forwardedQuery(r), Header: r.Header})
+	if err != nil {
+		return g.upstreamFailed(r.Context(), err)
+	}
+	return g.passThrough(r.Context(), w, response)
+}
+
+// forwardedQuery returns the parameters that go upstream. Others may hold credentials.
+func forwardedQuery(r *http.Request) string {
+	all, kept := r.URL.Query(), url.Values{}
+	for _, name := range []string{"beta", "limit", "after_id", "before_id"} {
+		if all.Has(name) {
+			kept[name] = all[name]
+		}
+	}
+	return kept.Encode()
+}
+
+// rejectWebSocket serves GET /v1/responses, which opens OpenAI's WebSocket mode.
+func rejectWebSocket(http.ResponseWriter, *http.Request, *client.Client) error {
+	return unsupported(`the WebSocket mode of /v1/responses is not supported; send POST with "stream":true`)
+}

@@ -1,0 +1,268 @@
+package gateway
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/rand"
+	"encoding/hex"
+	"errors"
+	"net/http"
+	"slices"
+	"strconv"
+
+	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/internal/feature"
+	"github.com/fastpaca/context-store/internal/feature/conversations/items"
+	"github.com/fastpaca/context-store/internal/feature/gateway/turns"
+	"github.com/fastpaca/context-store/internal/message"
+)
+
+// responses serves POST /v1/responses.
+func (g *gateway) responses(w http.ResponseWriter, httpRequest *http.Request, _ *client.Client) error {
+	r, err := g.readRequest(httpRequest, "input")
+	if err != nil {
+		return err
+	}
+	if r.fields.isTrue("background") {
+		return unsupported(`field "background" is not supported; leave it out, and use "stream":true for long replies`)
+	}
+	p := &responsesReply{store: string(r.fields.get("store")) != "false"}
+	if p.conversation, p.previous, err = r.continues(); err != nil {
+		return err
+	}
+	anonymous := p.conversation == "" && p.previous == ""
+	if anonymous && !p.store {
+		return g.relay(w, r, r.body, p, nil)
+	}
+	want, err := r.window("responses", "instructions", "tools", "text")
+	if err == nil {
+		want.Input, err = r.inputItems(!anonymous)
+	}
+	if err != nil {
+		return err
+	}
+	if want.ReadOnly = !p.store; anonymous {
+		want.Format = "" // there is no history, so the input goes upstream as it is
+	}
+	t, err := g.beginResponse(r, p, want)
+	if err != nil {
+		return err
+	}
+	t.anonymous = anonymous
+	id, last := t.target()
+	p.id, p.inputs = newResponseID(id, last+uint64(len(t.input))).String(), len(t.input)
+	// The provider keeps no copy, which a purge would not reach.
+	fields := r.fields.without("conversation", "previous_response_id").with("store", []byte("false"))
+	if anonymous {
+		return g.relay(w, r, fields.encode(), p, t)
+	}
+	return g.relay(w, r, fields.without("input").encode([]byte(`"input":`), bytes.TrimPrefix(t.Fields, []byte(`"messages":`))), p, t)
+}
+
+// continues returns the conversation or the response that a request continues, if any.
+func (r *request) continues() (conversation, previous string, err error) {
+	conversation = cmp.Or(r.fields.text("conversation"), r.fields.object("conversation").text("id"))
+	previous = r.fields.text("previous_response_id")
+	switch {
+	case conversation == "" && r.fields.get("conversation") != nil:
+		err = badRequest(`field "conversation" must be the id of a context, or an object with that "id"`)
+	case previous == "" && r.fields.get("previous_response_id") != nil:
+		err = badRequest(`field "previous_response_id" must be the id of a response`)
+	case conversation != "" && previous != "":
+		err = badRequest(`fields "conversation" and "previous_response_id" exclude each other; send one of them`)
+	case conversation != "" && r.context != "" && conversation != r.context:
+		err = badRequest(`field "conversation" and the header ` + headerContext + " name different contexts; send one of them")
+	case previous == "": // a client's default header must not get in the way of a response id
+		conversation = cmp.Or(conversation, r.context)
+	}
+	return conversation, previous, err
+}
+
+// inputItems returns the input as it is stored. continues says that the turn has a history.
+func (r *request) inputItems(continues bool) (stored [][]byte, err error) {
+	switch input := r.fields.get("input"); {
+	case input == nil:
+	case input[0] == '"':
+		r.messages = [][]byte{object{{"role", quote("user")}, {"content", input}}.encode()}
+	default:
+		if r.checkMessages("input") != nil {
+			return nil, badRequest(`field "input" must be a string or an array of objects`)
+		}
+	}
+	for i, item := range r.messages {
+		// A reference is to an item that is stored, so it ends a copy of the history.
+		if bytes.Contains(item, []byte(`"item_reference"`)) && parseObject(item).text("type") == "item_reference" {
+			if stored = nil; continues {
+				continue
+			}
+			return nil, unsupported(`an "item_reference" needs "conversation" or "previous_response_id"; or send "store":false`)
+		}
+		if item, _, _, err = items.Store(nil, item, randomHex(24)); err != nil {
+			return nil, badRequest(`field "input[` + strconv.Itoa(i) + `]" ` + err.Error())
+		}
+		stored = append(stored, item)
+	}
+	return stored, nil
+}
+
+func randomHex(bytes int) string {
+	random := make([]byte, bytes)
+	rand.Read(random)
+	return hex.EncodeToString(random)
+}
+
+// beginResponse begins a turn in a conversation, after a response, or in a new context.
+func (g *gateway) beginResponse(r *request, p *responsesReply, want turns.Request) (*turn, error) {
+	if p.previous == "" {
+		id := p.conversation
+		if id == "" {
+			id = feature.Prefix(r.Context()) + "conv_" + randomHex(24)
+		}
+		store, err := feature.DelegateOf(r.Context())(id, p.store)
+		if errors.Is(err, client.ErrNotFound) && p.conversation == "" {
+			err = feature.Reject(http.StatusForbidden, client.ErrForbidden, `the token is for certain contexts; name one as "conversation"`)
+		}
+		if err != nil {
+			return nil, err
+		}
+		return g.begin(r, store, id, want)
+	}
+	previous, err := findResponse(r.Context(), p.previous)
+	var t *turn
+	if err == nil {
+		want.After = previous.seq
+		t, err = g.begin(r, previous.store, previous.context, want)
+	}
+	if isMissing(err) {
+		err = feature.Reject(http.StatusBadRequest, codeNoPrevious, `no response has the id in "previous_response_id", or it was deleted`)
+	}
+	return t, err
+}
+
+// responsesReply is the protocol of Responses.
+type responsesReply struct {
+	id                     string // empty for a call without memory
+	conversation, previous string
+	store                  bool
+	inputs                 int // items that the turn stores before the reply
+
+	response []byte   // the newest state of the response object
+	output   [][]byte // the items that the stream has completed
+	sequence uint64   // of the next event
+}
+
+// adopt makes a response of the upstream the newest state, with the gateway's id.
+func (p *responsesReply) adopt(response object) []byte {
+	response = response.with("id", quote(p.id)).with("store", strconv.AppendBool(nil, p.store))
+	if p.previous != "" {
+		response = response.with("previous_response_id", quote(p.previous))
+	}
+	if p.conversation != "" {
+		response = response.with("conversation", object{{"id", quote(p.conversation)}}.encode())
+	}
+	p.response = response.encode()
+	return p.response
+}
+
+func (p *responsesReply) read(body []byte) ([]byte, error) {
+	if p.id == "" {
+		return body, nil
+	}
+	response := parseObject(body)
+	if status := response.text("status"); response.get("output") == nil || status != "" && status != "completed" && status != "incomplete" {
+		return nil, notAReply(response)
+	}
+	return p.adopt(response), nil
+}
+
+func (p *responsesReply) add(e event, data object) (s step, err error) {
+	if s.out = e.raw; data == nil && len(e.data) > 0 {
+		return s, errBrokenStream // such as [DONE] before the last event
+	}
+	p.sequence = max(p.sequence, data.number("sequence_number")+1)
+	response := data.object("response")
+	switch data.text("type") {
+	case "response.output_text.delta":
+		s.text = data.text("delta")
+	case "response.output_item.done":
+		if p.id != "" && data.get("item") != nil {
+			p.output = append(p.output, bytes.Clone(data.get("item")))
+		}
+	case "response.completed", "response.incomplete":
+		if s.phase = ended; response == nil {
+			return s, errBadReply
+		}
+	case "response.failed": // the SDKs do not raise this event, nor "error" in OpenAI's own form
+		return s, notAReply(response)
+	case "error":
+		if data.get("error") == nil {
+			return s, badGateway("the upstream reported an error: " + data.text("message"))
+		}
+	}
+	if data.get("error") != nil {
+		s.phase = failed
+	}
+	switch {
+	case p.id != "" && response != nil:
+		s.out = appendEvent(nil, e.name, data.with("response", p.adopt(response)).encode())
+	case p.id != "" && data.get("response_id") != nil:
+		s.out = appendEvent(nil, e.name, data.with("response_id", quote(p.id)).encode())
+	}
+	return s, nil
+}
+
+// textItem returns a message of the model.
+func textItem(id, text, status string) []byte {
+	part := object{{"type", quote("output_text")}, {"text", quote(text)}, {"annotations", []byte("[]")}}
+	return object{
+		{"id", quote(id)}, {"type", quote("message")}, {"status", quote(status)},
+		{"role", quote("assistant")}, {"content", encodeArray([][]byte{part.encode()})},
+	}.encode()
+}
+
+// stop gives the text an item of its own, because OpenAI rejects its items without the reasoning
+// that came before them.
+func (p *responsesReply) stop(text string) []byte {
+	if p.output = nil; text != "" {
+		p.output = [][]byte{textItem("msg_"+randomHex(24), text, "incomplete")}
+	}
+	response := parseObject(p.response).with("status", quote("incomplete")).with("output", encodeArray(p.output))
+	last := object{{"type", quote("response.incomplete")}, {"sequence_number", encodeNumber(p.sequence)}, {"response", p.adopt(response)}}
+	return appendEvent(nil, "response.incomplete", last.encode())
+}
+
+func (p *responsesReply) reply() (stored [][]byte, inputTokens uint64) {
+	response := parseObject(p.response)
+	output := elements(response.get("output"))
+	if len(output) == 0 { // some servers do not repeat the items in the last event
+		output = p.output
+	}
+	inputTokens = response.object("usage").number("input_tokens")
+	var read message.Message
+	for _, item := range output {
+		if item[0] != '{' {
+			continue
+		}
+		if read.Read(item) == nil && read.Has(message.KindCallResult) {
+			inputTokens = 0 // it includes the results of a hosted tool
+		}
+		if item, _, _, err := items.Store(nil, item, randomHex(24)); err == nil {
+			stored = append(stored, item)
+		}
+	}
+	if len(stored) == 0 { // the window leaves out an empty text unless its id is OpenAI's
+		stored = [][]byte{textItem("item_"+randomHex(24), "", "completed")}
+	}
+	// The last item carries the rest of the response, without the prompt and other large fields.
+	record := responseRecord(p.inputs, len(stored), response.without("output", "output_text", "instructions", "prompt", "tools", "text"))
+	last := parseObject(stored[len(stored)-1]).with("metadata", record).encode()
+	return append(slices.Clip(stored[:len(stored)-1]), last), inputTokens
+}
+
+// failure has the fields of OpenAI's error event, and "error", which the SDKs look for.
+func (p *responsesReply) failure(e *client.Error) []byte {
+	return appendEvent(nil, "error", object{
+		{"type", quote("error")}, {"sequence_number", encodeNumber(p.sequence)}, {"code", quote(string(e.Code))},
+		{"message", quote(e.Message)}, {"param", []byte("null")}, {"error", openAIError(e)},
+	}.encode())
+}

@@ -1,0 +1,263 @@
+package gateway
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"encoding/base64"
+	"encoding/binary"
+	"errors"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/internal/feature"
+	"github.com/fastpaca/context-store/internal/feature/conversations/items"
+)
+
+// A response is a run of messages in a context: its input items, then its output items. The last
+// one has the record of the response in its metadata:
+//
+//	{"response":{"inputs":1,"outputs":2,"fields":{"id":"resp_...","model":...,"usage":...}}}
+//
+// So a response needs no index, and goes wherever its context goes: export, backup, TTL and purge.
+
+const (
+	responsePrefix = "resp_"
+	// responseSearchMax bounds the messages after its id's seq among which a record is looked for.
+	responseSearchMax = 4096
+)
+
+var errNoResponse = feature.Reject(http.StatusNotFound, codeNoResponse, "no response has this id, or it was deleted")
+
+// responseID is the content of an id. Its text is the prefix, then in base64url:
+//
+//	version u8 = 1 | unique [12] | from uvarint | context id
+type responseID struct {
+	context string
+	// from is a seq before the record. The id is sent before the turn is stored, and others may
+	// append meanwhile.
+	from   uint64
+	unique [12]byte
+}
+
+const responseIDVersion = 1
+
+func newResponseID(context string, from uint64) responseID {
+	id := responseID{context: context, from: from}
+	rand.Read(id.unique[:])
+	return id
+}
+
+func (id responseID) String() string {
+	raw := binary.AppendUvarint(append([]byte{responseIDVersion}, id.unique[:]...), id.from)
+	return responsePrefix + base64.RawURLEncoding.EncodeToString(append(raw, id.context...))
+}
+
+func parseResponseID(text string) (id responseID, ok bool) {
+	encoded, ok := strings.CutPrefix(text, responsePrefix)
+	raw, err := base64.RawURLEncoding.DecodeString(encoded)
+	if !ok || err != nil || len(raw) <= len(id.unique) || raw[0] != responseIDVersion {
+		return id, false
+	}
+	raw = raw[1+copy(id.unique[:], raw[1:]):]
+	from, n := binary.Uvarint(raw)
+	if n <= 0 || n == len(raw) || from >= 1<<52 {
+		return id, false
+	}
+	id.from, id.context = from, string(raw[n:])
+	return id, true
+}
+
+// responseRecord returns the metadata of a response's last item.
+func responseRecord(inputs, outputs int, fields object) []byte {
+	record := object{{"inputs", encodeNumber(uint64(inputs))}, {"outputs", encodeNumber(uint64(outputs))}, {"fields", fields.encode()}}
+	return object{{"response", record.encode()}}.encode()
+}
+
+// storedResponse is a response that was found.
+type storedResponse struct {
+	store   *client.Client
+	context string
+	seq     uint64 // of its last item
+	record  object
+}
+
+// isMissing reports whether an error means that a response does not exist for the caller.
+func isMissing(err error) bool {
+	return slices.ContainsFunc([]client.Code{
+		codeNoResponse, client.ErrNotFound, client.ErrDeleted, client.ErrMessageNotFound, "invalid_context_id",
+	}, func(code client.Code) bool { return errors.Is(err, code) })
+}
+
+// findResponse looks a response up with the caller's rights to its context.
+func findResponse(ctx context.Context, text string) (*storedResponse, error) {
+	id, ok := parseResponseID(text)
+	if !ok {
+		return nil, errNoResponse
+	}
+	store, err := feature.DelegateOf(ctx)(rootOf(id.context), false)
+	if err != nil {
+		return nil, err
+	}
+	return id.find(ctx, store)
+}
+
+func (id responseID) find(ctx context.Context, store *client.Client) (*storedResponse, error) {
+	quoted := quote(id.String())
+	for from, limit := id.from+1, uint64(4); from > 0 && limit <= responseSearchMax; limit *= 2 {
+		page, next, err := readLive(ctx, store, id.context, from, limit)
+		if err != nil {
+			return nil, err
+		}
+		for _, m := range page {
+			if record := m.object("metadata").object("response"); bytes.Equal(record.object("fields").get("id"), quoted) {
+				return &storedResponse{store: store, context: id.context, seq: m.number("seq"), record: record}, nil
+			}
+		}
+		from = next
+	}
+	return nil, errNoResponse
+}
+
+// readLive reads a page of the live view. next is 0 at its end.
+func readLive(ctx context.Context, store *client.Client, id string, from, limit uint64) (page []object, next uint64, err error) {
+	query := "/messages?view=live&from_seq=" + strconv.FormatUint(from, 10) + "&limit=" + strconv.FormatUint(limit, 10)
+	body, err := feature.Call(ctx, store, http.MethodGet, feature.ContextPath(id, query), nil)
+	response := parseObject(body)
+	for _, m := range elements(response.get("messages")) {
+		page = append(page, parseObject(m))
+	}
+	return page, response.number("next_seq"), err
+}
+
+// openResponse finds the response that the path names, in a context that is not deleted. store is
+// the caller's client, or nil on a route that Generates.
+func openResponse(r *http.Request, store *client.Client) (s *storedResponse, err error) {
+	if id, ok := parseResponseID(r.PathValue("response_id")); store != nil && ok {
+		s, err = id.find(r.Context(), store)
+	} else if err = errNoResponse; ok {
+		s, err = findResponse(r.Context(), id.String())
+	}
+	if err == nil {
+		var body []byte
+		body, err = feature.Call(r.Context(), s.store, http.MethodGet, feature.ContextPath(s.context, ""), nil)
+		if parseObject(body).text("status") == "tombstoned" {
+			err = errNoResponse
+		}
+	}
+	if isMissing(err) {
+		err = errNoResponse
+	}
+	return s, err
+}
+
+// lastItems returns the live ones among the last count items of the response. An item that was
+// replaced has a later seq, and counts where it stands.
+func (s *storedResponse) lastItems(ctx context.Context, count uint64) (list []object, err error) {
+	for from := s.seq + 1 - min(max(count, 1), s.seq); from > 0 && from <= s.seq; {
+		var page []object
+		if page, from, err = readLive(ctx, s.store, s.context, from, s.seq+1-from); err != nil {
+			return nil, err
+		}
+		for _, m := range page {
+			if list = append(list, m); m.number("seq") == s.seq {
+				return list, nil
+			}
+		}
+	}
+	return nil, errNoResponse // it was deleted just now
+}
+
+// output returns the output items.
+func (s *storedResponse) output(ctx context.Context) (output [][]byte, err error) {
+	stored, err := s.lastItems(ctx, s.record.number("outputs"))
+	for _, m := range stored {
+		item, _ := items.Show(nil, m.encode(), m.number("seq"))
+		output = append(output, parseObject(item).without("metadata").encode())
+	}
+	return output, err
+}
+
+// retrieveResponse serves GET /v1/responses/{response_id}.
+func retrieveResponse(w http.ResponseWriter, r *http.Request, _ *client.Client) error {
+	if r.URL.Query().Get("stream") == "true" {
+		return unsupported(`parameter "stream" is not supported, because it resumes a "background" response; follow the context's drafts instead`)
+	}
+	s, err := openResponse(r, nil)
+	if err != nil {
+		return err
+	}
+	output, err := s.output(r.Context())
+	if err != nil {
+		return err
+	}
+	response := s.record.object("fields").with("output", encodeArray(output)).with("instructions", []byte("null")).with("tools", []byte("[]"))
+	return writeJSON(w, http.StatusOK, response.encode())
+}
+
+// deleteResponse serves DELETE /v1/responses/{response_id}. It takes the items out of the live
+// view. The one with the record goes last, so that a retry finds what is left.
+func deleteResponse(w http.ResponseWriter, r *http.Request, store *client.Client) error {
+	s, err := openResponse(r, store)
+	if err != nil {
+		return err
+	}
+	stored, err := s.lastItems(r.Context(), s.record.number("inputs")+s.record.number("outputs"))
+	if err != nil {
+		return err
+	}
+	for _, m := range stored {
+		path := feature.ContextPath(s.context, "/messages?seq="+string(m.get("seq")))
+		if _, err := feature.Call(r.Context(), store, http.MethodDelete, path, nil); err != nil && !errors.Is(err, client.ErrMessageNotFound) {
+			return err
+		}
+	}
+	deleted := object{{"id", quote(r.PathValue("response_id"))}, {"object", quote("response")}, {"deleted", []byte("true")}}
+	return writeJSON(w, http.StatusOK, deleted.encode())
+}
+
+// listInputItems serves GET /v1/responses/{response_id}/input_items: the items of the conversation
+// before the response's output.
+func listInputItems(w http.ResponseWriter, r *http.Request, _ *client.Client) error {
+	s, err := openResponse(r, nil)
+	if err != nil {
+		return err
+	}
+	output, err := s.output(r.Context())
+	if err != nil {
+		return err
+	}
+	end, query := parseObject(output[0]).text("id"), url.Values{}
+	for _, name := range []string{"after", "limit", "order"} {
+		if value := r.URL.Query().Get(name); value != "" {
+			query.Set(name, value)
+		}
+	}
+	if query.Get("order") != "asc" && !query.Has("after") {
+		query.Set("after", "msg_seq_"+strconv.FormatUint(s.seq+1-min(s.record.number("outputs"), s.seq), 10))
+	}
+	body, err := feature.Call(r.Context(), s.store, http.MethodGet, "/v1/conversations/"+url.PathEscape(s.context)+"/items?"+query.Encode(), nil)
+	if err != nil {
+		return err
+	}
+	page := parseObject(body)
+	var list [][]byte
+	first, last, more := "", "", page.isTrue("has_more")
+	for _, text := range elements(page.get("data")) {
+		item := parseObject(text)
+		if item.text("id") == end && query.Get("order") == "asc" {
+			more = false
+			break
+		}
+		if last = item.text("id"); first == "" {
+			first = last
+		}
+		list = append(list, item.without("metadata").encode())
+	}
+	dst := append([]byte(`{"object":"list","data":[`), bytes.Join(list, []byte{','})...)
+	return writeJSON(w, http.StatusOK, items.EndList(dst, first, last, more))
+}

@@ -1,0 +1,105 @@
+package turns
+
+import (
+	"maps"
+	"sync"
+	"time"
+)
+
+const (
+	// Lease is how long a lock lasts without renewal, and so how long the turn of a crashed node
+	// blocks its context.
+	Lease = 5 * time.Second
+	// RetryWindow is how long after an attempt a request may still be its retry. The SDKs wait 10
+	// minutes for a response.
+	RetryWindow = 15 * time.Minute
+	// maxFailures bounds the failed attempts that a node remembers.
+	maxFailures = 10_000
+)
+
+// Locks lets one turn at a time run in each context that a node leads. They are in memory, so a
+// new leader has none: a turn that lost its lock checks that no other has written since it began.
+// The zero value is ready for use by any goroutine.
+type Locks struct {
+	mu       sync.Mutex
+	held     map[string]lock // by context id
+	failures map[attempt]failure
+	swept    time.Time
+}
+
+type lock struct {
+	key   string
+	until time.Time
+	began bool // its turn has read the window under it
+}
+
+type attempt struct {
+	id     string
+	digest uint64
+}
+
+type failure struct {
+	at         time.Time
+	overlapped bool
+}
+
+// Lock takes or renews the lock of a context for the turn with this key. begin says that the turn
+// reads its window now.
+func (l *Locks) Lock(id, key string, begin bool, now time.Time) (busy, held bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.sweep(now)
+	current := l.held[id]
+	if current.key != key && now.Before(current.until) {
+		return true, false
+	}
+	held = begin || current.key == key && current.began
+	l.held[id] = lock{key: key, until: now.Add(Lease), began: held}
+	return false, held
+}
+
+// Unlock releases the lock if the turn with this key has it.
+func (l *Locks) Unlock(id, key string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.held[id].key == key {
+		delete(l.held, id)
+	}
+}
+
+// NoteFailure records that the request with this digest has stored nothing. Its retry is then not
+// mistaken for that of an equal earlier request, as when a user says "yes" twice.
+func (l *Locks) NoteFailure(id string, digest uint64, overlapped bool, now time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.sweep(now)
+	for old := range l.failures {
+		if len(l.failures) < maxFailures {
+			break
+		}
+		delete(l.failures, old)
+	}
+	l.failures[attempt{id, digest}] = failure{at: now, overlapped: overlapped}
+}
+
+// TakeFailure returns and forgets what NoteFailure has recorded.
+func (l *Locks) TakeFailure(id string, digest uint64) (failed, overlapped bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	f, failed := l.failures[attempt{id, digest}]
+	delete(l.failures, attempt{id, digest})
+	return failed, f.overlapped
+}
+
+// sweep forgets expired entries, at most once a minute.
+func (l *Locks) sweep(now time.Time) {
+	if l.held == nil {
+		l.held, l.failures = map[string]lock{}, map[attempt]failure{}
+	}
+	if now.Sub(l.swept) < time.Minute {
+		return
+	}
+	l.swept = now
+	maps.DeleteFunc(l.held, func(_ string, k lock) bool { return now.After(k.until) })
+	maps.DeleteFunc(l.failures, func(_ attempt, f failure) bool { return now.Sub(f.at) > RetryWindow })
+}

@@ -1,0 +1,134 @@
+// Package turns is the part of the gateway that runs on the leader of a context's shard: the lock
+// that orders turns, and the comparison of a resent history with the stored one. It also defines
+// the three internal calls that the gateway makes to the leader, which httpd serves:
+//
+//	POST   /v1/contexts/{id}/turns/{key}   take the lock, and render the window with the input
+//	GET    /v1/contexts/{id}/turns/{key}   take or renew the lock, and return the State
+//	DELETE /v1/contexts/{id}/turns/{key}   release the lock
+//
+// Only in-process and forwarded requests reach them. Nodes of different versions exchange these
+// bodies, so fields may be added but not changed.
+package turns
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"slices"
+)
+
+// MaxInput bounds the new messages of a turn. They share one write of at most 1000 messages with
+// the reply.
+const MaxInput = 900
+
+// InstructionsMark is the field that marks the system messages of a context's first turn. The
+// system messages of a later request take their place in its window.
+const InstructionsMark = `"metadata":{"gateway_instructions":true}`
+
+// Request begins a turn.
+type Request struct {
+	// Format, Budget, Cache and KeepThinking are the parameters of a window. Without a Format no
+	// window is returned.
+	Format       string
+	Budget       uint64
+	Cache        bool
+	KeepThinking bool
+
+	// After is the seq of the message that the turn continues from, or 0 for the newest. With it,
+	// all of Input is new.
+	After uint64
+	// ReadOnly takes no lock, because the turn will not be stored.
+	ReadOnly bool
+	// Retry says that the client has sent this request before, and Digest identifies it.
+	Retry  bool
+	Digest uint64
+	// Overlapped says that the request had to wait for another turn.
+	Overlapped bool
+
+	// Overhead is the JSON that the model reads beside the messages, such as tool definitions.
+	Overhead []byte `json:"-"`
+	// Instructions are system messages that precede the window.
+	Instructions [][]byte `json:"-"`
+	// Input are the messages of the request: new ones, perhaps after a copy of the history.
+	Input [][]byte `json:"-"`
+}
+
+// State is what a turn needs to know about its context.
+type State struct {
+	// Busy says that another turn has the lock. Held says that this turn has had it since its POST.
+	Busy, Held bool
+	// Incarnation differs between contexts that had the same id. It is empty if there is none.
+	Incarnation string
+	Version     uint64
+	LastSeq     uint64
+	// Anchor is the place of the newest live message, or 0. A GET returns its parameter "anchor"
+	// instead, or 0 if that place has no message any more.
+	Anchor uint64
+}
+
+// Window is the result of a Request.
+type Window struct {
+	State
+	// First is the index of the first message of Request.Input that is not stored yet.
+	First int
+	// Cut is the place from which the turn replaces the live view, or 0.
+	Cut uint64
+	// Fork says that the turn cannot continue in this context. Kept is then the number of
+	// messages up to Request.After.
+	Fork bool
+	Kept uint64
+	// Overlapped is Request.Overlapped, or that of a failed attempt.
+	Overlapped bool
+
+	UsedTokens uint64
+	Truncated  int
+	// Fields are the rendered window: "messages":[...], perhaps after "system".
+	Fields []byte `json:"-"`
+}
+
+var errMalformed = errors.New("the body of a turn is malformed")
+
+// Encode returns the body of a POST. It has one line each for the scalar fields, the overhead and
+// every message, and an empty line after the instructions. So the leader finds the last messages of
+// a long history without parsing it.
+func (r *Request) Encode() []byte {
+	head, _ := json.Marshal(r) // it has only numbers and strings
+	lines := slices.Concat([][]byte{head, r.Overhead}, r.Instructions, [][]byte{nil}, r.Input)
+	for i, line := range lines {
+		if bytes.IndexByte(line, '\n') >= 0 { // in JSON that is white space
+			lines[i] = bytes.ReplaceAll(line, []byte{'\n'}, []byte{' '})
+		}
+	}
+	return bytes.Join(lines, []byte{'\n'})
+}
+
+// DecodeRequest is the inverse of Encode. The result refers to body.
+func DecodeRequest(body []byte) (r Request, err error) {
+	lines := bytes.Split(body, []byte{'\n'})
+	if len(lines) < 3 || json.Unmarshal(lines[0], &r) != nil {
+		return r, errMalformed
+	}
+	r.Overhead, lines = lines[1], lines[2:]
+	end := slices.IndexFunc(lines, func(line []byte) bool { return len(line) == 0 })
+	if end < 0 {
+		return r, errMalformed
+	}
+	r.Instructions, r.Input = lines[:end], lines[end+1:]
+	return r, nil
+}
+
+// AppendHead appends the first line of a response. Fields follow it.
+func (w *Window) AppendHead(dst []byte) []byte {
+	head, _ := json.Marshal(w) // it has only numbers and strings
+	return append(append(dst, head...), '\n')
+}
+
+// DecodeWindow reads the response to a POST or GET. The result refers to body.
+func DecodeWindow(body []byte) (w Window, err error) {
+	head, fields, ok := bytes.Cut(body, []byte{'\n'})
+	if !ok || json.Unmarshal(head, &w) != nil {
+		return w, errMalformed
+	}
+	w.Fields = fields
+	return w, nil
+}

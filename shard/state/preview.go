@@ -1,0 +1,84 @@
+package state
+
+import (
+	"slices"
+
+	"github.com/fastpaca/context-store/internal/message"
+	"github.com/fastpaca/context-store/ring"
+)
+
+// Preview returns the view that the context of v would have after cmd, an append or an edit. It
+// runs the command on a private copy, so nothing is stored. A zero v stands for a context that does
+// not exist, which cmd may create. Any goroutine.
+func (v *View) Preview(rules uint32, cmd []byte) (after View, res Result) {
+	m := NewMachine(0)
+	m.rules.Store(rules)
+	if err := m.cmd.decode(cmd); err != nil {
+		panic(err) // the caller has just encoded it
+	}
+	if v.ctx == nil {
+		m.useRules(ring.Retention{})
+		if m.applyNew(hash64(m.cmd.id), &res); res.Code == CodeOK {
+			m.Lookup(m.cmd.id).View(&after)
+		}
+		return after, res
+	}
+	ctx := &Context{id: v.ctx.id, hash: v.ctx.hash, createdMs: v.ctx.createdMs, of: &m.shared}
+	ctx.log.Overlay(&v.View, v.Ext.withoutSpareCapacity())
+	m.useRules(v.Ext.Config.Policy.Retention)
+	m.change(ctx, &res)
+	ctx.View(&after)
+	return after, res
+}
+
+// withoutSpareCapacity returns a copy of e that an edit can extend. Edits append to two of its
+// lists in place, which only the shard's loop may do to the original.
+func (e *Ext) withoutSpareCapacity() *Ext {
+	ext := *e
+	if e.Edits != nil {
+		edits := *e.Edits
+		edits.Away = slices.Clip(edits.Away)
+		ext.Edits = &edits
+	}
+	if e.Edited != nil {
+		edited := *e.Edited
+		edited.Traces = slices.Clip(edited.Traces)
+		ext.Edited = &edited
+	}
+	return &ext
+}
+
+// RenderPreview is Render for w, a window of a Preview of v. The messages lead take the place of
+// the first skip messages of w.
+func (v *View) RenderPreview(dst []byte, r *message.Renderer, w *Window, o message.Options, lead [][]byte, skip int) []byte {
+	shift := func(i int) int { return max(i-skip, 0) + len(lead) }
+	o.Stable = shift(w.Stable)
+	if from, to := w.StaleThinking(); from < to && !o.KeepThinking && message.CarriesThinking(o.Format) {
+		o.StaleThinking = message.Span{From: shift(from), To: shift(to)}
+	}
+	for _, json := range lead {
+		r.Add(json)
+	}
+	n := 0
+	w.Each(func(json []byte) {
+		if n++; n > skip {
+			r.Add(json)
+		}
+	})
+	var cache *message.Cache
+	var id string
+	if v.ctx != nil && v.ctx.of != nil {
+		cache, id = v.ctx.of.plans, v.ctx.id
+	}
+	dst, _, err := cache.Append(dst, r, id, o)
+	if err != nil {
+		panic(err) // the caller has checked the format and the messages
+	}
+	// As in Render: a purge since v was taken found nothing to forget yet.
+	if now := (View{}); cache != nil {
+		if v.ctx.View(&now); now.Ext != v.Ext || v.ctx.Replaced() {
+			cache.Forget(id)
+		}
+	}
+	return dst
+}
