@@ -131,6 +131,9 @@ func (s *Server) serveWriteDraft(ctx *fasthttp.RequestCtx, w *work) {
 		b.Settle(stream.KeyedIn(c), now)
 		offset, code = b.Write(&piece, now)
 	}
+	if code == draft.OK && needsHold(&w.view, now) {
+		s.holdTTL(w.id)
+	}
 	writeDraftAnswer(ctx, in.Offset, offset, code)
 }
 

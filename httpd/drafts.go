@@ -106,6 +106,9 @@ func (d *drafts) settle(b *draft.Board) {
 	}
 	b.Of(v.Ext.Born, time.Now())
 	b.Settle(stream.KeyedIn(c), time.Now())
+	if needsHold(&v, time.Now()) && b.HasOpen() { // a writer may be silent for longer than a hold
+		go d.s.holdTTL([]byte(b.ID))
+	}
 }
 
 // follow copies the leader's drafts to b as long as they have readers here, unless that is under

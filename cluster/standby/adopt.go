@@ -61,18 +61,21 @@ func (p *promotion) adopt(c *archive.Listed) error {
 		}
 		if !own.Exists {
 			// Dated after the purges of the id, so that replaying them again leaves it alone.
-			if own, err = p.recreate(id, max(cmp.Or(c.CreatedMs, first), purges.lastPurge()+1), c.Metadata); err != nil {
+			if own, err = p.recreate(id, max(cmp.Or(c.CreatedMs, first), purges.lastPurge()+1), c.Metadata, c.Deleted); err != nil {
 				return err
 			}
 			p.count(func(r *Report) { r.Created++ })
-			own.Deleted = c.Deleted
 		}
 	}
 	return p.merge(c, id, &own)
 }
 
-func (p *promotion) recreate(id string, createdMs int64, metadata []byte) (cluster.Found, error) {
-	if err := p.submit(state.EncodeRecreate(nil, id, createdMs, metadata)); err != nil {
+func (p *promotion) recreate(id string, createdMs int64, metadata []byte, deleted bool) (cluster.Found, error) {
+	encode := state.EncodeRecreate
+	if deleted {
+		encode = state.EncodeRecreateDeleted
+	}
+	if err := p.submit(encode(nil, id, createdMs, metadata)); err != nil {
 		return cluster.Found{}, err
 	}
 	return lookup(p.node, id)
@@ -90,10 +93,8 @@ func (p *promotion) merge(c *archive.Listed, id string, own *cluster.Found) erro
 	} else if at != 0 {
 		return p.setAside(c, id, own, at)
 	}
-	if c.Last > own.Last {
-		if err := p.extend(c, id, own, nil); err != nil {
-			return err
-		}
+	if err := p.extend(c, id, own, nil); err != nil {
+		return err
 	}
 	if !sameName {
 		// Births are log indexes, and those of the lost period mean nothing here. The archiver
@@ -106,27 +107,38 @@ func (p *promotion) merge(c *archive.Listed, id string, own *cluster.Found) erro
 	return nil
 }
 
-// extend appends the rows after own.Last to the context id. If own.Deleted is set, the context is
-// soft-deleted afterwards. erased are messages to leave out, besides those in the journal.
+// extend appends the rows after own.Last to the context id. A soft-deleted context stays so.
+// erased are messages to leave out, besides those in the journal.
 func (p *promotion) extend(c *archive.Listed, id string, own *cluster.Found, erased []ring.Range) error {
 	source, born := archive.Birth(c.Name)
 	rows := copier{
-		rows: p.archive.Store, name: c.Name, id: id, born: own.Born, submit: p.submit,
+		rows: p.archive.Store, name: c.Name, id: id, born: own.Born, deleted: own.Deleted, submit: p.submit,
 		erased: ring.Union(journal(p.journal[archive.HashID(source)]).erased(born), erased),
 	}
-	if own.Deleted {
-		if err := p.submit(state.EncodeRestore(nil, []byte(id))); err != nil {
-			return err
-		}
+	if err := p.finishErasing(id, own, min(own.Last, c.Last)); err != nil {
+		return err
 	}
 	err := rows.copy(p.ctx, own.Last+1, c.Last)
 	if id == source {
 		p.count(func(r *Report) { r.Adopted, r.Missing = r.Adopted+rows.copied-rows.missing, r.Missing+rows.missing })
 	}
-	if own.Deleted {
-		err = errors.Join(err, p.submit(state.EncodeDelete(nil, []byte(id))))
-	}
 	return err
+}
+
+// finishErasing takes erased messages through a seq out of the live view. An interrupted attempt
+// may have appended them and stopped before their purge.
+func (p *promotion) finishErasing(id string, own *cluster.Found, through uint64) error {
+	var erased []ring.Range
+	err := p.eachOwn(id, own, own.Archived+1, through, func(m *ring.Stored) error {
+		if state.IsErased(m.Seq, m.JSON) && !ring.Overlap(own.Erased, m.Seq, m.Seq) {
+			erased = append(erased, ring.Range{From: m.Seq, To: m.Seq})
+		}
+		return nil
+	})
+	if err != nil || len(erased) == 0 {
+		return err
+	}
+	return p.submit(encodePurgeMessages(id, own.Born, erased))
 }
 
 // firstDifference returns the first seq from from on at which the context and the archive have

@@ -14,12 +14,13 @@ var copyPage = archive.Page{Rows: 1000, Bytes: 256 << 10}
 
 // copier appends archived rows to a context, byte for byte.
 type copier struct {
-	rows   archive.Store
-	name   string       // of the rows in the archive
-	erased []ring.Range // messages that are purged, though the archive may still have their text
-	id     string       // of the context
-	born   uint64
-	submit func(cmd []byte) error
+	rows    archive.Store
+	name    string       // of the rows in the archive
+	erased  []ring.Range // messages that are purged, though the archive may still have their text
+	id      string       // of the context
+	born    uint64
+	deleted bool // the context is soft-deleted
+	submit  func(cmd []byte) error
 
 	copied, missing uint64
 }
@@ -43,6 +44,9 @@ func (c *copier) copy(ctx context.Context, from, to uint64) error {
 		}
 		header := state.AppendHeader{ID: []byte(c.id), HasFirstSeq: true, FirstSeq: from, Count: len(page)}
 		cmd := state.BeginAppend(nil, header)
+		if c.deleted {
+			cmd = state.EvenIfDeleted(cmd)
+		}
 		var erased []ring.Range
 		for _, json := range page {
 			if ring.Overlap(c.erased, from, from) {

@@ -30,6 +30,7 @@ type rewrite struct {
 	Copy    string `json:"copy"`    // id of the new context
 	Shared  uint64 `json:"shared"`  // messages that both contexts have
 	Through uint64 `json:"through"` // rows to store again
+	Stored  bool   `json:"stored"`  // step 3 is done
 }
 
 const (
@@ -57,21 +58,27 @@ func (p *promotion) setAside(c *archive.Listed, id string, own *cluster.Found, a
 	aside, err := lookup(p.node, r.Copy)
 	if err == nil && !aside.Exists {
 		// It gets the metadata of the original, so that a search for a user's data finds it.
-		aside, err = p.recreate(r.Copy, time.Now().UnixMilli(), own.Metadata)
+		aside, err = p.recreate(r.Copy, time.Now().UnixMilli(), own.Metadata, true)
 	}
 	if err != nil {
 		return err
 	}
-	aside.Deleted = true
 	if err := p.extend(c, r.Copy, &aside, ring.Without(own.Erased, []ring.Range{{From: at, To: anySeq}})); err != nil {
 		return err
 	}
-	note, _ := json.Marshal(r) // strings and numbers do not fail
 	key := rewriteKeys + archive.HashID(id)
-	if err := p.archive.Store.SetNote(p.ctx, key, note); err != nil && !errors.Is(err, archive.ErrNoNotes) {
+	if err := p.noteRewrite(key, &r); err != nil {
 		return err
 	}
 	return p.rewrite(key, &r)
+}
+
+func (p *promotion) noteRewrite(key string, r *rewrite) error {
+	note, _ := json.Marshal(r) // strings and numbers do not fail
+	if err := p.archive.Store.SetNote(p.ctx, key, note); !errors.Is(err, archive.ErrNoNotes) {
+		return err
+	}
+	return nil
 }
 
 // finishRewrites completes the rewrites of an interrupted promotion.
@@ -87,7 +94,7 @@ func (p *promotion) finishRewrites() error {
 
 // rewrite carries out steps 3 and 4.
 func (p *promotion) rewrite(key string, r *rewrite) error {
-	id, born := archive.Birth(string(r.Name))
+	id, _ := archive.Birth(string(r.Name))
 	aside, err := lookup(p.node, r.Copy)
 	if err != nil {
 		return err
@@ -95,24 +102,21 @@ func (p *promotion) rewrite(key string, r *rewrite) error {
 		return fmt.Errorf("another copy of the store was interrupted while it rewrote context %q in the archive: "+
 			"finish the promotion of that copy, or delete the note %s", id, key)
 	}
-	if err := p.archive.Store.Purge(p.ctx, id, born+1); err != nil {
-		return err
-	}
-	var rows []archive.Row
-	size := 0
-	err = p.eachOwn(r.Copy, &aside, 1, r.Through, func(m *ring.Stored) (err error) {
-		tokens, ms, _ := state.StoredFacts(m.JSON)
-		rows = append(rows, archive.Row{Context: string(r.Name), Seq: m.Seq, Tokens: tokens, InsertedMs: ms, Message: m.JSON})
-		if size += len(m.JSON); size >= 8*copyPage.Bytes || m.Seq == r.Through {
-			_, err = p.archive.Store.Put(p.ctx, rows)
-			rows, size = nil, 0
+	if !r.Stored {
+		if err := p.storeAgain(r, &aside); err != nil {
+			return err
 		}
-		return err
-	})
-	if err != nil {
-		return err
+		// Repeating step 3 after step 4 would store erased messages.
+		r.Stored = true
+		if err := p.noteRewrite(key, r); err != nil {
+			return err
+		}
 	}
-	// The note goes first: repeating step 3 after step 4 would store erased messages.
+	if r.Shared > 0 {
+		if err := p.submit(encodePurgeMessages(r.Copy, aside.Born, []ring.Range{{From: 1, To: r.Shared}})); err != nil {
+			return err
+		}
+	}
 	if err := p.archive.Store.DropNotes(p.ctx, key, key+"\x01"); err != nil && !errors.Is(err, archive.ErrNoNotes) {
 		return err
 	}
@@ -122,8 +126,24 @@ func (p *promotion) rewrite(key string, r *rewrite) error {
 			report.Recovered = append(report.Recovered, r.Copy)
 		}
 	})
-	if r.Shared == 0 {
-		return nil
+	return nil
+}
+
+// storeAgain carries out step 3.
+func (p *promotion) storeAgain(r *rewrite, aside *cluster.Found) error {
+	id, born := archive.Birth(string(r.Name))
+	if err := p.archive.Store.Purge(p.ctx, id, born+1); err != nil {
+		return err
 	}
-	return p.submit(encodePurgeMessages(r.Copy, aside.Born, []ring.Range{{From: 1, To: r.Shared}}))
+	var rows []archive.Row
+	size := 0
+	return p.eachOwn(r.Copy, aside, 1, r.Through, func(m *ring.Stored) (err error) {
+		tokens, ms, _ := state.StoredFacts(m.JSON)
+		rows = append(rows, archive.Row{Context: string(r.Name), Seq: m.Seq, Tokens: tokens, InsertedMs: ms, Message: m.JSON})
+		if size += len(m.JSON); size >= 8*copyPage.Bytes || m.Seq == r.Through {
+			_, err = p.archive.Store.Put(p.ctx, rows)
+			rows, size = nil, 0
+		}
+		return err
+	})
 }

@@ -2,6 +2,7 @@ package body
 
 import (
 	"encoding/json"
+	"strconv"
 	"time"
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
@@ -24,8 +25,10 @@ func (p *Parser) ParseImportedState(body []byte, s *state.ImportedState) (lastSe
 		return 0, malformed(err)
 	}
 	var in struct {
-		LastSeq   *uint64 `json:"last_seq"`
-		UpdatedAt *string `json:"updated_at"`
+		LastSeq   *uint64           `json:"last_seq"`
+		UpdatedAt *string           `json:"updated_at"`
+		RenewedAt *string           `json:"ttl_renewed_at"`
+		PurgedIDs map[string]uint64 `json:"purged_ids"`
 		Usage     [][2]uint64
 		Summary   *struct {
 			ThroughSeq uint64 `json:"through_seq"`
@@ -42,6 +45,19 @@ func (p *Parser) ParseImportedState(body []byte, s *state.ImportedState) (lastSe
 		if s.UpdatedMs, ok = ParseTime(*in.UpdatedAt); !ok {
 			return 0, refuse(InvalidContextConfig, `field "updated_at" must be a time in RFC 3339, from 1970 to 9999`)
 		}
+	}
+	if in.RenewedAt != nil {
+		var ok bool
+		if s.RenewedMs, ok = ParseTime(*in.RenewedAt); !ok {
+			return 0, refuse(InvalidContextConfig, `field "ttl_renewed_at" must be a time in RFC 3339, from 1970 to 9999`)
+		}
+	}
+	for text, seq := range in.PurgedIDs {
+		hash, err := strconv.ParseUint(text, 16, 64)
+		if err != nil || seq == 0 || seq > *in.LastSeq {
+			return 0, refuse(InvalidContextConfig, `field "purged_ids" must map hashes of 16 hexadecimal digits to seqs from 1 to "last_seq"`)
+		}
+		s.PurgedIDs = append(s.PurgedIDs, state.PurgedMessageID{Hash: hash, Seq: seq})
 	}
 	for _, r := range in.Usage {
 		if len(in.Usage) > state.ReportsMax || max(r[0], r[1]) > state.UsageMax {

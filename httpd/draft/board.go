@@ -158,6 +158,13 @@ func (b *Board) Knows(key string) bool {
 	return b.leads && d != nil && d.end == Open && d.offset > 0
 }
 
+// HasOpen reports whether one of the drafts has not ended.
+func (b *Board) HasOpen() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return slices.ContainsFunc(b.drafts, func(d *draft) bool { return d.end == Open })
+}
+
 // State returns the offset of a draft, and whether it has not ended.
 func (b *Board) State(key string) (offset uint64, open bool) {
 	b.mu.Lock()

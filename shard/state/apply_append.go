@@ -27,7 +27,7 @@ func (m *Machine) admit(ctx *Context, v *ring.View[Ext], res *Result) bool {
 			return false
 		}
 	}
-	if v.Ext.Tombstoned {
+	if v.Ext.Tombstoned && c.has&flagEvenDeleted == 0 {
 		res.Code = CodeTombstoned
 		return false
 	}

@@ -171,10 +171,12 @@ func (m *Machine) applyPut(ctx *Context, res *Result) bool {
 		return false
 	}
 	if c.has&flagTTL != 0 {
-		ext.TTLSeconds = c.ttlSeconds
+		if ext.TTLSeconds = c.ttlSeconds; c.ttlSeconds == 0 {
+			ext.RenewedMs = 0
+		}
 		m.watchTTL(ctx.ordinal, h.UpdatedMs, c.ttlSeconds)
 	}
-	m.publish(ctx, h, old, &ext)
+	m.publish(ctx, m.datePut(h, old, &ext), old, &ext)
 	m.captureView(ctx, res)
 	return true
 }

@@ -55,6 +55,22 @@ func EncodeRecreate(dst []byte, id string, createdMs int64, metadata []byte) []b
 	return encodeRecover(dst, id, stepCreate, uint64(min(max(createdMs, 0), maxTimeMs)), metadata, nil)
 }
 
+// EncodeRecreateDeleted is EncodeRecreate for a soft-deleted context.
+func EncodeRecreateDeleted(dst []byte, id string, createdMs int64, metadata []byte) []byte {
+	return encodeRecover(dst, id, stepBegin, uint64(min(max(createdMs, 0), maxTimeMs)), metadata, nil)
+}
+
+// flagEvenDeleted marks an append that a soft-deleted context accepts. Only purges use its bit
+// otherwise.
+const flagEvenDeleted = flagExpired
+
+// EvenIfDeleted makes a soft-deleted context accept the append in cmd, and stay deleted. Restoring
+// it for the append would leave it active after a crash. From RulesKeep on.
+func EvenIfDeleted(cmd []byte) []byte {
+	addFlag(cmd, flagEvenDeleted)
+	return cmd
+}
+
 // Load encodes the steps that load one context into a running shard. All steps can be repeated.
 // They fail with ConflictExists if the id belongs to another context or load.
 type Load struct {

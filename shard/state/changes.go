@@ -328,7 +328,7 @@ func (s *changeScan) departed() bool {
 
 // unseen says whether commands of the kind change nothing that feeds show.
 func (k commandKind) unseen() bool {
-	return k == kindAckArchived || k == kindClaim || k == kindStopDraft
+	return k == kindAckArchived || k == kindClaim || k == kindStopDraft || k == kindHoldTTL
 }
 
 // noteChange tells feeds of the command at hand, which has changed ctx. old are the metadata before

@@ -72,7 +72,7 @@ var (
 
 // kindFlags are the flags that each kind may carry. An unknown one changes the layout, so it is refused.
 var kindFlags = [...]uint16{
-	kindAppend:        flagIfVersion | flagKey | flagFirstSeq | flagCreate | flagDefaults,
+	kindAppend:        flagIfVersion | flagKey | flagFirstSeq | flagCreate | flagDefaults | flagEvenDeleted,
 	kindCompact:       flagIfVersion | flagKey,
 	kindPut:           flagBudget | flagRatio | flagPolicy | flagMetadata | flagEstimator | flagCreate | flagIfMetadata | flagTTL | flagMerge | flagDefaults,
 	kindDelete:        0,
@@ -90,6 +90,7 @@ var kindFlags = [...]uint16{
 	kindStopDraft:     0,
 	kindPurgeMessages: flagInArchive | flagSummary | flagIfVersion | flagGone,
 	kindRecover:       0,
+	kindHoldTTL:       0,
 }
 
 // decode parses b into c, which it overwrites. It checks everything that Apply relies on, so that a
@@ -186,6 +187,10 @@ func (c *command) decodeBody(r *reader) error {
 			c.through, c.ifVersion = r.u64(), r.u64()
 		}
 		if c.ttlMs > ClaimMaxMs {
+			return errValue
+		}
+	case kindHoldTTL:
+		if c.ttlMs = r.u64(); c.ttlMs > holdMaxMs {
 			return errValue
 		}
 	case kindReportUsage:

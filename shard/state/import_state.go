@@ -15,6 +15,7 @@ import (
 //	import state:
 //	    version u64 | updated i64 (Unix ms; 0: keep it)
 //	    reports u8 | reports times (ours u64 | input u64)
+//	    renewed i64 | purged ids as in a snapshot         with flagMoreState
 //	    summary u8 (summaryNone, summaryAlone, summaryAfterSystem) | through seq u64
 //	    restored u32 | restored times (seq u64 | json len u32 | json)
 //	    the messages of the summary, as in an append
@@ -29,6 +30,9 @@ const (
 	summaryAfterSystem
 )
 
+// flagMoreState marks an import with a renewed TTL or purged ids.
+const flagMoreState = flagKey
+
 // ReportsMax is how many usage reports an import may bring.
 const ReportsMax = reportsKept
 
@@ -36,7 +40,9 @@ const ReportsMax = reportsKept
 type ImportedState struct {
 	Version   uint64 // that the context must have
 	UpdatedMs int64  // 0: unchanged
+	RenewedMs int64  // Ext.RenewedMs
 	Reports   []Report
+	PurgedIDs []PurgedMessageID
 
 	HasSummary bool
 	Through    uint64 // the newest seq that the summary covers
@@ -47,10 +53,17 @@ type ImportedState struct {
 // follow (AppendMessage). restored are the newest messages before View.SummaryGap's place.
 func BeginImportState(dst, id []byte, s *ImportedState, restored []StoredMessage, count int) []byte {
 	le := binary.LittleEndian
-	dst = le.AppendUint64(appendHeader(dst, kindImportState, 0, id, count), s.Version)
+	flags := uint16(0)
+	if s.RenewedMs != 0 || len(s.PurgedIDs) > 0 {
+		flags = flagMoreState
+	}
+	dst = le.AppendUint64(appendHeader(dst, kindImportState, flags, id, count), s.Version)
 	dst = append(le.AppendUint64(dst, uint64(s.UpdatedMs)), byte(len(s.Reports)))
 	for _, r := range s.Reports {
 		dst = le.AppendUint64(le.AppendUint64(dst, r.Ours), r.Input)
+	}
+	if flags != 0 {
+		dst = appendPurgedList(le.AppendUint64(dst, uint64(s.RenewedMs)), s.PurgedIDs)
 	}
 	summary := byte(summaryNone)
 	if s.HasSummary {
@@ -64,7 +77,8 @@ func BeginImportState(dst, id []byte, s *ImportedState, restored []StoredMessage
 // decodeImportState reads the command b.
 func (c *command) decodeImportState(b []byte) error {
 	r := &reader{b: b[offFlags:]}
-	if r.u16() != 0 {
+	flags := r.u16()
+	if flags&^flagMoreState != 0 {
 		return errFlags
 	}
 	c.timeMs = int64(r.u64())
@@ -79,6 +93,9 @@ func (c *command) decodeImportState(b []byte) error {
 			return errValue
 		}
 	}
+	if flags != 0 {
+		s.RenewedMs, s.PurgedIDs = int64(r.u64()), decodePurgedIDs(r)
+	}
 	summary := r.u8()
 	s.HasSummary, s.KeepSystem, s.Through = summary != summaryNone, summary == summaryAfterSystem, r.u64()
 	if err := c.edit.decodeRestored(r); err != nil {
@@ -87,7 +104,7 @@ func (c *command) decodeImportState(b []byte) error {
 	switch {
 	case r.bad:
 		return errTruncated
-	case summary > summaryAfterSystem || len(s.Reports) > ReportsMax || s.UpdatedMs < 0 || s.UpdatedMs > maxTimeMs:
+	case summary > summaryAfterSystem || len(s.Reports) > ReportsMax || min(s.UpdatedMs, s.RenewedMs) < 0 || max(s.UpdatedMs, s.RenewedMs) > maxTimeMs:
 		return errValue
 	}
 	c.imported, c.messages = s, messageReader{b: r.b, left: count}
@@ -134,12 +151,18 @@ func (m *Machine) applyImportState(ctx *Context, res *Result) bool {
 		res.Code, res.LastSeq = CodeSeqConflict, h.Last
 		return false
 	}
+	ext := *old
+	if ext.PurgedIDs = old.withPurgedIDs(s.PurgedIDs, h.Last); len(ext.PurgedIDs) > EditsMax {
+		return res.conflict(ConflictEditsFull)
+	}
 	// With an older date, a context whose TTL has run out since the export would be purged at once.
-	if s.UpdatedMs > 0 && (old.TTLSeconds == 0 || expiry(s.UpdatedMs, old.TTLSeconds) > m.cmd.timeMs) {
+	if s.UpdatedMs > 0 && (old.TTLSeconds == 0 || expiry(max(s.UpdatedMs, s.RenewedMs), old.TTLSeconds) > m.cmd.timeMs) {
 		h.UpdatedMs = max(min(s.UpdatedMs, m.cmd.timeMs), ctx.createdMs)
+		if old.TTLSeconds > 0 {
+			ext.RenewedMs = min(s.RenewedMs, m.cmd.timeMs)
+		}
 		m.watchTTL(ctx.ordinal, h.UpdatedMs, old.TTLSeconds)
 	}
-	ext := *old
 	if old.Usage == nil && len(s.Reports) > 0 {
 		ext.Usage = &Usage{Reports: s.Reports}
 		ext.Usage.fit()
@@ -177,8 +200,8 @@ func (m *Machine) importSummary(ctx *Context, h ring.Header, res *Result) {
 	m.replaceWindow(ctx, h, w, Compaction{From: min(1, s.Through), To: s.Through}, res)
 }
 
-// AppendState appends the fields "summary" and "usage" of an export, each after a comma, if the
-// context has them.
+// AppendState appends the fields "summary", "usage", "ttl_renewed_at" and "purged_ids" of an
+// export, each after a comma, if the context has them.
 func (v *View) AppendState(dst []byte) []byte {
 	e := v.Ext
 	if e.hasSummary() {
@@ -208,5 +231,8 @@ func (v *View) AppendState(dst []byte) []byte {
 		}
 		dst = append(dst, ']')
 	}
-	return dst
+	if e.RenewedMs > v.UpdatedMs {
+		dst = append(appendTime(append(dst, `,"ttl_renewed_at":"`...), e.RenewedMs), '"')
+	}
+	return appendPurgedJSON(dst, e.PurgedIDs)
 }

@@ -210,6 +210,8 @@ func (m *Machine) change(ctx *Context, res *Result) bool {
 		return m.applyImportState(ctx, res)
 	case kindRecover:
 		return m.applyRecover(ctx, res)
+	case kindHoldTTL:
+		return m.applyHoldTTL(ctx, res)
 	case kindStopDraft:
 		return m.applyStopDraft(ctx, res)
 	default:

@@ -52,7 +52,7 @@ func (c *command) decodeErased(r *reader) bool {
 func (m *Machine) applyPurge(ctx *Context, res *Result) (changed bool) {
 	old, h := m.current(ctx, 0)
 	e := &m.erasures
-	due := m.fence.expiry(h.UpdatedMs, old.TTLSeconds)
+	due := m.fence.expiry(old.ttlFrom(&h), old.TTLSeconds)
 	switch {
 	case !m.versionMatches(h.Version, res):
 		return false
@@ -60,7 +60,7 @@ func (m *Machine) applyPurge(ctx *Context, res *Result) (changed bool) {
 		res.Code = CodeConflict
 		return false
 	case m.cmd.has&flagExpired != 0 && (old.TTLSeconds == 0 || due > m.cmd.timeMs):
-		m.watchTTL(ctx.ordinal, h.UpdatedMs, old.TTLSeconds)
+		m.watchTTL(ctx.ordinal, old.ttlFrom(&h), old.TTLSeconds)
 		res.Code = CodeConflict
 		return false
 	case h.Archived > 0 && m.cmd.has&flagInArchive == 0:

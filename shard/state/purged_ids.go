@@ -3,6 +3,7 @@ package state
 import (
 	"cmp"
 	"encoding/binary"
+	"fmt"
 	"slices"
 )
 
@@ -43,9 +44,37 @@ func (e *Ext) withPurgedID(key [16]byte, seq uint64) []PurgedMessageID {
 	return slices.Concat(e.PurgedIDs[:i], []PurgedMessageID{{binary.LittleEndian.Uint64(key[:]), seq}}, rest)
 }
 
+// withPurgedIDs returns PurgedIDs with those of an import, for a log that ends at the seq last.
+func (e *Ext) withPurgedIDs(imported []PurgedMessageID, last uint64) []PurgedMessageID {
+	if len(imported) == 0 {
+		return e.PurgedIDs
+	}
+	all := slices.DeleteFunc(slices.Concat(e.PurgedIDs, imported), func(p PurgedMessageID) bool { return p.Seq == 0 || p.Seq > last })
+	slices.SortFunc(all, func(a, b PurgedMessageID) int { return cmp.Or(cmp.Compare(a.Hash, b.Hash), cmp.Compare(b.Seq, a.Seq)) })
+	return slices.CompactFunc(all, func(a, b PurgedMessageID) bool { return a.Hash == b.Hash })
+}
+
+// appendPurgedJSON appends the field "purged_ids" of an export, unless list is empty: an object
+// from each hash, in hexadecimal, to its seq.
+func appendPurgedJSON(dst []byte, list []PurgedMessageID) []byte {
+	if len(list) == 0 {
+		return dst
+	}
+	dst = append(dst, `,"purged_ids":{`...)
+	for _, p := range list {
+		dst = fmt.Appendf(dst, `"%016x":%d,`, p.Hash, p.Seq)
+	}
+	dst[len(dst)-1] = '}'
+	return dst
+}
+
 // appendPurgedIDs appends the snapshot member for list.
 func appendPurgedIDs(dst []byte, list []PurgedMessageID) []byte {
-	dst = binary.LittleEndian.AppendUint32(appendMember(dst, morePurgedIDs, 4+16*len(list)), uint32(len(list)))
+	return appendPurgedList(appendMember(dst, morePurgedIDs, 4+16*len(list)), list)
+}
+
+func appendPurgedList(dst []byte, list []PurgedMessageID) []byte {
+	dst = binary.LittleEndian.AppendUint32(dst, uint32(len(list)))
 	for _, p := range list {
 		dst = binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(dst, p.Hash), p.Seq)
 	}

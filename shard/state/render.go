@@ -9,7 +9,7 @@ func (m *Machine) CachePlans(cache *message.Cache) { m.plans = cache }
 // forgetPlans drops what the cache has of a context after any command that may have removed text.
 func (m *Machine) forgetPlans(ctx *Context) {
 	switch m.cmd.kind {
-	case kindAppend, kindAckArchived, kindReportUsage, kindPatchMetadata, kindClaim, kindPut, kindStopDraft:
+	case kindAppend, kindAckArchived, kindReportUsage, kindPatchMetadata, kindClaim, kindPut, kindStopDraft, kindHoldTTL:
 	default:
 		m.plans.Forget(ctx.id)
 	}

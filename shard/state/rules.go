@@ -63,6 +63,9 @@ func (c *command) rulesNeeded() uint32 {
 	if c.summary != nil || c.merge != nil || c.has&flagIfVersion != 0 && (c.kind == kindPurge || c.kind == kindPurgeMessages) {
 		return RulesKeep
 	}
+	if c.kind == kindHoldTTL || c.kind == kindAppend && c.has&flagEvenDeleted != 0 {
+		return RulesKeep
+	}
 	if c.policy.Summarize || c.kind == kindClaim && c.has&flagPlanned != 0 {
 		return RulesKeep
 	}

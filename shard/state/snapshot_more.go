@@ -25,6 +25,7 @@ import (
 //	cuts:     see policy_cuts.go               Ext.Cuts; from RulesKeep on
 //	purged ids: see purged_ids.go
 //	prior:    u64                              Ext.PriorVersion
+//	renewed:  i64                              Ext.RenewedMs; from RulesKeep on
 //	entry:    u64                              Context.entry; from RulesLive on
 //	due:      i64                              dueFrom, derived; from RulesKeep on
 //
@@ -45,6 +46,7 @@ const (
 
 	morePurgedIDs = 20
 	morePrior     = 21
+	moreRenewed   = 22
 
 	moreEntry = 32 // behind all that appendMore appends
 	moreDue   = 33
@@ -115,6 +117,9 @@ func appendMore(dst []byte, x *Ext) []byte {
 	}
 	if x.PriorVersion != 0 {
 		dst = binary.LittleEndian.AppendUint64(appendMember(dst, morePrior, 8), x.PriorVersion)
+	}
+	if x.RenewedMs != 0 {
+		dst = binary.LittleEndian.AppendUint64(appendMember(dst, moreRenewed, 8), uint64(x.RenewedMs))
 	}
 	return dst
 }
@@ -194,6 +199,8 @@ func (d *stateDecoder) more(x *Ext) (entry uint64) {
 			x.PurgedIDs = decodePurgedIDs(&v)
 		case tag == morePrior:
 			x.PriorVersion = v.u64()
+		case tag == moreRenewed:
+			x.RenewedMs = int64(v.u64())
 		case tag == moreEntry:
 			entry = v.u64()
 		case tag == moreDue:

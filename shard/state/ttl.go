@@ -48,7 +48,7 @@ func (m *Machine) Overdue(c *Context, nowMs int64) bool {
 		return false
 	}
 	var v View
-	if c.View(&v); v.Ext.TTLSeconds == 0 || nowMs < m.fence.expiry(v.UpdatedMs, v.Ext.TTLSeconds) {
+	if c.View(&v); v.Ext.TTLSeconds == 0 || nowMs < m.fence.expiry(v.Ext.ttlFrom(&v.Header), v.Ext.TTLSeconds) {
 		return false
 	}
 	m.erasures.mu.RLock()
@@ -68,7 +68,7 @@ func (m *Machine) Expired(nowMs int64, most int) (ordinals []uint32) {
 		if due <= nowMs {
 			if c := m.contexts.live(ordinal).Load(); c != nil {
 				ext, h := m.current(c, 0)
-				due = m.fence.expiry(h.UpdatedMs, ext.TTLSeconds)
+				due = m.fence.expiry(ext.ttlFrom(&h), ext.TTLSeconds)
 				m.ttls[ordinal] = due
 			}
 		}

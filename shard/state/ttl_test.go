@@ -93,3 +93,43 @@ func TestRefusedPurgesAreNotRepeated(t *testing.T) {
 	r.m[0].erasures.pending = ErasuresMax
 	require.Empty(t, expired(t, r.m[0], later))
 }
+
+func TestRenewedTTL(t *testing.T) {
+	id, m, index := []byte("c"), NewMachine(0), uint64(0)
+	at := func(ms int64, cmd []byte) Code {
+		var res Result
+		index++
+		StampTime(cmd, ms)
+		require.NoError(t, m.Apply(index, cmd, &res))
+		return res.Code
+	}
+	lasts := func(updatedMs, untilMs int64) {
+		t.Helper()
+		m = reloaded(t, m)
+		require.Equal(t, updatedMs, m.Lookup(id).updated())
+		require.Empty(t, m.Expired(untilMs-1, 1))
+		require.Len(t, m.Expired(untilMs, 1), 1)
+		require.Equal(t, CodeConflict, at(untilMs-1, EncodePurgeExpired(nil, id)))
+	}
+	put := EncodePut(nil, &Put{ID: id, HasTTL: true, TTLSeconds: 60})
+	at(0, EncodeRaiseRules(nil, RulesLive))
+	at(1000, put)
+	at(2000, put)
+	require.Equal(t, CodeUnavailable, at(2000, EncodeHoldTTL(nil, id, 1)))
+	lasts(2000, 62_000) // as on older nodes
+	at(0, EncodeRaiseRules(nil, RulesKeep))
+	at(3000, put)
+	lasts(2000, 63_000)
+	at(4000, EncodeHoldTTL(nil, id, 10_000))
+	lasts(2000, 63_000)
+	at(60_000, EncodeHoldTTL(nil, id, 10_000))
+	lasts(2000, 70_000)
+
+	var v View
+	m.Lookup(id).View(&v)
+	require.Equal(t, `,"ttl_renewed_at":"1970-01-01T00:00:10.000Z"`, string(v.AppendState(nil)))
+	require.Equal(t, CodeOK, at(70_000, EncodePurgeExpired(nil, id)))
+	at(71_000, EncodePut(nil, &Put{ID: id, HasCreated: true, CreatedMs: 1000, HasTTL: true, TTLSeconds: 60}))
+	require.Equal(t, CodeOK, at(71_000, BeginImportState(nil, id, &ImportedState{UpdatedMs: 2000, RenewedMs: 20_000}, nil, 0)))
+	lasts(2000, 80_000)
+}

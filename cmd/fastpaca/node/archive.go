@@ -31,6 +31,8 @@ type archiveSettings struct {
 	tailKeep    int
 	from        string        // cluster that the archive may be taken from
 	keep        time.Duration // archived messages stay in history files for that long
+
+	wrap func(archive.Recoverable) archive.Recoverable // lets tests inject faults; may be nil
 }
 
 // archiving is the archiver and what reads back from its store.
@@ -56,6 +58,12 @@ const trimGrace = 6 * time.Hour
 
 // openStore checks the settings of the archive; it does not connect.
 func openStore(cfg *archiveSettings, env func(string) (string, bool)) (archive.Recoverable, error) {
+	if cfg.wrap != nil {
+		plain := *cfg
+		plain.wrap = nil
+		store, err := openStore(&plain, env)
+		return cfg.wrap(store), err
+	}
 	switch cfg.adapter {
 	case "postgres":
 		if cfg.databaseURL == "" {

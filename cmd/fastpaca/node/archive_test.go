@@ -49,23 +49,26 @@ func (l *lockedBuffer) String() string {
 // patience bounds what a test waits for; none waits that long unless something hangs.
 const patience = 2 * time.Minute
 
-func startServer(t *testing.T, dir string, env map[string]string) *archivingServer {
+func startServer(t *testing.T, dir string, env map[string]string, change ...func(*settings)) *archivingServer {
 	t.Helper()
 	port, err := testserver.FreePort()
 	require.NoError(t, err)
-	s := launchServer(t, fmt.Sprint("127.0.0.1:", port), dir, env)
+	s := launchServer(t, fmt.Sprint("127.0.0.1:", port), dir, env, change...)
 	s.ready()
 	return s
 }
 
 // launchServer is startServer without the wait, for nodes that need each other to become ready.
-func launchServer(t *testing.T, addr, dir string, env map[string]string) *archivingServer {
+func launchServer(t *testing.T, addr, dir string, env map[string]string, change ...func(*settings)) *archivingServer {
 	t.Helper()
 	all := map[string]string{"FASTPACA_TAIL_KEEP": "20", "FASTPACA_ARCHIVER_ENABLED": "true", "FASTPACA_ARCHIVE_FLUSH_INTERVAL_MS": "20",
 		"FASTPACA_WAL_SEGMENT_BYTES": "16777216", "FASTPACA_REQUEST_TIMEOUT_MS": "60000"}
 	maps.Copy(all, env)
 	cfg, _, err := loadWith([]string{"--listen", addr, "--raft-data-dir", dir}, all)
 	require.NoError(t, err)
+	for _, f := range change {
+		f(&cfg)
+	}
 	s := &archivingServer{t: t, base: "http://" + addr, log: &lockedBuffer{}}
 	log := ops.NewLogger(s.log, ops.LevelInfo)
 	ctx, cancel := context.WithCancel(context.Background())

@@ -2,6 +2,7 @@ package transfer
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -28,7 +29,7 @@ func awaitsUpgrade(err error) bool {
 // file has moved on, and keeps its own.
 func (t *target) importState(ctx context.Context) error {
 	e := t.entry
-	if t.m.stateless.Load() || t.has() > e.LastSeq || e.UpdatedAt == "" && e.Summary == nil && e.Usage == nil {
+	if t.m.stateless.Load() || t.has() > e.LastSeq || e.UpdatedAt == "" && e.Summary == nil && e.Usage == nil && e.PurgedIDs == nil {
 		return nil
 	}
 	body := fmt.Appendf(nil, `{"context":{"last_seq":%d`, e.LastSeq)
@@ -40,6 +41,12 @@ func (t *target) importState(ctx context.Context) error {
 	}
 	if e.Usage != nil {
 		body = append(append(body, `,"usage":`...), e.Usage...)
+	}
+	if e.RenewedAt != "" {
+		body = appendJSON(append(body, `,"ttl_renewed_at":`...), e.RenewedAt)
+	}
+	if e.PurgedIDs != nil {
+		body = append(append(body, `,"purged_ids":`...), e.PurgedIDs...)
 	}
 	_, err := t.m.write(ctx, "POST", contextPath(e.ID)+statePath, append(body, "}}"...))
 	switch {
@@ -60,7 +67,7 @@ func (t *target) importState(ctx context.Context) error {
 // expired reports whether the TTL of c has run out by its exported date.
 func (c *contextEntry) expired(now time.Time) bool {
 	var ttl float64
-	updated, err := time.Parse(time.RFC3339, c.UpdatedAt)
+	updated, err := time.Parse(time.RFC3339, cmp.Or(c.RenewedAt, c.UpdatedAt))
 	return err == nil && json.Unmarshal(c.TTL, &ttl) == nil && ttl > 0 && now.Sub(updated).Seconds() >= ttl
 }
 

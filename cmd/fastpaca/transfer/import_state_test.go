@@ -155,3 +155,18 @@ func TestImportIntoAnOlderStore(t *testing.T) {
 		source.contents().sameAs(t, store.contents())
 	}
 }
+
+func TestPurgedIDsSurvive(t *testing.T) {
+	source, store := openTestStore(t, shard.Options{}), openTestStore(t, shard.Options{})
+	path := source.chat("c", "", 1)
+	const stale = `{"messages":[{"id":"ann@example.com","role":"user","content":"SECRET"},{"id":"next","role":"assistant","content":"Noted."}]}`
+	source.do("POST", path+"/messages", stale)
+	source.do("POST", path+"/messages/ann@example.com/purge", "")
+	file := source.export()
+	require.NotContains(t, string(file), "ann@example.com", "an id may be personal data")
+	for range 2 {
+		store.mustImport(file)
+		require.Contains(t, store.do("POST", path+"/messages/upsert", stale), `"reason":"purged"`)
+		require.NotContains(t, string(store.export()), "SECRET")
+	}
+}

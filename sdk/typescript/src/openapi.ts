@@ -254,6 +254,12 @@ export interface components {
              */
             updated_at: string;
             summary?: components["schemas"]["ExportedSummary"];
+            /**
+             * Format: date-time
+             * @description For exports: the time from which ttl_seconds counts, if that is after updated_at.
+             */
+            ttl_renewed_at?: string;
+            purged_ids?: components["schemas"]["ExportedPurgedIds"];
             usage?: components["schemas"]["ExportedUsage"];
             /**
              * @description Messages were replaced or removed.
@@ -277,6 +283,10 @@ export interface components {
                 [key: string]: unknown;
             }[];
         };
+        /** @description The ids of purged messages, for exports: from a hash of the context id and the message id to the message's seq. */
+        ExportedPurgedIds: {
+            [key: string]: number;
+        };
         /** @description The newest usage reports, for exports: pairs of the store's token count and the provider's. */
         ExportedUsage: number[][];
         ImportedState: {
@@ -288,6 +298,12 @@ export interface components {
              */
             updated_at?: string;
             summary?: components["schemas"]["ExportedSummary"];
+            /**
+             * Format: date-time
+             * @description For exports: the time from which ttl_seconds counts, if that is after updated_at.
+             */
+            ttl_renewed_at?: string;
+            purged_ids?: components["schemas"]["ExportedPurgedIds"];
             usage?: components["schemas"]["ExportedUsage"];
         };
         ContextList: {
