@@ -258,7 +258,9 @@ class Calls(unittest.TestCase):
         claim = chat.claim_summary(seconds=20)
         self.assertEqual(claim["through_seq"], 2)
         self.assertRegex(self.refused("summary_claimed", chat.claim_summary).expires_at, "^20")
-        chat.claim_summary(claim_id=claim["claim_id"])
+        renewed = chat.claim_summary(claim_id=claim["claim_id"], format="gemini")
+        self.assertEqual(renewed["messages"][1]["role"], "model")
+        self.refused("invalid_query", chat.claim_summary, budget_tokens=0)
         chat.summarize(2, [user("Summary")], claim_id=claim["claim_id"])
         window = chat.window(whole=True)
         self.assertEqual(
