@@ -88,7 +88,7 @@ func (c *modelContext) commitFirst(o *op, index uint64, ms int64, g *truth) (*an
 	c.from, c.indexAt[0], c.updated, c.born, c.ttl = index, index, ms, ms, o.set.ttl
 	a, err := &answer{code: state.CodeOK}, error(nil)
 	if o.kind == opPut {
-		c.policy, c.user = c.policyOf(o), o.set.user
+		c.policy, c.user, c.configured = c.policyOf(o), o.set.user, o
 	} else {
 		a, err = c.commitMessages(o, index, ms, g)
 	}
@@ -116,7 +116,13 @@ func (c *modelContext) configure(o *op, ms int64, rules uint32) *answer {
 	case o.set.guarded && o.set.ifMeta != c.metaVersion:
 		return &answer{code: state.CodeConflict, current: c.metaVersion, detail: detail{conflict: state.ConflictMetadata}}
 	}
-	c.updated, c.user = max(c.updated, ms), o.set.user
+	// Each op has its own metadata, so only a retried PUT changes nothing.
+	if o.kind == opPut && o == c.configured && rules >= state.RulesKeep {
+		c.renewed = max(c.renewed, ms)
+	} else {
+		c.updated = max(c.updated, ms)
+	}
+	c.user, c.configured = o.set.user, o
 	if rules >= state.RulesUnits {
 		c.metaVersion++
 	}

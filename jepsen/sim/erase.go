@@ -91,7 +91,7 @@ func (w *World) erased(g *truth, e *raft.Entry) bool {
 	}
 	if ctx := what.expired; ctx != nil {
 		ctx.touched = append(ctx.touched, e.Index)
-		if ctx.created() && ctx.ttl > 0 && ctx.updated+1000*int64(ctx.ttl) <= timeOf(e.Data) {
+		if ctx.created() && ctx.ttl > 0 && max(ctx.updated, ctx.renewed)+1000*int64(ctx.ttl) <= timeOf(e.Data) {
 			w.count.Expired++
 			ctx.expired = true
 			ctx.endLife(e.Index)

@@ -19,6 +19,8 @@ type life struct {
 	metaVersion uint64
 	ttl         uint64 // seconds
 	born        int64  // ms
+	renewed     int64  // ms of the newest PUT that changed nothing
+	configured  *op    // the PUT or PATCH that wrote the metadata
 
 	messages [][]byte // stored JSON; seq 1 is messages[0]
 	lastAt   []uint64
