@@ -154,18 +154,8 @@ func (d *stateDecoder) more(x *Ext) (entry uint64) {
 				d.fail("context %d has %d system messages in a head of %d", d.n, x.Head.Lead, len(x.Head.Msgs))
 			}
 		case tag == moreWaiting && x.Head != nil:
-			for len(v.b) > 0 && !v.bad {
-				m := ring.HeadMsg{Seq: v.u64(), Tokens: v.u32(), Flags: v.u16()}
-				json, aux := int(v.u32()), int(v.u32())
-				m.JSON, m.Aux = v.take(json), v.take(aux)
-				if len(m.Aux) == 0 {
-					m.Aux = nil
-				}
-				if v.bad || m.JSON == nil || !validHeadMsg(&m) {
-					d.fail("context %d waits for an invalid message", d.n)
-					return 0
-				}
-				x.Head.Waiting = append(x.Head.Waiting, m)
+			if !decodeWaiting(&v, x.Head) {
+				d.fail("context %d waits for an invalid message", d.n)
 			}
 		case tag == moreBorn:
 			x.Born = v.u64()
@@ -214,4 +204,21 @@ func (d *stateDecoder) more(x *Ext) (entry uint64) {
 		last = tag
 	}
 	return entry
+}
+
+// decodeWaiting reads Head.Waiting, and reports whether it is valid.
+func decodeWaiting(v *reader, h *ring.Head) bool {
+	for len(v.b) > 0 && !v.bad {
+		m := ring.HeadMsg{Seq: v.u64(), Tokens: v.u32(), Flags: v.u16()}
+		json, aux := int(v.u32()), int(v.u32())
+		m.JSON, m.Aux = v.take(json), v.take(aux)
+		if len(m.Aux) == 0 {
+			m.Aux = nil
+		}
+		if v.bad || m.JSON == nil || !validHeadMsg(&m) {
+			return false
+		}
+		h.Waiting = append(h.Waiting, m)
+	}
+	return true
 }
