@@ -370,6 +370,7 @@ func TestClusterWipedDisk(t *testing.T) {
 func TestClusterGrowsAndShrinks(t *testing.T) {
 	suite.Need(t, suite.E2E)
 	t.Parallel() // mostly waits for the cluster
+
 	c := &cluster{t: t, pause: 20 * time.Millisecond} // everything is read back from every node
 	addr, err := proc.FreeAddr()
 	require.NoError(t, err)

@@ -42,8 +42,8 @@ var within = [planted.End]uint64{
 	planted.MessageNotErased:      60,  // 8
 	planted.ErasedTooSoon:         200, // 29
 	planted.IdleNotErased:         60,
-	planted.CommitOldTerm:         0,   // raft's own simulation finds it: raft/planted_test.go
-	planted.ConfBeforeTermCommit:  0,   // in no 25,000 seeds; a transcript shows it: raft/planted_test.go
+	planted.CommitOldTerm:         0, // raft's own simulation finds it: raft/planted_test.go
+	planted.ConfBeforeTermCommit:  0, // in no 25,000 seeds; a transcript shows it: raft/planted_test.go
 }
 
 // TestPlantedBugsAreFound shows that the rig is evidence: each bug, alone, is found. go test -tags planted.
