@@ -209,9 +209,9 @@ func TestTimeouts(t *testing.T) {
 	refused := says(503, `{"error":"unavailable","message":"no leader"}`)
 	for text, a := range map[string]answer{
 		"no response from http": hangs(""),
-		"fastpaca: ":          hangs(`{"seq":`),
-		"no leader":           refused,
-		"Bad Gateway":         says(502, ""),
+		"fastpaca: ":            hangs(`{"seq":`),
+		"no leader":             refused,
+		"Bad Gateway":           says(502, ""),
 	} {
 		c, _ := mock(t, a)
 		c.Timeout = 50 * time.Millisecond

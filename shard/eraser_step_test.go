@@ -103,7 +103,7 @@ func (r *eraserRig) finish() {
 // record is written after the purge, and must not be left behind.
 func TestPurgeBetweenCaptureAndColdFile(t *testing.T) {
 	r := newEraserRig(t)
-	r.pass(2000)     // both are idle by now
+	r.pass(2000)        // both are idle by now
 	r.n.snaps[0].step() // captures the state
 	r.work()
 	r.do(state.EncodePurge(nil, []byte("gone")))
