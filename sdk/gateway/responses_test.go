@@ -52,6 +52,9 @@ func TestResponses(t *testing.T) {
 	require.Equal(t, 500, g.do("POST", responses, doc{"previous_response_id": first, "input": "lost"}).status)
 	require.Len(t, g.ok("GET", "/v1/contexts", nil).body["contexts"], 1, "neither leaves a fork")
 
+	g.ok("POST", responses, doc{"previous_response_id": second, "input": "x", "store": false, "reasoning": doc{}})
+	require.Equal(t, []any{"reasoning.encrypted_content"}, g.last().body["include"])
+
 	third, fork := g.respond(first, "c")
 	require.Equal(t, []string{"a", "re: a", "c"}, g.last().texts())
 	g.respond(third, "d")

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -128,7 +129,7 @@ func (g *rig) each(name string, test func(g *rig, path, id string)) {
 func (g *rig) serveUpstream(w http.ResponseWriter, r *http.Request) {
 	c := &call{Request: r}
 	c.raw, _ = io.ReadAll(r.Body)
-	if r.Method == "POST" {
+	if slices.Contains(protocols, r.URL.Path) {
 		format := map[string]string{chat: "openai", messages: "anthropic", responses: "responses"}[r.URL.Path]
 		err := json.Unmarshal(c.raw, &c.body)
 		if err == nil {

@@ -257,6 +257,8 @@ func TestRequestsWithoutATurn(t *testing.T) {
 		g.ok("POST", path, body)
 		require.Equal(t, body, string(g.last().raw))
 	}
+	g.next(failWith(200, `{"input_tokens":1}`))
+	require.Equal(t, `{"input_tokens":1}`, g.ok("POST", messages+"/count_tokens", body, "X-Fastpaca-Context", "x").text)
 	g.next(failWith(200, `{"data":[]}`), failWith(404, `{"type":"error"}`))
 	require.Equal(t, `{"data":[]}`, g.ok("GET", "/v1/models?api_key="+adminKey, nil).text)
 	require.Equal(t, 404, g.do("GET", "/v1/models/a%2Fb", nil, "Anthropic-Version", "2023-06-01").status)

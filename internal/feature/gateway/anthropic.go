@@ -50,6 +50,15 @@ func (g *gateway) messages(w http.ResponseWriter, httpRequest *http.Request, _ *
 	return g.relay(w, r, fields.encode(t.Fields), &anthropicReply{}, t)
 }
 
+// countTokens serves POST /v1/messages/count_tokens, which counts the request as it is.
+func (g *gateway) countTokens(w http.ResponseWriter, httpRequest *http.Request, _ *client.Client) error {
+	r, err := g.readRequest(httpRequest, "messages")
+	if err != nil {
+		return err
+	}
+	return g.relay(w, r, r.body, &anthropicReply{stateless: true}, nil)
+}
+
 // keepLastBreakpoint removes the cache breakpoints of all tools but the last that has one, and
 // reports whether there were any. A request may have four, and the window has three.
 func keepLastBreakpoint(tools [][]byte) (changed bool) {

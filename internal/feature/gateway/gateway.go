@@ -42,6 +42,7 @@ func Routes(cfg Config) []feature.Route {
 	routes := []feature.Route{
 		{Method: "POST", Pattern: "/v1/chat/completions", Handler: g.chat, Needs: feature.Write},
 		{Method: "POST", Pattern: "/v1/messages", Handler: g.messages, Needs: feature.Write, Query: []string{"beta"}},
+		{Method: "POST", Pattern: "/v1/messages/count_tokens", Handler: g.countTokens, Needs: feature.Write, Query: []string{"beta"}},
 		{Method: "POST", Pattern: "/v1/responses", Handler: g.responses, Needs: feature.Write},
 		{Method: "GET", Pattern: "/v1/responses", Handler: rejectWebSocket, Needs: feature.Write},
 		{Method: "GET", Pattern: response, Handler: retrieveResponse, Needs: feature.Read, Query: []string{"include", "stream"}},
@@ -60,7 +61,7 @@ func Routes(cfg Config) []feature.Route {
 
 // isAnthropic reports whether a request comes from one of Anthropic's SDKs.
 func isAnthropic(r *http.Request) bool {
-	return r.URL.Path == "/v1/messages" || strings.HasPrefix(r.URL.Path, "/v1/models") && r.Header.Get("Anthropic-Version") != ""
+	return strings.HasPrefix(r.URL.Path, "/v1/messages") || strings.HasPrefix(r.URL.Path, "/v1/models") && r.Header.Get("Anthropic-Version") != ""
 }
 
 // upstreamFor returns the upstream that speaks the protocol of r.

@@ -17,6 +17,8 @@ import (
 	"github.com/fastpaca/context-store/internal/message"
 )
 
+const encryptedReasoning = `"reasoning.encrypted_content"`
+
 // responses serves POST /v1/responses.
 func (g *gateway) responses(w http.ResponseWriter, httpRequest *http.Request, _ *client.Client) error {
 	r, err := g.readRequest(httpRequest, "input")
@@ -53,6 +55,11 @@ func (g *gateway) responses(w http.ResponseWriter, httpRequest *http.Request, _ 
 	p.id, p.inputs = newResponseID(id, last+uint64(len(t.input))).String(), len(t.input)
 	// The provider keeps no copy, which a purge would not reach.
 	fields := r.fields.without("conversation", "previous_response_id").with("store", []byte("false"))
+	// Then reasoning can be sent back only in encrypted form. Older servers need to be asked for
+	// that, and reject the question for a model that does not reason.
+	if include := fields.get("include"); fields.get("reasoning") != nil && !bytes.Contains(include, []byte(encryptedReasoning)) {
+		fields = fields.with("include", encodeArray(append(elements(include), []byte(encryptedReasoning))))
+	}
 	if anonymous {
 		return g.relay(w, r, fields.encode(), p, t)
 	}

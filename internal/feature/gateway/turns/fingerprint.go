@@ -49,7 +49,12 @@ func (f *fingerprinter) of(json []byte) (hash uint64, reply bool) {
 		return 0, false
 	}
 	reply = m.Role == message.RoleAssistant || m.Role == message.RoleNone && m.Item && !m.Has(message.KindResult)
-	if hash = (hash+maphash.Bytes(seed, bytes.TrimSpace(f.text)))<<2 | 2; reply {
+	text := bytes.TrimSpace(f.text)
+	// Local models write their reasoning into the text, and clients strip it.
+	if _, rest, closed := bytes.Cut(text, []byte("</think>")); reply && closed {
+		text = bytes.TrimSpace(rest)
+	}
+	if hash = (hash+maphash.Bytes(seed, text))<<2 | 2; reply {
 		hash |= 1
 	}
 	return hash, reply

@@ -1,6 +1,10 @@
 package turns
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/fastpaca/context-store/internal/message"
+)
 
 // A client sends only its new messages, its whole history, or the last part of that. Nothing in the
 // request says which, and the history may be an edited one:
@@ -45,6 +49,7 @@ type Options struct {
 type entry struct {
 	hash           uint64
 	reply          bool
+	step           bool   // a tool call or result
 	at             uint64 // its place, or one more than its index in the request
 	hidden, erased int
 }
@@ -72,6 +77,7 @@ func (l *entries) get(i int) *entry {
 			hidden, erased = e.hidden, e.erased
 			continue
 		}
+		e.step = e.hash != 0 && (l.print.m.Has(message.KindCall) || l.print.m.Has(message.KindResult))
 		l.list, hidden, erased = append(l.list, e), 0, 0
 	}
 	if i < 0 || i >= len(l.list) {
@@ -155,6 +161,15 @@ func (m *matcher) evidence(i, j int) (n int) {
 	newest := j == 0
 	for ; n < certain && m.equal(i, j); n++ {
 		i, j = i+1, j+1
+		// A chat UI resends what it shows: no tool steps, but perhaps the texts beside the calls.
+		if m.stored.has(j) && m.stored.list[j].step && m.sent.has(i) && !m.sent.list[i].step {
+			for m.stored.has(j) && m.stored.list[j].step {
+				j++
+			}
+			for m.sent.has(i) && m.sent.list[i].reply && !m.equal(i, j) {
+				i++
+			}
+		}
 		// The client may still have messages that were removed here.
 		if before := m.stored.get(j); before != nil {
 			for skip := min(before.hidden, certain); skip > 0 && m.sent.has(i) && !m.equal(i, j); skip-- {

@@ -9,12 +9,16 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// parse turns words into messages: capitals are replies, "sys" is a system message, "-" a removed
-// message and "x" a purged one.
+// parse turns words into messages: capitals are replies, "sys" is a system message, "tool" a call
+// and its result, "-" a removed message and "x" a purged one.
 func parse(words string) (list [][]byte) {
 	for word := range strings.FieldsSeq(words) {
 		role := "user"
-		if word == "sys" {
+		if word == "tool" {
+			list = append(list, []byte(`{"role":"assistant","content":"Wait","tool_calls":[{"id":"c","type":"function"}]}`),
+				[]byte(`{"role":"tool","tool_call_id":"c","content":"17"}`))
+			continue
+		} else if word == "sys" {
 			role = "system"
 		} else if word[0] >= 'A' && word[0] <= 'Z' {
 			role = "assistant"
@@ -58,6 +62,10 @@ func TestMatch(t *testing.T) {
 		{name: "greeting", stored: "G a A", sent: "G a A b", fresh: "b"},
 		{name: "periodic", stored: "a A a A", sent: "a A a A a", fresh: "a"},
 		{name: "client has more", stored: "a OK", sent: "a OK b OK c", fresh: "b OK c"},
+		{name: "tool steps", stored: "a tool A", sent: "a tool A b", fresh: "b"},
+		{name: "hidden tool steps", stored: "a tool A b tool tool B", sent: "a A b B c", fresh: "c"},
+		{name: "hidden calls", stored: "a tool A", sent: "a Wait A b", fresh: "b"},
+		{name: "regenerate with hidden tool steps", stored: "a tool A b tool B", sent: "a A b", cut: 6},
 		{name: "regenerate", stored: "a A b B", sent: "a A b", cut: 4},
 		{name: "edit", stored: "a OK b OK c OK", sent: "a OK d", fresh: "d", cut: 3},
 		{name: "edit during another turn", stored: "a A b B", sent: "a A c", fresh: "c", Options: Options{Overlapped: true}},
@@ -100,7 +108,7 @@ func TestFingerprintIgnoresSpelling(t *testing.T) {
 	for _, same := range [][]string{
 		{`{"role":"user","content":"é"}`, `{"seq":1,"content":[{"type":"text","text":"\u00e9\n","cache_control":{}}],"role":"user"}`,
 			`{"id":"msg_1","type":"message","role":"user","content":[{"type":"input_text","text":"é"}]}`},
-		{`{"role":"assistant","content":"é","refusal":null}`,
+		{`{"role":"assistant","content":"é","refusal":null}`, `{"role":"assistant","content":"<think>hm</think> é"}`,
 			`{"role":"assistant","content":[{"type":"thinking","thinking":"hm","signature":"s"},{"type":"text","text":"é"}]}`},
 		{`{"role":"assistant","content":null,"tool_calls":[{"id":"c","type":"function","function":{"name":"f","arguments":"{}"}}]}`,
 			`{"type":"function_call","call_id":"c","name":"f","arguments":"{ }"}`},
