@@ -79,10 +79,11 @@ func (t *localTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.Method == http.MethodHead {
 		body = nil
 	}
-	status := ctx.Response.StatusCode()
+	status, buffered := ctx.Response.StatusCode(), feature.NewBody(body)
+	buffered.OnClose = sync.OnceFunc(func() { t.s.answers.Add(int64(-admitted)) })
 	response := &http.Response{
 		StatusCode: status, Status: http.StatusText(status), Header: http.Header{}, ContentLength: int64(len(body)), Request: r,
-		Body: &localBody{bytes.NewReader(body), sync.OnceFunc(func() { t.s.answers.Add(int64(-admitted)) })},
+		Body: buffered,
 	}
 	for name, value := range ctx.Response.Header.All() {
 		response.Header.Add(string(name), string(value))
@@ -124,6 +125,10 @@ func copyRequest(ctx *fasthttp.RequestCtx, r *http.Request) error {
 		return nil
 	}
 	defer r.Body.Close()
+	if shared, ok := r.Body.(*feature.Body); ok {
+		ctx.Request.SetBodyRaw(shared.Bytes)
+		return nil
+	}
 	body := bytes.NewBuffer(make([]byte, 0, max(r.ContentLength, 0)+bytes.MinRead))
 	_, err := body.ReadFrom(r.Body)
 	ctx.Request.SetBodyRaw(body.Bytes())
@@ -151,7 +156,7 @@ func pipeResponse(r *http.Request, serve func(net.Conn)) (*http.Response, error)
 	return response, nil
 }
 
-// localBody is the body of an in-process response.
+// localBody is the body of an in-process stream.
 type localBody struct {
 	io.Reader
 	release func()

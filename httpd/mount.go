@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"io"
 	"net/http"
 	"net/url"
 	"runtime/debug"
@@ -115,7 +114,7 @@ func featureRequest(ctx *fasthttp.RequestCtx, body []byte) *http.Request {
 	r := &http.Request{
 		Method: string(ctx.Method()), Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1, Header: http.Header{},
 		URL:  &url.URL{Path: string(decoded), RawPath: string(path), RawQuery: string(query)},
-		Host: string(ctx.Request.Header.Host()), Body: io.NopCloser(bytes.NewReader(body)), ContentLength: int64(len(body)),
+		Host: string(ctx.Request.Header.Host()), Body: feature.NewBody(body), ContentLength: int64(len(body)),
 	}
 	for name, value := range ctx.Request.Header.All() {
 		r.Header.Add(string(name), string(value))

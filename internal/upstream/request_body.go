@@ -2,30 +2,24 @@ package upstream
 
 import (
 	"io"
+	"net"
 	"net/http"
+	"slices"
 )
 
 // setBody gives r a body that can be collected once it is sent. A transport keeps the request for
 // as long as the response streams, and a window is much larger than the rest of a stream. Call
 // release when the transport can no longer repeat the request.
-func setBody(r *http.Request, body []byte) (release func()) {
-	if len(body) > 0 {
-		r.ContentLength = int64(len(body))
-		r.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(&unsent{body}), nil }
+func setBody(r *http.Request, pieces [][]byte) (release func()) {
+	for _, piece := range pieces {
+		r.ContentLength += int64(len(piece))
+	}
+	if r.ContentLength > 0 {
+		r.GetBody = func() (io.ReadCloser, error) {
+			unsent := net.Buffers(slices.Clone(pieces)) // it drops each piece that was read
+			return io.NopCloser(&unsent), nil
+		}
 		r.Body, _ = r.GetBody()
 	}
-	return func() { body = nil }
-}
-
-// unsent is the rest of a request body.
-type unsent struct{ rest []byte }
-
-// Read implements io.Reader.
-func (u *unsent) Read(p []byte) (int, error) {
-	n := copy(p, u.rest)
-	if u.rest = u.rest[n:]; len(u.rest) > 0 {
-		return n, nil
-	}
-	u.rest = nil
-	return n, io.EOF
+	return func() { pieces = nil }
 }

@@ -140,6 +140,8 @@ type Request struct {
 	Header http.Header
 	// Body is JSON, or nil.
 	Body []byte
+	// Rest are further pieces of the body, for a caller that would otherwise copy a large one.
+	Rest [][]byte
 }
 
 // Do sends req once and returns the response, whatever its status, except for redirects. The body
@@ -155,7 +157,7 @@ func (c *Client) Do(ctx context.Context, req Request) (*http.Response, error) {
 	body := &watchedBody{ctx: ctx, cancel: cancel, silence: c.silence}
 	body.timer = time.AfterFunc(c.silence, func() { cancel(ErrTimeout) })
 	// Unlike http.Client, a transport follows no redirects and puts no URL in its errors.
-	release := setBody(r, req.Body)
+	release := setBody(r, append([][]byte{req.Body}, req.Rest...))
 	response, err := c.transport.RoundTrip(r)
 	release()
 	body.timer.Stop()

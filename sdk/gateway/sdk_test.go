@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -78,11 +79,17 @@ func TestSDKs(t *testing.T) {
 			}
 			history := g.ok("GET", contextPath(name)+"/messages?view=live&limit=10000", nil)
 			require.Equal(t, want, regexp.MustCompile(`(reply to )?question \d+|found \d+|break|one more`).FindAllString(history.text, -1))
-			require.Len(t, history.body["messages"], len(want)+longConversation/4+strings.Count(history.text, `"role":"system"`))
+			others := strings.Count(history.text, `"role":"system"`) + strings.Count(history.text, `"type":"reasoning"`)
+			require.Equal(t, len(want)+longConversation/4+others, len(history.body["messages"].([]any)))
 			require.Greater(t, len(g.last().list()), 10, "the model has a memory")
 			require.Less(t, len(g.last().list()), 300, "the window is cut")
 		})
 	}
+}
+
+// spoken leaves out the reasoning items, which have no text.
+func spoken(texts []string) []string {
+	return slices.DeleteFunc(texts, func(text string) bool { return text == "" })
 }
 
 // TestRecipes runs the programs of docs/gateway.md.
@@ -103,7 +110,7 @@ func TestRecipes(t *testing.T) {
 			require.NoError(t, os.WriteFile(args[1], []byte(program), 0o644))
 		}
 		require.Contains(t, g.run(t, dir, args...), "reply to And the B-20?")
-		require.Equal(t, []string{"Is the A-19 in stock?", "reply to Is the A-19 in stock?", "And the B-20?"}, g.last().texts())
-		require.Len(t, g.history(fmt.Sprint("chat-", i+1)), 4)
+		require.Equal(t, []string{"Is the A-19 in stock?", "reply to Is the A-19 in stock?", "And the B-20?"}, spoken(g.last().texts()))
+		require.Len(t, spoken(g.history(fmt.Sprint("chat-", i+1))), 4)
 	}
 }

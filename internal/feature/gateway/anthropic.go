@@ -16,7 +16,7 @@ func (g *gateway) messages(w http.ResponseWriter, httpRequest *http.Request, _ *
 		return err
 	}
 	if r.context == "" {
-		return g.relay(w, r, r.body, &anthropicReply{stateless: true}, nil)
+		return g.relay(w, r, &anthropicReply{stateless: true}, nil, r.body)
 	}
 	if r.fields.get("thread") != nil {
 		return unsupported(`field "thread" is not supported with the header ` + headerContext + "; the context keeps the conversation")
@@ -47,7 +47,7 @@ func (g *gateway) messages(w http.ResponseWriter, httpRequest *http.Request, _ *
 	if tools := elements(fields.get("tools")); want.Cache && keepLastBreakpoint(tools) {
 		fields = fields.with("tools", encodeArray(tools))
 	}
-	return g.relay(w, r, fields.encode(t.Fields), &anthropicReply{}, t)
+	return g.relay(w, r, &anthropicReply{}, t, fields.around(t.Fields)...)
 }
 
 // countTokens serves POST /v1/messages/count_tokens, which counts the request as it is.
@@ -56,7 +56,7 @@ func (g *gateway) countTokens(w http.ResponseWriter, httpRequest *http.Request, 
 	if err != nil {
 		return err
 	}
-	return g.relay(w, r, r.body, &anthropicReply{stateless: true}, nil)
+	return g.relay(w, r, &anthropicReply{stateless: true}, nil, r.body)
 }
 
 // keepLastBreakpoint removes the cache breakpoints of all tools but the last that has one, and

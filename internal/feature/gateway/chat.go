@@ -19,7 +19,7 @@ func (g *gateway) chat(w http.ResponseWriter, httpRequest *http.Request, _ *clie
 		return err
 	}
 	if r.context == "" {
-		return g.relay(w, r, r.body, &chatReply{stateless: true}, nil)
+		return g.relay(w, r, &chatReply{stateless: true}, nil, r.body)
 	}
 	if r.fields.number("n") > 1 {
 		return unsupported(`field "n" must be 1, because a context keeps one reply; leave out the header ` + headerContext + " for more")
@@ -49,13 +49,14 @@ func (g *gateway) chat(w http.ResponseWriter, httpRequest *http.Request, _ *clie
 	}
 	// A client that sends only new messages sends its system messages once.
 	for i := 0; t.Anchor == 0 && i < lead; i++ {
-		t.input = slices.Insert(t.input, i, parseObject(r.messages[i]).without("metadata").encode([]byte(turns.InstructionsMark)))
+		marked := parseObject(r.messages[i]).without("metadata").around([]byte(turns.InstructionsMark))
+		t.input = slices.Insert(t.input, i, slices.Concat(marked...))
 	}
 	fields, p := r.fields.without("messages"), &chatReply{hostedTools: r.fields.get("web_search_options") != nil}
 	if options := fields.object("stream_options"); fields.isTrue("stream") && !options.isTrue("include_usage") && want.Format != strictChat {
 		fields, p.hideUsage = fields.with("stream_options", options.with("include_usage", []byte("true")).encode()), true
 	}
-	return g.relay(w, r, fields.encode(t.Fields), p, t)
+	return g.relay(w, r, p, t, fields.around(t.Fields)...)
 }
 
 // chatReply is the protocol of Chat Completions.

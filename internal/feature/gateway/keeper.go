@@ -18,7 +18,7 @@ const (
 	// renewEvery is the time between renewals of the lease and of an idle draft.
 	renewEvery = time.Second
 	// draftEvery is the shortest time between two writes to a draft.
-	draftEvery = 50 * time.Millisecond
+	draftEvery = 100 * time.Millisecond
 	// draftPieceMax bounds the bytes of one write to a draft.
 	draftPieceMax = 256 << 10
 )
@@ -160,7 +160,7 @@ func (k *keeper) write(ctx context.Context, piece []byte, ttl time.Duration) err
 		body = append(body, field{"text", quote(string(piece))})
 	}
 	path := feature.ContextPath(k.turn.id, "/drafts/"+url.PathEscape(k.turn.key))
-	_, err := feature.Call(ctx, k.turn.store, http.MethodPost, path, body.encode())
+	_, err := feature.Exchange(ctx, k.turn.store, http.MethodPost, path, body.encode())
 	return err
 }
 

@@ -84,14 +84,10 @@ func (o object) with(name string, value []byte) object {
 	return slices.Insert(o, at, field{name, value})
 }
 
-// encode returns the JSON of the object, followed by the fields that are written out in more.
-func (o object) encode(more ...[]byte) []byte {
-	size := len("{,}")
+func (o object) encode() []byte {
+	size := len("{}")
 	for _, f := range o {
 		size += len(f.name) + len(`"":,`) + len(f.value)
-	}
-	for _, text := range more {
-		size += len(text)
 	}
 	dst := append(make([]byte, 0, size), '{')
 	for i, f := range o {
@@ -100,13 +96,17 @@ func (o object) encode(more ...[]byte) []byte {
 		}
 		dst = append(append(jsonscan.AppendQuoted(dst, f.name), ':'), f.value...)
 	}
-	if len(o) > 0 && len(more) > 0 {
-		dst = append(dst, ',')
-	}
-	for _, text := range more {
-		dst = append(dst, text...)
-	}
 	return append(dst, '}')
+}
+
+// around returns, in pieces, the JSON of the object with the further fields that are written out in
+// more. It does not copy those.
+func (o object) around(more ...[]byte) [][]byte {
+	head := o.encode()
+	if head = head[:len(head)-1]; len(o) > 0 {
+		head = append(head, ',')
+	}
+	return slices.Concat([][]byte{head}, more, [][]byte{{'}'}})
 }
 
 func encodeArray(list [][]byte) []byte {

@@ -65,8 +65,8 @@ type exchange struct {
 	delivered bool   // the client has got a part of it
 }
 
-// relay sends body upstream, and the reply to the client. t may be nil.
-func (g *gateway) relay(w http.ResponseWriter, r *request, body []byte, p protocol, t *turn) error {
+// relay sends a body upstream, given in pieces, and the reply to the client. t may be nil.
+func (g *gateway) relay(w http.ResponseWriter, r *request, p protocol, t *turn, body ...[]byte) error {
 	defer t.end()
 	x := &exchange{gateway: g, w: w, proto: p, turn: t}
 	x.ctx, x.abort = context.WithCancelCause(r.Context())
@@ -78,7 +78,9 @@ func (g *gateway) relay(w http.ResponseWriter, r *request, body []byte, p protoc
 		}
 	}
 	r.forget()
-	response, err := r.to.Do(x.ctx, upstream.Request{Path: r.URL.Path, Query: forwardedQuery(r.Request), Header: r.Header, Body: body})
+	response, err := r.to.Do(x.ctx, upstream.Request{
+		Path: r.URL.Path, Query: forwardedQuery(r.Request), Header: r.Header, Body: body[0], Rest: body[1:],
+	})
 	if err != nil {
 		return g.upstreamFailed(x.ctx, err)
 	}

@@ -3,7 +3,6 @@ package gateway
 import (
 	"crypto/rand"
 	"hash/crc32"
-	"io"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -41,8 +40,7 @@ func (g *gateway) readRequest(r *http.Request, list string) (req *request, err e
 	if req.to, err = g.upstreamFor(r); err != nil {
 		return nil, err
 	}
-	req.body = make([]byte, r.ContentLength)
-	if _, err := io.ReadFull(r.Body, req.body); err != nil {
+	if req.body, err = feature.ReadBody(r.Body); err != nil {
 		return nil, err
 	}
 	r.Body = http.NoBody // a stream must not hold the request for minutes

@@ -34,7 +34,7 @@ func (g *gateway) responses(w http.ResponseWriter, httpRequest *http.Request, _ 
 	}
 	anonymous := p.conversation == "" && p.previous == ""
 	if anonymous && !p.store {
-		return g.relay(w, r, r.body, p, nil)
+		return g.relay(w, r, p, nil, r.body)
 	}
 	want, err := r.window("responses", "instructions", "tools", "text")
 	if err == nil {
@@ -61,9 +61,9 @@ func (g *gateway) responses(w http.ResponseWriter, httpRequest *http.Request, _ 
 		fields = fields.with("include", encodeArray(append(elements(include), []byte(encryptedReasoning))))
 	}
 	if anonymous {
-		return g.relay(w, r, fields.encode(), p, t)
+		return g.relay(w, r, p, t, fields.encode())
 	}
-	return g.relay(w, r, fields.without("input").encode([]byte(`"input":`), bytes.TrimPrefix(t.Fields, []byte(`"messages":`))), p, t)
+	return g.relay(w, r, p, t, fields.without("input").around([]byte(`"input":`), bytes.TrimPrefix(t.Fields, []byte(`"messages":`)))...)
 }
 
 // continues returns the conversation or the response that a request continues, if any.

@@ -87,7 +87,7 @@ func (g *gateway) begin(r *request, store *client.Client, id string, want turns.
 
 // call makes one of the calls that package turns describes.
 func (t *turn) call(ctx context.Context, method, query string, body []byte) (turns.Window, error) {
-	response, err := feature.Call(ctx, t.store, method, feature.ContextPath(t.id, "/turns/"+url.PathEscape(t.key)+query), body)
+	response, err := feature.Exchange(ctx, t.store, method, feature.ContextPath(t.id, "/turns/"+url.PathEscape(t.key)+query), body)
 	if err != nil || method == http.MethodDelete {
 		return turns.Window{}, err
 	}
