@@ -55,7 +55,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: The log of {{ $labels.instance }} has no room. The node refuses appends.
+          summary: The log of {{ $labels.instance }} is out of disk space. The node rejects appends.
           runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacadiskfull
 
       # Single errors are elections, which clients retry. Load balancers get 503 from
@@ -97,7 +97,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its memory for messages. At 100% it refuses appends."
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its memory for messages. At 100% it rejects appends."
           runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacamemoryfilling
 
       # One failure is enough: a healthy disk has none.
@@ -142,7 +142,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} refuses streams, because too many are open."
+          summary: "{{ $labels.instance }} rejects streams, because too many are open."
           runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacastreamsrefused
 
       # The restart of a database is over sooner. Messages wait on the nodes meanwhile.
@@ -155,7 +155,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: The archive does not take all messages or purges of {{ $labels.instance }}.
+          summary: The archive does not accept all messages or purges of {{ $labels.instance }}.
           runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacaarchivefailing
 
       # certbot and cert-manager renew 30 days before the end. For certificates that live for
@@ -165,7 +165,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: A TLS certificate of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}.
+          summary: A TLS certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}.
           runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacacertificateends
 
       # For a daily backup. A store that was never backed up reports -1.

@@ -131,7 +131,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: fastpaca, instance: n1}
             exp_annotations:
-              summary: The log of n1 has no room. The node refuses appends.
+              summary: The log of n1 is out of disk space. The node rejects appends.
               runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacadiskfull
 
   - name: FastpacaErrors, by share and by number; load balancers may get any
@@ -215,7 +215,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: fastpaca, instance: n1}
             exp_annotations:
-              summary: n1 uses 90% of its memory for messages. At 100% it refuses appends.
+              summary: n1 uses 90% of its memory for messages. At 100% it rejects appends.
               runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacamemoryfilling
 
   - name: FastpacaDiskErrors, one failure of each kind
@@ -300,7 +300,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: fastpaca, instance: n1}
             exp_annotations:
-              summary: n1 refuses streams, because too many are open.
+              summary: n1 rejects streams, because too many are open.
               runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacastreamsrefused
 
   - name: FastpacaArchiveFailing, for each reason; n5 sees a restart of the database
@@ -318,19 +318,19 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: fastpaca, instance: n1}
             exp_annotations:
-              summary: The archive does not take all messages or purges of n1.
+              summary: The archive does not accept all messages or purges of n1.
               runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacaarchivefailing
           - exp_labels: {severity: warning, job: fastpaca, instance: n2}
             exp_annotations:
-              summary: The archive does not take all messages or purges of n2.
+              summary: The archive does not accept all messages or purges of n2.
               runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacaarchivefailing
           - exp_labels: {severity: warning, job: fastpaca, instance: n3}
             exp_annotations:
-              summary: The archive does not take all messages or purges of n3.
+              summary: The archive does not accept all messages or purges of n3.
               runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacaarchivefailing
           - exp_labels: {severity: warning, job: fastpaca, instance: n4}
             exp_annotations:
-              summary: The archive does not take all messages or purges of n4.
+              summary: The archive does not accept all messages or purges of n4.
               runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacaarchivefailing
 
   - name: FastpacaCertificateEnds, in ten days; n2 has twenty
@@ -345,7 +345,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: fastpaca, instance: n1}
             exp_annotations:
-              summary: A TLS certificate of n1 ends in 10d 0h 0m 0s.
+              summary: A TLS certificate of n1 expires in 10d 0h 0m 0s.
               runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacacertificateends
 
   - name: FastpacaBackupOld, after 27 hours; the other store has 24
