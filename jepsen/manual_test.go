@@ -23,6 +23,7 @@ func TestReadme(t *testing.T) {
 
 	// "Stop the server, even with kill -9, and start it again: all messages are still there."
 	p.kill["make run"]()
+	p.env = append(p.env, "FASTPACA_OPENAI_BASE_URL=http://"+p.at("8000")+"/v1") // for the gateway below
 	p.start("make run")
 	compared := p.outputs
 	p.run(func(b pageBlock) bool { return b.kind == "json" || strings.Contains(b.text, "/chat-1/context?") })
@@ -33,7 +34,9 @@ func TestReadme(t *testing.T) {
 	p.exports = append(p.exports, "export OPENAI_BASE_URL=http://127.0.0.1:8000/v1 OPENAI_API_KEY=mock")
 	p.python = "python3"
 	p.run(func(b pageBlock) bool { return b.kind == "python" })
-	require.Contains(t, p.shell("curl localhost:4000/v1/contexts/chat-1/messages?seq=7"), "This is message 6 of the request.")
+	history := p.shell("curl localhost:4000/v1/contexts/chat-1/messages")
+	require.Contains(t, history, "This is message 6 of the request.", "the reply through the gateway")
+	require.Contains(t, history, "This is message 8 of the request.", "the reply to the direct call")
 }
 
 // TestGoClientInstalls builds the example of the page on clients in a module of its own, with the
@@ -121,7 +124,6 @@ func TestPagesShowTheirFiles(t *testing.T) {
 
 // TestRecipePages runs the pages whose commands need only one new store.
 func TestRecipePages(t *testing.T) {
-	haveProgram(t, "jq", "jq")
 	for name, outputs := range map[string]int{"conversations": 2, "deletion": 1} {
 		t.Run(name, func(t *testing.T) {
 			p := openPage(t, "docs/"+name+".md")
