@@ -73,3 +73,14 @@ func TestLinksLead(t *testing.T) {
 		t.Errorf("only %d links found: the pattern is broken", links)
 	}
 }
+
+// TestReadmeListsEveryPage keeps the table of pages in the README complete.
+func TestReadmeListsEveryPage(t *testing.T) {
+	pages := manual(t)
+	_, table, _ := strings.Cut(pages["README.md"], "\n## Documentation\n")
+	for name := range pages {
+		if strings.HasPrefix(name, "docs/") && !strings.Contains(table, "]("+name+")") {
+			t.Errorf("README.md does not list %s under Documentation", name)
+		}
+	}
+}
