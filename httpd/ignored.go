@@ -72,6 +72,9 @@ func needsView(ctx *fasthttp.RequestCtx, w *work, name []byte) bool {
 
 // nameFields names the members of the body that the request's handler has ignored.
 func nameFields(ctx *fasthttp.RequestCtx, w *work) {
+	if w.route == routeTurn || w.op.feature != nil && w.op.feature.Generates {
+		return // the gateway passes unknown fields on
+	}
 	text := ctx.Request.Body()
 	if w.op.feature != nil {
 		nameFeatureFields(ctx, w.op.feature.Fields, utf.CutMark(text))

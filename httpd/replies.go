@@ -100,7 +100,8 @@ func (s *Server) checkReach(who *access.Principal, id string, create bool) error
 	if len(g.Pairs) > 0 && validID(id) && who.Covers([]byte(id)) {
 		found, code = s.hasPairs([]byte(id), g.Pairs, state.AnyStatus)
 		if !found && code == state.CodeOK && create {
-			settings, _ := json.Marshal(map[string]any{"metadata": g.Metadata}) // it was JSON
+			// The metadata was read from JSON, so it encodes.
+			settings, _ := json.Marshal(map[string]any{"metadata": g.Metadata})
 			_, err := feature.Call(context.Background(), s.self, http.MethodPost, feature.ContextPath(id, "/create"), settings)
 			if err != nil && !errors.Is(err, client.ErrExists) {
 				return err

@@ -24,6 +24,7 @@ func TestHistory(t *testing.T) {
 		require.Equal(g.t, []string{"a", "re: a", "a"}, g.last().texts())
 		g.hasHistory(id, "a", "re: a", "a", "re: a")
 		require.EqualValues(g.t, 2, g.ok("GET", contextPath(id), nil).body["version"], "one write for each turn")
+		require.Empty(g.t, g.turn(path, id, nil, "a").header.Get("X-Fastpaca-Ignored"))
 	})
 	g.each("resent", func(g *rig, path, id string) {
 		g.turn(path, id, nil, "a")
