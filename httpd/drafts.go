@@ -106,7 +106,7 @@ func (d *drafts) settle(b *draft.Board) {
 	}
 	b.Of(v.Ext.Born, time.Now())
 	b.Settle(stream.KeyedIn(c), time.Now())
-	if needsHold(&v, time.Now()) && b.HasOpen() { // a writer may be silent for longer than a hold
+	if needsHold(&v, time.Now()) && b.HasOpen() { // a writer may be silent for long
 		go d.s.holdTTL([]byte(b.ID))
 	}
 }

@@ -16,7 +16,7 @@ var copyPage = archive.Page{Rows: 1000, Bytes: 256 << 10}
 type copier struct {
 	rows    archive.Store
 	name    string       // of the rows in the archive
-	erased  []ring.Range // messages that are purged, though the archive may still have their text
+	erased  []ring.Range // purged messages, whose text the archive may still have
 	id      string       // of the context
 	born    uint64
 	deleted bool // the context is soft-deleted

@@ -83,7 +83,7 @@ type Ext struct {
 	Born uint64
 
 	TTLSeconds uint64 // without a write, after which the context is purged; 0: never
-	RenewedMs  int64  // the TTL counts from here if that is after the last write; see ttl_renew.go
+	RenewedMs  int64  // a later start of the TTL than the last write (ttl_renew.go)
 
 	Claim *Claim // nil: nobody writes a summary
 	Usage *Usage // nil: no provider's count is known

@@ -172,13 +172,7 @@ func (d *stateDecoder) more(x *Ext) (entry uint64) {
 		case tag == moreClaim:
 			x.Claim = &Claim{ID: v.u64(), Through: v.u64(), UntilMs: int64(v.u64()), Planned: len(v.b) > 0 && v.u8() == 1}
 		case tag == moreUsage:
-			x.Usage = &Usage{Overhead: v.u64(), ScalePPM: v.u64()}
-			for len(v.b) > 0 && !v.bad {
-				x.Usage.Reports = append(x.Usage.Reports, Report{Ours: v.u64(), Input: v.u64()})
-			}
-			if x.Usage.ScalePPM < scaleLeast || x.Usage.ScalePPM > scaleMost || len(x.Usage.Reports) > reportsKept {
-				d.fail("context %d has invalid usage counts", d.n)
-			}
+			x.Usage = d.usage(&v)
 		case tag == moreMetadata:
 			x.MetadataVersion = v.u64()
 		case tag == moreEdits:
@@ -221,4 +215,16 @@ func decodeWaiting(v *reader, h *ring.Head) bool {
 		h.Waiting = append(h.Waiting, m)
 	}
 	return true
+}
+
+// usage reads the member moreUsage.
+func (d *stateDecoder) usage(v *reader) *Usage {
+	u := &Usage{Overhead: v.u64(), ScalePPM: v.u64()}
+	for len(v.b) > 0 && !v.bad {
+		u.Reports = append(u.Reports, Report{Ours: v.u64(), Input: v.u64()})
+	}
+	if u.ScalePPM < scaleLeast || u.ScalePPM > scaleMost || len(u.Reports) > reportsKept {
+		d.fail("context %d has invalid usage counts", d.n)
+	}
+	return u
 }
