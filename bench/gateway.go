@@ -72,41 +72,52 @@ func gateway(b *bench) error {
 	if err != nil {
 		return err
 	}
-	b.stepOf(0.3, "%d contexts of %d tokens", gatewayStreams, gatewayTokens)
-	history, err := b.fillGateway(s)
+	history, err := b.gatewayHistory(s)
 	if err != nil {
 		return err
 	}
 	for i, resend := range []bool{false, true} {
+		if _, err := b.addHistory(s, i, history); err != nil {
+			return err
+		}
 		if err := b.firstToken(s, m, contextID(gatewayPrefix, i), history, resend); err != nil {
+			return err
+		}
+	}
+	// Only now, because the snapshots of this load would run beside the turns above.
+	b.stepOf(0.3, "%d contexts of %d tokens", gatewayStreams, gatewayTokens)
+	for i := 2; i < gatewayStreams; i++ {
+		if _, err := b.addHistory(s, i, history); err != nil {
 			return err
 		}
 	}
 	return b.concurrentReplies(s, m)
 }
 
-// fillGateway gives each context the same history, which it returns.
-func (b *bench) fillGateway(s *server) (history []string, err error) {
+// addHistory appends messages to a context, and returns their tokens.
+func (b *bench) addHistory(s *server, context int, messages []string) (tokens int, err error) {
+	body := `{"messages":[` + strings.Join(messages, ",") + `]}`
+	response, err := b.call(s, http.MethodPost, contextPath(contextID(gatewayPrefix, context))+"/messages", []byte(body), http.StatusCreated)
+	var appended struct {
+		Results []struct {
+			Tokens int `json:"token_estimate"`
+		}
+	}
+	err = errors.Join(err, json.Unmarshal(response, &appended))
+	for _, r := range appended.Results {
+		tokens += r.Tokens
+	}
+	return tokens, err
+}
+
+// gatewayHistory creates the contexts, and returns a history that it has counted in a spare one.
+func (b *bench) gatewayHistory(s *server) (history []string, err error) {
 	a, err := newAgent()
 	if err != nil {
 		return nil, err
 	}
 	if err := b.putContexts(s, gatewayPrefix, gatewayStreams+1, `{"token_budget":200000,"policy":{"strategy":"budget"}}`); err != nil {
 		return nil, err
-	}
-	add := func(context int, messages []string) (tokens int, err error) {
-		body := `{"messages":[` + strings.Join(messages, ",") + `]}`
-		response, err := b.call(s, http.MethodPost, contextPath(contextID(gatewayPrefix, context))+"/messages", []byte(body), http.StatusCreated)
-		var appended struct {
-			Results []struct {
-				Tokens int `json:"token_estimate"`
-			}
-		}
-		err = errors.Join(err, json.Unmarshal(response, &appended))
-		for _, r := range appended.Results {
-			tokens += r.Tokens
-		}
-		return tokens, err
 	}
 	for i, tokens := 0, 0; tokens < gatewayTokens; i++ {
 		exchange := []string{
@@ -115,16 +126,13 @@ func (b *bench) fillGateway(s *server) (history []string, err error) {
 			fmt.Sprintf(`{"role":"tool","tool_call_id":"c%d","content":%s}`, i, a.outputs[i]),
 			`{"role":"assistant","content":` + a.replies[i] + `}`,
 		}
-		n, err := add(gatewayStreams, exchange)
+		n, err := b.addHistory(s, gatewayStreams, exchange)
 		if err != nil {
 			return nil, err
 		}
 		tokens, history = tokens+n, append(history, exchange...)
 	}
-	for i := 0; i < gatewayStreams && err == nil; i++ {
-		_, err = add(i, history)
-	}
-	return history, err
+	return history, nil
 }
 
 // askModel streams a reply to its end, and calls first when the first token has arrived.
