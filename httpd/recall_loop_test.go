@@ -30,7 +30,7 @@ func newToolLoop(t *testing.T, query string) *toolLoop {
 	for i := range 80 {
 		texts = append(texts, fmt.Sprint("Small talk ", i, [...]string{" on a name.", " on a dog.", "."}[i%3], strings.Repeat(" Yes.", i%4)))
 	}
-	texts[62] = "Biscuit and carrots." // in the window, and too far from its start to lift a message outside
+	texts[62] = "Biscuit and carrots." // in the window, far from its start
 	c := g.chatWith("c", `{"user":"u7"}`, append(texts, "Is Biscuit the name of my dog, and what about carrots?")...)
 	// This leaves room for a few steps without a cut.
 	c.post("/summaries", `{"through_seq":60,"messages":[{"role":"user","content":"So far: talk."}]}`, 200)

@@ -106,7 +106,7 @@ func (s *Server) checkReach(who *access.Principal, id string, create bool) error
 			if err != nil && !errors.Is(err, client.ErrExists) {
 				return err
 			}
-			found, code = s.hasPairs([]byte(id), g.Pairs, state.AnyStatus) // the id may be another user's
+			found, code = s.hasPairs([]byte(id), g.Pairs, state.AnyStatus) // may be another user's
 		}
 	}
 	switch {
