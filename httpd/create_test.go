@@ -311,6 +311,10 @@ func TestAcceptedAreDescribed(t *testing.T) {
 			require.ElementsMatch(t, slices.Collect(maps.Keys(members)), op.feature.Fields, "%s %s", method, r)
 			continue
 		}
+		if r == routePurges { // it rejects unknown fields, so nameFields must leave it alone
+			require.True(t, op.runs == here && op.fields == 0)
+			continue
+		}
 		w := s.work.Get().(*work)
 		var room [16][]byte
 		names := w.parser.AppendIgnored(room[:0], op.fields, text)
