@@ -5,18 +5,26 @@ import os
 
 import openai
 
-client = openai.OpenAI(base_url=os.environ["FASTPACA_URL"] + "/v1", api_key=os.environ["FASTPACA_API_KEY"])
+client = openai.OpenAI(
+    base_url=os.environ["FASTPACA_URL"] + "/v1", api_key=os.environ["FASTPACA_API_KEY"]
+)
 schema = {"type": "object", "properties": {"n": {"type": "number"}}}
 tools = [{"type": "function", "name": "lookup", "parameters": schema}]
 
 
 def ask(items, stream, **continues):
     while True:
-        response = client.responses.create(model="gpt-5", input=items, tools=tools, stream=stream, **continues)
+        response = client.responses.create(
+            model="gpt-5", input=items, tools=tools, stream=stream, **continues
+        )
         if stream:
             response = list(response)[-1].response
         items = [
-            {"type": "function_call_output", "call_id": c.call_id, "output": f"found {json.loads(c.arguments)['n']}"}
+            {
+                "type": "function_call_output",
+                "call_id": c.call_id,
+                "output": f"found {json.loads(c.arguments)['n']}",
+            }
             for c in response.output
             if c.type == "function_call"
         ]
