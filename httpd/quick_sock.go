@@ -19,7 +19,7 @@ type quickSock struct {
 	// They try once, and are made once for all, so that a call allocates nothing.
 	read, write, writeBoth func(fd uintptr) bool
 	wait                   func(fd uintptr) bool // read, until something has come
-	buf, second            []byte                // of the call under way
+	buf, second            []byte                // of the call in progress
 	n                      int                   // its result
 	errno                  syscall.Errno
 }

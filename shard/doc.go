@@ -11,7 +11,7 @@
 //	recover.go        a start: the snapshots, then the log
 //	snapshotter.go    snapshots, which let the log be cut and move idle contexts to the cold tier
 //	compactor.go      garbage leaves the cold tier
-//	scrubber.go       corruption is found; heal.go and repair.go mend it
+//	scrubber.go       corruption is found; heal.go and repair.go repair it
 //	spiller.go        old messages move from memory to history files
 //	receive.go        a snapshot comes from the leader
 //	eraser.go         purged contexts leave the files

@@ -105,7 +105,7 @@ func (m *Machine) noteGone(c *Cuts, w ring.Window, t *EditTrace) (first uint64) 
 }
 
 // portableCuts returns e, the extension of v, for a backup. A restored log begins its running sum
-// anew, so the skew is given from the end of the log.
+// again, so the skew is given from the end of the log.
 func portableCuts(v *View) *Ext {
 	if v.rules < RulesKeep || v.LiveFrom <= 1 {
 		return v.Ext
