@@ -193,6 +193,31 @@ func TestCrashAtEveryOperationOfAnErasure(t *testing.T) {
 	require.NotZero(t, needed, "no crash tore a record")
 }
 
+// The process is killed before its journal is durable, and the power fails during the next start.
+func TestPowerFailsWhileAJournalIsRedone(t *testing.T) {
+	r := newEraseRig(t, inBlocks)
+	r.fault = func(c walfs.Call) walfs.Fault {
+		if c.Op == walfs.OpSync && c.Path == journalPath(testDir) {
+			panic(errCrash)
+		}
+		return walfs.Fault{}
+	}
+	require.PanicsWithValue(t, errCrash, func() { r.finish(r.w.Erase(secrets)) })
+	rng := rand.New(rand.NewPCG(5, 6))
+	var left []*walfs.Mem
+	r.fault = func(c walfs.Call) walfs.Fault {
+		for i := 0; c.Op == walfs.OpSync && i < 10; i++ {
+			left = append(left, r.mem.Crash(rng, walfs.CrashOptions{Keep: 30, Tear: 90}))
+		}
+		return walfs.Fault{}
+	}
+	recoverState(t, r.o)
+	require.NotEmpty(t, left)
+	for _, mem := range left {
+		r.reopen(mem)
+	}
+}
+
 // flipIn changes a byte of the first occurrence of text in a segment.
 func flipIn(t *testing.T, mem *walfs.Mem, text string) {
 	for _, name := range filesWith(t, mem, text) {

@@ -204,9 +204,10 @@ func (w *WAL) redoJournal() error {
 	}
 	if len(j.patches) > 0 {
 		path := segmentPath(w.o.Dir, j.life.id)
-		f, err := w.o.FS.Open(path)
+		// A killed process may have left the journal in the page cache only.
+		err := withFile(w.o.FS, journalPath(w.o.Dir), File.Sync)
 		if err == nil {
-			err = errors.Join(j.apply(f, &extent{}), f.Close())
+			err = withFile(w.o.FS, path, func(f File) error { return j.apply(f, &extent{}) })
 		}
 		if isNoSpace(err) {
 			w.o.FS, w.erasures.blocked = patchedFS{w.o.FS, path, j.patches}, true
@@ -219,6 +220,15 @@ func (w *WAL) redoJournal() error {
 		return fmt.Errorf("wal: remove erase journal: %w", err)
 	}
 	return nil
+}
+
+// withFile opens a file for the time of use.
+func withFile(fsys FS, path string, use func(File) error) error {
+	f, err := fsys.Open(path)
+	if err != nil {
+		return err
+	}
+	return errors.Join(use(f), f.Close())
 }
 
 // withJournal returns a view of fsys in which the journal in dir, if there is one, is applied.
