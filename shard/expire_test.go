@@ -17,14 +17,16 @@ func encodeTTL(id string, seconds uint64) []byte {
 
 // Nothing looks for expired contexts here, so each request has to notice by itself.
 func TestRequestsMeetNoExpiredContext(t *testing.T) {
-	var ms, audited atomic.Int64
+	var ms atomic.Int64
 	var held atomic.Bool
+	audited := make(chan string, 100)
 	o := testOptions(walfs.NewMem())
 	o.NowMs = func() int64 { return 1_700_000_000_000 + ms.Load() }
-	o.MayExpire, o.Expired = func(uint32) bool { return !held.Load() }, func([]byte) { audited.Add(1) }
+	o.MayExpire, o.Expired = func(uint32) bool { return !held.Load() }, func(id []byte) { audited <- string(id) }
 	n := openNode(t, o)
 	raiseRules(t, n)
 	var v state.View
+	var want, got []string
 	for name, gone := range map[string]func(id string) bool{
 		"read":   func(id string) bool { return n.Read([]byte(id), &v) == state.CodeNotFound },
 		"append": func(id string) bool { _, code := appendText(n, id, "late"); return code == state.CodeNotFound },
@@ -58,12 +60,16 @@ func TestRequestsMeetNoExpiredContext(t *testing.T) {
 		n.ExpireDue(state.AllShards())
 		require.Equal(t, state.CodeOK, n.Read([]byte(name), &v), "expiry is held")
 		held.Store(false)
-		audited.Store(0)
 		require.True(t, gone(name), name)
-		require.EqualValues(t, 1, audited.Load(), name)
+		want = append(want, name)
 	}
 	require.Zero(t, n.inflight.Load())
 	require.NoError(t, n.Close())
+	close(audited) // an expiry may be reported after the response to the request that met it
+	for id := range audited {
+		got = append(got, id)
+	}
+	require.ElementsMatch(t, want, got)
 }
 
 // background does all background work for a time.
