@@ -8,7 +8,7 @@
 //	Disk      keeps the processor while a short sync runs (disk_linux.go)
 //	Yielder   lets a long computation give way to those requests (yield.go)
 //
-// They ask Here each time they are used, and do nothing special if it says no.
+// They ask Here each time they are used, and take the ordinary path if it says no.
 package oneproc
 
 import "runtime"

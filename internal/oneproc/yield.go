@@ -8,12 +8,14 @@ import "runtime"
 // The zero value is ready. It belongs to one goroutine.
 type Yielder struct{ poll poll }
 
-// Yield lets other goroutines run, including those whose sockets have become readable.
+// Yield lets other goroutines run, including those whose sockets have become readable, and other
+// threads that wait for this core.
 func (y *Yielder) Yield() {
 	if Here() && y.poll.open() {
 		y.poll.wait()
 	}
 	runtime.Gosched()
+	yieldCore()
 }
 
 // Close releases the descriptor that Yield has opened.
