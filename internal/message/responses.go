@@ -119,6 +119,10 @@ func (m *Message) keepEmptyReply() {
 	m.Parts[0].Empty = !jsonscan.HasPrefix(m.find(m.top, "id").Of(m.b), "msg_")
 }
 
+// madeUpIDLen is the length of the id, with its quotes, that the server gives to an item whose
+// prefix at OpenAI it does not know: "item_" and 48 hexadecimal digits.
+const madeUpIDLen = len(`"item_"`) + 48
+
 // keepsResponses reports whether a field of an item is sent. Responses rejects fields that it does
 // not know even if they are null, and ids that it did not make.
 func keepsResponses(m *Message, key, value []byte) bool {
@@ -129,6 +133,9 @@ func keepsResponses(m *Message, key, value []byte) bool {
 	case isMember(key, "id") && value[0] == '"':
 		if m.is(typ, "function_call") || m.is(typ, "function_call_output") {
 			return jsonscan.HasPrefix(value, "fc")
+		}
+		if len(value) == madeUpIDLen && jsonscan.HasPrefix(value, "item_") {
+			return false
 		}
 		return m.Content.None() || jsonscan.HasPrefix(value, "msg") && m.Shape == Responses
 	case isMember(key, "parsed_arguments", "created_by"), isBookkeeping(key):
