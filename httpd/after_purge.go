@@ -5,9 +5,12 @@ import (
 	"github.com/valyala/fasthttp"
 )
 
-// afterPurge calls Config.AfterPurge if ctx has the receipt of a client's purge.
+// afterPurge calls Config.AfterPurge if ctx has the receipt of a client's purge. The purge of a
+// context that does not exist counts too: it may have expired before its copies.
 func (s *Server) afterPurge(ctx *fasthttp.RequestCtx, w *work) {
-	if ctx.Response.StatusCode() != fasthttp.StatusAccepted || s.cfg.AfterPurge == nil || w.forwarded || w.local {
+	status := ctx.Response.StatusCode()
+	missing := status == fasthttp.StatusNotFound && w.route == routePurge && errorCode(ctx.Response.Body()) == errContextNotFound.code
+	if status != fasthttp.StatusAccepted && !missing || s.cfg.AfterPurge == nil || w.forwarded || w.local {
 		return
 	}
 	p := feature.Purge{Context: string(w.id)}

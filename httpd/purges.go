@@ -49,7 +49,7 @@ func (s *Server) servePurges(ctx *fasthttp.RequestCtx, w *work) {
 		writeError(ctx, errOverloaded, "this node runs as many purges by filter as it can, and nothing was purged; retry after a pause")
 		return
 	}
-	job := &purge.Job{Request: request, Store: s.clientFor(w), Deadline: time.Now().Add(s.purgeTime)}
+	job := &purge.Job{Request: request, Store: s.clientFor(w), Deadline: time.Now().Add(s.purgeTime), After: s.cfg.AfterPurge}
 	if request.DryRun {
 		s.previewPurge(ctx, w, job)
 		return

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -88,6 +89,10 @@ func (s *Server) delegate(w *work, store *client.Client) feature.Delegate {
 			return nil, err
 		}
 		writer := access.Principal{Role: access.Writer, Prefix: id, OnBehalfOf: g}
+		// The forks of a fork are named after the first context too.
+		if at := strings.LastIndex(id, feature.ForkInfix); at > 0 && who.Covers([]byte(id[:at])) {
+			writer.Prefix = id[:at] + feature.ForkInfix
+		}
 		return newLocalClient(&localTransport{s: s, who: writer, trace: trace}, true), nil
 	}
 }

@@ -131,7 +131,9 @@ func (s *Server) submitPut(ctx *fasthttp.RequestCtx, w *work, body []byte, put s
 		shard.ReleaseRequest(r)
 		return nil
 	}
-	s.store.Do(state.Of(w.id), r)
+	if s.store.Do(state.Of(w.id), r); r.Result.TTLChanged && s.cfg.AfterTTLChange != nil {
+		s.cfg.AfterTTLChange(string(w.id), int64(put.TTLSeconds))
+	}
 	return r
 }
 

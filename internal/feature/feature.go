@@ -85,6 +85,9 @@ var ErrShutdown = Reject(http.StatusServiceUnavailable, client.ErrUnavailable,
 // own client.
 type Delegate func(id string, create bool) (*client.Client, error)
 
+// ForkInfix separates the id of a context from the suffix of a fork that the gateway has made.
+const ForkInfix = "~fork-"
+
 type delegateKey struct{}
 
 // WithDelegate returns a context that carries the caller's Delegate.

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/shard/state"
 )
 
 func TestShutdownLetsRepliesFinish(t *testing.T) {
@@ -30,6 +32,16 @@ func TestShutdownLetsRepliesFinish(t *testing.T) {
 	g.hasHistory("endless")
 }
 
+func (g *rig) shardsLedBy(node string) map[uint32]bool {
+	led := map[uint32]bool{}
+	for _, shard := range g.ok("GET", "/v1/cluster", nil).body["leaders"].([]any) {
+		if shard.(doc)["leader"] == node {
+			led[uint32(shard.(doc)["shard"].(float64))] = true
+		}
+	}
+	return led
+}
+
 func TestCluster(t *testing.T) {
 	g := newRig(t, 3)
 	var all sync.WaitGroup
@@ -45,24 +57,42 @@ func TestCluster(t *testing.T) {
 	require.Len(t, history, 18)
 	require.Equal(t, history[:17], g.last().texts(), "turns on different nodes wait for each other")
 
-	// The contexts are spread over the shards, so the node that is killed leads some of them, and
-	// is the gateway of a third.
-	const contexts = 24
+	// The node that is killed is the gateway of a third of the contexts, and the leader of half.
+	// Leaders may still move, so the contexts are checked again when their turns are running.
+	const contexts = 18
+	var ids []string
+	var led map[uint32]bool
+	g.eventually(func() bool {
+		led = g.shardsLedBy("fastpaca-3")
+		return len(led) > state.Shards/4 && len(led) < state.Shards/2
+	})
+	for n := 0; len(ids) < contexts; n++ {
+		if id := fmt.Sprint("chat-", n); led[state.Of([]byte(id))] == (len(ids) < contexts/2) {
+			ids = append(ids, id)
+		}
+	}
 	var resumes []func()
 	var rests []func() (string, error)
-	for i := range contexts {
-		node, id := g.on(g.server.URLs[i%3]), fmt.Sprint("chat-", i)
+	for i, id := range ids {
+		node := g.on(g.server.URLs[i%3])
 		node.turn(protocols[i/3%3], id, nil, "a")
 		_, resume := g.pause()
 		_, rest := node.start(t.Context(), protocols[i/3%3], id, "b")
 		resumes, rests = append(resumes, resume), append(rests, rest)
 	}
+	led, losing := g.shardsLedBy("fastpaca-3"), 0
+	for i, id := range ids {
+		if i%3 != 2 && led[state.Of([]byte(id))] {
+			losing++
+		}
+	}
+	require.Positive(t, losing, "a turn on another node loses its leader")
 	g.server.Kill(2)
 	for _, resume := range resumes {
 		resume()
 	}
 	for i, rest := range rests {
-		path, id := protocols[i/3%3], fmt.Sprint("chat-", i)
+		path, id := protocols[i/3%3], ids[i]
 		text, err := rest()
 		if i%3 != 2 {
 			require.NoError(t, err)

@@ -1,9 +1,10 @@
 package gateway
 
 import (
+	"encoding/json"
+	"os/exec"
 	"regexp"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -109,15 +110,162 @@ func TestPurgesReachForks(t *testing.T) {
 	require.Equal(t, "own", left[0].(doc)["id"], "a fork that a client has made is its own")
 }
 
-func TestExpiryReachesForks(t *testing.T) {
+func (g *rig) token(metadata doc) *rig {
+	return g.as(g.ok("POST", "/v1/tokens", doc{"metadata": metadata, "scopes": []string{"generate"}}).body["token"].(string))
+}
+
+func TestForksExpireByThemselves(t *testing.T) {
+	g := newRig(t, 1)
+	ann, bob := g.token(doc{"user": "ann"}), g.token(doc{"user": "bob"})
+	first, root := ann.respond("", "a")
+	g.ok("PUT", contextPath(root), doc{"ttl_seconds": 3600})
+	g.respond(first, "b")
+	forked, fork := g.respond(first, "c")
+	_, idle := g.respond(first, "d")
+	require.EqualValues(t, 3600, g.ok("GET", contextPath(fork), nil).body["ttl_seconds"])
+
+	g.ok("DELETE", contextPath(fork), nil) // so that it keeps its TTL, and outlives the root
+	g.ok("PUT", contextPath(root), doc{"ttl_seconds": 1})
+	g.eventually(func() bool { return g.history(root) == nil && g.history(idle) == nil })
+	g.ok("POST", contextPath(fork)+"/restore", nil)
+	ann.respond(forked, "e")
+	_, second := ann.respond(forked, "f")
+	g.hasHistory(fork, "a", "re: a", "c", "re: c", "e", "re: e")
+	g.hasHistory(second, "a", "re: a", "c", "re: c", "f", "re: f")
+
+	bob.turn(responses, root, nil, "x")
+	require.Equal(t, 404, bob.do("GET", responses+"/"+forked, nil).status, "the id of the root gives no rights to older forks")
+	g.ok("POST", contextPath(root)+"/purge", nil)
+	require.Empty(t, g.ok("GET", "/v1/contexts", nil).body["contexts"])
+
+	// An expired context has no receipt after a while.
+	g.ok("PUT", contextPath("expired~fork-0-0123456789ab-2"), nil)
+	require.Equal(t, 404, g.do("POST", contextPath("expired")+"/purge", nil).status)
+	require.Empty(t, g.ok("GET", "/v1/contexts", nil).body["contexts"])
+}
+
+func TestPurgeByFilterReachesForks(t *testing.T) {
 	g := newRig(t, 1)
 	first, root := g.respond("", "a")
 	g.respond(first, "b")
+	forked, fork := g.respond(first, "made before the context had an owner")
+	g.ok("PUT", contextPath(root), doc{"metadata": doc{"user": "ann"}})
+	g.respond(first, "inherits the owner")
+	_, replaced := g.respond(first, "c")
+	g.ok("PUT", contextPath(replaced), doc{"metadata": doc{}})
+	g.token(doc{"user": "ann"}).respond(forked, "d")
+	require.Len(t, g.history(fork), 6)
+	_, other := g.respond("", "e")
+
+	require.EqualValues(t, 2, g.ok("POST", "/v1/purges", doc{"metadata": doc{"user": "ann"}}).body["count"])
+	left := g.ok("GET", "/v1/contexts", nil).body["contexts"].([]any)
+	require.Len(t, left, 1)
+	require.Equal(t, other, left[0].(doc)["id"])
+}
+
+func TestResponsesAfterImportAndRestore(t *testing.T) {
+	g := newRig(t, 1)
+	binary, dir := g.server.Binary(), t.TempDir()
+	run := func(args ...string) {
+		cmd := exec.Command(binary, append([]string{args[0], "--addr", g.url}, args[1:]...)...)
+		cmd.Env = []string{"FASTPACA_API_KEY=" + adminKey}
+		out, err := cmd.CombinedOutput()
+		require.NoError(t, err, "%s", out)
+	}
+	first, root := g.respond("", "a")
+	second, _ := g.respond(first, "b")
 	forked, fork := g.respond(first, "c")
-	updated := g.ok("PUT", contextPath(root), doc{"ttl_seconds": 30}).body["updated_at"]
-	time.Sleep(400 * time.Millisecond) // more than a hundredth of the TTL
-	g.respond(forked, "d")
-	require.Greater(t, g.ok("GET", contextPath(root), nil).body["updated_at"], updated, "a turn in the fork keeps the root alive")
-	g.ok("PUT", contextPath(root), doc{"ttl_seconds": 1})
-	g.eventually(func() bool { return g.history(fork) == nil })
+	g.ok("POST", contextPath(root)+"/messages/purge?seq=3", nil)
+	before := g.ok("GET", responses+"/"+forked, nil).text
+	run("export", "-o", dir+"/export")
+	run("backup", dir+"/backup")
+	for _, commands := range [][][]string{
+		{{"import", "-i", dir + "/export"}},
+		{{"restore", "--context", root, dir + "/backup"}, {"restore", "--context", fork, dir + "/backup"}},
+	} {
+		g.ok("POST", contextPath(root)+"/purge", nil)
+		require.Equal(t, 404, g.do("GET", responses+"/"+forked, nil).status)
+		for _, args := range commands {
+			run(args...)
+		}
+		require.Equal(t, before, g.ok("GET", responses+"/"+forked, nil).text)
+		g.respond(second, "d")
+		g.hasHistory(root, "a", "re: a", "re: b", "d", "re: d")
+		g.respond(forked, "e")
+		g.hasHistory(fork, "a", "re: a", "c", "re: c", "e", "re: e")
+		_, again := g.respond(first, "f")
+		g.ok("POST", contextPath(root)+"/messages/purge?seq=1", nil)
+		require.Equal(t, []string{"re: a", "re: a"}, []string{g.history(fork)[0], g.history(again)[0]})
+	}
+}
+
+// output queues a reply of Responses with these items.
+func (p *provider) output(items ...doc) {
+	body, _ := json.Marshal(doc{"status": "completed", "output": items})
+	p.next(failWith(200, string(body)))
+}
+
+func TestResponsesInput(t *testing.T) {
+	g := newRig(t, 1)
+	send := func(id string, input ...doc) result {
+		return g.do("POST", responses, doc{"input": input}, "X-Fastpaca-Context", id)
+	}
+	says := func(text string) {
+		g.output(doc{"type": "message", "id": "msg_" + text, "role": "assistant", "content": []doc{{"type": "output_text", "text": text}}})
+	}
+	ref := func(id string) doc { return doc{"type": "item_reference", "id": id} }
+	sent := func() (all []any) {
+		for _, item := range g.last().list() {
+			all = append(all, item.(doc)["type"])
+		}
+		return all
+	}
+
+	// The AI SDK resends the history with references in place of the replies.
+	says("A")
+	send("refs", user("a"))
+	says("B")
+	send("refs", user("a"), ref("msg_A"), user("b"))
+	says("again")
+	send("refs", user("a"), ref("msg_A"), user("b"))
+	g.hasHistory("refs", "a", "A", "b", "again")
+	says("C")
+	send("refs", user("a"), ref("msg_A"), user("edited"))
+	g.hasHistory("refs", "a", "A", "edited", "C")
+	send("refs", ref("msg_A"), user("d"))
+	g.hasHistory("refs", "a", "A", "edited", "C", "d", "re: d")
+	g.ok("POST", contextPath("refs")+"/messages/purge?seq=1", nil)
+	g.ok("POST", contextPath("refs")+"/messages/msg_A/purge", nil)
+	send("refs", user("a"), ref("msg_A"), user("e"))
+	g.hasHistory("refs", "edited", "C", "d", "re: d", "e", "re: e")
+	require.Contains(t, send("new", user("a"), ref("msg_A"), user("b")).text, "no item with the id")
+
+	// Each step of its tool loop names the same previous response.
+	first, _ := g.respond("", "a")
+	call := doc{"type": "function_call", "call_id": "c1", "name": "f", "arguments": "{}"}
+	g.output(doc{"type": "reasoning", "id": "rs_1", "summary": []doc{}, "encrypted_content": "x"}, call)
+	g.respond(first, "b")
+	step := func(reference string) result {
+		result := doc{"type": "function_call_output", "call_id": "c1", "output": "7"}
+		return g.do("POST", responses, doc{"previous_response_id": first, "input": []doc{user("b"), ref(reference), call, result}})
+	}
+	require.Equal(t, 200, step("rs_1").status)
+	require.Equal(t, []any{"message", "message", "message", "reasoning", "function_call", "function_call_output"}, sent())
+	require.Equal(t, 200, step("rs_other").status)
+	require.Equal(t, []string{"a", "re: a", "b", "", ""}, g.last().texts())
+	require.Equal(t, 400, step("msg_other").status)
+
+	system := func(text string) doc { return doc{"role": "developer", "content": text} }
+	send("system", system("Monday"), user("a"))
+	send("system", system("Tuesday"), user("a"), assistant("re: a"), user("b"))
+	require.Equal(t, []string{"Tuesday", "a", "re: a", "b"}, g.last().texts())
+	send("system", system("Wednesday"), user("c"))
+	g.hasHistory("system", "Monday", "a", "re: a", "b", "re: b", "c", "re: c")
+	g.ok("POST", responses, doc{"conversation": "system", "input": []doc{system("A note"), user("d")}})
+	require.Contains(t, g.history("system"), "A note", "as at OpenAI")
+
+	// OpenAI rejects an id without the prefix of the item's type.
+	send("ids", user("a"), assistant(""), doc{"type": "additional_tools", "role": "developer", "tools": []doc{}}, user("b"))
+	require.Equal(t, []any{"message", "additional_tools", "message"}, sent())
+	require.NotContains(t, string(g.last().raw), "item_")
 }

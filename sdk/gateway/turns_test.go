@@ -222,6 +222,12 @@ func TestInstructionsToolsAndUsage(t *testing.T) {
 	require.Equal(t, []string{"Be kind.", "a", "re: a", "b", "re: b", "c"}, g.last().texts())
 	g.hasHistory("system", "Be brief.", "a", "re: a", "b", "re: b", "c", "re: c")
 
+	// Many clients send store:false in every call, and it concerns only the provider.
+	g.turn(chat, "opening", doc{"store": false, "messages": []doc{{"role": "system", "content": "Greet."}}})
+	require.Equal(t, []any{[]string{"Greet."}, false}, []any{g.last().texts(), g.last().body["store"]})
+	g.turn(chat, "opening", doc{"messages": []doc{{"role": "system", "content": "Greet."}, assistant("re: Greet."), user("a")}})
+	g.hasHistory("opening", "Greet.", "re: Greet.", "a", "re: a")
+
 	mark := doc{"type": "ephemeral"}
 	g.turn(messages, "marks", nil, "a")
 	g.turn(messages, "marks", doc{"system": "Be brief.", "tools": []doc{{"name": "x", "cache_control": mark}, {"name": "y", "cache_control": mark}}}, "b")

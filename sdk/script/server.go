@@ -115,6 +115,9 @@ func NewCluster(t testing.TB, nodes int) *Server {
 	return s
 }
 
+// Binary returns the path of the program, for its other commands.
+func (s *Server) Binary() string { return s.nodes[0].spec.Args[0] }
+
 // Env is what a program needs to find the server.
 func (s *Server) Env() []string {
 	return []string{"FASTPACA_URL=" + s.URL, "FASTPACA_URLS=" + strings.Join(s.URLs, ","), "FASTPACA_CONTROL=" + s.control}

@@ -64,6 +64,8 @@ type Result struct {
 	Code Code
 	// Created: the command made the context. A PUT answers 201 then, and 200 where it updated one.
 	Created bool
+	// TTLChanged: a PUT gave an existing context another TTL.
+	TTLChanged bool
 	// Deduplicated: the idempotency key had been used with the same body. Version, FirstSeq and Count are
 	// those of the first answer, nothing was written, and View is captured (its slots have the
 	// first answer's token counts while the messages are in memory).

@@ -172,7 +172,6 @@ func serveClients(
 
 // rebuild opens the node, which reads the whole log, and makes the token counter meanwhile.
 func rebuild(cfg *settings, opt cluster.Options, log *ops.Logger) (*cluster.Node, *tokenize.Counter, error) {
-	cfg.forks = newGatewayForks(cfg, log.Func()) // an open node reports expiries to it
 	counted := countInBackground(cfg.estimator)
 	recovered := process.CollectForRecovery()
 	open := cfg.build.Open
@@ -205,10 +204,11 @@ func newServer(
 	certs *certificates, name string,
 ) *httpd.Server {
 	lag := newLagSampler(node)
+	cfg.forks = newGatewayForks(cfg, log.Func())
 	srv := httpd.New(httpd.Config{
 		Tokens: newTokens(cfg, node), Revoke: func(id access.ID, ends time.Time) error { return node.Revoke(id, ends) },
 		Store: node, Submit: node.SubmitAll, ForwardLater: node.ForwardLater, FlushForwards: node.FlushForwards,
-		Router: node, Peer: node.ServePeer, AfterPurge: cfg.forks.Purged,
+		Router: node, Peer: node.ServePeer, AfterPurge: cfg.forks.Purged, AfterTTLChange: cfg.forks.TTLChanged,
 		Routes:  slices.Concat(conversations.Routes(), markdown.Routes(), mcp.Routes(cfg.build.Version), gatewayRoutes(cfg, log.Func())),
 		Counter: counter, MediaTokens: cfg.mediaTokens, NodeName: name, Advertise: cfg.advertise, Version: cfg.build.Version,
 		APIKey: cfg.apiKey, Origins: cfg.origins, NoConsole: !cfg.console, MaxBodyBytes: cfg.maxBodyBytes, StreamMax: cfg.streamMax, MaxConns: cfg.maxConns, MemoryBytes: cfg.memoryBytes,
@@ -273,7 +273,7 @@ func clusterOptions(cfg *settings, dir *found.Directory, certs *certificates, lo
 	return cluster.Options{
 		Dir: dir, Shard: opt, Advertise: cfg.advertise, Seeds: cfg.seeds, Size: cfg.clusterSize, Secret: []byte(cfg.clusterSecret),
 		TLS: certs.dial(), Grace: cfg.clusterGrace, Version: cfg.build.Version, Logf: opt.Logf, Streams: cfg.streamMax,
-		HoldRules: cfg.holdRules, Expired: cfg.expired,
+		HoldRules: cfg.holdRules, Expired: func(id []byte) { httpd.AuditExpiry(cfg.auditLog, id) },
 		Standby: cfg.standby, AwaitArchive: cfg.archiver,
 	}
 }

@@ -2,11 +2,9 @@ package gateway
 
 import (
 	"net/http"
-	"slices"
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/internal/feature"
-	"github.com/fastpaca/context-store/internal/feature/gateway/turns"
 )
 
 // strictChat is the format for servers that accept only the standard fields.
@@ -31,13 +29,7 @@ func (g *gateway) chat(w http.ResponseWriter, httpRequest *http.Request, _ *clie
 	if err != nil {
 		return err
 	}
-	lead := slices.IndexFunc(r.messages, func(m []byte) bool {
-		role := parseObject(m).text("role")
-		return role != "system" && role != "developer"
-	})
-	if lead < 0 {
-		lead = len(r.messages)
-	}
+	lead := countInstructions(r.messages)
 	want.Instructions, want.Input = r.messages[:lead], r.messages[lead:]
 	store, err := feature.DelegateOf(r.Context())(r.context, true)
 	if err != nil {
@@ -47,11 +39,7 @@ func (g *gateway) chat(w http.ResponseWriter, httpRequest *http.Request, _ *clie
 	if err != nil {
 		return err
 	}
-	// A client that sends only new messages sends its system messages once.
-	for i := 0; t.Anchor == 0 && i < lead; i++ {
-		marked := parseObject(r.messages[i]).without("metadata").around([]byte(turns.InstructionsMark))
-		t.input = slices.Insert(t.input, i, slices.Concat(marked...))
-	}
+	t.keepFirstInstructions(want.Instructions)
 	fields, p := r.fields.without("messages"), &chatReply{hostedTools: r.fields.get("web_search_options") != nil}
 	if options := fields.object("stream_options"); fields.isTrue("stream") && !options.isTrue("include_usage") && want.Format != strictChat {
 		fields, p.hideUsage = fields.with("stream_options", options.with("include_usage", []byte("true")).encode()), true
@@ -68,6 +56,7 @@ type chatReply struct {
 	message     merged
 	head        []byte // the fields that every chunk has
 	finished    bool
+	counted     bool // the last chunk has only the usage
 	inputTokens uint64
 }
 
@@ -99,7 +88,8 @@ func notAReply(body object) error {
 func (c *chatReply) add(e event, chunk object) (step, error) {
 	s := step{out: e.raw}
 	switch {
-	case string(e.data) == "[DONE]" && !c.finished:
+	case string(e.data) == "[DONE]" && !c.finished && !c.counted:
+		// Proxies also end a broken stream with [DONE]. But some servers send no finish_reason.
 		return s, errBrokenStream
 	case string(e.data) == "[DONE]":
 		return step{out: e.raw, phase: ended}, nil
@@ -109,7 +99,11 @@ func (c *chatReply) add(e event, chunk object) (step, error) {
 		return step{out: e.raw, phase: failed}, nil
 	}
 	choices := elements(chunk.get("choices"))
-	if usage := chunk.object("usage"); usage != nil {
+	usage := chunk.object("usage")
+	if chunk != nil {
+		c.counted = usage != nil && len(choices) == 0 && c.head != nil
+	}
+	if usage != nil {
 		if c.inputTokens = usage.number("prompt_tokens"); c.hideUsage && len(choices) == 0 {
 			s.out = nil // many programs read choices[0] of every chunk
 		}

@@ -5,10 +5,8 @@ import (
 	"errors"
 	"net/http"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/internal/feature"
@@ -22,11 +20,11 @@ import (
 //
 // OWN is random, PARENT is the OWN of the source or 0 for the root, and COPIED is the number of
 // messages that came from the source. So one list by prefix finds a family, and the rights to the
-// root extend to it.
+// root extend to it. Each member expires by its own TTL, so any of them may be missing.
 
 const (
-	forkInfix = "~fork-"
-	// forkMark is the metadata field by which a sweep finds the forks of all families.
+	forkInfix = feature.ForkInfix
+	// forkMark is the metadata field by which a list finds the forks of all families.
 	forkMark = "gateway_fork"
 	// maxRootID leaves room for the longest suffix in an id of 255 bytes.
 	maxRootID = 210
@@ -50,8 +48,6 @@ func lineageOf(id string) lineage {
 	copied, _ := strconv.ParseUint(m[4], 10, 64) // it has at most 13 digits
 	return lineage{id: id, root: m[1], parent: m[2], own: m[3], copied: copied}
 }
-
-func rootOf(id string) string { return lineageOf(id).root }
 
 func newForkID(source string, copied uint64) (string, error) {
 	from := lineageOf(source)
@@ -84,8 +80,12 @@ func listFamily(ctx context.Context, store *client.Client, root string) (family,
 	return forks, nil
 }
 
-// descendants returns the forks of a context, theirs, and so on, each after its source.
+// descendants returns the forks of a context, theirs, and so on, each after its source. A fork
+// whose source is gone counts as one of the root.
 func (f family) descendants(of lineage) (list []member) {
+	if of.id == of.root {
+		f = f.withOrphansAtRoot()
+	}
 	seen := map[string]bool{of.own: true} // a client can make up ids that form a cycle
 	for next := []string{of.own}; len(next) > 0; next = next[1:] {
 		for _, m := range f[next[0]] {
@@ -95,6 +95,48 @@ func (f family) descendants(of lineage) (list []member) {
 		}
 	}
 	return list
+}
+
+func (f family) withOrphansAtRoot() family {
+	exists, linked := map[string]bool{}, family{}
+	for _, list := range f {
+		for _, m := range list {
+			exists[m.own] = true
+		}
+	}
+	for _, list := range f {
+		for _, m := range list {
+			if !exists[m.parent] {
+				m.parent = "0"
+			}
+			linked[m.parent] = append(linked[m.parent], m)
+		}
+	}
+	return linked
+}
+
+// delegateFor returns the client for the responses in a context. A caller reaches a fork by its
+// rights to the fork itself, whose root may have expired, or by those to the root.
+func delegateFor(ctx context.Context, id string) (*client.Client, error) {
+	delegate, root := feature.DelegateOf(ctx), lineageOf(id).root
+	store, err := delegate(id, false)
+	if root == id || !errors.Is(err, client.ErrNotFound) {
+		return store, err
+	}
+	if store, err = delegate(root, false); err != nil {
+		return nil, err
+	}
+	fork, err := store.Conversation(id).Info(ctx)
+	if err != nil {
+		return nil, err
+	}
+	switch first, err := store.Conversation(root).Info(ctx); {
+	case err == nil && first.CreatedAt.After(fork.CreatedAt): // another context has taken the id
+		return nil, errNoResponse
+	case err != nil && !errors.Is(err, client.ErrNotFound):
+		return nil, err
+	}
+	return store, nil
 }
 
 // commitToFork copies the history and writes the turn to the copy. The fork is made only now, so
@@ -117,8 +159,9 @@ func (t *turn) commitToFork(ctx context.Context, messages []byte) (err error) {
 			return err
 		}
 	}
-	// A purge that ran during the copy may have found nothing here yet.
-	switch source, err := t.store.Conversation(t.id).Info(ctx); {
+	// A purge or a new TTL during the copy may have found nothing here yet.
+	source, err := t.store.Conversation(t.id).Info(ctx)
+	switch {
 	case err != nil:
 		return err
 	case fork.number("last_seq") != t.Kept, !strings.HasPrefix(t.Incarnation, strconv.FormatInt(source.CreatedAt.UnixMilli(), 10)+"."):
@@ -128,38 +171,8 @@ func (t *turn) commitToFork(ctx context.Context, messages []byte) (err error) {
 			return err
 		}
 	}
+	if fork.number("ttl_seconds") != uint64(source.TTLSeconds) {
+		t.forks.TTLChanged(t.id, source.TTLSeconds)
+	}
 	return t.write(ctx, t.fork, "/messages", object{{"messages", messages}})
-}
-
-// keepSourcesAlive counts a turn in a fork as a write to the contexts that it descends from. Their
-// expiry would purge the fork, while the conversation goes on there.
-func keepSourcesAlive(ctx context.Context, store *client.Client, id string) error {
-	fork := lineageOf(id)
-	if fork.root == id {
-		return nil
-	}
-	root, err := store.Conversation(fork.root).Info(ctx)
-	if err != nil {
-		return err
-	}
-	sources := []client.Info{*root}
-	if fork.parent != "0" {
-		forks, err := listFamily(ctx, store, fork.root)
-		if err != nil {
-			return err
-		}
-		for _, m := range slices.Backward(forks.descendants(lineageOf(fork.root))) {
-			if m.own == fork.parent {
-				fork, sources = m.lineage, append(sources, m.info)
-			}
-		}
-	}
-	for _, source := range sources {
-		// Each is a write, so a source that has nearly all of its time left is skipped.
-		if ttl := time.Duration(source.TTLSeconds) * time.Second; ttl > 0 && time.Since(source.UpdatedAt) > ttl/100 {
-			_, failed := feature.Call(ctx, store, http.MethodPatch, feature.ContextPath(source.ID, "/metadata"), []byte(`{"metadata":{}}`))
-			err = errors.Join(err, failed)
-		}
-	}
-	return err
 }

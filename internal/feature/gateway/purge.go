@@ -18,151 +18,44 @@ import (
 const (
 	// purgeWait is how long a purge may take to reach the forks before its request fails.
 	purgeWait = 20 * time.Second
-	// maxQueuedPurges bounds the purges that wait for the background. A sweep finds further ones.
-	maxQueuedPurges = 10_000
-	// smallQueue is the number of queued purges up to which each lists its own family.
-	smallQueue = 16
-	// queueEvery is the time between two runs over the queue.
-	queueEvery = time.Second
-	// firstSweep and sweepEvery time the search for forks whose root was purged just before a
-	// node crashed.
-	firstSweep, sweepEvery = time.Minute, time.Hour
+	// purgeWorkers bounds the families that one request lists at a time.
+	purgeWorkers = 16
 )
 
-// Forks makes purges reach the forks that the gateway has made. Their users have not asked for a
-// copy, and may not know of it. Every step is idempotent, so a repeated purge finishes the job.
-type Forks struct {
-	// Enabled says that the gateway has an upstream. Otherwise a purge does not wait for the forks
-	// from a time when it had one.
-	Enabled bool
-	// Warn logs a failure.
-	Warn func(message string, err error)
-
-	store *client.Client
-
-	mu       sync.Mutex
-	queue    map[feature.Purge]time.Time
-	overflow bool
-}
-
-// Start sets the client, which has the role admin, and starts the background work. Call it before
-// the server accepts requests.
-func (f *Forks) Start(store *client.Client) (stop func()) {
-	f.store = store
-	ctx, cancel := context.WithCancel(context.Background())
-	var running sync.WaitGroup
-	running.Go(func() {
-		for due := time.Now().Add(firstSweep); sleep(ctx, queueEvery) == nil; {
-			if overflow := f.runQueue(ctx); overflow || time.Now().After(due) {
-				if due = time.Now().Add(sweepEvery); f.sweep(ctx) != nil {
-					due = time.Now().Add(firstSweep)
-				}
-			}
-		}
-	})
-	return func() {
-		cancel()
-		running.Wait()
-	}
-}
-
-// Purged applies a purge that has succeeded to the forks of its context.
-func (f *Forks) Purged(p feature.Purge) error {
-	if !f.Enabled {
-		f.enqueue(p, time.Now())
-		return nil
-	}
+// Purged applies purges that have succeeded to the forks of their contexts.
+func (f *Forks) Purged(purges ...feature.Purge) error {
 	ctx, cancel := context.WithTimeout(context.Background(), purgeWait)
 	defer cancel()
-	if err := f.follow(ctx, p, time.Time{}); err != nil {
-		f.enqueue(p, time.Now())
+	if !f.enabled && (f.enqueuePurges(purges...) || !f.anyFork(ctx)) {
+		return nil
+	}
+	var workers sync.WaitGroup
+	failures := make([]error, min(len(purges), purgeWorkers))
+	for w := range failures {
+		workers.Go(func() {
+			for i := w; i < len(purges); i += len(failures) {
+				if err := f.follow(ctx, purges[i], time.Time{}); err != nil {
+					failures[w] = err
+					f.enqueuePurges(purges[i])
+				}
+			}
+		})
+	}
+	workers.Wait()
+	if err := errors.Join(failures...); err != nil {
 		return feature.Reject(http.StatusServiceUnavailable, client.ErrUnavailable,
 			"the purge is done in this context, but has not reached its forks yet; send it again ("+asClientError(err).Message+")")
 	}
 	return nil
 }
 
-// Expired queues the purge of a context whose TTL has passed. It does not block.
-func (f *Forks) Expired(id string) { f.enqueue(feature.Purge{Context: id}, time.Now()) }
-
 // discard removes the fork of a turn that was not stored.
 func (f *Forks) discard(id string) {
 	ctx, cancel := context.WithTimeout(context.Background(), purgeWait)
 	defer cancel()
 	if err := f.purge(ctx, id, "/purge"); err != nil {
-		f.Warn("the fork of a failed turn could not be purged", err)
+		f.warn("the fork of a failed turn could not be purged", err)
 	}
-}
-
-func (f *Forks) enqueue(p feature.Purge, at time.Time) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.queue == nil {
-		f.queue = map[feature.Purge]time.Time{}
-	}
-	if len(f.queue) >= maxQueuedPurges {
-		f.overflow = true
-	} else if at.After(f.queue[p]) {
-		f.queue[p] = at
-	}
-}
-
-// runQueue follows the queued purges, and keeps those that may succeed later.
-func (f *Forks) runQueue(ctx context.Context) (overflow bool) {
-	f.mu.Lock()
-	queue, overflow := f.queue, f.overflow
-	f.queue, f.overflow = nil, false
-	f.mu.Unlock()
-	// Most stores have no such fork. One list then saves one for each purge.
-	if (len(queue) > smallQueue || len(queue) > 0 && !f.Enabled) && !f.anyFork(ctx) {
-		return false
-	}
-	for p, at := range queue {
-		if err := f.follow(ctx, p, at); isTemporary(err) {
-			f.enqueue(p, at)
-		} else if err != nil {
-			f.Warn("a purge has not reached the forks of its context", err)
-		}
-	}
-	return overflow
-}
-
-// allForks lists the forks of all families.
-var allForks = client.ListOptions{Metadata: map[string]string{forkMark: "true"}}
-
-// anyFork reports whether the store may have a fork of the gateway.
-func (f *Forks) anyFork(ctx context.Context) bool {
-	for range f.store.Conversations(ctx, &allForks) {
-		return true
-	}
-	return false
-}
-
-// sweep purges the forks whose root was purged. A missing root alone proves nothing: the fork may
-// have been imported without it.
-func (f *Forks) sweep(ctx context.Context) error {
-	last := ""
-	for info, err := range f.store.Conversations(ctx, &allForks) {
-		if err != nil {
-			return err
-		}
-		root := rootOf(info.ID)
-		if root == info.ID || root == last {
-			continue
-		}
-		last = root
-		receipt, err := f.store.Conversation(root).Erasure(ctx)
-		if err == nil {
-			// The receipt may be that of a message.
-			if _, err = f.store.Conversation(root).Info(ctx); errors.Is(err, client.ErrNotFound) {
-				err = f.follow(ctx, feature.Purge{Context: root}, receipt.PurgedAt)
-			}
-		}
-		if err != nil && !errors.Is(err, client.ErrNotFound) {
-			return err
-		}
-	}
-	return nil
 }
 
 // follow applies a purge to the descendants of its context. Unless before is zero, those that were
@@ -182,12 +75,6 @@ func (f *Forks) follow(ctx context.Context, p feature.Purge, before time.Time) e
 			}
 		}
 		all := forks.descendants(source)
-		if p.Kind == feature.PurgeContext && source.root == source.id {
-			all = nil // a root has them all, even if a link is missing
-			for _, list := range forks {
-				all = append(all, list...)
-			}
-		}
 		fresh := slices.DeleteFunc(slices.Clone(all), func(m member) bool {
 			return done[m.id] || !before.IsZero() && m.info.CreatedAt.After(before)
 		})

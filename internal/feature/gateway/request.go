@@ -90,6 +90,18 @@ func (r *request) checkMessages(list string) error {
 	return nil
 }
 
+// countInstructions returns the number of system messages that begin a list.
+func countInstructions(messages [][]byte) (n int) {
+	for ; n < len(messages); n++ {
+		m := parseObject(messages[n])
+		// The item "additional_tools" has such a role too.
+		if role := m.text("role"); role != "system" && role != "developer" || m.get("content") == nil {
+			break
+		}
+	}
+	return n
+}
+
 // key returns the key of the turn's lock, draft and write.
 func (r *request) key() (string, error) {
 	key := r.Header.Get("Idempotency-Key")

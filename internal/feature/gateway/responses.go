@@ -12,7 +12,6 @@ import (
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/internal/feature"
-	"github.com/fastpaca/context-store/internal/feature/conversations/items"
 	"github.com/fastpaca/context-store/internal/feature/gateway/turns"
 	"github.com/fastpaca/context-store/internal/message"
 )
@@ -38,18 +37,27 @@ func (g *gateway) responses(w http.ResponseWriter, httpRequest *http.Request, _ 
 	}
 	want, err := r.window("responses", "instructions", "tools", "text")
 	if err == nil {
-		want.Input, err = r.inputItems(!anonymous)
+		want.Input, err = r.inputItems()
 	}
 	if err != nil {
 		return err
 	}
-	if want.ReadOnly = !p.store; anonymous {
+	var instructions [][]byte
+	switch want.ReadOnly = !p.store; {
+	case anonymous && slices.ContainsFunc(want.Input, isReference):
+		return unsupported(`an "item_reference" needs "conversation" or "previous_response_id"; or send "store":false`)
+	case anonymous:
 		want.Format = "" // there is no history, so the input goes upstream as it is
+	case p.previous == "" && r.fields.get("conversation") == nil:
+		// A client that takes the API for stateless begins every request with its system prompt.
+		lead := countInstructions(r.messages)
+		instructions, want.Instructions, want.Input = want.Input[:lead], r.messages[:lead], want.Input[lead:]
 	}
 	t, err := g.beginResponse(r, p, want)
 	if err != nil {
 		return err
 	}
+	t.keepFirstInstructions(instructions)
 	t.anonymous = anonymous
 	id, last := t.target()
 	p.id, p.inputs = newResponseID(id, last+uint64(len(t.input))).String(), len(t.input)
@@ -85,33 +93,6 @@ func (r *request) continues() (conversation, previous string, err error) {
 	return conversation, previous, err
 }
 
-// inputItems returns the input as it is stored. continues says that the turn has a history.
-func (r *request) inputItems(continues bool) (stored [][]byte, err error) {
-	switch input := r.fields.get("input"); {
-	case input == nil:
-	case input[0] == '"':
-		r.messages = [][]byte{object{{"role", quote("user")}, {"content", input}}.encode()}
-	default:
-		if r.checkMessages("input") != nil {
-			return nil, badRequest(`field "input" must be a string or an array of objects`)
-		}
-	}
-	for i, item := range r.messages {
-		// A reference is to an item that is stored, so it ends a copy of the history.
-		if bytes.Contains(item, []byte(`"item_reference"`)) && parseObject(item).text("type") == "item_reference" {
-			if stored = nil; continues {
-				continue
-			}
-			return nil, unsupported(`an "item_reference" needs "conversation" or "previous_response_id"; or send "store":false`)
-		}
-		if item, _, _, err = items.Store(nil, item, randomHex(24)); err != nil {
-			return nil, badRequest(`field "input[` + strconv.Itoa(i) + `]" ` + err.Error())
-		}
-		stored = append(stored, item)
-	}
-	return stored, nil
-}
-
 func randomHex(bytes int) string {
 	random := make([]byte, bytes)
 	rand.Read(random)
@@ -132,10 +113,13 @@ func (g *gateway) beginResponse(r *request, p *responsesReply, want turns.Reques
 		if err != nil {
 			return nil, err
 		}
-		return g.begin(r, store, id, want)
+		return g.beginResolved(r, store, id, want)
 	}
 	previous, err := findResponse(r.Context(), p.previous)
 	var t *turn
+	if err == nil {
+		want.Input, err = previous.resolveAfter(r.Context(), want.Input)
+	}
 	if err == nil {
 		want.After = previous.seq
 		t, err = g.begin(r, previous.store, previous.context, want)
@@ -253,7 +237,7 @@ func (p *responsesReply) reply() (stored [][]byte, inputTokens uint64) {
 		if read.Read(item) == nil && read.Has(message.KindCallResult) {
 			inputTokens = 0 // it includes the results of a hosted tool
 		}
-		if item, _, _, err := items.Store(nil, item, randomHex(24)); err == nil {
+		if item, err := storeItem(item); err == nil {
 			stored = append(stored, item)
 		}
 	}

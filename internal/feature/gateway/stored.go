@@ -99,7 +99,7 @@ func findResponse(ctx context.Context, text string) (*storedResponse, error) {
 	if !ok {
 		return nil, errNoResponse
 	}
-	store, err := feature.DelegateOf(ctx)(rootOf(id.context), false)
+	store, err := delegateFor(ctx, id.context)
 	if err != nil {
 		return nil, err
 	}

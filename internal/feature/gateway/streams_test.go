@@ -63,6 +63,8 @@ var streamCases = []struct {
 	{2, events(`{"type":"response.output_item.done","item":{"type":"reasoning","id":"rs_1"}}`, `{"type":"response.completed","response":{"output":[]}}`),
 		`{"type":"reasoning","id":"rs_1","metadata":{"response":{"inputs":0,"outputs":1,"fields":{"id":"resp_1","store":false}}}}`},
 	{0, events(`{"choices":[{"delta":{"content":"a"}}]}`, "[DONE]"), ""},
+	{0, events(`{"choices":[{"delta":{"content":"a"}}],"usage":{}}`, "[DONE]"), ""},
+	{0, events(`{"choices":[{"delta":{"content":"a"}}]}`, `{"choices":[],"usage":{}}`, "[DONE]"), `{"role":"assistant","content":"a"}`},
 	{2, events(`{"type":"response.failed","response":{}}`, `{"type":"response.completed","response":{}}`), ""},
 }
 

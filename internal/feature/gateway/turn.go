@@ -85,6 +85,15 @@ func (g *gateway) begin(r *request, store *client.Client, id string, want turns.
 	return t, err
 }
 
+// keepFirstInstructions adds system messages to the input of a context's first turn. A client that
+// sends only new messages sends them once.
+func (t *turn) keepFirstInstructions(instructions [][]byte) {
+	for i := 0; t.Anchor == 0 && i < len(instructions); i++ {
+		marked := parseObject(instructions[i]).without("metadata").around([]byte(turns.InstructionsMark))
+		t.input = slices.Insert(t.input, i, slices.Concat(marked...))
+	}
+}
+
 // call makes one of the calls that package turns describes.
 func (t *turn) call(ctx context.Context, method, query string, body []byte) (turns.Window, error) {
 	response, err := feature.Exchange(ctx, t.store, method, feature.ContextPath(t.id, "/turns/"+url.PathEscape(t.key)+query), body)
@@ -165,14 +174,13 @@ func (t *turn) commit(reply [][]byte, inputTokens uint64) (err error) {
 	if err != nil {
 		return err
 	}
-	// Neither failure concerns the caller, and the next turn repeats both.
+	// A failure of the report does not concern the caller, and the next turn repeats it.
 	id, _ := t.target()
 	if differs := max(inputTokens, t.UsedTokens) - min(inputTokens, t.UsedTokens); inputTokens > 0 && t.UsedTokens > 0 &&
 		differs > inputTokens/usageTolerance {
 		report := object{{"used_tokens", encodeNumber(t.UsedTokens)}, {"input_tokens", encodeNumber(inputTokens)}}
 		_, _ = feature.Call(ctx, t.store, http.MethodPost, feature.ContextPath(id, "/usage"), report.encode())
 	}
-	_ = keepSourcesAlive(ctx, t.store, id)
 	return nil
 }
 

@@ -49,6 +49,8 @@ type Job struct {
 	Deadline time.Time
 	// Totals queries all shards. Run calls it once, after the last purge.
 	Totals func(state.ErasureQuery) (state.ErasureTotals, error)
+	// After carries the purges of a page over to the copies that features have made. May be nil.
+	After func(...feature.Purge) error
 
 	purged atomic.Int64 // by this request
 }
@@ -131,18 +133,27 @@ func (j *Job) eachPage(ctx context.Context, use func(ids []string) error) error 
 func (j *Job) purgeAll(ctx context.Context, ids []string, query url.Values) error {
 	var next atomic.Int64
 	var workers sync.WaitGroup
-	failures := make([]error, min(len(ids), purgeWorkers))
+	failures, gone := make([]error, min(len(ids), purgeWorkers)), make([]bool, len(ids))
 	for w := range failures {
 		workers.Go(func() {
 			for i := int(next.Add(1)) - 1; i < len(ids); i = int(next.Add(1)) - 1 {
-				if failures[w] = j.purgeOne(ctx, ids[i], query); failures[w] != nil {
+				if gone[i], failures[w] = j.purgeOne(ctx, ids[i], query); failures[w] != nil {
 					next.Store(int64(len(ids)))
 				}
 			}
 		})
 	}
 	workers.Wait()
+	var done []feature.Purge
+	for i, id := range ids {
+		if gone[i] {
+			done = append(done, feature.Purge{Context: id})
+		}
+	}
 	var failure error
+	if len(done) > 0 && j.After != nil { // also after a failure, since a retry would not list them
+		failure = j.After(done...)
+	}
 	for _, err := range failures {
 		if err != nil && !errors.Is(failure, errUnconfirmed) { // the caller must learn of that one
 			failure = err
@@ -154,17 +165,17 @@ func (j *Job) purgeAll(ctx context.Context, ids []string, query url.Values) erro
 // errUnconfirmed is the only error code that tells clients that something may have been written.
 const errUnconfirmed client.Code = "raft_timeout"
 
-func (j *Job) purgeOne(ctx context.Context, id string, query url.Values) error {
-	err := j.Store.Do(ctx, client.Request{
+func (j *Job) purgeOne(ctx context.Context, id string, query url.Values) (gone bool, err error) {
+	err = j.Store.Do(ctx, client.Request{
 		Method: http.MethodPost, Path: feature.ContextPath(id, "/purge"), Query: query, Key: feature.NoKey,
 	}, nil)
 	switch {
 	case err == nil:
 		j.purged.Add(1)
 	case errors.Is(err, client.ErrConflict), errors.Is(err, client.ErrNotFound):
-		return nil // it no longer matches
+		return false, nil // it no longer matches
 	}
-	return err
+	return err == nil, err
 }
 
 // interrupted returns the error of a request that may have purged some of its matches.

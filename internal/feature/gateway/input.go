@@ -1,0 +1,147 @@
+package gateway
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/internal/feature"
+	"github.com/fastpaca/context-store/internal/feature/conversations/items"
+	"github.com/fastpaca/context-store/internal/feature/gateway/turns"
+)
+
+// maxResolved bounds the references that are looked up in a resent history. The comparison with
+// the stored history needs only its end.
+const maxResolved = 8
+
+// inputItems returns the input as it is stored, but with its references.
+func (r *request) inputItems() (stored [][]byte, err error) {
+	switch input := r.fields.get("input"); {
+	case input == nil:
+	case input[0] == '"':
+		r.messages = [][]byte{object{{"role", quote("user")}, {"content", input}}.encode()}
+	default:
+		if r.checkMessages("input") != nil {
+			return nil, badRequest(`field "input" must be a string or an array of objects`)
+		}
+	}
+	for i, item := range r.messages {
+		if !isReference(item) {
+			if item, err = storeItem(item); err != nil {
+				return nil, badRequest(`field "input[` + strconv.Itoa(i) + `]" ` + err.Error())
+			}
+		}
+		stored = append(stored, item)
+	}
+	return stored, nil
+}
+
+// storeItem returns an item as it is stored.
+func storeItem(item []byte) ([]byte, error) {
+	unique := randomHex(24)
+	stored, _, own, err := items.Store(nil, item, unique)
+	if err != nil || own || !bytes.Contains(stored, []byte(`"output_text"`)) {
+		return stored, err
+	}
+	// The window leaves out an empty reply unless its id looks like one of OpenAI's.
+	o := parseObject(stored)
+	if parts := elements(o.get("content")); len(parts) == 1 && strings.TrimSpace(parseObject(parts[0]).text("text")) == "" {
+		stored = o.with("id", quote("item_"+unique)).encode()
+	}
+	return stored, nil
+}
+
+// isReference reports whether an item only names a stored one. The AI SDK resends replies that way.
+func isReference(item []byte) bool {
+	return bytes.Contains(item, []byte(`"item_reference"`)) && parseObject(item).text("type") == "item_reference"
+}
+
+func unknownReference(reference []byte) error {
+	return badRequest(`the context has no item with the id ` + strconv.Quote(parseObject(reference).text("id")) +
+		` of an "item_reference"; send the item itself`)
+}
+
+// lookUp returns the live item that a reference names, and its seq. item is nil if there is none.
+func lookUp(ctx context.Context, store *client.Client, contextID string, reference []byte) (item []byte, seq uint64, err error) {
+	id := parseObject(reference).text("id")
+	if id == "" {
+		return nil, 0, badRequest(`an "item_reference" must have an "id"`)
+	}
+	body, err := feature.Call(ctx, store, http.MethodGet, feature.ContextPath(contextID, "/messages/"+url.PathEscape(id)), nil)
+	m := parseObject(body).object("message")
+	switch seq = m.number("seq"); {
+	case errors.Is(err, client.ErrNotFound):
+		return nil, 0, unknownReference(reference)
+	case errors.Is(err, client.ErrMessageNotFound), err == nil && seq == 0:
+		return nil, 0, nil
+	case err != nil:
+		return nil, 0, err
+	}
+	item, _ = items.Show(nil, m.encode(), seq)
+	return parseObject(item).without("metadata").encode(), seq, nil
+}
+
+// beginResolved begins a turn in a conversation. Its newest references become items, so that an
+// edit or a regeneration is recognized as in any resent history.
+func (g *gateway) beginResolved(r *request, store *client.Client, id string, want turns.Request) (*turn, error) {
+	input, from, known, resolved := want.Input, 0, 0, 0 // known counts through the last reference
+	for i := len(input) - 1; i >= from; i-- {
+		if !isReference(input[i]) {
+			continue
+		}
+		var item []byte
+		if known, resolved = max(known, i+1), resolved+1; resolved <= maxResolved {
+			var err error
+			if item, _, err = lookUp(r.Context(), store, id, input[i]); err != nil {
+				return nil, err
+			}
+		}
+		// If the item was purged, so may be the ones before it.
+		if input[i] = item; item == nil {
+			from = i + 1
+		}
+	}
+	want.Input = input[from:]
+	t, err := g.begin(r, store, id, want)
+	if err != nil || from+t.First >= known {
+		return t, err
+	}
+	// The request is no copy of the history, and what it refers to must not be stored again.
+	t.end()
+	want.Input = input[known:]
+	return g.begin(r, store, id, want)
+}
+
+// resolveAfter returns the input of a turn that continues from s. A reference to an item of that
+// history ends a copy of it. A later item, such as an earlier step of the same tool loop, is input.
+func (s *storedResponse) resolveAfter(ctx context.Context, input [][]byte) (resolved [][]byte, err error) {
+	for i := len(input) - 1; i >= 0; i-- {
+		item, seq := input[i], uint64(0)
+		if len(input)-i > turns.MaxInput {
+			return nil, feature.Reject(http.StatusBadRequest, "invalid_message", "a turn stores at most "+strconv.Itoa(turns.MaxInput)+
+				" new messages; append the older ones with POST /v1/contexts/{id}/messages first")
+		}
+		if isReference(item) {
+			if item, seq, err = lookUp(ctx, s.store, s.context, item); err != nil {
+				return nil, err
+			}
+		}
+		if 0 < seq && seq <= s.seq {
+			break
+		}
+		// The model can do without reasoning that is missing, but not without other items.
+		if item != nil {
+			resolved = append(resolved, item)
+		} else if !strings.HasPrefix(parseObject(input[i]).text("id"), "rs_") {
+			return nil, unknownReference(input[i])
+		}
+	}
+	slices.Reverse(resolved)
+	return resolved, nil
+}
