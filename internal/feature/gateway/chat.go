@@ -115,7 +115,7 @@ func (c *chatReply) add(e event, chunk object) (step, error) {
 		c.head = chunk.without("choices", "usage").encode()
 	}
 	choice := parseObject(choices[0])
-	delta := choice.object("delta")
+	delta := withTextContent(choice.object("delta"))
 	if s.text = delta.text("content"); !c.stateless && !c.message.addFields(delta) {
 		return s, errLargeReply
 	}
@@ -127,6 +127,24 @@ func (c *chatReply) add(e event, chunk object) (step, error) {
 		c.finished, s.phase = true, complete
 	}
 	return s, nil
+}
+
+// withTextContent turns a delta's list of thinking and text parts into the text. Mistral switches
+// between such lists and strings within one reply.
+func withTextContent(delta object) object {
+	content := delta.get("content")
+	if len(content) == 0 || content[0] != '[' {
+		return delta
+	}
+	var text []byte
+	for _, element := range elements(content) {
+		part := parseObject(element)
+		if typ := part.text("type"); typ != "text" && typ != "thinking" {
+			return delta
+		}
+		text = append(text, part.text("text")...)
+	}
+	return delta.with("content", quote(string(text)))
 }
 
 func (c *chatReply) stop(text string) []byte {

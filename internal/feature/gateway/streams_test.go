@@ -49,6 +49,8 @@ var streamCases = []struct {
 	{0, chatStream(`{"tool_calls":[{"index":0,"id":"a","function":{"name":"f","arguments":"{"}},{"index":1,"id":"b","function":{"name":"g"}}]}`,
 		`{"tool_calls":[{"index":0,"id":"","function":{"name":"f","arguments":"}"}}]}`, `{"tool_calls":[{"index":0,"id":"c","extra":1}]}`),
 		`{"role":"assistant","tool_calls":[{"id":"a","function":{"name":"f","arguments":"{}"}},{"id":"b","function":{"name":"g"}},{"id":"c","extra":1}]}`},
+	{0, chatStream(`{"content":[{"type":"thinking","thinking":[]},{"type":"text","text":"a"}]}`, `{"content":"b"}`, `{"content":[{"type":"text","text":"c"}]}`),
+		`{"role":"assistant","content":"abc"}`},
 	{1, events(`{"type":"message_start"}`, `{"type":"content_block_start","index":0,"content_block":{"type":"thinking","thinking":"","signature":""}}`,
 		`{"type":"content_block_delta","index":0,"delta":{"type":"thinking_delta","thinking":"hm"}}`,
 		`{"type":"content_block_delta","index":0,"delta":{"type":"signature_delta","signature":"s"}}`,

@@ -131,7 +131,7 @@ func parseReply(body []byte) (reply, error) {
 		}
 	}
 	switch stop {
-	case "stop", "end_turn":
+	case "stop", "end_turn", "eos", "eos_token": // the last two: Together and TGI
 	case "length", "max_tokens", "model_context_window_exceeded":
 		return out, &failure{outcome: truncated, tooLarge: true, reason: "the reply ended at the token limit; raise FASTPACA_SUMMARY_OUTPUT_TOKENS"}
 	default:
@@ -147,7 +147,9 @@ func parseReply(body []byte) (reply, error) {
 // chat templates put the opening tag into the prompt, so only the closing one appears.
 func withoutReasoning(text string) string {
 	for _, tag := range []string{"think", "thinking"} {
-		if _, after, found := strings.Cut(text, "</"+tag+">"); found {
+		// A pair of tags after other text is part of the summary.
+		before, after, found := strings.Cut(text, "</"+tag+">")
+		if found && strings.Index(strings.TrimSpace(before), "<"+tag+">") <= 0 {
 			text = after
 		}
 		if strings.HasPrefix(strings.TrimSpace(text), "<"+tag+">") {

@@ -77,6 +77,8 @@ func TestReplies(t *testing.T) {
 		chat(`"hm</think>\nok"`, "stop"):              "ok",
 		chat(`[{"type":"text","text":"ok"}]`, "stop"): "ok",
 		chat(`"<think>hm"`, "stop"):                   "empty",
+		chat(`"use <think>a</think>"`, "stop"):        "use <think>a</think>",
+		chat(`"ok"`, "eos"):                           "ok",
 		chat(`null`, "stop"):                          "empty",
 		chat(`"ok"`, "length"):                        "truncated",
 		chat(`"ok"`, "content_filter"):                "rejected",
