@@ -28,7 +28,8 @@ type event struct {
 // result is a line of the test log.
 type result struct {
 	Action, Package, Test string
-	Reason                string `json:",omitempty"` // of a skip
+	Reason                string  `json:",omitempty"` // of a skip
+	Seconds               float64 `json:",omitempty"`
 }
 
 // progress is the state of a package whose tests are running.
@@ -96,7 +97,7 @@ func (r *reporter) handle(e event) error {
 func (r *reporter) finishTest(p *progress, e event) error {
 	output := p.output[e.Test]
 	delete(p.output, e.Test)
-	res := result{Action: e.Action, Package: e.Package, Test: e.Test}
+	res := result{Action: e.Action, Package: e.Package, Test: e.Test, Seconds: e.Elapsed}
 	switch e.Action {
 	case "fail":
 		fmt.Fprint(r.out, strings.Join(output, ""))
