@@ -51,7 +51,8 @@ func nameParameters(ctx *fasthttp.RequestCtx, w *work) {
 		if w.path.writeError != nil {
 			name = bytes.TrimSuffix(name, []byte("[]"))
 		}
-		pairs := (w.route == routeContexts || w.route == routeFeed) && bytes.HasPrefix(name, []byte("metadata["))
+		filters := w.route == routeContexts || w.route == routeFeed || w.route == routeSearch
+		pairs := filters && bytes.HasPrefix(name, []byte("metadata["))
 		match := w.local && w.route == routePurge && string(name) == purge.MatchParameter
 		if len(raw) > 0 && !pairs && !match && (!slices.Contains(known, string(name)) || needsView(ctx, w, name)) {
 			ignored = append(ignored, raw)

@@ -62,6 +62,14 @@ func TestSearchFollowsEditsAndDeletions(t *testing.T) {
 	g.do("GET", "/v1/search?context=a&q=refund", "").want(t, 404)
 }
 
+// Clients log a warning for each name in the header.
+func TestSearchNamesOnlyIgnoredParameters(t *testing.T) {
+	g := newRig(t)
+	a := g.do("GET", "/v1/search?q=x&metadata[user]=u7&metadata%5Borg%5D=o1&limt=5", "")
+	a.want(t, 200)
+	require.Equal(t, "limt", a.header.Get("X-Fastpaca-Ignored"))
+}
+
 func TestBadSearches(t *testing.T) {
 	g := newRig(t)
 	for query, says := range map[string]string{
