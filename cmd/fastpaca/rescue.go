@@ -24,7 +24,7 @@ func rescue(args []string, stdout, stderr io.Writer) int {
 			"salvages the rest and lists the affected contexts. Without --yes it only reports what it would do.\nSee docs/recovery.md.\n\n")
 		fs.PrintDefaults()
 	}
-	yes := fs.Bool("yes", false, "do it")
+	yes := fs.Bool("yes", false, "change the directory; without this flag the command only reports")
 	dirs, code, over := ask.ParseArgs(fs, args, 1)
 	if over {
 		return code

@@ -45,7 +45,7 @@ func status(args []string, stdout, stderr io.Writer) int {
 	}
 	flags := ask.NewFlags(fs)
 	raw := fs.Bool("json", false, "print the node's JSON response")
-	check := fs.Bool("check", false, "health check: exit 0 if the node is ready; otherwise print the reason and exit 1")
+	check := fs.Bool("check", false, "health check: exit 0 if the node is ready; otherwise print the reason and exit 1; ignores FASTPACA_ADDR")
 	if _, code, done := ask.ParseArgs(fs, args, 0); done {
 		return code
 	}

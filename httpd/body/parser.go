@@ -353,7 +353,7 @@ func (p *Parser) list(array *jsonscan.Elements, at place, limit int) *Error {
 				strconv.Itoa(limit)+" messages; send the rest in another request")
 		}
 		if array.Kind() != '{' {
-			return at.refuse("", `must be an object with "role" and "parts"`)
+			return at.refuse("", `must be an object, such as {"role":"user","content":"Hello"}`)
 		}
 		object := array.Object()
 		if err := p.message(&object, array.Start(), at); err != nil {

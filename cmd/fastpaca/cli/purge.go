@@ -20,7 +20,7 @@ const (
 
 var purgeCommand = command{
 	name: "purge", about: "erase all conversations with given metadata, such as those of a user",
-	more: "Nothing brings them back: try --dry-run first. For single conversations, use rm --purge.",
+	more: "This cannot be undone: try --dry-run first. For single conversations, use rm --purge.",
 	setup: func(fs *flag.FlagSet) func(context.Context, *call) error {
 		filter := client.PurgeFilter{Metadata: map[string]string{}}
 		fs.Func("metadata", "`field=value` that the metadata must have; up to four different fields", func(pair string) error {
@@ -33,7 +33,7 @@ var purgeCommand = command{
 		})
 		var receiptID string
 		fs.Func("prefix", "only conversations whose id starts with `TEXT`", setOnce(&filter.Prefix))
-		fs.Func("status", "only those that are `active`, or tombstoned (deleted)", setOnce(&filter.Status))
+		fs.Func("status", "filter by status: `active` or tombstoned (soft-deleted)", setOnce(&filter.Status))
 		fs.Func("receipt", "purge nothing, and show the receipt with this `ID`", setOnce(&receiptID))
 		dryRun := fs.Bool("dry-run", false, "list the matches, and purge nothing")
 		wait := fs.Bool("wait", false, "wait until the text has left all nodes and the archive")
@@ -43,7 +43,7 @@ var purgeCommand = command{
 			var receipt *client.PurgeReceipt
 			switch {
 			case receiptID != "" && (*dryRun || len(filter.Metadata) > 0 || filter.Prefix+filter.Status != ""):
-				return usagef("--receipt does not go with a filter or --dry-run")
+				return usagef("--receipt cannot be combined with a filter or --dry-run")
 			case receiptID != "":
 				receipt, err = c.client.PurgeReceipt(ctx, receiptID)
 			case len(filter.Metadata) == 0:
