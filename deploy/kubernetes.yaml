@@ -1,4 +1,5 @@
-# Three nodes as a StatefulSet. Before the first apply:
+# Three nodes as a StatefulSet. First set the storage class, and replace the image with one that you
+# have built (docs/deployment.md): the name below is that of the original Elixir server. Then:
 #
 #   kubectl create namespace fastpaca
 #   kubectl -n fastpaca create secret generic fastpaca \
@@ -6,12 +7,11 @@
 #   kubectl -n fastpaca apply -f deploy/kubernetes.yaml
 #   kubectl -n fastpaca rollout status statefulset/fastpaca
 #
-# Set the image and the storage class to yours. docs/deployment.md has what comes after.
-#
-# To go on with the Helm chart, which is a minute without service; disks and secret stay:
+# To switch to the Helm chart, with about a minute of downtime and the same volumes and secret:
 #
 #   kubectl -n fastpaca delete -f deploy/kubernetes.yaml
-#   helm install fastpaca deploy/helm/fastpaca -n fastpaca --set secret.existing=fastpaca
+#   helm install fastpaca deploy/helm/fastpaca -n fastpaca --set secret.existing=fastpaca \
+#     --set-string image.repository=REGISTRY/fastpaca,image.tag=TAG
 
 # Between nodes: one name that resolves to all pods, ready or not, because nobody is ready before the nodes have
 # found one another; and a name for each pod, which stays when its address changes.

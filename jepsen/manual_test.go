@@ -23,7 +23,8 @@ func TestReadme(t *testing.T) {
 
 	// "Stop the server, even with kill -9, and start it again: all messages are still there."
 	p.kill["make run"]()
-	p.env = append(p.env, "FASTPACA_OPENAI_BASE_URL=http://"+p.at("8000")+"/v1") // for the gateway below
+	// For the gateway below.
+	p.env = append(p.env, "FASTPACA_OPENAI_BASE_URL=http://"+p.at("8000")+"/v1")
 	p.start("make run")
 	compared := p.outputs
 	p.run(func(b pageBlock) bool { return b.kind == "json" || strings.Contains(b.text, "/chat-1/context?") })
@@ -74,6 +75,8 @@ func TestTutorial(t *testing.T) {
 	p.run(nil)
 	require.GreaterOrEqual(t, p.commands, 13)
 	require.Equal(t, 4, p.outputs)
+	// The README's store has a chat-1 without an owner, which the assistant would reject.
+	require.NoDirExists(t, filepath.Join(p.dir, "priv", "raft"))
 }
 
 // useVirtualEnv gives the page's commands a new Python environment, in which the client finds the

@@ -8,8 +8,10 @@
 #     echo 'spec:'
 #     sed 's/^/  /' alerts.yml; } | kubectl -n fastpaca apply -f -
 #
-# severity critical: somebody should get up. Clients get errors, or will after one more fault.
-# severity warning: look at it in the morning.
+# severity critical: route to on-call. Clients get errors, or will after one more fault.
+# severity warning: can wait for working hours.
+#
+# Point each runbook_url at your copy of docs/monitoring.md, which shows how.
 #
 # The nodes of one cluster have the same job and namespace. A job with two clusters hides the
 # faults of one behind the other.

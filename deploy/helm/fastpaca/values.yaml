@@ -4,13 +4,15 @@
 # with the highest number, and go down one by one.
 replicas: 3
 
+# Set repository and tag to an image that you have built (docs/deployment.md). The default is the
+# name of the original Elixir server's image, which is a different program.
 image:
   repository: ghcr.io/fastpaca/context-store
   tag: "" # default: the chart's appVersion
   pullPolicy: ""
   pullSecrets: [] # names
 
-# Keys of the secret: cluster-secret, which nodes prove to each other, api-key for the clients, and
+# Keys of the secret: cluster-secret, which authenticates the nodes, api-key for the clients, and
 # token-secret, which signs tokens for browsers (FASTPACA_TOKEN_SECRET).
 # By default the chart makes one at the first installation. It stays over upgrades and removals.
 # Argo CD and `helm template | kubectl apply` cannot see that it exists: name one of your own there.
@@ -20,7 +22,7 @@ secret:
 # Name of a secret with tls.crt, tls.key and ca.crt, as cert-manager writes it. The certificate is
 # for server and client use and has these names, if the release is "fastpaca":
 # *.fastpaca-peers (the nodes), fastpaca and fastpaca.NAMESPACE.svc (for clients).
-# Renewed files count without a restart. To switch TLS on or off, stop all nodes first.
+# Renewed files take effect without a restart. To switch TLS on or off, stop all nodes first.
 tls:
   secret: ""
 
