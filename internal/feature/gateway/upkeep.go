@@ -30,20 +30,25 @@ type Forks struct {
 	wake    chan struct{}
 
 	mu    sync.Mutex
-	queue map[change]time.Time // when each happened
+	queue map[change]newest
 }
 
 // change is a purge, or else a new TTL of Purge.Context.
 type change struct {
 	feature.Purge
-	isTTL   bool
-	seconds int64
+	isTTL bool
+}
+
+// newest describes the last time that a change happened.
+type newest struct {
+	at      time.Time
+	seconds int64 // of a TTL
 }
 
 // NewForks returns a Forks that logs failures with warn. enabled says that the gateway has an
 // upstream. Otherwise a purge does not wait for the forks from a time when it had one.
 func NewForks(enabled bool, warn func(message string, err error)) *Forks {
-	return &Forks{enabled: enabled, warn: warn, wake: make(chan struct{}, 1), queue: map[change]time.Time{}}
+	return &Forks{enabled: enabled, warn: warn, wake: make(chan struct{}, 1), queue: map[change]newest{}}
 }
 
 // Start sets the client, which has the role admin, and starts the background work. Call it before
@@ -69,7 +74,7 @@ func (f *Forks) Start(store *client.Client) (stop func()) {
 
 // TTLChanged has the forks of a context get its new TTL. It does not block.
 func (f *Forks) TTLChanged(id string, seconds int64) {
-	if !f.enqueue(change{Purge: feature.Purge{Context: id}, isTTL: true, seconds: seconds}, time.Now()) && f.enabled {
+	if !f.enqueue(change{Purge: feature.Purge{Context: id}, isTTL: true}, newest{time.Now(), seconds}) && f.enabled {
 		f.warn("a new TTL has not reached the forks of its context", errors.New("too many changes are queued; set it on the forks of "+id))
 	}
 }
@@ -77,21 +82,21 @@ func (f *Forks) TTLChanged(id string, seconds int64) {
 // enqueuePurges reports whether the queue had room for all purges.
 func (f *Forks) enqueuePurges(purges ...feature.Purge) bool {
 	for _, p := range purges {
-		if !f.enqueue(change{Purge: p}, time.Now()) {
+		if !f.enqueue(change{Purge: p}, newest{at: time.Now()}) {
 			return false
 		}
 	}
 	return true
 }
 
-func (f *Forks) enqueue(c change, at time.Time) (ok bool) {
+func (f *Forks) enqueue(c change, n newest) (ok bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if len(f.queue) >= maxQueuedPurges {
 		return false
 	}
-	if at.After(f.queue[c]) {
-		f.queue[c] = at
+	if !n.at.Before(f.queue[c].at) {
+		f.queue[c] = n
 	}
 	select {
 	case f.wake <- struct{}{}:
@@ -104,20 +109,20 @@ func (f *Forks) enqueue(c change, at time.Time) (ok bool) {
 func (f *Forks) runQueue(ctx context.Context) {
 	f.mu.Lock()
 	queue := f.queue
-	f.queue = map[change]time.Time{}
+	f.queue = map[change]newest{}
 	f.mu.Unlock()
 	// A store without an upstream rarely has such a fork. One list then saves one for each change.
 	if len(queue) == 0 || !f.enabled && !f.anyFork(ctx) {
 		return
 	}
-	for c, at := range queue {
+	for c, n := range queue {
 		var err error
 		if c.isTTL {
-			err = f.followTTL(ctx, c.Context, c.seconds)
+			err = f.followTTL(ctx, c.Context, n.seconds)
 		} else {
-			err = f.follow(ctx, c.Purge, at)
+			err = f.follow(ctx, c.Purge, n.at)
 		}
-		if err != nil && (!isTemporary(err) || !f.enqueue(c, at)) {
+		if err != nil && (!isTemporary(err) || !f.enqueue(c, n)) {
 			f.warn("a purge or a new TTL has not reached the forks of its context", err)
 		}
 	}
@@ -138,7 +143,8 @@ func (f *Forks) followTTL(ctx context.Context, id string, seconds int64) error {
 	if err != nil || len(forks) == 0 {
 		return err
 	}
-	source, err := f.store.Conversation(id).Info(ctx) // the queue has no order
+	// Another leader may have made a newer change.
+	source, err := f.store.Conversation(id).Info(ctx)
 	if errors.Is(err, client.ErrNotFound) {
 		source = &client.Info{TTLSeconds: seconds}
 	} else if err != nil {
@@ -153,7 +159,8 @@ func (f *Forks) followTTL(ctx context.Context, id string, seconds int64) error {
 		body := object{{"ttl_seconds", encodeNumber(uint64(source.TTLSeconds))}, {"if_metadata_version", encodeNumber(uint64(m.info.MetadataVersion))}}
 		switch _, err := feature.Call(ctx, f.store, http.MethodPut, feature.ContextPath(m.id, ""), body.encode()); {
 		case errors.Is(err, client.ErrConflict):
-			f.TTLChanged(id, seconds)
+			// The error is a temporary one, so that the change is tried again.
+			return feature.Reject(http.StatusServiceUnavailable, client.ErrUnavailable, "a fork has changed")
 		case err != nil && !errors.Is(err, client.ErrNotFound) && !errors.Is(err, client.ErrDeleted):
 			return err
 		}
