@@ -138,6 +138,28 @@ func TestTimeToLivePurges(t *testing.T) {
 	require.True(t, a.has("note of long"))
 }
 
+// A list without a filter does not wait for the background expiry either.
+func TestListHasNoExpiredContext(t *testing.T) {
+	r := newRig(t)
+	var ahead atomic.Int64
+	a := r.listen("a").start(nil, func(o *Options) {
+		o.Shard.NowMs = func() int64 { return time.Now().UnixMilli() + ahead.Load() }
+	})
+	r.waitReady("a")
+	r.follows(state.NewestRules, "a")
+	id := []byte("short")
+	for range 3 { // the background expiry may win one round
+		put, _ := a.CallShard(&ShardCall{
+			Op: OpSubmit, Shard: state.Of(id), Cmd: state.EncodePut(nil, &state.Put{ID: id, HasTTL: true, TTLSeconds: 1}),
+		})
+		require.Equal(t, state.CodeOK, put.Code)
+		ahead.Add(1000)
+		listed, _, code := a.List(state.Of(id), 0, 10, nil)
+		require.Equal(t, state.CodeOK, code)
+		require.Empty(t, listed)
+	}
+}
+
 // A follower serves reads and streams from its replica, but not of a context whose TTL has passed.
 func TestFollowersHideExpiredContexts(t *testing.T) {
 	r := newRig(t)

@@ -73,6 +73,11 @@ func (n *Node) AppendHistory(dst, id []byte, from, to uint64, maxBytes int) ([]b
 // List appends contexts of one shard in the order of their creation; see shard.Node.
 func (n *Node) List(group, from uint32, limit int, dst []*state.Context) ([]*state.Context, bool, state.Code) {
 	if s := n.Shard(); s != nil {
+		if group < state.Shards {
+			var one state.ShardSet
+			one.Add(group)
+			s.ExpireDue(one)
+		}
 		return s.List(group, from, limit, dst)
 	}
 	return dst, false, state.CodeUnavailable
