@@ -190,7 +190,8 @@ func FinishSalvage(dir string) (kept string, err error) {
 	if _, err := os.Stat(next); err != nil {
 		return "", nil
 	}
-	if err := wal.OS().MkdirAll(old); err != nil {
+	// Both names must be durable before files move. A killed process may not have synced next.
+	if err := errors.Join(wal.OS().MkdirAll(old), wal.OS().SyncDir(dir)); err != nil {
 		return "", err
 	}
 	for _, in := range []func(string) string{walDir, snapDir, histDir, idleDir} {
