@@ -28,7 +28,7 @@ func (c *coordinator) moveOut(now time.Time, pm *place.Map) {
 	done := 0
 	for i := range status.Groups {
 		g := &status.Groups[i]
-		if wanted(pm, g.Shard, c.m.id) || !g.Member && g.Applied == 0 {
+		if wanted(pm, g.Shard, c.m.id) || !g.Stored {
 			delete(c.out, g.Shard)
 			continue
 		}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/iotest"
 	"time"
 
 	"github.com/fastpaca/context-store/raft"
@@ -277,6 +278,45 @@ func TestAbandonedTransferIsRemoved(t *testing.T) {
 		}
 	}
 	require.True(t, to.idle.Empty(r.g.id))
+}
+
+// TestTransferredFilesCountAsStored: the cluster has a shard forgotten if anything of it is stored,
+// and a transfer may have left only idle contexts, or only old messages.
+func TestTransferredFilesCountAsStored(t *testing.T) {
+	r := newColdRig(t, state.NewestRules, 3)
+	w, err := r.n.history.Writer(r.g.id)
+	require.NoError(t, err)
+	require.NoError(t, errors.Join(w.Message([]byte(r.ids[0]), 1, []byte("old text")), w.Commit()))
+	for _, onlyMessages := range []bool{false, true} {
+		disk := walfs.NewMem()
+		to := newReceiver(t, disk)
+		stored := func() bool { return to.Status().Groups[r.g.id].Stored }
+		require.False(t, stored())
+		m, whole := r.offer(to)
+		if onlyMessages {
+			broken := io.MultiReader(bytes.NewReader(whole), iotest.ErrReader(io.ErrClosedPipe))
+			require.Error(t, to.ReceiveSnapshot(m, broken))
+			require.NoError(t, to.idle.Forget(r.g.id)) // as after resumeWithin
+			require.NotEmpty(t, filesWith(t, disk, "old text"))
+		} else {
+			require.Error(t, to.ReceiveSnapshot(m, bytes.NewReader(whole[:len(whole)/2])))
+		}
+		require.True(t, stored())
+		require.NoError(t, to.Forget(r.g.id))
+		require.False(t, stored())
+		require.Empty(t, append(filesWith(t, disk, "old text"), filesWith(t, disk, "text of ")...))
+		m, whole = r.offer(to)
+		require.NoError(t, to.ReceiveSnapshot(m, bytes.NewReader(whole)))
+		r.requireAll(to)
+	}
+}
+
+// TestCompactorReadsNoSnapshotWithoutGarbage: it looks at a shard after every snapshot.
+func TestCompactorReadsNoSnapshotWithoutGarbage(t *testing.T) {
+	r := newColdRig(t, state.NewestRules, 3)
+	r.n.compacts.queue.push(r.g)
+	read, _ := r.count(func() { require.True(t, r.n.compacts.step()) })
+	require.Zero(t, read)
 }
 
 // corruptFirst flips a bit in the record of the oldest context.

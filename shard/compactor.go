@@ -76,12 +76,7 @@ func (c *compactor) step() bool {
 	if !begun {
 		return true
 	}
-	var worked bool
-	var wrote int64
-	live, err := n.liveRecords(g.id, inUse)
-	if err == nil {
-		worked, wrote, err = n.idle.Compact(g.id, live)
-	}
+	worked, wrote, err := n.compactShard(g.id, inUse)
 	_ = g.loop.call(func() {
 		if g.tasks.end(taskCompact); worked {
 			g.compactIn(0)
@@ -95,6 +90,22 @@ func (c *compactor) step() bool {
 		c.wait(time.Duration(wrote) * time.Second / compactRate)
 	}
 	return true
+}
+
+// compactShard does one compaction, if one is due. The caller holds taskCompact.
+func (n *Node) compactShard(shard uint32, inUse history.Refs) (worked bool, wrote int64, err error) {
+	// Snapshot files only add live records, so they are read only if inUse leaves work.
+	if !n.idle.CompactionDue(shard, inUse) {
+		return false, 0, nil
+	}
+	live, err := n.liveRecords(shard, inUse)
+	if err != nil {
+		return false, 0, err
+	}
+	if worked, wrote, err = n.idle.Compact(shard, live); outOfSpace(err) {
+		return n.idle.Reclaim(shard, live)
+	}
+	return worked, wrote, err
 }
 
 // liveRecords returns the records of a shard that must stay: those that its machine has in use, and

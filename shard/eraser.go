@@ -386,7 +386,11 @@ func (e *eraser) eraseShard(j *eraseJob) (done bool, err error) {
 	if err == nil {
 		err = n.idle.Erase(g.id, inUse) // also without files: their removal may not be durable yet
 	}
-	j.state = err == nil
+	if j.state = err == nil; j.state && n.reserve.released {
+		// The disk is full, so the compactor has no room to turn the garbage into free space.
+		_, _, failed := n.idle.Reclaim(g.id, inUse)
+		n.idleFailed(g.id, failed)
+	}
 	return false, err
 }
 
@@ -418,6 +422,13 @@ func (n *Node) keepNewestSnapshot(shard uint32) error {
 	for _, name := range names {
 		if strings.HasSuffix(name, snapSuffix) {
 			keep = name // they are sorted
+		}
+	}
+	if len(names) > 1 {
+		// The sync after the rename of keep may have failed for lack of space.
+		if err := n.opt.FS.SyncDir(dir); err != nil {
+			n.fatalSync(err, err)
+			return err
 		}
 	}
 	for _, name := range names {

@@ -78,7 +78,7 @@ type Options struct {
 	PurgeArchive bool
 	// PurgeRules are the rules from which on they can be deleted there.
 	PurgeRules uint32
-	// ReserveBytes of disk space, and room for a snapshot, are kept for purges (reserve.go).
+	// ReserveBytes of disk space, and room for a snapshot and a history file, are kept for purges.
 	// Default: none.
 	ReserveBytes int64
 

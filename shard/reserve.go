@@ -32,8 +32,8 @@ type reserve struct {
 }
 
 const (
-	// DefaultReserveBytes is room for a history file of 16 MiB, and for what the snapshots of
-	// several shards take over from the log.
+	// DefaultReserveBytes is room for what the snapshots of several shards take over from the log,
+	// and for a history file that is newer than the last check of the size.
 	DefaultReserveBytes = 24 << 20
 	// The file grows by reserveStep, or by as little as reserveStepMin if the disk has no more.
 	reserveStep, reserveStepMin = 4 << 20, 64 << 10
@@ -105,14 +105,15 @@ func (r *reserve) refill() {
 	r.exclude(false)
 }
 
-// need returns Options.ReserveBytes plus room for the largest snapshot.
+// need returns Options.ReserveBytes plus room for the largest snapshot and history file.
 func (r *reserve) need() int64 {
 	n := r.node
-	var snapshot int64
+	var snapshot, history int64
 	for _, g := range n.groups[:state.Shards] {
 		snapshot = max(snapshot, g.snapshotCost.Load())
+		history = max(history, n.history.LargestFile(g.id))
 	}
-	need := n.opt.ReserveBytes + snapshot + n.opt.SnapshotBytes
+	need := n.opt.ReserveBytes + snapshot + n.opt.SnapshotBytes + history
 	return (need + reserveStep - 1) / reserveStep * reserveStep
 }
 

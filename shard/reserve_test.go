@@ -1,6 +1,9 @@
 package shard
 
 import (
+	"errors"
+	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -119,4 +122,90 @@ func TestReleaseOfTheReserveLapses(t *testing.T) {
 	r.finish()
 	require.Empty(t, filesWith(t, r.disk, "gone text"))
 	require.NoError(t, r.n.Close())
+}
+
+// The history file that holds the purged text is larger than the fixed part of the reserve.
+func TestPurgeFromALargeHistoryFileOnAFullDisk(t *testing.T) {
+	r := newEraserRigOn(t, func(o *Options) { o.ReserveBytes, o.SnapshotBytes = 1<<20, 1<<20 })
+	w, err := r.n.history.Writer(r.g.id)
+	require.NoError(t, err)
+	noise := make([]byte, reserveStep+1<<20)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(noise)
+	require.NoError(t, errors.Join(w.Message([]byte(r.stays), 1, noise), w.Message([]byte("gone"), 1, []byte("gone text")), w.Commit()))
+	r.background(2 * reserveEvery.Milliseconds())
+	r.disk.SetCapacity(r.disk.Used())
+	r.do(state.EncodePurge(nil, []byte("gone")))
+	r.finish()
+	require.Empty(t, filesWith(t, r.disk, "gone text"))
+	require.NoError(t, r.n.Close())
+}
+
+// Compaction needs room before it frees any, and on a full disk only a purge has some.
+func TestPurgesFreeSpaceOnAFullDisk(t *testing.T) {
+	r := newColdRig(t, state.NewestRules, 40)
+	before := r.n.idle.Stats().Bytes
+	r.n.opt.ReserveBytes, r.n.opt.SnapshotBytes = 1<<20, 1<<20
+	r.background(2 * reserveEvery.Milliseconds())
+	r.fault = func(c walfs.Call) (f walfs.Fault) {
+		if c.Op == walfs.OpWrite && !strings.HasPrefix(c.Path, walDir("/data")) && reserveSize(r.disk) > 0 {
+			f.Err = syscall.ENOSPC
+		}
+		return f
+	}
+	for _, id := range r.ids[10:] {
+		r.do(state.EncodePurge(nil, []byte(id)))
+	}
+	r.finish()
+	require.Less(t, r.n.idle.Stats().Bytes, before/2)
+	r.ids, r.fault = r.ids[:10], nil
+	r.restart()
+	r.requireAll(r.n)
+}
+
+// A file without live records needs no room, also if another one cannot be compacted.
+func TestDeadFilesAreRemovedFromAFullDisk(t *testing.T) {
+	r := newColdRig(t, state.NewestRules, 4)
+	r.add(4)
+	files := r.files(idleDir("/data"))
+	require.Len(t, files, 2)
+	r.fault = func(c walfs.Call) (f walfs.Fault) {
+		if c.Op == walfs.OpCreate && strings.HasPrefix(c.Path, idleDir("/data")) {
+			f.Err = syscall.ENOSPC
+		}
+		return f
+	}
+	for _, id := range r.ids[1:] {
+		r.do(state.EncodePurge(nil, []byte(id)))
+	}
+	r.finish()
+	r.background(2 * retryAfter.Milliseconds())
+	require.Equal(t, files[:1], r.files(idleDir("/data")))
+	r.ids = r.ids[:1]
+	r.requireAll(r.n)
+}
+
+// The directory could not be synced after the newest snapshot got its name. The power fails while a
+// purge removes the snapshot before it.
+func TestPurgeSyncsTheSnapshotThatItKeeps(t *testing.T) {
+	r := newColdRig(t, state.NewestRules, 1)
+	r.fault = func(c walfs.Call) (f walfs.Fault) {
+		if c.Op == walfs.OpSyncDir && c.Path == snapDir("/data") {
+			f.Err = syscall.ENOSPC
+		}
+		return f
+	}
+	r.do(encodeText(nil, r.ids[0], "second"))
+	r.background(2000)
+	require.Len(t, r.files(snapDir("/data")), 2)
+	rng := rand.New(rand.NewPCG(1, 2))
+	r.fault = func(c walfs.Call) (f walfs.Fault) {
+		for i := 0; c.Op == walfs.OpSyncDir && i < 20; i++ {
+			names, err := r.disk.Crash(rng, walfs.CrashOptions{Keep: 50}).List(snapDir("/data"))
+			require.NoError(t, err)
+			require.True(t, slices.ContainsFunc(names, func(name string) bool { return strings.HasSuffix(name, snapSuffix) }))
+		}
+		return f
+	}
+	require.NoError(t, r.n.keepNewestSnapshot(r.g.id))
+	require.Len(t, r.files(snapDir("/data")), 1)
 }

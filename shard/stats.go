@@ -162,16 +162,21 @@ type GroupStatus struct {
 	Member  bool   // this node has a replica
 	Term    uint64
 	Applied uint64
+	// Stored reports whether Forget would remove something: a replica, its state, or the cold files
+	// that a broken transfer has left.
+	Stored bool
 }
 
 // Status reports every shard.
 func (n *Node) Status() Status {
 	st := Status{Groups: make([]GroupStatus, 0, state.Shards)}
 	for _, g := range n.groups[:state.Shards] {
-		st.Groups = append(st.Groups, GroupStatus{
+		s := GroupStatus{
 			Shard: g.id, Leading: g.leads.Load(), Leader: g.leaderNow.Load(), Member: g.member.Load(),
 			Term: g.termNow.Load(), Applied: g.appliedNow.Load(),
-		})
+		}
+		s.Stored = s.Member || s.Applied > 0 || !n.idle.Empty(g.id) || n.history.LargestFile(g.id) > 0
+		st.Groups = append(st.Groups, s)
 	}
 	return st
 }

@@ -269,14 +269,10 @@ func (s *Store) Forget(shard uint32) error {
 	return errors.Join(failed, s.opt.FS.SyncDir(s.opt.Dir))
 }
 
-// removeDamaged removes what is called like a file of the shard and is none of files.
+// removeDamaged removes the history files of a shard that are none of files. The caller holds
+// writing.
 func (s *Store) removeDamaged(shard uint32, files []*file) error {
-	names, err := s.opt.FS.List(s.opt.Dir)
-	for _, name := range names {
-		of, _, _, ok := parseName(name)
-		if ok && of == shard && !slices.ContainsFunc(files, func(h *file) bool { return h.name == name }) {
-			err = errors.Join(err, s.opt.FS.Remove(filepath.Join(s.opt.Dir, name)))
-		}
-	}
-	return err
+	return removeOthers(s.opt.FS, s.opt.Dir, shard, func(path string) bool {
+		return slices.ContainsFunc(files, func(h *file) bool { return h.path == path })
+	})
 }

@@ -86,6 +86,22 @@ func TestEraseLeavesTheOthers(t *testing.T) {
 	s.Close()
 }
 
+// TestEraseRemovesUnfinishedFiles: a writer that failed may also have failed to remove its file.
+func TestEraseRemovesUnfinishedFiles(t *testing.T) {
+	disk := walfs.NewMem()
+	s := open(t, Options{FS: disk, Dir: "/h"})
+	defer s.Close()
+	own, other := tmpName(fileName(0, 1, 1)), tmpName(fileName(1, 1, 1))
+	for _, name := range []string{own, other} {
+		_, err := disk.Create("/h/" + name)
+		require.NoError(t, err)
+	}
+	require.NoError(t, erase(s, 0, isB))
+	names, err := disk.List("/h")
+	require.NoError(t, err)
+	require.Equal(t, []string{other}, names)
+}
+
 // TestCrashAtEveryOperationOfErase: what was not purged is there after each crash. What was is gone
 // once Erase has returned, also where the power fails right after that.
 func TestCrashAtEveryOperationOfErase(t *testing.T) {

@@ -1,7 +1,9 @@
 package history
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"path/filepath"
 	"sort"
 	"strconv"
@@ -65,6 +67,24 @@ func parseErased(name string) (shard uint32, from, to, rev uint64, ok bool) {
 		}
 	}
 	return shard, from, to, rev, name == erasedName(shard, from, to, rev)
+}
+
+// removeOthers removes the files of a shard in dir that keep does not select, unfinished ones too.
+// It does not sync dir.
+func removeOthers(fsys walfs.FS, dir string, shard uint32, keep func(path string) bool) error {
+	names, err := fsys.List(dir)
+	prefix := fmt.Sprintf("%03d-", shard)
+	for _, name := range names {
+		if !strings.HasPrefix(name, prefix) {
+			continue
+		}
+		if path := filepath.Join(dir, name); !keep(path) {
+			if failed := fsys.Remove(path); !errors.Is(failed, fs.ErrNotExist) {
+				err = errors.Join(err, failed)
+			}
+		}
+	}
+	return err
 }
 
 // openFile opens a file and reads its top. Memory: about 60 bytes per index page, one page per 64 KiB x 150.

@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
@@ -155,7 +156,11 @@ type key struct {
 	first uint64
 }
 
-func (k key) less(o key) bool { return k.id < o.id || k.id == o.id && k.first < o.first }
+func (k key) compare(o key) int {
+	return cmp.Or(cmp.Compare(k.id, o.id), cmp.Compare(k.first, o.first))
+}
+
+func (k key) less(o key) bool { return k.compare(o) < 0 }
 
 func appendKey(dst []byte, k key) []byte {
 	dst = append(dst, byte(len(k.id)))

@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"io/fs"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -63,7 +62,7 @@ func SortRefs(refs []Ref) Refs {
 }
 
 // Idle holds the records of the idle contexts of a node. Reads are for any goroutine. Per shard,
-// the caller runs Compact, Erase and Forget neither beside each other nor beside a writer.
+// the caller runs Compact, Reclaim, Erase and Forget neither beside each other nor beside a writer.
 type Idle struct {
 	store     *Store
 	dir       string
@@ -314,22 +313,11 @@ func (d *Idle) Forget(shard uint32) error {
 // compacted, those with a corrupt index, and what failed writers have left.
 func (d *Idle) removeUnlisted(shard uint32) error {
 	disk, files := d.store.opt.FS, d.list(shard)
-	names, err := disk.List(d.dir)
+	err := removeOthers(disk, d.dir, shard, func(path string) bool {
+		return slices.ContainsFunc(files, func(f *idleFile) bool { return f.path == path })
+	})
 	if err != nil {
 		return err
-	}
-	prefix := fmt.Sprintf("%03d-", shard)
-	for _, name := range names {
-		if !strings.HasPrefix(name, prefix) {
-			continue
-		}
-		path := filepath.Join(d.dir, name)
-		if slices.ContainsFunc(files, func(f *idleFile) bool { return f.path == path }) {
-			continue
-		}
-		if err := disk.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
 	}
 	if err := disk.SyncDir(d.dir); err != nil {
 		return &syncError{err}

@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"slices"
@@ -23,6 +24,8 @@ type fileUse struct {
 	file          *idleFile
 	live, garbage int64
 }
+
+func (u fileUse) wasteful() bool { return u.garbage >= u.live }
 
 // uses returns the files that can be compacted: not those with the only copy of a corrupt record,
 // which a rescue may still want.
@@ -57,7 +60,7 @@ func pickVictims(list []fileUse) (victims []*idleFile) {
 	var wasteful []fileUse
 	var classes [sizeClasses][]fileUse
 	for _, u := range list {
-		if u.garbage >= u.live {
+		if u.wasteful() {
 			wasteful = append(wasteful, u)
 		} else if class := sizeClass(u.live); class >= 0 {
 			classes[class] = append(classes[class], u)
@@ -86,20 +89,45 @@ func sizeClass(size int64) int {
 	return class
 }
 
+// CompactionDue reports whether Compact would have work if exactly these records were live. It
+// reads no file.
+func (d *Idle) CompactionDue(shard uint32, live Refs) bool {
+	return d.unreadable(shard) != nil || len(pickVictims(uses(d.list(shard), live))) > 0
+}
+
 // Compact does one compaction in a shard, if one is due, and returns the bytes that it wrote. live
 // must hold every record that a snapshot of the shard refers to, on disk or in use.
 func (d *Idle) Compact(shard uint32, live Refs) (worked bool, wrote int64, err error) {
 	if d.unreadable(shard) != nil && len(d.Missing(shard, live)) == 0 {
 		return true, 0, d.removeUnlisted(shard)
 	}
-	files := d.list(shard)
-	victims := pickVictims(uses(files, live))
+	victims := pickVictims(uses(d.list(shard), live))
 	if len(victims) == 0 {
 		return false, 0, nil
 	}
+	return d.rewrite(shard, victims, live)
+}
+
+// Reclaim is Compact for a full disk. It rewrites the files that are at least half garbage one at a
+// time, those with the fewest live bytes first, so that each makes room for the next. A file without
+// live records needs no room. It stops after about idleFileBytes.
+func (d *Idle) Reclaim(shard uint32, live Refs) (worked bool, wrote int64, err error) {
+	list := uses(d.list(shard), live)
+	slices.SortStableFunc(list, func(a, b fileUse) int { return cmp.Compare(a.live, b.live) })
+	for _, u := range list {
+		if u.wasteful() && err == nil && wrote < idleFileBytes {
+			done, n, failed := d.rewrite(shard, []*idleFile{u.file}, live)
+			worked, wrote, err = worked || done, wrote+n, failed
+		}
+	}
+	return worked, wrote, err
+}
+
+// rewrite replaces victims by files with their live records.
+func (d *Idle) rewrite(shard uint32, victims []*idleFile, live Refs) (worked bool, wrote int64, err error) {
 	w := &IdleWriter{d: d, shard: shard, counter: &d.compacted}
 	defer w.Abort()
-	if wrote, err = d.copyLive(w, files, victims, live); err == nil {
+	if wrote, err = d.copyLive(w, d.list(shard), victims, live); err == nil {
 		err = w.Commit()
 	}
 	if err != nil {

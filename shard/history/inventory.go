@@ -1,7 +1,6 @@
 package history
 
 import (
-	"cmp"
 	"encoding/binary"
 	"errors"
 	"slices"
@@ -37,7 +36,7 @@ func (d *Idle) Inventory(shard uint32) (*Inventory, error) {
 
 // joinRuns sorts runs and joins those that overlap or touch.
 func joinRuns(runs []entry) []entry {
-	slices.SortFunc(runs, func(a, b entry) int { return compareKeys(a.key, b.key) })
+	slices.SortFunc(runs, func(a, b entry) int { return a.compare(b.key) })
 	out := runs[:0]
 	for _, e := range runs {
 		if n := len(out) - 1; n >= 0 && out[n].id == e.id && e.first <= out[n].last()+1 {
@@ -49,14 +48,12 @@ func joinRuns(runs []entry) []entry {
 	return out
 }
 
-func compareKeys(a, b key) int { return cmp.Or(cmp.Compare(a.id, b.id), cmp.Compare(a.first, b.first)) }
-
 // covers reports whether all messages of a block are listed. A nil Inventory lists nothing.
 func (v *Inventory) covers(e *entry) bool {
 	if v == nil {
 		return false
 	}
-	i, found := slices.BinarySearchFunc(v.runs, e.key, func(r entry, k key) int { return compareKeys(r.key, k) })
+	i, found := slices.BinarySearchFunc(v.runs, e.key, func(r entry, k key) int { return r.compare(k) })
 	if !found {
 		i--
 	}

@@ -78,6 +78,16 @@ func (s *Store) Stats(st *Stats) {
 	}
 }
 
+// LargestFile returns the size of the largest file of a shard, 0 if it has none. Erase needs about
+// that much free space. Any goroutine.
+func (s *Store) LargestFile(shard uint32) (size int64) {
+	files, _ := s.shards[shard].list() // none after Close
+	for _, h := range files {
+		size = max(size, h.size)
+	}
+	return size
+}
+
 // rooms is scratch memory of one read.
 type rooms struct{ page, stored, raw []byte }
 

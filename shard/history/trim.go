@@ -179,9 +179,7 @@ func (s *Store) Next(shard uint32, id string, seq uint64) (next uint64) {
 
 // next is Next for one file.
 func (h *file) next(id string, seq uint64) (uint64, error) {
-	page, found := slices.BinarySearchFunc(h.top, key{id, seq}, func(p pageRef, k key) int {
-		return cmp.Or(cmp.Compare(p.id, k.id), cmp.Compare(p.first, k.first))
-	})
+	page, found := slices.BinarySearchFunc(h.top, key{id, seq}, pageRef.compare)
 	if !found {
 		page = max(page-1, 0)
 	}
