@@ -109,8 +109,8 @@ func (d *Idle) Compact(shard uint32, live Refs) (worked bool, wrote int64, err e
 }
 
 // Reclaim is Compact for a full disk. It rewrites the files that are at least half garbage one at a
-// time, those with the fewest live bytes first, so that each makes room for the next. A file without
-// live records needs no room. It stops after about idleFileBytes.
+// time, those with the fewest live bytes first, so that each makes room for the next. A file
+// without live records needs no room. It stops after about idleFileBytes.
 func (d *Idle) Reclaim(shard uint32, live Refs) (worked bool, wrote int64, err error) {
 	list := uses(d.list(shard), live)
 	slices.SortStableFunc(list, func(a, b fileUse) int { return cmp.Compare(a.live, b.live) })

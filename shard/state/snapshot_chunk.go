@@ -63,8 +63,7 @@ func (e *SnapshotError) Error() string {
 	if e.Newer {
 		return "the snapshot was written by a newer release: " + e.Reason
 	}
-	return fmt.Sprintf("the snapshot is corrupt at offset %d: %s; remove the file if an older snapshot and its log are there, "+
-		"else restore the data directory from a backup or a replica", e.Offset, e.Reason)
+	return fmt.Sprintf("the snapshot is corrupt at offset %d: %s; restore the data directory from a backup or a replica", e.Offset, e.Reason)
 }
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
