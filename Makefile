@@ -100,6 +100,14 @@ RACE_OTHERS = ./httpd ./archive/s3 ./wal ./sdk/transport \
 # them at full size.
 SEQUENTIAL := .*Breaks?NoRule|RulesRaisedAnywhere|WindowFollowsFromLiveView|EqualLogsGiveEqualUnits
 SEQUENTIAL := $(SEQUENTIAL)|PlanGivesTheSameOutput|Render(RandomConversations|Stable|AsStored)
+SEQUENTIAL := $(SEQUENTIAL)|SnapshotMutated|IdleContextsCostLittle|MachineAgainstModel|PurgeModel
+SEQUENTIAL := $(SEQUENTIAL)|.*AreCached|.*MachineAnswersTheSame|ListsEqualAPlainScan|ReplicasRefillAlike
+SEQUENTIAL := $(SEQUENTIAL)|EveryCodePoint|RandomMixes|WorstCasesFinish|Alone|RestoreFlippedBits
+SEQUENTIAL := $(SEQUENTIAL)|DamageIsNamed|CrashAtEveryOperation.*|MergesBoundFilesAndKeepOneCopy
+SEQUENTIAL := $(SEQUENTIAL)|CrashAtEvery(FileOperationOfTheMigration|StepOfAPurge)|CostFollowsActivity
+SEQUENTIAL := $(SEQUENTIAL)|Manual(PowerLoss|IsRepeatable|Purges)
+# Five nodes in one process need more than two cores under the race detector. `make e2e` runs these.
+FIVE_NODES := GrowAndShrink|FiveNodesLoseTwo
 
 .PHONY: $(RUNNER)
 $(RUNNER):
@@ -123,7 +131,7 @@ unit: build $(RUNNER) ## the tests of make test, without the linters
 race: race-clusters race-others ## all concurrent code under the race detector, with the long tests and test-archive
 
 race-clusters: build $(RUNNER)
-	$(RACE) $(RACE_CLUSTERS)
+	$(RACE) -skip '^Test($(SEQUENTIAL)|$(FIVE_NODES))$$' $(RACE_CLUSTERS)
 
 race-others: build $(RUNNER)
 	$(RACE) -p 3 -skip '^Test($(SEQUENTIAL))$$' $(RACE_OTHERS)
@@ -147,6 +155,7 @@ test-packages: build $(RUNNER) ## deb, rpm, Helm chart, Dockerfile, Prometheus r
 E2E_DONE := KillNine|Shutdown|FlippedBit|TornTail|ClusterColdStart|ClusterKillNine|API|DataDirectory|Export
 e2e: build $(RUNNER) ## the real binary: upgrades, faults, a full disk (needs root), the manual's commands
 	$(SUITE) -p 1 -parallel 4 -skip '^Test($(E2E_DONE))$$' ./jepsen ./jepsen/released
+	$(SUITE) -run '^Test($(FIVE_NODES))$$' ./cluster
 
 # .ci/run runs this at low priority, while tests that mostly wait leave the processors idle.
 precompile: ## fill the caches with the tools and packages that the suites would otherwise build
