@@ -137,3 +137,9 @@ func agentsPart(part []byte) []byte {
 	}
 	return omit(part, "providerData")
 }
+
+// isStandInReasoning reports whether p is a reasoning item that the Agents SDK has made from the
+// reply of another API. Responses rejects its id.
+func (m *Message) isStandInReasoning(p *Part) bool {
+	return p.Kind == KindReasoning && p.Raw == m.body && isMember(m.find(m.top, "id").Of(m.b), "__fake_id__", "FAKE_ID")
+}

@@ -102,7 +102,7 @@ func decodeAISDKModel(m *Message, p *Part) []Piece {
 		output := member(raw, "output")
 		kind, value := plain(text(output, "type")), member(output, "value", "reason")
 		if kind == "" {
-			value = member(raw, "result", "error") // of older versions
+			value = member(raw, "result", "error", "output") // of older versions, or a tool's own
 		}
 		piece.Failed = strings.HasPrefix(kind, "error") || kind == "execution-denied" || plain(text(raw, "type")) == "tool-error"
 		piece.Output = outputOf(value, aisdkOutput)

@@ -55,6 +55,9 @@ func (c *calls) of(p *Piece) *Piece {
 		return call
 	}
 	name := plain(p.Name)
+	if p.Shape == Any && c.step[name] == nil { // Ollama does not check the name
+		name = ""
+	}
 	waiting := c.step[name]
 	for len(waiting) > 0 && waiting[0].done != nil {
 		waiting = waiting[1:]

@@ -60,6 +60,9 @@ func isChat(m *Message) bool {
 // keepsChat reports whether a field of a message is sent. Many providers serve this format and add
 // fields that must come back, such as "reasoning_details", so unknown ones stay.
 func keepsChat(_ *Message, key, value []byte) bool {
+	if value[0] == 'n' && isMember(key, "images") {
+		return false
+	}
 	if isMember(key, "tool_calls", "images") && value[0] == '[' {
 		return value[jsonscan.SkipSpace(value, 1)] != ']'
 	}
@@ -86,7 +89,8 @@ func (m *Message) readChatResult() {
 		id = r.find(r.top, "toolCallId") // JavaScript libraries
 		m.Library = m.Library || !id.None()
 	}
-	if id.None() && !jsonscan.Equal(m.RoleRaw.Of(r.b), "function") {
+	if id.None() && !r.is(m.RoleRaw, "function") && !(r.langChain && r.is(m.RoleRaw, "FunctionMessage")) {
+		m.readOllamaResult()
 		return
 	}
 	if m.Has(KindResult) {
@@ -98,6 +102,9 @@ func (m *Message) readChatResult() {
 	result := Part{Kind: KindResult, Shape: Chat, Raw: m.Content}
 	r.tie(&result, id)
 	m.Parts = append(m.Parts[:0], result)
+	for range m.ollamaImages {
+		m.Library = m.Library || !m.Legacy
+	}
 }
 
 // addChatFields adds the parts that stand in fields beside the content.
@@ -123,6 +130,9 @@ func (m *Message) addChatFields() {
 	if m.Role == RoleAssistant && !m.Has(KindCall) && m.addCallList(r.find(r.top, "toolCalls")) {
 		m.Library = true
 	}
+	if r.langChain && m.Role == RoleAssistant {
+		m.addLangChainFields()
+	}
 }
 
 // addCalls adds the calls in a list like "tool_calls".
@@ -135,7 +145,7 @@ func (m *Message) addCalls(calls Span) {
 	for list := jsonscan.ValidArray(r.b, calls.From); list.Next(); {
 		call := Part{Kind: KindCall, Shape: Chat, Raw: Span{list.Start(), list.Start() + len(list.Value())}}
 		r.tie(&call, Lookup(r.b, call.Raw, "id"))
-		if blocks && m.hasCall(call.ID) {
+		if blocks && m.joinBlock(&call) {
 			m.Library = true
 			continue
 		}
@@ -180,10 +190,13 @@ func decodeChat(m *Message, p *Part) []Piece {
 		if len(name) <= len(`""`) || name[0] != '"' {
 			name = nil
 		}
-		return []Piece{{
-			Kind: KindResult, ID: p.IDRaw.Of(m.b), Name: name,
-			Output: outputOf(raw, anyOutput), Failed: m.is(m.find(m.top, "status"), "error"),
-		}}
+		output := outputOf(raw, anyOutput)
+		for image := range m.ollamaImages {
+			if f := chatFile(image.Of(m.b)); f != nil {
+				output = append(output, Piece{Kind: KindMedia, Media: *f})
+			}
+		}
+		return []Piece{{Kind: KindResult, ID: p.IDRaw.Of(m.b), Name: name, Output: output, Failed: m.is(m.find(m.top, "status"), "error")}}
 	case KindReasoning:
 		return []Piece{{Kind: KindReasoning, Text: p.Text.Of(m.b), Owner: Chat}}
 	case KindMedia:

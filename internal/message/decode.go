@@ -14,7 +14,7 @@ func (c *conversation) decode(from *stored) {
 		}
 	}
 	if c.m.Role == RoleTool {
-		all = plainResult(all, from)
+		all = plainResult(all, c.m, from)
 	}
 	if c.m.Shape == AISDK {
 		all = callsFirst(all)
@@ -42,6 +42,9 @@ func (c *conversation) decodePart(all []Piece, i int, from *stored) []Piece {
 	m, part, n := c.m, &c.m.Parts[i], len(all)
 	raw, shape := part.Raw.Of(m.b), part.Shape
 	mine := shape == c.to.shape
+	if mine && m.isStandInReasoning(part) {
+		return all
+	}
 	if f := formats[shape]; f != nil && !(mine && (m.hosted(part) && !c.to.whole || c.answersOpaque(part))) {
 		all = append(all, f.decode(m, part)...)
 	}
@@ -78,13 +81,37 @@ func (c *conversation) decodePart(all []Piece, i int, from *stored) []Piece {
 		case len(all) > n+1 && !(mine && k == n): // the ai-sdk's calls hold their results
 		// Libraries add fields of their own.
 		case m.Library && p.Kind != KindOther && shape != Responses:
+		case mine && m.malformed(i):
+			from.fits = false
 		case mine && part.Raw == m.body: // an item of Responses
 			p.Raw = from.json
 		default:
 			p.Raw = raw
 		}
+		if m.langChain {
+			m.completeLangChain(p, i, c.to.shape)
+		}
 	}
 	return all
+}
+
+// malformed reports whether part i has a value of a JSON type that its provider rejects, such as a
+// tool's output that was not serialized. Such a part is encoded again.
+func (m *Message) malformed(i int) bool {
+	begins := func(v []byte, c byte) bool { return len(v) > 0 && v[0] == c }
+	switch p := &m.Parts[i]; {
+	case p.Shape == Chat && p.Kind == KindMedia:
+		return begins(m.partField(i, "image_url"), '"')
+	case p.Shape == Anthropic && p.Kind == KindCall:
+		return begins(m.partField(i, "input"), '"') && isMember(m.partField(i, "type"), "tool_use")
+	case p.Shape == Anthropic && p.Kind == KindResult:
+		return begins(m.partField(i, "content"), '{') && isMember(m.partField(i, "type"), "tool_result")
+	case p.Shape == Responses && p.Kind == KindResult && p.Raw == m.body:
+		return begins(m.find(m.top, "output").Of(m.b), '{') && m.is(m.find(m.top, "type"), "function_call_output")
+	case p.Shape == Responses && (p.Kind == KindCall || p.Kind == KindResult) && p.Raw != m.body:
+		return len(m.partField(i, "callId")) > 0 // an item of the Agents SDK that was stored as a part
+	}
+	return false
 }
 
 // opaqueMax bounds the parallel calls that answersOpaque looks at.
@@ -184,7 +211,7 @@ func callsFirst(all []Piece) []Piece {
 }
 
 // plainResult makes one result of a tool's message that has nothing but texts and files.
-func plainResult(all []Piece, from *stored) []Piece {
+func plainResult(all []Piece, m *Message, from *stored) []Piece {
 	for i := range all {
 		if all[i].Kind != KindText && all[i].Kind != KindMedia {
 			return all
@@ -193,5 +220,9 @@ func plainResult(all []Piece, from *stored) []Piece {
 	if len(all) == 0 {
 		return nil
 	}
-	return []Piece{{Kind: KindResult, Output: all, from: from, part: all[0].part}}
+	var name []byte
+	if s := m.find(m.top, "tool_name"); m.isString(s) {
+		name = s.Of(m.b)
+	}
+	return []Piece{{Kind: KindResult, Name: name, Output: all, from: from, part: all[0].part}}
 }

@@ -27,7 +27,8 @@
 //	bedrock.go       Bedrock Converse
 //	aisdk.go         ai-sdk: ModelMessage and UIMessage
 //	own.go           this API's own parts; wrapped.go: providers' blocks inside them
-//	library.go       LangChain, Ollama and spellings of roles; agents.go: the OpenAI Agents SDK
+//	library.go       Ollama and spellings of roles
+//	langchain.go     LangChain; agents.go: the OpenAI Agents SDK
 //	output.go        reading and replacing the output of a tool
 //	render.go        Renderer, and the rules that a format may have
 //	plan.go          reuse of work between windows; segments.go: making what is reused

@@ -17,7 +17,7 @@ var roleSpellings = [...]struct {
 	{"system", RoleSystem}, {"developer", RoleSystem},
 	{"user", RoleUser}, {"human", RoleUser},
 	{"assistant", RoleAssistant}, {"model", RoleAssistant}, {"ai", RoleAssistant}, {"gpt", RoleAssistant},
-	{"bot", RoleAssistant}, {"chatbot", RoleAssistant},
+	{"bot", RoleAssistant}, {"chatbot", RoleAssistant}, {"agent", RoleAssistant},
 	{"tool", RoleTool}, {"function", RoleTool}, {"toolResult", RoleTool}, {"tool_result", RoleTool}, {"ipython", RoleTool},
 }
 
@@ -33,39 +33,6 @@ func spelledRole(name []byte) Role {
 	return RoleNone
 }
 
-// readLangChain reads a message without a role if it has one of LangChain's serializations:
-//
-//	{"type":"human","data":{"content":...}}                                   messages_to_dict
-//	{"type":"human","content":...,"additional_kwargs":{}}                     model_dump
-//	{"type":"constructor","id":[...,"HumanMessage"],"kwargs":{"content":...}} dumpd, toJSON
-func (m *Message) readLangChain() {
-	r := &m.reader
-	role, nested := r.find(r.top, "type"), r.find(r.top, "data")
-	if id := r.find(r.top, "id"); r.is(role, "constructor") && !id.None() && r.b[id.From] == '[' {
-		nested = r.find(r.top, "kwargs")
-		for list := jsonscan.ValidArray(r.b, id.From); list.Next(); {
-			role = Span{list.Start(), list.Start() + len(list.Value())}
-		}
-	}
-	if r.is(role, "chat") || r.is(role, "generic") || r.is(role, "ChatMessage") {
-		role = Lookup(r.b, nested, "role")
-	} else if r.roleOf(role) == RoleNone {
-		return
-	}
-	if !r.isString(role) || r.list != "content" && Lookup(r.b, nested, "content").None() {
-		return
-	}
-	// A type and a content alone are more likely a message that lacks its role.
-	if r.list != "" && !m.hasField("additional_kwargs", "response_metadata", "tool_calls", "tool_call_id") {
-		return
-	}
-	if r.list == "" {
-		r.top = r.top[:0]
-		_ = m.readFields(nested.From) // the outer walk has checked the syntax
-	}
-	m.RoleRaw, m.Library, r.langChain = role, true, true
-}
-
 // is reports whether the value at s is this string.
 func (r *reader) is(s Span, text string) bool {
 	return r.isString(s) && jsonscan.Equal(s.Of(r.b), text)
@@ -78,25 +45,33 @@ func (m *Message) addOllama() {
 		m.Parts = append(m.Parts, Part{Kind: KindReasoning, Shape: Chat, Raw: text, Text: text})
 		m.Library = true
 	}
-	images := r.find(r.top, "images")
-	if images.None() || r.b[images.From] != '[' {
-		return
-	}
-	for list := jsonscan.ValidArray(r.b, images.From); list.Next(); {
-		if image := (Span{list.Start(), list.Start() + len(list.Value())}); r.isString(image) {
-			m.Parts = append(m.Parts, Part{Kind: KindMedia, Shape: Chat, Raw: image})
-			m.Library = true
-		}
+	for image := range m.ollamaImages {
+		m.Parts = append(m.Parts, Part{Kind: KindMedia, Shape: Chat, Raw: image})
+		m.Library = true
 	}
 }
 
-// hasCall reports whether a part is the call with this id. LangChain lists a call in "tool_calls"
-// even if the provider's block for it is in the content.
-func (m *Message) hasCall(id uint64) bool {
-	for i := range m.Parts {
-		if p := &m.Parts[i]; p.Kind == KindCall && p.ID == id && id != 0 && m.inContent(p) {
-			return true
+// readOllamaResult reads a tool's message that names no call. Even without text it is the result
+// that a call waits for.
+func (m *Message) readOllamaResult() {
+	if m.Legacy {
+		return
+	}
+	if len(m.Parts) == 1 && m.Parts[0].Raw == m.Content {
+		m.Parts[0].Empty = false
+	}
+	m.addOllama()
+}
+
+// ollamaImages yields the elements of "images".
+func (m *Message) ollamaImages(yield func(Span) bool) {
+	images := m.find(m.top, "images")
+	if images.None() || m.b[images.From] != '[' {
+		return
+	}
+	for list := jsonscan.ValidArray(m.b, images.From); list.Next(); {
+		if image := (Span{list.Start(), list.Start() + len(list.Value())}); m.isString(image) && !yield(image) {
+			return
 		}
 	}
-	return false
 }

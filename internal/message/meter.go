@@ -79,6 +79,10 @@ func (c meter) result(i int) (n int, ok bool) {
 		output = Lookup(m.b, p.Raw, "output") // a computer's screen
 	case p.Shape == AISDKModel && !Lookup(m.b, output, "value").None():
 		output = Lookup(m.b, output, "value")
+	case p.Shape == Chat:
+		for image := range m.ollamaImages {
+			n += m.valueTokens(image, KindMedia, c.count, c.media)
+		}
 	case p.Shape == Gemini:
 		if files := Lookup(m.b, Lookup(m.b, p.Raw, "functionResponse", "function_response"), "parts"); !files.None() && m.b[files.From] == '[' {
 			n = c.output(files)
@@ -127,7 +131,7 @@ func (c meter) block(s Span) (n int, ok bool) {
 		"document", "input_file", "file-data", "file-url"),
 		single && (member(v, "inlineData", "inline_data", "fileData", "file_data") != nil || member(member(v, "image", "document", "video"), "source") != nil):
 		// A tool's own {"type":"image",...} has none of these fields.
-		if single || member(v, "source", "image_url", "image", "data", "url", "file_id", "file_data", "file_url") != nil {
+		if single || member(v, "source", "image_url", "image", "data", "url", "file_id", "file_data", "file_url", "base64") != nil {
 			return m.valueTokens(s, KindMedia, c.count, c.media), true
 		}
 	}

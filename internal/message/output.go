@@ -1,6 +1,7 @@
 package message
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
@@ -54,7 +55,7 @@ func (m *Message) slot(i int) outputSlot {
 		if at := in(p.Raw, ownOutputs...); !at.None() {
 			return outputSlot{at: at}
 		}
-		return outputSlot{at: in(in(p.Raw, nestedNames[:]...), ownOutputs...)}
+		return outputSlot{at: in(cmp.Or(in(p.Raw, nestedNames[:]...), m.wrappedInData(p.Raw)), ownOutputs...)}
 	}
 	return outputSlot{}
 }
@@ -108,7 +109,12 @@ func (m *Message) IsSignedThinking(i int) bool {
 	if p.Kind != KindReasoning || formats[p.Shape] == nil {
 		return false
 	}
-	return slices.ContainsFunc(formats[p.Shape].decode(m, p), func(p Piece) bool { return p.signedThinking() })
+	return slices.ContainsFunc(formats[p.Shape].decode(m, p), func(piece Piece) bool {
+		if piece.Shape = p.Shape; m.langChain {
+			m.completeLangChain(&piece, i, Anthropic)
+		}
+		return piece.signedThinking()
+	})
 }
 
 // signedThinking reports whether the piece is thinking that Claude has bound to the messages before

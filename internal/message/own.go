@@ -39,6 +39,9 @@ var ownOutputs = []string{"output", "content", "result", "response", "payload", 
 func decodeOwn(m *Message, p *Part) []Piece {
 	raw := p.Raw.Of(m.b)
 	nested := member(raw, nestedNames[:]...)
+	if nested == nil {
+		nested = m.wrappedInData(p.Raw).Of(m.b)
+	}
 	objects := [...][]byte{raw, member(raw, "function"), nested, member(nested, "function")}
 	first := func(read func(v []byte, names ...string) []byte, names ...string) []byte {
 		for _, o := range objects {
@@ -77,6 +80,9 @@ func anyOutput(v []byte) (Piece, bool) {
 		}
 	}
 	if hasType(v, "image", "image-data", "image-url", "file", "file-data", "file-url", "media", "audio") {
+		if f := looseFile(v); f != nil {
+			return Piece{Kind: KindMedia, Media: *f}, true
+		}
 		return aisdkOutput(v)
 	}
 	return textPart(v)

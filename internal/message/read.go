@@ -79,6 +79,8 @@ func (m *Message) readFields(start int) error {
 			m.readList(&o, "parts")
 		case jsonscan.Equal(key, "content") && r.list != "parts" && (o.Kind() == '[' || o.Kind() == '"'):
 			m.readList(&o, "content")
+		case r.langChain && r.list == "" && jsonscan.Equal(key, "content_blocks") && o.Kind() == '[':
+			m.readList(&o, "content")
 		default:
 			f := field{key: Span{o.KeyStart(), o.KeyStart() + len(key)}}
 			f.value = valueOf(&o)

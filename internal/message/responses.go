@@ -154,7 +154,7 @@ func decodeResponses(m *Message, p *Part) []Piece {
 	typ := plain(member(raw, "type"))
 	switch p.Kind {
 	case KindCall:
-		call := Piece{Kind: KindCall, ID: p.IDRaw.Of(m.b), Name: text(raw, "name"), Value: member(raw, "arguments", "input", "action", "operation")}
+		call := Piece{Kind: KindCall, ID: p.IDRaw.Of(m.b), Name: text(raw, "name"), Value: member(raw, "arguments", "input", "args", "action", "operation")}
 		switch typ {
 		case "mcp_approval_request", "tool_search_call":
 			return nil
@@ -164,6 +164,9 @@ func decodeResponses(m *Message, p *Part) []Piece {
 		}
 		return []Piece{call}
 	case KindResult:
+		if strings.HasSuffix(typ, "_call_result") { // of the Agents SDK, stored as a part
+			return []Piece{{Kind: KindResult, ID: p.IDRaw.Of(m.b), Output: outputOf(agentsOutput(member(raw, "output")), anyOutput)}}
+		}
 		if !strings.HasSuffix(typ, "_call_output") {
 			return nil
 		}

@@ -1,6 +1,10 @@
 package message
 
-import "github.com/fastpaca/context-store/internal/jsonscan"
+import (
+	"cmp"
+
+	"github.com/fastpaca/context-store/internal/jsonscan"
+)
 
 // AppendWithout appends the message that m was read from without the parts for which drop returns
 // true. Everything else is copied as it stands. left is false, and dst as it was, if nothing is
@@ -58,7 +62,7 @@ func (m *Message) isList(key []byte) bool {
 
 // holdsCalls says whether the value at s is the "tool_calls" that parts were read from.
 func (m *Message) holdsCalls(s Span, key []byte) bool {
-	return (jsonscan.Equal(key, "tool_calls") || m.Library && isMember(key, "toolCalls", "images")) && m.b[s.From] == '['
+	return (jsonscan.Equal(key, "tool_calls") || m.Library && isMember(key, "toolCalls", "invalid_tool_calls", "images")) && m.b[s.From] == '['
 }
 
 // isPart says whether the value at s is a part by itself.
@@ -79,7 +83,11 @@ func (m *Message) appendList(dst []byte, s Span, drop func(i int) bool) []byte {
 	dst = append(dst, '[')
 	first := true
 	for i := range m.Parts {
-		if raw := m.Parts[i].Raw; raw.From > s.From && raw.To < s.To && !drop(i) {
+		raw := m.Parts[i].Raw
+		if s != m.Content {
+			raw = cmp.Or(m.listedCall(&m.Parts[i]), raw)
+		}
+		if raw.From > s.From && raw.To < s.To && !drop(i) {
 			if !first {
 				dst = append(dst, ',')
 			}

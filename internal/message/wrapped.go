@@ -19,6 +19,14 @@ func (m *Message) addUnwrapped(p Part, fields []field) {
 	case !r.isString(typ):
 	case p.Kind == KindText && p.Shape == Any:
 		r.unwrapGeminiText(&p, fields)
+		if p.Text.None() && r.isString(r.find(fields, "content")) { // as in OpenTelemetry's messages
+			p.Text, m.Library = r.find(fields, "content"), true
+			p.Empty = isBlank(p.Text.Of(r.b))
+		}
+	case (p.Shape == Responses && p.Kind == KindCall || r.is(typ, "function_call_result")) && r.tie(&p, r.find(fields, "callId")):
+		if p.Shape = Responses; p.Kind != KindCall { // items of the Agents SDK
+			p.Kind = KindResult
+		}
 	case p.Shape == Anthropic && r.is(typ, "thinking"):
 		if !r.isString(r.find(fields, "thinking")) || !r.isString(r.find(fields, "signature")) {
 			p.Shape = Chat // Mistral and Cohere use the type too, without a signature
@@ -101,6 +109,17 @@ func (r *reader) nested(fields []field) Span {
 	return Span{}
 }
 
+// wrappedInData returns the "data" of the part at s if that is a provider's call or result, and not
+// a tool's own data.
+func (r *reader) wrappedInData(s Span) Span {
+	data := Lookup(r.b, s, "data")
+	isCall := !Lookup(r.b, data, "id", "call_id").None() && !Lookup(r.b, data, "function", "arguments", "input", "args").None()
+	if !isCall && Lookup(r.b, data, "tool_call_id", "toolCallId", "tool_use_id", "call_id").None() {
+		return Span{}
+	}
+	return data
+}
+
 // unwrapOwn decides what a part is whose type only says that it has to do with tools.
 func (m *Message) unwrapOwn(p *Part, fields []field, typ Span) {
 	r := &m.reader
@@ -110,6 +129,9 @@ func (m *Message) unwrapOwn(p *Part, fields []field, typ Span) {
 	}
 	if p.Shape = Own; p.ID == 0 {
 		r.setID(p, ownIDs, nested)
+	}
+	if p.ID == 0 {
+		r.setID(p, ownIDs, r.wrappedInData(p.Raw))
 	}
 	switch name := r.textOf(typ); {
 	case p.Kind == KindResult:

@@ -42,7 +42,7 @@ func (m *Message) hasField(names ...string) bool {
 // for themselves, or that a provider sends but does not accept.
 func isBookkeeping(key []byte) bool {
 	return isMember(key, "createdAt", "created_at", "updatedAt", "updated_at", "timestamp", "model", "usage", "parsed",
-		"providerOptions", "providerMetadata", "providerData")
+		"providerOptions", "providerMetadata", "providerData", "provider_data")
 }
 
 // isLibraryField reports whether a field of a part is one that only the ai-sdk or LangChain knows.
