@@ -139,7 +139,7 @@ func contextOperations() []operation {
 			query: []string{"limit", "cursor", "metadata", "prefix", "status", "order"}},
 		// On the leader, because guardHolds learns the leader's version from the response.
 		{method: "GET", route: routeContext, serve: (*Server).serveContext, runs: onLeader,
-			role: access.Reader, scopes: access.Read | access.View, query: []string{"edits", "state"},
+			role: access.Reader, scopes: access.Read | access.View, query: []string{"edits", "state", "stale_thinking"},
 			view: (*Server).viewContext},
 		{method: "PUT", route: routeContext, serve: (*Server).servePut, runs: onLeader, query: []string{"created_at"},
 			role: access.Writer, fields: body.FieldsOfPut, precheck: (*Server).guardHolds,

@@ -61,18 +61,25 @@ func (s *Server) serveContext(ctx *fasthttp.RequestCtx, w *work) {
 	if !ok {
 		return
 	}
+	stale, ok := queryFlag(ctx, "stale_thinking")
+	if !ok {
+		return
+	}
 	withState, ok := queryFlag(ctx, "state")
 	if !ok || !s.read(ctx, w) {
 		return
 	}
 	dst := w.view.AppendContext(beginBody(ctx, fasthttp.StatusOK))
-	if edits = edits && !w.view.Ext.Edits.Empty(); !edits && !withState {
+	if edits = edits && !w.view.Ext.Edits.Empty(); !edits && !withState && !stale {
 		endBody(ctx, dst)
 		return
 	}
 	dst = dst[:len(dst)-1]
 	if edits {
 		dst = w.view.AppendEdits(append(dst, `,"edits":`...))
+	}
+	if stale {
+		dst = w.view.AppendStaleThinking(dst)
 	}
 	if withState {
 		dst = w.view.AppendState(dst)

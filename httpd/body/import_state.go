@@ -29,6 +29,7 @@ func (p *Parser) ParseImportedState(body []byte, s *state.ImportedState) (lastSe
 		UpdatedAt *string           `json:"updated_at"`
 		RenewedAt *string           `json:"ttl_renewed_at"`
 		PurgedIDs map[string]uint64 `json:"purged_ids"`
+		Stale     *[2]uint64        `json:"stale_thinking"`
 		Usage     [][2]uint64
 		Summary   *struct {
 			ThroughSeq uint64 `json:"through_seq"`
@@ -58,6 +59,12 @@ func (p *Parser) ParseImportedState(body []byte, s *state.ImportedState) (lastSe
 			return 0, refuse(InvalidContextConfig, `field "purged_ids" must map hashes of 16 hexadecimal digits to seqs from 1 to "last_seq"`)
 		}
 		s.PurgedIDs = append(s.PurgedIDs, state.PurgedMessageID{Hash: hash, Seq: seq})
+	}
+	if r := in.Stale; r != nil {
+		if r[0] == 0 || r[0] > r[1] || r[1] > *in.LastSeq {
+			return 0, refuse(InvalidContextConfig, `field "stale_thinking" must be a first and a last seq, from 1 to "last_seq"`)
+		}
+		s.Stale.After, s.Stale.Through = r[0]-1, r[1]
 	}
 	for _, r := range in.Usage {
 		if len(in.Usage) > state.ReportsMax || max(r[0], r[1]) > state.UsageMax {

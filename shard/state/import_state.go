@@ -16,6 +16,7 @@ import (
 //	    version u64 | updated i64 (Unix ms; 0: keep it)
 //	    reports u8 | reports times (ours u64 | input u64)
 //	    renewed i64 | purged ids as in a snapshot         with flagMoreState
+//	    after u64 | through u64                           with flagStaleThinking
 //	    summary u8 (summaryNone, summaryAlone, summaryAfterSystem) | through seq u64
 //	    restored u32 | restored times (seq u64 | json len u32 | json)
 //	    the messages of the summary, as in an append
@@ -33,6 +34,9 @@ const (
 // flagMoreState marks an import with a renewed TTL or purged ids.
 const flagMoreState = flagKey
 
+// flagStaleThinking marks an import with ImportedState.Stale.
+const flagStaleThinking = flagIfVersion
+
 // ReportsMax is how many usage reports an import may bring.
 const ReportsMax = reportsKept
 
@@ -43,6 +47,7 @@ type ImportedState struct {
 	RenewedMs int64  // Ext.RenewedMs
 	Reports   []Report
 	PurgedIDs []PurgedMessageID
+	Stale     ring.Stale // signed thinking that was invalid in the original
 
 	HasSummary bool
 	Through    uint64 // the newest seq that the summary covers
@@ -57,13 +62,19 @@ func BeginImportState(dst, id []byte, s *ImportedState, restored []StoredMessage
 	if s.RenewedMs != 0 || len(s.PurgedIDs) > 0 {
 		flags = flagMoreState
 	}
+	if s.Stale.Through > 0 {
+		flags |= flagStaleThinking
+	}
 	dst = le.AppendUint64(appendHeader(dst, kindImportState, flags, id, count), s.Version)
 	dst = append(le.AppendUint64(dst, uint64(s.UpdatedMs)), byte(len(s.Reports)))
 	for _, r := range s.Reports {
 		dst = le.AppendUint64(le.AppendUint64(dst, r.Ours), r.Input)
 	}
-	if flags != 0 {
+	if flags&flagMoreState != 0 {
 		dst = appendPurgedList(le.AppendUint64(dst, uint64(s.RenewedMs)), s.PurgedIDs)
+	}
+	if flags&flagStaleThinking != 0 {
+		dst = le.AppendUint64(le.AppendUint64(dst, s.Stale.After), s.Stale.Through)
 	}
 	summary := byte(summaryNone)
 	if s.HasSummary {
@@ -78,7 +89,7 @@ func BeginImportState(dst, id []byte, s *ImportedState, restored []StoredMessage
 func (c *command) decodeImportState(b []byte) error {
 	r := &reader{b: b[offFlags:]}
 	flags := r.u16()
-	if flags&^flagMoreState != 0 {
+	if flags&^(flagMoreState|flagStaleThinking) != 0 {
 		return errFlags
 	}
 	c.timeMs = int64(r.u64())
@@ -93,8 +104,11 @@ func (c *command) decodeImportState(b []byte) error {
 			return errValue
 		}
 	}
-	if flags != 0 {
+	if flags&flagMoreState != 0 {
 		s.RenewedMs, s.PurgedIDs = int64(r.u64()), decodePurgedIDs(r)
+	}
+	if flags&flagStaleThinking != 0 {
+		s.Stale = ring.Stale{After: r.u64(), Through: r.u64()}
 	}
 	summary := r.u8()
 	s.HasSummary, s.KeepSystem, s.Through = summary != summaryNone, summary == summaryAfterSystem, r.u64()
@@ -235,4 +249,15 @@ func (v *View) AppendState(dst []byte) []byte {
 		dst = append(appendTime(append(dst, `,"ttl_renewed_at":"`...), e.RenewedMs), '"')
 	}
 	return appendPurgedJSON(dst, e.PurgedIDs)
+}
+
+// AppendStaleThinking appends the field "stale_thinking" after a comma, if commands have
+// invalidated any. A copy of the messages cannot tell that by itself.
+func (v *View) AppendStaleThinking(dst []byte) []byte {
+	stale := v.Ext.cuts(v.LiveFrom).Stale
+	if stale.Through = min(stale.Through, v.Last); stale.Through <= stale.After {
+		return dst
+	}
+	dst = strconv.AppendUint(append(dst, `,"stale_thinking":[`...), stale.After+1, 10)
+	return append(strconv.AppendUint(append(dst, ','), stale.Through, 10), ']')
 }

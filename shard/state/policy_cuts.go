@@ -251,6 +251,9 @@ func (m *Machine) lostUser(before, after ring.Window) bool {
 func (m *Machine) notePublished(h *ring.Header, old, ext *Ext) {
 	v := &m.view
 	c, w, trimmed := old.cuts(v.LiveFrom), ext.window(h), ext.trimmed(h.LiveFrom)
+	if m.cmd.kind == kindImportState {
+		c.invalidate(m.cmd.imported.Stale.After, m.cmd.imported.Stale.Through)
+	}
 	switch {
 	case m.cmd.kind == kindRecover: // the context brings its own
 		return
@@ -269,7 +272,7 @@ func (m *Machine) notePublished(h *ring.Header, old, ext *Ext) {
 		m.noteUsage(&c, ext, w)
 	case !ext.Config.cutsAlike(old.Config):
 		m.noteSettings(&c, ext, w)
-	default:
+	case m.cmd.kind != kindImportState:
 		return
 	}
 	ext.setCuts(c, h.LiveFrom)

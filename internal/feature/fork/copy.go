@@ -116,6 +116,9 @@ func (c *copier) complete(there *copied) error {
 			return err
 		}
 	}
+	if err := c.markStaleThinking(); err != nil {
+		return err
+	}
 	return c.summarize()
 }
 

@@ -34,6 +34,7 @@ type source struct {
 	LastSeq   uint64          `json:"last_seq"`
 	Created   string          `json:"created_at"`
 	Edits     json.RawMessage `json:"edits"`
+	Stale     [2]uint64       `json:"stale_thinking"`
 	edits     *ring.Edits
 }
 
@@ -78,7 +79,7 @@ func (c *copier) plan(there *copied) (err error) {
 		seq = found.Message.Seq
 	}
 	d := &c.described
-	if err := c.getSource("?edits=true", d); err != nil {
+	if err := c.getSource("?edits=true&stale_thinking=true", d); err != nil {
 		return err
 	}
 	var itself copied

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
 	"slices"
 	"strconv"
@@ -96,4 +97,23 @@ func (c *copier) summarize() error {
 		return nil
 	}
 	return err
+}
+
+// markStaleThinking tells the copy which signed thinking was invalid in the source. The copy has
+// none of the edits that invalidated it, and Claude would reject it there too.
+func (c *copier) markStaleThinking() error {
+	d := &c.described
+	if d.Stale[0] == 0 || d.Stale[0] > c.end {
+		return nil
+	}
+	n := d.edits.Count(d.Stale[0], min(d.Stale[1], c.end))
+	if n == 0 {
+		return nil
+	}
+	last := d.edits.Count(1, min(d.Stale[1], c.end))
+	body := fmt.Appendf(nil, `{"context":{"last_seq":%d,"stale_thinking":[%d,%d]}}`, c.count, last-n+1, last)
+	if _, err := c.send(http.MethodPost, "/import", body); !errors.Is(err, client.ErrConflict) {
+		return err
+	}
+	return nil // another node has finished the copy, and it is in use
 }

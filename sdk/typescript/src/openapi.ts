@@ -260,6 +260,7 @@ export interface components {
              */
             ttl_renewed_at?: string;
             purged_ids?: components["schemas"]["ExportedPurgedIds"];
+            stale_thinking?: components["schemas"]["StaleThinking"];
             usage?: components["schemas"]["ExportedUsage"];
             /**
              * @description Messages were replaced or removed.
@@ -287,6 +288,8 @@ export interface components {
         ExportedPurgedIds: {
             [key: string]: number;
         };
+        /** @description For copies: the first and the last position whose signed thinking an edit, a summary or a new setting has invalidated. */
+        StaleThinking: number[];
         /** @description The newest usage reports, for exports: pairs of the store's token count and the provider's. */
         ExportedUsage: number[][];
         ImportedState: {
@@ -304,6 +307,7 @@ export interface components {
              */
             ttl_renewed_at?: string;
             purged_ids?: components["schemas"]["ExportedPurgedIds"];
+            stale_thinking?: components["schemas"]["StaleThinking"];
             usage?: components["schemas"]["ExportedUsage"];
         };
         ContextList: {
