@@ -85,7 +85,7 @@ func newQuery() *Query { return &Query{stems: map[string]int{}, known: map[strin
 
 // addFree adds the terms of text outside quotes.
 func (q *Query) addFree(text string, withStopWords bool) {
-	for chunk := range strings.FieldsSeq(text) {
+	for chunk := range strings.FieldsSeq(separateScripts(text, withStopWords)) {
 		if !withStopWords {
 			chunk = clitics.ReplaceAllString(chunk, "$1$2")
 		}
@@ -110,6 +110,24 @@ func (q *Query) addFree(text string, withStopWords bool) {
 	}
 }
 
+// separateScripts puts spaces around text in scripts that have none, so that A-19 is an identifier
+// in 订单A-19有货 too. Emoji count as stop words: without those, they become spaces.
+func separateScripts(text string, withStopWords bool) string {
+	var b strings.Builder
+	inside := false
+	for _, r := range text {
+		if !withStopWords && isEmoji(r) {
+			r = ' '
+		}
+		if classOf(r)&classMark == 0 && unspaced(r) != inside {
+			inside = !inside
+			b.WriteByte(' ')
+		}
+		b.WriteRune(r)
+	}
+	return b.String()
+}
+
 // clitics matches what an apostrophe attaches to a word and means nothing without it: the ends of
 // "Anna's" and "we'll", the starts of "O'Brien" and "l'été", and a whole "won't", which is not
 // about winning.
@@ -126,7 +144,7 @@ func isIdentifier(chunk string) bool {
 
 func isUnspaced(word string) bool {
 	r, _ := utf8.DecodeRuneInString(word)
-	return unspaced(r)
+	return unspaced(r) || isFlagLetter(r)
 }
 
 // wordsOf returns the folded words of a text.

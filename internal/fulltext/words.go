@@ -14,8 +14,8 @@ import (
 const maxWord = 64
 
 // splitter walks over the words of a text. A word is a run of letters and digits or, in scripts
-// without spaces, one character with its marks. Punctuation only separates: A-19 is the words a and
-// 19, and the query makes a phrase of them.
+// without spaces and among emoji, one character with its marks. Punctuation only separates: A-19 is
+// the words a and 19, and the query makes a phrase of them.
 //
 // This differs from the word boundaries of Unicode (UAX #29) on purpose. Those keep Anna's,
 // order_id, example.com and 환불을 whole, so Anna, order, example and 환불 would not find them.
