@@ -161,3 +161,14 @@ func TestRemovedWhileOpen(t *testing.T) {
 		})
 	}
 }
+
+func TestEndMarkerFormat(t *testing.T) {
+	dir, want := t.TempDir(), logEnd{id: 2, salt: 3, end: 4096, sealed: true}
+	file := "fpend\r\n\x00\x01\x00\x00\x00\x01\x00\x00\x00\x02\x00\x00\x00\x00\x00\x00\x00" +
+		"\x03\x00\x00\x00\x00\x00\x00\x00\x00\x10\x00\x00\x00\x00\x00\x00\xe5\x5f\x68\xaf"
+	require.NoError(t, os.WriteFile(endPath(dir), []byte(file), 0o600))
+	got, err := readEnd(walfs.OS(), dir)
+	require.NoError(t, err)
+	require.Equal(t, want, got)
+	require.Equal(t, file, string(want.encode()[:endBytes]))
+}

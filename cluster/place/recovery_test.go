@@ -22,3 +22,15 @@ func TestSetRecovery(t *testing.T) {
 		applied(t, m, &Revoke{Ends: 1})
 	}
 }
+
+func TestRecoveryGolden(t *testing.T) {
+	m := genesis(t, 3).Map()
+	applied(t, m, &RaiseRules{Rules: RecoveryRules, NextID: m.NextID})
+	want := Recovery{Revision: 1, Standby: Restored, FencedMs: 2, BackupMs: 3, Mark: Mark{4, 5, 6}, StoreID: "store"}
+	applied(t, m, &SetRecovery{To: want})
+	file := m.AppendSnapshot(nil)
+	golden(t, "map_recovery.golden", file)
+	if loaded, err := LoadMap(file); err != nil || file[0] != snapshotVersionRecovery || loaded.Recovery != want {
+		t.Fatalf("version %d: %+v, %v", file[0], loaded, err)
+	}
+}
