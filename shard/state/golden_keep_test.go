@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestKeepFormatsGolden pins what state machine version 3 adds to commands and snapshots.
+// TestKeepFormatsGolden pins what state machine version 3 adds to commands, backups and snapshots.
 func TestKeepFormatsGolden(t *testing.T) {
 	k, other := &talk{t: t, m: NewMachine(0)}, []byte("other")
 	var names []string
@@ -52,6 +52,9 @@ func TestKeepFormatsGolden(t *testing.T) {
 	apply("append-even-deleted", EvenIfDeleted(say(AppendHeader{ID: []byte("deleted")})))
 	apply("fence", EncodeFence(nil, testTime))
 	goldenCommands(t, "commands_keep.golden", names, cmds)
+
+	portable, _ := portableOf(k.m, string(talkID))
+	golden(t, "backup_keep.golden", portable.Fields)
 
 	file := snapshotOf(t, k.m)
 	golden(t, "snapshot_keep.golden", file)
