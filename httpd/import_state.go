@@ -48,9 +48,14 @@ func (s *Server) serveImportState(ctx *fasthttp.RequestCtx, w *work) {
 	}
 	imported.Version = w.view.Version
 	var restored []state.StoredMessage
+	p := past{s: s, ctx: ctx, w: w}
 	if place, room := w.view.SummaryGap(imported.Through); imported.HasSummary && room > 0 {
-		p := past{s: s, ctx: ctx, w: w}
 		if restored, ok = p.before(w.view.Ext.Edits, place, room); !ok {
+			return
+		}
+	}
+	if imported.KeepSystem {
+		if restored, ok = w.view.WithStart(p.message, restored); !ok {
 			return
 		}
 	}

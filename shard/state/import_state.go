@@ -2,6 +2,7 @@ package state
 
 import (
 	"encoding/binary"
+	"slices"
 	"strconv"
 
 	"github.com/fastpaca/context-store/ring"
@@ -51,7 +52,7 @@ type ImportedState struct {
 
 	HasSummary bool
 	Through    uint64 // the newest seq that the summary covers
-	KeepSystem bool   // the system messages at the beginning of the log stay before it
+	KeepSystem bool   // the system messages and pinned messages at the beginning of the log stay
 }
 
 // BeginImportState appends the head of the command. Exactly count messages of the summary must
@@ -149,6 +150,44 @@ func (v *View) SummaryGap(through uint64) (place, room uint64) {
 	return v.LiveFrom, room - min(room, ring.Tokens(&v.View, ring.Window{LiveFrom: v.LiveFrom, Edits: e.Edits}))
 }
 
+// WithStart returns restored, the messages for SummaryGap's place, with the system messages and the
+// pinned messages before them if the stored window lacks one. An import of edits drops those from
+// it, and a summary keeps only what it finds there. ok is false if history has failed.
+func (v *View) WithStart(history History, restored []StoredMessage) (all []StoredMessage, ok bool) {
+	if v.Ext.hasSummary() { // the import is repeated
+		return restored, true
+	}
+	var w Window
+	if !v.loadStart(history, v.LiveFrom, &w) {
+		return nil, false
+	}
+	complete, end := len(restored) == 0, uint64(0)
+	for _, msg := range w.refiller.start {
+		all = append(all, StoredMessage{Seq: msg.Seq, JSON: msg.JSON})
+		end, _ = v.Ext.Edits.Place(msg.Seq)
+		complete = complete && v.Ext.Head != nil && slices.ContainsFunc(v.Ext.Head.Msgs, func(m ring.HeadMsg) bool { return m.Seq == msg.Seq })
+	}
+	if complete {
+		return nil, true
+	}
+	for _, msg := range restored {
+		if place, _ := v.Ext.Edits.Place(msg.Seq); place > end {
+			all = append(all, msg)
+		}
+	}
+	return all, true
+}
+
+// pinsStart reports whether keep_first has kept the first user message, which at most a greeting
+// precedes, although the summary in head covers it. A compaction keeps none.
+func (e *Ext) pinsStart(head *ring.Head) bool {
+	if head.Summary >= len(head.Msgs) {
+		return false
+	}
+	place, _ := e.Edits.Place(head.Msgs[head.Summary].Seq)
+	return e.Config.Policy.First > 0 && place <= e.summarized() && e.Edits.Count(1, place) <= 2
+}
+
 // applyImportState gives a context whose messages were imported the rest of its state. A summary or
 // usage reports that it has already stay, so that the command can be repeated.
 func (m *Machine) applyImportState(ctx *Context, res *Result) bool {
@@ -224,7 +263,7 @@ func (v *View) AppendState(dst []byte) []byte {
 			head = *e.Head
 		}
 		dst = strconv.AppendUint(append(dst, `,"summary":{"through_seq":`...), e.summarized(), 10)
-		dst = strconv.AppendBool(append(dst, `,"keep_system":`...), head.Lead > 0)
+		dst = strconv.AppendBool(append(dst, `,"keep_system":`...), head.Lead > 0 || e.pinsStart(&head))
 		dst = append(dst, `,"messages":[`...)
 		for i, m := range head.Msgs[head.Lead : head.Lead+head.Summary] {
 			if i > 0 {

@@ -170,3 +170,27 @@ func TestPurgedIDsSurvive(t *testing.T) {
 		require.NotContains(t, string(store.export()), "SECRET")
 	}
 }
+
+// The system prompt and the messages of keep_first stay in the window although a summary covers them.
+func TestStartOfASummarizedContextSurvives(t *testing.T) {
+	old, store := openTestStore(t, shard.Options{}), openTestStore(t, shard.Options{})
+	const settings = `{"token_budget":200,"policy":{"strategy":"budget","config":{"keep_first":1}}}`
+	for id, first := range map[string]string{"task": "user", "greeting": "assistant", "edited": "system"} {
+		path := contextPath(id)
+		old.do("PUT", path, settings)
+		old.do("POST", path+"/messages", `{"message":{"id":"first","role":"`+first+`","content":"Hello."}}`)
+		old.exchanges(path, 0, 20)
+		if id == "edited" {
+			old.do("PUT", path+"/messages/first", `{"message":{"role":"system","content":"Be brief."}}`)
+		}
+		old.do("POST", path+"/summaries", `{"through_seq":35,"messages":[{"role":"user","content":"Summary."}]}`)
+	}
+	store.mustImport(old.export())
+	for id, kept := range map[string]string{"task": "Hello.", "greeting": `"q0"`, "edited": "Be brief."} {
+		var want, got struct{ Messages json.RawMessage }
+		require.NoError(t, json.Unmarshal([]byte(old.do("GET", contextPath(id)+"/context", "")), &want))
+		require.NoError(t, json.Unmarshal([]byte(store.do("GET", contextPath(id)+"/context", "")), &got))
+		require.Contains(t, string(want.Messages), kept, id)
+		require.Equal(t, string(want.Messages), string(got.Messages), id)
+	}
+}

@@ -225,7 +225,7 @@ export interface components {
             metadata_version?: number;
             /**
              * Format: int64
-             * @description Rises by exactly 1 with each append request, edit or compaction, and with nothing else. A new context has 0.
+             * @description Rises by 1 with each append request, edit, summary or compaction, and jumps after a restore from a backup. A new context has 0.
              */
             version: number;
             /**
@@ -277,7 +277,7 @@ export interface components {
         /** @description The summary or compaction in the window, for exports. */
         ExportedSummary: {
             through_seq: number;
-            /** @description The system messages at the beginning of the log stay before it. */
+            /** @description The system messages at the beginning of the log stay before it, and the messages of keep_first after it. */
             keep_system?: boolean;
             /** @description As stored, with inserted_at. */
             messages: {
@@ -378,7 +378,7 @@ export interface components {
             seq: number;
             /**
              * Format: int64
-             * @description Rises by exactly 1 with each append request, edit or compaction, and with nothing else. A new context has 0.
+             * @description Rises by 1 with each append request, edit, summary or compaction, and jumps after a restore from a backup. A new context has 0.
              */
             version: number;
             /**
@@ -405,7 +405,7 @@ export interface components {
             }[];
             /**
              * Format: int64
-             * @description Rises by exactly 1 with each append request, edit or compaction, and with nothing else. A new context has 0.
+             * @description Rises by 1 with each append request, edit, summary or compaction, and jumps after a restore from a backup. A new context has 0.
              */
             version: number;
             /** @description True if the Idempotency-Key was used before, as for one message. */
@@ -415,7 +415,7 @@ export interface components {
             message: components["schemas"]["Message"];
             /**
              * Format: int64
-             * @description Rises by exactly 1 with each append request, edit or compaction, and with nothing else. A new context has 0.
+             * @description Rises by 1 with each append request, edit, summary or compaction, and jumps after a restore from a backup. A new context has 0.
              */
             version: number;
         };
@@ -426,7 +426,7 @@ export interface components {
             messages: components["schemas"]["Message"][];
             /**
              * Format: int64
-             * @description Rises by exactly 1 with each append request, edit or compaction, and with nothing else. A new context has 0.
+             * @description Rises by 1 with each append request, edit, summary or compaction, and jumps after a restore from a backup. A new context has 0.
              */
             version: number;
             /** @description from_seq of the next page, null at the end. */
@@ -439,7 +439,7 @@ export interface components {
             messages: components["schemas"]["Message"][];
             /**
              * Format: int64
-             * @description Rises by exactly 1 with each append request, edit or compaction, and with nothing else. A new context has 0.
+             * @description Rises by 1 with each append request, edit, summary or compaction, and jumps after a restore from a backup. A new context has 0.
              */
             version: number;
             /** @description before_seq of the previous page, null at the beginning. */
@@ -463,7 +463,7 @@ export interface components {
             token_estimate: number;
             /**
              * Format: int64
-             * @description Rises by exactly 1 with each append request, edit or compaction, and with nothing else. A new context has 0.
+             * @description Rises by 1 with each append request, edit, summary or compaction, and jumps after a restore from a backup. A new context has 0.
              */
             version: number;
             /** @description True if the Idempotency-Key was used before: this is the original response, and nothing was written. */
@@ -494,7 +494,7 @@ export interface components {
             }[];
             /**
              * Format: int64
-             * @description Rises by exactly 1 with each append request, edit or compaction, and with nothing else. A new context has 0.
+             * @description Rises by 1 with each append request, edit, summary or compaction, and jumps after a restore from a backup. A new context has 0.
              */
             version: number;
             /** @description True if the Idempotency-Key was used before: this is the original response, and nothing was written. */
@@ -552,7 +552,7 @@ export interface components {
             messages: components["schemas"]["Message"][];
             /**
              * Format: int64
-             * @description Rises by exactly 1 with each append request or compaction, and with nothing else. A new context has 0.
+             * @description Rises by 1 with each append request, edit, summary or compaction, and jumps after a restore from a backup. A new context has 0.
              */
             version: number;
         };
@@ -561,7 +561,7 @@ export interface components {
             messages: components["schemas"]["Message"][];
             /**
              * Format: int64
-             * @description Rises by exactly 1 with each append request, edit or compaction, and with nothing else. A new context has 0.
+             * @description Rises by 1 with each append request, edit, summary or compaction, and jumps after a restore from a backup. A new context has 0.
              */
             version: number;
             /** @description from_seq of the next page, null at the end. */
@@ -608,7 +608,7 @@ export interface components {
         Window: {
             /**
              * Format: int64
-             * @description Rises by exactly 1 with each append request, edit or compaction, and with nothing else. A new context has 0.
+             * @description Rises by 1 with each append request, edit, summary or compaction, and jumps after a restore from a backup. A new context has 0.
              */
             version: number;
             /** @description Messages for the model, in order. */
@@ -700,7 +700,7 @@ export interface components {
         Compacted: {
             /**
              * Format: int64
-             * @description Rises by exactly 1 with each append request, edit or compaction, and with nothing else. A new context has 0.
+             * @description Rises by 1 with each append request, edit, summary or compaction, and jumps after a restore from a backup. A new context has 0.
              */
             version: number;
             /** @description True if the Idempotency-Key was used before, as for appends. */
@@ -746,7 +746,7 @@ export interface components {
             through_seq: number;
             /**
              * Format: int64
-             * @description Rises by exactly 1 with each append request, edit or compaction, and with nothing else. A new context has 0.
+             * @description Rises by 1 with each append request, edit, summary or compaction, and jumps after a restore from a backup. A new context has 0.
              */
             version: number;
             /** @description Messages to summarize, including the previous summary: as they were stored, or in the provider's format. */
@@ -1217,7 +1217,7 @@ export interface components {
             type: "message";
             /**
              * Format: int64
-             * @description Rises by exactly 1 with each append request, edit or compaction, and with nothing else. A new context has 0.
+             * @description Rises by 1 with each append request, edit, summary or compaction, and jumps after a restore from a backup. A new context has 0.
              */
             version: number;
             /**
@@ -1284,7 +1284,7 @@ export interface components {
             type: "context";
             /**
              * Format: int64
-             * @description Rises by exactly 1 with each append request, edit or compaction, and with nothing else. A new context has 0.
+             * @description Rises by 1 with each append request, edit, summary or compaction, and jumps after a restore from a backup. A new context has 0.
              */
             version: number;
             needs_compaction: boolean;
@@ -1298,7 +1298,7 @@ export interface components {
             type: "compaction";
             /**
              * Format: int64
-             * @description Rises by exactly 1 with each append request, edit or compaction, and with nothing else. A new context has 0.
+             * @description Rises by 1 with each append request, edit, summary or compaction, and jumps after a restore from a backup. A new context has 0.
              */
             version: number;
             range: {
@@ -1318,7 +1318,7 @@ export interface components {
             type: "tombstoned";
             /**
              * Format: int64
-             * @description Rises by exactly 1 with each append request, edit or compaction, and with nothing else. A new context has 0.
+             * @description Rises by 1 with each append request, edit, summary or compaction, and jumps after a restore from a backup. A new context has 0.
              */
             version: number;
         } | {
@@ -1326,7 +1326,7 @@ export interface components {
             type: "reset";
             /**
              * Format: int64
-             * @description Rises by exactly 1 with each append request, edit or compaction, and with nothing else. A new context has 0.
+             * @description Rises by 1 with each append request, edit, summary or compaction, and jumps after a restore from a backup. A new context has 0.
              */
             version: number;
         } | {
