@@ -109,7 +109,8 @@ func (m *Message) malformed(i int) bool {
 	case p.Shape == Responses && p.Kind == KindResult && p.Raw == m.body:
 		return begins(m.find(m.top, "output").Of(m.b), '{') && m.is(m.find(m.top, "type"), "function_call_output")
 	case p.Shape == Responses && (p.Kind == KindCall || p.Kind == KindResult) && p.Raw != m.body:
-		return len(m.partField(i, "callId")) > 0 // an item of the Agents SDK that was stored as a part
+		// An item of the Agents SDK that was stored as a part.
+		return len(m.partField(i, "callId")) > 0
 	}
 	return false
 }

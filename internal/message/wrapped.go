@@ -19,7 +19,8 @@ func (m *Message) addUnwrapped(p Part, fields []field) {
 	case !r.isString(typ):
 	case p.Kind == KindText && p.Shape == Any:
 		r.unwrapGeminiText(&p, fields)
-		if p.Text.None() && r.isString(r.find(fields, "content")) { // as in OpenTelemetry's messages
+		// OpenTelemetry's messages have the text in "content".
+		if p.Text.None() && r.isString(r.find(fields, "content")) {
 			p.Text, m.Library = r.find(fields, "content"), true
 			p.Empty = isBlank(p.Text.Of(r.b))
 		}
