@@ -171,7 +171,7 @@ func TestPurgedIDsSurvive(t *testing.T) {
 	}
 }
 
-// The system prompt and the messages of keep_first stay in the window although a summary covers them.
+// The system prompt and the messages of keep_first stay although a summary covers them.
 func TestStartOfASummarizedContextSurvives(t *testing.T) {
 	old, store := openTestStore(t, shard.Options{}), openTestStore(t, shard.Options{})
 	const settings = `{"token_budget":200,"policy":{"strategy":"budget","config":{"keep_first":1}}}`

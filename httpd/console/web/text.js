@@ -52,9 +52,9 @@ function toolBlocks(p) {
  */
 function sourceOf(p) {
   if (!/image|file|media/.test(p?.type) && !p?.inlineData && !p?.image) return undefined;
-  const value = p.image_url?.url ?? p.image_url ?? p.url ?? p.source?.url ?? p.source?.data ?? p.inlineData?.data ?? p.image?.source?.bytes ?? p.image ?? p.data;
+  const value = p.image_url?.url ?? p.image_url ?? p.url ?? p.source?.url ?? p.source?.data ?? p.inlineData?.data ?? p.image?.source?.bytes ?? p.image ?? p.data ?? p.base64;
   if (typeof value !== 'string') return undefined;
-  const type = p.source?.media_type ?? p.inlineData?.mimeType ?? p.mediaType ?? p.mimeType ?? `image/${p.image?.format ?? 'png'}`;
+  const type = p.source?.media_type ?? p.inlineData?.mimeType ?? p.mediaType ?? p.mimeType ?? p.mime_type ?? `image/${p.image?.format ?? 'png'}`;
   return /^(data|https?):/.test(value) ? value : `data:${type};base64,${value}`;
 }
 
@@ -83,25 +83,48 @@ function partBlocks(p) {
   return [{ kind: 'other', text: type === 'step-start' ? '' : type || plain(p) }];
 }
 
+/** @type {Map<string, string>} */
+const langChainRoles = new Map([['human', 'user'], ['ai', 'assistant'], ['system', 'system'], ['tool', 'tool'], ['function', 'tool']]);
+
+/**
+ * A message of LangChain, which has its role in its type, in the form of Chat Completions. Others are returned as they are.
+ * @param {any} message
+ */
+function fromLangChain(message) {
+  if (message.role) return message;
+  const type = message.type === 'constructor' && Array.isArray(message.id) ? message.id.at(-1) : message.type;
+  const fields = message.kwargs ?? message.data ?? message;
+  const role = fields.role ?? langChainRoles.get(String(type).replace(/Message(Chunk)?$/, '').toLowerCase());
+  return role ? { ...fields, role, content: fields.content ?? fields.content_blocks } : message;
+}
+
 /**
  * The parts of a message in order.
- * @param {any} message
+ * @param {any} stored
  * @returns {Block[]}
  */
-export function blocks(message) {
-  if (message.erased) return [{ kind: 'other', text: 'purged' }];
+export function blocks(stored) {
+  if (stored.erased) return [{ kind: 'other', text: 'purged' }];
+  const message = fromLangChain(stored);
   if (message.role === 'tool' && message.tool_call_id) {
-    return [{ kind: 'result', id: message.tool_call_id, name: message.name, text: resultText(message.content) }];
+    return [{ kind: 'result', id: message.tool_call_id, name: message.name, text: resultText(message.content), failed: message.status === 'error' }];
   }
   if (!message.role && message.type) return partBlocks(message);
   const content = message.parts ?? message.content ?? [];
   const list = (Array.isArray(content) ? content : [content]).flatMap(partBlocks);
-  for (const call of message.tool_calls ?? []) list.push(...toolBlocks({ ...call, type: 'tool_call' }));
-  return list;
+  // LangChain lists a call again that is in the content, and only there always with its input.
+  const calls = (message.tool_calls ?? []).flatMap((/** @type {any} */ call) => toolBlocks({ ...call, type: 'tool_call' }));
+  const listed = new Set(calls.map((/** @type {Block} */ call) => call.id));
+  const images = Array.isArray(message.images) ? message.images.filter((/** @type {unknown} */ data) => typeof data === 'string') : [];
+  return [
+    ...list.filter(block => block.kind !== 'call' || !block.id || !listed.has(block.id)),
+    ...images.flatMap((/** @type {string} */ data) => partBlocks({ type: 'image', data })),
+    ...calls,
+  ];
 }
 
 /** @param {any} message */
-export const roleOf = message => String(message.role ?? (/output/.test(message.type) ? 'tool' : message.type === 'function_call' ? 'assistant' : message.type) ?? 'message');
+export const roleOf = message => String(fromLangChain(message).role ?? (/output/.test(message.type) ? 'tool' : message.type === 'function_call' ? 'assistant' : message.type) ?? 'message');
 
 const previewLength = 280;
 

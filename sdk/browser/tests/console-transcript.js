@@ -19,7 +19,9 @@ export default async ({ server, browser, other }) => {
       { role: 'assistant', content: [{ type: 'tool_use', id: 't', name: 'lookup', input: { order: 4411 } }] },
       { role: 'user', content: [{ type: 'tool_result', tool_use_id: 't', is_error: true, content: 'timed out' }] },
       { role: 'assistant', content: 'The **zebra** is late.\n\n```sh\ntrack 4411\n```' },
-      ...filler(125),
+      { type: 'ai', data: { content: 'A reply of LangChain.' } },
+      { role: 'user', content: 'A picture for Ollama.', images: [pixel] },
+      ...filler(127),
     ],
   });
   await server.api('/v1/contexts/untitled/messages?create=true', { message: { role: 'user', content: 'How tall is a giraffe?' } });
@@ -46,6 +48,8 @@ export default async ({ server, browser, other }) => {
     await page.locator('[data-seq="123"] pre', { hasText: 'timed out' }).waitFor();
     await page.locator('[data-seq="121"]').getByText('<script>owned = 1</script>').waitFor();
     assert.equal(await page.locator('[data-seq="121"] img').count(), 1);
+    await page.locator('[data-seq="125"][data-role=assistant]').getByText('A reply of LangChain.').waitFor();
+    assert.equal(await page.locator('[data-seq="126"] img').count(), 1);
     assert.equal(await page.locator('a[href^=javascript]').count(), 0);
 
     await page.getByRole('button', { name: 'Show earlier messages' }).click();
