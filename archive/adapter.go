@@ -70,13 +70,20 @@ var ErrLost = errors.New("the archive has lost messages")
 
 // The kinds of errors. All of them are worth another try, some only after somebody has done something.
 var (
-	ErrUnavailable = errors.New("the archive cannot be reached")     // network, timeout, restart, 503
-	ErrDenied      = errors.New("the archive denies access")         // wrong password, no permission
-	ErrNotReady    = errors.New("the archive is not set up")         // missing table, database or bucket; newer schema
-	ErrFull        = errors.New("the archive is full")               // its disk, its quota
-	ErrConflict    = errors.New("the archive holds different data")  // another message under the same context and seq
-	ErrRefused     = errors.New("the archive rejects a row")         // and will again: the table was changed
-	ErrDamaged     = errors.New("the archive returned corrupt data") // failed checksum, undecodable
+	// ErrUnavailable is a network failure, a timeout, a restart or a 503.
+	ErrUnavailable = errors.New("the archive cannot be reached")
+	// ErrDenied is a wrong password or a missing permission.
+	ErrDenied = errors.New("the archive denies access")
+	// ErrNotReady is a missing table, database or bucket, or a newer schema.
+	ErrNotReady = errors.New("the archive is not set up")
+	// ErrFull is a full disk or an exhausted quota.
+	ErrFull = errors.New("the archive is full")
+	// ErrConflict is another message under the same context and seq.
+	ErrConflict = errors.New("the archive holds different data")
+	// ErrRefused is permanent for that row: the table was changed.
+	ErrRefused = errors.New("the archive rejects a row")
+	// ErrDamaged is a failed checksum, or data that cannot be decoded.
+	ErrDamaged = errors.New("the archive returned corrupt data")
 )
 
 // Kind returns which of the kinds err wraps as a word for logs and labels: unavailable, denied, not_ready, full,

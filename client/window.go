@@ -173,8 +173,8 @@ type Claim struct {
 type ClaimOptions struct {
 	TTL   time.Duration // time for the job, up to a day; default: a minute
 	Renew string        // Claim.ID of a claim that gets more time
-	// BudgetTokens limits the claim to the oldest messages that no summary covers, including those
-	// that the policy has cut. Only a single large step can exceed it.
+	// BudgetTokens limits the claim to the oldest messages that no summary covers, including
+	// those that the policy has cut. Only a single large step can exceed it.
 	BudgetTokens int64
 	// Format is as in WindowOptions.
 	Format string

@@ -15,7 +15,8 @@ func (l *Log[E]) Overlay(v *View[E], ext *E) {
 		shared := newest.page
 		w.count = uint32(v.Last + 1 - newest.first)
 		w.front = shared.end(shared.slot(int(w.count) - 1))
-		// The free space in the middle is not read: the writer of v's log may be filling it.
+		// The free space in the middle is not read: the writer of v's log may be filling
+		// it.
 		slots := len(shared) - int(w.count)*slotSize
 		newest.page = make(page, len(shared))
 		copy(newest.page, shared[:w.front])

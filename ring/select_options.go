@@ -23,8 +23,8 @@ type Options struct {
 	// CompactionEnd, unless 0, is one more than the place of the only compaction of a provider
 	// that no cut removes. 1 means none.
 	CompactionEnd uint64
-	// IgnoreThinking says that StaleThinking will not be called, which spares the search for the
-	// cut before this one. It must not be set for a trim.
+	// IgnoreThinking says that StaleThinking will not be called, which spares the search for
+	// the cut before this one. It must not be set for a trim.
 	IgnoreThinking bool
 	// Trimmed means that a policy has removed messages from the window.
 	Trimmed bool

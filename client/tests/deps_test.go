@@ -40,7 +40,8 @@ func (s store) testInstalledElsewhere(t *testing.T) {
 	run := func(args ...string) string {
 		cmd := exec.Command("go", args...)
 		cmd.Dir = dir
-		// With the flags of `make build`, the standard library is already in Go's build cache.
+		// With the flags of `make build`, the standard library is already in Go's build
+		// cache.
 		cmd.Env = append(os.Environ(), "GOFLAGS=-mod=mod -trimpath", "CGO_ENABLED=0", "GOSUMDB=off", "GOWORK=off",
 			"FASTPACA_ADDR="+s.URL, "FASTPACA_API_KEY="+apiKey)
 		out, err := cmd.CombinedOutput()

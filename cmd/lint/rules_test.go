@@ -15,8 +15,8 @@ import (
 
 const module = "github.com/fastpaca/context-store"
 
-// layer is the height of each package in the layering (docs/architecture.md, "Packages"): a package may import only
-// packages that stand lower. Equal heights may not import one another.
+// layer is the height of each package in the layering (docs/architecture.md, "Packages"): a package
+// may import only packages that stand lower. Equal heights may not import one another.
 var layer = map[string]int{
 	// Bugs to be built in by a tag, for the simulation to find: constant false otherwise, and imports nothing.
 	"internal/planted": -1,

@@ -16,7 +16,8 @@ func setBody(r *http.Request, pieces [][]byte) (release func()) {
 	}
 	if r.ContentLength > 0 {
 		r.GetBody = func() (io.ReadCloser, error) {
-			unsent := net.Buffers(slices.Clone(pieces)) // it drops each piece that was read
+			// Reading drops each piece from the slice.
+			unsent := net.Buffers(slices.Clone(pieces))
 			return io.NopCloser(&unsent), nil
 		}
 		r.Body, _ = r.GetBody()

@@ -110,9 +110,10 @@ func New(protocol Protocol, cfg Config) *Client {
 			DialContext: (&net.Dialer{Timeout: dialTimeout}).DialContext, TLSHandshakeTimeout: dialTimeout,
 			MaxIdleConnsPerHost: idleConnsMax, IdleConnTimeout: idleConnTimeout,
 			MaxResponseHeaderBytes: responseHeadMax,
-			DisableCompression:     true, // or a proxy may buffer the events of a stream
+			DisableCompression:     true, // or a proxy may buffer a stream's events
 			ForceAttemptHTTP2:      true,
-			// Without pings, one dead HTTP/2 connection would stall every later request.
+			// Without pings, one dead HTTP/2 connection would stall every later
+			// request.
 			HTTP2: &http.HTTP2Config{SendPingTimeout: 30 * time.Second},
 		},
 	}

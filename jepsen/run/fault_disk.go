@@ -143,9 +143,10 @@ func (n *nemesis) fillLog(ctx context.Context, v *node) string {
 	return "never said storage_full"
 }
 
-// restoreOld puts an old copy of one node's disk back, which recovery.md forbids: the node has forgotten what it acknowledged and whom
-// it voted for. While the others are whole that must cost nothing: the node catches up, or says that histories contradict one another
-// and takes part in nothing. Then it is replaced as the manual says, by an empty one.
+// restoreOld puts an old copy of one node's disk back, which recovery.md forbids: the node has
+// forgotten what it acknowledged and whom it voted for. While the others are whole that must cost
+// nothing: the node catches up, or says that histories contradict one another and takes part in
+// nothing. Then it is replaced as the manual says, by an empty one.
 func restoreOld(n *nemesis, ctx context.Context, held time.Duration) (string, error) {
 	v := n.victims(ctx, 1)[0]
 	defer hold(v)()

@@ -329,7 +329,8 @@ func (t *transport) SendSnapshot(msg raft.Message) {
 	}
 	m.in(w.rng.Int64N(5*millisecond), func() {
 		var file, inventory []byte
-		if to := w.machineOf(msg.To); to != nil && to.running() { // it may be outdated on arrival
+		// The inventory may be outdated on arrival.
+		if to := w.machineOf(msg.To); to != nil && to.running() {
 			to.guard("inventory", func() { inventory = to.node.Inventory(msg.Group) })
 		}
 		m.guard("open snapshot", func() {

@@ -43,7 +43,7 @@ var within = [planted.End]uint64{
 	planted.ErasedTooSoon:         200, // 29
 	planted.IdleNotErased:         60,
 	planted.CommitOldTerm:         0, // raft's own simulation finds it: raft/planted_test.go
-	planted.ConfBeforeTermCommit:  0, // in no 25,000 seeds; a transcript shows it: raft/planted_test.go
+	planted.ConfBeforeTermCommit:  0, // in none of 25,000 seeds; see raft/planted_test.go
 }
 
 // TestPlantedBugsAreFound shows that the rig is evidence: each bug, alone, is found. go test -tags planted.

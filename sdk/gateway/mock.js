@@ -1,4 +1,5 @@
-// The model of the SDK tests. It looks up every fourth question with a tool, and prints its address.
+// The model of the SDK tests. It looks up every fourth question with a tool, and prints its
+// address.
 import { LLMock } from '@copilotkit/aimock';
 
 const mock = new LLMock({ port: 0, host: '127.0.0.1', journalMaxEntries: 1, chunkSize: 8 });

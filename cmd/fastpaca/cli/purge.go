@@ -38,7 +38,8 @@ var purgeCommand = command{
 		dryRun := fs.Bool("dry-run", false, "list the matches, and purge nothing")
 		wait := fs.Bool("wait", false, "wait until the text has left all nodes and the archive")
 		return func(ctx context.Context, c *call) (err error) {
-			// A large purge takes several requests, and a wait should survive a failover.
+			// A large purge takes several requests, and a wait should survive a
+			// failover.
 			c.client.NoRetry, c.client.Timeout = false, purgeTimeout
 			var receipt *client.PurgeReceipt
 			switch {

@@ -31,7 +31,8 @@ type mockModel struct {
 
 	mu       sync.Mutex
 	requests []string
-	// before runs first, with the number of the call from 1 on. It returns true if it has replied.
+	// before runs first, with the number of the call from 1 on. It returns true if it has
+	// replied.
 	before func(n int, w http.ResponseWriter, r *http.Request) bool
 }
 

@@ -49,8 +49,8 @@ settings: {}
 extraVolumes: []
 extraVolumeMounts: []
 
-# The server keeps messages in 60% of the memory's limit; docs/deployment.md, "Size a node", has the bytes
-# of a message. There is no limit of cpu: a throttled node looks like one that hangs.
+# Messages may use 60% of the memory limit; see docs/deployment.md, "Size a node". There is no CPU
+# limit, because a throttled node looks like one that hangs.
 resources:
   requests: {cpu: "2", memory: 4Gi}
   limits: {memory: 4Gi}
