@@ -29,17 +29,20 @@ func TestReleases(t *testing.T) {
 		t.Run(r.Commit, func(t *testing.T) {
 			old, err := released.Build(r.Commit, t.TempDir())
 			require.NoError(t, err)
-			var hold []string
-			if r.Rules < state.NewestRules {
-				hold = []string{"FASTPACA_UPGRADE=hold"}
-			}
-			c := newCluster(t, 3, append(hold, released.StoreSettings...)...)
+			c := newCluster(t, 3, released.StoreSettings...)
 			c.pause = 20 * time.Millisecond
 			for _, n := range c.nodes {
 				n.bin = old
 			}
 			c.start()
-			reads := c.content()
+			if r.Rules > 0 {
+				c.awaitRules(r.Rules)
+			}
+			reads := c.content(r)
+			const hold = "FASTPACA_UPGRADE=hold"
+			for _, n := range c.nodes {
+				n.env = append(slices.Clip(n.env), hold) // from its next start on
+			}
 			ws := c.writers("w", 4)
 			stop := make(chan struct{})
 			load := c.load(ws, stop)
@@ -51,15 +54,11 @@ func TestReleases(t *testing.T) {
 					c.reads(reads, c.nodes...)
 				}
 			}
-			if hold != nil {
-				for _, n := range c.nodes {
-					n.env = slices.DeleteFunc(n.env, func(v string) bool { return v == hold[0] })
-					c.restart(n, "")
-				}
-			}
 			for _, n := range c.nodes {
-				c.until("all shards follow the newest rules", func() bool { return n.metric("fastpaca_rules") == state.NewestRules })
+				n.env = slices.DeleteFunc(n.env, func(v string) bool { return v == hold })
+				c.restart(n, "")
 			}
+			c.awaitRules(state.NewestRules)
 			close(stop)
 			load.Wait()
 			c.closeIdle()
@@ -69,8 +68,16 @@ func TestReleases(t *testing.T) {
 	}
 }
 
+// awaitRules waits until all replicas follow this version of the state machine.
+func (c *cluster) awaitRules(rules uint32) {
+	c.t.Helper()
+	for _, n := range c.nodes {
+		c.until("all shards follow the same rules", func() bool { return n.metric("fastpaca_rules") == float64(rules) })
+	}
+}
+
 // content writes contexts with all policies, and returns the answers to reads of them.
-func (c *cluster) content() []released.Exchange {
+func (c *cluster) content(r released.Release) []released.Exchange {
 	c.t.Helper()
 	store, err := released.NewStore("released/testdata/store.json")
 	require.NoError(c.t, err)
@@ -86,11 +93,14 @@ func (c *cluster) content() []released.Exchange {
 		}
 	}
 	require.Greater(c.t, written, len(store.Writes)/2)
-	// The load adds to the list of contexts.
+	// The load adds to the list of contexts. A release without edits ignores the parameter view,
+	// so newer nodes return 503 for it.
 	reads := slices.DeleteFunc(append(store.History, store.Windows...), func(e released.Exchange) bool {
-		return e.Method != http.MethodGet || strings.HasPrefix(e.Path, "/v1/contexts?")
+		return e.Method != http.MethodGet || strings.HasPrefix(e.Path, "/v1/contexts?") ||
+			r.Rules < state.RulesLive && strings.Contains(e.Path, "view=live")
 	})
-	return c.answers(c.nodes[0], reads)
+	// Later releases have routes and contexts that this one has not.
+	return slices.DeleteFunc(c.answers(c.nodes[0], reads), func(e released.Exchange) bool { return e.Status == http.StatusNotFound })
 }
 
 // newCalls sends what the newest release does not know. While there is an old node it may be
