@@ -26,6 +26,8 @@ func restartedLog(t *testing.T) (killed, stopped *walfs.Mem, o Options, last uin
 	for range 2 {
 		w, _ := recoverState(t, o)
 		next = grow(w, next, 20, 490)
+		// A start without a spare shortens the newest segment in another way.
+		waitFor(t, "a spare", func() bool { return w.pool.len() > 0 })
 		killed = cloneOf(stopped)
 		require.NoError(t, w.Close())
 	}
