@@ -16,7 +16,7 @@ FUZZTIME ?= 30s
 
 .DEFAULT_GOAL := help
 .PHONY: help build install dist sdk run clean
-.PHONY: test test-all test-deps precompile check vet-darwin unit race race-clusters race-others
+.PHONY: test test-all test-deps precompile check vet-darwin unit race race-clusters race-others heavy
 .PHONY: integration test-archive test-sdk test-browser test-packages e2e sim
 .PHONY: sim-long planted jepsen jepsen-long jepsen-short build-faults build-older jepsen-plant perturb upgrade-all
 .PHONY: archive-outage silence proxies bench bench-quick bench-peers fuzz
@@ -96,8 +96,8 @@ NO_RACE := /(jepsen|cmd/lint|deploy|sdk)(/|$$)|/(raft|cluster/place|cluster/foun
 RACE_CLUSTERS := ./cluster ./shard ./cmd/fastpaca/node ./archive ./cmd/fastpaca
 RACE_OTHERS = ./httpd ./archive/s3 ./wal ./sdk/transport \
   $(filter-out $(shell $(GO) list $(RACE_CLUSTERS)),$(shell $(GO) list ./... | grep -vE '$(NO_RACE)'))
-# Long tests on a single goroutine, in packages that also have concurrent tests. `make test` runs
-# them at full size.
+# Long tests that make one call at a time, in packages that also have concurrent tests. `make test`
+# runs them at full size.
 SEQUENTIAL := .*Breaks?NoRule|RulesRaisedAnywhere|WindowFollowsFromLiveView|EqualLogsGiveEqualUnits
 SEQUENTIAL := $(SEQUENTIAL)|PlanGivesTheSameOutput|Render(RandomConversations|Stable|AsStored)
 SEQUENTIAL := $(SEQUENTIAL)|SnapshotMutated|IdleContextsCostLittle|MachineAgainstModel|PurgeModel
@@ -106,8 +106,13 @@ SEQUENTIAL := $(SEQUENTIAL)|EveryCodePoint|RandomMixes|WorstCasesFinish|Alone|Re
 SEQUENTIAL := $(SEQUENTIAL)|DamageIsNamed|CrashAtEveryOperation.*|MergesBoundFilesAndKeepOneCopy
 SEQUENTIAL := $(SEQUENTIAL)|CrashAtEvery(FileOperationOfTheMigration|StepOfAPurge)|CostFollowsActivity
 SEQUENTIAL := $(SEQUENTIAL)|Manual(PowerLoss|IsRepeatable|Purges)
-# Five nodes in one process need more than two cores under the race detector. `make e2e` runs these.
-FIVE_NODES := GrowAndShrink|FiveNodesLoseTwo
+SEQUENTIAL := $(SEQUENTIAL)|EveryRouteWithEveryCredential|WindowFormatsFit|ReadMedia|MeterCountsWhatTheModelReads
+SEQUENTIAL := $(SEQUENTIAL)|RoundTrip|ExportOfSome
+# Tests that `make test` does not run, and that take too long under the race detector: five nodes in
+# one process, and sweeps over crashes or corruption. Shorter tests cover the concurrency of their code.
+HEAVY := GrowAndShrink|FiveNodesLoseTwo|VerifyAndSalvage|IncrementalBackupIsSmall
+HEAVY := $(HEAVY)|PromotionResumesAfterCrashes|Crashes|PurgeCrashes|Damage|Folding
+HEAVY_PKGS := ./cluster ./cmd/fastpaca/node ./archive/s3 ./cmd/fastpaca
 
 .PHONY: $(RUNNER)
 $(RUNNER):
@@ -128,13 +133,16 @@ vet-darwin: ## check that the product, the tests and their helpers compile for m
 unit: build $(RUNNER) ## the tests of make test, without the linters
 	$(STATIC) $(TEST) -p 4 ./cluster ./httpd ./jepsen ./shard ./wal ./...
 
-race: race-clusters race-others ## all concurrent code under the race detector, with the long tests and test-archive
+race: race-clusters race-others heavy ## all concurrent code under the race detector, with the long tests and test-archive
 
 race-clusters: build $(RUNNER)
-	$(RACE) -skip '^Test($(SEQUENTIAL)|$(FIVE_NODES))$$' $(RACE_CLUSTERS)
+	$(RACE) -skip '^Test($(SEQUENTIAL)|$(HEAVY))$$' $(RACE_CLUSTERS)
 
 race-others: build $(RUNNER)
-	$(RACE) -p 3 -skip '^Test($(SEQUENTIAL))$$' $(RACE_OTHERS)
+	$(RACE) -p 3 -skip '^Test($(SEQUENTIAL)|$(HEAVY))$$' $(RACE_OTHERS)
+
+heavy: build $(RUNNER)
+	$(SUITE) -run '^Test($(HEAVY))$$' $(HEAVY_PKGS)
 
 test-archive: build $(RUNNER) ## Postgres, PgBouncer and S3
 	$(RACE) ./archive/... ./cmd/fastpaca/node
@@ -155,7 +163,6 @@ test-packages: build $(RUNNER) ## deb, rpm, Helm chart, Dockerfile, Prometheus r
 E2E_DONE := KillNine|Shutdown|FlippedBit|TornTail|ClusterColdStart|ClusterKillNine|API|DataDirectory|Export
 e2e: build $(RUNNER) ## the real binary: upgrades, faults, a full disk (needs root), the manual's commands
 	$(SUITE) -p 1 -parallel 4 -skip '^Test($(E2E_DONE))$$' ./jepsen ./jepsen/released
-	$(SUITE) -run '^Test($(FIVE_NODES))$$' ./cluster
 
 # .ci/run runs this at low priority, while tests that mostly wait leave the processors idle.
 precompile: ## fill the caches with the tools and packages that the suites would otherwise build

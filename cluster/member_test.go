@@ -58,7 +58,7 @@ func (r *rig) join(name string, seeds ...string) *rigNode {
 
 // A cluster of one without seeds grows to three and to five, online, and is drained back to three. Nothing is lost on the way.
 func TestGrowAndShrink(t *testing.T) {
-	suite.Need(t, suite.E2E)
+	suite.Need(t, suite.Long)
 	r := newRig(t)
 	r.found(nil, "a")
 	a := r.nodes["a"]

@@ -11,7 +11,7 @@ import (
 )
 
 func TestFiveNodesLoseTwo(t *testing.T) {
-	suite.Need(t, suite.E2E)
+	suite.Need(t, suite.Long)
 	r := newRig(t)
 	r.found(nil, "a", "b", "c", "d", "e")
 	a, pm := r.nodes["a"], r.nodes["a"].Map()
