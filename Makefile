@@ -109,7 +109,7 @@ SEQUENTIAL := $(SEQUENTIAL)|Manual(PowerLoss|IsRepeatable|Purges)
 SEQUENTIAL := $(SEQUENTIAL)|EveryRouteWithEveryCredential|WindowFormatsFit|ReadMedia|MeterCountsWhatTheModelReads
 SEQUENTIAL := $(SEQUENTIAL)|RoundTrip|ExportOfSome
 # Tests that `make test` does not run, and that take too long under the race detector: five nodes in
-# one process, and sweeps over crashes or corruption. Shorter tests cover the concurrency of their code.
+# one process, and sweeps over crashes or corruption. Shorter tests cover their concurrency.
 HEAVY := GrowAndShrink|FiveNodesLoseTwo|VerifyAndSalvage|IncrementalBackupIsSmall
 HEAVY := $(HEAVY)|PromotionResumesAfterCrashes|Crashes|PurgeCrashes|Damage|Folding
 HEAVY_PKGS := ./cluster ./cmd/fastpaca/node ./archive/s3 ./cmd/fastpaca

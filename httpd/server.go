@@ -127,8 +127,8 @@ type Config struct {
 	// AfterPurge is called before the response to a client's purge, on the node that accepted it.
 	// An error replaces that response. May be nil.
 	AfterPurge func(...feature.Purge) error
-	// AfterTTLChange is called on the leader when a PUT has changed the TTL of a context. It must
-	// not block. May be nil.
+	// AfterTTLChange is called on the leader when a PUT has changed the TTL of a context. It
+	// must not block. May be nil.
 	AfterTTLChange func(id string, seconds int64)
 
 	// APIKey is an admin key, and Keys has the named ones. Without both, every caller is an

@@ -155,7 +155,8 @@ func (t *turnStart) preview(input [][]byte) (ok bool) {
 			cmd = s.cfg.Defaults.AppendTo(cmd)
 		}
 	case t.out.Anchor == 0 && len(t.Instructions) > 0 && t.Format != "anthropic":
-		// The model opens the conversation. The instructions take the place of this message.
+		// The model opens the conversation. The instructions take the place of this
+		// message.
 		return t.preview([][]byte{[]byte(`{"role":"system","content":"-",` + turns.InstructionsMark + `}`)})
 	case t.out.Anchor == 0:
 		writeError(ctx, errInvalidMessage, "the first turn of a context needs at least one message that is not a system message")

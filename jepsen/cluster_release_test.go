@@ -93,8 +93,8 @@ func (c *cluster) content(r released.Release) []released.Exchange {
 		}
 	}
 	require.Greater(c.t, written, len(store.Writes)/2)
-	// The load adds to the list of contexts. A release without edits ignores the parameter view,
-	// so newer nodes return 503 for it.
+	// The load adds to the list of contexts. A release without edits ignores the parameter
+	// view, so newer nodes return 503 for it.
 	reads := slices.DeleteFunc(append(store.History, store.Windows...), func(e released.Exchange) bool {
 		return e.Method != http.MethodGet || strings.HasPrefix(e.Path, "/v1/contexts?") ||
 			r.Rules < state.RulesLive && strings.Contains(e.Path, "view=live")

@@ -93,8 +93,8 @@ func (s *Selection) answerLate(pos int, id uint64) int {
 		s.openCalls = slices.Delete(s.openCalls, i, i+1)
 		s.gap, s.changed = min(s.gap, s.openMessages[step.from]), max(s.changed, pos+1)
 		if s.tail > 0 || s.opt.Trimmed {
-			// While the result was the newest step, the window was cut around its call. The
-			// next reply has seen that cut, and no later read repeats it.
+			// While the result was the newest step, the window was cut around its call.
+			// The next reply has seen that cut, and no later read repeats it.
 			s.changed = max(s.changed, s.s.up(pos+1)+1)
 		}
 		return last

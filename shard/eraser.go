@@ -387,7 +387,8 @@ func (e *eraser) eraseShard(j *eraseJob) (done bool, err error) {
 		err = n.idle.Erase(g.id, inUse) // also without files: their removal may not be durable yet
 	}
 	if j.state = err == nil; j.state && n.reserve.released {
-		// The disk is full, so the compactor has no room to turn the garbage into free space.
+		// The disk is full, so the compactor has no room to turn the garbage into free
+		// space.
 		_, _, failed := n.idle.Reclaim(g.id, inUse)
 		n.idleFailed(g.id, failed)
 	}

@@ -78,8 +78,8 @@ type Options struct {
 	PurgeArchive bool
 	// PurgeRules are the rules from which on they can be deleted there.
 	PurgeRules uint32
-	// ReserveBytes of disk space, and room for a snapshot and a history file, are kept for purges.
-	// Default: none.
+	// ReserveBytes of disk space, and room for a snapshot and a history file, are kept for
+	// purges. Default: none.
 	ReserveBytes int64
 
 	// MayExpire reports whether contexts of a shard may be purged for their TTL now. Any

@@ -32,8 +32,8 @@ type reserve struct {
 }
 
 const (
-	// DefaultReserveBytes is room for what the snapshots of several shards take over from the log,
-	// and for a history file that is newer than the last check of the size.
+	// DefaultReserveBytes is room for what the snapshots of several shards take over from the
+	// log, and for a history file that is newer than the last check of the size.
 	DefaultReserveBytes = 24 << 20
 	// The file grows by reserveStep, or by as little as reserveStepMin if the disk has no more.
 	reserveStep, reserveStepMin = 4 << 20, 64 << 10

@@ -162,8 +162,8 @@ type GroupStatus struct {
 	Member  bool   // this node has a replica
 	Term    uint64
 	Applied uint64
-	// Stored reports whether Forget would remove something: a replica, its state, or the cold files
-	// that a broken transfer has left.
+	// Stored reports whether Forget would remove something: a replica, its state, or the cold
+	// files that a broken transfer has left.
 	Stored bool
 }
 

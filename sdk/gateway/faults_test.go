@@ -57,8 +57,9 @@ func TestCluster(t *testing.T) {
 	require.Len(t, history, 18)
 	require.Equal(t, history[:17], g.last().texts(), "turns on different nodes wait for each other")
 
-	// The node that is killed is the gateway of a third of the contexts, and the leader of half.
-	// Leaders may still move, so the contexts are checked again when their turns are running.
+	// The node that is killed is the gateway of a third of the contexts, and the leader of
+	// half. Leaders may still move, so the contexts are checked again when their turns are
+	// running.
 	const contexts = 18
 	var ids []string
 	var led map[uint32]bool

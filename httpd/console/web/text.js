@@ -87,7 +87,8 @@ function partBlocks(p) {
 const langChainRoles = new Map([['human', 'user'], ['ai', 'assistant'], ['system', 'system'], ['tool', 'tool'], ['function', 'tool']]);
 
 /**
- * A message of LangChain, which has its role in its type, in the form of Chat Completions. Others are returned as they are.
+ * A message of LangChain, which has its role in its type, in the form of Chat Completions.
+ * Others are returned as they are.
  * @param {any} message
  */
 function fromLangChain(message) {

@@ -89,7 +89,8 @@ func (c *chatReply) add(e event, chunk object) (step, error) {
 	s := step{out: e.raw}
 	switch {
 	case string(e.data) == "[DONE]" && !c.finished && !c.counted:
-		// Proxies also end a broken stream with [DONE]. But some servers send no finish_reason.
+		// Proxies also end a broken stream with [DONE]. But some servers send no
+		// finish_reason.
 		return s, errBrokenStream
 	case string(e.data) == "[DONE]":
 		return step{out: e.raw, phase: ended}, nil

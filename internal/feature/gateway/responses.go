@@ -49,7 +49,8 @@ func (g *gateway) responses(w http.ResponseWriter, httpRequest *http.Request, _ 
 	case anonymous:
 		want.Format = "" // there is no history, so the input goes upstream as it is
 	case p.previous == "" && r.fields.get("conversation") == nil:
-		// A client that takes the API for stateless begins every request with its system prompt.
+		// A client that takes the API for stateless begins every request with its system
+		// prompt.
 		lead := countInstructions(r.messages)
 		instructions, want.Instructions, want.Input = want.Input[:lead], r.messages[:lead], want.Input[lead:]
 	}

@@ -111,7 +111,8 @@ func (f *Forks) runQueue(ctx context.Context) {
 	queue := f.queue
 	f.queue = map[change]newest{}
 	f.mu.Unlock()
-	// A store without an upstream rarely has such a fork. One list then saves one for each change.
+	// A store without an upstream rarely has such a fork. One list then saves one for each
+	// change.
 	if len(queue) == 0 || !f.enabled && !f.anyFork(ctx) {
 		return
 	}
@@ -151,7 +152,8 @@ func (f *Forks) followTTL(ctx context.Context, id string, seconds int64) error {
 		return err
 	}
 	for _, m := range forks.descendants(from) {
-		// An older fork belongs to an earlier context with this id. A deleted one rejects writes.
+		// An older fork belongs to an earlier context with this id. A deleted one rejects
+		// writes.
 		if m.info.TTLSeconds == source.TTLSeconds || m.info.CreatedAt.Before(source.CreatedAt) || m.info.Status == "tombstoned" {
 			continue
 		}

@@ -49,7 +49,8 @@ type Job struct {
 	Deadline time.Time
 	// Totals queries all shards. Run calls it once, after the last purge.
 	Totals func(state.ErasureQuery) (state.ErasureTotals, error)
-	// After carries the purges of a page over to the copies that features have made. May be nil.
+	// After carries the purges of a page over to the copies that features have made. May be
+	// nil.
 	After func(...feature.Purge) error
 
 	purged atomic.Int64 // by this request
