@@ -163,21 +163,21 @@ func TestListHasNoExpiredContext(t *testing.T) {
 // A follower serves reads and streams from its replica, but not of a context whose TTL has passed.
 func TestFollowersHideExpiredContexts(t *testing.T) {
 	r := newRig(t)
-	var ahead atomic.Int64
-	r.found(func(o *Options) {
-		o.Shard.NowMs = func() int64 { return time.Now().UnixMilli() + ahead.Load() }
-	}, "a", "b", "c")
+	// The clock stands still between the steps, whose sum is less than the jump that a node doubts.
+	var now atomic.Int64
+	now.Store(time.Now().UnixMilli())
+	r.found(func(o *Options) { o.Shard.NowMs = now.Load }, "a", "b", "c")
 	r.follows(state.NewestRules, "a", "b", "c")
 	for i, name := range []string{"a", "b", "c", "a", "b", "c"} {
 		n, id := r.nodes[name], fmt.Sprint("short", i/3)
 		r.answer("a put", func() state.Code {
 			put, _ := n.CallShard(&ShardCall{
-				Op: OpSubmit, Shard: state.Of([]byte(id)), Cmd: state.EncodePut(nil, &state.Put{ID: []byte(id), HasTTL: true, TTLSeconds: 9}),
+				Op: OpSubmit, Shard: state.Of([]byte(id)), Cmd: state.EncodePut(nil, &state.Put{ID: []byte(id), HasTTL: true, TTLSeconds: 1}),
 			})
 			return put.Code
 		})
 		r.wait("the replica has it", func() bool { _, code := n.Replica([]byte(id)); return code == state.CodeOK })
-		ahead.Add(9000)
+		now.Add(1000)
 		if i < 3 {
 			require.NotEqual(t, state.CodeOK, n.Follow([]byte(id), new(state.View)))
 			require.Equal(t, state.CodeNotFound, r.answer("a read", func() state.Code { return n.get(id) }))
