@@ -1,6 +1,8 @@
 package body
 
 import (
+	"cmp"
+
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/shard/state"
@@ -61,7 +63,9 @@ func inputTokens(usage []byte) (sum uint64) {
 	}
 	for _, names := range usageFields {
 		for _, name := range names {
-			if value := message.Lookup(usage, all, name); !value.None() {
+			value := message.Lookup(usage, all, name)
+			// The ai-sdk's providers and middleware nest the number.
+			if value = cmp.Or(message.Lookup(usage, value, "total"), value); !value.None() {
 				if n, ok := ParseInteger(value.Of(usage), state.UsageMax); ok {
 					sum += n
 				}

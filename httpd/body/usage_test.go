@@ -19,6 +19,7 @@ func TestProviderUsage(t *testing.T) {
 		`{"prompt_token_count":420}`,
 		`{"inputTokens":10,"cacheReadInputTokens":400,"cacheWriteInputTokens":10}`,
 		`{"inputTokens":420,"cachedInputTokens":400}`,
+		`{"inputTokens":{"total":420,"noCache":20,"cacheRead":400},"outputTokens":{"total":9}}`,
 	} {
 		for _, body := range []string{`{"used_tokens":7,"usage":` + usage + `}`, ` {"used_tokens":7,` + usage[1:]} {
 			used, input, err := p.ParseUsage([]byte(body))

@@ -86,6 +86,9 @@ var _ = register(provider{
 				}
 			}
 		}
+		if !m.Legacy {
+			m.addAISDK4()
+		}
 	},
 })
 
@@ -246,11 +249,14 @@ func decodeAISDK(m *Message, p *Part) []Piece {
 	piece := Piece{Kind: p.Kind}
 	switch p.Kind {
 	case KindCallResult:
+		if old := m.toolInvocation(p); !old.None() {
+			raw = m.fromToolInvocation(old)
+		}
 		return decodeAISDKTool(raw, p.IDRaw.Of(m.b))
 	case KindReasoning:
 		piece.Text = said(raw, "text")
 	case KindMedia:
-		f := fileOf(text(raw, "url"), text(raw, "mediaType"), text(raw, "filename"))
+		f := fileOf(text(raw, "url"), text(raw, "mediaType", "contentType"), text(raw, "filename", "name"))
 		if len(f.address()) == 0 {
 			return nil
 		}
@@ -265,13 +271,6 @@ func decodeAISDK(m *Message, p *Part) []Piece {
 
 // decodeAISDKTool returns a call, and its result if there is one by now.
 func decodeAISDKTool(raw, id []byte) []Piece {
-	if old := member(raw, "toolInvocation"); old != nil { // version 4
-		state := "input-available"
-		if plain(text(old, "state")) == "result" {
-			state = "output-available"
-		}
-		raw = jsonObject("toolName", text(old, "toolName"), "state", state, "input", member(old, "args"), "output", member(old, "result"))
-	}
 	name := text(raw, "toolName")
 	if name == nil {
 		name = quoted(strings.TrimPrefix(plain(text(raw, "type")), "tool-"))

@@ -215,6 +215,7 @@ func decodeChat(m *Message, p *Part) []Piece {
 func chatFile(v []byte) *File {
 	for _, part := range [...]struct{ field, kind string }{
 		{"image_url", "image/*"}, {"document_url", "application/pdf"}, {"video_url", "video/*"}, {"audio_url", "audio/*"},
+		{"imageUrl", "image/*"}, {"documentUrl", "application/pdf"}, // Mistral's JavaScript SDK
 	} {
 		url := member(v, part.field)
 		if len(v) > 0 && v[0] == '"' {
@@ -223,7 +224,7 @@ func chatFile(v []byte) *File {
 			url = nested
 		}
 		if len(url) > 2 && url[0] == '"' {
-			f := fileOf(url, nil, text(v, "document_name"))
+			f := fileOf(url, nil, text(v, "document_name", "documentName"))
 			if f.kind() == "" {
 				f.Type = quoted(part.kind)
 			}

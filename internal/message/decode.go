@@ -81,7 +81,7 @@ func (c *conversation) decodePart(all []Piece, i int, from *stored) []Piece {
 		case len(all) > n+1 && !(mine && k == n): // the ai-sdk's calls hold their results
 		// Libraries add fields of their own.
 		case m.Library && p.Kind != KindOther && shape != Responses:
-		case mine && m.malformed(i):
+		case mine && m.malformed(i), mine && shape == Chat && p.returnsPicture():
 			from.fits = false
 		case mine && part.Raw == m.body: // an item of Responses
 			p.Raw = from.json
@@ -113,6 +113,12 @@ func (m *Message) malformed(i int) bool {
 		return len(m.partField(i, "callId")) > 0
 	}
 	return false
+}
+
+// returnsPicture reports whether the piece is a result with an image. Chat Completions accepts
+// those only in messages of the user.
+func (p *Piece) returnsPicture() bool {
+	return slices.ContainsFunc(p.Output, func(o Piece) bool { return o.Kind == KindMedia && o.Media.picture() })
 }
 
 // opaqueMax bounds the parallel calls that answersOpaque looks at.

@@ -25,7 +25,7 @@
 //	anthropic.go     Anthropic Messages
 //	gemini.go        Gemini
 //	bedrock.go       Bedrock Converse
-//	aisdk.go         ai-sdk: ModelMessage and UIMessage
+//	aisdk.go         ai-sdk: ModelMessage and UIMessage; aisdk4.go: its version 4
 //	own.go           this API's own parts; wrapped.go: providers' blocks inside them
 //	library.go       Ollama and spellings of roles
 //	langchain.go     LangChain; agents.go: the OpenAI Agents SDK

@@ -24,8 +24,9 @@ func (m *Message) readLangChain() {
 	if !r.isString(role) || r.list != "content" && Lookup(r.b, nested, "content", "content_blocks", "tool_calls").None() {
 		return
 	}
-	// A type and a content alone are more likely a message that lacks its role.
-	if r.list != "" && !m.hasField("additional_kwargs", "response_metadata", "tool_calls", "tool_call_id") {
+	// A type and a content alone are more likely a message that lacks its role, unless the type
+	// is one of LangGraph's SDK.
+	if r.list != "" && !isMember(role.Of(r.b), "human", "ai", "system") && !m.hasField("additional_kwargs", "response_metadata", "tool_calls", "tool_call_id") {
 		return
 	}
 	if r.langChain = true; r.list == "" {

@@ -131,7 +131,7 @@ func (c meter) block(s Span) (n int, ok bool) {
 		"document", "input_file", "file-data", "file-url"),
 		single && (member(v, "inlineData", "inline_data", "fileData", "file_data") != nil || member(member(v, "image", "document", "video"), "source") != nil):
 		// A tool's own {"type":"image",...} has none of these fields.
-		if single || member(v, "source", "image_url", "image", "data", "url", "file_id", "file_data", "file_url", "base64") != nil {
+		if single || member(v, "source", "image_url", "imageUrl", "image", "data", "url", "file_id", "file_data", "file_url", "base64") != nil {
 			return m.valueTokens(s, KindMedia, c.count, c.media), true
 		}
 	}

@@ -23,7 +23,7 @@ func (m *Message) slot(i int) outputSlot {
 	case p.Kind == KindText && m.Role == RoleTool: // Ollama's results name no call
 		return outputSlot{at: p.Text}
 	case p.Kind == KindCallResult && p.Shape == AISDK && !isTrue(p.Raw.Of(m.b), "providerExecuted"):
-		if old := in(p.Raw, "toolInvocation"); !old.None() {
+		if old := m.toolInvocation(p); !old.None() {
 			return outputSlot{at: in(old, "result")}
 		}
 		return outputSlot{at: in(p.Raw, "output", "errorText")}

@@ -198,7 +198,7 @@ func (c *coster) value(key []byte, v Span) {
 		c.leaveOut(v)
 		return
 	}
-	if key != nil && !fileMember(key) && (c.m.Legacy || !isMember(key, "document_url", "video_url", "audio_url", "base64", "file")) {
+	if key != nil && !fileMember(key) && (c.m.Legacy || !isMember(key, "document_url", "video_url", "audio_url", "base64", "file", "imageUrl", "documentUrl")) {
 		return
 	}
 	raw := v.Of(c.m.b)

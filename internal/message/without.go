@@ -2,6 +2,7 @@ package message
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
 )
@@ -60,8 +61,11 @@ func (m *Message) isList(key []byte) bool {
 	return jsonscan.Equal(key, "parts") || jsonscan.Equal(key, "content")
 }
 
-// holdsCalls says whether the value at s is the "tool_calls" that parts were read from.
+// holdsCalls says whether the value at s is a list like "tool_calls" that parts were read from.
 func (m *Message) holdsCalls(s Span, key []byte) bool {
+	if isMember(key, "toolInvocations", "experimental_attachments") {
+		return slices.ContainsFunc(m.Parts, func(p Part) bool { return s.has(p.Raw.From) })
+	}
 	return (jsonscan.Equal(key, "tool_calls") || m.Library && isMember(key, "toolCalls", "invalid_tool_calls", "images")) && m.b[s.From] == '['
 }
 
