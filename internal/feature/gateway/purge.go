@@ -8,8 +8,9 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
-	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/internal/feature"
@@ -29,20 +30,18 @@ func (f *Forks) Purged(purges ...feature.Purge) error {
 	if !f.enabled && (f.enqueuePurges(purges...) || !f.anyFork(ctx)) {
 		return nil
 	}
-	var workers sync.WaitGroup
-	failures := make([]error, min(len(purges), purgeWorkers))
-	for w := range failures {
-		workers.Go(func() {
-			for i := w; i < len(purges); i += len(failures) {
-				if err := f.follow(ctx, purges[i], time.Time{}); err != nil {
-					failures[w] = err
-					f.enqueuePurges(purges[i])
-				}
+	var workers errgroup.Group
+	workers.SetLimit(purgeWorkers)
+	for _, p := range purges {
+		workers.Go(func() error {
+			err := f.follow(ctx, p, time.Time{})
+			if err != nil {
+				f.enqueuePurges(p)
 			}
+			return err
 		})
 	}
-	workers.Wait()
-	if err := errors.Join(failures...); err != nil {
+	if err := workers.Wait(); err != nil {
 		return feature.Reject(http.StatusServiceUnavailable, client.ErrUnavailable,
 			"the purge is done in this context, but has not reached its forks yet; send it again ("+asClientError(err).Message+")")
 	}

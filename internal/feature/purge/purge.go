@@ -17,9 +17,10 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
-	"sync"
 	"sync/atomic"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/internal/feature"
@@ -132,19 +133,16 @@ func (j *Job) eachPage(ctx context.Context, use func(ids []string) error) error 
 
 // purgeAll purges contexts concurrently, until the first error.
 func (j *Job) purgeAll(ctx context.Context, ids []string, query url.Values) error {
-	var next atomic.Int64
-	var workers sync.WaitGroup
-	failures, gone := make([]error, min(len(ids), purgeWorkers)), make([]bool, len(ids))
-	for w := range failures {
-		workers.Go(func() {
-			for i := int(next.Add(1)) - 1; i < len(ids); i = int(next.Add(1)) - 1 {
-				if gone[i], failures[w] = j.purgeOne(ctx, ids[i], query); failures[w] != nil {
-					next.Store(int64(len(ids)))
-				}
-			}
+	workers, healthy := errgroup.WithContext(context.Background())
+	workers.SetLimit(purgeWorkers)
+	failures, gone := make([]error, len(ids)), make([]bool, len(ids))
+	for i := 0; i < len(ids) && healthy.Err() == nil; i++ {
+		workers.Go(func() error {
+			gone[i], failures[i] = j.purgeOne(ctx, ids[i], query)
+			return failures[i]
 		})
 	}
-	workers.Wait()
+	_ = workers.Wait() // failures has every error
 	var done []feature.Purge
 	for i, id := range ids {
 		if gone[i] {
