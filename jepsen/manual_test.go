@@ -2,6 +2,7 @@ package jepsen
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -38,6 +39,22 @@ func TestReadme(t *testing.T) {
 	history := p.shell("curl localhost:4000/v1/contexts/chat-1/messages")
 	require.Contains(t, history, "This is message 6 of the request.", "the reply through the gateway")
 	require.Contains(t, history, "This is message 8 of the request.", "the reply to the direct call")
+}
+
+// TestReadmeInstallsTheBinary runs the first row of the README's table of installations.
+func TestReadmeInstallsTheBinary(t *testing.T) {
+	p := openPage(t, "README.md")
+	text, err := os.ReadFile("../README.md")
+	require.NoError(t, err)
+	row := regexp.MustCompile("(?m)^\\| binary \\| `(.*?)`, then `(.*?)`").FindStringSubmatch(string(text))
+	require.NotNil(t, row)
+	gobin := t.TempDir()
+	install := exec.Command("sh", "-c", row[1])
+	install.Dir, install.Env = "..", append(os.Environ(), "GOBIN="+gobin)
+	out, err := install.CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	p.start(gobin + "/" + row[2])
+	require.Contains(t, p.shell("curl -X PUT localhost:4000/v1/contexts/chat-1"), `"id":"chat-1"`)
 }
 
 // TestGoClientInstalls builds the example of the page on clients in a module of its own, with the
