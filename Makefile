@@ -107,11 +107,13 @@ SEQUENTIAL := $(SEQUENTIAL)|DamageIsNamed|CrashAtEveryOperation.*|MergesBoundFil
 SEQUENTIAL := $(SEQUENTIAL)|CrashAtEvery(FileOperationOfTheMigration|StepOfAPurge)|CostFollowsActivity
 SEQUENTIAL := $(SEQUENTIAL)|Manual(PowerLoss|IsRepeatable|Purges)
 SEQUENTIAL := $(SEQUENTIAL)|EveryRouteWithEveryCredential|WindowFormatsFit|ReadMedia|MeterCountsWhatTheModelReads
-SEQUENTIAL := $(SEQUENTIAL)|RoundTrip|ExportOfSome
+SEQUENTIAL := $(SEQUENTIAL)|RoundTrip|ExportOfSome|StoredConversationsAreRealistic|ReceiveSnapshotCrash
+SEQUENTIAL := $(SEQUENTIAL)|PurgesOfMessagesHaveALimit|TransferIsWholeOrNothing|EveryFlippedBitIsNoticed
+SEQUENTIAL := $(SEQUENTIAL)|PDFObjectStreams|Tokens|ImageLimits|VocabularyIsTheLibrarys|MergeIsLinear|Erase|Model
 # Tests that `make test` does not run, and that take too long under the race detector: five nodes in
 # one process, and sweeps over crashes or corruption. Shorter tests cover their concurrency.
 HEAVY := GrowAndShrink|FiveNodesLoseTwo|VerifyAndSalvage|IncrementalBackupIsSmall
-HEAVY := $(HEAVY)|PromotionResumesAfterCrashes|Crashes|PurgeCrashes|Damage|Folding
+HEAVY := $(HEAVY)|PromotionResumesAfterCrashes|CopiesDoNoHarm|Crashes|PurgeCrashes|Damage|Folding
 HEAVY_PKGS := ./cluster ./cmd/fastpaca/node ./archive/s3 ./cmd/fastpaca
 
 .PHONY: $(RUNNER)
@@ -142,7 +144,7 @@ race-others: build $(RUNNER)
 	$(RACE) -p 3 -skip '^Test($(SEQUENTIAL)|$(HEAVY))$$' $(RACE_OTHERS)
 
 heavy: build $(RUNNER)
-	$(SUITE) -run '^Test($(HEAVY))$$' $(HEAVY_PKGS)
+	$(SUITE) -p 4 -run '^Test($(HEAVY))$$' $(HEAVY_PKGS)
 
 test-archive: build $(RUNNER) ## Postgres, PgBouncer and S3
 	$(RACE) ./archive/... ./cmd/fastpaca/node

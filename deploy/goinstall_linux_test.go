@@ -56,7 +56,9 @@ func TestGoInstall(t *testing.T) {
 	require.NoError(t, os.WriteFile(config, []byte("[url \""+bareClone(t)+"\"]\n\tinsteadOf = https://"+modulePath+"\n"), 0o644))
 	// The machine's module cache is the first proxy, for the dependencies. This module is private.
 	cached := "file://" + filepath.Join(goEnv(t, "GOMODCACHE"), "cache", "download")
-	cmd := exec.Command("go", "install", modulePath+"/cmd/fastpaca@main")
+	// No cache has this module's packages under a version, and they compile faster unoptimized.
+	quick := "-gcflags=" + modulePath + "/...=-N -l -dwarf=false"
+	cmd := exec.Command("go", "install", quick, "-ldflags=-s -w", modulePath+"/cmd/fastpaca@main")
 	cmd.Dir = home
 	cmd.Env = append(os.Environ(), "GIT_CONFIG_GLOBAL="+config, "GOPRIVATE="+modulePath, "GOPROXY="+cached+","+goEnv(t, "GOPROXY"),
 		"GOMODCACHE="+filepath.Join(home, "mod"), "GOBIN="+filepath.Join(home, "bin"),

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestTransfer(t *testing.T) {
+func TestTransferIsWholeOrNothing(t *testing.T) {
 	from := open(t, Options{Dir: t.TempDir()})
 	defer from.Close()
 	m := model{}
