@@ -163,7 +163,7 @@ func TestListHasNoExpiredContext(t *testing.T) {
 // A follower serves reads and streams from its replica, but not of a context whose TTL has passed.
 func TestFollowersHideExpiredContexts(t *testing.T) {
 	r := newRig(t)
-	// The clock stands still between the steps, whose sum is less than the jump that a node doubts.
+	// The clock moves only in steps, whose sum is less than the jump that a node doubts.
 	var now atomic.Int64
 	now.Store(time.Now().UnixMilli())
 	r.found(func(o *Options) { o.Shard.NowMs = now.Load }, "a", "b", "c")
