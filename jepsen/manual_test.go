@@ -44,9 +44,7 @@ func TestReadme(t *testing.T) {
 // TestReadmeInstallsTheBinary runs the first row of the README's table of installations.
 func TestReadmeInstallsTheBinary(t *testing.T) {
 	p := openPage(t, "README.md")
-	text, err := os.ReadFile("../README.md")
-	require.NoError(t, err)
-	row := regexp.MustCompile("(?m)^\\| binary \\| `(.*?)`, then `(.*?)`").FindStringSubmatch(string(text))
+	row := regexp.MustCompile("(?m)^\\| binary \\| `(.*?)`, then `(.*?)`").FindStringSubmatch(p.text())
 	require.NotNil(t, row)
 	gobin := t.TempDir()
 	install := exec.Command("sh", "-c", row[1])
@@ -61,11 +59,9 @@ func TestReadmeInstallsTheBinary(t *testing.T) {
 // commands that the page gives, and runs it.
 func TestGoClientInstalls(t *testing.T) {
 	p := openPage(t, "docs/clients.md")
-	text, err := os.ReadFile("../docs/clients.md")
-	require.NoError(t, err)
-	install := regexp.MustCompile("(?m)^\\| Go \\| `(.*?)`.*`(.*?)` \\|$").FindStringSubmatch(string(text))
+	install := regexp.MustCompile("(?m)^\\| Go \\| `(.*?)`.*`(.*?)` \\|$").FindStringSubmatch(p.text())
 	require.NotNil(t, install)
-	example := pageFence.FindStringSubmatch(string(text))
+	example := pageFence.FindStringSubmatch(p.text())
 	require.Equal(t, "go", example[1])
 	app := filepath.Join(p.dir, "app")
 	require.NoError(t, os.Mkdir(app, 0o755))

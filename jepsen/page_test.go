@@ -104,13 +104,19 @@ func (p *page) at(port string) string {
 	return p.addr[port]
 }
 
-// run runs the blocks of the page for which want is true; nil stands for all.
-func (p *page) run(want func(pageBlock) bool) {
+// text returns the Markdown of the page.
+func (p *page) text() string {
 	p.t.Helper()
 	text, err := os.ReadFile(filepath.Join("..", p.name))
 	require.NoError(p.t, err)
+	return string(text)
+}
+
+// run runs the blocks of the page for which want is true; nil stands for all.
+func (p *page) run(want func(pageBlock) bool) {
+	p.t.Helper()
 	output, command := "", ""
-	for _, m := range pageFence.FindAllStringSubmatch(string(text), -1) {
+	for _, m := range pageFence.FindAllStringSubmatch(p.text(), -1) {
 		b := pageBlock{m[1], m[2]}
 		switch {
 		case want != nil && !want(b):

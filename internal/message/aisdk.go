@@ -81,7 +81,7 @@ var _ = register(provider{
 				state := Lookup(m.b, p.Raw, "state")
 				p.Open = m.isString(state) && !jsonscan.HasPrefix(state.Of(m.b), "output-")
 				// Version 4 nests the call.
-				if call := Lookup(m.b, p.Raw, "toolInvocation"); !m.Legacy && !call.None() {
+				if call := m.toolInvocation(p); !m.Legacy && !call.None() {
 					m.tie(p, Lookup(m.b, call, "toolCallId"))
 				}
 			}
