@@ -9,21 +9,33 @@ import (
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/internal/feature"
+	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/microcosm-cc/bluemonday"
 	"github.com/yuin/goldmark"
 	"github.com/yuin/goldmark/extension"
 	"github.com/yuin/goldmark/parser"
+	mdrenderer "github.com/yuin/goldmark/renderer"
 	mdhtml "github.com/yuin/goldmark/renderer/html"
+	"github.com/yuin/goldmark/text"
 	"github.com/yuin/goldmark/util"
 	"golang.org/x/net/html"
 	"golang.org/x/net/html/atom"
 )
 
+// The console shows a text as plain text if it is past one of these limits.
 const (
 	// markdownTextMax and markdownTotalMax bound what is rendered of one text and of one request,
-	// in bytes: some inputs take quadratic time. The console shows the rest as plain text.
+	// in bytes.
 	markdownTextMax  = 32 << 10
 	markdownTotalMax = 512 << 10
+	// perText is added to the bytes of each text, so that empty texts count, too.
+	perText = 64
+	// markdownStepsPerByte bounds the work for one text by its size. Prose needs a tenth of it,
+	// and a table of single digits half.
+	markdownStepsPerByte = 1024
+	// markdownStepsMax bounds the work for one request. It is enough for the 120,000 characters
+	// that the console sends at a time, however complex they are.
+	markdownStepsMax = 128 << 20
 )
 
 // Routes returns the route, which belongs to the console and is not part of the API.
@@ -34,19 +46,46 @@ func Routes() []feature.Route {
 }
 
 func serve(w http.ResponseWriter, r *http.Request, _ *client.Client) error {
-	var in struct{ Texts []string }
-	if json.NewDecoder(r.Body).Decode(&in) != nil {
-		return feature.Reject(http.StatusBadRequest, "invalid_json", `the body must be {"texts":["..."]}`)
+	invalid := feature.Reject(http.StatusBadRequest, "invalid_json", `the body must be {"texts":["..."]}`)
+	var in struct{ Texts json.RawMessage }
+	if json.NewDecoder(r.Body).Decode(&in) != nil || !bytes.HasPrefix(in.Texts, []byte("[")) {
+		return invalid
 	}
-	trees, left := make([][]any, len(in.Texts)), markdownTotalMax
-	for i, text := range in.Texts {
-		const perText = 64 // so that empty texts count, too
-		if len(text) <= markdownTextMax && len(text)+perText <= left && r.Context().Err() == nil {
-			trees[i], left = Render(text), left-len(text)-perText
+	trees := [][]any{}
+	left := budget{bytes: markdownTotalMax, steps: markdownStepsMax}
+	// The texts after the last one that could fit get no element in the response.
+	for list := jsonscan.Array(in.Texts, 0); len(trees) < markdownTotalMax/perText && list.Next(); {
+		if list.Kind() != '"' {
+			return invalid
 		}
+		if err := r.Context().Err(); err != nil {
+			return err
+		}
+		trees = append(trees, left.render(jsonscan.Text(nil, list.Value())))
 	}
 	w.Header().Set("Content-Type", "application/json")
 	return json.NewEncoder(w).Encode(map[string]any{"trees": trees})
+}
+
+// budget is the work that is left for the texts of a request.
+type budget struct{ bytes, steps int }
+
+// render returns the nodes of a Markdown text, or nil if it is past a limit. A node is a string, or
+// an element as [name, attributes, children].
+func (b *budget) render(source []byte) []any {
+	size := len(source) + perText
+	if len(source) > markdownTextMax || size > b.bytes {
+		return nil
+	}
+	steps := min(size*markdownStepsPerByte, b.steps)
+	m := &meter{Context: parser.NewContext(), left: steps}
+	err := writeHTML(m, source)
+	b.bytes -= size
+	b.steps -= steps - m.left
+	if err != nil {
+		return nil
+	}
+	return parseHTML(&m.html)
 }
 
 // renderer has no parsers for HTML, so that a tag in a message is shown and not dropped.
@@ -60,13 +99,21 @@ var renderer = goldmark.New(
 			util.Prioritized(parser.NewParagraphParser(), 1000),
 		),
 		parser.WithInlineParsers(
-			util.Prioritized(parser.NewCodeSpanParser(), 100), util.Prioritized(parser.NewLinkParser(), 200),
-			util.Prioritized(parser.NewAutoLinkParser(), 300), util.Prioritized(parser.NewEmphasisParser(), 500),
+			util.Prioritized(meteredInline{parser.NewCodeSpanParser()}, 100),
+			util.Prioritized(meteredInline{parser.NewLinkParser()}, 200),
+			util.Prioritized(meteredInline{parser.NewAutoLinkParser()}, 300),
+			util.Prioritized(meteredInline{parser.NewEmphasisParser()}, 500),
+			util.Prioritized(meteredInline{extension.NewStrikethroughParser()}, 500),
 		),
+		parser.WithParagraphTransformers(util.Prioritized(paragraphToll{}, 0)),
 		parser.WithParagraphTransformers(parser.DefaultParagraphTransformers()...),
 	)),
-	goldmark.WithExtensions(extension.Table, extension.Strikethrough),
-	goldmark.WithRendererOptions(mdhtml.WithHardWraps()),
+	// The sanitizer would remove the alignment of cells.
+	goldmark.WithExtensions(extension.NewTable(extension.WithTableCellAlignMethod(extension.TableCellAlignNone))),
+	goldmark.WithRendererOptions(
+		mdhtml.WithHardWraps(),
+		mdrenderer.WithNodeRenderers(util.Prioritized(extension.NewStrikethroughHTMLRenderer(), 500)),
+	),
 )
 
 var sanitizer = func() *bluemonday.Policy {
@@ -81,15 +128,26 @@ var sanitizer = func() *bluemonday.Policy {
 	return p
 }()
 
-// Render returns the nodes of a Markdown text, nil if it cannot be rendered. A node is a string,
-// or an element as [name, attributes, children].
-func Render(text string) []any {
-	var page bytes.Buffer
-	if renderer.Convert([]byte(text), &page) != nil {
-		return nil
-	}
+// writeHTML converts a text to HTML in m.html. It returns errTooComplex if m runs out of steps.
+func writeHTML(m *meter, source []byte) (err error) {
+	defer func() {
+		switch v := recover(); v {
+		case nil:
+		case errTooComplex:
+			err = errTooComplex
+		default:
+			panic(v)
+		}
+	}()
+	m.spend(escapedPipeSteps(source))
+	document := renderer.Parser().Parse(meteredReader{text.NewReader(source), m}, parser.WithContext(m))
+	return renderer.Renderer().Render(m, source, document)
+}
+
+// parseHTML returns the sanitized nodes of a page, or nil if it cannot be parsed.
+func parseHTML(page *bytes.Buffer) []any {
 	body := &html.Node{Type: html.ElementNode, Data: "body", DataAtom: atom.Body}
-	nodes, err := html.ParseFragment(sanitizer.SanitizeReader(&page), body)
+	nodes, err := html.ParseFragment(sanitizer.SanitizeReader(page), body)
 	if err != nil {
 		return nil // nested too deeply
 	}
