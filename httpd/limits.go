@@ -1,12 +1,14 @@
 package httpd
 
 import (
+	"context"
 	"fmt"
 	"time"
 
 	"github.com/fastpaca/context-store/httpd/access"
 	"github.com/fastpaca/context-store/httpd/limit"
 	"github.com/fastpaca/context-store/httpd/stream"
+	"github.com/fastpaca/context-store/internal/feature"
 	"github.com/valyala/fasthttp"
 )
 
@@ -56,6 +58,16 @@ func (s *Server) admitCaller(ctx *fasthttp.RequestCtx, w *work) bool {
 		writeError(ctx, e, message)
 	}
 	return wait == 0
+}
+
+// withCharge returns a context in which feature.Charge charges the caller of a request.
+func (s *Server) withCharge(parent context.Context, w *work) context.Context {
+	ticket := w.ticket // a stream's handler outlives w
+	if ticket == (limit.Ticket{}) {
+		return parent
+	}
+	l, _ := s.limitsOf(&w.who)
+	return feature.WithCharge(parent, func(requests int) { s.limiter.Charge(ticket, l, requests, time.Now()) })
 }
 
 // reserveResponse charges a large response to the caller, or writes a 429. Only reads are rejected:

@@ -70,6 +70,7 @@ func (s *Server) serveFeature(ctx *fasthttp.RequestCtx, w *work) {
 		}
 		parent, leave = feature.WithDelegate(s.replies.life, s.delegate(w, store)), s.replies.leave
 	}
+	parent = s.withCharge(parent, w)
 	life, cancel := context.WithCancel(feature.WithPrefix(parent, w.who.Prefix))
 	r = r.WithContext(life)
 	out := newFeatureWriter(life)

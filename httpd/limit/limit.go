@@ -136,6 +136,13 @@ func (m *Limiter) Admit(s Subject, l *Limits, size int, now time.Time) (t Ticket
 	return Ticket{account: a, rate: l.ResponseBytes}, 0
 }
 
+// Charge counts an admitted request as so many further requests.
+func (m *Limiter) Charge(t Ticket, l *Limits, requests int, now time.Time) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	charge(&t.account.requests, requests, l.Requests, now)
+}
+
 // Wait returns what Admit would, without charging anything.
 func (m *Limiter) Wait(s Subject, l *Limits, now time.Time) time.Duration {
 	m.mu.Lock()

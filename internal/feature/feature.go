@@ -127,3 +127,18 @@ func Prefix(ctx context.Context) string {
 	prefix, _ := ctx.Value(prefixKey{}).(string)
 	return prefix
 }
+
+type chargeKey struct{}
+
+// WithCharge returns a context in which Charge calls charge.
+func WithCharge(ctx context.Context, charge func(requests int)) context.Context {
+	return context.WithValue(ctx, chargeKey{}, charge)
+}
+
+// Charge counts a request as so many further ones against the limits of its caller. A handler's
+// calls to the store are free, so a route that accepts a batch of requests has to charge for them.
+func Charge(ctx context.Context, requests int) {
+	if charge, ok := ctx.Value(chargeKey{}).(func(int)); ok {
+		charge(requests)
+	}
+}

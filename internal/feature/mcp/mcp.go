@@ -16,7 +16,14 @@ import (
 func Routes(version string) []feature.Route {
 	schemas := sdk.NewSchemaCache()
 	serve := func(w http.ResponseWriter, r *http.Request, store *client.Client) error {
+		size, err := batchSize(r)
+		if err != nil {
+			return rejectRequest(w, err)
+		}
+		feature.Charge(r.Context(), max(size-1, 0))
+
 		server := sdk.NewServer(&sdk.Implementation{Name: "fastpaca", Version: version}, &sdk.ServerOptions{SchemaCache: schemas})
+		server.AddReceivingMiddleware(oneAtATime)
 		t := tools{store}
 		sdk.AddTool(server, searchTool, t.search)
 		sdk.AddTool(server, readTool, t.read)
