@@ -127,6 +127,7 @@ func (p *Parser) Reset() {
 
 func (p *Parser) begin(body []byte) {
 	p.body = body
+	p.read.LimitInflation(len(body))
 	p.messages, p.fields, p.aux = p.messages[:0], p.fields[:0], p.aux[:0]
 	p.ignored, p.batch, p.hasIfVersion, p.ifVersion = false, false, false, 0
 	p.importing, p.firstSeq, p.later = false, 0, false

@@ -142,7 +142,9 @@ func (f *File) sample() File {
 func (f *File) count() (n fileCount, side int) {
 	switch kind := f.kind(); {
 	case strings.HasPrefix(kind, "image/"):
-		if n.images = 1; len(f.Data) > 2 {
+		n.images = 1
+		// A PDF with the label of an image has no sides, and would be inflated at every read.
+		if len(f.Data) > 2 && !encoded(f.Data[1:]).isPDF() {
 			m, _ := ReadMedia(f.Data[1 : len(f.Data)-1])
 			side = max(m.Width, m.Height)
 		}

@@ -44,10 +44,11 @@ func (m Media) Tokens(flat int) int {
 // ReadMedia reads the header of a file in base64, with or without padding, in either alphabet. ok
 // says that the format is known; text has none, but is told apart. It reads some bytes here and
 // there, however long the file is; only of a PDF all.
-func ReadMedia(base64 []byte) (m Media, ok bool) { return readMedia(base64, false) }
+func ReadMedia(base64 []byte) (m Media, ok bool) { return readMedia(base64, false, &inflation{}) }
 
-// readMedia is ReadMedia. For legacy see Message.Legacy.
-func readMedia(base64 []byte, legacy bool) (m Media, ok bool) {
+// readMedia is ReadMedia. For legacy see Message.Legacy. Nothing is known of a PDF that needs more
+// than the budget.
+func readMedia(base64 []byte, legacy bool, budget *inflation) (m Media, ok bool) {
 	f := encoded(base64)
 	var head [32]byte
 	n := f.read(head[:], 0)
@@ -70,9 +71,13 @@ func readMedia(base64 []byte, legacy bool) (m Media, ok bool) {
 		m.Seconds = seconds(samples, rate)
 	case has(0, "ID3"), n >= 2 && b[0] == 0xff && b[1]&0xe0 == 0xe0:
 		m.Seconds = f.mp3()
-	case has(0, "%PDF-"):
+	case f.isPDF():
 		if !legacy {
-			m.Pages = f.pdfWithStreams()
+			pages, counted := f.pdfWithStreams(budget)
+			if !counted {
+				return m, true
+			}
+			m.Pages = pages
 		}
 		if m.Pages == 0 {
 			m.Pages = f.pdf()
@@ -86,6 +91,13 @@ func readMedia(base64 []byte, legacy bool) (m Media, ok bool) {
 		return m, false
 	}
 	return m, true
+}
+
+// isPDF reports whether the file begins as a PDF does.
+func (f encoded) isPDF() bool {
+	var head [len("%PDF-")]byte
+	f.read(head[:], 0)
+	return string(head[:]) == "%PDF-"
 }
 
 // isText reports whether a file that begins like this is plain text: CSV, Markdown, source code.

@@ -90,6 +90,7 @@ type Message struct {
 	Content Span
 	Parts   []Part
 
+	inflation inflation // see LimitInflation
 	reader
 }
 

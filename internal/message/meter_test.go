@@ -76,6 +76,35 @@ func TestPDFObjectStreams(t *testing.T) {
 	require.Less(t, m.Pages, inflatedMost/20, "no more than inflatedMost bytes are inflated")
 }
 
+func TestLimitInflation(t *testing.T) {
+	// count returns the tokens of a file, as an element of Ollama's "images".
+	count := func(m *Message, file []byte) int {
+		require.NoError(t, m.Read([]byte(`{"role":"user","images":["`+base64.StdEncoding.EncodeToString(file)+`"]}`)))
+		return m.Tokens(0, func(text []byte) int { return len(text) }, DefaultMediaTokens)
+	}
+	var unlimited, limited Message
+	limited.LimitInflation(0)
+	// Each stream has a price, however little is in it.
+	const affordable = inflatedBase / streamCost / 2
+	file := packedPDF(1)
+	for range affordable - 1 {
+		require.Equal(t, 2*tokensPerPage, count(&limited, file))
+	}
+	require.Equal(t, DefaultMediaTokens, count(&limited, file))
+	require.Equal(t, tokensPerPage, count(&limited, []byte("%PDF-1.4 <</Type/Page>>")), "nothing to inflate")
+	for range 2 * affordable {
+		require.Equal(t, 2*tokensPerPage, count(&unlimited, file))
+	}
+	limited.LimitInflation(8 << 20)
+	require.EqualValues(t, inflatedRequestMost, limited.inflation.left)
+}
+
+func TestRenderingInflatesNothing(t *testing.T) {
+	file := append([]byte("%PDF-x"), packedPDF(1000)...)
+	image := File{Type: quoted("image/png"), Data: quoted(base64.StdEncoding.EncodeToString(file))}
+	require.Less(t, testing.AllocsPerRun(1, func() { image.count() }), 5.0)
+}
+
 func FuzzPDF(f *testing.F) {
 	f.Add(packedPDF(2))
 	f.Fuzz(func(t *testing.T, file []byte) {

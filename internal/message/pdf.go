@@ -53,9 +53,45 @@ const (
 	streamsMost  = 4096
 )
 
+// Bounds of the work for the object streams of all PDFs in a request. A stream can inflate to a
+// thousand times its size, so without them the size of a request says nothing about its work.
+const (
+	// inflatedPerByte is far above real files, whose object streams inflate about tenfold and are
+	// a small part of them. inflatedBase is added, for the smallest requests.
+	inflatedPerByte = 64
+	inflatedBase    = 256 << 10
+	// inflatedRequestMost is enough for one file at both of its own bounds.
+	inflatedRequestMost = inflatedMost + streamsMost*streamCost
+	// streamCost is the work of opening a stream, in inflated bytes.
+	streamCost = 4 << 10
+)
+
+// inflation accounts for the bytes that are inflated from PDFs. The zero value has no limit.
+type inflation struct {
+	limited bool
+	left    int64
+}
+
+// LimitInflation bounds what all further calls of Tokens inflate from PDFs, as suits a request of
+// this size. Read does not renew it. Past the limit, a PDF with object streams counts as a file of
+// unknown size. Counts then depend on earlier calls, so the state machine must not use it.
+func (m *Message) LimitInflation(requestBytes int) {
+	left := min(inflatedBase+inflatedPerByte*int64(requestBytes), inflatedRequestMost)
+	m.inflation = inflation{limited: true, left: left}
+}
+
+// allow returns how many of n bytes may be inflated.
+func (f *inflation) allow(n int64) int64 {
+	if f.limited {
+		return max(min(n, f.left), 0)
+	}
+	return n
+}
+
 // pdfWithStreams counts the page objects of a PDF, including those in compressed object streams,
-// where most writers have put them since PDF 1.5. It returns 0 if it finds none.
-func (f encoded) pdfWithStreams() (pages int) {
+// where most writers have put them since PDF 1.5. It returns 0 if it finds none. ok is false if
+// the budget ran out.
+func (f encoded) pdfWithStreams(budget *inflation) (pages int, ok bool) {
 	encoding := base64.RawStdEncoding
 	if bytes.ContainsAny(f, "-_") {
 		encoding = base64.RawURLEncoding
@@ -73,18 +109,27 @@ func (f encoded) pdfWithStreams() (pages int) {
 		if _, file, found = bytes.Cut(rest, []byte("stream")); !found || left <= 0 {
 			break
 		}
+		budget.left -= streamCost
+		most := budget.allow(left)
+		if most == 0 {
+			return 0, false
+		}
 		source := bytes.NewReader(bytes.TrimLeft(file, "\r\n"))
 		z, err := zlib.NewReader(source)
 		if err != nil {
 			continue // not compressed, so counted already; or encrypted
 		}
 		objects.Reset()
-		inflated, _ := objects.ReadFrom(io.LimitReader(z, left))
+		inflated, _ := objects.ReadFrom(io.LimitReader(z, most))
+		budget.left -= inflated
+		if inflated == most && most < left {
+			return 0, false
+		}
 		left -= inflated
 		pages += countPages(objects.Bytes())
 		file = file[len(file)-source.Len():]
 	}
-	return pages
+	return pages, true
 }
 
 // countPages counts the dictionaries of the type "Page".

@@ -59,7 +59,7 @@ func (m *Message) Read(b []byte) error {
 // reset empties m for reading b, and keeps its memory.
 func (m *Message) reset(b []byte) {
 	r := &m.reader
-	*m = Message{Legacy: m.Legacy, Valid: m.Valid, Parts: m.Parts[:0], reader: reader{
+	*m = Message{Legacy: m.Legacy, Valid: m.Valid, Parts: m.Parts[:0], inflation: m.inflation, reader: reader{
 		b: b, legacy: m.Legacy, top: r.top[:0], fields: r.fields[:0], parts: r.parts[:0], text: r.text[:0],
 	}}
 }

@@ -36,7 +36,7 @@ func (m *Message) Tokens(i int, count Count, media int) int {
 // valueTokens counts the JSON value at s, which is a part of this kind or stands in one.
 func (m *Message) valueTokens(s Span, kind Kind, count Count, media int) int {
 	if m.b[s.From] == '"' && kind == KindMedia {
-		image, _ := ReadMedia(m.textOf(s))
+		image, _ := readMedia(m.textOf(s), false, &m.inflation)
 		return image.Tokens(media)
 	}
 	if m.b[s.From] == '"' {
@@ -215,7 +215,7 @@ func (c *coster) value(key []byte, v Span) {
 	if bytes.IndexByte(raw, '\\') >= 0 { // some write / as \/
 		raw = bytes.ReplaceAll(raw, []byte(`\/`), []byte(`/`))
 	}
-	m, ok := readMedia(raw, c.m.Legacy)
+	m, ok := readMedia(raw, c.m.Legacy, &c.m.inflation)
 	if !ok && !inline && !(c.kind == KindMedia && isBase64(raw)) {
 		return
 	}

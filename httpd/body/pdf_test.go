@@ -1,0 +1,56 @@
+package body
+
+import (
+	"bytes"
+	"compress/zlib"
+	"encoding/base64"
+	"strings"
+	"testing"
+
+	"github.com/fastpaca/context-store/internal/message"
+	"github.com/fastpaca/context-store/shard/state"
+	"github.com/stretchr/testify/require"
+)
+
+// pdfPart returns a PDF of three pages in a compressed stream, after so many spaces.
+func pdfPart(spaces int) string {
+	file := bytes.NewBufferString("%PDF-1.7\n1 0 obj<</Type/ObjStm/Filter/FlateDecode>>stream\n")
+	z := zlib.NewWriter(file)
+	z.Write([]byte(strings.Repeat(" ", spaces) + strings.Repeat("<</Type/Page>>", 3)))
+	z.Close()
+	return `{"type":"file","file":{"file_data":"data:application/pdf;base64,` + base64.StdEncoding.EncodeToString(file.Bytes()) + `"}}`
+}
+
+func TestPDFsShareTheInflationOfTheirRequest(t *testing.T) {
+	const files, read = 40, 3 * 2000
+	list := func(part string) string {
+		return "[" + strings.Repeat(`{"id":"m","role":"user","content":[`+part+`]},`, files) + textMessage("x") + "]"
+	}
+	routes := map[string]func(p *Parser, list string) *Error{
+		"append":  func(p *Parser, list string) *Error { return p.ParseAppend([]byte(`{"messages":` + list + `}`)) },
+		"compact": func(p *Parser, list string) *Error { return p.ParseCompact([]byte(`{"replacement":` + list + `}`)) },
+		"rewrite": func(p *Parser, list string) *Error {
+			_, err := p.ParseRewrite([]byte(`{"from_seq":1,"messages":` + list + `}`))
+			return err
+		},
+	}
+	for name, parse := range routes {
+		p := newParser(t)
+		p.For(state.RulesKeep, nil)
+		inflated := func(part string) (n int) {
+			require.Nil(t, parse(p, list(part)), name)
+			for i := range files {
+				p.Count(i)
+				if tokens, _ := p.Tokens(i); tokens == read {
+					n++
+				} else {
+					require.EqualValues(t, message.DefaultMediaTokens, tokens, name)
+				}
+			}
+			return n
+		}
+		// These files shrink to a 400th, so the size of the request pays for a few of them.
+		require.InDelta(t, 4, inflated(pdfPart(1<<20)), 2, name)
+		require.Equal(t, files, inflated(pdfPart(10<<10)), "the next %s", name)
+	}
+}
