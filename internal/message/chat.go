@@ -141,7 +141,7 @@ func (m *Message) addCalls(calls Span) {
 	if calls.None() || r.b[calls.From] != '[' {
 		return
 	}
-	blocks := !m.Legacy && m.Has(KindCall)
+	blocks := !m.Legacy && m.hasCallSoFar()
 	for list := jsonscan.ValidArray(r.b, calls.From); list.Next(); {
 		call := Part{Kind: KindCall, Shape: Chat, Raw: Span{list.Start(), list.Start() + len(list.Value())}}
 		r.tie(&call, Lookup(r.b, call.Raw, "id"))

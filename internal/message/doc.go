@@ -18,7 +18,7 @@
 // rules of the asked format, and encodes these.
 //
 //	message.go       Message and Part, the result of Read
-//	read.go          Read
+//	read.go          Read; index.go: lookups that are made once for a message
 //	registry.go      the rules of all providers
 //	chat.go          OpenAI Chat Completions; chat_write.go: its encoder and strict variant
 //	responses.go     OpenAI Responses

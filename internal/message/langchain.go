@@ -55,31 +55,29 @@ func (m *Message) addLangChainFields() {
 // joinBlock reports whether the content has the provider's block for an element of "tool_calls",
 // where LangChain lists every call. Gemini's blocks have no id, and get that of the element.
 func (m *Message) joinBlock(call *Part) bool {
-	for i := range m.Parts {
-		if p := &m.Parts[i]; p.Kind == KindCall && call.ID != 0 && (p.ID == call.ID || p.ID == 0 && m.langChain) && m.inContent(p) {
-			if p.ID == 0 {
-				p.ID, p.IDRaw = call.ID, call.IDRaw
-			}
-			return true
-		}
+	if call.ID == 0 {
+		return false
 	}
-	return false
+	x := m.indexBlocks()
+	named, found := x.blocks[call.ID]
+	// Of a block with this id and one without any, the earlier one counts.
+	if !m.langChain || len(x.unnamed) == 0 || found && named < x.unnamed[0] {
+		return found
+	}
+	i := x.unnamed[0]
+	x.unnamed = x.unnamed[1:]
+	x.blocks[call.ID] = i
+	m.Parts[i].ID, m.Parts[i].IDRaw = call.ID, call.IDRaw
+	return true
 }
 
 // listedCall returns the element of "tool_calls" for a call in the content, nothing if there is
 // none.
 func (m *Message) listedCall(p *Part) Span {
-	calls := m.find(m.top, "tool_calls")
-	if p.Kind != KindCall || !m.Library || calls.None() || m.b[calls.From] != '[' || !m.inContent(p) {
+	if p.Kind != KindCall || !m.Library || !m.inContent(p) {
 		return Span{}
 	}
-	for list := jsonscan.ValidArray(m.b, calls.From); list.Next(); {
-		call := Part{Raw: Span{list.Start(), list.Start() + len(list.Value())}}
-		if m.tie(&call, Lookup(m.b, call.Raw, "id")) && call.ID == p.ID {
-			return call.Raw
-		}
-	}
-	return Span{}
+	return m.listedCalls()[p.ID]
 }
 
 // completeLangChain gives a piece of part i what LangChain keeps in a place of its own.
@@ -91,7 +89,7 @@ func (m *Message) completeLangChain(p *Piece, i int, to Shape) {
 			p.Value = args
 		}
 	case p.Kind == KindReasoning && p.Shape == AISDKModel: // LangChain's standard block
-		if provider := text(m.find(m.top, "response_metadata").Of(m.b), "model_provider"); isMember(provider, "anthropic") {
+		if m.isByClaude() {
 			raw := m.Parts[i].Raw.Of(m.b)
 			p.Text, p.Signature, p.Owner = said(raw, "reasoning"), text(merged(raw, member(raw, "extras")), "signature"), Anthropic
 		}

@@ -1,6 +1,8 @@
 package message
 
 import (
+	"slices"
+
 	"github.com/fastpaca/context-store/internal/jsonscan"
 )
 
@@ -16,6 +18,10 @@ type reader struct {
 	legacy bool // see Message.Legacy
 	// langChain marks a message whose role comes from LangChain's "type".
 	langChain bool
+
+	typ       Span   // the value of the message's field "type"
+	firstCall int    // see hasCallSoFar
+	index     *index // nil until a message needs it
 }
 
 // field is a member of an object.
@@ -42,6 +48,7 @@ func (m *Message) Read(b []byte) error {
 		m.readLangChain()
 	}
 	m.Role = r.roleOf(m.RoleRaw)
+	r.typ = r.find(r.top, "type")
 	for i := range r.parts {
 		if p := r.classify(&r.parts[i]); m.Legacy {
 			m.Parts = append(m.Parts, p)
@@ -60,8 +67,11 @@ func (m *Message) Read(b []byte) error {
 func (m *Message) reset(b []byte) {
 	r := &m.reader
 	*m = Message{Legacy: m.Legacy, Valid: m.Valid, Parts: m.Parts[:0], inflation: m.inflation, reader: reader{
-		b: b, legacy: m.Legacy, top: r.top[:0], fields: r.fields[:0], parts: r.parts[:0], text: r.text[:0],
+		b: b, legacy: m.Legacy, top: r.top[:0], fields: r.fields[:0], parts: r.parts[:0], text: r.text[:0], index: r.index,
 	}}
+	if r.index != nil {
+		r.index.reset()
+	}
 }
 
 // readFields reads the object at start, which holds the role and the content.
@@ -176,6 +186,8 @@ func (r *reader) classify(o *object) Part {
 		}
 	}
 	best, at := (*rule)(nil), 0
+	// A field may be repeated any number of times, and fits may search all fields.
+	tried := make([]*rule, 0, 8)
 	for i := range fields {
 		c := r.b[fields[i].value.From]
 		if c == 'n' || c == 'f' {
@@ -186,6 +198,10 @@ func (r *reader) classify(o *object) Part {
 			if c == '"' && rules[k].kind != KindText {
 				continue // a part of the application's own: {"type":"sticker","image":"cat.png"}
 			}
+			if slices.Contains(tried, &rules[k]) {
+				continue
+			}
+			tried = append(tried, &rules[k])
 			if r.fits(&rules[k], fields) && (best == nil || rules[k].demands() > best.demands()) {
 				best, at = &rules[k], i
 			}

@@ -82,17 +82,17 @@ var _ = register(provider{
 	}},
 	whole: func(m *Message) {
 		r := &m.reader
-		typ := r.find(r.top, "type")
+		typ := r.typ
 		if r.langChain {
 			return // its type is a role
 		}
 		m.Item = r.isString(typ) && m.Role != RoleUser && m.Role != RoleSystem
 		// "additional_tools" has the role "developer" and no content.
 		tools := !m.Legacy && m.Role == RoleSystem && r.isString(typ) && r.list == ""
-		own := func(p Part) bool { return p.Shape == Responses }
+		own := m.Item || slices.ContainsFunc(m.Parts, func(p Part) bool { return p.Shape == Responses })
 		for i := range m.Parts {
 			// Chat Completions has the type "refusal", too.
-			if p := &m.Parts[i]; p.Kind == KindText && p.Shape == Chat && (m.Item || slices.ContainsFunc(m.Parts, own)) {
+			if p := &m.Parts[i]; p.Kind == KindText && p.Shape == Chat && own {
 				p.Shape = Responses
 			}
 		}
@@ -126,7 +126,7 @@ const madeUpIDLen = len(`"item_"`) + 48
 // keepsResponses reports whether a field of an item is sent. Responses rejects fields that it does
 // not know even if they are null, and ids that it did not make.
 func keepsResponses(m *Message, key, value []byte) bool {
-	typ := m.find(m.top, "type")
+	typ := m.typ
 	switch {
 	case isMember(key, "role", "content") && value[0] != 'n':
 		return true

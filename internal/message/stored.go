@@ -149,8 +149,8 @@ func (c *conversation) isOwn(p *Part) bool {
 		return false
 	case m.Shape == shape:
 		return true
-	case m.is(m.find(m.top, "type"), "message"):
-		return shape == Anthropic && m.HasMember("stop_reason") || shape == Responses && !m.HasMember("stop_reason")
+	case m.is(m.typ, "message"):
+		return shape == Anthropic && m.hasStopReason() || shape == Responses && !m.hasStopReason()
 	}
 	// Nothing in the message tells its provider. The conversation may, or else the part's
 	// layout: those of Chat Completions have a field that is named like their type.

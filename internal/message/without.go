@@ -25,9 +25,12 @@ func (m *Message) AppendWithout(dst []byte, drop func(i int) bool) (out []byte, 
 	if nested {
 		dst = append(dst, m.b[:m.body.From]...)
 	}
+	places := m.places()
 	for o := jsonscan.ValidObject(m.b, m.body.From); o.Next(); {
 		key, value := o.Key(), o.Value()
 		at := Span{o.Start(), o.Start() + len(value)}
+		var here []place
+		here, places = cutPlaces(places, at)
 		from := len(dst)
 		if first {
 			dst = append(dst, '{')
@@ -36,13 +39,13 @@ func (m *Message) AppendWithout(dst []byte, drop func(i int) bool) (out []byte, 
 		}
 		dst = append(append(dst, key...), ':')
 		switch {
-		case at == m.Content && value[0] == '[' && !m.isPart(at), m.holdsCalls(at, key):
+		case at == m.Content && value[0] == '[' && !m.isPart(at), m.holdsCalls(at, key, here):
 			elements := len(dst)
-			if dst = m.appendList(dst, at, drop); len(dst) == elements+2 && !m.isList(key) {
+			if dst = m.appendList(dst, at, here, drop); len(dst) == elements+2 && !m.isList(key) {
 				dst = dst[:from] // "tool_calls" must not be empty
 				continue
 			}
-		case m.dropsWhole(at, drop):
+		case m.dropsWhole(at, here, drop):
 			dst = dst[:from]
 			continue
 		default:
@@ -56,15 +59,49 @@ func (m *Message) AppendWithout(dst []byte, drop func(i int) bool) (out []byte, 
 	return dst, true
 }
 
+// place is where a part stands in the JSON. A call that LangChain lists twice has two.
+type place struct {
+	Span
+	part int
+}
+
+// places returns the places of all parts, in the order of the JSON.
+func (m *Message) places() []place {
+	x := m.indexed()
+	x.places = x.places[:0]
+	for i := range m.Parts {
+		x.places = append(x.places, place{m.Parts[i].Raw, i})
+		if listed := m.listedCall(&m.Parts[i]); !listed.None() {
+			x.places = append(x.places, place{listed, i})
+		}
+	}
+	slices.SortFunc(x.places, func(a, b place) int { return cmp.Compare(a.From, b.From) })
+	return x.places
+}
+
+// cutPlaces returns the places that begin in the value at s, in the order of their parts, and those
+// after it.
+func cutPlaces(places []place, s Span) (here, rest []place) {
+	for len(places) > 0 && places[0].From < s.From {
+		places = places[1:]
+	}
+	n := 0
+	for n < len(places) && places[n].From < s.To {
+		n++
+	}
+	slices.SortFunc(places[:n], func(a, b place) int { return cmp.Compare(a.part, b.part) })
+	return places[:n], places[n:]
+}
+
 // isList says whether an empty array may stay as the value of this member.
 func (m *Message) isList(key []byte) bool {
 	return jsonscan.Equal(key, "parts") || jsonscan.Equal(key, "content")
 }
 
 // holdsCalls says whether the value at s is a list like "tool_calls" that parts were read from.
-func (m *Message) holdsCalls(s Span, key []byte) bool {
+func (m *Message) holdsCalls(s Span, key []byte, here []place) bool {
 	if isMember(key, "toolInvocations", "experimental_attachments") {
-		return slices.ContainsFunc(m.Parts, func(p Part) bool { return s.has(p.Raw.From) })
+		return len(here) > 0
 	}
 	return (jsonscan.Equal(key, "tool_calls") || m.Library && isMember(key, "toolCalls", "invalid_tool_calls", "images")) && m.b[s.From] == '['
 }
@@ -73,30 +110,26 @@ func (m *Message) holdsCalls(s Span, key []byte) bool {
 func (m *Message) isPart(s Span) bool { return len(m.Parts) > 0 && m.Parts[0].Raw == s }
 
 // dropsWhole says whether the value at s is a part by itself, and dropped.
-func (m *Message) dropsWhole(s Span, drop func(i int) bool) bool {
-	for i := range m.Parts {
-		if m.Parts[i].Raw == s && s != m.Content {
-			return drop(i)
+func (m *Message) dropsWhole(s Span, here []place, drop func(i int) bool) bool {
+	for _, p := range here {
+		if p.Span == s && s != m.Content {
+			return drop(p.part)
 		}
 	}
 	return false
 }
 
 // appendList appends the array at s without what is dropped of it.
-func (m *Message) appendList(dst []byte, s Span, drop func(i int) bool) []byte {
+func (m *Message) appendList(dst []byte, s Span, here []place, drop func(i int) bool) []byte {
 	dst = append(dst, '[')
 	first := true
-	for i := range m.Parts {
-		raw := m.Parts[i].Raw
-		if s != m.Content {
-			raw = cmp.Or(m.listedCall(&m.Parts[i]), raw)
-		}
-		if raw.From > s.From && raw.To < s.To && !drop(i) {
+	for _, p := range here {
+		if p.From > s.From && p.To < s.To && !drop(p.part) {
 			if !first {
 				dst = append(dst, ',')
 			}
 			first = false
-			dst = append(dst, raw.Of(m.b)...)
+			dst = append(dst, p.Of(m.b)...)
 		}
 	}
 	return append(dst, ']')
