@@ -14,8 +14,12 @@ type calls struct {
 	// step has the calls of the newest step that may still wait for results, by the name of the
 	// tool, and all of them as "". Gemini's results have no id: they answer these calls in order.
 	step  map[string][]*Piece
+	began int  // index in all of the first call of that step
 	ended bool // the next call begins a step
 }
+
+// retainCalls is the number of calls up to which their memory is used again.
+const retainCalls = 8
 
 // add adds a call of the newest step.
 func (c *calls) add(p *Piece) {
@@ -23,8 +27,12 @@ func (c *calls) add(p *Piece) {
 		c.byID, c.step = map[string]*Piece{}, map[string][]*Piece{}
 	}
 	if c.ended {
+		// Clearing a map takes as long as it was at its largest.
+		if len(c.all)-c.began > retainCalls {
+			c.step = map[string][]*Piece{}
+		}
 		clear(c.step)
-		c.ended = false
+		c.began, c.ended = len(c.all), false
 	}
 	c.all = append(c.all, p)
 	c.byID[plain(p.ID)] = p
@@ -36,8 +44,7 @@ func (c *calls) add(p *Piece) {
 
 // emptied returns no calls, in the memory of c unless that is large.
 func (c *calls) emptied() calls {
-	const retain = 8
-	if len(c.all) > retain {
+	if len(c.all) > retainCalls {
 		return calls{}
 	}
 	clear(c.all)

@@ -86,13 +86,14 @@ func chatPiece(p *Piece) []byte {
 // DeepSeek, for one, rejects calls without their "reasoning_content".
 func withExtras(message []byte, t *turn) []byte {
 	var last *stored
+	var extras [][]byte
 	for _, p := range t.pieces {
 		if p.from != nil && p.from != last && p.from.native && p.from.role == t.role {
 			last = p.from
-			message = merged(message, omit(last.json, "content", "tool_calls", "function_call", "refusal", "audio"))
+			extras = append(extras, omit(last.json, "content", "tool_calls", "function_call", "refusal", "audio"))
 		}
 	}
-	return message
+	return merged(message, extras...)
 }
 
 func writeChatAssistant(w *writer, t *turn) {

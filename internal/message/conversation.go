@@ -48,6 +48,10 @@ type turn struct {
 	aside []*Piece
 	// filler marks a reply that rendering has added.
 	filler bool
+	// results says that the turn was made of results, or has joined such a turn.
+	results bool
+	// spoken says that speaks has returned true. From then on the turn only grows.
+	spoken bool
 }
 
 // asStored reports whether the turn is exactly one stored message that can be sent as it is.

@@ -1,7 +1,5 @@
 package message
 
-import "slices"
-
 // limits are what a provider accepts in one request, by its documentation. 0 is no limit.
 type limits struct {
 	bytes             int // of the request
@@ -80,9 +78,13 @@ const blankScreen = "data:image/png;base64,iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAYAA
 // replace puts a note in the place of the file.
 func (a attachment) replace(to *format, why Reason, note string) {
 	a.owner.from.lose(a.owner.part, why)
-	raw := a.owner.raw(to.shape)
-	if a.rebuild(); hasType(raw, "computer_call_output") { // its output must be an image
-		a.owner.Raw = with(raw, "output", jsonObject("type", "computer_screenshot", "image_url", blankScreen))
+	if !a.owner.blanked {
+		raw := a.owner.raw(to.shape)
+		a.rebuild()
+		if hasType(raw, "computer_call_output") { // its output must be an image
+			a.owner.Raw = with(raw, "output", jsonObject("type", "computer_screenshot", "image_url", blankScreen))
+			a.owner.blanked = true
+		}
 	}
 	a.file.Kind, a.file.Text = KindText, a.file.Media.note(note)
 	a.file.Media, a.file.Signature, a.file.Meta = File{}, nil, nil
@@ -92,13 +94,18 @@ func (a attachment) replace(to *format, why Reason, note string) {
 // reject in any request.
 func (c *conversation) checkFiles(from *stored) {
 	l := &c.to.limits
+	var owner *Piece
+	screen := false // owner is a computer's result
 	for _, a := range from.attachments() {
+		if a.owner != owner {
+			owner, screen = a.owner, hasType(a.owner.Raw, "computer_call_output")
+		}
 		f, verbatim := &a.file.Media, c.verbatim(a.owner)
 		// Only these two compare the label with the content. Gemini reads both alphabets of
 		// base64.
 		relabeled, recoded := f.repair()
 		if verbatim && (relabeled && (c.to.shape == Anthropic || c.to.shape == Bedrock) || recoded && c.to.shape != Gemini) {
-			if c.to.part(&Piece{Kind: KindMedia, Media: *f}) != nil && !hasType(a.owner.Raw, "computer_call_output") {
+			if c.to.part(&Piece{Kind: KindMedia, Media: *f}) != nil && !screen {
 				a.rebuild()
 			}
 		}
@@ -123,46 +130,93 @@ func (c *conversation) checkFiles(from *stored) {
 	}
 }
 
+// keptFiles are the files of a window so far.
+type keptFiles struct {
+	all []attachment // oldest first, with those that were replaced
+	// These are queues of indexes in all: the files that count against each limit.
+	inline, images, documents []int
+}
+
+func (k *keptFiles) add(a attachment) {
+	if len(a.file.Media.Data) > 0 {
+		k.inline = append(k.inline, len(k.all))
+	}
+	if a.file.counted.images > 0 {
+		k.images = append(k.images, len(k.all))
+	}
+	if a.file.counted.documents > 0 {
+		k.documents = append(k.documents, len(k.all))
+	}
+	k.all = append(k.all, a)
+}
+
+// oldest returns the index of the oldest file that counts against a limit which is exceeded, or
+// len(k.all) if there is none. exceeded returns the limits that apply to a file.
+func (k *keptFiles) oldest(exceeded func(index int) excess) int {
+	oldest := len(k.all)
+	if i, ok := k.head(&k.inline); ok && exceeded(i).bytes {
+		oldest = i
+	}
+	if i, ok := k.head(&k.images); ok && exceeded(i).images {
+		oldest = min(oldest, i)
+	}
+	if i, ok := k.head(&k.documents); ok && exceeded(i).documents {
+		oldest = min(oldest, i)
+	}
+	return oldest
+}
+
+// head removes the replaced files from the beginning of a queue, and returns the next one.
+func (k *keptFiles) head(queue *[]int) (index int, ok bool) {
+	for ; len(*queue) > 0; *queue = (*queue)[1:] {
+		if index = (*queue)[0]; k.all[index].file.Kind == KindMedia {
+			return index, true
+		}
+	}
+	return 0, false
+}
+
 // limitFiles replaces the oldest files by notes while the window exceeds the provider's limits. It
 // goes through the messages as they arrived, so that a later window replaces the same files.
 func (c *conversation) limitFiles(keepThinking bool) {
 	var (
 		l    = &c.to.limits
-		kept []attachment
+		kept keptFiles
 		n    fileCount
 		size int
 	)
 	for i, from := range c.stored {
-		older := len(kept)
+		older := len(kept.all)
 		for _, a := range from.attachments() {
 			if a.file.counted.all > 0 {
-				kept = append(kept, a)
+				kept.add(a)
 			}
 		}
 		n.add(from.files, 1)
-		if size += from.size; len(kept) == 0 || l.allow(n, size) {
+		size += from.size
+		if len(kept.all) == 0 || l.allow(n, size) {
 			continue
 		}
 		over := l.exceeded(n, size, 100)
-		for k, a := range kept {
+		stillOver := func(index int) excess {
 			percent := keptPercent
-			if k >= older { // the model has not seen these yet
+			if index >= older { // the model has not seen these yet
 				percent = 100
 			}
-			still, count := l.exceeded(n, size, percent), a.file.counted
-			if over.bytes && still.bytes && len(a.file.Media.Data) > 0 || over.images && still.images && count.images > 0 ||
-				over.documents && still.documents && count.documents > 0 {
-				n.add(count, -1)
-				size -= len(a.file.Media.Data)
-				a.replace(c.to, OverLimit, "a file that was removed to fit the request")
-				c.contextual = true
-				// What Claude thought since the file came is bound to it.
-				if !keepThinking {
-					c.widenStale(Span{a.owner.from.index, i + 1})
-				}
+			still := l.exceeded(n, size, percent)
+			return excess{over.bytes && still.bytes, over.images && still.images, over.documents && still.documents}
+		}
+		for k := kept.oldest(stillOver); k < len(kept.all); k = kept.oldest(stillOver) {
+			a := kept.all[k]
+			n.add(a.file.counted, -1)
+			size -= len(a.file.Media.Data)
+			a.replace(c.to, OverLimit, "a file that was removed to fit the request")
+			c.contextual = true
+			// What Claude thought since the file came is bound to it.
+			if !keepThinking {
+				c.widenStale(Span{a.owner.from.index, i + 1})
 			}
 		}
-		kept = slices.DeleteFunc(kept, func(a attachment) bool { return a.file.Kind != KindMedia })
 	}
 }
 

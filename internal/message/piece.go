@@ -45,6 +45,8 @@ type Piece struct {
 	done  *Piece  // the result of a call
 	id    []byte  // of a call, in the answer
 	bare  bool    // a call without the id that its format wants
+	// blanked marks a computer's result whose screen was replaced by blankScreen.
+	blanked bool
 
 	mark    []byte    // its "cache_control"
 	counted fileCount // of a file that is sent
@@ -194,23 +196,29 @@ func omit(v []byte, names ...string) []byte {
 	return without(v, func(key, _ []byte) bool { return isMember(key, names...) })
 }
 
-// merged returns the object v with those fields of more that v does not have.
-func merged(v, more []byte) []byte {
-	if len(more) == 0 || more[0] != '{' {
-		return v
-	}
+// merged returns the object v with those fields of each further object that it does not have yet.
+func merged(v []byte, objects ...[]byte) []byte {
 	has := map[string]bool{}
-	for o := jsonscan.ValidObject(v, 0); o.Next(); {
-		has[plain(o.Key())] = true
+	added, copied := v, false // added has the fields that are not in has yet
+	for _, more := range objects {
+		if len(more) == 0 || more[0] != '{' {
+			continue
+		}
+		for o := jsonscan.ValidObject(added, 0); o.Next(); {
+			has[plain(o.Key())] = true
+		}
+		added = without(more, func(key, _ []byte) bool { return has[plain(key)] })
+		switch {
+		case len(has) == 0:
+			v = added
+		case len(added) == len("{}"):
+		case copied:
+			v = append(append(v[:len(v)-1], ','), added[1:]...)
+		default:
+			v, copied = slices.Concat(v[:len(v)-1], []byte{','}, added[1:]), true
+		}
 	}
-	more = without(more, func(key, _ []byte) bool { return has[plain(key)] })
-	switch {
-	case len(has) == 0:
-		return more
-	case len(more) == len("{}"):
-		return v
-	}
-	return slices.Concat(v[:len(v)-1], []byte{','}, more[1:])
+	return v
 }
 
 // with returns the object v with another value for a member that it has.

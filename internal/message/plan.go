@@ -152,17 +152,18 @@ func (p *Plan) matches(i int, window []key, at int) bool {
 
 var keySeed = maphash.MakeSeed()
 
-// hashMessages fills r.keys, and returns the size of the window in bytes.
+// hashMessages fills r.keys and r.unnumbered, and returns the size of the window in bytes.
 func (r *Renderer) hashMessages() (size int) {
-	r.keys = r.keys[:0]
-	unnumbered := uint64(0)
+	r.keys, r.unnumbered = r.keys[:0], r.unnumbered[:0]
+	unnumbered := 0
 	for i, json := range r.messages {
 		// Comparable hashes a string in one call, which is several times faster than Bytes.
 		hash := maphash.Comparable(keySeed, unsafe.String(unsafe.SliceData(json), len(json)))
 		if !hasSeq(json) { // ids are made from its place among those of the summary
 			unnumbered++
-			hash += unnumbered
+			hash += uint64(unnumbered)
 		}
+		r.unnumbered = append(r.unnumbered, unnumbered)
 		r.keys = append(r.keys, key{hash, uint32(len(json)), r.options.StaleThinking.has(i)})
 		size += len(json)
 	}

@@ -137,6 +137,9 @@ type Renderer struct {
 	options  Options
 	to       *format
 
+	// unnumbered[i] counts the messages without a seq among messages[:i+1].
+	unnumbered []int
+
 	keys  []key
 	runs  []run
 	index map[uint64]int // segments of the old plan, by the hash of their first message

@@ -309,12 +309,23 @@ func writeResponses(w *writer, t *turn) {
 	flush()
 }
 
+// maxPhase bounds a "phase" that is converted, in bytes. OpenAI's are "commentary" and
+// "final_answer". Each text between two items repeats it, so a long one would multiply the output.
+const maxPhase = 64
+
 // phase returns the "phase" of the stored message that the turn was made of, nil if there is none.
 func (t *turn) phase() []byte {
-	if from := t.pieces[0].from; from != nil && t.role == RoleAssistant {
-		return text(from.json, "phase")
+	from := t.pieces[0].from
+	if from == nil || t.role != RoleAssistant {
+		return nil
 	}
-	return nil
+	if !from.phaseRead {
+		from.phase, from.phaseRead = text(from.json, "phase"), true
+	}
+	if len(from.phase) > maxPhase {
+		return nil
+	}
+	return from.phase
 }
 
 func (p *Piece) responsesOutput() []byte {

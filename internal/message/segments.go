@@ -15,10 +15,8 @@ func (r *Renderer) render(plan *Plan, from, to int) (ok bool, err error) {
 	c.m, c.explain = &r.peek, r.options.Explain
 	c.room, c.calls = r.room[:0], r.calls
 	defer func() { r.room, r.calls = c.room, c.calls.emptied() }()
-	for _, json := range r.messages[:from] {
-		if !hasSeq(json) {
-			c.extra++
-		}
+	if from > 0 {
+		c.extra = r.unnumbered[from-1]
 	}
 	for _, json := range r.messages[from:to] {
 		if err := c.read(json); err != nil {
@@ -72,14 +70,20 @@ func (t *turn) awaitsReply() bool { return (t.role == RoleUser || t.role == Role
 func (r *Renderer) addSegment(plan *Plan, c *conversation, turns []*turn, at run, closed bool) {
 	s := segment{first: at.from == 0, closed: closed}
 	w := writer{dst: r.text[:0], strings: r.to.inlineSystem}
+	f := finder{messages: r.messages}
+	for _, json := range r.messages[at.from:at.to] {
+		f.effort += probeEffort * len(json)
+	}
 	add := func(t *turn, out output) {
 		out.newest = uint32(max(t.last(r.to.whole)-at.from, 0))
+		f.sources, f.next = t.sources(), 0
+		asStored := t.asStored()
 		start := 0
 		for _, end := range w.ends {
 			text := w.dst[start:end]
 			repairSurrogates(text)
 			out.marks = uint16(min(r.to.marks.count(text), math.MaxUint16))
-			out.ops = r.compile(plan, text, t, at.from)
+			out.ops = f.compile(plan, text, asStored, at.from)
 			plan.outputs = append(plan.outputs, out)
 			start = end
 		}
@@ -113,19 +117,16 @@ const (
 	// probeLen is the length of the text by which compile looks for a copy, and the least that
 	// is worth an op.
 	probeLen = 24
-	// probeEffort bounds the bytes that compile searches, as a multiple of those it deals with.
-	// The rest of a message becomes a literal.
+	// probeEffort bounds the bytes that compile searches for a segment, as a multiple of those
+	// that it has stored and rendered. The rest of a message becomes a literal.
 	probeEffort = 32
 )
 
-// compile appends the ops that write text, a rendered message of the turn, and returns their
-// number. Long strings are nearly always copies from a stored message, so it looks for each of them
-// there. base is the position of the segment's first message.
-func (r *Renderer) compile(plan *Plan, text []byte, t *turn, base int) uint32 {
-	f := finder{messages: r.messages, sources: t.sources(), effort: probeEffort * len(text)}
-	for _, i := range f.sources[:min(len(f.sources), 4)] {
-		f.effort += probeEffort * len(r.messages[i])
-	}
+// compile appends the ops that write text, a rendered message, and returns their number. Long
+// strings are nearly always copies from a stored message, so it looks for each of them in
+// f.sources. base is the position of the segment's first message.
+func (f *finder) compile(plan *Plan, text []byte, asStored bool, base int) uint32 {
+	f.effort += probeEffort * len(text)
 	before, done := len(plan.ops), 0
 	for at := 0; f.effort > 0; {
 		quote := bytes.IndexByte(text[at:], '"')
@@ -138,7 +139,7 @@ func (r *Renderer) compile(plan *Plan, text []byte, t *turn, base int) uint32 {
 			break
 		}
 		// A message that is sent as it was stored is one copy from its first field on.
-		if start == 1 && t.asStored() {
+		if start == 1 && asStored {
 			end = min(len(text), max(end, start+probeLen+2))
 		}
 		// A data URL differs at its beginning.
@@ -168,6 +169,7 @@ type finder struct {
 	sources  []int // positions of those to search
 	next     int   // index in sources of the last hit
 	effort   int   // bytes left to search
+	last     op    // the last hit
 }
 
 // find returns the longest copy around text[probe:] that begins at lo or later, and where in text
@@ -176,21 +178,48 @@ func (f *finder) find(text []byte, lo, probe int) (found op, from int) {
 	for k := range f.sources {
 		i := (f.next + k) % len(f.sources)
 		source := f.messages[f.sources[i]]
-		at := bytes.Index(source, text[probe:probe+probeLen])
+		at := f.search(f.sources[i], text[probe:probe+probeLen])
 		if at < 0 {
-			if f.effort -= len(source); f.effort <= 0 {
+			if f.effort <= 0 {
 				break
 			}
 			continue
 		}
-		f.next, f.effort = i, f.effort-at
+		f.next = i
 		end := at + commonPrefix(source[at:], text[probe:])
 		for from = probe; from > lo && at > 0 && source[at-1] == text[from-1]; from-- {
 			at--
 		}
-		return op{message: uint32(f.sources[i]), from: uint32(at), to: uint32(end)}, from
+		f.last = op{message: uint32(f.sources[i]), from: uint32(at), to: uint32(end)}
+		return f.last, from
 	}
 	return op{}, 0
+}
+
+// search returns where a stored message has the probe, or -1. Copies mostly come in the order of
+// their source, so it begins after the last hit: a message may hold hundreds of tool steps.
+func (f *finder) search(message int, probe []byte) int {
+	source, start := f.messages[message], 0
+	if message == int(f.last.message) {
+		start = int(f.last.to)
+	}
+	if at := f.index(source[start:], probe); at >= 0 {
+		return start + at
+	}
+	return f.index(source[:min(start+len(probe)-1, len(source))], probe)
+}
+
+// index is bytes.Index, as far as the effort reaches. A search in vain leaves no debt, so the next
+// message can still find its copies near the last hit.
+func (f *finder) index(source, probe []byte) int {
+	source = source[:min(len(source), f.effort)]
+	at := bytes.Index(source, probe)
+	if at < 0 {
+		f.effort -= len(source)
+	} else {
+		f.effort -= at
+	}
+	return at
 }
 
 // commonPrefix returns how many bytes at the beginning of a and b are equal.

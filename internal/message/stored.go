@@ -28,6 +28,9 @@ type stored struct {
 	claims []claim  // of ids for its calls
 	types  []string // of its parts, "" for those without content; only for omissions
 	lost   []Omission
+
+	phase     []byte // see turn.phase
+	phaseRead bool
 }
 
 // hasSeq reports whether a stored message is of the log, and not of a summary.

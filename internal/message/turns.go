@@ -167,7 +167,10 @@ func (t *turn) hasShape(shape Shape) bool {
 }
 
 // speaks reports whether the turn has more than reasoning.
-func (t *turn) speaks() bool { return slices.ContainsFunc(t.pieces, (*Piece).speaks) }
+func (t *turn) speaks() bool {
+	t.spoken = t.spoken || slices.ContainsFunc(t.pieces, (*Piece).speaks)
+	return t.spoken
+}
 
 func (p *Piece) speaks() bool { return p.Kind != KindReasoning && p.Kind != KindMarker }
 
@@ -184,8 +187,12 @@ func (c *conversation) results(t *turn) (turns []*turn) {
 		done := p.done
 		results = append(results, done)
 		asStored = asStored && done.from.fits
+		hasFiles := slices.ContainsFunc(done.Output, func(o Piece) bool { return o.Kind == KindMedia })
+		if !hasFiles || c.to.media || c.verbatim(done) {
+			continue
+		}
 		for k := range done.Output {
-			if o := &done.Output[k]; o.Kind == KindMedia && !c.to.media && !c.verbatim(done) {
+			if o := &done.Output[k]; o.Kind == KindMedia {
 				o.from = &stored{seq: done.from.seq + "_" + strconv.Itoa(done.index), index: done.from.index}
 				files.pieces = append(files.pieces, o)
 			}
@@ -221,6 +228,7 @@ func (c *conversation) resultTurns(results []*Piece, asStored bool) (turns []*tu
 		}
 		last := turns[len(turns)-1]
 		last.pieces = append(last.pieces, p)
+		last.results = last.results || p.Kind == KindResult
 	}
 	return turns
 }
@@ -228,7 +236,7 @@ func (c *conversation) resultTurns(results []*Piece, asStored bool) (turns []*tu
 // join appends a turn. Where the format wants it, it joins the one before if that has the same
 // role.
 func (c *conversation) join(turns []*turn, t *turn) []*turn {
-	if n := len(turns); n > 0 && t.role == RoleUser && c.to.separates != nil && turns[n-1].has(KindResult) && c.to.separates(t) {
+	if n := len(turns); n > 0 && t.role == RoleUser && c.to.separates != nil && turns[n-1].results && c.to.separates(t) {
 		from := &stored{index: max(t.last(false), turns[n-1].last(false))}
 		return append(turns, &turn{role: RoleAssistant, filler: true, pieces: []*Piece{{Kind: KindText, Text: quoted(filler), from: from}}}, t)
 	}
@@ -241,6 +249,7 @@ func (c *conversation) join(turns []*turn, t *turn) []*turn {
 	}
 	last.pieces = append(last.pieces, t.pieces...)
 	last.role = t.role
+	last.results = last.results || t.results
 	return turns
 }
 

@@ -1,0 +1,103 @@
+// Package lineartest finds quadratic work without a clock. It runs a case at two sizes in a copy of
+// the test binary that has coverage counters, and compares how often each block of code ran.
+package lineartest
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+const (
+	// From the small size to the large one, linear work grows 4 times and quadratic work 16.
+	small, large = 100, 400
+	growthMax    = 8
+	// countMin excludes blocks that ran too rarely to show a trend.
+	countMin = 4 * large
+
+	// caseVariable tells the copy of the binary its size and case.
+	caseVariable = "FASTPACA_TEST_LINEAR"
+)
+
+// Check fails if the work of a case grows much faster than its size n. It counts the code of the
+// packages, which are paths as the go command accepts them. t must be a top-level test.
+func Check(t *testing.T, cases map[string]func(n int), packages ...string) {
+	if size, name, isCopy := strings.Cut(os.Getenv(caseVariable), " "); isCopy {
+		n, err := strconv.Atoi(size)
+		require.NoError(t, err)
+		cases[name](n)
+		return
+	}
+	dir := t.TempDir()
+	binary, profile := filepath.Join(dir, "counted.test"), filepath.Join(dir, "profile")
+	build := exec.Command("go", "test", "-c", "-trimpath", "-vet=off", "-ldflags=-s -w", "-o", binary,
+		"-covermode=count", "-coverpkg="+strings.Join(packages, ","))
+	run(t, build, "CGO_ENABLED=0")
+
+	count := func(name string, n int) map[string]int {
+		test := exec.Command(binary, "-test.run=^"+t.Name()+"$", "-test.coverprofile="+profile)
+		run(t, test, fmt.Sprintf("%s=%d %s", caseVariable, n, name))
+		return readProfile(t, profile)
+	}
+	for name := range cases {
+		before := count(name, small)
+		worst, most := "", countMin
+		for block, after := range count(name, large) {
+			if after > most && after > growthMax*before[block] {
+				worst, most = block, after
+			}
+		}
+		if worst != "" {
+			t.Errorf("%s: %s ran %d times at size %d, and %d times at size %d", name, worst, before[worst], small, most, large)
+		}
+	}
+}
+
+func run(t *testing.T, cmd *exec.Cmd, variable string) {
+	cmd.Env = append(os.Environ(), variable)
+	out, err := cmd.CombinedOutput()
+	require.NoError(t, err, "%s: %s", variable, out)
+}
+
+// readProfile returns the counts of a coverage profile, whose lines are "BLOCK STATEMENTS COUNT".
+func readProfile(t *testing.T, path string) map[string]int {
+	text, err := os.ReadFile(path)
+	require.NoError(t, err)
+	counts := map[string]int{}
+	for line := range strings.Lines(string(text)) {
+		if fields := strings.Fields(line); len(fields) == 3 {
+			counts[fields[0]], err = strconv.Atoi(fields[2])
+			require.NoError(t, err)
+		}
+	}
+	require.NotEmpty(t, counts)
+	return counts
+}
+
+// Expand repeats each «piece» of a template n times, with commas between. In a piece, # counts up
+// from 0, and ^ counts down to 0.
+func Expand(template string, n int) string {
+	var out strings.Builder
+	for {
+		before, rest, found := strings.Cut(template, "«")
+		out.WriteString(before)
+		if !found {
+			return out.String()
+		}
+		var piece string
+		piece, template, _ = strings.Cut(rest, "»")
+		for i := range n {
+			if i > 0 {
+				out.WriteByte(',')
+			}
+			numbered := strings.ReplaceAll(piece, "#", strconv.Itoa(i))
+			out.WriteString(strings.ReplaceAll(numbered, "^", strconv.Itoa(n-1-i)))
+		}
+	}
+}
