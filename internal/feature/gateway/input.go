@@ -121,6 +121,7 @@ func (g *gateway) beginResolved(r *request, store *client.Client, id string, wan
 // resolveAfter returns the input of a turn that continues from s. A reference to an item of that
 // history ends a copy of it. A later item, such as an earlier step of the same tool loop, is input.
 func (s *storedResponse) resolveAfter(ctx context.Context, input [][]byte) (resolved [][]byte, err error) {
+	loaded := 0
 	for i := len(input) - 1; i >= 0; i-- {
 		item, seq := input[i], uint64(0)
 		if len(input)-i > turns.MaxInput {
@@ -130,6 +131,11 @@ func (s *storedResponse) resolveAfter(ctx context.Context, input [][]byte) (reso
 		if isReference(item) {
 			if item, seq, err = lookUp(ctx, s.store, s.context, item); err != nil {
 				return nil, err
+			}
+			// A reference of a few bytes can stand for megabytes, and can be repeated.
+			loaded += len(item)
+			if loaded > maxLoadedBytes {
+				return nil, errLargeItems
 			}
 		}
 		if 0 < seq && seq <= s.seq {

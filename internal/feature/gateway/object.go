@@ -84,12 +84,17 @@ func (o object) with(name string, value []byte) object {
 	return slices.Insert(o, at, field{name, value})
 }
 
-func (o object) encode() []byte {
+// size returns about the length of the object's JSON.
+func (o object) size() int {
 	size := len("{}")
 	for _, f := range o {
 		size += len(f.name) + len(`"":,`) + len(f.value)
 	}
-	dst := append(make([]byte, 0, size), '{')
+	return size
+}
+
+func (o object) encode() []byte {
+	dst := append(make([]byte, 0, o.size()), '{')
 	for i, f := range o {
 		if i > 0 {
 			dst = append(dst, ',')

@@ -29,7 +29,16 @@ const (
 	responsePrefix = "resp_"
 	// responseSearchMax bounds the messages after its id's seq among which a record is looked for.
 	responseSearchMax = 4096
+	// maxResponseItems is the most messages of a write, and so of a response.
+	maxResponseItems = 1000
+	// maxLoadedBytes bounds the stored items that one request holds in memory: those of a
+	// response, or those that its input refers to. It is twice the largest write.
+	maxLoadedBytes = 32 << 20
 )
+
+var errLargeItems = feature.Reject(http.StatusRequestEntityTooLarge, client.ErrTooLarge,
+	"the stored items that this request needs have more than "+strconv.Itoa(maxLoadedBytes>>20)+
+		" MiB; read them in pages with GET /v1/contexts/{id}/messages, or refer to fewer")
 
 var errNoResponse = feature.Reject(http.StatusNotFound, codeNoResponse, "no response has this id, or it was deleted")
 
@@ -158,13 +167,23 @@ func openResponse(r *http.Request, store *client.Client) (s *storedResponse, err
 // lastItems returns the live ones among the last count items of the response. An item that was
 // replaced has a later seq, and counts where it stands.
 func (s *storedResponse) lastItems(ctx context.Context, count uint64) (list []object, err error) {
+	// The count comes from metadata, which a client can write.
+	if count > maxResponseItems {
+		return nil, errNoResponse
+	}
+	loaded := 0
 	for from := s.seq + 1 - min(max(count, 1), s.seq); from > 0 && from <= s.seq; {
 		var page []object
 		if page, from, err = readLive(ctx, s.store, s.context, from, s.seq+1-from); err != nil {
 			return nil, err
 		}
 		for _, m := range page {
-			if list = append(list, m); m.number("seq") == s.seq {
+			loaded += m.size()
+			if loaded > maxLoadedBytes {
+				return nil, errLargeItems
+			}
+			list = append(list, m)
+			if m.number("seq") == s.seq {
 				return list, nil
 			}
 		}
