@@ -1,6 +1,9 @@
 package gateway
 
-import "slices"
+import (
+	"bytes"
+	"slices"
+)
 
 // streamedFields are the strings that arrive in pieces. Every other value replaces the one before,
 // as in the SDKs, because some servers repeat "role", "id" or "name" in each delta.
@@ -19,24 +22,27 @@ type merged struct {
 	value []byte // of anything but an object or array
 	kind  byte   // the first byte of the JSON
 	parts []*merged
+	// byKey finds parts: the fields of an object by name, and the newest element of an array for
+	// each JSON of its "index".
+	byKey map[string]*merged
 }
 
-// find returns a field of an object, or nil.
-func (m *merged) find(name string) *merged {
-	for _, p := range m.parts {
-		if p.name == name {
-			return p
-		}
+// addPart appends a field or an element.
+func (m *merged) addPart(key string, p *merged) *merged {
+	if m.byKey == nil {
+		m.byKey = map[string]*merged{}
+	}
+	m.parts = append(m.parts, p)
+	m.byKey[key] = p
+	return p
+}
+
+// scalar returns the JSON of a field that is neither an object nor an array, or nil.
+func (m *merged) scalar(name string) []byte {
+	if p := m.byKey[name]; p != nil {
+		return p.value
 	}
 	return nil
-}
-
-// scalar returns the JSON of a field that is neither an object nor an array, or "".
-func (m *merged) scalar(name string) string {
-	if p := m.find(name); p != nil {
-		return string(p.value)
-	}
-	return ""
 }
 
 // add merges the next delta, which is valid JSON. It reports false past maxMergedParts.
@@ -46,7 +52,7 @@ func (m *merged) add(delta []byte) (ok bool) {
 	case empty && m.kind != 0 && m.kind != 'n':
 		return true
 	case m.kind != delta[0]:
-		m.kind, m.value, m.parts = delta[0], m.value[:0], nil
+		m.kind, m.value, m.parts, m.byKey = delta[0], m.value[:0], nil, nil
 	}
 	switch {
 	case m.kind == '{':
@@ -69,10 +75,9 @@ func (m *merged) add(delta []byte) (ok bool) {
 func (m *merged) addFields(delta object) (ok bool) {
 	m.kind = '{'
 	for _, f := range delta {
-		p := m.find(f.name)
+		p := m.byKey[f.name]
 		if p == nil {
-			p = &merged{name: f.name}
-			m.parts = append(m.parts, p)
+			p = m.addPart(f.name, &merged{name: f.name})
 		}
 		if !p.add(f.value) || len(m.parts) > maxMergedParts {
 			return false
@@ -84,25 +89,23 @@ func (m *merged) addFields(delta object) (ok bool) {
 // elementFor returns the element of an array that a delta continues, or a new one. Some servers
 // give every tool call the index 0, or none, so the id counts too.
 func (m *merged) elementFor(delta object) *merged {
-	index, id := string(delta.get("index")), string(delta.get("id"))
-	for _, p := range slices.Backward(m.parts) {
-		if index == "" && m.name != "tool_calls" {
-			break
-		}
-		if index != "" && p.scalar("index") != index {
-			continue
-		}
-		differs := func(name, value string) bool {
-			old := p.scalar(name)
-			return len(value) > len(`""`) && len(old) > len(`""`) && old != "null" && old != value
-		}
-		if differs("id", id) || differs("type", string(delta.get("type"))) {
-			break
-		}
-		return p
+	index := delta.get("index")
+	var p *merged
+	if index != nil {
+		p = m.byKey[string(index)]
+	} else if m.name == "tool_calls" && len(m.parts) > 0 {
+		p = m.parts[len(m.parts)-1]
 	}
-	m.parts = append(m.parts, &merged{})
-	return m.parts[len(m.parts)-1]
+	if p == nil || p.contradicts(delta, "id") || p.contradicts(delta, "type") {
+		return m.addPart(string(index), &merged{})
+	}
+	return p
+}
+
+// contradicts reports whether an object and a delta have different values for a field.
+func (m *merged) contradicts(delta object, name string) bool {
+	old, value := m.scalar(name), delta.get(name)
+	return len(value) > len(`""`) && len(old) > len(`""`) && string(old) != "null" && !bytes.Equal(old, value)
 }
 
 // encode returns the JSON of the value. The index of a tool call belongs to the stream, and is left

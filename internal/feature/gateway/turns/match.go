@@ -25,6 +25,9 @@ const (
 	certain = 8
 	// maxCompared bounds how far back the stored history is searched, in messages.
 	maxCompared = 10_000
+	// maxSkipped bounds the messages that all comparisons together pass over as tool steps and
+	// their texts. A real history needs one pass; equal steps could need one for each pair.
+	maxSkipped = 1 << 20
 )
 
 // Stored is a message of the live view.
@@ -101,6 +104,7 @@ type matcher struct {
 	Options
 	sent, stored entries
 	quotes       bool // the request has a reply before its last input
+	skipped      int  // see maxSkipped
 }
 
 // Match returns the index of the first message of sent that is not stored yet, and the place from
@@ -163,10 +167,10 @@ func (m *matcher) evidence(i, j int) (n int) {
 		i, j = i+1, j+1
 		// A chat UI resends what it shows: no tool steps, but perhaps the texts beside the calls.
 		if m.stored.has(j) && m.stored.list[j].step && m.sent.has(i) && !m.sent.list[i].step {
-			for m.stored.has(j) && m.stored.list[j].step {
+			for m.stored.has(j) && m.stored.list[j].step && m.maySkip() {
 				j++
 			}
-			for m.sent.has(i) && m.sent.list[i].reply && !m.equal(i, j) {
+			for m.sent.has(i) && m.sent.list[i].reply && !m.equal(i, j) && m.maySkip() {
 				i++
 			}
 		}
@@ -181,6 +185,12 @@ func (m *matcher) evidence(i, j int) (n int) {
 		return certain // the request begins there
 	}
 	return n
+}
+
+// maySkip counts a message that is passed over, and reports whether that is within maxSkipped.
+func (m *matcher) maySkip() bool {
+	m.skipped++
+	return m.skipped <= maxSkipped
 }
 
 // sharedStart finds where the first messages of the request are stored, if they are. i and j are

@@ -160,3 +160,16 @@ func FuzzRequest(f *testing.F) {
 		require.LessOrEqual(t, first, len(r.Input))
 	})
 }
+
+func TestSkippingIsBounded(t *testing.T) {
+	// The sent call equals the newest stored one, and the steps before that one go on and on.
+	call, reads := parse("tool")[0], 0
+	m := matcher{skipped: maxSkipped - 100}
+	m.sent = entries{print: new(fingerprinter), older: history([][]byte{parse("q")[0], call}, new(int))}
+	m.stored = entries{print: new(fingerprinter), older: func() (Stored, bool) {
+		reads++
+		return Stored{JSON: call, Place: 1}, reads < 1000
+	}}
+	require.Equal(t, 1, m.evidence(0, 0))
+	require.InDelta(t, 100, reads, 5)
+}

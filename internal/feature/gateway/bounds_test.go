@@ -1,0 +1,85 @@
+package gateway
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/internal/feature/gateway/turns"
+	"github.com/fastpaca/context-store/internal/message/lineartest"
+)
+
+// expand returns the JSON values of a template at size n.
+func expand(template string, n int) [][]byte {
+	return elements([]byte("[" + lineartest.Expand(template, n) + "]"))
+}
+
+func TestWorkIsLinear(t *testing.T) {
+	cases := map[string]func(n int){}
+	for name, deltas := range map[string]string{
+		"calls in turn":    `«{"tool_calls":[{"index":#,"id":"c#"}]},{"tool_calls":[{"index":#,"function":{"arguments":"{}"}}]}»`,
+		"calls in reverse": `{"tool_calls":[«{"index":#,"id":"c#"}»]},«{"tool_calls":[{"index":^,"function":{"arguments":"{}"}}]}»`,
+		"one index":        `«{"tool_calls":[{"index":0,"id":"c#"}]}»`,
+		"no index":         `«{"tool_calls":[{"id":"c#"}]}»`,
+		"many fields":      `{"tool_calls":[{«"f#":1»,"index":0,"id":"c"}]},«{"f#":1,"tool_calls":[{"index":0,"id":"c"}]}»`,
+	} {
+		cases[name] = func(n int) {
+			var texts []string
+			for _, delta := range expand(deltas, n) {
+				texts = append(texts, string(delta))
+			}
+			_, err := feed(&chatReply{}, chatStream(texts...))
+			require.NoError(t, err)
+		}
+	}
+	cases["a resent step"] = func(n int) {
+		const step = `{"role":"user","content":"Go."},{"role":"assistant","tool_calls":[«{"id":"c#"}»]},«{"role":"tool","tool_call_id":"c^"}»`
+		stored := expand(step, n)
+		first, _ := turns.Match(expand(step+`,{"role":"user","content":"More."}`, n), func() (m turns.Stored, ok bool) {
+			if last := len(stored) - 1; last >= 0 {
+				m.JSON, m.Place, stored = stored[last], uint64(last+1), stored[:last]
+			}
+			return m, true
+		}, turns.Options{})
+		require.Equal(t, n+2, first)
+	}
+	lineartest.Check(t, cases, ".", "./turns")
+}
+
+// largeItems is a store in which every item has 1 MiB, and every page one item.
+func largeItems(calls *int) *client.Client {
+	item := `{"seq":1000000,"role":"user","content":"` + strings.Repeat("x", 1<<20) + `"}`
+	return fakeStore(func(r *http.Request) (int, string) {
+		*calls++
+		if strings.HasSuffix(r.URL.Path, "/messages") {
+			return http.StatusOK, fmt.Sprintf(`{"messages":[%s],"next_seq":%d}`, item, *calls+1)
+		}
+		return http.StatusOK, `{"message":` + item + `}`
+	}).client()
+}
+
+func TestReferencesLoadBoundedBytes(t *testing.T) {
+	calls := 0
+	s := &storedResponse{store: largeItems(&calls), context: "c", seq: 1}
+	references := slices.Repeat([][]byte{[]byte(`{"type":"item_reference","id":"msg_1"}`)}, 40)
+	_, err := s.resolveAfter(t.Context(), references)
+	require.True(t, err == errLargeItems, err)
+	require.Equal(t, maxLoadedBytes>>20, calls)
+}
+
+// A client can write any record into the metadata of a message.
+func TestForgedRecordLoadsBoundedItems(t *testing.T) {
+	calls := 0
+	s := &storedResponse{store: largeItems(&calls), context: "c", seq: 40}
+	_, err := s.lastItems(t.Context(), maxResponseItems+1)
+	require.ErrorIs(t, err, codeNoResponse)
+	require.Zero(t, calls)
+	_, err = s.lastItems(t.Context(), maxResponseItems)
+	require.True(t, err == errLargeItems, err)
+	require.Equal(t, maxLoadedBytes>>20, calls)
+}
