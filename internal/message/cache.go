@@ -64,7 +64,14 @@ func (c *Cache) Append(dst []byte, r *Renderer, id string, o Options) ([]byte, R
 	if e.plans[0].to != formats[Shape(o.Format)] {
 		e.plans[0], e.plans[1] = e.plans[1], e.plans[0]
 	}
+	rendered := false
+	defer func() {
+		if !rendered { // a panic has left the plan half updated, and must not reach later reads
+			e.plans[0] = Plan{}
+		}
+	}()
 	dst, result, err := r.Append(dst, o, &e.plans[0])
+	rendered = true
 	c.resize(s, e, entryBytes+len(id)+e.plans[0].Bytes()+e.plans[1].Bytes())
 	return dst, result, err
 }

@@ -2,6 +2,7 @@ package message_test
 
 import (
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -71,6 +72,44 @@ func TestPlanGivesTheSameOutput(t *testing.T) {
 					require.Equal(t, want, got, "%s, seed %d, step %d:\n%s", format, seed, step, window)
 					require.Equal(t, wantResult, gotResult, "%s, seed %d, step %d:\n%s", format, seed, step, window)
 				}
+			}
+		}
+	}
+}
+
+// The same for every short window of a few kinds of messages, in orders that no chat has, after
+// each message is added or removed.
+func TestPlanOfEveryShortWindow(t *testing.T) {
+	kinds := []string{
+		`{"role":"system","content":"s"}`,
+		`{"role":"user","content":"u"}`,
+		`{"role":"assistant","content":"a"}`,
+		`{"role":"assistant","content":""}`,
+		`{"type":"reasoning","summary":[],"encrypted_content":"e"}`,
+	}
+	var reused, fresh message.Renderer
+	check := func(format string, before, after [][]byte) {
+		var plan message.Plan
+		o := message.Options{Format: format}
+		renderWith(t, &reused, o, &plan, before)
+		got, _ := renderWith(t, &reused, o, &plan, after)
+		want, _ := renderWith(t, &fresh, o, nil, after)
+		if want != got {
+			require.Equal(t, want, got, "%s:\n%s\nafter\n%s", format, after, before)
+		}
+	}
+	const length = 4
+	for number := range int(math.Pow(float64(len(kinds)), length)) {
+		sent := make([]string, length)
+		for i := range sent {
+			sent[i], number = kinds[number%len(kinds)], number/len(kinds)
+		}
+		window := store(sent)
+		for _, format := range message.Formats() {
+			for at := range window {
+				shorter := slices.Delete(slices.Clone(window), at, at+1)
+				check(format, window, shorter)
+				check(format, shorter, window)
 			}
 		}
 	}

@@ -53,18 +53,25 @@ func (r *Renderer) split(plan *Plan, c *conversation, end int) {
 	from, turn, newest := c.first, 0, -1
 	for i, t := range c.turns {
 		at := oldest[i]
-		if i > 0 && t.role == RoleAssistant && !t.filler && c.turns[i-1].awaitsReply() && at > max(newest, from) && at <= open {
+		replies := i > 0 && t.role == RoleAssistant && !t.filler && c.turns[i-1].awaitsReply()
+		if replies && at > max(newest, from) && at <= open {
 			r.addSegment(plan, c, c.turns[turn:i], run{from: from, to: at}, true)
 			from, turn = at, i
 		}
 		newest = max(newest, t.last(true))
 	}
 	closed := len(c.turns) > turn && c.turns[len(c.turns)-1].awaitsReply() && open >= end
+	if c.step != nil {
+		closed = false // reasoning at the end is left out now, but would join a reply that follows
+	}
 	r.addSegment(plan, c, c.turns[turn:], run{from: from, to: end}, closed)
 }
 
-// awaitsReply reports whether the turn is the user's or a tool's.
-func (t *turn) awaitsReply() bool { return (t.role == RoleUser || t.role == RoleTool) && t.speaks() }
+// awaitsReply reports whether the turn is the user's or a tool's. The opening does not count: it is
+// made from no message, and is there only as long as the reply after it.
+func (t *turn) awaitsReply() bool {
+	return (t.role == RoleUser || t.role == RoleTool) && t.speaks() && t.pieces[0].from != nil
+}
 
 // addSegment writes the turns that the messages of a run have become.
 func (r *Renderer) addSegment(plan *Plan, c *conversation, turns []*turn, at run, closed bool) {
