@@ -2,6 +2,7 @@ package ring
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 
 	"github.com/fastpaca/context-store/internal/message"
@@ -24,17 +25,21 @@ type mark struct {
 // partAt names a part of the message at pos.
 type partAt struct{ pos, part int }
 
+func (a partAt) compare(b partAt) int { return cmp.Or(a.pos-b.pos, a.part-b.part) }
+
 // step is the step that clean is in.
 type step struct {
-	open     []uint64 // ids of calls that wait for their results
-	messages []int    // positions
-	answered bool     // results have come
-	finished bool     // some call has its result
-	thought  bool     // the last message is reasoning alone
+	open     idList // ids of calls that wait for their results
+	messages []int  // positions
+	answered bool   // results have come
+	finished bool   // some call has its result
+	thought  bool   // the last message is reasoning alone
 }
 
 func (t *step) reset() {
-	*t = step{open: t.open[:0], messages: t.messages[:0]}
+	t.open.reset()
+	t.messages = t.messages[:0]
+	t.answered, t.finished, t.thought = false, false, false
 }
 
 // odd are the flags of messages that clean has to look at. All others end a step, and stay.
@@ -55,15 +60,17 @@ func (s *Selection) clean() {
 			}
 		}
 	}
+	s.sortMoves()
 	s.dropOpenCalls()
 	for i := range s.savings {
-		if pos := s.savings[i].pos; pos >= s.tail || s.served(pos) {
+		if pos := s.savings[i].pos; s.served(pos) {
 			s.marks = append(s.marks, mark{pos: pos, reduced: true})
 		}
 	}
 	s.moveLateResults()
 	if len(s.marks) > 0 {
 		slices.SortStableFunc(s.marks, func(a, b mark) int { return a.pos - b.pos })
+		slices.SortFunc(s.orphans, partAt.compare)
 		s.rewrite()
 	}
 }
@@ -103,12 +110,13 @@ func (s *Selection) cleanOne(pos int) {
 		s.endStep()
 		return
 	case flags&FlagFollows != 0:
-		if len(t.open) == 0 {
+		if t.open.len() == 0 {
 			s.endStep()
 			return
 		}
 		if s.tells(pos) {
-			t.open, t.answered, t.finished = t.open[:0], true, true
+			t.open.reset()
+			t.answered, t.finished = true, true
 		}
 	case answers(parts):
 		orphans := len(s.orphans)
@@ -117,7 +125,7 @@ func (s *Selection) cleanOne(pos int) {
 		}
 	default:
 		more := flags&(FlagItem|FlagThought) != 0 || waits(parts)
-		if t.answered || len(t.open) > 0 && !more {
+		if t.answered || t.open.len() > 0 && !more {
 			s.endStep()
 		}
 	}
@@ -140,14 +148,15 @@ func (s *Selection) answer(pos int, parts []Part) (moved bool) {
 	after, here := -1, waits(parts)
 	for i := range parts {
 		p := &parts[i]
-		if p.Kind != PartResult || hasCall(parts, p.ID) {
+		if !p.answers() {
 			continue
 		}
-		at := slices.Index(t.open, p.ID)
-		if at < 0 && p.ID == 0 && len(t.open) > 0 {
-			at = 0
+		// A result without an id takes the oldest call, unless there is one without an id.
+		if t.open.remove(p.ID) || p.ID == 0 && t.open.removeOldest() {
+			t.answered, t.finished, here = true, true, true
+			continue
 		}
-		if at < 0 && s.opt.Keep {
+		if s.opt.Keep {
 			if last := s.answerLate(pos, p.ID); last >= 0 {
 				after = max(after, last)
 				continue
@@ -157,13 +166,8 @@ func (s *Selection) answer(pos int, parts []Part) (moved bool) {
 			}
 			s.changed = max(s.changed, pos+2) // the next reply may have seen it with its call
 		}
-		if at < 0 {
-			s.orphans = append(s.orphans, partAt{pos, i})
-			s.marks = append(s.marks, mark{pos: pos})
-			continue
-		}
-		t.open = slices.Delete(t.open, at, at+1)
-		t.answered, t.finished, here = true, true, true
+		s.orphans = append(s.orphans, partAt{pos, i})
+		s.marks = append(s.marks, mark{pos: pos})
 	}
 	if moved = after >= 0 && !here; moved {
 		s.moves = append(s.moves, move{pos, after})
@@ -175,8 +179,8 @@ func (s *Selection) answer(pos int, parts []Part) (moved bool) {
 func (s *Selection) call(parts []Part) {
 	t := &s.step
 	for i := range parts {
-		if p := &parts[i]; p.Kind == PartCall && !hasResult(parts[i+1:], p.ID) {
-			t.open = append(t.open, p.ID)
+		if p := &parts[i]; p.waits() {
+			t.open.add(p.ID)
 			t.answered = false
 			s.noteCall(p.ID)
 		} else if p.Kind == PartCall {
@@ -189,9 +193,9 @@ func (s *Selection) call(parts []Part) {
 func (s *Selection) endStep() {
 	t := &s.step
 	switch {
-	case len(t.open) > 0 && s.opt.Keep:
+	case t.open.len() > 0 && s.opt.Keep:
 		s.suspend()
-	case len(t.open) > 0:
+	case t.open.len() > 0:
 		s.dropStep(t.messages)
 	case t.thought && !(s.opt.Keep && s.leadsToReply(t.messages[len(t.messages)-1])):
 		s.dropStep(t.messages[len(t.messages)-1:])
@@ -262,7 +266,7 @@ func (s *Selection) rewrite() {
 }
 
 func (s *Selection) drops(m *mark, part int) bool {
-	if slices.Contains(s.orphans, partAt{m.pos, part}) {
+	if _, orphan := slices.BinarySearchFunc(s.orphans, partAt{m.pos, part}, partAt.compare); orphan {
 		return true
 	}
 	switch p := &s.msg.Parts[part]; p.Kind {

@@ -29,6 +29,8 @@
 //	strip.go      windows without some kinds of parts
 //	recount.go    messages that older versions have counted too high
 //	rewrite.go    windows after an edit
+//	ids.go        the calls of a step that wait for results
+//	work.go       the limit on the work of one selection
 //
 // State machine version 3 (Options.Keep) adds to the second:
 //
@@ -36,7 +38,8 @@
 //	select_grid.go      cuts that follow from the messages and the settings alone
 //	select_outline.go   what stays before a cut: questions, final replies, pinned messages
 //	select_results.go   shortened and cleared tool results
-//	select_late.go      late results, cancelled calls and unknown shapes
+//	select_late.go      late results and cancelled calls
+//	select_unknown.go   calls and results in messages of unknown shapes
 //	select_thinking.go  the signed thinking that a cut has invalidated
 //	select_widen.go     windows with messages that a policy has cut
 //

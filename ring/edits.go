@@ -1,6 +1,7 @@
 package ring
 
 import (
+	"cmp"
 	"slices"
 	"sort"
 )
@@ -24,6 +25,8 @@ type Edits struct {
 	Away  []Range
 	Last  Range
 	Moved []Move // messages that stand at the place of an older one, by place
+
+	bySeq []Move // Moved, ordered by seq
 }
 
 // Range is a run of seqs, both ends included.
@@ -35,7 +38,8 @@ type Move struct{ Place, Seq uint64 }
 // NewEdits makes Edits of all ranges and moves, which it takes over. Whether they can be is for
 // Valid to say.
 func NewEdits(away []Range, moved []Move) *Edits {
-	e := &Edits{Away: away, Moved: moved}
+	e := &Edits{Away: away, Moved: moved, bySeq: slices.Clone(moved)}
+	slices.SortFunc(e.bySeq, func(a, b Move) int { return cmp.Compare(a.Seq, b.Seq) })
 	if n := len(away) - 1; n >= 0 {
 		e.Away, e.Last = away[:n], away[n]
 	}
@@ -124,12 +128,15 @@ func (e *Edits) Place(seq uint64) (place uint64, ok bool) {
 	if _, _, away := e.away(seq); !away {
 		return seq, true
 	}
-	for i := range e.Moved {
-		if e.Moved[i].Seq == seq {
-			return e.Moved[i].Place, true
-		}
+	if i, moved := e.moveOf(seq); moved {
+		return e.bySeq[i].Place, true
 	}
 	return 0, false
+}
+
+// moveOf returns the index in bySeq of the move of a message.
+func (e *Edits) moveOf(seq uint64) (i int, found bool) {
+	return slices.BinarySearchFunc(e.bySeq, seq, func(m Move, seq uint64) int { return cmp.Compare(m.Seq, seq) })
 }
 
 // Up returns the first place from this one on that has a message. Behind the newest edit every
@@ -249,8 +256,9 @@ func (e *Edits) Cut(place, last uint64) (gone []Range) {
 
 // Editor makes new Edits out of old ones.
 type Editor struct {
-	e     Edits
-	owned bool // Moved is a copy
+	e Edits
+	// The lists are shared with older Edits until they are changed, and then copied once.
+	ownsAway, ownsMoves bool
 }
 
 // Edit begins with e, which may be nil.
@@ -284,7 +292,10 @@ func (d *Editor) hide(from, to uint64) {
 	case to+1 >= e.Last.From && (end == 0 || from > end+1):
 		e.Last = Range{min(from, e.Last.From), max(to, e.Last.To)}
 	default:
-		list := append(slices.Clip(e.Away), e.Last) // a copy
+		if !d.ownsAway {
+			e.Away, d.ownsAway = slices.Clip(e.Away), true // the next append copies it
+		}
+		list := append(e.Away, e.Last)
 		i := sort.Search(len(list), func(i int) bool { return list[i].To+1 >= from })
 		next := i
 		for ; next < len(list) && list[next].From <= to+1; next++ {
@@ -295,12 +306,30 @@ func (d *Editor) hide(from, to uint64) {
 	}
 }
 
-// own returns the moves for changing.
-func (d *Editor) own() []Move {
-	if !d.owned {
-		d.e.Moved, d.owned = slices.Clone(d.e.Moved), true
+// ownMoves prepares the moves for a change.
+func (d *Editor) ownMoves() {
+	if !d.ownsMoves {
+		d.e.Moved, d.e.bySeq = slices.Clone(d.e.Moved), slices.Clone(d.e.bySeq)
+		d.ownsMoves = true
 	}
-	return d.e.Moved
+}
+
+// dropMoves removes the moves for which gone returns true.
+func (d *Editor) dropMoves(gone func(Move) bool) {
+	if slices.ContainsFunc(d.e.Moved, gone) {
+		d.ownMoves()
+		d.e.Moved = slices.DeleteFunc(d.e.Moved, gone)
+		d.e.bySeq = slices.DeleteFunc(d.e.bySeq, gone)
+	}
+}
+
+// RemoveAll takes the messages of ascending ranges from the live view, as far as they are there.
+func (d *Editor) RemoveAll(seqs []Range) {
+	d.dropMoves(func(m Move) bool { return Overlap(seqs, m.Seq, m.Seq) })
+	if all := Union(d.e.Ranges(), seqs); len(all) > 0 {
+		d.e.Away, d.e.Last = all[:len(all)-1], all[len(all)-1]
+		d.ownsAway = true
+	}
 }
 
 // Remove takes the message from the live view. It returns false if it is not there.
@@ -319,13 +348,16 @@ func (d *Editor) clear(place, seq uint64) {
 		d.hide(seq, seq)
 		return
 	}
+	d.ownMoves()
 	i := d.e.moved(place)
-	d.e.Moved = slices.Delete(d.own(), i, i+1)
+	d.e.Moved = slices.Delete(d.e.Moved, i, i+1)
+	i, _ = d.e.moveOf(seq)
+	d.e.bySeq = slices.Delete(d.e.bySeq, i, i+1)
 }
 
 // Cut takes everything from a place on from the live view; last is the newest seq of the log.
 func (d *Editor) Cut(place, last uint64) {
-	d.e.Moved = slices.Clip(d.e.Moved[:d.e.moved(place)])
+	d.dropMoves(func(m Move) bool { return m.Place >= place })
 	if place <= last {
 		d.hide(place, last)
 	}
@@ -345,7 +377,9 @@ func (d *Editor) Replace(old, seq, from uint64) bool {
 		return true
 	}
 	d.hide(seq, seq)
-	d.e.Moved = slices.Insert(d.own(), d.e.moved(place), Move{place, seq})
+	d.ownMoves()
+	d.e.Moved = slices.Insert(d.e.Moved, d.e.moved(place), Move{place, seq})
+	d.e.bySeq = append(d.e.bySeq, Move{place, seq})
 	return true
 }
 

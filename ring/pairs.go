@@ -97,6 +97,7 @@ type lookback struct {
 }
 
 func (l *lookback) get(s *span, id uint64) callState {
+	// Bounded: each round moves l.pos to an older message.
 	for {
 		state := l.seen.near
 		if id != 0 {

@@ -19,7 +19,12 @@ func TestAuxGolden(t *testing.T) {
 		{{Tokens: 5}, {Tokens: 6, Kind: PartCall, ID: 1}, {Tokens: 128, Kind: PartResult, ID: 1}},
 	} {
 		aux := AppendAux(nil, parts)
-		out = fmt.Appendf(out, "%v\n%s\n", parts, hex.EncodeToString(aux))
+		type storedPart struct{ tokens, kind, id uint64 }
+		var stored []storedPart
+		for _, p := range parts {
+			stored = append(stored, storedPart{uint64(p.Tokens), uint64(p.Kind), p.ID})
+		}
+		out = fmt.Appendf(out, "%v\n%s\n", stored, hex.EncodeToString(aux))
 
 		n, _, ok := ScanAux(append(aux, 0xff, 0xff)) // what follows does not matter
 		require.True(t, ok)

@@ -74,6 +74,7 @@ func (s *Selection) less(lo, hi int) (n uint64) {
 
 // sum returns the tokens of the positions [lo, hi).
 func (s *Selection) sum(lo, hi int) uint64 {
+	s.spend(1)
 	n := s.s.sum(lo, hi) - s.less(lo, hi)
 	if len(s.savings) > 0 && lo < hi {
 		n -= min(s.savedFrom(lo)-s.savedFrom(hi), n)
@@ -84,10 +85,12 @@ func (s *Selection) sum(lo, hi int) uint64 {
 // suffix returns the smallest position in [lo, hi] such that the messages from there on have at
 // most room tokens.
 func (s *Selection) suffix(lo, hi int, room uint64) int {
+	s.spend(1)
 	if len(s.savings) > 0 {
 		return lo + sort.Search(hi-lo, func(i int) bool { return s.sum(lo+i, hi) <= room })
 	}
-	for {
+	// Each round passes one recounted message. The last finds none.
+	for range len(s.recounts) + 1 {
 		at := lo - 1 // of the last recounted message in [lo, hi)
 		for _, r := range s.recounts {
 			if r.pos < hi {
@@ -106,4 +109,5 @@ func (s *Selection) suffix(lo, hi int, room uint64) int {
 		room -= tokens
 		hi = at
 	}
+	return hi
 }

@@ -21,7 +21,7 @@ func Rewrite[E any](v *View[E], w Window, edits *Edits, first uint64, s *Selecti
 		return away
 	})
 	w = WithHead(w, head)
-	s.s = newSpan(t, w)
+	s.open(newSpan(t, w))
 	w.Used = head.Tokens + s.s.sum(len(s.s.head), s.s.len())
 	return s.resume(t, w, first)
 }
@@ -127,7 +127,7 @@ func Restore(w Window, place uint64, msgs []HeadMsg, s *Selection) Window {
 // fromBeginning returns the messages from the first exchange on, or from the first step that is
 // whole. Others came before them.
 func (s *Selection) fromBeginning(msgs []HeadMsg) []HeadMsg {
-	s.s = newSpan(&Tail{}, Window{LiveFrom: 1, Head: &Head{Msgs: msgs}})
+	s.open(newSpan(&Tail{}, Window{LiveFrom: 1, Head: &Head{Msgs: msgs}}))
 	if at := s.nextUser(0, len(msgs)); at < len(msgs) {
 		return msgs[at:]
 	}

@@ -57,13 +57,17 @@ type Selection struct {
 	kept     []stretch
 	marks    []mark
 	segs     []Segment
-	need     []uint64
+	need     idList // results that wait for their call, or calls that have no result
+	paired   idList // scratch of pairParts
 	recounts []recount
 	drop     []bool
 	// leads has the first part that is no reasoning of each message of a step: see strip.go.
 	leads  []message.Kind
 	edited []byte
 	loaded byte // see warm
+
+	// See work.go. workLimit is that of the current selection.
+	work, workLimit, workMax uint64
 
 	keeping
 
@@ -87,6 +91,7 @@ type keeping struct {
 	changed int // the first position that was appended since the window last changed its start
 
 	savings []saving // newest first
+	older   []saving // scratch of reduceOld
 	thins   []saving // replies that a candidate has thinned
 	reduced []byte   // JSON of both
 	ahead   uint64   // tokens until tool results are cleared again
@@ -97,14 +102,19 @@ type keeping struct {
 	openSteps    []openStep
 	openCalls    []openCall
 	openMessages []int
-	moves        []move
-	names        []uint64
+	moves        []move // in the order of their positions
+	movesByStep  []move // the same, in the order in which they are served
+	moved        []stretch
+	names        idList
+	itemIDs      []message.Span
+	unknowns     unknowns
 }
 
 func (k *keeping) reset(n int) {
 	k.before, k.pins, k.savings, k.thins, k.reduced = k.before[:0], k.pins[:0], k.savings[:0], k.thins[:0], k.reduced[:0]
 	k.openSteps, k.openCalls, k.openMessages, k.moves = k.openSteps[:0], k.openCalls[:0], k.openMessages[:0], k.moves[:0]
 	k.tail, k.oldest, k.exhausted, k.gap, k.changed, k.ahead, k.cleared = 0, n, false, n, 0, 0, 0
+	k.unknowns.reset()
 }
 
 // stretch is a run of positions [lo, hi) that stays.
@@ -146,7 +156,7 @@ func SelectThrough[E any](v *View[E], w Window, through uint64, s *Selection) {
 }
 
 func (s *Selection) begin(t *Tail, w Window) {
-	s.s = newSpan(t, w)
+	s.open(newSpan(t, w))
 	s.Needed, s.Room, s.Provisional = 0, 0, false
 	s.kept, s.marks, s.segs, s.edited = s.kept[:0], s.marks[:0], s.segs[:0], s.edited[:0]
 	s.recounts = s.recounts[:0]
@@ -368,6 +378,7 @@ func (s *Selection) compactionEdited(hi int) int {
 // look returns the facts of the message at pos, and its parts if one of them is a call or a result.
 // They are valid until the next call.
 func (s *Selection) look(pos int) (flags uint16, parts []Part) {
+	s.spend(1)
 	const tools = FlagToolCall | FlagToolResult
 	s.parts = s.parts[:0]
 	if flags = s.s.flags(pos); s.known(pos, flags) {
@@ -376,6 +387,7 @@ func (s *Selection) look(pos int) (flags uint16, parts []Part) {
 			for part, ok := r.Next(); ok; part, ok = r.Next() {
 				s.parts = append(s.parts, part)
 			}
+			s.pairParts()
 		}
 		return flags, s.parts
 	}
@@ -399,6 +411,7 @@ func (s *Selection) look(pos int) (flags uint16, parts []Part) {
 		}
 		s.parts = append(s.parts, part)
 	}
+	s.pairParts()
 	return flags, s.parts
 }
 
@@ -415,6 +428,7 @@ func (s *Selection) known(pos int, flags uint16) bool {
 
 // facts returns the flags that look returns.
 func (s *Selection) facts(pos int) uint16 {
+	s.spend(1)
 	flags := s.s.flags(pos)
 	if !s.known(pos, flags) {
 		flags, _ = s.look(pos)

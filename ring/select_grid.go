@@ -109,12 +109,18 @@ func (s *Selection) findCut() (c cut, ok bool) {
 	return c, s.accepts(c)
 }
 
-// firstFit tries the candidates of the grid lines in [lo, hi], oldest first.
+// firstFit tries the candidates of the grid lines in [lo, hi], oldest first, and then that of hi.
 func (s *Selection) firstFit(lo, hi int, candidate func(s *Selection, at int) cut) (c cut, ok bool) {
 	q, n := &s.search, s.s.len()
 	oldest := q.room + (q.phase+q.grid-q.room%q.grid)%q.grid
-	for distance := oldest; ; distance -= min(q.grid, distance) {
-		at := s.suffix(lo, n, distance)
+	lines := oldest/q.grid + 2 // about 100/gridLeastPercent at most
+	for line := uint64(0); line <= lines; line++ {
+		// Even the line at the end of the window is before hi if the messages in between have no
+		// tokens. So the last attempt is hi itself.
+		at := hi
+		if line < lines {
+			at = s.suffix(lo, n, oldest-min(line*q.grid, oldest))
+		}
 		if s.opt.Thinned && at < min(len(s.s.head), hi) {
 			continue // the line lies before the stored cut, whose candidate no longer fits
 		}
@@ -128,11 +134,12 @@ func (s *Selection) firstFit(lo, hi int, candidate func(s *Selection, at int) cu
 			return c, true
 		}
 		if at >= hi {
-			s.measureOlder(lo, hi, oldest, candidate)
-			s.changed = max(s.changed, hi+1)
-			return c, false
+			break
 		}
 	}
+	s.measureOlder(lo, hi, oldest, candidate)
+	s.changed = max(s.changed, hi+1)
+	return c, false
 }
 
 // measureOlder lowers search.excess to that of the candidates of lines before distance. None of

@@ -1,7 +1,7 @@
 package ring
 
 import (
-	"bytes"
+	"cmp"
 	"slices"
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
@@ -13,7 +13,8 @@ import (
 //
 //   - A result that arrives after the conversation went on is served right after its call.
 //   - Of parallel calls, only those without a result are left out.
-//   - A call or result stays if its counterpart may be a message of an unknown shape.
+//   - A call or result stays if its counterpart may be a message of an unknown shape
+//     (select_unknown.go).
 
 // lateMax is how many messages a result may be away from its call and still be paired with it when
 // the window is cut, and how many unanswered calls wait for late results.
@@ -41,7 +42,7 @@ func (s *Selection) running(ceiling uint64) (user, step int) {
 	n := s.s.len()
 	user = s.newestUser(s.fixed)
 	step = s.newestStep(max(user+1, s.fixed), n)
-	if !s.opt.Keep || user < 0 || len(s.need) == 0 {
+	if !s.opt.Keep || user < 0 || s.need.len() == 0 {
 		return user, step
 	}
 	for pos, left := s.s.down(user-1), lateMax; pos >= s.fixed && left > 0; pos, left = s.s.down(pos-1), left-1 {
@@ -49,7 +50,7 @@ func (s *Selection) running(ceiling uint64) (user, step int) {
 			continue
 		}
 		_, parts := s.look(pos)
-		if s.missing(parts); len(s.need) > 0 || !s.beginsStep(pos, s.fixed) {
+		if s.missing(parts); s.need.len() > 0 || !s.beginsStep(pos, s.fixed) {
 			continue
 		}
 		asked := s.userBefore(pos, s.fixed, searchMax)
@@ -64,7 +65,7 @@ func (s *Selection) running(ceiling uint64) (user, step int) {
 // suspend keeps the step at hand, which has open calls, for results that may still come.
 func (s *Selection) suspend() {
 	t := &s.step
-	for _, id := range t.open {
+	for id := range t.open.all {
 		s.openCalls = append(s.openCalls, openCall{id: id, step: len(s.openSteps)})
 	}
 	from := len(s.openMessages)
@@ -107,16 +108,17 @@ func (s *Selection) dropOpenCalls() {
 	for calls := s.openCalls; len(calls) > 0; {
 		step := &s.openSteps[calls[0].step]
 		messages := s.openMessages[step.from:step.to]
-		s.need = s.need[:0]
+		s.need.reset()
+		s.findCalls(messages)
 		for at := calls[0].step; len(calls) > 0 && calls[0].step == at; calls = calls[1:] {
-			if s.answeredByUnknown(messages, calls[0].id) {
+			if s.answeredByUnknown(calls[0].id) {
 				step.finished = true
 			} else {
-				s.need = append(s.need, calls[0].id)
+				s.need.add(calls[0].id)
 			}
 		}
 		switch {
-		case len(s.need) == 0:
+		case s.need.len() == 0:
 		case step.finished:
 			s.dropSiblings(messages)
 		default:
@@ -131,6 +133,7 @@ func (s *Selection) dropSiblings(messages []int) {
 	// The parts between this one and the next reasoning or result: whether one of them stays,
 	// whether the first goes, and the index of the last message that has any.
 	followed, lost, thought, end := false, false, false, len(messages)-1
+	bare := len(messages) // the first message that is marked as bare
 	for at, pos := range slices.Backward(messages) {
 		json := s.s.json(pos)
 		for i, p := range slices.Backward(s.partsOf(json)) {
@@ -142,8 +145,11 @@ func (s *Selection) dropSiblings(messages []int) {
 				// OpenAI wants reasoning with the item that followed it, and items
 				// with an id with their reasoning.
 				drop, thought = !followed || lost && p.Shape == message.Responses, true
-				for k := at; k <= end && drop && followed; k++ {
-					s.marks = append(s.marks, mark{pos: messages[k], bare: true})
+				if drop && followed {
+					for k := at; k <= end && k < bare; k++ {
+						s.marks = append(s.marks, mark{pos: messages[k], bare: true})
+					}
+					bare = at
 				}
 			case p.Kind == message.KindResult:
 				followed, end = false, at
@@ -166,19 +172,32 @@ func (s *Selection) dropSiblings(messages []int) {
 // dropItemIDs removes the ids of OpenAI Responses items from the message at s.edited[from:].
 func (s *Selection) dropItemIDs(from int) {
 	json := s.edited[from:]
-	for _, p := range slices.Backward(s.partsOf(json)) {
+	ids := s.itemIDs[:0]
+	for _, p := range s.partsOf(json) {
 		if p.Shape == message.Responses && p.Raw.From > 0 && !message.Lookup(json, p.Raw, "call_id").None() {
-			s.dropID(from + p.Raw.From)
+			ids = appendIDField(ids, json, p.Raw.From)
 		}
 	}
 	if len(json) > 0 && s.msg.Item && !s.msg.Has(message.KindResult) {
-		s.dropID(from)
+		ids = appendIDField(ids, json, 0)
 	}
+	slices.SortFunc(ids, func(a, b message.Span) int { return a.From - b.From })
+	s.itemIDs = ids
+
+	// What stays moves to the front, in place.
+	s.edited = s.edited[:from]
+	copied := 0
+	for _, id := range ids {
+		s.edited = append(s.edited, json[copied:max(id.From, copied)]...)
+		copied = max(id.To, copied)
+	}
+	s.edited = append(s.edited, json[copied:]...)
 }
 
-// dropID removes the field "id" from the object at s.edited[at:], which has other fields too.
-func (s *Selection) dropID(at int) {
-	for o, before := jsonscan.Object(s.edited, at), 0; o.Next(); {
+// appendIDField appends the span of the field "id" of the object at json[at:], with one of the
+// commas beside it. The object has other fields too.
+func appendIDField(dst []message.Span, json []byte, at int) []message.Span {
+	for o, before := jsonscan.Object(json, at), 0; o.Next(); {
 		key := o.KeyStart()
 		isID := jsonscan.Equal(o.Key(), "id")
 		end := len(o.Value()) + o.Start()
@@ -191,46 +210,44 @@ func (s *Selection) dropID(at int) {
 		case o.Next():
 			end = o.KeyStart()
 		}
-		s.edited = slices.Delete(s.edited, key, end)
-		return
+		return append(dst, message.Span{From: key, To: end})
 	}
+	return dst
 }
 
 // answeredNames fills s.names with the tools that the results without an id name.
 func (s *Selection) answeredNames(messages []int) {
-	if s.names = s.names[:0]; !slices.Contains(s.need, 0) {
+	s.names.reset()
+	if !s.need.has(0) {
 		return
 	}
 	add := func(pos int) {
 		for i := range s.partsOf(s.s.json(pos)) {
 			if p := &s.msg.Parts[i]; p.Kind == message.KindResult && p.ID == 0 {
-				s.names = append(s.names, toolName(s.s.json(pos), p.Raw))
+				s.names.add(toolName(s.s.json(pos), p.Raw))
 			}
 		}
 	}
 	for _, pos := range messages {
 		add(pos)
 	}
-	for _, m := range s.moves {
-		if m.after == messages[len(messages)-1] {
-			add(m.pos)
-		}
+	last := messages[len(messages)-1]
+	i, _ := slices.BinarySearchFunc(s.movesByStep, last, func(m move, after int) int { return m.after - after })
+	for ; i < len(s.movesByStep) && s.movesByStep[i].after == last; i++ {
+		add(s.movesByStep[i].pos)
 	}
 }
 
 // unanswered reports whether the call in part i of s.msg is one of s.need, and takes it from there.
 func (s *Selection) unanswered(json []byte, i int) bool {
 	p := &s.msg.Parts[i]
-	at := slices.Index(s.need, p.ID)
-	if at < 0 {
-		return false
+	if p.ID == 0 && s.need.has(0) {
+		// Calls without ids are told apart by the tool that a result names.
+		if name := toolName(json, p.Raw); name != 0 && s.names.remove(name) {
+			return false
+		}
 	}
-	if named := slices.Index(s.names, toolName(json, p.Raw)); p.ID == 0 && named >= 0 && s.names[named] != 0 {
-		s.names = slices.Delete(s.names, named, named+1)
-		return false
-	}
-	s.need = slices.Delete(s.need, at, at+1)
-	return true
+	return s.need.remove(p.ID)
 }
 
 // partsOf reads a message and returns its parts.
@@ -250,78 +267,41 @@ func toolName(json []byte, part message.Span) uint64 {
 	return 0
 }
 
-// answeredByUnknown reports whether a message of an unknown shape in or after the step may be the
-// result of its call with this id.
-func (s *Selection) answeredByUnknown(messages []int, id uint64) bool {
-	for _, pos := range messages {
-		json := s.s.json(pos)
-		for i := range s.partsOf(json) {
-			if p := s.msg.Parts[i]; kindOf(&p) == PartCall && p.ID == id {
-				return s.unknownNear(pos, 1, p.IDRaw.Of(json))
-			}
-		}
-	}
-	return false
-}
-
-// calledByUnknown reports whether a message of an unknown shape may be the call of the result in a
-// part of the message at pos.
-func (s *Selection) calledByUnknown(pos, part int) bool {
-	json := s.s.json(pos)
-	return s.read(json) && part < len(s.msg.Parts) && s.unknownNear(pos, -1, s.msg.Parts[part].IDRaw.Of(json))
-}
-
-// unknownNear reports whether one of the served messages after (direction 1) or before (-1) pos
-// has a part of an unknown shape that mentions id, a JSON string. Without an id, the neighbor
-// counts if it has such a part and is not the user's.
-func (s *Selection) unknownNear(pos, direction int, id []byte) bool {
-	for left := lateMax; left > 0; left-- {
-		if direction > 0 {
-			pos = s.s.up(pos + 1)
-		} else {
-			pos = s.s.down(pos - 1)
-		}
-		if pos < s.fixed || !s.served(pos) {
-			return false
-		}
-		if s.s.hole(pos) {
-			continue
-		}
-		json := s.s.json(pos)
-		if bytes.Contains(json, id) && s.read(json) && (len(id) > 0 || s.msg.Role != message.RoleUser) {
-			unknown := func(p message.Part) bool {
-				return p.Kind == message.KindOther && p.Shape == message.Any && bytes.Contains(p.Raw.Of(json), id)
-			}
-			if slices.ContainsFunc(s.msg.Parts, unknown) || hasUnknownContent(&s.msg, json) {
-				return true
-			}
-		}
-		if len(id) == 0 {
-			return false
-		}
-	}
-	return false
+// sortMoves fills s.movesByStep.
+func (s *Selection) sortMoves() {
+	s.movesByStep = append(s.movesByStep[:0], s.moves...)
+	slices.SortFunc(s.movesByStep, func(a, b move) int { return cmp.Or(a.after-b.after, a.pos-b.pos) })
 }
 
 // moveLateResults reorders s.kept so that each late result follows the step of its call.
 func (s *Selection) moveLateResults() {
-	for _, m := range slices.Backward(s.moves) {
-		i := s.split(m.pos)
-		if k := s.kept[i]; k.lo < m.pos {
-			s.kept[i].hi = m.pos
-		} else {
-			s.kept = slices.Delete(s.kept, i, i+1)
+	if len(s.moves) == 0 {
+		return
+	}
+	out := s.moved[:0]
+	add := func(lo, hi int) {
+		if lo < hi {
+			out = append(out, stretch{lo, hi})
 		}
-		s.kept = slices.Insert(s.kept, s.split(m.after)+1, stretch{m.pos, m.pos + 1})
 	}
-}
-
-// split makes a stretch of s.kept end with pos, and returns its index.
-func (s *Selection) split(pos int) int {
-	i := slices.IndexFunc(s.kept, func(k stretch) bool { return k.lo <= pos && pos < k.hi })
-	if k := s.kept[i]; k.hi > pos+1 {
-		s.kept[i].hi = pos + 1
-		s.kept = slices.Insert(s.kept, i+1, stretch{pos + 1, k.hi})
+	leaving, arriving := s.moves, s.movesByStep
+	for _, k := range s.kept {
+		// Each round takes one move from one of the lists. A result arrives before it leaves,
+		// since its call comes first.
+		for len(leaving) > 0 {
+			if len(arriving) > 0 && arriving[0].after < min(k.hi, leaving[0].pos) {
+				m := arriving[0]
+				add(k.lo, m.after+1)
+				add(m.pos, m.pos+1)
+				k.lo, arriving = m.after+1, arriving[1:]
+			} else if leaving[0].pos < k.hi {
+				add(k.lo, leaving[0].pos)
+				k.lo, leaving = leaving[0].pos+1, leaving[1:]
+			} else {
+				break
+			}
+		}
+		add(k.lo, k.hi)
 	}
-	return i
+	s.kept, s.moved = out, s.kept
 }

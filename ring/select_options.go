@@ -57,6 +57,7 @@ func (s *Selection) IgnoreThinking(ignore bool) { s.opt.IgnoreThinking = ignore 
 // read parses a message into s.msg as the state machine version does. It returns false for invalid
 // JSON.
 func (s *Selection) read(json []byte) bool {
+	s.work += uint64(len(json) / bytesPerWork) // the next look at the window checks the limit
 	s.msg.Legacy = !s.opt.Keep
 	return s.msg.Read(json) == nil
 }

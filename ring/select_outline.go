@@ -203,9 +203,7 @@ func (s *Selection) firstStep(user, step int, room uint64) int {
 		return 0
 	}
 	end := s.nextStep(first+1, first, step)
-	for pos := first; pos < end; pos = s.s.up(pos + 1) {
-		s.reduceOld(pos)
-	}
+	s.reduceOld(first, end)
 	if s.sum(first, end) > room {
 		return 0
 	}

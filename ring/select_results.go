@@ -57,8 +57,15 @@ func (s *Selection) save(v saving) {
 	if !found {
 		s.savings = slices.Insert(s.savings, i, v)
 	}
-	for s.savings[i] = v; i < len(s.savings); i++ {
-		if s.savings[i].cum = s.savings[i].less; i > 0 {
+	s.savings[i] = v
+	s.sumSavings(i)
+}
+
+// sumSavings brings the running sums up to date from s.savings[from] on.
+func (s *Selection) sumSavings(from int) {
+	for i := from; i < len(s.savings); i++ {
+		s.savings[i].cum = s.savings[i].less
+		if i > 0 {
 			s.savings[i].cum += s.savings[i-1].cum
 		}
 	}
@@ -131,19 +138,28 @@ func (s *Selection) reduceNewest(limit uint64, end int) {
 	}
 }
 
-// reduceOld reduces a message that stays although it is older than the tail.
-func (s *Selection) reduceOld(pos int) {
-	if _, done := s.savingAt(pos); done || !s.opt.Reduces() || s.s.hole(pos) || !s.mayHaveResults(pos) {
+// reduceOld reduces the messages in [lo, hi), which stay although they are older than the tail.
+func (s *Selection) reduceOld(lo, hi int) {
+	if !s.opt.Reduces() {
 		return
 	}
-	msg, keep := s.s.message(pos), -1
-	if pos < s.cleared {
-		keep = 0
+	s.older = s.older[:0]
+	for pos := lo; pos < hi; pos = s.s.up(pos + 1) {
+		if _, done := s.savingAt(pos); done || s.s.hole(pos) || !s.mayHaveResults(pos) {
+			continue
+		}
+		msg, keep := s.s.message(pos), -1
+		if pos < s.cleared {
+			keep = 0
+		}
+		if v, _ := s.reduce(&msg, keep); v.less > 0 {
+			v.pos = pos
+			s.older = append(s.older, v)
+		}
 	}
-	if v, _ := s.reduce(&msg, keep); v.less > 0 {
-		v.pos = pos
-		s.save(v)
-	}
+	s.savings = append(s.savings, s.older...)
+	slices.SortFunc(s.savings, func(a, b saving) int { return b.pos - a.pos })
+	s.sumSavings(0)
 }
 
 func (s *Selection) tooLong(msg *HeadMsg) bool {
@@ -170,11 +186,14 @@ func (s *Selection) reduce(msg *HeadMsg, keep int) (v saving, results int) {
 	if v.from = len(s.reduced); !s.read(msg.JSON) {
 		return v, 0
 	}
-	s.shareTokens(msg)
 	s.reduced = s.msg.AppendWithOutputs(s.reduced, func(int) []byte {
 		results++
 		return nil
 	})[:v.from]
+	if results == 0 {
+		return v, 0 // nothing to reduce, and counting the files of a message is expensive
+	}
+	s.shareTokens(msg)
 	newer := results
 	s.reduced = s.msg.AppendWithOutputs(s.reduced, func(i int) []byte {
 		tokens, most := s.shares[i], max(uint64(s.opt.MaxResult), noteTokens)
@@ -220,14 +239,14 @@ func (s *Selection) thinned(pos int) *saving {
 		return &s.thins[i]
 	}
 	v, msg := saving{pos: pos, how: Thinned, from: len(s.reduced)}, s.s.message(pos)
-	if s.read(msg.JSON) {
-		s.shareTokens(&msg)
-		last := -1 // the last part of a step
-		for i := range s.msg.Parts {
-			if isTool(s.msg.Parts[i].Kind) {
-				last = i
-			}
+	last := -1 // the last part of a step
+	for i, p := range s.partsOf(msg.JSON) {
+		if isTool(p.Kind) {
+			last = i
 		}
+	}
+	if last >= 0 {
+		s.shareTokens(&msg)
 		replied := false
 		for i := range s.msg.Parts {
 			if p := &s.msg.Parts[i]; i <= last {
@@ -280,9 +299,10 @@ func (s *Selection) shareTokens(msg *HeadMsg) {
 
 // Reductions calls f for each message that is served with fewer tokens, oldest first.
 func (s *Selection) Reductions(f func(seq uint64, how Reduction)) {
-	for _, v := range slices.Backward(s.savings) {
-		if slices.ContainsFunc(s.kept, func(k stretch) bool { return k.lo <= v.pos && v.pos < k.hi }) {
-			f(s.s.message(v.pos).Seq, v.how)
+	// clean has marked every saving that is served.
+	for i := range s.marks {
+		if at, found := s.savingAt(s.marks[i].pos); found {
+			f(s.s.message(s.marks[i].pos).Seq, s.savings[at].how)
 		}
 	}
 }

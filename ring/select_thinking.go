@@ -1,5 +1,7 @@
 package ring
 
+import "slices"
+
 // Claude binds a signed thinking block to everything before it in the request. The block is valid
 // only while the window before it is the one that the model saw. That holds for the messages
 // before the first gap in the window, and for those appended since the cut last moved. The blocks
@@ -84,7 +86,7 @@ func (s *Selection) after(place uint64) int {
 
 // served reports whether pos is kept.
 func (s *Selection) served(pos int) bool {
-	for _, k := range s.kept {
+	for _, k := range slices.Backward(s.kept) { // the last stretch has most messages
 		if k.lo <= pos && pos < k.hi {
 			return true
 		}

@@ -194,8 +194,14 @@ func (s *span) json(pos int) []byte {
 	if pos < len(s.head) {
 		return s.head[pos].JSON
 	}
-	json, _, _ := s.t.Message(s.at(pos))
-	return json
+	seq := s.at(pos)
+	if !s.t.has(seq) {
+		return nil
+	}
+	// Tail.Message would also walk the aux, which is as long as the message has parts.
+	page, slot := s.slot(seq)
+	end := slot.start() + slot.len()
+	return page[slot.start():end:end]
 }
 
 func (s *span) message(pos int) HeadMsg {

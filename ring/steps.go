@@ -1,14 +1,12 @@
 package ring
 
-import "slices"
-
 // A step of an exchange begins where no call before it waits for a result behind it, and not in the
 // middle of one answer of the model. Answers in several messages are those of OpenAI Responses,
 // whose items are messages of their own, and parallel calls that a client stored one by one.
 
 // newestStep returns where the newest step begins, at least lo.
 func (s *Selection) newestStep(lo, hi int) int {
-	s.need = s.need[:0]
+	s.need.reset()
 	last := hi
 	// A result that never had a call could lead back to the beginning.
 	for pos, left := s.s.down(hi-1), searchMax; pos >= lo && left > 0; pos, left = s.s.down(pos-1), left-1 {
@@ -18,7 +16,7 @@ func (s *Selection) newestStep(lo, hi int) int {
 		}
 		_, parts := s.look(pos)
 		s.missing(parts)
-		if len(s.need) == 0 && s.beginsStep(pos, lo) {
+		if s.need.len() == 0 && s.beginsStep(pos, lo) {
 			return pos
 		}
 	}
@@ -31,44 +29,65 @@ func (s *Selection) newestStep(lo, hi int) int {
 // missing takes the parts of the next message before those seen so far. It keeps in need the ids of
 // the results whose call has not come yet, 0 for one without an id.
 func (s *Selection) missing(parts []Part) {
-	if len(s.need) > 0 {
-		for i := range parts {
-			if p := &parts[i]; p.Kind == PartCall {
-				s.need = slices.DeleteFunc(s.need, func(id uint64) bool { return id == p.ID || id == 0 })
-			}
+	for i := 0; i < len(parts) && s.need.len() > 0; i++ {
+		if p := &parts[i]; p.Kind == PartCall {
+			s.need.remove(p.ID)
+			s.need.remove(0)
 		}
 	}
 	for i := range parts {
-		if p := &parts[i]; p.Kind == PartResult && !hasCall(parts, p.ID) && !slices.Contains(s.need, p.ID) {
-			s.need = append(s.need, p.ID)
+		if p := &parts[i]; p.answers() && !s.need.has(p.ID) {
+			s.need.add(p.ID)
 		}
 	}
 }
 
-// hasCall reports whether one of the parts is the call of a result with this id.
-func hasCall(parts []Part, id uint64) bool {
-	for i := range parts {
-		if p := &parts[i]; p.Kind == PartCall && (p.ID == id || id == 0) {
-			return true
+// pairParts marks the calls and results in s.parts that belong to each other. A result belongs to a
+// call with its id anywhere in the message, and a call has its result if that comes after it. A
+// result without an id fits every call.
+func (s *Selection) pairParts() {
+	s.spend(len(s.parts))
+	calls, results := false, false
+	for i := range s.parts {
+		calls = calls || s.parts[i].Kind == PartCall
+		results = results || s.parts[i].Kind == PartResult
+	}
+	if !calls || !results {
+		return
+	}
+	seen := &s.paired
+	seen.reset()
+	for i := len(s.parts) - 1; i >= 0; i-- {
+		switch p := &s.parts[i]; p.Kind {
+		case PartResult:
+			seen.add(p.ID)
+		case PartCall:
+			p.paired = seen.has(p.ID) || seen.has(0)
 		}
 	}
-	return false
+	seen.reset()
+	for i := range s.parts {
+		if p := &s.parts[i]; p.Kind == PartCall {
+			seen.add(p.ID)
+		}
+	}
+	for i := range s.parts {
+		if p := &s.parts[i]; p.Kind == PartResult {
+			p.paired = p.ID == 0 || seen.has(p.ID)
+		}
+	}
 }
 
-// hasResult reports whether one of the parts is the result of a call with this id.
-func hasResult(parts []Part, id uint64) bool {
-	for i := range parts {
-		if p := &parts[i]; p.Kind == PartResult && (p.ID == id || p.ID == 0) {
-			return true
-		}
-	}
-	return false
-}
+// answers reports whether p is the result of a call that another message has.
+func (p *Part) answers() bool { return p.Kind == PartResult && !p.paired }
+
+// waits reports whether p is a call whose result its own message does not have.
+func (p *Part) waits() bool { return p.Kind == PartCall && !p.paired }
 
 // answers reports whether a message has a result of a call that another message has.
 func answers(parts []Part) bool {
 	for i := range parts {
-		if p := &parts[i]; p.Kind == PartResult && !hasCall(parts, p.ID) {
+		if parts[i].answers() {
 			return true
 		}
 	}
@@ -78,7 +97,7 @@ func answers(parts []Part) bool {
 // waits reports whether a message has a call whose result it does not have itself.
 func waits(parts []Part) bool {
 	for i := range parts {
-		if p := &parts[i]; p.Kind == PartCall && !hasResult(parts[i+1:], p.ID) {
+		if parts[i].waits() {
 			return true
 		}
 	}

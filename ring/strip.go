@@ -74,7 +74,7 @@ func (t *stripper) step(lo, hi int) {
 			t.s.leads = append(t.s.leads, message.KindReasoning)
 			continue
 		}
-		t.s.leads = append(t.s.leads, t.behind(-1, len(t.s.leads)))
+		t.s.leads = append(t.s.leads, firstKind(m.Parts))
 		for i := range m.Parts {
 			if isTool(m.Parts[i].Kind) {
 				calls = true
@@ -82,23 +82,36 @@ func (t *stripper) step(lo, hi int) {
 			}
 		}
 	}
+	// A message that has only reasoning is about what the next one begins with.
+	leads := append(t.s.leads, message.KindReasoning)
+	for i := len(leads) - 2; i >= 0; i-- {
+		if leads[i] == message.KindReasoning {
+			leads[i] = leads[i+1]
+		}
+	}
+	t.s.leads = leads
 	next := 0 // message of the step
 	for pos := lo; pos < hi; pos = t.s.s.up(pos + 1) {
 		next++
 		if t.s.s.hole(pos) || !t.s.read(t.s.s.json(pos)) {
 			continue
 		}
-		drop := t.s.drop[:0]
-		for i := range m.Parts {
-			switch kind := m.Parts[i].Kind; {
+		drop := slices.Grow(t.s.drop[:0], len(m.Parts))[:len(m.Parts)]
+		about := leads[next] // the kind of the next part that is no reasoning
+		for i := len(m.Parts) - 1; i >= 0; i-- {
+			kind := m.Parts[i].Kind
+			switch {
 			case isTool(kind), m.IsApproval(i), m.Role == message.RoleTool && kind == message.KindText && calls:
-				drop = append(drop, tools)
+				drop[i] = tools
 			case kind == message.KindReasoning && m.Parts[i].Shape == message.Responses:
-				drop = append(drop, tools && isTool(t.behind(i, next)))
+				drop[i] = tools && isTool(about)
 			case kind == message.KindReasoning && calls:
-				drop = append(drop, tools)
+				drop[i] = tools
 			default:
-				drop = append(drop, t.skips(m.TypeOf(i), kind))
+				drop[i] = t.skips(m.TypeOf(i), kind)
+			}
+			if kind != message.KindReasoning {
+				about = kind
 			}
 		}
 		if t.s.drop = drop; slices.Contains(drop, true) {
@@ -107,18 +120,12 @@ func (t *stripper) step(lo, hi int) {
 	}
 }
 
-// behind returns the kind of what the model has thought about in part i of the message that was
-// read last: of the next part that is no reasoning, also in a later message of the step. next is
-// the first of those in leads.
-func (t *stripper) behind(i, next int) message.Kind {
-	for _, p := range t.s.msg.Parts[i+1:] {
-		if p.Kind != message.KindReasoning {
-			return p.Kind
-		}
-	}
-	for _, kind := range t.s.leads[min(next, len(t.s.leads)):] {
-		if kind != message.KindReasoning {
-			return kind
+// firstKind returns the kind of the first part that is no reasoning, KindReasoning if there is
+// none.
+func firstKind(parts []message.Part) message.Kind {
+	for i := range parts {
+		if parts[i].Kind != message.KindReasoning {
+			return parts[i].Kind
 		}
 	}
 	return message.KindReasoning

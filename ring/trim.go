@@ -182,12 +182,19 @@ func (s *Selection) resume(t *Tail, w Window, from uint64) Window {
 	if w.Head == nil || w.Head.Waiting == nil {
 		return w
 	}
-	s.s = newSpan(t, w)
+	s.open(newSpan(t, w))
 	head := *w.Head
-	for pos := s.s.up(s.s.pos(from)); pos < s.s.len() && head.Waiting != nil; pos = s.s.up(pos + 1) {
+	s.listCalls(head.Waiting)
+	first := s.s.pos(from)
+	if first < 0 {
+		// The new messages stand at the places of older ones, and the live part begins after them.
+		// If the head is long enough, first falls into it instead. Stored logs rely on that.
+		first = len(s.s.head)
+	}
+	for pos := s.s.up(first); pos < s.s.len() && head.Waiting != nil; pos = s.s.up(pos + 1) {
 		switch flags, parts := s.look(pos); {
 		case flags&FlagBlank != 0:
-		case flags&FlagFollows != 0, answersAny(parts, head.Waiting),
+		case flags&FlagFollows != 0, s.answersListed(parts),
 			flags&(FlagBegins|FlagSystem) == 0 && head.Waiting[len(head.Waiting)-1].Flags&FlagThought != 0:
 			at := head.Lead + head.Summary
 			if place, _ := w.Edits.Place(head.Waiting[0].Seq); s.opt.Keep { // after pinned messages
@@ -206,19 +213,24 @@ func (s *Selection) resume(t *Tail, w Window, from uint64) Window {
 	return WithHead(w, head)
 }
 
-// answersAny reports whether a message has the result of a call of one of the others.
-func answersAny(parts []Part, calls []HeadMsg) bool {
-	for i := range parts {
-		if p := &parts[i]; p.Kind != PartResult || hasCall(parts, p.ID) {
-			continue
-		}
-		for k := range calls {
-			r := ReadAux(calls[k].Aux)
-			for call, ok := r.Next(); ok; call, ok = r.Next() {
-				if call.Kind == PartCall && (call.ID == parts[i].ID || parts[i].ID == 0) {
-					return true
-				}
+// listCalls fills s.need with the calls of msgs.
+func (s *Selection) listCalls(msgs []HeadMsg) {
+	s.need.reset()
+	for i := range msgs {
+		r := ReadAux(msgs[i].Aux)
+		for part, ok := r.Next(); ok; part, ok = r.Next() {
+			if part.Kind == PartCall {
+				s.need.add(part.ID)
 			}
+		}
+	}
+}
+
+// answersListed reports whether a message has the result of one of the calls in s.need.
+func (s *Selection) answersListed(parts []Part) bool {
+	for i := range parts {
+		if p := &parts[i]; p.answers() && (s.need.has(p.ID) || p.ID == 0 && s.need.len() > 0) {
+			return true
 		}
 	}
 	return false
@@ -305,7 +317,7 @@ func (s *Selection) waiting(w Window, lo int) (out []HeadMsg) {
 			s.cleanOne(pos)
 		}
 	}
-	if s.marks = s.marks[:0]; len(s.step.open) == 0 && !s.step.thought && len(out) == 0 {
+	if s.marks = s.marks[:0]; s.step.open.len() == 0 && !s.step.thought && len(out) == 0 {
 		return nil
 	}
 	out = slices.Clip(out)

@@ -39,6 +39,7 @@ type View[E any] struct {
 
 // View fills v with the newest published state. For any goroutine; no lock, no allocation.
 func (l *Log[E]) View(v *View[E]) {
+	// Bounded: it repeats only while the writer is inside Publish, which never waits.
 	for try := 0; ; try++ {
 		if gen := l.gen.Load(); gen&1 == 0 {
 			v.Version = l.version.Load()
@@ -330,15 +331,13 @@ func (t *Tail) prevFlagged(from, to uint64, flags uint16) (seq uint64, ok bool) 
 	if from > to {
 		return 0, false
 	}
-	for i := t.find(to); ; i-- {
+	for i := t.find(to); to >= from; i-- {
 		e := &t.pages[i]
 		for start := max(from, e.first); to >= start; to-- {
 			if e.page.slot(int(to-e.first)).flags()&flags != 0 {
 				return to, true
 			}
 		}
-		if to < from {
-			return 0, false
-		}
 	}
+	return 0, false
 }

@@ -60,6 +60,7 @@ func scanValue(b []byte, i, depth int) (int, Code) {
 		open  int // containers opened here
 		code  Code
 	)
+	// Bounded: each round advances i.
 	for {
 		// A value begins at i.
 		if i >= len(b) {
@@ -117,6 +118,7 @@ func scanValue(b []byte, i, depth int) (int, Code) {
 		}
 
 		// A value has ended at i: close what closes, until another value begins.
+		// Bounded: each round closes a container.
 		for {
 			if open == 0 {
 				return i, 0
@@ -258,6 +260,7 @@ func special(x uint64) uint64 {
 // scanString checks the string whose opening quote is b[i] and returns the offset after its closing one.
 func scanString(b []byte, i int) (int, Code) {
 	i++
+	// Bounded: each round advances i.
 	for {
 		// Plain ASCII, eight bytes at a time, then one at a time near the end of b.
 		for i+8 <= len(b) {

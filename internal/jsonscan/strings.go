@@ -109,6 +109,7 @@ const (
 func Hash(raw []byte) uint64 {
 	var buf [utf8.UTFMax]byte
 	h := uint64(fnvOffset)
+	// Bounded: each round shortens s.
 	for s := trim(raw); ; {
 		text, size := next(s, &buf)
 		if size == 0 {

@@ -19,6 +19,7 @@ func (m *Members) AssumeValid(other *Members) { m.valid = other.state == done &&
 // StringEnd returns the offset after the valid string whose opening quote is b[i], or 0 if it has
 // no end.
 func StringEnd(b []byte, i int) int {
+	// Bounded: each round advances i.
 	for {
 		n := bytes.IndexByte(b[i+1:], '"')
 		if n < 0 {

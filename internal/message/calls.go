@@ -130,6 +130,7 @@ func (c *conversation) nameCalls() {
 		} else if id != "" && (c.to.id == nil || c.to.id(id)) && c.take(p, quoted(id)) {
 			continue
 		}
+		// Bounded: each round tries another id, and only those of earlier calls are taken.
 		for id = "call_" + p.from.seq + "_" + strconv.Itoa(p.index); ; id += "_" {
 			made := id
 			if c.to.newID != nil {

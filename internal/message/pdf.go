@@ -80,6 +80,9 @@ func (m *Message) LimitInflation(requestBytes int) {
 	m.inflation = inflation{limited: true, left: left}
 }
 
+// InflationExceeded reports whether Tokens has reached the limit of LimitInflation.
+func (m *Message) InflationExceeded() bool { return m.inflation.limited && m.inflation.left <= 0 }
+
 // allow returns how many of n bytes may be inflated.
 func (f *inflation) allow(n int64) int64 {
 	if f.limited {
@@ -134,14 +137,12 @@ func (f encoded) pdfWithStreams(budget *inflation) (pages int, ok bool) {
 
 // countPages counts the dictionaries of the type "Page".
 func countPages(b []byte) (pages int) {
-	for {
-		_, rest, found := bytes.Cut(b, []byte("/Type"))
-		if !found {
-			return pages
-		}
+	for len(b) > 0 {
+		_, rest, _ := bytes.Cut(b, []byte("/Type"))
 		b = bytes.TrimLeft(rest, " \t\r\n")
 		if len(b) > 5 && string(b[:5]) == "/Page" && (b[5] < 'A' || b[5] > 'z') {
 			pages++
 		}
 	}
+	return pages
 }

@@ -210,7 +210,7 @@ func HasMessageID(fields []byte) bool { return idMember(fields) != nil }
 
 // idMember returns the value of the first member "id".
 func idMember(fields []byte) []byte {
-	for at := 0; ; {
+	for at := 0; at < len(fields); {
 		at = jsonscan.SkipSpace(fields, at)
 		end, err := jsonscan.Value(fields, at)
 		if err != nil {
@@ -224,8 +224,7 @@ func idMember(fields []byte) []byte {
 		if jsonscan.Equal(key, "id") {
 			return fields[from:end]
 		}
-		if at = jsonscan.SkipSpace(fields, end) + 1; at >= len(fields) { // behind the comma
-			return nil
-		}
+		at = jsonscan.SkipSpace(fields, end) + 1 // after the comma
 	}
+	return nil
 }

@@ -89,6 +89,7 @@ func (v *View) LiveCursor() Cursor {
 // The tombstoned event is the last one; after it NextEvent returns false for ever.
 func (v *View) NextEvent(dst []byte, cur *Cursor, includeMessages bool) (out []byte, e Event, ok bool) {
 	h := &v.Header
+	// Bounded: stageVersion enters a stage that has an event, and only for a message in memory.
 	for {
 		switch cur.stage {
 		case stageVersion:

@@ -21,6 +21,7 @@ func (m *Machine) useRules(r ring.Retention) {
 	keep := m.rules.Load() >= RulesKeep
 	m.facts.msg.Legacy = !keep
 	m.cut.Use(ring.Options{Keep: keep, Retention: r})
+	m.cut.LimitWork(m.workMax)
 }
 
 // factReader derives the facts of messages that come without them.

@@ -11,6 +11,7 @@ type Intake struct {
 func (m *Machine) Intake(id []byte) (in Intake, ok bool) {
 	in.Rules = m.rules.Load()
 	hash := hash64(id)
+	// Bounded by probe.next.
 	for p := m.table.probe(hash); ; {
 		ordinal, more := p.next()
 		if !more {

@@ -14,7 +14,7 @@ func (t *keyTags) set(i int, key *[16]byte) { t.first[i], t.second[i] = key[0], 
 
 // next returns the first entry from i on that may have this key, or -1.
 func (t *keyTags) next(key *[16]byte, i int) int {
-	for {
+	for i < len(t.first) {
 		n := bytes.IndexByte(t.first[i:], key[0])
 		if n < 0 {
 			return -1
@@ -24,4 +24,5 @@ func (t *keyTags) next(key *[16]byte, i int) int {
 		}
 		i++
 	}
+	return -1
 }

@@ -36,6 +36,7 @@ type Machine struct {
 	due        dueIndex
 	fence      fence
 	captures   uint32 // how many were begun
+	workMax    uint64 // see LimitWork
 	sharing
 }
 
@@ -58,8 +59,15 @@ type scratch = Scratch
 
 // NewMachine returns the empty state of a shard.
 func NewMachine(shard uint32) *Machine {
-	return &Machine{shard: shard, scratch: &Scratch{}}
+	return &Machine{shard: shard, scratch: &Scratch{}, workMax: applyWorkMax}
 }
+
+// applyWorkMax bounds each selection in Apply (ring/work.go). It is far above ring.WorkMax, since
+// reaching it stops a shard and not only a request.
+const applyWorkMax = 1 << 30
+
+// LimitWork lowers the limit of each selection in Apply. Same goroutine as Apply.
+func (m *Machine) LimitWork(limit uint64) { m.workMax = limit }
 
 // WorkIn has the machine use s from now on. Same goroutine as Apply.
 func (m *Machine) WorkIn(s *Scratch) { m.scratch = s }

@@ -42,7 +42,7 @@ func extBytes(e *Ext) int64 {
 	}
 	n += e.Edited.bytes() + 16*int64(len(e.Stops)+len(e.Erased)+len(e.PurgedIDs))
 	if e.Edits != nil {
-		n += int64(unsafe.Sizeof(ring.Edits{})) + int64(e.Edits.Len())*int64(unsafe.Sizeof(ring.Range{}))
+		n += int64(unsafe.Sizeof(ring.Edits{})) + int64(e.Edits.Len()+len(e.Edits.Moved))*int64(unsafe.Sizeof(ring.Range{}))
 	}
 	if n == 0 && !e.Tombstoned && e.MetadataVersion+e.Born+e.TTLSeconds == 0 {
 		return 0
@@ -50,27 +50,28 @@ func extBytes(e *Ext) int64 {
 	return n + int64(unsafe.Sizeof(Ext{}))
 }
 
-// headBytes takes four bytes of text for a token, so that it does not depend on the length of the head. But what a compaction put
-// there counts as it is, since the client says how many tokens it has.
+// headBytes is what the head takes. The messages of a summary share one block, all of which stays
+// in memory although a policy may have cut some of them.
 func headBytes(e *Ext) int64 {
 	h := e.Head
 	if h == nil {
 		return 0
 	}
-	text := int64(h.Tokens) * 4
+	n := int64(unsafe.Sizeof(ring.Head{})) + int64(len(h.Holes))*8
+	n += int64(len(h.Msgs)+len(h.Waiting)) * headMsgBytes
+	n += textBytes(h.Msgs) + textBytes(h.Waiting)
 	if h.Summary > 0 {
-		text = max(text, e.summaryBytes)
+		n += max(e.summaryBytes-summaryBytes(h), 0)
 	}
-	for i := range h.Waiting {
-		text += headMsgBytes + int64(len(h.Waiting[i].JSON)+len(h.Waiting[i].Aux))
-	}
-	return int64(unsafe.Sizeof(ring.Head{})) + int64(len(h.Holes))*8 + int64(len(h.Msgs))*headMsgBytes + text
+	return n
 }
 
 // summaryBytes is what the summary of h takes.
-func summaryBytes(h *ring.Head) (n int64) {
-	for _, m := range h.SummaryMsgs() {
-		n += int64(len(m.JSON) + len(m.Aux))
+func summaryBytes(h *ring.Head) int64 { return textBytes(h.SummaryMsgs()) }
+
+func textBytes(msgs []ring.HeadMsg) (n int64) {
+	for i := range msgs {
+		n += int64(len(msgs[i].JSON) + len(msgs[i].Aux))
 	}
 	return n
 }

@@ -68,6 +68,7 @@ func (m *Machine) Drop() {
 func (m *Machine) Find(id []byte) (*Context, error) { return m.find(id, hash64(id)) }
 
 func (m *Machine) find(id []byte, hash uint64) (*Context, error) {
+	// Bounded by probe.next.
 	for p := m.table.probe(hash); ; {
 		ordinal, ok := p.next()
 		if !ok {
@@ -102,6 +103,7 @@ func (m *Machine) Asleep(id []byte) bool {
 
 // asleep finds a context with this hash that is on disk only. Any goroutine.
 func (m *Machine) asleep(hash uint64) (ordinal uint32, found bool) {
+	// Bounded by probe.next.
 	for p := m.table.probe(hash); ; {
 		ordinal, ok := p.next()
 		if !ok {
@@ -140,6 +142,7 @@ func (m *Machine) fetch(ordinal uint32, keep bool) (*Context, error) {
 
 func (m *Machine) fetchBy(r *recordReader, ordinal uint32, keep bool) (*Context, error) {
 	p, live := &m.parking, m.contexts.live(ordinal)
+	// Bounded: it repeats only if a snapshot or another reader has moved the context meanwhile.
 	for {
 		p.mu.Lock()
 		if c := live.Load(); c != nil {
@@ -240,6 +243,7 @@ func (m *Machine) loadNear(ordinal uint32) (*Context, error) {
 // lookup is find for the loop.
 func (m *Machine) lookup(id []byte, hash uint64) (*Context, error) {
 	if p := &m.parking; p.replay && (p.room == 0 || m.bytes.Load() < p.room) {
+		// Bounded: each round loads one of the contexts with this hash.
 		for {
 			ordinal, found := m.asleep(hash)
 			if !found {

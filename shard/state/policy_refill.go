@@ -67,6 +67,7 @@ func (v *View) refill(history History, ceiling uint64, w *Window, use func(ring.
 	options.CompactionEnd = ring.CompactionEnd(&v.View, e.window(&v.Header), s)
 	inMemory := max(floor, v.First)
 	oldest := inMemory
+	// Bounded: each round loads twice as many messages, and at most RefillMax are above floor.
 	for run := refillRun; ; run *= 2 {
 		s.Use(options)
 		complete := e.Edits.Down(oldest-1) < floor || r.bytes > RefillBytes

@@ -9,8 +9,9 @@ import (
 )
 
 // cleanMark remembers, for skip_parts, that the head and the live messages through seq have no part left
-// to remove under config. It only saves looking again: it is not part of the state, is not in snapshots,
-// and the window comes out the same without it.
+// to remove under config. It is meant only to save looking again, and is not in snapshots. But a
+// second look can remove more from unusual steps, and stored logs rely on the mark (docs/limits.md,
+// "Known gaps").
 type cleanMark struct {
 	config *Config
 	rules  uint32

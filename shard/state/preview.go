@@ -12,6 +12,7 @@ import (
 // not exist, which cmd may create. Any goroutine.
 func (v *View) Preview(rules uint32, cmd []byte) (after View, res Result) {
 	m := NewMachine(0)
+	m.LimitWork(ring.WorkMax) // it runs for a request
 	m.rules.Store(rules)
 	if err := m.cmd.decode(cmd); err != nil {
 		panic(err) // the caller has just encoded it

@@ -57,12 +57,12 @@ func (m *Machine) applyPurgeMessages(ctx *Context, res *Result) (changed bool) {
 	edits, inSummary := old.Edits, !c.summary.empty()
 	gone := edits.Standing(seqs)
 	if len(gone) > 0 {
-		d := edits.Edit()
 		for _, seq := range gone {
-			d.Remove(seq)
 			trace.Gone = append(trace.Gone, ring.Range{From: seq, To: seq})
 		}
 		trace.Gone = ring.Union(trace.Gone, nil)
+		d := edits.Edit()
+		d.RemoveAll(trace.Gone)
 		edits = d.Done()
 	}
 	w = m.changeSummary(w, h.UpdatedMs)

@@ -365,13 +365,12 @@ func (d *stateDecoder) window(ctx *Context) bool {
 	return true
 }
 
+// fromLog gives m the bytes that the log has for its seq. Its flags may differ from the log's, if
+// they were derived again under a newer state machine version.
 func fromLog(v *ring.View[Ext], m *ring.HeadMsg) bool {
 	json, aux, meta := v.Message(m.Seq)
-	if json == nil || meta.Flags&ring.HeadFlags != m.Flags || meta.Tokens != m.Tokens {
-		return false
-	}
 	m.JSON, m.Aux = json, aux
-	return true
+	return json != nil && meta.Tokens == m.Tokens && validHeadMsg(m)
 }
 
 func (d *stateDecoder) keys() *keyRing {

@@ -19,6 +19,7 @@ func ReadRaw(r io.Reader, most int) (raw []byte, info SnapshotInfo, err error) {
 	if err != nil {
 		return nil, SnapshotInfo{}, err
 	}
+	// Bounded by most.
 	for {
 		end, err := c.atEnd()
 		switch {

@@ -201,7 +201,9 @@ func (e *stateEncoder) head(b []byte, v *ring.View[Ext], h *ring.Head) []byte {
 		json, aux := m.JSON, m.Aux
 		inLog := byte(0)
 		// Compared by content, not by address: whether a replica keeps a reference or a copy must not show.
-		if lj, la, _ := v.Message(m.Seq); m.Seq > 0 && bytes.Equal(lj, json) && bytes.Equal(la, aux) {
+		// Older releases reject a reference whose flags differ from the log's.
+		lj, la, meta := v.Message(m.Seq)
+		if m.Seq > 0 && meta.Flags&ring.HeadFlags == m.Flags && bytes.Equal(lj, json) && bytes.Equal(la, aux) {
 			inLog, json, aux = 1, nil, nil
 		}
 		b = append(b, inLog)

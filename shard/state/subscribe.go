@@ -15,6 +15,7 @@ type subscribers struct {
 // full is dropped, since the one in it says the same. The subscriber must look at the context once after
 // subscribing: what was published before is not signalled. Any goroutine. O(subscribers).
 func (c *Context) Subscribe(wake chan<- struct{}) {
+	// Bounded: it repeats only if another goroutine has changed the list meanwhile.
 	for {
 		old := c.subs.list.Load()
 		var list []chan<- struct{}
@@ -31,6 +32,7 @@ func (c *Context) Subscribe(wake chan<- struct{}) {
 
 // Unsubscribe undoes one Subscribe. A wake that is under way may still be signalled once.
 func (c *Context) Unsubscribe(wake chan<- struct{}) {
+	// Bounded: it repeats only if another goroutine has changed the list meanwhile.
 	for {
 		old := c.subs.list.Load()
 		if old == nil {

@@ -126,6 +126,7 @@ func (v *View) PlanClaim(history History, limit uint64, w *Window) (through uint
 	if !ok {
 		return 0, false
 	}
+	// Bounded: each round loads more, and count ends the search at claimMessagesMax.
 	for ahead := 0; ; ahead = 2*ahead + 64 {
 		// The message that passes the limit is loaded too, since it may begin a step. Further
 		// rounds look for the end of an oversized step.

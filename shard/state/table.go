@@ -46,6 +46,7 @@ func (p *probe) next() (ordinal uint32, ok bool) {
 		return 0, false
 	}
 	mask := uint64(len(p.slots) - 1)
+	// Bounded: insert leaves a quarter of the slots empty.
 	for {
 		word := p.slots[p.i&mask].Load()
 		if word == 0 {
@@ -91,6 +92,7 @@ func (t *table) insert(ordinal uint32, hash uint64, hashOf func(ordinal uint32) 
 func (t *table) remove(ordinal uint32, hash uint64) {
 	slots := *t.slots.Load()
 	mask := uint64(len(slots) - 1)
+	// Bounded: insert leaves a quarter of the slots empty.
 	for i := hash >> shardBits & mask; ; i = (i + 1) & mask {
 		switch slots[i].Load() {
 		case 0:

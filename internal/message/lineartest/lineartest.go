@@ -18,8 +18,9 @@ const (
 	// From the small size to the large one, linear work grows 4 times and quadratic work 16.
 	small, large = 100, 400
 	growthMax    = 8
-	// countMin excludes blocks that ran too rarely to show a trend.
-	countMin = 4 * large
+	// countMin excludes blocks that ran too rarely to be quadratic, and only began to run between
+	// the two sizes.
+	countMin = large * large / 10
 
 	// caseVariable tells the copy of the binary its size and case.
 	caseVariable = "FASTPACA_TEST_LINEAR"
@@ -28,6 +29,11 @@ const (
 // Check fails if the work of a case grows much faster than its size n. It counts the code of the
 // packages, which are paths as the go command accepts them. t must be a top-level test.
 func Check(t *testing.T, cases map[string]func(n int), packages ...string) {
+	CheckExcept(t, cases, "", packages...)
+}
+
+// CheckExcept is Check without the code of one file, which is named by the end of its path.
+func CheckExcept(t *testing.T, cases map[string]func(n int), file string, packages ...string) {
 	if size, name, isCopy := strings.Cut(os.Getenv(caseVariable), " "); isCopy {
 		n, err := strconv.Atoi(size)
 		require.NoError(t, err)
@@ -49,6 +55,9 @@ func Check(t *testing.T, cases map[string]func(n int), packages ...string) {
 		before := count(name, small)
 		worst, most := "", countMin
 		for block, after := range count(name, large) {
+			if file != "" && strings.Contains(block, file+":") {
+				continue
+			}
 			if after > most && after > growthMax*before[block] {
 				worst, most = block, after
 			}

@@ -1,0 +1,46 @@
+package ring
+
+import (
+	"cmp"
+	"fmt"
+)
+
+// Every loop of a Selection moves toward a bound. As a second line of defense, a Selection counts
+// its work and panics past a limit: a loop that a bug keeps from ending then fails one read, or
+// stops one shard, instead of holding a goroutine for ever. The count changes no result.
+//
+// One unit of work is a look at a message or at one of its parts, or bytesPerWork bytes of JSON
+// that are parsed.
+
+const (
+	// WorkMax bounds one selection of a read, which reaches it within seconds. Each message of the
+	// window adds workPerMessage, so that the length of a conversation is never the reason.
+	WorkMax        = 1 << 26
+	workPerMessage = 64
+	bytesPerWork   = 64
+)
+
+// RunawayError is the value of the panic that ends a selection at its limit.
+type RunawayError struct{ Limit uint64 }
+
+func (e *RunawayError) Error() string {
+	return fmt.Sprintf("ring: the selection of a window has not ended after %d steps: this is a bug, please report it", e.Limit)
+}
+
+// LimitWork replaces WorkMax in later selections.
+func (s *Selection) LimitWork(limit uint64) { s.workMax = limit }
+
+// open makes sp the messages that a new selection works on.
+func (s *Selection) open(sp span) {
+	s.s = sp
+	s.work = 0
+	s.workLimit = cmp.Or(s.workMax, WorkMax) + workPerMessage*uint64(sp.len())
+}
+
+// spend counts n units of work.
+func (s *Selection) spend(n int) {
+	s.work += uint64(n)
+	if s.work > s.workLimit {
+		panic(&RunawayError{Limit: s.workLimit})
+	}
+}
