@@ -33,7 +33,9 @@ type Parser struct {
 	count  message.Count   // that of the context that the messages are for
 	shapes bool            // take the messages of all providers
 	read   message.Message // the message being parsed, with shapes
-	tokens []uint32        // of its parts
+	// inflated counts the PDFs of messages with tool parts (inflation.go); nil until there is one.
+	inflated *message.Message
+	tokens   []uint32 // of its parts
 
 	body     []byte
 	messages []entry
@@ -111,7 +113,7 @@ func (p *Parser) Reset() {
 	}
 	p.read.Forget()
 	p.For(0, nil)
-	p.body = nil
+	p.body, p.inflated = nil, nil
 	if cap(p.messages) > retainMessages {
 		p.messages = nil
 	}
@@ -126,7 +128,7 @@ func (p *Parser) Reset() {
 }
 
 func (p *Parser) begin(body []byte) {
-	p.body = body
+	p.body, p.inflated = body, nil
 	p.read.LimitInflation(len(body))
 	p.messages, p.fields, p.aux = p.messages[:0], p.fields[:0], p.aux[:0]
 	p.ignored, p.batch, p.hasIfVersion, p.ifVersion = false, false, false, 0

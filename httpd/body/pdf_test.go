@@ -54,3 +54,22 @@ func TestPDFsShareTheInflationOfTheirRequest(t *testing.T) {
 		require.Equal(t, files, inflated(pdfPart(10<<10)), "the next %s", name)
 	}
 }
+
+// The state machine counts the PDFs of such messages again, without a limit.
+func TestToolMessagesWithHighlyCompressedPDFsAreRejected(t *testing.T) {
+	const result = `{"type":"tool_result","tool_use_id":"c","content":"ok"}`
+	body := func(first, pdf string) []byte {
+		return []byte(`{"messages":[{"id":"m","role":"user","token_count":9,"content":[` + first + strings.Repeat(","+pdf, 40) + `]}]}`)
+	}
+	p := newParser(t)
+	p.For(state.RulesKeep, nil)
+	bomb := pdfPart(1 << 20)
+	err := p.ParseAppend(body(result, bomb))
+	require.NotNil(t, err)
+	require.Contains(t, err.Message, "message of their own")
+	_, err = p.ParseUpsert(body(result, bomb))
+	require.NotNil(t, err)
+
+	require.Nil(t, p.ParseAppend(body(result, pdfPart(10<<10))))
+	require.Nil(t, p.ParseAppend(body(`{"type":"text","text":"Read these."}`, bomb)))
+}
