@@ -109,6 +109,7 @@ SEQUENTIAL := $(SEQUENTIAL)|Manual(PowerLoss|IsRepeatable|Purges)
 SEQUENTIAL := $(SEQUENTIAL)|EveryRouteWithEveryCredential|WindowFormatsFit|ReadMedia|MeterCountsWhatTheModelReads
 SEQUENTIAL := $(SEQUENTIAL)|RoundTrip|ExportOfSome|StoredConversationsAreRealistic|ReceiveSnapshotCrash
 SEQUENTIAL := $(SEQUENTIAL)|PurgesOfMessagesHaveALimit|TransferIsWholeOrNothing|EveryFlippedBitIsNoticed
+SEQUENTIAL := $(SEQUENTIAL)|WorkIsLinear|PinnedLogs|UnusualInputAgainstModel|PlanOfEveryShortWindow
 SEQUENTIAL := $(SEQUENTIAL)|PDFObjectStreams|Tokens|ImageLimits|VocabularyIsTheLibrarys|MergeIsLinear|Erase|Model
 # Tests that `make test` does not run, and that take too long under the race detector: five nodes in
 # one process, and sweeps over crashes or corruption. Shorter tests cover their concurrency.

@@ -78,6 +78,15 @@ type editor struct {
 	cur  Cursor
 	left uint64 // messages have left memory up to here
 	client
+
+	counts func() uint32 // of new messages; nil for small ones
+}
+
+func (k *editor) count() uint32 {
+	if k.counts != nil {
+		return k.counts()
+	}
+	return 1 + k.rng.Uint32N(20)
 }
 
 type shownMsg struct {
@@ -108,7 +117,7 @@ func (k *editor) edit(e Edit, msgs ...string) *Result {
 	}
 	cmd := BeginEdit(nil, &e)
 	for _, s := range msgs {
-		cmd = AppendMessage(cmd, clientMessage(s, 1+k.rng.Uint32N(20)))
+		cmd = AppendMessage(cmd, clientMessage(s, k.count()))
 	}
 	res := k.apply(v.AppendGoneTokens(cmd, e.Gone(v), k.stored))
 	require.Equal(k.t, CodeOK, res.Code)
@@ -134,7 +143,7 @@ func (k *editor) step(next []string) {
 	n := len(k.live)
 	switch kind := k.rng.IntN(10); {
 	case n == 0 || kind < 5:
-		res := k.talk.append(1+k.rng.Uint32N(20), next...)
+		res := k.talk.append(k.count(), next...)
 		k.live = append(k.live, k.shown(res.FirstSeq, next)...)
 	case kind < 7:
 		at := max(0, n-1-k.rng.IntN(1+k.rng.IntN(n)))
@@ -165,7 +174,8 @@ func (k *editor) step(next []string) {
 
 var seqMember = regexp.MustCompile(`^\{"seq":(\d+),`)
 
-// look compares the context with the list, and its window with the rules of the providers.
+// look compares the context with the list, and its window with the rules of the providers, unless
+// shape is empty.
 func (k *editor) look(what, shape string) {
 	k.t.Helper()
 	v := k.view()
@@ -189,6 +199,9 @@ func (k *editor) look(what, shape string) {
 				require.NotZero(k.t, number[seq[1]], "%s: %s is not in the live view", what, m)
 				window[i] = strings.Replace(m, seq[0], fmt.Sprintf(`{"seq":%d,`, number[seq[1]]), 1)
 			}
+		}
+		if shape == "" {
+			continue
 		}
 		msg := fmt.Sprintf("%s: %v of\n%s", what, convtest.Seqs(window), strings.Join(texts, "\n"))
 		require.NoError(k.t, convtest.Check(shape, texts, window), msg)

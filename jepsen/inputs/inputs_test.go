@@ -1,0 +1,106 @@
+package inputs
+
+import (
+	"flag"
+	"fmt"
+	"runtime"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/fastpaca/context-store/internal/unusual"
+	"github.com/fastpaca/context-store/shard/state"
+	"github.com/stretchr/testify/require"
+)
+
+var (
+	first     = flag.Uint64("first", 1, "the first seed of TestSequences")
+	sequences = flag.Uint64("sequences", 200, "the number of seeds of TestSequences")
+)
+
+// failuresMax ends a search, since further failures probably have the same cause.
+const failuresMax = 5
+
+func TestSequences(t *testing.T) {
+	var next, accepted, spilled, failures atomic.Uint64
+	var workers sync.WaitGroup
+	for range runtime.GOMAXPROCS(0) {
+		workers.Go(func() {
+			for n := next.Add(1); n <= *sequences && failures.Load() < failuresMax; n = next.Add(1) {
+				seed := *first + n - 1
+				r, err := Play(unusual.Seeded(seed))
+				accepted.Add(uint64(r.Accepted))
+				spilled.Add(uint64(min(r.Spilled, 1)))
+				if *sequences == 1 {
+					t.Log(listRequests(r))
+				}
+				if err != nil {
+					failures.Add(1)
+					t.Errorf("%v\ngo test ./jepsen/inputs -run TestSequences -first %d -sequences 1 -v", err, seed)
+				}
+			}
+		})
+	}
+	workers.Wait()
+	t.Logf("%d sequences, %d accepted writes; in %d, messages left memory", *sequences, accepted.Load(), spilled.Load())
+	if *sequences >= 100 && !t.Failed() {
+		require.Greater(t, accepted.Load(), *sequences*Operations/2, "most requests must be valid")
+		require.Positive(t, spilled.Load())
+	}
+}
+
+func listRequests(r *Run) string {
+	var list strings.Builder
+	for _, request := range r.Requests {
+		fmt.Fprintf(&list, "\n%s", request)
+	}
+	return list.String()
+}
+
+// FuzzSequence lets the fuzzer make the generator's choices.
+func FuzzSequence(f *testing.F) {
+	for seed := range uint64(4) {
+		src := unusual.Seeded(seed)
+		choices := make([]byte, 1500)
+		for i := range choices {
+			choices[i] = byte(src.IntN(256))
+		}
+		f.Add(choices)
+	}
+	f.Fuzz(func(t *testing.T, choices []byte) {
+		r, err := Play(new(unusual.Bytes(choices)))
+		if err != nil {
+			t.Fatal(err, listRequests(r))
+		}
+	})
+}
+
+func TestFaultsAreFixed(t *testing.T) {
+	for _, fault := range Faults() {
+		t.Run(fault.Name, func(t *testing.T) {
+			r := NewRun(0)
+			if fault.Requests[0].Method != "VERSION" {
+				r.Raise(state.NewestRules)
+			}
+			for _, request := range fault.Requests {
+				replay(t, r, request)
+			}
+			require.NoError(t, r.Close())
+		})
+	}
+}
+
+func replay(t *testing.T, r *Run, request unusual.Request) {
+	if request.Method == "VERSION" {
+		version, err := strconv.ParseUint(request.Body, 10, 32)
+		require.NoError(t, err)
+		r.Raise(uint32(version))
+		return
+	}
+	status, body := r.Send(request)
+	require.NoError(t, r.failed, "%s", request)
+	require.Less(t, status, 300, "%s: %s", request, body)
+	r.Check("c", "?explain=true")
+}
