@@ -48,7 +48,7 @@ func NewEdits(away []Range, moved []Move) *Edits {
 
 // Ranges returns Away with Last, in memory of its own.
 func (e *Edits) Ranges() []Range {
-	if e.Last.To == 0 {
+	if e.Empty() {
 		return nil
 	}
 	return append(slices.Clip(slices.Clone(e.Away)), e.Last)
@@ -76,6 +76,9 @@ func (e *Edits) Len() int {
 // away returns the first range that ends at seq or behind it, whose number is i, and whether seq is
 // in it. Without one it is the zero Range.
 func (e *Edits) away(seq uint64) (r Range, i int, in bool) {
+	if e == nil {
+		return r, 1, false
+	}
 	n := len(e.Away)
 	switch {
 	case e.Last.To < seq:
@@ -93,6 +96,7 @@ func (e *Edits) away(seq uint64) (r Range, i int, in bool) {
 // last.
 func (e *Edits) Range(i int) Range {
 	switch {
+	case e == nil:
 	case i < len(e.Away):
 		return e.Away[i]
 	case i == len(e.Away):
@@ -386,6 +390,9 @@ func (d *Editor) Replace(old, seq, from uint64) bool {
 // Valid says whether a reader may rely on e: it was loaded from a file, and last is the newest seq
 // of the log.
 func (e *Edits) Valid(last uint64) bool {
+	if e == nil {
+		return true
+	}
 	before := uint64(0) // the end of the last range, and one behind it
 	for i := range len(e.Away) + 1 {
 		r := e.Range(i)
