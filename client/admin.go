@@ -70,6 +70,20 @@ type Cluster struct {
 	Shards       Shards         `json:"shards"`
 	Moves        []ShardMove    `json:"moves"`
 	Leaders      []ShardLeaders `json:"leaders"`
+	Faults       []Fault        `json:"faults"`
+}
+
+// Fault is a log entry that a bug keeps a node from applying.
+type Fault struct {
+	Node      string `json:"node"`
+	Kind      string `json:"kind"` // "panic" or "stuck"
+	Shard     int64  `json:"shard"`
+	Entry     int64  `json:"entry"`
+	Stopped   bool   `json:"stopped"` // false: the entry blocks other shards too
+	Command   string `json:"command"`
+	ContextID string `json:"context_id"`
+	Reason    string `json:"reason"`
+	Stack     string `json:"stack"`
 }
 
 // Rules are the versions of the rules for windows.

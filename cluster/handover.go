@@ -19,6 +19,7 @@ func (n *Node) HandOver(ctx context.Context) {
 	if m == nil {
 		return
 	}
+	m.store.Leave()
 	for ctx.Err() == nil && n.ctx.Err() == nil && n.handOver(m, nil) > 0 {
 		n.pause(ctx.Done(), handOverPause)
 	}

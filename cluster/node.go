@@ -28,6 +28,7 @@ type Node struct {
 	removed   atomic.Bool            // the cluster said that this node's id is void
 	leaving   atomic.Bool            // HandOver was called
 	full      fullNodes
+	faults    peerFaults
 	lost      lostReplicas
 	hints     hints
 	moves     moves
@@ -211,6 +212,9 @@ func (n *Node) ServePeer(c net.Conn) { n.transport.ServeConn(c) }
 func (n *Node) Close() error {
 	if !n.closed.CompareAndSwap(false, true) {
 		return errors.New("cluster: the node is closed already")
+	}
+	if m := n.member.Load(); m != nil {
+		m.store.Leave() // tasks may wait for its loops
 	}
 	n.cancel()
 	n.tasks.Wait()

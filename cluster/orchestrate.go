@@ -70,6 +70,7 @@ func (n *Node) orchestrate() {
 	n.tasks.Go(func() { n.coordinate(m) })
 	n.tasks.Go(func() { n.agree(m) })
 	n.tasks.Go(func() { n.expire(m) })
+	n.tasks.Go(func() { n.tellFaults(m) })
 	l := leads{n: n, m: m}
 	t := pulse.NewTicker(n.opt.pace.lead)
 	defer t.Stop()

@@ -196,6 +196,11 @@ func (n *Node) collect(m *member, wait time.Duration) *reports {
 // askMembers asks all other nodes that are alive at once, for wait at most. It calls take with each
 // answer, one at a time; a node that does not answer is left out.
 func (n *Node) askMembers(m *member, pm *place.Map, kind uint8, wait time.Duration, take func(id uint64, answer []byte)) {
+	n.callMembers(m, pm, kind, nil, wait, take)
+}
+
+// callMembers is askMembers with a request.
+func (n *Node) callMembers(m *member, pm *place.Map, kind uint8, req []byte, wait time.Duration, take func(id uint64, answer []byte)) {
 	var mu sync.Mutex
 	var asked sync.WaitGroup
 	for i := range pm.Nodes {
@@ -204,7 +209,7 @@ func (n *Node) askMembers(m *member, pm *place.Map, kind uint8, wait time.Durati
 			continue
 		}
 		asked.Go(func() {
-			b, err := n.transport.Call(id, kind, nil, nil, wait)
+			b, err := n.transport.Call(id, kind, req, nil, wait)
 			if err != nil {
 				return
 			}

@@ -23,6 +23,8 @@ func (n *Node) serve(from uint64, kind uint8, req, dst []byte) []byte {
 		return n.appendStopped(dst)
 	case KindFull:
 		n.full.note(from, n.opt.Now())
+	case KindFaults:
+		n.noteFaults(from, req)
 	case KindRebuild:
 		return n.serveRebuild(from, req, dst)
 	case KindMembers:

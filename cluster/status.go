@@ -37,6 +37,10 @@ func (n *Node) AppendStatus(dst []byte) []byte {
 	dst = appendNode(dst, pm, place.Coordinator(pm, live))
 	dst = appendInt(dst, `,"map_version":`, pm.Version)
 	dst = n.appendRecovery(n.appendRules(dst, m, pm))
+	if faults := n.Faults(); len(faults) > 0 {
+		list, _ := json.Marshal(faults) // strings and numbers
+		dst = append(append(dst, `,"faults":`...), list...)
+	}
 	dst = append(dst, `,"nodes":[`...)
 	for i := range pm.Nodes {
 		if i > 0 {

@@ -154,7 +154,7 @@ func (n *Node) Ready() (bool, string) {
 	}
 	matters := func(group uint32) bool { return group == place.Group || wanted(pm, group, m.id) }
 	ready, why := m.store.ReadyFor(matters)
-	if why == "raft_sync" {
+	if why == "raft_sync" || why == "shard_stopped" {
 		ready, why = n.servesMost(m, pm, matters)
 	}
 	if ready {

@@ -11,9 +11,20 @@ func Verify(dir *found.Directory) (shard.Contents, error) {
 	if err := dir.CheckLog(); err != nil || id.ClusterID == "" { // without a cluster it has no data
 		return shard.Contents{}, err
 	}
+	return shard.Verify(offline(dir))
+}
+
+// Skip removes entries from the log of a stopped node; see shard.Skip.
+func Skip(dir *found.Directory, faults []shard.Fault) (kept string, err error) {
+	return shard.Skip(offline(dir), faults)
+}
+
+// offline returns the options with which the shards of a stopped node are read.
+func offline(dir *found.Directory) shard.Options {
+	id := dir.Identity
 	opt := shard.Options{Dir: dir.Path}
 	if id.Version == found.IdentityVersion {
 		opt.ID, opt.Placement, opt.Genesis, opt.Transport = id.RaftID, newMachine(id.Genesis, func() {}), firstConf(&id), silence{}
 	}
-	return shard.Verify(opt)
+	return opt
 }

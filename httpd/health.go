@@ -1,9 +1,11 @@
 package httpd
 
 import (
+	"encoding/json"
 	"strconv"
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/shard"
 	"github.com/valyala/fasthttp"
 )
 
@@ -14,7 +16,10 @@ func (s *Server) serveHealthLive(ctx *fasthttp.RequestCtx, _ *work) {
 }
 
 // partialStore is a Store that can be ready without serving every shard.
-type partialStore interface{ UnavailableShards() int }
+type partialStore interface {
+	UnavailableShards() int
+	Faults() []shard.Fault
+}
 
 // serveHealthReady answers GET /health/ready: 200 while the node can serve most shards; 503 with a reason while it
 // starts, while its disk hangs, and from the moment it begins to shut down, so that a load balancer turns away
@@ -34,7 +39,7 @@ func (s *Server) serveHealthReady(ctx *fasthttp.RequestCtx, _ *work) {
 				dst = strconv.AppendInt(append(dst, `,"unavailable_shards":`...), int64(n), 10)
 			}
 		}
-		endBody(ctx, append(dst, '}'))
+		endBody(ctx, append(s.appendFaults(dst, ctx), '}'))
 		return
 	}
 	dst := beginBody(ctx, fasthttp.StatusServiceUnavailable)
@@ -43,5 +48,27 @@ func (s *Server) serveHealthReady(ctx *fasthttp.RequestCtx, _ *work) {
 	dst = append(dst, status...)
 	dst = append(dst, `","reason":`...)
 	dst = jsonscan.AppendQuoted(dst, reason)
-	endBody(ctx, append(dst, '}'))
+	endBody(ctx, append(s.appendFaults(dst, ctx), '}'))
+}
+
+// appendFaults appends the field "faults", if there are any. The probe needs no credential, so only
+// a key for the whole store gets to see context ids and stacks.
+func (s *Server) appendFaults(dst []byte, ctx *fasthttp.RequestCtx) []byte {
+	store, ok := s.store.(partialStore)
+	if !ok {
+		return dst
+	}
+	faults := store.Faults()
+	if len(faults) == 0 {
+		return dst
+	}
+	who, e, _ := s.authenticate(bearer(ctx.Request.Header.PeekBytes(headerAuthorization)), keysOnly)
+	if e != nil || who.Prefix != "" {
+		for i := range faults {
+			f := &faults[i]
+			f.Context, f.Reason, f.Stack = "", "", ""
+		}
+	}
+	list, _ := json.Marshal(faults) // strings and numbers
+	return append(append(dst, `,"faults":`...), list...)
 }

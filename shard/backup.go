@@ -50,7 +50,7 @@ func (n *Node) onLeader(shard uint32, f func(m *state.Machine)) (m *state.Machin
 	}
 	g := n.groups[shard]
 	err = g.loop.call(func() {
-		if g.applied >= index { // or the shard has been given away since
+		if g.applied >= index && g.fault.Load() == nil { // or its state has been dropped since
 			m = g.machine
 			f(m)
 		}

@@ -1,6 +1,10 @@
 package shard
 
-import "errors"
+import (
+	"errors"
+	"sync/atomic"
+	"time"
+)
 
 // ErrClosed answers what came too late.
 var ErrClosed = errors.New("shard: the node is closed")
@@ -26,5 +30,36 @@ func (l *loop) call(f func()) error {
 		return nil
 	default:
 		return ErrClosed
+	}
+}
+
+// callUnlessStuck is call, except that f never runs if an entry blocks the loop (fault.go).
+func (l *loop) callUnlessStuck(f func()) {
+	if l.node.opt.Manual {
+		_ = l.call(f) // never closed
+		return
+	}
+	if l.stuck.Load() != nil {
+		return
+	}
+	var taken atomic.Bool // by the loop, or back by the caller
+	ran := make(chan struct{})
+	l.box.do(func() {
+		if taken.CompareAndSwap(false, true) {
+			f()
+			close(ran)
+		}
+	})
+	for {
+		select {
+		case <-ran:
+			return
+		case <-l.done:
+			return
+		case <-time.After(tickInterval):
+		}
+		if l.stuck.Load() != nil && taken.CompareAndSwap(false, true) {
+			return
+		}
 	}
 }

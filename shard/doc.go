@@ -9,6 +9,7 @@
 //	read.go           linearizable reads
 //	second.go         the same from the replica of a follower
 //	recover.go        a start: the snapshots, then the log
+//	fault.go          an entry that panics or does not return; skip.go removes it from the log
 //	snapshotter.go    snapshots, which let the log be cut and move idle contexts to the cold tier
 //	compactor.go      garbage leaves the cold tier
 //	scrubber.go       corruption is found; heal.go and repair.go repair it

@@ -52,6 +52,8 @@ type group struct {
 	returned atomic.Bool
 	told     atomic.Uint64 // snapState.told, while eraseTo is set
 
+	fault atomic.Pointer[Fault] // that has stopped it
+
 	// live is machine, for readers.
 	live atomic.Pointer[state.Machine]
 	// serving: leads, is the only voter and has an entry of its term applied: reads need no round.
@@ -116,7 +118,7 @@ func (g *group) publishRole() {
 // apply runs one command through the state machine.
 func (g *group) apply(index uint64, cmd []byte, res *state.Result) error {
 	if g.place == nil {
-		return g.machine.Apply(index, cmd, res)
+		return g.loop.applier.run(command{g.id, index, cmd}, func() error { return g.machine.Apply(index, cmd, res) })
 	}
 	code, err := g.place.Apply(index, cmd)
 	*res = state.Result{Code: code}

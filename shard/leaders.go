@@ -44,8 +44,9 @@ func (n *Node) Follows(group uint32) bool {
 }
 
 // Stopped reports whether the replica of group on this node takes part in nothing any more, because
-// its history contradicts another replica's (group_diverged) or its log cannot hold an entry
-// (entry_too_long). The group goes on without it, with one replica less. Any goroutine.
+// its history contradicts another replica's (group_diverged), its log cannot hold an entry
+// (entry_too_long), or it has a Fault. The group goes on without it, with one replica less.
+// Any goroutine.
 func (n *Node) Stopped(group uint32) bool {
 	g := n.group(group)
 	return g != nil && g.halted.Load()

@@ -27,7 +27,7 @@ func (n *Node) List(group, from uint32, limit int, dst []*state.Context) (out []
 	// been given away since, and its state is gone (Forget).
 	var m *state.Machine
 	err := g.loop.call(func() {
-		if g.applied < index {
+		if g.applied < index || g.fault.Load() != nil {
 			code = state.CodeNotLeader
 			return
 		}

@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"runtime/debug"
 	"sync"
+	"sync/atomic"
 
 	"github.com/fastpaca/context-store/internal/planted"
 	"github.com/fastpaca/context-store/raft"
@@ -40,6 +41,8 @@ type loop struct {
 	nanos  func() int64 // of a clock that never goes back, for latencies
 
 	scratch state.Scratch // of the machines
+	applier applier
+	stuck   atomic.Pointer[Fault] // the entry that keeps a pass from ending
 
 	mail    mail
 	ready   raft.Ready
@@ -77,6 +80,7 @@ type batchMark struct {
 
 func newLoop(n *Node) *loop {
 	l := &loop{node: n, box: newMailbox(), nanos: n.opt.Nanos, done: make(chan struct{})}
+	l.applier.opt = &n.opt
 	l.lost = func(x proposal) {
 		if planted.On(planted.LostAnsweredOK) {
 			if x.req != nil {

@@ -228,20 +228,29 @@ func (l *loop) apply(g *group, entries []raft.Entry) {
 	}
 }
 
-// applyFailed ends the process, or only this replica if the leader can replace its state. ours is
-// the proposal of the entry, if it waits.
+// applyFailed stops the replica after a panic, or if the leader can replace its state. Any other
+// error ends the process. ours is the proposal of the entry, if it waits.
 func (l *loop) applyFailed(g *group, index uint64, err error, ours proposal, waits bool) {
-	if !canRebuild(&l.node.opt, err, g.raft.SoleVoter()) {
+	fault, panicked := errors.AsType[*Fault](err)
+	if !panicked && !canRebuild(&l.node.opt, err, g.raft.SoleVoter()) {
 		l.node.fatal(fatalApply(g.id, index, err))
 		return
+	}
+	if panicked {
+		broken := g.machine
+		l.scratch = state.Scratch{} // which the other shards share
+		l.stopFor(g, fault)
+		broken.Abandon()
+	} else {
+		l.corruptionFound(g, err)
 	}
 	if waits {
 		l.release(ours.bytes)
 		if ours.req != nil {
+			ours.req.Result = state.Result{}
 			l.late(ours.req)
 		}
 	}
-	l.corruptionFound(g, err)
 }
 
 // shareCommits tells the followers what has just been committed, if nothing else is under way that would carry the news:

@@ -200,3 +200,12 @@ func (b *mailbox) take(out *mail) {
 	b.in, *out = *out, b.in
 	b.mu.Unlock()
 }
+
+// takeWaiting takes only the requests and reads.
+func (b *mailbox) takeWaiting() (requests []*Request, reads []*readWait) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	requests, b.in.requests = b.in.requests, nil
+	reads, b.in.reads = b.in.reads, nil
+	return requests, reads
+}

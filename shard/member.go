@@ -33,11 +33,11 @@ func (n *Node) Member(group uint32, dst *MemberStatus) {
 }
 
 // Members calls visit with the status of every group of this node, in the order of their loops; the value is valid
-// during the call only. It asks each loop once.
+// during the call only. It asks each loop once, and leaves out one that is stuck in an entry.
 func (n *Node) Members(visit func(*MemberStatus)) {
 	var st MemberStatus
 	for _, l := range n.loops {
-		_ = l.call(func() {
+		l.callUnlessStuck(func() {
 			for _, g := range l.groups {
 				g.status(&st)
 				visit(&st)

@@ -3,6 +3,7 @@ package shard
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -51,6 +52,7 @@ type Node struct {
 	stop         chan struct{}
 	ticker       sync.WaitGroup
 	recovered    atomic.Bool // groups is complete
+	leaving      atomic.Bool // see Leave
 	closing      atomic.Bool
 	fatalOnce    sync.Once
 	replay       ReplayStats
@@ -165,6 +167,7 @@ func (n *Node) tick() {
 	n.clock.now()
 	for _, l := range n.loops {
 		l.box.tick()
+		l.watch()
 	}
 	n.erases.tick()
 	n.wal.ScaleSoftLimit(n.stats.snapshotCost.Load())
@@ -279,6 +282,9 @@ func (n *Node) ReadyFor(matters func(group uint32) bool) (bool, string) {
 	if n.removed.Load() {
 		return false, "data_removed"
 	}
+	if slices.ContainsFunc(n.loops, func(l *loop) bool { return l.stuck.Load() != nil }) {
+		return false, "apply_stuck" // before disk_stalled, which can follow from it
+	}
 	if n.wal.Stalled() > diskStall {
 		return false, "disk_stalled" // before raft_sync, which can follow from it
 	}
@@ -308,6 +314,7 @@ func (n *Node) Close() error {
 	if !n.closing.CompareAndSwap(false, true) {
 		return errors.New("shard: the node is closed already")
 	}
+	n.Leave()
 	for _, l := range n.loops {
 		l.box.close()
 	}

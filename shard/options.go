@@ -123,6 +123,14 @@ type Options struct {
 	// Applied is told of every committed entry right before it is applied, by the group's loop; with Manual also of
 	// those that Open replays. For simulators: it must not keep e. Default: nobody.
 	Applied func(group uint32, e *raft.Entry)
+	// InApply runs as the last step of each command of a shard, so that tests can make it panic or
+	// hang.
+	InApply func(cmd []byte)
+
+	giveUp  time.Duration // default applyGiveUp, and at least applyStall
+	offline bool          // the node only reads its directory: see openOffline
+	skip    []Fault       // entries that the replay leaves out
+	tryAll  bool          // the replay also applies entries that are not known to be committed
 }
 
 func (o *Options) setDefaults() {
@@ -147,6 +155,7 @@ func (o *Options) setDefaults() {
 	setDefault(&o.WALHardBytes, 16<<30)
 	setDefault(&o.SnapshotBytes, 4<<20)
 	setDefault(&o.SpillBytes, 1<<20)
+	setDefault(&o.giveUp, applyGiveUp)
 	if o.suspendedMs == nil {
 		o.suspendedMs = func() int64 { return 0 }
 	}

@@ -1,7 +1,9 @@
 package shard
 
 import (
+	"errors"
 	"fmt"
+	"math"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -51,8 +53,10 @@ type recovered struct {
 	owned int // tail[:owned] does not refer to the log's read buffers
 
 	opt      *Options
-	corrupt  error // why the replay has stopped at applied, in a replica that can be rebuilt
-	logBytes int64 // of the log behind the snapshot
+	corrupt  error    // why the replay has stopped at applied, in a replica that can be rebuilt
+	fault    *Fault   // the same, for a bug
+	logBytes int64    // of the log behind the snapshot
+	applier  *applier // of the goroutine that has the group now
 	res      state.Result
 	err      error
 
@@ -134,7 +138,7 @@ func soleVoter(c *raft.Conf, id uint64) bool {
 
 // applyTo runs the entries up to commit through the state machine.
 func (r *recovered) applyTo(commit uint64) {
-	for r.corrupt == nil && r.head < len(r.tail) && r.tail[r.head].Index <= commit {
+	for r.corrupt == nil && r.fault == nil && r.head < len(r.tail) && r.tail[r.head].Index <= commit {
 		e := &r.tail[r.head]
 		if r.told != nil {
 			r.told(r.id, e)
@@ -144,11 +148,8 @@ func (r *recovered) applyTo(commit uint64) {
 				_ = r.applyEntry(e)
 			}
 		}
-		if err := r.applyEntry(e); canRebuild(r.opt, err, r.solo) {
-			r.corrupt = err
-			return
-		} else if err != nil {
-			r.err = fatalApply(r.id, e.Index, err)
+		if err := r.applyEntry(e); err != nil {
+			r.failed(e.Index, err)
 			return
 		}
 		if e.Term != r.appliedTerm {
@@ -165,6 +166,18 @@ func (r *recovered) applyTo(commit uint64) {
 	}
 }
 
+// failed ends the replay of the group. Most errors also end the start.
+func (r *recovered) failed(index uint64, err error) {
+	switch fault, panicked := errors.AsType[*Fault](err); {
+	case panicked:
+		r.fault = fault
+	case canRebuild(r.opt, err, r.solo):
+		r.corrupt = err
+	default:
+		r.err = fatalApply(r.id, index, err)
+	}
+}
+
 func (r *recovered) applyEntry(e *raft.Entry) error {
 	switch {
 	case e.Kind == raft.KindConf:
@@ -176,8 +189,12 @@ func (r *recovered) applyEntry(e *raft.Entry) error {
 	case r.place != nil:
 		_, err := r.place.Apply(e.Index, e.Data)
 		return err
+	case r.opt.skips(r.id, e.Index):
+		return nil
 	default:
-		return r.machine.Apply(e.Index, e.Data, &r.res)
+		// If the command is abandoned, the tail belongs to another goroutine.
+		c := command{r.id, e.Index, e.Data}
+		return r.applier.run(c, func() error { return r.machine.Apply(c.index, c.data, &r.res) })
 	}
 }
 
@@ -220,7 +237,9 @@ func recoveryWorkers() int { return runtime.GOMAXPROCS(0) }
 
 // replayer feeds the log, read by one goroutine, to recoveryWorkers appliers. Without workers it applies itself.
 type replayer struct {
+	opt     *Options
 	groups  []*recovered
+	inline  *applier // without workers
 	err     error
 	filling [][]replayItem
 	bytes   []int // of entries in filling
@@ -230,8 +249,9 @@ type replayer struct {
 	stats   *ReplayStats
 }
 
-func newReplayer(groups []*recovered, workers int, stats *ReplayStats) *replayer {
-	p := &replayer{groups: groups, stats: stats, spare: make(chan []replayItem, workers*(replayDepth+2))}
+func newReplayer(opt *Options, groups []*recovered, workers int, stats *ReplayStats) *replayer {
+	p := &replayer{opt: opt, groups: groups, stats: stats, spare: make(chan []replayItem, workers*(replayDepth+2))}
+	p.inline = &applier{opt: opt}
 	p.bytes = make([]int, workers)
 	for w := range workers {
 		q := make(chan []replayItem, replayDepth)
@@ -241,13 +261,7 @@ func newReplayer(groups []*recovered, workers int, stats *ReplayStats) *replayer
 		go func() {
 			defer p.workers.Done()
 			for items := range q {
-				for i := range items {
-					if it := &items[i]; it.buffer != nil {
-						p.leave(w, it.buffer)
-					} else {
-						it.run()
-					}
-				}
+				p.work(w, items)
 				clear(items)
 				select {
 				case p.spare <- items[:0]:
@@ -259,7 +273,28 @@ func newReplayer(groups []*recovered, workers int, stats *ReplayStats) *replayer
 	return p
 }
 
-func (it *replayItem) run() {
+// work runs a chunk for worker w, and goes on after an entry that does not return.
+func (p *replayer) work(w int, items []replayItem) {
+	for len(items) > 0 {
+		stuck := supervise(p.opt, func(a *applier) {
+			for len(items) > 0 {
+				it := &items[0]
+				items = items[1:]
+				if it.buffer != nil {
+					p.leave(w, it.buffer)
+				} else {
+					it.run(a)
+				}
+			}
+		})
+		if stuck != nil {
+			p.groups[stuck.Shard].fault = stuck
+		}
+	}
+}
+
+func (it *replayItem) run(a *applier) {
+	it.group.applier = a
 	if it.state {
 		it.group.applyTo(it.commit)
 	} else {
@@ -295,7 +330,7 @@ func (p *replayer) leave(w int, b *replayBuffer) {
 
 func (p *replayer) add(it replayItem) {
 	if len(p.queues) == 0 {
-		it.run()
+		it.run(p.inline)
 		return
 	}
 	p.push(int(it.group.id)%len(p.queues), it)
@@ -321,6 +356,11 @@ func (p *replayer) flush(w int) {
 
 // finish waits until everything is applied and returns the first error.
 func (p *replayer) finish() error {
+	if p.opt.tryAll {
+		for _, r := range p.groups[:state.Shards] {
+			p.add(replayItem{group: r, commit: math.MaxUint64, state: true})
+		}
+	}
 	for w := range p.queues {
 		p.flush(w)
 		close(p.queues[w])
@@ -392,13 +432,13 @@ func (n *Node) recover() error {
 		return err
 	}
 	workers := recoveryWorkers()
-	if n.opt.Manual {
+	if n.opt.Manual && !n.opt.offline {
 		workers = 0 // a crash of the simulated machine, a panic out of its disk, must leave nothing behind
 		for _, r := range groups {
 			r.told = n.opt.Applied
 		}
 	}
-	replay := newReplayer(groups, workers, &n.replay)
+	replay := newReplayer(&n.opt, groups, workers, &n.replay)
 	o := wal.Options{
 		FS: n.opt.FS, Dir: walDir(n.opt.Dir), Groups: groupCount,
 		SegmentBytes: n.opt.SegmentBytes, SoftLimitBytes: n.opt.WALSoftBytes, HardLimitBytes: n.opt.WALHardBytes,
@@ -459,7 +499,10 @@ func (n *Node) addGroup(r *recovered) error {
 	g.lost.Store(r.lost)
 	n.stats.logged.Add(r.logBytes)
 	g.snap.index, g.snap.term, g.snap.covered, g.snap.told = r.snapIndex, r.snapTerm, r.cut, r.cut
-	if r.machine != nil {
+	if r.fault != nil {
+		g.machine = r.machine
+		l.stopFor(g, r.fault)
+	} else if r.machine != nil {
 		if err := n.dropLeftovers(r); err != nil {
 			return err
 		}

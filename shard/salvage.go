@@ -38,6 +38,8 @@ type Loss struct {
 	Suspects []string
 	// Unknown says that further contexts may have lost their newest writes, or be gone.
 	Unknown bool
+	// Skipped are the entries that cannot be applied, and are left out.
+	Skipped []Fault
 	// Kept is the directory with the old files, after a salvage that has written.
 	Kept string
 }
@@ -61,10 +63,25 @@ type salvager struct {
 	out       *salvageFiles      // nil: write nothing
 }
 
-// Salvage reads the directory of a stopped node. With write, it also replaces its files.
-func Salvage(dir string, write bool) (_ *Loss, err error) {
-	disk := walfs.ReadOnly(wal.OS())
-	s := &salvager{node: &Node{opt: Options{Dir: dir, FS: disk}}, loss: &Loss{Contexts: map[string][]string{}}}
+// Salvage reads the directory of a stopped node. With write, it also replaces its files. known are
+// faults that were found before, which saves waiting for them again.
+func Salvage(opt Options, known []Fault, write bool) (*Loss, error) {
+	opt.setDefaults()
+	opt.FS, opt.skip = walfs.ReadOnly(opt.FS), slices.Clone(known)
+	// A fault leaves a shard's machine half changed, so each one begins a new attempt.
+	for {
+		loss, err := salvageOnce(opt, write)
+		fault, failed := errors.AsType[*Fault](err)
+		if !failed {
+			return loss, err
+		}
+		opt.skip = append(opt.skip, *fault)
+	}
+}
+
+func salvageOnce(opt Options, write bool) (_ *Loss, err error) {
+	dir, disk := opt.Dir, opt.FS
+	s := &salvager{node: &Node{opt: opt}, loss: &Loss{Contexts: map[string][]string{}, Skipped: opt.skip}}
 	if s.log, err = wal.Salvage(disk, walDir(dir), groupCount); err != nil {
 		return nil, err
 	}
@@ -81,10 +98,13 @@ func Salvage(dir string, write bool) (_ *Loss, err error) {
 		return nil, err
 	}
 	if write {
-		if s.out, err = beginSalvage(dir); err != nil {
+		if s.out, err = beginLog(dir); err != nil {
 			return nil, err
 		}
 		defer s.out.close()
+		if err := s.out.beginOthers(); err != nil {
+			return nil, err
+		}
 	}
 	for id := range uint32(groupCount) {
 		if err := s.group(id); err != nil {
@@ -138,45 +158,67 @@ func (s *salvager) survey() error {
 
 // group salvages one group.
 func (s *salvager) group(id uint32) error {
-	g := &s.log.Groups[id]
 	base, blind, err := s.snapshot(id)
 	if err != nil {
 		return err
 	}
-	defer base.drop()
 	replay := &state.Salvager{Machine: base.machine, Blind: blind, Affected: s.loss.affect}
 	if s.raised[id] < s.rules {
 		replay.RaiseTo = s.rules
 	}
-	s.out.beginGroup(id, &base.info)
-	term, whole := max(base.info.Term, 1), !blind && !s.log.Unattributed
-	for index := base.info.Index + 1; index <= g.Last; index++ {
-		e, condition, err := g.Entry(index)
-		if err != nil {
-			return err
-		}
-		if condition >= wal.Repaired {
-			term = max(term, e.Term)
-		} else {
-			whole, s.holes = false, true
-		}
-		if e.Term = term; id == PlacementGroup {
-			s.placementEntry(&e, condition)
-		} else if err := s.shardEntry(replay, &e, condition); err != nil {
-			return err
-		}
-		if err := s.out.entry(id, e); err != nil {
-			return err
-		}
+	var complete bool
+	var failed error
+	stuck := supervise(&s.node.opt, func(a *applier) { complete, failed = s.replayLog(id, &base.info, replay, a) })
+	if stuck != nil {
+		return stuck
 	}
-	s.out.endGroup(id, wal.HardState{Term: max(term, g.State.Term), Vote: g.State.Vote, Commit: max(g.Last, base.info.Index)})
+	if failed != nil {
+		return failed // without dropping the machine, whose lock a panic may have left held
+	}
+	defer base.drop()
 	if id == PlacementGroup {
 		return nil
 	}
 	if replay.Blind {
 		s.loss.Suspects, s.loss.Unknown = append(s.loss.Suspects, base.machine.IDs()...), true
 	}
-	return s.shardHistory(id, base.machine, whole)
+	return s.shardHistory(id, base.machine, complete && !blind && !s.log.Unattributed)
+}
+
+// replayLog applies and writes the log of a group after its snapshot. complete says that no entry
+// is lost.
+func (s *salvager) replayLog(id uint32, base *state.SnapshotInfo, replay *state.Salvager, a *applier) (complete bool, _ error) {
+	g := &s.log.Groups[id]
+	s.out.beginGroup(id, base)
+	term, complete := max(base.Term, 1), true
+	for index := base.Index + 1; index <= g.Last; index++ {
+		e, condition, err := g.Entry(index)
+		if err != nil {
+			return false, err
+		}
+		if condition >= wal.Repaired {
+			term = max(term, e.Term)
+		} else {
+			complete, s.holes = false, true
+		}
+		e.Term = term
+		switch {
+		case id == PlacementGroup:
+			s.placementEntry(&e, condition)
+		case s.node.opt.skips(id, index):
+			e.Kind, e.Data = uint8(raft.KindNoop), nil
+		default:
+			err = a.run(command{id, index, e.Data}, func() error { return s.shardEntry(replay, &e, condition) })
+		}
+		if err != nil {
+			return false, err
+		}
+		if err := s.out.entry(id, e.Index, e); err != nil {
+			return false, err
+		}
+	}
+	s.out.endGroup(id, wal.HardState{Term: max(term, g.State.Term), Vote: g.State.Vote, Commit: max(g.Last, base.Index)})
+	return complete, nil
 }
 
 // shardEntry applies e, or its substitute, and makes e what the new log gets.

@@ -30,40 +30,45 @@ type salvageFiles struct {
 	batch    *wal.Batch
 	durable  bool // the batch that was submitted last
 	failed   error
-	history  *history.Store
-	oldFiles []string // of the history
+	history  *history.Store // nil: only the log is replaced
+	oldFiles []string       // of the history
 	oldIdle  []string
 }
 
-func beginSalvage(dir string) (_ *salvageFiles, err error) {
+// beginLog begins a salvage that replaces only the log.
+func beginLog(dir string) (_ *salvageFiles, err error) {
 	f := &salvageFiles{dir: dir, tmp: filepath.Join(dir, salvageTmp)}
-	if err := errors.Join(os.RemoveAll(f.tmp), wal.OS().MkdirAll(snapDir(f.tmp)), wal.OS().MkdirAll(idleDir(f.tmp))); err != nil {
-		return nil, err
-	}
-	if f.oldFiles, err = wal.OS().List(histDir(dir)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, err
-	}
-	if f.oldIdle, err = wal.OS().List(idleDir(dir)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, err
-	}
-	if f.history, err = history.Open(history.Options{Dir: histDir(f.tmp), Shards: state.Shards}); err != nil {
+	if err := errors.Join(os.RemoveAll(f.tmp), wal.OS().MkdirAll(f.tmp)); err != nil {
 		return nil, err
 	}
 	f.batch = wal.NewBatch(func(*wal.Batch) { f.durable = true })
 	f.log, err = wal.Open(wal.Options{
 		Dir: walDir(f.tmp), Groups: groupCount, Manual: true, SoftLimitBytes: 1 << 50, Fatal: func(err error) { f.failed = err },
 	}, nil)
-	if err != nil {
-		f.history.Close()
-		return nil, err
+	return f, err
+}
+
+// beginOthers lets the salvage replace the snapshots and the cold tier too.
+func (f *salvageFiles) beginOthers() (err error) {
+	if err := errors.Join(wal.OS().MkdirAll(snapDir(f.tmp)), wal.OS().MkdirAll(idleDir(f.tmp))); err != nil {
+		return err
 	}
-	return f, nil
+	if f.oldFiles, err = wal.OS().List(histDir(f.dir)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if f.oldIdle, err = wal.OS().List(idleDir(f.dir)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	f.history, err = history.Open(history.Options{Dir: histDir(f.tmp), Shards: state.Shards})
+	return err
 }
 
 // close ends the writing, and removes what was not committed.
 func (f *salvageFiles) close() {
 	_ = f.log.Close() // commit has seen its error
-	f.history.Close()
+	if f.history != nil {
+		f.history.Close()
+	}
 	_ = os.RemoveAll(f.tmp) // the next salvage tries again
 }
 
@@ -76,11 +81,11 @@ func (f *salvageFiles) beginGroup(id uint32, snapshot *state.SnapshotInfo) {
 // salvageBatch is how much of the new log is synced at a time.
 const salvageBatch = 8 << 20
 
-func (f *salvageFiles) entry(id uint32, e wal.Entry) error {
+func (f *salvageFiles) entry(id uint32, commit uint64, e wal.Entry) error {
 	if f == nil {
 		return nil
 	}
-	if f.batch.Entry(id, e.Index, e); f.batch.Bytes() < salvageBatch {
+	if f.batch.Entry(id, commit, e); f.batch.Bytes() < salvageBatch {
 		return nil
 	}
 	return f.flush()
@@ -173,8 +178,11 @@ func (f *salvageFiles) commit() (kept string, err error) {
 	if err := f.flush(); err != nil {
 		return "", err
 	}
-	if err := errors.Join(f.log.Close(), disk.SyncDir(snapDir(f.tmp)), disk.SyncDir(histDir(f.tmp)),
-		disk.SyncDir(idleDir(f.tmp)), disk.SyncDir(f.tmp)); err != nil {
+	err = f.log.Close()
+	if f.history != nil {
+		err = errors.Join(err, disk.SyncDir(snapDir(f.tmp)), disk.SyncDir(histDir(f.tmp)), disk.SyncDir(idleDir(f.tmp)))
+	}
+	if err := errors.Join(err, disk.SyncDir(f.tmp)); err != nil {
 		return "", err
 	}
 	if err := moveDurably(f.tmp, filepath.Join(f.dir, salvageNew)); err != nil {

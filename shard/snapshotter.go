@@ -167,6 +167,9 @@ func (s *snapshotter) begin(g *group) {
 	s.job = j
 	s.mu.Unlock()
 	g.loop.box.do(func() {
+		if s.dropFailed(g) {
+			return
+		}
 		g.snap.wanted = false
 		g.snap.index, g.snap.term, g.snap.mark = g.applied, g.appliedTerm, g.logBytes
 		g.snap.logMark = s.node.stats.logged.Load()
@@ -181,6 +184,16 @@ func (s *snapshotter) begin(g *group) {
 		g.machine.BeginSnapshot(g.applied, g.appliedTerm)
 		g.capture(j)
 	})
+}
+
+// dropFailed ends the job if a fault has stopped its group since it was queued. On the loop.
+func (s *snapshotter) dropFailed(g *group) bool {
+	if g.fault.Load() == nil {
+		return false
+	}
+	g.tasks.end(taskSnapshot)
+	s.drop()
+	return true
 }
 
 // cut writes the file, and has the loop tell the WAL and raft of it.
@@ -255,6 +268,9 @@ func (g *group) cutLog() {
 // capture takes the next contexts into the snapshot, and comes back for more through the mailbox, so that
 // requests get their turn in between.
 func (g *group) capture(j *snapJob) {
+	if g.snapshotter().dropFailed(g) {
+		return
+	}
 	if c := g.machine.CaptureSome(captureStep); c != nil {
 		c.SetMeta(j.meta)
 		j.captured = c

@@ -1,7 +1,7 @@
 package shard
 
 // task is work on the files of a group that lasts longer than one pass of its loop.
-type task uint8
+type task uint16
 
 const (
 	taskSnapshot task = 1 << iota // a snapshot is queued, captured, written, or being installed
@@ -12,6 +12,10 @@ const (
 	taskReceive                   // a snapshot and its history arrive from the leader
 	taskForget                    // the group's files are removed
 	taskErase                     // files that have purged contexts are removed
+
+	// taskFailed never ends, and keeps all others from beginning: the group's machine no longer
+	// matches its files (fault.go).
+	taskFailed
 )
 
 // tasksApart lists, for each task, those that must have ended before it begins.
@@ -35,7 +39,7 @@ type tasks struct{ under task }
 
 // begin begins t unless one of those that it must wait for is under way; then it returns false.
 func (s *tasks) begin(t task) bool {
-	if s.under&tasksApart[t] != 0 {
+	if s.any(tasksApart[t] | taskFailed) {
 		return false
 	}
 	s.under |= t

@@ -14,17 +14,23 @@ type Contents struct {
 	Contexts, Snapshots int
 	Entries             uint64 // of the log, after the snapshots
 	HistoryFiles        int64  // of the cold tier
+	Faults              []Fault
 }
 
 // Verify checks the data directory of a stopped node, and changes nothing in it. It runs the
 // recovery of a start, and also reads what a start leaves for later: every context in the
-// snapshots and the cold tier, and every block of the history files.
+// snapshots and the cold tier, every block of the history files, and the entries that wait for
+// their commit. An error is about files. The entries that cannot be applied are in c.Faults.
 func Verify(opt Options) (c Contents, err error) {
-	opt.setDefaults()
-	opt.FS, opt.Manual, opt.FetchMessages, opt.FetchRecord = walfs.ReadOnly(opt.FS), true, nil, nil
-	opt.SegmentBytes = maxVerifySegment // no spare has this size, so none is begun as a segment
-	opt.Fatal = func(error) {}          // nothing is written
-	n, err := Open(opt)
+	opt.tryAll = true
+	n, err := openOffline(opt)
+	// A shard stops at its first fault. Each round leaves out those of the rounds before.
+	for err == nil && len(n.Faults()) > 0 {
+		opt.skip = append(opt.skip, n.Faults()...)
+		_ = n.Close() // it has written nothing
+		n, err = openOffline(opt)
+	}
+	c.Faults = opt.skip
 	if err != nil {
 		return c, err
 	}
@@ -38,6 +44,16 @@ func Verify(opt Options) (c Contents, err error) {
 	n.history.Stats(&st)
 	c.Snapshots, c.Entries, c.HistoryFiles = int(n.replay.Snapshots), uint64(n.replay.Entries), st.Files+n.idle.Stats().Files
 	return c, errors.Join(errs...)
+}
+
+// openOffline recovers a node that changes no file and does nothing by itself.
+func openOffline(opt Options) (*Node, error) {
+	opt.setDefaults()
+	opt.FS, opt.Manual, opt.FetchMessages, opt.FetchRecord = walfs.ReadOnly(opt.FS), true, nil, nil
+	opt.SegmentBytes = maxVerifySegment // no spare has this size, so none is begun as a segment
+	opt.Fatal = func(error) {}          // nothing is written
+	opt.offline = true
+	return Open(opt)
 }
 
 const maxVerifySegment = 4<<30 - 4096

@@ -25,7 +25,8 @@ usage:
   fastpaca drain [flags] NAME   move all replicas off a node
   fastpaca undrain [flags] NAME cancel a drain
   fastpaca key new [flags] NAME create an API key, and its line for FASTPACA_API_KEYS_FILE
-  fastpaca rescue [--yes] DIR   force a new cluster from one node after quorum loss, or salvage corrupt files
+  fastpaca rescue [--yes] DIR   force a new cluster from one node after quorum loss, or salvage corrupt files;
+                                with --skip, only get past log entries that cannot be applied
   fastpaca verify PATH          check a backup, or the data directory of a stopped node
   fastpaca backup [flags] DEST  back up the running store to a directory or an S3 bucket
   fastpaca restore [flags] SRC  restore a backup to a data directory, or one context to a running store

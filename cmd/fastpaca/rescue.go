@@ -13,21 +13,36 @@ import (
 	"github.com/fastpaca/context-store/shard"
 )
 
+const rescueUsage = `usage: fastpaca rescue [--skip] [--yes] DIR
+
+After a permanent loss of quorum, turns the data directory of a stopped node into a new single-node cluster with
+all data of that node. On a single node with corrupt or missing files, it salvages the rest and lists the affected
+contexts. It also skips log entries that a bug keeps from being applied. Without --yes it only reports what it would do.
+See docs/recovery.md.
+
+`
+
 // rescue makes the directory of a stopped node a cluster of one, after the majority of its cluster
 // was lost for good.
 func rescue(args []string, stdout, stderr io.Writer) int {
 	fs := flag.NewFlagSet("fastpaca rescue", flag.ContinueOnError)
 	fs.SetOutput(stderr)
 	fs.Usage = func() {
-		fmt.Fprint(fs.Output(), "usage: fastpaca rescue [--yes] DIR\n\nAfter a permanent loss of quorum, turns the data directory of a stopped node into\n"+
-			"a new single-node cluster with all data of that node. On a single node with corrupt or missing files, it\n"+
-			"salvages the rest and lists the affected contexts. Without --yes it only reports what it would do.\nSee docs/recovery.md.\n\n")
+		fmt.Fprint(fs.Output(), rescueUsage)
 		fs.PrintDefaults()
 	}
 	yes := fs.Bool("yes", false, "change the directory; without this flag the command only reports")
+	skip := fs.Bool("skip", false, "only skip the log entries that cannot be applied; the node stays in its cluster")
 	dirs, code, over := ask.ParseArgs(fs, args, 1)
 	if over {
 		return code
+	}
+	if *skip {
+		if err := skipEntries(dirs[0], *yes, stdout); err != nil {
+			fmt.Fprintf(stderr, "fastpaca rescue: %v\n", err)
+			return 1
+		}
+		return 0
 	}
 	corrupt, err := salvageDir(dirs[0], *yes, stdout)
 	if err == nil && corrupt && !*yes {
@@ -61,38 +76,47 @@ func rescue(args []string, stdout, stderr io.Writer) int {
 	return 0
 }
 
-// salvageDir reports whether files of the directory are corrupt or missing, and prints what that
-// costs. With yes, it replaces them by what can be salvaged.
+// salvageDir reports whether files of the directory are corrupt or missing, or entries cannot be
+// applied, and prints what that costs. With yes, it replaces the files by what can be salvaged.
 func salvageDir(path string, yes bool, stdout io.Writer) (corrupt bool, err error) {
-	dir, err := found.Inspect(path)
+	dir, err := inspectForRescue(path, yes, stdout)
 	if err != nil {
 		return false, err
 	}
 	defer func() { _ = dir.Close() }() // only a lock
-	var kept string
-	if yes {
-		if kept, err = shard.FinishSalvage(path); err != nil {
-			return false, err
-		}
+	c, problem := cluster.Verify(dir)
+	switch {
+	case problem != nil:
+		return true, salvageFiles(path, c.Faults, problem, yes, stdout)
+	case len(c.Faults) == 0:
+		return false, nil
 	}
-	if _, problem := cluster.Verify(dir); problem != nil {
-		loss, err := shard.Salvage(path, false)
-		if err != nil || len(loss.Files) == 0 { // for example, the files of a newer version
-			return false, errors.Join(problem, err)
-		}
-		printLoss(stdout, loss)
-		if corrupt = true; !yes {
-			return true, nil
-		}
-		if loss, err = shard.Salvage(path, true); err != nil {
-			return true, err
-		}
-		kept = loss.Kept
+	printFaults(stdout, c.Faults)
+	if !yes {
+		fmt.Fprintln(stdout, "the files are intact: to get past these entries and keep the cluster, use --skip")
+		return true, nil
 	}
-	if kept != "" {
-		fmt.Fprintf(stdout, "the old files are in %s; delete it once you are satisfied, as purges do not reach it\n", kept)
+	return true, skipFaults(dir, c.Faults, stdout)
+}
+
+// salvageFiles is salvageDir after Verify has found a problem with files.
+func salvageFiles(path string, faults []shard.Fault, problem error, yes bool, stdout io.Writer) error {
+	opt := shard.Options{Dir: path}
+	loss, err := shard.Salvage(opt, faults, false)
+	if err != nil || len(loss.Files) == 0 { // for example, the files of a newer version
+		return errors.Join(problem, err)
 	}
-	return corrupt, nil
+	printLoss(stdout, loss)
+	if !yes {
+		return nil
+	}
+	loss, err = shard.Salvage(opt, loss.Skipped, true)
+	if err != nil {
+		return err
+	}
+	printSkipped(stdout, loss.Skipped)
+	printKept(stdout, loss.Kept)
+	return nil
 }
 
 func rescueDir(path string, yes bool) (s *cluster.Survey, err error) {

@@ -120,7 +120,7 @@ func (st *clusterStatus) print(w io.Writer) {
 		st.Shards.Count, st.Shards.WithLeader, st.Shards.Moving, st.Shards.MaxLag)
 	for i := range st.Nodes {
 		if n := &st.Nodes[i]; len(n.Stopped) > 0 {
-			fmt.Fprintf(w, "stopped on %s: %s; its log says why (group_diverged, entry_too_long)\n", n.Name, numbers(n.Stopped))
+			fmt.Fprintf(w, "stopped on %s: %s; its log says why (apply_failed, group_diverged, entry_too_long)\n", n.Name, numbers(n.Stopped))
 		}
 	}
 	var leaderless []string
@@ -140,6 +140,26 @@ func (st *clusterStatus) print(w io.Writer) {
 	if len(moves) > 0 {
 		fmt.Fprintf(w, "moving:\n%s\n", some(moves, "\n"))
 	}
+	st.printFaults(w)
+}
+
+// printFaults lists the entries that cannot be applied, with one stack for each.
+func (st *clusterStatus) printFaults(w io.Writer) {
+	if len(st.Faults) == 0 {
+		return
+	}
+	var lines, stacks []string
+	shown := map[[2]int64]bool{}
+	for _, f := range st.Faults {
+		lines = append(lines, fmt.Sprintf("  %s: shard %d, entry %d (%s of context %q): %s: %s",
+			f.Node, f.Shard, f.Entry, f.Command, f.ContextID, f.Kind, f.Reason))
+		if entry := [2]int64{f.Shard, f.Entry}; f.Stack != "" && !shown[entry] {
+			shown[entry] = true
+			stacks = append(stacks, fmt.Sprintf("\nstack of shard %d, entry %d on %s:\n%s\n", f.Shard, f.Entry, f.Node, f.Stack))
+		}
+	}
+	fmt.Fprintf(w, "\nentries that cannot be applied (a bug; docs/recovery.md has the steps):\n%s\n", some(lines, "\n"))
+	fmt.Fprint(w, strings.Join(stacks, ""))
 }
 
 // some joins the first of a list, and says how many more there are.

@@ -30,7 +30,7 @@ b            2   10.0.0.2:4000  draining      12        0      7
 long-name-c  3   10.0.0.3:4000  active, down  256       0      1234
 
 256 shards, 254 with a leader, 3 moving; the slowest replica is 1234 entries behind
-stopped on long-name-c: 4 256; its log says why (group_diverged, entry_too_long)
+stopped on long-name-c: 4 256; its log says why (apply_failed, group_diverged, entry_too_long)
 without a leader: 1 255
 moving:
   shard 7: b -> d

@@ -16,8 +16,8 @@ import (
 const verifyUsage = `usage: fastpaca verify PATH
 
 Checks the data directory of a stopped node, or a copy of one, and changes nothing: that no file is missing or truncated,
-all checksums, and that no message is missing. PATH may also be the directory or s3:// bucket of backups;
-then the newest one is checked. Exits 0 if it is intact, and 1 if not.
+all checksums, that no message is missing, and that every log entry can be applied. PATH may also be the directory or
+s3:// bucket of backups; then the newest one is checked. Exits 0 if it is intact, and 1 if not.
 `
 
 // verify runs fastpaca verify.
@@ -39,6 +39,11 @@ func verify(args []string, stdout, stderr io.Writer) int {
 	}
 	defer func() { _ = dir.Close() }() // only a lock
 	c, err := cluster.Verify(dir)
+	if err == nil && len(c.Faults) > 0 {
+		printFaults(stdout, c.Faults)
+		fmt.Fprintln(stdout, "the files are intact; fastpaca rescue --skip gets past these entries")
+		return 1
+	}
 	if err == nil {
 		fmt.Fprintf(stdout, "%s is intact: %d contexts in %d snapshots, %d log entries and %d history files\n",
 			dir.Path, c.Contexts, c.Snapshots, c.Entries, c.HistoryFiles)
@@ -46,7 +51,7 @@ func verify(args []string, stdout, stderr io.Writer) int {
 	}
 	fmt.Fprintf(stderr, "fastpaca verify: %v\n", err)
 	// A start ends at the first problem. A salvage finds all, and the contexts that they concern.
-	if loss, err := shard.Salvage(dir.Path, false); err == nil {
+	if loss, err := shard.Salvage(shard.Options{Dir: dir.Path}, c.Faults, false); err == nil {
 		printLoss(stdout, loss)
 		fmt.Fprintln(stdout, "with replicas or a backup, use those; otherwise fastpaca rescue salvages the rest")
 	}
@@ -58,6 +63,7 @@ func printLoss(w io.Writer, loss *shard.Loss) {
 	for _, line := range loss.Files {
 		fmt.Fprintln(w, line)
 	}
+	printFaults(w, loss.Skipped)
 	for _, id := range loss.Affected() {
 		for _, what := range loss.Contexts[id] {
 			fmt.Fprintf(w, "context %q: %s\n", id, what)
@@ -69,7 +75,7 @@ func printLoss(w io.Writer, loss *shard.Loss) {
 	switch {
 	case loss.Unknown:
 		fmt.Fprintln(w, "not all that is lost can be named: other contexts may lack their newest writes, including purges, or be gone")
-	case len(loss.Contexts) == 0:
+	case len(loss.Contexts)+len(loss.Skipped) == 0:
 		fmt.Fprintln(w, "no context is affected")
 	default:
 		fmt.Fprintln(w, "no other context is affected")

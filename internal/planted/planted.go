@@ -55,5 +55,10 @@ const (
 	ErasedTooSoon         // history goes while the newest snapshot still relies on it
 	IdleNotErased         // the cold tier keeps the records of a purged context
 
+	// Faults that the node must contain. They affect the commands that contain their name.
+
+	ApplyPanics // Apply panics after it has changed the state
+	ApplyHangs  // Apply never returns
+
 	End // one past the last
 )

@@ -44,6 +44,8 @@ var within = [planted.End]uint64{
 	planted.IdleNotErased:         60,
 	planted.CommitOldTerm:         0, // raft's own simulation finds it: raft/planted_test.go
 	planted.ConfBeforeTermCommit:  0, // in none of 25,000 seeds; see raft/planted_test.go
+	planted.ApplyPanics:           0, // need their name in a command: jepsen/fault_test.go
+	planted.ApplyHangs:            0,
 }
 
 // TestPlantedBugsAreFound shows that the rig is evidence: each bug, alone, is found. go test -tags planted.
@@ -52,7 +54,7 @@ func TestPlantedBugsAreFound(t *testing.T) {
 		t.Run(b.String(), func(t *testing.T) {
 			limit := within[b]
 			if limit == 0 {
-				t.Skip("found in package raft")
+				t.Skip("tested in package raft or jepsen")
 			}
 			planted.Plant(b)
 			defer planted.Plant(planted.None)

@@ -356,6 +356,10 @@ func (m *Machine) Retire() {
 	m.tell()
 }
 
+// Abandon is Retire after a panic in Apply. It takes no lock, as Apply may still hold one, and so
+// leaves the machine's files open.
+func (m *Machine) Abandon() { m.tell() }
+
 // tell marks all contexts in memory as replaced and wakes their subscribers.
 func (m *Machine) tell() {
 	m.contexts.each(func(_ uint32, c *Context) bool {

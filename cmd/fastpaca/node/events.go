@@ -57,6 +57,9 @@ func eventTable() map[string]event {
 		"wal_close_failed":    {warn, "a log segment could not be closed; what is in it is on disk"},
 
 		// Groups.
+		"apply_failed":   {fail, "a bug keeps a log entry from being applied: its shard is stopped here; see docs/recovery.md, and please report it"},
+		"apply_stuck":    {fail, "a log entry does not finish, and blocks other shards of this node; if that lasts, see docs/recovery.md"},
+		"apply_resumed":  {info, "the log entry that blocked other shards has finished"},
 		"group_diverged": {fail, "another node's history contradicts what is on this disk: the group is stopped here; replace this node's data"},
 		"replica_rebuilding": {
 			warn, "this disk lost entries that it had confirmed, or is an old copy: the replica stops voting until it has fetched them from the others; check the disk",

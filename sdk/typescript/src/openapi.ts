@@ -968,6 +968,32 @@ export interface components {
             reason?: string;
             /** @description Shards of 256 that a ready node cannot serve; absent if none. */
             unavailable_shards?: number;
+            /** @description Absent if none. Without an API key for the whole store, they lack context_id, reason and stack. */
+            faults?: components["schemas"]["Fault"][];
+        };
+        /** @description A log entry that a bug keeps a node of the cluster from applying. */
+        Fault: {
+            /** @description Name of the node. */
+            node: string;
+            /**
+             * @description stuck: applying the entry does not return.
+             * @enum {string}
+             */
+            kind: "panic" | "stuck";
+            /** @description Number of the shard. */
+            shard: number;
+            /** @description Index in the shard's log. */
+            entry: number;
+            /** @description The shard has stopped on that node. If false, the entry blocks other shards too. */
+            stopped: boolean;
+            /** @description The kind of write, in words. */
+            command: string;
+            /** @description The context of the write. */
+            context_id?: string;
+            /** @description The error, in words. */
+            reason?: string;
+            /** @description For a bug report. Only the first four faults of a node have it. */
+            stack?: string;
         };
         Promotion: {
             /** @description `running`, `promoted`, `failed`, or `active` if the store was not in standby. */
@@ -1030,6 +1056,8 @@ export interface components {
              * @description When the newest complete backup began.
              */
             last_backup_at?: string;
+            /** @description Absent if none. */
+            faults?: components["schemas"]["Fault"][];
             /** @description Id of the cluster, assigned at bootstrap. */
             cluster_id?: string;
             /** @description Node that decides on placement: the live node with the lowest name. */

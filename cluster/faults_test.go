@@ -1,0 +1,74 @@
+package cluster
+
+import (
+	"bytes"
+	"fmt"
+	"testing"
+
+	"github.com/fastpaca/context-store/shard/state"
+	"github.com/stretchr/testify/require"
+)
+
+func panicAtPoison(o *Options) {
+	o.Shard.InApply = func(cmd []byte) {
+		if bytes.Contains(cmd, []byte("poison")) {
+			panic("a bug")
+		}
+	}
+}
+
+func TestPanicOnAllNodes(t *testing.T) {
+	r := newRig(t)
+	r.found(panicAtPoison, "a", "b", "c")
+	r.wait("the entry is in the log", func() bool {
+		r.nodes["a"].put("poison")
+		return len(r.nodes["a"].Faults()) > 0
+	})
+	reports := func() {
+		for name, n := range r.nodes {
+			r.wait(name+" is ready and names the entry", func() bool {
+				ready, _ := n.Ready()
+				return ready && n.UnavailableShards() == 1 && len(n.Faults()) >= 2
+			})
+			require.Contains(t, string(n.AppendStatus(nil)), `"context_id":"poison"`)
+			for i := range 20 {
+				if key := fmt.Sprint(name, i); state.Of([]byte(key)) != state.Of([]byte("poison")) {
+					require.Equal(t, state.CodeOK, r.answer("a write", func() state.Code { return n.put(key) }))
+				}
+			}
+		}
+	}
+	reports()
+
+	// A rolling restart must not wait for the shard.
+	for _, n := range r.nodes {
+		if len(n.Shard().Faults()) == 0 {
+			n.stop()
+			n.start(r.seeds, panicAtPoison)
+		}
+	}
+	reports()
+}
+
+// Where only one node has the bug, as during an upgrade, it is not ready and the others serve.
+func TestPanicOnOneNode(t *testing.T) {
+	r := newRig(t)
+	r.found(func(o *Options) {
+		if o.Dir.Identity.Name == "c" {
+			panicAtPoison(o)
+		}
+	}, "a", "b", "c")
+	a, c := r.nodes["a"], r.nodes["c"]
+	r.wait("the write", func() bool { return a.put("poison") == state.CodeOK })
+	r.wait("c is not ready", func() bool { _, why := c.Ready(); return why == "shard_stopped" })
+	r.wait("a names it", func() bool { return len(a.Faults()) == 1 })
+	require.Equal(t, "c", a.Faults()[0].Node)
+	r.waitReady("a", "b")
+	require.Equal(t, state.CodeOK, r.answer("a read through c", func() state.Code { return c.get("poison") }))
+	require.Zero(t, c.UnavailableShards())
+
+	c.stop()
+	c.start(r.seeds)
+	r.waitReady("c")
+	r.wait("a forgets it", func() bool { return len(a.Faults()) == 0 })
+}
