@@ -163,7 +163,7 @@ test-packages: build $(RUNNER) ## deb, rpm, Helm chart, Dockerfile, Prometheus r
 	$(SUITE) ./deploy
 
 # `make test` has run these in the same way.
-E2E_DONE := KillNine|Shutdown|FlippedBit|TornTail|ClusterColdStart|ClusterKillNine|API|DataDirectory|Export
+E2E_DONE := KillNine|Shutdown|FlippedBit|TornTail|ClusterColdStart|ClusterKillNine|API|DataDirectory|Export|UnusualRequests
 e2e: build $(RUNNER) ## the real binary: upgrades, faults, a full disk (needs root), the manual's commands
 	$(SUITE) -p 1 -parallel 4 -skip '^Test($(E2E_DONE))$$' ./jepsen ./jepsen/released
 
@@ -175,12 +175,12 @@ precompile: ## fill the caches with the tools and packages that the suites would
 
 # The timeout allows for .ci/run, which runs this at low priority.
 sim: $(RUNNER) ## whole clusters in one goroutine each, 200 seeds; a failing one prints the line that replays it
-	$(STATIC) $(TEST) -timeout 40m -run 'TestSeeds$$' ./jepsen/sim -seeds=200
+	$(STATIC) $(TEST) -timeout 40m -run 'Test(Unusual)?Seeds$$' ./jepsen/sim -seeds=200
 
 SEEDS ?= 20000
 FIRST ?= 1
 sim-long: ## the same, SEEDS seeds from FIRST on
-	$(GO) test -count=1 -timeout 48h ./jepsen/sim -run 'TestSeeds$$' -v -first=$(FIRST) -seeds=$(SEEDS)
+	$(GO) test -count=1 -timeout 48h ./jepsen/sim -run 'Test(Unusual)?Seeds$$' -v -first=$(FIRST) -seeds=$(SEEDS)
 
 planted: ## bugs built in on purpose: the simulation must find each
 	$(GO) test -count=1 -timeout 30m -tags planted ./raft ./jepsen/sim -run 'Planted' -v

@@ -190,7 +190,7 @@ func removeContext(g *Generator, c target) {
 
 // nextContext returns the id for a fork or a copy. ok is false if there are enough contexts.
 func (g *Generator) nextContext() (id string, ok bool) {
-	if len(g.contexts) == contextsMax || !g.oneIn(3) {
+	if g.stays || len(g.contexts) == contextsMax || !g.oneIn(3) {
 		return "", false
 	}
 	id = fmt.Sprintf("%s-%d", g.contexts[0], len(g.contexts))

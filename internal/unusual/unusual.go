@@ -49,6 +49,7 @@ type Generator struct {
 	padding    int // bytes of the longest text
 
 	contexts []string // the first one, and its forks and copies
+	stays    bool     // see StayInContext
 	messages int      // message ids that were handed out
 }
 
@@ -87,6 +88,9 @@ func New(src Source, id string) *Generator {
 
 // UseVersion leaves out most of what an older state machine version would reject.
 func (g *Generator) UseVersion(version uint32) { g.version = version }
+
+// StayInContext leaves out forks and copies.
+func (g *Generator) StayInContext() { g.stays = true }
 
 // Contexts returns the ids that the sequence has used so far.
 func (g *Generator) Contexts() []string { return g.contexts }

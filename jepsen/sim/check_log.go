@@ -76,6 +76,9 @@ func (w *World) committed(g *truth, e *raft.Entry) {
 		return // the placement group: its machine checks itself
 	}
 	g.lastMs = max(g.lastMs, timeOf(e.Data))
+	if w.odd != nil && g.id == unusualShard && w.odd.committed(e) {
+		return
+	}
 	if identity(e.Data) == raiseIdentity {
 		w.raised(g, e.Index)
 		return

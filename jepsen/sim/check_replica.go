@@ -55,6 +55,12 @@ func (w *World) checkReplicas(all bool) {
 				return
 			}
 		}
+		if w.odd != nil {
+			if err := w.odd.check(m); err != nil {
+				w.violate("replica on %s: %v", m, err)
+				return
+			}
+		}
 		m.checkStats()
 	}
 }
@@ -64,6 +70,9 @@ func (m *machine) checkStats() {
 	w := m.w
 	var s shard.Stats
 	m.node.Stats(&s)
+	for _, f := range m.node.Faults() {
+		w.violate("%s: %v\n%s", m, &f, f.Stack)
+	}
 	if s.InvalidMessages > 0 {
 		w.violate("%s was told what no correct node says", m)
 	}

@@ -20,5 +20,6 @@
 //   - lists.go: lists are what the log says, on every replica.
 //   - check_replica.go: every replica's state is the model's at its version, also what has left memory for history files;
 //     streams have no repeat, and no gap but what left memory.
+//   - unusual.go: requests that no chat would send stop no replica, and leave all of them equal.
 //   - porcupine on the histories of some contexts, which trusts none of the above.
 package sim

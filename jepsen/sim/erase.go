@@ -24,7 +24,7 @@ const eraseEvery = 500 * millisecond
 
 // startErasing begins that, in worlds with purges.
 func (w *World) startErasing() {
-	if w.swarm.purge == 0 {
+	if w.swarm.purge == 0 && w.odd == nil {
 		return
 	}
 	var step func()

@@ -68,6 +68,9 @@ func (w *World) checkList(m *machine, group uint32) error {
 		}
 		for _, item := range page.Items {
 			id := between(item.JSON, `{"id":"`, `"`)
+			if isUnusual(id) {
+				continue // the model does not know it
+			}
 			key := id + "|"
 			if q.Order != state.ByID {
 				key = fmt.Sprintf("%d|%s", item.Key.Ms, id)

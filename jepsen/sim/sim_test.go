@@ -17,6 +17,7 @@ var (
 	firstFlag = flag.Uint64("first", 1, "first seed of -seeds")
 	nodesFlag = flag.Int("nodes", 0, "founders of the cluster; 0: the seed says")
 	loseFlag  = flag.Bool("lose", false, "disks lose what they had synced, in every world; else the seed says")
+	oddFlag   = flag.Bool("unusual", false, "with -seed: one more client sends unusual requests")
 	traceFlag = flag.Bool("trace", false, "with -seed: every frame and step, too")
 )
 
@@ -37,7 +38,7 @@ func TestSeed(t *testing.T) {
 	if *seedFlag == 0 {
 		t.Skip("-seed=N plays one seed")
 	}
-	cfg := Config{Seed: *seedFlag, Nodes: *nodesFlag, Lose: *loseFlag, Verbose: *traceFlag}
+	cfg := Config{Seed: *seedFlag, Nodes: *nodesFlag, Lose: *loseFlag, Unusual: *oddFlag, Verbose: *traceFlag}
 	if testing.Verbose() {
 		cfg.Log = os.Stdout
 	}
@@ -72,6 +73,23 @@ func TestSeeds(t *testing.T) {
 	t.Logf("%d seeds: %+v", n, total)
 }
 
+// TestUnusualSeeds plays a fifth as many seeds, with the requests of package unusual.
+func TestUnusualSeeds(t *testing.T) {
+	var commands atomic.Int64
+	each((*seedsFlag+4)/5, func(i uint64) {
+		seed := *firstFlag + i
+		r := New(Config{Seed: seed, Nodes: *nodesFlag, Lose: *loseFlag, Unusual: true}).Run()
+		commands.Add(int64(r.Counts.Unusual))
+		if r.Err != nil {
+			t.Errorf("seed %d: %v\nreplay: %s -unusual", seed, r.Err, replay(seed))
+		}
+	})
+	t.Logf("%d unusual commands were committed", commands.Load())
+	if *seedsFlag >= 20 && commands.Load() < 100 {
+		t.Error("that is too few to show anything")
+	}
+}
+
 // each calls f for 0..n-1, as many at a time as there are processors.
 func each(n uint64, f func(i uint64)) {
 	var next atomic.Uint64
@@ -91,7 +109,8 @@ func each(n uint64, f func(i uint64)) {
 // TestSeedsReplay plays seeds twice: without the same trace, a failing seed would be worth nothing.
 func TestSeedsReplay(t *testing.T) {
 	each(6, func(i uint64) {
-		a, b := New(Config{Seed: i + 1}).Run(), New(Config{Seed: i + 1}).Run()
+		cfg := Config{Seed: i + 1, Unusual: i == 1}
+		a, b := New(cfg).Run(), New(cfg).Run()
 		if a.Trace != b.Trace || a.Counts != b.Counts {
 			t.Errorf("seed %d: two runs differ: %016x %+v, %016x %+v", i+1, a.Trace, a.Counts, b.Trace, b.Counts)
 		}

@@ -17,6 +17,7 @@ type Config struct {
 	Seed    uint64
 	Nodes   int       // 0: the seed says
 	Lose    bool      // disks lose what they had synced; else the seed says
+	Unusual bool      // one more client sends unusual requests (unusual.go)
 	Log     io.Writer // what happens, in words; nil: nobody reads it
 	Verbose bool      // every frame and step, too
 }
@@ -32,7 +33,7 @@ type Counts struct {
 	Raised, Summaries, Claims, Edits, States                                                                                   int
 	Purges, Expired, Erased, Searched, Lists                                                                                   int
 	PurgedMessages, ErasedMessages                                                                                             int
-	Seconded                                                                                                                   int
+	Seconded, Unusual                                                                                                          int
 }
 
 // Add sums up runs.
@@ -49,7 +50,7 @@ func (a *Counts) Add(b *Counts) {
 		{&a.Raised, &b.Raised}, {&a.Summaries, &b.Summaries}, {&a.Claims, &b.Claims}, {&a.Edits, &b.Edits}, {&a.States, &b.States},
 		{&a.Purges, &b.Purges}, {&a.Expired, &b.Expired}, {&a.Erased, &b.Erased}, {&a.Searched, &b.Searched}, {&a.Lists, &b.Lists},
 		{&a.PurgedMessages, &b.PurgedMessages}, {&a.ErasedMessages, &b.ErasedMessages},
-		{&a.Seconded, &b.Seconded},
+		{&a.Seconded, &b.Seconded}, {&a.Unusual, &b.Unusual},
 	} {
 		*p.a += *p.b
 	}
@@ -68,6 +69,7 @@ type World struct {
 	ops         map[uint64]*op    // by identity; looked up only
 	upkeep      map[uint64]upkeep // commands of the cluster's own about purges, by identity; looked up only
 	clients     []*client
+	odd         *oddClient // nil without Config.Unusual
 	streams     []*stream
 	count       Counts
 	hash        digest
@@ -245,6 +247,10 @@ type Result struct {
 
 // Run plays the seed to its end.
 func (w *World) Run() Result {
+	if w.cfg.Unusual {
+		w.odd = newOddClient(w)
+		defer w.odd.reference.Close()
+	}
 	for _, m := range w.machines {
 		if m.id != 0 {
 			w.after(w.between(0, 20*millisecond), m.boot)
@@ -261,7 +267,11 @@ func (w *World) Run() Result {
 	w.startErasing()
 	w.run(w.swarm.quiet) // the cluster finds itself first
 	w.startNemesis()
-	w.run(w.swarm.quiet + w.swarm.stormy)
+	if w.odd != nil {
+		w.odd.run(w.swarm.quiet + w.swarm.stormy)
+	} else {
+		w.run(w.swarm.quiet + w.swarm.stormy)
+	}
 	if w.failed == nil {
 		w.liveness()
 	}
