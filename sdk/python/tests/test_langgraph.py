@@ -426,6 +426,27 @@ class Window(Case):
         messages = [HumanMessage("word " * 500, id="m1")]
         self.assertEqual(self.saver.window(messages, self.config, budget_tokens=10), messages)
 
+    def test_paste_of_twice_the_budget(self):
+        """Checkpoint records have no tokens, and follow a question that does not fit."""
+        settings = {"token_budget": 1000, "policy": {"strategy": "budget"}}
+        self.saver = FastpacaSaver(self.client, context=settings)
+        graph = chat_graph(self.saver)
+        self.ask(graph, HumanMessage("Hello."))
+        self.ask(graph, HumanMessage("word " * 2000))
+        self.assertGreaterEqual(max(one["token_count"] for one in self.chat.messages()), 2000)
+        for turn in range(10):
+            self.ask(graph, HumanMessage(f"Question {turn}"))
+            window = self.chat.window(format="openai")
+            self.assertEqual(
+                window["messages"][-2:],
+                [
+                    {"role": "user", "content": f"Question {turn}"},
+                    {"role": "assistant", "content": "Yes."},
+                ],
+            )
+            self.assertLessEqual(window["used_tokens"], 1000)
+        self.assertEqual(len(self.stored()), 24)
+
     def test_private_messages_of_a_subgraph(self):
         """They are trimmed locally, and do not replace the conversation."""
         private = [HumanMessage("word " * 100) for _ in range(10)]
