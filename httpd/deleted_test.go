@@ -314,3 +314,15 @@ func TestPutMergesMetadata(t *testing.T) {
 	put(`{"merge_metadata":true,"metadata":{}}`, 400)
 	require.Contains(t, put(`{"metadata":{"a":1},"merge_metadata":{"b":2}}`, 200), `"metadata":{"a":1,"b":2}`)
 }
+
+// Each copy is written to the log again, which must be rejected before it is encoded.
+func TestEditOfTooManyCopies(t *testing.T) {
+	c := newChat(t)
+	copies := strings.Repeat(`,{"id":"x","role":"user","content":"a"}`, 1000)
+	c.post("/compact", `{"replacement":[`+copies[1:]+`]}`, 200)
+	large := `{"message":{"role":"user","token_count":1,"content":"` + strings.Repeat("z", 40_000) + `"}}`
+	response := c.do("PUT", c.base+"/messages/x", large)
+	response.want(t, 413)
+	require.Contains(t, string(response.body), "copies")
+	c.do("PUT", c.base+"/messages/x", `{"message":{"role":"user","content":"b"}}`).want(t, 200)
+}

@@ -61,6 +61,11 @@ func (s *Server) edit(ctx *fasthttp.RequestCtx, w *work, key, text []byte, plan 
 		if !plan(e) {
 			break
 		}
+		if e.summary.hasSummary() && e.summary.bytes > copiesMax {
+			writeError(ctx, errPayloadTooLarge, "the summary has too many copies of the edited messages to replace them all, "+
+				"and nothing was written; compact the context again without them")
+			break
+		}
 		if guard, version := &e.change, w.view.Version; e.none && key == nil {
 			if guard.HasIfVersion && guard.IfVersion != version {
 				writeConflict(ctx, "version", guard.IfVersion, version)

@@ -2,6 +2,7 @@ package httpd
 
 import (
 	"slices"
+	"sort"
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/shard/state"
@@ -19,7 +20,17 @@ type summaryPlan struct {
 	noID   map[string][]int // the indexes of those without an id, by content
 	byText map[string][]int // the indexes of all, by content
 	done   map[int]bool     // indexes that change has an edit for
+	bytes  int              // of the messages in change
+
+	// originals has the places of the covered messages whose content the summary has, newest
+	// first. They are searched as far as needed: scanned messages so far, with nextPlace next.
+	originals map[string][]uint64
+	scanned   int
+	nextPlace uint64
 }
+
+// copiesMax bounds the new copies of one edit. It is above the size of any log entry.
+const copiesMax = 32 << 20
 
 // planSummary returns an empty plan for the summary of v.
 func planSummary(v *state.View) *summaryPlan {
@@ -32,6 +43,7 @@ func planSummary(v *state.View) *summaryPlan {
 		return p
 	}
 	p.byID, p.noID, p.byText, p.done = map[string][]int{}, map[string][]int{}, map[string][]int{}, map[int]bool{}
+	p.originals, p.nextPlace = map[string][]uint64{}, v.Ext.Edits.Down(v.Ext.Head.SummaryTo)
 	for i := range msgs {
 		text := contentOf(msgs[i].JSON)
 		p.byText[text] = append(p.byText[text], i)
@@ -80,10 +92,14 @@ func (p *summaryPlan) copiesOf(stored []byte) []int {
 
 // put replaces the messages at these indexes, or removes them if with is the zero Message.
 func (p *summaryPlan) put(indexes []int, with state.Message) {
+	if len(indexes) == 0 {
+		return
+	}
+	with.Aux = slices.Clone(with.Aux) // the parser reuses its buffer
 	for _, i := range indexes {
 		if !p.done[i] {
 			p.done[i] = true
-			with.Aux = slices.Clone(with.Aux) // the parser reuses its buffer
+			p.bytes += len(with.Fields) + len(with.Aux)
 			p.change.Edits = append(p.change.Edits, state.SummaryEdit{Index: i, With: with})
 		}
 	}
@@ -115,19 +131,33 @@ func (f *finder) editCopy(p *summaryPlan, seq uint64, with state.Message) (ok bo
 	}
 	// Content can repeat ("Yes."). A compaction keeps the newest messages, so the n-th copy from
 	// the end belongs to the n-th original from the end.
-	text, edits, newer := contentOf(stored), v.Ext.Edits, 0
-	place, _ := edits.Place(seq)
-	for at, n := edits.Down(v.Ext.Head.SummaryTo), 0; at > place && n < p.size; at, n = edits.Down(at-1), n+1 {
-		other, ok := f.message(edits.Shown(at))
+	text := contentOf(stored) // before the next message is read into the same buffer
+	place, _ := v.Ext.Edits.Place(seq)
+	if !f.findOriginals(p, place) {
+		return false
+	}
+	places := p.originals[text]
+	newer := sort.Search(len(places), func(i int) bool { return places[i] <= place })
+	if newer < len(copies) {
+		p.put(copies[len(copies)-1-newer:][:1], with)
+	}
+	return true
+}
+
+// findOriginals extends p.originals to the messages after a place, but to no more messages than the
+// summary has.
+func (f *finder) findOriginals(p *summaryPlan, after uint64) (ok bool) {
+	edits := f.w.view.Ext.Edits
+	for p.nextPlace > after && p.scanned < p.size {
+		stored, ok := f.message(edits.Shown(p.nextPlace))
 		if !ok {
 			return false
 		}
-		if contentOf(other) == text {
-			newer++
+		if text := contentOf(stored); p.byText[text] != nil {
+			p.originals[text] = append(p.originals[text], p.nextPlace)
 		}
-	}
-	if newer < len(copies) {
-		p.put(copies[len(copies)-1-newer:][:1], with)
+		p.nextPlace = edits.Down(p.nextPlace - 1)
+		p.scanned++
 	}
 	return true
 }

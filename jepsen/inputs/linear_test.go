@@ -14,8 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// batchMax is the most messages of one request.
-const batchMax = 1000
+// The most messages of an append, and of a compaction.
+const batchMax, replacementMax = 1000, 10_000
 
 // script sends requests about the context "c" that must succeed.
 type script struct {
@@ -79,10 +79,24 @@ func useManyEdits(t testing.TB, n int) {
 	}
 }
 
+// useManyCopies edits messages that a compaction has kept without their ids.
+func useManyCopies(t testing.TB, n int) {
+	s := script{t, NewRun(state.NewestRules)}
+	s.must("PUT", "", `{"token_budget":100000000,"policy":{"strategy":"manual"}}`)
+	n = min(n, replacementMax)
+	s.write("/messages", lineartest.Expand(`«{"id":"m#","role":"user","content":"a#"}»`, n))
+	s.must("POST", "/compact", lineartest.Expand(`{"replacement":[«{"role":"user","content":"a#"}»]}`, n))
+	s.write("/messages/upsert", lineartest.Expand(`«{"id":"m#","role":"user","content":"b"}»`, n))
+	require.NoError(t, s.Close())
+}
+
 func largeCases(t testing.TB) map[string]func(n int) {
 	text, err := os.ReadFile("testdata/large.txt")
 	require.NoError(t, err)
-	cases := map[string]func(n int){"many edits": func(n int) { useManyEdits(t, n) }}
+	cases := map[string]func(n int){
+		"many edits":  func(n int) { useManyEdits(t, n) },
+		"many copies": func(n int) { useManyCopies(t, n) },
+	}
 	for _, entry := range strings.Split(string(text), "\n\n")[1:] {
 		name, template, _ := strings.Cut(entry, "\n")
 		cases[name] = func(n int) { useLarge(t, lineartest.Expand(template, n)) }
@@ -92,7 +106,7 @@ func largeCases(t testing.TB) map[string]func(n int) {
 
 func TestWorkIsLinear(t *testing.T) {
 	// view.go searches the pages of a log, and at the small size there is only one.
-	lineartest.CheckExcept(t, largeCases(t), "ring/view.go", "../../ring", "../../shard/state")
+	lineartest.CheckExcept(t, largeCases(t), "ring/view.go", "../../ring", "../../shard/state", "../../httpd")
 }
 
 // BenchmarkLarge also shows work that TestWorkIsLinear does not count, such as copying.
