@@ -92,7 +92,11 @@ func (d *Directory) identify(name string) error {
 
 // missesLog refuses a directory whose log is gone while its identity is not: a volume that was not mounted, or files that
 // somebody removed: the node would come back as who it was, without what it acknowledged.
+// It also refuses one in which a rescue is about to replace the log.
 func (d *Directory) missesLog() error {
+	if _, err := os.Stat(filepath.Join(d.Path, "rescue.new")); err == nil {
+		return fmt.Errorf("data directory %s: fastpaca rescue was interrupted; run the same command again, with --yes", d.Path)
+	}
 	if !d.Identity.LogBegun {
 		return nil
 	}

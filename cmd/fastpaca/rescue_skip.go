@@ -25,7 +25,7 @@ func skipEntries(path string, yes bool, stdout io.Writer) error {
 	printFaults(stdout, c.Faults)
 	switch {
 	case len(c.Faults) == 0:
-		fmt.Fprintln(stdout, "every entry of this node's log can be applied; nothing was changed")
+		fmt.Fprintln(stdout, "every entry of this node's log can be applied: there is nothing to skip")
 		return nil
 	case !yes:
 		fmt.Fprintln(stdout, "nothing was changed; --yes skips the entries above. In a cluster, do that only if their shards had no leader,")
@@ -45,7 +45,10 @@ func inspectForRescue(path string, yes bool, stdout io.Writer) (*found.Directory
 	if err != nil {
 		return nil, errors.Join(err, dir.Close())
 	}
-	printKept(stdout, kept)
+	if kept != "" {
+		fmt.Fprintln(stdout, "the interrupted rescue is completed, with the changes that it had listed")
+		printKept(stdout, kept)
+	}
 	return dir, nil
 }
 
@@ -72,7 +75,5 @@ func printSkipped(w io.Writer, faults []shard.Fault) {
 }
 
 func printKept(w io.Writer, kept string) {
-	if kept != "" {
-		fmt.Fprintf(w, "the old files are in %s; delete it once you are satisfied, as purges do not reach it\n", kept)
-	}
+	fmt.Fprintf(w, "the old files are in %s; delete it once you are satisfied, as purges do not reach it\n", kept)
 }

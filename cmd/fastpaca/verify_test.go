@@ -254,10 +254,13 @@ func TestInterruptedSalvage(t *testing.T) {
 	for _, sub := range []string{"wal", "snap", "history"} {
 		require.NoError(t, os.CopyFS(filepath.Join(dir, "rescue.new", sub), os.DirFS(filepath.Join(dir, sub))))
 	}
+	// The old log still works, but what a node wrote to it now would be lost when the rescue ends.
+	_, err := found.OpenDirectory(dir, "")
+	require.ErrorContains(t, err, "rescue was interrupted")
 	require.NoError(t, os.Mkdir(filepath.Join(dir, "rescue.old"), 0o750))
 	require.NoError(t, os.Rename(filepath.Join(dir, "wal"), filepath.Join(dir, "rescue.old", "wal")))
-	_, err := found.OpenDirectory(dir, "")
-	require.Error(t, err)
+	_, err = found.OpenDirectory(dir, "")
+	require.ErrorContains(t, err, "rescue was interrupted")
 	code, said := command("rescue", "--yes", dir)
 	require.Zero(t, code, said)
 	require.Len(t, files(t, dir, "rescue.*"), 1)
