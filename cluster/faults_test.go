@@ -30,7 +30,10 @@ func TestPanicOnAllNodes(t *testing.T) {
 				ready, _ := n.Ready()
 				return ready && n.UnavailableShards() == 1 && len(n.Faults()) >= 2
 			})
-			require.Contains(t, string(n.AppendStatus(nil)), `"context_id":"poison"`)
+			status := string(n.AppendStatus(nil))
+			require.Contains(t, status, `"context_id":"poison"`)
+			require.Contains(t, status, fmt.Sprintf(`{"shard":%d,"leader":null`, state.Of([]byte("poison"))),
+				"an operator decides by the leader whether the entry may be skipped")
 			for i := range 20 {
 				if key := fmt.Sprint(name, i); state.Of([]byte(key)) != state.Of([]byte("poison")) {
 					require.Equal(t, state.CodeOK, r.answer("a write", func() state.Code { return n.put(key) }))

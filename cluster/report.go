@@ -123,7 +123,7 @@ func (n *Node) appendReport(dst []byte) []byte {
 	var r groupReport
 	w.begin(dst, pm.Version)
 	m.store.Members(func(st *shard.MemberStatus) {
-		if st.Role != raft.Leader {
+		if st.Role != raft.Leader || st.Stopped { // a stopped replica keeps its last role
 			return
 		}
 		r = groupReport{

@@ -94,19 +94,19 @@ func (c *buggy) trigger(kind, event string) {
 		})
 		f := health.Faults[0]
 		require.Equal(c.t, []any{kind, victim, int64(state.Of([]byte(victim)))}, []any{f.Kind, f.ContextID, f.Shard})
-		require.Contains(c.t, f.Stack, "shard.plantFaults")
+		require.Contains(c.t, f.Stack, "planted.InApply")
 
 		status, err := c.command("status", "--addr", n.url(""))
 		require.NoError(c.t, err, status)
 		require.Contains(c.t, status, fmt.Sprintf(`%s: shard %d, entry %d (append of context "victim"): %s`, f.Node, f.Shard, f.Entry, kind))
-		require.Contains(c.t, status, "shard.plantFaults")
+		require.Contains(c.t, status, "planted.InApply")
 	}
 	logs := 0
 	for _, n := range c.nodes {
 		log, err := os.ReadFile(n.log)
 		require.NoError(c.t, err)
 		for line := range strings.Lines(string(log)) {
-			if strings.Contains(line, event) && strings.Contains(line, `"victim"`) && strings.Contains(line, "shard.plantFaults") {
+			if strings.Contains(line, event) && strings.Contains(line, `"victim"`) && strings.Contains(line, "planted.InApply") {
 				logs++
 			}
 		}

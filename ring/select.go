@@ -68,6 +68,7 @@ type Selection struct {
 
 	// See work.go. workLimit is that of the current selection.
 	work, workLimit, workMax uint64
+	extended                 bool
 
 	keeping
 

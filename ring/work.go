@@ -13,11 +13,11 @@ import (
 // that are parsed.
 
 const (
-	// WorkMax bounds one selection of a read, which reaches it within seconds. Each message of the
-	// window adds workPerMessage, so that the length of a conversation is never the reason.
-	WorkMax        = 1 << 26
-	workPerMessage = 64
-	bytesPerWork   = 64
+	// WorkMax bounds one selection of a read, which reaches it within seconds. Each byte of the
+	// window adds workPerByte, so that the size of a conversation is never the reason.
+	WorkMax      = 1 << 26
+	workPerByte  = 8
+	bytesPerWork = 64
 )
 
 // RunawayError is the value of the panic that ends a selection at its limit.
@@ -33,13 +33,26 @@ func (s *Selection) LimitWork(limit uint64) { s.workMax = limit }
 // open makes sp the messages that a new selection works on.
 func (s *Selection) open(sp span) {
 	s.s = sp
-	s.work = 0
-	s.workLimit = cmp.Or(s.workMax, WorkMax) + workPerMessage*uint64(sp.len())
+	s.work, s.workLimit, s.extended = 0, cmp.Or(s.workMax, WorkMax), false
 }
 
 // spend counts n units of work.
 func (s *Selection) spend(n int) {
 	s.work += uint64(n)
+	if s.work > s.workLimit {
+		s.extend()
+	}
+}
+
+// extend adds the share of the window's bytes to the limit, which is too expensive to do for every
+// selection. If that is used up, it panics.
+func (s *Selection) extend() {
+	if !s.extended {
+		s.extended = true
+		for pos := s.s.up(0); pos < s.s.len(); pos = s.s.up(pos + 1) {
+			s.workLimit += workPerByte * uint64(len(s.s.json(pos)))
+		}
+	}
 	if s.work > s.workLimit {
 		panic(&RunawayError{Limit: s.workLimit})
 	}

@@ -18,7 +18,8 @@ func TestEndlessSelectionPanics(t *testing.T) {
 	} {
 		s.open(s.s)
 		require.NotPanics(t, step, "%s: each selection counts from zero", name)
-		require.PanicsWithError(t, (&RunawayError{Limit: 1000 + workPerMessage}).Error(), func() {
+		limit := 1000 + workPerByte*uint64(len(head.Msgs[0].JSON))
+		require.PanicsWithError(t, (&RunawayError{Limit: limit}).Error(), func() {
 			for range 2000 {
 				step()
 			}

@@ -1,7 +1,6 @@
 package shard
 
 import (
-	"bytes"
 	"fmt"
 	"runtime"
 	"runtime/debug"
@@ -10,16 +9,18 @@ import (
 	"sync"
 	"time"
 
-	"github.com/fastpaca/context-store/internal/planted"
 	"github.com/fastpaca/context-store/shard/state"
 )
 
 const (
-	// applyStall is how long one entry may take before it is reported. The largest requests take
-	// a fifth of it. It is below diskStall, since an entry may be applied on the log's goroutine.
+	// applyStall is how long one entry may take before it is reported. It is below diskStall, since
+	// an entry may be applied on the log's goroutine.
 	applyStall = 1500 * time.Millisecond
-	// applyGiveUp is how long a start, verify or rescue waits for one entry.
-	applyGiveUp = 30 * time.Second
+	// A start, verify or rescue waits for one entry for applyGiveUp, and for giveUpPerMiB more for
+	// each MiB that its shard has in memory: an entry may read its whole context, which takes a
+	// quarter of that at worst.
+	applyGiveUp  = 30 * time.Second
+	giveUpPerMiB = time.Second
 	// stackMax lets a stack fit into a log line.
 	stackMax = 4 << 10
 )
@@ -38,9 +39,10 @@ type applier struct {
 
 // command is a log entry of a shard. The zero value is none.
 type command struct {
-	shard uint32
-	index uint64
-	data  []byte
+	machine *state.Machine
+	shard   uint32
+	index   uint64
+	data    []byte
 }
 
 // run calls apply, which applies c.
@@ -56,25 +58,10 @@ func (a *applier) run(c command, apply func() error) (err error) {
 		}
 	}()
 	err = apply()
-	plantFaults(c.data)
 	if a.opt.InApply != nil {
 		a.opt.InApply(c.data)
 	}
 	return err
-}
-
-// plantFaults breaks the commands that contain the name of the planted bug.
-func plantFaults(cmd []byte) {
-	if planted.On(planted.ApplyPanics) {
-		if bytes.Contains(cmd, []byte(planted.ApplyPanics.String())) {
-			panic("a planted bug")
-		}
-	}
-	if planted.On(planted.ApplyHangs) {
-		for bytes.Contains(cmd, []byte(planted.ApplyHangs.String())) {
-			time.Sleep(time.Millisecond) // leaves the processors to the test
-		}
-	}
 }
 
 func (a *applier) set(c command) (abandoned bool) {
@@ -124,6 +111,16 @@ func (a *applier) stack() string {
 	return others // Go does not promise to print the right arguments
 }
 
+// patience returns how long supervise waits for the current command.
+func (a *applier) patience() time.Duration {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.running.machine == nil {
+		return a.opt.giveUp
+	}
+	return a.opt.giveUp + time.Duration(a.running.machine.Bytes()>>20)*giveUpPerMiB
+}
+
 // abandon makes the goroutine of the command at this index exit, should the command ever return. It
 // reports false if it has returned meanwhile.
 func (a *applier) abandon(f *Fault) bool {
@@ -134,7 +131,7 @@ func (a *applier) abandon(f *Fault) bool {
 }
 
 // supervise runs work on a goroutine of its own, and waits for it. If a command does not return
-// within Options.giveUp, it leaves the goroutine behind and returns the fault. The caller then owns
+// within its patience, it leaves the goroutine behind and returns the fault. The caller then owns
 // all that work has used, except the machine of that shard.
 func supervise(opt *Options, work func(a *applier)) *Fault {
 	a := &applier{opt: opt}
@@ -157,8 +154,8 @@ func supervise(opt *Options, work func(a *applier)) *Fault {
 			stuck = found
 			opt.Logf("apply_stuck", stuck.keyvals()...)
 		}
-		if running >= opt.giveUp && a.abandon(stuck) {
-			stuck.Reason = fmt.Sprintf("it has not returned within %s", opt.giveUp)
+		if running >= a.patience() && a.abandon(stuck) {
+			stuck.Reason = fmt.Sprintf("it has not returned within %s", running)
 			return stuck
 		}
 	}

@@ -215,6 +215,7 @@ func TestStuckEntryIsReported(t *testing.T) {
 	_, why := n.Ready()
 	require.Equal(t, "apply_stuck", why)
 
+	require.Equal(t, state.CodeUnavailable, n.Read([]byte("chat"), new(state.View)), "it may be half changed")
 	require.Equal(t, state.CodeUnavailable, put(n, "other"), "requests must not queue for ever")
 	_, code := n.Barrier(0)
 	require.Equal(t, state.CodeUnavailable, code)
@@ -264,4 +265,15 @@ func TestStartGivesUpOnStuckEntries(t *testing.T) {
 		}
 	}
 	require.NoError(t, n.Close())
+}
+
+// An entry may have to read its whole context. If a start gave up on that, a rescue would skip a
+// write that was acknowledged.
+func TestPatienceGrowsWithTheShard(t *testing.T) {
+	m := state.NewMachine(0)
+	a := &applier{opt: &Options{giveUp: applyGiveUp}, running: command{machine: m, index: 1}}
+	require.Equal(t, applyGiveUp, a.patience())
+	require.NoError(t, m.Apply(1, state.EncodePut(nil, &state.Put{ID: []byte("a")}), new(state.Result)))
+	require.NoError(t, m.Apply(2, encodeText(nil, "a", strings.Repeat("x", 5<<20)), new(state.Result)))
+	require.GreaterOrEqual(t, a.patience(), applyGiveUp+5*giveUpPerMiB)
 }

@@ -118,7 +118,7 @@ func (g *group) publishRole() {
 // apply runs one command through the state machine.
 func (g *group) apply(index uint64, cmd []byte, res *state.Result) error {
 	if g.place == nil {
-		return g.loop.applier.run(command{g.id, index, cmd}, func() error { return g.machine.Apply(index, cmd, res) })
+		return g.loop.applier.run(command{g.machine, g.id, index, cmd}, func() error { return g.machine.Apply(index, cmd, res) })
 	}
 	code, err := g.place.Apply(index, cmd)
 	*res = state.Result{Code: code}

@@ -19,7 +19,7 @@ type MemberStatus struct {
 	ConfCommitted bool
 	Transferee    uint64            // leadership is being handed to it; 0: to nobody
 	Peers         []raft.PeerStatus // all members, this node included, by id; only where this node leads
-	Stopped       bool              // the group diverged (raft.ErrDiverged) and takes part in nothing any more
+	Stopped       bool              // the replica takes part in nothing any more
 }
 
 // Member fills dst with where group stands on this node. It asks the group's loop: not for hot paths.

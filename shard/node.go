@@ -290,8 +290,10 @@ func (n *Node) ReadyFor(matters func(group uint32) bool) (bool, string) {
 	}
 	for _, g := range n.groups {
 		if g != nil && (g.halted.Load() || g.rebuilding.Load()) && matters(g.id) {
-			return false, g.outOfOrder()
+			return false, g.outOfOrder() // before raft_sync, which passes
 		}
+	}
+	for _, g := range n.groups {
 		if g == nil || !g.member.Load() || g.serving.Load() {
 			continue
 		}

@@ -88,6 +88,9 @@ func (n *Node) Intake(id []byte) (in state.Intake, ok bool) {
 
 // lookup waits for the disk if the context is only there.
 func (g *group) lookup(id []byte) (*state.Context, state.Code) {
+	if f := g.loop.stuck.Load(); f != nil && f.Context == string(id) {
+		return nil, state.CodeUnavailable // it may show a write that will be skipped
+	}
 	for {
 		m := g.live.Load()
 		c, err := m.Find(id)

@@ -193,7 +193,7 @@ func (r *recovered) applyEntry(e *raft.Entry) error {
 		return nil
 	default:
 		// If the command is abandoned, the tail belongs to another goroutine.
-		c := command{r.id, e.Index, e.Data}
+		c := command{r.machine, r.id, e.Index, e.Data}
 		return r.applier.run(c, func() error { return r.machine.Apply(c.index, c.data, &r.res) })
 	}
 }

@@ -208,7 +208,7 @@ func (s *salvager) replayLog(id uint32, base *state.SnapshotInfo, replay *state.
 		case s.node.opt.skips(id, index):
 			e.Kind, e.Data = uint8(raft.KindNoop), nil
 		default:
-			err = a.run(command{id, index, e.Data}, func() error { return s.shardEntry(replay, &e, condition) })
+			err = a.run(command{replay.Machine, id, index, e.Data}, func() error { return s.shardEntry(replay, &e, condition) })
 		}
 		if err != nil {
 			return false, err

@@ -3,8 +3,10 @@
 package planted
 
 import (
+	"bytes"
 	"os"
 	"slices"
+	"time"
 )
 
 // Variable names the bug that a whole process has from its start on, by its String: jepsen/run -plant sets it.
@@ -30,3 +32,14 @@ func On(b Bug) bool { return b == active }
 
 // Plant makes b, or None, the one that is planted. Nothing of the product may run meanwhile.
 func Plant(b Bug) { active = b }
+
+// InApply is called halfway through a command. It panics or hangs if the command contains the name
+// of the bug that does so.
+func InApply(cmd []byte) {
+	if On(ApplyPanics) && bytes.Contains(cmd, []byte(ApplyPanics.String())) {
+		panic("a planted bug")
+	}
+	for On(ApplyHangs) && bytes.Contains(cmd, []byte(ApplyHangs.String())) {
+		time.Sleep(time.Millisecond) // leaves the processors to the test
+	}
+}

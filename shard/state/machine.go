@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 
 	"github.com/fastpaca/context-store/internal/message"
+	"github.com/fastpaca/context-store/internal/planted"
 	"github.com/fastpaca/context-store/ring"
 )
 
@@ -165,6 +166,7 @@ func (m *Machine) Apply(index uint64, cmd []byte, res *Result) error {
 	old := ctx.log.Ext()
 	m.useRules(old.Config.Policy.Retention)
 	changed := m.change(ctx, res)
+	planted.InApply(cmd)
 	m.forgetPlans(ctx)
 	if c.kind != kindPurge { // which has taken it out of the catalog, or changed nothing
 		if m.catalog.note(ctx, old) {
