@@ -3,6 +3,7 @@ package cluster
 import (
 	"bytes"
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/fastpaca/context-store/shard/state"
@@ -30,10 +31,12 @@ func TestPanicOnAllNodes(t *testing.T) {
 				ready, _ := n.Ready()
 				return ready && n.UnavailableShards() == 1 && len(n.Faults()) >= 2
 			})
-			status := string(n.AppendStatus(nil))
-			require.Contains(t, status, `"context_id":"poison"`)
-			require.Contains(t, status, fmt.Sprintf(`{"shard":%d,"leader":null`, state.Of([]byte("poison"))),
-				"an operator decides by the leader whether the entry may be skipped")
+			// An operator decides by the leader whether the entry may be skipped.
+			leaderless := fmt.Sprintf(`{"shard":%d,"leader":null`, state.Of([]byte("poison")))
+			r.wait("the status of "+name+" has the context and no leader", func() bool {
+				status := string(n.AppendStatus(nil))
+				return strings.Contains(status, `"context_id":"poison"`) && strings.Contains(status, leaderless)
+			})
 			for i := range 20 {
 				if key := fmt.Sprint(name, i); state.Of([]byte(key)) != state.Of([]byte("poison")) {
 					require.Equal(t, state.CodeOK, r.answer("a write", func() state.Code { return n.put(key) }))
@@ -64,11 +67,14 @@ func TestPanicOnOneNode(t *testing.T) {
 	a, c := r.nodes["a"], r.nodes["c"]
 	r.wait("the write", func() bool { return a.put("poison") == state.CodeOK })
 	r.wait("c is not ready", func() bool { _, why := c.Ready(); return why == "shard_stopped" })
-	r.wait("a names it", func() bool { return len(a.Faults()) == 1 })
-	require.Equal(t, "c", a.Faults()[0].Node)
+	r.wait("a names it", func() bool {
+		faults := a.Faults()
+		return len(faults) == 1 && faults[0].Node == "c"
+	})
 	r.waitReady("a", "b")
 	require.Equal(t, state.CodeOK, r.answer("a read through c", func() state.Code { return c.get("poison") }))
-	require.Zero(t, c.UnavailableShards())
+	// A shard counts for a moment whenever its leadership moves.
+	r.wait("c serves all shards", func() bool { return c.UnavailableShards() == 0 })
 
 	c.stop()
 	c.start(r.seeds)

@@ -65,13 +65,16 @@ func TestStreamsSurviveLosses(t *testing.T) {
 	c := newTestCluster(t, 3)
 	route := &c.routes[1].streams
 	route.from.Store(1)
+	// The streams of a running server cannot be replaced, so another takes the place of node 1.
+	node := newIdleRig(t, func(cfg *Config) { *cfg = c.nodes[1].s.cfg })
+	cfg := node.s.streamConfig()
+	sources := &replacedSources{here: cfg.Here}
+	cfg.Here = sources.find
+	node.s.streams = stream.New(cfg)
+	c.nodes[1] = node.serve()
 	client := c.streams(1)
 	store := client.store
 	store.create("c")
-	cfg := client.streamConfig()
-	sources := &replacedSources{here: cfg.Here}
-	cfg.Here = sources.find
-	client.Server.streams = stream.New(cfg)
 
 	const versions = 400
 	ws, sse := client.dialWS(t, "c", "?cursor=0"), client.dialSSE(t, "c", "?cursor=0", "")

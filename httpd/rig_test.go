@@ -41,6 +41,12 @@ func itoa(n int) string { return strconv.Itoa(n) }
 
 func newRig(t *testing.T, change ...func(*Config)) *rig {
 	t.Helper()
+	return newIdleRig(t, change...).serve()
+}
+
+// newIdleRig returns a rig whose server may still be changed, since nothing runs before serve.
+func newIdleRig(t *testing.T, change ...func(*Config)) *rig {
+	t.Helper()
 	g := &rig{t: t, store: newMemoryStore(), done: make(chan error, 1)}
 	cfg := Config{
 		Store: g.store, Counter: testCounter(t), Routes: conversations.Routes(),
@@ -53,6 +59,11 @@ func newRig(t *testing.T, change ...func(*Config)) *rig {
 		g.store = s
 	}
 	g.s = New(cfg)
+	return g
+}
+
+func (g *rig) serve() *rig {
+	t := g.t
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	g.addr = ln.Addr().String()
