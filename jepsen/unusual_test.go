@@ -156,7 +156,7 @@ func countMessages(t *testing.T, r unusual.Request) int {
 		Message  any
 		Messages []any
 	}
-	if !strings.Contains(r.Path, "/messages") {
+	if !strings.Contains(r.Path, "/messages") || r.Body == "" {
 		return 0
 	}
 	require.NoError(t, json.Unmarshal([]byte(r.Body), &body))

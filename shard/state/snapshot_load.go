@@ -330,7 +330,6 @@ func (d *stateDecoder) window(ctx *Context) bool {
 		return false
 	}
 	if h := v.Ext.Head; h != nil {
-		before := uint64(0)
 		for i := range h.Msgs {
 			m := &h.Msgs[i]
 			if i >= h.Lead && i < h.Lead+h.Summary {
@@ -340,12 +339,12 @@ func (d *stateDecoder) window(ctx *Context) bool {
 				}
 				continue
 			}
-			place, shown := edits.Place(m.Seq)
-			if place <= before || place >= v.LiveFrom || !shown {
-				d.fail("context %q: message %d of its head is out of order", ctx.id, m.Seq)
+			// The places need not ascend: a step that has waited for its result returns behind the
+			// system messages, which may be newer.
+			if place, shown := edits.Place(m.Seq); place == 0 || place >= v.LiveFrom || !shown {
+				d.fail("context %q: message %d cannot be in its head", ctx.id, m.Seq)
 				return false
 			}
-			before = place
 			if m.JSON == nil && !fromLog(&v, m) {
 				d.fail("context %q: message %d of its head is not in its log", ctx.id, m.Seq)
 				return false
