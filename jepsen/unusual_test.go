@@ -147,7 +147,15 @@ func breakNode(n *node, requests []unusual.Request) (messages int) {
 			c.awaitRules(state.NewestRules)
 		}
 	}
-	time.Sleep(3 * time.Second) // for the snapshot that follows a purge
+	if strings.Contains(requests[len(requests)-1].Path, "/purge") {
+		c.until("a snapshot has finished the purge", func() bool {
+			var receipt struct {
+				DoneAt string `json:"done_at"`
+			}
+			_, err := n.call("GET", "/v1/contexts/c/erasure", nil, &receipt)
+			return err == nil && receipt.DoneAt != ""
+		})
+	}
 	return messages
 }
 
