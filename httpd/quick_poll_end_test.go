@@ -118,7 +118,9 @@ func TestPolledClientDoesNotRead(t *testing.T) {
 				// An error shows as the end of the connection.
 				go io.WriteString(c.Conn, request)
 				time.Sleep(time.Millisecond)
-				for began := true; open() && (began || c.stage() != quickParked); began = false {
+				// Two requests that arrive together take the connection from the poller, and only
+				// further ones bring it back. So this does not wait for ever.
+				for round := 0; round < 100 && open() && (round == 0 || c.stage() != quickParked); round++ {
 					other.isParked()
 					other.send(g.request("POST", "/v1/contexts/warm/messages", oneMessage))
 					other.expect(201)
