@@ -104,7 +104,7 @@ func (f encoded) pdfWithStreams(budget *inflation) (pages int, ok bool) {
 	n, _ := encoding.Decode(file, bytes.TrimRight(f, "="))
 	file = file[:n]
 	pages = countPages(file)
-	var objects bytes.Buffer
+	chunk := make([]byte, chunkBytes)
 	left := int64(inflatedMost)
 	for range streamsMost {
 		_, rest, _ := bytes.Cut(file, []byte("/ObjStm"))
@@ -122,17 +122,48 @@ func (f encoded) pdfWithStreams(budget *inflation) (pages int, ok bool) {
 		if err != nil {
 			continue // not compressed, so counted already; or encrypted
 		}
-		objects.Reset()
-		inflated, _ := objects.ReadFrom(io.LimitReader(z, most))
+		inStream, inflated := countPagesOf(io.LimitReader(z, most), chunk)
 		budget.left -= inflated
 		if inflated == most && most < left {
 			return 0, false
 		}
 		left -= inflated
-		pages += countPages(objects.Bytes())
+		pages += inStream
 		file = file[len(file)-source.Len():]
 	}
 	return pages, true
+}
+
+// chunkBytes is how much of an object stream is in memory at a time.
+const chunkBytes = 8 << 10
+
+// countPagesOf is countPages for all that r gives before its end or an error, which has size bytes.
+// chunk is working memory of more than 10 bytes.
+func countPagesOf(r io.Reader, chunk []byte) (pages int, size int64) {
+	var err error
+	for kept := 0; err == nil; {
+		var n int
+		n, err = r.Read(chunk[kept:])
+		size += int64(n)
+		text := chunk[:kept+n]
+		pages += countPages(text)
+		kept = keepUndecided(text)
+	}
+	return pages, size
+}
+
+// keepUndecided moves to the start of text what further bytes may turn into a page, and returns its
+// length.
+func keepUndecided(text []byte) int {
+	const key = "/Type"
+	if at := bytes.LastIndex(text, []byte(key)); at >= 0 {
+		// countPages needs one byte after the name.
+		if name := bytes.TrimLeft(text[at+len(key):], " \t\r\n"); len(name) <= len("/Page") {
+			copy(text, key)
+			return len(key) + copy(text[len(key):], name)
+		}
+	}
+	return copy(text, text[max(len(text)-len(key)+1, 0):]) // perhaps the beginning of the key
 }
 
 // countPages counts the dictionaries of the type "Page".
