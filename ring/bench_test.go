@@ -60,7 +60,7 @@ func BenchmarkView(b *testing.B) {
 	}
 }
 
-// Fit that has to search: the window is the whole log, the ceiling lets 50 messages through.
+// A read that has to search: the window is the whole log, the ceiling lets 50 messages through.
 func BenchmarkFit50(b *testing.B) {
 	for _, n := range sizes {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
@@ -71,8 +71,7 @@ func BenchmarkFit50(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
 				l.View(&v)
-				p := Fit(&v, Window{LiveFrom: 1, Used: v.Used}, 50*60)
-				buf = p.Append(buf[:0])
+				buf = v.AppendMessages(buf[:0], fitting(&v, 50*60), v.Last)
 			}
 		})
 	}
@@ -87,9 +86,9 @@ func BenchmarkAppend(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		version++
-		seq := l.Commit(len(append(l.Reserve(300), msg...)), 0, Meta{Tokens: 60, Version: version})
+		l.Commit(len(append(l.Reserve(300), msg...)), 0, Meta{Tokens: 60, Version: version})
 		l.Pending(&v)
-		w = CutNewest(&v, Extend(&v, w, seq), 200)
+		w = lastN(&v, w.LiveFrom, 200)
 		l.SealVersion(w.LiveFrom, w.Used, true)
 		l.EvictBefore(w.LiveFrom)
 		l.Publish(Header{Version: version, LiveFrom: w.LiveFrom, Used: w.Used}, nil)

@@ -50,12 +50,12 @@ func (s *Selection) clean() {
 	s.step.reset()
 	s.orphans = s.orphans[:0]
 	for _, k := range s.kept {
-		for pos := s.s.up(max(k.lo, s.fixed)); pos < k.hi; pos = s.s.up(pos + 1) {
+		for pos := s.s.Up(max(k.lo, s.fixed)); pos < k.hi; pos = s.s.Up(pos + 1) {
 			at := s.nextOdd(pos, k.hi)
 			if at > pos {
 				s.endStep()
 			}
-			if pos = at; pos < k.hi && !s.s.hole(pos) {
+			if pos = at; pos < k.hi && !s.s.Hole(pos) {
 				s.cleanOne(pos)
 			}
 		}
@@ -78,20 +78,20 @@ func (s *Selection) clean() {
 // nextOdd returns the first position in [lo, hi) that has one of the flags odd, or whose flags are
 // not known; hi if there is none. There is a message at lo, if any is left.
 func (s *Selection) nextOdd(lo, hi int) int {
-	for ; lo < min(hi, len(s.s.head)); lo++ {
-		if f := s.s.head[lo].Flags; f&(odd|s.trusted()) != s.trusted() {
+	for ; lo < min(hi, len(s.s.Head)); lo++ {
+		if f := s.s.Head[lo].Flags; f&(odd|s.trusted()) != s.trusted() {
 			return lo
 		}
 	}
 	for lo < hi {
-		end := s.s.run(lo, hi)
-		if s.s.at(lo) != s.s.seq(lo) {
+		end := s.s.Run(lo, hi)
+		if s.s.At(lo) != s.s.Seq(lo) {
 			return lo // a message that has replaced another: cleanOne looks at its flags
 		}
-		if seq, ok := s.s.t.nextOdd(s.s.seq(lo), s.s.seq(end)-1, s.trusted()); ok {
-			return s.s.pos(seq)
+		if seq, ok := s.s.Tail.NextOther(s.s.Seq(lo), s.s.Seq(end)-1, odd|s.trusted(), s.trusted()); ok {
+			return s.s.Pos(seq)
 		}
-		lo = s.s.up(end)
+		lo = s.s.Up(end)
 	}
 	return hi
 }
@@ -99,7 +99,7 @@ func (s *Selection) nextOdd(lo, hi int) int {
 func (s *Selection) cleanOne(pos int) {
 	flags, parts := s.look(pos)
 	t := &s.step
-	if flags&FlagBlank != 0 || flags&FlagEmpty != 0 && !(s.opt.Keep && emptyBesideCalls(s.s.json(pos), flags)) {
+	if flags&FlagBlank != 0 || flags&FlagEmpty != 0 && !(s.opt.Keep && emptyBesideCalls(s.s.JSON(pos), flags)) {
 		s.marks = append(s.marks, mark{pos: pos})
 	}
 	if flags&FlagBlank != 0 {
@@ -138,12 +138,12 @@ func (s *Selection) cleanOne(pos int) {
 // the calls before it, though it names none of them: Ollama's calls have no ids. An approval has no
 // text, and the result is still to come.
 func (s *Selection) tells(pos int) bool {
-	return s.read(s.s.json(pos)) && s.msg.Has(message.KindText)
+	return s.read(s.s.JSON(pos)) && s.msg.Has(message.KindText)
 }
 
 // answer takes the results of a message out of the calls that wait. Results of other calls are
 // orphans. moved says that the message only answers an earlier step, and is served there.
-func (s *Selection) answer(pos int, parts []Part) (moved bool) {
+func (s *Selection) answer(pos int, parts []pairedPart) (moved bool) {
 	t := &s.step
 	after, here := -1, waits(parts)
 	for i := range parts {
@@ -176,7 +176,7 @@ func (s *Selection) answer(pos int, parts []Part) (moved bool) {
 }
 
 // call adds the calls of a message that wait for a result in another one.
-func (s *Selection) call(parts []Part) {
+func (s *Selection) call(parts []pairedPart) {
 	t := &s.step
 	for i := range parts {
 		if p := &parts[i]; p.waits() {
@@ -206,8 +206,8 @@ func (s *Selection) endStep() {
 // leadsToReply reports whether the reasoning at pos belongs to a plain reply right after it, as
 // servers other than OpenAI's send it. OpenAI's own has an id, and needs the item that followed it.
 func (s *Selection) leadsToReply(pos int) bool {
-	next := s.s.up(pos + 1)
-	if !s.served(next) || s.s.hole(next) || bytes.Contains(s.s.json(pos), []byte(`"rs_`)) || !s.read(s.s.json(next)) {
+	next := s.s.Up(pos + 1)
+	if !s.served(next) || s.s.Hole(next) || bytes.Contains(s.s.JSON(pos), []byte(`"rs_`)) || !s.read(s.s.JSON(next)) {
 		return false
 	}
 	return s.msg.Role == message.RoleAssistant && FactsOf(&s.msg)&FlagBlank == 0

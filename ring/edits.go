@@ -92,6 +92,12 @@ func (e *Edits) away(seq uint64) (r Range, i int, in bool) {
 	return r, i, r.To > 0 && r.From <= seq
 }
 
+// Left reports whether the message that was appended at a place is no longer there.
+func (e *Edits) Left(place uint64) bool {
+	_, _, in := e.away(place)
+	return in
+}
+
 // Range returns range i of the seqs that do not stand at their own place, the zero Range behind the
 // last.
 func (e *Edits) Range(i int) Range {
@@ -438,4 +444,16 @@ func (e *Edits) Standing(seqs []Range) (list []uint64) {
 		}
 	}
 	return list
+}
+
+// Gone returns the messages that are not in the live view.
+func (e *Edits) Gone() []Range {
+	if e == nil {
+		return nil
+	}
+	var moved []Range
+	for _, m := range e.Moved {
+		moved = append(moved, Range{m.Seq, m.Seq})
+	}
+	return Without(e.Ranges(), Union(moved, nil))
 }

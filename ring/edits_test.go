@@ -42,7 +42,7 @@ func (e *edited) message() liveMsg {
 // commit adds messages to the log as one version and returns the first seq. Without messages the
 // version has none.
 func (e *edited) commit(msgs []liveMsg, edit func(v *View[ext], first uint64) Window) {
-	version, first := e.l.version.Load()+1, e.l.Last()+1
+	version, first := nextVersion(&e.l), e.l.Last()+1
 	for i := range msgs {
 		msgs[i].seq = e.l.Last() + 1
 		addFacts(e.t, &e.l, msgs[i], version)

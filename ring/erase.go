@@ -1,10 +1,9 @@
 package ring
 
-import (
-	"slices"
+import "slices"
 
-	"github.com/fastpaca/context-store/internal/message"
-)
+// ErasedForm returns what stays of a purged message, and its FactFlags and FlagSystem.
+type ErasedForm func(seq uint64, json []byte) (erased []byte, facts uint16)
 
 // Erase puts other JSON in the place of messages whose text is to be forgotten: form returns it.
 // What the log keeps beside them goes, too, except their tokens, which are in the sums of all that
@@ -12,7 +11,7 @@ import (
 //
 // Pages are immutable, so those with such a message are written anew. Readers see that with the
 // next Publish. A head may still refer to the old pages: see Head.Detached.
-func (l *Log[E]) Erase(seqs []Range, form func(seq uint64, json []byte) []byte) {
+func (l *Log[E]) Erase(seqs []Range, form ErasedForm) {
 	w := &l.w
 	w.dropEmpty()
 	t := Tail{last: w.last}
@@ -65,19 +64,16 @@ func (m *packed) size() int { return len(m.stored) + slotSize }
 
 // without returns the page, whose last message is given, with the erased form of seqs. That may be
 // longer than a very short message: then there may be more than one page.
-func (e *entry) without(last uint64, seqs []Range, form func(seq uint64, json []byte) []byte) (pages []entry) {
+func (e *entry) without(last uint64, seqs []Range, form ErasedForm) (pages []entry) {
 	list := make([]packed, last+1-e.first)
-	facts := message.Message{Legacy: true} // equal on all builds; an erased message is never served
 	rest := pageHeader
 	for i := range list {
 		s, seq := e.page.slot(i), e.first+uint64(i)
 		list[i] = packed{stored: e.page[s.start():e.page.end(s)], json: int(s.len()), slot: s, flags: s.flags()}
 		if m := &list[i]; Overlap(seqs, seq, seq) {
-			json := form(seq, m.stored[:m.json:m.json])
+			json, facts := form(seq, m.stored[:m.json:m.json])
 			m.stored, m.json, m.flags = append(json[:len(json):len(json)], ','), len(json), m.flags&(FlagEnd|FlagCut|FlagReplaces)
-			if facts.Read(json) == nil {
-				m.flags |= FactsOf(&facts)
-			}
+			m.flags |= facts
 		}
 		rest += list[i].size()
 	}
@@ -122,7 +118,7 @@ func (h *Head) Detached() *Head {
 	own := func(list []HeadMsg) []HeadMsg {
 		list = slices.Clone(list)
 		for i := range list {
-			list[i] = list[i].clone()
+			list[i] = list[i].Clone()
 		}
 		return list
 	}

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/fastpaca/context-store/internal/ringtest"
 	"github.com/stretchr/testify/require"
 )
 
@@ -31,8 +32,8 @@ func TestErase(t *testing.T) {
 			seqs = append(seqs, Range{from, to})
 			from = to
 		}
-		form := func(seq uint64, _ []byte) []byte {
-			return fmt.Appendf(nil, `{"seq":%d,"role":"user","content":"","erased":true}`, seq)
+		form := func(seq uint64, _ []byte) ([]byte, uint16) {
+			return fmt.Appendf(nil, `{"seq":%d,"role":"user","content":"","erased":true}`, seq), FlagRead | FlagBlank
 		}
 		l.Erase(seqs, form)
 		l.Publish(before.Header, nil)
@@ -43,9 +44,11 @@ func TestErase(t *testing.T) {
 			is, auxNow, metaNow := after.Message(seq)
 			slot, slotNow := before.Slot(seq), after.Slot(seq)
 			if Overlap(seqs, seq, seq) {
-				was, aux = form(seq, nil), nil
+				var facts uint16
+				was, facts = form(seq, nil)
+				aux = nil
 				const kept = FlagEnd | FlagCut | FlagReplaces
-				require.Equal(t, slot.Flags&kept, slotNow.Flags&kept)
+				require.Equal(t, slot.Flags&kept|facts, slotNow.Flags)
 				meta.Flags, slot.Flags = metaNow.Flags, slotNow.Flags
 			}
 			require.Equal(t, string(was), string(is))
@@ -59,7 +62,7 @@ func TestErase(t *testing.T) {
 		require.NoError(t, again.FinishRestore(after.Header, &ext{5}))
 		for _, l := range []*Log[ext]{l, again} {
 			for version := after.Version + 1; version < after.Version+40; version++ {
-				l.Append(numbered(nil, l.Last()+1, 500), nil, Meta{Version: version})
+				l.Append(ringtest.Numbered(nil, l.Last()+1, 500), nil, Meta{Version: version})
 				l.SealVersion(l.Last(), 0, false)
 				l.Publish(Header{Version: version, LiveFrom: l.Last()}, nil)
 			}

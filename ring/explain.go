@@ -28,7 +28,7 @@ type Absent struct {
 // Compactions have replaced the messages summarized, which ascend. It costs as much as the whole
 // window and all edits.
 func Explain[E any](v *View[E], w Window, o Options, served []Segment, summarized []Range) (out []Absent) {
-	last := v.Tail.last
+	last := v.Tail.Newest()
 	if last == 0 {
 		return nil
 	}
@@ -47,10 +47,10 @@ func Explain[E any](v *View[E], w Window, o Options, served []Segment, summarize
 	take(OverBudget, live(s.Segments()))
 
 	s.begin(&v.Tail, w)
-	s.keep(0, s.s.len())
+	s.keep(0, s.s.Len())
 	s.count()
 	incomplete := live(s.Segments())
-	for _, place := range s.s.holes {
+	for _, place := range s.s.Holes {
 		seq := w.Edits.Shown(place)
 		incomplete = append(incomplete, Range{seq, seq})
 	}
@@ -80,16 +80,4 @@ func live(segments []Segment) (list []Range) {
 		}
 	}
 	return Union(list, nil)
-}
-
-// Gone returns the messages that are not in the live view.
-func (e *Edits) Gone() []Range {
-	if e == nil {
-		return nil
-	}
-	var moved []Range
-	for _, m := range e.Moved {
-		moved = append(moved, Range{m.Seq, m.Seq})
-	}
-	return Without(e.Ranges(), Union(moved, nil))
 }

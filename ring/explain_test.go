@@ -70,7 +70,7 @@ func (e *edited) explain(what string, ceiling uint64, summarized Range, reasons 
 			reasons[a.Why]++
 		}
 	}
-	for seq := uint64(1); seq <= v.Tail.last; seq++ {
+	for seq := uint64(1); seq <= v.Last; seq++ {
 		at := fmt.Sprintf("%s, message %d", what, seq)
 		require.NotEqual(t, Overlap(served, seq, seq), why[seq] > 0, at)
 		if why[seq] == 0 {

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/fastpaca/context-store/internal/ringtest"
 	"github.com/stretchr/testify/require"
 )
 
@@ -26,7 +27,7 @@ func images(rare int) (*Log[ext], []byte) {
 			if kind := uint8(rng.IntN(4)); kind < 3 {
 				aux = AppendAux(nil, []Part{{Tokens: 3, Kind: kind}, {Tokens: 1}})
 			}
-			l.Append(numbered(nil, l.Last()+1, size), aux, Meta{Tokens: rng.Uint32N(50), Flags: uint16(rng.IntN(2)), Version: version})
+			l.Append(ringtest.Numbered(nil, l.Last()+1, size), aux, Meta{Tokens: rng.Uint32N(50), Flags: uint16(rng.IntN(2)), Version: version})
 		}
 		l.SealVersion(1+rng.Uint64N(l.Last()), rng.Uint64(), rng.IntN(3) == 0)
 	}
@@ -72,7 +73,7 @@ func TestRestore(t *testing.T) {
 	require.Greater(t, v.First, uint64(1))
 	require.Equal(t, v.First, v.Page(0).FirstSeq())
 	equalLogs(t, want, got)
-	require.NoError(t, checkMessages(u.AppendMessages(nil, 0, math.MaxUint64), v.First, v.Last))
+	require.NoError(t, ringtest.CheckMessages(u.AppendMessages(nil, 0, math.MaxUint64), v.First, v.Last))
 	for seq := v.First; seq <= v.Last; seq++ {
 		require.Equal(t, v.Slot(seq), u.Slot(seq))
 	}
@@ -202,11 +203,9 @@ func use(l *Log[ext]) {
 	}
 	w := Window{LiveFrom: v.First, Used: v.Cum(v.Last) - v.Cum(v.First-1)}
 	for _, part := range []uint64{0, 1, 2, 3} {
-		p := Fit(&v, w, w.Used/3*part)
-		p.Append(nil)
+		v.AppendMessages(nil, fitting(&v, w.Used/3*part), v.Last)
 	}
-	w = CutNewest(&v, w, 3)
-	Extend(&v, w, v.Last)
+	lastN(&v, w.LiveFrom, 3)
 	encode(l)
 	l.EvictBefore(v.Last)
 	l.Publish(Header{Version: maxVersion, LiveFrom: v.Last + 1}, nil)

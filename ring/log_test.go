@@ -6,6 +6,7 @@ import (
 	"math"
 	"testing"
 
+	"github.com/fastpaca/context-store/internal/ringtest"
 	"github.com/stretchr/testify/require"
 )
 
@@ -30,7 +31,7 @@ func TestEmptyLog(t *testing.T) {
 	l.View(&v)
 	require.Equal(t, Header{First: 1, LiveFrom: 1, Archived: 7, UpdatedMs: -3}, v.Header, "First and Last are the ring's")
 	require.EqualValues(t, 4, v.Ext.n)
-	require.Zero(t, Fit(&v, Window{LiveFrom: 1}, 10).Messages)
+	require.Zero(t, Count(&v, Window{LiveFrom: 1}))
 }
 
 // The page as it lies in memory, and as a snapshot stores it.
@@ -76,12 +77,12 @@ func TestPublishIsAtomic(t *testing.T) {
 	var v View[ext]
 	add(&l, 1, 10, nil)
 	for range 200 { // over several pages and directories
-		b := numbered(l.Reserve(100), l.Last()+1, 100)
+		b := ringtest.Numbered(l.Reserve(100), l.Last()+1, 100)
 		l.Commit(len(b), 0, Meta{Tokens: 1, Version: 2})
 		l.View(&v)
 		require.EqualValues(t, 1, v.Last)
 		require.Len(t, v.pages, 1)
-		require.NoError(t, checkMessages(v.AppendMessages(nil, 1, 999), 1, 1))
+		require.NoError(t, ringtest.CheckMessages(v.AppendMessages(nil, 1, 999), 1, 1))
 		l.Pending(&v)
 		require.Equal(t, l.Last(), v.Last)
 		require.EqualValues(t, 1, v.Version, "of the last Publish")
@@ -93,7 +94,7 @@ func TestPublishIsAtomic(t *testing.T) {
 	l.View(&v)
 	require.EqualValues(t, 201, v.Last)
 	require.EqualValues(t, 210, v.Slot(201).Used)
-	require.NoError(t, checkMessages(v.AppendMessages(nil, 0, math.MaxUint64), 1, 201))
+	require.NoError(t, ringtest.CheckMessages(v.AppendMessages(nil, 0, math.MaxUint64), 1, 201))
 	require.EqualValues(t, 2, v.AfterVersion(1))
 	require.EqualValues(t, 202, v.AfterVersion(2))
 }
@@ -121,7 +122,7 @@ func TestReserve(t *testing.T) {
 		b := l.Reserve(n)
 		require.Zero(t, len(b))
 		require.GreaterOrEqual(t, cap(b), n)
-		b = numbered(b, seq, n)
+		b = ringtest.Numbered(b, seq, n)
 		require.Len(t, b, n)
 		require.Equal(t, seq, l.Commit(len(b), 0, Meta{Tokens: 1, Version: seq}))
 		l.SealVersion(1, seq, false)
@@ -132,7 +133,7 @@ func TestReserve(t *testing.T) {
 
 	var big Log[ext]
 	for _, reserve := range []int{100, 100_000, 10_000_000} { // all but the first far too much
-		b := numbered(big.Reserve(reserve), big.Last()+1, 90)
+		b := ringtest.Numbered(big.Reserve(reserve), big.Last()+1, 90)
 		big.Commit(len(b), 0, Meta{Version: big.Last() + 1})
 		big.SealVersion(1, 0, false)
 		big.EvictBefore(0)
@@ -140,7 +141,7 @@ func TestReserve(t *testing.T) {
 	require.LessOrEqual(t, big.Bytes(), int64(3*4096))
 	var v View[ext]
 	big.Pending(&v)
-	require.NoError(t, checkMessages(v.AppendMessages(nil, 1, 3), 1, 3))
+	require.NoError(t, ringtest.CheckMessages(v.AppendMessages(nil, 1, 3), 1, 3))
 }
 
 func equalLogs(t *testing.T, want, got *Log[ext]) {
@@ -162,7 +163,7 @@ func TestBigMessages(t *testing.T) {
 	bytes := 0
 	for _, n := range sizes {
 		version++
-		b := numbered(l.Reserve(n), l.Last()+1, n)
+		b := ringtest.Numbered(l.Reserve(n), l.Last()+1, n)
 		require.Len(t, b, n)
 		l.Commit(len(b), 0, Meta{Tokens: 1, Version: version})
 		l.SealVersion(1, version, false)
@@ -171,7 +172,7 @@ func TestBigMessages(t *testing.T) {
 	l.Publish(Header{Version: version, LiveFrom: 1, Used: version}, nil)
 	var v View[ext]
 	l.View(&v)
-	require.NoError(t, checkMessages(v.AppendMessages(nil, 1, v.Last), 1, v.Last))
+	require.NoError(t, ringtest.CheckMessages(v.AppendMessages(nil, 1, v.Last), 1, v.Last))
 	require.Less(t, l.Bytes(), int64(bytes)*3/2)
 }
 
@@ -224,7 +225,7 @@ func TestEviction(t *testing.T) {
 	l.View(&v)
 	require.Equal(t, first, v.First)
 	require.Less(t, l.Bytes(), before/2)
-	require.NoError(t, checkMessages(v.AppendMessages(nil, 0, 5000), first, 3000))
+	require.NoError(t, ringtest.CheckMessages(v.AppendMessages(nil, 0, 5000), first, 3000))
 	require.EqualValues(t, 3*(first-1), v.Cum(first-1))
 	require.EqualValues(t, 3*(first-1), v.Cum(1))
 	require.EqualValues(t, 3*2500, v.Cum(2500))
@@ -238,12 +239,12 @@ func TestEviction(t *testing.T) {
 	l.View(&v)
 	require.LessOrEqual(t, first, uint64(3000))
 	require.Equal(t, 1, v.Pages())
-	require.NoError(t, checkMessages(v.AppendMessages(nil, 0, 5000), first, 3000))
+	require.NoError(t, ringtest.CheckMessages(v.AppendMessages(nil, 0, 5000), first, 3000))
 	fill(&l, 500, 200, 3)
 	l.View(&v)
-	require.NoError(t, checkMessages(v.AppendMessages(nil, 0, 5000), first, 3500))
+	require.NoError(t, ringtest.CheckMessages(v.AppendMessages(nil, 0, 5000), first, 3500))
 
-	require.NoError(t, checkMessages(old.AppendMessages(nil, 0, 5000), 1, 3000), "an old view keeps what it had")
+	require.NoError(t, ringtest.CheckMessages(old.AppendMessages(nil, 0, 5000), 1, 3000), "an old view keeps what it had")
 }
 
 // Eviction page by page costs few copies of directory entries, and what stays reachable is bounded.
@@ -268,7 +269,7 @@ func TestSuffixAgainstScan(t *testing.T) {
 	var l Log[ext]
 	for i := range 700 {
 		version := uint64(i + 1)
-		l.Append(numbered(nil, version, 80), nil, Meta{Tokens: uint32(i*7919%13) / 4 * 5, Version: version})
+		l.Append(ringtest.Numbered(nil, version, 80), nil, Meta{Tokens: uint32(i*7919%13) / 4 * 5, Version: version})
 		l.SealVersion(1, 0, false)
 	}
 	var v View[ext]

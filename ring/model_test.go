@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/fastpaca/context-store/internal/ringtest"
 	"github.com/stretchr/testify/require"
 )
 
@@ -182,7 +183,7 @@ func (r *rig) item(seq uint64) item {
 	if r.rng.IntN(4) == 0 {
 		i.tokens = 0
 	}
-	i.json = string(numbered(nil, seq, 40+r.rng.IntN(200)))
+	i.json = string(ringtest.Numbered(nil, seq, 40+r.rng.IntN(200)))
 	return i
 }
 
@@ -387,14 +388,13 @@ func (r *rig) checkLog(v *View[ext]) {
 	for i := range v.Pages() {
 		require.True(r.t, bytes.Equal(v.Page(i).Append(nil), u.Page(i).Append(nil)), "page %d", i)
 	}
-	require.Equal(r.t, r.log.w.held, r.twin.w.held)
 	if v.Last == 0 {
 		return
 	}
 	from := v.First + r.rng.Uint64N(v.Last-v.First+1)
 	to := from + r.rng.Uint64N(v.Last-from+1)
 	all := v.AppendMessages(nil, from, to)
-	require.NoError(r.t, checkMessages(all, from, to))
+	require.NoError(r.t, ringtest.CheckMessages(all, from, to))
 	require.Equal(r.t, len(all), v.MessagesLen(from, to))
 	var list []string
 	for seq := from; seq <= to; seq++ {

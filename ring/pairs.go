@@ -14,34 +14,34 @@ type keep struct{ prefix, start, end int }
 //
 // missing says what to do with a result whose call is nowhere in the span: a cut keeps it (true), the end of a window
 // that has lost calls before does not admit it (false).
-func (s *span) orphans(k keep, missing bool) (start int, drops []int) {
+func orphans(s *Span, k keep, missing bool) (start int, drops []int) {
 	start = k.start
-	for s.hole(start) {
+	for s.Hole(start) {
 		start++
 	}
-	pos, ok := s.next(start, k.end, FlagToolResult)
+	pos, ok := s.Next(start, k.end, FlagToolResult)
 	if !ok || missing && k.prefix == k.start {
 		return start, nil
 	}
 	p := pairing{s: s, missing: missing, older: lookback{pos: k.start, prefix: k.prefix}}
-	pos, ok = s.next(start, pos+1, FlagToolCall|FlagToolResult)
+	pos, ok = s.Next(start, pos+1, FlagToolCall|FlagToolResult)
 	for ok {
-		if p.add(s.aux(pos)) {
+		if p.add(s.Aux(pos)) {
 			if pos == start {
-				for start++; start < k.end && s.hole(start); start++ {
+				for start++; start < k.end && s.Hole(start); start++ {
 				}
 			} else {
 				drops = append(drops, pos)
 			}
 		}
-		pos, ok = s.next(pos+1, k.end, FlagToolCall|FlagToolResult)
+		pos, ok = s.Next(pos+1, k.end, FlagToolCall|FlagToolResult)
 	}
 	return start, drops
 }
 
 // pairing walks messages forward and tells which of them have lost a call.
 type pairing struct {
-	s       *span
+	s       *Span
 	missing bool     // see orphans
 	seen    calls    // calls of the messages walked
 	older   lookback // calls before them
@@ -96,7 +96,7 @@ type lookback struct {
 	seen   calls
 }
 
-func (l *lookback) get(s *span, id uint64) callState {
+func (l *lookback) get(s *Span, id uint64) callState {
 	// Bounded: each round moves l.pos to an older message.
 	for {
 		state := l.seen.near
@@ -106,7 +106,7 @@ func (l *lookback) get(s *span, id uint64) callState {
 		if state != callUnknown {
 			return state
 		}
-		pos, ok := s.prev(l.pos, FlagToolCall)
+		pos, ok := s.Prev(l.pos, FlagToolCall)
 		if !ok {
 			l.pos = 0
 			return callUnknown
@@ -116,7 +116,7 @@ func (l *lookback) get(s *span, id uint64) callState {
 		if pos < l.prefix {
 			state = callKept
 		}
-		l.seen.addOlder(s.aux(pos), state)
+		l.seen.addOlder(s.Aux(pos), state)
 	}
 }
 

@@ -25,7 +25,6 @@ const (
 type Part struct {
 	Tokens uint32
 	Kind   uint8
-	paired bool   // its counterpart is in the same message; set by Selection.look, and not stored
 	ID     uint64 // hash of the id that ties a result to its call; 0: no id, and always 0 for PartOther
 }
 

@@ -9,7 +9,7 @@ type Plan struct {
 	Messages  int    // messages served
 	Truncated int    // messages of the window left out
 
-	s       span
+	s       Span
 	keep    keep
 	drops   []int // positions in [keep.start, keep.end) that lost their call, ascending
 	summary int
@@ -34,45 +34,45 @@ func Fit[E any](v *View[E], w Window, ceiling uint64) Plan {
 }
 
 func fit(t *Tail, w Window, ceiling uint64) Plan {
-	s := newSpan(t, w)
-	n := s.len()
+	s := NewSpan(t, w)
+	n := s.Len()
 	p := Plan{s: s, Used: w.Used, keep: keep{end: n}}
 	if w.Head != nil && w.Head.Summary > 0 {
 		p.summary, p.from, p.to = w.Head.Summary, w.Head.SummaryFrom, w.Head.SummaryTo
 	}
-	count := n - len(s.holes)
+	count := n - len(s.Holes)
 	if w.Used > ceiling {
-		p.keep = s.cut(p.summary, ceiling)
-		p.keep.start, p.drops = s.orphans(p.keep, true)
-		p.Used = s.sum(0, p.keep.prefix) + s.sum(p.keep.start, p.keep.end)
+		p.keep = cutToCeiling(&s, p.summary, ceiling)
+		p.keep.start, p.drops = orphans(&s, p.keep, true)
+		p.Used = s.Sum(0, p.keep.prefix) + s.Sum(p.keep.start, p.keep.end)
 		for _, pos := range p.drops {
-			p.Used -= uint64(s.tokens(pos))
+			p.Used -= uint64(s.Tokens(pos))
 		}
 	}
 	p.Messages = p.keep.prefix + p.keep.end - p.keep.start - len(p.drops)
-	if p.keep.end > len(s.head) {
-		p.Messages -= len(s.holesFrom(s.seq(max(p.keep.start, len(s.head)))))
+	if p.keep.end > len(s.Head) {
+		p.Messages -= len(s.HolesFrom(s.Seq(max(p.keep.start, len(s.Head)))))
 	}
 	p.Truncated = count - p.Messages
 	p.segments()
 	return p
 }
 
-// cut chooses what stays under a ceiling that the window exceeds, without regard to pairs.
-func (s *span) cut(summary int, ceiling uint64) keep {
-	n := s.len()
+// cutToCeiling chooses what stays under a ceiling that the window exceeds, without regard to pairs.
+func cutToCeiling(s *Span, summary int, ceiling uint64) keep {
+	n := s.Len()
 	lead, leadTokens := 0, uint64(0)
-	if n > 0 && s.flags(0)&FlagSystem != 0 {
-		lead, leadTokens = 1, uint64(s.tokens(0))
+	if n > 0 && s.Flags(0)&FlagSystem != 0 {
+		lead, leadTokens = 1, uint64(s.Tokens(0))
 	}
 	prefix := max(summary, lead)
-	if fixed := s.sum(0, prefix); fixed <= ceiling {
-		return keep{prefix: prefix, start: s.suffix(prefix, n, ceiling-fixed), end: n}
+	if fixed := s.Sum(0, prefix); fixed <= ceiling {
+		return keep{prefix: prefix, start: s.Suffix(prefix, n, ceiling-fixed), end: n}
 	}
 	if leadTokens > ceiling {
 		return keep{}
 	}
-	return keep{prefix: lead, start: s.suffix(lead, summary, ceiling-leadTokens), end: summary}
+	return keep{prefix: lead, start: s.Suffix(lead, summary, ceiling-leadTokens), end: summary}
 }
 
 // Append appends the JSON of the messages, separated by commas and without brackets.
@@ -91,7 +91,7 @@ func (p *Plan) Each(f func(json []byte)) {
 	for _, r := range [...][2]int{{0, p.keep.prefix}, {p.keep.start, p.keep.end}} {
 		for lo, end, ok := p.run(r[0], r[1]); ok; lo, end, ok = p.run(end, r[1]) {
 			for ; lo < end; lo++ {
-				f(p.s.json(lo))
+				f(p.s.JSON(lo))
 			}
 		}
 	}
@@ -109,12 +109,12 @@ func (p *Plan) Segments() []Segment { return p.segs[:p.nsegs] }
 
 func (p *Plan) appendRange(dst []byte, lo, hi int) []byte {
 	for lo, end, ok := p.run(lo, hi); ok; lo, end, ok = p.run(end, hi) {
-		for ; lo < min(end, len(p.s.head)); lo++ {
-			dst = append(dst, p.s.head[lo].JSON...)
+		for ; lo < min(end, len(p.s.Head)); lo++ {
+			dst = append(dst, p.s.Head[lo].JSON...)
 			dst = append(dst, ',')
 		}
 		if lo < end {
-			dst = p.s.t.AppendMessages(dst, p.s.seq(lo), p.s.seq(end)-1)
+			dst = p.s.Tail.AppendMessages(dst, p.s.Seq(lo), p.s.Seq(end)-1)
 			dst = append(dst, ',')
 		}
 	}
@@ -123,11 +123,11 @@ func (p *Plan) appendRange(dst []byte, lo, hi int) []byte {
 
 func (p *Plan) rangeLen(lo, hi int) (n int) {
 	for lo, end, ok := p.run(lo, hi); ok; lo, end, ok = p.run(end, hi) {
-		for ; lo < min(end, len(p.s.head)); lo++ {
-			n += len(p.s.head[lo].JSON) + 1
+		for ; lo < min(end, len(p.s.Head)); lo++ {
+			n += len(p.s.Head[lo].JSON) + 1
 		}
 		if lo < end {
-			n += p.s.t.MessagesLen(p.s.seq(lo), p.s.seq(end)-1) + 1
+			n += p.s.Tail.MessagesLen(p.s.Seq(lo), p.s.Seq(end)-1) + 1
 		}
 	}
 	return n
@@ -145,9 +145,9 @@ func (p *Plan) run(lo, hi int) (from, to int, ok bool) {
 	if i, _ := slices.BinarySearch(p.drops, lo); i < len(p.drops) {
 		to = min(to, p.drops[i])
 	}
-	if to > len(p.s.head) {
-		if holes := p.s.holesFrom(p.s.seq(max(lo, len(p.s.head)))); len(holes) > 0 {
-			to = min(to, p.s.pos(holes[0]))
+	if to > len(p.s.Head) {
+		if holes := p.s.HolesFrom(p.s.Seq(max(lo, len(p.s.Head)))); len(holes) > 0 {
+			to = min(to, p.s.Pos(holes[0]))
 		}
 	}
 	return lo, to, true
@@ -156,7 +156,7 @@ func (p *Plan) run(lo, hi int) (from, to int, ok bool) {
 // left reports whether the message at pos is left out though it lies in a range that stays.
 func (p *Plan) left(pos int) bool {
 	_, drop := slices.BinarySearch(p.drops, pos)
-	return drop || p.s.hole(pos)
+	return drop || p.s.Hole(pos)
 }
 
 func (p *Plan) segments() {
@@ -186,10 +186,10 @@ func (p *Plan) live(lo, hi int) {
 }
 
 func (p *Plan) seqAt(pos int) uint64 {
-	if pos < len(p.s.head) {
-		return p.s.head[pos].Seq
+	if pos < len(p.s.Head) {
+		return p.s.Head[pos].Seq
 	}
-	return p.s.seq(pos)
+	return p.s.Seq(pos)
 }
 
 func (p *Plan) add(s Segment) {

@@ -25,14 +25,14 @@ const (
 
 // recount counts the files of the message at pos anew. It returns whether that made a difference.
 func (s *Selection) recount(pos int) bool {
-	tokens := s.s.tokens(pos)
-	if tokens < recountLeast || len(s.recounts) == recountMost || s.s.hole(pos) || s.s.flags(pos)&FlagRead != 0 || s.less(pos, pos+1) > 0 {
+	tokens := s.s.Tokens(pos)
+	if tokens < recountLeast || len(s.recounts) == recountMost || s.s.Hole(pos) || s.s.Flags(pos)&FlagRead != 0 || s.less(pos, pos+1) > 0 {
 		return false
 	}
-	if _, reduced := s.savingAt(pos); reduced || !s.read(s.s.json(pos)) {
+	if _, reduced := s.savingAt(pos); reduced || !s.read(s.s.JSON(pos)) {
 		return false
 	}
-	aux := ReadAux(s.s.aux(pos))
+	aux := ReadAux(s.s.Aux(pos))
 	sum, less := uint64(0), uint64(0)
 	for i := range s.msg.Parts {
 		part, ok := aux.Next()
@@ -57,7 +57,7 @@ func (s *Selection) recount(pos int) bool {
 
 // recountAll counts the files of the messages in [lo, hi) anew.
 func (s *Selection) recountAll(lo, hi int) {
-	for pos := s.s.up(lo); pos < hi; pos = s.s.up(pos + 1) {
+	for pos := s.s.Up(lo); pos < hi; pos = s.s.Up(pos + 1) {
 		s.recount(pos)
 	}
 }
@@ -75,7 +75,7 @@ func (s *Selection) less(lo, hi int) (n uint64) {
 // sum returns the tokens of the positions [lo, hi).
 func (s *Selection) sum(lo, hi int) uint64 {
 	s.spend(1)
-	n := s.s.sum(lo, hi) - s.less(lo, hi)
+	n := s.s.Sum(lo, hi) - s.less(lo, hi)
 	if len(s.savings) > 0 && lo < hi {
 		n -= min(s.savedFrom(lo)-s.savedFrom(hi), n)
 	}
@@ -97,11 +97,11 @@ func (s *Selection) suffix(lo, hi int, room uint64) int {
 				at = max(at, r.pos)
 			}
 		}
-		start := s.s.suffix(at+1, hi, room)
+		start := s.s.Suffix(at+1, hi, room)
 		if at < lo || start > at+1 {
 			return start
 		}
-		room -= s.s.sum(at+1, hi)
+		room -= s.s.Sum(at+1, hi)
 		tokens := s.sum(at, at+1)
 		if tokens > room {
 			return at + 1

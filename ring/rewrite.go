@@ -14,20 +14,19 @@ func Rewrite[E any](v *View[E], w Window, edits *Edits, first uint64, s *Selecti
 	if w.Head != nil {
 		head = *w.Head
 	}
-	head.rewrite(t, w.Edits, edits)
+	rewriteHead(&head, t, w.Edits, edits)
 	w.Edits = edits
 	head.Holes = slices.DeleteFunc(slices.Clone(head.Holes), func(seq uint64) bool {
-		_, _, away := edits.away(seq)
-		return away
+		return edits.Left(seq)
 	})
 	w = WithHead(w, head)
-	s.open(newSpan(t, w))
-	w.Used = head.Tokens + s.s.sum(len(s.s.head), s.s.len())
+	s.open(NewSpan(t, w))
+	w.Used = head.Tokens + s.s.Sum(len(s.s.Head), s.s.Len())
 	return s.resume(t, w, first)
 }
 
-// rewrite takes the messages out of h that have lost their place, and puts their successors there.
-func (h *Head) rewrite(t *Tail, old, edits *Edits) {
+// rewriteHead takes the messages out of h that have lost their place, and puts their successors there.
+func rewriteHead(h *Head, t *Tail, old, edits *Edits) {
 	gone := func(m *HeadMsg) bool {
 		_, ok := edits.Place(m.Seq)
 		return m.Seq > 0 && !ok
@@ -56,26 +55,19 @@ func (h *Head) rewrite(t *Tail, old, edits *Edits) {
 				}
 				continue
 			}
-			msg = msg.clone()
+			msg = msg.Clone()
 		}
 		if msg.Flags&FlagSystem == 0 && h.Summary == 0 {
 			h.Lead = min(h.Lead, len(msgs))
 		}
 		msgs = append(msgs, msg)
 	}
-	h.Msgs, h.Tokens = msgs, tokensOf(msgs)
-}
-
-// HeadMsg returns a message of the log as one of a head; the zero HeadMsg where seq is not in
-// memory.
-func (t *Tail) HeadMsg(seq uint64) HeadMsg {
-	json, aux, m := t.Message(seq)
-	return HeadMsg{Seq: seq, Tokens: m.Tokens, Flags: m.Flags & HeadFlags, JSON: json, Aux: aux}
+	h.Msgs, h.Tokens = msgs, TokensOf(msgs)
 }
 
 // Reaches says whether a window has what comes right before a place, so that a model can go on from
 // there. summarized is the newest place that a summary has covered, 0 for none.
-func (w *Window) Reaches(place, summarized uint64) bool {
+func Reaches(w Window, place, summarized uint64) bool {
 	before := w.Edits.Down(place - 1)
 	switch {
 	case summarized >= place:
@@ -119,7 +111,7 @@ func Restore(w Window, place uint64, msgs []HeadMsg, s *Selection) Window {
 	}
 	head.Lead = len(head.Msgs)
 	head.Msgs = append(head.Msgs, msgs...)
-	head.Tokens = tokensOf(head.Msgs)
+	head.Tokens = TokensOf(head.Msgs)
 	w.LiveFrom = max(w.LiveFrom, place)
 	return WithHead(w, head)
 }
@@ -127,7 +119,7 @@ func Restore(w Window, place uint64, msgs []HeadMsg, s *Selection) Window {
 // fromBeginning returns the messages from the first exchange on, or from the first step that is
 // whole. Others came before them.
 func (s *Selection) fromBeginning(msgs []HeadMsg) []HeadMsg {
-	s.open(newSpan(&Tail{}, Window{LiveFrom: 1, Head: &Head{Msgs: msgs}}))
+	s.open(NewSpan(&Tail{}, Window{LiveFrom: 1, Head: &Head{Msgs: msgs}}))
 	if at := s.nextUser(0, len(msgs)); at < len(msgs) {
 		return msgs[at:]
 	}

@@ -48,7 +48,7 @@ type Selection struct {
 	Provisional bool
 
 	opt      Options
-	s        span
+	s        Span
 	step     step
 	orphans  []partAt
 	exact    bool // the cut goes no further than it has to
@@ -75,7 +75,7 @@ type Selection struct {
 	// The facts of the message that was looked at last, if it had to be read.
 	msg message.Message
 	// parts are those of the message that was looked at last.
-	parts []Part
+	parts []pairedPart
 }
 
 // keeping is the state of a selection with Options.Keep.
@@ -123,7 +123,7 @@ type stretch struct{ lo, hi int }
 
 // Reset lets go of the pages.
 func (s *Selection) Reset() {
-	s.s = span{}
+	s.s = Span{}
 	s.msg.Forget()
 }
 
@@ -143,12 +143,12 @@ func Select[E any](v *View[E], w Window, ceiling uint64, s *Selection) {
 // SelectThrough fills s with the window through a seq, for writing a summary of it.
 func SelectThrough[E any](v *View[E], w Window, through uint64, s *Selection) {
 	s.begin(&v.Tail, w)
-	end := len(s.s.head)
-	for end > s.fixed && s.s.place(end-1) > through {
+	end := len(s.s.Head)
+	for end > s.fixed && s.s.Place(end-1) > through {
 		end--
 	}
-	if end == len(s.s.head) && through >= s.s.from {
-		end = s.s.pos(min(through, s.s.last)) + 1
+	if end == len(s.s.Head) && through >= s.s.From {
+		end = s.s.Pos(min(through, s.s.Last)) + 1
 	}
 	s.keep(0, end)
 	s.examined(0)
@@ -157,20 +157,20 @@ func SelectThrough[E any](v *View[E], w Window, through uint64, s *Selection) {
 }
 
 func (s *Selection) begin(t *Tail, w Window) {
-	s.open(newSpan(t, w))
+	s.open(NewSpan(t, w))
 	s.Needed, s.Room, s.Provisional = 0, 0, false
 	s.kept, s.marks, s.segs, s.edited = s.kept[:0], s.marks[:0], s.segs[:0], s.edited[:0]
 	s.recounts = s.recounts[:0]
-	n := s.s.len()
+	n := s.s.Len()
 	s.reset(n)
 	s.lead = 0
 	next := s.opt.Origin // a system message after a cut is no instruction
-	for left, pos := leadMax, s.s.up(0); left > 0 && pos < n; left, pos = left-1, s.s.up(pos+1) {
-		if s.s.flags(pos)&FlagSystem == 0 || s.s.hole(pos) || leadMax-left+1 == s.opt.LeadEnd {
+	for left, pos := leadMax, s.s.Up(0); left > 0 && pos < n; left, pos = left-1, s.s.Up(pos+1) {
+		if s.s.Flags(pos)&FlagSystem == 0 || s.s.Hole(pos) || leadMax-left+1 == s.opt.LeadEnd {
 			break
 		}
-		if place := s.s.place(pos); next > 0 && place >= next {
-			if place > s.s.edits.Up(next) {
+		if place := s.s.Place(pos); next > 0 && place >= next {
+			if place > s.s.Edits.Up(next) {
 				break
 			}
 			next = place + 1
@@ -185,7 +185,7 @@ func (s *Selection) begin(t *Tail, w Window) {
 
 // choose decides what stays, apart from single messages that no provider would accept.
 func (s *Selection) choose(w Window, ceiling uint64) {
-	n := s.s.len()
+	n := s.s.Len()
 	if s.opt.Reduces() {
 		s.reduceResults(ceiling)
 		w.Used = s.sum(0, n)
@@ -204,7 +204,7 @@ func (s *Selection) choose(w Window, ceiling uint64) {
 
 // chooseCut is choose for a window that exceeds the ceiling.
 func (s *Selection) chooseCut(ceiling uint64) {
-	n := s.s.len()
+	n := s.s.Len()
 	if s.fixed == n { // nothing came after them: the newest of them is what has to stay
 		if s.fixed == s.lead {
 			s.lead--
@@ -253,7 +253,7 @@ func (s *Selection) chooseCut(ceiling uint64) {
 
 // keepLeast adds the newest user message and the newest step.
 func (s *Selection) keepLeast(user, step int) {
-	s.before, s.changed = s.before[:0], s.s.len()
+	s.before, s.changed = s.before[:0], s.s.Len()
 	s.keepCut(cut{user, step}, -1)
 }
 
@@ -284,7 +284,7 @@ func (s *Selection) cut(ceiling, fixed uint64, lo, user, step int) cut {
 
 // fits reports whether the messages from start on have at most room tokens, and notes what is left.
 func (s *Selection) fits(start int, room uint64) bool {
-	used := s.sum(start, s.s.len())
+	used := s.sum(start, s.s.Len())
 	s.Room = room - min(used, room)
 	return used <= room
 }
@@ -297,7 +297,7 @@ func (s *Selection) fits(start int, room uint64) bool {
 // fits. So the beginning stays until the window is full, and never moves more often than there are
 // lines.
 func (s *Selection) start(room, ceiling uint64, lo, hi int, next func(s *Selection, at, lo, hi int) int) int {
-	n := s.s.len()
+	n := s.s.Len()
 	at := s.suffix(lo, n, room)
 	for at > lo && s.recount(at-1) {
 		at = s.suffix(lo, n, room)
@@ -305,7 +305,7 @@ func (s *Selection) start(room, ceiling uint64, lo, hi int, next func(s *Selecti
 	if at == lo || s.exact {
 		return next(s, at, lo, hi)
 	}
-	total := s.s.total() - s.less(0, n)
+	total := s.s.Total() - s.less(0, n)
 	grid := max(ceiling/100*gridPercent+ceiling%100*gridPercent/100, 1)
 	line := (total - min(room, total)) / grid * grid
 	start := next(s, s.suffix(lo, n, total-line), lo, hi)
@@ -339,37 +339,37 @@ func (s *Selection) keepCut(c cut, state int) {
 			s.keep(pos, pos+1)
 		}
 	}
-	s.keep(c.start, s.s.len())
+	s.keep(c.start, s.s.Len())
 }
 
 // compaction returns the position of the newest compaction of a provider before hi, -1 if there is
 // none.
 func (s *Selection) compaction(hi int) int {
 	if end := s.opt.CompactionEnd; end > 0 {
-		if pos := s.after(end-1) - 1; pos >= s.fixed && pos < hi && s.s.place(pos) == end-1 {
+		if pos := s.after(end-1) - 1; pos >= s.fixed && pos < hi && s.s.Place(pos) == end-1 {
 			return pos
 		}
 		return -1
 	}
-	seq := s.s.t.compaction
-	if s.s.edits != nil && seq >= s.s.from {
+	seq := s.s.Tail.NewestCompaction()
+	if s.s.Edits != nil && seq >= s.s.From {
 		return s.compactionEdited(hi)
 	}
-	if seq == 0 || seq < s.s.from || s.s.pos(seq) >= hi || s.s.pos(seq) < s.fixed || s.s.hole(s.s.pos(seq)) {
-		for pos := min(hi, len(s.s.head)) - 1; pos >= s.fixed; pos-- {
-			if s.s.head[pos].Flags&FlagCompaction != 0 {
+	if seq == 0 || seq < s.s.From || s.s.Pos(seq) >= hi || s.s.Pos(seq) < s.fixed || s.s.Hole(s.s.Pos(seq)) {
+		for pos := min(hi, len(s.s.Head)) - 1; pos >= s.fixed; pos-- {
+			if s.s.Head[pos].Flags&FlagCompaction != 0 {
 				return pos
 			}
 		}
 		return -1
 	}
-	return s.s.pos(seq)
+	return s.s.Pos(seq)
 }
 
 // compactionEdited is compaction where the newest one may have been replaced or removed.
 func (s *Selection) compactionEdited(hi int) int {
-	for pos, left := s.s.down(hi-1), searchMax; pos >= s.fixed && left > 0; pos, left = s.s.down(pos-1), left-1 {
-		if !s.s.hole(pos) && s.s.flags(pos)&FlagCompaction != 0 {
+	for pos, left := s.s.Down(hi-1), searchMax; pos >= s.fixed && left > 0; pos, left = s.s.Down(pos-1), left-1 {
+		if !s.s.Hole(pos) && s.s.Flags(pos)&FlagCompaction != 0 {
 			return pos
 		}
 	}
@@ -378,21 +378,21 @@ func (s *Selection) compactionEdited(hi int) int {
 
 // look returns the facts of the message at pos, and its parts if one of them is a call or a result.
 // They are valid until the next call.
-func (s *Selection) look(pos int) (flags uint16, parts []Part) {
+func (s *Selection) look(pos int) (flags uint16, parts []pairedPart) {
 	s.spend(1)
 	const tools = FlagToolCall | FlagToolResult
 	s.parts = s.parts[:0]
-	if flags = s.s.flags(pos); s.known(pos, flags) {
+	if flags = s.s.Flags(pos); s.known(pos, flags) {
 		if flags&tools != 0 {
-			r := ReadAux(s.s.auxOn(pos))
+			r := ReadAux(s.s.AuxOn(pos))
 			for part, ok := r.Next(); ok; part, ok = r.Next() {
-				s.parts = append(s.parts, part)
+				s.parts = append(s.parts, pairedPart{Part: part})
 			}
 			s.pairParts()
 		}
 		return flags, s.parts
 	}
-	json := s.s.json(pos)
+	json := s.s.JSON(pos)
 	if plain, ok := plainFacts(json, flags); ok {
 		return plain, nil
 	}
@@ -410,7 +410,7 @@ func (s *Selection) look(pos int) (flags uint16, parts []Part) {
 		case PartResult:
 			flags |= FlagToolResult
 		}
-		s.parts = append(s.parts, part)
+		s.parts = append(s.parts, pairedPart{Part: part})
 	}
 	s.pairParts()
 	return flags, s.parts
@@ -424,13 +424,13 @@ func (s *Selection) known(pos int, flags uint16) bool {
 	case flags&(FlagRead|FlagCurrent|FlagBlank) == FlagRead|FlagCurrent:
 		return true
 	}
-	return factsHold(s.s.json(pos), flags)
+	return factsHold(s.s.JSON(pos), flags)
 }
 
 // facts returns the flags that look returns.
 func (s *Selection) facts(pos int) uint16 {
 	s.spend(1)
-	flags := s.s.flags(pos)
+	flags := s.s.Flags(pos)
 	if !s.known(pos, flags) {
 		flags, _ = s.look(pos)
 	}
@@ -439,7 +439,7 @@ func (s *Selection) facts(pos int) uint16 {
 
 // gone reports whether the message at pos is never served.
 func (s *Selection) gone(pos int) bool {
-	if s.s.hole(pos) {
+	if s.s.Hole(pos) {
 		return true
 	}
 	flags, _ := s.look(pos)
@@ -448,20 +448,20 @@ func (s *Selection) gone(pos int) bool {
 
 // begins reports whether an exchange begins at pos.
 func (s *Selection) begins(pos int) bool {
-	return !s.s.hole(pos) && s.facts(pos)&FlagBegins != 0
+	return !s.s.Hole(pos) && s.facts(pos)&FlagBegins != 0
 }
 
 // newestUser returns the position of the newest message that begins an exchange, -1 if there is
 // none from lo on.
 func (s *Selection) newestUser(lo int) int {
-	t := &s.s.t
-	pos := s.s.len() - 1
-	if t.begin >= s.s.from && t.begin > 0 {
-		pos = s.s.down(min(pos, s.s.pos(t.begin)))
-	} else if pos >= len(s.s.head) && s.s.t.slot(s.s.from).flags()&FlagRead != 0 {
-		pos = len(s.s.head) - 1 // messages that are not read are older than those that are
+	t := &s.s.Tail
+	pos := s.s.Len() - 1
+	if t.NewestBegin() >= s.s.From && t.NewestBegin() > 0 {
+		pos = s.s.Down(min(pos, s.s.Pos(t.NewestBegin())))
+	} else if pos >= len(s.s.Head) && s.s.Tail.Slot(s.s.From).Flags&FlagRead != 0 {
+		pos = len(s.s.Head) - 1 // messages that are not read are older than those that are
 	}
-	for left := searchMax; pos >= lo && left > 0; pos, left = s.s.down(pos-1), left-1 {
+	for left := searchMax; pos >= lo && left > 0; pos, left = s.s.Down(pos-1), left-1 {
 		if s.begins(pos) {
 			return pos
 		}
@@ -472,7 +472,7 @@ func (s *Selection) newestUser(lo int) int {
 // nextUser returns the first position in [lo, hi) that begins an exchange, hi if there is none.
 func (s *Selection) nextUser(lo, hi int) int {
 	for lo < hi && !s.begins(lo) {
-		lo = s.s.up(lo + 1)
+		lo = s.s.Up(lo + 1)
 	}
 	return min(lo, hi)
 }
@@ -484,7 +484,7 @@ func (s *Selection) nextExchange(at, _, hi int) int { return s.nextUser(min(at, 
 // list that begins with the model: for their messages it is the first user message, if there is
 // one.
 func (s *Selection) firstUser(lo, hi int) int {
-	first := s.s.up(lo)
+	first := s.s.Up(lo)
 	if s.opt.Keep && !s.opt.Trimmed { // a greeting, or the rest of an exchange after its summary
 		return lo
 	}
@@ -495,8 +495,8 @@ func (s *Selection) firstUser(lo, hi int) int {
 		return lo
 	}
 	user := s.nextUser(first, hi)
-	for pos, left := first, shapeMost; pos <= user && left >= 0; pos, left = s.s.up(pos+1), left-1 {
-		if s.s.hole(pos) || !s.read(s.s.json(pos)) {
+	for pos, left := first, shapeMost; pos <= user && left >= 0; pos, left = s.s.Up(pos+1), left-1 {
+		if s.s.Hole(pos) || !s.read(s.s.JSON(pos)) {
 			continue
 		}
 		switch s.msg.Shape {

@@ -34,7 +34,7 @@ type search struct {
 
 // cutOnGrid is cut for state machine version 3. It fills s.before.
 func (s *Selection) cutOnGrid(ceiling, fixed uint64, lo, user, step int) cut {
-	n := s.s.len()
+	n := s.s.Len()
 	q := &s.search
 	*q = search{room: ceiling - min(fixed, ceiling), grid: s.grid(ceiling), excess: 1<<64 - 1, lo: lo, user: user, step: step}
 	q.reserve = min(q.grid, ceiling/100*gridPercent+ceiling%100*gridPercent/100)
@@ -49,7 +49,7 @@ func (s *Selection) cutOnGrid(ceiling, fixed uint64, lo, user, step int) cut {
 		whole := *q
 		q.room -= min(s.ahead, q.room)
 		q.phase = q.room % q.grid
-		if c, ok := s.findCut(); ok && c.start <= s.s.up(s.cleared) {
+		if c, ok := s.findCut(); ok && c.start <= s.s.Up(s.cleared) {
 			s.Room = s.ahead
 			return c
 		}
@@ -65,13 +65,13 @@ func (s *Selection) cutOnGrid(ceiling, fixed uint64, lo, user, step int) cut {
 // phase returns how many tokens of the live view follow the newest of the lines that lie at offset
 // and at every multiple of grid from there.
 func (s *Selection) phase(offset, grid uint64) uint64 {
-	total := int64(s.s.t.Cum(s.s.t.last) - s.opt.Skew - s.less(0, s.s.len()) - offset)
+	total := int64(s.s.Tail.Cum(s.s.Tail.Newest()) - s.opt.Skew - s.less(0, s.s.Len()) - offset)
 	return uint64((total%int64(grid) + int64(grid)) % int64(grid))
 }
 
 // findCut returns the oldest candidate that fits, or the smallest one and false.
 func (s *Selection) findCut() (c cut, ok bool) {
-	q, n := &s.search, s.s.len()
+	q, n := &s.search, s.s.Len()
 	if s.before = s.before[:0]; s.accepts(cut{-1, q.lo}) {
 		s.examined(q.lo)
 		return cut{-1, q.lo}, true
@@ -111,7 +111,7 @@ func (s *Selection) findCut() (c cut, ok bool) {
 
 // firstFit tries the candidates of the grid lines in [lo, hi], oldest first, and then that of hi.
 func (s *Selection) firstFit(lo, hi int, candidate func(s *Selection, at int) cut) (c cut, ok bool) {
-	q, n := &s.search, s.s.len()
+	q, n := &s.search, s.s.Len()
 	oldest := q.room + (q.phase+q.grid-q.room%q.grid)%q.grid
 	lines := oldest/q.grid + 2 // about 100/gridLeastPercent at most
 	for line := uint64(0); line <= lines; line++ {
@@ -121,7 +121,7 @@ func (s *Selection) firstFit(lo, hi int, candidate func(s *Selection, at int) cu
 		if line < lines {
 			at = s.suffix(lo, n, oldest-min(line*q.grid, oldest))
 		}
-		if s.opt.Thinned && at < min(len(s.s.head), hi) {
+		if s.opt.Thinned && at < min(len(s.s.Head), hi) {
 			continue // the line lies before the stored cut, whose candidate no longer fits
 		}
 		if c = candidate(s, min(at, hi)); s.accepts(c) {
@@ -148,14 +148,14 @@ func (s *Selection) measureOlder(lo, hi int, distance uint64, candidate func(s *
 	if s.opt.IgnoreThinking {
 		return
 	}
-	q, n := &s.search, s.s.len()
+	q, n := &s.search, s.s.Len()
 	at := s.suffix(lo, n, distance)
-	for left := olderMax; at > lo && (!s.opt.Thinned || at > len(s.s.head)); left-- {
+	for left := olderMax; at > lo && (!s.opt.Thinned || at > len(s.s.Head)); left-- {
 		if left == 0 {
 			s.changed = n
 			return
 		}
-		next := s.sum(s.s.down(at-1), n) // the least distance that reaches another message
+		next := s.sum(s.s.Down(at-1), n) // the least distance that reaches another message
 		distance += max((next-min(distance, next)+q.grid-1)/q.grid, 1) * q.grid
 		at = s.suffix(lo, n, distance)
 		s.examined(at)
@@ -170,14 +170,14 @@ func (s *Selection) measureOlder(lo, hi int, distance uint64, candidate func(s *
 // irrelevant reports whether a tail alone exceeds the room by more than another candidate does.
 // Such a candidate neither fits nor was the previous window, whatever stays before its tail.
 func (s *Selection) irrelevant(start int) bool {
-	tail, q := s.sum(start, s.s.len()), &s.search
+	tail, q := s.sum(start, s.s.Len()), &s.search
 	return tail > q.room && (tail-q.room >= q.excess || s.opt.IgnoreThinking)
 }
 
 // accepts reports whether a candidate fits. s.before holds what it keeps before its tail.
 func (s *Selection) accepts(c cut) bool {
 	q := &s.search
-	size := s.sum(c.start, s.s.len())
+	size := s.sum(c.start, s.s.Len())
 	if c.user >= 0 {
 		size += s.sum(c.user, c.user+1)
 	}
@@ -230,7 +230,7 @@ func (s *Selection) keepMerged(c cut, state int) {
 		s.keep(max(k.lo, end), k.hi)
 		end = max(end, k.hi)
 	}
-	s.keep(c.start, s.s.len())
+	s.keep(c.start, s.s.Len())
 	s.tail = c.start
 }
 

@@ -38,7 +38,7 @@ func TestKeepBreaksNoRule(t *testing.T) {
 
 // checkQuestions demands that each message of the model is served with the question it answers.
 func checkQuestions(t *testing.T, what string, s *Selection) {
-	for pos, question := s.fixed, -1; pos < s.s.len(); pos++ {
+	for pos, question := s.fixed, -1; pos < s.s.Len(); pos++ {
 		if s.begins(pos) {
 			question = pos
 		}

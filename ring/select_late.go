@@ -39,13 +39,13 @@ type move struct{ pos, after int }
 // running returns the newest user message, -1 if there is none, and the start of the newest step.
 // If that step is a late result, it reaches back to its call where that fits the ceiling.
 func (s *Selection) running(ceiling uint64) (user, step int) {
-	n := s.s.len()
+	n := s.s.Len()
 	user = s.newestUser(s.fixed)
 	step = s.newestStep(max(user+1, s.fixed), n)
 	if !s.opt.Keep || user < 0 || s.need.len() == 0 {
 		return user, step
 	}
-	for pos, left := s.s.down(user-1), lateMax; pos >= s.fixed && left > 0; pos, left = s.s.down(pos-1), left-1 {
+	for pos, left := s.s.Down(user-1), lateMax; pos >= s.fixed && left > 0; pos, left = s.s.Down(pos-1), left-1 {
 		if s.examined(pos); s.gone(pos) {
 			continue
 		}
@@ -96,7 +96,7 @@ func (s *Selection) answerLate(pos int, id uint64) int {
 		if s.tail > 0 || s.opt.Trimmed {
 			// While the result was the newest step, the window was cut around its call.
 			// The next reply has seen that cut, and no later read repeats it.
-			s.changed = max(s.changed, s.s.up(pos+1)+1)
+			s.changed = max(s.changed, s.s.Up(pos+1)+1)
 		}
 		return last
 	}
@@ -135,7 +135,7 @@ func (s *Selection) dropSiblings(messages []int) {
 	followed, lost, thought, end := false, false, false, len(messages)-1
 	bare := len(messages) // the first message that is marked as bare
 	for at, pos := range slices.Backward(messages) {
-		json := s.s.json(pos)
+		json := s.s.JSON(pos)
 		for i, p := range slices.Backward(s.partsOf(json)) {
 			drop := false
 			switch {
@@ -222,9 +222,9 @@ func (s *Selection) answeredNames(messages []int) {
 		return
 	}
 	add := func(pos int) {
-		for i := range s.partsOf(s.s.json(pos)) {
+		for i := range s.partsOf(s.s.JSON(pos)) {
 			if p := &s.msg.Parts[i]; p.Kind == message.KindResult && p.ID == 0 {
-				s.names.add(toolName(s.s.json(pos), p.Raw))
+				s.names.add(toolName(s.s.JSON(pos), p.Raw))
 			}
 		}
 	}

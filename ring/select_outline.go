@@ -29,7 +29,7 @@ type outlined struct {
 
 func (s *Selection) sizeOf(k outlined) uint64 {
 	if k.thin {
-		return uint64(s.s.tokens(k.lo)) - s.thinned(k.lo).less
+		return uint64(s.s.Tokens(k.lo)) - s.thinned(k.lo).less
 	}
 	return s.sum(k.lo, k.hi)
 }
@@ -38,11 +38,11 @@ func (s *Selection) sizeOf(k outlined) uint64 {
 func (s *Selection) inEarlierExchange(at int) cut {
 	q := &s.search
 	s.examined(at)
-	start := s.s.up(at)
+	start := s.s.Up(at)
 	if start < q.user && !s.begins(start) {
 		// An exchange whose question a summary covers continues after that summary.
 		question := s.userBefore(start, q.lo, searchMax)
-		if (question >= 0 || s.s.summary > 0) && s.hasSteps(max(question, q.lo), q.user) {
+		if (question >= 0 || s.s.Summary > 0) && s.hasSteps(max(question, q.lo), q.user) {
 			start = s.nextStep(start, max(question+1, q.lo), q.user)
 		} else {
 			start = s.nextUser(start, q.user)
@@ -70,14 +70,14 @@ func (s *Selection) outline(start int, reserve uint64) cut {
 		}
 		s.before, steps = append(s.before, outlined{stretch: stretch{end, end + 1}}), true
 	}
-	reach := s.s.edits.Back(max(s.s.place(start), 1)-1, outlineReach)
+	reach := s.s.Edits.Back(max(s.s.Place(start), 1)-1, outlineReach)
 	for steps && reserve > 0 || !steps && (used <= reserve/2 || end == start) {
 		limit := outlineReach
 		if end == start {
 			limit = searchMax
 		}
 		question := s.userBefore(end, q.lo, limit)
-		if question < 0 || end != start && s.s.place(question) < reach || parsed > outlineBytes {
+		if question < 0 || end != start && s.s.Place(question) < reach || parsed > outlineBytes {
 			break
 		}
 		count, had := len(s.before), s.outlineExchange(question, end)
@@ -86,7 +86,7 @@ func (s *Selection) outline(start int, reserve uint64) cut {
 				used += s.sizeOf(k)
 			}
 			if k.thin {
-				parsed += len(s.s.json(k.lo))
+				parsed += len(s.s.JSON(k.lo))
 			}
 		}
 		if used > reserve {
@@ -109,9 +109,9 @@ func (s *Selection) outlineExchange(question, end int) (steps bool) {
 		return false
 	}
 	s.before = append(s.before, outlined{stretch: stretch{question, question + 1}})
-	last := s.s.down(end - 1)
+	last := s.s.Down(end - 1)
 	for last > question && s.gone(last) {
-		last = s.s.down(last - 1)
+		last = s.s.Down(last - 1)
 	}
 	if last <= question {
 		return true
@@ -120,7 +120,7 @@ func (s *Selection) outlineExchange(question, end int) (steps bool) {
 		return true // the user went on before the model replied
 	}
 	reply := last // a plain message after a result begins a step
-	if before := s.s.down(last - 1); s.facts(last)&odd != 0 || s.s.hole(before) || s.facts(before)&(odd&^FlagItem) != FlagToolResult {
+	if before := s.s.Down(last - 1); s.facts(last)&odd != 0 || s.s.Hole(before) || s.facts(before)&(odd&^FlagItem) != FlagToolResult {
 		reply = s.newestStep(question+1, last+1)
 	}
 	thin := reply == last && s.holdsSteps(last) && s.thinned(last).less > 0
@@ -132,14 +132,14 @@ func (s *Selection) outlineExchange(question, end int) (steps bool) {
 // steps or has lost them to a cut.
 func (s *Selection) hasSteps(pos, hi int) bool {
 	for left := searchMax; left > 0; left-- {
-		next := s.s.up(pos + 1)
+		next := s.s.Up(pos + 1)
 		if next >= hi || s.begins(next) {
-			return s.opt.Thinned && s.gapAfter(pos) && next < s.s.len()
+			return s.opt.Thinned && s.gapAfter(pos) && next < s.s.Len()
 		}
 		if s.gapAfter(pos) && s.opt.Trimmed {
 			return true
 		}
-		if pos = next; !s.s.hole(pos) && (s.facts(pos)&(FlagToolCall|FlagToolResult) != 0 || s.holdsSteps(pos)) {
+		if pos = next; !s.s.Hole(pos) && (s.facts(pos)&(FlagToolCall|FlagToolResult) != 0 || s.holdsSteps(pos)) {
 			return true
 		}
 	}
@@ -148,24 +148,24 @@ func (s *Selection) hasSteps(pos, hi int) bool {
 
 // gapAfter reports whether messages of the live view are missing right after pos.
 func (s *Selection) gapAfter(pos int) bool {
-	if pos < s.fixed || pos >= len(s.s.head) {
+	if pos < s.fixed || pos >= len(s.s.Head) {
 		return false
 	}
-	return s.s.edits.Up(s.s.place(pos)+1) != s.s.place(s.s.up(pos+1))
+	return s.s.Edits.Up(s.s.Place(pos)+1) != s.s.Place(s.s.Up(pos+1))
 }
 
 // holdsSteps reports whether the message at pos may have calls with their results, as a reply of
 // the ai-sdk has. The stored facts do not show those of the ai-sdk.
 func (s *Selection) holdsSteps(pos int) bool {
-	flags := s.s.flags(pos)
+	flags := s.s.Flags(pos)
 	if flags&FlagToolCall != 0 && flags&FlagToolResult != 0 {
 		return true
 	}
 	if flags&(FlagBegins|FlagSystem) != 0 {
 		return false
 	}
-	json := s.s.json(pos)
-	if onePart := flags&FlagCurrent != 0 && len(s.s.auxOn(pos)) == 0; onePart && isPlainReply(json) {
+	json := s.s.JSON(pos)
+	if onePart := flags&FlagCurrent != 0 && len(s.s.AuxOn(pos)) == 0; onePart && isPlainReply(json) {
 		return false
 	}
 	return bytes.Contains(json, []byte(`"toolCallId"`))
@@ -174,7 +174,7 @@ func (s *Selection) holdsSteps(pos int) bool {
 // userBefore returns the last position in [lo, hi) that begins an exchange, or -1 if the limit
 // newest messages have none.
 func (s *Selection) userBefore(hi, lo, limit int) int {
-	for pos := s.s.down(hi - 1); limit > 0; pos, limit = s.s.down(pos-1), limit-1 {
+	for pos := s.s.Down(hi - 1); limit > 0; pos, limit = s.s.Down(pos-1), limit-1 {
 		if s.examined(max(pos, 0)); pos < lo {
 			s.exhausted = true
 			break
@@ -190,14 +190,14 @@ func (s *Selection) userBefore(hi, lo, limit int) int {
 // most room tokens, else 0. Without interleaved thinking Claude thinks in that step only, and
 // rejects a running turn that does not begin with the thinking.
 func (s *Selection) firstStep(user, step int, room uint64) int {
-	first := s.s.up(user + 1)
-	if user < 0 || first >= step || s.s.hole(first) || s.gapAfter(user) {
+	first := s.s.Up(user + 1)
+	if user < 0 || first >= step || s.s.Hole(first) || s.gapAfter(user) {
 		return 0
 	}
-	if s.s.flags(first)&FlagRead != 0 && len(s.s.auxOn(first)) == 0 && s.facts(first)&FlagThought == 0 {
+	if s.s.Flags(first)&FlagRead != 0 && len(s.s.AuxOn(first)) == 0 && s.facts(first)&FlagThought == 0 {
 		return 0 // one part, and no reasoning
 	}
-	json := s.s.json(first)
+	json := s.s.JSON(first)
 	signed := bytes.Contains(json, []byte(`"signature"`)) || bytes.Contains(json, []byte(`redacted`))
 	if !signed || !s.read(json) || !s.msg.Has(message.KindReasoning) {
 		return 0
@@ -214,7 +214,7 @@ func (s *Selection) firstStep(user, step int, room uint64) int {
 // returns the tokens of those that are neither the newest user message nor in the newest step.
 func (s *Selection) findPins(user, step int, room uint64) (tokens uint64) {
 	s.pins = s.pins[:0]
-	for pos, left := s.s.up(s.fixed), pinReach; pos < step && left > 0 && len(s.pins) < int(s.opt.First); pos, left = s.s.up(pos+1), left-1 {
+	for pos, left := s.s.Up(s.fixed), pinReach; pos < step && left > 0 && len(s.pins) < int(s.opt.First); pos, left = s.s.Up(pos+1), left-1 {
 		if pos == user {
 			break
 		}
@@ -223,7 +223,7 @@ func (s *Selection) findPins(user, step int, room uint64) (tokens uint64) {
 		}
 		size := s.sum(pos, pos+1)
 		if tokens+size > room {
-			s.changed = s.s.len() // it is missing only while the newest step is so large
+			s.changed = s.s.Len() // it is missing only while the newest step is so large
 			break
 		}
 		s.pins, tokens = append(s.pins, pos), tokens+size

@@ -76,12 +76,12 @@ func (s *Selection) json(pos int) []byte {
 	if i, found := s.savingAt(pos); found {
 		return s.reduced[s.savings[i].from:s.savings[i].to]
 	}
-	return s.s.json(pos)
+	return s.s.JSON(pos)
 }
 
 // reduceResults applies the settings to as many of the newest messages as a ceiling can hold.
 func (s *Selection) reduceResults(ceiling uint64) {
-	n, grid := s.s.len(), s.grid(ceiling)
+	n, grid := s.s.Len(), s.grid(ceiling)
 	limit := ceiling + min(3*grid, 1<<64-1-ceiling)
 	if ceiling == 0 {
 		limit = 1<<64 - 1
@@ -112,11 +112,11 @@ func (s *Selection) reduceNewest(limit uint64, end int) {
 		unseen = s.newestStep(s.fixed, end)
 	}
 	left, size := int(s.opt.Results)-1, uint64(0)
-	for pos := s.s.down(s.s.len() - 1); pos >= s.fixed && size <= limit; pos = s.s.down(pos - 1) {
-		if s.s.hole(pos) {
+	for pos := s.s.Down(s.s.Len() - 1); pos >= s.fixed && size <= limit; pos = s.s.Down(pos - 1) {
+		if s.s.Hole(pos) {
 			continue
 		}
-		msg, keep := s.s.message(pos), -1
+		msg, keep := s.s.Message(pos), -1
 		if pos < end && (pos < unseen || s.facts(pos)&(FlagToolResult|FlagFollows) == 0) {
 			keep = left
 		}
@@ -144,11 +144,11 @@ func (s *Selection) reduceOld(lo, hi int) {
 		return
 	}
 	s.older = s.older[:0]
-	for pos := lo; pos < hi; pos = s.s.up(pos + 1) {
-		if _, done := s.savingAt(pos); done || s.s.hole(pos) || !s.mayHaveResults(pos) {
+	for pos := lo; pos < hi; pos = s.s.Up(pos + 1) {
+		if _, done := s.savingAt(pos); done || s.s.Hole(pos) || !s.mayHaveResults(pos) {
 			continue
 		}
-		msg, keep := s.s.message(pos), -1
+		msg, keep := s.s.Message(pos), -1
 		if pos < s.cleared {
 			keep = 0
 		}
@@ -238,7 +238,7 @@ func (s *Selection) thinned(pos int) *saving {
 	if i := slices.IndexFunc(s.thins, func(v saving) bool { return v.pos == pos }); i >= 0 {
 		return &s.thins[i]
 	}
-	v, msg := saving{pos: pos, how: Thinned, from: len(s.reduced)}, s.s.message(pos)
+	v, msg := saving{pos: pos, how: Thinned, from: len(s.reduced)}, s.s.Message(pos)
 	last := -1 // the last part of a step
 	for i, p := range s.partsOf(msg.JSON) {
 		if isTool(p.Kind) {
@@ -302,7 +302,7 @@ func (s *Selection) Reductions(f func(seq uint64, how Reduction)) {
 	// clean has marked every saving that is served.
 	for i := range s.marks {
 		if at, found := s.savingAt(s.marks[i].pos); found {
-			f(s.s.message(s.marks[i].pos).Seq, s.savings[at].how)
+			f(s.s.Message(s.marks[i].pos).Seq, s.savings[at].how)
 		}
 	}
 }

@@ -17,7 +17,7 @@ import (
 // did, without. tokens may be nil.
 func talk(t *testing.T, l *Log[ext], msgs []string, facts bool, tokens func() uint32) {
 	var m message.Message
-	version := l.version.Load()
+	version := nextVersion(l) - 1
 	for _, s := range msgs {
 		version++
 		n := uint32(10)

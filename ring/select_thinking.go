@@ -21,16 +21,16 @@ func (s *Selection) StaleThinking(known Stale) (from, to int) {
 		lo = 0
 		// The policy's own cuts matter where the start of the stored window is served.
 		if s.servesStart() {
-			if hi = max(hi, s.after(LastCut(&s.s.t, s.s.from))); s.opt.CutNow {
-				hi = s.s.len()
+			if hi = max(hi, s.after(LastCut(&s.s.Tail, s.s.From))); s.opt.CutNow {
+				hi = s.s.Len()
 			}
 		}
 	}
 	if s.opt.Stripped {
-		lo, hi = 0, s.s.len()
+		lo, hi = 0, s.s.Len()
 	}
 	if lo >= hi {
-		lo, hi = s.s.len(), 0
+		lo, hi = s.s.Len(), 0
 	}
 	if known.Through > known.After {
 		if hi = max(hi, s.after(known.Through)); known.After == 0 {
@@ -54,19 +54,19 @@ func (s *Selection) StaleThinking(known Stale) (from, to int) {
 
 // servesStart reports whether the selection depends on where a policy has cut the window.
 func (s *Selection) servesStart() bool {
-	first := s.s.up(s.fixed)
+	first := s.s.Up(s.fixed)
 	switch {
 	case s.tail <= first, s.opt.Sliding && s.served(first) && s.tail < s.newestUser(s.fixed):
 		return true
 	case s.opt.CutNow: // the head also has what this replica has loaded
-		return s.gapAfter(s.s.down(s.tail - 1))
+		return s.gapAfter(s.s.Down(s.tail - 1))
 	}
-	return s.tail <= s.s.up(len(s.s.head))
+	return s.tail <= s.s.Up(len(s.s.Head))
 }
 
 // LastCut returns the seq with which a policy last cut the window, or from-1 if that was earlier.
 func LastCut(t *Tail, from uint64) uint64 {
-	if seq, ok := t.prevFlagged(from, t.last, FlagCut); ok {
+	if seq, ok := t.PrevFlagged(from, t.Newest(), FlagCut); ok {
 		return seq
 	}
 	return from - 1
@@ -74,11 +74,11 @@ func LastCut(t *Tail, from uint64) uint64 {
 
 // after returns the first position whose place is after the given one.
 func (s *Selection) after(place uint64) int {
-	if place+1 >= s.s.from {
-		return s.s.pos(min(place, s.s.last) + 1)
+	if place+1 >= s.s.From {
+		return s.s.Pos(min(place, s.s.Last) + 1)
 	}
-	pos := len(s.s.head)
-	for pos > 0 && s.s.place(pos-1) > place {
+	pos := len(s.s.Head)
+	for pos > 0 && s.s.Place(pos-1) > place {
 		pos--
 	}
 	return pos
@@ -98,15 +98,15 @@ func (s *Selection) served(pos int) bool {
 func (s *Selection) findGap() {
 	s.gap = 0
 	for _, k := range s.kept {
-		if k.lo > s.s.up(s.gap) {
+		if k.lo > s.s.Up(s.gap) {
 			break
 		}
 		s.gap = k.hi
 	}
 	// Messages may also be missing before or within the head.
 	next := s.opt.Origin
-	for pos := 0; pos <= len(s.s.head) && pos < s.gap; pos++ {
-		if place := s.s.place(s.s.up(pos)); place > s.s.edits.Up(next) {
+	for pos := 0; pos <= len(s.s.Head) && pos < s.gap; pos++ {
+		if place := s.s.Place(s.s.Up(pos)); place > s.s.Edits.Up(next) {
 			s.gap = pos
 		} else {
 			next = max(next, place+1)

@@ -59,7 +59,7 @@ func (s *Selection) findCalls(messages []int) {
 	u := &s.unknowns
 	u.calls = u.calls[:0]
 	for _, pos := range messages {
-		for i := range s.partsOf(s.s.json(pos)) {
+		for i := range s.partsOf(s.s.JSON(pos)) {
 			if p := &s.msg.Parts[i]; kindOf(p) == PartCall {
 				u.calls = append(u.calls, partID{id: p.ID, pos: pos, raw: p.IDRaw})
 			}
@@ -82,7 +82,7 @@ func (s *Selection) calledByUnknown(pos, part int) bool {
 	u := &s.unknowns
 	if u.resultsOf != pos {
 		u.results, u.resultsOf = u.results[:0], pos
-		for i := range s.partsOf(s.s.json(pos)) {
+		for i := range s.partsOf(s.s.JSON(pos)) {
 			u.results = append(u.results, partID{pos: pos, raw: s.msg.Parts[i].IDRaw})
 		}
 	}
@@ -93,17 +93,17 @@ func (s *Selection) calledByUnknown(pos, part int) bool {
 // has a part of an unknown shape that mentions its id. Without an id, the next message counts if it
 // has such a part and is not the user's.
 func (s *Selection) unknownNear(part partID, direction int) bool {
-	pos, id := part.pos, part.raw.Of(s.s.json(part.pos))
+	pos, id := part.pos, part.raw.Of(s.s.JSON(part.pos))
 	for range lateMax {
 		if direction > 0 {
-			pos = s.s.up(pos + 1)
+			pos = s.s.Up(pos + 1)
 		} else {
-			pos = s.s.down(pos - 1)
+			pos = s.s.Down(pos - 1)
 		}
 		switch {
 		case pos < s.fixed || !s.served(pos):
 			return false
-		case s.s.hole(pos):
+		case s.s.Hole(pos):
 		case len(id) == 0:
 			n := s.neighborAt(pos)
 			s.parseNeighbor(pos, n)
@@ -120,7 +120,7 @@ func (s *Selection) mentions(pos int, id []byte) bool {
 	n := s.neighborAt(pos)
 	n.searches++
 	often := n.searches > searchesMax
-	if !n.parsed && !often && !bytes.Contains(s.s.json(pos), id) {
+	if !n.parsed && !often && !bytes.Contains(s.s.JSON(pos), id) {
 		return false // the usual case
 	}
 	s.parseNeighbor(pos, n)
@@ -155,7 +155,7 @@ func (s *Selection) parseNeighbor(pos int, n *neighbor) {
 		return
 	}
 	n.parsed = true
-	u, json := &s.unknowns, s.s.json(pos)
+	u, json := &s.unknowns, s.s.JSON(pos)
 	if !s.read(json) {
 		return
 	}

@@ -26,17 +26,17 @@ func Widen[E any](v *View[E], w Window, place, oldest uint64, older []HeadMsg, h
 		}
 	}
 	head.Msgs = append(head.Msgs, older...)
-	head.Tokens = tokensOf(head.Msgs)
+	head.Tokens = TokensOf(head.Msgs)
 	w.Head, w.LiveFrom = head, w.Edits.Up(place)
 	w.Used = Tokens(v, w)
 	return w
 }
 
 // InsertByPlace adds a message of the log to a head that Widen has filled, unless it is there.
-func (w *Window) InsertByPlace(msg HeadMsg) {
+func InsertByPlace(w *Window, msg HeadMsg) {
 	h := w.Head
 	place, _ := w.Edits.Place(msg.Seq)
-	at := h.indexOf(w.Edits, place)
+	at := indexOf(h, w.Edits, place)
 	if place >= w.LiveFrom || slices.ContainsFunc(h.Msgs[:min(at+1, len(h.Msgs))], func(m HeadMsg) bool { return m.Seq == msg.Seq }) {
 		return
 	}
@@ -45,7 +45,7 @@ func (w *Window) InsertByPlace(msg HeadMsg) {
 }
 
 // indexOf returns where a message of the log with this place belongs in h, after the summary.
-func (h *Head) indexOf(edits *Edits, place uint64) int {
+func indexOf(h *Head, edits *Edits, place uint64) int {
 	at := 0
 	if h.Summary > 0 {
 		at = h.Lead + h.Summary
@@ -60,7 +60,7 @@ func (h *Head) indexOf(edits *Edits, place uint64) int {
 
 // NeedsBefore reports whether the last selection might differ if its window had all messages
 // before a place.
-func (s *Selection) NeedsBefore(place uint64) bool { return s.oldest <= s.s.up(s.after(place-1)) }
+func (s *Selection) NeedsBefore(place uint64) bool { return s.oldest <= s.s.Up(s.after(place-1)) }
 
 // HasUser reports whether a window has a message that begins an exchange.
 func HasUser[E any](v *View[E], w Window, s *Selection) bool {
@@ -72,7 +72,7 @@ func HasUser[E any](v *View[E], w Window, s *Selection) bool {
 func LeadEnd[E any](v *View[E], w Window, s *Selection) int {
 	s.begin(&v.Tail, w)
 	end := 1
-	for pos := s.s.up(0); pos < s.lead; pos = s.s.up(pos + 1) {
+	for pos := s.s.Up(0); pos < s.lead; pos = s.s.Up(pos + 1) {
 		end++
 	}
 	return end
@@ -82,8 +82,8 @@ func LeadEnd[E any](v *View[E], w Window, s *Selection) int {
 // compaction of w. One that only the wider window has would be found by some replicas alone.
 func CompactionEnd[E any](v *View[E], w Window, s *Selection) uint64 {
 	s.begin(&v.Tail, w)
-	if pos := s.compaction(s.s.len()); pos >= 0 {
-		return s.s.place(pos) + 1
+	if pos := s.compaction(s.s.Len()); pos >= 0 {
+		return s.s.Place(pos) + 1
 	}
 	return 1
 }
@@ -99,7 +99,7 @@ func (s *Selection) Described(msg HeadMsg) HeadMsg {
 // lacks.
 func TrimToGrid[E any](v *View[E], w Window, ceiling uint64, s *Selection) Window {
 	s.begin(&v.Tail, w)
-	n := s.s.len()
+	n := s.s.Len()
 	if s.opt.Reduces() {
 		s.reduceResults(ceiling)
 	}
@@ -120,7 +120,7 @@ func TrimToGrid[E any](v *View[E], w Window, ceiling uint64, s *Selection) Windo
 			start = max(start, v.pos+1)
 		}
 	}
-	if start <= s.s.up(s.fixed) {
+	if start <= s.s.Up(s.fixed) {
 		return w
 	}
 	return s.window(w, w.Head, start)

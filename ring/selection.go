@@ -15,9 +15,9 @@ type walk struct{ stretch, pos, mark int }
 func (s *Selection) next(w *walk) (r piece, ok bool) {
 	for w.stretch < len(s.kept) {
 		k := s.kept[w.stretch]
-		w.pos = s.s.up(max(w.pos, k.lo))
-		for w.pos < k.hi && s.s.hole(w.pos) {
-			w.pos = s.s.up(w.pos + 1)
+		w.pos = s.s.Up(max(w.pos, k.lo))
+		for w.pos < k.hi && s.s.Hole(w.pos) {
+			w.pos = s.s.Up(w.pos + 1)
 		}
 		if w.pos >= k.hi {
 			if w.stretch++; len(s.moves) > 0 && w.stretch < len(s.kept) { // positions may go back
@@ -29,7 +29,7 @@ func (s *Selection) next(w *walk) (r piece, ok bool) {
 		for w.mark < len(s.marks) && s.marks[w.mark].pos < w.pos {
 			w.mark++
 		}
-		r = piece{lo: w.pos, hi: s.s.run(w.pos, k.hi)}
+		r = piece{lo: w.pos, hi: s.s.Run(w.pos, k.hi)}
 		if w.mark < len(s.marks) {
 			m := &s.marks[w.mark]
 			if m.pos == w.pos {
@@ -40,9 +40,9 @@ func (s *Selection) next(w *walk) (r piece, ok bool) {
 			}
 			r.hi = min(r.hi, m.pos)
 		}
-		if r.hi > len(s.s.head) {
-			if holes := s.s.holesFrom(s.s.seq(max(r.lo, len(s.s.head)))); len(holes) > 0 {
-				r.hi = min(r.hi, s.s.pos(holes[0]))
+		if r.hi > len(s.s.Head) {
+			if holes := s.s.HolesFrom(s.s.Seq(max(r.lo, len(s.s.Head)))); len(holes) > 0 {
+				r.hi = min(r.hi, s.s.Pos(holes[0]))
 			}
 		}
 		w.pos = r.hi
@@ -61,8 +61,8 @@ func (s *Selection) count() {
 		s.Fixed += max(0, min(r.hi, s.fixed)-r.lo)
 		s.segment(r.lo, r.hi)
 	}
-	s.Recounted = s.less(0, s.s.len())
-	s.Truncated = s.s.count() - s.Messages
+	s.Recounted = s.less(0, s.s.Len())
+	s.Truncated = s.s.Count() - s.Messages
 }
 
 // ThroughUser returns how many messages are served up to the newest one that begins an exchange,
@@ -78,17 +78,17 @@ func (s *Selection) ThroughUser() (n int) {
 
 // segment adds the positions [lo, hi) to the segments.
 func (s *Selection) segment(lo, hi int) {
-	for ; lo < min(hi, len(s.s.head)); lo++ {
-		if s.s.summary > 0 && lo >= s.s.lead && lo < s.s.lead+s.s.summary {
+	for ; lo < min(hi, len(s.s.Head)); lo++ {
+		if s.s.Summary > 0 && lo >= s.s.Lead && lo < s.s.Lead+s.s.Summary {
 			if n := len(s.segs); n == 0 || !s.segs[n-1].Summary {
-				s.segs = append(s.segs, Segment{Summary: true, FromSeq: s.s.covers[0], ToSeq: s.s.covers[1]})
+				s.segs = append(s.segs, Segment{Summary: true, FromSeq: s.s.Covers[0], ToSeq: s.s.Covers[1]})
 			}
 			continue
 		}
-		s.live(s.s.head[lo].Seq, s.s.head[lo].Seq)
+		s.live(s.s.Head[lo].Seq, s.s.Head[lo].Seq)
 	}
 	if lo < hi {
-		from := s.s.at(lo)
+		from := s.s.At(lo)
 		s.live(from, from+uint64(hi-lo)-1)
 	}
 }
@@ -114,12 +114,12 @@ func (s *Selection) Append(dst []byte) []byte {
 			dst = append(append(dst, s.edited[r.edit.from:r.edit.to]...), ',')
 			continue
 		}
-		for ; r.lo < min(r.hi, len(s.s.head)); r.lo++ {
-			dst = append(append(dst, s.s.head[r.lo].JSON...), ',')
+		for ; r.lo < min(r.hi, len(s.s.Head)); r.lo++ {
+			dst = append(append(dst, s.s.Head[r.lo].JSON...), ',')
 		}
 		if r.lo < r.hi {
-			from := s.s.at(r.lo)
-			dst = append(s.s.t.AppendMessages(dst, from, from+uint64(r.hi-r.lo)-1), ',')
+			from := s.s.At(r.lo)
+			dst = append(s.s.Tail.AppendMessages(dst, from, from+uint64(r.hi-r.lo)-1), ',')
 		}
 	}
 	if len(dst) > n {
@@ -136,54 +136,22 @@ func (s *Selection) Each(f func(json []byte)) {
 			f(s.edited[r.edit.from:r.edit.to:r.edit.to])
 			continue
 		}
-		for ; r.lo < min(r.hi, len(s.s.head)); r.lo++ {
-			f(s.s.head[r.lo].JSON)
+		for ; r.lo < min(r.hi, len(s.s.Head)); r.lo++ {
+			f(s.s.Head[r.lo].JSON)
 		}
 		if r.lo < r.hi {
-			from := s.s.at(r.lo)
-			s.s.t.eachMessage(from, from+uint64(r.hi-r.lo)-1, f)
+			from := s.s.At(r.lo)
+			s.s.Tail.EachMessage(from, from+uint64(r.hi-r.lo)-1, f)
 		}
 	}
 }
 
-// eachMessage calls f with the JSON of the messages from to to, both inclusive. It searches for a
-// page only once.
-func (t *Tail) eachMessage(from, to uint64, f func(json []byte)) {
-	from, to, ok := t.clamp(from, to)
-	if !ok {
-		return
-	}
-	for i := t.find(from); from <= to; i++ {
-		e := &t.pages[i]
-		for end := min(to+1, t.end(i)); from < end; from++ {
-			s := e.page.slot(int(from - e.first))
-			f(e.page[s.start() : s.start()+s.len() : s.start()+s.len()])
-		}
-	}
-}
-
-const (
-	cacheLine = 64
-	// warmMax bounds the bytes that warm loads, so that they fit the second-level cache.
-	warmMax = 256 << 10
-)
-
-// warm loads the newest messages that are kept into the processor's cache. They are rarely there,
-// and all are read next, one after the other. These loads do not wait for each other.
+// warm loads the newest messages that are kept into the processor's cache.
 func (s *Selection) warm() {
-	if len(s.kept) == 0 || s.s.edits != nil {
+	if len(s.kept) == 0 || s.s.Edits != nil {
 		return
 	}
-	k, t := s.kept[len(s.kept)-1], &s.s.t
-	from, sum := s.s.seq(max(k.lo, len(s.s.head))), byte(0)
-	for left, seq := warmMax, s.s.seq(k.hi-1); k.hi > len(s.s.head) && seq >= from && left > 0; {
-		e := &t.pages[t.find(seq)]
-		first, last := max(from, e.first), e.page.slot(int(seq-e.first))
-		b := e.page[e.page.slot(int(first-e.first)).start() : last.start()+last.len()]
-		for i := 0; i < min(len(b), left); i += cacheLine {
-			sum += b[i]
-		}
-		left, seq = left-len(b), first-1
+	if k := s.kept[len(s.kept)-1]; k.hi > len(s.s.Head) {
+		s.loaded = s.s.Tail.Warm(s.s.Seq(max(k.lo, len(s.s.Head))), s.s.Seq(k.hi-1))
 	}
-	s.loaded = sum // so that the compiler keeps the loads
 }

@@ -2,97 +2,97 @@ package ring
 
 import "slices"
 
-// span numbers the messages of a window: positions 0 to len(head)-1 are the head, the rest are the
+// Span numbers the messages of a window: positions 0 to len(head)-1 are the head, the rest are the
 // places of the log from seq from on. Holes have a position, too, and so have places whose message
 // was replaced or removed. There may be a million of the latter in a row: up and down step over
 // them.
-type span struct {
-	t     Tail
-	head  []HeadMsg
-	holes []uint64 // ascending, all in [from, last]
-	edits *Edits
-	from  uint64 // place of position len(head)
-	last  uint64 // the newest place that has a message
+type Span struct {
+	Tail  Tail
+	Head  []HeadMsg
+	Holes []uint64 // ascending, all in [from, last]
+	Edits *Edits
+	From  uint64 // place of position len(head)
+	Last  uint64 // the newest place that has a message
 
 	near    entry  // the page that was looked at last
 	nearEnd uint64 // the seq after its last message
 
-	lead, summary int       // of the head
-	covers        [2]uint64 // seqs that the summary stands for
+	Lead, Summary int       // of the head
+	Covers        [2]uint64 // seqs that the summary stands for
 }
 
-func newSpan(t *Tail, w Window) span {
-	s := span{t: *t, edits: w.Edits, from: min(max(w.LiveFrom, t.first()), t.last+1), last: t.last}
-	if s.edits != nil {
-		s.last = max(s.edits.Down(s.last), s.from-1)
+func NewSpan(t *Tail, w Window) Span {
+	s := Span{Tail: *t, Edits: w.Edits, From: min(max(w.LiveFrom, t.first()), t.last+1), Last: t.last}
+	if s.Edits != nil {
+		s.Last = max(s.Edits.Down(s.Last), s.From-1)
 	}
 	if w.Head != nil {
-		s.head, s.holes = w.Head.Msgs, w.Head.Holes
-		s.holes = s.holesFrom(s.from)
-		to, _ := slices.BinarySearch(s.holes, s.last+1)
-		s.holes = s.holes[:to]
-		s.lead, s.summary = w.Head.Lead, w.Head.Summary
-		s.covers = [2]uint64{w.Head.SummaryFrom, w.Head.SummaryTo}
+		s.Head, s.Holes = w.Head.Msgs, w.Head.Holes
+		s.Holes = s.HolesFrom(s.From)
+		to, _ := slices.BinarySearch(s.Holes, s.Last+1)
+		s.Holes = s.Holes[:to]
+		s.Lead, s.Summary = w.Head.Lead, w.Head.Summary
+		s.Covers = [2]uint64{w.Head.SummaryFrom, w.Head.SummaryTo}
 	}
 	return s
 }
 
-// len returns the number of positions, holes included.
-func (s *span) len() int { return len(s.head) + int(s.last+1-s.from) }
+// Len returns the number of positions, holes included.
+func (s *Span) Len() int { return len(s.Head) + int(s.Last+1-s.From) }
 
-// up returns the first position from pos on that an edit has not emptied.
-func (s *span) up(pos int) int {
-	if s.edits == nil || pos < len(s.head) {
+// Up returns the first position from pos on that an edit has not emptied.
+func (s *Span) Up(pos int) int {
+	if s.Edits == nil || pos < len(s.Head) {
 		return pos
 	}
-	return s.pos(s.edits.Up(s.seq(pos)))
+	return s.Pos(s.Edits.Up(s.Seq(pos)))
 }
 
-// down returns the last position up to pos that an edit has not emptied, -1 if there is none.
-func (s *span) down(pos int) int {
-	if s.edits == nil || pos < len(s.head) {
+// Down returns the last position up to pos that an edit has not emptied, -1 if there is none.
+func (s *Span) Down(pos int) int {
+	if s.Edits == nil || pos < len(s.Head) {
 		return pos
 	}
-	return len(s.head) - 1 + int(max(s.edits.Down(s.seq(pos)), s.from-1)+1-s.from)
+	return len(s.Head) - 1 + int(max(s.Edits.Down(s.Seq(pos)), s.From-1)+1-s.From)
 }
 
-// run returns the end of the messages from lo on, up to hi, that lie side by side in the log.
-func (s *span) run(lo, hi int) int {
+// Run returns the end of the messages from lo on, up to hi, that lie side by side in the log.
+func (s *Span) Run(lo, hi int) int {
 	switch {
-	case s.edits == nil:
+	case s.Edits == nil:
 		return hi
-	case lo < len(s.head):
-		return min(hi, len(s.head))
+	case lo < len(s.Head):
+		return min(hi, len(s.Head))
 	}
-	from, to := s.edits.Run(s.seq(lo), s.seq(hi)-1)
+	from, to := s.Edits.Run(s.Seq(lo), s.Seq(hi)-1)
 	return lo + int(to+1-from)
 }
 
-// count returns the number of messages.
-func (s *span) count() int {
-	return len(s.head) + s.edits.Count(s.from, s.last) - len(s.holes)
+// Count returns the number of messages.
+func (s *Span) Count() int {
+	return len(s.Head) + s.Edits.Count(s.From, s.Last) - len(s.Holes)
 }
 
-// newest returns where the newest n messages begin, 0 where there are no more.
-func (s *span) newest(n int) int {
-	pos := s.len()
-	if s.edits == nil {
+// Newest returns where the newest n messages begin, 0 where there are no more.
+func (s *Span) Newest(n int) int {
+	pos := s.Len()
+	if s.Edits == nil {
 		pos -= n
-		for i := len(s.holes) - 1; i >= 0 && s.pos(s.holes[i]) >= pos; i-- {
+		for i := len(s.Holes) - 1; i >= 0 && s.Pos(s.Holes[i]) >= pos; i-- {
 			pos--
 		}
 		return max(pos, 0)
 	}
-	for n > 0 && pos > len(s.head) {
-		if pos = s.down(pos - 1); pos < len(s.head) {
+	for n > 0 && pos > len(s.Head) {
+		if pos = s.Down(pos - 1); pos < len(s.Head) {
 			pos++
 			break
 		}
 		side := 1 // messages that are counted at once
-		if len(s.holes) == 0 {
-			from, to := s.edits.runBack(s.seq(pos), s.from)
+		if len(s.Holes) == 0 {
+			from, to := s.Edits.runBack(s.Seq(pos), s.From)
 			side = min(n, int(to+1-from))
-		} else if s.hole(pos) {
+		} else if s.Hole(pos) {
 			continue
 		}
 		pos, n = pos+1-side, n-side
@@ -100,102 +100,102 @@ func (s *span) newest(n int) int {
 	return max(pos-n, 0)
 }
 
-// place returns where the message at a position stands in the history, 0 for one of a summary.
-func (s *span) place(pos int) uint64 {
-	if pos >= len(s.head) {
-		return s.seq(pos)
+// Place returns where the message at a position stands in the history, 0 for one of a summary.
+func (s *Span) Place(pos int) uint64 {
+	if pos >= len(s.Head) {
+		return s.Seq(pos)
 	}
-	place, _ := s.edits.Place(s.head[pos].Seq)
+	place, _ := s.Edits.Place(s.Head[pos].Seq)
 	return place
 }
 
-// at returns the seq of the message at a position of the log.
-func (s *span) at(pos int) uint64 {
-	seq := s.seq(pos)
-	if s.edits == nil {
+// At returns the seq of the message at a position of the log.
+func (s *Span) At(pos int) uint64 {
+	seq := s.Seq(pos)
+	if s.Edits == nil {
 		return seq
 	}
-	return s.edits.Shown(seq)
+	return s.Edits.Shown(seq)
 }
 
-// seq returns the place at a position of the log. It is the seq of the message there unless that
+// Seq returns the place at a position of the log. It is the seq of the message there unless that
 // has replaced another.
-func (s *span) seq(pos int) uint64 { return s.from + uint64(pos-len(s.head)) }
+func (s *Span) Seq(pos int) uint64 { return s.From + uint64(pos-len(s.Head)) }
 
-// pos returns the position of a live seq.
-func (s *span) pos(seq uint64) int { return len(s.head) + int(seq-s.from) }
+// Pos returns the position of a live seq.
+func (s *Span) Pos(seq uint64) int { return len(s.Head) + int(seq-s.From) }
 
-func (s *span) holesFrom(seq uint64) []uint64 {
-	i, _ := slices.BinarySearch(s.holes, seq)
-	return s.holes[i:]
+func (s *Span) HolesFrom(seq uint64) []uint64 {
+	i, _ := slices.BinarySearch(s.Holes, seq)
+	return s.Holes[i:]
 }
 
-func (s *span) hole(pos int) bool {
-	if pos < len(s.head) {
+func (s *Span) Hole(pos int) bool {
+	if pos < len(s.Head) {
 		return false
 	}
-	if s.edits != nil && s.at(pos) == 0 {
+	if s.Edits != nil && s.At(pos) == 0 {
 		return true
 	}
-	if len(s.holes) == 0 {
+	if len(s.Holes) == 0 {
 		return false
 	}
-	_, is := slices.BinarySearch(s.holes, s.seq(pos))
+	_, is := slices.BinarySearch(s.Holes, s.Seq(pos))
 	return is
 }
 
 // slot returns the page and the slot of a seq in memory. Selections look at neighbors, which mostly
 // share a page.
-func (s *span) slot(seq uint64) (page, slot) {
+func (s *Span) slot(seq uint64) (page, slot) {
 	if seq < s.near.first || seq >= s.nearEnd {
-		i := s.t.find(seq)
-		s.near, s.nearEnd = s.t.pages[i], s.t.end(i)
+		i := s.Tail.find(seq)
+		s.near, s.nearEnd = s.Tail.pages[i], s.Tail.end(i)
 	}
 	return s.near.page, s.near.page.slot(int(seq - s.near.first))
 }
 
-func (s *span) flags(pos int) uint16 {
-	if pos < len(s.head) {
-		return s.head[pos].Flags
+func (s *Span) Flags(pos int) uint16 {
+	if pos < len(s.Head) {
+		return s.Head[pos].Flags
 	}
-	_, slot := s.slot(s.at(pos))
+	_, slot := s.slot(s.At(pos))
 	return slot.flags()
 }
 
-func (s *span) aux(pos int) []byte {
-	if pos < len(s.head) {
-		return s.head[pos].Aux
+func (s *Span) Aux(pos int) []byte {
+	if pos < len(s.Head) {
+		return s.Head[pos].Aux
 	}
-	_, aux, _ := s.t.Message(s.at(pos))
+	_, aux, _ := s.Tail.Message(s.At(pos))
 	return aux
 }
 
-// auxOn returns the aux of the message at pos and what follows it; a walk of AuxReader ends where it ends.
-func (s *span) auxOn(pos int) []byte {
-	if pos < len(s.head) {
-		return s.head[pos].Aux
+// AuxOn returns the aux of the message at pos and what follows it; a walk of AuxReader ends where it ends.
+func (s *Span) AuxOn(pos int) []byte {
+	if pos < len(s.Head) {
+		return s.Head[pos].Aux
 	}
-	page, slot := s.slot(s.at(pos))
+	page, slot := s.slot(s.At(pos))
 	if slot.flags()&FlagAux == 0 {
 		return nil
 	}
 	return page[slot.start()+slot.len()+1:]
 }
 
-func (s *span) tokens(pos int) uint32 {
-	if pos < len(s.head) {
-		return s.head[pos].Tokens
+func (s *Span) Tokens(pos int) uint32 {
+	if pos < len(s.Head) {
+		return s.Head[pos].Tokens
 	}
-	seq := s.at(pos)
-	return uint32(s.t.Cum(seq) - s.t.Cum(seq-1))
+	seq := s.At(pos)
+	return uint32(s.Tail.Cum(seq) - s.Tail.Cum(seq-1))
 }
 
-func (s *span) json(pos int) []byte {
-	if pos < len(s.head) {
-		return s.head[pos].JSON
+func (s *Span) JSON(pos int) []byte {
+	if pos < len(s.Head) {
+		return s.Head[pos].JSON
 	}
-	seq := s.at(pos)
-	if !s.t.has(seq) {
+	seq := s.At(pos)
+	if !s.Tail.has(seq) {
 		return nil
 	}
 	// Tail.Message would also walk the aux, which is as long as the message has parts.
@@ -204,30 +204,30 @@ func (s *span) json(pos int) []byte {
 	return page[slot.start():end:end]
 }
 
-func (s *span) message(pos int) HeadMsg {
-	if pos < len(s.head) {
-		return s.head[pos]
+func (s *Span) Message(pos int) HeadMsg {
+	if pos < len(s.Head) {
+		return s.Head[pos]
 	}
-	return s.t.HeadMsg(s.at(pos))
+	return s.Tail.HeadMsg(s.At(pos))
 }
 
-// sum returns the tokens of the positions [lo, hi), holes left out.
-func (s *span) sum(lo, hi int) (n uint64) {
-	for ; lo < min(hi, len(s.head)); lo++ {
-		n += uint64(s.head[lo].Tokens)
+// Sum returns the tokens of the positions [lo, hi), holes left out.
+func (s *Span) Sum(lo, hi int) (n uint64) {
+	for ; lo < min(hi, len(s.Head)); lo++ {
+		n += uint64(s.Head[lo].Tokens)
 	}
 	if lo >= hi {
 		return n
 	}
-	from, to := s.seq(lo), s.seq(hi)-1
-	n += s.t.Cum(to) - s.t.Cum(from-1)
-	for _, h := range s.holesFrom(from) {
+	from, to := s.Seq(lo), s.Seq(hi)-1
+	n += s.Tail.Cum(to) - s.Tail.Cum(from-1)
+	for _, h := range s.HolesFrom(from) {
 		if h > to {
 			break
 		}
-		n -= s.t.Cum(h) - s.t.Cum(h-1)
+		n -= s.Tail.Cum(h) - s.Tail.Cum(h-1)
 	}
-	if s.edits != nil {
+	if s.Edits != nil {
 		n -= s.edited(from, to)
 	}
 	return n
@@ -235,43 +235,43 @@ func (s *span) sum(lo, hi int) (n uint64) {
 
 // edited returns how many tokens fewer the places from .. to have than the log there. It may wrap
 // around.
-func (s *span) edited(from, to uint64) (n uint64) {
-	e := s.edits
+func (s *Span) edited(from, to uint64) (n uint64) {
+	e := s.Edits
 	for r, i, _ := e.away(from); r.To > 0 && r.From <= to; r = e.Range(i) {
-		n += s.t.Cum(min(r.To, to)) - s.t.Cum(max(r.From, from)-1)
+		n += s.Tail.Cum(min(r.To, to)) - s.Tail.Cum(max(r.From, from)-1)
 		i++
 	}
 	for i := e.moved(from); i < len(e.Moved) && e.Moved[i].Place <= to; i++ {
 		seq := e.Moved[i].Seq
-		n -= s.t.Cum(seq) - s.t.Cum(seq-1)
+		n -= s.Tail.Cum(seq) - s.Tail.Cum(seq-1)
 	}
 	return n
 }
 
-// total returns the tokens from the beginning of the log through the newest message, as far as they
+// Total returns the tokens from the beginning of the log through the newest message, as far as they
 // still count: of what was replaced before the live part they do not matter.
-func (s *span) total() uint64 {
-	if s.edits == nil {
-		return s.t.Cum(s.last)
+func (s *Span) Total() uint64 {
+	if s.Edits == nil {
+		return s.Tail.Cum(s.Last)
 	}
-	return s.t.Cum(s.t.last) - s.edited(s.from, s.t.last)
+	return s.Tail.Cum(s.Tail.last) - s.edited(s.From, s.Tail.last)
 }
 
-// suffix returns the smallest position in [lo, hi] such that the messages of [position, hi) have at most room tokens.
+// Suffix returns the smallest position in [lo, hi] such that the messages of [position, hi) have at most room tokens.
 // Behind the head it is one binary search for every run between holes.
-func (s *span) suffix(lo, hi int, room uint64) int {
-	end, live := hi, max(lo, len(s.head))
-	for holes := s.holes; end > live; {
-		from, to := s.seq(live), s.seq(end)-1
-		if s.edits != nil {
-			at := s.down(end - 1)
+func (s *Span) Suffix(lo, hi int, room uint64) int {
+	end, live := hi, max(lo, len(s.Head))
+	for holes := s.Holes; end > live; {
+		from, to := s.Seq(live), s.Seq(end)-1
+		if s.Edits != nil {
+			at := s.Down(end - 1)
 			if at < live {
 				end = live
 				break
 			}
-			place := s.seq(at)
-			if from, to = s.edits.runBack(place, from); to != place { // it has replaced another message
-				tokens := uint64(s.tokens(at))
+			place := s.Seq(at)
+			if from, to = s.Edits.runBack(place, from); to != place { // it has replaced another message
+				tokens := uint64(s.Tokens(at))
 				if tokens > room {
 					return at + 1
 				}
@@ -286,35 +286,35 @@ func (s *span) suffix(lo, hi int, room uint64) int {
 			run = holes[i-1] + 1
 		}
 		if run > to { // to is a hole
-			end = s.pos(to)
+			end = s.Pos(to)
 			continue
 		}
-		start := s.t.suffix(run, to, room)
+		start := s.Tail.suffix(run, to, room)
 		if start > run {
-			return s.pos(start)
+			return s.Pos(start)
 		}
-		room -= s.t.Cum(to) - s.t.Cum(run-1)
-		end = s.pos(run)
+		room -= s.Tail.Cum(to) - s.Tail.Cum(run-1)
+		end = s.Pos(run)
 	}
-	for ; end > lo && uint64(s.head[end-1].Tokens) <= room; end-- {
-		room -= uint64(s.head[end-1].Tokens)
+	for ; end > lo && uint64(s.Head[end-1].Tokens) <= room; end-- {
+		room -= uint64(s.Head[end-1].Tokens)
 	}
 	return end
 }
 
-// next returns the first position in [lo, hi) that is no hole and has one of the tool flags.
-func (s *span) next(lo, hi int, flags uint16) (pos int, ok bool) {
-	for ; lo < min(hi, len(s.head)); lo++ {
-		if s.head[lo].Flags&flags != 0 {
+// Next returns the first position in [lo, hi) that is no hole and has one of the tool flags.
+func (s *Span) Next(lo, hi int, flags uint16) (pos int, ok bool) {
+	for ; lo < min(hi, len(s.Head)); lo++ {
+		if s.Head[lo].Flags&flags != 0 {
 			return lo, true
 		}
 	}
 	for lo < hi {
-		seq, ok := s.t.nextFlagged(s.seq(lo), min(s.seq(hi)-1, s.t.tool), flags)
+		seq, ok := s.Tail.nextFlagged(s.Seq(lo), min(s.Seq(hi)-1, s.Tail.tool), flags)
 		if !ok {
 			break
 		}
-		if lo = s.pos(seq); !s.hole(lo) {
+		if lo = s.Pos(seq); !s.Hole(lo) {
 			return lo, true
 		}
 		lo++
@@ -322,19 +322,19 @@ func (s *span) next(lo, hi int, flags uint16) (pos int, ok bool) {
 	return 0, false
 }
 
-// prev returns the last position in [0, hi) that is no hole and has one of the tool flags.
-func (s *span) prev(hi int, flags uint16) (pos int, ok bool) {
-	for hi > len(s.head) {
-		seq, ok := s.t.prevFlagged(s.from, min(s.seq(hi)-1, s.t.tool), flags)
+// Prev returns the last position in [0, hi) that is no hole and has one of the tool flags.
+func (s *Span) Prev(hi int, flags uint16) (pos int, ok bool) {
+	for hi > len(s.Head) {
+		seq, ok := s.Tail.PrevFlagged(s.From, min(s.Seq(hi)-1, s.Tail.tool), flags)
 		if !ok {
 			break
 		}
-		if hi = s.pos(seq); !s.hole(hi) {
+		if hi = s.Pos(seq); !s.Hole(hi) {
 			return hi, true
 		}
 	}
-	for hi = min(hi, len(s.head)) - 1; hi >= 0; hi-- {
-		if s.head[hi].Flags&flags != 0 {
+	for hi = min(hi, len(s.Head)) - 1; hi >= 0; hi-- {
+		if s.Head[hi].Flags&flags != 0 {
 			return hi, true
 		}
 	}

@@ -9,7 +9,7 @@ func (s *Selection) newestStep(lo, hi int) int {
 	s.need.reset()
 	last := hi
 	// A result that never had a call could lead back to the beginning.
-	for pos, left := s.s.down(hi-1), searchMax; pos >= lo && left > 0; pos, left = s.s.down(pos-1), left-1 {
+	for pos, left := s.s.Down(hi-1), searchMax; pos >= lo && left > 0; pos, left = s.s.Down(pos-1), left-1 {
 		last = pos
 		if s.gone(pos) {
 			continue
@@ -20,7 +20,7 @@ func (s *Selection) newestStep(lo, hi int) int {
 			return pos
 		}
 	}
-	if s.s.down(last-1) < lo {
+	if s.s.Down(last-1) < lo {
 		return lo
 	}
 	return last
@@ -28,7 +28,7 @@ func (s *Selection) newestStep(lo, hi int) int {
 
 // missing takes the parts of the next message before those seen so far. It keeps in need the ids of
 // the results whose call has not come yet, 0 for one without an id.
-func (s *Selection) missing(parts []Part) {
+func (s *Selection) missing(parts []pairedPart) {
 	for i := 0; i < len(parts) && s.need.len() > 0; i++ {
 		if p := &parts[i]; p.Kind == PartCall {
 			s.need.remove(p.ID)
@@ -40,6 +40,12 @@ func (s *Selection) missing(parts []Part) {
 			s.need.add(p.ID)
 		}
 	}
+}
+
+// pairedPart is a part that knows whether its counterpart is in the same message.
+type pairedPart struct {
+	Part
+	paired bool
 }
 
 // pairParts marks the calls and results in s.parts that belong to each other. A result belongs to a
@@ -79,13 +85,13 @@ func (s *Selection) pairParts() {
 }
 
 // answers reports whether p is the result of a call that another message has.
-func (p *Part) answers() bool { return p.Kind == PartResult && !p.paired }
+func (p *pairedPart) answers() bool { return p.Kind == PartResult && !p.paired }
 
 // waits reports whether p is a call whose result its own message does not have.
-func (p *Part) waits() bool { return p.Kind == PartCall && !p.paired }
+func (p *pairedPart) waits() bool { return p.Kind == PartCall && !p.paired }
 
 // answers reports whether a message has a result of a call that another message has.
-func answers(parts []Part) bool {
+func answers(parts []pairedPart) bool {
 	for i := range parts {
 		if parts[i].answers() {
 			return true
@@ -95,7 +101,7 @@ func answers(parts []Part) bool {
 }
 
 // waits reports whether a message has a call whose result it does not have itself.
-func waits(parts []Part) bool {
+func waits(parts []pairedPart) bool {
 	for i := range parts {
 		if parts[i].waits() {
 			return true
@@ -110,9 +116,9 @@ func (s *Selection) beginsStep(pos, lo int) bool {
 	if flags&(FlagFollows|FlagBlank) != 0 || answers(parts) {
 		return false
 	}
-	before := s.s.down(pos - 1)
+	before := s.s.Down(pos - 1)
 	for before >= lo && s.gone(before) {
-		before = s.s.down(before - 1)
+		before = s.s.Down(before - 1)
 	}
 	if before < lo {
 		return true
@@ -129,7 +135,7 @@ func (s *Selection) beginsStep(pos, lo int) bool {
 
 // nextStep returns the first position in [at, step) where a step begins, step if there is none.
 func (s *Selection) nextStep(at, lo, step int) int {
-	for at = s.s.up(at); at < step; at = s.s.up(at + 1) {
+	for at = s.s.Up(at); at < step; at = s.s.Up(at + 1) {
 		if !s.gone(at) && s.beginsStep(at, lo) {
 			return at
 		}

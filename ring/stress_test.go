@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fastpaca/context-store/internal/ringtest"
 	"github.com/stretchr/testify/require"
 )
 
@@ -88,14 +89,13 @@ type stressWriter struct {
 
 func (s *stressWriter) step() {
 	s.version++
-	from := s.log.Last() + 1
 	for range 1 + s.rng.IntN(4) {
 		n := 40 + s.rng.IntN(300)
 		if s.rng.IntN(500) == 0 {
 			n = 70_000
 		}
 		seq := s.log.Last() + 1
-		b := numbered(s.log.Reserve(n+40), seq, n)
+		b := ringtest.Numbered(s.log.Reserve(n+40), seq, n)
 		json, aux := len(b), 0
 		if s.rng.IntN(3) == 0 {
 			b = AppendAux(append(b, ','), []Part{{Tokens: 1}, {Tokens: 2}})
@@ -105,9 +105,9 @@ func (s *stressWriter) step() {
 	}
 	var v View[ext]
 	s.log.Pending(&v)
-	s.w = Extend(&v, s.w, from)
+	s.w.Used = Tokens(&v, s.w)
 	if s.rng.IntN(3) == 0 {
-		s.w = CutNewest(&v, s.w, s.rng.IntN(200))
+		s.w = lastN(&v, s.w.LiveFrom, s.rng.IntN(200))
 	}
 	s.log.SealVersion(s.w.LiveFrom, s.w.Used, false)
 	if s.rng.IntN(20) == 0 {
@@ -179,23 +179,22 @@ func (s *stressReader) check(v *View[ext]) error {
 		from = v.First
 	}
 	s.buf = v.AppendMessages(s.buf[:0], from, v.Last)
-	if err := checkMessages(s.buf, from, v.Last); err != nil {
+	if err := ringtest.CheckMessages(s.buf, from, v.Last); err != nil {
 		return fmt.Errorf("%+v: %w", v.Header, err)
 	}
 	seq := v.First + s.rng.Uint64N(v.Last-v.First+1)
 	json, aux, m := v.Message(seq)
-	if err := checkMessage(json, seq); err != nil {
+	if err := ringtest.CheckMessage(json, seq); err != nil {
 		return err
 	}
 	if m.Tokens != stressTokens(seq) || v.AfterVersion(m.Version) <= seq || len(aux) != 0 && len(aux) != 5 {
 		return fmt.Errorf("seq %d: %+v, %d bytes of aux", seq, m, len(aux))
 	}
 	ceiling := s.rng.Uint64N(v.Used + 1)
-	p := Fit(v, Window{LiveFrom: v.LiveFrom, Used: v.Used}, ceiling)
-	s.buf = p.Append(s.buf[:0])
-	start := v.Last + 1 - uint64(p.Messages)
-	if p.Used > ceiling || p.Used != v.Cum(v.Last)-v.Cum(start-1) {
-		return fmt.Errorf("plan of %d tokens for %d: %+v", p.Used, ceiling, v.Header)
+	start := fitting(v, ceiling)
+	if used := v.Cum(v.Last) - v.Cum(start-1); used > ceiling {
+		return fmt.Errorf("%d tokens for %d: %+v", used, ceiling, v.Header)
 	}
-	return checkMessages(s.buf, start, v.Last)
+	s.buf = v.AppendMessages(s.buf[:0], start, v.Last)
+	return ringtest.CheckMessages(s.buf, start, v.Last)
 }

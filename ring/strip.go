@@ -23,27 +23,27 @@ func Strip[E any](v *View[E], w Window, skips Skips, clean uint64, s *Selection)
 	if user < 0 {
 		return w, clean
 	}
-	if last := s.s.down(user - 1); s.opt.Keep && last >= s.fixed && !s.s.hole(last) {
+	if last := s.s.Down(user - 1); s.opt.Keep && last >= s.fixed && !s.s.Hole(last) {
 		if _, parts := s.look(last); waits(parts) { // the user spoke while the tool runs
 			user = s.newestStep(s.fixed, user)
 		}
 	}
 	stripped = clean
-	if user >= len(s.s.head) {
-		stripped = max(clean, s.s.seq(user)-1)
+	if user >= len(s.s.Head) {
+		stripped = max(clean, s.s.Seq(user)-1)
 	}
 	from := s.fixed
 	if clean > 0 {
-		if from = max(from, len(s.s.head)); clean >= s.s.from {
-			from = max(from, s.s.pos(min(clean, s.s.last))+1)
+		if from = max(from, len(s.s.Head)); clean >= s.s.From {
+			from = max(from, s.s.Pos(min(clean, s.s.Last))+1)
 		}
 	}
-	out := stripper{s: s, skips: skips, base: min(from, len(s.s.head))}
+	out := stripper{s: s, skips: skips, base: min(from, len(s.s.Head))}
 	out.next = out.base
-	for lo := s.s.up(from); lo < user; {
-		hi := s.s.up(lo + 1)
+	for lo := s.s.Up(from); lo < user; {
+		hi := s.s.Up(lo + 1)
 		for hi < user && !s.beginsStep(hi, s.fixed) {
-			hi = s.s.up(hi + 1)
+			hi = s.s.Up(hi + 1)
 		}
 		out.step(lo, hi)
 		lo = hi
@@ -69,8 +69,8 @@ func (t *stripper) step(lo, hi int) {
 	m := &t.s.msg
 	tools, calls := false, false
 	t.s.leads = t.s.leads[:0]
-	for pos := lo; pos < hi; pos = t.s.s.up(pos + 1) {
-		if t.s.s.hole(pos) || !t.s.read(t.s.s.json(pos)) {
+	for pos := lo; pos < hi; pos = t.s.s.Up(pos + 1) {
+		if t.s.s.Hole(pos) || !t.s.read(t.s.s.JSON(pos)) {
 			t.s.leads = append(t.s.leads, message.KindReasoning)
 			continue
 		}
@@ -91,9 +91,9 @@ func (t *stripper) step(lo, hi int) {
 	}
 	t.s.leads = leads
 	next := 0 // message of the step
-	for pos := lo; pos < hi; pos = t.s.s.up(pos + 1) {
+	for pos := lo; pos < hi; pos = t.s.s.Up(pos + 1) {
 		next++
-		if t.s.s.hole(pos) || !t.s.read(t.s.s.json(pos)) {
+		if t.s.s.Hole(pos) || !t.s.read(t.s.s.JSON(pos)) {
 			continue
 		}
 		drop := slices.Grow(t.s.drop[:0], len(m.Parts))[:len(m.Parts)]
@@ -137,9 +137,9 @@ func isTool(k message.Kind) bool {
 
 // replace gathers the messages before pos, and what is left of the one at pos, which was read last.
 func (t *stripper) replace(pos int, drop []bool) {
-	for t.next = t.s.s.up(t.next); t.next < pos; t.next = t.s.s.up(t.next + 1) {
-		if !t.s.s.hole(t.next) {
-			t.msgs = append(t.msgs, t.s.s.message(t.next))
+	for t.next = t.s.s.Up(t.next); t.next < pos; t.next = t.s.s.Up(t.next + 1) {
+		if !t.s.s.Hole(t.next) {
+			t.msgs = append(t.msgs, t.s.s.Message(t.next))
 		}
 	}
 	t.next = pos + 1
@@ -147,7 +147,7 @@ func (t *stripper) replace(pos int, drop []bool) {
 	if !left {
 		return
 	}
-	old := t.s.s.message(pos)
+	old := t.s.s.Message(pos)
 	var tokens []uint32
 	total, aux := uint64(0), ReadAux(old.Aux)
 	for i := range drop {
@@ -174,7 +174,7 @@ func (t *stripper) replace(pos int, drop []bool) {
 
 // window puts the gathered messages into the head.
 func (t *stripper) window(w Window) Window {
-	old := t.s.s.head
+	old := t.s.s.Head
 	var head Head
 	if w.Head != nil {
 		head = *w.Head
@@ -187,12 +187,12 @@ func (t *stripper) window(w Window) Window {
 		head.Msgs = append(slices.Clone(old[:t.base]), t.msgs...)
 		head.Msgs = append(head.Msgs, old[min(t.next, len(old)):]...)
 	}
-	head.Tokens = tokensOf(head.Msgs)
-	n := t.s.s.len()
+	head.Tokens = TokensOf(head.Msgs)
+	n := t.s.s.Len()
 	if t.next > len(old) {
-		w.LiveFrom = t.s.s.seq(t.next)
+		w.LiveFrom = t.s.s.Seq(t.next)
 	}
-	head.Holes = t.s.s.holesFrom(w.LiveFrom)
-	w.Used = head.Tokens + t.s.s.sum(max(t.next, len(old)), n)
+	head.Holes = t.s.s.HolesFrom(w.LiveFrom)
+	w.Used = head.Tokens + t.s.s.Sum(max(t.next, len(old)), n)
 	return WithHead(w, head)
 }

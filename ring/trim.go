@@ -9,9 +9,9 @@ import "slices"
 // that would be cut. w itself where nothing goes.
 func TrimCount[E any](v *View[E], w Window, limit int, s *Selection) Window {
 	s.begin(&v.Tail, w)
-	n := s.s.len()
-	start := s.s.newest(max(limit, 0))
-	if s.examined(start); s.s.down(start-1) < s.fixed {
+	n := s.s.Len()
+	start := s.s.Newest(max(limit, 0))
+	if s.examined(start); s.s.Down(start-1) < s.fixed {
 		return w
 	}
 	user, step := s.newestUser(s.fixed), n
@@ -27,7 +27,7 @@ func TrimCount[E any](v *View[E], w Window, limit int, s *Selection) Window {
 		start = min(start, step)
 	}
 	for start = min(start, n-1); start > lo && !s.beginsStep(start, lo); {
-		start = s.s.down(start - 1)
+		start = s.s.Down(start - 1)
 	}
 	if s.opt.Keep {
 		if end := s.firstStep(user, start, 1<<64-1); end > 0 {
@@ -42,7 +42,7 @@ func TrimCount[E any](v *View[E], w Window, limit int, s *Selection) Window {
 func (s *Selection) cutEarlier(start, user int) cut {
 	next := func(pos int) int {
 		for pos < user && !s.beginsStep(pos, s.fixed) {
-			pos = s.s.up(pos + 1)
+			pos = s.s.Up(pos + 1)
 		}
 		return pos
 	}
@@ -55,7 +55,7 @@ func (s *Selection) cutEarlier(start, user int) cut {
 	if question < 0 || !s.hasSteps(question, user) || slices.Contains(s.pins, question) {
 		return cut{-1, at}
 	}
-	if at = next(s.s.up(start + 1)); s.begins(at) {
+	if at = next(s.s.Up(start + 1)); s.begins(at) {
 		return cut{-1, at}
 	}
 	return cut{question, at}
@@ -69,7 +69,7 @@ func TrimTokens[E any](v *View[E], w Window, tokens uint64, s *Selection) Window
 		return w
 	}
 	user := s.newestUser(s.fixed)
-	step := s.newestStep(max(user+1, s.fixed), s.s.len())
+	step := s.newestStep(max(user+1, s.fixed), s.s.Len())
 	s.exact = true
 	c := s.cut(tokens, s.sum(0, s.fixed), s.fixed, user, step)
 	s.exact = false
@@ -99,20 +99,20 @@ func (s *Selection) window(w Window, h *Head, start int) Window {
 	if h != nil {
 		head = *h
 	}
-	old := len(s.s.head)
+	old := len(s.s.Head)
 	if !s.wholeHead(start) {
 		head.Msgs, head.Lead = nil, 0
 		for _, k := range s.kept {
-			for pos := s.s.up(k.lo); pos < k.hi && (pos < start || pos < old); pos = s.s.up(pos + 1) {
-				if s.s.hole(pos) {
+			for pos := s.s.Up(k.lo); pos < k.hi && (pos < start || pos < old); pos = s.s.Up(pos + 1) {
+				if s.s.Hole(pos) {
 					continue
 				}
-				msg := s.s.message(pos)
+				msg := s.s.Message(pos)
 				if i, found := s.savingAt(pos); found && s.savings[i].how == Thinned {
-					msg = HeadMsg{Seq: msg.Seq, Tokens: msg.Tokens - uint32(s.savings[i].less), JSON: s.json(pos)}.clone()
+					msg = HeadMsg{Seq: msg.Seq, Tokens: msg.Tokens - uint32(s.savings[i].less), JSON: s.json(pos)}.Clone()
 					s.readFacts(&msg)
 				} else if pos >= old {
-					msg = msg.clone()
+					msg = msg.Clone()
 				}
 				if pos < s.lead && msg.Seq > 0 && head.Lead == len(head.Msgs) {
 					head.Lead++
@@ -120,20 +120,20 @@ func (s *Selection) window(w Window, h *Head, start int) Window {
 				head.Msgs = append(head.Msgs, msg)
 			}
 		}
-		head.Tokens = tokensOf(head.Msgs)
+		head.Tokens = TokensOf(head.Msgs)
 	}
 	if start >= old {
-		w.LiveFrom = s.s.seq(start)
+		w.LiveFrom = s.s.Seq(start)
 	}
-	head.Holes = s.s.holesFrom(w.LiveFrom)
-	w.Used = head.Tokens + s.s.sum(max(start, old), s.s.len())
+	head.Holes = s.s.HolesFrom(w.LiveFrom)
+	w.Used = head.Tokens + s.s.Sum(max(start, old), s.s.Len())
 	return WithHead(w, head)
 }
 
 // wholeHead reports whether the messages kept before start, or in the head, are exactly those of
 // the head.
 func (s *Selection) wholeHead(start int) bool {
-	old, next := len(s.s.head), 0
+	old, next := len(s.s.Head), 0
 	for _, k := range s.kept {
 		if hi := min(k.hi, max(start, old)); k.lo < hi {
 			if k.lo != next || hi > old {
@@ -145,23 +145,6 @@ func (s *Selection) wholeHead(start int) bool {
 	return next == old
 }
 
-func tokensOf(msgs []HeadMsg) (n uint64) {
-	for i := range msgs {
-		n += uint64(msgs[i].Tokens)
-	}
-	return n
-}
-
-// clone returns the message in memory of its own, so that it keeps no page.
-func (m HeadMsg) clone() HeadMsg {
-	b := append(append(make([]byte, 0, len(m.JSON)+len(m.Aux)), m.JSON...), m.Aux...)
-	m.JSON = b[:len(m.JSON):len(m.JSON)]
-	if m.Aux = b[len(m.JSON):]; len(m.Aux) == 0 {
-		m.Aux = nil
-	}
-	return m
-}
-
 // Grow returns the window after the messages from seq from through v.Last were appended to the log;
 // w is the window before. The result of a call that a summary has covered brings back the step of
 // that call.
@@ -170,10 +153,10 @@ func Grow[E any](v *View[E], w Window, from uint64, s *Selection) Window {
 	if w.LiveFrom == 0 {
 		w.LiveFrom = from
 	}
-	if from > t.last {
+	if from > t.Newest() {
 		return w
 	}
-	w.Used += t.Cum(t.last) - t.Cum(from-1)
+	w.Used += t.Cum(t.Newest()) - t.Cum(from-1)
 	return s.resume(t, w, from)
 }
 
@@ -182,27 +165,27 @@ func (s *Selection) resume(t *Tail, w Window, from uint64) Window {
 	if w.Head == nil || w.Head.Waiting == nil {
 		return w
 	}
-	s.open(newSpan(t, w))
+	s.open(NewSpan(t, w))
 	head := *w.Head
 	s.listCalls(head.Waiting)
-	first := s.s.pos(from)
+	first := s.s.Pos(from)
 	if first < 0 {
 		// The new messages stand at the places of older ones, and the live part begins after them.
 		// If the head is long enough, first falls into it instead. Stored logs rely on that.
-		first = len(s.s.head)
+		first = len(s.s.Head)
 	}
-	for pos := s.s.up(first); pos < s.s.len() && head.Waiting != nil; pos = s.s.up(pos + 1) {
+	for pos := s.s.Up(first); pos < s.s.Len() && head.Waiting != nil; pos = s.s.Up(pos + 1) {
 		switch flags, parts := s.look(pos); {
 		case flags&FlagBlank != 0:
 		case flags&FlagFollows != 0, s.answersListed(parts),
 			flags&(FlagBegins|FlagSystem) == 0 && head.Waiting[len(head.Waiting)-1].Flags&FlagThought != 0:
 			at := head.Lead + head.Summary
 			if place, _ := w.Edits.Place(head.Waiting[0].Seq); s.opt.Keep { // after pinned messages
-				at = max(at, head.indexOf(w.Edits, place))
+				at = max(at, indexOf(&head, w.Edits, place))
 			}
 			head.Msgs = slices.Concat(head.Msgs[:at], head.Waiting, head.Msgs[at:])
-			head.Tokens += tokensOf(head.Waiting)
-			w.Used += tokensOf(head.Waiting)
+			head.Tokens += TokensOf(head.Waiting)
+			w.Used += TokensOf(head.Waiting)
 			head.Waiting = nil
 		case flags&FlagBegins != 0 && s.opt.Keep && head.Waiting[len(head.Waiting)-1].Flags&FlagThought == 0:
 			// The user spoke while the tool runs.
@@ -227,7 +210,7 @@ func (s *Selection) listCalls(msgs []HeadMsg) {
 }
 
 // answersListed reports whether a message has the result of one of the calls in s.need.
-func (s *Selection) answersListed(parts []Part) bool {
+func (s *Selection) answersListed(parts []pairedPart) bool {
 	for i := range parts {
 		if p := &parts[i]; p.answers() && (s.need.has(p.ID) || p.ID == 0 && s.need.len() > 0) {
 			return true
@@ -242,25 +225,25 @@ func (s *Selection) answersListed(parts []Part) bool {
 func Summarize[E any](v *View[E], w Window, through uint64, msgs []HeadMsg, lead bool, s *Selection) Window {
 	from, _ := ReplacedRange(v, w)
 	s.begin(&v.Tail, w)
-	n, old := s.s.len(), len(s.s.head)
+	n, old := s.s.Len(), len(s.s.Head)
 	start := min(old, n)
-	for start > 0 && s.s.place(start-1) > through {
+	for start > 0 && s.s.Place(start-1) > through {
 		start--
 	}
-	if start == old && through >= s.s.from {
-		start = s.s.pos(min(through, s.s.last) + 1)
+	if start == old && through >= s.s.From {
+		start = s.s.Pos(min(through, s.s.Last) + 1)
 	}
 
 	head := Head{Summary: len(msgs), CutCalls: w.Head != nil && w.Head.CutCalls}
 	instructions := 0 // the position behind them
-	for pos := s.s.up(0); pos < s.lead; pos = s.s.up(pos + 1) {
-		place := s.s.place(pos)
+	for pos := s.s.Up(0); pos < s.lead; pos = s.s.Up(pos + 1) {
+		place := s.s.Place(pos)
 		if place == 0 || place > through {
 			break
 		}
 		instructions = pos + 1
 		if lead {
-			head.Msgs = append(head.Msgs, s.s.message(pos).clone())
+			head.Msgs = append(head.Msgs, s.s.Message(pos).Clone())
 			if w.Head == nil || w.Head.Summary == 0 {
 				from = place + 1
 			}
@@ -272,10 +255,10 @@ func Summarize[E any](v *View[E], w Window, through uint64, msgs []HeadMsg, lead
 		head.SummaryFrom, head.SummaryTo = min(max(from, 1), through), through
 	}
 
-	first := s.s.up(max(instructions, s.s.lead+s.s.summary))
-	if start = max(s.s.up(start), first); start < n {
+	first := s.s.Up(max(instructions, s.s.Lead+s.s.Summary))
+	if start = max(s.s.Up(start), first); start < n {
 		for start > first && !s.beginsStep(start, first) {
-			start = s.s.down(start - 1)
+			start = s.s.Down(start - 1)
 		}
 		if start == first && w.Head != nil {
 			head.Waiting = w.Head.Waiting // the step had begun before the last summary
@@ -286,33 +269,33 @@ func Summarize[E any](v *View[E], w Window, through uint64, msgs []HeadMsg, lead
 	if lead { // pinned messages outlast a summary, as system messages do
 		s.findPins(-1, start, 1<<64-1)
 		for _, pos := range s.pins {
-			head.Msgs = append(head.Msgs, s.s.message(pos).clone())
+			head.Msgs = append(head.Msgs, s.s.Message(pos).Clone())
 		}
 	}
 	for pos := start; pos < old; pos++ {
-		head.Msgs = append(head.Msgs, s.s.head[pos])
+		head.Msgs = append(head.Msgs, s.s.Head[pos])
 	}
-	head.Tokens = tokensOf(head.Msgs)
-	w.LiveFrom = s.s.from
+	head.Tokens = TokensOf(head.Msgs)
+	w.LiveFrom = s.s.From
 	if start >= old {
-		w.LiveFrom = s.s.seq(start)
+		w.LiveFrom = s.s.Seq(start)
 	}
-	head.Holes = s.s.holesFrom(w.LiveFrom)
-	w.Used = head.Tokens + s.s.sum(max(start, old), n)
+	head.Holes = s.s.HolesFrom(w.LiveFrom)
+	w.Used = head.Tokens + s.s.Sum(max(start, old), n)
 	return WithHead(w, head)
 }
 
 // waiting returns the newest step from lo on if one of its calls has no result yet, or if it ends
 // with reasoning, which belongs to the next message.
 func (s *Selection) waiting(w Window, lo int) (out []HeadMsg) {
-	n := s.s.len()
+	n := s.s.Len()
 	at := s.newestStep(max(s.newestUser(lo)+1, lo), n)
 	if at == lo && w.Head != nil {
 		out = w.Head.Waiting // the step had begun before the last summary
 	}
 	s.step.reset()
 	s.keep(at, n)
-	for pos := s.s.up(at); pos < n; pos = s.s.up(pos + 1) {
+	for pos := s.s.Up(at); pos < n; pos = s.s.Up(pos + 1) {
 		if !s.gone(pos) {
 			s.cleanOne(pos)
 		}
@@ -321,9 +304,9 @@ func (s *Selection) waiting(w Window, lo int) (out []HeadMsg) {
 		return nil
 	}
 	out = slices.Clip(out)
-	for pos := s.s.up(at); pos < n; pos = s.s.up(pos + 1) {
-		if !s.s.hole(pos) {
-			msg := s.s.message(pos).clone()
+	for pos := s.s.Up(at); pos < n; pos = s.s.Up(pos + 1) {
+		if !s.s.Hole(pos) {
+			msg := s.s.Message(pos).Clone()
 			s.readFacts(&msg)
 			out = append(out, msg)
 		}
@@ -350,13 +333,13 @@ func (s *Selection) readFacts(m *HeadMsg) {
 // answer yet.
 func Covered[E any](v *View[E], w Window, s *Selection) uint64 {
 	s.begin(&v.Tail, w)
-	n, first := s.s.len(), s.s.up(s.fixed)
+	n, first := s.s.Len(), s.s.Up(s.fixed)
 	end := s.newestUser(s.fixed)
 	if end <= first {
 		if end == n-1 {
 			return 0
 		}
-		lo := s.s.up(max(end+1, s.fixed))
+		lo := s.s.Up(max(end+1, s.fixed))
 		if end = s.newestStep(lo, n); end == lo {
 			end = n
 		}
@@ -364,5 +347,5 @@ func Covered[E any](v *View[E], w Window, s *Selection) uint64 {
 	if end <= first {
 		return 0
 	}
-	return s.s.place(s.s.down(end - 1))
+	return s.s.Place(s.s.Down(end - 1))
 }

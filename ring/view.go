@@ -309,16 +309,16 @@ func (t *Tail) nextFlagged(from, to uint64, flags uint16) (seq uint64, ok bool) 
 	return 0, false
 }
 
-// nextOdd returns the first seq in [from, to] that has one of the flags odd, or not all of trusted.
-// Both must be in memory if from <= to.
-func (t *Tail) nextOdd(from, to uint64, trusted uint16) (seq uint64, ok bool) {
+// NextOther returns the first seq in [from, to] whose flags under mask are not want. Both must be
+// in memory if from <= to.
+func (t *Tail) NextOther(from, to uint64, mask, want uint16) (seq uint64, ok bool) {
 	if from > to {
 		return 0, false
 	}
 	for i := t.find(from); from <= to; i++ {
 		e := &t.pages[i]
 		for end := min(to+1, t.end(i)); from < end; from++ {
-			if e.page.slot(int(from-e.first)).flags()&(odd|trusted) != trusted {
+			if e.page.slot(int(from-e.first)).flags()&mask != want {
 				return from, true
 			}
 		}
@@ -326,8 +326,8 @@ func (t *Tail) nextOdd(from, to uint64, trusted uint16) (seq uint64, ok bool) {
 	return 0, false
 }
 
-// prevFlagged returns the last seq in [from, to] that has one of the flags. Both must be in memory if from <= to.
-func (t *Tail) prevFlagged(from, to uint64, flags uint16) (seq uint64, ok bool) {
+// PrevFlagged returns the last seq in [from, to] that has one of the flags. Both must be in memory if from <= to.
+func (t *Tail) PrevFlagged(from, to uint64, flags uint16) (seq uint64, ok bool) {
 	if from > to {
 		return 0, false
 	}
@@ -341,3 +341,54 @@ func (t *Tail) prevFlagged(from, to uint64, flags uint16) (seq uint64, ok bool) 
 	}
 	return 0, false
 }
+
+// EachMessage calls f with the JSON of the messages from to to, both inclusive. It searches for a
+// page only once.
+func (t *Tail) EachMessage(from, to uint64, f func(json []byte)) {
+	from, to, ok := t.clamp(from, to)
+	if !ok {
+		return
+	}
+	for i := t.find(from); from <= to; i++ {
+		e := &t.pages[i]
+		for end := min(to+1, t.end(i)); from < end; from++ {
+			s := e.page.slot(int(from - e.first))
+			f(e.page[s.start() : s.start()+s.len() : s.start()+s.len()])
+		}
+	}
+}
+
+const (
+	cacheLine = 64
+	// warmMax bounds the bytes that Warm loads, so that they fit the second-level cache.
+	warmMax = 256 << 10
+)
+
+// Warm loads the newest of the messages from to to, which must be in memory, into the processor's
+// cache. They are rarely there, and these loads do not wait for each other. The caller must store
+// the result, so that the compiler keeps them.
+func (t *Tail) Warm(from, to uint64) (sum byte) {
+	for left := warmMax; to >= from && left > 0; {
+		e := &t.pages[t.find(to)]
+		first, last := max(from, e.first), e.page.slot(int(to-e.first))
+		b := e.page[e.page.slot(int(first-e.first)).start() : last.start()+last.len()]
+		for i := 0; i < min(len(b), left); i += cacheLine {
+			sum += b[i]
+		}
+		left -= len(b)
+		to = first - 1
+	}
+	return sum
+}
+
+// Newest returns the newest seq, as Header.Last does.
+func (t *Tail) Newest() uint64 { return t.last }
+
+// NewestTool returns the newest seq with a tool call or result, 0 for none.
+func (t *Tail) NewestTool() uint64 { return t.tool }
+
+// NewestBegin returns the newest seq with FlagBegins, 0 for none.
+func (t *Tail) NewestBegin() uint64 { return t.begin }
+
+// NewestCompaction returns the newest seq with FlagCompaction, 0 for none.
+func (t *Tail) NewestCompaction() uint64 { return t.compaction }

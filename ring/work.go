@@ -31,7 +31,7 @@ func (e *RunawayError) Error() string {
 func (s *Selection) LimitWork(limit uint64) { s.workMax = limit }
 
 // open makes sp the messages that a new selection works on.
-func (s *Selection) open(sp span) {
+func (s *Selection) open(sp Span) {
 	s.s = sp
 	s.work, s.workLimit, s.extended = 0, cmp.Or(s.workMax, WorkMax), false
 }
@@ -49,8 +49,8 @@ func (s *Selection) spend(n int) {
 func (s *Selection) extend() {
 	if !s.extended {
 		s.extended = true
-		for pos := s.s.up(0); pos < s.s.len(); pos = s.s.up(pos + 1) {
-			s.workLimit += workPerByte * uint64(len(s.s.json(pos)))
+		for pos := s.s.Up(0); pos < s.s.Len(); pos = s.s.Up(pos + 1) {
+			s.workLimit += workPerByte * uint64(len(s.s.JSON(pos)))
 		}
 	}
 	if s.work > s.workLimit {

@@ -10,7 +10,7 @@ func TestEndlessSelectionPanics(t *testing.T) {
 	var s Selection
 	s.LimitWork(1000)
 	head := &Head{Msgs: []HeadMsg{{JSON: []byte(`{"role":"user","content":"a"}`), Tokens: 1}}}
-	s.open(newSpan(&Tail{}, Window{LiveFrom: 1, Head: head}))
+	s.open(NewSpan(&Tail{}, Window{LiveFrom: 1, Head: head}))
 	for name, step := range map[string]func(){
 		"look":  func() { s.look(0) },
 		"facts": func() { s.facts(0) },

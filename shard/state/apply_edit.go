@@ -92,7 +92,7 @@ func (l *EditLog) bytes() int64 {
 // there has to bring it (Edit.Restored).
 func (v *View) Reaches(place uint64) bool {
 	w := v.Ext.window(&v.Header)
-	return w.Reaches(place, v.Ext.summarized())
+	return ring.Reaches(w, place, v.Ext.summarized())
 }
 
 // applyEdit changes the live view as one version: what is cut or removed leaves it, and new
@@ -105,7 +105,7 @@ func (m *Machine) applyEdit(ctx *Context, res *Result) bool {
 		return false
 	}
 	old, w, restored := v.Ext, v.Ext.window(&v.Header), false
-	if e.cut > 0 && !w.Reaches(e.cut, old.summarized()) {
+	if e.cut > 0 && !ring.Reaches(w, e.cut, old.summarized()) {
 		if restored = true; !e.restores {
 			return res.conflict(ConflictEdited)
 		}

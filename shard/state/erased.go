@@ -5,6 +5,8 @@ import (
 	"strconv"
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/internal/message"
+	"github.com/fastpaca/context-store/ring"
 )
 
 // IsErased says whether a stored message is the erased form of one.
@@ -47,4 +49,14 @@ func AppendErased(dst []byte, seq uint64, stored []byte) []byte {
 		dst = appendTime(dst, 0)
 	}
 	return append(dst, storedEnd...)
+}
+
+// erasedForm is the ring.ErasedForm of a stored message.
+func erasedForm(seq uint64, stored []byte) (erased []byte, facts uint16) {
+	erased = AppendErased(nil, seq, stored)
+	read := message.Message{Legacy: true} // equal on all builds; an erased message is never served
+	if read.Read(erased) == nil {
+		facts = ring.FactsOf(&read)
+	}
+	return erased, facts
 }

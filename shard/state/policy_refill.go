@@ -76,7 +76,7 @@ func (v *View) refill(history History, ceiling uint64, w *Window, use func(ring.
 		}
 		wide := ring.Widen(&v.View, e.window(&v.Header), inMemory, oldest, r.older, &r.head)
 		for _, msg := range r.start {
-			wide.InsertByPlace(msg)
+			ring.InsertByPlace(&wide, msg)
 		}
 		enough := cuts.Refill != RefillStart || ring.HasUser(&v.View, wide, s)
 		left, cut := v.applyPolicy(wide, options, ceiling, w)

@@ -88,7 +88,7 @@ func (m *Machine) applyPurgeMessages(ctx *Context, res *Result) (changed bool) {
 		ext.PurgedIDs = old.withPurgedID(c.key, seqs[len(seqs)-1].To)
 	}
 	ctx.keys.Load().forget(seqs, inSummary)
-	ctx.log.Erase(seqs, func(seq uint64, json []byte) []byte { return AppendErased(nil, seq, json) })
+	ctx.log.Erase(seqs, erasedForm)
 	m.publish(ctx, h, old, &ext)
 	m.grown(ctx, before)
 
