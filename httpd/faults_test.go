@@ -50,7 +50,7 @@ func (s brokenWindows) Read(id []byte, v *state.View) state.Code {
 	return code
 }
 
-// A selection that reaches ring.WorkMax panics too.
+// A selection that reaches legacy.WorkMax panics too.
 func TestPanicInAReadFailsOnlyThatRequest(t *testing.T) {
 	store := newMemoryStore()
 	store.raise(state.NewestRules)

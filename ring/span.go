@@ -21,6 +21,7 @@ type Span struct {
 	Covers        [2]uint64 // seqs that the summary stands for
 }
 
+// NewSpan returns the span of a window over t.
 func NewSpan(t *Tail, w Window) Span {
 	s := Span{Tail: *t, Edits: w.Edits, From: min(max(w.LiveFrom, t.first()), t.last+1), Last: t.last}
 	if s.Edits != nil {
@@ -125,11 +126,13 @@ func (s *Span) Seq(pos int) uint64 { return s.From + uint64(pos-len(s.Head)) }
 // Pos returns the position of a live seq.
 func (s *Span) Pos(seq uint64) int { return len(s.Head) + int(seq-s.From) }
 
+// HolesFrom returns the holes from a place on.
 func (s *Span) HolesFrom(seq uint64) []uint64 {
 	i, _ := slices.BinarySearch(s.Holes, seq)
 	return s.Holes[i:]
 }
 
+// Hole reports whether pos has no message.
 func (s *Span) Hole(pos int) bool {
 	if pos < len(s.Head) {
 		return false
@@ -154,6 +157,7 @@ func (s *Span) slot(seq uint64) (page, slot) {
 	return s.near.page, s.near.page.slot(int(seq - s.near.first))
 }
 
+// Flags returns the stored flags of the message at pos.
 func (s *Span) Flags(pos int) uint16 {
 	if pos < len(s.Head) {
 		return s.Head[pos].Flags
@@ -162,6 +166,7 @@ func (s *Span) Flags(pos int) uint16 {
 	return slot.flags()
 }
 
+// Aux returns the aux of the message at pos.
 func (s *Span) Aux(pos int) []byte {
 	if pos < len(s.Head) {
 		return s.Head[pos].Aux
@@ -182,6 +187,7 @@ func (s *Span) AuxOn(pos int) []byte {
 	return page[slot.start()+slot.len()+1:]
 }
 
+// Tokens returns the tokens of the message at pos.
 func (s *Span) Tokens(pos int) uint32 {
 	if pos < len(s.Head) {
 		return s.Head[pos].Tokens
@@ -190,6 +196,7 @@ func (s *Span) Tokens(pos int) uint32 {
 	return uint32(s.Tail.Cum(seq) - s.Tail.Cum(seq-1))
 }
 
+// JSON returns the message at pos, without copying.
 func (s *Span) JSON(pos int) []byte {
 	if pos < len(s.Head) {
 		return s.Head[pos].JSON
@@ -204,6 +211,7 @@ func (s *Span) JSON(pos int) []byte {
 	return page[slot.start():end:end]
 }
 
+// Message returns the message at pos with its facts, without copying.
 func (s *Span) Message(pos int) HeadMsg {
 	if pos < len(s.Head) {
 		return s.Head[pos]

@@ -126,6 +126,7 @@ func same(a, b *Head) bool {
 
 func sameMsgs(a, b []HeadMsg) bool { return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0]) }
 
+// TokensOf returns the tokens of all msgs.
 func TokensOf(msgs []HeadMsg) (n uint64) {
 	for i := range msgs {
 		n += uint64(msgs[i].Tokens)

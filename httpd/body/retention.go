@@ -18,7 +18,7 @@ type retentionSetting struct {
 	least, most uint64
 }
 
-// retentionSettings are in the order of the fields of ring.Retention.
+// retentionSettings are in the order of the fields of legacy.Retention.
 var retentionSettings = [...]retentionSetting{
 	{"keep_first", 0, maxKeepFirst},
 	{"max_tool_result_tokens", 1, maxPolicyLimit},

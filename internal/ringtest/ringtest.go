@@ -8,8 +8,8 @@ import (
 	"strconv"
 )
 
-// Numbered returns the JSON of a message of n bytes that tells whether it has been damaged: it is a function of seq.
-// n is at least 40.
+// Numbered returns the JSON of a message of n bytes that tells whether it has been damaged: it is
+// a function of seq. n is at least 40.
 func Numbered(dst []byte, seq uint64, n int) []byte {
 	at := len(dst)
 	dst = append(dst, `{"seq":`...)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/fastpaca/context-store/internal/planted"
 	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state/legacy"
 )
 
 // admit looks at what an append or compaction must pass before it changes anything: the idempotency key
@@ -104,9 +105,9 @@ func (m *Machine) applyAppend(ctx *Context, res *Result) bool {
 	m.write(ctx, &h, nil)
 	ctx.log.Pending(v)
 	if m.rules.Load() >= RulesUnits {
-		w = ring.Grow(v, w, first, &m.cut)
+		w = legacy.Grow(v, w, first, &m.cut)
 	} else {
-		w = ring.Extend(v, w, first)
+		w = legacy.Extend(v, w, first)
 	}
 	cuts := old.cuts(v.LiveFrom)
 	w, cut := m.trim(ctx, old, w, first, &cuts)

@@ -1,6 +1,9 @@
 package state
 
-import "github.com/fastpaca/context-store/ring"
+import (
+	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state/legacy"
+)
 
 // applyCompact puts the command's messages in the place of the whole window. The log stays as it is.
 func (m *Machine) applyCompact(ctx *Context, res *Result) bool {
@@ -13,10 +16,10 @@ func (m *Machine) applyCompact(ctx *Context, res *Result) bool {
 	w := v.Ext.window(&v.Header)
 	from, to := ring.ReplacedRange(v, w)
 	if msgs := m.replacement(m.stamp(h.UpdatedMs)); m.rules.Load() >= RulesUnits {
-		w = ring.Summarize(v, w, v.Last, msgs, false, &m.cut)
+		w = legacy.Summarize(v, w, v.Last, msgs, false, &m.cut)
 		from, to = min(max(from, 1), v.Last), v.Last
 	} else {
-		w = ring.Replace(v, w, msgs)
+		w = legacy.Replace(v, w, msgs)
 	}
 	m.replaceWindow(ctx, h, w, Compaction{From: from, To: to}, res)
 	return true

@@ -6,6 +6,7 @@ import (
 
 	"github.com/fastpaca/context-store/internal/planted"
 	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state/legacy"
 )
 
 // EditsMax bounds the edits of one history: ranges of messages that are gone, and messages that
@@ -92,7 +93,7 @@ func (l *EditLog) bytes() int64 {
 // there has to bring it (Edit.Restored).
 func (v *View) Reaches(place uint64) bool {
 	w := v.Ext.window(&v.Header)
-	return ring.Reaches(w, place, v.Ext.summarized())
+	return legacy.Reaches(w, place, v.Ext.summarized())
 }
 
 // applyEdit changes the live view as one version: what is cut or removed leaves it, and new
@@ -105,7 +106,7 @@ func (m *Machine) applyEdit(ctx *Context, res *Result) bool {
 		return false
 	}
 	old, w, restored := v.Ext, v.Ext.window(&v.Header), false
-	if e.cut > 0 && !ring.Reaches(w, e.cut, old.summarized()) {
+	if e.cut > 0 && !legacy.Reaches(w, e.cut, old.summarized()) {
 		if restored = true; !e.restores {
 			return res.conflict(ConflictEdited)
 		}
@@ -139,11 +140,11 @@ func (m *Machine) applyEdit(ctx *Context, res *Result) bool {
 	}
 	w = m.changeSummary(w, h.UpdatedMs)
 	if restored {
-		w = ring.Restore(w, e.cut, e.headMsgs(&m.facts), &m.cut)
+		w = legacy.Restore(w, e.cut, e.headMsgs(&m.facts), &m.cut)
 	} else if restored = m.outdates(old, &trace); restored {
 		w = withoutSummary(w)
 	}
-	w = ring.Rewrite(v, w, edits, first, &m.cut)
+	w = legacy.Rewrite(v, w, edits, first, &m.cut)
 	ctx.clean = cleanMark{} // skip_parts has not seen what took the place of older messages
 	ext := *old
 	if ext.Edits, restored = edits, restored || m.cmd.summary.withdraws(); restored {

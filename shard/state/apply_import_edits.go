@@ -1,6 +1,9 @@
 package state
 
-import "github.com/fastpaca/context-store/ring"
+import (
+	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state/legacy"
+)
 
 // Imported returns the window that a context has once edits are imported: the place from which on
 // it holds the live view, and the tokens that it has from there on. What comes before that place
@@ -36,11 +39,11 @@ func (m *Machine) applyImportEdits(ctx *Context, res *Result) bool {
 	w := old.window(&v.Header)
 	w.Edits = edits
 	if old.summarized() == 0 {
-		w = ring.Restore(w, edits.Up(v.LiveFrom), m.cmd.edit.headMsgs(&m.facts), &m.cut)
+		w = legacy.Restore(w, edits.Up(v.LiveFrom), m.cmd.edit.headMsgs(&m.facts), &m.cut)
 	} else if m.follows(old, old.Head.SummaryMsgs()) {
 		w = withoutSummary(w) // it was made from the log, with the messages that edits remove
 	}
-	w = ring.Rewrite(v, w, edits, v.Last+1, &m.cut)
+	w = legacy.Rewrite(v, w, edits, v.Last+1, &m.cut)
 	ctx.clean = cleanMark{}
 	h.LiveFrom, h.Used = w.LiveFrom, w.Used
 	ext := *old

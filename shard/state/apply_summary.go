@@ -1,6 +1,9 @@
 package state
 
-import "github.com/fastpaca/context-store/ring"
+import (
+	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state/legacy"
+)
 
 // Claim is the job of one worker to write a summary of a context. It ends by the newest time that
 // its shard has seen: a clock that is set back does not revive what its worker knows to be lost.
@@ -48,7 +51,7 @@ func (m *Machine) applySummarize(ctx *Context, res *Result) bool {
 	w := v.Ext.window(&v.Header)
 	from, _ := ring.ReplacedRange(v, w)
 	msgs := m.replacement(m.stamp(h.UpdatedMs))
-	w = ring.Summarize(v, w, through, msgs, true, &m.cut)
+	w = legacy.Summarize(v, w, through, msgs, true, &m.cut)
 	if v.Ext.Config.Policy.Summarize || c.claim != 0 && v.Ext.Claim.Planned {
 		from, w = min(from, v.Ext.origin()), coverCut(v.Ext, w)
 	}
@@ -93,7 +96,7 @@ func (m *Machine) applyClaim(ctx *Context, res *Result) bool {
 	default:
 		next = Claim{ID: m.index, Through: min(c.through, h.Last), UntilMs: until, Planned: c.has&flagPlanned != 0}
 		if !next.Planned {
-			next.Through = ring.Covered(&m.view, old.window(&h), &m.cut)
+			next.Through = legacy.Covered(&m.view, old.window(&h), &m.cut)
 		}
 		if end := old.summarized(); next.Through <= end {
 			if next.Planned && c.ifVersion == h.Version {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state/legacy"
 )
 
 // Commands are what the shard's log replicates: every change of state is one of them, complete with its
@@ -341,7 +342,7 @@ func EncodePut(dst []byte, p *Put) []byte {
 	return dst
 }
 
-// strategyRetains in the byte of a strategy says that ring.Retention follows it, as three u32.
+// strategyRetains in the byte of a strategy says that legacy.Retention follows it, as three u32.
 const strategyRetains = 1 << 7
 
 // strategySummarizes in the byte of a strategy is Policy.Summarize.
@@ -352,7 +353,7 @@ func appendPolicy(dst []byte, p *Policy) []byte {
 	if p.Summarize {
 		strategy |= strategySummarizes
 	}
-	if p.Retention == (ring.Retention{}) {
+	if p.Retention == (legacy.Retention{}) {
 		dst = append(dst, strategy)
 	} else {
 		dst = append(dst, strategy|strategyRetains)

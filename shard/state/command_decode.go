@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state/legacy"
 )
 
 // messageMax bounds a message, in bytes, so that its stored form fits a page's offsets.
@@ -312,7 +313,7 @@ func (c *command) decodePut(r *reader) bool {
 func (p *Policy) decode(r *reader) bool {
 	if p.Strategy = Strategy(r.u8()); p.Strategy&strategyRetains != 0 {
 		p.Strategy &^= strategyRetains
-		p.Retention = ring.Retention{First: r.u32(), MaxResult: r.u32(), Results: r.u32()}
+		p.Retention = legacy.Retention{First: r.u32(), MaxResult: r.u32(), Results: r.u32()}
 	}
 	if p.Summarize = p.Strategy == Budget|strategySummarizes; p.Summarize {
 		p.Strategy = Budget

@@ -6,6 +6,7 @@ import (
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state/legacy"
 )
 
 // Edit changes the live view of a context in one step: it takes messages out of it, and appends
@@ -151,10 +152,10 @@ func (f *factReader) read(m *ring.HeadMsg) {
 	if f.msg.Read(m.JSON) != nil {
 		return // selections read it again
 	}
-	if m.Flags = ring.FactsOf(&f.msg); !f.msg.Legacy {
+	if m.Flags = legacy.FactsOf(&f.msg); !f.msg.Legacy {
 		m.Flags |= ring.FlagCurrent
 	}
-	if m.Aux = ring.AppendFacts(nil, &f.msg, nil); len(m.Aux) > 0 {
+	if m.Aux = legacy.AppendFacts(nil, &f.msg, nil); len(m.Aux) > 0 {
 		_, tools, _ := ring.ScanAux(m.Aux)
 		m.Flags |= tools
 	}

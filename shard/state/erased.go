@@ -6,7 +6,7 @@ import (
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/message"
-	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state/legacy"
 )
 
 // IsErased says whether a stored message is the erased form of one.
@@ -56,7 +56,7 @@ func erasedForm(seq uint64, stored []byte) (erased []byte, facts uint16) {
 	erased = AppendErased(nil, seq, stored)
 	read := message.Message{Legacy: true} // equal on all builds; an erased message is never served
 	if read.Read(erased) == nil {
-		facts = ring.FactsOf(&read)
+		facts = legacy.FactsOf(&read)
 	}
 	return erased, facts
 }

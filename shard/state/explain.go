@@ -4,14 +4,15 @@ import (
 	"strconv"
 
 	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state/legacy"
 )
 
 var absences = [...]string{
-	ring.OverBudget: "budget",
-	ring.Incomplete: "incomplete",
-	ring.Summarized: "summary",
-	ring.Trimmed:    "policy",
-	ring.Edited:     "edited",
+	legacy.OverBudget: "budget",
+	legacy.Incomplete: "incomplete",
+	legacy.Summarized: "summary",
+	legacy.Trimmed:    "policy",
+	legacy.Edited:     "edited",
 }
 
 // AppendLeftOut appends the member left_out, with a comma before it: why the model does not get the
@@ -30,7 +31,7 @@ func (v *View) AppendLeftOut(dst []byte, w *Window) []byte {
 		}
 	}
 	dst = append(dst, `,"left_out":[`...)
-	for i, a := range ring.Explain(&v.View, v.Ext.window(&v.Header), v.options(), segments, ring.Union(summarized, nil)) {
+	for i, a := range legacy.Explain(&v.View, v.Ext.window(&v.Header), v.options(), segments, ring.Union(summarized, nil)) {
 		if i > 0 {
 			dst = append(dst, ',')
 		}
@@ -42,9 +43,9 @@ func (v *View) AppendLeftOut(dst []byte, w *Window) []byte {
 }
 
 var reductions = [...]string{
-	ring.Shortened: "max_tool_result_tokens",
-	ring.Cleared:   "keep_tool_results",
-	ring.Thinned:   "budget",
+	legacy.Shortened: "max_tool_result_tokens",
+	legacy.Cleared:   "keep_tool_results",
+	legacy.Thinned:   "budget",
 }
 
 // appendShortened appends the field shortened, with a comma before it: the messages that are served
@@ -54,7 +55,7 @@ func (w *Window) appendShortened(dst []byte) []byte {
 		return dst
 	}
 	before, end := `,"shortened":[`, ""
-	w.s.Reductions(func(seq uint64, how ring.Reduction) {
+	w.s.Reductions(func(seq uint64, how legacy.Reduction) {
 		dst = strconv.AppendUint(append(append(dst, before...), `{"seq":`...), seq, 10)
 		dst = append(append(append(dst, `,"reason":"`...), reductions[how]...), `"}`...)
 		before, end = ",", "]"

@@ -3,6 +3,7 @@ package state
 import (
 	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state/legacy"
 )
 
 // SetFacts gives msg what a shard from RulesUnits on needs to know of its parts, so that applying
@@ -10,17 +11,17 @@ import (
 // The aux is appended to buf, which must stay as it is until msg is encoded.
 func (msg *Message) SetFacts(buf []byte, read *message.Message, tokens []uint32) []byte {
 	at := len(buf)
-	buf = ring.AppendFacts(buf, read, tokens)
+	buf = legacy.AppendFacts(buf, read, tokens)
 	msg.Aux = buf[at:len(buf):len(buf)]
-	msg.Flags = msg.Flags&^(ring.FlagToolCall|ring.FlagToolResult) | ring.FactsOf(read)
+	msg.Flags = msg.Flags&^(ring.FlagToolCall|ring.FlagToolResult) | legacy.FactsOf(read)
 	return buf
 }
 
 // useRules makes the scratch, which shards share, read and select as the rules of this one say.
-func (m *Machine) useRules(r ring.Retention) {
+func (m *Machine) useRules(r legacy.Retention) {
 	keep := m.rules.Load() >= RulesKeep
 	m.facts.msg.Legacy = !keep
-	m.cut.Use(ring.Options{Keep: keep, Retention: r})
+	m.cut.Use(legacy.Options{Keep: keep, Retention: r})
 	m.cut.LimitWork(m.workMax)
 }
 

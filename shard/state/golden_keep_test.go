@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"testing"
 
-	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state/legacy"
 	"github.com/stretchr/testify/require"
 )
 
@@ -23,7 +23,7 @@ func TestKeepFormatsGolden(t *testing.T) {
 	}
 	budget := Policy{Strategy: Budget, Limit: DefaultKeepPPB, Config: []byte(`{}`)}
 	summarize := budget
-	summarize.Summarize, summarize.Retention = true, ring.Retention{First: 1, MaxResult: 2, Results: 3}
+	summarize.Summarize, summarize.Retention = true, legacy.Retention{First: 1, MaxResult: 2, Results: 3}
 
 	apply("raise-rules", EncodeRaiseRules(nil, RulesKeep))
 	defaults := &Defaults{TokenBudget: 100, Policy: budget}
@@ -38,7 +38,7 @@ func TestKeepFormatsGolden(t *testing.T) {
 	require.Greater(t, len(gone), len(BeginEdit(nil, edit)))
 	apply("edit-gone", gone)
 	apply("import-state", BeginImportState(nil, talkID, &ImportedState{
-		Version: k.view().Version, Reports: []Report{{40, 50}}, Stale: ring.Stale{After: 1, Through: 3},
+		Version: k.view().Version, Reports: []Report{{40, 50}}, Stale: legacy.Stale{After: 1, Through: 3},
 		PurgedIDs: []PurgedMessageID{{Hash: 7, Seq: 1}},
 	}, nil, 0))
 	apply("planned-claim", EncodePlannedClaim(nil, talkID, 60_000, 4, k.view().Version))

@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state/legacy"
 )
 
 // An export has the log of a context, and beside it what no log has: the summary, the usage reports
@@ -48,7 +49,7 @@ type ImportedState struct {
 	RenewedMs int64  // Ext.RenewedMs
 	Reports   []Report
 	PurgedIDs []PurgedMessageID
-	Stale     ring.Stale // signed thinking that was invalid in the original
+	Stale     legacy.Stale // signed thinking that was invalid in the original
 
 	HasSummary bool
 	Through    uint64 // the newest seq that the summary covers
@@ -109,7 +110,7 @@ func (c *command) decodeImportState(b []byte) error {
 		s.RenewedMs, s.PurgedIDs = int64(r.u64()), decodePurgedIDs(r)
 	}
 	if flags&flagStaleThinking != 0 {
-		s.Stale = ring.Stale{After: r.u64(), Through: r.u64()}
+		s.Stale = legacy.Stale{After: r.u64(), Through: r.u64()}
 	}
 	summary := r.u8()
 	s.HasSummary, s.KeepSystem, s.Through = summary != summaryNone, summary == summaryAfterSystem, r.u64()
@@ -244,9 +245,9 @@ func (m *Machine) importSummary(ctx *Context, h ring.Header, res *Result) {
 	h.Version++
 	w := v.Ext.window(&v.Header)
 	if len(m.cmd.edit.restored) > 0 {
-		w = ring.Restore(w, v.LiveFrom, m.cmd.edit.headMsgs(&m.facts), &m.cut)
+		w = legacy.Restore(w, v.LiveFrom, m.cmd.edit.headMsgs(&m.facts), &m.cut)
 	}
-	w = ring.Summarize(v, w, s.Through, m.replacement(m.stamp(h.UpdatedMs)), s.KeepSystem, &m.cut)
+	w = legacy.Summarize(v, w, s.Through, m.replacement(m.stamp(h.UpdatedMs)), s.KeepSystem, &m.cut)
 	if v.Ext.Config.Policy.Summarize {
 		w = coverCut(v.Ext, w)
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/internal/planted"
 	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state/legacy"
 )
 
 // Machine is the state of one shard: the contexts that a log of commands has made. Equal logs give equal
@@ -50,7 +51,7 @@ type Scratch struct {
 	stampMs int64
 	skip    skipper
 	facts   factReader
-	cut     ring.Selection
+	cut     legacy.Selection
 	floor   uint64 // lowest version that the command at hand may produce (fence.go)
 
 	imported []byte // the time of a message that brings its own, as text
@@ -63,7 +64,7 @@ func NewMachine(shard uint32) *Machine {
 	return &Machine{shard: shard, scratch: &Scratch{}, workMax: applyWorkMax}
 }
 
-// applyWorkMax bounds each selection in Apply (ring/work.go). It is far above ring.WorkMax, since
+// applyWorkMax bounds each selection in Apply (ring/work.go). It is far above legacy.WorkMax, since
 // reaching it stops a shard and not only a request.
 const applyWorkMax = 1 << 30
 
@@ -147,7 +148,7 @@ func (m *Machine) Apply(index uint64, cmd []byte, res *Result) error {
 		m.applyErased()
 		return nil
 	}
-	m.useRules(ring.Retention{})
+	m.useRules(legacy.Retention{})
 	if c.kind == kindRecover && c.recover.step == stepFence {
 		m.setFence(int64(c.recover.number))
 		return nil

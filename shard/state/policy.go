@@ -1,6 +1,9 @@
 package state
 
-import "github.com/fastpaca/context-store/ring"
+import (
+	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state/legacy"
+)
 
 // runPolicy returns what an append that lifted the window above its trigger leaves of it. It is a function
 // of the window, the log and the configuration: the clean mark only saves work.
@@ -11,11 +14,11 @@ func (m *Machine) runPolicy(ctx *Context, v *ring.View[Ext], w ring.Window, conf
 	}
 	switch p.Strategy {
 	case LastN:
-		return ring.CutNewest(v, w, limitOf(p))
+		return legacy.CutNewest(v, w, limitOf(p))
 	case SkipParts:
 		w = m.skip.skipParts(v, w, p.SkipKinds, ctx.clean.through(config, RulesFirst))
 		ctx.clean = cleanMark{config: config, seq: v.Last}
-		return ring.CutNewest(v, w, limitOf(p))
+		return legacy.CutNewest(v, w, limitOf(p))
 	default:
 		return w
 	}

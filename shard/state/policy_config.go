@@ -5,7 +5,7 @@ import (
 	"math/bits"
 	"slices"
 
-	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state/legacy"
 )
 
 // Strategy names what happens to the window when an append lifts it above its trigger.
@@ -54,7 +54,7 @@ type Policy struct {
 	SkipKinds []string // SkipParts: prefixes of part types
 	Config    []byte   // JSON object shown to clients: what they sent, with defaults filled in
 	// Retention applies to every strategy. From RulesKeep on.
-	ring.Retention
+	legacy.Retention
 	// Summarize makes Budget the policy "summarize": it cuts alike, and the context becomes due
 	// for summaries (summary_due.go). From RulesKeep on.
 	Summarize bool

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state/legacy"
 )
 
 // From RulesKeep on a cut is not permanent. The state machine cannot bring messages back itself:
@@ -13,9 +14,9 @@ import (
 
 // Cuts is what a context remembers about its cuts, from RulesKeep on. Immutable.
 type Cuts struct {
-	Skew    uint64     // see ring.Options.Skew
-	Stale   ring.Stale // signed thinking that a summary, an edit or a new setting has invalidated
-	Room    uint64     // the token budget by our count, once usage was reported; else 0
+	Skew    uint64       // see legacy.Options.Skew
+	Stale   legacy.Stale // signed thinking that a summary, an edit or a new setting has invalidated
+	Room    uint64       // the token budget by our count, once usage was reported; else 0
 	Refill  Refill
 	Settled Settled
 
@@ -78,12 +79,12 @@ func (e *Ext) setCuts(c Cuts, liveFrom uint64) {
 }
 
 // options returns the options for selecting from a stored window.
-func (e *Ext) options(rules uint32, liveFrom, skew uint64) ring.Options {
+func (e *Ext) options(rules uint32, liveFrom, skew uint64) legacy.Options {
 	if rules < RulesKeep {
-		return ring.Options{}
+		return legacy.Options{}
 	}
 	p := &e.Config.Policy
-	o := ring.Options{Keep: true, Retention: p.Retention, Skew: skew, Origin: e.origin()}
+	o := legacy.Options{Keep: true, Retention: p.Retention, Skew: skew, Origin: e.origin()}
 	o.Trimmed = o.Origin < liveFrom
 	o.Sliding, o.Thinned = o.Trimmed && p.countsMessages(), o.Trimmed && p.Strategy == Budget
 	if p.Strategy == Budget {
@@ -99,9 +100,9 @@ func (c *Cuts) invalidate(after, through uint64) {
 	switch old := c.Stale; {
 	case through <= after:
 	case old.Through == 0:
-		c.Stale = ring.Stale{After: after, Through: through}
+		c.Stale = legacy.Stale{After: after, Through: through}
 	default:
-		c.Stale = ring.Stale{After: min(after, old.After), Through: max(through, old.Through)}
+		c.Stale = legacy.Stale{After: min(after, old.After), Through: max(through, old.Through)}
 	}
 }
 
@@ -109,7 +110,7 @@ func (c *Cuts) invalidate(after, through uint64) {
 func (c *Cuts) refill(how Refill, v *ring.View[Ext], w ring.Window, p *Policy) {
 	if c.Refill == RefillNone && p.Strategy == Budget {
 		// Reads of the stored window took this from the log's flags, and refilled ones do not.
-		c.invalidate(0, ring.LastCut(&v.Tail, w.LiveFrom))
+		c.invalidate(0, legacy.LastCut(&v.Tail, w.LiveFrom))
 	}
 	c.Refill = max(c.Refill, how)
 }
@@ -149,7 +150,7 @@ func (m *Machine) trimReversibly(ctx *Context, e *Ext, w ring.Window, first uint
 					c.invalidate(0, v.Last)
 				}
 			}
-			next = ring.TrimCount(v, next, limitOf(p), &m.cut)
+			next = legacy.TrimCount(v, next, limitOf(p), &m.cut)
 		}
 		if next != w && !e.trimmed(w.LiveFrom) {
 			c.invalidate(0, v.Last) // a sliding window has fewer outlines
@@ -182,7 +183,7 @@ func (m *Machine) trimToBudget(e *Ext, w ring.Window, first uint64, c *Cuts) rin
 		return w
 	}
 	m.cut.Use(e.options(RulesKeep, w.LiveFrom, c.Skew))
-	next := ring.TrimToGrid(v, w, ceiling, &m.cut)
+	next := legacy.TrimToGrid(v, w, ceiling, &m.cut)
 	switch {
 	case next == w:
 	case !m.cut.Provisional && !p.Reduces() && c.Refill != RefillStart:
@@ -243,7 +244,7 @@ func (m *Machine) noteEdit(next *Ext, w ring.Window, t *EditTrace, replaces []ui
 
 // lostUser reports whether an edit has removed the last user message of a window.
 func (m *Machine) lostUser(before, after ring.Window) bool {
-	return !ring.HasUser(&m.view, after, &m.cut) && ring.HasUser(&m.view, before, &m.cut)
+	return !legacy.HasUser(&m.view, after, &m.cut) && legacy.HasUser(&m.view, before, &m.cut)
 }
 
 // notePublished brings ext.Cuts up to date for a command that is neither an append nor an edit.
@@ -288,8 +289,8 @@ func (m *Machine) noteSettings(c *Cuts, e *Ext, w ring.Window) {
 	v, old := &m.view, m.view.Ext
 	was, p := &old.Config.Policy, &e.Config.Policy
 	if was.MaxResult != p.MaxResult {
-		for sign, r := range [...]ring.Retention{was.Retention, p.Retention} {
-			m.cut.Use(ring.Options{Keep: true, Retention: r})
+		for sign, r := range [...]legacy.Retention{was.Retention, p.Retention} {
+			m.cut.Use(legacy.Options{Keep: true, Retention: r})
 			for msg := range ring.Messages(v, w) {
 				c.Skew += uint64(2*sign-1) * m.cut.Shortening(msg)
 			}
@@ -338,7 +339,7 @@ func appendCuts(dst []byte, c *Cuts) []byte {
 }
 
 func decodeCuts(r *reader) *Cuts {
-	c := &Cuts{Skew: r.u64(), Stale: ring.Stale{After: r.u64(), Through: r.u64()}, Room: r.u64(), Refill: Refill(r.u8())}
+	c := &Cuts{Skew: r.u64(), Stale: legacy.Stale{After: r.u64(), Through: r.u64()}, Room: r.u64(), Refill: Refill(r.u8())}
 	c.Refill, c.fromEnd = c.Refill&^cutsFromEnd, c.Refill&cutsFromEnd != 0
 	if len(r.b) > 0 {
 		c.Settled = Settled{r.u64(), r.u64(), r.u64()}

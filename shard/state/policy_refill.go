@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state/legacy"
 )
 
 // A read that has room for messages from before the stored window selects from the live view. It
@@ -62,9 +63,9 @@ func (v *View) refill(history History, ceiling uint64, w *Window, use func(ring.
 	options := e.options(v.rules, 0, cuts.Skew)
 	options.Sliding = e.Config.Policy.countsMessages() // no command marks when it begins to slide
 	if s.Use(options); cuts.Refill != RefillStart {    // not every replica would see further ones
-		options.LeadEnd = ring.LeadEnd(&v.View, e.window(&v.Header), s)
+		options.LeadEnd = legacy.LeadEnd(&v.View, e.window(&v.Header), s)
 	}
-	options.CompactionEnd = ring.CompactionEnd(&v.View, e.window(&v.Header), s)
+	options.CompactionEnd = legacy.CompactionEnd(&v.View, e.window(&v.Header), s)
 	inMemory := max(floor, v.First)
 	oldest := inMemory
 	// Bounded: each round loads twice as many messages, and at most RefillMax are above floor.
@@ -74,11 +75,11 @@ func (v *View) refill(history History, ceiling uint64, w *Window, use func(ring.
 		if run == refillRun && cuts.Refill == RefillStart && !v.loadStart(history, oldest, w) {
 			return false
 		}
-		wide := ring.Widen(&v.View, e.window(&v.Header), inMemory, oldest, r.older, &r.head)
+		wide := legacy.Widen(&v.View, e.window(&v.Header), inMemory, oldest, r.older, &r.head)
 		for _, msg := range r.start {
-			ring.InsertByPlace(&wide, msg)
+			legacy.InsertByPlace(&wide, msg)
 		}
-		enough := cuts.Refill != RefillStart || ring.HasUser(&v.View, wide, s)
+		enough := cuts.Refill != RefillStart || legacy.HasUser(&v.View, wide, s)
 		left, cut := v.applyPolicy(wide, options, ceiling, w)
 		if cut {
 			enough = enough && !s.NeedsBefore(oldest)
@@ -99,17 +100,17 @@ func (v *View) refill(history History, ceiling uint64, w *Window, use func(ring.
 
 // applyPolicy returns what the policy leaves of a window, where the read's own ceiling does not do
 // its job. cut is false if all of it is left.
-func (v *View) applyPolicy(wide ring.Window, o ring.Options, ceiling uint64, w *Window) (left ring.Window, cut bool) {
+func (v *View) applyPolicy(wide ring.Window, o legacy.Options, ceiling uint64, w *Window) (left ring.Window, cut bool) {
 	e, s := v.Ext, &w.s
 	p := &e.Config.Policy
 	switch left = wide; {
 	case p.Strategy == Budget && ceiling == Whole:
-		left = ring.TrimToGrid(&v.View, wide, e.room(e.Config.TokenBudget), s)
+		left = legacy.TrimToGrid(&v.View, wide, e.room(e.Config.TokenBudget), s)
 	case p.countsMessages() && e.Config.exceeded(e.Usage.theirs(wide.Used)):
 		if o.Stripped = p.Strategy == SkipParts; o.Stripped {
-			wide, _ = ring.Strip(&v.View, wide, w.refiller.skip.of(p), 0, s)
+			wide, _ = legacy.Strip(&v.View, wide, w.refiller.skip.of(p), 0, s)
 		}
-		if left = ring.TrimCount(&v.View, wide, limitOf(p), s); left != wide || o.Stripped {
+		if left = legacy.TrimCount(&v.View, wide, limitOf(p), s); left != wide || o.Stripped {
 			o.Trimmed, o.CutNow = true, true
 			s.Use(o)
 		}

@@ -1,6 +1,9 @@
 package state
 
-import "github.com/fastpaca/context-store/ring"
+import (
+	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state/legacy"
+)
 
 // Usage reports move the room for messages a little each time, and any change moves the grid of
 // cuts, which costs the prompt cache and all signed thinking. So the room in use stays 1/roomSlack
@@ -50,7 +53,7 @@ func (e *Ext) room(ceiling uint64) uint64 {
 
 // staleAt returns the thinking that commands have invalidated for reads with a ceiling. tokens are
 // those of the window before the read cuts it.
-func (v *View) staleAt(ceiling, tokens uint64) ring.Stale {
+func (v *View) staleAt(ceiling, tokens uint64) legacy.Stale {
 	e := v.Ext
 	c, room := e.cuts(v.LiveFrom), e.room(ceiling)
 	// A window that nearly fills the room may have been cut before the room rose.

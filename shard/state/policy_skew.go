@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state/legacy"
 )
 
 // Cuts fall on a grid in the running sum of the live view's tokens. That sum is the log's minus
@@ -50,7 +51,7 @@ func (v *View) AppendGoneTokens(cmd []byte, gone []ring.Range, history History) 
 	if len(before) == 0 {
 		return cmd
 	}
-	var s ring.Selection
+	var s legacy.Selection
 	s.Use(v.options())
 	tokens := uint64(0)
 	for _, seq := range before {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state/legacy"
 )
 
 // cleanMark remembers, for skip_parts, that the head and the live messages through seq have no part left
@@ -143,7 +144,7 @@ type skipper struct {
 	cutCalls bool            // a call was removed
 	calls    map[uint64]bool // ids of calls seen, true if removed; only once one was
 	near     bool            // the nearest call before this message was removed
-	units    ring.Skips      // skipsKind, made once
+	units    legacy.Skips    // skipsKind, made once
 
 	parts []skipPart // scratch
 	out   []ring.Part

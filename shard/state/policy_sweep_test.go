@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/fastpaca/context-store/internal/convtest"
-	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state/legacy"
 	"github.com/stretchr/testify/require"
 )
 
@@ -52,7 +52,7 @@ func settings(budget uint64, p Policy) Put {
 	return Put{HasBudget: true, TokenBudget: budget, HasPolicy: true, Policy: p}
 }
 
-func budgetPolicy(r ring.Retention) Policy {
+func budgetPolicy(r legacy.Retention) Policy {
 	return Policy{Strategy: Budget, Limit: DefaultKeepPPB, Retention: r}
 }
 
@@ -321,11 +321,11 @@ func TestThinkingStaysValid(t *testing.T) {
 func TestAgentRunsAreCached(t *testing.T) {
 	for name, policy := range map[string]Policy{
 		"default":                         DefaultPolicy(),
-		"budget":                          budgetPolicy(ring.Retention{}),
-		"keep_first":                      budgetPolicy(ring.Retention{First: 1}),
-		"max_tool_result_tokens":          budgetPolicy(ring.Retention{MaxResult: 100}),
-		"keep_tool_results":               budgetPolicy(ring.Retention{Results: 4}),
-		"usage reports":                   budgetPolicy(ring.Retention{}),
+		"budget":                          budgetPolicy(legacy.Retention{}),
+		"keep_first":                      budgetPolicy(legacy.Retention{First: 1}),
+		"max_tool_result_tokens":          budgetPolicy(legacy.Retention{MaxResult: 100}),
+		"keep_tool_results":               budgetPolicy(legacy.Retention{Results: 4}),
+		"usage reports":                   budgetPolicy(legacy.Retention{}),
 		"usage reports and budget_tokens": {Strategy: Manual},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -385,7 +385,7 @@ func (k *talk) addExchanges(n int) {
 func TestReplicasAgreeOnCompactions(t *testing.T) {
 	const item = `{"type":"compaction","encrypted_content":"e30="}`
 	for _, distance := range []int{30, 200} {
-		k := &editor{rng: rand.New(rand.NewPCG(1, 1)), talk: newTalk(t, settings(400, budgetPolicy(ring.Retention{})))}
+		k := &editor{rng: rand.New(rand.NewPCG(1, 1)), talk: newTalk(t, settings(400, budgetPolicy(legacy.Retention{})))}
 		compare := func(what string) {
 			spare := k.spare()
 			for _, ceiling := range []uint64{0, 100, 500, 1500, Whole} {
@@ -414,7 +414,7 @@ func TestReplicasAgreeOnCompactions(t *testing.T) {
 
 // TestRestoreKeepsCuts restores a context whose first messages have left memory.
 func TestRestoreKeepsCuts(t *testing.T) {
-	k := newTalk(t, settings(400, budgetPolicy(ring.Retention{})))
+	k := newTalk(t, settings(400, budgetPolicy(legacy.Retention{})))
 	k.addExchanges(100)
 	var v View
 	p := k.m.Lookup(talkID).Portable(&v)

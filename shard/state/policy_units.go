@@ -4,6 +4,7 @@ import (
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state/legacy"
 )
 
 // cutUnits is runPolicy from RulesUnits on: exchanges and steps leave the window as a whole.
@@ -11,11 +12,11 @@ func (m *Machine) cutUnits(ctx *Context, v *ring.View[Ext], w ring.Window, confi
 	p := &config.Policy
 	switch p.Strategy {
 	case LastN:
-		return ring.TrimCount(v, w, limitOf(p), &m.cut)
+		return legacy.TrimCount(v, w, limitOf(p), &m.cut)
 	case SkipParts:
-		return ring.TrimCount(v, m.strip(ctx, v, w, config), limitOf(p), &m.cut)
+		return legacy.TrimCount(v, m.strip(ctx, v, w, config), limitOf(p), &m.cut)
 	case Budget:
-		return ring.TrimTokens(v, w, v.Ext.Usage.ours(share(config.TokenBudget, uint64(p.Limit))), &m.cut)
+		return legacy.TrimTokens(v, w, v.Ext.Usage.ours(share(config.TokenBudget, uint64(p.Limit))), &m.cut)
 	default:
 		return w
 	}
@@ -28,7 +29,7 @@ func (m *Machine) strip(ctx *Context, v *ring.View[Ext], w ring.Window, config *
 	if m.rules.Load() >= RulesKeep {
 		rules = RulesKeep
 	}
-	w, seq := ring.Strip(v, w, m.skip.of(&config.Policy), ctx.clean.through(config, rules), &m.cut)
+	w, seq := legacy.Strip(v, w, m.skip.of(&config.Policy), ctx.clean.through(config, rules), &m.cut)
 	ctx.clean = cleanMark{config: config, rules: rules, seq: seq}
 	return w
 }
@@ -39,7 +40,7 @@ func share(n, ppb uint64) uint64 {
 }
 
 // of returns skipsKind for the kinds of a policy.
-func (s *skipper) of(p *Policy) ring.Skips {
+func (s *skipper) of(p *Policy) legacy.Skips {
 	if s.kinds = p.SkipKinds; s.units == nil {
 		s.units = s.skipsKind
 	}

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/fastpaca/context-store/internal/message"
-	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state/legacy"
 )
 
 // Preview returns the view that the context of v would have after cmd, an append or an edit. It
@@ -12,13 +12,13 @@ import (
 // not exist, which cmd may create. Any goroutine.
 func (v *View) Preview(rules uint32, cmd []byte) (after View, res Result) {
 	m := NewMachine(0)
-	m.LimitWork(ring.WorkMax) // it runs for a request
+	m.LimitWork(legacy.WorkMax) // it runs for a request
 	m.rules.Store(rules)
 	if err := m.cmd.decode(cmd); err != nil {
 		panic(err) // the caller has just encoded it
 	}
 	if v.ctx == nil {
-		m.useRules(ring.Retention{})
+		m.useRules(legacy.Retention{})
 		if m.applyNew(hash64(m.cmd.id), &res); res.Code == CodeOK {
 			m.Lookup(m.cmd.id).View(&after)
 		}

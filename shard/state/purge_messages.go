@@ -7,6 +7,7 @@ import (
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state/legacy"
 )
 
 // The purge of single messages. They leave the live view, and their text is replaced by its erased
@@ -71,7 +72,7 @@ func (m *Machine) applyPurgeMessages(ctx *Context, res *Result) (changed bool) {
 		w, inSummary = withoutSummary(w), true
 	}
 	if len(gone) > 0 || inSummary {
-		w = ring.Rewrite(v, w, edits, v.Last+1, &m.cut)
+		w = legacy.Rewrite(v, w, edits, v.Last+1, &m.cut)
 		ctx.clean = cleanMark{}
 	}
 	h.LiveFrom, h.Used, trace.Used = w.LiveFrom, w.Used, w.Used

@@ -3,7 +3,7 @@ package state
 import (
 	"encoding/binary"
 
-	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state/legacy"
 )
 
 // The rules of a shard say what its commands do to windows. They are raised by a command, at one
@@ -57,7 +57,7 @@ func EncodeRaiseRules(dst []byte, rules uint32) []byte {
 // rulesNeeded returns the rules that allow the command. Under older ones it is refused: its trace
 // would be in snapshots that an older build has to open.
 func (c *command) rulesNeeded() uint32 {
-	if c.has&flagDefaults != 0 || c.policy.Retention != (ring.Retention{}) {
+	if c.has&flagDefaults != 0 || c.policy.Retention != (legacy.Retention{}) {
 		return RulesKeep
 	}
 	if c.summary != nil || c.merge != nil || c.has&flagIfVersion != 0 && (c.kind == kindPurge || c.kind == kindPurgeMessages) {

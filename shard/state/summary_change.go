@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state/legacy"
 )
 
 // SummaryChange is the part of an edit or a message purge that changes the summary. A compaction
@@ -101,7 +102,7 @@ func (s *SummaryChange) fits(v *ring.View[Ext]) bool {
 }
 
 // changeSummary returns w after the SummaryChange of the current command, which fits. The caller
-// recomputes the window with ring.Rewrite.
+// recomputes the window with legacy.Rewrite.
 func (m *Machine) changeSummary(w ring.Window, ms int64) ring.Window {
 	s := m.cmd.summary
 	if s.empty() {
@@ -109,7 +110,7 @@ func (m *Machine) changeSummary(w ring.Window, ms int64) ring.Window {
 	}
 	if s.Withdraw > 0 {
 		list := editCommand{restored: s.Restored}
-		return ring.Restore(w, s.Withdraw, list.headMsgs(&m.facts), &m.cut)
+		return legacy.Restore(w, s.Withdraw, list.headMsgs(&m.facts), &m.cut)
 	}
 	msgs := slices.Clone(w.Head.SummaryMsgs())
 	for i := range s.Edits {

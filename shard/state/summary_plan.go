@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state/legacy"
 )
 
 // A planned claim has a token limit, and starts right after the summary even if the policy has cut
@@ -53,7 +54,7 @@ func (v *View) newClaimLoader(history History, w *Window) *claimLoader {
 	l := &claimLoader{v: v, history: history, w: w, next: e.origin()}
 	w.s.Use(v.options())
 	stored := e.window(&v.Header)
-	lead := ring.LeadEnd(&v.View, stored, &w.s) - 1
+	lead := legacy.LeadEnd(&v.View, stored, &w.s) - 1
 	for msg := range ring.Messages(&v.View, stored) {
 		if lead--; lead < 0 || msg.Seq == 0 {
 			break
@@ -159,17 +160,17 @@ type claimSplit struct {
 
 // count returns how many of msgs to claim, 0 if more must be loaded. If full is set, no more can
 // be, and it returns at least 1.
-func (s claimSplit) count(msgs []ring.HeadMsg, boundaries []ring.Boundary, full bool) int {
+func (s claimSplit) count(msgs []ring.HeadMsg, boundaries []legacy.Boundary, full bool) int {
 	var best, exchange int
 	var tokens, bestTokens, exchangeTokens uint64
 	for n := 1; n < len(msgs); n++ {
-		if tokens += uint64(msgs[n-1].Tokens); boundaries[n] == ring.NoBoundary {
+		if tokens += uint64(msgs[n-1].Tokens); boundaries[n] == legacy.NoBoundary {
 			continue
 		}
 		if (tokens > s.room || n > s.old) && bestTokens >= s.least {
 			break
 		}
-		if best, bestTokens = n, tokens; boundaries[n] == ring.BeforeExchange {
+		if best, bestTokens = n, tokens; boundaries[n] == legacy.BeforeExchange {
 			exchange, exchangeTokens = n, tokens
 		}
 	}
@@ -208,8 +209,8 @@ func (v *View) ClaimedWindow(history History, forProvider bool, w *Window) bool 
 	if !forProvider {
 		head.Summary = len(head.Msgs) // a selection does not look into a summary
 	}
-	w.s.Use(ring.Options{Keep: true})
-	ring.SelectThrough(&v.View, ring.Window{Head: head, LiveFrom: v.Last + 1, Used: head.Tokens, Edits: e.Edits}, e.Claim.Through, &w.s)
+	w.s.Use(legacy.Options{Keep: true})
+	legacy.SelectThrough(&v.View, ring.Window{Head: head, LiveFrom: v.Last + 1, Used: head.Tokens, Edits: e.Edits}, e.Claim.Through, &w.s)
 	w.units, w.keeps, w.Version = true, false, v.Version
 	w.Used, w.Messages = w.s.Used, w.s.Messages
 	return true

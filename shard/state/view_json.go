@@ -3,7 +3,7 @@ package state
 import (
 	"strconv"
 
-	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state/legacy"
 )
 
 // AppendContext appends the JSON object that describes the context (API.md, "Contexts").
@@ -144,7 +144,7 @@ func (v *View) AppendHistoryEnd(dst []byte, next uint64) []byte {
 	return append(dst, '}')
 }
 
-func appendSegments(dst []byte, segments []ring.Segment) []byte {
+func appendSegments(dst []byte, segments []legacy.Segment) []byte {
 	for i, s := range segments {
 		if i > 0 {
 			dst = append(dst, ',')

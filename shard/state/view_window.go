@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state/legacy"
 )
 
 // Window is the LLM context as one read serves it. A value can be used again and then keeps its
@@ -29,11 +30,11 @@ type Window struct {
 
 	judge uint64 // tokens that NeedsCompaction compares with
 	units bool
-	s     ring.Selection
-	plan  ring.Plan
+	s     legacy.Selection
+	plan  legacy.Plan
 
 	keeps    bool // selected by RulesKeep
-	stale    ring.Stale
+	stale    legacy.Stale
 	refiller refiller
 }
 
@@ -59,7 +60,7 @@ func (v *View) WindowFrom(history History, ceiling uint64, w *Window) bool {
 	w.keeps = v.rules >= RulesKeep
 	if w.units = v.rules >= RulesUnits; !w.units {
 		w.NeedsCompaction = above(e.Usage.theirs(h.Used), w.judge, e.Config.RatioPPB)
-		w.plan = ring.Fit(&v.View, whole, ceiling)
+		w.plan = legacy.Fit(&v.View, whole, ceiling)
 		w.Used, w.Messages, w.Truncated = w.plan.Used, w.plan.Messages, w.plan.Truncated
 		return true
 	}
@@ -67,13 +68,13 @@ func (v *View) WindowFrom(history History, ceiling uint64, w *Window) bool {
 	if history == nil || !v.refills(ceiling) {
 		s.Use(v.options())
 		s.IgnoreThinking(w.IgnoreThinking)
-		ring.Select(&v.View, whole, ours, s)
+		legacy.Select(&v.View, whole, ours, s)
 		w.Truncated = s.Truncated
 	} else {
 		ok := v.refill(history, ceiling, w, func(wide ring.Window) {
 			whole = wide
 			s.IgnoreThinking(w.IgnoreThinking)
-			ring.Select(&v.View, wide, ours, s)
+			legacy.Select(&v.View, wide, ours, s)
 		})
 		if !ok {
 			return false
@@ -99,7 +100,7 @@ func (v *View) WindowFrom(history History, ceiling uint64, w *Window) bool {
 }
 
 // options returns the options for selecting from the stored window.
-func (v *View) options() ring.Options {
+func (v *View) options() legacy.Options {
 	return v.Ext.options(v.rules, v.LiveFrom, v.Ext.cuts(v.LiveFrom).Skew)
 }
 
@@ -141,7 +142,7 @@ func (w *Window) StaleThinking() (from, to int) {
 func (v *View) WindowThrough(history History, seq uint64, w *Window) bool {
 	e, h := v.Ext, &v.Header
 	s := &w.s
-	use := func(whole ring.Window) { ring.SelectThrough(&v.View, whole, seq, s) }
+	use := func(whole ring.Window) { legacy.SelectThrough(&v.View, whole, seq, s) }
 	if history == nil || !v.refills(Whole) {
 		s.Use(v.options())
 		use(e.window(h))
@@ -156,7 +157,7 @@ func (v *View) WindowThrough(history History, seq uint64, w *Window) bool {
 
 // nextTokens is a careful guess at the tokens that come before the next read: twice the mean
 // message, or a twentieth of the ceiling.
-func nextTokens(s *ring.Selection, ceiling uint64) uint64 {
+func nextTokens(s *legacy.Selection, ceiling uint64) uint64 {
 	return max(2*s.Used/uint64(max(s.Messages, 1)), min(ceiling, s.Used)/20)
 }
 
@@ -176,7 +177,7 @@ func (c *Config) slides(used uint64, messages int) bool {
 func (w *Window) Reset() {
 	w.s.Reset()
 	w.refiller.reset()
-	w.plan, w.IgnoreThinking = ring.Plan{}, false
+	w.plan, w.IgnoreThinking = legacy.Plan{}, false
 }
 
 // Each calls f with the JSON of every message served, in order. The bytes are valid until the

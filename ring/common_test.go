@@ -1,7 +1,0 @@
-package ring
-
-func nextVersion(l *Log[ext]) uint64 {
-	var v View[ext]
-	l.Pending(&v)
-	return v.Version + 1
-}
