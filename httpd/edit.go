@@ -192,3 +192,11 @@ func (e *past) before(edits *ring.Edits, place, room uint64) (list []state.Store
 	slices.Reverse(back)
 	return back, true
 }
+
+// withGoneTokens completes a command that takes messages out of the live view: see
+// state.View.AppendGoneTokens. The request does not fail if history cannot be read.
+func (s *Server) withGoneTokens(w *work, cmd []byte, gone []ring.Range) []byte {
+	history := past{s: s, ctx: s.acquireContext(), w: w}
+	defer s.releaseContext(history.ctx)
+	return w.view.AppendGoneTokens(cmd, gone, history.message)
+}

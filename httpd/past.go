@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/shard/state"
 	"github.com/valyala/fasthttp"
 )
 
@@ -24,6 +25,15 @@ const (
 	pastRun   = 64
 	pastBytes = 4 << 20
 )
+
+// history returns past.message for w.view, without allocating. It is valid until the next call.
+func (s *Server) history(ctx *fasthttp.RequestCtx, w *work) state.History {
+	w.past = past{s: s, ctx: ctx, w: w}
+	if w.history == nil {
+		w.history = w.past.message
+	}
+	return w.history
+}
 
 // message returns the stored JSON of a message, valid until the next call. If ok is false it cannot
 // be read, and the error is answered.

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"net/url"
-	"slices"
 	"strconv"
 
 	"github.com/fastpaca/context-store/httpd/body"
@@ -13,6 +12,7 @@ import (
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/window"
 	"github.com/valyala/fasthttp"
 )
 
@@ -90,53 +90,48 @@ func queryRecall(ctx *fasthttp.RequestCtx, whole bool) (r *recall, ok bool) {
 	return r, problem == ""
 }
 
-// serveRecall serves a window with recall. ceiling is budget_tokens, a hard limit for both
-// together; 0 stands for the budget of the context.
-func (s *Server) serveRecall(ctx *fasthttp.RequestCtx, w *work, r *recall, ceiling uint64, o message.Options) {
+// serveRecall serves a window with recall. Both together keep to the budget of request.
+func (s *Server) serveRecall(ctx *fasthttp.RequestCtx, w *work, r *recall, request *window.Request) {
 	if w.replica {
 		w.notLeader = true // the leader has the pins
 		return
 	}
-	r.ceiling = ceiling
-	window, budget := &w.window, cmp.Or(ceiling, w.view.Ext.Config.TokenBudget)
+	r.ceiling = request.Budget
+	budget := cmp.Or(request.Budget, w.view.Ext.Config.TokenBudget)
 	if r.tokens >= budget {
 		writeError(ctx, errInvalidQuery, `parameter "recall_tokens" is a part of the budget, and must be less than `+strconv.FormatUint(budget, 10))
 		return
 	}
-	if !s.selectWindow(ctx, w, budget-r.tokens) {
+	request.Recall = r.tokens
+	if !s.buildWindow(ctx, w, request) {
 		return
-	}
-	if window.Used > budget && ceiling > 0 {
-		writeBudgetTooSmall(ctx, budget, window.Needed)
-		return
-	} else if window.Used <= budget {
-		window.Needed = 0 // the newest exchange may take the room of recall
 	}
 	r.readWindow(w)
-	quotation, ok := s.quote(ctx, w, r, budget-min(window.Used, budget))
+	quotation, ok := s.quote(ctx, w, r, budget-min(w.window.Used(), budget))
 	if !ok {
 		return
 	}
-	o.StaleThinking = r.insert(quotation, window)
-	dst := strconv.AppendUint(append(beginBody(ctx, fasthttp.StatusOK), `{"version":`...), window.Version, 10)
-	dst = r.appendMessages(append(dst, ','), window, o)
-	if dst = append(window.AppendFacts(dst), `,"recalled":[`...); len(r.quoted) > 0 {
+	quotation.At, quotation.StaleBefore = r.place()
+	w.window.Quote(quotation)
+	dst := beginWindow(beginBody(ctx, fasthttp.StatusOK), &w.window)
+	if dst = append(dst, `,"recalled":[`...); len(r.quoted) > 0 {
 		for _, h := range r.quoted {
 			dst = jsonscan.AppendQuoted(append(dst, `{"context_id":`...), h.Context)
 			dst = append(strconv.AppendUint(append(dst, `,"seq":`...), h.Seq, 10), "},"...)
 		}
 		dst = dst[:len(dst)-1]
 	}
-	if dst = append(dst, ']'); o.Explain {
-		dst = w.view.AppendLeftOut(dst, window)
+	dst = append(dst, ']')
+	if request.Render.Explain {
+		dst = w.window.AppendLeftOut(dst)
 	}
 	s.endLarge(ctx, w, append(dst, '}'))
 }
 
-// insert puts the quotation, unless it is nil, before the newest user message. It returns the
-// messages whose signed thinking is invalid.
-func (r *recall) insert(quotation []byte, window *state.Window) message.Span {
-	at := r.user
+// place returns the fields At and StaleBefore of the quotation, which stands before the newest user
+// message.
+func (r *recall) place() (at, staleBefore int) {
+	at = r.user
 	if at < 0 { // a summary without a user message has replaced the question
 		var m message.Message
 		for at = 0; at < len(r.messages) && m.Read(r.messages[at]) == nil && m.Role == message.RoleSystem; {
@@ -144,40 +139,13 @@ func (r *recall) insert(quotation []byte, window *state.Window) message.Span {
 		}
 	}
 	// Earlier replies were signed with their own quotations before them, which are gone now.
-	_, stale := window.StaleThinking()
-	stale, window.Stable = max(stale, at), min(window.Stable, at)
-	for i := stale; i < len(r.messages) && r.staleThrough > 0; i++ {
+	staleBefore = at
+	for i := at; i < len(r.messages) && r.staleThrough > 0; i++ {
 		if seqOf(r.messages[i]) <= r.staleThrough {
-			stale = i + 1
+			staleBefore = i + 1
 		}
 	}
-	if quotation != nil {
-		r.messages = slices.Insert(r.messages, at, quotation)
-		stale++
-	}
-	return message.Span{To: stale}
-}
-
-// appendMessages appends the messages in a format. It bypasses the cache of rendered windows: a
-// purge in another context would not clear the quotation there.
-func (r *recall) appendMessages(dst []byte, window *state.Window, o message.Options) []byte {
-	if o.Format == "" {
-		return append(append(append(dst, `"messages":[`...), bytes.Join(r.messages, []byte{','})...), ']')
-	}
-	renderer := renderers.Get().(*message.Renderer)
-	defer renderers.Put(renderer)
-	for _, m := range r.messages {
-		renderer.Add(m)
-	}
-	o.Stable = window.Stable
-	dst, result, err := renderer.Append(dst, o, nil)
-	if err != nil {
-		panic(err) // the format was checked, and only JSON is stored
-	}
-	if window.Stable = result.Stable; o.Explain {
-		dst = message.AppendOmissions(append(dst, `,"omitted":`...), result.Omitted)
-	}
-	return dst
+	return at, staleBefore
 }
 
 // readWindow takes the messages of w.window, and finds the newest one of the user.

@@ -11,6 +11,7 @@ import (
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/window"
 	"github.com/valyala/fasthttp"
 )
 
@@ -21,15 +22,14 @@ const (
 	quotationOverhead = 4
 )
 
-// quote returns the quotation as a stored message, nil if nothing matches or fits, and adds its
-// tokens to w.window. room is what the window has left of the budget. If ok is false the error is
-// written.
-func (s *Server) quote(ctx *fasthttp.RequestCtx, w *work, r *recall, room uint64) (stored []byte, ok bool) {
+// quote returns the message and the tokens of the quotation, none if nothing matches or fits. room
+// is what the window has left of the budget. If ok is false the error is written.
+func (s *Server) quote(ctx *fasthttp.RequestCtx, w *work, r *recall, room uint64) (quotation window.Quotation, ok bool) {
 	v, key := &w.view, s.pinKey(w, r)
 	pin, pinned := s.pins.get(key)
 	question, ok := s.findQuestion(ctx, w, r, &pin)
 	if question == nil {
-		return nil, ok
+		return quotation, ok
 	}
 	if pinned = pinned && pin.isFor(question); !pinned {
 		pin = recallPin{seq: seqOf(question)}
@@ -38,7 +38,7 @@ func (s *Server) quote(ctx *fasthttp.RequestCtx, w *work, r *recall, room uint64
 	spec := r.scan(v, question)
 	q := spec.parse()
 	if q == nil {
-		return nil, true
+		return quotation, true
 	}
 	hits, ok := s.fetchPinned(ctx, *spec, pin.selected)
 	selects := !pinned || len(hits) < len(pin.selected) // the turn is new, or quoted text is gone
@@ -47,7 +47,7 @@ func (s *Server) quote(ctx *fasthttp.RequestCtx, w *work, r *recall, room uint64
 		hits, ok = s.rankOutsideWindow(ctx, spec, q, r.messages)
 	}
 	if !ok {
-		return nil, false
+		return quotation, false
 	}
 	count := s.counters.of(s.cfg.Counter, v.Ext.Config.Estimator)
 	if count == nil {
@@ -63,11 +63,12 @@ func (s *Server) quote(ctx *fasthttp.RequestCtx, w *work, r *recall, room uint64
 	pin.record(v, served, pinned && served != pin.served || !pinned && !r.repeatable(w))
 	s.pins.put(key, pin)
 	if r.quoted, r.staleThrough = quoted, pin.staleThrough; text == nil {
-		return nil, true
+		return quotation, true
 	}
-	w.window.Used += uint64(cost(text)) + quotationOverhead
+	quotation.Tokens = uint64(cost(text)) + quotationOverhead
 	fields := jsonscan.AppendQuoted([]byte(`"role":"user","parts":[{"type":"text","text":`), string(text))
-	return state.StoredLike(question, append(fields, `}],"metadata":{"recalled":true}`...), uint32(count(text))+quotationOverhead), true
+	quotation.Message = state.StoredLike(question, append(fields, `}],"metadata":{"recalled":true}`...), uint32(count(text))+quotationOverhead)
+	return quotation, true
 }
 
 // pinKey returns the key of a recall's pin. A pin from an earlier term does not count, because
@@ -104,7 +105,7 @@ func (s *Server) findQuestion(ctx *fasthttp.RequestCtx, w *work, r *recall, pin 
 // repeatable reports whether any earlier read of this turn must have made the same selection as
 // this one: only appends have happened, and they have not moved the window.
 func (r *recall) repeatable(w *work) bool {
-	_, stale := w.window.StaleThinking()
+	stale := w.window.StaleThinking().To
 	return r.scope == "" && w.view.Ext.Edits.Empty() && w.view.Ext.Usage == nil && stale <= r.user+1
 }
 

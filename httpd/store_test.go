@@ -35,7 +35,7 @@ func newMemoryStore() *memoryStore {
 	plans := message.NewCache(64<<20, &m.planBytes)
 	for i := range m.shards {
 		m.shards[i].machine = state.NewMachine(uint32(i))
-		m.shards[i].machine.CachePlans(plans)
+		m.shards[i].machine.UseCache(plans)
 	}
 	m.watches.Signal = func() {
 		go func() {

@@ -8,6 +8,7 @@ import (
 	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/window"
 	"github.com/valyala/fasthttp"
 )
 
@@ -45,8 +46,9 @@ func (s *Server) serveClaim(ctx *fasthttp.RequestCtx, w *work) {
 	if renew == 0 && w.rules >= state.RulesKeep && !s.planClaim(ctx, w, r, ttlMs, uint64(limit)) || !s.do(ctx, w, r) {
 		return
 	}
-	if w.view = r.Result.View; s.selectClaimed(ctx, w, rendering.Format != "") {
-		s.endLarge(ctx, w, appendClaim(beginBody(ctx, fasthttp.StatusOK), &r.Result, &w.window, rendering.Format))
+	w.view = r.Result.View
+	if s.buildWindow(ctx, w, &window.Request{Claim: true, Render: message.Options{Format: rendering.Format}}) {
+		s.endLarge(ctx, w, appendClaim(beginBody(ctx, fasthttp.StatusOK), &r.Result, &w.window))
 	}
 }
 
@@ -60,42 +62,17 @@ func (s *Server) planClaim(ctx *fasthttp.RequestCtx, w *work, r *shard.Request, 
 	if limit == 0 && !config.Policy.Summarize {
 		return true
 	}
-	history := past{s: s, ctx: ctx, w: w}
-	through, ok := w.view.PlanClaim(history.message, cmp.Or(limit, config.TokenBudget), &w.window)
+	through, err := w.window.PlanClaim(&w.view, s.history(ctx, w), cmp.Or(limit, config.TokenBudget))
 	r.Cmd = state.EncodePlannedClaim(r.Cmd[:0], w.id, ttlMs, through, w.view.Version)
-	return ok
-}
-
-// selectClaimed fills w.window with the messages of the claim in w.view. If it returns false the
-// error is written.
-func (s *Server) selectClaimed(ctx *fasthttp.RequestCtx, w *work, forProvider bool) bool {
-	history, claim := past{s: s, ctx: ctx, w: w}, w.view.Ext.Claim
-	if claim.Planned {
-		return w.view.ClaimedWindow(history.message, forProvider, &w.window)
-	}
-	return w.view.WindowThrough(history.message, claim.Through, &w.window)
+	return err == nil
 }
 
 // appendClaim appends the response to a claim.
-func appendClaim(dst []byte, result *state.Result, window *state.Window, format string) []byte {
+func appendClaim(dst []byte, result *state.Result, claimed *window.Window) []byte {
 	dst = strconv.AppendUint(append(dst, `{"claim_id":"`...), result.Claim, 10)
 	dst = appendMoment(append(dst, `","expires_at":"`...), result.UntilMs)
 	dst = strconv.AppendUint(append(dst, `","through_seq":`...), result.Through, 10)
 	dst = append(appendVersion(append(dst, ','), result), ',')
-	if format == "" {
-		dst = append(window.AppendMessages(append(dst, `"messages":[`...)), ']')
-	} else {
-		// A request for a summary has another system prompt, which invalidates all signed
-		// thinking. The context's cache of rendered messages is left to its window.
-		o := message.Options{Format: format}
-		o.StaleThinking.To = window.Messages
-		r := renderers.Get().(*message.Renderer)
-		window.Each(r.Add)
-		var err error
-		if dst, _, err = r.Append(dst, o, nil); err != nil {
-			panic(err) // the format was checked, and only JSON is stored
-		}
-		renderers.Put(r)
-	}
-	return append(strconv.AppendUint(append(dst, `,"used_tokens":`...), window.Used, 10), '}')
+	dst = claimed.AppendMessages(dst)
+	return append(strconv.AppendUint(append(dst, `,"used_tokens":`...), claimed.Used(), 10), '}')
 }

@@ -2,7 +2,6 @@ package httpd
 
 import (
 	"bytes"
-	"cmp"
 	"slices"
 	"strconv"
 	"time"
@@ -11,12 +10,9 @@ import (
 	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/window"
 	"github.com/valyala/fasthttp"
 )
-
-// reserveSteps is the number of sizes that the room for tools and instructions can have. Every
-// change of the ceiling moves the cut, so a date in the instructions would defeat the prompt cache.
-const reserveSteps = 20
 
 // turnStart builds the window of a turn: the one that the context would have if the input were
 // stored. Methods that return false have written the error, or set w.notLeader.
@@ -83,23 +79,14 @@ func (t *turnStart) respond() (ok bool) {
 		endBody(ctx, t.out.AppendHead(beginBody(ctx, fasthttp.StatusOK)))
 		return true
 	}
-	lead, tokens, ok := t.instructions()
-	if !ok {
+	r := window.Request{Budget: t.Budget, Render: message.Options{Format: t.Format, Cache: t.Cache, KeepThinking: t.KeepThinking}}
+	r.Turn.Instructions, r.Turn.Tokens, ok = t.instructions()
+	if !ok || !t.preview(input) || !s.buildWindow(ctx, w, &r) {
 		return false
 	}
-	stored := w.view
-	if !t.preview(input) {
-		return false
-	}
-	skip, ok := t.fit(tokens)
-	if !ok {
-		return false
-	}
-	t.out.UsedTokens, t.out.Truncated = w.window.Used, w.window.Truncated
-	buf, r := windowBodies.Get().(*[]byte), renderers.Get().(*message.Renderer)
-	o := message.Options{Format: t.Format, Cache: t.Cache, KeepThinking: t.KeepThinking}
-	*buf = stored.RenderPreview(t.out.AppendHead((*buf)[:0]), r, &w.window, o, lead, skip)
-	renderers.Put(r)
+	t.out.UsedTokens, t.out.Truncated = w.window.Used(), w.window.Truncated()
+	buf := windowBodies.Get().(*[]byte)
+	*buf = w.window.AppendMessages(t.out.AppendHead((*buf)[:0]))
 	s.endWindow(ctx, w, buf)
 	return ctx.Response.StatusCode() == fasthttp.StatusOK
 }
@@ -157,7 +144,7 @@ func (t *turnStart) preview(input [][]byte) (ok bool) {
 	case t.out.Anchor == 0 && len(t.Instructions) > 0 && t.Format != "anthropic":
 		// The model opens the conversation. The instructions take the place of this
 		// message.
-		return t.preview([][]byte{[]byte(`{"role":"system","content":"-",` + turns.InstructionsMark + `}`)})
+		return t.preview([][]byte{[]byte(`{"role":"system","content":"-",` + window.InstructionsMark + `}`)})
 	case t.out.Anchor == 0:
 		writeError(ctx, errInvalidMessage, "the first turn of a context needs at least one message that is not a system message")
 		return false
@@ -172,46 +159,4 @@ func (t *turnStart) preview(input [][]byte) (ok bool) {
 		writeOutcome(ctx, res.Code)
 	}
 	return res.Code == state.CodeOK
-}
-
-// fit selects the window that leaves room for so many other tokens. It returns the number of stored
-// instructions that those of the request replace.
-func (t *turnStart) fit(others uint64) (skip int, ok bool) {
-	w, e := t.w, t.w.view.Ext
-	if !t.s.selectWindow(t.ctx, w, t.Budget) {
-		return 0, false
-	}
-	if leading := len(t.Instructions) > 0; leading {
-		w.window.Each(func(json []byte) {
-			if leading = leading && bytes.Contains(json, []byte(turns.InstructionsMark)); leading {
-				tokens, _, _ := state.StoredFacts(json)
-				skip, others = skip+1, others-min(others, uint64(tokens))
-			}
-		})
-	}
-	budget, reserve := cmp.Or(t.Budget, e.Config.TokenBudget), e.Usage.Scaled(others)
-	if reserve >= budget {
-		writeError(t.ctx, errBudgetTooSmall, "the tools and instructions alone have "+strconv.FormatUint(reserve, 10)+
-			" tokens, and the budget is "+strconv.FormatUint(budget, 10)+"; raise token_budget of the context, or FASTPACA_DEFAULT_TOKEN_BUDGET")
-		return 0, false
-	}
-	if e.Usage != nil { // the window already leaves room for the overhead that was reported
-		reserve -= min(reserve, e.Usage.Overhead)
-	}
-	if reserve == 0 {
-		return skip, true
-	}
-	step := max(budget/reserveSteps, 1)
-	reserve = min((reserve+step-1)/step*step, budget-1)
-	if !t.s.selectWindow(t.ctx, w, budget-reserve) {
-		return 0, false
-	}
-	if n := 0; skip > 0 { // the smaller window may have lost them
-		w.window.Each(func(json []byte) {
-			if n++; n <= skip && !bytes.Contains(json, []byte(turns.InstructionsMark)) {
-				skip = n - 1
-			}
-		})
-	}
-	return skip, true
 }

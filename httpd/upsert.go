@@ -9,7 +9,7 @@ import (
 	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard/state"
-	"github.com/fastpaca/context-store/shard/state/legacy"
+	"github.com/fastpaca/context-store/window"
 )
 
 // Why an upsert skipped a message that is not in the live view.
@@ -105,7 +105,7 @@ func (f *finder) beginsGroup(seq uint64) (group, ok bool) {
 	if !ok || m.Read(stored) != nil {
 		return false, ok
 	}
-	_, tools, _ := ring.ScanAux(legacy.AppendFacts(nil, &m, nil))
+	_, tools, _ := ring.ScanAux(window.AppendFacts(nil, &m, nil))
 	return tools&ring.FlagToolResult != 0 && tools&ring.FlagToolCall == 0, true
 }
 

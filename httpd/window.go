@@ -4,8 +4,7 @@ import (
 	"strconv"
 
 	"github.com/fastpaca/context-store/httpd/body"
-	"github.com/fastpaca/context-store/internal/message"
-	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/window"
 	"github.com/valyala/fasthttp"
 )
 
@@ -39,20 +38,13 @@ func (s *Server) serveWindow(ctx *fasthttp.RequestCtx, w *work) {
 		writeConflict(ctx, "version", uint64(guard), w.view.Version)
 		return
 	}
-	ceiling, window := uint64(budget), &w.window
-	if rendering.Explain = explain; recall != nil {
-		s.serveRecall(ctx, w, recall, ceiling, rendering)
+	rendering.Explain = explain
+	request := window.Request{Budget: uint64(budget), Whole: whole, Render: rendering}
+	if recall != nil {
+		s.serveRecall(ctx, w, recall, &request)
 		return
 	}
-	if whole {
-		ceiling = state.Whole
-	}
-	window.IgnoreThinking = rendering.KeepThinking || !message.CarriesThinking(rendering.Format)
-	if !s.selectWindow(ctx, w, ceiling) {
-		return
-	}
-	if limited && window.Needed > 0 {
-		writeBudgetTooSmall(ctx, uint64(budget), window.Needed)
+	if !s.buildWindow(ctx, w, &request) {
 		return
 	}
 	buf := windowBodies.Get().(*[]byte)
@@ -61,23 +53,37 @@ func (s *Server) serveWindow(ctx *fasthttp.RequestCtx, w *work) {
 		// The size of the window if nothing has to be left out of it.
 		dst = room(dst, min(w.view.MessagesLen(w.view.LiveFrom, w.view.Last), maxRoom))
 	}
-	if rendering.Format == "" && !explain {
-		*buf = window.Append(dst)
-		s.endWindow(ctx, w, buf)
-		return
-	}
-	dst = append(dst, `{"version":`...)
-	dst = append(strconv.AppendUint(dst, window.Version, 10), ',')
-	if rendering.Format != "" {
-		dst = appendRendered(dst, w, rendering)
-	} else {
-		dst = append(window.AppendMessages(append(dst, `"messages":[`...)), ']')
-	}
-	if dst = window.AppendFacts(dst); explain {
-		dst = w.view.AppendLeftOut(dst, window)
+	dst = beginWindow(dst, &w.window)
+	if explain {
+		dst = w.window.AppendLeftOut(dst)
 	}
 	*buf = append(dst, '}')
 	s.endWindow(ctx, w, buf)
+}
+
+// buildWindow fills w.window from w.view. If it returns false the error is written.
+func (s *Server) buildWindow(ctx *fasthttp.RequestCtx, w *work, r *window.Request) bool {
+	switch err := w.window.Build(&w.view, s.history(ctx, w), r).(type) {
+	case nil:
+		return true
+	case *window.BudgetError:
+		dst := beginError(ctx, errBudgetTooSmall, err.Error())
+		dst = append(dst, `,"needed_tokens":`...)
+		dst = strconv.AppendUint(dst, err.Needed, 10)
+		endBody(ctx, append(dst, '}'))
+	case *window.OverheadError:
+		writeError(ctx, errBudgetTooSmall, err.Error())
+	}
+	return false // for window.ErrHistory, history has written the error
+}
+
+// beginWindow appends the fields that every window has, and leaves the object open.
+func beginWindow(dst []byte, w *window.Window) []byte {
+	dst = append(dst, `{"version":`...)
+	dst = strconv.AppendUint(dst, w.Version(), 10)
+	dst = append(dst, ',')
+	dst = w.AppendMessages(dst)
+	return w.AppendFacts(dst)
 }
 
 // queryScope reads the parameter scope. On a bad value it answers the error and returns false.
@@ -96,13 +102,4 @@ func queryScope(ctx *fasthttp.RequestCtx, limited bool) (whole, ok bool) {
 		return false, false
 	}
 	return true, true
-}
-
-// writeBudgetTooSmall is the 422 of a read whose ceiling does not hold the least that a window can
-// be.
-func writeBudgetTooSmall(ctx *fasthttp.RequestCtx, budget, needed uint64) {
-	dst := beginError(ctx, errBudgetTooSmall, "the latest user message and tool step have "+strconv.FormatUint(needed, 10)+
-		" tokens and do not fit into budget_tokens="+strconv.FormatUint(budget, 10)+"; request at least that many")
-	dst = append(dst, `,"needed_tokens":`...)
-	endBody(ctx, append(strconv.AppendUint(dst, needed, 10), '}'))
 }

@@ -5,6 +5,7 @@ import (
 	"github.com/fastpaca/context-store/httpd/body"
 	"github.com/fastpaca/context-store/httpd/limit"
 	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/window"
 )
 
 // work is everything that one request needs besides fasthttp's own memory. It is pooled, so that a
@@ -42,8 +43,12 @@ type work struct {
 
 	decoded [maxID]byte
 
+	// See Server.history.
+	past    past
+	history state.History
+
 	view   state.View
-	window state.Window
+	window window.Window
 	parser body.Parser
 	answer []byte // scratch
 	tally  *tally
@@ -56,6 +61,7 @@ func (w *work) release() {
 	w.path, w.op, w.purge = nil, nil, nil
 	w.ticket, w.entered, w.hiddenID, w.tokenID = limit.Ticket{}, false, nil, ""
 	w.view, w.ownResponse = state.View{}, false
+	w.past = past{}
 	w.window.Reset()
 	w.parser.Reset()
 	if cap(w.answer) > retainBody {

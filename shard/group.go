@@ -130,7 +130,7 @@ func (g *group) setMachine(m *state.Machine) {
 	m.WorkIn(&g.loop.scratch)
 	m.OnPublish(g.loop.node.hub.changed)
 	m.KeepTail(uint64(g.loop.node.opt.TailKeep))
-	m.CachePlans(g.loop.node.plans)
+	m.UseCache(g.loop.node.plans)
 	m.EndReplay()
 	m.Watch(&g.loop.node.hub.watches)
 	g.machine = m

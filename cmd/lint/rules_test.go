@@ -29,6 +29,7 @@ var layer = map[string]int{
 
 	"wal": 0, "raft": 0, "ring": 0, "tokenize": 0,
 	"shard/history": 5, "shard/state": 5, // history is files of shard, on walfs; state is what a shard replicates
+	"window": 7, // derived from the state, which never imports it
 	// The public client imports nothing of ours, not even in the tests beside it.
 	"client": -1, "client/tests": 60,
 	"shard": 10, "cluster/peer": 15, "cluster/place": 15, "archive": 15, "cluster": 20, "httpd": 30, "cmd/fastpaca": 40,
@@ -390,7 +391,7 @@ func exportedReceiver(d *ast.FuncDecl) bool {
 }
 
 // topLevel is what the repository may track at its top level.
-var topLevel = strings.Fields("raft wal shard ring httpd tokenize cmd bench jepsen cluster archive internal client examples docs sdk deploy " +
+var topLevel = strings.Fields("raft wal shard ring window httpd tokenize cmd bench jepsen cluster archive internal client examples docs sdk deploy " +
 	"go.mod go.sum Makefile PERF.md README.md CHANGELOG.md LICENSE .gitignore .ci .github")
 
 // TestOnlyFixedTopLevel checks tracked files only: a contributor's notes and editor settings may

@@ -2,7 +2,7 @@ package body
 
 import (
 	"github.com/fastpaca/context-store/internal/message"
-	"github.com/fastpaca/context-store/shard/state/legacy"
+	"github.com/fastpaca/context-store/window"
 )
 
 // understand reads the message that stands at raw into p.read. It returns false if the message has
@@ -30,7 +30,7 @@ func (p *Parser) understand(msg *entry, raw span, plain bool) bool {
 // it. count is false where the client sent token_count; then the parts are counted only if the
 // shard needs that.
 func (p *Parser) addFacts(msg *entry, count bool) {
-	msg.flags |= legacy.FactsOf(&p.read)
+	msg.flags |= window.FactsOf(&p.read)
 	p.tokens = p.tokens[:0]
 	parts := p.read.Parts
 	if p.later {
@@ -47,6 +47,6 @@ func (p *Parser) addFacts(msg *entry, count bool) {
 		}
 	}
 	from := len(p.aux)
-	p.aux = legacy.AppendFacts(p.aux, &p.read, p.tokens)
+	p.aux = window.AppendFacts(p.aux, &p.read, p.tokens)
 	msg.aux = span{from, len(p.aux)}
 }

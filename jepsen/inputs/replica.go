@@ -38,7 +38,7 @@ func newReplica(do func(r *shard.Request)) *replica {
 // cacheRenderings gives the replica the cache that a node has.
 func (r *replica) cacheRenderings() {
 	r.renderings = message.NewCache(64<<20, new(atomic.Int64))
-	r.machine.CachePlans(r.renderings)
+	r.machine.UseCache(r.renderings)
 }
 
 // apply is Apply with a panic as its error.
@@ -67,7 +67,7 @@ func (r *replica) restart(snapshot []byte) error {
 	if err != nil {
 		return fmt.Errorf("the snapshot does not load: %w", err)
 	}
-	loaded.CachePlans(r.renderings)
+	loaded.UseCache(r.renderings)
 	r.machine = loaded
 	return nil
 }

@@ -18,7 +18,7 @@ import (
 
 // product is what gets pauses: all that runs goroutines, and what they call. raft is left out: it is pure step
 // functions, where a pause changes nothing.
-const product = "archive,cluster,cmd/fastpaca,httpd,ring,shard,wal"
+const product = "archive,cluster,cmd/fastpaca,httpd,ring,shard,wal,window"
 
 func main() {
 	out := flag.String("out", "", "where the copy goes; what is there is removed")

@@ -257,6 +257,18 @@ func TestInstructionsToolsAndUsage(t *testing.T) {
 	})
 }
 
+func TestBudgetTokensIsAHardLimit(t *testing.T) {
+	g := newRig(t, 1)
+	question := strings.Repeat("word ", 500)
+	for _, path := range protocols {
+		res := g.do("POST", path, request(path, nil, question), "X-Fastpaca-Context", "x", "X-Fastpaca-Window", "budget_tokens=50")
+		require.Equal(t, 422, res.status, res.text)
+		require.Contains(t, res.text, "budget_tokens=50")
+	}
+	require.Empty(t, g.calls)
+	g.turn(chat, "x", nil, question)
+}
+
 func TestRequestsWithoutATurn(t *testing.T) {
 	g := newRig(t, 1)
 	const body = `{"model":"m", "n":2,"store":false,"messages":[{"role":"user","content":"a"}],"seed":12345678901234567890}`

@@ -3,7 +3,6 @@ package state
 import (
 	"sync/atomic"
 
-	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/internal/planted"
 	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard/state/legacy"
@@ -108,7 +107,8 @@ type shared struct {
 	rules   atomic.Uint32
 	live    atomic.Uint64 // Machine.LiveSince
 
-	plans *message.Cache // see CachePlans
+	cache     Cache // see UseCache
+	previewOf *View // the stored context, in the machine of a Preview
 }
 
 // sharing is what contexts made alike share: the newest configuration, and the newest Ext with nothing but it.
@@ -168,7 +168,7 @@ func (m *Machine) Apply(index uint64, cmd []byte, res *Result) error {
 	m.useRules(old.Config.Policy.Retention)
 	changed := m.change(ctx, res)
 	planted.InApply(cmd)
-	m.forgetPlans(ctx)
+	m.forgetRemoved(ctx)
 	if c.kind != kindPurge { // which has taken it out of the catalog, or changed nothing
 		if m.catalog.note(ctx, old) {
 			m.departures.add(departure{index: index, ordinal: ctx.ordinal, id: ctx.id, metadata: old.Metadata})

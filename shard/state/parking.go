@@ -279,7 +279,7 @@ func (m *Machine) parkAt(c *Context, at place) {
 	p.bytes.Add(at.bytes())
 	// In this order: who subscribed before the first line is seen by the second, who subscribes later looks and sees the first.
 	c.replaced.Store(true)
-	m.plans.Forget(c.id)
+	m.forget(c)
 	if c.HasSubscribers() && m.onPublish != nil {
 		m.onPublish(c)
 	}

@@ -3,7 +3,6 @@ package state
 import (
 	"slices"
 
-	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/shard/state/legacy"
 )
 
@@ -24,6 +23,8 @@ func (v *View) Preview(rules uint32, cmd []byte) (after View, res Result) {
 		}
 		return after, res
 	}
+	stored := *v
+	m.cache, m.previewOf = v.Cache(), &stored
 	ctx := &Context{id: v.ctx.id, hash: v.ctx.hash, createdMs: v.ctx.createdMs, of: &m.shared}
 	ctx.log.Overlay(&v.View, v.Ext.withoutSpareCapacity())
 	m.useRules(v.Ext.Config.Policy.Retention)
@@ -47,39 +48,4 @@ func (e *Ext) withoutSpareCapacity() *Ext {
 		ext.Edited = &edited
 	}
 	return &ext
-}
-
-// RenderPreview is Render for w, a window of a Preview of v. The messages lead take the place of
-// the first skip messages of w.
-func (v *View) RenderPreview(dst []byte, r *message.Renderer, w *Window, o message.Options, lead [][]byte, skip int) []byte {
-	shift := func(i int) int { return max(i-skip, 0) + len(lead) }
-	o.Stable = shift(w.Stable)
-	if from, to := w.StaleThinking(); from < to && !o.KeepThinking && message.CarriesThinking(o.Format) {
-		o.StaleThinking = message.Span{From: shift(from), To: shift(to)}
-	}
-	for _, json := range lead {
-		r.Add(json)
-	}
-	n := 0
-	w.Each(func(json []byte) {
-		if n++; n > skip {
-			r.Add(json)
-		}
-	})
-	var cache *message.Cache
-	var id string
-	if v.ctx != nil && v.ctx.of != nil {
-		cache, id = v.ctx.of.plans, v.ctx.id
-	}
-	dst, _, err := cache.Append(dst, r, id, o)
-	if err != nil {
-		panic(err) // the caller has checked the format and the messages
-	}
-	// As in Render: a purge since v was taken found nothing to forget yet.
-	if now := (View{}); cache != nil {
-		if v.ctx.View(&now); now.Ext != v.Ext || v.ctx.Replaced() {
-			cache.Forget(id)
-		}
-	}
-	return dst
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/internal/feature"
 	"github.com/fastpaca/context-store/internal/feature/gateway/turns"
+	"github.com/fastpaca/context-store/window"
 )
 
 const (
@@ -89,7 +90,7 @@ func (g *gateway) begin(r *request, store *client.Client, id string, want turns.
 // sends only new messages sends them once.
 func (t *turn) keepFirstInstructions(instructions [][]byte) {
 	for i := 0; t.Anchor == 0 && i < len(instructions); i++ {
-		marked := parseObject(instructions[i]).without("metadata").around([]byte(turns.InstructionsMark))
+		marked := parseObject(instructions[i]).without("metadata").around([]byte(window.InstructionsMark))
 		t.input = slices.Insert(t.input, i, slices.Concat(marked...))
 	}
 }

@@ -21,10 +21,6 @@ import (
 // the reply.
 const MaxInput = 900
 
-// InstructionsMark is the field that marks the system messages of a context's first turn. The
-// system messages of a later request take their place in its window.
-const InstructionsMark = `"metadata":{"gateway_instructions":true}`
-
 // Request begins a turn.
 type Request struct {
 	// Format, Budget, Cache and KeepThinking are the parameters of a window. Without a Format no

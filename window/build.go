@@ -1,0 +1,160 @@
+package window
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+
+	"github.com/fastpaca/context-store/internal/message"
+	"github.com/fastpaca/context-store/shard/state"
+)
+
+// Request describes a window. The zero value asks for the stored messages that fit the budget of
+// the context. At most one of Whole, Recall, Turn and Claim is set.
+type Request struct {
+	// Budget is a hard limit. 0 stands for the budget of the context, which the newest user message
+	// and the newest step may exceed.
+	Budget uint64
+	// Whole asks for all that the policy leaves, whatever the budget.
+	Whole bool
+	// Recall is the part of the budget that is left free for Quote. It must be less than the
+	// budget. The newest user message and the newest step may take it.
+	Recall uint64
+	// Turn is what a gateway turn sends beside the window.
+	Turn Turn
+	// Claim asks for the messages of the context's claim, which it must have.
+	Claim bool
+	// Render has an empty Format for the messages as they are stored. Build sets its fields
+	// Stable and StaleThinking.
+	Render message.Options
+}
+
+// ErrHistory means that the state.History of a Build has failed.
+var ErrHistory = errors.New("window: older messages cannot be read")
+
+// BudgetError means that the least that a window can be exceeds Request.Budget.
+type BudgetError struct {
+	Budget uint64
+	Needed uint64 // a budget that is enough
+}
+
+func (e *BudgetError) Error() string {
+	return fmt.Sprintf("the latest user message and tool step have %d tokens and do not fit into budget_tokens=%d; "+
+		"request at least that many", e.Needed, e.Budget)
+}
+
+// Window is the result of Build. A value can be used again and then keeps its memory. It keeps the
+// pages of its view in memory until Reset.
+type Window struct {
+	selected state.Window
+	view     *state.View
+	render   message.Options
+	cached   bool // the rendering may use the cache of the context
+
+	// instructions take the place of the first `replaced` selected messages.
+	instructions [][]byte
+	replaced     int
+
+	quotation Quotation
+	quoted    bool
+}
+
+// Build fills w from v, which must not change while w is in use. history has the messages that
+// have left memory. The error is ErrHistory, a *BudgetError or an *OverheadError.
+func (w *Window) Build(v *state.View, history state.History, r *Request) error {
+	w.Reset()
+	w.view = v
+	w.render = r.Render
+	// A purge in another context would not clear a quotation from the cache, and a claim would
+	// displace the window there.
+	w.cached = r.Recall == 0 && !r.Claim
+	w.selected.IgnoreThinking = r.Recall == 0 && !w.dropsStaleThinking()
+	switch {
+	case r.Claim:
+		return w.selectClaim(history)
+	case r.Whole:
+		return w.selectUpTo(history, state.Whole)
+	case r.Recall > 0:
+		return w.selectForRecall(history, r)
+	case !r.Turn.empty():
+		return w.selectForTurn(history, r)
+	}
+	if err := w.selectUpTo(history, r.Budget); err != nil {
+		return err
+	}
+	if r.Budget > 0 && w.selected.Needed > 0 {
+		return &BudgetError{Budget: r.Budget, Needed: w.selected.Needed}
+	}
+	return nil
+}
+
+// selectUpTo selects at most ceiling tokens; 0 is the budget of the context.
+func (w *Window) selectUpTo(history state.History, ceiling uint64) error {
+	if !w.view.WindowFrom(history, ceiling, &w.selected) {
+		return ErrHistory
+	}
+	return nil
+}
+
+// budget returns the budget that is in force for r.
+func (w *Window) budget(r *Request) uint64 {
+	return cmp.Or(r.Budget, w.view.Ext.Config.TokenBudget)
+}
+
+func (w *Window) selectForRecall(history state.History, r *Request) error {
+	budget := w.budget(r)
+	if err := w.selectUpTo(history, budget-r.Recall); err != nil {
+		return err
+	}
+	switch {
+	case w.selected.Used <= budget:
+		w.selected.Needed = 0 // it has only taken the room of recall
+	case r.Budget > 0:
+		return &BudgetError{Budget: budget, Needed: w.selected.Needed}
+	}
+	return nil
+}
+
+func (w *Window) selectClaim(history state.History) error {
+	var ok bool
+	if claim := w.view.Ext.Claim; claim.Planned {
+		ok = w.view.ClaimedWindow(history, w.render.Format != "", &w.selected)
+	} else {
+		ok = w.view.WindowThrough(history, claim.Through, &w.selected)
+	}
+	if !ok {
+		return ErrHistory
+	}
+	// A request for a summary has another system prompt, so it shares no beginning with a window,
+	// and all signed thinking is invalid in it.
+	w.selected.Stable = 0
+	w.render.StaleThinking.To = w.selected.Messages
+	return nil
+}
+
+// PlanClaim returns the place through which a claim of at most limit tokens should reach, 0 if
+// there is too little to summarize. w is its working memory. The error is ErrHistory.
+func (w *Window) PlanClaim(v *state.View, history state.History, limit uint64) (through uint64, err error) {
+	through, ok := v.PlanClaim(history, limit, &w.selected)
+	if !ok {
+		return 0, ErrHistory
+	}
+	return through, nil
+}
+
+// Version returns the version of the context.
+func (w *Window) Version() uint64 { return w.selected.Version }
+
+// Used returns the tokens of the selected messages and of the quotation.
+func (w *Window) Used() uint64 { return w.selected.Used }
+
+// Truncated returns the number of messages that were left out to make the window fit.
+func (w *Window) Truncated() int { return w.selected.Truncated }
+
+// Reset lets go of the view and its pages.
+func (w *Window) Reset() {
+	w.selected.Reset()
+	w.view = nil
+	w.instructions, w.replaced = nil, 0
+	w.quotation, w.quoted = Quotation{}, false
+}

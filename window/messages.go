@@ -1,0 +1,136 @@
+package window
+
+import (
+	"sync"
+
+	"github.com/fastpaca/context-store/internal/message"
+)
+
+var renderers = sync.Pool{New: func() any { return new(message.Renderer) }}
+
+// Quotation is what recall adds to a window.
+type Quotation struct {
+	// Message has the form of a stored message. It is nil if nothing has matched.
+	Message []byte
+	Tokens  uint64
+	// At is the index of the message before which quotations stand.
+	At int
+	// StaleBefore is the number of messages whose signed thinking has seen other quotations.
+	StaleBefore int
+}
+
+// Quote adds the result of recall to a window that was built with Request.Recall.
+func (w *Window) Quote(q Quotation) {
+	w.quotation, w.quoted = q, true
+	w.selected.Used += q.Tokens
+	w.selected.Stable = min(w.selected.Stable, q.At)
+}
+
+// Each calls f with the JSON of every message, in order. The bytes are valid until w is used again.
+func (w *Window) Each(f func(json []byte)) {
+	q := &w.quotation
+	if len(w.instructions) == 0 && q.Message == nil {
+		w.selected.Each(f)
+		return
+	}
+	for _, json := range w.instructions {
+		f(json)
+	}
+	index := 0
+	w.selected.Each(func(json []byte) {
+		if q.Message != nil && index == q.At {
+			f(q.Message)
+		}
+		if index >= w.replaced {
+			f(json)
+		}
+		index++
+	})
+	if q.Message != nil && index == q.At {
+		f(q.Message)
+	}
+}
+
+// StaleThinking returns the indexes of the messages whose signed thinking Claude would reject,
+// because something before them has changed.
+func (w *Window) StaleThinking() message.Span {
+	from, to := w.selected.StaleThinking()
+	if w.quoted {
+		to = max(to, w.quotation.StaleBefore)
+		if w.quotation.Message != nil {
+			to++
+		}
+		return message.Span{To: to}
+	}
+	if from >= to {
+		return message.Span{}
+	}
+	return message.Span{From: w.afterInstructions(from), To: w.afterInstructions(to)}
+}
+
+// afterInstructions returns the index that a selected message has beside the instructions.
+func (w *Window) afterInstructions(index int) int {
+	return max(index-w.replaced, 0) + len(w.instructions)
+}
+
+func (w *Window) dropsStaleThinking() bool {
+	return !w.render.KeepThinking && message.CarriesThinking(w.render.Format)
+}
+
+// AppendMessages appends the field "messages" of a response. A provider's format may add "system"
+// before it, and "omitted" after it if the request has asked for an explanation.
+func (w *Window) AppendMessages(dst []byte) []byte {
+	if w.render.Format != "" {
+		return w.appendRendered(dst)
+	}
+	dst = append(dst, `"messages":[`...)
+	if len(w.instructions) == 0 && w.quotation.Message == nil {
+		dst = w.selected.AppendMessages(dst) // copies whole runs of messages
+		return append(dst, ']')
+	}
+	w.Each(func(json []byte) {
+		dst = append(dst, json...)
+		dst = append(dst, ',')
+	})
+	dst[len(dst)-1] = ']'
+	return dst
+}
+
+func (w *Window) appendRendered(dst []byte) []byte {
+	o := w.render
+	o.Stable = w.afterInstructions(w.selected.Stable)
+	if w.dropsStaleThinking() && o.StaleThinking.To == 0 { // a claim has set its own
+		o.StaleThinking = w.StaleThinking()
+	}
+	var cache *message.Cache
+	if w.cached {
+		cache, _ = w.view.Cache().(*message.Cache)
+	}
+
+	r := renderers.Get().(*message.Renderer)
+	w.Each(r.Add)
+	dst, result, err := cache.Append(dst, r, w.view.ID(), o)
+	if err != nil {
+		panic(err) // the caller has checked the format, and only JSON is stored
+	}
+	renderers.Put(r)
+	// An edit or a purge since the view was taken found nothing to forget yet.
+	if cache != nil && w.view.Outdated() {
+		cache.Forget(w.view.ID())
+	}
+
+	w.selected.Stable = result.Stable
+	if o.Explain {
+		dst = append(dst, `,"omitted":`...)
+		dst = message.AppendOmissions(dst, result.Omitted)
+	}
+	return dst
+}
+
+// AppendFacts appends the fields of a response that follow the messages, each with a comma before
+// it. Call it after AppendMessages, since a format changes the number of stable messages.
+func (w *Window) AppendFacts(dst []byte) []byte { return w.selected.AppendFacts(dst) }
+
+// AppendLeftOut appends the fields that say why the model does not get the other messages, each
+// with a comma before it.
+func (w *Window) AppendLeftOut(dst []byte) []byte { return w.view.AppendLeftOut(dst, &w.selected) }
