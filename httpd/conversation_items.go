@@ -3,7 +3,6 @@ package httpd
 import (
 	"github.com/fastpaca/context-store/httpd/body"
 	"github.com/fastpaca/context-store/internal/feature/conversations/items"
-	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/valyala/fasthttp"
 )
@@ -121,17 +120,14 @@ func (f *finder) placeOf(id string) (place uint64, ok bool) {
 	if seq, made := items.Seq(id); made && seq <= f.w.view.Last {
 		return seq, true
 	}
-	f.index.Find(jsonscan.Hash(jsonscan.AppendQuoted(nil, id)), func(at uint64) bool {
-		var text []byte
-		if text, ok = f.message(at); ok && jsonscan.Equal(state.MessageID(fieldsOf(text)), id) {
-			place = at // the oldest stood at its own place
-		}
-		return ok
-	})
-	if ok && place == 0 {
+	place, _, err := f.EverHad(id) // the oldest stood at its own place
+	if !f.planned(err) {
+		return 0, false
+	}
+	if place == 0 {
 		writeNoMessage(f.ctx, id, 0)
 	}
-	return place, ok && place > 0
+	return place, place > 0
 }
 
 // serveItem answers GET /v1/conversations/{id}/items/{item_id}.

@@ -5,17 +5,10 @@ import (
 
 	"github.com/fastpaca/context-store/httpd/body"
 	"github.com/fastpaca/context-store/internal/jsonscan"
-	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard"
+	"github.com/fastpaca/context-store/shard/edit"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/valyala/fasthttp"
-)
-
-// What became of a message, as answers say it.
-const (
-	statusCreated  = "created"
-	statusReplaced = "replaced"
-	statusSkipped  = "skipped"
 )
 
 // editBody reads the head of a request that edits. If ok is false it is answered, or goes to
@@ -74,18 +67,23 @@ func (s *Server) servePutMessage(ctx *fasthttp.RequestCtx, w *work) {
 	if !s.createFor(ctx, w, &b, text) {
 		return
 	}
-	if e, r := s.edit(ctx, w, key, text, func(e *editing) bool { return e.upsert(&b, false) }); r != nil {
-		dst, status, ok := e.results(nil, &r.Result)
-		if ok {
-			code := fasthttp.StatusOK
-			if status == statusCreated {
-				code = fasthttp.StatusCreated
-			}
-			dst = append(append(beginBody(ctx, code), dst...), ',')
-			endEdit(ctx, dst, &r.Result)
-		}
-		shard.ReleaseRequest(r)
+	e, r := s.edit(ctx, w, editHeader(w, &b, key, text), func(p *edit.Plan) error {
+		return p.Upsert(edit.UpsertOptions{Skip: b.Skip})
+	})
+	if r == nil {
+		return
 	}
+	defer shard.ReleaseRequest(r)
+	results, failure := e.plan.Results(&r.Result)
+	if !e.planned(failure) {
+		return
+	}
+	code := fasthttp.StatusOK
+	if results[0].Status == edit.StatusCreated {
+		code = fasthttp.StatusCreated
+	}
+	dst := beginResult(beginBody(ctx, code), &results[0])
+	endEdit(ctx, append(dst, ','), &r.Result)
 }
 
 // serveUpsert answers POST /v1/contexts/{id}/messages/upsert.
@@ -102,13 +100,25 @@ func (s *Server) serveUpsert(ctx *fasthttp.RequestCtx, w *work) {
 	if !s.createFor(ctx, w, &b, text) {
 		return
 	}
-	if e, r := s.edit(ctx, w, key, text, func(e *editing) bool { return e.upsert(&b, true) }); r != nil {
-		if dst, _, ok := e.results(nil, &r.Result); ok {
-			dst = append(append(append(beginBody(ctx, fasthttp.StatusOK), `{"results":[`...), dst...), `}],`...)
-			endEdit(ctx, dst, &r.Result)
-		}
-		shard.ReleaseRequest(r)
+	e, r := s.edit(ctx, w, editHeader(w, &b, key, text), func(p *edit.Plan) error {
+		return p.Upsert(edit.UpsertOptions{Skip: b.Skip, Whole: true})
+	})
+	if r == nil {
+		return
 	}
+	defer shard.ReleaseRequest(r)
+	results, failure := e.plan.Results(&r.Result)
+	if !e.planned(failure) {
+		return
+	}
+	dst := append(beginBody(ctx, fasthttp.StatusOK), `{"results":[`...)
+	for i := range results {
+		if i > 0 {
+			dst = append(dst, ',')
+		}
+		dst = append(beginResult(dst, &results[i]), '}')
+	}
+	endEdit(ctx, append(dst, "],"...), &r.Result)
 }
 
 // endEdit ends the answer to an edit.
@@ -120,56 +130,15 @@ func endEdit(ctx *fasthttp.RequestCtx, dst []byte, r *state.Result) {
 	endBody(ctx, append(dst, '}'))
 }
 
-// results appends the answer for each message of an upsert, without the brace that ends the last
-// one. status is that of the last one. If ok is false the error is answered.
-func (e *editing) results(dst []byte, r *state.Result) (_ []byte, status string, ok bool) {
-	p, v := &e.w.parser, &e.w.view
-	// The written ones have these seqs, in the order of the body.
-	next, end := r.FirstSeq, r.FirstSeq+uint64(r.Count)
-	sent := e.sent
-	for i := range p.Len() {
-		written, seq, tokens := len(sent) > 0 && sent[0] == i, e.found[i].seq, e.found[i].tokens
-		status = statusSkipped
-		switch {
-		case r.Deduplicated: // what the first attempt did is in the log
-			written = false
-			if next < end {
-				json, ok := e.message(next)
-				if !ok {
-					return nil, "", false
-				}
-				id := string(jsonscan.Text(nil, p.ID(i)))
-				if written = jsonscan.Equal(state.MessageID(fieldsOf(json)), id) || state.IsErased(next, json); written {
-					tokens, _, _ = state.StoredFacts(json)
-					if status = statusCreated; v.Slot(next).Flags&ring.FlagReplaces != 0 {
-						status = statusReplaced
-					}
-				}
-			}
-		case written:
-			tokens, _ = p.Tokens(i)
-			if status = statusCreated; e.change.Replaces[len(e.sent)-len(sent)] > 0 {
-				status = statusReplaced
-			}
-			sent = sent[1:]
-		}
-		if written {
-			seq = next
-			next++
-		} else if e.found[i].inSummary {
-			status = statusReplaced
-		}
-		if i > 0 {
-			dst = append(dst, "},"...)
-		}
-		dst = append(strconv.AppendUint(append(dst, `{"seq":`...), seq, 10), `,"status":"`...)
-		dst = append(append(dst, status...), `","token_estimate":`...)
-		dst = strconv.AppendUint(dst, uint64(tokens), 10)
-		if reason := e.found[i].reason; reason != "" && !written {
-			dst = append(append(append(dst, `,"reason":"`...), reason...), '"')
-		}
+// beginResult appends what has become of a message of an upsert, and leaves the object open.
+func beginResult(dst []byte, r *edit.Result) []byte {
+	dst = strconv.AppendUint(append(dst, `{"seq":`...), r.Seq, 10)
+	dst = jsonscan.AppendQuoted(append(dst, `,"status":`...), r.Status)
+	dst = strconv.AppendUint(append(dst, `,"token_estimate":`...), uint64(r.Tokens), 10)
+	if r.Reason != "" {
+		dst = jsonscan.AppendQuoted(append(dst, `,"reason":`...), r.Reason)
 	}
-	return dst, status, true
+	return dst
 }
 
 // serveRewrite answers POST /v1/contexts/{id}/rewrite.
@@ -190,11 +159,11 @@ func (s *Server) serveRewrite(ctx *fasthttp.RequestCtx, w *work) {
 	if !s.createFor(ctx, w, &b, text) {
 		return
 	}
-	e, r := s.edit(ctx, w, key, text, func(e *editing) bool { return e.rewrite(&b) })
+	e, r := s.edit(ctx, w, editHeader(w, &b, key, text), func(p *edit.Plan) error { return p.Rewrite(b.From, b.FromSeq) })
 	if r == nil {
 		return
 	}
-	if e.none && !r.Result.Deduplicated {
+	if e.plan.None && !r.Result.Deduplicated {
 		writeNoMessage(ctx, string(b.From), 0)
 	} else {
 		dst := append(beginBody(ctx, fasthttp.StatusOK), `{"results":[`...)
@@ -210,32 +179,6 @@ func (s *Server) serveRewrite(ctx *fasthttp.RequestCtx, w *work) {
 		endEdit(ctx, append(dst, "],"...), &r.Result)
 	}
 	shard.ReleaseRequest(r)
-}
-
-// rewrite plans to take everything from a message on out of the live view, and to append the
-// messages of the body.
-func (e *editing) rewrite(b *body.Edit) (ok bool) {
-	e.guard(b)
-	v, seq := &e.w.view, b.FromSeq
-	if b.From != nil {
-		if seq, _, ok = e.find(string(b.From)); !ok {
-			return false
-		}
-		if e.none = seq == 0; e.none {
-			return true
-		}
-	}
-	if seq > v.Last+1 {
-		writeSeqBeyondEnd(e.ctx, "from_seq", seq, &state.Result{Version: v.Version, LastSeq: v.Last}, "specify an existing message")
-		return false
-	}
-	if place, live := v.Ext.Edits.Place(seq); live {
-		seq = place
-	}
-	for i := range e.w.parser.Len() {
-		e.write(i, 0)
-	}
-	return e.cut(seq)
 }
 
 // serveDeleteMessage answers DELETE /v1/contexts/{id}/messages/{message_id}.
@@ -272,26 +215,12 @@ func (s *Server) deleteMessage(ctx *fasthttp.RequestCtx, w *work, id string, seq
 		return
 	}
 	text := []byte("DELETE " + strconv.FormatUint(seq, 10) + " " + id)
-	e, r := s.edit(ctx, w, key, text, func(e *editing) bool {
-		e.guard(&body.Edit{HasIfVersion: guarded, IfVersion: uint64(guard)})
-		gone := seq
-		if id != "" {
-			if gone, _, ok = e.find(id); !ok {
-				return false
-			}
-		}
-		if gone == 0 && len(e.summary.named(id)) > 0 {
-			return e.removeFromSummary(e.summary, id)
-		}
-		_, live := w.view.Ext.Edits.Place(gone)
-		e.none = gone == 0 || gone > w.view.Last || !live
-		e.change.Removed = []uint64{gone}
-		return e.none || e.editCopy(e.summary, gone, state.Message{})
-	})
+	h := editHeader(w, &body.Edit{HasIfVersion: guarded, IfVersion: uint64(guard)}, key, text)
+	e, r := s.edit(ctx, w, h, func(p *edit.Plan) error { return p.Delete(id, seq) })
 	if r == nil {
 		return
 	}
-	if e.none && !r.Result.Deduplicated {
+	if e.plan.None && !r.Result.Deduplicated {
 		writeNoMessage(ctx, id, seq)
 	} else {
 		endEdit(ctx, append(beginBody(ctx, fasthttp.StatusOK), '{'), &r.Result)

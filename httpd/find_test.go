@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fastpaca/context-store/shard/edit"
 	"github.com/stretchr/testify/require"
 	"github.com/valyala/fasthttp"
 )
@@ -22,14 +23,14 @@ func TestFindInParts(t *testing.T) {
 		}
 		c.do("POST", c.base+"/messages", `{"messages":[`+strings.Join(list, ",")+`]}`).want(t, 201)
 	}
-	for _, through := range []uint64{followRun, 2 * followRun, batches * size} {
+	for _, through := range []uint64{edit.FollowRun, 2 * edit.FollowRun, batches * size} {
 		ctx, w := c.s.acquireContext(), c.s.work.Get().(*work)
 		w.id = []byte("chat")
 		f, ok := c.s.openFinder(ctx, w)
 		require.True(t, ok)
 		f.until = time.Time{}
 		seq, _, ok := f.find("m3")
-		require.Equal(t, through, f.index.Through())
+		require.Equal(t, through, f.Index.Through())
 		if done := through == batches*size; done {
 			require.True(t, ok)
 			require.EqualValues(t, 3, seq)

@@ -3,6 +3,7 @@ package httpd
 import (
 	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard"
+	"github.com/fastpaca/context-store/shard/edit"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/valyala/fasthttp"
 )
@@ -20,12 +21,11 @@ func (s *Server) importEdits(ctx *fasthttp.RequestCtx, w *work, edits *ring.Edit
 		writeError(ctx, errInvalidMessage, `field "edits" does not match the messages of this context; import all of them first`)
 		return
 	}
-	p := past{s: s, ctx: ctx, w: w}
 	place, used := w.view.Imported(edits)
 	room := w.view.RestoreTokens()
-	restored, ok := p.before(edits, place, room-min(used, room))
-	if !ok {
-		return
+	restored, err := edit.Before(s.history(ctx, w), edits, place, room-min(used, room))
+	if err != nil {
+		return // the history has written the error
 	}
 	r := shard.AcquireRequest()
 	r.Cmd, r.For = state.EncodeImportEdits(r.Cmd[:0], w.id, edits, restored), w.view.Context()

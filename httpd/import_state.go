@@ -3,6 +3,7 @@ package httpd
 import (
 	"github.com/fastpaca/context-store/httpd/body"
 	"github.com/fastpaca/context-store/shard"
+	"github.com/fastpaca/context-store/shard/edit"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/valyala/fasthttp"
 )
@@ -50,8 +51,9 @@ func (s *Server) serveImportState(ctx *fasthttp.RequestCtx, w *work) {
 	var restored []state.StoredMessage
 	p := past{s: s, ctx: ctx, w: w}
 	if place, room := w.view.SummaryGap(imported.Through); imported.HasSummary && room > 0 {
-		if restored, ok = p.before(w.view.Ext.Edits, place, room); !ok {
-			return
+		var err error
+		if restored, err = edit.Before(p.message, w.view.Ext.Edits, place, room); err != nil {
+			return // p has written the error
 		}
 	}
 	if imported.KeepSystem {

@@ -1,8 +1,6 @@
 package httpd
 
 import (
-	"bytes"
-
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/valyala/fasthttp"
@@ -101,9 +99,4 @@ func (p *past) appendRange(dst []byte, from, to uint64, maxBytes int) (_ []byte,
 	}
 	n, size := p.w.page(next, to, maxBytes, false)
 	return v.AppendMessages(room(dst, size), next, next+n-1), next + n, true
-}
-
-// fieldsOf returns the members of a message without its braces.
-func fieldsOf(json []byte) []byte {
-	return bytes.TrimSuffix(bytes.TrimPrefix(json, []byte{'{'}), []byte{'}'})
 }

@@ -6,8 +6,7 @@ import (
 	"strconv"
 
 	"github.com/fastpaca/context-store/httpd/body"
-	"github.com/fastpaca/context-store/internal/jsonscan"
-	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/shard/edit"
 	"github.com/valyala/fasthttp"
 )
 
@@ -26,8 +25,9 @@ func (s *Server) serveSameID(ctx *fasthttp.RequestCtx, w *work, id string) {
 	if !ok {
 		return
 	}
-	seqs, ok := f.candidates(id)
-	if f.close(); !ok {
+	seqs, err := f.Candidates(id)
+	f.close()
+	if !f.planned(err) {
 		return
 	}
 	var found [][]byte // newest first
@@ -40,7 +40,7 @@ func (s *Server) serveSameID(ctx *fasthttp.RequestCtx, w *work, id string) {
 		if !ok {
 			return
 		}
-		if !jsonscan.Equal(state.MessageID(fieldsOf(json)), id) {
+		if !edit.HasID(json, id) {
 			continue
 		}
 		if len(found) == int(limit) || len(found) > 0 && size+len(json) > s.maxAnswer {
@@ -68,17 +68,4 @@ func (s *Server) serveSameID(ctx *fasthttp.RequestCtx, w *work, id string) {
 		dst = append(dst, "null"...)
 	}
 	s.endLarge(ctx, w, append(dst, '}'))
-}
-
-// candidates returns the seqs of the messages that may have this id, the newest first. If ok is
-// false the error is answered.
-func (f *finder) candidates(id string) (seqs []uint64, ok bool) {
-	if !f.follow() {
-		return nil, false
-	}
-	f.index.Find(jsonscan.Hash(jsonscan.AppendQuoted(nil, id)), func(seq uint64) bool {
-		seqs = append(seqs, seq)
-		return true
-	})
-	return seqs, true
 }

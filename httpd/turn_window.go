@@ -9,6 +9,7 @@ import (
 	"github.com/fastpaca/context-store/internal/feature/gateway/turns"
 	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/edit"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/window"
 	"github.com/valyala/fasthttp"
@@ -128,14 +129,13 @@ func (t *turnStart) preview(input [][]byte) (ok bool) {
 	case len(input) > 0 && !t.parse(input):
 		return false
 	case t.out.Cut > 0:
-		e := editing{finder: &finder{past: t.past}, change: state.Edit{Seen: w.view.Version}, summary: planSummary(&w.view)}
-		for i := range input {
-			e.write(i, 0)
-		}
-		if !e.cut(t.out.Cut) {
+		f := s.newFinder(ctx, w)
+		plan := edit.NewPlan(&f.Finder, &w.parser)
+		plan.Header.ID = w.id
+		if !f.planned(plan.RewriteAt(t.out.Cut, len(input))) {
 			return false
 		}
-		cmd = e.command(nil)
+		cmd = s.appendEdit(nil, w, plan)
 	case len(input) > 0:
 		cmd = w.parser.AppendCommand(nil, state.BeginAppend, state.AppendHeader{ID: w.id, Create: w.view.Ext == nil})
 		if w.view.Ext == nil && s.cfg.Defaults != nil {

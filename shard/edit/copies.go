@@ -1,10 +1,9 @@
-package httpd
+package edit
 
 import (
 	"slices"
 	"sort"
 
-	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/shard/state"
 )
 
@@ -56,14 +55,6 @@ func planSummary(v *state.View) *summaryPlan {
 	return p
 }
 
-// idOf returns the id of a stored message, "" if it has none.
-func idOf(stored []byte) string {
-	if raw := state.MessageID(fieldsOf(stored)); raw != nil {
-		return string(jsonscan.Text(nil, raw))
-	}
-	return ""
-}
-
 // hasSummary reports whether there is a summary to plan for.
 func (p *summaryPlan) hasSummary() bool { return p != nil && p.size > 0 }
 
@@ -113,45 +104,44 @@ func (p *summaryPlan) command() *state.SummaryChange {
 	return &p.change
 }
 
-// editCopy plans that the copy of the live message seq follows an edit of it. If ok is false the
-// error response is written.
-func (f *finder) editCopy(p *summaryPlan, seq uint64, with state.Message) (ok bool) {
-	v := &f.w.view
+// editCopy plans that the copy of the live message seq follows an edit of it.
+func (f *Finder) editCopy(p *summaryPlan, seq uint64, with state.Message) error {
+	v := f.View
 	if place, _ := v.Ext.Edits.Place(seq); !p.hasSummary() || place > v.Ext.Head.SummaryTo {
-		return true // a message after the summary has no copy in it
+		return nil // a message after the summary has no copy in it
 	}
-	stored, ok := f.message(seq)
-	if !ok {
-		return false
+	stored, err := f.read(seq)
+	if err != nil {
+		return err
 	}
 	copies := p.copiesOf(stored)
 	if len(copies) == 0 || len(p.named(idOf(stored))) > 0 {
 		p.put(copies, with)
-		return true
+		return nil
 	}
 	// Content can repeat ("Yes."). A compaction keeps the newest messages, so the n-th copy from
 	// the end belongs to the n-th original from the end.
 	text := contentOf(stored) // before the next message is read into the same buffer
 	place, _ := v.Ext.Edits.Place(seq)
-	if !f.findOriginals(p, place) {
-		return false
+	if err := f.findOriginals(p, place); err != nil {
+		return err
 	}
 	places := p.originals[text]
 	newer := sort.Search(len(places), func(i int) bool { return places[i] <= place })
 	if newer < len(copies) {
 		p.put(copies[len(copies)-1-newer:][:1], with)
 	}
-	return true
+	return nil
 }
 
 // findOriginals extends p.originals to the messages after a place, but to no more messages than the
 // summary has.
-func (f *finder) findOriginals(p *summaryPlan, after uint64) (ok bool) {
-	edits := f.w.view.Ext.Edits
+func (f *Finder) findOriginals(p *summaryPlan, after uint64) error {
+	edits := f.View.Ext.Edits
 	for p.nextPlace > after && p.scanned < p.size {
-		stored, ok := f.message(edits.Shown(p.nextPlace))
-		if !ok {
-			return false
+		stored, err := f.read(edits.Shown(p.nextPlace))
+		if err != nil {
+			return err
 		}
 		if text := contentOf(stored); p.byText[text] != nil {
 			p.originals[text] = append(p.originals[text], p.nextPlace)
@@ -159,22 +149,23 @@ func (f *finder) findOriginals(p *summaryPlan, after uint64) (ok bool) {
 		p.nextPlace = edits.Down(p.nextPlace - 1)
 		p.scanned++
 	}
-	return true
+	return nil
 }
 
 // removeFromSummary plans to remove the summary's own messages with this id, which the log does not
 // have. If nothing else is left of the summary, the messages that it covered return to the window.
-func (f *finder) removeFromSummary(p *summaryPlan, id string) (ok bool) {
-	if p.put(p.named(id), state.Message{}); len(p.named(id)) < p.size {
-		return true
+func (f *Finder) removeFromSummary(p *summaryPlan, id string) error {
+	p.put(p.named(id), state.Message{})
+	if len(p.named(id)) < p.size {
+		return nil
 	}
 	return f.withdrawSummary(p)
 }
 
 // withdrawSummary plans to drop the whole summary.
-func (f *finder) withdrawSummary(p *summaryPlan) (ok bool) {
-	v := &f.w.view
+func (f *Finder) withdrawSummary(p *summaryPlan) (err error) {
+	v := f.View
 	p.change.Withdraw = v.LiveFrom
-	p.change.Restored, ok = f.before(v.Ext.Edits, v.LiveFrom, v.RestoreTokens())
-	return ok
+	p.change.Restored, err = Before(f.Message, v.Ext.Edits, v.LiveFrom, v.RestoreTokens())
+	return err
 }

@@ -1,9 +1,11 @@
-package httpd
+package edit
 
 import (
 	"bytes"
 	"encoding/json"
 	"slices"
+
+	"github.com/fastpaca/context-store/shard/state"
 )
 
 // canonical returns a message in a form that depends neither on white space, escapes and the order
@@ -32,9 +34,12 @@ func canonical(text []byte, without ...string) string {
 // contentOf returns what a stored message has in common with a copy that lost its id or metadata.
 func contentOf(stored []byte) string { return canonical(stored, "id", "metadata") }
 
-// sameMessage reports whether fields, a message without its braces, is the stored message in
-// another spelling.
+// sameMessage reports whether fields, a message without its braces, is the stored message,
+// perhaps in another spelling.
 func sameMessage(stored, fields []byte) bool {
+	if state.SameContent(stored, fields) { // the usual case, and much cheaper
+		return true
+	}
 	sent := canonical(slices.Concat([]byte{'{'}, fields, []byte{'}'}))
 	// Decoding turns every lone surrogate into U+FFFD, so texts with one may differ all the same.
 	return sent != "" && sent == canonical(stored) && !bytes.ContainsRune([]byte(sent), '\uFFFD')

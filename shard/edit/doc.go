@@ -1,0 +1,12 @@
+// Package edit plans upserts, rewrites, deletions and purges of messages. It reads a view of a
+// context on the leader, outside the shard's loop, and gives one command that has all changes. The
+// state machine rejects the command if another edit has come between, and the caller plans again.
+//
+//	find.go     Finder: messages by their ids
+//	plan.go     Plan: the command of an edit; rewrites and deletions
+//	upsert.go   upserts, which must not bring back what was deleted
+//	results.go  what has become of each message of an upsert
+//	purge.go    the messages that a purge erases
+//	copies.go   the copies of messages in a summary, which follow their originals
+//	same.go     when two messages are the same
+package edit

@@ -1,0 +1,170 @@
+package edit
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state"
+)
+
+// Body is the messages of a request, by their index in it.
+type Body interface {
+	Len() int
+	// ID returns the id of a message as JSON.
+	ID(i int) []byte
+	Role(i int) []byte
+	// Count counts the tokens of a message that will be written. Recount makes it do so for a
+	// changed copy of a message in v, although that has a token_count.
+	Count(i int)
+	Recount(i int, v *state.View)
+	// Tokens returns the tokens of a message, and whether the server counts them.
+	Tokens(i int) (tokens uint32, counted bool)
+	Message(i int) state.Message
+}
+
+// ErrTooManyCopies is the error of an edit past copiesMax.
+var ErrTooManyCopies = errors.New("the summary has too many copies of the edited messages to replace them all, " +
+	"and nothing was written; compact the context again without them")
+
+// BeyondEndError means that a request names a seq that the log does not have yet.
+type BeyondEndError struct{ Seq uint64 }
+
+func (e *BeyondEndError) Error() string {
+	return fmt.Sprintf("edit: there is no message %d yet", e.Seq)
+}
+
+// Plan is one attempt at an edit. Call one of Upsert, Rewrite, RewriteAt and Delete, and then
+// AppendCommand.
+type Plan struct {
+	*Finder
+	// Header begins the command. The caller sets it before planning.
+	Header state.AppendHeader
+	// None says that nothing can be changed. With an idempotency key the shard must be asked all
+	// the same: the request may be the repetition of one that has changed something.
+	None bool
+	// Written are the indexes of the messages of the body that the command has.
+	Written []int
+
+	body    Body
+	change  state.Edit
+	summary *summaryPlan
+	found   []found // for each message of an upsert
+}
+
+// NewPlan returns an empty plan for the view of f.
+func NewPlan(f *Finder, body Body) *Plan {
+	return &Plan{Finder: f, body: body, change: state.Edit{Seen: f.View.Version}, summary: planSummary(f.View)}
+}
+
+// AppendCommand appends the command. The caller completes it with state.View.AppendGoneTokens for
+// the messages gone.
+func (p *Plan) AppendCommand(dst []byte) (cmd []byte, gone []ring.Range) {
+	c := &p.change
+	c.AppendHeader = p.Header
+	c.Summary = p.summary.command()
+	if p.None {
+		c.Removed = []uint64{0} // no message: rejected unless the key is known
+	}
+	dst = state.BeginEdit(dst, c)
+	for _, i := range p.Written {
+		msg := p.body.Message(i)
+		dst = state.AppendMessage(dst, &msg)
+	}
+	return dst, c.Gone(p.View)
+}
+
+// write adds message i of the body to the command, in the place of the message replaced, or at the
+// end if that is 0.
+func (p *Plan) write(i int, replaced uint64) {
+	p.body.Recount(i, p.View)
+	p.body.Count(i)
+	p.Written = append(p.Written, i)
+	p.change.Replaces = append(p.change.Replaces, replaced)
+}
+
+// Rewrite plans to take everything from a message on out of the live view, and to append the
+// messages of the body. The message has this id or, if that is nil, this seq.
+func (p *Plan) Rewrite(id []byte, seq uint64) (err error) {
+	if id != nil {
+		seq, _, err = p.Find(string(id))
+		if err != nil || seq == 0 {
+			p.None = true
+			return err
+		}
+	}
+	if seq > p.View.Last+1 {
+		return &BeyondEndError{Seq: seq}
+	}
+	if place, live := p.View.Ext.Edits.Place(seq); live {
+		seq = place
+	}
+	return p.RewriteAt(seq, p.body.Len())
+}
+
+// RewriteAt is Rewrite from a place on, with the first count messages of the body. It needs no
+// Finder.Index.
+func (p *Plan) RewriteAt(place uint64, count int) (err error) {
+	for i := range count {
+		p.write(i, 0)
+	}
+	v := p.View
+	p.change.Cut = place
+	// Where the window does not reach back to the place, the newest messages before it come along.
+	p.change.Restores = !v.Reaches(place)
+	if p.change.Restores {
+		p.change.Restored, err = Before(p.Message, v.Ext.Edits, place, v.RestoreTokens())
+	}
+	return err
+}
+
+// Delete plans to take a message out of the live view. It has this id or, if that is empty, this
+// seq.
+func (p *Plan) Delete(id string, seq uint64) (err error) {
+	if id != "" {
+		seq, _, err = p.Find(id)
+		if err != nil {
+			return err
+		}
+	}
+	if seq == 0 && len(p.summary.named(id)) > 0 {
+		return p.removeFromSummary(p.summary, id)
+	}
+	p.change.Removed = []uint64{seq}
+	p.None = seq == 0 || seq > p.View.Last || !p.isLive(seq)
+	if p.None {
+		return nil
+	}
+	return p.editCopy(p.summary, seq, state.Message{})
+}
+
+// restoreMessages and restoreBytes bound what one command brings back into the window.
+const (
+	restoreMessages = 1000
+	restoreBytes    = 4 << 20
+)
+
+// Before returns the newest messages before a place of a live view, with at most room tokens. The
+// error is ErrHistory.
+func Before(history state.History, edits *ring.Edits, place, room uint64) ([]state.StoredMessage, error) {
+	bytesLeft := restoreBytes
+	var list []state.StoredMessage // newest first
+	for at := edits.Down(place - 1); at > 0 && len(list) < restoreMessages; at = edits.Down(at - 1) {
+		seq := edits.Shown(at)
+		json, ok := history(seq)
+		if !ok {
+			return nil, ErrHistory
+		}
+		tokens, _, _ := state.StoredFacts(json)
+		if uint64(tokens) > room || len(json) > bytesLeft {
+			break
+		}
+		room -= uint64(tokens)
+		bytesLeft -= len(json)
+		list = append(list, state.StoredMessage{Seq: seq, JSON: bytes.Clone(json)})
+	}
+	slices.Reverse(list)
+	return list, nil
+}

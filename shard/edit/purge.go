@@ -1,0 +1,98 @@
+package edit
+
+import (
+	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state"
+)
+
+// Purge is what one command erases within a context.
+type Purge struct {
+	Key  [16]byte // the state.MessageKey of the id that the messages have
+	Seqs []ring.Range
+	// Summary is nil under older state machine versions.
+	Summary *state.SummaryChange
+}
+
+// PurgeSummary plans to erase the whole summary. The messages that it covered return to the window.
+func (f *Finder) PurgeSummary() (Purge, error) {
+	summary := planSummary(f.View)
+	// A retry finds the first purge by this key. No message has an empty id.
+	p := Purge{Key: f.key(""), Summary: summary.command()}
+	if !summary.hasSummary() {
+		return p, nil
+	}
+	return p, f.withdrawSummary(summary)
+}
+
+// PurgeMessage plans to erase all that was ever stored under an id or, if that is empty, the
+// message with this seq and those that it has replaced. Their copies in the summary go, too.
+func (f *Finder) PurgeMessage(id string, seq uint64) (p Purge, err error) {
+	if id != "" {
+		p, err = f.purgeID(id)
+	} else {
+		p, err = f.purgeSeq(seq)
+	}
+	if err != nil {
+		return p, err
+	}
+	summary := planSummary(f.View)
+	p.Summary = summary.command()
+	return p, f.purgeCopies(summary, id, p.Seqs)
+}
+
+func (f *Finder) key(id string) [16]byte { return state.MessageKey([]byte(f.View.ID()), []byte(id)) }
+
+func (f *Finder) purgeID(id string) (p Purge, err error) {
+	p.Key = f.key(id)
+	p.Seqs, err = f.under(id, nil)
+	if err != nil || len(p.Seqs) > 0 {
+		return p, err
+	}
+	seq, _, err := f.generated(id)
+	if seq > 0 {
+		p.Seqs = []ring.Range{{From: seq, To: seq}}
+	}
+	return p, err
+}
+
+// purgeSeq takes the message seq and the older versions under its id, but no other message with
+// that id that people still see.
+func (f *Finder) purgeSeq(seq uint64) (p Purge, err error) {
+	if seq > f.View.Last {
+		return p, &BeyondEndError{Seq: seq}
+	}
+	stored, err := f.read(seq)
+	if err != nil {
+		return p, err
+	}
+	if id := idOf(stored); id != "" {
+		if f.View.Rules() >= state.RulesKeep {
+			p.Key = f.key(id)
+		}
+		p.Seqs, err = f.under(id, func(at uint64) bool { return at < seq && !f.isLive(at) })
+	}
+	p.Seqs = ring.Union(p.Seqs, []ring.Range{{From: seq, To: seq}})
+	return p, err
+}
+
+// purgeCopies plans to remove from the summary the copies of these messages, and whatever has the
+// id that they were found by.
+func (f *Finder) purgeCopies(summary *summaryPlan, id string, seqs []ring.Range) error {
+	if !summary.hasSummary() {
+		return nil
+	}
+	if len(seqs) == 0 && f.View.PurgedSeq([]byte(id)) == 0 {
+		return f.removeFromSummary(summary, id)
+	}
+	summary.put(summary.named(id), state.Message{})
+	for _, r := range seqs {
+		for seq := r.From; seq <= r.To; seq++ {
+			stored, err := f.read(seq)
+			if err != nil {
+				return err
+			}
+			summary.put(summary.copiesOf(stored), state.Message{})
+		}
+	}
+	return nil
+}
