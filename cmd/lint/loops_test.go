@@ -9,7 +9,7 @@ import (
 
 // belowApply are the packages that the state machine runs. A loop that does not end there stops
 // every replica, at every start.
-var belowApply = []string{"shard/state", "shard/state/legacy", "ring", "internal/message", "internal/jsonscan"}
+var belowApply = []string{"shard/state", "shard/state/legacy", "shard/state/legacy/message", "ring", "internal/message", "internal/jsonscan"}
 
 // TestLoopsBelowApplyAreBounded wants a loop there to have a condition, or a comment right above it
 // that begins with "Bounded" and says why it ends.

@@ -5,8 +5,8 @@ import (
 	"strconv"
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
-	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/shard/state/legacy"
+	"github.com/fastpaca/context-store/shard/state/legacy/message"
 )
 
 // IsErased says whether a stored message is the erased form of one.

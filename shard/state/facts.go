@@ -1,9 +1,9 @@
 package state
 
 import (
-	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard/state/legacy"
+	"github.com/fastpaca/context-store/shard/state/legacy/message"
 )
 
 // SetFacts gives msg what a shard from RulesUnits on needs to know of its parts, so that applying

@@ -2,9 +2,9 @@ package state
 
 import (
 	"github.com/fastpaca/context-store/internal/jsonscan"
-	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard/state/legacy"
+	"github.com/fastpaca/context-store/shard/state/legacy/message"
 )
 
 // cutUnits is runPolicy from RulesUnits on: exchanges and steps leave the window as a whole.

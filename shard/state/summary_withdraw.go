@@ -3,8 +3,8 @@ package state
 import (
 	"slices"
 
-	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state/legacy/message"
 )
 
 // A summary that the application did not write itself must not outlive the messages that it was

@@ -5,8 +5,8 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state/legacy/message"
 )
 
 // Some messages have to go though they fit, since a provider refuses the whole list for them: a

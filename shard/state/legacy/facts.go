@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
-	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state/legacy/message"
 )
 
 // Facts are the flags and the aux that the log keeps beside a message, so that cutting a window

@@ -3,8 +3,8 @@ package legacy
 import (
 	"sort"
 
-	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state/legacy/message"
 )
 
 // Older versions counted files in base64 as text: a photo had more tokens than a whole

@@ -1,8 +1,8 @@
 package legacy
 
 import (
-	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state/legacy/message"
 )
 
 // A window that is too large is cut in units, so that what is left is a conversation that a model

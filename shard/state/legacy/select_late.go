@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
-	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state/legacy/message"
 )
 
 // From state machine version 3 on, a finished tool result stays in the window, because its tool has

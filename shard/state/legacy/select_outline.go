@@ -3,8 +3,8 @@ package legacy
 import (
 	"bytes"
 
-	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state/legacy/message"
 )
 
 // Tool steps are most of an agent's tokens, and matter least once the model has replied. So an

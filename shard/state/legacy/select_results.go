@@ -5,8 +5,8 @@ import (
 	"strconv"
 	"unicode/utf8"
 
-	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state/legacy/message"
 )
 
 // The settings max_tool_result_tokens and keep_tool_results serve tool results with fewer tokens

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/fastpaca/context-store/internal/convtest"
-	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state/legacy/message"
 	"github.com/stretchr/testify/require"
 )
 

@@ -6,8 +6,8 @@ import (
 	"index/suffixarray"
 	"slices"
 
-	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state/legacy/message"
 )
 
 // From state machine version 3 on, a call or result stays if its counterpart may be a message of an

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state/legacy/message"
 )
 
 // Skips says whether a policy takes parts of this type and kind out of a window.

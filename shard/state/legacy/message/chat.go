@@ -1,0 +1,193 @@
+package message
+
+import "github.com/fastpaca/context-store/internal/jsonscan"
+
+// Chat is OpenAI's Chat Completions: calls stand in "tool_calls" beside "content", and a message
+// with the role "tool" is the result of one call.
+const Chat Shape = "openai"
+
+var _ = register(provider{
+	formats: []*format{{
+		shape: Chat, decode: decodeChat,
+	}},
+	types: []rule{
+		{name: "image_url", kind: KindMedia, shape: Chat},
+		{name: "input_audio", kind: KindMedia, shape: Chat},
+		{name: "file", kind: KindMedia, shape: Chat, with: "file"},
+		{name: "refusal", kind: KindText, shape: Chat},
+		{name: "document_url", kind: KindMedia, shape: Chat, recent: true}, // Mistral
+		{name: "video_url", kind: KindMedia, shape: Chat, recent: true},    // OpenRouter, vLLM
+		{name: "audio_url", kind: KindMedia, shape: Chat, recent: true},
+		// Elements of "tool_calls" that were stored as parts.
+		{name: "function", kind: KindCall, shape: Chat, with: "function", ids: []string{"id"}, recent: true},
+		{name: "custom", kind: KindCall, shape: Chat, with: "custom", ids: []string{"id"}, list: "parts", recent: true},
+	},
+	whole: func(m *Message) {
+		if m.Role == RoleTool {
+			m.readChatResult()
+		} else {
+			m.addChatFields()
+		}
+	},
+})
+
+// readChatResult makes one result of the whole content of a tool message.
+func (m *Message) readChatResult() {
+	r := &m.reader
+	id := r.find(r.top, "tool_call_id")
+	if id.None() && !m.Legacy {
+		id = r.find(r.top, "toolCallId") // JavaScript libraries
+		m.Library = m.Library || !id.None()
+	}
+	if id.None() && !r.is(m.RoleRaw, "function") && !(r.langChain && r.is(m.RoleRaw, "FunctionMessage")) {
+		m.readOllamaResult()
+		return
+	}
+	if m.Has(KindResult) {
+		if len(m.Parts) == 1 && m.Parts[0].ID == 0 && !m.Legacy {
+			r.tie(&m.Parts[0], id)
+		}
+		return
+	}
+	result := Part{Kind: KindResult, Shape: Chat, Raw: m.Content}
+	r.tie(&result, id)
+	m.Parts = append(m.Parts[:0], result)
+	for range m.ollamaImages {
+		m.Library = m.Library || !m.Legacy
+	}
+}
+
+// addChatFields adds the parts that stand in fields beside the content.
+func (m *Message) addChatFields() {
+	r := &m.reader
+	for _, name := range [...]string{"reasoning_content", "reasoning"} { // DeepSeek, OpenRouter
+		if text := r.find(r.top, name); r.isString(text) && text.To-text.From > 2 {
+			m.Parts = append(m.Parts, Part{Kind: KindReasoning, Shape: Chat, Raw: text, Text: text})
+			break
+		}
+	}
+	if m.Role == RoleAssistant {
+		m.addSaid()
+	}
+	m.addCalls(r.find(r.top, "tool_calls"))
+	if call := r.find(r.top, "function_call"); !call.None() && r.b[call.From] == '{' {
+		m.Parts = append(m.Parts, Part{Kind: KindCall, Shape: Chat, Raw: call})
+	}
+	if m.Legacy {
+		return
+	}
+	m.addOllama()
+	if m.Role == RoleAssistant && !m.Has(KindCall) && m.addCallList(r.find(r.top, "toolCalls")) {
+		m.Library = true
+	}
+	if r.langChain && m.Role == RoleAssistant {
+		m.addLangChainFields()
+	}
+}
+
+// addCalls adds the calls in a list like "tool_calls".
+func (m *Message) addCalls(calls Span) {
+	r := &m.reader
+	if calls.None() || r.b[calls.From] != '[' {
+		return
+	}
+	blocks := !m.Legacy && m.hasCallSoFar()
+	for list := jsonscan.ValidArray(r.b, calls.From); list.Next(); {
+		call := Part{Kind: KindCall, Shape: Chat, Raw: Span{list.Start(), list.Start() + len(list.Value())}}
+		r.tie(&call, Lookup(r.b, call.Raw, "id"))
+		if blocks && m.joinBlock(&call) {
+			m.Library = true
+			continue
+		}
+		m.Parts = append(m.Parts, call)
+	}
+}
+
+// addSaid adds what an answer says beside "content": the model refused, or spoke.
+func (m *Message) addSaid() {
+	r := &m.reader
+	if refusal := r.find(r.top, "refusal"); r.isString(refusal) && refusal.To-refusal.From > 2 {
+		m.Parts = append(m.Parts, Part{Kind: KindText, Shape: Chat, Raw: refusal, Text: refusal})
+	}
+	if sound := r.find(r.top, "audio"); !sound.None() && r.b[sound.From] == '{' {
+		spoken := Part{Shape: Chat, Raw: sound}
+		if text := Lookup(r.b, sound, "transcript"); r.isString(text) && text.To-text.From > 2 {
+			spoken.Kind, spoken.Text = KindText, text
+		}
+		m.Parts = append(m.Parts, spoken)
+	}
+}
+
+func decodeChat(m *Message, p *Part) []Piece {
+	raw := p.Raw.Of(m.b)
+	switch p.Kind {
+	case KindCall:
+		call := Piece{Kind: KindCall, ID: p.IDRaw.Of(m.b)}
+		f := member(raw, "function", "custom")
+		if f == nil {
+			f = raw // the older "function_call", and LangChain
+		}
+		call.Name, call.Value = text(f, "name"), member(f, "arguments", "input", "args")
+		if s := text(member(member(raw, "extra_content"), "google"), "thought_signature"); s != nil {
+			call.Signature, call.Owner = s, Gemini
+		}
+		return []Piece{call}
+	case KindResult:
+		name := m.find(m.top, "name").Of(m.b)
+		if len(name) <= len(`""`) || name[0] != '"' {
+			name = nil
+		}
+		output := outputOf(raw, anyOutput)
+		for image := range m.ollamaImages {
+			if f := chatFile(image.Of(m.b)); f != nil {
+				output = append(output, Piece{Kind: KindMedia, Media: *f})
+			}
+		}
+		return []Piece{{Kind: KindResult, ID: p.IDRaw.Of(m.b), Name: name, Output: output, Failed: m.is(m.find(m.top, "status"), "error")}}
+	case KindReasoning:
+		return []Piece{{Kind: KindReasoning, Text: p.Text.Of(m.b), Owner: Chat}}
+	case KindMedia:
+		if f := chatFile(raw); f != nil {
+			return []Piece{{Kind: KindMedia, Media: *f}}
+		}
+	case KindText:
+		if refusal := text(raw, "refusal"); refusal != nil {
+			return []Piece{{Kind: KindText, Text: refusal}}
+		}
+	}
+	return nil
+}
+
+// chatFile reads a part with a file, nil if it has none that other providers can read.
+func chatFile(v []byte) *File {
+	for _, part := range [...]struct{ field, kind string }{
+		{"image_url", "image/*"}, {"document_url", "application/pdf"}, {"video_url", "video/*"}, {"audio_url", "audio/*"},
+		{"imageUrl", "image/*"}, {"documentUrl", "application/pdf"}, // Mistral's JavaScript SDK
+	} {
+		url := member(v, part.field)
+		if len(v) > 0 && v[0] == '"' {
+			url = v // an element of Ollama's "images"
+		} else if nested := text(url, "url"); nested != nil {
+			url = nested
+		}
+		if len(url) > 2 && url[0] == '"' {
+			f := fileOf(url, nil, text(v, "document_name", "documentName"))
+			if f.kind() == "" {
+				f.Type = quoted(part.kind)
+			}
+			return &f
+		}
+	}
+	if sound := member(v, "input_audio"); text(sound, "data") != nil {
+		kind := "audio/" + plain(text(sound, "format"))
+		if kind == "audio/mp3" {
+			kind = "audio/mpeg"
+		}
+		return &File{Type: quoted(kind), Data: text(sound, "data")}
+	}
+	if file := member(v, "file"); text(file, "file_data") != nil {
+		f := fileOf(text(file, "file_data"), nil, text(file, "filename"))
+		return &f
+	}
+	return nil
+}

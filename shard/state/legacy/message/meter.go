@@ -1,0 +1,160 @@
+package message
+
+import "github.com/fastpaca/context-store/internal/jsonscan"
+
+// A model never sees the JSON of a call or a result: no ids, field names or escapes. It reads the
+// tool's name, the input and the output, between a few tokens of its own template.
+
+// framing returns the tokens of that template around a call and around a result. The numbers are
+// medians of what providers reported for recorded requests.
+func framing(shape Shape) (call, result int) {
+	switch shape {
+	case Anthropic, Bedrock:
+		return 36, 18
+	case Gemini:
+		return 10, 5
+	}
+	return 12, 6
+}
+
+// meter counts what a model reads of a part.
+type meter struct {
+	m     *Message
+	count Count
+	media int
+}
+
+// part returns the tokens of part i. ok is false where its JSON is the best guess.
+func (c meter) part(i int) (n int, ok bool) {
+	m, p := c.m, &c.m.Parts[i]
+	call, result := framing(p.Shape)
+	switch {
+	case p.Shape == Own: // its layout is the application's
+		return 0, false
+	case p.Kind == KindCall:
+		n, ok = c.call(p)
+		return call + n, ok
+	case p.Kind == KindResult:
+		n, ok = c.result(i)
+		return result + n, ok
+	case p.Kind == KindCallResult && p.Shape == AISDK:
+		n, ok = c.call(p)
+		output, _ := c.result(i)
+		return call + n + result + output, ok && (output > 0 || p.Open)
+	case p.Kind == KindReasoning:
+		return c.texts(p.Raw, 0), true
+	case p.Kind == KindText && isMember(m.TypeOf(i), "message"):
+		return c.output(Lookup(m.b, p.Raw, "content")), true
+	}
+	return 0, false
+}
+
+// call counts the name and the input of a call.
+func (c meter) call(p *Part) (n int, ok bool) {
+	b, call := c.m.b, p.Raw
+	if nested := Lookup(b, call, "function", "custom", "functionCall", "function_call", "toolUse", "toolInvocation"); !nested.None() {
+		call = nested
+	}
+	name, input := Lookup(b, call, "name", "toolName", "type"), Lookup(b, call, "arguments", "input", "args", "action", "operation")
+	if !c.m.isString(name) || input.None() && Lookup(b, call, "name").None() {
+		return 0, false
+	}
+	if n = c.count(c.m.textOf(name)); input.None() {
+		return n, true
+	}
+	if b[input.From] == '"' {
+		return n + c.count(c.m.textOf(input)), true
+	}
+	text := compact(append(c.m.text[:0], input.Of(b)...), 0)
+	c.m.text = text[:0]
+	return n + c.count(text), true
+}
+
+// result counts the output of a result.
+func (c meter) result(i int) (n int, ok bool) {
+	m, p := c.m, &c.m.Parts[i]
+	output := m.slot(i).at
+	switch {
+	case p.Shape == Responses && output.None():
+		output = Lookup(m.b, p.Raw, "output") // a computer's screen
+	case p.Shape == AISDKModel && !Lookup(m.b, output, "value").None():
+		output = Lookup(m.b, output, "value")
+	case p.Shape == Chat:
+		for image := range m.ollamaImages {
+			n += m.valueTokens(image, KindMedia, c.count, c.media)
+		}
+	case p.Shape == Gemini:
+		if files := Lookup(m.b, Lookup(m.b, p.Raw, "functionResponse", "function_response"), "parts"); !files.None() && m.b[files.From] == '[' {
+			n = c.output(files)
+		}
+	}
+	return n + c.output(output), !output.None()
+}
+
+// output counts a text, a block, a list of blocks, or any other JSON.
+func (c meter) output(s Span) (n int) {
+	m := c.m
+	if s.None() {
+		return 0
+	}
+	if n, ok := c.block(s); ok {
+		return n
+	}
+	if m.b[s.From] == '[' {
+		blocks := false
+		for list := jsonscan.ValidArray(m.b, s.From); list.Next(); {
+			element := Span{list.Start(), list.Start() + len(list.Value())}
+			tokens, ok := c.block(element)
+			if !ok && !blocks { // rows of data
+				return m.valueTokens(s, KindResult, c.count, c.media)
+			} else if !ok {
+				tokens = m.valueTokens(element, KindResult, c.count, c.media)
+			}
+			n, blocks = n+tokens, true
+		}
+		return n
+	}
+	return m.valueTokens(s, KindResult, c.count, c.media)
+}
+
+// block counts a block with a text or a file. ok is false for any other value.
+func (c meter) block(s Span) (n int, ok bool) {
+	m, v := c.m, s.Of(c.m.b)
+	if v[0] != '{' {
+		return 0, false
+	}
+	typ, single := text(v, "type"), isBlock(v)
+	switch words := Lookup(m.b, s, "text"); {
+	case m.isString(words) && (single || isMember(typ, "text", "input_text", "output_text")):
+		return c.count(m.textOf(words)), true
+	case isMember(typ, "image", "image_url", "input_image", "computer_screenshot", "image-data", "image-url", "media",
+		"document", "input_file", "file-data", "file-url"),
+		single && (member(v, "inlineData", "inline_data", "fileData", "file_data") != nil || member(member(v, "image", "document", "video"), "source") != nil):
+		// A tool's own {"type":"image",...} has none of these fields.
+		if single || member(v, "source", "image_url", "imageUrl", "image", "data", "url", "file_id", "file_data", "file_url", "base64") != nil {
+			return m.valueTokens(s, KindMedia, c.count, c.media), true
+		}
+	}
+	return 0, false
+}
+
+// texts counts the words of reasoning, wherever its provider nests them.
+func (c meter) texts(s Span, depth int) (n int) {
+	switch b := c.m.b; {
+	case depth > walkMost:
+	case b[s.From] == '[':
+		for list := jsonscan.ValidArray(b, s.From); list.Next(); {
+			n += c.texts(Span{list.Start(), list.Start() + len(list.Value())}, depth+1)
+		}
+	case b[s.From] == '{':
+		for o := jsonscan.ValidObject(b, s.From); o.Next(); {
+			value := valueOf(&o)
+			if c.m.isString(value) && isMember(o.Key(), "text", "thinking", "reasoning") {
+				n += c.count(c.m.textOf(value))
+			} else if isMember(o.Key(), "thinking", "summary", "content", "reasoningContent", "reasoningText") {
+				n += c.texts(value, depth+1)
+			}
+		}
+	}
+	return n
+}

@@ -1,0 +1,233 @@
+package message
+
+import (
+	"bytes"
+
+	"github.com/fastpaca/context-store/internal/jsonscan"
+)
+
+// Count counts the tokens of a text.
+type Count func(text []byte) int
+
+// DefaultMediaTokens are those of a picture or file whose size is not known, for example behind a
+// URL.
+const DefaultMediaTokens = 1000
+
+// Tokens returns about what a provider charges for part i. A text counts by its text, and the call
+// or result of a provider by what the model reads of it. Anything else counts by its JSON, without
+// signatures, encrypted state, and the client's own notes. A file in base64 counts by its size in
+// pixels, seconds or pages, and media tokens where that is not known.
+func (m *Message) Tokens(i int, count Count, media int) int {
+	p := &m.Parts[i]
+	if p.Kind == KindMarker || p.Raw.None() {
+		return 0
+	}
+	if !p.Text.None() && (p.Kind == KindText || m.b[p.Raw.From] == '"') {
+		return count(m.textOf(p.Text))
+	}
+	if !m.Legacy {
+		if n, ok := (meter{m, count, media}).part(i); ok {
+			return n
+		}
+	}
+	return m.valueTokens(p.Raw, p.Kind, count, media)
+}
+
+// valueTokens counts the JSON value at s, which is a part of this kind or stands in one.
+func (m *Message) valueTokens(s Span, kind Kind, count Count, media int) int {
+	if m.b[s.From] == '"' && kind == KindMedia {
+		image, _ := readMedia(m.textOf(s), false, &m.inflation)
+		return image.Tokens(media)
+	}
+	if m.b[s.From] == '"' {
+		return count(m.textOf(s))
+	}
+	c := coster{m: m, media: media, kind: kind, part: s}
+	c.walk(s, 0)
+	switch {
+	case kind == KindMedia && c.tokens > 0:
+		return c.tokens
+	case kind == KindMedia && !c.told:
+		return media
+	case c.at == 0: // nothing was left out
+		text := s.Of(m.b)
+		if n := unspaced(text); n < len(text) {
+			text = compact(append(m.text, text...), n)
+			m.text = text[:0]
+		}
+		return count(text)
+	}
+	m.text = append(m.text, m.b[c.at:s.To]...)
+	text := compact(m.text, 0)
+	m.text = m.text[:0]
+	return c.tokens + count(text)
+}
+
+// unspaced returns the length of the beginning of a JSON text that has no white space but in its
+// strings.
+func unspaced(json []byte) int {
+	quoted := false
+	for i := 0; i < len(json); i++ {
+		switch c := json[i]; {
+		case c == '"':
+			quoted = !quoted
+		case c == '\\':
+			i++
+		case c <= ' ' && !quoted:
+			return i
+		}
+	}
+	return len(json)
+}
+
+// compact takes the white space between the values out of a JSON text, in place. Clients differ in
+// it, and no provider charges for it. There is none before from, where no string is open.
+func compact(json []byte, from int) []byte {
+	out, quoted := json[:from], false
+	for i := from; i < len(json); i++ {
+		c := json[i]
+		if c <= ' ' && !quoted {
+			continue
+		}
+		out = append(out, c)
+		switch c {
+		case '"':
+			quoted = !quoted
+		case '\\':
+			i++
+			out = append(out, json[i])
+		}
+	}
+	return out
+}
+
+// coster gathers in m.text the JSON of a part without what is left out of it.
+type coster struct {
+	m      *Message
+	kind   Kind
+	part   Span
+	media  int
+	tokens int  // of media
+	told   bool // a document brings its text
+	at     int  // end of what was left out last, 0 for none
+}
+
+// walkMost is how deep media are looked for: a result with content blocks with sources.
+const walkMost = 6
+
+func (c *coster) walk(s Span, depth int) {
+	switch b := c.m.b; b[s.From] {
+	case '{':
+		for o := jsonscan.ValidObject(b, s.From); o.Next(); {
+			v := Span{o.Start(), 0}
+			v.To = v.From + len(o.Value())
+			key := o.Key()
+			switch {
+			case c.hidden(key, depth):
+				c.leaveOut(Span{o.KeyStart(), v.To})
+			case b[v.From] == '"':
+				c.value(key, v)
+			case depth < walkMost && c.kind != KindCall:
+				c.walk(v, depth+1)
+			}
+		}
+	case '[':
+		for a := jsonscan.ValidArray(b, s.From); a.Next(); {
+			v := Span{a.Start(), 0}
+			v.To = v.From + len(a.Value())
+			if b[v.From] == '"' {
+				c.value(nil, v)
+			} else if depth < walkMost {
+				c.walk(v, depth+1)
+			}
+		}
+	}
+}
+
+// hiddenMembers of a part never reach a model as text. Those with "extra" and "specific" are how
+// Google's signatures travel in the calls of Chat Completions.
+var hiddenMembers = [...]string{
+	"thoughtSignature", "thought_signature", "encrypted_content", "providerMetadata", "callProviderMetadata", "providerOptions",
+	"extra_content", "provider_specific_fields",
+}
+
+// hidden says whether a member never reaches a model as text.
+func (c *coster) hidden(key []byte, depth int) bool {
+	if depth == 0 {
+		for _, name := range hiddenMembers {
+			if jsonscan.Equal(key, name) {
+				return true
+			}
+		}
+	}
+	return c.kind == KindReasoning && (jsonscan.Equal(key, "signature") || jsonscan.Equal(key, "data") || jsonscan.Equal(key, "redactedContent"))
+}
+
+// leaveOut takes a span out of the text.
+func (c *coster) leaveOut(s Span) {
+	if c.at == 0 {
+		c.at = c.part.From
+		c.m.text = c.m.text[:0]
+	}
+	c.m.text = append(c.m.text, c.m.b[c.at:s.From]...)
+	c.at = s.To
+}
+
+// fileMembers hold files in base64, or a URL with one.
+func fileMember(key []byte) bool {
+	for _, name := range [...]string{"data", "bytes", "image", "url", "image_url", "file_data", "result"} {
+		if jsonscan.Equal(key, name) {
+			return true
+		}
+	}
+	return false
+}
+
+// fileLeast is the length from which on a string may be a file.
+const fileLeast = 64
+
+// value takes a string of the part: it may be a file.
+func (c *coster) value(key []byte, v Span) {
+	c.told = c.told || jsonscan.Equal(key, "text") || jsonscan.Equal(key, "data") && !isBase64(c.m.textOf(v))
+	if c.kind == KindCall || v.To-v.From < fileLeast {
+		return
+	}
+	// A page that a search has found: the model reads it decrypted.
+	if jsonscan.Equal(key, "encrypted_content") {
+		c.tokens += Media{Text: encoded(v.Of(c.m.b)).len()}.Tokens(c.media)
+		c.leaveOut(v)
+		return
+	}
+	if key != nil && !fileMember(key) && (c.m.Legacy || !isMember(key, "document_url", "video_url", "audio_url", "base64", "file", "imageUrl", "documentUrl")) {
+		return
+	}
+	raw := v.Of(c.m.b)
+	raw = raw[1 : len(raw)-1]
+	head := raw[:min(len(raw), 200)]
+	inline := bytes.HasPrefix(head, []byte("data:"))
+	if inline {
+		at := bytes.Index(head, []byte("base64,"))
+		if at < 0 {
+			return
+		}
+		raw = raw[at+len("base64,"):]
+	}
+	if bytes.IndexByte(raw, '\\') >= 0 { // some write / as \/
+		raw = bytes.ReplaceAll(raw, []byte(`\/`), []byte(`/`))
+	}
+	m, ok := readMedia(raw, c.m.Legacy, &c.m.inflation)
+	if !ok && !inline && !(c.kind == KindMedia && isBase64(raw)) {
+		return
+	}
+	c.tokens += m.Tokens(c.media)
+	c.leaveOut(v)
+}
+
+func isBase64(b []byte) bool {
+	for _, c := range b[:min(len(b), 256)] {
+		if digit(c) == 0xff && c != '=' {
+			return false
+		}
+	}
+	return true
+}
