@@ -89,7 +89,7 @@ func (s *Server) checkSentIDs(ctx *fasthttp.RequestCtx, w *work, ids []string) b
 		case err != nil:
 			s.writeClientError(ctx, w, err)
 			return false
-		case !jsonscan.Equal(untrusted.Field(found.Message, "role"), "user"):
+		case !jsonscan.Equal(jsonscan.Lookup(found.Message, "role"), "user"):
 			writeError(ctx, errForbidden, "one of these ids belongs to a message that is not a user message; use a new id")
 			return false
 		}

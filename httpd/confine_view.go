@@ -63,7 +63,7 @@ func (s *Server) viewMessage(ctx *fasthttp.RequestCtx, w *work) {
 	found, ok := s.succeeded(ctx, w)
 	if ok {
 		visible := s.visibility(ctx, w)
-		if visible == nil || visible(untrusted.Field(found, "message")) {
+		if visible == nil || visible(jsonscan.Lookup(found, "message")) {
 			return
 		}
 	}
@@ -108,15 +108,15 @@ func (s *Server) viewItems(ctx *fasthttp.RequestCtx, w *work) {
 			return
 		}
 		var visible [][]byte
-		for all := jsonscan.Array(untrusted.Field(page, "data"), 0); all.Next(); {
+		for all := jsonscan.Array(jsonscan.Lookup(page, "data"), 0); all.Next(); {
 			if item := all.Value(); !untrusted.IsSystem(item) {
 				visible = append(visible, item)
 			}
 		}
 		text := func(object []byte, name string) string {
-			return string(jsonscan.Text(nil, untrusted.Field(object, name)))
+			return string(jsonscan.Text(nil, jsonscan.Lookup(object, name)))
 		}
-		more := string(untrusted.Field(page, "has_more")) == "true"
+		more := string(jsonscan.Lookup(page, "has_more")) == "true"
 		if len(visible) == 0 && more && skipped < maxHiddenPages {
 			setQuery(ctx, "after", text(page, "last_id"))
 			continue

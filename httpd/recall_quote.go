@@ -9,7 +9,6 @@ import (
 
 	"github.com/fastpaca/context-store/internal/fulltext"
 	"github.com/fastpaca/context-store/internal/jsonscan"
-	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/window"
 	"github.com/valyala/fasthttp"
@@ -190,7 +189,7 @@ func (r *recall) scan(v *state.View, question []byte) *scanSpec {
 	}
 	_, spec.Recall.BeforeMs, _ = state.StoredFacts(question)
 	metadata := v.Ext.Metadata
-	value := message.Lookup(metadata, message.Span{To: len(metadata)}, r.scope).Of(metadata)
+	value := jsonscan.Lookup(metadata, r.scope)
 	if len(value) > 0 && value[0] == '"' {
 		value = jsonscan.Unescape(nil, value)
 	} else if len(value) > 0 && bytes.ContainsAny(value[:1], "{[n") {

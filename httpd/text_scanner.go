@@ -7,7 +7,6 @@ import (
 
 	"github.com/fastpaca/context-store/internal/fulltext"
 	"github.com/fastpaca/context-store/internal/jsonscan"
-	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/internal/oneproc"
 	"github.com/fastpaca/context-store/shard/state"
 )
@@ -134,7 +133,7 @@ func (x *scanner) fetch(v *state.View, seqs []uint64) {
 
 // title scans metadata.title, as a message with seq 0.
 func (x *scanner) title(metadata []byte) {
-	title := message.Lookup(metadata, message.Span{To: len(metadata)}, "title").Of(metadata)
+	title := jsonscan.Lookup(metadata, "title")
 	if len(title) > 0 && title[0] == '"' {
 		x.scan.Add(fulltext.Doc{Role: "title"}, jsonscan.Unescape(nil, title))
 	}

@@ -22,19 +22,9 @@ func IsSystem(text []byte) bool {
 	return strings.EqualFold(role, "system") || strings.EqualFold(role, "developer")
 }
 
-// Field returns the value of a field of a JSON object, or nil.
-func Field(object []byte, name string) []byte {
-	for m := jsonscan.Object(object, 0); m.Next(); {
-		if jsonscan.Equal(m.Key(), name) {
-			return m.Value()
-		}
-	}
-	return nil
-}
-
 // Seq returns the seq of a stored message.
 func Seq(text []byte) uint64 {
-	seq, _ := strconv.ParseUint(string(Field(text, "seq")), 10, 64)
+	seq, _ := strconv.ParseUint(string(jsonscan.Lookup(text, "seq")), 10, 64)
 	return seq
 }
 

@@ -3,6 +3,8 @@ package message
 import (
 	"bytes"
 	"strings"
+
+	"github.com/fastpaca/context-store/internal/jsonscan"
 )
 
 // The OpenAI Agents SDK for JavaScript keeps the items of Responses under other names: "callId" for
@@ -52,7 +54,7 @@ func fromAgents(item []byte) []byte {
 		summary := member(item, "summary")
 		if summary == nil {
 			var texts [][]byte
-			for _, part := range elements(member(item, "content")) {
+			for _, part := range jsonscan.List(member(item, "content")) {
 				texts = append(texts, jsonObject("type", "summary_text", "text", said(part, "text")))
 			}
 			summary = jsonArray(texts)
@@ -74,7 +76,7 @@ func fromAgents(item []byte) []byte {
 			"output", agentsOutput(member(item, "output")))
 	}
 	var content []byte
-	if parts := elements(member(item, "content")); len(parts) > 0 {
+	if parts := jsonscan.List(member(item, "content")); len(parts) > 0 {
 		content = agentsParts(parts)
 	}
 	return merged(jsonObject("call_id", callID, "content", content, "phase", text(extra, "phase")), omit(item, "callId", "providerData"))
@@ -88,7 +90,7 @@ func agentsOutput(v []byte) []byte {
 	case v[0] == '"':
 		return v
 	case v[0] == '[':
-		return agentsParts(elements(v))
+		return agentsParts(jsonscan.List(v))
 	case hasType(v, "text"):
 		return said(v, "text")
 	case hasType(v, "computer_screenshot"):

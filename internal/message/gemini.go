@@ -75,7 +75,7 @@ func decodeGemini(m *Message, p *Part) []Piece {
 		result := member(raw, "functionResponse", "function_response")
 		piece.Name, piece.Signature = text(result, "name"), nil
 		piece.Output, piece.Failed = geminiOutput(member(result, "response"))
-		for _, part := range elements(member(result, "parts")) {
+		for _, part := range jsonscan.List(member(result, "parts")) {
 			if f := geminiFile(part); f != nil {
 				piece.Output = append(piece.Output, Piece{Kind: KindMedia, Media: *f})
 			}

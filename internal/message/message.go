@@ -118,21 +118,9 @@ func (m *Message) Forget() { m.b, m.Parts = nil, m.Parts[:0] }
 // Lookup returns the value of the first of the names that the object at s has, nothing if it has
 // none of them or is no object. b must be valid JSON.
 func Lookup(b []byte, s Span, names ...string) Span {
-	if s.None() || b[s.From] != '{' {
+	if s.None() {
 		return Span{}
 	}
-	found, best := Span{}, len(names)
-	for o := jsonscan.ValidObject(b, s.From); o.Next(); {
-		for i := range best {
-			if jsonscan.Equal(o.Key(), names[i]) {
-				v := o.Value()
-				found, best = Span{o.Start(), o.Start() + len(v)}, i
-				break
-			}
-		}
-		if best == 0 {
-			break
-		}
-	}
-	return found
+	from, to := jsonscan.Locate(b, s.From, names...)
+	return Span{from, to}
 }

@@ -107,10 +107,7 @@ func (p *Piece) blank() bool {
 // member returns the value of the first of the names that the object v has, nil if there is none or
 // it is null.
 func member(v []byte, names ...string) []byte {
-	if len(v) == 0 {
-		return nil
-	}
-	found := Lookup(v, Span{0, len(v)}, names...).Of(v)
+	found := jsonscan.Lookup(v, names...)
 	if len(found) == 0 || found[0] == 'n' {
 		return nil
 	}
@@ -135,12 +132,7 @@ func said(v []byte, name string) []byte {
 }
 
 // plain returns the text of a JSON string.
-func plain(s []byte) string {
-	if len(s) == 0 {
-		return ""
-	}
-	return string(jsonscan.Text(nil, s))
-}
+func plain(s []byte) string { return jsonscan.String(s) }
 
 // quoted returns s as JSON string.
 func quoted(s string) []byte { return jsonscan.AppendQuoted(nil, s) }
@@ -151,44 +143,9 @@ func hasType(v []byte, types ...string) bool { return isMember(text(v, "type"), 
 // isTrue reports whether a member of the object v is true.
 func isTrue(v []byte, name string) bool { return string(member(v, name)) == "true" }
 
-// elements returns the elements of a JSON array.
-func elements(v []byte) (all [][]byte) {
-	if len(v) == 0 || v[0] != '[' {
-		return nil
-	}
-	for list := jsonscan.ValidArray(v, 0); list.Next(); {
-		all = append(all, list.Value())
-	}
-	return all
-}
-
 // without returns the object v without the members that drop names. The other bytes stay.
 func without(v []byte, drop func(key, value []byte) bool) []byte {
-	return appendWithout(make([]byte, 0, len(v)), v, drop)
-}
-
-func appendWithout(out, v []byte, drop func(key, value []byte) bool) []byte {
-	out = append(out, '{')
-	empty := len(out)
-	last := 0 // end of the member before, if that was kept
-	for o := jsonscan.ValidObject(v, 0); o.Next(); {
-		key, value := o.Key(), o.Value()
-		end := o.Start() + len(value)
-		switch {
-		case drop(key, value):
-			last = 0
-			continue
-		case last > 0:
-			out = append(out, v[last:end]...)
-		default:
-			if len(out) > empty {
-				out = append(out, ',')
-			}
-			out = append(out, v[o.KeyStart():end]...)
-		}
-		last = end
-	}
-	return append(out, '}')
+	return jsonscan.AppendWithout(make([]byte, 0, len(v)), v, drop)
 }
 
 // omit returns the object v without the named fields.
@@ -282,7 +239,7 @@ func outputOf(v []byte, part func(v []byte) (Piece, bool)) []Piece {
 	}
 	var all []Piece
 	files, unknown := false, false
-	for _, e := range elements(v) {
+	for _, e := range jsonscan.List(v) {
 		p, ok := part(e)
 		if !ok {
 			p, unknown = Piece{Kind: KindOther, Value: e}, true
@@ -313,7 +270,7 @@ func textOf(values ...[]byte) []Piece {
 		if len(v) > 2 && v[0] == '"' {
 			texts = append(texts, v)
 		}
-		for _, e := range elements(v) {
+		for _, e := range jsonscan.List(v) {
 			if s := text(e, "text"); s != nil {
 				texts = append(texts, s)
 			}

@@ -214,7 +214,7 @@ func decodeWrappedMessage(content []byte) (all []Piece) {
 	if content[0] == '"' {
 		return textOf(content)
 	}
-	for _, part := range elements(content) {
+	for _, part := range jsonscan.List(content) {
 		if f := responsesFile(part); f != nil {
 			all = append(all, Piece{Kind: KindMedia, Media: *f})
 		} else if s := text(part, "text", "refusal"); s != nil {

@@ -45,7 +45,7 @@ func (s *stored) takeFields(room []byte, m *Message, to *format) []byte {
 		room = make([]byte, 0, max(len(m.b), roomSize))
 	}
 	counted, start := false, len(room)
-	room = appendWithout(room, m.b, func(key, value []byte) bool {
+	room = jsonscan.AppendWithout(room, m.b, func(key, value []byte) bool {
 		switch {
 		case jsonscan.Equal(key, "seq"):
 			s.seq = string(value)

@@ -68,30 +68,13 @@ func (w *writer) message(json []byte) {
 func (w *writer) list(role, member string, parts [][]byte) {
 	if len(parts) > 0 {
 		w.dst = append(append(append(w.dst, `{"role":"`...), role...), `","`...)
-		w.dst = appendArray(append(append(w.dst, member...), `":`...), parts)
+		w.dst = jsonscan.AppendList(append(append(w.dst, member...), `":`...), parts)
 		w.message([]byte{'}'})
 	}
 }
 
 // jsonArray returns the JSON array of the elements.
-func jsonArray(elements [][]byte) []byte {
-	n := 2
-	for _, e := range elements {
-		n += len(e) + 1
-	}
-	return appendArray(make([]byte, 0, n), elements)
-}
-
-func appendArray(dst []byte, elements [][]byte) []byte {
-	dst = append(dst, '[')
-	for i, e := range elements {
-		if i > 0 {
-			dst = append(dst, ',')
-		}
-		dst = append(dst, e...)
-	}
-	return append(dst, ']')
-}
+func jsonArray(elements [][]byte) []byte { return jsonscan.AppendList(nil, elements) }
 
 // parts writes turns as messages with a role and a list of parts, the form of most providers.
 type parts struct {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/internal/feature"
+	"github.com/fastpaca/context-store/internal/jsonscan"
 )
 
 // messages serves POST /v1/messages.
@@ -18,7 +19,7 @@ func (g *gateway) messages(w http.ResponseWriter, httpRequest *http.Request, _ *
 	if r.context == "" {
 		return g.relay(w, r, &anthropicReply{stateless: true}, nil, r.body)
 	}
-	if r.fields.get("thread") != nil {
+	if r.fields.Get("thread") != nil {
 		return unsupported(`field "thread" is not supported with the header ` + headerContext + "; the context keeps the conversation")
 	}
 	want, err := r.window("anthropic", "tools")
@@ -28,13 +29,13 @@ func (g *gateway) messages(w http.ResponseWriter, httpRequest *http.Request, _ *
 	if err != nil {
 		return err
 	}
-	if system := r.fields.get("system"); len(unquote(system)) > 0 || len(elements(system)) > 0 {
-		want.Instructions = [][]byte{object{{"role", quote("system")}, {"content", system}}.encode()}
+	if system := r.fields.Get("system"); len(jsonscan.String(system)) > 0 || len(jsonscan.List(system)) > 0 {
+		want.Instructions = [][]byte{jsonscan.Fields{{"role", quote("system")}, {"content", system}}.Encode()}
 	} else if system != nil && system[0] != '"' && system[0] != '[' {
 		return badRequest(`field "system" must be a string or an array of text blocks`)
 	}
 	// With automatic caching the provider places the breakpoint, for as long as the client says.
-	want.Input, want.Cache = r.messages, want.Cache && r.fields.get("cache_control") == nil
+	want.Input, want.Cache = r.messages, want.Cache && r.fields.Get("cache_control") == nil
 	store, err := feature.DelegateOf(r.Context())(r.context, true)
 	if err != nil {
 		return err
@@ -43,11 +44,11 @@ func (g *gateway) messages(w http.ResponseWriter, httpRequest *http.Request, _ *
 	if err != nil {
 		return err
 	}
-	fields := r.fields.without("messages", "system")
-	if tools := elements(fields.get("tools")); want.Cache && keepLastBreakpoint(tools) {
-		fields = fields.with("tools", encodeArray(tools))
+	fields := r.fields.Without("messages", "system")
+	if tools := jsonscan.List(fields.Get("tools")); want.Cache && keepLastBreakpoint(tools) {
+		fields = fields.With("tools", jsonscan.AppendList(nil, tools))
 	}
-	return g.relay(w, r, &anthropicReply{}, t, fields.around(t.Fields)...)
+	return g.relay(w, r, &anthropicReply{}, t, fields.Around(t.Fields)...)
 }
 
 // countTokens serves POST /v1/messages/count_tokens, which counts the request as it is.
@@ -64,10 +65,10 @@ func (g *gateway) countTokens(w http.ResponseWriter, httpRequest *http.Request, 
 func keepLastBreakpoint(tools [][]byte) (changed bool) {
 	kept := false
 	for i, text := range slices.Backward(tools) {
-		if tool := parseObject(text); tool.get("cache_control") == nil {
+		if tool := jsonscan.ParseFields(text); tool.Get("cache_control") == nil {
 			continue
 		} else if kept {
-			tools[i], changed = tool.without("cache_control").encode(), true
+			tools[i], changed = tool.Without("cache_control").Encode(), true
 		}
 		kept = true
 	}
@@ -90,56 +91,56 @@ func (a *anthropicReply) read(body []byte) ([]byte, error) {
 	if a.stateless {
 		return body, nil
 	}
-	message := parseObject(body)
-	if a.content = message.get("content"); a.content == nil || a.content[0] != '[' {
+	message := jsonscan.ParseFields(body)
+	if a.content = message.Get("content"); a.content == nil || a.content[0] != '[' {
 		return nil, notAReply(message)
 	}
-	for _, block := range elements(a.content) {
-		a.noteBlock(parseObject(block))
+	for _, block := range jsonscan.List(a.content) {
+		a.noteBlock(jsonscan.ParseFields(block))
 	}
-	a.noteUsage(message.object("usage"))
+	a.noteUsage(message.Object("usage"))
 	return body, nil
 }
 
-func (a *anthropicReply) noteBlock(block object) {
-	typ := block.text("type")
+func (a *anthropicReply) noteBlock(block jsonscan.Fields) {
+	typ := block.Text("type")
 	a.hostedTools = a.hostedTools || strings.HasSuffix(typ, "_tool_use") || typ == "compaction"
 }
 
 // noteUsage reads a usage object. That of the last event may lack the counts of the first.
-func (a *anthropicReply) noteUsage(usage object) {
+func (a *anthropicReply) noteUsage(usage jsonscan.Fields) {
 	a.inputTokens = max(a.inputTokens,
-		usage.number("input_tokens")+usage.number("cache_read_input_tokens")+usage.number("cache_creation_input_tokens"))
+		usage.Number("input_tokens")+usage.Number("cache_read_input_tokens")+usage.Number("cache_creation_input_tokens"))
 }
 
-func (a *anthropicReply) add(e event, data object) (s step, err error) {
+func (a *anthropicReply) add(e event, data jsonscan.Fields) (s step, err error) {
 	s.out = e.raw
-	switch data.text("type") {
+	switch data.Text("type") {
 	case "message_start":
 		a.started = true
-		a.noteUsage(data.object("message").object("usage"))
+		a.noteUsage(data.Object("message").Object("usage"))
 	case "content_block_start":
-		block := data.object("content_block")
+		block := data.Object("content_block")
 		a.noteBlock(block)
-		a.open, s.text = encodeNumber(data.number("index")), block.text("text")
+		a.open, s.text = encodeNumber(data.Number("index")), block.Text("text")
 		if a.blocks = append(a.blocks, &merged{}); !a.blocks[len(a.blocks)-1].addFields(block) || len(a.blocks) > maxMergedParts {
 			return s, errLargeReply
 		}
 	case "content_block_delta":
-		index, delta := data.number("index"), data.object("delta").without("type")
+		index, delta := data.Number("index"), data.Object("delta").Without("type")
 		if index >= uint64(len(a.blocks)) {
 			return s, errBadReply
 		}
-		if citation := delta.get("citation"); citation != nil {
-			delta = object{{"citations", encodeArray([][]byte{citation})}}
+		if citation := delta.Get("citation"); citation != nil {
+			delta = jsonscan.Fields{{"citations", jsonscan.AppendList(nil, [][]byte{citation})}}
 		}
-		if s.text = delta.text("text"); !a.stateless && !a.blocks[index].addFields(delta) {
+		if s.text = delta.Text("text"); !a.stateless && !a.blocks[index].addFields(delta) {
 			return s, errLargeReply
 		}
 	case "content_block_stop":
 		a.open = nil
 	case "message_delta":
-		a.noteUsage(data.object("usage"))
+		a.noteUsage(data.Object("usage"))
 		s.phase = closing
 	case "message_stop":
 		if s.phase = ended; !a.started {
@@ -157,9 +158,9 @@ func (a *anthropicReply) add(e event, data object) (s step, err error) {
 }
 
 func (a *anthropicReply) stop(text string) (events []byte) {
-	a.content, a.inputTokens = encodeArray([][]byte{object{{"type", quote("text")}, {"text", quote(text)}}.encode()}), 0
+	a.content, a.inputTokens = jsonscan.AppendList(nil, [][]byte{jsonscan.Fields{{"type", quote("text")}, {"text", quote(text)}}.Encode()}), 0
 	if a.open != nil {
-		events = appendEvent(events, "content_block_stop", object{{"type", quote("content_block_stop")}, {"index", a.open}}.encode())
+		events = appendEvent(events, "content_block_stop", jsonscan.Fields{{"type", quote("content_block_stop")}, {"index", a.open}}.Encode())
 	}
 	events = appendEvent(events, "message_delta",
 		[]byte(`{"type":"message_delta","delta":{"stop_reason":"end_turn","stop_sequence":null},"usage":{"output_tokens":0}}`))
@@ -167,25 +168,25 @@ func (a *anthropicReply) stop(text string) (events []byte) {
 }
 
 func (a *anthropicReply) reply() ([][]byte, uint64) {
-	blocks := elements(a.content)
+	blocks := jsonscan.List(a.content)
 	for i := 0; a.content == nil && i < len(a.blocks); i++ {
-		block := parseObject(a.blocks[i].encode())
-		input := []byte(block.text("partial_json"))
-		if block = block.without("partial_json"); parseObject(input) != nil {
-			block = block.with("input", input)
+		block := jsonscan.ParseFields(a.blocks[i].encode())
+		input := []byte(block.Text("partial_json"))
+		if block = block.Without("partial_json"); jsonscan.ParseFields(input) != nil {
+			block = block.With("input", input)
 		} else if len(input) > 0 {
 			continue // max_tokens has cut the call short
 		}
-		blocks = append(blocks, block.encode())
+		blocks = append(blocks, block.Encode())
 	}
-	content := encodeArray(blocks)
+	content := jsonscan.AppendList(nil, blocks)
 	if len(blocks) == 0 {
 		content = quote("")
 	}
 	if a.hostedTools {
 		a.inputTokens = 0
 	}
-	return [][]byte{object{{"role", quote("assistant")}, {"content", content}}.encode()}, a.inputTokens
+	return [][]byte{jsonscan.Fields{{"role", quote("assistant")}, {"content", content}}.Encode()}, a.inputTokens
 }
 
 func (*anthropicReply) failure(e *client.Error) []byte {

@@ -11,12 +11,13 @@ import (
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/internal/feature/gateway/turns"
+	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/message/lineartest"
 )
 
 // expand returns the JSON values of a template at size n.
 func expand(template string, n int) [][]byte {
-	return elements([]byte("[" + lineartest.Expand(template, n) + "]"))
+	return jsonscan.List([]byte("[" + lineartest.Expand(template, n) + "]"))
 }
 
 func TestWorkIsLinear(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/internal/feature"
+	"github.com/fastpaca/context-store/internal/jsonscan"
 )
 
 // strictChat is the format for servers that accept only the standard fields.
@@ -19,7 +20,7 @@ func (g *gateway) chat(w http.ResponseWriter, httpRequest *http.Request, _ *clie
 	if r.context == "" {
 		return g.relay(w, r, &chatReply{stateless: true}, nil, r.body)
 	}
-	if r.fields.number("n") > 1 {
+	if r.fields.Number("n") > 1 {
 		return unsupported(`field "n" must be 1, because a context keeps one reply; leave out the header ` + headerContext + " for more")
 	}
 	want, err := r.window("openai", "tools", "functions", "response_format")
@@ -40,11 +41,11 @@ func (g *gateway) chat(w http.ResponseWriter, httpRequest *http.Request, _ *clie
 		return err
 	}
 	t.keepFirstInstructions(want.Instructions)
-	fields, p := r.fields.without("messages"), &chatReply{hostedTools: r.fields.get("web_search_options") != nil}
-	if options := fields.object("stream_options"); fields.isTrue("stream") && !options.isTrue("include_usage") && want.Format != strictChat {
-		fields, p.hideUsage = fields.with("stream_options", options.with("include_usage", []byte("true")).encode()), true
+	fields, p := r.fields.Without("messages"), &chatReply{hostedTools: r.fields.Get("web_search_options") != nil}
+	if options := fields.Object("stream_options"); fields.IsTrue("stream") && !options.IsTrue("include_usage") && want.Format != strictChat {
+		fields, p.hideUsage = fields.With("stream_options", options.With("include_usage", []byte("true")).Encode()), true
 	}
-	return g.relay(w, r, p, t, fields.around(t.Fields)...)
+	return g.relay(w, r, p, t, fields.Around(t.Fields)...)
 }
 
 // chatReply is the protocol of Chat Completions.
@@ -64,28 +65,28 @@ func (c *chatReply) read(body []byte) ([]byte, error) {
 	if c.stateless {
 		return body, nil
 	}
-	completion := parseObject(body)
-	choices := elements(completion.get("choices"))
-	if len(choices) == 0 || parseObject(choices[0]).text("finish_reason") == "error" {
+	completion := jsonscan.ParseFields(body)
+	choices := jsonscan.List(completion.Get("choices"))
+	if len(choices) == 0 || jsonscan.ParseFields(choices[0]).Text("finish_reason") == "error" {
 		return nil, notAReply(completion)
 	}
-	message := parseObject(choices[0]).object("message")
+	message := jsonscan.ParseFields(choices[0]).Object("message")
 	if message == nil {
 		return nil, errBadReply
 	}
-	c.message, c.inputTokens = merged{value: message.encode()}, completion.object("usage").number("prompt_tokens")
+	c.message, c.inputTokens = merged{value: message.Encode()}, completion.Object("usage").Number("prompt_tokens")
 	return body, nil
 }
 
 // notAReply returns the error for a body that came with the status 200 and holds no reply.
-func notAReply(body object) error {
-	if message := body.object("error").text("message"); message != "" {
+func notAReply(body jsonscan.Fields) error {
+	if message := body.Object("error").Text("message"); message != "" {
 		return badGateway("the upstream reported an error: " + message)
 	}
 	return errBadReply
 }
 
-func (c *chatReply) add(e event, chunk object) (step, error) {
+func (c *chatReply) add(e event, chunk jsonscan.Fields) (step, error) {
 	s := step{out: e.raw}
 	switch {
 	case string(e.data) == "[DONE]" && !c.finished && !c.counted:
@@ -96,16 +97,16 @@ func (c *chatReply) add(e event, chunk object) (step, error) {
 		return step{out: e.raw, phase: ended}, nil
 	case len(e.data) > 0 && chunk == nil:
 		return s, errBadReply
-	case chunk.get("error") != nil:
+	case chunk.Get("error") != nil:
 		return step{out: e.raw, phase: failed}, nil
 	}
-	choices := elements(chunk.get("choices"))
-	usage := chunk.object("usage")
+	choices := jsonscan.List(chunk.Get("choices"))
+	usage := chunk.Object("usage")
 	if chunk != nil {
 		c.counted = usage != nil && len(choices) == 0 && c.head != nil
 	}
 	if usage != nil {
-		if c.inputTokens = usage.number("prompt_tokens"); c.hideUsage && len(choices) == 0 {
+		if c.inputTokens = usage.Number("prompt_tokens"); c.hideUsage && len(choices) == 0 {
 			s.out = nil // many programs read choices[0] of every chunk
 		}
 	}
@@ -113,14 +114,14 @@ func (c *chatReply) add(e event, chunk object) (step, error) {
 		return s, nil
 	}
 	if c.head == nil {
-		c.head = chunk.without("choices", "usage").encode()
+		c.head = chunk.Without("choices", "usage").Encode()
 	}
-	choice := parseObject(choices[0])
-	delta := withTextContent(choice.object("delta"))
-	if s.text = delta.text("content"); !c.stateless && !c.message.addFields(delta) {
+	choice := jsonscan.ParseFields(choices[0])
+	delta := withTextContent(choice.Object("delta"))
+	if s.text = delta.Text("content"); !c.stateless && !c.message.addFields(delta) {
 		return s, errLargeReply
 	}
-	switch choice.text("finish_reason") {
+	switch choice.Text("finish_reason") {
 	case "":
 	case "error":
 		return s, errBrokenStream
@@ -132,39 +133,39 @@ func (c *chatReply) add(e event, chunk object) (step, error) {
 
 // withTextContent turns a delta's list of thinking and text parts into the text. Mistral switches
 // between such lists and strings within one reply.
-func withTextContent(delta object) object {
-	content := delta.get("content")
+func withTextContent(delta jsonscan.Fields) jsonscan.Fields {
+	content := delta.Get("content")
 	if len(content) == 0 || content[0] != '[' {
 		return delta
 	}
 	var text []byte
-	for _, element := range elements(content) {
-		part := parseObject(element)
-		if typ := part.text("type"); typ != "text" && typ != "thinking" {
+	for _, element := range jsonscan.List(content) {
+		part := jsonscan.ParseFields(element)
+		if typ := part.Text("type"); typ != "text" && typ != "thinking" {
 			return delta
 		}
-		text = append(text, part.text("text")...)
+		text = append(text, part.Text("text")...)
 	}
-	return delta.with("content", quote(string(text)))
+	return delta.With("content", quote(string(text)))
 }
 
 func (c *chatReply) stop(text string) []byte {
-	c.message, c.inputTokens = merged{value: object{{"content", quote(text)}}.encode()}, 0
-	last := parseObject(c.head).with("choices", []byte(`[{"index":0,"delta":{},"finish_reason":"stop"}]`))
-	return append(appendEvent(nil, "", last.encode()), "data: [DONE]\n\n"...)
+	c.message, c.inputTokens = merged{value: jsonscan.Fields{{"content", quote(text)}}.Encode()}, 0
+	last := jsonscan.ParseFields(c.head).With("choices", []byte(`[{"index":0,"delta":{},"finish_reason":"stop"}]`))
+	return append(appendEvent(nil, "", last.Encode()), "data: [DONE]\n\n"...)
 }
 
 func (c *chatReply) reply() ([][]byte, uint64) {
-	message := parseObject(c.message.encode()).with("role", quote("assistant"))
-	if message.get("content") == nil && len(elements(message.get("tool_calls"))) == 0 && message.get("function_call") == nil {
-		message = message.with("content", quote(""))
+	message := jsonscan.ParseFields(c.message.encode()).With("role", quote("assistant"))
+	if message.Get("content") == nil && len(jsonscan.List(message.Get("tool_calls"))) == 0 && message.Get("function_call") == nil {
+		message = message.With("content", quote(""))
 	}
 	if c.hostedTools {
 		c.inputTokens = 0
 	}
-	return [][]byte{message.encode()}, c.inputTokens
+	return [][]byte{message.Encode()}, c.inputTokens
 }
 
 func (*chatReply) failure(e *client.Error) []byte {
-	return appendEvent(nil, "", object{{"error", openAIError(e)}}.encode())
+	return appendEvent(nil, "", jsonscan.Fields{{"error", openAIError(e)}}.Encode())
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/internal/feature"
+	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/upstream"
 )
 
@@ -73,7 +74,7 @@ func writeError(w http.ResponseWriter, r *http.Request, e *client.Error) {
 	case codeBusy:
 		w.Header().Set("Retry-After", "1")
 	}
-	body := object{{"error", openAIError(e)}}.encode()
+	body := jsonscan.Fields{{"error", openAIError(e)}}.Encode()
 	if isAnthropic(r) {
 		body = anthropicError(e)
 	}
@@ -86,7 +87,7 @@ func openAIError(e *client.Error) []byte {
 	if e.Status >= http.StatusInternalServerError {
 		kind = "server_error"
 	}
-	return object{{"message", quote(e.Message)}, {"type", quote(kind)}, {"param", []byte("null")}, {"code", quote(string(e.Code))}}.encode()
+	return jsonscan.Fields{{"message", quote(e.Message)}, {"type", quote(kind)}, {"param", []byte("null")}, {"code", quote(string(e.Code))}}.Encode()
 }
 
 var anthropicErrorTypes = map[int]string{
@@ -101,8 +102,8 @@ func anthropicError(e *client.Error) []byte {
 	if e.Status >= http.StatusInternalServerError {
 		kind = "api_error"
 	}
-	detail := object{{"type", quote(kind)}, {"message", quote(e.Message)}, {"code", quote(string(e.Code))}}
-	return object{{"type", quote("error")}, {"error", detail.encode()}}.encode()
+	detail := jsonscan.Fields{{"type", quote(kind)}, {"message", quote(e.Message)}, {"code", quote(string(e.Code))}}
+	return jsonscan.Fields{{"type", quote("error")}, {"error", detail.Encode()}}.Encode()
 }
 
 func writeJSON(w http.ResponseWriter, status int, body []byte) error {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/internal/feature"
+	"github.com/fastpaca/context-store/internal/jsonscan"
 )
 
 // A turn that continues from an older response is stored in a fork. A context and all forks that
@@ -147,12 +148,12 @@ func (t *turn) commitToFork(ctx context.Context, messages []byte) (err error) {
 			t.forks.discard(t.fork)
 		}
 	}()
-	want := object{{"id", quote(t.fork)}, {"through_seq", encodeNumber(t.after)}, {"merge_metadata", []byte(`{"` + forkMark + `":true}`)}}
-	var fork object
-	for fork == nil || fork.object("metadata").get("fork_copying") != nil {
+	want := jsonscan.Fields{{"id", quote(t.fork)}, {"through_seq", encodeNumber(t.after)}, {"merge_metadata", []byte(`{"` + forkMark + `":true}`)}}
+	var fork jsonscan.Fields
+	for fork == nil || fork.Object("metadata").Get("fork_copying") != nil {
 		err = retry(ctx, func() error {
-			body, err := feature.Call(ctx, t.store, http.MethodPost, feature.ContextPath(t.id, "/fork"), want.encode())
-			fork = parseObject(body)
+			body, err := feature.Call(ctx, t.store, http.MethodPost, feature.ContextPath(t.id, "/fork"), want.Encode())
+			fork = jsonscan.ParseFields(body)
 			return err
 		})
 		if err != nil {
@@ -164,15 +165,15 @@ func (t *turn) commitToFork(ctx context.Context, messages []byte) (err error) {
 	switch {
 	case err != nil:
 		return err
-	case fork.number("last_seq") != t.Kept, !strings.HasPrefix(t.Incarnation, strconv.FormatInt(source.CreatedAt.UnixMilli(), 10)+"."):
+	case fork.Number("last_seq") != t.Kept, !strings.HasPrefix(t.Incarnation, strconv.FormatInt(source.CreatedAt.UnixMilli(), 10)+"."):
 		return errOvertaken
 	case uint64(source.Version) != t.Version:
 		if err := t.forks.purgeCopies(ctx, t.id, []member{{lineage: lineageOf(t.fork)}}); err != nil {
 			return err
 		}
 	}
-	if fork.number("ttl_seconds") != uint64(source.TTLSeconds) {
+	if fork.Number("ttl_seconds") != uint64(source.TTLSeconds) {
 		t.forks.TTLChanged(t.id, source.TTLSeconds)
 	}
-	return t.write(ctx, t.fork, "/messages", object{{"messages", messages}})
+	return t.write(ctx, t.fork, "/messages", jsonscan.Fields{{"messages", messages}})
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/fastpaca/context-store/internal/feature"
 	"github.com/fastpaca/context-store/internal/feature/conversations/items"
 	"github.com/fastpaca/context-store/internal/feature/gateway/turns"
+	"github.com/fastpaca/context-store/internal/jsonscan"
 )
 
 // maxResolved bounds the references that are looked up in a resent history. The comparison with
@@ -22,10 +23,10 @@ const maxResolved = 8
 
 // inputItems returns the input as it is stored, but with its references.
 func (r *request) inputItems() (stored [][]byte, err error) {
-	switch input := r.fields.get("input"); {
+	switch input := r.fields.Get("input"); {
 	case input == nil:
 	case input[0] == '"':
-		r.messages = [][]byte{object{{"role", quote("user")}, {"content", input}}.encode()}
+		r.messages = [][]byte{jsonscan.Fields{{"role", quote("user")}, {"content", input}}.Encode()}
 	default:
 		if r.checkMessages("input") != nil {
 			return nil, badRequest(`field "input" must be a string or an array of objects`)
@@ -50,32 +51,32 @@ func storeItem(item []byte) ([]byte, error) {
 		return stored, err
 	}
 	// The window leaves out an empty reply unless its id looks like one of OpenAI's.
-	o := parseObject(stored)
-	if parts := elements(o.get("content")); len(parts) == 1 && strings.TrimSpace(parseObject(parts[0]).text("text")) == "" {
-		stored = o.with("id", quote("item_"+unique)).encode()
+	o := jsonscan.ParseFields(stored)
+	if parts := jsonscan.List(o.Get("content")); len(parts) == 1 && strings.TrimSpace(jsonscan.ParseFields(parts[0]).Text("text")) == "" {
+		stored = o.With("id", quote("item_"+unique)).Encode()
 	}
 	return stored, nil
 }
 
 // isReference reports whether an item only names a stored one. The AI SDK resends replies that way.
 func isReference(item []byte) bool {
-	return bytes.Contains(item, []byte(`"item_reference"`)) && parseObject(item).text("type") == "item_reference"
+	return bytes.Contains(item, []byte(`"item_reference"`)) && jsonscan.ParseFields(item).Text("type") == "item_reference"
 }
 
 func unknownReference(reference []byte) error {
-	return badRequest(`the context has no item with the id ` + strconv.Quote(parseObject(reference).text("id")) +
+	return badRequest(`the context has no item with the id ` + strconv.Quote(jsonscan.ParseFields(reference).Text("id")) +
 		` of an "item_reference"; send the item itself`)
 }
 
 // lookUp returns the live item that a reference names, and its seq. item is nil if there is none.
 func lookUp(ctx context.Context, store *client.Client, contextID string, reference []byte) (item []byte, seq uint64, err error) {
-	id := parseObject(reference).text("id")
+	id := jsonscan.ParseFields(reference).Text("id")
 	if id == "" {
 		return nil, 0, badRequest(`an "item_reference" must have an "id"`)
 	}
 	body, err := feature.Call(ctx, store, http.MethodGet, feature.ContextPath(contextID, "/messages/"+url.PathEscape(id)), nil)
-	m := parseObject(body).object("message")
-	switch seq = m.number("seq"); {
+	m := jsonscan.ParseFields(body).Object("message")
+	switch seq = m.Number("seq"); {
 	case errors.Is(err, client.ErrNotFound):
 		return nil, 0, unknownReference(reference)
 	case errors.Is(err, client.ErrMessageNotFound), err == nil && seq == 0:
@@ -83,8 +84,8 @@ func lookUp(ctx context.Context, store *client.Client, contextID string, referen
 	case err != nil:
 		return nil, 0, err
 	}
-	item, _ = items.Show(nil, m.encode(), seq)
-	return parseObject(item).without("metadata").encode(), seq, nil
+	item, _ = items.Show(nil, m.Encode(), seq)
+	return jsonscan.ParseFields(item).Without("metadata").Encode(), seq, nil
 }
 
 // beginResolved begins a turn in a conversation. Its newest references become items, so that an
@@ -144,7 +145,7 @@ func (s *storedResponse) resolveAfter(ctx context.Context, input [][]byte) (reso
 		// The model can do without reasoning that is missing, but not without other items.
 		if item != nil {
 			resolved = append(resolved, item)
-		} else if !strings.HasPrefix(parseObject(input[i]).text("id"), "rs_") {
+		} else if !strings.HasPrefix(jsonscan.ParseFields(input[i]).Text("id"), "rs_") {
 			return nil, unknownReference(input[i])
 		}
 	}

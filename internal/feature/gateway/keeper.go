@@ -12,6 +12,7 @@ import (
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/internal/feature"
 	"github.com/fastpaca/context-store/internal/feature/gateway/turns"
+	"github.com/fastpaca/context-store/internal/jsonscan"
 )
 
 const (
@@ -155,12 +156,12 @@ func (k *keeper) feed(ctx context.Context) error {
 
 // write adds a piece to the draft, which expires after ttl without another.
 func (k *keeper) write(ctx context.Context, piece []byte, ttl time.Duration) error {
-	body := object{{"offset", encodeNumber(uint64(k.offset))}, {"ttl_ms", encodeNumber(uint64(ttl.Milliseconds()))}}
+	body := jsonscan.Fields{{"offset", encodeNumber(uint64(k.offset))}, {"ttl_ms", encodeNumber(uint64(ttl.Milliseconds()))}}
 	if len(piece) > 0 {
-		body = append(body, field{"text", quote(string(piece))})
+		body = append(body, jsonscan.Field{"text", quote(string(piece))})
 	}
 	path := feature.ContextPath(k.turn.id, "/drafts/"+url.PathEscape(k.turn.key))
-	_, err := feature.Exchange(ctx, k.turn.store, http.MethodPost, path, body.encode())
+	_, err := feature.Exchange(ctx, k.turn.store, http.MethodPost, path, body.Encode())
 	return err
 }
 

@@ -3,6 +3,9 @@ package gateway
 import (
 	"bytes"
 	"slices"
+	"strconv"
+
+	"github.com/fastpaca/context-store/internal/jsonscan"
 )
 
 // streamedFields are the strings that arrive in pieces. Every other value replaces the one before,
@@ -56,10 +59,10 @@ func (m *merged) add(delta []byte) (ok bool) {
 	}
 	switch {
 	case m.kind == '{':
-		return m.addFields(parseObject(delta))
+		return m.addFields(jsonscan.ParseFields(delta))
 	case m.kind == '[':
-		for _, element := range elements(delta) {
-			if !m.elementFor(parseObject(element)).add(element) || len(m.parts) > maxMergedParts {
+		for _, element := range jsonscan.List(delta) {
+			if !m.elementFor(jsonscan.ParseFields(element)).add(element) || len(m.parts) > maxMergedParts {
 				return false
 			}
 		}
@@ -72,14 +75,14 @@ func (m *merged) add(delta []byte) (ok bool) {
 }
 
 // addFields merges the fields of a delta into an object.
-func (m *merged) addFields(delta object) (ok bool) {
+func (m *merged) addFields(delta jsonscan.Fields) (ok bool) {
 	m.kind = '{'
 	for _, f := range delta {
-		p := m.byKey[f.name]
+		p := m.byKey[f.Name]
 		if p == nil {
-			p = m.addPart(f.name, &merged{name: f.name})
+			p = m.addPart(f.Name, &merged{name: f.Name})
 		}
-		if !p.add(f.value) || len(m.parts) > maxMergedParts {
+		if !p.add(f.Value) || len(m.parts) > maxMergedParts {
 			return false
 		}
 	}
@@ -88,8 +91,8 @@ func (m *merged) addFields(delta object) (ok bool) {
 
 // elementFor returns the element of an array that a delta continues, or a new one. Some servers
 // give every tool call the index 0, or none, so the id counts too.
-func (m *merged) elementFor(delta object) *merged {
-	index := delta.get("index")
+func (m *merged) elementFor(delta jsonscan.Fields) *merged {
+	index := delta.Get("index")
 	var p *merged
 	if index != nil {
 		p = m.byKey[string(index)]
@@ -103,8 +106,8 @@ func (m *merged) elementFor(delta object) *merged {
 }
 
 // contradicts reports whether an object and a delta have different values for a field.
-func (m *merged) contradicts(delta object, name string) bool {
-	old, value := m.scalar(name), delta.get(name)
+func (m *merged) contradicts(delta jsonscan.Fields, name string) bool {
+	old, value := m.scalar(name), delta.Get(name)
 	return len(value) > len(`""`) && len(old) > len(`""`) && string(old) != "null" && !bytes.Equal(old, value)
 }
 
@@ -113,11 +116,11 @@ func (m *merged) contradicts(delta object, name string) bool {
 func (m *merged) encode() []byte {
 	switch m.kind {
 	case '{':
-		var o object
+		var o jsonscan.Fields
 		for _, p := range m.parts {
-			o = append(o, field{p.name, p.encode()})
+			o = append(o, jsonscan.Field{p.name, p.encode()})
 		}
-		return o.encode()
+		return o.Encode()
 	case '[':
 		var list [][]byte
 		for _, p := range m.parts {
@@ -126,7 +129,11 @@ func (m *merged) encode() []byte {
 			}
 			list = append(list, p.encode())
 		}
-		return encodeArray(list)
+		return jsonscan.AppendList(nil, list)
 	}
 	return m.value
 }
+
+func encodeNumber(n uint64) []byte { return strconv.AppendUint(nil, n, 10) }
+
+func quote(text string) []byte { return jsonscan.AppendQuoted(nil, text) }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/internal/feature"
+	"github.com/fastpaca/context-store/internal/jsonscan"
 )
 
 const (
@@ -129,25 +130,25 @@ func (f *Forks) purgeCopies(ctx context.Context, source string, forks []member) 
 		return nil
 	}
 	erasedAt, kept := map[string]bool{}, map[[sha256.Size]byte]bool{}
-	err := f.scan(ctx, source, 1<<53-1, func(m object, content [sha256.Size]byte) error {
-		if kept[content] = true; m.isTrue("erased") {
-			erasedAt[m.text("inserted_at")] = true
+	err := f.scan(ctx, source, 1<<53-1, func(m jsonscan.Fields, content [sha256.Size]byte) error {
+		if kept[content] = true; m.IsTrue("erased") {
+			erasedAt[m.Text("inserted_at")] = true
 		}
 		return nil
 	})
 	for i := 0; err == nil && len(erasedAt) > 0 && i < len(forks); i++ {
-		err = f.scan(ctx, forks[i].id, forks[i].copied, func(m object, content [sha256.Size]byte) error {
-			if !erasedAt[m.text("inserted_at")] || kept[content] {
+		err = f.scan(ctx, forks[i].id, forks[i].copied, func(m jsonscan.Fields, content [sha256.Size]byte) error {
+			if !erasedAt[m.Text("inserted_at")] || kept[content] {
 				return nil
 			}
-			return f.purge(ctx, forks[i].id, "/messages/purge?seq="+string(m.get("seq")))
+			return f.purge(ctx, forks[i].id, "/messages/purge?seq="+string(m.Get("seq")))
 		})
 	}
 	return err
 }
 
 // scan visits the log of a context through a seq. content is a hash of all but the seq.
-func (f *Forks) scan(ctx context.Context, id string, through uint64, visit func(m object, content [sha256.Size]byte) error) error {
+func (f *Forks) scan(ctx context.Context, id string, through uint64, visit func(m jsonscan.Fields, content [sha256.Size]byte) error) error {
 	for from := uint64(1); from > 0 && from <= through; {
 		query := "/messages?from_seq=" + strconv.FormatUint(from, 10) + "&limit=" + strconv.FormatUint(min(through+1-from, 1000), 10)
 		body, err := feature.Call(ctx, f.store, http.MethodGet, feature.ContextPath(id, query), nil)
@@ -156,14 +157,14 @@ func (f *Forks) scan(ctx context.Context, id string, through uint64, visit func(
 		} else if err != nil {
 			return err
 		}
-		page := parseObject(body)
-		for _, text := range elements(page.get("messages")) {
+		page := jsonscan.ParseFields(body)
+		for _, text := range jsonscan.List(page.Get("messages")) {
 			_, content, _ := bytes.Cut(text, []byte{','})
-			if err := visit(parseObject(text), sha256.Sum256(content)); err != nil {
+			if err := visit(jsonscan.ParseFields(text), sha256.Sum256(content)); err != nil {
 				return err
 			}
 		}
-		from = page.number("next_seq")
+		from = page.Number("next_seq")
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/upstream"
 )
 
@@ -20,7 +21,7 @@ type protocol interface {
 	// read reads a reply that is not streamed, and returns the body for the client.
 	read(body []byte) ([]byte, error)
 	// add reads the next event of a stream. data is nil unless the event holds a JSON object.
-	add(e event, data object) (step, error)
+	add(e event, data jsonscan.Fields) (step, error)
 	// stop makes text the whole reply, and returns the events that end its stream.
 	stop(text string) []byte
 	// reply returns the messages to store, and the provider's count of the request or 0.
@@ -181,7 +182,7 @@ func (x *exchange) copyEvents(events *eventReader) (phase, error) {
 		if size += len(e.raw); size > maxStreamBytes || len(x.held) > upstream.ReplyMax {
 			return at, errLargeReply
 		}
-		s, err := x.proto.add(e, parseObject(e.data))
+		s, err := x.proto.add(e, jsonscan.ParseFields(e.data))
 		if err != nil {
 			return at, err
 		}

@@ -29,7 +29,7 @@ type request struct {
 	*http.Request
 	to       *upstream.Client
 	body     []byte
-	fields   object
+	fields   jsonscan.Fields
 	messages [][]byte // the elements of the field with the conversation
 	context  string   // the id that the header names
 }
@@ -61,7 +61,7 @@ func (g *gateway) readRequest(r *http.Request, list string) (req *request, err e
 			}
 			m.LeaveArray(&all)
 		}
-		req.fields = append(req.fields, field{name, m.Value()})
+		req.fields = append(req.fields, jsonscan.Field{name, m.Value()})
 	}
 	if end, err := m.End(); err != nil || jsonscan.SkipSpace(req.body, end) < len(req.body) {
 		_, _, err = jsonscan.Document(req.body)
@@ -84,7 +84,7 @@ func (r *request) checkMessages(list string) error {
 			return badRequest(`field "` + list + `[` + strconv.Itoa(i) + `]" must be an object`)
 		}
 	}
-	if value := r.fields.get(list); value == nil || value[0] != '[' {
+	if value := r.fields.Get(list); value == nil || value[0] != '[' {
 		return badRequest(`field "` + list + `" must be an array`)
 	}
 	return nil
@@ -93,9 +93,9 @@ func (r *request) checkMessages(list string) error {
 // countInstructions returns the number of system messages that begin a list.
 func countInstructions(messages [][]byte) (n int) {
 	for ; n < len(messages); n++ {
-		m := parseObject(messages[n])
+		m := jsonscan.ParseFields(messages[n])
 		// The item "additional_tools" has such a role too.
-		if role := m.text("role"); role != "system" && role != "developer" || m.get("content") == nil {
+		if role := m.Text("role"); role != "system" && role != "developer" || m.Get("content") == nil {
 			break
 		}
 	}
@@ -125,7 +125,7 @@ func (r *request) window(format string, overhead ...string) (w turns.Request, er
 		Digest: uint64(len(r.body))<<32 | uint64(crc32.ChecksumIEEE(r.body)),
 	}
 	for _, name := range overhead {
-		w.Overhead = append(w.Overhead, r.fields.get(name)...)
+		w.Overhead = append(w.Overhead, r.fields.Get(name)...)
 	}
 	options, err := url.ParseQuery(r.Header.Get(headerWindow))
 	valid := err == nil

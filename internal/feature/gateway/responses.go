@@ -13,6 +13,7 @@ import (
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/internal/feature"
 	"github.com/fastpaca/context-store/internal/feature/gateway/turns"
+	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/message"
 )
 
@@ -24,10 +25,10 @@ func (g *gateway) responses(w http.ResponseWriter, httpRequest *http.Request, _ 
 	if err != nil {
 		return err
 	}
-	if r.fields.isTrue("background") {
+	if r.fields.IsTrue("background") {
 		return unsupported(`field "background" is not supported; leave it out, and use "stream":true for long replies`)
 	}
-	p := &responsesReply{store: string(r.fields.get("store")) != "false"}
+	p := &responsesReply{store: string(r.fields.Get("store")) != "false"}
 	if p.conversation, p.previous, err = r.continues(); err != nil {
 		return err
 	}
@@ -48,7 +49,7 @@ func (g *gateway) responses(w http.ResponseWriter, httpRequest *http.Request, _ 
 		return unsupported(`an "item_reference" needs "conversation" or "previous_response_id"; or send "store":false`)
 	case anonymous:
 		want.Format = "" // there is no history, so the input goes upstream as it is
-	case p.previous == "" && r.fields.get("conversation") == nil:
+	case p.previous == "" && r.fields.Get("conversation") == nil:
 		// A client that takes the API for stateless begins every request with its system
 		// prompt.
 		lead := countInstructions(r.messages)
@@ -63,26 +64,26 @@ func (g *gateway) responses(w http.ResponseWriter, httpRequest *http.Request, _ 
 	id, last := t.target()
 	p.id, p.inputs = newResponseID(id, last+uint64(len(t.input))).String(), len(t.input)
 	// The provider keeps no copy, which a purge would not reach.
-	fields := r.fields.without("conversation", "previous_response_id").with("store", []byte("false"))
+	fields := r.fields.Without("conversation", "previous_response_id").With("store", []byte("false"))
 	// Then reasoning can be sent back only in encrypted form. Older servers need to be asked for
 	// that, and reject the question for a model that does not reason.
-	if include := fields.get("include"); fields.get("reasoning") != nil && !bytes.Contains(include, []byte(encryptedReasoning)) {
-		fields = fields.with("include", encodeArray(append(elements(include), []byte(encryptedReasoning))))
+	if include := fields.Get("include"); fields.Get("reasoning") != nil && !bytes.Contains(include, []byte(encryptedReasoning)) {
+		fields = fields.With("include", jsonscan.AppendList(nil, append(jsonscan.List(include), []byte(encryptedReasoning))))
 	}
 	if anonymous {
-		return g.relay(w, r, p, t, fields.encode())
+		return g.relay(w, r, p, t, fields.Encode())
 	}
-	return g.relay(w, r, p, t, fields.without("input").around([]byte(`"input":`), bytes.TrimPrefix(t.Fields, []byte(`"messages":`)))...)
+	return g.relay(w, r, p, t, fields.Without("input").Around([]byte(`"input":`), bytes.TrimPrefix(t.Fields, []byte(`"messages":`)))...)
 }
 
 // continues returns the conversation or the response that a request continues, if any.
 func (r *request) continues() (conversation, previous string, err error) {
-	conversation = cmp.Or(r.fields.text("conversation"), r.fields.object("conversation").text("id"))
-	previous = r.fields.text("previous_response_id")
+	conversation = cmp.Or(r.fields.Text("conversation"), r.fields.Object("conversation").Text("id"))
+	previous = r.fields.Text("previous_response_id")
 	switch {
-	case conversation == "" && r.fields.get("conversation") != nil:
+	case conversation == "" && r.fields.Get("conversation") != nil:
 		err = badRequest(`field "conversation" must be the id of a context, or an object with that "id"`)
-	case previous == "" && r.fields.get("previous_response_id") != nil:
+	case previous == "" && r.fields.Get("previous_response_id") != nil:
 		err = badRequest(`field "previous_response_id" must be the id of a response`)
 	case conversation != "" && previous != "":
 		err = badRequest(`fields "conversation" and "previous_response_id" exclude each other; send one of them`)
@@ -144,15 +145,15 @@ type responsesReply struct {
 }
 
 // adopt makes a response of the upstream the newest state, with the gateway's id.
-func (p *responsesReply) adopt(response object) []byte {
-	response = response.with("id", quote(p.id)).with("store", strconv.AppendBool(nil, p.store))
+func (p *responsesReply) adopt(response jsonscan.Fields) []byte {
+	response = response.With("id", quote(p.id)).With("store", strconv.AppendBool(nil, p.store))
 	if p.previous != "" {
-		response = response.with("previous_response_id", quote(p.previous))
+		response = response.With("previous_response_id", quote(p.previous))
 	}
 	if p.conversation != "" {
-		response = response.with("conversation", object{{"id", quote(p.conversation)}}.encode())
+		response = response.With("conversation", jsonscan.Fields{{"id", quote(p.conversation)}}.Encode())
 	}
-	p.response = response.encode()
+	p.response = response.Encode()
 	return p.response
 }
 
@@ -160,25 +161,25 @@ func (p *responsesReply) read(body []byte) ([]byte, error) {
 	if p.id == "" {
 		return body, nil
 	}
-	response := parseObject(body)
-	if status := response.text("status"); response.get("output") == nil || status != "" && status != "completed" && status != "incomplete" {
+	response := jsonscan.ParseFields(body)
+	if status := response.Text("status"); response.Get("output") == nil || status != "" && status != "completed" && status != "incomplete" {
 		return nil, notAReply(response)
 	}
 	return p.adopt(response), nil
 }
 
-func (p *responsesReply) add(e event, data object) (s step, err error) {
+func (p *responsesReply) add(e event, data jsonscan.Fields) (s step, err error) {
 	if s.out = e.raw; data == nil && len(e.data) > 0 {
 		return s, errBrokenStream // such as [DONE] before the last event
 	}
-	p.sequence = max(p.sequence, data.number("sequence_number")+1)
-	response := data.object("response")
-	switch data.text("type") {
+	p.sequence = max(p.sequence, data.Number("sequence_number")+1)
+	response := data.Object("response")
+	switch data.Text("type") {
 	case "response.output_text.delta":
-		s.text = data.text("delta")
+		s.text = data.Text("delta")
 	case "response.output_item.done":
-		if p.id != "" && data.get("item") != nil {
-			p.output = append(p.output, bytes.Clone(data.get("item")))
+		if p.id != "" && data.Get("item") != nil {
+			p.output = append(p.output, bytes.Clone(data.Get("item")))
 		}
 	case "response.completed", "response.incomplete":
 		if s.phase = ended; response == nil {
@@ -187,29 +188,29 @@ func (p *responsesReply) add(e event, data object) (s step, err error) {
 	case "response.failed": // the SDKs do not raise this event, nor "error" in OpenAI's own form
 		return s, notAReply(response)
 	case "error":
-		if data.get("error") == nil {
-			return s, badGateway("the upstream reported an error: " + data.text("message"))
+		if data.Get("error") == nil {
+			return s, badGateway("the upstream reported an error: " + data.Text("message"))
 		}
 	}
-	if data.get("error") != nil {
+	if data.Get("error") != nil {
 		s.phase = failed
 	}
 	switch {
 	case p.id != "" && response != nil:
-		s.out = appendEvent(nil, e.name, data.with("response", p.adopt(response)).encode())
-	case p.id != "" && data.get("response_id") != nil:
-		s.out = appendEvent(nil, e.name, data.with("response_id", quote(p.id)).encode())
+		s.out = appendEvent(nil, e.name, data.With("response", p.adopt(response)).Encode())
+	case p.id != "" && data.Get("response_id") != nil:
+		s.out = appendEvent(nil, e.name, data.With("response_id", quote(p.id)).Encode())
 	}
 	return s, nil
 }
 
 // textItem returns a message of the model.
 func textItem(id, text, status string) []byte {
-	part := object{{"type", quote("output_text")}, {"text", quote(text)}, {"annotations", []byte("[]")}}
-	return object{
+	part := jsonscan.Fields{{"type", quote("output_text")}, {"text", quote(text)}, {"annotations", []byte("[]")}}
+	return jsonscan.Fields{
 		{"id", quote(id)}, {"type", quote("message")}, {"status", quote(status)},
-		{"role", quote("assistant")}, {"content", encodeArray([][]byte{part.encode()})},
-	}.encode()
+		{"role", quote("assistant")}, {"content", jsonscan.AppendList(nil, [][]byte{part.Encode()})},
+	}.Encode()
 }
 
 // stop gives the text an item of its own, because OpenAI rejects its items without the reasoning
@@ -218,18 +219,18 @@ func (p *responsesReply) stop(text string) []byte {
 	if p.output = nil; text != "" {
 		p.output = [][]byte{textItem("msg_"+randomHex(24), text, "incomplete")}
 	}
-	response := parseObject(p.response).with("status", quote("incomplete")).with("output", encodeArray(p.output))
-	last := object{{"type", quote("response.incomplete")}, {"sequence_number", encodeNumber(p.sequence)}, {"response", p.adopt(response)}}
-	return appendEvent(nil, "response.incomplete", last.encode())
+	response := jsonscan.ParseFields(p.response).With("status", quote("incomplete")).With("output", jsonscan.AppendList(nil, p.output))
+	last := jsonscan.Fields{{"type", quote("response.incomplete")}, {"sequence_number", encodeNumber(p.sequence)}, {"response", p.adopt(response)}}
+	return appendEvent(nil, "response.incomplete", last.Encode())
 }
 
 func (p *responsesReply) reply() (stored [][]byte, inputTokens uint64) {
-	response := parseObject(p.response)
-	output := elements(response.get("output"))
+	response := jsonscan.ParseFields(p.response)
+	output := jsonscan.List(response.Get("output"))
 	if len(output) == 0 { // some servers do not repeat the items in the last event
 		output = p.output
 	}
-	inputTokens = response.object("usage").number("input_tokens")
+	inputTokens = response.Object("usage").Number("input_tokens")
 	var read message.Message
 	for _, item := range output {
 		if item[0] != '{' {
@@ -246,15 +247,15 @@ func (p *responsesReply) reply() (stored [][]byte, inputTokens uint64) {
 		stored = [][]byte{textItem("item_"+randomHex(24), "", "completed")}
 	}
 	// The last item carries the rest of the response, without the prompt and other large fields.
-	record := responseRecord(p.inputs, len(stored), response.without("output", "output_text", "instructions", "prompt", "tools", "text"))
-	last := parseObject(stored[len(stored)-1]).with("metadata", record).encode()
+	record := responseRecord(p.inputs, len(stored), response.Without("output", "output_text", "instructions", "prompt", "tools", "text"))
+	last := jsonscan.ParseFields(stored[len(stored)-1]).With("metadata", record).Encode()
 	return append(slices.Clip(stored[:len(stored)-1]), last), inputTokens
 }
 
 // failure has the fields of OpenAI's error event, and "error", which the SDKs look for.
 func (p *responsesReply) failure(e *client.Error) []byte {
-	return appendEvent(nil, "error", object{
+	return appendEvent(nil, "error", jsonscan.Fields{
 		{"type", quote("error")}, {"sequence_number", encodeNumber(p.sequence)}, {"code", quote(string(e.Code))},
 		{"message", quote(e.Message)}, {"param", []byte("null")}, {"error", openAIError(e)},
-	}.encode())
+	}.Encode())
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/internal/feature"
 	"github.com/fastpaca/context-store/internal/feature/conversations/items"
+	"github.com/fastpaca/context-store/internal/jsonscan"
 )
 
 // A response is a run of messages in a context: its input items, then its output items. The last
@@ -82,9 +83,9 @@ func parseResponseID(text string) (id responseID, ok bool) {
 }
 
 // responseRecord returns the metadata of a response's last item.
-func responseRecord(inputs, outputs int, fields object) []byte {
-	record := object{{"inputs", encodeNumber(uint64(inputs))}, {"outputs", encodeNumber(uint64(outputs))}, {"fields", fields.encode()}}
-	return object{{"response", record.encode()}}.encode()
+func responseRecord(inputs, outputs int, fields jsonscan.Fields) []byte {
+	record := jsonscan.Fields{{"inputs", encodeNumber(uint64(inputs))}, {"outputs", encodeNumber(uint64(outputs))}, {"fields", fields.Encode()}}
+	return jsonscan.Fields{{"response", record.Encode()}}.Encode()
 }
 
 // storedResponse is a response that was found.
@@ -92,7 +93,7 @@ type storedResponse struct {
 	store   *client.Client
 	context string
 	seq     uint64 // of its last item
-	record  object
+	record  jsonscan.Fields
 }
 
 // isMissing reports whether an error means that a response does not exist for the caller.
@@ -123,8 +124,8 @@ func (id responseID) find(ctx context.Context, store *client.Client) (*storedRes
 			return nil, err
 		}
 		for _, m := range page {
-			if record := m.object("metadata").object("response"); bytes.Equal(record.object("fields").get("id"), quoted) {
-				return &storedResponse{store: store, context: id.context, seq: m.number("seq"), record: record}, nil
+			if record := m.Object("metadata").Object("response"); bytes.Equal(record.Object("fields").Get("id"), quoted) {
+				return &storedResponse{store: store, context: id.context, seq: m.Number("seq"), record: record}, nil
 			}
 		}
 		from = next
@@ -133,14 +134,14 @@ func (id responseID) find(ctx context.Context, store *client.Client) (*storedRes
 }
 
 // readLive reads a page of the live view. next is 0 at its end.
-func readLive(ctx context.Context, store *client.Client, id string, from, limit uint64) (page []object, next uint64, err error) {
+func readLive(ctx context.Context, store *client.Client, id string, from, limit uint64) (page []jsonscan.Fields, next uint64, err error) {
 	query := "/messages?view=live&from_seq=" + strconv.FormatUint(from, 10) + "&limit=" + strconv.FormatUint(limit, 10)
 	body, err := feature.Call(ctx, store, http.MethodGet, feature.ContextPath(id, query), nil)
-	response := parseObject(body)
-	for _, m := range elements(response.get("messages")) {
-		page = append(page, parseObject(m))
+	response := jsonscan.ParseFields(body)
+	for _, m := range jsonscan.List(response.Get("messages")) {
+		page = append(page, jsonscan.ParseFields(m))
 	}
-	return page, response.number("next_seq"), err
+	return page, response.Number("next_seq"), err
 }
 
 // openResponse finds the response that the path names, in a context that is not deleted. store is
@@ -154,7 +155,7 @@ func openResponse(r *http.Request, store *client.Client) (s *storedResponse, err
 	if err == nil {
 		var body []byte
 		body, err = feature.Call(r.Context(), s.store, http.MethodGet, feature.ContextPath(s.context, ""), nil)
-		if parseObject(body).text("status") == "tombstoned" {
+		if jsonscan.ParseFields(body).Text("status") == "tombstoned" {
 			err = errNoResponse
 		}
 	}
@@ -166,24 +167,24 @@ func openResponse(r *http.Request, store *client.Client) (s *storedResponse, err
 
 // lastItems returns the live ones among the last count items of the response. An item that was
 // replaced has a later seq, and counts where it stands.
-func (s *storedResponse) lastItems(ctx context.Context, count uint64) (list []object, err error) {
+func (s *storedResponse) lastItems(ctx context.Context, count uint64) (list []jsonscan.Fields, err error) {
 	// The count comes from metadata, which a client can write.
 	if count > maxResponseItems {
 		return nil, errNoResponse
 	}
 	loaded := 0
 	for from := s.seq + 1 - min(max(count, 1), s.seq); from > 0 && from <= s.seq; {
-		var page []object
+		var page []jsonscan.Fields
 		if page, from, err = readLive(ctx, s.store, s.context, from, s.seq+1-from); err != nil {
 			return nil, err
 		}
 		for _, m := range page {
-			loaded += m.size()
+			loaded += m.Size()
 			if loaded > maxLoadedBytes {
 				return nil, errLargeItems
 			}
 			list = append(list, m)
-			if m.number("seq") == s.seq {
+			if m.Number("seq") == s.seq {
 				return list, nil
 			}
 		}
@@ -193,10 +194,10 @@ func (s *storedResponse) lastItems(ctx context.Context, count uint64) (list []ob
 
 // output returns the output items.
 func (s *storedResponse) output(ctx context.Context) (output [][]byte, err error) {
-	stored, err := s.lastItems(ctx, s.record.number("outputs"))
+	stored, err := s.lastItems(ctx, s.record.Number("outputs"))
 	for _, m := range stored {
-		item, _ := items.Show(nil, m.encode(), m.number("seq"))
-		output = append(output, parseObject(item).without("metadata").encode())
+		item, _ := items.Show(nil, m.Encode(), m.Number("seq"))
+		output = append(output, jsonscan.ParseFields(item).Without("metadata").Encode())
 	}
 	return output, err
 }
@@ -214,8 +215,8 @@ func retrieveResponse(w http.ResponseWriter, r *http.Request, _ *client.Client) 
 	if err != nil {
 		return err
 	}
-	response := s.record.object("fields").with("output", encodeArray(output)).with("instructions", []byte("null")).with("tools", []byte("[]"))
-	return writeJSON(w, http.StatusOK, response.encode())
+	response := s.record.Object("fields").With("output", jsonscan.AppendList(nil, output)).With("instructions", []byte("null")).With("tools", []byte("[]"))
+	return writeJSON(w, http.StatusOK, response.Encode())
 }
 
 // deleteResponse serves DELETE /v1/responses/{response_id}. It takes the items out of the live
@@ -225,18 +226,18 @@ func deleteResponse(w http.ResponseWriter, r *http.Request, store *client.Client
 	if err != nil {
 		return err
 	}
-	stored, err := s.lastItems(r.Context(), s.record.number("inputs")+s.record.number("outputs"))
+	stored, err := s.lastItems(r.Context(), s.record.Number("inputs")+s.record.Number("outputs"))
 	if err != nil {
 		return err
 	}
 	for _, m := range stored {
-		path := feature.ContextPath(s.context, "/messages?seq="+string(m.get("seq")))
+		path := feature.ContextPath(s.context, "/messages?seq="+string(m.Get("seq")))
 		if _, err := feature.Call(r.Context(), store, http.MethodDelete, path, nil); err != nil && !errors.Is(err, client.ErrMessageNotFound) {
 			return err
 		}
 	}
-	deleted := object{{"id", quote(r.PathValue("response_id"))}, {"object", quote("response")}, {"deleted", []byte("true")}}
-	return writeJSON(w, http.StatusOK, deleted.encode())
+	deleted := jsonscan.Fields{{"id", quote(r.PathValue("response_id"))}, {"object", quote("response")}, {"deleted", []byte("true")}}
+	return writeJSON(w, http.StatusOK, deleted.Encode())
 }
 
 // listInputItems serves GET /v1/responses/{response_id}/input_items: the items of the conversation
@@ -250,32 +251,32 @@ func listInputItems(w http.ResponseWriter, r *http.Request, _ *client.Client) er
 	if err != nil {
 		return err
 	}
-	end, query := parseObject(output[0]).text("id"), url.Values{}
+	end, query := jsonscan.ParseFields(output[0]).Text("id"), url.Values{}
 	for _, name := range []string{"after", "limit", "order"} {
 		if value := r.URL.Query().Get(name); value != "" {
 			query.Set(name, value)
 		}
 	}
 	if query.Get("order") != "asc" && !query.Has("after") {
-		query.Set("after", "msg_seq_"+strconv.FormatUint(s.seq+1-min(s.record.number("outputs"), s.seq), 10))
+		query.Set("after", "msg_seq_"+strconv.FormatUint(s.seq+1-min(s.record.Number("outputs"), s.seq), 10))
 	}
 	body, err := feature.Call(r.Context(), s.store, http.MethodGet, "/v1/conversations/"+url.PathEscape(s.context)+"/items?"+query.Encode(), nil)
 	if err != nil {
 		return err
 	}
-	page := parseObject(body)
+	page := jsonscan.ParseFields(body)
 	var list [][]byte
-	first, last, more := "", "", page.isTrue("has_more")
-	for _, text := range elements(page.get("data")) {
-		item := parseObject(text)
-		if item.text("id") == end && query.Get("order") == "asc" {
+	first, last, more := "", "", page.IsTrue("has_more")
+	for _, text := range jsonscan.List(page.Get("data")) {
+		item := jsonscan.ParseFields(text)
+		if item.Text("id") == end && query.Get("order") == "asc" {
 			more = false
 			break
 		}
-		if last = item.text("id"); first == "" {
+		if last = item.Text("id"); first == "" {
 			first = last
 		}
-		list = append(list, item.without("metadata").encode())
+		list = append(list, item.Without("metadata").Encode())
 	}
 	dst := append([]byte(`{"object":"list","data":[`), bytes.Join(list, []byte{','})...)
 	return writeJSON(w, http.StatusOK, items.EndList(dst, first, last, more))

@@ -7,6 +7,8 @@ import (
 	"testing/iotest"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/internal/jsonscan"
 )
 
 func newProtocols() []protocol {
@@ -19,7 +21,7 @@ func feed(p protocol, stream string) (stored [][]byte, err error) {
 	for s := (step{}); s.phase != ended; {
 		e, err := events.next()
 		if err == nil {
-			s, err = p.add(e, parseObject(e.data))
+			s, err = p.add(e, jsonscan.ParseFields(e.data))
 		}
 		if err != nil {
 			return nil, err
@@ -78,7 +80,7 @@ func TestStreamsBecomeMessages(t *testing.T) {
 			continue
 		}
 		require.NoError(t, err, c.stream)
-		require.JSONEq(t, "["+c.want+"]", string(encodeArray(stored)))
+		require.JSONEq(t, "["+c.want+"]", string(jsonscan.AppendList(nil, stored)))
 	}
 }
 
@@ -89,7 +91,7 @@ func FuzzStream(f *testing.F) {
 	f.Fuzz(func(t *testing.T, stream string) {
 		for _, p := range newProtocols() {
 			stored, _ := feed(p, stream)
-			require.True(t, json.Valid(encodeArray(stored)), "%s", stored)
+			require.True(t, json.Valid(jsonscan.AppendList(nil, stored)), "%s", stored)
 		}
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/internal/feature"
 	"github.com/fastpaca/context-store/internal/feature/gateway/turns"
+	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/window"
 )
 
@@ -90,7 +91,7 @@ func (g *gateway) begin(r *request, store *client.Client, id string, want turns.
 // sends only new messages sends them once.
 func (t *turn) keepFirstInstructions(instructions [][]byte) {
 	for i := 0; t.Anchor == 0 && i < len(instructions); i++ {
-		marked := parseObject(instructions[i]).without("metadata").around([]byte(window.InstructionsMark))
+		marked := jsonscan.ParseFields(instructions[i]).Without("metadata").Around([]byte(window.InstructionsMark))
 		t.input = slices.Insert(t.input, i, slices.Concat(marked...))
 	}
 }
@@ -165,7 +166,7 @@ func (t *turn) commit(reply [][]byte, inputTokens uint64) (err error) {
 	defer t.end()
 	ctx, cancel := context.WithTimeout(context.Background(), commitWait)
 	defer cancel()
-	messages := encodeArray(slices.Concat(t.input, reply))
+	messages := jsonscan.AppendList(nil, slices.Concat(t.input, reply))
 	if t.fork != "" {
 		err = t.commitToFork(ctx, messages)
 	} else {
@@ -179,8 +180,8 @@ func (t *turn) commit(reply [][]byte, inputTokens uint64) (err error) {
 	id, _ := t.target()
 	if differs := max(inputTokens, t.UsedTokens) - min(inputTokens, t.UsedTokens); inputTokens > 0 && t.UsedTokens > 0 &&
 		differs > inputTokens/usageTolerance {
-		report := object{{"used_tokens", encodeNumber(t.UsedTokens)}, {"input_tokens", encodeNumber(inputTokens)}}
-		_, _ = feature.Call(ctx, t.store, http.MethodPost, feature.ContextPath(id, "/usage"), report.encode())
+		report := jsonscan.Fields{{"used_tokens", encodeNumber(t.UsedTokens)}, {"input_tokens", encodeNumber(inputTokens)}}
+		_, _ = feature.Call(ctx, t.store, http.MethodPost, feature.ContextPath(id, "/usage"), report.Encode())
 	}
 	return nil
 }
@@ -199,9 +200,9 @@ func (t *turn) commitHere(ctx context.Context, messages []byte) error {
 		if err != nil {
 			return err
 		}
-		below, body := "/messages", object{{"if_version", encodeNumber(now.Version)}, {"messages", messages}}
+		below, body := "/messages", jsonscan.Fields{{"if_version", encodeNumber(now.Version)}, {"messages", messages}}
 		if t.Cut > 0 {
-			below, body = "/rewrite", body.with("from_seq", encodeNumber(t.Cut))
+			below, body = "/rewrite", body.With("from_seq", encodeNumber(t.Cut))
 		} else if now.Incarnation == "" {
 			below += "?create=true"
 		}
@@ -227,8 +228,8 @@ func (t *turn) checkUnchanged(now turns.State) error {
 }
 
 // write stores the turn. The key makes a repetition safe, and ends the draft.
-func (t *turn) write(ctx context.Context, id, below string, body object) error {
-	write := client.Request{Method: http.MethodPost, Path: feature.ContextPath(id, below), Body: body.encode(), Key: t.key}
+func (t *turn) write(ctx context.Context, id, below string, body jsonscan.Fields) error {
+	write := client.Request{Method: http.MethodPost, Path: feature.ContextPath(id, below), Body: body.Encode(), Key: t.key}
 	err := retry(ctx, func() error { return t.store.Do(ctx, write, nil) })
 	// After a temporary error the write may still happen.
 	if t.stored = err == nil || isTemporary(err); errors.Is(err, client.Code("invalid_message")) {

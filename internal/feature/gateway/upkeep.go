@@ -9,6 +9,7 @@ import (
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/internal/feature"
+	"github.com/fastpaca/context-store/internal/jsonscan"
 )
 
 const (
@@ -158,8 +159,8 @@ func (f *Forks) followTTL(ctx context.Context, id string, seconds int64) error {
 			continue
 		}
 		// With a precondition, the PUT does not create a fork that was purged meanwhile.
-		body := object{{"ttl_seconds", encodeNumber(uint64(source.TTLSeconds))}, {"if_metadata_version", encodeNumber(uint64(m.info.MetadataVersion))}}
-		switch _, err := feature.Call(ctx, f.store, http.MethodPut, feature.ContextPath(m.id, ""), body.encode()); {
+		body := jsonscan.Fields{{"ttl_seconds", encodeNumber(uint64(source.TTLSeconds))}, {"if_metadata_version", encodeNumber(uint64(m.info.MetadataVersion))}}
+		switch _, err := feature.Call(ctx, f.store, http.MethodPut, feature.ContextPath(m.id, ""), body.Encode()); {
 		case errors.Is(err, client.ErrConflict):
 			// The error is a temporary one, so that the change is tried again.
 			return feature.Reject(http.StatusServiceUnavailable, client.ErrUnavailable, "a fork has changed")
