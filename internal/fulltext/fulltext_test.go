@@ -11,6 +11,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/internal/convtest"
 )
 
 // search returns the hits among texts, whose seqs count from 1.
@@ -149,6 +151,22 @@ func TestTextOfMessages(t *testing.T) {
 	}
 }
 
+func TestTextOfEveryShape(t *testing.T) {
+	for _, sample := range convtest.Samples() {
+		t.Run(sample.Name, func(t *testing.T) {
+			role, text := new(Extractor).Text(sample.Stored())
+			require.Equal(t, sample.Role, role)
+			require.NotContains(t, string(text), "Check the stock.", "the reasoning of all samples")
+			require.NotContains(t, string(text), "iVBOR", "their image")
+			for _, block := range sample.Blocks {
+				if block.Kind != "reasoning" {
+					require.Subset(t, wordsOf(string(text)), wordsOf(block.Values()))
+				}
+			}
+		})
+	}
+}
+
 // Whatever is skipped or dropped early, a scan ranks as if it had kept every message.
 func TestScanFindsTheSameAsKeepingEverything(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 4))
@@ -277,5 +295,20 @@ func BenchmarkScan(b *testing.B) {
 	for b.Loop() {
 		_, text := x.Text(stored)
 		s.Add(Doc{}, text)
+	}
+}
+
+// BenchmarkTextOfEveryShape measures the slow path, which messages with tools take.
+func BenchmarkTextOfEveryShape(b *testing.B) {
+	var stored [][]byte
+	for _, sample := range convtest.Samples() {
+		stored = append(stored, sample.Stored())
+	}
+	var x Extractor
+	b.ReportAllocs()
+	for b.Loop() {
+		for _, m := range stored {
+			x.Text(m)
+		}
 	}
 }

@@ -13,6 +13,9 @@
 // member that a part without a type has, and the kind of part that it means. To add a provider, add
 // such a file and its test.
 //
+// Blocks gives the parts as people read them. Search, the command line, the summarizer and the
+// console use it, and have no rules of their own about shapes.
+//
 // Render goes the other way: it writes messages of any shape for one provider's SDK. It decodes
 // each part to pieces, which have the same form for all providers, arranges them as turns by the
 // rules of the asked format, and encodes these.
@@ -30,6 +33,7 @@
 //	library.go       Ollama and spellings of roles
 //	langchain.go     LangChain; agents.go: the OpenAI Agents SDK
 //	output.go        reading and replacing the output of a tool
+//	blocks.go        Blocks; blocks_search.go: the searchable values of a part
 //	render.go        Renderer, and the rules that a format may have
 //	plan.go          reuse of work between windows; segments.go: making what is reused
 //	cache.go         the plans of many conversations

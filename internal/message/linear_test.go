@@ -35,11 +35,16 @@ func expand(t testing.TB, template string, n int) [][]byte {
 	return store(sent)
 }
 
-// useMessage does with a message all that intake and the selection of a window may do.
+// useMessage does with a message all that intake, the selection of a window and its readers may do.
 func useMessage(t testing.TB, json []byte) {
 	var m message.Message
 	require.NoError(t, m.Read(json))
 	m.Fits()
+	for _, purpose := range []message.Purpose{message.ForReading, message.ForSearch} {
+		for block := range m.Blocks(purpose) {
+			block.URL()
+		}
+	}
 	for i := range m.Parts {
 		m.Tokens(i, func(text []byte) int { return len(text) }, message.DefaultMediaTokens)
 		m.OutputText(i)

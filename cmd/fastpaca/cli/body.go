@@ -20,86 +20,40 @@ func bodyOf(m client.Message) string {
 		return "(purged)"
 	}
 	var parsed message.Message
-	var lines []string
-	if parsed.Read(m.JSON) == nil {
-		for i, part := range parsed.Parts {
-			if !part.Empty && part.Kind != message.KindMarker {
-				lines = append(lines, describePart(m.JSON, &parsed, i))
-			}
-		}
-	}
-	if len(lines) > 0 {
-		return strings.Join(lines, "\n")
-	}
-	var fields map[string]json.RawMessage
-	if json.Unmarshal(m.JSON, &fields) != nil {
+	if parsed.Read(m.JSON) != nil {
 		return string(m.JSON)
 	}
-	for _, name := range []string{"seq", "role", "id", "token_count", "inserted_at", "metadata"} {
-		delete(fields, name)
+	var lines []string
+	for block := range parsed.Blocks(message.ForReading) {
+		lines = append(lines, describeBlock(&block))
 	}
-	rest, _ := json.Marshal(fields) // it was JSON
-	return shortJSON(rest)
+	if len(lines) == 0 {
+		return "(no text)"
+	}
+	return strings.Join(lines, "\n")
 }
 
-// describePart renders part i of m, which was read from raw.
-func describePart(raw []byte, m *message.Message, i int) string {
-	part := m.Parts[i]
-	switch part.Kind {
+func describeBlock(block *message.Block) string {
+	switch block.Kind {
 	case message.KindText:
-		return textOf(part.Text.Of(raw))
+		return string(block.Text)
 	case message.KindReasoning:
-		text := part.Text
-		if text.None() {
-			text = message.Lookup(raw, part.Raw, "thinking")
-		}
-		return strings.TrimSpace("[reasoning] " + textOf(text.Of(raw)))
+		return strings.TrimSpace("[reasoning] " + string(block.Text))
 	case message.KindMedia:
 		return "[attachment]"
 	case message.KindCall:
-		return describeCall(raw, part.Raw)
+		return strings.TrimSpace("[tool call] " + block.Name + " " + shortJSON(block.Text))
 	case message.KindResult:
-		if text, ok := m.OutputText(i); ok {
-			return "[tool result] " + string(text)
-		}
-		return "[tool result] " + shortJSON(part.Raw.Of(raw))
-	case message.KindCallResult:
-		if text, ok := m.OutputText(i); ok {
-			return describeCall(raw, part.Raw) + "\n[tool result] " + string(text)
-		}
-		return describeCall(raw, part.Raw)
+		return "[tool result] " + shortJSON(block.Text)
 	}
-	return shortJSON(part.Raw.Of(raw))
+	return shortJSON(block.Text)
 }
 
-// describeCall renders a tool call as its name and input, or as JSON if it lacks either.
-func describeCall(raw []byte, part message.Span) string {
-	call := part
-	if inner := message.Lookup(raw, part, "function", "functionCall", "function_call", "toolUse"); !inner.None() {
-		call = inner
-	}
-	name := message.Lookup(raw, call, "name", "toolName")
-	input := message.Lookup(raw, call, "arguments", "input", "args", "payload")
-	if name.None() || input.None() {
-		return "[tool call] " + shortJSON(part.Of(raw))
-	}
-	return "[tool call] " + textOf(name.Of(raw)) + " " + textOf(input.Of(raw))
-}
-
-// textOf returns the text of a JSON string, and any other value as JSON.
-func textOf(value []byte) string {
-	var text string
-	if json.Unmarshal(value, &text) == nil {
-		return text
-	}
-	return shortJSON(value)
-}
-
-// shortJSON returns JSON without white space and base64 data.
-func shortJSON(raw []byte) string {
+// shortJSON returns JSON without white space and base64 data, and any other text as it is.
+func shortJSON(text []byte) string {
 	var b bytes.Buffer
-	if json.Compact(&b, raw) == nil {
-		raw = b.Bytes()
+	if json.Compact(&b, text) != nil {
+		return string(text)
 	}
-	return blob.ReplaceAllString(string(raw), "...")
+	return blob.ReplaceAllString(b.String(), "...")
 }

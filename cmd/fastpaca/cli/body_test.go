@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/internal/convtest"
 	"github.com/stretchr/testify/require"
 )
 
@@ -24,8 +25,27 @@ func TestBodyOf(t *testing.T) {
 		{`{"role":"user","content":[{"type":"tool_result","tool_use_id":"c1","content":[{"type":"text","text":"17"}]}]}`, "[tool result] 17"},
 		{`{"role":"assistant","parts":[{"type":"step-start"},{"type":"dynamic-tool","toolName":"stock","toolCallId":"c1","input":{"sku":"A-19"},"state":"output-available","output":"17"}]}`, call + "\n[tool result] 17"},
 		{`{"role":"user","parts":[{"type":"chart","png":"` + data + `"}]}`, `{"type":"chart","png":"..."}`},
-		{`{"seq":1,"role":"assistant","content":null,"note":"x"}`, `{"content":null,"note":"x"}`},
+		{`{"seq":1,"role":"assistant","content":null,"note":"x"}`, `{"note":"x"}`},
+		{`{"seq":1,"role":"assistant","content":" ","refusal":null}`, "(no text)"},
+		{`{"role":"tool","tool_call_id":"c1","content":{"pieces":17}}`, `[tool result] {"pieces":17}`},
 	} {
 		require.Equal(t, c[1], bodyOf(client.Message{JSON: []byte(c[0])}), c[0])
+	}
+}
+
+func TestBodyOfEveryShape(t *testing.T) {
+	for _, sample := range convtest.Samples() {
+		t.Run(sample.Name, func(t *testing.T) {
+			body := bodyOf(client.Message{JSON: sample.Stored()})
+			for _, block := range sample.Blocks {
+				require.Contains(t, body, block.Text)
+				switch block.Kind {
+				case "call":
+					require.Contains(t, body, "[tool call] "+block.Name)
+				case "file":
+					require.Contains(t, body, "[attachment]")
+				}
+			}
+		})
 	}
 }

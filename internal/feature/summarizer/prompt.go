@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/fastpaca/context-store/client"
-	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/message"
 )
 
@@ -65,38 +64,48 @@ func newPrompt(instructions string, msgs []client.Message, limit, target int) pr
 // encoded matches base64, such as an image inside a tool result.
 var encoded = regexp.MustCompile(`(?:[A-Za-z0-9+/_-]|\\/){1000,}=*`)
 
-// lineOf returns a stored message of any format as text. Tool calls, their results and unknown
-// parts stay JSON; reasoning is left out.
+// lineOf returns a stored message of any format as text. Reasoning is left out.
 func lineOf(m *message.Message, stored *client.Message) line {
-	b := []byte(stored.JSON)
-	asText := func(raw []byte) string { return string(encoded.ReplaceAll(raw, []byte("[encoded data]"))) }
-	if m.Read(b) != nil || len(m.Parts) == 0 {
-		return line{Role: stored.Role, Text: asText(b)}
+	if m.Read(stored.JSON) != nil {
+		return line{Role: stored.Role, Text: withoutEncoded(stored.JSON)}
 	}
 	var texts []string
-	for i := range m.Parts {
-		switch p := &m.Parts[i]; {
-		case p.Kind == message.KindReasoning, p.Kind == message.KindMarker:
-		case p.Kind == message.KindMedia:
+	for block := range m.Blocks(message.ForReading) {
+		switch block.Kind {
+		case message.KindReasoning:
+		case message.KindText:
+			texts = append(texts, string(block.Text))
+		case message.KindMedia:
 			texts = append(texts, "[attachment]")
-		case p.Kind == message.KindText && !p.Text.None():
-			texts = append(texts, string(jsonscan.Text(nil, p.Text.Of(b))))
+		case message.KindCall, message.KindResult:
+			texts = append(texts, toolLabel(&block)+withoutEncoded(block.Text))
 		default:
-			texts = append(texts, asText(p.Raw.Of(b)))
+			texts = append(texts, withoutEncoded(block.Text))
 		}
 	}
-	l := line{Role: "assistant", Text: strings.Join(texts, "\n")}
-	switch {
-	case stored.Seq == 0:
-		l.Role, l.Text = "summary", strings.TrimPrefix(l.Text, heading)
-	case m.Role == message.RoleSystem:
-		l.Role = "system"
-	case m.Role == message.RoleTool, m.Role != message.RoleAssistant && !m.Begins && m.Has(message.KindResult):
-		l.Role = "tool"
-	case m.Role == message.RoleUser:
-		l.Role = "user"
+	text := strings.Join(texts, "\n")
+	if stored.Seq == 0 {
+		return line{Role: "summary", Text: strings.TrimPrefix(text, heading)}
 	}
-	return l
+	return line{Role: m.Speaker(), Text: text}
+}
+
+func withoutEncoded(text []byte) string {
+	return string(encoded.ReplaceAll(text, []byte("[encoded data]")))
+}
+
+// toolLabel returns the label of a call or result, such as "[tool call lookup c1] ". The id lets
+// the model match the results of parallel calls.
+func toolLabel(block *message.Block) string {
+	kind := "tool result"
+	switch {
+	case block.Kind == message.KindCall:
+		kind = "tool call"
+	case block.Failed:
+		kind = "tool error"
+	}
+	words := strings.Fields(kind + " " + block.Name + " " + block.ID)
+	return "[" + strings.Join(words, " ") + "] "
 }
 
 // shorten cuts the middle out of the longest lines until all have about room bytes. The previous

@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/internal/convtest"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/stretchr/testify/require"
 )
@@ -38,7 +39,7 @@ func TestTranscript(t *testing.T) {
 		`{"seq":2,"role":"assistant","content":null,"tool_calls":[{"id":"c","type":"function","function":{"name":"stock","arguments":"{}"}}]}`,
 		`{"seq":3,"role":"tool","tool_call_id":"c","content":"17 pieces"}`,
 		`{"seq":4,"role":"assistant","content":[{"type":"thinking","thinking":"private","signature":"s"},{"type":"text","text":"Yes."}]}`,
-		`{"seq":5,"role":"user","content":[{"type":"tool_result","tool_use_id":"d","content":[{"type":"image","source":{"data":"`+strings.Repeat("Ab+/", 500)+`"}}]}]}`,
+		`{"seq":5,"role":"user","content":[{"type":"tool_result","tool_use_id":"d","content":[{"screenshot":"`+strings.Repeat("Ab+/", 500)+`"}]}]}`,
 		`{"seq":6,"type":"function_call_output","call_id":"e","output":"sold out"}`,
 		`{"seq":7,"role":"model","parts":[{"text":"Gemini's"}]}`,
 		`{"seq":8,"role":"assistant","parts":[{"type":"weather","city":"Oslo"}]}`,
@@ -54,6 +55,27 @@ func TestTranscript(t *testing.T) {
 		require.Contains(t, lines[i].Text, want.Text)
 	}
 	require.NotContains(t, p.user, "private")
+}
+
+func TestTranscriptOfEveryShape(t *testing.T) {
+	for _, sample := range convtest.Samples() {
+		t.Run(sample.Name, func(t *testing.T) {
+			got := linesOf(t, newPrompt("", messages(t, string(sample.Stored())), 1000, 100))[0]
+			require.Equal(t, sample.Role, got.Role)
+			require.NotContains(t, got.Text, "Check the stock.", "the reasoning of all samples")
+			for _, block := range sample.Blocks {
+				switch block.Kind {
+				case "reasoning":
+				case "file":
+					require.Contains(t, got.Text, "[attachment]")
+				default:
+					require.Contains(t, got.Text, block.ID)
+					require.Contains(t, got.Text, block.Name)
+					require.Contains(t, got.Text, block.Text)
+				}
+			}
+		})
+	}
 }
 
 func TestOversizedStepIsShortened(t *testing.T) {
