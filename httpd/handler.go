@@ -169,6 +169,10 @@ func (s *Server) run(ctx *fasthttp.RequestCtx, w *work) {
 	if createsOnly(ctx, w) {
 		toCreate(ctx, w)
 	}
+	withBlocks, ok := queryBlocks(ctx, w)
+	if !ok {
+		return
+	}
 	switch {
 	case w.op.precheck != nil && !w.forwarded && !w.op.precheck(s, ctx, w):
 	case w.op.view != nil && w.untrusted():
@@ -176,6 +180,9 @@ func (s *Server) run(ctx *fasthttp.RequestCtx, w *work) {
 	default:
 		s.place(ctx, w)
 		s.afterPurge(ctx, w)
+	}
+	if withBlocks {
+		s.addBlocks(ctx, w)
 	}
 	nameFields(ctx, w)
 }

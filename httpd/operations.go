@@ -176,7 +176,7 @@ func messageOperations() []operation {
 	return []operation{
 		{method: "GET", route: routeMessages, serve: (*Server).serveMessages, runs: onReplica,
 			role: access.Reader, scopes: access.Read | access.View, older: viewIgnored,
-			query: []string{"from_seq", "limit", "view", "before_seq", "seq"},
+			query: []string{"from_seq", "limit", "view", "before_seq", "seq", "blocks"},
 			view:  (*Server).viewMessages},
 		{method: "POST", route: routeMessages, serve: (*Server).serveAppend, runs: onLeader, resend: withKey,
 			role: access.Writer, scopes: access.Append | access.Send, older: appendCreateIgnored,
@@ -221,7 +221,7 @@ func windowOperations() []operation {
 		{method: "GET", route: routeWindow, serve: (*Server).serveWindow, runs: onReplica,
 			role: access.Reader, scopes: access.Read, older: formatIgnored,
 			query: []string{"budget_tokens", "scope", "format", "cache", "thinking", "explain", "if_version",
-				"recall_tokens", "recall_query", "recall_scope"},
+				"recall_tokens", "recall_query", "recall_scope", "blocks"},
 			precheck: (*Server).confineRecall},
 		// Never resent: an older leader ignores the key, and would compact twice.
 		{method: "POST", route: routeCompact, serve: (*Server).serveCompact, runs: onLeader,

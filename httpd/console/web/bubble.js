@@ -38,9 +38,9 @@ function indented(text) {
  */
 function part(block) {
   if (block.kind === 'text') return long('div', 'prose plain', block.text);
-  if (block.kind === 'file') return image(block.source, block.text);
-  if (block.kind === 'other') return el('span', { class: 'tag' }, foreign(block.text));
-  const label = { call: 'Call', result: 'Result', reasoning: 'Reasoning' }[block.kind];
+  if (block.kind === 'file') return image(block.url, block.text);
+  if (block.kind === 'other' && !block.name) return el('span', { class: 'tag' }, foreign(block.text));
+  const label = { call: 'Call', result: 'Result', reasoning: 'Reasoning', other: 'Part' }[block.kind];
   return el('details', { class: block.failed ? 'step failed' : 'step' },
     el('summary', {}, el('b', {}, label, block.name && [' ', foreign(block.name)]), ' ',
       block.failed && el('span', { class: 'chip incomplete' }, 'error'), ' ',

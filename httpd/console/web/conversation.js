@@ -8,6 +8,7 @@ import { Follower } from './follow.js';
 import { Log } from './log.js';
 import { actions, titleOf, views } from './manage.js';
 import { Rows } from './rows.js';
+import { getMessages } from './text.js';
 import { Window, reasons } from './window.js';
 
 /** @typedef {import('./text.js').Preview} Preview */
@@ -72,7 +73,7 @@ export class Conversation extends HTMLElement {
     const budget = this.budget.budget ? `&budget_tokens=${this.budget.budget}` : '';
     const turn = ++this.turn;
     const [context, answer] = await Promise.all([
-      get(`${contextPath(this.id_)}?edits=true`), get(`${contextPath(this.id_)}/context?explain=true${budget}`)]);
+      get(`${contextPath(this.id_)}?edits=true`), getMessages(`${contextPath(this.id_)}/context?explain=true${budget}`)]);
     if (turn !== this.turn) return;
     this.context = context;
     this.log.last = Math.max(this.log.last, context.last_seq);
@@ -286,7 +287,7 @@ export class Conversation extends HTMLElement {
         return this.recount();
       case 'message':
         this.drafts.delete(event.draft);
-        this.log.add(event.message);
+        // An event has no blocks. The log reads the message when its row is in view.
         this.log.last = Math.max(this.log.last, event.seq);
         return this.recount();
       case 'draft':

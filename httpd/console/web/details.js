@@ -2,7 +2,7 @@
 
 import { address, contextPath, get, key } from './api.js';
 import { bytes, clock, copy, count, el, foreign, json, put } from './dom.js';
-import { blocks, roleOf } from './text.js';
+import { blocks, getMessages, roleOf } from './text.js';
 import { reasons } from './window.js';
 
 const firstPieces = 2;        // of a text; a button shows the rest
@@ -60,7 +60,7 @@ const headings = { text: '', call: 'Tool call', result: 'Result', reasoning: 'Re
 
 /** @param {import('./text.js').Block} block */
 const showBlock = block => el('section', { class: 'block ' + block.kind },
-  headings[block.kind] && el('h3', {}, headings[block.kind], ' ', block.name && foreign(block.name)),
+  headings[block.kind] && el('h3', {}, headings[block.kind], ' ', block.kind !== 'file' && block.name && foreign(block.name)),
   long(/^[[{]/.test(block.text) ? pretty(block.text) : block.text));
 
 /** @param {string} text */
@@ -83,7 +83,7 @@ async function partners(id, seq, own) {
     && !own.some(other => other !== block && other.id === block.id));
   if (!wanted.length) return [];
   const forwards = wanted.some(block => block.kind === 'call');
-  const page = await get(`${contextPath(id)}/messages?from_seq=${forwards ? seq + 1 : Math.max(1, seq - 20)}&limit=20`);
+  const page = await getMessages(`${contextPath(id)}/messages?from_seq=${forwards ? seq + 1 : Math.max(1, seq - 20)}&limit=20`);
   return page.messages.flatMap((/** @type {any} */ message) => blocks(message)
     .filter(block => wanted.some(half => half.id === block.id && half.kind !== block.kind))
     .map(block => ({ seq: message.seq, block })));
@@ -102,7 +102,7 @@ export async function showMessage(id, seq, window, go) {
   let next = seq;
   dialog.addEventListener('close', () => go(next));
   try {
-    const { messages: [message] } = await get(`${contextPath(id)}/messages?from_seq=${seq}&limit=1`);
+    const { messages: [message] } = await getMessages(`${contextPath(id)}/messages?from_seq=${seq}&limit=1`);
     const reason = window?.reason(seq);
     const own = blocks(message);
     const raw = JSON.stringify(message);

@@ -4,7 +4,7 @@ import { ApiError, claims, contextPath, get } from './api.js';
 import { actions, titleOf } from './manage.js';
 import { ago, compact, el, foreign, put, some } from './dom.js';
 import { Hits } from './hits.js';
-import { preview } from './text.js';
+import { getMessages, preview } from './text.js';
 
 const pageLength = 50;
 const typingPause = 200; // before a search begins, in milliseconds
@@ -161,7 +161,7 @@ export class List extends HTMLElement {
     const node = el('span', { class: 'preview dim' });
     this.previews = this.previews.then(async () => {
       if (!node.isConnected) return undefined;
-      const first = (await get(contextPath(id) + '/messages?view=live&limit=3')).messages.map(preview);
+      const first = (await getMessages(contextPath(id) + '/messages?view=live&limit=3')).messages.map(preview);
       const { blocks } = first.find((/** @type {any} */ message) => message.role === 'user') ?? first[0];
       return put(node, foreign(blocks.map((/** @type {any} */ block) => block.text).join(' ')));
     }).catch(() => undefined); // the row is usable without it

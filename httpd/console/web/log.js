@@ -1,7 +1,7 @@
 // The messages of a conversation, loaded page by page as they come into view.
 
-import { contextPath, get } from './api.js';
-import { preview } from './text.js';
+import { contextPath } from './api.js';
+import { getMessages, preview } from './text.js';
 
 /** @typedef {import('./text.js').Preview} Preview */
 
@@ -72,7 +72,7 @@ export class Log {
       for (let seq = this.missing(), before = 0; seq; before = seq, seq = this.missing()) {
         if (seq === before) return; // the server has none there
         const limit = pageLength - ((seq - 1) % pageLength);
-        const answer = await get(`${contextPath(this.id)}/messages?from_seq=${seq}&limit=${limit}`);
+        const answer = await getMessages(`${contextPath(this.id)}/messages?from_seq=${seq}&limit=${limit}`);
         for (const message of answer.messages) this.add(message);
         this.onload();
       }

@@ -7,6 +7,7 @@ import { count, el, foreign, json, notice, put } from './dom.js';
 import { Follower } from './follow.js';
 import { actions, titleOf, views } from './manage.js';
 import { renderMarkdown } from './markdown.js';
+import { getMessages } from './text.js';
 import { Window, reasons } from './window.js';
 
 const pageLength = 50;
@@ -94,8 +95,8 @@ export class Transcript extends HTMLElement {
    */
   async read(range, limit) {
     const turn = ++this.turn;
-    const [context, answer, page] = await Promise.all([get(this.path + '?edits=true'), get(this.path + '/context?explain=true'),
-      get(`${this.path}/messages?view=live&limit=${limit}&${range}`)]);
+    const [context, answer, page] = await Promise.all([get(this.path + '?edits=true'), getMessages(this.path + '/context?explain=true'),
+      getMessages(`${this.path}/messages?view=live&limit=${limit}&${range}`)]);
     if (turn !== this.turn) return;
     this.context = context;
     this.page = page;

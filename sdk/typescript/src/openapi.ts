@@ -413,6 +413,7 @@ export interface components {
         };
         OneMessage: {
             message: components["schemas"]["Message"];
+            blocks?: components["schemas"]["Blocks"];
             /**
              * Format: int64
              * @description Rises by 1 with each append request, edit, summary or compaction, and jumps after a restore from a backup. A new context has 0.
@@ -424,6 +425,7 @@ export interface components {
             view: "live";
             /** @description In chronological order. */
             messages: components["schemas"]["Message"][];
+            blocks?: components["schemas"]["Blocks"];
             /**
              * Format: int64
              * @description Rises by 1 with each append request, edit, summary or compaction, and jumps after a restore from a backup. A new context has 0.
@@ -559,6 +561,7 @@ export interface components {
         History: {
             /** @description In chronological order. */
             messages: components["schemas"]["Message"][];
+            blocks?: components["schemas"]["Blocks"];
             /**
              * Format: int64
              * @description Rises by 1 with each append request, edit, summary or compaction, and jumps after a restore from a backup. A new context has 0.
@@ -575,6 +578,32 @@ export interface components {
              * @enum {string}
              */
             reason: "max_tool_result_tokens" | "keep_tool_results" | "budget";
+        };
+        /** @description With blocks=true: one element for each returned message, in the same order. */
+        Blocks: {
+            /**
+             * @description tool also for a user message that has only tool results.
+             * @enum {string}
+             */
+            role: "system" | "user" | "assistant" | "tool";
+            parts: components["schemas"]["Block"][];
+            /** @description The message has so many tiny parts that the last ones are left out. Absent if not. */
+            truncated?: boolean;
+        }[];
+        /** @description A part of a message as people read it. Empty fields are absent. */
+        Block: {
+            /** @enum {string} */
+            kind: "text" | "call" | "result" | "reasoning" | "file" | "other";
+            /** @description Ties a result to its call. */
+            id?: string;
+            /** @description Name of the tool or file, or the type of another part. */
+            name?: string;
+            /** @description The text, the input of a call, the output of a result, or the JSON of another part. */
+            text?: string;
+            /** @description Address of a file as the message has it, or a data URL of an image that it contains. */
+            url?: string;
+            /** @description The result is an error. */
+            failed?: boolean;
         };
         /** @description Messages that were dropped from a window for the same reason. */
         LeftOut: {
@@ -606,6 +635,7 @@ export interface components {
             to_seq: number;
         };
         Window: {
+            blocks?: components["schemas"]["Blocks"];
             /**
              * Format: int64
              * @description Rises by 1 with each append request, edit, summary or compaction, and jumps after a restore from a backup. A new context has 0.
@@ -646,6 +676,7 @@ export interface components {
         };
         /** @description The window as returned with the parameter format. The other fields are those of Window. */
         RenderedWindow: {
+            blocks?: components["schemas"]["Blocks"];
             /** Format: int64 */
             version: number;
             /** @description The system prompt, for providers that take it separately: anthropic, bedrock and gemini. Absent if there is none. */
