@@ -276,7 +276,7 @@ func (m *Message) partJSON(p *Part) []byte {
 	if p.Raw != m.body {
 		return raw
 	}
-	return omit(raw, "seq", "token_count", "inserted_at", "metadata")
+	return without(raw, IsServerField)
 }
 
 // unknownFields returns the fields of a call or result that say more than its name and id, as a

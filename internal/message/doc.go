@@ -34,6 +34,7 @@
 //	langchain.go     LangChain; agents.go: the OpenAI Agents SDK
 //	output.go        reading and replacing the output of a tool
 //	blocks.go        Blocks; blocks_search.go: the searchable values of a part
+//	same.go          Same: whether two spellings are one message
 //	render.go        Renderer, and the rules that a format may have
 //	plan.go          reuse of work between windows; segments.go: making what is reused
 //	cache.go         the plans of many conversations

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sort"
 
+	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/shard/state"
 )
 
@@ -169,3 +170,8 @@ func (f *Finder) withdrawSummary(p *summaryPlan) (err error) {
 	p.change.Restored, err = Before(f.Message, v.Ext.Edits, v.LiveFrom, v.RestoreTokens())
 	return err
 }
+
+// contentOf returns what a stored message has in common with its copy in a summary. That is less
+// than message.Same requires: a client that compacts a window read with a format has lost the id
+// and the metadata, and a purge must still find the copy.
+func contentOf(stored []byte) string { return message.Canonical(stored, "id", "metadata") }

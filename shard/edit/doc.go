@@ -8,5 +8,4 @@
 //	results.go  what has become of each message of an upsert
 //	purge.go    the messages that a purge erases
 //	copies.go   the copies of messages in a summary, which follow their originals
-//	same.go     when two messages are the same
 package edit

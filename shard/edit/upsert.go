@@ -143,7 +143,8 @@ func (p *Plan) isStored(i int, stored []byte) bool {
 			return false
 		}
 	}
-	return sameMessage(stored, p.body.Message(i).Fields)
+	sent := slices.Concat([]byte{'{'}, p.body.Message(i).Fields, []byte{'}'})
+	return message.Same(stored, sent)
 }
 
 // markDeleted gives a reason to the messages of the body that were deleted and must stay so. A

@@ -13,11 +13,15 @@ var seed = maphash.MakeSeed()
 
 // incidental are the fields of a part that clients add, drop or rename when they resend it.
 var incidental = []string{
-	"type", "id", "role", "status", "detail", "cache_control", "call_id", "tool_use_id", "metadata", "inserted_at",
+	"type", "id", "role", "status", "detail", "cache_control", "call_id", "tool_use_id", "metadata",
 }
 
 // fingerprinter hashes what a message says, and ignores how: JSON formatting, the order of fields,
 // a text as string or as parts, reasoning, and the fields that SDKs and the server add.
+//
+// Messages that are message.Same have one fingerprint, but that function is too strict here. An
+// upsert must store every change, whereas a turn has to recognize its history after an SDK has
+// rebuilt each message from its own types.
 type fingerprinter struct {
 	m          message.Message
 	text, part []byte
@@ -42,7 +46,7 @@ func (f *fingerprinter) of(json []byte) (hash uint64, reply bool) {
 		case p.Kind == message.KindCall && p.ID != 0:
 			hash += p.ID // clients parse the arguments, and write them differently
 		default:
-			hash += 3*p.ID + f.strings(p.Raw.Of(json))
+			hash += 3*p.ID + f.strings(p.Raw.Of(json), true)
 		}
 	}
 	if thoughts > 0 && thoughts == len(m.Parts) {
@@ -60,20 +64,25 @@ func (f *fingerprinter) of(json []byte) (hash uint64, reply bool) {
 	return hash, reply
 }
 
-// strings returns the sum of the hashes of the strings in a JSON value.
-func (f *fingerprinter) strings(value []byte) (sum uint64) {
+// strings returns the sum of the hashes of the strings in a JSON value. isPart says that the value
+// is a whole part. An item of Responses is also the whole message, and has the server's fields.
+func (f *fingerprinter) strings(value []byte, isPart bool) (sum uint64) {
 	switch value[0] {
 	case '"':
 		f.part = jsonscan.Unescape(f.part[:0], value)
 		return maphash.Bytes(seed, f.part)
 	case '[':
 		for list := jsonscan.Array(value, 0); list.Next(); {
-			sum += f.strings(list.Value())
+			sum += f.strings(list.Value(), false)
 		}
 	case '{':
 		for o := jsonscan.Object(value, 0); o.Next(); {
-			if !slices.ContainsFunc(incidental, func(name string) bool { return jsonscan.Equal(o.Key(), name) }) {
-				sum += f.strings(o.Value())
+			key, field := o.Key(), o.Value()
+			if isPart && message.IsServerField(key, field) {
+				continue
+			}
+			if !slices.ContainsFunc(incidental, func(name string) bool { return jsonscan.Equal(key, name) }) {
+				sum += f.strings(field, false)
 			}
 		}
 	}

@@ -7,6 +7,9 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/internal/convtest"
+	"github.com/fastpaca/context-store/internal/message"
 )
 
 // parse turns words into messages: capitals are replies, "sys" is a system message, "tool" a call
@@ -126,6 +129,17 @@ func TestFingerprintIgnoresSpelling(t *testing.T) {
 			got, _ := f.of([]byte(other))
 			require.Equal(t, want, got, other)
 		}
+	}
+}
+
+func TestSameMessagesHaveOneFingerprint(t *testing.T) {
+	var f fingerprinter
+	for _, sample := range convtest.Samples() {
+		respelled := []byte(message.Canonical(sample.Message))
+		require.True(t, message.Same(sample.Stored(), respelled), sample.Name)
+		stored, _ := f.of(sample.Stored())
+		sent, _ := f.of(respelled)
+		require.Equal(t, stored, sent, sample.Name)
 	}
 }
 
