@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fastpaca/context-store/shard/state"
 	"github.com/stretchr/testify/require"
 )
 
@@ -236,7 +237,7 @@ func TestPurgeIgnoresNothing(t *testing.T) {
 		}
 		require.Contains(t, c.post("/purge?seq=2", "", 400), "messages/purge?seq=")
 		c.post("/purge/if", "", 400)
-		cluster.routes[i].rulesBehind.Store(1)
+		cluster.routes[i].rulesBehind.Store(state.NewestRules - state.RulesLive)
 		c.post("/purge?if_version=1", "", 503)
 		cluster.routes[i].rulesBehind.Store(0)
 		c.sees("m1", "m2")

@@ -9,6 +9,7 @@ import (
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/edit"
 	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/window"
 	"github.com/valyala/fasthttp"
 )
 
@@ -71,7 +72,7 @@ func (s *Server) edit(ctx *fasthttp.RequestCtx, w *work, h state.AppendHeader, f
 			return e, r
 		}
 		r.Cmd, r.For = s.appendEdit(r.Cmd[:0], w, e.plan), w.view.Context()
-		s.store.Do(state.Of(w.id), r)
+		s.submit(w, r)
 		switch res := &r.Result; {
 		case res.Code == state.CodeConflict && res.Conflict == state.ConflictEdited && e.plan.None:
 			return e, r // no repetition: the caller says what is missing
@@ -129,5 +130,5 @@ func (s *Server) countEdit(e *editing, res *state.Result) {
 func (s *Server) withGoneTokens(w *work, cmd []byte, gone []ring.Range) []byte {
 	history := past{s: s, ctx: s.acquireContext(), w: w}
 	defer s.releaseContext(history.ctx)
-	return w.view.AppendGoneTokens(cmd, gone, history.message)
+	return window.AppendGoneTokens(cmd, &w.view, gone, history.message)
 }

@@ -189,9 +189,12 @@ func (s *Server) run(ctx *fasthttp.RequestCtx, w *work) {
 
 // place calls the handler of w.op on the node that the table names.
 func (s *Server) place(ctx *fasthttp.RequestCtx, w *work) {
-	if w.op.runs == here || w.id == nil {
+	switch {
+	case w.op.runs == here || w.id == nil:
 		w.op.serve(s, ctx, w)
-	} else {
+	case forkGuard(ctx, w) != nil:
+		s.serve(ctx, w, (*Server).serveForkWrite)
+	default:
 		s.serve(ctx, w, w.op.serve)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/fastpaca/context-store/httpd/body"
+	"github.com/fastpaca/context-store/internal/feature/fork"
 	"github.com/fastpaca/context-store/internal/feature/purge"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/utf"
@@ -54,7 +55,8 @@ func nameParameters(ctx *fasthttp.RequestCtx, w *work) {
 		filters := w.route == routeContexts || w.route == routeFeed || w.route == routeSearch
 		pairs := filters && bytes.HasPrefix(name, []byte("metadata["))
 		match := w.local && w.route == routePurge && string(name) == purge.MatchParameter
-		if len(raw) > 0 && !pairs && !match && (!slices.Contains(known, string(name)) || needsView(ctx, w, name)) {
+		copier := w.local && string(name) == fork.GuardParameter
+		if len(raw) > 0 && !pairs && !match && !copier && (!slices.Contains(known, string(name)) || needsView(ctx, w, name)) {
 			ignored = append(ignored, raw)
 		}
 	}

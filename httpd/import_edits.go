@@ -23,7 +23,7 @@ func (s *Server) importEdits(ctx *fasthttp.RequestCtx, w *work, edits *ring.Edit
 	}
 	place, used := w.view.Imported(edits)
 	room := w.view.RestoreTokens()
-	restored, err := edit.Before(s.history(ctx, w), edits, place, room-min(used, room))
+	restored, err := edit.Before(&w.view, s.history(ctx, w), edits, place, room-min(used, room))
 	if err != nil {
 		return // the history has written the error
 	}

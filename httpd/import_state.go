@@ -5,6 +5,7 @@ import (
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/edit"
 	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/window"
 	"github.com/valyala/fasthttp"
 )
 
@@ -48,27 +49,39 @@ func (s *Server) serveImportState(ctx *fasthttp.RequestCtx, w *work) {
 		return
 	}
 	imported.Version = w.view.Version
-	var restored []state.StoredMessage
-	p := past{s: s, ctx: ctx, w: w}
-	if place, room := w.view.SummaryGap(imported.Through); imported.HasSummary && room > 0 {
-		var err error
-		if restored, err = edit.Before(p.message, w.view.Ext.Edits, place, room); err != nil {
-			return // p has written the error
-		}
+	count := w.parser.Len()
+	if e := w.view.Ext; w.fork != nil && e.CompactionCount > 0 && e.Edited != nil {
+		// Another copier has brought the summary already, and it may have been purged since.
+		imported.HasSummary, imported.KeepSystem, count = false, false, 0
 	}
-	if imported.KeepSystem {
-		if restored, ok = w.view.WithStart(p.message, restored); !ok {
-			return
-		}
+	restored, failed := restoredByImport(&w.view, s.history(ctx, w), &imported)
+	if failed != nil {
+		return // the history has written the error
 	}
 	r := shard.AcquireRequest()
 	defer shard.ReleaseRequest(r)
-	r.Cmd, r.For = state.BeginImportState(r.Cmd[:0], w.id, &imported, restored, w.parser.Len()), w.view.Context()
-	for i := range w.parser.Len() {
+	r.Cmd, r.For = state.BeginImportState(r.Cmd[:0], w.id, &imported, restored, count), w.view.Context()
+	for i := range count {
 		m := w.parser.Message(i)
 		r.Cmd = state.AppendMessage(r.Cmd, &m)
 	}
 	if s.do(ctx, w, r) {
 		endBody(ctx, r.Result.View.AppendContext(beginBody(ctx, fasthttp.StatusOK)))
 	}
+}
+
+// restoredByImport returns the messages from before the stored window that the command for imported
+// has to bring. It removes a tally that v would not take.
+func restoredByImport(v *state.View, history state.History, imported *state.ImportedState) (restored []state.StoredMessage, err error) {
+	if places, ok := v.TallyPlaces(imported); ok {
+		return window.TallyMessages(v, history, places)
+	}
+	imported.Tally = nil
+	if place, room := v.SummaryGap(imported.Through); imported.HasSummary && room > 0 {
+		restored, err = edit.Before(v, history, v.Ext.Edits, place, room)
+	}
+	if err != nil || !imported.KeepSystem {
+		return restored, err
+	}
+	return window.WithStart(v, history, restored)
 }

@@ -1,6 +1,7 @@
 package httpd
 
 import (
+	"cmp"
 	"maps"
 	"sync"
 	"sync/atomic"
@@ -19,8 +20,32 @@ func (s *Server) intakeNow(w *work) bool {
 	if ok {
 		w.rules = in.Rules
 		w.parser.For(in.Rules, s.counters.of(s.cfg.Counter, in.Estimator))
+		w.parser.ForPolicy(in.Rules, cmp.Or(in.Policy, s.defaultPolicy()))
 	}
 	return ok
+}
+
+var builtInPolicy = state.DefaultPolicy()
+
+// defaultPolicy returns the policy of a context that an append creates.
+func (s *Server) defaultPolicy() *state.Policy {
+	if s.cfg.Defaults == nil {
+		return &builtInPolicy
+	}
+	return &s.cfg.Defaults.Policy
+}
+
+// partCounter returns window.Request.Count for a context, nil if its reads count nothing.
+func (s *Server) partCounter(c *state.Config) func(m *message.Message, part int) int {
+	if c.Policy.Strategy != state.SkipParts {
+		return nil
+	}
+	count := s.counters.of(s.cfg.Counter, c.Estimator)
+	if count == nil {
+		count = s.cfg.Counter.Count
+	}
+	media := cmp.Or(s.cfg.MediaTokens, message.DefaultMediaTokens)
+	return func(m *message.Message, part int) int { return m.Tokens(part, count, media) }
 }
 
 // intake is intakeNow with patience. If it returns false it has answered the error, or this node

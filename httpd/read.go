@@ -35,7 +35,7 @@ func (s *Server) read(ctx *fasthttp.RequestCtx, w *work) bool {
 	}
 	switch code {
 	case state.CodeOK:
-		return true
+		return w.fork == nil || forkGuardHolds(ctx, w)
 	case state.CodeNotLeader:
 		w.notLeader = true
 	case state.CodeShuttingDown:

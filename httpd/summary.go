@@ -6,6 +6,7 @@ import (
 
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/window"
 	"github.com/valyala/fasthttp"
 )
 
@@ -46,7 +47,30 @@ func (s *Server) serveSummary(ctx *fasthttp.RequestCtx, w *work) {
 		writeBodyError(ctx, err)
 		return
 	}
-	s.rewrite(ctx, w, text, key, state.BeginSummarize)
+	start, ok := s.missingStart(ctx, w)
+	if !ok {
+		return
+	}
+	s.rewrite(ctx, w, text, key, func(dst []byte, h state.AppendHeader) []byte {
+		h.Start = start
+		return state.BeginSummarize(dst, h)
+	})
+}
+
+// missingStart returns state.AppendHeader.Start for a summary. If ok is false the error is written,
+// or w.notLeader is set.
+func (s *Server) missingStart(ctx *fasthttp.RequestCtx, w *work) (start []state.StoredMessage, ok bool) {
+	if w.rules < state.RulesTally {
+		return nil, true
+	}
+	if !s.read(ctx, w) {
+		return nil, false
+	}
+	if w.view.Cuts().Refill != state.RefillStart {
+		return nil, true
+	}
+	start, err := window.Start(&w.view, s.history(ctx, w))
+	return start, err == nil
 }
 
 // serveUsage answers POST /v1/contexts/{id}/usage.

@@ -12,7 +12,7 @@ import (
 )
 
 // The gateway's calls to the leader of a context; package turns describes them. They are not part
-// of the API, so they have a route tree of their own.
+// of the API, so they have a route tree of their own, which forks use too (fork_state.go).
 
 const routeTurn = routeContext + "/turns/{key}"
 
@@ -27,6 +27,7 @@ func init() {
 			role: access.Writer, older: noSuchRoute, query: []string{"anchor"}},
 		{method: "DELETE", route: routeTurn, serve: (*Server).serveEndTurn, runs: onLeader, resend: always,
 			role: access.Writer, older: noSuchRoute, query: []string{"failed", "overlapped"}, audit: "generate_end"},
+		{method: "GET", route: routeForkState, serve: (*Server).serveForkState, runs: onLeader, role: access.Writer},
 	})
 }
 

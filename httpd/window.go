@@ -63,6 +63,7 @@ func (s *Server) serveWindow(ctx *fasthttp.RequestCtx, w *work) {
 
 // buildWindow fills w.window from w.view. If it returns false the error is written.
 func (s *Server) buildWindow(ctx *fasthttp.RequestCtx, w *work, r *window.Request) bool {
+	r.Count = s.partCounter(w.view.Ext.Config)
 	switch err := w.window.Build(&w.view, s.history(ctx, w), r).(type) {
 	case nil:
 		return true

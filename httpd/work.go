@@ -39,6 +39,8 @@ type work struct {
 
 	rules uint32 // of the shard, after intake
 
+	fork *state.Context // the target, if the request is a write of a copier (fork_target.go)
+
 	admitted int // bytes of the answer that admit has reserved
 
 	decoded [maxID]byte
@@ -61,7 +63,7 @@ func (w *work) release() {
 	w.path, w.op, w.purge = nil, nil, nil
 	w.ticket, w.entered, w.hiddenID, w.tokenID = limit.Ticket{}, false, nil, ""
 	w.view, w.ownResponse = state.View{}, false
-	w.past = past{}
+	w.past, w.fork = past{}, nil
 	w.window.Reset()
 	w.parser.Reset()
 	if cap(w.answer) > retainBody {

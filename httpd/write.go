@@ -9,7 +9,7 @@ import (
 // do carries the command in r through the log, and returns whether that succeeded. If not, it has
 // answered the error, or has set w.notLeader.
 func (s *Server) do(ctx *fasthttp.RequestCtx, w *work, r *shard.Request) bool {
-	s.store.Do(state.Of(w.id), r)
+	s.submit(w, r)
 	return s.outcome(ctx, w, r)
 }
 

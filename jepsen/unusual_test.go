@@ -128,7 +128,7 @@ func breakNode(n *node, requests []unusual.Request) (messages int) {
 	}
 	n.start()
 	if n.env == nil {
-		c.awaitRules(state.NewestRules)
+		c.awaitRules(state.RulesKeep) // the newest of that release
 	}
 	n.must(http.StatusCreated, "PUT", "/v1/contexts/other", map[string]any{}, nil)
 	n.must(http.StatusCreated, "POST", "/v1/contexts/other/messages", appendBody{text("before")}, nil)
@@ -144,7 +144,7 @@ func breakNode(n *node, requests []unusual.Request) (messages int) {
 			require.NoError(t, n.proc.Terminate(time.Minute))
 			n.env = nil
 			n.start()
-			c.awaitRules(state.NewestRules)
+			c.awaitRules(state.RulesKeep)
 		}
 	}
 	if strings.Contains(requests[len(requests)-1].Path, "/purge") {

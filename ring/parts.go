@@ -8,7 +8,8 @@ import (
 // Aux is what the window rules need to know of a message's parts without parsing its JSON. It is present for a message
 // with at least two parts or with any tool part, and lies behind the JSON and its comma.
 //
-//	aux:  uvarint(number of parts) | part ...
+//	aux:  uvarint(number of notes and parts) | note ... | part ...
+//	note: see note.go
 //	part: uvarint(tokens) | kind u8 | idHash u64 LE, only where kind != 0
 //
 // It delimits itself: where it ends follows from its bytes alone. Pinned by testdata/parts.golden.
@@ -19,6 +20,8 @@ const (
 	PartOther  = 0
 	PartCall   = 1
 	PartResult = 2
+
+	partNote = 3
 )
 
 // Part is one part of a message as aux knows it.
@@ -57,11 +60,12 @@ func ScanAux(b []byte) (n int, flags uint16, ok bool) {
 	if n <= 0 || parts > uint64(len(b)) {
 		return 0, 0, false
 	}
-	for ; parts > 0; parts-- {
+	for notes := true; parts > 0; parts-- {
 		p, size, ok := decodePart(b[n:])
-		if !ok {
+		if !ok || p.Kind == partNote && !notes {
 			return 0, 0, false
 		}
+		notes = p.Kind == partNote
 		switch p.Kind {
 		case PartCall:
 			flags |= FlagToolCall
@@ -90,6 +94,15 @@ func ReadAux(aux []byte) AuxReader {
 
 // Next returns the next part; ok is false at the end.
 func (r *AuxReader) Next() (p Part, ok bool) {
+	p, ok = r.entry()
+	for ok && p.Kind == partNote {
+		p, ok = r.entry()
+	}
+	return p, ok
+}
+
+// entry returns the next note or part.
+func (r *AuxReader) entry() (p Part, ok bool) {
 	if r.parts == 0 {
 		return Part{}, false
 	}
@@ -112,7 +125,7 @@ func decodePart(b []byte) (p Part, n int, ok bool) {
 	n++
 	switch p.Kind {
 	case PartOther:
-	case PartCall, PartResult:
+	case PartCall, PartResult, partNote:
 		if len(b)-n < 8 {
 			return Part{}, 0, false
 		}

@@ -128,6 +128,9 @@ func (s *Span) Pos(seq uint64) int { return len(s.Head) + int(seq-s.From) }
 
 // HolesFrom returns the holes from a place on.
 func (s *Span) HolesFrom(seq uint64) []uint64 {
+	if len(s.Holes) == 0 {
+		return nil
+	}
 	i, _ := slices.BinarySearch(s.Holes, seq)
 	return s.Holes[i:]
 }
@@ -151,10 +154,23 @@ func (s *Span) Hole(pos int) bool {
 // share a page.
 func (s *Span) slot(seq uint64) (page, slot) {
 	if seq < s.near.first || seq >= s.nearEnd {
-		i := s.Tail.find(seq)
-		s.near, s.nearEnd = s.Tail.pages[i], s.Tail.end(i)
+		s.turnTo(seq)
 	}
 	return s.near.page, s.near.page.slot(int(seq - s.near.first))
+}
+
+// turnTo makes the page of a seq in memory the one that was looked at last.
+func (s *Span) turnTo(seq uint64) {
+	i := s.Tail.find(seq)
+	s.near, s.nearEnd = s.Tail.pages[i], s.Tail.end(i)
+}
+
+// cum is Tail.Cum, without a search where seq is in the page that was looked at last.
+func (s *Span) cum(seq uint64) uint64 {
+	if seq < s.near.first || seq >= s.nearEnd {
+		return s.Tail.Cum(seq)
+	}
+	return s.near.page.slot(int(seq - s.near.first)).cum()
 }
 
 // Flags returns the stored flags of the message at pos.
@@ -162,8 +178,11 @@ func (s *Span) Flags(pos int) uint16 {
 	if pos < len(s.Head) {
 		return s.Head[pos].Flags
 	}
-	_, slot := s.slot(s.At(pos))
-	return slot.flags()
+	seq := s.At(pos)
+	if seq < s.near.first || seq >= s.nearEnd {
+		s.turnTo(seq)
+	}
+	return s.near.page.slot(int(seq - s.near.first)).flags()
 }
 
 // Aux returns the aux of the message at pos.
@@ -193,7 +212,7 @@ func (s *Span) Tokens(pos int) uint32 {
 		return s.Head[pos].Tokens
 	}
 	seq := s.At(pos)
-	return uint32(s.Tail.Cum(seq) - s.Tail.Cum(seq-1))
+	return uint32(s.cum(seq) - s.cum(seq-1))
 }
 
 // JSON returns the message at pos, without copying.
@@ -228,7 +247,7 @@ func (s *Span) Sum(lo, hi int) (n uint64) {
 		return n
 	}
 	from, to := s.Seq(lo), s.Seq(hi)-1
-	n += s.Tail.Cum(to) - s.Tail.Cum(from-1)
+	n += s.cum(to) - s.cum(from-1)
 	for _, h := range s.HolesFrom(from) {
 		if h > to {
 			break

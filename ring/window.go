@@ -172,3 +172,9 @@ func (t *Tail) HeadMsg(seq uint64) HeadMsg {
 	json, aux, m := t.Message(seq)
 	return HeadMsg{Seq: seq, Tokens: m.Tokens, Flags: m.Flags & HeadFlags, JSON: json, Aux: aux}
 }
+
+// Segment is a run of the messages that a read serves.
+type Segment struct {
+	Summary        bool // otherwise live
+	FromSeq, ToSeq uint64
+}

@@ -27,6 +27,9 @@ type Request struct {
 	// Render has an empty Format for the messages as they are stored. Build sets its fields
 	// Stable and StaleThinking.
 	Render message.Options
+	// Count returns the tokens of a part as intake would. skip_parts needs it for messages that
+	// lose parts. If it is nil, these are estimated.
+	Count func(m *message.Message, part int) int
 }
 
 // ErrHistory means that the state.History of a Build has failed.
@@ -46,7 +49,7 @@ func (e *BudgetError) Error() string {
 // Window is the result of Build. A value can be used again and then keeps its memory. It keeps the
 // pages of its view in memory until Reset.
 type Window struct {
-	selected state.Window
+	selected selected
 	view     *state.View
 	render   message.Options
 	cached   bool // the rendering may use the cache of the context
@@ -68,30 +71,36 @@ func (w *Window) Build(v *state.View, history state.History, r *Request) error {
 	// A purge in another context would not clear a quotation from the cache, and a claim would
 	// displace the window there.
 	w.cached = r.Recall == 0 && !r.Claim
-	w.selected.IgnoreThinking = r.Recall == 0 && !w.dropsStaleThinking()
+	w.selected.begin(v, history)
+	w.selected.count = r.Count
+	w.selected.ignoreThinking = r.Recall == 0 && !w.dropsStaleThinking()
+	m := borrowMemo(v)
+	if m == nil {
+		return w.selectFor(r)
+	}
+	w.selected.memo = &m.Memo
+	err := w.selectFor(r)
+	w.selected.forgetMemo()
+	m.giveBack(v) // not deferred: a panic may leave it half updated
+	return err
+}
+
+func (w *Window) selectFor(r *Request) error {
 	switch {
 	case r.Claim:
-		return w.selectClaim(history)
+		return w.selectClaim()
 	case r.Whole:
-		return w.selectUpTo(history, state.Whole)
+		return w.selected.upTo(state.Whole)
 	case r.Recall > 0:
-		return w.selectForRecall(history, r)
+		return w.selectForRecall(r)
 	case !r.Turn.empty():
-		return w.selectForTurn(history, r)
+		return w.selectForTurn(r)
 	}
-	if err := w.selectUpTo(history, r.Budget); err != nil {
+	if err := w.selected.upTo(r.Budget); err != nil {
 		return err
 	}
 	if r.Budget > 0 && w.selected.Needed > 0 {
 		return &BudgetError{Budget: r.Budget, Needed: w.selected.Needed}
-	}
-	return nil
-}
-
-// selectUpTo selects at most ceiling tokens; 0 is the budget of the context.
-func (w *Window) selectUpTo(history state.History, ceiling uint64) error {
-	if !w.view.WindowFrom(history, ceiling, &w.selected) {
-		return ErrHistory
 	}
 	return nil
 }
@@ -101,9 +110,9 @@ func (w *Window) budget(r *Request) uint64 {
 	return cmp.Or(r.Budget, w.view.Ext.Config.TokenBudget)
 }
 
-func (w *Window) selectForRecall(history state.History, r *Request) error {
+func (w *Window) selectForRecall(r *Request) error {
 	budget := w.budget(r)
-	if err := w.selectUpTo(history, budget-r.Recall); err != nil {
+	if err := w.selected.upTo(budget - r.Recall); err != nil {
 		return err
 	}
 	switch {
@@ -115,31 +124,15 @@ func (w *Window) selectForRecall(history state.History, r *Request) error {
 	return nil
 }
 
-func (w *Window) selectClaim(history state.History) error {
-	var ok bool
-	if claim := w.view.Ext.Claim; claim.Planned {
-		ok = w.view.ClaimedWindow(history, w.render.Format != "", &w.selected)
-	} else {
-		ok = w.view.WindowThrough(history, claim.Through, &w.selected)
-	}
-	if !ok {
-		return ErrHistory
+func (w *Window) selectClaim() error {
+	if err := w.selected.claim(w.render.Format != ""); err != nil {
+		return err
 	}
 	// A request for a summary has another system prompt, so it shares no beginning with a window,
 	// and all signed thinking is invalid in it.
 	w.selected.Stable = 0
 	w.render.StaleThinking.To = w.selected.Messages
 	return nil
-}
-
-// PlanClaim returns the place through which a claim of at most limit tokens should reach, 0 if
-// there is too little to summarize. w is its working memory. The error is ErrHistory.
-func (w *Window) PlanClaim(v *state.View, history state.History, limit uint64) (through uint64, err error) {
-	through, ok := v.PlanClaim(history, limit, &w.selected)
-	if !ok {
-		return 0, ErrHistory
-	}
-	return through, nil
 }
 
 // Version returns the version of the context.
@@ -153,7 +146,7 @@ func (w *Window) Truncated() int { return w.selected.Truncated }
 
 // Reset lets go of the view and its pages.
 func (w *Window) Reset() {
-	w.selected.Reset()
+	w.selected.reset()
 	w.view = nil
 	w.instructions, w.replaced = nil, 0
 	w.quotation, w.quoted = Quotation{}, false

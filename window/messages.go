@@ -30,14 +30,14 @@ func (w *Window) Quote(q Quotation) {
 func (w *Window) Each(f func(json []byte)) {
 	q := &w.quotation
 	if len(w.instructions) == 0 && q.Message == nil {
-		w.selected.Each(f)
+		w.selected.each(f)
 		return
 	}
 	for _, json := range w.instructions {
 		f(json)
 	}
 	index := 0
-	w.selected.Each(func(json []byte) {
+	w.selected.each(func(json []byte) {
 		if q.Message != nil && index == q.At {
 			f(q.Message)
 		}
@@ -54,7 +54,7 @@ func (w *Window) Each(f func(json []byte)) {
 // StaleThinking returns the indexes of the messages whose signed thinking Claude would reject,
 // because something before them has changed.
 func (w *Window) StaleThinking() message.Span {
-	from, to := w.selected.StaleThinking()
+	from, to := w.selected.staleThinking()
 	if w.quoted {
 		to = max(to, w.quotation.StaleBefore)
 		if w.quotation.Message != nil {
@@ -85,7 +85,7 @@ func (w *Window) AppendMessages(dst []byte) []byte {
 	}
 	dst = append(dst, `"messages":[`...)
 	if len(w.instructions) == 0 && w.quotation.Message == nil {
-		dst = w.selected.AppendMessages(dst) // copies whole runs of messages
+		dst = w.selected.appendMessages(dst) // copies whole runs of messages
 		return append(dst, ']')
 	}
 	w.Each(func(json []byte) {
@@ -129,8 +129,8 @@ func (w *Window) appendRendered(dst []byte) []byte {
 
 // AppendFacts appends the fields of a response that follow the messages, each with a comma before
 // it. Call it after AppendMessages, since a format changes the number of stable messages.
-func (w *Window) AppendFacts(dst []byte) []byte { return w.selected.AppendFacts(dst) }
+func (w *Window) AppendFacts(dst []byte) []byte { return w.selected.appendFacts(dst) }
 
 // AppendLeftOut appends the fields that say why the model does not get the other messages, each
 // with a comma before it.
-func (w *Window) AppendLeftOut(dst []byte) []byte { return w.view.AppendLeftOut(dst, &w.selected) }
+func (w *Window) AppendLeftOut(dst []byte) []byte { return w.selected.appendLeftOut(dst) }

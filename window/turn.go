@@ -33,10 +33,10 @@ func (e *OverheadError) Error() string {
 		"raise token_budget of the context, or FASTPACA_DEFAULT_TOKEN_BUDGET", e.Tokens, e.Budget)
 }
 
-func (w *Window) selectForTurn(history state.History, r *Request) error {
+func (w *Window) selectForTurn(r *Request) error {
 	budget := w.budget(r)
 	w.instructions = r.Turn.Instructions
-	if err := w.selectUpTo(history, budget); err != nil {
+	if err := w.selected.upTo(budget); err != nil {
 		return err
 	}
 	all, beside := w.besideWindow(&r.Turn)
@@ -46,7 +46,7 @@ func (w *Window) selectForTurn(history state.History, r *Request) error {
 	if beside > 0 {
 		step := max(budget/reserveSteps, 1)
 		reserve := min((beside+step-1)/step*step, budget-1)
-		if err := w.selectUpTo(history, budget-reserve); err != nil {
+		if err := w.selected.upTo(budget - reserve); err != nil {
 			return err
 		}
 		// The smaller window may have lost the stored instructions.
@@ -78,7 +78,7 @@ func (w *Window) findReplaced() (tokens uint64) {
 		return 0
 	}
 	leading := true
-	w.selected.Each(func(json []byte) {
+	w.selected.each(func(json []byte) {
 		leading = leading && bytes.Contains(json, []byte(InstructionsMark))
 		if leading {
 			own, _, _ := state.StoredFacts(json)

@@ -7,6 +7,7 @@ import (
 	"github.com/fastpaca/context-store/archive"
 	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/window"
 )
 
 // copyPage is what one append takes from the archive. It fits the smallest limit on commands.
@@ -21,6 +22,7 @@ type copier struct {
 	born    uint64
 	deleted bool // the context is soft-deleted
 	submit  func(cmd []byte) error
+	intake  window.Intake
 
 	copied, missing uint64
 }
@@ -59,6 +61,7 @@ func (c *copier) copy(ctx context.Context, from, to uint64) error {
 			if state.IsErased(from, json) {
 				erased = append(erased, ring.Range{From: from, To: from})
 			}
+			c.intake.Complete(&msg, json)
 			cmd = state.AppendMessage(cmd, &msg)
 			state.StampTime(cmd, msg.InsertedMs) // a running shard stamps it again
 			from++

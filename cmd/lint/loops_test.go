@@ -7,9 +7,9 @@ import (
 	"testing"
 )
 
-// belowApply are the packages that the state machine runs. A loop that does not end there stops
-// every replica, at every start.
-var belowApply = []string{"shard/state", "shard/state/legacy", "shard/state/legacy/message", "ring", "internal/message", "internal/jsonscan"}
+// belowApply are the packages that the state machine and the selector run. A loop that does not end
+// there stops every replica at every start, or every read of a context.
+var belowApply = []string{"shard/state", "shard/state/legacy", "shard/state/legacy/message", "shard/state/tally", "ring", "window", "window/selector", "internal/message", "internal/jsonscan"}
 
 // TestLoopsBelowApplyAreBounded wants a loop there to have a condition, or a comment right above it
 // that begins with "Bounded" and says why it ends.

@@ -148,24 +148,6 @@ func TestFeaturesUseTheClient(t *testing.T) {
 	}
 }
 
-// TestApplyReadsFrozenParts: if the state machine could reach the reading of parts that is still
-// being developed, one more part type would make the replicas of two builds diverge.
-func TestApplyReadsFrozenParts(t *testing.T) {
-	out, err := exec.Command("go", "list", "-deps", module+"/shard/state").Output()
-	if err != nil {
-		t.Fatal(err)
-	}
-	deps := strings.Fields(string(out))
-	if !slices.Contains(deps, module+"/shard/state/legacy/message") {
-		t.Fatalf("the list of dependencies is incomplete: %s", deps)
-	}
-	for _, live := range []string{"internal/message", "window"} {
-		if slices.Contains(deps, module+"/"+live) {
-			t.Errorf("shard/state depends on %s", live)
-		}
-	}
-}
-
 // TestProductWithoutHarness: what users run is built without the test harness.
 func TestProductWithoutHarness(t *testing.T) {
 	_, all := load(t)

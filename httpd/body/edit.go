@@ -32,7 +32,7 @@ func (p *Parser) Count(i int) {
 	text := append(append(append(make([]byte, 0, len(fields)+2), '{'), fields...), '}')
 	p.later, msg.later = false, false
 	if p.read.Read(text) == nil {
-		p.addFacts(msg, msg.counted)
+		p.addFacts(msg, text, msg.counted)
 	}
 }
 

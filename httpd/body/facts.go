@@ -1,9 +1,6 @@
 package body
 
-import (
-	"github.com/fastpaca/context-store/internal/message"
-	"github.com/fastpaca/context-store/window"
-)
+import "github.com/fastpaca/context-store/internal/message"
 
 // understand reads the message that stands at raw into p.read. It returns false if the message has
 // the shape of no provider. A plain message, which has nothing but text, was read already: its
@@ -26,11 +23,10 @@ func (p *Parser) understand(msg *entry, raw span, plain bool) bool {
 	return p.read.Read(raw.of(p.body)) == nil && p.read.Fits()
 }
 
-// addFacts counts the tokens of the message in p.read, and encodes what the shard has to know of
-// it. count is false where the client sent token_count; then the parts are counted only if the
-// shard needs that.
-func (p *Parser) addFacts(msg *entry, count bool) {
-	msg.flags |= window.FactsOf(&p.read)
+// addFacts counts the tokens of the message in p.read, whose text is json, and encodes what the
+// shard has to know of it. count is false where the client sent token_count; then the parts are
+// counted only if the shard needs that.
+func (p *Parser) addFacts(msg *entry, json []byte, count bool) {
 	p.tokens = p.tokens[:0]
 	parts := p.read.Parts
 	if p.later {
@@ -47,6 +43,8 @@ func (p *Parser) addFacts(msg *entry, count bool) {
 		}
 	}
 	from := len(p.aux)
-	p.aux = window.AppendFacts(p.aux, &p.read, p.tokens)
+	var flags uint16
+	p.aux, flags = p.intake.AppendFacts(p.aux, &p.read, json, msg.tokens, p.tokens)
+	msg.flags |= flags
 	msg.aux = span{from, len(p.aux)}
 }

@@ -30,6 +30,7 @@ func (p *Parser) ParseImportedState(body []byte, s *state.ImportedState) (lastSe
 		RenewedAt *string           `json:"ttl_renewed_at"`
 		PurgedIDs map[string]uint64 `json:"purged_ids"`
 		Stale     *[2]uint64        `json:"stale_thinking"`
+		Tally     *string
 		Usage     [][2]uint64
 		Summary   *struct {
 			ThroughSeq uint64 `json:"through_seq"`
@@ -55,7 +56,7 @@ func (p *Parser) ParseImportedState(body []byte, s *state.ImportedState) (lastSe
 	}
 	for text, seq := range in.PurgedIDs {
 		hash, err := strconv.ParseUint(text, 16, 64)
-		if err != nil || seq == 0 || seq > *in.LastSeq {
+		if err != nil || seq == 0 || seq > max(*in.LastSeq, 1) {
 			return 0, refuse(InvalidContextConfig, `field "purged_ids" must map hashes of 16 hexadecimal digits to seqs from 1 to "last_seq"`)
 		}
 		s.PurgedIDs = append(s.PurgedIDs, state.PurgedMessageID{Hash: hash, Seq: seq})
@@ -65,6 +66,12 @@ func (p *Parser) ParseImportedState(body []byte, s *state.ImportedState) (lastSe
 			return 0, refuse(InvalidContextConfig, `field "stale_thinking" must be a first and a last seq, from 1 to "last_seq"`)
 		}
 		s.Stale.After, s.Stale.Through = r[0]-1, r[1]
+	}
+	if in.Tally != nil {
+		s.Tally = state.ParseTally(*in.Tally)
+		if s.Tally == nil {
+			return 0, refuse(InvalidContextConfig, `field "tally" must be as GET /v1/contexts/{id}?state=true returns it; or omit it`)
+		}
 	}
 	for _, r := range in.Usage {
 		if len(in.Usage) > state.ReportsMax || max(r[0], r[1]) > state.UsageMax {

@@ -144,7 +144,7 @@ func (p *Parser) add(msg entry, kept *keptMembers, seen seen, raw span, plain bo
 	} else if err := p.checkInflation(raw, at); err != nil {
 		return err
 	} else {
-		p.addFacts(&msg, count)
+		p.addFacts(&msg, raw.of(p.body), count)
 	}
 	p.messages = append(p.messages, msg)
 	return nil

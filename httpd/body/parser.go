@@ -12,6 +12,7 @@ import (
 	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/tokenize"
+	"github.com/fastpaca/context-store/window"
 )
 
 // MaxInteger is 2^53-1, the largest integer that every JSON library carries exactly (RFC 8259,
@@ -36,6 +37,7 @@ type Parser struct {
 	// inflated counts the PDFs of messages with tool parts (inflation.go); nil until there is one.
 	inflated *message.Message
 	tokens   []uint32 // of its parts
+	intake   window.Intake
 
 	body     []byte
 	messages []entry
@@ -73,7 +75,12 @@ func (p *Parser) For(rules uint32, count message.Count) {
 		count = p.server
 	}
 	p.count, p.read.Legacy = count, rules < state.RulesKeep
+	p.intake.For(rules, nil)
 }
+
+// ForPolicy follows For. It has the facts of the messages include what the policy of their context
+// would save in them.
+func (p *Parser) ForPolicy(rules uint32, policy *state.Policy) { p.intake.For(rules, policy) }
 
 // entry is one parsed message.
 type entry struct {

@@ -37,10 +37,44 @@ type stripe struct {
 type entry struct {
 	id      string
 	element *list.Element // nil once it has left the cache; guarded by stripe.mu
-	bytes   int           // guarded by stripe.mu
+	bytes   int           // guarded by stripe.mu, like the next two
+	kept    Kept
+	planned int // the part of bytes that is not kept's
 
 	mu    sync.Mutex
 	plans [plansPerEntry]Plan // the most recently used first
+}
+
+// Kept is further data of a conversation that a Cache holds for its readers.
+type Kept interface{ Bytes() int }
+
+// Take removes and returns what Keep has stored for a conversation, or nil. Its bytes count until
+// the next Keep.
+func (c *Cache) Take(id string) Kept {
+	if c == nil {
+		return nil
+	}
+	s := c.stripe(id)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	e := s.entries[id]
+	if e == nil {
+		return nil
+	}
+	kept := e.kept
+	e.kept = nil
+	return kept
+}
+
+// Keep stores data beside the plans of a conversation, and counts it against the same limit.
+func (c *Cache) Keep(id string, kept Kept) {
+	s := c.stripe(id)
+	e := s.use(id, c.stripeLimit)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	e.kept = kept
+	e.planned = max(e.planned, entryBytes+len(id))
+	c.resize(s, e, e.planned+kept.Bytes())
 }
 
 // NewCache returns a cache of at most limit bytes. It adds what it holds to the counter.
@@ -72,7 +106,12 @@ func (c *Cache) Append(dst []byte, r *Renderer, id string, o Options) ([]byte, R
 	}()
 	dst, result, err := r.Append(dst, o, &e.plans[0])
 	rendered = true
-	c.resize(s, e, entryBytes+len(id)+e.plans[0].Bytes()+e.plans[1].Bytes())
+	planned := entryBytes + len(id) + e.plans[0].Bytes() + e.plans[1].Bytes()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	bytes := e.bytes - e.planned + planned
+	e.planned = planned
+	c.resize(s, e, bytes)
 	return dst, result, err
 }
 
@@ -96,10 +135,9 @@ func (s *stripe) use(id string, limit int) *entry {
 	return e
 }
 
-// resize notes the size of an entry, and evicts the least recently used ones beyond the limit.
+// resize notes the size of an entry, and evicts the least recently used ones beyond the limit. The
+// caller holds s.mu.
 func (c *Cache) resize(s *stripe, e *entry, bytes int) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	if e.element == nil || e.bytes == bytes {
 		return
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/fastpaca/context-store/cmd/fastpaca/node"
 
 	"github.com/fastpaca/context-store/cluster"
+	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard/state"
 
 	breakable "github.com/fastpaca/context-store/jepsen/faults"
@@ -103,7 +104,10 @@ func appendReplica(dst []byte, n *shard.Node, id string) []byte {
 	}
 	var v state.View
 	c.View(&v)
-	dst = v.AppendWindow(v.AppendContext(dst), 0)
+	dst = v.AppendContext(dst)
+	for msg := range ring.Messages(&v.View, v.Stored()) {
+		dst = append(dst, msg.JSON...)
+	}
 	for from := v.Archived + 1; from < v.First; {
 		at := from
 		var err error

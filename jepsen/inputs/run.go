@@ -161,11 +161,11 @@ func (r *Run) Check(id, windowQuery string) {
 		r.fail(err)
 	}
 	r.compare("/v1/contexts/"+id+"?state=true&edits=true&stale_thinking=true", true)
-	// Which messages return to a window after a cut can depend on how many are in memory
-	// (docs/limits.md, "Known gaps"). Such reads must only succeed.
+	// Below version 4, which messages return to a window after a cut can depend on how many are in
+	// memory. Such reads must only succeed.
 	var v state.View
 	inMemory := r.restless.Read([]byte(id), &v) != state.CodeOK || v.First == 1
-	r.compare("/v1/contexts/"+id+"/context"+windowQuery, inMemory)
+	r.compare("/v1/contexts/"+id+"/context"+windowQuery, inMemory || r.rules >= state.RulesTally)
 	r.replayEvents(id)
 }
 
@@ -176,9 +176,9 @@ func (r *Run) restart() error {
 	if r.Spilled == 0 && !bytes.Equal(snapshot, r.steady.snapshot(index)) {
 		return errors.New("the replicas have different states")
 	}
-	// What skip_parts removes can depend on when a replica has restarted (docs/limits.md, "Known
-	// gaps"). With that policy the replicas restart together, and less often.
-	if r.steady.skipsParts() {
+	// Below version 4, what skip_parts removes can depend on when a replica has restarted. With
+	// that policy the replicas restart together, and less often.
+	if r.rules < state.RulesTally && r.steady.skipsParts() {
 		if index%4 != 0 {
 			return new(replica).restart(snapshot) // it must load all the same
 		}

@@ -114,6 +114,9 @@ func TestEveryRouteIsRecorded(t *testing.T) {
 				if len(parts) > 4 && parts[3] == "nodes" {
 					parts[4] = "{name}"
 				}
+				if len(parts) > 3 && parts[2] == "purges" {
+					parts[3] = "{purge_id}"
+				}
 				route := e.Method + " " + strings.Join(parts, "/")
 				good[route] = good[route] || e.Status < 400
 				bad[route] = bad[route] || e.Status >= 400
@@ -126,7 +129,8 @@ func TestEveryRouteIsRecorded(t *testing.T) {
 			if strings.Contains(route, "/conversations") {
 				continue // with ids made by chance: OpenAI's packages use them in sdk/conformance
 			}
-			if !good[route] {
+			// The bodies of a backup are private to fastpaca backup and fastpaca restore.
+			if !good[route] && route != "POST /v1/cluster/backup" {
 				t.Errorf("no success of %s", route)
 			}
 			if !bad[route] && route != "GET /health/live" {

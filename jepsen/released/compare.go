@@ -47,6 +47,10 @@ func short(s string) string {
 // members are those of a JSON object.
 type members map[string]json.RawMessage
 
+// isPurgeReceipt reports whether m is the receipt of a purge by filter, whose id the server makes.
+// The receipt of one context has that context's id, and no count.
+func (m members) isPurgeReceipt() bool { return m["purged_at"] != nil && m["count"] != nil }
+
 // Missing compares JSON as a client that ignores unknown members: every member of want must stand
 // in got with the same value, and lists have the same length and order. "parts" are users' own text
 // and must be equal byte for byte.
@@ -97,6 +101,9 @@ func missingMembers(all []Difference, path string, want, got members, v Volatile
 		}
 		if _, token := want["token"]; token && name == "id" {
 			key = "token id"
+		}
+		if want.isPurgeReceipt() && name == "id" {
+			key = "purge id"
 		}
 		if form := v[key]; form != nil && form.Match(w) {
 			if !form.Match(g) {

@@ -9,7 +9,7 @@ import (
 
 func TestMissing(t *testing.T) {
 	const same = "-"
-	volatile := Volatile{"at": anyTime, "error message": anyText}
+	volatile := Volatile{"at": anyTime, "error message": anyText, "purge id": anyText}
 	for _, c := range []struct{ want, got, path string }{
 		{`{"a":1}`, `{"b":2, "a": 1}`, same},
 		{`{"a":1}`, `{"a":"1"}`, ".a"},
@@ -26,6 +26,8 @@ func TestMissing(t *testing.T) {
 		{`{"at":"2026-01-01T00:00:00.000Z"}`, `{}`, ".at"},
 		{`{"error":"e","message":"old words"}`, `{"error":"e","message":"new words"}`, same},
 		{`{"message":"a user's"}`, `{"message":"another"}`, ".message"},
+		{`{"id":"a","count":1,"purged_at":"t"}`, `{"id":"b","count":1,"purged_at":"t"}`, same},
+		{`{"id":"a","purged_at":"t"}`, `{"id":"b","purged_at":"t"}`, ".id"},
 		{``, `{}`, ""},
 	} {
 		got := Missing([]byte(c.want), []byte(c.got), volatile)

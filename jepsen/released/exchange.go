@@ -16,8 +16,9 @@ import (
 
 // Exchange is a request and its answer.
 type Exchange struct {
-	Name    string            `json:"name"` // unique within a recording
-	Method  string            `json:"method"`
+	Name   string `json:"name"` // unique within a recording
+	Method string `json:"method"`
+	// Path includes the query. {purge} stands for the id of the last purge by filter.
 	Path    string            `json:"path"`
 	Headers map[string]string `json:"headers,omitempty"` // of the request
 	// Body is that of the request, which need not be JSON. {claim} stands for the id of the claim
@@ -59,6 +60,7 @@ type Client struct {
 	http  *http.Client
 	held  []io.Closer
 	claim string // id of the newest claim of a summary
+	purge string // id of the newest purge by filter
 }
 
 // NewClient returns a client of the server at addr (host:port).
@@ -100,7 +102,8 @@ func path(target string) string { p, _, _ := strings.Cut(target, "?"); return p 
 
 func (c *Client) request(e *Exchange) error {
 	text := strings.ReplaceAll(e.Body, "{claim}", c.claim)
-	req, err := http.NewRequest(e.Method, "http://"+c.base+e.Path, strings.NewReader(text))
+	target := strings.ReplaceAll(e.Path, "{purge}", c.purge)
+	req, err := http.NewRequest(e.Method, "http://"+c.base+target, strings.NewReader(text))
 	if err != nil {
 		return err
 	}
@@ -130,6 +133,7 @@ func (c *Client) request(e *Exchange) error {
 	case json.Valid(body):
 		e.Answer = body
 		c.noteClaim(body)
+		c.notePurge(body)
 	default:
 		e.Answer, err = json.Marshal(string(body))
 	}
@@ -143,6 +147,14 @@ func (c *Client) noteClaim(answer []byte) {
 	}
 	if json.Unmarshal(answer, &claim) == nil && claim.ID != "" {
 		c.claim = claim.ID
+	}
+}
+
+// notePurge remembers the id of an answer that is the receipt of a purge by filter.
+func (c *Client) notePurge(answer []byte) {
+	var receipt members
+	if json.Unmarshal(answer, &receipt) == nil && receipt.isPurgeReceipt() {
+		c.purge = strings.Trim(string(receipt["id"]), `"`)
 	}
 }
 

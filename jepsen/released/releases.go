@@ -14,6 +14,7 @@ var Releases = []Release{
 	{Commit: "8efc48e", Rules: state.RulesUnits},
 	{Commit: "9e3cb70", Rules: state.RulesLive},
 	{Commit: "9ddb786", Rules: state.RulesLive},
+	{Commit: "39acc05", Rules: state.RulesKeep},
 }
 
 // Newest returns the newest release.

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/window"
 )
 
 // liveMsg is a message of the live view, and the place where it stands: that of the message that it
@@ -116,8 +117,7 @@ func (o *op) change(live []liveMsg, first uint64) []liveMsg {
 
 // checkLive compares the window of a view with the live view of life l.
 func (c *modelContext) checkLive(v *state.View, l *life) error {
-	var w state.Window
-	v.Window(state.Whole, &w)
+	w := l.window(v, window.Request{Whole: true})
 	var got, want [][]byte
 	w.Each(func(json []byte) { got = append(got, bytes.Clone(json)) })
 	for _, m := range l.windowAt[v.Version].live {

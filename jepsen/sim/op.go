@@ -116,8 +116,9 @@ func (o *op) encode() {
 	case opEdit:
 		o.cmd = o.beginEdit(h)
 	}
+	const flags = state.FlagNoMetadata | ring.FlagRead | ring.FlagBegins // the facts of a question
 	for _, text := range o.texts {
-		msg := state.Message{Fields: []byte(fields(text)), Tokens: 1, Flags: state.FlagNoMetadata, InsertedMs: o.inserted}
+		msg := state.Message{Fields: []byte(fields(text)), Tokens: 1, Flags: flags, InsertedMs: o.inserted}
 		if o.inserted > 0 {
 			msg.Flags |= state.FlagInserted
 		}

@@ -111,6 +111,8 @@ func TestSeedsReplay(t *testing.T) {
 	each(6, func(i uint64) {
 		cfg := Config{Seed: i + 1, Unusual: i == 1}
 		a, b := New(cfg).Run(), New(cfg).Run()
+		// The check of a history after the run has a limit in real time (historyBudget).
+		a.Counts.Histories, b.Counts.Histories = 0, 0
 		if a.Trace != b.Trace || a.Counts != b.Counts {
 			t.Errorf("seed %d: two runs differ: %016x %+v, %016x %+v", i+1, a.Trace, a.Counts, b.Trace, b.Counts)
 		}

@@ -2,9 +2,12 @@ package sim
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 
+	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/window"
 )
 
 // modelWindow is what the window of a context must be at one version: a summary, and the newest
@@ -76,17 +79,23 @@ func (c *modelContext) replace(w modelWindow, o *op) modelWindow {
 	return modelWindow{summary: b.Bytes(), from: max(w.from, c.covered+1)}
 }
 
-// checkWindow compares the window of a view with the model.
+// window builds a window of v. Messages that have left memory come from the model.
+func (l *life) window(v *state.View, r window.Request) *window.Window {
+	history := func(seq uint64) ([]byte, bool) { return l.message(seq, v.Version), true }
+	w := new(window.Window)
+	_ = w.Build(v, history, &r) // a window that exceeds r.Budget is compared all the same
+	return w
+}
+
+// checkWindow compares the stored window of a view with the model.
 func (c *modelContext) checkWindow(v *state.View, l *life) error {
 	if c.edits() {
 		return c.checkLive(v, l)
 	}
-	var w state.Window
-	v.Window(state.Whole, &w)
 	want := l.windowAt[v.Version]
 	next, summary, err := want.from, want.summary != nil, error(nil)
-	w.Each(func(json []byte) {
-		expected := []byte("nothing")
+	for msg := range ring.Messages(&v.View, v.Stored()) {
+		json, expected := msg.JSON, []byte("nothing")
 		switch {
 		case summary:
 			expected, summary = want.summary, false
@@ -97,11 +106,31 @@ func (c *modelContext) checkWindow(v *state.View, l *life) error {
 		if err == nil && !bytes.Equal(json, expected) {
 			err = fmt.Errorf("the window of context %s at version %d has %.200s, where %.200s must be", c.id, v.Version, json, expected)
 		}
-	})
+	}
 	if err == nil && (summary || next != v.Last+1) {
 		err = fmt.Errorf("the window of context %s at version %d ends before message %d of %d", c.id, v.Version, next, v.Last)
 	}
-	return err
+	return cmp.Or(err, c.checkServed(v, l))
+}
+
+// checkServed checks the window that a read derives. It may begin elsewhere than the stored one,
+// but after the summary it has the newest messages without a gap.
+func (c *modelContext) checkServed(v *state.View, l *life) error {
+	var served [][]byte
+	l.window(v, window.Request{Whole: true}).Each(func(json []byte) { served = append(served, bytes.Clone(json)) })
+	var want [][]byte
+	if summary := l.windowAt[v.Version].summary; summary != nil {
+		want = append(want, summary)
+	}
+	count := uint64(max(len(served)-len(want), min(int(v.Last+1-v.LiveFrom), 1)))
+	edits := v.Ext.Edits // of purged messages
+	for seq := edits.Up(edits.Back(v.Last, count)); count > 0 && seq <= v.Last; seq = edits.Up(seq + 1) {
+		want = append(want, l.message(seq, v.Version))
+	}
+	if a, b := bytes.Join(served, nil), bytes.Join(want, nil); !bytes.Equal(a, b) {
+		return fmt.Errorf("a read of context %s at version %d gets %.300s, where %.300s must be", c.id, v.Version, a, b)
+	}
+	return nil
 }
 
 // checkState compares the window with the model, and everything else that clients can see of the
@@ -122,10 +151,8 @@ func (w *World) checkState(m *machine, ctx *modelContext, v *state.View, l *life
 	}
 	seen.at = at
 	b := v.AppendContext(w.scratch[:0])
-	var window state.Window
-	for _, ceiling := range [...]uint64{0, 7} {
-		v.Window(ceiling, &window)
-		b = window.AppendFacts(b)
+	for _, budget := range [...]uint64{0, 7} {
+		b = l.window(v, window.Request{Budget: budget}).AppendFacts(b)
 	}
 	if c := v.Ext.Claim; c != nil {
 		b = fmt.Append(b, *c)

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"os/exec"
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -268,4 +269,25 @@ func TestResponsesInput(t *testing.T) {
 	send("ids", user("a"), assistant(""), doc{"type": "additional_tools", "role": "developer", "tools": []doc{}}, user("b"))
 	require.Equal(t, []any{"message", "additional_tools", "message"}, sent())
 	require.NotContains(t, string(g.last().raw), "item_")
+}
+
+// TestBranchKeepsUsageReports: the provider counts 1,000 tokens beside the messages.
+func TestBranchKeepsUsageReports(t *testing.T) {
+	g := newRig(t, 1)
+	var history []doc
+	for range 40 {
+		history = append(history, user(strings.Repeat("word ", 40)), assistant(strings.Repeat("word ", 40)))
+	}
+	g.ok("PUT", contextPath("c"), doc{"token_budget": 2000, "policy": doc{"strategy": "budget"}})
+	g.ok("POST", contextPath("c")+"/messages", doc{"messages": history})
+	g.ok("POST", contextPath("c")+"/usage", doc{"used_tokens": 1000, "input_tokens": 2000})
+	first := g.ok("POST", responses, doc{"conversation": "c", "input": "a"}).body["id"].(string)
+	second, _ := g.respond(first, "b")
+	g.respond(second, "d")
+	want := len(g.last().texts())
+
+	branch, fork := g.respond(first, "c")
+	require.NotEqual(t, "c", fork)
+	g.respond(branch, "d")
+	require.Len(t, g.last().texts(), want)
 }

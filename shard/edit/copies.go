@@ -167,7 +167,7 @@ func (f *Finder) removeFromSummary(p *summaryPlan, id string) error {
 func (f *Finder) withdrawSummary(p *summaryPlan) (err error) {
 	v := f.View
 	p.change.Withdraw = v.LiveFrom
-	p.change.Restored, err = Before(f.Message, v.Ext.Edits, v.LiveFrom, v.RestoreTokens())
+	p.change.Restored, err = Before(v, f.Message, v.Ext.Edits, v.LiveFrom, v.RestoreTokens())
 	return err
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/window"
 )
 
 // Body is the messages of a request, by their index in it.
@@ -115,7 +116,7 @@ func (p *Plan) RewriteAt(place uint64, count int) (err error) {
 	// Where the window does not reach back to the place, the newest messages before it come along.
 	p.change.Restores = !v.Reaches(place)
 	if p.change.Restores {
-		p.change.Restored, err = Before(p.Message, v.Ext.Edits, place, v.RestoreTokens())
+		p.change.Restored, err = Before(v, p.Message, v.Ext.Edits, place, v.RestoreTokens())
 	}
 	return err
 }
@@ -146,9 +147,9 @@ const (
 	restoreBytes    = 4 << 20
 )
 
-// Before returns the newest messages before a place of a live view, with at most room tokens. The
-// error is ErrHistory.
-func Before(history state.History, edits *ring.Edits, place, room uint64) ([]state.StoredMessage, error) {
+// Before returns the newest messages before a place of a live view, with at most room tokens, for
+// a command on the context of v. The error is ErrHistory.
+func Before(v *state.View, history state.History, edits *ring.Edits, place, room uint64) ([]state.StoredMessage, error) {
 	bytesLeft := restoreBytes
 	var list []state.StoredMessage // newest first
 	for at := edits.Down(place - 1); at > 0 && len(list) < restoreMessages; at = edits.Down(at - 1) {
@@ -166,5 +167,6 @@ func Before(history state.History, edits *ring.Edits, place, room uint64) ([]sta
 		list = append(list, state.StoredMessage{Seq: seq, JSON: bytes.Clone(json)})
 	}
 	slices.Reverse(list)
+	window.Describe(v, list)
 	return list, nil
 }

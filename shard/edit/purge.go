@@ -7,7 +7,7 @@ import (
 
 // Purge is what one command erases within a context.
 type Purge struct {
-	Key  [16]byte // the state.MessageKey of the id that the messages have
+	Key  [16]byte // stands for the id that the messages have
 	Seqs []ring.Range
 	// Summary is nil under older state machine versions.
 	Summary *state.SummaryChange
@@ -17,7 +17,7 @@ type Purge struct {
 func (f *Finder) PurgeSummary() (Purge, error) {
 	summary := planSummary(f.View)
 	// A retry finds the first purge by this key. No message has an empty id.
-	p := Purge{Key: f.key(""), Summary: summary.command()}
+	p := Purge{Key: state.MessageKey([]byte(f.View.ID()), nil), Summary: summary.command()}
 	if !summary.hasSummary() {
 		return p, nil
 	}
@@ -40,16 +40,15 @@ func (f *Finder) PurgeMessage(id string, seq uint64) (p Purge, err error) {
 	return p, f.purgeCopies(summary, id, p.Seqs)
 }
 
-func (f *Finder) key(id string) [16]byte { return state.MessageKey([]byte(f.View.ID()), []byte(id)) }
-
 func (f *Finder) purgeID(id string) (p Purge, err error) {
-	p.Key = f.key(id)
 	p.Seqs, err = f.under(id, nil)
+	p.Key = f.View.PurgeKey([]byte(id), len(p.Seqs) > 0)
 	if err != nil || len(p.Seqs) > 0 {
 		return p, err
 	}
 	seq, _, err := f.generated(id)
 	if seq > 0 {
+		// The key stays bound to this context: in a fork, msg_7 names another message.
 		p.Seqs = []ring.Range{{From: seq, To: seq}}
 	}
 	return p, err
@@ -67,7 +66,7 @@ func (f *Finder) purgeSeq(seq uint64) (p Purge, err error) {
 	}
 	if id := idOf(stored); id != "" {
 		if f.View.Rules() >= state.RulesKeep {
-			p.Key = f.key(id)
+			p.Key = f.View.PurgeKey([]byte(id), true)
 		}
 		p.Seqs, err = f.under(id, func(at uint64) bool { return at < seq && !f.isLive(at) })
 	}

@@ -160,7 +160,7 @@ func (p *Plan) isStored(i int, stored []byte) bool {
 func (p *Plan) markDeleted() error {
 	v := p.View
 	edits := v.Ext.Edits
-	if edits.Empty() {
+	if edits.Empty() && len(v.Ext.PurgedIDs) == 0 {
 		return nil
 	}
 	newest := edits.Shown(edits.Down(v.Last))
@@ -178,8 +178,14 @@ func (p *Plan) markDeleted() error {
 		if f.live {
 			continue
 		}
-		if seq := v.PurgedSeq([]byte(p.sentID(i))); seq > 0 {
-			f.seq, f.reason = seq, reasonPurged
+		id := []byte(p.sentID(i))
+		purged := v.PurgedSeq(id)
+		if purged > 0 || v.PurgedInSource(id) {
+			f.reason = reasonPurged
+			// A purged message is never live. If this seq is, a fork has inherited the id.
+			if !p.isLive(purged) {
+				f.seq = purged
+			}
 			continue
 		}
 		first, last, err := p.removedUnder(p.sentID(i))

@@ -7,7 +7,6 @@ import (
 
 	"github.com/fastpaca/context-store/internal/planted"
 	"github.com/fastpaca/context-store/ring"
-	"github.com/fastpaca/context-store/shard/state/legacy"
 )
 
 // admit looks at what an append or compaction must pass before it changes anything: the idempotency key
@@ -104,24 +103,25 @@ func (m *Machine) applyAppend(ctx *Context, res *Result) bool {
 	res.Version, res.FirstSeq, res.Count = h.Version, first, c.messages.left
 	m.write(ctx, &h, nil)
 	ctx.log.Pending(v)
-	if m.rules.Load() >= RulesUnits {
-		w = legacy.Grow(v, w, first, &m.cut)
-	} else {
-		w = legacy.Extend(v, w, first)
-	}
-	cuts := old.cuts(v.LiveFrom)
-	w, cut := m.trim(ctx, old, w, first, &cuts)
-	h.LiveFrom, h.Used = w.LiveFrom, w.Used
+	keeper, k := m.keeper(), &m.kept
+	*k = kept{window: keeper.grow(w, first), cuts: old.cuts(v.LiveFrom), tally: old.Tally}
+	cut := keeper.trim(ctx, old, first)
+	h.LiveFrom = k.window.LiveFrom
+	h.Used = k.window.Used - k.tally.Saved.Tokens
 	ctx.log.SealVersion(h.LiveFrom, h.Used, cut)
 	var ext *Ext
-	if keep := m.rules.Load() >= RulesKeep; w.Head != old.Head || keep && cuts != old.cuts(h.LiveFrom) {
+	keep := m.rules.Load() >= RulesKeep
+	if k.window.Head != old.Head || k.tally != old.Tally || keep && k.cuts != old.cuts(h.LiveFrom) {
 		next := *old
-		if next.Head = w.Head; keep {
-			next.setCuts(cuts, h.LiveFrom)
+		next.Head = k.window.Head
+		next.Tally = k.tally
+		if keep {
+			next.setCuts(k.cuts, h.LiveFrom)
 		}
 		ext = &next
 		m.bytes.Add(extBytes(ext) - extBytes(old))
 	}
+	k.window = ring.Window{} // it would keep the head in memory
 	ctx.log.Publish(h, ext)
 	m.grown(ctx, before)
 	m.remember(ctx, res)
@@ -133,21 +133,6 @@ func (m *Machine) grown(ctx *Context, before int64) {
 	grown := ctx.log.Bytes() - before
 	m.bytes.Add(grown)
 	m.tails.note(ctx, grown)
-}
-
-// trim returns what the policy leaves of a window that got the messages from seq first on, and
-// whether it took any away. e is the extension that goes with w.
-func (m *Machine) trim(ctx *Context, e *Ext, w ring.Window, first uint64, cuts *Cuts) (_ ring.Window, cut bool) {
-	if m.rules.Load() >= RulesKeep {
-		next := m.trimReversibly(ctx, e, w, first, cuts)
-		return next, next != w
-	}
-	v, config := &m.view, e.Config
-	if !config.exceeded(v.Ext.Usage.theirs(w.Used)) {
-		return w, false
-	}
-	next := m.runPolicy(ctx, v, w, config)
-	return next, next != w
 }
 
 // write commits the messages of the command at hand to the log, as those of the version of h.
@@ -167,10 +152,11 @@ func (m *Machine) write(ctx *Context, h *ring.Header, replaces []uint64) {
 	}
 	units := m.rules.Load() >= RulesUnits
 	for seq := first; c.messages.next(&msg); seq++ {
-		if units {
-			m.facts.complete(&msg)
-		} else {
+		switch {
+		case !units:
 			msg.Flags &^= ring.FactFlags
+		case msg.Flags&ring.FlagRead == 0:
+			msg = m.keeper().complete(msg)
 		}
 		flags := msg.Flags & ring.HeadFlags &^ ring.FlagCurrent // in a command that bit is FlagNoMetadata
 		if flags&ring.FlagRead != 0 && m.rules.Load() >= RulesKeep {

@@ -1,9 +1,6 @@
 package state
 
-import (
-	"github.com/fastpaca/context-store/ring"
-	"github.com/fastpaca/context-store/shard/state/legacy"
-)
+import "github.com/fastpaca/context-store/ring"
 
 // applyCompact puts the command's messages in the place of the whole window. The log stays as it is.
 func (m *Machine) applyCompact(ctx *Context, res *Result) bool {
@@ -15,11 +12,9 @@ func (m *Machine) applyCompact(ctx *Context, res *Result) bool {
 	h := m.nextVersion(v)
 	w := v.Ext.window(&v.Header)
 	from, to := ring.ReplacedRange(v, w)
-	if msgs := m.replacement(m.stamp(h.UpdatedMs)); m.rules.Load() >= RulesUnits {
-		w = legacy.Summarize(v, w, v.Last, msgs, false, &m.cut)
+	w = m.keeper().summarize(w, v.Last, m.replacement(m.stamp(h.UpdatedMs)), false)
+	if m.rules.Load() >= RulesUnits {
 		from, to = min(max(from, 1), v.Last), v.Last
-	} else {
-		w = legacy.Replace(v, w, msgs)
 	}
 	m.replaceWindow(ctx, h, w, Compaction{From: from, To: to}, res)
 	return true
@@ -36,10 +31,10 @@ func (m *Machine) nextVersion(v *ring.View[Ext]) ring.Header {
 // replaceWindow publishes a window that a client has written, and answers the command. m.view is as before.
 func (m *Machine) replaceWindow(ctx *Context, h ring.Header, w ring.Window, c Compaction, res *Result) {
 	old := m.view.Ext
-	h.LiveFrom, h.Used = w.LiveFrom, w.Used
-	c.Version, c.Used = h.Version, h.Used
 	ext := *old
-	ext.Head, ext.summaryBytes = w.Head, summaryBytes(w.Head)
+	m.setWindow(&h, &ext, w)
+	c.Version, c.Used = h.Version, h.Used
+	ext.summaryBytes = summaryBytes(w.Head)
 	ext.CompactionCount++
 	ext.Compactions = withCompaction(old.Compactions, c)
 	ext.Claim = nil // its worker has read a window that is no more
@@ -72,7 +67,7 @@ func (m *Machine) summaryMsg(block []byte, msg *Message, stamp []byte) (ring.Hea
 	flags := uint16(ring.FlagSystem)
 	if m.rules.Load() >= RulesUnits {
 		flags |= ring.FactFlags
-		m.facts.complete(msg)
+		*msg = m.keeper().complete(*msg)
 	}
 	from := len(block)
 	block = appendStored(block, 0, msg, m.stampOf(msg, stamp))

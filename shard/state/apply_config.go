@@ -34,7 +34,7 @@ func (m *Machine) create(hash uint64, res *Result) {
 		of:        &m.shared,
 	}
 	ext := m.plainExt(m.putConfig(m.newConfig()))
-	m.useRules(ext.Config.Policy.Retention)
+	m.keeper().prepare(ext.Config.Policy.Retention)
 	if c.has&flagMetadata != 0 {
 		ext = ext.withMetadata(ownMetadata(c.metadata))
 	}
@@ -177,7 +177,11 @@ func (m *Machine) applyPut(ctx *Context, res *Result) bool {
 		res.TTLChanged = ext.TTLSeconds != old.TTLSeconds
 		m.watchTTL(ctx.ordinal, h.UpdatedMs, c.ttlSeconds)
 	}
-	m.publish(ctx, m.datePut(h, old, &ext), old, &ext)
+	h = m.datePut(h, old, &ext)
+	if !ext.Config.cutsAlike(old.Config) {
+		m.setWindow(&h, &ext, old.window(&h))
+	}
+	m.publish(ctx, h, old, &ext)
 	m.captureView(ctx, res)
 	return true
 }
@@ -267,7 +271,7 @@ func (m *Machine) applyAck(ctx *Context, res *Result) bool {
 	h.Archived = max(h.Archived, min(c.archived, ctx.log.Last()))
 	if h.Archived > c.keep && m.tails.keep == 0 {
 		before := ctx.log.Bytes()
-		ctx.log.EvictBefore(min(h.Archived-c.keep+1, h.LiveFrom))
+		ctx.log.EvictBefore(min(h.Archived-c.keep+1, m.neededFrom(&m.view)))
 		m.bytes.Add(ctx.log.Bytes() - before)
 	}
 	ctx.log.Publish(h, nil)
@@ -279,6 +283,9 @@ func (m *Machine) applyAck(ctx *Context, res *Result) bool {
 func (m *Machine) publish(ctx *Context, h ring.Header, old, ext *Ext) {
 	if m.rules.Load() >= RulesKeep && m.cmd.kind != kindEdit {
 		m.notePublished(&h, old, ext)
+	}
+	if ext.Tally.StepsCut > 0 && !ext.Trimmed(h.LiveFrom) {
+		ext.Tally.StepsCut = 0 // a summary covers all that was cut
 	}
 	ctx.log.Publish(h, ext)
 	m.bytes.Add(extBytes(ext) - extBytes(old))

@@ -6,7 +6,7 @@ import (
 
 	"github.com/fastpaca/context-store/internal/planted"
 	"github.com/fastpaca/context-store/ring"
-	"github.com/fastpaca/context-store/shard/state/legacy"
+	"github.com/fastpaca/context-store/shard/state/tally"
 )
 
 // EditsMax bounds the edits of one history: ranges of messages that are gone, and messages that
@@ -93,7 +93,7 @@ func (l *EditLog) bytes() int64 {
 // there has to bring it (Edit.Restored).
 func (v *View) Reaches(place uint64) bool {
 	w := v.Ext.window(&v.Header)
-	return legacy.Reaches(w, place, v.Ext.summarized())
+	return tally.Reaches(w, place, v.Ext.summarized())
 }
 
 // applyEdit changes the live view as one version: what is cut or removed leaves it, and new
@@ -105,11 +105,10 @@ func (m *Machine) applyEdit(ctx *Context, res *Result) bool {
 	if !m.admit(ctx, v, res) {
 		return false
 	}
-	old, w, restored := v.Ext, v.Ext.window(&v.Header), false
-	if e.cut > 0 && !legacy.Reaches(w, e.cut, old.summarized()) {
-		if restored = true; !e.restores {
-			return res.conflict(ConflictEdited)
-		}
+	old, w := v.Ext, v.Ext.window(&v.Header)
+	unreached := e.cut > 0 && !tally.Reaches(w, e.cut, old.summarized())
+	if unreached && !e.restores {
+		return res.conflict(ConflictEdited)
 	}
 	trace, edits, ok := m.edit(v)
 	stale := old.Edited != nil && old.Edited.Version > e.seen
@@ -139,19 +138,15 @@ func (m *Machine) applyEdit(ctx *Context, res *Result) bool {
 		ctx.log.Pending(v)
 	}
 	w = m.changeSummary(w, h.UpdatedMs)
-	if restored {
-		w = legacy.Restore(w, e.cut, e.headMsgs(&m.facts), &m.cut)
-	} else if restored = m.outdates(old, &trace); restored {
-		w = withoutSummary(w)
-	}
-	w = legacy.Rewrite(v, w, edits, first, &m.cut)
+	w, restored := m.reachCut(w, unreached, &trace)
+	w = m.keeper().rewrite(w, edits, first)
 	ctx.clean = cleanMark{} // skip_parts has not seen what took the place of older messages
 	ext := *old
 	if ext.Edits, restored = edits, restored || m.cmd.summary.withdraws(); restored {
 		ext.Edited = &EditLog{Restored: h.Version} // until the trace is complete
 	}
 	w = m.trimEdited(ctx, &ext, w, &trace, restored)
-	h.LiveFrom, h.Used = w.LiveFrom, w.Used
+	h.LiveFrom, h.Used = w.LiveFrom, w.Used-ext.Tally.Saved.Tokens
 	trace.Version, trace.First, trace.Used = h.Version, res.FirstSeq, h.Used
 	if restored || !m.cmd.summary.empty() {
 		ext.summaryBytes = summaryBytes(w.Head)
@@ -166,21 +161,44 @@ func (m *Machine) applyEdit(ctx *Context, res *Result) bool {
 	return true
 }
 
+// reachCut returns w with the messages before the cut of the edit at hand, if it does not reach
+// them. restored says that the summary, if there was one, no longer counts.
+func (m *Machine) reachCut(w ring.Window, unreached bool, t *EditTrace) (_ ring.Window, restored bool) {
+	e, old := m.cmd.edit, m.view.Ext
+	// From RulesTally on, where the policy has cut does not decide whether a summary stays.
+	afterSummary := m.rules.Load() >= RulesTally && old.summarized() > 0 && e.cut > old.summarized()
+	if unreached && (!afterSummary || m.cmd.summary.withdraws()) {
+		return m.keeper().restore(w, e.cut, m.headMsgs(e.restored)), true
+	}
+	if unreached {
+		w = tally.RestoreAfterSummary(w, old.Origin(), e.cut, m.headMsgs(e.restored))
+	}
+	if m.outdates(old, t) {
+		return withoutSummary(w), true
+	}
+	return w, false
+}
+
 // trimEdited gives the policy its turn after the edit at hand, if that has brought messages, and
 // puts the resulting window into ext.
 func (m *Machine) trimEdited(ctx *Context, ext *Ext, w ring.Window, t *EditTrace, restored bool) ring.Window {
 	replaces, keep := m.cmd.edit.replaces, m.rules.Load() >= RulesKeep
-	var cuts Cuts
+	ext.Tally = m.settle(ext, w)
+	k := &m.kept
+	*k = kept{window: w, tally: ext.Tally}
 	if keep {
-		cuts = m.noteEdit(ext, w, t, replaces, restored)
+		k.cuts = m.noteEdit(ext, w, t, replaces, restored)
 	}
 	if count := uint64(len(replaces)); count > 0 {
-		var cut bool
-		w, cut = m.trim(ctx, ext, w, m.view.Last+1-count, &cuts)
-		ctx.log.SealVersion(w.LiveFrom, w.Used, cut)
+		cut := m.keeper().trim(ctx, ext, m.view.Last+1-count)
+		ctx.log.SealVersion(k.window.LiveFrom, k.window.Used-k.tally.Saved.Tokens, cut)
 	}
-	if ext.Head = w.Head; keep {
-		ext.setCuts(cuts, w.LiveFrom)
+	w = k.window
+	k.window = ring.Window{} // it would keep the head in memory
+	ext.Head = w.Head
+	ext.Tally = k.tally
+	if keep {
+		ext.setCuts(k.cuts, w.LiveFrom)
 	}
 	return w
 }
@@ -237,5 +255,5 @@ func (t *EditTrace) touches(old *ring.Edits, through uint64) bool {
 // policy acts.
 func (v *View) RestoreTokens() uint64 {
 	c := v.Ext.Config
-	return v.Ext.Usage.ours(share(c.TokenBudget, c.RatioPPB))
+	return v.Ext.Usage.Ours(share(c.TokenBudget, c.RatioPPB))
 }

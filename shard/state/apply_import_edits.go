@@ -1,9 +1,6 @@
 package state
 
-import (
-	"github.com/fastpaca/context-store/ring"
-	"github.com/fastpaca/context-store/shard/state/legacy"
-)
+import "github.com/fastpaca/context-store/ring"
 
 // Imported returns the window that a context has once edits are imported: the place from which on
 // it holds the live view, and the tokens that it has from there on. What comes before that place
@@ -39,16 +36,16 @@ func (m *Machine) applyImportEdits(ctx *Context, res *Result) bool {
 	w := old.window(&v.Header)
 	w.Edits = edits
 	if old.summarized() == 0 {
-		w = legacy.Restore(w, edits.Up(v.LiveFrom), m.cmd.edit.headMsgs(&m.facts), &m.cut)
+		w = m.keeper().restore(w, edits.Up(v.LiveFrom), m.headMsgs(m.cmd.edit.restored))
 	} else if m.follows(old, old.Head.SummaryMsgs()) {
 		w = withoutSummary(w) // it was made from the log, with the messages that edits remove
 	}
-	w = legacy.Rewrite(v, w, edits, v.Last+1, &m.cut)
+	w = m.keeper().rewrite(w, edits, v.Last+1)
 	ctx.clean = cleanMark{}
-	h.LiveFrom, h.Used = w.LiveFrom, w.Used
 	ext := *old
-	ext.Head, ext.summaryBytes, ext.Edits, ext.Claim = w.Head, 0, edits, nil
+	ext.summaryBytes, ext.Edits, ext.Claim = 0, edits, nil
 	ext.Edited = &EditLog{Version: h.Version, Restored: h.Version, Bare: 1, Forgotten: h.Version}
+	m.setWindow(&h, &ext, w)
 	m.publish(ctx, h, old, &ext)
 	res.Version = h.Version
 	return true

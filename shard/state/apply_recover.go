@@ -145,7 +145,7 @@ func (m *Machine) loadRun(ctx *Context, res *Result) (changed bool) {
 		s := &msgs[i]
 		if s.Version == 0 {
 			msg, _ := ParseStored(s.JSON, s.Seq)
-			m.facts.complete(&msg)
+			msg = m.keeper().complete(msg)
 			s.Tokens, s.Flags, s.Aux = msg.Tokens, msg.Flags&ring.HeadFlags, msg.Aux
 		}
 		res.LastSeq = ctx.log.Append(s.JSON, s.Aux, ring.Meta{Tokens: s.Tokens, Flags: s.Flags, Version: h.Version})

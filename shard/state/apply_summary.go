@@ -2,7 +2,7 @@ package state
 
 import (
 	"github.com/fastpaca/context-store/ring"
-	"github.com/fastpaca/context-store/shard/state/legacy"
+	"github.com/fastpaca/context-store/shard/state/tally"
 )
 
 // Claim is the job of one worker to write a summary of a context. It ends by the newest time that
@@ -49,11 +49,14 @@ func (m *Machine) applySummarize(ctx *Context, res *Result) bool {
 	}
 	h := m.nextVersion(v)
 	w := v.Ext.window(&v.Header)
+	if len(c.start) > 0 {
+		w = tally.WithCopies(w, v.Ext.Origin(), m.headMsgs(c.start))
+	}
 	from, _ := ring.ReplacedRange(v, w)
 	msgs := m.replacement(m.stamp(h.UpdatedMs))
-	w = legacy.Summarize(v, w, through, msgs, true, &m.cut)
+	w = m.keeper().summarize(w, through, msgs, true)
 	if v.Ext.Config.Policy.Summarize || c.claim != 0 && v.Ext.Claim.Planned {
-		from, w = min(from, v.Ext.origin()), coverCut(v.Ext, w)
+		from, w = min(from, v.Ext.Origin()), coverCut(v.Ext, w)
 	}
 	if m.rules.Load() >= RulesKeep && generated(msgs) {
 		h.UpdatedMs = v.UpdatedMs // background work neither extends a TTL nor reorders lists
@@ -96,7 +99,7 @@ func (m *Machine) applyClaim(ctx *Context, res *Result) bool {
 	default:
 		next = Claim{ID: m.index, Through: min(c.through, h.Last), UntilMs: until, Planned: c.has&flagPlanned != 0}
 		if !next.Planned {
-			next.Through = legacy.Covered(&m.view, old.window(&h), &m.cut)
+			next.Through = m.keeper().covered(old.window(&h))
 		}
 		if end := old.summarized(); next.Through <= end {
 			if next.Planned && c.ifVersion == h.Version {

@@ -42,3 +42,12 @@ func (m *Machine) forgetRemoved(ctx *Context) {
 		m.forget(ctx)
 	}
 }
+
+// StoredLast returns the newest seq that the context really has. A Preview shows later ones, which
+// other messages may get in the end.
+func (v *View) StoredLast() uint64 {
+	if of := v.ctx.of; of != nil && of.previewOf != nil {
+		return of.previewOf.Last
+	}
+	return v.Last
+}

@@ -205,8 +205,7 @@ func (s *changeScan) add(c Change) {
 
 // needsCompaction is NeedsCompaction of the whole window. A deleted context needs nothing.
 func (v *View) needsCompaction() bool {
-	c := v.Ext.Config
-	return !v.Ext.Tombstoned && above(v.Ext.Usage.theirs(v.Used), c.TokenBudget, c.RatioPPB)
+	return !v.Ext.Tombstoned && v.needsCompactionAt(v.Version, v.Used)
 }
 
 // appendChange appends the event that shows the context as it is.

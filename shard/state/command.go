@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/fastpaca/context-store/ring"
-	"github.com/fastpaca/context-store/shard/state/legacy"
 )
 
 // Commands are what the shard's log replicates: every change of state is one of them, complete with its
@@ -29,6 +28,7 @@ import (
 //	    nothing                        with flagCreate (append only): make the context if there is none
 //	    claim u64                      with flagClaim (summarize only)
 //	    through seq u64                summarize only
+//	    restored, as in an edit        with flagStart (summarize only)
 //	    count times:
 //	        fields len u32 | aux len u32 | tokens u32 | message flags u16
 //	        inserted i64 (Unix ms)     with FlagInserted in message flags
@@ -134,6 +134,9 @@ const (
 // flagMerge marks a put with MergeMetadata. Only summaries and claims use its bit otherwise.
 const flagMerge = flagClaim
 
+// flagStart marks a summary with AppendHeader.Start. Only puts use its bit otherwise.
+const flagStart = flagPolicy
+
 const (
 	offFlags   = 2
 	offTime    = 4
@@ -193,7 +196,10 @@ type AppendHeader struct {
 	// For BeginSummarize alone.
 	Through uint64
 	Claim   uint64
-	Count   int // messages that follow; may be set afterwards with SetCount
+	// Start are the system messages and pinned messages that the tally lacks (RefillStart), so that
+	// they stay beside the summary. From RulesTally on. For BeginSummarize alone.
+	Start []StoredMessage
+	Count int // messages that follow; may be set afterwards with SetCount
 }
 
 // BeginAppend appends the head of an append command to dst. Exactly h.Count messages must follow
@@ -229,6 +235,9 @@ func beginMessages(dst []byte, kind commandKind, h AppendHeader) []byte {
 	if kind == kindSummarize && h.Claim != 0 {
 		flags |= flagClaim
 	}
+	if kind == kindSummarize && len(h.Start) > 0 {
+		flags |= flagStart
+	}
 	dst = appendHeader(dst, kind, flags, h.ID, h.Count)
 	if h.HasIfVersion {
 		dst = binary.LittleEndian.AppendUint64(dst, h.IfVersion)
@@ -245,6 +254,9 @@ func beginMessages(dst []byte, kind commandKind, h AppendHeader) []byte {
 	}
 	if kind == kindSummarize {
 		dst = binary.LittleEndian.AppendUint64(dst, h.Through)
+	}
+	if flags&flagStart != 0 {
+		dst = appendRestored(dst, h.Start)
 	}
 	return dst
 }
@@ -342,7 +354,7 @@ func EncodePut(dst []byte, p *Put) []byte {
 	return dst
 }
 
-// strategyRetains in the byte of a strategy says that legacy.Retention follows it, as three u32.
+// strategyRetains in the byte of a strategy says that Retention follows it, as three u32.
 const strategyRetains = 1 << 7
 
 // strategySummarizes in the byte of a strategy is Policy.Summarize.
@@ -353,7 +365,7 @@ func appendPolicy(dst []byte, p *Policy) []byte {
 	if p.Summarize {
 		strategy |= strategySummarizes
 	}
-	if p.Retention == (legacy.Retention{}) {
+	if p.Retention == (Retention{}) {
 		dst = append(dst, strategy)
 	} else {
 		dst = append(dst, strategy|strategyRetains)

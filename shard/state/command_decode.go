@@ -5,7 +5,6 @@ import (
 	"errors"
 
 	"github.com/fastpaca/context-store/ring"
-	"github.com/fastpaca/context-store/shard/state/legacy"
 )
 
 // messageMax bounds a message, in bytes, so that its stored form fits a page's offsets.
@@ -21,6 +20,7 @@ type command struct {
 	bodyHash  [16]byte
 	firstSeq  uint64
 	has       uint16 // the flag bits
+	described bool   // restored messages have their facts
 
 	messages messageReader // append, compact
 
@@ -33,9 +33,10 @@ type command struct {
 	archived, keep uint64
 	rules          uint32
 
-	through   uint64 // summarize, erased
-	nodes     []byte // erased
-	claim     uint64 // summarize, claim; 0: none
+	through   uint64          // summarize, erased
+	nodes     []byte          // erased
+	claim     uint64          // summarize, claim; 0: none
+	start     []StoredMessage // summarize
 	ttlMs     uint64
 	used      uint64 // report usage
 	input     uint64
@@ -80,7 +81,7 @@ var kindFlags = [...]uint16{
 	kindPatchMetadata: flagIfMetadata,
 	kindAckArchived:   0,
 	kindRaiseRules:    0,
-	kindSummarize:     flagIfVersion | flagKey | flagClaim,
+	kindSummarize:     flagIfVersion | flagKey | flagClaim | flagStart,
 	kindClaim:         flagClaim | flagPlanned,
 	kindReportUsage:   0,
 	kindEdit:          flagIfVersion | flagKey | flagSummary | flagGone,
@@ -226,6 +227,7 @@ func (c *command) decodeBody(r *reader) error {
 		if err := c.edit.decodeRestored(r); err != nil {
 			return err
 		}
+		c.described = c.edit.described
 	case kindRaiseRules:
 		if c.rules = r.u32(); c.rules > NewestRules {
 			return errRules
@@ -252,10 +254,18 @@ func (c *command) decodeMessages(r *reader, count int) error {
 	if c.kind == kindSummarize {
 		c.through = r.u64()
 	}
+	if c.has&flagStart != 0 {
+		var list editCommand
+		if err := list.decodeRestored(r); err != nil {
+			return err
+		}
+		c.start, c.described = list.restored, true
+	}
 	if c.kind == kindEdit {
 		if err := c.edit.decode(r, count); err != nil {
 			return err
 		}
+		c.described = c.edit.described
 		if err := c.decodeSummaryChange(r); err != nil {
 			return err
 		}
@@ -313,7 +323,7 @@ func (c *command) decodePut(r *reader) bool {
 func (p *Policy) decode(r *reader) bool {
 	if p.Strategy = Strategy(r.u8()); p.Strategy&strategyRetains != 0 {
 		p.Strategy &^= strategyRetains
-		p.Retention = legacy.Retention{First: r.u32(), MaxResult: r.u32(), Results: r.u32()}
+		p.Retention = Retention{First: r.u32(), MaxResult: r.u32(), Results: r.u32()}
 	}
 	if p.Summarize = p.Strategy == Budget|strategySummarizes; p.Summarize {
 		p.Strategy = Budget

@@ -3,10 +3,10 @@ package state
 import (
 	"bytes"
 	"encoding/binary"
+	"slices"
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/ring"
-	"github.com/fastpaca/context-store/shard/state/legacy"
 )
 
 // Edit changes the live view of a context in one step: it takes messages out of it, and appends
@@ -37,7 +37,15 @@ type Edit struct {
 type StoredMessage struct {
 	Seq  uint64
 	JSON []byte
+	// Flags and Aux are its facts, as in a Message. From RulesTally on.
+	Flags uint16
+	Aux   []byte
 }
+
+// withFacts in the number of restored messages says that each is followed by:
+//
+//	flags u16 | aux len u32 | aux
+const withFacts = 1 << 31
 
 // notRestored stands in place of the number of restored messages where there is no list.
 const notRestored = 1<<32 - 1
@@ -66,9 +74,18 @@ func BeginEdit(dst []byte, e *Edit) []byte {
 }
 
 func appendRestored(dst []byte, list []StoredMessage) []byte {
-	dst = binary.LittleEndian.AppendUint32(dst, uint32(len(list)))
+	count := uint32(len(list))
+	described := slices.ContainsFunc(list, func(m StoredMessage) bool { return m.Flags != 0 })
+	if described {
+		count |= withFacts
+	}
+	dst = binary.LittleEndian.AppendUint32(dst, count)
 	for i := range list {
-		dst = appendBytes(binary.LittleEndian.AppendUint64(dst, list[i].Seq), list[i].JSON)
+		m := &list[i]
+		dst = appendBytes(binary.LittleEndian.AppendUint64(dst, m.Seq), m.JSON)
+		if described {
+			dst = appendBytes(binary.LittleEndian.AppendUint16(dst, m.Flags), m.Aux)
+		}
 	}
 	return dst
 }
@@ -88,6 +105,7 @@ type editCommand struct {
 	replaces  []uint64
 	restores  bool
 	restored  []StoredMessage // parts of the command
+	described bool            // they have their facts
 }
 
 // decode reads what stands between the idempotency key and the messages. count is that of the
@@ -116,9 +134,15 @@ func (e *editCommand) decode(r *reader, count int) error {
 func (e *editCommand) decodeRestored(r *reader) error {
 	e.restored = e.restored[:0]
 	n := r.u32()
-	for e.restores = n != notRestored; e.restores && n > 0 && !r.bad; n-- {
+	e.restores = n != notRestored
+	e.described = e.restores && n&withFacts != 0
+	for n &^= withFacts; e.restores && n > 0 && !r.bad; n-- {
 		m := StoredMessage{Seq: r.u64(), JSON: r.bytes()}
-		if !r.bad && !IsMessage(m.JSON, m.Seq) {
+		if e.described {
+			m.Flags = r.u16()
+			m.Aux = r.bytes()
+		}
+		if !r.bad && (!IsMessage(m.JSON, m.Seq) || !validHeadMsg(&ring.HeadMsg{Flags: m.Flags, JSON: m.JSON, Aux: m.Aux})) {
 			return errValue
 		}
 		e.restored = append(e.restored, m)
@@ -129,53 +153,25 @@ func (e *editCommand) decodeRestored(r *reader) error {
 // forget lets go of the command.
 func (e *editCommand) forget() { clear(e.restored) }
 
-// headMsgs returns the restored messages in memory of their own.
-func (e *editCommand) headMsgs(f *factReader) []ring.HeadMsg {
+// headMsgs returns restored messages in memory of their own.
+func (m *Machine) headMsgs(restored []StoredMessage) []ring.HeadMsg {
 	size := 0
-	for i := range e.restored {
-		size += len(e.restored[i].JSON)
+	for i := range restored {
+		size += len(restored[i].JSON)
 	}
-	block, out := make([]byte, 0, size), make([]ring.HeadMsg, 0, len(e.restored))
-	for i := range e.restored {
+	block, out := make([]byte, 0, size), make([]ring.HeadMsg, len(restored))
+	for i, stored := range restored {
 		from := len(block)
-		block = append(block, e.restored[i].JSON...)
-		m := ring.HeadMsg{Seq: e.restored[i].Seq, JSON: block[from:len(block):len(block)]}
-		m.Tokens, _, _ = StoredFacts(m.JSON)
-		f.read(&m)
-		out = append(out, m)
+		block = append(block, stored.JSON...)
+		msg := &out[i]
+		*msg = ring.HeadMsg{Seq: stored.Seq, Flags: stored.Flags, JSON: block[from:len(block):len(block)]}
+		msg.Tokens, _, _ = StoredFacts(msg.JSON)
+		if len(stored.Aux) > 0 {
+			msg.Aux = bytes.Clone(stored.Aux)
+		}
+		m.keeper().describe(msg)
 	}
 	return out
-}
-
-// read derives the facts of a stored message.
-func (f *factReader) read(m *ring.HeadMsg) {
-	if f.msg.Read(m.JSON) != nil {
-		return // selections read it again
-	}
-	if m.Flags = legacy.FactsOf(&f.msg); !f.msg.Legacy {
-		m.Flags |= ring.FlagCurrent
-	}
-	if m.Aux = legacy.AppendFacts(nil, &f.msg, nil); len(m.Aux) > 0 {
-		_, tools, _ := ring.ScanAux(m.Aux)
-		m.Flags |= tools
-	}
-}
-
-// SameContent says whether a stored message has the members that the client sends now. The server's
-// own members do not count, nor does an empty metadata that it may have added.
-func SameContent(stored, fields []byte) bool {
-	const none = `,"metadata":{}`
-	body := ClientFields(stored)
-	if len(body) == 0 {
-		return false
-	}
-	trim := func(b []byte) []byte {
-		if n := len(b) - len(none); n > 0 && string(b[n:]) == none {
-			return b[:n]
-		}
-		return b
-	}
-	return string(trim(body)) == string(trim(fields))
 }
 
 // ClientFields returns the members of a stored message that its client has sent.

@@ -32,7 +32,7 @@ type Context struct {
 
 	// keys is nil until the first keyed append. Only the writer changes it, with keyRing.mu held.
 	keys  atomic.Pointer[keyRing]
-	clean cleanMark // writer only; see policy_skip.go
+	clean cleanMark // writer only; see legacy_skip.go
 }
 
 // Place returns where the context stands in the order of creation: see Node.List of package shard.
@@ -65,8 +65,8 @@ type Ext struct {
 	// on.
 	MetadataVersion uint64
 
-	// Head is what precedes the live messages in the window: a compaction's replacement, messages that
-	// skip_parts rewrote. nil while the window is a run of the log.
+	// Head is what precedes the live messages in the window: a summary, and copies of messages
+	// that stay before a cut. nil while the window is a run of the log.
 	Head *ring.Head
 
 	// summaryBytes is what the summary in Head took when the compaction put it there, or when it was loaded. Only memory is
@@ -88,7 +88,8 @@ type Ext struct {
 	Claim *Claim // nil: nobody writes a summary
 	Usage *Usage // nil: no provider's count is known
 
-	Cuts *Cuts // nil: nothing to remember
+	Cuts  *Cuts // nil: nothing to remember
+	Tally Tally
 
 	Edits  *ring.Edits // how the live view differs from the log; nil: not at all
 	Edited *EditLog    // nil: no edit yet
@@ -105,9 +106,9 @@ type Ext struct {
 	Stops [][16]byte // keys of the newest drafts that were stopped, oldest first
 }
 
-// window is the whole window of a context whose newest version has the header h.
+// window is the stored window of a context whose newest version has the header h.
 func (e *Ext) window(h *ring.Header) ring.Window {
-	return ring.Window{Head: e.Head, LiveFrom: h.LiveFrom, Used: h.Used, Edits: e.Edits}
+	return ring.Window{Head: e.Head, LiveFrom: h.LiveFrom, Used: h.Used + e.Tally.Saved.Tokens, Edits: e.Edits}
 }
 
 // compactionsKept bounds Ext.Compactions. A stream that resumes from before them gets a reset.
@@ -170,3 +171,10 @@ func (v *View) CreatedMs() int64 { return v.ctx.createdMs }
 // Replaced says that a snapshot from the leader has replaced the state of the shard, this context included: it will not
 // change any more, and has to be looked up again. Subscribers are woken when that happens. Any goroutine.
 func (c *Context) Replaced() bool { return c.replaced.Load() }
+
+// Stored returns the stored window. From RulesTally on it is that of the tally, with the tokens that
+// skip_parts removes.
+func (v *View) Stored() ring.Window { return v.Ext.window(&v.Header) }
+
+// Cuts returns what the context remembers about its cuts.
+func (v *View) Cuts() Cuts { return v.Ext.cuts(v.LiveFrom) }

@@ -10,10 +10,11 @@
 //	command.go        the commands, as the log has them
 //	machine.go        Apply
 //	apply_*.go        one file for each group of commands
-//	rules.go          why a newer build does not change a window by itself
+//	rules.go          why a newer build does not change the effect of a command by itself
 //	context.go        one conversation, and the View that readers get of it
-//	view_window.go    the LLM context as one read serves it
-//	policy*.go        what leaves the window when it is too large
+//	tallying.go       what Apply keeps of a window; package window derives the rest
+//	policy_*.go       policies, and what a context remembers about its cuts
+//	legacy_*.go       the calls of the frozen selectors, for versions 0 to 3
 //	snapshot_*.go     the state as a file
 //	parking.go        idle conversations are on disk only: in the snapshot, or in the cold tier
 package state

@@ -11,6 +11,7 @@ import (
 
 	"github.com/fastpaca/context-store/internal/convtest"
 	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state/legacy"
 	"github.com/stretchr/testify/require"
 )
 
@@ -26,7 +27,7 @@ func sampleEdits() (names []string, cmds [][]byte) {
 		{"replace-and-create", Edit{Seen: 41, Replaces: []uint64{40, 0}}},
 		{"remove", Edit{Seen: 41, Removed: []uint64{39, 12}}},
 		{"rewrite-guarded-keyed", Edit{
-			Seen: 41, Cut: 4, Restores: true, Restored: []StoredMessage{{3, stored}}, Replaces: []uint64{0},
+			Seen: 41, Cut: 4, Restores: true, Restored: []StoredMessage{{Seq: 3, JSON: stored}}, Replaces: []uint64{0},
 			AppendHeader: AppendHeader{HasIfVersion: true, IfVersion: 41, HasKey: true, Key: [16]byte{1, 2, 3}, BodyHash: [16]byte{15: 9}},
 		}},
 		{"clear", Edit{Seen: 41, Cut: 1, Restores: true}},
@@ -112,14 +113,14 @@ func (k *editor) edit(e Edit, msgs ...string) *Result {
 				break
 			}
 			room -= uint64(m.Tokens)
-			e.Restored = append([]StoredMessage{{seq, json}}, e.Restored...)
+			e.Restored = append([]StoredMessage{{Seq: seq, JSON: json}}, e.Restored...)
 		}
 	}
 	cmd := BeginEdit(nil, &e)
 	for _, s := range msgs {
 		cmd = AppendMessage(cmd, clientMessage(s, k.count()))
 	}
-	res := k.apply(v.AppendGoneTokens(cmd, e.Gone(v), k.stored))
+	res := k.apply(withGoneTokens(v, cmd, e.Gone(v), k.stored))
 	require.Equal(k.t, CodeOK, res.Code)
 	return res
 }
@@ -351,4 +352,11 @@ func TestEditsBreakNoRule(t *testing.T) {
 			}
 		})
 	}
+}
+
+// withGoneTokens completes cmd as the leader of state machine version 3 does.
+func withGoneTokens(v *View, cmd []byte, gone []ring.Range, history History) []byte {
+	var s legacy.Selection
+	s.Use(v.options())
+	return v.AppendGoneTokens(cmd, gone, history, s.Shortening)
 }

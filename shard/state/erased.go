@@ -5,8 +5,6 @@ import (
 	"strconv"
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
-	"github.com/fastpaca/context-store/shard/state/legacy"
-	"github.com/fastpaca/context-store/shard/state/legacy/message"
 )
 
 // IsErased says whether a stored message is the erased form of one.
@@ -49,14 +47,4 @@ func AppendErased(dst []byte, seq uint64, stored []byte) []byte {
 		dst = appendTime(dst, 0)
 	}
 	return append(dst, storedEnd...)
-}
-
-// erasedForm is the ring.ErasedForm of a stored message.
-func erasedForm(seq uint64, stored []byte) (erased []byte, facts uint16) {
-	erased = AppendErased(nil, seq, stored)
-	read := message.Message{Legacy: true} // equal on all builds; an erased message is never served
-	if read.Read(erased) == nil {
-		facts = legacy.FactsOf(&read)
-	}
-	return erased, facts
 }

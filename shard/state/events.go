@@ -77,8 +77,8 @@ func (v *View) LiveCursor() Cursor {
 // The order within a version is: an edit event, if older messages were replaced or removed; its
 // messages by seq; a compaction event, if it was a compaction or the policy cut the window; a
 // context event. Events depend on versions only, not on when they are asked for, with one
-// exception: needs_compaction and used_tokens are judged by the configuration and the usage reports
-// of v. So a replay equals what a live stream delivered. Where it cannot:
+// exception: needs_compaction and used_tokens are judged by the configuration, the usage reports and
+// the summary of v. So a replay equals what a live stream delivered. Where it cannot:
 //
 //   - a cursor from the future, or versions that are no longer known (more than compactionsKept
 //     compactions or tracesKept edits ago): one reset event with the current version, then live events;
@@ -124,11 +124,11 @@ func (v *View) NextEvent(dst []byte, cur *Cursor, includeMessages bool) (out []b
 		case stageContext:
 			cur.stage = stageVersion
 			cur.Version++
-			config, used := v.Ext.Config, v.Ext.Usage.theirs(cur.pending.used)
+			used := v.Ext.Usage.Theirs(cur.pending.used)
 			dst = append(dst, `{"type":"context","version":`...)
 			dst = strconv.AppendUint(dst, cur.Version, 10)
 			dst = append(dst, `,"needs_compaction":`...)
-			dst = strconv.AppendBool(dst, above(used, config.TokenBudget, config.RatioPPB))
+			dst = strconv.AppendBool(dst, v.needsCompactionAt(cur.Version, cur.pending.used))
 			dst = append(dst, `,"used_tokens":`...)
 			dst = strconv.AppendUint(dst, used, 10)
 			return append(dst, '}'), Event{Kind: EventContext, Version: cur.Version, Done: cur.Version}, true

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"testing"
 
-	"github.com/fastpaca/context-store/shard/state/legacy"
 	"github.com/stretchr/testify/require"
 )
 
@@ -23,7 +22,7 @@ func TestKeepFormatsGolden(t *testing.T) {
 	}
 	budget := Policy{Strategy: Budget, Limit: DefaultKeepPPB, Config: []byte(`{}`)}
 	summarize := budget
-	summarize.Summarize, summarize.Retention = true, legacy.Retention{First: 1, MaxResult: 2, Results: 3}
+	summarize.Summarize, summarize.Retention = true, Retention{First: 1, MaxResult: 2, Results: 3}
 
 	apply("raise-rules", EncodeRaiseRules(nil, RulesKeep))
 	defaults := &Defaults{TokenBudget: 100, Policy: budget}
@@ -32,13 +31,13 @@ func TestKeepFormatsGolden(t *testing.T) {
 		k.apply(say(AppendHeader{ID: talkID}))
 	}
 	edit := &Edit{AppendHeader: AppendHeader{ID: talkID}, Seen: k.view().Version, Removed: []uint64{1}}
-	gone := k.view().AppendGoneTokens(BeginEdit(nil, edit), edit.Gone(k.view()), func(uint64) ([]byte, bool) {
+	gone := withGoneTokens(k.view(), BeginEdit(nil, edit), edit.Gone(k.view()), func(uint64) ([]byte, bool) {
 		return StoredLike(nil, []byte(`"role":"user","content":"x"`), 40), true
 	})
 	require.Greater(t, len(gone), len(BeginEdit(nil, edit)))
 	apply("edit-gone", gone)
 	apply("import-state", BeginImportState(nil, talkID, &ImportedState{
-		Version: k.view().Version, Reports: []Report{{40, 50}}, Stale: legacy.Stale{After: 1, Through: 3},
+		Version: k.view().Version, Reports: []Report{{40, 50}}, Stale: Stale{After: 1, Through: 3},
 		PurgedIDs: []PurgedMessageID{{Hash: 7, Seq: 1}},
 	}, nil, 0))
 	apply("planned-claim", EncodePlannedClaim(nil, talkID, 60_000, 4, k.view().Version))

@@ -2,11 +2,9 @@ package state
 
 import (
 	"encoding/binary"
-	"slices"
 	"strconv"
 
 	"github.com/fastpaca/context-store/ring"
-	"github.com/fastpaca/context-store/shard/state/legacy"
 )
 
 // An export has the log of a context, and beside it what no log has: the summary, the usage reports
@@ -19,6 +17,7 @@ import (
 //	    reports u8 | reports times (ours u64 | input u64)
 //	    renewed i64 | purged ids as in a snapshot         with flagMoreState
 //	    after u64 | through u64                           with flagStaleThinking
+//	    tally len u32 | tally                             with flagTally (import_tally.go)
 //	    summary u8 (summaryNone, summaryAlone, summaryAfterSystem) | through seq u64
 //	    restored u32 | restored times (seq u64 | json len u32 | json)
 //	    the messages of the summary, as in an append
@@ -39,6 +38,9 @@ const flagMoreState = flagKey
 // flagStaleThinking marks an import with ImportedState.Stale.
 const flagStaleThinking = flagIfVersion
 
+// flagTally marks an import with ImportedState.Tally.
+const flagTally = flagBudget
+
 // ReportsMax is how many usage reports an import may bring.
 const ReportsMax = reportsKept
 
@@ -49,7 +51,8 @@ type ImportedState struct {
 	RenewedMs int64  // Ext.RenewedMs
 	Reports   []Report
 	PurgedIDs []PurgedMessageID
-	Stale     legacy.Stale // signed thinking that was invalid in the original
+	Stale     Stale          // signed thinking that was invalid in the original
+	Tally     *ExportedTally // nil: none. From RulesTally on
 
 	HasSummary bool
 	Through    uint64 // the newest seq that the summary covers
@@ -67,6 +70,9 @@ func BeginImportState(dst, id []byte, s *ImportedState, restored []StoredMessage
 	if s.Stale.Through > 0 {
 		flags |= flagStaleThinking
 	}
+	if s.Tally != nil {
+		flags |= flagTally
+	}
 	dst = le.AppendUint64(appendHeader(dst, kindImportState, flags, id, count), s.Version)
 	dst = append(le.AppendUint64(dst, uint64(s.UpdatedMs)), byte(len(s.Reports)))
 	for _, r := range s.Reports {
@@ -77,6 +83,9 @@ func BeginImportState(dst, id []byte, s *ImportedState, restored []StoredMessage
 	}
 	if flags&flagStaleThinking != 0 {
 		dst = le.AppendUint64(le.AppendUint64(dst, s.Stale.After), s.Stale.Through)
+	}
+	if s.Tally != nil {
+		dst = appendBytes(dst, s.Tally.appendTo(nil))
 	}
 	summary := byte(summaryNone)
 	if s.HasSummary {
@@ -91,7 +100,7 @@ func BeginImportState(dst, id []byte, s *ImportedState, restored []StoredMessage
 func (c *command) decodeImportState(b []byte) error {
 	r := &reader{b: b[offFlags:]}
 	flags := r.u16()
-	if flags&^(flagMoreState|flagStaleThinking) != 0 {
+	if flags&^(flagMoreState|flagStaleThinking|flagTally) != 0 {
 		return errFlags
 	}
 	c.timeMs = int64(r.u64())
@@ -110,13 +119,18 @@ func (c *command) decodeImportState(b []byte) error {
 		s.RenewedMs, s.PurgedIDs = int64(r.u64()), decodePurgedIDs(r)
 	}
 	if flags&flagStaleThinking != 0 {
-		s.Stale = legacy.Stale{After: r.u64(), Through: r.u64()}
+		s.Stale = Stale{After: r.u64(), Through: r.u64()}
+	}
+	if flags&flagTally != 0 {
+		s.Tally = parseTally(r.bytes())
+		r.bad = r.bad || s.Tally == nil
 	}
 	summary := r.u8()
 	s.HasSummary, s.KeepSystem, s.Through = summary != summaryNone, summary == summaryAfterSystem, r.u64()
 	if err := c.edit.decodeRestored(r); err != nil {
 		return err
 	}
+	c.described = c.edit.described
 	switch {
 	case r.bad:
 		return errTruncated
@@ -135,9 +149,9 @@ func (c *command) createdAt() int64 {
 	return min(max(c.createdMs, 0), c.timeMs)
 }
 
-// hasSummary reports whether a summary or a compaction is in force. That of an empty log covers no
+// HasSummary reports whether a summary or a compaction is in force. That of an empty log covers no
 // seq.
-func (e *Ext) hasSummary() bool { return e.summarized() > 0 || e.Head != nil && e.Head.Summary > 0 }
+func (e *Ext) HasSummary() bool { return e.summarized() > 0 || e.Head != nil && e.Head.Summary > 0 }
 
 // SummaryGap returns the tokens of messages before place that should return to the window when it
 // gets a summary through a seq. The policy "budget" has cut them during the import, while the
@@ -149,34 +163,6 @@ func (v *View) SummaryGap(through uint64) (place, room uint64) {
 	}
 	room = v.RestoreTokens()
 	return v.LiveFrom, room - min(room, ring.Tokens(&v.View, ring.Window{LiveFrom: v.LiveFrom, Edits: e.Edits}))
-}
-
-// WithStart returns restored, the messages for SummaryGap's place, with the system messages and the
-// pinned messages before them if the stored window lacks one. An import of edits drops those from
-// it, and a summary keeps only what it finds there. ok is false if history has failed.
-func (v *View) WithStart(history History, restored []StoredMessage) (all []StoredMessage, ok bool) {
-	if v.Ext.hasSummary() { // the import is repeated
-		return restored, true
-	}
-	var w Window
-	if !v.loadStart(history, v.LiveFrom, &w) {
-		return nil, false
-	}
-	complete, end := len(restored) == 0, uint64(0)
-	for _, msg := range w.refiller.start {
-		all = append(all, StoredMessage{Seq: msg.Seq, JSON: msg.JSON})
-		end, _ = v.Ext.Edits.Place(msg.Seq)
-		complete = complete && v.Ext.Head != nil && slices.ContainsFunc(v.Ext.Head.Msgs, func(m ring.HeadMsg) bool { return m.Seq == msg.Seq })
-	}
-	if complete {
-		return nil, true
-	}
-	for _, msg := range restored {
-		if place, _ := v.Ext.Edits.Place(msg.Seq); place > end {
-			all = append(all, msg)
-		}
-	}
-	return all, true
 }
 
 // pinsStart reports whether keep_first has kept the first user message, which at most a greeting
@@ -206,7 +192,7 @@ func (m *Machine) applyImportState(ctx *Context, res *Result) bool {
 		return false
 	}
 	ext := *old
-	if ext.PurgedIDs = old.withPurgedIDs(s.PurgedIDs, h.Last); len(ext.PurgedIDs) > EditsMax {
+	if ext.PurgedIDs = old.withPurgedIDs(s.PurgedIDs, m.maxPurgedSeq(h.Last)); len(ext.PurgedIDs) > EditsMax {
 		return res.conflict(ConflictEditsFull)
 	}
 	// With an older date, a context whose TTL has run out since the export would be purged at once.
@@ -221,12 +207,16 @@ func (m *Machine) applyImportState(ctx *Context, res *Result) bool {
 		ext.Usage = &Usage{Reports: s.Reports}
 		ext.Usage.fit()
 	}
-	summarizes := s.HasSummary && !old.Tombstoned && (!old.hasSummary() || s.Through > old.summarized())
+	summarizes := s.HasSummary && !old.Tombstoned && (!old.HasSummary() || s.Through > old.summarized())
 	// A purge or an edit in this store may have withdrawn the very summary that the file has.
 	if changed := len(old.Erased) > 0 || old.CompactionCount > 0 && old.Edited.restoredSince(0); summarizes && changed {
 		unread := m.cmd.messages
 		summarizes = !m.follows(old, m.replacement(m.stamp(h.UpdatedMs)))
 		m.cmd.messages = unread
+	}
+	m.importsTally = s.Tally != nil && v.Ext.takesTally(v.Last, s) && summarizes == s.HasSummary
+	if m.importsTally {
+		m.importTally(&h, &ext)
 	}
 	if summarizes {
 		m.bytes.Add(extBytes(&ext) - extBytes(old))
@@ -235,6 +225,7 @@ func (m *Machine) applyImportState(ctx *Context, res *Result) bool {
 	} else {
 		m.publish(ctx, h, old, &ext)
 	}
+	m.importsTally = false
 	m.captureView(ctx, res)
 	return summarizes
 }
@@ -243,22 +234,27 @@ func (m *Machine) applyImportState(ctx *Context, res *Result) bool {
 func (m *Machine) importSummary(ctx *Context, h ring.Header, res *Result) {
 	v, s := &m.view, m.cmd.imported
 	h.Version++
-	w := v.Ext.window(&v.Header)
-	if len(m.cmd.edit.restored) > 0 {
-		w = legacy.Restore(w, v.LiveFrom, m.cmd.edit.headMsgs(&m.facts), &m.cut)
-	}
-	w = legacy.Summarize(v, w, s.Through, m.replacement(m.stamp(h.UpdatedMs)), s.KeepSystem, &m.cut)
-	if v.Ext.Config.Policy.Summarize {
-		w = coverCut(v.Ext, w)
+	w := v.Ext.window(&h)
+	msgs := m.replacement(m.stamp(h.UpdatedMs))
+	if m.importsTally {
+		w = s.Tally.withSummary(w, s.Through, msgs)
+	} else {
+		if len(m.cmd.edit.restored) > 0 {
+			w = m.keeper().restore(w, v.LiveFrom, m.headMsgs(m.cmd.edit.restored))
+		}
+		w = m.keeper().summarize(w, s.Through, msgs, s.KeepSystem)
+		if v.Ext.Config.Policy.Summarize {
+			w = coverCut(v.Ext, w)
+		}
 	}
 	m.replaceWindow(ctx, h, w, Compaction{From: min(1, s.Through), To: s.Through}, res)
 }
 
-// AppendState appends the fields "summary", "usage", "ttl_renewed_at" and "purged_ids" of an
-// export, each after a comma, if the context has them.
+// AppendState appends the fields "summary", "usage", "ttl_renewed_at", "tally" and "purged_ids"
+// of an export, each after a comma, if the context has them.
 func (v *View) AppendState(dst []byte) []byte {
 	e := v.Ext
-	if e.hasSummary() {
+	if e.HasSummary() {
 		var head ring.Head
 		if e.Head != nil {
 			head = *e.Head
@@ -288,7 +284,7 @@ func (v *View) AppendState(dst []byte) []byte {
 	if e.RenewedMs > v.UpdatedMs {
 		dst = append(appendTime(append(dst, `,"ttl_renewed_at":"`...), e.RenewedMs), '"')
 	}
-	return appendPurgedJSON(dst, e.PurgedIDs)
+	return appendPurgedJSON(v.appendTallyJSON(dst), e.PurgedIDs)
 }
 
 // AppendStaleThinking appends the field "stale_thinking" after a comma, if commands have

@@ -5,7 +5,6 @@ import (
 
 	"github.com/fastpaca/context-store/internal/planted"
 	"github.com/fastpaca/context-store/ring"
-	"github.com/fastpaca/context-store/shard/state/legacy"
 )
 
 // Machine is the state of one shard: the contexts that a log of commands has made. Equal logs give equal
@@ -44,28 +43,25 @@ type Machine struct {
 // Scratch is what Apply works in, some 2 KiB, so that it is not on the heap. Machines to which one
 // goroutine applies can share one: it stays in the processor's caches, where 256 would not.
 type Scratch struct {
-	cmd     command
-	view    ring.View[Ext]
-	stamped []byte // stampMs as text
-	stampMs int64
-	skip    skipper
-	facts   factReader
-	cut     legacy.Selection
-	floor   uint64 // lowest version that the command at hand may produce (fence.go)
+	cmd          command
+	view         ring.View[Ext]
+	stamped      []byte // stampMs as text
+	stampMs      int64
+	kept         kept
+	importsTally bool   // the command at hand replaces the tally (import_tally.go)
+	floor        uint64 // lowest version that the command at hand may produce (fence.go)
 
 	imported []byte // the time of a message that brings its own, as text
+
+	legacyScratch
 }
 
 type scratch = Scratch
 
 // NewMachine returns the empty state of a shard.
 func NewMachine(shard uint32) *Machine {
-	return &Machine{shard: shard, scratch: &Scratch{}, workMax: applyWorkMax}
+	return &Machine{shard: shard, scratch: &Scratch{}}
 }
-
-// applyWorkMax bounds each selection in Apply (ring/work.go). It is far above legacy.WorkMax, since
-// reaching it stops a shard and not only a request.
-const applyWorkMax = 1 << 30
 
 // LimitWork lowers the limit of each selection in Apply. Same goroutine as Apply.
 func (m *Machine) LimitWork(limit uint64) { m.workMax = limit }
@@ -148,7 +144,7 @@ func (m *Machine) Apply(index uint64, cmd []byte, res *Result) error {
 		m.applyErased()
 		return nil
 	}
-	m.useRules(legacy.Retention{})
+	m.keeper().prepare(Retention{})
 	if c.kind == kindRecover && c.recover.step == stepFence {
 		m.setFence(int64(c.recover.number))
 		return nil
@@ -165,7 +161,7 @@ func (m *Machine) Apply(index uint64, cmd []byte, res *Result) error {
 	}
 	m.beforeChange(ctx)
 	old := ctx.log.Ext()
-	m.useRules(old.Config.Policy.Retention)
+	m.keeper().prepare(old.Config.Policy.Retention)
 	changed := m.change(ctx, res)
 	planted.InApply(cmd)
 	m.forgetRemoved(ctx)

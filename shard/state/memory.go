@@ -44,7 +44,7 @@ func extBytes(e *Ext) int64 {
 	if e.Edits != nil {
 		n += int64(unsafe.Sizeof(ring.Edits{})) + int64(e.Edits.Len()+len(e.Edits.Moved))*int64(unsafe.Sizeof(ring.Range{}))
 	}
-	if n == 0 && !e.Tombstoned && e.MetadataVersion+e.Born+e.TTLSeconds == 0 {
+	if n == 0 && !e.Tombstoned && e.MetadataVersion+e.Born+e.TTLSeconds == 0 && e.Tally == (Tally{}) {
 		return 0
 	}
 	return n + int64(unsafe.Sizeof(Ext{}))

@@ -20,12 +20,19 @@ import (
 func TestPinnedLogs(t *testing.T) {
 	for version := range NewestRules + 1 {
 		t.Run(fmt.Sprint(version), func(t *testing.T) {
+			t.Parallel()
 			var hashes []byte
+			newOnly := 0 // logs without an entry of version 3 or older
 			for i, log := range readLogs(t, fmt.Sprintf("testdata/pinned/%d.zst", version)) {
 				m, hash := replayHash(t, log)
 				require.EqualValues(t, version, m.Rules())
+				if version >= RulesTally && bytes.Equal(log[0][headerSize:], EncodeRaiseRules(nil, uint32(version))[headerSize:]) {
+					require.Zero(t, m.legacyScratch, "log %d has run a frozen selector", i)
+					newOnly++
+				}
 				hashes = fmt.Appendf(hashes, "%d %x\n", i, hash[:12])
 			}
+			require.Equal(t, version >= RulesTally, newOnly > 0)
 			golden(t, fmt.Sprintf("pinned/%d.golden", version), hashes)
 		})
 	}

@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/fastpaca/context-store/shard/state/legacy"
 	"github.com/stretchr/testify/require"
 )
 
@@ -27,7 +26,7 @@ func agentAt(t *testing.T, rules uint32, put Put, tasks int) *talk {
 }
 
 func TestCutWindowsDoNotAllocate(t *testing.T) {
-	for _, policy := range []Policy{DefaultPolicy(), {Strategy: Manual}, budgetPolicy(legacy.Retention{}), budgetPolicy(legacy.Retention{First: 2})} {
+	for _, policy := range []Policy{DefaultPolicy(), {Strategy: Manual}, budgetPolicy(Retention{}), budgetPolicy(Retention{First: 2})} {
 		k := agentAt(t, RulesKeep, settings(8000, policy), 60)
 		v, history := k.view(), k.history(new(int))
 		var w Window

@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"math/bits"
 	"slices"
-
-	"github.com/fastpaca/context-store/shard/state/legacy"
 )
 
 // Strategy names what happens to the window when an append lifts it above its trigger.
@@ -54,7 +52,7 @@ type Policy struct {
 	SkipKinds []string // SkipParts: prefixes of part types
 	Config    []byte   // JSON object shown to clients: what they sent, with defaults filled in
 	// Retention applies to every strategy. From RulesKeep on.
-	legacy.Retention
+	Retention
 	// Summarize makes Budget the policy "summarize": it cuts alike, and the context becomes due
 	// for summaries (summary_due.go). From RulesKeep on.
 	Summarize bool
@@ -108,10 +106,48 @@ func above(used, budget, ratioPPB uint64) bool {
 	return usedHi > limitHi || usedHi == limitHi && usedLo > limitLo
 }
 
-// exceeded says whether a window of used tokens makes the policy cut it.
-func (c *Config) exceeded(used uint64) bool {
+// Exceeded says whether a window of used tokens makes the policy cut it.
+func (c *Config) Exceeded(used uint64) bool {
 	if c.Policy.Strategy == Budget {
 		return used > c.TokenBudget
 	}
 	return above(used, c.TokenBudget, c.RatioPPB)
 }
+
+// Retention holds the policy settings that every strategy accepts. Zero disables a setting.
+type Retention struct {
+	First     uint32 // keep_first: user messages at the start that no cut removes
+	MaxResult uint32 // max_tool_result_tokens
+	Results   uint32 // keep_tool_results plus one, since the setting may be 0
+}
+
+// Reduces reports whether tool results may be served with fewer tokens than they have.
+func (r Retention) Reduces() bool { return r.MaxResult > 0 || r.Results > 0 }
+
+// MessageLimit returns the limit of last_n or skip_parts.
+func (p *Policy) MessageLimit() int { return int(min(uint64(p.Limit), 1<<31-1)) }
+
+// gridLeastPPB keeps the lines of a grid few.
+const gridLeastPPB = RatioOne / 20
+
+// GridPPB returns the share of a ceiling by which a cut moves, in parts per billion.
+func (p *Policy) GridPPB() uint64 {
+	if p.Strategy != Budget {
+		return RatioOne - DefaultKeepPPB
+	}
+	return max(RatioOne-uint64(p.Limit), gridLeastPPB)
+}
+
+// gridStep returns the distance between two grid lines under a ceiling, in tokens.
+func (p *Policy) gridStep(ceiling uint64) uint64 { return max(share(ceiling, p.GridPPB()), 1) }
+
+// share returns ppb parts per billion of n, rounded down.
+func share(n, ppb uint64) uint64 {
+	return mulDiv(n, ppb, RatioOne, false)
+}
+
+// CountsMessages reports whether the policy limits the number of messages.
+func (p *Policy) CountsMessages() bool { return p.Strategy == LastN || p.Strategy == SkipParts }
+
+// AboveTrigger reports whether so many of the provider's tokens exceed the trigger of a budget.
+func (c *Config) AboveTrigger(tokens, budget uint64) bool { return above(tokens, budget, c.RatioPPB) }

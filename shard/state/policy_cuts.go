@@ -4,24 +4,27 @@ import (
 	"encoding/binary"
 
 	"github.com/fastpaca/context-store/ring"
-	"github.com/fastpaca/context-store/shard/state/legacy"
 )
 
 // From RulesKeep on a cut is not permanent. The state machine cannot bring messages back itself:
 // what is before the stored window may have left the memory of some replicas. It only records that
-// room has come free, and reads then select from the live view (policy_refill.go) until a new cut
+// room has come free, and reads then select from the live view (package window) until a new cut
 // makes the stored window complete again.
 
 // Cuts is what a context remembers about its cuts, from RulesKeep on. Immutable.
 type Cuts struct {
-	Skew    uint64       // see legacy.Options.Skew
-	Stale   legacy.Stale // signed thinking that a summary, an edit or a new setting has invalidated
-	Room    uint64       // the token budget by our count, once usage was reported; else 0
+	Skew    uint64 // tokens in the log that the grid does not count (policy_skew.go)
+	Stale   Stale  // signed thinking that a summary, an edit or a new setting has invalidated
+	Room    uint64 // the token budget by our count, once usage was reported; else 0
 	Refill  Refill
 	Settled Settled
 
 	fromEnd bool // only in backups: see portableCuts
 }
+
+// Stale is a range of places whose thinking a command has invalidated: after After, up to and
+// including Through. The zero value is empty.
+type Stale struct{ After, Through uint64 }
 
 // Refill says whether reads need messages from before the stored window.
 type Refill uint8
@@ -42,8 +45,8 @@ const (
 	startPlaces = 32
 )
 
-// origin returns the first place that no summary or compaction covers.
-func (e *Ext) origin() uint64 {
+// Origin returns the first place that no summary or compaction covers.
+func (e *Ext) Origin() uint64 {
 	end := uint64(0)
 	for i := len(e.Compactions) - 1; i >= 0 && end == 0; i-- { // To is 0 where the window was empty
 		if c := &e.Compactions[i]; !e.Edited.restoredSince(c.Version) {
@@ -53,18 +56,18 @@ func (e *Ext) origin() uint64 {
 	return e.Edits.Up(end + 1)
 }
 
-// trimmed reports whether a window that is live from this place on lacks messages that no summary
+// Trimmed reports whether a window that is live from this place on lacks messages that no summary
 // covers.
-func (e *Ext) trimmed(liveFrom uint64) bool { return liveFrom > 1 && e.origin() < liveFrom }
+func (e *Ext) Trimmed(liveFrom uint64) bool { return liveFrom > 1 && e.Origin() < liveFrom }
 
 // cuts returns e.Cuts, or what holds for a window that older rules have left.
 func (e *Ext) cuts(liveFrom uint64) Cuts {
 	switch strategy := e.Config.Policy.Strategy; {
 	case e.Cuts != nil:
 		return *e.Cuts
-	case strategy == Budget && e.trimmed(liveFrom):
+	case strategy == Budget && e.Trimmed(liveFrom):
 		return Cuts{Refill: RefillUntilCut}
-	case strategy == Manual && e.trimmed(liveFrom):
+	case strategy == Manual && e.Trimmed(liveFrom):
 		return Cuts{Refill: RefillStart}
 	}
 	return Cuts{}
@@ -78,39 +81,21 @@ func (e *Ext) setCuts(c Cuts, liveFrom uint64) {
 	}
 }
 
-// options returns the options for selecting from a stored window.
-func (e *Ext) options(rules uint32, liveFrom, skew uint64) legacy.Options {
-	if rules < RulesKeep {
-		return legacy.Options{}
-	}
-	p := &e.Config.Policy
-	o := legacy.Options{Keep: true, Retention: p.Retention, Skew: skew, Origin: e.origin()}
-	o.Trimmed = o.Origin < liveFrom
-	o.Sliding, o.Thinned = o.Trimmed && p.countsMessages(), o.Trimmed && p.Strategy == Budget
-	if p.Strategy == Budget {
-		o.GridPPB = max(RatioOne-uint64(p.Limit), 1)
-	}
-	return o
-}
-
-func (p *Policy) countsMessages() bool { return p.Strategy == LastN || p.Strategy == SkipParts }
-
 // invalidate adds the places after `after` through `through` to the stale thinking.
 func (c *Cuts) invalidate(after, through uint64) {
 	switch old := c.Stale; {
 	case through <= after:
 	case old.Through == 0:
-		c.Stale = legacy.Stale{After: after, Through: through}
+		c.Stale = Stale{After: after, Through: through}
 	default:
-		c.Stale = legacy.Stale{After: min(after, old.After), Through: max(through, old.Through)}
+		c.Stale = Stale{After: min(after, old.After), Through: max(through, old.Through)}
 	}
 }
 
-// refill records that room has come free in w, a trimmed window.
-func (c *Cuts) refill(how Refill, v *ring.View[Ext], w ring.Window, p *Policy) {
-	if c.Refill == RefillNone && p.Strategy == Budget {
-		// Reads of the stored window took this from the log's flags, and refilled ones do not.
-		c.invalidate(0, legacy.LastCut(&v.Tail, w.LiveFrom))
+// noteRoom records that room has come free in w, a trimmed window.
+func (m *Machine) noteRoom(c *Cuts, how Refill, w ring.Window) {
+	if c.Refill == RefillNone && m.view.Ext.Config.Policy.Strategy == Budget {
+		c.invalidate(0, m.keeper().staleOnRefill(w))
 	}
 	c.Refill = max(c.Refill, how)
 }
@@ -118,82 +103,12 @@ func (c *Cuts) refill(how Refill, v *ring.View[Ext], w ring.Window, p *Policy) {
 // aboveTrigger reports whether the live view is above the trigger of the policy. It errs on the
 // high side where messages were summarized.
 func (c *Cuts) aboveTrigger(v *ring.View[Ext], e *Ext) bool {
-	return e.Config.exceeded(e.Usage.theirs(uint64(max(int64(v.Cum(v.Last)-c.Skew), 0))))
+	return e.Config.Exceeded(e.Usage.Theirs(uint64(max(int64(v.Cum(v.Last)-c.Skew), 0))))
 }
 
 // holdsLimit reports whether a policy that counts messages allows no more than those of w.
 func (c *Cuts) holdsLimit(v *ring.View[Ext], e *Ext, w ring.Window) bool {
-	return w.Edits.Count(w.LiveFrom, v.Last) >= limitOf(&e.Config.Policy) && c.aboveTrigger(v, e)
-}
-
-// noteAppended records the messages from seq first on.
-func (m *Machine) noteAppended(c *Cuts, v *ring.View[Ext], first uint64) {
-	for seq := first; v.Ext.Config.Policy.MaxResult > 0 && seq <= v.Last; seq++ {
-		c.Skew += m.cut.Shortening(v.HeadMsg(seq))
-	}
-}
-
-// trimReversibly is trim from RulesKeep on. e is the extension that goes with w, and the messages
-// from seq first on are new.
-func (m *Machine) trimReversibly(ctx *Context, e *Ext, w ring.Window, first uint64, c *Cuts) ring.Window {
-	v, p := &m.view, &e.Config.Policy
-	m.noteAppended(c, v, first)
-	next := w
-	switch {
-	case p.Strategy == Budget:
-		next = m.trimToBudget(e, w, first, c)
-	case p.countsMessages():
-		if e.Config.exceeded(e.Usage.theirs(w.Used)) {
-			m.cut.Use(e.options(RulesKeep, w.LiveFrom, c.Skew))
-			if p.Strategy == SkipParts {
-				if next = m.strip(ctx, v, w, e.Config); next != w {
-					c.invalidate(0, v.Last)
-				}
-			}
-			next = legacy.TrimCount(v, next, limitOf(p), &m.cut)
-		}
-		if next != w && !e.trimmed(w.LiveFrom) {
-			c.invalidate(0, v.Last) // a sliding window has fewer outlines
-		}
-		if c.Refill != RefillUntilCut {
-			break
-		}
-		if next.LiveFrom > w.LiveFrom && (p.Strategy == LastN || ring.Count(v, w) > limitOf(p)) {
-			c.Refill = RefillNone
-		} else if c.holdsLimit(v, e, next) {
-			c.Refill = RefillNone
-			c.invalidate(0, v.Last)
-		}
-	}
-	return next
-}
-
-// trimToBudget stores the cut that reads of the policy "budget" make, so that older messages may
-// leave memory.
-func (m *Machine) trimToBudget(e *Ext, w ring.Window, first uint64, c *Cuts) ring.Window {
-	v, p, room := &m.view, &e.Config.Policy, e.room(e.Config.TokenBudget)
-	ceiling := room
-	if p.Reduces() {
-		// The stored count stays above the budget, and each attempt parses the tool results.
-		if ceiling *= reducedFactor; v.Cum(first-1)/room == v.Cum(v.Last)/room {
-			return w
-		}
-	}
-	if w.Used <= ceiling {
-		return w
-	}
-	m.cut.Use(e.options(RulesKeep, w.LiveFrom, c.Skew))
-	next := legacy.TrimToGrid(v, w, ceiling, &m.cut)
-	switch {
-	case next == w:
-	case !m.cut.Provisional && !p.Reduces() && c.Refill != RefillStart:
-		c.Refill = RefillNone
-	case c.Refill == RefillNone:
-		if c.Refill = RefillUntilCut; e.trimmed(w.LiveFrom) {
-			c.invalidate(0, v.Last)
-		}
-	}
-	return next
+	return w.Edits.Count(w.LiveFrom, v.Last) >= e.Config.Policy.MessageLimit() && c.aboveTrigger(v, e)
 }
 
 // noteEdit returns the cuts after an edit, a purge of messages or an import of edits. m.view has
@@ -214,49 +129,52 @@ func (m *Machine) noteEdit(next *Ext, w ring.Window, t *EditTrace, replaces []ui
 	if restored || !m.cmd.summary.empty() {
 		c.invalidate(0, last)
 	}
-	if !next.trimmed(w.LiveFrom) {
+	if next.Tally.Saved.Through < old.Tally.Saved.Through {
+		c.invalidate(0, last) // parts have returned
+	}
+	if !next.Trimmed(w.LiveFrom) {
 		c.Refill = RefillNone
 		return c
 	}
 	// After a removal at the start, the next message may be a system message or one to pin.
-	start := first < next.origin()+startPlaces && first < w.LiveFrom && w.Edits.Shown(first) == 0
+	start := first < next.Origin()+startPlaces && first < w.LiveFrom && w.Edits.Shown(first) == 0
 	how, p := RefillUntilCut, &old.Config.Policy
 	// A compaction has dropped the system messages, too.
-	if (restored || start) && (!p.countsMessages() || p.First > 0) || restored && old.summarized() > 0 || m.lostUser(before, w) {
+	if (restored || start) && (!p.CountsMessages() || p.First > 0) || restored && old.summarized() > 0 || m.lostUser(before, w) {
 		how = RefillStart
 	}
-	count, limit := ring.Count(v, w), limitOf(p)
+	count, limit := ring.Count(v, w), p.MessageLimit()
 	switch had := ring.Count(v, before) - len(replaces); {
-	case !p.countsMessages(), how == RefillStart, restored:
+	case !p.CountsMessages(), how == RefillStart, restored:
 		if restored || w.Used < v.Used || count < had || first < w.LiveFrom || how == RefillStart {
-			c.refill(how, v, w, p)
+			m.noteRoom(&c, how, w)
 		}
 	case !c.aboveTrigger(v, next):
 		if c.Refill == RefillNone {
 			c.invalidate(0, last)
 		}
-		c.refill(how, v, w, p)
+		m.noteRoom(&c, how, w)
 	case count < had && count < limit+1 && (p.Strategy == LastN || had > limit/2):
-		c.refill(how, v, w, p)
+		m.noteRoom(&c, how, w)
 	}
 	return c
 }
 
 // lostUser reports whether an edit has removed the last user message of a window.
 func (m *Machine) lostUser(before, after ring.Window) bool {
-	return !legacy.HasUser(&m.view, after, &m.cut) && legacy.HasUser(&m.view, before, &m.cut)
+	return !m.keeper().hasUser(after) && m.keeper().hasUser(before)
 }
 
 // notePublished brings ext.Cuts up to date for a command that is neither an append nor an edit.
 // m.view is the context before the command.
 func (m *Machine) notePublished(h *ring.Header, old, ext *Ext) {
 	v := &m.view
-	c, w, trimmed := old.cuts(v.LiveFrom), ext.window(h), ext.trimmed(h.LiveFrom)
+	c, w, trimmed := old.cuts(v.LiveFrom), ext.window(h), ext.Trimmed(h.LiveFrom)
 	if m.cmd.kind == kindImportState {
 		c.invalidate(m.cmd.imported.Stale.After, m.cmd.imported.Stale.Through)
 	}
 	switch {
-	case m.cmd.kind == kindRecover: // the context brings its own
+	case m.cmd.kind == kindRecover, m.importsTally: // the context brings its own
 		return
 	case ext.CompactionCount != old.CompactionCount || m.cmd.kind == kindSummarize:
 		c.invalidate(0, v.Last)
@@ -281,7 +199,7 @@ func (m *Machine) notePublished(h *ring.Header, old, ext *Ext) {
 
 // cutsAlike reports whether two configurations give the same windows.
 func (c *Config) cutsAlike(o *Config) bool {
-	return c.TokenBudget == o.TokenBudget && c.Policy.equal(&o.Policy) && (c.RatioPPB == o.RatioPPB || !c.Policy.countsMessages())
+	return c.TokenBudget == o.TokenBudget && c.Policy.equal(&o.Policy) && (c.RatioPPB == o.RatioPPB || !c.Policy.CountsMessages())
 }
 
 // noteSettings records a new budget or policy.
@@ -289,26 +207,21 @@ func (m *Machine) noteSettings(c *Cuts, e *Ext, w ring.Window) {
 	v, old := &m.view, m.view.Ext
 	was, p := &old.Config.Policy, &e.Config.Policy
 	if was.MaxResult != p.MaxResult {
-		for sign, r := range [...]legacy.Retention{was.Retention, p.Retention} {
-			m.cut.Use(legacy.Options{Keep: true, Retention: r})
-			for msg := range ring.Messages(v, w) {
-				c.Skew += uint64(2*sign-1) * m.cut.Shortening(msg)
-			}
-		}
+		c.Skew += m.keeper().reshorten(w, was.Retention, p.Retention)
 	}
-	room := max(e.Usage.ours(e.Config.TokenBudget), 1)
+	room := max(e.Usage.Ours(e.Config.TokenBudget), 1)
 	if e.Config.TokenBudget != old.Config.TokenBudget && c.Room > 0 {
 		c.Room = room
 	}
-	trimmed := e.trimmed(w.LiveFrom)
-	if trimmed || was.MaxResult != p.MaxResult || w.Used > min(room, old.room(old.Config.TokenBudget)) {
+	trimmed := e.Trimmed(w.LiveFrom)
+	if trimmed || old.Tally.Saved.Through > 0 || was.MaxResult != p.MaxResult || w.Used > min(room, old.Room(old.Config.TokenBudget)) {
 		c.invalidate(0, v.Last)
 	}
 	switch {
 	case !trimmed:
 	case p.First > was.First:
 		c.Refill = RefillStart
-	case !p.countsMessages() || !p.equal(was) || !c.aboveTrigger(v, e):
+	case !p.CountsMessages() || !p.equal(was) || !c.aboveTrigger(v, e):
 		c.Refill = max(c.Refill, RefillUntilCut)
 	}
 }
@@ -339,7 +252,7 @@ func appendCuts(dst []byte, c *Cuts) []byte {
 }
 
 func decodeCuts(r *reader) *Cuts {
-	c := &Cuts{Skew: r.u64(), Stale: legacy.Stale{After: r.u64(), Through: r.u64()}, Room: r.u64(), Refill: Refill(r.u8())}
+	c := &Cuts{Skew: r.u64(), Stale: Stale{After: r.u64(), Through: r.u64()}, Room: r.u64(), Refill: Refill(r.u8())}
 	c.Refill, c.fromEnd = c.Refill&^cutsFromEnd, c.Refill&cutsFromEnd != 0
 	if len(r.b) > 0 {
 		c.Settled = Settled{r.u64(), r.u64(), r.u64()}

@@ -1,9 +1,6 @@
 package state
 
-import (
-	"github.com/fastpaca/context-store/ring"
-	"github.com/fastpaca/context-store/shard/state/legacy"
-)
+import "github.com/fastpaca/context-store/ring"
 
 // Usage reports move the room for messages a little each time, and any change moves the grid of
 // cuts, which costs the prompt cache and all signed thinking. So the room in use stays 1/roomSlack
@@ -18,7 +15,7 @@ type Settled struct {
 }
 
 func (s *Settled) ours(theirs uint64) uint64 {
-	return (&Usage{Overhead: s.Overhead, ScalePPM: s.ScalePPM}).ours(theirs)
+	return (&Usage{Overhead: s.Overhead, ScalePPM: s.ScalePPM}).Ours(theirs)
 }
 
 // settle brings s up to date with u. The ceiling of the reads is unknown, but a window that was cut
@@ -27,7 +24,7 @@ func (s *Settled) ours(theirs uint64) uint64 {
 func (s *Settled) settle(u *Usage, through uint64) {
 	input := u.Reports[len(u.Reports)-1].Input
 	holds := func(ceiling uint64) bool {
-		was, room := s.ours(ceiling), u.ours(ceiling)
+		was, room := s.ours(ceiling), u.Ours(ceiling)
 		return room >= was && room <= was+was/roomRise
 	}
 	switch {
@@ -38,9 +35,9 @@ func (s *Settled) settle(u *Usage, through uint64) {
 	}
 }
 
-// room returns a ceiling by our count.
-func (e *Ext) room(ceiling uint64) uint64 {
-	room := e.Usage.ours(ceiling)
+// Room returns a ceiling by our count.
+func (e *Ext) Room(ceiling uint64) uint64 {
+	room := e.Usage.Ours(ceiling)
 	switch c := e.Cuts; {
 	case c == nil:
 	case c.Room > 0 && ceiling == e.Config.TokenBudget:
@@ -51,11 +48,11 @@ func (e *Ext) room(ceiling uint64) uint64 {
 	return max(room, 1)
 }
 
-// staleAt returns the thinking that commands have invalidated for reads with a ceiling. tokens are
+// StaleAt returns the thinking that commands have invalidated for reads with a ceiling. tokens are
 // those of the window before the read cuts it.
-func (v *View) staleAt(ceiling, tokens uint64) legacy.Stale {
+func (v *View) StaleAt(ceiling, tokens uint64) Stale {
 	e := v.Ext
-	c, room := e.cuts(v.LiveFrom), e.room(ceiling)
+	c, room := e.cuts(v.LiveFrom), e.Room(ceiling)
 	// A window that nearly fills the room may have been cut before the room rose.
 	if c.Settled.ScalePPM == 0 || ceiling == e.Config.TokenBudget || ceiling == Whole || tokens <= room-room/4 {
 		return c.Stale
@@ -69,7 +66,7 @@ func (v *View) staleAt(ceiling, tokens uint64) legacy.Stale {
 // noteUsage records a usage report, which may have changed the room for messages.
 func (m *Machine) noteUsage(c *Cuts, e *Ext, w ring.Window) {
 	v, budget := &m.view, e.Config.TokenBudget
-	was, room := v.Ext.room(budget), max(e.Usage.ours(budget), 1)
+	was, room := v.Ext.Room(budget), max(e.Usage.Ours(budget), 1)
 	switch {
 	case c.Room == 0:
 		c.Room = room
@@ -78,7 +75,7 @@ func (m *Machine) noteUsage(c *Cuts, e *Ext, w ring.Window) {
 	}
 	through := v.Last + 1 // the reply that the report is about may be appended after it
 	c.Settled.settle(e.Usage, through)
-	if trimmed := e.trimmed(w.LiveFrom); c.Room != was && (trimmed || w.Used > min(was, c.Room)) {
+	if trimmed := e.Trimmed(w.LiveFrom); c.Room != was && (trimmed || w.Used > min(was, c.Room)) {
 		if c.invalidate(0, through); trimmed && e.Config.Policy.Strategy == Budget {
 			c.Refill = max(c.Refill, RefillUntilCut)
 		}

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 
 	"github.com/fastpaca/context-store/ring"
-	"github.com/fastpaca/context-store/shard/state/legacy"
 )
 
 // Cuts fall on a grid in the running sum of the live view's tokens. That sum is the log's minus
@@ -35,8 +34,9 @@ func (e *Edit) Gone(v *View) (gone []ring.Range) {
 }
 
 // AppendGoneTokens completes cmd, which takes the messages gone out of the live view of v, with the
-// tokens of those before the stored window. It returns cmd as it is if history cannot be read.
-func (v *View) AppendGoneTokens(cmd []byte, gone []ring.Range, history History) []byte {
+// tokens of those before the stored window. shortening returns what max_tool_result_tokens saves in
+// one of them. It returns cmd as it is if history cannot be read.
+func (v *View) AppendGoneTokens(cmd []byte, gone []ring.Range, history History, shortening func(ring.HeadMsg) uint64) []byte {
 	if v.rules < RulesKeep || v.LiveFrom <= 1 {
 		return cmd
 	}
@@ -51,8 +51,6 @@ func (v *View) AppendGoneTokens(cmd []byte, gone []ring.Range, history History) 
 	if len(before) == 0 {
 		return cmd
 	}
-	var s legacy.Selection
-	s.Use(v.options())
 	tokens := uint64(0)
 	for _, seq := range before {
 		json, ok := history(seq)
@@ -61,7 +59,7 @@ func (v *View) AppendGoneTokens(cmd []byte, gone []ring.Range, history History) 
 		}
 		msg := ring.HeadMsg{Seq: seq, JSON: json}
 		msg.Tokens, _, _ = StoredFacts(json)
-		tokens += uint64(msg.Tokens) - s.Shortening(msg)
+		tokens += uint64(msg.Tokens) - shortening(msg)
 	}
 	addFlag(cmd, flagGone)
 	return binary.LittleEndian.AppendUint64(cmd, tokens)
@@ -85,7 +83,7 @@ func (c *command) decodeGone(b []byte) ([]byte, error) {
 func (m *Machine) noteGone(c *Cuts, w ring.Window, t *EditTrace) (first uint64) {
 	v := &m.view
 	gone := ring.Union(t.Gone, nil)
-	add := func(msg ring.HeadMsg) { c.Skew += uint64(msg.Tokens) - m.cut.Shortening(msg) }
+	add := func(msg ring.HeadMsg) { c.Skew += uint64(msg.Tokens) - m.keeper().shortening(msg) }
 	first = v.Last + 1
 	for _, seq := range w.Edits.Standing(gone) {
 		place, _ := w.Edits.Place(seq)

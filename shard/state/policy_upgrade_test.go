@@ -3,7 +3,6 @@ package state
 import (
 	"testing"
 
-	"github.com/fastpaca/context-store/shard/state/legacy"
 	"github.com/stretchr/testify/require"
 )
 
@@ -53,7 +52,7 @@ func TestStoredFactsOfUnknownShapes(t *testing.T) {
 
 // What older rules have cut for good returns once the shard is raised.
 func TestOldCutsAreUndone(t *testing.T) {
-	k := &editor{talk: newTalkAt(t, RulesLive, settings(100, budgetPolicy(legacy.Retention{})))}
+	k := &editor{talk: newTalkAt(t, RulesLive, settings(100, budgetPolicy(Retention{})))}
 	for range 5 {
 		k.append(10, `{"role":"user","content":"Hello."}`)
 	}
@@ -61,7 +60,7 @@ func TestOldCutsAreUndone(t *testing.T) {
 	k.edit(Edit{Removed: []uint64{6}})
 	require.Empty(t, k.seqsAt(0))
 	require.Nil(t, k.view().Ext.Cuts, "older builds must be able to open the snapshot")
-	require.Equal(t, CodeUnavailable, k.apply(EncodePut(nil, &Put{ID: talkID, HasPolicy: true, Policy: budgetPolicy(legacy.Retention{First: 1})})).Code)
+	require.Equal(t, CodeUnavailable, k.apply(EncodePut(nil, &Put{ID: talkID, HasPolicy: true, Policy: budgetPolicy(Retention{First: 1})})).Code)
 
 	k.apply(EncodeRaiseRules(nil, RulesKeep))
 	require.Equal(t, []int{1, 2, 3, 4, 5}, k.seqsAt(0))
@@ -72,7 +71,7 @@ func TestOldCutsAreUndone(t *testing.T) {
 
 // A read that cannot load what it needs fails instead of serving less.
 func TestRefillNeedsHistory(t *testing.T) {
-	k := newTalk(t, settings(100, budgetPolicy(legacy.Retention{})))
+	k := newTalk(t, settings(100, budgetPolicy(Retention{})))
 	k.m.KeepTail(1)
 	for range 3000 {
 		k.append(10, `{"role":"user","content":"Hello."}`)

@@ -1,23 +1,19 @@
 package state
 
-import (
-	"slices"
-
-	"github.com/fastpaca/context-store/shard/state/legacy"
-)
+import "slices"
 
 // Preview returns the view that the context of v would have after cmd, an append or an edit. It
 // runs the command on a private copy, so nothing is stored. A zero v stands for a context that does
 // not exist, which cmd may create. Any goroutine.
 func (v *View) Preview(rules uint32, cmd []byte) (after View, res Result) {
 	m := NewMachine(0)
-	m.LimitWork(legacy.WorkMax) // it runs for a request
+	m.LimitWork(previewWorkMax)
 	m.rules.Store(rules)
 	if err := m.cmd.decode(cmd); err != nil {
 		panic(err) // the caller has just encoded it
 	}
 	if v.ctx == nil {
-		m.useRules(legacy.Retention{})
+		m.keeper().prepare(Retention{})
 		if m.applyNew(hash64(m.cmd.id), &res); res.Code == CodeOK {
 			m.Lookup(m.cmd.id).View(&after)
 		}
@@ -27,7 +23,7 @@ func (v *View) Preview(rules uint32, cmd []byte) (after View, res Result) {
 	m.cache, m.previewOf = v.Cache(), &stored
 	ctx := &Context{id: v.ctx.id, hash: v.ctx.hash, createdMs: v.ctx.createdMs, of: &m.shared}
 	ctx.log.Overlay(&v.View, v.Ext.withoutSpareCapacity())
-	m.useRules(v.Ext.Config.Policy.Retention)
+	m.keeper().prepare(v.Ext.Config.Policy.Retention)
 	m.change(ctx, &res)
 	ctx.View(&after)
 	return after, res

@@ -30,7 +30,7 @@ func TestMatchAgreesWithLists(t *testing.T) {
 		for _, name := range []string{"a", "b"}[:1+rng.IntN(2)] {
 			q.Pairs = append(q.Pairs, Pair{[]byte(name), []byte([]string{"1", "true", "null", ""}[rng.IntN(4)])})
 		}
-		var v View
+		v := View{ctx: new(Context)}
 		v.Ext = ext
 		require.Equal(t, q.takes(&v), NewMatch(7, q.Status, q.Pairs).holds(ext), "%s %+v", ext.Metadata, q)
 		if q.takes(&v) {

@@ -7,7 +7,6 @@ import (
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/ring"
-	"github.com/fastpaca/context-store/shard/state/legacy"
 )
 
 // The purge of single messages. They leave the live view, and their text is replaced by its erased
@@ -72,12 +71,14 @@ func (m *Machine) applyPurgeMessages(ctx *Context, res *Result) (changed bool) {
 		w, inSummary = withoutSummary(w), true
 	}
 	if len(gone) > 0 || inSummary {
-		w = legacy.Rewrite(v, w, edits, v.Last+1, &m.cut)
+		w = m.keeper().rewrite(w, edits, v.Last+1)
 		ctx.clean = cleanMark{}
 	}
-	h.LiveFrom, h.Used, trace.Used = w.LiveFrom, w.Used, w.Used
 	ext := *old
-	ext.Head, ext.Edits, ext.Erased = w.Head.Detached(), edits, all
+	ext.Edits, ext.Erased = edits, all
+	w.Head = w.Head.Detached()
+	m.setWindow(&h, &ext, w)
+	trace.Used = h.Used
 	ext.Edited = old.Edited.with(trace, outdated || c.summary.withdraws())
 	if c := old.Claim; c != nil && (trace.touches(old.Edits, c.Through) || inSummary) {
 		ext.Claim = nil // its worker has read them
@@ -89,7 +90,7 @@ func (m *Machine) applyPurgeMessages(ctx *Context, res *Result) (changed bool) {
 		ext.PurgedIDs = old.withPurgedID(c.key, seqs[len(seqs)-1].To)
 	}
 	ctx.keys.Load().forget(seqs, inSummary)
-	ctx.log.Erase(seqs, erasedForm)
+	ctx.log.Erase(seqs, m.keeper().erase)
 	m.publish(ctx, h, old, &ext)
 	m.grown(ctx, before)
 

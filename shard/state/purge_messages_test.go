@@ -23,7 +23,7 @@ func (k *editor) purge(seq uint64) {
 			seqs = ring.Union(seqs, []ring.Range{{From: old, To: old}})
 		}
 	}
-	res := k.apply(k.view().AppendGoneTokens(EncodePurgeMessages(nil, talkID, 0, [16]byte{1}, seqs), seqs, k.stored))
+	res := k.apply(withGoneTokens(k.view(), EncodePurgeMessages(nil, talkID, 0, [16]byte{1}, seqs), seqs, k.stored))
 	require.Equal(k.t, CodeOK, res.Code)
 	require.Positive(k.t, res.Count)
 	v := k.view()

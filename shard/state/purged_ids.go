@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"slices"
+
+	"github.com/fastpaca/context-store/internal/jsonscan"
 )
 
 // PurgedMessageID records that a message id was purged, so that an upsert from a stale client does
@@ -12,9 +14,36 @@ import (
 // snapshot:
 //
 //	purged ids: n u32 | n times (hash u64 | seq u64)      ascending by hash
+//
+// The hash is the first half of the key in the purge command. From RulesTally on, that is a
+// portableKey, so the record also holds in a fork and in an import under another id. Older records
+// have the MessageKey, and cannot be converted: the id is gone.
 type PurgedMessageID struct {
-	Hash uint64 // the first bytes of the id's MessageKey
-	Seq  uint64 // of the newest message that had the id
+	Hash uint64
+	// Seq is that of the newest message that had the id. A fork never had the messages of the
+	// records that it inherits. It gives them 1, since older releases do not import 0.
+	Seq uint64
+}
+
+// portableKey is a MessageKey whose first half does not depend on the context. The second half
+// does, since the shard finds the receipts of all its contexts by the whole key.
+func portableKey(context, message []byte) [16]byte {
+	key, anywhere := MessageKey(context, message), MessageKey(nil, message)
+	copy(key[:8], anywhere[:])
+	return key
+}
+
+// PurgeKey returns the key for the purge of the messages that a client has stored under id. found
+// says that there are any. Without them the request may be a retry, which needs the key of the
+// first attempt.
+func (v *View) PurgeKey(id []byte, found bool) [16]byte {
+	context := []byte(v.ID())
+	key := portableKey(context, id)
+	// An older leader would not recognize a portable key.
+	if found && v.rules >= RulesTally || !found && v.Ext.purgedSeq(key) > 0 {
+		return key
+	}
+	return MessageKey(context, id)
 }
 
 // findPurgedID returns where the id with this MessageKey is in PurgedIDs, or where it belongs.
@@ -28,10 +57,39 @@ func (v *View) PurgedSeq(id []byte) uint64 {
 	if len(v.Ext.PurgedIDs) == 0 {
 		return 0
 	}
-	if i, ok := v.Ext.findPurgedID(MessageKey([]byte(v.ID()), id)); ok {
-		return v.Ext.PurgedIDs[i].Seq
+	context := []byte(v.ID())
+	return max(v.Ext.purgedSeq(portableKey(context, id)), v.Ext.purgedSeq(MessageKey(context, id)))
+}
+
+// PurgedInSource reports whether v is a fork whose source has purged this id with a MessageKey.
+func (v *View) PurgedInSource(id []byte) bool {
+	if len(v.Ext.PurgedIDs) == 0 || len(v.Ext.Metadata) == 0 {
+		return false
+	}
+	for m := jsonscan.Object(v.Ext.Metadata, 0); m.Next(); {
+		if jsonscan.Equal(m.Key(), ForkedFromKey) && m.Kind() == '"' {
+			return v.Ext.purgedSeq(MessageKey(jsonscan.Text(nil, m.Value()), id)) > 0
+		}
+	}
+	return false
+}
+
+// ForkedFromKey in the metadata of a fork has the id of its source.
+const ForkedFromKey = "forked_from"
+
+func (e *Ext) purgedSeq(key [16]byte) uint64 {
+	if i, ok := e.findPurgedID(key); ok {
+		return e.PurgedIDs[i].Seq
 	}
 	return 0
+}
+
+// maxPurgedSeq bounds the seqs of purged ids that a log which ends at the seq last may import.
+func (m *Machine) maxPurgedSeq(last uint64) uint64 {
+	if m.rules.Load() >= RulesTally {
+		return max(last, 1) // a fork without messages inherits them, too
+	}
+	return last
 }
 
 // withPurgedID returns a copy of PurgedIDs that has the id with this MessageKey.

@@ -1,10 +1,6 @@
 package state
 
-import (
-	"encoding/binary"
-
-	"github.com/fastpaca/context-store/shard/state/legacy"
-)
+import "encoding/binary"
 
 // The rules of a shard say what its commands do to windows. They are raised by a command, at one
 // index of the log, so that all replicas cut the same window whatever build they run. Whoever
@@ -26,8 +22,11 @@ const (
 	// RulesKeep is state machine version 3. It covers every change to the effect of a command
 	// since release 9ddb786.
 	RulesKeep = 3
+	// RulesTally is state machine version 4. Apply keeps a tally in place of the window, and
+	// reads no provider's message (tallying.go).
+	RulesTally = 4
 	// NewestRules are the newest that this build knows.
-	NewestRules = RulesKeep
+	NewestRules = RulesTally
 )
 
 // Rules returns the rules of the shard. Any goroutine.
@@ -57,7 +56,10 @@ func EncodeRaiseRules(dst []byte, rules uint32) []byte {
 // rulesNeeded returns the rules that allow the command. Under older ones it is refused: its trace
 // would be in snapshots that an older build has to open.
 func (c *command) rulesNeeded() uint32 {
-	if c.has&flagDefaults != 0 || c.policy.Retention != (legacy.Retention{}) {
+	if c.described || c.kind == kindImportState && c.imported.Tally != nil {
+		return RulesTally
+	}
+	if c.has&flagDefaults != 0 || c.policy.Retention != (Retention{}) {
 		return RulesKeep
 	}
 	if c.summary != nil || c.merge != nil || c.has&flagIfVersion != 0 && (c.kind == kindPurge || c.kind == kindPurgeMessages) {

@@ -133,13 +133,13 @@ func (c *chunkWriter) flush() {
 	}
 	c.crc = crc32.Update(c.crc, castagnoli, c.raw)
 	c.total += uint64(len(c.raw))
-	block := c.encoder.encode(c.room(maxBlockLen(len(c.raw))), c.raw)
+	block := c.encoder.encode(c.Room(maxBlockLen(len(c.raw))), c.raw)
 	c.seal(len(c.raw), len(block))
 	c.raw = c.raw[:0]
 }
 
 // room returns an empty slice behind the room for a chunk's header, with a capacity of at least n.
-func (c *chunkWriter) room(n int) []byte {
+func (c *chunkWriter) Room(n int) []byte {
 	if cap(c.stored) < chunkHeaderSize+n {
 		c.stored = make([]byte, 0, chunkHeaderSize+n)
 	}
@@ -163,7 +163,7 @@ func chunkCRC(b []byte) uint32 {
 // finish writes what is left and the trailer.
 func (c *chunkWriter) finish(contexts uint64) (int64, error) {
 	c.flush()
-	b := c.room(trailerSize)
+	b := c.Room(trailerSize)
 	b = binary.LittleEndian.AppendUint64(b, contexts)
 	b = binary.LittleEndian.AppendUint64(b, c.total)
 	b = binary.LittleEndian.AppendUint32(b, c.crc)

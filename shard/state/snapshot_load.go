@@ -357,8 +357,9 @@ func (d *stateDecoder) window(ctx *Context) bool {
 			}
 		}
 	}
-	if used := ring.Tokens(&v, v.Ext.window(&v.Header)); used != v.Used {
-		d.fail("context %q: its window has %d tokens, the snapshot says %d", ctx.id, used, v.Used)
+	w := v.Ext.window(&v.Header)
+	if used := ring.Tokens(&v, w); used != w.Used || v.Used > used {
+		d.fail("context %q: its window has %d tokens, the snapshot says %d", ctx.id, used, w.Used)
 		return false
 	}
 	return true

@@ -23,6 +23,7 @@ import (
 //	stops:    times key [16]                   Ext.Stops
 //	erased:   see snapshot_edits.go
 //	cuts:     see policy_cuts.go               Ext.Cuts; from RulesKeep on
+//	tally:    see tallying.go                  Ext.Tally; from RulesTally on
 //	purged ids: see purged_ids.go
 //	prior:    u64                              Ext.PriorVersion
 //	renewed:  i64                              Ext.RenewedMs; from RulesKeep on
@@ -43,6 +44,7 @@ const (
 	moreStops    = 10
 	moreErased   = 11
 	moreCuts     = 12
+	moreTally    = 13
 
 	morePurgedIDs = 20
 	morePrior     = 21
@@ -59,18 +61,7 @@ func appendMore(dst []byte, x *Ext) []byte {
 			dst = binary.LittleEndian.AppendUint32(appendMember(dst, moreLead, 4), uint32(h.Lead))
 		}
 		if len(h.Waiting) > 0 {
-			at := len(dst)
-			dst = appendMember(dst, moreWaiting, 0)
-			for i := range h.Waiting {
-				m := &h.Waiting[i]
-				dst = binary.LittleEndian.AppendUint64(dst, m.Seq)
-				dst = binary.LittleEndian.AppendUint32(dst, m.Tokens)
-				dst = binary.LittleEndian.AppendUint16(dst, m.Flags)
-				dst = binary.LittleEndian.AppendUint32(dst, uint32(len(m.JSON)))
-				dst = binary.LittleEndian.AppendUint32(dst, uint32(len(m.Aux)))
-				dst = append(append(dst, m.JSON...), m.Aux...)
-			}
-			endMember(dst, at)
+			dst = appendWaiting(dst, h)
 		}
 	}
 	if c := x.Claim; c != nil {
@@ -112,6 +103,9 @@ func appendMore(dst []byte, x *Ext) []byte {
 	if x.Cuts != nil {
 		dst = appendCuts(dst, x.Cuts)
 	}
+	if x.Tally != (Tally{}) {
+		dst = appendTally(dst, x.Tally)
+	}
 	if len(x.PurgedIDs) > 0 {
 		dst = appendPurgedIDs(dst, x.PurgedIDs)
 	}
@@ -121,6 +115,22 @@ func appendMore(dst []byte, x *Ext) []byte {
 	if x.RenewedMs != 0 {
 		dst = binary.LittleEndian.AppendUint64(appendMember(dst, moreRenewed, 8), uint64(x.RenewedMs))
 	}
+	return dst
+}
+
+func appendWaiting(dst []byte, h *ring.Head) []byte {
+	at := len(dst)
+	dst = appendMember(dst, moreWaiting, 0)
+	for i := range h.Waiting {
+		m := &h.Waiting[i]
+		dst = binary.LittleEndian.AppendUint64(dst, m.Seq)
+		dst = binary.LittleEndian.AppendUint32(dst, m.Tokens)
+		dst = binary.LittleEndian.AppendUint16(dst, m.Flags)
+		dst = binary.LittleEndian.AppendUint32(dst, uint32(len(m.JSON)))
+		dst = binary.LittleEndian.AppendUint32(dst, uint32(len(m.Aux)))
+		dst = append(append(dst, m.JSON...), m.Aux...)
+	}
+	endMember(dst, at)
 	return dst
 }
 
@@ -169,6 +179,8 @@ func (d *stateDecoder) more(x *Ext) (entry uint64) {
 			v.bad = !decodeErasedSeqs(&v, x)
 		case tag == moreCuts:
 			x.Cuts = decodeCuts(&v)
+		case tag == moreTally:
+			x.Tally = decodeTally(&v)
 		case tag == moreClaim:
 			x.Claim = &Claim{ID: v.u64(), Through: v.u64(), UntilMs: int64(v.u64()), Planned: len(v.b) > 0 && v.u8() == 1}
 		case tag == moreUsage:

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/fastpaca/context-store/ring"
-	"github.com/fastpaca/context-store/shard/state/legacy"
 )
 
 // SummaryChange is the part of an edit or a message purge that changes the summary. A compaction
@@ -81,6 +80,7 @@ func (c *command) decodeSummaryChange(r *reader) error {
 	var list editCommand
 	err := list.decodeRestored(r)
 	s.Restored, c.summary = list.restored, s
+	c.described = c.described || list.described
 	return err
 }
 
@@ -102,15 +102,14 @@ func (s *SummaryChange) fits(v *ring.View[Ext]) bool {
 }
 
 // changeSummary returns w after the SummaryChange of the current command, which fits. The caller
-// recomputes the window with legacy.Rewrite.
+// recomputes the window with keeper.rewrite.
 func (m *Machine) changeSummary(w ring.Window, ms int64) ring.Window {
 	s := m.cmd.summary
 	if s.empty() {
 		return w
 	}
 	if s.Withdraw > 0 {
-		list := editCommand{restored: s.Restored}
-		return legacy.Restore(w, s.Withdraw, list.headMsgs(&m.facts), &m.cut)
+		return m.keeper().restore(w, s.Withdraw, m.headMsgs(s.Restored))
 	}
 	msgs := slices.Clone(w.Head.SummaryMsgs())
 	for i := range s.Edits {

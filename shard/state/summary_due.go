@@ -57,7 +57,7 @@ func dueFrom(v *ring.View[Ext]) int64 {
 	switch {
 	case !c.Policy.Summarize || e.Tombstoned:
 		return 0
-	case !e.trimmed(v.LiveFrom) && !above(e.Usage.theirs(v.Used), c.TokenBudget, c.RatioPPB):
+	case !e.Trimmed(v.LiveFrom) && !above(e.Usage.Theirs(v.Used), c.TokenBudget, c.RatioPPB):
 		return 0
 	case e.Claim != nil:
 		return max(e.Claim.UntilMs, 1)

@@ -3,14 +3,14 @@ package state
 import (
 	"slices"
 
+	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/ring"
-	"github.com/fastpaca/context-store/shard/state/legacy/message"
 )
 
 // A summary that the application did not write itself must not outlive the messages that it was
 // made from. The state machine withdraws it in the command that edits or purges one of them, so no
 // read sees the change together with the old summary. Reads then refill the window from the live
-// view (policy_refill.go), and the context is due again. From RulesKeep on.
+// view, and the context is due again. From RulesKeep on.
 
 // GeneratedKey in the metadata of a summary's message, with the value true, marks a summary that
 // follows its messages under any policy. Being part of the message, the mark survives forks,
@@ -20,9 +20,22 @@ const GeneratedKey = "fastpaca_generated"
 // generated reports whether one of msgs has GeneratedKey.
 func generated(msgs []ring.HeadMsg) bool {
 	return slices.ContainsFunc(msgs, func(m ring.HeadMsg) bool {
-		metadata := message.Lookup(m.JSON, message.Span{To: len(m.JSON)}, "metadata")
-		return string(message.Lookup(m.JSON, metadata, GeneratedKey).Of(m.JSON)) == "true"
+		return string(firstField(firstField(m.JSON, "metadata"), GeneratedKey)) == "true"
 	})
+}
+
+// firstField returns the value of the first field with this name, nil if json is no object or has
+// none.
+func firstField(json []byte, name string) []byte {
+	if len(json) == 0 || json[0] != '{' {
+		return nil
+	}
+	for o := jsonscan.ValidObject(json, 0); o.Next(); {
+		if jsonscan.Equal(o.Key(), name) {
+			return o.Value()
+		}
+	}
+	return nil
 }
 
 // follows reports whether a summary of these messages is withdrawn when a covered message changes.
@@ -61,9 +74,9 @@ func withoutSummary(w ring.Window) ring.Window {
 // coverCut extends the new summary in w back over the messages that the policy had cut. old is the
 // context before the summary.
 func coverCut(old *Ext, w ring.Window) ring.Window {
-	if h := w.Head; len(old.Head.SummaryMsgs()) == 0 && len(h.SummaryMsgs()) > 0 && h.Lead == 0 && old.origin() < h.SummaryFrom {
+	if h := w.Head; len(old.Head.SummaryMsgs()) == 0 && len(h.SummaryMsgs()) > 0 && h.Lead == 0 && old.Origin() < h.SummaryFrom {
 		head := *h
-		head.SummaryFrom = old.origin()
+		head.SummaryFrom = old.Origin()
 		w.Head = &head
 	}
 	return w

@@ -87,7 +87,7 @@ func (m *Machine) BeginSpill() *Spill {
 		}
 		r := spillRun{ctx: ctx}
 		ctx.log.View(&r.view)
-		if r.to = pagesBefore(&r.view, min(r.view.Last-min(r.view.Last, t.keep)+1, r.view.LiveFrom)); r.to > 0 {
+		if r.to = pagesBefore(&r.view, min(r.view.Last-min(r.view.Last, t.keep)+1, m.neededFrom(&r.view))); r.to > 0 {
 			_, r.key = SplitHistoryID(historyID(ctx.id, r.view.Ext.Born))
 			sp.runs = append(sp.runs, r)
 		}

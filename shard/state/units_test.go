@@ -20,7 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// talk is a machine with one context, by the newest rules.
+// talk is a machine with one context, of state machine version 3. Package window tests version 4.
 type talk struct {
 	t     *testing.T
 	m     *Machine
@@ -33,7 +33,7 @@ var talkID = []byte("talk")
 
 func newTalk(t *testing.T, p Put) *talk {
 	k := &talk{t: t, m: NewMachine(0)}
-	k.apply(EncodeRaiseRules(nil, NewestRules))
+	k.apply(EncodeRaiseRules(nil, RulesKeep))
 	p.ID = talkID
 	k.apply(EncodePut(nil, &p))
 	return k
@@ -150,7 +150,7 @@ func (k *talk) same() {
 // TestPoliciesBreakNoRule appends conversations of every shape under every policy, with budgets so
 // small that each message may cut the window, and looks at the window after each.
 func TestPoliciesBreakNoRule(t *testing.T) {
-	seeds := rounds(40)
+	seeds := rounds(12) // version 3 is frozen and pinned
 	if testing.Short() {
 		seeds = min(seeds, 8)
 	}
@@ -186,7 +186,7 @@ const toldSummary = `{"role":"user","content":"Summary."}`
 // TestSummariesBreakNoRule summarizes conversations of every shape at every seq, also between a
 // call and its result, while messages go on arriving, and with messages that are evicted.
 func TestSummariesBreakNoRule(t *testing.T) {
-	seeds := rounds(20)
+	seeds := rounds(6)
 	if testing.Short() {
 		seeds = min(seeds, 5)
 	}
@@ -379,7 +379,7 @@ func TestUsageReports(t *testing.T) {
 	// Several set the scale, too: the provider counts 1.2 tokens for each of ours, and 2000 beside
 	// them.
 	for _, messages := range []uint64{10, 20, 30, 40, 50, 15, 25, 35, 45} {
-		used := k.view().Ext.Usage.theirs(100 * messages)
+		used := k.view().Ext.Usage.Theirs(100 * messages)
 		k.apply(EncodeReportUsage(nil, talkID, used, 2000+120*messages))
 	}
 	u := k.view().Ext.Usage

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/fastpaca/context-store/internal/unusual"
-	"github.com/fastpaca/context-store/shard/state/legacy"
 	"github.com/stretchr/testify/require"
 )
 
@@ -15,7 +14,7 @@ func unusualPut(s unusual.Settings) Put {
 	c := s.Policy.Config
 	p := Policy{
 		Limit: uint32(c.Limit), SkipKinds: c.SkipKinds, Summarize: s.Policy.Strategy == SummarizeName,
-		Retention: legacy.Retention{First: uint32(c.KeepFirst), MaxResult: uint32(c.MaxResultTokens)},
+		Retention: Retention{First: uint32(c.KeepFirst), MaxResult: uint32(c.MaxResultTokens)},
 	}
 	p.Strategy, _ = ParseStrategy(s.Policy.Strategy)
 	if p.Summarize || p.Strategy == Budget {

@@ -34,16 +34,16 @@ const (
 	scaleOne, scaleLeast, scaleMost = 1_000_000, 500_000, 3_000_000
 )
 
-// theirs turns our count of a window into the provider's.
-func (u *Usage) theirs(ours uint64) uint64 {
+// Theirs turns our count of a window into the provider's.
+func (u *Usage) Theirs(ours uint64) uint64 {
 	if u == nil || ours == 0 {
 		return ours
 	}
 	return u.Overhead + mulDiv(ours, u.ScalePPM, scaleOne, true)
 }
 
-// ours returns the most tokens by our count that have at most theirs by the provider's.
-func (u *Usage) ours(theirs uint64) uint64 {
+// Ours returns the most tokens by our count that have at most theirs by the provider's.
+func (u *Usage) Ours(theirs uint64) uint64 {
 	if u == nil || theirs == Whole {
 		return theirs
 	}
@@ -54,7 +54,7 @@ func (u *Usage) ours(theirs uint64) uint64 {
 // then.
 func (u *Usage) with(used, input uint64) *Usage {
 	next := &Usage{ScalePPM: scaleOne}
-	ours := u.ours(used)
+	ours := u.Ours(used)
 	if u != nil {
 		next.Reports = slices.Clone(u.Reports[max(0, len(u.Reports)+1-reportsKept):])
 		// No window says so little since the first report: it was read before, and has our count.

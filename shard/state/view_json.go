@@ -3,7 +3,7 @@ package state
 import (
 	"strconv"
 
-	"github.com/fastpaca/context-store/shard/state/legacy"
+	"github.com/fastpaca/context-store/ring"
 )
 
 // AppendContext appends the JSON object that describes the context (API.md, "Contexts").
@@ -46,7 +46,7 @@ func (v *View) AppendContext(dst []byte) []byte {
 	dst = append(dst, `,"archived_seq":`...)
 	dst = strconv.AppendUint(dst, h.Archived, 10)
 	dst = append(dst, `,"used_tokens":`...)
-	dst = strconv.AppendUint(dst, e.Usage.theirs(h.Used), 10)
+	dst = strconv.AppendUint(dst, e.Usage.Theirs(h.Used), 10)
 	dst = append(dst, `,"created_at":"`...)
 	dst = appendTime(dst, v.ctx.createdMs)
 	dst = append(dst, `","updated_at":"`...)
@@ -144,7 +144,7 @@ func (v *View) AppendHistoryEnd(dst []byte, next uint64) []byte {
 	return append(dst, '}')
 }
 
-func appendSegments(dst []byte, segments []legacy.Segment) []byte {
+func appendSegments(dst []byte, segments []ring.Segment) []byte {
 	for i, s := range segments {
 		if i > 0 {
 			dst = append(dst, ',')

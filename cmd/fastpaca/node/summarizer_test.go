@@ -164,18 +164,18 @@ func TestSummarizerSkipsNoMessage(t *testing.T) {
 	s.write("PUT", "off", `{"policy":{"strategy":"budget"}}`)
 	s.chat("off", 1, 20)
 	release := m.hold()
-	for i := 0; i < 8; i++ {
+	for i := range 14 { // a replica keeps 500 messages before the window in memory
 		s.chat("a", 50*i+1, 50*i+50, strings.Repeat("long ", 1500))
 	}
 	s.await("history files", func() bool { return s.series("fastpaca_history_written_bytes_total") > 0 })
 	s.await("the first call", func() bool { return s.series("fastpaca_summary_calls_in_flight") == 1 })
-	require.Contains(t, s.window("a"), "#a400", "the ordinary cut serves meanwhile")
+	require.Contains(t, s.window("a"), "#a700", "the ordinary cut serves meanwhile")
 	require.Equal(t, 1.0, s.series("fastpaca_summaries_due"))
 	release()
-	require.Equal(t, numbered("#a", 1, 400), s.summarized("a"))
+	require.Equal(t, numbered("#a", 1, 700), s.summarized("a"))
 	s.await("no backlog", func() bool { return s.series("fastpaca_summaries_due") == 0 })
 	require.Empty(t, m.calls("#off"))
-	require.Less(t, len(m.calls("")), 20, "about 30 messages a call")
+	require.Less(t, len(m.calls("")), 35, "about 30 messages a call")
 	require.Equal(t, m.calls(""), m.calls("Keep part numbers."))
 	s.await("the metrics", func() bool { return s.summaryCalls("stored") == float64(len(m.calls(""))) })
 	require.Equal(t, 7*s.summaryCalls("stored"), s.series(`fastpaca_summary_tokens_total\{kind="input"\}`))

@@ -79,6 +79,8 @@ type contextEntry struct {
 	// Summary and Usage are the state of the window that no log has.
 	Summary json.RawMessage `json:"summary"`
 	Usage   json.RawMessage `json:"usage"`
+	// Tally says where the policy has cut. Only the store reads it.
+	Tally json.RawMessage `json:"tally"`
 	// RenewedAt is the start of the TTL, where that is after UpdatedAt.
 	RenewedAt string `json:"ttl_renewed_at"`
 	// PurgedIDs are hashes of the ids of purged messages, which an upsert must not bring back.

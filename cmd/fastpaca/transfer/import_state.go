@@ -42,6 +42,9 @@ func (t *target) importState(ctx context.Context) error {
 	if e.Usage != nil {
 		body = append(append(body, `,"usage":`...), e.Usage...)
 	}
+	if e.Tally != nil {
+		body = append(append(body, `,"tally":`...), e.Tally...)
+	}
 	if e.RenewedAt != "" {
 		body = appendJSON(append(body, `,"ttl_renewed_at":`...), e.RenewedAt)
 	}

@@ -2,8 +2,10 @@ package fork
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
 	"strconv"
 
@@ -37,6 +39,8 @@ type copier struct {
 	count     uint64       // messages in runs
 	end       uint64       // the last place that is copied
 	erased    []uint64     // seqs of the copy whose text was purged from the source meanwhile
+
+	began *copied // the copy when this job began to write to it
 }
 
 // get reads a path below a context.
@@ -51,11 +55,6 @@ func (c *copier) getSource(below string, v any) error {
 		return errUnreadable
 	}
 	return err
-}
-
-// send writes to a path below the copy.
-func (c *copier) send(method, below string, body []byte) ([]byte, error) {
-	return feature.Call(c.jobs.ctx, c.store, method, feature.ContextPath(c.want.ID, below), body)
 }
 
 // run begins or resumes the copy, and returns its JSON.
@@ -76,54 +75,63 @@ func (c *copier) run() ([]byte, error) {
 	if !there.incomplete() {
 		return c.get(c.want.ID, "")
 	}
-	if err := c.complete(there); err != nil {
-		return nil, err
+	c.began = there
+	text, err := c.complete()
+	switch err {
+	case errComplete:
+		return c.get(c.want.ID, "")
+	case errReplaced:
+		return nil, conflict("the fork was purged or its metadata were replaced while it was being created; use another id")
 	}
-	return c.send(http.MethodPatch, "/metadata", []byte(`{"metadata":{"`+forkCopying+`":null}}`))
+	return text, err
 }
 
-// complete copies the missing messages and the state of the window.
-func (c *copier) complete(there *copied) error {
+// complete copies the missing messages and the state, and returns the JSON of the complete copy.
+func (c *copier) complete() ([]byte, error) {
 	release, err := c.jobs.acquire(c.count)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer release()
-	w, err := c.readWindow()
+	if c.described.Fork != nil {
+		err = c.copyWithState(c.began.LastSeq)
+	} else {
+		err = c.copyOlder(c.began.LastSeq)
+	}
 	if err != nil {
-		return err
+		return nil, err
 	}
-	has := there.LastSeq
-	if w.cleared > 0 && has <= w.cleared {
-		// A compaction replaces the whole window, so it has to happen at the same place as
-		// in the source.
-		if has, err = c.fill(has, w.cleared); err != nil {
-			return err
-		}
-		if err := c.clear(w.cleared); err != nil {
-			return err
-		}
-	}
+	return c.update(http.MethodPatch, "/metadata", func(there *copied) []byte {
+		return fmt.Appendf(nil, `{"metadata":{%q:null},"if_metadata_version":%d}`, forkCopying, there.MetadataVersion)
+	})
+}
+
+// fillAll copies the messages that a copy with has messages lacks, and returns the source as it is
+// afterwards.
+func (c *copier) fillAll(has uint64) (*source, error) {
 	if _, err := c.fill(has, c.count); err != nil {
-		return err
+		return nil, err
 	}
-	if err := c.checkSource(); err != nil {
-		return err
+	now := &source{}
+	if err := c.readSource(now); err != nil {
+		return nil, err
+	}
+	// The source may have been purged, and its id reused by a context whose messages were copied.
+	if now.Created != c.described.Created {
+		return nil, conflict("the source was purged and recreated while it was being forked; " +
+			"purge the incomplete fork")
 	}
 	// The source no longer shows messages that were purged since the plan.
 	for _, seq := range c.erased {
 		if _, err := c.send(http.MethodDelete, "/messages?seq="+strconv.FormatUint(seq, 10), nil); err != nil {
-			return err
+			return nil, err
 		}
 	}
-	if err := c.markStaleThinking(); err != nil {
-		return err
-	}
-	return c.summarize()
+	return now, nil
 }
 
-// target returns the copy as it is now, or nil if it does not exist.
-func (c *copier) target() (*copied, error) {
+// readTarget returns the context with the id of the copy, or nil if there is none.
+func (c *copier) readTarget() (*copied, error) {
 	text, err := c.get(c.want.ID, "")
 	if errors.Is(err, client.ErrNotFound) {
 		return nil, nil
@@ -131,16 +139,25 @@ func (c *copier) target() (*copied, error) {
 	if err != nil {
 		return nil, err
 	}
-	switch there, err := parseCopy(text); {
-	case err != nil:
+	there, err := parseCopy(text)
+	if err != nil {
 		return nil, errUnreadable
+	}
+	return there, nil
+}
+
+// target returns the copy that the job can begin with, or nil if it does not exist.
+func (c *copier) target() (*copied, error) {
+	there, err := c.readTarget()
+	switch {
+	case there == nil:
+		return nil, err
 	case !there.isOf(c.source):
 		return nil, conflict(`a context with the new "id" already exists, is not a fork of this one, and was not changed; use another id`)
 	case there.Status == "tombstoned":
 		return nil, feature.Reject(http.StatusConflict, client.ErrDeleted, "the fork with this id was deleted; restore it, or use another id")
-	default:
-		return there, nil
 	}
+	return there, nil
 }
 
 // fill brings a copy with has messages up to at least goal, and returns how many it has then.
@@ -153,29 +170,15 @@ func (c *copier) fill(has, goal uint64) (uint64, error) {
 			return goal, err
 		}
 		// An earlier write went through after all, or another node makes the same copy.
-		there, err := c.target()
+		there, err := c.progress()
 		if err != nil {
 			return has, err
 		}
-		if there == nil || there.LastSeq <= has {
+		if there.LastSeq <= has {
 			return has, conflict("the fork was modified while it was being created; use another id")
 		}
 		has = there.LastSeq
 	}
-}
-
-// checkSource returns an error unless the source is still the context of the plan. It may have been
-// purged, and its id reused by a context whose messages were then copied.
-func (c *copier) checkSource() error {
-	var now source
-	if err := c.getSource("", &now); err != nil {
-		return err
-	}
-	if now.Created != c.described.Created {
-		return conflict("the source was purged and recreated while it was being forked; " +
-			"purge the incomplete fork")
-	}
-	return nil
 }
 
 // checkMessage returns an error unless message n of the copy is the right one. Then all before it
@@ -189,10 +192,14 @@ func (c *copier) checkMessage(n uint64) error {
 		return err
 	}
 	got, err := c.page(c.want.ID, n, 1)
-	if err == nil && !bytes.Equal(want[0], got[0]) {
-		return conflict("another client wrote to the fork before it was complete, and nothing was overwritten; use another id")
+	if err == nil && bytes.Equal(want[0], got[0]) {
+		return nil
 	}
-	return err
+	// A copy that another node has completed may have been purged since, or this message in it.
+	if _, changed := c.progress(); changed != nil {
+		return changed
+	}
+	return cmp.Or(err, conflict("another client wrote to the fork before it was complete, and nothing was overwritten; use another id"))
 }
 
 // sourceRuns returns the seqs in the source of the copy's messages after+1 to through.

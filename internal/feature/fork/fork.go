@@ -6,7 +6,8 @@
 // source never wait.
 //
 // The metadata of the copy names its source, and marks the copy until it is complete. The same
-// request, on any node, therefore resumes a copy that was interrupted.
+// request, on any node, therefore resumes a copy that was interrupted, and a node that is late
+// writes nothing to a complete one (guard.go).
 package fork
 
 import (

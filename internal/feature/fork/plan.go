@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"time"
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/internal/feature"
@@ -17,13 +18,13 @@ import (
 
 // The members of its metadata that make a context a copy.
 const (
-	forkedFrom    = "forked_from"        // id of the source
+	forkedFrom    = state.ForkedFromKey  // id of the source
 	forkedThrough = "forked_through_seq" // the place in the source where the copy ends
 	// Only while messages are missing: hash of what is copied.
 	forkCopying = "fork_copying"
 )
 
-// source is a context as GET /v1/contexts/{id}?edits=true shows it.
+// source is a context as an export has it.
 type source struct {
 	Budget    json.RawMessage `json:"token_budget"`
 	Ratio     json.RawMessage `json:"trigger_ratio"`
@@ -36,6 +37,12 @@ type source struct {
 	Edits     json.RawMessage `json:"edits"`
 	Stale     [2]uint64       `json:"stale_thinking"`
 	edits     *ring.Edits
+
+	Summary   *summary          `json:"summary"`
+	Usage     json.RawMessage   `json:"usage"`
+	PurgedIDs map[string]uint64 `json:"purged_ids"`
+	// Fork is nil before state machine version 3, and from an older leader (older.go).
+	Fork *state.ForkState `json:"fork"`
 }
 
 // copied is a context that may be a copy.
@@ -43,7 +50,10 @@ type copied struct {
 	Status   string                     `json:"status"`
 	LastSeq  uint64                     `json:"last_seq"`
 	Version  uint64                     `json:"version"`
+	Created  time.Time                  `json:"created_at"`
 	Metadata map[string]json.RawMessage `json:"metadata"`
+
+	MetadataVersion uint64 `json:"metadata_version"`
 }
 
 func parseCopy(text []byte) (*copied, error) {
@@ -79,7 +89,7 @@ func (c *copier) plan(there *copied) (err error) {
 		seq = found.Message.Seq
 	}
 	d := &c.described
-	if err := c.getSource("?edits=true&stale_thinking=true", d); err != nil {
+	if err := c.readSource(d); err != nil {
 		return err
 	}
 	var itself copied
@@ -142,7 +152,8 @@ func (c *copier) create() (*copied, error) {
 		}
 	}
 	// If it exists, another node has begun the same copy, or another client has taken the id.
-	if _, err := c.send(http.MethodPost, "/create", append(text, '}')); err != nil && !errors.Is(err, client.ErrExists) {
+	_, err := feature.Call(c.jobs.ctx, c.store, http.MethodPost, feature.ContextPath(c.want.ID, "/create"), append(text, '}'))
+	if err != nil && !errors.Is(err, client.ErrExists) {
 		return nil, err
 	}
 	there, err := c.target()

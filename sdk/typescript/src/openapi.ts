@@ -259,6 +259,8 @@ export interface components {
              * @description For exports: the time from which ttl_seconds counts, if that is after updated_at.
              */
             ttl_renewed_at?: string;
+            /** @description For exports: where the policy has cut, so that a copy with the same messages and settings serves the same window. Opaque. */
+            tally?: string;
             purged_ids?: components["schemas"]["ExportedPurgedIds"];
             stale_thinking?: components["schemas"]["StaleThinking"];
             usage?: components["schemas"]["ExportedUsage"];
@@ -306,6 +308,8 @@ export interface components {
              * @description For exports: the time from which ttl_seconds counts, if that is after updated_at.
              */
             ttl_renewed_at?: string;
+            /** @description For exports: where the policy has cut, so that a copy with the same messages and settings serves the same window. Opaque. */
+            tally?: string;
             purged_ids?: components["schemas"]["ExportedPurgedIds"];
             stale_thinking?: components["schemas"]["StaleThinking"];
             usage?: components["schemas"]["ExportedUsage"];
@@ -484,7 +488,7 @@ export interface components {
                  */
                 status: "created" | "replaced" | "skipped";
                 /**
-                 * @description With skipped: the message was deleted and stays deleted. seq is then that of the deleted message.
+                 * @description With skipped: the message was deleted and stays deleted. seq is then that of the deleted message, or 0 in a fork that never had it.
                  * @enum {unknown}
                  */
                 reason?: "removed" | "purged";

@@ -23,12 +23,6 @@ type Plan struct {
 	nsegs   int
 }
 
-// Segment is a run of the messages of a Plan.
-type Segment struct {
-	Summary        bool // otherwise live
-	FromSeq, ToSeq uint64
-}
-
 // Fit returns the part of the window that has at most ceiling tokens. What is left out first are the oldest messages
 // that are neither summary nor a system message at the very start of the window; then the oldest of the summary; then
 // that system message. Tool results whose call is left out go, too. O(log pages + log page) where the window has
@@ -200,3 +194,6 @@ func (p *Plan) add(s Segment) {
 	p.segs[p.nsegs] = s
 	p.nsegs++
 }
+
+// Segment is a run of the messages of a Plan or a Selection.
+type Segment = ring.Segment

@@ -7,10 +7,38 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"strconv"
 
 	"github.com/fastpaca/context-store/client"
 )
+
+// Before state machine version 3 no state can be imported, and older leaders do not serve
+// StatePath. In such a cluster a copy gets only the summary, which is read off the window of the
+// source. Neither can occur from version 4 on.
+
+// copyOlder is copyWithState for such a cluster.
+func (c *copier) copyOlder(has uint64) error {
+	w, err := c.readWindow()
+	if err != nil {
+		return err
+	}
+	if w.cleared > 0 && has <= w.cleared {
+		// A compaction replaces the whole window, so it has to happen at the same place as
+		// in the source.
+		if has, err = c.fill(has, w.cleared); err != nil {
+			return err
+		}
+		if err := c.clear(w.cleared); err != nil {
+			return err
+		}
+	}
+	if _, err := c.fillAll(has); err != nil {
+		return err
+	}
+	if err := c.importState(c.appendStaleThinking(nil)); err != nil {
+		return err
+	}
+	return c.summarize()
+}
 
 // span is a segment of a window, or a range that the window leaves out.
 type span struct {
@@ -72,16 +100,13 @@ func (c *copier) readWindow() (w window, err error) {
 // clear empties the window of a copy that has n messages. If it has more, another node makes the
 // same copy and is past this step.
 func (c *copier) clear(n uint64) error {
-	for {
-		there, err := c.target()
-		if err != nil || there == nil || there.LastSeq != n {
-			return err
+	_, err := c.update(http.MethodPost, "/compact", func(there *copied) []byte {
+		if there.LastSeq != n {
+			return nil
 		}
-		body := strconv.AppendUint([]byte(`{"replacement":[],"if_version":`), there.Version, 10)
-		if _, err = c.send(http.MethodPost, "/compact", append(body, '}')); !errors.Is(err, client.ErrConflict) {
-			return err
-		}
-	}
+		return fmt.Appendf(nil, `{"replacement":[],"if_version":%d}`, there.Version)
+	})
+	return err
 }
 
 // summarize gives the copy the summary of the source, if that stands for copied messages only. It
@@ -91,29 +116,12 @@ func (c *copier) summarize() error {
 	if err != nil || w.summarized == 0 {
 		return err
 	}
-	body := strconv.AppendUint([]byte(`{"through_seq":`), w.summarized, 10)
-	body = slices.Concat(body, []byte(`,"messages":[`), bytes.Join(w.summary, []byte{','}), []byte(`]}`))
-	if _, err = c.send(http.MethodPost, "/summaries", body); errors.Is(err, client.ErrSummaryExists) {
+	messages := bytes.Join(w.summary, []byte{','})
+	_, err = c.update(http.MethodPost, "/summaries", func(there *copied) []byte {
+		return fmt.Appendf(nil, `{"through_seq":%d,"if_version":%d,"messages":[%s]}`, w.summarized, there.Version, messages)
+	})
+	if errors.Is(err, client.ErrSummaryExists) {
 		return nil
 	}
 	return err
-}
-
-// markStaleThinking tells the copy which signed thinking was invalid in the source. The copy has
-// none of the edits that invalidated it, and Claude would reject it there too.
-func (c *copier) markStaleThinking() error {
-	d := &c.described
-	if d.Stale[0] == 0 || d.Stale[0] > c.end {
-		return nil
-	}
-	n := d.edits.Count(d.Stale[0], min(d.Stale[1], c.end))
-	if n == 0 {
-		return nil
-	}
-	last := d.edits.Count(1, min(d.Stale[1], c.end))
-	body := fmt.Appendf(nil, `{"context":{"last_seq":%d,"stale_thinking":[%d,%d]}}`, c.count, last-n+1, last)
-	if _, err := c.send(http.MethodPost, "/import", body); !errors.Is(err, client.ErrConflict) {
-		return err
-	}
-	return nil // another node has finished the copy, and it is in use
 }

@@ -12,10 +12,6 @@ import (
 // starts with what this replica has in memory, and loads older messages only if the selection has
 // reached the start of these. So all replicas serve the same window, and most never load anything.
 
-// History returns the stored JSON of a message wherever it is, valid until the next call. If ok is
-// false it cannot be read.
-type History func(seq uint64) (json []byte, ok bool)
-
 const (
 	// RefillMax and RefillBytes bound the messages that return to a window from before the stored
 	// one. Both are far above what a model accepts.
@@ -45,7 +41,7 @@ func (r *refiller) reset() {
 // refills reports whether a read needs messages from before the stored window.
 func (v *View) refills(ceiling uint64) bool {
 	e := v.Ext
-	if v.rules < RulesKeep || !e.trimmed(v.LiveFrom) {
+	if v.rules < RulesKeep || !e.Trimmed(v.LiveFrom) {
 		return false
 	}
 	// The policy "budget" has stored the cut for the context's own budget.
@@ -59,9 +55,9 @@ func (v *View) refill(history History, ceiling uint64, w *Window, use func(ring.
 	e, r, s := v.Ext, &w.refiller, &w.s
 	r.reset()
 	cuts := e.cuts(v.LiveFrom)
-	floor := max(e.origin(), e.Edits.Back(v.LiveFrom-1, RefillMax))
+	floor := max(e.Origin(), e.Edits.Back(v.LiveFrom-1, RefillMax))
 	options := e.options(v.rules, 0, cuts.Skew)
-	options.Sliding = e.Config.Policy.countsMessages() // no command marks when it begins to slide
+	options.Sliding = e.Config.Policy.CountsMessages() // no command marks when it begins to slide
 	if s.Use(options); cuts.Refill != RefillStart {    // not every replica would see further ones
 		options.LeadEnd = legacy.LeadEnd(&v.View, e.window(&v.Header), s)
 	}
@@ -86,7 +82,7 @@ func (v *View) refill(history History, ceiling uint64, w *Window, use func(ring.
 		}
 		if use(left); !cut {
 			// A policy that counts messages may only act on a longer view.
-			enough = enough && !s.NeedsBefore(oldest) && !e.Config.Policy.countsMessages()
+			enough = enough && !s.NeedsBefore(oldest) && !e.Config.Policy.CountsMessages()
 		}
 		if complete || enough {
 			return true
@@ -105,12 +101,12 @@ func (v *View) applyPolicy(wide ring.Window, o legacy.Options, ceiling uint64, w
 	p := &e.Config.Policy
 	switch left = wide; {
 	case p.Strategy == Budget && ceiling == Whole:
-		left = legacy.TrimToGrid(&v.View, wide, e.room(e.Config.TokenBudget), s)
-	case p.countsMessages() && e.Config.exceeded(e.Usage.theirs(wide.Used)):
+		left = legacy.TrimToGrid(&v.View, wide, e.Room(e.Config.TokenBudget), s)
+	case p.CountsMessages() && e.Config.Exceeded(e.Usage.Theirs(wide.Used)):
 		if o.Stripped = p.Strategy == SkipParts; o.Stripped {
 			wide, _ = legacy.Strip(&v.View, wide, w.refiller.skip.of(p), 0, s)
 		}
-		if left = legacy.TrimCount(&v.View, wide, limitOf(p), s); left != wide || o.Stripped {
+		if left = legacy.TrimCount(&v.View, wide, p.MessageLimit(), s); left != wide || o.Stripped {
 			o.Trimmed, o.CutNow = true, true
 			s.Use(o)
 		}
@@ -137,8 +133,8 @@ func (v *View) loadOlder(history History, floor, oldest uint64, n int, w *Window
 // loadStart loads the system messages and the pinned messages that are before the place end.
 func (v *View) loadStart(history History, end uint64, w *Window) (ok bool) {
 	e, r := v.Ext, &w.refiller
-	leading, pins := e.origin() == e.Edits.Up(1), e.Config.Policy.First
-	for at, n := e.origin(), 0; at < end && n < refillStartMax && (leading || pins > 0); at, n = e.Edits.Up(at+1), n+1 {
+	leading, pins := e.Origin() == e.Edits.Up(1), e.Config.Policy.First
+	for at, n := e.Origin(), 0; at < end && n < refillStartMax && (leading || pins > 0); at, n = e.Edits.Up(at+1), n+1 {
 		msg, ok := w.load(history, e.Edits.Shown(at))
 		if !ok {
 			return false
@@ -171,7 +167,7 @@ func (v *View) refilledCount() int {
 	if e.Config.Policy.Strategy == Budget { // what does not fit is not in the window of this policy
 		return ring.Count(&v.View, stored)
 	}
-	n := e.Edits.Count(e.origin(), v.Last)
+	n := e.Edits.Count(e.Origin(), v.Last)
 	if h := e.Head; h != nil && h.Summary > 0 {
 		n += h.Lead + h.Summary
 	}

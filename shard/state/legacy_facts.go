@@ -17,14 +17,6 @@ func (msg *Message) SetFacts(buf []byte, read *message.Message, tokens []uint32)
 	return buf
 }
 
-// useRules makes the scratch, which shards share, read and select as the rules of this one say.
-func (m *Machine) useRules(r legacy.Retention) {
-	keep := m.rules.Load() >= RulesKeep
-	m.facts.msg.Legacy = !keep
-	m.cut.Use(legacy.Options{Keep: keep, Retention: r})
-	m.cut.LimitWork(m.workMax)
-}
-
 // factReader derives the facts of messages that come without them.
 type factReader struct {
 	msg    message.Message
@@ -52,4 +44,28 @@ func (f *factReader) complete(msg *Message) {
 		f.tokens = append(f.tokens, msg.Tokens)
 	}
 	f.aux = msg.SetFacts(f.aux[:0], &f.msg, f.tokens)
+}
+
+// erasedForm is the ring.ErasedForm of a stored message.
+func erasedForm(seq uint64, stored []byte) (erased []byte, facts uint16) {
+	erased = AppendErased(nil, seq, stored)
+	read := message.Message{Legacy: true} // equal on all builds; an erased message is never served
+	if read.Read(erased) == nil {
+		facts = legacy.FactsOf(&read)
+	}
+	return erased, facts
+}
+
+// read derives the facts of a stored message.
+func (f *factReader) read(m *ring.HeadMsg) {
+	if f.msg.Read(m.JSON) != nil {
+		return // selections read it again
+	}
+	if m.Flags = legacy.FactsOf(&f.msg); !f.msg.Legacy {
+		m.Flags |= ring.FlagCurrent
+	}
+	if m.Aux = legacy.AppendFacts(nil, &f.msg, nil); len(m.Aux) > 0 {
+		_, tools, _ := ring.ScanAux(m.Aux)
+		m.Flags |= tools
+	}
 }

@@ -11,8 +11,7 @@ import (
 
 // cleanMark remembers, for skip_parts, that the head and the live messages through seq have no part left
 // to remove under config. It is meant only to save looking again, and is not in snapshots. But a
-// second look can remove more from unusual steps, and stored logs rely on the mark (docs/limits.md,
-// "Known gaps").
+// second look can remove more from unusual steps, and stored logs rely on the mark.
 type cleanMark struct {
 	config *Config
 	rules  uint32

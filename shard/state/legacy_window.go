@@ -8,23 +8,10 @@ import (
 	"github.com/fastpaca/context-store/shard/state/legacy"
 )
 
-// Window is the LLM context as one read serves it. A value can be used again and then keeps its
-// memory; it keeps pages in memory until Reset.
+// Window is the LLM context as one read serves it below RulesTally. A value can be used again and
+// then keeps its memory; it keeps pages in memory until Reset.
 type Window struct {
-	Version   uint64
-	Used      uint64 // tokens of the messages served
-	Messages  int    // messages served
-	Truncated int    // messages of the window left out
-	// NeedsCompaction compares the whole window, before anything was left out, with ceiling x
-	// trigger ratio.
-	NeedsCompaction bool
-	// Needed is what the newest user message and the newest step take, where that is more than the
-	// ceiling. They are served all the same: it is for the caller to refuse where the ceiling is a
-	// hard limit. A read with Needed as ceiling succeeds.
-	Needed uint64
-	// Stable is how many messages from the beginning the next windows will most likely begin with,
-	// too.
-	Stable int
+	WindowFacts
 	// IgnoreThinking, until Reset, tells WindowFrom that StaleThinking will not be called.
 	IgnoreThinking bool
 
@@ -34,12 +21,9 @@ type Window struct {
 	plan  legacy.Plan
 
 	keeps    bool // selected by RulesKeep
-	stale    legacy.Stale
+	stale    Stale
 	refiller refiller
 }
-
-// Whole as a ceiling is none. NeedsCompaction is then judged by the token budget of the context.
-const Whole = 1<<64 - 1
 
 // Window is WindowFrom for the stored window alone: nothing returns that a policy has cut.
 func (v *View) Window(ceiling uint64, w *Window) { v.WindowFrom(nil, ceiling, w) }
@@ -59,12 +43,12 @@ func (v *View) WindowFrom(history History, ceiling uint64, w *Window) bool {
 	}
 	w.keeps = v.rules >= RulesKeep
 	if w.units = v.rules >= RulesUnits; !w.units {
-		w.NeedsCompaction = above(e.Usage.theirs(h.Used), w.judge, e.Config.RatioPPB)
+		w.NeedsCompaction = above(e.Usage.Theirs(h.Used), w.judge, e.Config.RatioPPB)
 		w.plan = legacy.Fit(&v.View, whole, ceiling)
 		w.Used, w.Messages, w.Truncated = w.plan.Used, w.plan.Messages, w.plan.Truncated
 		return true
 	}
-	s, ours := &w.s, e.room(ceiling)
+	s, ours := &w.s, e.Room(ceiling)
 	if history == nil || !v.refills(ceiling) {
 		s.Use(v.options())
 		s.IgnoreThinking(w.IgnoreThinking)
@@ -79,12 +63,12 @@ func (v *View) WindowFrom(history History, ceiling uint64, w *Window) bool {
 		if !ok {
 			return false
 		}
-		if w.Truncated = s.Truncated; !e.Config.Policy.countsMessages() {
+		if w.Truncated = s.Truncated; !e.Config.Policy.CountsMessages() {
 			w.Truncated = max(v.refilledCount()-s.Messages, 0)
 		}
 	}
-	w.stale = v.staleAt(ceiling, whole.Used)
-	w.Used, w.Needed, w.Messages = e.Usage.theirs(s.Used), e.Usage.theirs(s.Needed), s.Messages
+	w.stale = v.StaleAt(ceiling, whole.Used)
+	w.Used, w.Needed, w.Messages = e.Usage.Theirs(s.Used), e.Usage.Theirs(s.Needed), s.Messages
 	if w.Used > ceiling { // also where the overhead alone is more than the ceiling
 		w.Needed = max(w.Needed, w.Used)
 	} else if w.keeps && w.Needed <= ceiling { // Cuts.Room is a little less than the budget
@@ -94,7 +78,7 @@ func (v *View) WindowFrom(history History, ceiling uint64, w *Window) bool {
 	if e.Config.Policy.Results == 0 && e.Config.Policy.MaxResult > 0 && s.Truncated == 0 {
 		used = s.Used
 	}
-	w.NeedsCompaction = above(e.Usage.theirs(used), w.judge, e.Config.RatioPPB)
+	w.NeedsCompaction = above(e.Usage.Theirs(used), w.judge, e.Config.RatioPPB)
 	w.Stable = v.stable(w, whole.Used, ours)
 	return true
 }
@@ -108,17 +92,17 @@ func (v *View) options() legacy.Options {
 func (v *View) stable(w *Window, tokens, ceiling uint64) int {
 	e, c, s := v.Ext, v.Ext.Config, &w.s
 	next := nextTokens(s, ceiling)
-	used := e.Usage.theirs(tokens + next)
+	used := e.Usage.Theirs(tokens + next)
 	// The policy "budget" then cuts where the read's own ceiling does.
 	byCeiling := w.keeps && c.Policy.Strategy == Budget && ceiling != Whole
 	switch {
 	case next > s.Room, s.Truncated == 0 && !byCeiling && c.slides(used, s.Messages):
 		return s.Fixed
-	case c.Policy.Strategy == SkipParts && c.exceeded(used):
+	case c.Policy.Strategy == SkipParts && c.Exceeded(used):
 		// The exchange under way loses parts when the next one begins, which may bring older
 		// messages back. Those before it lose theirs now, if they have them still.
 		stable := s.ThroughUser()
-		if !c.exceeded(e.Usage.theirs(tokens)) || s.Truncated > 0 && stable < s.Messages {
+		if !c.Exceeded(e.Usage.Theirs(tokens)) || s.Truncated > 0 && stable < s.Messages {
 			return s.Fixed
 		}
 		return stable
@@ -133,7 +117,7 @@ func (w *Window) StaleThinking() (from, to int) {
 	if !w.keeps {
 		return 0, 0
 	}
-	return w.s.StaleThinking(w.stale)
+	return w.s.StaleThinking(legacy.Stale(w.stale))
 }
 
 // WindowThrough fills w with the context's window through a seq and without a ceiling: what the
@@ -150,8 +134,8 @@ func (v *View) WindowThrough(history History, seq uint64, w *Window) bool {
 		return false
 	}
 	w.units, w.keeps, w.Version, w.Needed = true, false, h.Version, 0
-	w.NeedsCompaction = above(e.Usage.theirs(h.Used), e.Config.TokenBudget, e.Config.RatioPPB)
-	w.Used, w.Messages, w.Truncated, w.Stable = e.Usage.theirs(s.Used), s.Messages, s.Truncated, s.Messages
+	w.NeedsCompaction = above(e.Usage.Theirs(h.Used), e.Config.TokenBudget, e.Config.RatioPPB)
+	w.Used, w.Messages, w.Truncated, w.Stable = e.Usage.Theirs(s.Used), s.Messages, s.Truncated, s.Messages
 	return true
 }
 
@@ -167,9 +151,9 @@ func (c *Config) slides(used uint64, messages int) bool {
 	case Manual:
 		return false
 	case Budget:
-		return c.exceeded(used)
+		return c.Exceeded(used)
 	default:
-		return c.exceeded(used) && messages >= limitOf(&c.Policy)
+		return c.Exceeded(used) && messages >= c.Policy.MessageLimit()
 	}
 }
 
@@ -198,31 +182,6 @@ func (w *Window) AppendMessages(dst []byte) []byte {
 	return w.plan.Append(dst)
 }
 
-// AppendFacts appends the members of the answer that follow "messages", each with a comma before
-// it.
-func (w *Window) AppendFacts(dst []byte) []byte {
-	dst = append(dst, `,"used_tokens":`...)
-	dst = strconv.AppendUint(dst, w.Used, 10)
-	dst = append(dst, `,"needs_compaction":`...)
-	dst = strconv.AppendBool(dst, w.NeedsCompaction)
-	if w.Needed > 0 {
-		dst = append(dst, `,"over_budget":true`...)
-	}
-	if w.Truncated > 0 {
-		dst = append(dst, `,"truncated":`...)
-		dst = strconv.AppendUint(dst, uint64(w.Truncated), 10)
-	}
-	segments := w.plan.Segments()
-	if w.units {
-		dst = append(dst, `,"stable_messages":`...)
-		dst = strconv.AppendUint(dst, uint64(w.Stable), 10)
-		segments = w.s.Segments()
-	}
-	dst = append(dst, `,"segments":[`...)
-	dst = appendSegments(dst, segments)
-	return append(dst, ']')
-}
-
 // Append appends the whole answer, a JSON object.
 func (w *Window) Append(dst []byte) []byte {
 	dst = append(dst, `{"version":`...)
@@ -245,4 +204,12 @@ func (v *View) AppendWindow(dst []byte, ceiling uint64) []byte {
 	w.Reset()
 	windows.Put(w)
 	return dst
+}
+
+// AppendFacts appends the fields of the response that follow "messages", each after a comma.
+func (w *Window) AppendFacts(dst []byte) []byte {
+	if !w.units {
+		return w.AppendFields(dst, w.plan.Segments(), false)
+	}
+	return w.AppendFields(dst, w.s.Segments(), true)
 }

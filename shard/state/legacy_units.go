@@ -12,11 +12,11 @@ func (m *Machine) cutUnits(ctx *Context, v *ring.View[Ext], w ring.Window, confi
 	p := &config.Policy
 	switch p.Strategy {
 	case LastN:
-		return legacy.TrimCount(v, w, limitOf(p), &m.cut)
+		return legacy.TrimCount(v, w, p.MessageLimit(), &m.cut)
 	case SkipParts:
-		return legacy.TrimCount(v, m.strip(ctx, v, w, config), limitOf(p), &m.cut)
+		return legacy.TrimCount(v, m.strip(ctx, v, w, config), p.MessageLimit(), &m.cut)
 	case Budget:
-		return legacy.TrimTokens(v, w, v.Ext.Usage.ours(share(config.TokenBudget, uint64(p.Limit))), &m.cut)
+		return legacy.TrimTokens(v, w, v.Ext.Usage.Ours(share(config.TokenBudget, uint64(p.Limit))), &m.cut)
 	default:
 		return w
 	}
@@ -32,11 +32,6 @@ func (m *Machine) strip(ctx *Context, v *ring.View[Ext], w ring.Window, config *
 	w, seq := legacy.Strip(v, w, m.skip.of(&config.Policy), ctx.clean.through(config, rules), &m.cut)
 	ctx.clean = cleanMark{config: config, rules: rules, seq: seq}
 	return w
-}
-
-// share returns ppb parts per billion of n, rounded down.
-func share(n, ppb uint64) uint64 {
-	return mulDiv(n, ppb, RatioOne, false)
 }
 
 // of returns skipsKind for the kinds of a policy.

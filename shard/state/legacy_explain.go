@@ -3,7 +3,6 @@ package state
 import (
 	"strconv"
 
-	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard/state/legacy"
 )
 
@@ -22,16 +21,8 @@ func (v *View) AppendLeftOut(dst []byte, w *Window) []byte {
 	if w.units {
 		segments = w.s.Segments()
 	}
-	var summarized []ring.Range
-	through := uint64(0)
-	for _, c := range v.Ext.Compactions { // one begins behind another that has emptied the window
-		if c.To > through && !v.Ext.Edited.restoredSince(c.Version) {
-			summarized = append(summarized, ring.Range{From: c.From, To: c.To})
-			through = c.To
-		}
-	}
 	dst = append(dst, `,"left_out":[`...)
-	for i, a := range legacy.Explain(&v.View, v.Ext.window(&v.Header), v.options(), segments, ring.Union(summarized, nil)) {
+	for i, a := range legacy.Explain(&v.View, v.Ext.window(&v.Header), v.options(), segments, v.Summarized()) {
 		if i > 0 {
 			dst = append(dst, ',')
 		}

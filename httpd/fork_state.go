@@ -1,0 +1,32 @@
+package httpd
+
+import (
+	"encoding/json"
+
+	"github.com/fastpaca/context-store/internal/feature/fork"
+	"github.com/fastpaca/context-store/shard/state"
+	"github.com/valyala/fasthttp"
+)
+
+// routeForkState is one of the internalRoutes.
+const routeForkState = routeContext + fork.StatePath
+
+// serveForkState serves the context as an export has it, and state.ForkState in the field
+// "fork" if the shard can import state.
+func (s *Server) serveForkState(ctx *fasthttp.RequestCtx, w *work) {
+	if !s.read(ctx, w) {
+		return
+	}
+	v := &w.view
+	dst := v.AppendContext(beginBody(ctx, fasthttp.StatusOK))
+	dst = dst[:len(dst)-1]
+	if !v.Ext.Edits.Empty() {
+		dst = v.AppendEdits(append(dst, `,"edits":`...))
+	}
+	dst = v.AppendState(v.AppendStaleThinking(dst))
+	if v.Rules() >= state.RulesKeep {
+		text, _ := json.Marshal(v.ForkState()) // numbers and bytes cannot fail
+		dst = append(append(dst, `,"fork":`...), text...)
+	}
+	s.endLarge(ctx, w, append(dst, '}'))
+}

@@ -1,0 +1,49 @@
+package httpd
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// longChat returns a context whose policy has cut most of its 40 messages, named 1 to 40.
+func longChat(t *testing.T, policy string) *rig {
+	g := newRig(t)
+	g.ok(201, "PUT", "/v1/contexts/c", `{"token_budget":12,"policy":`+policy+`}`)
+	for i := 1; i <= 40; i++ {
+		id := fmt.Sprint(i)
+		g.ok(201, "POST", "/v1/contexts/c/messages", `{"message":`+msg(id, []string{"assistant", "user"}[i%2], id)+`}`)
+	}
+	return g
+}
+
+func TestRewriteOfCutMessagesKeepsTheSummary(t *testing.T) {
+	for _, policy := range []string{`{"strategy":"budget"}`, `{"strategy":"last_n","config":{"limit":4}}`} {
+		g := longChat(t, policy)
+		g.ok(200, "POST", "/v1/contexts/c/summaries", `{"through_seq":10,"messages":[`+msg("s", "user", "S")+`]}`)
+		g.ok(200, "POST", "/v1/contexts/c/rewrite", `{"from":"13","messages":[`+msg("n", "user", "new")+`]}`)
+		g.restart()
+		require.Equal(t, []string{"S", "11", "12", "new"}, texts(t, g.ok(200, "GET", "/v1/contexts/c/context", "")), policy)
+	}
+}
+
+func TestMessagesPinnedLateStayBesideASummary(t *testing.T) {
+	g := longChat(t, `{"strategy":"budget"}`)
+	g.ok(200, "PUT", "/v1/contexts/c", `{"policy":{"strategy":"budget","config":{"keep_first":1}}}`)
+	g.ok(200, "POST", "/v1/contexts/c/summaries", `{"through_seq":38,"messages":[`+msg("s", "user", "S")+`]}`)
+	g.restart()
+	require.Equal(t, []string{"S", "1", "39", "40"}, texts(t, g.ok(200, "GET", "/v1/contexts/c/context", "")))
+}
+
+func TestImportOfAMalformedTally(t *testing.T) {
+	g := longChat(t, `{"strategy":"budget"}`)
+	before := g.ok(200, "GET", "/v1/contexts/c/context", "")
+	exported := g.ok(200, "GET", "/v1/contexts/c?state=true", "")
+	broken := strings.Replace(exported, `"tally":"`, `"tally":"AAAA`, 1)
+	require.NotEqual(t, exported, broken)
+	require.Contains(t, g.ok(400, "POST", "/v1/contexts/c/import", `{"context":`+broken+`}`), `field \"tally\"`)
+	g.ok(200, "POST", "/v1/contexts/c/import", `{"context":`+exported+`}`)
+	require.Equal(t, before, g.ok(200, "GET", "/v1/contexts/c/context", ""))
+}

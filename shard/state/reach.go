@@ -1,0 +1,54 @@
+package state
+
+import "github.com/fastpaca/context-store/ring"
+
+// History returns the stored JSON of a message wherever it is, valid until the next call. If ok is
+// false it cannot be read.
+type History func(seq uint64) (json []byte, ok bool)
+
+// Whole as a ceiling is none. NeedsCompaction is then judged by the token budget of the context.
+const Whole = 1<<64 - 1
+
+// ReachMessages is how many messages before its tokens (Policy.Reach) a read looks at, for the
+// questions and replies that stay before a cut.
+const ReachMessages = 500
+
+// Reach returns how many of the newest tokens a read under a ceiling looks at: the ceiling, and
+// two steps of the grid for the cuts before the current one.
+func (p *Policy) Reach(ceiling uint64) uint64 {
+	return ceiling + min(2*p.gridStep(ceiling), Whole-ceiling)
+}
+
+// neededFrom returns the oldest seq that an ordinary read of v needs in memory. This is no part of
+// the state: a replica that lacks such a message loads it.
+func (m *Machine) neededFrom(v *ring.View[Ext]) uint64 {
+	e := v.Ext
+	p := &e.Config.Policy
+	if m.rules.Load() < RulesTally || p.Strategy != Budget || !e.Trimmed(v.LiveFrom) {
+		return v.LiveFrom
+	}
+	s := ring.NewSpan(&v.Tail, ring.Window{LiveFrom: e.Origin(), Edits: e.Edits})
+	reach := p.Reach(e.Room(e.Config.TokenBudget))
+	pos := s.Len()
+	if !p.Reduces() {
+		pos = s.Suffix(0, pos, reach)
+	}
+	for tokens := uint64(0); p.Reduces() && tokens <= reach && s.Down(pos-1) >= 0; {
+		pos = s.Down(pos - 1)
+		tokens += leastServed(&s, pos, p)
+	}
+	return min(v.LiveFrom, max(e.Edits.Back(s.Seq(pos)-1, ReachMessages+1), e.Origin()))
+}
+
+// leastServed returns about the fewest tokens that a read serves of the message at pos.
+func leastServed(s *ring.Span, pos int, p *Policy) uint64 {
+	tokens := s.Tokens(pos)
+	results := s.Flags(pos)&(ring.FlagToolResult|ring.FlagFollows) != 0 || ring.NoteOf(s.AuxOn(pos)).Steps
+	switch {
+	case !results:
+		return uint64(tokens)
+	case p.Results > 0:
+		return 0
+	}
+	return uint64(min(tokens, p.MaxResult))
+}

@@ -1,0 +1,154 @@
+package tally
+
+import (
+	"slices"
+
+	"github.com/fastpaca/context-store/ring"
+)
+
+// Summarize returns the window in which msgs stand for everything through a place. If keepStart is
+// set, the system messages at the start and the pinned messages stay beside them.
+func (t Tally) Summarize(through uint64, msgs []ring.HeadMsg, keepStart bool) ring.Window {
+	w := t.walk()
+	s := &w.s
+	start := w.after(through)
+	from := w.replacedFrom()
+
+	head := ring.Head{Summary: len(msgs)}
+	first := 0 // the position after the covered system messages
+	for pos := s.Up(0); pos < w.lead; pos = s.Up(pos + 1) {
+		place := s.Place(pos)
+		if place == 0 || place > through {
+			break
+		}
+		first = pos + 1
+		if keepStart {
+			head.Msgs = append(head.Msgs, w.copyOf(pos))
+			if s.Summary == 0 {
+				from = place + 1
+			}
+		}
+	}
+	head.Lead = len(head.Msgs)
+	head.Msgs = append(head.Msgs, msgs...)
+	if len(msgs) > 0 && through > 0 {
+		head.SummaryFrom = min(max(from, 1), through)
+		head.SummaryTo = through
+	}
+	first = s.Up(max(first, s.Lead+s.Summary))
+	start = max(s.Up(start), first)
+	head.Waiting = w.lastStep(first, start, through)
+	if keepStart {
+		for _, pos := range w.appendPins(nil, min(start, s.Len())) {
+			head.Msgs = append(head.Msgs, w.copyOf(pos))
+		}
+	}
+	head.Msgs = append(head.Msgs, s.Head[min(start, len(s.Head)):]...)
+	return w.with(head, start)
+}
+
+// replacedFrom returns the first seq that the window stands for, 0 if there is none.
+func (w *walk) replacedFrom() uint64 {
+	v := ring.View[struct{}]{Tail: *w.Tail}
+	from, _ := ring.ReplacedRange(&v, w.Window)
+	return from
+}
+
+// lastStep returns copies of the step that ends a summary through a place, if a later message may
+// still belong to it: a result to one of its calls, or a reply to its reasoning. The covered
+// messages are at [first, end).
+func (w *walk) lastStep(first, end int, through uint64) (step []ring.HeadMsg) {
+	s := &w.s
+	last := s.Down(min(end, s.Len()) - 1)
+	earlier := Waiting(w.Window, w.Origin) // what the previous summary has covered of the step
+	switch {
+	case through < w.Origin: // the summary replaces one that ended at the same place
+		return earlier
+	case last < first || s.Place(last) != s.Edits.Down(through):
+		return nil // the policy has cut the step
+	}
+	first = max(first, w.flaggedBefore(last+1, ring.FlagBegins)+1)
+	if first > last {
+		return nil // the summary ends with a question
+	}
+	at := w.s.Up(w.stepAround(last, first))
+	goesOn := w.is(at, toolFlags|ring.FlagItem|ring.FlagFollows)
+	if goesOn && s.Place(at) == s.Edits.Up(w.Origin) {
+		step = slices.Clone(earlier)
+	}
+	for pos := at; pos <= last; pos = s.Up(pos + 1) {
+		if len(step) == stepMax {
+			return nil
+		}
+		if !w.blank(pos) {
+			step = append(step, s.Message(pos))
+		}
+	}
+	if !mayGoOn(step) {
+		return nil
+	}
+	for i := range step {
+		step[i] = step[i].Clone()
+	}
+	return step
+}
+
+// mayGoOn reports whether a step has a call without a result, or reasoning after its last result.
+// Results are matched with calls by the sum of their ids.
+func mayGoOn(step []ring.HeadMsg) bool {
+	var calls, results int
+	var ids uint64
+	reasons := false
+	for i := range step {
+		flags := step[i].Flags
+		reasons = flags&ring.FlagThought != 0 || reasons && flags&ring.FlagToolResult == 0
+		aux := ring.ReadAux(step[i].Aux)
+		for part, ok := aux.Next(); ok; part, ok = aux.Next() {
+			switch part.Kind {
+			case ring.PartCall:
+				calls++
+				ids += part.ID
+			case ring.PartResult:
+				results++
+				ids -= part.ID
+			}
+		}
+	}
+	return reasons || calls > 0 && (calls != results || ids != 0)
+}
+
+// Waiting returns the copies of the last step that the summary of w covers, if there are any.
+// origin is the first place after that summary.
+func Waiting(w ring.Window, origin uint64) []ring.HeadMsg {
+	if w.Head == nil || len(w.Head.Waiting) == 0 {
+		return nil
+	}
+	if place, _ := w.Edits.Place(w.Head.Waiting[0].Seq); place >= origin {
+		return nil // the summary was withdrawn
+	}
+	return w.Head.Waiting
+}
+
+// Covered returns the place through which a claim without a token limit reaches: everything before
+// the newest user message; where that begins the window, everything before the newest step; and
+// where there is only one step, all. It is 0 if there is nothing but a summary, or a question that
+// has no reply yet.
+func (t Tally) Covered() uint64 {
+	w := t.walk()
+	n, first := w.s.Len(), w.s.Up(w.fixed)
+	end := w.newestUser()
+	if end <= first {
+		if end == n-1 {
+			return 0
+		}
+		lo := w.s.Up(max(end+1, w.fixed))
+		end = w.stepAround(n-1, lo)
+		if end == lo {
+			end = n
+		}
+	}
+	if end <= first {
+		return 0
+	}
+	return w.s.Place(w.s.Down(end - 1))
+}

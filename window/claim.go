@@ -1,0 +1,199 @@
+package window
+
+import (
+	"slices"
+
+	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/window/selector"
+)
+
+// A planned claim has a token limit, and starts right after the summary even if the policy has cut
+// the messages there. The leader plans where it ends, and the command carries the result.
+
+const (
+	// claimMessagesMax and claimBytesMax bound a planned claim whatever its token limit.
+	claimMessagesMax = 10_000
+	claimBytesMax    = 32 << 20
+	// Under the policy "summarize", the newest 1/recentShare of the trigger stays out of a claim,
+	// and less than 1/leastShare of it is not worth a model call.
+	recentShare, leastShare = 3, 4
+)
+
+// claimLoader reads the messages that no summary covers, oldest first.
+type claimLoader struct {
+	v    *state.View
+	live *liveView
+
+	next   uint64 // place of the next message
+	msgs   []ring.HeadMsg
+	tokens uint64
+	bytes  int
+
+	leadTokens uint64 // of the system messages at the start, which stay beside a summary
+}
+
+// newClaimLoader returns a loader that starts after the summary, or after the system messages.
+func (d *derived) newClaimLoader() *claimLoader {
+	v := d.view
+	d.live.begin(v, d.history, &d.s)
+	d.s.Use(optionsOf(v))
+	tokens, end := selector.Lead(&v.Tail, v.Stored(), &d.s)
+	return &claimLoader{v: v, live: &d.live, next: max(v.Ext.Origin(), v.Ext.Edits.Up(end+1)), leadTokens: tokens}
+}
+
+// at returns the message at a place of the live view.
+func (l *claimLoader) at(place uint64) (ring.HeadMsg, error) {
+	return l.live.message(l.v.Ext.Edits.Shown(place))
+}
+
+// loadNext adds the next message to l.msgs.
+func (l *claimLoader) loadNext() error {
+	msg, err := l.at(l.next)
+	if err != nil {
+		return err
+	}
+	l.msgs = append(l.msgs, msg)
+	l.next = l.v.Ext.Edits.Up(l.next + 1)
+	l.tokens += uint64(msg.Tokens)
+	l.bytes += len(msg.JSON)
+	return nil
+}
+
+func (l *claimLoader) atEnd() bool { return l.next > l.v.Last }
+
+func (l *claimLoader) full() bool {
+	return len(l.msgs) > claimMessagesMax || l.bytes > claimBytesMax && len(l.msgs) > 1
+}
+
+func (l *claimLoader) place(i int) uint64 {
+	place, _ := l.v.Ext.Edits.Place(l.msgs[i].Seq)
+	return place
+}
+
+// recent returns the place from which on the live view has at most so many tokens. It is that of
+// the newest message at least.
+func (l *claimLoader) recent(tokens uint64) (place uint64, err error) {
+	edits := l.v.Ext.Edits
+	place = edits.Down(l.v.Last)
+	for at, n := place, 0; at >= l.next && n < claimMessagesMax; at, n = edits.Down(at-1), n+1 {
+		msg, err := l.at(at)
+		if err != nil || uint64(msg.Tokens) > tokens {
+			return place, err
+		}
+		place, tokens = at, tokens-uint64(msg.Tokens)
+	}
+	return place, nil
+}
+
+// PlanClaim returns the place through which a claim should reach so that its messages, with the
+// current summary, have at most limit tokens. It is 0 if there is too little to summarize. A claim
+// ends before an exchange or a step, and so exceeds the limit where one step is too large. w is
+// working memory. The error is ErrHistory.
+func (w *Window) PlanClaim(v *state.View, history state.History, limit uint64) (through uint64, err error) {
+	w.Reset()
+	w.selected.begin(v, history)
+	l := w.selected.newClaimLoader()
+	e, keep := v.Ext, uint64(0)
+	split := claimSplit{room: limit - min(limit, ring.TokensOf(e.Head.SummaryMsgs())), least: 1}
+	if e.Config.Policy.Summarize {
+		// A long system prompt leaves less of the trigger for the conversation.
+		trigger := v.RestoreTokens()
+		space := max(trigger-min(trigger, l.leadTokens), trigger/leastShare)
+		keep, split.least = space/recentShare, max(min(space, limit)/leastShare, 1)
+	}
+	recent, err := l.recent(keep)
+	if err != nil {
+		return 0, err
+	}
+	// Bounded: each round loads more, and count ends the search at claimMessagesMax.
+	for ahead := 0; ; ahead = 2*ahead + 64 {
+		// The message that passes the limit is loaded too, since it may begin a step. Further
+		// rounds look for the end of an oversized step.
+		for n := len(l.msgs) + ahead; !l.atEnd() && !l.full() && (l.tokens <= split.room || len(l.msgs) < n); {
+			if err := l.loadNext(); err != nil {
+				return 0, err
+			}
+		}
+		split.old = len(l.msgs)
+		for split.old > 0 && l.place(split.old-1) >= recent {
+			split.old--
+		}
+		if split.old < len(l.msgs) && ring.TokensOf(l.msgs[:split.old]) < split.least {
+			return 0, nil
+		}
+		switch n := split.count(l.msgs, w.selected.s.Boundaries(l.msgs), l.full()); {
+		case n > 0:
+			return l.place(n - 1), nil
+		case l.atEnd():
+			return 0, nil
+		}
+	}
+}
+
+// claimSplit chooses the end of a claim among loaded messages.
+type claimSplit struct {
+	room, least uint64 // the most and the fewest tokens that are wanted
+	old         int    // the number of messages before the recent ones
+}
+
+// count returns how many of msgs to claim, 0 if more must be loaded. If full is set, no more can
+// be, and it returns at least 1.
+func (s claimSplit) count(msgs []ring.HeadMsg, boundaries []selector.Boundary, full bool) int {
+	var best, exchange int
+	var tokens, bestTokens, exchangeTokens uint64
+	for n := 1; n < len(msgs); n++ {
+		if tokens += uint64(msgs[n-1].Tokens); boundaries[n] == selector.NoBoundary {
+			continue
+		}
+		if (tokens > s.room || n > s.old) && bestTokens >= s.least {
+			break
+		}
+		if best, bestTokens = n, tokens; boundaries[n] == selector.BeforeExchange {
+			exchange, exchangeTokens = n, tokens
+		}
+	}
+	switch {
+	case exchangeTokens >= max(s.least, bestTokens/2):
+		return exchange
+	case bestTokens >= s.least, full && best > 0:
+		return best
+	case full:
+		return len(msgs) - 1
+	}
+	return 0
+}
+
+// selectPlanned selects the messages of a planned claim: the summary, and the live view from there
+// through the claim's end.
+func (d *derived) selectPlanned(forProvider bool) (state.WindowFacts, error) {
+	v := d.view
+	e := v.Ext
+	l := d.newClaimLoader()
+	for l.next <= e.Claim.Through {
+		if err := l.loadNext(); err != nil {
+			return state.WindowFacts{}, err
+		}
+	}
+	summary := e.Head.SummaryMsgs()
+	head := &ring.Head{Msgs: slices.Concat(summary, l.msgs), Summary: len(summary), Tokens: ring.TokensOf(summary) + l.tokens}
+	if !forProvider {
+		head.Summary = len(head.Msgs) // a selection does not look into a summary
+	}
+	d.s.Use(selector.Options{})
+	claimed := ring.Window{Head: head, LiveFrom: v.Last + 1, Used: head.Tokens, Edits: e.Edits}
+	selector.SelectThrough(&v.Tail, claimed, e.Claim.Through, &d.s)
+	return state.WindowFacts{Version: v.Version, Used: d.s.Used, Messages: d.s.Messages}, nil
+}
+
+// selectThrough selects what the policy leaves up to a place, for a claim without a token limit.
+func (d *derived) selectThrough(place uint64) (state.WindowFacts, error) {
+	v := d.view
+	if err := d.findUnder(state.Whole); err != nil {
+		return state.WindowFacts{}, err
+	}
+	left := d.leftByPolicy(&d.s)
+	d.s.Use(d.from.options)
+	selector.SelectThrough(&v.Tail, left, place, &d.s)
+	return state.WindowFacts{Version: v.Version, Used: v.Ext.Usage.Theirs(d.s.Used), Messages: d.s.Messages}, nil
+}

@@ -1,0 +1,166 @@
+package window
+
+import (
+	"github.com/fastpaca/context-store/internal/message"
+	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/window/selector"
+)
+
+// derived is the window of a context from state machine version 4 on.
+type derived struct {
+	view           *state.View
+	history        state.History
+	count          func(m *message.Message, part int) int
+	ignoreThinking bool
+	memo           *selector.Memo // only during Build; may be nil
+
+	from  candidates
+	live  liveView
+	s     selector.Selection
+	skips skipper
+	stale state.Stale
+}
+
+// reset lets go of the view and its pages.
+func (d *derived) reset() {
+	d.view, d.history, d.count, d.memo = nil, nil, nil, nil
+	d.from = candidates{}
+	d.live.reset()
+	d.s.Use(selector.Options{})
+	d.s.Reset()
+}
+
+// forgetMemo ends the use of the memo, which another read may take.
+func (d *derived) forgetMemo() {
+	d.memo = nil
+	d.from.options.Memo = nil
+	d.s.ForgetMemo()
+}
+
+// selectUpTo selects at most ceiling of the provider's tokens.
+func (d *derived) selectUpTo(ceiling uint64) (state.WindowFacts, error) {
+	v, s := d.view, &d.s
+	e := v.Ext
+	c := e.Config
+	room := e.Room(ceiling)
+	if err := d.findUnder(ceiling); err != nil {
+		return state.WindowFacts{}, err
+	}
+	// Under the policy "budget" the selection has to make the policy's cut too.
+	byPolicy := d.from.open && c.Policy.Strategy == state.Budget
+	var policy selector.Chosen
+	if byPolicy && ceiling != c.TokenBudget {
+		s.Use(d.from.options)
+		s.IgnoreThinking(true)
+		selector.Choose(&v.Tail, d.from.Window, e.Room(c.TokenBudget), s)
+		policy = s.Chosen
+	}
+	from := d.from.Window
+	if ceiling == state.Whole {
+		from = d.leftByPolicy(s)
+	}
+	s.Use(d.from.options)
+	s.IgnoreThinking(d.ignoreThinking)
+	selector.Select(&v.Tail, from, room, s)
+	if ceiling == c.TokenBudget {
+		policy = s.Chosen
+	}
+	d.stale = v.StaleAt(ceiling, from.Used)
+
+	facts := state.WindowFacts{Version: v.Version, Used: e.Usage.Theirs(s.Used), Messages: s.Messages, Truncated: s.Truncated}
+	needed := e.Usage.Theirs(s.Needed)
+	switch {
+	case facts.Used > ceiling: // also where the overhead alone is more than the ceiling
+		facts.Needed = max(needed, facts.Used)
+	case needed > ceiling: // and not only above Cuts.Room, which is a little less
+		facts.Needed = needed
+	}
+	tokens := from.Used - s.Recounted
+	if c.Policy.Results == 0 && c.Policy.MaxResult > 0 && s.Truncated == 0 {
+		tokens = s.Used
+	}
+	tokens = e.Usage.Theirs(tokens)
+	switch {
+	case byPolicy && policy.Cut:
+		facts.Truncated = max(policy.Messages-s.Messages, 0)
+		tokens = d.tokensAfterCut(policy, ceiling, tokens)
+	case d.from.open && !byPolicy:
+		facts.Truncated = max(countAll(v)-s.Messages, 0)
+	}
+	if ceiling == state.Whole {
+		facts.NeedsCompaction = c.AboveTrigger(tokens, c.TokenBudget)
+	} else {
+		facts.NeedsCompaction = c.AboveTrigger(tokens, ceiling)
+	}
+	facts.Stable = d.stable(from.Used, room)
+	return facts, nil
+}
+
+// findUnder fills d.from for a ceiling.
+func (d *derived) findUnder(ceiling uint64) error {
+	e := d.view.Ext
+	if ceiling == state.Whole && e.Config.Policy.Strategy == state.Budget {
+		ceiling = e.Config.TokenBudget
+	}
+	return d.findCandidates(e.Room(ceiling))
+}
+
+// tokensAfterCut returns the tokens by which needs_compaction is judged once the policy "budget"
+// has cut. all are those of the messages that were selected from.
+func (d *derived) tokensAfterCut(policy selector.Chosen, ceiling, all uint64) uint64 {
+	e := d.view.Ext
+	c := e.Config
+	if ceiling != c.TokenBudget && ceiling != state.Whole {
+		return all // another ceiling makes its own cut in the live view
+	}
+	tokens := e.Usage.Theirs(policy.Tokens)
+	// As in events, a window whose size the tally does not know counts as full.
+	if policy.StepsCut || c.Policy.Reduces() || d.view.Cuts().Refill != state.RefillNone {
+		return max(tokens, c.TokenBudget)
+	}
+	return tokens
+}
+
+// countAll returns the number of messages in the summary and after it.
+func countAll(v *state.View) int {
+	e := v.Ext
+	n := e.Edits.Count(e.Origin(), v.Last)
+	if h := e.Head; h != nil && h.Summary > 0 {
+		n += h.Lead + h.Summary
+	}
+	return n
+}
+
+// stable returns how many of the selected messages the next window will most likely begin with.
+// They were selected from so many tokens.
+func (d *derived) stable(tokens, room uint64) int {
+	e, s := d.view.Ext, &d.s
+	c := e.Config
+	// A careful guess at what comes before the next read: twice the mean message, or a twentieth.
+	next := max(2*s.Used/uint64(max(s.Messages, 1)), min(room, s.Used)/20)
+	exceeds := c.Exceeded(e.Usage.Theirs(tokens + next))
+	var slides bool
+	switch {
+	case c.Policy.Strategy == state.Budget:
+		slides = exceeds && room == state.Whole // otherwise the read's own ceiling cuts
+	case c.Policy.CountsMessages():
+		slides = exceeds && s.Messages >= c.Policy.MessageLimit()
+	}
+	switch {
+	case next > s.Room, slides && s.Truncated == 0:
+		return s.Fixed
+	case c.Policy.Strategy == state.SkipParts && exceeds:
+		// The exchange under way loses parts when the next one begins, which may bring older
+		// messages back. Those before it lose theirs now, if they have them still.
+		stable := s.ThroughUser()
+		if !c.Exceeded(e.Usage.Theirs(tokens)) || s.Truncated > 0 && stable < s.Messages {
+			return s.Fixed
+		}
+		return stable
+	}
+	return s.Messages
+}
+
+// segments describes the selected messages.
+func (d *derived) segments() []ring.Segment { return d.s.Segments() }

@@ -1,0 +1,54 @@
+package window
+
+import (
+	"strconv"
+
+	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/window/selector"
+)
+
+var absences = [...]string{
+	selector.OverBudget: "budget",
+	selector.Incomplete: "incomplete",
+	selector.Summarized: "summary",
+	selector.Trimmed:    "policy",
+	selector.Edited:     "edited",
+}
+
+// appendExplanation appends the fields left_out and shortened, each after a comma: why the model
+// does not get the other messages of the history, and which ones it gets with fewer tokens.
+func (d *derived) appendExplanation(dst []byte) []byte {
+	v := d.view
+	var s selector.Selection
+	options := d.from.options
+	options.Unlimited = v.Ext.Config.Policy.Strategy == state.Manual
+	absent := selector.Explain(&v.Tail, d.leftByPolicy(&s), options, d.segments(), v.Summarized())
+	dst = append(dst, `,"left_out":[`...)
+	for i, a := range absent {
+		if i > 0 {
+			dst = append(dst, ',')
+		}
+		dst = strconv.AppendUint(append(dst, `{"from_seq":`...), a.From, 10)
+		dst = strconv.AppendUint(append(dst, `,"to_seq":`...), a.To, 10)
+		dst = append(append(append(dst, `,"reason":"`...), absences[a.Why]...), `"}`...)
+	}
+	return d.appendShortened(append(dst, ']'))
+}
+
+var reductions = [...]string{
+	selector.Shortened: "max_tool_result_tokens",
+	selector.Cleared:   "keep_tool_results",
+	selector.Thinned:   "budget",
+}
+
+// appendShortened appends the field shortened, with a comma before it: the messages that are served
+// with fewer tokens than the history has. It appends nothing if there are none.
+func (d *derived) appendShortened(dst []byte) []byte {
+	before, end := `,"shortened":[`, ""
+	d.s.Reductions(func(seq uint64, how selector.Reduction) {
+		dst = strconv.AppendUint(append(append(dst, before...), `{"seq":`...), seq, 10)
+		dst = append(append(append(dst, `,"reason":"`...), reductions[how]...), `"}`...)
+		before, end = ",", "]"
+	})
+	return append(dst, end...)
+}

@@ -1,0 +1,85 @@
+package window
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+
+	"github.com/fastpaca/context-store/internal/convtest"
+	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state"
+	"github.com/stretchr/testify/require"
+)
+
+func memoPolicies() []state.Policy {
+	return []state.Policy{
+		budgetPolicy(state.Retention{}),
+		budgetPolicy(state.Retention{First: 1}),
+		budgetPolicy(state.Retention{MaxResult: 14}),
+		budgetPolicy(state.Retention{Results: 2}),
+		{Strategy: state.Manual},
+		{Strategy: state.SkipParts, Limit: 30, SkipKinds: state.DefaultSkipKinds()},
+	}
+}
+
+// TestMemoChangesNoWindow reads after each append, so that the memo is warm, and compares with a
+// replica that has no cache. The conversations grow longer than a read reaches.
+func TestMemoChangesNoWindow(t *testing.T) {
+	policies := memoPolicies()
+	for seed := range seeds(12) {
+		rng := rand.New(rand.NewPCG(seed, 39))
+		shape := convtest.Shapes()[rng.IntN(9)]
+		k := &editor{rng: rng, talk: newTalk(t, settings(300+rng.Uint64N(600), policies[seed%6]))}
+		cold, applied := state.NewMachine(0), 0
+		for i := range 60 {
+			next := convtest.New(rng, shape, 1+8*(i%2)*int(seed%12/6))
+			if i%20 == 19 {
+				k.step(next)
+			} else {
+				k.live = append(k.live, k.shown(k.append(k.count(), next...).FirstSeq, next)...)
+			}
+			for ; applied < len(k.log); applied++ {
+				require.NoError(t, cold.Apply(uint64(applied+1), k.log[applied], new(state.Result)))
+			}
+			var v state.View
+			cold.Lookup(talkID).View(&v)
+			k.requireSameWindows(&v, fmt.Sprintf("seed %d, step %d", seed, i), 0, 250)
+		}
+	}
+}
+
+func TestMemoIsCountedAndCleared(t *testing.T) {
+	for _, policy := range memoPolicies() {
+		k := newTalk(t, settings(400, policy))
+		var most int64
+		for task := range 300 {
+			k.append(10, `{"role":"user","content":"Task"}`)
+			k.addSteps(2)
+			k.append(10, `{"role":"assistant","content":"Done."}`)
+			require.NoError(t, new(Window).Build(k.view(), nil, &Request{}))
+			if task < 150 {
+				most = max(most, k.cacheBytes.Load())
+			}
+		}
+		require.Greater(t, k.cacheBytes.Load(), int64(1000), "%+v", policy)
+		require.LessOrEqual(t, k.cacheBytes.Load(), most*3/2, "%+v: the memo grows with the conversation", policy)
+
+		k.apply(state.EncodePurgeMessages(nil, talkID, 0, [16]byte{}, []ring.Range{{From: 1, To: 1}}))
+		require.Zero(t, k.cacheBytes.Load(), "%+v", policy)
+	}
+}
+
+// A gateway turn reads messages that are not stored yet. If it fails, others get their seqs.
+func TestMemoForgetsAPreview(t *testing.T) {
+	k := newTalk(t, settings(400, budgetPolicy(state.Retention{MaxResult: 14})))
+	k.append(10, `{"role":"user","content":"Task"}`)
+	k.append(10, `{"role":"assistant","content":null,"tool_calls":[{"id":"c"}]}`)
+	result := func(text string) string { return `{"role":"tool","tool_call_id":"c","content":"` + text + `"}` }
+	cmd := state.BeginAppend(nil, state.AppendHeader{ID: talkID, Count: 1})
+	preview, _ := k.view().Preview(state.NewestRules, state.AppendMessage(cmd, k.message(result(strings.Repeat("a", 200)), 50)))
+	require.Contains(t, response(build(t, &preview, nil, 0)), "aaa")
+
+	k.append(50, result(strings.Repeat("b", 200)))
+	require.Contains(t, response(build(t, k.view(), nil, 0)), "bbb")
+}

@@ -1,0 +1,255 @@
+package window
+
+import (
+	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/internal/message"
+	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/shard/state/tally"
+	"github.com/fastpaca/context-store/window/selector"
+)
+
+// This file finds the messages that a read selects from:
+//
+//	nothing was cut       the tally's window
+//	last_n, skip_parts    the tally's window, or after room has come free the newest messages
+//	budget, manual        as much of the live view as the ceiling can use
+//
+// In the last case the selection makes the cut, so that it depends on the messages and the settings
+// alone.
+
+// countMargin is how many messages before its limit a policy that counts them looks at, for the
+// call of a late result.
+const countMargin = 64
+
+// candidates are the messages that a read selects from.
+type candidates struct {
+	ring.Window
+	options selector.Options
+	// open says that they are the end of the live view, which no policy has cut yet.
+	open bool
+}
+
+// optionsOf returns the options for selecting from the live view of v.
+func optionsOf(v *state.View) selector.Options {
+	p := &v.Ext.Config.Policy
+	return selector.Options{
+		Retention: selector.Retention(p.Retention),
+		GridPPB:   p.GridPPB(),
+		Skew:      v.Cuts().Skew,
+		Origin:    v.Ext.Origin(),
+	}
+}
+
+// findCandidates fills d.from for a read with so much room, by our count.
+func (d *derived) findCandidates(room uint64) error {
+	v := d.view
+	p := &v.Ext.Config.Policy
+	d.from = candidates{Window: v.Stored(), options: optionsOf(v)}
+	d.from.options.Count = d.count
+	d.from.options.Memo = d.memo
+	d.s.Use(d.from.options)
+	switch {
+	case hasEverything(v):
+		d.resume()
+		d.useStored(false)
+	case !p.CountsMessages():
+		return d.openByTokens(room)
+	case v.Cuts().Refill == state.RefillNone:
+		d.useStored(true)
+	default:
+		return d.refillByCount()
+	}
+	return nil
+}
+
+// hasEverything reports whether the tally's window has all messages that no summary covers. An edit
+// or an import may have put some into its head.
+func hasEverything(v *state.View) bool {
+	e := v.Ext
+	if !e.Trimmed(v.LiveFrom) {
+		return true
+	}
+	if e.Head == nil {
+		return false
+	}
+	origin, next := e.Origin(), e.Edits.Down(v.LiveFrom-1)
+	for i := len(e.Head.Msgs) - 1; i >= 0 && next >= origin; i-- {
+		if e.Head.Msgs[i].Seq != e.Edits.Shown(next) {
+			return false
+		}
+		next = e.Edits.Down(next - 1)
+	}
+	return next < origin
+}
+
+// resume brings back the last step that the summary covers, if the conversation goes on with it.
+func (d *derived) resume() {
+	if len(tally.Waiting(d.from.Window, d.from.options.Origin)) > 0 {
+		d.from.Window = selector.Resume(&d.view.Tail, d.from.Window, &d.s)
+	}
+}
+
+// useStored completes d.from for the window of the tally.
+func (d *derived) useStored(trimmed bool) {
+	e, o := d.view.Ext, &d.from.options
+	if e.Tally.Saved.Through > 0 {
+		whole := d.from.Window
+		d.from.Window = selector.Strip(&d.view.Tail, whole, d.skips.of(&e.Config.Policy), e.Tally.Saved.Through, &d.s)
+		trimmed = trimmed || d.from.Window != whole
+	}
+	o.Trimmed = trimmed
+	o.Sliding = trimmed
+	if trimmed && !d.ignoreThinking {
+		o.LastCut = d.view.LastCut()
+	}
+}
+
+// openFrom fills d.from with the live view from a place on.
+func (d *derived) openFrom(from uint64) (err error) {
+	d.from.Window, err = d.live.window(from)
+	if err == nil && d.live.bounded(from) <= d.from.options.Origin {
+		d.resume()
+	}
+	return err
+}
+
+// openByTokens fills d.from with all that a selection with so much room can look at.
+func (d *derived) openByTokens(room uint64) error {
+	v, l := d.view, &d.live
+	e := v.Ext
+	p := &e.Config.Policy
+	l.begin(v, d.history, &d.s)
+	own := e.Room(e.Config.TokenBudget)
+	horizon, err := l.horizon(room, p.Reach(room))
+	if err == nil && p.Strategy == state.Budget && room != own {
+		// The response also says what the policy leaves, which is what its own budget does.
+		var other uint64
+		other, err = l.horizon(own, p.Reach(own))
+		horizon = min(horizon, other)
+	}
+	if err != nil {
+		return err
+	}
+	from := l.bounded(e.Edits.Back(horizon-1, state.ReachMessages))
+	if err := l.loadFrom(from); err != nil {
+		return err
+	}
+	// An exchange may be longer than all that. The tally has a copy of the question that comes
+	// before its own cut, and an ordinary read cuts no earlier.
+	ordinary := p.Strategy == state.Budget && room <= own && !p.Reduces()
+	current := v.Cuts().Refill == state.RefillNone
+	switch {
+	case ordinary && current, from <= d.from.options.Origin, l.hasQuestion(from, horizon):
+	case current && !l.hasQuestion(from, v.LiveFrom-1):
+	default:
+		question, err := l.question(horizon)
+		if err != nil {
+			return err
+		}
+		if question > 0 {
+			from = min(from, question)
+		}
+	}
+	d.from.open = true
+	return d.openFrom(from)
+}
+
+// refillByCount fills d.from with what last_n or skip_parts leaves of the live view.
+func (d *derived) refillByCount() error {
+	v, l, o := d.view, &d.live, &d.from.options
+	e := v.Ext
+	p := &e.Config.Policy
+	l.begin(v, d.history, &d.s)
+	// The trigger counts tool results at their full size.
+	d.s.Use(selector.Options{})
+	horizon, err := l.horizon(state.Whole, v.RestoreTokens()+1)
+	if err != nil {
+		return err
+	}
+	o.Sliding = true // no command marks when it begins to slide
+	d.s.Use(*o)
+	// Bounded: each round takes twice as many messages, and at most refillMax before the tally's.
+	for count := uint64(p.MessageLimit()) + countMargin; ; count *= 2 {
+		from := l.bounded(min(horizon, e.Edits.Back(v.Last, count)))
+		if err := l.loadFrom(from); err != nil {
+			return err
+		}
+		question, err := l.question(from)
+		if err != nil {
+			return err
+		}
+		if question > 0 {
+			from = question
+		}
+		if err := d.openFrom(from); err != nil {
+			return err
+		}
+		if !e.Config.Exceeded(e.Usage.Theirs(d.from.Used)) {
+			return nil
+		}
+		if p.Strategy != state.SkipParts {
+			break
+		}
+		o.Stripped = true
+		copies := ring.Count(&v.View, d.from.Window) - e.Edits.Count(from, v.Last)
+		d.from.Window = selector.Strip(&v.Tail, d.from.Window, d.skips.of(p), v.Last, &d.s)
+		// Messages that have vanished leave room for older ones.
+		enough := ring.Count(&v.View, d.from.Window)-copies > p.MessageLimit()
+		if enough || from <= l.bounded(1) || l.bytes > refillBytes {
+			break
+		}
+	}
+	left := selector.TrimCount(&v.Tail, d.from.Window, p.MessageLimit(), &d.s)
+	if left != d.from.Window || o.Stripped {
+		o.Trimmed = true
+		o.LastCut = v.Last // for this very read
+	}
+	d.from.Window = left
+	return nil
+}
+
+// leftByPolicy returns what the policy leaves of d.from. s is working memory.
+func (d *derived) leftByPolicy(s *selector.Selection) ring.Window {
+	e := d.view.Ext
+	if !d.from.open || e.Config.Policy.Strategy != state.Budget {
+		return d.from.Window
+	}
+	s.Use(d.from.options)
+	s.IgnoreThinking(true)
+	return selector.TrimToGrid(&d.view.Tail, d.from.Window, e.Room(e.Config.TokenBudget), s)
+}
+
+// skipper tells the parts that skip_parts removes.
+type skipper struct {
+	kinds []string
+	skips selector.Skips // skipsPart, made once
+}
+
+// of returns the test for a policy, nil unless that is skip_parts.
+func (s *skipper) of(p *state.Policy) selector.Skips {
+	if p.Strategy != state.SkipParts {
+		return nil
+	}
+	s.kinds = p.SkipKinds
+	if s.skips == nil {
+		s.skips = s.skipsPart
+	}
+	return s.skips
+}
+
+// skipsPart goes by the beginning of a part's type. "tool" and "reasoning" also stand for all parts
+// of these kinds, whatever their type is called.
+func (s *skipper) skipsPart(typ []byte, kind message.Kind) bool {
+	for _, prefix := range s.kinds {
+		switch {
+		case typ != nil && jsonscan.HasPrefix(typ, prefix):
+			return true
+		case prefix == "tool" && (kind == message.KindCall || kind == message.KindResult || kind == message.KindCallResult):
+			return true
+		case prefix == "reasoning" && kind == message.KindReasoning:
+			return true
+		}
+	}
+	return false
+}

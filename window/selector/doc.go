@@ -1,0 +1,34 @@
+// Package selector chooses the messages of a window that fit a ceiling, in units that model
+// providers accept. It runs at read time only, so it may change without a new state machine
+// version.
+//
+//	select.go      Selection: the part of a window that fits a ceiling
+//	options.go     its settings
+//	grid.go        cuts that follow from the messages and the settings alone
+//	outline.go     what stays before a cut: questions, final replies, pinned messages
+//	steps.go       where a step of an exchange begins
+//	results.go     shortened and cleared tool results
+//	clean.go       single messages that no provider accepts
+//	late.go        late results and cancelled calls
+//	unknown.go     calls and results in messages of unknown shapes
+//	ids.go         the calls of a step that wait for results
+//	recount.go     messages that older versions have counted too high
+//	thinking.go    the signed thinking that a cut has invalidated
+//	selection.go   what a Selection serves
+//	explain.go     why it lacks the other messages
+//	memo.go        rewritten messages and outlines, kept from one read to the next
+//	work.go        the limit on the work of one selection
+//
+// Before a selection:
+//
+//	horizon.go     how far back it looks
+//	resume.go      the step that a summary has covered too early
+//	strip.go       windows without some kinds of parts
+//	trim.go        what a policy leaves of a window
+//	boundaries.go  where a claim may end
+//
+// At intake:
+//
+//	facts.go  what the log keeps of a message beside its bytes
+//	note.go   what the policy would save in a message
+package selector

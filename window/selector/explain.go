@@ -1,0 +1,88 @@
+package selector
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/fastpaca/context-store/ring"
+)
+
+// Absence is the reason why a window does not have a message.
+type Absence uint8
+
+const (
+	OverBudget Absence = iota + 1 // older than what fits under the ceiling
+	// Incomplete is a message that no model provider accepts there: a tool call without its result,
+	// a result without its call, an answer before the first question, an empty text.
+	Incomplete
+	Summarized // a summary or a compaction stands for it
+	Trimmed    // the policy has cut it
+	Edited     // replaced or removed
+)
+
+// Absent is a run of messages that a window does not have, for one reason.
+type Absent struct {
+	ring.Range
+	Why Absence
+}
+
+// Explain returns the messages of the log that are not among those served, a part of the window w.
+// Compactions have replaced the messages summarized, which ascend. It costs as much as the whole
+// window and all edits.
+func Explain(t *ring.Tail, w ring.Window, o Options, served []ring.Segment, summarized []ring.Range) (out []Absent) {
+	last := t.Newest()
+	if last == 0 {
+		return nil
+	}
+	rest := ring.Without([]ring.Range{{From: 1, To: last}}, live(served))
+	take := func(why Absence, list []ring.Range) {
+		left := ring.Without(rest, list)
+		for _, r := range ring.Without(rest, left) {
+			out = append(out, Absent{r, why})
+		}
+		rest = left
+	}
+	var s Selection
+	defer s.Reset()
+	s.Use(o)
+	Select(t, w, 0, &s)
+	take(OverBudget, live(s.Segments()))
+
+	s.begin(t, w)
+	s.keep(0, s.s.Len())
+	s.count()
+	incomplete := live(s.Segments())
+	for _, place := range s.s.Holes {
+		seq := w.Edits.Shown(place)
+		incomplete = append(incomplete, ring.Range{From: seq, To: seq})
+	}
+	take(Incomplete, ring.Union(incomplete, nil))
+	take(Edited, w.Edits.Gone())
+	take(Summarized, summarized)
+	if o.Unlimited {
+		take(OverBudget, rest)
+	}
+	take(Trimmed, rest)
+
+	slices.SortFunc(out, func(a, b Absent) int { return cmp.Compare(a.From, b.From) })
+	n := 0
+	for _, a := range out[min(1, len(out)):] {
+		if p := &out[n]; p.Why == a.Why && p.To+1 == a.From {
+			p.To = a.To
+			continue
+		}
+		n++
+		out[n] = a
+	}
+	return out[:min(n+1, len(out))]
+}
+
+// live returns the messages of the log that segments have, in ascending ranges.
+func live(segments []ring.Segment) (list []ring.Range) {
+	for _, s := range segments {
+		if !s.Summary {
+			list = append(list, ring.Range{From: s.FromSeq, To: s.ToSeq})
+		}
+	}
+	return ring.Union(list, nil)
+}

@@ -1,0 +1,115 @@
+package selector
+
+import "unsafe"
+
+// Memo keeps the expensive results for one context from one read to the next: rewritten messages,
+// and the outlines before a cut. Each follows from its key, so a Memo changes no result. The caller
+// drops it when settings, edits or the summary change. A nil Memo keeps nothing.
+type Memo struct {
+	entries map[memoKey]*memoEntry
+	bytes   int
+	read    uint64 // counts the calls of EndRead
+	last    uint64 // see BeginRead
+	used    int    // entries that the current read has used
+}
+
+// memoKey names a result.
+type memoKey struct {
+	of      memoKind
+	seq     uint64 // of the message, the first of the step, or the first of the tail
+	size    int    // tells a message from its rewritten forms, which have its seq
+	setting uint64 // the argument keep of reduce, or reserve of outline
+}
+
+type memoKind uint64
+
+const (
+	memoReduce memoKind = iota
+	memoThinned
+	memoStrip
+	memoOutline
+)
+
+// memoEntry is immutable but for read.
+type memoEntry struct {
+	read uint64 // the last one that has used it
+
+	// Of reduce and thinned:
+	json    []byte
+	less    uint64
+	how     Reduction
+	results int
+
+	// Of Strip:
+	step    stepID
+	changes []change
+
+	// Of outline, with positions counted from the tail:
+	outlines []outlined
+	lowest   int
+}
+
+// memoSlack is how many unused entries a Memo may have beyond the number of used ones.
+const memoSlack = 8
+
+func (e *memoEntry) size() int {
+	const beside = unsafe.Sizeof(memoEntry{}) + 2*unsafe.Sizeof(memoKey{})
+	size := int(beside) + len(e.json) + cap(e.outlines)*int(unsafe.Sizeof(outlined{}))
+	for i := range e.changes {
+		c := &e.changes[i]
+		size += int(unsafe.Sizeof(*c)) + len(c.left.JSON) + len(c.left.Aux)
+	}
+	return size
+}
+
+func (m *Memo) get(key memoKey) *memoEntry {
+	if m == nil || key.seq > m.last {
+		return nil
+	}
+	e := m.entries[key]
+	if e != nil && e.read != m.read {
+		e.read = m.read
+		m.used++
+	}
+	return e
+}
+
+// put stores a result that depends on messages up to the seq newest.
+func (m *Memo) put(key memoKey, newest uint64, e memoEntry) {
+	if key.seq == 0 || newest > m.last { // messages of a summary have no seq
+		return
+	}
+	if old := m.entries[key]; old != nil {
+		m.bytes -= old.size()
+	}
+	if m.entries == nil {
+		m.entries = map[memoKey]*memoEntry{}
+	}
+	kept := new(memoEntry)
+	*kept = e
+	kept.read = m.read
+	m.entries[key] = kept
+	m.bytes += e.size()
+	m.used++
+}
+
+// BeginRead prepares for a read. Messages after seq last are not stored yet, so that others may get
+// their seqs. They bypass m.
+func (m *Memo) BeginRead(last uint64) { m.last = last }
+
+// EndRead drops the entries that the window has left behind, once they are the majority.
+func (m *Memo) EndRead() {
+	if len(m.entries) > 2*m.used+memoSlack {
+		for key, e := range m.entries {
+			if e.read != m.read {
+				m.bytes -= e.size()
+				delete(m.entries, key)
+			}
+		}
+	}
+	m.read++
+	m.used = 0
+}
+
+// Bytes returns about the memory of m.
+func (m *Memo) Bytes() int { return m.bytes }

@@ -1,0 +1,72 @@
+package selector
+
+import "github.com/fastpaca/context-store/internal/message"
+
+// Options configure a Selection.
+type Options struct {
+	Retention
+
+	// GridPPB is the share of the ceiling by which a cut moves, in parts per billion. 0 is
+	// gridPercent.
+	GridPPB uint64
+	// Skew is the number of tokens in the log that no longer count, because their messages were
+	// removed, replaced or shortened. It keeps the grid where it would be if the live view had been
+	// appended as it is. It may wrap around.
+	Skew uint64
+
+	// Origin is the first place that no summary covers.
+	Origin uint64
+	// Count returns the tokens of a part. It is needed for messages that lose parts. If it is
+	// nil, they are estimated.
+	Count func(m *message.Message, part int) int
+	// Memo may be nil.
+	Memo *Memo
+	// IgnoreThinking says that StaleThinking will not be called, which spares the search for
+	// the cut before this one.
+	IgnoreThinking bool
+	// Trimmed means that a policy has removed messages from the window.
+	Trimmed bool
+	// Unlimited means that no policy removes any: older messages are missing for lack of room.
+	Unlimited bool
+	// Sliding means that the start of a trimmed window may move with every message.
+	Sliding bool
+	// LastCut is the place with which a policy last cut a trimmed window.
+	LastCut uint64
+	// Stripped means that the messages were rewritten for this read.
+	Stripped bool
+}
+
+// Retention holds the policy settings that every strategy accepts. Zero disables a setting.
+type Retention struct {
+	First     uint32 // keep_first: user messages at the start that no cut removes
+	MaxResult uint32 // max_tool_result_tokens
+	Results   uint32 // keep_tool_results plus one, since the setting may be 0
+}
+
+// Reduces reports whether tool results may be served with fewer tokens than they have.
+func (r Retention) Reduces() bool { return r.MaxResult > 0 || r.Results > 0 }
+
+// Use sets the options for the calls that follow.
+func (s *Selection) Use(o Options) { s.opt = o }
+
+// IgnoreThinking sets Options.IgnoreThinking until the next Use.
+func (s *Selection) IgnoreThinking(ignore bool) { s.opt.IgnoreThinking = ignore }
+
+// ForgetMemo removes Options.Memo.
+func (s *Selection) ForgetMemo() { s.opt.Memo = nil }
+
+// read parses a message into s.msg. It returns false for invalid JSON.
+func (s *Selection) read(json []byte) bool {
+	s.work += uint64(len(json) / bytesPerWork) // the next look at the window checks the limit
+	return s.msg.Read(json) == nil
+}
+
+// grid returns the distance between two grid lines, in tokens.
+func (s *Selection) grid(ceiling uint64) uint64 {
+	const one = 1_000_000_000
+	ppb := uint64(gridPercent * one / 100)
+	if s.opt.GridPPB > 0 {
+		ppb = max(s.opt.GridPPB, gridLeastPercent*one/100)
+	}
+	return max(ceiling/one*ppb+ceiling%one*ppb/one, 1)
+}

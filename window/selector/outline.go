@@ -1,0 +1,278 @@
+package selector
+
+import (
+	"bytes"
+
+	"github.com/fastpaca/context-store/internal/message"
+	"github.com/fastpaca/context-store/ring"
+)
+
+// Tool steps are most of an agent's tokens, and matter least once the model has replied. So an
+// earlier exchange first loses its steps, and its outline stays: the question and the final reply.
+// Without it, the window after a long tool loop could be just "Yes, order them."
+
+const (
+	// OutlineReach is how many messages before the tail are searched for older outlines.
+	OutlineReach = 500
+	// outlineBytes bounds the messages that one candidate parses to remove the steps inside them.
+	outlineBytes = 1 << 20
+	// pinReach is how many messages from the start are searched for those that keep_first pins.
+	pinReach = 2000
+)
+
+// outlined is a run of messages that stays before the tail. If thin is set it is one reply, and is
+// served without the tool steps inside it.
+type outlined struct {
+	stretch
+	thin bool
+	size uint64 // its tokens, once outline has measured them; else 0
+}
+
+func (s *Selection) sizeOf(k outlined) uint64 {
+	if k.size > 0 {
+		return k.size
+	}
+	if k.thin {
+		return uint64(s.s.Tokens(k.lo)) - s.thinned(k.lo).less
+	}
+	return s.sum(k.lo, k.hi)
+}
+
+// inEarlierExchange returns the candidate of a line at a position up to the newest user message.
+func (s *Selection) inEarlierExchange(at int) cut {
+	q := &s.search
+	start := s.s.Up(at)
+	if start < q.user && !s.begins(start) {
+		// An exchange whose question a summary covers continues after that summary.
+		question := s.userBefore(start, q.lo, searchMax)
+		if (question >= 0 || s.s.Summary > 0) && s.hasSteps(max(question, q.lo), q.user) {
+			start = s.nextStep(start, max(question+1, q.lo), q.user)
+		} else {
+			start = s.nextUser(start, q.user)
+		}
+	}
+	if s.before = s.before[:0]; s.irrelevant(start) {
+		return cut{-1, start}
+	}
+	if s.opt.Sliding { // older outlines would leave one by one, and each would cost the cache
+		return s.outline(start, 0)
+	}
+	return s.outline(start, q.reserve)
+}
+
+// outline fills s.before for a tail that begins at start. The outline of the exchange that the cut
+// has just passed always stays if that had tool steps. Older exchanges may take reserve tokens.
+// A conversation without tool steps keeps nothing before its tail.
+func (s *Selection) outline(start int, reserve uint64) cut {
+	s.before = s.before[:0]
+	reach := s.s.Edits.Back(max(s.s.Place(start), 1)-1, OutlineReach)
+	// The memo holds if the outlines follow from the log alone, wherever the window begins.
+	inLog := start >= len(s.s.Head) && s.s.From <= max(reach, s.opt.Origin)
+	if s.opt.Memo == nil || !inLog || s.search.lo != s.fixed || s.opt.Reduces() || len(s.recounts) > 0 {
+		s.outlineAnew(start, reserve, reach)
+		return cut{-1, start}
+	}
+	key := memoKey{of: memoOutline, seq: s.s.At(start), setting: reserve}
+	if e := s.opt.Memo.get(key); e != nil && start+e.lowest >= max(len(s.s.Head), s.fixed) {
+		s.before = appendShifted(s.before, e.outlines, start)
+		return cut{-1, start}
+	}
+	lowest := s.outlineAnew(start, reserve, reach)
+	if lowest >= len(s.s.Head) {
+		s.opt.Memo.put(key, key.seq, memoEntry{lowest: lowest - start, outlines: appendShifted(nil, s.before, -start)})
+	}
+	return cut{-1, start}
+}
+
+func appendShifted(dst, list []outlined, by int) []outlined {
+	for _, k := range list {
+		k.lo += by
+		k.hi += by
+		dst = append(dst, k)
+	}
+	return dst
+}
+
+// outlineAnew is outline without the memo. Older exchanges count from the place reach on. It
+// returns the oldest question that the result depends on, -1 if the nearest one was not found.
+func (s *Selection) outlineAnew(start int, reserve, reach uint64) (lowest int) {
+	q := &s.search
+	end, used, steps, parsed := start, uint64(0), false, 0
+	lowest = -1
+	if !s.begins(start) {
+		end = s.userBefore(start, q.lo, searchMax)
+		if end < 0 {
+			return -1
+		}
+		lowest = end
+		s.before, steps = append(s.before, outlined{stretch: stretch{end, end + 1}}), true
+	}
+	for steps && reserve > 0 || !steps && (used <= reserve/2 || end == start) {
+		limit := OutlineReach
+		if end == start {
+			limit = searchMax
+		}
+		question := s.userBefore(end, q.lo, limit)
+		if question < 0 || end != start && s.s.Place(question) < reach || parsed > outlineBytes {
+			break
+		}
+		lowest = question
+		count, had := len(s.before), s.outlineExchange(question, end)
+		for i := count; i < len(s.before); i++ {
+			k := &s.before[i]
+			if end != start || !had {
+				k.size = s.sizeOf(*k)
+				used += k.size
+			}
+			if k.thin {
+				parsed += len(s.s.JSON(k.lo))
+			}
+		}
+		if used > reserve {
+			s.before = s.before[:count]
+			break
+		}
+		end, steps = question, steps || had
+	}
+	if !steps {
+		s.before = s.before[:0]
+	}
+	return lowest
+}
+
+// outlineExchange adds the outline of the exchange [question, end) to s.before, which is all of it
+// if it has no tool steps. It reports whether it has some.
+func (s *Selection) outlineExchange(question, end int) (steps bool) {
+	if !s.hasSteps(question, end) {
+		s.before = append(s.before, outlined{stretch: stretch{question, end}})
+		return false
+	}
+	s.before = append(s.before, outlined{stretch: stretch{question, question + 1}})
+	last := s.s.Down(end - 1)
+	for last > question && s.gone(last) {
+		last = s.s.Down(last - 1)
+	}
+	if last <= question {
+		return true
+	}
+	if flags, parts := s.look(last); flags&(ring.FlagFollows|ring.FlagThought) != 0 || answers(parts) || waits(parts) {
+		return true // the user went on before the model replied
+	}
+	reply := last // a plain message after a result begins a step
+	if before := s.s.Down(last - 1); s.facts(last)&odd != 0 || s.s.Hole(before) || s.facts(before)&(odd&^ring.FlagItem) != ring.FlagToolResult {
+		reply = s.newestStep(question+1, last+1)
+	}
+	thin := reply == last && s.holdsSteps(last) && s.thinned(last).less > 0
+	s.before = append(s.before, outlined{stretch: stretch{reply, last + 1}, thin: thin})
+	return true
+}
+
+// hasSteps reports whether the exchange that begins at pos, and ends at hi at the latest, has tool
+// steps or has lost them to a cut.
+func (s *Selection) hasSteps(pos, hi int) bool {
+	for left := searchMax; left > 0; left-- {
+		next := s.s.Up(pos + 1)
+		if next >= hi || s.begins(next) {
+			return false
+		}
+		// The gap after a pinned message that a summary covers is no cut.
+		if s.gapAfter(pos) && (s.opt.Trimmed || s.s.Place(pos) >= s.opt.Origin) {
+			return true
+		}
+		if pos = next; !s.s.Hole(pos) && (s.facts(pos)&(ring.FlagToolCall|ring.FlagToolResult) != 0 || s.holdsSteps(pos)) {
+			return true
+		}
+	}
+	return false
+}
+
+// gapAfter reports whether messages of the live view are missing right after pos.
+func (s *Selection) gapAfter(pos int) bool {
+	if pos < s.fixed || pos >= len(s.s.Head) {
+		return false
+	}
+	return s.s.Edits.Up(s.s.Place(pos)+1) != s.s.Place(s.s.Up(pos+1))
+}
+
+// holdsSteps reports whether the message at pos may have calls with their results, as a reply of
+// the ai-sdk has. The stored facts do not show those of the ai-sdk.
+func (s *Selection) holdsSteps(pos int) bool {
+	flags := s.s.Flags(pos)
+	if flags&ring.FlagToolCall != 0 && flags&ring.FlagToolResult != 0 {
+		return true
+	}
+	if flags&(ring.FlagBegins|ring.FlagSystem) != 0 {
+		return false
+	}
+	json := s.s.JSON(pos)
+	if onePart := flags&ring.FlagCurrent != 0 && len(s.s.AuxOn(pos)) == 0; onePart && isPlainReply(json) {
+		return false
+	}
+	return bytes.Contains(json, []byte(`"toolCallId"`))
+}
+
+// userBefore returns the last position in [lo, hi) that begins an exchange, or -1 if the limit
+// newest messages have none.
+func (s *Selection) userBefore(hi, lo, limit int) int {
+	for pos := s.s.Down(hi - 1); pos >= lo && limit > 0; pos, limit = s.s.Down(pos-1), limit-1 {
+		if s.begins(pos) {
+			return pos
+		}
+	}
+	return -1
+}
+
+// firstStep returns the end of the first step after the user message, if it has to stay and has at
+// most room tokens, else 0. Without interleaved thinking Claude thinks in that step only, and
+// rejects a running turn that does not begin with the thinking.
+func (s *Selection) firstStep(user, step int, room uint64) int {
+	first := s.s.Up(user + 1)
+	if user < 0 || first >= step || s.s.Hole(first) || s.gapAfter(user) {
+		return 0
+	}
+	if s.s.Flags(first)&ring.FlagRead != 0 && len(s.s.AuxOn(first)) == 0 && s.facts(first)&ring.FlagThought == 0 {
+		return 0 // one part, and no reasoning
+	}
+	json := s.s.JSON(first)
+	if !hasSignature(json) || !s.read(json) || !s.msg.Has(message.KindReasoning) {
+		return 0
+	}
+	end := s.nextStep(first+1, first, step)
+	for pos := first; pos < min(end, len(s.s.Head)); pos++ {
+		if s.gapAfter(pos) { // the tally has copied this much
+			end = pos + 1
+		}
+	}
+	s.reduceOld(first, end)
+	if s.sum(first, end) > room {
+		return 0
+	}
+	return end
+}
+
+// hasSignature reports whether the reasoning of a message, if it has any, is signed or redacted.
+func hasSignature(json []byte) bool {
+	return bytes.Contains(json, []byte(`"signature"`)) || bytes.Contains(json, []byte(`redacted`))
+}
+
+// findPins fills s.pins with the user messages that keep_first pins, as many as fit into room, and
+// returns the tokens of those that are neither the newest user message nor in the newest step.
+func (s *Selection) findPins(user, step int, room uint64) (tokens uint64) {
+	s.pins = s.pins[:0]
+	for pos, left := s.s.Up(s.fixed), pinReach; pos < step && left > 0 && len(s.pins) < int(s.opt.First); pos, left = s.s.Up(pos+1), left-1 {
+		if pos == user {
+			break
+		}
+		if !s.begins(pos) {
+			continue
+		}
+		size := s.sum(pos, pos+1)
+		if tokens+size > room {
+			s.changed = s.s.Len() // it is missing only while the newest step is so large
+			break
+		}
+		s.pins, tokens = append(s.pins, pos), tokens+size
+	}
+	s.pins = append(s.pins, 0, 0)[:len(s.pins)] // room for keepMerged
+	return tokens
+}

@@ -1,0 +1,350 @@
+package selector
+
+import (
+	"slices"
+	"strconv"
+	"unicode/utf8"
+
+	"github.com/fastpaca/context-store/internal/message"
+	"github.com/fastpaca/context-store/ring"
+)
+
+// The settings max_tool_result_tokens and keep_tool_results serve tool results with fewer tokens
+// than the log has. A selection rewrites such messages first, and then cuts by their new sizes.
+//
+// Old results are cleared at fixed points of the running sum of tokens, one grid step apart, and
+// not with each new result: in between, the window only grows at its end.
+
+const (
+	clearedNote = "[Tool result removed to save space.]"
+	// noteTokens is what clearedNote or the marker in a shortened result is counted as.
+	noteTokens = 12
+)
+
+// Reduction is the way in which a message is served with fewer tokens.
+type Reduction uint8
+
+const (
+	Shortened Reduction = iota + 1 // a tool result has only its head and tail
+	Cleared                        // a tool result is replaced by a note
+	Thinned                        // a reply is served without the tool steps inside it
+)
+
+// saving is a message that is served with fewer tokens.
+type saving struct {
+	pos      int
+	how      Reduction
+	less     uint64
+	cum      uint64 // less of this and all newer messages
+	from, to int    // its JSON in Selection.reduced
+}
+
+// savingAt returns the index of the first of s.savings, which descend, that is at or before pos.
+func (s *Selection) savingAt(pos int) (i int, found bool) {
+	return slices.BinarySearchFunc(s.savings, pos, func(v saving, pos int) int { return pos - v.pos })
+}
+
+// savedFrom returns the tokens saved from pos on.
+func (s *Selection) savedFrom(pos int) uint64 {
+	if i, _ := s.savingAt(pos - 1); i > 0 {
+		return s.savings[i-1].cum
+	}
+	return 0
+}
+
+// save records v, in place of an earlier saving for the same message.
+func (s *Selection) save(v saving) {
+	i, found := s.savingAt(v.pos)
+	if !found {
+		s.savings = slices.Insert(s.savings, i, v)
+	}
+	s.savings[i] = v
+	s.sumSavings(i)
+}
+
+// sumSavings brings the running sums up to date from s.savings[from] on.
+func (s *Selection) sumSavings(from int) {
+	for i := from; i < len(s.savings); i++ {
+		s.savings[i].cum = s.savings[i].less
+		if i > 0 {
+			s.savings[i].cum += s.savings[i-1].cum
+		}
+	}
+}
+
+// json returns the message at pos as it is served, before clean removes parts of it.
+func (s *Selection) json(pos int) []byte {
+	if i, found := s.savingAt(pos); found {
+		return s.reduced[s.savings[i].from:s.savings[i].to]
+	}
+	return s.s.JSON(pos)
+}
+
+// reduceResults applies the settings to as many of the newest messages as a ceiling can hold.
+func (s *Selection) reduceResults(ceiling uint64) {
+	n, grid := s.s.Len(), s.grid(ceiling)
+	limit := ceiling + min(3*grid, 1<<64-1-ceiling)
+	if ceiling == 0 {
+		limit = 1<<64 - 1
+	}
+	if s.opt.MaxResult > 0 {
+		s.reduceNewest(limit, 0)
+	}
+	whole := s.sum(0, n)
+	if s.opt.Results == 0 || ceiling == 0 || whole <= ceiling {
+		return
+	}
+	since := s.phase(ceiling+1, grid) // tokens since results were last cleared
+	end := s.suffix(s.fixed, n, min(since, whole-ceiling-1))
+	s.changed = max(s.changed, end)
+	s.savings, s.reduced = s.savings[:0], s.reduced[:0]
+	if s.reduceNewest(limit, end); s.cleared > 0 {
+		s.ahead = grid - 1 - since
+	}
+}
+
+// reduceNewest reduces the newest messages, up to limit tokens. Of the results before position end
+// all but the newest are cleared.
+func (s *Selection) reduceNewest(limit uint64, end int) {
+	// The model has not yet seen the results of the step that was the newest at that point.
+	unseen := 0
+	if s.cleared = 0; end > s.fixed {
+		unseen = s.newestStep(s.fixed, end)
+	}
+	left, size := int(s.opt.Results)-1, uint64(0)
+	for pos := s.s.Down(s.s.Len() - 1); pos >= s.fixed && size <= limit; pos = s.s.Down(pos - 1) {
+		if s.s.Hole(pos) {
+			continue
+		}
+		msg, keep := s.s.Message(pos), -1
+		if pos < end && (pos < unseen || s.facts(pos)&(ring.FlagToolResult|ring.FlagFollows) == 0) {
+			keep = left
+		}
+		size += uint64(msg.Tokens)
+		if (pos >= end && !s.tooLong(&msg)) || !s.mayHaveResults(pos) {
+			continue
+		}
+		v, results := s.reduce(&msg, keep)
+		if pos < end {
+			left = max(left-results, 0)
+		}
+		if v.pos = pos; v.less > 0 {
+			s.save(v)
+			size -= v.less
+		}
+		if v.how == Cleared {
+			s.cleared = max(s.cleared, pos+1)
+		}
+	}
+}
+
+// reduceOld reduces the messages in [lo, hi), which stay although they are older than the tail.
+func (s *Selection) reduceOld(lo, hi int) {
+	if !s.opt.Reduces() {
+		return
+	}
+	s.older = s.older[:0]
+	for pos := lo; pos < hi; pos = s.s.Up(pos + 1) {
+		if _, done := s.savingAt(pos); done || s.s.Hole(pos) || !s.mayHaveResults(pos) {
+			continue
+		}
+		msg, keep := s.s.Message(pos), -1
+		if pos < s.cleared {
+			keep = 0
+		}
+		if v, _ := s.reduce(&msg, keep); v.less > 0 {
+			v.pos = pos
+			s.older = append(s.older, v)
+		}
+	}
+	s.savings = append(s.savings, s.older...)
+	slices.SortFunc(s.savings, func(a, b saving) int { return b.pos - a.pos })
+	s.sumSavings(0)
+}
+
+func (s *Selection) tooLong(msg *ring.HeadMsg) bool {
+	return s.opt.MaxResult > 0 && msg.Tokens > s.opt.MaxResult
+}
+
+func (s *Selection) mayHaveResults(pos int) bool {
+	return s.facts(pos)&(ring.FlagToolResult|ring.FlagFollows) != 0 || s.holdsSteps(pos)
+}
+
+// Shortening returns the tokens that max_tool_result_tokens saves in a message.
+func (s *Selection) Shortening(msg ring.HeadMsg) uint64 {
+	if !s.tooLong(&msg) {
+		return 0
+	}
+	v, _ := s.reduce(&msg, -1)
+	s.reduced = s.reduced[:v.from]
+	return v.less
+}
+
+// reduce writes a message with its long results shortened and, unless keep is -1, all but its last
+// keep results cleared. results is the number of its results.
+func (s *Selection) reduce(msg *ring.HeadMsg, keep int) (v saving, results int) {
+	key := memoKey{of: memoReduce, seq: msg.Seq, size: len(msg.JSON), setting: uint64(keep)}
+	if e := s.opt.Memo.get(key); e != nil {
+		return s.recall(e), e.results
+	}
+	v, results = s.reduceAnew(msg, keep)
+	s.remember(key, v, results)
+	return v, results
+}
+
+// remember puts v, the newest saving, into the memo.
+func (s *Selection) remember(key memoKey, v saving, results int) {
+	if s.opt.Memo != nil {
+		json := slices.Clone(s.reduced[v.from:])
+		s.opt.Memo.put(key, key.seq, memoEntry{json: json, less: v.less, how: v.how, results: results})
+	}
+}
+
+// recall is the inverse of remember.
+func (s *Selection) recall(e *memoEntry) saving {
+	v := saving{how: e.how, less: e.less, from: len(s.reduced)}
+	s.reduced = append(s.reduced, e.json...)
+	v.to = len(s.reduced)
+	return v
+}
+
+// reduceAnew is reduce without the memo.
+func (s *Selection) reduceAnew(msg *ring.HeadMsg, keep int) (v saving, results int) {
+	if v.from = len(s.reduced); !s.read(msg.JSON) {
+		return v, 0
+	}
+	s.reduced = s.msg.AppendWithOutputs(s.reduced, func(int) []byte {
+		results++
+		return nil
+	})[:v.from]
+	if results == 0 {
+		return v, 0 // nothing to reduce, and counting the files of a message is expensive
+	}
+	s.shareTokens(msg)
+	newer := results
+	s.reduced = s.msg.AppendWithOutputs(s.reduced, func(i int) []byte {
+		tokens, most := s.shares[i], max(uint64(s.opt.MaxResult), noteTokens)
+		switch newer--; {
+		case keep >= 0 && newer >= keep && tokens > noteTokens:
+			v.less, v.how = v.less+tokens-noteTokens, Cleared
+			s.text = append(s.text[:0], clearedNote...)
+		case s.opt.MaxResult > 0 && tokens > most:
+			text, _ := s.msg.OutputText(i)
+			if len(text) == 0 {
+				return nil // a file has no head and tail
+			}
+			v.less, v.how = v.less+tokens-most, max(v.how, Shortened)
+			s.text = appendShortened(s.text[:0], text, tokens, most-noteTokens)
+		default:
+			return nil
+		}
+		return s.text
+	})
+	s.finishReduced(&v, msg.Tokens)
+	return v, results
+}
+
+// appendShortened appends the head and tail of a text of so many tokens, with keep tokens in all.
+func appendShortened(dst, text []byte, tokens, keep uint64) []byte {
+	half := int(uint64(len(text)) * keep / tokens / 2)
+	head, tail := half, len(text)-half
+	for head > 0 && !utf8.RuneStart(text[head]) {
+		head--
+	}
+	for tail < len(text) && !utf8.RuneStart(text[tail]) {
+		tail++
+	}
+	dst = append(append(dst, text[:head]...), "\n[... "...)
+	dst = append(strconv.AppendUint(dst, tokens-keep, 10), " tokens omitted ...]\n"...)
+	return append(dst, text[tail:]...)
+}
+
+// thinned returns the reply at pos without the tool steps inside it. Nothing is saved if it has
+// none, or nothing else.
+func (s *Selection) thinned(pos int) *saving {
+	if i := slices.IndexFunc(s.thins, func(v saving) bool { return v.pos == pos }); i >= 0 {
+		return &s.thins[i]
+	}
+	var v saving
+	msg := s.s.Message(pos)
+	key := memoKey{of: memoThinned, seq: msg.Seq, size: len(msg.JSON)}
+	if e := s.opt.Memo.get(key); e != nil {
+		v = s.recall(e)
+	} else {
+		v = s.thinAnew(msg)
+		s.remember(key, v, 0)
+	}
+	v.pos = pos
+	s.thins = append(s.thins, v)
+	return &s.thins[len(s.thins)-1]
+}
+
+// thinAnew writes a reply without the tool steps inside it.
+func (s *Selection) thinAnew(msg ring.HeadMsg) saving {
+	v := saving{how: Thinned, from: len(s.reduced)}
+	last := -1 // the last part of a step
+	for i, p := range s.partsOf(msg.JSON) {
+		if isTool(p.Kind) {
+			last = i
+		}
+	}
+	if last >= 0 {
+		s.shareTokens(&msg)
+		replied := false
+		for i := range s.msg.Parts {
+			if p := &s.msg.Parts[i]; i <= last {
+				v.less += s.shares[i]
+			} else if p.Kind == message.KindText && !p.Empty {
+				replied = true
+			}
+		}
+		if !replied || s.msg.Shape == message.Responses { // its items depend on each other
+			v.less = 0
+		}
+		s.reduced, _ = s.msg.AppendWithout(s.reduced, func(i int) bool { return i <= last })
+		s.finishReduced(&v, msg.Tokens)
+	}
+	return v
+}
+
+// finishReduced ends the JSON of v, a message that had so many tokens, and corrects its count.
+func (s *Selection) finishReduced(v *saving, tokens uint32) {
+	if v.less == 0 {
+		s.reduced = s.reduced[:v.from]
+		return
+	}
+	json := s.reduced[v.from:]
+	if at := message.Lookup(json, message.Span{To: len(json)}, "token_count"); !at.None() {
+		var digits [20]byte
+		s.reduced = slices.Replace(s.reduced, v.from+at.From, v.from+at.To, strconv.AppendUint(digits[:0], uint64(tokens)-v.less, 10)...)
+	}
+	v.to = len(s.reduced)
+}
+
+// shareTokens divides the tokens of the message in s.msg among its parts, into s.shares. The stored
+// counts of the parts are of no use: a client may have given the total, and a message that was
+// loaded from history has none.
+func (s *Selection) shareTokens(msg *ring.HeadMsg) {
+	s.shares = s.shares[:0]
+	sum := uint64(0)
+	for i := range s.msg.Parts {
+		weight := uint64(1)
+		if len(s.msg.Parts) > 1 {
+			weight += uint64(estimate(&s.msg, i))
+		}
+		s.shares, sum = append(s.shares, weight), sum+weight
+	}
+	for i := range s.shares {
+		s.shares[i] = s.shares[i] * uint64(msg.Tokens) / sum
+	}
+}
+
+// Reductions calls f for each message that is served with fewer tokens, oldest first.
+func (s *Selection) Reductions(f func(seq uint64, how Reduction)) {
+	// clean has marked every saving that is served.
+	for i := range s.marks {
+		if at, found := s.savingAt(s.marks[i].pos); found {
+			f(s.s.Message(s.marks[i].pos).Seq, s.savings[at].how)
+		}
+	}
+}

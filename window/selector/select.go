@@ -1,0 +1,504 @@
+package selector
+
+import (
+	"slices"
+
+	"github.com/fastpaca/context-store/internal/message"
+	"github.com/fastpaca/context-store/ring"
+)
+
+// A window that is too large is cut in units, so that what is left is a conversation that a model
+// provider accepts:
+//
+//	| system messages | summary | exchange | exchange | ... | the exchange under way          |
+//	                                                        | user | step | step | newest step|
+//
+// An exchange is a user message and all that answers it. A step is reasoning, tool calls and all
+// their results. What goes first: older exchanges, then older steps of the exchange under way, then
+// the summary, then the system messages. The newest user message and the newest step always stay.
+//
+// The cut holds still while messages arrive, because a provider's prompt cache needs equal
+// beginnings (grid.go).
+
+const (
+	gridPercent = 30
+	// leadMax bounds the system messages that count as the instructions of a conversation.
+	leadMax = 32
+	// shapeMost bounds the messages that are read to learn their shape.
+	shapeMost = 8
+	// searchMax bounds each search among messages, such as that for the start of an exchange.
+	searchMax = 10_000
+)
+
+// Selection is the part of a window that one read serves. A value can be used again and then keeps
+// its memory. It holds on to the pages of the View that it was made from until Reset.
+type Selection struct {
+	Used      uint64 // tokens of the messages served
+	Messages  int    // messages served
+	Truncated int    // messages of the window left out
+	// Needed is set where the newest user message and the newest step exceed the ceiling: their
+	// tokens. They are served then.
+	Needed uint64
+	// Room is how many tokens may come before the beginning of the window moves, as far as the
+	// ceiling is concerned.
+	Room uint64
+	// Recounted is by how much the window was counted too high: see recount.go.
+	Recounted uint64
+	// Fixed is how many messages at the beginning stay when the window is cut the next time: system
+	// messages and summary.
+	Fixed int
+	// Chosen describes what the ceiling has left, before single messages were left out.
+	Chosen Chosen
+
+	opt      Options
+	s        ring.Span
+	step     step
+	orphans  []partAt
+	lead     int // positions [0, lead) are system messages
+	fixed    int // positions [lead, fixed) are the summary
+	kept     []stretch
+	marks    []mark
+	segs     []ring.Segment
+	need     idList // results that wait for their call, or calls that have no result
+	paired   idList // scratch of pairParts
+	recounts []recount
+	drop     []bool
+	// leads has the first part that is no reasoning of each message of a step: see strip.go.
+	leads  []message.Kind
+	edited []byte
+	// strippedLen is the length of the head that Strip has made last.
+	strippedLen int
+	loaded      byte // see warm
+
+	// See work.go. workLimit is that of the current selection.
+	work, workLimit uint64
+	extended        bool
+
+	keeping
+
+	// The facts of the message that was looked at last, if it had to be read.
+	msg message.Message
+	// parts are those of the message that was looked at last.
+	parts []pairedPart
+}
+
+// Chosen is the part of a window that a ceiling leaves. It has the system messages and the summary
+// even if there was no room for them.
+type Chosen struct {
+	Messages int
+	Tokens   uint64 // tool results count at their full size
+	Cut      bool   // the window has other messages, too
+	StepsCut bool   // tool steps are among those
+}
+
+// keeping is the state of a selection that reset clears.
+type keeping struct {
+	search search
+	before []outlined // what the candidate at hand keeps before its tail
+	chosen []outlined // that of the accepted one, while others are measured
+	pins   []int      // positions that keep_first pins
+	tail   int        // where the messages begin that are served up to the end
+
+	gap     int // the first position that is served differently than when it was appended
+	changed int // the first position that was appended since the window last changed its start
+
+	savings []saving // newest first
+	older   []saving // scratch of reduceOld
+	thins   []saving // replies that a candidate has thinned
+	reduced []byte   // JSON of both
+	ahead   uint64   // tokens until tool results are cleared again
+	cleared int      // results before this position are cleared
+	shares  []uint64
+	text    []byte
+
+	openSteps    []openStep
+	openCalls    []openCall
+	openMessages []int
+	moves        []move // in the order of their positions
+	movesByStep  []move // the same, in the order in which they are served
+	moved        []stretch
+	names        idList
+	itemIDs      []message.Span
+	unknowns     unknowns
+}
+
+func (k *keeping) reset(n int) {
+	k.before, k.pins, k.savings, k.thins, k.reduced = k.before[:0], k.pins[:0], k.savings[:0], k.thins[:0], k.reduced[:0]
+	k.openSteps, k.openCalls, k.openMessages, k.moves = k.openSteps[:0], k.openCalls[:0], k.openMessages[:0], k.moves[:0]
+	k.tail, k.gap, k.changed, k.ahead, k.cleared = 0, n, 0, 0, 0
+	k.unknowns.reset()
+}
+
+// stretch is a run of positions [lo, hi) that stays.
+type stretch struct{ lo, hi int }
+
+// Reset lets go of the pages.
+func (s *Selection) Reset() {
+	s.s = ring.Span{}
+	s.msg.Forget()
+}
+
+// Select fills s with what a ceiling leaves of a window; 0 is no ceiling. It costs what it serves,
+// however long the log is, and allocates nothing once s has grown.
+func Select(t *ring.Tail, w ring.Window, ceiling uint64, s *Selection) {
+	Choose(t, w, ceiling, s)
+	s.findGap()
+	s.warm()
+	s.clean()
+	s.count()
+}
+
+// Choose is the first step of Select. It fills only s.Chosen.
+func Choose(t *ring.Tail, w ring.Window, ceiling uint64, s *Selection) {
+	s.begin(t, w)
+	s.choose(w, ceiling)
+	s.describeChosen()
+}
+
+func (s *Selection) describeChosen() {
+	c := Chosen{Messages: s.messagesIn(0, s.fixed), Tokens: s.s.Sum(0, s.fixed)}
+	end := s.fixed
+	for _, k := range s.kept {
+		if k.hi <= s.fixed {
+			continue
+		}
+		k.lo = max(k.lo, s.fixed)
+		if s.s.Up(end) < k.lo {
+			c.Cut = true
+			c.StepsCut = c.StepsCut || s.stepsIn(end, k.lo)
+		}
+		c.Messages += s.messagesIn(k.lo, k.hi)
+		c.Tokens += s.s.Sum(k.lo, k.hi) - s.less(k.lo, k.hi)
+		end = k.hi
+	}
+	for _, v := range s.savings {
+		if v.how == Thinned {
+			c.Tokens -= v.less
+			c.StepsCut = true
+		}
+	}
+	s.Chosen = c
+}
+
+// messagesIn returns the number of messages at the positions [lo, hi).
+func (s *Selection) messagesIn(lo, hi int) int {
+	live := max(lo, len(s.s.Head))
+	n := min(live, hi) - lo
+	if live < hi {
+		from, to := s.s.Seq(live), s.s.Seq(hi)-1
+		n += s.s.Edits.Count(from, to) - len(s.s.HolesFrom(from)) + len(s.s.HolesFrom(to+1))
+	}
+	return n
+}
+
+// stepsIn reports whether one of the newest OutlineReach messages in [lo, hi) has a tool step.
+func (s *Selection) stepsIn(lo, hi int) bool {
+	const tools = ring.FlagToolCall | ring.FlagToolResult
+	inHead := slices.ContainsFunc(s.s.Head, func(m ring.HeadMsg) bool { return m.Flags&tools != 0 })
+	if !inHead && s.s.Tail.NewestTool() < s.s.From {
+		return false // a plain chat
+	}
+	for pos, left := s.s.Down(hi-1), OutlineReach; pos >= lo && left > 0; pos, left = s.s.Down(pos-1), left-1 {
+		if !s.s.Hole(pos) && s.s.Flags(pos)&tools != 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// SelectThrough fills s with the window through a seq, for writing a summary of it.
+func SelectThrough(t *ring.Tail, w ring.Window, through uint64, s *Selection) {
+	s.begin(t, w)
+	end := len(s.s.Head)
+	for end > s.fixed && s.s.Place(end-1) > through {
+		end--
+	}
+	if end == len(s.s.Head) && through >= s.s.From {
+		end = s.s.Pos(min(through, s.s.Last)) + 1
+	}
+	s.keep(0, end)
+	s.clean()
+	s.count()
+}
+
+func (s *Selection) begin(t *ring.Tail, w ring.Window) {
+	s.open(ring.NewSpan(t, w))
+	s.Needed, s.Room = 0, 0
+	s.kept, s.marks, s.segs, s.edited = s.kept[:0], s.marks[:0], s.segs[:0], s.edited[:0]
+	s.recounts = s.recounts[:0]
+	n := s.s.Len()
+	s.reset(n)
+	s.lead = 0
+	next := s.opt.Origin // a system message after a cut is no instruction
+	for left, pos := leadMax, s.s.Up(0); left > 0 && pos < n; left, pos = left-1, s.s.Up(pos+1) {
+		if s.s.Flags(pos)&ring.FlagSystem == 0 || s.s.Hole(pos) {
+			break
+		}
+		if place := s.s.Place(pos); next > 0 && place >= next {
+			if place > s.s.Edits.Up(next) {
+				break
+			}
+			next = place + 1
+		}
+		s.lead = pos + 1
+	}
+	s.fixed = s.lead
+	if w.Head != nil {
+		s.fixed = max(s.lead, w.Head.Lead+w.Head.Summary)
+	}
+}
+
+// choose decides what stays, apart from single messages that no provider would accept.
+func (s *Selection) choose(w ring.Window, ceiling uint64) {
+	n := s.s.Len()
+	if s.opt.Reduces() {
+		s.reduceResults(ceiling)
+		w.Used = s.sum(0, n)
+	}
+	if ceiling == 0 || w.Used+s.ahead <= ceiling {
+		s.Room = ceiling - w.Used // huge without a ceiling
+		s.keep(0, s.fixed)
+		s.keep(s.firstUser(s.fixed, n), n)
+	} else {
+		s.chooseCut(ceiling)
+	}
+	if s.cleared > 0 {
+		s.Room = min(s.Room, s.ahead)
+	}
+}
+
+// chooseCut is choose for a window that exceeds the ceiling.
+func (s *Selection) chooseCut(ceiling uint64) {
+	n := s.s.Len()
+	if s.fixed == n { // nothing came after them: the newest of them is what has to stay
+		if s.fixed == s.lead {
+			s.lead--
+		}
+		s.fixed = s.lead
+	}
+	user, step := s.running(ceiling)
+	s.recountAll(step, n)
+	least := s.sum(step, n)
+	if user >= 0 {
+		s.recount(user)
+		least += s.sum(user, user+1)
+	}
+	lead, summary := s.sum(0, s.lead), s.sum(s.lead, s.fixed)
+	least += s.findPins(user, step, ceiling-min(least+lead, ceiling))
+	state := s.compaction(step)
+	if state >= 0 && s.compaction(n) != state {
+		state = -1 // the newest step has a newer one
+	}
+	if state >= 0 { // the provider's own summary stands for the client's
+		c := s.cutOnGrid(ceiling, lead+summary, s.fixed, user, step)
+		if least+lead+summary <= ceiling && c.start <= state {
+			state = -1
+		} else {
+			summary = s.sum(state, state+1)
+		}
+	}
+
+	switch {
+	case least+lead+summary <= ceiling && state < 0:
+		s.keep(0, s.fixed)
+		s.keepMerged(s.cutOnGrid(ceiling, lead+summary, s.fixed, user, step), -1)
+	case least+lead+summary <= ceiling:
+		s.keep(0, s.lead)
+		s.keepMerged(s.cutOnGrid(ceiling, lead+summary, state+1, user, step), state)
+	case least+lead <= ceiling:
+		s.keep(0, s.lead)
+		s.keepLeast(user, step)
+	default:
+		s.keepLeast(user, step)
+		if least > ceiling {
+			s.Needed = least
+		}
+	}
+}
+
+// keepLeast adds the newest user message and the newest step.
+func (s *Selection) keepLeast(user, step int) {
+	s.before, s.changed = s.before[:0], s.s.Len()
+	s.keepMerged(cut{user, step}, -1)
+}
+
+// cut is where a window begins behind its fixed part: at position start, with the message at
+// position user before it, -1 for none.
+type cut struct{ user, start int }
+
+// keep adds positions, which must lie behind those kept before.
+func (s *Selection) keep(lo, hi int) {
+	if lo >= hi {
+		return
+	}
+	if last := len(s.kept) - 1; last >= 0 && s.kept[last].hi == lo {
+		s.kept[last].hi = hi
+		return
+	}
+	s.kept = append(s.kept, stretch{lo, hi})
+}
+
+// compaction returns the position of the newest compaction of a provider before hi, -1 if there is
+// none.
+func (s *Selection) compaction(hi int) int {
+	pos := s.newestOf(s.s.Tail.NewestCompaction(), hi)
+	for left := searchMax; pos >= s.fixed; pos = s.s.Down(pos - 1) {
+		if !s.s.Hole(pos) && s.s.Flags(pos)&ring.FlagCompaction != 0 {
+			return pos
+		}
+		left--
+		if left == 0 {
+			pos = min(pos, len(s.s.Head))
+		}
+	}
+	return -1
+}
+
+// newestOf returns where a search backward from hi begins, if the log says that the newest message
+// of the wanted kind is seq. An edit may have removed that one, or moved it to an older place.
+func (s *Selection) newestOf(seq uint64, hi int) int {
+	if seq < s.s.From {
+		return min(hi, len(s.s.Head)) - 1
+	}
+	return s.s.Down(min(hi-1, s.s.Pos(seq)))
+}
+
+// newestUser returns the position of the newest message that begins an exchange, -1 if there is
+// none from lo on.
+func (s *Selection) newestUser(lo int) int {
+	n := s.s.Len()
+	pos := s.newestOf(s.s.Tail.NewestBegin(), n)
+	if n > len(s.s.Head) && s.s.Tail.NewestBegin() < s.s.From && s.s.Tail.Slot(s.s.From).Flags&ring.FlagRead == 0 {
+		pos = n - 1 // the log knows nothing of messages that were stored without facts
+	}
+	for left := searchMax; pos >= lo; pos = s.s.Down(pos - 1) {
+		if s.begins(pos) {
+			return pos
+		}
+		left--
+		if left == 0 {
+			pos = min(pos, len(s.s.Head))
+		}
+	}
+	return -1
+}
+
+// known reports whether flags, the stored facts of the message at pos, can be used as they are.
+func (s *Selection) known(pos int, flags uint16) bool {
+	if Generation > 0 && ring.NoteOf(s.s.AuxOn(pos)).Generation < Generation {
+		return false
+	}
+	return flags&(trusted|ring.FlagBlank) == trusted || factsHold(s.s.JSON(pos), flags)
+}
+
+// look returns the facts of the message at pos, and its parts if one of them is a call or a result.
+// They are valid until the next call.
+func (s *Selection) look(pos int) (flags uint16, parts []pairedPart) {
+	s.spend(1)
+	const tools = ring.FlagToolCall | ring.FlagToolResult
+	s.parts = s.parts[:0]
+	flags = s.s.Flags(pos)
+	if s.known(pos, flags) {
+		if flags&tools == 0 {
+			return flags, nil
+		}
+		// A newer reader may have found other parts than this build does.
+		if aux := s.s.AuxOn(pos); ring.NoteOf(aux).Generation == Generation {
+			r := ring.ReadAux(aux)
+			for part, ok := r.Next(); ok; part, ok = r.Next() {
+				s.parts = append(s.parts, pairedPart{Part: part})
+			}
+			s.pairParts()
+			return flags, s.parts
+		}
+	}
+	json := s.s.JSON(pos)
+	if plain, ok := plainFacts(json, flags); ok {
+		return plain, nil
+	}
+	if !s.read(json) {
+		return flags | ring.FlagRead, nil
+	}
+	if flags = flags&^(tools|ring.FactFlags) | FactsOf(&s.msg); HasUnknownContent(&s.msg, json) {
+		flags &^= ring.FlagBlank
+	}
+	for i := range s.msg.Parts {
+		part := ring.Part{Kind: kindOf(&s.msg.Parts[i]), ID: s.msg.Parts[i].ID}
+		switch part.Kind {
+		case ring.PartCall:
+			flags |= ring.FlagToolCall
+		case ring.PartResult:
+			flags |= ring.FlagToolResult
+		}
+		s.parts = append(s.parts, pairedPart{Part: part})
+	}
+	s.pairParts()
+	return flags, s.parts
+}
+
+// facts returns the flags that look returns.
+func (s *Selection) facts(pos int) uint16 {
+	s.spend(1)
+	flags := s.s.Flags(pos)
+	if !s.known(pos, flags) {
+		flags, _ = s.look(pos)
+	}
+	return flags
+}
+
+// gone reports whether the message at pos is never served.
+func (s *Selection) gone(pos int) bool {
+	if s.s.Hole(pos) {
+		return true
+	}
+	flags, _ := s.look(pos)
+	return flags&ring.FlagBlank != 0
+}
+
+// begins reports whether an exchange begins at pos.
+func (s *Selection) begins(pos int) bool {
+	if s.s.Hole(pos) {
+		return false
+	}
+	s.spend(1)
+	flags := s.s.Flags(pos)
+	if Generation > 0 || flags&(trusted|ring.FlagBlank) != trusted { // rare, and slower
+		flags = s.facts(pos)
+	}
+	return flags&ring.FlagBegins != 0
+}
+
+// nextUser returns the first position in [lo, hi) that begins an exchange, hi if there is none.
+func (s *Selection) nextUser(lo, hi int) int {
+	for lo < hi && !s.begins(lo) {
+		lo = s.s.Up(lo + 1)
+	}
+	return min(lo, hi)
+}
+
+// firstUser returns the position where a window begins that needs no cut. Some providers refuse a
+// list that begins with the model: for their messages it is the first user message, if there is
+// one.
+func (s *Selection) firstUser(lo, hi int) int {
+	first := s.s.Up(lo)
+	if !s.opt.Trimmed { // a greeting, or the rest of an exchange after its summary
+		return lo
+	}
+	if first >= hi || s.begins(first) || s.newestUser(lo) < 0 {
+		return lo
+	}
+	if lo > s.lead && s.begins(lo-1) { // a summary that a user tells is a beginning
+		return lo
+	}
+	user := s.nextUser(first, hi)
+	for pos, left := first, shapeMost; pos <= user && left >= 0; pos, left = s.s.Up(pos+1), left-1 {
+		if s.s.Hole(pos) || !s.read(s.s.JSON(pos)) {
+			continue
+		}
+		switch s.msg.Shape {
+		case message.Anthropic, message.Gemini, message.Bedrock:
+			return user
+		}
+	}
+	return lo
+}

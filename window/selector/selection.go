@@ -1,0 +1,161 @@
+package selector
+
+import (
+	"slices"
+
+	"github.com/fastpaca/context-store/ring"
+)
+
+// piece is what a walk over a Selection gives: positions [lo, hi) as they are stored, side by side
+// in the log as far as they are behind the head, or the message at lo as the mark says.
+type piece struct {
+	lo, hi int
+	edit   *mark
+}
+
+// walk goes over the messages served, in order.
+type walk struct{ stretch, pos, mark int }
+
+func (s *Selection) next(w *walk) (r piece, ok bool) {
+	for w.stretch < len(s.kept) {
+		k := s.kept[w.stretch]
+		w.pos = s.s.Up(max(w.pos, k.lo))
+		for w.pos < k.hi && s.s.Hole(w.pos) {
+			w.pos = s.s.Up(w.pos + 1)
+		}
+		if w.pos >= k.hi {
+			if w.stretch++; len(s.moves) > 0 && w.stretch < len(s.kept) { // positions may go back
+				w.pos = s.kept[w.stretch].lo
+				w.mark, _ = slices.BinarySearchFunc(s.marks, w.pos, func(m mark, pos int) int { return m.pos - pos })
+			}
+			continue
+		}
+		for w.mark < len(s.marks) && s.marks[w.mark].pos < w.pos {
+			w.mark++
+		}
+		r = piece{lo: w.pos, hi: s.s.Run(w.pos, k.hi)}
+		if w.mark < len(s.marks) {
+			m := &s.marks[w.mark]
+			if m.pos == w.pos {
+				if w.pos++; m.from == m.to {
+					continue
+				}
+				return piece{r.lo, w.pos, m}, true
+			}
+			r.hi = min(r.hi, m.pos)
+		}
+		if r.hi > len(s.s.Head) {
+			if holes := s.s.HolesFrom(s.s.Seq(max(r.lo, len(s.s.Head)))); len(holes) > 0 {
+				r.hi = min(r.hi, s.s.Pos(holes[0]))
+			}
+		}
+		w.pos = r.hi
+		return r, true
+	}
+	return piece{}, false
+}
+
+// count sums up what is served.
+func (s *Selection) count() {
+	s.Used, s.Messages, s.Fixed = 0, 0, 0
+	var w walk
+	for r, ok := s.next(&w); ok; r, ok = s.next(&w) {
+		s.Used += s.sum(r.lo, r.hi)
+		s.Messages += r.hi - r.lo
+		s.Fixed += max(0, min(r.hi, s.fixed)-r.lo)
+		s.segment(r.lo, r.hi)
+	}
+	s.Recounted = s.less(0, s.s.Len())
+	s.Truncated = s.s.Count() - s.Messages
+}
+
+// ThroughUser returns how many messages are served up to the newest one that begins an exchange,
+// that one included.
+func (s *Selection) ThroughUser() (n int) {
+	user := max(s.newestUser(s.fixed), s.fixed-1)
+	var w walk
+	for r, ok := s.next(&w); ok && r.lo <= user; r, ok = s.next(&w) {
+		n += min(r.hi, user+1) - r.lo
+	}
+	return n
+}
+
+// segment adds the positions [lo, hi) to the segments.
+func (s *Selection) segment(lo, hi int) {
+	for ; lo < min(hi, len(s.s.Head)); lo++ {
+		if s.s.Summary > 0 && lo >= s.s.Lead && lo < s.s.Lead+s.s.Summary {
+			if n := len(s.segs); n == 0 || !s.segs[n-1].Summary {
+				s.segs = append(s.segs, ring.Segment{Summary: true, FromSeq: s.s.Covers[0], ToSeq: s.s.Covers[1]})
+			}
+			continue
+		}
+		s.live(s.s.Head[lo].Seq, s.s.Head[lo].Seq)
+	}
+	if lo < hi {
+		from := s.s.At(lo)
+		s.live(from, from+uint64(hi-lo)-1)
+	}
+}
+
+func (s *Selection) live(from, to uint64) {
+	if n := len(s.segs); n > 0 && !s.segs[n-1].Summary && s.segs[n-1].ToSeq+1 == from {
+		s.segs[n-1].ToSeq = to
+		return
+	}
+	s.segs = append(s.segs, ring.Segment{FromSeq: from, ToSeq: to})
+}
+
+// Segments describes the messages served, in order, with every gap between them. The slice belongs
+// to s.
+func (s *Selection) Segments() []ring.Segment { return s.segs }
+
+// Append appends the JSON of the messages, separated by commas and without brackets.
+func (s *Selection) Append(dst []byte) []byte {
+	var w walk
+	n := len(dst)
+	for r, ok := s.next(&w); ok; r, ok = s.next(&w) {
+		if r.edit != nil {
+			dst = append(append(dst, s.edited[r.edit.from:r.edit.to]...), ',')
+			continue
+		}
+		for ; r.lo < min(r.hi, len(s.s.Head)); r.lo++ {
+			dst = append(append(dst, s.s.Head[r.lo].JSON...), ',')
+		}
+		if r.lo < r.hi {
+			from := s.s.At(r.lo)
+			dst = append(s.s.Tail.AppendMessages(dst, from, from+uint64(r.hi-r.lo)-1), ',')
+		}
+	}
+	if len(dst) > n {
+		dst = dst[:len(dst)-1]
+	}
+	return dst
+}
+
+// Each calls f with the JSON of every message served, in order. The bytes belong to the log.
+func (s *Selection) Each(f func(json []byte)) {
+	var w walk
+	for r, ok := s.next(&w); ok; r, ok = s.next(&w) {
+		if r.edit != nil {
+			f(s.edited[r.edit.from:r.edit.to:r.edit.to])
+			continue
+		}
+		for ; r.lo < min(r.hi, len(s.s.Head)); r.lo++ {
+			f(s.s.Head[r.lo].JSON)
+		}
+		if r.lo < r.hi {
+			from := s.s.At(r.lo)
+			s.s.Tail.EachMessage(from, from+uint64(r.hi-r.lo)-1, f)
+		}
+	}
+}
+
+// warm loads the newest messages that are kept into the processor's cache.
+func (s *Selection) warm() {
+	if len(s.kept) == 0 || s.s.Edits != nil {
+		return
+	}
+	if k := s.kept[len(s.kept)-1]; k.hi > len(s.s.Head) {
+		s.loaded = s.s.Tail.Warm(s.s.Seq(max(k.lo, len(s.s.Head))), s.s.Seq(k.hi-1))
+	}
+}

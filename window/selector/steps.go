@@ -1,0 +1,146 @@
+package selector
+
+import "github.com/fastpaca/context-store/ring"
+
+// A step of an exchange begins where no call before it waits for a result behind it, and not in the
+// middle of one answer of the model. Answers in several messages are those of OpenAI Responses,
+// whose items are messages of their own, and parallel calls that a client stored one by one.
+
+// newestStep returns where the newest step begins, at least lo.
+func (s *Selection) newestStep(lo, hi int) int {
+	s.need.reset()
+	last := hi
+	// A result that never had a call could lead back to the beginning.
+	for pos, left := s.s.Down(hi-1), searchMax; pos >= lo && left > 0; pos, left = s.s.Down(pos-1), left-1 {
+		last = pos
+		if s.gone(pos) {
+			continue
+		}
+		_, parts := s.look(pos)
+		s.missing(parts)
+		if s.need.len() == 0 && s.beginsStep(pos, lo) {
+			return pos
+		}
+	}
+	if s.s.Down(last-1) < lo {
+		return lo
+	}
+	return last
+}
+
+// missing takes the parts of the next message before those seen so far. It keeps in need the ids of
+// the results whose call has not come yet, 0 for one without an id.
+func (s *Selection) missing(parts []pairedPart) {
+	for i := 0; i < len(parts) && s.need.len() > 0; i++ {
+		if p := &parts[i]; p.Kind == ring.PartCall {
+			s.need.remove(p.ID)
+			s.need.remove(0)
+		}
+	}
+	for i := range parts {
+		if p := &parts[i]; p.answers() && !s.need.has(p.ID) {
+			s.need.add(p.ID)
+		}
+	}
+}
+
+// pairedPart is a part that knows whether its counterpart is in the same message.
+type pairedPart struct {
+	ring.Part
+	paired bool
+}
+
+// pairParts marks the calls and results in s.parts that belong to each other. A result belongs to a
+// call with its id anywhere in the message, and a call has its result if that comes after it. A
+// result without an id fits every call.
+func (s *Selection) pairParts() {
+	s.spend(len(s.parts))
+	calls, results := false, false
+	for i := range s.parts {
+		calls = calls || s.parts[i].Kind == ring.PartCall
+		results = results || s.parts[i].Kind == ring.PartResult
+	}
+	if !calls || !results {
+		return
+	}
+	seen := &s.paired
+	seen.reset()
+	for i := len(s.parts) - 1; i >= 0; i-- {
+		switch p := &s.parts[i]; p.Kind {
+		case ring.PartResult:
+			seen.add(p.ID)
+		case ring.PartCall:
+			p.paired = seen.has(p.ID) || seen.has(0)
+		}
+	}
+	seen.reset()
+	for i := range s.parts {
+		if p := &s.parts[i]; p.Kind == ring.PartCall {
+			seen.add(p.ID)
+		}
+	}
+	for i := range s.parts {
+		if p := &s.parts[i]; p.Kind == ring.PartResult {
+			p.paired = p.ID == 0 || seen.has(p.ID)
+		}
+	}
+}
+
+// answers reports whether p is the result of a call that another message has.
+func (p *pairedPart) answers() bool { return p.Kind == ring.PartResult && !p.paired }
+
+// waits reports whether p is a call whose result its own message does not have.
+func (p *pairedPart) waits() bool { return p.Kind == ring.PartCall && !p.paired }
+
+// answers reports whether a message has a result of a call that another message has.
+func answers(parts []pairedPart) bool {
+	for i := range parts {
+		if parts[i].answers() {
+			return true
+		}
+	}
+	return false
+}
+
+// waits reports whether a message has a call whose result it does not have itself.
+func waits(parts []pairedPart) bool {
+	for i := range parts {
+		if parts[i].waits() {
+			return true
+		}
+	}
+	return false
+}
+
+// beginsStep reports whether a step begins at pos, lo being the first position that may.
+func (s *Selection) beginsStep(pos, lo int) bool {
+	flags, parts := s.look(pos)
+	if flags&(ring.FlagFollows|ring.FlagBlank) != 0 || answers(parts) {
+		return false
+	}
+	before := s.s.Down(pos - 1)
+	for before >= lo && s.gone(before) {
+		before = s.s.Down(before - 1)
+	}
+	if before < lo {
+		return true
+	}
+	last, parts := s.look(before)
+	switch {
+	case flags&(ring.FlagBegins|ring.FlagSystem) != 0, last&(ring.FlagBegins|ring.FlagSystem) != 0:
+		return true
+	case last&ring.FlagThought != 0, waits(parts):
+		return false
+	}
+	return flags&last&ring.FlagItem == 0 || last&ring.FlagToolResult != 0
+}
+
+// nextStep returns the first position in [at, step) where a step begins, step if there is none.
+func (s *Selection) nextStep(at, lo, step int) int {
+	for at = s.s.Up(at); at < step; at = s.s.Up(at + 1) {
+		if !s.gone(at) && s.beginsStep(at, lo) {
+			return at
+		}
+	}
+	return step
+}

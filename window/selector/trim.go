@@ -1,0 +1,130 @@
+package selector
+
+import (
+	"slices"
+
+	"github.com/fastpaca/context-store/ring"
+)
+
+// A policy makes a new window out of one. It cuts in the same units as Select.
+
+// TrimCount returns the window of the newest limit messages of w, and with them the system
+// messages, the summary, and of the exchange under way the user message and the whole of a step
+// that would be cut. w itself where nothing goes.
+func TrimCount(t *ring.Tail, w ring.Window, limit int, s *Selection) ring.Window {
+	s.begin(t, w)
+	n := s.s.Len()
+	start := s.s.Newest(max(limit, 0))
+	if s.s.Down(start-1) < s.fixed {
+		return w
+	}
+	user, step := s.running(1<<64 - 1)
+	s.findPins(user, step, 1<<64-1)
+	if start <= user {
+		return s.trim(w, s.cutEarlier(start, user))
+	}
+	lo := max(user+1, s.fixed)
+	if step < s.newestUser(s.fixed) { // a late result keeps its call
+		start = min(start, step)
+	}
+	for start = min(start, n-1); start > lo && !s.beginsStep(start, lo); {
+		start = s.s.Down(start - 1)
+	}
+	if end := s.firstStep(user, start, 1<<64-1); end > 0 {
+		s.before = append(s.before, outlined{stretch: stretch{user + 1, end}})
+	}
+	return s.trim(w, cut{user, start})
+}
+
+// cutEarlier returns the cut of TrimCount at a position up to the newest user message. The rest of
+// a step that it falls into goes too.
+func (s *Selection) cutEarlier(start, user int) cut {
+	next := func(pos int) int {
+		for pos < user && !s.beginsStep(pos, s.fixed) {
+			pos = s.s.Up(pos + 1)
+		}
+		return pos
+	}
+	at := next(start)
+	if s.begins(at) {
+		return cut{-1, at}
+	}
+	// An exchange with tool steps keeps its question, in place of one more message.
+	question := s.userBefore(at, s.fixed, searchMax)
+	if question < 0 || !s.hasSteps(question, user) || slices.Contains(s.pins, question) {
+		return cut{-1, at}
+	}
+	if at = next(s.s.Up(start + 1)); s.begins(at) {
+		return cut{-1, at}
+	}
+	return cut{question, at}
+}
+
+// TrimToGrid returns the window that Select serves under a ceiling, with its system messages and
+// summary in any case.
+func TrimToGrid(t *ring.Tail, w ring.Window, ceiling uint64, s *Selection) ring.Window {
+	s.begin(t, w)
+	n := s.s.Len()
+	if s.opt.Reduces() {
+		s.reduceResults(ceiling)
+	}
+	if s.sum(0, n) <= ceiling || s.fixed == n {
+		return w
+	}
+	user, step := s.running(ceiling)
+	s.findPins(user, step, 1<<64-1)
+	return s.trim(w, s.cutOnGrid(ceiling, s.sum(0, s.fixed), s.fixed, user, step))
+}
+
+// trim returns the window that has the fixed part, the newest compaction of a provider, and the
+// cut. Its head refers to the messages of w.
+func (s *Selection) trim(w ring.Window, c cut) ring.Window {
+	s.keep(0, s.fixed)
+	s.keepMerged(c, s.compaction(s.s.Len()))
+	if len(s.kept) == 0 {
+		return w
+	}
+	start := max(s.kept[len(s.kept)-1].lo, s.fixed)
+	for _, v := range s.savings {
+		if v.how == Thinned {
+			start = max(start, v.pos+1)
+		}
+	}
+	if start <= s.s.Up(s.fixed) {
+		return w
+	}
+	var head ring.Head
+	if w.Head != nil {
+		head = *w.Head
+	}
+	head.Msgs = nil
+	live := max(start, len(s.s.Head))
+	for _, k := range s.kept {
+		for pos := s.s.Up(k.lo); pos < min(k.hi, live); pos = s.s.Up(pos + 1) {
+			if !s.s.Hole(pos) {
+				head.Msgs = append(head.Msgs, s.trimmedAt(pos))
+			}
+		}
+	}
+	return s.with(w, head, live)
+}
+
+// trimmedAt returns the message at pos, without its tool steps if the cut has thinned it.
+func (s *Selection) trimmedAt(pos int) ring.HeadMsg {
+	msg := s.s.Message(pos)
+	if i, found := s.savingAt(pos); found && s.savings[i].how == Thinned {
+		msg.Tokens -= uint32(s.savings[i].less)
+		msg.JSON = slices.Clone(s.json(pos))
+		s.Describe(&msg)
+	}
+	return msg
+}
+
+// with returns w with head, and with the log from the position live on.
+func (s *Selection) with(w ring.Window, head ring.Head, live int) ring.Window {
+	w.LiveFrom = s.s.Seq(live)
+	head.Tokens = ring.TokensOf(head.Msgs)
+	head.Holes = s.s.HolesFrom(w.LiveFrom)
+	w.Used = head.Tokens + s.s.Sum(live, s.s.Len())
+	return ring.WithHead(w, head)
+}
