@@ -73,6 +73,9 @@ func (s *Server) enter(ctx *fasthttp.RequestCtx, w *work) bool {
 	return w.entered
 }
 
+// open reports whether authentication is off.
+func (s *Server) open() bool { return s.auth == nil && s.cfg.Keys == nil }
+
 // credentials says which kinds of credentials authenticate accepts.
 type credentials uint8
 
@@ -85,7 +88,7 @@ const (
 // authenticate returns the caller that a credential belongs to. If e is not nil, it and message say
 // why there is none. Checking a key does not allocate.
 func (s *Server) authenticate(credential []byte, accepted credentials) (who access.Principal, e *apiError, message string) {
-	if s.auth == nil && s.cfg.Keys == nil {
+	if s.open() {
 		return access.Principal{Role: access.Admin}, nil, ""
 	}
 	if accepted != tokensOnly {

@@ -115,6 +115,9 @@ func (s *Server) dispatch(ctx *fasthttp.RequestCtx, w *work) {
 		writeError(ctx, errOverloaded, overloadedMessage)
 		return
 	}
+	if s.rejectsHost(ctx, w) {
+		return
+	}
 	if !w.forwarded && isAPI(path) && !s.enter(ctx, w) {
 		return
 	}

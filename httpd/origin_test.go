@@ -45,7 +45,7 @@ func TestForeignPagesCannotWrite(t *testing.T) {
 		require.Equal(t, 200, a.status)
 		require.Empty(t, a.header.Get("Access-Control-Allow-Origin"))
 		require.Contains(t, g.refused(403, "origin_not_allowed", "POST", "/v1/contexts/c/messages", one, fromEvil).message(), "FASTPACA_ALLOWED_ORIGINS")
-		for _, who := range []string{"Origin: http://test", "Sec-Fetch-Site: same-origin", "Sec-Fetch-Site: none", "X-Other: 1"} {
+		for _, who := range []string{"Origin: http://localhost", "Sec-Fetch-Site: same-origin", "Sec-Fetch-Site: none", "X-Other: 1"} {
 			g.ok(201, "POST", "/v1/contexts/c/messages", one, who)
 		}
 		// A proxy has changed Host.

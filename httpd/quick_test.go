@@ -146,12 +146,12 @@ func TestQuickLeavesTheRest(t *testing.T) {
 		"an escaped id":      swap("/c/", "/%63/"),
 		"no id":              swap("/c/", "//"),
 		"HTTP/1.0":           swap("HTTP/1.1", "HTTP/1.0"),
-		"bare LF":            swap("test\r\n", "test\n"),
-		"folding":            swap("test\r\n", "test\r\n folded\r\n"),
+		"bare LF":            swap("localhost\r\n", "localhost\n"),
+		"folding":            swap("localhost\r\n", "localhost\r\n folded\r\n"),
 		"space before colon": swap("Host:", "Host :"),
-		"no host":            swap("Host: test\r\n", ""),
-		"two hosts":          swap("Host: test\r\n", "Host: test\r\nHost: test\r\n"),
-		"a strange host":     swap("Host: test", "Host: te/st"),
+		"no host":            swap("Host: localhost\r\n", ""),
+		"two hosts":          swap("Host: localhost\r\n", "Host: localhost\r\nHost: localhost\r\n"),
+		"a strange host":     swap("Host: localhost", "Host: te/st"),
 		"two lengths":        swap("Host", "Content-Length: 1\r\nHost"),
 		"a signed length":    swap("Content-Length: ", "Content-Length: +"),
 		"chunked":            swap("Host", "Transfer-Encoding: chunked\r\nHost"),
@@ -318,7 +318,7 @@ func TestQuickPanicIs500(t *testing.T) {
 
 // FuzzQuickHead: what the quick way takes, fasthttp takes, and reads the same.
 func FuzzQuickHead(f *testing.F) {
-	const good = "POST /v1/contexts/c/messages HTTP/1.1\r\nHost: test\r\nContent-Type: application/json\r\nContent-Length: 2\r\n\r\n{}"
+	const good = "POST /v1/contexts/c/messages HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: 2\r\n\r\n{}"
 	f.Add([]byte(good))
 	f.Add([]byte(strings.Replace(good, "Host", "Idempotency-Key: a b\r\nHost", 1)))
 	f.Add([]byte(strings.Replace(good, "Host", "Authorization: Bearer k\r\nConnection: keep-alive\r\nX-y_z:\t a b \r\nhOst", 1)))

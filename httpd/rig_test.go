@@ -134,7 +134,7 @@ func (g *rig) do(method, path, body string, headers ...string) *answer {
 
 func (g *rig) request(method, path, body string, headers ...string) string {
 	var b bytes.Buffer
-	fmt.Fprintf(&b, "%s %s HTTP/1.1\r\nHost: test\r\n", method, path)
+	fmt.Fprintf(&b, "%s %s HTTP/1.1\r\nHost: localhost\r\n", method, path)
 	typed := body == ""
 	for _, h := range headers {
 		typed = typed || strings.HasPrefix(h, "Content-Type")

@@ -6,7 +6,10 @@ const browser = await chromium.launch({
   executablePath: process.env.CHROMIUM,
   headless: !process.env.HEADED,
   chromiumSandbox: process.getuid?.() !== 0, // it does not start as root with its sandbox
-  args: ['--disable-gpu', '--disable-quic', '--no-first-run', '--disable-background-networking', '--disable-component-update', '--disable-sync'],
+  args: [
+    '--disable-gpu', '--disable-quic', '--no-first-run', '--disable-background-networking', '--disable-component-update', '--disable-sync',
+    '--host-resolver-rules=MAP page.test 127.0.0.1', // a foreign name after DNS rebinding
+  ],
 });
 
 /** Opens a page in a browser profile of its own. What it logs is shown if the test fails. */

@@ -49,6 +49,15 @@ export default async ({ server, open, home, other }) => {
     { read: 200, append: 201, form: 415, remove: 204, list: 200, events: 'message', socket: 'message' });
   await server.api('/v1/contexts/mine/restore', {}, { method: 'POST' });
 
+  // After DNS rebinding, a page has the server's origin under its own name. An error stands in for that page.
+  const rebound = server.url.replace('127.0.0.1', 'page.test');
+  const intruder = await open(rebound + '/v1/contexts');
+  assert.match(await intruder.content(), /FASTPACA_ALLOWED_ORIGINS/);
+  assert.deepEqual(await intruder.evaluate(tryAll, { url: rebound, id: 'secret' }),
+    { read: 403, append: 403, form: 403, remove: 403, list: 403, events: 'failed', socket: 'failed' });
+  const consolePage = await open(server.url.replace('127.0.0.1', 'localhost'));
+  await consolePage.getByText('secret').first().waitFor();
+
   await server.stop();
   await server.start({ FASTPACA_API_KEY: 'key', FASTPACA_TOKEN_SECRET: 'x'.repeat(32), FASTPACA_ALLOWED_ORIGINS: other });
   const { token } = await server.api('/v1/tokens', { contexts: ['mine'], scopes: ['read', 'append'] }, { headers: key });
