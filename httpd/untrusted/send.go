@@ -15,8 +15,8 @@ import (
 const (
 	// MaxSent bounds the messages of one request. Each id costs a lookup on the leader.
 	MaxSent = 100
-	// maxExtra bounds the bytes of a message outside its content and metadata. They are not
-	// counted as tokens, but may reach the model.
+	// maxExtra bounds the bytes of a message outside its texts, files and metadata. They are
+	// not counted as tokens, but may reach the model.
 	maxExtra = 4 << 10
 )
 
@@ -34,6 +34,7 @@ func Sent(body []byte) (clean []byte, ids []string, err error) {
 		return body, nil, nil
 	}
 	s := sender{out: append(make([]byte, 0, len(body)), '{')}
+	s.read.LimitInflation(0) // the pages of a PDF do not matter here
 	for m := jsonscan.Object(body, start); m.Next() && err == nil; {
 		key, value := m.Key(), m.Value()
 		s.out = append(append(comma(s.out), key...), ':')
@@ -100,8 +101,16 @@ func (s *sender) add(text []byte) error {
 		}
 		s.out = append(append(append(comma(s.out), m.Key()...), ':'), value...)
 	}
-	if s.out = append(s.out, '}'); extra > maxExtra {
-		return fmt.Errorf(`with the scope send, a message has at most %d bytes outside "metadata" and either "parts" or "content"`, maxExtra)
+	s.out = append(s.out, '}')
+	for i, p := range s.read.Parts {
+		// Other parts, such as Ollama's "images", are fields of the message and were added above.
+		if !p.Raw.None() && p.Raw.From >= content.From && p.Raw.To <= content.To {
+			extra += max(uncountedBytes(&s.read, text, i), 0)
+		}
+	}
+	if extra > maxExtra {
+		return fmt.Errorf(`with the scope send, a message has at most %d bytes beside its text, its files in base64 and "metadata"; `+
+			`move long values of fields such as "title", "context" or "filename" to a text part`, maxExtra)
 	}
 	return nil
 }

@@ -9,6 +9,13 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+var (
+	words = strings.Repeat("word ", 1000)
+	image = "iVBORw0KGgoAAAANSUhEUgAAAAEAAAAB" + strings.Repeat("AAAA", 2000)
+)
+
+func withPart(part string) string { return `{"role":"user","content":[` + part + `]}` }
+
 var accepted = []string{
 	`{"role":"user","content":"Hi"}`,
 	`{"id":"m","role":"user","parts":[{"type":"text","text":"Hi"},{"type":"data-tooltip","data":1}],"metadata":{"tool":1}}`,
@@ -16,6 +23,12 @@ var accepted = []string{
 	`{"type":"message","status":"completed","role":"user","content":[{"type":"input_text","text":"Hi"}]}`,
 	`{"role":"user","content":[{"type":"image_url","image_url":{"url":"https://example.com/a.png"}}]}`,
 	`{"role":"user","parts":[{"text":"Hi"}]}`,
+	withPart(`{"type":"text","text":"` + words + `","cache_control":{"type":"ephemeral"}}`),
+	withPart(`{"type":"document","title":"` + words + `","source":{"type":"text","media_type":"text/plain","data":"` + words + `"}}`),
+	withPart(`{"type":"image","source":{"type":"base64","media_type":"image/png","data":"` + image + `"}}`),
+	withPart(`{"type":"file","file":{"filename":"a.png","file_data":"data:image\/png;base64,` + image + `\n"}}`),
+	withPart(`{"image":{"format":"png","source":{"bytes":"` + image + `"}}}`),
+	withPart(strings.Repeat(`{"type":"input_image","image_url":"https://example.com/`+image[:2000]+`"},`, 5) + `{"type":"data-form","data":"` + words + `"}`),
 }
 
 var rejected = []string{
@@ -34,6 +47,18 @@ var rejected = []string{
 	`{"role":"user","content":[{"type":"compaction","content":"x"}]}`,
 	`{"role":"user","parts":[{"type":"text","text":"x"}],"content":[{"type":"tool_result","tool_use_id":"c"}]}`,
 	`{"role":"user","parts":[{"type":"text","text":"x"}],"content":"` + strings.Repeat("x", 5000) + `"}`,
+	withPart(`{"type":"document","context":"` + words + `","source":{"type":"text","media_type":"text/plain","data":"x"}}`),
+	withPart(`{"type":"document","title":"` + words + `","source":{"type":"url","url":"https://example.com/a.pdf"}}`),
+	withPart(`{"type":"document","source":{"data":"` + strings.Repeat("word-", 1000) + `","type":"text"}}`),
+	withPart(`{"type":"document","source":{"type":"content","content":[{"type":"text","text":"` + words + `"},` +
+		`{"type":"image","source":{"type":"base64","data":"` + image + `"}}]}}`),
+	withPart(`{"type":"input_file","filename":"` + words + `","file_data":"` + image + `"}`),
+	withPart(`{"type":"input_file","file_data":"data:text/plain,` + words + `"}`),
+	withPart(`{"type":"input_file","file_data":"` + image + words + `"}`),
+	withPart(`{"type":"text","text":"x","citations":[{"cited_text":"` + words + `"}]}`),
+	withPart(`{"type":"text","text":"x","` + words + `":1}`),
+	withPart(`{"type":"note","providerOptions":{"anthropic":{"context":"` + words + `"}}}`),
+	withPart(strings.Repeat(`{"type":"input_file","file_id":"f","filename":"`+words[:1000]+`"},`, 5) + `{"type":"input_text","text":"x"}`),
 }
 
 func TestSent(t *testing.T) {
