@@ -32,6 +32,9 @@ func (s *Server) confine(ctx *fasthttp.RequestCtx, w *work) bool {
 		// It may point into the target, which is rewritten.
 		w.id = w.decoded[:copy(w.decoded[:], w.id)]
 	}
+	if w.viewing() {
+		narrowQuery(ctx, w.op)
+	}
 	if w.op.confine != nil && !w.op.confine(s, ctx, w) {
 		return false
 	}

@@ -2,31 +2,39 @@ package httpd
 
 import (
 	"bytes"
+	"slices"
 
+	"github.com/fastpaca/context-store/httpd/access"
 	"github.com/fastpaca/context-store/httpd/untrusted"
-	"github.com/fastpaca/context-store/internal/feature/conversations/items"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/valyala/fasthttp"
 )
 
-// The functions here are the values of operation.view. Each serves a read that only the scope view
-// allows: it narrows the request, runs the operation, and filters the response. This happens on the
-// node that accepted the connection, so a leader of any version can serve the read. reach has
-// already hidden deleted contexts; streams are filtered in package stream.
+// The functions here serve the reads that only the scope view allows. Such a request keeps only the
+// parameters of operation.viewQuery, and untrusted.Visible judges each stored message. That happens
+// on the node that accepted the connection, so a leader of any version can serve the read. Items,
+// search results and stream events are judged where they are made. reach has already hidden deleted
+// contexts.
 
-// maxHiddenPages bounds the consecutive pages of system messages that a list of items skips.
-const maxHiddenPages = 100
+// viewing reports whether only the scope view allows a core operation. The calls that a feature
+// makes are checked one by one.
+func (w *work) viewing() bool {
+	return w.untrusted() && w.op.scopes&access.View != 0 && w.op.feature == nil
+}
+
+// narrowQuery removes the parameters that the scope view may not use.
+func narrowQuery(ctx *fasthttp.RequestCtx, op *operation) {
+	for _, name := range op.query {
+		if !slices.Contains(op.viewQuery, name) {
+			cutQuery(ctx, name)
+		}
+	}
+}
 
 // succeeded runs the operation, and returns the body of a 200. The caller may replace the response.
 func (s *Server) succeeded(ctx *fasthttp.RequestCtx, w *work) (body []byte, ok bool) {
 	s.place(ctx, w)
 	return ctx.Response.Body(), ctx.Response.StatusCode() == fasthttp.StatusOK
-}
-
-// viewContext serves a context without the list of its removed messages.
-func (s *Server) viewContext(ctx *fasthttp.RequestCtx, w *work) {
-	cutQuery(ctx, "edits")
-	s.place(ctx, w)
 }
 
 // viewMessages serves the live view in place of the log.
@@ -40,7 +48,7 @@ func (s *Server) viewMessages(ctx *fasthttp.RequestCtx, w *work) {
 		setQuery(ctx, "view", "live")
 	}
 	if page, ok := s.succeeded(ctx, w); ok {
-		ctx.Response.SetBodyRaw(untrusted.Filter(nil, page, "messages", func(m []byte) bool { return !untrusted.IsSystem(m) }))
+		ctx.Response.SetBodyRaw(untrusted.Filter(nil, page, "messages", untrusted.Visible))
 	}
 }
 
@@ -88,45 +96,31 @@ func (s *Server) visibility(ctx *fasthttp.RequestCtx, w *work) func(message []by
 	return func(m []byte) bool {
 		seq := untrusted.Seq(m) // the messages of a summary have none
 		_, live := now.edits.Place(seq)
-		return seq > 0 && live && !untrusted.IsSystem(m)
+		return seq > 0 && live && untrusted.Visible(m)
 	}
 }
 
 // viewItem serves one item of a conversation.
 func (s *Server) viewItem(ctx *fasthttp.RequestCtx, w *work) {
-	if item, ok := s.succeeded(ctx, w); ok && untrusted.IsSystem(item) {
+	toVisibleItems(ctx)
+	s.serve(ctx, w, (*Server).serveVisibleItem)
+	// A hidden message and a missing one get the same error.
+	if ctx.Response.StatusCode() == errMessageNotFound.status && errorCode(ctx.Response.Body()) == errMessageNotFound.code {
 		writeHiddenMessage(ctx)
 	}
 }
 
-// viewItems serves a page of items. OpenAI's packages stop at an empty page, so a page of system
-// messages alone is skipped.
+// viewItems serves a page of items.
 func (s *Server) viewItems(ctx *fasthttp.RequestCtx, w *work) {
-	for skipped := 0; ; skipped++ {
-		page, ok := s.succeeded(ctx, w)
-		if !ok {
-			return
-		}
-		var visible [][]byte
-		for all := jsonscan.Array(jsonscan.Lookup(page, "data"), 0); all.Next(); {
-			if item := all.Value(); !untrusted.IsSystem(item) {
-				visible = append(visible, item)
-			}
-		}
-		text := func(object []byte, name string) string {
-			return string(jsonscan.Text(nil, jsonscan.Lookup(object, name)))
-		}
-		more := string(jsonscan.Lookup(page, "has_more")) == "true"
-		if len(visible) == 0 && more && skipped < maxHiddenPages {
-			setQuery(ctx, "after", text(page, "last_id"))
-			continue
-		}
-		first, last := "", ""
-		if len(visible) > 0 {
-			first, last = text(visible[0], "id"), text(visible[len(visible)-1], "id")
-		}
-		dst := append([]byte(`{"object":"list","data":[`), bytes.Join(visible, []byte{','})...)
-		ctx.Response.SetBodyRaw(items.EndList(dst, first, last, more))
-		return
-	}
+	toVisibleItems(ctx)
+	s.serve(ctx, w, (*Server).serveVisibleItems)
+}
+
+// toVisibleItems points a request for items at routeVisibleItems. Only the leader has the stored
+// messages, and an older one must reject the request instead of ignoring a parameter.
+func toVisibleItems(ctx *fasthttp.RequestCtx) {
+	path, query := target(ctx)
+	idStart := len(routeConversations + "/")
+	idEnd := idStart + bytes.IndexByte(path[idStart:], '/')
+	ctx.Request.SetRequestURIBytes(slices.Concat(path[:idEnd], []byte(visiblePath), path[idEnd:], []byte("?"), query))
 }

@@ -1,7 +1,10 @@
 package httpd
 
 import (
+	"cmp"
+
 	"github.com/fastpaca/context-store/httpd/body"
+	"github.com/fastpaca/context-store/httpd/untrusted"
 	"github.com/fastpaca/context-store/internal/feature/conversations/items"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/valyala/fasthttp"
@@ -15,6 +18,12 @@ const (
 	// asks for, and go on where a page is shorter.
 	maxItemPage  = 1000
 	defaultItems = 20
+	// maxHiddenItems bounds the messages that one page for the scope view skips.
+	maxHiddenItems = 10_000
+
+	// routeVisibleItems is an internal route: the items that the scope view may show.
+	routeVisibleItems = routeConversations + "/{id}" + visiblePath + "/items"
+	visiblePath       = "/visible"
 )
 
 // there reports whether the conversation in w.view exists, and writes the error if it is deleted.
@@ -26,7 +35,17 @@ func there(ctx *fasthttp.RequestCtx, w *work) bool {
 }
 
 // serveItems answers GET /v1/conversations/{id}/items.
-func (s *Server) serveItems(ctx *fasthttp.RequestCtx, w *work) {
+func (s *Server) serveItems(ctx *fasthttp.RequestCtx, w *work) { s.listItems(ctx, w, anyMessage) }
+
+func (s *Server) serveVisibleItems(ctx *fasthttp.RequestCtx, w *work) {
+	s.listItems(ctx, w, untrusted.Visible)
+}
+
+func anyMessage([]byte) bool { return true }
+
+// listItems writes a page of the messages that shows accepts. The others do not count towards the
+// limit, because OpenAI's packages stop at an empty page.
+func (s *Server) listItems(ctx *fasthttp.RequestCtx, w *work, shows func(stored []byte) bool) {
 	limit, ok := queryInt(ctx, "limit", 1, body.MaxInteger, defaultItems)
 	if !ok {
 		return
@@ -67,19 +86,30 @@ func (s *Server) serveItems(ctx *fasthttp.RequestCtx, w *work) {
 	p := past{s: s, ctx: ctx, w: w}
 	dst := append(beginBody(ctx, fasthttp.StatusOK), `{"object":"list","data":[`...)
 	first, last, place := "", "", next(from)
-	for n := int64(0); place > 0 && n < limit && len(dst) < s.maxAnswer; n++ {
+	skipped := uint64(0) // the seq of the last hidden message
+	for n, hidden := int64(0), 0; place > 0 && n < limit && len(dst) < s.maxAnswer; place = next(place) {
+		if hidden == maxHiddenItems {
+			// The next page starts after the skipped messages.
+			last = items.IDOfSeq(skipped)
+			first = cmp.Or(first, last)
+			break
+		}
 		seq := edits.Shown(place)
 		json, ok := p.message(seq)
 		if !ok {
 			return
 		}
+		if !shows(json) {
+			hidden++
+			skipped = seq
+			continue
+		}
 		if n > 0 {
 			dst = append(dst, ',')
 		}
-		if dst, last = items.Show(dst, json, seq); n == 0 {
-			first = last
-		}
-		place = next(place)
+		dst, last = items.Show(dst, json, seq)
+		first = cmp.Or(first, last)
+		n++
 	}
 	s.endLarge(ctx, w, items.EndList(dst, first, last, place > 0))
 }
@@ -131,7 +161,14 @@ func (f *finder) placeOf(id string) (place uint64, ok bool) {
 }
 
 // serveItem answers GET /v1/conversations/{id}/items/{item_id}.
-func (s *Server) serveItem(ctx *fasthttp.RequestCtx, w *work) {
+func (s *Server) serveItem(ctx *fasthttp.RequestCtx, w *work) { s.showItem(ctx, w, anyMessage) }
+
+func (s *Server) serveVisibleItem(ctx *fasthttp.RequestCtx, w *work) {
+	s.showItem(ctx, w, untrusted.Visible)
+}
+
+// showItem writes the item that the path names, if shows accepts its message.
+func (s *Server) showItem(ctx *fasthttp.RequestCtx, w *work, shows func(stored []byte) bool) {
 	id, ok := messageID(ctx)
 	if !ok {
 		return
@@ -143,7 +180,7 @@ func (s *Server) serveItem(ctx *fasthttp.RequestCtx, w *work) {
 	defer f.close()
 	switch seq, json, ok := f.findItem(string(id)); {
 	case !ok:
-	case seq == 0:
+	case seq == 0 || !shows(json):
 		writeNoMessage(ctx, string(id), 0)
 	default:
 		dst, _ := items.Show(beginBody(ctx, fasthttp.StatusOK), json, seq)

@@ -37,6 +37,9 @@ func nameParameters(ctx *fasthttp.RequestCtx, w *work) {
 		return
 	}
 	known := w.op.query
+	if w.viewing() {
+		known = w.op.viewQuery
+	}
 	var room [ignoredNames + 1][]byte
 	ignored := room[:0]
 	for len(query) > 0 && len(ignored) < len(room) {

@@ -27,6 +27,8 @@ type operation struct {
 	// view serves the operation for a token that has only the scope view; nil serves it
 	// unchanged.
 	view handlerFunc
+	// viewQuery are the parameters of query that such a token may use. The others are ignored.
+	viewQuery []string
 
 	audit     string // the type of its audit lines; the default is "read", "write" or "admin"
 	sensitive bool   // audited by default, as all admin operations are
@@ -136,11 +138,12 @@ func contextOperations() []operation {
 	return []operation{
 		{method: "GET", route: routeContexts, serve: (*Server).serveContexts, runs: onLeader,
 			role: access.Reader, scopes: access.Read | access.View, anyPrefix: true, confine: (*Server).confineList,
-			query: []string{"limit", "cursor", "metadata", "prefix", "status", "order"}},
+			query:     []string{"limit", "cursor", "metadata", "prefix", "status", "order"},
+			viewQuery: []string{"limit", "cursor", "metadata", "prefix", "status", "order"}},
 		// On the leader, because guardHolds learns the leader's version from the response.
 		{method: "GET", route: routeContext, serve: (*Server).serveContext, runs: onLeader,
 			role: access.Reader, scopes: access.Read | access.View, query: []string{"edits", "state", "stale_thinking"},
-			view: (*Server).viewContext},
+			viewQuery: []string{"edits"}},
 		{method: "PUT", route: routeContext, serve: (*Server).servePut, runs: onLeader, query: []string{"created_at"},
 			role: access.Writer, fields: body.FieldsOfPut, precheck: (*Server).guardHolds,
 			audit: "put"},
@@ -176,8 +179,9 @@ func messageOperations() []operation {
 	return []operation{
 		{method: "GET", route: routeMessages, serve: (*Server).serveMessages, runs: onReplica,
 			role: access.Reader, scopes: access.Read | access.View, older: viewIgnored,
-			query: []string{"from_seq", "limit", "view", "before_seq", "seq", "blocks"},
-			view:  (*Server).viewMessages},
+			query:     []string{"from_seq", "limit", "view", "before_seq", "seq", "blocks"},
+			viewQuery: []string{"from_seq", "limit", "view", "before_seq", "seq", "blocks"},
+			view:      (*Server).viewMessages},
 		{method: "POST", route: routeMessages, serve: (*Server).serveAppend, runs: onLeader, resend: withKey,
 			role: access.Writer, scopes: access.Append | access.Send, older: appendCreateIgnored,
 			query: []string{"import", "create"}, fields: body.FieldsOfAppend | body.FieldsOfSettings,
@@ -186,13 +190,16 @@ func messageOperations() []operation {
 			role: access.Writer, query: []string{"seq", "if_version"}, older: noSuchMethod,
 			audit: "message_delete", sensitive: true},
 		{method: "GET", route: routeSearch, serve: (*Server).serveTextSearch, runs: onLeader,
-			role: access.Reader, scopes: access.Read | access.View, anyPrefix: true, query: searchParameters},
+			role: access.Reader, scopes: access.Read | access.View, anyPrefix: true, query: searchParameters,
+			viewQuery: []string{"q", "context", "metadata", "prefix", "status", "limit", "cursor"}},
 		{method: "GET", route: routeTail, serve: (*Server).serveTail, runs: onReplica,
 			role: access.Reader, scopes: access.Read | access.View, older: beforeSeqIgnored,
-			query: []string{"limit", "offset", "before_seq"}, view: (*Server).viewTail},
+			query: []string{"limit", "offset", "before_seq"}, view: (*Server).viewTail,
+			viewQuery: []string{"limit", "offset", "before_seq"}},
 		{method: "GET", route: routeMessage, serve: (*Server).serveMessage, runs: onLeader,
 			role: access.Reader, scopes: access.Read | access.View, older: allIgnored,
-			query: []string{"all", "limit", "before_seq"}, view: (*Server).viewMessage},
+			query: []string{"all", "limit", "before_seq"}, view: (*Server).viewMessage,
+			viewQuery: []string{"all"}},
 		{method: "PUT", route: routeMessage, serve: (*Server).servePutMessage, runs: onLeader, resend: withKey,
 			role: access.Writer, query: []string{"create"}, fields: body.FieldsOfMessage, older: editUnknown,
 			audit: "message_put"},
@@ -243,12 +250,15 @@ func windowOperations() []operation {
 func streamOperations() []operation {
 	return []operation{
 		{method: "GET", route: routeStream, serve: (*Server).serveStream, stream: true,
-			role: access.Reader, scopes: access.Read | access.View, query: []string{"cursor", "include_messages", "drafts"}},
+			role: access.Reader, scopes: access.Read | access.View, query: []string{"cursor", "include_messages", "drafts"},
+			viewQuery: []string{"cursor", "include_messages", "drafts"}},
 		{method: "GET", route: routeEvents, serve: (*Server).serveEvents, stream: true,
-			role: access.Reader, scopes: access.Read | access.View, query: []string{"cursor", "include_messages", "drafts"}},
+			role: access.Reader, scopes: access.Read | access.View, query: []string{"cursor", "include_messages", "drafts"},
+			viewQuery: []string{"cursor", "include_messages", "drafts"}},
 		{method: "GET", route: routeFeed, serve: (*Server).serveFeed, stream: true,
 			role: access.Reader, scopes: access.Read | access.View, anyPrefix: true, confine: (*Server).confineFeed,
-			query: []string{"cursor", "metadata", "needs_compaction"}},
+			query:     []string{"cursor", "metadata", "needs_compaction"},
+			viewQuery: []string{"cursor", "metadata", "needs_compaction"}},
 		// The writer of a draft may read it, to resume at its end.
 		{method: "GET", route: routeDraft, serve: (*Server).serveDraft, runs: onLeader,
 			role: access.Reader, scopes: access.Read | access.Draft | access.View, older: noSuchRoute},
@@ -267,10 +277,11 @@ func conversationOperations() []operation {
 	return []operation{
 		{method: "GET", route: routeItems, serve: (*Server).serveItems, runs: onLeader,
 			role: access.Reader, scopes: access.Read | access.View, older: noSuchRoute,
-			query: []string{"after", "limit", "order", "include"}, view: (*Server).viewItems},
+			query: []string{"after", "limit", "order", "include"}, view: (*Server).viewItems,
+			viewQuery: []string{"after", "limit", "order", "include"}},
 		{method: "GET", route: routeItem, serve: (*Server).serveItem, runs: onLeader,
 			role: access.Reader, scopes: access.Read | access.View, query: []string{"include"}, older: noSuchRoute,
-			view: (*Server).viewItem},
+			view: (*Server).viewItem, viewQuery: []string{"include"}},
 	}
 }
 

@@ -36,7 +36,7 @@ func (s *Server) guard(w *work) *stream.Guard {
 		g.Pairs = append(g.Pairs, state.Pair{Name: []byte(p.Name), Value: []byte(p.Value)})
 	}
 	if filters {
-		g.Hides = untrusted.IsSystem
+		g.Shows = untrusted.Visible
 	}
 	return g
 }

@@ -53,7 +53,7 @@ func (s *Server) beginStream(ctx *fasthttp.RequestCtx, w *work, kind stream.Kind
 		return nil
 	}
 	p.Guard, p.Client.Share = s.guard(w), s.streamShare(&w.who)
-	if p.Guard != nil && p.Guard.Hides != nil {
+	if p.Guard != nil && p.Guard.Shows != nil {
 		p.Guard.Bare, p.Include = !p.Include, true
 	}
 	st, code := s.streams.Open(kind, w.id, p, routeWait)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/fastpaca/context-store/httpd/untrusted"
 	"github.com/fastpaca/context-store/internal/fulltext"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/oneproc"
@@ -109,8 +110,12 @@ func (x *scanner) context(v *state.View) *fulltext.Result {
 				continue
 			}
 		}
+		if x.spec.LiveOnly && !untrusted.Visible(stored) {
+			continue
+		}
 		var text []byte
-		if d.Role, text = x.text.Text(stored); d.Role != "system" || recall == nil && !x.spec.LiveOnly {
+		d.Role, text = x.text.Text(stored)
+		if d.Role != "system" || recall == nil {
 			x.scan.Add(d, text)
 		}
 	}

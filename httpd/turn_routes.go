@@ -28,6 +28,8 @@ func init() {
 		{method: "DELETE", route: routeTurn, serve: (*Server).serveEndTurn, runs: onLeader, resend: always,
 			role: access.Writer, older: noSuchRoute, query: []string{"failed", "overlapped"}, audit: "generate_end"},
 		{method: "GET", route: routeForkState, serve: (*Server).serveForkState, runs: onLeader, role: access.Writer},
+		{method: "GET", route: routeVisibleItems, serve: (*Server).serveVisibleItems, runs: onLeader},
+		{method: "GET", route: routeVisibleItems + "/{item_id}", serve: (*Server).serveVisibleItem, runs: onLeader},
 	})
 }
 

@@ -83,7 +83,6 @@ func TestViewScope(t *testing.T) {
 				require.Equal(t, []string{"One.", "Two.", "Three."}, texts(t, page.ok(200, "GET", base+path, "")))
 			}
 			require.Equal(t, []string{"One.", "Three.", "Two."}, texts(t, page.ok(200, "GET", base+"/tail", "")))
-			require.NotContains(t, page.ok(200, "GET", base+"?edits=true", ""), "edits")
 			page.ok(200, "GET", base+"/messages/q", "")
 			page.ok(200, "GET", base+"/messages?seq=8", "")
 			missing := page.do("GET", base+"/messages/none", "")

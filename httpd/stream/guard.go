@@ -15,10 +15,10 @@ type Guard struct {
 	// Pairs are metadata that the context must have. The stream ends before the first event
 	// that was written after it lost them.
 	Pairs []state.Pair
-	// Hides selects message events to leave out, in addition to those of removed messages. nil
-	// leaves all in.
-	Hides func(message []byte) bool
-	// Bare removes the message from each event after Hides has seen it. Hides needs
+	// Shows selects the messages whose events are sent, among those that are not removed. nil
+	// sends all.
+	Shows func(message []byte) bool
+	// Bare removes the message from each event after Shows has seen it. Shows needs
 	// Params.Include.
 	Bare bool
 	// Remote reads the context from its leader, for a node without a replica.
@@ -47,7 +47,7 @@ func (s *Stream) nextEvent(dst []byte) (out []byte, e state.Event, ok bool) {
 		if e.Kind == state.EventContext {
 			s.skipped = 0 // the version has ended, perhaps with hidden messages
 		}
-		if e.Kind != state.EventMessage || s.params.Guard.Hides == nil {
+		if e.Kind != state.EventMessage || s.params.Guard.Shows == nil {
 			return out, e, true
 		}
 		if event, visible := s.filter(out[at:], e.Seq); visible {
@@ -112,7 +112,8 @@ func (s *Stream) filter(event []byte, seq uint64) (_ []byte, visible bool) {
 			continue
 		}
 		message := m.Value()
-		if visible = !g.Hides(message); g.Bare {
+		visible = g.Shows(message)
+		if g.Bare {
 			event = slices.Delete(event, m.KeyStart()-len(","), m.Start()+len(message))
 		}
 		return event, visible

@@ -1,25 +1,36 @@
 package untrusted
 
 import (
+	"slices"
 	"strconv"
-	"strings"
+	"sync"
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/message"
 )
 
-// IsSystem reports whether a stored message or item is a system or developer message, in any
-// spelling.
-func IsSystem(text []byte) bool {
-	var m message.Message
-	if m.Read(text) != nil || m.Role == message.RoleSystem {
-		return true
-	}
-	if m.RoleRaw.None() {
+// The scope view shows the messages of these roles, in any spelling. It shows no other role: that
+// of a system prompt, a LangGraph record or an application's own notes.
+var visibleRoles = []message.Role{message.RoleUser, message.RoleAssistant, message.RoleTool}
+
+// visibleItems are the kinds of OpenAI's items without a role that the scope view shows.
+var visibleItems = []message.Kind{message.KindCall, message.KindResult, message.KindCallResult, message.KindReasoning}
+
+var readers = sync.Pool{New: func() any { return new(message.Message) }}
+
+// Visible reports whether the scope view may show a message of the live view. It needs the message
+// as it is stored, because a conversion may lose the role.
+func Visible(stored []byte) bool {
+	m := readers.Get().(*message.Message)
+	defer readers.Put(m)
+	defer m.Forget()
+	if m.Read(stored) != nil {
 		return false
 	}
-	role := string(jsonscan.Text(nil, m.RoleRaw.Of(text)))
-	return strings.EqualFold(role, "system") || strings.EqualFold(role, "developer")
+	if !m.RoleRaw.None() {
+		return slices.Contains(visibleRoles, m.Role)
+	}
+	return m.Item && len(m.Parts) == 1 && slices.Contains(visibleItems, m.Parts[0].Kind)
 }
 
 // Seq returns the seq of a stored message.

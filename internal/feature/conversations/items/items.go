@@ -139,6 +139,9 @@ var prefixes = map[string]string{
 // seqPrefix begins the ids of messages that were stored without one.
 const seqPrefix = "msg_seq_"
 
+// IDOfSeq returns an id by which any message can be addressed.
+func IDOfSeq(seq uint64) string { return seqPrefix + strconv.FormatUint(seq, 10) }
+
 // Seq returns the seq in an id that Show made up.
 func Seq(id string) (seq uint64, ok bool) {
 	digits, ok := strings.CutPrefix(id, seqPrefix)
@@ -158,7 +161,7 @@ func Show(dst, stored []byte, seq uint64) (out []byte, id string) {
 	}
 	it.complete()
 	if len(it.id) < len(`"x"`) || it.id[0] != '"' {
-		it.id = jsonscan.AppendQuoted(nil, seqPrefix+strconv.FormatUint(seq, 10))
+		it.id = jsonscan.AppendQuoted(nil, IDOfSeq(seq))
 	}
 	return it.append(dst), string(jsonscan.Text(nil, it.id))
 }
