@@ -39,6 +39,8 @@ type Node struct {
 	points       readPoints
 	pointAnswers sync.Pool // *[]byte
 
+	revoking revoking
+
 	mu   sync.Mutex // guards disc, and with it what is on disk of the identity
 	disc *found.Discovery
 

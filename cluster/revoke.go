@@ -3,6 +3,7 @@ package cluster
 import (
 	"errors"
 	"math"
+	"sync"
 	"time"
 
 	"github.com/fastpaca/context-store/cluster/place"
@@ -17,6 +18,10 @@ var (
 	ErrOlder = errors.New("not all nodes of the cluster support this yet")
 	// ErrRevokedFull: place.MaxRevoked tokens are revoked, and have not ended.
 	ErrRevokedFull = errors.New(place.RevokedFull.String())
+	// ErrRevokedShare means that a tenant has used its share of place.MaxRevoked.
+	ErrRevokedShare = errors.New("the revoked tokens of this prefix fill its share of the list")
+	// ErrRevokeBusy means that a tenant has maxRevoking revocations in flight.
+	ErrRevokeBusy = errors.New("this prefix has too many revocations in flight, and nothing was done")
 )
 
 // IsRevoked reports whether this node has heard that a token was revoked. It waits for nothing.
@@ -47,6 +52,53 @@ func (n *Node) Revoke(key [16]byte, ends time.Time) error {
 		n.pause(nil, retryPause)
 	}
 	return err
+}
+
+// maxRevoking bounds the revocations of one tenant in flight on a node. Other nodes cannot count
+// those, so it also bounds by how much a tenant can exceed its share.
+const maxRevoking = 64
+
+// revoking counts the revocations in flight by tenant.
+type revoking struct {
+	mu       sync.Mutex
+	byTenant map[string]int
+}
+
+// add changes the count of a tenant, and returns the new one.
+func (r *revoking) add(tenant string, delta int) int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.byTenant == nil {
+		r.byTenant = map[string]int{}
+	}
+	n := r.byTenant[tenant] + delta
+	r.byTenant[tenant] = n
+	if n == 0 {
+		delete(r.byTenant, tenant)
+	}
+	return n
+}
+
+// RevokeFor is Revoke for one of so many tenants, or for the operator if tenant is empty. The list
+// is divided equally, with one more share that is left to the operator. Errors: those of Revoke,
+// ErrRevokedShare and ErrRevokeBusy.
+func (n *Node) RevokeFor(tenant string, tenants int, key [16]byte, ends time.Time) error {
+	m := n.member.Load()
+	// Older nodes would not recognize a tenant's key, and go on accepting the token.
+	if tenant == "" || m == nil || m.machine.picture().Rules < state.RulesTally {
+		return n.Revoke(key, ends)
+	}
+	inFlight := n.revoking.add(tenant, 1)
+	defer n.revoking.add(tenant, -1)
+	if inFlight > maxRevoking {
+		return ErrRevokeBusy
+	}
+	key = place.TenantKey(key, tenant)
+	share := max(place.MaxRevoked/(tenants+1), 1)
+	if m.machine.picture().RevokedBeside(key, seconds(n.opt.Now()))+inFlight > share {
+		return ErrRevokedShare
+	}
+	return n.Revoke(key, ends)
 }
 
 // seconds returns a time as the map has it.

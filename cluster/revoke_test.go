@@ -4,6 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fastpaca/context-store/cluster/place"
+	"github.com/fastpaca/context-store/shard/state"
 	"github.com/stretchr/testify/require"
 )
 
@@ -25,4 +27,25 @@ func TestRevokedTokens(t *testing.T) {
 	n.stop()
 	n.start([]string{r.nodes["n1"].addr})
 	require.True(t, n.IsRevoked([16]byte{1}), "as soon as the node is open")
+}
+
+func TestTenantCannotUseTheRevocationsOfOthers(t *testing.T) {
+	r := newRig(t)
+	r.found(nil, "n1")
+	n := r.nodes["n1"]
+	r.wait("the newest state machine version", func() bool { return n.Map().Rules == state.NewestRules })
+	const tenants = place.MaxRevoked/2 - 1 // each has two entries
+	revoke := func(tenant string, token byte, ends time.Duration) error {
+		return n.RevokeFor(tenant, tenants, [16]byte{token}, time.Now().Add(ends))
+	}
+	require.NoError(t, revoke("shop:", 1, time.Hour))
+	require.NoError(t, revoke("shop:", 2, -2*time.Hour))
+	require.NoError(t, revoke("shop:", 3, time.Hour), "an expired token makes room")
+	require.ErrorIs(t, revoke("shop:", 4, time.Hour), ErrRevokedShare)
+	require.NoError(t, revoke("shop:", 3, time.Hour), "a repetition needs no room")
+	require.NoError(t, revoke("bank:", 5, time.Hour))
+	require.NoError(t, revoke("", 6, time.Hour))
+	for token, want := range map[byte]bool{1: true, 3: true, 4: false, 5: true, 6: true} {
+		require.Equal(t, want, n.IsRevoked([16]byte{token}), token)
+	}
 }

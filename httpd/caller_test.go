@@ -44,7 +44,7 @@ func (c *clerk) withTokens(cfg *Config) {
 		defer c.mu.Unlock()
 		return c.revoked[id]
 	}})
-	cfg.Revoke = func(id access.ID, _ time.Time) error {
+	cfg.Revoke = func(_ string, _ int, id [16]byte, _ time.Time) error {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.revoked[id] = true

@@ -3,11 +3,13 @@ package httpd
 import (
 	"bufio"
 	"cmp"
+	"encoding/json"
 	"io"
 	"net/http"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/fastpaca/context-store/httpd/access"
 	"github.com/fastpaca/context-store/internal/feature/conversations"
@@ -256,4 +258,30 @@ func TestPrefixBindsListsFeedsAndForks(t *testing.T) {
 	feed("")
 	app.refused(401, "unauthorized", "GET", "/v1/contexts/a:2", "")
 	g.refused(401, "unauthorized", "GET", "/v1/contexts/a:2/events?access_token=b", "")
+}
+
+func TestTenantsHaveTheirOwnLimitsAndTokens(t *testing.T) {
+	var shares []string
+	g := newRig(t, new(clerk).withTokens, withKeys(t, "shop write shop:", "shop2 admin shop:", "bank write bank:", "viewer read x:"), func(c *Config) {
+		c.Limits.Client.Streams = 1
+		c.Revoke = func(tenant string, tenants int, _ [16]byte, _ time.Time) error {
+			shares = append(shares, tenant+itoa(tenants))
+			return nil
+		}
+	})
+	tokens := map[string]string{}
+	for _, app := range []string{"shop", "bank"} {
+		base := "/v1/contexts/" + app + ":1"
+		g.with(app).ok(201, "PUT", base, "")
+		var issued struct{ Token string }
+		text := g.with(app).ok(200, "POST", "/v1/tokens", `{"contexts":["`+app+`:1"],"scopes":["view"],"subject":"42"}`)
+		require.NoError(t, json.Unmarshal([]byte(text), &issued))
+		tokens[app] = `{"token":"` + issued.Token + `"}`
+		g.with(issued.Token).follow(base + "/events")
+		g.with(issued.Token).refused(429, "rate_limited", "GET", base+"/events", "")
+	}
+	g.with("shop").refused(403, "forbidden", "POST", "/v1/tokens/revoke", tokens["bank"])
+	g.with("shop").ok(204, "POST", "/v1/tokens/revoke", tokens["shop"])
+	g.with("key").ok(204, "POST", "/v1/tokens/revoke", tokens["bank"])
+	require.Equal(t, []string{"shop:2", "2"}, shares)
 }

@@ -140,9 +140,8 @@ type Config struct {
 	NoConsole bool
 	// Tokens are the other way in beside APIKey; nil: there is none. They need one.
 	Tokens *access.Tokens
-	// Revoke has all nodes refuse a token until it ends. Errors: cluster.ErrUnavailable,
-	// cluster.ErrOlder, cluster.ErrRevokedFull.
-	Revoke       func(id access.ID, ends time.Time) error
+	// Revoke has all nodes reject a token until it expires: see cluster.Node.RevokeFor.
+	Revoke       func(tenant string, tenants int, id [16]byte, ends time.Time) error
 	MaxBodyBytes int
 	StreamMax    int // WebSocket and SSE connections of this node
 	MaxConns     int // TCP connections of this node; one more gets 503 overloaded

@@ -117,13 +117,22 @@ func (s *Server) serveRevoke(ctx *fasthttp.RequestCtx, w *work) {
 			writeError(ctx, errInvalidToken, "it cannot be revoked, because it is not valid: "+err.Error())
 			return
 		}
+		// A token without a prefix may be the caller's too: one that it has signed itself.
+		if grant.Prefix != "" && !w.who.Covers([]byte(grant.Prefix)) {
+			writeOutsidePrefix(ctx, w)
+			return
+		}
 		id, ends, w.tokenID = grant.ID, grant.Ends, grant.Name
 	}
-	switch err := s.cfg.Revoke(id, ends); {
+	switch err := s.cfg.Revoke(w.who.Prefix, s.cfg.Keys.Tenants(), id, ends); {
 	case err == nil:
 		ctx.SetStatusCode(fasthttp.StatusNoContent)
 	case errors.Is(err, cluster.ErrOlder):
 		writeNeedsUpgrade(ctx, "this call")
+	case errors.Is(err, cluster.ErrRevokedShare):
+		writeError(ctx, errStorageFull, err.Error()+"; wait until some have expired, or revoke it with a key without a prefix")
+	case errors.Is(err, cluster.ErrRevokeBusy):
+		writeError(ctx, errOverloaded, err.Error()+"; retry after a pause")
 	case errors.Is(err, cluster.ErrRevokedFull):
 		writeError(ctx, errStorageFull, err.Error()+"; wait until some have expired, or change FASTPACA_TOKEN_SECRET, which invalidates all tokens")
 	default:

@@ -250,7 +250,7 @@ func (c *Revoke) apply(m *Map) Outcome {
 	}
 	left := make([]Revoked, 0, len(m.Revoked)+1)
 	for _, r := range m.Revoked {
-		if r.Key != c.Key && uint64(r.Ends)+revokedKept >= uint64(c.Now) {
+		if r.Key != c.Key && r.keptAt(c.Now) {
 			left = append(left, r)
 		}
 	}

@@ -45,12 +45,6 @@ const revokeRules = 2
 // whose clock is ahead does not forget it while other nodes would still take it.
 const revokedKept = 3600
 
-// IsRevoked reports whether the token with this key was revoked.
-func (m *Map) IsRevoked(key [16]byte) bool {
-	_, ok := m.findRevoked(key)
-	return ok
-}
-
 func (m *Map) findRevoked(key [16]byte) (int, bool) {
 	return slices.BinarySearchFunc(m.Revoked, key, func(r Revoked, key [16]byte) int { return bytes.Compare(r.Key[:], key[:]) })
 }

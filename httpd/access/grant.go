@@ -103,10 +103,10 @@ type claims struct {
 	Prefixed *prefixedClaim `json:"prefixed"`
 }
 
-// prefixedClaim names the contexts that have both an id prefix and some metadata.
+// prefixedClaim has the id prefix of a token, and its metadata unless it names contexts.
 type prefixedClaim struct {
 	Prefix   string         `json:"prefix"`
-	Metadata map[string]any `json:"metadata"`
+	Metadata map[string]any `json:"metadata,omitempty"`
 }
 
 // texts is a list of strings, or one alone.

@@ -35,7 +35,8 @@ var keyName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._@-]{0,63}$`)
 
 // Keyring holds the named API keys. It is safe for concurrent use, and a nil Keyring has no keys.
 type Keyring struct {
-	byHash atomic.Pointer[map[[32]byte]Principal]
+	byHash  atomic.Pointer[map[[32]byte]Principal]
+	tenants atomic.Int64
 }
 
 // Find returns the principal of a key. It does not allocate. Its timing depends on the hash of
@@ -52,6 +53,14 @@ func (k *Keyring) find(hash [32]byte) (p Principal, ok bool) {
 		p, ok = (*keys)[hash]
 	}
 	return p, ok
+}
+
+// Tenants returns the number of different prefixes among the keys that may write.
+func (k *Keyring) Tenants() int {
+	if k == nil {
+		return 0
+	}
+	return int(k.tenants.Load())
 }
 
 // Withdrawn reports whether p came from Find, and its key has since been removed or lost rights.
@@ -71,7 +80,7 @@ func (k *Keyring) Load(text []byte) (n int, err error) {
 		// A file that is being rewritten in place is empty for a moment.
 		return 0, errors.New("the file is empty; to have no keys, leave a comment line in it")
 	}
-	keys := map[[32]byte]Principal{}
+	keys, prefixes := map[[32]byte]Principal{}, map[string]bool{}
 	for i, line := range strings.Split(string(text), "\n") {
 		fields := strings.Fields(line)
 		if len(fields) == 0 || strings.HasPrefix(fields[0], "#") {
@@ -84,11 +93,15 @@ func (k *Keyring) Load(text []byte) (n int, err error) {
 		if other, twice := keys[p.hash]; twice {
 			return 0, fmt.Errorf("line %d: the key %q has the same hash; list each key once", i+1, other.Name)
 		}
+		if p.Prefix != "" && p.Role >= Writer {
+			prefixes[p.Prefix] = true
+		}
 		if keys[p.hash] = p; len(keys) > MaxNamedKeys {
 			return 0, fmt.Errorf("the file has more than %d keys; use tokens for end users", MaxNamedKeys)
 		}
 	}
 	k.byHash.Store(&keys)
+	k.tenants.Store(int64(len(prefixes)))
 	return len(keys), nil
 }
 
@@ -115,16 +128,22 @@ func parseKeyLine(fields []string) (p Principal, err error) {
 
 func newPrincipal(name, role, prefix string) (Principal, error) {
 	i := slices.Index(roleNames[:], role)
-	invalid := func(r rune) bool { return r == '/' || unicode.IsSpace(r) || unicode.IsControl(r) }
 	switch {
 	case !keyName.MatchString(name):
 		return Principal{}, errors.New("a name has 1 to 64 letters, digits and . _ @ -, and starts with a letter or digit")
 	case i <= 0:
 		return Principal{}, errors.New("the role must be read, write or admin")
-	case len(prefix) > maxPrefix || !utf8.ValidString(prefix) || strings.ContainsFunc(prefix, invalid):
-		return Principal{}, fmt.Errorf("a prefix has at most %d bytes of UTF-8, without spaces, control characters or /", maxPrefix)
 	}
-	return Principal{Name: name, Role: Role(i), Prefix: prefix}, nil
+	return Principal{Name: name, Role: Role(i), Prefix: prefix}, CheckPrefix(prefix)
+}
+
+// CheckPrefix returns an error unless context ids can be limited to a prefix.
+func CheckPrefix(prefix string) error {
+	invalid := func(r rune) bool { return r == '/' || unicode.IsSpace(r) || unicode.IsControl(r) }
+	if len(prefix) > maxPrefix || !utf8.ValidString(prefix) || strings.ContainsFunc(prefix, invalid) {
+		return fmt.Errorf("a prefix has at most %d bytes of UTF-8, without spaces, control characters or /", maxPrefix)
+	}
+	return nil
 }
 
 // KeyLine returns the line of a keys file for a secret.

@@ -22,6 +22,8 @@ type Provider struct {
 	Scopes Scope
 	// ScopeClaim replaces the claim scopes with one that holds OAuth scopes, such as "scope".
 	ScopeClaim string
+	// Prefix limits all its tokens to the contexts whose ids start with it.
+	Prefix string
 }
 
 // read checks the client of a provider's token, and returns its claims in the form of ours.

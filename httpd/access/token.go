@@ -195,6 +195,9 @@ func (t *Tokens) setClaims(g *Grant, payload []byte, own bool) (err error) {
 	if own && c.Prefixed != nil {
 		g.Prefix, c.Metadata = c.Prefixed.Prefix, c.Prefixed.Metadata
 	}
+	if !own {
+		g.Prefix = p.Prefix
+	}
 	if err := g.setContexts(c.Contexts, c.Metadata); err != nil {
 		return fmt.Errorf("the claims of the token: %w", err)
 	}
@@ -236,6 +239,9 @@ func (t *Tokens) Sign(w *Wish, random [8]byte) (text, jti string, ends time.Time
 	switch {
 	case len(w.Contexts) > 0:
 		c["contexts"] = w.Contexts
+		if w.Prefix != "" { // it keeps the limits of equal subjects apart
+			c["prefixed"] = prefixedClaim{Prefix: w.Prefix}
+		}
 	case w.Prefix != "":
 		c["prefixed"] = prefixedClaim{w.Prefix, w.Metadata}
 	default:

@@ -64,6 +64,7 @@ func Parse(text string, base Limits) (Limits, error) {
 type Subject struct {
 	Class        uint8 // subjects of different classes never share an account
 	Prefix, Name string
+	overflow     bool // stands for all subjects of the prefix that have found no room
 }
 
 // account is the recent use of a subject. Each time is the moment at which its use so far is paid
@@ -110,7 +111,6 @@ func charge(paidOff *time.Time, amount, rate int, now time.Time) {
 type Limiter struct {
 	mu       sync.Mutex
 	accounts map[Subject]*account
-	overflow account
 	swept    time.Time
 }
 
@@ -188,9 +188,10 @@ func (m *Limiter) open(s Subject, now time.Time) *account {
 		}
 	}
 	if len(m.accounts) >= maxSubjects {
-		return &m.overflow
+		s = Subject{Class: s.Class, Prefix: s.Prefix, overflow: true}
 	}
-	a := &account{}
-	m.accounts[s] = a
-	return a
+	if m.accounts[s] == nil {
+		m.accounts[s] = &account{}
+	}
+	return m.accounts[s]
 }

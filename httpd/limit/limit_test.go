@@ -49,7 +49,12 @@ func TestAccountsAreBounded(t *testing.T) {
 	for i := range maxSubjects + 10 {
 		m.Wait(Subject{Name: strconv.Itoa(i)}, &l, now)
 	}
-	require.Len(t, m.accounts, maxSubjects)
+	require.Len(t, m.accounts, maxSubjects+1)
+	// Further subjects share an account, but only with those of their prefix.
+	shop, _ := m.Admit(Subject{Prefix: "shop:", Name: "a"}, &l, 0, now)
+	require.Positive(t, m.Wait(Subject{Prefix: "shop:", Name: "b"}, &l, now))
+	require.Zero(t, m.Wait(Subject{Prefix: "bank:", Name: "a"}, &l, now))
+	m.Done(shop, 0, now)
 	now = now.Add(sweepEvery)
 	m.Wait(Subject{Name: "new"}, &l, now)
 	require.Len(t, m.accounts, 2)

@@ -112,9 +112,11 @@ func TestProviderClaims(t *testing.T) {
 		if err != nil {
 			return err.Error()
 		}
-		return fmt.Sprint(g.Contexts, g.Pairs, g.Scopes.Names())
+		return fmt.Sprint(g.Contexts, g.Pairs, g.Scopes.Names()) + " prefix=" + g.Prefix + "."
 	}
 	for _, c := range [][3]string{
+		{"PREFIX=shop: CLAIM=user=sub", `{"sub":"42"}`, "[{user 42}] [read append] prefix=shop:."},
+		{"PREFIX=shop:", `{"prefixed":{"prefix":"bank:"}}`, "prefix=shop:."},
 		{"CLAIM=org=o.id", `{"o":{"id":"acme"}}`, "[] [{org acme}] [read append]"},
 		{"CLAIM=org=o.id", `{"o.id":"flat","o":{"id":"nested"}}`, "[{org flat}]"},
 		{"CLAIM=org=https://a.test/app.org.id", `{"https://a.test/app":{"org":{"id":7}}}`, "[{org 7}]"},

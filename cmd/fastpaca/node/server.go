@@ -23,7 +23,6 @@ import (
 	"github.com/fastpaca/context-store/cluster/standby"
 	"github.com/fastpaca/context-store/cmd/fastpaca/process"
 	"github.com/fastpaca/context-store/httpd"
-	"github.com/fastpaca/context-store/httpd/access"
 	"github.com/fastpaca/context-store/internal/feature/conversations"
 	"github.com/fastpaca/context-store/internal/feature/markdown"
 	"github.com/fastpaca/context-store/internal/feature/mcp"
@@ -206,7 +205,7 @@ func newServer(
 	lag := newLagSampler(node)
 	cfg.forks = newGatewayForks(cfg, log.Func())
 	srv := httpd.New(httpd.Config{
-		Tokens: newTokens(cfg, node), Revoke: func(id access.ID, ends time.Time) error { return node.Revoke(id, ends) },
+		Tokens: newTokens(cfg, node), Revoke: node.RevokeFor,
 		Store: node, Submit: node.SubmitAll, ForwardLater: node.ForwardLater, FlushForwards: node.FlushForwards,
 		Router: node, Peer: node.ServePeer, AfterPurge: cfg.forks.Purged, AfterTTLChange: cfg.forks.TTLChanged,
 		Routes:  slices.Concat(conversations.Routes(), markdown.Routes(), mcp.Routes(cfg.build.Version), gatewayRoutes(cfg, log.Func())),

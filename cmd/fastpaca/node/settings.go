@@ -185,6 +185,8 @@ func storeSettings() []setting {
 			func(s *settings, v string) error { s.tokens.Provider.ScopeClaim = v; return nil }},
 		{"FASTPACA_JWKS_CLAIM", "jwks-claim", "", "claim that holds context ids, or user=sub for the contexts whose metadata user equals the sub claim; default: contexts or metadata, as in the store's own tokens",
 			func(s *settings, v string) error { s.tokens.Provider.Claim = v; return checkClaim(v) }},
+		{"FASTPACA_JWKS_PREFIX", "jwks-prefix", "", "prefix of the context ids that the provider's tokens can reach; default: any id",
+			func(s *settings, v string) error { s.tokens.Provider.Prefix = v; return access.CheckPrefix(v) }},
 		{"FASTPACA_JWKS_SCOPES", "jwks-scopes", "read", "scopes of provider tokens that have no scopes claim: view, send, read, append, draft, generate",
 			func(s *settings, v string) (err error) {
 				s.tokens.Provider.Scopes, err = access.ParseScopes(strings.Split(strings.ReplaceAll(v, " ", ""), ","))
