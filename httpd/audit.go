@@ -98,6 +98,11 @@ func (s *Server) audit(ctx *fasthttp.RequestCtx, w *work) {
 			_, _, raw := s.routes.find(ctx.Method(), path)
 			id, _ = decodeID(&w.decoded, raw)
 		}
+	case w.shorterTTL > 0:
+		typ = "ttl_shorten"
+	case w.relayed && s.cfg.AuditLevel >= AuditWrites:
+		// A turn in a context has the line of routeTurn instead.
+		typ = "generate"
 	case rejection < 0 && s.audits(w):
 		typ = w.op.auditType()
 	default:
@@ -114,6 +119,9 @@ func (s *Server) audit(ctx *fasthttp.RequestCtx, w *work) {
 	}
 	if code != "" {
 		line.Str("error", code)
+	}
+	if w.shorterTTL > 0 {
+		line.Uint("ttl_seconds", w.shorterTTL)
 	}
 	if w.tokenID != "" {
 		line.Str("target_token", clip(w.tokenID))

@@ -4,10 +4,17 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/fastpaca/context-store/internal/feature/gateway"
 	"github.com/fastpaca/context-store/internal/ops"
+	"github.com/fastpaca/context-store/internal/upstream"
 	"github.com/stretchr/testify/require"
 )
 
@@ -20,7 +27,7 @@ func auditOf(t *testing.T, level AuditLevel, node int, use func(g *rig)) (lines 
 	defer log.Close()
 	audit := log.Audit()
 	use(newTestCluster(t, 2, new(clerk).withTokens, withKeys(t, "app admin", "reader read"),
-		func(c *Config) { c.Audit, c.AuditLevel = audit, level }).nodes[node])
+		func(c *Config) { c.Audit, c.AuditLevel = audit, level }, withModel(t)).nodes[node])
 	audit.Close()
 	for line := range strings.Lines(out.String()) {
 		var fields map[string]any
@@ -111,4 +118,61 @@ func TestUnfitRequestIDsAreIgnored(t *testing.T) {
 		require.Equal(t, 201, a.status)
 		require.Empty(t, a.header.Get("X-Request-Id"))
 	}
+}
+
+// withModel adds the gateway, with an upstream that gives the same reply to every request.
+func withModel(t *testing.T) func(*Config) {
+	model := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		request, _ := io.ReadAll(r.Body)
+		if bytes.Contains(request, []byte(`"stream":true`)) {
+			w.Header().Set("Content-Type", "text/event-stream")
+			io.WriteString(w, `data: {"choices":[{"index":0,"delta":{"content":"x"},"finish_reason":"stop"}]}`+"\n\ndata: [DONE]\n\n")
+			return
+		}
+		io.WriteString(w, `{"choices":[{"index":0,"message":{"role":"assistant","content":"x"}}]}`)
+	}))
+	t.Cleanup(model.Close)
+	address, err := url.Parse(model.URL)
+	require.NoError(t, err)
+	routes := gateway.Routes(gateway.Config{OpenAI: upstream.New(upstream.OpenAI, upstream.Config{BaseURL: address})})
+	return func(c *Config) { c.Routes = slices.Concat(c.Routes, routes) }
+}
+
+func TestAuditHasEveryWayToErase(t *testing.T) {
+	for node := range 2 {
+		lines, _ := auditOf(t, AuditSecurity, node, func(g *rig) {
+			app := g.with("app")
+			app.ok(201, "PUT", "/v1/contexts/c", `{"ttl_seconds":500}`)
+			for _, change := range []string{
+				`{"ttl_seconds":500}`, `{"ttl_seconds":600}`, `{"ttl\u005fseconds":400}`, `{"metadata":{}}`, `{"ttl_seconds":0}`, `{"ttl_seconds":900}`,
+			} {
+				app.ok(200, "PUT", "/v1/contexts/c", change)
+			}
+			app.ok(201, "POST", "/v1/contexts/c/messages", `{"message":`+textMessage("x")+`}`)
+			app.ok(200, "POST", "/v1/contexts/c/rewrite", `{"from_seq":1}`)
+			app.ok(200, "POST", "/v1/contexts/c/import", `{"context":{"last_seq":1,"updated_at":"2020-01-01T00:00:00Z"}}`)
+		})
+		var got []string
+		for _, l := range lines {
+			got = append(got, fmt.Sprint(l["type"], " ", l["caller"], " ", l["ttl_seconds"]))
+		}
+		require.Equal(t, []string{"ttl_shorten app 400", "ttl_shorten app 900", "rewrite app <nil>", "import app <nil>"}, got)
+	}
+}
+
+func TestAuditHasEveryCallToAModel(t *testing.T) {
+	lines, _ := auditOf(t, AuditWrites, 0, func(g *rig) {
+		worker := g.with(g.token(`{"contexts":["c"],"scopes":["generate"],"subject":"u7"}`))
+		const question = `"messages":[{"role":"user","content":"x"}]}`
+		worker.ok(200, "POST", "/v1/chat/completions", `{`+question)
+		require.Contains(t, worker.do("POST", "/v1/chat/completions", `{"stream":true,`+question).body, "[DONE]")
+		worker.ok(200, "POST", "/v1/chat/completions", `{`+question, "X-Fastpaca-Context: c")
+	})
+	var got []string
+	for _, l := range lines {
+		if l["type"] == "generate" {
+			got = append(got, fmt.Sprint(l["subject"], " ", l["context_id"]))
+		}
+	}
+	require.ElementsMatch(t, []string{"u7 <nil>", "u7 <nil>", "u7 c"}, got)
 }

@@ -172,6 +172,7 @@ func (b *localBody) Close() error {
 type description struct {
 	Status          string          `json:"status"`
 	Version         uint64          `json:"version"`
+	TTLSeconds      uint64          `json:"ttl_seconds"`
 	Metadata        json.RawMessage `json:"metadata"`
 	MetadataVersion *uint64         `json:"metadata_version"` // nil until all nodes know it
 	EditsJSON       json.RawMessage `json:"edits"`

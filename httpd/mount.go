@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"runtime/debug"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/fastpaca/context-store/client"
@@ -70,6 +71,9 @@ func (s *Server) serveFeature(ctx *fasthttp.RequestCtx, w *work) {
 		}
 		parent, leave = feature.WithDelegate(s.replies.life, s.delegate(w, store)), s.replies.leave
 	}
+	var relayed atomic.Bool
+	defer func() { w.relayed = relayed.Load() }()
+	parent = feature.WithRelayed(parent, &relayed)
 	parent = s.withCharge(parent, w)
 	life, cancel := context.WithCancel(feature.WithPrefix(parent, w.who.Prefix))
 	r = r.WithContext(life)

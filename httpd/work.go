@@ -21,10 +21,12 @@ type work struct {
 	entered bool             // who is allowed the operation
 
 	// For the audit log.
-	trace    trace
-	hiddenID []byte // the requested id, if hide has replaced it
-	tokenID  string // of the token that the request has issued or revoked
-	purge    *purgeAudit
+	trace      trace
+	hiddenID   []byte // the requested id, if hide has replaced it
+	tokenID    string // of the token that the request has issued or revoked
+	purge      *purgeAudit
+	shorterTTL uint64 // the TTL that the request sets, if that shortens it
+	relayed    bool   // the request has called a model without a context
 
 	local     bool // from the in-process client, which has set who
 	forwarded bool // by another node: authenticated there, and not to be forwarded again
@@ -61,6 +63,7 @@ func (w *work) release() {
 	w.route, w.id, w.forwarded, w.notLeader, w.unsure = routeNone, nil, false, false, false
 	w.rules, w.creates, w.local, w.who = 0, false, false, access.Principal{}
 	w.path, w.op, w.purge = nil, nil, nil
+	w.shorterTTL, w.relayed = 0, false
 	w.ticket, w.entered, w.hiddenID, w.tokenID = limit.Ticket{}, false, nil, ""
 	w.view, w.ownResponse = state.View{}, false
 	w.past, w.fork = past{}, nil

@@ -10,6 +10,7 @@ import (
 	"context"
 	"net/http"
 	"net/url"
+	"sync/atomic"
 
 	"github.com/fastpaca/context-store/client"
 )
@@ -140,5 +141,21 @@ func WithCharge(ctx context.Context, charge func(requests int)) context.Context 
 func Charge(ctx context.Context, requests int) {
 	if charge, ok := ctx.Value(chargeKey{}).(func(int)); ok {
 		charge(requests)
+	}
+}
+
+type relayedKey struct{}
+
+// WithRelayed returns a context in which NoteRelayed sets relayed.
+func WithRelayed(ctx context.Context, relayed *atomic.Bool) context.Context {
+	return context.WithValue(ctx, relayedKey{}, relayed)
+}
+
+// NoteRelayed has a request audited as a call to a model. Otherwise only a handler's calls to the
+// store are, and a call without a context makes none. It must come before the first Flush.
+func NoteRelayed(ctx context.Context) {
+	relayed, ok := ctx.Value(relayedKey{}).(*atomic.Bool)
+	if ok {
+		relayed.Store(true)
 	}
 }

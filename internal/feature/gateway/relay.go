@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/internal/feature"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/upstream"
 )
@@ -72,7 +73,9 @@ func (g *gateway) relay(w http.ResponseWriter, r *request, p protocol, t *turn, 
 	x := &exchange{gateway: g, w: w, proto: p, turn: t}
 	x.ctx, x.abort = context.WithCancelCause(r.Context())
 	defer x.abort(nil)
-	if t != nil {
+	if t == nil {
+		feature.NoteRelayed(r.Context())
+	} else {
 		t.Fields = nil
 		if k := t.keeper; k != nil {
 			defer context.AfterFunc(k.ended, func() { x.abort(context.Cause(k.ended)) })()
