@@ -226,7 +226,7 @@ upgrade-all: build ## clusters of each release to this build and back, node by n
 archive-outage: build ## Postgres stops for a minute under load, frozen and killed; about 6 minutes
 	FASTPACA_TEST_ALL=1 FASTPACA_BIN=$(CURDIR)/bin/fastpaca $(GO) test -count=1 -timeout 30m -v -run TestArchiveOutage ./cmd/fastpaca/node -outage 1m
 
-proxies: build ## Chromium behind nginx, haproxy and Caddy with the files of deploy/proxy; about 3 minutes
+proxies: build ## Chromium behind nginx, haproxy and Caddy with the files of deploy/proxy; about 5 minutes
 	FASTPACA_TEST_ALL=1 FASTPACA_BIN=$(CURDIR)/bin/fastpaca $(GO) test -count=1 -timeout 30m -v -run TestProxies ./sdk/browser -proxies
 
 silence: build ## streams of the usual client libraries, over 100 s in which nobody writes

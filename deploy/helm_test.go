@@ -73,7 +73,7 @@ func conform(t *testing.T, objects string) (string, error) {
 const everything = `
 replicas: 5
 image: {repository: registry.local/fastpaca, tag: v1, pullPolicy: Always, pullSecrets: [registry]}
-secret: {existing: mine}
+secret: {existing: mine, optionalApiKey: true}
 tls: {secret: fastpaca-tls}
 archive:
   enabled: true
@@ -176,6 +176,12 @@ func TestChartValues(t *testing.T) {
 	want(t, from, "fastpaca", 0, "podSelector", "matchLabels", "app.kubernetes.io/instance")
 
 	want(t, variables(t, objects(t, render(t, "replicas: 1"))["StatefulSet/fastpaca"]), "1", "FASTPACA_CLUSTER_SIZE")
+}
+
+// A secret that misspells api-key must not start an open cluster.
+func TestChartRequiresTheAPIKey(t *testing.T) {
+	require.Contains(t, render(t, "secret: {existing: mine}"), "{name: mine, key: api-key}")
+	require.Contains(t, render(t, everything), "{name: mine, key: api-key, optional: true}")
 }
 
 func TestChartMovesMetrics(t *testing.T) {

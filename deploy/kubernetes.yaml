@@ -126,7 +126,7 @@ spec:
             - name: FASTPACA_CLUSTER_SECRET
               valueFrom: {secretKeyRef: {name: fastpaca, key: cluster-secret}}
             - name: FASTPACA_API_KEY
-              valueFrom: {secretKeyRef: {name: fastpaca, key: api-key, optional: true}}
+              valueFrom: {secretKeyRef: {name: fastpaca, key: api-key}}
             - name: FASTPACA_TOKEN_SECRET
               valueFrom: {secretKeyRef: {name: fastpaca, key: token-secret, optional: true}}
           # The port opens when the log is read. 10 minutes are for the log of a large node.

@@ -209,6 +209,9 @@ func allows(ctx *fasthttp.RequestCtx, w *work) bool {
 		}
 	case who.Role < role:
 		problem = "this endpoint requires a key with the role " + role.String()
+		if role == access.Admin && (op.anyPrefix || op.namesContext()) {
+			problem += "; one with a prefix is enough, and reaches only the contexts of that prefix"
+		}
 	case who.Prefix != "" && !op.anyPrefix && !op.namesContext() && (op.feature == nil || role == access.Admin):
 		problem = "this endpoint affects the whole store and requires a key without a prefix"
 	}

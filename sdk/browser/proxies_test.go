@@ -4,11 +4,13 @@ import (
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
 	"flag"
 	"fmt"
+	"io"
 	"math/big"
 	"net"
 	"net/http"
@@ -16,9 +18,11 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/fastpaca/context-store/archive/testserver"
@@ -65,6 +69,46 @@ func TestProxies(t *testing.T) {
 			})
 		}
 	}
+}
+
+// modelSilence is longer than the usual timeouts of proxies, 60 and 75 s.
+const modelSilence = 80 * time.Second
+
+// TestProxiesPassTheAPI sends what a proxy's defaults reject (make proxies).
+func TestProxiesPassTheAPI(t *testing.T) {
+	if !*proxies {
+		t.Skip("make proxies runs it")
+	}
+	model := serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		time.Sleep(modelSilence)
+		_, _ = io.WriteString(w, `{"choices":[{"index":0,"message":{"role":"assistant","content":"Late."}}]}`)
+	}))
+	server := script.NewServer(t)
+	require.NoError(t, server.Start(map[string]string{"FASTPACA_OPENAI_BASE_URL": model}))
+	// The certificate is the test's own.
+	client := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
+	var calls sync.WaitGroup
+	for _, p := range allProxies {
+		origin := p.start(t, server)
+		for _, c := range []struct{ path, body, want string }{
+			{"/v1/contexts/c/messages?create=true", `{"message":{"role":"user","content":"` + strings.Repeat("word ", 1<<20) + `"}}`, `"seq"`},
+			{"/mcp", `{"jsonrpc":"2.0","id":1,"method":"tools/list"}`, `"search"`},
+			{"/v1/chat/completions", `{"messages":[{"role":"user","content":"Think."}]}`, "Late."},
+		} {
+			request, err := http.NewRequest(http.MethodPost, origin+c.path, strings.NewReader(c.body))
+			require.NoError(t, err)
+			request.Header = http.Header{"Content-Type": {"application/json"}, "Accept": {"application/json, text/event-stream"}}
+			calls.Go(func() {
+				response, err := client.Do(request)
+				if assert.NoError(t, err, "%s %s", p.program, c.path) {
+					defer response.Body.Close()
+					text, _ := io.ReadAll(response.Body)
+					assert.Contains(t, string(text), c.want, "%s %s", p.program, c.path)
+				}
+			})
+		}
+	}
+	calls.Wait()
 }
 
 // start runs the proxy in front of the pages and the server, and returns its origin.

@@ -18,6 +18,9 @@ image:
 # Argo CD and `helm template | kubectl apply` cannot see that it exists: name one of your own there.
 secret:
   existing: ""
+  # Pods do not start if the secret lacks api-key, because every client would then be an admin.
+  # Set this to true for a cluster without authentication, or with only named keys.
+  optionalApiKey: false
 
 # Name of a secret with tls.crt, tls.key and ca.crt, as cert-manager writes it. The certificate is
 # for server and client use and has these names, if the release is "fastpaca":

@@ -26,7 +26,7 @@
 - name: FASTPACA_CLUSTER_SECRET
   valueFrom: {secretKeyRef: {name: {{ $secret }}, key: cluster-secret}}
 - name: FASTPACA_API_KEY
-  valueFrom: {secretKeyRef: {name: {{ $secret }}, key: api-key, optional: true}}
+  valueFrom: {secretKeyRef: {name: {{ $secret }}, key: api-key{{ if .Values.secret.optionalApiKey }}, optional: true{{ end -}} }}
 - name: FASTPACA_TOKEN_SECRET
   valueFrom: {secretKeyRef: {name: {{ $secret }}, key: token-secret, optional: true}}
 {{- if .Values.tls.secret }}
