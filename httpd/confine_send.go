@@ -39,7 +39,7 @@ func (s *Server) confineSend(ctx *fasthttp.RequestCtx, w *work) bool {
 	// The leader would create a context without an owner, or revive the id of a purged one.
 	cutQuery(ctx, "create")
 	found, ok := s.inReach(ctx, w)
-	if ok && !found && creates && len(w.who.Grant.Pairs) > 0 && w.who.Covers(w.id) {
+	if ok && !found && creates && len(w.who.Grant.Pairs) > 0 && w.who.Covers(w.id) && !feature.IsForkID(string(w.id)) {
 		if ok = s.startChat(ctx, w, clean); ok {
 			found, ok = s.inReach(ctx, w) // the id may be another user's
 		}

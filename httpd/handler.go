@@ -181,8 +181,7 @@ func (s *Server) run(ctx *fasthttp.RequestCtx, w *work) {
 	case w.op.view != nil && w.untrusted():
 		w.op.view(s, ctx, w)
 	default:
-		s.place(ctx, w)
-		s.afterPurge(ctx, w)
+		s.placeWithCopies(ctx, w)
 	}
 	if withBlocks {
 		s.addBlocks(ctx, w)

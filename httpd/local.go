@@ -32,7 +32,7 @@ func (s *Server) clientFor(w *work) *client.Client {
 	if s.cfg.AuditLevel > AuditOff {
 		w.trace.ensureID() // the audit lines of all its calls share one id
 	}
-	return newLocalClient(&localTransport{s: s, who: w.who, trace: w.trace}, true)
+	return newLocalClient(&localTransport{s: s, who: w.who, trace: w.trace, byFeature: w.op.feature != nil}, true)
 }
 
 // newLocalClient sets Addr and Key so that the client does not read them from the environment.
@@ -42,9 +42,10 @@ func newLocalClient(t *localTransport, noRetry bool) *client.Client {
 
 // localTransport serves requests in the caller's goroutine.
 type localTransport struct {
-	s     *Server
-	who   access.Principal
-	trace trace
+	s         *Server
+	who       access.Principal
+	trace     trace
+	byFeature bool // see work.byFeature
 }
 
 // localConn stands in for the connection of an in-process request. None of its methods is called.
@@ -95,7 +96,7 @@ func (t *localTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 // responses.
 func (t *localTransport) serve(ctx *fasthttp.RequestCtx) (admitted int) {
 	s, w := t.s, t.s.work.Get().(*work)
-	w.local, w.who, w.trace = true, t.who, t.trace
+	w.local, w.who, w.trace, w.byFeature = true, t.who, t.trace, t.byFeature
 	defer func() {
 		admitted, w.admitted = w.admitted, 0
 		if v := recover(); v != nil {

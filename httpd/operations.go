@@ -33,6 +33,9 @@ type operation struct {
 	audit     string // the type of its audit lines; the default is "read", "write" or "admin"
 	sensitive bool   // audited by default, as all admin operations are
 
+	// change says how the operation reaches Config.Copies; zero means that it does not.
+	change feature.ChangeKind
+
 	query  []string    // known parameters; others are named in X-Fastpaca-Ignored
 	fields body.Fields // known fields of the body
 
@@ -146,26 +149,26 @@ func contextOperations() []operation {
 			viewQuery: []string{"edits"}},
 		{method: "PUT", route: routeContext, serve: (*Server).servePut, runs: onLeader, query: []string{"created_at"},
 			role: access.Writer, fields: body.FieldsOfPut, precheck: (*Server).precheckPut,
-			audit: "put"},
-		{method: "DELETE", route: routeContext, serve: (*Server).serveDelete, runs: onLeader,
-			role: access.Writer, audit: "delete", sensitive: true},
+			audit: "put", change: feature.ChangeSettings},
+		{method: "DELETE", route: routeContext, serve: (*Server).serveDelete, runs: onLeader, query: []string{"import"},
+			role: access.Writer, audit: "delete", sensitive: true, change: feature.DeleteContext},
 		{method: "POST", route: routeCreate, serve: (*Server).serveCreate, runs: onLeader,
 			role: access.Writer, fields: body.FieldsOfPut, older: noSuchRoute, audit: "create"},
 		{method: "PATCH", route: routeMetadata, serve: (*Server).servePatchMetadata, runs: onLeader,
 			role: access.Writer, fields: body.FieldsOfPatch, precheck: (*Server).guardHolds,
-			audit: "metadata"},
+			audit: "metadata", change: feature.ChangeSettings},
 		{method: "POST", route: routeContext + "/restore", serve: (*Server).serveRestore, runs: onLeader,
-			role: access.Writer, older: noSuchRoute, audit: "restore", sensitive: true},
+			role: access.Writer, older: noSuchRoute, audit: "restore", sensitive: true, change: feature.RestoreContext},
 		{method: "POST", route: routeContext + "/import", serve: (*Server).serveImportState, runs: onLeader, audit: "import",
 			resend: always, role: access.Writer, fields: body.FieldsOfImport, older: noSuchRoute,
 			sensitive: true}, // its dates can bring an expiry forward
 		{method: "POST", route: routePurge, serve: (*Server).servePurge, runs: onLeader,
 			query: []string{"if_version"}, fields: body.FieldsOfPurge, precheck: (*Server).purgeHolds, older: noSuchRoute,
-			audit: "purge"},
+			audit: "purge", change: feature.PurgeContext},
 		// For clients that may meet an older server, which would ignore if_version.
 		{method: "POST", route: routePurgeIf, serve: (*Server).servePurge, runs: onLeader,
 			query: []string{"if_version"}, fields: body.FieldsOfPurge, precheck: (*Server).purgeHolds,
-			older: noSuchRoute, audit: "purge"},
+			older: noSuchRoute, audit: "purge", change: feature.PurgeContext},
 		{method: "GET", route: routeContext + "/erasure", serve: (*Server).serveErasure, runs: onLeader,
 			role: access.Reader, older: noSuchRoute},
 		{method: "POST", route: routePurges, serve: (*Server).servePurges, anyPrefix: true, audit: "bulk_purge"},
@@ -189,7 +192,7 @@ func messageOperations() []operation {
 			precheck: (*Server).dropTokenSettings, audit: "append"},
 		{method: "DELETE", route: routeMessages, serve: (*Server).serveDeleteSeq, runs: onLeader, resend: withKey,
 			role: access.Writer, query: []string{"seq", "if_version"}, older: noSuchMethod,
-			audit: "message_delete", sensitive: true},
+			audit: "message_delete", sensitive: true, change: feature.DeleteMessage},
 		{method: "GET", route: routeSearch, serve: (*Server).serveTextSearch, runs: onLeader,
 			role: access.Reader, scopes: access.Read | access.View, anyPrefix: true, query: searchParameters,
 			viewQuery: []string{"q", "context", "metadata", "prefix", "status", "limit", "cursor"}},
@@ -206,7 +209,7 @@ func messageOperations() []operation {
 			audit: "message_put"},
 		{method: "DELETE", route: routeMessage, serve: (*Server).serveDeleteMessage, runs: onLeader, resend: withKey,
 			role: access.Writer, query: []string{"if_version"}, older: noSuchRoute,
-			audit: "message_delete", sensitive: true},
+			audit: "message_delete", sensitive: true, change: feature.DeleteMessage},
 		{method: "POST", route: routeUpsert, serve: (*Server).serveUpsert, runs: onLeader, resend: withKey,
 			role: access.Writer, scopes: access.Append | access.Send, confine: (*Server).confineUpsert, precheck: (*Server).dropTokenSettings,
 			query: []string{"create"}, fields: body.FieldsOfUpsert, older: editUnknown,
@@ -216,11 +219,11 @@ func messageOperations() []operation {
 			audit: "rewrite", sensitive: true},
 		{method: "POST", route: routePurgeMessage, serve: (*Server).servePurgeMessage, runs: onLeader,
 			query: []string{"if_version"}, fields: body.FieldsOfPurge, precheck: (*Server).purgeHolds,
-			older: noSuchRoute, audit: "message_purge"},
+			older: noSuchRoute, audit: "message_purge", change: feature.PurgeMessage},
 		// To an older node, this path names a message whose id is "purge".
 		{method: "POST", route: routePurgeSeq, serve: (*Server).servePurgeSeq, runs: onLeader,
 			query: []string{"seq", "if_version"}, fields: body.FieldsOfPurge, precheck: (*Server).purgeHolds,
-			older: noSuchMethod, audit: "message_purge"},
+			older: noSuchMethod, audit: "message_purge", change: feature.PurgeMessage},
 	}
 }
 
@@ -239,7 +242,7 @@ func windowOperations() []operation {
 			audit: "summary"},
 		{method: "POST", route: routeSummaries + purgePath, serve: (*Server).servePurgeSummary, runs: onLeader,
 			query: []string{"if_version"}, fields: body.FieldsOfPurge, precheck: (*Server).purgeHolds, older: noSuchRoute,
-			audit: "summary_purge"},
+			audit: "summary_purge", change: feature.PurgeSummary},
 		{method: "POST", route: routeClaim, serve: (*Server).serveClaim, runs: onLeader,
 			query: []string{"budget_tokens", "format"}, precheck: (*Server).claimHolds,
 			role: access.Writer, fields: body.FieldsOfClaim, older: noSuchRoute, audit: "claim"},

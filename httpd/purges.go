@@ -49,7 +49,10 @@ func (s *Server) servePurges(ctx *fasthttp.RequestCtx, w *work) {
 		writeError(ctx, errOverloaded, "this node runs as many purges by filter as it can, and nothing was purged; retry after a pause")
 		return
 	}
-	job := &purge.Job{Request: request, Store: s.clientFor(w), Deadline: time.Now().Add(s.purgeTime), After: s.cfg.AfterPurge}
+	job := &purge.Job{Request: request, Store: s.clientFor(w), Deadline: time.Now().Add(s.purgeTime)}
+	if s.cfg.Copies != nil {
+		job.After = func(purged []feature.Incarnation) error { return s.cfg.Copies.Purged(w.who.Prefix, purged) }
+	}
 	if request.DryRun {
 		s.previewPurge(ctx, w, job)
 		return

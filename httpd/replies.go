@@ -104,7 +104,7 @@ func (s *Server) checkReach(who *access.Principal, id string, create bool) error
 	found, code := slices.Contains(g.Contexts, id), state.CodeOK
 	if len(g.Pairs) > 0 && validID(id) && who.Covers([]byte(id)) {
 		found, code = s.hasPairs([]byte(id), g.Pairs, state.AnyStatus)
-		if !found && code == state.CodeOK && create {
+		if !found && code == state.CodeOK && create && !feature.IsForkID(id) {
 			// The metadata was read from JSON, so it encodes.
 			settings, _ := json.Marshal(map[string]any{"metadata": g.Metadata})
 			_, err := feature.Call(context.Background(), s.self, http.MethodPost, feature.ContextPath(id, "/create"), settings)

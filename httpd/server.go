@@ -124,12 +124,8 @@ type Config struct {
 
 	// Routes are those of features: see package feature.
 	Routes []feature.Route
-	// AfterPurge is called before the response to a client's purge, on the node that accepted it.
-	// An error replaces that response. May be nil.
-	AfterPurge func(...feature.Purge) error
-	// AfterTTLChange is called on the leader when a PUT has changed the TTL of a context. It
-	// must not block. May be nil.
-	AfterTTLChange func(id string, seconds int64)
+	// Copies follows the changes that clients make. May be nil.
+	Copies feature.Copies
 
 	// APIKey is an admin key, and Keys has the named ones. Without both, every caller is an
 	// admin.

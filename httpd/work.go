@@ -29,6 +29,7 @@ type work struct {
 	relayed    bool   // the request has called a model without a context
 
 	local     bool // from the in-process client, which has set who
+	byFeature bool // a local call of a feature's handler, for its client
 	forwarded bool // by another node: authenticated there, and not to be forwarded again
 	notLeader bool // the handler met CodeNotLeader: it wrote nothing and answered nothing
 	replica   bool // reads come from this node's replica, which follows
@@ -63,7 +64,7 @@ func (w *work) release() {
 	w.route, w.id, w.forwarded, w.notLeader, w.unsure = routeNone, nil, false, false, false
 	w.rules, w.creates, w.local, w.who = 0, false, false, access.Principal{}
 	w.path, w.op, w.purge = nil, nil, nil
-	w.shorterTTL, w.relayed = 0, false
+	w.shorterTTL, w.relayed, w.byFeature = 0, false, false
 	w.ticket, w.entered, w.hiddenID, w.tokenID = limit.Ticket{}, false, nil, ""
 	w.view, w.ownResponse = state.View{}, false
 	w.past, w.fork = past{}, nil

@@ -131,9 +131,7 @@ func (s *Server) submitPut(ctx *fasthttp.RequestCtx, w *work, body []byte, put s
 		shard.ReleaseRequest(r)
 		return nil
 	}
-	if s.store.Do(state.Of(w.id), r); r.Result.TTLChanged && s.cfg.AfterTTLChange != nil {
-		s.cfg.AfterTTLChange(string(w.id), int64(put.TTLSeconds))
-	}
+	s.store.Do(state.Of(w.id), r)
 	return r
 }
 

@@ -10,6 +10,7 @@ import (
 	"context"
 	"net/http"
 	"net/url"
+	"strings"
 	"sync/atomic"
 
 	"github.com/fastpaca/context-store/client"
@@ -89,6 +90,10 @@ type Delegate func(id string, create bool) (*client.Client, error)
 // ForkInfix separates the id of a context from the suffix of a fork that the gateway has made.
 const ForkInfix = "~fork-"
 
+// IsForkID reports whether an id may be that of such a fork. No token creates a context with one:
+// it would join the conversation of another user.
+func IsForkID(id string) bool { return strings.Contains(id, ForkInfix) }
+
 type delegateKey struct{}
 
 // WithDelegate returns a context that carries the caller's Delegate.
@@ -98,22 +103,6 @@ func WithDelegate(ctx context.Context, d Delegate) context.Context {
 
 // DelegateOf returns the Delegate of a request to a route that Generates.
 func DelegateOf(ctx context.Context) Delegate { return ctx.Value(delegateKey{}).(Delegate) }
-
-// Purge describes a purge that has succeeded, for features that have made copies.
-type Purge struct {
-	Context string
-	Kind    PurgeKind
-}
-
-// PurgeKind says what was purged.
-type PurgeKind uint8
-
-// The kinds of purges.
-const (
-	PurgeContext PurgeKind = iota
-	PurgeMessages
-	PurgeSummary
-)
 
 type prefixKey struct{}
 

@@ -174,7 +174,6 @@ func (m *Machine) applyPut(ctx *Context, res *Result) bool {
 		if ext.TTLSeconds = c.ttlSeconds; c.ttlSeconds == 0 {
 			ext.RenewedMs = 0
 		}
-		res.TTLChanged = ext.TTLSeconds != old.TTLSeconds
 		m.watchTTL(ctx.ordinal, h.UpdatedMs, c.ttlSeconds)
 	}
 	h = m.datePut(h, old, &ext)

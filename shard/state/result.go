@@ -24,6 +24,7 @@ const (
 	CodeNotLeader    // this node does not lead the group; nothing was written. For the router, never shown to clients
 	CodeSeqConflict  // the append's first seq does not match; Result.LastSeq says how; nothing was written
 	CodeArchived     // a purge of a context that an archive has messages of; nothing was written
+	CodeCorrupt      // the context's record is corrupt, and no replica can repair it; nothing was written
 )
 
 // Conflict says what a command with CodeConflict has met.
@@ -48,7 +49,7 @@ var codeNames = [...]string{
 	CodeStorageFull: "storage_full", CodeOverloaded: "overloaded", CodeShuttingDown: "shutting_down",
 	CodeTooLarge: "too_large", CodeMetadataFull: "metadata_full",
 	CodeNotLeader: "not_leader", CodeSeqConflict: "seq_conflict",
-	CodeArchived: "archived",
+	CodeArchived: "archived", CodeCorrupt: "corrupt",
 }
 
 // String is for logs and tests.
@@ -64,8 +65,6 @@ type Result struct {
 	Code Code
 	// Created: the command made the context. A PUT answers 201 then, and 200 where it updated one.
 	Created bool
-	// TTLChanged: a PUT gave an existing context another TTL.
-	TTLChanged bool
 	// Deduplicated: the idempotency key had been used with the same body. Version, FirstSeq and Count are
 	// those of the first answer, nothing was written, and View is captured (its slots have the
 	// first answer's token counts while the messages are in memory).

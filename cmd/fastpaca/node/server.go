@@ -207,7 +207,7 @@ func newServer(
 	srv := httpd.New(httpd.Config{
 		Tokens: newTokens(cfg, node), Revoke: node.RevokeFor,
 		Store: node, Submit: node.SubmitAll, ForwardLater: node.ForwardLater, FlushForwards: node.FlushForwards,
-		Router: node, Peer: node.ServePeer, AfterPurge: cfg.forks.Purged, AfterTTLChange: cfg.forks.TTLChanged,
+		Router: node, Peer: node.ServePeer, Copies: cfg.forks,
 		Routes:  slices.Concat(conversations.Routes(), markdown.Routes(), mcp.Routes(cfg.build.Version), gatewayRoutes(cfg, log.Func())),
 		Counter: counter, MediaTokens: cfg.mediaTokens, NodeName: name, Advertise: cfg.advertise, Version: cfg.build.Version,
 		APIKey: cfg.apiKey, Origins: cfg.origins, NoConsole: !cfg.console, MaxBodyBytes: cfg.maxBodyBytes, StreamMax: cfg.streamMax, MaxConns: cfg.maxConns, MemoryBytes: cfg.memoryBytes,

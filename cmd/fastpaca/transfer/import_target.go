@@ -44,6 +44,7 @@ type target struct {
 	// foreign says that the file is no export. Its messages have no token counts and perhaps no
 	// times, and it has no settings for a context that exists.
 	foreign bool
+	owners  []string // the fields of its metadata that name the owner, if it is foreign
 	batches chan batch
 	whole   bool // all messages have come; set before batches is closed
 
@@ -125,7 +126,10 @@ func (t *target) settle(ctx context.Context) error {
 		}
 	}
 	t.settled = true
-	if t.there != nil && (t.foreign || t.there.configuredLike(t.entry)) {
+	if t.there != nil && t.foreign {
+		return t.update(ctx)
+	}
+	if t.there != nil && t.there.configuredLike(t.entry) {
 		return nil
 	}
 	if t.there != nil && t.there.tombstoned() {
@@ -290,7 +294,8 @@ func (t *target) end(ctx context.Context) error {
 				return err
 			}
 		}
-		if _, err := t.m.write(ctx, "DELETE", contextPath(t.entry.ID), nil); err != nil {
+		// An import deletes this context alone: the file says for each of its forks whether it is.
+		if _, err := t.m.write(ctx, "DELETE", contextPath(t.entry.ID)+"?import=true", nil); err != nil {
 			return err
 		}
 	}

@@ -7,8 +7,8 @@
 //	relay.go      the call to the upstream        sse.go       reading and writing events
 //	chat.go       Chat Completions                anthropic.go Messages
 //	responses.go  Responses                       stored.go    response ids, get and delete
-//	forks.go      forks of older responses        purge.go     purges that reach those forks
-//	upkeep.go     background work on forks        input.go     the input items of Responses
+//	forks.go      forks of older responses        family.go    a context and those forks
+//	follow*.go    changes that reach a family     input.go     the input items of Responses
 //	merge.go      deltas into messages            object.go    JSON objects, without decoding
 //	errors.go     errors as each SDK reads them   turns/       the part on the shard's leader
 package gateway

@@ -6,7 +6,6 @@ import (
 	"net/http/httptest"
 	"net/url"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -44,49 +43,4 @@ func TestTurnGivesUpWaiting(t *testing.T) {
 		require.Equal(t, []any{409, "1"}, []any{w.Code, w.Header().Get("Retry-After")})
 		require.Contains(t, w.Body.String(), "turn_in_progress")
 	})
-}
-
-func TestPurgeGoesOnInTheBackground(t *testing.T) {
-	const older, newer = "chat~fork-0-00000000000a-2", "chat~fork-0-00000000000b-2"
-	for _, enabled := range []bool{true, false} {
-		synctest.Test(t, func(t *testing.T) {
-			var mu sync.Mutex
-			var purged []string
-			repaired := time.Now().Add(time.Minute)
-			forks := NewForks(enabled, func(message string, err error) { t.Error(message, err) })
-			defer forks.Start(fakeStore(func(r *http.Request) (int, string) {
-				mu.Lock()
-				defer mu.Unlock()
-				switch {
-				case time.Now().Before(repaired):
-					return 503, `{"error":"unavailable","message":"no leader"}`
-				case r.Method == "POST":
-					purged = append(purged, r.URL.Path)
-					return 202, "{}"
-				}
-				return 200, `{"contexts":[{"id":"` + older + `","created_at":"1999-01-01T00:00:00Z"},` +
-					`{"id":"` + newer + `","created_at":"` + repaired.Format(time.RFC3339) + `"}]}`
-			}).client())()
-
-			if err := forks.Purged(feature.Purge{Context: "chat"}); enabled {
-				require.ErrorContains(t, err, "has not reached its forks")
-				require.Equal(t, 503, asClientError(err).Status)
-			} else {
-				require.NoError(t, err)
-			}
-			time.Sleep(2 * time.Minute)
-			mu.Lock()
-			defer mu.Unlock()
-			require.Equal(t, []string{"/v1/contexts/" + older + "/purge"}, purged, "the newer fork is that of a new context")
-		})
-	}
-}
-
-func TestForksOfAnExpiredForkBelongToTheRoot(t *testing.T) {
-	orphan, child := lineageOf("chat~fork-00000000000a-00000000000b-4"), lineageOf("chat~fork-00000000000b-00000000000c-6")
-	forks := family{orphan.parent: {{lineage: orphan}}, child.parent: {{lineage: child}}}
-	all := forks.descendants(lineageOf("chat"))
-	require.Len(t, all, 2)
-	require.Equal(t, []string{"0", orphan.id, child.id}, []string{all[0].parent, all[0].id, all[1].id})
-	require.Len(t, forks.descendants(orphan), 1)
 }

@@ -52,7 +52,7 @@ type Job struct {
 	Totals func(state.ErasureQuery) (state.ErasureTotals, error)
 	// After carries the purges of a page over to the copies that features have made. May be
 	// nil.
-	After func(...feature.Purge) error
+	After func([]feature.Incarnation) error
 
 	purged atomic.Int64 // by this request
 }
@@ -71,9 +71,11 @@ var errDeadline = errors.New("there are more matches than one request has time f
 // Preview counts the matches.
 func (j *Job) Preview(ctx context.Context) (*Preview, error) {
 	p := &Preview{DryRun: true, IDs: []string{}}
-	err := j.eachPage(ctx, func(ids []string) error {
-		p.Count += len(ids)
-		p.IDs = append(p.IDs, ids[:min(len(ids), previewIDs-len(p.IDs))]...)
+	err := j.eachPage(ctx, func(matches []feature.Incarnation) error {
+		p.Count += len(matches)
+		for _, c := range matches[:min(len(matches), previewIDs-len(p.IDs))] {
+			p.IDs = append(p.IDs, c.ID)
+		}
 		return nil
 	})
 	if p.Partial = errors.Is(err, errDeadline); p.Partial {
@@ -89,7 +91,7 @@ func (j *Job) Run(ctx context.Context, idempotencyKey string) (Receipt, error) {
 	query := url.Values{MatchParameter: {hex.EncodeToString(state.NewMatch(batch, statuses[j.status], j.pairs))}}
 	for range maxPasses {
 		before := j.purged.Load()
-		if err := j.eachPage(ctx, func(ids []string) error { return j.purgeAll(ctx, ids, query) }); err != nil {
+		if err := j.eachPage(ctx, func(matches []feature.Incarnation) error { return j.purgeAll(ctx, matches, query) }); err != nil {
 			return Receipt{}, j.interrupted(err)
 		}
 		if j.purged.Load() == before {
@@ -105,26 +107,22 @@ func (j *Job) Run(ctx context.Context, idempotencyKey string) (Receipt, error) {
 
 // eachPage lists the matches in the order of their ids, which writes do not change. It passes at
 // least one match to use before the deadline counts, so that retries make progress.
-func (j *Job) eachPage(ctx context.Context, use func(ids []string) error) error {
+func (j *Job) eachPage(ctx context.Context, use func([]feature.Incarnation) error) error {
 	query := j.query()
 	query.Set("order", "id")
 	query.Set("limit", strconv.Itoa(pageSize))
 	for {
 		var page struct {
-			Contexts []struct{ ID string }
+			Contexts []feature.Incarnation
 			Next     string `json:"next_cursor"`
 		}
 		if err := j.Store.Do(ctx, client.Request{Path: "/v1/contexts", Query: query}, &page); err != nil {
 			return err
 		}
-		ids := make([]string, len(page.Contexts))
-		for i, c := range page.Contexts {
-			ids[i] = c.ID
-		}
-		if err := use(ids); err != nil || page.Next == "" {
+		if err := use(page.Contexts); err != nil || page.Next == "" {
 			return err
 		}
-		if len(ids) > 0 && time.Now().After(j.Deadline) {
+		if len(page.Contexts) > 0 && time.Now().After(j.Deadline) {
 			return errDeadline
 		}
 		query.Set("cursor", page.Next)
@@ -132,26 +130,26 @@ func (j *Job) eachPage(ctx context.Context, use func(ids []string) error) error 
 }
 
 // purgeAll purges contexts concurrently, until the first error.
-func (j *Job) purgeAll(ctx context.Context, ids []string, query url.Values) error {
+func (j *Job) purgeAll(ctx context.Context, matches []feature.Incarnation, query url.Values) error {
 	workers, healthy := errgroup.WithContext(context.Background())
 	workers.SetLimit(purgeWorkers)
-	failures, gone := make([]error, len(ids)), make([]bool, len(ids))
-	for i := 0; i < len(ids) && healthy.Err() == nil; i++ {
+	failures, gone := make([]error, len(matches)), make([]bool, len(matches))
+	for i := 0; i < len(matches) && healthy.Err() == nil; i++ {
 		workers.Go(func() error {
-			gone[i], failures[i] = j.purgeOne(ctx, ids[i], query)
+			gone[i], failures[i] = j.purgeOne(ctx, matches[i].ID, query)
 			return failures[i]
 		})
 	}
 	_ = workers.Wait() // failures has every error
-	var done []feature.Purge
-	for i, id := range ids {
+	var done []feature.Incarnation
+	for i, c := range matches {
 		if gone[i] {
-			done = append(done, feature.Purge{Context: id})
+			done = append(done, c)
 		}
 	}
 	var failure error
 	if len(done) > 0 && j.After != nil { // also after a failure, since a retry would not list them
-		failure = j.After(done...)
+		failure = j.After(done)
 	}
 	for _, err := range failures {
 		if err != nil && !errors.Is(failure, errUnconfirmed) { // the caller must learn of that one

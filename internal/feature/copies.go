@@ -1,0 +1,45 @@
+package feature
+
+import "time"
+
+// Copies makes the changes of a context reach the copies that a feature has made of it. The node
+// that accepted a client's request calls it, and responds only when it is done.
+type Copies interface {
+	// Begin is called before a change, and an error stops the change. finish is called afterwards,
+	// unless the request has failed, and its error replaces the response. finish may be nil.
+	Begin(Change) (finish func() error, err error)
+	// Purged is called after a purge by filter has purged contexts for a caller with this prefix.
+	Purged(prefix string, contexts []Incarnation) error
+}
+
+// Incarnation names one of the contexts that have had an id.
+type Incarnation struct {
+	ID        string    `json:"id"`
+	CreatedAt time.Time `json:"created_at"`
+}
+
+// Change describes a client's request.
+type Change struct {
+	Kind    ChangeKind
+	Context string
+	Prefix  string // of the caller
+	// MessageID or Seq names the message of DeleteMessage and PurgeMessage.
+	MessageID string
+	Seq       uint64
+	// IfVersion is the request's precondition, or nil.
+	IfVersion *uint64
+}
+
+// ChangeKind says what a request does.
+type ChangeKind uint8
+
+// The kinds of changes. The zero value is one that no copy follows.
+const (
+	DeleteContext ChangeKind = iota + 1
+	RestoreContext
+	PurgeContext
+	PurgeSummary
+	DeleteMessage
+	PurgeMessage
+	ChangeSettings // the metadata or the TTL
+)
