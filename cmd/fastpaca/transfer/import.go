@@ -19,7 +19,8 @@ import (
 const importUsage = `usage: fastpaca import [flags] [FILE]
 
 Reads conversations into a store: an export of fastpaca, OpenAI-style JSONL, a JSON array of messages, ShareGPT,
-a ChatGPT or Claude export (conversations.json or the zip file), or a CSV dump of a messages table.
+a ChatGPT or Claude export (conversations.json or the zip file), a session of Codex or Claude Code,
+or a messages table as CSV or JSON.
 It is safe to repeat: messages that the store already has are compared and skipped.
 
 `
@@ -105,6 +106,9 @@ func (m *importer) report(w io.Writer) {
 	}{
 		{m.read.Empty, "left out %d messages without content\n"},
 		{m.read.Branches, "left out %d messages of abandoned branches, such as regenerated replies\n"},
+		{m.read.Deleted, "left out %d deleted messages\n"},
+		{m.read.Subagents, "left out %d messages of subagents\n"},
+		{m.read.Tied, "kept the order of the file for %d messages with equal times; --column order=NAME gives another\n"},
 		{m.duplicates, "left out %d conversations that the file has twice\n"},
 		{int(m.renewed.Load()), "the ttl_seconds of %d contexts had run out since the export; they count from now\n"},
 	} {

@@ -22,10 +22,7 @@ func (m *importer) foreign(f *feed, r io.Reader, place string) error {
 	options := m.reading
 	options.Single = m.id != ""
 	read, err := chatfile.Read(r, options, &foreignFeed{feed: f, place: place})
-	m.read = chatfile.Summary{Format: cmp.Or(m.read.Format, read.Format), Empty: m.read.Empty + read.Empty, Branches: m.read.Branches + read.Branches}
-	if errors.Is(err, chatfile.ErrUnknown) {
-		return fmt.Errorf("%w, and %w", errNoExport, err)
-	}
+	m.read.Add(read)
 	return err
 }
 

@@ -281,8 +281,8 @@ func TestImportRefuses(t *testing.T) {
 	deleted.do("DELETE", "/v1/contexts/a", "")
 	refused(deleted, "it is deleted in the store", file)
 
-	refused(other, "the first line is not that of an export", "")
-	refused(other, "the first line is not that of an export", "{}\n")
+	refused(other, "the file is neither an export", "")
+	refused(other, "the file is neither an export", "{}\n")
 	refused(other, "unpack it with gunzip first", "\x1f\x8b\x08\x00\n\x00")
 	refused(other, "the export has version 9", `{"type":"fastpaca-export","version":9}`+"\n")
 	refused(nil, "line 4: it is message 9 of \"a\" where message 2 is expected", strings.Replace(file, `{"seq":2,`, `{"seq":9,`, 1))

@@ -1,21 +1,34 @@
 // Package chatfile reads conversations from the files that people have: OpenAI-style JSON lines,
-// JSON arrays of messages, ShareGPT, the exports of ChatGPT and Claude, and CSV dumps of a messages
-// table. It recognizes the format by the content.
+// JSON arrays of messages, ShareGPT, the exports of ChatGPT and Claude, the sessions of Codex and
+// Claude Code, and dumps of a messages table. It recognizes the format by the content, and rejects
+// a file that it might misread, with the flag that settles the matter.
 //
 // Files are streamed. A format with one conversation for each record holds one record in memory. A
 // table, whose rows may come in any order, is copied to a temporary file and sorted by an index.
+//
+// The rows of CSV and JSON, and the messages in a conversation record, all take the same path:
+//
+//	columns.go   which column has which meaning
+//	row.go       a row's conversation, owner and place; deleted.go: whether it is deleted
+//	message.go   its message; content.go and fields.go: the content, and the other columns
+//	inspect.go   whether a model can read the message
+//	group.go     the checks that rows are one conversation of one owner
+//	order.go     their order; branches.go: the same for rows with parents
 package chatfile
 
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
 	"iter"
+	"slices"
 
+	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/internal/utf"
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
@@ -53,6 +66,8 @@ type Conversation struct {
 	ID       string
 	Derived  bool
 	Metadata []byte // a JSON object, or nil
+	// Owners are the fields of Metadata that name the owner.
+	Owners []string
 	// CreatedMs and UpdatedMs are Unix times; 0 if the file has none.
 	CreatedMs, UpdatedMs int64
 	Len                  int
@@ -70,7 +85,8 @@ type Message struct {
 // Options say how to read a file whose names are not the usual ones.
 type Options struct {
 	// Columns maps a meaning, one of Meanings, to the column or field that has it. An empty name
-	// means that none has.
+	// means that none has. The conversation, the owner and the deletion may have several columns,
+	// separated by commas.
 	Columns map[string]string
 	// Roles maps a role of the file, in lower case, to one of the store.
 	Roles map[string]string
@@ -94,10 +110,31 @@ type Summary struct {
 	// Empty counts messages without content and Branches those on abandoned branches, such as
 	// regenerated replies. Both are left out.
 	Empty, Branches int
+	// Deleted counts soft-deleted messages and Subagents those of subagents. Both are left out.
+	Deleted, Subagents int
+	// Tied counts messages that have the order of the file, because their times are equal.
+	Tied int
+	// Columns says how the columns of rows were read.
+	Columns []Column
+}
+
+// Add adds the summary of another file.
+func (s *Summary) Add(other Summary) {
+	s.Format = cmp.Or(s.Format, other.Format)
+	s.Empty += other.Empty
+	s.Branches += other.Branches
+	s.Deleted += other.Deleted
+	s.Subagents += other.Subagents
+	s.Tied += other.Tied
+	for _, c := range other.Columns {
+		if len(s.Columns) < columnsMax && !slices.Contains(s.Columns, c) {
+			s.Columns = append(s.Columns, c)
+		}
+	}
 }
 
 // ErrUnknown is in the error for a file of no known format.
-var ErrUnknown = errors.New("the file is neither JSON with messages nor CSV with a role and a content column")
+var ErrUnknown = errors.New("the file is neither an export, JSON with messages, nor CSV with a role and a content column")
 
 // reader is one run of Read.
 type reader struct {
@@ -106,7 +143,10 @@ type reader struct {
 	summary  Summary
 	rows     table
 	problems int
-	names    map[string]string // their folded forms
+	names    map[string]string   // their folded forms
+	columns  map[string][]string // the folded names for each meaning
+	used     map[Column]bool     // summary.Columns
+	scratch  message.Message
 }
 
 // Read reads the conversations in src.
@@ -115,19 +155,20 @@ func Read(src io.Reader, opt Options, h Handler) (Summary, error) {
 	if err != nil {
 		return Summary{}, err
 	}
-	r := &reader{opt: opt, h: h, names: map[string]string{}}
-	defer r.rows.close()
+	r := &reader{opt: opt, h: h, names: map[string]string{}, columns: columnNames(opt.Columns), used: map[Column]bool{}}
+	r.rows.byKey = map[groupKey]*group{}
+	defer r.rows.texts.close()
 	head, _ := in.Peek(sniffBytes) // an error of src comes again
 	switch first := bytes.TrimSpace(head); {
 	case len(first) == 0:
 		return r.summary, fmt.Errorf("%w: it is empty", ErrUnknown)
 	case first[0] == '{' || first[0] == '[':
-		err = r.readJSON(in)
+		err = r.readJSON(in, head)
 	default:
 		err = r.readCSV(in, head)
 	}
 	if err == nil && r.problems == 0 {
-		err = r.rows.emit(h)
+		err = r.emitTable()
 	}
 	return r.summary, err
 }
@@ -153,6 +194,19 @@ func decoded(src io.Reader) (*bufio.Reader, error) {
 func (r *reader) problem(at Position, err error) error {
 	r.problems++
 	return r.h.Problem(at.Wrap(err))
+}
+
+// setMetadata gives c the fields of o that have a value.
+func (r *reader) setMetadata(c *Conversation, o object) {
+	o = slices.DeleteFunc(o, func(f field) bool { return f.value.isNull() })
+	if len(o) > 0 {
+		c.Metadata = o.json()
+	}
+	for _, f := range o {
+		if r.means(f.name, meansOwner) {
+			c.Owners = append(c.Owners, f.name)
+		}
+	}
 }
 
 // derivedID returns the id of a conversation that has none. Ids are stored, so this must never

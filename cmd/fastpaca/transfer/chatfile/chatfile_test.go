@@ -64,7 +64,11 @@ func printed(r io.Reader, opt Options) string {
 	if err != nil {
 		return p.String() + "error: " + err.Error() + "\n"
 	}
-	return p.String() + fmt.Sprintf("%+v\n", s)
+	fmt.Fprintf(&p, "{Format:%s Empty:%d Branches:%d}\n", s.Format, s.Empty, s.Branches)
+	if s.Deleted+s.Subagents+s.Tied > 0 {
+		fmt.Fprintf(&p, "{Deleted:%d Subagents:%d Tied:%d}\n", s.Deleted, s.Subagents, s.Tied)
+	}
+	return p.String()
 }
 
 func samples(t testing.TB) map[string][]byte {
@@ -137,7 +141,7 @@ func TestCases(t *testing.T) {
 			`line 5: "chat_id" is empty`, "line 6: \"content\" is not UTF-8; save the file as CSV UTF-8, or convert it with iconv\n{Format"}},
 		{csv + "c,user,hi,01/02/2024\n", Options{Columns: map[string]string{"time": ""}}, []string{`"metadata":{"created_at":"01/02/2024"}`}},
 		{csv + "c,user,\"open,\nd,user,x,\n", Options{}, []string{"error: line 2: extraneous or missing \""}},
-		{"room,role,content\nr,user,hi\n", Options{}, []string{"error: line 1: no column was recognized as the conversation id", "conversation=room"}},
+		{"room,role,content\nr,user,hi\ns,user,hi\n", Options{}, []string{"error: line 3: ", "different conversations", "conversation=room"}},
 		{"room,who,said\nr,user,hi\n", Options{Columns: map[string]string{"conversation": "room", "role": "who", "content": "said"}}, []string{"r - - \n  - " + hi}},
 		{"role,content\nuser,hi\n", Options{}, []string{"import-", hi}},
 		{csv, Options{Columns: map[string]string{"order": "nr"}}, []string{`there is no column "nr"`}},

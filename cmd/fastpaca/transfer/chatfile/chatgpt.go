@@ -15,7 +15,7 @@ func (r *reader) chatGPT(d *draft, o object) (err error) {
 	d.ID = cmp.Or(o.get("conversation_id").text(), o.get("id").text())
 	d.CreatedMs, _ = parseTime(o.get("create_time").text()) // else the first message's
 	d.UpdatedMs, _ = parseTime(o.get("update_time").text())
-	d.setMetadata(object{{"title", o.get("title")}, {"source", quoted("chatgpt")}})
+	r.setMetadata(&d.Conversation, object{{"title", o.get("title")}, {"source", quoted("chatgpt")}})
 	t := tree{}
 	for _, f := range o.get("mapping").object() {
 		node := f.value.object()
@@ -27,41 +27,85 @@ func (r *reader) chatGPT(d *draft, o object) (err error) {
 	if err != nil {
 		return err
 	}
-	for _, n := range branch {
-		parts := chatGPTParts(n.message.get("content").object())
-		if len(parts) == 0 {
-			r.summary.Empty++
-			continue
-		}
-		role, err := r.role(n.message.get("author").object().get("role").text())
-		if err == nil {
-			err = r.add(d, chatGPTMessage(n.message, role, parts), n.timeMs)
-		}
-		if err != nil {
-			return fmt.Errorf("message %s: %w", n.id, err)
+	steps, err := r.chatGPTSteps(branch)
+	if err != nil {
+		return err
+	}
+	for _, s := range steps {
+		if err := r.add(d, s.converted(), s.timeMs); err != nil {
+			return fmt.Errorf("message %s: %w", s.id, err)
 		}
 	}
 	return nil
 }
 
-// chatGPTMessage converts a message whose content has these parts.
-func chatGPTMessage(m object, role string, parts []value) object {
-	switch to := m.get("recipient"); {
-	case m.get("content").object().get("content_type").text() == "user_editable_context":
-		role = "system" // custom instructions
-	case role == "tool":
-		text, others := joinTexts(parts)
+// chatGPTStep is a message to be imported.
+type chatGPTStep struct {
+	*node
+	role  string
+	tool  value // the name of the tool, if the message is a call
+	parts []value
+}
+
+// chatGPTSteps converts a branch, so that each call has exactly one result: a window leaves out
+// any other.
+func (r *reader) chatGPTSteps(branch []*node) (steps []chatGPTStep, _ error) {
+	for _, n := range branch {
+		content, author := n.message.get("content").object(), n.message.get("author").object()
+		s := chatGPTStep{node: n, parts: chatGPTParts(content)}
+		if len(s.parts) == 0 {
+			r.summary.Empty++
+			continue
+		}
+		role, err := r.role(author.get("role").text())
+		if err != nil {
+			return nil, fmt.Errorf("message %s: %w", n.id, err)
+		}
+		s.role = role
+		previous := &chatGPTStep{}
+		if len(steps) > 0 {
+			previous = &steps[len(steps)-1]
+		}
+		switch to := n.message.get("recipient"); {
+		case content.get("content_type").text() == "user_editable_context":
+			s.role = "system" // custom instructions
+		case role == "tool" && previous.role == "tool":
+			// The browser returns a message for each page.
+			previous.parts = append(previous.parts, s.parts...)
+			continue
+		case role == "tool" && previous.tool == nil: // a search that ChatGPT has started
+			name := quoted(cmp.Or(author.get("name").text(), "tool"))
+			steps = append(steps, chatGPTStep{node: &node{id: n.id, timeMs: n.timeMs}, role: "assistant", tool: name})
+		case role == "assistant" && to.text() != "" && to.text() != "all":
+			s.tool = to
+		case role == "assistant":
+			s.parts = withCitations(s.parts, n.message.get("metadata").object())
+		}
+		steps = append(steps, s)
+	}
+	return steps, nil
+}
+
+// converted returns the message for the store.
+func (s *chatGPTStep) converted() object {
+	parts := s.parts
+	switch {
+	case s.role == "tool":
+		text, others := joinTexts(withCitations(parts, nil))
+		if text == "" && others != nil { // DALL-E
+			text = "(a file that the export does not include)"
+		}
 		parts = append([]value{toolResult(quoted(text))}, others...)
-	case role == "assistant" && to.text() != "" && to.text() != "all":
+	case s.tool != nil:
 		text, others := joinTexts(parts)
 		payload := quoted(text).embedded()
 		if !payload.is('{') {
 			payload = object{{"input", quoted(text)}}.json()
 		}
-		parts = append([]value{toolCall(to, payload)}, others...)
+		parts = append([]value{toolCall(s.tool, payload)}, others...)
 	}
-	out := partsMessage(m.get("id").text(), role, parts)
-	if model := m.get("metadata").object().get("model_slug"); model.is('"') {
+	out := partsMessage(s.message.get("id").text(), s.role, parts)
+	if model := s.message.get("metadata").object().get("model_slug"); model.is('"') {
 		out = out.with("metadata", object{{"model", model}}.json())
 	}
 	return out

@@ -12,7 +12,7 @@ func (r *reader) claude(d *draft, o object) error {
 	d.ID = o.get("uuid").text()
 	d.CreatedMs, _ = parseTime(o.get("created_at").text()) // else the first message's
 	d.UpdatedMs, _ = parseTime(o.get("updated_at").text())
-	d.setMetadata(object{{"title", o.get("name")}, {"source", quoted("claude")}})
+	r.setMetadata(&d.Conversation, object{{"title", o.get("name")}, {"source", quoted("claude")}})
 	list := o.get("chat_messages")
 	if !list.is('[') && !list.isNull() {
 		return errors.New(`"chat_messages" is not an array`)

@@ -15,6 +15,8 @@ import (
 // titleLines is how many lines may stand above the header, such as a title or Excel's "sep=;".
 const titleLines = 20
 
+const formatCSV = "CSV"
+
 // header is the first row of a table.
 type header struct {
 	columns object // without values
@@ -39,7 +41,7 @@ func (r *reader) findHeader(head []byte) (h header, found bool) {
 				h.columns = append(h.columns, field{name: strings.TrimSpace(name)})
 			}
 			content := max(r.find(h.columns, meansContent), r.find(h.columns, meansParts))
-			if content >= 0 && max(r.roleColumn(h.columns), r.find(h.columns, meansConversation)) >= 0 {
+			if content >= 0 && max(r.roleColumn(h.columns, fromCSV), r.find(h.columns, meansConversation)) >= 0 {
 				h.spaced = h.comma != '\t' && bytes.Count(text, []byte{byte(h.comma), ' '}) >= len(names)-1
 				return h, true
 			}
@@ -49,41 +51,17 @@ func (r *reader) findHeader(head []byte) (h header, found bool) {
 	return h, false
 }
 
-// roleColumn is find for the role, which a table may also call its type.
-func (r *reader) roleColumn(columns object) int {
-	if _, chosen := r.opt.Columns[meansRole]; chosen || r.find(columns, meansRole) >= 0 {
-		return r.find(columns, meansRole)
-	}
-	return slices.IndexFunc(columns, func(f field) bool { return folded(f.name) == "type" || folded(f.name) == "messagetype" })
-}
-
 // check rejects a header whose rows would be misread.
 func (r *reader) check(h *header) error {
-	for meaning, name := range r.opt.Columns {
-		if name != "" && r.find(h.columns, meaning) < 0 {
-			return fmt.Errorf("there is no column %q for --column %s", name, meaning)
-		}
+	if len(h.columns) > columnsMax {
+		return errColumns
 	}
 	for i, f := range h.columns {
 		if f.name != "" && h.columns.index(f.name) != i {
 			return fmt.Errorf("two columns are called %q; rename one", f.name)
 		}
 	}
-	if i := r.roleColumn(h.columns); r.find(h.columns, meansRole) < 0 && i >= 0 {
-		h.columns[i].name = "role"
-	}
-	if _, chosen := r.opt.Columns[meansConversation]; chosen || r.opt.Single || r.find(h.columns, meansConversation) >= 0 {
-		return nil
-	}
-	// One of the other columns may be the conversation. Merging the chats of all users into one
-	// would be worse than asking.
-	for i, f := range h.columns {
-		if f.name != "" && !slices.ContainsFunc(Meanings, func(meaning string) bool { return r.find(h.columns, meaning) == i }) {
-			return fmt.Errorf("no column was recognized as the conversation id; name it, as in --column conversation=%s, "+
-				"or import the file as one conversation with --id ID", f.name)
-		}
-	}
-	return nil
+	return r.checkChosen(h.columns)
 }
 
 // readCSV reads a table with a header. head is the beginning of in.
@@ -97,14 +75,24 @@ func (r *reader) readCSV(in *bufio.Reader, head []byte) error {
 		first, _, _ := bytes.Cut(bytes.TrimSpace(head), []byte{'\n'})
 		return fmt.Errorf("%w: it begins with %.60q; for other column names use --column role=NAME --column content=NAME", ErrUnknown, first)
 	}
-	r.format("CSV")
+	r.format(formatCSV)
 	if err := r.check(&h); err != nil {
 		return Position{Line: h.line}.Wrap(err)
 	}
+	isText := h.comma == '\t' && isTextDump(head[h.offset:])
 	_, _ = in.Discard(h.offset) // head is in the buffer
 	if _, err := in.ReadSlice('\n'); err != nil {
 		return nil // only a header
 	}
+	if isText {
+		return r.readTextDump(in, &h)
+	}
+	return r.readQuoted(in, &h)
+}
+
+// readQuoted reads the rows of CSV proper, where quotes protect separators and line breaks.
+func (r *reader) readQuoted(in *bufio.Reader, h *header) error {
+	var escapes backslashes
 	limited := &io.LimitedReader{R: in}
 	rows := csv.NewReader(limited)
 	rows.Comma, rows.FieldsPerRecord, rows.TrimLeadingSpace = h.comma, -1, h.spaced
@@ -116,26 +104,38 @@ func (r *reader) readCSV(in *bufio.Reader, head []byte) error {
 		case limited.N == 0:
 			return Position{Line: line}.Wrap(fmt.Errorf("a row from here on is longer than %d MiB; is a quote not closed?", recordMax>>20))
 		case err == io.EOF:
-			return nil
+			return r.checkBackslashes(&escapes)
 		case errors.As(err, &syntax):
 			// What follows a wrong quote may be the rest of a cell, and cannot be told from a row.
-			return Position{Line: h.line + syntax.StartLine}.Wrap(fmt.Errorf(`%w in line %d; put a cell with quotes into quotes, and double those in it`,
-				syntax.Err, h.line+syntax.Line))
+			advice := "put a cell with quotes into quotes, and double those in it"
+			if h.comma == '\t' {
+				advice += "; export a database's text format as CSV instead"
+			}
+			return Position{Line: h.line + syntax.StartLine}.Wrap(fmt.Errorf("%w in line %d; %s", syntax.Err, h.line+syntax.Line, advice))
 		case err != nil:
 			return err
 		}
 		line, _ = rows.FieldPos(0)
 		line += h.line
-		o, err := h.object(cells)
-		if err != nil {
-			err = r.problem(Position{Line: line}, err)
-		} else if o != nil {
-			err = r.row(Position{Line: line}, 0, r.withoutNulls(o), true)
+		if h.comma == '\t' {
+			escapes.note(line, cells)
 		}
-		if err != nil {
+		if err := r.cells(Position{Line: line}, h, cells); err != nil {
 			return err
 		}
 	}
+}
+
+// cells adds a row of cells to the table.
+func (r *reader) cells(at Position, h *header, cells []string) error {
+	o, err := h.object(cells)
+	switch {
+	case err != nil:
+		return r.problem(at, err)
+	case o == nil:
+		return nil
+	}
+	return r.row(at, 0, r.withoutNulls(o), fromCSV)
 }
 
 // lineFeeds reads a file whose lines end with CR alone, as Excel's "CSV (Macintosh)" does.

@@ -7,62 +7,6 @@ import (
 	"strings"
 )
 
-// The meanings that a column or field can have.
-const (
-	meansConversation = "conversation"
-	meansRole         = "role"
-	meansContent      = "content"
-	meansParts        = "parts" // content that is a JSON array
-	meansTime         = "time"
-	meansOrder        = "order"
-	meansID           = "id"
-)
-
-// Meanings are the keys of Options.Columns.
-var Meanings = []string{meansConversation, meansRole, meansContent, meansParts, meansTime, meansOrder, meansID}
-
-// usualNames are the folded names that have a meaning without Options.Columns, the best first.
-var usualNames = map[string][]string{
-	meansConversation: {"conversationid", "contextid", "chatid", "threadid", "sessionid", "convid", "dialogid", "dialogueid",
-		"conversation", "chat", "thread", "session"},
-	meansRole:    {"role", "from", "sender", "author", "speaker", "sendertype", "authorrole", "messagerole"},
-	meansContent: {"content", "value", "text", "message", "body", "messagetext", "messagecontent"},
-	meansParts:   {"parts"},
-	meansTime:    {"insertedat", "createdat", "createtime", "timestamp", "sentat", "created", "createdon", "datetime", "time", "ts", "date"},
-	meansOrder:   {"seq", "sequence", "position", "messageindex", "index", "idx", "turn", "order", "ordinal"},
-	meansID:      {"id", "messageid", "uuid"},
-}
-
-// find returns the index of the field with a meaning, or -1.
-func (r *reader) find(o object, meaning string) int {
-	names := usualNames[meaning]
-	if name, chosen := r.opt.Columns[meaning]; chosen && name == "" {
-		return -1
-	} else if chosen {
-		names = []string{folded(name)}
-	}
-	at, best := -1, len(names)
-	for i, f := range o {
-		if rank := slices.Index(names[:best], r.folded(f.name)); rank >= 0 {
-			at, best = i, rank
-		}
-	}
-	return at
-}
-
-// foldedMax bounds the names whose folded form is remembered.
-const foldedMax = 1024
-
-func (r *reader) folded(name string) string {
-	f, known := r.names[name]
-	if !known {
-		if f = folded(name); len(r.names) < foldedMax && len(name) < foldedMax {
-			r.names[name] = f
-		}
-	}
-	return f
-}
-
 // roles maps the folded roles of files to those of the store.
 var roles = map[string]string{
 	"user": "user", "human": "user", "prompter": "user",
@@ -92,60 +36,123 @@ func (r *reader) role(name string) (string, error) {
 	return "", fmt.Errorf("its role %.40q is not known; say what it is with --role %.40q, or =assistant, =system, =tool", name, name+"=user")
 }
 
-// isMessage reports whether o has a role, or a type as Responses items and LangChain messages do.
+// isMessage reports whether o has a role, a type as Responses items and LangChain messages do, or
+// a column with a whole message.
 func (r *reader) isMessage(o object) bool {
-	return r.find(o, meansRole) >= 0 || o.get("type").is('"') && (o.index("data") >= 0 || o.index("kwargs") >= 0 || r.h.Check(o.json()) == nil) ||
-		o.get("message").is('{')
+	if r.find(o, meansRole) >= 0 || r.wholeMessage(o) >= 0 {
+		return true
+	}
+	hasContent := o.index("data") >= 0 || o.index("kwargs") >= 0 || r.find(o, meansContent) >= 0
+	return r.typeColumn(o) >= 0 && (hasContent || r.h.Check(o.json()) == nil)
 }
 
-// message is a message, with what a table row says about its place.
-type message struct {
-	fields object // nil: it is empty, and left out
-	timeMs int64
+// typeColumn returns the index of the column that may hold the role under another name, or -1.
+func (r *reader) typeColumn(o object) int {
+	if r.chosen(meansRole) {
+		return -1
+	}
+	return slices.IndexFunc(o, func(f field) bool { return r.folded(f.name) == "type" || r.folded(f.name) == "messagetype" })
 }
 
-// message converts a message or a table row into a message of the store. Fields that need no
-// conversion stay as they are. flat says that all values are the strings of a CSV row.
-func (r *reader) message(o object, flat bool) (m message, err error) {
-	o = slices.Clone(o)
-	if i := r.find(o, meansTime); i >= 0 {
-		if m.timeMs, err = parseTime(o[i].value.text()); err != nil {
-			return m, fmt.Errorf("%q: %w", o[i].name, err)
-		}
-		if flat {
-			o = slices.Delete(o, i, i+1)
-		}
+// wholeMessage returns the index of a content column that holds a whole message, as in the tables
+// of LangChain and n8n, or -1.
+func (r *reader) wholeMessage(o object) int {
+	i := r.find(o, meansContent)
+	if i < 0 || r.find(o, meansRole) >= 0 {
+		return -1
 	}
-	if i := r.find(o, meansContent); i >= 0 && r.find(o, meansRole) < 0 && o[i].value.embedded().is('{') {
-		// The column holds the whole message, as in the tables of LangChain and n8n.
-		inner, err := r.message(o[i].value.embedded().object(), false)
-		if inner.timeMs == 0 {
-			inner.timeMs = m.timeMs
-		}
-		return inner, err
+	inner := o[i].value.embedded().object()
+	// Beside a type that may be the role, JSON in a string is more likely a reply.
+	isText := o[i].value.is('"') && r.typeColumn(o) >= 0
+	if inner == nil || isText && inner.index("role") < 0 && inner.index("data") < 0 && inner.index("kwargs") < 0 {
+		return -1
 	}
-	if o, err = r.rename(o); err != nil {
-		return m, err
-	}
-	if flat {
-		o, err = r.unflatten(o)
-	}
-	if err != nil {
-		return m, err
-	}
-	m.fields = r.shape(tidy(o))
-	return m, nil
+	return i
 }
 
-// rename gives the role, the content and the id the names and spellings of the store.
-func (r *reader) rename(o object) (object, error) {
+// roleColumn returns the index of the role, and -1 if o is a message that needs none.
+func (r *reader) roleColumn(o object, from origin) int {
 	at := r.find(o, meansRole)
-	if at < 0 {
-		return o, nil // the store knows some messages without one
+	if at >= 0 {
+		return at
 	}
+	at = r.typeColumn(o)
+	if at < 0 || from == fromCSV {
+		return at
+	}
+	// LangChain's own messages have a type, too. The store reads them as they are.
+	isLangChain := o.index("additional_kwargs") >= 0 || o.index("response_metadata") >= 0 || o.index("tool_calls") >= 0
+	hasContent := r.find(o, meansContent) >= 0 || r.find(o, meansParts) >= 0
+	_, unknown := r.role(o[at].value.text())
+	if isLangChain || !hasContent || unknown != nil && r.h.Check(o.json()) == nil {
+		return -1
+	}
+	return at
+}
+
+// message converts what is left of a row into a message of the store. It returns nil if the message
+// has no content.
+func (r *reader) message(p *parsedRow, o object) (object, error) {
+	if i := r.wholeMessage(o); i >= 0 {
+		return r.innerMessage(p, o, i)
+	}
+	role := r.roleColumn(o, p.from)
+	if role < 0 {
+		// The store knows some messages without a role. Their fields are not known here.
+		return r.withMetadata(p, o, func(f field) bool { return !r.means(f.name, meansOwner) && f.name != "_id" })
+	}
+	hasContent := r.find(o, meansContent) >= 0 || r.find(o, meansParts) >= 0
+	o, err := r.rename(p, o, role)
+	if err != nil {
+		return nil, err
+	}
+	o, err = r.withMetadata(p, o, func(f field) bool { return isMessageField(p, o, f) })
+	if err != nil || !hasContent {
+		return o, err
+	}
+	return r.shape(o), nil
+}
+
+// innerMessage returns the message in the column o[i]. The other columns become its metadata.
+func (r *reader) innerMessage(p *parsedRow, o object, i int) (object, error) {
+	r.use(o[i].name, meansContent)
+	fields := o[i].value.embedded().object()
+	if len(fields) > columnsMax {
+		return nil, errColumns
+	}
+	inner := &parsedRow{from: fromNamedList}
+	if err := r.takeTime(inner, &fields); err != nil {
+		return nil, err
+	}
+	if p.timeMs == 0 {
+		p.timeMs, p.nanos = inner.timeMs, inner.nanos
+	}
+	m, err := r.message(inner, fields)
+	if m == nil {
+		return nil, err
+	}
+	o = slices.Delete(o, i, i+1)
+	r.take(&o, meansID) // it has served for the order
+	outer, err := r.withMetadata(p, o, func(field) bool { return false })
+	if len(outer) == 0 {
+		return m, err
+	}
+	metadata := merged(m.get("metadata").object(), outer.get("metadata").object())
+	return m.without("metadata").with("metadata", metadata.json()), nil
+}
+
+// rename gives the role in o[at], the content and the id the names and spellings of the store.
+func (r *reader) rename(p *parsedRow, o object, at int) (object, error) {
 	name := o[at].value.text()
 	if o[at].value.is('{') {
 		name = o[at].value.object().get("role").text()
+	}
+	isUser, isBoolean := truth(o[at].value)
+	if isBoolean && r.folded(o[at].name) == createdByUser {
+		name = "assistant"
+		if isUser {
+			name = "user"
+		}
 	}
 	role, err := r.role(name)
 	if err != nil {
@@ -154,99 +161,55 @@ func (r *reader) rename(o object) (object, error) {
 	if name == "model" && o.index("parts") >= 0 {
 		role = name // Gemini's own
 	}
-	parts, content, id := r.find(o, meansParts), r.find(o, meansContent), r.find(o, meansID)
-	moved := func(i int, name string) {
+	parts, content, id := r.find(o, meansParts), r.contentColumn(o), r.find(o, meansID)
+	moved := func(i int, name, meaning string) {
+		r.use(o[i].name, meaning)
 		if old := o.index(name); old >= 0 && old != i {
 			o[old].name = "original_" + name
 		}
 		o[i].name = name
 	}
-	moved(at, "role")
+	moved(at, "role", meansRole)
 	o[at].value = quoted(role)
-	if parts >= 0 && !o[parts].value.isEmpty() {
-		if o[parts].value = o[parts].value.embedded(); !o[parts].value.is('[') {
-			return nil, fmt.Errorf("%q is not a JSON array", o[parts].name)
+	if parts >= 0 && parts != content {
+		list, err := partsColumn(o[parts])
+		if err != nil {
+			return nil, err
 		}
-		if parts != content {
-			moved(parts, "parts")
-		}
+		moved(parts, "parts", meansParts)
+		o[parts].value = list
 	}
 	if content >= 0 {
-		moved(content, "content")
+		f, err := r.content(p, o[content], parts == content)
+		if err != nil {
+			return nil, err
+		}
+		moved(content, f.name, meansContent)
+		o[content].value = f.value
 	}
 	if id >= 0 && o[id].value.text() != "" { // only a string is an id for edits
-		moved(id, "id")
+		moved(id, "id", meansID)
 		o[id].value = quoted(o[id].value.text())
 	}
 	return o, nil
-}
-
-// unflatten turns the cells of a CSV row into the fields of a message. Other columns become its
-// metadata.
-func (r *reader) unflatten(row object) (m object, _ error) {
-	var metadata, own object
-	for _, f := range row {
-		switch name := r.folded(f.name); {
-		case f.name == "role" || f.name == "content" || f.name == "id" || f.name == "parts":
-			m = append(m, f)
-		case f.value.isEmpty():
-		case name == "toolcallid":
-			m = append(m, field{"tool_call_id", f.value})
-		case name == "toolcalls":
-			if !f.value.embedded().is('[') {
-				return nil, fmt.Errorf("%q is not a JSON array", f.name)
-			}
-			m = append(m, field{"tool_calls", f.value.embedded()})
-		case name == "metadata" && f.value.embedded().is('{'):
-			own = f.value.embedded().object()
-		default:
-			metadata = append(metadata, f)
-		}
-	}
-	metadata = append(own, slices.DeleteFunc(metadata, func(f field) bool { return own.index(f.name) >= 0 })...)
-	if len(metadata) > 0 {
-		m = append(m, field{"metadata", metadata.json()})
-	}
-	return m, nil
-}
-
-// tidy drops the fields that are the store's own, and the nulls of table dumps where the store
-// would reject them.
-func tidy(o object) object {
-	if i := o.index("metadata"); i >= 0 && o[i].value.embedded().is('{') {
-		o[i].value = o[i].value.embedded()
-	}
-	return slices.DeleteFunc(o, func(f field) bool {
-		switch f.name {
-		case "seq", "inserted_at":
-			return true
-		case "metadata", "token_count", "tool_calls", "id":
-			return f.value.isNull() || string(f.value) == `""`
-		}
-		return f.name == "parts" && f.value.isEmpty()
-	})
 }
 
 // shape converts what no provider has: tool calls and results as plain text, content that is a
 // number, and no content at all, for which it returns nil.
 func (r *reader) shape(o object) object {
 	role, at := o.get("role").text(), o.index("content")
-	if at < 0 || role == "" {
-		return o
-	}
-	content := o[at].value
+	content := o.get("content")
 	switch {
 	case role == roleCall:
 		o[o.index("role")].value = quoted("assistant")
 		if calls := toolCalls(content); calls != nil {
 			o[at] = field{"parts", array(calls)}
 		}
-	case role == "tool" && o.index("tool_call_id") < 0 && o.index("parts") < 0 && !content.is('['):
+	case role == "tool" && at >= 0 && o.index("tool_call_id") < 0 && o.index("parts") < 0 && !content.is('['):
 		o[at] = field{"parts", array([]value{toolResult(content)})}
 	case content.text() != "" && !content.is('"'):
 		o[at].value = quoted(content.text())
-	case content.isEmpty() && r.h.Check(o.json()) != nil && o.get("tool_calls").isEmpty() && o.index("parts") < 0:
-		r.summary.Empty++
+	case content.isEmpty() && o.get("tool_calls").isEmpty() && o.index("parts") < 0 && r.h.Check(o.json()) != nil:
 		return nil
 	}
 	return o

@@ -119,6 +119,21 @@ func (o object) without(names ...string) object {
 	return slices.DeleteFunc(slices.Clone(o), func(f field) bool { return slices.Contains(names, f.name) })
 }
 
+// merged returns the fields of first, and those of second that have other names.
+func merged(first, second object) object {
+	names := make(map[string]bool, len(first))
+	for _, f := range first {
+		names[f.name] = true
+	}
+	all := slices.Clone(first)
+	for _, f := range second {
+		if !names[f.name] {
+			all = append(all, f)
+		}
+	}
+	return all
+}
+
 func (o object) json() value {
 	out := []byte{'{'}
 	for i, f := range o {

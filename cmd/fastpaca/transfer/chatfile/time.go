@@ -2,7 +2,6 @@ package chatfile
 
 import (
 	"fmt"
-	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -28,23 +27,45 @@ const earliestUnix, latestUnix = 1e8, 5e9
 
 // parseTime returns a time in Unix ms, or 0 for an empty text.
 func parseTime(text string) (ms int64, _ error) {
-	if text = strings.TrimSpace(text); text == "" || text == "0" {
-		return 0, nil
+	t, err := parseExactTime(text)
+	if t.IsZero() {
+		return 0, err
 	}
-	if n, err := strconv.ParseFloat(text, 64); err == nil && n >= earliestUnix && n < 1e19 && strings.Trim(text, "0123456789.") == "" {
-		// Seconds, milliseconds, microseconds or nanoseconds: at most one is a plausible date.
-		for n *= 1000; n >= earliestUnix*1e6; {
-			n /= 1000
-		}
-		if n < latestUnix*1000 {
-			return int64(math.Floor(n + 1e-3)), nil // 0.123 s may be 122.9999 ms
-		}
+	return t.UnixMilli(), nil
+}
+
+// parseExactTime returns a time with all its digits, or the zero time for an empty text.
+func parseExactTime(text string) (time.Time, error) {
+	text = strings.TrimSpace(text)
+	if text == "" || text == "0" {
+		return time.Time{}, nil
+	}
+	if t, ok := parseUnixTime(text); ok {
+		return t, nil
 	}
 	for _, layout := range timeLayouts {
 		if t, err := time.Parse(layout, text); err == nil && t.UnixMilli() >= 0 && t.UTC().Year() <= 9999 {
-			return t.UnixMilli(), nil
+			return t, nil
 		}
 	}
-	return 0, fmt.Errorf("%.40q is not an unambiguous time from 1970 on; write it like 2025-01-24T12:00:15Z or as Unix time, "+
+	return time.Time{}, fmt.Errorf("%.40q is not an unambiguous time from 1970 on; write it like 2025-01-24T12:00:15Z or as Unix time, "+
 		"or ignore the times with --column time=", text)
+}
+
+// parseUnixTime reads seconds, milliseconds, microseconds or nanoseconds: at most one of them is a
+// plausible date. It uses integers, since a float64 cannot tell nanoseconds apart.
+func parseUnixTime(text string) (_ time.Time, ok bool) {
+	whole, fraction, _ := strings.Cut(text, ".")
+	n, err := strconv.ParseUint(whole, 10, 63)
+	if err != nil || strings.Trim(fraction, "0123456789") != "" {
+		return time.Time{}, false
+	}
+	billionths, _ := strconv.ParseUint((fraction + "000000000")[:9], 10, 64) // they are digits
+	for perSecond := uint64(1); perSecond <= 1e9; perSecond *= 1000 {
+		if seconds := n / perSecond; seconds >= earliestUnix && seconds < latestUnix {
+			nanos := (n%perSecond*1e9 + billionths) / perSecond
+			return time.Unix(int64(seconds), int64(nanos)), true
+		}
+	}
+	return time.Time{}, false
 }

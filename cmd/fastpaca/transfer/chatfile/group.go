@@ -1,0 +1,235 @@
+package chatfile
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"strings"
+)
+
+// group is the rows of one conversation.
+type group struct {
+	id        string
+	keyColumn string
+	// listed says that the rows are a list of messages, whose order has a meaning.
+	listed    bool
+	leaf      uint64 // the hash of the last message, if the file names it
+	metadata  object // the owners and the title
+	constants []constant
+	rows      []row
+}
+
+// constant is a column that has one value in all rows, unless they are of several conversations or
+// branches.
+type constant struct {
+	name, value string
+	branch      bool
+	rows        int // that have a value
+	// inQuestion says that a user's message has a value. A column that only replies have, such as
+	// a rating, cannot tell conversations apart.
+	inQuestion bool
+	other      string // a second value
+	otherAt    Position
+}
+
+// shownMax bounds the part of a value that is kept for an error message, in bytes.
+const shownMax = 256
+
+var (
+	// scopeNames are columns within which conversations may be numbered.
+	scopeNames = []string{"tenantid", "tenant", "orgid", "organizationid", "workspaceid", "teamid", "projectid", "appid"}
+	// authorNames are the same for users. In replies they name the bot.
+	authorNames = []string{"senderid", "authorid", "fromid", "createdby", "username", "useremail", "email"}
+	// keyWords end the names of other columns that may identify a conversation.
+	keyWords = []string{"id", "key", "room", "channel", "ticket", "topic"}
+	// perMessageWords are parts of the names of columns that describe a single message.
+	perMessageWords = []string{
+		"model", "token", "usage", "cost", "reason", "status", "latency", "duration", "updated", "edited", "rating", "feedback",
+		"weight", "messageid", "msgid", "request", "response", "completion", "runid", "trace", "span", "callid", "fileid",
+		"attachment", "parent", "replyto",
+	}
+	// branchWords are parts of the names of columns that may tell the versions of a message apart.
+	branchWords = []string{"parent", "replyto", "previousmessage", "previousid", "branch", "variant", "sibling", "regenerat"}
+)
+
+// addToGroup adds a row, and checks that it has the owner of the others.
+func (r *reader) addToGroup(g *group, p *parsedRow) error {
+	g.rows = append(g.rows, p.row)
+	g.keyColumn = cmp.Or(g.keyColumn, p.keyColumn)
+	for _, f := range p.owners {
+		// Tables often put the bot into the user column of its replies.
+		_, namesRole := roles[folded(f.value.text())]
+		if p.speaker != speakerUser && (namesRole || f.value.text() == "0") {
+			continue
+		}
+		switch first := g.metadata.get(f.name); {
+		case first == nil:
+			g.metadata = append(g.metadata, f)
+		case first.text() != f.value.text():
+			return ambiguous("%q is %.40s here and %.40s in another row of the conversation; give each owner their own with "+
+				"--column conversation=%s, or import a chat of several people with --column owner=",
+				f.name, f.value, first, g.keyWith(f.name))
+		}
+	}
+	if p.title.name != "" && g.metadata.index(p.title.name) < 0 {
+		g.metadata = append(g.metadata, p.title)
+	}
+	for _, f := range p.others {
+		name := r.folded(f.name)
+		isBranch := !r.chosen(meansParent) && containsAny(name, branchWords)
+		if isBranch && isSet(f.value) || !isBranch && r.maySeparate(name, p) {
+			g.compare(f, p, isBranch)
+		}
+	}
+	return nil
+}
+
+// keyWith returns the value of --column conversation that splits g by a column.
+func (g *group) keyWith(name string) string {
+	if g.keyColumn == "" || g.listed {
+		return name
+	}
+	return name + "," + g.keyColumn
+}
+
+// maySeparate reports whether different values in a column may mean different conversations.
+func (r *reader) maySeparate(name string, p *parsedRow) bool {
+	isKey := slices.ContainsFunc(keyWords, func(word string) bool { return strings.HasSuffix(name, word) })
+	switch {
+	case r.chosen(meansConversation) || r.opt.Single && p.conversation == "":
+		return false
+	case r.means(name, meansOwner) || r.means(name, meansID) || containsAny(name, perMessageWords):
+		return false
+	case slices.Contains(usualNames[meansOwner], name): // --column owner has excluded it
+		return false
+	case slices.Contains(authorNames, name):
+		return p.speaker == speakerUser && !r.chosen(meansOwner)
+	case slices.Contains(scopeNames, name):
+		return true
+	case p.from == fromNamedList:
+		return r.means(name, meansConversation)
+	case p.from == fromList:
+		return isKey
+	case p.conversation == "":
+		return true
+	}
+	// A UUID is unique by itself, but chat 1 may exist once for each patient_id.
+	return isKey && number(p.conversation) != noNumber
+}
+
+// compare compares the value of a column with that of the earlier rows.
+func (g *group) compare(f field, p *parsedRow, branch bool) {
+	text := string(f.value[:min(len(f.value), shownMax)])
+	if f.value.is('{') || f.value.is('[') {
+		text = f.value.object().get("id").text()
+	}
+	if text == "" {
+		return
+	}
+	i := slices.IndexFunc(g.constants, func(c constant) bool { return c.name == f.name })
+	if i < 0 && len(g.constants) == columnsMax {
+		return
+	}
+	if i < 0 {
+		i = len(g.constants)
+		g.constants = append(g.constants, constant{name: f.name, value: text, branch: branch})
+	}
+	c := &g.constants[i]
+	c.rows++
+	c.inQuestion = c.inQuestion || p.speaker == speakerUser
+	if c.other == "" && text != c.value {
+		c.other, c.otherAt = text, p.at
+	}
+}
+
+// checkConstants returns an error if the rows may be of several conversations or branches.
+func (g *group) checkConstants() error {
+	messages := 0
+	for _, r := range g.rows {
+		if !r.omitted() {
+			messages++
+		}
+	}
+	for _, c := range g.constants {
+		switch {
+		case c.branch && (c.other != "" || c.rows < messages):
+			return g.rows[0].at.Wrap(ambiguous("%q differs within a conversation, so it may have branches; if that is the id of the "+
+				"previous message, use --column parent=%s, or import all rows with --column parent=", c.name, c.name))
+		case c.inQuestion && c.other != "":
+			one := "--column conversation=" + g.keyColumn
+			return c.otherAt.Wrap(ambiguous("%q is %.40s here and %.40s in another row, so they may be of different conversations; "+
+				"split them with --column conversation=%s, or keep them together with %s", c.name, c.other, c.value, g.keyWith(c.name), one))
+		}
+	}
+	return nil
+}
+
+// checkRepeats returns an error if two rows have the same id, or two questions the same position.
+func (g *group) checkRepeats() error {
+	ids, positions := map[uint64]bool{}, map[int64]bool{}
+	for _, row := range g.rows {
+		isQuestion := row.speaker == speakerUser
+		// In a list, the items of one reply may share an id.
+		if row.omitted() || g.listed && !isQuestion {
+			continue
+		}
+		if ids[row.ids[0]] {
+			return row.at.Wrap(ambiguous("another message of the conversation has the same id; if the column is the id of the " +
+				"conversation, use --column conversation=NAME, or ignore the ids with --column id="))
+		}
+		ids[row.ids[0]] = row.ids[0] != 0
+		if !isQuestion || row.order == noNumber {
+			continue
+		}
+		if positions[row.order] {
+			return row.at.Wrap(ambiguous("another question of the conversation has the position %d, too; name the columns that tell "+
+				"conversations apart with --column conversation=NAME,NAME, or ignore the positions with --column order=", row.order))
+		}
+		positions[row.order] = true
+	}
+	return nil
+}
+
+// arrange checks the rows, puts them in order, and drops those that are not to be imported. linked
+// says that the file gives parents to questions, not only to replies.
+func (r *reader) arrange(g *group, linked bool) error {
+	if err := g.checkConstants(); err != nil {
+		return err
+	}
+	if g.hasParents() {
+		return r.keepBranch(g, linked)
+	}
+	g.rows = slices.DeleteFunc(g.rows, func(row row) bool { return row.omitted() })
+	if err := g.checkRepeats(); err != nil {
+		return err
+	}
+	return r.sort(g)
+}
+
+var errUnreadable = errors.New("no model could read this conversation, because it has no text, call or file in a known shape; " +
+	"name the text with --column content=NAME")
+
+// unreadable reports whether g has content, but none that a model would get.
+func (g *group) unreadable() bool {
+	return slices.ContainsFunc(g.rows, func(r row) bool { return r.opaque }) &&
+		!slices.ContainsFunc(g.rows, func(r row) bool { return r.readable })
+}
+
+// deliver hands the rows of g to h as the messages of c.
+func (g *group) deliver(h Handler, c *Conversation, texts *spool) error {
+	c.Len = len(g.rows)
+	for _, r := range g.rows {
+		c.CreatedMs = cmp.Or(c.CreatedMs, r.timeMs)
+		c.UpdatedMs = max(c.UpdatedMs, r.timeMs, c.CreatedMs)
+	}
+	c.UpdatedMs = max(c.UpdatedMs, c.CreatedMs)
+	c.Messages = func(yield func(Message, error) bool) {
+		for _, r := range g.rows {
+			text, err := texts.read(r.offset, int(r.size))
+			if !yield(Message{At: r.at, JSON: text, TimeMs: r.timeMs}, err) {
+				return
+			}
+		}
+	}
+	return deliver(h, c)
+}
