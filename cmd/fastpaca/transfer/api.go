@@ -99,9 +99,13 @@ func contextPath(id string) string {
 	return "/v1/contexts/" + name
 }
 
-// list returns a page of contexts, in order; next is empty at the end.
-func (a *transferAPI) list(ctx context.Context, cursor string, limit int) (contexts []*contextEntry, next string, err error) {
-	body, err := a.send(ctx, "GET", "/v1/contexts?limit="+strconv.Itoa(limit)+"&cursor="+url.QueryEscape(cursor), nil)
+// list returns a page of contexts, in order; next is empty at the end. filter may be nil.
+func (a *transferAPI) list(ctx context.Context, filter url.Values, cursor string, limit int) (contexts []*contextEntry, next string, err error) {
+	path := "/v1/contexts?limit=" + strconv.Itoa(limit) + "&cursor=" + url.QueryEscape(cursor)
+	if filter != nil {
+		path += "&" + filter.Encode()
+	}
+	body, err := a.send(ctx, "GET", path, nil)
 	if isStatus(err, http.StatusNotFound) {
 		err = errors.New("the node is too old to list its contexts; name them with --context")
 	}

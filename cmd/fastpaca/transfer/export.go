@@ -2,6 +2,7 @@ package transfer
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"io"
@@ -43,12 +44,17 @@ func Export(args []string, stdout, stderr io.Writer) int {
 	flags := ask.NewFlags(fs)
 	var only names
 	fs.Var(&only, "context", "`ID` of a context to export; repeatable; default: all")
+	var metadata metadataFlag
+	fs.Var(&metadata, "metadata", "`field=value` that the metadata of a context must have, such as its owner; up to four fields")
 	file := fs.String("o", "-", "`FILE` to write; - is standard output")
 	skipLost := fs.Bool("skip-lost", false, "write empty placeholders for messages that the archive has lost, instead of failing")
 	if _, code, done := ask.ParseArgs(fs, args, 0); done {
 		return code
 	}
 	c, err := flags.Client()
+	if only != nil && metadata != nil {
+		err = errors.New("choose contexts with either --context or --metadata")
+	}
 	if err != nil {
 		fmt.Fprintf(stderr, "fastpaca export: %v\n", err)
 		return 2
@@ -56,7 +62,7 @@ func Export(args []string, stdout, stderr io.Writer) int {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, os.Interrupt)
 	defer stop()
 	bar := newProgress(stderr, "export")
-	x := &exporter{api: newTransferAPI(c, bar.say), bar: bar, only: only, skipLost: *skipLost}
+	x := &exporter{api: newTransferAPI(c, bar.say), bar: bar, only: only, metadata: metadata, skipLost: *skipLost}
 	defer x.api.close()
 	bar.start()
 	if *file == "-" {
@@ -84,7 +90,8 @@ func Export(args []string, stdout, stderr io.Writer) int {
 type exporter struct {
 	api      *transferAPI
 	bar      *progress
-	only     []string // nil: all
+	only     []string          // nil: all
+	metadata map[string]string // that a context must have; nil: any
 	skipLost bool
 
 	out      output

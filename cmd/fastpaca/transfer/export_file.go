@@ -104,12 +104,12 @@ var errStartOver = errors.New("the export has to start over")
 // resume sets x.from to the place where the export in f ends.
 func (x *exporter) resume(ctx context.Context, f *os.File) (err error) {
 	if finished(f) { // no need to read gigabytes
-		if _, err := readHeader(newLineReader(f), x.only); err != nil {
+		if _, err := readHeader(newLineReader(f), x.selection()); err != nil {
 			return err
 		}
 		return errStartOver
 	}
-	if x.from, err = readExport(f, x.only); err != nil {
+	if x.from, err = readExport(f, x.selection()); err != nil {
 		return err
 	}
 	return x.from.verify(ctx, x.api)

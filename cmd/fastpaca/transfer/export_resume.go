@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"slices"
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/shard/state"
@@ -55,9 +54,9 @@ func (s *seenIDs) add(id string) bool {
 // forgetBefore forgets the shards before that of id.
 func (s *seenIDs) forgetBefore(id string) { clear(s[:state.Of([]byte(id))]) }
 
-// readHeader reads the first line of an export of the contexts only. An empty file, or one with not
+// readHeader reads the first line of an export of the contexts want. An empty file, or one with not
 // even a whole first line of an export, has not begun.
-func readHeader(lines *lineReader, only []string) (begun bool, _ error) {
+func readHeader(lines *lineReader, want selection) (begun bool, _ error) {
 	header, err := lines.header()
 	switch {
 	case errors.Is(err, io.EOF):
@@ -69,17 +68,19 @@ func readHeader(lines *lineReader, only []string) (begun bool, _ error) {
 		return false, errNoExport
 	case err != nil:
 		return false, err
-	case !slices.Equal(header.Only, only):
-		return false, fmt.Errorf("it is an export of %s, not of %s; use the same arguments as before, or another file", selection(header.Only), selection(only))
+	}
+	have := selection{header.Only, header.Metadata}
+	if !have.equal(want) {
+		return false, fmt.Errorf("it is an export of %s, not of %s; use the same arguments as before, or another file", have, want)
 	}
 	return true, nil
 }
 
-// readExport finds out where the export in r ends. only is what is asked for now, which must be
+// readExport finds out where the export in r ends. want is what is asked for now, which must be
 // what was asked for then.
-func readExport(r io.Reader, only []string) (p resumePoint, err error) {
+func readExport(r io.Reader, want selection) (p resumePoint, err error) {
 	lines := newLineReader(r)
-	if begun, err := readHeader(lines, only); !begun {
+	if begun, err := readHeader(lines, want); !begun {
 		return p, err
 	}
 	p.size = lines.offset
@@ -225,11 +226,4 @@ func (p *resumePoint) dropTail() {
 	p.messages -= p.openSeq
 	delete(p.seen[state.Of([]byte(p.tail.ID))], p.tail.ID)
 	p.size, p.tail, p.open, p.openSeq = p.tailAt, nil, nil, 0
-}
-
-func selection(only []string) string {
-	if only == nil {
-		return "all contexts"
-	}
-	return fmt.Sprintf("%q", only)
 }

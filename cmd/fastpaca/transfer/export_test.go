@@ -53,7 +53,7 @@ func errorResponse(r *http.Request, status int, body string) *http.Response {
 // exportedIDs checks that file is a complete export, and returns its contexts.
 func exportedIDs(t *testing.T, file []byte) (ids []string) {
 	t.Helper()
-	p, err := readExport(bytes.NewReader(file), nil)
+	p, err := readExport(bytes.NewReader(file), selection{})
 	require.NoError(t, err)
 	require.True(t, bytes.HasSuffix(file, appendEndLine(nil, p.contexts, p.messages)), "%s", file[max(0, len(file)-100):])
 	for b := range bytes.Lines(file) {

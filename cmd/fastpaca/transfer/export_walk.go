@@ -50,13 +50,13 @@ var (
 // walk reads contexts ahead, several at a time, and writes them in order.
 func (x *exporter) walk(parent context.Context) error {
 	if x.from.size == 0 {
-		if err := x.writeLine(appendHeaderLine(x.buf[:0], x.only)); err != nil {
+		if err := x.writeLine(appendHeaderLine(x.buf[:0], x.selection())); err != nil {
 			return err
 		}
 	}
 	ctx, cancel := context.WithCancel(parent)
 	var group sync.WaitGroup
-	if x.bar.shown && x.only == nil {
+	if x.bar.shown && x.only == nil && x.metadata == nil {
 		group.Go(func() { x.measure(ctx) })
 	}
 	pieces := make(chan *piece, exportAhead)
@@ -101,8 +101,11 @@ func (x *exporter) list(ctx context.Context, give func(*piece) bool) error {
 	if x.only != nil {
 		return x.listNamed(ctx, give)
 	}
+	if x.metadata != nil {
+		return x.listMatching(ctx, give)
+	}
 	for cursor := from.cursor; ; {
-		contexts, next, err := x.api.list(ctx, cursor, exportPage)
+		contexts, next, err := x.api.list(ctx, nil, cursor, exportPage)
 		if err != nil {
 			return err
 		}
@@ -143,7 +146,7 @@ func (x *exporter) listNamed(ctx context.Context, give func(*piece) bool) error 
 func (x *exporter) measure(ctx context.Context) {
 	total := int64(0)
 	for cursor := ""; ; {
-		contexts, next, err := x.api.list(ctx, cursor, measurePage)
+		contexts, next, err := x.api.list(ctx, nil, cursor, measurePage)
 		if err != nil {
 			return
 		}
@@ -170,6 +173,11 @@ func (x *exporter) read(ctx context.Context, p *piece) {
 	if c == nil {
 		if c, err = x.api.fullContext(ctx, p.id); err != nil {
 			send(part{err: vanishedOr(err)})
+			return
+		}
+		// The id may have been purged and reused by another owner since it was listed.
+		if !x.selection().matches(c) {
+			send(part{err: errVanished})
 			return
 		}
 		send(part{context: c})

@@ -21,8 +21,8 @@ import (
 //	{"type":"cursor","cursor":"AQcDAAAA"}                          all before it are above
 //	{"type":"end","contexts":1,"messages":2}                       last, if it is complete
 //
-// Where contexts were chosen, the first line has "only":["a","b"]. Messages stand byte for byte as
-// GET .../messages gives them.
+// Where contexts were chosen, the first line has "only":["a","b"] or "metadata":{"user":"u7"}.
+// Messages stand byte for byte as GET .../messages gives them.
 //
 // The context of a history that was edited has a member "edits", as GET /v1/contexts/a?edits=true
 // answers it. An import that does not know the member brings all messages back as they were
@@ -48,6 +48,7 @@ type line struct {
 	Type        string
 	Version     int
 	Only        []string
+	Metadata    map[string]string
 	Context     json.RawMessage
 	ContextText *string         `json:"context_text"`
 	ContextID   string          `json:"context_id"`
@@ -141,12 +142,16 @@ func seqOf(message []byte) (uint64, error) {
 // messagePrefix is how exports begin the lines that nearly all lines are.
 const messagePrefix = `{"type":"message",`
 
-func appendHeaderLine(dst []byte, only []string) []byte {
+func appendHeaderLine(dst []byte, s selection) []byte {
 	dst = append(dst, `{"type":"`+exportType+`","version":`...)
 	dst = strconv.AppendInt(dst, exportVersion, 10)
-	if only != nil {
+	if s.only != nil {
 		dst = append(dst, `,"only":`...)
-		dst = appendJSON(dst, only)
+		dst = appendJSON(dst, s.only)
+	}
+	if s.metadata != nil {
+		dst = append(dst, `,"metadata":`...)
+		dst = appendJSON(dst, s.metadata)
 	}
 	return append(dst, "}\n"...)
 }
@@ -184,7 +189,7 @@ func appendRaw(dst []byte, name string, raw []byte) []byte {
 	return appendJSON(append(append(append(dst, '"'), name...), `_text":`...), string(raw))
 }
 
-// appendJSON appends a string or a list of strings. A node has checked that they are UTF-8.
+// appendJSON appends strings, alone or in a collection. A node has checked that they are UTF-8.
 func appendJSON(dst []byte, v any) []byte {
 	b, err := json.Marshal(v)
 	if err != nil {

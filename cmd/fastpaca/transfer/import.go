@@ -16,7 +16,7 @@ import (
 	"github.com/fastpaca/context-store/cmd/fastpaca/transfer/chatfile"
 )
 
-const importUsage = `usage: fastpaca import [flags] [FILE]
+const importUsage = `usage: fastpaca import [flags] [FILE...]
 
 Reads conversations into a store: an export of fastpaca, OpenAI-style JSONL, a JSON array of messages, ShareGPT,
 a ChatGPT or Claude export (conversations.json or the zip file), a session of Codex or Claude Code,
@@ -36,15 +36,19 @@ func Import(args []string, _, stderr io.Writer) int {
 	flags := ask.NewFlags(fs)
 	m := &importer{bar: newProgress(stderr, "import")}
 	file := m.define(fs)
-	rest, _ := ask.Parse(fs, args) // ParseArgs reports the error
-	if _, code, done := ask.ParseArgs(fs, args, min(len(rest), 1)); done {
+	// The first parse counts the files. It has flags of its own, since some cannot be set twice.
+	count := flag.NewFlagSet(fs.Name(), flag.ContinueOnError)
+	ask.NewFlags(count)
+	new(importer).define(count)
+	files, _ := ask.Parse(count, args) // ParseArgs reports the error
+	if _, code, done := ask.ParseArgs(fs, args, len(files)); done {
 		return code
 	}
 	c, err := flags.Client()
-	if len(rest) > 0 && *file != "-" {
-		err = errors.New("specify one file, as an argument or with -i")
-	} else if len(rest) > 0 {
-		*file = rest[0]
+	if len(files) > 0 && *file != "-" {
+		err = errors.New("specify the files as arguments, or one with -i")
+	} else if len(files) == 0 {
+		files = []string{*file}
 	}
 	if err != nil {
 		fmt.Fprintf(stderr, "fastpaca import: %v\n", err)
@@ -55,7 +59,7 @@ func Import(args []string, _, stderr io.Writer) int {
 	m.api = newTransferAPI(c, m.bar.say)
 	defer m.api.close()
 	m.bar.start()
-	err = m.file(ctx, *file)
+	err = m.files(ctx, files)
 	m.bar.close()
 	switch {
 	case err != nil && ctx.Err() != nil:
@@ -73,10 +77,11 @@ func Import(args []string, _, stderr io.Writer) int {
 
 // define defines the flags of an import, and returns that of the file.
 func (m *importer) define(fs *flag.FlagSet) (file *string) {
-	fs.BoolVar(&m.dryRun, "dry-run", false, "check the file, compare it with the store if that responds, and write nothing")
+	fs.BoolVar(&m.dryRun, "dry-run", false, "show how the file is read, compare it with the store if that responds, and write nothing")
 	fs.Var(&m.only, "context", "`ID` of a conversation in the file to import; repeatable; default: all")
 	fs.StringVar(&m.prefix, "prefix", "", "`TEXT` to prefix each id with")
 	fs.StringVar(&m.id, "id", "", "`ID` for a file with one conversation; default: the file's, or a hash of the messages")
+	m.settings.define(fs)
 	m.reading = chatfile.Options{Columns: map[string]string{}, Roles: map[string]string{}}
 	fs.Func("column", "`MEANING=NAME` of a column or field, for "+strings.Join(chatfile.Meanings, ", ")+"; an empty name disables it",
 		func(s string) error {
@@ -116,8 +121,14 @@ func (m *importer) report(w io.Writer) {
 			fmt.Fprintf(w, note.format, note.count)
 		}
 	}
-	if m.read.Format != "" {
+	if m.dryRun {
+		printColumns(w, m.read.Columns)
+	}
+	if m.firstID != "" {
 		fmt.Fprintf(w, "read the file as %s; its first conversation has the id %q\n", m.read.Format, m.firstID)
+	}
+	if m.preview != nil {
+		m.preview.print(w)
 	}
 	format := "imported %d contexts with %d messages; %d of them were there already\n"
 	if m.dryRun {

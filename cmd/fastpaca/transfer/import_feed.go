@@ -13,6 +13,7 @@ type feed struct {
 	ctx   context.Context
 	lines *lineReader
 	jobs  chan<- *target
+	place string // the name of the file and a comma, if there are several
 
 	open  *target // gets the messages that follow
 	next  uint64  // seq of the next one
@@ -82,7 +83,7 @@ func (f *feed) line(b []byte) error {
 		}
 		if f.skips = !f.m.selects(entry.ID); !f.skips {
 			entry.ID = f.m.prefix + entry.ID
-			return f.begin(&target{entry: entry, at: fmt.Sprint("line ", f.lines.number)})
+			return f.begin(&target{entry: entry, at: fmt.Sprint(f.place, "line ", f.lines.number)})
 		}
 	case "end":
 		f.ended = true
@@ -93,12 +94,17 @@ func (f *feed) line(b []byte) error {
 
 // begin hands t to a worker, and makes it the open context.
 func (f *feed) begin(t *target) error {
+	if err := f.m.settings.apply(t.entry); err != nil {
+		return err
+	}
 	t.m, t.batches = f.m, make(chan batch, 1)
+	f.m.writing.Add(1)
 	select {
 	case f.jobs <- t:
 		f.open, f.next = t, 1
 		return nil
 	case <-f.ctx.Done():
+		f.m.writing.Done()
 		return f.ctx.Err()
 	}
 }

@@ -56,13 +56,17 @@ func (f *foreignFeed) Conversation(c *chatfile.Conversation) error {
 	case len(id) > idMax || !utf8.ValidString(id) || strings.ContainsFunc(id, func(r rune) bool { return r == '/' || unicode.IsControl(r) }):
 		return f.Problem(c.At.Wrap(fmt.Errorf(`%.300q cannot be an id, which has at most %d bytes and no "/" or control characters`, id, idMax)))
 	}
-	m.seen[id], m.firstID = c.At, cmp.Or(m.firstID, id)
+	m.seen[id], m.firstID = f.place+c.At.String(), cmp.Or(m.firstID, id)
 	entry := &contextEntry{ID: id, LastSeq: uint64(c.Len), Metadata: c.Metadata}
 	if c.CreatedMs > 0 {
 		entry.CreatedAt, entry.UpdatedAt = formatMs(c.CreatedMs), formatMs(c.UpdatedMs)
 	}
-	if err := f.begin(&target{entry: entry, at: f.place + c.At.String(), foreign: true}); err != nil {
+	if err := f.begin(&target{entry: entry, at: f.place + c.At.String(), foreign: true, owners: c.Owners}); err != nil {
 		return err
+	}
+	isShown := m.dryRun && m.preview == nil
+	if isShown {
+		m.preview = &preview{entry: entry}
 	}
 	ms := cmp.Or(c.CreatedMs, time.Now().UnixMilli())
 	for message, err := range c.Messages {
@@ -70,7 +74,11 @@ func (f *foreignFeed) Conversation(c *chatfile.Conversation) error {
 			return errors.Join(err, f.close(false))
 		}
 		ms = cmp.Or(message.TimeMs, ms) // one without a time gets that of the one before
-		f.add(imported(message.JSON, f.next, ms))
+		text := imported(message.JSON, f.next, ms)
+		if isShown {
+			m.preview.add(text)
+		}
+		f.add(text)
 	}
 	return errors.Join(f.close(true), f.ctx.Err())
 }

@@ -111,7 +111,7 @@ func TestForeignImportErrors(t *testing.T) {
 	require.Zero(t, Import([]string{"--addr", "http://127.0.0.1:1", "--dry-run", "-i", name}, io.Discard, &errs))
 	require.Contains(t, errs.String(), "checking only the file")
 	require.Contains(t, errs.String(), "would import 2 contexts with 4 messages")
-	for _, flags := range [][]string{{"a", "b"}, {"-i", "a", "b"}, {"--column", "who=x"}, {"--role", "x=boss"}} {
+	for _, flags := range [][]string{{"--budget", "0"}, {"--policy", "best"}, {"--metadata", "u7"}, {"-i", "a", "b"}, {"--column", "who=x"}, {"--role", "x=boss"}} {
 		require.Equal(t, 2, Import(flags, io.Discard, io.Discard), flags)
 	}
 }

@@ -43,6 +43,9 @@ type importer struct {
 	only       names
 	prefix, id string
 	reading    chatfile.Options
+	settings   settings
+
+	writing sync.WaitGroup // the contexts that workers have
 
 	skipped  atomic.Uint64 // messages that were there already
 	problems atomic.Uint64 // errors that the import has gone on after
@@ -55,50 +58,87 @@ type importer struct {
 	buf        []byte
 	found      map[string]bool // those of only that the file has
 	read       chatfile.Summary
-	seen       map[string]chatfile.Position // conversations, by id
+	seen       map[string]string // the places of conversations, by id
 	firstID    string
 	duplicates int
+	preview    *preview
 }
 
-// file imports the file called name, or standard input.
-func (m *importer) file(ctx context.Context, name string) error {
-	f := os.Stdin
-	if name != "-" {
-		var err error
-		if f, err = os.Open(name); err != nil {
-			return err
+// files imports the named files in order. "-" is standard input.
+func (m *importer) files(ctx context.Context, names []string) error {
+	for _, name := range names {
+		if name == "-" {
+			continue
 		}
-		defer func() { _ = f.Close() }() // only read
-	}
-	info, err := f.Stat()
-	if err != nil {
-		return err
+		info, err := os.Stat(name)
+		if err != nil {
+			return err // before anything is written
+		}
+		m.bar.total.Add(info.Size())
 	}
 	if m.dryRun {
 		_, _, err := m.api.attempt(ctx, "GET", "/health/live", nil)
-		if m.offline = err != nil; m.offline {
+		m.offline = err != nil
+		if m.offline {
 			m.api.say(fmt.Sprintf("%v; checking only the file", err))
 		}
 	}
-	var magic [4]byte
-	if _, _ = f.ReadAt(magic[:], 0); string(magic[:]) == zipMagic { // a pipe has no offsets
-		return m.work(ctx, func(feed *feed) error { return m.unzip(feed, f, info.Size()) })
-	}
-	m.bar.total.Store(info.Size())
-	return m.run(ctx, f)
+	return m.work(ctx, func(f *feed) error {
+		if len(names) == 1 {
+			return m.file(f, names[0])
+		}
+		for _, name := range names {
+			// The next file begins when this one is written: both may have the same context.
+			err := m.file(&feed{m: m, ctx: f.ctx, jobs: f.jobs, place: name + ", "}, name)
+			m.writing.Wait()
+			if f.ctx.Err() != nil {
+				return err
+			}
+			if err != nil {
+				m.problem(fmt.Errorf("%s: %w", name, err))
+			}
+		}
+		return nil
+	})
 }
 
-// run imports r, whatever its format.
-func (m *importer) run(ctx context.Context, r io.Reader) error {
-	return m.work(ctx, func(f *feed) error {
-		if f.lines = newLineReader(counted{r, &m.bar.done}); !f.lines.isExport() {
-			return m.foreign(f, f.lines.r, "")
+// file imports the file called name, or standard input.
+func (m *importer) file(f *feed, name string) error {
+	in := os.Stdin
+	if name != "-" {
+		var err error
+		in, err = os.Open(name)
+		if err != nil {
+			return err
 		}
-		if m.id != "" {
-			return errors.New("an export has its own ids; use --context and --prefix instead of --id")
-		}
-		return f.run()
-	})
+		defer func() { _ = in.Close() }() // only read
+	}
+	info, err := in.Stat()
+	if err != nil {
+		return err
+	}
+	if name == "-" {
+		m.bar.total.Add(info.Size())
+	}
+	var magic [4]byte
+	_, _ = in.ReadAt(magic[:], 0) // a pipe has no offsets
+	if string(magic[:]) == zipMagic {
+		m.bar.total.Add(-info.Size()) // its entries count instead
+		return m.unzip(f, in, info.Size())
+	}
+	return m.stream(f, in)
+}
+
+// stream imports r, whatever its format.
+func (m *importer) stream(f *feed, r io.Reader) error {
+	f.lines = newLineReader(counted{r, &m.bar.done})
+	if !f.lines.isExport() {
+		return m.foreign(f, f.lines.r, f.place)
+	}
+	if m.id != "" {
+		return errors.New("an export has its own ids; use --context and --prefix instead of --id")
+	}
+	return f.run()
 }
 
 const zipMagic = "PK\x03\x04"
@@ -122,7 +162,7 @@ func (m *importer) unzip(f *feed, file io.ReaderAt, size int64) error {
 	for _, e := range entries {
 		r, err := e.Open()
 		if err == nil {
-			err = errors.Join(m.foreign(f, counted{r, &m.bar.done}, e.Name+", "), r.Close())
+			err = errors.Join(m.foreign(f, counted{r, &m.bar.done}, f.place+e.Name+", "), r.Close())
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", e.Name, err)
@@ -148,13 +188,14 @@ func (c counted) Read(p []byte) (int, error) {
 func (m *importer) work(parent context.Context, read func(*feed) error) error {
 	ctx, cancel := context.WithCancelCause(parent)
 	defer cancel(nil)
-	m.found, m.seen = map[string]bool{}, map[string]chatfile.Position{}
+	m.found, m.seen = map[string]bool{}, map[string]string{}
 	jobs := make(chan *target)
 	var group sync.WaitGroup
 	for range importWorkers {
 		group.Go(func() {
 			for t := range jobs {
 				err := t.run(ctx)
+				m.writing.Done()
 				if err == nil || ctx.Err() != nil {
 					continue
 				}

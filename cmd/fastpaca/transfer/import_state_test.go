@@ -109,7 +109,7 @@ func TestImportOfAnExpiredContext(t *testing.T) {
 	s := openTestStore(t, shard.Options{})
 	recent := time.Now().Add(-time.Minute).UTC().Format("2006-01-02T15:04:05.000Z")
 	line := `{"type":"context","context":{"id":%q,"last_seq":0,"ttl_seconds":3600,"created_at":"2020-01-01T00:00:00.000Z","updated_at":%q}}` + "\n"
-	file := fmt.Appendf(appendHeaderLine(nil, nil), line+line, "expired", "2020-01-02T00:00:00.000Z", "recent", recent)
+	file := fmt.Appendf(appendHeaderLine(nil, selection{}), line+line, "expired", "2020-01-02T00:00:00.000Z", "recent", recent)
 	m := s.mustImport(appendEndLine(file, 2, 0))
 	require.EqualValues(t, 1, m.renewed.Load())
 	for id, kept := range map[string]bool{"expired": false, "recent": true} {

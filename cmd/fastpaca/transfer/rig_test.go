@@ -87,7 +87,7 @@ func (s *testStore) contents() stored {
 	ctx := context.Background()
 	out := stored{map[string]string{}, map[string][]string{}}
 	for cursor := ""; ; {
-		contexts, next, err := s.api.list(ctx, cursor, 7)
+		contexts, next, err := s.api.list(ctx, nil, cursor, 7)
 		require.NoError(s.t, err)
 		for _, c := range contexts {
 			out.configs[c.ID] = fmt.Sprintf("%s %d %s %s %s %s %s %s", c.Status, c.LastSeq, c.TokenBudget, c.TriggerRatio, c.Policy, c.Estimator, c.TTL, c.Metadata)
@@ -236,6 +236,11 @@ func (s *testStore) faulty(seed uint64, share float64, left int, kill func()) *t
 		RoundTripper: a.client.HTTPClient.Transport, rng: rand.New(rand.NewPCG(seed, 1)), share: share, left: left, kill: kill,
 	}
 	return a
+}
+
+// run imports r.
+func (m *importer) run(ctx context.Context, r io.Reader) error {
+	return m.work(ctx, func(f *feed) error { return m.stream(f, r) })
 }
 
 func quiet() *progress { return newProgress(io.Discard, "test") }

@@ -339,7 +339,7 @@ func TestFilesAsEditorsSaveThem(t *testing.T) {
 		_, err := importBytesOf(other, []byte(saved))
 		require.NoError(t, err, what)
 		s.contents().sameAs(t, other.contents())
-		_, err = readExport(strings.NewReader(saved), nil)
+		_, err = readExport(strings.NewReader(saved), selection{})
 		require.NoError(t, err, what)
 	}
 	_, err := importBytesOf(s, []byte(mark+strings.TrimSuffix(file[:strings.LastIndex(file, `{"type":"end"`)], "\n")))
