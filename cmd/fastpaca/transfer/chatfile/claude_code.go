@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
+	"fmt"
 	"slices"
 )
 
@@ -46,6 +47,8 @@ func (r *claudeCodeReader) add(at Position, entry object) error {
 	switch {
 	case kind == "" || isMessage && id == "":
 		return r.problem(at, errors.New(`it lacks the "type" or "uuid" that the lines of a Claude Code session have`))
+	case !isMessage && kind != "system" && entry.get("message").object().index("role") >= 0:
+		return r.problem(at, fmt.Errorf(`it has a message, but its "type" is %.40q instead of "user" or "assistant"`, kind))
 	case id == "":
 		return nil
 	case isSet(entry.get("isSidechain")):

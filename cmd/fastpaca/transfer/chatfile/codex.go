@@ -31,7 +31,7 @@ func (r *codexReader) add(at Position, entry object) error {
 		return r.addItem(at, entry)
 	case "event_msg":
 		if payload.get("type").text() == "thread_rolled_back" {
-			r.rollBack(number(payload.get("num_turns").text()))
+			return r.rollBack(at, payload.get("num_turns"))
 		}
 	case "":
 		return r.problem(at, errors.New(`it has no "type", as the lines of a Codex session do`))
@@ -88,16 +88,21 @@ func isCodexContext(part value) bool {
 	return strings.HasPrefix(text, "# AGENTS.md instructions")
 }
 
-// rollBack drops the last n turns, which the user has taken back.
-func (r *codexReader) rollBack(n int64) {
-	if n <= 0 || len(r.turns) == 0 {
-		return
+// rollBack drops the last turns, which the user has taken back.
+func (r *codexReader) rollBack(at Position, turns value) error {
+	n := number(turns.text())
+	if n < 0 {
+		return r.problem(at, errors.New(`"num_turns" is not a whole number`))
+	}
+	if n == 0 || len(r.turns) == 0 {
+		return nil
 	}
 	kept := len(r.turns) - int(min(n, int64(len(r.turns))))
 	g := r.current()
 	r.summary.Branches += len(g.rows) - r.turns[kept]
 	g.rows = g.rows[:r.turns[kept]]
 	r.turns = r.turns[:kept]
+	return nil
 }
 
 func (r *codexReader) finish() error {
