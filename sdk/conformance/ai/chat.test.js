@@ -5,6 +5,7 @@ import { lastAssistantMessageIsCompleteWithApprovalResponses, lastAssistantMessa
 import { z } from 'zod';
 import { createClient } from '@fastpaca/fastpaca';
 import { answerChat, loadChat, saveChat } from '@fastpaca/fastpaca/ai';
+import { BUDGET, QUESTIONS, STEPS, checkPrompts, resultOf } from '../budget.js';
 import { Page, backEnd, call, client, gate, stored, textOf, until, words } from './rig.js';
 
 const echo = function* ({ prompt }) {
@@ -151,6 +152,34 @@ test('a model that fails, and another try', async () => {
   assert.deepEqual(await stored('error'), ['Hello.', 'Half an']);
   await page.regenerate();
   assert.deepEqual([page.status, await stored('error')], ['ready', ['Hello.', 'You said: Hello.']]);
+});
+
+test('a regenerate that fails keeps the reply', async () => {
+  const { handle } = backEnd(function* (turn, n) {
+    if (n === 3) throw new Error('no quota');
+    yield* echo(turn);
+    if (n === 4) yield { type: 'error', error: new Error('cut') };
+  });
+  const page = new Page('keep', handle);
+  for (const text of ['a', 'b']) await page.sendMessage({ text });
+  const before = await loadChat('keep', { client });
+  for (const messageId of [before[3].id, before[1].id]) {
+    const tab = await Page.load('keep', handle);
+    await tab.regenerate({ messageId });
+    assert.equal(tab.status, 'error');
+    assert.deepEqual(await loadChat('keep', { client }), before);
+  }
+  const request = { id: 'keep', messages: before.slice(0, 3), trigger: 'regenerate-message' };
+  await assert.rejects(answerChat(request, () => Promise.reject(new Error('no key')), { client }), /no key/);
+  assert.deepEqual(await loadChat('keep', { client }), before);
+
+  // A message that is purged meanwhile does not come back.
+  const purging = async () => {
+    await client.conversation('keep').purgeMessage(before[3].id);
+    throw new Error('no key');
+  };
+  await assert.rejects(answerChat(request, purging, { client }), /no key/);
+  assert.deepEqual(await loadChat('keep', { client }), before.slice(0, 3));
 });
 
 test('edit and regenerate', async () => {
@@ -360,9 +389,20 @@ test('a budget for the model', async () => {
   for (let n = 0; n < 5; n++) await page.sendMessage({ text: `${n} ${long}` });
   assert.deepEqual(calls.slice(0, 3).map(prompt => prompt.length), [1, 3, 5], 'more than the 8000 tokens of other chats');
   assert.ok(calls[4].length <= 5, 'and no more than fit');
-  await page.sendMessage({ text: long.repeat(4) });
-  assert.match(page.error.message, /budget_too_small/);
-  assert.equal((await loadChat('budget', { client })).length, 11, 'the question stays');
+});
+
+test('a long tool loop, and a message of twice the budget', async () => {
+  const tools = { shelf: tool({ inputSchema: z.object({ n: z.number() }), execute: ({ n }) => resultOf(n) }) };
+  const script = (_, n) => (n <= STEPS ? [call('shelf', { n }, `c${n}`)].values() : words('Done.'));
+  const { handle, calls } = backEnd(script, { tools, maxSteps: STEPS + 1, context: { budget: BUDGET } });
+  const page = new Page('loop', handle);
+  await page.sendMessage({ text: QUESTIONS[0] });
+  const limited = backEnd(() => words('Done.'), { budgetTokens: BUDGET });
+  const later = await Page.load('loop', limited.handle);
+  for (const text of QUESTIONS.slice(1)) await later.sendMessage({ text });
+  const texts = prompt => prompt.flatMap(({ content }) => content.map(part => part.text ?? part.output?.value ?? JSON.stringify(part.input)));
+  await checkPrompts([...calls, ...limited.calls].map(texts));
+  assert.equal((await loadChat('loop', { client }))[1].parts.filter(({ output }) => output).length, STEPS, 'all steps are stored');
 });
 
 test('chats of other users', async () => {

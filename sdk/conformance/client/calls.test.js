@@ -17,6 +17,15 @@ test('getOrCreate leaves an existing conversation alone', async () => {
   await assert.rejects(chat.create(), { code: 'context_exists' });
 });
 
+test('getOrCreate checks the owner', async () => {
+  const id = crypto.randomUUID();
+  await client.getOrCreate(id, { owner: { user: 'u7' }, metadata: { title: 'Stock' } });
+  const { metadata } = await client.conversation(id).getOrCreate({ owner: { user: 'u7' } });
+  assert.deepEqual(metadata, { title: 'Stock', user: 'u7' });
+  await assert.rejects(client.getOrCreate(id, { owner: { user: 'u8' } }), { code: 'context_not_found', status: 404 });
+  for (const owner of [{}, { customer: undefined }]) await assert.rejects(client.getOrCreate(id, { owner }), TypeError);
+});
+
 test('an append creates the conversation with its settings', async () => {
   const chat = client.conversation(crypto.randomUUID());
   for (const ttlSeconds of [600, 900]) await chat.append(say('Hi.'), { create: true, context: { ttlSeconds } });

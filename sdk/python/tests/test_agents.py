@@ -4,9 +4,11 @@ import json
 import unittest
 import uuid
 
-from agents import Agent, Runner, SessionSettings, SQLiteSession
+from agents import Agent, RunConfig, Runner, SessionSettings, SQLiteSession, function_tool
 from agents.memory import Session
+from budget import BUDGET, QUESTIONS, STEPS, check_prompts, shelf
 from conversations import Scripted, stock
+from openai.types.responses import ResponseFunctionToolCall
 from stage import URLS
 
 from fastpaca import AsyncClient
@@ -25,6 +27,27 @@ ITEMS = [
     {"role": "user", "content": "x", "metadata": {}, "seq": "a", "token_count": None},
     {"type": "something_new", "text": None},
 ]
+
+
+class Looping(Scripted):
+    """Calls a tool in its first replies, and records its inputs."""
+
+    def __init__(self) -> None:
+        self.inputs: list[list[dict]] = []
+
+    async def get_response(self, system_instructions, input, *args, **kwargs):
+        self.inputs.append(input)
+        n = len(self.inputs)
+        response = await super().get_response(None, [{}])
+        if n <= STEPS:
+            call = {"call_id": f"c{n}", "name": "shelf", "arguments": json.dumps({"n": n})}
+            response.output = [ResponseFunctionToolCall(type="function_call", **call)]
+        return response
+
+
+def text_of(item: dict) -> str:
+    text = item.get("output") or item.get("arguments") or item["content"]
+    return text if isinstance(text, str) else text[0]["text"]
 
 
 class Agents(unittest.IsolatedAsyncioTestCase):
@@ -86,6 +109,28 @@ class Agents(unittest.IsolatedAsyncioTestCase):
         agent = Agent(name="Clerk", model=Scripted(), tools=[stock])
         answer = await Runner.run(agent, "Is the A-19 in stock?", session=self.ours)
         self.assertLess(int(answer.final_output.split()[0]), 9)
+
+    async def test_tool_loop_and_a_message_of_twice_the_budget(self):
+        model = Looping()
+        agent = Agent(name="Clerk", model=model, tools=[function_tool(shelf)])
+        session = FastpacaSession(uuid.uuid4(), self.client, budget_tokens=BUDGET)
+        config = RunConfig(call_model_input_filter=session.input_filter)
+        for question in QUESTIONS:
+            await Runner.run(agent, question, session=session, run_config=config, max_turns=99)
+        check_prompts(self, [[text_of(item) for item in items] for items in model.inputs])
+        for items in model.inputs:
+            ids = [item["call_id"] for item in items if "call_id" in item]
+            self.assertEqual(ids[::2], ids[1::2])
+        self.assertEqual(len(await session.get_items(1000)), 2 * STEPS + 2 * len(QUESTIONS))
+
+    async def test_filter_keeps_a_window_that_fits(self):
+        session = FastpacaSession(uuid.uuid4(), self.client, budget_tokens=BUDGET)
+        await session.add_items([{"role": "user", "content": "information " * 250}] * 10)
+        model = Looping()
+        model.inputs = [[]] * STEPS  # it replies at once
+        config = RunConfig(call_model_input_filter=session.input_filter)
+        await Runner.run(Agent(name="Clerk", model=model), "Hi", session=session, run_config=config)
+        self.assertEqual(len(model.inputs[-1]), 11)
 
     async def test_budget_above_the_defaults(self):
         """600 items of 19,000 tokens fit a budget of 50,000, not the server's default settings."""

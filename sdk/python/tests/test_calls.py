@@ -68,6 +68,17 @@ class Calls(unittest.TestCase):
             (info["token_budget"], info["metadata"]), (500, {"user": "u7", "title": "A-19"})
         )
 
+    def test_get_or_create_with_an_owner(self):
+        owner = {"user": uuid.uuid4()}
+        self.client.get_or_create(self.chat.id, owner=owner, metadata={"title": "A-19"})
+        info = self.chat.get_or_create(owner=owner)
+        self.assertEqual(info["metadata"], {"title": "A-19", "user": str(owner["user"])})
+        with self.assertRaises(FastpacaError) as raised:
+            self.client.get_or_create(self.chat.id, owner={"user": "u8"})
+        self.assertEqual(raised.exception.code, "context_not_found")
+        for nobody in ({}, {"customer": None}):
+            self.assertRaises(ValueError, self.chat.get_or_create, owner=nobody)
+
     def test_settings_of_a_write(self):
         chat = self.chat
         settings = {"token_budget": 500, "metadata": {"user": "u7"}}

@@ -57,12 +57,21 @@ export function settingsFor(budgetTokens: number | undefined, config: ContextCon
  * A step that alone is larger comes nevertheless: no later one could follow it otherwise.
  */
 export async function windowOf<M>(context: Context, budgetTokens: number | undefined, format?: WindowOptions['format']): Promise<M[]> {
+  return (await found(readWindow<M>(context, budgetTokens, format)))?.messages ?? [];
+}
+
+/** Like `windowOf`, but with the count of tokens, and the conversation must exist. */
+export async function readWindow<M>(
+  context: Context,
+  budgetTokens: number | undefined,
+  format?: WindowOptions['format'],
+): Promise<{ messages: M[]; used_tokens: number }> {
   try {
-    return (await found(context.window<M>({ budgetTokens, format })))?.messages ?? [];
+    return await context.window<M>({ budgetTokens, format });
   } catch (error) {
     const needed = error instanceof FastpacaError && error.code === 'budget_too_small' && error.details.needed_tokens;
     if (!needed) throw error;
-    return windowOf(context, needed, format);
+    return readWindow(context, needed, format);
   }
 }
 

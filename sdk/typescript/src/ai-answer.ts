@@ -1,15 +1,21 @@
 /** Writes an answer: to the page that asked, to its draft, and at last into the conversation. */
 import type { UIMessage, UIMessageChunk } from 'ai';
+import { readWindow } from './adapters.js';
 import { collect, fromChunks, toChunks } from './ai-chunks.js';
-import { hasContent, settle, toUI } from './ai-messages.js';
+import { hasContent, settle, toUI, type Stored } from './ai-messages.js';
+import { restore } from './ai-restore.js';
+import { stepsWithin, type PrepareStep } from './ai-steps.js';
 import { running, save, type Chat, type Turn } from './ai-turn.js';
 import type { Draft } from './draft.js';
 
 /** The result of `streamText`, or a stream of UI message chunks. */
 export type Answer = ReadableStream<UIMessageChunk> | { toUIMessageStream(): ReadableStream<UIMessageChunk> };
 
-/** Returns the answer to the messages of a window. */
-export type Answerer<M extends UIMessage> = (chat: { messages: M[]; signal: AbortSignal }) => Answer | Promise<Answer>;
+/**
+ * Returns the answer to the messages of a window. With tools, pass `prepareStep` to `streamText`:
+ * it keeps the later steps within the budget, too.
+ */
+export type Answerer<M extends UIMessage> = (chat: { messages: M[]; signal: AbortSignal; prepareStep: PrepareStep }) => Answer | Promise<Answer>;
 
 /** A model gets this long to end its stream after it was stopped. */
 const STOP_GRACE_MS = 1_000;
@@ -47,14 +53,17 @@ export class AnswerWriter {
   ): Promise<ReadableStream<UIMessageChunk>> {
     try {
       const { anchor, begun } = this.turn;
-      const window = await this.chat.context.context({ format: 'ai-sdk', budgetTokens });
+      const { context } = this.chat;
+      const window = await readWindow<Stored>(context, budgetTokens, 'ai-sdk');
+      const prepareStep = stepsWithin(async () => budgetTokens ?? (await context.info()).token_budget, window.used_tokens);
       const messages: M[] = window.messages.map(toUI<M>);
       // An earlier answer may go on
       const end = begun ? messages.findIndex(({ id }) => id === anchor) + 1 : 0;
-      const result = await answer({ messages: messages.slice(0, end || undefined), signal: this.stop.signal });
+      const result = await answer({ messages: messages.slice(0, end || undefined), signal: this.stop.signal, prepareStep });
       return 'toUIMessageStream' in result ? result.toUIMessageStream() : result;
     } catch (error) {
       running.delete(this.turn.key);
+      await restore(this.chat, this.turn).catch(this.onError);
       await this.draft.discard();
       throw error;
     }
@@ -118,6 +127,12 @@ export class AnswerWriter {
     const whole = await fromChunks(this.chunks, this.turn.begun);
     const message = this.has('abort', 'error') ? settle(whole) : whole;
     await this.draft.close();
+    // A regenerate that has failed must not cost the reply that it was to replace.
+    if (this.turn.removed && (this.has('error') || !hasContent(message))) {
+      await restore(this.chat, this.turn);
+      await this.draft.discard();
+      return;
+    }
     if (!hasContent(message) || !(await save(this.chat, this.turn, message))) await this.draft.discard();
   }
 }

@@ -16,8 +16,10 @@ import type { WriteOptions } from './transport.js';
 
 /** Newest messages that are searched for a question. */
 const TAIL = 100;
+/** A regenerate that removes more messages than this cannot restore them after a failure. */
+const RESTORE_MAX = 10_000;
 /** Times that an answer is put in its place while others write to the conversation. */
-const SAVE_TRIES = 20;
+export const SAVE_TRIES = 20;
 /** An answer costs money: a store that restarts gets this long to take it. */
 const SAVE_TIMEOUT_MS = 120_000;
 /** A request that comes twice waits so long for the first one to begin its draft. */
@@ -39,6 +41,8 @@ export interface Turn {
   version: number;
   /** The answer that goes on, if it is no new one. */
   begun?: UIMessage;
+  /** The seqs of the messages that a regenerate has removed, from the anchor's earlier form on. */
+  removed?: number[];
 }
 
 /** What a request leads to: a new answer, one that is being written, or one that is there. */
@@ -91,6 +95,17 @@ export class Chat {
   async waits(key: string): Promise<boolean> {
     const { messages } = await this.page(-1, 1);
     return messages[0]?.answer_key === key;
+  }
+
+  /** Returns the seqs of a message and all after it, or undefined if it is the last or not found. */
+  async seqsFrom(id: string): Promise<number[] | undefined> {
+    for (const count of [TAIL, RESTORE_MAX]) {
+      const { messages } = await this.page(-count, count);
+      const place = messages.findIndex(message => message.id === id);
+      if (place < 0 && messages.length === count) continue;
+      return place >= 0 && place < messages.length - 1 ? messages.slice(place).map(({ seq }) => seq) : undefined;
+    }
+    return undefined;
   }
 
   /** Stops the answer that is being written, if there is one. */
@@ -203,7 +218,7 @@ export async function save(chat: Chat, turn: Turn, message: UIMessage): Promise<
 }
 
 /** Returns the messages behind the question of a turn, or undefined if it waits no more. */
-async function placeOf(
+export async function placeOf(
   chat: Chat,
   { anchor, key, begun }: Turn,
 ): Promise<{ version: number; behind: Stored[] } | undefined> {

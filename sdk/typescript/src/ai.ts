@@ -17,17 +17,19 @@ import { toUI } from './ai-messages.js';
 import { save } from './ai-save.js';
 import { follow, respond } from './ai-stream.js';
 import { Chat, open, refuse } from './ai-turn.js';
+import { checkOwner } from './context.js';
 import { FastpacaError } from './errors.js';
-import type { ContextConfig } from './types.js';
+import type { ContextConfig, Owner } from './types.js';
 
 export type { Answer, Answerer } from './ai-answer.js';
+export type { PrepareStep } from './ai-steps.js';
 
 export interface ChatOptions extends AdapterOptions {
   /**
    * Metadata that the user's chats have, such as `{ user: 'u7' }`. A new chat gets it. A chat with
    * other values does not exist for this call: ids come from the browser.
    */
-  owner?: Record<string, string | number | boolean>;
+  owner?: Owner;
   /** Settings and metadata for a new chat. */
   context?: ContextConfig;
   /**
@@ -60,9 +62,7 @@ async function chatOf(id: string, { owner, ...options }: ChatOptions): Promise<C
   const client = clientOf(options);
   const context = await client.context(id);
   const info = owner && (await found(context.info()));
-  if (info && Object.entries(owner).some(([name, value]) => info.metadata?.[name] !== value)) {
-    throw refuse(404, 'context_not_found', 'no chat of this user has this id');
-  }
+  if (info) checkOwner(info, owner);
   return new Chat(client, context);
 }
 
@@ -111,10 +111,11 @@ export async function answerChat<M extends UIMessage = UIMessage>(
   return orRefuse(async () => {
     const { id, message, again } = newest(request);
     const chat = await chatOf(id, options);
+    const removed = request.trigger === 'regenerate-message' ? await chat.seqsFrom(message.id) : undefined;
     const opened = await open(chat, message, again, creation(options));
     if ('running' in opened) return (await follow(chat, opened.running)) ?? answerChat(request, answer, options);
     if ('answered' in opened) return respond(streamOf(toChunks(opened.answered)));
-    const writer = new AnswerWriter(chat, opened.turn, options.onError ?? console.error);
+    const writer = new AnswerWriter(chat, { ...opened.turn, removed }, options.onError ?? console.error);
     const written = writer.write(await writer.begin(answer, options.budgetTokens));
     options.waitUntil?.(written);
     return respond(writer.stream);

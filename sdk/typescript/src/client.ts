@@ -3,7 +3,7 @@ import { Context } from './context.js';
 import { expecting, jsonOf } from './errors.js';
 import { follow } from './follow.js';
 import { Transport, type CallOptions, type FastpacaClientConfig, type RequestOptions } from './transport.js';
-import type { ClusterInfo, ContextInfo, ContextConfig, FeedEvent, NodeState, Promotion, PurgePreview, PurgeReceipt, SearchResult, Token } from './types.js';
+import type { ClusterInfo, ContextInfo, ContextConfig, FeedEvent, NodeState, OwnedConfig, Promotion, PurgePreview, PurgeReceipt, SearchResult, Token } from './types.js';
 
 /** Members of the metadata that a context has. */
 export type MetadataFilter = Record<string, string | number | boolean>;
@@ -89,7 +89,7 @@ export class FastpacaClient {
   }
 
   /** Returns the conversation, and creates it with `settings` if it does not exist. */
-  async getOrCreate(id: string, settings?: ContextConfig, options: CallOptions = {}): Promise<Context> {
+  async getOrCreate(id: string, settings?: OwnedConfig, options: CallOptions = {}): Promise<Context> {
     const context = new Context(this.transport, id);
     await context.getOrCreate(settings, options);
     return context;

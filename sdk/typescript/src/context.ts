@@ -14,6 +14,8 @@ import type {
   FastpacaMessage,
   MessagePage,
   NewMessage,
+  OwnedConfig,
+  Owner,
   PutMessageResponse,
   SummaryClaim,
   UpsertResponse,
@@ -141,7 +143,20 @@ export class Context {
   }
 
   /** Creates the conversation unless it exists. An existing one keeps its settings and metadata. */
-  async getOrCreate(settings?: ContextConfig, options: CallOptions = {}): Promise<ContextInfo> {
+  async getOrCreate(settings?: OwnedConfig, options: CallOptions = {}): Promise<ContextInfo> {
+    const owner = settings?.owner;
+    if (owner === undefined) return this.infoOrCreate(settings, options);
+    // Without a user, every conversation that lacks an owner would match.
+    const values: unknown[] = Object.values(owner);
+    if (values.length === 0 || values.some(value => value === undefined || value === null)) {
+      throw new TypeError("owner needs a value for each field, as in { user: 'u7' }");
+    }
+    const info = await this.infoOrCreate({ ...settings, metadata: { ...settings?.metadata, ...owner } }, options);
+    checkOwner(info, owner);
+    return info;
+  }
+
+  private async infoOrCreate(settings: ContextConfig | undefined, options: CallOptions): Promise<ContextInfo> {
     try {
       return await this.info(options);
     } catch (error) {
@@ -492,6 +507,13 @@ export function settingsOf(settings: ContextConfig) {
     ttl_seconds: settings.ttlSeconds,
     if_metadata_version: settings.ifMetadataVersion,
   };
+}
+
+/** Fails as for a missing conversation unless it has this owner, so that ids cannot be probed. */
+export function checkOwner({ metadata }: ContextInfo, owner: Owner): void {
+  if (Object.entries(owner).some(([name, value]) => metadata?.[name] !== value)) {
+    throw new FastpacaError('no chat of this user has this id', { status: 404, code: 'context_not_found' });
+  }
 }
 
 function nameOf(message: MessageName, id: string, seq: string): object {

@@ -63,9 +63,7 @@ export function toMessage(item: AgentInputItem): Members {
  * messages and function calls in the metadata, where the server counted them as nearly nothing.
  */
 export function fitOldItems(window: StoredItem[], budgetTokens: number): StoredItem[] {
-  const costs = window.map(({ role, token_count = 0, metadata }) =>
-    role === 'agents' ? Math.max(token_count, tokensOf(metadata?.agents?.item)) : token_count,
-  );
+  const costs = window.map(costOf);
   if (costs.every((cost, n) => cost === (window[n].token_count ?? 0))) return window;
   const isPinned = ({ role, seq }: StoredItem) => role === 'system' || seq === undefined; // or a summary
   let used = costs.reduce((sum, cost) => sum + cost, 0);
@@ -76,6 +74,11 @@ export function fitOldItems(window: StoredItem[], budgetTokens: number): StoredI
     if (!isPinned(message)) used -= costs[n];
   }
   return window.filter((message, n) => n >= start || isPinned(message));
+}
+
+/** Returns the tokens of a stored item. */
+export function costOf({ role, token_count = 0, metadata }: StoredItem): number {
+  return role === 'agents' ? Math.max(token_count, tokensOf(metadata?.agents?.item)) : token_count;
 }
 
 /** Estimates the tokens of an item. Inline images and encrypted reasoning are not text. */

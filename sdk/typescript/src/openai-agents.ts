@@ -11,7 +11,8 @@ import { append, batches, clientOf, collect, found, settingsFor, sha256, windowO
 import type { FastpacaClient } from './client.js';
 import type { Context } from './context.js';
 import { FastpacaError } from './errors.js';
-import { fitOldItems, fromMessage, markOperation, toMessage, type StoredItem } from './openai-agents-items.js';
+import { RunStart, fitInput, type ModelInput } from './openai-agents-input.js';
+import { costOf, fitOldItems, fromMessage, markOperation, toMessage, type StoredItem } from './openai-agents-items.js';
 import type { RequestOptions } from './transport.js';
 import type { ContextConfig } from './types.js';
 
@@ -20,7 +21,8 @@ export interface FastpacaSessionOptions extends AdapterOptions {
   sessionId?: string;
   /**
    * Has `getItems()` return the newest part of the conversation that fits into so many tokens, with
-   * the summary of the rest if there is one. Without it agents get the whole history.
+   * the summary of the rest if there is one. Without it agents get the whole history. A run reads
+   * it once, so also pass `inputFilter` to the run.
    */
   budgetTokens?: number;
   /** Settings for a new context, such as `metadata` with the user's id. */
@@ -43,6 +45,7 @@ export class FastpacaSession implements Session {
   private readonly client: FastpacaClient;
   private readonly options: FastpacaSessionOptions;
   private readonly id: string;
+  private start: RunStart | undefined;
 
   constructor(options: FastpacaSessionOptions = {}) {
     const { sessionId, budgetTokens, context, ...client } = options;
@@ -60,13 +63,25 @@ export class FastpacaSession implements Session {
     const { budgetTokens } = this.options;
     const context = await this.context();
     if (limit === undefined && budgetTokens !== undefined) {
-      return fitOldItems(await windowOf<StoredItem>(context, budgetTokens), budgetTokens).flatMap(fromMessage);
+      const window = fitOldItems(await windowOf<StoredItem>(context, budgetTokens), budgetTokens);
+      const items = window.flatMap(fromMessage);
+      this.start = new RunStart(items, window.reduce((sum, message) => sum + costOf(message), 0));
+      return items;
     }
     if (limit !== undefined && limit <= 0) return [];
     const fromSeq = limit === undefined ? undefined : -limit;
     const messages = await collect(context.messages<StoredItem>({ fromSeq, view: 'live', pageSize: PAGE }));
     return messages.flatMap(fromMessage).slice(fromSeq);
   }
+
+  /**
+   * A `callModelInputFilter` that keeps every model call of a run within `budgetTokens`, however
+   * many tools it calls. The session still stores all items.
+   */
+  readonly inputFilter = ({ modelData }: { modelData: ModelInput }): ModelInput => {
+    const { budgetTokens } = this.options;
+    return budgetTokens === undefined ? modelData : fitInput(modelData, budgetTokens, this.start);
+  };
 
   async addItems(items: AgentInputItem[]): Promise<void> {
     for (const batch of batches(items.map(toMessage))) await append(this.client, this.id, batch, this.options.context);

@@ -55,6 +55,18 @@ export interface ContextConfig {
   id?: string;
 }
 
+/** Metadata that names the user whose conversation it is, such as `{ user: 'u7' }`. */
+export type Owner = Record<string, string | number | boolean>;
+
+/** Settings for `getOrCreate`. */
+export interface OwnedConfig extends ContextConfig {
+  /**
+   * A new conversation gets this metadata. If an existing one has other values, the call fails with
+   * `context_not_found`. Set it when the id comes from a browser.
+   */
+  owner?: Owner;
+}
+
 /** A context with its counters. */
 export type ContextInfo = Schemas['Context'];
 

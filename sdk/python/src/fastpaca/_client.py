@@ -73,13 +73,16 @@ class AsyncClient:
         """Returns the conversation with this id, without a call to the server."""
         return AsyncContext(self._transport, id, self._timeout)
 
-    async def get_or_create(self, id: Id, **settings: Unpack[Settings]) -> AsyncContext:
+    async def get_or_create(
+        self, id: Id, *, owner: Mapping[str, object] | None = None, **settings: Unpack[Settings]
+    ) -> AsyncContext:
         """Returns the conversation with this id, and creates it with these settings if needed.
 
         An existing conversation is never changed, so this is safe to call on every request.
+        With `owner`, such as `{"user": "u7"}`, another user's one raises "context_not_found".
         """
         context = self.context(id)
-        await context.get_or_create(**settings)
+        await context.get_or_create(owner=owner, **settings)
         return context
 
     def contexts(

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import uuid
 from collections.abc import Mapping, Sequence
 from types import NoneType
@@ -9,7 +10,7 @@ from typing import TYPE_CHECKING, Literal, TypedDict, TypeVar, cast
 
 from ._draft import AsyncDraft
 from ._follow import ConversationFollower
-from ._json import plain
+from ._json import encode, plain
 from ._pages import PAGE_SIZE, Pages, Params
 from ._request import path, request
 from ._response import NO_CONTENT
@@ -141,11 +142,29 @@ class AsyncContext:
                 raise
             return there
 
-    async def get_or_create(self, **settings: Unpack[Settings]) -> ContextInfo:
+    async def get_or_create(
+        self, *, owner: Mapping[str, object] | None = None, **settings: Unpack[Settings]
+    ) -> ContextInfo:
         """Returns the context, and creates it with these settings if it does not exist.
 
         An existing context is never changed, so this is safe to call on every request.
+
+        `owner` is metadata such as `{"user": "u7"}`. A new context gets it, and one with other
+        values raises "context_not_found". Set it when the id comes from a browser.
         """
+        if owner is None:
+            return await self._info_or_create(settings)
+        # Without a user, every context that lacks an owner would match.
+        if not owner or any(value is None for value in owner.values()):
+            raise ValueError('owner needs a value for each field, as in {"user": "u7"}')
+        wanted = json.loads(encode(dict(owner)))  # a UUID is stored as a string
+        settings["metadata"] = {**(settings.get("metadata") or {}), **wanted}
+        info = await self._info_or_create(settings)
+        if any(info["metadata"].get(name) != value for name, value in wanted.items()):
+            raise FastpacaError(404, "context_not_found", "no chat of this user has this id")
+        return info
+
+    async def _info_or_create(self, settings: Settings) -> ContextInfo:
         try:
             return await self.info()
         except FastpacaError as error:

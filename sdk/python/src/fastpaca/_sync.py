@@ -5,7 +5,7 @@ from __future__ import annotations
 import functools
 import ssl
 import threading
-from collections.abc import Callable, Coroutine, Iterator, Sequence
+from collections.abc import Callable, Coroutine, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Concatenate, Generic, ParamSpec, Protocol, TypeVar
 
 from ._blocking import Blocking
@@ -242,12 +242,15 @@ class Client:
         """Returns the conversation with this id, without a call to the server."""
         return Context(self._core.context(id))
 
-    def get_or_create(self, id: Id, **settings: Unpack[Settings]) -> Context:
+    def get_or_create(
+        self, id: Id, *, owner: Mapping[str, object] | None = None, **settings: Unpack[Settings]
+    ) -> Context:
         """Returns the conversation with this id, and creates it with these settings if needed.
 
         An existing conversation is never changed, so this is safe to call on every request.
+        With `owner`, such as `{"user": "u7"}`, another user's one raises "context_not_found".
         """
-        return Context(run(self._core.get_or_create(id, **settings)))
+        return Context(run(self._core.get_or_create(id, owner=owner, **settings)))
 
     contexts = _iterating(AsyncClient.contexts)
     events = _iterating(AsyncClient.events)

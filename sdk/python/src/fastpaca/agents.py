@@ -10,6 +10,7 @@ The SDK's `Session` is a protocol, so this module does not import it.
 
 from __future__ import annotations
 
+import dataclasses
 from collections.abc import Mapping
 from typing import Any
 
@@ -17,6 +18,7 @@ from ._adapters import BATCH as BATCH
 from ._adapters import batches, settings_for, window_of
 from ._client import AsyncClient
 from ._context import AsyncContext
+from ._fit import Kind, Measure, estimate, fit
 from ._json import plain
 from .errors import FastpacaError
 from .types import Id, Message, Settings
@@ -33,8 +35,10 @@ class FastpacaSession:
     """A session that is a conversation in the store, which the attribute `context` gives access to.
 
     Without `budget_tokens` the agent gets the whole history, as from the SDK's own sessions. With
-    it the agent gets the window: the items that fit, and a summary in place of older ones. The
-    argument `context` has settings for a new conversation, such as its owner in `metadata`.
+    it the agent gets the window: the items that fit, and a summary in place of older ones. A run
+    reads it once, so also pass `input_filter` to the run.
+
+    The argument `context` has settings for a new conversation, such as its owner in `metadata`.
     """
 
     def __init__(
@@ -52,6 +56,7 @@ class FastpacaSession:
         self.budget_tokens = budget_tokens
         self._settings = context
         self._configured = False
+        self._scale = 1.0  # the server's count for each estimated token of the last window
 
     async def get_items(self, limit: int | None = None) -> list[Any]:
         """Returns the newest items, oldest first.
@@ -68,13 +73,32 @@ class FastpacaSession:
             if limit == configured and self.budget_tokens is not None:
                 await self._configure()
                 window = await window_of(self.context, self.budget_tokens, "responses")
-                return [_item(message) for message in window["messages"][first:]]
+                items = [_item(message) for message in window["messages"]]
+                self._scale = window["used_tokens"] / sum(map(estimate, items)) if items else 1.0
+                return items[first:]
             messages = self.context.messages(live=True, from_seq=first or 1)
             return [_item(message) async for message in messages]
         except FastpacaError as error:
             if error.code != "context_not_found":
                 raise
             return []  # nothing has been added yet
+
+    def input_filter(self, call: Any) -> Any:
+        """Keeps every model call of a run within `budget_tokens`, however many tools it calls.
+
+        Pass it as `RunConfig(call_model_input_filter=session.input_filter)`. The session still
+        stores all items.
+        """
+        data = call.model_data
+        if self.budget_tokens is None:
+            return data
+        measures = [_measure(item) for item in data.input]
+        # What precedes the question is from the window, which must not be cut while it fits.
+        questions = (at for at, measure in enumerate(measures) if measure.kind == "user")
+        for at in range(max(questions, default=0)):
+            measures[at] = measures[at]._replace(tokens=measures[at].tokens * self._scale)
+        budget = self.budget_tokens - (estimate(data.instructions) if data.instructions else 0)
+        return dataclasses.replace(data, input=fit(data.input, measures, budget))
 
     async def add_items(self, items: list[Any]) -> None:
         """Appends items. The first ones create the conversation."""
@@ -130,6 +154,19 @@ class FastpacaSession:
         except FastpacaError as error:
             if error.code not in ("context_not_found", "message_not_found"):
                 raise
+
+
+def _measure(item: Any) -> Measure:
+    fields = item if isinstance(item, Mapping) else plain(item)
+    role, kind_of_item = fields.get("role"), fields.get("type") or ""
+    kind: Kind = "reply"
+    if role == "user":
+        kind = "user"
+    elif role in ("system", "developer") or kind_of_item == "compaction":
+        kind = "system"  # a compaction is the provider's summary of everything before it
+    elif kind_of_item.endswith(("_output", "_response")):
+        kind = "result"
+    return Measure(kind, estimate(fields), fields.get("call_id"))
 
 
 def _message(item: Any) -> Message:

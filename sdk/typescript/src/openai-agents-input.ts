@@ -1,0 +1,50 @@
+/** Keeps each model call of a run of the OpenAI Agents SDK within a budget. */
+import type { AgentInputItem } from '@openai/agents';
+import { estimate, fit, type Kind, type Measure } from './fit.js';
+
+/** The input of a model call, as `callModelInputFilter` gets and returns it. */
+export interface ModelInput {
+  input: AgentInputItem[];
+  instructions?: string;
+}
+
+/** The window with which a run began. */
+export class RunStart {
+  private readonly length: number;
+  private readonly known: Set<string>;
+  /** The server's count for each estimated token. With it, a window that fits is not cut. */
+  private readonly scale: number;
+
+  constructor(items: readonly AgentInputItem[], tokens: number) {
+    const estimated = items.reduce((sum, item) => sum + estimate(item), 0);
+    this.length = items.length;
+    this.known = new Set(items.map(item => JSON.stringify(item)));
+    this.scale = estimated > 0 ? tokens / estimated : 1;
+  }
+
+  /** Corrects the measures of the items that are from the window, and pins the run's own input. */
+  correct(input: readonly AgentInputItem[], measures: Measure[]): void {
+    // The runner may have dropped items of the window, such as a call without a result.
+    let end = Math.min(this.length, input.length);
+    while (end > 0 && !this.known.has(JSON.stringify(input[end - 1]))) end--;
+    for (const measure of measures.slice(0, end)) measure.tokens *= this.scale;
+    // The runner stores only the input that some model call has seen, so the first one gets all.
+    if (measures.at(-1)?.kind === 'result') return;
+    for (const measure of measures.slice(end)) measure.pinned = true;
+  }
+}
+
+/** Returns the part of a call's input that fits. `start` is undefined if the run was resumed. */
+export function fitInput({ input, instructions }: ModelInput, budgetTokens: number, start: RunStart | undefined): ModelInput {
+  const measures = input.map((item): Measure => ({ kind: kindOf(item), tokens: estimate(item), call: (item as { callId?: string }).callId }));
+  start?.correct(input, measures);
+  return { input: fit(input, measures, budgetTokens - (instructions ? estimate(instructions) : 0)), instructions };
+}
+
+function kindOf(item: AgentInputItem): Kind {
+  const { role, type = '' } = item as { role?: string; type?: string };
+  if (role === 'user') return 'user';
+  // A compaction is the provider's summary of everything before it.
+  if (role === 'system' || role === 'developer' || type === 'compaction') return 'system';
+  return /_(?:result|output)$/.test(type) ? 'result' : 'reply';
+}
