@@ -51,7 +51,7 @@ func TestPackage(t *testing.T) {
 		t.Parallel()
 		server := script.NewServer(t)
 		require.NoError(t, server.Start(settings))
-		test(t, script.PythonOf(t, "langgraph"), server, "test_langgraph_size", "test_langgraph")
+		test(t, script.PythonOf(t, "langgraph"), server, "test_langgraph_size", "test_langgraph", "test_langgraph_budget")
 	})
 	t.Run("cluster", func(t *testing.T) {
 		t.Parallel()

@@ -1,6 +1,7 @@
 /** Stores channel values and writes, with their message lists as references. */
 import { BaseMessage } from '@langchain/core/messages';
 import { decodeList, encodeList, type List } from './langgraph-diff.js';
+import { joinFiles, splitFiles } from './langgraph-files.js';
 import { isMessageList, isPlainObject, keyOf, keysOf, messageOf, plainKey } from './langgraph-messages.js';
 import { RECORD_ROLE, idOf, record, type Entry, type ListRecord, type Packed, type Packer, type Path, type Value } from './langgraph-records.js';
 import type { Thread } from './langgraph-thread.js';
@@ -55,7 +56,7 @@ export class Values {
 
   /** Adds the records that a snapshot needs to the current write, and returns its value. */
   async store({ packed, lists }: Snapshot): Promise<Value> {
-    const value: Value = { ...packed };
+    const value: Value = { ...(await splitFiles(this.thread, packed)) };
     for (const { path, keys } of lists) {
       const seqs: number[] = [];
       for (const key of keys) seqs.push(this.thread.seqs.get(key) ?? (await this.storeItem(key)));
@@ -66,7 +67,8 @@ export class Values {
 
   private async storeItem(key: string): Promise<number> {
     const message = await messageOf(JSON.parse(key) as Entry, this.packer);
-    const seq = this.thread.addRecord(record(idOf('item'), [await this.packer.pack(message)]));
+    const packed = await splitFiles(this.thread, await this.packer.pack(message));
+    const seq = this.thread.addRecord(record(idOf('item'), [packed]));
     this.thread.remember(seq, key);
     return seq;
   }
@@ -85,7 +87,7 @@ export class Values {
 
   /** Returns a stored value with its message lists. */
   async load(value: Value): Promise<unknown> {
-    const root: Container = { value: await this.packer.unpack(value) };
+    const root: Container = { value: await this.unpack(value) };
     for (const { path, seq } of value.lists ?? []) {
       const steps = ['value', ...path];
       const last = steps.pop()!;
@@ -94,6 +96,12 @@ export class Values {
       owner[last] = await this.messages(await this.list(seq));
     }
     return root.value;
+  }
+
+  private async unpack<T>(packed: Packed): Promise<T> {
+    const whole = await joinFiles(this.thread, packed);
+    if (!whole) throw damaged('a file record is missing');
+    return this.packer.unpack<T>(whole);
   }
 
   private async list(seq: number): Promise<List> {
@@ -122,7 +130,7 @@ export class Values {
     const { thread, packer } = this;
     await thread.liveView();
     for (const entry of await thread.entries(seqs.filter(seq => !thread.keys.has(seq)))) {
-      const item = entry.role === RECORD_ROLE && (await packer.unpack<BaseMessage>(entry.parts![0] as Packed));
+      const item = entry.role === RECORD_ROLE && (await this.unpack<BaseMessage>(entry.parts![0] as Packed));
       thread.remember(entry.seq, item ? (await keysOf([item], packer))[0] : keyOf(entry));
     }
     const keys = seqs.flatMap(seq => thread.keys.get(seq) ?? []); // purged messages have none

@@ -1,13 +1,12 @@
 /** Turns a thread's window, or a list that is not the thread's, into the messages for the model. */
 import type { BaseMessage } from '@langchain/core/messages';
 import { windowOf } from './adapters.js';
+import { estimate, fit, type Kind, type Measure } from './fit.js';
 import { messageOf } from './langgraph-messages.js';
 import { RECORD_ROLE, type Entry, type Packer } from './langgraph-records.js';
 import type { Thread } from './langgraph-thread.js';
 
-const CHARACTERS_PER_TOKEN = 4;
-/** A content block without text, such as an image, counts as at most this many characters. */
-const MEDIA_CHARACTERS = 6000;
+const KINDS: Record<string, Kind> = { system: 'system', human: 'user', tool: 'result' };
 
 /** Returns the server's window. The live view must have been set just before. */
 export async function storedWindow(thread: Thread, packer: Packer, budgetTokens: number | undefined): Promise<BaseMessage[]> {
@@ -17,25 +16,11 @@ export async function storedWindow(thread: Thread, packer: Packer, budgetTokens:
   return Promise.all(entries.map(entry => messageOf(own.has(entry.seq) ? entry : { ...entry, metadata: undefined }, packer)));
 }
 
-/**
- * Returns the leading system messages and the newest exchanges that fit by a rough estimate. The
- * newest exchange is always included.
- */
+/** Returns the messages that fit by an estimate. */
 export function localWindow(messages: readonly BaseMessage[], budgetTokens: number): BaseMessage[] {
-  const head = Math.max(messages.findIndex(({ type }) => type !== 'system'), 0);
-  let used = messages.slice(0, head).reduce((sum, message) => sum + tokensOf(message), 0);
-  let start: number | undefined;
-  for (let n = messages.length - 1; n >= head; n--) {
-    used += tokensOf(messages[n]);
-    if (used > budgetTokens && start !== undefined) break;
-    if (messages[n].type === 'human' || n === head) start = n;
-  }
-  return [...messages.slice(0, head), ...messages.slice(start)];
-}
-
-function tokensOf(message: BaseMessage): number {
-  const { content, tool_calls: calls = [] } = message as BaseMessage & { tool_calls?: unknown[] };
-  const blocks = typeof content === 'string' ? [{ text: content }] : content;
-  const lengths = blocks.map(block => (typeof block.text === 'string' ? block.text.length : Math.min(JSON.stringify(block).length, MEDIA_CHARACTERS)));
-  return Math.ceil(lengths.reduce((sum, length) => sum + length, JSON.stringify(calls).length) / CHARACTERS_PER_TOKEN);
+  const measures = messages.map((message): Measure => {
+    const { content, tool_calls } = message as BaseMessage & { tool_calls?: unknown[] };
+    return { kind: KINDS[message.type] ?? 'reply', tokens: estimate({ content, tool_calls }) };
+  });
+  return fit(messages, measures, budgetTokens);
 }

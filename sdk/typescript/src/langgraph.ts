@@ -58,6 +58,22 @@ export interface ModelWindowOptions {
   budgetTokens?: number;
 }
 
+/** The fields of a model request of LangChain's `createAgent` that the middleware uses. */
+export interface WindowRequest {
+  messages: BaseMessage[];
+  state: { messages: BaseMessage[] };
+  runtime: { configurable?: RunnableConfig['configurable'] };
+}
+
+/** A middleware for `createAgent`. The type is spelled out, so that `langchain` stays optional. */
+export interface WindowMiddleware {
+  name: string;
+  wrapModelCall: <Request extends WindowRequest, Response>(
+    request: Request,
+    handler: (request: Request) => Response | Promise<Response>,
+  ) => Promise<Response>;
+}
+
 /** Idle threads leave the cache when it has more threads, or more characters of messages. */
 const MAX_CACHED_THREADS = 1000;
 const MAX_CACHED_CHARACTERS = 64 << 20;
@@ -114,6 +130,20 @@ export class FastpacaSaver extends BaseCheckpointSaver {
     return async (state, config) => {
       const messages = (state as Record<string, BaseMessage[]>)[this.options.messagesKey ?? 'messages'];
       return { llmInputMessages: await this.window(messages, config, options) };
+    };
+  }
+
+  /**
+   * Returns a middleware for LangChain's `createAgent` that gives the model the window. List it
+   * before any middleware that changes the messages of a model request.
+   */
+  middleware(options: ModelWindowOptions = {}): WindowMiddleware {
+    return {
+      name: 'FastpacaWindow',
+      wrapModelCall: async (request, handler) => {
+        const messages = await this.window(request.state.messages, { configurable: request.runtime.configurable }, options);
+        return handler({ ...request, messages });
+      },
     };
   }
 

@@ -6,9 +6,10 @@ from typing import Any, NamedTuple
 
 from langgraph.checkpoint.serde.base import SerializerProtocol
 
+from ._delta import Replayed, replay
 from ._reader import Reader
 from ._thread import Parent, Thread
-from ._values import Captured, Packed
+from ._values import Captured, Packed, keyed
 
 #: Fields that the server adds to a record.
 _SERVER_FIELDS = ("seq", "inserted_at", "metadata")
@@ -38,8 +39,7 @@ def put_checkpoint(thread: Thread, serde: SerializerProtocol, new: NewCheckpoint
 
     # The window hook may already have shown the messages of this or a later step.
     if new.shown is not None and newer is None and new.id > thread.shown:
-        captured = new.channels.get(new.shown)
-        thread.show(serde, [] if captured is None else captured.lists.get((), []))
+        _show(thread, serde, new, new.shown)
 
     batch = thread.batch(serde)
     parent = thread.parents.get((new.namespace, new.parent or ""), Parent({}, {}))
@@ -64,3 +64,19 @@ def put_checkpoint(thread: Thread, serde: SerializerProtocol, new: NewCheckpoint
     thread.commit(batch)
     thread.remember_checkpoint(record, new.versions)
     thread.remember_latest(new.namespace, batch.entries[-1])
+
+
+def _show(thread: Thread, serde: SerializerProtocol, new: NewCheckpoint, channel: str) -> None:
+    """Makes the live view equal to a channel of the checkpoint."""
+    captured = new.channels.get(channel)
+    if captured is not None:
+        thread.show(serde, captured.lists.get(captured.root, []))
+        return
+    if channel not in new.versions:  # nothing has written to it
+        thread.show(serde, [])
+        return
+    # A delta channel has a version, but its value is in the writes of the ancestors.
+    messages = replay(Reader(thread.context, serde), channel, new.parent, thread.replayed)
+    if messages is not None:
+        thread.replayed = Replayed(new.id, messages)
+        thread.show(serde, keyed(serde, messages, thread.seqs))

@@ -57,7 +57,7 @@ def encode(serde: SerializerProtocol, message: BaseMessage, text_only: bool = Fa
 
 
 def decode(serde: SerializerProtocol, stored: Message) -> BaseMessage:
-    """Restores a message that a checkpoint refers to.
+    """Restores a conversation message that a checkpoint refers to.
 
     Do not pass other entries: the serializer can construct any class that its input names.
     """
@@ -67,7 +67,7 @@ def decode(serde: SerializerProtocol, stored: Message) -> BaseMessage:
         fields = {"content": stored["content"], "id": stored.get("id"), **data}
         # A fast deep copy: several checkpoints restore their messages from the same entry.
         return _CLASSES[kind](**marshal.loads(marshal.dumps(fields)))
-    message: BaseMessage = unpack(serde, metadata.get("packed") or stored["parts"][0])
+    message: BaseMessage = unpack(serde, metadata["packed"])
     return message
 
 

@@ -12,6 +12,7 @@ from langgraph.checkpoint.serde.base import SerializerProtocol
 from .._sync import Context
 from ..errors import FastpacaError
 from ..types import Message
+from ._files import join
 from ._messages import decode
 from ._records import ROLE, StoredList, expand, record_id
 from ._values import Packed, put_back, unpack
@@ -93,7 +94,7 @@ class Reader:
         return [(task, part["channel"], self._value(part)) for (task, _), (_, part) in ordered]
 
     def _value(self, packed: Packed) -> Any:
-        value = unpack(self._serde, packed)
+        value = unpack(self._serde, join(packed, self._file))
         for reference in packed.get("lists", ()):
             value = put_back(value, reference["path"], self._messages(reference["seq"]))
         return value
@@ -107,9 +108,24 @@ class Reader:
         for seq in stored.seqs:
             entry = self._entry(seq)
             if not entry.get("erased"):
-                messages.append(decode(self._serde, entry))
+                messages.append(self._message(entry))
                 self.loaded_messages[seq] = messages[-1]
         return messages
+
+    def _message(self, entry: Message) -> BaseMessage:
+        if entry["role"] != ROLE:
+            return decode(self._serde, entry)
+        item: BaseMessage = unpack(self._serde, join(entry["parts"][0], self._file))
+        return item
+
+    def _file(self, seq: int) -> bytes:
+        entry = self._entry(seq)
+        if entry.get("erased"):
+            raise ValueError(
+                f"the LangGraph thread cannot be loaded: the file record {seq} was purged; "
+                "load another checkpoint or delete the thread"
+            )
+        return str(entry["parts"][0]["data"]).encode()
 
     def _list(self, seq: int) -> StoredList:
         """Resolves a list record through its chain of bases."""

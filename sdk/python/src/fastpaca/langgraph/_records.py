@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import json
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
@@ -9,6 +10,7 @@ from typing import Any, NamedTuple
 from langgraph.checkpoint.serde.base import SerializerProtocol
 
 from ..types import Message
+from ._files import split
 from ._values import Captured, Keyed, Packed, pack
 
 #: The role of all records.
@@ -37,9 +39,9 @@ def record_id(*names: str) -> str:
 class Batch:
     """Entries to append after `last_seq`. Their seqs hold if nothing else is written first.
 
-    `stored` maps message keys to seqs, `live` has the key and seq of each message in the live view,
-    and `lists` are candidates for a base, oldest first. The batch changes none of them, and
-    collects what it adds in `new_keys` and `new_lists`.
+    `stored` maps the keys of messages and files to seqs, `live` has the key and seq of each message
+    in the live view, and `lists` are candidates for a base, oldest first. The batch changes none of
+    them, and collects what it adds in `new_keys` and `new_lists`.
     """
 
     def __init__(
@@ -71,7 +73,8 @@ class Batch:
     def value(self, captured: Captured) -> Packed:
         """Adds the lists of a value, and returns the value with references to them."""
         lists = [{"path": path, "seq": self._list(one)} for path, one in captured.lists.items()]
-        return {**captured.packed, "lists": lists} if lists else captured.packed
+        packed = split(captured.packed, self._file)
+        return {**packed, "lists": lists} if lists else packed
 
     def channel(self, captured: Captured) -> Packed | int:
         """Returns a channel's entry in a checkpoint: its value, or the seq of a value record."""
@@ -93,13 +96,21 @@ class Batch:
         self.new_lists.append(StoredList(seq, fields["depth"], seqs))
         return seq
 
+    def _file(self, file: bytes) -> int:
+        key = hashlib.blake2b(file, digest_size=16, person=b"file").digest()
+        seq = self.new_keys.get(key) or self._stored.get(key)
+        if seq is None:
+            seq = self.record(["file"], [{"type": "base64", "data": file.decode()}])
+            self.new_keys[key] = seq
+        return seq
+
     def _seq_of(self, place: int, keyed: Keyed) -> int:
         # By place first: equal messages without ids have one key, but each has its own seq.
         if place < len(self._live) and self._live[place][0] == keyed.key:
             return self._live[place][1]
         seq = self.new_keys.get(keyed.key) or self._stored.get(keyed.key)
         if seq is None:
-            seq = self.record(["item"], [pack(self._serde, keyed.message)])
+            seq = self.record(["item"], [split(pack(self._serde, keyed.message), self._file)])
             self.new_keys[keyed.key] = seq
         return seq
 

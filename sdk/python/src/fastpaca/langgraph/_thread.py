@@ -15,6 +15,7 @@ from .._adapters import batches
 from .._sync import Context
 from ..errors import FastpacaError
 from ..types import ContextInfo, Message, Settings
+from ._delta import Replayed
 from ._live import Entry, plan
 from ._messages import encode, is_own
 from ._reader import Reader
@@ -67,6 +68,8 @@ class Thread:
         self.latest: dict[str, Message | None] = {}  # checkpoint records by namespace
         #: The newest root checkpoint from which the window hook has updated the live view.
         self.shown = ""
+        #: The newest messages that were rebuilt for a delta channel.
+        self.replayed: Replayed | None = None
 
     def forget(self) -> None:
         self._reset(None)

@@ -16,7 +16,8 @@ from langgraph.types import Send
 
 #: A serialized value: {"type": the serializer's type, "data": text for JSON, else base64}.
 Packed = dict[str, Any]
-#: Leads to a list inside a value, by dict keys, list indexes, and "arg" for a Send.
+#: Leads to a list inside a value, by dict keys, list indexes, "arg" for a Send, and "value" for a
+#: snapshot.
 Path = tuple[str | int, ...]
 
 #: A shorter list of new messages stays inside its value, which is smaller than extra records.
@@ -41,16 +42,30 @@ class Captured(NamedTuple):
 
     packed: Packed
     lists: dict[Path, list[Keyed]]
+    #: The path of the value itself, or of that inside its snapshot.
+    root: Path = ()
 
 
 def pack(serde: SerializerProtocol, value: object) -> Packed:
-    kind, data = serde.dumps_typed(value)
+    return packed_of(*serde.dumps_typed(value))
+
+
+def packed_of(kind: str, data: bytes) -> Packed:
     return {"type": kind, "data": (data if kind == "json" else base64.b64encode(data)).decode()}
 
 
 def unpack(serde: SerializerProtocol, packed: Packed) -> Any:
-    kind, data = packed["type"], packed["data"]
-    return serde.loads_typed((kind, data.encode() if kind == "json" else base64.b64decode(data)))
+    return serde.loads_typed((packed["type"], packed_bytes(packed)))
+
+
+def packed_bytes(packed: Packed) -> bytes:
+    data: str = packed["data"]
+    return data.encode() if packed["type"] == "json" else base64.b64decode(data)
+
+
+def is_snapshot(value: object) -> bool:
+    """Reports whether a value is a delta channel's snapshot, a class that LangGraph 1.2 added."""
+    return type(value).__name__ == "_DeltaSnapshot"
 
 
 def key_of(serde: SerializerProtocol, message: BaseMessage) -> bytes:
@@ -109,6 +124,7 @@ def capture(
 ) -> Captured:
     """Serializes a value. With `whole`, a value that is a message list is always taken out."""
     lists: dict[Path, list[Keyed]] = {}
+    root = ("value",) if is_snapshot(value) else ()
 
     def worth_a_record(messages: list[Keyed]) -> bool:
         return (
@@ -122,7 +138,7 @@ def capture(
             return node
         if type(node) is list and node and is_message_list(node):
             messages = keyed(serde, node, stored)
-            if not (whole and not path) and not worth_a_record(messages):
+            if not (whole and path == root) and not worth_a_record(messages):
                 return node
             lists[path] = messages
             return []
@@ -133,18 +149,22 @@ def capture(
                 name: strip(child, (*path, name)) if type(name) is str else child
                 for name, child in node.items()
             }
+        if is_snapshot(node):
+            return node._replace(value=strip(node.value, (*path, "value")))
         if type(node) is Send:  # prebuilt agents send the whole state along with each tool call
             node = copy.copy(node)
             node.arg = strip(node.arg, (*path, "arg"))
         return node
 
-    return Captured(pack(serde, strip(value, ())), lists)
+    return Captured(pack(serde, strip(value, ())), lists, root)
 
 
 def put_back(value: Any, path: Sequence[str | int], messages: list[BaseMessage]) -> Any:
     """Returns the value with the messages at a path that `capture` reported."""
     if not path:
         return messages
+    if is_snapshot(value):
+        return value._replace(value=put_back(value.value, path[1:], messages))
     if isinstance(value, Send):
         value.arg = put_back(value.arg, path[1:], messages)
     else:

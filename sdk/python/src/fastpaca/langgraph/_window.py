@@ -5,16 +5,18 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from langchain_core.messages import BaseMessage, HumanMessage, SystemMessage, trim_messages
-from langchain_core.messages.utils import count_tokens_approximately
+from langchain_core.messages import BaseMessage
 
 from .._adapters import window_of
+from .._fit import Kind, Measure, estimate, fit
 from .._network import run
 from ..types import Window
 from ._messages import as_in_window, foreign, without_blocks
 from ._records import ROLE
 from ._thread import Thread
 from ._values import Keyed
+
+_KINDS: dict[str, Kind] = {"system": "system", "human": "user", "tool": "result"}
 
 
 def read_window(
@@ -62,20 +64,9 @@ def _is_thinking(block: dict[Any, Any]) -> bool:
 
 def trim(messages: list[BaseMessage], budget_tokens: int) -> list[BaseMessage]:
     """Approximates the window for messages that are not the thread's conversation."""
-    if count_tokens_approximately(messages) <= budget_tokens:
-        return messages
-    kept = trim_messages(
-        messages,
-        max_tokens=budget_tokens,
-        token_counter=count_tokens_approximately,
-        start_on="human",
-        include_system=True,
-    )
-    if any(isinstance(message, HumanMessage) for message in kept):
-        return kept
-    # As on the server, the newest exchange stays even if it exceeds the budget.
-    questions = [at for at, message in enumerate(messages) if isinstance(message, HumanMessage)]
-    start = questions[-1] if questions else 0
-    return [one for one in messages[: min(start, 1)] if isinstance(one, SystemMessage)] + messages[
-        start:
-    ]
+    return fit(messages, [_measure(message) for message in messages], budget_tokens)
+
+
+def _measure(message: BaseMessage) -> Measure:
+    fields = {"content": message.content, "tool_calls": getattr(message, "tool_calls", None)}
+    return Measure(_KINDS.get(message.type, "reply"), estimate(fields))

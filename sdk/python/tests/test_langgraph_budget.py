@@ -1,0 +1,108 @@
+"""The LangGraph saver with long tool loops, large files and delta channels."""
+
+import base64
+import json
+import random
+import unittest
+from typing import Any, NamedTuple
+
+from budget import BUDGET, QUESTIONS, STEPS, check_prompts, shelf
+from graphs import Model, chat_graph, new_thread
+from langchain.agents import create_agent
+from langchain_core.messages import AIMessage, BaseMessage, HumanMessage, RemoveMessage
+from langchain_core.outputs import ChatGeneration, ChatResult
+from langgraph.checkpoint.base import empty_checkpoint
+from langgraph.checkpoint.serde.jsonplus import JsonPlusSerializer
+from stage import URLS
+
+from fastpaca import Client
+from fastpaca.langgraph import FastpacaSaver
+
+
+class Clerk(Model):
+    def _generate(self, messages: list[BaseMessage], *_: object, **__: object) -> ChatResult:
+        self.prompts.append([one.content or str(one.tool_calls[0]["args"]) for one in messages])
+        n = len(self.prompts)
+        call = {"id": f"c{n}", "name": "shelf", "args": {"n": n}}
+        reply = AIMessage("", tool_calls=[call]) if n <= STEPS else AIMessage("Done.")
+        return ChatResult(generations=[ChatGeneration(message=reply)])
+
+
+class OwnSerializer(JsonPlusSerializer):
+    """With it, the saver has no live view and cuts the messages locally."""
+
+
+class _DeltaSnapshot(NamedTuple):
+    """Stands in for the class of LangGraph 1.2."""
+
+    value: Any
+
+
+class Budget(unittest.TestCase):
+    def setUp(self) -> None:
+        self.client = Client(URLS)
+        self.addCleanup(self.client.close)
+        self.saver = FastpacaSaver(self.client)
+        self.config = new_thread()
+        self.chat = self.client.context(
+            self.saver.context_id(self.config["configurable"]["thread_id"])
+        )
+
+    def test_tool_loop_and_a_message_of_twice_the_budget(self) -> None:
+        for serde in (None, OwnSerializer()):
+            saver = FastpacaSaver(self.client, budget_tokens=BUDGET, serde=serde)
+            model = Clerk(prompts=[])
+            agent = create_agent(
+                model, [shelf], checkpointer=saver, middleware=[saver.middleware()]
+            )
+            config = {**new_thread(), "recursion_limit": 4 * STEPS}
+            for question in QUESTIONS:
+                state = agent.invoke({"messages": [question]}, config, durability="exit")
+            check_prompts(self, model.prompts)
+            self.assertEqual(len(state["messages"]), 2 * STEPS + 2 * len(QUESTIONS))
+
+    def check_photo(self, size: int, message_of: Any) -> None:
+        url = (
+            "data:image/jpeg;base64," + base64.b64encode(random.Random(1).randbytes(size)).decode()
+        )
+        content = [{"type": "text", "text": "Grüße"}, {"type": "image_url", "image_url": url}]
+        chat_graph(self.saver).invoke({"messages": [message_of(content)]}, self.config)
+        # The conversation has one copy, and all checkpoints share another.
+        self.assertLess(len(json.dumps(list(self.chat.messages()))), 2.1 * len(url))
+        history = list(FastpacaSaver(self.client).list(self.config))
+        self.assertEqual(history[0].checkpoint["channel_values"]["messages"][0].content, content)
+        first = history[-1].checkpoint["channel_values"]["__start__"]["messages"][0]
+        self.assertEqual(dict(first)["content"], content)
+
+    def test_photo_of_5_mib(self) -> None:
+        self.check_photo(5 << 20, lambda content: {"role": "user", "content": content})
+
+    def test_photo_in_a_message(self) -> None:
+        self.check_photo(300_000, HumanMessage)
+        self.chat.purge_message('["file"]')
+        with self.assertRaisesRegex(ValueError, "was purged"):
+            list(self.saver.list(self.config))
+
+    def test_delta_channel(self) -> None:
+        """Makes the calls of LangGraph 1.2: checkpoints have a version of it, but no value."""
+
+        def step(parent: Any, write: object, **values: object) -> Any:
+            self.saver.put_writes(parent, [("messages", write)], "task")
+            checkpoint = {**empty_checkpoint(), "channel_values": values}
+            checkpoint["channel_versions"] = {"messages": checkpoint["id"]}
+            return self.saver.put(parent, checkpoint, {}, checkpoint["channel_versions"])
+
+        def window() -> list[str]:
+            return [message["content"] for message in self.chat.window()["messages"]]
+
+        root = self.saver.put(self.config, empty_checkpoint(), {}, {})
+        first = step(root, [HumanMessage("q1", id="q1"), AIMessage("a1", id="a1")])
+        second = step(first, {"role": "user", "content": "q2", "id": "q2"})
+        self.assertEqual(window(), ["q1", "a1", "q2"])
+        self.saver = FastpacaSaver(self.client)
+        third = step(second, [RemoveMessage("q1"), AIMessage("changed", id="a1")])
+        self.assertEqual(window(), ["changed", "q2"])
+        step(third, [], messages=_DeltaSnapshot([HumanMessage("summary", id="s")]))
+        self.assertEqual(window(), ["summary"])
+        step(root, [])  # a fork, whose task has its first writes again
+        self.assertEqual(window(), ["q1", "a1"])
