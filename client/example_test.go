@@ -29,7 +29,7 @@ func Example() {
 	if _, err := chat.Append(ctx, client.Assistant(answer), nil); err != nil {
 		log.Fatal(err)
 	}
-	for message, err := range chat.Messages(ctx, nil) {
+	for message, err := range chat.Messages(ctx, &client.HistoryOptions{Live: true}) {
 		if err != nil {
 			log.Fatal(err)
 		}

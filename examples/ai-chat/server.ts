@@ -16,7 +16,7 @@ app.post('/api/chat', async ({ req }) => {
   const title = request.message?.parts?.map((part: { text?: string }) => part.text ?? '').join(' ').slice(0, 60);
   const answer = async ({ messages, signal }: { messages: any[]; signal: AbortSignal }) =>
     streamText({ model, messages: await convertToModelMessages(messages), abortSignal: signal });
-  return answerChat(request, answer, { ...user, context: { metadata: { title } } });
+  return answerChat(request, answer, { ...user, budgetTokens: 100_000, context: { metadata: { title } } });
 });
 app.get('/api/chat/:id/stream', ({ req }) => resumeChat(req.param('id'), { ...user, seen: req.query('seen') }));
 app.delete('/api/chat/:id/stream', ({ req }) => stopChat(req.param('id'), user));
