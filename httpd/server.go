@@ -223,6 +223,7 @@ type Server struct {
 	leadersNews leadersNews
 	metrics     *Metrics   // newMetrics(s)
 	log         requestLog // nil-safe
+	cutWarnings cutWarnings
 
 	work     sync.Pool // *work
 	frames   sync.Pool // *frames, of requests that are forwarded

@@ -66,6 +66,7 @@ func (s *Server) buildWindow(ctx *fasthttp.RequestCtx, w *work, r *window.Reques
 	r.Count = s.partCounter(w.view.Ext.Config)
 	switch err := w.window.Build(&w.view, s.history(ctx, w), r).(type) {
 	case nil:
+		s.warnOfDefaultBudget(w, r)
 		return true
 	case *window.BudgetError:
 		dst := beginError(ctx, errBudgetTooSmall, err.Error())

@@ -1,0 +1,62 @@
+package httpd
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/fastpaca/context-store/internal/logtest"
+	"github.com/fastpaca/context-store/internal/ops"
+	"github.com/stretchr/testify/require"
+)
+
+func TestCutToTheDefaultBudgetIsLoggedOnce(t *testing.T) {
+	var sink logtest.Buffer
+	log := ops.NewLogger(&sink, ops.LevelWarn)
+	g := newRig(t, func(c *Config) { c.Logger = log })
+	messages := func(count, tokens int) string {
+		one := fmt.Sprintf(`{"role":"user","content":"Hi","token_count":%d}`, tokens)
+		return `{"messages":[` + strings.Repeat(one+",", count-1) + one + `]}`
+	}
+	send := func(method, path, body string) {
+		t.Helper()
+		require.Less(t, g.do(method, "/v1/contexts/"+path, body).status, 300)
+	}
+	for _, c := range []struct{ id, settings, messages, then, thenBody, query string }{
+		{id: "cut", messages: messages(3, 5000)},
+		{id: "cut-by-policy", settings: `{"policy":{"strategy":"budget"}}`, messages: messages(9, 1000)},
+		{id: "cut-to-200", messages: messages(250, 30)},
+		{id: "edited-and-cut", settings: `{"policy":{"strategy":"budget"}}`, messages: messages(3, 10),
+			then: "/rewrite", thenBody: `{"from_seq":1,` + messages(9, 1000)[1:]},
+		{id: "fits", messages: messages(3, 2000)},
+		{id: "chosen", settings: `{"token_budget":9000}`, messages: messages(3, 5000)},
+		{id: "chosen-by-read", messages: messages(3, 2000), query: "?budget_tokens=3000"},
+		{id: "whole", messages: messages(3, 5000), query: "?scope=all"},
+		{id: "edited", messages: messages(3, 10), then: "/rewrite", thenBody: `{"from_seq":1,"messages":[{"role":"user","content":"Hi"}]}`},
+		{id: "compacted", messages: messages(3, 10), then: "/compact", thenBody: `{"replacement":[{"role":"system","content":"Hi"}]}`},
+	} {
+		send("PUT", c.id, c.settings)
+		send("POST", c.id+"/messages", c.messages)
+		if c.then != "" {
+			send("POST", c.id+c.then, c.thenBody)
+		}
+		for range 2 {
+			send("GET", c.id+"/context"+c.query, "")
+		}
+	}
+	log.Close()
+	var ids []any
+	for _, line := range sink.Lines(t) {
+		require.Equal(t, "default_budget_cut", line["type"])
+		require.Contains(t, line["msg"], "FASTPACA_DEFAULT_TOKEN_BUDGET")
+		ids = append(ids, line["context_id"])
+	}
+	require.Equal(t, []any{"cut", "cut-by-policy", "cut-to-200", "edited-and-cut"}, ids)
+}
+
+func TestCutWarningsAreBounded(t *testing.T) {
+	var warnings cutWarnings
+	for n := range 2 * maxCutWarnings {
+		require.Equal(t, n < maxCutWarnings, warnings.add([]byte(itoa(n))))
+	}
+}
