@@ -78,7 +78,7 @@ func partsColumn(f field) (value, error) {
 	return plainParts(list), nil
 }
 
-// plainParts gives a "text" to the parts that have it elsewhere: LLaMA-Factory writes
+// plainParts converts the parts whose text or call is in a "value": LLaMA-Factory writes
 // {"type":"text","value":...}, and the Assistants API {"type":"text","text":{"value":...}}.
 func plainParts(content value) value {
 	parts := content.list()
@@ -86,6 +86,10 @@ func plainParts(content value) value {
 	for i, part := range parts {
 		o := part.object()
 		kind := o.get("type").text()
+		if calls := toolCalls(o.get("value")); kind == "tool_call" && len(calls) == 1 {
+			parts[i] = calls[0]
+			changed = true
+		}
 		if kind != "text" && kind != "reasoning" || o.get("text").is('"') {
 			continue
 		}

@@ -141,6 +141,9 @@ type messageList struct {
 // readRecord reads the fields o and the messages of a record into l. o[id] is its id, unless id is
 // -1. Its other fields, such as "title" and "tools", become metadata.
 func (r *reader) readRecord(l *messageList, o object, id int, messages []value) (deleted bool, err error) {
+	if len(o) > columnsMax {
+		return false, errColumns
+	}
 	if id >= 0 {
 		l.from = fromNamedList
 		l.g.keyColumn = o[id].name
@@ -152,10 +155,16 @@ func (r *reader) readRecord(l *messageList, o object, id int, messages []value) 
 			o = slices.Delete(o, id, id+1)
 		}
 	}
-	if i := r.find(o, meansDeleted); i >= 0 {
-		mark := object{o[i]}
-		if deleted, err := r.takeDeleted(&mark); deleted || err != nil {
-			return deleted, err
+	marks := slices.Clone(o) // they stay in the metadata
+	deleted, err = r.takeDeleted(&marks)
+	if deleted || err != nil {
+		return deleted, err
+	}
+	// The messages must have the owner of their record.
+	for _, f := range o {
+		if r.means(f.name, meansOwner) && f.value.text() != "" {
+			l.g.metadata = append(l.g.metadata, f)
+			l.g.askers = append(l.g.askers, f.name)
 		}
 	}
 	// These stay in the metadata, too, so nothing is lost if they are no times.

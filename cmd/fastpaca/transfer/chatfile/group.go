@@ -13,8 +13,9 @@ type group struct {
 	keyColumn string
 	// listed says that the rows are a list of messages, whose order has a meaning.
 	listed    bool
-	leaf      uint64 // the hash of the last message, if the file names it
-	metadata  object // the owners and the title
+	leaf      uint64   // the hash of the last message, if the file names it
+	metadata  object   // the owners and the title
+	askers    []string // the owner columns that a question has filled
 	constants []constant
 	rows      []row
 }
@@ -57,18 +58,8 @@ func (r *reader) addToGroup(g *group, p *parsedRow) error {
 	g.rows = append(g.rows, p.row)
 	g.keyColumn = cmp.Or(g.keyColumn, p.keyColumn)
 	for _, f := range p.owners {
-		// Tables often put the bot into the user column of its replies.
-		_, namesRole := roles[folded(f.value.text())]
-		if p.speaker != speakerUser && (namesRole || f.value.text() == "0") {
-			continue
-		}
-		switch first := g.metadata.get(f.name); {
-		case first == nil:
-			g.metadata = append(g.metadata, f)
-		case first.text() != f.value.text():
-			return ambiguous("%q is %.40s here and %.40s in another row of the conversation; give each owner their own with "+
-				"--column conversation=%s, or import a chat of several people with --column owner=",
-				f.name, f.value, first, g.keyWith(f.name))
+		if err := g.addOwner(f, p.speaker == speakerUser, r.chosen(meansOwner)); err != nil {
+			return err
 		}
 	}
 	if p.title.name != "" && g.metadata.index(p.title.name) < 0 {
@@ -80,6 +71,32 @@ func (r *reader) addToGroup(g *group, p *parsedRow) error {
 		if isBranch && isSet(f.value) || !isBranch && r.maySeparate(name, p) {
 			g.compare(f, p, isBranch)
 		}
+	}
+	return nil
+}
+
+// addOwner notes the owner that a row names. Tables often put the bot into the user column of its
+// replies. If the user has chosen the column, questions therefore overrule replies.
+func (g *group) addOwner(f field, isQuestion, isChosen bool) error {
+	_, namesRole := roles[folded(f.value.text())]
+	if !isQuestion && (namesRole || f.value.text() == "0") {
+		return nil
+	}
+	i := g.metadata.index(f.name)
+	isFirstQuestion := isQuestion && !slices.Contains(g.askers, f.name)
+	if isFirstQuestion {
+		g.askers = append(g.askers, f.name)
+	}
+	switch {
+	case i < 0:
+		g.metadata = append(g.metadata, f)
+	case g.metadata[i].value.text() == f.value.text() || isChosen && !isQuestion:
+	case isChosen && isFirstQuestion:
+		g.metadata[i] = f
+	default:
+		return ambiguous("%q is %.40s here and %.40s elsewhere in the conversation; give each owner their own with "+
+			"--column conversation=%s, use --column owner=%s if only replies differ, or --column owner= for a chat of several people",
+			f.name, f.value, g.metadata[i].value, g.keyWith(f.name), f.name)
 	}
 	return nil
 }
