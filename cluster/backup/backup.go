@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -33,6 +34,8 @@ func isID(id string) bool {
 type Options struct {
 	// Full reads and writes every context again, instead of relying on earlier backups.
 	Full bool
+	// AllowStandby lets a store in standby add to existing backups, and delete them.
+	AllowStandby bool
 	// BytesPerSecond limits the rate at which data are read from the store; 0: no limit.
 	BytesPerSecond int64
 	// Keep says which older backups are deleted once this one is complete.
@@ -47,6 +50,9 @@ type Result struct {
 	ReadContexts            uint64   // contexts that had changed
 	ReadBytes, WrittenBytes int64    // from the store; to the repository
 	Deleted                 []string // ids of backups that retention has deleted
+	// Replaced are the objects of earlier backups that were corrupt or missing. This backup does
+	// not depend on what they had.
+	Replaced []error
 }
 
 // job is one run of Backup.
@@ -55,7 +61,7 @@ type job struct {
 	Options
 	store   Transport
 	token   string           // in the lock
-	objects map[string]int64 // that existed when the run began
+	objects map[string]int64 // that exist when the run ends
 	began   time.Time
 	// interrupted is set if an earlier run did not end, and may have left unused objects.
 	interrupted bool
@@ -63,13 +69,14 @@ type job struct {
 	readContexts            atomic.Uint64
 	readBytes, writtenBytes atomic.Int64
 
-	mu      sync.Mutex
-	root    root // starts as the base; shards are replaced as they finish
-	totals  Totals
-	needed  map[string]bool // objects of the finished shards
-	written map[string]bool
-	done    int
-	saved   time.Time
+	mu       sync.Mutex
+	root     root // starts as the base; shards are replaced as they finish
+	totals   Totals
+	needed   map[string]bool // objects of the finished shards
+	written  map[string]bool
+	replaced []error
+	done     int
+	saved    time.Time
 }
 
 // Backup stores a new backup. An interrupted one leaves no manifest, and the next run continues
@@ -96,6 +103,7 @@ func (r *Repository) Backup(ctx context.Context, store Transport, opt Options) (
 		return nil, err
 	}
 	res := &Result{Manifest: m, ReadContexts: j.readContexts.Load(), ReadBytes: j.readBytes.Load(), WrittenBytes: j.writtenBytes.Load()}
+	res.Replaced = j.replaced
 	if _, err := store.send(ctx, &request{Op: opDone, Ms: resp.Info.NowMs}); err != nil {
 		return res, fmt.Errorf("the store was not told of the backup: %w", err)
 	}
@@ -127,27 +135,12 @@ func (j *job) begin(ctx context.Context, info *Info) (*Manifest, error) {
 	m := &Manifest{Format: formatName, Version: formatVersion, StoreID: info.StoreID, Started: time.UnixMilli(info.NowMs).UTC()}
 	m.ID = m.Started.Format(idLayout)
 	j.root = root{Info: *info, Shards: make([]shardRoot, state.Shards)}
-	ids, err := j.IDs(ctx)
+	base, err := j.continueSeries(ctx, info, m)
 	if err != nil {
 		return nil, err
 	}
-	if len(ids) > 0 {
-		last, err := j.Manifest(ctx, ids[len(ids)-1])
-		if err != nil {
-			return nil, err
-		}
-		// Otherwise the nightly job of a store that started empty would delete the real backups.
-		if last.StoreID != info.StoreID {
-			return nil, fmt.Errorf("%s holds backups of store %s, and this is store %s: use another directory or prefix",
-				j.location, last.StoreID, info.StoreID)
-		}
-		if m.ID <= last.ID { // a clock was set back
-			at, _ := time.Parse(idLayout, last.ID)
-			m.ID = at.Add(time.Millisecond).Format(idLayout)
-		}
-		if base, err := j.Repository.root(ctx, last); err == nil && !j.Full {
-			j.root.Shards = base.Shards
-		}
+	if base != nil && !j.Full {
+		j.root.Shards = slices.Clone(base.Shards)
 	}
 	// A lock that had to be waited for would block every backup after a crash. So the newer of two
 	// runs takes over, and the older one stops before it can do harm.
@@ -164,8 +157,7 @@ func (j *job) begin(ctx context.Context, info *Info) (*Manifest, error) {
 	if json.Unmarshal(text, &resumed) == nil && resumed.StoreID == info.StoreID && len(resumed.Shards) == state.Shards && !j.Full {
 		j.root.Shards = resumed.Shards
 	}
-	j.objects, err = j.storage.List(ctx, objectDir)
-	return m, err
+	return m, nil
 }
 
 var errTakenOver = errors.New("another backup to the same location has started, and takes over")
@@ -207,6 +199,24 @@ func (j *job) put(ctx context.Context, data []byte) (string, error) {
 	defer j.mu.Unlock()
 	j.written[name] = true
 	return name, nil
+}
+
+// noteUnreadable records an error about an object that the backup would have shared.
+func (j *job) noteUnreadable(err error) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	// Shards can share an index.
+	same := func(known error) bool { return known.Error() == err.Error() }
+	if IsCorrupt(err) && !slices.ContainsFunc(j.replaced, same) {
+		j.replaced = append(j.replaced, err)
+	}
+}
+
+// intact reads an object of an earlier backup, and reports whether this one can share it.
+func (j *job) intact(ctx context.Context, name string) bool {
+	_, err := j.getObject(ctx, name)
+	j.noteUnreadable(err)
+	return err == nil
 }
 
 // finished records a shard whose objects are all stored.

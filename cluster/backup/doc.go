@@ -15,6 +15,7 @@
 //
 // Objects are immutable, and backups share them. The next backup lists the stamp of every context,
 // and reads only those whose stamp has changed. Of a long context it reads only the new messages.
+// It verifies every object that it shares, and reads the contexts of a corrupt one again.
 //
 // Each context is captured at one moment after the backup began. Different contexts are captured at
 // different moments.
@@ -25,4 +26,5 @@
 //	serve.go       the server's side          backup.go   a backup; shard.go: of one shard
 //	read.go        reading a shard, verify    restore.go  into a data directory
 //	context.go     into a running store       prune.go    retention
+//	series.go      which backup to build on   corrupt.go  what a corrupt object costs
 package backup

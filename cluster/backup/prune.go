@@ -18,16 +18,10 @@ type Retention struct {
 	Age   time.Duration // those younger than this
 }
 
-// expired returns the ids that the rules do not keep. ids ascend.
-func (k Retention) expired(ids []string, now time.Time) []string {
-	if k == (Retention{}) {
-		return nil
-	}
-	n := max(len(ids)-max(k.Count, 1), 0)
-	for k.Age > 0 && n > 0 && ids[n-1] >= now.Add(-k.Age).UTC().Format(idLayout) {
-		n--
-	}
-	return ids[:n]
+// keeps reports whether the rules keep a backup, given how many newer ones stay.
+func (k Retention) keeps(id string, newer int, now time.Time) bool {
+	young := k.Age > 0 && id >= now.Add(-k.Age).UTC().Format(idLayout)
+	return k == (Retention{}) || newer < max(k.Count, 1) || young
 }
 
 // need adds the objects of a shard to a set.
@@ -41,26 +35,28 @@ func (l *listing) need(s *shardRoot, set map[string]bool) {
 }
 
 // prune deletes expired manifests, and then the objects that no manifest needs, among them those of
-// interrupted runs. It deletes no object if it cannot read all that stays.
+// interrupted runs and of manifests that were deleted by hand.
 func (j *job) prune(ctx context.Context, newest *Manifest) (deleted []string, err error) {
-	ids, err := j.IDs(ctx)
-	if err == nil {
-		err = j.checkLock(ctx)
+	if err := j.checkLock(ctx); err != nil {
+		return nil, err
 	}
+	if err := j.storage.Delete(ctx, progressKey); err != nil {
+		return nil, err
+	}
+	if j.Keep == (Retention{}) && !j.Full && !j.interrupted {
+		return nil, nil // without garbage, reading all older indexes would be wasted
+	}
+	expired, kept, err := j.applyRetention(ctx, newest)
 	if err != nil {
 		return nil, err
 	}
-	expired := j.Keep.expired(ids, newest.Started)
 	for _, id := range expired {
 		if err := j.storage.Delete(ctx, manifestKey(id)); err != nil {
 			return deleted, err
 		}
 		deleted = append(deleted, id)
 	}
-	if err := j.storage.Delete(ctx, progressKey); err != nil || len(expired) == 0 && !j.interrupted {
-		return deleted, err // without garbage, reading all older indexes would be wasted
-	}
-	if err := j.markNeeded(ctx, slices.DeleteFunc(ids[len(expired):], func(id string) bool { return id == newest.ID })); err != nil {
+	if err := j.markNeeded(ctx, kept); err != nil {
 		return deleted, err
 	}
 	checked := time.Time{}
@@ -82,26 +78,48 @@ func (j *job) prune(ctx context.Context, newest *Manifest) (deleted []string, er
 	return deleted, nil
 }
 
-// markNeeded adds the objects of the given backups to j.needed.
-func (j *job) markNeeded(ctx context.Context, ids []string) error {
-	var roots []*root
-	for _, id := range ids {
-		m, err := j.Manifest(ctx, id)
-		if err != nil {
-			return err
-		}
-		top, err := j.Repository.root(ctx, m)
-		if err != nil {
-			return err
-		}
-		j.needed[m.Root], roots = true, append(roots, top)
+// applyRetention returns the ids of the backups to delete, and the roots of the older ones that
+// stay. A backup with a corrupt manifest or root cannot be restored, so it does not count as kept.
+// It is deleted once it is older than all that stay.
+func (j *job) applyRetention(ctx context.Context, newest *Manifest) (expired []string, kept []*root, err error) {
+	ids, err := j.IDs(ctx)
+	if err != nil {
+		return nil, nil, err
 	}
+	usable := 0
+	for i, id := range slices.Backward(ids) {
+		if !j.Keep.keeps(id, usable, newest.Started) {
+			return ids[:i+1], kept, nil
+		}
+		m, err := j.Manifest(ctx, id)
+		var top *root
+		if err == nil {
+			top, err = j.Repository.root(ctx, m)
+		}
+		if IsCorrupt(err) && id != newest.ID {
+			continue
+		} else if err != nil {
+			return nil, nil, err
+		}
+		usable++
+		if id != newest.ID {
+			j.needed[m.Root] = true
+			kept = append(kept, top)
+		}
+	}
+	return nil, kept, nil
+}
+
+// markNeeded adds the objects of the given backups to j.needed.
+func (j *job) markNeeded(ctx context.Context, roots []*root) error {
 	var mu sync.Mutex
 	return eachShard(ctx, workers, func(ctx context.Context, shard uint32) error {
 		read := map[string]*index{} // backups share most of their chains
 		for _, top := range roots {
 			l, err := j.cachedListing(ctx, top.Shards[shard].Contexts, read)
-			if err != nil {
+			if IsCorrupt(err) {
+				l = newListing() // without its index, nothing leads to the packs of this shard
+			} else if err != nil {
 				return err
 			}
 			mu.Lock()

@@ -18,7 +18,9 @@ func TestRetention(t *testing.T) {
 		{}: 0, {Count: 1}: 3, {Count: 9}: 0, {Age: 3 * day}: 2, {Age: time.Hour}: 3,
 		{Count: 3, Age: 2 * day}: 1, {Count: 1, Age: 6 * day}: 1,
 	} {
-		require.ElementsMatch(t, ids[:deleted], keep.expired(ids, now), "%+v", keep)
+		for i, id := range ids {
+			require.Equal(t, i >= deleted, keep.keeps(id, len(ids)-1-i, now), "%+v, %s", keep, id)
+		}
 	}
 }
 

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -102,22 +103,17 @@ type older struct {
 
 // loadShard builds the state machine of a shard from a backup. It returns the contexts that have
 // older messages in the backup, in the order of their keys.
-func (p *packReader) loadShard(ctx context.Context, id uint32, top *shardRoot) (m *state.Machine, rest []older, t Totals, err error) {
-	l, err := p.listing(ctx, top.Contexts)
+func (p *packReader) loadShard(ctx context.Context, id uint32, top *shardRoot, c shardContent) (m *state.Machine, rest []older, t Totals, err error) {
 	whole := top.PortableShard
-	if err == nil && top.Receipts != "" {
-		whole.Purges, err = p.getCompressed(ctx, top.Receipts)
-	}
-	if err == nil {
-		m, err = state.RestoreMachine(id, &whole)
-	}
+	whole.Purges = c.purges
+	m, err = state.RestoreMachine(id, &whole)
 	if err != nil {
-		return nil, nil, t, fmt.Errorf("shard %d: %w", id, err)
+		return nil, nil, t, err
 	}
-	for _, e := range l.sorted() {
+	for _, e := range c.sorted() {
 		tail, err := p.loadContext(ctx, m, e)
 		if err != nil {
-			return nil, nil, t, fmt.Errorf("shard %d, context %q: %w", id, e.ID, err)
+			return nil, nil, t, fmt.Errorf("context %q: %w", e.ID, err)
 		}
 		if t.add(e.totals()); len(tail) > 0 && e.Runs[0].From < tail[0].Seq {
 			rest = append(rest, older{entry: e, key: m.HistoryKey(e.Place), before: tail[0].Seq})
@@ -167,7 +163,8 @@ func (p *packReader) eachOlder(ctx context.Context, contexts []older, add func(k
 }
 
 // Verify reads a backup as a restore would, and writes nothing. An empty id means the newest.
-// progress, which may be nil, is called with the number of finished shards.
+// progress, which may be nil, is called with the number of finished shards. If corrupt objects cost
+// only a part of the backup, the error is Losses.
 func (r *Repository) Verify(ctx context.Context, id string, progress func(shards int)) (*Manifest, error) {
 	m, err := r.Manifest(ctx, id)
 	if err != nil {
@@ -179,13 +176,24 @@ func (r *Repository) Verify(ctx context.Context, id string, progress func(shards
 	}
 	var mu sync.Mutex
 	var all Totals
+	var losses Losses
+	lost := func(l Loss) {
+		mu.Lock()
+		defer mu.Unlock()
+		losses = append(losses, l)
+	}
 	done := 0
 	err = eachShard(ctx, 2, func(ctx context.Context, shard uint32) error {
 		p := &packReader{Repository: r}
-		_, rest, t, err := p.loadShard(ctx, shard, &top.Shards[shard])
-		if err == nil {
-			err = p.eachOlder(ctx, rest, func([]byte, uint64, []byte) error { return nil })
-		}
+		var t Totals
+		err := r.withContent(ctx, shard, &top.Shards[shard], lost, func(c shardContent) (err error) {
+			var rest []older
+			_, rest, t, err = p.loadShard(ctx, shard, &top.Shards[shard], c)
+			if err != nil {
+				return err
+			}
+			return p.eachOlder(ctx, rest, func([]byte, uint64, []byte) error { return nil })
+		})
 		mu.Lock()
 		defer mu.Unlock()
 		all.add(t)
@@ -194,6 +202,10 @@ func (r *Repository) Verify(ctx context.Context, id string, progress func(shards
 		}
 		return err
 	})
+	if err == nil && len(losses) > 0 {
+		losses.sort()
+		return m, losses
+	}
 	if err == nil && all != m.Totals {
 		err = fmt.Errorf("backup %s holds %+v, but its manifest says %+v", m.ID, all, m.Totals)
 	}
@@ -203,18 +215,34 @@ func (r *Repository) Verify(ctx context.Context, id string, progress func(shards
 // ArchiveOnly calls f for every range of messages that a backup does not hold because it exists
 // only in the archive.
 func (r *Repository) ArchiveOnly(ctx context.Context, m *Manifest, f func(id string, from, to uint64)) error {
+	return r.eachEntry(ctx, m, func(e *entry) {
+		e.archiveOnly(func(from, to uint64) { f(e.ID, from, to) })
+	})
+}
+
+// Contexts calls f with the id of every context of a backup.
+func (r *Repository) Contexts(ctx context.Context, m *Manifest, f func(id string)) error {
+	return r.eachEntry(ctx, m, func(e *entry) { f(e.ID) })
+}
+
+// eachEntry continues after a corrupt index, and returns the first such error at the end.
+func (r *Repository) eachEntry(ctx context.Context, m *Manifest, f func(*entry)) error {
 	top, err := r.root(ctx, m)
 	if err != nil {
 		return err
 	}
+	var corrupt error
 	for i := range top.Shards {
 		l, err := r.listing(ctx, top.Shards[i].Contexts)
-		if err != nil {
+		if IsCorrupt(err) {
+			corrupt = cmp.Or(corrupt, fmt.Errorf("the contexts of shard %d are not listed: %w", i, err))
+			continue
+		} else if err != nil {
 			return err
 		}
 		for _, e := range l.sorted() {
-			e.archiveOnly(func(from, to uint64) { f(e.ID, from, to) })
+			f(e)
 		}
 	}
-	return nil
+	return corrupt
 }

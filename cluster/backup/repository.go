@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 
 	"github.com/klauspost/compress/zstd"
 
@@ -167,8 +168,11 @@ func (r *Repository) getObject(ctx context.Context, name string) ([]byte, error)
 		return nil, fmt.Errorf("the backup refers to an object with the malformed name %q", name)
 	}
 	data, err := r.storage.Get(ctx, objectDir+"/"+name)
-	if err == nil && hashOf(data) != name {
-		return nil, fmt.Errorf("%s/%s/%s is corrupt: its checksum does not match", r.location, objectDir, name)
+	switch {
+	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.EIO):
+		return nil, corruptError{fmt.Errorf("%s/%s/%s cannot be read: %w", r.location, objectDir, name, err)}
+	case err == nil && hashOf(data) != name:
+		return nil, corruptError{fmt.Errorf("%s/%s/%s is corrupt: its checksum does not match", r.location, objectDir, name)}
 	}
 	return data, err
 }
@@ -244,7 +248,7 @@ func (r *Repository) Manifest(ctx context.Context, id string) (*Manifest, error)
 	m := &Manifest{}
 	if json.Unmarshal(text, &file) != nil || hashOf(file.Backup) != file.Checksum || json.Unmarshal(file.Backup, m) != nil ||
 		m.Format != formatName || m.ID != id {
-		return nil, fmt.Errorf("%s/%s is corrupt; choose an older backup, or delete this file", r.location, manifestKey(id))
+		return nil, corruptError{fmt.Errorf("%s/%s is corrupt; choose another backup with --backup", r.location, manifestKey(id))}
 	}
 	if m.Version > formatVersion {
 		return nil, fmt.Errorf("backup %s has format version %d and this release reads up to %d: use a newer release", id, m.Version, formatVersion)

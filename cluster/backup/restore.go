@@ -19,6 +19,12 @@ import (
 // Restore writes a backup to an empty data directory, as a cluster of one in standby. No node
 // starts on the directory until it has succeeded. After an interruption the same call resumes.
 func (r *Repository) Restore(ctx context.Context, m *Manifest, dir string, progress func(shards int)) error {
+	return r.RestoreIntact(ctx, m, dir, progress, nil)
+}
+
+// RestoreIntact is Restore without the contexts that depend on a corrupt or missing object. lost is
+// told of them. If it is nil, such an object is an error.
+func (r *Repository) RestoreIntact(ctx context.Context, m *Manifest, dir string, progress func(shards int), lost func(Loss)) error {
 	top, err := r.root(ctx, m)
 	if err != nil {
 		return err
@@ -32,10 +38,15 @@ func (r *Repository) Restore(ctx context.Context, m *Manifest, dir string, progr
 			return nil, 0, err
 		}
 		p := &packReader{Repository: r}
-		m, rest, _, err := p.loadShard(ctx, id, &top.Shards[id])
-		if err == nil && len(rest) > 0 {
-			err = files.WriteHistory(id, func(add func([]byte, uint64, []byte) error) error { return p.eachOlder(ctx, rest, add) })
-		}
+		var m *state.Machine
+		err := r.withContent(ctx, id, &top.Shards[id], lost, func(c shardContent) (err error) {
+			var rest []older
+			m, rest, _, err = p.loadShard(ctx, id, &top.Shards[id], c)
+			if err != nil || len(rest) == 0 {
+				return err
+			}
+			return files.WriteHistory(id, func(add func([]byte, uint64, []byte) error) error { return p.eachOlder(ctx, rest, add) })
+		})
 		return m, top.Shards[id].Places, err
 	})
 }

@@ -70,7 +70,8 @@ func (j *job) shard(ctx context.Context, id uint32) error {
 	}
 	if err == nil && len(top.Purges) > 0 {
 		data := encoder().EncodeAll(top.Purges, nil)
-		if top.Receipts = hashOf(data); top.Receipts != old.Receipts || j.objects[old.Receipts] != int64(len(data)) {
+		top.Receipts = hashOf(data)
+		if top.Receipts != old.Receipts || !j.intact(ctx, old.Receipts) {
 			_, err = j.put(ctx, data)
 		}
 	}
@@ -80,17 +81,20 @@ func (j *job) shard(ctx context.Context, id uint32) error {
 	return j.finished(ctx, id, top, s.next)
 }
 
-// loadBase reads the shard's previous index, and retires packs that are missing, mostly unused, or
+// loadBase reads the shard's previous index, and retires packs that are corrupt, mostly unused, or
 // old and partly unused. Without a readable index the shard is backed up in full.
 func (s *shardJob) loadBase(ctx context.Context, name string) {
 	var err error
 	if s.base, err = s.listing(ctx, name); err != nil {
+		s.noteUnreadable(err)
 		s.base = newListing()
 	}
 	s.retired = map[string]bool{}
 	for name, used := range s.base.usedBytes() {
 		p := s.base.packs[name]
-		s.retired[name] = s.objects[name] != p.Size || used < p.Size/2 || used < p.Size && s.began.Sub(time.Unix(p.Created, 0)) > packAge
+		wasteful := used < p.Size/2 || used < p.Size && s.began.Sub(time.Unix(p.Created, 0)) > packAge
+		// An idle context stays in one pack for all backups, so that pack is its only copy.
+		s.retired[name] = wasteful || !s.intact(ctx, name)
 	}
 }
 

@@ -3,6 +3,7 @@ package recovery
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"text/tabwriter"
@@ -27,12 +28,15 @@ func Backup(args []string, stdout, stderr io.Writer) int {
 	fs := c.flags(backupUsage)
 	node := ask.NewFlags(fs)
 	opt := backup.Options{Progress: c.progress}
-	fs.BoolVar(&opt.Full, "full", false, "transfer everything again, for example after fastpaca verify found corruption")
+	fs.BoolVar(&opt.Full, "full", false, "transfer everything again, and share nothing with earlier backups")
+	fs.BoolVar(&opt.AllowStandby, "allow-standby", false, "let a store in standby add to the backups in DEST, and delete them")
 	fs.IntVar(&opt.Keep.Count, "keep", 0, "afterwards delete all but the newest `N` backups; default: keep all")
 	days := fs.Int("keep-days", 0, "afterwards delete backups older than `N` days, except those that --keep keeps")
 	rate := fs.Float64("max-rate", 0, "read at most this many `MB` per second from the store; default: no limit")
 	list := fs.Bool("list", false, "list the backups in DEST instead")
 	archived := fs.Bool("list-archived", false, "list the messages that the newest backup omits because only the archive has them, as JSON lines")
+	contexts := fs.Bool("list-contexts", false, "list the context ids of the newest backup instead, one per line")
+	id := fs.String("backup", "", "with --list-contexts or --list-archived: the `id` of another backup than the newest")
 	rest, code, done := ask.ParseArgs(fs, args, 1)
 	if done {
 		return code
@@ -44,10 +48,14 @@ func Backup(args []string, stdout, stderr io.Writer) int {
 			return usageError(err.Error())
 		case opt.Keep.Count < 0 || *days < 0 || *days > keepDaysMax || !(*rate == 0 || *rate >= 0.001 && *rate <= 1e6):
 			return usageError("use --keep from 1, --keep-days from 1 to 36500, and --max-rate from 0.001 to 1000000")
+		case *id != "" && !*contexts && !*archived:
+			return usageError("--backup needs --list-contexts or --list-archived")
+		case *contexts:
+			return c.listContexts(ctx, repo, *id)
 		case *list:
 			return c.list(ctx, repo)
 		case *archived:
-			return c.listArchived(ctx, repo)
+			return c.listArchived(ctx, repo, *id)
 		}
 		opt.Keep.Age, opt.BytesPerSecond = time.Duration(*days)*24*time.Hour, int64(*rate*1e6)
 		store, err := connect(ctx, node)
@@ -59,6 +67,9 @@ func Backup(args []string, stdout, stderr io.Writer) int {
 			c.describe("is complete", res.Manifest)
 			c.printf("%d contexts were new or changed: read %s, wrote %s in %v", res.ReadContexts,
 				size(res.ReadBytes), size(res.WrittenBytes), res.Finished.Sub(res.Started).Round(100*time.Millisecond))
+			for _, cause := range res.Replaced {
+				c.printf("warning: %v; its data were read from the store again, and older backups may lack them", cause)
+			}
 			for _, id := range res.Deleted {
 				c.printf("deleted backup %s", id)
 			}
@@ -67,26 +78,41 @@ func Backup(args []string, stdout, stderr io.Writer) int {
 	})
 }
 
+// list prints all backups. It fails at the end if a manifest cannot be read.
 func (c *command) list(ctx context.Context, repo *backup.Repository) error {
-	if _, err := repo.Manifest(ctx, ""); err != nil {
+	ids, err := repo.IDs(ctx)
+	if err != nil {
 		return err
 	}
-	ids, err := repo.IDs(ctx)
+	if len(ids) == 0 {
+		_, err := repo.Manifest(ctx, "") // says that there is none
+		return err
+	}
 	t := tabwriter.NewWriter(c.stdout, 0, 0, 2, ' ', 0)
 	defer t.Flush()
 	fmt.Fprintln(t, "ID\tCONTEXTS\tMESSAGES\tONLY IN THE ARCHIVE")
+	var unreadable error
 	for _, id := range ids {
 		m, err := repo.Manifest(ctx, id)
 		if err != nil {
-			return err
+			unreadable = errors.Join(unreadable, err)
+			continue
 		}
 		fmt.Fprintf(t, "%s\t%d\t%d\t%d\n", m.ID, m.Contexts, m.Messages, m.ArchiveOnly)
 	}
-	return err
+	return unreadable
 }
 
-func (c *command) listArchived(ctx context.Context, repo *backup.Repository) error {
-	m, err := repo.Manifest(ctx, "")
+func (c *command) listContexts(ctx context.Context, repo *backup.Repository, id string) error {
+	m, err := repo.Manifest(ctx, id)
+	if err != nil {
+		return err
+	}
+	return repo.Contexts(ctx, m, func(id string) { c.printf("%s", id) })
+}
+
+func (c *command) listArchived(ctx context.Context, repo *backup.Repository, id string) error {
+	m, err := repo.Manifest(ctx, id)
 	if err != nil {
 		return err
 	}

@@ -31,6 +31,7 @@ type command struct {
 	name           string
 	stdout, stderr io.Writer
 	barShown       bool
+	lastCause      string // of the loss that was printed last
 }
 
 // usageError is a mistake in the command line.
@@ -160,10 +161,36 @@ func (c *command) verify(ctx context.Context, location, id string) error {
 		return usageError(err.Error())
 	}
 	m, err := repo.Verify(ctx, id, c.progress)
-	if err != nil && m != nil {
-		return fmt.Errorf("backup %s cannot be restored: %w; fastpaca backup --full makes one that does not depend on it", m.ID, err)
-	} else if err == nil {
+	var losses backup.Losses
+	switch {
+	case err == nil:
 		c.describe("is intact", m)
+	case errors.As(err, &losses):
+		for _, loss := range losses {
+			c.printLoss(loss)
+		}
+		return fmt.Errorf("backup %s is corrupt: %w. The next fastpaca backup replaces what is corrupt; "+
+			"fastpaca restore --skip-corrupt restores the rest of this one", m.ID, err)
+	case m != nil:
+		return fmt.Errorf("backup %s cannot be restored: %w; fastpaca backup --full makes one that does not depend on it", m.ID, err)
 	}
 	return err
+}
+
+// printLoss names a corrupt object, and what cannot be restored without it.
+func (c *command) printLoss(loss backup.Loss) {
+	cause := loss.Cause.Error()
+	if cause != c.lastCause { // shards without contexts share their index
+		c.lastCause = cause
+		c.printf("%s", cause)
+	}
+	for _, id := range loss.Contexts {
+		c.printf("  context %q is lost", id)
+	}
+	if loss.Index {
+		c.printf("  all contexts of shard %d are lost, and their ids with them", loss.Shard)
+	}
+	if loss.Receipts {
+		c.printf("  the purge receipts of shard %d are lost; repeat the purges that were not done", loss.Shard)
+	}
 }

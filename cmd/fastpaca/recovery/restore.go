@@ -30,6 +30,7 @@ type restoreFlags struct {
 	dir, id     string
 	fromArchive bool
 	dryRun      bool
+	skipCorrupt bool
 	context     backup.ContextOptions
 }
 
@@ -43,6 +44,7 @@ func Restore(args []string, stdout, stderr io.Writer) int {
 	fs.StringVar(&f.id, "backup", "", "`id` of the backup, as fastpaca backup --list shows it; default: the newest")
 	fs.BoolVar(&f.fromArchive, "from-archive", false, "recover from the archive alone")
 	fs.BoolVar(&f.dryRun, "dry-run", false, "read and check the whole backup, and write nothing")
+	fs.BoolVar(&f.skipCorrupt, "skip-corrupt", false, "leave out and name the contexts whose data in the backup are corrupt or missing")
 	fs.StringVar(&f.context.ID, "context", "", "restore only the context with this `id`, to a running store")
 	fs.StringVar(&f.context.As, "as", "", "with --context: restore it under this `id`")
 	fs.BoolVar(&f.context.Replace, "replace", false, "with --context: first purge the context that has the id now")
@@ -67,6 +69,8 @@ func (f *restoreFlags) check(rest []string) error {
 	switch {
 	case f.fromArchive && (len(rest) > 0 || one || f.id != "" || f.dryRun || f.dir == ""):
 		return usageError("--from-archive takes --raft-data-dir DIR and nothing else")
+	case f.skipCorrupt && (f.fromArchive || one || f.dryRun):
+		return usageError("--skip-corrupt is for the restore of a whole backup to --raft-data-dir DIR")
 	case !f.fromArchive && len(rest) != 1:
 		return usageError("name one source: a directory or s3://BUCKET/PREFIX; see fastpaca restore -h")
 	case one && (f.dir != "" || f.dryRun):
@@ -96,10 +100,25 @@ func (c *command) restore(ctx context.Context, f *restoreFlags, rest []string) e
 	if f.context.ID != "" {
 		return c.restoreContext(ctx, f, repo, m)
 	}
-	if err := repo.Restore(ctx, m, f.dir, c.progress); err != nil {
-		return err
+	return c.restoreStore(ctx, f, repo, m)
+}
+
+func (c *command) restoreStore(ctx context.Context, f *restoreFlags, repo *backup.Repository, m *backup.Manifest) error {
+	var lost func(backup.Loss)
+	if f.skipCorrupt {
+		lost = c.printLoss
 	}
-	c.describe("is restored to "+f.dir, m)
+	err := repo.RestoreIntact(ctx, m, f.dir, c.progress, lost)
+	switch {
+	case backup.IsCorrupt(err) && !f.skipCorrupt:
+		return fmt.Errorf("%w; fastpaca restore --dry-run names the affected contexts, and --skip-corrupt restores the others", err)
+	case err != nil:
+		return err
+	case c.lastCause != "":
+		c.printf("backup %s is restored to %s, except for what is named above", m.ID, f.dir)
+	default:
+		c.describe("is restored to "+f.dir, m)
+	}
 	c.printf(nextSteps)
 	return nil
 }
