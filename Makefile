@@ -40,8 +40,10 @@ install: $(BIN) ## install what make build built, below PREFIX (/usr/local), wit
 	install -m 0755 '$(BIN)' '$(DESTDIR)$(PREFIX)/bin/fastpaca'
 ifneq ($(and $(filter Linux,$(shell uname)),$(filter /usr /usr/local,$(PREFIX))),)
 	install -d '$(DESTDIR)$(PREFIX)/lib/systemd/system' '$(DESTDIR)/etc/fastpaca'
-	sed 's|/usr/local/bin/|$(PREFIX)/bin/|' deploy/fastpaca.service >'$(DESTDIR)$(PREFIX)/lib/systemd/system/fastpaca.service'
-	chmod 0644 '$(DESTDIR)$(PREFIX)/lib/systemd/system/fastpaca.service'
+	for unit in fastpaca.service fastpaca-backup.service fastpaca-backup.timer; do \
+		sed 's|/usr/local/bin/|$(PREFIX)/bin/|' deploy/$$unit >'$(DESTDIR)$(PREFIX)/lib/systemd/system/'$$unit && \
+		chmod 0644 '$(DESTDIR)$(PREFIX)/lib/systemd/system/'$$unit || exit 1; \
+	done
 	test -e '$(DESTDIR)/etc/fastpaca/fastpaca.env' || install -m 0640 deploy/fastpaca.env '$(DESTDIR)/etc/fastpaca/fastpaca.env'
 endif
 

@@ -216,17 +216,20 @@ func TestSystemd(t *testing.T) {
 	if err != nil {
 		t.Skip("no systemd-analyze here")
 	}
-	// A copy whose binary exists, so that only mistakes are left to complain about.
-	unit := filepath.Join(t.TempDir(), "fastpaca.service")
-	copied := strings.Replace(text, "/usr/local/bin/fastpaca server", "/bin/true", 1)
-	if err := os.WriteFile(unit, []byte(copied), 0o644); err != nil {
-		t.Fatal(err)
+	// Copies whose binary exists, so that only mistakes are left to complain about.
+	args, dir := []string{"verify"}, t.TempDir()
+	for _, name := range []string{"fastpaca.service", "fastpaca-backup.service", "fastpaca-backup.timer"} {
+		args = append(args, filepath.Join(dir, name))
+		copied := strings.ReplaceAll(read(t, name), "/usr/local/bin/fastpaca", "/bin/true")
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(copied), 0o644); err != nil {
+			t.Fatal(err)
+		}
 	}
-	out, err := exec.Command(tool, "verify", unit).CombinedOutput()
-	if err != nil && bytes.Contains(out, []byte("Failed to")) && !bytes.Contains(out, []byte("fastpaca.service")) {
+	out, err := exec.Command(tool, args...).CombinedOutput()
+	if err != nil && bytes.Contains(out, []byte("Failed to")) && !bytes.Contains(out, []byte("fastpaca")) {
 		t.Skipf("systemd-analyze does not work here: %s", out)
 	}
-	if err != nil || bytes.Contains(out, []byte("fastpaca.service")) {
+	if err != nil || bytes.Contains(out, []byte("fastpaca")) {
 		t.Errorf("systemd-analyze verify: %v\n%s", err, out)
 	}
 }

@@ -80,6 +80,11 @@ archive:
   adapter: s3
   secret: bucket-key
   s3: {bucket: chats, prefix: a/, endpoint: "https://minio.internal:9000", region: eu-central-1}
+backup:
+  enabled: true
+  schedule: "30 * * * *"
+  keep: 48
+  s3: {url: "s3://backups/chats", secret: backup-key, endpoint: "https://minio.internal:9000", region: eu-central-1}
 settings: {FASTPACA_MAX_BODY_BYTES: 16777216, FASTPACA_LOG_LEVEL: warn, MIGRATE_ON_BOOT: false}
 resources: {requests: {cpu: 4, memory: 16Gi}, limits: {memory: 16Gi}}
 storage: {size: 1Ti, className: fast-ssd}
@@ -170,9 +175,10 @@ func TestChartValues(t *testing.T) {
 	want(t, pod, "/keys", "containers", 0, "volumeMounts", 2, "mountPath")
 	// 40 s more than the 50.5 s of both times, rounded up.
 	want(t, pod, 91, "terminationGracePeriodSeconds")
-	// The nodes themselves are always let in.
+	// The nodes themselves and the backup are always let in.
 	from := at(all["NetworkPolicy/fastpaca"], "spec", "ingress", 0, "from")
-	require.Len(t, from, 3)
+	require.Len(t, from, 4)
+	want(t, from, "fastpaca-backup", 3, "podSelector", "matchLabels", "app.kubernetes.io/name")
 	want(t, from, "fastpaca", 0, "podSelector", "matchLabels", "app.kubernetes.io/instance")
 
 	want(t, variables(t, objects(t, render(t, "replicas: 1"))["StatefulSet/fastpaca"]), "1", "FASTPACA_CLUSTER_SIZE")
@@ -182,6 +188,27 @@ func TestChartValues(t *testing.T) {
 func TestChartRequiresTheAPIKey(t *testing.T) {
 	require.Contains(t, render(t, "secret: {existing: mine}"), "{name: mine, key: api-key}")
 	require.Contains(t, render(t, everything), "{name: mine, key: api-key, optional: true}")
+}
+
+func TestChartSchedulesBackups(t *testing.T) {
+	pod := func(rendered string) any {
+		return at(objects(t, rendered)["CronJob/fastpaca-backup"], "spec", "jobTemplate", "spec", "template")
+	}
+	require.NotContains(t, render(t, ""), "CronJob")
+	toBucket := pod(render(t, everything))
+	want(t, toBucket, "fastpaca-backup", "metadata", "labels", "app.kubernetes.io/name")
+	require.Equal(t, []any{"backup", "s3://backups/chats", "--addr=https://fastpaca:4000", "--keep=48"}, at(toBucket, "spec", "containers", 0, "args"))
+
+	rendered := render(t, "backup: {enabled: true, claim: backups}")
+	want(t, pod(rendered), "backups", "spec", "volumes", 0, "persistentVolumeClaim", "claimName")
+	out, err := conform(t, rendered)
+	require.NoError(t, err, out)
+	_, err = conform(t, strings.Replace(rendered, "restartPolicy", "restartPolice", 1))
+	require.Error(t, err, "the schema accepts a misspelt field of the pod")
+
+	out, err = helm(t, "", "backup: {enabled: true}", "template", "fastpaca", chart)
+	require.Error(t, err)
+	require.Contains(t, out, "set backup.s3.url or backup.claim")
 }
 
 func TestChartMovesMetrics(t *testing.T) {

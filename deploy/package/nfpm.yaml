@@ -15,6 +15,8 @@ description: |
 contents:
   - {src: "${STAGE}/root/usr/bin/fastpaca", dst: /usr/bin/fastpaca, expand: true, file_info: {mode: 0755}}
   - {src: "${STAGE}/root/usr/lib/systemd/system/fastpaca.service", dst: /usr/lib/systemd/system/fastpaca.service, expand: true, file_info: {mode: 0644}}
+  - {src: "${STAGE}/root/usr/lib/systemd/system/fastpaca-backup.service", dst: /usr/lib/systemd/system/fastpaca-backup.service, expand: true, file_info: {mode: 0644}}
+  - {src: "${STAGE}/root/usr/lib/systemd/system/fastpaca-backup.timer", dst: /usr/lib/systemd/system/fastpaca-backup.timer, expand: true, file_info: {mode: 0644}}
   # Not for everybody to read: it holds keys. systemd reads it as root.
   - {src: deploy/fastpaca.env, dst: /etc/fastpaca/fastpaca.env, type: config|noreplace, file_info: {mode: 0640}}
   - {src: LICENSE, dst: /usr/share/doc/fastpaca/copyright, file_info: {mode: 0644}}

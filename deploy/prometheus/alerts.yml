@@ -179,6 +179,15 @@ groups:
           summary: The newest backup is older than 26 hours.
           runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacabackupold
 
+      # The age is -1 until the first backup, so FastpacaBackupOld cannot see this.
+      - alert: FastpacaBackupMissing
+        expr: max by (job) (fastpaca_backup_age_seconds) < 0
+        for: 26h
+        labels: {severity: warning}
+        annotations:
+          summary: The store has never been backed up.
+          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacabackupmissing
+
       # Nothing expires and nothing is archived meanwhile.
       - alert: FastpacaStandby
         expr: max by (job) (fastpaca_standby) == 1

@@ -363,6 +363,21 @@ tests:
               summary: The newest backup is older than 26 hours.
               runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacabackupold
 
+  - name: FastpacaBackupMissing, after 26 hours; the other store has a backup
+    interval: 5m
+    input_series:
+      - {series: 'fastpaca_backup_age_seconds{job="fastpaca",instance="n1"}', values: '-1x320'}
+      - {series: 'fastpaca_backup_age_seconds{job="other",instance="n2"}', values: '60x320'}
+    alert_rule_test:
+      - {alertname: FastpacaBackupMissing, eval_time: 25h}
+      - alertname: FastpacaBackupMissing
+        eval_time: 26h
+        exp_alerts:
+          - exp_labels: {severity: warning, job: fastpaca}
+            exp_annotations:
+              summary: The store has never been backed up.
+              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacabackupmissing
+
   - name: FastpacaStandby, in one of two stores
     interval: 1m
     input_series:

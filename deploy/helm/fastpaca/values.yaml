@@ -42,6 +42,21 @@ archive:
     endpoint: "" # default: AWS
     region: ""
 
+# A CronJob that runs fastpaca backup (docs/backup.md). Set s3.url or claim.
+backup:
+  enabled: false
+  schedule: "0 2 * * *" # UTC
+  keep: 14
+  claim: "" # name of an existing PersistentVolumeClaim
+  s3:
+    url: "" # s3://BUCKET/PREFIX
+    secret: "" # name of a secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY
+    endpoint: "" # default: AWS
+    region: ""
+  resources:
+    requests: {cpu: 500m, memory: 512Mi}
+    limits: {memory: 2Gi}
+
 # Other variables of docs/configuration.md, such as FASTPACA_TAIL_KEEP: 2000
 settings: {}
 

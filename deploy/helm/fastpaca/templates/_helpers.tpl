@@ -14,6 +14,12 @@ app.kubernetes.io/name: fastpaca
 app.kubernetes.io/instance: {{ .Release.Name }}
 {{- end }}
 
+{{/* Labels of the backup's pods. The Services must not select them. */}}
+{{- define "fastpaca.backupSelector" -}}
+app.kubernetes.io/name: fastpaca-backup
+app.kubernetes.io/instance: {{ .Release.Name }}
+{{- end }}
+
 {{- define "fastpaca.labels" -}}
 {{ include "fastpaca.selector" . }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}

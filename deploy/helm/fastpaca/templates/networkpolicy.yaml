@@ -19,6 +19,11 @@ spec:
             matchLabels:
               {{- include "fastpaca.selector" $ | nindent 14 }}
         {{- toYaml . | nindent 8 }}
+        {{- if $.Values.backup.enabled }}
+        - podSelector:
+            matchLabels:
+              {{- include "fastpaca.backupSelector" $ | nindent 14 }}
+        {{- end }}
       {{- end }}
     {{- if .Values.metrics.port }}
     - ports:
