@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -22,7 +23,8 @@ import (
 //     cluster, can never speak with this one again: they are refused as strangers until they are wiped;
 //  2. one batch in the log gives every group, in a new term, an entry "the only voter is this node". The newest
 //     membership in a log is in force, and an entry that is durable on the only voter is committed, so that the next start
-//     has every group's log applied to its end, the part included that was never acknowledged;
+//     has every group's log applied to its end, the part included that was never acknowledged.
+//     The placement group also gets the id under which the store owns its backups and its archive;
 //  3. what keeps this node from voting in groups that it had left (shard.Node.Forget) goes: they would never have a leader.
 //
 // A crash in between leaves a node that is alone with its old memberships: it serves nothing, and Rescue may be run again.
@@ -30,10 +32,16 @@ import (
 // The map still names the lost nodes. Those that start with an empty directory under their old name take their old
 // place (place.Join); the others are drained.
 func Rescue(dir *found.Directory, opt shard.Options) (*Survey, error) {
-	s, err := Look(dir, opt)
+	seen, err := Look(dir, opt)
 	if err != nil {
 		return nil, err
 	}
+	// Unlike Look, a real start completes what a crash has left in the files.
+	s, err := survey(dir, opt, shard.Open)
+	if err != nil {
+		return nil, err
+	}
+	s.StoreID, s.recovery = seen.StoreID, seen.recovery
 	next := dir.Identity
 	g := *next.Genesis
 	g.ClusterID = found.NewUUID()
@@ -49,18 +57,25 @@ func Rescue(dir *found.Directory, opt shard.Options) (*Survey, error) {
 type Survey struct {
 	ClusterID string
 	Before    string // id of the cluster before the rescue
-	Name      string
-	Others    []string // names of the other members of the cluster
-	Entries   uint64   // sum of the logs' ends: of two nodes' directories the one with more has more
-	Missing   []uint32 // groups of which the directory has no replica: they will be empty
-	Partial   []uint32 // groups of which it has a learner's replica, which may end early
+	// StoreID is the id that the store keeps for its backups and its archive. It is empty while an
+	// upgrade from a release without backups is not finished: the map cannot hold it then.
+	StoreID string
+	Name    string
+	Others  []string // names of the other members of the cluster
+	Entries uint64   // sum of the logs' ends: of two nodes' directories the one with more has more
+	Missing []uint32 // groups of which the directory has no replica: they will be empty
+	Partial []uint32 // groups of which it has a learner's replica, which may end early
 
-	groups []shard.MemberStatus
+	groups   []shard.MemberStatus
+	recovery place.Recovery // of the map
 }
 
-// Look reads a directory that no process uses, as Rescue would, and changes nothing in the state: the log gets a new
-// segment, as with every start.
+// Look reads a directory that no process uses, as Rescue would. It writes no file.
 func Look(dir *found.Directory, opt shard.Options) (*Survey, error) {
+	return survey(dir, opt, shard.OpenReadOnly)
+}
+
+func survey(dir *found.Directory, opt shard.Options, open func(shard.Options) (*shard.Node, error)) (*Survey, error) {
 	id := dir.Identity
 	if id.Version != found.IdentityVersion || id.ClusterID == "" {
 		return nil, fmt.Errorf("data directory %s does not belong to a multi-node cluster: there is nothing to rescue", dir.Path)
@@ -68,7 +83,7 @@ func Look(dir *found.Directory, opt shard.Options) (*Survey, error) {
 	m := newMachine(id.Genesis, func() {})
 	opt.Dir, opt.ID, opt.Placement, opt.Genesis = dir.Path, id.RaftID, m, firstConf(&id)
 	opt.Transport, opt.Manual = silence{}, true // nobody campaigns, nothing leaves
-	store, err := shard.Open(opt)
+	store, err := open(opt)
 	if err != nil {
 		return nil, err
 	}
@@ -84,6 +99,9 @@ func Look(dir *found.Directory, opt shard.Options) (*Survey, error) {
 		}
 	})
 	pm := m.picture()
+	if pm.Rules >= place.RecoveryRules {
+		s.StoreID, s.recovery = cmp.Or(pm.Recovery.StoreID, id.ClusterID), pm.Recovery
+	}
 	for i := range pm.Nodes {
 		if n := &pm.Nodes[i]; n.Member() && n.ID != id.RaftID {
 			s.Others = append(s.Others, n.Name)
@@ -101,6 +119,10 @@ func Look(dir *found.Directory, opt shard.Options) (*Survey, error) {
 
 // seize writes the batch.
 func (s *Survey) seize(dir *found.Directory, opt *shard.Options) error {
+	keepID, err := s.keepStoreID()
+	if err != nil {
+		return err
+	}
 	var failed error
 	w, err := wal.Open(wal.Options{
 		FS: opt.FS, Dir: filepath.Join(dir.Path, "wal"), Groups: len(s.groups), SegmentBytes: opt.SegmentBytes, Manual: true,
@@ -117,6 +139,9 @@ func (s *Survey) seize(dir *found.Directory, opt *shard.Options) error {
 		term := g.Term + 1
 		b.State(g.Group, wal.HardState{Term: term, Vote: dir.Identity.RaftID, Commit: g.Commit})
 		b.Entry(g.Group, g.Commit, wal.Entry{Index: g.Last + 1, Term: term, Kind: uint8(raft.KindConf), Data: raft.AppendConf(nil, &self)})
+		if g.Group == place.Group && keepID != nil {
+			b.Entry(g.Group, g.Commit, wal.Entry{Index: g.Last + 2, Term: term, Kind: uint8(raft.KindNormal), Data: keepID})
+		}
 	}
 	w.Submit(b)
 	for w.Step() && failed == nil && !done {
@@ -129,6 +154,17 @@ func (s *Survey) seize(dir *found.Directory, opt *shard.Options) error {
 		err = shard.DropMarks(opt.FS, dir.Path)
 	}
 	return err
+}
+
+// keepStoreID returns the command that puts StoreID into the map, or nil if none is needed.
+func (s *Survey) keepStoreID() ([]byte, error) {
+	next := s.recovery
+	if next.StoreID == s.StoreID {
+		return nil, nil
+	}
+	next.StoreID = s.StoreID
+	next.Revision++
+	return place.Append(nil, &place.SetRecovery{To: next})
 }
 
 // silence is a transport to nobody.

@@ -131,6 +131,9 @@ type Options struct {
 	offline bool          // the node only reads its directory: see openOffline
 	skip    []Fault       // entries that the replay leaves out
 	tryAll  bool          // the replay also applies entries that are not known to be committed
+
+	// tryPlacement is tryAll for the placement group.
+	tryPlacement bool
 }
 
 func (o *Options) setDefaults() {

@@ -361,6 +361,9 @@ func (p *replayer) finish() error {
 			p.add(replayItem{group: r, commit: math.MaxUint64, state: true})
 		}
 	}
+	if p.opt.tryPlacement {
+		p.add(replayItem{group: p.groups[PlacementGroup], commit: math.MaxUint64, state: true})
+	}
 	for w := range p.queues {
 		p.flush(w)
 		close(p.queues[w])

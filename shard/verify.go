@@ -46,6 +46,13 @@ func Verify(opt Options) (c Contents, err error) {
 	return c, errors.Join(errs...)
 }
 
+// OpenReadOnly opens the directory of a stopped node for a look at its groups, and changes no file.
+// Options.Placement gets every entry of its log, also those that wait for their commit.
+func OpenReadOnly(opt Options) (*Node, error) {
+	opt.tryPlacement = true
+	return openOffline(opt)
+}
+
 // openOffline recovers a node that changes no file and does nothing by itself.
 func openOffline(opt Options) (*Node, error) {
 	opt.setDefaults()

@@ -87,7 +87,11 @@ func (d *Directory) identify(name string) error {
 	if d.Identity.ClusterID == "" && d.hasLog() {
 		return fmt.Errorf("node identity %s names no cluster, but there is a log beside it: the file is older than the log, restore the newest one", file)
 	}
-	return d.missesLog()
+	if err := d.missesLog(); err != nil {
+		return err
+	}
+	d.keepCopy(data) // directories of earlier releases have none
+	return nil
 }
 
 // missesLog refuses a directory whose log is gone while its identity is not: a volume that was not mounted, or files that
@@ -125,7 +129,7 @@ func (d *Directory) hasLog() bool {
 // create gives a new directory its identity. A directory that holds a log but no identity is not new.
 func (d *Directory) create(name string) error {
 	if d.hasLog() {
-		return fmt.Errorf("data directory %s holds a log but no node.json: restore the file from a backup; without it the directory's owner is unknown", d.Path)
+		return fmt.Errorf("data directory %s holds a log but no node.json: %s", d.Path, lostIdentityAdvice)
 	}
 	if name == "" {
 		name = NewUUID()
@@ -145,6 +149,7 @@ func (d *Directory) Store(id Identity) error {
 	if err != nil {
 		return fmt.Errorf("node identity: %w", err)
 	}
+	d.keepCopy(data)
 	// Name and Incarnation are read by others without a lock and are the same in both.
 	if d.Identity.Incarnation == "" {
 		d.Identity.Name, d.Identity.Incarnation = id.Name, id.Incarnation

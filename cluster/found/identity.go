@@ -47,13 +47,13 @@ func encodeIdentity(id *Identity) ([]byte, error) {
 func decodeIdentity(data []byte) (Identity, error) {
 	var id Identity
 	if err := json.Unmarshal(data, &id); err != nil {
-		return id, fmt.Errorf("the file is corrupt (%w): restore it from a backup; without it the directory's owner is unknown", err)
+		return id, fmt.Errorf("the file is corrupt (%w): %s", err, lostIdentityAdvice)
 	}
 	if id.Version != 1 && id.Version != IdentityVersion {
-		return id, fmt.Errorf("it was written by another version of fastpaca: format %d, this one reads 1 and %d", id.Version, IdentityVersion)
+		return id, fmt.Errorf("%w: format %d, this one reads 1 and %d", errOtherVersion, id.Version, IdentityVersion)
 	}
 	if err := id.check(); err != nil {
-		return id, fmt.Errorf("the file is corrupt (%w): restore it from a backup", err)
+		return id, fmt.Errorf("the file is corrupt (%w): %s", err, lostIdentityAdvice)
 	}
 	return id, nil
 }

@@ -11,8 +11,10 @@ import (
 
 // Inspect opens the data directory of a stopped node without writing to it, so that it also works
 // on a read-only copy. Unlike OpenDirectory it accepts one whose log is missing: see CheckLog.
-func Inspect(path string) (*Directory, error) {
-	file := filepath.Join(path, identityFile)
+func Inspect(path string) (*Directory, error) { return inspect(path, identityFile) }
+
+func inspect(path, name string) (*Directory, error) {
+	file := filepath.Join(path, name)
 	data, err := os.ReadFile(file)
 	if err != nil {
 		return nil, fmt.Errorf("not a data directory: %w", err)

@@ -72,6 +72,10 @@ func rescue(args []string, stdout, stderr io.Writer) int {
 		return 0
 	}
 	fmt.Fprintf(stdout, "it is a single-node cluster now, %s: start it, then start the others with empty data directories, or drain them\n", s.ClusterID)
+	if s.StoreID != "" {
+		fmt.Fprintf(stdout, "it keeps the store id %s, so its backups and its archive continue\n", s.StoreID)
+		return 0
+	}
 	fmt.Fprintf(stdout, "if it has an archive, start it with FASTPACA_ARCHIVE_FROM_CLUSTER=%s\n", s.Before)
 	return 0
 }
@@ -119,16 +123,21 @@ func salvageFiles(path string, faults []shard.Fault, problem error, yes bool, st
 	return nil
 }
 
-func rescueDir(path string, yes bool) (s *cluster.Survey, err error) {
+func rescueDir(path string, yes bool) (*cluster.Survey, error) {
+	if !yes {
+		dir, _, err := found.InspectWithCopy(path)
+		if err != nil {
+			return nil, err
+		}
+		defer func() { _ = dir.Close() }() // only a lock
+		return cluster.Look(dir, shard.Options{})
+	}
 	dir, err := found.OpenDirectory(path, "")
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = dir.Close() }() // only a lock
-	if yes {
-		return cluster.Rescue(dir, shard.Options{})
-	}
-	return cluster.Look(dir, shard.Options{})
+	return cluster.Rescue(dir, shard.Options{})
 }
 
 func numbers[T uint32 | int64](groups []T) string {

@@ -35,11 +35,23 @@ func skipEntries(path string, yes bool, stdout io.Writer) error {
 	return skipFaults(dir, c.Faults, stdout)
 }
 
-// inspectForRescue locks a directory. With yes, it completes a rescue that was interrupted.
+// inspectForRescue locks a directory. With yes, it replaces a lost node.json, and completes a
+// rescue that was interrupted.
 func inspectForRescue(path string, yes bool, stdout io.Writer) (*found.Directory, error) {
-	dir, err := found.Inspect(path)
-	if err != nil || !yes {
-		return dir, err
+	dir, lost, err := found.InspectWithCopy(path)
+	if err != nil {
+		return nil, err
+	}
+	if lost {
+		fmt.Fprintln(stdout, "node.json is missing or corrupt; its copy in node.json.copy is intact, and nothing is lost")
+	}
+	if !yes {
+		return dir, nil
+	}
+	if lost {
+		if err := dir.Store(dir.Identity); err != nil {
+			return nil, errors.Join(err, dir.Close())
+		}
 	}
 	kept, err := shard.FinishSalvage(path)
 	if err != nil {
