@@ -185,6 +185,9 @@ type catalogBatch struct {
 }
 
 func (b *catalogBatch) add(place int, c *state.Context) {
+	if c.Corrupt() {
+		return // its row is better than its stand-in
+	}
 	v := &b.view
 	c.View(v)
 	defer v.Reset()

@@ -71,6 +71,8 @@ type Cluster struct {
 	Moves        []ShardMove    `json:"moves"`
 	Leaders      []ShardLeaders `json:"leaders"`
 	Faults       []Fault        `json:"faults"`
+	// CorruptContexts are the ids of the idle contexts that the asked node cannot read.
+	CorruptContexts []string `json:"corrupt_contexts"`
 }
 
 // Fault is a log entry that a bug keeps a node from applying.

@@ -31,6 +31,7 @@ const (
 	ErrClaimLost       Code = "claim_lost"             // the claim is over
 	ErrDraftEnded      Code = "draft_ended"            // the answer was stopped, or it is saved
 	ErrMessagesLost    Code = "messages_lost"          // the archive lost them
+	ErrContextCorrupt  Code = "context_corrupt"        // purge it, or replace it from a backup
 	ErrUnauthorized    Code = "unauthorized"           // the key or token is missing or wrong
 	ErrForbidden       Code = "forbidden"              // the token does not allow this
 	ErrTooLarge        Code = "payload_too_large"      // the request is larger than the store takes

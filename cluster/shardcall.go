@@ -60,6 +60,7 @@ type ShardReply struct {
 
 	NotLeader bool
 	Changed   bool // shard.ErrChanged
+	Corrupt   *shard.CorruptError
 	Error     string
 }
 
@@ -68,6 +69,7 @@ type Found struct {
 	Exists, Deleted           bool
 	CreatedMs                 int64
 	Key, Born, Last, Archived uint64
+	Version                   uint64 // 0 also from nodes up to commit 39acc05
 	Metadata                  []byte
 	Erased                    []ring.Range
 	LiveSince                 uint64 // of the shard
@@ -81,7 +83,8 @@ type Found struct {
 func (n *Node) SetPromote(promote func() []byte) { n.standby.promote.Store(&promote) }
 
 // CallShard has the leader of c.Shard serve c. After ErrUnavailable it may or may not have been
-// served. Other errors: ErrOlder, shard.ErrChanged, and failures of the leader's disk.
+// served. Other errors: ErrOlder, shard.ErrChanged, *shard.CorruptError, and failures of the
+// leader's disk.
 func (n *Node) CallShard(c *ShardCall) (*ShardReply, error) {
 	m := n.member.Load()
 	if m == nil {
@@ -101,6 +104,8 @@ func (n *Node) CallShard(c *ShardCall) (*ShardReply, error) {
 			continue
 		case r.Changed:
 			return nil, shard.ErrChanged
+		case r.Corrupt != nil:
+			return nil, r.Corrupt
 		case r.Error != "":
 			return nil, errors.New(r.Error)
 		}
@@ -169,7 +174,8 @@ func (n *Node) shardCall(m *member, c *ShardCall) *ShardReply {
 		err = ErrOlder
 	}
 	if err != nil {
-		return &ShardReply{NotLeader: errors.Is(err, shard.ErrNotLeading), Changed: err == shard.ErrChanged, Error: err.Error()}
+		r = &ShardReply{NotLeader: errors.Is(err, shard.ErrNotLeading), Changed: err == shard.ErrChanged, Error: err.Error()}
+		r.Corrupt, _ = errors.AsType[*shard.CorruptError](err)
 	}
 	return r
 }
@@ -185,6 +191,7 @@ func lookup(store *shard.Node, id string) (Found, error) {
 		f = Found{
 			Exists: true, Deleted: v.Ext.Tombstoned, CreatedMs: v.CreatedMs(), Metadata: v.Ext.Metadata,
 			Key: v.MessagesKey(), Born: v.Ext.Born, Last: v.Last, Archived: v.Archived, Erased: v.Ext.Erased,
+			Version: v.Version,
 		}
 	}
 	purged := store.LastPurge(id)

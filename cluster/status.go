@@ -9,6 +9,9 @@ import (
 	"github.com/fastpaca/context-store/cluster/place"
 )
 
+// corruptShown bounds the ids of corrupt contexts in the status.
+const corruptShown = 1000
+
 // AppendStatus is httpd.Router: it appends the JSON of GET /v1/cluster to dst, as this node sees the cluster and the
 // leaders report on their groups. It asks them, so it takes a round trip, or callWait where one does not answer.
 // httpd.Router says what each member means.
@@ -40,6 +43,10 @@ func (n *Node) AppendStatus(dst []byte) []byte {
 	if faults := n.Faults(); len(faults) > 0 {
 		list, _ := json.Marshal(faults) // strings and numbers
 		dst = append(append(dst, `,"faults":`...), list...)
+	}
+	if ids := m.store.CorruptContexts(); len(ids) > 0 {
+		list, _ := json.Marshal(ids[:min(len(ids), corruptShown)]) // strings do not fail
+		dst = append(append(dst, `,"corrupt_contexts":`...), list...)
 	}
 	dst = append(dst, `,"nodes":[`...)
 	for i := range pm.Nodes {

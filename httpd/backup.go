@@ -10,9 +10,12 @@ import (
 
 const binaryType = "application/octet-stream"
 
+// replacePurge is the step of restore --replace that purges a context, as the audit log sees it.
+var replacePurge = operation{method: fasthttp.MethodPost, audit: "purge"}
+
 // serveBackup answers POST /v1/cluster/backup, through which the backup and restore commands read
 // and load contexts. Package cluster/backup defines the bodies.
-func (s *Server) serveBackup(ctx *fasthttp.RequestCtx, _ *work) {
+func (s *Server) serveBackup(ctx *fasthttp.RequestCtx, w *work) {
 	if string(ctx.Request.Header.ContentType()) != binaryType {
 		writeError(ctx, errUnsupportedMediaType, backup.ErrRequest.Error())
 		return
@@ -21,7 +24,13 @@ func (s *Server) serveBackup(ctx *fasthttp.RequestCtx, _ *work) {
 		writeError(ctx, errUnavailable, "this server was started without support for backups")
 		return
 	}
-	out, err := s.cfg.Backup(beginBody(ctx, fasthttp.StatusOK), ctx.Request.Body())
+	out, about, err := s.cfg.Backup(beginBody(ctx, fasthttp.StatusOK), ctx.Request.Body())
+	if about.ID != "" {
+		w.id = []byte(about.ID)
+	}
+	if about.Purge {
+		w.op = &replacePurge
+	}
 	if err != nil {
 		writeRecoveryError(ctx, err)
 		return

@@ -63,6 +63,7 @@ var (
 	errRateLimited          = &apiError{429, "rate_limited", "1"}
 	errTooManyStreams       = &apiError{429, "too_many_streams", "5"}
 	errInternal             = &apiError{500, "internal_error", ""}
+	errContextCorrupt       = &apiError{500, "context_corrupt", ""}
 	errUnavailable          = &apiError{503, "unavailable", "1"}
 	errRaftTimeout          = &apiError{503, "raft_timeout", "1"}
 	errStorageFull          = &apiError{503, "storage_full", "5"}
@@ -85,6 +86,7 @@ var outcomes = map[state.Code]struct {
 	state.CodeOverloaded:   {errOverloaded, "too many requests are queued on this node and nothing was written; retry with backoff"},
 	state.CodeTooLarge:     {errPayloadTooLarge, "the request exceeds the maximum size of a log entry and nothing was written; send fewer messages at a time"},
 	state.CodeMetadataFull: {errInvalidMetadata, "the metadata of this context would grow beyond 1 MiB and nothing was written; remove fields by setting them to null"},
+	state.CodeCorrupt:      {errContextCorrupt, "the stored data of this context are corrupt and nothing was written; replace it with fastpaca restore --context ID --replace, or purge it"},
 	state.CodeArchived:     {errPurgeRefused, archivedMessage},
 	state.CodeShuttingDown: {errUnavailable, "the node is shutting down and nothing was written; retry on another node"},
 }

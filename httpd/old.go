@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/fastpaca/context-store/shard/state"
 	"github.com/valyala/fasthttp"
 )
 
@@ -70,6 +71,11 @@ func (s *Server) old(ctx *fasthttp.RequestCtx, w *work, dst []byte, from, to uin
 		return nil, from, false
 	}
 	s.log.historyUnreadable(w.id, from, err)
+	// An archived message may only be out of reach for now.
+	if errors.Is(err, state.ErrCorrupt) && from > w.view.Archived {
+		writeError(ctx, errContextCorrupt, "older messages of this context are corrupt; replace it with fastpaca restore --context ID --replace, or purge it")
+		return nil, from, false
+	}
 	writeError(ctx, errUnavailable, errHistory)
 	return nil, from, false
 }

@@ -33,6 +33,7 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/cluster/backup"
 	"github.com/fastpaca/context-store/httpd/access"
 	"github.com/fastpaca/context-store/httpd/body"
 	"github.com/fastpaca/context-store/httpd/limit"
@@ -168,7 +169,7 @@ type Config struct {
 	// Archive reads messages that this node does not have any more from the archive, as Store.AppendHistory does. nil: none.
 	Archive func(dst, id []byte, from, to uint64, maxBytes int) (out []byte, next uint64, err error)
 	// Backup serves POST /v1/cluster/backup: backup.Server.Serve. nil: the route is unavailable.
-	Backup func(dst, body []byte) ([]byte, error)
+	Backup func(dst, body []byte) ([]byte, backup.Subject, error)
 	// Promote serves POST /v1/cluster/promote: standby.Promoter.Promote. nil: there is no standby.
 	Promote func() ([]byte, error)
 	// StoreID names what is stored, so that a feed's cursor is not taken for one of another store.

@@ -82,14 +82,19 @@ func (n *Node) ListForBackup(shard, from uint32, withIDs bool) (l Listing, err e
 }
 
 // Capture returns the contexts at the first of the given places: at least one, in their order.
-// With bare, their runs are left out.
+// With bare, their runs are left out. The error is a *CorruptError if the first is corrupt.
 func (n *Node) Capture(shard uint32, places []uint32, bare bool) ([]Captured, error) {
 	m, err := n.onLeader(shard, func(*state.Machine) {})
 	if err != nil {
 		return nil, err
 	}
 	contexts, err := m.PeekAll(nil, places[:min(len(places), BackupContexts)], BackupBytes)
-	if err != nil {
+	id, corrupt := state.CorruptID(err)
+	switch {
+	case corrupt && len(contexts) == 0:
+		return nil, n.corruptError(id)
+	case corrupt: // the next call begins with it
+	case err != nil:
 		return nil, fmt.Errorf("%w (%v)", ErrNotLeading, n.unread(n.groups[shard], err))
 	}
 	// Only on the loop do a context's messages and idempotency keys belong to the same moment.
@@ -118,6 +123,8 @@ func (n *Node) Current(id string, v *state.View) (found bool, err error) {
 		return true, nil
 	case state.CodeNotFound:
 		return false, nil
+	case state.CodeCorrupt:
+		return false, n.corruptError(id)
 	}
 	return false, ErrNotLeading
 }
@@ -142,6 +149,9 @@ func (n *Node) ReadRun(id string, key, from, to uint64) ([]byte, error) {
 		return state.AppendRun(nil, v.AppendStored(nil, from, to, BackupBytes)), nil
 	}
 	text, next, err := n.AppendHistory(nil, []byte(v.HistoryID()), from, min(to, v.First-1), BackupBytes)
+	if next == from && errors.Is(err, state.ErrCorrupt) {
+		return nil, n.corruptError(id)
+	}
 	if next == from {
 		return nil, errors.Join(err, ErrChanged) // without an error, its file was trimmed just now
 	}

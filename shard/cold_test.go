@@ -351,7 +351,7 @@ func TestCorruptContextOnASingleNode(t *testing.T) {
 		}
 		require.EqualValues(t, 1, st.Corrupt)
 		var v state.View
-		require.Equal(t, state.CodeUnavailable, r.n.Read([]byte(r.ids[0]), &v))
+		require.Equal(t, state.CodeCorrupt, r.n.Read([]byte(r.ids[0]), &v))
 		_, err := Verify(Options{Dir: "/data", FS: r.disk})
 		require.ErrorContains(t, err, r.ids[0])
 		require.ErrorContains(t, err, r.files(idleDir("/data"))[0])

@@ -137,7 +137,7 @@ func (g *group) beginAnew() {
 	g.lives.Add(1) // before anybody can see the new state
 	g.setMachine(n.newMachine(g.id))
 	old.Retire()
-	g.corrupt.Store(0)
+	g.corrupt.Store(nil)
 	g.applied, g.appliedTerm, g.oldApplied, g.campaignAt = 0, 0, 0, 0
 	g.logBytes, g.lateBytes = 0, 0
 	g.snap = snapState{}

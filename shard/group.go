@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/fastpaca/context-store/raft"
+	"github.com/fastpaca/context-store/shard/history"
 	"github.com/fastpaca/context-store/shard/state"
 )
 
@@ -72,8 +73,8 @@ type group struct {
 	appliedNow   atomic.Uint64
 	termNow      atomic.Uint64
 	snapshotCost atomic.Int64
-	corrupt      atomic.Int64 // idle contexts that the healer could not repair
-	discardState atomic.Bool  // lost, since its state cannot be read (repair.go)
+	corrupt      atomic.Pointer[history.Refs] // idle contexts that the healer could not repair
+	discardState atomic.Bool                  // lost, since its state cannot be read (repair.go)
 	memoryBytes  atomic.Int64
 	seconding    seconding     // second.go
 	lives        atomic.Uint64 // see Node.Lives

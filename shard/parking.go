@@ -46,7 +46,10 @@ func (g *group) sweep() {
 
 // coldReader returns where the machines of a shard read their idle contexts.
 func (n *Node) coldReader(shard uint32) state.ColdReader {
-	return func(dst []byte, ref history.Ref) ([]byte, error) { return n.idle.Read(dst, shard, ref) }
+	return func(dst []byte, ref history.Ref) ([]byte, error) {
+		dst, err := n.idle.Read(dst, shard, ref)
+		return dst, n.markCorrupt(shard, err)
+	}
 }
 
 // removeScratch removes park/, in which releases before the cold tier kept copies of idle contexts.
@@ -93,6 +96,9 @@ func (g *group) mayBeParked(cmd []byte) (m *state.Machine, id []byte) {
 // unread handles an error of a context that was to be read from disk. One in the cold tier concerns
 // that context alone, and the healer has heard of it. Without its snapshot a shard cannot go on.
 func (n *Node) unread(g *group, err error) state.Code {
+	if errors.Is(err, state.ErrCorrupt) {
+		return state.CodeCorrupt
+	}
 	if !errors.Is(err, state.ErrDropped) && !coldError(err) {
 		n.fatal(fmt.Errorf("%s: %w", groupName(g.id), err))
 	}

@@ -304,7 +304,7 @@ func (l *loop) install(g *group, rd *raft.Ready) {
 		old := g.machine
 		g.setMachine(in.machine)
 		old.Retire()
-		g.corrupt.Store(0)
+		g.corrupt.Store(nil)
 	}
 	g.applied, g.appliedTerm, g.oldApplied = s.Index, s.Term, s.Index
 	g.logBytes, g.lateBytes = 0, 0

@@ -49,8 +49,8 @@ func (h *healer) repair(job hurt) error {
 		return err
 	}
 	left, err := h.restoreRecords(g, n.idle.Missing(g.id, live), alone, job.tries == 0)
-	g.corrupt.Store(int64(left))
-	if left == 0 {
+	g.corrupt.Store(&left)
+	if len(left) == 0 {
 		return err
 	}
 	g.loop.box.do(func() {
@@ -64,19 +64,21 @@ func (h *healer) repair(job hurt) error {
 	return err
 }
 
-// restoreRecords writes new copies of missing records. It returns how many are left, and the last
+// restoreRecords writes new copies of missing records. It returns those that are left, and the last
 // reason for that.
-func (h *healer) restoreRecords(g *group, missing history.Refs, alone, first bool) (left int, err error) {
+func (h *healer) restoreRecords(g *group, missing history.Refs, alone, first bool) (left history.Refs, err error) {
 	n := h.node
 	w := n.idle.Writer(g.id)
 	defer w.Abort()
 	restored := 0
+	before := g.corrupt.Load()
+	known := before != nil && len(*before) == len(missing)
 	for _, ref := range missing {
 		_, damage := n.idle.Check(g.id, ref)
 		if damage == nil {
 			continue
 		}
-		if first && (left+restored == 0) && (!alone || g.corrupt.Load() != int64(len(missing))) {
+		if first && len(left)+restored == 0 && (!alone || !known) {
 			n.stats.historyErrors.Add(1)
 			n.opt.Logf("idle_context_corrupt", "shard", g.id, "contexts", len(missing), "error", damage.Error())
 		}
@@ -91,16 +93,16 @@ func (h *healer) restoreRecords(g *group, missing history.Refs, alone, first boo
 			}
 		}
 		if record == nil {
-			left++
+			left = append(left, ref)
 			continue
 		}
 		if err := w.Add(ref, record); err != nil {
-			return len(missing), err
+			return missing, err
 		}
 		restored++
 	}
 	if err := w.Commit(); err != nil {
-		return len(missing), err
+		return missing, err
 	}
 	if restored > 0 {
 		n.stats.repaired.Add(uint64(restored))

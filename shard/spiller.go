@@ -251,7 +251,7 @@ func (n *Node) AppendHistory(dst []byte, id []byte, from, to uint64, maxBytes in
 	if err == nil && next == from && from <= to {
 		err = n.missing(name, string(id), from)
 	}
-	return dst, next, err
+	return dst, next, n.markCorrupt(state.Of([]byte(name)), err)
 }
 
 func errNoFile(seq uint64, id, dir string) error {

@@ -143,7 +143,7 @@ func (n *Node) Stats(s *Stats) {
 			s.Parked += parked
 			s.ParkedBytes += bytes
 		}
-		s.Corrupt += g.corrupt.Load()
+		s.Corrupt += int64(len(g.corruptIDs()))
 		s.Elections += g.termNow.Load()
 		s.Applied += g.appliedNow.Load()
 	}

@@ -53,30 +53,34 @@ type Result struct {
 	// Replaced are the objects of earlier backups that were corrupt or missing. This backup does
 	// not depend on what they had.
 	Replaced []error
+	// Unreadable are the contexts that are corrupt in the store.
+	Unreadable []Unreadable
 }
 
 // job is one run of Backup.
 type job struct {
 	*Repository
 	Options
-	store   Transport
-	token   string           // in the lock
-	objects map[string]int64 // that exist when the run ends
-	began   time.Time
+	store    Transport
+	token    string           // in the lock
+	objects  map[string]int64 // that exist when the run ends
+	began    time.Time
+	previous *root // of the newest intact backup, also with Full; may be nil
 	// interrupted is set if an earlier run did not end, and may have left unused objects.
 	interrupted bool
 
 	readContexts            atomic.Uint64
 	readBytes, writtenBytes atomic.Int64
 
-	mu       sync.Mutex
-	root     root // starts as the base; shards are replaced as they finish
-	totals   Totals
-	needed   map[string]bool // objects of the finished shards
-	written  map[string]bool
-	replaced []error
-	done     int
-	saved    time.Time
+	mu         sync.Mutex
+	root       root // starts as the base; shards are replaced as they finish
+	totals     Totals
+	needed     map[string]bool // objects of the finished shards
+	written    map[string]bool
+	replaced   []error
+	unreadable []Unreadable
+	done       int
+	saved      time.Time
 }
 
 // Backup stores a new backup. An interrupted one leaves no manifest, and the next run continues
@@ -103,9 +107,12 @@ func (r *Repository) Backup(ctx context.Context, store Transport, opt Options) (
 		return nil, err
 	}
 	res := &Result{Manifest: m, ReadContexts: j.readContexts.Load(), ReadBytes: j.readBytes.Load(), WrittenBytes: j.writtenBytes.Load()}
-	res.Replaced = j.replaced
+	res.Replaced, res.Unreadable = j.replaced, j.unreadable
 	if _, err := store.send(ctx, &request{Op: opDone, Ms: resp.Info.NowMs}); err != nil {
 		return res, fmt.Errorf("the store was not told of the backup: %w", err)
+	}
+	if !j.complete() {
+		j.Keep = Retention{} // an older backup may have the last good copy
 	}
 	if res.Deleted, err = j.prune(ctx, m); err != nil {
 		return res, fmt.Errorf("old backups were not deleted: %w", err)
@@ -139,6 +146,7 @@ func (j *job) begin(ctx context.Context, info *Info) (*Manifest, error) {
 	if err != nil {
 		return nil, err
 	}
+	j.previous = base
 	if base != nil && !j.Full {
 		j.root.Shards = slices.Clone(base.Shards)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/fastpaca/context-store/cluster"
 	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
 )
 
@@ -33,7 +34,7 @@ func CheckID(id string) error {
 type ContextOptions struct {
 	ID string // in the backup
 	As string // in the store; default: ID
-	// Replace purges a context that has the id in the store.
+	// Replace purges a context that has the id in the store, once its replacement is complete.
 	Replace bool
 	// AllowMissing restores erased messages for those that neither the backup nor the store has.
 	AllowMissing bool
@@ -66,13 +67,7 @@ func (r *Repository) RestoreContext(ctx context.Context, m *Manifest, store Tran
 	if err := c.find(ctx, m); err != nil {
 		return 0, 0, err
 	}
-	if err := c.begin(ctx); err != nil {
-		return 0, 0, err
-	}
-	if err := c.messages(ctx); err != nil {
-		return 0, 0, err
-	}
-	_, err = c.step(ctx, &request{Op: opFinish}, c.fields.Fields)
+	err = c.restore(ctx)
 	return c.entry.Last, c.missing, err
 }
 
@@ -82,8 +77,7 @@ func (c *contextLoad) find(ctx context.Context, m *Manifest) error {
 	if err != nil {
 		return err
 	}
-	shard := state.Of([]byte(c.ID))
-	l, err := c.packs.listing(ctx, top.Shards[shard].Contexts)
+	l, err := c.packs.listing(ctx, top.Shards[state.Of([]byte(c.ID))].Contexts)
 	if err != nil {
 		return err
 	}
@@ -107,14 +101,16 @@ func (c *contextLoad) find(ctx context.Context, m *Manifest) error {
 
 func (c *contextLoad) lookup(ctx context.Context, id string) (cluster.Found, error) {
 	r, err := c.store.read(ctx, cluster.ShardCall{Op: cluster.OpLookup, Shard: state.Of([]byte(id)), ID: id})
-	if err != nil {
+	if errors.As(err, new(*shard.CorruptError)) {
+		return cluster.Found{Exists: true}, nil
+	} else if err != nil {
 		return cluster.Found{}, err
 	}
 	return r.Found, nil
 }
 
-// begin creates the context, or finds how far an earlier attempt got.
-func (c *contextLoad) begin(ctx context.Context) error {
+// restore checks that the context can be restored under its id, and does so.
+func (c *contextLoad) restore(ctx context.Context) error {
 	source, err := c.lookup(ctx, c.ID)
 	if err != nil {
 		return err
@@ -133,11 +129,23 @@ func (c *contextLoad) begin(ctx context.Context) error {
 		return fmt.Errorf("%d messages of %q were only in the archive when the backup was made. If the store still has the context, "+
 			"--as restores it with them under another id; --allow-missing restores it without them", absent, c.ID)
 	case taken:
-		if _, err := c.step(ctx, &request{Op: opPurge}, nil); err != nil {
-			return err
-		}
+		return c.replace(ctx, &target)
 	}
+	if err := c.run(ctx); err != nil || !c.Replace {
+		return err
+	}
+	return c.under(stagingID(c.As)).discard(ctx) // this run may have resumed a replacement
+}
+
+// run creates the context, or finds how far an earlier attempt got, and loads the rest.
+func (c *contextLoad) run(ctx context.Context) (err error) {
 	c.last, err = c.step(ctx, &request{Op: opBegin, Ms: c.entry.CreatedMs}, nil)
+	if err == nil {
+		err = c.messages(ctx)
+	}
+	if err == nil {
+		_, err = c.step(ctx, &request{Op: opFinish}, c.fields.Fields)
+	}
 	return err
 }
 
@@ -153,8 +161,8 @@ func (c *contextLoad) step(ctx context.Context, req *request, data []byte) (last
 		return r.LastSeq, nil
 	case r.Code == state.CodeNotFound && req.Op == opPurge:
 		return 0, nil
-	case r.Code == state.CodeNotFound, r.Code == state.CodeConflict && r.Conflict == state.ConflictExists:
-		return 0, fmt.Errorf("another client changed context %q during the restore", c.As)
+	case r.Code == state.CodeNotFound, r.Code == state.CodeConflict && r.Conflict != state.ConflictEdited:
+		return 0, c.errChanged()
 	case r.Code == state.CodeTooLarge:
 		return 0, errors.New("the context needs a larger FASTPACA_MAX_BODY_BYTES on the nodes")
 	default:
@@ -199,7 +207,7 @@ func (c *contextLoad) send(ctx context.Context, msgs []ring.Stored) error {
 		if err != nil {
 			return err
 		} else if last <= c.last {
-			return fmt.Errorf("another client changed context %q during the restore", c.As)
+			return c.errChanged()
 		}
 		c.last = last
 	}

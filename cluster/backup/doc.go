@@ -27,4 +27,5 @@
 //	read.go        reading a shard, verify    restore.go  into a data directory
 //	context.go     into a running store       prune.go    retention
 //	series.go      which backup to build on   corrupt.go  what a corrupt object costs
+//	replace.go     in place of a live context stale.go    contexts that are corrupt in the store
 package backup

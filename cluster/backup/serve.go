@@ -34,18 +34,20 @@ const (
 )
 
 type request struct {
-	Op       op
-	Call     cluster.ShardCall
-	Load     state.Load
-	Ms       int64
-	LiveFrom uint64
-	Data     []byte // in zstd, so that the largest message fits the limit on bodies
+	Op        op
+	Call      cluster.ShardCall
+	Load      state.Load
+	Ms        int64
+	LiveFrom  uint64
+	IfVersion uint64 // of opPurge; 0: any
+	Data      []byte // in zstd, so that the largest message fits the limit on bodies
 }
 
 type response struct {
 	Info    Info
 	Reply   cluster.ShardReply
 	Changed bool // shard.ErrChanged
+	Corrupt *shard.CorruptError
 }
 
 // Transport sends the body of a request to a node and returns the body of the response. It retries
@@ -66,6 +68,8 @@ func (t Transport) send(ctx context.Context, req *request) (*response, error) {
 		return nil, fmt.Errorf("the response is not one of a fastpaca node: %w", err)
 	} else if resp.Changed {
 		return nil, shard.ErrChanged
+	} else if resp.Corrupt != nil {
+		return nil, resp.Corrupt
 	}
 	return resp, nil
 }
@@ -90,21 +94,32 @@ type Server struct {
 	MaxBytes int
 }
 
+// Subject is the context that a request changes, for the audit log. The zero value is none.
+type Subject struct {
+	ID    string
+	Purge bool
+}
+
 // Serve appends the response to a request to dst. Errors: ErrRequest, cluster.ErrOlder, and others
 // that may pass.
-func (s *Server) Serve(dst, body []byte) ([]byte, error) {
+func (s *Server) Serve(dst, body []byte) (_ []byte, about Subject, err error) {
 	var req request
 	if gob.NewDecoder(bytes.NewReader(body)).Decode(&req) != nil {
-		return dst, ErrRequest
+		return dst, about, ErrRequest
+	}
+	if req.Op >= opBegin && CheckID(req.Load.ID) == nil {
+		about = Subject{ID: req.Load.ID, Purge: req.Op == opPurge}
 	}
 	var resp response
-	err := s.serve(&req, &resp)
-	if resp.Changed = errors.Is(err, shard.ErrChanged); err != nil && !resp.Changed {
-		return dst, err
+	err = s.serve(&req, &resp)
+	resp.Changed = errors.Is(err, shard.ErrChanged)
+	resp.Corrupt, _ = errors.AsType[*shard.CorruptError](err)
+	if err != nil && !resp.Changed && resp.Corrupt == nil {
+		return dst, about, err
 	}
 	b := bytes.NewBuffer(dst)
 	err = gob.NewEncoder(b).Encode(&resp)
-	return b.Bytes(), err
+	return b.Bytes(), about, err
 }
 
 func (s *Server) serve(req *request, resp *response) (err error) {
@@ -185,6 +200,9 @@ func (s *Server) command(req *request) ([]byte, error) {
 		cmd := state.EncodePurge(nil, []byte(req.Load.ID))
 		if s.HasArchive {
 			cmd = state.PurgeInArchive(cmd)
+		}
+		if req.IfVersion != 0 {
+			cmd = state.GuardPurge(cmd, req.IfVersion)
 		}
 		return cmd, nil
 	}

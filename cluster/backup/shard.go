@@ -129,10 +129,15 @@ func (s *shardJob) read(ctx context.Context, places []uint32, stamps map[uint32]
 	for len(places) > 0 {
 		got, err := s.capture(ctx, places[:min(len(places), shard.BackupContexts)], bare)
 		if err != nil {
-			return err
+			if err := s.passCorrupt(ctx, places[0], err); err != nil {
+				return err
+			}
+			places = places[1:]
+			continue
 		}
 		for i := range got {
-			if err := s.context(ctx, &got[i], places[i], stamps[places[i]]); err != nil {
+			err := s.context(ctx, &got[i], places[i], stamps[places[i]])
+			if err := s.passCorrupt(ctx, places[i], err); err != nil {
 				return err
 			}
 		}

@@ -59,7 +59,8 @@ func (s *testStore) await(what string, done func() bool) {
 }
 
 func (s *testStore) transport(_ context.Context, body []byte) ([]byte, error) {
-	return s.server.Serve(nil, body)
+	response, _, err := s.server.Serve(nil, body)
+	return response, err
 }
 
 func (s *testStore) submit(cmd []byte) {

@@ -138,7 +138,8 @@ func (g *Guard) checkMessages(ctx context.Context) error {
 			page, more, _ = g.Node.Shard().Contexts(shard, from, page[:0]) // none without a replica
 			for _, c := range page {
 				from = c.Place() + 1
-				if c.View(&v); !g.Node.Shard().ArchiveHasPurged(c.ID()) {
+				c.View(&v)
+				if !c.Corrupt() && !g.Node.Shard().ArchiveHasPurged(c.ID()) {
 					tips = append(tips, archive.Tip{Context: v.HistoryID(), Seq: v.Last})
 				}
 			}

@@ -102,6 +102,9 @@ func (st *clusterStatus) print(w io.Writer) {
 	if st.Standby != "" {
 		fmt.Fprintf(w, "standby      %s: TTL expiry is held and the archive is read-only until fastpaca promote\n", st.Standby)
 	}
+	if len(st.CorruptContexts) > 0 {
+		fmt.Fprintf(w, "corrupt      %s; see docs/recovery.md, \"A corrupt context\"\n", some(st.CorruptContexts, ", "))
+	}
 	fmt.Fprintln(w)
 
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)

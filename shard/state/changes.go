@@ -2,6 +2,7 @@ package state
 
 import (
 	"cmp"
+	"errors"
 	"math"
 	"slices"
 	"strconv"
@@ -154,7 +155,7 @@ func (s *changeScan) eachID() {
 	ordinals := make([]uint32, 0, len(s.q.IDs))
 	for _, id := range s.q.IDs {
 		ctx, err := s.m.Find(id)
-		if err != nil {
+		if err != nil && !errors.Is(err, ErrCorrupt) {
 			s.err = err
 			return
 		}
@@ -180,13 +181,13 @@ func (s *changeScan) consider(ordinal uint32) bool {
 		s.page.More, s.page.Next = true, ordinal
 		return false
 	}
-	ctx, err := s.m.fetchBy(s.records, ordinal, false)
+	ctx, err := s.m.peekOrStandIn(s.records, ordinal)
 	if err != nil {
 		s.err = err
 		return false
 	}
-	if ctx == nil {
-		return true // purged
+	if ctx == nil || ctx.corrupt {
+		return true // purged, or without a state to show
 	}
 	var v View
 	ctx.View(&v)
@@ -302,7 +303,7 @@ func (s *changeScan) departed() bool {
 			if !s.q.All && !s.q.takes(x.id, x.metadata) {
 				continue
 			}
-			ctx, err := s.m.fetchBy(s.records, x.ordinal, false)
+			ctx, err := s.m.peekOrStandIn(s.records, x.ordinal)
 			if err != nil {
 				s.err = err
 				return true

@@ -19,6 +19,7 @@ type Context struct {
 	home     place  // writer only, and while it is on disk: where its present state lies on disk as well; nowhere after a change
 	idle     bool   // writer only: the sweep has found it untouched, and it waits for a snapshot
 	spilled  bool   // writer only: what lies at home has messages that have left memory since
+	corrupt  bool   // immutable: it is a stand-in (corrupt.go)
 	overTail bool   // writer only: in Machine.tails.over
 
 	touched atomic.Bool // since the sweep came by

@@ -337,7 +337,7 @@ func (m *Machine) List(from uint32, limit int, dst []*Context) (_ []*Context, mo
 	for ; i < total && limit > 0; i++ {
 		c := m.contexts.live(uint32(i)).Load()
 		if c == nil {
-			if c, err = m.fetchBy(r, uint32(i), false); err != nil {
+			if c, err = m.peekOrStandIn(r, uint32(i)); err != nil {
 				return dst, false, err
 			}
 		}

@@ -119,7 +119,7 @@ func Search(machines []*Machine, q *ListQuery) (page ListPage, err error) {
 		page.More = s.more
 		for i := range s.found {
 			c := &s.found[i]
-			ctx, err := c.m.fetchBy(r, c.ordinal, false)
+			ctx, err := c.m.peekOrStandIn(r, c.ordinal)
 			if err != nil {
 				return ListPage{}, fmt.Errorf("shard %d: %w", c.m.shard, err)
 			}
@@ -167,6 +167,11 @@ func (q *ListQuery) keyOf(v *View, place uint64) ListKey {
 
 // takes says whether the context that v shows is one that q asks for.
 func (q *ListQuery) takes(v *View) bool {
+	if v.ctx.corrupt {
+		// The catalog has matched the hashes of its metadata, and a purge by filter has to find it.
+		// It has no text to describe.
+		return q.Describe == nil
+	}
 	if q.Status != AnyStatus && (q.Status == TombstonedOnly) != v.Ext.Tombstoned {
 		return false
 	}

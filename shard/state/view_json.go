@@ -55,6 +55,9 @@ func (v *View) AppendContext(dst []byte) []byte {
 	if !e.Edits.Empty() {
 		dst = append(dst, `,"edited":true`...)
 	}
+	if v.ctx.corrupt {
+		dst = append(dst, `,"corrupt":true`...)
+	}
 	return append(dst, '}')
 }
 

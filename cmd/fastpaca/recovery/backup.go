@@ -74,8 +74,27 @@ func Backup(args []string, stdout, stderr io.Writer) int {
 				c.printf("deleted backup %s", id)
 			}
 		}
+		if err == nil {
+			err = c.printUnreadable(res.Unreadable)
+		}
 		return err
 	})
+}
+
+// printUnreadable names the contexts that are corrupt in the store. It returns an error if there
+// are any, so that a scheduled backup is noticed.
+func (c *command) printUnreadable(contexts []backup.Unreadable) error {
+	for _, u := range contexts {
+		if u.Kept {
+			c.printf("context %q is corrupt in the store; this backup has its copy from the previous one", u.ID)
+		} else {
+			c.printf("context %q is corrupt in the store, and not in this backup; so no older backup was deleted", u.ID)
+		}
+	}
+	if len(contexts) == 0 {
+		return nil
+	}
+	return fmt.Errorf("%d contexts could not be read; replace them with fastpaca restore --context ID --replace, or purge them", len(contexts))
 }
 
 // list prints all backups. It fails at the end if a manifest cannot be read.

@@ -47,7 +47,7 @@ func Restore(args []string, stdout, stderr io.Writer) int {
 	fs.BoolVar(&f.skipCorrupt, "skip-corrupt", false, "leave out and name the contexts whose data in the backup are corrupt or missing")
 	fs.StringVar(&f.context.ID, "context", "", "restore only the context with this `id`, to a running store")
 	fs.StringVar(&f.context.As, "as", "", "with --context: restore it under this `id`")
-	fs.BoolVar(&f.context.Replace, "replace", false, "with --context: first purge the context that has the id now")
+	fs.BoolVar(&f.context.Replace, "replace", false, "with --context: purge the context that has the id now, once its replacement is loaded")
 	fs.BoolVar(&f.context.AllowMissing, "allow-missing", false, "with --context: restore it even without messages that were only in the archive")
 	rest, err := ask.Parse(fs, args)
 	if err == flag.ErrHelp {

@@ -47,7 +47,7 @@ func Export(args []string, stdout, stderr io.Writer) int {
 	var metadata metadataFlag
 	fs.Var(&metadata, "metadata", "`field=value` that the metadata of a context must have, such as its owner; up to four fields")
 	file := fs.String("o", "-", "`FILE` to write; - is standard output")
-	skipLost := fs.Bool("skip-lost", false, "write empty placeholders for messages that the archive has lost, instead of failing")
+	skipLost := fs.Bool("skip-lost", false, "write empty placeholders for messages that the archive has lost, and leave out corrupt contexts, instead of failing")
 	if _, code, done := ask.ParseArgs(fs, args, 0); done {
 		return code
 	}

@@ -252,6 +252,12 @@ func (x *exporter) write(pieces <-chan *piece) error {
 			x.vanished++
 			x.bar.messages.Add(-written)
 			err = x.out.rollback()
+		case errors.Is(err, client.ErrContextCorrupt) && x.skipLost:
+			x.api.say(fmt.Sprintf("context %q is corrupt; leaving it out", p.id))
+			x.bar.messages.Add(-written)
+			err = x.out.rollback()
+		case errors.Is(err, client.ErrContextCorrupt):
+			err = fmt.Errorf("context %q: %w; --skip-lost exports everything else", p.id, err)
 		case err != nil:
 			err = fmt.Errorf("context %q: %w", p.id, err)
 		default:

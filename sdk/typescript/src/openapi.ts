@@ -9,7 +9,7 @@ export interface components {
              * @description Stable error code, for programs.
              * @enum {string}
              */
-            error: "budget_too_small" | "claim_lost" | "too_many_edits" | "too_many_drafts" | "draft_ended" | "conflict" | "context_exists" | "context_not_found" | "context_tombstoned" | "message_not_found" | "drain_refused" | "headers_too_large" | "idempotency_key_reused" | "internal_error" | "invalid_context_config" | "invalid_context_id" | "invalid_message_id" | "invalid_draft" | "invalid_json" | "invalid_message" | "invalid_metadata" | "invalid_query" | "invalid_replacement" | "invalid_request" | "invalid_summary" | "invalid_usage" | "messages_lost" | "method_not_allowed" | "node_not_found" | "not_found" | "overloaded" | "payload_too_large" | "purge_refused" | "raft_timeout" | "rate_limited" | "request_timeout" | "storage_full" | "summary_claimed" | "summary_exists" | "too_many_streams" | "unauthorized" | "origin_not_allowed" | "forbidden" | "invalid_token" | "tokens_off" | "unavailable" | "unsupported_media_type";
+            error: "budget_too_small" | "claim_lost" | "too_many_edits" | "too_many_drafts" | "draft_ended" | "conflict" | "context_corrupt" | "context_exists" | "context_not_found" | "context_tombstoned" | "message_not_found" | "drain_refused" | "headers_too_large" | "idempotency_key_reused" | "internal_error" | "invalid_context_config" | "invalid_context_id" | "invalid_message_id" | "invalid_draft" | "invalid_json" | "invalid_message" | "invalid_metadata" | "invalid_query" | "invalid_replacement" | "invalid_request" | "invalid_summary" | "invalid_usage" | "messages_lost" | "method_not_allowed" | "node_not_found" | "not_found" | "overloaded" | "payload_too_large" | "purge_refused" | "raft_timeout" | "rate_limited" | "request_timeout" | "storage_full" | "summary_claimed" | "summary_exists" | "too_many_streams" | "unauthorized" | "origin_not_allowed" | "forbidden" | "invalid_token" | "tokens_off" | "unavailable" | "unsupported_media_type";
             /** @description Explanation for people. Its wording may change. */
             message: string;
         };
@@ -269,6 +269,11 @@ export interface components {
              * @constant
              */
             edited?: true;
+            /**
+             * @description In lists: the stored data are corrupt, and only id, status and the times are real.
+             * @constant
+             */
+            corrupt?: true;
             edits?: components["schemas"]["Edits"];
         };
         /** @description How the live view differs from the log, for exports: ranges of seqs that are not at their own position, and pairs of a position and the seq of the replacement there. */
@@ -1093,6 +1098,8 @@ export interface components {
             last_backup_at?: string;
             /** @description Absent if none. */
             faults?: components["schemas"]["Fault"][];
+            /** @description Idle contexts that this node cannot read; absent if none. */
+            corrupt_contexts?: string[];
             /** @description Id of the cluster, assigned at bootstrap. */
             cluster_id?: string;
             /** @description Node that decides on placement: the live node with the lowest name. */

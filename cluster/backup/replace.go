@@ -1,0 +1,80 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/fastpaca/context-store/cluster"
+)
+
+// A store cannot rename a context, so a replacement cannot be swapped in. It is loaded twice:
+//
+//  1. under a staging id. Whatever makes the store reject it, such as a message above its limit,
+//     shows here, while the live context is untouched;
+//  2. under its own id, after the live context is purged. If that is interrupted, the staged copy
+//     is complete, and the same command resumes.
+//
+// The staged copy is purged last.
+
+// stagingID returns the id under which the replacement of a context is loaded first.
+func stagingID(id string) string { return "fastpaca-restoring-" + hashOf([]byte(id)) }
+
+// replace restores the context in place of live, which has its id in the store.
+func (c *contextLoad) replace(ctx context.Context, live *cluster.Found) error {
+	staged := c.under(stagingID(c.As))
+	err := staged.discard(ctx) // an earlier attempt may have left it
+	if err == nil {
+		err = staged.run(ctx)
+	}
+	if err == nil {
+		err = c.purgeIncarnation(ctx, live)
+	}
+	if err != nil {
+		return errors.Join(err, staged.discard(ctx))
+	}
+	if err := c.run(ctx); err != nil {
+		return fmt.Errorf("%w; the complete replacement is in context %q: run the same command again", err, staged.As)
+	}
+	return staged.discard(ctx)
+}
+
+// under returns a load of the same context under another id.
+func (c *contextLoad) under(id string) *contextLoad {
+	other := *c
+	other.As, other.load.ID = id, id
+	return &other
+}
+
+// discard purges the context that has the id of the load, if there is one.
+func (c *contextLoad) discard(ctx context.Context) error {
+	now, err := c.lookup(ctx, c.As)
+	if err != nil || !now.Exists {
+		return err
+	}
+	return c.purge(ctx, &now)
+}
+
+// purgeIncarnation purges the context that the restore began with. One that has taken its id since
+// may belong to another user, and stays.
+func (c *contextLoad) purgeIncarnation(ctx context.Context, began *cluster.Found) error {
+	now, err := c.lookup(ctx, c.As)
+	switch {
+	case err != nil || !now.Exists:
+		return err
+	case now.Born != began.Born || now.CreatedMs != began.CreatedMs:
+		return c.errChanged()
+	}
+	return c.purge(ctx, &now)
+}
+
+// purge purges a context unless it has changed since it was looked up, so that a request that is
+// delayed or repeated cannot hit its successor.
+func (c *contextLoad) purge(ctx context.Context, seen *cluster.Found) error {
+	_, err := c.step(ctx, &request{Op: opPurge, IfVersion: seen.Version}, nil)
+	return err
+}
+
+func (c *contextLoad) errChanged() error {
+	return fmt.Errorf("another client changed context %q during the restore", c.As)
+}

@@ -1,0 +1,79 @@
+package state
+
+import (
+	"errors"
+
+	"github.com/fastpaca/context-store/ring"
+)
+
+// A context whose record is corrupt for good must not take others with it. The snapshot still has
+// its stub (snapshot_cold.go), so lists show a stand-in for it, and feeds and backups pass over it.
+
+// ErrCorrupt marks an error of a ColdReader that will not pass: the record is corrupt, and no other
+// replica has the context.
+var ErrCorrupt = errors.New("the stored data of the context are corrupt")
+
+// CorruptID returns the id of the context that err is about, if its record is corrupt for good.
+func CorruptID(err error) (id string, ok bool) {
+	unread, ok := errors.AsType[*RecordError](err)
+	if !ok || !errors.Is(err, ErrCorrupt) {
+		return "", false
+	}
+	return unread.ID, true
+}
+
+// Corrupt reports whether c is a stand-in. Only its id, place, status and times are real.
+func (c *Context) Corrupt() bool { return c.corrupt }
+
+// peekOrStandIn is Peek with a stand-in for a context that is corrupt for good.
+func (m *Machine) peekOrStandIn(r *recordReader, ordinal uint32) (*Context, error) {
+	c, err := m.fetchBy(r, ordinal, false)
+	if !errors.Is(err, ErrCorrupt) {
+		return c, err
+	}
+	var o outline
+	found, err := m.readStub(r, ordinal, &o)
+	if !found {
+		return nil, err // without an error, it was purged meanwhile
+	}
+	return m.standIn(ordinal, &o), nil
+}
+
+// readStub reads the stub of a context. found is false unless the context is in the cold tier only.
+// Any goroutine.
+func (m *Machine) readStub(r *recordReader, ordinal uint32, o *outline) (found bool, err error) {
+	p := &m.parking
+	p.mu.Lock()
+	at := m.contexts.seat(ordinal).place
+	inMemory := m.contexts.live(ordinal).Load() != nil
+	closed, f := p.closed, p.file.Retain()
+	p.mu.Unlock()
+	defer f.Release()
+	switch {
+	case closed:
+		return false, ErrDropped
+	case inMemory || !at.cold():
+		return false, nil
+	}
+	if err := r.seek(f, at); err != nil {
+		return false, err
+	}
+	r.d.stub(o)
+	r.file = nil // f may be closed before r is used again
+	if r.d.err != nil {
+		return false, &RecordError{Path: f.path, Err: r.d.err}
+	}
+	return true, nil
+}
+
+// standIn returns an empty context with the id, the status and the times of a stub.
+func (m *Machine) standIn(ordinal uint32, o *outline) *Context {
+	c := &Context{id: string(o.id), hash: o.hash, createdMs: o.createdMs, ordinal: ordinal, of: &m.shared, corrupt: true}
+	c.log.Publish(ring.Header{LiveFrom: 1, UpdatedMs: o.updatedMs}, &Ext{Config: defaultConfig(), Tombstoned: o.tombstoned, Born: o.born})
+	return c
+}
+
+// Exists reports whether the context at a place was not purged. Any goroutine.
+func (m *Machine) Exists(place uint32) bool {
+	return place < m.catalog.n.Load() && m.catalog.word(place).Load() != removedWord
+}
