@@ -51,7 +51,7 @@ const guardedPurge = `a purge with "if_version"`
 // beginPurge checks a purge on the leader, which needs these rules for it. If ok is false the
 // error response is written, or the request goes to another node.
 func (s *Server) beginPurge(ctx *fasthttp.RequestCtx, w *work, rules uint32, name string) (guard purgeGuard, ok bool) {
-	if guard, ok = readPurge(ctx, w); !ok || !s.intake(ctx, w) || !s.follows(ctx, w, rules, name) ||
+	if guard, ok = readPurge(ctx, w); !ok || !s.intakeOfPurge(ctx, w) || !s.follows(ctx, w, rules, name) ||
 		guard.given && !s.follows(ctx, w, state.RulesKeep, guardedPurge) ||
 		guard.match != nil && !s.follows(ctx, w, state.RulesKeep, purgeByFilter) {
 		return guard, false
@@ -61,6 +61,19 @@ func (s *Server) beginPurge(ctx *fasthttp.RequestCtx, w *work, rules uint32, nam
 		return guard, false
 	}
 	return guard, true
+}
+
+// intakeOfPurge is intake, except that a corrupt context passes if it is to be purged as a whole.
+func (s *Server) intakeOfPurge(ctx *fasthttp.RequestCtx, w *work) bool {
+	if w.route == routePurge && !s.intakeNow(w) {
+		_, code := s.store.Context(w.id)
+		if code == state.CodeCorrupt {
+			in, _ := s.store.Intake(w.id) // it has the rules of the shard in any case
+			w.rules = in.Rules
+			return true
+		}
+	}
+	return s.intake(ctx, w)
 }
 
 // readPurge returns the guard of a purge, from its query or its body, and rejects anything else in

@@ -39,6 +39,16 @@ func (n *Node) markCorrupt(shard uint32, err error) error {
 	return fmt.Errorf("%w: %w", state.ErrCorrupt, err)
 }
 
+// purgeUnread admits a request for a corrupt context if it is a purge, which need not read it.
+func (g *group) purgeUnread(r *Request) state.Code {
+	cmd, ok := g.live.Load().PurgeUnread(r.Cmd)
+	if !ok {
+		return state.CodeCorrupt
+	}
+	r.Cmd = cmd
+	return state.CodeOK
+}
+
 // CorruptContexts returns the ids of the idle contexts that a read or the scrub has found corrupt
 // on this node, and that are neither repaired nor purged.
 func (n *Node) CorruptContexts() (ids []string) {

@@ -204,7 +204,11 @@ func (n *Node) enter(group uint32, r *Request) bool {
 		r.Result.Code = state.CodeUnavailable
 		return false
 	}
-	if code := g.preload(r.Cmd); code != state.CodeOK {
+	code := g.preload(r.Cmd)
+	if code == state.CodeCorrupt {
+		code = g.purgeUnread(r)
+	}
+	if code != state.CodeOK {
 		r.Result.Code = code
 		return false
 	}

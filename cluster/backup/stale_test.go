@@ -1,7 +1,9 @@
 package backup
 
 import (
+	"bytes"
 	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -67,4 +69,41 @@ func TestCorruptContextInTheStore(t *testing.T) {
 	require.Equal(t, []Unreadable{{ID: "bad"}}, without.Unreadable)
 	require.Empty(t, without.Deleted)
 	require.ElementsMatch(t, []string{neighbor, "copy"}, restorable(t, other, without.Manifest))
+}
+
+func TestPurgeAndReplaceCorruptContext(t *testing.T) {
+	s, repo := startStore(t, t.TempDir(), shard.Options{ParkAfter: 100 * time.Millisecond}), newRepository(t)
+	text := incompressible()
+	s.submit(state.EncodePut(nil, &state.Put{ID: []byte("bad"), HasMetadata: true, Metadata: []byte(`{"user":"u1"}`)}))
+	s.add("bad", text)
+	m := s.backUp(repo, Options{}).Manifest
+	s = s.corruptOnDisk()
+	ofUser := func() (items []string) {
+		q := &state.ListQuery{Pairs: []state.Pair{{Name: []byte("user"), Value: []byte("u1")}}, Limit: 10, MaxBytes: 1 << 20}
+		page, _, code := s.node.Search(state.AllShards(), q)
+		require.Equal(t, state.CodeOK, code)
+		for _, item := range page.Items {
+			items = append(items, string(item.JSON))
+		}
+		return items
+	}
+	require.Contains(t, strings.Join(ofUser(), ""), `"corrupt":true`)
+	files, _ := filepath.Glob(filepath.Join(s.dir, "idle", "*.hist"))
+	corrupt, err := os.ReadFile(files[0])
+	require.NoError(t, err)
+	sample := corrupt[len(corrupt)/3:][:32]
+
+	_, _, err = repo.RestoreContext(ctx, m, s.transport, ContextOptions{ID: "bad", Replace: true})
+	require.NoError(t, err)
+	require.Equal(t, text, s.texts("bad"))
+	require.Len(t, ofUser(), 1)
+	require.Empty(t, s.node.Shard().CorruptContexts())
+	s.await("the receipt", func() bool {
+		e, _ := s.node.Erasure([]byte("bad"))
+		return e.DoneMs > 0
+	})
+	left, _ := os.ReadFile(files[0]) // it may be deleted
+	require.False(t, bytes.Contains(left, sample), "the corrupt record is erased")
+	s.stop()
+	require.Equal(t, text, startStore(t, s.dir, shard.Options{}).texts("bad"))
 }

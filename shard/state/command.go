@@ -49,6 +49,7 @@ import (
 //	purge:
 //	    nothing                        with flagExpired: only if its ttl has passed
 //	    match len u32 | match          with flagMatch (purge_match.go)
+//	    place u32                      with flagUnread (purge_unread.go)
 //	    if_version u64                 with flagIfVersion
 //	patch metadata:
 //	    patch len u32 | patch

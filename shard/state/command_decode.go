@@ -55,7 +55,8 @@ type command struct {
 	seqs []ring.Range // purge messages
 	born uint64       // purge messages
 
-	match Match // purge; nil: none
+	match Match  // purge; nil: none
+	place uint32 // purge, with flagUnread
 
 	summary *SummaryChange // edit, purge messages; nil: none
 	gone    uint64         // with flagGone
@@ -87,7 +88,7 @@ var kindFlags = [...]uint16{
 	kindEdit:          flagIfVersion | flagKey | flagSummary | flagGone,
 	kindImportEdits:   flagGone,
 	kindRestore:       0,
-	kindPurge:         flagExpired | flagInArchive | flagIfVersion | flagMatch,
+	kindPurge:         flagExpired | flagInArchive | flagIfVersion | flagMatch | flagUnread,
 	kindErased:        0,
 	kindStopDraft:     0,
 	kindPurgeMessages: flagInArchive | flagSummary | flagIfVersion | flagGone,
@@ -204,6 +205,9 @@ func (c *command) decodeBody(r *reader) error {
 			if c.match = r.bytes(); !r.bad && !c.match.Valid() {
 				return errValue
 			}
+		}
+		if c.has&flagUnread != 0 {
+			c.place = r.u32()
 		}
 	case kindErased:
 		if !c.decodeErased(r) {

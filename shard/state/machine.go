@@ -149,6 +149,9 @@ func (m *Machine) Apply(index uint64, cmd []byte, res *Result) error {
 		m.setFence(int64(c.recover.number))
 		return nil
 	}
+	if c.kind == kindPurge && c.has&flagUnread != 0 {
+		return m.applyPurgeUnread(res)
+	}
 	hash := hash64(c.id)
 	ctx, err := m.lookup(c.id, hash)
 	if err != nil {

@@ -51,7 +51,6 @@ func (c *command) decodeErased(r *reader) bool {
 // applyPurge removes ctx. What of it is in files goes later: see package shard, eraser.go.
 func (m *Machine) applyPurge(ctx *Context, res *Result) (changed bool) {
 	old, h := m.current(ctx, 0)
-	e := &m.erasures
 	due := m.fence.expiry(old.ttlFrom(&h), old.TTLSeconds)
 	switch {
 	case !m.versionMatches(h.Version, res):
@@ -63,18 +62,34 @@ func (m *Machine) applyPurge(ctx *Context, res *Result) (changed bool) {
 		m.watchTTL(ctx.ordinal, old.ttlFrom(&h), old.TTLSeconds)
 		res.Code = CodeConflict
 		return false
-	case h.Archived > 0 && m.cmd.has&flagInArchive == 0:
-		delete(m.ttls, ctx.ordinal) // it would be asked for again and again
+	case !m.admitRemoval(ctx.ordinal, h.Archived, res):
+		return false
+	}
+	m.erase(ctx, old, h, max(h.Version, old.PriorVersion), res)
+	return true
+}
+
+// admitRemoval reports whether the shard can purge the context at a place. If not, res says why.
+func (m *Machine) admitRemoval(place uint32, archived uint64, res *Result) bool {
+	switch {
+	case archived > 0 && m.cmd.has&flagInArchive == 0:
+		delete(m.ttls, place) // it would be asked for again and again
 		res.Code = CodeArchived
 		return false
-	case e.full():
+	case m.erasures.full():
 		res.Code = CodeOverloaded
 		return false
 	}
+	return true
+}
+
+// erase records the purge of ctx and removes it. version is the highest that its id has reached.
+func (m *Machine) erase(ctx *Context, old *Ext, h ring.Header, version uint64, res *Result) {
+	e := &m.erasures
 	res.PurgedMs = m.cmd.timeMs
 	x := Erasure{Name: eraseName(m.cmd.id), Born: old.Born, Index: m.index, PurgedMs: res.PurgedMs, Batch: m.cmd.match.batch()}
 	if m.rules.Load() >= RulesKeep {
-		x.Version = max(h.Version, old.PriorVersion)
+		x.Version = version
 	}
 	e.mu.Lock()
 	if m.cmd.has&flagExpired != 0 {
@@ -94,7 +109,6 @@ func (m *Machine) applyPurge(ctx *Context, res *Result) (changed bool) {
 	m.publish(ctx, h, old, &last)
 	m.remove(ctx)
 	m.notePurge(ctx, old.Metadata)
-	return true
 }
 
 // remove takes ctx out of the state.

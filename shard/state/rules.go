@@ -59,6 +59,9 @@ func (c *command) rulesNeeded() uint32 {
 	if c.described || c.kind == kindImportState && c.imported.Tally != nil {
 		return RulesTally
 	}
+	if c.kind == kindPurge && c.has&flagUnread != 0 {
+		return RulesTally
+	}
 	if c.has&flagDefaults != 0 || c.policy.Retention != (Retention{}) {
 		return RulesKeep
 	}
