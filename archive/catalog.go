@@ -19,9 +19,21 @@ type ContextRow struct {
 	CreatedMs int64  // Unix ms, as UpdatedMs
 	UpdatedMs int64
 	LastSeq   uint64
+	// TTLSeconds is 0 if the context never expires. Without HasTTL it is unknown.
+	HasTTL     bool
+	TTLSeconds uint64
 }
 
-// ContextStore is a Store that has a table of contexts, too. The server never reads it.
+// Deleted reports whether the context is soft-deleted.
+func (r *ContextRow) Deleted() bool { return r.Status == "tombstoned" }
+
+// ContextLister is a ContextStore whose table a promotion can read.
+type ContextLister interface {
+	// ListContexts calls f for every row. Without the table there are none.
+	ListContexts(ctx context.Context, f func(row *ContextRow) error) error
+}
+
+// ContextStore is a Store that has a table of contexts, too.
 type ContextStore interface {
 	// MigrateContexts makes the table where there is none.
 	MigrateContexts(ctx context.Context) error
@@ -206,19 +218,27 @@ func (b *catalogBatch) add(place int, c *state.Context) {
 	b.rows = append(b.rows, ContextRow{
 		ID: c.ID(), Metadata: bytes.Clone(v.Ext.Metadata), Status: status, // c must not be kept
 		CreatedMs: v.CreatedMs(), UpdatedMs: v.UpdatedMs, LastSeq: v.Last,
+		HasTTL: listsTTL(v), TTLSeconds: v.Ext.TTLSeconds,
 	})
 }
+
+// listsTTL reports whether rows may have the TTL. While an older node may lead the shard, it would
+// update a row and leave an outdated TTL in it.
+func listsTTL(v *state.View) bool { return v.Rules() >= state.RulesTally }
 
 // fingerprint returns a hash of all that may change in a row.
 func (c *Catalog) fingerprint(v *state.View) uint64 {
 	var h maphash.Hash
 	h.SetSeed(c.seed)
 	_, _ = h.Write(v.Ext.Metadata) // never fails
-	var rest [17]byte
+	var rest [25]byte
 	binary.LittleEndian.PutUint64(rest[:], v.Last)
 	binary.LittleEndian.PutUint64(rest[8:], uint64(v.UpdatedMs))
 	if v.Ext.Tombstoned {
 		rest[16] = 1
+	}
+	if listsTTL(v) {
+		binary.LittleEndian.PutUint64(rest[17:], v.Ext.TTLSeconds+1)
 	}
 	_, _ = h.Write(rest[:])
 	return h.Sum64() | 1

@@ -8,9 +8,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state"
 )
 
 // The journal of purges lets a restored store repeat the purges that came after its backup. Missing
@@ -36,6 +38,65 @@ type PurgeRecord struct {
 	// For a purge of messages: the birth of their context, and their seqs.
 	Born uint64       `json:"born,omitempty"`
 	Seqs []ring.Range `json:"seqs,omitempty"`
+	// Key is the state.MessageKey by which messages or the summary were found, in hexadecimal.
+	Key string `json:"key,omitempty"`
+
+	// Summary marks a purge that erased only from the summary.
+	Summary bool `json:"summary,omitempty"`
+	// Skipped marks a purge that an operator has left out of a promotion.
+	Skipped bool `json:"skipped,omitempty"`
+}
+
+// Whole reports whether r is the purge of a whole context.
+func (r *PurgeRecord) Whole() bool { return len(r.Seqs) == 0 && !r.Summary }
+
+// ID names the purge. A restored store reuses the indexes of its log, but not their times.
+func (r *PurgeRecord) ID() string { return fmt.Sprintf("%d-%d-%d", r.Shard, r.Index, r.PurgedMs) }
+
+// MessageKey decodes Key. It is zero if the record has none.
+func (r *PurgeRecord) MessageKey() (key [16]byte) {
+	decoded, _ := hex.DecodeString(r.Key)
+	copy(key[:], decoded)
+	return key
+}
+
+func recordOf(shard uint32, x *state.PurgedID) PurgeRecord {
+	id, born := Birth(x.ID)
+	r := PurgeRecord{Shard: shard, Context: HashID(id), Index: x.Index, PurgedMs: x.PurgedMs, Born: born, Seqs: x.Seqs}
+	r.Summary = x.Within && len(x.Seqs) == 0
+	if x.Key != [16]byte{} {
+		r.Key = hex.EncodeToString(x.Key[:])
+	}
+	return r
+}
+
+// hiddenMark precedes PurgeRecord.Context in a stored record with Summary or Skipped. Commit 39acc05
+// would take such a record for a purge to repeat in full. With the mark it matches no context.
+const hiddenMark = "~"
+
+func encodeRecords(records []PurgeRecord) []byte {
+	stored := slices.Clone(records)
+	for i := range stored {
+		if r := &stored[i]; r.Summary || r.Skipped {
+			r.Context = hiddenMark + r.Context
+		}
+	}
+	value, _ := json.Marshal(stored) // strings and numbers do not fail
+	return value
+}
+
+// eachNote calls f with the records of the notes that may have purges from a time on.
+func eachNote(ctx context.Context, notes Notebook, sinceMs int64, f func(key string, records []PurgeRecord) error) error {
+	return notes.Notes(ctx, journalKey(sinceMs), journalEnd, func(key string, value []byte) error {
+		var records []PurgeRecord
+		if err := json.Unmarshal(value, &records); err != nil {
+			return fmt.Errorf("%w: note %s: %w", ErrDamaged, key, err)
+		}
+		for i := range records {
+			records[i].Context = strings.TrimPrefix(records[i].Context, hiddenMark)
+		}
+		return f(key, records)
+	})
 }
 
 // HashID returns the name of a context id in the journal.
@@ -52,7 +113,7 @@ const journalEnd = "purges/:"
 // writeJournal stores the purges of one shard, which are in the order of the log.
 func writeJournal(ctx context.Context, notes Notebook, records []PurgeRecord) error {
 	for part := range slices.Chunk(records, journalRecords) {
-		value, _ := json.Marshal(part) // strings and numbers do not fail
+		value := encodeRecords(part)
 		newest := part[len(part)-1]
 		key := fmt.Sprintf("%s-%03d-%.16s", journalKey(newest.PurgedMs), newest.Shard, HashID(string(value)))
 		if err := notes.SetNote(ctx, key, value); err != nil && !errors.Is(err, ErrNoNotes) {
@@ -65,11 +126,7 @@ func writeJournal(ctx context.Context, notes Notebook, records []PurgeRecord) er
 // ReadJournal returns the purges from a time on, by PurgeRecord.Context.
 func ReadJournal(ctx context.Context, notes Notebook, sinceMs int64) (map[string][]PurgeRecord, error) {
 	purges := map[string][]PurgeRecord{}
-	err := notes.Notes(ctx, journalKey(sinceMs), journalEnd, func(key string, value []byte) error {
-		var records []PurgeRecord
-		if err := json.Unmarshal(value, &records); err != nil {
-			return fmt.Errorf("%w: note %s: %w", ErrDamaged, key, err)
-		}
+	err := eachNote(ctx, notes, sinceMs, func(_ string, records []PurgeRecord) error {
 		for _, r := range records {
 			if r.PurgedMs >= sinceMs {
 				purges[r.Context] = append(purges[r.Context], r)
@@ -78,6 +135,22 @@ func ReadJournal(ctx context.Context, notes Notebook, sinceMs int64) (map[string
 		return nil
 	})
 	return purges, err
+}
+
+// SkipPurges marks the purges with these ids, from a time on, so that no promotion repeats them.
+func SkipPurges(ctx context.Context, notes Notebook, sinceMs int64, ids map[string]bool) error {
+	return eachNote(ctx, notes, sinceMs, func(key string, records []PurgeRecord) error {
+		changed := false
+		for i := range records {
+			if r := &records[i]; ids[r.ID()] && !r.Skipped {
+				r.Skipped, changed = true, true
+			}
+		}
+		if !changed {
+			return nil
+		}
+		return notes.SetNote(ctx, key, encodeRecords(records))
+	})
 }
 
 // TrimJournal deletes the purges that are older than JournalKeep.

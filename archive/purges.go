@@ -171,7 +171,7 @@ func (p *Purges) shard(ctx context.Context, group uint32) error {
 		var err error
 		if len(x.Seqs) > 0 {
 			err = p.cfg.Store.Erase(ctx, x.ID, x.Seqs)
-		} else {
+		} else if !x.Within {
 			err = p.cfg.Store.Purge(ctx, x.ID, x.Index)
 		}
 		if err != nil {
@@ -190,10 +190,8 @@ func (p *Purges) journal(ctx context.Context, group uint32, purged []state.Purge
 	}
 	var records []PurgeRecord
 	for _, x := range purged {
-		if id, born := Birth(x.ID); x.Index > p.tried[group] {
-			records = append(records, PurgeRecord{
-				Shard: group, Context: HashID(id), Index: x.Index, PurgedMs: x.PurgedMs, Born: born, Seqs: x.Seqs,
-			})
+		if x.Index > p.tried[group] {
+			records = append(records, recordOf(group, &x))
 		}
 	}
 	return writeJournal(ctx, p.cfg.Notes, records)

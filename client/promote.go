@@ -15,6 +15,7 @@ type Promotion struct {
 
 	CheckedContexts  int64 `json:"checked_contexts"`
 	CreatedContexts  int64 `json:"created_contexts"`
+	UpdatedContexts  int64 `json:"updated_contexts"`
 	AdoptedMessages  int64 `json:"adopted_messages"`
 	MissingMessages  int64 `json:"missing_messages"`
 	ReplayedPurges   int64 `json:"replayed_purges"`

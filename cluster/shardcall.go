@@ -33,6 +33,10 @@ const (
 	OpLookup  ShardOp = 4 // ID
 	OpSubmit  ShardOp = 5 // Cmd, which only nodes may encode: a malformed one stops the shard
 	OpPromote ShardOp = 6 // the function of SetPromote, for place.Group
+	// OpPromoteWith is OpPromote with options in Cmd. An older node rejects it, and would ignore
+	// them.
+	OpPromoteWith ShardOp = 7
+	OpPlanPurge   ShardOp = 8 // planSummaryPurge: ID, Key, Purge
 )
 
 // ShardCall is a request that backups, restores and promotions make of the leader of a group.
@@ -46,13 +50,17 @@ type ShardCall struct {
 	WithIDs  bool
 	Bare     bool
 	Cmd      []byte
+	Purge    LostPurge
+	// For restricts Cmd to one incarnation of its context; any other counts as not found. Nodes
+	// up to commit 39acc05 ignore it.
+	For *Incarnation
 }
 
 // ShardReply is the response to a ShardCall.
 type ShardReply struct {
 	Listing  shard.Listing
 	Contexts []shard.Captured
-	Data     []byte // OpReadRun, OpPromote
+	Data     []byte // OpReadRun, OpPromote, OpPlanPurge
 	Found    Found
 	Code     state.Code // OpSubmit, like the next two
 	Conflict state.Conflict
@@ -69,7 +77,6 @@ type Found struct {
 	Exists, Deleted           bool
 	CreatedMs                 int64
 	Key, Born, Last, Archived uint64
-	Version                   uint64 // 0 also from nodes up to commit 39acc05
 	Metadata                  []byte
 	Erased                    []ring.Range
 	LiveSince                 uint64 // of the shard
@@ -77,10 +84,29 @@ type Found struct {
 	// remembers one.
 	PurgedMs   int64
 	PurgedBorn uint64
+
+	// Nodes up to commit 39acc05 leave the rest zero.
+	UpdatedMs                   int64
+	MetadataVersion, TTLSeconds uint64
+	HasSummary                  bool
+}
+
+// Incarnation tells apart the contexts that had one id.
+type Incarnation struct {
+	CreatedMs int64
+	Born      uint64
+}
+
+// Incarnation returns that of the context, or nil if it is unknown, as for a corrupt one.
+func (f *Found) Incarnation() *Incarnation {
+	if f.Key == 0 {
+		return nil
+	}
+	return &Incarnation{CreatedMs: f.CreatedMs, Born: f.Born}
 }
 
 // SetPromote says who serves OpPromote on this node.
-func (n *Node) SetPromote(promote func() []byte) { n.standby.promote.Store(&promote) }
+func (n *Node) SetPromote(promote func(options []byte) []byte) { n.standby.promote.Store(&promote) }
 
 // CallShard has the leader of c.Shard serve c. After ErrUnavailable it may or may not have been
 // served. Other errors: ErrOlder, shard.ErrChanged, *shard.CorruptError, and failures of the
@@ -164,11 +190,13 @@ func (n *Node) shardCall(m *member, c *ShardCall) *ShardReply {
 		r.Found, err = lookup(m.store, c.ID)
 	case OpSubmit:
 		submit(m.store, c, r)
-	case OpPromote:
+	case OpPlanPurge:
+		r.Data, err = planSummaryPurge(m.store, c)
+	case OpPromote, OpPromoteWith:
 		if promote := n.standby.promote.Load(); promote == nil || !m.store.Leads(place.Group) {
 			err = shard.ErrNotLeading
 		} else {
-			r.Data = (*promote)()
+			r.Data = (*promote)(c.Cmd)
 		}
 	default:
 		err = ErrOlder
@@ -191,7 +219,8 @@ func lookup(store *shard.Node, id string) (Found, error) {
 		f = Found{
 			Exists: true, Deleted: v.Ext.Tombstoned, CreatedMs: v.CreatedMs(), Metadata: v.Ext.Metadata,
 			Key: v.MessagesKey(), Born: v.Ext.Born, Last: v.Last, Archived: v.Archived, Erased: v.Ext.Erased,
-			Version: v.Version,
+			HasSummary: len(v.Ext.Head.SummaryMsgs()) > 0,
+			UpdatedMs:  v.UpdatedMs, MetadataVersion: v.Ext.MetadataVersion, TTLSeconds: v.Ext.TTLSeconds,
 		}
 	}
 	purged := store.LastPurge(id)
@@ -199,12 +228,32 @@ func lookup(store *shard.Node, id string) (Found, error) {
 	return f, nil
 }
 
+// pin binds req to the incarnation that c names, if it names one.
+func pin(store *shard.Node, c *ShardCall, req *shard.Request) state.Code {
+	if c.For == nil {
+		return state.CodeOK
+	}
+	var v state.View
+	code := store.Read(state.CommandID(c.Cmd), &v)
+	if code != state.CodeOK {
+		return code
+	}
+	if *c.For != (Incarnation{CreatedMs: v.CreatedMs(), Born: v.Ext.Born}) {
+		return state.CodeNotFound
+	}
+	req.For = v.Context()
+	return state.CodeOK
+}
+
 func submit(store *shard.Node, c *ShardCall, r *ShardReply) {
 	req := shard.AcquireRequest()
 	defer shard.ReleaseRequest(req)
 	req.Cmd = append(req.Cmd[:0], c.Cmd...)
-	store.Do(c.Shard, req)
-	r.Code, r.Conflict, r.LastSeq = req.Result.Code, req.Result.Conflict, req.Result.LastSeq
+	r.Code = pin(store, c, req)
+	if r.Code == state.CodeOK {
+		store.Do(c.Shard, req)
+		r.Code, r.Conflict, r.LastSeq = req.Result.Code, req.Result.Conflict, req.Result.LastSeq
+	}
 	switch r.Code {
 	case state.CodeNotLeader, state.CodeUnavailable, state.CodeTimeout, state.CodeOverloaded, state.CodeShuttingDown:
 		r.NotLeader = true

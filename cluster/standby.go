@@ -22,7 +22,7 @@ type standby struct {
 	// once. It can wait long for the map, as during an upgrade.
 	wanted  atomic.Uint32
 	checked atomic.Bool // the archive was found not to be ahead since the start
-	promote atomic.Pointer[func() []byte]
+	promote atomic.Pointer[func(options []byte) []byte]
 	logged  time.Time // when the log last said so; belongs to agree
 }
 

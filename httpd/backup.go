@@ -1,10 +1,13 @@
 package httpd
 
 import (
+	"bytes"
+	"encoding/json"
 	"errors"
 
 	"github.com/fastpaca/context-store/cluster"
 	"github.com/fastpaca/context-store/cluster/backup"
+	"github.com/fastpaca/context-store/cluster/standby"
 	"github.com/valyala/fasthttp"
 )
 
@@ -40,10 +43,30 @@ func (s *Server) serveBackup(ctx *fasthttp.RequestCtx, w *work) {
 }
 
 // servePromote answers POST /v1/cluster/promote with the progress or the outcome of the promotion.
-func (s *Server) servePromote(ctx *fasthttp.RequestCtx, _ *work) {
+func (s *Server) servePromote(ctx *fasthttp.RequestCtx, _ *work) { s.promote(ctx, standby.Options{}) }
+
+// servePromotion serves POST /v1/cluster/promotion, which is servePromote with options. It has a
+// route of its own, because an older node would ignore them and promote.
+func (s *Server) servePromotion(ctx *fasthttp.RequestCtx, _ *work) {
+	text, ok := s.body(ctx)
+	if !ok {
+		return
+	}
+	var opt standby.Options
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	decoder.DisallowUnknownFields()
+	_, query := target(ctx)
+	if decoder.Decode(&opt) != nil || decoder.More() || len(query) > 0 {
+		writeError(ctx, errInvalidJSON, `send no query, and an object with only "dry_run" (boolean) and "skip_purges" (strings); nothing was done`)
+		return
+	}
+	s.promote(ctx, opt)
+}
+
+func (s *Server) promote(ctx *fasthttp.RequestCtx, opt standby.Options) {
 	report, err := []byte(`{"state":"active"}`), error(nil) // only a cluster.Node can be in standby
 	if s.cfg.Promote != nil {
-		report, err = s.cfg.Promote()
+		report, err = s.cfg.Promote(opt)
 	}
 	if err != nil {
 		writeRecoveryError(ctx, err)

@@ -166,6 +166,8 @@ func TestAnswersAreDocumented(t *testing.T) {
 		{"GET", "/v1/cluster", ``, nil, 200},
 		{"POST", "/v1/cluster/backup", `{}`, jsonHead, 415},
 		{"POST", "/v1/cluster/promote", ``, nil, 200},
+		{"POST", "/v1/cluster/promotion", `{"dry_run":true}`, jsonHead, 200},
+		{"POST", "/v1/cluster/promotion", `{"dryrun":true}`, jsonHead, 400},
 		{"GET", "/health/live", ``, nil, 200},
 		{"GET", "/health/ready", ``, nil, 200},
 		{"GET", "/metrics", ``, nil, 200},

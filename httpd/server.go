@@ -34,6 +34,7 @@ import (
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/cluster/backup"
+	"github.com/fastpaca/context-store/cluster/standby"
 	"github.com/fastpaca/context-store/httpd/access"
 	"github.com/fastpaca/context-store/httpd/body"
 	"github.com/fastpaca/context-store/httpd/limit"
@@ -170,8 +171,8 @@ type Config struct {
 	Archive func(dst, id []byte, from, to uint64, maxBytes int) (out []byte, next uint64, err error)
 	// Backup serves POST /v1/cluster/backup: backup.Server.Serve. nil: the route is unavailable.
 	Backup func(dst, body []byte) ([]byte, backup.Subject, error)
-	// Promote serves POST /v1/cluster/promote: standby.Promoter.Promote. nil: there is no standby.
-	Promote func() ([]byte, error)
+	// Promote serves the routes of promotions: standby.Promoter.Promote. nil: there is no standby.
+	Promote func(standby.Options) ([]byte, error)
 	// StoreID names what is stored, so that a feed's cursor is not taken for one of another store.
 	// nil: it has no name.
 	StoreID func() string

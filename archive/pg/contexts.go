@@ -4,6 +4,7 @@ import (
 	"context"
 	_ "embed"
 	"encoding/json"
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -18,10 +19,13 @@ var createContexts string
 // secureView is the last statement of createContexts. It makes the view respect row security.
 var secureView = createContexts[strings.LastIndex(createContexts, "DO $$"):]
 
-var _ archive.ContextStore = (*Store)(nil)
+var (
+	_ archive.ContextStore  = (*Store)(nil)
+	_ archive.ContextLister = (*Store)(nil)
+)
 
-// MigrateContexts implements archive.ContextStore, and makes the table of births, too. A table made
-// by hand is left as it is.
+// MigrateContexts implements archive.ContextStore, and makes the table of births, too. A table that
+// exists only gets the column for TTLs.
 func (s *Store) MigrateContexts(ctx context.Context) error {
 	if err := s.Migrate(ctx); err != nil { // the view needs messages
 		return err
@@ -34,6 +38,9 @@ func (s *Store) MigrateContexts(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()
+	if err := s.addTTL(ctx); err != nil {
+		return s.failed("adding ttl_seconds to fastpaca_contexts", ctx, err)
+	}
 	// One implicit transaction. Only the view's owner may change it; docs/archive.md tells others.
 	_, err := s.pool.Exec(ctx, "SELECT pg_advisory_xact_lock("+strconv.FormatInt(schemaLock, 10)+");"+secureView)
 	if unusable(err) {
@@ -61,24 +68,67 @@ func (s *Store) createOptional(ctx context.Context, table, sql string) error {
 
 // putContexts leaves out what is there already: an upsert would lock, and so write, each row. The
 // last condition keeps a node that was the leader from undoing what the new one has written.
-const putContexts = `INSERT INTO fastpaca_contexts AS c (id, metadata, status, created_at, updated_at, last_seq)
-	SELECT id, metadata, status, to_timestamp(created / 1000.0), to_timestamp(updated / 1000.0), last_seq
+// The parts in braces are for a table with ttl_seconds.
+const putContexts = `INSERT INTO fastpaca_contexts AS c (id, metadata, status, created_at, updated_at, last_seq{, ttl_seconds})
+	SELECT id, metadata, status, to_timestamp(created / 1000.0), to_timestamp(updated / 1000.0), last_seq{, ttl}
 	FROM json_to_recordset($1::json)
-		AS n (id text, metadata jsonb, status text, created bigint, updated bigint, last_seq bigint)
+		AS n (id text, metadata jsonb, status text, created bigint, updated bigint, last_seq bigint, ttl bigint)
 	WHERE NOT EXISTS (SELECT FROM fastpaca_contexts o WHERE o.id = n.id COLLATE "C"
 		AND (o.metadata, o.status, o.updated_at, o.last_seq)
-			= (n.metadata, n.status, to_timestamp(n.updated / 1000.0), n.last_seq))
+			= (n.metadata, n.status, to_timestamp(n.updated / 1000.0), n.last_seq){ AND o.ttl_seconds IS NOT DISTINCT FROM n.ttl})
 	ORDER BY id COLLATE "C"
 	ON CONFLICT (id) DO UPDATE SET metadata = excluded.metadata, status = excluded.status,
-		updated_at = excluded.updated_at, last_seq = excluded.last_seq
+		updated_at = excluded.updated_at, last_seq = excluded.last_seq{, ttl_seconds = excluded.ttl_seconds}
 	WHERE excluded.updated_at >= c.updated_at AND excluded.last_seq >= c.last_seq`
+
+var ttlParts = regexp.MustCompile(`\{([^}]*)\}`)
 
 // PutContexts implements archive.ContextStore.
 func (s *Store) PutContexts(ctx context.Context, rows []archive.ContextRow) error {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()
-	_, err := s.pool.Exec(ctx, putContexts, string(encodeContexts(rows)))
+	hasTTL, err := s.hasTTL(ctx)
+	if err == nil {
+		parts := ""
+		if hasTTL {
+			parts = "$1"
+		}
+		_, err = s.pool.Exec(ctx, ttlParts.ReplaceAllString(putContexts, parts), string(encodeContexts(rows)))
+	}
 	return s.failed("storing contexts", ctx, err)
+}
+
+// listRows reads ttl_seconds through to_jsonb, because the column may be missing.
+const listRows = `SELECT id, metadata::text, status, (extract(epoch FROM created_at) * 1000)::bigint,
+		(extract(epoch FROM updated_at) * 1000)::bigint, last_seq, coalesce((to_jsonb(c) ->> 'ttl_seconds')::bigint, -1)
+	FROM fastpaca_contexts c WHERE id > $1 ORDER BY id LIMIT $2`
+
+// ListContexts implements archive.ContextLister.
+func (s *Store) ListContexts(ctx context.Context, f func(row *archive.ContextRow) error) error {
+	type listed struct {
+		ID, Metadata, Status string
+		CreatedMs, UpdatedMs int64
+		LastSeq              uint64
+		TTL                  int64
+	}
+	for after := ""; ; {
+		rows, err := collect[listed](ctx, s, listRows, after, recoverPage)
+		if unusable(err) {
+			return nil
+		} else if len(rows) == 0 {
+			return s.failed("listing contexts", ctx, err)
+		}
+		for _, r := range rows {
+			err := f(&archive.ContextRow{
+				ID: r.ID, Metadata: []byte(r.Metadata), Status: r.Status, CreatedMs: r.CreatedMs, UpdatedMs: r.UpdatedMs,
+				LastSeq: r.LastSeq, HasTTL: r.TTL >= 0, TTLSeconds: uint64(max(r.TTL, 0)),
+			})
+			if err != nil {
+				return err
+			}
+			after = r.ID
+		}
+	}
 }
 
 // encodeContexts returns a JSON array with the columns of putContexts.
@@ -100,6 +150,9 @@ func encodeContexts(rows []archive.ContextRow) []byte {
 		b = strconv.AppendInt(append(b, `","created":`...), r.CreatedMs, 10)
 		b = strconv.AppendInt(append(b, `,"updated":`...), r.UpdatedMs, 10)
 		b = strconv.AppendUint(append(b, `,"last_seq":`...), r.LastSeq, 10)
+		if r.HasTTL {
+			b = strconv.AppendUint(append(b, `,"ttl":`...), r.TTLSeconds, 10)
+		}
 		b = append(b, '}')
 	}
 	return append(b, ']')

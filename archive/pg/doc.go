@@ -27,6 +27,6 @@
 //
 // # Contexts
 //
-// fastpaca_contexts and the view fastpaca_messages are for analysts alone (contexts.go,
-// migrations/optional). The server neither reads nor needs them.
+// fastpaca_contexts and the view fastpaca_messages are for analysts (contexts.go,
+// migrations/optional). The server archives without them, and reads the table only to recover.
 package pg

@@ -161,8 +161,8 @@ func (c *contextLoad) step(ctx context.Context, req *request, data []byte) (last
 		return r.LastSeq, nil
 	case r.Code == state.CodeNotFound && req.Op == opPurge:
 		return 0, nil
-	case r.Code == state.CodeNotFound, r.Code == state.CodeConflict && r.Conflict != state.ConflictEdited:
-		return 0, c.errChanged()
+	case r.Code == state.CodeNotFound, r.Code == state.CodeConflict && (r.Conflict == state.ConflictExists || req.Op == opPurge):
+		return 0, errChanged
 	case r.Code == state.CodeTooLarge:
 		return 0, errors.New("the context needs a larger FASTPACA_MAX_BODY_BYTES on the nodes")
 	default:
@@ -207,7 +207,7 @@ func (c *contextLoad) send(ctx context.Context, msgs []ring.Stored) error {
 		if err != nil {
 			return err
 		} else if last <= c.last {
-			return c.errChanged()
+			return errChanged
 		}
 		c.last = last
 	}

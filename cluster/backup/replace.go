@@ -27,13 +27,18 @@ func (c *contextLoad) replace(ctx context.Context, live *cluster.Found) error {
 	if err == nil {
 		err = staged.run(ctx)
 	}
-	if err == nil {
-		err = c.purgeIncarnation(ctx, live)
-	}
 	if err != nil {
 		return errors.Join(err, staged.discard(ctx))
 	}
-	if err := c.run(ctx); err != nil {
+	// After an error the purge may have happened all the same, so the staged copy stays.
+	err = c.purge(ctx, live)
+	if errors.Is(err, errChanged) {
+		return errors.Join(err, staged.discard(ctx))
+	}
+	if err == nil {
+		err = c.run(ctx)
+	}
+	if err != nil {
 		return fmt.Errorf("%w; the complete replacement is in context %q: run the same command again", err, staged.As)
 	}
 	return staged.discard(ctx)
@@ -55,26 +60,18 @@ func (c *contextLoad) discard(ctx context.Context) error {
 	return c.purge(ctx, &now)
 }
 
-// purgeIncarnation purges the context that the restore began with. One that has taken its id since
-// may belong to another user, and stays.
-func (c *contextLoad) purgeIncarnation(ctx context.Context, began *cluster.Found) error {
-	now, err := c.lookup(ctx, c.As)
-	switch {
-	case err != nil || !now.Exists:
-		return err
-	case now.Born != began.Born || now.CreatedMs != began.CreatedMs:
-		return c.errChanged()
-	}
-	return c.purge(ctx, &now)
-}
-
-// purge purges a context unless it has changed since it was looked up, so that a request that is
-// delayed or repeated cannot hit its successor.
+// purge purges the context that was looked up. One that has taken its id since may belong to
+// another user, and stays.
 func (c *contextLoad) purge(ctx context.Context, seen *cluster.Found) error {
-	_, err := c.step(ctx, &request{Op: opPurge, IfVersion: seen.Version}, nil)
+	_, err := c.step(ctx, &request{Op: opPurge, For: seen.Incarnation()}, nil)
+	if err != nil {
+		return err
+	}
+	now, err := c.lookup(ctx, c.As)
+	if err == nil && now.Exists {
+		return errChanged
+	}
 	return err
 }
 
-func (c *contextLoad) errChanged() error {
-	return fmt.Errorf("another client changed context %q during the restore", c.As)
-}
+var errChanged = errors.New("another client changed the context during the restore")

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/gob"
 	"errors"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -41,7 +42,7 @@ func TestReplace(t *testing.T) {
 				}
 				return nil
 			}) != nil
-			if failed && s.texts("chat") != "backed up,live" {
+			if !slices.Contains([]string{"backed up,live", "backed up"}, s.texts("chat")) {
 				require.Equal(t, "backed up", s.texts(stagingID("chat")), "request %d", failAt)
 			}
 			require.NoError(t, replace(func(*request) error { return nil }))

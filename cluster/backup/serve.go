@@ -34,13 +34,13 @@ const (
 )
 
 type request struct {
-	Op        op
-	Call      cluster.ShardCall
-	Load      state.Load
-	Ms        int64
-	LiveFrom  uint64
-	IfVersion uint64 // of opPurge; 0: any
-	Data      []byte // in zstd, so that the largest message fits the limit on bodies
+	Op       op
+	Call     cluster.ShardCall
+	Load     state.Load
+	Ms       int64
+	LiveFrom uint64
+	For      *cluster.Incarnation // of opPurge
+	Data     []byte               // in zstd, so that the largest message fits the limit on bodies
 }
 
 type response struct {
@@ -140,7 +140,7 @@ func (s *Server) serve(req *request, resp *response) (err error) {
 			return ErrRequest
 		}
 	default:
-		call = cluster.ShardCall{Op: cluster.OpSubmit, Shard: state.Of([]byte(req.Load.ID))}
+		call = cluster.ShardCall{Op: cluster.OpSubmit, Shard: state.Of([]byte(req.Load.ID)), For: req.For}
 		if call.Cmd, err = s.command(req); err != nil {
 			return err
 		}
@@ -200,9 +200,6 @@ func (s *Server) command(req *request) ([]byte, error) {
 		cmd := state.EncodePurge(nil, []byte(req.Load.ID))
 		if s.HasArchive {
 			cmd = state.PurgeInArchive(cmd)
-		}
-		if req.IfVersion != 0 {
-			cmd = state.GuardPurge(cmd, req.IfVersion)
 		}
 		return cmd, nil
 	}

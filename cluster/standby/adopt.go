@@ -14,13 +14,16 @@ import (
 )
 
 // adoptAll reconciles every context of the archive with the store.
-func (p *promotion) adoptAll() error {
+func (p *promotion) adoptAll() error { return p.eachListed(p.adopt) }
+
+// eachListed calls step for every context of which the archive has messages.
+func (p *promotion) eachListed(step func(c *archive.Listed) error) error {
 	return p.parallel(func(do func(func() error) error) error {
 		listed := false
 		err := p.archive.Store.List(p.ctx, func(c *archive.Listed) error {
 			listed = true
 			p.count(func(r *Report) { r.Checked++ })
-			return do(func() error { return retry(archive.ContextID(c.Name), func() error { return p.adopt(c) }) })
+			return do(func() error { return retry(archive.ContextID(c.Name), func() error { return step(c) }) })
 		})
 		if !listed {
 			return ignoreEmpty(err)
@@ -37,6 +40,40 @@ func (p *promotion) nameOf(id string, own *cluster.Found) string {
 	return archive.Named(id, own.Born)
 }
 
+// fate says what a promotion does with the rows of one context of the archive.
+type fate uint8
+
+const (
+	mergeRows  fate = iota // into the context with their id, which is created if need be
+	dropRows               // they are of a purged context
+	replaceOwn             // the context with their id was purged, and they are of its successor
+	keepBoth               // as replaceOwn, but that purge is skipped
+)
+
+// fateOf compares the rows c with own, the context that has their id here. first is the time of the
+// oldest row, unless they are own's.
+func (p *promotion) fateOf(c *archive.Listed, own *cluster.Found) (_ fate, first int64, err error) {
+	id, born := archive.Birth(c.Name)
+	if own.Exists && p.nameOf(id, own) == c.Name {
+		return mergeRows, 0, nil
+	}
+	first, err = firstMs(p.ctx, p.archive.Store, c)
+	purges := p.purgesOf(id)
+	// The journal knows best: a purge that was replayed here has the time of the replay.
+	purgedHere := purges.lastPurge() == 0 && own.PurgedMs != 0 && born <= own.PurgedBorn && (born != 0 || own.PurgedMs >= first)
+	successor := own.Exists && born > own.Born
+	switch {
+	case purges.purged(born, first) || purgedHere:
+		return dropRows, first, err
+	case successor && purges.skippedAfter(own.CreatedMs):
+		return keepBoth, first, err
+	case successor && own.Archived > 0:
+		// The archive replaces rows only with those of a later context.
+		return replaceOwn, first, err
+	}
+	return mergeRows, first, err
+}
+
 // adopt reconciles the rows of one context. Afterwards the store has all of them that were not
 // purged, and the archive has none that the store would not write.
 func (p *promotion) adopt(c *archive.Listed) error {
@@ -45,29 +82,23 @@ func (p *promotion) adopt(c *archive.Listed) error {
 	if err != nil {
 		return err
 	}
-	if !own.Exists || p.nameOf(id, &own) != c.Name {
-		first, err := firstMs(p.ctx, p.archive.Store, c)
+	fate, first, err := p.fateOf(c, &own)
+	switch {
+	case err != nil:
+		return err
+	case fate == dropRows:
+		return p.archive.Store.Purge(p.ctx, id, born+1)
+	case fate == replaceOwn:
+		return cmp.Or(p.purge(&own, encodePurge(id)), errRaced)
+	case !own.Exists:
+		// Dated after the purges of the id, so that replaying them again leaves it alone.
+		own, err = p.recreate(id, max(cmp.Or(c.CreatedMs, first), p.purgesOf(id).lastPurge()+1), c.Metadata, c.Deleted)
 		if err != nil {
 			return err
 		}
-		purges := journal(p.journal[archive.HashID(id)])
-		// The journal knows best: a purge that was replayed here has the time of the replay.
-		if purges.purged(born, first) || purges.lastPurge() == 0 && own.PurgedMs != 0 && born <= own.PurgedBorn && (born != 0 || own.PurgedMs >= first) {
-			return p.archive.Store.Purge(p.ctx, id, born+1)
-		}
-		if own.Exists && own.Archived > 0 && born > own.Born {
-			// The archive replaces rows only with those of a later context, so this one was purged.
-			return cmp.Or(p.purge(id), errRaced)
-		}
-		if !own.Exists {
-			// Dated after the purges of the id, so that replaying them again leaves it alone.
-			if own, err = p.recreate(id, max(cmp.Or(c.CreatedMs, first), purges.lastPurge()+1), c.Metadata, c.Deleted); err != nil {
-				return err
-			}
-			p.count(func(r *Report) { r.Created++ })
-		}
+		p.count(func(r *Report) { r.Created++ })
 	}
-	return p.merge(c, id, &own)
+	return p.merge(c, id, &own, fate)
 }
 
 func (p *promotion) recreate(id string, createdMs int64, metadata []byte, deleted bool) (cluster.Found, error) {
@@ -75,19 +106,27 @@ func (p *promotion) recreate(id string, createdMs int64, metadata []byte, delete
 	if deleted {
 		encode = state.EncodeRecreateDeleted
 	}
-	if err := p.submit(encode(nil, id, createdMs, metadata)); err != nil {
+	if err := p.submit(&cluster.Found{}, encode(nil, id, createdMs, metadata)); err != nil {
 		return cluster.Found{}, err
 	}
 	return lookup(p.node, id)
 }
 
-// merge appends the archived messages that a context lacks.
-func (p *promotion) merge(c *archive.Listed, id string, own *cluster.Found) error {
-	sameName, from := p.nameOf(id, own) == c.Name, uint64(1)
-	if sameName {
-		from = own.Archived + 1
+// divergence returns the first seq from which the rows c cannot go into own, or 0.
+func (p *promotion) divergence(c *archive.Listed, id string, own *cluster.Found, fate fate) (uint64, error) {
+	switch {
+	case fate == keepBoth:
+		return 1, nil
+	case p.nameOf(id, own) == c.Name:
+		return p.firstDifference(c, id, own, own.Archived+1)
 	}
-	at, err := p.firstDifference(c, id, own, from)
+	return p.firstDifference(c, id, own, 1)
+}
+
+// merge appends the archived messages that a context lacks.
+func (p *promotion) merge(c *archive.Listed, id string, own *cluster.Found, fate fate) error {
+	sameName := p.nameOf(id, own) == c.Name
+	at, err := p.divergence(c, id, own, fate)
 	if err != nil {
 		return err
 	} else if at != 0 {
@@ -102,7 +141,7 @@ func (p *promotion) merge(c *archive.Listed, id string, own *cluster.Found) erro
 		_, born := archive.Birth(c.Name)
 		return p.archive.Store.Purge(p.ctx, id, born+1)
 	} else if c.Last > own.Archived {
-		return p.submit(state.EncodeAckArchived(nil, []byte(id), c.Last, math.MaxUint64))
+		return p.submit(own, state.EncodeAckArchived(nil, []byte(id), c.Last, math.MaxUint64))
 	}
 	return nil
 }
@@ -112,8 +151,9 @@ func (p *promotion) merge(c *archive.Listed, id string, own *cluster.Found) erro
 func (p *promotion) extend(c *archive.Listed, id string, own *cluster.Found, erased []ring.Range) error {
 	source, born := archive.Birth(c.Name)
 	rows := copier{
-		rows: p.archive.Store, name: c.Name, id: id, born: own.Born, deleted: own.Deleted, submit: p.submit,
-		erased: ring.Union(journal(p.journal[archive.HashID(source)]).erased(born), erased),
+		rows: p.archive.Store, name: c.Name, id: id, born: own.Born, deleted: own.Deleted,
+		submit: func(cmd []byte) error { return p.submit(own, cmd) },
+		purges: p.purgesOf(source).within(born), erased: erased,
 	}
 	if err := p.finishErasing(id, own, min(own.Last, c.Last)); err != nil {
 		return err
@@ -138,7 +178,7 @@ func (p *promotion) finishErasing(id string, own *cluster.Found, through uint64)
 	if err != nil || len(erased) == 0 {
 		return err
 	}
-	return p.submit(encodePurgeMessages(id, own.Born, erased))
+	return p.submit(own, encodePurgeMessages(id, own.Born, [16]byte{}, erased))
 }
 
 // firstDifference returns the first seq from from on at which the context and the archive have

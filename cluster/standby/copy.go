@@ -17,7 +17,8 @@ var copyPage = archive.Page{Rows: 1000, Bytes: 256 << 10}
 type copier struct {
 	rows    archive.Store
 	name    string       // of the rows in the archive
-	erased  []ring.Range // purged messages, whose text the archive may still have
+	purges  journal      // of messages, whose text the archive may still have
+	erased  []ring.Range // other messages to leave out
 	id      string       // of the context
 	born    uint64
 	deleted bool // the context is soft-deleted
@@ -39,6 +40,10 @@ func firstMs(ctx context.Context, rows archive.Store, c *archive.Listed) (ms int
 // copy appends the rows from to to. A row that the archive lacks becomes an erased message, so that
 // the later ones keep their seqs.
 func (c *copier) copy(ctx context.Context, from, to uint64) error {
+	omit := c.erased
+	for _, r := range c.purges {
+		omit = ring.Union(omit, r.Seqs)
+	}
 	for from <= to {
 		page, err := c.read(ctx, from, to)
 		if err != nil {
@@ -51,7 +56,7 @@ func (c *copier) copy(ctx context.Context, from, to uint64) error {
 		}
 		var erased []ring.Range
 		for _, json := range page {
-			if ring.Overlap(c.erased, from, from) {
+			if ring.Overlap(omit, from, from) {
 				json = state.AppendErased(nil, from, json)
 			}
 			msg, ok := state.ParseStored(json, from)
@@ -69,13 +74,31 @@ func (c *copier) copy(ctx context.Context, from, to uint64) error {
 		if err := c.submit(cmd); err != nil {
 			return err
 		}
-		if c.copied += uint64(len(page)); len(erased) > 0 { // takes them out of the live view
-			if err := c.submit(encodePurgeMessages(c.id, c.born, erased)); err != nil {
-				return err
-			}
+		c.copied += uint64(len(page))
+		if err := c.purge(ring.Union(erased, nil)); err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+// purge takes erased messages out of the live view, each under the key of its original purge.
+func (c *copier) purge(erased []ring.Range) error {
+	for _, r := range c.purges {
+		others := ring.Without(erased, r.Seqs)
+		seqs := ring.Without(erased, others)
+		if len(seqs) == 0 || r.Key == "" {
+			continue
+		}
+		if err := c.submit(encodePurgeMessages(c.id, c.born, r.MessageKey(), seqs)); err != nil {
+			return err
+		}
+		erased = others
+	}
+	if len(erased) == 0 {
+		return nil
+	}
+	return c.submit(encodePurgeMessages(c.id, c.born, [16]byte{}, erased))
 }
 
 // read returns at least one message, from the seq from on and without a gap.

@@ -57,8 +57,7 @@ func (p *promotion) setAside(c *archive.Listed, id string, own *cluster.Found, a
 	}
 	aside, err := lookup(p.node, r.Copy)
 	if err == nil && !aside.Exists {
-		// It gets the metadata of the original, so that a search for a user's data finds it.
-		aside, err = p.recreate(r.Copy, time.Now().UnixMilli(), own.Metadata, true)
+		aside, err = p.recreate(r.Copy, time.Now().UnixMilli(), p.ownerOf(c, id, own), true)
 	}
 	if err != nil {
 		return err
@@ -71,6 +70,18 @@ func (p *promotion) setAside(c *archive.Listed, id string, own *cluster.Found, a
 		return err
 	}
 	return p.rewrite(key, &r)
+}
+
+// ownerOf returns the metadata for the lost messages of c, so that a search for a user's data finds
+// them. Those of own apply only if it is the same incarnation, or nothing speaks against that.
+func (p *promotion) ownerOf(c *archive.Listed, id string, own *cluster.Found) []byte {
+	switch {
+	case c.Metadata != nil && c.CreatedMs != own.CreatedMs:
+		return c.Metadata
+	case p.nameOf(id, own) != c.Name && p.purgesOf(id).skippedAfter(own.CreatedMs):
+		return nil
+	}
+	return own.Metadata
 }
 
 func (p *promotion) noteRewrite(key string, r *rewrite) error {
@@ -113,7 +124,7 @@ func (p *promotion) rewrite(key string, r *rewrite) error {
 		}
 	}
 	if r.Shared > 0 {
-		if err := p.submit(encodePurgeMessages(r.Copy, aside.Born, []ring.Range{{From: 1, To: r.Shared}})); err != nil {
+		if err := p.submit(&aside, encodePurgeMessages(r.Copy, aside.Born, [16]byte{}, []ring.Range{{From: 1, To: r.Shared}})); err != nil {
 			return err
 		}
 	}

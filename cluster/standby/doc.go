@@ -3,6 +3,8 @@
 //	guard.go         finds out whether the archive is ahead of the store
 //	promote.go       the steps of a promotion
 //	purges.go        purges of the lost period are repeated
+//	attributes.go    so are its changes of metadata, soft deletion and TTL
+//	plan.go          the dry run
 //	adopt.go         messages of the lost period are adopted
 //	diverged.go      contexts that were continued both here and in the lost period
 //	copy.go          archived rows become commands

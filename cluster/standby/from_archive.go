@@ -137,7 +137,7 @@ func (b *rebuild) context(ctx context.Context, c *archive.Listed, apply func(cmd
 	if err := apply(state.EncodeRecreate(nil, id, max(cmp.Or(c.CreatedMs, first), purges.lastPurge()+1), c.Metadata)); err != nil {
 		return err
 	}
-	rows := copier{rows: b.store, name: c.Name, id: id, erased: purges.erased(born), submit: apply}
+	rows := copier{rows: b.store, name: c.Name, id: id, purges: purges.within(born), submit: apply}
 	if err := rows.copy(ctx, 1, c.Last); err != nil {
 		return err
 	}

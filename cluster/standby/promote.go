@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -17,11 +18,12 @@ import (
 
 // Report is the progress or the outcome of a promotion, as POST /v1/cluster/promote returns it.
 type Report struct {
-	State string `json:"state"` // running, promoted, active (there was nothing to do) or failed
+	State string `json:"state"` // running, promoted, planned, active (nothing to do) or failed
 	Error string `json:"error,omitempty"`
 
 	Checked  uint64 `json:"checked_contexts"` // in the archive
 	Created  uint64 `json:"created_contexts"` // that only the archive had
+	Updated  uint64 `json:"updated_contexts"` // in their metadata, deletion or TTL
 	Adopted  uint64 `json:"adopted_messages"`
 	Missing  uint64 `json:"missing_messages"` // gaps in the archive, adopted as erased messages
 	Purges   uint64 `json:"replayed_purges"`
@@ -30,6 +32,29 @@ type Report struct {
 	// Recovered has the ids of the first contexts that hold lost messages of diverged ones.
 	Recovered []string `json:"recovered,omitempty"`
 	Warning   string   `json:"warning,omitempty"`
+
+	// Steps is the outcome of a dry run, the newest purge first.
+	Steps        []Step `json:"steps,omitempty"`
+	OmittedSteps uint64 `json:"omitted_steps,omitempty"`
+}
+
+// Options are the body of POST /v1/cluster/promotion.
+type Options struct {
+	DryRun bool `json:"dry_run,omitempty"`
+	// SkipPurges are the Step.Purge of purges that were mistakes.
+	SkipPurges []string `json:"skip_purges,omitempty"`
+}
+
+func (o *Options) skipped() map[string]bool {
+	ids := map[string]bool{}
+	for _, id := range o.SkipPurges {
+		ids[id] = true
+	}
+	return ids
+}
+
+func (o *Options) equal(other *Options) bool {
+	return o.DryRun == other.DryRun && slices.Equal(o.SkipPurges, other.SkipPurges)
 }
 
 const (
@@ -64,7 +89,10 @@ type promotion struct {
 	*Promoter
 	done    chan struct{}
 	report  Report // under Promoter.mu
+	steps   []Step // likewise
+	options Options
 	journal map[string][]archive.PurgeRecord
+	behind  bool // another copy of the store has written to the archive since
 }
 
 // NewPromoter returns the promoter of a node, whose archive may be nil.
@@ -84,24 +112,45 @@ func (p *Promoter) Close() {
 }
 
 // Promote starts a promotion or joins the running one, and returns its Report as JSON.
-func (p *Promoter) Promote() ([]byte, error) {
-	r, err := p.node.CallShard(&cluster.ShardCall{Op: cluster.OpPromote, Shard: place.Group})
+func (p *Promoter) Promote(opt Options) ([]byte, error) {
+	call := &cluster.ShardCall{Op: cluster.OpPromote, Shard: place.Group}
+	if !opt.equal(&Options{}) {
+		call.Op = cluster.OpPromoteWith
+		call.Cmd, _ = json.Marshal(opt) // strings do not fail
+	}
+	r, err := p.node.CallShard(call)
 	if err != nil {
 		return nil, err
 	}
 	return r.Data, nil
 }
 
-func (p *Promoter) serve() []byte {
+// join returns the promotion with these options, which it starts if need be. It returns nil while
+// one with other options is running.
+func (p *Promoter) join(opt *Options) *promotion {
 	p.mu.Lock()
-	if p.current == nil {
-		p.current = &promotion{Promoter: p, done: make(chan struct{}), report: Report{State: "running"}}
-		if p.ctx.Err() == nil {
-			p.tasks.Go(p.current.run)
-		}
+	defer p.mu.Unlock()
+	if p.current != nil && p.current.options.equal(opt) {
+		return p.current
 	}
-	job := p.current
-	p.mu.Unlock()
+	if p.current != nil && p.current.report.State == "running" {
+		return nil
+	}
+	p.current = &promotion{Promoter: p, done: make(chan struct{}), options: *opt, report: Report{State: "running"}}
+	if p.ctx.Err() == nil {
+		p.tasks.Go(p.current.run)
+	}
+	return p.current
+}
+
+func (p *Promoter) serve(options []byte) []byte {
+	var opt Options
+	_ = json.Unmarshal(options, &opt) // Promote has encoded them; empty: none
+	job := p.join(&opt)
+	if job == nil {
+		text, _ := json.Marshal(Report{State: "failed", Error: "a promotion or dry run with other options is running; wait for its end"})
+		return text
+	}
 	select {
 	case <-job.done:
 	case <-time.After(promoteWait):
@@ -150,6 +199,14 @@ func (p *promotion) promote() (outcome string, err error) {
 	if p.node.Recovery().Standby == place.Promoted {
 		return "active", nil
 	}
+	switch {
+	case p.archive == nil && len(p.options.SkipPurges) > 0:
+		return "", errors.New("the store has no archive, so it has no purges to skip")
+	case p.options.DryRun && p.archive == nil:
+		return "planned", nil
+	case p.options.DryRun:
+		return "planned", p.plan()
+	}
 	if err := p.fenceShards(); err != nil {
 		return "", err
 	}
@@ -175,7 +232,7 @@ func (p *promotion) fenceShards() error {
 	cmd := state.EncodeFence(nil, p.node.Recovery().FencedMs)
 	return p.parallel(func(do func(func() error) error) (err error) {
 		for shard := uint32(0); shard < state.Shards && err == nil; shard++ {
-			err = do(func() error { return p.submitTo(shard, cmd) })
+			err = do(func() error { return p.submitCall(&cluster.ShardCall{Shard: shard, Cmd: cmd}) })
 		}
 		return err
 	})
@@ -191,13 +248,12 @@ func (p *promotion) catchUp() error {
 	if err != nil {
 		return err
 	}
-	p.journal, err = archive.ReadJournal(p.ctx, a.Store, p.node.Recovery().Mark.Ms-journalMargin.Milliseconds())
-	if errors.Is(err, archive.ErrNoNotes) {
-		p.count(func(r *Report) { r.Warning = "purges and revocations of the lost period are unknown: " + err.Error() })
-	} else if err != nil {
+	if err := p.readJournal(mark); err != nil {
 		return err
 	}
-	for _, step := range []func() error{p.revokeTokens, p.replayPurges, p.finishRewrites, p.adoptAll} {
+	for _, step := range []func() error{
+		p.recordSkipped, p.revokeTokens, p.adoptAttributes, p.replayPurges, p.finishRewrites, p.createListed, p.adoptAll,
+	} {
 		if err := step(); err != nil && !errors.Is(err, archive.ErrNoNotes) {
 			return err
 		}
@@ -295,16 +351,25 @@ func (p *promotion) parallel(produce func(do func(task func() error) error) erro
 // the command had been applied before its response was lost.
 var errRaced = errors.New("clients keep writing to it; stop them, and run the promotion again")
 
-func (p *promotion) submitTo(shard uint32, cmd []byte) error {
-	r, err := p.node.CallShard(&cluster.ShardCall{Op: cluster.OpSubmit, Shard: shard, Cmd: cmd})
+func (p *promotion) submitCall(c *cluster.ShardCall) error {
+	c.Op = cluster.OpSubmit
+	r, err := p.node.CallShard(c)
 	if err != nil {
 		return err
 	}
 	return outcomeError(r.Code)
 }
 
-// submit applies a command for a context.
-func (p *promotion) submit(cmd []byte) error { return p.submitTo(state.Of(state.CommandID(cmd)), cmd) }
+// submit applies commands to the context that own describes, and to no successor with its id.
+func (p *promotion) submit(own *cluster.Found, cmds ...[]byte) error {
+	for _, cmd := range cmds {
+		err := p.submitCall(&cluster.ShardCall{Shard: state.Of(state.CommandID(cmd)), Cmd: cmd, For: own.Incarnation()})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
 
 func outcomeError(code state.Code) error {
 	switch code {

@@ -3,16 +3,62 @@ package standby
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/fastpaca/context-store/archive"
 	"github.com/fastpaca/context-store/cluster"
+	"github.com/fastpaca/context-store/cluster/place"
 	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
 )
 
-// replayPurges repeats the purges in the journal. The journal has only hashes of ids, so the ids of
-// each shard with a purge are listed.
-func (p *promotion) replayPurges() error {
+// readJournal reads the purges of the lost period, and marks in memory those that the options skip.
+// mark is the archive's.
+func (p *promotion) readJournal(mark place.Mark) (err error) {
+	p.behind = !p.node.Recovery().Mark.Covers(mark)
+	p.journal, err = archive.ReadJournal(p.ctx, p.archive.Store, p.journalFrom())
+	if errors.Is(err, archive.ErrNoNotes) {
+		p.count(func(r *Report) { r.Warning = "purges and revocations of the lost period are unknown: " + err.Error() })
+	} else if err != nil {
+		return err
+	}
+	skip, unknown := p.options.skipped(), p.options.skipped()
+	for _, records := range p.journal {
+		for i := range records {
+			r := &records[i]
+			r.Skipped = r.Skipped || skip[r.ID()]
+			delete(unknown, r.ID())
+		}
+	}
+	// After a typo, the purge that was meant would be repeated.
+	for id := range unknown {
+		return fmt.Errorf("the lost period has no purge %q to skip: take the ids from a dry run", id)
+	}
+	return nil
+}
+
+func (p *promotion) journalFrom() int64 {
+	return p.node.Recovery().Mark.Ms - journalMargin.Milliseconds()
+}
+
+// recordSkipped marks the skipped purges in the archive, so that neither another attempt at this
+// promotion nor a later restore repeats them.
+func (p *promotion) recordSkipped() error {
+	if len(p.options.SkipPurges) == 0 {
+		return nil
+	}
+	return archive.SkipPurges(p.ctx, p.archive.Store, p.journalFrom(), p.options.skipped())
+}
+
+func (p *promotion) purgesOf(id string) journal { return p.journal[archive.HashID(id)] }
+
+// replayPurges repeats the purges in the journal.
+func (p *promotion) replayPurges() error { return p.eachPurged(p.replay) }
+
+// eachPurged calls step for the contexts of the store that the journal has purges for. The journal
+// has only hashes of ids, so the ids of each shard with a purge are listed.
+func (p *promotion) eachPurged(step func(id string, records journal) error) error {
 	var affected [state.Shards]bool
 	for _, records := range p.journal {
 		affected[records[0].Shard%state.Shards] = true
@@ -26,7 +72,7 @@ func (p *promotion) replayPurges() error {
 				}
 				for _, c := range r.Listing.Contexts {
 					if records := p.journal[archive.HashID(c.ID)]; len(records) > 0 && err == nil {
-						err = do(func() error { return retry(c.ID, func() error { return p.replay(c.ID, records) }) })
+						err = do(func() error { return retry(c.ID, func() error { return step(c.ID, records) }) })
 					}
 				}
 				if from = r.Listing.Next; err != nil {
@@ -55,36 +101,84 @@ func retry(id string, step func() error) (err error) {
 }
 
 // replay repeats those purges of an id that were meant for the context that has it here.
-func (p *promotion) replay(id string, records []archive.PurgeRecord) error {
+func (p *promotion) replay(id string, records journal) error {
 	for _, r := range records {
 		own, err := lookup(p.node, id)
-		switch {
-		case err != nil || !own.Exists:
-		case own.CreatedMs > r.PurgedMs:
-		case len(r.Seqs) == 0 && own.Born < r.Index:
-			err = p.purge(id)
-		case len(r.Seqs) > 0 && own.Born == r.Born:
-			err = p.replayMessages(id, &own, &r)
-		}
 		if err != nil {
+			return err
+		}
+		lost, err := p.lostPurge(id, &own, &r)
+		if err != nil {
+			return err
+		}
+		var cmds [][]byte
+		if lost.whole {
+			cmds = append(cmds, encodePurge(id))
+		}
+		// The summary comes first: its copies are found by the text of the messages.
+		if lost.inSummary != nil {
+			cmds = append(cmds, lost.inSummary)
+		}
+		if len(lost.seqs) > 0 {
+			cmds = append(cmds, encodePurgeMessages(id, own.Born, r.MessageKey(), lost.seqs))
+		}
+		if err := p.purge(&own, cmds...); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (p *promotion) purge(id string) error {
-	err := p.submit(state.PurgeInArchive(state.EncodePurge(nil, []byte(id))))
-	if err == nil {
+// purge submits the commands of one purge, if there are any.
+func (p *promotion) purge(own *cluster.Found, cmds ...[]byte) error {
+	if err := p.submit(own, cmds...); err != nil {
+		return err
+	}
+	if len(cmds) > 0 {
 		p.count(func(r *Report) { r.Purges++ })
 	}
-	return err
+	return nil
 }
 
-// replayMessages repeats a purge of messages. Messages that were appended here after the purge have
-// the same seqs as lost ones, and stay.
-func (p *promotion) replayMessages(id string, own *cluster.Found, r *archive.PurgeRecord) error {
-	var seqs []ring.Range
+// lostPurge is what a purge in the journal has yet to erase from a context of this store.
+type lostPurge struct {
+	whole     bool
+	seqs      []ring.Range
+	inSummary []byte // a command
+}
+
+// purgesWhole reports whether r is the purge of the context own.
+func purgesWhole(own *cluster.Found, r *archive.PurgeRecord) bool {
+	return r.Whole() && !r.Skipped && own.CreatedMs <= r.PurgedMs && own.Born < r.Index
+}
+
+func (p *promotion) lostPurge(id string, own *cluster.Found, r *archive.PurgeRecord) (lost lostPurge, err error) {
+	if !own.Exists || r.Skipped || own.CreatedMs > r.PurgedMs {
+		return lost, nil
+	}
+	if r.Whole() || own.Born != r.Born {
+		return lostPurge{whole: purgesWhole(own, r)}, nil
+	}
+	lost.seqs, err = p.unerased(id, own, r)
+	if err != nil || !own.HasSummary || len(lost.seqs) == 0 && !r.Summary {
+		return lost, err
+	}
+	plan, err := p.node.CallShard(&cluster.ShardCall{
+		Op: cluster.OpPlanPurge, Shard: state.Of([]byte(id)), ID: id, Key: own.Key,
+		Purge: cluster.LostPurge{Key: r.MessageKey(), PurgedMs: r.PurgedMs, Seqs: lost.seqs},
+	})
+	if errors.Is(err, shard.ErrChanged) {
+		return lost, errRaced
+	} else if err != nil {
+		return lost, err
+	}
+	lost.inSummary = plan.Data
+	return lost, nil
+}
+
+// unerased returns the messages of a purge that the context still has. Messages that were appended
+// here after the purge have the same seqs as lost ones, and stay.
+func (p *promotion) unerased(id string, own *cluster.Found, r *archive.PurgeRecord) (seqs []ring.Range, err error) {
 	for _, span := range ring.Without(r.Seqs, own.Erased) {
 		if span.From <= own.Archived {
 			seqs = append(seqs, ring.Range{From: span.From, To: min(span.To, own.Archived)})
@@ -96,18 +190,18 @@ func (p *promotion) replayMessages(id string, own *cluster.Found, r *archive.Pur
 			return nil
 		})
 		if err != nil {
-			return err
+			return nil, err
 		}
 	}
-	if len(seqs) == 0 {
-		return nil
-	}
-	p.count(func(r *Report) { r.Purges++ })
-	return p.submit(encodePurgeMessages(id, own.Born, seqs))
+	return ring.Union(seqs, nil), nil
 }
 
-func encodePurgeMessages(id string, born uint64, seqs []ring.Range) []byte {
-	return state.PurgeInArchive(state.EncodePurgeMessages(nil, []byte(id), born, [16]byte{}, ring.Union(seqs, nil)))
+func encodePurge(id string) []byte { return state.PurgeInArchive(state.EncodePurge(nil, []byte(id))) }
+
+// encodePurgeMessages returns a purge of messages. With the key of their id, the context also
+// remembers not to store that id again.
+func encodePurgeMessages(id string, born uint64, key [16]byte, seqs []ring.Range) []byte {
+	return state.PurgeInArchive(state.EncodePurgeMessages(nil, []byte(id), born, key, ring.Union(seqs, nil)))
 }
 
 // journal is what the journal of purges says about one id.
@@ -117,7 +211,7 @@ type journal []archive.PurgeRecord
 // firstMs. Birth 0 recurs once a shard has forgotten a purge, so the time decides there.
 func (j journal) purged(born uint64, firstMs int64) bool {
 	for _, r := range j {
-		if len(r.Seqs) == 0 && r.Index > born && (born != 0 || r.PurgedMs >= firstMs) {
+		if r.Whole() && !r.Skipped && r.Index > born && (born != 0 || r.PurgedMs >= firstMs) {
 			return true
 		}
 	}
@@ -127,20 +221,26 @@ func (j journal) purged(born uint64, firstMs int64) bool {
 // lastPurge returns the time of the newest purge of a whole context, or 0.
 func (j journal) lastPurge() (ms int64) {
 	for _, r := range j {
-		if len(r.Seqs) == 0 {
+		if r.Whole() && !r.Skipped {
 			ms = max(ms, r.PurgedMs)
 		}
 	}
 	return ms
 }
 
-// erased returns the purged messages of the newest context with the id, which has this birth.
-func (j journal) erased(born uint64) (seqs []ring.Range) {
+// skippedAfter reports whether a purge of the whole context that was created at a time is skipped.
+func (j journal) skippedAfter(createdMs int64) bool {
+	return slices.ContainsFunc(j, func(r archive.PurgeRecord) bool { return r.Whole() && r.Skipped && r.PurgedMs >= createdMs })
+}
+
+// within returns the purges of messages of the newest context with the id, which has this birth.
+// Skipped ones count, since the archive has erased those messages all the same.
+func (j journal) within(born uint64) (purges journal) {
 	since := j.lastPurge()
 	for _, r := range j {
-		if r.Born == born && r.PurgedMs >= since {
-			seqs = ring.Union(seqs, r.Seqs)
+		if len(r.Seqs) > 0 && r.Born == born && r.PurgedMs >= since {
+			purges = append(purges, r)
 		}
 	}
-	return seqs
+	return purges
 }

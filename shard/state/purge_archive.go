@@ -92,9 +92,13 @@ func (m *Machine) LeftInArchive() int {
 
 // PurgedID is a purged context, or one of which messages were purged.
 type PurgedID struct {
-	ID    string       // with Seqs: View.HistoryID
-	Index uint64       // of the purge in the shard's log
-	Seqs  []ring.Range // of the messages; nil: the whole context
+	ID    string // with Within: View.HistoryID
+	Index uint64 // of the purge in the shard's log
+
+	// Within says that the context stays. Without Seqs, only its summary has lost something.
+	Within bool
+	Seqs   []ring.Range // of the messages
+	Key    [16]byte     // MessageErasure.Key
 
 	PurgedMs int64
 }
@@ -113,7 +117,7 @@ func (m *Machine) PurgedInArchive() (list []PurgedID) {
 	}
 	for i := range e.messages.list {
 		if x := &e.messages.list[i]; x.archived != "" {
-			list = append(list, PurgedID{ID: x.archived, Index: x.Index, Seqs: x.Seqs, PurgedMs: x.PurgedMs})
+			list = append(list, PurgedID{ID: x.archived, Index: x.Index, Within: true, Seqs: x.Seqs, Key: x.Key, PurgedMs: x.PurgedMs})
 		}
 	}
 	e.mu.RUnlock()

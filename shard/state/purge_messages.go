@@ -99,7 +99,8 @@ func (m *Machine) applyPurgeMessages(ctx *Context, res *Result) (changed bool) {
 		Context: eraseName(c.id), Born: old.Born, Key: c.key,
 		Index: m.index, PurgedMs: res.PurgedMs, Seqs: seqs,
 	}
-	if c.has&flagInArchive != 0 && len(seqs) > 0 {
+	// An archive has no summaries, but its journal has to have their purges before they are done.
+	if c.has&flagInArchive != 0 && (len(seqs) > 0 || m.rules.Load() >= RulesTally) {
 		x.archived = historyID(ctx.id, old.Born)
 	}
 	e.addMessages(x)

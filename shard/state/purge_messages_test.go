@@ -126,7 +126,7 @@ func TestPurgeMessagesReceipt(t *testing.T) {
 	for range 2 {
 		require.Equal(t, index, k.m.NewestPurge())
 		require.Equal(t, 1, k.m.LeftInArchive())
-		require.Equal(t, []PurgedID{{ID: "talk", Index: index, Seqs: secretSeqs(), PurgedMs: purgedMs(k.m, "talk")}}, k.m.PurgedInArchive())
+		require.Equal(t, []PurgedID{{ID: "talk", Index: index, Within: true, Key: [16]byte{1}, Seqs: secretSeqs(), PurgedMs: purgedMs(k.m, "talk")}}, k.m.PurgedInArchive())
 		require.Equal(t, secretSeqs(), k.m.ErasedMessages(math.MaxUint64, math.MaxUint64)("talk"))
 		require.Empty(t, k.m.ErasedMessages(math.MaxUint64, math.MaxUint64)("other"))
 		require.False(t, k.m.ArchiveHasPurged("talk"), "the rest of the context is archived")

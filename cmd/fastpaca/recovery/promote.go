@@ -23,17 +23,30 @@ func Promote(args []string, stdout, stderr io.Writer) int {
 	c := &command{name: "promote", stdout: stdout, stderr: stderr}
 	fs := c.flags(promoteUsage)
 	node := ask.NewFlags(fs)
+	var opt standby.Options
+	fs.BoolVar(&opt.DryRun, "dry-run", false, "list what it would purge and adopt, and change nothing")
+	skip := fs.String("skip-purges", "", "do not repeat the purges in this `file`, which has lines of --dry-run")
 	if _, code, done := ask.ParseArgs(fs, args, 0); done {
 		return code
 	}
-	return c.run(func(ctx context.Context) error {
+	return c.run(func(ctx context.Context) (err error) {
+		if *skip != "" {
+			opt.SkipPurges, err = readPurgeIDs(*skip)
+			if err != nil {
+				return usageError(err.Error())
+			}
+		}
+		request := client.Request{Path: "/v1/cluster/promote"}
+		if opt.DryRun || *skip != "" {
+			request = client.Request{Path: "/v1/cluster/promotion", Body: opt}
+		}
 		store, err := connect(ctx, node)
 		if err != nil {
 			return err
 		}
 		for {
 			var r standby.Report
-			if err := post(ctx, store, client.Request{Path: "/v1/cluster/promote"}, &r); err != nil {
+			if err := post(ctx, store, request, &r); err != nil {
 				return err
 			}
 			if r.State != "running" { // the node waits for the end before it says so
@@ -51,11 +64,17 @@ func (c *command) promoted(r *standby.Report) error {
 		return nil
 	case "failed":
 		return errors.New(r.Error + "; the store stays in standby")
+	case "planned":
+		c.printPlan(r)
+		return nil
 	}
 	c.printf("the store is promoted: adopted %d messages and %d new contexts, replayed %d purges and %d token revocations",
 		r.Adopted, r.Created, r.Purges, r.Revoked)
+	if r.Updated > 0 {
+		c.printf("%d contexts got newer metadata, soft deletions or TTLs from the archive", r.Updated)
+	}
 	if r.Adopted > 0 {
-		c.printf("an archive has no edits, summaries or settings: those of the lost period are not recovered")
+		c.printf("an archive has no edits, summaries, budgets or policies: those of the lost period are not recovered")
 	}
 	if r.Missing > 0 {
 		c.printf("the archive lacks %d messages, which are adopted as erased messages", r.Missing)

@@ -169,7 +169,7 @@ func (c *command) fromArchive(ctx context.Context, dir string) error {
 	c.printf("recovered %d contexts with %d messages to %s; left out %d purged contexts", got.Contexts, got.Messages, dir, got.Purged)
 	c.printf("Not recovered, because an archive does not have them:\n" +
 		"  - messages that were not archived yet, and contexts without an archived message\n" +
-		"  - budgets, policies and TTLs: every context has the defaults\n" +
+		"  - budgets and policies: every context has the defaults; the promotion takes TTLs from Postgres\n" +
 		"  - summaries, compactions, usage reports and idempotency keys\n" +
 		"  - edits: replaced and removed messages are in the live view again")
 	if got.WithoutMetadata > 0 {

@@ -1036,7 +1036,7 @@ export interface components {
             stack?: string;
         };
         Promotion: {
-            /** @description `running`, `promoted`, `failed`, or `active` if the store was not in standby. */
+            /** @description `running`, `promoted`, `planned` after a dry run, `failed`, or `active` if the store was not in standby. */
             state: string;
             /** @description Why the promotion failed. The store stays in standby. */
             error?: string;
@@ -1052,6 +1052,28 @@ export interface components {
              * @description Contexts that only the archive had.
              */
             created_contexts?: number;
+            /**
+             * Format: int64
+             * @description Contexts whose metadata, soft deletion or TTL the archive had in a newer state.
+             */
+            updated_contexts?: number;
+            /** @description What a promotion would do, after a dry run. */
+            steps?: {
+                /** @description `purge`, `purge_messages`, `purge_summary`, `create`, `adopt` or `update`. */
+                action: string;
+                context_id: string;
+                /** Format: int64 */
+                messages?: number;
+                /** @description For skip_purges. */
+                purge_id?: string;
+                /** Format: date-time */
+                purged_at?: string;
+            }[];
+            /**
+             * Format: int64
+             * @description Steps beyond the first 20,000.
+             */
+            omitted_steps?: number;
             /**
              * Format: int64
              * @description Messages that only the archive had.

@@ -10,6 +10,8 @@ CREATE TABLE IF NOT EXISTS fastpaca_contexts (
     updated_at timestamptz NOT NULL,
     last_seq   bigint      NOT NULL
 );
+-- 0: the context never expires. NULL: unknown.
+ALTER TABLE fastpaca_contexts ADD COLUMN IF NOT EXISTS ttl_seconds bigint;
 
 -- Each message with its text and its context. A context may be some seconds behind its messages.
 CREATE OR REPLACE VIEW fastpaca_messages AS
