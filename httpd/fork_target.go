@@ -37,6 +37,9 @@ func (s *Server) serveForkWrite(ctx *fasthttp.RequestCtx, w *work) {
 // forkGuardHolds checks the precondition in w.view, or writes the error. Each further read of the
 // request checks it again, since commands that replace a window hold for the version that was read.
 func forkGuardHolds(ctx *fasthttp.RequestCtx, w *work) bool {
+	if turnGuard(ctx, w) != nil {
+		return turnGuardHolds(ctx, w)
+	}
 	if fork.GuardHolds(string(forkGuard(ctx, w)), w.view.CreatedMs(), w.view.Ext.Metadata) {
 		return true
 	}

@@ -194,7 +194,7 @@ func (s *Server) place(ctx *fasthttp.RequestCtx, w *work) {
 	switch {
 	case w.op.runs == here || w.id == nil:
 		w.op.serve(s, ctx, w)
-	case forkGuard(ctx, w) != nil:
+	case forkGuard(ctx, w) != nil, turnGuard(ctx, w) != nil:
 		s.serve(ctx, w, (*Server).serveForkWrite)
 	default:
 		s.serve(ctx, w, w.op.serve)

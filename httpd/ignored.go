@@ -6,6 +6,7 @@ import (
 
 	"github.com/fastpaca/context-store/httpd/body"
 	"github.com/fastpaca/context-store/internal/feature/fork"
+	"github.com/fastpaca/context-store/internal/feature/gateway/turns"
 	"github.com/fastpaca/context-store/internal/feature/purge"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/utf"
@@ -59,7 +60,8 @@ func nameParameters(ctx *fasthttp.RequestCtx, w *work) {
 		pairs := filters && bytes.HasPrefix(name, []byte("metadata["))
 		match := w.local && w.route == routePurge && string(name) == purge.MatchParameter
 		copier := w.local && string(name) == fork.GuardParameter
-		if len(raw) > 0 && !pairs && !match && !copier && (!slices.Contains(known, string(name)) || needsView(ctx, w, name)) {
+		turn := w.local && string(name) == turns.GuardParameter
+		if len(raw) > 0 && !pairs && !match && !copier && !turn && (!slices.Contains(known, string(name)) || needsView(ctx, w, name)) {
 			ignored = append(ignored, raw)
 		}
 	}

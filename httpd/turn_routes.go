@@ -85,7 +85,7 @@ func (s *Server) readTurnState(ctx *fasthttp.RequestCtx, w *work, st *turns.Stat
 		writeOutcome(ctx, state.CodeTombstoned)
 		return false
 	}
-	st.Incarnation = strconv.FormatInt(v.CreatedMs(), 10) + "." + strconv.FormatUint(v.Ext.Born, 10)
+	st.Incarnation = incarnationOf(v)
 	st.Version, st.LastSeq, st.Anchor = v.Version, v.Last, v.Ext.Edits.Down(v.Last)
 	return true
 }

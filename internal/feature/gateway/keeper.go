@@ -160,7 +160,7 @@ func (k *keeper) write(ctx context.Context, piece []byte, ttl time.Duration) err
 	if len(piece) > 0 {
 		body = append(body, jsonscan.Field{"text", quote(string(piece))})
 	}
-	path := feature.ContextPath(k.turn.id, "/drafts/"+url.PathEscape(k.turn.key))
+	path := feature.ContextPath(k.turn.id, "/drafts/"+url.PathEscape(k.turn.key)+turns.Guard(k.turn.Incarnation))
 	_, err := feature.Exchange(ctx, k.turn.store, http.MethodPost, path, body.Encode())
 	return err
 }

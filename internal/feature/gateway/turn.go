@@ -181,7 +181,11 @@ func (t *turn) commit(reply [][]byte, inputTokens uint64) (err error) {
 	if differs := max(inputTokens, t.UsedTokens) - min(inputTokens, t.UsedTokens); inputTokens > 0 && t.UsedTokens > 0 &&
 		differs > inputTokens/usageTolerance {
 		report := jsonscan.Fields{{"used_tokens", encodeNumber(t.UsedTokens)}, {"input_tokens", encodeNumber(inputTokens)}}
-		_, _ = feature.Call(ctx, t.store, http.MethodPost, feature.ContextPath(id, "/usage"), report.Encode())
+		below := "/usage"
+		if t.fork == "" {
+			below += turns.Guard(t.Incarnation)
+		}
+		_, _ = feature.Call(ctx, t.store, http.MethodPost, feature.ContextPath(id, below), report.Encode())
 	}
 	return nil
 }
@@ -207,7 +211,7 @@ func (t *turn) commitHere(ctx context.Context, messages []byte) error {
 			below += "?create=true"
 		}
 		// After a conflict, a summary or another write has come between the two calls.
-		if err := t.write(ctx, t.id, below, body); !errors.Is(err, client.ErrConflict) {
+		if err := t.write(ctx, t.id, below+turns.Guard(now.Incarnation), body); !errors.Is(err, client.ErrConflict) {
 			return err
 		}
 	}

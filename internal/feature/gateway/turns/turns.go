@@ -21,6 +21,18 @@ import (
 // the reply.
 const MaxInput = 900
 
+// GuardParameter is the precondition of each write of a turn: the State.Incarnation of its context.
+// It is not part of the API. An older leader ignores it.
+const GuardParameter = "if_incarnation"
+
+// Guard returns the query with that precondition. It is empty for a context that does not exist.
+func Guard(incarnation string) string {
+	if incarnation == "" {
+		return ""
+	}
+	return "?" + GuardParameter + "=" + incarnation
+}
+
 // Request begins a turn.
 type Request struct {
 	// Format, Budget, Cache and KeepThinking are the parameters of a window. Without a Format no

@@ -1,0 +1,41 @@
+package httpd
+
+import (
+	"bytes"
+	"strconv"
+
+	"github.com/fastpaca/context-store/internal/feature/gateway/turns"
+	"github.com/fastpaca/context-store/shard/state"
+	"github.com/valyala/fasthttp"
+)
+
+// A turn lasts as long as the model takes, and its context may be purged and created again for
+// another user meanwhile. A version does not tell the two apart, since both count from 0. So each
+// write of a turn has the precondition turns.GuardParameter, which is checked like that of a fork
+// (fork_target.go).
+
+// incarnationOf returns turns.State.Incarnation.
+func incarnationOf(v *state.View) string {
+	return strconv.FormatInt(v.CreatedMs(), 10) + "." + strconv.FormatUint(v.Ext.Born, 10)
+}
+
+// turnGuard returns the precondition of a request, nil if it has none.
+func turnGuard(ctx *fasthttp.RequestCtx, w *work) []byte {
+	if !w.local && !w.forwarded {
+		return nil
+	}
+	_, query := target(ctx)
+	if !bytes.Contains(query, []byte(turns.GuardParameter)) {
+		return nil
+	}
+	return ctx.QueryArgs().Peek(turns.GuardParameter)
+}
+
+// turnGuardHolds checks the precondition in w.view, or writes the error.
+func turnGuardHolds(ctx *fasthttp.RequestCtx, w *work) bool {
+	if string(turnGuard(ctx, w)) == incarnationOf(&w.view) {
+		return true
+	}
+	writeError(ctx, errContextNotFound, "the context was purged while the model replied, and nothing was stored")
+	return false
+}
