@@ -13,8 +13,10 @@ import (
 
 	"github.com/fastpaca/context-store/cluster"
 	"github.com/fastpaca/context-store/cluster/place"
+	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/window"
 )
 
 // The backup and restore commands talk to any node through POST /v1/cluster/backup. The bodies are
@@ -172,7 +174,8 @@ func (s *Server) info() (Info, error) {
 
 // command encodes a step of a load. The state machine validates the data.
 func (s *Server) command(req *request) ([]byte, error) {
-	if pm := s.Node.Map(); pm == nil || pm.Rules < state.RulesKeep {
+	pm := s.Node.Map()
+	if pm == nil || pm.Rules < state.RulesKeep {
 		return nil, cluster.ErrOlder
 	}
 	var marker map[string]string
@@ -193,6 +196,9 @@ func (s *Server) command(req *request) ([]byte, error) {
 	case opBegin:
 		return req.Load.Begin(nil, req.Ms), nil
 	case opRun:
+		if pm.Rules >= state.RulesTally {
+			data = withFacts(data)
+		}
 		return req.Load.Run(nil, req.LiveFrom, data), nil
 	case opFinish:
 		return req.Load.Finish(nil, data), nil
@@ -204,4 +210,31 @@ func (s *Server) command(req *request) ([]byte, error) {
 		return cmd, nil
 	}
 	return nil, ErrRequest
+}
+
+// withFacts gives details to those messages of a run that had left memory when they were backed up.
+// From state.RulesTally on, the state machine does not read messages itself.
+func withFacts(run []byte) []byte {
+	msgs, err := state.ParseRun(run)
+	if err != nil {
+		return run // the state machine rejects it
+	}
+	var intake window.Intake
+	for i := range msgs {
+		m := &msgs[i]
+		if m.Version != 0 {
+			continue
+		}
+		msg, ok := state.ParseStored(m.JSON, m.Seq)
+		if !ok {
+			return run
+		}
+		intake.Complete(&msg, m.JSON)
+		m.Version, m.Tokens, m.Aux = 1, msg.Tokens, msg.Aux // the load assigns the real version
+		m.Flags = msg.Flags & ring.HeadFlags &^ state.FlagNoMetadata
+		if m.Flags&ring.FlagRead != 0 {
+			m.Flags |= ring.FlagCurrent
+		}
+	}
+	return state.AppendRun(nil, msgs)
 }

@@ -147,6 +147,10 @@ func (m *Machine) loadRun(ctx *Context, res *Result) (changed bool) {
 			msg, _ := ParseStored(s.JSON, s.Seq)
 			msg = m.keeper().complete(msg)
 			s.Tokens, s.Flags, s.Aux = msg.Tokens, msg.Flags&ring.HeadFlags, msg.Aux
+			if m.rules.Load() >= RulesTally {
+				// In a slot that bit is ring.FlagCurrent, which is invalid without facts.
+				s.Flags &^= FlagNoMetadata
+			}
 		}
 		res.LastSeq = ctx.log.Append(s.JSON, s.Aux, ring.Meta{Tokens: s.Tokens, Flags: s.Flags, Version: h.Version})
 	}
