@@ -113,6 +113,7 @@ SEQUENTIAL := $(SEQUENTIAL)|RoundTrip|ExportOfSome|StoredConversationsAreRealist
 SEQUENTIAL := $(SEQUENTIAL)|PurgesOfMessagesHaveALimit|TransferIsWholeOrNothing|EveryFlippedBitIsNoticed
 SEQUENTIAL := $(SEQUENTIAL)|WorkIsLinear|PinnedLogs|UnusualInputAgainstModel|PlanOfEveryShortWindow
 SEQUENTIAL := $(SEQUENTIAL)|PDFObjectStreams|Tokens|ImageLimits|VocabularyIsTheLibrarys|MergeIsLinear|Erase|Model
+SEQUENTIAL := $(SEQUENTIAL)|EveryFileCorrupt|ReplaceKeepsTheLiveContext|RescueKeepsTheStore
 # Tests that `make test` does not run, and that take too long under the race detector: five nodes in
 # one process, and sweeps over crashes or corruption. Shorter tests cover their concurrency.
 HEAVY := GrowAndShrink|FiveNodesLoseTwo|VerifyAndSalvage|IncrementalBackupIsSmall

@@ -70,8 +70,8 @@ func recordOf(shard uint32, x *state.PurgedID) PurgeRecord {
 	return r
 }
 
-// hiddenMark precedes PurgeRecord.Context in a stored record with Summary or Skipped. Commit 39acc05
-// would take such a record for a purge to repeat in full. With the mark it matches no context.
+// hiddenMark precedes PurgeRecord.Context in a stored record with Summary or Skipped. Commit
+// 39acc05 would take it for a purge to repeat in full. With the mark it matches no context.
 const hiddenMark = "~"
 
 func encodeRecords(records []PurgeRecord) []byte {

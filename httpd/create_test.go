@@ -311,7 +311,8 @@ func TestAcceptedAreDescribed(t *testing.T) {
 			require.ElementsMatch(t, slices.Collect(maps.Keys(members)), op.feature.Fields, "%s %s", method, r)
 			continue
 		}
-		if r == routePurges { // it rejects unknown fields, so nameFields must leave it alone
+		// These reject unknown fields, so nameFields must leave them alone.
+		if r == routePurges || r == "/v1/cluster/promotion" {
 			require.True(t, op.runs == here && op.fields == 0)
 			continue
 		}

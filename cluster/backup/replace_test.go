@@ -14,7 +14,7 @@ import (
 	"github.com/fastpaca/context-store/shard/state"
 )
 
-func TestReplace(t *testing.T) {
+func TestReplaceKeepsTheLiveContext(t *testing.T) {
 	s, repo := startStore(t, t.TempDir(), shard.Options{}), newRepository(t)
 	s.add("chat", "backed up")
 	m := s.backUp(repo, Options{}).Manifest

@@ -103,7 +103,8 @@ func newRig(t *testing.T) *rig {
 		}
 		return true
 	}, time.Minute, 5*time.Millisecond)
-	r.archive.notes[markKey(node)] = []byte(`{"count":9,"nonce":1,"ms":1}`) // the original has run on
+	// The original has run on.
+	r.archive.notes[markKey(node)] = []byte(`{"count":9,"nonce":1,"ms":1}`)
 	return r
 }
 
@@ -258,6 +259,7 @@ func TestDryRunAndSkippedPurges(t *testing.T) {
 
 	require.Equal(t, "promoted", r.promote(Options{SkipPurges: []string{mistake}}).State)
 	require.False(t, r.found("meant").Exists)
+	require.NotContains(t, fmt.Sprintf("%s", r.archive.notes), `"`+archive.HashID("mistake"), "an older release would repeat it")
 	r.enterStandby()
 	require.Equal(t, "promoted", r.promote(Options{}).State)
 	require.True(t, r.found("mistake").Exists, "no later promotion repeats it")

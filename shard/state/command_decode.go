@@ -201,13 +201,8 @@ func (c *command) decodeBody(r *reader) error {
 			return errValue
 		}
 	case kindPurge:
-		if c.has&flagMatch != 0 {
-			if c.match = r.bytes(); !r.bad && !c.match.Valid() {
-				return errValue
-			}
-		}
-		if c.has&flagUnread != 0 {
-			c.place = r.u32()
+		if !c.decodePurge(r) {
+			return errValue
 		}
 	case kindErased:
 		if !c.decodeErased(r) {

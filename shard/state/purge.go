@@ -18,6 +18,17 @@ func GuardPurge(cmd []byte, ifVersion uint64) []byte {
 	return binary.LittleEndian.AppendUint64(cmd, ifVersion)
 }
 
+// decodePurge reads what precedes the if_version of a purge.
+func (c *command) decodePurge(r *reader) bool {
+	if c.has&flagMatch != 0 {
+		c.match = r.bytes()
+	}
+	if c.has&flagUnread != 0 {
+		c.place = r.u32()
+	}
+	return r.bad || c.has&flagMatch == 0 || c.match.Valid()
+}
+
 // versionMatches reports whether the if_version of the current purge, if it has one, holds. If not,
 // res is the result.
 func (m *Machine) versionMatches(version uint64, res *Result) bool {

@@ -11,7 +11,7 @@ const (
 	// RulesFirst are those of every shard that was never raised. Windows are cut by messages and
 	// tokens.
 	RulesFirst = 0
-	// RulesUnits cut windows in units that model providers accept (package ring, select.go). They
+	// RulesUnits cut windows in units that model providers accept (package legacy). They
 	// allow ring.FactFlags in appends, the strategy Budget, summaries through a seq, claims, usage
 	// reports, appends that create, puts that create only, versions of metadata, edits of the
 	// history, and contexts that are restored and purged.

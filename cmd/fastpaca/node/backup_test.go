@@ -295,6 +295,9 @@ func TestBackupAndRestore(t *testing.T) {
 				require.True(t, a == b, "%s%s\nwant %.900s\n got %.900s", id, path, a, b)
 			}
 		}
+		original.await("the audit line of a replacement", func() bool {
+			return regexp.MustCompile(`"type":"purge".*/v1/cluster/backup.*"context_id":"long"`).MatchString(original.log.String())
+		})
 		original.add("long", "it goes on")
 		require.Len(t, original.history("reborn"), 400)
 	})
