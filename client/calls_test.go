@@ -2,7 +2,11 @@ package client_test
 
 import (
 	"encoding/json"
+	"io"
+	"net/http"
+	"net/http/httptest"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -52,6 +56,29 @@ func TestRecallAndPromote(t *testing.T) {
 	promotion, err := store.Promote(ctx)
 	require.NoError(t, err)
 	require.Equal(t, "active", promotion.State)
+	promotion, err = store.PromoteWith(ctx, client.PromoteOptions{DryRun: true, SkipPurges: []string{"p1"}})
+	require.NoError(t, err)
+	require.Equal(t, "active", promotion.State)
+}
+
+// TestPromoteWith has a server of its own, because an active store ignores the options.
+func TestPromoteWith(t *testing.T) {
+	sent := make(chan string, 1)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		sent <- r.URL.Path + " " + string(body)
+		w.Header().Set("Content-Type", "application/json")
+		_, _ = io.WriteString(w, `{"state":"planned","omitted_steps":3,"steps":[{"action":"purge_messages",
+			"context_id":"a","messages":2,"purge_id":"p2","purged_at":"2025-01-24T12:00:15Z"}]}`)
+	}))
+	defer server.Close()
+	store := &client.Client{Addr: server.URL}
+	plan, err := store.PromoteWith(t.Context(), client.PromoteOptions{DryRun: true, SkipPurges: []string{"p1"}})
+	require.NoError(t, err)
+	require.Contains(t, <-sent, `/v1/cluster/promotion {"dry_run":true,"skip_purges":["p1"]}`)
+	at := time.Date(2025, 1, 24, 12, 0, 15, 0, time.UTC)
+	step := client.PromotionStep{Action: "purge_messages", ContextID: "a", Messages: 2, PurgeID: "p2", PurgedAt: at}
+	require.Equal(t, &client.Promotion{State: "planned", Steps: []client.PromotionStep{step}, OmittedSteps: 3}, plan)
 }
 
 func TestGuardedPurges(t *testing.T) {

@@ -100,3 +100,18 @@ test('versions, pages, drafts and explanations', async () => {
   await chat.stopDraft('k');
   assert.equal((await chat.draftState('k')).open, false);
 });
+
+test('a promotion sends its options', async () => {
+  const sent = [];
+  const watched = createClient({
+    baseUrl,
+    fetch: (url, init) => {
+      sent.push(JSON.parse(init.body));
+      return fetch(url, init);
+    },
+  });
+  const { state } = await watched.promoteWith({ dryRun: true, skipPurges: ['p1'] });
+  assert.equal(state, 'active');
+  assert.deepEqual(sent, [{ dry_run: true, skip_purges: ['p1'] }]);
+  await assert.rejects(client.promoteWith({ dryRun: 'yes' }), { status: 400 });
+});

@@ -355,6 +355,13 @@ class Calls(unittest.TestCase):
             event = next(event for event in events if event["type"] != "synced")
             self.assertEqual((event["type"], event["needs_compaction"]), ("changed", True))
 
+    def test_promote_with(self) -> None:
+        promotion = self.client.promote_with(dry_run=True, skip_purges=["p1"])
+        self.assertEqual(promotion["state"], "active")
+        # An active store ignores the options, so only its refusals show that they arrive.
+        self.refused("invalid_json", self.client.promote_with, dry_run="yes")
+        self.refused("invalid_json", self.client.promote_with, skip_purges=[1])
+
     def test_others(self):
         self.client.ready()
         self.assertEqual(self.client.promote()["state"], "active")

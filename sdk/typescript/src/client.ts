@@ -66,6 +66,13 @@ export interface TokenOptions extends CallOptions {
   expiresIn?: number;
 }
 
+export interface PromoteOptions extends CallOptions {
+  /** Only lists the `steps`. */
+  dryRun?: boolean;
+  /** The `purge_id` of each step to leave out. */
+  skipPurges?: readonly string[];
+}
+
 export class FastpacaClient {
   private readonly transport: Transport;
 
@@ -181,6 +188,15 @@ export class FastpacaClient {
   /** Starts to end the standby of a restored store. Call it again while `state` is `running`. */
   promote(options: CallOptions = {}): Promise<Promotion> {
     return this.transport.send('POST', '/cluster/promote', options, expecting('state'));
+  }
+
+  /**
+   * Plans a promotion, or promotes without some purges. Call it again with the same options while
+   * `state` is `running`.
+   */
+  promoteWith({ dryRun, skipPurges, ...options }: PromoteOptions): Promise<Promotion> {
+    const body = { dry_run: dryRun, skip_purges: skipPurges };
+    return this.transport.send('POST', '/cluster/promotion', { ...options, body }, expecting('state'));
   }
 
   /** Cancels `drain`. */

@@ -222,6 +222,18 @@ class AsyncClient:
         promotion: Promotion = await self._call("state", "POST", "/v1/cluster/promote")
         return promotion
 
+    async def promote_with(
+        self, *, dry_run: bool = False, skip_purges: Sequence[str] = ()
+    ) -> Promotion:
+        """Plans a promotion, or promotes without some purges.
+
+        `dry_run` only lists the `steps`. `skip_purges` has the `purge_id` of each step to leave
+        out. Call it again with the same arguments while `state` is "running".
+        """
+        body = {"dry_run": dry_run, "skip_purges": skip_purges}
+        promotion: Promotion = await self._call("state", "POST", "/v1/cluster/promotion", body=body)
+        return promotion
+
     async def request(
         self,
         method: str,

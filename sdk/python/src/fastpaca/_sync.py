@@ -265,6 +265,7 @@ class Client:
     drain = _blocking(AsyncClient.drain)
     undrain = _blocking(AsyncClient.undrain)
     promote = _blocking(AsyncClient.promote)
+    promote_with = _blocking(AsyncClient.promote_with)
     request = _blocking(AsyncClient.request)
     close = _blocking(AsyncClient.close)
 

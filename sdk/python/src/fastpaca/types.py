@@ -228,6 +228,17 @@ class DraftState(TypedDict):
     open: bool
 
 
+class _PromotionStep(TypedDict, total=False):
+    messages: int
+    purge_id: str  # for skip_purges
+    purged_at: str
+
+
+class PromotionStep(_PromotionStep):
+    action: Literal["purge", "purge_messages", "purge_summary", "create", "adopt", "update"]
+    context_id: str
+
+
 class _Promotion(TypedDict, total=False):
     error: str
     warning: str
@@ -239,10 +250,12 @@ class _Promotion(TypedDict, total=False):
     revoked_tokens: int
     diverged_contexts: int
     recovered: list[Any]
+    steps: list[PromotionStep]  # after a dry run
+    omitted_steps: int
 
 
 class Promotion(_Promotion):
-    state: Literal["running", "promoted", "failed", "active"]
+    state: Literal["running", "promoted", "planned", "failed", "active"]
 
 
 class Hit(TypedDict):
