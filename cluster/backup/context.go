@@ -50,6 +50,7 @@ type contextLoad struct {
 	store   Transport
 	entry   *entry
 	fields  *state.Portable
+	rules   uint32 // of the backup
 	load    state.Load
 	inStore bool   // Archived can be used
 	last    uint64 // the newest message that the store has of this load
@@ -77,6 +78,7 @@ func (c *contextLoad) find(ctx context.Context, m *Manifest) error {
 	if err != nil {
 		return err
 	}
+	c.rules = top.Rules
 	l, err := c.packs.listing(ctx, top.Shards[state.Of([]byte(c.ID))].Contexts)
 	if err != nil {
 		return err
@@ -151,6 +153,7 @@ func (c *contextLoad) run(ctx context.Context) (err error) {
 
 // step sends one step of the load, and returns the newest seq that the context has.
 func (c *contextLoad) step(ctx context.Context, req *request, data []byte) (last uint64, err error) {
+	req.Rules = c.rules
 	req.Load, req.Data = c.load, encoder().EncodeAll(data, nil)
 	resp, err := c.store.send(ctx, req)
 	if err != nil {

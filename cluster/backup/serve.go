@@ -41,6 +41,7 @@ type request struct {
 	Load     state.Load
 	Ms       int64
 	LiveFrom uint64
+	Rules    uint32               // the state machine version that the backup needs
 	For      *cluster.Incarnation // of opPurge
 	Data     []byte               // in zstd, so that the largest message fits the limit on bodies
 }
@@ -175,7 +176,7 @@ func (s *Server) info() (Info, error) {
 // command encodes a step of a load. The state machine validates the data.
 func (s *Server) command(req *request) ([]byte, error) {
 	pm := s.Node.Map()
-	if pm == nil || pm.Rules < state.RulesKeep {
+	if pm == nil || pm.Rules < max(state.RulesKeep, req.Rules) {
 		return nil, cluster.ErrOlder
 	}
 	var marker map[string]string

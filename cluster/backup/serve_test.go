@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/fastpaca/context-store/cluster"
 	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
@@ -34,4 +35,14 @@ func TestLoadOfMessagesWithoutDetails(t *testing.T) {
 		require.Equal(t, state.CodeOK, s.node.Read([]byte(id), &v))
 		require.Equal(t, want, v.Slot(1).Flags&trusted, id)
 	}
+}
+
+// A store that is held at an older version may yet be rolled back to a build that cannot read it.
+func TestLoadFromANewerBackup(t *testing.T) {
+	s := startStore(t, t.TempDir(), shard.Options{})
+	load := state.Load{ID: "c", Marker: []byte(`{"` + markerField + `":"1"}`)}
+	c := &contextLoad{store: s.transport, load: load, rules: state.NewestRules + 1}
+	_, err := c.step(ctx, &request{Op: opBegin, Ms: 1}, nil)
+	require.ErrorIs(t, err, cluster.ErrOlder)
+	require.Equal(t, state.CodeNotFound.String(), s.texts("c"))
 }
