@@ -21,6 +21,7 @@ import (
 //
 // One list by prefix finds the forks. Each member expires by its own TTL, and another context may
 // then take the id of the root. CREATED, the root's created_at in milliseconds, tells them apart.
+// legacy_forks.go covers the ids of an earlier release, which lack it.
 
 const (
 	forkInfix = feature.ForkInfix
@@ -30,6 +31,8 @@ const (
 	reusedMark = "gateway_root_reused"
 	// maxRootID leaves room for the suffix in an id of 255 bytes.
 	maxRootID = 210
+	// noRootMs is the createdMs of a family without members.
+	noRootMs = -1
 )
 
 var forkPattern = regexp.MustCompile(`^(.+)` + forkInfix + `([0-9]{1,15})-[0-9a-f]{12}$`)
@@ -40,7 +43,25 @@ type family struct {
 	createdMs int64
 }
 
-// familyOfFork reads an id. For a context that is no fork of the gateway, it returns only the root.
+// relative is a context whose id has a given root, and the family that it belongs to.
+type relative struct {
+	client.Info
+	family family
+	// branch is the id of the oldest ancestor of a legacy fork, and empty for other contexts.
+	branch string
+}
+
+// rootOf returns the id of the root. A context that is no fork of the gateway is its own root.
+func rootOf(id string) (root string, isFork bool) {
+	l, isLegacy := lineageOf(id)
+	if isLegacy {
+		return l.root, true
+	}
+	f, isFork := familyOfFork(id)
+	return f.root, isFork
+}
+
+// familyOfFork reads an id that has CREATED. For any other, it returns only the id as the root.
 func familyOfFork(id string) (f family, isFork bool) {
 	m := forkPattern.FindStringSubmatch(id)
 	if m == nil {
@@ -50,7 +71,7 @@ func familyOfFork(id string) (f family, isFork bool) {
 	return family{m[1], createdMs}, true
 }
 
-// familyOf returns the family of a context that was created at createdMs.
+// familyOf returns the family of a context that was created at createdMs, and is no legacy fork.
 func familyOf(id string, createdMs int64) family {
 	f, isFork := familyOfFork(id)
 	if !isFork {
@@ -58,8 +79,6 @@ func familyOf(id string, createdMs int64) family {
 	}
 	return f
 }
-
-func (f family) has(c client.Info) bool { return familyOf(c.ID, c.CreatedAt.UnixMilli()) == f }
 
 func (f family) newForkID() (string, error) {
 	if len(f.root) > maxRootID {
@@ -78,49 +97,76 @@ func describe(ctx context.Context, store *client.Client, id string) (*client.Inf
 	return info, err
 }
 
-// relatives returns the members of all families with the root of the context id, without that
+// listRelatives returns the members of all families with the root of the context id, without that
 // context.
-func (f *Forks) relatives(ctx context.Context, id string) (list []client.Info, err error) {
-	own, isFork := familyOfFork(id)
-	for info, err := range f.store.Conversations(ctx, &client.ListOptions{Prefix: own.root + forkInfix, Order: "id", PageSize: 1000}) {
+func listRelatives(ctx context.Context, store *client.Client, id string) (list []client.Info, err error) {
+	rootID, isFork := rootOf(id)
+	for info, err := range store.Conversations(ctx, &client.ListOptions{Prefix: rootID + forkInfix, Order: "id", PageSize: 1000}) {
 		if err != nil {
 			return nil, err
 		}
-		other, _ := familyOfFork(info.ID)
-		if other.root == own.root && info.ID != id {
+		otherRoot, _ := rootOf(info.ID)
+		if otherRoot == rootID && info.ID != id {
 			list = append(list, info)
 		}
 	}
 	if !isFork {
 		return list, nil
 	}
-	root, err := describe(ctx, f.store, own.root)
+	root, err := describe(ctx, store, rootID)
 	if root != nil {
 		list = append(list, *root)
 	}
 	return list, err
 }
 
+// relate returns the context id and its relatives, each with its family. named describes that
+// context as it is or was, and is nil if it is unknown.
+func relate(id string, named *client.Info, others []client.Info) (self relative, relatives []relative) {
+	if named != nil {
+		all := withFamilies(append([]client.Info{*named}, others...))
+		return all[0], all[1:]
+	}
+	relatives = withFamilies(others)
+	own, isFork := familyOfFork(id)
+	l, isLegacy := lineageOf(id)
+	if isLegacy {
+		own = familyOfMissingLegacyFork(l, relatives)
+	} else if !isFork {
+		own = lastFamily(id, relatives)
+	}
+	return relative{family: own}, relatives
+}
+
+// relatives is listRelatives followed by relate.
+func (f *Forks) relatives(ctx context.Context, id string, named *client.Info) (self relative, relatives []relative, err error) {
+	others, err := listRelatives(ctx, f.store, id)
+	if err != nil {
+		return self, nil, err
+	}
+	self, relatives = relate(id, named, others)
+	return self, relatives, nil
+}
+
 // lastFamily returns the family that the id of a missing root names: the newest one that has had
 // it. After a purge by that id, none is left that it names.
-func lastFamily(root string, forks []client.Info) family {
-	last := family{root: root, createdMs: -1}
+func lastFamily(root string, forks []relative) family {
+	last := family{root: root, createdMs: noRootMs}
 	for _, c := range forks {
-		own, _ := familyOfFork(c.ID)
-		last.createdMs = max(last.createdMs, own.createdMs)
+		last.createdMs = max(last.createdMs, c.family.createdMs)
 	}
-	if slices.ContainsFunc(forks, func(c client.Info) bool { return last.has(c) && metadataOf(c)[reusedMark] != nil }) {
-		last.createdMs = -1
+	if slices.ContainsFunc(forks, func(c relative) bool { return c.family == last && metadataOf(c.Info)[reusedMark] != nil }) {
+		last.createdMs = noRootMs
 	}
 	return last
 }
 
 // markOlderFamilies notes in the forks of earlier roots that a later one has had their id. Once
 // that is purged, nothing else would keep a repetition of the purge from taking them for its own.
-func (f *Forks) markOlderFamilies(ctx context.Context, purged family, relatives []client.Info) error {
+func (f *Forks) markOlderFamilies(ctx context.Context, purged family, relatives []relative) error {
 	for _, c := range relatives {
-		own, isFork := familyOfFork(c.ID)
-		if !isFork || own.createdMs >= purged.createdMs || metadataOf(c)[reusedMark] != nil {
+		_, isFork := rootOf(c.ID)
+		if !isFork || c.family.createdMs >= purged.createdMs || metadataOf(c.Info)[reusedMark] != nil {
 			continue
 		}
 		err := f.send(ctx, http.MethodPatch, c.ID, "/metadata", []byte(`{"metadata":{"`+reusedMark+`":true}}`))

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -93,8 +94,8 @@ func (f *Forks) findFork(ctx context.Context) {
 
 // mayHaveFamily reports whether a change of the context id has to look for other members.
 func (f *Forks) mayHaveFamily(id, callerPrefix string) bool {
-	own, isFork := familyOfFork(id)
-	if !strings.HasPrefix(own.root, callerPrefix) {
+	root, isFork := rootOf(id)
+	if !strings.HasPrefix(root, callerPrefix) {
 		return false // the prefix covers a fork, but not its root
 	}
 	if isFork {
@@ -143,16 +144,11 @@ func (f *Forks) changeOthers(ctx context.Context, c feature.Change) (finish func
 	if apply == nil || err != nil {
 		return nil, err
 	}
-	relatives, err := f.relatives(ctx, c.Context)
+	self, relatives, err := f.relatives(ctx, c.Context, target)
 	if err != nil {
 		return nil, err
 	}
-	own, isFork := familyOfFork(c.Context)
-	if target != nil {
-		own = familyOf(target.ID, target.CreatedAt.UnixMilli())
-	} else if !isFork {
-		own = lastFamily(c.Context, relatives)
-	}
+	own := self.family
 	if c.Kind == feature.PurgeContext {
 		if err := f.markOlderFamilies(ctx, own, relatives); err != nil {
 			return nil, err
@@ -163,7 +159,7 @@ func (f *Forks) changeOthers(ctx context.Context, c feature.Change) (finish func
 		return nil, err
 	}
 	return func() error {
-		return bounded(func(ctx context.Context) error { return f.applyToAll(ctx, c.Context, own, done, apply) })
+		return bounded(func(ctx context.Context) error { return f.applyToAll(ctx, c.Context, target, own, done, apply) })
 	}, nil
 }
 
@@ -204,10 +200,11 @@ func (f *Forks) send(ctx context.Context, method, id, below string, body []byte)
 	return err
 }
 
-// applyToAll applies an action to the members other than id, until a list has no new one.
-func (f *Forks) applyToAll(ctx context.Context, id string, own family, done map[string]bool, apply action) error {
+// applyToAll applies an action to the members other than id, until a list has no new one. named
+// is as in relate.
+func (f *Forks) applyToAll(ctx context.Context, id string, named *client.Info, own family, done map[string]bool, apply action) error {
 	for range followPasses {
-		relatives, err := f.relatives(ctx, id)
+		_, relatives, err := f.relatives(ctx, id, named)
 		if err != nil {
 			return err
 		}
@@ -220,13 +217,13 @@ func (f *Forks) applyToAll(ctx context.Context, id string, own family, done map[
 }
 
 // applyToNew applies an action to the members among relatives that are not done yet.
-func applyToNew(ctx context.Context, own family, relatives []client.Info, done map[string]bool, apply action) (found bool, err error) {
+func applyToNew(ctx context.Context, own family, relatives []relative, done map[string]bool, apply action) (found bool, err error) {
 	var workers errgroup.Group
 	workers.SetLimit(followWorkers)
 	for _, c := range relatives {
-		if own.has(c) && !done[c.ID] {
+		if c.family == own && !done[c.ID] {
 			done[c.ID], found = true, true
-			workers.Go(func() error { return apply(ctx, c) })
+			workers.Go(func() error { return apply(ctx, c.Info) })
 		}
 	}
 	return found, workers.Wait()
@@ -248,9 +245,17 @@ func (f *Forks) Purged(prefix string, contexts []feature.Incarnation) error {
 }
 
 func (f *Forks) purgeFamily(ctx context.Context, c feature.Incarnation) error {
-	own, done, purge := familyOf(c.ID, c.CreatedAt.UnixMilli()), map[string]bool{}, f.request(http.MethodPost, "/purge")
-	relatives, err := f.relatives(ctx, c.ID)
+	named := &client.Info{ID: c.ID, CreatedAt: c.CreatedAt}
+	self, relatives, err := f.relatives(ctx, c.ID, named)
 	if err != nil {
+		return err
+	}
+	own, done, purge := self.family, map[string]bool{}, f.request(http.MethodPost, "/purge")
+	if self.branch != "" && own.createdMs == unknownRootMs {
+		// The filter may just have purged the root of this legacy fork, which now looks like the
+		// forks of an earlier root. Only its own branch is surely of the same user.
+		branch := slices.DeleteFunc(relatives, func(r relative) bool { return r.branch != self.branch })
+		_, err := applyToNew(ctx, own, branch, done, purge)
 		return err
 	}
 	if err := f.markOlderFamilies(ctx, own, relatives); err != nil {
@@ -260,7 +265,7 @@ func (f *Forks) purgeFamily(ctx context.Context, c feature.Incarnation) error {
 	if !found || err != nil {
 		return err
 	}
-	return f.applyToAll(ctx, c.ID, own, done, purge)
+	return f.applyToAll(ctx, c.ID, named, own, done, purge)
 }
 
 // bounded runs work for at most followWait. A temporary error tells the client to send it again.

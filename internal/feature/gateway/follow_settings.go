@@ -31,8 +31,8 @@ func (f *Forks) settingsChanged(c feature.Change) error {
 // spreadSettings gives the other members the metadata and the TTL of the context id.
 func (f *Forks) spreadSettings(ctx context.Context, id string) error {
 	for range followPasses {
-		relatives, err := f.relatives(ctx, id)
-		if len(relatives) == 0 || err != nil {
+		others, err := listRelatives(ctx, f.store, id)
+		if len(others) == 0 || err != nil {
 			return err
 		}
 		// The source is read second, so that it is not older than what it replaces.
@@ -40,16 +40,16 @@ func (f *Forks) spreadSettings(ctx context.Context, id string) error {
 		if source == nil {
 			return err
 		}
-		var stale []client.Info
+		self, relatives := relate(id, source, others)
+		var stale []relative
 		for _, c := range relatives {
 			// A deleted member rejects writes, and commitToFork sees to one that is being copied.
-			writable := c.Status != statusDeleted && metadataOf(c)[forkCopying] == nil
-			if writable && settingsFor(c, *source) != nil {
+			writable := c.Status != statusDeleted && metadataOf(c.Info)[forkCopying] == nil
+			if writable && settingsFor(c.Info, *source) != nil {
 				stale = append(stale, c)
 			}
 		}
-		own := familyOf(id, source.CreatedAt.UnixMilli())
-		found, err := applyToNew(ctx, own, stale, map[string]bool{}, func(ctx context.Context, member client.Info) error {
+		found, err := applyToNew(ctx, self.family, stale, map[string]bool{}, func(ctx context.Context, member client.Info) error {
 			return f.copySettings(ctx, member, *source)
 		})
 		// After a conflict, the next pass has the member's new version.

@@ -16,26 +16,50 @@ import (
 // rights to the fork itself, whose root may have expired, or by those to the root.
 func delegateFor(ctx context.Context, id string) (*client.Client, error) {
 	delegate := feature.DelegateOf(ctx)
-	own, isFork := familyOfFork(id)
+	rootID, isFork := rootOf(id)
 	store, err := delegate(id, false)
 	if !isFork || !errors.Is(err, client.ErrNotFound) {
 		return store, err
 	}
-	if store, err = delegate(own.root, false); err != nil {
+	if store, err = delegate(rootID, false); err != nil {
 		return nil, err
 	}
-	root, err := describe(ctx, store, own.root)
-	if root != nil && !own.has(*root) { // another context has taken the id
+	root, err := describe(ctx, store, rootID)
+	if root == nil {
+		return store, err
+	}
+	own, hasCreated := familyOfFork(id)
+	if !hasCreated {
+		own, err = legacyFamily(ctx, store, id)
+		if err != nil {
+			return nil, err
+		}
+	}
+	if own.createdMs != root.CreatedAt.UnixMilli() { // another context has taken the id
 		return nil, errNoResponse
 	}
-	return store, err
+	return store, nil
 }
 
-// family returns the family of the turn's context.
-func (t *turn) family() family {
+// createdMs returns the creation time of the turn's context.
+func (t *turn) createdMs() int64 {
 	created, _, _ := strings.Cut(t.Incarnation, ".")
 	createdMs, _ := strconv.ParseInt(created, 10, 64) // the leader has formatted it
-	return familyOf(t.id, createdMs)
+	return createdMs
+}
+
+// newForkID returns the id for a new fork of the turn's context.
+func (t *turn) newForkID(ctx context.Context) (string, error) {
+	_, isLegacy := lineageOf(t.id)
+	if !isLegacy {
+		return familyOf(t.id, t.createdMs()).newForkID()
+	}
+	// The caller may have no rights to the root.
+	own, err := legacyFamily(ctx, t.forks.store, t.id)
+	if err != nil {
+		return "", err
+	}
+	return own.newForkID()
 }
 
 // commitToFork copies the history and writes the turn to the copy. The fork is made only now, so
@@ -79,7 +103,7 @@ func (t *turn) catchUp(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if !t.family().has(*source) || source.Status == statusDeleted {
+		if source.CreatedAt.UnixMilli() != t.createdMs() || source.Status == statusDeleted {
 			return errOvertaken
 		}
 		if uint64(source.Version) != t.Version {

@@ -80,7 +80,7 @@ func (g *gateway) begin(r *request, store *client.Client, id string, want turns.
 		t.input = append(t.input, slices.Clone(m)) // the request may be much larger
 	}
 	if t.Fork && !t.readOnly {
-		t.fork, err = t.family().newForkID()
+		t.fork, err = t.newForkID(r.Context())
 	} else if !t.readOnly {
 		t.keeper = startKeeper(t)
 	}
