@@ -50,7 +50,7 @@ func needsFinish(kind feature.ChangeKind, status int) bool {
 // readChange describes a request. Its kind is 0 if it is for the context alone, or if its handler
 // will reject it. If ok is false the error is written.
 func (s *Server) readChange(ctx *fasthttp.RequestCtx, w *work) (c feature.Change, ok bool) {
-	c = feature.Change{Kind: w.op.change, Context: string(w.id), Prefix: w.who.Prefix}
+	c = feature.Change{Kind: w.op.change, Context: string(w.id), Prefix: w.who.Prefix, IfIncarnation: string(turnGuard(ctx, w))}
 	switch c.Kind {
 	case feature.DeleteContext:
 		// An import deletes each context by itself, while it may still write the others.

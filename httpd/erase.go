@@ -39,7 +39,7 @@ func (s *Server) servePurge(ctx *fasthttp.RequestCtx, w *work) {
 		r.Cmd = state.MatchPurge(r.Cmd, guard.match)
 	}
 	r.Cmd = guard.apply(r.Cmd)
-	s.store.Do(state.Of(w.id), r)
+	s.submit(w, r)
 	if r.Result.Code == state.CodeNotFound {
 		s.receipt(ctx, w, fasthttp.StatusAccepted)
 	} else if r.Result.Code == state.CodeConflict && guard.match != nil {

@@ -50,7 +50,7 @@ func (s *Server) serveImportState(ctx *fasthttp.RequestCtx, w *work) {
 	}
 	imported.Version = w.view.Version
 	count := w.parser.Len()
-	if e := w.view.Ext; w.fork != nil && e.CompactionCount > 0 && e.Edited != nil {
+	if e := w.view.Ext; forkGuard(ctx, w) != nil && e.CompactionCount > 0 && e.Edited != nil {
 		// Another copier has brought the summary already, and it may have been purged since.
 		imported.HasSummary, imported.KeepSystem, count = false, false, 0
 	}

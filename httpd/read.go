@@ -65,12 +65,17 @@ func (s *Server) serveContext(ctx *fasthttp.RequestCtx, w *work) {
 	if !ok {
 		return
 	}
+	withIncarnation, ok := queryFlag(ctx, incarnationParameter)
+	if !ok {
+		return
+	}
 	withState, ok := queryFlag(ctx, "state")
 	if !ok || !s.read(ctx, w) {
 		return
 	}
 	dst := w.view.AppendContext(beginBody(ctx, fasthttp.StatusOK))
-	if edits = edits && !w.view.Ext.Edits.Empty(); !edits && !withState && !stale {
+	edits = edits && !w.view.Ext.Edits.Empty()
+	if !edits && !withState && !stale && !withIncarnation {
 		endBody(ctx, dst)
 		return
 	}
@@ -80,6 +85,9 @@ func (s *Server) serveContext(ctx *fasthttp.RequestCtx, w *work) {
 	}
 	if stale {
 		dst = w.view.AppendStaleThinking(dst)
+	}
+	if withIncarnation {
+		dst = appendIncarnation(dst, &w.view)
 	}
 	if withState {
 		dst = w.view.AppendState(dst)

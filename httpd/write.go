@@ -84,6 +84,10 @@ func (s *Server) put(ctx *fasthttp.RequestCtx, w *work, put state.Put) {
 	if !ok {
 		return
 	}
+	withIncarnation, ok := queryFlag(ctx, incarnationParameter)
+	if !ok {
+		return
+	}
 	r := s.submitPut(ctx, w, body, put)
 	if r == nil {
 		return
@@ -93,7 +97,11 @@ func (s *Server) put(ctx *fasthttp.RequestCtx, w *work, put state.Put) {
 		if r.Result.Created {
 			status = fasthttp.StatusCreated
 		}
-		endBody(ctx, r.Result.View.AppendContext(beginBody(ctx, status)))
+		dst := r.Result.View.AppendContext(beginBody(ctx, status))
+		if withIncarnation {
+			dst = append(appendIncarnation(dst[:len(dst)-1], &r.Result.View), '}')
+		}
+		endBody(ctx, dst)
 	}
 	shard.ReleaseRequest(r)
 }
@@ -131,7 +139,7 @@ func (s *Server) submitPut(ctx *fasthttp.RequestCtx, w *work, body []byte, put s
 		shard.ReleaseRequest(r)
 		return nil
 	}
-	s.store.Do(state.Of(w.id), r)
+	s.submit(w, r)
 	return r
 }
 

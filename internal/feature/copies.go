@@ -28,6 +28,8 @@ type Change struct {
 	Seq       uint64
 	// IfVersion is the request's precondition, or nil.
 	IfVersion *uint64
+	// IfIncarnation is its precondition if_incarnation, or empty.
+	IfIncarnation string
 }
 
 // ChangeKind says what a request does.

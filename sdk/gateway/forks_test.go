@@ -153,3 +153,16 @@ func TestForksAfterARestart(t *testing.T) {
 	g.ok("POST", contextPath("expired")+"/purge", nil)
 	require.ElementsMatch(t, kept.ids, g.listed(""))
 }
+
+func TestStaleIncarnationReachesNoFork(t *testing.T) {
+	g := newRig(t, 1)
+	path := contextPath("chat")
+	stale := g.ok("PUT", path+"?incarnation=true", nil).body["incarnation"].(string)
+	g.ok("POST", path+"/purge", nil)
+	c := g.branch("chat")
+	require.Equal(t, 404, g.do("POST", path+"/purge?if_incarnation="+stale, nil).status)
+	require.ElementsMatch(t, c.ids, g.listed(""))
+	current := g.ok("GET", path+"?incarnation=true", nil).body["incarnation"].(string)
+	g.ok("POST", path+"/purge?if_incarnation="+current, nil)
+	require.Empty(t, g.listed(""))
+}

@@ -52,7 +52,8 @@ func (a *transferAPI) send(ctx context.Context, method, path string, body []byte
 			return nil, context.Cause(ctx)
 		}
 		var refused *client.Error
-		if errors.As(err, &refused) && (!refused.Temporary() || strings.HasSuffix(path, statePath) && awaitsUpgrade(err)) {
+		route, _, _ := strings.Cut(path, "?")
+		if errors.As(err, &refused) && (!refused.Temporary() || strings.HasSuffix(route, statePath) && awaitsUpgrade(err)) {
 			return nil, err
 		}
 		now := time.Now()

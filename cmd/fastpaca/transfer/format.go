@@ -74,6 +74,8 @@ type contextEntry struct {
 	Metadata     json.RawMessage `json:"metadata"`
 	CreatedAt    string          `json:"created_at"`
 	UpdatedAt    string          `json:"updated_at"`
+	// Incarnation is set if the request was for it, and the node is new enough.
+	Incarnation string `json:"incarnation"`
 	// Edited says that messages were replaced or removed, and Edits which.
 	Edited bool            `json:"edited"`
 	Edits  json.RawMessage `json:"edits"`

@@ -128,6 +128,6 @@ func (t *target) update(ctx context.Context) error {
 	if t.there.tombstoned() || s.budget == nil && s.policy == nil && len(missing) == 0 {
 		return nil
 	}
-	_, err := t.m.write(ctx, "PUT", contextPath(t.entry.ID), appendJSON(nil, change))
+	_, err := t.write(ctx, "PUT", "", appendJSON(nil, change))
 	return err
 }

@@ -51,7 +51,7 @@ func (t *target) importState(ctx context.Context) error {
 	if e.PurgedIDs != nil {
 		body = append(append(body, `,"purged_ids":`...), e.PurgedIDs...)
 	}
-	_, err := t.m.write(ctx, "POST", contextPath(e.ID)+statePath, append(body, "}}"...))
+	_, err := t.write(ctx, "POST", statePath, append(body, "}}"...))
 	switch {
 	case err == nil && e.expired(time.Now()):
 		t.m.renewed.Add(1)
@@ -102,6 +102,18 @@ func (t *target) notePurged(messages []json.RawMessage) {
 	}
 }
 
+// purgeMessage erases one message in the store.
+func (t *target) purgeMessage(ctx context.Context, seq uint64) error {
+	below := fmt.Sprintf("/messages/purge?seq=%d", seq)
+	_, err := t.write(ctx, "POST", below, nil)
+	if t.incarnation != "" && errors.Is(err, client.Code("invalid_query")) {
+		// During an upgrade, the request may meet an older node than the one that has named the
+		// incarnation. Of all writes, only a purge rejects a parameter that it does not know.
+		_, err = t.m.write(ctx, "POST", contextPath(t.entry.ID)+below, nil)
+	}
+	return err
+}
+
 // repeatPurges purges the messages that an older copy in the store still has.
 func (t *target) repeatPurges(ctx context.Context) error {
 	for _, erased := range t.purged {
@@ -113,7 +125,7 @@ func (t *target) repeatPurges(ctx context.Context) error {
 		case !sameMessage(seq, got[0], erased):
 			err = errors.New("it differs in the store, and was kept")
 		default:
-			_, err = t.m.write(ctx, "POST", fmt.Sprintf("%s/messages/purge?seq=%d", contextPath(t.entry.ID), seq), nil)
+			err = t.purgeMessage(ctx, seq)
 		}
 		if err != nil {
 			return fmt.Errorf("message %d is purged in the file: %w", seq, err)

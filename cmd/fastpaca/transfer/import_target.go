@@ -1,12 +1,14 @@
 package transfer
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
+	"strings"
 
 	"github.com/fastpaca/context-store/client"
 )
@@ -48,6 +50,10 @@ type target struct {
 	batches chan batch
 	whole   bool // all messages have come; set before batches is closed
 
+	// incarnation is the precondition of each write, since the context may be purged during the
+	// import, and its id reused. It is empty until the context exists, and with an older node.
+	incarnation string
+
 	there      *contextEntry     // as the store has it; nil: it did not
 	settled    bool              // compared and configured: messages may be appended
 	overlap    json.RawMessage   // the newest message that both have
@@ -74,12 +80,28 @@ func (t *target) begin(ctx context.Context) error {
 	if t.m.offline {
 		return nil
 	}
-	there, err := t.m.api.context(ctx, t.entry.ID)
+	there, err := t.m.api.describe(ctx, contextPath(t.entry.ID)+"?incarnation=true")
 	if isStatus(err, http.StatusNotFound) {
 		return t.settle(ctx)
 	}
+	if err != nil {
+		return err
+	}
 	t.there = there
-	return err
+	t.incarnation = there.Incarnation
+	return nil
+}
+
+// write sends a request to a path below the context, for the incarnation that the import began with.
+func (t *target) write(ctx context.Context, method, below string, body []byte) ([]byte, error) {
+	if t.incarnation != "" {
+		separator := "?"
+		if strings.Contains(below, "?") {
+			separator = "&"
+		}
+		below += separator + "if_incarnation=" + url.QueryEscape(t.incarnation)
+	}
+	return t.m.write(ctx, method, contextPath(t.entry.ID)+below, body)
 }
 
 // has is the seq of the newest message that the store had.
@@ -178,13 +200,21 @@ func (t *target) configure(ctx context.Context) error {
 		metadata = append(metadata, `{}`...)
 	}
 	metadata = append(metadata, e.Metadata...)
-	path := contextPath(e.ID)
+	query := "?incarnation=true"
 	if e.CreatedAt != "" {
-		path += "?created_at=" + url.QueryEscape(e.CreatedAt)
+		query += "&created_at=" + url.QueryEscape(e.CreatedAt)
 	}
 	put := func(members []byte) error {
-		_, err := t.m.write(ctx, "PUT", path, append(append([]byte{'{'}, members[1:]...), '}'))
-		return err
+		response, err := t.write(ctx, "PUT", query, append(append([]byte{'{'}, members[1:]...), '}'))
+		if err != nil || t.m.dryRun {
+			return err
+		}
+		written, err := parseContext(response)
+		if err != nil {
+			return err
+		}
+		t.incarnation = cmp.Or(t.incarnation, written.Incarnation)
+		return nil
 	}
 	err := put(append(body[:len(body):len(body)], metadata...))
 	if isStatus(err, http.StatusRequestEntityTooLarge) && len(body) > 0 {
@@ -200,7 +230,7 @@ func (t *target) configure(ctx context.Context) error {
 // refuses what it has.
 func (t *target) append(ctx context.Context, b batch) error {
 	for {
-		_, err := t.m.write(ctx, "POST", contextPath(t.entry.ID)+"/messages?import=true", b.body())
+		_, err := t.write(ctx, "POST", "/messages?import=true", b.body())
 		var r *client.Error
 		switch {
 		case err == nil:
@@ -255,8 +285,8 @@ func (b *batch) body() []byte {
 // edit replaces and removes what was replaced and removed.
 func (t *target) edit(ctx context.Context) error {
 	body := append(append([]byte(`{"edits":`), t.entry.Edits...), '}')
-	_, err := t.m.write(ctx, "POST", contextPath(t.entry.ID)+"/rewrite", body)
-	if isStatus(err, http.StatusNotFound) {
+	_, err := t.write(ctx, "POST", "/rewrite", body)
+	if isStatus(err, http.StatusNotFound) && !errors.Is(err, client.ErrNotFound) {
 		return errors.New("messages of it were replaced or removed, which the node is too old to know: it shows all of them; " +
 			"upgrade the node and import again")
 	}
@@ -295,7 +325,7 @@ func (t *target) end(ctx context.Context) error {
 			}
 		}
 		// An import deletes this context alone: the file says for each of its forks whether it is.
-		if _, err := t.m.write(ctx, "DELETE", contextPath(t.entry.ID)+"?import=true", nil); err != nil {
+		if _, err := t.write(ctx, "DELETE", "?import=true", nil); err != nil {
 			return err
 		}
 	}

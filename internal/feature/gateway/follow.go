@@ -140,6 +140,17 @@ func (f *Forks) changeOthers(ctx context.Context, c feature.Change) (finish func
 	if c.IfVersion != nil && (target == nil || uint64(target.Version) != *c.IfVersion) {
 		return nil, nil // the request will fail, or repeats one that has succeeded
 	}
+	if c.IfIncarnation != "" {
+		now, err := readIncarnation(ctx, f.store, c.Context)
+		// An older leader names no incarnation, and ignores the precondition.
+		replaced := now.Incarnation != "" && now.Incarnation != c.IfIncarnation
+		if replaced || isMissing(err) {
+			return nil, nil // the request will fail
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
 	apply, err := f.actionFor(ctx, c, target)
 	if apply == nil || err != nil {
 		return nil, err

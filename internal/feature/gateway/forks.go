@@ -9,6 +9,7 @@ import (
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/internal/feature"
+	"github.com/fastpaca/context-store/internal/feature/gateway/turns"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 )
 
@@ -65,9 +66,10 @@ func (t *turn) newForkID(ctx context.Context) (string, error) {
 // commitToFork copies the history and writes the turn to the copy. The fork is made only now, so
 // that a failed call leaves none.
 func (t *turn) commitToFork(ctx context.Context, messages []byte) (err error) {
+	replaced := false // another context has the id of the fork
 	defer func() {
-		if !t.stored {
-			t.forks.discard(t.fork)
+		if !t.stored && !replaced {
+			t.forks.discard(t.fork, t.forkIncarnation)
 		}
 	}()
 	want := jsonscan.Fields{{"id", quote(t.fork)}, {"through_seq", encodeNumber(t.after)}, {"merge_metadata", []byte(`{"` + forkMark + `":true}`)}}
@@ -82,13 +84,37 @@ func (t *turn) commitToFork(ctx context.Context, messages []byte) (err error) {
 			return err
 		}
 	}
+	var now incarnation
+	err = retry(ctx, func() (err error) {
+		now, err = readIncarnation(ctx, t.store, t.fork)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	replaced = now.CreatedAt != fork.Text("created_at")
+	if replaced {
+		return errPurged
+	}
+	t.forkIncarnation = now.Incarnation
 	if fork.Number("last_seq") != t.Kept {
 		return errOvertaken
 	}
 	if err := t.catchUp(ctx); err != nil {
 		return err
 	}
-	return t.write(ctx, t.fork, "/messages", jsonscan.Fields{{"messages", messages}})
+	return t.write(ctx, t.fork, "/messages"+turns.Guard(t.forkIncarnation), jsonscan.Fields{{"messages", messages}})
+}
+
+// incarnation identifies the context that has an id now.
+type incarnation struct {
+	Incarnation string `json:"incarnation"` // empty if the leader is too old to name it
+	CreatedAt   string `json:"created_at"`
+}
+
+func readIncarnation(ctx context.Context, store *client.Client, id string) (now incarnation, err error) {
+	err = store.Do(ctx, client.Request{Path: feature.ContextPath(id, "?incarnation=true")}, &now)
+	return now, err
 }
 
 // catchUp checks the turn's new fork against its source. A change of the family during the copy may
@@ -124,8 +150,10 @@ func (t *turn) catchUp(ctx context.Context) error {
 }
 
 // discard removes the fork of a turn that was not stored.
-func (f *Forks) discard(id string) {
-	err := bounded(func(ctx context.Context) error { return f.send(ctx, http.MethodPost, id, "/purge", nil) })
+func (f *Forks) discard(id, incarnation string) {
+	err := bounded(func(ctx context.Context) error {
+		return f.send(ctx, http.MethodPost, id, "/purge"+turns.Guard(incarnation), nil)
+	})
 	if err != nil {
 		f.warn("the fork of a failed turn could not be purged", err)
 	}

@@ -49,8 +49,10 @@ type turn struct {
 	readOnly bool
 	after    uint64 // see turns.Request.After
 	// fork is the id of the context that gets the turn, if Window.Fork is set.
-	fork  string
-	forks *Forks
+	fork string
+	// forkIncarnation is set once the fork exists, unless its leader is too old to name it.
+	forkIncarnation string
+	forks           *Forks
 	// anonymous says that nobody knows the context before the reply, so nobody follows a draft.
 	anonymous bool
 
@@ -181,9 +183,9 @@ func (t *turn) commit(reply [][]byte, inputTokens uint64) (err error) {
 	if differs := max(inputTokens, t.UsedTokens) - min(inputTokens, t.UsedTokens); inputTokens > 0 && t.UsedTokens > 0 &&
 		differs > inputTokens/usageTolerance {
 		report := jsonscan.Fields{{"used_tokens", encodeNumber(t.UsedTokens)}, {"input_tokens", encodeNumber(inputTokens)}}
-		below := "/usage"
-		if t.fork == "" {
-			below += turns.Guard(t.Incarnation)
+		below := "/usage" + turns.Guard(t.Incarnation)
+		if t.fork != "" {
+			below = "/usage" + turns.Guard(t.forkIncarnation)
 		}
 		_, _ = feature.Call(ctx, t.store, http.MethodPost, feature.ContextPath(id, below), report.Encode())
 	}

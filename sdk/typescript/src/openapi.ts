@@ -264,6 +264,8 @@ export interface components {
             purged_ids?: components["schemas"]["ExportedPurgedIds"];
             stale_thinking?: components["schemas"]["StaleThinking"];
             usage?: components["schemas"]["ExportedUsage"];
+            /** @description With incarnation=true: differs between contexts that have had the same id. Opaque. */
+            incarnation?: string;
             /**
              * @description Messages were replaced or removed.
              * @constant

@@ -22,7 +22,7 @@ import (
 const MaxInput = 900
 
 // GuardParameter is the precondition of each write of a turn: the State.Incarnation of its context.
-// It is not part of the API. An older leader ignores it.
+// The routes of an import accept it from clients too. An older leader ignores it.
 const GuardParameter = "if_incarnation"
 
 // Guard returns the query with that precondition. It is empty for a context that does not exist.

@@ -1,0 +1,86 @@
+package transfer
+
+import (
+	"bytes"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/shard"
+	"github.com/stretchr/testify/require"
+)
+
+type roundTripFunc func(*http.Request) (*http.Response, error)
+
+func (f roundTripFunc) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
+
+// importThrough imports a file. intercept sees each request first, and may respond in its place.
+func (s *testStore) importThrough(file []byte, intercept func(*http.Request) *http.Response) error {
+	api := s.newAPI()
+	next := api.client.HTTPClient.Transport
+	api.client.HTTPClient.Transport = roundTripFunc(func(r *http.Request) (*http.Response, error) {
+		response := intercept(r)
+		if response != nil {
+			return response, nil
+		}
+		return next.RoundTrip(r)
+	})
+	return (&importer{api: api, bar: quiet()}).run(s.t.Context(), bytes.NewReader(file))
+}
+
+func TestImportWritesOnlyToItsIncarnation(t *testing.T) {
+	s := openTestStore(t, shard.Options{})
+	const path = "/v1/contexts/c"
+	s.chat("c", `{"metadata":{"user":"ann"}}`, 1)
+	older := s.export()
+	s.exchanges(path, 1, 2)
+	s.do("DELETE", path+"/messages?seq=4", "")
+	s.do("POST", path+"/messages/purge?seq=2", "")
+	s.do("PUT", path, `{"token_budget":500}`)
+	s.do("DELETE", path, "")
+	file := s.export()
+
+	// Bob's context has the same creation time and messages, so nothing else rejects a write.
+	bobs := bytes.ReplaceAll(older, []byte(`"ann"`), []byte(`"bob"`))
+	for name, c := range map[string]struct {
+		exists bool
+		writes []string
+	}{
+		"new":     {false, []string{"POST /messages", "POST /rewrite", "DELETE ", "POST /import"}},
+		"resumed": {true, []string{"PUT ", "POST /messages", "POST /messages/purge"}},
+	} {
+		for _, write := range c.writes {
+			s.do("POST", path+"/purge", "")
+			if c.exists {
+				s.mustImport(older)
+			}
+			var before string
+			err := s.importThrough(file, func(r *http.Request) *http.Response {
+				if before == "" && r.Method+" "+strings.TrimPrefix(r.URL.Path, path) == write {
+					s.do("POST", path+"/purge", "")
+					s.mustImport(bobs)
+					before = s.do("GET", path, "")
+				}
+				return nil
+			})
+			require.ErrorIs(t, err, client.ErrNotFound, "%s, %s", name, write)
+			require.Equal(t, before, s.do("GET", path, ""), "%s, %s", name, write)
+		}
+	}
+
+	// In a mixed cluster the leader names the incarnation, while an older node in front of it
+	// rejects a purge with an unknown parameter.
+	s.do("POST", path+"/purge", "")
+	s.mustImport(older)
+	err := s.importThrough(file, func(r *http.Request) *http.Response {
+		if !strings.HasSuffix(r.URL.Path, "/purge") || !r.URL.Query().Has("if_incarnation") {
+			return nil
+		}
+		const rejection = `{"error":"invalid_query","message":"unknown parameter"}`
+		return &http.Response{StatusCode: 400, Body: io.NopCloser(strings.NewReader(rejection))}
+	})
+	require.NoError(t, err)
+	require.Contains(t, s.do("GET", path+"/messages?seq=2", ""), `"erased":true`)
+}
