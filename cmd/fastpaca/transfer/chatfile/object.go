@@ -10,6 +10,9 @@ import (
 	"github.com/fastpaca/context-store/internal/jsonscan"
 )
 
+// Package jsonscan parses and encodes. The types here add what chat files need: a number can stand
+// for a text, and of two fields with the same name the first counts, even if it is null.
+
 // value is valid JSON text without white space around it. nil is a missing value.
 type value []byte
 
@@ -18,39 +21,29 @@ func (v value) is(kind byte) bool { return len(v) > 0 && v[0] == kind }
 func (v value) isNull() bool { return len(v) == 0 || v[0] == 'n' }
 
 // isEmpty reports whether v is null, "", [] or {}.
-func (v value) isEmpty() bool {
-	return v.isNull() || string(v) == `""` || (v.is('[') || v.is('{')) && jsonscan.SkipSpace(v, 1) == len(v)-1
-}
+func (v value) isEmpty() bool { return jsonscan.IsEmpty(v) }
 
 // text returns the content of a string, and the digits of a number. Other values have none.
 func (v value) text() string {
-	switch {
-	case v.is('"'):
-		return string(jsonscan.Text(nil, v))
-	case len(v) > 0 && (v[0] == '-' || v[0] >= '0' && v[0] <= '9'):
+	isNumber := len(v) > 0 && (v[0] == '-' || v[0] >= '0' && v[0] <= '9')
+	if isNumber {
 		return string(v)
 	}
-	return ""
+	return jsonscan.String(v)
 }
 
 // list returns the elements of an array, and nothing for other values.
 func (v value) list() (all []value) {
-	if !v.is('[') {
-		return nil
-	}
-	for e := jsonscan.Array(v, 0); e.Next(); {
-		all = append(all, e.Value())
+	for _, element := range jsonscan.List(v) {
+		all = append(all, element)
 	}
 	return all
 }
 
 // object returns the fields of an object, and nothing for other values.
 func (v value) object() (o object) {
-	if !v.is('{') {
-		return nil
-	}
-	for m := jsonscan.Object(v, 0); m.Next(); {
-		o = append(o, field{value(m.Key()).text(), m.Value()})
+	for _, f := range jsonscan.ParseFields(v) {
+		o = append(o, field{f.Name, f.Value})
 	}
 	return o
 }
@@ -78,14 +71,11 @@ func quoted(s string) value {
 }
 
 func array(elements []value) value {
-	out := []byte{'['}
+	raw := make([][]byte, len(elements))
 	for i, e := range elements {
-		if i > 0 {
-			out = append(out, ',')
-		}
-		out = append(out, e...)
+		raw[i] = e
 	}
-	return append(out, ']')
+	return jsonscan.AppendList(nil, raw)
 }
 
 // object is a JSON object whose fields keep their order and their values byte for byte.
@@ -135,14 +125,11 @@ func merged(first, second object) object {
 }
 
 func (o object) json() value {
-	out := []byte{'{'}
+	fields := make(jsonscan.Fields, len(o))
 	for i, f := range o {
-		if i > 0 {
-			out = append(out, ',')
-		}
-		out = append(append(jsonscan.AppendQuoted(out, f.name), ':'), f.value...)
+		fields[i] = jsonscan.Field{Name: f.name, Value: f.value}
 	}
-	return append(out, '}')
+	return fields.Encode()
 }
 
 // folded returns a name without case and separators: "Conversation ID" is "conversationid".
