@@ -42,8 +42,10 @@ func CheckExcept(t *testing.T, cases map[string]func(n int), file string, packag
 	}
 	dir := t.TempDir()
 	binary, profile := filepath.Join(dir, "counted.test"), filepath.Join(dir, "profile")
+	// The build takes longer than the cases, so the package under test is not optimized. That
+	// changes no count.
 	build := exec.Command("go", "test", "-c", "-trimpath", "-vet=off", "-ldflags=-s -w", "-o", binary,
-		"-covermode=count", "-coverpkg="+strings.Join(packages, ","))
+		"-gcflags=-N -l -dwarf=false", "-covermode=count", "-coverpkg="+strings.Join(packages, ","))
 	run(t, build, "CGO_ENABLED=0")
 
 	count := func(name string, n int) map[string]int {

@@ -20,7 +20,8 @@ func repeated(n int, format string) string {
 	return b.String()
 }
 
-func TestReadIsLinear(t *testing.T) {
+// The Makefile knows this name, and does not repeat the test under the race detector.
+func TestWorkIsLinear(t *testing.T) {
 	read := func(head, format, tail string) func(int) {
 		return func(n int) {
 			lines, _, err := transcribe(head+repeated(n, format)+tail, nil)
