@@ -19,8 +19,8 @@ export const resultOf = step => `Shelf ${step}: ` + [
 ][step % 4];
 
 /** Checks the prompts of the loop and of the other two questions. Each is a list of texts. */
-export async function checkPrompts(prompts) {
-  assert.equal(prompts.length, STEPS + QUESTIONS.length);
+export async function checkPrompts(prompts, { budget = BUDGET, steps = STEPS } = {}) {
+  assert.equal(prompts.length, steps + QUESTIONS.length);
   const texts = [...new Set(prompts.flat())];
   const scratch = client.conversation(crypto.randomUUID());
   await scratch.append(texts.map(content => ({ role: 'user', content })), { create: true });
@@ -28,16 +28,16 @@ export async function checkPrompts(prompts) {
   for await (const { content, token_count } of scratch.messages()) tokens.set(content, token_count);
   const sizes = prompts.map(prompt => prompt.reduce((sum, text) => sum + tokens.get(text), 0));
 
-  const loop = prompts.slice(0, STEPS + 1);
+  const loop = prompts.slice(0, steps + 1);
   for (const [step, prompt] of loop.entries()) {
-    assert.ok(sizes[step] <= BUDGET, `step ${step} has ${sizes[step]} tokens`);
+    assert.ok(sizes[step] <= budget, `step ${step} has ${sizes[step]} tokens`);
     assert.ok(prompt.includes(QUESTIONS[0]), `step ${step} lacks the question`);
     if (step > 0) assert.equal(prompt.at(-1), resultOf(step));
   }
-  assert.ok(Math.max(...sizes.slice(0, STEPS)) > BUDGET / 2, 'the budget is used');
+  assert.ok(Math.max(...sizes.slice(0, steps)) > budget / 2, 'the budget is used');
   const cuts = loop.filter((prompt, step) => step > 0 && loop[step - 1].some((text, n) => text !== prompt[n]));
-  assert.ok(cuts.length > 0 && cuts.length < STEPS / 2, `${cuts.length} steps have missed the prompt cache`);
+  assert.ok(cuts.length > 0 && cuts.length < steps / 2, `${cuts.length} steps have missed the prompt cache`);
   assert.equal(prompts.at(-2).at(-1), QUESTIONS[1]);
   assert.equal(prompts.at(-1).at(-1), QUESTIONS[2]);
-  assert.ok(sizes.at(-1) <= BUDGET, `${sizes.at(-1)} tokens after the large message`);
+  assert.ok(sizes.at(-1) <= budget, `${sizes.at(-1)} tokens after the large message`);
 }

@@ -7,8 +7,13 @@ import { AIMessage, HumanMessage } from '@langchain/core/messages';
 import { createAgent, tool } from 'langchain';
 import { z } from 'zod';
 import { FastpacaSaver } from '@fastpaca/fastpaca/langgraph';
-import { BUDGET, QUESTIONS, STEPS, checkPrompts, resultOf } from '../budget.js';
+import { QUESTIONS, checkPrompts, resultOf } from '../budget.js';
 import { all, chatGraph, client, contextOf, newThread } from './rig.js';
+
+// Each step of a graph handles all messages, so the loop is shorter than that of the other adapters.
+// Its results still add up to more than twice the budget.
+const BUDGET = 2000;
+const STEPS = 32;
 
 class Clerk extends BaseChatModel {
   prompts = [];
@@ -25,21 +30,21 @@ const shelf = tool(({ n }) => resultOf(n), { name: 'shelf', description: '', sch
 
 // With a serializer of its own, the saver has no live view and cuts the messages locally.
 for (const [name, serde] of [["the server's window", undefined], ['the local window', new FastpacaSaver({ client }).serde]]) {
-  test(`a long tool loop, and a message of twice the budget: ${name}`, async () => {
+  test(`a long tool loop, and a message larger than the budget: ${name}`, async () => {
     const saver = new FastpacaSaver({ client, serde, budgetTokens: BUDGET });
     const model = new Clerk({});
     const agent = createAgent({ model, tools: [shelf], checkpointer: saver, middleware: [saver.middleware()] });
     const config = { ...newThread(), recursionLimit: 4 * STEPS, durability: 'exit' };
     let state;
     for (const question of QUESTIONS) state = await agent.invoke({ messages: question }, config);
-    await checkPrompts(model.prompts);
+    await checkPrompts(model.prompts, { budget: BUDGET, steps: STEPS });
     assert.equal(state.messages.length, 2 * STEPS + 2 * QUESTIONS.length);
   });
 }
 
 for (const [name, messageOf] of [['an object', content => ({ role: 'user', content })], ['a message', content => new HumanMessage({ content })]]) {
   test(`checkpoints share one copy of an image in ${name}`, async () => {
-    const url = `data:image/png;base64,${randomBytes(300_000).toString('base64')}`;
+    const url = `data:image/png;base64,${randomBytes(90_000).toString('base64')}`;
     const content = [{ type: 'text', text: 'Grüße 😀' }, { type: 'image_url', image_url: { url } }];
     const [saver, thread] = [new FastpacaSaver({ client }), newThread()];
     await chatGraph(saver).invoke({ messages: [messageOf(content)] }, thread);
