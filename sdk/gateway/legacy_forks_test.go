@@ -69,7 +69,8 @@ func TestLegacyForksOfAMissingRoot(t *testing.T) {
 	anns, response := orphans("chat")
 	g.token(doc{"user": "bob"}).turn(responses, "chat", nil, "a")
 	g.legacyFork("chat", "chat", "0-00000000000c-2")
-	late, _ := g.legacyFork("chat", anns[0], "00000000000a-00000000000d-4") // younger than Bob's root
+	// This fork of Ann's is younger than Bob's root.
+	late, _ := g.legacyFork("chat", anns[0], "00000000000a-00000000000d-4")
 	anns = append(anns, late, "source")
 	require.Equal(t, 404, g.tokenFor("chat").do("GET", responses+"/"+response, nil).status)
 

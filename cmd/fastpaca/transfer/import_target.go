@@ -92,7 +92,7 @@ func (t *target) begin(ctx context.Context) error {
 	return nil
 }
 
-// write sends a request to a path below the context, for the incarnation that the import began with.
+// write sends a request to a path below the context, with t.incarnation as its precondition.
 func (t *target) write(ctx context.Context, method, below string, body []byte) ([]byte, error) {
 	if t.incarnation != "" {
 		separator := "?"
