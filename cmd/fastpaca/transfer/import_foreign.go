@@ -13,7 +13,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/fastpaca/context-store/cmd/fastpaca/transfer/chatfile"
-	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/shard/state"
 )
 
@@ -106,7 +105,7 @@ func (t *target) compareAll(ctx context.Context, seq uint64, want []json.RawMess
 			return err
 		}
 		for i, stored := range got {
-			if !message.Same(stored, want[i]) && !state.IsErased(seq, stored) {
+			if !chatfile.SameMessage(stored, want[i]) && !state.IsErased(seq, stored) {
 				return fmt.Errorf("message %d differs in the store; nothing was overwritten. Import under other ids with --prefix", seq)
 			}
 			seq++

@@ -14,6 +14,8 @@
 //	inspect.go   whether a model can read the message
 //	group.go     the checks that rows are one conversation of one owner
 //	order.go     their order; branches.go: the same for rows with parents
+//	links.go     whether parents form a tree; clues.go: what the values of unknown columns show
+//	repeat.go    what keeps an import safe to repeat
 package chatfile
 
 import (

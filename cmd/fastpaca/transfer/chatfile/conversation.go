@@ -59,10 +59,11 @@ func unwrapped(o object) object {
 func (r *reader) conversation(at Position, o object) error {
 	name := listName(o)
 	list := o.get(name).list()
-	o = withPlainValues(o.without(name))
+	written := o.without(name)
+	o = withPlainValues(written)
 	id := r.find(o, meansConversation)
 	if id < 0 && !r.chosen(meansConversation) {
-		id = max(o.index("id"), o.index("uuid"), o.index("_id"))
+		id = max(o.index("id"), o.index("uuid"))
 	}
 	hasKey := func(v value) bool { return r.find(v.object(), meansConversation) >= 0 }
 	switch {
@@ -76,7 +77,7 @@ func (r *reader) conversation(at Position, o object) error {
 		r.format("ShareGPT")
 	}
 	r.format("OpenAI-style conversations")
-	l := &messageList{c: Conversation{At: at}, g: group{listed: true}, texts: spool{inMemory: true}, from: fromList}
+	l := &messageList{c: Conversation{At: at}, g: group{listed: true}, texts: spool{inMemory: true}, from: fromList, written: written}
 	deleted, err := r.readRecord(l, o, id, list)
 	switch {
 	case err != nil:
@@ -136,6 +137,8 @@ type messageList struct {
 	texts spool
 	from  origin
 	read  int // messages so far
+	// written has the fields of the record as the file has them, with the wrappers of mongoexport.
+	written object
 }
 
 // readRecord reads the fields o and the messages of a record into l. o[id] is its id, unless id is
@@ -156,7 +159,7 @@ func (r *reader) readRecord(l *messageList, o object, id int, messages []value) 
 		}
 	}
 	marks := slices.Clone(o) // they stay in the metadata
-	deleted, err = r.takeDeleted(&marks)
+	deleted, err = r.takeDeleted(&marks, activeNames)
 	if deleted || err != nil {
 		return deleted, err
 	}
@@ -174,8 +177,9 @@ func (r *reader) readRecord(l *messageList, o object, id int, messages []value) 
 	if err := r.addMessages(l, messages, nil); err != nil {
 		return false, err
 	}
-	linked := slices.ContainsFunc(l.g.rows, func(r row) bool { return r.speaker == speakerUser && r.parent != 0 })
-	if err := r.arrange(&l.g, linked || l.g.leaf != 0); err != nil {
+	var use linkUse
+	use.note(&l.g)
+	if err := r.arrange(&l.g, use); err != nil {
 		return false, errors.Unwrap(err) // all rows have the position of the record
 	}
 	if l.g.unreadable() {
@@ -186,6 +190,7 @@ func (r *reader) readRecord(l *messageList, o object, id int, messages []value) 
 		o = merged(o.without("metadata"), own.object())
 	}
 	o = slices.DeleteFunc(o, func(f field) bool { return f.value.isNull() })
+	l.g.identity = recordIdentity(o, l.written)
 	r.setMetadata(&l.c, merged(o, l.g.metadata))
 	return false, err
 }
@@ -244,6 +249,7 @@ func (r *reader) addMessages(l *messageList, messages []value, parent *row) erro
 			err = errNoObject
 		}
 		if err == nil && isNested {
+			p.isTree = true
 			p.ids[1] = hashID(fmt.Sprint("#", l.read))
 			if parent != nil {
 				p.parent = parent.ids[1]
@@ -251,6 +257,9 @@ func (r *reader) addMessages(l *messageList, messages []value, parent *row) erro
 		}
 		if err == nil {
 			err = l.texts.add(&p.row, p.text)
+		}
+		if err == nil && l.c.ID == "" {
+			err = r.addIdentity(&l.texts, p, o)
 		}
 		if err == nil {
 			err = r.addToGroup(&l.g, p)

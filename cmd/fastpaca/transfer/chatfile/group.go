@@ -18,6 +18,15 @@ type group struct {
 	askers    []string // the owner columns that a question has filled
 	constants []constant
 	rows      []row
+	identity  []byte // the metadata that goes into a derived id
+
+	parentColumn string
+	linkColumn   string // an unknown column from which rows have their parent
+	isTree       bool   // the format says that the parents form a tree
+
+	clocks    []clock
+	hasClocks bool                   // the first message has named the clocks
+	speakers  map[speakerValue]uint8 // a bit for each speaker that has the value
 }
 
 // constant is a column that has one value in all rows, unless they are of several conversations or
@@ -40,7 +49,7 @@ var (
 	// scopeNames are columns within which conversations may be numbered.
 	scopeNames = []string{"tenantid", "tenant", "orgid", "organizationid", "workspaceid", "teamid", "projectid", "appid"}
 	// authorNames are the same for users. In replies they name the bot.
-	authorNames = []string{"senderid", "authorid", "fromid", "createdby", "username", "useremail", "email"}
+	authorNames = []string{"senderid", "authorid", "fromid", "createdby", "username", "useremail", "email", "phone", "phonenumber"}
 	// keyWords end the names of other columns that may identify a conversation.
 	keyWords = []string{"id", "key", "room", "channel", "ticket", "topic"}
 	// perMessageWords are parts of the names of columns that describe a single message.
@@ -55,7 +64,8 @@ var (
 
 // addToGroup adds a row, and checks that it has the owner of the others.
 func (r *reader) addToGroup(g *group, p *parsedRow) error {
-	g.rows = append(g.rows, p.row)
+	g.isTree = g.isTree || p.isTree
+	g.parentColumn = cmp.Or(g.parentColumn, p.parentColumn)
 	g.keyColumn = cmp.Or(g.keyColumn, p.keyColumn)
 	for _, f := range p.owners {
 		if err := g.addOwner(f, p.speaker == speakerUser, r.chosen(meansOwner)); err != nil {
@@ -68,10 +78,15 @@ func (r *reader) addToGroup(g *group, p *parsedRow) error {
 	for _, f := range p.others {
 		name := r.folded(f.name)
 		isBranch := !r.chosen(meansParent) && containsAny(name, branchWords)
+		if isBranch && isSet(f.value) && g.noteLink(f, name, p) {
+			continue
+		}
 		if isBranch && isSet(f.value) || !isBranch && r.maySeparate(name, p) {
 			g.compare(f, p, isBranch)
 		}
 	}
+	r.noteClues(g, p)
+	g.rows = append(g.rows, p.row)
 	return nil
 }
 
@@ -159,19 +174,24 @@ func (g *group) compare(f field, p *parsedRow, branch bool) {
 	}
 }
 
-// checkConstants returns an error if the rows may be of several conversations or branches.
-func (g *group) checkConstants() error {
+// messages counts the rows that are not omitted.
+func (g *group) messages() int {
 	messages := 0
 	for _, r := range g.rows {
 		if !r.omitted() {
 			messages++
 		}
 	}
+	return messages
+}
+
+// checkConstants returns an error if the rows may be of several conversations or branches.
+func (g *group) checkConstants() error {
+	messages := g.messages()
 	for _, c := range g.constants {
 		switch {
 		case c.branch && (c.other != "" || c.rows < messages):
-			return g.rows[0].at.Wrap(ambiguous("%q differs within a conversation, so it may have branches; if that is the id of the "+
-				"previous message, use --column parent=%s, or import all rows with --column parent=", c.name, c.name))
+			return g.branchError(c.name)
 		case c.inQuestion && c.other != "":
 			one := "--column conversation=" + g.keyColumn
 			return c.otherAt.Wrap(ambiguous("%q is %.40s here and %.40s in another row, so they may be of different conversations; "+
@@ -207,17 +227,27 @@ func (g *group) checkRepeats() error {
 	return nil
 }
 
-// arrange checks the rows, puts them in order, and drops those that are not to be imported. linked
-// says that the file gives parents to questions, not only to replies.
-func (r *reader) arrange(g *group, linked bool) error {
+// arrange checks the rows, puts them in order, and drops those that are not to be imported.
+func (r *reader) arrange(g *group, use linkUse) error {
 	if err := g.checkConstants(); err != nil {
 		return err
 	}
-	if g.hasParents() {
-		return r.keepBranch(g, linked)
+	if err := g.checkSpeakers(); err != nil {
+		return err
 	}
+	if g.hasParents() {
+		return r.arrangeLinked(g, use)
+	}
+	return r.arrangeUnlinked(g)
+}
+
+// arrangeUnlinked is arrange for rows whose parents do not matter.
+func (r *reader) arrangeUnlinked(g *group) error {
 	g.rows = slices.DeleteFunc(g.rows, func(row row) bool { return row.omitted() })
 	if err := g.checkRepeats(); err != nil {
+		return err
+	}
+	if err := g.checkClocks(); err != nil {
 		return err
 	}
 	return r.sort(g)
@@ -248,5 +278,13 @@ func (g *group) deliver(h Handler, c *Conversation, texts *spool) error {
 			}
 		}
 	}
-	return deliver(h, c)
+	c.Derived = c.ID == ""
+	if c.Derived {
+		id, err := g.derivedID(texts)
+		if err != nil {
+			return err
+		}
+		c.ID = id
+	}
+	return h.Conversation(c)
 }

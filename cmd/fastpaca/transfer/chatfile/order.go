@@ -84,12 +84,43 @@ func (r *reader) sortList(g *group, k sortKeys) error {
 		return nil
 	}
 	first := g.rows[0].at
-	if !k.sortRows(g.rows) && !k.order && !r.chosen(meansTime) {
-		// The list may be unsorted, or the times may be of two clocks, or of edits.
-		return first.Wrap(ambiguous("the times of the messages contradict their order; sort by time with --column time=NAME, " +
-			"or keep the order with --column time="))
+	if k.order || r.chosen(meansTime) {
+		k.sortRows(g.rows)
+		return nil
 	}
-	return nil
+	// A system prompt is often written or updated after the messages that it precedes.
+	turns := g.rows
+	for len(turns) > 1 && turns[0].speaker == speakerSystem {
+		turns = turns[1:]
+	}
+	if slices.IsSortedFunc(turns, k.compare) {
+		return nil
+	}
+	// Reversing a list that leads from a question to a reply would put the reply first.
+	leadsToReply := turns[0].speaker == speakerUser && turns[len(turns)-1].speaker == speakerAssistant
+	isNewestFirst := slices.IsSortedFunc(turns, func(a, b row) int { return k.compare(b, a) }) && !leadsToReply
+	if isNewestFirst && k.sortRows(g.rows) || !isNewestFirst && isSkewed(turns) {
+		return nil
+	}
+	// The list may be unsorted, or the times may be those of edits.
+	return first.Wrap(ambiguous("the times of the messages contradict their order; sort by time with --column time=NAME, " +
+		"or keep the order with --column time="))
+}
+
+// skewMaxMs is how far the clocks of a client and a server may differ.
+const skewMaxMs = 5000
+
+// isSkewed reports whether two clocks explain the times of rows: those of each speaker rise, and
+// none is much older than an earlier one.
+func isSkewed(rows []row) bool {
+	var newest [speakerTool + 1]int64
+	for _, r := range rows {
+		if r.timeMs < newest[r.speaker] || r.timeMs < slices.Max(newest[:])-skewMaxMs {
+			return false
+		}
+		newest[r.speaker] = r.timeMs
+	}
+	return true
 }
 
 // checkPartialKeys returns an error if the file's order, which is all that the rows have in common,

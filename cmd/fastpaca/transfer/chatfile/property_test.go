@@ -218,8 +218,10 @@ func (d *database) causes() map[string][2]string {
 	if n[meansDeleted] == "hidden" {
 		all["--column deleted=hidden"] = [2]string{meansDeleted, "hidden"}
 	}
-	if n[meansParent] == "reply_to" {
-		all["--column parent=reply_to"] = [2]string{meansParent, "reply_to"}
+	// Without a second question, nothing shows that even a known column forms a tree.
+	hasChain := slices.ContainsFunc(d.want, func(chat string) bool { return strings.Count(chat, " user:") > 1 })
+	if n[meansParent] == "reply_to" || n[meansParent] != "" && !hasChain {
+		all["--column parent="+n[meansParent]] = [2]string{meansParent, n[meansParent]}
 	}
 	return all
 }

@@ -34,6 +34,10 @@ type row struct {
 	parent uint64
 	size   int32
 	nanos  int32 // after timeMs
+	// identitySize is the size of the text that stands for the row in a derived id. It follows the
+	// message in the spool; 0 means that it is the message.
+	identitySize int32
+	flags        uint32 // a bit for each of table.flags that is true
 	traits
 }
 
@@ -56,9 +60,12 @@ type parsedRow struct {
 	text         []byte // the message; nil if it is deleted or empty
 	conversation string // its id; empty if the row has no column for it
 	keyColumn    string // the name of that column
-	owners       object
-	title        field
-	others       object // the columns without a meaning
+	parentColumn string
+	// isTree says that the row is of LibreChat, whose parents are known to form a tree.
+	isTree bool
+	owners object
+	title  field
+	others object // the columns without a meaning
 }
 
 // tabular reports whether the row is from a database table, rather than a message as some provider
@@ -92,7 +99,7 @@ func (r *reader) parseRow(at Position, o object, from origin) (*parsedRow, error
 	if err := r.takePlace(p, &o); err != nil {
 		return nil, err
 	}
-	deleted, err := r.takeDeleted(&o)
+	deleted, err := r.takeDeleted(&o, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -237,7 +244,10 @@ func (r *reader) takePlace(p *parsedRow, o *object) error {
 	if err := r.takeTime(p, o); err != nil {
 		return err
 	}
-	parent, err := identifier(r.take(o, meansParent))
+	p.isTree = slices.ContainsFunc(*o, func(f field) bool { return r.folded(f.name) == createdByUser })
+	link := r.take(o, meansParent)
+	p.parentColumn = link.name
+	parent, err := identifier(link)
 	if err != nil {
 		return err
 	}

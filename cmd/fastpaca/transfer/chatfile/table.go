@@ -11,8 +11,9 @@ type table struct {
 	texts  spool
 	groups []*group
 	byKey  map[groupKey]*group
-	// linked says that some question has a parent.
-	linked bool
+	// flags are the unknown columns, and harmless has a bit for each that marks no deleted rows.
+	flags    []string
+	harmless uint32
 }
 
 // groupKey identifies a conversation: by its id, or else by the JSON array that it is.
@@ -44,9 +45,16 @@ func (r *reader) row(at Position, array int, o object, from origin) error {
 		t.byKey[key] = g
 		t.groups = append(t.groups, g)
 	}
-	t.linked = t.linked || p.speaker == speakerUser && p.parent != 0
 	if err := t.texts.add(&p.row, p.text); err != nil {
 		return err
+	}
+	if g.id == "" {
+		if len(g.rows) == 0 {
+			g.identity = r.tableIdentity(o)
+		}
+		if err := r.addIdentity(&t.texts, p, o); err != nil {
+			return err
+		}
 	}
 	if err := r.addToGroup(g, p); err != nil {
 		return at.Wrap(err)
@@ -70,11 +78,18 @@ func (r *reader) emitTable() error {
 	}
 	first := t.groups[0].rows[0].at
 	hasContent := r.summary.Deleted > 0
+	var use linkUse
 	for _, g := range t.groups {
-		if err := r.arrange(g, t.linked); err != nil {
+		use.note(g)
+	}
+	for _, g := range t.groups {
+		if err := r.arrange(g, use); err != nil {
 			return err
 		}
 		hasContent = hasContent || slices.ContainsFunc(g.rows, func(r row) bool { return r.readable })
+	}
+	if err := r.checkFlags(); err != nil {
+		return first.Wrap(err)
 	}
 	if !hasContent {
 		return first.Wrap(errUnreadable)
