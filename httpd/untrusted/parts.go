@@ -20,7 +20,8 @@ const (
 
 // fileFields hold a file in base64, or its address.
 var fileFields = []string{
-	"data", "bytes", "base64", "file", "file_data", "image", "url",
+	"data", "bytes", "base64", "value", "file", "file_data", "image", "audio", "video",
+	"url", "uri", "file_url", "file_uri", "fileUri",
 	"image_url", "imageUrl", "document_url", "documentUrl", "video_url", "audio_url",
 }
 
@@ -28,13 +29,16 @@ var fileFields = []string{
 func uncountedBytes(m *message.Message, text []byte, i int) int {
 	p := &m.Parts[i]
 	part := p.Raw.Of(text)
+	if part[0] == '"' && p.Kind == message.KindMedia && !holdsFile(part) {
+		return len(part) // one of Ollama's "images" counts as an image, whatever it holds
+	}
 	if part[0] != '{' {
-		return 0 // a string counts as text
+		return 0 // any other string counts as text or as a file
 	}
 	if p.Kind == message.KindText && !p.Text.None() {
 		return fieldBytes(part, false) - len(p.Text.Of(text)) - len(`"text"`)
 	}
-	// Some parts are counted by their JSON, such as a document in plain text.
+	// Some parts are counted by their JSON, such as a document or a data URL in plain text.
 	counted := 0
 	m.Tokens(i, func(json []byte) int {
 		counted += len(json)

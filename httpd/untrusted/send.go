@@ -103,13 +103,18 @@ func (s *sender) add(text []byte) error {
 	}
 	s.out = append(s.out, '}')
 	for i, p := range s.read.Parts {
-		// Other parts, such as Ollama's "images", are fields of the message and were added above.
-		if !p.Raw.None() && p.Raw.From >= content.From && p.Raw.To <= content.To {
+		inContent := !p.Raw.None() && p.Raw.From >= content.From && p.Raw.To <= content.To
+		switch {
+		case inContent:
+			extra += max(uncountedBytes(&s.read, text, i), 0)
+		case p.Kind == message.KindMedia:
+			// A file beside the content, as in Ollama's "images", was added above with its field.
+			extra -= len(p.Raw.Of(text))
 			extra += max(uncountedBytes(&s.read, text, i), 0)
 		}
 	}
 	if extra > maxExtra {
-		return fmt.Errorf(`with the scope send, a message has at most %d bytes beside its text, its files in base64 and "metadata"; `+
+		return fmt.Errorf(`with the scope send, a message has at most %d bytes beside its text, its files and "metadata"; `+
 			`move long values of fields such as "title", "context" or "filename" to a text part`, maxExtra)
 	}
 	return nil

@@ -5,7 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fastpaca/context-store/internal/convtest"
 	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/internal/message"
 	"github.com/stretchr/testify/require"
 )
 
@@ -27,6 +29,10 @@ var accepted = []string{
 	withPart(`{"type":"document","title":"` + words + `","source":{"type":"text","media_type":"text/plain","data":"` + words + `"}}`),
 	withPart(`{"type":"image","source":{"type":"base64","media_type":"image/png","data":"` + image + `"}}`),
 	withPart(`{"type":"file","file":{"filename":"a.png","file_data":"data:image\/png;base64,` + image + `\n"}}`),
+	withPart(`{"type":"input_audio","audio":"` + image + `","transcript":"Hi"}`),
+	withPart(`{"type":"image","source":{"type":"data","value":"` + image + `","mimeType":"image/png"}}`),
+	withPart(`{"type":"input_file","file_url":"https://example.com/` + image[:5000] + `"}`),
+	withPart(`{"fileData":{"fileUri":"https://example.com/` + image[:5000] + `"}}`),
 	withPart(`{"image":{"format":"png","source":{"bytes":"` + image + `"}}}`),
 	withPart(strings.Repeat(`{"type":"input_image","image_url":"https://example.com/`+image[:2000]+`"},`, 5) + `{"type":"data-form","data":"` + words + `"}`),
 }
@@ -53,7 +59,13 @@ var rejected = []string{
 	withPart(`{"type":"document","source":{"type":"content","content":[{"type":"text","text":"` + words + `"},` +
 		`{"type":"image","source":{"type":"base64","data":"` + image + `"}}]}}`),
 	withPart(`{"type":"input_file","filename":"` + words + `","file_data":"` + image + `"}`),
-	withPart(`{"type":"input_file","file_data":"data:text/plain,` + words + `"}`),
+	withPart(`{"type":"input_audio","audio":"` + words + `"}`),
+	withPart(`{"type":"image","source":{"type":"data","value":"` + words + `"}}`),
+	// Only the image of this part is counted.
+	withPart(`{"type":"input_file","file_data":"data:text/plain,` + words + `","data":"` + image + `"}`),
+	`{"role":"user","content":"x","images":["` + words + `"]}`,
+	`{"role":"user","content":"x","images":[{"data":"` + image + `"}]}`,
+	`{"role":"user","content":"x","experimental_attachments":[{"name":"` + words + `","url":"` + image + `"}]}`,
 	withPart(`{"type":"input_file","file_data":"` + image + words + `"}`),
 	withPart(`{"type":"text","text":"x","citations":[{"cited_text":"` + words + `"}]}`),
 	withPart(`{"type":"text","text":"x","` + words + `":1}`),
@@ -78,6 +90,48 @@ func TestSent(t *testing.T) {
 	require.Equal(t, []string{"m"}, ids)
 	_, _, err = Sent([]byte(`{"messages":[` + strings.Repeat(accepted[0]+",", MaxSent) + accepted[0] + `]}`))
 	require.ErrorContains(t, err, "at most")
+}
+
+func TestSentAcceptsTheFilesOfAllSamplesAtAnySize(t *testing.T) {
+	enlarge := strings.NewReplacer("iVBORw0KGgoAAAAN", image, "JVBERi0x", "JVBERi0x"+image)
+	tried := 0
+	for _, sample := range convtest.Samples() {
+		large := enlarge.Replace(string(sample.Message))
+		hasFile := len(large) > len(sample.Message)
+		// The scope needs "role":"user", which LangChain's messages lack.
+		hasRole := jsonscan.Lookup(sample.Message, "role") != nil
+		if sample.Role != "user" || !hasRole || !hasFile {
+			continue
+		}
+		tried++
+		_, _, err := Sent([]byte(`{"message":` + large + `}`))
+		if err != nil {
+			t.Errorf("%s: %v", sample.Name, err)
+		}
+	}
+	require.GreaterOrEqual(t, tried, 4)
+}
+
+func TestSentAcceptsAndCountsDataURLsInPlainText(t *testing.T) {
+	for _, shape := range []string{
+		`{"role":"user","parts":[{"type":"file","mediaType":"text/plain","url":"URL"}]}`,
+		`{"role":"user","content":"x","experimental_attachments":[{"url":"URL"}]}`,
+		withPart(`{"type":"input_file","file_data":"URL"}`),
+		withPart(`{"type":"file","file":{"file_data":"URL"}}`),
+		withPart(`{"type":"image_url","image_url":{"url":"URL"}}`),
+	} {
+		// The last two only mention base64 in their text.
+		for _, head := range []string{"data:text/plain,", `data:text\/plain;charset=utf-8,%01`, "data:,base64,", "data:,;base64,"} {
+			text := strings.Replace(shape, "URL", head+words, 1)
+			_, _, err := Sent([]byte(`{"message":` + text + `}`))
+			require.NoError(t, err, "%s in %s", head, shape)
+
+			var m message.Message
+			require.NoError(t, m.Read([]byte(text)))
+			countWords := func(text []byte) int { return strings.Count(string(text), "word") }
+			require.Equal(t, 1000, m.Tokens(len(m.Parts)-1, countWords, 7), "%s in %s", head, shape)
+		}
+	}
 }
 
 // FuzzSent checks with another decoder that an accepted message is a user's, without a count.

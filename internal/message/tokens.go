@@ -205,6 +205,11 @@ func (c *coster) value(key []byte, v Span) {
 	raw = raw[1 : len(raw)-1]
 	head := raw[:min(len(raw), 200)]
 	inline := bytes.HasPrefix(head, []byte("data:"))
+	if inline && !c.m.Legacy && isPlainDataURL(head) {
+		// The model may read the words of data:text/plain,Hello, so they count like any other.
+		c.told = true
+		return
+	}
 	if inline {
 		at := bytes.Index(head, []byte("base64,"))
 		if at < 0 {
@@ -221,6 +226,12 @@ func (c *coster) value(key []byte, v Span) {
 	}
 	c.tokens += m.Tokens(c.media)
 	c.leaveOut(v)
+}
+
+// isPlainDataURL reports whether the data URL that begins with head has text instead of base64.
+func isPlainDataURL(head []byte) bool {
+	mediaType, _, found := bytes.Cut(head, []byte(","))
+	return found && !bytes.HasSuffix(mediaType, []byte(";base64"))
 }
 
 func isBase64(b []byte) bool {
