@@ -9,8 +9,8 @@ import (
 
 // A node without a key on loopback relies on being unreachable from elsewhere. DNS rebinding breaks
 // that: a web page makes its own name resolve to 127.0.0.1, and then has the node's origin, so CORS
-// does not apply. Only the Host header shows it. Programs are not checked, because they may reach
-// the node through a local proxy under any name.
+// does not apply. Only the Host header shows it. Requests that cannot be a browser's are not
+// checked, because programs may reach the node through a local proxy under any name.
 
 // rejectsHost writes the error for a browser's request to such a node under a name that is not
 // trusted, and reports whether it did.
@@ -28,18 +28,53 @@ func (s *Server) rejectsHost(ctx *fasthttp.RequestCtx, w *work) bool {
 	return true
 }
 
-// fromBrowser reports whether a browser may have sent a request.
+// fromBrowser reports whether a browser may have sent a request. It follows the Fetch standard: a
+// page cannot set or remove Origin, Accept-Encoding, Connection and Sec-*, but it can replace
+// User-Agent and Accept-Language.
 func fromBrowser(h *fasthttp.RequestHeader) bool {
-	if len(h.PeekBytes(headerOrigin)) > 0 || len(h.PeekBytes(headerFetchSite)) > 0 {
+	hasOrigin := len(h.PeekBytes(headerOrigin)) > 0
+	switch {
+	case len(h.PeekBytes(headerFetchSite)) > 0:
 		return true
-	}
-	// A same-origin read over plain HTTP has neither header. PowerShell also calls itself Mozilla.
-	agent := h.UserAgent()
-	if bytes.HasPrefix(agent, []byte("Mozilla/")) && !bytes.Contains(agent, []byte("PowerShell/")) {
+	case hasOrigin && hasHeader(h, "Sec-WebSocket-Key"):
+		// WebSocket libraries send Origin too. A page cannot change the headers of a handshake,
+		// which bypasses the cache and so has Pragma.
+		return namesBrowser(h) || hasHeader(h, "Pragma")
+	case hasOrigin:
 		return true
+	case !h.IsGet() && !h.IsHead():
+		// Browsers send Origin with every other method.
+		return false
+	case hasHeader(h, "Sec-Fetch-Mode"):
+		// This is Node.js: a browser's read has Sec-Fetch-Site too, or neither.
+		return false
 	}
-	// In Firefox, a page can replace User-Agent. It can empty Accept-Language, but not remove it.
-	// Node.js sends that header too, with Sec-Fetch-Mode, which no page can set.
-	hasLanguage := len(h.PeekAll("Accept-Language")) > 0
-	return hasLanguage && len(h.Peek("Sec-Fetch-Mode")) == 0
+	// No header is reserved for a browser's same-origin read over plain HTTP.
+	return namesBrowser(h) && hasBrowserTransport(h)
 }
+
+// namesBrowser reports whether a request has a browser's User-Agent or any Accept-Language. Either
+// is enough: a page can replace the first, and a user can turn off the second.
+func namesBrowser(h *fasthttp.RequestHeader) bool {
+	agent := h.UserAgent()
+	// PowerShell also calls itself Mozilla.
+	isMozilla := bytes.HasPrefix(agent, []byte("Mozilla/")) && !bytes.Contains(agent, []byte("PowerShell/"))
+	return isMozilla || hasHeader(h, "Accept-Language")
+}
+
+// hasBrowserTransport reports whether the headers that a page cannot change may be a browser's.
+func hasBrowserTransport(h *fasthttp.RequestHeader) bool {
+	// Browsers accept "gzip, deflate". For a range they send "identity", or nothing.
+	encodings := h.Peek("Accept-Encoding")
+	if len(encodings) > 0 && string(encodings) != "gzip" || hasHeader(h, "Range") {
+		return true
+	}
+	if bytes.EqualFold(h.Peek("Connection"), []byte("keep-alive")) {
+		return true
+	}
+	// A proxy may have removed both headers.
+	return hasHeader(h, "X-Forwarded-For") || hasHeader(h, "Forwarded") || hasHeader(h, "Via")
+}
+
+// hasHeader also finds a header that a page has made empty.
+func hasHeader(h *fasthttp.RequestHeader, name string) bool { return len(h.PeekAll(name)) > 0 }

@@ -13,14 +13,14 @@ func (g *rig) asHost(host, method, path, body string, headers ...string) *answer
 }
 
 func TestOpenNodeRejectsBrowsersUnderForeignNames(t *testing.T) {
-	const browser = "User-Agent: Mozilla/5.0"
+	const browser = "User-Agent: Mozilla/5.0\r\nAccept-Encoding: gzip, deflate"
 	g := newRig(t, allowApp)
 	g.ok(201, "PUT", "/v1/contexts/c", "")
 	one := `{"message":` + textMessage("x") + `}`
 	writes := g.store.writes.Load()
 	for _, op := range append(servedOperations(), operation{method: "GET", route: "/"}) {
 		path := strings.ReplaceAll(string(op.route), "{id}", "c")
-		for _, header := range []string{"Origin: http://page.test:4000", "Sec-Fetch-Site: same-origin", browser, "Accept-Language:"} {
+		for _, header := range []string{"Origin: http://page.test:4000", "Sec-Fetch-Site: same-origin", browser} {
 			if op.method != "GET" && !strings.HasPrefix(header, "Origin") {
 				continue // browsers send Origin with every write
 			}
@@ -38,14 +38,51 @@ func TestOpenNodeRejectsBrowsersUnderForeignNames(t *testing.T) {
 	} {
 		require.Equal(t, status, g.asHost(host, "GET", "/v1/contexts/c", "", browser).status, host)
 	}
-	for _, program := range [][]string{
-		{"User-Agent: curl/8.5.0"},
-		{"User-Agent: node", "Accept-Language: *", "Sec-Fetch-Mode: cors"},
-		{"User-Agent: Mozilla/5.0 (Windows NT 10.0) PowerShell/7.4.1"},
-	} {
-		require.Equal(t, 200, g.asHost("chat.example.com", "GET", "/v1/contexts/c", "", program...).status, program)
-	}
 	// A page does not have the key, so a node with one accepts any name.
 	keyed := newRig(t, withKeys(t, "a read")).with("a")
 	require.Equal(t, 200, keyed.asHost("chat.example.com", "GET", "/v1/contexts", "", browser).status)
+}
+
+func TestOpenNodeTellsProgramsFromBrowsers(t *testing.T) {
+	const (
+		mozilla   = "User-Agent: Mozilla/5.0"
+		language  = "Accept-Language: en-US"
+		encodings = "Accept-Encoding: gzip, deflate"
+		keepAlive = "Connection: keep-alive"
+		origin    = "Origin: http://store.internal"
+		socket    = "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ=="
+	)
+	g := newRig(t)
+	g.ok(201, "PUT", "/v1/contexts/c", "")
+	for _, c := range []struct {
+		name, method string
+		status       int
+		headers      []string
+	}{
+		{"curl", "GET", 200, []string{"User-Agent: curl/8.5.0"}},
+		{"curl as Mozilla", "GET", 200, []string{mozilla}},
+		{"Go with a language", "GET", 200, []string{language, "Accept-Encoding: gzip"}},
+		{"curl with both", "GET", 200, []string{mozilla, language}},
+		{"requests", "GET", 200, []string{"User-Agent: python-requests/2.32", encodings, keepAlive}},
+		{"Node.js as Mozilla", "GET", 200, []string{mozilla, language, encodings, keepAlive, "Sec-Fetch-Mode: cors"}},
+		{"PowerShell", "GET", 200, []string{mozilla + " (Windows NT 10.0) PowerShell/7.4.1", encodings}},
+		{"a write without Origin", "PUT", 200, []string{mozilla, language, encodings, keepAlive}},
+		{"a WebSocket library", "GET", 200, []string{origin, socket}},
+
+		{"a write", "PUT", 403, []string{origin}},
+		{"a write without a referrer", "PUT", 403, []string{"Origin: null"}},
+		{"a WebSocket", "GET", 403, []string{origin, socket, mozilla}},
+		{"a WebSocket of a renamed browser", "GET", 403, []string{origin, socket, "Pragma: no-cache"}},
+		{"a read without a language", "GET", 403, []string{mozilla, encodings}},
+		{"a read with replaced headers", "GET", 403, []string{"User-Agent: PowerShell/7", "Accept-Language:", encodings}},
+		{"a read of a range", "GET", 403, []string{language, "Range:"}},
+		{"a read whose range a cache has removed", "GET", 403, []string{language, "Accept-Encoding: identity"}},
+		{"a read without compression", "GET", 403, []string{language, keepAlive}},
+		{"a read through a proxy that drops headers", "GET", 403, []string{language, "X-Forwarded-For: 127.0.0.1"}},
+	} {
+		a := g.asHost("store.internal", c.method, "/v1/contexts/c", "", c.headers...)
+		if a.status != c.status {
+			t.Errorf("%s: got %d, want %d: %s", c.name, a.status, c.status, a.body)
+		}
+	}
 }
