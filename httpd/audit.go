@@ -22,7 +22,7 @@ type AuditLevel uint8
 // The audit levels.
 const (
 	AuditOff      AuditLevel = iota
-	AuditSecurity            // deletes, purges, tokens, admin operations and rejected callers
+	AuditSecurity            // erasure, model calls, tokens, admin operations, rejected callers
 	AuditWrites
 	AuditReads
 )
@@ -100,7 +100,7 @@ func (s *Server) audit(ctx *fasthttp.RequestCtx, w *work) {
 		}
 	case w.shorterTTL > 0:
 		typ = "ttl_shorten"
-	case w.relayed && s.cfg.AuditLevel >= AuditWrites:
+	case w.relayed:
 		// A turn in a context has the line of routeTurn instead.
 		typ = "generate"
 	case rejection < 0 && s.audits(w):

@@ -161,7 +161,7 @@ func TestAuditHasEveryWayToErase(t *testing.T) {
 }
 
 func TestAuditHasEveryCallToAModel(t *testing.T) {
-	lines, _ := auditOf(t, AuditWrites, 0, func(g *rig) {
+	lines, _ := auditOf(t, AuditSecurity, 0, func(g *rig) {
 		worker := g.with(g.token(`{"contexts":["c"],"scopes":["generate"],"subject":"u7"}`))
 		const question = `"messages":[{"role":"user","content":"x"}]}`
 		worker.ok(200, "POST", "/v1/chat/completions", `{`+question)

@@ -22,7 +22,7 @@ var internalRoutes *pathNode
 func init() {
 	internalRoutes = newRouteTree([]operation{
 		{method: "POST", route: routeTurn, serve: (*Server).serveBeginTurn, runs: onLeader, resend: always,
-			role: access.Writer, older: noSuchRoute, audit: "generate"},
+			role: access.Writer, older: noSuchRoute, audit: "generate", sensitive: true},
 		{method: "GET", route: routeTurn, serve: (*Server).serveRenewTurn, runs: onLeader,
 			role: access.Writer, older: noSuchRoute, query: []string{"anchor"}},
 		{method: "DELETE", route: routeTurn, serve: (*Server).serveEndTurn, runs: onLeader, resend: always,
