@@ -154,16 +154,3 @@ func canonical(text []byte) []byte {
 	out, _ := json.Marshal(v) // it was JSON
 	return out
 }
-
-// Same reports whether a message of the store has the content of one of a file.
-func Same(stored, message []byte) bool {
-	own := func(v value) []byte {
-		o := v.object().without("seq", "token_count", "inserted_at")
-		if o.get("metadata").isEmpty() {
-			o = o.without("metadata")
-		}
-		return o.json()
-	}
-	a, b := own(stored), own(message)
-	return bytes.Equal(a, b) || bytes.Equal(canonical(a), canonical(b))
-}
