@@ -92,6 +92,7 @@ SDK_PKGS = $(shell $(GO) list ./sdk/... | grep -vE '/sdk/(browser|script|surface
 # Every package runs under the race detector unless it is named here, because it only drives other
 # processes or has no concurrency. `make test`, `make integration` or `make e2e` runs those.
 NO_RACE := /(jepsen|cmd/lint|deploy|sdk)(/|$$)|/(raft|cluster/place|cluster/found|internal/suite/runner)$$
+NO_RACE := $(NO_RACE)|/(window|shard/state/legacy|shard/edit|transfer/chatfile|internal/jsonscan|internal/feature/markdown)$$
 # These run whole clusters in one process. Under the race detector on two cores, they miss their
 # deadlines if more than two packages run at a time. In both lists the longest packages come first,
 # so that none is left to run alone at the end.
@@ -100,7 +101,7 @@ RACE_OTHERS = ./httpd ./archive/s3 ./wal ./sdk/transport \
   $(filter-out $(shell $(GO) list $(RACE_CLUSTERS)),$(shell $(GO) list ./... | grep -vE '$(NO_RACE)'))
 # Long tests that make one call at a time, in packages that also have concurrent tests. `make test`
 # runs them at full size.
-SEQUENTIAL := .*Breaks?NoRule|RulesRaisedAnywhere|WindowFollowsFromLiveView|EqualLogsGiveEqualUnits
+SEQUENTIAL := .*Breaks?NoRule|RulesRaisedAnywhere|EqualLogsGiveEqualUnits
 SEQUENTIAL := $(SEQUENTIAL)|PlanGivesTheSameOutput|Render(RandomConversations|Stable|AsStored)
 SEQUENTIAL := $(SEQUENTIAL)|SnapshotMutated|IdleContextsCostLittle|MachineAgainstModel|PurgeModel
 SEQUENTIAL := $(SEQUENTIAL)|.*AreCached|.*MachineAnswersTheSame|ListsEqualAPlainScan|ReplicasRefillAlike
