@@ -1,8 +1,11 @@
 package httpd
 
 import (
+	"encoding/json"
+
 	"github.com/fastpaca/context-store/httpd/body"
 	"github.com/fastpaca/context-store/internal/feature"
+	"github.com/fastpaca/context-store/internal/utf"
 	"github.com/valyala/fasthttp"
 )
 
@@ -52,6 +55,11 @@ func needsFinish(kind feature.ChangeKind, status int) bool {
 func (s *Server) readChange(ctx *fasthttp.RequestCtx, w *work) (c feature.Change, ok bool) {
 	c = feature.Change{Kind: w.op.change, Context: string(w.id), Prefix: w.who.Prefix, IfIncarnation: string(turnGuard(ctx, w))}
 	switch c.Kind {
+	case feature.ChangeSettings:
+		// Applications send a PUT before each turn. It must not wait for a search of all shards.
+		if !maySetSharedSettings(ctx.Request.Body()) {
+			c.Kind = 0
+		}
 	case feature.DeleteContext:
 		// An import deletes each context by itself, while it may still write the others.
 		imports, ok := queryFlag(ctx, "import")
@@ -90,4 +98,12 @@ func (s *Server) readChange(ctx *fasthttp.RequestCtx, w *work) (c feature.Change
 		return c, ok
 	}
 	return c, true
+}
+
+// maySetSharedSettings reports whether the body of a PUT or PATCH has the metadata or the TTL,
+// which are the settings that copies share. A body that is no JSON object has neither.
+func maySetSharedSettings(text []byte) bool {
+	var fields map[string]json.RawMessage
+	_ = json.Unmarshal(utf.CutMark(text), &fields)
+	return fields["metadata"] != nil || fields["ttl_seconds"] != nil
 }

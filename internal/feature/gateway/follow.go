@@ -27,6 +27,9 @@ const (
 	followWorkers = 16
 	// lookEvery is the shortest time between two searches for forks on a node without an upstream.
 	lookEvery = time.Minute
+	// firstLookWait is how long changes wait for the first of these searches. It does not end while
+	// any shard is down, and a change of a context must not depend on other shards.
+	firstLookWait = 2 * time.Second
 )
 
 var errFamilyBusy = feature.Reject(http.StatusServiceUnavailable, client.ErrUnavailable, "its forks keep changing")
@@ -46,14 +49,15 @@ type Forks struct {
 
 	// exist says that the store may have forks. Until then, a change costs no list.
 	exist     atomic.Bool
-	firstLook sync.Once
 	look      chan struct{} // wakes lookForForks
+	looked    chan struct{} // closed when the first search has ended
+	firstLook sync.Once     // the wait for looked
 }
 
 // NewForks returns a Forks that logs failures with warn. enabled says that the gateway has an
 // upstream. Without one, the store may still have forks from an earlier time or an import.
 func NewForks(enabled bool, warn func(message string, err error)) *Forks {
-	f := &Forks{warn: warn, look: make(chan struct{}, 1)}
+	f := &Forks{warn: warn, look: make(chan struct{}, 1), looked: make(chan struct{})}
 	f.exist.Store(enabled)
 	return f
 }
@@ -72,11 +76,17 @@ func (f *Forks) Start(store *client.Client) (stop func()) {
 
 // lookForForks repeats findFork in the background, while there are changes.
 func (f *Forks) lookForForks(ctx context.Context) {
-	for sleep(ctx, lookEvery) == nil && !f.exist.Load() {
+	endFirstLook := sync.OnceFunc(func() { close(f.looked) })
+	defer endFirstLook()
+	for !f.exist.Load() {
 		select {
 		case <-f.look:
 			f.findFork(ctx)
+			endFirstLook()
 		case <-ctx.Done():
+		}
+		if sleep(ctx, lookEvery) != nil {
+			return
 		}
 	}
 }
@@ -104,11 +114,16 @@ func (f *Forks) mayHaveFamily(id, callerPrefix string) bool {
 	if f.exist.Load() {
 		return true
 	}
-	f.firstLook.Do(func() { f.findFork(context.Background()) })
 	select {
 	case f.look <- struct{}{}:
 	default:
 	}
+	f.firstLook.Do(func() {
+		select {
+		case <-f.looked:
+		case <-time.After(firstLookWait):
+		}
+	})
 	return f.exist.Load()
 }
 

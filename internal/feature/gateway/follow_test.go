@@ -5,6 +5,8 @@ import (
 	"path"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -66,4 +68,27 @@ func TestForkOfAChangedSourceIsRejected(t *testing.T) {
 		x.Incarnation, x.Version = "1000.1", 4
 		require.Equal(t, want, x.catchUp(t.Context()))
 	}
+}
+
+// TestSearchForForksDelaysOneChange: without an upstream, a list that waits for another shard holds
+// up the first change for a short time, and later ones not at all. Its result still counts.
+func TestSearchForForksDelaysOneChange(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		shardIsBack := make(chan struct{})
+		forks := NewForks(false, nil)
+		stop := forks.Start(fakeStore(func(*http.Request) (int, string) {
+			<-shardIsBack
+			return 200, `{"contexts":[{"id":"chat~fork-1000-00000000000a"}]}`
+		}).client())
+		defer stop()
+
+		began := time.Now()
+		require.False(t, forks.mayHaveFamily("chat", ""))
+		require.False(t, forks.mayHaveFamily("other", ""))
+		require.Equal(t, firstLookWait, time.Since(began))
+
+		close(shardIsBack)
+		synctest.Wait()
+		require.True(t, forks.mayHaveFamily("chat", ""))
+	})
 }
