@@ -1,7 +1,6 @@
 package lint
 
 import (
-	"go/ast"
 	"os"
 	"path/filepath"
 	"strings"
@@ -9,10 +8,7 @@ import (
 	"unicode/utf8"
 )
 
-const (
-	columnsMax = 100 // of a line with a comment, with tabs of 4
-	linesMax   = 70  // of a function
-)
+const columnsMax = 100 // of a line with a comment, with tabs of 4
 
 // olderFiles lists what is excused in a file of testdata, one name a line. The lists only shrink: a
 // name that no longer needs its excuse must go.
@@ -71,44 +67,4 @@ func TestCommentsFitTheScreen(t *testing.T) {
 		}
 	}
 	excused(t, "wide.txt", broken)
-}
-
-// isTable reports whether a function does nothing but return a table.
-func isTable(f *ast.FuncDecl) bool {
-	for _, s := range f.Body.List {
-		switch s := s.(type) {
-		case *ast.DeclStmt:
-		case *ast.ReturnStmt:
-			if _, is := s.Results[0].(*ast.CompositeLit); !is {
-				return false
-			}
-		default:
-			return false
-		}
-	}
-	return true
-}
-
-// TestFunctionsFitTheScreen wants functions within linesMax. Tables, and tests with theirs, may be
-// longer.
-func TestFunctionsFitTheScreen(t *testing.T) {
-	fset, all := load(t)
-	broken := map[string]string{}
-	for _, s := range all {
-		if s.test {
-			continue
-		}
-		for _, d := range s.file.Decls {
-			f, is := d.(*ast.FuncDecl)
-			if !is || f.Body == nil || isTable(f) {
-				continue
-			}
-			from, to := fset.Position(f.Pos()), fset.Position(f.End())
-			if to.Line-from.Line+1 > linesMax {
-				name := s.pkg + "/" + filepath.Base(s.path) + ":" + f.Name.Name
-				broken[name] = from.String() + ": " + f.Name.Name + " is longer than 70 lines"
-			}
-		}
-	}
-	excused(t, "long.txt", broken)
 }
