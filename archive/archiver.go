@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"sync"
 	"time"
+
+	"github.com/fastpaca/context-store/internal/backoff"
 )
 
 // Backlog is what a Source says of one context.
@@ -220,8 +222,7 @@ func (a *Archiver) prepare(ctx context.Context) bool {
 
 // backoff grows by powers of two and is anything from half of that to all of it, so that nodes do not come back together.
 func (a *Archiver) backoff(failures int) time.Duration {
-	d := min(backoffMin<<min(failures, 10), backoffMax)
-	return d/2 + time.Duration(a.cfg.Rand()*float64(d/2))
+	return backoff.Jitter(backoff.Delay(backoffMin, backoffMax, failures), a.cfg.Rand())
 }
 
 // Flush stores one batch and acknowledges it. more says that there is more to do at once. After an error the same is

@@ -9,6 +9,9 @@ import (
 	"net/http"
 	"strings"
 	"time"
+
+	"github.com/fastpaca/context-store/internal/backoff"
+	"github.com/fastpaca/context-store/internal/sse"
 )
 
 // streamSilence is the time after which a stream counts as broken. The server sends a comment every
@@ -39,7 +42,7 @@ func (c *Client) follow(ctx context.Context, f follower) error {
 }
 
 func (c *Client) followAll(ctx context.Context, f follower) error {
-	pause := retryPause
+	pauses := 0
 	for first := true; ; first = false {
 		r := f.request()
 		conn, err := c.open(ctx, &r, first)
@@ -55,16 +58,21 @@ func (c *Client) followAll(ctx context.Context, f follower) error {
 		case !errors.As(err, &cut) || c.NoRetry:
 			return err
 		case events > 0:
-			pause = retryPause
+			pauses = 0
 		}
 		c.node.Add(1)
 		select { // so that a node that stops is not asked by all its clients at the same moment
-		case <-time.After(rand.N(pause)):
+		case <-time.After(rand.N(backoff.Delay(retryPause, retryPauseMax, pauses))):
 		case <-ctx.Done():
 		}
-		pause = min(2*pause, retryPauseMax)
+		pauses++
 	}
 }
+
+// eventMax bounds an event. The largest have a message of 16 MiB, or the edits of a whole history.
+const eventMax = 64 << 20
+
+var errEventTooLong = errors.New("fastpaca: an event is larger than 64 MiB")
 
 // connection is one connection of a stream.
 type connection struct {
@@ -131,16 +139,19 @@ func (conn *connection) read(ctx context.Context, f follower) (events int, err e
 	if err := f.connected(); err != nil {
 		return 0, err
 	}
-	in := newEventReader(conn)
+	in := sse.NewReader(conn, eventMax)
 	for {
-		data, err := in.next()
-		if errors.Is(err, errEventTooLong) {
-			return events, err
+		e, err := in.Next()
+		if errors.Is(err, sse.ErrTooLong) {
+			return events, errEventTooLong
 		}
 		if err != nil {
 			return events, &lostError{node: conn.node, err: err, cut: true}
 		}
-		if err := f.event(ctx, in.id, data); err != nil {
+		if !e.HasData {
+			continue
+		}
+		if err := f.event(ctx, e.ID, e.Data); err != nil {
 			return events, err
 		}
 		events++

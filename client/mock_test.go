@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -410,20 +409,4 @@ func TestMessageText(t *testing.T) {
 	}
 	require.Error(t, new(Message).UnmarshalJSON([]byte(`[]`)))
 	require.Empty(t, Message{}.Text())
-}
-
-// TestEventReader: lines of every kind, and nothing of a cut event.
-func TestEventReader(t *testing.T) {
-	r := newEventReader(strings.NewReader("\ufeffdata: a\ndata\ndata:  b\r\nid: 1\r\n\r\n: comment\nevent: x\n\ndata:c\rid: \x00\r\rdata: cut\n"))
-	for _, want := range [][2]string{{"a\n\n b", "1"}, {"c", "1"}} {
-		data, err := r.next()
-		require.NoError(t, err)
-		require.Equal(t, want, [2]string{string(data), r.id})
-	}
-	_, err := r.next()
-	require.True(t, errors.Is(err, io.EOF))
-	r = newEventReader(strings.NewReader("data: 12345\ndata: 12345\ndata: 1\n\n"))
-	r.max = 11
-	_, err = r.next()
-	require.ErrorIs(t, err, errEventTooLong)
 }

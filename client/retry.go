@@ -11,6 +11,8 @@ import (
 	"net/http"
 	"net/url"
 	"time"
+
+	"github.com/fastpaca/context-store/internal/backoff"
 )
 
 const (
@@ -27,7 +29,7 @@ func (c *Client) retry(ctx context.Context, attempt func(node string, patience t
 	if err := c.prepare(); err != nil {
 		return err
 	}
-	pause, uncertain := retryPause, false
+	pauses, uncertain := 0, false
 	var last error
 	for tried := 1; ; tried++ {
 		if ctx.Err() != nil {
@@ -54,8 +56,8 @@ func (c *Client) retry(ctx context.Context, attempt func(node string, patience t
 		if tried%len(c.nodes) != 0 {
 			continue
 		}
-		wait := pause/2 + rand.N(pause/2)
-		pause = min(2*pause, retryPauseMax)
+		wait := backoff.Jitter(backoff.Delay(retryPause, retryPauseMax, pauses), rand.Float64())
+		pauses++
 		if refused != nil {
 			wait = max(wait, refused.RetryAfter)
 		}

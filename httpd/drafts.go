@@ -6,6 +6,7 @@ import (
 
 	"github.com/fastpaca/context-store/httpd/draft"
 	"github.com/fastpaca/context-store/httpd/stream"
+	"github.com/fastpaca/context-store/internal/backoff"
 	"github.com/fastpaca/context-store/internal/quota"
 	"github.com/fastpaca/context-store/shard/state"
 )
@@ -134,7 +135,7 @@ func (d *drafts) copy(b *draft.Board) {
 	group := state.Of(id)
 	leader := router.Leader(group)
 	wanted := func() bool { return b.Needed() && !d.stopped() && router.Leader(group) == leader }
-	pause := copyPause
+	pauses := 0
 	for try := 0; b.Needed() && !d.stopped(); try++ {
 		leader = router.Leader(group)
 		began := time.Now()
@@ -147,12 +148,13 @@ func (d *drafts) copy(b *draft.Board) {
 			try = -1
 		}
 		if time.Since(began) > copyPauseMax { // else it may break again for the same reason
-			pause = copyPause
+			pauses = 0
 		}
+		pause := backoff.Delay(copyPause, copyPauseMax, pauses)
 		// An older node refuses for as long as it runs, but another one may lead before that.
 		for end := time.Now().Add(pause); time.Now().Before(end) && wanted(); {
 			time.Sleep(min(pause, draftTick))
 		}
-		pause = min(2*pause, copyPauseMax)
+		pauses++
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/fastpaca/context-store/internal/backoff"
 	"github.com/fastpaca/context-store/internal/ops"
 	"github.com/valyala/fasthttp"
 )
@@ -68,23 +69,24 @@ func newListener(s *Server, ln net.Listener) *listener {
 
 // Accept returns the next connection that there is room for.
 func (l *listener) Accept() (net.Conn, error) {
-	pause := 5 * time.Millisecond
+	pauses := 0
 	for {
 		c, err := l.Listener.Accept()
 		if err != nil {
 			if !passing(err) {
 				return nil, err
 			}
+			pause := backoff.Delay(5*time.Millisecond, acceptPauseMax, pauses)
 			l.s.log.Line(ops.LevelWarn, "accept_failed").Str("error", err.Error()).Int("pause_ms", pause.Milliseconds()).
 				Send("a connection could not be accepted; if descriptors ran out, raise the limit of open files or lower the limit of connections")
 			select {
 			case <-time.After(pause):
 			case <-l.closed:
 			}
-			pause = min(2*pause, acceptPauseMax)
+			pauses++
 			continue
 		}
-		pause = 5 * time.Millisecond
+		pauses = 0
 		l.s.metrics.accepted.Inc()
 		beyond := l.s.metrics.connections.Add(1) - int64(l.s.cfg.MaxConns)
 		if beyond > peerReserve || beyond > 0 && l.s.cfg.Peer == nil {

@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/fastpaca/context-store/internal/backoff"
 )
 
 const (
@@ -46,7 +48,7 @@ func (l *link) hurry() {
 }
 
 func (l *link) run() {
-	t, pause, lost := l.p.t, dialPauseMin, false
+	t, pauses, lost := l.p.t, 0, false
 	for l.p.ctx.Err() == nil {
 		if !l.wanted.Load() {
 			select {
@@ -58,7 +60,7 @@ func (l *link) run() {
 		started := t.cfg.Now()
 		up, err := l.once()
 		if lost = lost || up; up && t.cfg.Now().Sub(started) >= settled {
-			pause = dialPauseMin
+			pauses = 0
 			continue
 		}
 		if lost && !up && errors.Is(err, syscall.ECONNREFUSED) {
@@ -67,8 +69,8 @@ func (l *link) run() {
 				t.view.Load().node.PeerDown(l.p.ID)
 			}
 		}
-		l.wait(l.jitter(pause))
-		pause = min(2*pause, dialPauseMax)
+		l.wait(l.jitter(backoff.Delay(dialPauseMin, dialPauseMax, pauses)))
+		pauses++
 	}
 }
 

@@ -3,6 +3,7 @@ package stream
 import (
 	"time"
 
+	"github.com/fastpaca/context-store/internal/backoff"
 	"github.com/fastpaca/context-store/shard/state"
 )
 
@@ -28,7 +29,11 @@ func (set *Set) findFeed(
 // attempt calls try until that is done, wait is over or stop is closed.
 func attempt(wait time.Duration, stop <-chan struct{}, try func() (done bool)) {
 	deadline := time.Now().Add(wait)
-	for pause := feedPause; !try() && time.Now().Add(pause).Before(deadline); pause = min(2*pause, feedPauseMax) {
+	for pauses := 0; !try(); pauses++ {
+		pause := backoff.Delay(feedPause, feedPauseMax, pauses)
+		if !time.Now().Add(pause).Before(deadline) {
+			return
+		}
 		select {
 		case <-time.After(pause):
 		case <-stop:

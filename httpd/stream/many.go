@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/fastpaca/context-store/internal/backoff"
 	"github.com/fastpaca/context-store/shard/state"
 )
 
@@ -64,7 +65,7 @@ type manyFeed struct {
 	left   state.ShardSet // shards to look at
 	failed state.ShardSet // those that did not answer, until retry
 	retry  time.Time
-	behind time.Duration // pause before the next look at a replica that is behind
+	behind int // looks at replicas that were behind
 	wake   chan struct{}
 
 	shard   uint32
@@ -153,13 +154,13 @@ func (f *manyFeed) complete() bool {
 	if goal == nil {
 		return false
 	}
-	pause := max(f.behind, behindPause)
+	pause := backoff.Delay(behindPause, behindMost, f.behind)
 	for shard := range uint32(state.Shards) {
 		if f.scope.Has(shard) && f.place.Entries[shard] < goal[shard] {
 			f.lookAgain(shard, pause)
 		}
 	}
-	f.behind = min(2*pause, behindMost)
+	f.behind++
 	return f.failed.Len() == 0
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/cmd/fastpaca/ask"
+	"github.com/fastpaca/context-store/internal/backoff"
 )
 
 const (
@@ -41,9 +42,8 @@ type transferAPI struct {
 // send sends a request until there is an answer that trying again will not change, and returns the
 // body of a 2xx answer. Any other answer is a *client.Error.
 func (a *transferAPI) send(ctx context.Context, method, path string, body []byte) ([]byte, error) {
-	pause := a.pause
 	var deadline time.Time
-	for {
+	for pauses := 0; ; pauses++ {
 		answer, after, err := a.attempt(ctx, method, path, body)
 		if err == nil {
 			return answer, nil
@@ -64,8 +64,8 @@ func (a *transferAPI) send(ctx context.Context, method, path string, body []byte
 		if now.After(deadline) {
 			return nil, fmt.Errorf("%w after %v: %w", errGivenUp, a.patience, err)
 		}
-		wait := max(min(after, retryPauses), pause/2+rand.N(pause/2))
-		pause = min(2*pause, retryPauses)
+		pause := backoff.Jitter(backoff.Delay(a.pause, retryPauses, pauses), rand.Float64())
+		wait := max(min(after, retryPauses), pause)
 		select {
 		case <-time.After(min(wait, a.patience)):
 		case <-ctx.Done():
