@@ -310,6 +310,7 @@ func TestSummarizerAfterImportAndRestore(t *testing.T) {
 	source.chat("done", 1, 14)
 	source.write("DELETE", "done/messages/done1", "")
 	want := source.summarized("done")
+	defer m.hold()() // the others stay without a summary, however long the backup takes
 	for _, id := range []string{"a", "b", "c", "d"} {
 		source.chat(id, 1, 8)
 	}
@@ -317,20 +318,22 @@ func TestSummarizerAfterImportAndRestore(t *testing.T) {
 	var out bytes.Buffer
 	require.Zero(t, transfer.Export([]string{"--addr", source.base, "-o", file}, &out, &out), &out)
 	source.backUp(repo, backup.Options{})
-	require.Len(t, m.calls(""), 1)
 
 	imported := newMockModel(t)
+	began := time.Now()
 	target := startServer(t, t.TempDir(), imported.env("FASTPACA_SUMMARY_CALLS_PER_MINUTE", "2"))
 	require.Zero(t, transfer.Import([]string{"--addr", target.base, file}, &out, &out), &out)
 	require.Equal(t, want, target.summarized("done"))
-	target.await("the allowed calls", func() bool { return target.summaryCalls("stored") == 2 })
+	target.await("the allowed calls", func() bool { return target.summaryCalls("stored") >= 2 })
 
 	restored := newMockModel(t)
 	standby := restoreAndStart(t, repo, restored.env())
 	standby.awaitStandby("restored")
 	time.Sleep(600 * time.Millisecond) // two polls
 	require.Empty(t, restored.calls(""), "a standby does not call the model")
-	require.Len(t, imported.calls(""), 2, "the cap holds")
+	calls := len(imported.calls(""))
+	minutes := 1 + int(time.Since(began)/time.Minute)
+	require.LessOrEqual(t, calls, 2*minutes, "the cap holds")
 	require.Empty(t, imported.calls("#done"))
 	require.Equal(t, "promoted", standby.promote().State)
 	require.Equal(t, numbered("#a", 1, 8), standby.summarized("a"))
