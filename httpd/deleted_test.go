@@ -1,10 +1,12 @@
 package httpd
 
 import (
+	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
 
+	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/stretchr/testify/require"
 )
@@ -93,12 +95,23 @@ func TestUpsertSaysWhyItSkipped(t *testing.T) {
 		{"seq":3,"status":"skipped","token_estimate":1}],"version":3}`, c.save("m1", "m2", "m3"))
 }
 
-// An import has the erased messages, but not the hashes of their ids.
+// An export of an earlier release has the erased messages, but not the hashes of their ids.
 func TestStaleUpsertAfterImport(t *testing.T) {
-	c := newChat(t)
-	c.post("/messages", `{"message":{"role":"user","content":"m1"}}`, 201)
-	c.steps("save m2 m3; purge-seq 1; save m1 m2 m3")
-	require.Equal(t, []string{"m2", "m3"}, c.live())
+	source := newChat(t)
+	source.steps("save m1 m2 m3; purge-seq 1")
+	var page struct{ Messages json.RawMessage }
+	require.NoError(t, json.Unmarshal([]byte(source.ok(200, "GET", source.base+"/messages", "")), &page))
+	exported := jsonscan.ParseFields([]byte(source.ok(200, "GET", source.base+"?state=true&edits=true", "")))
+	require.NotNil(t, exported.Get("purged_ids"))
+
+	for _, context := range []jsonscan.Fields{exported, exported.Without("purged_ids")} {
+		c := newChat(t)
+		c.post("/messages?import=true", `{"messages":`+string(page.Messages)+`}`, 201)
+		c.post("/rewrite", `{"edits":`+string(exported.Get("edits"))+`}`, 200)
+		c.post("/import", `{"context":`+string(context.Encode())+`}`, 200)
+		c.steps("save m1 m2 m3")
+		require.Equal(t, []string{"m2", "m3"}, c.live())
+	}
 }
 
 func TestUpsertIgnoresFormatting(t *testing.T) {

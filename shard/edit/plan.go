@@ -53,6 +53,8 @@ type Plan struct {
 	change  state.Edit
 	summary *summaryPlan
 	found   []found // for each message of an upsert
+
+	gapSteps int // see gapStepsMax
 }
 
 // NewPlan returns an empty plan for the view of f.

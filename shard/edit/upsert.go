@@ -193,7 +193,11 @@ func (p *Plan) markDeleted() error {
 			return err
 		}
 		if last == 0 && i < lastLive {
-			if seq := p.purgedBetween(i); seq > 0 {
+			seq, err := p.purgedBetween(i)
+			if err != nil {
+				return err
+			}
+			if seq > 0 {
 				f.seq, f.reason = seq, reasonPurged
 			}
 		}
@@ -227,14 +231,14 @@ func (f *Finder) removedUnder(id string) (first, last uint64, err error) {
 	return seq, seq, err
 }
 
+// gapStepsMax bounds the messages that one upsert passes to find those purged before an import.
+const gapStepsMax = 10_000
+
 // purgedBetween returns a purged message with an unknown id that stood between the live neighbors
 // of message i of the body, 0 if there is none. The id is unknown if an older version purged it, or
 // the context was imported since. A live message must follow i.
-func (p *Plan) purgedBetween(i int) uint64 {
+func (p *Plan) purgedBetween(i int) (uint64, error) {
 	e := p.View.Ext
-	if len(e.Erased) == 0 {
-		return 0
-	}
 	from := uint64(0)
 	for k := i - 1; k >= 0 && from == 0; k-- {
 		if p.found[k].live {
@@ -244,12 +248,30 @@ func (p *Plan) purgedBetween(i int) uint64 {
 	next := slices.IndexFunc(p.found[i:], func(f found) bool { return f.live })
 	to, _ := e.Edits.Place(p.found[i+next].seq)
 	for _, r := range e.Erased {
-		if r.To > from && r.From < to &&
-			!slices.ContainsFunc(e.PurgedIDs, func(id state.PurgedMessageID) bool { return id.Seq == r.To }) {
-			return r.From
+		if r.To > from && r.From < to && !p.knowsPurgedID(r.To) {
+			return r.From, nil
 		}
 	}
-	return 0
+	// Erased lists only the purges of this store. Those before an import show in the messages.
+	for seq := from + 1; seq < to && p.gapSteps < gapStepsMax; seq++ {
+		p.gapSteps++
+		if p.isLive(seq) {
+			continue
+		}
+		stored, err := p.read(seq)
+		if err != nil {
+			return 0, err
+		}
+		if state.IsErased(seq, stored) && !p.knowsPurgedID(seq) {
+			return seq, nil
+		}
+	}
+	return 0, nil
+}
+
+// knowsPurgedID reports whether the context has the hash of the id of a purged message.
+func (p *Plan) knowsPurgedID(seq uint64) bool {
+	return slices.ContainsFunc(p.View.Ext.PurgedIDs, func(id state.PurgedMessageID) bool { return id.Seq == seq })
 }
 
 // cameAfter reports whether the message seq joined the chat after the message other did. One that
