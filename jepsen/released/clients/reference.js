@@ -1,0 +1,37 @@
+// Prints the methods of classes of the TypeScript client, one per line: class, call, comment.
+// The arguments are pairs of a file and a class in it.
+import { readFileSync } from 'node:fs';
+import ts from 'typescript';
+
+/** @type {(parameter: ts.ParameterDeclaration) => string} */
+function describe(parameter) {
+  const name = ts.isIdentifier(parameter.name) ? parameter.name.text : 'options';
+  if (parameter.dotDotDotToken) return `...${name}`;
+  return parameter.questionToken || parameter.initializer ? `${name}?` : name;
+}
+
+/** @type {(member: ts.ClassElement) => boolean} */
+function isPublicMethod(member) {
+  return (
+    ts.isMethodDeclaration(member) &&
+    ts.isIdentifier(member.name) &&
+    !(ts.getCombinedModifierFlags(member) & ts.ModifierFlags.NonPublicAccessibilityModifier) &&
+    !ts.getJSDocTags(member).some((tag) => tag.tagName.text === 'internal')
+  );
+}
+
+const pairs = process.argv.slice(2);
+while (pairs.length > 0) {
+  const [file, name] = pairs.splice(0, 2);
+  const source = ts.createSourceFile(file, readFileSync(file, 'utf8'), ts.ScriptTarget.Latest, true);
+  const declaration = source.statements.find((s) => ts.isClassDeclaration(s) && s.name?.text === name);
+  const listed = new Set();
+  for (const method of declaration.members.filter(isPublicMethod)) {
+    // The first overload has the comment.
+    if (listed.has(method.name.text)) continue;
+    listed.add(method.name.text);
+    const comment = ts.getTextOfJSDocComment(ts.getJSDocCommentsAndTags(method).at(-1)?.comment) ?? '';
+    const call = `${method.name.text}(${method.parameters.map(describe).join(', ')})`;
+    console.log([name, call, comment.replaceAll(/\s+/g, ' ')].join('\t'));
+  }
+}
