@@ -152,7 +152,11 @@ func serveClients(
 	defer cfg.forks.Start(srv.Client(gatewayItself))()
 	served := make(chan error, 1)
 	go func() { served <- srv.Serve(peer.SniffTLS(ln, certs.accept())) }()
-	say(ops.LevelInfo, "listening", "serving", "address", ln.Addr().String(), "advertise", cfg.advertise, "node", name,
+	serving := "serving"
+	if cfg.console {
+		serving += "; the console is at " + browserURL(ln.Addr().String())
+	}
+	say(ops.LevelInfo, "listening", serving, "address", ln.Addr().String(), "advertise", cfg.advertise, "node", name,
 		"data_dir", cfg.dataDir, "version", cfg.build.Version, "gomaxprocs", runtime.GOMAXPROCS(0))
 	greeted := greet(ctx, cfg, ln.Addr(), node, log)
 	warnOpen(cfg, ln.Addr(), say)

@@ -69,7 +69,11 @@ type membership interface {
 // for that.
 func greet(ctx context.Context, cfg *settings, listen net.Addr, node membership, log *ops.Logger) (stop func()) {
 	nodes := members(node.Map())
-	log.Notice(greeting(cfg, listen.String(), nodes, ownAddresses()))
+	text := greeting(cfg, listen.String(), nodes, ownAddresses())
+	if cfg.console {
+		text += " Open " + browserURL(listen.String()) + " for the console."
+	}
+	log.Notice(text)
 	if nodes == 1 {
 		return func() {}
 	}
@@ -100,15 +104,12 @@ func greet(ctx context.Context, cfg *settings, listen net.Addr, node membership,
 // greeting is the first sentence of a start. nodes is the size of the node's cluster, 0 while it
 // has none, and own are the addresses of this machine.
 func greeting(cfg *settings, listen string, nodes int, own []netip.Addr) string {
-	host, port, _ := net.SplitHostPort(listen)
-	if ip, err := netip.ParseAddr(host); err != nil || ip.IsUnspecified() {
-		host = "localhost"
-	}
+	_, port, _ := net.SplitHostPort(listen)
 	name := "Fastpaca"
 	if cfg.nodeName != "" {
 		name += " " + cfg.nodeName
 	}
-	url := "http://" + net.JoinHostPort(host, port)
+	url := browserURL(listen)
 	elsewhere := slices.ContainsFunc(cfg.seeds, func(seed string) bool { return leadsElsewhere(seed, port, own) })
 	switch {
 	case nodes == 0 && len(cfg.seeds) > 0:
@@ -159,4 +160,13 @@ func clusterOf(nodes int) string {
 		return "a single-node cluster"
 	}
 	return fmt.Sprintf("a cluster of %d nodes", nodes)
+}
+
+// browserURL returns the address at which a browser on this machine reaches a listener.
+func browserURL(listen string) string {
+	host, port, _ := net.SplitHostPort(listen)
+	if ip, err := netip.ParseAddr(host); err != nil || ip.IsUnspecified() {
+		host = "localhost"
+	}
+	return "http://" + net.JoinHostPort(host, port)
 }

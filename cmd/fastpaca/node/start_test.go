@@ -210,6 +210,7 @@ func TestStartAtATerminal(t *testing.T) {
 	lines := strings.Split(strings.TrimSpace(screen.String()), "\n")
 	require.Len(t, lines, 2, "%s", screen)
 	require.Regexp(t, `^Fastpaca serves http://127\.0\.0\.1:\d+ as a single-node cluster`, lines[0])
+	require.Regexp(t, ` Open http://127\.0\.0\.1:\d+ for the console\.$`, lines[0])
 	require.Contains(t, lines[1], "Stopping.")
 
 	pipe := &lockedBuffer{}
@@ -222,6 +223,7 @@ func TestStartAtATerminal(t *testing.T) {
 		types = append(types, strings.Split(line, `"`)[11])
 	}
 	require.Equal(t, []string{"recovered", "listening", "stopping", "stopped"}, types)
+	require.Contains(t, pipe.String(), "the console is at http://127.0.0.1:")
 }
 
 // fakeMembership is a node that finds its cluster when somebody looks for the second time.
