@@ -5,7 +5,7 @@ import { build } from 'esbuild';
 process.chdir(import.meta.dirname);
 const answers = () => fetch('http://127.0.0.1:4000/health/ready').then(({ ok }) => ok, () => false);
 
-const client = '../../sdk/typescript/src'; // in your application: npm install @fastpaca/fastpaca
+const client = '../../sdk/typescript/src'; // in your application, install it as docs/clients.md says
 const common = { bundle: true, nodePaths: ['node_modules'], logLevel: 'warning' };
 await build({
   ...common, entryPoints: ['page.tsx'], outfile: 'public/page.js', minify: true, jsx: 'automatic',

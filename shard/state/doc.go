@@ -16,5 +16,6 @@
 //	policy_*.go       policies, and what a context remembers about its cuts
 //	legacy_*.go       the calls of the frozen selectors, for versions 0 to 3
 //	snapshot_*.go     the state as a file
+//	formats.go        what each state machine version adds to commands and snapshots
 //	parking.go        idle conversations are on disk only: in the snapshot, or in the cold tier
 package state

@@ -1,4 +1,70 @@
-/** The entries of a LangGraph thread's log. docs/langgraph.md describes the format. */
+/**
+ * The entries of a LangGraph thread's log.
+ *
+ * Both languages write this format. Values are packed by each language's own serializer, so continue a thread in the
+ * language that started it.
+ *
+ * The context id is the prefix plus the thread id, with `%`, `/` and control characters percent-encoded. The log has
+ * two kinds of entries: conversation messages and records.
+ *
+ * ## Conversation messages
+ *
+ * The messages channel of the root graph is stored in the Chat Completions format. `metadata.langchain` has the
+ * message type and the remaining fields, and `metadata.langgraph` marks the message as the saver's.
+ *
+ * ```json
+ * {"id":"a1","role":"assistant","content":"","tool_calls":[{"id":"c1","type":"function","function":{"name":"lookup","arguments":"{}"}}],
+ *  "metadata":{"langgraph":2,"langchain":{"type":"ai","data":{"tool_calls":[{"id":"c1","name":"lookup","args":{}}]}}}}
+ * ```
+ *
+ * If this cannot restore the message exactly (a subclass, bytes in a field, content that the server rejects),
+ * `metadata.packed` holds the serialized message instead of `metadata.langchain`.
+ *
+ * Before each root checkpoint, the saver makes the live view equal to the channel. It appends new messages, deletes or
+ * replaces up to 32 older ones individually, and otherwise rewrites from the first difference.
+ *
+ * ## Records
+ *
+ * A record has `"role":"langgraph"` and `"token_count":0`. The saver appends the records of one call and then removes
+ * them from the live view with a rewrite. They stay in the log, where `GET .../messages/{id}?all=true` finds them. The
+ * id is a compact JSON array.
+ *
+ * | id | fields | `parts` |
+ * | --- | --- | --- |
+ * | `["checkpoints",NS]` | `namespace`, `checkpoint`, `parent`, `values`, `unordered` | the packed checkpoint without its values; the packed metadata |
+ * | `["writes",NS,CHECKPOINT]` | `task`, `path` | a value for each write, with `channel` and `index` |
+ * | `["value"]` | | one value |
+ * | `["list"]` | `base`, `depth`, `items` | `{"type":"list"}` |
+ * | `["item"]` | | one packed message that is not in the conversation, such as a subgraph's |
+ * | `["file"]` | | `{"type":"base64","data":D}`: a run of at least 32,768 base64 characters from a packed object |
+ *
+ * - A **packed** object is `{"type":T,"data":D}`: the serializer's type, and its bytes as text if `T` is `json`, else
+ *   as base64. One with such runs is stored as `{"type":"split","of":T,"data":D,"files":[[OFFSET,SEQ]]}`. `D` is the
+ *   rest, and each file record `SEQ` belongs at `OFFSET` of it. TypeScript writes `D` as text and counts UTF-16 units;
+ *   Python writes it as base64 and counts bytes.
+ * - A **value** is a packed object with an optional `lists`: `[{"path":["messages"],"seq":17}]`. The message list at
+ *   each path was replaced by an empty list before packing, and is in the list record `seq`. The empty path is the
+ *   value itself. A list is taken out if it has four messages or more, or one that is already stored.
+ * - `values` maps each channel to a value, or to the seq of a value record if `data` is longer than 256 characters. A
+ *   channel that has the same version as in the parent checkpoint repeats the parent's entry.
+ * - `items` of a list are seqs of messages or item records, and slices `[start,end]` (end exclusive) of the list
+ *   record `base`. `depth` counts the bases below it. A list has no base once `depth` would exceed its length plus 16,
+ *   which keeps both reads and storage linear. Purged messages are skipped on load.
+ * - The last record of a namespace is its latest checkpoint. A checkpoint with an older id is followed by a copy of
+ *   the latest record. From then on records have `"unordered":true`, and listings sort by id.
+ *
+ * Every write carries `if_version`, so the saver knows the seqs of a batch in advance. After a conflict it reloads the
+ * live view and tries again.
+ *
+ * ## Format 1
+ *
+ * Version 0.2 of the TypeScript saver wrote the records `["value",NS,CHANNEL,VERSION]`, `["checkpoint",NS,CHECKPOINT]`
+ * and `checkpoints`, and left them in the live view. The TypeScript saver still reads them. The first new checkpoint
+ * removes them from the live view, after which version 0.2 cannot read the thread: upgrade all workers together.
+ *
+ * The `split` values and `file` records are optional: threads without them load unchanged, and a saver that does not
+ * know them fails instead of losing a file.
+ */
 import type { SerializerProtocol } from '@langchain/langgraph-checkpoint';
 
 /** The format version, which `metadata.langgraph` of a conversation message holds. */

@@ -1,0 +1,36 @@
+package state
+
+// Later state machine versions add optional parts to the stored formats, so data without such a
+// part opens unchanged. Each part is described in the file that is named here.
+//
+// Version 3 adds to commands:
+//
+//   - after a put or append, the defaults for a new context (policy_defaults.go);
+//   - after an edit, an import of edits or a message purge, the tokens of removed messages that
+//     were already cut (policy_skew.go);
+//   - in a policy, keep_first, the settings for tool results, and the bit for summarize
+//     (command.go);
+//   - merged metadata in a put, if_version in a purge, and a summary change in an edit or message
+//     purge (command.go, summary_change.go);
+//   - the filter of a purge, a planned claim, and holding a TTL (purge_match.go, summary_plan.go,
+//     ttl_renew.go);
+//   - a dated put, and imported state with purged ids and stale thinking (import_state.go);
+//   - the steps of a restore, and an append to a soft-deleted context (apply_recover.go).
+//
+// It adds to snapshots and backups:
+//
+//   - a context's cuts, optionally followed by its settled usage (policy_cuts.go). In a backup, a
+//     flag says that their offset counts from the end of the log (policy_skew.go);
+//   - a context's purged ids, prior version, TTL renewal, summary due time, and the mark of a
+//     planned claim (snapshot_more.go);
+//   - after the list of purges, their versions, and then their batches (erasures.go).
+//
+// Version 4 needs no migration, since the stored window of a context is its first tally. It adds:
+//
+//   - to the aux of a message, notes from intake (ring/note.go);
+//   - to commands, facts of restored messages, the missing start of a summarized conversation, and
+//     the purge of a corrupt context (command_edit.go, command.go, purge_unread.go);
+//   - to commands and exports, the tally of an import (import_tally.go);
+//   - to snapshots and backups, the field "tally" (tallying.go);
+//   - to snapshots and exports, hashes of purged message ids that also hold in other contexts
+//     (purged_ids.go).
