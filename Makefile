@@ -16,7 +16,7 @@ FUZZTIME ?= 30s
 
 .DEFAULT_GOAL := help
 .PHONY: help build install dist sdk run clean
-.PHONY: test test-all test-deps precompile check vet-darwin unit race race-clusters race-others heavy
+.PHONY: test test-all test-deps precompile check vet-darwin unit race race-clusters race-others sweeps
 .PHONY: integration test-archive test-sdk test-browser test-packages e2e sim
 .PHONY: sim-long planted jepsen jepsen-long jepsen-short build-faults build-older jepsen-plant perturb upgrade-all
 .PHONY: archive-outage silence proxies bench bench-quick bench-peers fuzz
@@ -99,27 +99,8 @@ NO_RACE := $(NO_RACE)|/(window|shard/state/legacy|shard/edit|transfer/chatfile|i
 RACE_CLUSTERS := ./cluster ./shard ./cmd/fastpaca/node ./archive ./cmd/fastpaca
 RACE_OTHERS = ./httpd ./archive/s3 ./wal ./sdk/transport \
   $(filter-out $(shell $(GO) list $(RACE_CLUSTERS)),$(shell $(GO) list ./... | grep -vE '$(NO_RACE)'))
-# Long tests that make one call at a time, in packages that also have concurrent tests. `make test`
-# runs them at full size.
-SEQUENTIAL := .*Breaks?NoRule|RulesRaisedAnywhere|EqualLogsGiveEqualUnits
-SEQUENTIAL := $(SEQUENTIAL)|PlanGivesTheSameOutput|Render(RandomConversations|Stable|AsStored)
-SEQUENTIAL := $(SEQUENTIAL)|SnapshotMutated|IdleContextsCostLittle|MachineAgainstModel|PurgeModel
-SEQUENTIAL := $(SEQUENTIAL)|.*AreCached|.*MachineAnswersTheSame|ListsEqualAPlainScan|ReplicasRefillAlike
-SEQUENTIAL := $(SEQUENTIAL)|EveryCodePoint|RandomMixes|WorstCasesFinish|Alone|RestoreFlippedBits
-SEQUENTIAL := $(SEQUENTIAL)|DamageIsNamed|CrashAtEveryOperation.*|MergesBoundFilesAndKeepOneCopy
-SEQUENTIAL := $(SEQUENTIAL)|CrashAtEvery(FileOperationOfTheMigration|StepOfAPurge)|CostFollowsActivity
-SEQUENTIAL := $(SEQUENTIAL)|Manual(PowerLoss|IsRepeatable|Purges)
-SEQUENTIAL := $(SEQUENTIAL)|EveryRouteWithEveryCredential|WindowFormatsFit|ReadMedia|MeterCountsWhatTheModelReads
-SEQUENTIAL := $(SEQUENTIAL)|RoundTrip|ExportOfSome|StoredConversationsAreRealistic|ReceiveSnapshotCrash
-SEQUENTIAL := $(SEQUENTIAL)|PurgesOfMessagesHaveALimit|TransferIsWholeOrNothing|EveryFlippedBitIsNoticed
-SEQUENTIAL := $(SEQUENTIAL)|WorkIsLinear|PinnedLogs|UnusualInputAgainstModel|PlanOfEveryShortWindow
-SEQUENTIAL := $(SEQUENTIAL)|PDFObjectStreams|Tokens|ImageLimits|VocabularyIsTheLibrarys|MergeIsLinear|Erase|Model
-SEQUENTIAL := $(SEQUENTIAL)|EveryFileCorrupt|ReplaceKeepsTheLiveContext|RescueKeepsTheStore
-# Tests that `make test` does not run, and that take too long under the race detector: five nodes in
-# one process, and sweeps over crashes or corruption. Shorter tests cover their concurrency.
-HEAVY := GrowAndShrink|FiveNodesLoseTwo|VerifyAndSalvage|IncrementalBackupIsSmall
-HEAVY := $(HEAVY)|PromotionResumesAfterCrashes|CopiesDoNoHarm|Crashes|PurgeCrashes|Damage|Folding
-HEAVY_PKGS := ./cluster ./cmd/fastpaca/node ./archive/s3 ./cmd/fastpaca
+# The packages with long sequential tests that `make test` does not run (suite.Sequential).
+SWEEP_PKGS := ./cmd/fastpaca/node ./archive/s3 ./cmd/fastpaca
 
 .PHONY: $(RUNNER)
 $(RUNNER):
@@ -140,16 +121,16 @@ vet-darwin: ## check that the product, the tests and their helpers compile for m
 unit: build $(RUNNER) ## the tests of make test, without the linters
 	$(STATIC) $(TEST) -p 4 ./cluster ./httpd ./jepsen ./shard ./wal ./...
 
-race: race-clusters race-others heavy ## all concurrent code under the race detector, with the long tests and test-archive
+race: race-clusters race-others sweeps ## all concurrent code under the race detector, with the long tests and test-archive
 
 race-clusters: build $(RUNNER)
-	$(RACE) -skip '^Test($(SEQUENTIAL)|$(HEAVY))$$' $(RACE_CLUSTERS)
+	$(RACE) $(RACE_CLUSTERS)
 
 race-others: build $(RUNNER)
-	$(RACE) -p 3 -skip '^Test($(SEQUENTIAL)|$(HEAVY))$$' $(RACE_OTHERS)
+	$(RACE) -p 3 $(RACE_OTHERS)
 
-heavy: build $(RUNNER)
-	$(SUITE) -p 4 -run '^Test($(HEAVY))$$' $(HEAVY_PKGS)
+sweeps: build $(RUNNER)
+	$(SUITE) -p 4 -run 'Sweep$$' $(SWEEP_PKGS)
 
 test-archive: build $(RUNNER) ## Postgres, PgBouncer and S3
 	$(RACE) ./archive/... ./cmd/fastpaca/node
@@ -166,10 +147,8 @@ test-browser: build $(RUNNER) ## the console and the examples in Chromium
 test-packages: build $(RUNNER) ## deb, rpm, Helm chart, Dockerfile, Prometheus rules, workflows; needs root
 	$(SUITE) ./deploy
 
-# `make test` has run these in the same way.
-E2E_DONE := KillNine|Shutdown|FlippedBit|TornTail|ClusterColdStart|ClusterKillNine|API|DataDirectory|Export|UnusualRequests
 e2e: build $(RUNNER) ## the real binary: upgrades, faults, a full disk (needs root), the manual's commands
-	$(SUITE) -p 1 -parallel 4 -skip '^Test($(E2E_DONE))$$' ./jepsen ./jepsen/released
+	FASTPACA_TEST_REST=1 $(SUITE) -p 1 -parallel 4 ./jepsen ./jepsen/released
 
 # .ci/run runs this at low priority, while tests that mostly wait leave the processors idle.
 precompile: ## fill the caches with the tools and packages that the suites would otherwise build

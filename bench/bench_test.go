@@ -62,20 +62,6 @@ func TestCheckRun(t *testing.T) {
 	require.NoError(t, checkRun([]byte(`{"messages":[]}`), 1, 0))
 }
 
-func TestParseGC(t *testing.T) {
-	got := parseGC(`starting
-gc 1 @0.010s 3%: 0.05+12+0.01 ms clock, 0.1+1.2/12/0.5+0.02 ms cpu, 300->320->200 MB, 310 MB goal, 0 MB stacks, 0 MB globals, 2 P
-{"level":"info"}
-gc 2 @1.010s 0%: 0.05+1+0.01 ms clock, 0.1+0/1/0+0.02 ms cpu, 3->3->2 MB, 4 MB goal, 0 MB stacks, 0 MB globals, 2 P (forced)
-`)
-	require.Len(t, got, 2)
-	require.InDelta(t, 13.82, got[0].cpu, 1e-9)
-	require.InDelta(t, 0.06, got[0].pauses, 1e-9)
-	require.Equal(t, 12.0, got[0].wall)
-	require.Equal(t, 200.0, got[0].live)
-	require.Empty(t, parseGC(""))
-}
-
 func TestSampleSum(t *testing.T) {
 	text := "# TYPE a counter\na 1\na_b 100\na{x=\"1\"} 2\na{x=\"}\"} 3.5 1700000000\nb nonsense\n"
 	v, ok := sampleSum(text, "a")
@@ -124,7 +110,7 @@ func newTestBench(t *testing.T) *bench {
 	require.NoError(t, err)
 	self, err := os.Executable()
 	require.NoError(t, err)
-	b, err := newBench(context.Background(), options{quick: true, longer: 1, bin: self, dir: t.TempDir(), maxprocs: 2}, 1)
+	b, err := newBench(context.Background(), options{quick: true, bin: self, dir: t.TempDir(), maxprocs: 2}, 1)
 	require.NoError(t, err)
 	b.prog.Close()
 	b.prog = report.NewProgress(null, 1)
@@ -161,7 +147,7 @@ func TestDuelAgainstTheFake(t *testing.T) {
 	b.acked[ours]++
 	require.ErrorContains(t, b.checkAppends(ours), "were acknowledged", "and one more would be missed")
 
-	require.NoError(t, b.fillOne(ours, contextID("x", 0), 300, 100))
+	require.NoError(t, b.fill(ours, "x", 1, 100, 3, 1))
 	body, err := b.call(ours, "GET", contextPath(contextID("x", 0))+"/tail?limit=50", nil, 200)
 	require.NoError(t, err)
 	require.NoError(t, checkRun(body, 251, 50))

@@ -28,9 +28,6 @@ func cpus(rs []report.Round) []float64 {
 func clientCPUs(rs []report.Round) []float64 {
 	return col(rs, func(r report.Round) float64 { return r.ClientCPU })
 }
-func bytesPerSecond(rs []report.Round) []float64 {
-	return col(rs, func(r report.Round) float64 { return float64(r.BodyBytes) / r.Seconds })
-}
 
 func scale(xs []float64, by float64) []float64 {
 	out := make([]float64, len(xs))

@@ -212,11 +212,7 @@ func (b *bench) launch(data string, addr netip.AddrPort, env ...string) (*server
 		env = append(env, "FASTPACA_CPU_PROFILE="+filepath.Join(b.opt.profiles, fmt.Sprintf("%d-%d.pprof", os.Getpid(), b.seq)))
 	}
 	var err error
-	s.Child, err = proc.Start(proc.Spec{
-		Name: "fastpaca", Log: s.log, Addr: addr,
-		Args: []string{b.bin, "server"},
-		Env:  append([]string{b.maxprocs(), "FASTPACA_LISTEN=" + addr.String(), "FASTPACA_RAFT_DATA_DIR=" + data}, env...),
-	})
+	s.Child, err = proc.Server{Bin: b.bin, Dir: data, Addr: addr, Log: s.log, Env: append([]string{b.maxprocs()}, env...)}.Start()
 	if err != nil {
 		return nil, err
 	}

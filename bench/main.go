@@ -3,7 +3,7 @@
 //
 //	go run ./bench                     all of it, about five minutes
 //	go run ./bench -quick              a minute; rougher, same shape
-//	go run ./bench -only appends,reads
+//	go run ./bench -only appends,lengths
 //
 // Every server is a process of its own with the same GOMAXPROCS: the floors (this program executed again), and ours.
 // Floor and ours take turns, round by round, and the claims are medians of the ratios of each round. PERF.md says how
@@ -68,7 +68,6 @@ type options struct {
 	maxprocs int
 	list     bool
 	keep     bool
-	longer   int
 	profiles string
 	storage  storageOptions
 }
@@ -87,19 +86,13 @@ func scenarios() []scenario {
 	return []scenario{
 		{"appends", "appends at 1, 16, 64, 256 connections against the durable floor; with a key against without", 90, 20, appends},
 		{"cluster", "the same on three nodes, round-robin over them, replicated and synced on a quorum", 75, 17, clusterAppends},
-		{"cluster-reads", "the last 50 messages from three nodes against the floor with the same bytes", 50, 12, clusterReads},
 		{"halfload", "latency of appends at half load (open loop) against a bare fdatasync and the floor", 24, 6, halfLoad},
-		{"reads", "window and tail reads of 50 messages against the floor, replay of a whole history", 70, 14, reads},
 		{"lengths", "a window read and an append at 10 to 1 million messages of history, one node and three", 200, 35, lengths},
-		{"restart", "1 million messages in 10,000 contexts: memory, kill -9, cold replay", 35, 6, restart},
-		{"gc", "cost of a garbage collection at 10 thousand and at 1 million messages", 20, 4, gcCycles},
-		{"writes", "bytes written to disk per byte of message, snapshots included", 35, 6, writeAmplification},
-		{"memory", "memory of an empty context", 10, 3, contextMemory},
-		{"idle", "1 million contexts that nobody touches: memory, cold start", 150, 30, idle},
 		{"lists", "first pages of a user's conversations among 1 million contexts on disk", 100, 20, lists},
 		{"search", "one user's 10 and 100 MB among 100,000 contexts, one node and three; appends beside searches", 100, 80, search},
 		{"drafts", "1,000 readers of an answer that is being written; appends beside 1,000 such answers", 75, 20, drafts},
 		{"gateway", "time added to the first token of a 100,000-token request; memory of 500 concurrent streams", 20, 15, gateway},
+		{"costs", "paid tokens, cache share and invalid requests of one agent run, by window and setting", 40, 15, costs},
 		{"tokens", "token counting against the reference library, in process", 8, 3, tokens},
 	}
 }
@@ -118,7 +111,6 @@ func run(ctx context.Context, args []string) int {
 	fs.BoolVar(&o.list, "list", false, "list the scenarios and stop")
 	fs.BoolVar(&o.keep, "keep", false, "keep data directories and logs")
 	fs.StringVar(&o.profiles, "profiles", "", "write the CPU profile of every server into this `directory`")
-	fs.IntVar(&o.longer, "longer", 1, "the writes scenario with so many times the messages (some 80 MB each)")
 	o.storage.register(fs)
 	if err := fs.Parse(args); err != nil {
 		if errors.Is(err, flag.ErrHelp) {
@@ -127,9 +119,6 @@ func run(ctx context.Context, args []string) int {
 		return 1
 	}
 	picked, err := pick(o.only)
-	if err == nil && o.longer < 1 {
-		err = fmt.Errorf("-longer is %d, want 1 or more", o.longer)
-	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "bench:", err)
 		return 1

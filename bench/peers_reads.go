@@ -10,6 +10,9 @@ import (
 const (
 	lastPrefix  = "last"
 	lastHistory = 100 // messages of each conversation
+
+	windowMessages = 50
+	readConns      = 64
 )
 
 // lastMessages measures reads of the last 50 messages of 256 conversations. The floor answers with

@@ -14,6 +14,7 @@ import (
 )
 
 func TestStoredConversationsAreRealistic(t *testing.T) {
+	suite.Sequential(t)
 	f, err := newFiller(nil)
 	require.NoError(t, err)
 	const n = 100

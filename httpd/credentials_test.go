@@ -14,6 +14,7 @@ import (
 	"github.com/fastpaca/context-store/httpd/access"
 	"github.com/fastpaca/context-store/internal/feature/conversations"
 	"github.com/fastpaca/context-store/internal/feature/mcp"
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/stretchr/testify/require"
 )
 
@@ -107,6 +108,7 @@ func (c *credential) verdict(op *operation, name string) string {
 // TestEveryRouteWithEveryCredential runs the route table on a leader and on a follower. Plain
 // appends with a key take the fast path.
 func TestEveryRouteWithEveryCredential(t *testing.T) {
+	suite.Sequential(t)
 	features := append(conversations.Routes(), mcp.Routes("test")...)
 	cluster := newTestCluster(t, 2, new(clerk).withTokens, func(c *Config) { c.Routes = features },
 		withKeys(t, "r read", "w write", "a admin", "app-r read app-", "app-w write app-", "app-a admin app-", "other admin other-"))

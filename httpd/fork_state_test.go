@@ -9,11 +9,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/stretchr/testify/require"
 )
 
-var forkSeeds = flag.Uint64("fork-seeds", 30, "conversations of TestWholeForkServesTheSameWindow")
+var forkSeeds = flag.Uint64("fork-seeds", uint64(suite.Size(30, 3)), "conversations of TestWholeForkServesTheSameWindow")
 
 // storeAt returns a rig whose shards have this state machine version.
 func storeAt(t *testing.T, rules uint32) *rig {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/fastpaca/context-store/internal/convtest"
 	"github.com/fastpaca/context-store/internal/message"
+	"github.com/fastpaca/context-store/internal/suite"
 )
 
 // TestWindowFormats reads one conversation for each provider.
@@ -72,6 +73,7 @@ func checkWindow(t *testing.T, schema, answer string) {
 
 // TestWindowFormatsFit: whatever a ceiling leaves of a conversation, each provider accepts.
 func TestWindowFormatsFit(t *testing.T) {
+	suite.Sequential(t)
 	g := newRig(t)
 	g.ok(201, "PUT", "/v1/contexts/empty", "")
 	cut := 0

@@ -27,17 +27,11 @@ var conversations = flag.Int("conversations", 10_000, "of 60 messages (60 KB) ea
 func BenchmarkBackup(b *testing.B) {
 	bin, err := build()
 	require.NoError(b, err)
-	addr, err := proc.FreeAddr()
-	require.NoError(b, err)
-	dir, url := b.TempDir(), "http://"+addr.String()
-	server, err := proc.Start(proc.Spec{
-		Name: "fastpaca", Args: []string{bin, "server"}, Log: filepath.Join(dir, "log"), Addr: addr,
-		Env: []string{"FASTPACA_LISTEN=" + addr.String(), "FASTPACA_RAFT_DATA_DIR=" + filepath.Join(dir, "data"), "FASTPACA_PARK_AFTER_MS=5000"},
-	})
+	dir := b.TempDir()
+	server, err := proc.Server{Bin: bin, Dir: filepath.Join(dir, "data"), Env: []string{"FASTPACA_PARK_AFTER_MS=5000"}}.Serve()
 	require.NoError(b, err)
 	defer server.Kill()
-	_, err = server.WaitReady(context.Background(), "/health/ready", time.Now(), time.Minute)
-	require.NoError(b, err)
+	url := "http://" + server.Addr.String()
 
 	random := rand.New(rand.NewPCG(1, 1))
 	words, zipf := make([]string, 20_000), rand.NewZipf(random, 1.1, 2, 19_999)

@@ -201,6 +201,7 @@ func totals(ws []*clusterWriter) (acked, unknown int, silence time.Duration) {
 // TestClusterColdStart: three processes with the seeds' variables find one another; what is written through one node is
 // read at once through another.
 func TestClusterColdStart(t *testing.T) {
+	suite.Basic(t)
 	c := newCluster(t, 3)
 	t.Logf("ready after %s", c.start().Round(time.Millisecond))
 	const contexts = 20
@@ -222,6 +223,7 @@ func TestClusterColdStart(t *testing.T) {
 
 // TestClusterKillNine kills one node after the other under load and brings it back.
 func TestClusterKillNine(t *testing.T) {
+	suite.Basic(t)
 	c := newCluster(t, 3)
 	c.start()
 	ws := c.writers("w", 16)

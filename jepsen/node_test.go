@@ -77,20 +77,13 @@ func newNode(t *testing.T, dir string, env ...string) *node {
 // spawn starts the process without waiting for it to serve.
 func (n *node) spawn() time.Time {
 	n.t.Helper()
-	addr, err := n.addr, error(nil)
-	if !addr.IsValid() {
-		addr, err = proc.FreeAddr()
-		require.NoError(n.t, err)
-	}
 	bin := n.bin
 	if bin == "" {
 		bin = binary(n.t)
 	}
 	began := time.Now()
-	n.proc, err = proc.Start(proc.Spec{
-		Name: "fastpaca", Args: []string{bin, "server"}, Log: n.log, Addr: addr,
-		Env: append([]string{"FASTPACA_LISTEN=" + addr.String(), "FASTPACA_RAFT_DATA_DIR=" + n.dir}, n.env...),
-	})
+	var err error
+	n.proc, err = proc.Server{Bin: bin, Dir: n.dir, Addr: n.addr, Log: n.log, Env: n.env}.Start()
 	require.NoError(n.t, err)
 	return began
 }

@@ -44,7 +44,10 @@ func (n *node) stored(id string) string {
 	return fmt.Sprintf("%s\n%s", context, messages)
 }
 
-func TestUnusualRequests(t *testing.T) { sendUnusual(t, 1) }
+func TestUnusualRequests(t *testing.T) {
+	suite.Basic(t)
+	sendUnusual(t, 1)
+}
 
 func TestUnusualRequestsOnThreeNodes(t *testing.T) {
 	suite.Need(t, suite.E2E)

@@ -7,12 +7,14 @@ import (
 	"testing"
 
 	"github.com/fastpaca/context-store/internal/ringtest"
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/stretchr/testify/require"
 )
 
 // Messages are erased here and there, also short ones, which become longer, and those that have a
 // page of their own. What is left is as before, a restored log is equal, and both take more.
 func TestErase(t *testing.T) {
+	suite.Sequential(t)
 	for seed := range uint64(60) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		l, _ := images(1 + rng.IntN(40))

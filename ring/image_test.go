@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/fastpaca/context-store/internal/ringtest"
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/stretchr/testify/require"
 )
 
@@ -213,9 +214,10 @@ func use(l *Log[ext]) {
 
 // One flipped bit anywhere either is refused or does no harm.
 func TestRestoreFlippedBits(t *testing.T) {
+	suite.Sequential(t)
 	_, b := images(1 << 30)
 	step := 3
-	if raceEnabled {
+	if suite.Race {
 		step = 37
 	}
 	for i := 0; i < len(b); i += step {

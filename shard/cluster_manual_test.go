@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/raft"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/wal/walfs"
@@ -360,8 +361,9 @@ func (s *stepped) settle() {
 
 // TestManualPowerLoss: see crashes.
 func TestManualPowerLoss(t *testing.T) {
+	suite.Sequential(t)
 	seeds := uint64(8)
-	if testing.Short() || raceEnabled { // nothing runs beside anything here
+	if testing.Short() || suite.Race { // nothing runs beside anything here
 		seeds = 1
 	}
 	for seed := range seeds {
@@ -371,6 +373,7 @@ func TestManualPowerLoss(t *testing.T) {
 
 // TestManualIsRepeatable: two runs from one seed send the same messages; another seed does not.
 func TestManualIsRepeatable(t *testing.T) {
+	suite.Sequential(t)
 	a := newStepped(t, 5, 3).crashes(1)
 	require.Equal(t, a, newStepped(t, 5, 3).crashes(1))
 	require.NotEqual(t, a, newStepped(t, 6, 3).crashes(1))

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/raft"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/wal"
@@ -575,7 +576,7 @@ func TestBarrierCoversAcknowledged(t *testing.T) {
 		group := state.Of([]byte("x"))
 		n := c.node(c.leader(group))
 		rounds := 2000
-		if voters > 1 || raceEnabled {
+		if voters > 1 || suite.Race {
 			rounds = 200
 		}
 		var st MemberStatus

@@ -13,6 +13,7 @@ import (
 	"testing/iotest"
 	"time"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/raft"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/wal"
@@ -118,6 +119,7 @@ func (r *coldRig) count(f func()) (read, written int) {
 // TestCostFollowsActivity: with 1.6 MB of idle conversations, a start, a new message and a purge
 // each touch about the index and one conversation.
 func TestCostFollowsActivity(t *testing.T) {
+	suite.Sequential(t)
 	r := newColdRig(t, state.NewestRules, 200)
 	const most = 64 << 10
 	read, _ := r.count(r.restart)
@@ -153,6 +155,7 @@ func TestHeldRulesKeepSnapshotsWhole(t *testing.T) {
 
 // TestCrashAtEveryFileOperationOfTheMigration loses nothing, and the next life completes it.
 func TestCrashAtEveryFileOperationOfTheMigration(t *testing.T) {
+	suite.Sequential(t)
 	r := newColdRig(t, state.RulesLive, 60)
 	require.NoError(t, r.disk.MkdirAll("/data/park"))
 	require.NoError(t, createEmpty(r.disk, "/data/park/001-1.park"))

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/stretchr/testify/require"
@@ -69,8 +70,9 @@ func (s *stepped) fail() {
 // history from others. In the end no disk has anything of its earlier lives or these messages, and
 // every node has all of the last one and the rest of its neighbour.
 func TestManualPurges(t *testing.T) {
+	suite.Sequential(t)
 	seeds := uint64(4)
-	if testing.Short() || raceEnabled {
+	if testing.Short() || suite.Race {
 		seeds = 1
 	}
 	for seed := range seeds {

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/wal/walfs"
@@ -136,6 +137,7 @@ func TestForgottenShardIsNotClean(t *testing.T) {
 // TestCrashAtEveryStepOfAPurge: the node is killed after each single step of the background work,
 // with what the disk had by then. The next life ends the purge, of a context or of a message.
 func TestCrashAtEveryStepOfAPurge(t *testing.T) {
+	suite.Sequential(t)
 	for name, purge := range map[string][]byte{
 		"context": state.EncodePurge(nil, []byte("gone")),
 		"message": state.EncodePurgeMessages(nil, []byte("gone"), 0, [16]byte{}, []ring.Range{{From: 1, To: 1}}),

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -57,6 +58,10 @@ func TestMissingOrTruncatedFile(t *testing.T) {
 				cutFile(t, o.FS, filepath.Join(dir, name), keep)
 				n, err := Open(o)
 				if err != nil {
+					// The error names the file or, if that is gone, its shard. And it has a remedy.
+					shard, _, _ := strings.Cut(name, "-")
+					require.Regexp(t, regexp.QuoteMeta(name)+` is corrupt|shard `+shard+`: .* (is|are) missing`, err.Error())
+					require.ErrorContains(t, err, "a backup")
 					refused++
 					continue
 				}

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/wal"
 	"github.com/fastpaca/context-store/wal/walfs"
@@ -126,7 +127,7 @@ func TestPowerLoss(t *testing.T) {
 
 func powerLoss(t *testing.T, options func(wal.FS) Options) {
 	crashes := 15
-	if testing.Short() || raceEnabled {
+	if testing.Short() || suite.Race {
 		crashes = 5
 	}
 	rng := rand.New(rand.NewPCG(1, 2))

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/raft"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/wal"
@@ -155,6 +156,7 @@ var errPowerLoss = errors.New("the power is gone")
 // in the log, starts the node on what is left, and has it catch up: it always starts, has what it had acknowledged, and
 // leaves no temporary file.
 func TestReceiveSnapshotCrash(t *testing.T) {
+	suite.Sequential(t)
 	for at := 0; ; at++ {
 		var armed, hit bool
 		calls := 0

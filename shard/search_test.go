@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/wal/walfs"
 	"github.com/stretchr/testify/require"
@@ -31,7 +32,7 @@ func TestSearchShowsWhatWasAcknowledged(t *testing.T) {
 			c.put(fmt.Sprintf("ctx-%d", i))
 		}
 		rounds := 200
-		if raceEnabled {
+		if suite.Race {
 			rounds = 20
 		}
 		q := &state.ListQuery{Order: state.ByUpdated, Descending: true, Limit: 3, MaxBytes: 1 << 20}

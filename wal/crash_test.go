@@ -7,6 +7,7 @@ import (
 
 	"github.com/fastpaca/context-store/wal/walfs"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/stretchr/testify/require"
 )
 
@@ -59,7 +60,7 @@ func TestCrashAtEveryFileOperation(t *testing.T) {
 			t.Parallel()
 			stride := 1
 			switch {
-			case testing.Short() || raceEnabled:
+			case testing.Short() || suite.Race:
 				stride = 13
 			case !manual:
 				stride = 5

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/wal/walfs"
 
 	"github.com/stretchr/testify/require"
@@ -156,6 +157,7 @@ func TestEraseLeavesLiveEntries(t *testing.T) {
 
 // The power fails, or the process is killed, before and after each file operation of a pass.
 func TestCrashAtEveryOperationOfAnErasure(t *testing.T) {
+	suite.Sequential(t)
 	r := newEraseRig(t, inBlocks)
 	rng := rand.New(rand.NewPCG(3, 4))
 	var left []*walfs.Mem

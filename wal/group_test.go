@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/stretchr/testify/require"
 )
 
@@ -28,6 +29,7 @@ func TestLocation(t *testing.T) {
 
 // TestLocationsAgainstASlice compares the queue with the plainest thing that does the same.
 func TestLocationsAgainstASlice(t *testing.T) {
+	suite.Sequential(t)
 	rng := rand.New(rand.NewPCG(2, 2))
 	var q locations
 	var want []location

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/wal/walfs"
 
 	"github.com/stretchr/testify/require"
@@ -26,6 +27,7 @@ func files(t *testing.T, fs FS) map[string]string {
 // TestManualIsRepeatable: two runs from one seed leave the same bytes, also through crashes and recoveries; another
 // seed does not. No goroutine is begun.
 func TestManualIsRepeatable(t *testing.T) {
+	suite.Sequential(t)
 	lives := func(seed uint64) []map[string]string {
 		mem := walfs.NewMem()
 		rng := rand.New(rand.NewPCG(seed, 1))

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/wal/walfs"
 	"github.com/stretchr/testify/require"
 )
@@ -194,6 +195,7 @@ func appendUnsynced(t *testing.T, mem *walfs.Mem, id uint64, n int) {
 // naming the record that was hit, or nothing that was live is lost. The one exception is the final mark,
 // which no record promises.
 func TestEveryFlipIsFoundOrHarmless(t *testing.T) {
+	suite.Sequential(t)
 	mem, next := threeSegments(t)
 	rng := rand.New(rand.NewPCG(5, 5))
 	refused := 0

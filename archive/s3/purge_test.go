@@ -16,6 +16,7 @@ import (
 	"github.com/fastpaca/context-store/archive"
 	"github.com/fastpaca/context-store/archive/conformance"
 	"github.com/fastpaca/context-store/archive/testserver"
+	"github.com/fastpaca/context-store/internal/suite"
 )
 
 func TestPurges(t *testing.T) {
@@ -69,11 +70,12 @@ func wantConversation(t *testing.T, s *Store, name string, to uint64) {
 	conformance.Equal(t, got, conversation(name, 1, to))
 }
 
-// TestPurgeCrashes: a node dies before each single request of a purge, or right after it. Whoever
+// TestPurgeCrashSweep: a node dies before each single request of a purge, or right after it. Whoever
 // comes next finishes the purge: nothing of the context is in any object, and its neighbours are
 // whole. Some of its rows are in the index, some were left behind by a node that died before its
 // commit.
-func TestPurgeCrashes(t *testing.T) {
+func TestPurgeCrashSweep(t *testing.T) {
+	suite.Sequential(t)
 	s, cfg := migrated(t)
 	require.NoError(t, s.Prepare(context.Background()))
 	cfg.Timeout = 5 * time.Second // whoever died is waited for as long

@@ -8,12 +8,14 @@ import (
 	"testing"
 
 	"github.com/fastpaca/context-store/archive"
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/stretchr/testify/require"
 )
 
 // TestRedact: lines of a data object are taken out, and made shorter and longer, again and again.
 // Each block that has rows is read from its old place, whole, and zstd reads the object.
 func TestRedact(t *testing.T) {
+	suite.Sequential(t)
 	c, moved := newCodec(), 0
 	for seed := range uint64(40) {
 		r := rand.New(rand.NewPCG(seed, 1))

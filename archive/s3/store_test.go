@@ -275,9 +275,10 @@ func TestRequests(t *testing.T) {
 	}
 }
 
-// TestCrashes: a node dies, or is cut off, before each single request of a Put, or right after it. Another one does the
+// TestCrashSweep: a node dies, or is cut off, before each single request of a Put, or right after it. Another one does the
 // same again, and everything is there once.
-func TestCrashes(t *testing.T) {
+func TestCrashSweep(t *testing.T) {
+	suite.Sequential(t)
 	_, cfg := migrated(t)
 	gate := testserver.NewGate(t, server.Addr())
 	behind := cfg
@@ -324,8 +325,9 @@ func TestCrashes(t *testing.T) {
 	}
 }
 
-// TestDamage: a flipped bit anywhere is found, by name.
-func TestDamage(t *testing.T) {
+// TestCorruptionSweep: a flipped bit anywhere is found, by name.
+func TestCorruptionSweep(t *testing.T) {
+	suite.Sequential(t)
 	s, cfg := migrated(t)
 	var rows []archive.Row
 	for i := range 20000 {

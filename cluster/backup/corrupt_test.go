@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
 )
@@ -34,6 +35,7 @@ func restorable(t *testing.T, repo *Repository, m *Manifest) (ids []string) {
 
 // TestEveryFileCorrupt corrupts each file of an incremental backup in turn.
 func TestEveryFileCorrupt(t *testing.T) {
+	suite.Sequential(t)
 	s, intact := startStore(t, t.TempDir(), shard.Options{}), newRepository(t)
 	all := []string{"a", "b", sameShard("a")}
 	s.add("a", "first")

@@ -10,11 +10,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
 )
 
 func TestReplaceKeepsTheLiveContext(t *testing.T) {
+	suite.Sequential(t)
 	s, repo := startStore(t, t.TempDir(), shard.Options{}), newRepository(t)
 	s.add("chat", "backed up")
 	m := s.backUp(repo, Options{}).Manifest

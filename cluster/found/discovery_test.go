@@ -9,6 +9,7 @@ import (
 
 	"github.com/fastpaca/context-store/cluster/place"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/stretchr/testify/require"
 )
 
@@ -254,7 +255,7 @@ func (w *world) check(seed uint64) {
 // most one cluster; and when the network is whole again, everybody is in it.
 func TestNeverTwoClusters(t *testing.T) {
 	seeds := uint64(600) // each bug planted so far was found within 100
-	if testing.Short() || raceEnabled {
+	if testing.Short() || suite.Race {
 		seeds = 100 // one goroutine: nothing for the race detector to find
 	}
 	founded := 0

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/raft"
 )
 
@@ -346,7 +347,7 @@ func (c *cluster) event() {
 // after a number of moves that shows that nothing went to and fro.
 func TestClusterConverges(t *testing.T) {
 	seeds := uint64(40)
-	if testing.Short() || raceDetector {
+	if testing.Short() || suite.Race {
 		seeds = 6
 	}
 	for seed := range seeds {

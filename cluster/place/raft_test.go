@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/raft"
 )
 
@@ -184,7 +185,7 @@ func (n *net) quorum(without uint64) bool {
 
 func TestNextConfOnRaft(t *testing.T) {
 	seeds := uint64(150)
-	if testing.Short() || raceDetector {
+	if testing.Short() || suite.Race {
 		seeds = 30
 	}
 	steps := 0

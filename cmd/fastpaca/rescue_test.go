@@ -11,6 +11,7 @@ import (
 
 	"github.com/fastpaca/context-store/cluster/found"
 	"github.com/fastpaca/context-store/cluster/place"
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
 )
@@ -18,6 +19,7 @@ import (
 // TestRescueKeepsTheStore rescues one directory three times: intact, and with two kinds of a lost
 // identity.
 func TestRescueKeepsTheStore(t *testing.T) {
+	suite.Sequential(t)
 	dir := t.TempDir()
 	identity := filepath.Join(dir, "node.json")
 	n := openSingle(t, dir, shard.Options{})

@@ -163,8 +163,9 @@ func command(args ...string) (code int, said string) {
 	return code, out.String()
 }
 
-func TestVerifyAndSalvage(t *testing.T) {
+func TestVerifyAndSalvageSweep(t *testing.T) {
 	suite.Need(t, suite.Long)
+	suite.Sequential(t)
 	source, stored := filledDir(t)
 	before := contents(t, source)
 	code, said := command("verify", source)

@@ -50,6 +50,18 @@ var Contents = []struct {
 // Enabled reports whether the suites run. TestMain uses it to decide whether to start servers.
 func Enabled() bool { return os.Getenv(Variable) == "1" }
 
+// RestVariable is 1 in a suite that follows `make test` and would repeat some of its tests.
+const RestVariable = "FASTPACA_TEST_REST"
+
+// Basic declares a test of the real binary that `make test` runs in the same way as `make e2e`
+// would, so that the latter can skip it.
+func Basic(t testing.TB) {
+	t.Helper()
+	if os.Getenv(RestVariable) == "1" {
+		t.Skip(SkipPrefix + "test")
+	}
+}
+
 // Need skips the test unless the suites are enabled.
 func Need(t testing.TB, s Suite) {
 	t.Helper()

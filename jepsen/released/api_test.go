@@ -7,11 +7,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/stretchr/testify/require"
 )
 
 // TestAPI: a program written against an older version gets the answers that it got then.
 func TestAPI(t *testing.T) {
+	suite.Basic(t)
 	eachRelease(t, "api.json", func(t *testing.T, dir string) {
 		file := filepath.Join(dir, "api.json")
 		sessions, err := Load(file)

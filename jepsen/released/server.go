@@ -32,7 +32,7 @@ func Start(bin, dir string, settings ...string) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	env := []string{"FASTPACA_LISTEN=" + addr.String(), "FASTPACA_RAFT_DATA_DIR=" + dir}
+	var env []string
 	ready := "/health/ready"
 	for _, s := range settings {
 		if strings.HasPrefix(s, "FASTPACA_CLUSTER_SEED=") {
@@ -41,8 +41,7 @@ func Start(bin, dir string, settings ...string) (*Server, error) {
 		env = append(env, strings.ReplaceAll(s, "{addr}", addr.String()))
 	}
 	began := time.Now()
-	child, err := proc.Start(proc.Spec{
-		Name: "fastpaca", Args: []string{bin, "server"}, Log: dir + ".log", Addr: addr, Env: env})
+	child, err := proc.Server{Bin: bin, Dir: dir, Addr: addr, Env: env}.Start()
 	if err != nil {
 		return nil, err
 	}

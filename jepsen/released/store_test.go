@@ -10,12 +10,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/stretchr/testify/require"
 )
 
 // TestDataDirectory: today's server opens the data directory of an older one whole, and goes on
 // with it.
 func TestDataDirectory(t *testing.T) {
+	suite.Basic(t)
 	t.Parallel() // these tests mostly wait for servers
 	eachRelease(t, "api.json", func(t *testing.T, release string) {
 		for _, name := range []string{"killed", "stopped"} {
@@ -93,6 +95,7 @@ func goOn(t *testing.T, s *Server, dir string, export []byte) {
 
 // TestExport: a new store takes an older version's export whole, and gives it back.
 func TestExport(t *testing.T) {
+	suite.Basic(t)
 	t.Parallel()
 	eachRelease(t, "api.json", func(t *testing.T, release string) {
 		dir := t.TempDir()

@@ -60,7 +60,7 @@ type address struct {
 }
 
 func newAddress(listen, advertise netip.AddrPort, seeds []string) *address {
-	return &address{listen, []string{"FASTPACA_LISTEN=" + listen.String(), "FASTPACA_ADVERTISE=" + advertise.String(),
+	return &address{listen, []string{"FASTPACA_ADVERTISE=" + advertise.String(),
 		"FASTPACA_CLUSTER_SEED=" + strings.Join(seeds, ",")}}
 }
 
@@ -89,7 +89,7 @@ func newCluster(p *place, bin, dir string, env []string) (*cluster, error) {
 		}
 		n.http = &http.Client{Timeout: clientTimeout, Transport: &http.Transport{MaxIdleConnsPerHost: 256}}
 		n.env = []string{
-			"FASTPACA_RAFT_DATA_DIR=" + n.dir, "FASTPACA_NODE_NAME=" + n.name, fmt.Sprint("FASTPACA_CLUSTER_SIZE=", len(seeds)), "FASTPACA_CLUSTER_SECRET=jepsen",
+			"FASTPACA_NODE_NAME=" + n.name, fmt.Sprint("FASTPACA_CLUSTER_SIZE=", len(seeds)), "FASTPACA_CLUSTER_SECRET=jepsen",
 			// What is rare shall be frequent: segments, snapshots, transfers of them, contexts and messages that leave memory.
 			"FASTPACA_WAL_SEGMENT_BYTES=4194304", "FASTPACA_MAX_BODY_BYTES=65536", "FASTPACA_SNAPSHOT_LOG_BYTES=8192",
 			"FASTPACA_WAL_SOFT_LIMIT_BYTES=16777216", "FASTPACA_TAIL_KEEP=100", "FASTPACA_PARK_AFTER_MS=3000",
@@ -123,8 +123,7 @@ func (n *node) start() (err error) {
 	env := append(slices.Concat(n.env, at.env), fmt.Sprintf("%s=%d", faults.BlocksVar, (n.id+n.starts)%2))
 	n.starts++
 	n.host.Do(func() {
-		n.child, err = proc.Start(proc.Spec{Name: n.name, Args: []string{n.bin, "server"}, Log: n.log,
-			Addr: at.listen, Env: env})
+		n.child, err = proc.Server{Name: n.name, Bin: n.bin, Dir: n.dir, Addr: at.listen, Log: n.log, Env: env}.Start()
 	})
 	return err
 }

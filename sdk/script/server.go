@@ -67,7 +67,7 @@ func buildDir() (string, error) {
 }
 
 type node struct {
-	spec proc.Spec
+	spec proc.Server
 	own  []string // settings that every start has
 	run  *proc.Child
 }
@@ -95,8 +95,7 @@ func NewCluster(t testing.TB, nodes int) *Server {
 		addrs = append(addrs, addr.String())
 		s.URLs = append(s.URLs, "http://"+addr.String())
 		s.nodes = append(s.nodes, &node{
-			own:  []string{"FASTPACA_LISTEN=" + addr.String(), "FASTPACA_RAFT_DATA_DIR=" + filepath.Join(dir, name)},
-			spec: proc.Spec{Name: name, Args: []string{bin, "server"}, Log: filepath.Join(dir, name+".log"), Addr: addr},
+			spec: proc.Server{Name: name, Bin: bin, Dir: filepath.Join(dir, name), Addr: addr},
 		})
 	}
 	s.URL = s.URLs[0]
@@ -116,7 +115,7 @@ func NewCluster(t testing.TB, nodes int) *Server {
 }
 
 // Binary returns the path of the program, for its other commands.
-func (s *Server) Binary() string { return s.nodes[0].spec.Args[0] }
+func (s *Server) Binary() string { return s.nodes[0].spec.Bin }
 
 // Env is what a program needs to find the server.
 func (s *Server) Env() []string {
@@ -176,7 +175,7 @@ func (s *Server) Start(settings map[string]string, which ...int) error {
 			}
 		}
 		var err error
-		if n.run, err = proc.Start(n.spec); err != nil {
+		if n.run, err = n.spec.Start(); err != nil {
 			return err
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/wal/walfs"
 
 	"github.com/stretchr/testify/require"
@@ -105,6 +106,7 @@ func TestEraseRemovesUnfinishedFiles(t *testing.T) {
 // TestCrashAtEveryOperationOfErase: what was not purged is there after each crash. What was is gone
 // once Erase has returned, also where the power fails right after that.
 func TestCrashAtEveryOperationOfErase(t *testing.T) {
+	suite.Sequential(t)
 	for at := 1; ; at++ {
 		mem := walfs.NewMem()
 		m := model{}

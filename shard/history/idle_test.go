@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/fastpaca/context-store/internal/diskfind"
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/wal/walfs"
 
 	"github.com/stretchr/testify/require"
@@ -250,6 +251,7 @@ func duplicates(d *Idle, live Refs) (n int) {
 // TestEveryFlippedBitIsNoticed: a read gives the record or names the file. A new copy repairs it,
 // and a rescue corrects a bit in a block.
 func TestEveryFlippedBitIsNoticed(t *testing.T) {
+	suite.Sequential(t)
 	mem, refs := walfs.NewMem(), someRefs(0, 2, 1)
 	require.NoError(t, addRecords(openIdle(t, mem), refs...))
 	path := filepath.Join(idleTestDir, fileName(0, 1, 1))

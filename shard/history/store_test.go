@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/wal/walfs"
 
 	"github.com/stretchr/testify/require"
@@ -120,6 +121,7 @@ func TestWhatIsWrittenIsRead(t *testing.T) {
 }
 
 func TestMergesBoundFilesAndKeepOneCopy(t *testing.T) {
+	suite.Sequential(t)
 	s := open(t, Options{Dir: t.TempDir()})
 	m := model{}
 	for range 300 {
@@ -153,6 +155,7 @@ func TestMergesBoundFilesAndKeepOneCopy(t *testing.T) {
 // TestCrashAtEveryOperation runs spills and merges, crashes at every file operation with whatever was not synced lost or
 // torn, and requires that what was committed is there, that the store opens, and that it goes on.
 func TestCrashAtEveryOperation(t *testing.T) {
+	suite.Sequential(t)
 	for seed := uint64(1); seed <= 2; seed++ {
 		for at := 1; ; at++ {
 			mem := walfs.NewMem()
@@ -203,6 +206,7 @@ func TestCrashAtEveryOperation(t *testing.T) {
 
 // TestDamageIsNamed flips every byte of a file in turn: the answer is the right one or an error that names the file.
 func TestDamageIsNamed(t *testing.T) {
+	suite.Sequential(t)
 	dir := t.TempDir()
 	s := open(t, Options{Dir: dir})
 	m := model{}

@@ -7,9 +7,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/internal/suite"
 )
 
 func TestTransferIsWholeOrNothing(t *testing.T) {
+	suite.Sequential(t)
 	from := open(t, Options{Dir: t.TempDir()})
 	defer from.Close()
 	m := model{}

@@ -7,12 +7,15 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/internal/suite"
 )
 
 // TestWindowsAreCached measures how much of each window a provider's prompt cache has from the one
 // before: the messages at the beginning that are the same. The context is at its limit all the
 // time.
 func TestWindowsAreCached(t *testing.T) {
+	suite.Sequential(t)
 	for name, put := range map[string]Put{
 		"default": {},
 		"budget":  {HasPolicy: true, Policy: Policy{Strategy: Budget, Limit: DefaultKeepPPB}},

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/fastpaca/context-store/internal/convtest"
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard/state/legacy"
 	"github.com/stretchr/testify/require"
@@ -310,6 +311,7 @@ func (c *client) take(t *testing.T, events []string) {
 // TestEditsBreakNoRule edits conversations of every shape under every policy, with summaries in
 // between, and looks at the history, the window and the events after each step.
 func TestEditsBreakNoRule(t *testing.T) {
+	suite.Sequential(t)
 	seeds := 4 // one for each policy
 	for _, shape := range convtest.Shapes() {
 		t.Run(shape, func(t *testing.T) {

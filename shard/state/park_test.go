@@ -12,6 +12,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/shard/history"
 	"github.com/fastpaca/context-store/wal/walfs"
 	"github.com/stretchr/testify/require"
@@ -161,6 +162,7 @@ func (l *lot) account() {
 // whose contexts come and go at random, are captured while they do, and are found again by a restart; answers, views
 // and snapshots are the same.
 func TestParkedMachineAnswersTheSame(t *testing.T) {
+	suite.Sequential(t)
 	for seed := range uint64(rounds(12)) {
 		r := newRig(t, 5000+seed)
 		l := newLot(t, seed, walfs.NewMem())
@@ -539,6 +541,7 @@ func TestSummaryCountsAsItIs(t *testing.T) {
 // TestIdleContextsCostLittle: a hundred thousand contexts that nobody touches are at most 300 bytes each in memory,
 // parked, and found again by a restart.
 func TestIdleContextsCostLittle(t *testing.T) {
+	suite.Sequential(t)
 	const limit = 300
 	contexts, batch := 100_000, 10_000
 	if raceEnabled {

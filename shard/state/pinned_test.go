@@ -11,6 +11,8 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/internal/suite"
 )
 
 // TestPinnedLogs replays recorded logs of each state machine version, and compares a hash of every
@@ -18,6 +20,7 @@ import (
 // change. They are those of the build that released the version, or of 39acc05 for older ones.
 // TestRecord in jepsen/inputs records the logs of a new version.
 func TestPinnedLogs(t *testing.T) {
+	suite.Sequential(t)
 	for version := range NewestRules + 1 {
 		t.Run(fmt.Sprint(version), func(t *testing.T) {
 			t.Parallel()

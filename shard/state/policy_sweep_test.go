@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/fastpaca/context-store/internal/convtest"
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/stretchr/testify/require"
 )
 
@@ -71,6 +72,7 @@ func randomSettings(rng *rand.Rand, strategy Strategy) Put {
 
 // TestReplicasRefillAlike runs a log on a replica that keeps as few messages in memory as it may.
 func TestReplicasRefillAlike(t *testing.T) {
+	suite.Sequential(t)
 	loads := 0
 	for seed := range uint64(rounds(12)) {
 		rng := rand.New(rand.NewPCG(seed, 34))

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/internal/suite"
 )
 
 // rig drives a machine and the model with the same commands and compares everything that can be seen.
@@ -373,6 +375,7 @@ func snapshotOf(t testing.TB, m *Machine) []byte {
 // loaded from its snapshot; in the end a second machine runs the same log without that, and must have the
 // same bytes.
 func TestMachineAgainstModel(t *testing.T) {
+	suite.Sequential(t)
 	seeds, steps := rounds(12), 600
 	if testing.Short() {
 		seeds = min(seeds, 4)

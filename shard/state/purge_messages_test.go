@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/ring"
 	"github.com/stretchr/testify/require"
 )
@@ -151,6 +152,7 @@ func TestPurgeMessagesReceipt(t *testing.T) {
 }
 
 func TestPurgesOfMessagesHaveALimit(t *testing.T) {
+	suite.Sequential(t)
 	k := newTalk(t, Put{})
 	one := func(seq uint64) Code {
 		return k.apply(EncodePurgeMessages(nil, talkID, 0, [16]byte{1}, []ring.Range{{From: seq, To: seq}})).Code

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/wal/walfs"
 
 	"github.com/stretchr/testify/require"
@@ -52,6 +53,7 @@ func (r *purgeRig) append(id, text string) Result {
 // Contexts come, are written to and purged, and come again under the same ids. Replicas agree in
 // every byte, whatever they were built from, and lists keep their places.
 func TestPurgeModel(t *testing.T) {
+	suite.Sequential(t)
 	for seed := range uint64(rounds(20)) {
 		rng := rand.New(rand.NewPCG(seed, 7))
 		r := newPurgeRig(t, 2)

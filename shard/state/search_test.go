@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/wal/walfs"
 	"github.com/stretchr/testify/require"
 )
@@ -150,6 +151,7 @@ func (r *listRig) walk(q *ListQuery, between func()) (ids []string) {
 // TestListsEqualAPlainScan lists contexts while they change, leave memory and come back, after
 // snapshots and after restarts.
 func TestListsEqualAPlainScan(t *testing.T) {
+	suite.Sequential(t)
 	long, paired := 0, 0
 	for seed := range uint64(rounds(4)) {
 		r := &listRig{lot: newLot(t, seed, walfs.NewMem()), now: testTime}

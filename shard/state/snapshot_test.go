@@ -15,6 +15,8 @@ import (
 
 	"github.com/klauspost/compress/s2"
 	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/internal/suite"
 )
 
 // sampleMachine has one of everything that a snapshot can hold.
@@ -301,6 +303,7 @@ func exercise(t *testing.T, m *Machine) {
 
 // Snapshots with a few wrong bytes and right checksums are refused, or load as something that works.
 func TestSnapshotMutated(t *testing.T) {
+	suite.Sequential(t)
 	mutate(t, snapshotVersion, sampleMachine(t))
 	mutate(t, snapshotRules, sampleUnitsMachine(t))
 }

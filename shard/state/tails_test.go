@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/shard/history"
 
 	"github.com/stretchr/testify/require"
@@ -30,6 +31,7 @@ func spillNow(t *testing.T, m *Machine, h *history.Store) bool {
 // TestSpilledMachineAnswersTheSame runs one log of commands through a machine that keeps everything in memory and one that
 // spills, and requires equal answers, windows, and histories.
 func TestSpilledMachineAnswersTheSame(t *testing.T) {
+	suite.Sequential(t)
 	for seed := range uint64(rounds(6)) {
 		rng := rand.New(rand.NewPCG(seed, 9))
 		h, err := history.Open(history.Options{Dir: t.TempDir(), Shards: Shards})

@@ -16,6 +16,7 @@ import (
 
 	"github.com/fastpaca/context-store/internal/convtest"
 	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/ring"
 	"github.com/stretchr/testify/require"
 )
@@ -150,6 +151,7 @@ func (k *talk) same() {
 // TestPoliciesBreakNoRule appends conversations of every shape under every policy, with budgets so
 // small that each message may cut the window, and looks at the window after each.
 func TestPoliciesBreakNoRule(t *testing.T) {
+	suite.Sequential(t)
 	seeds := rounds(12) // version 3 is frozen and pinned
 	if testing.Short() {
 		seeds = min(seeds, 8)
@@ -186,6 +188,7 @@ const toldSummary = `{"role":"user","content":"Summary."}`
 // TestSummariesBreakNoRule summarizes conversations of every shape at every seq, also between a
 // call and its result, while messages go on arriving, and with messages that are evicted.
 func TestSummariesBreakNoRule(t *testing.T) {
+	suite.Sequential(t)
 	seeds := rounds(6)
 	if testing.Short() {
 		seeds = min(seeds, 5)
@@ -443,6 +446,7 @@ func storedBefore(t *testing.T, s string, tokens uint32) *Message {
 // TestRulesRaisedAnywhere raises the rules in the middle of conversations that older servers have
 // begun. Before, every byte is as it was; after, no window breaks a rule.
 func TestRulesRaisedAnywhere(t *testing.T) {
+	suite.Sequential(t)
 	for _, shape := range []string{"fastpaca", "responses-parts", "ai-sdk"} {
 		t.Run(shape, func(t *testing.T) {
 			for seed := range uint64(rounds(60)) {
@@ -519,6 +523,7 @@ func TestOldMediaAreCountedAnew(t *testing.T) {
 
 // TestEqualLogsGiveEqualUnits mixes all commands, with snapshots in between at any point.
 func TestEqualLogsGiveEqualUnits(t *testing.T) {
+	suite.Sequential(t)
 	for seed := range uint64(rounds(60)) {
 		rng := rand.New(rand.NewPCG(seed, 8))
 		shape := convtest.Shapes()[rng.IntN(len(convtest.Shapes()))]

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/internal/unusual"
 	"github.com/stretchr/testify/require"
 )
@@ -33,6 +34,7 @@ func unusualPut(s unusual.Settings) Put {
 // chat would send. The history and the events must follow the model, a window may show only live
 // messages, and the state must not depend on restarts.
 func TestUnusualInputAgainstModel(t *testing.T) {
+	suite.Sequential(t)
 	for seed := range uint64(rounds(150)) {
 		rng := rand.New(rand.NewPCG(seed, 45))
 		g := unusual.New(rng, string(talkID))

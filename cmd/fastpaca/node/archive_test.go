@@ -27,6 +27,8 @@ type archivingServer struct {
 	base string
 	log  *lockedBuffer
 	stop func()
+
+	logFile string // instead of log, if the server is a process of its own
 }
 
 type lockedBuffer struct {

@@ -8,7 +8,7 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"os/exec"
+	"path/filepath"
 	"regexp"
 	"runtime"
 	"slices"
@@ -16,16 +16,14 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
+	"github.com/fastpaca/context-store/archive/testserver"
+	"github.com/fastpaca/context-store/bench/proc"
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
-
-	"github.com/fastpaca/context-store/archive/testserver"
-	"github.com/fastpaca/context-store/internal/suite"
-	"github.com/fastpaca/context-store/internal/testos"
 )
 
 // The short outage is a test of what happens. `make archive-outage` makes it a minute, with the real binary in
@@ -119,25 +117,28 @@ func startOutageServer(t *testing.T, pg *testserver.Postgres, bin string) *archi
 	if bin == "" {
 		return startServer(t, dir, env)
 	}
-	port, err := testserver.FreePort()
-	require.NoError(t, err)
-	addr := fmt.Sprint("127.0.0.1:", port)
-	s := &archivingServer{t: t, base: "http://" + addr, log: &lockedBuffer{}}
-	cmd := exec.Command(bin, "server", "--listen", addr, "--raft-data-dir", dir)
-	cmd.Stdout, cmd.Stderr, cmd.Env = s.log, s.log, os.Environ()
-	runtime.LockOSThread() // which the kernel takes for the parent: for as long as the test lasts
-	cmd.SysProcAttr = testos.DieWithParent(syscall.SIGKILL)
+	server := proc.Server{Bin: bin, Dir: filepath.Join(dir, "data")}
 	for k, v := range env {
-		cmd.Env = append(cmd.Env, k+"="+v)
+		server.Env = append(server.Env, k+"="+v)
 	}
-	require.NoError(t, cmd.Start())
-	s.stop = sync.OnceFunc(func() {
-		_ = cmd.Process.Signal(syscall.SIGTERM)
-		require.NoError(t, cmd.Wait(), s.log)
-	})
+	runtime.LockOSThread() // which the kernel takes for the parent: for as long as the test lasts
+	child, err := server.Serve()
+	require.NoError(t, err)
+	s := &archivingServer{t: t, base: "http://" + child.Addr.String(), log: &lockedBuffer{}, logFile: server.Dir + ".log"}
+	s.stop = sync.OnceFunc(func() { require.NoError(t, child.Terminate(proc.StartTimeout)) })
 	t.Cleanup(s.stop)
 	s.ready()
 	return s
+}
+
+// logText returns what the server has logged, in this process or in its own.
+func (s *archivingServer) logText() string {
+	if s.logFile == "" {
+		return s.log.String()
+	}
+	text, err := os.ReadFile(s.logFile)
+	require.NoError(s.t, err)
+	return string(text)
 }
 
 // series returns the value of a series without labels.
@@ -245,7 +246,7 @@ func (l *outageLoad) archived(pg *testserver.Postgres) {
 		})
 		require.Equal(t, []uint64{last, 1, last}, []uint64{rows, least, most})
 	}
-	for _, line := range bytes.Split([]byte(l.s.log.String()), []byte("\n")) {
+	for _, line := range bytes.Split([]byte(l.s.logText()), []byte("\n")) {
 		require.NotContains(t, string(line), `"type":"archive_context_stuck"`)
 	}
 }

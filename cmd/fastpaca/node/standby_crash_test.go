@@ -92,8 +92,9 @@ func (a crashingArchive) DropNotes(ctx context.Context, from, to string) error {
 	return a.call("drop "+from, func() error { return a.Recoverable.DropNotes(ctx, from, to) })
 }
 
-func TestPromotionResumesAfterCrashes(t *testing.T) {
+func TestPromotionCrashSweep(t *testing.T) {
 	suite.Need(t, suite.Archive)
+	suite.Sequential(t)
 	pg, err := testserver.StartPostgres()
 	require.NoError(t, err)
 	t.Cleanup(pg.Stop)

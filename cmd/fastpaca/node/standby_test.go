@@ -160,27 +160,37 @@ func TestCopiesDoNoHarm(t *testing.T) {
 		require.Equal(t, "promoted", production.promote().State)
 		time.Sleep(time.Until(due))
 
+		// The witness is an ordinary node with an archive of its own, and gets each write after the
+		// copy. Once it has archived them, a copy that archives would have, too.
+		witness := startServer(t, t.TempDir(), newArchive().env)
 		misuse := func(s *archivingServer, reason string) {
 			before := a.rows()
 			s.awaitStandby(reason)
-			s.add("other", "only on the copy")
-			s.add("new", "only on the copy")
-			s.write("POST", "other/purge", "")
-			time.Sleep(1200 * time.Millisecond) // purges are sent once a second
+			for _, node := range []*archivingServer{s, witness} {
+				node.add("other", "only on the copy")
+				node.add("new", "only on the copy")
+				node.write("POST", "other/purge", "")
+			}
+			witness.settle()
+			witness.awaitErased("other")
+			s.await("a purge that only the archive lacks", func() bool {
+				return strings.Contains(string(s.call("GET", "/v1/contexts/other/erasure", "", 200)), `"left_on":["archive"]`)
+			})
 			require.True(t, s.exists("in-use"))
+			if reason == "restored" {
+				require.Contains(t, s.promote().Error, "another copy of this store is running")
+			}
+			s.stop()
 			require.Equal(t, before, a.rows())
 		}
-		restored := restoreAndStart(t, repo, a.env)
-		misuse(restored, "restored")
-		require.Contains(t, restored.promote().Error, "another copy of this store is running")
-		restored.stop()
+		misuse(restoreAndStart(t, repo, a.env), "restored")
 		s := startServer(t, copied, a.env)
 		misuse(s, "archive_ahead")
 		require.Contains(t, s.log.String(), `"type":"archive_ahead"`)
-		s.stop()
+		require.Zero(t, production.series("fastpaca_standby"))
 		production.add("other", "production goes on")
 		production.settle()
-		require.Zero(t, production.series("fastpaca_standby"))
+		require.Len(t, a.rows()["other"], 2)
 
 		// Older releases write no marks. Then the messages show that the archive is ahead.
 		production.stop()

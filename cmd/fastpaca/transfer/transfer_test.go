@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/stretchr/testify/require"
 )
@@ -180,6 +181,7 @@ func messageLines(t *testing.T, file []byte) map[string]string {
 
 // TestExportOfSome: the contexts that are named, and a resumption of just that.
 func TestExportOfSome(t *testing.T) {
+	suite.Sequential(t)
 	s := openTestStore(t, shard.Options{})
 	for _, id := range []string{"a", "b", "c"} {
 		s.long(id, 3)

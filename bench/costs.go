@@ -1,0 +1,208 @@
+package main
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"github.com/fastpaca/context-store/bench/report"
+	"github.com/fastpaca/context-store/tokenize"
+)
+
+// cachedPrice is the price of a token from the prompt cache, relative to another input token.
+const cachedPrice = 0.1
+
+// costWindow is a way to choose the messages of a model request.
+type costWindow struct {
+	name   string
+	policy string // of the context; empty for the sliding window, which the application cuts itself
+}
+
+var costWindows = []costWindow{
+	{"sliding window", ""},
+	{"budget", `{"strategy":"budget"}`},
+	{"budget, keep 0.5", `{"strategy":"budget","config":{"keep":0.5}}`},
+	{"budget, keep 0.9", `{"strategy":"budget","config":{"keep":0.9}}`},
+	{"budget, max_tool_result_tokens 300", `{"strategy":"budget","config":{"max_tool_result_tokens":300}}`},
+	{"budget, keep_tool_results 2", `{"strategy":"budget","config":{"keep_tool_results":2}}`},
+	{"last_n (the default)", `{"strategy":"last_n"}`},
+	{"skip_parts", `{"strategy":"skip_parts"}`},
+}
+
+// costs replays one agent run under each window, and counts what a provider would charge. It
+// measures no time, so its figures are the same on every machine with the same version of Go.
+func costs(b *bench) error {
+	run, err := newAgent()
+	if err != nil {
+		return err
+	}
+	counter, err := tokenize.New("tiktoken:gpt-4o")
+	if err != nil {
+		return err
+	}
+	s, err := b.startOurs("")
+	if err != nil {
+		return err
+	}
+	requests := b.pickInt(600, 150)
+	for _, budget := range []int{8_000, 100_000} {
+		b.rep.Table(fmt.Sprintf("Means of %d model requests with a full window of %d tokens", requests, budget),
+			"window", "paid tokens", "from the cache", "invalid requests", "questions", "tool results")
+		history, first := run.history(0, budget)
+		for i, w := range costWindows {
+			b.stepOf(0.5/float64(len(costWindows)), "%s, %d tokens", w.name, budget)
+			provider := &meteredProvider{counter: counter, parsed: map[string]meteredMessage{}}
+			next := provider.sliding(budget)
+			if w.policy != "" {
+				next, err = b.storedWindow(s, fmt.Sprint("costs-", budget, "-", i), budget, w.policy)
+				if err != nil {
+					return err
+				}
+			}
+			if err := provider.replay(run, history, first, requests, next); err != nil {
+				return err
+			}
+			b.rep.Row(provider.row(w.name)...)
+		}
+	}
+	return nil
+}
+
+// nextWindow adds messages to a conversation, and returns those of the next model request.
+type nextWindow func(added [][]byte) ([][]byte, error)
+
+// storedWindow creates a context, and returns its windows.
+func (b *bench) storedWindow(s *server, id string, budget int, policy string) (nextWindow, error) {
+	path := "/v1/contexts/" + id
+	settings := fmt.Appendf(nil, `{"token_budget":%d,"policy":%s}`, budget, policy)
+	if _, err := b.call(s, http.MethodPut, path, settings, http.StatusCreated); err != nil {
+		return nil, err
+	}
+	return func(added [][]byte) ([][]byte, error) {
+		body := fmt.Appendf(nil, `{"messages":[%s]}`, bytes.Join(added, []byte{','}))
+		if _, err := b.call(s, http.MethodPost, path+"/messages", body, http.StatusCreated); err != nil {
+			return nil, err
+		}
+		response, err := b.call(s, http.MethodGet, path+"/context?format=openai", nil, http.StatusOK)
+		if err != nil {
+			return nil, err
+		}
+		var window struct{ Messages []json.RawMessage }
+		err = json.Unmarshal(response, &window)
+		messages := make([][]byte, len(window.Messages))
+		for i, m := range window.Messages {
+			messages[i] = m
+		}
+		return messages, err
+	}, nil
+}
+
+// meteredMessage is what the provider needs of a message in OpenAI's format.
+type meteredMessage struct {
+	Role       string
+	Content    string
+	ToolCallID string `json:"tool_call_id"`
+	ToolCalls  []struct {
+		ID       string
+		Function struct{ Name, Arguments string }
+	} `json:"tool_calls"`
+
+	tokens int
+}
+
+// meteredProvider sums up the requests of one conversation. Its prompt cache is ideal: it holds
+// all messages that a request has in common with the start of the one before.
+type meteredProvider struct {
+	counter  *tokenize.Counter
+	parsed   map[string]meteredMessage // by JSON
+	previous [][]byte
+
+	requests, invalid, tokens, cached, questions, results int
+}
+
+func (p *meteredProvider) read(message []byte) meteredMessage {
+	m, known := p.parsed[string(message)]
+	if known {
+		return m
+	}
+	_ = json.Unmarshal(message, &m) // the agent's messages have this shape
+	m.tokens = p.counter.Count([]byte(m.Content))
+	for _, call := range m.ToolCalls {
+		m.tokens += p.counter.Count([]byte(call.Function.Name + call.Function.Arguments))
+	}
+	p.parsed[string(message)] = m
+	return m
+}
+
+// sliding returns the window that most applications build: the newest messages that fit.
+func (p *meteredProvider) sliding(budget int) nextWindow {
+	var window [][]byte
+	used := 0
+	return func(added [][]byte) ([][]byte, error) {
+		for _, m := range added {
+			window = append(window, m)
+			used += p.read(m).tokens
+		}
+		for used > budget && len(window) > 1 {
+			used -= p.read(window[0]).tokens
+			window = window[1:]
+		}
+		return window, nil
+	}
+}
+
+// replay fills the window with history, and then sends a request after each step from first on.
+func (p *meteredProvider) replay(run *agent, history [][]byte, first, requests int, next nextWindow) (err error) {
+	if p.previous, err = next(history); err != nil {
+		return err
+	}
+	for n := range requests {
+		window, err := next(run.step(0, first+n))
+		if err != nil {
+			return err
+		}
+		p.charge(window)
+	}
+	return nil
+}
+
+// charge counts a request. It is invalid if a tool result lacks its call, or a call its result.
+func (p *meteredProvider) charge(window [][]byte) {
+	cached, valid := true, true
+	var open []string
+	for i, message := range window {
+		m := p.read(message)
+		p.tokens += m.tokens
+		cached = cached && i < len(p.previous) && bytes.Equal(message, p.previous[i])
+		if cached {
+			p.cached += m.tokens
+		}
+		if m.Role == "tool" {
+			p.results++
+			valid = valid && slices.Contains(open, m.ToolCallID)
+			open = slices.DeleteFunc(open, func(id string) bool { return id == m.ToolCallID })
+			continue
+		}
+		if m.Role == "user" {
+			p.questions++
+		}
+		valid = valid && len(open) == 0
+		for _, call := range m.ToolCalls {
+			open = append(open, call.ID)
+		}
+	}
+	p.requests++
+	if !valid || len(open) > 0 {
+		p.invalid++
+	}
+	p.previous = window
+}
+
+func (p *meteredProvider) row(name string) []string {
+	mean := func(sum float64) string { return report.Number(sum/float64(p.requests), "") }
+	percent := func(part, whole int) string { return fmt.Sprintf("%.0f%%", 100*float64(part)/float64(whole)) }
+	paid := float64(p.tokens-p.cached) + cachedPrice*float64(p.cached)
+	return []string{name, mean(paid), percent(p.cached, p.tokens), percent(p.invalid, p.requests), mean(float64(p.questions)), mean(float64(p.results))}
+}

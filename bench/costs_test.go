@@ -1,0 +1,31 @@
+package main
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/tokenize"
+)
+
+func TestMeteredProvider(t *testing.T) {
+	counter, err := tokenize.New("chars:1")
+	require.NoError(t, err)
+	p := &meteredProvider{counter: counter, parsed: map[string]meteredMessage{}}
+	question := []byte(`{"role":"user","content":"0123456789"}`)
+	call := []byte(`{"role":"assistant","content":null,"tool_calls":[{"id":"c","function":{"name":"abc","arguments":"{}"}}]}`)
+	result := []byte(`{"role":"tool","tool_call_id":"c","content":"01234"}`)
+
+	next := p.sliding(20)
+	for _, added := range [][][]byte{{question}, {call, result}, {question}, {[]byte(`{"role":"assistant","content":"0"}`)}} {
+		window, err := next(added)
+		require.NoError(t, err)
+		p.charge(window)
+	}
+	// The windows have 10, 20, 20 and 16 tokens. The second repeats the first, and the last has
+	// lost the call of its result.
+	require.Equal(t, []int{4, 66, 10, 1}, []int{p.requests, p.tokens, p.cached, p.invalid})
+
+	p.charge([][]byte{question, call})
+	require.Equal(t, 2, p.invalid, "a call without its result")
+}

@@ -1,5 +1,0 @@
-//go:build !race
-
-package found
-
-const raceEnabled = false
