@@ -12,11 +12,13 @@ import (
 
 const module = "github.com/fastpaca/context-store"
 
-// TestStandardLibraryOnly: an application that imports the client gets nothing of the server.
+// TestStandardLibraryOnly: an application that imports the client gets nothing of the server
+// but two small helpers, and no other module.
 func TestStandardLibraryOnly(t *testing.T) {
 	out, err := exec.Command("go", "list", "-deps", "-f", "{{if not .Standard}}{{.ImportPath}}{{end}}", module+"/client").CombinedOutput()
 	require.NoError(t, err, "%s", out)
-	require.Equal(t, []string{module + "/client"}, strings.Fields(string(out)))
+	want := []string{module + "/internal/backoff", module + "/internal/sse", module + "/client"}
+	require.Equal(t, want, strings.Fields(string(out)))
 }
 
 // testInstalledElsewhere runs the first example as the program of another module.

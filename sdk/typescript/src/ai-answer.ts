@@ -15,7 +15,7 @@ export type Answer = ReadableStream<UIMessageChunk> | { toUIMessageStream(): Rea
  * Returns the answer to the messages of a window. With tools, pass `prepareStep` to `streamText`:
  * it keeps the later steps within the budget, too.
  */
-export type Answerer<M extends UIMessage> = (chat: { messages: M[]; signal: AbortSignal; prepareStep: PrepareStep }) => Answer | Promise<Answer>;
+export type Answerer<M extends UIMessage> = (chat: { messages: M[]; signal: AbortSignal; prepareStep?: PrepareStep }) => Answer | Promise<Answer>;
 
 /** A model gets this long to end its stream after it was stopped. */
 const STOP_GRACE_MS = 1_000;
