@@ -5,11 +5,14 @@ import (
 	"testing"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/fastpaca/context-store/internal/suite"
 )
 
 // Every code point (of the planes in use; beyond them every 16th) by itself, between letters of either case,
 // and in the company that tells one class from another.
 func TestEveryCodePoint(t *testing.T) {
+	suite.Sequential(t)
 	t.Parallel()
 	var buf []byte
 	failures := 0
@@ -64,6 +67,7 @@ func TestEveryCodePoint(t *testing.T) {
 
 // Short random strings over the characters at which the expressions decide something.
 func TestRandomMixes(t *testing.T) {
+	suite.Sequential(t)
 	t.Parallel()
 	alphabets := [][]string{
 		{"a", "A", "b", "Z", "s", "S", "t", "re", "LL", "'", "ſ", "’", " ", "é", "É", "ǅ", "ʰ", "漢", "\u0301", "\u20dd", "1", "٣", "½", ".", "/", "\n", "\r"},

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/internal/suite"
 )
 
 func TestModels(t *testing.T) {
@@ -71,6 +73,7 @@ func TestChars(t *testing.T) {
 
 // The embedded vocabularies are the library's, token by token, and every token is found as a piece.
 func TestVocabularyIsTheLibrarys(t *testing.T) {
+	suite.Sequential(t)
 	t.Parallel()
 	for i := range encodings {
 		e := &encodings[i]

@@ -10,6 +10,8 @@ import (
 
 	"github.com/dlclark/regexp2/v2"
 	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/internal/suite"
 )
 
 // The expressions as tiktoken has them (tiktoken_ext/openai_public.py).
@@ -113,6 +115,7 @@ func TestLibraryDepartures(t *testing.T) {
 // Where alone says yes the expressions, as the general way and the library match them, say the same, whatever
 // comes after the two characters.
 func TestAlone(t *testing.T) {
+	suite.Sequential(t)
 	t.Parallel()
 	for i := range encodings {
 		for _, c := range []*Counter{encodings[i].ours(), writtenEncodings[encodings[i].name]().ours} {

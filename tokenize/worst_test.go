@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/internal/suite"
 )
 
 // worstCases are texts that punish a merge or a scan that is not linear: few places to cut, repetition,
@@ -71,6 +73,7 @@ func TestWorstCasesEqualTheLibrary(t *testing.T) {
 // A quarter of a megabyte of each is counted. Anything quadratic would take minutes for some of them, and the
 // test would run into its time limit.
 func TestWorstCasesFinish(t *testing.T) {
+	suite.Sequential(t)
 	t.Parallel()
 	for i := range encodings {
 		for _, w := range worstCases {
@@ -86,6 +89,7 @@ func TestWorstCasesFinish(t *testing.T) {
 // little. (What one merge costs does not depend on the piece: a few lookups and list operations; and besides
 // merging, a window costs 64 words of the queue and one visit per byte.)
 func TestMergeIsLinear(t *testing.T) {
+	suite.Sequential(t)
 	t.Parallel()
 	for i := range encodings {
 		m := newMerger(&encodings[i].ours().bpe.pairs)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/fastpaca/context-store/internal/convtest"
 	"github.com/fastpaca/context-store/internal/message"
+	"github.com/fastpaca/context-store/internal/suite"
 )
 
 // png returns the header of a square image followed by padding, in base64.
@@ -33,6 +34,7 @@ func screenshots(steps int, image string) [][]byte {
 }
 
 func TestImageLimits(t *testing.T) {
+	suite.Sequential(t)
 	for _, c := range []struct {
 		format      string
 		side, limit int

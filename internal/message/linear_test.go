@@ -10,6 +10,7 @@ import (
 
 	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/internal/message/lineartest"
+	"github.com/fastpaca/context-store/internal/suite"
 )
 
 // largeTemplates returns the conversations of testdata/large.txt by name.
@@ -55,6 +56,7 @@ func useMessage(t testing.TB, json []byte) {
 }
 
 func TestWorkIsLinear(t *testing.T) {
+	suite.Sequential(t)
 	cases := map[string]func(n int){}
 	for name, template := range largeTemplates(t) {
 		cases[name] = func(n int) {

@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/internal/suite"
 )
 
 func picture(w, h int) image.Image {
@@ -56,6 +58,7 @@ func files(t testing.TB) map[string][]byte {
 }
 
 func TestReadMedia(t *testing.T) {
+	suite.Sequential(t)
 	want := map[string]Media{
 		"png": {Width: 640, Height: 480}, "gif": {Width: 64, Height: 48}, "jpeg": {Width: 4000, Height: 3000},
 		"webp vp8x": {Width: 640, Height: 480}, "webp vp8": {Width: 640, Height: 480}, "webp vp8l": {Width: 640, Height: 480},

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/internal/suite"
 )
 
 // bytesRead counts a message with one token for each byte, without the framing of its tool parts.
@@ -24,6 +26,7 @@ func bytesRead(t *testing.T, json string) (n int) {
 }
 
 func TestMeterCountsWhatTheModelReads(t *testing.T) {
+	suite.Sequential(t)
 	// 410 tokens.
 	photo := base64.StdEncoding.EncodeToString(append(files(t)["png"], make([]byte, 50_000)...))
 	const call, output = len(`f{"a":"b"}`), len("1\n2")
@@ -68,6 +71,7 @@ func packedPDF(pagesEach int) []byte {
 }
 
 func TestPDFObjectStreams(t *testing.T) {
+	suite.Sequential(t)
 	for _, encoding := range []*base64.Encoding{base64.StdEncoding, base64.RawURLEncoding} {
 		m, _ := ReadMedia(encoding.AppendEncode(nil, packedPDF(55)))
 		require.Equal(t, 110, m.Pages)

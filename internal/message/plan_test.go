@@ -12,6 +12,7 @@ import (
 
 	"github.com/fastpaca/context-store/internal/convtest"
 	"github.com/fastpaca/context-store/internal/message"
+	"github.com/fastpaca/context-store/internal/suite"
 )
 
 func renderWith(t testing.TB, r *message.Renderer, o message.Options, plan *message.Plan, window [][]byte) (string, message.Result) {
@@ -49,6 +50,7 @@ func change(rng *rand.Rand, window, all [][]byte, next *int) [][]byte {
 
 // Whatever window a plan came from, the output is that of a rendering without one.
 func TestPlanGivesTheSameOutput(t *testing.T) {
+	suite.Sequential(t)
 	shapes := convtest.Shapes()
 	var reused, fresh message.Renderer
 	for _, format := range message.Formats() {
@@ -80,6 +82,7 @@ func TestPlanGivesTheSameOutput(t *testing.T) {
 // The same for every short window of a few kinds of messages, in orders that no chat has, after
 // each message is added or removed.
 func TestPlanOfEveryShortWindow(t *testing.T) {
+	suite.Sequential(t)
 	kinds := []string{
 		`{"role":"system","content":"s"}`,
 		`{"role":"user","content":"u"}`,

@@ -10,6 +10,7 @@ import (
 
 	"github.com/fastpaca/context-store/internal/convtest"
 	"github.com/fastpaca/context-store/internal/message"
+	"github.com/fastpaca/context-store/internal/suite"
 )
 
 // requireStable reads the window after each message. What one says is stable begins the next. It
@@ -37,6 +38,7 @@ func requireStable(t *testing.T, to string, sent []string) (stable, all int) {
 }
 
 func TestRenderStable(t *testing.T) {
+	suite.Sequential(t)
 	shapes := convtest.Shapes()
 	for _, to := range message.Formats() {
 		stable, all := 0, 0

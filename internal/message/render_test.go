@@ -14,6 +14,7 @@ import (
 
 	"github.com/fastpaca/context-store/internal/convtest"
 	"github.com/fastpaca/context-store/internal/message"
+	"github.com/fastpaca/context-store/internal/suite"
 )
 
 // store returns messages as the server keeps them.
@@ -124,6 +125,7 @@ func strings_(v any) (all []string) {
 }
 
 func TestRenderRandomConversations(t *testing.T) {
+	suite.Sequential(t)
 	for _, shape := range convtest.Shapes() {
 		for seed := range uint64(20) {
 			rng := rand.New(rand.NewPCG(seed, 2))
@@ -144,6 +146,7 @@ func TestRenderRandomConversations(t *testing.T) {
 
 // TestRenderAsStored: what the provider would accept as it was stored comes out byte for byte.
 func TestRenderAsStored(t *testing.T) {
+	suite.Sequential(t)
 	for _, format := range storedFormats() {
 		same := 0
 		for seed := range uint64(200) {

@@ -6,9 +6,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/internal/suite"
 )
 
 func TestTokens(t *testing.T) {
+	suite.Sequential(t)
 	photo := base64.StdEncoding.EncodeToString(append(files(t)["png"], make([]byte, 50_000)...)) // 410 tokens
 	words := strings.Repeat("word ", 100)
 	tokens := func(json string) (n int) {

@@ -13,6 +13,7 @@ import (
 	"github.com/fastpaca/context-store/internal/feature/gateway/turns"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/message/lineartest"
+	"github.com/fastpaca/context-store/internal/suite"
 )
 
 // expand returns the JSON values of a template at size n.
@@ -21,6 +22,7 @@ func expand(template string, n int) [][]byte {
 }
 
 func TestWorkIsLinear(t *testing.T) {
+	suite.Sequential(t)
 	cases := map[string]func(n int){}
 	for name, deltas := range map[string]string{
 		"calls in turn":    `«{"tool_calls":[{"index":#,"id":"c#"}]},{"tool_calls":[{"index":#,"function":{"arguments":"{}"}}]}»`,
