@@ -45,7 +45,8 @@ func (b *bench) settle(s *server, limit time.Duration) error {
 		}
 		log, _ := sampleSum(string(m), "fastpaca_wal_bytes_total")
 		snaps, _ := sampleSum(string(m), "fastpaca_shard_snapshot_bytes_total")
-		if quiet++; log+snaps != last {
+		quiet++
+		if log+snaps != last {
 			last, quiet = log+snaps, 0
 		}
 	}
@@ -71,8 +72,8 @@ func sampleSum(text, name string) (sum float64, ok bool) {
 	return sum, ok
 }
 
-// checkRun fails unless body holds exactly the messages first, first+1, ..., n of them, in this order. It looks for
-// the beginnings of messages as ours writes them ("seq" first), which is enough to see a gap, a double or a stranger.
+// checkRun fails unless body holds exactly n messages in order, from first on. It looks only at
+// their beginnings, where the server writes "seq".
 func checkRun(body []byte, first, n int) error {
 	mark := []byte(`{"seq":`)
 	if got := bytes.Count(body, mark); got != n {

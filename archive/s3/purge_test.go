@@ -70,10 +70,10 @@ func wantConversation(t *testing.T, s *Store, name string, to uint64) {
 	conformance.Equal(t, got, conversation(name, 1, to))
 }
 
-// TestPurgeCrashSweep: a node dies before each single request of a purge, or right after it. Whoever
-// comes next finishes the purge: nothing of the context is in any object, and its neighbours are
-// whole. Some of its rows are in the index, some were left behind by a node that died before its
-// commit.
+// TestPurgeCrashSweep: a node dies before each single request of a purge, or right after it.
+// Whoever comes next finishes the purge: nothing of the context is in any object, and its
+// neighbours are whole. Some of its rows are in the index, some were left behind by a node that
+// died before its commit.
 func TestPurgeCrashSweep(t *testing.T) {
 	suite.Sequential(t)
 	s, cfg := migrated(t)

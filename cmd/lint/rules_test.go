@@ -36,7 +36,9 @@ var layer = map[string]int{
 	"shard": 10, "cluster/peer": 15, "cluster/place": 15, "archive": 15, "cluster": 20, "httpd": 30, "cmd/fastpaca": 40,
 	// Features compose operations through the client, and httpd mounts them.
 	"internal/feature": 25,
-	"bench":            50, "jepsen": 60, "cmd/lint": 60, "deploy": 60, "sdk": 60,
+	// The launcher of servers, for the tests of the binary, too.
+	"bench/proc": 40,
+	"bench":      50, "jepsen": 60, "cmd/lint": 60, "deploy": 60, "sdk": 60,
 }
 
 // pure lists the packages that must be step functions over plain values: no clock, no random source,
