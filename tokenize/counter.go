@@ -22,7 +22,7 @@ type Counter struct {
 
 // New returns the counter that spec describes: "tiktoken:<model>" with the name of a model or of an encoding
 // (see the package documentation), "chars:<N>" with N in [1, MaxChars], or the name of a family of models
-// that have no public tokenizer (families.go). It builds the tables of the encoding, which takes tens of
+// (families.go), such as "gemini" or "anthropic:<model>". It builds the tables of the encoding, which takes tens of
 // milliseconds: make one Counter and share it, or ask a Set. An error names what is known.
 func New(spec string) (*Counter, error) {
 	c, err := parse(spec)
@@ -61,7 +61,7 @@ func parse(spec string) (*Counter, error) {
 		if f := familyOf(spec); f != nil {
 			return &Counter{spec: spec, encoding: encodingO200K, family: f}, nil
 		}
-		return nil, fmt.Errorf("token estimator %q: want tiktoken:<model> (as in tiktoken:gpt-4o), chars:<N> (as in chars:4), or one of %s", spec, familyNames())
+		return nil, fmt.Errorf("token estimator %q: want tiktoken:<model> (as in tiktoken:gpt-4o), chars:<N> (as in chars:4), anthropic:<model>, or one of %s", spec, familyNames())
 	}
 }
 

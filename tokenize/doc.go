@@ -12,8 +12,9 @@
 // A byte that is not part of valid UTF-8 counts as the character U+FFFD in its place, each byte on its own
 // (a surrogate half encoded in three bytes is three of them), as it does in that library.
 //
-// New("anthropic"), and the names of other families without a public tokenizer, estimate: they take the count
-// in o200k_base times a factor for the kind of text (families.go).
+// New("anthropic"), and the names of other families, estimate what the text costs in a request: the count in
+// o200k_base times a factor for the kind of text, plus the framing of a message (families.go). Claude's factor
+// also depends on the script and, with "anthropic:<model>", on the model's generation (claude.go).
 //
 // New("chars:N") counts one token per N characters (code points; an invalid byte is one), rounded up.
 //

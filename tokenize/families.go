@@ -1,15 +1,21 @@
 package tokenize
 
 import (
+	"bytes"
 	"strings"
 	"unicode/utf8"
 )
 
-// family is a family of models whose tokenizer is not public or not here. Its factors say how many
-// tokens it has for a thousand of o200k_base, by the kind of text.
+// family estimates what a provider charges for a text in a request to its models.
 type family struct {
-	name    string
+	name string
+	// factors are the family's tokens for a thousand of o200k_base, by the kind of text.
 	factors [kinds]int
+	// frame is the number of tokens that the chat template puts around a message. It is added to each
+	// text: most messages have one, and the others are estimated a little high.
+	frame int
+	// byScript says that the factors are for Latin text only; see blendScripts.
+	byScript bool
 }
 
 // textKind is what the factors tell apart.
@@ -23,21 +29,28 @@ const (
 	han                      // Chinese
 	kana                     // Japanese
 	cyrillic                 // Russian
+	foreign                  // Latin letters with few accents, but not English: Dutch, Indonesian
 	kinds
 )
 
-// families are the factors that are known. Claude's are those of its prose: models differ by up to
-// a third, and reports of what a provider has counted correct any of them.
+// families are the families that have a name.
 func families() []family {
 	return []family{
-		{"anthropic", [kinds]int{1210, 1210, 1210, 1210, 1210, 1210, 1210}},
-		{"gemini", [kinds]int{1100, 1150, 1400, 1010, 840, 700, 960}},
-		{"llama", [kinds]int{990, 1010, 1000, 1260, 1090, 970, 1100}},
-		{"mistral", [kinds]int{1090, 1050, 1400, 1170, 1340, 1030, 1140}},
+		claudeUpTo46,
+		// Gemini charges at most one token for a message, which rounding up covers.
+		{name: "gemini", factors: [kinds]int{1100, 1150, 1400, 1010, 840, 700, 960, 1100}},
+		{name: "llama", frame: 5, factors: [kinds]int{990, 1010, 1000, 1260, 1090, 970, 1100, 1260}},
+		{name: "mistral", frame: 2, factors: [kinds]int{1090, 1050, 1400, 1170, 1340, 1030, 1140, 1170}},
+		{name: "openai", frame: 4, factors: [kinds]int{1000, 1000, 1000, 1000, 1000, 1000, 1000, 1000}},
 	}
 }
 
+// familyOf returns the family of an estimator such as "gemini" or "anthropic:claude-opus-4-7", nil
+// if there is none.
 func familyOf(name string) *family {
+	if model, ok := strings.CutPrefix(name, "anthropic:"); ok && model != "" {
+		return claudeFamily(model)
+	}
 	for _, f := range families() {
 		if f.name == name {
 			return &f
@@ -56,7 +69,14 @@ func familyNames() string {
 
 // tokens turns a count in o200k_base into the family's, rounded up.
 func (f *family) tokens(n int, text []byte) int {
-	return int((int64(n)*int64(f.factors[kindOf(text)]) + 999) / 1000)
+	if n == 0 {
+		return 0
+	}
+	factor := f.factors[kindOf(text)]
+	if f.byScript {
+		factor = blendScripts(text, factor)
+	}
+	return f.frame + int((int64(n)*int64(factor)+999)/1000)
 }
 
 // sampled is how much of a text its kind is told by: its beginning.
@@ -104,6 +124,27 @@ func kindOf(text []byte) textKind {
 		return code
 	case accents*100 > all:
 		return latin
+	case letters >= foreignLeast && !isEnglish(text, letters):
+		return foreign
 	}
 	return prose
+}
+
+// foreignLeast is the number of letters from which English text nearly always has a common word.
+const foreignLeast = 120
+
+// commonEnglish are frequent in English, and rare in other languages.
+var commonEnglish = [...][]byte{[]byte("the "), []byte(" and "), []byte(" to "), []byte(" you"), []byte(" for "), []byte(" with "), []byte(" that ")}
+
+// isEnglish reports whether a text with so many letters has a common English word in 400 of them.
+// A title that another language quotes is not enough.
+func isEnglish(text []byte, letters int) bool {
+	found := 0
+	for _, word := range commonEnglish {
+		found += bytes.Count(text, word)
+		if found*400 >= letters {
+			return true
+		}
+	}
+	return false
 }

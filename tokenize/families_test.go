@@ -22,6 +22,7 @@ func TestKindOf(t *testing.T) {
 		"chinese":  {"对话的每一条消息都会保存下来,模型只看到适合预算的部分。", han},
 		"japanese": {"会話のすべてのメッセージを保存し、モデルには予算に収まる部分だけを渡します。", kana},
 		"russian":  {"Каждое сообщение сохраняется, а модель видит только ту часть, которая подходит.", cyrillic},
+		"dutch":    {strings.Repeat("Elk bericht wordt bewaard en het model ziet alleen het deel dat past. ", 3), foreign},
 		"nothing":  {"", prose},
 	} {
 		require.Equal(t, c.want, kindOf([]byte(c.text)), name)
@@ -35,13 +36,13 @@ func TestFamilies(t *testing.T) {
 	require.NoError(t, err)
 	text := corpus(t)["english.txt"]
 	n := float64(base.Count(text))
-	for name, factor := range map[string]float64{"anthropic": 1.21, "gemini": 1.10, "llama": 0.99, "mistral": 1.09} {
+	for name, factor := range map[string]float64{"anthropic": 1.14, "gemini": 1.10, "llama": 0.99, "mistral": 1.09, "openai": 1} {
 		c, err := s.Get(name)
 		require.NoError(t, err)
 		require.Equal(t, name, c.Name())
 		require.Same(t, base.bpe, c.bpe, "tables are shared")
-		require.InDelta(t, n*factor, float64(c.Count(text)), 1)
-		require.Positive(t, c.Count([]byte("a")))
+		require.InDelta(t, n*factor, float64(c.Count(text)), 6)
+		require.Equal(t, map[string]int{"anthropic": 6, "gemini": 2, "llama": 6, "mistral": 4, "openai": 5}[name], c.Count([]byte("a")), "with its frame")
 		require.Zero(t, c.Count(nil))
 	}
 	_, err = s.Get("claude")
