@@ -6,7 +6,9 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/fastpaca/context-store/httpd/body"
 	"github.com/fastpaca/context-store/internal/message"
+	"github.com/fastpaca/context-store/internal/utf"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/tokenize"
 	"github.com/valyala/fasthttp"
@@ -18,11 +20,32 @@ import (
 func (s *Server) intakeNow(w *work) bool {
 	in, ok := s.store.Intake(w.id)
 	if ok {
-		w.rules = in.Rules
-		w.parser.For(in.Rules, s.counters.of(s.cfg.Counter, in.Estimator))
-		w.parser.ForPolicy(in.Rules, cmp.Or(in.Policy, s.defaultPolicy()))
+		s.useIntake(w, in)
 	}
 	return ok
+}
+
+func (s *Server) useIntake(w *work, in state.Intake) {
+	w.rules = in.Rules
+	w.parser.For(in.Rules, s.counters.of(s.cfg.Counter, in.Estimator))
+	w.parser.ForPolicy(in.Rules, cmp.Or(in.Policy, s.defaultPolicy()))
+}
+
+// newContextIntake returns the intake of the context that a write with create=true is about to
+// create: its messages are counted before the settings in its field "context" are committed.
+func (s *Server) newContextIntake(ctx *fasthttp.RequestCtx, rules uint32) state.Intake {
+	in := state.Intake{Rules: rules}
+	// w.parser may already hold the messages of the request.
+	parser := body.NewParser(s.cfg.Counter, 0)
+	var put state.Put
+	if parser.ParsePut(parser.Settings(utf.CutMark(ctx.Request.Body())), &put) != nil {
+		return in // creating the context reports the error
+	}
+	in.Estimator = put.Estimator
+	if put.HasPolicy {
+		in.Policy = &put.Policy
+	}
+	return in
 }
 
 var builtInPolicy = state.DefaultPolicy()
@@ -52,7 +75,11 @@ func (s *Server) partCounter(c *state.Config) func(m *message.Message, part int)
 // does not lead the shard (w.notLeader).
 func (s *Server) intake(ctx *fasthttp.RequestCtx, w *work) bool {
 	for range intakeTries {
-		if s.intakeNow(w) {
+		if in, ok := s.store.Intake(w.id); ok {
+			if w.creates && in.Policy == nil {
+				in = s.newContextIntake(ctx, in.Rules)
+			}
+			s.useIntake(w, in)
 			return true
 		}
 		switch _, code := s.store.Context(w.id); code {
