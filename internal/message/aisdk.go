@@ -2,6 +2,9 @@ package message
 
 import (
 	"bytes"
+	"cmp"
+	"encoding/base64"
+	"slices"
 	"strings"
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
@@ -75,22 +78,25 @@ var _ = register(provider{
 		}
 		return KindOther, bytes.HasPrefix(typ, []byte("data-"))
 	}},
-	whole: func(m *Message) {
-		for i := range m.Parts {
-			if p := &m.Parts[i]; p.Kind == KindCallResult && p.Shape == AISDK {
-				state := Lookup(m.b, p.Raw, "state")
-				p.Open = m.isString(state) && !jsonscan.HasPrefix(state.Of(m.b), "output-")
-				// Version 4 nests the call.
-				if call := m.toolInvocation(p); !m.Legacy && !call.None() {
-					m.tie(p, Lookup(m.b, call, "toolCallId"))
-				}
+	whole: (*Message).completeAISDK,
+})
+
+// completeAISDK finds the calls that still run, and what version 4 keeps in other places.
+func (m *Message) completeAISDK() {
+	for i := range m.Parts {
+		if p := &m.Parts[i]; p.Kind == KindCallResult && p.Shape == AISDK {
+			state := Lookup(m.b, p.Raw, "state")
+			p.Open = m.isString(state) && !jsonscan.HasPrefix(state.Of(m.b), "output-")
+			// Version 4 nests the call.
+			if call := m.toolInvocation(p); !m.Legacy && !call.None() {
+				m.tie(p, Lookup(m.b, call, "toolCallId"))
 			}
 		}
-		if !m.Legacy {
-			m.addAISDK4()
-		}
-	},
-})
+	}
+	if !m.Legacy {
+		m.addAISDK4()
+	}
+}
 
 func decodeAISDKModel(m *Message, p *Part) []Piece {
 	raw := p.Raw.Of(m.b)
@@ -141,6 +147,13 @@ func aisdkOutput(v []byte) (Piece, bool) {
 // aisdkFile reads a part with a file, which is base64 or a URL.
 func aisdkFile(v []byte) *File {
 	data, kind := member(v, "image", "data", "url"), text(v, "mediaType", "mimeType")
+	if kind != nil && !strings.Contains(plain(kind), "/") {
+		kind = quoted(plain(kind) + "/*") // version 7 allows "image"
+	}
+	// Version 7 tags the data with its type.
+	if words := text(data, "text"); words != nil && hasType(data, "text") {
+		return textFile(words, kind, text(v, "filename"))
+	}
 	if len(data) > 0 && data[0] == '{' {
 		data = member(data, "data", "url")
 	}
@@ -160,6 +173,25 @@ func aisdkFile(v []byte) *File {
 		return nil
 	}
 	return &File{Type: kind, Name: text(v, "filename"), Data: data}
+}
+
+// textFile returns a file that holds words, a JSON string.
+func textFile(words, kind, name []byte) *File {
+	f := File{Type: kind, Name: name, Data: quoted(base64.StdEncoding.EncodeToString([]byte(plain(words))))}
+	if !f.isText() || strings.HasSuffix(f.kind(), "/*") {
+		f.Type = quoted("text/plain")
+	}
+	return &f
+}
+
+// hasTaggedURL reports whether a part of a ModelMessage, or an element of its output, is a file with
+// {"type":"url"} data. Version 7 requires an instance of URL there, which JSON cannot hold.
+func hasTaggedURL(part []byte) bool {
+	isTagged := func(v []byte) bool { return hasType(v, "file") && hasType(member(v, "data"), "url") }
+	if output := member(part, "output"); hasType(output, "content") {
+		return slices.ContainsFunc(jsonscan.List(member(output, "value")), isTagged)
+	}
+	return isTagged(part)
 }
 
 func writeAISDKModel(w *writer, t *turn) {
@@ -230,8 +262,12 @@ func (p *Piece) aisdkOutput() []byte {
 			value = append(value, jsonObject("type", "text", "text", o.Text))
 		case o.Kind == KindOther:
 			value = append(value, jsonObject("type", "text", "text", quoted(string(o.Value))))
+		// Versions 6 and 7 both accept these four types. 7 has removed "media", and 6 lacks "file".
+		case len(o.Media.Data) > 0 && o.Media.picture():
+			value, files = append(value, jsonObject("type", "image-data", "data", o.Media.Data, "mediaType", o.Media.kind())), true
 		case len(o.Media.Data) > 0:
-			value, files = append(value, jsonObject("type", "media", "data", o.Media.Data, "mediaType", o.Media.kind())), true
+			kind := cmp.Or(o.Media.kind(), "application/octet-stream")
+			value, files = append(value, jsonObject("type", "file-data", "data", o.Media.Data, "mediaType", kind, "filename", o.Media.Name)), true
 		case o.Media.picture():
 			value, files = append(value, jsonObject("type", "image-url", "url", o.Media.URL)), true
 		case len(o.Media.URL) > 0:
@@ -250,11 +286,14 @@ func decodeAISDK(m *Message, p *Part) []Piece {
 	switch p.Kind {
 	case KindCallResult:
 		if old := m.toolInvocation(p); !old.None() {
-			raw = m.fromToolInvocation(old)
+			raw = m.fromToolInvocation(old, member(raw, "providerMetadata"))
 		}
 		return decodeAISDKTool(raw, p.IDRaw.Of(m.b))
 	case KindReasoning:
 		piece.Text = said(raw, "text")
+		if member(raw, "text") == nil {
+			piece = decodeAISDK4Reasoning(raw)
+		}
 	case KindMedia:
 		f := fileOf(text(raw, "url"), text(raw, "mediaType", "contentType"), text(raw, "filename", "name"))
 		if len(f.address()) == 0 {

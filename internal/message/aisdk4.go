@@ -45,11 +45,39 @@ func (m *Message) hasReturned(call Span) bool {
 	return m.is(state, "result") || state.None() && !Lookup(m.b, call, "result").None()
 }
 
-// fromToolInvocation returns the part that later versions have for a call of version 4.
-func (m *Message) fromToolInvocation(call Span) []byte {
+// fromToolInvocation returns the part that later versions have for a call of version 4. meta is the
+// "providerMetadata" that Mastra keeps beside it.
+func (m *Message) fromToolInvocation(call Span, meta []byte) []byte {
 	old, state := call.Of(m.b), "input-available"
-	if m.hasReturned(call) {
+	errorText := text(old, "errorText")
+	switch written := text(old, "state"); {
+	// Mastra adds the states of later versions, and "isError".
+	case isMember(written, "output-error", "output-denied"):
+		state = plain(written)
+	case m.hasReturned(call) && isTrue(old, "isError"):
+		state = "output-error"
+		if errorText == nil {
+			errorText = quoted(string(valueText(member(old, "result"))))
+		}
+	case m.hasReturned(call):
 		state = "output-available"
 	}
-	return jsonObject("toolName", text(old, "toolName"), "state", state, "input", member(old, "args"), "output", member(old, "result"))
+	return jsonObject("toolName", text(old, "toolName"), "state", state, "input", member(old, "args"), "output", member(old, "result"),
+		"errorText", errorText, "approval", member(old, "approval"), "callProviderMetadata", meta)
+}
+
+// decodeAISDK4Reasoning reads {"type":"reasoning","reasoning":"...","details":[...]}. Mastra has the
+// text only in the details.
+func decodeAISDK4Reasoning(part []byte) Piece {
+	piece := Piece{Kind: KindReasoning, Text: said(part, "reasoning")}
+	for _, words := range textOf(member(part, "details")) {
+		piece.Text = words.Text
+	}
+	// A signature is Claude's, and is valid for the text of its own detail only.
+	if details := jsonscan.List(member(part, "details")); len(details) == 1 {
+		if signature := text(details[0], "signature"); signature != nil {
+			piece.Signature, piece.Owner = signature, Anthropic
+		}
+	}
+	return piece
 }

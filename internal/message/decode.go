@@ -5,9 +5,19 @@ import "slices"
 // decode fills in the pieces of the message at hand. What only another provider can read is left
 // out.
 func (c *conversation) decode(from *stored) {
+	if c.m.Shape == Interactions && c.to.shape != Interactions {
+		from.fits, from.native = false, false // a step looks like an item of Responses
+	}
 	all := make([]Piece, 0, len(c.m.Parts))
-	for i := range c.m.Parts {
+	for i := 0; i < len(c.m.Parts); i++ {
 		n := len(all)
+		if c.to.shape == Responses {
+			if item, parts := c.m.reasoningItem(i); item != nil {
+				all = append(all, Piece{Kind: KindReasoning, Shape: Responses, Owner: Responses, Raw: item, from: from, index: n, part: i})
+				i += parts - 1
+				continue
+			}
+		}
 		if all = c.decodePart(all, i, from); len(all) == n {
 			from.lose(i, NotConverted)
 			from.fits = from.fits && c.m.Parts[i].Empty
@@ -42,7 +52,7 @@ func (c *conversation) decodePart(all []Piece, i int, from *stored) []Piece {
 	m, part, n := c.m, &c.m.Parts[i], len(all)
 	raw, shape := part.Raw.Of(m.b), part.Shape
 	mine := shape == c.to.shape
-	if mine && m.isStandInReasoning(part) {
+	if mine && (m.isStandInReasoning(part) || m.isUnsignedThought(part)) {
 		return all
 	}
 	if f := formats[shape]; f != nil && !(mine && (m.hosted(part) && !c.to.whole || c.answersOpaque(part))) {
@@ -80,10 +90,10 @@ func (c *conversation) decodePart(all []Piece, i int, from *stored) []Piece {
 		switch {
 		case len(all) > n+1 && !(mine && k == n): // the ai-sdk's calls hold their results
 		// Libraries add fields of their own.
-		case m.Library && p.Kind != KindOther && shape != Responses:
+		case m.Library && p.Kind != KindOther && shape != Responses && !m.impliesRole():
 		case mine && m.malformed(i), mine && shape == Chat && p.returnsPicture():
 			from.fits = false
-		case mine && part.Raw == m.body: // an item of Responses
+		case mine && part.Raw == m.body: // an item of Responses, or a step of Interactions
 			p.Raw = from.json
 		default:
 			p.Raw = raw
@@ -95,6 +105,10 @@ func (c *conversation) decodePart(all []Piece, i int, from *stored) []Piece {
 	return all
 }
 
+// impliesRole reports whether the message is Gemini's and has no field "role". It is read like a
+// library's message, but its parts are the provider's own.
+func (m *Message) impliesRole() bool { return m.Shape == Interactions || m.RoleRaw.None() }
+
 // malformed reports whether part i has a value of a JSON type that its provider rejects, such as a
 // tool's output that was not serialized. Such a part is encoded again.
 func (m *Message) malformed(i int) bool {
@@ -102,6 +116,8 @@ func (m *Message) malformed(i int) bool {
 	switch p := &m.Parts[i]; {
 	case p.Shape == Chat && p.Kind == KindMedia:
 		return begins(m.partField(i, "image_url"), '"')
+	case p.Shape == AISDKModel && (p.Kind == KindMedia || p.Kind == KindResult):
+		return hasTaggedURL(p.Raw.Of(m.b))
 	case p.Shape == Anthropic && p.Kind == KindCall:
 		return begins(m.partField(i, "input"), '"') && isMember(m.partField(i, "type"), "tool_use")
 	case p.Shape == Anthropic && p.Kind == KindResult:

@@ -19,7 +19,8 @@ const (
 	mostPictured    = 1600 // tokens of a picture
 	tokensPerSecond = 32
 	tokensPerPage   = 2000
-	bytesPerToken   = 4 // of a text that is not read
+	claudePageExtra = 700 // Claude reads each page as text and as an image
+	bytesPerToken   = 4   // of a text that is not read
 )
 
 // Tokens returns about what a provider charges, and flat where the header did not tell.

@@ -11,7 +11,7 @@ func framing(shape Shape) (call, result int) {
 	switch shape {
 	case Anthropic, Bedrock:
 		return 36, 18
-	case Gemini:
+	case Gemini, Interactions:
 		return 10, 5
 	}
 	return 12, 6
@@ -41,8 +41,17 @@ func (c meter) part(i int) (n int, ok bool) {
 		n, ok = c.call(p)
 		output, _ := c.result(i)
 		return call + n + result + output, ok && (output > 0 || p.Open)
+	case p.Kind == KindCallResult && p.Shape == Interactions:
+		// What a search has found is in the signature.
+		n = c.output(Lookup(m.b, p.Raw, "arguments", "result"))
+		return call + max(n, geminiSeal.tokens(text(p.Raw.Of(m.b), "signature"))), true
 	case p.Kind == KindReasoning:
-		return c.texts(p.Raw, 0), true
+		n = c.texts(p.Raw, 0)
+		// The AI SDK 4 repeats the text in "details", and Mastra has it only there.
+		if details := Lookup(m.b, p.Raw, "details"); n == 0 && !details.None() {
+			n = c.texts(details, 0)
+		}
+		return n, true
 	case p.Kind == KindText && isMember(m.TypeOf(i), "message"):
 		return c.output(Lookup(m.b, p.Raw, "content")), true
 	}
@@ -131,7 +140,7 @@ func (c meter) block(s Span) (n int, ok bool) {
 		"document", "input_file", "file-data", "file-url"),
 		single && (member(v, "inlineData", "inline_data", "fileData", "file_data") != nil || member(member(v, "image", "document", "video"), "source") != nil):
 		// A tool's own {"type":"image",...} has none of these fields.
-		if single || member(v, "source", "image_url", "imageUrl", "image", "data", "url", "file_id", "file_data", "file_url", "base64") != nil {
+		if single || member(v, "source", "image_url", "imageUrl", "image", "data", "url", "uri", "file_id", "file_data", "file_url", "base64") != nil {
 			return m.valueTokens(s, KindMedia, c.count, c.media), true
 		}
 	}

@@ -12,6 +12,9 @@ type provider struct {
 	open pattern
 	// whole looks at the members of the message beside its role and its parts. It may add parts.
 	whole func(m *Message)
+	// claim reads a message that only this provider's rules may read, and reports whether it is one.
+	// Then no whole is called. The claims of two providers must not overlap.
+	claim func(m *Message) bool
 	// formats are the provider's ways to write messages, mostly one (render.go).
 	formats []*format
 }
@@ -49,7 +52,28 @@ type registry struct {
 	whole          []func(m *Message)
 }
 
-var known = registry{types: map[string][]rule{}, members: map[string][]rule{}}
+var known = registry{types: map[string][]rule{}, members: map[string][]rule{}, whole: []func(m *Message){readWhole}}
+
+// claims and wholes are those of all providers.
+var (
+	claims []func(m *Message) bool
+	wholes []func(m *Message)
+)
+
+// readWhole applies the rules for the message as a whole, after its parts were classified.
+func readWhole(m *Message) {
+	// Only messages without a role or without a list of parts are claimed, and few are such.
+	if !m.Legacy && (m.Role == RoleNone || m.list == "") {
+		for _, claim := range claims {
+			if claim(m) {
+				return
+			}
+		}
+	}
+	for _, whole := range wholes {
+		whole(m)
+	}
+}
 
 // register adds a provider. Each provider's file calls it once, for a package variable.
 func register(p provider) struct{} {
@@ -59,7 +83,10 @@ func register(p provider) struct{} {
 		known.open = append(known.open, p.open)
 	}
 	if p.whole != nil {
-		known.whole = append(known.whole, p.whole)
+		wholes = append(wholes, p.whole)
+	}
+	if p.claim != nil {
+		claims = append(claims, p.claim)
 	}
 	for _, f := range p.formats {
 		formats[cmp.Or(Shape(f.name), f.shape)] = f

@@ -16,8 +16,22 @@ const DefaultMediaTokens = 1000
 // Tokens returns about what a provider charges for part i. A text counts by its text, and the call
 // or result of a provider by what the model reads of it. Anything else counts by its JSON, without
 // signatures, encrypted state, and the client's own notes. A file in base64 counts by its size in
-// pixels, seconds or pages, and media tokens where that is not known.
+// pixels, seconds or pages, and media tokens where that is not known. Encrypted reasoning counts by
+// its length.
 func (m *Message) Tokens(i int, count Count, media int) int {
+	n := m.readableTokens(i, count, media)
+	if m.Legacy {
+		return n
+	}
+	if m.Parts[i].Kind == KindReasoning {
+		// The readable text is a summary or a copy of the encrypted one, which the model reads instead.
+		return max(n, m.sealedTokens(i))
+	}
+	return n + m.sealedTokens(i)
+}
+
+// readableTokens is Tokens without encrypted reasoning.
+func (m *Message) readableTokens(i int, count Count, media int) int {
 	p := &m.Parts[i]
 	if p.Kind == KindMarker || p.Raw.None() {
 		return 0
@@ -225,6 +239,9 @@ func (c *coster) value(key []byte, v Span) {
 		return
 	}
 	c.tokens += m.Tokens(c.media)
+	if !c.m.Legacy && (c.m.Shape == Anthropic || c.m.Shape == Bedrock) {
+		c.tokens += m.Pages * claudePageExtra
+	}
 	c.leaveOut(v)
 }
 
