@@ -12,7 +12,8 @@ import (
 // WindowOptions choose a window. Zero values are the defaults.
 type WindowOptions struct {
 	// Format has the messages ready for a model provider: "openai", "openai-strict", "responses",
-	// "anthropic", "gemini", "bedrock", "ai-sdk" or "ai-sdk-model". Default: as they were stored.
+	// "anthropic", "gemini", "gemini-interactions", "bedrock", "ai-sdk" or "ai-sdk-model".
+	// Default: as they were stored.
 	Format string
 	// BudgetTokens is a ceiling for this call, in place of Settings.TokenBudget.
 	BudgetTokens int64

@@ -49,7 +49,7 @@ func TestWindowFormats(t *testing.T) {
 		require.Contains(t, got, `{"version":1,`+want+`,"used_tokens"`, format)
 		checkWindow(t, "RenderedWindow", got)
 	}
-	require.Len(t, renderings, 8)
+	require.Len(t, renderings, 9)
 	for _, p := range loadOpenAPI(t).at("paths", "/v1/contexts/{id}/context", "get")["parameters"].([]any) {
 		if p := p.(map[string]any); p["name"] == "format" {
 			require.Equal(t, fmt.Sprint(message.Formats()), fmt.Sprint(p["schema"].(map[string]any)["enum"]))
@@ -60,7 +60,7 @@ func TestWindowFormats(t *testing.T) {
 	checkWindow(t, "Window", plain)
 	require.Equal(t, plain, g.ok(200, "GET", path+"/context?format=", ""))
 	a := g.refused(400, "invalid_query", "GET", path+"/context?format=claude", "")
-	require.Contains(t, a.message(), "ai-sdk, ai-sdk-model, anthropic, bedrock, gemini, openai, openai-strict, responses")
+	require.Contains(t, a.message(), "ai-sdk, ai-sdk-model, anthropic, bedrock, gemini, gemini-interactions, openai, openai-strict, responses")
 }
 
 // checkWindow compares an answer with a schema of the OpenAPI description.

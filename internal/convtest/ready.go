@@ -112,6 +112,8 @@ func (r *ready) message(m object) {
 		r.item(m)
 	case "anthropic", "bedrock", "gemini":
 		r.turn(m)
+	case "gemini-interactions":
+		r.step(m)
 	case "ai-sdk":
 		r.ui(m)
 	case "ai-sdk-model":

@@ -27,11 +27,14 @@
 //	responses.go     OpenAI Responses
 //	anthropic.go     Anthropic Messages
 //	gemini.go        Gemini
+//	interactions.go  Gemini Interactions; interactions_write.go: its encoder
 //	bedrock.go       Bedrock Converse
 //	aisdk.go         ai-sdk: ModelMessage and UIMessage; aisdk4.go: its version 4
 //	own.go           this API's own parts; wrapped.go: providers' blocks inside them
 //	library.go       Ollama and spellings of roles
 //	langchain.go     LangChain; agents.go: the OpenAI Agents SDK
+//	mastra.go        Mastra
+//	tokens.go        Tokens; meter.go: calls and results; sealed.go: encrypted reasoning
 //	output.go        reading and replacing the output of a tool
 //	blocks.go        Blocks; blocks_search.go: the searchable values of a part
 //	same.go          Same: whether two spellings are one message

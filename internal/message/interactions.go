@@ -6,7 +6,7 @@ import "slices"
 // of the type "user_input" or "model_output" has a list of parts; any other is one part by itself.
 const Interactions Shape = "gemini-interactions"
 
-var _ = register(provider{formats: []*format{{shape: Interactions, decode: decodeInteractions}}, claim: (*Message).readStep})
+var _ = register(provider{formats: []*format{&interactionsFormat}, claim: (*Message).readStep})
 
 // readStep reads the message if it is a step, and reports whether it is.
 func (m *Message) readStep() bool {

@@ -28,6 +28,8 @@ func (m *Message) slot(i int) outputSlot {
 		}
 		return outputSlot{at: in(p.Raw, "output", "errorText")}
 	case p.Kind != KindResult || m.hosted(p):
+	case p.Shape == Interactions:
+		return outputSlot{at: in(p.Raw, "result")}
 	case p.Shape == Chat && m.list == "parts":
 		return outputSlot{p.Raw, `[{"type":"text","text":`, `}]`}
 	case p.Shape == Chat:

@@ -148,6 +148,9 @@ func TestRenderRandomConversations(t *testing.T) {
 func TestRenderAsStored(t *testing.T) {
 	suite.Sequential(t)
 	for _, format := range storedFormats() {
+		if !slices.Contains(convtest.Shapes(), format) {
+			continue // steps of Interactions: see TestRenderKeepsParts
+		}
 		same := 0
 		for seed := range uint64(200) {
 			rng := rand.New(rand.NewPCG(seed, 4))
@@ -193,7 +196,7 @@ func TestRenderKeepsParts(t *testing.T) {
 
 func TestRenderUnknownFormat(t *testing.T) {
 	out, _, err := message.Render([]byte("x"), "claude", slices.Values(store(nil)), 0)
-	require.EqualError(t, err, `format "claude" is not known; use one of ai-sdk, ai-sdk-model, anthropic, bedrock, gemini, openai, openai-strict, responses`)
+	require.EqualError(t, err, `format "claude" is not known; use one of ai-sdk, ai-sdk-model, anthropic, bedrock, gemini, gemini-interactions, openai, openai-strict, responses`)
 	require.Equal(t, "x", string(out))
 	_, _, err = message.Render(nil, "fastpaca", slices.Values(store(nil)), 0)
 	require.Error(t, err, "this shape is no provider's")

@@ -1,12 +1,10 @@
 package conformance
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -27,7 +25,7 @@ type window struct {
 	Open     bool            `json:"open"`
 }
 
-// TestAISDK has the npm package ai accept conversations of every shape.
+// TestAISDK has versions 6 and 7 of the npm package ai accept conversations of every shape.
 func TestAISDK(t *testing.T) {
 	dir := script.Install(t)
 	var all []window
@@ -41,7 +39,7 @@ func TestAISDK(t *testing.T) {
 	}
 	files, err := filepath.Glob("../../internal/message/testdata/*/*.json")
 	require.NoError(t, err)
-	require.Len(t, files, 15)
+	require.Len(t, files, 17)
 	for _, file := range files {
 		var messages []json.RawMessage
 		b, err := os.ReadFile(file)
@@ -61,23 +59,7 @@ func TestAISDK(t *testing.T) {
 			add(fmt.Sprintf("%s, seed %d", shape, seed), convtest.New(rng, shape, 1+rng.IntN(3)))
 		}
 	}
-
-	input, err := json.Marshal(all)
-	require.NoError(t, err)
-	cmd := exec.Command("node", "check.js")
-	cmd.Dir, cmd.Stdin = dir, bytes.NewReader(input)
-	var stderr bytes.Buffer
-	cmd.Stderr = &stderr
-	out, err := cmd.Output()
-	require.NoError(t, err, "node check.js:\n%s", stderr.String())
-	var result struct {
-		Checked int
-		Faults  []string
-	}
-	require.NoError(t, json.Unmarshal(out, &result), "%s", out)
-	t.Logf("%d windows", len(all))
-	require.Equal(t, len(all), result.Checked)
-	require.Empty(t, result.Faults, strings.Join(result.Faults, "\n"))
+	checkWindows(t, dir, all)
 }
 
 // render returns the window of a conversation; ok is false if it has no messages.

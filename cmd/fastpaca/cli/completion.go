@@ -96,7 +96,7 @@ var (
 
 // flagValues are the values of flags that take one of a few.
 var flagValues = map[string][]string{
-	"format": {"openai", "openai-strict", "responses", "anthropic", "gemini", "bedrock", "ai-sdk", "ai-sdk-model"},
+	"format": {"openai", "openai-strict", "responses", "anthropic", "gemini", "gemini-interactions", "bedrock", "ai-sdk", "ai-sdk-model"},
 	"output": {"text", "json"},
 	"order":  {"-updated_at", "updated_at", "-created_at", "created_at", "id", "-id"},
 	"status": {"active", "tombstoned"},

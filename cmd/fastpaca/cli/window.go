@@ -67,7 +67,7 @@ var contextCommand = command{
 	more: "With --format it prints JSON: `messages` are ready for the provider.",
 	setup: func(fs *flag.FlagSet) func(context.Context, *call) error {
 		budget := fs.Int64("budget", 0, "budget in `TOKENS`, instead of the conversation's own")
-		format := fs.String("format", "", "`PROVIDER`: openai, openai-strict, responses, anthropic, gemini, bedrock, ai-sdk or ai-sdk-model")
+		format := fs.String("format", "", "`PROVIDER`: openai, openai-strict, responses, anthropic, gemini, gemini-interactions, bedrock, ai-sdk or ai-sdk-model")
 		return func(ctx context.Context, c *call) error {
 			w, raw, err := c.window(ctx, c.args[0], *budget, *format, false)
 			if err != nil {

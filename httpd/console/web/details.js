@@ -129,7 +129,8 @@ export async function showMessage(id, seq, window, go) {
 
 const formats = {
   '': 'As stored', openai: 'OpenAI Chat Completions', responses: 'OpenAI Responses', anthropic: 'Anthropic Messages',
-  gemini: 'Gemini', bedrock: 'Bedrock Converse', 'ai-sdk': 'AI SDK UI messages', 'ai-sdk-model': 'AI SDK model messages',
+  gemini: 'Gemini', 'gemini-interactions': 'Gemini Interactions',
+  bedrock: 'Bedrock Converse', 'ai-sdk': 'AI SDK UI messages', 'ai-sdk-model': 'AI SDK model messages',
   'openai-strict': 'Chat Completions, strict roles',
 };
 

@@ -48,7 +48,7 @@ export interface WindowOptions extends CallOptions {
   /** `all` leaves nothing out for the budget: to summarise it. */
   scope?: 'all';
   /** The provider that the messages are for. Without it they come as they were appended. */
-  format?: 'openai' | 'openai-strict' | 'responses' | 'anthropic' | 'gemini' | 'bedrock' | 'ai-sdk' | 'ai-sdk-model';
+  format?: 'openai' | 'openai-strict' | 'responses' | 'anthropic' | 'gemini' | 'gemini-interactions' | 'bedrock' | 'ai-sdk' | 'ai-sdk-model';
   /** Places prompt cache breakpoints, for the formats `anthropic` and `bedrock`. */
   cache?: boolean;
   /** `keep` keeps Claude's signed thinking even where a cut, summary or edit has invalidated it. */

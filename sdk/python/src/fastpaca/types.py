@@ -35,6 +35,7 @@ Format = Literal[
     "responses",
     "anthropic",
     "gemini",
+    "gemini-interactions",
     "bedrock",
     "ai-sdk",
     "ai-sdk-model",
