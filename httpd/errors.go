@@ -103,6 +103,10 @@ var bodyErrors = [...]*apiError{
 
 // writeBodyError answers a request whose body the parser refused.
 func writeBodyError(ctx *fasthttp.RequestCtx, err *body.Error) {
+	if err.Kind == body.NeedsUpgrade {
+		writeNeedsUpgrade(ctx, err.Message)
+		return
+	}
 	writeError(ctx, bodyErrors[err.Kind], err.Message)
 }
 

@@ -141,6 +141,8 @@ func (p *Parser) add(msg entry, kept *keptMembers, seen seen, raw span, plain bo
 		p.countParts(&msg, count)
 	} else if !p.understand(&msg, raw, plain) && !p.isErased(&msg, seen) {
 		return &Error{Kind: at.kind, unknown: true}
+	} else if err := p.checkReadable(raw, at); err != nil {
+		return err
 	} else if err := p.checkInflation(raw, at); err != nil {
 		return err
 	} else {

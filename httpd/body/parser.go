@@ -38,6 +38,8 @@ type Parser struct {
 	inflated *message.Message
 	tokens   []uint32 // of its parts
 	intake   window.Intake
+	// upgrading says that older nodes may remain (upgrade.go).
+	upgrading bool
 
 	body     []byte
 	messages []entry
@@ -75,6 +77,7 @@ func (p *Parser) For(rules uint32, count message.Count) {
 		count = p.server
 	}
 	p.count, p.read.Legacy = count, rules < state.RulesKeep
+	p.upgrading = rules < state.RulesTally
 	p.intake.For(rules, nil)
 }
 
