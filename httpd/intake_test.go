@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestCreatingWriteUsesItsSettings compares each write that can create a context with the same write
-// to a context that has the settings already.
+// TestCreatingWriteUsesItsSettings compares each write that can create a context with the same
+// write to a context that has the settings already.
 func TestCreatingWriteUsesItsSettings(t *testing.T) {
 	g := newRig(t)
 	const settings = `{"token_estimator":"chars:1","policy":{"strategy":"budget","config":{"max_tool_result_tokens":100}}}`

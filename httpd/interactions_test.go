@@ -14,7 +14,8 @@ import (
 	"github.com/fastpaca/context-store/shard/state"
 )
 
-// TestInteractionsAtEveryBudget cuts conversations of Gemini's steps, also after a purge of each one.
+// TestInteractionsAtEveryBudget cuts conversations of Gemini's steps, also after a purge of each
+// one.
 func TestInteractionsAtEveryBudget(t *testing.T) {
 	suite.Sequential(t)
 	g := newRig(t)

@@ -81,8 +81,8 @@ var scripts = [...]script{
 }
 
 // blendScripts returns the mean of the factors of the scripts in text, weighted by their estimated
-// tokens. latinFactor is the factor of all other characters. It reads the whole text, since a tool's
-// output often begins in English and continues in another language.
+// tokens. latinFactor is the factor of all other characters. It reads the whole text, since a
+// tool's output often begins in English and continues in another language.
 func blendScripts(text []byte, latinFactor int) int {
 	var weight, weighted int64
 	latinChars := 0

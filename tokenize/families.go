@@ -11,8 +11,8 @@ type family struct {
 	name string
 	// factors are the family's tokens for a thousand of o200k_base, by the kind of text.
 	factors [kinds]int
-	// frame is the number of tokens that the chat template puts around a message. It is added to each
-	// text: most messages have one, and the others are estimated a little high.
+	// frame is the number of tokens that the chat template puts around a message. It is added to
+	// each text: most messages have one, and the others are estimated a little high.
 	frame int
 	// byScript says that the factors are for Latin text only; see blendScripts.
 	byScript bool

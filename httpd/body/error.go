@@ -20,7 +20,7 @@ const (
 	InvalidSummary
 	InvalidUsage
 	InvalidDraft
-	NeedsUpgrade // the body is valid; Message names the feature that needs a newer state machine version
+	NeedsUpgrade // Message names a feature that needs a newer state machine version
 )
 
 // Error says why a body is refused.

@@ -184,8 +184,9 @@ func textFile(words, kind, name []byte) *File {
 	return &f
 }
 
-// hasTaggedURL reports whether a part of a ModelMessage, or an element of its output, is a file with
-// {"type":"url"} data. Version 7 requires an instance of URL there, which JSON cannot hold.
+// hasTaggedURL reports whether a part of a ModelMessage, or an element of its output, is a file
+// with {"type":"url"} data. Version 7 requires an instance of URL there, which JSON cannot hold.
+// A stored "media", which 7 rejects too, stays: its writer may be version 5, which knows no other.
 func hasTaggedURL(part []byte) bool {
 	isTagged := func(v []byte) bool { return hasType(v, "file") && hasType(member(v, "data"), "url") }
 	if output := member(part, "output"); hasType(output, "content") {

@@ -66,8 +66,8 @@ func (m *Message) fromToolInvocation(call Span, meta []byte) []byte {
 		"errorText", errorText, "approval", member(old, "approval"), "callProviderMetadata", meta)
 }
 
-// decodeAISDK4Reasoning reads {"type":"reasoning","reasoning":"...","details":[...]}. Mastra has the
-// text only in the details.
+// decodeAISDK4Reasoning reads {"type":"reasoning","reasoning":"...","details":[...]}. Mastra has
+// the text only in the details.
 func decodeAISDK4Reasoning(part []byte) Piece {
 	piece := Piece{Kind: KindReasoning, Text: said(part, "reasoning")}
 	for _, words := range textOf(member(part, "details")) {

@@ -2,8 +2,8 @@ package message
 
 var _ = register(provider{claim: (*Message).readRolelessContent})
 
-// readRolelessContent reads a content of Gemini that has no role, and reports whether the message is
-// one. Gemini takes it for the user's.
+// readRolelessContent reads a content of Gemini that has no role, and reports whether the message
+// is one. Gemini takes it for the user's.
 func (m *Message) readRolelessContent() bool {
 	if m.list != "parts" || len(m.Parts) == 0 || m.HasMember("type") || !m.RoleRaw.None() && !m.isNull(m.RoleRaw) {
 		return false

@@ -12,8 +12,8 @@ type provider struct {
 	open pattern
 	// whole looks at the members of the message beside its role and its parts. It may add parts.
 	whole func(m *Message)
-	// claim reads a message that only this provider's rules may read, and reports whether it is one.
-	// Then no whole is called. The claims of two providers must not overlap.
+	// claim reads a message that only this provider's rules may read, and reports whether it is
+	// one. Then no whole is called. The claims of two providers must not overlap.
 	claim func(m *Message) bool
 	// formats are the provider's ways to write messages, mostly one (render.go).
 	formats []*format

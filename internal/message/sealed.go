@@ -60,7 +60,8 @@ func (m *Message) sealedInPart(i int) int {
 	return sealedIn(p.Raw.Of(m.b), p.Kind == KindReasoning, 0)
 }
 
-// sealedDepth is how deep libraries nest a signature: providerOptions.openai.reasoningEncryptedContent.
+// sealedDepth is how deep libraries nest a signature:
+// providerOptions.openai.reasoningEncryptedContent.
 const sealedDepth = 2
 
 // sealedIn returns the tokens of the largest encrypted text in the object v. Other fields may hold

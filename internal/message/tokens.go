@@ -24,7 +24,8 @@ func (m *Message) Tokens(i int, count Count, media int) int {
 		return n
 	}
 	if m.Parts[i].Kind == KindReasoning {
-		// The readable text is a summary or a copy of the encrypted one, which the model reads instead.
+		// The readable text is a summary or a copy of the encrypted one, which the model reads
+		// instead.
 		return max(n, m.sealedTokens(i))
 	}
 	return n + m.sealedTokens(i)

@@ -14,8 +14,8 @@ import (
 	"github.com/fastpaca/context-store/sdk/script"
 )
 
-// TestAISDKShapes has versions 6 and 7 of the npm package ai accept the cases of newer shapes, which
-// include files in tool results.
+// TestAISDKShapes has versions 6 and 7 of the npm package ai accept the cases of newer shapes,
+// which include files in tool results.
 func TestAISDKShapes(t *testing.T) {
 	dir := script.Install(t)
 	files, err := filepath.Glob("../../internal/message/testdata/shapes_*.json")
