@@ -14,12 +14,8 @@ import (
 	"github.com/valyala/fasthttp"
 )
 
-const (
-	// recallQueryMax bounds how much of a user message is the query, in bytes.
-	recallQueryMax = 8 << 10
-	// quotationOverhead is about what providers add to the tokens of a message.
-	quotationOverhead = 4
-)
+// quotationOverhead is about what providers add to the tokens of a message.
+const quotationOverhead = 4
 
 // quote returns the message and the tokens of the quotation, none if nothing matches or fits. room
 // is what the window has left of the budget. If ok is false the error is written.
@@ -39,11 +35,17 @@ func (s *Server) quote(ctx *fasthttp.RequestCtx, w *work, r *recall, room uint64
 	if q == nil {
 		return quotation, true
 	}
+	if q.TooLong() {
+		q, ok = s.narrowQuery(ctx, spec, q, &pin)
+		if !ok {
+			return quotation, false
+		}
+	}
 	hits, ok := s.fetchPinned(ctx, *spec, pin.selected)
 	selects := !pinned || len(hits) < len(pin.selected) // the turn is new, or quoted text is gone
 	if ok && selects {
 		room = min(room, r.tokens)
-		hits, ok = s.rankOutsideWindow(ctx, spec, q, r.messages)
+		hits, ok = s.rankOutsideWindow(ctx, spec, q, r.messages, fulltext.LanguageOf(v.Ext.Metadata))
 	}
 	if !ok {
 		return quotation, false
@@ -68,6 +70,26 @@ func (s *Server) quote(ctx *fasthttp.RequestCtx, w *work, r *recall, room uint64
 	fields := jsonscan.AppendQuoted([]byte(`"role":"user","parts":[{"type":"text","text":`), string(text))
 	quotation.Message = state.StoredLike(question, append(fields, `}],"metadata":{"recalled":true}`...), uint32(count(text))+quotationOverhead)
 	return quotation, true
+}
+
+// narrowQuery replaces the long query of spec with its rarest terms, and returns it. They are
+// pinned, because the excerpts of long messages depend on them. If ok is false the error is
+// written.
+func (s *Server) narrowQuery(ctx *fasthttp.RequestCtx, spec *scanSpec, long *fulltext.Query, pin *recallPin) (q *fulltext.Query, ok bool) {
+	if pin.terms == nil {
+		census, recall := *spec, *spec.Recall
+		recall.Census = true
+		census.Recall = &recall
+		found, ok := s.scan(ctx, &census)
+		if !ok {
+			return nil, false
+		}
+		pin.terms = long.Rarest(found.results)
+	}
+	spec.Recall.Terms = long.Terms(pin.terms)
+	q = spec.parse()
+	spec.Query = q.String() // for older nodes, which ignore Terms
+	return q, true
 }
 
 // pinKey returns the key of a recall's pin. A pin from an earlier term does not count, because
@@ -110,7 +132,8 @@ func (r *recall) repeatable(w *work) bool {
 
 // rankOutsideWindow returns the hits that are not among the messages of the window, best first. Of
 // a message that a fork has copied it returns one copy, and none if the window has one.
-func (s *Server) rankOutsideWindow(ctx *fasthttp.RequestCtx, spec *scanSpec, q *fulltext.Query, window [][]byte) (hits []fulltext.Hit, ok bool) {
+func (s *Server) rankOutsideWindow(ctx *fasthttp.RequestCtx, spec *scanSpec, q *fulltext.Query, window [][]byte,
+	language string) (hits []fulltext.Hit, ok bool) {
 	found, ok := s.scan(ctx, spec)
 	if !ok {
 		return nil, false
@@ -125,10 +148,10 @@ func (s *Server) rankOutsideWindow(ctx *fasthttp.RequestCtx, spec *scanSpec, q *
 		if inWindow[seqOf(m)] = true; len(found.results) > 1 {
 			_, ms, _ := state.StoredFacts(m)
 			role, text := extractor.Text(m)
-			firstIn[content{ms, role, q.Excerpt(text, fulltext.TextMax)}] = current
+			firstIn[content{ms, role, q.Excerpt(text, language, fulltext.TextMax)}] = current
 		}
 	}
-	for _, h := range fulltext.Rank(found.results, true) {
+	for _, h := range q.Rank(found.results, true) {
 		key := content{h.Ms, h.Role, h.Text}
 		if cmp.Or(firstIn[key], h.Context) == h.Context && (h.Context != current || !inWindow[h.Seq]) {
 			hits, firstIn[key] = append(hits, h), h.Context
@@ -156,21 +179,22 @@ func (s *Server) fetchPinned(ctx *fasthttp.RequestCtx, spec scanSpec, selected [
 	if len(only) == 0 {
 		return nil, true
 	}
-	spec.Contexts, spec.Recall = slices.Sorted(maps.Keys(only)), &recallSpec{Only: only}
+	spec.Contexts, spec.Recall = slices.Sorted(maps.Keys(only)), &recallSpec{Only: only, Terms: spec.Recall.Terms}
 	found, ok := s.scan(ctx, &spec)
 	if !ok {
 		return nil, false
 	}
-	docs := map[pinnedMessage]*fulltext.Doc{}
+	docs := map[pinnedMessage]fulltext.Hit{}
 	for _, r := range found.results {
 		for i, d := range r.Candidates {
-			docs[pinnedMessage{context: r.Context, seq: d.Seq, ms: d.Ms}] = &r.Candidates[i]
+			h := fulltext.Hit{Doc: &r.Candidates[i], Context: r.Context, Language: r.Language}
+			docs[pinnedMessage{context: r.Context, seq: d.Seq, ms: d.Ms}] = h
 		}
 	}
 	for _, m := range selected {
-		if d := docs[pinnedMessage{context: m.context, seq: m.seq, ms: m.ms}]; d != nil {
-			d.Number = m.number
-			hits = append(hits, fulltext.Hit{Doc: d, Context: m.context})
+		if h, ok := docs[pinnedMessage{context: m.context, seq: m.seq, ms: m.ms}]; ok {
+			h.Number = m.number
+			hits = append(hits, h)
 		}
 	}
 	return hits, true
@@ -181,7 +205,7 @@ func (r *recall) scan(v *state.View, question []byte) *scanSpec {
 	spec := &r.spec
 	if spec.Query == "" {
 		_, text := new(fulltext.Extractor).Text(question)
-		spec.Query = string(text[:min(len(text), recallQueryMax)])
+		spec.Query = fulltext.ClipProse(string(text))
 	}
 	spec.Recall = &recallSpec{Context: v.ID(), Before: v.Last + 1}
 	if seq := seqOf(question); seq > 0 {

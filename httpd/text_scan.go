@@ -43,6 +43,11 @@ type recallSpec struct {
 	BeforeMs int64  // of other contexts, only messages up to this time count
 	// Only, unless nil, lists seqs by context. They are all returned, and nothing else is read.
 	Only map[string][]uint64
+
+	// A long question takes two scans. The first is a Census of its terms, and the second is for
+	// the Terms that it has found to be rarest.
+	Census bool            `json:",omitempty"`
+	Terms  []fulltext.Term `json:",omitempty"`
 }
 
 // scanCursor is where a scan resumes.
@@ -62,11 +67,30 @@ type scanned struct {
 
 // parse returns the query, nil if it has no term.
 func (spec *scanSpec) parse() *fulltext.Query {
-	if spec.Recall != nil {
-		return fulltext.ParseProse(spec.Query)
+	switch {
+	case spec.Recall == nil:
+		q, _ := fulltext.Parse(spec.Query)
+		return q
+	case len(spec.Recall.Terms) > 0:
+		return fulltext.NewQuery(spec.Recall.Terms)
 	}
-	q, _ := fulltext.Parse(spec.Query)
-	return q
+	return fulltext.ParseProse(spec.Query)
+}
+
+// newScan returns an empty scan for a spec that has a query.
+func (spec *scanSpec) newScan() *fulltext.Scan {
+	if spec.Recall != nil && spec.Recall.Census {
+		return fulltext.NewCensus(spec.parse())
+	}
+	return fulltext.NewScan(spec.parse(), spec.Recall != nil)
+}
+
+// timeLimit returns how long a node may scan. The two scans of a long question share scanTime.
+func (spec *scanSpec) timeLimit() time.Duration {
+	if spec.Recall != nil && (spec.Recall.Census || len(spec.Recall.Terms) > 0) {
+		return scanTime / 2
+	}
+	return scanTime
 }
 
 // list returns the list of the contexts to scan, for a spec with at most one of Contexts.
@@ -172,12 +196,18 @@ func (s *Server) scanShards(shards state.ShardSet, spec *scanSpec) (page state.L
 	if spec.Recall == nil || spec.Recall.Only == nil {
 		x.scan.Prune() // only now is it known which candidates are worth sending
 	}
+	census := x.scan.Census()
 	for i := range page.Items {
 		item := &page.Items[i]
 		r := results[string(item.JSON)]
-		if item.JSON = nil; r != nil {
-			item.JSON = mustJSON(r)
+		item.JSON = nil
+		if r == nil {
+			continue
 		}
+		if census != nil { // the first context carries the counts of all
+			r.Having, census = census, nil
+		}
+		item.JSON = mustJSON(r)
 	}
 	return page, served, code
 }

@@ -41,7 +41,7 @@ type scanner struct {
 
 func (s *Server) newScanner(spec *scanSpec) *scanner {
 	return &scanner{
-		s: s, spec: spec, scan: fulltext.NewScan(spec.parse(), spec.Recall != nil), until: time.Now().Add(scanTime),
+		s: s, spec: spec, scan: spec.newScan(), until: time.Now().Add(spec.timeLimit()),
 		// The errors of old messages go to a response that nobody reads.
 		past: past{s: s, ctx: s.acquireContext(), w: &work{}},
 	}
@@ -76,7 +76,8 @@ func (x *scanner) exhausted() bool {
 
 // context scans the title and the live view of a context, newest message first.
 func (x *scanner) context(v *state.View) *fulltext.Result {
-	r, edits, recall := x.scan.Begin(v.ID()), v.Ext.Edits, x.spec.Recall
+	r := x.scan.Begin(v.ID(), fulltext.LanguageOf(v.Ext.Metadata))
+	edits, recall := v.Ext.Edits, x.spec.Recall
 	x.past.w.id, x.past.w.view, x.past.run = []byte(v.ID()), *v, x.past.run[:0]
 	x.bytes += 256 + len(v.Ext.Metadata) // an empty context is not free
 	if recall != nil && recall.Only != nil {

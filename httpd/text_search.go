@@ -81,9 +81,10 @@ func (s *Server) writeHits(ctx *fasthttp.RequestCtx, w *work, spec *scanSpec, fo
 		Partial bool        `json:"partial"`
 		Next    string      `json:"next_cursor,omitempty"`
 	}{Hits: []searchHit{}, Partial: found.partial}
-	q, hits := spec.parse(), fulltext.Rank(found.results, false)
+	q := spec.parse()
+	hits := q.Rank(found.results, false)
 	for _, h := range hits[:min(len(hits), limit)] {
-		snippet := q.Excerpt([]byte(strings.Join(strings.Fields(h.Text), " ")), snippetBytes)
+		snippet := q.Excerpt([]byte(strings.Join(strings.Fields(h.Text), " ")), h.Language, snippetBytes)
 		response.Hits = append(response.Hits, searchHit{h.Context, h.Seq, h.Role, math.Round(h.Score*1e6) / 1e6, snippet})
 	}
 	if found.next != nil {

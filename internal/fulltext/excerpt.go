@@ -2,45 +2,22 @@ package fulltext
 
 import (
 	"bytes"
+	"math"
 	"strings"
 	"unicode/utf8"
 )
 
-const (
-	// matchesWeighed bounds the matches among which Excerpt chooses.
-	matchesWeighed = 256
-	// boundaryReach is how far a cut moves to find a space, in bytes.
-	boundaryReach = 16
-)
+// boundaryReach is how far a cut moves to find a space, in bytes.
+const boundaryReach = 16
 
 // Excerpt returns text if it has at most size bytes. Of a longer one it returns about size bytes
-// with as many different terms as possible, and marks the cuts with an ellipsis.
-func (q *Query) Excerpt(text []byte, size int) string {
+// around the best match, and marks the cuts with an ellipsis. language is the setting of the text's
+// context.
+func (q *Query) Excerpt(text []byte, language string, size int) string {
 	if len(text) <= size {
 		return strings.ToValidUTF8(string(text), "\uFFFD")
 	}
-	type match struct{ term, from, to int }
-	var matches []match
-	perTerm := make([]int, len(q.terms))
-	q.match(text, func(term, from, to int) {
-		// A common term must not use up the list before a rare one comes.
-		if perTerm[term]++; perTerm[term] <= matchesWeighed/len(q.terms) {
-			matches = append(matches, match{term, from, to})
-		}
-	})
-	lead, from, most := size/4, 0, 0
-	for i, first := range matches {
-		clear(perTerm)
-		terms := 0
-		for _, m := range matches[i:] {
-			if m.to-first.from <= size-lead && perTerm[m.term] == 0 {
-				perTerm[m.term], terms = 1, terms+1
-			}
-		}
-		if terms > most {
-			from, most = max(min(first.from-lead, len(text)-size), 0), terms
-		}
-	}
+	from := q.Locate(text, language, size)
 	to := wordBoundary(text, from+size)
 	from = wordBoundary(text, from)
 	out := strings.TrimSpace(strings.ToValidUTF8(string(text[from:to]), "\uFFFD"))
@@ -51,6 +28,56 @@ func (q *Query) Excerpt(text []byte, size int) string {
 		out += "…"
 	}
 	return out
+}
+
+// Locate returns the offset of the size bytes of text that match best, 0 if nothing matches. A term
+// counts the more the rarer it is in the text, so that an id outweighs the words that every row of
+// a table has. Among equal places, the one whose terms are closest together wins.
+func (q *Query) Locate(text []byte, language string, size int) int {
+	m := q.in(language)
+	counts := make([]int, len(q.terms))
+	var present []int
+	m.match(text, func(term, _, _ int) {
+		if counts[term] == 0 {
+			present = append(present, term)
+		}
+		counts[term]++
+	})
+	if len(present) == 0 {
+		return 0
+	}
+	worth := make([]float64, len(q.terms))
+	latest := make([]int, len(q.terms)) // where each term last started
+	for _, term := range present {
+		worth[term] = q.terms[term].Weight * math.Log1p(float64(len(text))/float64(size*counts[term]))
+		latest[term] = -size - 1
+	}
+	lead := size / 4
+	var best struct {
+		score      float64
+		from, span int
+	}
+	m.match(text, func(term, from, to int) {
+		latest[term] = from
+		score, first := 0.0, term
+		for _, other := range present {
+			if other != term && to-latest[other] > size-lead {
+				continue
+			}
+			score += worth[other]
+			if latest[other] < latest[first] {
+				first = other
+			}
+		}
+		span := to - latest[first]
+		if first > term { // "row 7" is a better match than "7\nrow"
+			span *= 2
+		}
+		if score > best.score || score == best.score && span < best.span {
+			best.score, best.from, best.span = score, latest[first], span
+		}
+	})
+	return max(min(best.from-lead, len(text)-size), 0)
 }
 
 // wordBoundary moves a cut forward to a space nearby, or else to the start of a character.

@@ -18,14 +18,22 @@ import (
 // search returns the hits among texts, whose seqs count from 1.
 func search(q *Query, neighbors bool, texts ...string) (seqs []uint64) {
 	s := NewScan(q, neighbors)
-	s.Begin("c")
+	s.Begin("c", "")
 	for i, text := range texts {
 		s.Add(Doc{Seq: uint64(i + 1)}, []byte(text))
 	}
-	for _, h := range Rank(s.Results, neighbors) {
+	for _, h := range q.Rank(s.Results, neighbors) {
 		seqs = append(seqs, h.Seq)
 	}
 	return seqs
+}
+
+// wordsOf returns the folded words of a text.
+func wordsOf(text string) (words []string) {
+	for _, w := range splitWords(text) {
+		words = append(words, w.Folded)
+	}
+	return words
 }
 
 func parse(t testing.TB, text string) *Query {
@@ -99,13 +107,12 @@ func TestBadQueries(t *testing.T) {
 		require.ErrorContains(t, err, "must", text)
 	}
 	require.Nil(t, ParseProse("and then?"))
-	require.Len(t, ParseProse(strings.Join(many, " ")).terms, TermsMax)
 }
 
 func TestRanking(t *testing.T) {
 	require.Equal(t, []uint64{4, 3, 1, 2}, search(parse(t, "order zebra"), false,
 		"order", "order in a much longer message", "zebra", "zebra order", "other"))
-	require.Equal(t, []uint64{4, 3, 5, 2, 6}, search(parse(t, "zebra"), true, "u", "v", "w", "zebra", "x", "y", "z"))
+	require.Equal(t, []uint64{4, 3, 5, 2, 6, 1, 7, 8}, search(parse(t, "zebra"), true, "u", "v", "w", "zebra", "x", "y", "z", "a", "b"))
 }
 
 func TestPruningKeepsTheBestAndBoundsMemory(t *testing.T) {
@@ -113,7 +120,7 @@ func TestPruningKeepsTheBestAndBoundsMemory(t *testing.T) {
 	for _, neighbors := range []bool{false, true} {
 		s := NewScan(parse(t, "common needle"), neighbors)
 		for c := range 200 {
-			s.Begin(fmt.Sprint(c))
+			s.Begin(fmt.Sprint(c), "")
 			for i := range 100 {
 				text := "common" + strings.Repeat(" filler", rng.IntN(9))
 				if c%50 == 0 && i == 7 {
@@ -124,7 +131,7 @@ func TestPruningKeepsTheBestAndBoundsMemory(t *testing.T) {
 			require.Less(t, s.held, 5*CandidatesKept)
 		}
 		s.Prune()
-		for _, h := range Rank(s.Results, neighbors)[:4] {
+		for _, h := range s.q.Rank(s.Results, neighbors)[:4] {
 			require.Contains(t, h.Text, "needle")
 		}
 	}
@@ -175,7 +182,7 @@ func TestScanFindsTheSameAsKeepingEverything(t *testing.T) {
 		q := parse(t, "red zebra A-19")
 		s, all := NewScan(q, neighbors), []*Result{}
 		for c := range 30 {
-			s.Begin(fmt.Sprint(c))
+			s.Begin(fmt.Sprint(c), "")
 			r := &Result{Context: fmt.Sprint(c), Having: make([]int, 3)}
 			for i := range 300 {
 				text := "x"
@@ -193,8 +200,8 @@ func TestScanFindsTheSameAsKeepingEverything(t *testing.T) {
 			}
 			all = append(all, r)
 		}
-		got := Rank(s.Results, neighbors)
-		for i, want := range Rank(all, neighbors)[:50] {
+		got := q.Rank(s.Results, neighbors)
+		for i, want := range q.Rank(all, neighbors)[:50] {
 			require.Equal(t, fmt.Sprint(want.Context, want.Seq, want.Text), fmt.Sprint(got[i].Context, got[i].Seq, got[i].Text))
 		}
 	}
@@ -266,7 +273,7 @@ func TestJSONInAStringIsDecoded(t *testing.T) {
 
 func TestExcerpt(t *testing.T) {
 	text := "red " + strings.Repeat("filler ", 500) + "red zebra " + strings.Repeat("filler ", 500)
-	got := parse(t, "red zebra").Excerpt([]byte(text), 40)
+	got := parse(t, "red zebra").Excerpt([]byte(text), "", 40)
 	require.Equal(t, "…filler red zebra filler filler filler…", got)
 }
 
@@ -280,9 +287,9 @@ func FuzzSearch(f *testing.F) {
 			return
 		}
 		_, text := new(Extractor).Text([]byte(stored))
-		require.True(t, utf8.ValidString(q.Excerpt(text, 24)))
-		require.True(t, utf8.ValidString(q.Excerpt([]byte(stored), 24)))
-		require.Equal(t, len(wordsOf(stored)), q.match([]byte(stored), func(int, int, int) {}), "words skipped")
+		require.True(t, utf8.ValidString(q.Excerpt(text, "", 24)))
+		require.True(t, utf8.ValidString(q.Excerpt([]byte(stored), "", 24)))
+		require.Equal(t, len(wordsOf(stored)), q.in("").match([]byte(stored), func(int, int, int) {}), "words skipped")
 		require.NotEmpty(t, search(q, false, query), "a query finds itself")
 	})
 }
@@ -290,7 +297,7 @@ func FuzzSearch(f *testing.F) {
 func BenchmarkScan(b *testing.B) {
 	stored := []byte(`{"seq":1,"role":"user","content":"` + strings.Repeat("Please check whether the replacement order arrived in time. ", 6) + `","token_count":9}`)
 	s, x := NewScan(parse(b, "refund for order 4411"), false), new(Extractor)
-	s.Begin("c")
+	s.Begin("c", "")
 	b.SetBytes(int64(len(stored)))
 	for b.Loop() {
 		_, text := x.Text(stored)

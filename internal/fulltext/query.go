@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
-	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -15,30 +14,36 @@ const (
 	QueryMax = 1024
 	// TermsMax bounds the distinct words and phrases of a query.
 	TermsMax = 64
-	// stemsKept bounds the words whose stems a Query remembers.
-	stemsKept = 1 << 16
 )
 
 // Query is a parsed query. It remembers the words that it has seen, so only one goroutine may use
 // it.
 type Query struct {
-	terms   []term
-	stems   map[string]int // of all words of the terms: their numbers, from 1
-	known   map[string]int // words of texts: the number of their stem, 0 for none
-	filter  stemFilter     // of stems
-	longest int            // words of the longest term
-	split   splitter
-	recent  []seenWord
+	terms    []Term
+	matchers map[*stemmer]*matcher // by the language of the texts, once it was needed
 }
 
-// term is a word, or a phrase: words that must follow each other.
-type term struct {
-	words    []int
+// Term is a word, or a phrase: words that must follow each other. Nodes exchange it as JSON.
+type Term struct {
+	Words  []Word  `json:"words"`
+	Weight float64 `json:"weight"` // a factor of its score, at most 1
+
 	required bool // it was quoted
 }
 
-// seenWord is a word of a text that some term has.
-type seenWord struct{ number, from int }
+// NewQuery returns the query for terms of another one.
+func NewQuery(terms []Term) *Query {
+	return &Query{terms: terms, matchers: map[*stemmer]*matcher{}}
+}
+
+// in returns the matcher for texts with a language setting, which may be empty.
+func (q *Query) in(language string) *matcher {
+	latin := latinStemmer(language)
+	if q.matchers[latin] == nil {
+		q.matchers[latin] = newMatcher(q.terms, latin)
+	}
+	return q.matchers[latin]
+}
 
 // Parse parses the query of a search. A message matches if it has every quoted phrase, and at least
 // one term. The error says what to change.
@@ -50,64 +55,89 @@ func Parse(text string) (*Query, error) {
 		return nil, errors.New("must be UTF-8")
 	}
 	parts := strings.Split(strings.NewReplacer("“", `"`, "”", `"`).Replace(text), `"`)
-	q := newQuery()
+	p := newParser(QueryMax)
 	for _, stopWords := range [...]bool{false, true} { // "the who" has nothing else
 		for i, part := range parts {
 			if quoted := i%2 == 1 && i < len(parts)-1; quoted {
-				q.add(wordsOf(part), true)
+				p.addRequired(splitWords(part))
 			} else {
-				q.addFree(part, stopWords)
+				p.addFree(part, stopWords)
 			}
 		}
-		if len(q.terms) > TermsMax {
+		if len(p.terms) > TermsMax {
 			return nil, fmt.Errorf("must have at most %d different words and phrases", TermsMax)
 		}
-		if len(q.terms) > 0 {
-			return q, nil
+		if len(p.terms) > 0 {
+			return NewQuery(p.terms), nil
 		}
 	}
 	return nil, errors.New("must have at least one word")
 }
 
-// ParseProse makes a query of text that was not written as one, such as a user's message. Quotes
-// mean nothing, and of a long text the first TermsMax terms count. It returns nil if there are only
-// stop words.
-func ParseProse(text string) *Query {
-	q := newQuery()
-	if q.addFree(text, false); len(q.terms) == 0 {
-		return nil
-	}
-	q.terms = q.terms[:min(len(q.terms), TermsMax)]
-	return q
+// parser collects the distinct terms of a query, in the order in which they first occur. The order
+// depends on no language, because nodes identify a term by its index.
+type parser struct {
+	terms     []Term
+	indexes   map[string]int // by the English stems of a term
+	phraseMax int            // words of a term; further ones are dropped
 }
 
-func newQuery() *Query { return &Query{stems: map[string]int{}, known: map[string]int{}} }
+func newParser(phraseMax int) *parser {
+	return &parser{indexes: map[string]int{}, phraseMax: phraseMax}
+}
 
-// addFree adds the terms of text outside quotes.
-func (q *Query) addFree(text string, withStopWords bool) {
+// add returns the index of a term, and adds the term if it is new.
+func (p *parser) add(words []Word) int {
+	words = words[:min(len(words), p.phraseMax)]
+	var key []byte
+	for _, w := range words {
+		key = append(key, stem(w.Folded)...)
+		key = append(key, 0)
+	}
+	index, ok := p.indexes[string(key)]
+	if !ok {
+		index = len(p.terms)
+		p.indexes[string(key)] = index
+		p.terms = append(p.terms, Term{Words: words, Weight: 1})
+	}
+	return index
+}
+
+// addRequired adds a quoted phrase, unless it is empty.
+func (p *parser) addRequired(words []Word) {
+	if len(words) > 0 {
+		index := p.add(words)
+		p.terms[index].required = true
+	}
+}
+
+// addFree adds the terms of text outside quotes, and returns the index for each occurrence.
+func (p *parser) addFree(text string, withStopWords bool) (indexes []int) {
 	for chunk := range strings.FieldsSeq(separateScripts(text, withStopWords)) {
-		if !withStopWords {
+		if !withStopWords && strings.ContainsAny(chunk, "'’") {
 			chunk = clitics.ReplaceAllString(chunk, "$1$2")
 		}
-		words := wordsOf(chunk)
+		words := splitWords(chunk)
 		// An identifier is a phrase, or the "a" of A-19 would match everywhere.
 		if len(words) > 1 && isIdentifier(chunk) {
-			q.add(words, false)
+			indexes = append(indexes, p.add(words))
 			continue
 		}
 		for i, word := range words {
 			switch {
 			case !isUnspaced(word):
-				if withStopWords || !stopWords[word] {
-					q.add(words[i:i+1], false)
+				if withStopWords || !stopWords[word.Folded] {
+					indexes = append(indexes, p.add(words[i:i+1]))
 				}
 			case i+1 < len(words) && isUnspaced(words[i+1]):
-				q.add(words[i:i+2], false) // these scripts are matched by bigrams
+				// These scripts are matched by bigrams.
+				indexes = append(indexes, p.add(words[i:i+2]))
 			case i == 0 || !isUnspaced(words[i-1]):
-				q.add(words[i:i+1], false)
+				indexes = append(indexes, p.add(words[i:i+1]))
 			}
 		}
 	}
+	return indexes
 }
 
 // separateScripts puts spaces around text in scripts that have none, so that A-19 is an identifier
@@ -142,84 +172,9 @@ func isIdentifier(chunk string) bool {
 		(strings.ContainsFunc(inner, unicode.IsDigit) || strings.ContainsAny(inner, "_@."))
 }
 
-func isUnspaced(word string) bool {
-	r, _ := utf8.DecodeRuneInString(word)
+func isUnspaced(word Word) bool {
+	r, _ := utf8.DecodeRuneInString(word.Folded)
 	return unspaced(r) || isFlagLetter(r)
-}
-
-// wordsOf returns the folded words of a text.
-func wordsOf(text string) (words []string) {
-	for s := (splitter{text: []byte(text)}); s.next(); {
-		words = append(words, string(s.word))
-	}
-	return words
-}
-
-// add adds a term, unless q has it or is full.
-func (q *Query) add(words []string, required bool) {
-	if len(words) == 0 || len(q.terms) > TermsMax {
-		return
-	}
-	t := term{required: required}
-	for _, word := range words {
-		s := stem(word)
-		if q.stems[s] == 0 {
-			q.stems[s] = len(q.stems) + 1
-		}
-		q.filter.add(s)
-		t.words = append(t.words, q.stems[s])
-	}
-	if i := slices.IndexFunc(q.terms, func(o term) bool { return slices.Equal(o.words, t.words) }); i >= 0 {
-		q.terms[i].required = q.terms[i].required || required
-		return
-	}
-	q.terms, q.longest = append(q.terms, t), max(q.longest, len(words))
-}
-
-// number returns the number of the stem of a word, 0 if no term has it.
-func (q *Query) number(word []byte) int {
-	if !q.filter.admits(word) {
-		return 0
-	}
-	n, ok := q.known[string(word)]
-	if !ok {
-		if n = q.stems[stem(string(word))]; len(q.known) < stemsKept {
-			q.known[string(word)] = n
-		}
-	}
-	return n
-}
-
-// match calls found for each occurrence of a term, with its index and its bytes in text. It returns
-// the number of words in text.
-func (q *Query) match(text []byte, found func(term, from, to int)) (words int) {
-	s, recent := &q.split, q.recent[:0]
-	for s.text, s.to = text, 0; ; words++ {
-		if skipped := s.skip(&q.filter); skipped > 0 {
-			words, recent = words+skipped, recent[:0]
-		}
-		if !s.next() {
-			break
-		}
-		n := q.number(s.word)
-		if n == 0 {
-			recent = recent[:0]
-			continue
-		}
-		if len(recent) == 2*q.longest {
-			recent = append(recent[:0], recent[q.longest:]...)
-		}
-		recent = append(recent, seenWord{n, s.from})
-		for i := range q.terms {
-			t := q.terms[i].words
-			if at := len(recent) - len(t); at >= 0 && t[len(t)-1] == n &&
-				slices.EqualFunc(recent[at:], t, func(w seenWord, n int) bool { return w.number == n }) {
-				found(i, recent[at].from, s.to)
-			}
-		}
-	}
-	s.text, q.recent = nil, recent
-	return words
 }
 
 // stopWords are too common in English to tell messages apart. The single letters are what is left

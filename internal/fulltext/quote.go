@@ -16,10 +16,17 @@ const (
 	quoteLeast = 400
 	// bytesPerToken is a low guess for prose, by which long messages are shortened before counting.
 	bytesPerToken = 4
+	// sizeBias is added to the bytes of a message when hits are ordered by score per byte. Without
+	// it, "Yes!" next to a match would beat every sentence with content.
+	sizeBias = 800
+	// misfitsMax is how many messages may be too long for the tokens that are left before the
+	// quotation counts as full. Counting the tokens of every hit would take longer than the scan.
+	misfitsMax = 16
 )
 
-// Quote returns a quotation of the first hits that has at most so many tokens, and those hits in
-// its order: by conversation and time, each day under its date. The text is empty if none fits.
+// Quote returns a quotation that has at most so many tokens, and its hits in its order: by
+// conversation and time, each day under its date. The text is empty if none fits. hits are best
+// first, and are chosen by byDensity; those without a score are chosen in their order.
 // Long messages are shortened to a share of planned, so that their lines do not depend on tokens.
 //
 // Each message is one JSON string on one line, so that its text cannot end the quotation or pass
@@ -27,15 +34,21 @@ const (
 func (q *Query) Quote(hits []Hit, current string, planned, tokens int, count func([]byte) int) (text []byte, quoted []Hit) {
 	left, headings := tokens-count([]byte(quoteIntro)), map[string]bool{}
 	size := max(min(planned, TextMax)*bytesPerToken/quoteShare, quoteLeast)
-	for _, h := range hits {
+	misfits := 0
+	for _, h := range byDensity(hits, size) {
 		short := *h.Doc
-		short.Text, h.Doc = q.Excerpt([]byte(h.Text), size), &short
+		short.Text, h.Doc = q.Excerpt([]byte(h.Text), h.Language, size), &short
 		cost, heading := count(h.appendLine(nil)), h.heading(current)
 		if !headings[h.Context+heading] {
 			cost += count([]byte(heading))
 		}
 		if cost <= left {
 			quoted, left, headings[h.Context+heading] = append(quoted, h), left-cost, true
+			continue
+		}
+		misfits++
+		if misfits == misfitsMax {
+			break
 		}
 	}
 	// Tokens can merge across lines, so only the count of the whole text is exact.
@@ -46,6 +59,22 @@ func (q *Query) Quote(hits []Hit, current string, planned, tokens int, count fun
 		}
 	}
 	return nil, nil
+}
+
+// byDensity returns the best hit, and then the others by their score per byte, which becomes their
+// Score. So a few long replies do not displace many short messages that match almost as well. size
+// is the most that is quoted of a message.
+func byDensity(hits []Hit, size int) []Hit {
+	if len(hits) == 0 {
+		return nil
+	}
+	hits = slices.Clone(hits)
+	others := hits[1:]
+	for i := range others {
+		others[i].Score /= float64(min(len(others[i].Text), size) + sizeBias)
+	}
+	slices.SortStableFunc(others, func(x, y Hit) int { return cmp.Compare(y.Score, x.Score) })
+	return hits
 }
 
 // inOrder returns hits by conversation, the one with the oldest hit first, and in each in the order

@@ -12,21 +12,23 @@ const (
 	b  = 0.75
 )
 
-// neighborShares are the shares of a score that go to the messages one and two positions away. The
-// answer to a question rarely repeats its words.
-var neighborShares = [...]float64{0.5, 0.25}
+// neighborShares are the shares of a score that go to the messages one to four positions away. The
+// answer to a question rarely repeats its words, and people spread one thought over several
+// messages.
+var neighborShares = [...]float64{0.4, 0.3, 0.2, 0.1}
 
 // Hit is a candidate with its score.
 type Hit struct {
 	*Doc
-	Context string
-	Score   float64
+	Context  string
+	Language string // the setting of the context
+	Score    float64
 }
 
 // Rank scores the candidates by BM25 with the statistics of all results, and returns those with a
 // score, best first. Equal scores keep the order of the scan, which is newest first.
-func Rank(results []*Result, neighbors bool) (hits []Hit) {
-	weights, meanWords := statistics(results)
+func (q *Query) Rank(results []*Result, neighbors bool) (hits []Hit) {
+	weights, meanWords := q.statistics(results)
 	var own []float64
 	for _, r := range results {
 		own = own[:0]
@@ -42,7 +44,7 @@ func Rank(results []*Result, neighbors bool) (hits []Hit) {
 				}
 			}
 			if score > 0 {
-				hits = append(hits, Hit{Doc: d, Context: r.Context, Score: score})
+				hits = append(hits, Hit{Doc: d, Context: r.Context, Language: r.Language, Score: score})
 			}
 		}
 	}
@@ -60,20 +62,22 @@ func (r *Result) eachNeighbor(i int, f func(k int, share float64)) {
 	}
 }
 
-// statistics returns the inverse document frequency of each term, and the mean length of a message.
-func statistics(results []*Result) (weights []float64, meanWords float64) {
+// statistics returns the weight of each term times its inverse document frequency, and the mean
+// length of a message.
+func (q *Query) statistics(results []*Result) (weights []float64, meanWords float64) {
 	messages, words := 0.0, 0.0
+	having := make([]float64, len(q.terms))
 	for _, r := range results {
 		messages, words = messages+float64(r.Messages), words+float64(r.Words)
-		for i, n := range r.Having {
-			if i == len(weights) {
-				weights = append(weights, 0)
-			}
-			weights[i] += float64(n)
+		for i, n := range r.Having[:min(len(r.Having), len(having))] {
+			having[i] += float64(n)
 		}
 	}
-	for i, having := range weights {
-		weights[i] = math.Log(1 + (messages-having+0.5)/(having+0.5))
+	weights = make([]float64, len(q.terms))
+	for i, t := range q.terms {
+		// A census may have counted in contexts whose results were cut off.
+		lacking := max(messages-having[i], 0)
+		weights[i] = t.Weight * math.Log(1+(lacking+0.5)/(having[i]+0.5))
 	}
 	return weights, words / max(messages, 1)
 }

@@ -12,7 +12,9 @@ const (
 
 // Result is what a scan found in one context. Nodes exchange it as JSON.
 type Result struct {
-	Context  string `json:"id"`
+	Context string `json:"id"`
+	// Language is the code of its language setting, if that has a stemmer.
+	Language string `json:"lang,omitempty"`
 	Messages int    `json:"n"`
 	Words    int    `json:"words"`
 	// Having counts for each term the messages that have it; nil if none has any.
@@ -44,10 +46,15 @@ type Scan struct {
 	Results []*Result
 
 	q         *Query
+	matcher   *matcher // for the current context
 	neighbors bool
 	counts    []int
 	held      int // candidates in Results
 	matches   int // since the last Prune
+
+	// In a census: for each term the messages that have it, and the last of them, counted from 1.
+	having, lastIn []int
+	scanned        int
 
 	// The statistics of the last Prune, and the lowest score that it kept if it was full.
 	weights           []float64
@@ -71,17 +78,48 @@ func NewScan(q *Query, neighbors bool) *Scan {
 	return &Scan{q: q, neighbors: neighbors, counts: make([]int, len(q.terms))}
 }
 
-// Begin starts the result of the next context.
-func (s *Scan) Begin(context string) *Result {
-	s.Results, s.beyond = append(s.Results, &Result{Context: context}), 0
-	return s.Results[len(s.Results)-1]
+// NewCensus returns a scan that keeps no candidates, and only counts the messages that have each
+// term. Its cost does not grow with the number of terms.
+func NewCensus(q *Query) *Scan {
+	return &Scan{q: q, having: make([]int, len(q.terms)), lastIn: make([]int, len(q.terms))}
+}
+
+// Census returns the Having of all contexts of a census together, nil for another scan.
+func (s *Scan) Census() []int { return s.having }
+
+// Begin starts the result of the next context. language is its setting, such as "de", or empty.
+func (s *Scan) Begin(context, language string) *Result {
+	r := &Result{Context: context}
+	if latin := latinStemmer(language); latin != nil {
+		r.Language = latin.names[0]
+	}
+	s.Results = append(s.Results, r)
+	s.matcher = s.q.in(r.Language)
+	s.beyond = 0
+	return r
+}
+
+// count is Add for a census.
+func (s *Scan) count(text []byte) {
+	s.scanned++
+	s.Results[len(s.Results)-1].Messages++
+	s.matcher.match(text, func(term, _, _ int) {
+		if s.lastIn[term] != s.scanned {
+			s.lastIn[term] = s.scanned
+			s.having[term]++
+		}
+	})
 }
 
 // Add scans a message of the current context. Of d, the caller sets Seq, Role and Ms.
 func (s *Scan) Add(d Doc, text []byte) {
+	if s.having != nil {
+		s.count(text)
+		return
+	}
 	r, matched := s.Results[len(s.Results)-1], false
 	clear(s.counts)
-	d.Words = s.q.match(text, func(term, _, _ int) { s.counts[term], matched = s.counts[term]+1, true })
+	d.Words = s.matcher.match(text, func(term, _, _ int) { s.counts[term], matched = s.counts[term]+1, true })
 	if d.Words == 0 {
 		return
 	}
@@ -134,7 +172,7 @@ func (s *Scan) addMatch(d Doc, text []byte) {
 // Keep makes a message a candidate of the current context, whether it matches or not.
 func (s *Scan) Keep(d Doc, text []byte) {
 	r := s.Results[len(s.Results)-1]
-	d.Text = s.q.Excerpt(text, TextMax)
+	d.Text = s.q.Excerpt(text, r.Language, TextMax)
 	r.Candidates = append(r.Candidates, d)
 	s.held++
 }
@@ -147,11 +185,12 @@ func (s *Scan) Prune() {
 	if len(s.Results) == 0 {
 		return
 	}
-	hits, keep := Rank(s.Results, s.neighbors), map[*Doc]bool{}
+	hits, keep := s.q.Rank(s.Results, s.neighbors), map[*Doc]bool{}
 	for _, h := range hits[:min(len(hits), CandidatesKept)] {
 		keep[h.Doc] = true
 	}
-	if s.weights, s.meanWords = statistics(s.Results); len(hits) >= CandidatesKept {
+	s.weights, s.meanWords = s.q.statistics(s.Results)
+	if len(hits) >= CandidatesKept {
 		s.cutoff = hits[CandidatesKept-1].Score
 	}
 	// The last messages that were scanned may be neighbors of a match still to come.

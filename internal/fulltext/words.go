@@ -65,6 +65,34 @@ func (s *splitter) next() bool {
 	return len(word) > 0
 }
 
+// Word is a word of a query.
+type Word struct {
+	Folded string `json:"folded"` // in lower case and without accents
+	// Written is as in the text; "" if that is too long to be stemmed.
+	Written string `json:"written,omitempty"`
+}
+
+// written returns the current word as it is in the text, nil if it is too long to be stemmed.
+func (s *splitter) written() []byte {
+	if s.to-s.from > maxStemmed {
+		return nil
+	}
+	return s.text[s.from:s.to]
+}
+
+// current returns a copy of the current word.
+func (s *splitter) current() Word {
+	return Word{Folded: string(s.word), Written: string(s.written())}
+}
+
+// splitWords returns the words of a text.
+func splitWords(text string) (words []Word) {
+	for s := (splitter{text: []byte(text)}); s.next(); {
+		words = append(words, s.current())
+	}
+	return words
+}
+
 // skip moves past the ASCII words that f rules out, and returns their number. Most of a scan is
 // spent here, so it finds the words of 64 bytes at a time, as bits.
 func (s *splitter) skip(f *stemFilter) (words int) {
@@ -128,7 +156,17 @@ func (f *stemFilter) add(stem string) {
 	if len(stem) >= 4 || stem[0] >= utf8.RuneSelf {
 		f[stem[0]] |= 1 << (stem[1] % 32)
 	} else {
-		f[stem[0]] = 1<<32 - 1
+		f.addInitial(stem[0])
+	}
+}
+
+// addInitial admits all words with this first byte.
+func (f *stemFilter) addInitial(first byte) { f[first] = 1<<32 - 1 }
+
+// addScript admits all ASCII words if first is ASCII, and otherwise all other words.
+func (f *stemFilter) addScript(first byte) {
+	for c := range byte(utf8.RuneSelf) {
+		f.addInitial(first&utf8.RuneSelf | c)
 	}
 }
 
@@ -139,6 +177,9 @@ func (f *stemFilter) admits(word []byte) bool {
 
 // stem returns the English stem of a folded word: refunds and refunded become refund.
 func stem(word string) string {
+	if word[len(word)-1] >= utf8.RuneSelf {
+		return word // no English ending is there to remove
+	}
 	env := snowballstem.NewEnv(word)
 	english.Stem(env)
 	return env.Current()

@@ -35,7 +35,7 @@ func TestWordBoundaries(t *testing.T) {
 		q, err := Parse(c.query)
 		require.NoError(t, err, c.query)
 		found := false
-		q.match([]byte(c.text), func(_, _, _ int) { found = true })
+		q.in("").match([]byte(c.text), func(_, _, _ int) { found = true })
 		require.Equal(t, c.found, found, "%q in %q", c.query, c.text)
 	}
 	require.Nil(t, ParseProse("👍"))
