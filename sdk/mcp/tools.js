@@ -51,6 +51,32 @@ async function useTools(url) {
   await client.close();
 }
 
+// Any row of a tool result of 1 MB is reached in two calls.
+async function readRows() {
+  const rows = Array.from({ length: 16_000 }, (_, i) => `row ${i}: customer Zoë, status open, total 12.50, warehouse Lisbon`);
+  const content = rows.join('\n');
+  assert.ok(content.length > 1_000_000);
+  await api('/v1/contexts/table/messages?create=true', {
+    context: { metadata: { user: 'u7' } },
+    messages: [
+      { role: 'user', content: 'List the orders.' },
+      { role: 'assistant', tool_calls: [{ id: 't', type: 'function', function: { name: 'orders', arguments: '{}' } }] },
+      { role: 'tool', tool_call_id: 't', content },
+    ],
+  });
+  const client = await connect(server.url, token);
+  await client.listTools(); // from now on the client checks results against their schemas
+  const call = async (name, args) => (await client.callTool({ name, arguments: args })).structuredContent;
+  async function readRow(i) {
+    const { hits: [{ context_id, seq, offset }] } = await call('search', { query: `row ${i}` });
+    const { messages } = await call('read', { context_id, seq, offset });
+    assert.ok(messages.find(m => m.seq === 3).text.includes(rows[i]), `row ${i}`);
+  }
+  await [0, 12, 50, 2500, 9999, 15_999].reduce((previous, i) => previous.then(() => readRow(i)), Promise.resolve());
+  await client.close();
+}
+
 await Promise.all(server.urls.map(useTools));
+await readRows();
 await assert.rejects(connect(server.url, 'wrong'), /unauthorized/i);
 console.log('all as expected');
