@@ -14,7 +14,7 @@
 //	handover.go     the way out                             rescue.go      after a majority was lost for good
 //	rebuild.go      replicas that lost entries              copied.go      two copies of one directory
 //	standby.go      a restored store waits for promotion    restored.go    its first start
-//	shardcall.go    calls of backups and promotions
+//	shardcall.go    calls of backups and promotions         leaving.go     other nodes that are stopping
 //
 // Below it, cluster/peer carries bytes between nodes, and cluster/place decides which shard lives where.
 package cluster

@@ -11,8 +11,8 @@ import (
 const handOverPause = retryPause
 
 // HandOver gives the leaderships of this node to others, until ctx ends at most: those that are left then, their groups
-// elect anew after some ticks. Call it before the listener closes. Leaderships that come back, because the others do not
-// know that this node leaves, are handed over again until Close.
+// elect anew after some ticks. Call it before the listener closes. The others are told not to hand any back. Those that
+// come all the same, from an older node or by an election, are handed over again until Close.
 func (n *Node) HandOver(ctx context.Context) {
 	n.leaving.Store(true)
 	m := n.member.Load()
@@ -20,6 +20,7 @@ func (n *Node) HandOver(ctx context.Context) {
 		return
 	}
 	m.store.Leave()
+	n.announceLeaving(m)
 	for ctx.Err() == nil && n.ctx.Err() == nil && n.handOver(m, nil) > 0 {
 		n.pause(ctx.Done(), handOverPause)
 	}
@@ -48,12 +49,12 @@ func (n *Node) handOver(m *member, may func(*shard.MemberStatus) bool) (left int
 }
 
 // successor is the voter besides self that has most of the log, a full one only if there is no
-// other; 0: none is alive and close.
+// other; 0: none is alive, close and staying.
 func (n *Node) successor(st *shard.MemberStatus, self uint64) (best uint64) {
 	match, room := uint64(0), false
 	for i := range st.Peers {
 		p := &st.Peers[i]
-		if p.ID == self || !caughtUp(st, p.ID) {
+		if p.ID == self || !caughtUp(st, p.ID) || n.isLeaving(p.ID) {
 			continue
 		}
 		if has := !n.isFull(p.ID); best == 0 || has && !room || has == room && p.Match >= match {

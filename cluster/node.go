@@ -27,6 +27,7 @@ type Node struct {
 	member    atomic.Pointer[member] // nil until the node belongs to a cluster
 	removed   atomic.Bool            // the cluster said that this node's id is void
 	leaving   atomic.Bool            // HandOver was called
+	leavers   leavingNodes
 	full      fullNodes
 	faults    peerFaults
 	lost      lostReplicas

@@ -290,6 +290,7 @@ func viewOf(self uint64, st *shard.MemberStatus) place.MemberView {
 // even hands leaderships to those who should have them.
 func (l *leads) even(now time.Time, pm *place.Map) {
 	if l.n.leaving.Load() {
+		l.n.tasks.Go(func() { l.n.announceLeaving(l.m) })
 		l.n.handOver(l.m, nil)
 		return
 	}
@@ -299,7 +300,7 @@ func (l *leads) even(now time.Time, pm *place.Map) {
 	live := l.n.live(l.m)
 	var suited []uint64
 	for i := range pm.Nodes {
-		if x := &pm.Nodes[i]; x.State == place.Active && live(x.ID) && !l.n.isFull(x.ID) {
+		if x := &pm.Nodes[i]; x.State == place.Active && live(x.ID) && !l.n.isFull(x.ID) && !l.n.isLeaving(x.ID) {
 			suited = append(suited, x.ID)
 		}
 	}

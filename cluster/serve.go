@@ -23,6 +23,8 @@ func (n *Node) serve(from uint64, kind uint8, req, dst []byte) []byte {
 		return n.appendStopped(dst)
 	case KindFull:
 		n.full.note(from, n.opt.Now())
+	case KindLeaving:
+		n.noteLeaving(from)
 	case KindFaults:
 		n.noteFaults(from, req)
 	case KindRebuild:

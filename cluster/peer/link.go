@@ -28,6 +28,7 @@ type link struct {
 	lane    lane
 	session atomic.Pointer[session] // nil: not connected
 	at      atomic.Pointer[string]  // where the last session was dialed
+	made    atomic.Uint64           // sessions so far
 	kick    chan struct{}           // ends the pause between attempts
 	wanted  atomic.Bool             // false: it is not dialed before somebody asks for it
 	log     throttle
@@ -94,6 +95,7 @@ func (l *link) once() (up bool, err error) {
 	}
 	t.counters.connects.Add(1)
 	l.at.Store(&addr)
+	l.made.Add(1)
 	l.session.Store(s)
 	err = s.run()
 	l.session.Store(nil)

@@ -130,6 +130,16 @@ func (p *peer) alive(now int64) bool {
 	return p.control.session.Load() != nil && now-p.heard.Load() < int64(aliveFor)
 }
 
+// Connections returns how often this node has connected to id. The count rises when id restarts,
+// before it is Alive again.
+func (t *Transport) Connections(id uint64) uint64 {
+	p := t.view.Load().find(id)
+	if p == nil {
+		return 0
+	}
+	return p.control.made.Load()
+}
+
 // Address returns the address at which this node reached id last, or "" if it never did. While id
 // is alive, it is reached there, even if the placement map still names an older address.
 func (t *Transport) Address(id uint64) string {
