@@ -1,0 +1,57 @@
+package main
+
+import (
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/bench/proc"
+)
+
+func TestRetriesGoToTheNextNodeWithTheSameKey(t *testing.T) {
+	keys := make(chan string, 2)
+	node := func(status int) string {
+		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			body, _ := io.ReadAll(r.Body)
+			keys <- r.Header.Get("Idempotency-Key") + " " + string(body)
+			w.WriteHeader(status)
+		}))
+		t.Cleanup(s.Close)
+		return strings.TrimPrefix(s.URL, "http://")
+	}
+	relayed, err := proc.FreeAddr()
+	require.NoError(t, err)
+	relay, err := startRelay(relayed.String(), node(http.StatusCreated), time.Millisecond)
+	require.NoError(t, err)
+	defer relay.Close()
+
+	down, err := proc.FreeAddr()
+	require.NoError(t, err)
+
+	// The first request starts at the second address.
+	addrs := []string{relayed.String(), node(http.StatusServiceUnavailable), down.String(), node(http.StatusBadRequest)}
+	l := newLoad(options{}, addrs, func(index int) bool { return index == 3 })
+	body := l.exchange()
+	require.NoError(t, l.send("POST", "/", body))
+	require.EqualValues(t, 1, l.retries.Load())
+	require.Equal(t, "1 "+body, <-keys)
+	require.Equal(t, "1 "+body, <-keys)
+}
+
+func TestSummary(t *testing.T) {
+	var turns []turn
+	for ms := range time.Duration(200) {
+		turns = append(turns, turn{took: (200 - ms) * time.Millisecond})
+	}
+	r, err := summarize(turns, 3, time.Second)
+	require.NoError(t, err)
+	require.Equal(t, "p50 100.0, p99 198.0, slowest 200.0 ms; 200 turns, 3 retries; event 1.0 s; p99 2.0 x, slowest 0.5 x",
+		r.describe(&result{p99: 99 * time.Millisecond, slowest: 400 * time.Millisecond}))
+	_, err = summarize(nil, 0, 0)
+	require.Error(t, err)
+}
