@@ -44,6 +44,9 @@ type Client struct {
 	HTTPClient *http.Client
 	// Logger gets one warning for each field that the server ignored. Default: [slog.Default].
 	Logger *slog.Logger
+	// WindowCacheBytes bounds the windows that the client keeps, so that the next read of one
+	// transfers only what has changed. Default: 32 MiB. A negative value turns the cache off.
+	WindowCacheBytes int
 
 	once  sync.Once // guards the fields below until they are set
 	fault error     // of Addr
@@ -52,6 +55,8 @@ type Client struct {
 	http  *http.Client
 
 	node atomic.Uint32 // index in nodes of the one that answered last
+
+	windows windowCache
 
 	ignoredMu sync.Mutex
 	ignored   []string // fields that Logger was warned about

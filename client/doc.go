@@ -4,8 +4,8 @@
 //	store := &client.Client{Addr: "http://localhost:4000"}
 //	chat := store.Conversation("chat-1")
 //	_, err := chat.GetOrCreate(ctx, &client.Settings{TokenBudget: 100_000})
-//	_, err = chat.Append(ctx, client.User("Is the A-19 in stock?"), nil)
-//	window, err := chat.Window(ctx, &client.WindowOptions{Format: "openai"})
+//	question := client.User("Is the A-19 in stock?")
+//	_, window, err := chat.Turn(ctx, question, nil, &client.WindowOptions{Format: "openai"})
 //	// Send window.Messages to the model, and append its answer.
 //
 // It needs only the standard library.

@@ -26,6 +26,9 @@ type Request struct {
 	Body any
 	// Key is the Idempotency-Key of a write. Default: a random one.
 	Key string
+
+	// optional are parameters that the client makes up for if an older server ignores them.
+	optional []string
 }
 
 // Do sends any request of the API, for calls that have no method here. Retries, addresses and

@@ -59,7 +59,8 @@ func hasField(body []byte, fields []string) bool {
 // warnIgnored reports each name in X-Fastpaca-Ignored the first time that it appears.
 func (c *Client) warnIgnored(r *Request, header http.Header) {
 	for name := range strings.SplitSeq(header.Get("X-Fastpaca-Ignored"), ",") {
-		if name = strings.TrimSpace(name); name == "" || name == "..." || !c.firstIgnored(name) {
+		name = strings.TrimSpace(name)
+		if name == "" || name == "..." || slices.Contains(r.optional, name) || !c.firstIgnored(name) {
 			continue
 		}
 		logger := c.Logger

@@ -1,8 +1,11 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -19,7 +22,8 @@ type WindowOptions struct {
 	BudgetTokens int64
 	// All returns the whole window (the scope "all"), before any ceiling.
 	All bool
-	// IfVersion fails with ErrConflict unless the conversation has this version.
+	// IfVersion fails with ErrConflict unless the conversation has this version. A Turn has its
+	// precondition in WriteOptions instead.
 	IfVersion *int64
 	// Cache places prompt cache breakpoints, for the formats "anthropic" and "bedrock".
 	Cache bool
@@ -94,40 +98,87 @@ type Segment struct {
 }
 
 // Window returns the messages for the next call of the model. opts may be nil.
+//
+// Only the messages that the client has not cached are transferred: see [Client.WindowCacheBytes].
+// The result is the caller's to modify.
 func (c *Conversation) Window(ctx context.Context, opts *WindowOptions) (*Window, error) {
-	query := url.Values{}
-	if opts != nil {
-		for name, value := range map[string]string{
-			"format": opts.Format, "thinking": opts.Thinking, "recall_query": opts.RecallQuery, "recall_scope": opts.RecallScope,
-		} {
-			if value != "" {
-				query.Set(name, value)
-			}
+	held, query := c.windowQuery(opts)
+	r := Request{Path: c.path("/context"), Query: query, optional: []string{"since"}}
+	var response windowResponse
+	if err := c.client.call(ctx, r, &response, "messages"); err != nil {
+		if errors.Is(err, ErrNotFound) {
+			c.client.windows.forget(c.id) // it was purged, or has expired
 		}
-		if opts.RecallTokens != 0 {
-			query.Set("recall_tokens", strconv.FormatInt(opts.RecallTokens, 10))
-		}
-		if opts.BudgetTokens != 0 {
-			query.Set("budget_tokens", strconv.FormatInt(opts.BudgetTokens, 10))
-		}
-		if opts.All {
-			query.Set("scope", "all")
-		}
-		if opts.Cache {
-			query.Set("cache", "true")
-		}
-		if opts.Explain {
-			query.Set("explain", "true")
-		}
-		if opts.IfVersion != nil {
-			query.Set("if_version", strconv.FormatInt(*opts.IfVersion, 10))
-		}
-	}
-	w := &Window{}
-	if err := c.client.call(ctx, Request{Path: c.path("/context"), Query: query}, w, "messages"); err != nil {
 		return nil, err
 	}
-	return w, nil
+	return c.assemble(held, &response)
+}
+
+// windowQuery returns the parameters of a window, and the window that "since" names. held is nil if
+// the cache is off.
+func (c *Conversation) windowQuery(opts *WindowOptions) (held *heldWindow, query url.Values) {
+	if opts == nil {
+		opts = &WindowOptions{}
+	}
+	query = opts.query()
+	if c.client.WindowCacheBytes >= 0 {
+		held = c.client.windows.get(windowKey{c.id, opts.Format})
+		query.Set("since", held.id)
+	}
+	return held, query
+}
+
+func (opts *WindowOptions) query() url.Values {
+	query := url.Values{}
+	for name, value := range map[string]string{
+		"format": opts.Format, "thinking": opts.Thinking, "recall_query": opts.RecallQuery, "recall_scope": opts.RecallScope,
+	} {
+		if value != "" {
+			query.Set(name, value)
+		}
+	}
+	if opts.RecallTokens != 0 {
+		query.Set("recall_tokens", strconv.FormatInt(opts.RecallTokens, 10))
+	}
+	if opts.BudgetTokens != 0 {
+		query.Set("budget_tokens", strconv.FormatInt(opts.BudgetTokens, 10))
+	}
+	if opts.All {
+		query.Set("scope", "all")
+	}
+	if opts.Cache {
+		query.Set("cache", "true")
+	}
+	if opts.Explain {
+		query.Set("explain", "true")
+	}
+	if opts.IfVersion != nil {
+		query.Set("if_version", strconv.FormatInt(*opts.IfVersion, 10))
+	}
+	return query
+}
+
+// windowResponse is a window that may lack its first messages.
+type windowResponse struct {
+	Window
+	Kept int    `json:"kept"`
+	ID   string `json:"window_id"` // empty from an older server
+}
+
+// assemble completes a response with the messages of held, and caches the result.
+func (c *Conversation) assemble(held *heldWindow, response *windowResponse) (*Window, error) {
+	if held == nil || response.ID == "" {
+		return &response.Window, nil
+	}
+	if response.Kept < 0 || response.Kept > len(held.messages) {
+		c.client.windows.forget(c.id)
+		return nil, fmt.Errorf("fastpaca: the response keeps %d of %d cached messages; check that no proxy caches or rewrites it",
+			response.Kept, len(held.messages))
+	}
+	next := held.next(response.ID, response.Kept, response.Messages)
+	c.client.windows.put(next, cmp.Or(c.client.WindowCacheBytes, defaultWindowCacheBytes))
+	response.Messages = next.copyMessages()
+	return &response.Window, nil
 }
 
 // Compact replaces the whole window by messages of yours; none empties it. The history stays.

@@ -52,14 +52,22 @@ type WrittenMessage struct {
 // messages is one message or a slice of them: from [User] and its like, structs of your model
 // provider's SDK, maps, or json.RawMessage, which is stored byte for byte. opts may be nil.
 func (c *Conversation) Append(ctx context.Context, messages any, opts *WriteOptions) (*Written, error) {
+	body, err := appendBody(messages)
+	if err != nil {
+		return nil, err
+	}
+	return c.write(ctx, http.MethodPost, c.path("/messages"), body, opts)
+}
+
+func appendBody(messages any) (object, error) {
 	all, err := list(messages)
 	if err != nil {
 		return nil, err
 	}
 	if len(all) == 1 {
-		return c.write(ctx, http.MethodPost, c.path("/messages"), object{{"message", all[0]}}, opts)
+		return object{{"message", all[0]}}, nil
 	}
-	return c.write(ctx, http.MethodPost, c.path("/messages"), object{{"messages", array(all)}}, opts)
+	return object{{"messages", array(all)}}, nil
 }
 
 // PutMessage appends a message with an id, or replaces the newest one that has it. opts may be nil.
@@ -107,7 +115,8 @@ func (c *Conversation) RemoveMessage(ctx context.Context, message Ref, opts *Wri
 	if opts != nil {
 		r.Key = opts.Key
 	}
-	return c.written(ctx, r)
+	response, err := c.sendWrite(ctx, r)
+	return response.written(), err
 }
 
 // PurgeMessage deletes a message for good, with the versions that it has replaced. The log keeps
@@ -132,47 +141,65 @@ func (c *Conversation) message(m Ref, below string) (path string, query url.Valu
 	return c.path("/messages", below), url.Values{"seq": {strconv.FormatInt(m.Seq, 10)}}
 }
 
-// write sends a write of messages. If there is no conversation and opts say so, it makes one first.
+// write is writeOrCreate for a request without a query.
 func (c *Conversation) write(ctx context.Context, method, path string, body object, opts *WriteOptions) (*Written, error) {
-	r := Request{Method: method, Path: path, Body: body}
+	response, err := c.writeOrCreate(ctx, Request{Method: method, Path: path}, body, opts)
+	return response.written(), err
+}
+
+// writeOrCreate sends a write of messages. If there is no conversation and opts say so, it makes
+// one first.
+func (c *Conversation) writeOrCreate(ctx context.Context, r Request, body object, opts *WriteOptions) (*writeResponse, error) {
+	r.Body = body
 	if opts == nil {
-		return c.written(ctx, r)
+		return c.sendWrite(ctx, r)
 	}
 	r.Key, r.Body = opts.Key, append(body, member{"if_version", opts.IfVersion})
-	out, err := c.written(ctx, r)
+	response, err := c.sendWrite(ctx, r)
 	if opts.Create == nil || !errors.Is(err, ErrNotFound) {
-		return out, err
+		return response, err
 	}
 	if _, err := c.Create(ctx, opts.Create); err != nil && !errors.Is(err, ErrExists) {
 		return nil, err
 	}
-	return c.written(ctx, r)
+	return c.sendWrite(ctx, r)
 }
 
-// written sends a write and reads its answer. That about a single message has the members of
+// writeResponse is the response to a write. That about a single message has the fields of
 // WrittenMessage beside the version.
-func (c *Conversation) written(ctx context.Context, r Request) (*Written, error) {
-	var answer struct {
-		WrittenMessage
-		Version      int64            `json:"version"`
-		Results      []WrittenMessage `json:"results"`
-		Deduplicated bool             `json:"deduplicated"`
-	}
+type writeResponse struct {
+	WrittenMessage
+	Version      int64            `json:"version"`
+	Results      []WrittenMessage `json:"results"`
+	Deduplicated bool             `json:"deduplicated"`
+	Window       *windowResponse  `json:"window"` // of a Turn
+}
+
+func (c *Conversation) sendWrite(ctx context.Context, r Request) (*writeResponse, error) {
 	fields := []string{"version"}
 	if r.Method == http.MethodPost && r.Path == c.path("/messages") {
 		fields = []string{"seq", "results"} // a page of the history has a version, too
 	}
-	if err := c.client.call(ctx, r, &answer, fields...); err != nil {
+	response := &writeResponse{}
+	if err := c.client.call(ctx, r, response, fields...); err != nil {
 		return nil, err
 	}
-	out := &Written{Version: answer.Version, Messages: answer.Results, Deduplicated: answer.Deduplicated}
-	if answer.Seq > 0 {
-		out.Messages = []WrittenMessage{answer.WrittenMessage}
+	return response, nil
+}
+
+// written returns nil for the nil response of a failed write.
+func (r *writeResponse) written() *Written {
+	if r == nil {
+		return nil
+	}
+	out := &Written{Version: r.Version, Messages: r.Results, Deduplicated: r.Deduplicated}
+	if r.Seq > 0 {
+		out.Messages = []WrittenMessage{r.WrittenMessage}
 	}
 	if n := len(out.Messages); n > 0 {
 		out.Seq = out.Messages[n-1].Seq
 	}
-	return out, nil
+	return out
 }
 
 // isRepeated says whether err has this code and may come from an earlier attempt of the same call.

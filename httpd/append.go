@@ -39,38 +39,45 @@ func validKey(key []byte) bool { return len(key) > 0 && len(key) <= maxIdempoten
 const badKey = "the header Idempotency-Key must be 1 to 255 bytes long, or omitted"
 
 // serveAppend answers POST /v1/contexts/{id}/messages.
-func (s *Server) serveAppend(ctx *fasthttp.RequestCtx, w *work) {
+func (s *Server) serveAppend(ctx *fasthttp.RequestCtx, w *work) { s.commitAppend(ctx, w) }
+
+// commitAppend carries out an append and writes its response. It returns the version that the
+// append has made. If ok is false the error is written, or w.notLeader is set.
+func (s *Server) commitAppend(ctx *fasthttp.RequestCtx, w *work) (version uint64, ok bool) {
 	text, ok := s.body(ctx)
 	if !ok {
-		return
+		return 0, false
 	}
 	key := ctx.Request.Header.PeekBytes(headerIdempotencyKey)
 	if key != nil && !validKey(key) {
 		writeError(ctx, errInvalidMessage, badKey)
-		return
+		return 0, false
 	}
 	imported, ok := queryFlag(ctx, "import")
 	if !ok {
-		return
+		return 0, false
 	}
 	if w.creates, ok = queryFlag(ctx, "create"); !ok {
-		return
+		return 0, false
 	}
 	if !s.intake(ctx, w) || w.creates && !s.follows(ctx, w, state.RulesUnits, "an append that creates the context") {
-		return
+		return 0, false
 	}
 	r, err := w.prepareAppend(text, key, imported)
 	if err != nil {
 		writeBodyError(ctx, err)
-		return
+		return 0, false
 	}
 	if w.creates {
 		r.Cmd, ok = s.withDefaults(ctx, w, r.Cmd)
 	}
-	if ok && s.createForAppend(ctx, w, text) && s.do(ctx, w, r) {
+	ok = ok && s.createForAppend(ctx, w, text) && s.do(ctx, w, r)
+	if ok {
+		version = r.Result.Version
 		endBody(ctx, s.finishAppend(beginBody(ctx, fasthttp.StatusCreated), w, r))
 	}
 	shard.ReleaseRequest(r)
+	return version, ok
 }
 
 // prepareAppend parses the body of an append to w.id and returns the request for its shard, which

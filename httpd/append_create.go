@@ -22,7 +22,7 @@ func (s *Server) createForAppend(ctx *fasthttp.RequestCtx, w *work, text []byte)
 	return s.createFor(ctx, w, &guards, text)
 }
 
-// dropTokenSettings is the precheck of appends. A token may create its context, but not choose the
+// dropTokenSettings is a precheck of writes. A token may create its context, but not choose the
 // settings: metadata decides whose list the context is in, and which other tokens reach it.
 func (s *Server) dropTokenSettings(ctx *fasthttp.RequestCtx, w *work) bool {
 	if w.who.Grant == nil {

@@ -116,6 +116,17 @@ func filtersOwn(ctx *fasthttp.RequestCtx, w *work, asked []state.Pair) bool {
 	return len(g.Pairs) > 0
 }
 
+// confineAppend rejects a token that requests the window with its append but may not read it.
+func (s *Server) confineAppend(ctx *fasthttp.RequestCtx, w *work) bool {
+	_, query := target(ctx)
+	reads, _ := flagIn(query, "window")
+	if g := w.who.Grant; reads && g != nil && g.Scopes&windowOperation.scopes == 0 {
+		writeError(ctx, errForbidden, "window=true requires a token with the scope read, and nothing was written")
+		return false
+	}
+	return true
+}
+
 // confineUpsert lets a token insert messages, but never replace one.
 func (s *Server) confineUpsert(ctx *fasthttp.RequestCtx, w *work) bool {
 	if w.who.Grant != nil && !w.parser.SkipsSameID(utf.CutMark(ctx.Request.Body())) {

@@ -94,6 +94,8 @@ func (s *Server) forwardedAnswer(ctx *fasthttp.RequestCtx, w *work, answer []byt
 			code = state.CodeTimeout // what refused this attempt does not know of the one before
 		} else if w.op.older != nil && w.op.older(ctx, ctx.Response.Body()) {
 			writeNeedsUpgrade(ctx, "this call")
+		} else if w.op.route == routeWindow && lacksWindowID(ctx) {
+			trimResponse(ctx) // an older leader ignores since
 		}
 	}
 	if read {

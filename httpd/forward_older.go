@@ -49,6 +49,12 @@ func formatIgnored(ctx *fasthttp.RequestCtx, body []byte) bool {
 	return end >= len(last) && bytes.HasPrefix(body[end-len(last):], []byte(`"inserted_at":"`))
 }
 
+// lacksWindowID recognizes a window that does not end with "window_id". The windows of older nodes
+// end with a list.
+func lacksWindowID(ctx *fasthttp.RequestCtx) bool {
+	return ctx.Response.StatusCode() == fasthttp.StatusOK && bytes.HasSuffix(ctx.Response.Body(), []byte("]}"))
+}
+
 // noSuchRoute says whether the answer is that of a node without the route. Others answer
 // context_not_found.
 func noSuchRoute(ctx *fasthttp.RequestCtx, body []byte) bool {

@@ -190,8 +190,9 @@ func messageOperations() []operation {
 			view:      (*Server).viewMessages},
 		{method: "POST", route: routeMessages, serve: (*Server).serveAppend, runs: onLeader, resend: withKey,
 			role: access.Writer, scopes: access.Append | access.Send, older: appendCreateIgnored,
-			query: []string{"import", "create", turns.GuardParameter}, fields: body.FieldsOfAppend | body.FieldsOfSettings,
-			precheck: (*Server).dropTokenSettings, audit: "append"},
+			query:  append([]string{"import", "create", turns.GuardParameter, "window"}, windowParameters...),
+			fields: body.FieldsOfAppend | body.FieldsOfSettings, confine: (*Server).confineAppend,
+			precheck: (*Server).precheckAppend, audit: "append"},
 		{method: "DELETE", route: routeMessages, serve: (*Server).serveDeleteSeq, runs: onLeader, resend: withKey,
 			role: access.Writer, query: []string{"seq", "if_version"}, older: noSuchMethod,
 			audit: "message_delete", sensitive: true, change: feature.DeleteMessage},
@@ -233,9 +234,7 @@ func windowOperations() []operation {
 	return []operation{
 		{method: "GET", route: routeWindow, serve: (*Server).serveWindow, runs: onReplica,
 			role: access.Reader, scopes: access.Read, older: formatIgnored,
-			query: []string{"budget_tokens", "scope", "format", "cache", "thinking", "explain", "if_version",
-				"recall_tokens", "recall_query", "recall_scope", "blocks"},
-			precheck: (*Server).confineRecall},
+			query: append([]string{"if_version"}, windowParameters...), precheck: (*Server).confineRecall},
 		// Never resent: an older leader ignores the key, and would compact twice.
 		{method: "POST", route: routeCompact, serve: (*Server).serveCompact, runs: onLeader,
 			role: access.Writer, fields: body.FieldsOfCompact, audit: "compact"},

@@ -53,16 +53,18 @@ type pathNode struct {
 	writeError func(http.ResponseWriter, *http.Request, *client.Error)
 }
 
-// coreRoutes is the tree of coreOperations, and appendOperation the row that the append fast paths
-// serve without a lookup.
+// coreRoutes is the tree of coreOperations. appendOperation and windowOperation are the rows that
+// the append fast paths, and an append with a window, serve without a lookup.
 var (
 	coreRoutes      *pathNode
 	appendOperation *operation
+	windowOperation *operation
 )
 
 func init() {
 	coreRoutes = newRouteTree(coreOperations())
 	_, appendOperation, _ = coreRoutes.find([]byte("POST"), []byte(routeMessages))
+	_, windowOperation, _ = coreRoutes.find([]byte("GET"), []byte(routeWindow))
 }
 
 // newRouteTree builds the tree of a table. It panics if two rows have the same method and path.

@@ -67,7 +67,9 @@ func writeDirectly(ctx *fasthttp.RequestCtx) {
 	if !ok || !c.window.alone || c.quick.sock == nil || ctx.IsHead() || ctx.Response.IsBodyStream() {
 		return
 	}
-	if body := ctx.Response.Body(); len(body) >= directMin && ctx.Response.StatusCode() == fasthttp.StatusOK {
+	status := ctx.Response.StatusCode()
+	succeeded := status == fasthttp.StatusOK || status == fasthttp.StatusCreated
+	if body := ctx.Response.Body(); len(body) >= directMin && succeeded {
 		c.window.direct, ctx.Response.SkipBody = body, true
 	}
 }

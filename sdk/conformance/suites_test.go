@@ -19,7 +19,8 @@ func TestNodeSuites(t *testing.T) {
 	require.NoError(t, err)
 	for _, file := range []string{
 		"langgraph/seeded.test.js", "langgraph/size.test.js", "langgraph/thread.test.js",
-		"langgraph/budget.test.js", "agents/budget.test.js", "client/calls.test.js", "released/load.test.js",
+		"langgraph/budget.test.js", "agents/budget.test.js", "client/calls.test.js", "client/turn.test.js",
+		"released/load.test.js",
 	} {
 		t.Run(file, func(t *testing.T) { t.Log(node(t, dir, append(server.Env(), "FIXTURE="+fixture), file)) })
 	}

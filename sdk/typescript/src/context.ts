@@ -2,7 +2,7 @@
 import { Draft, type DraftOptions } from './draft.js';
 import { FastpacaError, expecting, hasCode } from './errors.js';
 import { follow } from './follow.js';
-import type { CallOptions, RequestOptions, Transport, WriteOptions } from './transport.js';
+import type { CallOptions, OwnRequest, RequestOptions, Transport, WriteOptions } from './transport.js';
 import type {
   AppendBatchResponse,
   AppendResponse,
@@ -18,8 +18,10 @@ import type {
   Owner,
   PutMessageResponse,
   SummaryClaim,
+  Turn,
   UpsertResponse,
 } from './types.js';
+import type { WindowResponse } from './window-cache.js';
 
 export interface GuardedOptions extends WriteOptions {
   /** Fails with a conflict unless the context has this version. */
@@ -62,6 +64,9 @@ export interface WindowOptions extends CallOptions {
   /** Adds `left_out`, `shortened` and `omitted`, which say what the model does not get, and why. */
   explain?: boolean;
 }
+
+/** Options of the append and of the window. `ifVersion` is the precondition of the append. */
+export interface TurnOptions extends SaveOptions, Omit<WindowOptions, 'ifVersion'> {}
 
 export interface TailOptions extends CallOptions {
   /** Leaves out so many of the newest messages. */
@@ -187,12 +192,17 @@ export class Context {
   append(messages: readonly NewMessage[], options?: Omit<AppendOptions, 'tokenCount'>): Promise<AppendBatchResponse>;
   append(message: NewMessage, options?: AppendOptions): Promise<AppendResponse>;
   async append(message: NewMessage, appendOptions: AppendOptions = {}): Promise<any> {
-    const { ifVersion, tokenCount, create, context, ...options } = appendOptions;
+    const { tokenCount, ...options } = appendOptions;
     const counted = tokenCount === undefined ? message : { ...message, token_count: tokenCount };
-    const body = { ...(Array.isArray(message) ? { messages: message } : { message: counted }), if_version: ifVersion };
+    return this.sendAppend(Array.isArray(message) ? { messages: message } : { message: counted }, options);
+  }
+
+  private async sendAppend<T>(messages: object, appendOptions: SaveOptions & OwnRequest): Promise<T> {
+    const { ifVersion, create, context, ...options } = appendOptions;
+    const body = { ...messages, if_version: ifVersion };
     // Older servers ignore settings in an append, so a context with settings is created separately.
-    const query = { create: (create && !context) || undefined };
-    const write = () => this.call('POST', '/messages', { ...options, query, body }, ['seq', 'results']);
+    const query = { create: (create && !context) || undefined, ...options.query };
+    const write = () => this.call<T>('POST', '/messages', { ...options, query, body }, ['seq', 'results']);
     try {
       return await write();
     } catch (error) {
@@ -202,13 +212,60 @@ export class Context {
     return write();
   }
 
-  /** Returns the window: the messages for the model. */
-  window<Message = any>(options: WindowOptions = {}): Promise<ContextWindow<Message>> {
-    const { budgetTokens, ifVersion, scope, format, cache, thinking, explain, ...others } = options;
-    const { recallTokens, recallQuery, recallScope, ...rest } = others;
-    const recall = { recall_tokens: recallTokens, recall_query: recallQuery, recall_scope: recallScope };
-    const query = { budget_tokens: budgetTokens, if_version: ifVersion, scope, format, cache, thinking, explain, ...recall };
-    return this.call('GET', '/context', { ...rest, query }, ['messages']);
+  /**
+   * Appends a message or several, and returns the window for the model, in one request. If only
+   * the window fails, for example with `budget_too_small`, the error has `appended`.
+   */
+  async turn<Message = any>(
+    messages: NewMessage | readonly NewMessage[],
+    options: TurnOptions = {},
+  ): Promise<Turn<Message>> {
+    const { ifVersion, create, context, idempotencyKey, ...read } = options;
+    const { signal, timeoutMs } = read;
+    const { windows } = this.transport;
+    const held = windows.get(this.transport.urlOf(this.path), read.format);
+    const query = { window: true, ...windowQuery(read), since: held?.id };
+    const response = await this.sendAppend<AppendedWithWindow<Message>>(
+      { messages: Array.isArray(messages) ? messages : [messages] },
+      { ifVersion, create, context, idempotencyKey, signal, timeoutMs, query, optional: Object.keys(query) },
+    );
+    const { window, window_error: _, ...appended } = response;
+    try {
+      // Without a window the server is older, or the window has failed. A read of its own has
+      // retries, and throws a lasting failure.
+      const whole = window ? windows.assemble(held, window) : await this.window<Message>(read);
+      return { ...whole, appended };
+    } catch (error) {
+      if (error instanceof FastpacaError) error.appended = appended;
+      throw error;
+    }
+  }
+
+  /**
+   * Returns the window: the messages for the model. Only those that the client has not cached are
+   * transferred. The result is yours to modify.
+   */
+  async window<Message = any>(options: WindowOptions = {}): Promise<ContextWindow<Message>> {
+    const { signal, timeoutMs, ifVersion, format } = options;
+    const { windows } = this.transport;
+    const held = windows.get(this.transport.urlOf(this.path), format);
+    const query = { ...windowQuery(options), if_version: ifVersion, since: held?.id };
+    const request = { signal, timeoutMs, query, optional: ['since'] };
+    try {
+      return windows.assemble(held, await this.call<WindowResponse<Message>>('GET', '/context', request, ['messages']));
+    } catch (error) {
+      if (hasCode(error, 'context_not_found')) this.forgetWindows(); // it was purged, or has expired
+      throw error;
+    }
+  }
+
+  private forgetWindows(): void {
+    this.transport.windows.forget(this.transport.urlOf(this.path) + '?');
+  }
+
+  /** Sends a purge. */
+  private erase(path: string, options: RequestOptions): Promise<Erasure> {
+    return this.call<Erasure>('POST', path, options, ['purged_at']).finally(() => this.forgetWindows());
   }
 
   /** Another name for `window`. */
@@ -355,12 +412,12 @@ export class Context {
   /** Deletes a message for good, from the history, too. */
   purgeMessage(message: MessageName, { ifVersion, ...options }: PurgeOptions = {}): Promise<Erasure> {
     const [path, query] = messagePath(message);
-    return this.call('POST', path + '/purge', { ...options, query: { ...query, if_version: ifVersion } }, ['purged_at']);
+    return this.erase(path + '/purge', { ...options, query: { ...query, if_version: ifVersion } });
   }
 
   /** Erases the summary or compaction. The messages that it covered return to the window. */
   purgeSummary({ ifVersion, ...options }: PurgeOptions = {}): Promise<Erasure> {
-    return this.call('POST', '/summaries/purge', { ...options, query: { if_version: ifVersion } }, ['purged_at']);
+    return this.erase('/summaries/purge', { ...options, query: { if_version: ifVersion } });
   }
 
   /** Copies the conversation into a new context, up to the message `through`. */
@@ -392,7 +449,7 @@ export class Context {
   purge({ ifVersion, ...options }: PurgeOptions = {}): Promise<Erasure> {
     // An older server would ignore the precondition on /purge, but it rejects /purge/if.
     const path = ifVersion === undefined ? '/purge' : '/purge/if';
-    return this.call('POST', path, { ...options, query: { if_version: ifVersion } }, ['purged_at']);
+    return this.erase(path, { ...options, query: { if_version: ifVersion } });
   }
 
   /** Says who may still have the text of the newest purge. */
@@ -456,7 +513,7 @@ export class Context {
   }
 
   /** Sends a request whose response must have one of `fields`, or be 204 if there are none. */
-  private call<T>(method: string, path: string, options: RequestOptions, fields = ['version']): Promise<T> {
+  private call<T>(method: string, path: string, options: OwnRequest, fields = ['version']): Promise<T> {
     return this.transport.send(method, this.path + path, options, expecting(...fields));
   }
 
@@ -493,6 +550,15 @@ export class Context {
       return now;
     }
   }
+}
+
+type AppendedWithWindow<Message> = Omit<AppendBatchResponse, 'window'> & { window?: WindowResponse<Message> };
+
+/** The parameters of a window as the server names them. */
+function windowQuery(options: WindowOptions): RequestOptions['query'] {
+  const { scope, format, cache, thinking, explain } = options;
+  const recall = { recall_tokens: options.recallTokens, recall_query: options.recallQuery, recall_scope: options.recallScope };
+  return { budget_tokens: options.budgetTokens, scope, format, cache, thinking, explain, ...recall };
 }
 
 /** The settings as the server names them. */

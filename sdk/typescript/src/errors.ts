@@ -34,6 +34,8 @@ export class FastpacaError extends Error {
   readonly details: ErrorDetails;
   /** True if an earlier try got no answer: the server may have carried that out. */
   repeated = false;
+  /** Set if `turn` has appended its messages and only the window failed. */
+  appended?: components['schemas']['AppendedBatch'];
 
   constructor(message: string, about: { status: number; code: ErrorCode; details?: ErrorDetails; cause?: unknown }) {
     super(message, about.cause === undefined ? undefined : { cause: about.cause });

@@ -15,6 +15,7 @@ export type {
   PurgeOptions,
   SaveOptions,
   TailOptions,
+  TurnOptions,
   UsageReport,
   WindowOptions,
 } from './context.js';

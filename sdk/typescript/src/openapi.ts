@@ -397,6 +397,9 @@ export interface components {
              * @description token_count of the message.
              */
             token_estimate: number;
+            window?: components["schemas"]["AppendedWindow"];
+            /** @description With window=true: the append succeeded, but the window failed. */
+            window_error?: components["schemas"]["Error"];
             /** @description True if the Idempotency-Key was used before: this is the original response, and nothing was written. */
             deduplicated?: boolean;
         };
@@ -419,9 +422,14 @@ export interface components {
              * @description Rises by 1 with each append request, edit, summary or compaction, and jumps after a restore from a backup. A new context has 0.
              */
             version: number;
+            window?: components["schemas"]["AppendedWindow"];
+            /** @description With window=true: the append succeeded, but the window failed. */
+            window_error?: components["schemas"]["Error"];
             /** @description True if the Idempotency-Key was used before, as for one message. */
             deduplicated?: boolean;
         };
+        /** @description With window=true: the response of getWindow. */
+        AppendedWindow: components["schemas"]["Window"] | components["schemas"]["RenderedWindow"];
         OneMessage: {
             message: components["schemas"]["Message"];
             blocks?: components["schemas"]["Blocks"];
@@ -656,6 +664,13 @@ export interface components {
             messages: components["schemas"]["Message"][];
             /**
              * Format: int64
+             * @description With since: the window is the first kept messages of the one that the caller holds, followed by messages.
+             */
+            kept?: number;
+            /** @description With since: its value for the next request. */
+            window_id?: string;
+            /**
+             * Format: int64
              * @description Tokens of these messages, calibrated by usage reports.
              */
             used_tokens: number;
@@ -707,6 +722,13 @@ export interface components {
                 /** @enum {string} */
                 reason: "not_converted" | "thinking" | "media_limit" | "incomplete";
             }[];
+            /**
+             * Format: int64
+             * @description With since: the window is the first kept messages of the one that the caller holds, followed by messages.
+             */
+            kept?: number;
+            /** @description With since: its value for the next request. */
+            window_id?: string;
             /** Format: int64 */
             used_tokens: number;
             needs_compaction: boolean;

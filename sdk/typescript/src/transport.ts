@@ -2,6 +2,7 @@
 import { FastpacaError, errorOf } from './errors.js';
 import { fetchWrite } from './redirect.js';
 import { after, onAbort, pauseOf, sleep, unless } from './wait.js';
+import { DEFAULT_CACHE_BYTES, WindowCache } from './window-cache.js';
 
 export interface FastpacaClientConfig {
   /**
@@ -23,6 +24,11 @@ export interface FastpacaClientConfig {
   headers?: Record<string, string>;
   /** Gets one warning for each field that the server ignored. Default: `console.warn` */
   onWarning?: (message: string) => void;
+  /**
+   * Bounds the windows that this client keeps, so that the next read of one transfers only what has
+   * changed. 0 turns the cache off. Default: all clients share one cache of 32 MiB
+   */
+  windowCacheBytes?: number | undefined;
 }
 
 /** Options that every call takes. */
@@ -49,12 +55,20 @@ export interface RequestOptions extends WriteOptions {
   atMostOnce?: boolean;
 }
 
+/** A request of the client's own methods. */
+export interface OwnRequest extends RequestOptions {
+  /** Parameters that the client makes up for if an older server ignores them. */
+  optional?: readonly string[];
+}
+
 const DEFAULT_URL = 'http://localhost:4000/v1';
 const DEFAULT_TIMEOUT_MS = 30_000;
 /** A client warns about at most this many ignored names. */
 const MAX_IGNORED_NAMES = 256;
 /** Names that were reported by default. Adapters create a client per request, so it is shared. */
 const reportedToConsole = new Set<string>();
+/** The default cache, shared for the same reason. Each read is still authorized by the server. */
+const sharedWindows = new WindowCache(DEFAULT_CACHE_BYTES);
 /** Error codes of an untrusted certificate in Node.js and Bun. A retry cannot fix it. */
 const CERTIFICATE_ERROR = /CERT|UNABLE_TO_VERIFY/;
 
@@ -83,9 +97,11 @@ interface Prepared {
   target: string;
   init: RequestInit & { headers: Record<string, string> };
   signal: AbortSignal | undefined;
+  optional: readonly string[];
 }
 
 export class Transport {
+  readonly windows: WindowCache;
   private readonly bases: string[];
   private readonly config: FastpacaClientConfig;
   /** Index of the address that calls try first: the last one that answered. */
@@ -98,6 +114,16 @@ export class Transport {
     this.config = { ...config, apiKey };
     this.bases = addressesOf(config.baseUrl ?? addressInEnvironment() ?? DEFAULT_URL);
     this.reported = config.onWarning ? new Set() : reportedToConsole;
+    const { windowCacheBytes } = config;
+    if (windowCacheBytes !== undefined && !(windowCacheBytes >= 0)) {
+      throw new TypeError(`windowCacheBytes is ${windowCacheBytes}; give a number of bytes, or 0 for no cache`);
+    }
+    this.windows = windowCacheBytes === undefined ? sharedWindows : new WindowCache(windowCacheBytes);
+  }
+
+  /** Returns the URL of a path on the first node. It names a conversation in the cache. */
+  urlOf(path: string): string {
+    return this.bases[0] + path;
   }
 
   /**
@@ -107,7 +133,7 @@ export class Transport {
   async send<T>(
     method: string,
     path: string,
-    options: RequestOptions,
+    options: OwnRequest,
     read: (response: Response) => Promise<T>,
   ): Promise<T> {
     const request = this.prepare(method, path, options);
@@ -134,7 +160,7 @@ export class Transport {
     }
   }
 
-  private prepare(method: string, path: string, options: RequestOptions): Prepared {
+  private prepare(method: string, path: string, options: OwnRequest): Prepared {
     if (LOST_SEGMENT.test(path)) {
       const message = `${method} ${path}: an id is empty, "." or "..", which no URL can carry; use another one: 400 Bad Request`;
       throw new FastpacaError(message, { status: 400, code: 'invalid_request' });
@@ -150,12 +176,13 @@ export class Transport {
       target: pairs.length > 0 ? `${path}?${query}` : path,
       init: { method, headers, body: options.body === undefined ? undefined : JSON.stringify(options.body) },
       signal: options.signal,
+      optional: options.optional ?? [],
     };
   }
 
   /** Sends the request once. `patience` is the time for the head of the answer. */
   private async attempt<T>(
-    { call, target, init, signal }: Prepared,
+    { call, target, init, signal, optional }: Prepared,
     base: string,
     end: number,
     patience: number,
@@ -177,7 +204,7 @@ export class Transport {
       clearTimeout(timer);
       timer = after(end - Date.now(), late);
       if (!response.ok) return refusal(call, response, await unless(abort.signal, response.text()));
-      this.warnIgnored(call, response);
+      this.warnIgnored(call, response, optional);
       const value = await unless(abort.signal, read(response));
       open = response.body !== null && !response.bodyUsed;
       return { value };
@@ -191,9 +218,10 @@ export class Transport {
     }
   }
 
-  private warnIgnored(call: string, response: Response): void {
+  private warnIgnored(call: string, response: Response, optional: readonly string[]): void {
     for (const name of response.headers.get('X-Fastpaca-Ignored')?.split(/,\s*/) ?? []) {
-      if (name === '...' || this.reported.has(name) || this.reported.size === MAX_IGNORED_NAMES) continue;
+      if (name === '...' || optional.includes(name)) continue;
+      if (this.reported.has(name) || this.reported.size === MAX_IGNORED_NAMES) continue;
       this.reported.add(name);
       const warn = this.config.onWarning ?? console.warn;
       warn(`fastpaca: the server ignored "${name}" in ${call}; check its spelling or upgrade the server`);

@@ -95,6 +95,11 @@ export interface ContextWindow<Message = any> {
   system?: any;
 }
 
+/** The window after the append of a turn. */
+export interface Turn<Message = any> extends ContextWindow<Message> {
+  appended: AppendBatchResponse;
+}
+
 export type AppendResponse = Schemas['AppendedOne'];
 export type AppendBatchResponse = Schemas['AppendedBatch'];
 export type UpsertResponse = Schemas['Upserted'];

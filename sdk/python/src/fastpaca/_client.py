@@ -17,6 +17,7 @@ from ._pool import Pool
 from ._request import path, request
 from ._response import NO_CONTENT
 from ._transport import Transport
+from ._windows import CACHE_BYTES
 from .types import (
     ContextInfo,
     Id,
@@ -43,6 +44,9 @@ class AsyncClient:
     `address` is that of the server. Several nodes of a cluster are a list, or separated by commas.
     Default: FASTPACA_ADDR, or http://localhost:4000. `api_key` may also be a token for some
     conversations. Default: FASTPACA_API_KEY
+
+    `window_cache_bytes` bounds the windows that the client keeps, so that the next read of one
+    transfers only what has changed. 0 turns the cache off.
     """
 
     def __init__(
@@ -52,8 +56,9 @@ class AsyncClient:
         api_key: str | None = None,
         timeout: float = TIMEOUT,
         ssl_context: ssl.SSLContext | None = None,
+        window_cache_bytes: int = CACHE_BYTES,
     ) -> None:
-        self._open(Asyncio(), address, api_key, timeout, ssl_context)
+        self._open(Asyncio(), address, api_key, timeout, ssl_context, window_cache_bytes)
 
     def _open(
         self,
@@ -62,10 +67,12 @@ class AsyncClient:
         api_key: str | None,
         timeout: float,
         ssl_context: ssl.SSLContext | None,
+        window_cache_bytes: int,
     ) -> None:
         if api_key is None:
             api_key = os.environ.get("FASTPACA_API_KEY")
-        self._transport = Transport(Pool(network, ssl_context), addresses(address), api_key)
+        pool = Pool(network, ssl_context)
+        self._transport = Transport(pool, addresses(address), api_key, window_cache_bytes)
         self._timeout = timeout
         self._api_key, self._ssl_context = api_key, ssl_context
 
@@ -154,7 +161,10 @@ class AsyncClient:
         It needs an admin key. After an error some may be purged; call it again.
         """
         body = _purge_filter(metadata, prefix, status)
-        receipt: PurgeReceipt = await self._call("purged_at", "POST", "/v1/purges", body=body)
+        try:
+            receipt: PurgeReceipt = await self._call("purged_at", "POST", "/v1/purges", body=body)
+        finally:
+            self._transport.windows.forget()
         return receipt
 
     async def preview_purge(

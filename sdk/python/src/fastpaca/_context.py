@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import json
 import uuid
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from types import NoneType
-from typing import TYPE_CHECKING, Literal, TypedDict, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Literal, TypedDict, TypeVar, cast
 
 from ._draft import AsyncDraft
 from ._follow import ConversationFollower
@@ -33,7 +33,9 @@ from .types import (
     Put,
     PutAll,
     Settings,
+    Turn,
     Window,
+    WindowOptions,
 )
 
 if TYPE_CHECKING:
@@ -97,10 +99,21 @@ class AsyncContext:
         params: Params | None = None,
         body: Mapping[str, object] | None = None,
         key: Id | None = None,
+        optional: Collection[str] = (),
     ) -> T:
         sent = body and {name: value for name, value in body.items() if value is not None}
         asked = request(method, path("contexts", self.id, *below), params, sent, key)
-        return cast(T, await self._transport.call(asked, self._timeout, _EXPECTED[answers]))
+        expect = _EXPECTED[answers]
+        return cast(T, await self._transport.call(asked, self._timeout, expect, optional))
+
+    async def _erase(
+        self, *below: Id, params: Params | None = None, body: Mapping[str, object] | None = None
+    ) -> Erasure:
+        """Sends a purge."""
+        try:
+            return await self._call(Erasure, "POST", *below, params=params, body=body)
+        finally:
+            self._transport.windows.forget(self.id)
 
     # The context
 
@@ -223,9 +236,9 @@ class AsyncContext:
     async def purge(self, *, if_version: int | None = None) -> Erasure:
         """Deletes the context permanently, and frees its id."""
         if if_version is None:
-            return await self._call(Erasure, "POST", "purge")
+            return await self._erase("purge")
         # An older server rejects this path. On the other one it would ignore the precondition.
-        return await self._call(Erasure, "POST", "purge", "if", body={"if_version": if_version})
+        return await self._erase("purge", "if", body={"if_version": if_version})
 
     async def erasure(self) -> Erasure:
         """Says who may still have the text of the newest purge."""
@@ -416,7 +429,7 @@ class AsyncContext:
         """Deletes a message permanently, with the versions that it has replaced."""
         below, params = _place(which)
         params["if_version"] = if_version
-        return await self._call(Erasure, "POST", "messages", *below, "purge", params=params)
+        return await self._erase("messages", *below, "purge", params=params)
 
     # The window
 
@@ -443,20 +456,66 @@ class AsyncContext:
         `recall_tokens` spends part of the budget on earlier messages that match the newest user
         message, or `recall_query`. `recall_scope` is a metadata key, such as "user": contexts with
         the same value are searched too.
+
+        Only messages that the client has not cached are transferred. The result is yours to modify.
         """
-        params: Params = {
-            "format": format,
-            "budget_tokens": budget_tokens,
-            "scope": "all" if whole else None,
-            "explain": explain or None,
-            "cache": cache or None,
-            "thinking": thinking,
-            "recall_tokens": recall_tokens,
-            "recall_query": recall_query,
-            "recall_scope": recall_scope,
-            "if_version": if_version,
-        }
-        return await self._call(Window, "GET", "context", params=params)
+        params = _window_params(
+            format=format,
+            budget_tokens=budget_tokens,
+            whole=whole,
+            explain=explain,
+            cache=cache,
+            thinking=thinking,
+            recall_tokens=recall_tokens,
+            recall_query=recall_query,
+            recall_scope=recall_scope,
+        )
+        windows = self._transport.windows
+        held = windows.get(self.id, format)
+        params.update(if_version=if_version, since=held.id if held else None)
+        try:
+            response = await self._call(Window, "GET", "context", params=params, optional=["since"])
+        except FastpacaError as error:
+            if error.code == "context_not_found":  # it was purged, or has expired
+                windows.forget(self.id)
+            raise
+        return windows.assemble(held, dict(response))
+
+    async def turn(
+        self,
+        messages: NewMessage | Sequence[NewMessage],
+        *,
+        key: Id | None = None,
+        if_version: int | None = None,
+        create: bool = False,
+        settings: Settings | None = None,
+        **options: Unpack[WindowOptions],
+    ) -> Turn:
+        """Appends a message or several, and returns the window for the model, in one request.
+
+        It takes the arguments of `append` and of `window`. `if_version` is that of the append. If
+        only the window fails, for example with "budget_too_small", the error has `appended`.
+        """
+        windows = self._transport.windows
+        held = windows.get(self.id, options.get("format"))
+        reading = {"window": True, **_window_params(**options), "since": held.id if held else None}
+        params: Params = {"create": create or None, **reading}
+        batch = messages if isinstance(messages, Sequence) else [messages]
+        body = {"messages": batch, "if_version": if_version, "context": settings}
+        appended = await self._call(
+            AppendedAll, "POST", "messages", params=params, body=body, key=key, optional=reading
+        )
+        fields = cast(dict[str, Any], appended)
+        fields.pop("window_error", None)
+        response = fields.pop("window", None)
+        try:
+            # Without a window the server is older, or the window has failed. A read of its own has
+            # retries, and raises a lasting failure.
+            window = windows.assemble(held, response) if response else await self.window(**options)
+        except FastpacaError as error:
+            error.appended = appended
+            raise
+        return {**window, "appended": appended}
 
     async def compact(
         self,
@@ -513,7 +572,7 @@ class AsyncContext:
     async def purge_summary(self, *, if_version: int | None = None) -> Erasure:
         """Deletes the summary permanently. The messages that it covered return to the window."""
         params: Params = {"if_version": if_version}
-        return await self._call(Erasure, "POST", "summaries", "purge", params=params)
+        return await self._erase("summaries", "purge", params=params)
 
     async def report_usage(
         self, used_tokens: int, input_tokens: int | None = None, *, usage: object = None
@@ -577,6 +636,14 @@ class AsyncContext:
     async def stop_draft(self, key: Id) -> None:
         """Stops an answer that another program writes."""
         await self._call(NoneType, "DELETE", "drafts", key)
+
+
+def _window_params(whole: bool = False, **options: object) -> Params:
+    """Returns the query of a window. An unknown option is a TypeError, as it is for `window`."""
+    if unknown := options.keys() - WindowOptions.__optional_keys__:
+        raise TypeError(f"unexpected keyword argument {min(unknown)!r}")
+    given = {name: value for name, value in options.items() if value is not False}
+    return {**given, "scope": "all" if whole else None}
 
 
 def _metadata_of(settings: Settings) -> dict[str, object]:

@@ -13,6 +13,7 @@ from ._client import TIMEOUT, AsyncClient
 from ._context import AsyncContext
 from ._draft import AsyncDraft
 from ._network import run
+from ._windows import CACHE_BYTES
 from .errors import FastpacaError
 from .types import Id, Settings
 
@@ -187,6 +188,7 @@ class Context:
     remove = _blocking(AsyncContext.remove)
     purge_message = _blocking(AsyncContext.purge_message)
 
+    turn = _blocking(AsyncContext.turn)
     window = _blocking(AsyncContext.window)
     compact = _blocking(AsyncContext.compact)
     claim_summary = _blocking(AsyncContext.claim_summary)
@@ -206,8 +208,9 @@ class _BlockingCore(AsyncClient):
         api_key: str | None,
         timeout: float,
         ssl_context: ssl.SSLContext | None,
+        window_cache_bytes: int,
     ) -> None:
-        self._open(Blocking(), address, api_key, timeout, ssl_context)
+        self._open(Blocking(), address, api_key, timeout, ssl_context, window_cache_bytes)
 
 
 class Client:
@@ -216,6 +219,9 @@ class Client:
     `address` is that of the server. Several nodes of a cluster are a list, or separated by commas.
     Default: FASTPACA_ADDR, or http://localhost:4000. `api_key` may also be a token for some
     conversations. Default: FASTPACA_API_KEY
+
+    `window_cache_bytes` bounds the windows that the client keeps, so that the next read of one
+    transfers only what has changed. 0 turns the cache off.
     """
 
     def __init__(
@@ -225,8 +231,11 @@ class Client:
         api_key: str | None = None,
         timeout: float = TIMEOUT,
         ssl_context: ssl.SSLContext | None = None,
+        window_cache_bytes: int = CACHE_BYTES,
     ) -> None:
-        self._core: AsyncClient = _BlockingCore(address, api_key, timeout, ssl_context)
+        self._core: AsyncClient = _BlockingCore(
+            address, api_key, timeout, ssl_context, window_cache_bytes
+        )
 
     @classmethod
     def _like(cls, other: AsyncClient) -> Client:
@@ -236,6 +245,7 @@ class Client:
             api_key=other._api_key or "",
             timeout=other._timeout,
             ssl_context=other._ssl_context,
+            window_cache_bytes=other._transport.windows.limit,
         )
 
     def context(self, id: Id) -> Context:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import random
 import time
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Collection
 from typing import Any, TypeVar
 
 import httpx
@@ -26,6 +26,7 @@ from ._response import (
 )
 from ._version import VERSION
 from ._warnings import Warnings
+from ._windows import CACHE_BYTES, WindowCache
 from .errors import FastpacaError
 
 T = TypeVar("T")
@@ -76,10 +77,13 @@ _Accept = Callable[[Lease, httpx.Response, _Deadline], Awaitable[T]]
 class Transport:
     """Sends each request to the node that responded last, or to the next one that does."""
 
-    def __init__(self, pool: Pool, nodes: list[Address], api_key: str | None) -> None:
+    def __init__(
+        self, pool: Pool, nodes: list[Address], api_key: str | None, cache_bytes: int = CACHE_BYTES
+    ) -> None:
         self.pool = pool
         self.nodes = nodes
         self.warnings = Warnings()
+        self.windows = WindowCache(cache_bytes)
         self._at = 0
         self._headers = {"User-Agent": f"fastpaca-python/{VERSION}"}
         if api_key := (api_key or "").strip():
@@ -87,8 +91,17 @@ class Transport:
                 raise ValueError("the API key has a control character; check how it was copied")
             self._headers["Authorization"] = f"Bearer {api_key}"
 
-    async def call(self, request: Request, timeout: float, expect: str = ANYTHING) -> Any:
-        """Returns the response's JSON. `expect` is as for `_response.result`."""
+    async def call(
+        self,
+        request: Request,
+        timeout: float,
+        expect: str = ANYTHING,
+        optional: Collection[str] = (),
+    ) -> Any:
+        """Returns the response's JSON. `expect` is as for `_response.result`.
+
+        `optional` are parameters that the caller makes up for if an older server ignores them.
+        """
 
         async def accept(
             lease: Lease, response: httpx.Response, deadline: _Deadline
@@ -99,7 +112,7 @@ class Transport:
 
         node, response, body = await self._retry(request, timeout, accept)
         value = None if request.method == "HEAD" else result(node, response, body, expect)
-        self.warnings.ignored(response.headers.get("x-fastpaca-ignored", ""))
+        self.warnings.ignored(response.headers.get("x-fastpaca-ignored", ""), optional)
         return value
 
     async def open(

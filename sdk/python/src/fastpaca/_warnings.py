@@ -5,6 +5,7 @@ from __future__ import annotations
 import inspect
 import os
 import warnings
+from collections.abc import Collection
 
 from .errors import FastpacaWarning
 
@@ -18,10 +19,10 @@ class Warnings:
     def __init__(self) -> None:
         self._issued: set[str] = set()
 
-    def ignored(self, header: str) -> None:
-        """Warns about the names in an X-Fastpaca-Ignored header."""
-        for name in header.split(","):
-            if (name := name.strip()) and name != "...":  # "..." stands for further names
+    def ignored(self, header: str, optional: Collection[str] = ()) -> None:
+        """Warns about the names in an X-Fastpaca-Ignored header, except optional ones."""
+        for name in map(str.strip, header.split(",")):
+            if name not in ("", "...", *optional):  # "..." stands for further names
                 self.once(f'the server ignored "{name}"; check its spelling, or upgrade the server')
 
     def once(self, text: str) -> None:

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
+from .types import AppendedAll
+
 
 class FastpacaError(Exception):
     """A call that failed. `code` is for programs, `message` says what to change.
@@ -29,6 +31,8 @@ class FastpacaError(Exception):
         self.code = code
         self.message = message
         self.repeated = repeated
+        #: Set if `turn` has appended its messages and only the window failed.
+        self.appended: AppendedAll | None = None
         #: All members of the server's answer.
         self.details: dict[str, Any] = details or {}
 

@@ -188,6 +188,24 @@ class Window(_Window):
     segments: list[Segment]
 
 
+class WindowOptions(TypedDict, total=False):
+    """The arguments of `window` that `turn` takes, too."""
+
+    format: Format | None
+    budget_tokens: int | None
+    whole: bool
+    explain: bool
+    cache: bool
+    thinking: Literal["keep"] | None
+    recall_tokens: int | None
+    recall_query: str | None
+    recall_scope: str | None
+
+
+class Turn(Window):
+    appended: AppendedAll
+
+
 class _Claim(TypedDict, total=False):
     system: str | list[dict[str, Any]]  # with a format that has it apart from the messages
 

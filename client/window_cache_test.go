@@ -1,0 +1,67 @@
+package client
+
+import (
+	"bytes"
+	"fmt"
+	"log/slog"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func windowOf(kept int, id, text string) answer {
+	return says(200, fmt.Sprintf(`{"version":1,"messages":[{"content":%q}],"kept":%d,"window_id":%q}`, text, kept, id))
+}
+
+func TestTurnWithAnOlderServer(t *testing.T) {
+	c, requests := mock(t,
+		says(201, appended, "X-Fastpaca-Ignored", "format, since, window"),
+		says(200, `{"version":1,"messages":[{"role":"user"}]}`, "X-Fastpaca-Ignored", "since"))
+	var warnings bytes.Buffer
+	c.Logger = slog.New(slog.NewTextHandler(&warnings, nil))
+	written, window, err := c.Conversation("a").Turn(t.Context(), User("x"), nil, &WindowOptions{Format: "openai"})
+	require.NoError(t, err)
+	require.EqualValues(t, 1, written.Seq)
+	require.Len(t, window.Messages, 1)
+	require.Equal(t, seen{"GET", "/v1/contexts/a/context", "format=openai&since=", "", ""}, (*requests)[1])
+	require.Empty(t, warnings.String())
+}
+
+func TestWindowCacheIsBounded(t *testing.T) {
+	c, requests := mock(t, windowOf(0, "id", strings.Repeat("x", 1000)))
+	c.WindowCacheBytes = 3000 // two windows
+	for i, id := range []string{"a", "b", "a", "c", "a", "b"} {
+		_, err := c.Conversation(id).Window(t.Context(), nil)
+		require.NoError(t, err)
+		require.Equal(t, i == 2 || i == 4, (*requests)[i].query == "since=id", "read %d", i)
+		require.LessOrEqual(t, c.windows.size, c.WindowCacheBytes)
+	}
+}
+
+func TestPurgedTextLeavesTheWindowCache(t *testing.T) {
+	erased, gone := says(202, `{"purged_at":"2026-01-24T12:00:15.120Z"}`), says(404, `{"error":"context_not_found","message":"none"}`)
+	for name, c := range map[string]struct {
+		response answer
+		call     func(c *Client)
+	}{
+		"context":   {erased, func(c *Client) { _, _ = c.Conversation("a").Purge(t.Context()) }},
+		"message":   {erased, func(c *Client) { _, _ = c.Conversation("a").PurgeMessage(t.Context(), Ref{Seq: 1}) }},
+		"filter":    {erased, func(c *Client) { _, _ = c.PurgeConversations(t.Context(), PurgeFilter{}) }},
+		"elsewhere": {gone, func(c *Client) { _, _ = c.Conversation("a").Window(t.Context(), nil) }},
+	} {
+		store, _ := mock(t, windowOf(0, "id", "secret"), c.response)
+		_, err := store.Conversation("a").Window(t.Context(), nil)
+		require.NoError(t, err)
+		require.Len(t, store.windows.entries, 1)
+		c.call(store)
+		require.Empty(t, store.windows.entries, name)
+		require.Zero(t, store.windows.size, name)
+	}
+}
+
+func TestResponseKeepsMoreThanIsCached(t *testing.T) {
+	c, _ := mock(t, windowOf(1, "id", "x"))
+	_, err := c.Conversation("a").Window(t.Context(), nil)
+	require.ErrorContains(t, err, "keeps 1 of 0 cached messages")
+}

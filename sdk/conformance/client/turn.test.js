@@ -1,0 +1,89 @@
+// Turns and the cache of windows, against the real server.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { createClient } from '@fastpaca/fastpaca';
+
+const baseUrl = process.env.FASTPACA_URL;
+const uncached = createClient({ baseUrl, windowCacheBytes: 0 });
+const say = content => ({ role: 'user', content });
+
+/** Returns a client, and the URL and response of each of its requests. */
+function watched(config = {}, send = fetch) {
+  const requests = [];
+  const client = createClient({
+    baseUrl,
+    ...config,
+    async fetch(url, init) {
+      const response = await send(url, init);
+      requests.push({ url, body: await response.clone().text() });
+      return response;
+    },
+  });
+  return { client, requests };
+}
+
+const usedCache = ({ url }) => Boolean(new URL(url).searchParams.get('since'));
+
+test('a turn transfers its new messages, whatever the caller does to earlier windows', async () => {
+  const { client, requests } = watched();
+  const id = crypto.randomUUID();
+  const chat = client.conversation(id);
+  const odd = JSON.parse('{"role":"user","content":[{"type":"text","text":"x"}],"__proto__":{"own":true}}');
+  await chat.turn([{ role: 'system', content: 'Be brief. '.repeat(500) }, odd], { create: true, context: { budget: 9000 } });
+  for (let turn = 0; turn < 5; turn++) {
+    requests.length = 0;
+    const { appended, ...window } = await chat.turn(say(`Question ${turn}`));
+    assert.equal(requests.length, 1);
+    assert.ok(requests[0].body.length < 1000);
+    assert.deepEqual(Object.keys(appended), ['results', 'version']);
+    assert.deepEqual(window, await uncached.conversation(id).window());
+    window.messages[1].content[0].text = 'changed';
+    window.messages.at(-1).content = 'changed';
+    window.messages.shift();
+    if (turn === 2) await uncached.conversation(id).remove(appended.results[0].seq);
+  }
+});
+
+test('a failed window says that the append succeeded', async () => {
+  const chat = uncached.conversation(crypto.randomUUID());
+  const error = await chat.turn(say('More than one token.'), { create: true, budgetTokens: 1 }).catch(error => error);
+  assert.deepEqual([error.code, error.appended.version], ['budget_too_small', 1]);
+  const conflict = await chat.turn(say('No.'), { ifVersion: 0 }).catch(error => error);
+  assert.deepEqual([conflict.code, conflict.appended], ['conflict', undefined]);
+});
+
+test('a turn falls back to two requests on an older server, without a warning', async () => {
+  async function older(url, init) {
+    const target = new URL(url);
+    const unknown = init.method === 'POST' ? ['window', 'format', 'since'] : ['since'];
+    for (const name of unknown) target.searchParams.delete(name);
+    const response = await fetch(target, init);
+    return new Response(await response.text(), { status: response.status, headers: { 'X-Fastpaca-Ignored': unknown.join(', ') } });
+  }
+  const warnings = [];
+  const { client, requests } = watched({ onWarning: warning => warnings.push(warning) }, older);
+  const chat = client.conversation(crypto.randomUUID());
+  await chat.turn(say('One'), { create: true, format: 'openai' });
+  const { messages } = await chat.turn({ role: 'assistant', content: 'Two' }, { format: 'openai' });
+  assert.deepEqual([messages.map(({ content }) => content), requests.length, warnings], [['One', 'Two'], 4, []]);
+});
+
+test('the cache is bounded, and forgets what was purged', async () => {
+  const { client, requests } = watched({ windowCacheBytes: 3500 }); // two windows
+  const [a, b, c] = [0, 1, 2].map(() => client.conversation(crypto.randomUUID()));
+  for (const chat of [a, b, c]) await chat.append(say('x'.repeat(1000)), { create: true });
+  requests.length = 0;
+  for (const chat of [a, b, a, c, a, b]) await chat.window();
+  assert.deepEqual(requests.map(usedCache), [false, false, true, false, true, false]);
+  await b.purgeMessage(1);
+  await b.window();
+  assert.ok(!usedCache(requests.at(-1)));
+});
+
+test('clients share the default cache, as those of adapters do', async () => {
+  const id = crypto.randomUUID();
+  await watched().client.conversation(id).turn(say('One'), { create: true });
+  const { client, requests } = watched();
+  assert.equal((await client.conversation(id).window()).messages.length, 1);
+  assert.equal(JSON.parse(requests[0].body).kept, 1);
+});

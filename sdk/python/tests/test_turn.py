@@ -1,0 +1,89 @@
+"""Turns and the cache of windows."""
+
+import asyncio
+import unittest
+import uuid
+import warnings
+
+from stage import URLS, Scripted, hello
+
+from fastpaca import AsyncClient, Client, FastpacaError
+
+
+def user(text):
+    return {"role": "user", "content": [{"type": "text", "text": text}]}
+
+
+def window(text, kept=0):
+    return hello({"version": 1, "messages": [user(text)], "kept": kept, "window_id": "held"})
+
+
+class Turns(unittest.TestCase):
+    def setUp(self):
+        self.id = str(uuid.uuid4())
+        self.chat = self.enter(Client(URLS)).context(self.id)
+        self.uncached = self.enter(Client(URLS, window_cache_bytes=0)).context(self.id)
+
+    def enter(self, client):
+        self.addCleanup(client.close)
+        return client
+
+    def test_caller_cannot_corrupt_the_next_window(self):
+        self.chat.turn([user("half a pair: \ud83d")], create=True, settings={"token_budget": 9000})
+        for turn in range(5):
+            result = self.chat.turn(user(f"Question {turn}"))
+            appended = result.pop("appended")
+            self.assertEqual(list(appended), ["results", "version"])
+            self.assertEqual(result, self.uncached.window())
+            for message in result["messages"]:
+                message["content"][0]["text"] = "changed"
+            result["messages"].clear()
+            if turn == 2:
+                self.uncached.remove(appended["results"][0]["seq"])
+
+    def test_asyncio(self):
+        async def run():
+            async with AsyncClient(URLS) as client:
+                chat = client.context(self.id)
+                await chat.turn(user("first"), create=True)
+                return await asyncio.gather(*(chat.turn(user("x")) for _ in range(8)))
+
+        for result in asyncio.run(run()):
+            seqs = [message["seq"] for message in result["messages"]]
+            self.assertEqual(seqs, list(range(1, result["version"] + 1)))
+
+    def test_failed_window_says_that_the_append_succeeded(self):
+        with self.assertRaises(FastpacaError) as failed:
+            self.chat.turn(user("More than one token."), create=True, budget_tokens=1)
+        self.assertEqual(failed.exception.code, "budget_too_small")
+        self.assertEqual(failed.exception.appended["version"], 1)
+        with self.assertRaisesRegex(TypeError, "budget_token"):
+            self.chat.turn(user("never"), budget_token=1)
+        self.assertEqual(self.chat.info()["version"], 1)
+
+    def test_older_server(self):
+        ignored = "X-Fastpaca-Ignored: window, format, since"
+        appended = hello({"results": [], "version": 1}, "201 Created", ignored)
+        read = hello({"version": 1, "messages": [user("x")]}, "200 OK", "X-Fastpaca-Ignored: since")
+        with Scripted(appended, read) as server, warnings.catch_warnings():
+            warnings.simplefilter("error")
+            chat = self.enter(Client(server.address)).context("a")
+            self.assertEqual(chat.turn(user("x"), format="openai")["messages"], [user("x")])
+
+    def test_kept_messages_come_from_the_cache(self):
+        with Scripted(window("one"), window("two", kept=1), window("x", kept=3)) as server:
+            chat = self.enter(Client(server.address)).context("a")
+            chat.window()
+            self.assertEqual(chat.window(), {"version": 1, "messages": [user("one"), user("two")]})
+            self.assertRaisesRegex(FastpacaError, "keeps 3 of 2", chat.window)
+
+    def test_cache_is_bounded_and_forgets_what_was_purged(self):
+        large, erased = window("x" * 1000), hello({"purged_at": "now"}, "202 Accepted")
+        with Scripted(*[large] * 6, erased, large) as server:
+            client = self.enter(Client(server.address, window_cache_bytes=3000))  # two windows
+            for id in "abacab":
+                client.context(id).window()
+            client.context("b").purge_message(1)
+            client.context("b").window()
+            used = [i for i, request in enumerate(server.requests) if "since=held" in str(request)]
+            self.assertEqual(used, [2, 4])

@@ -1,0 +1,94 @@
+/** Keeps the windows that were read last, so that the next read transfers only what has changed. */
+import { FastpacaError } from './errors.js';
+import type { ContextWindow } from './types.js';
+
+/** Holds about 80 windows of 100,000 tokens. */
+export const DEFAULT_CACHE_BYTES = 32 * 1024 * 1024;
+/** What a window or a message takes beside its JSON. */
+const OVERHEAD = 128;
+
+/** A window that may lack its first messages. An older server sends neither field. */
+export type WindowResponse<Message> = ContextWindow<Message> & { kept?: number; window_id?: string };
+
+/**
+ * A window whose id a read sends as `since`. It never changes, and callers get copies of its
+ * messages, so concurrent reads can share it.
+ */
+export interface HeldWindow {
+  readonly key: string;
+  readonly id: string;
+  readonly messages: readonly { value: unknown; size: number }[];
+  readonly size: number;
+}
+
+export class WindowCache {
+  /** In the order in which they were stored. */
+  private readonly windows = new Map<string, HeldWindow>();
+  private size = 0;
+
+  constructor(private readonly limit: number) {}
+
+  /**
+   * Returns the window of the conversation at `url`, an empty one if there is none, or undefined if
+   * the cache is off. Other options than the format need not be part of the key: the server compares
+   * the messages themselves.
+   */
+  get(url: string, format = ''): HeldWindow | undefined {
+    if (this.limit === 0) return undefined;
+    const key = `${url}?${format}`;
+    return this.windows.get(key) ?? { key, id: '', messages: [], size: 0 };
+  }
+
+  /** Completes a response with the messages of `held`, and caches the result. */
+  assemble<Message>(held: HeldWindow | undefined, response: WindowResponse<Message>): ContextWindow<Message> {
+    const { kept = 0, window_id: id, ...window } = response;
+    if (!held || !id) return window;
+    this.remove(held.key);
+    if (!(kept >= 0 && kept <= held.messages.length)) {
+      const message = `the response keeps ${kept} of ${held.messages.length} cached messages; check that no proxy caches or rewrites it`;
+      throw new FastpacaError(message, { status: 200, code: 'unexpected_answer' });
+    }
+    const added = window.messages.map(value => ({ value, size: OVERHEAD + JSON.stringify(value).length }));
+    const messages = held.messages.slice(0, kept).concat(added);
+    const size = messages.reduce((sum, message) => sum + message.size, OVERHEAD + held.key.length + id.length);
+    this.store({ key: held.key, id, messages, size });
+    return { ...window, messages: messages.map(({ value }) => copyOf(value) as Message) };
+  }
+
+  /** Drops the windows whose URL begins with `prefix`, so that purged text does not stay in memory. */
+  forget(prefix: string): void {
+    for (const key of this.windows.keys()) {
+      if (key.startsWith(prefix)) this.remove(key);
+    }
+  }
+
+  private store(window: HeldWindow): void {
+    if (window.size > this.limit) return; // it would evict all others, and still not fit
+    this.windows.set(window.key, window);
+    this.size += window.size;
+    for (const oldest of this.windows.keys()) {
+      if (this.size <= this.limit) break;
+      this.remove(oldest);
+    }
+  }
+
+  private remove(key: string): void {
+    this.size -= this.windows.get(key)?.size ?? 0;
+    this.windows.delete(key);
+  }
+}
+
+/**
+ * Copies parsed JSON. Strings cannot be modified and stay shared, so unlike `structuredClone` it
+ * takes no time for the length of a text.
+ */
+function copyOf(value: unknown): unknown {
+  if (typeof value !== 'object' || value === null) return value;
+  if (Array.isArray(value)) return value.map(copyOf);
+  // Spreading keeps a field named __proto__ a field, so the assignment below sets no prototype.
+  const copy: Record<string, unknown> = { ...value };
+  for (const name of Object.keys(copy)) {
+    if (typeof copy[name] === 'object') copy[name] = copyOf(copy[name]);
+  }
+  return copy;
+}
