@@ -12,7 +12,6 @@ import (
 	"github.com/fastpaca/context-store/archive/testserver"
 	"github.com/fastpaca/context-store/bench/hist"
 	"github.com/fastpaca/context-store/bench/peers"
-	"github.com/fastpaca/context-store/bench/report"
 )
 
 // turnsScenario runs only where -only names it, because it needs Redis and Postgres.
@@ -25,19 +24,22 @@ const (
 	// storedFormat is the format of the agent's messages, and otherFormat needs a conversion.
 	storedFormat, otherFormat = "openai", "anthropic"
 	namePostgres              = "Postgres"
+	nameConverted             = nameOurs + ", converted"
 	// idleReads is how many idle conversations are read for the first time.
 	idleReads = 100
 )
 
 // turns measures what an application does for each model request: it appends a step, and reads the
-// window. Redis and Postgres return as many of the last messages as our windows have on average,
-// and leave counting, cutting and converting to the application, which is not measured.
+// window. Ours does both in one request that returns what has changed, and Redis in one pipeline.
+// Redis and Postgres return as many of the last messages as our windows have on average, and leave
+// counting, cutting and converting to the application, which is not measured.
 func turns(b *bench) error {
 	a, err := newAgent()
 	if err != nil {
 		return err
 	}
 	var tables []string
+	var turnCPU [][]float64 // of one node, by size and round
 	for _, tokens := range []int{8000, 100_000} {
 		t := &turnBench{bench: b, agent: a, tokens: tokens, conversations: b.pickInt(1000, 200)}
 		table, err := t.run()
@@ -45,8 +47,10 @@ func turns(b *bench) error {
 			return err
 		}
 		tables = append(tables, table)
+		turnCPU = append(turnCPU, t.turnCPU)
 		b.stopAll()
 	}
+	b.claim("turns.cpu", "server CPU of a turn at 100,000 tokens, of that at 8,000", hist.Ratios(turnCPU[1], turnCPU[0]), "x", atMost(1.5))
 	if err := os.MkdirAll(filepath.Dir(b.opt.out), 0o755); err != nil {
 		return err
 	}
@@ -58,8 +62,9 @@ type turnBench struct {
 	*bench
 	agent                 *agent
 	tokens, conversations int
-	last                  int     // mean number of messages in a window
-	memory                float64 // resident bytes of one node for each conversation
+	last                  int       // mean number of messages in a window
+	memory                float64   // resident bytes of one node for each conversation
+	turnCPU               []float64 // server time of one node for a turn, by round
 }
 
 // run returns the table for PERF.md.
@@ -86,22 +91,34 @@ func (t *turnBench) run() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	var rows []*turnRow
-	for _, appends := range []bool{false, true} {
-		rows = append(rows,
-			&turnRow{name: nameRedis, store: redis, appends: appends},
-			&turnRow{name: namePostgres, store: postgres, appends: appends},
-			&turnRow{name: nameOurs, store: one, format: storedFormat, appends: appends},
-			&turnRow{name: nameOurs + ", converted", store: one, format: otherFormat, appends: appends},
-			&turnRow{name: nameCluster, store: three, format: storedFormat, appends: appends})
+	stored, converted := reading{format: storedFormat}, reading{format: otherFormat}
+	changes := func(format string) reading { return reading{format, new(peers.WindowIDs)} }
+	reads := turnRows{
+		{name: nameRedis, store: redis},
+		{name: namePostgres, store: postgres},
+		{name: nameOurs, store: one, how: stored},
+		{name: nameConverted, store: one, how: converted},
+		{name: nameCluster, store: three, how: stored},
 	}
-	reads, whole := rows[:len(rows)/2], rows[len(rows)/2:]
+	whole := turnRows{
+		{name: nameRedis, store: redis},
+		{name: nameRedis + ", only new messages", store: redis, how: changes("")},
+		{name: namePostgres, store: postgres},
+		{name: nameOurs, store: one, how: changes(storedFormat)},
+		{name: nameConverted, store: one, how: changes(otherFormat)},
+		{name: nameCluster, store: three, how: changes(storedFormat)},
+		{name: nameOurs + ", two requests, full read", store: one, how: stored},
+	}
+	for _, row := range whole {
+		row.appends = true
+	}
 	// Reads come first. They would otherwise find steps that only another format has rendered.
-	for _, part := range [][]*turnRow{reads, whole} {
+	for _, part := range []turnRows{reads, whole} {
 		if err := t.rotate(part); err != nil {
 			return "", err
 		}
 	}
+	t.turnCPU = cpus(whole.named(nameOurs).rounds)
 	t.stop(three.server)
 	first, err := t.firstRead(one)
 	if err != nil {
@@ -117,9 +134,9 @@ func (t *turnBench) fastpaca(start func() (*server, error)) (*store, error) {
 		return nil, err
 	}
 	s := &store{server: server, steps: make([]int, t.conversations)}
-	s.dial = func(conn int, format string) (peers.Session, error) {
+	s.dial = func(conn int, how reading) (peers.Session, error) {
 		addrs := s.server.addrs()
-		return peers.DialFastpaca(addrs[conn%len(addrs)], format)
+		return peers.DialFastpaca(addrs[conn%len(addrs)], how.format, how.held)
 	}
 	empty, err := server.resident()
 	if err != nil {
@@ -131,7 +148,7 @@ func (t *turnBench) fastpaca(start func() (*server, error)) (*store, error) {
 	if err := s.fill(t.agent, t.tokens); err != nil {
 		return nil, t.explain(server, err)
 	}
-	if err := t.readAll(s, storedFormat); err != nil || server.kind == kindCluster {
+	if err := s.readAll(reading{format: storedFormat}); err != nil || server.kind == kindCluster {
 		return s, err
 	}
 	full, err := server.resident()
@@ -139,17 +156,10 @@ func (t *turnBench) fastpaca(start func() (*server, error)) (*store, error) {
 		return nil, err
 	}
 	t.memory = float64(full-empty) / float64(t.conversations)
-	if err := t.readAll(s, otherFormat); err != nil {
+	if err := s.readAll(reading{format: otherFormat}); err != nil {
 		return nil, err
 	}
 	return s, t.sampleWindows(server)
-}
-
-func (t *turnBench) readAll(s *store, format string) error {
-	return s.eachConversation(format, func(i int, session peers.Session) error {
-		_, err := session.Read(contextID(turnPrefix, i))
-		return err
-	})
 }
 
 // sampleWindows sets t.last, and fails unless the windows fill the budget.
@@ -182,7 +192,12 @@ func (t *turnBench) redis() (*store, error) {
 		return nil, err
 	}
 	s := &store{server: r.server, steps: make([]int, t.conversations)}
-	s.dial = func(int, string) (peers.Session, error) { return peers.DialRedis(r.Addr, t.last) }
+	s.dial = func(_ int, how reading) (peers.Session, error) {
+		if how.held != nil {
+			return peers.DialRedis(r.Addr, peers.OnlyNew)
+		}
+		return peers.DialRedis(r.Addr, t.last)
+	}
 	return s, s.fill(t.agent, t.tokens)
 }
 
@@ -195,7 +210,7 @@ func (t *turnBench) postgres(url string) (*store, error) {
 		return session.Close()
 	}
 	s := &store{steps: make([]int, t.conversations)}
-	s.dial = func(int, string) (peers.Session, error) { return peers.DialPostgres(url, t.last) }
+	s.dial = func(int, reading) (peers.Session, error) { return peers.DialPostgres(url, t.last) }
 	if err := run(peers.PostgresTable); err != nil {
 		return nil, err
 	}
@@ -251,7 +266,7 @@ func (t *turnBench) firstRead(s *store) (latency hist.H, err error) {
 			return latency, fmt.Errorf("only %v of %d conversations have left memory", parked, t.conversations)
 		}
 	}
-	session, err := s.dial(0, storedFormat)
+	session, err := s.dial(0, reading{format: storedFormat})
 	if err != nil {
 		return latency, err
 	}
@@ -262,39 +277,4 @@ func (t *turnBench) firstRead(s *store) (latency hist.H, err error) {
 		latency.Record(time.Since(start))
 	}
 	return latency, err
-}
-
-// show adds the tables and claims to the report, and returns the table for PERF.md.
-func (t *turnBench) show(reads, whole []*turnRow, first hist.H) string {
-	const redis, postgres, ours, converted = 0, 1, 2, 3
-	percent := func(rows []*turnRow, i, of int) []float64 {
-		return scale(hist.Ratios(rates(rows[i].rounds), rates(rows[of].rounds)), 100)
-	}
-	head := []string{report.Number(float64(t.tokens), "") + " tokens", "KB a read", "reads a second", "of Redis", "server us",
-		"turns a second", "of Redis", "server us", "turn p50 / p99, ms"}
-	t.rep.Table(fmt.Sprintf("Turns of %d conversations, %d connections (medians of rounds)", t.conversations, turnConns), head...)
-	var table [][]string
-	for i, r := range reads {
-		row := []string{r.name, report.Number(float64(r.rounds[0].BodyBytes)/float64(r.rounds[0].Requests)/1000, "")}
-		for _, rows := range [][]*turnRow{reads, whole} {
-			share, cpu := percent(rows, i, redis), num(cpus(rows[i].rounds))
-			if r.store.server == nil {
-				cpu = ""
-			}
-			row = append(row, num(rates(rows[i].rounds)), report.Number(hist.Median(share), "%")+" ("+spread(share)+")", cpu)
-		}
-		row = append(row, num(scale(p50s(whole[i].rounds), 1e-3))+" / "+num(scale(p99s(whole[i].rounds), 1e-3)))
-		t.rep.Row(row...)
-		table = append(table, row)
-	}
-	id, size := fmt.Sprintf("turns.%d.", t.tokens), fmt.Sprintf(", %d tokens", t.tokens)
-	t.claim(id+"read", "reads in the stored format, of Redis'"+size, percent(reads, ours, redis), "%", atLeast(100))
-	t.claim(id+"converted", "converted reads, of Redis'"+size, percent(reads, converted, redis), "%", atLeast(80))
-	t.claim(id+"redis", "turns, of Redis'"+size, percent(whole, ours, redis), "%", atLeast(100))
-	t.claim(id+"postgres", "turns, of Postgres'"+size, scale(percent(whole, ours, postgres), 0.01), "x", atLeast(5))
-	idle := float64(first.Quantile(0.5)) / 1e6
-	t.rep.Fact(id+"idle", "first read of an idle conversation, p50"+size, idle, "ms")
-	t.rep.Fact(id+"memory", "resident memory for an active conversation"+size, t.memory/1000, "KB")
-	return markdown(head, table) + fmt.Sprintf("\nFirst read of an idle conversation: %s ms. Resident memory for an active one: %s KB.\n",
-		report.Number(idle, ""), report.Number(t.memory/1000, ""))
 }

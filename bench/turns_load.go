@@ -16,25 +16,32 @@ const turnConns = 8
 // store is a server with its conversations.
 type store struct {
 	server *server // nil for Postgres, which has many processes
-	dial   func(conn int, format string) (peers.Session, error)
+	dial   func(conn int, how reading) (peers.Session, error)
 	steps  []int // appended so far, by conversation
 	cursor int   // where the next round begins among the conversations
+}
+
+// reading says how a session reads windows.
+type reading struct {
+	format string
+	// held makes it read only what is new. Redis needs no ids for that, and leaves it empty.
+	held *peers.WindowIDs
 }
 
 // turnRow is one kind of request to one store.
 type turnRow struct {
 	name    string
 	store   *store
-	format  string
+	how     reading
 	appends bool // a whole turn, not only a read
 	rounds  []report.Round
 }
 
 // each runs f on all connections at once.
-func (s *store) each(format string, f func(conn int, session peers.Session) error) error {
+func (s *store) each(how reading, f func(conn int, session peers.Session) error) error {
 	var sessions [turnConns]peers.Session
 	for i := range sessions {
-		session, err := s.dial(i, format)
+		session, err := s.dial(i, how)
 		if err != nil {
 			return err
 		}
@@ -51,8 +58,8 @@ func (s *store) each(format string, f func(conn int, session peers.Session) erro
 }
 
 // eachConversation runs f once for each conversation.
-func (s *store) eachConversation(format string, f func(i int, session peers.Session) error) error {
-	return s.each(format, func(conn int, session peers.Session) error {
+func (s *store) eachConversation(how reading, f func(i int, session peers.Session) error) error {
+	return s.each(how, func(conn int, session peers.Session) error {
 		for i := conn; i < len(s.steps); i += turnConns {
 			if err := f(i, session); err != nil {
 				return err
@@ -64,10 +71,18 @@ func (s *store) eachConversation(format string, f func(i int, session peers.Sess
 
 // fill gives each conversation a history that is somewhat longer than the budget.
 func (s *store) fill(a *agent, tokens int) error {
-	return s.eachConversation(storedFormat, func(i int, session peers.Session) error {
+	return s.eachConversation(reading{}, func(i int, session peers.Session) error {
 		var messages [][]byte
 		messages, s.steps[i] = a.history(i, tokens)
 		return session.Append(contextID(turnPrefix, i), messages)
+	})
+}
+
+// readAll reads each conversation once.
+func (s *store) readAll(how reading) error {
+	return s.eachConversation(how, func(i int, session peers.Session) error {
+		_, err := session.Read(contextID(turnPrefix, i))
+		return err
 	})
 }
 
@@ -86,17 +101,22 @@ func (r *turnRow) measure(a *agent, duration time.Duration) error {
 		}
 		return d
 	}
+	if r.how.held != nil && s.server.kind != kindRedis {
+		// Other rows have appended since the last round. An application would hold those windows.
+		if err := s.readAll(r.how); err != nil {
+			return err
+		}
+	}
 	before := cpu()
-	err := s.each(r.format, func(conn int, session peers.Session) (err error) {
+	err := s.each(r.how, func(conn int, session peers.Session) (err error) {
 		var mine hist.H
 		read, start := 0, time.Now()
 		for k, now := s.cursor, start; now.Sub(start) < duration && err == nil; k++ {
 			i, size := (k*turnConns+conn)%len(s.steps), 0
 			if r.appends {
-				err = session.Append(contextID(turnPrefix, i), a.step(i, s.steps[i]))
+				size, err = session.Turn(contextID(turnPrefix, i), a.step(i, s.steps[i]))
 				s.steps[i]++
-			}
-			if err == nil {
+			} else {
 				size, err = session.Read(contextID(turnPrefix, i))
 			}
 			took := time.Since(now)

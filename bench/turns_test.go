@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/fastpaca/context-store/bench/peers"
 	"github.com/fastpaca/context-store/bench/proc"
 	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/internal/testos"
@@ -27,12 +28,18 @@ func TestTurnsAreStored(t *testing.T) {
 	before, err := b.storedSeqs(s.server, turnPrefix, turnConns)
 	require.NoError(t, err)
 
-	row := &turnRow{store: s, format: otherFormat, appends: true}
+	row := &turnRow{store: s, how: reading{format: otherFormat}, appends: true}
 	require.NoError(t, row.measure(a, 50*time.Millisecond))
 	got := row.rounds[0]
 	require.NoError(t, b.checkSeqs(s.server, turnPrefix, turnConns, before+2*got.Requests))
 	require.Greater(t, got.BodyBytes/got.Requests, uint64(10_000))
 
-	row.format = "unknown"
+	changes := &turnRow{store: s, how: reading{otherFormat, new(peers.WindowIDs)}, appends: true}
+	require.NoError(t, changes.measure(a, 50*time.Millisecond))
+	turns := got.Requests + changes.rounds[0].Requests
+	require.NoError(t, b.checkSeqs(s.server, turnPrefix, turnConns, before+2*turns))
+	require.Less(t, changes.rounds[0].BodyBytes/changes.rounds[0].Requests, got.BodyBytes/got.Requests)
+
+	row.how.format = "unknown"
 	require.ErrorContains(t, row.measure(a, time.Millisecond), "invalid_query")
 }

@@ -5,9 +5,12 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"net"
 	"net/netip"
+	"slices"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -20,6 +23,8 @@ type Session interface {
 	Append(id string, messages [][]byte) error
 	// Read fetches what the model gets of a conversation, and returns its size in bytes.
 	Read(id string) (size int, err error)
+	// Turn is Append and then Read, in one round trip where the session can do that.
+	Turn(id string, messages [][]byte) (size int, err error)
 	Close() error
 }
 
@@ -45,29 +50,86 @@ func (w *wire) send() error {
 	return err
 }
 
-type httpSession struct {
-	wire
-	query string
+// appendThenRead is a Turn of two round trips.
+func appendThenRead(s Session, id string, messages [][]byte) (int, error) {
+	if err := s.Append(id, messages); err != nil {
+		return 0, err
+	}
+	return s.Read(id)
 }
 
-// DialFastpaca returns a session that reads windows in a format.
-func DialFastpaca(addr netip.AddrPort, format string) (Session, error) {
+// WindowIDs are the ids of the windows that an application holds, by conversation. Sessions may
+// share them.
+type WindowIDs struct{ byConversation sync.Map }
+
+type httpSession struct {
+	wire
+	format string
+	held   *WindowIDs // nil: windows are read in full
+	end    []byte     // the last bytes of the newest response
+}
+
+// DialFastpaca returns a session that reads windows in a format. With held, it requests only what
+// has changed, and a turn is one request.
+func DialFastpaca(addr netip.AddrPort, format string, held *WindowIDs) (Session, error) {
 	w, err := dial(addr)
-	return &httpSession{w, "/context?format=" + format}, err
+	return &httpSession{wire: w, format: format, held: held}, err
 }
 
 func (s *httpSession) Append(id string, messages [][]byte) error {
-	body := bytes.Join(messages, []byte(","))
-	s.out = fmt.Appendf(s.out[:0], "POST /v1/contexts/%s/messages HTTP/1.1\r\nHost: bench\r\nContent-Type: application/json\r\n"+
-		"Content-Length: %d\r\n\r\n{\"messages\":[%s]}", id, len(body)+len(`{"messages":[]}`), body)
-	_, err := s.exchange()
+	_, err := s.post(id, "", messages)
 	return err
 }
 
-func (s *httpSession) Read(id string) (int, error) {
-	s.out = fmt.Appendf(s.out[:0], "GET /v1/contexts/%s%s HTTP/1.1\r\nHost: bench\r\n\r\n", id, s.query)
+func (s *httpSession) post(id, query string, messages [][]byte) (int, error) {
+	body := bytes.Join(messages, []byte(","))
+	s.out = fmt.Appendf(s.out[:0], "POST /v1/contexts/%s/messages%s HTTP/1.1\r\nHost: bench\r\nContent-Type: application/json\r\n"+
+		"Content-Length: %d\r\n\r\n{\"messages\":[%s]}", id, query, len(body)+len(`{"messages":[]}`), body)
 	return s.exchange()
 }
+
+func (s *httpSession) Read(id string) (int, error) {
+	s.out = fmt.Appendf(s.out[:0], "GET /v1/contexts/%s/context?%s HTTP/1.1\r\nHost: bench\r\n\r\n", id, s.windowQuery(id))
+	size, err := s.exchange()
+	if err != nil || s.held == nil {
+		return size, err
+	}
+	return size, s.holdWindow(id)
+}
+
+func (s *httpSession) Turn(id string, messages [][]byte) (int, error) {
+	if s.held == nil {
+		return appendThenRead(s, id, messages)
+	}
+	size, err := s.post(id, "?window=true&"+s.windowQuery(id), messages)
+	if err != nil {
+		return 0, err
+	}
+	return size, s.holdWindow(id)
+}
+
+func (s *httpSession) windowQuery(id string) string {
+	if s.held == nil {
+		return "format=" + s.format
+	}
+	value, _ := s.held.byConversation.Load(id)
+	since, _ := value.(string)
+	return "format=" + s.format + "&since=" + since
+}
+
+// holdWindow notes the window id that the newest response ends with.
+func (s *httpSession) holdWindow(id string) error {
+	_, rest, found := bytes.Cut(s.end, []byte(`"window_id":"`))
+	if !found {
+		return fmt.Errorf("%.60q returned no window: %s", s.out, s.end)
+	}
+	since, _, _ := bytes.Cut(rest, []byte(`"`))
+	s.held.byConversation.Store(id, string(since))
+	return nil
+}
+
+// endBytes is enough of a response for its window id.
+const endBytes = 160
 
 // exchange sends the request and returns the size of a successful response's body.
 func (s *httpSession) exchange() (size int, err error) {
@@ -90,38 +152,70 @@ func (s *httpSession) exchange() (size int, err error) {
 		body, _ := s.in.Peek(min(size, 400))
 		return 0, fmt.Errorf("%.60q failed: %s", s.out, body)
 	}
-	return s.in.Discard(size)
+	last := min(size, endBytes)
+	if _, err := s.in.Discard(size - last); err != nil {
+		return 0, err
+	}
+	s.end = slices.Grow(s.end[:0], last)[:last]
+	_, err = io.ReadFull(s.in, s.end)
+	return size, err
 }
 
 type redisSession struct {
 	wire
-	from string
+	last int
 }
 
+// OnlyNew makes the turns of a Redis session return only the messages that they have appended, as
+// to an application that keeps its own copy of each conversation.
+const OnlyNew = 0
+
 // DialRedis returns a session that keeps a list for each conversation and reads its last messages.
+// The two commands of a turn are pipelined.
 func DialRedis(addr netip.AddrPort, last int) (Session, error) {
 	w, err := dial(addr)
-	return &redisSession{w, strconv.Itoa(-last)}, err
+	return &redisSession{w, last}, err
 }
 
 func (s *redisSession) Append(id string, messages [][]byte) error {
+	s.out = redisPush(s.out[:0], id, messages)
+	_, err := s.exchange(1)
+	return err
+}
+
+func (s *redisSession) Read(id string) (int, error) {
+	s.out = redisRange(s.out[:0], id, s.last)
+	return s.exchange(1)
+}
+
+func (s *redisSession) Turn(id string, messages [][]byte) (int, error) {
+	last := s.last
+	if last == OnlyNew {
+		last = len(messages)
+	}
+	s.out = redisPush(s.out[:0], id, messages)
+	s.out = redisRange(s.out, id, last)
+	return s.exchange(2)
+}
+
+func redisPush(dst []byte, id string, messages [][]byte) []byte {
 	words := []string{"RPUSH", id}
 	for _, m := range messages {
 		words = append(words, string(m))
 	}
-	_, err := s.exchange(words...)
-	return err
+	return redisCommand(dst, words...)
 }
 
-func (s *redisSession) Read(id string) (int, error) { return s.exchange("LRANGE", id, s.from, "-1") }
+func redisRange(dst []byte, id string, last int) []byte {
+	return redisCommand(dst, "LRANGE", id, strconv.Itoa(-last), "-1")
+}
 
-// exchange sends a command and returns the size of the strings in the response.
-func (s *redisSession) exchange(words ...string) (size int, err error) {
-	s.out = redisCommand(s.out[:0], words...)
+// exchange sends so many commands from s.out, and returns the size of the strings in the responses.
+func (s *redisSession) exchange(commands int) (size int, err error) {
 	if err := s.send(); err != nil {
 		return 0, err
 	}
-	for left := 1; left > 0; left-- {
+	for left := commands; left > 0; left-- {
 		line, err := s.in.ReadSlice('\n')
 		if err != nil {
 			return 0, err
@@ -186,6 +280,10 @@ func (s *postgresSession) Read(id string) (size int, err error) {
 		size += len(rows.RawValues()[0])
 	}
 	return size, rows.Err()
+}
+
+func (s *postgresSession) Turn(id string, messages [][]byte) (int, error) {
+	return appendThenRead(s, id, messages)
 }
 
 func (s *postgresSession) Close() error { return s.conn.Close(context.Background()) }

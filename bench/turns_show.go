@@ -1,0 +1,63 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/fastpaca/context-store/bench/hist"
+	"github.com/fastpaca/context-store/bench/report"
+)
+
+// turnRows are the rows of one table.
+type turnRows []*turnRow
+
+func (rows turnRows) named(name string) *turnRow {
+	return rows[slices.IndexFunc(rows, func(r *turnRow) bool { return r.name == name })]
+}
+
+// percent returns the throughput of one row in percent of another's, round by round.
+func (rows turnRows) percent(name, of string) []float64 {
+	return scale(hist.Ratios(rates(rows.named(name).rounds), rates(rows.named(of).rounds)), 100)
+}
+
+// show adds the tables and claims to the report, and returns the tables for PERF.md.
+func (t *turnBench) show(reads, whole turnRows, first hist.H) string {
+	tables := t.showRows("reads", reads) + "\n" + t.showRows("turns", whole)
+
+	id, size := fmt.Sprintf("turns.%d.", t.tokens), fmt.Sprintf(", %d tokens", t.tokens)
+	// A long window gains most from sending only what has changed.
+	ofRedis, clusterRival := 100.0, namePostgres
+	if t.tokens >= 100_000 {
+		ofRedis, clusterRival = 300, nameRedis
+	}
+	t.claim(id+"read", "reads in the stored format, of Redis'"+size, reads.percent(nameOurs, nameRedis), "%", atLeast(100))
+	t.claim(id+"converted", "converted reads, of Redis'"+size, reads.percent(nameConverted, nameRedis), "%", atLeast(80))
+	t.claim(id+"redis", "turns, of Redis' with full reads"+size, whole.percent(nameOurs, nameRedis), "%", atLeast(ofRedis))
+	t.claim(id+"postgres", "turns, of Postgres'"+size, scale(whole.percent(nameOurs, namePostgres), 0.01), "x", atLeast(5))
+	t.claim(id+"cluster", "turns on three nodes, of "+clusterRival+"'"+size, whole.percent(nameCluster, clusterRival), "%", atLeast(100))
+	idle := float64(first.Quantile(0.5)) / 1e6
+	t.rep.Fact(id+"idle", "first read of an idle conversation, p50"+size, idle, "ms")
+	t.rep.Fact(id+"memory", "resident memory for an active conversation"+size, t.memory/1000, "KB")
+	return tables + fmt.Sprintf("\nFirst read of an idle conversation: %s ms. Resident memory for an active one: %s KB.\n",
+		report.Number(idle, ""), report.Number(t.memory/1000, ""))
+}
+
+// showRows adds one table to the report, and returns it as Markdown.
+func (t *turnBench) showRows(what string, rows turnRows) string {
+	head := []string{what + ", " + report.Number(float64(t.tokens), "") + " tokens", "KB returned", "a second", "of Redis", "server us", "p50 / p99, ms"}
+	t.rep.Table(fmt.Sprintf("%d conversations, %d connections (medians of rounds)", t.conversations, turnConns), head...)
+	var table [][]string
+	for _, r := range rows {
+		kilobytes := col(r.rounds, func(r report.Round) float64 { return float64(r.BodyBytes) / float64(r.Requests) / 1000 })
+		share := rows.percent(r.name, nameRedis)
+		cpu := num(cpus(r.rounds))
+		if r.store.server == nil {
+			cpu = ""
+		}
+		latency := num(scale(p50s(r.rounds), 1e-3)) + " / " + num(scale(p99s(r.rounds), 1e-3))
+		row := []string{r.name, num(kilobytes), num(rates(r.rounds)), report.Number(hist.Median(share), "%") + " (" + spread(share) + ")", cpu, latency}
+		t.rep.Row(row...)
+		table = append(table, row)
+	}
+	return markdown(head, table)
+}
