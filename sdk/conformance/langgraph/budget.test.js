@@ -8,7 +8,7 @@ import { createAgent, tool } from 'langchain';
 import { z } from 'zod';
 import { FastpacaSaver } from '@fastpaca/fastpaca/langgraph';
 import { QUESTIONS, checkPrompts, resultOf } from '../budget.js';
-import { all, chatGraph, client, contextOf, newThread } from './rig.js';
+import { all, baseUrl, chatGraph, client, contextOf, newThread } from './rig.js';
 
 // Each step of a graph handles all messages, so the loop is shorter than that of the other adapters.
 // Its results still add up to more than twice the budget.
@@ -41,6 +41,19 @@ for (const [name, serde] of [["the server's window", undefined], ['the local win
     assert.equal(state.messages.length, 2 * STEPS + 2 * QUESTIONS.length);
   });
 }
+
+test('a step appends and reads in one request, which returns only its new messages', async () => {
+  const windows = [];
+  async function watch(url, init) {
+    const response = await fetch(url, init);
+    if (new URL(url).searchParams.has('since')) windows.push((await response.clone().json()).window);
+    return response;
+  }
+  const saver = new FastpacaSaver({ baseUrl, fetch: watch, budgetTokens: 100 * BUDGET });
+  const agent = createAgent({ model: new Clerk({}), tools: [shelf], checkpointer: saver, middleware: [saver.middleware()] });
+  await agent.invoke({ messages: QUESTIONS[0] }, { ...newThread(), recursionLimit: 4 * STEPS, durability: 'exit' });
+  assert.deepEqual(windows.map(window => window?.messages.length), [1, ...Array(STEPS).fill(2)]);
+});
 
 for (const [name, messageOf] of [['an object', content => ({ role: 'user', content })], ['a message', content => new HumanMessage({ content })]]) {
   test(`checkpoints share one copy of an image in ${name}`, async () => {

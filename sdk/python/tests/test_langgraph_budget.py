@@ -5,6 +5,7 @@ import json
 import random
 import unittest
 from typing import Any, NamedTuple
+from unittest import mock
 
 from budget import BUDGET, QUESTIONS, STEPS, check_prompts, shelf
 from graphs import Model, chat_graph, new_thread
@@ -60,6 +61,18 @@ class Budget(unittest.TestCase):
                 state = agent.invoke({"messages": [question]}, config, durability="exit")
             check_prompts(self, model.prompts)
             self.assertEqual(len(state["messages"]), 2 * STEPS + 2 * len(QUESTIONS))
+
+    def test_step_appends_and_reads_in_one_request(self) -> None:
+        model = Clerk(prompts=[])
+        middleware = [self.saver.middleware()]
+        agent = create_agent(model, [shelf], checkpointer=self.saver, middleware=middleware)
+        config = {**self.config, "recursion_limit": 4 * STEPS}
+        transport = self.client._core._transport
+        with mock.patch.object(transport, "call", wraps=transport.call) as call:
+            agent.invoke({"messages": [QUESTIONS[0]]}, config, durability="exit")
+        requests = [one.args[0] for one in call.call_args_list]
+        reads = [request.method for request in requests if "since=" in request.path]
+        self.assertEqual(reads, ["POST"] * len(model.prompts))
 
     def check_photo(self, size: int, message_of: Any) -> None:
         url = (

@@ -75,6 +75,24 @@ export async function readWindow<M>(
   }
 }
 
+/**
+ * Appends messages if the conversation has this version, and returns the window with them. The
+ * window is missing if only it has failed: `windowOf` then copes with the failure, or throws it.
+ */
+export async function appendAndRead<M>(
+  context: Context,
+  messages: readonly object[],
+  options: { ifVersion: number | undefined; budgetTokens: number | undefined },
+): Promise<{ version: number; window?: M[] }> {
+  try {
+    const turn = await context.turn<M>(messages, options);
+    return { version: turn.appended.version, window: turn.messages };
+  } catch (error) {
+    if (error instanceof FastpacaError && error.appended) return { version: error.appended.version };
+    throw error;
+  }
+}
+
 /** Appends messages to a conversation, which it makes with these settings if there is none. */
 export async function append(
   client: FastpacaClient,

@@ -1,5 +1,5 @@
 /** The context of one LangGraph thread: guarded writes, and a cache of what it holds. */
-import { batches, found } from './adapters.js';
+import { appendAndRead, batches, found, windowOf } from './adapters.js';
 import type { Context } from './context.js';
 import { hasCode } from './errors.js';
 import { planEdits, type List, type LiveEntry } from './langgraph-diff.js';
@@ -167,6 +167,26 @@ export class Thread {
     }
   }
 
+  /**
+   * Makes these messages the live view, and returns its window. The request that appends the last
+   * of them also reads it.
+   */
+  async showAndRead(settings: () => ContextConfig, keys: readonly string[], budgetTokens: number | undefined): Promise<Entry[]> {
+    let window: Entry[] | undefined;
+    await this.write(settings, async () => {
+      await this.show(keys);
+      const last = [...batches(this.pending)].at(-1);
+      if (!last) return;
+      this.pending.length -= last.length;
+      await this.appendPending();
+      const turn = await appendAndRead<Entry>(this.context, last, { ifVersion: this.version, budgetTokens });
+      this.version = turn.version;
+      this.lastSeq += last.length;
+      window = turn.window;
+    });
+    return window ?? windowOf<Entry>(this.context, budgetTokens);
+  }
+
   /** Adds a record to the current write, and returns the seq that it will have. */
   addRecord(record: object): number {
     const seq = this.lastSeq + this.pending.push(record);
@@ -211,12 +231,17 @@ export class Thread {
     await this.show((await this.liveView()).flatMap(({ key }) => key ?? []));
   }
 
-  /** Appends the pending entries, and takes the records among them out of the live view. */
-  private async commit(): Promise<void> {
+  private async appendPending(): Promise<void> {
     for (const batch of batches(this.pending)) {
       this.version = (await this.context.append(batch, { ifVersion: this.version })).version;
       this.lastSeq += batch.length;
     }
+    this.pending = [];
+  }
+
+  /** Appends the pending entries, and takes the records among them out of the live view. */
+  private async commit(): Promise<void> {
+    await this.appendPending();
     if (this.firstRecord === undefined) return;
     try {
       this.version = (await this.context.rewrite(this.firstRecord, [], { ifVersion: this.version })).version;

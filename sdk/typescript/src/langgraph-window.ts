@@ -1,6 +1,5 @@
 /** Turns a thread's window, or a list that is not the thread's, into the messages for the model. */
 import type { BaseMessage } from '@langchain/core/messages';
-import { windowOf } from './adapters.js';
 import { estimate, fit, type Kind, type Measure } from './fit.js';
 import { messageOf } from './langgraph-messages.js';
 import { RECORD_ROLE, type Entry, type Packer } from './langgraph-records.js';
@@ -8,10 +7,10 @@ import type { Thread } from './langgraph-thread.js';
 
 const KINDS: Record<string, Kind> = { system: 'system', human: 'user', tool: 'result' };
 
-/** Returns the server's window. The live view must have been set just before. */
-export async function storedWindow(thread: Thread, packer: Packer, budgetTokens: number | undefined): Promise<BaseMessage[]> {
+/** Returns the messages of the server's window. The live view must have been set just before. */
+export async function storedWindow(thread: Thread, packer: Packer, window: readonly Entry[]): Promise<BaseMessage[]> {
   const own = new Set((await thread.liveView()).filter(({ key }) => key).map(({ seq }) => seq));
-  const entries = (await windowOf<Entry>(thread.context, budgetTokens)).filter(({ role }) => role !== RECORD_ROLE);
+  const entries = window.filter(({ role }) => role !== RECORD_ROLE);
   // Another writer may be a browser. Its metadata must not reach the serializer, or choose a role.
   return Promise.all(entries.map(entry => messageOf(own.has(entry.seq) ? entry : { ...entry, metadata: undefined }, packer)));
 }

@@ -117,9 +117,9 @@ export class FastpacaSaver extends BaseCheckpointSaver {
         return localWindow(messages, budgetTokens ?? (await thread.context.info()).token_budget);
       }
       // LangGraph saves checkpoints in the background, so the live view may be a step behind.
-      await this.show(thread, keys, config, budgetTokens);
+      const window = await thread.showAndRead(() => this.settings(config, budgetTokens), keys, budgetTokens);
       thread.hookCheckpoint = config.configurable?.checkpoint_map?.[''] ?? '';
-      return storedWindow(thread, this.packer, budgetTokens);
+      return storedWindow(thread, this.packer, window);
     });
   }
 
@@ -263,8 +263,8 @@ export class FastpacaSaver extends BaseCheckpointSaver {
     return thread.serial(undefined, async () => ((await thread.refresh()) ? task(new Reader(thread, this.packer)) : undefined));
   }
 
-  private show(thread: Thread, keys: string[], config: RunnableConfig, budgetTokens?: number): Promise<void> {
-    const settings = (): ContextConfig => this.settings(config, budgetTokens);
+  private show(thread: Thread, keys: string[], config: RunnableConfig): Promise<void> {
+    const settings = (): ContextConfig => this.settings(config);
     return thread.write(settings, () => thread.show(keys));
   }
 

@@ -285,10 +285,10 @@ class FastpacaSaver(BaseCheckpointSaver[Any]):
             if self._messages_key is None or ("|" in namespace and not _extends(thread, messages)):
                 return trim(plain, budget or thread.context.info()["token_budget"])
             # LangGraph stores checkpoints in the background, so the live view may be behind.
-            thread.show(serde, messages)
+            window = thread.show(serde, messages, {"budget_tokens": budget})
             running = config["configurable"].get("checkpoint_map", {}).get("", "")
             thread.shown = max(thread.shown, running)
-            return read_window(thread, messages, budget)
+            return read_window(thread, messages, budget, window)
 
         return lambda: self._write(thread, config, attempt, budget)
 

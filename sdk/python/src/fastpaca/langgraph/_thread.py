@@ -14,7 +14,7 @@ from langgraph.checkpoint.serde.base import SerializerProtocol
 from .._adapters import batches
 from .._sync import Context
 from ..errors import FastpacaError
-from ..types import ContextInfo, Message, Settings
+from ..types import ContextInfo, Message, Settings, Window, WindowOptions
 from ._delta import Replayed
 from ._live import Entry, plan
 from ._messages import encode, is_own
@@ -152,8 +152,16 @@ class Thread:
         live = [(self.keys.get(one.seq), one.seq) for one in self.live if one.kind == "own"]
         return Batch(serde, self._last_seq, self.seqs, live, self.lists)
 
-    def show(self, serde: SerializerProtocol, messages: Sequence[Keyed]) -> None:
-        """Makes the saver's messages in the live view equal to these."""
+    def show(
+        self,
+        serde: SerializerProtocol,
+        messages: Sequence[Keyed],
+        read: WindowOptions | None = None,
+    ) -> Window | None:
+        """Makes the saver's messages in the live view equal to these.
+
+        With `read`, the last append also reads the window. It is None if no append has read it.
+        """
         edits, rewrite_from, new = plan(self.live, self.keys, messages)
         for entry, replacement in edits:
             if replacement is None:
@@ -165,10 +173,13 @@ class Thread:
             changed = self.context.rewrite(rewrite_from.seq, if_version=self._version)
             self._version = changed["version"]
             del self.live[self.live.index(rewrite_from) :]
-        done = 0
+        done, window = 0, None
         for batch in batches([encode(serde, message) for _, message in new]):
-            self._append_messages(serde, new[done : done + len(batch)], batch)
-            done += len(batch)
+            end = done + len(batch)
+            reading = read if end == len(new) else None
+            window = self._append_messages(serde, new[done:end], batch, reading)
+            done = end
+        return window
 
     def _replace(self, serde: SerializerProtocol, entry: Entry, keyed: Keyed) -> None:
         try:
@@ -185,22 +196,27 @@ class Thread:
         self.live[self.live.index(entry)] = entry._replace(seq=put["seq"])
 
     def _append_messages(
-        self, serde: SerializerProtocol, messages: Sequence[Keyed], stored: list[Message]
-    ) -> None:
+        self,
+        serde: SerializerProtocol,
+        messages: Sequence[Keyed],
+        stored: list[Message],
+        read: WindowOptions | None = None,
+    ) -> Window | None:
         try:
-            self._append(stored)
+            window = self._append(stored, read)
         except FastpacaError as error:
             if error.code != "invalid_message":
                 raise
             if len(messages) > 1:  # find the message that the server rejects
                 for at in range(len(messages)):
                     self._append_messages(serde, messages[at : at + 1], stored[at : at + 1])
-                return
-            self._append([encode(serde, messages[0].message, text_only=True)])
+                return None
+            window = self._append([encode(serde, messages[0].message, text_only=True)], read)
         first = self._last_seq - len(stored) + 1
         for seq, (keyed, one) in enumerate(zip(messages, stored, strict=True), first):
             self.live.append(Entry(seq, one.get("id"), "own"))
             self._remember(keyed.key, seq)
+        return window
 
     def commit(self, batch: Batch) -> None:
         """Appends records, and then takes them out of the live view."""
@@ -227,9 +243,21 @@ class Thread:
             if error.code not in _STALE:
                 raise
 
-    def _append(self, entries: list[Message]) -> None:
-        appended = self.context.append_all(entries, if_version=self._version)
+    def _append(self, entries: list[Message], read: WindowOptions | None = None) -> Window | None:
+        window = None
+        if read is None:
+            appended = self.context.append_all(entries, if_version=self._version)
+        else:
+            try:
+                window = self.context.turn(entries, if_version=self._version, **read)
+                appended = window["appended"]
+            except FastpacaError as error:
+                if error.appended is None:
+                    raise
+                # Only the window has failed. A separate read copes with that, or raises it.
+                appended = error.appended
         self._version, self._last_seq = appended["version"], appended["results"][-1]["seq"]
+        return window
 
 
 def _entry(stored: Message) -> Entry:

@@ -20,15 +20,18 @@ _KINDS: dict[str, Kind] = {"system": "system", "human": "user", "tool": "result"
 
 
 def read_window(
-    thread: Thread, messages: Sequence[Keyed], budget_tokens: int | None
+    thread: Thread, messages: Sequence[Keyed], budget_tokens: int | None, stored: Window | None
 ) -> list[BaseMessage]:
     """Returns the server's window of a live view that has these messages.
+
+    `stored` is that window, if an append has returned it already.
 
     It hands back the caller's own messages, and deserializes nothing: anyone who may append to the
     conversation can forge the metadata of an entry.
     """
     by_key = dict(messages)
-    stored = run(window_of(thread.context._core, budget_tokens))
+    if stored is None:
+        stored = run(window_of(thread.context._core, budget_tokens))
     thread.expect(stored["version"])
     invalid = _invalid_thinking(thread, stored, budget_tokens)
     window: list[BaseMessage] = []
