@@ -252,9 +252,6 @@ type Erasure struct {
 }
 
 func (c *Conversation) erase(ctx context.Context, method, path string, query url.Values) (*Erasure, error) {
-	if method == http.MethodPost {
-		defer c.client.windows.forget(c.id)
-	}
 	e := &Erasure{}
 	if err := c.client.call(ctx, Request{Method: method, Path: path, Query: query}, e, "purged_at"); err != nil {
 		return nil, err

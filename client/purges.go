@@ -35,7 +35,6 @@ func (f *PurgeFilter) request(dryRun bool) Request {
 // PurgeConversations permanently erases all conversations that match, for example those of a user.
 // It needs an admin key. After an error some may be purged; call it again.
 func (c *Client) PurgeConversations(ctx context.Context, filter PurgeFilter) (*PurgeReceipt, error) {
-	defer c.windows.clear()
 	return c.purgeReceipt(ctx, filter.request(false))
 }
 

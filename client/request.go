@@ -72,6 +72,9 @@ func (c *Client) do(ctx context.Context, r *Request) (status int, answer []byte,
 	if err != nil {
 		return 0, nil, err
 	}
+	if r.method() == http.MethodPost && purgePath.MatchString(r.Path) {
+		defer c.windows.purge() // a purge that has failed may have taken effect, too
+	}
 	key := r.Key
 	if key == "" && r.method() != http.MethodGet && r.method() != http.MethodHead {
 		key = rand.Text()

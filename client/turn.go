@@ -24,6 +24,7 @@ func (c *Conversation) Turn(ctx context.Context, messages any, write *WriteOptio
 	r.optional = slices.Collect(maps.Keys(query))
 	response, err := c.writeOrCreate(ctx, r, body, write)
 	if err != nil {
+		c.forgetIfGone(err)
 		return nil, nil, err
 	}
 	var window *Window

@@ -106,12 +106,18 @@ func (c *Conversation) Window(ctx context.Context, opts *WindowOptions) (*Window
 	r := Request{Path: c.path("/context"), Query: query, optional: []string{"since"}}
 	var response windowResponse
 	if err := c.client.call(ctx, r, &response, "messages"); err != nil {
-		if errors.Is(err, ErrNotFound) {
-			c.client.windows.forget(c.id) // it was purged, or has expired
-		}
+		c.forgetIfGone(err)
 		return nil, err
 	}
 	return c.assemble(held, &response)
+}
+
+// forgetIfGone drops the cached windows if another process has purged the conversation, or it has
+// expired.
+func (c *Conversation) forgetIfGone(err error) {
+	if errors.Is(err, ErrNotFound) {
+		c.client.windows.forget(c.id)
+	}
 }
 
 // windowQuery returns the parameters of a window, and the window that "since" names. held is nil if

@@ -3,7 +3,9 @@ package client
 import (
 	"bytes"
 	lru "container/list"
+	"regexp"
 	"sync"
+	"time"
 )
 
 const (
@@ -11,7 +13,12 @@ const (
 	defaultWindowCacheBytes = 32 << 20
 	// heldOverhead is what a window or a message takes in the cache beside its JSON.
 	heldOverhead = 128
+	// maxHeldAge is how long an unread window stays: another process may have purged its text.
+	maxHeldAge = 15 * time.Minute
 )
+
+// purgePath matches the paths of all purges, which are POST requests.
+var purgePath = regexp.MustCompile(`/(purges?|purge/if)(\?|$)`)
 
 // windowKey names a window in the cache. The other options of a read need not be part of it: the
 // server compares the messages themselves, and resends those that differ.
@@ -24,6 +31,8 @@ type heldWindow struct {
 	id       string
 	messages []Message
 	size     int
+	readAt   time.Time
+	purges   int // the cache's count when the read began
 }
 
 // windowCache holds the windows that were read last.
@@ -32,16 +41,20 @@ type windowCache struct {
 	entries map[windowKey]*lru.Element
 	used    lru.List // of *heldWindow, the most recently stored first
 	size    int
+	purges  int
 }
 
 // get returns an empty window if the cache has none.
 func (c *windowCache) get(key windowKey) *heldWindow {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	for c.used.Len() > 0 && time.Since(c.used.Back().Value.(*heldWindow).readAt) >= maxHeldAge {
+		c.remove(c.used.Back())
+	}
 	if e := c.entries[key]; e != nil {
 		return e.Value.(*heldWindow)
 	}
-	return &heldWindow{key: key}
+	return &heldWindow{key: key, purges: c.purges}
 }
 
 // put stores a window, and evicts the oldest ones beyond limit bytes.
@@ -52,6 +65,9 @@ func (c *windowCache) put(w *heldWindow, limit int) {
 		c.remove(e)
 	}
 	if w.size > limit { // it would evict all others, and still not fit
+		return
+	}
+	if w.purges != c.purges { // a purge has overtaken its read
 		return
 	}
 	if c.entries == nil {
@@ -70,7 +86,7 @@ func (c *windowCache) remove(e *lru.Element) {
 	c.size -= w.size
 }
 
-// forget drops the windows of a conversation, so that purged text does not stay in memory.
+// forget drops the windows of a conversation.
 func (c *windowCache) forget(conversation string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -81,17 +97,19 @@ func (c *windowCache) forget(conversation string) {
 	}
 }
 
-// clear drops all windows.
-func (c *windowCache) clear() {
+// purge drops all windows after a purge. Recall and forks bring its text to other conversations.
+func (c *windowCache) purge() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.entries, c.size = nil, 0
 	c.used.Init()
+	c.purges++
 }
 
 // next returns the window that keeps the first messages of w, followed by added.
 func (w *heldWindow) next(id string, kept int, added []Message) *heldWindow {
-	next := &heldWindow{key: w.key, id: id, size: heldOverhead + len(w.key.conversation) + len(id)}
+	next := &heldWindow{key: w.key, id: id, readAt: time.Now(), purges: w.purges}
+	next.size = heldOverhead + len(w.key.conversation) + len(id)
 	next.messages = make([]Message, 0, kept+len(added))
 	next.messages = append(next.messages, w.messages[:kept]...)
 	next.messages = append(next.messages, added...)

@@ -6,6 +6,8 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -48,6 +50,10 @@ func TestPurgedTextLeavesTheWindowCache(t *testing.T) {
 		"context":   {erased, func(c *Client) { _, _ = c.Conversation("a").Purge(t.Context()) }},
 		"message":   {erased, func(c *Client) { _, _ = c.Conversation("a").PurgeMessage(t.Context(), Ref{Seq: 1}) }},
 		"filter":    {erased, func(c *Client) { _, _ = c.PurgeConversations(t.Context(), PurgeFilter{}) }},
+		"guarded":   {erased, func(c *Client) { _, _ = c.Conversation("a").PurgeIf(t.Context(), 1) }},
+		"recalled":  {erased, func(c *Client) { _, _ = c.Conversation("b").Purge(t.Context()) }},
+		"raw":       {erased, func(c *Client) { _ = c.Do(t.Context(), Request{Method: "POST", Path: "/v1/contexts/a/purge"}, nil) }},
+		"turn":      {gone, func(c *Client) { _, _, _ = c.Conversation("a").Turn(t.Context(), User("x"), nil, nil) }},
 		"elsewhere": {gone, func(c *Client) { _, _ = c.Conversation("a").Window(t.Context(), nil) }},
 	} {
 		store, _ := mock(t, windowOf(0, "id", "secret"), c.response)
@@ -58,6 +64,30 @@ func TestPurgedTextLeavesTheWindowCache(t *testing.T) {
 		require.Empty(t, store.windows.entries, name)
 		require.Zero(t, store.windows.size, name)
 	}
+}
+
+func TestWindowThatAPurgeOvertakesIsNotCached(t *testing.T) {
+	var cache windowCache
+	key := windowKey{conversation: "a"}
+	held := cache.get(key)
+	cache.purge()
+	cache.put(held.next("before", 0, []Message{User("secret")}), defaultWindowCacheBytes)
+	require.Empty(t, cache.entries)
+	cache.put(cache.get(key).next("after", 0, nil), defaultWindowCacheBytes)
+	require.Equal(t, "after", cache.get(key).id)
+}
+
+func TestUnreadWindowExpires(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var cache windowCache
+		old, recent := windowKey{conversation: "old"}, windowKey{conversation: "recent"}
+		for _, key := range []windowKey{old, recent} {
+			cache.put(cache.get(key).next("id", 0, nil), defaultWindowCacheBytes)
+			time.Sleep(maxHeldAge / 2)
+		}
+		require.Equal(t, "id", cache.get(recent).id)
+		require.NotContains(t, cache.entries, old)
+	})
 }
 
 func TestResponseKeepsMoreThanIsCached(t *testing.T) {

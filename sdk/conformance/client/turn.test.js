@@ -80,6 +80,36 @@ test('the cache is bounded, and forgets what was purged', async () => {
   assert.ok(!usedCache(requests.at(-1)));
 });
 
+test('a purge clears the cache of all conversations, also of a read in flight', async () => {
+  let duringRead = async () => {};
+  const { client, requests } = watched({ windowCacheBytes: 10_000 }, async (url, init) => {
+    const response = await fetch(url, init);
+    if (init.method === 'GET') await duringRead();
+    return response;
+  });
+  const [a, b] = [0, 1].map(() => client.conversation(crypto.randomUUID()));
+  for (const chat of [a, b]) await chat.turn(say('Secret'), { create: true });
+  duringRead = () => client.request('POST', `/contexts/${a.id}/messages/purge`, { query: { seq: 1 } });
+  assert.match(JSON.stringify(await a.window()), /Secret/);
+  duringRead = async () => {};
+  requests.length = 0;
+  assert.doesNotMatch(JSON.stringify(await a.window()), /Secret/);
+  for (const chat of [b, a]) await chat.window();
+  assert.deepEqual(requests.map(usedCache), [false, false, true]);
+});
+
+test('text that another process purges is never returned, and expires unread', async t => {
+  t.mock.timers.enable({ apis: ['Date'], now: Date.now() });
+  const { client, requests } = watched({ windowCacheBytes: 10_000 });
+  const chat = client.conversation(crypto.randomUUID());
+  await chat.turn([say('Secret'), say('Public')], { create: true });
+  await uncached.conversation(chat.id).purgeMessage(1);
+  assert.doesNotMatch(JSON.stringify(await chat.window()), /Secret/);
+  t.mock.timers.tick(15 * 60_000);
+  await chat.window();
+  assert.deepEqual(requests.slice(1).map(usedCache), [true, false]);
+});
+
 test('clients share the default cache, as those of adapters do', async () => {
   const id = crypto.randomUUID();
   await watched().client.conversation(id).turn(say('One'), { create: true });

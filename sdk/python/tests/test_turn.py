@@ -4,10 +4,12 @@ import asyncio
 import unittest
 import uuid
 import warnings
+from unittest import mock
 
 from stage import URLS, Scripted, hello
 
 from fastpaca import AsyncClient, Client, FastpacaError
+from fastpaca._windows import MAX_AGE, WindowCache
 
 
 def user(text):
@@ -87,3 +89,47 @@ class Turns(unittest.TestCase):
             client.context("b").window()
             used = [i for i, request in enumerate(server.requests) if "since=held" in str(request)]
             self.assertEqual(used, [2, 4])
+
+    def test_text_that_another_process_purges_is_never_returned(self):
+        self.chat.turn([user("Secret"), user("Public")], create=True)
+        self.uncached.purge_message(1)
+        self.assertNotIn("Secret", str(self.chat.window()))
+
+    def test_purge_reaches_other_conversations_and_the_client_of_a_saver(self):
+        with Scripted(window("recalled"), hello({}, "202 Accepted"), window("x")) as server:
+            client = AsyncClient(server.address)
+            with Client._like(client) as blocking:  # the server has one connection at a time
+                blocking.context("a").window()
+
+            async def purge():
+                async with client:
+                    await client.request("POST", "/v1/contexts/b/purge")
+
+            asyncio.run(purge())
+            self.enter(blocking).context("a").window()
+            self.assertNotIn("since=held", str(server.requests[2]))
+
+
+class Cache(unittest.TestCase):
+    def setUp(self):
+        self.cache = WindowCache(10_000)
+
+    def store(self, held):
+        self.cache.assemble(held, {"messages": [user("x")], "window_id": "held"})
+
+    def test_window_that_a_purge_overtakes_is_not_cached(self):
+        held = self.cache.get("a", None)
+        self.cache.purge()
+        self.store(held)
+        self.assertEqual(self.cache.get("a", None).id, "")
+        self.store(self.cache.get("a", None))
+        self.assertEqual(self.cache.get("a", None).id, "held")
+
+    def test_unread_window_expires(self):
+        with mock.patch("fastpaca._windows.time") as time:
+            time.monotonic.return_value = 0
+            self.store(self.cache.get("a", None))
+            time.monotonic.return_value = MAX_AGE - 1
+            self.assertEqual(self.cache.get("a", None).id, "held")
+            time.monotonic.return_value = MAX_AGE
+            self.assertEqual(self.cache.get("a", None).id, "")

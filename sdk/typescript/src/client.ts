@@ -150,10 +150,7 @@ export class FastpacaClient {
    * After an error some may be purged; call it again.
    */
   purgeContexts(filter: PurgeFilter, options: CallOptions = {}): Promise<PurgeReceipt> {
-    const { transport } = this;
-    return transport
-      .send('POST', '/purges', { ...options, body: purgeBody(filter) }, expecting('purged_at'))
-      .finally(() => transport.windows.forget(transport.urlOf('/')));
+    return this.transport.send('POST', '/purges', { ...options, body: purgeBody(filter) }, expecting('purged_at'));
   }
 
   /** The dry run of `purgeContexts`. It changes nothing. */

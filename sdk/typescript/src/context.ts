@@ -251,21 +251,7 @@ export class Context {
     const held = windows.get(this.transport.urlOf(this.path), format);
     const query = { ...windowQuery(options), if_version: ifVersion, since: held?.id };
     const request = { signal, timeoutMs, query, optional: ['since'] };
-    try {
-      return windows.assemble(held, await this.call<WindowResponse<Message>>('GET', '/context', request, ['messages']));
-    } catch (error) {
-      if (hasCode(error, 'context_not_found')) this.forgetWindows(); // it was purged, or has expired
-      throw error;
-    }
-  }
-
-  private forgetWindows(): void {
-    this.transport.windows.forget(this.transport.urlOf(this.path) + '?');
-  }
-
-  /** Sends a purge. */
-  private erase(path: string, options: RequestOptions): Promise<Erasure> {
-    return this.call<Erasure>('POST', path, options, ['purged_at']).finally(() => this.forgetWindows());
+    return windows.assemble(held, await this.call<WindowResponse<Message>>('GET', '/context', request, ['messages']));
   }
 
   /** Another name for `window`. */
@@ -412,12 +398,12 @@ export class Context {
   /** Deletes a message for good, from the history, too. */
   purgeMessage(message: MessageName, { ifVersion, ...options }: PurgeOptions = {}): Promise<Erasure> {
     const [path, query] = messagePath(message);
-    return this.erase(path + '/purge', { ...options, query: { ...query, if_version: ifVersion } });
+    return this.call('POST', path + '/purge', { ...options, query: { ...query, if_version: ifVersion } }, ['purged_at']);
   }
 
   /** Erases the summary or compaction. The messages that it covered return to the window. */
   purgeSummary({ ifVersion, ...options }: PurgeOptions = {}): Promise<Erasure> {
-    return this.erase('/summaries/purge', { ...options, query: { if_version: ifVersion } });
+    return this.call('POST', '/summaries/purge', { ...options, query: { if_version: ifVersion } }, ['purged_at']);
   }
 
   /** Copies the conversation into a new context, up to the message `through`. */
@@ -449,7 +435,7 @@ export class Context {
   purge({ ifVersion, ...options }: PurgeOptions = {}): Promise<Erasure> {
     // An older server would ignore the precondition on /purge, but it rejects /purge/if.
     const path = ifVersion === undefined ? '/purge' : '/purge/if';
-    return this.erase(path, { ...options, query: { if_version: ifVersion } });
+    return this.call('POST', path, { ...options, query: { if_version: ifVersion } }, ['purged_at']);
   }
 
   /** Says who may still have the text of the newest purge. */
@@ -513,8 +499,15 @@ export class Context {
   }
 
   /** Sends a request whose response must have one of `fields`, or be 204 if there are none. */
-  private call<T>(method: string, path: string, options: OwnRequest, fields = ['version']): Promise<T> {
-    return this.transport.send(method, this.path + path, options, expecting(...fields));
+  private async call<T>(method: string, path: string, options: OwnRequest, fields = ['version']): Promise<T> {
+    const { transport } = this;
+    try {
+      return await transport.send<T>(method, this.path + path, options, expecting(...fields));
+    } catch (error) {
+      // Another process has purged it, or it has expired.
+      if (hasCode(error, 'context_not_found')) transport.windows.forget(transport.urlOf(this.path));
+      throw error;
+    }
   }
 
   private save<T>(path: string, body: object, saveOptions: SaveOptions, method = 'POST'): Promise<T> {

@@ -69,6 +69,8 @@ const MAX_IGNORED_NAMES = 256;
 const reportedToConsole = new Set<string>();
 /** The default cache, shared for the same reason. Each read is still authorized by the server. */
 const sharedWindows = new WindowCache(DEFAULT_CACHE_BYTES);
+/** The paths of all purges, which are POST requests. */
+const PURGE_PATH = /\/(purges?|purge\/if)(\?|$)/;
 /** Error codes of an untrusted certificate in Node.js and Bun. A retry cannot fix it. */
 const CERTIFICATE_ERROR = /CERT|UNABLE_TO_VERIFY/;
 
@@ -137,6 +139,15 @@ export class Transport {
     read: (response: Response) => Promise<T>,
   ): Promise<T> {
     const request = this.prepare(method, path, options);
+    try {
+      return await this.retry(request, options, read);
+    } finally {
+      // A purge that has failed may have taken effect, too.
+      if (method.toUpperCase() === 'POST' && PURGE_PATH.test(path)) this.windows.purge();
+    }
+  }
+
+  private async retry<T>(request: Prepared, options: OwnRequest, read: (response: Response) => Promise<T>): Promise<T> {
     const timeoutMs = options.timeoutMs ?? this.config.timeoutMs ?? DEFAULT_TIMEOUT_MS;
     if (!(timeoutMs > 0)) throw new TypeError(`timeoutMs is ${timeoutMs}; give milliseconds above 0`);
     const end = Date.now() + timeoutMs;

@@ -6,6 +6,8 @@ import type { ContextWindow } from './types.js';
 export const DEFAULT_CACHE_BYTES = 32 * 1024 * 1024;
 /** What a window or a message takes beside its JSON. */
 const OVERHEAD = 128;
+/** A window that is not read for so long is dropped: another process may have purged its text. */
+const MAX_AGE_MS = 15 * 60_000;
 
 /** A window that may lack its first messages. An older server sends neither field. */
 export type WindowResponse<Message> = ContextWindow<Message> & { kept?: number; window_id?: string };
@@ -19,24 +21,30 @@ export interface HeldWindow {
   readonly id: string;
   readonly messages: readonly { value: unknown; size: number }[];
   readonly size: number;
+  /** When it was stored, by `Date.now`. */
+  readonly readAt: number;
+  /** The cache's count of purges when the read began. */
+  readonly purges: number;
 }
 
 export class WindowCache {
   /** In the order in which they were stored. */
   private readonly windows = new Map<string, HeldWindow>();
   private size = 0;
+  private purges = 0;
 
   constructor(private readonly limit: number) {}
 
   /**
    * Returns the window of the conversation at `url`, an empty one if there is none, or undefined if
-   * the cache is off. Other options than the format need not be part of the key: the server compares
-   * the messages themselves.
+   * the cache is off. Other options than the format need not be part of the key: the server
+   * compares the messages themselves.
    */
   get(url: string, format = ''): HeldWindow | undefined {
     if (this.limit === 0) return undefined;
+    this.evict();
     const key = `${url}?${format}`;
-    return this.windows.get(key) ?? { key, id: '', messages: [], size: 0 };
+    return this.windows.get(key) ?? { key, id: '', messages: [], size: 0, readAt: 0, purges: this.purges };
   }
 
   /** Completes a response with the messages of `held`, and caches the result. */
@@ -51,24 +59,36 @@ export class WindowCache {
     const added = window.messages.map(value => ({ value, size: OVERHEAD + JSON.stringify(value).length }));
     const messages = held.messages.slice(0, kept).concat(added);
     const size = messages.reduce((sum, message) => sum + message.size, OVERHEAD + held.key.length + id.length);
-    this.store({ key: held.key, id, messages, size });
+    this.store({ ...held, id, messages, size, readAt: Date.now() });
     return { ...window, messages: messages.map(({ value }) => copyOf(value) as Message) };
   }
 
-  /** Drops the windows whose URL begins with `prefix`, so that purged text does not stay in memory. */
-  forget(prefix: string): void {
+  /** Drops the windows of the conversation at `url`. */
+  forget(url: string): void {
     for (const key of this.windows.keys()) {
-      if (key.startsWith(prefix)) this.remove(key);
+      if (key.startsWith(url + '?')) this.remove(key);
     }
+  }
+
+  /** Drops all windows after a purge. Recall and forks bring its text to other conversations. */
+  purge(): void {
+    this.windows.clear();
+    this.size = 0;
+    this.purges++;
   }
 
   private store(window: HeldWindow): void {
     if (window.size > this.limit) return; // it would evict all others, and still not fit
+    if (window.purges !== this.purges) return; // a purge has overtaken its read
     this.windows.set(window.key, window);
     this.size += window.size;
-    for (const oldest of this.windows.keys()) {
-      if (this.size <= this.limit) break;
-      this.remove(oldest);
+    this.evict();
+  }
+
+  private evict(): void {
+    for (const oldest of this.windows.values()) {
+      if (this.size <= this.limit && Date.now() - oldest.readAt < MAX_AGE_MS) break;
+      this.remove(oldest.key);
     }
   }
 

@@ -161,10 +161,7 @@ class AsyncClient:
         It needs an admin key. After an error some may be purged; call it again.
         """
         body = _purge_filter(metadata, prefix, status)
-        try:
-            receipt: PurgeReceipt = await self._call("purged_at", "POST", "/v1/purges", body=body)
-        finally:
-            self._transport.windows.forget()
+        receipt: PurgeReceipt = await self._call("purged_at", "POST", "/v1/purges", body=body)
         return receipt
 
     async def preview_purge(

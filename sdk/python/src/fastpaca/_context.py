@@ -104,16 +104,12 @@ class AsyncContext:
         sent = body and {name: value for name, value in body.items() if value is not None}
         asked = request(method, path("contexts", self.id, *below), params, sent, key)
         expect = _EXPECTED[answers]
-        return cast(T, await self._transport.call(asked, self._timeout, expect, optional))
-
-    async def _erase(
-        self, *below: Id, params: Params | None = None, body: Mapping[str, object] | None = None
-    ) -> Erasure:
-        """Sends a purge."""
         try:
-            return await self._call(Erasure, "POST", *below, params=params, body=body)
-        finally:
-            self._transport.windows.forget(self.id)
+            return cast(T, await self._transport.call(asked, self._timeout, expect, optional))
+        except FastpacaError as error:
+            if error.code == "context_not_found":  # another process purged it, or it expired
+                self._transport.windows.forget(self.id)
+            raise
 
     # The context
 
@@ -236,9 +232,9 @@ class AsyncContext:
     async def purge(self, *, if_version: int | None = None) -> Erasure:
         """Deletes the context permanently, and frees its id."""
         if if_version is None:
-            return await self._erase("purge")
+            return await self._call(Erasure, "POST", "purge")
         # An older server rejects this path. On the other one it would ignore the precondition.
-        return await self._erase("purge", "if", body={"if_version": if_version})
+        return await self._call(Erasure, "POST", "purge", "if", body={"if_version": if_version})
 
     async def erasure(self) -> Erasure:
         """Says who may still have the text of the newest purge."""
@@ -429,7 +425,7 @@ class AsyncContext:
         """Deletes a message permanently, with the versions that it has replaced."""
         below, params = _place(which)
         params["if_version"] = if_version
-        return await self._erase("messages", *below, "purge", params=params)
+        return await self._call(Erasure, "POST", "messages", *below, "purge", params=params)
 
     # The window
 
@@ -473,12 +469,7 @@ class AsyncContext:
         windows = self._transport.windows
         held = windows.get(self.id, format)
         params.update(if_version=if_version, since=held.id if held else None)
-        try:
-            response = await self._call(Window, "GET", "context", params=params, optional=["since"])
-        except FastpacaError as error:
-            if error.code == "context_not_found":  # it was purged, or has expired
-                windows.forget(self.id)
-            raise
+        response = await self._call(Window, "GET", "context", params=params, optional=["since"])
         return windows.assemble(held, dict(response))
 
     async def turn(
@@ -572,7 +563,7 @@ class AsyncContext:
     async def purge_summary(self, *, if_version: int | None = None) -> Erasure:
         """Deletes the summary permanently. The messages that it covered return to the window."""
         params: Params = {"if_version": if_version}
-        return await self._erase("summaries", "purge", params=params)
+        return await self._call(Erasure, "POST", "summaries", "purge", params=params)
 
     async def report_usage(
         self, used_tokens: int, input_tokens: int | None = None, *, usage: object = None

@@ -240,13 +240,15 @@ class Client:
     @classmethod
     def _like(cls, other: AsyncClient) -> Client:
         """Returns a blocking client with the configuration of an asyncio client."""
-        return cls(
+        client = cls(
             [str(node) for node in other._transport.nodes],
             api_key=other._api_key or "",
             timeout=other._timeout,
             ssl_context=other._ssl_context,
-            window_cache_bytes=other._transport.windows.limit,
         )
+        # A purge through either client must reach the windows of both.
+        client._core._transport.windows = other._transport.windows
+        return client
 
     def context(self, id: Id) -> Context:
         """Returns the conversation with this id, without a call to the server."""

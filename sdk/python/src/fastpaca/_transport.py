@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import random
+import re
 import time
 from collections.abc import Awaitable, Callable, Collection
 from typing import Any, TypeVar
@@ -30,6 +31,9 @@ from ._windows import CACHE_BYTES, WindowCache
 from .errors import FastpacaError
 
 T = TypeVar("T")
+
+#: The paths of all purges, which are POST requests.
+_PURGE_PATH = re.compile(r"/(purges?|purge/if)(\?|$)")
 
 #: Backoff between attempts: it starts at the first value and doubles up to the last.
 PAUSE_FIRST, PAUSE_LAST = 0.1, 2.0
@@ -110,7 +114,12 @@ class Transport:
             await self.pool.put_back(lease)
             return lease.node, response, body
 
-        node, response, body = await self._retry(request, timeout, accept)
+        try:
+            node, response, body = await self._retry(request, timeout, accept)
+        finally:
+            # A purge that has failed may have taken effect, too.
+            if request.method.upper() == "POST" and _PURGE_PATH.search(request.path):
+                self.windows.purge()
         value = None if request.method == "HEAD" else result(node, response, body, expect)
         self.warnings.ignored(response.headers.get("x-fastpaca-ignored", ""), optional)
         return value

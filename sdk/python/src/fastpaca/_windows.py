@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import marshal
 import threading
+import time
 from collections import OrderedDict
 from typing import Any, NamedTuple, cast
 
@@ -15,6 +16,8 @@ from .types import Window
 CACHE_BYTES = 32 * 1024 * 1024
 #: What a window or a message takes beside its own bytes.
 OVERHEAD = 128
+#: Seconds after which an unread window is dropped: another process may have purged its text.
+MAX_AGE = 15 * 60
 
 
 class Held(NamedTuple):
@@ -27,9 +30,13 @@ class Held(NamedTuple):
     #: The conversation and the format. Other options need not be part of it: the server compares
     #: the messages themselves.
     key: tuple[str, str | None]
+    #: The cache's count of purges when the read began.
+    purges: int
     id: str = ""
     messages: tuple[bytes, ...] = ()
     size: int = 0
+    #: When it was stored, by `time.monotonic`.
+    read_at: float = 0
 
 
 class WindowCache:
@@ -38,18 +45,20 @@ class WindowCache:
     def __init__(self, limit: int) -> None:
         if limit < 0:
             raise ValueError(f"window_cache_bytes is {limit}; give bytes, or 0 for no cache")
-        self.limit = limit
+        self._limit = limit
         self._lock = threading.Lock()
         self._windows: OrderedDict[tuple[str, str | None], Held] = OrderedDict()  # oldest first
         self._size = 0
+        self._purges = 0
 
     def get(self, conversation: str, format: str | None) -> Held | None:
         """Returns an empty window if there is none, and None if the cache is off."""
-        if not self.limit:
+        if not self._limit:
             return None
         key = (conversation, format)
         with self._lock:
-            return self._windows.get(key) or Held(key)
+            self._evict()
+            return self._windows.get(key) or Held(key, self._purges)
 
     def assemble(self, held: Held | None, response: dict[str, Any]) -> Window:
         """Completes a response with the messages of `held`, and caches the result."""
@@ -63,24 +72,39 @@ class WindowCache:
         added = response["messages"]
         messages = (*held.messages[:kept], *map(marshal.dumps, added))
         size = sum(map(len, messages)) + OVERHEAD * (len(messages) + 1) + len(held.key[0]) + len(id)
-        self._store(Held(held.key, id, messages, size))
+        self._store(Held(held.key, held.purges, id, messages, size, time.monotonic()))
         response["messages"] = [*map(marshal.loads, messages[:kept]), *added]
         return cast(Window, response)
 
-    def forget(self, conversation: str | None = None) -> None:
-        """Drops the windows of one conversation or of all, so that purged text leaves memory."""
+    def forget(self, conversation: str) -> None:
+        """Drops the windows of a conversation."""
         with self._lock:
             for key in list(self._windows):
-                if conversation in (None, key[0]):
+                if key[0] == conversation:
                     self._size -= self._windows.pop(key).size
+
+    def purge(self) -> None:
+        """Drops all windows after a purge. Recall and forks bring its text to other contexts."""
+        with self._lock:
+            self._windows.clear()
+            self._size = 0
+            self._purges += 1
 
     def _store(self, window: Held) -> None:
         with self._lock:
             if older := self._windows.pop(window.key, None):
                 self._size -= older.size
-            if window.size > self.limit:  # it would evict all others, and still not fit
+            if window.size > self._limit:  # it would evict all others, and still not fit
+                return
+            if window.purges != self._purges:  # a purge has overtaken its read
                 return
             self._windows[window.key] = window
             self._size += window.size
-            while self._size > self.limit:
-                self._size -= self._windows.popitem(last=False)[1].size
+            self._evict()
+
+    def _evict(self) -> None:
+        while self._windows:
+            oldest = next(iter(self._windows.values()))
+            if self._size <= self._limit and time.monotonic() - oldest.read_at < MAX_AGE:
+                return
+            self._size -= self._windows.pop(oldest.key).size
