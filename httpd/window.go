@@ -82,7 +82,7 @@ func (s *Server) writeWindow(ctx *fasthttp.RequestCtx, w *work, q *windowQuery, 
 	dst := append((*buf)[:0], around.before...)
 	delta := queryDelta(ctx)
 	if delta != nil {
-		dst = beginChanges(dst, &w.window, q, delta)
+		dst = beginChanges(dst, &w.window, delta)
 	} else {
 		if live := w.view.Last + 1 - w.view.LiveFrom; q.request.Budget == 0 && live <= maxMeasured {
 			// The size of the window if nothing has to be left out of it.

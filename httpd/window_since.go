@@ -24,11 +24,7 @@ func queryDelta(ctx *fasthttp.RequestCtx) *message.Delta {
 }
 
 // beginChanges is beginWindow without the messages that the caller holds.
-func beginChanges(dst []byte, w *window.Window, q *windowQuery, delta *message.Delta) []byte {
-	if q.request.Render.Format != "" {
-		start := len(dst)
-		return delta.Trim(beginWindow(dst, w), start)
-	}
+func beginChanges(dst []byte, w *window.Window, delta *message.Delta) []byte {
 	dst = openWindow(dst, w)
 	dst = w.AppendChanged(dst, delta)
 	return w.AppendFacts(dst)

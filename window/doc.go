@@ -11,6 +11,7 @@
 //	memo.go      the cache of rewritten messages and outlines
 //	explain.go   why the other messages are missing
 //	messages.go  the messages of a Window, as stored or in a provider's format
+//	since.go     those of them that a caller does not hold yet
 //	intake.go    the facts that a command carries for each message
 //	import.go    the older messages that an import or a summary brings to the tally
 package window

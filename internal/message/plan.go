@@ -55,6 +55,7 @@ type key struct {
 
 // output is a rendered message, or the system text.
 type output struct {
+	sum uint64 // its checksum for a Delta; 0: not computed yet
 	ops uint32 // how many write it
 	// newest is the last stored message that it has anything of, counted from its segment's
 	// first.

@@ -114,6 +114,8 @@ type Options struct {
 	Cache bool
 	// Explain fills Result.Omitted. It makes the rendering slow.
 	Explain bool
+	// Since, if set, gets all messages, and those that it keeps are left out.
+	Since *Delta
 }
 
 // CarriesThinking reports whether a format has Claude's signed thinking, so that
@@ -214,6 +216,9 @@ func (r *Renderer) release() {
 // emit appends the output that the plan describes. stable is Result.Stable.
 func (r *Renderer) emit(dst []byte, plan *Plan, stable int) []byte {
 	marks := r.to.marks.choose(plan.outputs, stable, r.options.Cache)
+	if r.options.Since != nil && r.sendsScriptsUnchanged(&marks) {
+		return r.emitChanges(dst, plan, r.options.Since)
+	}
 	if len(plan.outputs) == 0 || !plan.outputs[0].apart {
 		dst = append(dst, `"messages":[`...)
 	}
@@ -229,6 +234,9 @@ func (r *Renderer) emit(dst []byte, plan *Plan, stable int) []byte {
 				dst = append(dst, ',')
 			}
 			start := len(dst)
+			if !out.apart {
+				r.options.Since.beginMessage(start)
+			}
 			for _, op := range ops[:out.ops] {
 				dst = append(dst, literal[:op.literal]...)
 				if literal = literal[op.literal:]; op.to > 0 {
@@ -244,5 +252,6 @@ func (r *Renderer) emit(dst []byte, plan *Plan, stable int) []byte {
 		}
 		from = to
 	}
+	dst = r.options.Since.removeKept(dst)
 	return append(dst, ']')
 }
