@@ -24,6 +24,11 @@ func Ready(format, answer string) error {
 	for i, m := range a.Messages {
 		r.last = i == len(a.Messages)-1
 		r.at = fmt.Sprintf("message %d", i)
+		var next object
+		if !r.last {
+			next = a.Messages[i+1]
+		}
+		r.checkReferences(m, next)
 		r.message(m)
 	}
 	for _, id := range r.late {
@@ -45,6 +50,7 @@ type ready struct {
 	open   []string        // calls that wait for their results
 	late   []string        // those that a user's message followed
 	ids    map[string]bool // all calls
+	refs   references
 }
 
 func (r *ready) fault(format string, args ...any) {
@@ -182,13 +188,14 @@ func (r *ready) item(m object) {
 	switch typ := str(m, "type"); {
 	case typ == "function_call":
 		r.call(str(m, "call_id"), str(m, "name"), m["arguments"])
+		r.refs.running[str(m, "call_id")] = m["async"] == true
 	case strings.HasSuffix(typ, "_call_output"):
 		r.result(str(m, "call_id"))
 	case typ == "custom_tool_call":
 		r.call(str(m, "call_id"), str(m, "name"), object{})
 	case typ == "" || typ == "message":
 		if m["role"] == "user" { // the result of a call may still follow
-			r.late = slices.Clone(r.open)
+			r.late = slices.DeleteFunc(slices.Clone(r.open), func(id string) bool { return r.refs.running[id] })
 		}
 		r.content(m["content"], func(p object) {
 			r.want(slices.Contains([]string{"input_text", "output_text", "input_image", "input_file"}, str(p, "type")), "part %v", p)
@@ -205,9 +212,14 @@ func (r *ready) turn(m object) {
 	}
 	r.only(m, "role", list)
 	who := str(m, "role")
+	if who == "system" && r.format == "anthropic" { // see checkReferences
+		r.settled()
+		r.who = who
+		return
+	}
 	r.want(who == "user" || who == model, "role %q", who)
 	r.want(who != r.who || r.format != "bedrock", "two turns of %q", who)
-	r.want(who == "user" || r.who != "", "the model begins")
+	r.want(who == "user" || r.who != "" || r.refs.compacted, "the model begins")
 	before := r.who
 	r.who = who
 	called, answered, said := 0, 0, false
@@ -223,6 +235,8 @@ func (r *ready) turn(m object) {
 			}
 			called++
 			r.call(id, name, input)
+		case "later result":
+			r.want(who == "user" && !said, "a result behind others")
 		case "result":
 			r.want(who == "user" && !said, "a result behind others")
 			if r.format == "gemini" && len(r.open) > 0 {
@@ -260,7 +274,7 @@ func (r *ready) settledOr(called int) {
 	}
 }
 
-// part tells a part's kind: call, result, thought, or "" for others.
+// part tells a part's kind: call, result, later result, thought, or "" for others.
 func (r *ready) part(p object) (id, name string, input any, kind string) {
 	switch r.format {
 	case "anthropic":
@@ -270,6 +284,9 @@ func (r *ready) part(p object) (id, name string, input any, kind string) {
 		case "tool_use":
 			return str(p, "id"), str(p, "name"), p["input"], "call"
 		case "tool_result":
+			if r.answersAgain(p) {
+				return "", "", nil, "later result"
+			}
 			return str(p, "tool_use_id"), "", nil, "result"
 		case "thinking":
 			r.want(p["signature"] != nil, "thinking without a signature")
@@ -277,17 +294,17 @@ func (r *ready) part(p object) (id, name string, input any, kind string) {
 		case "image", "document":
 			source := p["source"].(object)
 			r.want(source["url"] != nil || source["data"] != nil && source["media_type"] != nil, "source %v", source)
-		case "redacted_thinking", "server_tool_use", "web_search_tool_result":
+		case "redacted_thinking", "server_tool_use", "web_search_tool_result", "code_execution_tool_result", "compaction":
 		default:
 			r.fault("part %v", p)
 		}
 		return "", "", nil, ""
 	case "bedrock":
 		r.want(len(p) == 1, "block %v", p)
-		if c, ok := p["toolUse"].(object); ok {
+		if c, ok := p["toolUse"].(object); ok && c["type"] == nil { // with a type it runs at Bedrock
 			return str(c, "toolUseId"), str(c, "name"), c["input"], "call"
 		}
-		if c, ok := p["toolResult"].(object); ok {
+		if c, ok := p["toolResult"].(object); ok && c["type"] == nil {
 			r.want(len(c["content"].([]any)) > 0, "an empty result")
 			return str(c, "toolUseId"), "", nil, "result"
 		}

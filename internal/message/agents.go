@@ -73,13 +73,21 @@ func fromAgents(item []byte) []byte {
 			"arguments", said(item, "arguments"), "output", said(item, "output"))
 	case "function_call_result", "computer_call_result":
 		return jsonObject("seq", seq, "type", strings.TrimSuffix(typ, "result")+"output", "call_id", callID,
-			"output", agentsOutput(member(item, "output")))
+			"output", agentsOutput(member(item, "output")), "status", unfinished(item))
 	}
 	var content []byte
 	if parts := jsonscan.List(member(item, "content")); len(parts) > 0 {
 		content = agentsParts(parts)
 	}
 	return merged(jsonObject("call_id", callID, "content", content, "phase", text(extra, "phase")), omit(item, "callId", "providerData"))
+}
+
+// unfinished returns the status of a result whose tool has not completed, else nil.
+func unfinished(result []byte) []byte {
+	if status := text(result, "status"); isMember(status, "incomplete") {
+		return status
+	}
+	return nil
 }
 
 // agentsOutput converts the output of a tool.

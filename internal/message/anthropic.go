@@ -14,7 +14,7 @@ const Anthropic Shape = "anthropic"
 var _ = register(provider{
 	formats: []*format{{
 		shape: Anthropic, decode: decodeAnthropic, answers: RoleUser, userFirst: true, unique: true, media: true,
-		fits: fitsAnthropic, part: anthropicPart, marks: anthropicMarks,
+		fits: fitsAnthropic, part: anthropicPart, marks: anthropicMarks, citations: anthropicCitations,
 		limits: limits{bytes: 32_000_000, images: 100, manyImages: 20, imageBytes: 5 << 20, imageSide: 8000},
 		// Anthropic rejects every field that it does not know.
 		keeps: func(m *Message, key, _ []byte) bool {
@@ -75,7 +75,7 @@ func decodeAnthropic(m *Message, p *Part) []Piece {
 		return []Piece{{Kind: KindCall, ID: p.IDRaw.Of(m.b), Name: text(raw, "name"), Value: member(raw, "input")}}
 	case typ == "tool_result":
 		return []Piece{{
-			Kind: KindResult, ID: p.IDRaw.Of(m.b), Failed: isTrue(raw, "is_error"),
+			Kind: KindResult, ID: p.IDRaw.Of(m.b), Failed: reportsFailure(raw),
 			Output: outputOf(member(raw, "content"), anyOutput),
 		}}
 	case typ == "thinking":
@@ -100,6 +100,8 @@ func anthropicFile(v []byte) *File {
 	source := member(v, "source")
 	name := text(v, "title")
 	switch data := text(source, "data"); {
+	case string(member(source, "data")) == `""`:
+		return &File{Type: text(source, "media_type"), Name: name, Data: emptyData}
 	case data != nil && plain(member(source, "type")) == "text":
 		return &File{Type: quoted("text/plain"), Name: name, Data: quoted(base64.StdEncoding.EncodeToString([]byte(plain(data))))}
 	case data != nil:
@@ -157,7 +159,11 @@ func encodeAnthropic(p *Piece) []byte {
 		if len(content) == 0 {
 			content = [][]byte{jsonObject("type", "text", "text", noOutput)}
 		}
-		return jsonObject("type", "tool_result", "tool_use_id", p.call.id, "content", jsonArray(content), "is_error", failed)
+		var status []byte
+		if p.ties.Running {
+			status = quoted("running")
+		}
+		return jsonObject("type", "tool_result", "tool_use_id", p.call.id, "content", jsonArray(content), "is_error", failed, "status", status)
 	case KindReasoning:
 		switch {
 		case p.Owner != Anthropic || len(p.Signature) == 0:
@@ -179,11 +185,10 @@ func anthropicBlock(f *File) []byte {
 	if len(f.Data) > 0 {
 		source = jsonObject("type", "base64", "media_type", kind, "data", f.Data)
 	}
-	pictures := []string{"image/jpeg", "image/png", "image/gif", "image/webp"}
 	switch {
 	case len(f.address()) == 0:
 		return nil
-	case slices.Contains(pictures, kind), f.picture() && len(f.Data) == 0:
+	case f.commonPicture() && (kind != "image/*" || len(f.Data) == 0):
 		return jsonObject("type", "image", "source", source)
 	case kind == "application/pdf":
 		return jsonObject("type", "document", "source", source, "title", f.Name)

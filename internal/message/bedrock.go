@@ -22,7 +22,7 @@ var _ = register(provider{
 			return m.holds(Bedrock, "content", "user", "assistant") || changesTools && m.holds(Bedrock, "content", "system")
 		},
 		keeps: func(_ *Message, key, _ []byte) bool { return isMember(key, "role", "content") },
-		write: writeBedrock, part: bedrockPart, marks: bedrockMarks,
+		write: writeBedrock, part: bedrockPart, marks: bedrockMarks, citations: bedrockCitations,
 		limits: limits{
 			bytes: 20_000_000, images: 20, documents: 5, documentsAreImages: true,
 			// The sizes are 3.75 and 4.5 MiB once decoded.
@@ -87,11 +87,17 @@ func decodeBedrock(m *Message, p *Part) []Piece {
 			}),
 		}}
 	case KindReasoning:
-		reasoning := member(raw, "reasoningContent")
-		if redacted := text(reasoning, "redactedContent"); redacted != nil {
+		reasoning := member(raw, "reasoningContent", "reasoning_content")
+		if reasoning == nil { // LangChain for JavaScript
+			reasoning = raw
+		}
+		if redacted := text(reasoning, "redactedContent", "redacted_content"); redacted != nil {
 			return []Piece{{Kind: KindReasoning, Signature: redacted, Owner: Bedrock}}
 		}
 		words := member(reasoning, "reasoningText")
+		if words == nil { // LangChain for Python
+			words = reasoning
+		}
 		return []Piece{{Kind: KindReasoning, Text: said(words, "text"), Signature: text(words, "signature"), Owner: Bedrock}}
 	case KindMedia:
 		if f := bedrockFile(raw); f != nil {
@@ -102,6 +108,15 @@ func decodeBedrock(m *Message, p *Part) []Piece {
 		return textOf(member(v, "title"), member(v, "content"), member(member(v, "text"), "text"))
 	}
 	return nil
+}
+
+// runsAtBedrock reports whether a piece is the call or the result of a tool such as Nova's web
+// grounding. Both stay in the reply.
+func (m *Message) runsAtBedrock(p *Piece) bool {
+	if p.Kind == KindCall {
+		return hasType(member(p.Raw, "toolUse"), "server_tool_use")
+	}
+	return p.Kind == KindResult && m.Role == RoleAssistant && text(member(p.Raw, "toolResult"), "type") != nil
 }
 
 // bedrockKinds are the formats that Converse names, by media type.
@@ -119,6 +134,9 @@ var bedrockKinds = map[string][2]string{
 func bedrockFile(v []byte) *File {
 	f := member(v, "image", "document", "video", "audio")
 	data, format := text(member(f, "source"), "bytes"), plain(text(f, "format"))
+	if string(member(member(f, "source"), "bytes")) == `""` {
+		return &File{Name: text(f, "name"), Data: emptyData}
+	}
 	if data == nil {
 		return nil
 	}

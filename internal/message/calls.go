@@ -74,7 +74,10 @@ func (c *calls) of(p *Piece) *Piece {
 		return nil
 	}
 	c.step[name] = waiting
-	return waiting[0]
+	if call := waiting[0]; len(p.ID) == 0 || len(call.ID) == 0 || plain(call.ID) == plain(p.ID) {
+		return call
+	}
+	return nil // a later result of another call to the same tool
 }
 
 // idSet holds the hashes of the call ids that are taken.

@@ -15,7 +15,8 @@ var _ = register(provider{
 		shape: Chat, decode: decodeChat, write: writeChat, part: chatPiece, answers: RoleTool, id: chatID,
 		native: isChat, keeps: keepsChat, limits: openAILimits, marks: chatMarks,
 		fits: func(m *Message) bool {
-			return isChat(m) && !slices.ContainsFunc(m.Parts, func(p Part) bool { return p.Kind == KindCall && !isChatCall(p.Raw.Of(m.b)) })
+			foreign := func(p Part) bool { return p.Kind == KindCall && !isChatCall(p.Raw.Of(m.b)) }
+			return isChat(m) && m.saysSomething() && !slices.ContainsFunc(m.Parts, foreign)
 		},
 		rejects: func(key, _ []byte) bool { return isLibraryField(key) || isMember(key, "citations", "parsed_output") },
 	}, strictChat},
@@ -57,11 +58,24 @@ func isChat(m *Message) bool {
 		(m.Shape == Chat || m.Role != RoleTool && !m.hasField("type", "phase", "stop_reason", "clear_at"))
 }
 
+// saysSomething reports whether a message has the content that Chat Completions requires: more than
+// reasoning, and no empty list.
+func (m *Message) saysSomething() bool {
+	content := m.Content.Of(m.b)
+	if m.Role != RoleTool && len(content) > 0 && content[0] == '[' && jsonscan.IsEmpty(content) {
+		return false
+	}
+	return slices.ContainsFunc(m.Parts, func(p Part) bool { return p.Kind != KindReasoning || m.inContent(&p) })
+}
+
 // keepsChat reports whether a field of a message is sent. Many providers serve this format and add
 // fields that must come back, such as "reasoning_details", so unknown ones stay.
 func keepsChat(_ *Message, key, value []byte) bool {
 	if value[0] == 'n' && isMember(key, "images") {
 		return false
+	}
+	if isMember(key, "function_call") && value[0] == '{' {
+		return text(value, "name") != nil
 	}
 	if isMember(key, "tool_calls", "images") && value[0] == '[' {
 		return value[jsonscan.SkipSpace(value, 1)] != ']'
@@ -184,6 +198,9 @@ func decodeChat(m *Message, p *Part) []Piece {
 		if s := text(member(member(raw, "extra_content"), "google"), "thought_signature"); s != nil {
 			call.Signature, call.Owner = s, Gemini
 		}
+		if s := text(member(raw, "provider_specific_fields"), "thought_signature"); s != nil { // LiteLLM
+			call.Signature, call.Owner = s, Gemini
+		}
 		return []Piece{call}
 	case KindResult:
 		name := m.find(m.top, "name").Of(m.b)
@@ -196,7 +213,7 @@ func decodeChat(m *Message, p *Part) []Piece {
 				output = append(output, Piece{Kind: KindMedia, Media: *f})
 			}
 		}
-		return []Piece{{Kind: KindResult, ID: p.IDRaw.Of(m.b), Name: name, Output: output, Failed: m.is(m.find(m.top, "status"), "error")}}
+		return []Piece{{Kind: KindResult, ID: p.IDRaw.Of(m.b), Name: name, Output: output, Failed: reportsFailure(m.body.Of(m.b))}}
 	case KindReasoning:
 		return []Piece{{Kind: KindReasoning, Text: p.Text.Of(m.b), Owner: Chat}}
 	case KindMedia:
@@ -223,6 +240,9 @@ func chatFile(v []byte) *File {
 		} else if nested := text(url, "url"); nested != nil {
 			url = nested
 		}
+		if string(url) == `""` || string(member(url, "url")) == `""` {
+			return &File{Type: quoted(part.kind), Data: emptyData}
+		}
 		if len(url) > 2 && url[0] == '"' {
 			f := fileOf(url, nil, text(v, "document_name", "documentName"))
 			if f.kind() == "" {
@@ -241,6 +261,9 @@ func chatFile(v []byte) *File {
 	if file := member(v, "file"); text(file, "file_data") != nil {
 		f := fileOf(text(file, "file_data"), nil, text(file, "filename"))
 		return &f
+	}
+	if file := member(v, "file"); text(file, "file_id") != nil && hasType(v, "file") {
+		return &File{ID: text(file, "file_id"), Name: text(file, "filename")}
 	}
 	return nil
 }

@@ -7,10 +7,11 @@ import (
 
 // strictChat is Chat Completions for Mistral, and for models whose chat template checks the roles:
 // one system message comes first, user and assistant alternate, and the model speaks after results.
-// Messages have only the standard fields, and text is a string.
+// Each call has a message of its own, since Llama's template rejects parallel ones. Messages
+// have only the standard fields, and text is a string.
 var strictChat = &format{
 	shape: Chat, name: "openai-strict", write: writeChat, part: chatPiece, answers: RoleTool,
-	alternates: true, userFirst: true, unique: true, inlineSystem: true,
+	alternates: true, userFirst: true, unique: true, inlineSystem: true, serial: true,
 	fits:      func(*Message) bool { return false },
 	separates: func(*turn) bool { return true },
 	system: func(texts []*Piece) []byte {
@@ -88,8 +89,12 @@ func withExtras(message []byte, t *turn) []byte {
 	var last *stored
 	var extras [][]byte
 	for _, p := range t.pieces {
-		if p.from != nil && p.from != last && p.from.native && p.from.role == t.role {
-			last = p.from
+		if p.from == nil || p.from == last || p.from.role != t.role {
+			continue
+		}
+		last = p.from
+		extras = append(extras, last.extras)
+		if last.native {
 			extras = append(extras, omit(last.json, "content", "tool_calls", "function_call", "refusal", "audio"))
 		}
 	}
@@ -148,7 +153,9 @@ func writeChatUser(w *writer, t *turn) {
 // chatPart returns the part for a file, nil if Chat Completions has none for it.
 func chatPart(f *File) []byte {
 	switch kind := f.kind(); {
-	case f.picture() && len(f.address()) > 0:
+	case len(f.ID) > 0 && !f.picture(): // an image needs an address here
+		return jsonObject("type", "file", "file", jsonObject("file_id", f.ID))
+	case f.commonPicture() && len(f.address()) > 0:
 		return jsonObject("type", "image_url", "image_url", jsonObject("url", f.address()))
 	case len(f.Data) == 0:
 		return nil

@@ -22,6 +22,8 @@ type conversation struct {
 	asked *turn // the newest turn with a call
 	// opaque are the ids of calls that are sent as they are, and have no pieces: tool searches.
 	opaque []uint64
+	// compacted is the newest message with a compaction block of Claude, if any.
+	compacted *stored
 
 	// late is the place of a turn whose calls may still get results: the user went on, but the
 	// model did not. It counts from the end of the turns, and is -1 if there is none.
@@ -44,7 +46,8 @@ type turn struct {
 	pieces []*Piece
 	// calls: the turn has a call. Its results are in Piece.done.
 	calls bool
-	// aside are parts of tool messages that are no results: the user's approval of a call.
+	// aside stand beside its results: the user's approval of a call, and later results of
+	// earlier calls.
 	aside []*Piece
 	// filler marks a reply that rendering has added.
 	filler bool
@@ -115,7 +118,7 @@ func (c *conversation) read(json []byte) error {
 		return err
 	}
 	m := c.m
-	from := &stored{shape: m.Shape, role: m.Role, item: m.Item, index: c.first + len(c.stored), size: len(json)}
+	from := &stored{shape: m.Shape, role: m.Role, item: m.Item, begins: m.Begins && !m.Has(KindResult), index: c.first + len(c.stored), original: json}
 	from.fits = c.to.fits(m)
 	from.native = from.fits || c.to.native != nil && c.to.native(m)
 	c.room = from.takeFields(c.room, m, c.to)
@@ -129,6 +132,7 @@ func (c *conversation) read(json []byte) error {
 		from.types = m.partTypes()
 	}
 	c.decode(from)
+	c.adapt(from)
 	c.checkFiles(from)
 	c.stored = append(c.stored, from)
 	return nil
@@ -136,6 +140,8 @@ func (c *conversation) read(json []byte) error {
 
 // arrange makes turns of the messages that were read.
 func (c *conversation) arrange() {
+	c.dropCompacted()
+	c.linkPrograms()
 	for _, from := range c.stored {
 		from.thinks = slices.ContainsFunc(from.pieces, func(p Piece) bool { return p.signedThinking() })
 		if from.thinks && c.stale.has(from.index) {
@@ -154,6 +160,7 @@ func (c *conversation) arrange() {
 			c.addPieces(from.role, pieces, from)
 		}
 	}
+	c.holdRunningCalls()
 	c.finish()
 }
 
@@ -162,13 +169,19 @@ func (c *conversation) arrange() {
 func (c *conversation) addPieces(role Role, pieces []Piece, from *stored) {
 	var mine *turn     // the user's part of the message
 	var drawn []*Piece // files that the model made
+	var later []*Piece // results that no call waits for
+	var answered *turn // has the call of another result
 	calls := slices.ContainsFunc(pieces, func(p Piece) bool { return p.Kind == KindCall || p.Kind == KindReasoning })
 	answer := role == RoleAssistant || role == RoleNone && (from.item || calls)
 	for i := range pieces {
 		p := &pieces[i]
 		switch kind := p.Kind; {
 		case kind == KindResult:
-			c.answer(p)
+			if c.answer(p) {
+				answered = p.call.turn
+			} else if role != RoleAssistant {
+				later = append(later, p)
+			}
 		case kind == KindMedia && answer && !c.to.draws:
 			drawn = append(drawn, p)
 		case kind == KindCall, kind == KindReasoning, answer:
@@ -183,6 +196,9 @@ func (c *conversation) addPieces(role Role, pieces []Piece, from *stored) {
 			}
 			mine.pieces = append(mine.pieces, p)
 		}
+	}
+	if len(later) > 0 {
+		c.addLaterResults(later, answered, mine)
 	}
 	if len(drawn) > 0 {
 		c.begin(&turn{role: RoleUser, pieces: drawn})
@@ -234,7 +250,7 @@ func (c *conversation) addSystem(from *stored) {
 	}
 	switch {
 	case len(t.pieces) == 0:
-	// A change of tools stays in its place.
+	// A change of tools stays a system message.
 	case c.to.system == nil, from.fits && !c.to.inlineSystem:
 		c.turns, c.step = append(c.turns, t), nil
 	case !c.begun:
@@ -266,21 +282,11 @@ func (c *conversation) say(p *Piece, from *stored) {
 	c.step.pieces = append(c.step.pieces, p)
 	if p.Kind == KindCall {
 		c.step.calls, c.asked = true, c.step
+		p.turn = c.step
 		c.calls.add(p)
-	}
-}
-
-// answer ties a result to its call. A result without one is left out.
-func (c *conversation) answer(p *Piece) {
-	call := c.calls.of(p)
-	if call == nil || call.done != nil {
-		return
-	}
-	p.call, call.done = call, p
-	c.step = nil
-	c.calls.endStep()
-	if c.to.loose {
-		c.turns = append(c.turns, &turn{role: RoleTool, pieces: []*Piece{p}})
+		if p.ties.Running {
+			c.runInBackground(p)
+		}
 	}
 }
 

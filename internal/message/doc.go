@@ -45,8 +45,15 @@
 //	limits.go        a provider's limits on files; marks.go: cache breakpoints
 //	omissions.go     what a rendering has left out
 //	piece.go         the form between two providers; file.go: its pictures and documents
+//	refine.go        parts that only rendering knows
 //	decode.go        from the parts of a message to pieces
 //	conversation.go  from pieces to turns; calls.go: calls and their results
+//	adapt.go         what a format cannot say, or rejects; texts.go: the same for texts
+//	reasoning.go     reasoning in the fields of libraries
+//	references.go    Ties: what a part needs in other messages, such as its program
+//	later.go         tools that answer later or twice
+//	citations.go     citations after a cut; sources.go: finding what they name
+//	compaction.go    Claude's compaction block
 //	turns.go         the order of turns, and which of them become one
 //	write.go         for the providers' encoders
 package message

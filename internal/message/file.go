@@ -189,6 +189,15 @@ func (f *File) sniff() string {
 // picture reports whether the file is a picture.
 func (f *File) picture() bool { return strings.HasPrefix(f.kind(), "image/") }
 
+// commonPicture reports whether the file is a picture of a type that every provider reads, as far
+// as its type is known. HEIC and SVG are not.
+func (f *File) commonPicture() bool {
+	return slices.Contains([]string{"image/png", "image/jpeg", "image/gif", "image/webp", "image/*"}, f.kind())
+}
+
+// emptyData is File.Data of a file without any bytes, which providers reject.
+var emptyData = []byte(`""`)
+
 // content returns the text of a text file, "" if there is none.
 func (f *File) content() string {
 	b, err := base64.StdEncoding.DecodeString(plain(f.Data))

@@ -1,6 +1,7 @@
 package message
 
 import (
+	"bytes"
 	"slices"
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
@@ -104,8 +105,8 @@ func isSigned(part []byte) bool {
 
 // geminiFile reads a part with a file, nil if it has none.
 func geminiFile(v []byte) *File {
-	if f := member(v, "inlineData", "inline_data"); text(f, "data") != nil {
-		return &File{Type: text(f, "mimeType", "mime_type"), Name: text(f, "displayName", "display_name"), Data: text(f, "data")}
+	if f := member(v, "inlineData", "inline_data"); bytes.HasPrefix(member(f, "data"), []byte(`"`)) {
+		return &File{Type: text(f, "mimeType", "mime_type"), Name: text(f, "displayName", "display_name"), Data: member(f, "data")}
 	}
 	if f := member(v, "fileData", "file_data"); text(f, "fileUri", "file_uri") != nil {
 		return &File{Type: text(f, "mimeType", "mime_type"), URL: text(f, "fileUri", "file_uri")}
@@ -127,6 +128,16 @@ func geminiOutput(response []byte) (output []Piece, failed bool) {
 		return outputOf(only, textPart), jsonscan.Equal(key, "error")
 	}
 	return outputOf(response, textPart), false
+}
+
+// hasRef reports whether JSON has a field "$ref". In a response Gemini takes it for the name of a
+// file, so such a response is sent as text.
+func hasRef(json []byte) bool { return bytes.Contains(json, []byte(`"$ref"`)) }
+
+// hasBrokenRef reports whether a result has a "$ref", but no files that it could name.
+func hasBrokenRef(part []byte) bool {
+	result := member(part, "functionResponse", "function_response")
+	return hasRef(member(result, "response")) && len(jsonscan.List(member(result, "parts"))) == 0
 }
 
 func writeGemini(w *writer, t *turn) {
@@ -169,7 +180,7 @@ func geminiPart(p *Piece, first bool) []byte {
 		response := jsonObject("output", p.outputText())
 		if p.Failed {
 			response = jsonObject("error", p.outputText())
-		} else if len(p.Output) == 1 && p.Output[0].Kind == KindOther {
+		} else if len(p.Output) == 1 && p.Output[0].Kind == KindOther && !hasRef(p.Output[0].Value) {
 			if response = p.Output[0].Value; response[0] != '{' {
 				response = jsonObject("output", response)
 			}

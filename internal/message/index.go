@@ -15,7 +15,10 @@ type index struct {
 	listed    map[uint64]Span
 	hasListed bool
 
-	stopReason, byClaude fact
+	stopReason fact
+	// provider is the result of modelProvider, if hasProvider.
+	provider    Shape
+	hasProvider bool
 
 	places []place // scratch of AppendWithout
 }
@@ -107,12 +110,21 @@ func (m *Message) hasStopReason() bool {
 	return x.stopReason.holds
 }
 
-// isByClaude reports whether LangChain has noted Anthropic as the provider of the message.
-func (m *Message) isByClaude() bool {
+// modelProvider returns the provider that LangChain has noted in the message, if its reasoning is
+// signed, else Any.
+func (m *Message) modelProvider() Shape {
 	x := m.indexed()
-	if !x.byClaude.known {
-		provider := text(m.find(m.top, "response_metadata").Of(m.b), "model_provider")
-		x.byClaude = fact{known: true, holds: isMember(provider, "anthropic")}
+	if x.hasProvider {
+		return x.provider
 	}
-	return x.byClaude.holds
+	x.hasProvider = true
+	switch plain(text(m.find(m.top, "response_metadata").Of(m.b), "model_provider")) {
+	case "anthropic":
+		x.provider = Anthropic
+	case "bedrock_converse":
+		x.provider = Bedrock
+	case "google_genai", "google_vertexai":
+		x.provider = Gemini
+	}
+	return x.provider
 }

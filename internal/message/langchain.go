@@ -89,10 +89,14 @@ func (m *Message) completeLangChain(p *Piece, i int, to Shape) {
 			p.Value = args
 		}
 	case p.Kind == KindReasoning && p.Shape == AISDKModel: // LangChain's standard block
-		if m.isByClaude() {
+		if owner := m.modelProvider(); owner != Any {
 			raw := m.Parts[i].Raw.Of(m.b)
-			p.Text, p.Signature, p.Owner = said(raw, "reasoning"), text(merged(raw, member(raw, "extras")), "signature"), Anthropic
+			p.Text, p.Signature, p.Owner = said(raw, "reasoning"), text(merged(raw, member(raw, "extras")), "signature"), owner
 		}
+	case p.Kind == KindReasoning && p.Shape == Anthropic && m.modelProvider() == Gemini: // it has the layout of Claude's
+		p.Owner = Gemini
+	case p.Kind == KindText && m.modelProvider() == Gemini:
+		p.Signature, p.Owner = text(member(m.Parts[i].Raw.Of(m.b), "extras"), "signature"), Gemini
 	case p.Kind == KindText && to == Responses && i > 0 && m.Parts[i-1].Kind == KindReasoning && m.Parts[i-1].Shape == Responses:
 		// OpenAI rejects reasoning without the item that followed it.
 		if id := text(m.Parts[i].Raw.Of(m.b), "id"); id != nil && jsonscan.HasPrefix(id, "msg_") {

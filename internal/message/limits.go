@@ -112,6 +112,8 @@ func (c *conversation) checkFiles(from *stored) {
 		count, side := f.count()
 		size := len(f.Data) - len(`""`)
 		switch {
+		case size == 0: // an upload that has failed
+			a.replace(c.to, NotConverted, "an empty file")
 		case !verbatim && c.to.part(&Piece{Kind: KindMedia, Media: f.sample()}) == nil:
 			if a.file != a.owner { // a message gets a note only if it has nothing else
 				a.replace(c.to, NotConverted, cannotShow)
@@ -193,7 +195,7 @@ func (c *conversation) limitFiles(keepThinking bool) {
 			}
 		}
 		n.add(from.files, 1)
-		size += from.size
+		size += len(from.original)
 		if len(kept.all) == 0 || l.allow(n, size) {
 			continue
 		}

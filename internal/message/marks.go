@@ -33,6 +33,15 @@ func (s *markSyntax) count(json []byte) (n int) {
 	return n
 }
 
+// isLong reports whether a mark lasts an hour, and not five minutes.
+func isLong(mark []byte) bool { return bytes.Contains(mark, []byte(`"1h"`)) }
+
+// hasLong reports whether a rendered message or system text has a long mark.
+func (s *markSyntax) hasLong(json []byte) (found bool) {
+	s.each(json, 0, 0, func(mark Span) { found = found || isLong(mark.Of(json)) })
+	return found
+}
+
 // markDepth is how deep marks stand: in a block in a result in a message.
 const markDepth = 4
 
@@ -67,13 +76,16 @@ type marking struct {
 	// dropSystem and drop are how many of the oldest marks go, in the system text and after it.
 	dropSystem, drop int
 	add              [3]int // outputs that get a mark, -1 for none
+	// lastLong is the last output with a long mark, -1 for none. Claude rejects a short mark
+	// before a long one, which caches the same messages anyway.
+	lastLong int
 }
 
 // choose decides which marks a window has. Of the stored ones the newest stay, and one of the
 // system text. With place, those in messages make way for three: after the system text, where the
 // previous request ended, and at the end. That leaves one for the caller's tools.
 func (s *markSyntax) choose(outputs []output, stable int, place bool) marking {
-	m := marking{markSyntax: s, add: [...]int{-1, -1, -1}}
+	m := marking{markSyntax: s, add: [...]int{-1, -1, -1}, lastLong: -1}
 	if s == nil || len(outputs) == 0 {
 		return m
 	}
@@ -81,13 +93,19 @@ func (s *markSyntax) choose(outputs []output, stable int, place bool) marking {
 	if outputs[0].role == RoleSystem && (outputs[0].apart || s.add == "") {
 		system, first = int(outputs[0].marks), 1
 	}
-	for _, out := range outputs[first:] {
-		rest += int(out.marks)
+	lastLong := -1
+	for i := range outputs {
+		if outputs[i].longMark {
+			lastLong = i
+		}
+		rest += int(outputs[i].marks)
 	}
+	rest -= system
 	if !place || s.add == "" {
+		m.lastLong = lastLong
 		m.drop = max(rest-(maxMarks-min(system, 1)), 0)
 		m.dropSystem = max(system+rest-m.drop-maxMarks, 0)
-		m.active = m.drop+m.dropSystem > 0
+		m.active = m.drop+m.dropSystem > 0 || lastLong >= 0
 		return m
 	}
 	m.active, m.drop, m.dropSystem = true, rest, max(system-1, 0)
@@ -120,13 +138,22 @@ func (s *markSyntax) choose(outputs []output, stable int, place bool) marking {
 
 // apply changes the marks of output i, which is dst[start:].
 func (m *marking) apply(dst []byte, start, i int, out *output) []byte {
+	var buf [2 * maxMarks]Span
 	drop := &m.drop
 	if i == 0 && out.role == RoleSystem && (out.apart || m.markSyntax.add == "") {
 		drop = &m.dropSystem
 	}
 	if n := min(*drop, int(out.marks)); n > 0 {
 		*drop -= n
-		dst = m.remove(dst, start, n)
+		marks := m.list(buf[:0], dst, start)
+		dst = removeMarks(dst, start, marks[:min(n, len(marks))])
+	}
+	if i <= m.lastLong && out.marks > 0 {
+		marks := m.list(buf[:0], dst, start)
+		for i == m.lastLong && len(marks) > 0 && !isLong(marks[len(marks)-1].Of(dst)) {
+			marks = marks[:len(marks)-1]
+		}
+		dst = removeMarks(dst, start, slices.DeleteFunc(marks, func(mark Span) bool { return isLong(mark.Of(dst)) }))
 	}
 	if i == m.add[0] || i == m.add[1] || i == m.add[2] {
 		dst = m.insert(dst, start)
@@ -134,13 +161,16 @@ func (m *marking) apply(dst []byte, start, i int, out *output) []byte {
 	return dst
 }
 
-// remove removes the first n marks of the value at dst[start:], each with one comma.
-func (s *markSyntax) remove(dst []byte, start, n int) []byte {
-	var buf [2 * maxMarks]Span
-	marks := buf[:0]
+// list appends the marks of the value at dst[start:].
+func (s *markSyntax) list(marks []Span, dst []byte, start int) []Span {
 	s.each(dst, start, 0, func(mark Span) { marks = append(marks, mark) })
+	return marks
+}
+
+// removeMarks removes marks of the value at dst[start:], each with one comma.
+func removeMarks(dst []byte, start int, marks []Span) []byte {
 	to, from := start, start // what is kept moves from dst[from:] to dst[to:]
-	for _, mark := range marks[:min(n, len(marks))] {
+	for _, mark := range marks {
 		to += copy(dst[to:], dst[from:max(from, mark.From)])
 		from = mark.To
 		before := bytes.TrimRight(dst[:to], " \t\r\n")

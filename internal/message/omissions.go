@@ -16,7 +16,7 @@ const (
 	NotConverted  Reason = "not_converted" // the format has nothing like it
 	StaleThinking Reason = "thinking"      // signed thinking after a change
 	OverLimit     Reason = "media_limit"   // a file beyond the provider's limits
-	Incomplete    Reason = "incomplete"    // a call without its result, or the reverse
+	Incomplete    Reason = "incomplete"    // a call, result, citation or caller without its other end
 )
 
 // Omission names a part that was left out of a rendered window, or replaced by a note. For a tool
@@ -45,9 +45,26 @@ func AppendOmissions(dst []byte, all []Omission) []byte {
 	return append(dst, ']')
 }
 
+// SortOmissions orders omissions by their messages.
+func SortOmissions(all []Omission) {
+	slices.SortStableFunc(all, func(a, b Omission) int { return cmp.Compare(a.Seq, b.Seq) })
+}
+
+// fieldPart is Piece.part of thinking that was stored in a field beside the parts.
+const fieldPart = -1
+
+// loseField notes the omission of a field of the message. It is listed with the first part.
+func (s *stored) loseField(name string, why Reason) {
+	if s.types != nil {
+		s.lost = append(s.lost, Omission{Type: name, Reason: why})
+	}
+}
+
 // lose notes an omission.
 func (s *stored) lose(part int, why Reason) {
-	if part < len(s.types) && s.types[part] != "" {
+	if part == fieldPart {
+		s.loseField("thinking_blocks", why)
+	} else if part < len(s.types) && s.types[part] != "" {
 		s.lost = append(s.lost, Omission{Part: part, Type: s.types[part], Reason: why})
 	}
 }
@@ -61,11 +78,18 @@ var kindNames = [...]string{
 func (m *Message) partTypes() []string {
 	types := make([]string, len(m.Parts))
 	for i := range m.Parts {
-		if p := &m.Parts[i]; !p.Empty && p.Kind != KindMarker {
-			types[i] = cmp.Or(plain(m.TypeOf(i)), kindNames[p.Kind])
-		}
+		types[i] = m.PartType(i)
 	}
 	return types
+}
+
+// PartType returns Omission.Type for part i, "" if it has no content.
+func (m *Message) PartType(i int) string {
+	p := &m.Parts[i]
+	if p.Empty || p.Kind == KindMarker {
+		return ""
+	}
+	return cmp.Or(plain(m.TypeOf(i)), kindNames[p.Kind])
 }
 
 // omissions returns what the arranged turns lack, nil unless c.explain is set.

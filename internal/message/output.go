@@ -41,13 +41,20 @@ func (m *Message) slot(i int) outputSlot {
 	case p.Shape == Responses && isMember(m.TypeOf(i), "function_call_output", "custom_tool_call_output", "local_shell_call_output", "apply_patch_call_output"):
 		return outputSlot{at: in(p.Raw, "output")}
 	case p.Shape == Gemini:
-		return outputSlot{in(in(p.Raw, "functionResponse", "function_response"), "response"), `{"output":`, `}`}
+		response := in(in(p.Raw, "functionResponse", "function_response"), "response")
+		if member(response.Of(m.b), "error") != nil { // it must not turn into a success
+			return outputSlot{response, `{"error":`, `}`}
+		}
+		return outputSlot{response, `{"output":`, `}`}
 	case p.Shape == Bedrock:
 		return outputSlot{in(in(p.Raw, "toolResult"), "content"), `[{"text":`, `}]`}
 	case p.Shape == AISDKModel:
 		output := in(p.Raw, "output")
 		if output.None() {
 			return outputSlot{at: in(p.Raw, "result")}
+		}
+		if m.is(in(output, "type"), "execution-denied") {
+			return outputSlot{output, `{"type":"execution-denied","reason":`, `}`}
 		}
 		if typ := in(output, "type"); m.isString(typ) && jsonscan.HasPrefix(typ.Of(m.b), "error") {
 			return outputSlot{output, `{"type":"error-text","value":`, `}`}

@@ -60,10 +60,8 @@ func decodeOwn(m *Message, p *Part) []Piece {
 		if output == nil {
 			output = member(raw, "value", "data", "error")
 		}
-		return []Piece{{
-			Kind: KindResult, ID: p.IDRaw.Of(m.b), Name: name, Failed: string(first(member, "is_error", "isError")) == "true",
-			Output: outputOf(output, anyOutput),
-		}}
+		failed := reportsFailure(raw) || reportsFailure(nested) || output != nil && bytes.Equal(output, member(raw, "error"))
+		return []Piece{{Kind: KindResult, ID: p.IDRaw.Of(m.b), Name: name, Failed: failed, Output: outputOf(output, anyOutput)}}
 	}
 	return nil
 }

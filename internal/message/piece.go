@@ -48,6 +48,16 @@ type Piece struct {
 	// blanked marks a computer's result whose screen was replaced by blankScreen.
 	blanked bool
 
+	ties   Ties
+	turn   *turn  // of a call
+	newest *Piece // the newest result of a call
+	runsOn bool   // a call that the format accepts without a result
+	// provisional marks a piece that the next message may replace or remove.
+	provisional bool
+	unlinked    bool // a program without its output, or the reverse
+	denied      bool // a result whose words say that its call was denied
+	compacts    bool // see Message.ReplacesEarlier
+
 	mark    []byte    // its "cache_control"
 	counted fileCount // of a file that is sent
 }
@@ -55,6 +65,7 @@ type Piece struct {
 // File is a picture, sound, video or document: its Data in base64, or its URL.
 type File struct {
 	Type, Name, Data, URL []byte // JSON strings
+	ID                    []byte // of a file that is kept at OpenAI
 }
 
 // raw returns the part as it was stored if it has this shape and its id is still right, else nil.

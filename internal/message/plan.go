@@ -65,6 +65,11 @@ type output struct {
 	apart  bool // the value of "system"
 	// It stays as it is even if its segment is the last and the conversation goes on.
 	settled bool
+
+	longMark bool // one of its breakpoints lasts an hour
+	cites    bool // it may have citations
+	// validFor is the citer.basis under which its citations needed no correction, 0 for none.
+	validFor uint64
 }
 
 // op writes the next bytes of Plan.literal, then the range [from, to) of a stored message of the

@@ -30,6 +30,9 @@ type format struct {
 	limits limits
 	// marks is the syntax of cache breakpoints, nil if there are none.
 	marks *markSyntax
+	// citations is the syntax of citations that name a source by its position, nil if there are
+	// none.
+	citations *citationSyntax
 	// write appends a turn as messages. nil: messages of this shape can be read only.
 	write func(w *writer, t *turn)
 
@@ -46,6 +49,8 @@ type format struct {
 	alternates bool
 	// callAfterUser: an answer with calls comes right after a user's turn.
 	callAfterUser bool
+	// serial: an answer has one call at most.
+	serial bool
 	// bareResults: a message with results holds nothing else.
 	bareResults bool
 	// userFirst: the user speaks first.
@@ -187,8 +192,10 @@ func (r *Renderer) Append(dst []byte, o Options, plan *Plan) ([]byte, Result, er
 		*plan = Plan{}
 		return dst, Result{}, err
 	}
-	result := Result{Stable: plan.stable(o.Stable), Omitted: r.omitted}
+	result := Result{Stable: plan.stable(o.Stable)}
 	dst = r.emit(dst, plan, result.Stable)
+	result.Omitted = r.omitted
+	SortOmissions(result.Omitted)
 	if !r.reusable {
 		*plan = Plan{}
 	}
@@ -222,6 +229,7 @@ func (r *Renderer) emit(dst []byte, plan *Plan, stable int) []byte {
 	if len(plan.outputs) == 0 || !plan.outputs[0].apart {
 		dst = append(dst, `"messages":[`...)
 	}
+	citations := citer{citationSyntax: r.to.citations, r: r, scanned: len(dst)}
 	ops, literal := plan.ops, plan.literal
 	var from counts
 	for s := range plan.segments {
@@ -246,8 +254,12 @@ func (r *Renderer) emit(dst []byte, plan *Plan, stable int) []byte {
 			if ops = ops[out.ops:]; marks.active {
 				dst = marks.apply(dst, start, i, out)
 			}
+			if out.cites {
+				dst = citations.apply(dst, start, out, int(from.keys+out.newest))
+			}
 			if out.apart {
 				dst = append(dst, `,"messages":[`...)
+				citations.scanned = len(dst)
 			}
 		}
 		from = to

@@ -165,7 +165,7 @@ func decodeResponses(m *Message, p *Part) []Piece {
 		return []Piece{call}
 	case KindResult:
 		if strings.HasSuffix(typ, "_call_result") { // of the Agents SDK, stored as a part
-			return []Piece{{Kind: KindResult, ID: p.IDRaw.Of(m.b), Output: outputOf(agentsOutput(member(raw, "output")), anyOutput)}}
+			return []Piece{{Kind: KindResult, ID: p.IDRaw.Of(m.b), Output: outputOf(agentsOutput(member(raw, "output")), anyOutput), Failed: reportsFailure(raw)}}
 		}
 		if !strings.HasSuffix(typ, "_call_output") {
 			return nil
@@ -173,7 +173,7 @@ func decodeResponses(m *Message, p *Part) []Piece {
 		if f := responsesFile(member(raw, "output")); f != nil { // a computer's screen
 			return []Piece{{Kind: KindResult, ID: p.IDRaw.Of(m.b), Output: []Piece{{Kind: KindMedia, Media: *f}}}}
 		}
-		return []Piece{{Kind: KindResult, ID: p.IDRaw.Of(m.b), Output: outputOf(member(raw, "output"), anyOutput)}}
+		return []Piece{{Kind: KindResult, ID: p.IDRaw.Of(m.b), Output: outputOf(member(raw, "output"), anyOutput), Failed: reportsFailure(raw)}}
 	case KindCallResult:
 		name := text(raw, "name")
 		if picture := text(raw, "result"); picture != nil && typ == "image_generation_call" {
@@ -183,8 +183,8 @@ func decodeResponses(m *Message, p *Part) []Piece {
 			return nil // a search at OpenAI: the answer tells what it found
 		}
 		output := member(raw, "output")
-		failed := output == nil
-		if failed {
+		failed := output == nil || reportsFailure(raw)
+		if output == nil || failed && member(raw, "error") != nil {
 			output = member(raw, "error")
 		}
 		id := p.IDRaw.Of(m.b)
@@ -233,6 +233,10 @@ func responsesFile(v []byte) *File {
 		}
 	} else if url := text(v, "file_data", "file_url"); url != nil {
 		f = fileOf(url, nil, text(v, "filename"))
+	} else if id := text(v, "file_id"); id != nil && hasType(v, "input_file") {
+		f = File{ID: id, Name: text(v, "filename")}
+	} else if string(member(v, "image_url", "file_data")) == `""` && text(v, "file_id") == nil && hasType(v, "input_image", "input_file") {
+		f.Data = emptyData
 	} else {
 		return nil
 	}
@@ -352,7 +356,9 @@ func (p *Piece) responsesOutput() []byte {
 // responsesPart returns the part for a file, nil if Responses has none for it.
 func responsesPart(f *File) []byte {
 	switch {
-	case len(f.address()) == 0:
+	case len(f.ID) > 0:
+		return jsonObject("type", "input_file", "file_id", f.ID)
+	case len(f.address()) == 0, f.picture() && !f.commonPicture():
 		return nil
 	case f.picture():
 		return jsonObject("type", "input_image", "detail", "auto", "image_url", f.address())

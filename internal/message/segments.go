@@ -51,8 +51,12 @@ func (r *Renderer) split(plan *Plan, c *conversation, end int) {
 		oldest[i] = min(oldest[i+1], t.first())
 	}
 	from, turn, newest := c.first, 0, -1
+	before := c.stored // those whose until is not in newest yet
 	for i, t := range c.turns {
 		at := oldest[i]
+		for ; len(before) > 0 && before[0].index < at; before = before[1:] {
+			newest = max(newest, before[0].until)
+		}
 		replies := i > 0 && t.role == RoleAssistant && !t.filler && c.turns[i-1].awaitsReply()
 		if replies && at > max(newest, from) && at <= open {
 			r.addSegment(plan, c, c.turns[turn:i], run{from: from, to: at}, true)
@@ -61,6 +65,9 @@ func (r *Renderer) split(plan *Plan, c *conversation, end int) {
 		newest = max(newest, t.last(true))
 	}
 	closed := len(c.turns) > turn && c.turns[len(c.turns)-1].awaitsReply() && open >= end
+	if slices.ContainsFunc(c.stored, func(s *stored) bool { return s.until >= end }) {
+		closed = false
+	}
 	if c.step != nil {
 		closed = false // reasoning at the end is left out now, but would join a reply that follows
 	}
@@ -90,6 +97,8 @@ func (r *Renderer) addSegment(plan *Plan, c *conversation, turns []*turn, at run
 			text := w.dst[start:end]
 			repairSurrogates(text)
 			out.marks = uint16(min(r.to.marks.count(text), math.MaxUint16))
+			out.longMark = out.marks > 0 && r.to.marks.hasLong(text)
+			out.cites = r.to.citations.hasCitations(t.role, text)
 			out.ops = f.compile(plan, text, asStored, at.from)
 			plan.outputs = append(plan.outputs, out)
 			start = end

@@ -9,14 +9,16 @@ import (
 
 // stored is a message as it was stored.
 type stored struct {
-	json  []byte // without the fields of the server and those that the provider rejects
-	size  int    // as it was stored
-	index int    // in the window
-	seq   string // "summary_1" and so on for those of a summary
-	id    []byte // its own id, a JSON string
-	shape Shape
-	role  Role
-	item  bool // see Message.Item
+	original []byte
+
+	json   []byte // without the fields of the server and those that the provider rejects
+	index  int    // in the window
+	seq    string // "summary_1" and so on for those of a summary
+	id     []byte // its own id, a JSON string
+	shape  Shape
+	role   Role
+	item   bool // see Message.Item
+	begins bool // see Message.Begins
 	// native says that it has the requested format. fits says that it can be sent as it is,
 	// too.
 	native, fits bool
@@ -28,6 +30,13 @@ type stored struct {
 	claims []claim  // of ids for its calls
 	types  []string // of its parts, "" for those without content; only for omissions
 	lost   []Omission
+
+	// extras is an object with further fields for a message of Chat Completions.
+	extras []byte
+	// until is the position of the last message whose output depends on this one, and
+	// math.MaxInt if that is still to come. No segment begins in between.
+	until    int
+	unlinked bool // one of its pieces is
 
 	phase     []byte // see turn.phase
 	phaseRead bool
@@ -89,12 +98,18 @@ func (c *conversation) prepare(json []byte) error {
 	if err == nil && m.isAgentsItem() {
 		err = m.Read(fromAgents(json))
 	}
+	if err == nil {
+		if spaced := m.WithSpacesJoined(); spaced != nil {
+			err = m.Read(spaced)
+		}
+	}
 	if err == nil && c.to.rejects != nil {
 		if clean := m.withoutRejected(c.to); clean != nil {
 			err = m.Read(clean)
 		}
 	}
 	if err == nil {
+		m.refine()
 		c.adoptUnknown()
 	}
 	return err

@@ -15,15 +15,19 @@ const opening = "(The conversation begins.)"
 // accepts nothing else there.
 const filler = "(I have the result.)"
 
+// goOn stands between a reply and a change of tools, which Claude accepts only after the user.
+const goOn = "(Go on.)"
+
 // finish puts results behind their calls, chooses the ids, and joins turns where the format wants
 // it.
 func (c *conversation) finish() {
 	c.nameCalls()
+	c.placeToolChanges()
 	newest, spoke := c.newestStep(), c.newestAnswer()
 	c.late = -1
 	var turns []*turn
-	if len(c.turns) > 0 && c.turns[0].role == RoleAssistant && c.to.userFirst && c.first == 0 {
-		turns = append(turns, &turn{role: RoleUser, pieces: []*Piece{{Kind: KindText, Text: quoted(opening)}}})
+	if len(c.turns) > 0 && c.turns[0].role == RoleAssistant && c.to.userFirst && c.first == 0 && !c.turns[0].beginsWithCompaction() {
+		turns = append(turns, userSays(opening))
 	}
 	bare := false // the reasoning before the items at hand was left out
 	for i, t := range c.turns {
@@ -42,16 +46,92 @@ func (c *conversation) finish() {
 		if !t.speaks() && !t.asStored() && !(c.to.loose && t.hasShape(c.to.shape)) {
 			continue
 		}
-		turns = c.join(turns, t)
-		if t.role == RoleAssistant && !c.to.loose {
-			for _, more := range c.results(t) {
-				turns = c.join(turns, more)
-			}
+		if c.to.serial && t.calls {
+			turns = c.joinSerially(turns, t)
+			continue
 		}
+		turns = c.joinWithResults(turns, t)
 	}
 	if c.turns = turns; c.late >= 0 {
 		c.late = max(len(turns)-c.late, 0)
 	}
+}
+
+// joinWithResults appends a turn, and the results of its calls.
+func (c *conversation) joinWithResults(turns []*turn, t *turn) []*turn {
+	turns = c.join(turns, t)
+	if t.role == RoleAssistant && !c.to.loose {
+		for _, more := range c.results(t) {
+			turns = c.join(turns, more)
+		}
+	}
+	return turns
+}
+
+// joinSerially is joinWithResults with one call in each turn. Calls that wait come last, together.
+func (c *conversation) joinSerially(turns []*turn, t *turn) []*turn {
+	next := &turn{role: RoleAssistant, calls: true}
+	unfinished := t.waits()
+	var waiting []*Piece
+	for _, p := range t.callsLast() {
+		p.provisional = unfinished // a result may come between the others
+		if p.waits() {
+			waiting = append(waiting, p)
+			continue
+		}
+		next.pieces = append(next.pieces, p)
+		if p.Kind == KindCall {
+			turns = c.joinWithResults(turns, next)
+			next = &turn{role: RoleAssistant, calls: true}
+		}
+	}
+	next.pieces = append(next.pieces, waiting...)
+	if len(next.pieces) == 0 {
+		return turns
+	}
+	return c.join(turns, next)
+}
+
+// userSays returns a turn of the user that is made from no message.
+func userSays(words string) *turn {
+	return &turn{role: RoleUser, pieces: []*Piece{{Kind: KindText, Text: quoted(words)}}}
+}
+
+// placeToolChanges moves each change of tools to the next place where Claude accepts one: after a
+// message of the user, and before a reply or the end. A cut may have removed its neighbors.
+func (c *conversation) placeToolChanges() {
+	if c.to.system == nil || !slices.ContainsFunc(c.turns, (*turn).changesTools) {
+		return
+	}
+	var turns, waiting []*turn
+	afterUser := false
+	place := func() {
+		if len(waiting) > 0 && !afterUser && len(turns) == 0 {
+			turns = append(turns, userSays(opening))
+		} else if len(waiting) > 0 && !afterUser {
+			turns = append(turns, userSays(goOn))
+		}
+		turns, waiting = append(turns, waiting...), nil
+	}
+	for _, t := range c.turns {
+		if t.changesTools() {
+			waiting = append(waiting, t)
+			continue
+		}
+		if t.role == RoleAssistant {
+			place()
+		}
+		turns = append(turns, t)
+		if t.role != RoleSystem {
+			afterUser = t.role == RoleUser || t.calls && !t.waits() // its results follow
+		}
+	}
+	place()
+	c.turns = turns
+}
+
+func (t *turn) changesTools() bool {
+	return t.role == RoleSystem && slices.ContainsFunc(t.pieces, func(p *Piece) bool { return changesTools(p.Raw) })
 }
 
 // newestStep returns the place of the first turn whose calls may still run.
@@ -90,7 +170,7 @@ func (c *conversation) settled(turns []*turn, closed bool) (n int, tentative boo
 		n = max(n-c.late, 0)
 	}
 	for i, t := range turns[:n] {
-		if t.waits() {
+		if t.waits() || c.isProvisional(t) {
 			n = i
 			break
 		}
@@ -98,15 +178,33 @@ func (c *conversation) settled(turns []*turn, closed bool) (n int, tentative boo
 	for n > 0 && !turns[n-1].speaks() {
 		n--
 	}
+	// The next message of the user would come before a change of tools.
+	for n > 0 && c.to.system != nil && (turns[n-1].changesTools() || turns[n-1].pieces[0].from == nil) {
+		n--
+	}
 	if n > 0 && c.grows(turns[n-1]) {
-		return n - 1, false
+		n--
+		for c.to.callAfterUser && n > 0 && turns[n-1].role == RoleAssistant { // a call joins them all
+			n--
+		}
+		return n, false
 	}
 	return n, n == 0
 }
 
 // waits reports whether a call of the turn has no result yet.
 func (t *turn) waits() bool {
-	return slices.ContainsFunc(t.pieces, func(p *Piece) bool { return p.Kind == KindCall && p.done == nil })
+	return slices.ContainsFunc(t.pieces, (*Piece).waits)
+}
+
+func (p *Piece) waits() bool { return p.Kind == KindCall && p.done == nil && !p.runsOn }
+
+// isProvisional reports whether the turn has a program that may still be abandoned, or a call whose
+// real result may still take the place of the one that says that it runs.
+func (c *conversation) isProvisional(t *turn) bool {
+	return slices.ContainsFunc(t.pieces, func(p *Piece) bool {
+		return p.Kind != KindResult && p.provisional || p.done != nil && p.done.provisional && p.turn == c.asked
+	})
 }
 
 // grows reports whether the next message may become part of the turn: see say and joins.
@@ -128,13 +226,13 @@ func (t *turn) dropOpen() bool {
 	}
 	open := map[string]bool{}
 	for _, p := range t.pieces {
-		if p.Kind == KindCall && p.done == nil {
+		if p.waits() {
 			open[plain(p.ID)] = true
 		}
 	}
-	t.aside = nil
+	t.aside = slices.DeleteFunc(t.aside, func(p *Piece) bool { return p.Kind != KindResult })
 	t.pieces = slices.DeleteFunc(t.pieces, func(p *Piece) bool {
-		return p.Kind == KindCall && p.done == nil || p.Kind == KindOther && open[plain(text(p.Raw, "toolCallId"))]
+		return p.waits() || p.Kind == KindOther && open[plain(text(p.Raw, "toolCallId"))]
 	})
 	for n := len(t.pieces); n > 0 && !t.pieces[n-1].speaks(); n-- {
 		t.pieces = t.pieces[:n-1]
@@ -243,6 +341,9 @@ func (c *conversation) join(turns []*turn, t *turn) []*turn {
 	if len(turns) == 0 || !c.joins(turns[len(turns)-1], t) {
 		return append(turns, t)
 	}
+	if c.to.callAfterUser && t.role == RoleAssistant && t.has(KindCall) {
+		turns = joinReplies(turns)
+	}
 	last := turns[len(turns)-1]
 	if c.to.whole {
 		last.pieces = append(last.pieces, &Piece{Kind: KindMarker, Shape: AISDK})
@@ -251,6 +352,18 @@ func (c *conversation) join(turns []*turn, t *turn) []*turn {
 	last.role = t.role
 	last.results = last.results || t.results
 	return turns
+}
+
+// joinReplies makes one turn of the assistant's turns at the end.
+func joinReplies(turns []*turn) []*turn {
+	first := len(turns) - 1
+	for first > 0 && turns[first-1].role == RoleAssistant {
+		first--
+	}
+	for _, t := range turns[first+1:] {
+		turns[first].pieces = append(turns[first].pieces, t.pieces...)
+	}
+	return turns[:first+1]
 }
 
 func (c *conversation) joins(last, t *turn) bool {
@@ -265,7 +378,7 @@ func (c *conversation) joins(last, t *turn) bool {
 		return true
 	case t.role != RoleAssistant: // what the user said beside results
 		from := t.pieces[0].from
-		return (!c.to.bareResults || from.fits) && slices.ContainsFunc(last.pieces, func(p *Piece) bool { return p.from == from })
+		return from != nil && (!c.to.bareResults || from.fits) && slices.ContainsFunc(last.pieces, func(p *Piece) bool { return p.from == from })
 	case c.to.callAfterUser && t.has(KindCall):
 		return true
 	}

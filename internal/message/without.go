@@ -45,6 +45,9 @@ func (m *Message) AppendWithout(dst []byte, drop func(i int) bool) (out []byte, 
 				dst = dst[:from] // "tool_calls" must not be empty
 				continue
 			}
+			if len(dst) == elements+len("[]") && m.Shape == Chat && !m.Library && jsonscan.Equal(key, "content") {
+				dst = append(dst[:elements], "null"...) // and neither must the content beside it
+			}
 		case m.dropsWhole(at, here, drop):
 			dst = dst[:from]
 			continue

@@ -1,0 +1,98 @@
+package message
+
+import "slices"
+
+// adapt corrects the pieces of the message at hand where the format cannot say what they mean, or
+// its provider is known to reject them.
+func (c *conversation) adapt(from *stored) {
+	m := c.m
+	for i := range from.pieces {
+		p := &from.pieces[i]
+		if p.Kind == KindCall || p.Kind == KindResult || p.Kind == KindOther {
+			c.adaptTool(p)
+		}
+	}
+	switch {
+	case from.role == RoleSystem, from.role == RoleTool:
+	case from.role == RoleAssistant, from.item:
+		c.restoreReasoning(from)
+		c.joinSentences(from)
+		c.keepSpeaker(from)
+	default:
+		c.keepSpeaker(from)
+		c.escapeUserText(from)
+	}
+	if m.Has(KindCompaction) {
+		c.noteCompaction(from)
+	}
+}
+
+// adaptTool is adapt for a call, a result, or a part that only its provider knows.
+func (c *conversation) adaptTool(p *Piece) {
+	m := c.m
+	part := m.Parts[p.part].Raw.Of(m.b)
+	p.ties = m.Ties(p.part)
+	switch {
+	case p.Shape == Bedrock && c.to.shape == Bedrock && p.Raw != nil && m.runsAtBedrock(p):
+		p.Kind, p.ID = KindOther, nil
+	case p.Kind == KindResult:
+		c.adaptResult(p, part)
+	case p.Kind == KindCall && p.Shape == Responses && p.Raw != nil && string(member(part, "call_id")) == `""` && len(p.ID) > 0:
+		p.Raw, p.from.fits = with(p.Raw, "call_id", p.ID), false // the id of the item stands in
+	}
+}
+
+// Models act on the words of a result, and would report a deletion that never ran.
+const (
+	failedNote = "(The tool call failed.)"
+	deniedNote = "(The tool call was denied, and did not run.)"
+)
+
+// adaptResult puts the state of a result in words where the format has no field for it. part is
+// the result as it was stored.
+func (c *conversation) adaptResult(p *Piece, part []byte) {
+	to := c.to.shape
+	if p.Failed && isDenial(part) {
+		p.Output, p.denied = slices.Insert(p.Output, 0, Piece{Kind: KindText, Text: quoted(deniedNote)}), true
+	}
+	hasFiles := slices.ContainsFunc(p.Output, func(o Piece) bool { return o.Kind == KindMedia })
+	switch {
+	case to == Gemini && p.Shape == Gemini && hasBrokenRef(part):
+		p.Raw, p.from.fits = nil, false
+	case !p.Failed:
+	case to == Chat:
+		p.sayFailure()
+		p.from.fits = false
+	case to == Responses:
+		p.sayFailure()
+	// Claude accepts only text in an error, and so does the ai-sdk.
+	case hasFiles && to == Anthropic:
+		p.sayFailure()
+		p.Raw, p.from.fits = nil, false
+	case hasFiles && (to == Bedrock || to == AISDKModel):
+		p.sayFailure()
+	}
+	if to != Anthropic {
+		p.sayRunning()
+	}
+}
+
+// sayFailure moves Failed into the words of a result.
+func (p *Piece) sayFailure() {
+	if p.Failed && !p.denied {
+		p.Output = slices.Insert(p.Output, 0, Piece{Kind: KindText, Text: quoted(failedNote)})
+	}
+	p.Failed = false
+}
+
+// isDenial reports whether a failed result says that its call was not allowed to run.
+func isDenial(part []byte) bool {
+	return isMember(text(part, "state"), "output-denied") || hasType(member(part, "output"), "execution-denied") ||
+		isMember(text(part, "status"), "denied", "rejected")
+}
+
+// reportsFailure reports whether the fields of a result say that its call has not succeeded.
+func reportsFailure(result []byte) bool {
+	return isTrue(result, "is_error") || isTrue(result, "isError") ||
+		isMember(text(result, "status"), "error", "failed", "incomplete", "cancelled", "canceled", "denied", "rejected")
+}

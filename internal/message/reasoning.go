@@ -1,0 +1,90 @@
+package message
+
+import (
+	"slices"
+
+	"github.com/fastpaca/context-store/internal/jsonscan"
+)
+
+// Libraries keep a provider's reasoning in fields of their own. It goes back to the provider that
+// wrote it, which rejects a running tool loop without it.
+
+// restoreReasoning adds the reasoning that the reply at hand has outside its parts.
+func (c *conversation) restoreReasoning(from *stored) {
+	m := c.m
+	if blocks := m.find(m.top, "thinking_blocks"); !blocks.None() {
+		c.restoreThinkingBlocks(from, blocks.Of(m.b))
+	}
+	if !m.langChain {
+		return
+	}
+	extra := m.find(m.top, "additional_kwargs").Of(m.b)
+	if blocks := member(extra, "thinking_blocks"); blocks != nil { // LangChain on top of LiteLLM
+		c.restoreThinkingBlocks(from, blocks)
+	}
+	// DeepSeek wants the field back even if it is empty.
+	if words := member(extra, "reasoning_content"); len(words) > 0 && words[0] == '"' && c.to.shape == Chat && c.to.name == "" {
+		from.extras = jsonObject("reasoning_content", words)
+		from.dropReadableReasoning()
+	}
+	restoreGeminiSignatures(from, member(extra, "__gemini_function_call_thought_signatures__"))
+	if !jsonscan.IsEmpty(orEmpty(member(extra, "reasoning"))) {
+		from.loseField("reasoning", NotConverted)
+	}
+}
+
+// dropReadableReasoning removes "reasoning_content", which is sent in another form.
+func (s *stored) dropReadableReasoning() {
+	s.pieces = slices.DeleteFunc(s.pieces, func(p Piece) bool { return p.Kind == KindReasoning && p.Owner == Chat })
+}
+
+// restoreThinkingBlocks puts LiteLLM's "thinking_blocks" at the beginning of the reply. Claude's
+// signatures are valid on Bedrock too.
+func (c *conversation) restoreThinkingBlocks(from *stored, blocks []byte) {
+	if from.native && c.to.shape == Chat || slices.ContainsFunc(from.pieces, func(p Piece) bool { return p.signedThinking() }) {
+		return // they are sent as they were stored
+	}
+	owner := Anthropic
+	if c.to.shape == Bedrock {
+		owner = Bedrock
+	}
+	var thinking []Piece
+	for _, block := range jsonscan.List(blocks) {
+		p := Piece{Kind: KindReasoning, Owner: owner, from: from, part: fieldPart}
+		if hasType(block, "redacted_thinking") {
+			p.Signature = text(block, "data")
+		} else {
+			p.Text, p.Signature = said(block, "thinking"), text(block, "signature")
+		}
+		if p.Signature != nil {
+			thinking = append(thinking, p)
+		}
+	}
+	switch {
+	case len(thinking) == 0 || len(from.pieces) == 0:
+	case CarriesThinking(string(c.to.shape)):
+		from.dropReadableReasoning()
+		from.pieces, from.fits = append(thinking, from.pieces...), false
+	default:
+		from.loseField("thinking_blocks", NotConverted)
+	}
+}
+
+// restoreGeminiSignatures gives calls the signatures that an object has under their ids.
+func restoreGeminiSignatures(from *stored, signatures []byte) {
+	if len(signatures) == 0 || signatures[0] != '{' {
+		return
+	}
+	byID := map[string][]byte{}
+	for o := jsonscan.ValidObject(signatures, 0); o.Next(); {
+		if value := o.Value(); len(value) > len(`""`) && value[0] == '"' {
+			byID[plain(o.Key())] = value
+		}
+	}
+	for i := range from.pieces {
+		p := &from.pieces[i]
+		if signature := byID[plain(p.ID)]; p.Kind == KindCall && signature != nil {
+			p.Signature, p.Owner = signature, Gemini
+		}
+	}
+}

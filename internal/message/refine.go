@@ -1,0 +1,53 @@
+package message
+
+import "slices"
+
+// refine corrects what Read has made of a message, for rendering. Read itself must not: the
+// facts that are stored with a message number its parts, and have to agree with a later Read.
+func (m *Message) refine() {
+	for i := range m.Parts {
+		p := &m.Parts[i]
+		switch {
+		case p.Shape == Responses && m.ReplacesEarlier(i): // Claude's block may have "encrypted_content" too
+			p.Shape, m.Shape = Anthropic, Anthropic
+		case p.Kind == KindOther && m.inContent(p) && isMember(m.partField(i, "type"), "reasoning_content"):
+			p.Kind, p.Shape = KindReasoning, Bedrock // as LangChain stores it
+		}
+	}
+	extra := m.langChainExtra()
+	for _, call := range [...]Span{m.find(m.top, "function_call"), Lookup(m.b, extra, "function_call")} {
+		// Some servers write this older field into every reply, with empty values.
+		if !call.None() && text(call.Of(m.b), "name") == nil {
+			m.Parts = slices.DeleteFunc(m.Parts, func(p Part) bool { return p.Raw == call })
+		}
+	}
+	if words := m.reasoningBesideParts(); !words.None() {
+		m.Parts = append(m.Parts, Part{Kind: KindReasoning, Shape: Chat, Raw: words, Text: words})
+	}
+}
+
+// TokensBesideParts returns the tokens of reasoning that the model gets, but that is none of m.Parts.
+func (m *Message) TokensBesideParts(count Count) int {
+	words := m.reasoningBesideParts()
+	if words.None() {
+		return 0
+	}
+	return count(m.textOf(words))
+}
+
+// reasoningBesideParts returns the JSON string in which LangChain keeps DeepSeek's reasoning.
+func (m *Message) reasoningBesideParts() Span {
+	words := Lookup(m.b, m.langChainExtra(), "reasoning_content")
+	if !m.isString(words) || len(words.Of(m.b)) == len(`""`) {
+		return Span{}
+	}
+	return words
+}
+
+// langChainExtra returns the field "additional_kwargs" of a message of LangChain.
+func (m *Message) langChainExtra() Span {
+	if !m.langChain {
+		return Span{}
+	}
+	return m.find(m.top, "additional_kwargs")
+}
