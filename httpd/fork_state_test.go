@@ -24,7 +24,7 @@ func storeAt(t *testing.T, rules uint32) *rig {
 }
 
 // ownFields matches the fields of a window that belong to one context: its numbering and its times.
-var ownFields = regexp.MustCompile(`"(seq|version)":\d+,|,"inserted_at":"[^"]*"|,"segments":\[[^]]*]`)
+var ownFields = regexp.MustCompile(`"(seq|version)":\d+,| seq \d+|,"inserted_at":"[^"]*"|,"segments":\[[^]]*]`)
 
 // served returns the response to a read of the window, without ownFields.
 func (g *rig) served(id, query string) string {

@@ -352,7 +352,7 @@ func TestToolResultSettings(t *testing.T) {
 			k.add(5000, step[1])
 			w, text := k.read("?explain=true")
 			require.Equal(t, 510, w.Used)
-			require.Regexp(t, `HEAD wörd.*\[\.\.\. 4812 tokens omitted \.\.\.\].*wörd TAIL`, text)
+			require.Regexp(t, `HEAD wörd.*\[\.\.\. 4812 tokens omitted from seq \d+ \.\.\.\].*wörd TAIL`, text)
 			require.Contains(t, text, `"shortened":[{"seq":5,"reason":"max_tool_result_tokens"}]`)
 			require.Less(t, len(text), 2500)
 			require.Contains(t, k.do("GET", k.base+"/messages", "").want(t, 200), long)

@@ -370,10 +370,13 @@ func (k *editor) step(next []string) {
 
 var seqMember = regexp.MustCompile(`^\{"seq":(\d+),`)
 
+var seqInNote = regexp.MustCompile(` seq \d+`)
+
 // contents returns the messages without the fields that differ between contexts.
 func contents(a answer) (out []string) {
 	for _, m := range a.texts() {
-		out = append(out, m[strings.IndexByte(m, ','):strings.LastIndex(m, `,"inserted_at"`)])
+		m = m[strings.IndexByte(m, ','):strings.LastIndex(m, `,"inserted_at"`)]
+		out = append(out, seqInNote.ReplaceAllString(m, " seq"))
 	}
 	return out
 }

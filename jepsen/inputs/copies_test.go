@@ -48,7 +48,7 @@ func importCopy(r *Run, id, to string) bool {
 }
 
 // numbering is what a fork may have of its own, since it has no gaps.
-var numbering = regexp.MustCompile(`"(version|seq)":\d+,|call_\d+_|,"segments":\[.*\]}$`)
+var numbering = regexp.MustCompile(`"(version|seq)":\d+,| seq \d+|call_\d+_|,"segments":\[.*\]}$`)
 
 // TestCopiesServeTheSameWindow compares whole responses of a context, its fork and its import.
 func TestCopiesServeTheSameWindow(t *testing.T) {

@@ -33,6 +33,12 @@ type twins struct {
 
 var times = regexp.MustCompile(`"inserted_at":"[^"]*"`)
 
+// Version 3 does not name the seq in the note of a shortened or cleared result.
+var (
+	seqInShortened = regexp.MustCompile(` tokens omitted from seq \d+`)
+	seqInCleared   = regexp.MustCompile(`to save space: seq \d+`)
+)
+
 func (p *twins) send(request unusual.Request) (int, []byte) {
 	summary := strings.Contains(request.Path, "/summaries")
 	if now, before, ok := p.views(); ok && summary {
@@ -154,7 +160,8 @@ func read(r *Run, id, query string) []byte {
 	if status != http.StatusOK || json.Unmarshal(body, &window) != nil {
 		return fmt.Append(nil, status)
 	}
-	return times.ReplaceAll(window.Messages, nil)
+	messages := seqInShortened.ReplaceAll(times.ReplaceAll(window.Messages, nil), []byte(" tokens omitted"))
+	return seqInCleared.ReplaceAll(messages, []byte("to save space."))
 }
 
 // pathFree returns the window that version 3 gives a context with the messages, the summary and the

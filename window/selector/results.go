@@ -15,11 +15,9 @@ import (
 // Old results are cleared at fixed points of the running sum of tokens, one grid step apart, and
 // not with each new result: in between, the window only grows at its end.
 
-const (
-	clearedNote = "[Tool result removed to save space.]"
-	// noteTokens is what clearedNote or the marker in a shortened result is counted as.
-	noteTokens = 12
-)
+// noteTokens is what the note in a cleared or shortened result is counted as. Both notes name the
+// seq of the message, so that a model with a tool for it can read the rest.
+const noteTokens = 12
 
 // Reduction is the way in which a message is served with fewer tokens.
 type Reduction uint8
@@ -227,14 +225,15 @@ func (s *Selection) reduceAnew(msg *ring.HeadMsg, keep int) (v saving, results i
 		switch newer--; {
 		case keep >= 0 && newer >= keep && tokens > noteTokens:
 			v.less, v.how = v.less+tokens-noteTokens, Cleared
-			s.text = append(s.text[:0], clearedNote...)
+			s.text = append(s.text[:0], "[Tool result removed to save space: seq "...)
+			s.text = append(strconv.AppendUint(s.text, msg.Seq, 10), ']')
 		case s.opt.MaxResult > 0 && tokens > most:
 			text, _ := s.msg.OutputText(i)
 			if len(text) == 0 {
 				return nil // a file has no head and tail
 			}
 			v.less, v.how = v.less+tokens-most, max(v.how, Shortened)
-			s.text = appendShortened(s.text[:0], text, tokens, most-noteTokens)
+			s.text = appendShortened(s.text[:0], text, tokens, most-noteTokens, msg.Seq)
 		default:
 			return nil
 		}
@@ -245,7 +244,7 @@ func (s *Selection) reduceAnew(msg *ring.HeadMsg, keep int) (v saving, results i
 }
 
 // appendShortened appends the head and tail of a text of so many tokens, with keep tokens in all.
-func appendShortened(dst, text []byte, tokens, keep uint64) []byte {
+func appendShortened(dst, text []byte, tokens, keep, seq uint64) []byte {
 	half := int(uint64(len(text)) * keep / tokens / 2)
 	head, tail := half, len(text)-half
 	for head > 0 && !utf8.RuneStart(text[head]) {
@@ -255,7 +254,8 @@ func appendShortened(dst, text []byte, tokens, keep uint64) []byte {
 		tail++
 	}
 	dst = append(append(dst, text[:head]...), "\n[... "...)
-	dst = append(strconv.AppendUint(dst, tokens-keep, 10), " tokens omitted ...]\n"...)
+	dst = append(strconv.AppendUint(dst, tokens-keep, 10), " tokens omitted from seq "...)
+	dst = append(strconv.AppendUint(dst, seq, 10), " ...]\n"...)
 	return append(dst, text[tail:]...)
 }
 
