@@ -74,6 +74,7 @@ func (w *Window) Build(v *state.View, history state.History, r *Request) error {
 	w.selected.begin(v, history)
 	w.selected.count = r.Count
 	w.selected.ignoreThinking = r.Recall == 0 && !w.dropsStaleThinking()
+	w.selected.rendered = r.Render.Format != ""
 	m := borrowMemo(v)
 	if m == nil {
 		return w.selectFor(r)

@@ -13,6 +13,7 @@ type derived struct {
 	history        state.History
 	count          func(m *message.Message, part int) int
 	ignoreThinking bool
+	rendered       bool           // see selector.Options
 	memo           *selector.Memo // only during Build; may be nil
 
 	from  candidates
@@ -67,6 +68,9 @@ func (d *derived) selectUpTo(ceiling uint64) (state.WindowFacts, error) {
 		policy = s.Chosen
 	}
 	d.stale = v.StaleAt(ceiling, from.Used)
+	if !d.ignoreThinking && d.swappedSummary(room) {
+		d.stale = state.Stale{}
+	}
 
 	facts := state.WindowFacts{Version: v.Version, Used: e.Usage.Theirs(s.Used), Messages: s.Messages, Truncated: s.Truncated}
 	needed := e.Usage.Theirs(s.Needed)
@@ -86,7 +90,7 @@ func (d *derived) selectUpTo(ceiling uint64) (state.WindowFacts, error) {
 		facts.Truncated = max(policy.Messages-s.Messages, 0)
 		tokens = d.tokensAfterCut(policy, ceiling, tokens)
 	case d.from.open && !byPolicy:
-		facts.Truncated = max(countAll(v)-s.Messages, 0)
+		facts.Truncated = max(d.countAll()-s.Messages, 0)
 	}
 	if ceiling == state.Whole {
 		facts.NeedsCompaction = c.AboveTrigger(tokens, c.TokenBudget)
@@ -97,13 +101,47 @@ func (d *derived) selectUpTo(ceiling uint64) (state.WindowFacts, error) {
 	return facts, nil
 }
 
+// swappedSummary reports whether the only command that has invalidated thinking is a summary that
+// Claude has written and signed. Claude accepts the thinking of the messages after that, provided
+// that they were written with the whole conversation before them. In doubt it returns false.
+func (d *derived) swappedSummary(room uint64) bool {
+	v := d.view
+	e := v.Ext
+	first, last := e.Origin(), d.stale.Through
+	if e.Head == nil || e.Head.Summary != 1 || last < first || last > v.Last || first < v.First {
+		return false
+	}
+	p := &e.Config.Policy
+	tokens := v.Cum(last)
+	wasWhole := tokens <= room && !e.Config.Exceeded(e.Usage.Theirs(tokens)) && !p.Reduces() && p.First == 0
+	if !wasWhole || e.Edited != nil {
+		return false
+	}
+	// Any other command since the first of these messages would have taken a version.
+	for seq := first; seq < last; seq++ {
+		if v.Slot(seq+1).Version > v.Slot(seq).Version+1 {
+			return false
+		}
+	}
+	next := v.Version + 1
+	if last < v.Last {
+		next = v.Slot(last + 1).Version
+	}
+	var m message.Message
+	return next == v.Slot(last).Version+2 && m.Read(e.Head.SummaryMsgs()[0].JSON) == nil && m.IsSignedCompaction()
+}
+
 // findUnder fills d.from for a ceiling.
 func (d *derived) findUnder(ceiling uint64) error {
 	e := d.view.Ext
 	if ceiling == state.Whole && e.Config.Policy.Strategy == state.Budget {
 		ceiling = e.Config.TokenBudget
 	}
-	return d.findCandidates(e.Room(ceiling))
+	if err := d.findCandidates(e.Room(ceiling)); err != nil {
+		return err
+	}
+	d.skipCompacted()
+	return nil
 }
 
 // tokensAfterCut returns the tokens by which needs_compaction is judged once the policy "budget"
@@ -123,8 +161,12 @@ func (d *derived) tokensAfterCut(policy selector.Chosen, ceiling, all uint64) ui
 }
 
 // countAll returns the number of messages in the summary and after it.
-func countAll(v *state.View) int {
+func (d *derived) countAll() int {
+	v := d.view
 	e := v.Ext
+	if d.from.compacted > 0 {
+		return d.from.Head.Lead + e.Edits.Count(d.from.compacted, v.Last)
+	}
 	n := e.Edits.Count(e.Origin(), v.Last)
 	if h := e.Head; h != nil && h.Summary > 0 {
 		n += h.Lead + h.Summary

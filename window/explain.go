@@ -3,6 +3,7 @@ package window
 import (
 	"strconv"
 
+	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/window/selector"
 )
@@ -22,7 +23,11 @@ func (d *derived) appendExplanation(dst []byte) []byte {
 	var s selector.Selection
 	options := d.from.options
 	options.Unlimited = v.Ext.Config.Policy.Strategy == state.Manual
-	absent := selector.Explain(&v.Tail, d.leftByPolicy(&s), options, d.segments(), v.Summarized())
+	summarized := v.Summarized()
+	if d.from.compacted > 1 {
+		summarized = ring.Union(summarized, []ring.Range{{From: 1, To: d.from.compacted - 1}})
+	}
+	absent := selector.Explain(&v.Tail, d.leftByPolicy(&s), options, d.segments(), summarized)
 	dst = append(dst, `,"left_out":[`...)
 	for i, a := range absent {
 		if i > 0 {

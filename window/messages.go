@@ -122,7 +122,9 @@ func (w *Window) appendRendered(dst []byte) []byte {
 	w.selected.Stable = result.Stable
 	if o.Explain {
 		dst = append(dst, `,"omitted":`...)
-		dst = message.AppendOmissions(dst, result.Omitted)
+		omitted := w.selected.appendDropped(result.Omitted)
+		message.SortOmissions(omitted)
+		dst = message.AppendOmissions(dst, omitted)
 	}
 	return dst
 }

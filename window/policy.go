@@ -28,6 +28,8 @@ type candidates struct {
 	options selector.Options
 	// open says that they are the end of the live view, which no policy has cut yet.
 	open bool
+	// compacted is the place of the compaction block that they begin with, 0 for none.
+	compacted uint64
 }
 
 // optionsOf returns the options for selecting from the live view of v.
@@ -48,6 +50,7 @@ func (d *derived) findCandidates(room uint64) error {
 	d.from = candidates{Window: v.Stored(), options: optionsOf(v)}
 	d.from.options.Count = d.count
 	d.from.options.Memo = d.memo
+	d.from.options.Rendered = d.rendered
 	d.s.Use(d.from.options)
 	switch {
 	case hasEverything(v):
@@ -61,6 +64,21 @@ func (d *derived) findCandidates(room uint64) error {
 		return d.refillByCount()
 	}
 	return nil
+}
+
+// skipCompacted takes the messages out of d.from that a compaction block of Claude replaces.
+func (d *derived) skipCompacted() {
+	v, o := d.view, &d.from.options
+	d.s.Use(*o)
+	d.from.Window, d.from.compacted = selector.AfterCompaction(&v.Tail, d.from.Window, &d.s)
+	if d.from.compacted == 0 {
+		return
+	}
+	// The block stands for the start of the conversation, as a summary does.
+	o.Origin, o.First = d.from.compacted, 0
+	if v.Ext.Config.Policy.Strategy == state.LastN && d.from.LiveFrom == d.from.compacted {
+		o.Trimmed, o.Sliding = false, false // the policy has cut only what the block replaces
+	}
 }
 
 // hasEverything reports whether the tally's window has all messages that no summary covers. An edit

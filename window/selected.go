@@ -3,6 +3,7 @@ package window
 import (
 	"cmp"
 
+	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/window/selector"
 )
@@ -104,6 +105,14 @@ func (s *selected) appendLeftOut(dst []byte) []byte {
 		return s.view.AppendLeftOut(dst, s.legacy)
 	}
 	return s.appendExplanation(dst)
+}
+
+// appendDropped appends the parts that the selection has taken out of its messages.
+func (s *selected) appendDropped(dst []message.Omission) []message.Omission {
+	if s.isOlder {
+		return dst
+	}
+	return s.s.AppendDropped(dst)
 }
 
 // reset lets go of the view and its pages.

@@ -191,7 +191,14 @@ func (k *talk) addExchanges(n int) {
 // build reads a window of v as the server does. A ceiling that is too small is no error here.
 func build(t *testing.T, v *state.View, history state.History, ceiling uint64) *Window {
 	t.Helper()
-	r := Request{Budget: ceiling, Render: message.Options{Format: "anthropic"}}
+	w := buildAs(t, v, history, ceiling, message.Options{Format: "anthropic"})
+	w.render.Format = "" // the format was given for the sake of stale thinking
+	return w
+}
+
+func buildAs(t *testing.T, v *state.View, history state.History, ceiling uint64, o message.Options) *Window {
+	t.Helper()
+	r := Request{Budget: ceiling, Render: o}
 	if ceiling == state.Whole {
 		r.Budget, r.Whole = 0, true
 	}
@@ -200,7 +207,6 @@ func build(t *testing.T, v *state.View, history state.History, ceiling uint64) *
 	if _, tooSmall := err.(*BudgetError); !tooSmall {
 		require.NoError(t, err)
 	}
-	w.render.Format = "" // the format was given for the sake of stale thinking
 	return w
 }
 
@@ -211,7 +217,7 @@ func response(w *Window) string {
 
 func (k *talk) window(ceiling uint64) (a answer) {
 	k.t.Helper()
-	body := response(build(k.t, k.view(), k.history(new(int)), ceiling))
+	body := response(buildAs(k.t, k.view(), k.history(new(int)), ceiling, message.Options{}))
 	require.NoError(k.t, json.Unmarshal([]byte(body), &a), body)
 	return a
 }

@@ -35,12 +35,14 @@ type step struct {
 	answered bool   // results have come
 	finished bool   // some call has its result
 	thought  bool   // the last message is reasoning alone
+	// programmed says that one of the open calls is a program, which has made further calls.
+	programmed bool
 }
 
 func (t *step) reset() {
 	t.open.reset()
 	t.messages = t.messages[:0]
-	t.answered, t.finished, t.thought = false, false, false
+	t.answered, t.finished, t.thought, t.programmed = false, false, false, false
 }
 
 // odd are the flags of messages that clean has to look at. All others end a step, and stay.
@@ -61,6 +63,9 @@ func (s *Selection) clean() {
 			}
 		}
 	}
+	if s.abandonsCalls() {
+		s.endStep()
+	}
 	s.sortMoves()
 	s.dropOpenCalls()
 	for i := range s.savings {
@@ -69,9 +74,8 @@ func (s *Selection) clean() {
 		}
 	}
 	s.moveLateResults()
-	if len(s.marks) > 0 {
-		slices.SortStableFunc(s.marks, func(a, b mark) int { return a.pos - b.pos })
-		slices.SortFunc(s.orphans, partAt.compare)
+	s.rewrite()
+	if s.mendItems() {
 		s.rewrite()
 	}
 }
@@ -103,6 +107,7 @@ func (s *Selection) nextOdd(lo, hi int) int {
 func (s *Selection) cleanOne(pos int) {
 	flags, parts := s.look(pos)
 	t := &s.step
+	s.hasItems = s.hasItems || flags&ring.FlagItem != 0
 	if flags&ring.FlagBlank != 0 || flags&ring.FlagEmpty != 0 && !emptyBesideCalls(s.s.JSON(pos), flags) {
 		s.marks = append(s.marks, mark{pos: pos})
 	}
@@ -123,19 +128,44 @@ func (s *Selection) cleanOne(pos int) {
 			t.answered, t.finished = true, true
 		}
 	case answers(parts):
-		orphans := len(s.orphans)
-		if moved := s.answer(pos, parts); moved || len(s.orphans)-orphans == len(parts) {
-			return // nothing is left of it here: what is before it belongs to what comes next
+		if !s.answer(pos, parts) {
+			return // what is before it belongs to what comes next
 		}
+	case t.open.len() == 0:
+		if t.answered {
+			s.endStep()
+		}
+	case t.answered && s.continuesProgram(pos):
+		t.programmed = true
 	default:
 		more := flags&(ring.FlagItem|ring.FlagThought) != 0 || waits(parts)
-		if t.answered || t.open.len() > 0 && !more {
+		repeats := flags&ring.FlagItem == 0 && callsAgain(parts, &t.open)
+		if t.answered || !more || repeats {
 			s.endStep()
 		}
 	}
 	t.thought = flags&ring.FlagThought != 0
 	t.messages = append(t.messages, pos)
 	s.call(parts)
+}
+
+// continuesProgram reports whether the message at pos has a call of a program that the step at hand
+// waits for.
+func (s *Selection) continuesProgram(pos int) bool {
+	caller := s.callerOf(pos)
+	return caller != 0 && s.step.open.has(caller)
+}
+
+// callsAgain reports whether a message has one of the calls again, as a reply does that a retry has
+// stored twice.
+func callsAgain(parts []pairedPart, calls *idList) bool {
+	return slices.ContainsFunc(parts, func(p pairedPart) bool { return p.waits() && p.ID != 0 && calls.has(p.ID) })
+}
+
+// dropPart marks a part that is not served.
+func (s *Selection) dropPart(part partAt) {
+	s.orphans = append(s.orphans, part)
+	s.marks = append(s.marks, mark{pos: part.pos})
 }
 
 // tells reports whether the message at pos has a text. In the role of a tool that is the result of
@@ -146,10 +176,11 @@ func (s *Selection) tells(pos int) bool {
 }
 
 // answer takes the results of a message out of the calls that wait. Results of other calls are
-// orphans. moved says that the message only answers an earlier step, and is served there.
-func (s *Selection) answer(pos int, parts []pairedPart) (moved bool) {
+// late, later or orphans. It reports whether anything of the message belongs to the step at hand.
+func (s *Selection) answer(pos int, parts []pairedPart) (inStep bool) {
 	t := &s.step
 	after, here := -1, waits(parts)
+	apart := 0 // orphans and later results
 	for i := range parts {
 		p := &parts[i]
 		if !p.answers() {
@@ -167,14 +198,18 @@ func (s *Selection) answer(pos int, parts []pairedPart) (moved bool) {
 		if s.calledByUnknown(pos, i) {
 			continue
 		}
+		apart++
+		if s.staysLater(partAt{pos, i}, p.ID) {
+			continue
+		}
 		s.changed = max(s.changed, pos+2) // the next reply may have seen it with its call
-		s.orphans = append(s.orphans, partAt{pos, i})
-		s.marks = append(s.marks, mark{pos: pos})
+		s.dropPart(partAt{pos, i})
 	}
-	if moved = after >= 0 && !here; moved {
+	if after >= 0 && !here { // it only answers an earlier step, and is served there
 		s.moves = append(s.moves, move{pos, after})
+		return false
 	}
-	return moved
+	return apart < len(parts)
 }
 
 // call adds the calls of a message that wait for a result in another one.
@@ -194,6 +229,9 @@ func (s *Selection) call(parts []pairedPart) {
 // endStep says that no result of the step can come any more.
 func (s *Selection) endStep() {
 	t := &s.step
+	if t.open.len() > 0 {
+		s.releaseRunning()
+	}
 	switch {
 	case t.open.len() > 0:
 		s.suspend()
@@ -222,6 +260,12 @@ func (s *Selection) dropStep(messages []int) {
 
 // rewrite makes one mark of those for the same message, and writes what is left of each message.
 func (s *Selection) rewrite() {
+	if len(s.marks) == 0 {
+		return
+	}
+	slices.SortStableFunc(s.marks, func(a, b mark) int { return a.pos - b.pos })
+	slices.SortFunc(s.orphans, partAt.compare)
+	s.edited, s.dropped = s.edited[:0], s.dropped[:0]
 	out := s.marks[:0]
 	for i := 0; i < len(s.marks); {
 		m := s.marks[i]
@@ -242,7 +286,7 @@ func (s *Selection) rewrite() {
 		m.from = len(s.edited)
 		if m.reduced {
 			s.edited = append(s.edited, s.json(m.pos)...)
-		} else if s.read(s.json(m.pos)) {
+		} else if s.readSpaced(s.json(m.pos)) {
 			s.drop = s.drop[:0]
 			for part := range s.msg.Parts {
 				s.drop = append(s.drop, s.drops(m, part))
@@ -257,12 +301,26 @@ func (s *Selection) rewrite() {
 				}
 			}
 			s.edited, _ = s.msg.AppendWithout(s.edited, func(part int) bool { return s.drop[part] })
+			for part, drop := range s.drop {
+				if drop && len(s.edited) > m.from && !s.msg.Parts[part].Empty {
+					s.dropped = append(s.dropped, partAt{m.pos, part})
+				}
+			}
 			if m.bare && len(s.edited) > m.from {
 				s.dropItemIDs(m.from)
 			}
 		}
 		m.to = len(s.edited)
 	}
+}
+
+// readSpaced is read for a message that will lose its empty texts. A space between two texts stays.
+func (s *Selection) readSpaced(json []byte) bool {
+	if !s.read(json) {
+		return false
+	}
+	spaced := s.msg.WithSpacesJoined()
+	return spaced == nil || s.read(spaced)
 }
 
 func (s *Selection) drops(m *mark, part int) bool {

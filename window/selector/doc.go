@@ -10,6 +10,8 @@
 //	results.go     shortened and cleared tool results
 //	clean.go       single messages that no provider accepts
 //	late.go        late results and cancelled calls
+//	later.go       tools that run in the background, or answer twice
+//	references.go  programs, changes of tools, and items that need their reasoning
 //	unknown.go     calls and results in messages of unknown shapes
 //	ids.go         the calls of a step that wait for results
 //	recount.go     messages that older versions have counted too high
@@ -23,6 +25,7 @@
 //
 //	horizon.go     how far back it looks
 //	resume.go      the step that a summary has covered too early
+//	compaction.go  the messages that Claude's compaction block replaces
 //	strip.go       windows without some kinds of parts
 //	trim.go        what a policy leaves of a window
 //	boundaries.go  where a claim may end

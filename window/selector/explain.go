@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/ring"
 )
 
@@ -75,6 +76,19 @@ func Explain(t *ring.Tail, w ring.Window, o Options, served []ring.Segment, summ
 		out[n] = a
 	}
 	return out[:min(n+1, len(out))]
+}
+
+// AppendDropped appends the calls, results and reasoning that served messages have lost.
+func (s *Selection) AppendDropped(dst []message.Omission) []message.Omission {
+	last := -1
+	for _, at := range s.dropped {
+		if at.pos != last && !s.read(s.json(at.pos)) {
+			continue
+		}
+		last = at.pos
+		dst = append(dst, message.Omission{Seq: s.seqAt(at.pos), Part: at.part, Type: s.msg.PartType(at.part), Reason: message.Incomplete})
+	}
+	return dst
 }
 
 // live returns the messages of the log that segments have, in ascending ranges.

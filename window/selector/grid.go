@@ -182,6 +182,11 @@ func (s *Selection) accepts(c cut) bool {
 			size += s.sum(pos, pos+1)
 		}
 	}
+	for _, pos := range s.toolChangesBefore(c.start) {
+		if !slices.ContainsFunc(s.before, func(k outlined) bool { return k.lo <= pos && pos < k.hi }) {
+			size += s.sum(pos, pos+1)
+		}
+	}
 	if size > q.room {
 		q.excess, s.Room = min(q.excess, size-q.room), 0
 		return false
@@ -202,13 +207,16 @@ func (s *Selection) inRunningExchange(at int) cut {
 	return cut{q.user, start}
 }
 
-// keepMerged adds a cut with everything that stays before it: s.before, the pinned messages and,
-// unless it is -1, the provider's compaction at position state.
+// keepMerged adds a cut with everything that stays before it: s.before, the pinned messages, the
+// changes of tools and, unless it is -1, the provider's compaction at position state.
 func (s *Selection) keepMerged(c cut, state int) {
 	for _, pos := range append(s.pins, c.user, state) {
 		if pos >= 0 && pos < c.start {
 			s.before = append(s.before, outlined{stretch: stretch{pos, pos + 1}})
 		}
+	}
+	for _, pos := range s.toolChangesBefore(c.start) {
+		s.before = append(s.before, outlined{stretch: stretch{pos, pos + 1}})
 	}
 	slices.SortFunc(s.before, func(a, b outlined) int { return a.lo - b.lo })
 	end := 0

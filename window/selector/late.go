@@ -40,8 +40,28 @@ type move struct{ pos, after int }
 // running returns the newest user message, -1 if there is none, and the start of the newest step.
 // If that step is a late result, it reaches back to its call where that fits the ceiling.
 func (s *Selection) running(ceiling uint64) (user, step int) {
-	n := s.s.Len()
 	user = s.newestUser(s.fixed)
+	if !s.opt.Rendered {
+		return s.runningWithCalls(user, ceiling)
+	}
+	// A format can carry a result without its call. So a tool that has run for a hundred steps
+	// does not make all of them the newest one.
+	n := s.s.Len()
+	step = s.stepBefore(max(user+1, s.fixed), n, false)
+	if !s.awaitsFirstResult(step) {
+		return user, step
+	}
+	asked, first := s.runningWithCalls(user, ceiling)
+	if s.sum(0, s.fixed)+s.sum(max(asked, 0), asked+1)+s.sum(first, n) > ceiling {
+		return user, step
+	}
+	return asked, first
+}
+
+// runningWithCalls is running where each result needs its call. newest is the newest user message.
+func (s *Selection) runningWithCalls(newest int, ceiling uint64) (user, step int) {
+	n := s.s.Len()
+	user = newest
 	step = s.newestStep(max(user+1, s.fixed), n)
 	if user < 0 || s.need.len() == 0 {
 		return user, step
@@ -61,6 +81,43 @@ func (s *Selection) running(ceiling uint64) (user, step int) {
 		break
 	}
 	return user, step
+}
+
+// abandonsCalls reports whether the step at the end of the window has calls that will get no
+// result, although the conversation has not gone on.
+func (s *Selection) abandonsCalls() bool {
+	t := &s.step
+	if t.open.len() == 0 || !t.answered {
+		return false
+	}
+	// Their result may be the message that was removed.
+	if s.opt.Rendered && slices.ContainsFunc(t.messages[1:], s.removedBefore) {
+		return true
+	}
+	s.need.reset() // the results
+	for _, pos := range slices.Backward(t.messages) {
+		flags, parts := s.look(pos)
+		for _, p := range parts {
+			if p.answers() {
+				s.need.add(p.ID)
+			}
+		}
+		switch {
+		case !waits(parts):
+		case flags&ring.FlagItem != 0:
+			// Items of one reply may be answered in any order, but a retry may have stored one twice.
+			for id := range t.open.all {
+				if id == 0 || !s.need.has(id) {
+					return false
+				}
+			}
+			return true
+		default:
+			// The model has replied again, and that reply has all its results.
+			return !t.programmed && !slices.ContainsFunc(parts, func(p pairedPart) bool { return p.waits() && !s.need.remove(p.ID) })
+		}
+	}
+	return false
 }
 
 // suspend keeps the step at hand, which has open calls, for results that may still come.
@@ -137,11 +194,13 @@ func (s *Selection) dropSiblings(messages []int) {
 	bare := len(messages) // the first message that is marked as bare
 	for at, pos := range slices.Backward(messages) {
 		json := s.s.JSON(pos)
+		field, stays := -1, false // its "reasoning_content", and whether anything else stays
 		for i, p := range slices.Backward(s.partsOf(json)) {
 			drop := false
 			switch {
 			case p.Kind == message.KindReasoning && p.Shape == message.Chat:
-				// It is a field of the message.
+				field = i
+				continue
 			case p.Kind == message.KindReasoning:
 				// OpenAI wants reasoning with the item that followed it, and items
 				// with an id with their reasoning.
@@ -164,8 +223,12 @@ func (s *Selection) dropSiblings(messages []int) {
 				followed, lost = followed || !drop, drop
 			}
 			if drop {
-				s.orphans, s.marks = append(s.orphans, partAt{pos, i}), append(s.marks, mark{pos: pos})
+				s.dropPart(partAt{pos, i})
 			}
+			stays = stays || !drop && !p.Empty
+		}
+		if field >= 0 && !stays && (len(s.msg.Parts) > 1 || !followed) {
+			s.dropPart(partAt{pos, field})
 		}
 	}
 }

@@ -24,6 +24,8 @@ type Options struct {
 	// IgnoreThinking says that StaleThinking will not be called, which spares the search for
 	// the cut before this one.
 	IgnoreThinking bool
+	// Rendered says that the messages are converted to a format, and not served as stored.
+	Rendered bool
 	// Trimmed means that a policy has removed messages from the window.
 	Trimmed bool
 	// Unlimited means that no policy removes any: older messages are missing for lack of room.

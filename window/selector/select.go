@@ -97,7 +97,9 @@ type keeping struct {
 	before []outlined // what the candidate at hand keeps before its tail
 	chosen []outlined // that of the accepted one, while others are measured
 	pins   []int      // positions that keep_first pins
-	tail   int        // where the messages begin that are served up to the end
+	// toolChanges are the positions of messages that add or remove tools, the newest first.
+	toolChanges []int
+	tail        int // where the messages begin that are served up to the end
 
 	gap     int // the first position that is served differently than when it was appended
 	changed int // the first position that was appended since the window last changed its start
@@ -120,13 +122,19 @@ type keeping struct {
 	names        idList
 	itemIDs      []message.Span
 	unknowns     unknowns
+	history      history
+	hasItems     bool     // an item of Responses is kept
+	thoughts     []int    // scratch of mendItems
+	dropped      []partAt // parts that clean has removed from messages that stay
 }
 
 func (k *keeping) reset(n int) {
 	k.before, k.pins, k.savings, k.thins, k.reduced = k.before[:0], k.pins[:0], k.savings[:0], k.thins[:0], k.reduced[:0]
 	k.openSteps, k.openCalls, k.openMessages, k.moves = k.openSteps[:0], k.openCalls[:0], k.openMessages[:0], k.moves[:0]
 	k.tail, k.gap, k.changed, k.ahead, k.cleared = 0, n, 0, 0, 0
+	k.toolChanges, k.dropped, k.hasItems = k.toolChanges[:0], k.dropped[:0], false
 	k.unknowns.reset()
+	k.history.reset()
 }
 
 // stretch is a run of positions [lo, hi) that stays.
@@ -285,6 +293,8 @@ func (s *Selection) chooseCut(ceiling uint64) {
 	}
 	lead, summary := s.sum(0, s.lead), s.sum(s.lead, s.fixed)
 	least += s.findPins(user, step, ceiling-min(least+lead, ceiling))
+	// Changes of tools never displace the summary.
+	least += s.findToolChanges(step, ceiling, ceiling-min(least+lead+summary, ceiling))
 	state := s.compaction(step)
 	if state >= 0 && s.compaction(n) != state {
 		state = -1 // the newest step has a newer one
@@ -484,7 +494,7 @@ func (s *Selection) firstUser(lo, hi int) int {
 	if !s.opt.Trimmed { // a greeting, or the rest of an exchange after its summary
 		return lo
 	}
-	if first >= hi || s.begins(first) || s.newestUser(lo) < 0 {
+	if first >= hi || s.begins(first) || s.s.Flags(first)&ring.FlagCompaction != 0 || s.newestUser(lo) < 0 {
 		return lo
 	}
 	if lo > s.lead && s.begins(lo-1) { // a summary that a user tells is a beginning

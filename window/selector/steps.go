@@ -7,7 +7,11 @@ import "github.com/fastpaca/context-store/ring"
 // whose items are messages of their own, and parallel calls that a client stored one by one.
 
 // newestStep returns where the newest step begins, at least lo.
-func (s *Selection) newestStep(lo, hi int) int {
+func (s *Selection) newestStep(lo, hi int) int { return s.stepBefore(lo, hi, true) }
+
+// stepBefore is newestStep. Unless withCalls is set, it does not reach back to the calls of results
+// that came after their step had ended, and leaves the ids of these in s.need.
+func (s *Selection) stepBefore(lo, hi int, withCalls bool) int {
 	s.need.reset()
 	last := hi
 	// A result that never had a call could lead back to the beginning.
@@ -18,7 +22,7 @@ func (s *Selection) newestStep(lo, hi int) int {
 		}
 		_, parts := s.look(pos)
 		s.missing(parts)
-		if s.need.len() == 0 && s.beginsStep(pos, lo) {
+		if (s.need.len() == 0 || !withCalls) && s.beginsStep(pos, lo) {
 			return pos
 		}
 	}
@@ -132,7 +136,10 @@ func (s *Selection) beginsStep(pos, lo int) bool {
 	case last&ring.FlagThought != 0, waits(parts):
 		return false
 	}
-	return flags&last&ring.FlagItem == 0 || last&ring.FlagToolResult != 0
+	if flags&last&ring.FlagItem != 0 && last&ring.FlagToolResult == 0 {
+		return false
+	}
+	return flags&(ring.FlagToolCall|ring.FlagItem) == 0 || s.callerOf(pos) == 0
 }
 
 // nextStep returns the first position in [at, step) where a step begins, step if there is none.

@@ -73,6 +73,7 @@ func TrimToGrid(t *ring.Tail, w ring.Window, ceiling uint64, s *Selection) ring.
 	}
 	user, step := s.running(ceiling)
 	s.findPins(user, step, 1<<64-1)
+	s.findToolChanges(step, ceiling, ceiling)
 	return s.trim(w, s.cutOnGrid(ceiling, s.sum(0, s.fixed), s.fixed, user, step))
 }
 

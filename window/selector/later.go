@@ -1,0 +1,180 @@
+package selector
+
+import (
+	"bytes"
+	"hash/maphash"
+
+	"github.com/fastpaca/context-store/internal/message"
+	"github.com/fastpaca/context-store/ring"
+)
+
+// A tool may run while the model goes on, and answer more than once: "Started.", and later "3 tests
+// failed." Such a later result stays where it has arrived. Every format can carry it, even without
+// its call (package message). As stored it stays only if its own provider accepts it.
+//
+// The stored facts do not show any of this. So the messages are read, but only once a call or a
+// result lacks its counterpart.
+
+// history is what the served messages before some position say about each call.
+type history struct {
+	// The messages before position next of s.kept[stretch] are in calls.
+	stretch, next int
+	// calls has the newest result of each id, and position -1 for a call without one.
+	calls   map[uint64]partAt
+	results map[int][]resultFacts // of the messages that were read, by position
+	running idList                // calls that have said that they run in the background
+	parts   []pairedPart          // spares Selection.parts
+}
+
+// resultFacts describe a part that is a result.
+type resultFacts struct {
+	shape   message.Shape
+	running bool
+	output  uint64 // a hash
+}
+
+func (h *history) reset() { *h = history{parts: h.parts} }
+
+// staysLater reports whether a result that no call waits for is served. id is that of its call.
+func (s *Selection) staysLater(at partAt, id uint64) bool {
+	before, called := s.newestResult(at.pos, id)
+	if !called {
+		// The call may be among the messages that a cut or a summary has taken.
+		if !s.opt.Rendered || s.gap > at.pos && !s.opt.Trimmed && s.fixed == s.lead {
+			return false
+		}
+		s.changed = max(s.changed, at.pos+2) // the next reply may have seen it with its call
+		return true
+	}
+	if s.history.running.has(id) {
+		return true
+	}
+	if before.pos < 0 { // it is too far from its call to be served there
+		return s.opt.Rendered && id != 0
+	}
+	result, previous := s.resultAt(at), s.resultAt(before)
+	sameStep := len(s.step.messages) > 0 && before.pos >= s.step.messages[0]
+	switch {
+	case sameStep && previous == result: // a retry has stored it twice
+		return false
+	case id == 0: // it may as well be the result of a call that was deleted
+		return s.opt.Rendered && s.followsReply(at.pos)
+	}
+	return s.opt.Rendered || previous.running || result.shape == message.Gemini
+}
+
+// followsReply reports whether the message before pos is a reply without calls.
+func (s *Selection) followsReply(pos int) bool {
+	before := s.s.Down(pos - 1)
+	return before >= s.fixed && !s.s.Hole(before) && s.s.Flags(before)&(odd&^ring.FlagItem|ring.FlagBegins|ring.FlagSystem) == 0
+}
+
+// newestResult returns the newest result with this id among the served messages before pos, and
+// whether they have its call. pos must not decrease between calls.
+func (s *Selection) newestResult(pos int, id uint64) (result partAt, called bool) {
+	h := &s.history
+	if h.calls == nil {
+		h.calls = map[uint64]partAt{}
+	}
+	s.parts, h.parts = h.parts, s.parts
+	for h.stretch < len(s.kept) {
+		k := s.kept[h.stretch]
+		h.next = s.s.Up(max(h.next, k.lo, s.fixed))
+		if h.next >= pos {
+			break
+		}
+		if h.next >= k.hi {
+			h.stretch++
+			continue
+		}
+		if !s.s.Hole(h.next) {
+			s.addToHistory(h.next)
+		}
+		h.next++
+	}
+	s.parts, h.parts = h.parts, s.parts
+	result, called = h.calls[id]
+	return result, called
+}
+
+func (s *Selection) addToHistory(pos int) {
+	calls := s.history.calls
+	_, parts := s.look(pos)
+	for i, p := range parts {
+		_, called := calls[p.ID]
+		if p.Kind == ring.PartCall {
+			calls[p.ID] = partAt{pos: -1}
+		} else if p.Kind == ring.PartResult && called {
+			calls[p.ID] = partAt{pos, i}
+		}
+	}
+}
+
+var outputSeed = maphash.MakeSeed()
+
+// resultAt describes a result. It reads each message once.
+func (s *Selection) resultAt(at partAt) resultFacts {
+	h := &s.history
+	list, known := h.results[at.pos]
+	if !known {
+		for i, p := range s.partsOf(s.s.JSON(at.pos)) {
+			output, isText := s.msg.OutputText(i)
+			if !isText {
+				output = p.Raw.Of(s.s.JSON(at.pos))
+			}
+			list = append(list, resultFacts{p.Shape, s.msg.Ties(i).Running, maphash.Bytes(outputSeed, output)})
+		}
+		if h.results == nil {
+			h.results = map[int][]resultFacts{}
+		}
+		h.results[at.pos] = list
+	}
+	if at.part >= len(list) {
+		return resultFacts{}
+	}
+	return list[at.part]
+}
+
+// releaseRunning takes the calls that run in the background out of those that the step at hand
+// waits for.
+func (s *Selection) releaseRunning() {
+	t := &s.step
+	for _, pos := range t.messages {
+		json := s.s.JSON(pos)
+		if !bytes.Contains(json, []byte(`"async"`)) {
+			continue
+		}
+		for i, p := range s.partsOf(json) {
+			if p.Kind == message.KindCall && s.msg.Ties(i).Running && t.open.remove(p.ID) {
+				t.finished = true
+				s.history.running.add(p.ID)
+			}
+		}
+	}
+}
+
+// awaitsFirstResult reports whether one of s.need is the first result of a call before pos. It
+// empties s.need as far as it searches.
+func (s *Selection) awaitsFirstResult(pos int) bool {
+	for left := searchMax; left > 0 && s.need.len() > 0; left-- {
+		pos = s.s.Down(pos - 1)
+		if pos < s.fixed {
+			break
+		}
+		if s.s.Hole(pos) {
+			continue
+		}
+		_, parts := s.look(pos)
+		for _, p := range parts {
+			if p.Kind == ring.PartResult && p.ID != 0 {
+				s.need.remove(p.ID)
+			}
+		}
+		for _, p := range parts {
+			if p.Kind == ring.PartCall && (s.need.has(p.ID) || s.need.has(0)) {
+				return true
+			}
+		}
+	}
+	return false
+}
