@@ -13,5 +13,6 @@
 //	messages.go  the messages of a Window, as stored or in a provider's format
 //	since.go     those of them that a caller does not hold yet
 //	intake.go    the facts that a command carries for each message
+//	tools.go     the changes of tools that a summary keeps
 //	import.go    the older messages that an import or a summary brings to the tally
 package window
