@@ -75,6 +75,9 @@ func (c *conversation) adaptResult(p *Piece, part []byte) {
 	if to != Anthropic {
 		p.sayRunning()
 	}
+	if isPreliminary(p.Shape, part) {
+		p.Output = slices.Insert(p.Output, 0, stillRunning(p.ID))
+	}
 }
 
 // sayFailure moves Failed into the words of a result.
@@ -83,6 +86,14 @@ func (p *Piece) sayFailure() {
 		p.Output = slices.Insert(p.Output, 0, Piece{Kind: KindText, Text: quoted(failedNote)})
 	}
 	p.Failed = false
+}
+
+// isPreliminary reports whether a result of Gemini or the AI SDK says that another one will follow.
+func isPreliminary(shape Shape, part []byte) bool {
+	if shape == Gemini {
+		return string(member(member(part, "functionResponse", "function_response"), "willContinue", "will_continue")) == "true"
+	}
+	return shape == AISDK && isTrue(part, "preliminary")
 }
 
 // isDenial reports whether a failed result says that its call was not allowed to run.

@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"strings"
 )
 
 // Most providers accept one result for each call, before the model goes on. But a tool may run in
@@ -13,7 +14,8 @@ import (
 
 // stillRunning marks a result that is not the final one. The id ties it to that.
 func stillRunning(id []byte) Piece {
-	return Piece{Kind: KindText, Text: quoted("(The tool call " + plain(id) + " is still running. Its result will follow.)")}
+	call := strings.TrimSpace("tool call " + plain(id))
+	return Piece{Kind: KindText, Text: quoted("(The " + call + " is still running. Its result will follow.)")}
 }
 
 // sayRunning puts it in words if a result is not the final one.

@@ -50,7 +50,7 @@ func SortOmissions(all []Omission) {
 	slices.SortStableFunc(all, func(a, b Omission) int { return cmp.Compare(a.Seq, b.Seq) })
 }
 
-// fieldPart is Piece.part of thinking that was stored in a field beside the parts.
+// fieldPart is Piece.part of reasoning that was stored in a field beside the parts.
 const fieldPart = -1
 
 // loseField notes the omission of a field of the message. It is listed with the first part.
@@ -63,7 +63,7 @@ func (s *stored) loseField(name string, why Reason) {
 // lose notes an omission.
 func (s *stored) lose(part int, why Reason) {
 	if part == fieldPart {
-		s.loseField("thinking_blocks", why)
+		s.loseField("reasoning", why)
 	} else if part < len(s.types) && s.types[part] != "" {
 		s.lost = append(s.lost, Omission{Part: part, Type: s.types[part], Reason: why})
 	}

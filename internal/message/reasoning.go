@@ -15,6 +15,12 @@ func (c *conversation) restoreReasoning(from *stored) {
 	if blocks := m.find(m.top, "thinking_blocks"); !blocks.None() {
 		c.restoreThinkingBlocks(from, blocks.Of(m.b))
 	}
+	if !from.native || c.to.shape != Chat { // otherwise these fields are sent as they were stored
+		c.restoreReasoningItems(from, "reasoning_items", jsonscan.List(m.find(m.top, "reasoning_items").Of(m.b))) // LiteLLM
+		if !jsonscan.IsEmpty(m.find(m.top, "reasoning_details").Of(m.b)) {                                        // only OpenRouter reads these
+			from.loseField("reasoning_details", NotConverted)
+		}
+	}
 	if !m.langChain {
 		return
 	}
@@ -28,8 +34,32 @@ func (c *conversation) restoreReasoning(from *stored) {
 		from.dropReadableReasoning()
 	}
 	restoreGeminiSignatures(from, member(extra, "__gemini_function_call_thought_signatures__"))
-	if !jsonscan.IsEmpty(orEmpty(member(extra, "reasoning"))) {
-		from.loseField("reasoning", NotConverted)
+	if item := member(extra, "reasoning"); !jsonscan.IsEmpty(item) {
+		c.restoreReasoningItems(from, "reasoning", [][]byte{item})
+	}
+}
+
+// restoreReasoningItems puts OpenAI's encrypted reasoning, which a field has, before the reply. The
+// items lose their ids: with one, OpenAI would want the id of the item that followed too.
+func (c *conversation) restoreReasoningItems(from *stored, field string, items [][]byte) {
+	if slices.ContainsFunc(from.pieces, func(p Piece) bool { return p.Kind == KindReasoning && p.Shape == Responses }) {
+		return // the field is a copy of a part
+	}
+	var restored []Piece
+	for _, item := range items {
+		sealed := text(item, "encrypted_content")
+		if sealed == nil || c.to.shape != Responses || len(from.pieces) == 0 {
+			continue
+		}
+		raw := jsonObject("type", "reasoning", "summary", jsonArray(jsonscan.List(member(item, "summary"))), "encrypted_content", sealed)
+		restored = append(restored, Piece{Kind: KindReasoning, Shape: Responses, Owner: Responses, Raw: raw, from: from, part: fieldPart})
+	}
+	if len(restored) < len(items) {
+		from.loseField(field, NotConverted)
+	}
+	if len(restored) > 0 {
+		from.dropReadableReasoning()
+		from.pieces, from.fits = append(restored, from.pieces...), false
 	}
 }
 
