@@ -1,6 +1,10 @@
 package message
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/fastpaca/context-store/internal/jsonscan"
+)
 
 // refine corrects what Read has made of a message, for rendering. Read itself must not: the
 // facts that are stored with a message number its parts, and have to agree with a later Read.
@@ -27,12 +31,20 @@ func (m *Message) refine() {
 }
 
 // TokensBesideParts returns the tokens of reasoning that the model gets, but that is none of m.Parts.
-func (m *Message) TokensBesideParts(count Count) int {
-	words := m.reasoningBesideParts()
-	if words.None() {
+func (m *Message) TokensBesideParts(count Count) (n int) {
+	if words := m.reasoningBesideParts(); !words.None() {
+		return count(m.textOf(words))
+	}
+	if m.Role != RoleAssistant {
 		return 0
 	}
-	return count(m.textOf(words))
+	for _, item := range jsonscan.List(m.find(m.top, "reasoning_items").Of(m.b)) {
+		n += sealedIn(item, true, 0)
+	}
+	if !m.Has(KindReasoning) { // otherwise the field is a copy of that part
+		n += sealedIn(Lookup(m.b, m.langChainExtra(), "reasoning").Of(m.b), true, 0)
+	}
+	return n
 }
 
 // reasoningBesideParts returns the JSON string in which LangChain keeps DeepSeek's reasoning.

@@ -1,6 +1,7 @@
 package message
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -28,5 +29,17 @@ func TestOnlyRenderingRefines(t *testing.T) {
 		require.Equal(t, c.read, kinds(), c.json)
 		m.refine()
 		require.Equal(t, c.refined, kinds(), c.json)
+	}
+}
+
+func TestEncryptedReasoningBesidePartsCounts(t *testing.T) {
+	item := `{"type":"reasoning","encrypted_content":"` + strings.Repeat("gAAA", 2700) + `"}`
+	for _, json := range []string{
+		`{"type":"ai","content":"a","additional_kwargs":{"reasoning":` + item + `}}`,
+		`{"role":"assistant","content":"a","reasoning_items":[` + item + `]}`,
+	} {
+		var m Message
+		require.NoError(t, m.Read([]byte(json)))
+		require.InDelta(t, 1600, m.TokensBesideParts(nil), 100)
 	}
 }
