@@ -128,8 +128,8 @@ func (k *editor) checkTied(what, format string, ceiling uint64) (body string, wi
 	return body, window
 }
 
-// TestReferencesSurvive reads conversations whose parts refer to each other: after each message, and
-// at every budget after edits, purges and summaries.
+// TestReferencesSurvive reads conversations whose parts refer to each other: after each message,
+// and at every budget after edits, purges and summaries.
 func TestReferencesSurvive(t *testing.T) {
 	suite.Sequential(t)
 	const tokens = 20 // of each message
@@ -152,7 +152,8 @@ func TestReferencesSurvive(t *testing.T) {
 		}
 		for range 3 {
 			at := rng.IntN(len(k.live) - 1)
-			switch m := k.live[at]; rng.IntN(5) {
+			m := k.live[at]
+			switch rng.IntN(5) {
 			case 0:
 				what += fmt.Sprint(", edit ", m.seq)
 				k.live[at].seq = k.edit(state.Edit{Replaces: []uint64{m.seq}}, m.text).FirstSeq

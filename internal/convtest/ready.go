@@ -301,7 +301,8 @@ func (r *ready) part(p object) (id, name string, input any, kind string) {
 		return "", "", nil, ""
 	case "bedrock":
 		r.want(len(p) == 1, "block %v", p)
-		if c, ok := p["toolUse"].(object); ok && c["type"] == nil { // with a type it runs at Bedrock
+		// With a type it runs at Bedrock.
+		if c, ok := p["toolUse"].(object); ok && c["type"] == nil {
 			return str(c, "toolUseId"), str(c, "name"), c["input"], "call"
 		}
 		if c, ok := p["toolResult"].(object); ok && c["type"] == nil {

@@ -198,7 +198,8 @@ func decodeChat(m *Message, p *Part) []Piece {
 		if s := text(member(member(raw, "extra_content"), "google"), "thought_signature"); s != nil {
 			call.Signature, call.Owner = s, Gemini
 		}
-		if s := text(member(raw, "provider_specific_fields"), "thought_signature"); s != nil { // LiteLLM
+		// LiteLLM keeps it here.
+		if s := text(member(raw, "provider_specific_fields"), "thought_signature"); s != nil {
 			call.Signature, call.Owner = s, Gemini
 		}
 		return []Piece{call}

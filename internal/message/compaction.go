@@ -64,7 +64,7 @@ func (c *conversation) dropCompacted() {
 	c.compacted.omitPieces(NotConverted, func(p *Piece) bool { return p.part < newest })
 }
 
-// beginsWithCompaction reports whether the turn begins with a compaction block that is sent as such.
+// beginsWithCompaction reports whether the turn begins with a block that is sent as such.
 func (t *turn) beginsWithCompaction() bool {
 	return t.pieces[0].compacts && t.pieces[0].Kind == KindOther
 }

@@ -93,7 +93,8 @@ func (m *Message) completeLangChain(p *Piece, i int, to Shape) {
 			raw := m.Parts[i].Raw.Of(m.b)
 			p.Text, p.Signature, p.Owner = said(raw, "reasoning"), text(merged(raw, member(raw, "extras")), "signature"), owner
 		}
-	case p.Kind == KindReasoning && p.Shape == Anthropic && m.modelProvider() == Gemini: // it has the layout of Claude's
+	// It has the layout of Claude's.
+	case p.Kind == KindReasoning && p.Shape == Anthropic && m.modelProvider() == Gemini:
 		p.Owner = Gemini
 	case p.Kind == KindText && m.modelProvider() == Gemini:
 		p.Signature, p.Owner = text(member(m.Parts[i].Raw.Of(m.b), "extras"), "signature"), Gemini

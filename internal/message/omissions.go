@@ -16,7 +16,7 @@ const (
 	NotConverted  Reason = "not_converted" // the format has nothing like it
 	StaleThinking Reason = "thinking"      // signed thinking after a change
 	OverLimit     Reason = "media_limit"   // a file beyond the provider's limits
-	Incomplete    Reason = "incomplete"    // a call, result, citation or caller without its other end
+	Incomplete    Reason = "incomplete"    // a call, result or reference without its other end
 )
 
 // Omission names a part that was left out of a rendered window, or replaced by a note. For a tool

@@ -16,8 +16,10 @@ func (c *conversation) restoreReasoning(from *stored) {
 		c.restoreThinkingBlocks(from, blocks.Of(m.b))
 	}
 	if !from.native || c.to.shape != Chat { // otherwise these fields are sent as they were stored
-		c.restoreReasoningItems(from, "reasoning_items", jsonscan.List(m.find(m.top, "reasoning_items").Of(m.b))) // LiteLLM
-		if !jsonscan.IsEmpty(m.find(m.top, "reasoning_details").Of(m.b)) {                                        // only OpenRouter reads these
+		// LiteLLM keeps OpenAI's items here.
+		c.restoreReasoningItems(from, "reasoning_items", jsonscan.List(m.find(m.top, "reasoning_items").Of(m.b)))
+		// Only OpenRouter reads these.
+		if !jsonscan.IsEmpty(m.find(m.top, "reasoning_details").Of(m.b)) {
 			from.loseField("reasoning_details", NotConverted)
 		}
 	}

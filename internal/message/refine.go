@@ -12,7 +12,8 @@ func (m *Message) refine() {
 	for i := range m.Parts {
 		p := &m.Parts[i]
 		switch {
-		case p.Shape == Responses && m.ReplacesEarlier(i): // Claude's block may have "encrypted_content" too
+		// Claude's block may have "encrypted_content" too.
+		case p.Shape == Responses && m.ReplacesEarlier(i):
 			p.Shape, m.Shape = Anthropic, Anthropic
 		case p.Kind == KindOther && m.inContent(p) && isMember(m.partField(i, "type"), "reasoning_content"):
 			p.Kind, p.Shape = KindReasoning, Bedrock // as LangChain stores it
@@ -30,7 +31,7 @@ func (m *Message) refine() {
 	}
 }
 
-// TokensBesideParts returns the tokens of reasoning that the model gets, but that is none of m.Parts.
+// TokensBesideParts returns the tokens of reasoning that is sent, but is none of m.Parts.
 func (m *Message) TokensBesideParts(count Count) (n int) {
 	if words := m.reasoningBesideParts(); !words.None() {
 		return count(m.textOf(words))

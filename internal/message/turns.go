@@ -184,7 +184,8 @@ func (c *conversation) settled(turns []*turn, closed bool) (n int, tentative boo
 	}
 	if n > 0 && c.grows(turns[n-1]) {
 		n--
-		for c.to.callAfterUser && n > 0 && turns[n-1].role == RoleAssistant { // a call joins them all
+		// A call joins them all.
+		for c.to.callAfterUser && n > 0 && turns[n-1].role == RoleAssistant {
 			n--
 		}
 		return n, false

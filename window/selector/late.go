@@ -105,7 +105,7 @@ func (s *Selection) abandonsCalls() bool {
 		switch {
 		case !waits(parts):
 		case flags&ring.FlagItem != 0:
-			// Items of one reply may be answered in any order, but a retry may have stored one twice.
+			// Items of one reply are answered in any order, but a retry may have stored one twice.
 			for id := range t.open.all {
 				if id == 0 || !s.need.has(id) {
 					return false

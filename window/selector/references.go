@@ -122,9 +122,9 @@ func (s *Selection) removedBefore(pos int) bool {
 	return s.s.Edits.Shown(place-1) == 0 && !standsElsewhere
 }
 
-// mendItems marks the items of Responses that have lost a neighbor, to an edit, a policy or s.marks:
-// reasoning goes without the item that followed it, and the items after missing reasoning lose
-// their ids. It reports whether it has added marks.
+// mendItems marks the items of Responses that have lost a neighbor, to an edit, a policy or
+// s.marks: reasoning goes without the item that followed it, and the items after missing reasoning
+// lose their ids. It reports whether it has added marks.
 func (s *Selection) mendItems() bool {
 	marks := s.marks
 	anywhere := s.s.Edits != nil || slices.ContainsFunc(marks, func(m mark) bool { return m.from == m.to })
