@@ -29,9 +29,12 @@ type twins struct {
 	skipped     bool // the policy has been skip_parts
 	lostStart   bool // a summary has come while version 3 or the tally lacked the start
 	copies      int
+
+	compacted bool            // a message has had a compaction block of Claude
+	steps     map[string]bool // the seqs of messages with calls, results, reasoning or empty texts
 }
 
-var times = regexp.MustCompile(`"inserted_at":"[^"]*"`)
+var times = regexp.MustCompile(`,"inserted_at":"[^"]*"`)
 
 // Version 3 does not name the seq in the note of a shortened or cleared result.
 var (
@@ -91,9 +94,40 @@ func (p *twins) observe() {
 		msg := now.HeadMsg(seq)
 		steps := msg.Flags&(ring.FlagToolCall|ring.FlagToolResult|ring.FlagFollows) != 0
 		p.tools = p.tools || steps || bytes.Contains(msg.JSON, []byte(`"toolCallId"`))
+		p.compacted = p.compacted || isClaudesCompaction(msg)
+		if p.steps == nil {
+			p.steps = map[string]bool{}
+		}
+		if steps || msg.Flags&(ring.FlagThought|ring.FlagItem|ring.FlagEmpty) != 0 {
+			p.steps[fmt.Sprint(seq)] = true
+		}
 	}
+	p.compacted = p.compacted || slices.ContainsFunc(now.Ext.Head.SummaryMsgs(), isClaudesCompaction)
 	p.reshortened = p.reshortened || policy.MaxResult != p.maxResult
 	p.maxResult = policy.MaxResult
+}
+
+func isClaudesCompaction(msg ring.HeadMsg) bool {
+	return msg.Flags&ring.FlagCompaction != 0 && bytes.Contains(msg.JSON, []byte(`"content"`))
+}
+
+// differInSteps reports whether two windows differ only in p.steps. Version 4 keeps later results
+// of a tool, and drops the calls that a retry has repeated or abandoned.
+func (p *twins) differInSteps(a, b []byte) bool {
+	others := func(window []byte) []byte {
+		var all []json.RawMessage
+		if json.Unmarshal(window, &all) != nil {
+			return window // a status
+		}
+		var rest []byte
+		for _, m := range all {
+			if seq := seqs(m); len(seq) == 0 || !p.steps[seq[0]] {
+				rest = append(rest, m...)
+			}
+		}
+		return rest
+	}
+	return bytes.Equal(others(a), others(b))
 }
 
 // correction returns why a read with this query may differ, or "".
@@ -111,6 +145,8 @@ func (p *twins) correction(query string) string {
 		return "max_tool_result_tokens has changed"
 	case endsInStep(&before), resumes(&now, read(p.now, "c", "?budget_tokens=9000000000000000")):
 		return "a summary ends inside a step"
+	case p.compacted:
+		return "Claude's compaction block replaces earlier messages"
 	case lostCompaction(&before):
 		return "a provider's compaction returns"
 	case policy.Reduces() && strings.Contains(query, "scope=all"):
@@ -194,7 +230,10 @@ func TestWindowsOfVersion3(t *testing.T) {
 			if !bytes.Equal(got, want) {
 				why = p.correction(query)
 			}
-			if why == "" && bytes.Equal(got, p.pathFree(query)) {
+			if why == "" && p.differInSteps(got, want) {
+				why = "repeated calls and later results"
+			}
+			if why == "" && p.differInSteps(got, p.pathFree(query)) {
 				why = "version 3 has depended on the path"
 				// The logs have different lengths now, and so claims get other ids.
 				p.diverged = true
