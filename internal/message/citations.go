@@ -211,7 +211,7 @@ var anthropicCitations = &citationSyntax{
 		default:
 			return c, false
 		}
-		return c, true
+		return c, c.index >= 0
 	},
 	renumbered: func(v, index []byte) []byte {
 		return with(with(v, "document_index", index), "search_result_index", index)
