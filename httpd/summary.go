@@ -11,14 +11,20 @@ import (
 )
 
 // rewrite carries out a compaction or a summary, which w.parser has read from text, and answers it.
-// A nil key means that the client sent none.
-func (s *Server) rewrite(ctx *fasthttp.RequestCtx, w *work, text, key []byte, begin func([]byte, state.AppendHeader) []byte) {
+// A nil key means that the client sent none. more are stored after the client's messages.
+func (s *Server) rewrite(
+	ctx *fasthttp.RequestCtx, w *work, text, key []byte, begin func([]byte, state.AppendHeader) []byte, more ...state.Message,
+) {
 	h := state.AppendHeader{ID: w.id}
 	if key != nil {
 		h.HasKey, h.Key, h.BodyHash = true, hash16(key), hash16(text)
 	}
 	r := shard.AcquireRequest()
 	r.Cmd = w.parser.AppendCommand(r.Cmd[:0], begin, h)
+	for i := range more {
+		r.Cmd = state.AppendMessage(r.Cmd, &more[i])
+	}
+	state.SetCount(r.Cmd, w.parser.Len()+len(more))
 	if s.do(ctx, w, r) {
 		dst := appendVersion(append(beginBody(ctx, fasthttp.StatusOK), '{'), &r.Result)
 		if r.Result.Deduplicated {
@@ -54,7 +60,19 @@ func (s *Server) serveSummary(ctx *fasthttp.RequestCtx, w *work) {
 	s.rewrite(ctx, w, text, key, func(dst []byte, h state.AppendHeader) []byte {
 		h.Start = start
 		return state.BeginSummarize(dst, h)
-	})
+	}, toolChanges(w)...)
+}
+
+// toolChanges returns window.ToolChanges for the summary in w.parser. missingStart has read w.view.
+func toolChanges(w *work) []state.Message {
+	if w.rules < state.RulesTally {
+		return nil
+	}
+	summary := make([]state.Message, w.parser.Len())
+	for i := range summary {
+		summary[i] = w.parser.Message(i)
+	}
+	return window.ToolChanges(&w.view, w.parser.ThroughSeq(), summary)
 }
 
 // missingStart returns state.AppendHeader.Start for a summary. If ok is false the error is written,

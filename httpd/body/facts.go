@@ -38,6 +38,7 @@ func (p *Parser) addFacts(msg *entry, json []byte, count bool) {
 			total += n
 			p.tokens = append(p.tokens, uint32(n))
 		}
+		total += p.read.TokensBesideParts(p.count)
 		if count || msg.loaded && outgrown(msg.tokens, total) {
 			msg.tokens, msg.counted = uint32(min(total, maxTokenCount)), true
 		}
