@@ -54,7 +54,7 @@ func (b *bench) settle(s *server, limit time.Duration) error {
 	return nil
 }
 
-// sampleSum adds up the samples of a series (all label sets) in Prometheus text; ok is false where there is none.
+// sampleSum adds up all samples of a series in Prometheus text; ok is false if there is none.
 func sampleSum(text, name string) (sum float64, ok bool) {
 	for line := range strings.Lines(text) {
 		rest, found := strings.CutPrefix(line, name)

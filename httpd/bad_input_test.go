@@ -109,7 +109,7 @@ func TestBadBodies(t *testing.T) {
 	one(`{"role":"u","parts":[{}]}`, `.parts[0].type" is missing`)
 	one(`{"role":"u","parts":[{"type":"a"},{"type":1}]}`, `.parts[1].type" must be a string`)
 	one(`{"role":"u","parts":[{"type":null}]}`, `.parts[0].type" must be a string`)
-	one(`{"parts":[{"text":"Hi"}]}`, `.role" is missing`)
+	one(`{"parts":[{"type":"text","text":"Hi"}]}`, `.role" is missing`)
 	one(`{"type":"user","content":"Hi"}`, `.role" is missing`)
 	one(`{"role":"user","content":7}`, `.content" must be a string, or an array`)
 	one(`{"role":"user","content":null}`, `.content" must be a string, or an array`)
