@@ -9,7 +9,9 @@ import (
 // forwardedHeaders are the caller's headers that reach the provider. It is an allowlist, so that
 // cookies and the credentials of this server or of a proxy in front of it never leave. The
 // organization and project headers are left out, because they choose who is billed.
-var forwardedHeaders = []string{"Accept", "Anthropic-Beta", "Anthropic-Version", "Openai-Beta", "X-Client-Request-Id"}
+var forwardedHeaders = []string{
+	"Accept", "Anthropic-Beta", "Anthropic-Version", "Openai-Beta", "Traceparent", "Tracestate", "X-Client-Request-Id",
+}
 
 // returnedHeaders and returnedPrefixes select the provider's headers that reach the caller: those
 // that the SDKs read to retry and to report errors.
