@@ -20,9 +20,16 @@ const routeTurn = routeContext + "/turns/{key}"
 var internalRoutes *pathNode
 
 func init() {
+	begin := operation{
+		method: "POST", route: routeTurn, serve: (*Server).serveBeginTurn, runs: onLeader, resend: always,
+		role: access.Writer, older: noSuchRoute, audit: "generate", sensitive: true,
+		precheck: (*Server).confineRecall, query: []string{"recall_tokens", "recall_query", "recall_scope", recallWithin},
+	}
+	beginWithMode := begin
+	beginWithMode.route = routeContext + "/turns/" + turns.ModeInfix + "{key}"
 	internalRoutes = newRouteTree([]operation{
-		{method: "POST", route: routeTurn, serve: (*Server).serveBeginTurn, runs: onLeader, resend: always,
-			role: access.Writer, older: noSuchRoute, audit: "generate", sensitive: true},
+		begin,
+		beginWithMode,
 		{method: "GET", route: routeTurn, serve: (*Server).serveRenewTurn, runs: onLeader,
 			role: access.Writer, older: noSuchRoute, query: []string{"anchor"}},
 		{method: "DELETE", route: routeTurn, serve: (*Server).serveEndTurn, runs: onLeader, resend: always,
@@ -47,17 +54,30 @@ func (s *Server) serveBeginTurn(ctx *fasthttp.RequestCtx, w *work) {
 	if !s.intake(ctx, w) || !s.follows(ctx, w, state.RulesKeep, "the gateway") {
 		return
 	}
-	t := &turnStart{past: past{s: s, ctx: ctx, w: w}, Request: r}
+	recall, ok := queryRecall(ctx, false)
+	if !ok {
+		return
+	}
+	t := &turnStart{recall: recall, past: past{s: s, ctx: ctx, w: w}, Request: r}
 	// The lock comes first, so that the view has the turn that held it before.
 	if !r.ReadOnly {
 		t.out.Busy, t.out.Held = s.turns.Lock(string(w.id), string(key), true, time.Now())
 	}
-	if t.out.Busy && r.After == 0 {
-		endBody(ctx, t.out.AppendHead(beginBody(ctx, fasthttp.StatusOK)))
+	// In the mode Record, a side request does not wait for the turn of its thread.
+	waits := t.out.Busy && r.After == 0 && !r.Extends
+	if waits && r.Mode != turns.Record {
+		t.respondWithoutWindow()
 		return
 	}
-	ok = s.readTurnState(ctx, w, &t.out.State) && !keyWasUsed(ctx, w, key) && t.locate() && t.respond()
-	if !ok || t.out.Fork {
+	ok = s.readTurnState(ctx, w, &t.out.State) && !keyWasUsed(ctx, w, key) && t.locate()
+	switch {
+	case !ok:
+	case waits, t.out.Side, r.MustExist && t.out.Incarnation == "":
+		t.respondWithoutWindow()
+	default:
+		ok = t.respond()
+	}
+	if !ok || t.out.Fork || t.out.Side {
 		s.turns.Unlock(string(w.id), string(key))
 	}
 }

@@ -2,94 +2,136 @@ package httpd
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"strconv"
-	"time"
 
 	"github.com/fastpaca/context-store/internal/feature/gateway/turns"
 	"github.com/fastpaca/context-store/internal/message"
-	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard/edit"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/window"
 	"github.com/valyala/fasthttp"
 )
 
+// noBudget is a budget that cuts no request.
+const noBudget = 1 << 32
+
+var errTurnTooLong = &apiError{status: fasthttp.StatusBadRequest, code: "context_length_exceeded"}
+
 // turnStart builds the window of a turn: the one that the context would have if the input were
-// stored. Methods that return false have written the error, or set w.notLeader.
+// stored, or else one of the request's own messages. Methods that return false have written the
+// error, or set w.notLeader.
 type turnStart struct {
 	past
 	turns.Request
-	out turns.Window
+	recall *recall // nil without recall
+	out    turns.Window
 }
 
-// locate finds which messages of the request are new, and where they continue the live view.
-func (t *turnStart) locate() (ok bool) {
-	v, out := &t.w.view, &t.out
-	switch {
-	case t.After > 0 && v.Ext == nil:
-		writeOutcome(t.ctx, state.CodeNotFound)
-		return false
-	case t.After > 0:
-		place, live := v.Ext.Edits.Place(t.After)
-		if !live || t.After > v.Last {
-			writeNoMessage(t.ctx, "", t.After)
-			return false
-		}
-		if place < out.Anchor {
-			out.Cut = v.Ext.Edits.Up(place + 1)
-		}
-		out.Fork, out.Kept = out.Busy || out.Cut > 0, uint64(v.Ext.Edits.Count(1, place))
-		return true
-	case v.Ext == nil:
-		return true
-	}
-	failed, overlapped := t.s.turns.TakeFailure(string(t.w.id), t.Digest)
-	out.Overlapped = t.Overlapped || t.Retry && overlapped
-	recent := time.Since(time.UnixMilli(v.UpdatedMs)) < turns.RetryWindow
-	ok, after := true, v.Last+1
-	out.First, out.Cut = turns.Match(t.Input, func() (m turns.Stored, _ bool) {
-		m.Place = v.Ext.Edits.Down(after - 1)
-		if m.Hidden = int(after - 1 - m.Place); m.Hidden > 0 {
-			m.Erased = m.Hidden
-			for _, r := range ring.Without([]ring.Range{{From: m.Place + 1, To: after - 1}}, v.Ext.Erased) {
-				m.Erased -= int(r.To + 1 - r.From)
-			}
-		}
-		if after = m.Place; m.Place > 0 {
-			m.JSON, ok = t.message(v.Ext.Edits.Shown(m.Place))
-		}
-		return m, ok
-	}, turns.Options{Retry: t.Retry && !failed && recent, Overlapped: out.Overlapped})
-	if out.Cut > 0 { // a rewrite would take an empty place for the seq of a message that has moved
-		out.Cut = v.Ext.Edits.Up(out.Cut)
-	}
-	return ok
+func (t *turnStart) respondWithoutWindow() {
+	endBody(t.ctx, t.out.AppendHead(beginBody(t.ctx, fasthttp.StatusOK)))
 }
 
 // respond writes the response.
 func (t *turnStart) respond() (ok bool) {
-	s, ctx, w := t.s, t.ctx, t.w
 	input := t.Input[t.out.First:]
-	if len(input) > turns.MaxInput {
-		writeError(ctx, errInvalidMessage, "a turn stores at most "+strconv.Itoa(turns.MaxInput)+" new messages, and this one has "+
+	if len(input) > turns.MaxInput && !t.out.Own {
+		writeError(t.ctx, errInvalidMessage, "this turn stores at most "+strconv.Itoa(turns.MaxInput)+" new messages, and has "+
 			strconv.Itoa(len(input))+"; append the older ones with POST /v1/contexts/{id}/messages first")
 		return false
 	}
 	if t.Format == "" {
-		endBody(ctx, t.out.AppendHead(beginBody(ctx, fasthttp.StatusOK)))
+		t.respondWithoutWindow()
 		return true
 	}
+	if t.w.view.Ext == nil {
+		t.w.parser.For(t.w.rules, t.s.counters.of(t.s.cfg.Counter, t.New.Estimator))
+		defaults := t.defaults()
+		t.w.parser.ForPolicy(t.w.rules, &defaults.Policy)
+	}
 	r := window.Request{Budget: t.Budget, Render: message.Options{Format: t.Format, Cache: t.Cache, KeepThinking: t.KeepThinking}}
-	r.Turn.Instructions, r.Turn.Tokens, ok = t.instructions()
-	if !ok || !t.preview(input) || !s.buildWindow(ctx, w, &r) {
+	r.Turn.Limit = t.Limit
+	if t.Whole {
+		r.Budget = cmp.Or(t.Budget, noBudget)
+	}
+	if t.out.Own {
+		return t.respondOwn(&r)
+	}
+	return t.respondStored(&r, input)
+}
+
+// respondStored responds with the window of the context.
+func (t *turnStart) respondStored(r *window.Request, input [][]byte) (ok bool) {
+	s, ctx, w := t.s, t.ctx, t.w
+	if w.view.Ext == nil {
+		t.recall = nil
+	}
+	if t.recall != nil {
+		r.Turn.Recall = t.recall.tokens
+	}
+	if !t.addInstructions(r) || !t.preview(input) || !s.buildWindow(ctx, w, r) {
 		return false
 	}
-	t.out.UsedTokens, t.out.Truncated = w.window.Used(), w.window.Truncated()
+	t.measure(r)
+	t.out.UsedTokens = w.window.Used()
+	t.noteBudget(r)
+	e := w.view.Ext
+	cutByPolicy := e.Config.Policy.Strategy != state.Budget && e.Trimmed(w.view.LiveFrom) && t.out.Truncated > 0
+	if t.Whole && (cutByPolicy || w.window.Truncated() > 0) {
+		writeError(ctx, errTurnTooLong, `the policy or budget of the context leaves out messages, and "truncation" is "disabled"; `+
+			`send "truncation":"auto", or give the context the policy "budget"`)
+		return false
+	}
+	return t.addRecall(r) && t.respondWithWindow()
+}
+
+// measure describes the window that was built for r.
+func (t *turnStart) measure(r *window.Request) {
+	w := t.w
+	t.out.Truncated = w.window.LeftOut()
+	t.out.Beside = w.window.Beside(&r.Turn)
+	t.out.Estimate = w.view.Ext.Usage.Ours(w.window.Used()) + t.out.Beside
+}
+
+// addRecall quotes earlier messages in the room that the window has left for them.
+func (t *turnStart) addRecall(r *window.Request) (ok bool) {
+	w := t.w
+	if t.recall == nil {
+		return true
+	}
+	ceiling := w.window.TurnCeiling(r, 0)
+	t.recall.ceiling = t.Budget
+	t.recall.readWindow(w)
+	quotation, ok := t.s.quote(t.ctx, w, t.recall, ceiling-min(w.window.Used(), ceiling))
+	if !ok {
+		return false
+	}
+	quotation.At, quotation.StaleBefore = t.recall.place()
+	w.window.QuoteInTurn(quotation)
+	t.measure(r)
+	t.out.UsedTokens = w.window.Used()
+	return true
+}
+
+func (t *turnStart) respondWithWindow() (ok bool) {
 	buf := windowBodies.Get().(*[]byte)
-	*buf = w.window.AppendMessages(t.out.AppendHead((*buf)[:0]))
-	s.endWindow(ctx, w, buf)
-	return ctx.Response.StatusCode() == fasthttp.StatusOK
+	*buf = t.w.window.AppendMessages(t.out.AppendHead((*buf)[:0]))
+	t.s.endWindow(t.ctx, t.w, buf)
+	return t.ctx.Response.StatusCode() == fasthttp.StatusOK
+}
+
+// defaults returns the settings that the context gets if the turn creates it.
+func (t *turnStart) defaults() state.Defaults {
+	d := state.Defaults{TokenBudget: state.DefaultTokenBudget, Policy: *t.s.defaultPolicy()}
+	if t.s.cfg.Defaults != nil {
+		d.TokenBudget = t.s.cfg.Defaults.TokenBudget
+	}
+	d.TokenBudget = cmp.Or(t.New.TokenBudget, d.TokenBudget)
+	if t.New.BudgetPolicy {
+		d.Policy = budgetPolicy
+	}
+	return d
 }
 
 // parse checks messages as an append does, and leaves them in the parser.
@@ -101,30 +143,31 @@ func (t *turnStart) parse(messages [][]byte) (ok bool) {
 	return err == nil
 }
 
-// instructions returns the instructions in the form of stored messages, and the tokens of all that
-// the request has beside the window.
-func (t *turnStart) instructions() (lead [][]byte, tokens uint64, ok bool) {
-	count := t.s.cfg.Counter.Count
+// addInstructions gives r the instructions in the form of stored messages, and the tokens of all
+// that the request has beside the window.
+func (t *turnStart) addInstructions(r *window.Request) (ok bool) {
+	count, estimator := t.s.cfg.Counter.Count, t.New.Estimator
 	if e := t.w.view.Ext; e != nil {
-		if own := t.s.counters.of(t.s.cfg.Counter, e.Config.Estimator); own != nil {
-			count = own
-		}
+		estimator = e.Config.Estimator
 	}
-	tokens = uint64(count(t.Overhead))
+	if own := t.s.counters.of(t.s.cfg.Counter, estimator); own != nil {
+		count = own
+	}
+	r.Turn.Tokens = uint64(count(t.Overhead))
 	if len(t.Instructions) > 0 && !t.parse(t.Instructions) {
-		return nil, 0, false
+		return false
 	}
 	for i := range t.Instructions {
 		m := t.w.parser.Message(i)
-		lead, tokens = append(lead, state.StoredLike(nil, m.Fields, m.Tokens)), tokens+uint64(m.Tokens)
+		r.Turn.Instructions = append(r.Turn.Instructions, state.StoredLike(nil, m.Fields, m.Tokens))
+		r.Turn.Tokens += uint64(m.Tokens)
 	}
-	return lead, tokens, true
+	return true
 }
 
 // preview replaces w.view by the view after the cut and the input.
 func (t *turnStart) preview(input [][]byte) (ok bool) {
 	s, ctx, w := t.s, t.ctx, t.w
-	var cmd []byte
 	switch {
 	case len(input) > 0 && !t.parse(input):
 		return false
@@ -132,15 +175,9 @@ func (t *turnStart) preview(input [][]byte) (ok bool) {
 		f := s.newFinder(ctx, w)
 		plan := edit.NewPlan(&f.Finder, &w.parser)
 		plan.Header.ID = w.id
-		if !f.planned(plan.RewriteAt(t.out.Cut, len(input))) {
-			return false
-		}
-		cmd = s.appendEdit(nil, w, plan)
+		return f.planned(plan.RewriteAt(t.out.Cut, len(input))) && t.previewCommand(s.appendEdit(nil, w, plan))
 	case len(input) > 0:
-		cmd = w.parser.AppendCommand(nil, state.BeginAppend, state.AppendHeader{ID: w.id, Create: w.view.Ext == nil})
-		if w.view.Ext == nil && s.cfg.Defaults != nil {
-			cmd = s.cfg.Defaults.AppendTo(cmd)
-		}
+		return t.previewAppend(t.defaults())
 	case t.out.Anchor == 0 && len(t.Instructions) > 0 && t.Format != "anthropic":
 		// The model opens the conversation. The instructions take the place of this
 		// message.
@@ -148,15 +185,28 @@ func (t *turnStart) preview(input [][]byte) (ok bool) {
 	case t.out.Anchor == 0:
 		writeError(ctx, errInvalidMessage, "the first turn of a context needs at least one message that is not a system message")
 		return false
-	default:
-		return true
 	}
+	return true
+}
+
+// previewAppend adds the parsed messages to w.view. An empty view gets the defaults.
+func (t *turnStart) previewAppend(defaults state.Defaults) (ok bool) {
+	w := t.w
+	cmd := w.parser.AppendCommand(nil, state.BeginAppend, state.AppendHeader{ID: w.id, Create: w.view.Ext == nil})
+	if w.view.Ext == nil {
+		cmd = defaults.AppendTo(cmd)
+	}
+	return t.previewCommand(cmd)
+}
+
+func (t *turnStart) previewCommand(cmd []byte) (ok bool) {
 	var res state.Result
-	switch w.view, res = w.view.Preview(w.rules, cmd); {
+	t.w.view, res = t.w.view.Preview(t.w.rules, cmd)
+	switch {
 	case res.Conflict == state.ConflictEditsFull:
-		writeTooManyEdits(ctx)
+		writeTooManyEdits(t.ctx)
 	case res.Code != state.CodeOK:
-		writeOutcome(ctx, res.Code)
+		writeOutcome(t.ctx, res.Code)
 	}
 	return res.Code == state.CodeOK
 }

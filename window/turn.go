@@ -21,9 +21,16 @@ type Turn struct {
 	Instructions [][]byte
 	// Tokens are those of the instructions, the tools and the like, by our count.
 	Tokens uint64
+	// Limit is the most that the model takes of the whole request, by our count, or 0. The newest
+	// user message and the newest step may exceed it.
+	Limit uint64
+	// Recall is the part of the budget that is left free for QuoteInTurn.
+	Recall uint64
 }
 
-func (t *Turn) empty() bool { return len(t.Instructions) == 0 && t.Tokens == 0 }
+func (t *Turn) empty() bool {
+	return len(t.Instructions) == 0 && t.Tokens == 0 && t.Limit == 0 && t.Recall == 0
+}
 
 // OverheadError means that the tools and instructions of a turn leave no room for a message.
 type OverheadError struct{ Tokens, Budget uint64 }
@@ -34,23 +41,26 @@ func (e *OverheadError) Error() string {
 }
 
 func (w *Window) selectForTurn(r *Request) error {
-	budget := w.budget(r)
-	w.instructions = r.Turn.Instructions
+	t, budget := &r.Turn, w.budget(r)
+	w.instructions = t.Instructions
+	if t.Recall > 0 { // as in Build
+		w.cached, w.selected.ignoreThinking = false, false
+	}
 	if err := w.selected.upTo(budget); err != nil {
 		return err
 	}
-	all, beside := w.besideWindow(&r.Turn)
-	if all >= budget {
-		return &OverheadError{Tokens: all, Budget: budget}
+	// Only our own count can fail a turn. A wrong scale would never heal, since a failed turn
+	// reports no usage.
+	beside := w.Beside(t)
+	if beside >= budget {
+		return &OverheadError{Tokens: beside, Budget: budget}
 	}
-	if beside > 0 {
-		step := max(budget/reserveSteps, 1)
-		reserve := min((beside+step-1)/step*step, budget-1)
-		if err := w.selected.upTo(budget - reserve); err != nil {
+	if ceiling := w.TurnCeiling(r, t.Recall); ceiling < budget {
+		if err := w.selected.upTo(ceiling); err != nil {
 			return err
 		}
 		// The smaller window may have lost the stored instructions.
-		_, beside = w.besideWindow(&r.Turn)
+		beside = w.Beside(t)
 	}
 	if needed := w.selected.Used + beside; r.Budget > 0 && needed > budget {
 		return &BudgetError{Budget: budget, Needed: needed}
@@ -58,16 +68,40 @@ func (w *Window) selectForTurn(r *Request) error {
 	return nil
 }
 
-// besideWindow returns by how many of the provider's tokens a turn exceeds the selected messages,
-// and how many of these the window does not count yet.
-func (w *Window) besideWindow(t *Turn) (all, uncounted uint64) {
-	usage := w.view.Ext.Usage
-	// The stored instructions are among the selected messages, but will not be sent.
-	all = usage.Scaled(t.Tokens - min(t.Tokens, w.findReplaced()))
-	if usage == nil {
-		return all, all
+// TurnCeiling returns how many of the provider's tokens a turn leaves for the messages, if recall
+// of them are set aside.
+func (w *Window) TurnCeiling(r *Request, recall uint64) uint64 {
+	usage, beside := w.view.Ext.Usage, w.Beside(&r.Turn)
+	ceiling := withoutReserve(w.budget(r), usage.Scaled(beside))
+	if r.Turn.Limit > 0 {
+		ceiling = min(ceiling, usage.Theirs(withoutReserve(r.Turn.Limit, beside)))
 	}
-	return all, all - min(all, usage.Overhead)
+	return ceiling - min(recall, ceiling-1)
+}
+
+// withoutReserve returns what is left of a budget beside so many tokens, at least 1.
+func withoutReserve(budget, tokens uint64) uint64 {
+	step := max(budget/reserveSteps, 1)
+	reserve := (tokens + step - 1) / step * step
+	return budget - min(reserve, budget-1)
+}
+
+// Beside returns by how many tokens a turn exceeds the selected messages, by our count.
+func (w *Window) Beside(t *Turn) uint64 {
+	// The stored instructions are among the selected messages, but will not be sent.
+	return t.Tokens - min(t.Tokens, w.findReplaced())
+}
+
+// LeftOut returns the number of live messages that are not selected and that no summary covers,
+// whether the budget or the policy has cut them.
+func (w *Window) LeftOut() int {
+	return max(w.selected.countAll()-w.selected.Messages, w.selected.Truncated)
+}
+
+// QuoteInTurn is Quote for a window with Turn.Recall. q.At counts the instructions too.
+func (w *Window) QuoteInTurn(q Quotation) {
+	q.At = max(q.At-len(w.instructions), 0) + w.replaced
+	w.Quote(q)
 }
 
 // findReplaced finds the stored instructions that those of the turn replace, and returns their

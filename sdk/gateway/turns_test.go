@@ -294,7 +294,7 @@ func TestRequestsWithoutATurn(t *testing.T) {
 		"role":              g.try(messages, "x", doc{"messages": []doc{{"content": "a"}}}),
 		"context id":        g.try(chat, "a/b", nil, "a"),
 		"at least one":      g.try(chat, "x", doc{"messages": []doc{}}),
-		"at most 900":       g.try(chat, "x", nil, make([]string, 901)...),
+		"at most 900":       g.do("POST", chat, request(chat, nil, make([]string, 901)...), "X-Fastpaca-Context", "x", "X-Fastpaca-History", "append"),
 		"exclude":           g.do("POST", responses, doc{"conversation": "x", "previous_response_id": "y"}),
 		"X-Fastpaca-Window": g.do("POST", chat, request(chat, nil, "a"), "X-Fastpaca-Context", "x", "X-Fastpaca-Window", "budget=1"),
 	} {

@@ -4,22 +4,42 @@ import (
 	"github.com/fastpaca/context-store/httpd/access"
 	"github.com/fastpaca/context-store/internal/feature"
 	"github.com/fastpaca/context-store/internal/feature/gateway"
+	"github.com/fastpaca/context-store/internal/feature/gateway/turns"
 	"github.com/fastpaca/context-store/internal/ops"
 )
 
 // gatewayItself is the caller that maintains the gateway's forks, as the audit log names it.
 var gatewayItself = access.Principal{Role: access.Admin, Name: "(gateway)"}
 
+// gatewaySettings returns the rows of the settings table for the gateway.
+func gatewaySettings() []setting {
+	return []setting{
+		{"FASTPACA_GATEWAY_HISTORY", "gateway-history", "auto", "who owns the history of a request without X-Fastpaca-History: auto, append or record",
+			func(s *settings, v string) (err error) {
+				s.gateway.History, err = turns.ParseMode(v)
+				return err
+			}},
+		{"FASTPACA_GATEWAY_CONTEXT_FROM", "gateway-context-from", "",
+			"headers and body fields that name the context of a request, such as header:session-id,body:prompt_cache_key",
+			func(s *settings, v string) (err error) {
+				s.gateway.ContextFrom, err = gateway.ParseSources(v)
+				return err
+			}},
+	}
+}
+
 func gatewayWarning(say ops.LogFunc) func(string, error) {
 	return func(message string, err error) { say(ops.LevelWarn, "gateway_failed", message, "error", err.Error()) }
 }
 
 func newGatewayForks(cfg *settings, say ops.LogFunc) *gateway.Forks {
-	return gateway.NewForks(cfg.upstreams.openAIConfig.BaseURL != nil, gatewayWarning(say))
+	enabled := cfg.upstreams.openAIConfig.BaseURL != nil || cfg.upstreams.anthropicConfig.BaseURL != nil
+	return gateway.NewForks(enabled, gatewayWarning(say))
 }
 
 func gatewayRoutes(cfg *settings, say ops.LogFunc) []feature.Route {
 	return gateway.Routes(gateway.Config{
-		OpenAI: cfg.upstreams.openAI, Anthropic: cfg.upstreams.anthropic, Forks: cfg.forks, Warn: gatewayWarning(say),
+		Settings: cfg.gateway,
+		OpenAI:   cfg.upstreams.openAI, Anthropic: cfg.upstreams.anthropic, Forks: cfg.forks, Warn: gatewayWarning(say),
 	})
 }

@@ -87,6 +87,7 @@ type settings struct {
 	scrubEvery    time.Duration
 
 	upstreams upstreams
+	gateway   gateway.Settings
 	summaries summaries
 	forks     *gateway.Forks
 
@@ -118,7 +119,7 @@ const blockBytes = 4096
 
 // table lists every variable once. docs/configuration.md is checked against it by a test.
 func table() []setting {
-	return slices.Concat(storeSettings(), upstreamSettings(), summarySettings())
+	return slices.Concat(storeSettings(), upstreamSettings(), gatewaySettings(), summarySettings())
 }
 
 // storeSettings returns the rows of the table for the store itself.
@@ -350,6 +351,9 @@ func load(args []string, env func(string) (string, bool), out io.Writer) (s sett
 			notes = append(notes, row.env)
 		}
 	}
+	s.gateway.HasBudget = source["FASTPACA_DEFAULT_TOKEN_BUDGET"] != "defaults"
+	s.gateway.HasPolicy = source["FASTPACA_DEFAULT_POLICY"] != "defaults"
+	s.gateway.HasEstimator = source["FASTPACA_TOKEN_ESTIMATOR"] != "defaults"
 	if s.clusterSecret == "" {
 		s.clusterSecret = s.apiKey
 	}

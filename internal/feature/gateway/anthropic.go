@@ -1,23 +1,23 @@
 package gateway
 
 import (
+	"bytes"
 	"net/http"
 	"slices"
 	"strings"
 
 	"github.com/fastpaca/context-store/client"
-	"github.com/fastpaca/context-store/internal/feature"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 )
 
 // messages serves POST /v1/messages.
-func (g *gateway) messages(w http.ResponseWriter, httpRequest *http.Request, _ *client.Client) error {
-	r, err := g.readRequest(httpRequest, "messages")
+func (g *gateway) messages(w http.ResponseWriter, httpRequest *http.Request, caller *client.Client) error {
+	r, err := g.readRequest(httpRequest, caller, "messages")
 	if err != nil {
 		return err
 	}
 	if r.context == "" {
-		return g.relay(w, r, &anthropicReply{stateless: true}, nil, r.body)
+		return g.relayAsSent(w, r, unread{&anthropicReply{}})
 	}
 	if r.fields.Get("thread") != nil {
 		return unsupported(`field "thread" is not supported with the header ` + headerContext + "; the context keeps the conversation")
@@ -36,7 +36,7 @@ func (g *gateway) messages(w http.ResponseWriter, httpRequest *http.Request, _ *
 	}
 	// With automatic caching the provider places the breakpoint, for as long as the client says.
 	want.Input, want.Cache = r.messages, want.Cache && r.fields.Get("cache_control") == nil
-	store, err := feature.DelegateOf(r.Context())(r.context, true)
+	store, err := g.storeFor(r, r.context, true)
 	if err != nil {
 		return err
 	}
@@ -44,20 +44,41 @@ func (g *gateway) messages(w http.ResponseWriter, httpRequest *http.Request, _ *
 	if err != nil {
 		return err
 	}
-	fields := r.fields.Without("messages", "system")
-	if tools := jsonscan.List(fields.Get("tools")); want.Cache && keepLastBreakpoint(tools) {
-		fields = fields.With("tools", jsonscan.AppendList(nil, tools))
-	}
-	return g.relay(w, r, &anthropicReply{}, t, fields.Around(t.Fields)...)
+	return g.relay(w, r, t, func() (protocol, [][]byte) {
+		if t.AsSent {
+			return &anthropicReply{}, [][]byte{r.body}
+		}
+		fields, rendered := r.fields.Without("messages", "system"), t.Fields
+		if tools := jsonscan.List(fields.Get("tools")); want.Cache && keepLastBreakpoint(tools) {
+			fields = fields.With("tools", jsonscan.AppendList(nil, tools))
+		}
+		if want.Cache && cachesForAnHour(r.messages) {
+			rendered = bytes.ReplaceAll(rendered, []byte(shortBreakpoint), []byte(longBreakpoint))
+		}
+		return &anthropicReply{}, fields.Around(rendered)
+	})
 }
 
-// countTokens serves POST /v1/messages/count_tokens, which counts the request as it is.
-func (g *gateway) countTokens(w http.ResponseWriter, httpRequest *http.Request, _ *client.Client) error {
-	r, err := g.readRequest(httpRequest, "messages")
-	if err != nil {
-		return err
+// The breakpoint that a window has, and one that lasts for an hour.
+const (
+	shortBreakpoint = `"cache_control":{"type":"ephemeral"}`
+	longBreakpoint  = `"cache_control":{"type":"ephemeral","ttl":"1h"}`
+)
+
+// cachesForAnHour reports whether the client's last breakpoint in the messages lasts that long. All
+// before it must then too.
+func cachesForAnHour(messages [][]byte) bool {
+	for _, m := range slices.Backward(messages) {
+		if !bytes.Contains(m, []byte(`"cache_control"`)) {
+			continue
+		}
+		for _, block := range slices.Backward(jsonscan.List(jsonscan.Lookup(m, "content"))) {
+			if mark := jsonscan.ParseFields(block).Object("cache_control"); mark != nil {
+				return mark.Text("ttl") == "1h"
+			}
+		}
 	}
-	return g.relay(w, r, &anthropicReply{stateless: true}, nil, r.body)
+	return false
 }
 
 // keepLastBreakpoint removes the cache breakpoints of all tools but the last that has one, and
@@ -77,8 +98,6 @@ func keepLastBreakpoint(tools [][]byte) (changed bool) {
 
 // anthropicReply is the protocol of Anthropic's Messages.
 type anthropicReply struct {
-	stateless bool
-
 	content     []byte // of a reply that came whole
 	blocks      []*merged
 	open        []byte // the index of the block that has not ended, or nil
@@ -88,9 +107,6 @@ type anthropicReply struct {
 }
 
 func (a *anthropicReply) read(body []byte) ([]byte, error) {
-	if a.stateless {
-		return body, nil
-	}
 	message := jsonscan.ParseFields(body)
 	if a.content = message.Get("content"); a.content == nil || a.content[0] != '[' {
 		return nil, notAReply(message)
@@ -117,7 +133,7 @@ func (a *anthropicReply) add(e event, data jsonscan.Fields) (s step, err error) 
 	s.out = e.raw
 	switch data.Text("type") {
 	case "message_start":
-		a.started = true
+		a.started, s.phase = true, opening
 		a.noteUsage(data.Object("message").Object("usage"))
 	case "content_block_start":
 		block := data.Object("content_block")
@@ -134,9 +150,12 @@ func (a *anthropicReply) add(e event, data jsonscan.Fields) (s step, err error) 
 		if citation := delta.Get("citation"); citation != nil {
 			delta = jsonscan.Fields{{"citations", jsonscan.AppendList(nil, [][]byte{citation})}}
 		}
-		if s.text = delta.Text("text"); !a.stateless && !a.blocks[index].addFields(delta) {
+		s.text = delta.Text("text")
+		if !a.blocks[index].addFields(delta) {
 			return s, errLargeReply
 		}
+	case "ping":
+		s.phase = opening
 	case "content_block_stop":
 		a.open = nil
 	case "message_delta":
@@ -147,8 +166,10 @@ func (a *anthropicReply) add(e event, data jsonscan.Fields) (s step, err error) 
 			return s, errBadReply
 		}
 	case "error":
-		// The SDKs go by the name of an event.
-		s.out, s.phase = appendEvent(nil, "error", e.data), failed
+		s.phase = failed
+		if e.name == "" { // the SDKs go by the name of an event
+			s.out = appendEvent(nil, "error", e.data)
+		}
 	default:
 		if len(e.data) > 0 && data == nil {
 			return s, errBadReply

@@ -21,6 +21,18 @@ func expand(template string, n int) [][]byte {
 	return jsonscan.List([]byte("[" + lineartest.Expand(template, n) + "]"))
 }
 
+// liveLog is a history without edits.
+type liveLog struct {
+	messages [][]byte
+	prints   turns.Prints
+}
+
+func (l *liveLog) Last() uint64                      { return uint64(len(l.messages)) }
+func (l *liveLog) Down(place uint64) uint64          { return place }
+func (l *liveLog) Shown(place uint64) turns.Print    { return l.prints.Of(l.messages[place-1]) }
+func (l *liveLog) Former(uint64) (turns.Print, bool) { return turns.Print{}, false }
+func (l *liveLog) CountPurged(_, _ uint64) int       { return 0 }
+
 func TestWorkIsLinear(t *testing.T) {
 	suite.Sequential(t)
 	cases := map[string]func(n int){}
@@ -42,14 +54,14 @@ func TestWorkIsLinear(t *testing.T) {
 	}
 	cases["a resent step"] = func(n int) {
 		const step = `{"role":"user","content":"Go."},{"role":"assistant","tool_calls":[«{"id":"c#"}»]},«{"role":"tool","tool_call_id":"c^"}»`
-		stored := expand(step, n)
-		first, _ := turns.Match(expand(step+`,{"role":"user","content":"More."}`, n), func() (m turns.Stored, ok bool) {
-			if last := len(stored) - 1; last >= 0 {
-				m.JSON, m.Place, stored = stored[last], uint64(last+1), stored[:last]
-			}
-			return m, true
-		}, turns.Options{})
-		require.Equal(t, n+2, first)
+		log := &liveLog{messages: expand(step, n)}
+		match := turns.Match(expand(step+`,{"role":"user","content":"More."}`, n), log, &log.prints, turns.Options{})
+		require.Equal(t, n+2, match.First)
+	}
+	cases["a history in which every question has changed"] = func(n int) {
+		log := &liveLog{messages: expand(`«{"role":"user","content":"# at noon"},{"role":"assistant","content":"A#"}»`, n)}
+		sent := expand(`«{"role":"user","content":"#"},{"role":"assistant","content":"A#"}»,{"role":"user","content":"More."}`, n)
+		require.Equal(t, 2*n, turns.Match(sent, log, &log.prints, turns.Options{}).First)
 	}
 	lineartest.Check(t, cases, ".", "./turns")
 }

@@ -1,10 +1,11 @@
 package gateway
 
 import (
+	"encoding/json"
 	"net/http"
 
 	"github.com/fastpaca/context-store/client"
-	"github.com/fastpaca/context-store/internal/feature"
+	"github.com/fastpaca/context-store/internal/feature/gateway/turns"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 )
 
@@ -12,13 +13,14 @@ import (
 const strictChat = "openai-strict"
 
 // chat serves POST /v1/chat/completions.
-func (g *gateway) chat(w http.ResponseWriter, httpRequest *http.Request, _ *client.Client) error {
-	r, err := g.readRequest(httpRequest, "messages")
+func (g *gateway) chat(w http.ResponseWriter, httpRequest *http.Request, caller *client.Client) error {
+	r, err := g.readRequest(httpRequest, caller, "messages")
 	if err != nil {
 		return err
 	}
-	if r.context == "" {
-		return g.relay(w, r, &chatReply{stateless: true}, nil, r.body)
+	// A context keeps one reply, and a client that is only recorded must not fail for that.
+	if r.context == "" || r.fields.Number("n") > 1 && r.mode == turns.Record {
+		return g.relayAsSent(w, r, unread{&chatReply{}})
 	}
 	if r.fields.Number("n") > 1 {
 		return unsupported(`field "n" must be 1, because a context keeps one reply; leave out the header ` + headerContext + " for more")
@@ -32,7 +34,7 @@ func (g *gateway) chat(w http.ResponseWriter, httpRequest *http.Request, _ *clie
 	}
 	lead := countInstructions(r.messages)
 	want.Instructions, want.Input = r.messages[:lead], r.messages[lead:]
-	store, err := feature.DelegateOf(r.Context())(r.context, true)
+	store, err := g.storeFor(r, r.context, true)
 	if err != nil {
 		return err
 	}
@@ -40,17 +42,23 @@ func (g *gateway) chat(w http.ResponseWriter, httpRequest *http.Request, _ *clie
 	if err != nil {
 		return err
 	}
-	t.keepFirstInstructions(want.Instructions)
-	fields, p := r.fields.Without("messages"), &chatReply{hostedTools: r.fields.Get("web_search_options") != nil}
-	if options := fields.Object("stream_options"); fields.IsTrue("stream") && !options.IsTrue("include_usage") && want.Format != strictChat {
-		fields, p.hideUsage = fields.With("stream_options", options.With("include_usage", []byte("true")).Encode()), true
-	}
-	return g.relay(w, r, p, t, fields.Around(t.Fields)...)
+	return g.relay(w, r, t, func() (protocol, [][]byte) {
+		p := &chatReply{hostedTools: r.fields.Get("web_search_options") != nil}
+		if t.AsSent {
+			return p, [][]byte{r.body}
+		}
+		fields := r.fields.Without("messages")
+		options := fields.Object("stream_options")
+		if fields.IsTrue("stream") && !options.IsTrue("include_usage") && want.Format != strictChat {
+			fields = fields.With("stream_options", options.With("include_usage", []byte("true")).Encode())
+			p.hideUsage = true
+		}
+		return p, fields.Around(t.Fields)
+	})
 }
 
 // chatReply is the protocol of Chat Completions.
 type chatReply struct {
-	stateless   bool // nothing is stored, and there may be several choices
 	hideUsage   bool // only the gateway has asked for the chunk with the usage
 	hostedTools bool // the usage includes text that is not in the request
 
@@ -62,13 +70,13 @@ type chatReply struct {
 }
 
 func (c *chatReply) read(body []byte) ([]byte, error) {
-	if c.stateless {
-		return body, nil
-	}
 	completion := jsonscan.ParseFields(body)
 	choices := jsonscan.List(completion.Get("choices"))
-	if len(choices) == 0 || jsonscan.ParseFields(choices[0]).Text("finish_reason") == "error" {
+	if len(choices) == 0 {
 		return nil, notAReply(completion)
+	}
+	if jsonscan.ParseFields(choices[0]).Text("finish_reason") == "error" {
+		return nil, errReported
 	}
 	message := jsonscan.ParseFields(choices[0]).Object("message")
 	if message == nil {
@@ -80,8 +88,8 @@ func (c *chatReply) read(body []byte) ([]byte, error) {
 
 // notAReply returns the error for a body that came with the status 200 and holds no reply.
 func notAReply(body jsonscan.Fields) error {
-	if message := body.Object("error").Text("message"); message != "" {
-		return badGateway("the upstream reported an error: " + message)
+	if body.Get("error") != nil {
+		return errReported
 	}
 	return errBadReply
 }
@@ -118,13 +126,14 @@ func (c *chatReply) add(e event, chunk jsonscan.Fields) (step, error) {
 	}
 	choice := jsonscan.ParseFields(choices[0])
 	delta := withTextContent(choice.Object("delta"))
-	if s.text = delta.Text("content"); !c.stateless && !c.message.addFields(delta) {
+	s.text = delta.Text("content")
+	if !c.message.addFields(delta) {
 		return s, errLargeReply
 	}
 	switch choice.Text("finish_reason") {
 	case "":
 	case "error":
-		return s, errBrokenStream
+		s.phase = failed
 	default:
 		c.finished, s.phase = true, complete
 	}
@@ -160,10 +169,26 @@ func (c *chatReply) reply() ([][]byte, uint64) {
 	if message.Get("content") == nil && len(jsonscan.List(message.Get("tool_calls"))) == 0 && message.Get("function_call") == nil {
 		message = message.With("content", quote(""))
 	}
+	if calls := jsonscan.List(message.Get("tool_calls")); len(calls) > 0 {
+		for i, text := range calls {
+			call := jsonscan.ParseFields(text)
+			if function := call.Object("function"); hasBrokenArguments(function) {
+				calls[i] = call.With("function", function.With("arguments", quote("{}")).Encode()).Encode()
+			}
+		}
+		message = message.With("tool_calls", jsonscan.AppendList(nil, calls))
+	}
 	if c.hostedTools {
 		c.inputTokens = 0
 	}
 	return [][]byte{message.Encode()}, c.inputTokens
+}
+
+// hasBrokenArguments reports whether max_tokens has cut a call short. Local servers parse the
+// arguments of earlier calls, and would reject every later turn.
+func hasBrokenArguments(call jsonscan.Fields) bool {
+	arguments := call.Text("arguments")
+	return arguments != "" && !json.Valid([]byte(arguments))
 }
 
 func (*chatReply) failure(e *client.Error) []byte {

@@ -38,6 +38,8 @@ var (
 	errBrokenStream = badGateway("the upstream's stream ended before the reply was complete")
 	errBadReply     = badGateway("the upstream's reply does not have the format of this API")
 	errLargeReply   = badGateway("the upstream's reply is too large")
+	// errReported means that a response with the status 200 holds an error of the provider.
+	errReported = errors.New("the upstream reported an error")
 )
 
 // upstreamFailed returns the error for the caller when a call to the upstream has failed. The cause

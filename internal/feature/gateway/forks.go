@@ -65,14 +65,14 @@ func (t *turn) newForkID(ctx context.Context) (string, error) {
 
 // commitToFork copies the history and writes the turn to the copy. The fork is made only now, so
 // that a failed call leaves none.
-func (t *turn) commitToFork(ctx context.Context, messages []byte) (err error) {
+func (t *turn) commitToFork(ctx context.Context, messages [][]byte) (err error) {
 	replaced := false // another context has the id of the fork
 	defer func() {
 		if !t.stored && !replaced {
 			t.forks.discard(t.fork, t.forkIncarnation)
 		}
 	}()
-	want := jsonscan.Fields{{"id", quote(t.fork)}, {"through_seq", encodeNumber(t.after)}, {"merge_metadata", []byte(`{"` + forkMark + `":true}`)}}
+	want := jsonscan.Fields{{"id", quote(t.fork)}, {"through_seq", encodeNumber(t.want.After)}, {"merge_metadata", []byte(`{"` + forkMark + `":true}`)}}
 	var fork jsonscan.Fields
 	for fork == nil || fork.Object("metadata").Get("fork_copying") != nil {
 		err = retry(ctx, func() error {
@@ -103,7 +103,7 @@ func (t *turn) commitToFork(ctx context.Context, messages []byte) (err error) {
 	if err := t.catchUp(ctx); err != nil {
 		return err
 	}
-	return t.write(ctx, t.fork, "/messages"+turns.Guard(t.forkIncarnation), jsonscan.Fields{{"messages", messages}})
+	return t.writeAll(ctx, t.fork, "/messages", t.forkIncarnation, nil, messages)
 }
 
 // incarnation identifies the context that has an id now.

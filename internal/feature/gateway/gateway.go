@@ -3,13 +3,16 @@
 // the same protocol, relays the reply, and stores input and reply in one write.
 //
 //	gateway.go    routes                          request.go   what a request asks for
-//	turn.go       lock, window and commit         keeper.go    the lease and the draft of a turn
-//	relay.go      the call to the upstream        sse.go       reading and writing events
+//	settings.go   naming and creating contexts    turn.go      lock and window
+//	call.go       calls and their retries         relay.go     the reply on its way to the client
+//	overflow.go   "context length exceeded"       capacity.go  what it teaches; models.go keeps that
+//	commit.go     storing a turn                  keeper.go    the lease and the draft of a turn
 //	chat.go       Chat Completions                anthropic.go Messages
 //	responses.go  Responses                       stored.go    response ids, get and delete
-//	forks.go      forks of older responses        family.go    a context and those forks
-//	follow*.go    changes that reach a family     input.go     the input items of Responses
-//	merge.go      deltas into messages            object.go    JSON objects, without decoding
+//	input.go      the input items of Responses    stateless.go Responses without a context
+//	forks.go      forks of older responses        linked.go    contexts for side requests
+//	family.go     a context, its forks and links  follow*.go   changes that reach a family
+//	merge.go      deltas into messages            sse.go       reading and writing events
 //	errors.go     errors as each SDK reads them   turns/       the part on the shard's leader
 package gateway
 
@@ -25,6 +28,7 @@ import (
 
 // Config is what a Gateway is built from.
 type Config struct {
+	Settings
 	// OpenAI and Anthropic are the upstreams. The routes of a nil one return 404.
 	OpenAI, Anthropic *upstream.Client
 	// Forks cleans up the fork of a turn that has failed.
@@ -34,24 +38,41 @@ type Config struct {
 }
 
 // gateway serves the routes.
-type gateway struct{ Config }
+type gateway struct {
+	Config
+	models  models
+	threads threads
+}
+
+// contextPrefix stands before the provider's path in a base URL that names a context.
+const contextPrefix = "/v1/gateway/"
 
 // Routes returns the routes of the feature.
 func Routes(cfg Config) []feature.Route {
 	const response = "/v1/responses/{response_id}"
-	g := &gateway{cfg}
+	g := &gateway{Config: cfg}
 	routes := []feature.Route{
 		{Method: "POST", Pattern: "/v1/chat/completions", Handler: g.chat, Needs: feature.Write},
 		{Method: "POST", Pattern: "/v1/messages", Handler: g.messages, Needs: feature.Write, Query: []string{"beta"}},
-		{Method: "POST", Pattern: "/v1/messages/count_tokens", Handler: g.countTokens, Needs: feature.Write, Query: []string{"beta"}},
 		{Method: "POST", Pattern: "/v1/responses", Handler: g.responses, Needs: feature.Write},
 		{Method: "GET", Pattern: "/v1/responses", Handler: rejectWebSocket, Needs: feature.Write},
 		{Method: "GET", Pattern: response, Handler: retrieveResponse, Needs: feature.Read, Query: []string{"include", "stream"}},
 		{Method: "DELETE", Pattern: response, Handler: deleteResponse, Needs: feature.Write},
 		{Method: "GET", Pattern: response + "/input_items", Handler: listInputItems, Needs: feature.Read,
 			Query: []string{"after", "limit", "order", "include"}},
-		{Method: "GET", Pattern: "/v1/models", Handler: g.models, Needs: feature.Write, Query: []string{"limit", "after_id", "before_id", "beta"}},
-		{Method: "GET", Pattern: "/v1/models/{model}", Handler: g.models, Needs: feature.Write, Query: []string{"beta"}},
+		{Method: "GET", Pattern: "/v1/models", Handler: g.listModels, Needs: feature.Write, Query: []string{"limit", "after_id", "before_id", "beta"}},
+	}
+	for _, path := range []string{"/v1/messages/count_tokens", "/v1/embeddings", "/v1/responses/compact", "/v1/responses/input_tokens"} {
+		routes = append(routes, feature.Route{Method: "POST", Pattern: path, Handler: g.relayOnly, Needs: feature.Write, Query: []string{"beta"}})
+	}
+	model := "/v1/models"
+	for _, name := range modelSegments {
+		model += "/{" + name + "}"
+		routes = append(routes, feature.Route{Method: "GET", Pattern: model, Handler: g.listModels, Needs: feature.Write, Query: []string{"beta"}})
+	}
+	for _, route := range routes {
+		route.Pattern = contextPrefix + "{context}" + route.Pattern
+		routes = append(routes, route)
 	}
 	for i := range routes {
 		// No token deletes messages, whichever route it takes.
@@ -62,7 +83,18 @@ func Routes(cfg Config) []feature.Route {
 
 // isAnthropic reports whether a request comes from one of Anthropic's SDKs.
 func isAnthropic(r *http.Request) bool {
-	return strings.HasPrefix(r.URL.Path, "/v1/messages") || strings.HasPrefix(r.URL.Path, "/v1/models") && r.Header.Get("Anthropic-Version") != ""
+	path := providerPath(r)
+	return strings.HasPrefix(path, "/v1/messages") || strings.HasPrefix(path, "/v1/models") && r.Header.Get("Anthropic-Version") != ""
+}
+
+// providerPath returns the path of a request without the context that it may name.
+func providerPath(r *http.Request) string {
+	rest, named := strings.CutPrefix(r.URL.EscapedPath(), contextPrefix)
+	if !named {
+		return r.URL.Path
+	}
+	_, path, _ := strings.Cut(rest, "/")
+	return "/" + path
 }
 
 // upstreamFor returns the upstream that speaks the protocol of r.
@@ -77,23 +109,30 @@ func (g *gateway) upstreamFor(r *http.Request) (*upstream.Client, error) {
 	return to, nil
 }
 
-// models serves GET /v1/models and GET /v1/models/{model}.
-func (g *gateway) models(w http.ResponseWriter, r *http.Request, _ *client.Client) error {
+// listModels serves GET /v1/models and GET /v1/models/{model}.
+func (g *gateway) listModels(w http.ResponseWriter, r *http.Request, _ *client.Client) error {
 	to, err := g.upstreamFor(r)
 	if err != nil {
 		return err
 	}
-	path := "/v1/models"
-	if model := r.PathValue("model"); strings.Contains(model, "..") {
-		return badRequest(`the name of a model cannot contain ".."`)
-	} else if model != "" {
-		path += "/" + url.PathEscape(model)
+	path, err := modelPath(r)
+	if err != nil {
+		return err
 	}
 	response, err := to.Do(r.Context(), upstream.Request{Method: http.MethodGet, Path: path, Query: forwardedQuery(r), Header: r.Header})
 	if err != nil {
 		return g.upstreamFailed(r.Context(), err)
 	}
 	return g.passThrough(r.Context(), w, response)
+}
+
+// relayOnly serves the routes whose requests go upstream as they are, whichever context they name.
+func (g *gateway) relayOnly(w http.ResponseWriter, httpRequest *http.Request, caller *client.Client) error {
+	r, err := g.readRequest(httpRequest, caller, "")
+	if err != nil {
+		return err
+	}
+	return g.relayAsSent(w, r, unread{&chatReply{}})
 }
 
 // forwardedQuery returns the parameters that go upstream. Others may hold credentials.

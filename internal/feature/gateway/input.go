@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
@@ -21,7 +22,27 @@ import (
 // the stored history needs only its end.
 const maxResolved = 8
 
-// inputItems returns the input as it is stored, but with its references.
+// placeholderMark begins the unique part of the id that an item without one has until it is stored.
+// The rest is its index, so a resent history has the same bytes in each turn.
+const placeholderMark = "00000000000000000000000000000000ffffffff"
+
+func isPlaceholder(id string) bool { return strings.Contains(id, placeholderMark) }
+
+// withFreshIDs replaces the placeholders in the items that a turn stores.
+func withFreshIDs(input [][]byte) (_ [][]byte, err error) {
+	for i, item := range input {
+		fields := jsonscan.ParseFields(item)
+		if id := fields.Text("id"); id != "" && !isPlaceholder(id) {
+			continue
+		}
+		if input[i], err = storeItem(fields.Without("id").Encode(), randomHex(24)); err != nil {
+			return nil, badRequest(`an item of the field "input" ` + err.Error())
+		}
+	}
+	return input, nil
+}
+
+// inputItems returns the input as it is stored, but with its references and with placeholders.
 func (r *request) inputItems() (stored [][]byte, err error) {
 	switch input := r.fields.Get("input"); {
 	case input == nil:
@@ -34,7 +55,7 @@ func (r *request) inputItems() (stored [][]byte, err error) {
 	}
 	for i, item := range r.messages {
 		if !isReference(item) {
-			if item, err = storeItem(item); err != nil {
+			if item, err = storeItem(item, fmt.Sprintf("%s%08x", placeholderMark, i)); err != nil {
 				return nil, badRequest(`field "input[` + strconv.Itoa(i) + `]" ` + err.Error())
 			}
 		}
@@ -43,9 +64,8 @@ func (r *request) inputItems() (stored [][]byte, err error) {
 	return stored, nil
 }
 
-// storeItem returns an item as it is stored.
-func storeItem(item []byte) ([]byte, error) {
-	unique := randomHex(24)
+// storeItem returns an item as it is stored. unique becomes a part of its id, if it needs one.
+func storeItem(item []byte, unique string) ([]byte, error) {
 	stored, _, own, err := items.Store(nil, item, unique)
 	if err != nil || own || !bytes.Contains(stored, []byte(`"output_text"`)) {
 		return stored, err
@@ -91,6 +111,9 @@ func lookUp(ctx context.Context, store *client.Client, contextID string, referen
 // beginResolved begins a turn in a conversation. Its newest references become items, so that an
 // edit or a regeneration is recognized as in any resent history.
 func (g *gateway) beginResolved(r *request, store *client.Client, id string, want turns.Request) (*turn, error) {
+	if want.Mode == turns.Append { // a reference names what is stored already
+		want.Input = slices.DeleteFunc(want.Input, isReference)
+	}
 	input, from, known, resolved := want.Input, 0, 0, 0 // known counts through the last reference
 	for i := len(input) - 1; i >= from; i-- {
 		if !isReference(input[i]) {
@@ -108,14 +131,14 @@ func (g *gateway) beginResolved(r *request, store *client.Client, id string, wan
 			from = i + 1
 		}
 	}
-	want.Input = input[from:]
+	want.Input, want.Partial = input[from:], from > 0
 	t, err := g.begin(r, store, id, want)
 	if err != nil || from+t.First >= known {
 		return t, err
 	}
 	// The request is no copy of the history, and what it refers to must not be stored again.
 	t.end()
-	want.Input = input[known:]
+	want.Input, want.Partial = input[known:], true
 	return g.begin(r, store, id, want)
 }
 

@@ -122,8 +122,7 @@ func (k *keeper) feed(ctx context.Context) error {
 		return nil
 	}
 	if t.Incarnation == "" { // a draft needs its context
-		_, err := feature.Call(ctx, t.store, http.MethodPost, feature.ContextPath(t.id, "/create"), nil)
-		if err != nil && !errors.Is(err, client.ErrExists) {
+		if err := t.create(ctx); err != nil {
 			return err
 		}
 		if err := k.renew(ctx); err != nil {

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"bytes"
+	"encoding/json"
 	"slices"
 	"strconv"
 
@@ -61,8 +62,8 @@ func (m *merged) add(delta []byte) (ok bool) {
 	case m.kind == '{':
 		return m.addFields(jsonscan.ParseFields(delta))
 	case m.kind == '[':
-		for _, element := range jsonscan.List(delta) {
-			if !m.elementFor(jsonscan.ParseFields(element)).add(element) || len(m.parts) > maxMergedParts {
+		for i, element := range jsonscan.List(delta) {
+			if !m.elementFor(jsonscan.ParseFields(element), i == 0).add(element) || len(m.parts) > maxMergedParts {
 				return false
 			}
 		}
@@ -90,19 +91,30 @@ func (m *merged) addFields(delta jsonscan.Fields) (ok bool) {
 }
 
 // elementFor returns the element of an array that a delta continues, or a new one. Some servers
-// give every tool call the index 0, or none, so the id counts too.
-func (m *merged) elementFor(delta jsonscan.Fields) *merged {
+// give every tool call the index 0, or none, so the id counts too. Without an index, only the first
+// element of a delta can continue a call, and not if it names a function after whole arguments.
+func (m *merged) elementFor(delta jsonscan.Fields, first bool) *merged {
 	index := delta.Get("index")
 	var p *merged
 	if index != nil {
 		p = m.byKey[string(index)]
-	} else if m.name == "tool_calls" && len(m.parts) > 0 {
+	} else if m.name == "tool_calls" && len(m.parts) > 0 && first {
 		p = m.parts[len(m.parts)-1]
+		if delta.Text("id") == "" && delta.Object("function").Text("name") != "" && p.hasWholeArguments() {
+			p = nil
+		}
 	}
 	if p == nil || p.contradicts(delta, "id") || p.contradicts(delta, "type") {
 		return m.addPart(string(index), &merged{})
 	}
 	return p
+}
+
+// hasWholeArguments reports whether the arguments of a tool call so far end an object.
+func (m *merged) hasWholeArguments() bool {
+	function := m.byKey["function"]
+	return function != nil && bytes.HasSuffix(function.scalar("arguments"), []byte(`}"`)) &&
+		json.Valid(jsonscan.Unescape(nil, function.scalar("arguments")))
 }
 
 // contradicts reports whether an object and a delta have different values for a field.

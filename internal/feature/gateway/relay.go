@@ -4,22 +4,27 @@ import (
 	"context"
 	"io"
 	"net/http"
+	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/fastpaca/context-store/client"
-	"github.com/fastpaca/context-store/internal/feature"
+	"github.com/fastpaca/context-store/internal/feature/gateway/turns"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/upstream"
 )
 
-// drainWait is how long a complete stream may take to end, so that its connection can be reused.
-const drainWait = 100 * time.Millisecond
+const (
+	// drainWait is how long a complete stream may take to end, so that its connection can be reused.
+	drainWait = 100 * time.Millisecond
+	// openingWait is how long opening events are held back while further ones arrive.
+	openingWait = 5 * time.Second
+)
 
 // protocol reads the reply to one request.
 type protocol interface {
-	// read reads a reply that is not streamed, and returns the body for the client.
+	// read reads a reply that is not streamed, and returns the body for the client. The error is
+	// errReported if the body is an error of the provider.
 	read(body []byte) ([]byte, error)
 	// add reads the next event of a stream. data is nil unless the event holds a JSON object.
 	add(e event, data jsonscan.Fields) (step, error)
@@ -32,16 +37,19 @@ type protocol interface {
 }
 
 // phase says how far a stream is after an event.
-type phase uint8
+type phase int8
 
 const (
-	running phase = iota
+	// opening events come before any part of the reply. They wait, since the provider may still
+	// report that the request is too long, and the call is then repeated.
+	opening phase = iota - 1
+	running
 	// closing events tell the client that the reply is complete, so they wait for the commit.
 	closing
 	// complete is closing where the stream may also end without a last event.
 	complete
 	ended
-	// failed is an error of the upstream that the SDKs raise as it is.
+	// failed is an error event of the upstream, which the client gets unchanged.
 	failed
 )
 
@@ -55,59 +63,41 @@ type step struct {
 // exchange is one call to the upstream.
 type exchange struct {
 	*gateway
-	w     http.ResponseWriter
-	ctx   context.Context
-	abort context.CancelCauseFunc
-	proto protocol
-	turn  *turn // nil for a call without memory
+	w       http.ResponseWriter
+	request *request
+	ctx     context.Context
+	abort   context.CancelCauseFunc
+	proto   protocol
+	turn    *turn // nil for a call without memory
+
+	status int // of the upstream's response
+	header http.Header
 
 	text      []byte // of the reply so far
-	held      []byte // closing events
+	held      []byte // what the client has not got yet: opening or closing events, or an error
+	failure   []byte // the data of the provider's error event
 	flushed   bool   // the response has begun
 	delivered bool   // the client has got a part of it
 }
 
-// relay sends a body upstream, given in pieces, and the reply to the client. t may be nil.
-func (g *gateway) relay(w http.ResponseWriter, r *request, p protocol, t *turn, body ...[]byte) error {
-	defer t.end()
-	x := &exchange{gateway: g, w: w, proto: p, turn: t}
-	x.ctx, x.abort = context.WithCancelCause(r.Context())
-	defer x.abort(nil)
+// finish commits a complete reply.
+func (x *exchange) finish() error {
+	t := x.turn
 	if t == nil {
-		feature.NoteRelayed(r.Context())
-	} else {
-		t.Fields = nil
-		if k := t.keeper; k != nil {
-			defer context.AfterFunc(k.ended, func() { x.abort(context.Cause(k.ended)) })()
-		}
+		return nil
 	}
-	r.forget()
-	response, err := r.to.Do(x.ctx, upstream.Request{
-		Path: r.URL.Path, Query: forwardedQuery(r.Request), Header: r.Header, Body: body[0], Rest: body[1:],
-	})
-	if err != nil {
-		return g.upstreamFailed(x.ctx, err)
+	reply, inputTokens := x.proto.reply()
+	x.models.update(x.request.model, func(c *capacity) { c.succeeded(t.Estimate, inputTokens) })
+	err := t.commit(reply, inputTokens)
+	if err == nil && t.thread != nil {
+		x.rememberThread(t, reply)
 	}
-	defer response.Body.Close()
-	if response.StatusCode/100 != 2 {
-		return g.passThrough(x.ctx, w, response)
+	// A client that is only recorded has its own history, and its next request brings this turn again.
+	if err == errPartlyStored || err != nil && t.want.Mode == turns.Record {
+		x.Warn("a reply was delivered, but not all of its turn was stored", err)
+		return nil
 	}
-	upstream.CopyHeader(w.Header(), response.Header)
-	x.describeTurn()
-	if strings.HasPrefix(response.Header.Get("Content-Type"), "text/event-stream") {
-		return x.stream(response.Body)
-	}
-	reply, err := upstream.ReadBody(response)
-	if err != nil {
-		return g.upstreamFailed(x.ctx, err)
-	}
-	if reply, err = p.read(reply); err == nil {
-		err = t.commit(p.reply())
-	}
-	if err != nil {
-		return err
-	}
-	return writeJSON(w, response.StatusCode, reply)
+	return err
 }
 
 // passThrough makes a response of the upstream that of the gateway.
@@ -122,81 +112,107 @@ func (g *gateway) passThrough(ctx context.Context, w http.ResponseWriter, respon
 	return err
 }
 
-// describeTurn sets the gateway's own headers.
-func (x *exchange) describeTurn() {
+// beginResponse sets the headers of a reply. There is no further call after it.
+func (x *exchange) beginResponse() {
 	t, h := x.turn, x.w.Header()
+	upstream.CopyHeader(h, x.header)
+	x.request.forget() // a stream must not hold the request for minutes
 	if t == nil {
 		return
 	}
+	t.forgetRequest()
 	id, _ := t.target()
-	if h.Set(headerContext, id); t.Truncated > 0 {
+	h.Set(headerContext, id)
+	if t.Truncated > 0 {
 		h.Set(headerTruncated, strconv.Itoa(t.Truncated))
 	}
-	if t.keeper != nil && !t.anonymous {
+	if !t.want.ReadOnly && t.fork == "" && !t.anonymous {
 		h.Set(headerDraft, t.key)
 	}
 }
 
 // stream relays a stream, and ends it in one of three ways: complete, stopped or with an error.
-func (x *exchange) stream(body io.Reader) error {
-	x.w.Header().Set("X-Accel-Buffering", "no") // nginx would hold events back
+func (x *exchange) stream(body io.Reader) (*rejection, error) {
 	last, err := x.copyEvents(newEventReader(body))
 	cause := context.Cause(x.ctx)
 	switch {
+	case err == nil && last == failed && !x.flushed:
+		return &rejection{x.status, x.failure}, nil
 	case err == nil && last == failed:
 	case err == nil:
-		if err = x.turn.commit(x.proto.reply()); err == nil {
+		if err = x.finish(); err == nil {
 			x.send(x.held, true)
 			defer time.AfterFunc(drainWait, func() { x.abort(nil) }).Stop()
 			_, _ = io.Copy(io.Discard, body)
-			return nil
+			return nil, nil
 		}
 	case x.turn != nil && (cause == errStopped || cause == context.Canceled && x.delivered && len(x.text) > 0):
 		// An SDK stops a reply by closing its connection.
 		x.held = x.proto.stop(string(x.text))
-		err = x.turn.commit(x.proto.reply())
+		err = x.finish()
 	}
 	x.turn.end()
 	switch {
 	case err != nil && !x.flushed:
-		return err // a status lets the SDK retry
+		return nil, err // a status lets the SDK retry
 	case err != nil:
 		x.held = x.proto.failure(asClientError(err))
 	}
 	x.send(x.held, true)
-	return nil
+	return nil, nil
 }
 
 // copyEvents relays events until the reply is complete or has failed. The last ones stay in x.held.
 func (x *exchange) copyEvents(events *eventReader) (phase, error) {
-	at, size := running, 0
+	at, size, began := opening, 0, time.Now()
 	for at < ended {
 		e, err := events.next()
 		switch {
 		case x.ctx.Err() != nil:
 			return at, context.Cause(x.ctx)
-		case err == io.EOF && at == complete:
+		case err == io.EOF && (at == complete || x.turn == nil):
 			return at, nil
 		case err == io.EOF:
 			return at, errBrokenStream
 		case err != nil:
 			return at, x.upstreamFailed(x.ctx, err)
 		}
-		if size += len(e.raw); size > maxStreamBytes || len(x.held) > upstream.ReplyMax {
+		size += len(e.raw)
+		if size > maxStreamBytes || len(x.held) > upstream.ReplyMax {
 			return at, errLargeReply
+		}
+		if x.turn == nil {
+			x.send(e.raw, !events.waiting())
+			continue
 		}
 		s, err := x.proto.add(e, jsonscan.ParseFields(e.data))
 		if err != nil {
 			return at, err
 		}
-		if s.phase == failed {
+		// A comment says nothing of the reply, and a proxy must not wait too long for a sign of life.
+		if len(e.data) == 0 {
+			s.phase = opening
+		}
+		if s.phase == opening && time.Since(began) > openingWait {
+			s.phase = running
+		}
+		if s.phase == failed && at > running {
 			x.held = nil
 		}
-		if at = max(at, s.phase); at >= ended || at > running && x.turn != nil {
+		if s.phase == failed {
+			x.failure = slices.Clone(e.data)
+		} else if at == opening && s.phase > opening {
+			x.send(x.held, false)
+			x.held = nil
+		}
+		at = max(at, s.phase)
+		if at != running {
 			x.held, s.out = append(x.held, s.out...), nil
 		}
 		x.send(s.out, !events.waiting())
-		x.show(s.text)
+		if at != opening && at != failed {
+			x.show(s.text)
+		}
 	}
 	return at, nil
 }
@@ -206,10 +222,8 @@ const maxStreamBytes = 256 << 20
 
 // show adds text to the reply so far, and to the draft.
 func (x *exchange) show(text string) {
-	if x.turn == nil {
-		return
-	}
-	if x.text = append(x.text, text...); x.turn.keeper != nil {
+	x.text = append(x.text, text...)
+	if x.turn.keeper != nil {
 		x.turn.keeper.show(x.text)
 	}
 }
@@ -219,6 +233,10 @@ func (x *exchange) show(text string) {
 func (x *exchange) send(events []byte, flush bool) {
 	if len(events) == 0 && !x.flushed {
 		return
+	}
+	if !x.flushed {
+		x.beginResponse()
+		x.w.Header().Set("X-Accel-Buffering", "no") // nginx would hold events back
 	}
 	_, err := x.w.Write(events)
 	if flush || !x.flushed {
@@ -230,3 +248,8 @@ func (x *exchange) send(events []byte, flush bool) {
 	}
 	x.delivered = x.delivered || x.ctx.Err() == nil
 }
+
+// unread is the protocol of a call without memory. It only formats the gateway's own errors.
+type unread struct{ protocol }
+
+func (unread) read(body []byte) ([]byte, error) { return body, nil }

@@ -1,12 +1,15 @@
 package gateway
 
 import (
+	"cmp"
 	"crypto/rand"
 	"hash/crc32"
 	"net/http"
 	"net/url"
 	"strconv"
+	"strings"
 
+	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/internal/feature"
 	"github.com/fastpaca/context-store/internal/feature/gateway/turns"
 	"github.com/fastpaca/context-store/internal/jsonscan"
@@ -16,6 +19,8 @@ import (
 // The headers of requests and responses.
 const (
 	headerContext   = "X-Fastpaca-Context"
+	headerHistory   = "X-Fastpaca-History"
+	headerSettings  = "X-Fastpaca-Settings"
 	headerWindow    = "X-Fastpaca-Window"
 	headerDraft     = "X-Fastpaca-Draft"
 	headerTruncated = "X-Fastpaca-Truncated"
@@ -31,19 +36,27 @@ type request struct {
 	body     []byte
 	fields   jsonscan.Fields
 	messages [][]byte // the elements of the field with the conversation
-	context  string   // the id that the header names
+
+	caller   *client.Client
+	context  string // the id that the request names, apart from the fields of Responses
+	inferred bool   // context comes from Settings.ContextFrom
+	mode     turns.Mode
+	settings jsonscan.Fields // of a new context
+	recall   string          // the parameters of recall, as a query
+	model    modelKey
+	maxReply uint64 // 0 if the request sets no limit
 }
 
 // readRequest parses a request in one pass. list is the name of the field with the conversation.
-func (g *gateway) readRequest(r *http.Request, list string) (req *request, err error) {
-	req = &request{Request: r}
+func (g *gateway) readRequest(r *http.Request, caller *client.Client, list string) (req *request, err error) {
+	req = &request{Request: r, caller: caller}
 	if req.to, err = g.upstreamFor(r); err != nil {
 		return nil, err
 	}
 	if req.body, err = feature.ReadBody(r.Body); err != nil {
 		return nil, err
 	}
-	r.Body = http.NoBody // a stream must not hold the request for minutes
+	r.Body = http.NoBody // see forget
 	start := jsonscan.SkipSpace(req.body, 0)
 	if start == len(req.body) || req.body[start] != '{' {
 		return nil, feature.Reject(http.StatusBadRequest, "invalid_json", "the body must be a JSON object")
@@ -67,11 +80,38 @@ func (g *gateway) readRequest(r *http.Request, list string) (req *request, err e
 		_, _, err = jsonscan.Document(req.body)
 		return nil, feature.Reject(http.StatusBadRequest, "invalid_json", "the body is not valid JSON: "+err.Error())
 	}
-	if values := r.Header[headerContext]; len(values) > 1 || len(values) == 1 && values[0] == "" {
-		return nil, badRequest("the header " + headerContext + " must name one context; leave it out for a call without memory")
+	req.model = modelKey{req.to, req.fields.Text("model"), r.Header.Get("Anthropic-Beta")}
+	req.maxReply = cmp.Or(req.fields.Number("max_completion_tokens"), req.fields.Number("max_tokens"), req.fields.Number("max_output_tokens"))
+	if req.mode, err = turns.ParseMode(cmp.Or(r.Header.Get(headerHistory), string(g.History), string(turns.Auto))); err != nil {
+		return nil, badRequest("the header " + headerHistory + " " + err.Error())
 	}
-	req.context = r.Header.Get(headerContext)
-	return req, nil
+	if req.settings, err = req.readSettings(); err != nil {
+		return nil, err
+	}
+	return req, req.findContext(g.ContextFrom)
+}
+
+// findContext sets r.context from the header, the URL or the first of the sources that has an id.
+func (r *request) findContext(sources []Source) error {
+	values, inURL := r.Header[headerContext], r.PathValue("context")
+	switch {
+	case len(values) > 1 || len(values) == 1 && values[0] == "":
+		return badRequest("the header " + headerContext + " must name one context; leave it out for a call without memory")
+	case len(values) == 1 && inURL != "" && values[0] != inURL:
+		return badRequest("the URL and the header " + headerContext + " name different contexts; use one of them")
+	case inURL == "" && strings.HasPrefix(r.URL.Path, contextPrefix):
+		return badRequest("the URL must name a context after " + contextPrefix)
+	}
+	r.context = cmp.Or(r.Header.Get(headerContext), inURL)
+	for _, source := range sources {
+		if id := source.read(r); r.context == "" && id != "" {
+			// The client knows nothing of the store's rules for ids, or of the prefix of its key.
+			prefix := feature.Prefix(r.Context())
+			r.context = prefix + strings.TrimPrefix(strings.ReplaceAll(id, "/", "%2F"), prefix)
+			r.inferred = true
+		}
+	}
+	return nil
 }
 
 // forget drops the references to the body.
@@ -121,14 +161,14 @@ func (r *request) key() (string, error) {
 func (r *request) window(format string, overhead ...string) (w turns.Request, err error) {
 	attempts, _ := strconv.Atoi(r.Header.Get(headerRetries))
 	w = turns.Request{
-		Format: format, Cache: true, Retry: attempts > 0,
+		Format: format, Cache: true, Retry: attempts > 0, Mode: r.mode, Tools: len(r.fields.Get("tools")) > len("[ ]"),
 		Digest: uint64(len(r.body))<<32 | uint64(crc32.ChecksumIEEE(r.body)),
 	}
 	for _, name := range overhead {
 		w.Overhead = append(w.Overhead, r.fields.Get(name)...)
 	}
 	options, err := url.ParseQuery(r.Header.Get(headerWindow))
-	valid := err == nil
+	valid, recall := err == nil, url.Values{}
 	for name, values := range options {
 		switch value := values[0]; {
 		case name == "budget_tokens":
@@ -140,13 +180,16 @@ func (r *request) window(format string, overhead ...string) (w turns.Request, er
 			w.Cache = value == "true"
 		case name == "thinking" && value == "keep":
 			w.KeepThinking = true
+		case name == "recall_tokens" || name == "recall_query" || name == "recall_scope":
+			recall[name] = values // the leader checks them
 		default:
 			valid = false
 		}
 	}
+	r.recall = recall.Encode()
 	if !valid {
-		return w, badRequest("the header " + headerWindow + " accepts budget_tokens=N, cache=false, thinking=keep and, " +
-			"for Chat Completions, format=openai-strict; join them with &")
+		return w, badRequest("the header " + headerWindow + " accepts budget_tokens=N, cache=false, thinking=keep, " +
+			"recall_tokens=N, recall_query, recall_scope and, for Chat Completions, format=openai-strict; join them with &")
 	}
 	return w, nil
 }

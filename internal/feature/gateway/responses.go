@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"crypto/rand"
 	"encoding/hex"
-	"errors"
 	"net/http"
 	"slices"
 	"strconv"
@@ -20,21 +19,21 @@ import (
 const encryptedReasoning = `"reasoning.encrypted_content"`
 
 // responses serves POST /v1/responses.
-func (g *gateway) responses(w http.ResponseWriter, httpRequest *http.Request, _ *client.Client) error {
-	r, err := g.readRequest(httpRequest, "input")
+func (g *gateway) responses(w http.ResponseWriter, httpRequest *http.Request, caller *client.Client) error {
+	r, err := g.readRequest(httpRequest, caller, "input")
 	if err != nil {
 		return err
 	}
 	if r.fields.IsTrue("background") {
 		return unsupported(`field "background" is not supported; leave it out, and use "stream":true for long replies`)
 	}
-	p := &responsesReply{store: string(r.fields.Get("store")) != "false"}
-	if p.conversation, p.previous, err = r.continues(); err != nil {
+	asked := responsesReply{store: string(r.fields.Get("store")) != "false"}
+	if asked.conversation, asked.previous, err = r.continues(); err != nil {
 		return err
 	}
-	anonymous := p.conversation == "" && p.previous == ""
-	if anonymous && !p.store {
-		return g.relay(w, r, p, nil, r.body)
+	anonymous := asked.conversation == "" && asked.previous == ""
+	if anonymous && !asked.store {
+		return g.relayAsSent(w, r, unread{&asked})
 	}
 	want, err := r.window("responses", "instructions", "tools", "text")
 	if err == nil {
@@ -43,37 +42,53 @@ func (g *gateway) responses(w http.ResponseWriter, httpRequest *http.Request, _ 
 	if err != nil {
 		return err
 	}
-	var instructions [][]byte
-	switch want.ReadOnly = !p.store; {
-	case anonymous && slices.ContainsFunc(want.Input, isReference):
-		return unsupported(`an "item_reference" needs "conversation" or "previous_response_id"; or send "store":false`)
-	case anonymous:
-		want.Format = "" // there is no history, so the input goes upstream as it is
-	case p.previous == "" && r.fields.Get("conversation") == nil:
+	want.Whole = r.fields.Text("truncation") == "disabled"
+	// Record is an explicit choice, and agents always send store:false.
+	want.ReadOnly = !asked.store && want.Mode != turns.Record
+	// With these fields, or with references, the request relies on the stored history.
+	stateful := asked.previous != "" || r.fields.Get("conversation") != nil
+	relies := stateful || slices.ContainsFunc(want.Input, isReference)
+	if anonymous || relies && want.Mode == turns.Record {
+		want.Mode = turns.Auto
+	}
+	if !anonymous && !stateful {
 		// A client that takes the API for stateless begins every request with its system
 		// prompt.
 		lead := countInstructions(r.messages)
-		instructions, want.Instructions, want.Input = want.Input[:lead], r.messages[:lead], want.Input[lead:]
+		want.Instructions, want.Input = r.messages[:lead], want.Input[lead:]
 	}
-	t, err := g.beginResponse(r, p, want)
+	t, err := g.beginResponse(r, &asked, want)
 	if err != nil {
 		return err
 	}
-	t.keepFirstInstructions(instructions)
-	t.anonymous = anonymous
-	id, last := t.target()
-	p.id, p.inputs = newResponseID(id, last+uint64(len(t.input))).String(), len(t.input)
-	// The provider keeps no copy, which a purge would not reach.
-	fields := r.fields.Without("conversation", "previous_response_id").With("store", []byte("false"))
-	// Then reasoning can be sent back only in encrypted form. Older servers need to be asked for
-	// that, and reject the question for a model that does not reason.
-	if include := fields.Get("include"); fields.Get("reasoning") != nil && !bytes.Contains(include, []byte(encryptedReasoning)) {
-		fields = fields.With("include", jsonscan.AppendList(nil, append(jsonscan.List(include), []byte(encryptedReasoning))))
+	return g.relay(w, r, t, func() (protocol, [][]byte) {
+		p := asked
+		id, last := t.target()
+		p.id, p.inputs = newResponseID(id, last+uint64(len(t.input))).String(), len(t.input)
+		return &p, r.responsesBody(t)
+	})
+}
+
+// responsesBody returns the body for the upstream.
+func (r *request) responsesBody(t *turn) [][]byte {
+	recorded := t.want.Mode == turns.Record
+	if recorded && t.AsSent {
+		return [][]byte{r.body}
 	}
-	if anonymous {
-		return g.relay(w, r, p, t, fields.Encode())
+	fields := r.fields.Without("conversation", "previous_response_id")
+	if !recorded {
+		// The provider keeps no copy, which a purge would not reach.
+		fields = fields.With("store", []byte("false"))
+		// Then reasoning can be sent back only in encrypted form. Older servers need to be asked for
+		// that, and reject the question for a model that does not reason.
+		if include := fields.Get("include"); fields.Get("reasoning") != nil && !bytes.Contains(include, []byte(encryptedReasoning)) {
+			fields = fields.With("include", jsonscan.AppendList(nil, append(jsonscan.List(include), []byte(encryptedReasoning))))
+		}
 	}
-	return g.relay(w, r, p, t, fields.Without("input").Around([]byte(`"input":`), bytes.TrimPrefix(t.Fields, []byte(`"messages":`)))...)
+	if t.AsSent {
+		return [][]byte{fields.Encode()}
+	}
+	return fields.Without("input").Around([]byte(`"input":`), bytes.TrimPrefix(t.Fields, []byte(`"messages":`)))
 }
 
 // continues returns the conversation or the response that a request continues, if any.
@@ -87,7 +102,7 @@ func (r *request) continues() (conversation, previous string, err error) {
 		err = badRequest(`field "previous_response_id" must be the id of a response`)
 	case conversation != "" && previous != "":
 		err = badRequest(`fields "conversation" and "previous_response_id" exclude each other; send one of them`)
-	case conversation != "" && r.context != "" && conversation != r.context:
+	case conversation != "" && r.context != "" && conversation != r.context && !r.inferred:
 		err = badRequest(`field "conversation" and the header ` + headerContext + " name different contexts; send one of them")
 	case previous == "": // a client's default header must not get in the way of a response id
 		conversation = cmp.Or(conversation, r.context)
@@ -103,19 +118,15 @@ func randomHex(bytes int) string {
 
 // beginResponse begins a turn in a conversation, after a response, or in a new context.
 func (g *gateway) beginResponse(r *request, p *responsesReply, want turns.Request) (*turn, error) {
+	if p.previous == "" && p.conversation == "" {
+		return g.beginStateless(r, want)
+	}
 	if p.previous == "" {
-		id := p.conversation
-		if id == "" {
-			id = feature.Prefix(r.Context()) + "conv_" + randomHex(24)
-		}
-		store, err := feature.DelegateOf(r.Context())(id, p.store)
-		if errors.Is(err, client.ErrNotFound) && p.conversation == "" {
-			err = feature.Reject(http.StatusForbidden, client.ErrForbidden, `the token is for certain contexts; name one as "conversation"`)
-		}
+		store, err := g.storeFor(r, p.conversation, !want.ReadOnly)
 		if err != nil {
 			return nil, err
 		}
-		return g.beginResolved(r, store, id, want)
+		return g.beginResolved(r, store, p.conversation, want)
 	}
 	previous, err := findResponse(r.Context(), p.previous)
 	var t *turn
@@ -134,7 +145,7 @@ func (g *gateway) beginResponse(r *request, p *responsesReply, want turns.Reques
 
 // responsesReply is the protocol of Responses.
 type responsesReply struct {
-	id                     string // empty for a call without memory
+	id                     string
 	conversation, previous string
 	store                  bool
 	inputs                 int // items that the turn stores before the reply
@@ -158,9 +169,6 @@ func (p *responsesReply) adopt(response jsonscan.Fields) []byte {
 }
 
 func (p *responsesReply) read(body []byte) ([]byte, error) {
-	if p.id == "" {
-		return body, nil
-	}
 	response := jsonscan.ParseFields(body)
 	if status := response.Text("status"); response.Get("output") == nil || status != "" && status != "completed" && status != "incomplete" {
 		return nil, notAReply(response)
@@ -175,30 +183,28 @@ func (p *responsesReply) add(e event, data jsonscan.Fields) (s step, err error) 
 	p.sequence = max(p.sequence, data.Number("sequence_number")+1)
 	response := data.Object("response")
 	switch data.Text("type") {
+	case "response.created", "response.queued", "response.in_progress":
+		s.phase = opening
 	case "response.output_text.delta":
 		s.text = data.Text("delta")
 	case "response.output_item.done":
-		if p.id != "" && data.Get("item") != nil {
+		if data.Get("item") != nil {
 			p.output = append(p.output, bytes.Clone(data.Get("item")))
 		}
 	case "response.completed", "response.incomplete":
 		if s.phase = ended; response == nil {
 			return s, errBadReply
 		}
-	case "response.failed": // the SDKs do not raise this event, nor "error" in OpenAI's own form
-		return s, notAReply(response)
-	case "error":
-		if data.Get("error") == nil {
-			return s, badGateway("the upstream reported an error: " + data.Text("message"))
-		}
+	case "response.failed", "error":
+		s.phase = failed
 	}
 	if data.Get("error") != nil {
 		s.phase = failed
 	}
 	switch {
-	case p.id != "" && response != nil:
+	case response != nil:
 		s.out = appendEvent(nil, e.name, data.With("response", p.adopt(response)).Encode())
-	case p.id != "" && data.Get("response_id") != nil:
+	case data.Get("response_id") != nil:
 		s.out = appendEvent(nil, e.name, data.With("response_id", quote(p.id)).Encode())
 	}
 	return s, nil
@@ -239,7 +245,10 @@ func (p *responsesReply) reply() (stored [][]byte, inputTokens uint64) {
 		if read.Read(item) == nil && read.Has(message.KindCallResult) {
 			inputTokens = 0 // it includes the results of a hosted tool
 		}
-		if item, err := storeItem(item); err == nil {
+		if call := jsonscan.ParseFields(item); call.Text("type") == "function_call" && hasBrokenArguments(call) {
+			item = call.With("arguments", quote("{}")).Encode()
+		}
+		if item, err := storeItem(item, randomHex(24)); err == nil {
 			stored = append(stored, item)
 		}
 	}

@@ -66,10 +66,13 @@ var streamCases = []struct {
 		{"type":"tool_use","input":{"n":1}}]}`},
 	{2, events(`{"type":"response.output_item.done","item":{"type":"reasoning","id":"rs_1"}}`, `{"type":"response.completed","response":{"output":[]}}`),
 		`{"type":"reasoning","id":"rs_1","metadata":{"response":{"inputs":0,"outputs":1,"fields":{"id":"resp_1","store":false}}}}`},
+	{0, chatStream(`{"tool_calls":[{"id":"","function":{"name":"f","arguments":"{}"}},{"id":"","function":{"name":"g","arguments":"{"}}]}`,
+		`{"tool_calls":[{"function":{"name":"g","arguments":"}"}}]}`, `{"tool_calls":[{"function":{"name":"g","arguments":"{\"cut"}}]}`),
+		`{"role":"assistant","tool_calls":[{"id":"","function":{"name":"f","arguments":"{}"}},{"id":"","function":{"name":"g","arguments":"{}"}},
+		{"function":{"name":"g","arguments":"{}"}}]}`},
 	{0, events(`{"choices":[{"delta":{"content":"a"}}]}`, "[DONE]"), ""},
 	{0, events(`{"choices":[{"delta":{"content":"a"}}],"usage":{}}`, "[DONE]"), ""},
 	{0, events(`{"choices":[{"delta":{"content":"a"}}]}`, `{"choices":[],"usage":{}}`, "[DONE]"), `{"role":"assistant","content":"a"}`},
-	{2, events(`{"type":"response.failed","response":{}}`, `{"type":"response.completed","response":{}}`), ""},
 }
 
 func TestStreamsBecomeMessages(t *testing.T) {

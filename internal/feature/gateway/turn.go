@@ -2,7 +2,6 @@ package gateway
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"net/url"
 	"slices"
@@ -23,9 +22,8 @@ const (
 	lockPollMax = 100 * time.Millisecond
 	// commitWait is how long a complete reply waits for a leader that stores it.
 	commitWait = 20 * time.Second
-	// usageTolerance is the fraction of a request by which the provider's count may differ from
-	// ours before it is reported. A report is a second write.
-	usageTolerance = 50
+	// recordWait is lockWait in the mode Record. The turn then goes to a linked context.
+	recordWait = 3 * time.Second
 )
 
 var (
@@ -43,18 +41,27 @@ type turn struct {
 	id    string
 	key   string // of its lock, draft and write
 
+	want     turns.Request
+	recall   string          // the parameters of recall, as a query
+	settings jsonscan.Fields // of its context, if that has to be created
+
 	turns.Window
-	input    [][]byte // the messages to store before the reply
-	digest   uint64
-	readOnly bool
-	after    uint64 // see turns.Request.After
+	input [][]byte // the messages to store before the reply
+	// keepsInstructions stores the instructions of a context's first turn. A client that sends only
+	// new messages sends them once.
+	keepsInstructions bool
 	// fork is the id of the context that gets the turn, if Window.Fork is set.
 	fork string
 	// forkIncarnation is set once the fork exists, unless its leader is too old to name it.
 	forkIncarnation string
 	forks           *Forks
+	// parent is set if the context is a linked one.
+	parent *client.Info
 	// anonymous says that nobody knows the context before the reply, so nobody follows a draft.
 	anonymous bool
+	// thread is the history of a stateless client, and startsThread says that its context is new.
+	thread       *thread
+	startsThread bool
 
 	keeper *keeper // nil while the turn has no lock
 	stored bool
@@ -62,43 +69,132 @@ type turn struct {
 
 // begin takes the lock of the context id, and builds the window. The caller calls end.
 func (g *gateway) begin(r *request, store *client.Client, id string, want turns.Request) (t *turn, err error) {
-	t = &turn{store: store, id: id, digest: want.Digest, readOnly: want.ReadOnly, after: want.After, forks: g.Forks}
+	want.New, want.MustExist = g.defaultsFor(r), len(r.settings) > 0 && !want.ReadOnly
+	if !want.Whole {
+		want.Limit, want.Capacity = g.models.get(r.model).room(r.maxReply)
+	}
+	t = &turn{store: store, id: id, want: want, recall: r.recall, settings: encodeDefaults(want.New), forks: g.Forks}
+	t.keepsInstructions = want.Format != "anthropic"
+	for _, f := range r.settings {
+		t.settings = t.settings.With(f.Name, f.Value)
+	}
 	if t.key, err = r.key(); err != nil {
 		return nil, err
 	}
-	for deadline := time.Now().Add(lockWait); ; want.Overlapped = true {
-		if t.Window, err = t.call(r.Context(), http.MethodPost, "", want.Encode()); err == nil && t.Busy && !t.Fork {
-			if t.Overlapped, err = true, t.awaitLock(r.Context(), deadline); err == nil {
-				continue
-			}
-		}
-		break
-	}
-	if err != nil {
-		t.unlock()
+	if err = t.start(r.Context()); err != nil {
 		return nil, err
 	}
-	for _, m := range want.Input[t.First:] {
-		t.input = append(t.input, slices.Clone(m)) // the request may be much larger
+	if t.Side && !want.Extends {
+		return g.beginLinked(r, t)
 	}
-	if t.Fork && !t.readOnly {
-		t.fork, err = t.newForkID(r.Context())
-	} else if !t.readOnly {
+	return t, nil
+}
+
+// start makes the POST, and repeats it once the context is free and exists.
+func (t *turn) start(ctx context.Context) (err error) {
+	defer func() {
+		if err != nil {
+			t.unlock()
+		}
+	}()
+	wait := lockWait
+	if t.want.Mode == turns.Record {
+		wait = recordWait
+	}
+	for deadline := time.Now().Add(wait); ; {
+		if t.Window, err = t.post(ctx); err != nil || t.Side {
+			return err
+		}
+		switch {
+		case t.Busy && !t.Fork:
+			t.Overlapped, t.want.Overlapped = true, true
+			err = t.awaitLock(ctx, deadline)
+		case t.want.MustExist && t.Incarnation == "":
+			t.want.MustExist = false
+			err = t.create(ctx)
+			if err == nil && t.parent != nil {
+				err = t.checkParent(ctx)
+			}
+		default:
+			return t.hold(ctx)
+		}
+		// A client that is only recorded must not fail because of another request.
+		if err == errBusy && t.want.Mode == turns.Record {
+			t.want.Aside, t.want.ReadOnly = true, t.want.Linked
+			err = nil
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// post makes the POST that package turns describes.
+func (t *turn) post(ctx context.Context) (turns.Window, error) {
+	below := "/turns/"
+	if t.want.Mode == turns.Append || t.want.Mode == turns.Record || t.want.Extends {
+		below += turns.ModeInfix
+	}
+	below += url.PathEscape(t.key)
+	if t.recall != "" {
+		below += "?" + t.recall
+	}
+	response, err := feature.Exchange(ctx, t.store, http.MethodPost, feature.ContextPath(t.id, below), t.want.Encode())
+	if err != nil {
+		return turns.Window{}, err
+	}
+	return turns.DecodeWindow(response)
+}
+
+// hold prepares the turn for the time in which the model replies.
+func (t *turn) hold(ctx context.Context) (err error) {
+	t.input = nil
+	if t.keepsInstructions && (t.Anchor == 0 || t.Displaces) {
+		for _, m := range t.want.Instructions {
+			marked := jsonscan.ParseFields(m).Without("metadata").Around([]byte(window.InstructionsMark))
+			t.input = append(t.input, slices.Concat(marked...))
+		}
+	}
+	for i := t.First; i < len(t.want.Input); i++ {
+		if _, purged := slices.BinarySearch(t.Purged, i); !purged {
+			t.input = append(t.input, slices.Clone(t.want.Input[i])) // the request may be much larger
+		}
+	}
+	if t.want.Format == "responses" {
+		t.input, err = withFreshIDs(t.input)
+	}
+	switch {
+	case err != nil, t.want.ReadOnly:
+	case t.Fork:
+		t.fork, err = t.newForkID(ctx)
+	default:
 		t.keeper = startKeeper(t)
 	}
-	return t, err
+	return err
 }
 
-// keepFirstInstructions adds system messages to the input of a context's first turn. A client that
-// sends only new messages sends them once.
-func (t *turn) keepFirstInstructions(instructions [][]byte) {
-	for i := 0; t.Anchor == 0 && i < len(instructions); i++ {
-		marked := jsonscan.ParseFields(instructions[i]).Without("metadata").Around([]byte(window.InstructionsMark))
-		t.input = slices.Insert(t.input, i, slices.Concat(marked...))
+// restart builds the window again, after t.want has changed. The turn keeps its lock.
+func (t *turn) restart(ctx context.Context) error {
+	if t.keeper != nil {
+		t.keeper.stop()
+		t.keeper = nil
 	}
+	t.want.Retry, t.want.Overlapped, t.fork = t.Retry, t.Overlapped, ""
+	if err := t.start(ctx); err != nil {
+		return err
+	}
+	if t.Side { // another writer has changed the context meanwhile
+		return errOvertaken
+	}
+	return nil
 }
 
-// call makes one of the calls that package turns describes.
+// forgetRequest drops the references to the body of the request.
+func (t *turn) forgetRequest() {
+	t.Fields, t.want.Input, t.want.Instructions, t.want.Overhead = nil, nil, nil, nil
+}
+
+// call makes one of the other calls that package turns describes.
 func (t *turn) call(ctx context.Context, method, query string, body []byte) (turns.Window, error) {
 	response, err := feature.Exchange(ctx, t.store, method, feature.ContextPath(t.id, "/turns/"+url.PathEscape(t.key)+query), body)
 	if err != nil || method == http.MethodDelete {
@@ -154,94 +250,9 @@ func (t *turn) end() {
 func (t *turn) unlock() {
 	query := ""
 	if !t.stored {
-		query = "?failed=" + strconv.FormatUint(t.digest, 10) + "&overlapped=" + strconv.FormatBool(t.Overlapped)
+		query = "?failed=" + strconv.FormatUint(t.want.Digest, 10) + "&overlapped=" + strconv.FormatBool(t.Overlapped)
 	}
 	_, _ = t.call(context.Background(), http.MethodDelete, query, nil)
-}
-
-// commit stores the input and the reply in one write, and ends the turn. It goes on after the
-// client has left. inputTokens is the provider's count of the request, or 0.
-func (t *turn) commit(reply [][]byte, inputTokens uint64) (err error) {
-	if t == nil || t.readOnly {
-		return nil
-	}
-	defer t.end()
-	ctx, cancel := context.WithTimeout(context.Background(), commitWait)
-	defer cancel()
-	messages := jsonscan.AppendList(nil, slices.Concat(t.input, reply))
-	if t.fork != "" {
-		err = t.commitToFork(ctx, messages)
-	} else {
-		t.keeper.stop()
-		err = t.commitHere(ctx, messages)
-	}
-	if err != nil {
-		return err
-	}
-	// A failure of the report does not concern the caller, and the next turn repeats it.
-	id, _ := t.target()
-	if differs := max(inputTokens, t.UsedTokens) - min(inputTokens, t.UsedTokens); inputTokens > 0 && t.UsedTokens > 0 &&
-		differs > inputTokens/usageTolerance {
-		report := jsonscan.Fields{{"used_tokens", encodeNumber(t.UsedTokens)}, {"input_tokens", encodeNumber(inputTokens)}}
-		below := "/usage" + turns.Guard(t.Incarnation)
-		if t.fork != "" {
-			below = "/usage" + turns.Guard(t.forkIncarnation)
-		}
-		_, _ = feature.Call(ctx, t.store, http.MethodPost, feature.ContextPath(id, below), report.Encode())
-	}
-	return nil
-}
-
-// commitHere writes to the context that the window came from.
-func (t *turn) commitHere(ctx context.Context, messages []byte) error {
-	for {
-		var now turns.Window
-		err := retry(ctx, func() (err error) {
-			now, err = t.call(ctx, http.MethodGet, "?anchor="+strconv.FormatUint(t.Anchor, 10), nil)
-			return err
-		})
-		if err == nil {
-			err = t.checkUnchanged(now.State)
-		}
-		if err != nil {
-			return err
-		}
-		below, body := "/messages", jsonscan.Fields{{"if_version", encodeNumber(now.Version)}, {"messages", messages}}
-		if t.Cut > 0 {
-			below, body = "/rewrite", body.With("from_seq", encodeNumber(t.Cut))
-		} else if now.Incarnation == "" {
-			below += "?create=true"
-		}
-		// After a conflict, a summary or another write has come between the two calls.
-		if err := t.write(ctx, t.id, below+turns.Guard(now.Incarnation), body); !errors.Is(err, client.ErrConflict) {
-			return err
-		}
-	}
-}
-
-// checkUnchanged returns an error unless the reply still fits the end of the context. Summaries,
-// edits and appends through the API do no harm, but another turn does.
-func (t *turn) checkUnchanged(now turns.State) error {
-	grown := now.LastSeq != t.LastSeq
-	switch {
-	case t.Incarnation != "" && now.Incarnation != t.Incarnation:
-		return errPurged
-	case now.Anchor != t.Anchor, grown && (!now.Held || t.Cut > 0):
-		t.Overlapped = true
-		return errOvertaken
-	}
-	return nil
-}
-
-// write stores the turn. The key makes a repetition safe, and ends the draft.
-func (t *turn) write(ctx context.Context, id, below string, body jsonscan.Fields) error {
-	write := client.Request{Method: http.MethodPost, Path: feature.ContextPath(id, below), Body: body.Encode(), Key: t.key}
-	err := retry(ctx, func() error { return t.store.Do(ctx, write, nil) })
-	// After a temporary error the write may still happen.
-	if t.stored = err == nil || isTemporary(err); errors.Is(err, client.Code("invalid_message")) {
-		return badGateway("the turn cannot be stored: " + asClientError(err).Message)
-	}
-	return err
 }
 
 func isTemporary(err error) bool { return err != nil && asClientError(err).Temporary() }

@@ -36,7 +36,7 @@ func TestTurnGivesUpWaiting(t *testing.T) {
 		r := httptest.NewRequestWithContext(ctx, "POST", "/v1/chat/completions", strings.NewReader(`{"messages":[]}`))
 		r.Header.Set(headerContext, "chat")
 		// The URL has no scheme, so a call would fail before it connects.
-		g := &gateway{Config{OpenAI: upstream.New(upstream.OpenAI, upstream.Config{BaseURL: &url.URL{}})}}
+		g := &gateway{Config: Config{OpenAI: upstream.New(upstream.OpenAI, upstream.Config{BaseURL: &url.URL{}})}}
 		w, began := httptest.NewRecorder(), time.Now()
 		writeError(w, r, asClientError(g.chat(w, r, nil)))
 		require.WithinDuration(t, began.Add(lockWait), time.Now(), lockPollMax)

@@ -27,41 +27,79 @@ type fingerprinter struct {
 	text, part []byte
 }
 
-// of returns the fingerprint of a message, and whether the model wrote it. The fingerprint is 0 for
-// system messages and for mere reasoning, which clients often do not resend.
-func (f *fingerprinter) of(json []byte) (hash uint64, reply bool) {
+// Print is the fingerprint of a message.
+type Print struct {
+	// hash is 0 for a blank message, which clients often do not resend: a system message, mere
+	// reasoning, or an empty reply.
+	hash uint64
+	// arguments is the hash of the arguments of its tool calls. A call is the same call after the
+	// client has repaired them.
+	arguments uint64
+	reply     bool // the model has written it
+	step      bool // it has a tool call or result
+	sealed    bool // it has encrypted or signed reasoning, which a provider may reject later
+}
+
+// of returns the fingerprint of a message.
+func (f *fingerprinter) of(json []byte) (print Print) {
 	m := &f.m
 	if m.Read(json) != nil || m.Role == message.RoleSystem {
-		return 0, false
+		return Print{}
 	}
 	f.text = f.text[:0]
-	thoughts := 0
+	var hash uint64
 	for i := range m.Parts {
 		switch p := &m.Parts[i]; {
-		case p.Kind == message.KindReasoning:
-			thoughts++
 		case p.Kind == message.KindMarker || p.Raw.None():
+		case p.Kind == message.KindReasoning:
+			raw := p.Raw.Of(json)
+			print.sealed = print.sealed || jsonscan.Lookup(raw, "signature") != nil || len(jsonscan.Lookup(raw, "encrypted_content")) > len("null")
 		case p.Kind == message.KindText && !p.Text.None():
 			f.text = jsonscan.Unescape(f.text, p.Text.Of(json))
 		case p.Kind == message.KindCall && p.ID != 0:
-			hash += p.ID // clients parse the arguments, and write them differently
+			hash += p.ID
+			print.arguments += hashArguments(p.Raw.Of(json))
 		default:
 			hash += 3*p.ID + f.strings(p.Raw.Of(json), true)
 		}
 	}
-	if thoughts > 0 && thoughts == len(m.Parts) {
-		return 0, false
-	}
-	reply = m.Role == message.RoleAssistant || m.Role == message.RoleNone && m.Item && !m.Has(message.KindResult)
+	print.reply = m.Role == message.RoleAssistant || m.Role == message.RoleNone && m.Item && !m.Has(message.KindResult)
+	print.step = m.Has(message.KindCall) || m.Has(message.KindResult)
 	text := bytes.TrimSpace(f.text)
 	// Local models write their reasoning into the text, and clients strip it.
-	if _, rest, closed := bytes.Cut(text, []byte("</think>")); reply && closed {
+	if _, rest, closed := bytes.Cut(text, []byte("</think>")); print.reply && closed {
 		text = bytes.TrimSpace(rest)
 	}
-	if hash = (hash+maphash.Bytes(seed, text))<<2 | 2; reply {
-		hash |= 1
+	if print.reply && hash == 0 && len(text) == 0 {
+		return Print{sealed: print.sealed}
 	}
-	return hash, reply
+	print.hash = (hash+maphash.Bytes(seed, text))<<2 | 2
+	if print.reply {
+		print.hash |= 1
+	}
+	return print
+}
+
+// hashArguments hashes the arguments of a call. Clients parse them, and write them differently.
+func hashArguments(call []byte) uint64 {
+	fields := jsonscan.ParseFields(call)
+	if function := fields.Object("function"); function != nil {
+		fields = function
+	}
+	value := fields.Get("arguments")
+	if value == nil {
+		value = fields.Get("input")
+	}
+	if len(value) > 0 && value[0] == '"' {
+		value = jsonscan.Unescape(nil, value)
+	}
+	if len(value) == 0 {
+		value = []byte("{}")
+	}
+	if canonical := message.Canonical(value); canonical != "" {
+		return maphash.String(seed, canonical)
+	}
+	return maphash.Bytes(seed, value)
 }
 
 // strings returns the sum of the hashes of the strings in a JSON value. isPart says that the value

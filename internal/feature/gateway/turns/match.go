@@ -1,46 +1,36 @@
 package turns
 
-import (
-	"slices"
+import "slices"
 
-	"github.com/fastpaca/context-store/internal/message"
-)
-
-// A client sends only its new messages, its whole history, or the last part of that. Nothing in the
-// request says which, and the history may be an edited one:
+// A client sends only its new messages, its whole history, or the last part of that, and it may have
+// changed the history:
 //
 //	stored   q1 a1 q2 a2        sent                 new    cut
 //	                            q3                   q3
 //	                            q1 a1 q2 a2 q3       q3
 //	                            q2 a2 q3             q3
+//	                            sum a2 q3            q3             compaction
 //	                            q1 a1 q2                    a2      regenerate
 //	                            q1 a1 q2'            q2'    q2 a2   edit
 //
-// Both lists are compared from their ends, so the usual case costs the same for any length, and a
-// stale copy of an old message cannot undo its edit or purge. Only a request that quotes a reply
-// can cut: one without replies may repeat an earlier question on purpose.
+// This file finds the point at which the request leaves the stored history, which decides what is
+// stored. review.go compares the messages before that point, which decides what the model reads.
+// Only a request that quotes a reply holds a history: one without may repeat a question on purpose.
 
 const (
-	// certain is the number of equal messages in a row that ends the search.
+	// certain is the number of equal messages in a row that ends the search for the point.
 	certain = 8
-	// maxCompared bounds how far back the stored history is searched, in messages.
-	maxCompared = 10_000
-	// maxSkipped bounds the messages that all comparisons together pass over as tool steps and
-	// their texts. A real history needs one pass; equal steps could need one for each pair.
-	maxSkipped = 1 << 20
+	// maxWork bounds the comparisons of that search, and the places without a live message that
+	// one request looks at. Only long runs of equal messages come near it.
+	maxWork = 1 << 20
 )
-
-// Stored is a message of the live view.
-type Stored struct {
-	JSON  []byte // nil for the start of the history
-	Place uint64
-	// Hidden counts the removed messages between it and the next one, and Erased the purged ones
-	// among those.
-	Hidden, Erased int
-}
 
 // Options describe the request whose messages are matched.
 type Options struct {
+	// Record says that the request is a whole thread, even if it quotes no reply.
+	Record bool
+	// Tools says that the model may call tools, so the request is no title or summary.
+	Tools bool
 	// Retry says that an earlier attempt may have been stored, and its response lost.
 	Retry bool
 	// Overlapped says that the client cannot have known the newest turn. Leaving that out is then
@@ -48,227 +38,386 @@ type Options struct {
 	Overlapped bool
 }
 
-// entry is a message that takes part in the comparison.
-type entry struct {
-	hash           uint64
-	reply          bool
-	step           bool   // a tool call or result
-	at             uint64 // its place, or one more than its index in the request
-	hidden, erased int
+// Result is the relation of a request to the stored history.
+type Result struct {
+	// First is the index of the first message that is not stored yet.
+	First int
+	// Cut is the place from which the request replaces the live view, or 0.
+	Cut uint64
+	// Quotes says that the request has a reply before its last input.
+	Quotes bool
+	// Foreign says that it shares nothing with a history that has replies.
+	Foreign bool
+	// Tentative says that Cut removes more than the newest exchange, and no reply has followed the
+	// new messages yet. A request for a summary of the first turns looks like that.
+	Tentative bool
+	// Single says that a Foreign history has just one exchange, without tool steps.
+	Single bool
+	// Revives says that the new input is a copy of a purged message.
+	Revives bool
+
+	// Purged are the indexes of the copies of purged messages, in ascending order.
+	Purged []int
+	// Differs says that the client has changed, added or removed a message before First.
+	Differs bool
+	// Omits says that it has left out older messages, tool steps or sealed reasoning.
+	Omits bool
 }
 
-// entries is a list of messages that is read on demand, newest first. It ends with an entry for the
-// start of the list, whose hash is 0.
-type entries struct {
-	list  []entry
-	older func() (Stored, bool)
-	print *fingerprinter
-}
-
-// get returns the entry that has i others after it, or nil past the start.
-func (l *entries) get(i int) *entry {
-	for hidden, erased := 0, 0; len(l.list) <= i && l.older != nil; {
-		m, ok := l.older()
-		if !ok {
-			l.older = nil
-			break
-		}
-		e := entry{at: m.Place, hidden: hidden + m.Hidden, erased: erased + m.Erased}
-		if m.JSON == nil {
-			l.older = nil
-		} else if e.hash, e.reply = l.print.of(m.JSON); e.hash == 0 {
-			hidden, erased = e.hidden, e.erased
-			continue
-		}
-		e.step = e.hash != 0 && (l.print.m.Has(message.KindCall) || l.print.m.Has(message.KindResult))
-		l.list, hidden, erased = append(l.list, e), 0, 0
-	}
-	if i < 0 || i >= len(l.list) {
-		return nil
-	}
-	return &l.list[i]
-}
-
-// has reports whether entry i is a message.
-func (l *entries) has(i int) bool { return l.get(i) != nil && l.list[i].hash != 0 }
-
-// count returns the number of messages, at most limit.
-func (l *entries) count(limit int) (n int) {
-	for n < limit && l.has(n) {
-		n++
-	}
-	return n
-}
+// point is a position in both lists: the sent entries from i on stand for the stored ones from j on.
+type point struct{ i, j int }
 
 type matcher struct {
 	Options
+	Result
+	log          Log
 	sent, stored entries
-	quotes       bool // the request has a reply before its last input
-	skipped      int  // see maxSkipped
+	quoted       int  // the newest sent reply that has input after it
+	work         int  // see maxWork
+	compacted    bool // see keptQuestions
+	byHash       map[uint64][]int
 }
 
-// Match returns the index of the first message of sent that is not stored yet, and the place from
-// which the request replaces the live view, or 0. older returns the live view, newest first, and
-// then its start. If it returns false, the history is taken to end there.
-func Match(sent [][]byte, older func() (Stored, bool), o Options) (first int, cut uint64) {
-	print, next := new(fingerprinter), len(sent)+1
-	m := matcher{Options: o, stored: entries{older: older, print: print}}
-	m.sent = entries{print: print, older: func() (Stored, bool) {
-		if next--; next == 0 {
-			return Stored{}, true
-		}
-		return Stored{JSON: sent[next-1], Place: uint64(next)}, true
-	}}
-	i, j, ok := m.lastSharedReply()
-	if !ok {
-		if i, j, ok = m.sharedStart(); !ok {
-			return 0, 0
-		}
+// Match compares the messages of a request with the stored history.
+func Match(sent [][]byte, log Log, prints *Prints, o Options) Result {
+	m := &matcher{Options: o, log: log, sent: sentEntries(sent, prints), stored: storedEntries(log)}
+	prefill := 0 // the model has not written the replies that end a request
+	for m.sent.get(prefill).reply {
+		prefill++
 	}
-	i, j = m.extend(i, j)
-	if m.sent.get(i).at > 0 && m.supersedes(i, j) {
-		cut = m.stored.get(j).at + 1
+	m.quoted = m.sent.firstReply(prefill)
+	m.Quotes = m.sent.has(m.quoted)
+
+	at, found := m.findPoint()
+	if !found {
+		m.describeForeign()
+		return m.Result
 	}
-	return int(m.sent.get(i).at), cut
+	m.First = int(m.sent.get(at.i).at)
+	if m.First > 0 && m.supersedes(at) {
+		m.Cut = m.stored.get(at.j).at + 1
+		m.Tentative = at.i <= m.quoted && m.countQuestions(at.j) > 1
+	}
+	if m.Quotes || m.Record || m.compacted {
+		m.review(at)
+	}
+	return m.Result
 }
 
-func (m *matcher) equal(i, j int) bool {
-	return m.sent.has(i) && m.stored.has(j) && m.sent.list[i].hash == m.stored.list[j].hash
+func (m *matcher) findPoint() (at point, found bool) {
+	if !m.Quotes {
+		m.Revives = m.Record && m.revives(point{m.sent.count(), m.stored.count()})
+		if at, found = m.repeatedInput(); found {
+			return at, true
+		}
+		return m.keptQuestions()
+	}
+	// The text of purged messages is gone, so only their position tells their copies.
+	end := point{m.quoted, 0}
+	if m.hasCopies(end) {
+		return end, true
+	}
+	if at, found = m.sharedReply(); found {
+		return m.extend(at), true
+	}
+	if m.countPurged(0) > 0 {
+		return end, true
+	}
+	// All replies may be equal, such as "OK", while the client changes each question.
+	at = point{m.quoted, m.stored.firstReply(0)}
+	if m.equal(at) {
+		return m.extend(at), true
+	}
+	return m.sharedOpening()
 }
 
-// lastSharedReply finds the newest reply that both lists have in the same surroundings.
-func (m *matcher) lastSharedReply() (i, j int, ok bool) {
-	for m.sent.has(i) && m.sent.list[i].reply { // a prefill, which the model has not written
-		i++
-	}
-	for ; i <= MaxInput && m.sent.has(i); i++ {
-		if !m.sent.list[i].reply {
-			continue
+func (m *matcher) equal(at point) bool {
+	return m.sent.has(at.i) && m.sent.list[at.i].hash == m.stored.get(at.j).hash
+}
+
+// run counts the equal messages from a point backwards, up to certain, and the inputs among them.
+func (m *matcher) run(at point) (n, inputs int) {
+	for n < certain && m.equal(at) {
+		n++
+		if !m.sent.list[at.i].reply {
+			inputs++
 		}
-		m.quotes = true
+		at = m.afterCopies(point{at.i + 1, at.j + 1})
+	}
+	m.work += n + 1
+	return n, inputs
+}
+
+// afterCopies moves a point back past as many sent messages as were purged there, if both lists
+// can go on from that.
+func (m *matcher) afterCopies(at point) point {
+	purged := m.countPurged(at.j)
+	if purged == 0 {
+		return at
+	}
+	after := point{min(at.i+purged, m.sent.count()), at.j}
+	if m.equal(after) || !m.sent.has(after.i) || !m.stored.has(after.j) {
+		return after
+	}
+	return at
+}
+
+// hasCopies reports whether the request has copies of the messages that were purged at a point. The
+// client may have dropped them. Inputs decide, since the copy of a purged "OK" equals a live one.
+func (m *matcher) hasCopies(at point) bool {
+	after := m.afterCopies(at)
+	if after == at {
+		return false
+	}
+	_, with := m.run(after)
+	_, without := m.run(at)
+	return with >= without
+}
+
+// storedWith returns the indexes of the stored messages with a hash. It reads the whole history.
+func (m *matcher) storedWith(hash uint64) []int {
+	if m.byHash == nil {
+		m.byHash = m.stored.index()
+	}
+	return m.byHash[hash]
+}
+
+// sharedReply finds the newest sent reply that is stored after the same message. A reply that the
+// request has only once needs no such neighbor: clients add retrieved text or the time to their
+// newest question, and hide tool steps.
+func (m *matcher) sharedReply() (at point, found bool) {
+	// The usual request continues the newest reply, and needs no search.
+	at = point{m.quoted, 0}
+	n, _ := m.run(at)
+	if n == certain || n > 0 && !m.sent.has(m.afterCopies(point{at.i + n, at.j + n}).i) {
+		return at, true
+	}
+	copies := m.sent.index()
+	for i := m.quoted; m.sent.has(i) && m.work < maxWork; i = m.sent.firstReply(i + 1) {
+		hash := m.sent.list[i].hash
 		best := 0
-		for at := 0; best < certain && at < maxCompared && m.stored.has(at); at++ {
-			if n := m.evidence(i, at); n > best {
-				best, j = n, at
+		for _, j := range m.storedWith(hash) {
+			n, _ := m.run(point{i, j})
+			if n > best {
+				best, at = n, point{i, j}
+			}
+			if best == certain {
+				break
 			}
 		}
-		// One equal message alone may be a coincidence, such as the reply "OK".
-		if best > 1 {
-			return i, j, true
-		}
-	}
-	return 0, 0, false
-}
-
-// evidence counts the equal messages from i and j backwards.
-func (m *matcher) evidence(i, j int) (n int) {
-	newest := j == 0
-	for ; n < certain && m.equal(i, j); n++ {
-		i, j = i+1, j+1
-		// A chat UI resends what it shows: no tool steps, but perhaps the texts beside the calls.
-		if m.stored.has(j) && m.stored.list[j].step && m.sent.has(i) && !m.sent.list[i].step {
-			for m.stored.has(j) && m.stored.list[j].step && m.maySkip() {
-				j++
-			}
-			for m.sent.has(i) && m.sent.list[i].reply && !m.equal(i, j) && m.maySkip() {
-				i++
-			}
-		}
-		// The client may still have messages that were removed here.
-		if before := m.stored.get(j); before != nil {
-			for skip := min(before.hidden, certain); skip > 0 && m.sent.has(i) && !m.equal(i, j); skip-- {
-				i++
-			}
+		// An older reply at the start of a request is a greeting, unless the history starts so too.
+		greets := !m.sent.has(i+1) && at.j > 0 && m.stored.has(at.j+1)
+		if best > 1 || best == 1 && len(copies[hash]) == 1 && !greets {
+			return at, true
 		}
 	}
-	if n > 0 && !m.sent.has(i) && (n > 1 || newest || !m.stored.has(j)) {
-		return certain // the request begins there
+	return point{}, false
+}
+
+// sharedOpening finds the point for a request that has the stored messages up to the first reply,
+// and its own version of that reply.
+func (m *matcher) sharedOpening() (at point, found bool) {
+	at = point{m.sent.count(), m.stored.count()}
+	start := at
+	for m.equal(point{at.i - 1, at.j - 1}) {
+		at = point{at.i - 1, at.j - 1}
 	}
-	return n
+	answered := m.sent.get(at.i-1).reply && (at.j == 0 || m.stored.get(at.j-1).reply)
+	if at == start || !answered {
+		return point{}, false
+	}
+	return m.extend(at), true
 }
 
-// maySkip counts a message that is passed over, and reports whether that is within maxSkipped.
-func (m *matcher) maySkip() bool {
-	m.skipped++
-	return m.skipped <= maxSkipped
-}
-
-// sharedStart finds where the first messages of the request are stored, if they are. i and j are
-// the entries before them.
-func (m *matcher) sharedStart() (i, j int, ok bool) {
-	i = m.sent.count(MaxInput + certain)
-	if m.sent.has(i) {
-		return 0, 0, false
+// repeatedInput finds the point for a request without a history whose first messages are stored.
+func (m *matcher) repeatedInput() (at point, found bool) {
+	count := m.sent.count()
+	if count > MaxInput {
+		return point{}, false
 	}
 	// The application has stored the question itself.
-	if n := m.overlap(i, 0); n > 0 {
-		return i, n, true
+	if n := m.overlap(count, 0); n > 0 {
+		return point{count - n, 0}, true
 	}
 	// The newest exchange is that of a lost response, or of a reply that the client has aborted.
 	replies := 0
-	for replies < MaxInput && m.stored.has(replies) && m.stored.list[replies].reply {
+	for m.stored.get(replies).reply {
 		replies++
 	}
-	if n := m.overlap(i, replies); n > 0 && (m.Retry && m.onlyReplies(i-n) || !m.onlyReplies(i-n) && m.followsReply(replies+n)) {
-		return i, replies + n, true
+	n := m.overlap(count, replies)
+	hasInput := slices.ContainsFunc(m.sent.list[:count-n], func(e entry) bool { return !e.reply })
+	wholeQuestion := !m.stored.has(replies+n) || m.stored.list[replies+n].reply
+	if n > 0 && (m.Retry && !hasInput || hasInput && wholeQuestion && !m.Record) {
+		return m.extend(point{count - n, replies}), true
 	}
-	j = 0
-	if m.quotes {
-		j = m.stored.count(maxCompared)
-	}
-	return i, j, m.quotes && m.stored.get(j) != nil && !m.stored.has(j)
+	return point{}, false
 }
 
-// onlyReplies reports whether the last n sent messages have no input. They are then a prefill.
-func (m *matcher) onlyReplies(n int) bool {
-	return !slices.ContainsFunc(m.sent.list[:n], func(e entry) bool { return !e.reply })
+// keptQuestions finds the point for a history that an agent has compacted to its earlier questions
+// and a summary, without any reply.
+func (m *matcher) keptQuestions() (at point, found bool) {
+	needed := 2 // one may be asked again
+	if m.Record && m.Tools {
+		needed = 1
+	}
+	if m.sent.count() <= needed || m.sent.list[0].step {
+		return point{}, false
+	}
+	for i := 1; m.sent.has(i) && needed > 0; i++ {
+		places := m.storedWith(m.sent.list[i].hash)
+		if len(places) == 0 || !m.stored.get(places[0]-1).reply || m.sent.list[i].step {
+			continue
+		}
+		if !found {
+			// The questions after it may be copies of purged ones.
+			purged := m.log.CountPurged(m.stored.list[places[0]].at, m.log.Last())
+			at, found = point{max(i-purged, 1), 0}, true
+		}
+		needed--
+	}
+	m.compacted = needed == 0
+	return at, m.compacted
 }
-
-// followsReply reports whether stored entry j is a reply, or the start.
-func (m *matcher) followsReply(j int) bool { return !m.stored.has(j) || m.stored.list[j].reply }
 
 // overlap returns how many of the first of the count sent messages are stored right before the
 // newest skip messages.
 func (m *matcher) overlap(count, skip int) int {
 	for n := count; n > 0; n-- {
 		k := 0
-		for k < n && m.equal(count-n+k, skip+k) {
+		for k < n && m.equal(point{count - n + k, skip + k}) {
 			k++
 		}
-		if k == n && m.stored.get(skip+n) != nil {
+		if k == n {
 			return n
 		}
 	}
 	return 0
 }
 
-// extend moves from a pair of equal entries towards the newest, as long as both lists agree.
-func (m *matcher) extend(i, j int) (int, int) {
-	for erased := m.stored.get(j).erased; i > 0; i-- {
+// extend moves a point towards the newest messages, as long as both lists tell the same story.
+func (m *matcher) extend(at point) point {
+	purged := m.countPurged(at.j)
+	for at.i > 0 {
+		next := m.sent.list[at.i-1]
+		isHistory := m.Quotes && at.i > m.quoted
 		switch {
-		case m.equal(i-1, j-1):
-			j--
-			erased = m.stored.list[j].erased
-		case erased > 0 && slices.ContainsFunc(m.sent.list[:i], func(e entry) bool { return e.reply }):
-			erased-- // a stale copy of a purged message
+		case m.equal(point{at.i - 1, at.j - 1}):
+			at = point{at.i - 1, at.j - 1}
+			purged = m.countPurged(at.j)
+		case isHistory && purged > 0:
+			at.i--
+			purged--
+		case isHistory && at.j == 0 && m.wasDeleted(next):
+			at.i--
+		case isHistory && next.reply && !next.step && m.answerHasStep(at.j):
+			// A chat UI resends the texts of an answer, perhaps joined, without its tool steps.
+			for at.i > m.quoted && m.sent.list[at.i-1].reply {
+				at.i--
+			}
+			at.j = m.endOfAnswer(at.j)
+			purged = m.countPurged(at.j)
 		default:
-			return i, j
+			m.Revives = m.Revives || purged > 0 && m.Quotes && m.revives(at)
+			return at
 		}
 	}
-	return i, j
+	return at
 }
 
-// supersedes reports whether the request replaces the j stored messages after the shared ones. i is
-// the number of its new messages.
-func (m *matcher) supersedes(i, j int) bool {
+// endOfAnswer returns the index of the last of the replies and steps that follow stored entry j.
+func (m *matcher) endOfAnswer(j int) int {
+	for j > 0 && (m.stored.list[j-1].reply || m.stored.list[j-1].step) {
+		j--
+	}
+	return j
+}
+
+func (m *matcher) answerHasStep(j int) bool {
+	return slices.ContainsFunc(m.stored.list[m.endOfAnswer(j):j], func(e entry) bool { return e.step })
+}
+
+// placesAfter returns the range of the places between stored entry j and the next newer one.
+func (m *matcher) placesAfter(j int) (from, to uint64) {
+	from, to = m.stored.get(j).at+1, m.log.Last()
+	if j > 0 {
+		to = m.stored.list[j-1].at - 1
+	}
+	return max(from, to-min(to, maxCompared)), to
+}
+
+// countPurged counts the purged messages between stored entry j and the next newer one.
+func (m *matcher) countPurged(j int) int {
+	return m.log.CountPurged(m.placesAfter(j))
+}
+
+// wasDeleted reports whether a message was deleted from the end of the history.
+func (m *matcher) wasDeleted(e entry) bool {
+	from, to := m.placesAfter(0)
+	for place := from; place <= to && m.work < maxWork; place++ {
+		m.work++
+		if former, _ := m.log.Former(place); former.hash == e.hash {
+			return true
+		}
+	}
+	return false
+}
+
+// revives reports whether the input after a point asks a purged question again.
+func (m *matcher) revives(at point) bool {
+	from, to := m.placesAfter(at.j)
+	for place := from; place <= to; place++ {
+		former, purged := m.log.Former(place)
+		if !purged {
+			continue
+		}
+		if former.hash == 0 {
+			// The question is forgotten. A request that drops its live reply most likely repeats it.
+			return at.i > 0 && m.Quotes && m.stored.get(at.j-1).reply
+		}
+		return slices.ContainsFunc(m.sent.list[:at.i], func(e entry) bool { return e.hash == former.hash })
+	}
+	return false
+}
+
+// supersedes reports whether the request replaces the stored messages after a point.
+func (m *matcher) supersedes(at point) bool {
 	switch {
-	case !slices.ContainsFunc(m.stored.list[:j], func(e entry) bool { return e.reply }):
+	case m.stored.firstReply(0) >= at.j:
 		return false // another writer has added them
-	case i == 0:
+	case at.i == 0:
 		return true // regenerate
-	case m.Overlapped || !m.quotes:
+	case m.Overlapped || !m.Quotes:
 		return false
 	}
 	// Another question, or the client's version of a reply. A reply that it leaves out stays.
-	return !m.stored.list[j-1].reply || m.sent.list[i-1].reply
+	return !m.stored.list[at.j-1].reply || m.sent.list[at.i-1].reply
+}
+
+// countQuestions counts the exchanges that begin among the newest n stored entries.
+func (m *matcher) countQuestions(n int) (questions int) {
+	asks := func(e entry) bool { return e.hash != 0 && !e.reply && !e.step }
+	for j := range n {
+		if asks(m.stored.list[j]) && !asks(m.stored.get(j-1)) {
+			questions++
+		}
+	}
+	// The reply to an older question is replaced too.
+	if n > 0 && !asks(m.stored.list[n-1]) {
+		questions++
+	}
+	return questions
+}
+
+// describeForeign fills the result for a request that has no stored message.
+func (m *matcher) describeForeign() {
+	if !m.Quotes && !m.Record {
+		return
+	}
+	m.Foreign = m.stored.has(m.stored.firstReply(0))
+	m.Differs = m.stored.has(0)
+	m.findRememberedCopies()
+	if m.Foreign && !m.stored.has(certain) {
+		hasStep := slices.ContainsFunc(m.stored.list, func(e entry) bool { return e.step })
+		m.Single = !hasStep && m.countQuestions(m.stored.count()) == 1
+	}
 }

@@ -17,9 +17,35 @@ import (
 	"slices"
 )
 
-// MaxInput bounds the new messages of a turn. They share one write of at most 1000 messages with
-// the reply.
+// MaxInput bounds the new messages of a turn that continues the stored window. They share one write
+// of at most 1000 messages with the reply. A request with more is itself what the model reads.
 const MaxInput = 900
+
+// Mode says who owns the history of a conversation.
+type Mode string
+
+// The modes. The zero value is Auto too.
+const (
+	// Auto finds out from each request.
+	Auto Mode = "auto"
+	// Append leaves the history to the store: all messages of a request are new.
+	Append Mode = "append"
+	// Record leaves it to the client: the model reads the request, and the store keeps a copy.
+	Record Mode = "record"
+)
+
+// ParseMode reads the name of a mode.
+func ParseMode(name string) (Mode, error) {
+	mode := Mode(name)
+	if mode != Auto && mode != Append && mode != Record {
+		return "", errors.New("must be auto, append or record")
+	}
+	return mode, nil
+}
+
+// ModeInfix precedes the key in the POST of a turn that an older leader would store wrongly, since
+// it ignores Request.Mode.
+const ModeInfix = "mode/"
 
 // GuardParameter is the precondition of each write of a turn: the State.Incarnation of its context.
 // The routes of an import accept it from clients too. An older leader ignores it.
@@ -41,6 +67,36 @@ type Request struct {
 	Budget       uint64
 	Cache        bool
 	KeepThinking bool
+	// Limit is the most tokens, by our count, to which the whole request is cut for its model, or
+	// 0. A request of the mode Record is left alone up to Capacity. Unlike Budget they fail no
+	// request: the provider has the last word.
+	Limit, Capacity uint64
+	// Measure asks for Window.Estimate even if the request obviously fits.
+	Measure bool
+	// Whole forbids any cut.
+	Whole bool
+	// New are the settings that the context will get if it does not exist. With MustExist, the
+	// response for such a context has only the State.
+	New       Defaults
+	MustExist bool
+
+	// Mode is empty if the caller is of an earlier release, which always needs Window.Fields.
+	Mode Mode
+	// Own makes the model read the messages of the request, whatever is stored.
+	Own bool
+	// Partial says that Input lacks the beginning of the request, so the model cannot read that.
+	Partial bool
+	// Extends accepts only a request that continues the end of the context. Any other is a
+	// Window.Side.
+	Extends bool
+	// Aside makes the request a Window.Side if the context is busy.
+	Aside bool
+	// Linked says that the context holds a side thread, which starts at the index From of Input.
+	// Shortened says that Input then lacks the messages that were purged in its parent.
+	Linked, Shortened bool
+	From              int
+	// Tools says that the model may call tools.
+	Tools bool
 
 	// After is the seq of the message that the turn continues from, or 0 for the newest. With it,
 	// all of Input is new.
@@ -59,6 +115,13 @@ type Request struct {
 	Instructions [][]byte `json:"-"`
 	// Input are the messages of the request: new ones, perhaps after a copy of the history.
 	Input [][]byte `json:"-"`
+}
+
+// Defaults replace those of the server for a context that a turn creates. Zero values do not.
+type Defaults struct {
+	TokenBudget  uint64
+	BudgetPolicy bool
+	Estimator    string
 }
 
 // State is what a turn needs to know about its context.
@@ -87,9 +150,29 @@ type Window struct {
 	Kept uint64
 	// Overlapped is Request.Overlapped, or that of a failed attempt.
 	Overlapped bool
+	// Retry is Request.Retry, unless the earlier attempt is known to have stored nothing.
+	Retry bool
 
+	// Side says that the request does not continue the context. The lock is free again, and only
+	// State, First and Purged are set.
+	Side bool
+	// Displaces says that the live view holds a side request, which the turn replaces.
+	Displaces bool
+	// Purged are the indexes in Request.Input of the copies of purged messages, in ascending order.
+	Purged []int
+	// Own says that the model reads the messages of the request. With AsSent it reads all of them,
+	// and there are no Fields.
+	Own, AsSent bool
+	// Adds says that the window has messages or reasoning that a resent history has left out.
+	Adds bool
+
+	// UsedTokens are those of the window, as its context calibrates them.
 	UsedTokens uint64
-	Truncated  int
+	// Estimate is our own count of the whole request, or 0 if it was not needed. Beside is the
+	// part of it that is not in the window, such as tools.
+	Estimate, Beside uint64
+	// Truncated counts the messages that the model does not get, and that no summary covers.
+	Truncated int
 	// Fields are the rendered window: "messages":[...], perhaps after "system".
 	Fields []byte `json:"-"`
 }

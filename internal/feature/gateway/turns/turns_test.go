@@ -2,10 +2,12 @@ package turns
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/fastpaca/context-store/internal/convtest"
@@ -13,17 +15,24 @@ import (
 )
 
 // parse turns words into messages: capitals are replies, "sys" is a system message, "tool" a call
-// and its result, "-" a removed message and "x" a purged one.
+// and its result, "tool2" the same with other arguments, "think" an item of reasoning, and "_" an
+// empty reply.
 func parse(words string) (list [][]byte) {
 	for word := range strings.FieldsSeq(words) {
 		role := "user"
-		if word == "tool" {
-			list = append(list, []byte(`{"role":"assistant","content":"Wait","tool_calls":[{"id":"c","type":"function"}]}`),
-				[]byte(`{"role":"tool","tool_call_id":"c","content":"17"}`))
+		switch {
+		case strings.HasPrefix(word, "tool"):
+			const call = `{"role":"assistant","content":"Wait","tool_calls":[{"id":"c","type":"function","function":{"arguments":%q}}]}`
+			list = append(list, fmt.Appendf(nil, call, word), []byte(`{"role":"tool","tool_call_id":"c","content":"17"}`))
 			continue
-		} else if word == "sys" {
+		case word == "think":
+			list = append(list, []byte(`{"type":"reasoning","id":"rs_1","summary":[],"encrypted_content":"secret"}`))
+			continue
+		case word == "sys":
 			role = "system"
-		} else if word[0] >= 'A' && word[0] <= 'Z' {
+		case word == "_":
+			role, word = "assistant", ""
+		case word[0] >= 'A' && word[0] <= 'Z':
 			role = "assistant"
 		}
 		list = append(list, fmt.Appendf(nil, `{"role":%q,"content":%q}`, role, word))
@@ -31,28 +40,68 @@ func parse(words string) (list [][]byte) {
 	return list
 }
 
-func history(stored [][]byte, reads *int) func() (Stored, bool) {
-	place := len(stored) + 1
-	return func() (m Stored, ok bool) {
-		for place--; place > 0; place-- {
-			erased := strings.Contains(string(stored[place-1]), `"x"`)
-			if !erased && !strings.Contains(string(stored[place-1]), `"-"`) {
-				m.JSON, m.Place = stored[place-1], uint64(place)
-				break
-			}
-			if m.Hidden++; erased {
-				m.Erased++
-			}
+// testLog is a Log made of words. "-a" is a deleted message, "a>b" a replaced one, "x" a purged one,
+// and "x:a" a purged one that the leader remembers.
+type testLog []struct {
+	shown, former Print
+	live, purged  bool
+}
+
+var testPrints Prints
+
+func newLog(words string) (log testLog) {
+	printOf := func(word string) Print { return testPrints.Of(parse(word)[0]) }
+	for word := range strings.FieldsSeq(words) {
+		if strings.HasPrefix(word, "tool") {
+			log = append(log, testLog{{shown: printOf(word), live: true}, {shown: testPrints.Of(parse(word)[1]), live: true}}...)
+			continue
 		}
-		*reads++
-		return m, true
+		log = append(log, testLog{{}}...)
+		place := &log[len(log)-1]
+		former, shown, replaced := strings.Cut(word, ">")
+		switch {
+		case word == "x":
+			place.purged = true
+		case strings.HasPrefix(word, "x:"):
+			place.purged, place.former = true, printOf(word[2:])
+		case word[0] == '-':
+			place.former = printOf(word[1:])
+		case replaced:
+			place.live, place.former, place.shown = true, printOf(former), printOf(shown)
+		default:
+			place.live, place.shown = true, printOf(word)
+		}
 	}
+	return log
+}
+
+func (l testLog) Last() uint64             { return uint64(len(l)) }
+func (l testLog) Shown(place uint64) Print { return l[place-1].shown }
+
+func (l testLog) Former(place uint64) (Print, bool) { return l[place-1].former, l[place-1].purged }
+
+func (l testLog) CountPurged(from, to uint64) (n int) {
+	for ; from <= to; from++ {
+		if l[from-1].purged {
+			n++
+		}
+	}
+	return n
+}
+
+func (l testLog) Down(place uint64) uint64 {
+	for place > 0 && !l[place-1].live {
+		place--
+	}
+	return place
 }
 
 func TestMatch(t *testing.T) {
 	for _, c := range []struct {
 		name, stored, sent, fresh string
 		cut                       uint64
+		purged                    []int
+		differs, revives          bool
 		Options
 	}{
 		{name: "first turn", sent: "a A b", fresh: "a A b"},
@@ -61,7 +110,7 @@ func TestMatch(t *testing.T) {
 		{name: "whole history", stored: "sys a A b B", sent: "a A b B c", fresh: "c"},
 		{name: "sliding history", stored: "a A b B", sent: "b B c", fresh: "c"},
 		{name: "begins with the last reply", stored: "a A b B", sent: "B c", fresh: "c"},
-		{name: "begins with an older reply", stored: "a A b B", sent: "A c", fresh: "A c"},
+		{name: "begins with an older reply", stored: "a A b B", sent: "A c", fresh: "A c", differs: true},
 		{name: "greeting", stored: "G a A", sent: "G a A b", fresh: "b"},
 		{name: "periodic", stored: "a A a A", sent: "a A a A a", fresh: "a"},
 		{name: "client has more", stored: "a OK", sent: "a OK b OK c", fresh: "b OK c"},
@@ -82,28 +131,98 @@ func TestMatch(t *testing.T) {
 		{name: "paused reply", stored: "a A", sent: "a A"},
 		{name: "lost response", stored: "a A b B", sent: "b", cut: 4, Options: Options{Retry: true}},
 		{name: "retry of another request", stored: "a A", sent: "b", fresh: "b", Options: Options{Retry: true}},
-		{name: "removed in between", stored: "a A - B", sent: "a A b B c", fresh: "c"},
-		{name: "after a regenerate", stored: "a A b - B", sent: "a A b B c", fresh: "c"},
-		{name: "purged at the end", stored: "a A x x", sent: "a A b B c", fresh: "c"},
-		{name: "all purged", stored: "x x", sent: "a A b", fresh: "b"},
+		{name: "removed in between", stored: "a A -b B", sent: "a A b B c", fresh: "c"},
+		{name: "after a regenerate", stored: "a A b -Old B", sent: "a A b B c", fresh: "c"},
+		{name: "purged at the end", stored: "a A x x", sent: "a A b B c", fresh: "c", purged: []int{2, 3}},
+		{name: "all purged", stored: "x x", sent: "a A b", fresh: "b", purged: []int{0, 1}},
 		{name: "purged, and not resent", stored: "a A x x", sent: "a A c", fresh: "c"},
-		{name: "another conversation", stored: "a A", sent: "b B c", fresh: "b B c"},
+		{name: "another conversation", stored: "a A", sent: "b B c", fresh: "b B c", differs: true},
+		{name: "compaction", stored: "a A b B c C", sent: "sum c C d", fresh: "d", differs: true},
+		{name: "compaction that keeps the start", stored: "a A b B c C", sent: "a sum C d", fresh: "d", differs: true},
+		{name: "deleted by the client", stored: "a A b B c C", sent: "a A c C d", fresh: "d", differs: true},
+		{name: "corrected by the client", stored: "a A b B c C", sent: "z A b B c C d", fresh: "d", differs: true},
+		{name: "repaired arguments", stored: "a tool A", sent: "a tool2 A b", fresh: "b", differs: true},
+		{name: "retrieved text", stored: "a1 A", sent: "a A b", fresh: "b", differs: true},
+		{name: "time in each question", stored: "a1 A b1 B", sent: "a A b B c1", fresh: "c1", differs: true},
+		{name: "and equal replies", stored: "a1 OK b1 OK", sent: "a OK b OK c1", fresh: "c1", differs: true},
+		{name: "joined texts", stored: "a tool A", sent: "a WaitA b", fresh: "b"},
+		{name: "older joined texts", stored: "a tool A b B", sent: "a WaitA b B c", fresh: "c"},
+		{name: "dropped empty reply", stored: "a A b _", sent: "a A b c", fresh: "c"},
+		{name: "stale copy of an edit", stored: "a>z A b B", sent: "a A b B c", fresh: "c"},
+		{name: "stale copy of a deleted reply", stored: "a A b -B", sent: "a A b B c", fresh: "c"},
+		{name: "earlier branch", stored: "a A b -B New", sent: "a A b B c", fresh: "B c", cut: 4},
+		{name: "only purged ones resent", stored: "a A x x", sent: "b B c", fresh: "c", purged: []int{0, 1}},
+		{name: "purged reply resent", stored: "a A b x", sent: "b B c", fresh: "c", purged: []int{1}},
+		{name: "purged among equal replies", stored: "a OK x x c OK", sent: "a OK b OK c OK d", fresh: "d", purged: []int{2, 3}},
+		{name: "purged after an equal reply", stored: "a OK x x", sent: "b OK c", fresh: "c", purged: []int{0, 1}},
+		{name: "purged and compacted", stored: "a A b B x C", sent: "sum c C d", fresh: "d", purged: []int{1}, differs: true},
+		{name: "summary is no copy", stored: "x:a A b B c C", sent: "sum c C d", fresh: "d", differs: true},
+		{name: "purged reasoning", stored: "a x A", sent: "a think A b", fresh: "b", purged: []int{1}},
+		{name: "purged question again", stored: "a A x:b x", sent: "a A b", fresh: "b", revives: true},
+		{name: "forgotten question again", stored: "a A x B", sent: "a A b", fresh: "b", revives: true},
+		{name: "purged first question again", stored: "x:a A", sent: "a", fresh: "a", revives: true, purged: []int{0}, differs: true, Options: Options{Record: true}},
+		{name: "questions and a summary", stored: "env a A b B", sent: "env a b sum", fresh: "sum", differs: true},
+		{name: "with a purged one", stored: "a A x B c C x D", sent: "a b c d sum", fresh: "sum", purged: []int{1, 3}, differs: true},
+		{name: "one question and a summary", stored: "a tool", sent: "a sum", fresh: "sum", differs: true, Options: Options{Record: true, Tools: true}},
+		{name: "sub-agent", stored: "env a tool", sent: "env task", fresh: "env task", differs: true, Options: Options{Record: true, Tools: true}},
+		{name: "title of a purged question", stored: "a A x:b B", sent: "b title", fresh: "b title", purged: []int{0}, differs: true, Options: Options{Record: true}},
+		{name: "another after a purged one", stored: "a A x:b x", sent: "a A c", fresh: "c"},
 	} {
 		sent := parse(c.sent)
-		first, cut := Match(sent, history(parse(c.stored), new(int)), c.Options)
-		require.Equal(t, fmt.Sprintf("%s %d", parse(c.fresh), c.cut), fmt.Sprintf("%s %d", sent[first:], cut), c.name)
+		got := Match(sent, newLog(c.stored), &testPrints, c.Options)
+		assert.Equal(t, fmt.Sprintf("%s %d %v %t %t", parse(c.fresh), c.cut, c.purged, c.differs, c.revives),
+			fmt.Sprintf("%s %d %v %t %t", sent[got.First:], got.Cut, got.Purged, got.Differs, got.Revives), c.name)
 	}
 }
 
-func TestMatchReadsOnlyTheEnd(t *testing.T) {
+// TestNoCopyOfAPurgedMessageSurvives purges every subset of a history, and resends every end of it.
+func TestNoCopyOfAPurgedMessageSurvives(t *testing.T) {
+	for _, history := range []string{"a A b B c C d D", "a OK b OK c OK d OK"} {
+		words := strings.Fields(history)
+		for mask := range 1 << len(words) {
+			stored := slices.Clone(words)
+			for k := range words {
+				if mask>>k&1 == 1 {
+					stored[k] = "x"
+				}
+			}
+			for from := 0; from < len(words); from += 2 {
+				sent := parse(strings.Join(words[from:], " ") + " new")
+				got := Match(sent, newLog(strings.Join(stored, " ")), &testPrints, Options{Record: true})
+				for k := from; k < len(words); k++ {
+					// The text of a purged "OK" is still in the history.
+					if stored[k] == "x" && words[k] != "OK" {
+						assert.Contains(t, got.Purged, k-from, "%v, from %d: %+v", stored, from, got)
+					}
+				}
+				assert.Equal(t, len(sent)-1, got.First, "%v, from %d", stored, from)
+			}
+		}
+	}
+}
+
+// countingLog counts the messages that are read.
+type countingLog struct {
+	testLog
+	reads int
+}
+
+func (l *countingLog) Shown(place uint64) Print {
+	l.reads++
+	return l.testLog.Shown(place)
+}
+
+func TestMatchReadsNoMoreThanTheRequestNeeds(t *testing.T) {
 	var words string
 	for i := range 1000 {
 		words += fmt.Sprintf("q%d A%d ", i, i)
 	}
-	reads := 0
-	first, cut := Match(parse(words+"next"), history(parse(words), &reads), Options{})
-	require.Equal(t, "2000 0", fmt.Sprint(first, cut))
-	require.LessOrEqual(t, reads, 2*certain)
+	for sent, most := range map[string]int{"next": certain, "q999 A999 next": certain, words + "next": 2000} {
+		log := &countingLog{testLog: newLog(words)}
+		got := Match(parse(sent), log, &testPrints, Options{})
+		require.Equal(t, len(parse(sent))-1, got.First)
+		require.LessOrEqual(t, log.reads, most)
+	}
 }
 
 func TestFingerprintIgnoresSpelling(t *testing.T) {
@@ -122,11 +241,11 @@ func TestFingerprintIgnoresSpelling(t *testing.T) {
 		{`{"role":"user","content":[{"type":"image_url","image_url":{"url":"https://example.com/2"}}]}`},
 	} {
 		var f fingerprinter
-		want, _ := f.of([]byte(same[0]))
+		want := f.of([]byte(same[0])).hash
 		require.False(t, seen[want], same[0])
 		seen[want] = true
 		for _, other := range same[1:] {
-			got, _ := f.of([]byte(other))
+			got := f.of([]byte(other)).hash
 			require.Equal(t, want, got, other)
 		}
 	}
@@ -137,8 +256,8 @@ func TestSameMessagesHaveOneFingerprint(t *testing.T) {
 	for _, sample := range convtest.Samples() {
 		respelled := []byte(message.Canonical(sample.Message))
 		require.True(t, message.Same(sample.Stored(), respelled), sample.Name)
-		stored, _ := f.of(sample.Stored())
-		sent, _ := f.of(respelled)
+		stored := f.of(sample.Stored())
+		sent := f.of(respelled)
 		require.Equal(t, stored, sent, sample.Name)
 	}
 }
@@ -170,20 +289,7 @@ func FuzzRequest(f *testing.F) {
 		again, err := DecodeRequest(r.Encode())
 		require.NoError(t, err)
 		require.Equal(t, r.Input, again.Input)
-		first, _ := Match(r.Input, history(r.Instructions, new(int)), Options{})
-		require.LessOrEqual(t, first, len(r.Input))
+		got := Match(r.Input, newLog("a A x b tool -B B"), &testPrints, Options{})
+		require.LessOrEqual(t, got.First, len(r.Input))
 	})
-}
-
-func TestSkippingIsBounded(t *testing.T) {
-	// The sent call equals the newest stored one, and the steps before that one go on and on.
-	call, reads := parse("tool")[0], 0
-	m := matcher{skipped: maxSkipped - 100}
-	m.sent = entries{print: new(fingerprinter), older: history([][]byte{parse("q")[0], call}, new(int))}
-	m.stored = entries{print: new(fingerprinter), older: func() (Stored, bool) {
-		reads++
-		return Stored{JSON: call, Place: 1}, reads < 1000
-	}}
-	require.Equal(t, 1, m.evidence(0, 0))
-	require.InDelta(t, 100, reads, 5)
 }

@@ -1,0 +1,119 @@
+package node
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/internal/jsonscan"
+)
+
+var withTools = object{"tools": []object{{"name": "read"}}}
+
+func TestGatewayHistoryModes(t *testing.T) {
+	withGateway(t, nil, func(g *gatewayRig) {
+		g.each("append", func(g *gatewayRig, path, id string) {
+			history := g.talk(path, id, "append", nil, nil, "a")
+			reply, _ := g.ask(path, id, "append", nil, "a", history[1], "b")
+			require.Equal(g.t, []string{"a", history[1], "a", history[1], "b", reply}, g.logged(id, "&view=live"))
+		})
+		for _, mode := range []string{"auto", "record"} {
+			g.each("compacted-"+mode, func(g *gatewayRig, path, id string) {
+				history := g.talk(path, id, mode, nil, nil, "a", "b", "c")
+				compacted := g.talk(path, id, mode, nil, []string{"summary", history[5]}, "d", "e")
+				require.Equal(g.t, compacted[:5], g.read())
+				require.Equal(g.t, slices.Concat(history, compacted[2:]), g.logged(id, ""))
+			})
+			g.each("purged-"+mode, func(g *gatewayRig, path, id string) {
+				history := g.talk(path, id, mode, nil, nil, "a", "SECRET")
+				g.ok("POST", "/v1/contexts/"+id+"/messages/purge?seq=3", nil)
+				g.ok("POST", "/v1/contexts/"+id+"/messages/purge?seq=4", nil)
+				res := g.do("POST", path, conversation(path, nil, history[:3]...), "X-Fastpaca-Context", id, "X-Fastpaca-History", mode)
+				require.Contains(g.t, res.text, "message_purged", "a regeneration")
+				later := g.talk(path, id, mode, nil, history[2:], "c")
+				require.NotContains(g.t, g.body(), "SECRET")
+				g.talk(path, id, mode, nil, slices.Concat([]string{"corrected", history[1]}, later), "d")
+				require.Equal(g.t, []string{"corrected", history[1], "c", later[3], "d"}, g.read())
+				require.NotContains(g.t, g.logged(id, ""), "SECRET")
+			})
+			g.each("long-"+mode, func(g *gatewayRig, path, id string) {
+				var history []string
+				for i := range 600 {
+					history = append(history, fmt.Sprint("q", i, filler(5)), fmt.Sprint("answer to ", i))
+				}
+				history = g.talk(path, id, mode, object{"model": "9000 " + id}, history, "last")
+				require.Greater(g.t, len(g.read()), 100)
+				require.Equal(g.t, history, g.logged(id, ""))
+			})
+		}
+		g.each("as-sent", func(g *gatewayRig, path, id string) {
+			g.ok("PUT", "/v1/contexts/"+id, object{"token_budget": 100})
+			more := object{"store": false, "stream": true}
+			history := g.talk(path, id, "record", more, nil, filler(300), "b")
+			want, _ := json.Marshal(conversation(path, more, history[:3]...))
+			require.Equal(g.t, string(want), g.body())
+			require.Equal(g.t, history, g.logged(id, ""))
+		})
+		g.each("side", func(g *gatewayRig, path, id string) {
+			g.ok("PUT", "/v1/contexts/"+id, object{"metadata": object{"user": id}, "ttl_seconds": 3600})
+			title := g.talk(path, id, "record", nil, nil, "Give a title to: a")
+			history := g.talk(path, id, "record", withTools, nil, "a", "b", "c")
+			agent := g.talk(path, id, "record", withTools, nil, "Search the files.", "Go on.")
+			_, res := g.ask(path, id, "record", withTools, append(agent, "And on.")...)
+			linked := res.header.Get("X-Fastpaca-Context")
+			require.Equal(g.t, agent, g.logged(linked, "")[:4])
+			require.Len(g.t, g.logged(linked, ""), 6)
+			g.ask(path, id, "record", nil, history[0], history[1], "Summarize this much.")
+			history = g.talk(path, id, "record", withTools, history, "d")
+			require.Equal(g.t, slices.Concat(title, history), g.logged(id, ""))
+			require.Equal(g.t, history, g.logged(id, "&view=live"))
+
+			// An edit looks like a side request until the client goes on from it.
+			history = g.talk(path, id, "record", withTools, history[:2], "edited", "e")
+			require.Equal(g.t, history, g.logged(id, "&view=live"))
+
+			family := func() [][]byte {
+				return jsonscan.List(g.ok("GET", "/v1/contexts?metadata[user]="+id, nil).fields.Get("contexts"))
+			}
+			require.Len(g.t, family(), 5)
+			require.EqualValues(g.t, 3600, g.ok("GET", "/v1/contexts/"+url.PathEscape(linked), nil).fields.Number("ttl_seconds"))
+			g.ok("DELETE", "/v1/contexts/"+id, nil)
+			require.Equal(g.t, "tombstoned", g.ok("GET", "/v1/contexts/"+url.PathEscape(linked), nil).fields.Text("status"))
+			g.ok("POST", "/v1/contexts/"+id+"/purge", nil)
+			require.Empty(g.t, family())
+		})
+		g.each("parallel", func(g *gatewayRig, path, id string) {
+			history := g.talk(path, id, "record", withTools, nil, "a")
+			var side gatewayResponse
+			g.intercept(func(http.ResponseWriter, *http.Request, []byte) bool {
+				g.intercept(nil)
+				side = g.do("POST", path, conversation(path, nil, "title"), "X-Fastpaca-Context", id, "X-Fastpaca-History", "record")
+				return false
+			})
+			history = g.talk(path, id, "record", withTools, history, "b")
+			require.Equal(g.t, "title", g.logged(side.header.Get("X-Fastpaca-Context"), "")[0])
+			require.Equal(g.t, history, g.logged(id, ""))
+		})
+
+		// The client strips reasoning that the provider can no longer decrypt.
+		g.intercept(func(w http.ResponseWriter, _ *http.Request, body []byte) bool {
+			stale := strings.Contains(string(body), "STALE")
+			if stale {
+				http.Error(w, `{"error":{"code":"invalid_encrypted_content"}}`, http.StatusBadRequest)
+			}
+			return stale
+		})
+		g.ok("POST", "/v1/contexts/sealed/messages?create=true", object{"messages": []object{
+			{"role": "user", "content": "a"}, {"type": "reasoning", "id": "rs_1", "summary": []object{}, "encrypted_content": "STALE"},
+			{"type": "message", "id": "msg_1", "role": "assistant", "content": []object{{"type": "output_text", "text": "answer"}}},
+		}})
+		g.ask(responsesPath, "sealed", "auto", nil, "a", "answer", "b")
+		require.Len(t, g.logged("sealed", ""), 5)
+	})
+}

@@ -1,0 +1,186 @@
+package httpd
+
+import (
+	"slices"
+	"time"
+
+	"github.com/fastpaca/context-store/internal/feature/gateway/turns"
+	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state"
+	"github.com/valyala/fasthttp"
+)
+
+var errMessagePurged = &apiError{status: fasthttp.StatusBadRequest, code: "message_purged"}
+
+// locate finds which messages of the request are new, where they continue the live view, and whose
+// history the model reads.
+func (t *turnStart) locate() (ok bool) {
+	v, out := &t.w.view, &t.out
+	if t.After > 0 {
+		return t.locateAfter()
+	}
+	var match turns.Result
+	if v.Ext != nil && t.Mode != turns.Append {
+		match, ok = t.match()
+		if !ok {
+			return false
+		}
+	}
+	if match.Revives {
+		writeError(t.ctx, errMessagePurged, "the newest message of the request was purged from this context, "+
+			"and the model was not called; remove it from the history, and send another")
+		return false
+	}
+	out.First, out.Cut, out.Purged = match.First, match.Cut, match.Purged
+	t.chooseThread(&match)
+	if out.Cut > 0 { // a rewrite would take an empty place for the seq of a message that has moved
+		out.Cut = v.Ext.Edits.Up(out.Cut)
+	}
+	// A gateway of an earlier release has no Mode, and expects the stored window.
+	canReadOwn := t.Mode != "" && t.Mode != turns.Append && !t.Partial
+	tooMany := len(t.Input)-out.First > turns.MaxInput
+	out.Own = canReadOwn && (t.Own || t.Mode == turns.Record || t.Extends || match.Differs || tooMany)
+	out.Adds = canReadOwn && !out.Own && match.Omits
+	if !t.ReadOnly && !out.Side && !out.Busy {
+		t.rememberInput()
+	}
+	return true
+}
+
+// locateAfter is locate for a turn that names the message that it continues from.
+func (t *turnStart) locateAfter() (ok bool) {
+	v, out := &t.w.view, &t.out
+	if v.Ext == nil {
+		writeOutcome(t.ctx, state.CodeNotFound)
+		return false
+	}
+	place, live := v.Ext.Edits.Place(t.After)
+	if !live || t.After > v.Last {
+		writeNoMessage(t.ctx, "", t.After)
+		return false
+	}
+	if place < out.Anchor {
+		out.Cut = v.Ext.Edits.Up(place + 1)
+	}
+	out.Fork, out.Kept = out.Busy || out.Cut > 0, uint64(v.Ext.Edits.Count(1, place))
+	return true
+}
+
+// match compares the request with the stored history.
+func (t *turnStart) match() (result turns.Result, ok bool) {
+	v, out := &t.w.view, &t.out
+	failed, overlapped := t.s.turns.TakeFailure(string(t.w.id), t.Digest)
+	recent := time.Since(time.UnixMilli(v.UpdatedMs)) < turns.RetryWindow
+	out.Overlapped = t.Overlapped || t.Retry && overlapped
+	out.Retry = t.Retry && !failed && recent
+	log := &turnLog{past: &t.past, identity: t.identity()}
+	// A side request that is sent again replaces its earlier reply.
+	options := turns.Options{Record: t.Mode == turns.Record, Tools: t.Tools, Retry: out.Retry || t.Linked, Overlapped: out.Overlapped}
+	result = turns.Match(t.Input, log, &t.s.turns.Prints, options)
+	return result, !log.failed
+}
+
+// chooseThread decides whether the request belongs in this context.
+func (t *turnStart) chooseThread(match *turns.Result) {
+	out := &t.out
+	switch {
+	case t.Extends:
+		out.Side = out.Busy || out.Anchor > 0 && (match.First == 0 || match.Cut > 0)
+	case t.Linked:
+		out.First = max(out.First, min(t.From, len(t.Input)))
+	case t.Mode != turns.Record:
+	case match.Single && t.Tools && !out.Busy:
+		// Agents ask for a title before their first turn. Unlike that request, a turn has tools.
+		out.Displaces, out.Cut = true, 1
+	case match.Single && t.Tools:
+		out.Side = t.Aside
+	default:
+		out.Side = match.Foreign || match.Tentative || out.Busy && t.Aside
+	}
+}
+
+// rememberInput keeps the fingerprints of the new messages under the seqs that they will most
+// likely get. After a purge they tell a copy of the question from a new one in its place.
+func (t *turnStart) rememberInput() {
+	if t.Mode == turns.Append {
+		return
+	}
+	prints, input := &t.s.turns.Prints, t.Input[t.out.First:]
+	seq := t.out.LastSeq + 1
+	if t.out.Anchor == 0 && t.Format != "anthropic" || t.out.Displaces {
+		seq += uint64(len(t.Instructions))
+	}
+	for i, m := range input[:min(len(input), turns.MaxInput)] {
+		prints.Put(expectedKey(t.w.id, seq+uint64(i)), prints.Of(m))
+	}
+}
+
+func expectedKey(id []byte, seq uint64) uint64 {
+	return turns.Key([2]uint64{turns.Key(string(id)), seq})
+}
+
+// identity returns a hash that differs between contexts, also between those with the same id.
+func (t *turnStart) identity() uint64 {
+	return turns.Key([2]string{string(t.w.id), t.out.Incarnation})
+}
+
+// turnLog implements turns.Log for w.view. Once a read has failed, the history seems to end.
+type turnLog struct {
+	*past
+	identity uint64
+	failed   bool
+}
+
+func (l *turnLog) Last() uint64 { return l.w.view.Last }
+
+func (l *turnLog) Down(place uint64) uint64 {
+	if l.failed {
+		return 0
+	}
+	return l.w.view.Ext.Edits.Down(place)
+}
+
+func (l *turnLog) Shown(place uint64) turns.Print {
+	return l.print(l.w.view.Ext.Edits.Shown(place))
+}
+
+func (l *turnLog) Former(place uint64) (print turns.Print, purged bool) {
+	switch {
+	case l.w.view.Ext.Edits.Shown(place) == place:
+		return turns.Print{}, false
+	case l.CountPurged(place, place) > 0:
+		print, _ = l.s.turns.Prints.Get(expectedKey(l.w.id, place))
+		return print, true
+	}
+	return l.print(place), false
+}
+
+func (l *turnLog) CountPurged(from, to uint64) (n int) {
+	erased := l.w.view.Ext.Erased
+	first, _ := slices.BinarySearchFunc(erased, from, func(r ring.Range, seq uint64) int { return int(int64(r.To - seq)) })
+	for _, r := range erased[first:] {
+		if r.From > to || from > to {
+			break
+		}
+		n += int(min(r.To, to) + 1 - max(r.From, from))
+	}
+	return n
+}
+
+// print returns the fingerprint of a message. One that has left memory is read only once.
+func (l *turnLog) print(seq uint64) turns.Print {
+	prints := &l.s.turns.Prints
+	key := turns.Key([3]uint64{l.identity, l.w.view.Ext.PriorVersion, seq})
+	print, known := prints.Get(key)
+	if known || l.failed {
+		return print
+	}
+	json, ok := l.message(seq)
+	if !ok {
+		l.failed = true
+		return turns.Print{}
+	}
+	print = prints.Of(json)
+	prints.Put(key, print)
+	return print
+}

@@ -1,0 +1,102 @@
+package gateway
+
+// The gateway has no table of models. It learns the limit of each from the provider's errors, and
+// how the provider counts from the usage of large requests.
+
+const (
+	// blindCut is the share of a rejected request that is kept if the provider states no numbers.
+	blindCut = 0.7
+	// leastCut is the most that is kept of any rejected request.
+	leastCut = 0.95
+	// scaleMargin is added to a measured scale, since the next request has other text.
+	scaleMargin = 1.04
+	// minScale and maxScale bound the scale. Beyond them the provider has counted what we do not
+	// see, such as a document behind a URL.
+	minScale, maxScale = 0.5, 4
+	// defaultReply is the most room that is left for a reply without max_tokens.
+	defaultReply = 4096
+)
+
+// capacity is what is known of one model. The zero value knows nothing.
+type capacity struct {
+	limit       uint64  // in the provider's tokens
+	guessed     bool    // the provider has not stated limit
+	countsReply bool    // see overflow
+	scale       float64 // the provider's tokens for one of ours; 0 stands for 1
+	accepted    uint64  // the largest request that has succeeded, in the provider's tokens
+}
+
+// room returns the size to which a request is cut, and the size that the provider still accepts,
+// both by our count. They are 0 if the limit is unknown. maxReply may be 0.
+func (c capacity) room(maxReply uint64) (limit, accepts uint64) {
+	if c.limit == 0 {
+		return 0, 0
+	}
+	// Clients often ask for more than any reply needs, and most providers do not mind.
+	reserve := min(maxReply, c.limit/2)
+	if maxReply == 0 {
+		reserve = min(c.limit/8, defaultReply)
+	}
+	var required uint64
+	if c.countsReply && maxReply < c.limit {
+		required = maxReply
+	}
+	return c.ours(c.limit - max(reserve, required)), c.ours(c.limit - required)
+}
+
+func (c capacity) ours(theirs uint64) uint64 {
+	return max(uint64(float64(theirs)/c.ratio()), 1)
+}
+
+func (c capacity) ratio() float64 {
+	if c.scale == 0 {
+		return 1
+	}
+	return c.scale
+}
+
+// rejected learns from an overflow. estimate is our count of the request.
+func (c *capacity) rejected(o overflow, estimate, maxReply uint64) {
+	c.countsReply = c.countsReply || o.countsReply || 0 < o.input && o.input < o.limit
+	if o.input > 0 {
+		c.setScale(float64(o.input) / float64(estimate))
+	}
+	if o.limit == 0 {
+		size := float64(estimate) * c.ratio()
+		c.limit, c.guessed = max(uint64(size*blindCut), 1), true
+		// A request with a large file must not shrink all other conversations of the model.
+		if float64(c.accepted) < size {
+			c.limit = max(c.limit, c.accepted)
+		}
+		return
+	}
+	c.limit, c.guessed = o.limit, false
+	if limit, _ := c.room(maxReply); o.input == 0 && estimate <= limit {
+		// By our count it fits, so the provider counts more.
+		c.setScale(c.ratio() * float64(limit) / float64(estimate) / blindCut)
+	}
+}
+
+// succeeded learns from a reply. input is the provider's count of the request; both may be 0.
+func (c *capacity) succeeded(estimate, input uint64) {
+	if input == 0 {
+		input = uint64(float64(estimate) * c.ratio())
+	} else if estimate > 0 && c.limit > 0 && input > c.limit/4 {
+		// Each change of the scale moves the cut, and so defeats the prompt cache.
+		measured := float64(input) / float64(estimate)
+		if measured > c.ratio() || measured*scaleMargin*scaleMargin*scaleMargin < c.ratio() {
+			c.setScale(max(measured, c.ratio()*blindCut))
+		}
+	}
+	c.accepted = max(c.accepted, input)
+	switch {
+	case c.guessed:
+		c.limit = max(c.limit, input)
+	case float64(input)*blindCut > float64(c.limit):
+		c.limit = 0 // the model has a larger context by now
+	}
+}
+
+func (c *capacity) setScale(measured float64) {
+	c.scale = min(max(measured*scaleMargin, minScale), maxScale)
+}

@@ -1,0 +1,119 @@
+package gateway
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"net/http"
+	"slices"
+	"strconv"
+
+	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/internal/feature"
+	"github.com/fastpaca/context-store/internal/feature/gateway/turns"
+	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/internal/message"
+)
+
+// In the mode Record, a request that does not continue the thread of its context goes to a linked
+// context: a title, a sub-agent, a compaction. That is a member of the family, like a fork, and so
+// has its owner and TTL, and is deleted and purged with it. The suffix of its id is a hash of the
+// messages that open the side thread, so the next request of a sub-agent finds it on any node.
+
+// beginLinked begins the turn of a request that parent has found to be a side request.
+func (g *gateway) beginLinked(r *request, parent *turn) (*turn, error) {
+	ctx := r.Context()
+	if parent.Incarnation == "" { // its first turn is still in flight
+		if err := parent.create(ctx); err != nil {
+			return nil, err
+		}
+	}
+	info, err := parent.store.Conversation(parent.id).Info(ctx)
+	if err != nil {
+		return nil, err
+	}
+	want := parent.want
+	want.Linked, want.MustExist, want.Aside, want.Overlapped = true, true, false, false
+	want.Shortened = len(parent.Purged) > 0
+	want.Input, want.From = nil, 0
+	for i, m := range parent.want.Input {
+		if _, purged := slices.BinarySearch(parent.Purged, i); !purged {
+			want.Input = append(want.Input, m)
+		}
+		if i < parent.First {
+			want.From = len(want.Input)
+		}
+	}
+	t := &turn{store: parent.store, key: parent.key, forks: g.Forks, want: want, settings: inherited(info), parent: info}
+	t.keepsInstructions = parent.keepsInstructions
+	t.id, err = linkedID(info, want.Input[want.From:])
+	if err != nil {
+		return nil, err
+	}
+	return t, t.start(ctx)
+}
+
+// linkedID returns the id of the context for a side thread that has these messages.
+func linkedID(parent *client.Info, thread [][]byte) (string, error) {
+	f := familyOf(parent.ID, parent.CreatedAt.UnixMilli())
+	if len(f.root) > maxRootID {
+		return "", badRequest("a side request needs a linked context, and a context whose id has more than " +
+			strconv.Itoa(maxRootID) + " bytes cannot have one")
+	}
+	prefix := f.root + forkInfix + strconv.FormatInt(f.createdMs, 10) + "-"
+	hash := sha256.New()
+	hash.Write([]byte(prefix))
+	var m message.Message
+	for i, text := range thread {
+		if m.Read(text) != nil {
+			continue
+		}
+		if i > 0 && !m.Begins && m.Role != message.RoleSystem {
+			break
+		}
+		// Only the text counts, since clients move their cache breakpoints.
+		for _, part := range m.Parts {
+			if part.Kind == message.KindText && !part.Text.None() {
+				hash.Write(jsonscan.Unescape(nil, part.Text.Of(text)))
+			}
+		}
+	}
+	return prefix + hex.EncodeToString(hash.Sum(nil)[:6]), nil
+}
+
+// inherited returns the settings of a new linked context. It has the policy "budget", because no
+// model would read its summaries.
+func inherited(parent *client.Info) jsonscan.Fields {
+	metadata := jsonscan.ParseFields(parent.Metadata).Without(ownFields...).With(forkMark, []byte("true"))
+	settings := encodeDefaults(turns.Defaults{TokenBudget: uint64(parent.TokenBudget), BudgetPolicy: true})
+	return settings.With("metadata", metadata.Encode()).With("ttl_seconds", encodeNumber(uint64(parent.TTLSeconds)))
+}
+
+// checkParent removes a new linked context again if its parent was deleted or purged before it
+// existed, and otherwise gives it the settings that the parent has got since.
+func (t *turn) checkParent(ctx context.Context) error {
+	parent, err := describe(ctx, t.store, t.parent.ID)
+	if err != nil {
+		return err
+	}
+	if parent == nil || !parent.CreatedAt.Equal(t.parent.CreatedAt) || parent.Status == statusDeleted {
+		t.forks.discard(t.id, "")
+		return errPurged
+	}
+	own, err := describe(ctx, t.store, t.id)
+	if own == nil {
+		return err
+	}
+	return t.forks.copySettings(ctx, *own, *parent)
+}
+
+// keepDisplaced copies the side request that a turn displaces to a linked context.
+func (t *turn) keepDisplaced(ctx context.Context) error {
+	id, err := t.newForkID(ctx)
+	if err != nil {
+		return err
+	}
+	want := jsonscan.Fields{{"id", quote(id)}, {"merge_metadata", []byte(`{"` + forkMark + `":true}`)}}
+	_, err = feature.Call(ctx, t.store, http.MethodPost, feature.ContextPath(t.id, "/fork"), want.Encode())
+	return err
+}

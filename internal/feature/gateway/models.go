@@ -1,0 +1,126 @@
+package gateway
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/internal/upstream"
+)
+
+const (
+	// maxModels bounds the models that a node remembers, and maxModelName their names.
+	maxModels, maxModelName = 1000, 256
+	// limitLife is how long a limit is remembered. A server may come back with a larger context.
+	limitLife = time.Hour
+	// lookUpWait bounds the call to the models route.
+	lookUpWait = 5 * time.Second
+)
+
+// modelKey identifies a model. Anthropic's limits depend on the betas of a request.
+type modelKey struct {
+	to          *upstream.Client
+	name, betas string
+}
+
+// models remembers the capacity of each model. The zero value is ready for use by any goroutine.
+type models struct {
+	mu    sync.Mutex
+	known map[modelKey]rememberedModel
+}
+
+type rememberedModel struct {
+	capacity
+	since time.Time
+}
+
+func (m *models) get(key modelKey) capacity {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.current(key).capacity
+}
+
+func (m *models) current(key modelKey) rememberedModel {
+	model, ok := m.known[key]
+	if !ok || time.Since(model.since) > limitLife {
+		return rememberedModel{since: time.Now()}
+	}
+	return model
+}
+
+// update changes what is known of a model.
+func (m *models) update(key modelKey, change func(*capacity)) {
+	if len(key.name)+len(key.betas) > 4*maxModelName {
+		return
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.known == nil {
+		m.known = map[modelKey]rememberedModel{}
+	}
+	model := m.current(key)
+	change(&model.capacity)
+	for other := range m.known {
+		if len(m.known) < maxModels {
+			break
+		}
+		delete(m.known, other)
+	}
+	m.known[key] = model
+}
+
+// lookUpLimit returns the limit that the provider's list of models states, or 0.
+func lookUpLimit(ctx context.Context, key modelKey) uint64 {
+	ctx, cancel := context.WithTimeout(ctx, lookUpWait)
+	defer cancel()
+	request := upstream.Request{Method: http.MethodGet, Path: "/v1/models"}
+	if key.to.Protocol() == upstream.Anthropic {
+		request.Query = "limit=1000"
+	}
+	response, err := key.to.Do(ctx, request)
+	if err != nil {
+		return 0
+	}
+	body, _ := upstream.ReadBody(response) // a broken list names no model
+	list := jsonscan.List(jsonscan.ParseFields(body).Get("data"))
+	for _, text := range list {
+		// A server with one model accepts any name.
+		if model := jsonscan.ParseFields(text); model.Text("id") == key.name || len(list) == 1 {
+			return limitOf(model)
+		}
+	}
+	return 0
+}
+
+// limitOf reads an element of the list of vLLM, OpenRouter, Anthropic, Groq, Mistral or llama.cpp.
+func limitOf(model jsonscan.Fields) uint64 {
+	for _, name := range []string{"max_model_len", "context_length", "max_input_tokens", "context_window", "max_context_length"} {
+		if limit := model.Number(name); limit > 0 {
+			return limit
+		}
+	}
+	return model.Object("meta").Number("n_ctx")
+}
+
+// modelPath returns the upstream's path for a request to the models route. Ids such as Qwen/Qwen3
+// have slashes, which some clients escape and some do not.
+func modelPath(r *http.Request) (string, error) {
+	path := "/v1/models"
+	for _, name := range modelSegments {
+		segment := r.PathValue(name)
+		if strings.Contains(segment, "..") {
+			return "", badRequest(`the name of a model cannot contain ".."`)
+		}
+		if segment != "" {
+			path += "/" + url.PathEscape(segment)
+		}
+	}
+	return path, nil
+}
+
+// modelSegments are the variables of the longest path of a model.
+var modelSegments = []string{"model", "second", "third", "fourth"}

@@ -1,0 +1,95 @@
+package gateway
+
+import (
+	"net/http"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/fastpaca/context-store/internal/jsonscan"
+)
+
+// maxErrorText bounds the part of an error that is searched.
+const maxErrorText = 16 << 10
+
+// overflow is a provider's report that a request exceeds the context of its model. Numbers that it
+// does not state are 0.
+type overflow struct {
+	limit uint64 // of the model
+	input uint64 // of the request, without the reply
+	// countsReply says that the provider adds max_tokens to the input.
+	countsReply bool
+}
+
+// Providers have no common code for an overflow, and proxies wrap their errors in further JSON. So
+// these expressions search the whole body, in lower case.
+var (
+	overflowPattern = regexp.MustCompile(`context_length_exceeded|exceed_context_size|maximum context length|prompt is too long|` +
+		`(exceeds?|exceeded|longer than|greater than) (the )?(model's )?(available |maximum |max )?(context|model length)|` +
+		`exceed context limit|context (length|window|size|limit) (is only|exceeded|has been exceeded)|input is too long|` +
+		`exceeds the maximum number of tokens|exceed the configured limit`)
+	limitPatterns = compileAll(
+		`n_ctx\\?": ?(\d+)`, // llama.cpp
+		`(?:context|model) (?:length|size|window)(?: is| is only| of)? \(?(\d+)`, // OpenAI, vLLM, OpenRouter, SGLang
+		`> (\d+)`, // Anthropic
+		`(\d+) maximum context length`,
+		`(?:configured limit of|tokens allowed) \(?(\d+)`,
+	)
+	inputPatterns = compileAll(
+		`n_prompt_tokens\\?": ?(\d+)`,
+		`(\d+) in (?:the|your) (?:messages|prompt)`,
+		`(\d+) input tokens`,
+		`(?:resulted in|too long:|context limit:|prompt \(length|input token count \(|input \(|request \() ?(\d+)`,
+	)
+	// OpenRouter states the sum, and the part of it that is the reply.
+	requestedPattern = regexp.MustCompile(`you requested (?:about )?(\d+) tokens`)
+	replyPattern     = regexp.MustCompile(`(\d+) in the (?:output|completion)|for the completion|max_(?:completion_)?tokens|output tokens`)
+)
+
+func compileAll(expressions ...string) (all []*regexp.Regexp) {
+	for _, expression := range expressions {
+		all = append(all, regexp.MustCompile(expression))
+	}
+	return all
+}
+
+// readOverflow reads the body of an error response, or the data of an error event with the status
+// 200. It returns nil for other errors.
+func readOverflow(status int, body []byte) *overflow {
+	// A rate limit counts tokens too.
+	if status == http.StatusTooManyRequests {
+		return nil
+	}
+	// A failed response repeats the instructions, which may say anything.
+	if failure := jsonscan.ParseFields(body).Object("response").Get("error"); failure != nil {
+		body = failure
+	}
+	text := strings.ToLower(string(body[:min(len(body), maxErrorText)]))
+	text = strings.ReplaceAll(text, `\u003e`, ">")
+	if !overflowPattern.MatchString(text) {
+		return nil
+	}
+	o := &overflow{limit: findNumber(text, limitPatterns...), input: findNumber(text, inputPatterns...)}
+	o.countsReply = replyPattern.MatchString(text)
+	if requested := findNumber(text, requestedPattern); requested > 0 {
+		// The messages may be only a part of the input, beside the tools.
+		reply := findNumber(text, replyPattern)
+		if reply > 0 || o.input == 0 {
+			o.input = requested - min(reply, requested)
+		}
+	}
+	return o
+}
+
+// findNumber returns the group of the first pattern that matches, or 0.
+func findNumber(text string, patterns ...*regexp.Regexp) uint64 {
+	for _, pattern := range patterns {
+		if match := pattern.FindStringSubmatch(text); match != nil {
+			n, err := strconv.ParseUint(match[1], 10, 31)
+			if err == nil {
+				return n
+			}
+		}
+	}
+	return 0
+}

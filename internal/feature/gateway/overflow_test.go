@@ -1,0 +1,67 @@
+package gateway
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+var overflowCases = map[string]*overflow{
+	`{"error":{"message":"This model's maximum context length is 8192 tokens. However, your messages resulted in 9001 tokens.","code":"context_length_exceeded"}}`:                             {8192, 9001, false},
+	`{"error":{"message":"This model's maximum context length is 8192 tokens. However, you requested 8500 tokens (7500 in the messages, 1000 in the completion)."}}`:                           {8192, 7500, true},
+	`{"error":{"message":"Input tokens exceed the configured limit of 272000 tokens. Your messages resulted in 300000 tokens."}}`:                                                              {272000, 300000, false},
+	`{"type":"response.failed","response":{"instructions":"context length is 5","error":{"code":"context_length_exceeded","message":"Too long."}}}`:                                            {},
+	`{"type":"error","error":{"message":"prompt is too long: 208310 tokens \u003e 200000 maximum"}}`:                                                                                           {200000, 208310, false},
+	`{"error":{"message":"input length and ` + "`max_tokens`" + ` exceed context limit: 190000 + 32000 > 200000, decrease input length"}}`:                                                     {200000, 190000, true},
+	`{"error":{"message":"'max_tokens' is too large: 900. This model's maximum context length is 4096 tokens and your request has 3500 input tokens (900 > 4096 - 3500)."}}`:                   {4096, 3500, true},
+	`{"error":{"message":"The decoder prompt (length 5000) is longer than the maximum model length of 4096."}}`:                                                                                {4096, 5000, false},
+	`{"error":{"message":"the request exceeds the available context size, try increasing it","type":"exceed_context_size_error","n_prompt_tokens":4200,"n_ctx":4096}}`:                         {4096, 4200, false},
+	`{"error":{"message":"This endpoint's maximum context length is 32768 tokens. However, you requested about 40000 tokens (35000 of text input, 1000 of tool input, 4000 in the output)."}}`: {32768, 36000, true},
+	`{"error":{"message":"Provider returned error","metadata":{"raw":"{\"error\":{\"type\":\"exceed_context_size_error\",\"n_ctx\":2048}}"}}}`:                                                 {limit: 2048},
+	`{"type":"response.failed","response":{"instructions":"prompt is too long","error":{"code":"server_error"}}}`:                                                                              nil,
+	`{"error":{"message":"max_tokens: 999999 > 64000, which is the maximum allowed number of output tokens"}}`:                                                                                 nil,
+	`{"error":{"message":"Invalid value for 'temperature'."}}`:                                                                                                                                 nil,
+}
+
+func TestReadOverflow(t *testing.T) {
+	for body, want := range overflowCases {
+		assert.Equal(t, want, readOverflow(400, []byte(body)), body)
+		assert.Nil(t, readOverflow(429, []byte(body)))
+	}
+}
+
+func FuzzOverflow(f *testing.F) {
+	for body := range overflowCases {
+		f.Add([]byte(body), uint16(5000), uint16(100))
+	}
+	f.Fuzz(func(t *testing.T, body []byte, estimate, maxReply uint16) {
+		if o := readOverflow(400, body); o != nil {
+			var c capacity
+			c.rejected(*o, uint64(estimate)+1, uint64(maxReply))
+			limit, accepts := c.room(uint64(maxReply))
+			require.Positive(t, limit)
+			require.LessOrEqual(t, limit, accepts)
+		}
+	})
+}
+
+func TestCapacity(t *testing.T) {
+	var c capacity
+	c.succeeded(20_000, 21_000)
+	c.rejected(overflow{}, 22_000, 0)
+	require.EqualValues(t, 21_000, c.limit, "a guess is not below what has worked")
+
+	c.rejected(overflow{limit: 32_000, input: 40_000}, 20_000, 2000)
+	limit, accepts := c.room(2000)
+	require.InDelta(t, 14_500, limit, 500, "the provider counts twice as much, and the reply needs room")
+	require.InDelta(t, 15_500, accepts, 500)
+
+	c.succeeded(14_000, 28_100)
+	again, _ := c.room(2000)
+	require.Equal(t, limit, again, "a small change does not move the cut")
+
+	c.succeeded(30_000, 60_000)
+	limit, _ = c.room(2000)
+	require.Zero(t, limit, "the model has grown")
+}

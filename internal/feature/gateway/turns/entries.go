@@ -1,0 +1,107 @@
+package turns
+
+// maxCompared bounds how far back the stored history is searched, in messages.
+const maxCompared = 10_000
+
+// Log is the stored history. Its places count from 1.
+type Log interface {
+	// Last returns the newest place, live or not.
+	Last() uint64
+	// Down returns the newest live place that is not after this one, or 0.
+	Down(place uint64) uint64
+	// Shown returns the message at a live place.
+	Shown(place uint64) Print
+	// Former returns the message that was deleted or replaced at a place, or the zero Print. Of a
+	// purged message it returns the Print only if the leader still remembers that.
+	Former(place uint64) (print Print, purged bool)
+	// CountPurged counts the purged messages in a range of places, which may be empty.
+	CountPurged(from, to uint64) int
+}
+
+// entry is a message that is not blank.
+type entry struct {
+	Print
+	at uint64 // its place, or one more than its index in the request
+}
+
+// entries is a list of messages that is read on demand, newest first. It ends with an entry for the
+// start of the list, whose hash is 0.
+type entries struct {
+	list []entry
+	// older returns the message before the place at. Its own place is 0 at the start.
+	older func(at uint64) entry
+	next  uint64 // the place of the last message read; 0 once the start is in list
+	limit int
+}
+
+func sentEntries(sent [][]byte, prints *Prints) entries {
+	older := func(at uint64) entry {
+		if at == 1 {
+			return entry{}
+		}
+		return entry{prints.Of(sent[at-2]), at - 1}
+	}
+	return entries{older: older, next: uint64(len(sent)) + 1, limit: len(sent) + 1}
+}
+
+func storedEntries(log Log) entries {
+	older := func(at uint64) entry {
+		place := log.Down(at - 1)
+		if place == 0 {
+			return entry{}
+		}
+		return entry{log.Shown(place), place}
+	}
+	return entries{older: older, next: log.Last() + 1, limit: maxCompared}
+}
+
+// has reports whether entry i, which has i others after it, is a message.
+func (l *entries) has(i int) bool {
+	for len(l.list) <= i && l.next > 0 {
+		var e entry
+		if l.limit > 0 {
+			e = l.older(l.next)
+		}
+		l.next = e.at
+		l.limit--
+		if e.hash != 0 || e.at == 0 {
+			l.list = append(l.list, e)
+		} else if e.sealed && len(l.list) > 0 {
+			l.list[len(l.list)-1].sealed = true // an item of reasoning belongs to the next item
+		}
+	}
+	return i >= 0 && i < len(l.list) && l.list[i].hash != 0
+}
+
+// get returns entry i, or the start if there is no such message.
+func (l *entries) get(i int) entry {
+	if !l.has(i) {
+		return entry{}
+	}
+	return l.list[i]
+}
+
+// count returns the number of messages.
+func (l *entries) count() int {
+	for l.next > 0 {
+		l.has(len(l.list))
+	}
+	return len(l.list) - 1
+}
+
+// firstReply returns the index of the newest reply from entry i on, or that of the start.
+func (l *entries) firstReply(i int) int {
+	for l.has(i) && !l.list[i].reply {
+		i++
+	}
+	return i
+}
+
+// index returns the indexes of the messages with each hash, in ascending order.
+func (l *entries) index() map[uint64][]int {
+	index := make(map[uint64][]int, l.count())
+	for i := 0; l.has(i); i++ {
+		index[l.list[i].hash] = append(index[l.list[i].hash], i)
+	}
+	return index
+}

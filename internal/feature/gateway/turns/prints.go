@@ -1,0 +1,71 @@
+package turns
+
+import (
+	"hash/maphash"
+	"sync"
+)
+
+// printSlots is the number of fingerprints that a node caches, in 32 bytes each.
+const printSlots = 1 << 18
+
+// Prints caches fingerprints, so that a resent history is hashed in each turn but parsed only once.
+// It holds no text. The zero value is ready for use by any goroutine.
+type Prints struct {
+	mu    sync.Mutex
+	slots []printSlot // an entry replaces any other that has its slot
+}
+
+type printSlot struct {
+	key   uint64
+	print Print
+}
+
+var fingerprinters = sync.Pool{New: func() any { return new(fingerprinter) }}
+
+// Key returns the key under which a caller keeps the fingerprint of the message that v names.
+func Key[T comparable](v T) uint64 { return maphash.Comparable(seed, v) }
+
+// Of returns the fingerprint of a message.
+func (p *Prints) Of(json []byte) Print {
+	key := maphash.Bytes(seed, json)
+	print, ok := p.Get(key)
+	if !ok {
+		f := fingerprinters.Get().(*fingerprinter)
+		print = f.of(json)
+		fingerprinters.Put(f)
+		p.Put(key, print)
+	}
+	return print
+}
+
+// Get returns what Put has stored, if it is still there.
+func (p *Prints) Get(key uint64) (print Print, ok bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.slots == nil || p.slots[key%printSlots].key != key {
+		return Print{}, false
+	}
+	return p.slots[key%printSlots].print, true
+}
+
+// Put stores a fingerprint.
+func (p *Prints) Put(key uint64, print Print) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.slots == nil {
+		p.slots = make([]printSlot, printSlots)
+	}
+	p.slots[key%printSlots] = printSlot{key, print}
+}
+
+// IsReply reports whether the model has written the message, and it is not blank.
+func (p Print) IsReply() bool { return p.reply }
+
+// Chain returns a hash of a list of messages, given that of the list without this last one. It
+// differs between processes.
+func (p Print) Chain(before uint64) uint64 {
+	if p.hash == 0 {
+		return before
+	}
+	return Key([2]uint64{before, p.hash})
+}

@@ -1,0 +1,199 @@
+package turns
+
+import "slices"
+
+// review is a diff of both lists before the point where they part, from the newest message to the
+// oldest. Equal messages pair up, and each gap between two pairs is judged by what it holds.
+
+// review sets Purged, Differs and Omits.
+func (m *matcher) review(at point) {
+	// The gap ends before these: a position in the request, and a place.
+	sentEnd := uint64(m.First) + 1
+	_, placeEnd := m.placesAfter(at.j)
+	placeEnd++
+	m.Differs = m.compacted
+	// Bounded: each round passes at least one sent message.
+	for {
+		next := m.nextPair(at)
+		sent, stored := m.sent.get(next.i), m.stored.get(next.j)
+		if sent.at+1 < sentEnd || next.j > at.j && sent.at > 0 {
+			m.judge(gap{at, next, sent.at + 1, sentEnd, stored.at + 1, placeEnd})
+		}
+		if sent.at == 0 {
+			m.Omits = m.Omits || m.stored.has(at.j)
+			slices.Sort(m.Purged)
+			return
+		}
+		m.Differs = m.Differs || sent.arguments != stored.arguments
+		at = point{next.i + 1, next.j + 1}
+		// Reading the next entries has added the reasoning before these two.
+		m.sent.has(at.i)
+		m.stored.has(at.j)
+		m.Omits = m.Omits || m.stored.list[next.j].sealed && !m.sent.list[next.i].sealed
+		sentEnd, placeEnd = sent.at, stored.at
+	}
+}
+
+// nextPair returns the nearest pair of equal messages from a point backwards, or the start of both
+// lists.
+func (m *matcher) nextPair(at point) point {
+	if !m.sent.has(at.i) {
+		return point{at.i, at.j}
+	}
+	if m.hasCopies(at) {
+		at = m.afterCopies(at)
+	}
+	if m.equal(at) {
+		return at
+	}
+	best := point{m.sent.count(), m.stored.count()}
+	distance := func(p point) int { return p.i - at.i + p.j - at.j }
+	for i := at.i; m.sent.has(i) && i-at.i < distance(best); i++ {
+		places := m.storedWith(m.sent.list[i].hash)
+		k, _ := slices.BinarySearch(places, at.j)
+		if k < len(places) && distance(point{i, places[k]}) < distance(best) {
+			best = point{i, places[k]}
+		}
+	}
+	return best
+}
+
+// gap is what lies between two pairs.
+type gap struct {
+	newer, older        point  // it has the entries from newer on, and before older
+	sentFrom, sentEnd   uint64 // its positions in the request, with those of blank messages
+	placeFrom, placeEnd uint64
+}
+
+// slot is a place of a gap that has or had a message.
+type slot struct {
+	Print
+	purged bool
+}
+
+// judge decides whether the client has changed the messages of a gap.
+func (m *matcher) judge(g gap) {
+	sent := m.sent.list[g.newer.i:g.older.i]
+	sentHashes := map[uint64]bool{}
+	for _, e := range sent {
+		sentHashes[e.hash] = true
+	}
+
+	var slots []slot                                  // live and purged, oldest first
+	stale := map[uint64]bool{}                        // messages that were deleted or replaced through the API
+	var steps, replies, questions, blanks, purged int // the first three count what the client lacks
+	for place := max(g.placeFrom, g.placeEnd-min(g.placeEnd, maxCompared)); place < g.placeEnd; place++ {
+		former, isPurged := m.log.Former(place)
+		if isPurged {
+			slots = append(slots, slot{former, true})
+			purged++
+			continue
+		}
+		stale[former.hash] = true
+		if m.log.Down(place) != place {
+			continue
+		}
+		shown := m.log.Shown(place)
+		if shown.hash == 0 {
+			blanks++
+			continue
+		}
+		slots = append(slots, slot{Print: shown})
+		switch {
+		case sentHashes[former.hash]:
+		case shown.step:
+			steps++
+		case shown.reply:
+			replies++
+		default:
+			questions++
+		}
+	}
+
+	isCopy := make([]bool, len(sent))
+	if purged > 0 {
+		markCopies(sent, slots, isCopy, g.sentFrom == 1)
+		m.dropBlanks(g, sent, blanks)
+	}
+	for k, e := range sent {
+		switch {
+		case isCopy[k]:
+			m.Purged = append(m.Purged, int(e.at)-1)
+		case stale[e.hash]:
+		case steps > 0 && e.reply && !e.step: // the texts around tool calls, as a chat UI shows them
+		default:
+			m.Differs = true
+		}
+	}
+	// A request may begin anywhere in the history.
+	if g.sentFrom > 1 && (questions > 0 || replies > 0 && steps == 0) {
+		m.Differs = true
+	}
+	m.Omits = m.Omits || steps > 0
+}
+
+// markCopies marks the sent messages of a gap that stand where a purged one stood, counted from
+// either end. sent is newest first, and slots oldest first. begins says that the gap begins the
+// request.
+func markCopies(sent []entry, slots []slot, isCopy []bool, begins bool) {
+	// Clients leave out tool steps, and a compaction may keep only the questions.
+	hasReply := slices.ContainsFunc(sent, func(e entry) bool { return e.reply })
+	hidden := func(s slot, e entry) bool { return !s.purged && (s.step && !e.step || s.reply && !hasReply) }
+	next := len(slots) - 1
+	for k, e := range sent {
+		for next >= 0 && hidden(slots[next], e) {
+			next--
+		}
+		isCopy[k] = next >= 0 && slots[next].purged
+		next--
+	}
+	next = 0
+	for k, e := range slices.Backward(sent) {
+		for next < len(slots) && hidden(slots[next], e) {
+			next++
+		}
+		if next < len(slots) && slots[next].purged {
+			// The first message may also be the client's summary.
+			isOther := begins && slots[next].hash != 0 && slots[next].hash != e.hash
+			isCopy[k] = isCopy[k] || !isOther
+		}
+		next++
+	}
+}
+
+// dropBlanks takes the blank messages of a gap for purged ones, such as reasoning, if the request
+// has more of them than the live view.
+func (m *matcher) dropBlanks(g gap, sent []entry, live int) {
+	if int(g.sentEnd-g.sentFrom)-len(sent) <= live {
+		return
+	}
+	for at := g.sentEnd - 1; at >= g.sentFrom; at-- {
+		if len(sent) > 0 && sent[0].at == at {
+			sent = sent[1:]
+		} else {
+			m.Purged = append(m.Purged, int(at)-1)
+		}
+	}
+}
+
+// findRememberedCopies sets Purged for a request that shares no position with the history, such as
+// one for a title. Only the purged messages that the leader remembers can be found.
+func (m *matcher) findRememberedCopies() {
+	last := m.log.Last()
+	first := last - min(last, maxCompared) + 1
+	if m.log.CountPurged(first, last) == 0 {
+		return
+	}
+	remembered := map[uint64]bool{}
+	for place := first; place <= last; place++ {
+		if m.log.CountPurged(place, place) > 0 {
+			former, _ := m.log.Former(place)
+			remembered[former.hash] = true
+		}
+	}
+	for i := m.sent.count() - 1; i >= 0; i-- {
+		if e := m.sent.list[i]; remembered[e.hash] {
+			m.Purged = append(m.Purged, int(e.at)-1)
+		}
+	}
+}
