@@ -1,6 +1,7 @@
 package summarizer
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -141,7 +142,11 @@ func (j *job) summarize(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	size := sizeFor(j.claim.Messages, int(float64(info.TokenBudget)*info.TriggerRatio), j.cfg.OutputTokens)
+	budget := uint64(info.TokenBudget)
+	if j.cfg.Turns != nil {
+		budget = cmp.Or(j.cfg.Turns.TurnBudget(j.due.ID), budget)
+	}
+	size := sizeFor(j.claim.Messages, int(float64(budget)*info.TriggerRatio), j.cfg.OutputTokens)
 	text, err := j.callClaimed(ctx, newPrompt(j.cfg.Prompt, j.claim.Messages, limit, size.target))
 	if err != nil {
 		return err

@@ -47,9 +47,22 @@ type Config struct {
 	Store    *client.Client
 	// Due returns at most so many contexts that can be claimed now, the most urgent first.
 	Due func(most int) []state.Due
+	// Turns knows the contexts that have less room than their token_budget. It may be nil.
+	Turns Turns
 	// Count returns the tokens of a text.
 	Count func(text []byte) int
 	Log   ops.LogFunc
+}
+
+// Turns lists the contexts that need a summary below their own trigger, because the model, the
+// tools or a header leave their gateway turns less room than token_budget.
+type Turns interface {
+	// TurnsDue returns at most so many of them.
+	TurnsDue(most int) []state.Due
+	// TurnBudget returns the room of one of them, and 0 for any other context.
+	TurnBudget(id string) uint64
+	// ForgetTurnBudget removes one until its next turn.
+	ForgetTurnBudget(id string)
 }
 
 // Summarizer schedules the calls of one node.
@@ -120,9 +133,15 @@ func (s *Summarizer) poll() {
 		return
 	}
 	maps.DeleteFunc(s.waiting, func(_ string, until time.Time) bool { return now.After(until) })
-	for _, due := range s.cfg.Due(pollBatch + len(s.running) + len(s.waiting)) {
-		if _, waits := s.waiting[due.ID]; !waits && !s.running[due.ID] {
+	most := pollBatch + len(s.running) + len(s.waiting)
+	all, queued := s.cfg.Due(most), map[string]bool{}
+	if s.cfg.Turns != nil {
+		all = append(s.cfg.Turns.TurnsDue(most), all...)
+	}
+	for _, due := range all {
+		if _, waits := s.waiting[due.ID]; !waits && !s.running[due.ID] && !queued[due.ID] {
 			s.queue = append(s.queue, due)
+			queued[due.ID] = true
 		}
 	}
 }
@@ -141,7 +160,11 @@ func (s *Summarizer) finish(j *job) {
 		if s.failures[id] = (failures{tooLarge: j.failed.tooLarge}); j.failed.tooLarge == 0 {
 			delete(s.failures, id)
 		}
-	case skipped, discarded:
+	case skipped:
+		if s.cfg.Turns != nil {
+			s.cfg.Turns.ForgetTurnBudget(id)
+		}
+	case discarded:
 	default:
 		s.failures[id] = j.failed
 		if !j.held {
