@@ -93,8 +93,16 @@ func (s *Server) serveFeature(ctx *fasthttp.RequestCtx, w *work) {
 	defer check.Stop()
 	for {
 		select {
+		case <-out.reserve:
+			out.reserved <- s.holdStream(ctx, w, out, cancel)
 		case <-out.done:
-			if cancel(); out.err != nil {
+			cancel()
+			if out.slot != nil {
+				out.slot.Release()
+			}
+			if out.err == errNoStream {
+				s.writeNoStream(ctx, w)
+			} else if out.err != nil {
 				s.writeClientError(ctx, w, out.err)
 			} else if s.admit(ctx, w, len(out.body)) {
 				out.copyTo(ctx)

@@ -3,6 +3,7 @@ package httpd
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -11,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/fastpaca/context-store/httpd/stream"
 	"github.com/valyala/fasthttp"
 )
 
@@ -31,6 +33,11 @@ type featureWriter struct {
 	flushes    bool  // Flush has been called
 	broken     error // why the client gets nothing more
 
+	// reserve asks serveFeature for the slot of a stream, and reserved has the result.
+	reserve  chan struct{}
+	reserved chan error
+	slot     *stream.Stream // belongs to serveFeature
+
 	done chan struct{} // closed when the handler has returned err
 	err  error
 }
@@ -47,6 +54,7 @@ func newFeatureWriter(life context.Context) *featureWriter {
 	return &featureWriter{
 		header: http.Header{}, status: http.StatusOK, life: life,
 		flushed: make(chan struct{}), conn: make(chan *flushTarget), done: make(chan struct{}),
+		reserve: make(chan struct{}), reserved: make(chan error, 1),
 	}
 }
 
@@ -67,6 +75,29 @@ func (f *featureWriter) Write(p []byte) (n int, err error) {
 		n, f.broken = f.target.body.Write(p)
 	}
 	return n, f.broken
+}
+
+// errNoStream is the result of ReserveStream if all slots are in use.
+var errNoStream = errors.New("no room for a stream")
+
+// ReserveStream takes the slot that the first Flush would take, so that a handler can find out
+// before it does costly work. The handler returns the error.
+func (f *featureWriter) ReserveStream() error {
+	f.reserve <- struct{}{}
+	return <-f.reserved
+}
+
+// holdStream takes the slot of f's stream, unless it has one. cancel ends the handler's context.
+func (s *Server) holdStream(ctx *fasthttp.RequestCtx, w *work, f *featureWriter, cancel func()) error {
+	if f.slot == nil {
+		client := s.clientOf(ctx)
+		client.Share = s.streamShare(&w.who)
+		f.slot = s.streams.Hold(client, cancel)
+	}
+	if f.slot == nil {
+		return errNoStream
+	}
+	return nil
 }
 
 // Flush implements http.Flusher.
@@ -102,15 +133,13 @@ func (f *featureWriter) copyTo(ctx *fasthttp.RequestCtx) {
 // streamFeature connects a handler that waits in its first Flush to the client. cancel ends the
 // handler's context.
 func (s *Server) streamFeature(ctx *fasthttp.RequestCtx, w *work, f *featureWriter, cancel func()) {
-	client := s.clientOf(ctx)
-	client.Share = s.streamShare(&w.who)
-	slot := s.streams.Hold(client, cancel)
-	if slot == nil {
+	if s.holdStream(ctx, w, f, cancel) != nil {
 		cancel()
 		<-f.done
 		s.writeNoStream(ctx, w)
 		return
 	}
+	client, slot := s.clientOf(ctx), f.slot
 	generates := w.op.feature.Generates
 	if !generates { // a reply that has begun may outlast its token
 		s.bind(w, slot)

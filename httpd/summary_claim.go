@@ -62,7 +62,7 @@ func (s *Server) planClaim(ctx *fasthttp.RequestCtx, w *work, r *shard.Request, 
 	if limit == 0 && !config.Policy.Summarize {
 		return true
 	}
-	through, err := w.window.PlanClaim(&w.view, s.history(ctx, w), cmp.Or(limit, config.TokenBudget))
+	through, err := w.window.PlanClaim(s.ViewForClaim(&w.view), s.history(ctx, w), cmp.Or(limit, config.TokenBudget))
 	r.Cmd = state.EncodePlannedClaim(r.Cmd[:0], w.id, ttlMs, through, w.view.Version)
 	return err == nil
 }

@@ -38,6 +38,10 @@ func (t *turnStart) locate() (ok bool) {
 	}
 	// A gateway of an earlier release has no Mode, and expects the stored window.
 	canReadOwn := t.Mode != "" && t.Mode != turns.Append && !t.Partial
+	// Rejecting it would block every new question here. So the model gets it, and the store does not.
+	if match.Suspect && canReadOwn {
+		out.First, match.Differs = len(t.Input), true
+	}
 	tooMany := len(t.Input)-out.First > turns.MaxInput
 	out.Own = canReadOwn && (t.Own || t.Mode == turns.Record || t.Extends || match.Differs || tooMany)
 	out.Adds = canReadOwn && !out.Own && match.Omits
@@ -105,7 +109,7 @@ func (t *turnStart) rememberInput() {
 	if t.Mode == turns.Append {
 		return
 	}
-	prints, input := &t.s.turns.Prints, t.Input[t.out.First:]
+	prints, input := &t.s.turns.Prints, t.out.Unpurged(t.Input, t.out.First)
 	seq := t.out.LastSeq + 1
 	if t.out.Anchor == 0 && t.Format != "anthropic" || t.out.Displaces {
 		seq += uint64(len(t.Instructions))

@@ -31,12 +31,7 @@ func (t *turnStart) respondOwn(r *window.Request) (ok bool) {
 	if !t.addInstructions(r) {
 		return false
 	}
-	var kept [][]byte
-	for i, m := range t.Input {
-		if _, purged := slices.BinarySearch(t.out.Purged, i); !purged {
-			kept = append(kept, m)
-		}
-	}
+	kept := t.out.Unpurged(t.Input, 0)
 	if len(kept) == 0 && intact {
 		return t.respondAsSent()
 	}

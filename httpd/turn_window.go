@@ -35,7 +35,7 @@ func (t *turnStart) respondWithoutWindow() {
 
 // respond writes the response.
 func (t *turnStart) respond() (ok bool) {
-	input := t.Input[t.out.First:]
+	input := t.out.Unpurged(t.Input, t.out.First)
 	if len(input) > turns.MaxInput && !t.out.Own {
 		writeError(t.ctx, errInvalidMessage, "this turn stores at most "+strconv.Itoa(turns.MaxInput)+" new messages, and has "+
 			strconv.Itoa(len(input))+"; append the older ones with POST /v1/contexts/{id}/messages first")

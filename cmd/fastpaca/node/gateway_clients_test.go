@@ -126,7 +126,7 @@ func TestGatewayPassesThrough(t *testing.T) {
 
 func TestGatewayDeliversAReplyThatIsTooLargeForOneWrite(t *testing.T) {
 	withGateway(t, nil, func(g *gatewayRig) {
-		for id, c := range map[string]struct{ items, bytes, stored int }{"large": {3, 3 << 20, 4}, "many": {1200, 1, 1201}, "one": {1, 20 << 20, 1}} {
+		for id, c := range map[string]struct{ items, bytes, stored int }{"large": {3, 3 << 20, 4}, "many": {1200, 1, 1201}, "one": {1, 9 << 20, 1}} {
 			g.intercept(func(w http.ResponseWriter, _ *http.Request, _ []byte) bool {
 				item := `{"type":"image_generation_call","result":"` + strings.Repeat("A", c.bytes) + `"}`
 				fmt.Fprintf(w, `{"status":"completed","output":[%s]}`, strings.Repeat(","+item, c.items)[1:])
@@ -136,5 +136,23 @@ func TestGatewayDeliversAReplyThatIsTooLargeForOneWrite(t *testing.T) {
 			require.Len(t, jsonscan.List(res.fields.Get("output")), c.items)
 			require.Len(t, g.logged(id, ""), c.stored)
 		}
+	})
+}
+
+func TestGatewayWithATokenForMetadata(t *testing.T) {
+	const key = "the-key-of-the-store"
+	withGateway(t, map[string]string{"FASTPACA_API_KEY": key, "FASTPACA_TOKEN_SECRET": strings.Repeat("s", 32)}, func(g *gatewayRig) {
+		grant := object{"metadata": object{"user": "ann"}, "scopes": []string{"generate"}}
+		ann := *g
+		ann.key = g.ok("POST", "/v1/tokens", grant).fields.Text("token")
+		ann.talk(chatPath, "c", "record", nil, nil, "a", "b")
+		ann.ask(chatPath, "c", "record", nil, "title")
+		contexts := jsonscan.List(g.ok("GET", "/v1/contexts?metadata[user]=ann", nil).fields.Get("contexts"))
+		require.Len(t, contexts, 2)
+		for _, info := range contexts {
+			require.EqualValues(t, 100_000, jsonscan.ParseFields(info).Number("token_budget"))
+		}
+		res := ann.do("POST", chatPath, conversation(chatPath, nil, "a"), "X-Fastpaca-Context", "d", "X-Fastpaca-Settings", `{"metadata":{"user":"bob"}}`)
+		require.Equal(t, 403, res.status)
 	})
 }

@@ -124,6 +124,7 @@ type gatewayRig struct {
 	*limitedProvider
 	t   *testing.T
 	url string
+	key string
 }
 
 // withGateway runs use against a node that has no settings but the upstreams and env.
@@ -134,7 +135,7 @@ func withGateway(t *testing.T, env map[string]string, use func(g *gatewayRig)) {
 	all := map[string]string{"FASTPACA_OPENAI_BASE_URL": up.URL + "/v1", "FASTPACA_ANTHROPIC_BASE_URL": up.URL}
 	maps.Copy(all, env)
 	runServing(t, all, func(url string, _ func()) {
-		g := &gatewayRig{provider, t, url}
+		g := &gatewayRig{provider, t, url, env["FASTPACA_API_KEY"]}
 		require.Eventually(t, func() bool {
 			rules := g.do("GET", "/v1/cluster", nil).fields.Object("rules")
 			return rules != nil && rules.Number("in_force") == rules.Number("newest")
@@ -149,7 +150,7 @@ func (g *gatewayRig) each(name string, test func(g *gatewayRig, path, id string)
 		id := name + strings.ReplaceAll(path, "/", "-")
 		g.t.Run(id, func(t *testing.T) {
 			defer g.intercept(nil)
-			test(&gatewayRig{g.limitedProvider, t, g.url}, path, id)
+			test(&gatewayRig{g.limitedProvider, t, g.url, g.key}, path, id)
 		})
 	}
 }
@@ -186,6 +187,9 @@ func (g *gatewayRig) do(method, path string, body any, headers ...string) gatewa
 	}
 	r, err := http.NewRequest(method, g.url+path, bytes.NewReader(text))
 	require.NoError(g.t, err)
+	if g.key != "" {
+		r.Header.Set("Authorization", "Bearer "+g.key)
+	}
 	for i := 0; i < len(headers); i += 2 {
 		r.Header.Set(headers[i], headers[i+1])
 	}

@@ -19,6 +19,8 @@ const (
 	usageTolerance = 50
 	// maxWriteMessages is the most messages that the store accepts in one write.
 	maxWriteMessages = 1000
+	// maxWriteBytes is the most that a store with default settings may accept in one write.
+	maxWriteBytes = 8 << 20
 )
 
 var errPartlyStored = errors.New("a message is larger than one write may be, and was left out of its turn")
@@ -119,7 +121,7 @@ func (t *turn) checkUnchanged(now turns.State) error {
 func (t *turn) writeAll(ctx context.Context, id, below, incarnation string, body jsonscan.Fields, messages [][]byte) (result error) {
 	key, size := t.key, maxWriteMessages
 	for len(messages) > 0 {
-		size = min(size, len(messages))
+		size = countFitting(messages[:min(size, len(messages))])
 		batch := body.With("messages", jsonscan.AppendList(nil, messages[:size]))
 		err := t.write(ctx, id, below+turns.Guard(incarnation), key, batch)
 		switch {
@@ -133,9 +135,21 @@ func (t *turn) writeAll(ctx context.Context, id, below, incarnation string, body
 		default:
 			below, body, key = "/messages", nil, "turn-"+randomHex(16)
 		}
-		messages = messages[size:]
+		messages, size = messages[size:], maxWriteMessages
 	}
 	return result
+}
+
+// countFitting returns how many messages from the first on have at most maxWriteBytes, at least 1.
+func countFitting(messages [][]byte) int {
+	bytes := 0
+	for i, m := range messages {
+		bytes += len(m)
+		if bytes > maxWriteBytes {
+			return max(i, 1)
+		}
+	}
+	return len(messages)
 }
 
 // write sends one write. The key makes a repetition safe, and that of the turn ends its draft.

@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"net/http"
-	"slices"
 	"strconv"
 
 	"github.com/fastpaca/context-store/client"
@@ -35,18 +34,12 @@ func (g *gateway) beginLinked(r *request, parent *turn) (*turn, error) {
 	want := parent.want
 	want.Linked, want.MustExist, want.Aside, want.Overlapped = true, true, false, false
 	want.Shortened = len(parent.Purged) > 0
-	want.Input, want.From = nil, 0
-	for i, m := range parent.want.Input {
-		if _, purged := slices.BinarySearch(parent.Purged, i); !purged {
-			want.Input = append(want.Input, m)
-		}
-		if i < parent.First {
-			want.From = len(want.Input)
-		}
-	}
+	thread := parent.Unpurged(want.Input, parent.First)
+	want.Input = parent.Unpurged(want.Input, 0)
+	want.From = len(want.Input) - len(thread)
 	t := &turn{store: parent.store, key: parent.key, forks: g.Forks, want: want, settings: inherited(info), parent: info}
 	t.keepsInstructions = parent.keepsInstructions
-	t.id, err = linkedID(info, want.Input[want.From:])
+	t.id, err = linkedID(info, thread)
 	if err != nil {
 		return nil, err
 	}

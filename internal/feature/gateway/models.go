@@ -13,8 +13,9 @@ import (
 )
 
 const (
-	// maxModels bounds the models that a node remembers, and maxModelName their names.
-	maxModels, maxModelName = 1000, 256
+	// maxModels bounds the models that a node remembers, and maxModelKey the bytes of a key.
+	maxModels   = 1000
+	maxModelKey = 1024
 	// limitLife is how long a limit is remembered. A server may come back with a larger context.
 	limitLife = time.Hour
 	// lookUpWait bounds the call to the models route.
@@ -54,7 +55,7 @@ func (m *models) current(key modelKey) rememberedModel {
 
 // update changes what is known of a model.
 func (m *models) update(key modelKey, change func(*capacity)) {
-	if len(key.name)+len(key.betas) > 4*maxModelName {
+	if len(key.name)+len(key.betas) > maxModelKey {
 		return
 	}
 	m.mu.Lock()

@@ -155,10 +155,8 @@ func (t *turn) hold(ctx context.Context) (err error) {
 			t.input = append(t.input, slices.Concat(marked...))
 		}
 	}
-	for i := t.First; i < len(t.want.Input); i++ {
-		if _, purged := slices.BinarySearch(t.Purged, i); !purged {
-			t.input = append(t.input, slices.Clone(t.want.Input[i])) // the request may be much larger
-		}
+	for _, m := range t.Unpurged(t.want.Input, t.First) {
+		t.input = append(t.input, slices.Clone(m)) // the request may be much larger
 	}
 	if t.want.Format == "responses" {
 		t.input, err = withFreshIDs(t.input)

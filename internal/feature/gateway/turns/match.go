@@ -53,8 +53,9 @@ type Result struct {
 	Tentative bool
 	// Single says that a Foreign history has just one exchange, without tool steps.
 	Single bool
-	// Revives says that the new input is a copy of a purged message.
-	Revives bool
+	// Revives says that the newest message is a copy of a purged one. Suspect says that it may be,
+	// and that the leader does not remember the purged one.
+	Revives, Suspect bool
 
 	// Purged are the indexes of the copies of purged messages, in ascending order.
 	Purged []int
@@ -106,7 +107,6 @@ func Match(sent [][]byte, log Log, prints *Prints, o Options) Result {
 
 func (m *matcher) findPoint() (at point, found bool) {
 	if !m.Quotes {
-		m.Revives = m.Record && m.revives(point{m.sent.count(), m.stored.count()})
 		if at, found = m.repeatedInput(); found {
 			return at, true
 		}
@@ -317,7 +317,9 @@ func (m *matcher) extend(at point) point {
 			at.j = m.endOfAnswer(at.j)
 			purged = m.countPurged(at.j)
 		default:
-			m.Revives = m.Revives || purged > 0 && m.Quotes && m.revives(at)
+			if m.Quotes {
+				m.checkInput(at)
+			}
 			return at
 		}
 	}
@@ -362,21 +364,17 @@ func (m *matcher) wasDeleted(e entry) bool {
 	return false
 }
 
-// revives reports whether the input after a point asks a purged question again.
-func (m *matcher) revives(at point) bool {
+// checkInput looks for copies of the messages that were purged at a point among the input after it.
+func (m *matcher) checkInput(at point) {
 	from, to := m.placesAfter(at.j)
-	for place := from; place <= to; place++ {
-		former, purged := m.log.Former(place)
-		if !purged {
-			continue
-		}
-		if former.hash == 0 {
-			// The question is forgotten. A request that drops its live reply most likely repeats it.
-			return at.i > 0 && m.Quotes && m.stored.get(at.j-1).reply
-		}
-		return slices.ContainsFunc(m.sent.list[:at.i], func(e entry) bool { return e.hash == former.hash })
+	if at.i == 0 || m.log.CountPurged(from, to) == 0 {
+		return
 	}
-	return false
+	remembered := m.remembered(from, to)
+	m.Revives = remembered[m.sent.list[0].hash]
+	m.dropRemembered(at.i, remembered)
+	// A request that drops the live reply of a purged question may well repeat that question.
+	m.Suspect = remembered[0] && m.Quotes && at.i <= m.quoted && m.stored.get(at.j-1).reply
 }
 
 // supersedes reports whether the request replaces the stored messages after a point.
@@ -415,7 +413,11 @@ func (m *matcher) describeForeign() {
 	}
 	m.Foreign = m.stored.has(m.stored.firstReply(0))
 	m.Differs = m.stored.has(0)
-	m.findRememberedCopies()
+	// It shares no position with the history, so only copies that the leader remembers are found.
+	last := m.log.Last()
+	remembered := m.remembered(last-min(last, maxCompared)+1, last)
+	m.Revives = m.sent.count() == 1 && remembered[m.sent.list[0].hash]
+	m.dropRemembered(m.sent.count(), remembered)
 	if m.Foreign && !m.stored.has(certain) {
 		hasStep := slices.ContainsFunc(m.stored.list, func(e entry) bool { return e.step })
 		m.Single = !hasStep && m.countQuestions(m.stored.count()) == 1

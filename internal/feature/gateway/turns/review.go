@@ -176,23 +176,26 @@ func (m *matcher) dropBlanks(g gap, sent []entry, live int) {
 	}
 }
 
-// findRememberedCopies sets Purged for a request that shares no position with the history, such as
-// one for a title. Only the purged messages that the leader remembers can be found.
-func (m *matcher) findRememberedCopies() {
-	last := m.log.Last()
-	first := last - min(last, maxCompared) + 1
-	if m.log.CountPurged(first, last) == 0 {
-		return
+// remembered returns the hashes of the purged messages in a range of places. It has 0 for those
+// that the leader has forgotten.
+func (m *matcher) remembered(from, to uint64) map[uint64]bool {
+	if m.log.CountPurged(from, to) == 0 {
+		return nil
 	}
-	remembered := map[uint64]bool{}
-	for place := first; place <= last; place++ {
+	hashes := map[uint64]bool{}
+	for place := from; place <= to; place++ {
 		if m.log.CountPurged(place, place) > 0 {
 			former, _ := m.log.Former(place)
-			remembered[former.hash] = true
+			hashes[former.hash] = true
 		}
 	}
-	for i := m.sent.count() - 1; i >= 0; i-- {
-		if e := m.sent.list[i]; remembered[e.hash] {
+	return hashes
+}
+
+// dropRemembered adds those of the newest n sent messages to Purged that have one of the hashes.
+func (m *matcher) dropRemembered(n int, hashes map[uint64]bool) {
+	for _, e := range slices.Backward(m.sent.list[:n]) {
+		if hashes[e.hash] {
 			m.Purged = append(m.Purged, int(e.at)-1)
 		}
 	}

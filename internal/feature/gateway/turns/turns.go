@@ -177,6 +177,16 @@ type Window struct {
 	Fields []byte `json:"-"`
 }
 
+// Unpurged returns the messages of Request.Input from an index on, without those in Purged.
+func (w *Window) Unpurged(input [][]byte, from int) (kept [][]byte) {
+	for i := from; i < len(input); i++ {
+		if _, purged := slices.BinarySearch(w.Purged, i); !purged {
+			kept = append(kept, input[i])
+		}
+	}
+	return kept
+}
+
 var errMalformed = errors.New("the body of a turn is malformed")
 
 // Encode returns the body of a POST. It has one line each for the scalar fields, the overhead and

@@ -101,7 +101,7 @@ func TestMatch(t *testing.T) {
 		name, stored, sent, fresh string
 		cut                       uint64
 		purged                    []int
-		differs, revives          bool
+		differs, revives, suspect bool
 		Options
 	}{
 		{name: "first turn", sent: "a A b", fresh: "a A b"},
@@ -158,8 +158,9 @@ func TestMatch(t *testing.T) {
 		{name: "purged and compacted", stored: "a A b B x C", sent: "sum c C d", fresh: "d", purged: []int{1}, differs: true},
 		{name: "summary is no copy", stored: "x:a A b B c C", sent: "sum c C d", fresh: "d", differs: true},
 		{name: "purged reasoning", stored: "a x A", sent: "a think A b", fresh: "b", purged: []int{1}},
-		{name: "purged question again", stored: "a A x:b x", sent: "a A b", fresh: "b", revives: true},
-		{name: "forgotten question again", stored: "a A x B", sent: "a A b", fresh: "b", revives: true},
+		{name: "purged question again", stored: "a A x:b x", sent: "a A b", fresh: "b", revives: true, purged: []int{2}},
+		{name: "purged question before a new one", stored: "a A x:b", sent: "a A b c", fresh: "b c", purged: []int{2}},
+		{name: "forgotten question again", stored: "a A x B", sent: "a A b", fresh: "b", suspect: true},
 		{name: "purged first question again", stored: "x:a A", sent: "a", fresh: "a", revives: true, purged: []int{0}, differs: true, Options: Options{Record: true}},
 		{name: "questions and a summary", stored: "env a A b B", sent: "env a b sum", fresh: "sum", differs: true},
 		{name: "with a purged one", stored: "a A x B c C x D", sent: "a b c d sum", fresh: "sum", purged: []int{1, 3}, differs: true},
@@ -170,8 +171,8 @@ func TestMatch(t *testing.T) {
 	} {
 		sent := parse(c.sent)
 		got := Match(sent, newLog(c.stored), &testPrints, c.Options)
-		assert.Equal(t, fmt.Sprintf("%s %d %v %t %t", parse(c.fresh), c.cut, c.purged, c.differs, c.revives),
-			fmt.Sprintf("%s %d %v %t %t", sent[got.First:], got.Cut, got.Purged, got.Differs, got.Revives), c.name)
+		assert.Equal(t, fmt.Sprintf("%s %d %v %t %t %t", parse(c.fresh), c.cut, c.purged, c.differs, c.revives, c.suspect),
+			fmt.Sprintf("%s %d %v %t %t %t", sent[got.First:], got.Cut, got.Purged, got.Differs, got.Revives, got.Suspect), c.name)
 	}
 }
 
