@@ -1,0 +1,211 @@
+package record
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"slices"
+	"strconv"
+)
+
+// The reasons of Record.LeftOut. The others are those of a window's "left_out".
+const (
+	ReasonBudget = "budget"
+	ReasonPolicy = "policy"
+	// ReasonInstructions is that of stored system messages whose place those of the request took.
+	ReasonInstructions = "instructions"
+	// ReasonClient is that of messages which a client with its own history did not send.
+	ReasonClient = "client"
+
+	reasonEdited = "edited"
+)
+
+// maxLeftOut bounds the ranges of Record.LeftOut. Older messages than theirs get no reason.
+const maxLeftOut = 24
+
+// Window is the input of FromWindow.
+type Window struct {
+	// Each visits the messages of the request in their stored form.
+	Each func(visit func(message []byte))
+	// Facts is a JSON object with the fields "segments", "left_out" and "shortened" of a window.
+	Facts []byte
+	// Repeats reports whether the request's instructions repeat a stored system message, whose
+	// place they have taken. It may be nil.
+	Repeats func(seq uint64) bool
+	// Budget becomes Record.Budget.
+	Budget uint64
+	// PolicyIsBudget says that the policy cuts by the budget, which is then the true reason.
+	PolicyIsBudget bool
+	// Before is the last seq of the context. The Inputs new messages of the turn follow it.
+	Before uint64
+	Inputs int
+}
+
+// Pending is the record of a turn that is not stored yet. Nodes exchange it as JSON.
+type Pending struct {
+	Record Record
+	// Before and Inputs are those of Window.
+	Before uint64
+	Inputs int
+}
+
+type span struct {
+	Type   string
+	Reason string
+	From   uint64 `json:"from_seq"`
+	To     uint64 `json:"to_seq"`
+}
+
+// FromWindow returns what the model gets with a window.
+func FromWindow(w Window) *Pending {
+	var facts struct {
+		Segments  []span
+		LeftOut   []span `json:"left_out"`
+		Shortened []struct{ Seq uint64 }
+	}
+	_ = json.Unmarshal(w.Facts, &facts) // package window has written it
+	r := Record{Budget: w.Budget}
+
+	var sent [][2]uint64
+	var messages [][]byte
+	w.Each(func(message []byte) {
+		if seq := seqOf(message); seq > 0 {
+			sent = Seqs(sent).follow(seq)
+			messages = append(messages, message)
+		}
+	})
+	r.Sent = union(sent)
+
+	var shortened [][2]uint64
+	for _, m := range facts.Shortened {
+		shortened = append(shortened, [2]uint64{m.Seq, m.Seq})
+	}
+	r.Shortened = union(shortened)
+
+	absent := facts.LeftOut
+	var repeated [][2]uint64
+	for _, s := range facts.Segments {
+		if s.Type == "summary" {
+			r.Summary = s.To
+			continue
+		}
+		// The window has selected these, so only the request's instructions can displace them.
+		for seq := s.From; seq <= s.To && !r.Sent.Has(seq); seq++ {
+			if w.Repeats != nil && w.Repeats(seq) {
+				repeated = append(repeated, [2]uint64{seq, seq})
+			} else {
+				absent = append(absent, span{Reason: ReasonInstructions, From: seq, To: seq})
+			}
+		}
+	}
+	r.Sent = union(append(repeated, r.Sent...))
+	r.LeftOut = byReason(absent, w.PolicyIsBudget)
+	r.Cut = r.dropsMoreThan(newestRecord(messages))
+	return &Pending{Record: r, Before: w.Before, Inputs: w.Inputs}
+}
+
+// follow appends a seq to ranges of any order.
+func (s Seqs) follow(seq uint64) Seqs {
+	if n := len(s); n > 0 && s[n-1][1]+1 == seq {
+		s[n-1][1] = seq
+		return s
+	}
+	return append(s, [2]uint64{seq, seq})
+}
+
+// seqOf returns the seq of a stored message. It is 0 for summaries, quotations and instructions.
+func seqOf(message []byte) uint64 {
+	rest, ok := bytes.CutPrefix(message, []byte(`{"seq":`))
+	if !ok {
+		return 0
+	}
+	digits, _, _ := bytes.Cut(rest, []byte{','})
+	seq, _ := strconv.ParseUint(string(digits), 10, 64)
+	return seq
+}
+
+// byReason joins neighbors that have the same reason, whatever is between them.
+func byReason(absent []span, policyIsBudget bool) map[string]Seqs {
+	slices.SortFunc(absent, func(a, b span) int { return cmp.Compare(a.From, b.From) })
+	var joined []span
+	for _, s := range absent {
+		if s.Reason == ReasonPolicy && policyIsBudget {
+			s.Reason = ReasonBudget
+		}
+		last := len(joined) - 1
+		switch {
+		case s.Reason == reasonEdited: // the context's edits say so for good
+		case last >= 0 && joined[last].Reason == s.Reason:
+			joined[last].To = s.To
+		default:
+			joined = append(joined, s)
+		}
+	}
+	reasons := map[string]Seqs{}
+	for _, s := range joined[max(len(joined)-maxLeftOut, 0):] {
+		reasons[s.Reason] = append(reasons[s.Reason], [2]uint64{s.From, s.To})
+	}
+	return reasons
+}
+
+// newestRecord returns the record of the turn before, or nil if the messages have none.
+func newestRecord(messages [][]byte) *Record {
+	for _, message := range slices.Backward(messages) {
+		if r := Of(message); r != nil && r.Seq == seqOf(message) {
+			return r
+		}
+	}
+	return nil
+}
+
+// dropsMoreThan reports whether r lacks a message for want of room that an earlier turn had.
+// Without an earlier turn, any such message counts.
+func (r *Record) dropsMoreThan(earlier *Record) bool {
+	dropped := union(slices.Concat(r.LeftOut[ReasonBudget], r.LeftOut[ReasonPolicy]))
+	if earlier == nil {
+		return len(dropped) > 0
+	}
+	for _, had := range earlier.Sent {
+		for _, gone := range dropped {
+			// Bounded: the loop ends at the first seq that is not among those sent.
+			for seq := max(had[0], gone[0]); seq <= min(had[1], gone[1]); seq++ {
+				if !r.Sent.Has(seq) {
+					return true
+				}
+			}
+		}
+	}
+	return false
+}
+
+// Recall notes a quoted message of the turn's context, or of another one if context is not empty.
+func (p *Pending) Recall(context string, seq uint64) {
+	r := &p.Record
+	if context == "" {
+		r.Recalled = union(append(r.Recalled, [2]uint64{seq, seq}))
+		return
+	}
+	if r.RecalledFrom == nil {
+		r.RecalledFrom = map[string]Seqs{}
+	}
+	r.RecalledFrom[context] = union(append(r.RecalledFrom[context], [2]uint64{seq, seq}))
+}
+
+// Complete returns the record of a turn whose write follows the seq last, and has so many inputs and
+// outputs. Others may have appended since the window was built. Inputs beyond those of the window
+// are the instructions of a first turn: they come first, and were sent too.
+func (p *Pending) Complete(reply Reply, last uint64, inputs, outputs int) *Record {
+	instructions := uint64(max(inputs-p.Inputs, 0))
+	n := &Numbering{}
+	n.add(1, p.Before, 1)
+	n.add(p.Before+1, p.Before+uint64(p.Inputs), last+instructions+1)
+	n.index()
+
+	r := n.translate(&p.Record)
+	if instructions > 0 {
+		r.Sent = union(append(r.Sent, [2]uint64{last + 1, last + instructions}))
+	}
+	r.Seq = last + uint64(inputs+outputs)
+	r.Reply = reply
+	return r
+}
