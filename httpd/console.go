@@ -15,6 +15,10 @@ func (s *Server) serveConsole(ctx *fasthttp.RequestCtx, w *work, path []byte) bo
 	if s.cfg.NoConsole || w.forwarded || w.local || !ctx.IsGet() && !ctx.IsHead() {
 		return false
 	}
+	if string(path) == consoleAccessPath {
+		serveConsoleAccess(ctx, w)
+		return true
+	}
 	page := console.Find(string(path))
 	asked, r := &ctx.Request.Header, &ctx.Response
 	if page == nil || page.Policy != "" && !bytes.Contains(asked.PeekBytes(headerAccept), []byte("text/html")) {

@@ -46,33 +46,48 @@ export async function send(path, init = {}) {
 }
 
 /**
- * Calls the API and returns the answer's JSON. A 401 also asks for the key.
+ * Calls the API and returns the text of the response. A 401 also asks for the key.
  * @param {string} method
  * @param {string} path
  * @param {unknown} [body]
  * @param {AbortSignal} [signal]
- * @returns {Promise<any>}
+ * @param {Record<string, string>} [headers]
  */
-export async function call(method, path, body, signal) {
+async function callForText(method, path, body, signal, headers = {}) {
   const limit = AbortSignal.timeout(requestTimeout);
   const response = await send(path, {
     method,
     signal: signal ? AbortSignal.any([signal, limit]) : limit,
-    headers: body === undefined ? {} : { 'Content-Type': 'application/json' },
+    headers: body === undefined ? headers : { ...headers, 'Content-Type': 'application/json' },
     body: body === undefined ? undefined : JSON.stringify(body),
   });
   const text = await response.text();
-  let answer;
-  try {
-    answer = text ? JSON.parse(text) : undefined;
-  } catch {
-    answer = { message: `The response is not JSON (status ${response.status}). Is there a proxy in between?` };
-    if (response.ok) throw new ApiError(response.status, answer);
-  }
-  if (response.ok) return answer;
-  if (response.status === 401) window.dispatchEvent(new CustomEvent('key-wanted', { detail: answer?.message }));
-  throw new ApiError(response.status, answer);
+  if (response.ok) return text;
+  if (response.status === 401) window.dispatchEvent(new Event('key-wanted'));
+  throw new ApiError(response.status, parse(text, response.status));
 }
+
+/**
+ * @param {string} text
+ * @param {number} status
+ */
+function parse(text, status) {
+  try {
+    return text ? JSON.parse(text) : undefined;
+  } catch {
+    throw new ApiError(status, { message: `The response is not JSON (status ${status}). Is there a proxy in between?` });
+  }
+}
+
+/**
+ * Calls the API and returns the JSON of the response.
+ * @param {Parameters<typeof callForText>} request
+ * @returns {Promise<any>}
+ */
+export const call = async (...request) => parse(await callForText(...request), 200);
+
+/** @param {string} path */
+export const getText = path => callForText('GET', path);
 
 /**
  * @param {string} path
@@ -82,17 +97,3 @@ export const get = (path, signal) => call('GET', path, undefined, signal);
 
 /** @param {string} id */
 export const contextPath = id => '/v1/contexts/' + encodeURIComponent(id);
-
-/**
- * Returns what a token allows, from its own text; undefined for an API key. The server decides.
- * @returns {{contexts?: string[], metadata?: Record<string, string>} | undefined}
- */
-export function claims() {
-  const part = key.get().split('.')[1];
-  try {
-    const binary = atob(part.replace(/-/g, '+').replace(/_/g, '/'));
-    return JSON.parse(new TextDecoder().decode(Uint8Array.from(binary, c => c.charCodeAt(0))));
-  } catch {
-    return undefined;
-  }
-}

@@ -49,7 +49,8 @@ function part(block) {
 }
 
 /**
- * The element of a message. Its ".why" is for the reason why the model does not get it.
+ * The element of a message. Its ".why" is for the reason why the model does not get it, and its
+ * ".ask" for the button that selects a reply.
  * @param {any} message
  * @param {(() => void) | undefined} open Shows its details; undefined for a summary.
  * @returns {HTMLElement}
@@ -61,7 +62,7 @@ export function bubble(message, open) {
   return el('article', { class: 'message', 'data-role': open ? role : 'summary', 'data-seq': message.seq },
     el('header', { class: 'meta' }, el('b', {}, open ? foreign(role) : ['summary, as ', foreign(role)]),
       el('time', { datetime: message.inserted_at }, clock(message.inserted_at)),
-      el('span', {}, `${compact(message.token_count ?? 0)} tokens`), el('span', { class: 'why' }),
+      el('span', { class: 'wide' }, `${compact(message.token_count ?? 0)} tokens`), el('span', { class: 'why' }), el('span', { class: 'ask' }),
       open && el('button', { class: 'link', onclick: open, 'aria-label': `Details of message ${message.seq}` }, `#${message.seq}`)),
     parts.map(part));
 }

@@ -1,6 +1,7 @@
 // The bar and the slider that answer "what would the model get with 8k?"
 
 import { compact, count, el, put, svg } from './dom.js';
+import { expectsSummaries } from './reasons.js';
 
 const smallest = 100;
 const largest = 2_000_000; // tokens; larger than any model's context
@@ -27,19 +28,20 @@ export class Budget extends HTMLElement {
   constructor() {
     super();
     this.own = 8000;
-    this.trigger = 0.7;
     /** @type {number | undefined} */
     this.budget = undefined;
     this.slider = el('input', { type: 'range', min: 0, max: steps, 'aria-label': 'Budget in tokens', oninput: () => this.choose(toTokens(Number(this.slider.value))) });
     this.number = el('input', { type: 'number', min: 1, max: largest, step: 1, inputmode: 'numeric', 'aria-label': 'Budget in tokens, exactly', onchange: () => this.choose(Number(this.number.value)) });
     this.back = el('button', { class: 'link', onclick: () => this.choose(undefined) });
+    this.save = el('button', { hidden: true }, 'Use this budget…');
+    this.maySave = false;
     this.bar = el('div', { class: 'meter' });
     this.facts = el('p', { class: 'dim facts' });
   }
 
   connectedCallback() {
     put(this, this.bar, el('div', { class: 'tools' },
-      el('span', { class: 'question' }, 'What if the budget were'), this.slider, this.number, el('span', {}, 'tokens?'), this.back), this.facts);
+      el('span', { class: 'question' }, 'What if the budget were'), this.slider, this.number, el('span', {}, 'tokens?'), this.back, this.save), this.facts);
     this.show();
   }
 
@@ -61,6 +63,7 @@ export class Budget extends HTMLElement {
     this.number.value = String(this.tokens);
     put(this.back, `Back to ${count(this.own)}`);
     this.back.hidden = this.budget === undefined;
+    this.save.hidden = this.budget === undefined || !this.maySave;
   }
 
   /** @param {import('./window.js').Window} window */
@@ -68,17 +71,19 @@ export class Budget extends HTMLElement {
     const scale = Math.max(this.tokens, window.used) / 100;
     const width = (/** @type {number} */ tokens) => Math.max(0, Math.min(100, tokens / scale));
     const stable = window.messageTokens ? window.used * (window.stableTokens / window.messageTokens) : 0;
-    const trigger = this.tokens * this.trigger;
+    const trigger = this.tokens * window.context.trigger_ratio;
+    // Under the policy budget, nothing happens at the trigger.
+    const event = expectsSummaries(window.context) ? 'summary due' : window.context.policy.strategy !== 'budget' && 'the policy cuts';
     put(this.bar, svg('svg', {
       viewBox: '0 0 100 10', preserveAspectRatio: 'none', role: 'img',
-      'aria-label': `${count(window.used)} of ${count(this.tokens)} tokens are used. A summary is due above ${count(Math.round(trigger))}.`,
+      'aria-label': `${count(window.used)} of ${count(this.tokens)} tokens are used.${event ? ` Above ${count(Math.round(trigger))}: ${event}.` : ''}`,
     },
     svg('rect', { class: 'all', width: width(this.tokens), height: 10 }),
     svg('rect', { class: window.used > this.tokens ? 'over' : 'used', width: width(window.used), height: 10 }),
     svg('rect', { class: 'stable', width: width(stable), height: 10 }),
-    svg('rect', { class: 'trigger', x: width(trigger) - 0.15, width: 0.3, height: 10 })),
+    event && svg('rect', { class: 'trigger', x: width(trigger) - 0.15, width: 0.3, height: 10 })),
     el('p', { class: 'dim', 'aria-hidden': 'true' }, el('span', {}, `${count(window.used)} of ${count(this.tokens)} tokens`),
-      el('span', {}, `│ summary due at ${compact(trigger)}`)));
+      event && el('span', {}, `│ ${event} at ${compact(trigger)}`)));
     put(this.facts, window.stable
       ? [`The first ${window.stable === 1 ? 'message stays' : count(window.stable) + ' messages stay'} the same in the next requests. `,
         `With a prompt cache this input costs about ${Math.max(1, Math.round(window.price * 100))}% of its full price.`]

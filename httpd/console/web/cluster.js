@@ -1,5 +1,6 @@
 // The cluster: is it well, who does the work, and take a node out of it.
 
+import { may } from './access.js';
 import { call, get, send } from './api.js';
 import { Chart } from './chart.js';
 import { openDialog } from './details.js';
@@ -115,7 +116,7 @@ export class Cluster extends HTMLElement {
         el('p', {}, el('span', { class: 'chip ' + state }, state), node.self && el('span', { class: 'chip' }, 'serves this page')),
         state === 'removed' ? el('p', {}, 'It is empty: stop it. To join again it needs an empty data directory.') : el('dl', {}, [['Address', node.address], ['Leads', `${node.leading} of ${shards} shards`], ['Replicas', count(node.replicas)], ['Lag', some(lag, 'entry').replace('entrys', 'entries')]]
           .map(([name, value]) => el('div', {}, el('dt', {}, name), el('dd', {}, foreign(value))))),
-        nodes.length > 1 && state !== 'removed' && (state === 'draining'
+        may.drain && nodes.length > 1 && state !== 'removed' && (state === 'draining'
           ? el('button', { 'data-node': node.name, onclick: () => this.change(node.name, 'undrain') }, 'Undrain')
           : el('button', { 'data-node': node.name, onclick: () => this.drain(node.name) }, 'Drain…')));
     }));

@@ -1,15 +1,18 @@
 // A conversation: its history on the left, and on the right what the model gets of it.
 
+import { may } from './access.js';
 import { ApiError, contextPath, get } from './api.js';
 import { Budget } from './budget.js';
 import { showMessage, showRequest } from './details.js';
-import { clock, compact, count, el, foreign, notice, put, svg } from './dom.js';
+import { clock, compact, count, el, foreign, isNarrow, notice, put, svg } from './dom.js';
 import { Follower } from './follow.js';
+import { jump } from './jump.js';
 import { Log } from './log.js';
-import { actions, titleOf, views } from './manage.js';
+import { changeBudget, controls, titleOf, views } from './manage.js';
 import { Rows } from './rows.js';
+import { gone, nthShown, shownThrough, size } from './seqs.js';
 import { getMessages } from './text.js';
-import { Window, reasons } from './window.js';
+import { Window } from './window.js';
 
 /** @typedef {import('./text.js').Preview} Preview */
 /** @typedef {{text: string, ended?: string}} Draft */
@@ -43,6 +46,11 @@ export class Conversation extends HTMLElement {
     this.rows = new Rows();
     this.budget = new Budget();
     this.turn = 0;
+    // LangGraph's saver writes several records for each message, and removes them from the live view.
+    this.langGraph = false;
+    this.showsRecords = false;
+    /** @type {import('./seqs.js').Seqs} The messages that get no row. */
+    this.concealed = [];
   }
 
   async connectedCallback() {
@@ -74,13 +82,34 @@ export class Conversation extends HTMLElement {
     const turn = ++this.turn;
     const [context, answer] = await Promise.all([
       get(`${contextPath(this.id_)}?edits=true`), getMessages(`${contextPath(this.id_)}/context?explain=true${budget}`)]);
+    this.langGraph ||= await this.isLangGraph(context, answer);
     if (turn !== this.turn) return;
     this.context = context;
     this.log.last = Math.max(this.log.last, context.last_seq);
     this.places = new Map((context.edits?.moved ?? []).map((/** @type {[number, number]} */ [place, seq]) => [seq, place]));
-    this.window = new Window(answer);
+    this.window = new Window(answer, context, this.budget.budget);
     this.budget.own = context.token_budget;
-    this.budget.trigger = context.trigger_ratio;
+    this.budget.maySave = may.write && context.status === 'active';
+    if (this.budget.budget === context.token_budget) this.budget.budget = undefined;
+  }
+
+  /**
+   * @param {any} context
+   * @param {any} answer Its window.
+   */
+  async isLangGraph(context, answer) {
+    if (answer.messages.length || !context.edits) return answer.messages.some((/** @type {any} */ message) => message.metadata?.langgraph);
+    // A graph without a channel for messages has only records.
+    const { messages } = await get(`${contextPath(this.id_)}/messages?from_seq=-1`);
+    return messages[0]?.role === 'langgraph';
+  }
+
+  /**
+   * How many of the messages up to a seq have a row.
+   * @param {number} seq
+   */
+  rowsThrough(seq) {
+    return shownThrough(this.concealed, seq);
   }
 
   build() {
@@ -92,6 +121,7 @@ export class Conversation extends HTMLElement {
     this.map = el('div', { class: 'map' });
     this.legend = el('div', { class: 'legend' });
     this.budget.addEventListener('change', () => this.refreshSoon(80));
+    this.budget.save.addEventListener('click', () => changeBudget(this.context, () => this.refresh(), this.budget.tokens));
 
     this.newer = el('button', { class: 'newer', hidden: true, onclick: () => this.rows.focusRow(this.rows.count - 1) }, 'New below ↓');
 
@@ -102,11 +132,12 @@ export class Conversation extends HTMLElement {
     this.rows.onview = (from, to) => this.view(from, to);
 
     put(this, el('header', { class: 'title' }, el('div', {}, this.heading, this.chips), el('div', { class: 'tools' }, views(this.id_, 'Window'), this.state,
-      actions(() => this.context, () => this.refresh()))),
+      controls(() => this.context, () => this.refresh()))),
     el('section', { class: 'panel', 'aria-label': 'What the model gets' },
       el('div', { class: 'spread' }, this.sentence, el('button', { onclick: () => showRequest(this.id_, this.budget.budget) }, 'See the request')),
-      this.problem, this.budget),
-    this.map, this.legend,
+      // On a phone the messages need the room.
+      this.problem, el('details', { class: 'what-if', open: !isNarrow() }, el('summary', {}, 'Try another budget'), this.budget)),
+    this.map, el('div', { class: 'spread below' }, this.legend, jump(seq => this.go(seq))),
     el('div', { class: 'heads', 'aria-hidden': 'true' }, el('span', {}, 'History'), el('span', {}, 'What the model gets')),
     this.newer, this.rows);
     this.show();
@@ -123,7 +154,8 @@ export class Conversation extends HTMLElement {
       context.status !== 'active' && el('span', { class: 'chip edited' }, 'deleted'),
       window.wantsSummary && el('span', { class: 'chip budget' }, 'needs a summary'),
       window.overBudget && el('span', { class: 'chip incomplete' }, 'over its budget'));
-    put(this.sentence, window.sentence(this.log.last));
+    this.concealed = this.langGraph && !this.showsRecords ? gone(context) : [];
+    put(this.sentence, window.sentence(this.rowsThrough(this.log.last)));
     put(this.problem);
     this.budget.show();
     this.budget.draw(window);
@@ -134,7 +166,7 @@ export class Conversation extends HTMLElement {
   recount() {
     const end = this.rows.atEnd;
     const before = this.rows.count;
-    this.rows.count = this.log.last + (this.window?.extras.length ?? 0) + this.drafts.size;
+    this.rows.count = this.rowsThrough(this.log.last) + (this.window?.extras.length ?? 0) + this.drafts.size;
     if (before && this.rows.count > before && !end) this.newer.hidden = false;
     this.rows.classList.toggle('none', !this.rows.count);
     this.rows.refresh();
@@ -145,25 +177,37 @@ export class Conversation extends HTMLElement {
    * The whole history as one strip, and the reasons with their numbers. Both lead to the messages.
    */
   drawMap() {
-    const { last } = this.log;
-    const runs = this.window?.runs(last) ?? [];
-    /** @type {Map<string, {length: number, to: number}>} */
+    const window = /** @type {Window} */ (this.window);
+    const rows = this.rowsThrough(this.log.last);
+    /** @type {Map<string | undefined, {length: number, to: number}>} */
     const totals = new Map();
-    for (const run of runs) {
-      const total = totals.get(run.reason ?? 'given') ?? { length: 0, to: 0 };
-      totals.set(run.reason ?? 'given', { length: total.length + run.to - run.from + 1, to: run.to });
+    const pieces = [];
+    let x = 0;
+    for (const run of window.runs(this.log.last)) {
+      if (run.reason === 'edited' && this.concealed.length) continue;
+      const width = run.to - run.from + 1;
+      pieces.push(svg('rect', { class: window.explain(run.reason).tone, x, width, height: 12 }));
+      totals.set(run.reason, { length: (totals.get(run.reason)?.length ?? 0) + width, to: run.to });
+      x += width;
     }
     this.frame = svg('rect', { class: 'frame', height: 12 });
-    put(this.map, last > 0 && svg('svg', {
-      viewBox: `0 0 ${last} 12`, preserveAspectRatio: 'none', 'aria-hidden': 'true',
+    put(this.map, rows > 0 && svg('svg', {
+      viewBox: `0 0 ${rows} 12`, preserveAspectRatio: 'none', 'aria-hidden': 'true',
       onclick: (/** @type {MouseEvent} */ event) => {
         const box = this.map.getBoundingClientRect();
-        this.go(Math.ceil(((event.clientX - box.left) / box.width) * last));
+        this.go(nthShown(this.concealed, Math.ceil(((event.clientX - box.left) / box.width) * rows)));
       },
-    }, runs.map(run => svg('rect', { class: run.reason ?? 'given', x: run.from - 1, width: run.to - run.from + 1, height: 12 })), this.frame));
+    }, pieces, this.frame));
+    const toggle = () => {
+      this.showsRecords = !this.showsRecords;
+      this.show();
+      this.legend.lastChild.focus();
+    };
     put(this.legend, [...totals].map(([reason, total]) => el('button', {
-      class: 'chip ' + reason, title: 'Go to the newest', onclick: () => this.go(total.to),
-    }, `${count(total.length)} ${reason === 'given' ? 'for the model' : reasons[/** @type {import('./window.js').Reason} */ (reason)].label}`)));
+      class: 'chip ' + window.explain(reason).tone, title: 'Go to the newest', onclick: () => this.go(total.to),
+    }, `${count(total.length)} ${window.explain(reason).label}`)),
+    this.langGraph && el('button', { class: 'link', onclick: toggle },
+      `${this.showsRecords ? 'Hide' : 'Show'} ${count(size(gone(this.context)))} LangGraph records and replaced messages`));
   }
 
   /**
@@ -177,11 +221,11 @@ export class Conversation extends HTMLElement {
     let low = 0;
     for (let high = extras.length; low < high;) {
       const middle = (low + high) >> 1;
-      if (extras[middle].after + middle < index) low = middle + 1;
+      if (this.rowsThrough(extras[middle].after) + middle < index) low = middle + 1;
       else high = middle;
     }
-    if (low < extras.length && extras[low].after + low === index) return { extra: extras[low] };
-    const seq = index - low + 1;
+    if (low < extras.length && this.rowsThrough(extras[low].after) + low === index) return { extra: extras[low] };
+    const seq = nthShown(this.concealed, index - low + 1);
     if (seq <= this.log.last) return { seq };
     const draft = [...this.drafts][seq - this.log.last - 1];
     return draft && { draft };
@@ -189,12 +233,12 @@ export class Conversation extends HTMLElement {
 
   /** @param {number} seq */
   indexOf(seq) {
-    return seq - 1 + (this.window?.extras.filter(extra => extra.after < seq).length ?? 0);
+    return this.rowsThrough(seq - 1) + (this.window?.extras.filter(extra => extra.after < seq).length ?? 0);
   }
 
   /** @param {number} seq */
   go(seq) {
-    this.rows.focusRow(this.indexOf(seq));
+    this.rows.focusRow(Math.min(this.indexOf(Math.min(seq, this.log.last + 1)), this.rows.count - 1));
   }
 
   /**
@@ -203,10 +247,10 @@ export class Conversation extends HTMLElement {
    */
   view(from, to) {
     const extras = this.window?.extras.length ?? 0;
-    this.log.view(from - extras + 1, to + 1);
+    this.log.view(nthShown(this.concealed, from - extras + 1), nthShown(this.concealed, to + 1));
     if (to >= this.rows.count) this.newer.hidden = true;
     this.frame?.setAttribute('x', String(from));
-    this.frame?.setAttribute('width', String(Math.max(0, Math.min(to, this.log.last) - from)));
+    this.frame?.setAttribute('width', String(Math.max(0, Math.min(to, this.rowsThrough(this.log.last)) - from)));
   }
 
   /**
@@ -243,18 +287,19 @@ export class Conversation extends HTMLElement {
    */
   fillMessage(row, seq) {
     const message = this.log.get(seq);
-    const reason = this.window?.reason(seq);
-    const given = this.window?.messages.get(seq);
+    const window = /** @type {Window} */ (this.window);
+    const fate = window.explain(window.reason(seq));
+    const given = window.messages.get(seq);
     const place = this.places.get(seq);
-    row.classList.add(reason ?? 'given');
+    row.classList.add(fate.tone);
     put(row, el('div', { role: 'cell', class: 'cell' },
-      el('button', { tabindex: -1, class: 'open', onclick: () => showMessage(this.id_, seq, this.window, next => this.go(next)) },
+      el('button', { tabindex: -1, class: 'open', onclick: () => showMessage(this.id_, seq, fate, next => this.go(next)) },
         el('span', { class: 'meta' }, el('span', { class: 'seq' }, count(seq)), message && [el('b', { class: 'role ' + message.role }, foreign(message.role)),
           el('span', {}, `${compact(message.tokens)} tokens`), el('time', { datetime: message.at }, clock(message.at)),
           place && el('span', {}, `replaces ${count(place)}`)]),
         el('span', { class: 'text' }, message ? line(message) : '…'))),
-    el('div', { role: 'cell', class: 'cell window' }, reason
-      ? el('span', { class: 'chip ' + reason, title: reasons[reason].why }, reasons[reason].label)
+    el('div', { role: 'cell', class: 'cell window' }, !fate.given
+      ? el('span', { class: 'chip ' + fate.tone, title: fate.why }, fate.label)
       : given ? [this.head(given.message.role, given.message, given.stable), el('div', { class: 'text' }, line(given.message))]
         : el('span', { class: 'dim' }, '…')));
   }
@@ -287,6 +332,7 @@ export class Conversation extends HTMLElement {
         return this.recount();
       case 'message':
         this.drafts.delete(event.draft);
+        if (this.concealed.length) break; // it may be a record, which the next read tells
         // An event has no blocks. The log reads the message when its row is in view.
         this.log.last = Math.max(this.log.last, event.seq);
         return this.recount();

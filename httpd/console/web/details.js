@@ -3,7 +3,6 @@
 import { address, contextPath, get, key } from './api.js';
 import { bytes, clock, copy, count, el, foreign, json, put } from './dom.js';
 import { blocks, getMessages, roleOf } from './text.js';
-import { reasons } from './window.js';
 
 const firstPieces = 2;        // of a text; a button shows the rest
 const pieceLength = 20_000;   // characters: a browser lays out one block of 1 MB for seconds
@@ -93,23 +92,23 @@ async function partners(id, seq, own) {
  * Shows a message in full, with the reason why the model does not get it.
  * @param {string} id
  * @param {number} seq
- * @param {import('./window.js').Window | undefined} window
+ * @param {import('./reasons.js').Fate | undefined} fate
  * @param {(seq: number) => void} go Called when the dialog closes, with the message to go on from.
+ * @param {number} [reply] The reply that fate is about; undefined for the current window.
  */
-export async function showMessage(id, seq, window, go) {
+export async function showMessage(id, seq, fate, go, reply) {
   const body = el('div', { class: 'scroll', tabindex: 0 }, 'Loading…');
   const dialog = openDialog(`Message ${count(seq)}`, body);
   let next = seq;
   dialog.addEventListener('close', () => go(next));
   try {
     const { messages: [message] } = await getMessages(`${contextPath(id)}/messages?from_seq=${seq}&limit=1`);
-    const reason = window?.reason(seq);
+    const given = reply ? `The model got it for reply #${reply}. ` : 'The model gets this message. ';
     const own = blocks(message);
     const raw = JSON.stringify(message);
     put(body,
-      el('p', { class: 'fate ' + (reason ?? 'given') }, reason
-        ? [el('strong', {}, `Left out: ${reasons[reason].label}. `), reasons[reason].why]
-        : el('strong', {}, 'The model gets this message.')),
+      fate && el('p', { class: 'fate ' + fate.tone },
+        el('strong', {}, fate.given ? given : `Left out${reply ? ` of reply #${reply}` : ''}: ${fate.label}. `), fate.why, ' ', fate.remedy),
       el('p', { class: 'dim' }, foreign(roleOf(message)), ` · ${count(message.token_count ?? 0)} tokens · ${clock(message.inserted_at)} · ${bytes(raw.length)}`,
         message.id && [' · id ', foreign(String(message.id))]),
       own.length ? own.map(showBlock) : el('p', { class: 'dim' }, 'It has no text.'),

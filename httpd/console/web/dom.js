@@ -57,6 +57,9 @@ export function put(node, ...children) {
  */
 export const foreign = (text, className) => el('bdi', { class: className }, text);
 
+/** Whether the screen is that of a phone, as style.css has it. */
+export const isNarrow = () => matchMedia('(max-width: 46rem)').matches;
+
 const whole = new Intl.NumberFormat('en');
 const short = new Intl.NumberFormat('en', { notation: 'compact', maximumFractionDigits: 1 });
 

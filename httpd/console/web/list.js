@@ -1,9 +1,11 @@
 // All conversations: search by id, metadata and words, the most recently updated first.
 
-import { ApiError, claims, contextPath, get } from './api.js';
+import { may } from './access.js';
+import { ApiError, contextPath, get } from './api.js';
 import { actions, titleOf } from './manage.js';
 import { ago, compact, el, foreign, put, some } from './dom.js';
 import { Hits } from './hits.js';
+import { gone, size } from './seqs.js';
 import { getMessages, preview } from './text.js';
 
 const pageLength = 50;
@@ -43,8 +45,7 @@ export class List extends HTMLElement {
 
   connectedCallback() {
     document.title = 'Conversations · Fastpaca';
-    const given = claims();
-    if (given?.metadata && !this.search) this.search = Object.entries(given.metadata).map(([name, value]) => `${name}=${JSON.stringify(String(value))}`).join(' ');
+    if (may.metadata && !this.search) this.search = Object.entries(may.metadata).map(([name, value]) => `${name}=${JSON.stringify(String(value))}`).join(' ');
     this.field = el('input', {
       type: 'search', value: this.search, 'aria-label': 'Search by words, id or metadata', placeholder: 'Words, an id, or metadata such as customer=17',
       autocomplete: 'off', spellcheck: 'false', autocapitalize: 'off', 'aria-keyshortcuts': '/', oninput: () => this.type(),
@@ -101,7 +102,7 @@ export class List extends HTMLElement {
     const turn = ++this.turn;
     const query = toQuery(this.field.value);
     const hits = anew ? this.hits.search(wordsOf(this.field.value), query) : undefined;
-    const own = claims()?.contexts;
+    const own = may.contexts;
     if (own) {
       this.showOwn(own);
       return;
@@ -146,11 +147,27 @@ export class List extends HTMLElement {
         context.status !== 'active' && el('span', { class: 'chip edited' }, 'deleted'),
         metadata.slice(0, 4).map(([name, value]) => el('button', { class: 'tag', title: 'Search for this', onclick: () => this.filter(name, String(value)) }, foreign(`${name}=${String(value).slice(0, 40)}`))),
         title === context.id && context.last_seq > 0 && this.firstWords(context.id)),
-      el('span', { class: 'dim' }, some(context.last_seq, 'message')),
+      this.length(context),
       el('span', { class: 'fill' }, el('meter', { min: 0, max: 1, high: context.trigger_ratio, optimum: 0, value: full, 'aria-label': `Window ${Math.round(full * 100)}% full` }),
         el('span', { class: 'dim' }, `${compact(context.used_tokens)} of ${compact(context.token_budget)}`)),
       el('time', { class: 'dim', datetime: context.updated_at, title: context.updated_at }, ago(context.updated_at)),
       el('div', { class: 'tools' }, actions(() => context, () => this.load(true))));
+  }
+
+  /**
+   * The number of messages that people see. The log also has replaced ones and LangGraph's records,
+   * so for a conversation with edits the element is filled later.
+   * @param {any} context
+   */
+  length(context) {
+    const node = el('span', { class: 'dim' }, !context.edited && some(context.last_seq, 'message'));
+    if (!context.edited) return node;
+    this.previews = this.previews.then(async () => {
+      if (!node.isConnected) return;
+      const now = await get(contextPath(context.id) + '?edits=true');
+      put(node, some(now.last_seq - size(gone(now)), 'message'));
+    }).catch(() => undefined); // the row is usable without it
+    return node;
   }
 
   /**

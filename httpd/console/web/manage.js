@@ -1,8 +1,11 @@
-// What people do with a conversation: rename, delete, restore, purge.
+// What people do with a conversation: rename, change its budget, export, delete, restore, purge.
 
-import { call, contextPath } from './api.js';
+import { may } from './access.js';
+import { call, contextPath, get } from './api.js';
 import { openDialog } from './details.js';
-import { el, foreign, notice } from './dom.js';
+import { count, el, foreign, isNarrow, notice } from './dom.js';
+import { eraseUser, owners } from './erase.js';
+import { exportConversation } from './export.js';
 
 /**
  * People see the title in the metadata, as the tutorial has it.
@@ -16,7 +19,7 @@ export const titleOf = context => (typeof context.metadata?.title === 'string' &
  * @param {string} id
  * @param {'Transcript' | 'Window'} current
  */
-export const views = (id, current) => el('span', { class: 'views' }, [['Transcript', ''], ['Window', '?view=window']].map(([name, query]) => (
+export const views = (id, current) => may.inspect && el('span', { class: 'views' }, [['Transcript', ''], ['Window', '?view=window']].map(([name, query]) => (
   el('a', { href: `#/c/${encodeURIComponent(id)}${query}`, 'aria-current': name === current && 'page' }, name))));
 
 /** The name of the conversation, for those who hear the button alone. @param {() => any} context */
@@ -27,10 +30,57 @@ const hidden = context => el('span', { class: 'heard' }, ' ', titleOf(context())
  * @param {() => any} context
  * @param {() => void} done
  */
-export const actions = (context, done) => [
+export const actions = (context, done) => (may.write ? [
   el('button', { onclick: () => rename(context(), done) }, 'Rename', hidden(context)),
   el('button', { onclick: () => remove(context(), done) }, 'Delete…', hidden(context)),
-];
+] : []);
+
+/**
+ * The buttons and the menu of a conversation that is open. A phone has only the menu.
+ * @param {() => any} context
+ * @param {() => void} done
+ */
+export function controls(context, done) {
+  const buttons = actions(context, done);
+  const items = [
+    ...(isNarrow() ? buttons.splice(0) : []),
+    may.write && context().status === 'active' && el('button', { onclick: () => changeBudget(context(), done) }, 'Change the budget…'),
+    may.inspect && el('button', { onclick: () => exportConversation(context().id) }, 'Export'),
+    may.purge && owners(context()).length > 0 && el('button', { class: 'danger', onclick: () => eraseUser(context()) }, 'Erase the user…'),
+  ].filter(Boolean);
+  const close = () => (node.open = false);
+  /** @type {HTMLDetailsElement} */
+  const node = el('details', {
+    class: 'menu',
+    onkeydown: (/** @type {KeyboardEvent} */ event) => event.key === 'Escape' && close(),
+    // Safari does not focus a button that is clicked, so focus that goes nowhere is no sign.
+    onfocusout: (/** @type {any} */ event) => event.relatedTarget && !node.contains(event.relatedTarget) && !event.relatedTarget.contains(node) && close(),
+  }, el('summary', {}, 'More'), el('div', { onclick: close }, items));
+  return items.length ? [...buttons, node] : buttons;
+}
+
+/**
+ * @param {any} context
+ * @param {() => void} done
+ * @param {number} [suggested]
+ */
+export function changeBudget(context, done, suggested = context.token_budget) {
+  const tokens = el('input', { type: 'number', min: 1, step: 1, inputmode: 'numeric', required: true, value: suggested });
+  const save = async () => {
+    // Without the precondition, a PUT would create a conversation that was purged meanwhile.
+    const { incarnation } = await get(contextPath(context.id) + '?incarnation=true');
+    await call('PUT', `${contextPath(context.id)}?if_incarnation=${encodeURIComponent(incarnation)}`, { token_budget: Number(tokens.value) });
+  };
+  const dialog = openDialog('Change the budget', el('form', {
+    onsubmit: (/** @type {Event} */ event) => {
+      event.preventDefault();
+      attempt(dialog, save, `The budget is ${count(Number(tokens.value))} tokens.`, done);
+    },
+  }, el('label', {}, 'Tokens', tokens), el('p', { class: 'dim' }, `It is ${count(context.token_budget)} now. The next request uses the new one, and no message is lost.`),
+  el('p', { class: 'error', role: 'alert' }), el('div', { class: 'tools' }, el('button', { class: 'main' }, 'Save'))));
+  tokens.focus();
+  tokens.select();
+}
 
 /**
  * Runs a request of a dialog's, and shows there why it fails.
@@ -86,7 +136,7 @@ function remove(context, done) {
         el('button', { class: 'main', onclick: () => attempt(dialog, () => call('POST', path + '/restore'), 'Restored.', done) }, 'Restore')]
       : [el('p', {}, 'It will reject new messages. It stays readable, and you can restore it.'),
         el('button', { class: 'danger', onclick: () => attempt(dialog, () => call('DELETE', path), 'Deleted.', done) }, 'Delete')],
-    el('details', {}, el('summary', {}, 'Erase it permanently'),
+    may.purge && el('details', {}, el('summary', {}, 'Erase it permanently'),
       el('p', {}, 'Purging removes all messages from every node. This cannot be undone.'),
       el('label', {}, 'Type its id to confirm: ', foreign(context.id, 'id'), again), purge),
     el('p', { class: 'error', role: 'alert' }));

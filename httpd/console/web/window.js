@@ -1,20 +1,10 @@
 // The window of a conversation: which messages the model gets, and why it does not get the others.
 
 import { count, some } from './dom.js';
+import { cutsByBudget, expectsSummaries, explain } from './reasons.js';
 import { preview } from './text.js';
 
 /** @typedef {import('./text.js').Preview} Preview */
-
-/** The reasons of the API, in the words of the page. */
-export const reasons = {
-  budget: { label: 'over the budget', why: 'It is older than the messages that fit into the budget.' },
-  policy: { label: 'cut by the policy', why: 'The policy of this conversation has cut it from the window.' },
-  summary: { label: 'in a summary', why: 'A summary or a compaction replaces it.' },
-  edited: { label: 'replaced or removed', why: 'A newer message has replaced it, or it was removed.' },
-  incomplete: { label: 'incomplete', why: 'No model provider accepts it there: a tool call without its result, a result without its call, a reply before the first question, or an empty text.' },
-};
-
-/** @typedef {keyof typeof reasons} Reason */
 
 /**
  * Finds the range that a message is in.
@@ -34,15 +24,23 @@ function rangeOf(ranges, seq) {
 
 /** An answer of GET .../context?explain=true. */
 export class Window {
-  /** @param {any} answer */
-  constructor(answer) {
+  /**
+   * @param {any} answer
+   * @param {any} context
+   * @param {number} [budget] The budget_tokens of the request.
+   */
+  constructor(answer, context, budget = context.token_budget) {
+    this.context = context;
+    this.budget = budget;
     this.version = answer.version;
     this.used = answer.used_tokens;
     this.length = answer.messages.length;
     this.overBudget = Boolean(answer.over_budget);
-    this.wantsSummary = Boolean(answer.needs_compaction);
-    /** @type {{from_seq: number, to_seq: number, reason: Reason}[]} */
+    this.wantsSummary = Boolean(answer.needs_compaction) && expectsSummaries(context);
+    /** @type {{from_seq: number, to_seq: number, reason: string}[]} */
     this.leftOut = answer.left_out ?? [];
+    // The API says "policy" for whatever a policy has cut, also one that only keeps to the budget.
+    for (const range of this.leftOut) if (range.reason === 'policy' && cutsByBudget(context)) range.reason = 'budget';
     /**
      * Messages without a seq, such as summaries, with the seq that they follow.
      * @type {{after: number, message: Preview, stable: boolean}[]}
@@ -73,9 +71,17 @@ export class Window {
     return rangeOf(this.leftOut, seq)?.reason;
   }
 
+  /**
+   * @param {string | undefined} reason Undefined for a message that the model gets.
+   * @returns {import('./reasons.js').Fate}
+   */
+  explain(reason) {
+    return reason ? explain(reason, this.context, this.budget) : { tone: 'given', label: 'for the model', given: true };
+  }
+
   /** The history from its first message to its last, as runs that share their fate. */
   runs(/** @type {number} */ last) {
-    /** @type {{from: number, to: number, reason?: Reason}[]} */
+    /** @type {{from: number, to: number, reason?: string}[]} */
     const runs = [];
     let next = 1;
     for (const range of this.leftOut) {

@@ -1,0 +1,97 @@
+// Erasing a user: a purge of all conversations that share a field of their metadata.
+
+import { ApiError, call } from './api.js';
+import { openDialog } from './details.js';
+import { count, el, foreign, put, some } from './dom.js';
+
+const idsShown = 10;
+const attemptsMax = 100; // one request purges for 3 seconds
+
+/**
+ * The fields of the metadata that can name an owner, the most likely one first.
+ * @param {any} context
+ * @returns {[string, string][]}
+ */
+export function owners(context) {
+  const likely = (/** @type {string} */ name) => Number(/user|owner|customer/i.test(name));
+  return Object.entries(context.metadata)
+    .filter(([name]) => !/^(title$|forked_|fork_|gateway_)/.test(name))
+    // A larger number has lost digits in the browser, and might name somebody else.
+    .filter(([, value]) => (typeof value === 'string' && value !== '') || Number.isSafeInteger(value))
+    .map(([name, value]) => /** @type {[string, string]} */ ([name, String(value)]))
+    .sort((a, b) => likely(b[0]) - likely(a[0]));
+}
+
+/**
+ * Purges until nothing matches, and returns the receipt.
+ * @param {Record<string, string>} metadata
+ */
+async function purgeAll(metadata) {
+  const headers = { 'Idempotency-Key': crypto.getRandomValues(new Uint32Array(4)).join('-') };
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await call('POST', '/v1/purges', { metadata }, undefined, headers);
+    } catch (error) {
+      const unfinished = error instanceof ApiError && error.body?.error === 'raft_timeout';
+      if (!unfinished || attempt === attemptsMax) throw error;
+    }
+  }
+}
+
+/** @param {any} context One conversation of the user. */
+export function eraseUser(context) {
+  const fields = owners(context);
+  /** @type {[string, string] | undefined} The field whose matches are shown. */
+  let previewed;
+  const choice = el('select', { onchange: preview }, fields.map(([name, value]) => el('option', {}, `${name} = ${value.slice(0, 60)}`)));
+  const matches = el('p', { role: 'status' });
+  const problem = el('p', { class: 'error', role: 'alert' });
+  const again = el('input', { autocomplete: 'off', autocapitalize: 'off', spellcheck: 'false', oninput: enable });
+  const erase = el('button', { class: 'danger', disabled: true, onclick: run }, 'Erase permanently');
+  const body = el('div', { class: 'scroll' }, el('label', {}, 'The user is', choice), matches,
+    el('p', {}, 'All their messages are removed from every node and the archive. This cannot be undone.'),
+    el('label', {}, 'Type the value of the field to confirm', again), erase);
+  const dialog = openDialog('Erase a user', body, problem);
+
+  function enable() {
+    erase.disabled = !previewed || again.value !== previewed[1];
+  }
+
+  async function preview() {
+    const field = fields[choice.selectedIndex];
+    previewed = undefined;
+    enable();
+    put(problem);
+    put(matches, 'Looking for conversations…');
+    try {
+      const found = await call('POST', '/v1/purges', { metadata: { [field[0]]: field[1] }, dry_run: true });
+      if (field !== fields[choice.selectedIndex]) return;
+      const ids = found.ids.slice(0, idsShown).flatMap((/** @type {string} */ id) => [' ', el('code', {}, foreign(id))]);
+      put(matches, el('strong', {}, `${found.partial ? 'More than ' : ''}${some(found.count, 'conversation')}:`), ids,
+        found.count > idsShown && ` and ${count(found.count - idsShown)} more`);
+      previewed = field;
+      enable();
+    } catch (error) {
+      put(matches);
+      put(problem, /** @type {Error} */ (error).message);
+    }
+  }
+
+  async function run() {
+    if (!previewed) return;
+    erase.disabled = true;
+    put(problem);
+    try {
+      const receipt = await purgeAll({ [previewed[0]]: previewed[1] });
+      put(body, el('p', { role: 'status' }, `Purged ${some(receipt.count, 'conversation')}. This command says when the last copy is gone:`),
+        el('pre', {}, `fastpaca purge --receipt ${receipt.id} --wait`));
+      location.hash = '#/';
+      dialog.querySelector('button')?.focus();
+    } catch (error) {
+      put(problem, /** @type {Error} */ (error).message);
+      enable();
+    }
+  }
+
+  preview();
+}

@@ -1,0 +1,45 @@
+// The panel that answers "why did it say that?" for one reply.
+
+import { count, el, foreign, some } from './dom.js';
+import { size } from './seqs.js';
+
+/** @typedef {import('./reasons.js').Fate} Fate */
+
+/**
+ * The reason and the remedy, as a paragraph.
+ * @param {Fate} fate
+ * @param {(() => void) | undefined} changeBudget Undefined if the key may not.
+ */
+export const because = (fate, changeBudget) => el('p', { class: 'fate ' + fate.tone }, fate.why, ' ', fate.remedy, ' ',
+  fate.tone === 'budget' && changeBudget && el('button', { class: 'link', onclick: changeBudget }, 'Change the budget…'));
+
+/**
+ * The content of the panel.
+ * @param {import('./record.js').Turn} turn
+ * @param {any} context
+ * @param {{go: (seq: number, fate?: Fate) => void, close: () => void}} on go shows a message.
+ */
+export function why(turn, context, on) {
+  const groups = turn.exceptions(context).map(({ fate, seqs }) => el('button', {
+    class: 'chip ' + fate.tone, title: 'Show the newest of them, and why', onclick: () => on.go(seqs[seqs.length - 1][1], fate),
+  }, `${count(size(seqs))} ${fate.label}`));
+  const others = turn.recalledFrom.filter(({ seqs }) => seqs.length).map(({ id, seqs }) => el('a', {
+    class: 'chip active', href: `#/c/${encodeURIComponent(id)}?seq=${seqs[0][0]}`,
+  }, `${count(size(seqs))} recalled from `, foreign(id)));
+  const facts = [
+    turn.model && foreign(turn.model),
+    turn.input > 0 && `${count(turn.input)} tokens in, ${count(turn.cached)} of them cached`,
+    turn.output > 0 && `${count(turn.output)} out`,
+    turn.finish && el('span', {}, 'finish reason ', foreign(turn.finish)),
+  ].filter(Boolean);
+  return [
+    el('div', { class: 'spread' },
+      el('h2', {}, 'For ', el('button', { class: 'link', onclick: () => on.go(turn.seq) }, `reply #${turn.seq}`),
+        ` the model saw ${some(size(turn.sent), 'message')}${turn.summary ? ' and a summary' : ''}`),
+      el('button', { class: 'quiet', 'aria-label': 'Show the current window again', onclick: on.close }, '✕')),
+    el('p', { class: 'dim' }, facts.flatMap((fact, i) => (i ? [' · ', fact] : [fact]))),
+    el('div', { class: 'legend' }, groups, others,
+      turn.notStored > 0 && el('span', { class: 'chip edited' }, `${count(turn.notStored)} more that only the client has`),
+      turn.notCopied > 0 && el('span', { class: 'chip edited' }, `${count(turn.notCopied)} more that this fork lacks`)),
+  ];
+}
