@@ -157,6 +157,8 @@ func TestCommandsForPeople(t *testing.T) {
 	t.Run("terminal", inTerminal)
 	t.Run("processes", processes)
 	t.Run("completion", completes)
+	t.Run("langgraph", hidesLangGraph)
+	t.Run("reasons", blamesTheBudget)
 	t.Run("servers", func(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "servers")
 		t.Setenv("FASTPACA_SERVERS", file)

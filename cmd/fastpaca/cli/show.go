@@ -25,16 +25,17 @@ var showCommand = command{
 		budget := fs.Int64("budget", 0, "budget in `TOKENS`, instead of the conversation's own")
 		count := fs.Int64("n", 50, "`COUNT` of the last messages to show; 0: all")
 		full := fs.Bool("full", false, "show long messages in full")
+		all := allFlag(fs)
 		return func(ctx context.Context, c *call) error {
 			if *count < 0 {
 				return usagef("-n must not be negative")
 			}
-			return c.show(ctx, *budget, *count, *full)
+			return c.show(ctx, *budget, *count, *full, *all)
 		}
 	},
 }
 
-func (c *call) show(ctx context.Context, budget, count int64, full bool) error {
+func (c *call) show(ctx context.Context, budget, count int64, full, all bool) error {
 	chat := c.client.Conversation(c.args[0])
 	info, err := chat.Info(ctx)
 	if err != nil {
@@ -57,21 +58,52 @@ func (c *call) show(ctx context.Context, budget, count int64, full bool) error {
 	if info.Status != "active" {
 		deleted = " (deleted)"
 	}
+	filter := &recordFilter{hides: !all}
+	end, err := filter.findEnd(ctx, chat, info.LastSeq, count)
+	if err != nil {
+		return err
+	}
+	title, notes := describeEnd(end, info.LastSeq)
+	w.blameBudget(info.Policy.Strategy)
 	v := newView(c, w, full)
 	fmt.Fprintf(c.out, "%s%s\n\n", line(info.ID), deleted)
-	v.print(
-		[]string{fmt.Sprintf("HISTORY: %d messages", info.LastSeq)},
-		[]string{fmt.Sprintf("WINDOW: %d of %d tokens", w.UsedTokens, budget)}, false)
-	if info.LastSeq > count {
-		v.print([]string{fmt.Sprintf("... -n 0 shows %d more", info.LastSeq-count)}, nil, true)
-	}
-	if _, err := history(ctx, chat, count, v.message); err != nil {
+	v.print([]string{title}, []string{fmt.Sprintf("WINDOW: %d of %d tokens", w.UsedTokens, budget)}, false)
+	v.print(notes, nil, true)
+	if _, err := history(ctx, chat, count+end.hidden, filter.pass(v.message)); err != nil {
 		return err
 	}
 	for _, m := range v.rest {
 		v.print(nil, v.cell(m), false)
 	}
 	return nil
+}
+
+// describeEnd returns the title of the left column, and the lines that say what it leaves out.
+func describeEnd(end logEnd, last int64) (title string, notes []string) {
+	switch {
+	case end.hidden == 0 && end.more:
+		return fmt.Sprintf("HISTORY: %d messages", last), []string{fmt.Sprintf("... -n 0 shows %d more", last-end.shown)}
+	case end.hidden == 0:
+		return fmt.Sprintf("HISTORY: %d messages", last), nil
+	}
+	notes = []string{fmt.Sprintf("... --all adds %d LangGraph records", end.hidden)}
+	if end.more { // how many of the older entries are messages is not known
+		return fmt.Sprintf("HISTORY: the last %d messages", end.shown), append(notes, "... -n 0 shows more")
+	}
+	return fmt.Sprintf("HISTORY: %d messages", end.shown), notes
+}
+
+// blameBudget corrects the reason "policy" for the policies that cut nothing but what is over the
+// budget. The remedy is then a larger budget, not another policy.
+func (w *windowAnswer) blameBudget(strategy string) {
+	if strategy != "budget" && strategy != "summarize" {
+		return
+	}
+	for i := range w.LeftOut {
+		if w.LeftOut[i].Reason == "policy" {
+			w.LeftOut[i].Reason = "budget"
+		}
+	}
 }
 
 // showJSON prints info, window and history as one object. It keeps no long history in memory.

@@ -18,19 +18,33 @@ var tailCommand = command{
 	setup: func(fs *flag.FlagSet) func(context.Context, *call) error {
 		follow := fs.Bool("f", false, "follow new messages until Ctrl-C")
 		count := fs.Int64("n", 10, "`COUNT` of recent messages to print first")
+		all := allFlag(fs)
 		return func(ctx context.Context, c *call) error {
 			if *count < 0 {
 				return usagef("-n must not be negative")
 			}
 			chat := c.client.Conversation(c.args[0])
-			version, err := history(ctx, chat, *count, c.printMessage)
+			filter := &recordFilter{hides: !*all && !c.json}
+			entries := *count
+			if filter.hides && entries > 0 {
+				info, err := chat.Info(ctx)
+				if err != nil {
+					return err
+				}
+				end, err := filter.findEnd(ctx, chat, info.LastSeq, *count)
+				if err != nil {
+					return err
+				}
+				entries = *count + end.hidden
+			}
+			version, err := history(ctx, chat, entries, filter.pass(c.printMessage))
 			if err != nil || !*follow {
 				return err
 			}
 			if err := c.out.Flush(); err != nil {
 				return err
 			}
-			err = c.follow(ctx, version)
+			err = c.follow(ctx, version, filter)
 			if ctx.Err() != nil { // Ctrl-C is how it ends
 				return nil
 			}
@@ -68,13 +82,13 @@ func history(ctx context.Context, chat *client.Conversation, last int64, each fu
 }
 
 // follow prints what happens to the conversation after a version.
-func (c *call) follow(ctx context.Context, version int64) error {
+func (c *call) follow(ctx context.Context, version int64, filter *recordFilter) error {
 	patient := &client.Client{Addr: c.client.Addr, Key: c.client.Key}
 	for event, err := range patient.Conversation(c.args[0]).Events(ctx, &client.EventsOptions{After: &version}) {
 		if err != nil {
 			return err
 		}
-		if err := c.printEvent(&event); err != nil {
+		if err := c.printEvent(&event, filter); err != nil {
 			return err
 		}
 		if err := c.out.Flush(); err != nil {
@@ -84,9 +98,9 @@ func (c *call) follow(ctx context.Context, version int64) error {
 	return nil
 }
 
-func (c *call) printEvent(e *client.Event) error {
+func (c *call) printEvent(e *client.Event, filter *recordFilter) error {
 	if e.Type == client.EventMessage && e.Message != nil {
-		return c.printMessage(*e.Message)
+		return filter.pass(c.printMessage)(*e.Message)
 	}
 	if c.json { // a line is a message
 		return nil
@@ -95,6 +109,9 @@ func (c *call) printEvent(e *client.Event) error {
 	switch e.Type {
 	case client.EventEdit:
 		for _, r := range append(e.Removed, e.Erased...) {
+			if filter.hasHidden(r.FromSeq, r.ToSeq) {
+				continue
+			}
 			note += fmt.Sprintf("-- messages %d to %d were replaced, removed or purged\n", r.FromSeq, r.ToSeq)
 		}
 	case client.EventCompaction:
