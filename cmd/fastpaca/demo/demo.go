@@ -51,6 +51,17 @@ func run(build node.Build, port int, stdout, stderr io.Writer) (code int, err er
 		}
 	}
 	os.Setenv("FASTPACA_LOG_LEVEL", "error")
+	os.Setenv("FASTPACA_AUDIT", "off") // it would print a line for each turn
+	conversation, err := readScript()
+	if err != nil {
+		return 0, err
+	}
+	modelURL, stopModel, err := startModel(conversation)
+	if err != nil {
+		return 0, err
+	}
+	defer stopModel()
+	os.Setenv("FASTPACA_OPENAI_BASE_URL", modelURL)
 	addr, err := freeAddress(port)
 	if err != nil {
 		return 0, err
@@ -67,7 +78,12 @@ func run(build node.Build, port int, stdout, stderr io.Writer) (code int, err er
 		done <- node.Run(build, []string{"--listen", addr, "--raft-data-dir", dir}, io.Discard, stderr)
 	}()
 	// The client retries until the node is up.
-	if err := seed(ctx, &client.Client{Addr: "http://" + addr}); err != nil {
+	store := &client.Client{Addr: "http://" + addr}
+	err = seed(ctx, store)
+	if err == nil {
+		err = conversation.play(ctx, store)
+	}
+	if err != nil {
 		if ctx.Err() != nil {
 			return <-done, nil
 		}
@@ -76,7 +92,8 @@ func run(build node.Build, port int, stdout, stderr io.Writer) (code int, err er
 		return 0, err
 	}
 	fmt.Fprintf(stdout, "A demo store is running. Ctrl-C stops it and deletes its data.\n\n"+
-		"  console  http://%[1]s\n  search   fastpaca search --addr %[1]s refund\n  window   fastpaca show --addr %[1]s support-4411\n", addr)
+		"  console  http://%[1]s\n  why?     http://%[1]s/#/c/%[2]s\n"+
+		"  search   fastpaca search --addr %[1]s refund\n  window   fastpaca show --addr %[1]s support-4411\n", addr, conversation.ID)
 	return <-done, nil
 }
 
