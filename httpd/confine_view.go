@@ -71,7 +71,11 @@ func (s *Server) viewMessage(ctx *fasthttp.RequestCtx, w *work) {
 	found, ok := s.succeeded(ctx, w)
 	if ok {
 		visible := s.visibility(ctx, w)
-		if visible == nil || visible(jsonscan.Lookup(found, "message")) {
+		if visible == nil {
+			return
+		}
+		if visible(jsonscan.Lookup(found, "message")) {
+			ctx.Response.SetBodyRaw(bytes.Clone(untrusted.WithoutRecord(found)))
 			return
 		}
 	}

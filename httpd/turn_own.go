@@ -65,6 +65,7 @@ func (t *turnStart) respondOwn(r *window.Request) (ok bool) {
 		return false
 	}
 	t.measure(r)
+	t.recordCutRequest(r)
 	return t.respondWithWindow()
 }
 

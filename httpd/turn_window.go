@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/fastpaca/context-store/internal/feature/gateway/record"
 	"github.com/fastpaca/context-store/internal/feature/gateway/turns"
 	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/shard/edit"
@@ -25,8 +26,9 @@ var errTurnTooLong = &apiError{status: fasthttp.StatusBadRequest, code: "context
 type turnStart struct {
 	past
 	turns.Request
-	recall *recall // nil without recall
-	out    turns.Window
+	recall  *recall // nil without recall
+	out     turns.Window
+	request *record.Request // set by recordRequest
 }
 
 func (t *turnStart) respondWithoutWindow() {
@@ -39,6 +41,9 @@ func (t *turnStart) respond() (ok bool) {
 	if len(input) > turns.MaxInput && !t.out.Own {
 		writeError(t.ctx, errInvalidMessage, "this turn stores at most "+strconv.Itoa(turns.MaxInput)+" new messages, and has "+
 			strconv.Itoa(len(input))+"; append the older ones with POST /v1/contexts/{id}/messages first")
+		return false
+	}
+	if (t.Format == "" || t.out.Own) && !t.recordRequest() {
 		return false
 	}
 	if t.Format == "" {
@@ -83,7 +88,11 @@ func (t *turnStart) respondStored(r *window.Request, input [][]byte) (ok bool) {
 			`send "truncation":"auto", or give the context the policy "budget"`)
 		return false
 	}
-	return t.addRecall(r) && t.respondWithWindow()
+	if !t.addRecall(r) {
+		return false
+	}
+	t.recordStored(r)
+	return t.respondWithWindow()
 }
 
 // measure describes the window that was built for r.

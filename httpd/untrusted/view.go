@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"sync"
 
+	"github.com/fastpaca/context-store/internal/feature/gateway/record"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/message"
 )
@@ -33,6 +34,17 @@ func Visible(stored []byte) bool {
 	return m.Item && len(m.Parts) == 1 && slices.Contains(visibleItems, m.Parts[0].Kind)
 }
 
+// WithoutRecord returns a response or an event whose field "message" has no record of a turn. That
+// names hidden messages, the model and its costs. The argument is not changed.
+func WithoutRecord(object []byte) []byte {
+	from, to := jsonscan.Locate(object, 0, "message")
+	stripped := record.Strip(object[from:to])
+	if len(stripped) == to-from {
+		return object
+	}
+	return slices.Concat(object[:from], stripped, object[to:])
+}
+
 // Seq returns the seq of a stored message.
 func Seq(text []byte) uint64 {
 	seq, _ := strconv.ParseUint(string(jsonscan.Lookup(text, "seq")), 10, 64)
@@ -40,7 +52,7 @@ func Seq(text []byte) uint64 {
 }
 
 // Filter appends a JSON object to dst, with only those elements of its array name that keep
-// accepts.
+// accepts, and without the records of turns.
 func Filter(dst, object []byte, name string, keep func(element []byte) bool) []byte {
 	dst = append(dst, '{')
 	for m := jsonscan.Object(object, 0); m.Next(); {
@@ -52,7 +64,7 @@ func Filter(dst, object []byte, name string, keep func(element []byte) bool) []b
 		dst = append(dst, '[')
 		for all := jsonscan.Array(value, 0); all.Next(); {
 			if element := all.Value(); keep(element) {
-				dst = append(comma(dst), element...)
+				dst = append(comma(dst), record.Strip(element)...)
 			}
 		}
 		dst = append(dst, ']')

@@ -39,7 +39,7 @@ func newGatewayForks(cfg *settings, say ops.LogFunc) *gateway.Forks {
 
 func gatewayRoutes(cfg *settings, say ops.LogFunc) []feature.Route {
 	return gateway.Routes(gateway.Config{
-		Settings: cfg.gateway,
-		OpenAI:   cfg.upstreams.openAI, Anthropic: cfg.upstreams.anthropic, Forks: cfg.forks, Warn: gatewayWarning(say),
+		Settings: cfg.gateway, Metrics: cfg.gatewayMetrics,
+		OpenAI: cfg.upstreams.openAI, Anthropic: cfg.upstreams.anthropic, Forks: cfg.forks, Warn: gatewayWarning(say),
 	})
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/fastpaca/context-store/cmd/fastpaca/process"
 	"github.com/fastpaca/context-store/httpd"
 	"github.com/fastpaca/context-store/internal/feature/conversations"
+	"github.com/fastpaca/context-store/internal/feature/gateway"
 	"github.com/fastpaca/context-store/internal/feature/markdown"
 	"github.com/fastpaca/context-store/internal/feature/mcp"
 	"github.com/fastpaca/context-store/internal/ops"
@@ -208,6 +209,7 @@ func newServer(
 ) *httpd.Server {
 	lag := newLagSampler(node)
 	cfg.forks = newGatewayForks(cfg, log.Func())
+	cfg.gatewayMetrics = &gateway.Metrics{}
 	srv := httpd.New(httpd.Config{
 		Tokens: newTokens(cfg, node), Revoke: node.RevokeFor,
 		Store: node, Submit: node.SubmitAll, ForwardLater: node.ForwardLater, FlushForwards: node.FlushForwards,
@@ -221,6 +223,7 @@ func newServer(
 		Metrics: func(w io.Writer) {
 			writeMetrics(w, node, lag, arch, certs)
 			roomMetrics(&ops.MetricsWriter{W: w}, cfg)
+			cfg.gatewayMetrics.Write(&ops.MetricsWriter{W: w})
 			cfg.summaries.metrics(&ops.MetricsWriter{W: w}, node)
 		},
 		ArchiveRetention: arch.retained,

@@ -91,6 +91,8 @@ type settings struct {
 	summaries summaries
 	forks     *gateway.Forks
 
+	gatewayMetrics *gateway.Metrics
+
 	readMode string // parsed and refused until there is another than the default
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/internal/feature"
+	"github.com/fastpaca/context-store/internal/feature/gateway/record"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard/state"
@@ -39,6 +40,8 @@ type copier struct {
 	count     uint64       // messages in runs
 	end       uint64       // the last place that is copied
 	erased    []uint64     // seqs of the copy whose text was purged from the source meanwhile
+
+	numbering *record.Numbering // of the copy, for the records of turns
 
 	began *copied // the copy when this job began to write to it
 }
@@ -215,7 +218,8 @@ func (c *copier) sourceRuns(after, through uint64) (runs []ring.Range) {
 	return runs
 }
 
-// page reads 1 to limit messages from a seq on, without their opening braces and seqs.
+// page reads 1 to limit messages from a seq on, without their opening braces and seqs. Those of
+// the source have their records of turns as the copy stores them.
 func (c *copier) page(id string, seq, limit uint64) (messages [][]byte, err error) {
 	text, err := c.get(id, "/messages?from_seq="+strconv.FormatUint(seq, 10)+"&limit="+strconv.FormatUint(limit, 10))
 	if err != nil {
@@ -226,7 +230,11 @@ func (c *copier) page(id string, seq, limit uint64) (messages [][]byte, err erro
 			continue
 		}
 		for all := m.Array(); all.Next(); seq++ {
-			rest, ok := bytes.CutPrefix(all.Value(), append(strconv.AppendUint([]byte(`{"seq":`), seq, 10), ','))
+			stored := all.Value()
+			if id == c.source {
+				stored = c.numbering.Renumber(stored)
+			}
+			rest, ok := bytes.CutPrefix(stored, append(strconv.AppendUint([]byte(`{"seq":`), seq, 10), ','))
 			if !ok {
 				return nil, errUnreadable
 			}

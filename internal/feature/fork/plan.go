@@ -11,6 +11,7 @@ import (
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/internal/feature"
+	"github.com/fastpaca/context-store/internal/feature/gateway/record"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard/state"
@@ -120,6 +121,7 @@ func (c *copier) plan(there *copied) (err error) {
 		c.count += to + 1 - from
 		place = d.edits.Up(place + to + 1 - from)
 	}
+	c.numbering = record.NumberingOf(d.edits, c.end)
 	return nil
 }
 

@@ -57,10 +57,11 @@ func (g *gateway) relay(w http.ResponseWriter, r *request, t *turn, prepare atte
 }
 
 // call makes one call. Unless the provider rejects it, it also responds to the client.
-func (x *exchange) call(body [][]byte) (*rejection, error) {
+func (x *exchange) call(body [][]byte) (rejected *rejection, err error) {
 	r := x.request
 	x.ctx, x.abort = context.WithCancelCause(r.Context())
 	defer x.abort(nil)
+	defer func() { x.countFailure(rejected) }()
 	if x.turn != nil && x.turn.keeper != nil {
 		k := x.turn.keeper
 		defer context.AfterFunc(k.ended, func() { x.abort(context.Cause(k.ended)) })()
@@ -84,6 +85,7 @@ func (x *exchange) call(body [][]byte) (*rejection, error) {
 	if !succeeded {
 		return &rejection{x.status, x.held}, nil
 	}
+	x.observe(x.held)
 	reply, err := x.proto.read(x.held)
 	if err == errReported {
 		return &rejection{x.status, x.held}, nil
@@ -136,7 +138,11 @@ func (x *exchange) retry(rejected *rejection) bool {
 	t.want.Limit = min(limit, max(uint64(float64(before)*leastCut), 1))
 	t.want.Capacity, t.want.Measure = t.want.Limit, true
 	// Otherwise the newest messages alone are too large.
-	return t.restart(ctx) == nil && t.Estimate < before
+	if t.restart(ctx) != nil || t.Estimate >= before {
+		return false
+	}
+	x.Metrics.CountOverflowRetry()
+	return true
 }
 
 // statedLimit returns the limit that the provider has stated before, or does in its list of models.
@@ -150,6 +156,7 @@ func (x *exchange) statedLimit(ctx context.Context, key modelKey) uint64 {
 
 // providerFailed passes an error of the provider on, unchanged.
 func (x *exchange) providerFailed(rejected *rejection) error {
+	x.Metrics.CountError(rejected.status)
 	x.turn.end()
 	upstream.CopyHeader(x.w.Header(), x.header)
 	x.w.WriteHeader(rejected.status)

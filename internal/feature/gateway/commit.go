@@ -36,7 +36,7 @@ func (t *turn) commit(reply [][]byte, inputTokens uint64) (err error) {
 	defer cancel()
 	messages := slices.Concat(t.input, reply)
 	if t.fork != "" {
-		err = t.commitToFork(ctx, messages)
+		err = t.commitToFork(ctx, t.withRecord(messages, t.Kept))
 	} else {
 		t.keeper.stop()
 		err = t.commitHere(ctx, messages)
@@ -96,7 +96,7 @@ func (t *turn) commitHere(ctx context.Context, messages [][]byte) error {
 			}
 		}
 		// After a conflict, a summary or another write has come between the two calls.
-		if err := t.writeAll(ctx, t.id, below, now.Incarnation, body, messages); !errors.Is(err, client.ErrConflict) {
+		if err := t.writeAll(ctx, t.id, below, now.Incarnation, body, t.withRecord(messages, now.LastSeq)); !errors.Is(err, client.ErrConflict) {
 			return err
 		}
 	}

@@ -11,15 +11,16 @@ import (
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/internal/feature"
+	"github.com/fastpaca/context-store/internal/feature/gateway/record"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard/state"
 )
 
 // The copy of a message in another member of its family has another seq, but the same id and
-// otherwise the same bytes, its time included.
+// otherwise the same bytes, its time included. Only the record of a turn differs: it is renumbered.
 
-// content is a hash of all but the seq of a stored message.
+// content is a hash of all but the seq and the record of a stored message.
 type content [sha256.Size]byte
 
 // loggedMessage identifies a stored message.
@@ -33,7 +34,7 @@ type loggedMessage struct {
 // UnmarshalJSON implements json.Unmarshaler.
 func (m *loggedMessage) UnmarshalJSON(stored []byte) error {
 	fields := jsonscan.ParseFields(stored)
-	_, afterSeq, _ := bytes.Cut(stored, []byte{','})
+	_, afterSeq, _ := bytes.Cut(record.Strip(stored), []byte{','})
 	*m = loggedMessage{seq: fields.Number("seq"), id: fields.Text("id"), erased: fields.IsTrue("erased"), content: sha256.Sum256(afterSeq)}
 	return nil
 }

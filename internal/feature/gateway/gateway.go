@@ -33,6 +33,8 @@ type Config struct {
 	OpenAI, Anthropic *upstream.Client
 	// Forks cleans up the fork of a turn that has failed.
 	Forks *Forks
+	// Metrics counts the calls to the upstreams. It may be nil.
+	Metrics *Metrics
 	// Warn logs a failure whose details are not for the caller, such as the upstream's address.
 	Warn func(message string, err error)
 }
@@ -50,6 +52,9 @@ const contextPrefix = "/v1/gateway/"
 // Routes returns the routes of the feature.
 func Routes(cfg Config) []feature.Route {
 	const response = "/v1/responses/{response_id}"
+	if cfg.Metrics == nil {
+		cfg.Metrics = &Metrics{}
+	}
 	g := &gateway{Config: cfg}
 	routes := []feature.Route{
 		{Method: "POST", Pattern: "/v1/chat/completions", Handler: g.chat, Needs: feature.Write},

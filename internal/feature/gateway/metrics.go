@@ -34,12 +34,16 @@ type Metrics struct {
 	failures                       [len(failureReasons)]atomic.Uint64
 }
 
-// CountReply counts a reply, stored or not: the provider bills it either way.
-func (m *Metrics) CountReply(usage record.Usage, cut bool) {
-	m.replies.Add(1)
+// CountTokens counts what a provider has reported for a call.
+func (m *Metrics) CountTokens(usage record.Usage) {
 	m.input.Add(usage.Input)
 	m.cached.Add(usage.Cached)
 	m.output.Add(usage.Output)
+}
+
+// CountReply counts a reply. cut is that of its record.
+func (m *Metrics) CountReply(cut bool) {
+	m.replies.Add(1)
 	if cut {
 		m.cuts.Add(1)
 	}
@@ -48,7 +52,8 @@ func (m *Metrics) CountReply(usage record.Usage, cut bool) {
 // CountOverflowRetry counts a call that is repeated with a smaller window.
 func (m *Metrics) CountOverflowRetry() { m.overflowRetries.Add(1) }
 
-// CountError counts a response with an error status that the client gets.
+// CountError counts an error that the client gets. One within a response with the status 200
+// is the server's.
 func (m *Metrics) CountError(status int) {
 	failure := failureServer
 	if status == http.StatusTooManyRequests {
@@ -64,7 +69,7 @@ func (m *Metrics) CountBroken() { m.failures[failureBroken].Add(1) }
 
 // Write renders the series.
 func (m *Metrics) Write(w *ops.MetricsWriter) {
-	w.Counter("fastpaca_gateway_replies_total", "Replies of models through the gateway, also those that were stopped or broke.", m.replies.Load())
+	w.Counter("fastpaca_gateway_replies_total", "Replies of models through the gateway, also those that were stopped.", m.replies.Load())
 	w.Counter("fastpaca_gateway_input_tokens_total", "Input tokens that providers reported, cached ones included.", m.input.Load())
 	w.Counter("fastpaca_gateway_cached_tokens_total", "Input tokens that providers read from their prompt cache.", m.cached.Load())
 	w.Counter("fastpaca_gateway_output_tokens_total", "Output tokens that providers reported, reasoning included.", m.output.Load())

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/internal/feature/gateway/record"
 	"github.com/fastpaca/context-store/internal/feature/gateway/turns"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/upstream"
@@ -72,6 +73,7 @@ type exchange struct {
 
 	status int // of the upstream's response
 	header http.Header
+	report report
 
 	text      []byte // of the reply so far
 	held      []byte // what the client has not got yet: opening or closing events, or an error
@@ -82,10 +84,12 @@ type exchange struct {
 
 // finish commits a complete reply.
 func (x *exchange) finish() error {
+	x.countReply()
 	t := x.turn
 	if t == nil {
 		return nil
 	}
+	t.reported = x.report.Reply
 	reply, inputTokens := x.proto.reply()
 	x.models.update(x.request.model, func(c *capacity) { c.succeeded(t.Estimate, inputTokens) })
 	err := t.commit(reply, inputTokens)
@@ -149,6 +153,7 @@ func (x *exchange) stream(body io.Reader) (*rejection, error) {
 	case x.turn != nil && (cause == errStopped || cause == context.Canceled && x.delivered && len(x.text) > 0):
 		// An SDK stops a reply by closing its connection.
 		x.held = x.proto.stop(string(x.text))
+		x.report.Finish = record.Stopped
 		err = x.finish()
 	}
 	x.turn.end()
@@ -182,10 +187,13 @@ func (x *exchange) copyEvents(events *eventReader) (phase, error) {
 			return at, errLargeReply
 		}
 		if x.turn == nil {
+			x.observe(e.data)
 			x.send(e.raw, !events.waiting())
 			continue
 		}
-		s, err := x.proto.add(e, jsonscan.ParseFields(e.data))
+		data := jsonscan.ParseFields(e.data)
+		x.report.Read(data)
+		s, err := x.proto.add(e, data)
 		if err != nil {
 			return at, err
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/internal/feature"
+	"github.com/fastpaca/context-store/internal/feature/gateway/record"
 	"github.com/fastpaca/context-store/internal/feature/gateway/turns"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/window"
@@ -63,8 +64,9 @@ type turn struct {
 	thread       *thread
 	startsThread bool
 
-	keeper *keeper // nil while the turn has no lock
-	stored bool
+	keeper   *keeper // nil while the turn has no lock
+	stored   bool
+	reported record.Reply // by the provider, for the record
 }
 
 // begin takes the lock of the context id, and builds the window. The caller calls end.

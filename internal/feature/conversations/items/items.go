@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/fastpaca/context-store/internal/feature/gateway/record"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/shard/state"
@@ -155,7 +156,7 @@ func Seq(id string) (seq uint64, ok bool) {
 // Show appends a stored message as an item. Messages in the shapes of other providers come as far
 // as Responses can say them in one item. id is the item's id.
 func Show(dst, stored []byte, seq uint64) (out []byte, id string) {
-	it := take(slices.Concat([]byte{'{'}, state.ClientFields(stored), []byte{'}'}))
+	it := take(withoutRecord(slices.Concat([]byte{'{'}, state.ClientFields(stored), []byte{'}'})))
 	if it.typ == nil && (len(it.content) == 0 || it.content[0] != '"') {
 		it = convert(it, stored)
 	}
@@ -164,6 +165,18 @@ func Show(dst, stored []byte, seq uint64) (out []byte, id string) {
 		it.id = jsonscan.AppendQuoted(nil, IDOfSeq(seq))
 	}
 	return it.append(dst), string(jsonscan.Text(nil, it.id))
+}
+
+// withoutRecord removes the record of a turn, and the metadata if they held nothing else. Clients
+// send items to providers, which reject unknown fields.
+func withoutRecord(item []byte) []byte {
+	stripped := record.Strip(item)
+	if len(stripped) == len(item) {
+		return item
+	}
+	return jsonscan.AppendWithout(nil, stripped, func(key, value []byte) bool {
+		return jsonscan.Equal(key, "metadata") && jsonscan.IsEmpty(value)
+	})
 }
 
 // convert returns a message of another shape as an item: its only one, such as a call, or else a

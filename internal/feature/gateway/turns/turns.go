@@ -15,6 +15,8 @@ import (
 	"encoding/json"
 	"errors"
 	"slices"
+
+	"github.com/fastpaca/context-store/internal/feature/gateway/record"
 )
 
 // MaxInput bounds the new messages of a turn that continues the stored window. They share one write
@@ -173,6 +175,8 @@ type Window struct {
 	Estimate, Beside uint64
 	// Truncated counts the messages that the model does not get, and that no summary covers.
 	Truncated int
+	// Record says which messages the model gets. It is nil if the turn gets no record.
+	Record *record.Pending `json:",omitempty"`
 	// Fields are the rendered window: "messages":[...], perhaps after "system".
 	Fields []byte `json:"-"`
 }

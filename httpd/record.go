@@ -1,0 +1,159 @@
+package httpd
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+
+	"github.com/fastpaca/context-store/internal/feature/gateway/record"
+	"github.com/fastpaca/context-store/internal/feature/gateway/turns"
+	"github.com/fastpaca/context-store/internal/fulltext"
+	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/window"
+)
+
+// The leader's part of the record of a turn: which messages the model gets. The gateway completes
+// it when it stores the reply.
+
+// records reports whether the turn gets a record. Below version 4 the cluster may have nodes that
+// do not know records. Those would show one to the scope view, and not renumber it in a fork.
+func (t *turnStart) records() bool { return !t.ReadOnly && t.w.rules >= state.RulesTally }
+
+// recordStored notes that the model gets the window of the context, which was built for r.
+func (t *turnStart) recordStored(r *window.Request) {
+	if !t.records() {
+		return
+	}
+	v := &t.w.view
+	described := t.describeWindow(r)
+	described.Repeats = t.repeats
+	described.Before, described.Inputs = t.out.LastSeq, len(t.Input)-t.out.First
+	pending := record.FromWindow(*described)
+	if t.recall != nil {
+		for _, hit := range t.recall.quoted {
+			if hit.Context == v.ID() {
+				hit.Context = ""
+			}
+			pending.Recall(hit.Context, hit.Seq)
+		}
+	}
+	if t.out.Fork {
+		pending.Fork(record.NumberingOf(v.Ext.Edits, v.Last), t.out.Kept)
+	}
+	t.out.Record = pending
+}
+
+// describeWindow describes the window that was built for r.
+func (t *turnStart) describeWindow(r *window.Request) *record.Window {
+	w, e := &t.w.window, t.w.view.Ext
+	facts := w.AppendLeftOut(w.AppendFacts(nil))
+	facts[0] = '{' // each field has a comma before it
+	budget := cmp.Or(r.Budget, e.Config.TokenBudget)
+	if r.Turn.Limit > 0 {
+		budget = min(budget, e.Usage.Theirs(r.Turn.Limit))
+	}
+	if budget >= noBudget {
+		budget = 0
+	}
+	return &record.Window{Each: w.Each, Facts: append(facts, '}'), Budget: budget, PolicyIsBudget: e.Config.Policy.Strategy == state.Budget}
+}
+
+// recordRequest notes that the model gets the request as it came, less the purged messages. Call it
+// while w.view is that of the context. If ok is false the error is written.
+func (t *turnStart) recordRequest() (ok bool) {
+	if !t.records() {
+		return true
+	}
+	v := &t.w.view
+	q := &record.Request{Before: t.out.LastSeq}
+	var resent [][]byte
+	for i, m := range t.Input {
+		if _, purged := slices.BinarySearch(t.out.Purged, i); purged {
+			continue
+		}
+		if i < t.out.First {
+			resent = append(resent, m)
+		} else {
+			q.Inputs++
+		}
+	}
+	q.Seqs = make([]uint64, len(resent))
+	if v.Ext != nil && v.Last > 0 && !t.findResent(q, resent) {
+		return false
+	}
+	for i := range q.Inputs {
+		q.Seqs = append(q.Seqs, q.Before+uint64(i)+1)
+	}
+	t.request = q
+	t.out.Record = q.Pending(nil)
+	return true
+}
+
+// findResent fills the fields of q that describe the stored history.
+func (t *turnStart) findResent(q *record.Request, resent [][]byte) (ok bool) {
+	v := &t.w.view
+	edits, end := v.Ext.Edits, v.Last
+	gone := edits.Gone()
+	if t.out.Cut > 0 {
+		end = t.out.Cut - 1
+		gone = ring.Union(gone, edits.Cut(t.out.Cut, v.Last))
+	}
+	q.Live = ring.Without([]ring.Range{{From: 1, To: v.Last}}, gone)
+
+	log := &turnLog{past: &t.past, identity: t.identity()}
+	for i, place := range slices.Backward(turns.Align(resent, log, end, &t.s.turns.Prints)) {
+		if place == 0 {
+			continue
+		}
+		q.Seqs[i] = edits.Shown(place)
+		if q.Earlier == nil {
+			q.Earlier = record.Of(messageInMemory(v, q.Seqs[i]))
+		}
+	}
+	place := edits.Up(1)
+	for range t.Instructions {
+		if place <= end && t.repeats(edits.Shown(place)) {
+			q.Instructions = append(q.Instructions, edits.Shown(place))
+		}
+		place = edits.Up(place + 1)
+	}
+	return !log.failed
+}
+
+// recordCutRequest follows recordRequest if the model gets only a window of the request.
+func (t *turnStart) recordCutRequest(r *window.Request) {
+	if t.request != nil {
+		t.out.Record = t.request.Pending(t.describeWindow(r))
+	}
+}
+
+// repeats reports whether the instructions of the request have the text of stored ones.
+func (t *turnStart) repeats(seq uint64) bool {
+	stored := messageInMemory(&t.w.view, seq)
+	if !bytes.Contains(stored, []byte(window.InstructionsMark)) {
+		return false
+	}
+	var first, second fulltext.Extractor
+	_, want := first.Text(stored)
+	return slices.ContainsFunc(t.Instructions, func(m []byte) bool {
+		_, text := second.Text(m)
+		return bytes.Equal(text, want)
+	})
+}
+
+// messageInMemory returns a message that every replica has in memory, and nil for others. A record
+// is not worth a read from the disk or the archive in each turn.
+func messageInMemory(v *state.View, seq uint64) (stored []byte) {
+	if head := v.Ext.Head; head != nil {
+		for _, m := range head.Msgs {
+			if m.Seq == seq {
+				return m.JSON
+			}
+		}
+	}
+	if seq >= max(v.LiveFrom, 1) && seq <= v.Last {
+		v.Tail.EachMessage(seq, seq, func(json []byte) { stored = json })
+	}
+	return stored
+}

@@ -1,0 +1,401 @@
+package gateway
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/internal/feature/gateway/record"
+)
+
+// In these tests the text of each message begins with a tag of its own, such as "#q12", so that the
+// provider can say which messages it got.
+var tagPattern = regexp.MustCompile(`#[a-z][0-9]+`)
+
+// received is what the provider got in one call, and what it reported.
+type received struct {
+	sent, shortened, recalled []string // tags
+	summary                   bool
+	usage                     record.Usage
+}
+
+// note finds the tags in a value of a request.
+func (got *received) note(value any) {
+	switch v := value.(type) {
+	case doc:
+		got.note(slices.Collect(maps.Values(v)))
+	case []any:
+		for _, element := range v {
+			got.note(element)
+		}
+	case string:
+		tags := tagPattern.FindAllString(v, -1)
+		switch {
+		case strings.HasPrefix(v, "#"):
+			got.sent = append(got.sent, tags[0])
+			if strings.Contains(v, "tokens omitted") {
+				got.shortened = append(got.shortened, tags[0])
+			}
+		case strings.HasPrefix(v, "Summary"):
+			got.summary = true
+		default: // a quotation
+			got.recalled = append(got.recalled, tags...)
+		}
+	}
+}
+
+// witness is a provider that remembers each call by the tag of its reply.
+type witness struct {
+	*rig
+	calls map[string]*received
+}
+
+// expect queues the next reply, and returns its text. meanwhile runs before it, and may be nil.
+func (w *witness) expect(meanwhile func()) (text string, got *received) {
+	n := uint64(len(w.calls) + 1)
+	tag := fmt.Sprintf("#a%d", n)
+	text, got = tag+" That is noted.", &received{}
+	w.calls[tag] = got
+	w.next(func(r *reply) {
+		if strings.Contains(string(r.raw), record.Key) {
+			w.t.Errorf("a record has reached the provider: %s", r.raw)
+		}
+		got.note(r.body)
+		input := uint64(len(r.raw) / 5)
+		got.usage = record.Usage{Input: input, Cached: n % input, Output: 1 + n%9}
+		if meanwhile != nil {
+			meanwhile()
+		}
+		replyWithUsage(r, text, got.usage)
+	})
+	return text, got
+}
+
+// replyWithUsage is say with a model and all counts.
+func replyWithUsage(r *reply, text string, u record.Usage) {
+	const model = "model-2026-01-24"
+	whole := map[string]doc{
+		chat: {"model": model, "choices": []doc{{"message": assistant(text), "finish_reason": "stop"}},
+			"usage": doc{"prompt_tokens": u.Input, "completion_tokens": u.Output, "prompt_tokens_details": doc{"cached_tokens": u.Cached}}},
+		messages: {"model": model, "role": "assistant", "content": []doc{{"type": "text", "text": text}}, "stop_reason": "end_turn",
+			"usage": doc{"input_tokens": u.Input - u.Cached, "cache_read_input_tokens": u.Cached, "output_tokens": u.Output}},
+		responses: {"model": model, "id": "resp_theirs", "status": "completed",
+			"output": []doc{{"type": "message", "role": "assistant", "content": []doc{{"type": "output_text", "text": text}}}},
+			"usage":  doc{"input_tokens": u.Input, "output_tokens": u.Output, "input_tokens_details": doc{"cached_tokens": u.Cached}}},
+	}[r.URL.Path]
+	if r.body["stream"] != true {
+		r.w.Header().Set("Content-Type", "application/json")
+		_ = json.NewEncoder(r.w).Encode(whole)
+		return
+	}
+	r.delta(text)
+	switch r.URL.Path {
+	case chat:
+		r.event("", doc{"model": model, "choices": []doc{{"index": 0, "delta": doc{}, "finish_reason": "stop"}}})
+		r.event("", doc{"choices": []doc{}, "usage": whole["usage"]})
+		fmt.Fprint(r.w, "data: [DONE]\n\n")
+	case messages:
+		r.event("content_block_stop", doc{"index": 0})
+		r.event("message_delta", doc{"delta": doc{"stop_reason": "end_turn"}, "usage": whole["usage"]})
+		r.event("message_stop", doc{})
+	default:
+		r.event("response.completed", doc{"response": whole})
+	}
+}
+
+// taggedLog is the log of a context.
+type taggedLog struct {
+	tags    []string // by seq
+	records map[string]*record.Record
+	sizes   []int // of the records, in bytes
+}
+
+func (g *rig) taggedLog(id string) *taggedLog {
+	var page struct{ Messages []json.RawMessage }
+	require.NoError(g.t, json.Unmarshal([]byte(g.ok("GET", contextPath(id)+"/messages?limit=10000", nil).text), &page))
+	log := &taggedLog{tags: []string{""}, records: map[string]*record.Record{}}
+	for _, m := range page.Messages {
+		tag := string(tagPattern.Find(m))
+		log.tags = append(log.tags, tag)
+		if r := record.Of(m); r != nil {
+			require.Equal(g.t, len(log.tags)-1, int(r.Seq), "%s", m)
+			log.records[tag] = r
+			log.sizes = append(log.sizes, len(m)-len(record.Strip(m)))
+		}
+	}
+	return log
+}
+
+func (log *taggedLog) tagsOf(seqs record.Seqs) (tags []string) {
+	for _, r := range seqs {
+		tags = append(tags, log.tags[r[0]:r[1]+1]...)
+	}
+	return tags
+}
+
+// check compares each record of a context with its call. Only a fork may lack what was sent.
+func (w *witness) check(id string, isFork bool) *taggedLog {
+	t, log := w.t, w.taggedLog(id)
+	has := map[string]bool{}
+	for _, tag := range log.tags {
+		has[tag] = true
+	}
+	inLog := func(tags []string) []string {
+		return slices.Sorted(slices.Values(slices.DeleteFunc(slices.Clone(tags), func(tag string) bool { return isFork && !has[tag] })))
+	}
+	for _, tag := range log.tags {
+		got, r := w.calls[tag], log.records[tag]
+		if got == nil {
+			continue
+		}
+		about := fmt.Sprintf("%s in %s: %+v", tag, id, r)
+		require.NotNil(t, r, about)
+		require.Equal(t, inLog(got.sent), inLog(log.tagsOf(r.Sent)), about)
+		require.Equal(t, inLog(got.shortened), inLog(log.tagsOf(r.Shortened)), about)
+		require.Equal(t, inLog(got.recalled), inLog(log.tagsOf(r.Recalled)), about)
+		require.Equal(t, len(got.sent)+len(got.recalled)-len(inLog(got.sent))-len(inLog(got.recalled)), int(r.NotCopied), about)
+		require.Equal(t, got.summary, r.Summary > 0 || r.NotStored > 0, about)
+		require.Equal(t, got.usage, r.Usage, about)
+		require.NotEmpty(t, r.Model, about)
+		require.Contains(t, []string{"stop", "end_turn", "completed"}, r.Finish, about)
+	}
+	return log
+}
+
+func (g *rig) gatewayMetric(name string) uint64 {
+	found := regexp.MustCompile(`(?m)^fastpaca_gateway_` + regexp.QuoteMeta(name) + ` (\d+)$`).FindStringSubmatch(g.ok("GET", "/metrics", nil).text)
+	require.NotNil(g.t, found, name)
+	n, _ := strconv.ParseUint(found[1], 10, 64)
+	return n
+}
+
+// TestRecordsOfAThousandTurns holds one conversation in all protocols, with cuts, edits, summaries
+// and recall.
+func TestRecordsOfAThousandTurns(t *testing.T) {
+	w := &witness{newRig(t, 1), map[string]*received{}}
+	const id = "long"
+	base, random := contextPath(id), rand.New(rand.NewPCG(1, 2))
+	w.ok("PUT", base, doc{"token_budget": 700, "policy": doc{"strategy": "budget", "config": doc{"max_tool_result_tokens": 60}}})
+	lastSeq := func() int { return int(w.ok("GET", base, nil).body["last_seq"].(float64)) }
+	notes := 0
+	note := func(id string) doc {
+		notes++
+		return doc{"id": id, "role": "user", "content": fmt.Sprintf("#n%d A note.", notes)}
+	}
+
+	var said []string // the last questions and replies, if nothing else was written since
+	var before *received
+	cuts := map[string]bool{} // of the turns that nothing but the budget has changed
+	newestNote := ""
+	for turn := range 1000 {
+		question := fmt.Sprintf("#q%d What about topic%d?", turn, random.IntN(200))
+		headers, input := []string{"X-Fastpaca-Context", id}, []string{question}
+		var meanwhile func()
+		plain := false
+		switch event := random.IntN(40); {
+		case event < 2 && len(said) >= 4: // the user edits the last question
+			said = said[len(said)-4 : len(said)-2]
+			input = append(slices.Clone(said), question)
+		case event == 2 && newestNote != "":
+			w.do("PUT", base+"/messages/"+newestNote, doc{"message": note(newestNote)})
+			said = nil
+		case event == 3 && turn > 20:
+			w.do("DELETE", base+"/messages?seq="+strconv.Itoa(lastSeq()-2-random.IntN(30)), nil) // it may be gone already
+			said = nil
+		case event == 4 && turn > 20:
+			w.do("POST", base+"/summaries", doc{"through_seq": lastSeq() - 10, "messages": []doc{user("Summary of the rest.")}})
+		case event == 5:
+			call := doc{"id": fmt.Sprint("call_", turn), "type": "function", "function": doc{"name": "look", "arguments": "{}"}}
+			w.ok("POST", base+"/messages", doc{"messages": []doc{
+				note(fmt.Sprint("before-", turn)),
+				{"role": "assistant", "content": fmt.Sprintf("#c%d I will look.", turn), "tool_calls": []doc{call}},
+				{"role": "tool", "tool_call_id": call["id"], "content": fmt.Sprintf("#r%d ", turn) + strings.Repeat("row ", 500)},
+			}})
+			said = nil
+		case event == 6: // another writer gets in before the turn is stored
+			newestNote = fmt.Sprint("note-", turn)
+			meanwhile = func() { w.do("POST", base+"/messages", doc{"message": note(newestNote)}) }
+			said = nil
+		case event < 12:
+			headers = append(headers, "X-Fastpaca-Window", "recall_tokens=150")
+		default:
+			plain = true
+		}
+		text, got := w.expect(meanwhile)
+		path := protocols[random.IntN(len(protocols))]
+		w.ok("POST", path, request(path, doc{"stream": turn%2 == 0}, input...), headers...)
+		said = append(said, question, text)
+		if plain && before != nil {
+			cuts[tagPattern.FindString(text)] = slices.ContainsFunc(before.sent, func(tag string) bool { return !slices.Contains(got.sent, tag) })
+		}
+		before = got
+	}
+
+	log := w.check(id, false)
+	require.Len(t, log.records, 1000)
+	var sum record.Usage
+	var cut, shortened, recalled, summarized uint64
+	for tag, got := range w.calls {
+		sum.Input += got.usage.Input
+		sum.Cached += got.usage.Cached
+		sum.Output += got.usage.Output
+		r := log.records[tag]
+		if want, known := cuts[tag]; known {
+			require.Equal(t, want, r.Cut, "%s: %+v", tag, r)
+		}
+		if r.Cut {
+			cut++
+		}
+		shortened += uint64(len(r.Shortened))
+		recalled += uint64(len(r.Recalled))
+		summarized += min(r.Summary, 1)
+	}
+	require.Greater(t, min(cut, shortened, recalled, summarized), uint64(20), "the conversation must have all of these")
+	for name, want := range map[string]uint64{
+		"replies_total": 1000, "input_tokens_total": sum.Input, "cached_tokens_total": sum.Cached, "output_tokens_total": sum.Output,
+		"cuts_total": cut, "overflow_retries_total": 0,
+	} {
+		require.Equal(t, want, w.gatewayMetric(name), name)
+	}
+	slices.Sort(log.sizes)
+	t.Logf("records have %d bytes in the median, and at most %d; %d cuts", log.sizes[500], log.sizes[999], cut)
+	require.Less(t, log.sizes[500], 400)
+
+	w.fork(id, "copy")
+	require.Less(t, len(w.check("copy", true).tags), len(log.tags), "the fork has other seqs")
+	w.ok("DELETE", contextPath("copy")+"/messages?seq=500", nil)
+	w.fork("copy", "copy-of-copy")
+	w.check("copy-of-copy", true)
+
+	file := filepath.Join(t.TempDir(), "export.ndjson")
+	w.command("export", "-o", file)
+	w.ok("POST", base+"/purge", nil)
+	w.command("import", "-i", file)
+	require.Equal(t, log.records, w.taggedLog(id).records)
+}
+
+func (g *rig) fork(source, id string) {
+	for g.ok("POST", contextPath(source)+"/fork", doc{"id": id}).status != 201 {
+		g.t.Log("the fork is not complete yet")
+	}
+}
+
+// command runs the command line against the server.
+func (g *rig) command(name string, args ...string) {
+	cmd := exec.Command(g.server.Binary(), append([]string{name, "--addr", g.url}, args...)...)
+	cmd.Env = []string{"FASTPACA_API_KEY=" + adminKey}
+	out, err := cmd.CombinedOutput()
+	require.NoError(g.t, err, "%s", out)
+}
+
+const tooLong = `{"error":{"code":"context_length_exceeded","message":"Your input exceeds the context window of this model."}}`
+
+func TestRecordsOfOtherTurns(t *testing.T) {
+	g := newRig(t, 1)
+	w := &witness{g, map[string]*received{}}
+	padding := strings.Repeat(" and so on", 20)
+
+	// A client with its own history trims and summarizes it, and then exceeds the model's context.
+	var history []doc
+	for turn := range 30 {
+		history = append(history, user(fmt.Sprintf("#q%d%s", turn, padding)))
+		switch turn {
+		case 8:
+			history = history[4:]
+		case 12:
+			history = append([]doc{user("Summary of the rest.")}, history[6:]...)
+		case 25:
+			g.next(failWith(400, tooLong))
+		}
+		text, _ := w.expect(nil)
+		body := doc{"model": "small", "messages": append([]doc{{"role": "system", "content": "#s1 Be brief."}}, history...)}
+		g.ok("POST", chat, body, "X-Fastpaca-Context", "own", "X-Fastpaca-History", "record")
+		history = append(history, assistant(text))
+	}
+	log := w.check("own", false)
+	require.Len(t, log.records, 30)
+	require.Equal(t, map[string]record.Seqs{"client": {{2, 5}}}, log.records["#a9"].LeftOut)
+	require.True(t, log.records["#a26"].Cut)
+	require.NotEmpty(t, log.records["#a26"].LeftOut["budget"])
+	require.EqualValues(t, 1, g.gatewayMetric("overflow_retries_total"))
+
+	// Other instructions take the place of the stored ones. The same ones count as sent.
+	for i, system := range []string{"#s1 Be brief.", "#s1 Be brief.", "Be long."} {
+		w.expect(nil)
+		body := doc{"model": "m", "messages": []doc{{"role": "system", "content": system}, user(fmt.Sprint("#q", i))}}
+		g.ok("POST", chat, body, "X-Fastpaca-Context", "instructed")
+	}
+	require.Equal(t, map[string]record.Seqs{"instructions": {{1, 1}}}, w.check("instructed", false).records["#a33"].LeftOut)
+
+	// A turn from an older response goes to a fork, which lacks a deleted message.
+	var ids []string
+	previous, root := "", ""
+	for i := range 4 {
+		w.expect(nil)
+		previous, root = g.respond(previous, fmt.Sprint("#q", i))
+		ids = append(ids, previous)
+	}
+	w.check(root, false)
+	g.ok("DELETE", contextPath(root)+"/messages?seq=3", nil)
+	w.expect(nil)
+	_, branch := g.respond(ids[2], "#q4")
+	require.Len(t, w.check(branch, true).records, 4)
+	g.ok("POST", contextPath(root)+"/messages/purge?seq=6", nil)
+	require.NotContains(t, g.taggedLog(branch).tags, "#a36", "a purge finds the copy, whose record has other bytes")
+
+	// A record costs no tokens.
+	stored := g.ok("GET", contextPath("instructed")+"/messages?seq=3", nil).body["message"].(doc)
+	g.ok("POST", contextPath("plain")+"/messages?create=true", doc{"message": assistant(stored["content"].(string))})
+	require.Equal(t, g.ok("GET", contextPath("plain")+"/messages?seq=1", nil).body["message"].(doc)["token_count"], stored["token_count"])
+
+	// A reply that the client stops names the model of the request.
+	g.pause()
+	ctx, stop := context.WithCancel(t.Context())
+	g.start(ctx, chat, "stopped", "#q1")
+	stop()
+	g.eventually(func() bool { return len(g.history("stopped")) == 2 })
+	require.Equal(t, record.Reply{Model: "m", Finish: record.Stopped}, g.taggedLog("stopped").records[""].Reply)
+}
+
+func TestMetricsOfFailedAndRelayedCalls(t *testing.T) {
+	g := newRig(t, 1)
+	w := &witness{g, map[string]*received{}}
+	var input uint64
+	for _, path := range protocols {
+		for _, stream := range []bool{false, true} {
+			_, got := w.expect(nil)
+			g.ok("POST", path, request(path, doc{"stream": stream, "store": false}, "#q1"))
+			input += got.usage.Input
+		}
+	}
+	for _, status := range []int{400, 401, 429, 500} {
+		g.next(failWith(status, `{"error":{"message":"no"}}`))
+		require.Equal(t, status, g.try(chat, "c", nil, "#q1").status)
+	}
+	g.next(func(r *reply) { r.delta("Half") })
+	g.try(chat, "c", streamed, "#q1")
+	g.next(func(r *reply) {
+		r.delta("Half")
+		r.event("error", doc{"error": doc{"type": "overloaded_error"}})
+	})
+	g.try(messages, "c", streamed, "#q1")
+	for name, want := range map[string]uint64{
+		"replies_total": 6, "input_tokens_total": input,
+		`provider_errors_total{reason="rejected"}`: 2, `provider_errors_total{reason="rate_limited"}`: 1,
+		`provider_errors_total{reason="server_error"}`: 2, `provider_errors_total{reason="broken"}`: 1,
+	} {
+		g.eventually(func() bool { return g.gatewayMetric(name) >= want }) // a call is counted when it has ended
+		require.Equal(t, want, g.gatewayMetric(name), name)
+	}
+}
