@@ -8,6 +8,7 @@ import (
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/internal/sse"
 )
 
 // messages serves POST /v1/messages.
@@ -129,8 +130,8 @@ func (a *anthropicReply) noteUsage(usage jsonscan.Fields) {
 		usage.Number("input_tokens")+usage.Number("cache_read_input_tokens")+usage.Number("cache_creation_input_tokens"))
 }
 
-func (a *anthropicReply) add(e event, data jsonscan.Fields) (s step, err error) {
-	s.out = e.raw
+func (a *anthropicReply) add(e sse.Event, data jsonscan.Fields) (s step, err error) {
+	s.out = e.Raw
 	switch data.Text("type") {
 	case "message_start":
 		a.started, s.phase = true, opening
@@ -167,11 +168,11 @@ func (a *anthropicReply) add(e event, data jsonscan.Fields) (s step, err error) 
 		}
 	case "error":
 		s.phase = failed
-		if e.name == "" { // the SDKs go by the name of an event
-			s.out = appendEvent(nil, "error", e.data)
+		if e.Name == "" { // the SDKs go by the name of an event
+			s.out = appendEvent(nil, "error", e.Data)
 		}
 	default:
-		if len(e.data) > 0 && data == nil {
+		if len(e.Data) > 0 && data == nil {
 			return s, errBadReply
 		}
 	}

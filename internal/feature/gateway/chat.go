@@ -7,6 +7,7 @@ import (
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/internal/feature/gateway/turns"
 	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/internal/sse"
 )
 
 // strictChat is the format for servers that accept only the standard fields.
@@ -94,19 +95,19 @@ func notAReply(body jsonscan.Fields) error {
 	return errBadReply
 }
 
-func (c *chatReply) add(e event, chunk jsonscan.Fields) (step, error) {
-	s := step{out: e.raw}
+func (c *chatReply) add(e sse.Event, chunk jsonscan.Fields) (step, error) {
+	s := step{out: e.Raw}
 	switch {
-	case string(e.data) == "[DONE]" && !c.finished && !c.counted:
+	case string(e.Data) == "[DONE]" && !c.finished && !c.counted:
 		// Proxies also end a broken stream with [DONE]. But some servers send no
 		// finish_reason.
 		return s, errBrokenStream
-	case string(e.data) == "[DONE]":
-		return step{out: e.raw, phase: ended}, nil
-	case len(e.data) > 0 && chunk == nil:
+	case string(e.Data) == "[DONE]":
+		return step{out: e.Raw, phase: ended}, nil
+	case len(e.Data) > 0 && chunk == nil:
 		return s, errBadReply
 	case chunk.Get("error") != nil:
-		return step{out: e.raw, phase: failed}, nil
+		return step{out: e.Raw, phase: failed}, nil
 	}
 	choices := jsonscan.List(chunk.Get("choices"))
 	usage := chunk.Object("usage")

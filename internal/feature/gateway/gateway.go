@@ -12,7 +12,7 @@
 //	input.go      the input items of Responses    stateless.go Responses without a context
 //	forks.go      forks of older responses        linked.go    contexts for side requests
 //	family.go     a context, its forks and links  follow*.go   changes that reach a family
-//	merge.go      deltas into messages            sse.go       reading and writing events
+//	merge.go      deltas into messages            sse.go       writing events
 //	errors.go     errors as each SDK reads them   turns/       the part on the shard's leader
 package gateway
 

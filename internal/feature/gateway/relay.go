@@ -12,6 +12,7 @@ import (
 	"github.com/fastpaca/context-store/internal/feature/gateway/record"
 	"github.com/fastpaca/context-store/internal/feature/gateway/turns"
 	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/internal/sse"
 	"github.com/fastpaca/context-store/internal/upstream"
 )
 
@@ -28,7 +29,7 @@ type protocol interface {
 	// errReported if the body is an error of the provider.
 	read(body []byte) ([]byte, error)
 	// add reads the next event of a stream. data is nil unless the event holds a JSON object.
-	add(e event, data jsonscan.Fields) (step, error)
+	add(e sse.Event, data jsonscan.Fields) (step, error)
 	// stop makes text the whole reply, and returns the events that end its stream.
 	stop(text string) []byte
 	// reply returns the messages to store, and the provider's count of the request or 0.
@@ -137,7 +138,7 @@ func (x *exchange) beginResponse() {
 
 // stream relays a stream, and ends it in one of three ways: complete, stopped or with an error.
 func (x *exchange) stream(body io.Reader) (*rejection, error) {
-	last, err := x.copyEvents(newEventReader(body))
+	last, err := x.copyEvents(sse.NewReader(body, upstream.ReplyMax))
 	cause := context.Cause(x.ctx)
 	switch {
 	case err == nil && last == failed && !x.flushed:
@@ -168,10 +169,10 @@ func (x *exchange) stream(body io.Reader) (*rejection, error) {
 }
 
 // copyEvents relays events until the reply is complete or has failed. The last ones stay in x.held.
-func (x *exchange) copyEvents(events *eventReader) (phase, error) {
+func (x *exchange) copyEvents(events *sse.Reader) (phase, error) {
 	at, size, began := opening, 0, time.Now()
 	for at < ended {
-		e, err := events.next()
+		e, err := nextEvent(events)
 		switch {
 		case x.ctx.Err() != nil:
 			return at, context.Cause(x.ctx)
@@ -182,23 +183,23 @@ func (x *exchange) copyEvents(events *eventReader) (phase, error) {
 		case err != nil:
 			return at, x.upstreamFailed(x.ctx, err)
 		}
-		size += len(e.raw)
+		size += len(e.Raw)
 		if size > maxStreamBytes || len(x.held) > upstream.ReplyMax {
 			return at, errLargeReply
 		}
 		if x.turn == nil {
-			x.observe(e.data)
-			x.send(e.raw, !events.waiting())
+			x.observe(e.Data)
+			x.send(e.Raw, !events.Waiting())
 			continue
 		}
-		data := jsonscan.ParseFields(e.data)
+		data := jsonscan.ParseFields(e.Data)
 		x.report.Read(data)
 		s, err := x.proto.add(e, data)
 		if err != nil {
 			return at, err
 		}
 		// A comment says nothing of the reply, and a proxy must not wait too long for a sign of life.
-		if len(e.data) == 0 {
+		if len(e.Data) == 0 {
 			s.phase = opening
 		}
 		if s.phase == opening && time.Since(began) > openingWait {
@@ -208,7 +209,7 @@ func (x *exchange) copyEvents(events *eventReader) (phase, error) {
 			x.held = nil
 		}
 		if s.phase == failed {
-			x.failure = slices.Clone(e.data)
+			x.failure = slices.Clone(e.Data)
 		} else if at == opening && s.phase > opening {
 			x.send(x.held, false)
 			x.held = nil
@@ -217,7 +218,7 @@ func (x *exchange) copyEvents(events *eventReader) (phase, error) {
 		if at != running {
 			x.held, s.out = append(x.held, s.out...), nil
 		}
-		x.send(s.out, !events.waiting())
+		x.send(s.out, !events.Waiting())
 		if at != opening && at != failed {
 			x.show(s.text)
 		}

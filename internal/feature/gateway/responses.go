@@ -14,6 +14,7 @@ import (
 	"github.com/fastpaca/context-store/internal/feature/gateway/turns"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/message"
+	"github.com/fastpaca/context-store/internal/sse"
 )
 
 const encryptedReasoning = `"reasoning.encrypted_content"`
@@ -176,8 +177,8 @@ func (p *responsesReply) read(body []byte) ([]byte, error) {
 	return p.adopt(response), nil
 }
 
-func (p *responsesReply) add(e event, data jsonscan.Fields) (s step, err error) {
-	if s.out = e.raw; data == nil && len(e.data) > 0 {
+func (p *responsesReply) add(e sse.Event, data jsonscan.Fields) (s step, err error) {
+	if s.out = e.Raw; data == nil && len(e.Data) > 0 {
 		return s, errBrokenStream // such as [DONE] before the last event
 	}
 	p.sequence = max(p.sequence, data.Number("sequence_number")+1)
@@ -203,9 +204,9 @@ func (p *responsesReply) add(e event, data jsonscan.Fields) (s step, err error) 
 	}
 	switch {
 	case response != nil:
-		s.out = appendEvent(nil, e.name, data.With("response", p.adopt(response)).Encode())
+		s.out = appendEvent(nil, e.Name, data.With("response", p.adopt(response)).Encode())
 	case data.Get("response_id") != nil:
-		s.out = appendEvent(nil, e.name, data.With("response_id", quote(p.id)).Encode())
+		s.out = appendEvent(nil, e.Name, data.With("response_id", quote(p.id)).Encode())
 	}
 	return s, nil
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/internal/sse"
 )
 
 func newProtocols() []protocol {
@@ -17,11 +18,11 @@ func newProtocols() []protocol {
 
 // feed gives a stream to p byte by byte, and returns the messages to store.
 func feed(p protocol, stream string) (stored [][]byte, err error) {
-	events := newEventReader(iotest.OneByteReader(strings.NewReader(stream)))
+	events := sse.NewReader(iotest.OneByteReader(strings.NewReader(stream)), 1<<20)
 	for s := (step{}); s.phase != ended; {
-		e, err := events.next()
+		e, err := nextEvent(events)
 		if err == nil {
-			s, err = p.add(e, jsonscan.ParseFields(e.data))
+			s, err = p.add(e, jsonscan.ParseFields(e.Data))
 		}
 		if err != nil {
 			return nil, err

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/internal/backoff"
 	"github.com/fastpaca/context-store/internal/feature"
 	"github.com/fastpaca/context-store/internal/feature/gateway/record"
 	"github.com/fastpaca/context-store/internal/feature/gateway/turns"
@@ -205,8 +206,8 @@ func (t *turn) call(ctx context.Context, method, query string, body []byte) (tur
 
 // awaitLock returns when the turn has the lock.
 func (t *turn) awaitLock(ctx context.Context, deadline time.Time) error {
-	for pause := time.Millisecond; time.Now().Before(deadline); pause = min(2*pause, lockPollMax) {
-		if err := sleep(ctx, pause); err != nil {
+	for polls := 0; time.Now().Before(deadline); polls++ {
+		if err := sleep(ctx, backoff.Delay(time.Millisecond, lockPollMax, polls)); err != nil {
 			return err
 		}
 		if now, err := t.call(ctx, http.MethodGet, "", nil); err != nil || !now.Busy {
@@ -259,8 +260,9 @@ func isTemporary(err error) bool { return err != nil && asClientError(err).Tempo
 
 // retry repeats a call while it fails for a temporary reason, such as an election.
 func retry(ctx context.Context, call func() error) error {
-	for pause := 10 * time.Millisecond; ; pause = min(2*pause, time.Second) {
-		if err := call(); !isTemporary(err) || sleep(ctx, pause) != nil {
+	for waits := 0; ; waits++ {
+		err := call()
+		if !isTemporary(err) || sleep(ctx, backoff.Delay(10*time.Millisecond, time.Second, waits)) != nil {
 			return err
 		}
 	}

@@ -117,7 +117,7 @@ func (j *job) backoff(now time.Time) time.Duration {
 	if j.outcome != providerError {
 		most = min(max(now.Sub(time.UnixMilli(j.due.UpdatedMs)), backoffMax), idleBackoffMax)
 	}
-	return max(backoff(j.failed.all, most), min(j.retryAfter, retryAfterMax))
+	return max(waitAfter(j.failed.all, most), min(j.retryAfter, retryAfterMax))
 }
 
 // summarize claims the oldest messages that no summary covers, and stores their summary.

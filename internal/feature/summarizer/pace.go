@@ -1,6 +1,10 @@
 package summarizer
 
-import "time"
+import (
+	"time"
+
+	"github.com/fastpaca/context-store/internal/backoff"
+)
 
 const (
 	// backoffMin is the first backoff. Each further one is twice as long.
@@ -16,9 +20,9 @@ const (
 	streakMax = 8
 )
 
-// backoff returns the wait after so many failures in a row, at least one.
-func backoff(failures int, most time.Duration) time.Duration {
-	return min(backoffMin<<min(failures-1, 20), most)
+// waitAfter returns the wait after so many failures in a row.
+func waitAfter(failures int, most time.Duration) time.Duration {
+	return backoff.Delay(backoffMin, most, max(failures-1, 0))
 }
 
 // pacer decides when a node may call the model.
@@ -59,7 +63,7 @@ func (p *pacer) record(now time.Time, o outcome, retryAfter time.Duration) {
 	if !now.Before(p.until) { // calls that fail together count once
 		p.pauses++
 	}
-	if until := now.Add(max(backoff(max(p.pauses, 1), backoffMax), min(retryAfter, retryAfterMax))); until.After(p.until) {
+	if until := now.Add(max(waitAfter(p.pauses, backoffMax), min(retryAfter, retryAfterMax))); until.After(p.until) {
 		p.until = until
 	}
 }
