@@ -52,6 +52,15 @@ func TestGatewayHistoryModes(t *testing.T) {
 				require.Equal(g.t, history, g.logged(id, ""))
 			})
 		}
+		g.each("first-regenerated", func(g *gatewayRig, path, id string) {
+			g.talk(path, id, "auto", nil, nil, "a")
+			history := g.talk(path, id, "auto", nil, nil, "a", "b")
+			require.Equal(g.t, history[:3], g.read())
+		})
+		g.each("no-chat", func(g *gatewayRig, path, _ string) {
+			_, res := g.ask(path, "", "record", object{"store": false}, "a")
+			require.Empty(g.t, res.header.Get("X-Fastpaca-Context"))
+		})
 		g.each("as-sent", func(g *gatewayRig, path, id string) {
 			g.ok("PUT", "/v1/contexts/"+id, object{"token_budget": 100})
 			more := object{"store": false, "stream": true}

@@ -94,6 +94,10 @@ func (g *gateway) readRequest(r *http.Request, caller *client.Client, list strin
 // findContext sets r.context from the header, the URL or the first of the sources that has an id.
 func (r *request) findContext(sources []Source) error {
 	values, inURL := r.Header[headerContext], r.PathValue("context")
+	// Chat UIs fill the header from a template, which is empty outside a chat. They need no memory.
+	if r.mode == turns.Record && len(values) == 1 && values[0] == "" {
+		values = nil
+	}
 	switch {
 	case len(values) > 1 || len(values) == 1 && values[0] == "":
 		return badRequest("the header " + headerContext + " must name one context; leave it out for a call without memory")

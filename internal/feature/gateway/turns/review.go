@@ -21,6 +21,7 @@ func (m *matcher) review(at point) {
 		}
 		if sent.at == 0 {
 			m.Omits = m.Omits || m.stored.has(at.j)
+			m.Differs = m.Differs || m.startsOver(at.j)
 			slices.Sort(m.Purged)
 			return
 		}
@@ -32,6 +33,23 @@ func (m *matcher) review(at point) {
 		m.Omits = m.Omits || m.stored.list[next.j].sealed && !m.sent.list[next.i].sealed
 		sentEnd, placeEnd = sent.at, stored.at
 	}
+}
+
+// startsOver reports whether the stored entries from j on are only earlier attempts at the question
+// after them. A regeneration of the first reply quotes nothing, so it was stored as a new turn.
+func (m *matcher) startsOver(j int) bool {
+	question := m.stored.get(j - 1)
+	attempts := 0
+	for ; m.stored.has(j); j++ {
+		switch e := m.stored.list[j]; {
+		case e.reply || e.step:
+		case e.hash == question.hash:
+			attempts++
+		default:
+			return false
+		}
+	}
+	return attempts > 0
 }
 
 // nextPair returns the nearest pair of equal messages from a point backwards, or the start of both

@@ -113,6 +113,8 @@ func TestMatch(t *testing.T) {
 		{name: "begins with an older reply", stored: "a A b B", sent: "A c", fresh: "A c", differs: true},
 		{name: "greeting", stored: "G a A", sent: "G a A b", fresh: "b"},
 		{name: "periodic", stored: "a A a A", sent: "a A a A a", fresh: "a"},
+		{name: "first reply regenerated", stored: "a tool Old a Older a A", sent: "a A b", fresh: "b", differs: true},
+		{name: "later question repeated", stored: "z Z a Old a A", sent: "a A b", fresh: "b"},
 		{name: "client has more", stored: "a OK", sent: "a OK b OK c", fresh: "b OK c"},
 		{name: "tool steps", stored: "a tool A", sent: "a tool A b", fresh: "b"},
 		{name: "hidden tool steps", stored: "a tool A b tool tool B", sent: "a A b B c", fresh: "c"},
