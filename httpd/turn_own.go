@@ -22,7 +22,7 @@ var budgetPolicy, _ = body.ParsePolicy("budget") // a name that it knows
 
 // respondOwn responds for a turn whose model reads the messages of the request.
 func (t *turnStart) respondOwn(r *window.Request) (ok bool) {
-	s, ctx, w := t.s, t.ctx, t.w
+	ctx, w := t.ctx, t.w
 	budget, capacity := t.ownBudget()
 	intact := len(t.out.Purged) == 0 && !t.Shortened && t.Format != "openai-strict"
 	if intact && !t.Measure && t.size() <= capacity*leastTokenBytes {
@@ -61,10 +61,9 @@ func (t *turnStart) respondOwn(r *window.Request) (ok bool) {
 	if tokens <= capacity {
 		r.Turn.Limit = 0
 	}
-	if !s.buildWindow(ctx, w, r) {
+	if !t.build(r) {
 		return false
 	}
-	t.measure(r)
 	t.recordCutRequest(r)
 	return t.respondWithWindow()
 }

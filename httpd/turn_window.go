@@ -3,6 +3,7 @@ package httpd
 import (
 	"bytes"
 	"cmp"
+	"math"
 	"slices"
 	"strconv"
 
@@ -15,8 +16,12 @@ import (
 	"github.com/valyala/fasthttp"
 )
 
-// noBudget is a budget that cuts no request.
-const noBudget = 1 << 32
+const (
+	// noBudget is a budget that cuts no request.
+	noBudget = 1 << 32
+	// leastResultTokens is the smallest size to which a tool result is shortened for a model's limit.
+	leastResultTokens = 50
+)
 
 var errTurnTooLong = &apiError{status: fasthttp.StatusBadRequest, code: "context_length_exceeded"}
 
@@ -68,17 +73,16 @@ func (t *turnStart) respond() (ok bool) {
 
 // respondStored responds with the window of the context.
 func (t *turnStart) respondStored(r *window.Request, input [][]byte) (ok bool) {
-	s, ctx, w := t.s, t.ctx, t.w
+	ctx, w := t.ctx, t.w
 	if w.view.Ext == nil {
 		t.recall = nil
 	}
 	if t.recall != nil {
 		r.Turn.Recall = t.recall.tokens
 	}
-	if !t.addInstructions(r) || !t.preview(input) || !s.buildWindow(ctx, w, r) {
+	if !t.addInstructions(r) || !t.preview(input) || !t.build(r) {
 		return false
 	}
-	t.measure(r)
 	t.out.UsedTokens = w.window.Used()
 	t.noteBudget(r)
 	e := w.view.Ext
@@ -93,6 +97,29 @@ func (t *turnStart) respondStored(r *window.Request, input [][]byte) (ok bool) {
 	}
 	t.recordStored(r)
 	return t.respondWithWindow()
+}
+
+// build builds and measures the window of w.view. No cut removes the newest step, so if that alone is
+// too large for the model, its results are shortened for this call as by max_tool_result_tokens.
+func (t *turnStart) build(r *window.Request) (ok bool) {
+	w := t.w
+	if !t.s.buildWindow(t.ctx, w, r) {
+		return false
+	}
+	t.measure(r)
+	if !t.Shorten || t.out.Estimate <= t.Capacity {
+		return true
+	}
+	put := state.Put{ID: w.id, HasPolicy: true, Policy: w.view.Ext.Config.Policy}
+	most := min(t.Limit*3/4, uint64(cmp.Or(put.Policy.MaxResult, math.MaxUint32)))
+	for ; most >= leastResultTokens && t.out.Estimate > t.Limit; most /= 2 {
+		put.Policy.MaxResult = uint32(most)
+		if !t.previewCommand(state.EncodePut(nil, &put)) || !t.s.buildWindow(t.ctx, w, r) {
+			return false
+		}
+		t.measure(r)
+	}
+	return true
 }
 
 // measure describes the window that was built for r.

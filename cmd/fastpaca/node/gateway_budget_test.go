@@ -8,33 +8,78 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/internal/suite"
 )
 
 func TestGatewayOutlivesTheLimitOfEveryModel(t *testing.T) {
+	suite.Sequential(t)
 	withGateway(t, nil, func(g *gatewayRig) {
-		for _, limit := range []int{4000, 32_000, 200_000} {
-			g.each(fmt.Sprint("limit-", limit), func(g *gatewayRig, path, id string) {
+		// Each conversation passes the limit, or the default budget, and has 30 turns with another model.
+		for _, c := range []struct {
+			model, other string
+			words        int
+		}{
+			{"4000", "2000", 100}, {"32000", "4000", 400}, {"200000", "32000", 750}, {"4000 silent", "2500 silent", 100},
+		} {
+			g.each("limit-"+strings.ReplaceAll(c.model, " ", "-"), func(g *gatewayRig, path, id string) {
 				// The names differ by protocol, so that none profits from what another has learned.
-				model, smaller := fmt.Sprint(limit, " ", id), fmt.Sprint(min(limit/2, 64_000), " ", id)
+				model, other := c.model+" "+id, c.other+" "+id
 				for i := range 200 {
 					name := model
 					if 150 <= i && i < 180 {
-						name = smaller
+						name = other
 					}
-					question := fmt.Sprint("question ", i, filler(max(limit/280, 60)+limit/100*min(32_000/limit, 1)))
-					g.ask(path, id, "auto", object{"model": name, "stream": i%2 == 0}, question)
-					require.Contains(g.t, g.body(), fmt.Sprint("question ", max(i-3, 0), " "), "the recent turns are kept")
+					g.ask(path, id, "auto", object{"model": name, "stream": i%2 == 0}, fmt.Sprint("question ", i, filler(c.words)))
+					recent := fmt.Sprint("question ", max(i-3, 0), " ")
+					require.True(g.t, strings.Contains(g.body(), recent), "turn %d lacks the recent ones", i)
 				}
 				require.Len(g.t, g.logged(id, ""), 400)
 				g.mu.Lock()
 				defer g.mu.Unlock()
 				require.LessOrEqual(g.t, g.rejected[path+model], 3)
-				most := 3
+				require.LessOrEqual(g.t, g.rejected[path+other], 3)
+				require.Positive(g.t, g.rejected[path+other])
+			})
+		}
+	})
+}
+
+// toolStep returns a call and its result in the protocol of path.
+func toolStep(path, id, result string) (call, output object) {
+	switch path {
+	case chatPath:
+		calls := []object{{"id": id, "type": "function", "function": object{"name": "read", "arguments": "{}"}}}
+		return object{"role": "assistant", "tool_calls": calls}, object{"role": "tool", "tool_call_id": id, "content": result}
+	case messagesPath:
+		return object{"role": "assistant", "content": []object{{"type": "tool_use", "id": id, "name": "read", "input": object{}}}},
+			object{"role": "user", "content": []object{{"type": "tool_result", "tool_use_id": id, "content": result}}}
+	}
+	return object{"type": "function_call", "call_id": id, "name": "read", "arguments": "{}"},
+		object{"type": "function_call_output", "call_id": id, "output": result}
+}
+
+func TestGatewayShortensAResultThatIsLargerThanTheModel(t *testing.T) {
+	withGateway(t, nil, func(g *gatewayRig) {
+		for _, mode := range []string{"append", "record"} {
+			g.each(mode, func(g *gatewayRig, path, id string) {
+				model, list := "2000 "+id, "messages"
 				if path == responsesPath {
-					most = 5 // its errors state no limit, so it takes cuts of 30% from the whole budget
+					list = "input"
 				}
-				require.LessOrEqual(g.t, g.rejected[path+smaller], most)
-				require.Positive(g.t, g.rejected[path+smaller])
+				for i := range 5 {
+					id, result := fmt.Sprint(id, i), "HEAD"+filler(5000)+" TAIL"
+					call, output := toolStep(path, "c1", result)
+					g.ok("PUT", "/v1/contexts/"+id, object{"token_budget": 100_000, "policy": object{"strategy": "budget"}})
+					body := object{"model": model, list: []object{{"role": "user", "content": "TASK"}, call, output}}
+					g.ok("POST", path, body, "X-Fastpaca-Context", id, "X-Fastpaca-History", mode)
+					require.Regexp(g.t, "TASK.*HEAD.*tokens omitted.*TAIL", g.body())
+					window := g.ok("GET", "/v1/contexts/"+id+"/context?format=openai", nil)
+					require.True(g.t, strings.Contains(window.text, result), "the context keeps its policy, and the whole result")
+				}
+				g.mu.Lock()
+				defer g.mu.Unlock()
+				require.Equal(g.t, 1, g.rejected[path+model])
 			})
 		}
 	})
@@ -58,6 +103,12 @@ func TestGatewayBudget(t *testing.T) {
 			require.Regexp(g.t, "context.length|too long", res.text, "the provider's own error")
 			g.ask(path, id, "auto", model, "second")
 			require.Len(g.t, g.read(), 3)
+		})
+		g.each("much-smaller", func(g *gatewayRig, path, id string) {
+			for range 30 {
+				g.ask(path, id, "auto", nil, filler(1500))
+			}
+			g.ask(path, id, "auto", object{"model": "1000 silent " + id}, "Only cuts of 30% find this limit.")
 		})
 		g.each("recorded", func(g *gatewayRig, path, id string) {
 			var history []string
@@ -88,7 +139,7 @@ func TestGatewayBudget(t *testing.T) {
 				g.ask(path, id, "auto", object{"truncation": "disabled"}, "all")
 				require.Len(g.t, g.read(), 31)
 				whole := conversation(path, object{"truncation": "disabled", "model": "3000"}, "all")
-				require.Contains(g.t, g.do("POST", path, whole, "X-Fastpaca-Context", id).text, "context_length_exceeded")
+				require.Contains(g.t, g.do("POST", path, whole, "X-Fastpaca-Context", id).text, "maximum context length")
 			}
 		})
 		g.each("recall", func(g *gatewayRig, path, id string) {
@@ -107,15 +158,15 @@ func TestGatewayBudget(t *testing.T) {
 		// The error states no limit, but the list of models does.
 		g.intercept(func(w http.ResponseWriter, r *http.Request, _ []byte) bool {
 			if r.URL.Path == "/v1/models" {
-				fmt.Fprint(w, `{"data":[{"id":"other","max_model_len":99},{"id":"3000 listed","max_model_len":3000}]}`)
+				fmt.Fprint(w, `{"data":[{"id":"other","max_model_len":99},{"id":"3000 silent","max_model_len":3000}]}`)
 			}
 			return r.URL.Path == "/v1/models"
 		})
 		for range 12 {
-			g.ask(responsesPath, "listed", "auto", object{"model": "3000 listed", "max_output_tokens": 1000}, filler(400))
+			g.ask(responsesPath, "listed", "auto", object{"model": "3000 silent", "max_output_tokens": 1000}, filler(400))
 		}
 		require.LessOrEqual(t, strings.Count(g.body(), " word")*11/10, 2000, "room for the reply")
-		g.ask(responsesPath, "later", "auto", object{"model": "3000 listed"}, "Hello")
+		g.ask(responsesPath, "later", "auto", object{"model": "3000 silent"}, "Hello")
 		require.EqualValues(t, 3000, g.ok("GET", "/v1/contexts/later", nil).fields.Number("token_budget"))
 	})
 }

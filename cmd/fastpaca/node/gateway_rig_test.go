@@ -28,7 +28,8 @@ var gatewayPaths = []string{chatPath, messagesPath, responsesPath}
 
 type object = map[string]any
 
-// limitedProvider serves all three protocols. The name of a model is its limit, or "m" for none.
+// limitedProvider serves all three protocols. The name of a model begins with its limit, or is "m"
+// for none. Its errors state that limit unless the name has the word "silent".
 // It counts a tenth more than the store, and replies "answer N" to its Nth call.
 type limitedProvider struct {
 	mu       sync.Mutex
@@ -62,7 +63,7 @@ func (p *limitedProvider) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		p.mu.Lock()
 		p.rejected[r.URL.Path+fields.Text("model")]++
 		p.mu.Unlock()
-		writeOverflow(w, r.URL.Path, fields.IsTrue("stream"), tokens, limit)
+		writeOverflow(w, r.URL.Path, fields, tokens, limit)
 		return
 	}
 	writeReply(w, r.URL.Path, fields.IsTrue("stream"), n, tokens)
@@ -80,22 +81,22 @@ func writeEvents(w http.ResponseWriter, events ...string) {
 
 const responseCreated = `{"type":"response.created","response":{"id":"resp_theirs","status":"in_progress","output":[]}}`
 
-// writeOverflow rejects a request as the owner of each protocol does. Responses states no numbers.
-func writeOverflow(w http.ResponseWriter, path string, stream bool, tokens, limit int) {
-	const tooLong = `{"code":"context_length_exceeded","message":"Your input exceeds the context window of this model."}`
-	if path == responsesPath && stream {
-		writeEvents(w, responseCreated, `{"type":"response.failed","response":{"status":"failed","error":`+tooLong+`}}`)
+// writeOverflow rejects a request as the owner of each protocol does.
+func writeOverflow(w http.ResponseWriter, path string, request jsonscan.Fields, tokens, limit int) {
+	text := fmt.Sprintf("This model's maximum context length is %d tokens. However, your messages resulted in %d tokens.", limit, tokens)
+	switch {
+	case strings.Contains(request.Text("model"), "silent"):
+		text = "Your input exceeds the context window of this model."
+	case path == messagesPath:
+		text = fmt.Sprintf("prompt is too long: %d tokens > %d maximum", tokens, limit)
+	}
+	failure := fmt.Sprintf(`{"message":%q}`, text)
+	if path == responsesPath && request.IsTrue("stream") {
+		writeEvents(w, responseCreated, `{"type":"response.failed","response":{"status":"failed","error":`+failure+`}}`)
 		return
 	}
 	w.WriteHeader(http.StatusBadRequest)
-	switch path {
-	case chatPath:
-		fmt.Fprintf(w, `{"error":{"message":"This model's maximum context length is %d tokens. However, your messages resulted in %d tokens."}}`, limit, tokens)
-	case messagesPath:
-		fmt.Fprintf(w, `{"type":"error","error":{"message":"prompt is too long: %d tokens > %d maximum"}}`, tokens, limit)
-	default:
-		fmt.Fprint(w, `{"error":`+tooLong+`}`)
-	}
+	fmt.Fprint(w, `{"error":`+failure+`}`)
 }
 
 func writeReply(w http.ResponseWriter, path string, stream bool, n, tokens int) {

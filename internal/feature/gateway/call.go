@@ -10,9 +10,9 @@ import (
 	"github.com/fastpaca/context-store/internal/upstream"
 )
 
-// maxCalls bounds the calls to the upstream for one request. Cuts of 30% bring a request to a
-// twentieth of its size within it.
-const maxCalls = 10
+// maxCalls bounds the calls to the upstream for one request. Within it, cuts of 30% bring a million
+// tokens down to 4000.
+const maxCalls = 18
 
 // attempt prepares one call to the upstream: the reader of its reply, and its body in pieces. For a
 // turn it is called again after each change of the window.
@@ -136,7 +136,7 @@ func (x *exchange) retry(rejected *rejection) bool {
 	})
 	limit, _ := model.room(r.maxReply)
 	t.want.Limit = min(limit, max(uint64(float64(before)*leastCut), 1))
-	t.want.Capacity, t.want.Measure = t.want.Limit, true
+	t.want.Capacity, t.want.Measure, t.want.Shorten = t.want.Limit, true, true
 	// Otherwise the newest messages alone are too large.
 	if t.restart(ctx) != nil || t.Estimate >= before {
 		return false

@@ -74,7 +74,9 @@ type turn struct {
 func (g *gateway) begin(r *request, store *client.Client, id string, want turns.Request) (t *turn, err error) {
 	want.New, want.MustExist = g.defaultsFor(r), len(r.settings) > 0 && !want.ReadOnly
 	if !want.Whole {
-		want.Limit, want.Capacity = g.models.get(r.model).room(r.maxReply)
+		model := g.models.get(r.model)
+		want.Limit, want.Capacity = model.room(r.maxReply)
+		want.Shorten = model.limit > 0 && !model.guessed
 	}
 	t = &turn{store: store, id: id, want: want, recall: r.recall, settings: encodeDefaults(want.New), forks: g.Forks}
 	t.keepsInstructions = want.Format != "anthropic"

@@ -75,6 +75,8 @@ type Request struct {
 	Limit, Capacity uint64
 	// Measure asks for Window.Estimate even if the request obviously fits.
 	Measure bool
+	// Shorten lets the tool results of the newest step be shortened if that exceeds Capacity.
+	Shorten bool
 	// Whole forbids any cut.
 	Whole bool
 	// New are the settings that the context will get if it does not exist. With MustExist, the
