@@ -79,7 +79,9 @@ func (t *turnStart) match() (result turns.Result, ok bool) {
 	out.Retry = t.Retry && !failed && recent
 	log := &turnLog{past: &t.past, identity: t.identity()}
 	// A side request that is sent again replaces its earlier reply.
-	options := turns.Options{Record: t.Mode == turns.Record, Tools: t.Tools, Retry: out.Retry || t.Linked, Overlapped: out.Overlapped}
+	options := turns.Options{
+		Record: t.Mode == turns.Record, Tools: t.Tools, Seeks: t.Seeks, Retry: out.Retry || t.Linked, Overlapped: out.Overlapped,
+	}
 	result = turns.Match(t.Input, log, &t.s.turns.Prints, options)
 	return result, !log.failed
 }
@@ -91,6 +93,7 @@ func (t *turnStart) chooseThread(match *turns.Result) {
 	case t.Extends:
 		out.Side = out.Busy || out.Anchor > 0 && (match.First == 0 || match.Cut > 0)
 	case t.Linked:
+		out.Side = t.Seeks && match.First == 0 && len(match.Purged) == 0
 		out.First = max(out.First, min(t.From, len(t.Input)))
 	case t.Mode != turns.Record:
 	case match.Single && t.Tools && !out.Busy:
@@ -153,7 +156,10 @@ func (l *turnLog) Former(place uint64) (print turns.Print, purged bool) {
 	case l.w.view.Ext.Edits.Shown(place) == place:
 		return turns.Print{}, false
 	case l.CountPurged(place, place) > 0:
-		print, _ = l.s.turns.Prints.Get(expectedKey(l.w.id, place))
+		print, wasRead := l.s.turns.Prints.Get(l.readKey(place))
+		if !wasRead {
+			print, _ = l.s.turns.Prints.Get(expectedKey(l.w.id, place))
+		}
 		return print, true
 	}
 	return l.print(place), false
@@ -186,5 +192,9 @@ func (l *turnLog) print(seq uint64) turns.Print {
 	}
 	print = prints.Of(json)
 	prints.Put(key, print)
+	prints.Put(l.readKey(seq), print)
 	return print
 }
+
+// readKey is the key of a fingerprint that outlasts the purge of its message.
+func (l *turnLog) readKey(seq uint64) uint64 { return turns.Key([2]uint64{l.identity, seq}) }

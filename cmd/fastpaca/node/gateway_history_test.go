@@ -97,6 +97,28 @@ func TestGatewayHistoryModes(t *testing.T) {
 			g.ok("POST", "/v1/contexts/"+id+"/purge", nil)
 			require.Empty(g.t, family())
 		})
+		g.each("moved", func(g *gatewayRig, path, id string) {
+			g.talk(path, id, "record", withTools, nil, "a", "b")
+			history := g.talk(path, id, "record", withTools, []string{"summary"}, "c", "SECRET")
+			reply, res := g.ask(path, id, "record", withTools, append(history, "d")...)
+			linked := res.header.Get("X-Fastpaca-Context")
+			g.ok("POST", "/v1/contexts/"+url.PathEscape(linked)+"/messages/purge?seq=4", nil)
+			g.ask(path, id, "record", nil, "title")
+
+			// The opening changes by a second compaction, and then by trimming.
+			history = g.talk(path, id, "record", withTools, []string{"second summary", history[2], "SECRET", history[4], "d", reply}, "e")
+			require.NotContains(g.t, g.body(), "SECRET")
+			_, res = g.ask(path, id, "record", withTools, append(history[2:], "f")...)
+			require.NotContains(g.t, g.body(), "SECRET")
+			require.Equal(g.t, linked, res.header.Get("X-Fastpaca-Context"))
+			require.Len(g.t, g.logged(linked, "&view=live"), 10)
+		})
+		g.each("summary-after-purge", func(g *gatewayRig, path, id string) {
+			history := g.talk(path, id, "record", nil, nil, "a", "b")
+			g.ok("POST", "/v1/contexts/"+id+"/messages/purge?seq=2", nil)
+			compacted := g.talk(path, id, "record", nil, []string{"summary", "b", history[3]}, "c")
+			require.Equal(g.t, compacted[:4], g.read())
+		})
 		g.each("parallel", func(g *gatewayRig, path, id string) {
 			history := g.talk(path, id, "record", withTools, nil, "a")
 			var side gatewayResponse

@@ -85,7 +85,12 @@ func (f family) newForkID() (string, error) {
 		return "", badRequest("a turn from an older response needs a fork, and a context whose id has more than " +
 			strconv.Itoa(maxRootID) + " bytes cannot have one; continue from the newest response")
 	}
-	return f.root + forkInfix + strconv.FormatInt(f.createdMs, 10) + "-" + randomHex(6), nil
+	return f.prefix() + randomHex(6), nil
+}
+
+// prefix begins the ids of all members but the root.
+func (f family) prefix() string {
+	return f.root + forkInfix + strconv.FormatInt(f.createdMs, 10) + "-"
 }
 
 // describe returns a context, or nil if it does not exist.

@@ -17,7 +17,11 @@ import (
 // In the mode Record, a request that does not continue the thread of its context goes to a linked
 // context: a title, a sub-agent, a compaction. That is a member of the family, like a fork, and so
 // has its owner and TTL, and is deleted and purged with it. The suffix of its id is a hash of the
-// messages that open the side thread, so the next request of a sub-agent finds it on any node.
+// messages that open the side thread, so the next request of a sub-agent finds it on any node. A
+// thread whose opening has changed, by a compaction or by trimming, is sought among the newest.
+
+// maxSought bounds the linked contexts that one request is compared with.
+const maxSought = 16
 
 // beginLinked begins the turn of a request that parent has found to be a side request.
 func (g *gateway) beginLinked(r *request, parent *turn) (*turn, error) {
@@ -39,11 +43,43 @@ func (g *gateway) beginLinked(r *request, parent *turn) (*turn, error) {
 	want.From = len(want.Input) - len(thread)
 	t := &turn{store: parent.store, key: parent.key, forks: g.Forks, want: want, settings: inherited(info), parent: info}
 	t.keepsInstructions = parent.keepsInstructions
-	t.id, err = linkedID(info, thread)
+	opened, err := linkedID(info, thread)
 	if err != nil {
 		return nil, err
 	}
+	if parent.First == 0 && len(thread) > 1 {
+		found, err := t.seekThread(ctx, opened)
+		if found || err != nil {
+			return t, err
+		}
+	}
+	t.id, t.want.Seeks = opened, false
 	return t, t.start(ctx)
+}
+
+// seekThread starts the turn in the linked context that has a part of its thread, if there is one.
+// Only that context knows which messages of the thread were purged. opened is the most likely one.
+func (t *turn) seekThread(ctx context.Context, opened string) (found bool, err error) {
+	t.id, t.want.Seeks = opened, true
+	if err = t.start(ctx); err != nil || !t.Side {
+		return err == nil, err
+	}
+	prefix := familyOf(t.parent.ID, t.parent.CreatedAt.UnixMilli()).prefix()
+	filter := &client.ListOptions{Prefix: prefix, Status: "active", Order: "-updated_at", PageSize: maxSought}
+	newest, err := t.forks.store.ConversationsPage(ctx, filter)
+	if err != nil {
+		return false, err
+	}
+	for _, info := range newest.Conversations {
+		if info.ID == opened || info.ID == t.parent.ID {
+			continue
+		}
+		t.id = info.ID
+		if err = t.start(ctx); err != nil || !t.Side {
+			return err == nil, err
+		}
+	}
+	return false, nil
 }
 
 // linkedID returns the id of the context for a side thread that has these messages.
@@ -53,7 +89,7 @@ func linkedID(parent *client.Info, thread [][]byte) (string, error) {
 		return "", badRequest("a side request needs a linked context, and a context whose id has more than " +
 			strconv.Itoa(maxRootID) + " bytes cannot have one")
 	}
-	prefix := f.root + forkInfix + strconv.FormatInt(f.createdMs, 10) + "-"
+	prefix := f.prefix()
 	hash := sha256.New()
 	hash.Write([]byte(prefix))
 	var m message.Message

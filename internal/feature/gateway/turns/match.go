@@ -31,6 +31,8 @@ type Options struct {
 	Record bool
 	// Tools says that the model may call tools, so the request is no title or summary.
 	Tools bool
+	// Seeks says that nothing but its messages ties the request to this history.
+	Seeks bool
 	// Retry says that an earlier attempt may have been stored, and its response lost.
 	Retry bool
 	// Overlapped says that the client cannot have known the newest turn. Leaving that out is then
@@ -106,6 +108,9 @@ func Match(sent [][]byte, log Log, prints *Prints, o Options) Result {
 }
 
 func (m *matcher) findPoint() (at point, found bool) {
+	if m.isUnrelated() {
+		return point{}, false
+	}
 	if !m.Quotes {
 		if at, found = m.repeatedInput(); found {
 			return at, true
@@ -129,6 +134,23 @@ func (m *matcher) findPoint() (at point, found bool) {
 		return m.extend(at), true
 	}
 	return m.sharedOpening()
+}
+
+// isUnrelated reports whether a request is of another thread, although its position alone could
+// make it a copy of purged messages.
+func (m *matcher) isUnrelated() bool {
+	endsPurged := m.Record && m.Quotes && m.countPurged(0) > 0
+	if !m.Seeks && (!endsPurged || m.remembered(m.placesAfter(0))[0]) {
+		return false
+	}
+	remembered := m.rememberedAnywhere()
+	for i := 0; m.sent.has(i); i++ {
+		hash := m.sent.list[i].hash
+		if remembered[hash] || len(m.storedWith(hash)) > 0 {
+			return false
+		}
+	}
+	return true
 }
 
 func (m *matcher) equal(at point) bool {
@@ -414,8 +436,7 @@ func (m *matcher) describeForeign() {
 	m.Foreign = m.stored.has(m.stored.firstReply(0))
 	m.Differs = m.stored.has(0)
 	// It shares no position with the history, so only copies that the leader remembers are found.
-	last := m.log.Last()
-	remembered := m.remembered(last-min(last, maxCompared)+1, last)
+	remembered := m.rememberedAnywhere()
 	m.Revives = m.sent.count() == 1 && remembered[m.sent.list[0].hash]
 	m.dropRemembered(m.sent.count(), remembered)
 	if m.Foreign && !m.stored.has(certain) {

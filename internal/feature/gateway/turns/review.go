@@ -99,11 +99,13 @@ func (m *matcher) judge(g gap) {
 
 	var slots []slot                                  // live and purged, oldest first
 	stale := map[uint64]bool{}                        // messages that were deleted or replaced through the API
+	remembered := map[uint64]bool{}                   // purged messages
 	var steps, replies, questions, blanks, purged int // the first three count what the client lacks
 	for place := max(g.placeFrom, g.placeEnd-min(g.placeEnd, maxCompared)); place < g.placeEnd; place++ {
 		former, isPurged := m.log.Former(place)
 		if isPurged {
 			slots = append(slots, slot{former, true})
+			remembered[former.hash] = true
 			purged++
 			continue
 		}
@@ -135,7 +137,7 @@ func (m *matcher) judge(g gap) {
 	}
 	for k, e := range sent {
 		switch {
-		case isCopy[k]:
+		case isCopy[k], remembered[e.hash]:
 			m.Purged = append(m.Purged, int(e.at)-1)
 		case stale[e.hash]:
 		case steps > 0 && e.reply && !e.step: // the texts around tool calls, as a chat UI shows them
@@ -154,15 +156,28 @@ func (m *matcher) judge(g gap) {
 // either end. sent is newest first, and slots oldest first. begins says that the gap begins the
 // request.
 func markCopies(sent []entry, slots []slot, isCopy []bool, begins bool) {
-	// Clients leave out tool steps, and a compaction may keep only the questions.
+	// Clients leave out tool steps, and a compaction may keep only the questions. A purged message
+	// that the leader has forgotten may be of any kind.
 	hasReply := slices.ContainsFunc(sent, func(e entry) bool { return e.reply })
-	hidden := func(s slot, e entry) bool { return !s.purged && (s.step && !e.step || s.reply && !hasReply) }
+	hidden := func(s slot, e entry) bool {
+		hasItsText := s.purged && e.reply // a chat UI shows the text beside a call
+		return s.step && !e.step && !hasItsText || s.reply && !hasReply
+	}
 	next := len(slots) - 1
 	for k, e := range sent {
+		lacksReply := false
 		for next >= 0 && hidden(slots[next], e) {
+			lacksReply = lacksReply || slots[next].reply && !slots[next].step
 			next--
 		}
-		isCopy[k] = next >= 0 && slots[next].purged
+		if next < 0 {
+			break
+		}
+		// The client's summary stands where a reply stood, or a whole exchange. Otherwise another
+		// text proves nothing: the stored question may have had retrieved text.
+		s := slots[next]
+		isSummary := s.reply && !e.reply || begins && k == len(sent)-1 && lacksReply && s.hash != 0
+		isCopy[k] = s.purged && !isSummary
 		next--
 	}
 	next = 0
@@ -208,6 +223,11 @@ func (m *matcher) remembered(from, to uint64) map[uint64]bool {
 		}
 	}
 	return hashes
+}
+
+func (m *matcher) rememberedAnywhere() map[uint64]bool {
+	last := m.log.Last()
+	return m.remembered(last-min(last, maxCompared)+1, last)
 }
 
 // dropRemembered adds those of the newest n sent messages to Purged that have one of the hashes.

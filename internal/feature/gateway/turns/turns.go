@@ -99,6 +99,9 @@ type Request struct {
 	// Shortened says that Input then lacks the messages that were purged in its parent.
 	Linked, Shortened bool
 	From              int
+	// Seeks says that the side thread may be in another linked context. The request is then a
+	// Window.Side unless this one has a part of it.
+	Seeks bool
 	// Tools says that the model may call tools.
 	Tools bool
 
