@@ -135,6 +135,7 @@ func (t *turnStart) identity() uint64 {
 type turnLog struct {
 	*past
 	identity uint64
+	firstKey uint64 // of the cached fingerprints; set by print
 	failed   bool
 }
 
@@ -180,7 +181,10 @@ func (l *turnLog) CountPurged(from, to uint64) (n int) {
 // print returns the fingerprint of a message. One that has left memory is read only once.
 func (l *turnLog) print(seq uint64) turns.Print {
 	prints := &l.s.turns.Prints
-	key := turns.Key([3]uint64{l.identity, l.w.view.Ext.PriorVersion, seq})
+	if l.firstKey == 0 {
+		l.firstKey = turns.Key([3]uint64{l.identity, l.w.view.Ext.PriorVersion})
+	}
+	key := l.firstKey + seq // so a history is read from adjacent slots
 	print, known := prints.Get(key)
 	if known || l.failed {
 		return print

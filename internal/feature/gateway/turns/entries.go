@@ -41,7 +41,7 @@ func sentEntries(sent [][]byte, prints *Prints) entries {
 		}
 		return entry{prints.Of(sent[at-2]), at - 1}
 	}
-	return entries{older: older, next: uint64(len(sent)) + 1, limit: len(sent) + 1}
+	return entries{list: make([]entry, 0, len(sent)+1), older: older, next: uint64(len(sent)) + 1, limit: len(sent) + 1}
 }
 
 func storedEntries(log Log) entries {
