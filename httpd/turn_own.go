@@ -28,8 +28,12 @@ func (t *turnStart) respondOwn(r *window.Request) (ok bool) {
 	if intact && !t.Measure && t.size() <= capacity*leastTokenBytes {
 		return t.respondAsSent()
 	}
+	// The provider may accept a message that the store cannot read, and so cannot count.
+	uncounted := func() bool {
+		return intact && !t.Measure && t.Budget == 0 && t.Mode == turns.Record && t.respondAsSent()
+	}
 	if !t.addInstructions(r) {
-		return false
+		return uncounted()
 	}
 	kept := t.out.Unpurged(t.Input, 0)
 	if len(kept) == 0 && intact {
@@ -44,7 +48,7 @@ func (t *turnStart) respondOwn(r *window.Request) (ok bool) {
 	tokens := r.Turn.Tokens
 	for batch := range slices.Chunk(kept, turns.MaxInput) {
 		if !t.parse(batch) {
-			return false
+			return uncounted()
 		}
 		for i := range batch {
 			tokens += uint64(w.parser.Message(i).Tokens)

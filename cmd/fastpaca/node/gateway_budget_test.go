@@ -63,15 +63,12 @@ func TestGatewayShortensAResultThatIsLargerThanTheModel(t *testing.T) {
 	withGateway(t, nil, func(g *gatewayRig) {
 		for _, mode := range []string{"append", "record"} {
 			g.each(mode, func(g *gatewayRig, path, id string) {
-				model, list := "2000 "+id, "messages"
-				if path == responsesPath {
-					list = "input"
-				}
+				model := "2000 " + id
 				for i := range 5 {
 					id, result := fmt.Sprint(id, i), "HEAD"+filler(5000)+" TAIL"
 					call, output := toolStep(path, "c1", result)
 					g.ok("PUT", "/v1/contexts/"+id, object{"token_budget": 100_000, "policy": object{"strategy": "budget"}})
-					body := object{"model": model, list: []object{{"role": "user", "content": "TASK"}, call, output}}
+					body := object{"model": model, listField(path): []object{{"role": "user", "content": "TASK"}, call, output}}
 					g.ok("POST", path, body, "X-Fastpaca-Context", id, "X-Fastpaca-History", mode)
 					require.Regexp(g.t, "TASK.*HEAD.*tokens omitted.*TAIL", g.body())
 					window := g.ok("GET", "/v1/contexts/"+id+"/context?format=openai", nil)

@@ -58,7 +58,7 @@ func TestGatewayHistoryModes(t *testing.T) {
 			require.Equal(g.t, history[:3], g.read())
 		})
 		g.each("no-chat", func(g *gatewayRig, path, _ string) {
-			_, res := g.ask(path, "", "record", object{"store": false}, "a")
+			res := g.ok("POST", path, conversation(path, object{"store": false}, "a"), "X-Fastpaca-Context", "", "X-Fastpaca-History", "record")
 			require.Empty(g.t, res.header.Get("X-Fastpaca-Context"))
 		})
 		g.each("as-sent", func(g *gatewayRig, path, id string) {
@@ -119,6 +119,22 @@ func TestGatewayHistoryModes(t *testing.T) {
 			compacted := g.talk(path, id, "record", nil, []string{"summary", "b", history[3]}, "c")
 			require.Equal(g.t, compacted[:4], g.read())
 		})
+		g.each("unreadable", func(g *gatewayRig, path, id string) {
+			model := object{"model": "1000 " + id}
+			g.do("POST", path, conversation(path, model, filler(2000)), "X-Fastpaca-Context", id+"-learns")
+			list := []object{{"role": "user", "content": "a" + filler(600)}, {"role": "user", "content": "odd", "metadata": "text"}}
+			g.ok("POST", path, object{"model": model["model"], listField(path): list}, "X-Fastpaca-Context", id, "X-Fastpaca-History", "record")
+			logged := g.logged(id, "")
+			require.Equal(g.t, list[0]["content"], logged[0])
+			require.Contains(g.t, logged[len(logged)-1], "answer")
+		})
+		g.each("long-id", func(g *gatewayRig, path, id string) {
+			id += strings.Repeat("x", 210)
+			g.talk(path, id, "record", nil, nil, "title")
+			history := g.talk(path, id, "record", withTools, nil, "a", "b")
+			g.talk(path, id, "record", nil, nil, "another title")
+			require.Equal(g.t, history, g.logged(id, "&view=live"))
+		})
 		g.each("parallel", func(g *gatewayRig, path, id string) {
 			history := g.talk(path, id, "record", withTools, nil, "a")
 			var side gatewayResponse
@@ -146,5 +162,19 @@ func TestGatewayHistoryModes(t *testing.T) {
 		}})
 		g.ask(responsesPath, "sealed", "auto", nil, "a", "answer", "b")
 		require.Len(t, g.logged("sealed", ""), 5)
+	})
+}
+
+func TestGatewayKeepsAPurgeWhenAStatelessClientEdits(t *testing.T) {
+	withGateway(t, nil, func(g *gatewayRig) {
+		history := g.talk(responsesPath, "", "auto", nil, nil, "a", "SECRET")
+		_, res := g.ask(responsesPath, "", "auto", nil, append(history, "c")...)
+		id := res.header.Get("X-Fastpaca-Context")
+		g.ok("POST", "/v1/contexts/"+id+"/messages/purge?seq=3", nil)
+		for _, question := range []string{"edited", "d"} {
+			history = g.talk(responsesPath, "", "auto", nil, history, question)
+			require.NotContains(t, g.body(), "SECRET")
+		}
+		require.Equal(t, slices.Delete(history, 2, 3), g.logged(id, "&view=live"))
 	})
 }

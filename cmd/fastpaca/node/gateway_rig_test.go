@@ -219,18 +219,27 @@ func conversation(path string, more object, texts ...string) object {
 		}
 		list = append(list, object{"role": role, "content": text})
 	}
-	body := object{"model": "m", "messages": list}
-	if strings.HasSuffix(path, responsesPath) {
-		body = object{"model": "m", "input": list}
-	}
+	body := object{"model": "m", listField(path): list}
 	maps.Copy(body, more)
 	return body
+}
+
+// listField returns the name of the field with the conversation.
+func listField(path string) string {
+	if strings.HasSuffix(path, responsesPath) {
+		return "input"
+	}
+	return "messages"
 }
 
 // ask makes a turn that must succeed, and returns the text of the reply.
 func (g *gatewayRig) ask(path, id, mode string, more object, texts ...string) (reply string, res gatewayResponse) {
 	g.t.Helper()
-	res = g.ok("POST", path, conversation(path, more, texts...), "X-Fastpaca-Context", id, "X-Fastpaca-History", mode)
+	headers := []string{"X-Fastpaca-History", mode}
+	if id != "" {
+		headers = append(headers, "X-Fastpaca-Context", id)
+	}
+	res = g.ok("POST", path, conversation(path, more, texts...), headers...)
 	_, rest, found := strings.Cut(res.text, `"answer `)
 	require.True(g.t, found, res.text)
 	number, _, _ := strings.Cut(rest, `"`)

@@ -21,9 +21,11 @@ const (
 	maxWriteMessages = 1000
 	// maxWriteBytes is the most that a store with default settings may accept in one write.
 	maxWriteBytes = 8 << 20
+
+	codeInvalidMessage client.Code = "invalid_message"
 )
 
-var errPartlyStored = errors.New("a message is larger than one write may be, and was left out of its turn")
+var errPartlyStored = errors.New("a message is invalid or larger than one write may be, and was left out of its turn")
 
 // commit stores the input and the reply, and ends the turn. It goes on after the client has left.
 // inputTokens is the provider's count of the request, or 0.
@@ -69,7 +71,7 @@ func (t *turn) reportUsage(ctx context.Context, inputTokens uint64) {
 
 // commitHere writes to the context that the window came from.
 func (t *turn) commitHere(ctx context.Context, messages [][]byte) error {
-	if t.Displaces {
+	if t.Displaces && t.canHaveForks() {
 		if err := t.keepDisplaced(ctx); err != nil {
 			return err
 		}
@@ -124,12 +126,17 @@ func (t *turn) writeAll(ctx context.Context, id, below, incarnation string, body
 		size = countFitting(messages[:min(size, len(messages))])
 		batch := body.With("messages", jsonscan.AppendList(nil, messages[:size]))
 		err := t.write(ctx, id, below+turns.Guard(incarnation), key, batch)
+		invalid := errors.Is(err, codeInvalidMessage)
+		// A client that is only recorded resends such a message, which would fail every later write.
+		leavesOut := errors.Is(err, client.ErrTooLarge) || invalid && t.want.Mode == turns.Record
 		switch {
-		case errors.Is(err, client.ErrTooLarge) && size > 1:
+		case leavesOut && size > 1:
 			size = (size + 1) / 2
 			continue
-		case errors.Is(err, client.ErrTooLarge):
+		case leavesOut:
 			result = errPartlyStored
+		case invalid:
+			return badGateway("the turn cannot be stored: " + asClientError(err).Message)
 		case err != nil:
 			return err
 		default:
@@ -158,8 +165,5 @@ func (t *turn) write(ctx context.Context, id, below, key string, body jsonscan.F
 	err := retry(ctx, func() error { return t.store.Do(ctx, write, nil) })
 	// After a temporary error the write may still happen.
 	t.stored = t.stored || err == nil || isTemporary(err)
-	if errors.Is(err, client.Code("invalid_message")) {
-		return badGateway("the turn cannot be stored: " + asClientError(err).Message)
-	}
 	return err
 }

@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"net/http"
-	"strconv"
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/internal/feature"
@@ -26,6 +25,10 @@ const maxSought = 16
 // beginLinked begins the turn of a request that parent has found to be a side request.
 func (g *gateway) beginLinked(r *request, parent *turn) (*turn, error) {
 	ctx := r.Context()
+	if !parent.canHaveForks() { // the request is relayed, and not stored
+		parent.want.Linked, parent.want.ReadOnly, parent.want.MustExist = true, true, false
+		return parent, parent.start(ctx)
+	}
 	if parent.Incarnation == "" { // its first turn is still in flight
 		if err := parent.create(ctx); err != nil {
 			return nil, err
@@ -43,10 +46,7 @@ func (g *gateway) beginLinked(r *request, parent *turn) (*turn, error) {
 	want.From = len(want.Input) - len(thread)
 	t := &turn{store: parent.store, key: parent.key, forks: g.Forks, want: want, settings: inherited(info), parent: info}
 	t.keepsInstructions = parent.keepsInstructions
-	opened, err := linkedID(info, thread)
-	if err != nil {
-		return nil, err
-	}
+	opened := linkedID(info, thread)
 	if parent.First == 0 && len(thread) > 1 {
 		found, err := t.seekThread(ctx, opened)
 		if found || err != nil {
@@ -82,14 +82,15 @@ func (t *turn) seekThread(ctx context.Context, opened string) (found bool, err e
 	return false, nil
 }
 
+// canHaveForks reports whether the id of the turn's context leaves room for a suffix.
+func (t *turn) canHaveForks() bool {
+	own, _ := familyOfFork(t.id)
+	return len(own.root) <= maxRootID
+}
+
 // linkedID returns the id of the context for a side thread that has these messages.
-func linkedID(parent *client.Info, thread [][]byte) (string, error) {
-	f := familyOf(parent.ID, parent.CreatedAt.UnixMilli())
-	if len(f.root) > maxRootID {
-		return "", badRequest("a side request needs a linked context, and a context whose id has more than " +
-			strconv.Itoa(maxRootID) + " bytes cannot have one")
-	}
-	prefix := f.prefix()
+func linkedID(parent *client.Info, thread [][]byte) string {
+	prefix := familyOf(parent.ID, parent.CreatedAt.UnixMilli()).prefix()
 	hash := sha256.New()
 	hash.Write([]byte(prefix))
 	var m message.Message
@@ -107,14 +108,14 @@ func linkedID(parent *client.Info, thread [][]byte) (string, error) {
 			}
 		}
 	}
-	return prefix + hex.EncodeToString(hash.Sum(nil)[:6]), nil
+	return prefix + hex.EncodeToString(hash.Sum(nil)[:6])
 }
 
 // inherited returns the settings of a new linked context. It has the policy "budget", because no
 // model would read its summaries.
 func inherited(parent *client.Info) jsonscan.Fields {
 	metadata := jsonscan.ParseFields(parent.Metadata).Without(ownFields...).With(forkMark, []byte("true"))
-	settings := encodeDefaults(turns.Defaults{TokenBudget: uint64(parent.TokenBudget), BudgetPolicy: true})
+	settings := encodeDefaults(turns.Defaults{TokenBudget: uint64(parent.TokenBudget), BudgetPolicy: true, Estimator: parent.TokenEstimator})
 	return settings.With("metadata", metadata.Encode()).With("ttl_seconds", encodeNumber(uint64(parent.TTLSeconds)))
 }
 

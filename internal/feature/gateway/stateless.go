@@ -132,6 +132,11 @@ func (g *gateway) continueThread(r *request, want turns.Request, history thread)
 		// Earlier responses must stay, so a request that edits the history gets a new context.
 		want.Extends = true
 		t, err = g.begin(r, store, id, want)
+		// Only this context knows what was purged, and that matters more than its responses.
+		if err == nil && t.Side && len(t.Purged) > 0 {
+			want.Extends, want.Own = false, true
+			t, err = g.begin(r, store, id, want)
+		}
 	}
 	switch {
 	case isMissing(err):

@@ -37,6 +37,7 @@ type Print struct {
 	arguments uint64
 	reply     bool // the model has written it
 	step      bool // it has a tool call or result
+	empty     bool // it is blank, and the model has written it
 	sealed    bool // it has encrypted or signed reasoning, which a provider may reject later
 }
 
@@ -71,7 +72,7 @@ func (f *fingerprinter) of(json []byte) (print Print) {
 		text = bytes.TrimSpace(rest)
 	}
 	if print.reply && hash == 0 && len(text) == 0 {
-		return Print{sealed: print.sealed}
+		return Print{empty: true, sealed: print.sealed}
 	}
 	print.hash = (hash+maphash.Bytes(seed, text))<<2 | 2
 	if print.reply {

@@ -84,6 +84,7 @@ type matcher struct {
 // Match compares the messages of a request with the stored history.
 func Match(sent [][]byte, log Log, prints *Prints, o Options) Result {
 	m := &matcher{Options: o, log: log, sent: sentEntries(sent, prints), stored: storedEntries(log)}
+	m.stored.list = make([]entry, 0, min(len(sent), maxCompared)+certain)
 	prefill := 0 // the model has not written the replies that end a request
 	for m.sent.get(prefill).reply {
 		prefill++
@@ -104,7 +105,20 @@ func Match(sent [][]byte, log Log, prints *Prints, o Options) Result {
 	if m.Quotes || m.Record || m.compacted {
 		m.review(at)
 	}
+	if m.First > 0 && m.Cut == 0 {
+		m.passEmptyReplies(at, sent, prints)
+	}
 	return m.Result
+}
+
+// passEmptyReplies moves First past the copies of the empty replies that are stored after a point.
+func (m *matcher) passEmptyReplies(at point, sent [][]byte, prints *Prints) {
+	from, to := m.placesAfter(at.j)
+	for place := from; place <= to && m.First < len(sent)-1 && prints.Of(sent[m.First]).empty; place++ {
+		if m.log.Down(place) == place && m.log.Shown(place).empty {
+			m.First++
+		}
+	}
 }
 
 func (m *matcher) findPoint() (at point, found bool) {
