@@ -59,6 +59,7 @@ func (s *Server) serveBeginTurn(ctx *fasthttp.RequestCtx, w *work) {
 		return
 	}
 	t := &turnStart{recall: recall, past: past{s: s, ctx: ctx, w: w}, Request: r}
+	t.out.KnowsEstimator = s.counters.of(s.cfg.Counter, r.New.Estimator) != nil
 	// The lock comes first, so that the view has the turn that held it before.
 	if !r.ReadOnly {
 		t.out.Busy, t.out.Held = s.turns.Lock(string(w.id), string(key), true, time.Now())

@@ -88,7 +88,7 @@ func TestGatewayBudget(t *testing.T) {
 			g.talk(path, id, "auto", object{"model": "claude-x"}, nil, "CONTRACT"+filler(12_000), "And section 2?")
 			require.Len(g.t, g.read(), 3)
 			info := g.ok("GET", "/v1/contexts/"+id, nil).fields
-			require.Equal(g.t, "100000 budget anthropic",
+			require.Equal(g.t, "100000 budget anthropic:claude-x",
 				fmt.Sprint(info.Number("token_budget"), " ", info.Object("policy").Text("strategy"), " ", info.Text("token_estimator")))
 			require.EqualValues(g.t, 8000, g.ok("PUT", "/v1/contexts/other-"+id, nil).fields.Number("token_budget"))
 		})

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"regexp"
 	"strings"
 
 	"github.com/fastpaca/context-store/client"
@@ -17,6 +18,11 @@ import (
 // defaultBudget is the token_budget of the contexts that the gateway creates. It bounds the cost of
 // a turn; the limit of the model is another matter.
 const defaultBudget = 100_000
+
+// maxEstimator is the most bytes that the store accepts in a token_estimator.
+const maxEstimator = 64
+
+var claudeName = regexp.MustCompile(`^[a-z0-9._-]+`)
 
 // Settings are the operator's choices.
 type Settings struct {
@@ -73,12 +79,29 @@ func (g *gateway) defaultsFor(r *request) (d turns.Defaults) {
 			d.TokenBudget = min(model.limit, defaultBudget)
 		}
 	}
-	// Usage reports calibrate the counts from the second turn on. Claude's are too far from the
-	// default to wait for that.
-	if !g.HasEstimator && strings.Contains(strings.ToLower(r.model.name), "claude") {
-		d.Estimator = "anthropic"
+	if !g.HasEstimator {
+		d.Estimator = estimatorFor(r.model.name)
 	}
 	return d
+}
+
+// estimatorFor returns the token_estimator for the name of a model, or "" for the server's. Usage
+// reports correct any of them, but only from the second turn on.
+func estimatorFor(model string) string {
+	model = strings.ToLower(model)
+	if at := strings.Index(model, "claude"); at >= 0 {
+		// The version follows, perhaps before a long suffix of a cloud.
+		name := "anthropic:" + claudeName.FindString(model[at:])
+		return name[:min(len(name), maxEstimator)]
+	}
+	for _, family := range [...]struct{ word, estimator string }{
+		{"gemini", "gemini"}, {"gemma", "gemini"}, {"stral", "mistral"}, {"xtral", "mistral"}, {"gpt-", "openai"}, {"llama", "llama"},
+	} {
+		if strings.Contains(model, family.word) {
+			return family.estimator
+		}
+	}
+	return ""
 }
 
 // encodeDefaults returns the fields of a PUT.
@@ -130,6 +153,9 @@ func (g *gateway) storeFor(r *request, id string, create bool) (*client.Client, 
 	// The precondition keeps the PUT from creating a context that was purged meanwhile.
 	settings := encodeDefaults(g.defaultsFor(r)).With("if_metadata_version", encodeNumber(0))
 	_, err = feature.Call(r.Context(), store, http.MethodPut, feature.ContextPath(id, ""), settings.Encode())
+	if errors.Is(err, client.Code("invalid_context_config")) { // an older leader knows fewer estimators
+		_, err = feature.Call(r.Context(), store, http.MethodPut, feature.ContextPath(id, ""), settings.Without("token_estimator").Encode())
+	}
 	if errors.Is(err, client.ErrConflict) {
 		err = nil // the application has set it up meanwhile
 	}

@@ -107,10 +107,16 @@ func (t *turn) start(ctx context.Context) (err error) {
 		wait = recordWait
 	}
 	for deadline := time.Now().Add(wait); ; {
-		if t.Window, err = t.post(ctx); err != nil || t.Side {
+		if t.Window, err = t.post(ctx); err != nil {
 			return err
 		}
+		// During an upgrade, the context gets the server's estimator instead.
+		if !t.KnowsEstimator && t.settings.Text("token_estimator") == t.want.New.Estimator {
+			t.settings = t.settings.Without("token_estimator")
+		}
 		switch {
+		case t.Side:
+			return nil
 		case t.Busy && !t.Fork:
 			t.Overlapped, t.want.Overlapped = true, true
 			err = t.awaitLock(ctx, deadline)

@@ -160,6 +160,9 @@ type Window struct {
 	// Retry is Request.Retry, unless the earlier attempt is known to have stored nothing.
 	Retry bool
 
+	// KnowsEstimator says that the leader accepts the estimator of Request.New.
+	KnowsEstimator bool
+
 	// Side says that the request does not continue the context. The lock is free again, and only
 	// State, First and Purged are set.
 	Side bool
