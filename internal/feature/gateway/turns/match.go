@@ -137,7 +137,11 @@ func (m *matcher) findPoint() (at point, found bool) {
 		return end, true
 	}
 	if at, found = m.sharedReply(); found {
-		return m.extend(at), true
+		at = m.extend(at)
+		if m.quotesPurgedEnd(at) {
+			return end, true
+		}
+		return at, true
 	}
 	if m.countPurged(0) > 0 {
 		return end, true
@@ -148,6 +152,22 @@ func (m *matcher) findPoint() (at point, found bool) {
 		return m.extend(at), true
 	}
 	return m.sharedOpening()
+}
+
+// quotesPurgedEnd reports whether the replies that a request has after a point stand for those that
+// were purged at the end of the history. The point stops short of them if the client has changed
+// their question, for example by removing retrieved text.
+func (m *matcher) quotesPurgedEnd(at point) bool {
+	if at.i <= m.quoted || m.countPurged(0) == 0 {
+		return false
+	}
+	remembered := m.remembered(m.placesAfter(0))
+	if remembered[m.sent.list[m.quoted].hash] {
+		return true
+	}
+	// A request that lacks a live answer after the point is an edit.
+	isEdit := slices.ContainsFunc(m.stored.list[:at.j], func(e entry) bool { return e.reply && !e.step })
+	return remembered[0] && !isEdit
 }
 
 // isUnrelated reports whether a request is of another thread, although its position alone could
