@@ -79,6 +79,7 @@ type matcher struct {
 	work         int  // see maxWork
 	compacted    bool // see keptQuestions
 	byHash       map[uint64][]int
+	purgedHashes map[uint64]bool // see rememberedAnywhere
 }
 
 // Match compares the messages of a request with the stored history.
@@ -278,7 +279,7 @@ func (m *matcher) sharedOpening() (at point, found bool) {
 	for m.equal(point{at.i - 1, at.j - 1}) {
 		at = point{at.i - 1, at.j - 1}
 	}
-	answered := m.sent.get(at.i-1).reply && (at.j == 0 || m.stored.get(at.j-1).reply)
+	answered := m.sent.get(at.i-1).reply && (at.j == 0 || m.stored.get(at.j-1).reply || m.countPurged(at.j) > 0)
 	if at == start || !answered {
 		return point{}, false
 	}

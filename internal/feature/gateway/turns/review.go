@@ -12,6 +12,12 @@ func (m *matcher) review(at point) {
 	_, placeEnd := m.placesAfter(at.j)
 	placeEnd++
 	m.Differs = m.compacted
+	// History after the point is stored as new. Only the input after it may repeat a purged text.
+	for i := m.quoted; i < at.i; i++ {
+		if e := m.sent.list[i]; m.rememberedAnywhere()[e.hash] {
+			m.Purged = append(m.Purged, int(e.at)-1)
+		}
+	}
 	// Bounded: each round passes at least one sent message.
 	for {
 		next := m.nextPair(at)
@@ -22,7 +28,7 @@ func (m *matcher) review(at point) {
 		if sent.at == 0 {
 			m.Omits = m.Omits || m.stored.has(at.j)
 			m.Differs = m.Differs || m.startsOver(at.j)
-			slices.Sort(m.Purged)
+			m.Purged = slices.Compact(slices.Sorted(slices.Values(m.Purged)))
 			return
 		}
 		m.Differs = m.Differs || sent.arguments != stored.arguments
@@ -99,13 +105,11 @@ func (m *matcher) judge(g gap) {
 
 	var slots []slot                                  // live and purged, oldest first
 	stale := map[uint64]bool{}                        // messages that were deleted or replaced through the API
-	remembered := map[uint64]bool{}                   // purged messages
 	var steps, replies, questions, blanks, purged int // the first three count what the client lacks
 	for place := max(g.placeFrom, g.placeEnd-min(g.placeEnd, maxCompared)); place < g.placeEnd; place++ {
 		former, isPurged := m.log.Former(place)
 		if isPurged {
 			slots = append(slots, slot{former, true})
-			remembered[former.hash] = true
 			purged++
 			continue
 		}
@@ -137,7 +141,7 @@ func (m *matcher) judge(g gap) {
 	}
 	for k, e := range sent {
 		switch {
-		case isCopy[k], remembered[e.hash]:
+		case isCopy[k], m.rememberedAnywhere()[e.hash]:
 			m.Purged = append(m.Purged, int(e.at)-1)
 		case stale[e.hash]:
 		case steps > 0 && e.reply && !e.step: // the texts around tool calls, as a chat UI shows them
@@ -225,9 +229,14 @@ func (m *matcher) remembered(from, to uint64) map[uint64]bool {
 	return hashes
 }
 
+// rememberedAnywhere is remembered for the whole history. A client may move a message, as when it
+// returns to an earlier branch.
 func (m *matcher) rememberedAnywhere() map[uint64]bool {
-	last := m.log.Last()
-	return m.remembered(last-min(last, maxCompared)+1, last)
+	if m.purgedHashes == nil {
+		last := m.log.Last()
+		m.purgedHashes = m.remembered(last-min(last, maxCompared)+1, last)
+	}
+	return m.purgedHashes
 }
 
 // dropRemembered adds those of the newest n sent messages to Purged that have one of the hashes.
