@@ -89,6 +89,8 @@ func (t *turnStart) match() (result turns.Result, ok bool) {
 // chooseThread decides whether the request belongs in this context.
 func (t *turnStart) chooseThread(match *turns.Result) {
 	out := &t.out
+	// Agents ask for a title before their first turn. Unlike that request, a turn has tools.
+	followsTitle := match.Single && t.Tools && !t.openedWithTools()
 	switch {
 	case t.Extends:
 		out.Side = out.Busy || out.Anchor > 0 && (match.First == 0 || match.Cut > 0)
@@ -96,10 +98,9 @@ func (t *turnStart) chooseThread(match *turns.Result) {
 		out.Side = t.Seeks && match.First == 0 && len(match.Purged) == 0
 		out.First = max(out.First, min(t.From, len(t.Input)))
 	case t.Mode != turns.Record:
-	case match.Single && t.Tools && !out.Busy:
-		// Agents ask for a title before their first turn. Unlike that request, a turn has tools.
+	case followsTitle && !out.Busy:
 		out.Displaces, out.Cut = true, 1
-	case match.Single && t.Tools:
+	case followsTitle:
 		out.Side = t.Aside
 	default:
 		out.Side = match.Foreign || match.Tentative || out.Busy && t.Aside
@@ -117,9 +118,23 @@ func (t *turnStart) rememberInput() {
 	if t.out.Anchor == 0 && t.Format != "anthropic" || t.out.Displaces {
 		seq += uint64(len(t.Instructions))
 	}
+	if t.out.Anchor == 0 || t.out.Displaces {
+		var opening turns.Print
+		if t.Tools && len(input) > 0 {
+			opening = prints.Of(input[len(input)-1])
+		}
+		prints.Put(expectedKey(t.w.id, 0), opening)
+	}
 	for i, m := range input[:min(len(input), turns.MaxInput)] {
 		prints.Put(expectedKey(t.w.id, seq+uint64(i)), prints.Of(m))
 	}
+}
+
+// openedWithTools reports whether the leader remembers that the context's first turn had tools.
+// rememberInput notes its question under the seq 0.
+func (t *turnStart) openedWithTools() bool {
+	opening, _ := t.s.turns.Prints.Get(expectedKey(t.w.id, 0))
+	return opening != turns.Print{}
 }
 
 func expectedKey(id []byte, seq uint64) uint64 {

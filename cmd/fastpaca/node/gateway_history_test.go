@@ -97,6 +97,12 @@ func TestGatewayHistoryModes(t *testing.T) {
 			g.ok("POST", "/v1/contexts/"+id+"/purge", nil)
 			require.Empty(g.t, family())
 		})
+		g.each("early-agent", func(g *gatewayRig, path, id string) {
+			history := g.talk(path, id, "record", withTools, nil, "a")
+			g.talk(path, id, "record", withTools, nil, "Search the files.")
+			history = g.talk(path, id, "record", withTools, history, "b")
+			require.Equal(g.t, history, g.logged(id, ""))
+		})
 		g.each("moved", func(g *gatewayRig, path, id string) {
 			g.talk(path, id, "record", withTools, nil, "a", "b")
 			history := g.talk(path, id, "record", withTools, []string{"summary"}, "c", "SECRET")
