@@ -67,8 +67,9 @@ func windowOf(facts string, messages ...[]byte) Window {
 
 func TestFromWindow(t *testing.T) {
 	// Message 1 has given way to the request's instructions, and 19 stands in the place of 12.
+	// Message 18 was shortened before it was left out.
 	const facts = `{"segments":[{"type":"live","from_seq":1,"to_seq":1},{"type":"summary","from_seq":2,"to_seq":5},` +
-		`{"type":"live","from_seq":19,"to_seq":19},{"type":"live","from_seq":20,"to_seq":21}],"shortened":[{"seq":19}],` +
+		`{"type":"live","from_seq":19,"to_seq":19},{"type":"live","from_seq":20,"to_seq":21}],"shortened":[{"seq":18},{"seq":19}],` +
 		`"left_out":[{"from_seq":2,"to_seq":5,"reason":"summary"},{"from_seq":6,"to_seq":11,"reason":"policy"},` +
 		`{"from_seq":12,"to_seq":12,"reason":"edited"},{"from_seq":13,"to_seq":18,"reason":"budget"}]}`
 	turnAfter := func(earlier Seqs) *Pending {

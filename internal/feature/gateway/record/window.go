@@ -78,7 +78,10 @@ func FromWindow(w Window) *Pending {
 
 	var shortened [][2]uint64
 	for _, m := range facts.Shortened {
-		shortened = append(shortened, [2]uint64{m.Seq, m.Seq})
+		// A result may be shortened and then left out, because its call was deleted.
+		if r.Sent.Has(m.Seq) {
+			shortened = append(shortened, [2]uint64{m.Seq, m.Seq})
+		}
 	}
 	r.Shortened = union(shortened)
 
