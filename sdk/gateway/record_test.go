@@ -3,6 +3,7 @@ package gateway
 import (
 	"context"
 	"encoding/json"
+	"flag"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -17,17 +18,24 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/fastpaca/context-store/internal/feature/gateway/record"
+	"github.com/fastpaca/context-store/internal/suite"
 )
 
 // In these tests the text of each message begins with a tag of its own, such as "#q12", so that the
 // provider can say which messages it got.
 var tagPattern = regexp.MustCompile(`#[a-z][0-9]+`)
 
+// longResult is the text of each tool result, after its tag.
+var longResult = strings.Repeat("row ", 500)
+
+var recordSeed = flag.Uint64("record-seed", 1, "the seed of TestRecordsOfAThousandTurns")
+
 // received is what the provider got in one call, and what it reported.
 type received struct {
 	sent, shortened, recalled []string // tags
 	summary                   bool
 	usage                     record.Usage
+	request                   []byte
 }
 
 // note finds the tags in a value of a request.
@@ -43,8 +51,8 @@ func (got *received) note(value any) {
 		tags := tagPattern.FindAllString(v, -1)
 		switch {
 		case strings.HasPrefix(v, "#"):
-			got.sent = append(got.sent, tags[0])
-			if strings.Contains(v, "tokens omitted") {
+			got.sent = append(got.sent, tags...) // two replies in a row may become one text
+			if strings.HasPrefix(v, "#r") && !strings.Contains(v, longResult) {
 				got.shortened = append(got.shortened, tags[0])
 			}
 		case strings.HasPrefix(v, "Summary"):
@@ -71,6 +79,7 @@ func (w *witness) expect(meanwhile func()) (text string, got *received) {
 		if strings.Contains(string(r.raw), record.Key) {
 			w.t.Errorf("a record has reached the provider: %s", r.raw)
 		}
+		got.request = r.raw
 		got.note(r.body)
 		input := uint64(len(r.raw) / 5)
 		got.usage = record.Usage{Input: input, Cached: n % input, Output: 1 + n%9}
@@ -159,7 +168,7 @@ func (w *witness) check(id string, isFork bool) *taggedLog {
 		if got == nil {
 			continue
 		}
-		about := fmt.Sprintf("%s in %s: %+v", tag, id, r)
+		about := fmt.Sprintf("%s in %s: %+v for %s", tag, id, r, got.request)
 		require.NotNil(t, r, about)
 		require.Equal(t, inLog(got.sent), inLog(log.tagsOf(r.Sent)), about)
 		require.Equal(t, inLog(got.shortened), inLog(log.tagsOf(r.Shortened)), about)
@@ -183,9 +192,10 @@ func (g *rig) gatewayMetric(name string) uint64 {
 // TestRecordsOfAThousandTurns holds one conversation in all protocols, with cuts, edits, summaries
 // and recall.
 func TestRecordsOfAThousandTurns(t *testing.T) {
+	suite.Sequential(t)
 	w := &witness{newRig(t, 1), map[string]*received{}}
 	const id = "long"
-	base, random := contextPath(id), rand.New(rand.NewPCG(1, 2))
+	base, random := contextPath(id), rand.New(rand.NewPCG(*recordSeed, 2))
 	w.ok("PUT", base, doc{"token_budget": 700, "policy": doc{"strategy": "budget", "config": doc{"max_tool_result_tokens": 60}}})
 	lastSeq := func() int { return int(w.ok("GET", base, nil).body["last_seq"].(float64)) }
 	notes := 0
@@ -220,7 +230,7 @@ func TestRecordsOfAThousandTurns(t *testing.T) {
 			w.ok("POST", base+"/messages", doc{"messages": []doc{
 				note(fmt.Sprint("before-", turn)),
 				{"role": "assistant", "content": fmt.Sprintf("#c%d I will look.", turn), "tool_calls": []doc{call}},
-				{"role": "tool", "tool_call_id": call["id"], "content": fmt.Sprintf("#r%d ", turn) + strings.Repeat("row ", 500)},
+				{"role": "tool", "tool_call_id": call["id"], "content": fmt.Sprintf("#r%d ", turn) + longResult},
 			}})
 			said = nil
 		case event == 6: // another writer gets in before the turn is stored
@@ -316,7 +326,7 @@ func TestRecordsOfOtherTurns(t *testing.T) {
 		case 12:
 			history = append([]doc{user("Summary of the rest.")}, history[6:]...)
 		case 25:
-			g.next(failWith(400, tooLong))
+			g.next(failWith(400, tooLong), failWith(404, "{}")) // the second is for the list of models
 		}
 		text, _ := w.expect(nil)
 		body := doc{"model": "small", "messages": append([]doc{{"role": "system", "content": "#s1 Be brief."}}, history...)}
