@@ -14,7 +14,7 @@ import (
 )
 
 // messageShapes are the shapes of docs/messages.md and docs/langgraph.md. A message that the scope
-// view must not show has the text HIDDEN, and any other one SHOWN.
+// view must not show has the text HIDDEN, and any other one SHOWN. The record of a turn is HIDDEN too.
 var messageShapes = []string{
 	`{"role":"system","content":"HIDDEN"}`,
 	`{"role":"developer","content":[{"type":"input_text","text":"HIDDEN"}],"type":"message"}`,
@@ -37,6 +37,7 @@ var messageShapes = []string{
 	`{"role":"human","parts":[{"type":"text","text":"SHOWN"}]}`,
 	`{"role":"model","parts":[{"text":"SHOWN"}]}`,
 	`{"role":"assistant","content":"SHOWN","thinking":"Hm."}`,
+	`{"role":"assistant","content":"SHOWN","metadata":{"fastpaca_turn":{"model":"HIDDEN","sent":[[1,1]]}}}`,
 	`{"role":"assistant","content":null,"tool_calls":[{"id":"c1","type":"function","function":{"name":"SHOWN","arguments":"{}"}}]}`,
 	`{"role":"tool","tool_call_id":"c1","content":"SHOWN"}`,
 	`{"type":"reasoning","summary":[{"type":"summary_text","text":"SHOWN"}]}`,
