@@ -14,7 +14,8 @@ import (
 )
 
 // messageShapes are the shapes of docs/messages.md and docs/langgraph.md. A message that the scope
-// view must not show has the text HIDDEN, and any other one SHOWN. The record of a turn is HIDDEN too.
+// view must not show has the text HIDDEN, and any other one SHOWN.
+// The record of a turn is HIDDEN too.
 var messageShapes = []string{
 	`{"role":"system","content":"HIDDEN"}`,
 	`{"role":"developer","content":[{"type":"input_text","text":"HIDDEN"}],"type":"message"}`,

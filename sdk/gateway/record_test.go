@@ -221,7 +221,8 @@ func TestRecordsOfAThousandTurns(t *testing.T) {
 			w.do("PUT", base+"/messages/"+newestNote, doc{"message": note(newestNote)})
 			said = nil
 		case event == 3 && turn > 20:
-			w.do("DELETE", base+"/messages?seq="+strconv.Itoa(lastSeq()-2-random.IntN(30)), nil) // it may be gone already
+			// The message may be gone already.
+			w.do("DELETE", base+"/messages?seq="+strconv.Itoa(lastSeq()-2-random.IntN(30)), nil)
 			said = nil
 		case event == 4 && turn > 20:
 			w.do("POST", base+"/summaries", doc{"through_seq": lastSeq() - 10, "messages": []doc{user("Summary of the rest.")}})
@@ -326,7 +327,8 @@ func TestRecordsOfOtherTurns(t *testing.T) {
 		case 12:
 			history = append([]doc{user("Summary of the rest.")}, history[6:]...)
 		case 25:
-			g.next(failWith(400, tooLong), failWith(404, "{}")) // the second is for the list of models
+			// After an overflow, the gateway requests the list of models.
+			g.next(failWith(400, tooLong), failWith(404, "{}"))
 		}
 		text, _ := w.expect(nil)
 		body := doc{"model": "small", "messages": append([]doc{{"role": "system", "content": "#s1 Be brief."}}, history...)}
@@ -405,7 +407,8 @@ func TestMetricsOfFailedAndRelayedCalls(t *testing.T) {
 		`provider_errors_total{reason="rejected"}`: 2, `provider_errors_total{reason="rate_limited"}`: 1,
 		`provider_errors_total{reason="server_error"}`: 2, `provider_errors_total{reason="broken"}`: 1,
 	} {
-		g.eventually(func() bool { return g.gatewayMetric(name) >= want }) // a call is counted when it has ended
+		// A call is counted when it has ended.
+		g.eventually(func() bool { return g.gatewayMetric(name) >= want })
 		require.Equal(t, want, g.gatewayMetric(name), name)
 	}
 }

@@ -45,7 +45,8 @@ func (m *scriptedModel) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var question struct{ Content string }
 	err := json.NewDecoder(http.MaxBytesReader(w, r.Body, requestMax)).Decode(&request)
 	if err == nil && len(request.Messages) > 0 {
-		_ = json.Unmarshal(request.Messages[len(request.Messages)-1], &question) // any other has no reply
+		// A message of another shape has no reply.
+		_ = json.Unmarshal(request.Messages[len(request.Messages)-1], &question)
 	}
 	w.Header().Set("Content-Type", "application/json")
 	reply, known := m.replies[question.Content]

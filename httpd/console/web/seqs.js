@@ -20,7 +20,8 @@ export function without(seqs, others) {
   /** @type {Seqs} */
   const rest = [];
   let i = 0;
-  for (let [from, to] of seqs) {
+  for (const [start, to] of seqs) {
+    let from = start;
     for (; i < others.length && others[i][0] <= to; i++) {
       if (others[i][0] > from) rest.push([from, others[i][0] - 1]);
       from = Math.max(from, others[i][1] + 1);

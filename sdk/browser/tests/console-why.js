@@ -189,7 +189,7 @@ async function exportsExactly(open, server) {
   const raw = async (below, body) => (await fetch(path + below, { method: body ? 'POST' : 'GET', headers, body })).text();
   const odd = '{"role":"user","content":"]} \\\\\\" \\u00e9 \\ud800","metadata":{"2":12345678901234567890,"1":[1.0,{}]}}';
   await raw('/messages?create=true', `{"messages":[${odd},{"role":"assistant","content":"b","metadata":{\n"a":1}}]}`);
-  await raw('/messages', JSON.stringify({ messages: Array(1000).fill({ role: 'user', content: 'c' }) }));
+  await raw('/messages', JSON.stringify({ messages: Array.from({ length: 1000 }, () => ({ role: 'user', content: 'c' })) }));
   await raw('/rewrite', '{"from_seq":1000,"messages":[]}');
   const page = await open('c/odd%20%22one%22', 'key-to-read');
   await page.getByText('More', { exact: true }).click();

@@ -194,9 +194,9 @@ func (p *Pending) Recall(context string, seq uint64) {
 	r.RecalledFrom[context] = union(append(r.RecalledFrom[context], [2]uint64{seq, seq}))
 }
 
-// Complete returns the record of a turn whose write follows the seq last, and has so many inputs and
-// outputs. Others may have appended since the window was built. Inputs beyond those of the window
-// are the instructions of a first turn: they come first, and were sent too.
+// Complete returns the record of a turn whose write follows the seq last, and has so many inputs
+// and outputs. Others may have appended since the window was built. Inputs beyond those of the
+// window are the instructions of a first turn: they come first, and were sent too.
 func (p *Pending) Complete(reply Reply, last uint64, inputs, outputs int) *Record {
 	instructions := uint64(max(inputs-p.Inputs, 0))
 	n := &Numbering{}

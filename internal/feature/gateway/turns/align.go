@@ -34,7 +34,7 @@ func Align(sent [][]byte, log Log, end uint64, prints *Prints) []uint64 {
 	return places
 }
 
-// placesByHash returns the newest maxCompared live places up to place, each list in ascending order.
+// placesByHash returns the newest maxCompared live places up to place, in ascending lists.
 func placesByHash(log Log, place uint64) map[uint64][]uint64 {
 	index := map[uint64][]uint64{}
 	for n := 0; n < maxCompared && place > 0; n++ {
