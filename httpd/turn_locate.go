@@ -38,7 +38,7 @@ func (t *turnStart) locate() (ok bool) {
 	}
 	// A gateway of an earlier release has no Mode, and expects the stored window.
 	canReadOwn := t.Mode != "" && t.Mode != turns.Append && !t.Partial
-	// Rejecting it would block every new question here. So the model gets it, and the store does not.
+	// Rejecting it would block every new question here. So it is sent, but not stored.
 	if match.Suspect && canReadOwn {
 		out.First, match.Differs = len(t.Input), true
 	}

@@ -19,7 +19,7 @@ import (
 const (
 	// noBudget is a budget that cuts no request.
 	noBudget = 1 << 32
-	// leastResultTokens is the smallest size to which a tool result is shortened for a model's limit.
+	// leastResultTokens is the smallest size to which a tool result is shortened.
 	leastResultTokens = 50
 )
 
@@ -99,8 +99,8 @@ func (t *turnStart) respondStored(r *window.Request, input [][]byte) (ok bool) {
 	return t.respondWithWindow()
 }
 
-// build builds and measures the window of w.view. No cut removes the newest step, so if that alone is
-// too large for the model, its results are shortened for this call as by max_tool_result_tokens.
+// build builds and measures the window of w.view. No cut removes the newest step, so if that alone
+// is too large for the model, its results are shortened for this call as by max_tool_result_tokens.
 func (t *turnStart) build(r *window.Request) (ok bool) {
 	w := t.w
 	if !t.s.buildWindow(t.ctx, w, r) {

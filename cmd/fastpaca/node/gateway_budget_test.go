@@ -15,7 +15,7 @@ import (
 func TestGatewayOutlivesTheLimitOfEveryModel(t *testing.T) {
 	suite.Sequential(t)
 	withGateway(t, nil, func(g *gatewayRig) {
-		// Each conversation passes the limit, or the default budget, and has 30 turns with another model.
+		// Each conversation outgrows the limit or the budget, and has 30 turns with another model.
 		for _, c := range []struct {
 			model, other string
 			words        int

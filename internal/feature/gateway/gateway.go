@@ -5,7 +5,7 @@
 //	gateway.go    routes                          request.go   what a request asks for
 //	settings.go   naming and creating contexts    turn.go      lock and window
 //	call.go       calls and their retries         relay.go     the reply on its way to the client
-//	overflow.go   "context length exceeded"       capacity.go  what it teaches; models.go keeps that
+//	overflow.go   "context length exceeded"       capacity.go  limits, kept by models.go
 //	commit.go     storing a turn                  keeper.go    the lease and the draft of a turn
 //	chat.go       Chat Completions                anthropic.go Messages
 //	responses.go  Responses                       stored.go    response ids, get and delete

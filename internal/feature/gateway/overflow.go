@@ -30,7 +30,8 @@ var (
 		`exceeds the maximum number of tokens|exceed the configured limit`)
 	limitPatterns = compileAll(
 		`n_ctx\\?": ?(\d+)`, // llama.cpp
-		`(?:context|model) (?:length|size|window)(?: is| is only| of)? \(?(\d+)`, // OpenAI, vLLM, OpenRouter, SGLang
+		// OpenAI, vLLM, OpenRouter, SGLang
+		`(?:context|model) (?:length|size|window)(?: is| is only| of)? \(?(\d+)`,
 		`> (\d+)`, // Anthropic
 		`(\d+) maximum context length`,
 		`(?:configured limit of|tokens allowed) \(?(\d+)`,

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// drainWait is how long a complete stream may take to end, so that its connection can be reused.
+	// drainWait is how long a complete stream may take to end, so that its connection is reused.
 	drainWait = 100 * time.Millisecond
 	// openingWait is how long opening events are held back while further ones arrive.
 	openingWait = 5 * time.Second
@@ -97,7 +97,7 @@ func (x *exchange) finish() error {
 	if err == nil && t.thread != nil {
 		x.rememberThread(t, reply)
 	}
-	// A client that is only recorded has its own history, and its next request brings this turn again.
+	// A recorded client has its own history, and its next request brings this turn again.
 	if err == errPartlyStored || err != nil && t.want.Mode == turns.Record {
 		x.Warn("a reply was delivered, but not all of its turn was stored", err)
 		return nil
@@ -198,7 +198,7 @@ func (x *exchange) copyEvents(events *sse.Reader) (phase, error) {
 		if err != nil {
 			return at, err
 		}
-		// A comment says nothing of the reply, and a proxy must not wait too long for a sign of life.
+		// A comment is no part of the reply. But a proxy needs a sign of life in time.
 		if len(e.Data) == 0 {
 			s.phase = opening
 		}

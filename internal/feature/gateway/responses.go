@@ -80,8 +80,8 @@ func (r *request) responsesBody(t *turn) [][]byte {
 	if !recorded {
 		// The provider keeps no copy, which a purge would not reach.
 		fields = fields.With("store", []byte("false"))
-		// Then reasoning can be sent back only in encrypted form. Older servers need to be asked for
-		// that, and reject the question for a model that does not reason.
+		// Then reasoning can be sent back only in encrypted form. Older servers need to be asked
+		// for that, and reject the question for a model that does not reason.
 		if include := fields.Get("include"); fields.Get("reasoning") != nil && !bytes.Contains(include, []byte(encryptedReasoning)) {
 			fields = fields.With("include", jsonscan.AppendList(nil, append(jsonscan.List(include), []byte(encryptedReasoning))))
 		}

@@ -153,7 +153,8 @@ func (g *gateway) storeFor(r *request, id string, create bool) (*client.Client, 
 	// The precondition keeps the PUT from creating a context that was purged meanwhile.
 	settings := encodeDefaults(g.defaultsFor(r)).With("if_metadata_version", encodeNumber(0))
 	_, err = feature.Call(r.Context(), store, http.MethodPut, feature.ContextPath(id, ""), settings.Encode())
-	if errors.Is(err, client.Code("invalid_context_config")) { // an older leader knows fewer estimators
+	// An older leader knows fewer estimators.
+	if errors.Is(err, client.Code("invalid_context_config")) {
 		_, err = feature.Call(r.Context(), store, http.MethodPut, feature.ContextPath(id, ""), settings.Without("token_estimator").Encode())
 	}
 	if errors.Is(err, client.ErrConflict) {

@@ -112,7 +112,7 @@ func (g *gateway) beginStateless(r *request, want turns.Request) (*turn, error) 
 	return t, nil
 }
 
-// continueThread begins a turn in the context that has the history. It returns nil if there is none.
+// continueThread begins a turn in the context that has the history. Without one it returns nil.
 func (g *gateway) continueThread(r *request, want turns.Request, history thread) (*turn, error) {
 	refers := slices.ContainsFunc(want.Input, isReference)
 	id := g.threads.find(history.keys)

@@ -2,8 +2,8 @@ package turns
 
 import "slices"
 
-// A client sends only its new messages, its whole history, or the last part of that, and it may have
-// changed the history:
+// A client sends only its new messages, its whole history, or the last part of that, and it may
+// have changed the history:
 //
 //	stored   q1 a1 q2 a2        sent                 new    cut
 //	                            q3                   q3
@@ -67,7 +67,7 @@ type Result struct {
 	Omits bool
 }
 
-// point is a position in both lists: the sent entries from i on stand for the stored ones from j on.
+// point is a position in both lists: the sent entries from i on are the stored ones from j on.
 type point struct{ i, j int }
 
 type matcher struct {

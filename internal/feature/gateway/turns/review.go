@@ -104,7 +104,7 @@ func (m *matcher) judge(g gap) {
 	}
 
 	var slots []slot                                  // live and purged, oldest first
-	stale := map[uint64]bool{}                        // messages that were deleted or replaced through the API
+	stale := map[uint64]bool{}                        // deleted or replaced through the API
 	var steps, replies, questions, blanks, purged int // the first three count what the client lacks
 	for place := max(g.placeFrom, g.placeEnd-min(g.placeEnd, maxCompared)); place < g.placeEnd; place++ {
 		former, isPurged := m.log.Former(place)
@@ -144,7 +144,7 @@ func (m *matcher) judge(g gap) {
 		case isCopy[k], m.rememberedAnywhere()[e.hash]:
 			m.Purged = append(m.Purged, int(e.at)-1)
 		case stale[e.hash]:
-		case steps > 0 && e.reply && !e.step: // the texts around tool calls, as a chat UI shows them
+		case steps > 0 && e.reply && !e.step: // a chat UI's texts around tool calls
 		default:
 			m.Differs = true
 		}

@@ -40,8 +40,8 @@ func parse(words string) (list [][]byte) {
 	return list
 }
 
-// testLog is a Log made of words. "-a" is a deleted message, "a>b" a replaced one, "x" a purged one,
-// and "x:a" a purged one that the leader remembers.
+// testLog is a Log made of words. "-a" is a deleted message, "a>b" a replaced one, "x" a purged
+// one, and "x:a" a purged one that the leader remembers.
 type testLog []struct {
 	shown, former Print
 	live, purged  bool
