@@ -25,6 +25,10 @@ import (
 // provider can say which messages it got.
 var tagPattern = regexp.MustCompile(`#[a-z][0-9]+`)
 
+// sentPattern matches the start of a message, as opposed to a quotation. A result whose call was
+// deleted may come as a text, after a line that says so.
+var sentPattern = regexp.MustCompile(`^(\(This is a result .*\n)?#`)
+
 // longResult is the text of each tool result, after its tag.
 var longResult = strings.Repeat("row ", 500)
 
@@ -50,10 +54,12 @@ func (got *received) note(value any) {
 	case string:
 		tags := tagPattern.FindAllString(v, -1)
 		switch {
-		case strings.HasPrefix(v, "#"):
+		case sentPattern.MatchString(v):
 			got.sent = append(got.sent, tags...) // two replies in a row may become one text
-			if strings.HasPrefix(v, "#r") && !strings.Contains(v, longResult) {
-				got.shortened = append(got.shortened, tags[0])
+			for _, tag := range tags {
+				if strings.HasPrefix(tag, "#r") && !strings.Contains(v, tag+" "+longResult) {
+					got.shortened = append(got.shortened, tag)
+				}
 			}
 		case strings.HasPrefix(v, "Summary"):
 			got.summary = true
