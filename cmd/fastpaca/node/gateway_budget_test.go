@@ -83,6 +83,7 @@ func TestGatewayShortensAResultThatIsLargerThanTheModel(t *testing.T) {
 }
 
 func TestGatewayBudget(t *testing.T) {
+	suite.Sequential(t)
 	withGateway(t, nil, func(g *gatewayRig) {
 		g.each("defaults", func(g *gatewayRig, path, id string) {
 			g.talk(path, id, "auto", object{"model": "claude-x"}, nil, "CONTRACT"+filler(12_000), "And section 2?")

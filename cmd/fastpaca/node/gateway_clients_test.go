@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/internal/suite"
 )
 
 func TestGatewayNamesAndCreatesContexts(t *testing.T) {
@@ -125,6 +126,7 @@ func TestGatewayPassesThrough(t *testing.T) {
 }
 
 func TestGatewayDeliversAReplyThatIsTooLargeForOneWrite(t *testing.T) {
+	suite.Sequential(t)
 	withGateway(t, nil, func(g *gatewayRig) {
 		for id, c := range map[string]struct{ items, bytes, stored int }{"large": {3, 3 << 20, 4}, "many": {1200, 1, 1201}, "one": {1, 9 << 20, 1}} {
 			g.intercept(func(w http.ResponseWriter, _ *http.Request, _ []byte) bool {
