@@ -186,7 +186,12 @@ async function changesBudget(page, api) {
 /** The file has the bytes of the server, which JSON.parse would change. */
 async function exportsExactly(open, server) {
   const path = `${server.url}/v1/contexts/odd%20%22one%22`;
-  const raw = async (below, body) => (await fetch(path + below, { method: body ? 'POST' : 'GET', headers, body })).text();
+  const raw = async (below, body) => {
+    const response = await fetch(path + below, { method: body ? 'POST' : 'GET', headers: { ...headers, 'Content-Type': 'application/json' }, body });
+    const text = await response.text();
+    assert.ok(response.ok, text);
+    return text;
+  };
   const odd = '{"role":"user","content":"]} \\\\\\" \\u00e9 \\ud800","metadata":{"2":12345678901234567890,"1":[1.0,{}]}}';
   await raw('/messages?create=true', `{"messages":[${odd},{"role":"assistant","content":"b","metadata":{\n"a":1}}]}`);
   await raw('/messages', JSON.stringify({ messages: Array.from({ length: 1000 }, () => ({ role: 'user', content: 'c' })) }));
