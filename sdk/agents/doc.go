@@ -1,0 +1,16 @@
+// Package agents tests the gateway with clients that keep their own history. It ships nothing.
+//
+// The differential test needs only Go: seeded clients send each request to a strict mock provider,
+// and again through the gateway. The SDK suite runs the recipes of docs/gateway-recipes.md with the
+// AI SDK, LangChain, pi and Codex against the same mock, on loopback.
+//
+//	go test ./sdk/agents -run TestDifferential -first 100 -seeds 200
+//
+// A sweep also meets the known limits of purges: one misses a question that the client had sent
+// with other text and then keeps in a compaction, and the copies of a regenerated first question.
+//
+// pi depends on the SDKs of Bedrock, Google and Mistral, which it loads only for those providers.
+// To shorten the installation, package.json replaces them with a small package.
+//
+// After a change of package.json, run npm install --omit-lockfile-registry-resolved.
+package agents

@@ -1,0 +1,168 @@
+package agents
+
+import (
+	"slices"
+	"strings"
+)
+
+// habit is something that a client does between two questions.
+type habit struct {
+	name   string
+	chance float64 // before each question
+	act    func(*client)
+}
+
+var habits = []habit{
+	{"trim", 1, (*client).trim},
+	{"compact", 0.2, (*client).compact},
+	{"repair", 0.3, (*client).repair},
+	{"regenerate", 0.3, (*client).regenerate},
+	{"edit", 0.2, (*client).editOldQuestion},
+	{"delete", 0.2, (*client).deleteOldTurn},
+	{"refresh", 1, (*client).refreshFirstMessage},
+	{"stamp", 1, (*client).stampQuestion},
+	{"prune", 1, (*client).pruneToolSteps},
+	{"title", 0.3, (*client).requestTitle},
+	{"suggest", 0.3, (*client).requestSuggestions},
+	{"subagent", 0.2, (*client).runSubagent},
+}
+
+var purging = habit{"purge", 0.2, (*client).purge}
+
+// trim keeps the newest turns only.
+func (c *client) trim() {
+	c.turns = c.turns[max(0, len(c.turns)-c.keptTurns):]
+}
+
+// compact has the model summarize the older turns, and puts the summary in their place.
+func (c *client) compact() {
+	if len(c.turns) < 3 {
+		return
+	}
+	prompt := c.write("user", "side", 10)
+	if c.rand.IntN(2) == 0 {
+		// As Codex does: the history itself, followed by a prompt.
+		c.sendSide(append(c.history(), prompt))
+	} else {
+		// As pi and LangChain do: a transcript in one message.
+		prompt.text += c.transcript(modelLimit)
+		c.sendTask([]message{{role: "system", text: "You summarize conversations."}, prompt})
+	}
+	summary := []message{c.write("user", "summary", 40)}
+	last := c.turns[len(c.turns)-1]
+	switch c.rand.IntN(4) {
+	case 0:
+		c.turns = [][]message{summary}
+	case 1:
+		// Codex keeps the questions, and no reply.
+		for i, turn := range c.turns {
+			c.turns[i] = turn[:1]
+		}
+		c.turns = append(c.turns, summary)
+	case 2:
+		// pi may cut within a turn, so that a reply follows the summary.
+		c.turns = [][]message{append(summary, last[1:]...)}
+	default:
+		c.turns = append([][]message{summary}, c.turns[len(c.turns)-2:]...)
+	}
+}
+
+// transcript quotes the end of the history. It is new text, so its marks are in upper case.
+func (c *client) transcript(bytes int) string {
+	text := strings.ToUpper(contentOf(c.history()))
+	return strings.ReplaceAll(text[max(0, len(text)-bytes):], "WORD", "word")
+}
+
+// repair makes a turn whose tool call is cut short. The client replaces the broken arguments.
+func (c *client) repair() {
+	c.turns = append(c.turns, []message{c.write("user", "question", 30)})
+	broken := c.callTools(1)
+	broken.calls[0].arguments = `{"sku":"A-`
+	call := broken.calls[0]
+	c.send(c.history(), broken)
+
+	call.arguments = "{}"
+	result := c.write("tool", "result", 5)
+	result.callID = call.id
+	c.extendTurn(message{role: "assistant", text: broken.text, calls: []toolCall{call}}, result)
+	c.finishTurn()
+}
+
+// regenerate discards the last reply, and repeats or changes its question.
+func (c *client) regenerate() {
+	last := len(c.turns) - 1
+	if last < 0 || len(c.turns[last]) == 1 {
+		return
+	}
+	question := c.turns[last][0]
+	c.retract(c.turns[last][1:])
+	if c.rand.IntN(2) == 0 {
+		c.retract([]message{question})
+		question = c.write("user", "question", 30)
+	}
+	c.turns[last] = []message{question}
+	c.finishTurn()
+}
+
+// editOldQuestion changes a question and keeps the later turns, as when a signed URL is renewed.
+func (c *client) editOldQuestion() {
+	if len(c.turns) < 3 {
+		return
+	}
+	turn := c.turns[1+c.rand.IntN(len(c.turns)-2)]
+	c.retract(turn[:1])
+	turn[0] = c.write("user", "question", 30)
+}
+
+// deleteOldTurn deletes a turn in the middle. Deleting the first one would be trimming.
+func (c *client) deleteOldTurn() {
+	if len(c.turns) < 3 {
+		return
+	}
+	index := 1 + c.rand.IntN(len(c.turns)-2)
+	c.retract(c.turns[index])
+	c.turns = slices.Delete(c.turns, index, index+1)
+}
+
+// refreshFirstMessage starts each request with current data, such as the open files of an editor.
+func (c *client) refreshFirstMessage() {
+	c.preamble = []message{c.write("user", "state", 20)}
+}
+
+// stampQuestion adds retrieved text to the next question, but does not keep it in the history.
+func (c *client) stampQuestion() {
+	c.stamp = "<context>" + words(1+c.rand.IntN(20)) + "</context>\n"
+}
+
+// pruneToolSteps keeps only the question and the final reply of all turns but the last.
+func (c *client) pruneToolSteps() {
+	for i := 0; i < len(c.turns)-1; i++ {
+		turn := c.turns[i]
+		if len(turn) > 2 {
+			c.turns[i] = []message{turn[0], turn[len(turn)-1]}
+		}
+	}
+}
+
+// requestTitle sends a task in one message, as Open WebUI does.
+func (c *client) requestTitle() {
+	prompt := c.write("user", "side", 10)
+	prompt.text += c.transcript(400)
+	c.sendTask([]message{prompt})
+}
+
+// requestSuggestions sends the history with a prompt, and keeps neither the prompt nor its reply.
+func (c *client) requestSuggestions() {
+	c.sendSide(append(c.history(), c.write("user", "side", 10)))
+}
+
+// runSubagent holds a short conversation with other instructions under the same context id.
+func (c *client) runSubagent() {
+	history := []message{{role: "system", text: "You search the catalog."}, c.write("user", "side", 20)}
+	for range 3 {
+		reply := c.send(history, c.callTools(1))
+		history = append(history, reply)
+		history = append(history, c.runTools(reply)...)
+	}
+	c.sendSide(history)
+}
