@@ -34,8 +34,8 @@ func (b *bench) awaitParked(s *server, n int) error {
 	return fmt.Errorf("%.0f of %d contexts are on disk only after %v", parked, n, idleWait)
 }
 
-// settle waits until s takes no snapshot and writes no log for half a second, at most limit; then all dirty pages go to
-// the device.
+// settle waits until s takes no snapshot and writes no log for half a second, at most limit; then
+// all dirty pages go to the device.
 func (b *bench) settle(s *server, limit time.Duration) error {
 	last, quiet := -1.0, 0
 	for deadline := time.Now().Add(limit); time.Now().Before(deadline) && quiet < 5; time.Sleep(100 * time.Millisecond) {

@@ -9,67 +9,87 @@ import (
 	"go/importer"
 	"go/token"
 	"go/types"
+	"maps"
 	"os"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 )
 
-// namedNumber is a number in a table of the docs and the name behind it: "8 MiB
+// docNumber is a number in a table of the docs, perhaps with a name behind it: "8 MiB
 // `FASTPACA_MAX_BODY_BYTES`".
-var namedNumber = regexp.MustCompile("([0-9][0-9,.]*)(?: (KiB|MiB|GiB|min|s))? `([A-Za-z_.]+)`")
+var docNumber = regexp.MustCompile("([0-9]+(?:[,.][0-9]+)*)(?: (KiB|MiB|GiB|min|s)\\b)?(?: `([A-Za-z_.]+)`)?")
 
 // unit is the factor of a named number's unit. Times are nanoseconds, as in time.Duration.
 var unit = map[string]float64{"": 1, "KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30, "s": 1e9, "min": 60e9}
 
 // TestNumbersOfDocs compares the limits and the versions of formats in the docs with the constants
-// and the settings' defaults that they name.
+// and the settings' defaults behind them. testdata/limits.txt names the constants of the limits.
 func TestNumbersOfDocs(t *testing.T) {
-	constants, settings := evaluateConstants(t), readDefaults(t)
-	for name, least := range map[string]int{"limits.md": 40, "developing.md": 7} {
-		page, err := os.ReadFile("../../docs/" + name)
+	known := evaluateConstants(t)
+	maps.Copy(known, readDefaults(t))
+	unnamed := readLimitNames(t)
+	for page, least := range map[string]int{"limits.md": 40, "developing.md": 7} {
+		text, err := os.ReadFile("../../docs/" + page)
 		if err != nil {
 			t.Fatal(err)
 		}
 		checked := 0
-		for _, line := range strings.Split(string(page), "\n") {
+		check := func(name, cell string, stated []float64) {
+			checked++
+			values := known[strings.ToLower(name)]
+			if len(values) == 0 {
+				t.Errorf("docs/%s relies on %s, which the product does not have: was it renamed?", page, name)
+			} else if !slices.ContainsFunc(stated, func(n float64) bool { return slices.Contains(values, n) }) {
+				t.Errorf("docs/%s says %q; in the product %s is %v", page, cell, name, values)
+			}
+		}
+		for line := range strings.Lines(string(text)) {
 			cells := strings.Split(line, " | ")
 			if len(cells) < 3 {
 				continue
 			}
-			for _, m := range namedNumber.FindAllStringSubmatch(cells[1], -1) {
-				checked++
-				number, err := strconv.ParseFloat(strings.ReplaceAll(m[1], ",", ""), 64)
-				if err != nil {
-					t.Fatalf("%s: %v", line, err)
-				}
-				known := constants
-				if strings.HasPrefix(m[3], "FASTPACA_") {
-					known = settings
-				}
-				values := known[strings.ToLower(m[3])]
-				if len(values) == 0 {
-					t.Errorf("docs/%s names %s, which the product does not have: was it renamed?", name, m[3])
-				} else if !contains(values, number*unit[m[2]]) {
-					t.Errorf("docs/%s says %q; in the product it is %v", name, m[0], values)
+			var stated []float64
+			for _, m := range docNumber.FindAllStringSubmatch(cells[1], -1) {
+				number, _ := strconv.ParseFloat(strings.ReplaceAll(m[1], ",", ""), 64)
+				stated = append(stated, number*unit[m[2]])
+				if m[3] != "" {
+					check(m[3], cells[1], stated[len(stated)-1:])
 				}
 			}
+			limit := strings.TrimPrefix(cells[0], "| ")
+			for _, name := range unnamed[limit] {
+				check(name, cells[1], stated)
+			}
+			delete(unnamed, limit)
 		}
 		if checked < least {
-			t.Errorf("only %d numbers found in docs/%s: the pattern is broken", checked, name)
+			t.Errorf("only %d numbers found in docs/%s: the pattern is broken", checked, page)
 		}
+	}
+	for limit := range unnamed {
+		t.Errorf("docs/limits.md has no row %q: update testdata/limits.txt", limit)
 	}
 }
 
-func contains(values []float64, want float64) bool {
-	for _, v := range values {
-		if v == want {
-			return true
+// readLimitNames returns the names of constants by the first cell of their row in docs/limits.md.
+func readLimitNames(t *testing.T) map[string][]string {
+	t.Helper()
+	text, err := os.ReadFile("testdata/limits.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	names := map[string][]string{}
+	for line := range strings.Lines(string(text)) {
+		limit, constants, found := strings.Cut(line, " | ")
+		if found {
+			names[limit] = strings.Fields(constants)
 		}
 	}
-	return false
+	return names
 }
 
 // readDefaults asks the server for the defaults of its settings, by lower-case name. Times are
