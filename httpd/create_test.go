@@ -81,6 +81,19 @@ func TestEditCreates(t *testing.T) {
 	}
 }
 
+// TestCreatingWriteNamesUnknownSettings: a misspelled owner would hide a chat from an erasure.
+func TestCreatingWriteNamesUnknownSettings(t *testing.T) {
+	const settings = `{"context":{"owner":{"user":"u7"},"metadata":{"a":1},"policy":{"stratgy":1,"strategy":"budget"}},`
+	const message = `"message":{"id":"m","role":"user","content":"Hi"}}`
+	for name, g := range everyWay(t) {
+		for i, below := range []string{"/messages?", "/messages?window=true&", "/messages/upsert?"} {
+			a := g.do("POST", fmt.Sprint("/v1/contexts/typo", i, below, "create=true"), settings+message)
+			require.Less(t, a.status, 300, a.body)
+			require.Equal(t, "owner, stratgy", a.header.Get("X-Fastpaca-Ignored"), "%s: %s", name, below)
+		}
+	}
+}
+
 // everyWay is servers that answer by themselves, and by way of a leader.
 func everyWay(t *testing.T) map[string]*rig {
 	return map[string]*rig{"here": newRig(t), "forwarded": newTestCluster(t, 2).nodes[1]}

@@ -96,6 +96,19 @@ const (
 	fieldsOfConfig = Fields(1<<memberLimit | 1<<memberSkipKinds | 1<<memberKeep)
 )
 
+// innerFields returns the fields of a member of outer that holds settings, and 0 for any other.
+func innerFields(outer Fields, m member) Fields {
+	switch {
+	case m == memberPolicy:
+		return fieldsOfPolicy
+	case m == memberConfig:
+		return fieldsOfConfig
+	case m == memberContext && outer != FieldsOfImport: // an import has a whole context there
+		return FieldsOfPut
+	}
+	return 0
+}
+
 // AppendIgnored appends the names of the members of body that are not in known, until names is
 // full. A body that is no JSON object has none. The names are valid as long as body.
 func (p *Parser) AppendIgnored(names [][]byte, known Fields, body []byte) [][]byte {
@@ -111,12 +124,9 @@ func (p *Parser) appendIgnored(names [][]byte, known Fields, m *jsonscan.Members
 	for m.Next() {
 		member := p.member(m.Key())
 		if known>>member&1 != 0 {
-			if member != memberPolicy && member != memberConfig || m.Kind() != '{' {
+			inner := innerFields(known, member)
+			if inner == 0 || m.Kind() != '{' {
 				continue
-			}
-			inner := fieldsOfPolicy
-			if member == memberConfig {
-				inner = fieldsOfConfig
 			}
 			object := m.Object()
 			names = p.appendIgnored(names, inner, &object)
