@@ -4,6 +4,7 @@ import (
 	"os"
 	"runtime"
 	"testing"
+	"time"
 
 	"github.com/fastpaca/context-store/wal/walfs"
 
@@ -15,7 +16,10 @@ import (
 func TestWhatHasComeInIsInTheSync(t *testing.T) {
 	before := runtime.GOMAXPROCS(1)
 	t.Cleanup(func() { runtime.GOMAXPROCS(before) })
-	w, err := Open(testOptions(walfs.NewMem(), 2), nil)
+	o := testOptions(walfs.NewMem(), 2)
+	began := time.Now()
+	o.Now = func() time.Time { return began } // on a busy machine, gathering would run out of time
+	w, err := Open(o, nil)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, w.Close()) })
 	in, out, err := os.Pipe()
