@@ -8,7 +8,7 @@ export interface DraftOptions {
   /**
    * Names the draft, and is the idempotency key of the message that it becomes. With a key that
    * follows from the question's id, such as `answer-${id}`, a page finds the draft after a refresh.
-   * Default: a random one
+   * A regenerated answer needs a new key. Default: a random one
    */
   key?: string;
   /**

@@ -610,7 +610,7 @@ class AsyncContext:
         """Begins an answer that all who follow the conversation see while it is written.
 
         `key` becomes the idempotency key of its message. Derive it from the question's id, so that
-        a page finds the answer again.
+        a page finds the answer again. A regenerated answer needs a new key.
         """
         key = str(uuid.uuid4() if key is None else key)
 

@@ -159,7 +159,7 @@ class Context:
         """Begins an answer that all who follow the conversation see while it is written.
 
         `key` becomes the idempotency key of its message. Derive it from the question's id, so that
-        a page finds the answer again.
+        a page finds the answer again. A regenerated answer needs a new key.
         """
         return Draft(self._core.draft(key))
 
