@@ -59,3 +59,17 @@ func TestLangChainReasoningCounts(t *testing.T) {
 	}
 	require.InDelta(t, 500, used(strings.Repeat("the ", 500))-used(""), 10)
 }
+
+// TestRestoredReasoningCounts: libraries keep it outside the parts, and the provider gets it back.
+func TestRestoredReasoningCounts(t *testing.T) {
+	sealed := strings.Repeat("A", 10_000)
+	for _, reply := range []string{
+		`{"role":"assistant","content":"Yes.","thinking_blocks":[{"type":"thinking","thinking":"Hm.","signature":"` + sealed + `"}]}`,
+		`{"type":"ai","content":"Yes.","additional_kwargs":{"__gemini_function_call_thought_signatures__":{"t":"` + sealed + `"}}}`,
+	} {
+		k := newKeeper(t, `{"token_budget":10000}`)
+		k.post("/messages", `{"message":`+reply+`}`, 201)
+		w, _ := k.read("")
+		require.Greater(t, w.Used, 1000, reply[:60])
+	}
+}

@@ -165,7 +165,11 @@ func (d *derived) countAll() int {
 	v := d.view
 	e := v.Ext
 	if d.from.compacted > 0 {
-		return d.from.Head.Lead + e.Edits.Count(d.from.compacted, v.Last)
+		n := e.Edits.Count(d.from.compacted, v.Last)
+		if h := d.from.Head; h != nil { // there is none without system messages
+			n += h.Lead
+		}
+		return n
 	}
 	n := e.Edits.Count(e.Origin(), v.Last)
 	if h := e.Head; h != nil && h.Summary > 0 {

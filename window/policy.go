@@ -75,7 +75,7 @@ func (d *derived) skipCompacted() {
 		return
 	}
 	// The block stands for the start of the conversation, as a summary does.
-	o.Origin, o.First = d.from.compacted, 0
+	o.Origin, o.First, o.Compacted = d.from.compacted, 0, true
 	if v.Ext.Config.Policy.Strategy == state.LastN && d.from.LiveFrom == d.from.compacted {
 		o.Trimmed, o.Sliding = false, false // the policy has cut only what the block replaces
 	}

@@ -21,6 +21,7 @@ func (c *conversation) adapt(from *stored) {
 	default:
 		c.keepSpeaker(from)
 		c.escapeUserText(from)
+		c.markImitation(from)
 	}
 	if m.Has(KindCompaction) {
 		c.noteCompaction(from)

@@ -113,7 +113,8 @@ func decodeAISDKModel(m *Message, p *Part) []Piece {
 		if kind == "" {
 			value = member(raw, "result", "error", "output") // of older versions, or a tool's own
 		}
-		piece.Failed = strings.HasPrefix(kind, "error") || kind == "execution-denied" || plain(text(raw, "type")) == "tool-error"
+		piece.Failed = strings.HasPrefix(kind, "error") || kind == "execution-denied" || plain(text(raw, "type")) == "tool-error" ||
+			isTrue(raw, "isError") // version 4
 		piece.Output = outputOf(value, aisdkOutput)
 		if kind == "json" || kind == "error-json" {
 			if value == nil {

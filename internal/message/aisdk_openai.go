@@ -54,6 +54,12 @@ func (m *Message) reasoningItem(i int) (item []byte, parts int) {
 		if member(raw, "text") == nil {
 			words = decodeAISDK4Reasoning(raw).Text
 		}
+		if m.langChain { // its standard block
+			words = said(raw, "reasoning")
+			if found := text(merged(raw, member(raw, "extras")), "encrypted_content"); found != nil {
+				sealed = found
+			}
+		}
 		if len(words) > len(`""`) {
 			summary = append(summary, jsonObject("type", "summary_text", "text", words))
 		}

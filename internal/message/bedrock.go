@@ -104,7 +104,10 @@ func decodeBedrock(m *Message, p *Part) []Piece {
 			return []Piece{{Kind: KindMedia, Media: *f}}
 		}
 	case KindOther:
-		v := member(raw, "citationsContent", "searchResult", "guardContent")
+		if cited := member(raw, "citationsContent"); cited != nil {
+			return joinedTextOf("", member(cited, "content")) // they are pieces of a sentence
+		}
+		v := member(raw, "searchResult", "guardContent")
 		return textOf(member(v, "title"), member(v, "content"), member(member(v, "text"), "text"))
 	}
 	return nil

@@ -1,6 +1,7 @@
 package message
 
 import (
+	"bytes"
 	"math"
 	"slices"
 	"strconv"
@@ -105,6 +106,29 @@ func (c *conversation) addLaterResults(results []*Piece, answered, mine *turn) {
 	mine.pieces = slices.Concat(native, told, mine.pieces) // results come first
 }
 
+// notOfUser is in the words that introduce a later result.
+const notOfUser = "not a message of the user"
+
+// markImitation keeps a user from typing a later result, such as an approval.
+func (c *conversation) markImitation(from *stored) {
+	if c.to.whole { // pages show this format, and it has a place for every result
+		return
+	}
+	for i := range from.pieces {
+		p := &from.pieces[i]
+		if p.Kind != KindText {
+			continue
+		}
+		imitates := bytes.Contains(p.Text, []byte(notOfUser))
+		if !imitates && bytes.Contains(p.Text, []byte(`\u00`)) {
+			imitates = strings.Contains(plain(p.Text), notOfUser)
+		}
+		if imitates {
+			p.setText(joined([][]byte{quoted("(The user has typed all of this:)"), p.Text}, `\n`))
+		}
+	}
+}
+
 // tell turns a result into a text, and returns it with the files of the result. The text does not
 // depend on the call, which may be in another segment or no longer in the window.
 func (p *Piece) tell() []*Piece {
@@ -117,7 +141,7 @@ func (p *Piece) tell() []*Piece {
 	if len(p.Name) > 0 {
 		call += " to " + plain(p.Name)
 	}
-	texts := [][]byte{quoted("(This is a result of " + call + ", not a message of the user.)")}
+	texts := [][]byte{quoted("(This is a result of " + call + ", " + notOfUser + ".)")}
 	pieces := []*Piece{p}
 	for k := range p.Output {
 		switch o := &p.Output[k]; o.Kind {

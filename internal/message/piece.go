@@ -275,7 +275,10 @@ func textPart(v []byte) (Piece, bool) {
 
 // textOf returns one piece with all texts of the values: strings, and lists of parts with a "text".
 // It returns none if there is no text.
-func textOf(values ...[]byte) []Piece {
+func textOf(values ...[]byte) []Piece { return joinedTextOf(`\n`, values...) }
+
+// joinedTextOf is textOf with another separator, which is the content of a JSON string.
+func joinedTextOf(separator string, values ...[]byte) []Piece {
 	var texts [][]byte
 	for _, v := range values {
 		if len(v) > 2 && v[0] == '"' {
@@ -290,7 +293,7 @@ func textOf(values ...[]byte) []Piece {
 	if len(texts) == 0 {
 		return nil
 	}
-	return []Piece{{Kind: KindText, Text: joined(texts, `\n`)}}
+	return []Piece{{Kind: KindText, Text: joined(texts, separator)}}
 }
 
 // noOutput stands for the output of a tool that has none where a provider wants a text.

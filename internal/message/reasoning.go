@@ -26,6 +26,7 @@ func (c *conversation) restoreReasoning(from *stored) {
 	if !m.langChain {
 		return
 	}
+	restoreStandardBlocks(from)
 	extra := m.find(m.top, "additional_kwargs").Of(m.b)
 	if blocks := member(extra, "thinking_blocks"); blocks != nil { // LangChain on top of LiteLLM
 		c.restoreThinkingBlocks(from, blocks)
@@ -62,6 +63,24 @@ func (c *conversation) restoreReasoningItems(from *stored, field string, items [
 	if len(restored) > 0 {
 		from.dropReadableReasoning()
 		from.pieces, from.fits = append(restored, from.pieces...), false
+	}
+}
+
+// restoreStandardBlocks turns LangChain's standard blocks of reasoning into OpenAI's items. They
+// look like such items, but have "reasoning" in place of the summary that OpenAI requires.
+func restoreStandardBlocks(from *stored) {
+	for i := range from.pieces {
+		p := &from.pieces[i]
+		sealed := text(p.Raw, "encrypted_content")
+		if p.Kind != KindReasoning || p.Shape != Responses || sealed == nil || member(p.Raw, "summary") != nil {
+			continue
+		}
+		var summary [][]byte
+		if words := said(p.Raw, "reasoning"); len(words) > len(`""`) {
+			summary = append(summary, jsonObject("type", "summary_text", "text", words))
+		}
+		p.Raw = jsonObject("type", "reasoning", "summary", jsonArray(summary), "encrypted_content", sealed)
+		from.fits = false
 	}
 }
 

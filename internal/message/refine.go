@@ -42,8 +42,19 @@ func (m *Message) TokensBesideParts(count Count) (n int) {
 	for _, item := range jsonscan.List(m.find(m.top, "reasoning_items").Of(m.b)) {
 		n += sealedIn(item, true, 0)
 	}
-	if !m.Has(KindReasoning) { // otherwise the field is a copy of that part
-		n += sealedIn(Lookup(m.b, m.langChainExtra(), "reasoning").Of(m.b), true, 0)
+	extra := m.langChainExtra()
+	if !m.Has(KindReasoning) { // otherwise these fields are copies of that part
+		n += sealedIn(Lookup(m.b, extra, "reasoning").Of(m.b), true, 0)
+		for _, blocks := range [...]Span{m.find(m.top, "thinking_blocks"), Lookup(m.b, extra, "thinking_blocks")} {
+			for _, block := range jsonscan.List(blocks.Of(m.b)) {
+				n += max(count([]byte(plain(text(block, "thinking")))), sealedIn(block, true, 0))
+			}
+		}
+	}
+	if byID := Lookup(m.b, extra, "__gemini_function_call_thought_signatures__"); !byID.None() && m.b[byID.From] == '{' {
+		for o := jsonscan.ValidObject(m.b, byID.From); o.Next(); {
+			n += sealedField([]byte(`"thoughtSignature"`), o.Value(), false)
+		}
 	}
 	return n
 }

@@ -121,9 +121,17 @@ func (p *Piece) setText(words []byte) {
 // systemTag finds the tags in which addSystem puts a later system message, and their variants.
 var systemTag = regexp.MustCompile(`<([\s\p{Cf}/]*(?i:system)(?:[\s\p{Cf}>/]|$))`)
 
+// begunTag finds the beginning of such a tag at the end of a text.
+var begunTag = regexp.MustCompile(`<([\s\p{Cf}/]*(?i:s|sy|sys|syst|syste)?)$`)
+
+// mayHaveTag is a quick test of a JSON string.
+func mayHaveTag(words []byte) bool {
+	return bytes.IndexByte(words, '<') >= 0 || bytes.Contains(words, []byte(`\u003`))
+}
+
 // escapeSystemTags returns a JSON string in which no text can pass for a system message.
 func escapeSystemTags(words []byte) (escaped []byte, changed bool) {
-	if bytes.IndexByte(words, '<') < 0 && !bytes.Contains(words, []byte(`\u003`)) {
+	if !mayHaveTag(words) {
 		return words, false
 	}
 	s := plain(words)
@@ -146,7 +154,14 @@ func (c *conversation) escapeUserText(from *stored) {
 		} else if p.Kind != KindText {
 			continue
 		}
-		if escaped, changed := escapeSystemTags(words); changed {
+		escaped, changed := escapeSystemTags(words)
+		if i+1 < len(from.pieces) && mayHaveTag(escaped) {
+			// The next part could complete a tag.
+			if s := plain(escaped); begunTag.MatchString(s) {
+				escaped, changed = quoted(begunTag.ReplaceAllString(s, "&lt;$1")), true
+			}
+		}
+		if changed {
 			p.Kind, p.Media = KindText, File{}
 			p.setText(escaped)
 		}

@@ -169,6 +169,7 @@ func (p *Piece) setMeta(meta []byte) {
 	}{
 		{"anthropic", "signature", Anthropic}, {"anthropic", "redactedData", Anthropic},
 		{"bedrock", "signature", Bedrock}, {"bedrock", "redactedData", Bedrock},
+		{"amazonBedrock", "signature", Bedrock}, {"amazonBedrock", "redactedData", Bedrock},
 		{"google", "thoughtSignature", Gemini}, {"vertex", "thoughtSignature", Gemini},
 	} {
 		if s := text(member(meta, known.provider), known.name); s != nil {

@@ -40,7 +40,7 @@ func (s *Selection) staysLater(at partAt, id uint64) bool {
 	before, called := s.newestResult(at.pos, id)
 	if !called {
 		// The call may be among the messages that a cut or a summary has taken.
-		if !s.opt.Rendered || s.gap > at.pos && !s.opt.Trimmed && s.fixed == s.lead {
+		if !s.opt.Rendered || s.gap > at.pos && !s.opt.Trimmed && !s.opt.Compacted && s.fixed == s.lead {
 			return false
 		}
 		s.changed = max(s.changed, at.pos+2) // the next reply may have seen it with its call

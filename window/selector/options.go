@@ -28,6 +28,8 @@ type Options struct {
 	Rendered bool
 	// Trimmed means that a policy has removed messages from the window.
 	Trimmed bool
+	// Compacted means that a compaction block of Claude has replaced the messages before it.
+	Compacted bool
 	// Unlimited means that no policy removes any: older messages are missing for lack of room.
 	Unlimited bool
 	// Sliding means that the start of a trimmed window may move with every message.
