@@ -99,8 +99,8 @@ NO_RACE := $(NO_RACE)|/(window|shard/state/legacy|shard/edit|transfer/chatfile|i
 RACE_CLUSTERS := ./cluster ./shard ./cmd/fastpaca/node ./archive ./cmd/fastpaca
 RACE_OTHERS = ./httpd ./archive/s3 ./wal ./sdk/transport \
   $(filter-out $(shell $(GO) list $(RACE_CLUSTERS)),$(shell $(GO) list ./... | grep -vE '$(NO_RACE)'))
-# The packages with long sequential tests that `make test` does not run (suite.Sequential).
-SWEEP_PKGS := ./cmd/fastpaca/node ./archive/s3 ./cmd/fastpaca
+# The packages with long tests that run neither in `make test` nor under the race detector.
+SWEEP_PKGS := ./cluster ./cmd/fastpaca/node ./archive/s3 ./cmd/fastpaca
 
 .PHONY: $(RUNNER)
 $(RUNNER):
@@ -130,7 +130,7 @@ race-others: build $(RUNNER)
 	$(RACE) -p 3 $(RACE_OTHERS)
 
 sweeps: build $(RUNNER)
-	$(SUITE) -p 4 -run 'Sweep$$' $(SWEEP_PKGS)
+	$(SUITE) -p 4 -run '(Sweep|Heavy)$$' $(SWEEP_PKGS)
 
 test-archive: build $(RUNNER) ## Postgres, PgBouncer and S3
 	$(RACE) ./archive/... ./cmd/fastpaca/node

@@ -57,8 +57,9 @@ func (r *rig) join(name string, seeds ...string) *rigNode {
 }
 
 // A cluster of one without seeds grows to three and to five, online, and is drained back to three. Nothing is lost on the way.
-func TestGrowAndShrink(t *testing.T) {
+func TestGrowAndShrinkHeavy(t *testing.T) {
 	suite.Need(t, suite.Long)
+	suite.Heavy(t)
 	r := newRig(t)
 	r.found(nil, "a")
 	a := r.nodes["a"]

@@ -10,8 +10,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestFiveNodesLoseTwo(t *testing.T) {
+func TestFiveNodesLoseTwoHeavy(t *testing.T) {
 	suite.Need(t, suite.Long)
+	suite.Heavy(t)
 	r := newRig(t)
 	r.found(nil, "a", "b", "c", "d", "e")
 	a, pm := r.nodes["a"], r.nodes["a"].Map()

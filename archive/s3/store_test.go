@@ -166,9 +166,10 @@ func checkAll(t *testing.T, s *Store, n int, last uint64) {
 	}
 }
 
-// TestFolding: many small flushes over many contexts, by two nodes. The index stays a tree of few objects, nothing is
+// TestFoldingHeavy: many small flushes over many contexts, by two nodes. The index stays a tree of few objects, nothing is
 // lost in it, and no object is left that nobody refers to.
-func TestFolding(t *testing.T) {
+func TestFoldingHeavy(t *testing.T) {
+	suite.Heavy(t)
 	a, cfg := migrated(t)
 	b := open(t, cfg)
 	const n, last = 3000, 24 // 16 partitions of 4500 extents each

@@ -310,8 +310,9 @@ func TestBackupAndRestore(t *testing.T) {
 	})
 }
 
-func TestIncrementalBackupIsSmall(t *testing.T) {
+func TestIncrementalBackupIsSmallHeavy(t *testing.T) {
 	suite.Need(t, suite.Long)
+	suite.Heavy(t)
 	s, r := startServer(t, t.TempDir(), withoutArchive), rand.New(rand.NewPCG(1, 1))
 	for i := range 500 {
 		s.add(fmt.Sprint("c", i), noise(r, 10, 1000)...)

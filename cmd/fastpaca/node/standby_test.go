@@ -135,8 +135,9 @@ func (s *archivingServer) texts(id string) (texts []string) {
 	return texts
 }
 
-// TestCopiesDoNoHarm starts outdated copies of a store beside it, with its settings.
-func TestCopiesDoNoHarm(t *testing.T) {
+// TestCopiesDoNoHarmHeavy starts outdated copies of a store beside it, with its settings.
+func TestCopiesDoNoHarmHeavy(t *testing.T) {
+	suite.Heavy(t)
 	eachArchive(t, func(t *testing.T, newArchive func() *sharedArchive) {
 		a, dir := newArchive(), t.TempDir()
 		production, repo := startServer(t, dir, a.env), a.backups()

@@ -41,6 +41,7 @@ func readFile(t *testing.T, name string) []byte {
 // was; both go on after having been killed anywhere, over a network that loses requests and
 // answers.
 func TestRoundTrip(t *testing.T) {
+	suite.Sequential(t)
 	old := openTestStore(t, shard.Options{TailKeep: 50, SpillBytes: 1})
 	old.fill()
 	want := old.contents()
