@@ -1,6 +1,7 @@
 package httpd
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -113,7 +114,8 @@ func (t *turnStart) rememberInput() {
 	if t.Mode == turns.Append {
 		return
 	}
-	prints, input := &t.s.turns.Prints, t.out.Unpurged(t.Input, t.out.First)
+	prints, memory := &t.s.turns.Prints, &t.s.turns.Memory
+	input := t.out.Unpurged(t.Input, t.out.First)
 	seq := t.out.LastSeq + 1
 	if t.out.Anchor == 0 && t.Format != "anthropic" || t.out.Displaces {
 		seq += uint64(len(t.Instructions))
@@ -123,18 +125,17 @@ func (t *turnStart) rememberInput() {
 		if t.Tools && len(input) > 0 {
 			opening = prints.Of(input[len(input)-1])
 		}
-		prints.Put(expectedKey(t.w.id, 0), opening)
+		memory.Put(expectedKey(t.w.id, 0), opening)
 	}
 	for i, m := range input[:min(len(input), turns.MaxInput)] {
-		prints.Put(expectedKey(t.w.id, seq+uint64(i)), prints.Of(m))
+		memory.Put(expectedKey(t.w.id, seq+uint64(i)), prints.Of(m))
 	}
 }
 
 // openedWithTools reports whether the leader remembers that the context's first turn had tools.
 // rememberInput notes its question under the seq 0.
 func (t *turnStart) openedWithTools() bool {
-	opening, _ := t.s.turns.Prints.Get(expectedKey(t.w.id, 0))
-	return opening != turns.Print{}
+	return t.s.turns.Memory.Get(expectedKey(t.w.id, 0)) != turns.Print{}
 }
 
 func expectedKey(id []byte, seq uint64) uint64 {
@@ -172,11 +173,8 @@ func (l *turnLog) Former(place uint64) (print turns.Print, purged bool) {
 	case l.w.view.Ext.Edits.Shown(place) == place:
 		return turns.Print{}, false
 	case l.CountPurged(place, place) > 0:
-		print, wasRead := l.s.turns.Prints.Get(l.readKey(place))
-		if !wasRead {
-			print, _ = l.s.turns.Prints.Get(expectedKey(l.w.id, place))
-		}
-		return print, true
+		memory := &l.s.turns.Memory
+		return cmp.Or(memory.Get(l.readKey(place)), memory.Get(expectedKey(l.w.id, place))), true
 	}
 	return l.print(place), false
 }
@@ -211,7 +209,7 @@ func (l *turnLog) print(seq uint64) turns.Print {
 	}
 	print = prints.Of(json)
 	prints.Put(key, print)
-	prints.Put(l.readKey(seq), print)
+	l.s.turns.Memory.Put(l.readKey(seq), print)
 	return print
 }
 

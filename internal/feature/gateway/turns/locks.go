@@ -21,8 +21,9 @@ const (
 // new leader has none: a turn that lost its lock checks that no other has written since it began.
 // The zero value is ready for use by any goroutine.
 type Locks struct {
-	// Prints and Budgets are the rest of what a leader remembers of turns.
+	// Prints, Memory and Budgets are the rest of what a leader remembers of turns.
 	Prints  Prints
+	Memory  Memory
 	Budgets Budgets
 
 	mu       sync.Mutex

@@ -280,6 +280,20 @@ func TestSameMessagesHaveOneFingerprint(t *testing.T) {
 	}
 }
 
+func TestMemoryKeepsWhatIsInUse(t *testing.T) {
+	var m Memory
+	want := testPrints.Of(parse("a")[0])
+	m.Put(0, want)
+	for key := uint64(1); key < 3*maxRemembered; key++ {
+		m.Put(key, want)
+		if key%(maxRemembered-1) == 0 {
+			require.Equal(t, want, m.Get(0))
+		}
+	}
+	require.Zero(t, m.Get(1))
+	require.LessOrEqual(t, len(m.newer)+len(m.older), 2*maxRemembered)
+}
+
 func TestLocks(t *testing.T) {
 	var l Locks
 	now := time.Now()
