@@ -84,6 +84,9 @@ func (t *turnStart) match() (result turns.Result, ok bool) {
 		Record: t.Mode == turns.Record, Tools: t.Tools, Seeks: t.Seeks, Retry: out.Retry || t.Linked, Overlapped: out.Overlapped,
 	}
 	result = turns.Match(t.Input, log, &t.s.turns.Prints, options)
+	for _, version := range result.Versions {
+		t.s.turns.Memory.Put(log.resentKey(version.Place), version.Print)
+	}
 	return result, !log.failed
 }
 
@@ -174,10 +177,12 @@ func (l *turnLog) Former(place uint64) (print turns.Print, purged bool) {
 		return turns.Print{}, false
 	case l.CountPurged(place, place) > 0:
 		memory := &l.s.turns.Memory
-		return cmp.Or(memory.Get(l.readKey(place)), memory.Get(expectedKey(l.w.id, place))), true
+		return cmp.Or(memory.Get(l.readKey(place)), memory.Get(expectedKey(l.w.id, place)), l.Resent(place)), true
 	}
 	return l.print(place), false
 }
+
+func (l *turnLog) Resent(place uint64) turns.Print { return l.s.turns.Memory.Get(l.resentKey(place)) }
 
 func (l *turnLog) CountPurged(from, to uint64) (n int) {
 	erased := l.w.view.Ext.Erased
@@ -215,3 +220,6 @@ func (l *turnLog) print(seq uint64) turns.Print {
 
 // readKey is the key of a fingerprint that outlasts the purge of its message.
 func (l *turnLog) readKey(seq uint64) uint64 { return turns.Key([2]uint64{l.identity, seq}) }
+
+// resentKey is the key of the client's version of the message at a place.
+func (l *turnLog) resentKey(place uint64) uint64 { return turns.Key(l.readKey(place)) }

@@ -31,6 +31,7 @@ func (l *liveLog) Last() uint64                      { return uint64(len(l.messa
 func (l *liveLog) Down(place uint64) uint64          { return place }
 func (l *liveLog) Shown(place uint64) turns.Print    { return l.prints.Of(l.messages[place-1]) }
 func (l *liveLog) Former(uint64) (turns.Print, bool) { return turns.Print{}, false }
+func (l *liveLog) Resent(uint64) turns.Print         { return turns.Print{} }
 func (l *liveLog) CountPurged(_, _ uint64) int       { return 0 }
 
 func TestWorkIsLinear(t *testing.T) {

@@ -65,6 +65,8 @@ type Result struct {
 	Differs bool
 	// Omits says that it has left out older messages, tool steps or sealed reasoning.
 	Omits bool
+	// Versions are for Log.Resent.
+	Versions []Version
 }
 
 // point is a position in both lists: the sent entries from i on are the stored ones from j on.
@@ -320,6 +322,7 @@ func (m *matcher) keptQuestions() (at point, found bool) {
 	if m.sent.count() <= needed || m.sent.list[0].step {
 		return point{}, false
 	}
+	m.adoptVersions(0)
 	for i := 1; m.sent.has(i) && needed > 0; i++ {
 		places := m.storedWith(m.sent.list[i].hash)
 		if len(places) == 0 || !m.stored.get(places[0]-1).reply || m.sent.list[i].step {
@@ -429,7 +432,7 @@ func (m *matcher) checkInput(at point) {
 	}
 	remembered := m.remembered(from, to)
 	m.Revives = remembered[m.sent.list[0].hash]
-	m.dropRemembered(at.i, remembered)
+	m.dropRemembered(0, at.i, remembered)
 	// A request that drops the live reply of a purged question may well repeat that question.
 	m.Suspect = remembered[0] && m.Quotes && at.i <= m.quoted && m.stored.get(at.j-1).reply
 }
@@ -466,6 +469,10 @@ func (m *matcher) countQuestions(n int) (questions int) {
 // describeForeign fills the result for a request that has no stored message.
 func (m *matcher) describeForeign() {
 	if !m.Quotes && !m.Record {
+		// Only the newest message may repeat a purged text on purpose.
+		if count := m.sent.count(); count > 1 {
+			m.dropRemembered(1, count, m.rememberedAnywhere())
+		}
 		return
 	}
 	m.Foreign = m.stored.has(m.stored.firstReply(0))
@@ -473,7 +480,7 @@ func (m *matcher) describeForeign() {
 	// It shares no position with the history, so only copies that the leader remembers are found.
 	remembered := m.rememberedAnywhere()
 	m.Revives = m.sent.count() == 1 && remembered[m.sent.list[0].hash]
-	m.dropRemembered(m.sent.count(), remembered)
+	m.dropRemembered(0, m.sent.count(), remembered)
 	if m.Foreign && !m.stored.has(certain) {
 		hasStep := slices.ContainsFunc(m.stored.list, func(e entry) bool { return e.step })
 		m.Single = !hasStep && m.countQuestions(m.stored.count()) == 1

@@ -12,6 +12,10 @@ func (m *matcher) review(at point) {
 	_, placeEnd := m.placesAfter(at.j)
 	placeEnd++
 	m.Differs = m.compacted
+	// The more messages pair up, the better the position tells the copy of a purged one.
+	if len(m.rememberedAnywhere()) > 0 && m.adoptVersions(at.j) {
+		m.Differs = true
+	}
 	// History after the point is stored as new. Only the input after it may repeat a purged text.
 	for i := m.quoted; i < at.i; i++ {
 		if e := m.sent.list[i]; m.rememberedAnywhere()[e.hash] {
@@ -92,6 +96,7 @@ type gap struct {
 // slot is a place of a gap that has or had a message.
 type slot struct {
 	Print
+	place  uint64
 	purged bool
 }
 
@@ -109,7 +114,7 @@ func (m *matcher) judge(g gap) {
 	for place := max(g.placeFrom, g.placeEnd-min(g.placeEnd, maxCompared)); place < g.placeEnd; place++ {
 		former, isPurged := m.log.Former(place)
 		if isPurged {
-			slots = append(slots, slot{former, true})
+			slots = append(slots, slot{former, place, true})
 			purged++
 			continue
 		}
@@ -122,7 +127,7 @@ func (m *matcher) judge(g gap) {
 			blanks++
 			continue
 		}
-		slots = append(slots, slot{Print: shown})
+		slots = append(slots, slot{shown, place, false})
 		switch {
 		case sentHashes[former.hash]:
 		case shown.step:
@@ -134,6 +139,7 @@ func (m *matcher) judge(g gap) {
 		}
 	}
 
+	m.noteVersions(sent, slots)
 	isCopy := make([]bool, len(sent))
 	if purged > 0 {
 		markCopies(sent, slots, isCopy, g.sentFrom == 1)
@@ -213,8 +219,8 @@ func (m *matcher) dropBlanks(g gap, sent []entry, live int) {
 	}
 }
 
-// remembered returns the hashes of the purged messages in a range of places. It has 0 for those
-// that the leader has forgotten.
+// remembered returns the hashes of the purged messages in a range of places, and of their versions.
+// It has 0 for those that the leader has forgotten.
 func (m *matcher) remembered(from, to uint64) map[uint64]bool {
 	if m.log.CountPurged(from, to) == 0 {
 		return nil
@@ -224,6 +230,9 @@ func (m *matcher) remembered(from, to uint64) map[uint64]bool {
 		if m.log.CountPurged(place, place) > 0 {
 			former, _ := m.log.Former(place)
 			hashes[former.hash] = true
+			if version := m.log.Resent(place); version.hash != 0 {
+				hashes[version.hash] = true
+			}
 		}
 	}
 	return hashes
@@ -239,9 +248,9 @@ func (m *matcher) rememberedAnywhere() map[uint64]bool {
 	return m.purgedHashes
 }
 
-// dropRemembered adds those of the newest n sent messages to Purged that have one of the hashes.
-func (m *matcher) dropRemembered(n int, hashes map[uint64]bool) {
-	for _, e := range slices.Backward(m.sent.list[:n]) {
+// dropRemembered adds those in a range of the sent entries to Purged that have one of the hashes.
+func (m *matcher) dropRemembered(from, end int, hashes map[uint64]bool) {
+	for _, e := range slices.Backward(m.sent.list[from:end]) {
 		if hashes[e.hash] {
 			m.Purged = append(m.Purged, int(e.at)-1)
 		}

@@ -43,8 +43,8 @@ func parse(words string) (list [][]byte) {
 // testLog is a Log made of words. "-a" is a deleted message, "a>b" a replaced one, "x" a purged
 // one, and "x:a" a purged one that the leader remembers.
 type testLog []struct {
-	shown, former Print
-	live, purged  bool
+	shown, former, resent Print
+	live, purged          bool
 }
 
 var testPrints Prints
@@ -79,6 +79,8 @@ func (l testLog) Last() uint64             { return uint64(len(l)) }
 func (l testLog) Shown(place uint64) Print { return l[place-1].shown }
 
 func (l testLog) Former(place uint64) (Print, bool) { return l[place-1].former, l[place-1].purged }
+
+func (l testLog) Resent(place uint64) Print { return l[place-1].resent }
 
 func (l testLog) CountPurged(from, to uint64) (n int) {
 	for ; from <= to; from++ {
@@ -181,6 +183,7 @@ func TestMatch(t *testing.T) {
 		{name: "purged first question again", stored: "x:a A", sent: "a", fresh: "a", revives: true, purged: []int{0}, differs: true, Options: Options{Record: true}},
 		{name: "questions and a summary", stored: "env a A b B", sent: "env a b sum", fresh: "sum", differs: true},
 		{name: "with a purged one", stored: "a A x B c C x D", sent: "a b c d sum", fresh: "sum", purged: []int{1, 3}, differs: true},
+		{name: "with only a purged one", stored: "x:a A", sent: "a sum b", fresh: "a sum b", purged: []int{0}},
 		{name: "one question and a summary", stored: "a tool", sent: "a sum", fresh: "sum", differs: true, Options: Options{Record: true, Tools: true}},
 		{name: "sub-agent", stored: "env a tool", sent: "env task", fresh: "env task", differs: true, Options: Options{Record: true, Tools: true}},
 		{name: "title of a purged question", stored: "a A x:b B", sent: "b title", fresh: "b title", purged: []int{0}, differs: true, Options: Options{Record: true}},
@@ -190,6 +193,30 @@ func TestMatch(t *testing.T) {
 		got := Match(sent, newLog(c.stored), &testPrints, c.Options)
 		assert.Equal(t, fmt.Sprintf("%s %d %v %t %t %t", parse(c.fresh), c.cut, c.purged, c.differs, c.revives, c.suspect),
 			fmt.Sprintf("%s %d %v %t %t %t", sent[got.First:], got.Cut, got.Purged, got.Differs, got.Revives, got.Suspect), c.name)
+	}
+}
+
+// TestVersionsIdentifyCopies resends a history, and then a request that has lost its positions.
+func TestVersionsIdentifyCopies(t *testing.T) {
+	for _, c := range []struct {
+		name, stored, resent, later, sent string
+		purged                            []int
+	}{
+		{"kept by a compaction", "x:a1 A b1 B", "a A b B c1", "x:a1 A b1 B c1 C", "a b c sum d1", []int{0}},
+		{"purged just before it", "a1 A b1 B", "a A b B c1", "x:a1 A b1 B c1 C", "a b c sum d1", []int{0}},
+		{"never resent before it", "a1 A b1 B", "a A b B c1", "a1 A b1 B x:c1 C", "a b c sum d1", []int{2}},
+		{"and sent again", "a1 A b1 B", "a A b B c1", "a1 A b1 B x C sum d1 D", "a b c sum d D e1", []int{2}},
+		{"hidden tool steps", "a1 tool A", "a A b1", "x:a1 tool A b1 B", "a b sum", []int{0}},
+		{"moved after a restart", "a A x B", "a A b B c", "a A x B c C d D", "c C b d D e", []int{2}},
+		{"summary is no version", "a A b B", "sum b B c", "x:a A b B c C", "sum c C d", nil},
+	} {
+		log := newLog(c.later)
+		for _, version := range Match(parse(c.resent), newLog(c.stored), &testPrints, Options{}).Versions {
+			log[version.Place-1].resent = version.Print
+		}
+		for _, options := range []Options{{}, {Record: true, Tools: true}} {
+			assert.Equal(t, c.purged, Match(parse(c.sent), log, &testPrints, options).Purged, "%s, %+v", c.name, options)
+		}
 	}
 }
 

@@ -1,0 +1,54 @@
+package turns
+
+import "slices"
+
+// A client may resend a message in another form than the stored one, as when it has added retrieved
+// text to its newest question only. The position identifies such a version while the replies around
+// it are there. The leader remembers it for the time after a compaction, or a move.
+
+// Version is the form in which a client resends the message that is or was at a place.
+type Version struct {
+	Place uint64
+	Print Print
+}
+
+// noteVersions adds to Versions if each message of a gap has exactly one slot. sent is newest
+// first, and slots oldest first.
+func (m *matcher) noteVersions(sent []entry, slots []slot) {
+	slots = slices.Clone(slots)
+	if !slices.ContainsFunc(sent, func(e entry) bool { return e.step }) {
+		slots = slices.DeleteFunc(slots, func(s slot) bool { return s.step })
+	}
+	slices.Reverse(slots)
+	fits := func(e entry, s slot) bool {
+		forgotten := s.hash == 0
+		return forgotten || s.reply == e.reply && s.step == e.step
+	}
+	if !slices.EqualFunc(sent, slots, fits) {
+		return
+	}
+	for k, e := range sent {
+		if e.hash != slots[k].hash {
+			m.Versions = append(m.Versions, Version{slots[k].place, e.Print})
+		}
+	}
+}
+
+// adoptVersions makes the stored entries from j on equal to their versions that the request has. It
+// reports whether there are any.
+func (m *matcher) adoptVersions(j int) (adopted bool) {
+	sent := m.sent.index()
+	for ; m.stored.has(j); j++ {
+		e := &m.stored.list[j]
+		if len(sent[e.hash]) > 0 {
+			continue
+		}
+		if version := m.log.Resent(e.at); len(sent[version.hash]) > 0 {
+			e.hash, adopted = version.hash, true
+		}
+	}
+	if adopted {
+		m.byHash = nil
+	}
+	return adopted
+}
