@@ -44,6 +44,7 @@ func (t *turnStart) respondOwn(r *window.Request) (ok bool) {
 		return false
 	}
 	w.view.Reset()
+	r.Turn.Unstored = true
 	w.parser.ForPolicy(w.rules, &budgetPolicy)
 	tokens := r.Turn.Tokens
 	for batch := range slices.Chunk(kept, turns.MaxInput) {

@@ -14,6 +14,7 @@ type derived struct {
 	count          func(m *message.Message, part int) int
 	ignoreThinking bool
 	rendered       bool           // see selector.Options
+	unstored       bool           // see selector.Options
 	memo           *selector.Memo // only during Build; may be nil
 
 	from  candidates

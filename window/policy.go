@@ -51,6 +51,7 @@ func (d *derived) findCandidates(room uint64) error {
 	d.from.options.Count = d.count
 	d.from.options.Memo = d.memo
 	d.from.options.Rendered = d.rendered
+	d.from.options.Unstored = d.unstored
 	d.s.Use(d.from.options)
 	switch {
 	case hasEverything(v):

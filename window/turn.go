@@ -26,6 +26,8 @@ type Turn struct {
 	Limit uint64
 	// Recall is the part of the budget that is left free for QuoteInTurn.
 	Recall uint64
+	// Unstored says that the view holds the messages of the request, so its seqs name nothing.
+	Unstored bool
 }
 
 func (t *Turn) empty() bool {

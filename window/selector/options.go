@@ -26,6 +26,8 @@ type Options struct {
 	IgnoreThinking bool
 	// Rendered says that the messages are converted to a format, and not served as stored.
 	Rendered bool
+	// Unstored says that the seqs of the messages are not those of a context, so no note names one.
+	Unstored bool
 	// Trimmed means that a policy has removed messages from the window.
 	Trimmed bool
 	// Compacted means that a compaction block of Claude has replaced the messages before it.

@@ -233,7 +233,11 @@ func (s *Selection) reduceAnew(msg *ring.HeadMsg, keep int) (v saving, results i
 				return nil // a file has no head and tail
 			}
 			v.less, v.how = v.less+tokens-most, max(v.how, Shortened)
-			s.text = appendShortened(s.text[:0], text, tokens, most-noteTokens, msg.Seq)
+			seq := msg.Seq
+			if s.opt.Unstored {
+				seq = 0
+			}
+			s.text = appendShortened(s.text[:0], text, tokens, most-noteTokens, seq)
 		default:
 			return nil
 		}
@@ -244,6 +248,7 @@ func (s *Selection) reduceAnew(msg *ring.HeadMsg, keep int) (v saving, results i
 }
 
 // appendShortened appends the head and tail of a text of so many tokens, with keep tokens in all.
+// The note between them names seq, unless that is 0.
 func appendShortened(dst, text []byte, tokens, keep, seq uint64) []byte {
 	half := int(uint64(len(text)) * keep / tokens / 2)
 	head, tail := half, len(text)-half
@@ -254,8 +259,11 @@ func appendShortened(dst, text []byte, tokens, keep, seq uint64) []byte {
 		tail++
 	}
 	dst = append(append(dst, text[:head]...), "\n[... "...)
-	dst = append(strconv.AppendUint(dst, tokens-keep, 10), " tokens omitted from seq "...)
-	dst = append(strconv.AppendUint(dst, seq, 10), " ...]\n"...)
+	dst = append(strconv.AppendUint(dst, tokens-keep, 10), " tokens omitted"...)
+	if seq > 0 {
+		dst = strconv.AppendUint(append(dst, " from seq "...), seq, 10)
+	}
+	dst = append(dst, " ...]\n"...)
 	return append(dst, text[tail:]...)
 }
 

@@ -70,7 +70,9 @@ func TestGatewayShortensAResultThatIsLargerThanTheModel(t *testing.T) {
 					g.ok("PUT", "/v1/contexts/"+id, object{"token_budget": 100_000, "policy": object{"strategy": "budget"}})
 					body := object{"model": model, listField(path): []object{{"role": "user", "content": "TASK"}, call, output}}
 					g.ok("POST", path, body, "X-Fastpaca-Context", id, "X-Fastpaca-History", mode)
-					require.Regexp(g.t, "TASK.*HEAD.*tokens omitted.*TAIL", g.body())
+					// A position in the client's own history is no seq.
+					note := map[string]string{"append": `tokens omitted from seq 3 \.`, "record": `tokens omitted \.`}[mode]
+					require.Regexp(g.t, "TASK.*HEAD.*"+note+".*TAIL", g.body())
 					window := g.ok("GET", "/v1/contexts/"+id+"/context?format=openai", nil)
 					require.True(g.t, strings.Contains(window.text, result), "the context keeps its policy, and the whole result")
 				}
