@@ -94,7 +94,8 @@ func (t *turnStart) match() (result turns.Result, ok bool) {
 func (t *turnStart) chooseThread(match *turns.Result) {
 	out := &t.out
 	// Agents ask for a title before their first turn. Unlike that request, a turn has tools.
-	followsTitle := match.Single && t.Tools && !t.openedWithTools()
+	// A displaced thread goes on in its linked context, or it would be stored twice.
+	followsTitle := match.Single && t.Tools && !t.openedWithTools() && t.w.view.Ext.Edits.Up(1) == 1
 	switch {
 	case t.Extends:
 		out.Side = out.Busy || out.Anchor > 0 && (match.First == 0 || match.Cut > 0)

@@ -171,6 +171,43 @@ func TestGatewayHistoryModes(t *testing.T) {
 	})
 }
 
+func TestGatewayPurgesCopiesInLinkedContexts(t *testing.T) {
+	withGateway(t, nil, func(g *gatewayRig) {
+		// purge purges the first SECRET of a live view, and requires that no log has one.
+		purge := func(g *gatewayRig, root, id string, byID bool) {
+			below := "/v1/contexts/" + url.PathEscape(id) + "/messages"
+			live := jsonscan.List(g.ok("GET", below+"?view=live", nil).fields.Get("messages"))
+			m := jsonscan.ParseFields(live[slices.Index(g.logged(id, "&view=live"), "SECRET")])
+			if byID {
+				g.ok("POST", below+"/"+m.Text("id")+"/purge", nil)
+			} else {
+				g.ok("POST", fmt.Sprint(below, "/purge?seq=", m.Number("seq")), nil)
+			}
+			members := jsonscan.List(g.ok("GET", "/v1/contexts?prefix="+root, nil).fields.Get("contexts"))
+			require.Greater(g.t, len(members), 1)
+			for _, member := range members {
+				logged := g.logged(jsonscan.ParseFields(member).Text("id"), "")
+				require.NotContains(g.t, logged, "SECRET")
+				require.Contains(g.t, strings.Join(logged, ""), "answer")
+			}
+		}
+		for _, from := range []string{"parent", "linked"} {
+			g.each("regenerated-"+from, func(g *gatewayRig, path, id string) {
+				g.talk(path, id, "record", withTools, []string{"editor state"}, "SECRET")
+				_, res := g.ask(path, id, "record", withTools, "newer state", "SECRET")
+				named := map[string]string{"parent": id, "linked": res.header.Get("X-Fastpaca-Context")}[from]
+				purge(g, id, named, path == responsesPath)
+			})
+		}
+		g.each("displaced", func(g *gatewayRig, path, id string) {
+			history := g.talk(path, id, "record", nil, nil, "SECRET")
+			g.ask(path, id, "record", withTools, "Search the files.")
+			_, res := g.ask(path, id, "record", withTools, append(history, "b")...)
+			purge(g, id, res.header.Get("X-Fastpaca-Context"), false)
+		})
+	})
+}
+
 func TestGatewayKeepsAPurgeWhenAStatelessClientEdits(t *testing.T) {
 	withGateway(t, nil, func(g *gatewayRig) {
 		history := g.talk(responsesPath, "", "auto", nil, nil, "a", "SECRET")

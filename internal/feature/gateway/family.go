@@ -27,6 +27,8 @@ const (
 	forkInfix = feature.ForkInfix
 	// forkMark is the metadata field by which a list finds the forks of all families.
 	forkMark = "gateway_fork"
+	// linkedMark is the metadata field of a linked context.
+	linkedMark = "gateway_linked"
 	// reusedMark is the metadata field of a fork that the id of its root does not name any more.
 	reusedMark = "gateway_root_reused"
 	// maxRootID leaves room for the suffix in an id of 255 bytes.

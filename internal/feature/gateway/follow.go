@@ -203,7 +203,7 @@ func (f *Forks) actionFor(ctx context.Context, c feature.Change, target *client.
 	case c.Kind == feature.PurgeSummary:
 		return f.request(http.MethodPost, "/summaries/purge"), nil
 	case c.Kind == feature.PurgeMessage:
-		return f.purgeCopies(ctx, c)
+		return f.purgeCopies(ctx, c, isLinked(*target))
 	case target.Status == statusDeleted: // it rejects the deletion of a message
 		return nil, nil
 	}

@@ -7,11 +7,13 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/internal/feature"
 	"github.com/fastpaca/context-store/internal/feature/gateway/record"
+	"github.com/fastpaca/context-store/internal/feature/gateway/turns"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard/state"
@@ -19,6 +21,8 @@ import (
 
 // The copy of a message in another member of its family has another seq, but the same id and
 // otherwise the same bytes, its time included. Only the record of a turn differs: it is renumbered.
+// A linked context gets its messages from the client instead, so a purge finds the copies in it,
+// and those of its own messages, by what they say.
 
 // content is a hash of all but the seq and the record of a stored message.
 type content [sha256.Size]byte
@@ -29,6 +33,7 @@ type loggedMessage struct {
 	id      string // empty if it has none
 	erased  bool
 	content content
+	print   turns.Print
 }
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -36,6 +41,9 @@ func (m *loggedMessage) UnmarshalJSON(stored []byte) error {
 	fields := jsonscan.ParseFields(stored)
 	_, afterSeq, _ := bytes.Cut(record.Strip(stored), []byte{','})
 	*m = loggedMessage{seq: fields.Number("seq"), id: fields.Text("id"), erased: fields.IsTrue("erased"), content: sha256.Sum256(afterSeq)}
+	if !m.erased {
+		m.print = turns.Fingerprint(stored)
+	}
 	return nil
 }
 
@@ -108,45 +116,78 @@ func (f *Forks) deleteCopies(ctx context.Context, c feature.Change) (action, err
 	if _, live := edits.Place(m.seq); !live {
 		return nil, nil
 	}
-	return f.onCopies(map[content]bool{m.content: true}, http.MethodDelete, "/messages?seq="), nil
+	return f.onCopies(func(other loggedMessage) bool { return other.content == m.content }, http.MethodDelete, "/messages?seq="), nil
 }
 
 // purgeCopies returns the action that purges the copies of a message, or nil if there is none.
-func (f *Forks) purgeCopies(ctx context.Context, c feature.Change) (action, error) {
-	if c.MessageID != "" {
-		page, err := f.read(ctx, c.Context, messagePath(c.MessageID)+"?all=true&limit=1")
-		if len(page.Messages) == 0 {
-			return nil, err
+// linked says that its context is a linked one.
+func (f *Forks) purgeCopies(ctx context.Context, c feature.Change, linked bool) (action, error) {
+	versions, err := f.purgedVersions(ctx, c)
+	if len(versions) == 0 || err != nil {
+		return nil, err
+	}
+	contents, prints := map[content]bool{}, map[turns.Print]bool{}
+	for _, m := range versions {
+		contents[m.content] = true
+		prints[m.print] = !m.print.IsBlank()
+	}
+	const bySeq = "/messages/purge?seq="
+	inFork := f.onCopies(func(m loggedMessage) bool { return contents[m.content] }, http.MethodPost, bySeq)
+	inLinked := f.onCopies(func(m loggedMessage) bool { return contents[m.content] || prints[m.print] }, http.MethodPost, bySeq)
+	return func(ctx context.Context, member client.Info) (err error) {
+		if c.MessageID != "" {
+			err = f.send(ctx, http.MethodPost, member.ID, messagePath(c.MessageID)+"/purge", nil)
 		}
-		return f.request(http.MethodPost, messagePath(c.MessageID)+"/purge"), nil
+		switch {
+		case err != nil:
+			return err
+		case linked || isLinked(member):
+			return inLinked(ctx, member)
+		case c.MessageID == "":
+			return inFork(ctx, member)
+		}
+		return nil
+	}, nil
+}
+
+// purgedVersions returns the messages that a purge erases in the context that it names.
+func (f *Forks) purgedVersions(ctx context.Context, c feature.Change) ([]loggedMessage, error) {
+	if c.MessageID != "" {
+		return f.readVersions(ctx, c.Context, c.MessageID, "")
 	}
 	m, edits, err := f.readBySeq(ctx, c)
 	if m == nil || err != nil {
 		return nil, err
 	}
-	// A purge by seq also erases the versions that the message has replaced. A fork may have one.
-	versions := map[content]bool{m.content: true}
-	for before := m.seq; m.id != "" && before > 0; {
-		page, err := f.read(ctx, c.Context, messagePath(m.id)+"?all=true&before_seq="+strconv.FormatUint(before, 10))
-		if err != nil {
-			return nil, err
-		}
-		for _, older := range page.Messages {
-			if _, live := edits.Place(older.seq); !live {
-				versions[older.content] = true
-			}
-		}
-		before = page.PrevSeq
+	if m.id == "" {
+		return []loggedMessage{*m}, nil
 	}
-	return f.onCopies(versions, http.MethodPost, "/messages/purge?seq="), nil
+	// A purge by seq also erases the versions that the message has replaced. A fork may have one.
+	older, err := f.readVersions(ctx, c.Context, m.id, "&before_seq="+strconv.FormatUint(m.seq, 10))
+	replaced := slices.DeleteFunc(older, func(m loggedMessage) bool {
+		_, live := edits.Place(m.seq)
+		return live
+	})
+	return append(replaced, *m), err
 }
 
-// onCopies returns the action that sends a request, followed by the seq, for each message of a
-// member that has one of the contents.
-func (f *Forks) onCopies(contents map[content]bool, method, below string) action {
+// readVersions returns the messages of a log that have an id. before is empty, or that parameter.
+func (f *Forks) readVersions(ctx context.Context, contextID, id, before string) (versions []loggedMessage, err error) {
+	for {
+		page, err := f.read(ctx, contextID, messagePath(id)+"?all=true"+before)
+		versions = append(versions, page.Messages...)
+		if page.PrevSeq == 0 || err != nil {
+			return versions, err
+		}
+		before = "&before_seq=" + strconv.FormatUint(page.PrevSeq, 10)
+	}
+}
+
+// onCopies returns the action that sends a request, followed by the seq, for each copy in a member.
+func (f *Forks) onCopies(isCopy func(loggedMessage) bool, method, below string) action {
 	return func(ctx context.Context, member client.Info) error {
 		return f.scan(ctx, member.ID, "", func(m loggedMessage) error {
-			if !contents[m.content] {
+			if !isCopy(m) {
 				return nil
 			}
 			return f.send(ctx, method, member.ID, below+strconv.FormatUint(m.seq, 10), nil)

@@ -19,7 +19,7 @@ import (
 const forkCopying = "fork_copying"
 
 // ownFields are the metadata fields that the server has set for one member.
-var ownFields = []string{forkMark, reusedMark, forkCopying, "forked_from", "forked_through_seq"}
+var ownFields = []string{forkMark, linkedMark, reusedMark, forkCopying, "forked_from", "forked_through_seq"}
 
 func (f *Forks) settingsChanged(c feature.Change) error {
 	if !f.mayHaveFamily(c.Context, c.Prefix) {

@@ -82,6 +82,8 @@ func (t *turn) seekThread(ctx context.Context, opened string) (found bool, err e
 	return false, nil
 }
 
+func isLinked(member client.Info) bool { return metadataOf(member)[linkedMark] != nil }
+
 // canHaveForks reports whether the id of the turn's context leaves room for a suffix.
 func (t *turn) canHaveForks() bool {
 	own, _ := familyOfFork(t.id)
@@ -114,7 +116,7 @@ func linkedID(parent *client.Info, thread [][]byte) string {
 // inherited returns the settings of a new linked context. It has the policy "budget", because no
 // model would read its summaries.
 func inherited(parent *client.Info) jsonscan.Fields {
-	metadata := jsonscan.ParseFields(parent.Metadata).Without(ownFields...).With(forkMark, []byte("true"))
+	metadata := jsonscan.ParseFields(parent.Metadata).Without(ownFields...).With(forkMark, []byte("true")).With(linkedMark, []byte("true"))
 	settings := encodeDefaults(turns.Defaults{TokenBudget: uint64(parent.TokenBudget), BudgetPolicy: true, Estimator: parent.TokenEstimator})
 	return settings.With("metadata", metadata.Encode()).With("ttl_seconds", encodeNumber(uint64(parent.TTLSeconds)))
 }
@@ -143,7 +145,7 @@ func (t *turn) keepDisplaced(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	want := jsonscan.Fields{{"id", quote(id)}, {"merge_metadata", []byte(`{"` + forkMark + `":true}`)}}
+	want := jsonscan.Fields{{"id", quote(id)}, {"merge_metadata", []byte(`{"` + forkMark + `":true,"` + linkedMark + `":true}`)}}
 	_, err = feature.Call(ctx, t.store, http.MethodPost, feature.ContextPath(t.id, "/fork"), want.Encode())
 	return err
 }

@@ -25,14 +25,19 @@ var fingerprinters = sync.Pool{New: func() any { return new(fingerprinter) }}
 // Key returns the key under which a caller keeps the fingerprint of the message that v names.
 func Key[T comparable](v T) uint64 { return maphash.Comparable(seed, v) }
 
-// Of returns the fingerprint of a message.
+// Fingerprint returns the fingerprint of a message.
+func Fingerprint(json []byte) Print {
+	f := fingerprinters.Get().(*fingerprinter)
+	defer fingerprinters.Put(f)
+	return f.of(json)
+}
+
+// Of is Fingerprint with the cache.
 func (p *Prints) Of(json []byte) Print {
 	key := maphash.Bytes(seed, json)
 	print, ok := p.Get(key)
 	if !ok {
-		f := fingerprinters.Get().(*fingerprinter)
-		print = f.of(json)
-		fingerprinters.Put(f)
+		print = Fingerprint(json)
 		p.Put(key, print)
 	}
 	return print
@@ -57,6 +62,9 @@ func (p *Prints) Put(key uint64, print Print) {
 	}
 	p.slots[key%printSlots] = printSlot{key, print}
 }
+
+// IsBlank reports whether the fingerprint says nothing about the text of its message.
+func (p Print) IsBlank() bool { return p.hash == 0 }
 
 // IsReply reports whether the model has written the message, and it is not blank.
 func (p Print) IsReply() bool { return p.reply }
