@@ -67,13 +67,13 @@ func (t *turnStart) recordRequest() (ok bool) {
 	}
 	v := &t.w.view
 	q := &record.Request{Before: t.out.LastSeq}
-	var resent [][]byte
-	for i, m := range t.Input {
+	resent := make([]turns.Print, 0, t.out.First)
+	for i := range t.Input {
 		if _, purged := slices.BinarySearch(t.out.Purged, i); purged {
 			continue
 		}
 		if i < t.out.First {
-			resent = append(resent, m)
+			resent = append(resent, t.inputPrints()[i])
 		} else {
 			q.Inputs++
 		}
@@ -91,7 +91,7 @@ func (t *turnStart) recordRequest() (ok bool) {
 }
 
 // findResent fills the fields of q that describe the stored history.
-func (t *turnStart) findResent(q *record.Request, resent [][]byte) (ok bool) {
+func (t *turnStart) findResent(q *record.Request, resent []turns.Print) (ok bool) {
 	v := &t.w.view
 	edits, end := v.Ext.Edits, v.Last
 	gone := edits.Gone()
@@ -102,7 +102,7 @@ func (t *turnStart) findResent(q *record.Request, resent [][]byte) (ok bool) {
 	q.Live = ring.Without([]ring.Range{{From: 1, To: v.Last}}, gone)
 
 	log := &turnLog{past: &t.past, identity: t.identity()}
-	for i, place := range slices.Backward(turns.Align(resent, log, end, &t.s.turns.Prints)) {
+	for i, place := range slices.Backward(turns.Align(resent, log, end)) {
 		if place == 0 {
 			continue
 		}

@@ -83,11 +83,19 @@ func (t *turnStart) match() (result turns.Result, ok bool) {
 	options := turns.Options{
 		Record: t.Mode == turns.Record, Tools: t.Tools, Seeks: t.Seeks, Retry: out.Retry || t.Linked, Overlapped: out.Overlapped,
 	}
-	result = turns.Match(t.Input, log, &t.s.turns.Prints, options)
+	result = turns.Match(t.inputPrints(), log, options)
 	for _, version := range result.Versions {
 		t.s.turns.Memory.Put(log.resentKey(version.Place), version.Print)
 	}
 	return result, !log.failed
+}
+
+// inputPrints returns the fingerprints of t.Input.
+func (t *turnStart) inputPrints() []turns.Print {
+	if t.prints == nil {
+		t.prints = t.s.turns.Prints.OfAll(t.Input)
+	}
+	return t.prints
 }
 
 // chooseThread decides whether the request belongs in this context.

@@ -33,6 +33,7 @@ type turnStart struct {
 	turns.Request
 	recall  *recall // nil without recall
 	out     turns.Window
+	prints  []turns.Print   // see inputPrints
 	request *record.Request // set by recordRequest
 }
 

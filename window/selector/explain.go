@@ -36,6 +36,9 @@ func Explain(t *ring.Tail, w ring.Window, o Options, served []ring.Segment, summ
 		return nil
 	}
 	rest := ring.Without([]ring.Range{{From: 1, To: last}}, live(served))
+	if len(rest) == 0 {
+		return nil
+	}
 	take := func(why Absence, list []ring.Range) {
 		left := ring.Without(rest, list)
 		for _, r := range ring.Without(rest, left) {

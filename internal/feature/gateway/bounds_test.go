@@ -56,13 +56,13 @@ func TestWorkIsLinear(t *testing.T) {
 	cases["a resent step"] = func(n int) {
 		const step = `{"role":"user","content":"Go."},{"role":"assistant","tool_calls":[«{"id":"c#"}»]},«{"role":"tool","tool_call_id":"c^"}»`
 		log := &liveLog{messages: expand(step, n)}
-		match := turns.Match(expand(step+`,{"role":"user","content":"More."}`, n), log, &log.prints, turns.Options{})
+		match := turns.Match(log.prints.OfAll(expand(step+`,{"role":"user","content":"More."}`, n)), log, turns.Options{})
 		require.Equal(t, n+2, match.First)
 	}
 	cases["a history in which every question has changed"] = func(n int) {
 		log := &liveLog{messages: expand(`«{"role":"user","content":"# at noon"},{"role":"assistant","content":"A#"}»`, n)}
 		sent := expand(`«{"role":"user","content":"#"},{"role":"assistant","content":"A#"}»,{"role":"user","content":"More."}`, n)
-		require.Equal(t, 2*n, turns.Match(sent, log, &log.prints, turns.Options{}).First)
+		require.Equal(t, 2*n, turns.Match(log.prints.OfAll(sent), log, turns.Options{}).First)
 	}
 	lineartest.Check(t, cases, ".", "./turns")
 }

@@ -4,12 +4,12 @@ import "slices"
 
 // Align returns for each message of a resent history the place of its stored copy, or 0 if there is
 // none. The copies are in order, and at live places up to end.
-func Align(sent [][]byte, log Log, end uint64, prints *Prints) []uint64 {
+func Align(sent []Print, log Log, end uint64) []uint64 {
 	places := make([]uint64, len(sent))
 	place := log.Down(end)
 	var index map[uint64][]uint64 // made when the lists first differ
 	for i := len(sent) - 1; i >= 0 && place > 0; i-- {
-		hash := prints.Of(sent[i]).hash
+		hash := sent[i].hash
 		found := place
 		// Clients often leave out blank messages, which is no reason to read the whole log.
 		for index == nil && hash != 0 && found > 0 && log.Shown(found).hash == 0 {

@@ -36,12 +36,12 @@ type entries struct {
 	limit int
 }
 
-func sentEntries(sent [][]byte, prints *Prints) entries {
+func sentEntries(sent []Print) entries {
 	older := func(at uint64) entry {
 		if at == 1 {
 			return entry{}
 		}
-		return entry{prints.Of(sent[at-2]), at - 1}
+		return entry{sent[at-2], at - 1}
 	}
 	return entries{list: make([]entry, 0, len(sent)+1), older: older, next: uint64(len(sent)) + 1, limit: len(sent) + 1}
 }

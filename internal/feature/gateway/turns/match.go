@@ -85,8 +85,8 @@ type matcher struct {
 }
 
 // Match compares the messages of a request with the stored history.
-func Match(sent [][]byte, log Log, prints *Prints, o Options) Result {
-	m := &matcher{Options: o, log: log, sent: sentEntries(sent, prints), stored: storedEntries(log)}
+func Match(sent []Print, log Log, o Options) Result {
+	m := &matcher{Options: o, log: log, sent: sentEntries(sent), stored: storedEntries(log)}
 	m.stored.list = make([]entry, 0, min(len(sent), maxCompared)+certain)
 	prefill := 0 // the model has not written the replies that end a request
 	for m.sent.get(prefill).reply {
@@ -109,15 +109,15 @@ func Match(sent [][]byte, log Log, prints *Prints, o Options) Result {
 		m.review(at)
 	}
 	if m.First > 0 && m.Cut == 0 {
-		m.passEmptyReplies(at, sent, prints)
+		m.passEmptyReplies(at, sent)
 	}
 	return m.Result
 }
 
 // passEmptyReplies moves First past the copies of the empty replies that are stored after a point.
-func (m *matcher) passEmptyReplies(at point, sent [][]byte, prints *Prints) {
+func (m *matcher) passEmptyReplies(at point, sent []Print) {
 	from, to := m.placesAfter(at.j)
-	for place := from; place <= to && m.First < len(sent)-1 && prints.Of(sent[m.First]).empty; place++ {
+	for place := from; place <= to && m.First < len(sent)-1 && sent[m.First].empty; place++ {
 		if m.log.Down(place) == place && m.log.Shown(place).empty {
 			m.First++
 		}

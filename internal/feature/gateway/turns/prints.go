@@ -3,6 +3,7 @@ package turns
 import (
 	"hash/maphash"
 	"sync"
+	"unsafe"
 )
 
 // printSlots is the number of fingerprints that a node caches, in 32 bytes each.
@@ -34,7 +35,7 @@ func Fingerprint(json []byte) Print {
 
 // Of is Fingerprint with the cache.
 func (p *Prints) Of(json []byte) Print {
-	key := maphash.Bytes(seed, json)
+	key := keyOf(json)
 	print, ok := p.Get(key)
 	if !ok {
 		print = Fingerprint(json)
@@ -42,6 +43,33 @@ func (p *Prints) Of(json []byte) Print {
 	}
 	return print
 }
+
+// OfAll is Of for a list. Its lookups miss the processor's cache, so it makes them in one loop, in
+// which they do not wait for each other.
+func (p *Prints) OfAll(messages [][]byte) []Print {
+	keys := make([]uint64, len(messages))
+	for i, json := range messages {
+		keys[i] = keyOf(json)
+	}
+	prints := make([]Print, len(messages))
+	var missing []int
+	p.mu.Lock()
+	for i, key := range keys {
+		if p.slots != nil && p.slots[key%printSlots].key == key {
+			prints[i] = p.slots[key%printSlots].print
+		} else {
+			missing = append(missing, i)
+		}
+	}
+	p.mu.Unlock()
+	for _, i := range missing {
+		prints[i] = p.Of(messages[i])
+	}
+	return prints
+}
+
+// keyOf hashes a message in one call, which is several times faster than maphash.Bytes.
+func keyOf(json []byte) uint64 { return Key(unsafe.String(unsafe.SliceData(json), len(json))) }
 
 // Get returns what Put has stored, if it is still there.
 func (p *Prints) Get(key uint64) (print Print, ok bool) {

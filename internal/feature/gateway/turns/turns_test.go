@@ -190,7 +190,7 @@ func TestMatch(t *testing.T) {
 		{name: "another after a purged one", stored: "a A x:b x", sent: "a A c", fresh: "c"},
 	} {
 		sent := parse(c.sent)
-		got := Match(sent, newLog(c.stored), &testPrints, c.Options)
+		got := Match(testPrints.OfAll(sent), newLog(c.stored), c.Options)
 		assert.Equal(t, fmt.Sprintf("%s %d %v %t %t %t", parse(c.fresh), c.cut, c.purged, c.differs, c.revives, c.suspect),
 			fmt.Sprintf("%s %d %v %t %t %t", sent[got.First:], got.Cut, got.Purged, got.Differs, got.Revives, got.Suspect), c.name)
 	}
@@ -211,11 +211,11 @@ func TestVersionsIdentifyCopies(t *testing.T) {
 		{"summary is no version", "a A b B", "sum b B c", "x:a A b B c C", "sum c C d", nil},
 	} {
 		log := newLog(c.later)
-		for _, version := range Match(parse(c.resent), newLog(c.stored), &testPrints, Options{}).Versions {
+		for _, version := range Match(testPrints.OfAll(parse(c.resent)), newLog(c.stored), Options{}).Versions {
 			log[version.Place-1].resent = version.Print
 		}
 		for _, options := range []Options{{}, {Record: true, Tools: true}} {
-			assert.Equal(t, c.purged, Match(parse(c.sent), log, &testPrints, options).Purged, "%s, %+v", c.name, options)
+			assert.Equal(t, c.purged, Match(testPrints.OfAll(parse(c.sent)), log, options).Purged, "%s, %+v", c.name, options)
 		}
 	}
 }
@@ -233,7 +233,7 @@ func TestNoCopyOfAPurgedMessageSurvives(t *testing.T) {
 			}
 			for from := 0; from < len(words); from += 2 {
 				sent := parse(strings.Join(words[from:], " ") + " new")
-				got := Match(sent, newLog(strings.Join(stored, " ")), &testPrints, Options{Record: true})
+				got := Match(testPrints.OfAll(sent), newLog(strings.Join(stored, " ")), Options{Record: true})
 				for k := from; k < len(words); k++ {
 					// The text of a purged "OK" is still in the history.
 					if stored[k] == "x" && words[k] != "OK" {
@@ -264,7 +264,7 @@ func TestMatchReadsNoMoreThanTheRequestNeeds(t *testing.T) {
 	}
 	for sent, most := range map[string]int{"next": certain, "q999 A999 next": certain, words + "next": 2000} {
 		log := &countingLog{testLog: newLog(words)}
-		got := Match(parse(sent), log, &testPrints, Options{})
+		got := Match(testPrints.OfAll(parse(sent)), log, Options{})
 		require.Equal(t, len(parse(sent))-1, got.First)
 		require.LessOrEqual(t, log.reads, most)
 	}
@@ -348,7 +348,7 @@ func FuzzRequest(f *testing.F) {
 		again, err := DecodeRequest(r.Encode())
 		require.NoError(t, err)
 		require.Equal(t, r.Input, again.Input)
-		got := Match(r.Input, newLog("a A x b tool -B B"), &testPrints, Options{})
+		got := Match(testPrints.OfAll(r.Input), newLog("a A x b tool -B B"), Options{})
 		require.LessOrEqual(t, got.First, len(r.Input))
 	})
 }
