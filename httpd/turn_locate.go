@@ -33,6 +33,7 @@ func (t *turnStart) locate() (ok bool) {
 		return false
 	}
 	out.First, out.Cut, out.Purged = match.First, match.Cut, match.Purged
+	out.Forgotten = match.Unknown
 	t.chooseThread(&match)
 	if out.Cut > 0 { // a rewrite would take an empty place for the seq of a message that has moved
 		out.Cut = v.Ext.Edits.Up(out.Cut)
@@ -82,6 +83,7 @@ func (t *turnStart) match() (result turns.Result, ok bool) {
 	// A side request that is sent again replaces its earlier reply.
 	options := turns.Options{
 		Record: t.Mode == turns.Record, Tools: t.Tools, Seeks: t.Seeks, Retry: out.Retry || t.Linked, Overlapped: out.Overlapped,
+		Linked: t.Linked, Shortened: t.Shortened, Forgotten: t.Forgotten,
 	}
 	result = turns.Match(t.inputPrints(), log, options)
 	for _, version := range result.Versions {

@@ -15,9 +15,7 @@ import (
 )
 
 var (
-	// Some seeds need the leader to remember purged messages, and its cache may drop one at random.
-	// The default seed holds without that memory.
-	firstSeed = flag.Int("first", 2, "the first seed of TestDifferential")
+	firstSeed = flag.Int("first", 1, "the first seed of TestDifferential")
 	seeds     = flag.Int("seeds", 1, "the number of seeds of TestDifferential")
 	alone     = flag.Bool("alone", false, "give each client of TestDifferential one habit, to isolate a fault")
 	questions = flag.Int("questions", 12, "the length of each conversation of TestDifferential")
@@ -221,6 +219,10 @@ func (c *client) purge() {
 		purged := c.rig.purge(c.t, c.thread, c.rig.liveView(c.t, c.thread), mark)
 		if purged == 0 {
 			continue
+		}
+		// A question that was regenerated with other retrieved text is another message, not a copy.
+		if c.stamp != "" && strings.HasPrefix(mark, "question") {
+			c.rig.purge(c.t, c.thread, c.rig.log(c.t, c.thread), mark)
 		}
 		c.trace = append(c.trace, "  purged "+mark)
 		c.purged[mark] = true

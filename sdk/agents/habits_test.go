@@ -111,7 +111,10 @@ func (c *client) editOldQuestion() {
 	}
 	turn := c.turns[1+c.rand.IntN(len(c.turns)-2)]
 	c.retract(turn[:1])
+	wasOptional := c.optional[marksOf(turn[:1])[0]]
 	turn[0] = c.write("user", "question", 30)
+	// Nothing tells a new text in the place of a purged question from a version of that.
+	c.optional[marksOf(turn[:1])[0]] = wasOptional
 }
 
 // deleteOldTurn deletes a turn in the middle. Deleting the first one would be trimming.

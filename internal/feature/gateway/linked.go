@@ -40,7 +40,7 @@ func (g *gateway) beginLinked(r *request, parent *turn) (*turn, error) {
 	}
 	want := parent.want
 	want.Linked, want.MustExist, want.Aside, want.Overlapped = true, true, false, false
-	want.Shortened = len(parent.Purged) > 0
+	want.Shortened, want.Forgotten = len(parent.Purged) > 0, parent.Forgotten
 	thread := parent.Unpurged(want.Input, parent.First)
 	want.Input = parent.Unpurged(want.Input, 0)
 	want.From = len(want.Input) - len(thread)

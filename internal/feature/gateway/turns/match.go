@@ -33,6 +33,10 @@ type Options struct {
 	Tools bool
 	// Seeks says that nothing but its messages ties the request to this history.
 	Seeks bool
+	// Linked says that the history is that of a linked context. Shortened and Forgotten are then
+	// those of Request.
+	Linked, Shortened bool
+	Forgotten         int
 	// Retry says that an earlier attempt may have been stored, and its response lost.
 	Retry bool
 	// Overlapped says that the client cannot have known the newest turn. Leaving that out is then
@@ -61,6 +65,8 @@ type Result struct {
 
 	// Purged are the indexes of the copies of purged messages, in ascending order.
 	Purged []int
+	// Unknown counts the purged messages of a Foreign history that the leader does not remember.
+	Unknown int
 	// Differs says that the client has changed, added or removed a message before First.
 	Differs bool
 	// Omits says that it has left out older messages, tool steps or sealed reasoning.
@@ -82,6 +88,9 @@ type matcher struct {
 	compacted    bool // see keptQuestions
 	byHash       map[uint64][]int
 	purgedHashes map[uint64]bool // see rememberedAnywhere
+
+	unplaced        []entry // messages of the resent history that stand for no stored one
+	placedForgotten int     // forgotten purged messages that have a copy in their place
 }
 
 // Match compares the messages of a request with the stored history.
@@ -130,6 +139,9 @@ func (m *matcher) findPoint() (at point, found bool) {
 	}
 	if !m.Quotes {
 		if at, found = m.repeatedInput(); found {
+			return at, true
+		}
+		if at, found = m.repeatedOpening(); found {
 			return at, true
 		}
 		return m.keptQuestions()
@@ -312,6 +324,18 @@ func (m *matcher) repeatedInput() (at point, found bool) {
 	return point{}, false
 }
 
+// repeatedOpening finds the point for a whole thread that regenerates the only exchange. In a
+// linked context, a purge of the new reply would be unknown to this one, where the thread goes on.
+func (m *matcher) repeatedOpening() (at point, found bool) {
+	if !m.Record || m.sent.count() == 0 {
+		return point{}, false
+	}
+	count := m.stored.count()
+	at = point{0, count - m.sent.count()}
+	found = m.stored.get(at.j-1).reply && m.overlap(m.sent.count(), at.j) == m.sent.count() && m.countQuestions(count) == 1
+	return at, found
+}
+
 // keptQuestions finds the point for a history that an agent has compacted to its earlier questions
 // and a summary, without any reply.
 func (m *matcher) keptQuestions() (at point, found bool) {
@@ -481,6 +505,16 @@ func (m *matcher) describeForeign() {
 	remembered := m.rememberedAnywhere()
 	m.Revives = m.sent.count() == 1 && remembered[m.sent.list[0].hash]
 	m.dropRemembered(0, m.sent.count(), remembered)
+	m.Unknown = m.countForgotten()
+	// In the mode Record, a linked context may have the thread.
+	if m.Quotes && (!m.Record || m.Linked) {
+		m.unplaced = slices.Clone(m.sent.list[m.quoted:m.sent.count()])
+		inherited := m.Forgotten
+		if m.Seeks { // they do not tie the request to this context
+			inherited = 0
+		}
+		m.dropUnplaced(inherited)
+	}
 	if m.Foreign && !m.stored.has(certain) {
 		hasStep := slices.ContainsFunc(m.stored.list, func(e entry) bool { return e.step })
 		m.Single = !hasStep && m.countQuestions(m.stored.count()) == 1

@@ -32,6 +32,7 @@ func (m *matcher) review(at point) {
 		if sent.at == 0 {
 			m.Omits = m.Omits || m.stored.has(at.j)
 			m.Differs = m.Differs || m.startsOver(at.j)
+			m.dropUnplaced(m.Forgotten)
 			m.Purged = slices.Compact(slices.Sorted(slices.Values(m.Purged)))
 			return
 		}
@@ -111,11 +112,15 @@ func (m *matcher) judge(g gap) {
 	var slots []slot                                  // live and purged, oldest first
 	stale := map[uint64]bool{}                        // deleted or replaced through the API
 	var steps, replies, questions, blanks, purged int // the first three count what the client lacks
+	forgotten := 0
 	for place := max(g.placeFrom, g.placeEnd-min(g.placeEnd, maxCompared)); place < g.placeEnd; place++ {
 		former, isPurged := m.log.Former(place)
 		if isPurged {
 			slots = append(slots, slot{former, place, true})
 			purged++
+			if former.hash == 0 {
+				forgotten++
+			}
 			continue
 		}
 		stale[former.hash] = true
@@ -142,8 +147,9 @@ func (m *matcher) judge(g gap) {
 	m.noteVersions(sent, slots)
 	isCopy := make([]bool, len(sent))
 	if purged > 0 {
-		markCopies(sent, slots, isCopy, g.sentFrom == 1)
+		m.markCopies(sent, slots, isCopy, g.sentFrom == 1)
 		m.dropBlanks(g, sent, blanks)
+		m.placedForgotten += min(len(sent), forgotten)
 	}
 	for k, e := range sent {
 		switch {
@@ -153,6 +159,9 @@ func (m *matcher) judge(g gap) {
 		case steps > 0 && e.reply && !e.step: // a chat UI's texts around tool calls
 		default:
 			m.Differs = true
+			if len(slots) == 0 {
+				m.unplaced = append(m.unplaced, e)
+			}
 		}
 	}
 	// A request may begin anywhere in the history.
@@ -165,7 +174,7 @@ func (m *matcher) judge(g gap) {
 // markCopies marks the sent messages of a gap that stand where a purged one stood, counted from
 // either end. sent is newest first, and slots oldest first. begins says that the gap begins the
 // request.
-func markCopies(sent []entry, slots []slot, isCopy []bool, begins bool) {
+func (m *matcher) markCopies(sent []entry, slots []slot, isCopy []bool, begins bool) {
 	// Clients leave out tool steps, and a compaction may keep only the questions. A purged message
 	// that the leader has forgotten may be of any kind.
 	hasReply := slices.ContainsFunc(sent, func(e entry) bool { return e.reply })
@@ -184,9 +193,10 @@ func markCopies(sent []entry, slots []slot, isCopy []bool, begins bool) {
 			break
 		}
 		// The client's summary stands where a reply stood, or a whole exchange. Otherwise another
-		// text proves nothing: the stored question may have had retrieved text.
+		// text proves nothing: the stored question may have had retrieved text. It also moves up
+		// to a copy that the parent has removed.
 		s := slots[next]
-		isSummary := s.reply && !e.reply || begins && k == len(sent)-1 && lacksReply && s.hash != 0
+		isSummary := s.reply && !e.reply || begins && k == len(sent)-1 && (lacksReply || m.Shortened) && s.hash != 0
 		isCopy[k] = s.purged && !isSummary
 		next--
 	}
@@ -196,8 +206,9 @@ func markCopies(sent []entry, slots []slot, isCopy []bool, begins bool) {
 			next++
 		}
 		if next < len(slots) && slots[next].purged {
-			// The first message may also be the client's summary.
-			isOther := begins && slots[next].hash != 0 && slots[next].hash != e.hash
+			// The first message may also be the client's summary, and a question is no reply.
+			s := slots[next]
+			isOther := s.hash != 0 && (begins && s.hash != e.hash || s.reply != e.reply)
 			isCopy[k] = isCopy[k] || !isOther
 		}
 		next++

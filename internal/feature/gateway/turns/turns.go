@@ -99,6 +99,8 @@ type Request struct {
 	// Shortened says that Input then lacks the messages that were purged in its parent.
 	Linked, Shortened bool
 	From              int
+	// Forgotten is the Window.Forgotten of its parent.
+	Forgotten int
 	// Seeks says that the side thread may be in another linked context. The request is then a
 	// Window.Side unless this one has a part of it.
 	Seeks bool
@@ -164,8 +166,10 @@ type Window struct {
 	KnowsEstimator bool
 
 	// Side says that the request does not continue the context. The lock is free again, and only
-	// State, First and Purged are set.
+	// State, First, Purged and Forgotten are set.
 	Side bool
+	// Forgotten counts the purged messages whose copies the request may have, unrecognized.
+	Forgotten int
 	// Displaces says that the live view holds a side request, which the turn replaces.
 	Displaces bool
 	// Purged are the indexes in Request.Input of the copies of purged messages, in ascending order.

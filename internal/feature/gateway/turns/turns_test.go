@@ -187,6 +187,18 @@ func TestMatch(t *testing.T) {
 		{name: "one question and a summary", stored: "a tool", sent: "a sum", fresh: "sum", differs: true, Options: Options{Record: true, Tools: true}},
 		{name: "sub-agent", stored: "env a tool", sent: "env task", fresh: "env task", differs: true, Options: Options{Record: true, Tools: true}},
 		{name: "title of a purged question", stored: "a A x:b B", sent: "b title", fresh: "b title", purged: []int{0}, differs: true, Options: Options{Record: true}},
+		{name: "forgotten reply after a summary", stored: "a x side S", sent: "sum A b", fresh: "sum A b", purged: []int{1}, differs: true},
+		{name: "and again", stored: "a x side S sum b B", sent: "sum A b B c", fresh: "c", purged: []int{1}, differs: true},
+		{name: "forgotten in the parent", sent: "sum A b", fresh: "sum A b", purged: []int{1}, Options: Options{Record: true, Linked: true, Forgotten: 1}},
+		{name: "perhaps a sub-agent", stored: "a x b B", sent: "task T c", fresh: "task T c", differs: true, Options: Options{Record: true}},
+		{name: "more than was purged", stored: "a x b B", sent: "y Y z Z c", fresh: "y Y z Z c", differs: true},
+		{name: "forgotten question moved", stored: "x A b B c C", sent: "b B a c C d", fresh: "d", purged: []int{2}, differs: true},
+		{name: "note beside its copy", stored: "x A b B c C", sent: "a A b B note c C d", fresh: "d", purged: []int{0}, differs: true},
+		{name: "note after a remembered purge", stored: "x:a A b B c C", sent: "b B note c C d", fresh: "d", differs: true},
+		{name: "removed by the parent", stored: "old x:a A", sent: "new A b", fresh: "b", differs: true, Options: Options{Record: true, Linked: true, Shortened: true}},
+		{name: "question after a purged reply", stored: "z Z a1 Wait tool x:A b1 B", sent: "z Z a A b B c", fresh: "c", purged: []int{3}, differs: true},
+		{name: "only exchange regenerated", stored: "env a tool A", sent: "env a", cut: 3, Options: Options{Record: true}},
+		{name: "first of several asked again", stored: "a A b B", sent: "a", fresh: "a", differs: true, Options: Options{Record: true}},
 		{name: "another after a purged one", stored: "a A x:b x", sent: "a A c", fresh: "c"},
 	} {
 		sent := parse(c.sent)
