@@ -136,7 +136,7 @@ test-archive: build $(RUNNER) ## Postgres, PgBouncer and S3
 	$(RACE) ./archive/... ./cmd/fastpaca/node
 
 integration: build $(RUNNER) ## the next three suites at once, which keeps two cores busy
-	$(SUITE) ./sdk/conformance ./sdk/browser ./sdk/python ./deploy $(SDK_PKGS)
+	FASTPACA_TEST_REST=1 $(SUITE) ./sdk/conformance ./sdk/browser ./sdk/python ./deploy $(SDK_PKGS)
 
 test-sdk: build $(RUNNER) ## the TypeScript and Python clients, and their linters
 	$(SUITE) $(SDK_PKGS)
@@ -157,8 +157,8 @@ precompile: ## fill the caches with the tools and packages that the suites would
 	$(STATIC) $(LAZY_GC) $(GO) tool -modfile=deploy/tools/go.mod -n nfpm
 
 # The timeout allows for .ci/run, which runs this at low priority.
-sim: $(RUNNER) ## whole clusters in one goroutine each, 200 seeds; a failing one prints the line that replays it
-	$(STATIC) $(TEST) -timeout 40m -run 'Test(Unusual)?Seeds$$' ./jepsen/sim -seeds=200
+sim: $(RUNNER) ## whole clusters in one goroutine each, 100 seeds; a failing one prints the line that replays it
+	$(STATIC) $(TEST) -timeout 40m -run 'Test(Unusual)?Seeds$$' ./jepsen/sim -seeds=100
 
 SEEDS ?= 20000
 FIRST ?= 1

@@ -42,7 +42,7 @@ var Contents = []struct {
 	{"integration", "test-sdk, test-browser and test-packages at once"},
 	{E2E, "upgrades, more faults of real nodes, and the manual's commands"},
 	{Long, "all concurrent code under the race detector, with the long tests"},
-	{Sim, "200 simulated clusters"},
+	{Sim, "100 simulated clusters"},
 	{Faults, "faults on three real nodes"},
 	{"vet-darwin", "go vet for macOS"},
 }
@@ -53,7 +53,7 @@ func Enabled() bool { return os.Getenv(Variable) == "1" }
 // RestVariable is 1 in a suite that follows `make test` and would repeat some of its tests.
 const RestVariable = "FASTPACA_TEST_REST"
 
-// Basic declares a test of the real binary that `make test` runs in the same way as `make e2e`
+// Basic declares a test of the real binary that `make test` runs in the same way as a later suite
 // would, so that the latter can skip it.
 func Basic(t testing.TB) {
 	t.Helper()

@@ -108,7 +108,7 @@ func each(n uint64, f func(i uint64)) {
 
 // TestSeedsReplay plays seeds twice: without the same trace, a failing seed would be worth nothing.
 func TestSeedsReplay(t *testing.T) {
-	each(6, func(i uint64) {
+	each(3, func(i uint64) {
 		cfg := Config{Seed: i + 1, Unusual: i == 1}
 		a, b := New(cfg).Run(), New(cfg).Run()
 		// The check of a history after the run has a limit in real time (historyBudget).

@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/internal/suite"
 )
 
 var (
@@ -35,6 +37,7 @@ const (
 
 // TestDifferential requires that the gateway is never worse than the provider alone.
 func TestDifferential(t *testing.T) {
+	suite.Basic(t)
 	t.Parallel()
 	g := newRig(t, nil)
 	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/shard/state"
 )
 
@@ -43,6 +44,7 @@ func (g *rig) shardsLedBy(node string) map[uint32]bool {
 }
 
 func TestCluster(t *testing.T) {
+	suite.Basic(t)
 	g := newRig(t, 3)
 	var all sync.WaitGroup
 	for i := range 9 {
