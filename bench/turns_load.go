@@ -86,6 +86,24 @@ func (s *store) readAll(how reading) error {
 	})
 }
 
+// prepare brings the conversations into the state that they have after the row's own requests.
+func (r *turnRow) prepare(a *agent) error {
+	s := r.store
+	if r.how.held == nil || s.server.kind == kindRedis {
+		return nil
+	}
+	if len(r.rounds) > 0 {
+		// Other rows have appended since the last round. An application would hold those windows.
+		return s.readAll(r.how)
+	}
+	// In a cluster any node serves a read, but the leader serves a turn, and has rendered nothing yet.
+	return s.eachConversation(r.how, func(i int, session peers.Session) error {
+		_, err := session.Turn(contextID(turnPrefix, i), a.step(i, s.steps[i]))
+		s.steps[i]++
+		return err
+	})
+}
+
 // measure adds a round of this duration to the row.
 func (r *turnRow) measure(a *agent, duration time.Duration) error {
 	s := r.store
@@ -101,11 +119,8 @@ func (r *turnRow) measure(a *agent, duration time.Duration) error {
 		}
 		return d
 	}
-	if r.how.held != nil && s.server.kind != kindRedis {
-		// Other rows have appended since the last round. An application would hold those windows.
-		if err := s.readAll(r.how); err != nil {
-			return err
-		}
+	if err := r.prepare(a); err != nil {
+		return err
 	}
 	before := cpu()
 	err := s.each(r.how, func(conn int, session peers.Session) (err error) {
