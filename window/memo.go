@@ -16,12 +16,29 @@ type memo struct {
 // memoState is what the entries of a memo depend on beside their messages. It has no pointer to the
 // context, which must be free to leave memory.
 type memoState struct {
+	log    logState
+	config *state.Config
+	origin uint64
+}
+
+// logState changes whenever a seq of a context id may come to stand for other bytes.
+type logState struct {
 	createdMs int64
 	born      uint64
-	config    *state.Config
-	origin    uint64
-	edited    uint64 // the version of the newest edit
+	edited    uint64 // the version of the newest edit, purge or recovery
 }
+
+func logStateOf(v *state.View) logState {
+	s := logState{createdMs: v.CreatedMs(), born: v.Ext.Born}
+	if v.Ext.Edited != nil {
+		s.edited = v.Ext.Edited.Version
+	}
+	return s
+}
+
+// longWindow is the number of messages from which on a memo pays for a window with tool steps, even
+// if nothing is cut.
+const longWindow = 64
 
 // borrowMemo takes the memo of v out of the cache. It returns nil where reads are quick without
 // one. A concurrent read starts with an empty memo.
@@ -30,14 +47,12 @@ func borrowMemo(v *state.View) *memo {
 	p := &e.Config.Policy
 	rewrites := p.Reduces() || p.Strategy == state.SkipParts
 	cuts := !p.CountsMessages() && (e.Trimmed(v.LiveFrom) || v.Used > e.Config.TokenBudget)
+	long := v.Last >= v.LiveFrom+longWindow && v.Tail.NewestTool() >= v.LiveFrom
 	cache, _ := v.Cache().(*message.Cache)
-	if v.Rules() < state.RulesTally || !rewrites && (!cuts || cache == nil) {
+	if v.Rules() < state.RulesTally || !rewrites && (!cuts && !long || cache == nil) {
 		return nil
 	}
-	now := memoState{createdMs: v.CreatedMs(), born: e.Born, config: e.Config, origin: e.Origin()}
-	if e.Edited != nil {
-		now.edited = e.Edited.Version
-	}
+	now := memoState{log: logStateOf(v), config: e.Config, origin: e.Origin()}
 	m, _ := cache.Take(v.ID()).(*memo)
 	if m == nil || m.holdsFor != now {
 		m = &memo{holdsFor: now}

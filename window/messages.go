@@ -1,6 +1,7 @@
 package window
 
 import (
+	"hash/maphash"
 	"sync"
 
 	"github.com/fastpaca/context-store/internal/message"
@@ -28,26 +29,31 @@ func (w *Window) Quote(q Quotation) {
 
 // Each calls f with the JSON of every message, in order. The bytes are valid until w is used again.
 func (w *Window) Each(f func(json []byte)) {
+	w.each(func(json []byte, _ uint64) { f(json) })
+}
+
+// each is Each with the seqs of selected.each.
+func (w *Window) each(f func(json []byte, seq uint64)) {
 	q := &w.quotation
 	if len(w.instructions) == 0 && q.Message == nil {
 		w.selected.each(f)
 		return
 	}
 	for _, json := range w.instructions {
-		f(json)
+		f(json, 0)
 	}
 	index := 0
-	w.selected.each(func(json []byte) {
+	w.selected.each(func(json []byte, seq uint64) {
 		if q.Message != nil && index == q.At {
-			f(q.Message)
+			f(q.Message, 0)
 		}
 		if index >= w.replaced {
-			f(json)
+			f(json, seq)
 		}
 		index++
 	})
 	if q.Message != nil && index == q.At {
-		f(q.Message)
+		f(q.Message, 0)
 	}
 }
 
@@ -108,7 +114,7 @@ func (w *Window) appendRendered(dst []byte) []byte {
 	}
 
 	r := renderers.Get().(*message.Renderer)
-	w.Each(r.Add)
+	w.addTo(r)
 	dst, result, err := cache.Append(dst, r, w.view.ID(), o)
 	if err != nil {
 		panic(err) // the caller has checked the format, and only JSON is stored
@@ -128,6 +134,21 @@ func (w *Window) appendRendered(dst []byte) []byte {
 	}
 	return dst
 }
+
+// addTo adds the messages to r. Those of the log get a name, so that r need not load them to find
+// them in its plan.
+func (w *Window) addTo(r *message.Renderer) {
+	log, stored := maphash.Comparable(logSeed, logStateOf(w.view)), w.view.StoredLast()
+	w.each(func(json []byte, seq uint64) {
+		if seq == 0 || seq > stored {
+			r.Add(json)
+			return
+		}
+		r.AddNamed(json, log+seq)
+	})
+}
+
+var logSeed = maphash.MakeSeed()
 
 // AppendFacts appends the fields of a response that follow the messages, each with a comma before
 // it. Call it after AppendMessages, since a format changes the number of stable messages.

@@ -65,12 +65,13 @@ func (s *selected) claim(forProvider bool) (err error) {
 	return err
 }
 
-func (s *selected) each(f func(json []byte)) {
+// each is selector.Selection.EachWithSeq. The frozen selectors pass no seq.
+func (s *selected) each(f func(json []byte, seq uint64)) {
 	if s.isOlder {
-		s.legacy.Each(f)
+		s.legacy.Each(func(json []byte) { f(json, 0) })
 		return
 	}
-	s.s.Each(f)
+	s.s.EachWithSeq(f)
 }
 
 // appendMessages appends their JSON, separated by commas.

@@ -114,7 +114,7 @@ func (w *Window) findReplaced() (tokens uint64) {
 		return 0
 	}
 	leading := true
-	w.selected.each(func(json []byte) {
+	w.selected.each(func(json []byte, _ uint64) {
 		leading = leading && bytes.Contains(json, []byte(InstructionsMark))
 		if leading {
 			own, _, _ := state.StoredFacts(json)

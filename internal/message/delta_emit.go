@@ -2,6 +2,7 @@ package message
 
 import (
 	"iter"
+	"sort"
 
 	"github.com/zeebo/xxh3"
 )
@@ -14,19 +15,20 @@ type script struct {
 	messages [][]byte // the stored ones, from the first of its segment on
 }
 
-// scripts yields the index and the script of each output.
-func (r *Renderer) scripts(plan *Plan) iter.Seq2[int, *script] {
+// scripts yields the index and the script of each output from first on.
+func (r *Renderer) scripts(plan *Plan, first int) iter.Seq2[int, *script] {
 	return func(yield func(int, *script) bool) {
+		k := sort.Search(len(plan.segments), func(k int) bool { return int(plan.segments[k].end.outputs) > first })
+		from := plan.start(k)
+		ops, literal := plan.ops[from.ops:], plan.literal[from.literal:]
 		var s script
-		ops, literal := plan.ops, plan.literal
-		var from counts
-		for k := range plan.segments {
+		for ; k < len(plan.segments); k++ {
 			to := plan.segments[k].end
 			s.messages = r.messages[from.keys:]
 			for i := int(from.outputs); i < int(to.outputs); i++ {
 				s.out = &plan.outputs[i]
 				s.ops, s.literal = ops[:s.out.ops], literal
-				if !yield(i, &s) {
+				if i >= first && !yield(i, &s) {
 					return
 				}
 				for _, op := range s.ops {
@@ -51,42 +53,79 @@ func (s *script) write(dst []byte) []byte {
 	return dst
 }
 
-// sendsScriptsUnchanged reports whether each output is exactly what its script writes. In Claude's
-// formats, emit adjusts a message to the rest of the window, and needs all of it.
-func (r *Renderer) sendsScriptsUnchanged(marks *marking) bool {
-	return !marks.active && r.to.marks != anthropicMarks && r.to.marks != bedrockMarks
+// writeMarked writes output i with its marks. Call it in order, for at least all that m changes.
+func (s *script) writeMarked(dst []byte, i int, m *marking) []byte {
+	start := len(dst)
+	dst = s.write(dst)
+	if m.changes(i, s.out) {
+		dst = m.apply(dst, start, i, s.out)
+	}
+	return dst
+}
+
+// cites reports whether a message may have citations. emit corrects those from the text before them.
+func (p *Plan) cites() bool {
+	for i := range p.outputs {
+		if p.outputs[i].cites {
+			return true
+		}
+	}
+	return false
 }
 
 // emitChanges is emit without the messages that d keeps. The plan remembers their checksums, so
-// they are not written at all. It requires sendsScriptsUnchanged.
-func (r *Renderer) emitChanges(dst []byte, plan *Plan, d *Delta) []byte {
+// they are not written at all. It must have no citations.
+func (r *Renderer) emitChanges(dst []byte, plan *Plan, marks marking, d *Delta) []byte {
 	first := 0 // the index of the first message
-	for _, s := range r.scripts(plan) {
-		if s.out.apart {
+	if len(plan.outputs) > 0 && plan.outputs[0].apart {
+		for i, s := range r.scripts(plan, 0) {
 			dst = append(dst, `"system":`...)
-			dst = s.write(dst)
+			dst = s.writeMarked(dst, i, &marks)
 			dst = append(dst, ',')
-			first = 1
-			continue
+			break
 		}
-		if s.out.sum == 0 {
-			start := len(dst)
-			dst = s.write(dst)
-			s.out.sum = xxh3.Hash(dst[start:])
-			dst = dst[:start]
-		}
-		d.addChecksum(s.out.sum)
+		first = 1
 	}
+	dst, firstWritten := r.addChecksums(dst, plan, first, marks, d)
 
 	firstSent := first + d.Kept()
 	dst = append(dst, `"messages":[`...)
-	for i, s := range r.scripts(plan) {
-		if i > firstSent {
+	for i, s := range r.scripts(plan, min(firstWritten, firstSent)) {
+		switch {
+		case i > firstSent:
 			dst = append(dst, ',')
-		}
-		if i >= firstSent {
-			dst = s.write(dst)
+			dst = s.writeMarked(dst, i, &marks)
+		case i == firstSent:
+			dst = s.writeMarked(dst, i, &marks)
+		case marks.changes(i, s.out): // only so that marks counts those that it drops
+			dst = s.writeMarked(dst, i, &marks)[:len(dst)]
 		}
 	}
 	return append(dst, ']')
+}
+
+// addChecksums adds the outputs from first on to d. It writes those without a checksum behind dst,
+// and removes them again. firstWritten is the index of the first of them.
+func (r *Renderer) addChecksums(dst []byte, plan *Plan, first int, marks marking, d *Delta) (_ []byte, firstWritten int) {
+	for firstWritten = first; firstWritten < len(plan.outputs); firstWritten++ {
+		out := &plan.outputs[firstWritten]
+		if out.sum == 0 || marks.changes(firstWritten, out) {
+			break
+		}
+		d.addChecksum(out.sum)
+	}
+	end := len(dst)
+	for i, s := range r.scripts(plan, firstWritten) {
+		sum, marked := s.out.sum, marks.changes(i, s.out)
+		if sum == 0 || marked {
+			dst = s.writeMarked(dst, i, &marks)
+			sum = xxh3.Hash(dst[end:])
+			dst = dst[:end]
+		}
+		if !marked {
+			s.out.sum = sum
+		}
+		d.addChecksum(sum)
+	}
+	return dst, firstWritten
 }

@@ -136,6 +136,11 @@ func (s *markSyntax) choose(outputs []output, stable int, place bool) marking {
 	return m
 }
 
+// changes reports whether apply may change output i.
+func (m *marking) changes(i int, out *output) bool {
+	return m.active && (out.marks > 0 || slices.Contains(m.add[:], i))
+}
+
 // apply changes the marks of output i, which is dst[start:].
 func (m *marking) apply(dst []byte, start, i int, out *output) []byte {
 	var buf [2 * maxMarks]Span

@@ -1,6 +1,7 @@
 package message
 
 import (
+	"bytes"
 	"hash/maphash"
 	"unsafe"
 )
@@ -13,9 +14,9 @@ import (
 // A segment begins where the model speaks after the user or a tool, and no call before it is open.
 // Only the ids of calls tie segments together, because they must be unique: see idSet.
 //
-// A segment is found again by the hashes of its stored messages, so that no edit, cut, purge or
-// restore can make a plan serve old content. Its output is kept as a list of copies from these
-// messages with short literals between them, which takes a fraction of the window's size.
+// A segment is found again by the hashes or names of its stored messages, so that no edit, cut,
+// purge or restore can make a plan serve old content. Its output is kept as a list of copies from
+// these messages with short literals between them, which takes a fraction of the window's size.
 
 // Plan holds the rendering of one window, for reuse by the next. The zero Plan is empty. Its slices
 // have no pointers, and list the contents of all segments in order.
@@ -163,11 +164,14 @@ func (r *Renderer) hashMessages() (size int) {
 	r.keys, r.unnumbered = r.keys[:0], r.unnumbered[:0]
 	unnumbered := 0
 	for i, json := range r.messages {
-		// Comparable hashes a string in one call, which is several times faster than Bytes.
-		hash := maphash.Comparable(keySeed, unsafe.String(unsafe.SliceData(json), len(json)))
-		if !hasSeq(json) { // ids are made from its place among those of the summary
-			unnumbered++
-			hash += uint64(unnumbered)
+		hash := r.names[i]
+		if hash == 0 {
+			// Comparable hashes a string in one call, which is several times faster than Bytes.
+			hash = maphash.Comparable(keySeed, unsafe.String(unsafe.SliceData(json), len(json)))
+			if !hasSeq(json) { // ids are made from its place among those of the summary
+				unnumbered++
+				hash += uint64(unnumbered)
+			}
 		}
 		r.unnumbered = append(r.unnumbered, unnumbered)
 		r.keys = append(r.keys, key{hash, uint32(len(json)), r.options.StaleThinking.has(i)})
@@ -252,8 +256,12 @@ func (r *Renderer) addToGap(at int) {
 
 // isReply reports whether the message at this position looks like the model's.
 func (r *Renderer) isReply(at int) bool {
-	m := &r.peek
-	return m.Read(r.messages[at]) == nil && (m.Role == RoleAssistant || m.Item && !m.Has(KindResult))
+	json, m := r.messages[at], &r.peek
+	afterSeq := json[bytes.IndexByte(json, ',')+1:]
+	if bytes.HasPrefix(afterSeq, []byte(`"role":"assistant"`)) {
+		return true // the usual case, without reading it
+	}
+	return m.Read(json) == nil && (m.Role == RoleAssistant || m.Item && !m.Has(KindResult))
 }
 
 // patch renders the gaps and joins them with the segments that were found. It returns false if the

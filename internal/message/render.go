@@ -141,6 +141,7 @@ type Result struct {
 // keeps its memory.
 type Renderer struct {
 	messages [][]byte
+	names    []uint64 // of the messages; 0: none
 	options  Options
 	to       *format
 
@@ -165,7 +166,14 @@ type Renderer struct {
 
 // Add adds the next stored message of the window. It must be valid JSON, and must not change before
 // Append returns.
-func (r *Renderer) Add(json []byte) { r.messages = append(r.messages, json) }
+func (r *Renderer) Add(json []byte) { r.AddNamed(json, 0) }
+
+// AddNamed is Add for a message that has a seq. The caller never gives the same name to other
+// bytes with the same plan, so they need not be hashed.
+func (r *Renderer) AddNamed(json []byte, name uint64) {
+	r.messages = append(r.messages, json)
+	r.names = append(r.names, name)
+}
 
 // Append appends the messages that were added, and forgets them: "messages":[...], and "system":...
 // before it where the provider has system messages apart from the others.
@@ -215,7 +223,7 @@ func (r *Renderer) release() {
 		return
 	}
 	clear(r.messages)
-	r.messages, r.omitted = r.messages[:0], nil
+	r.messages, r.names, r.omitted = r.messages[:0], r.names[:0], nil
 	r.peek.Forget()
 	r.own.truncate(0)
 }
@@ -223,8 +231,8 @@ func (r *Renderer) release() {
 // emit appends the output that the plan describes. stable is Result.Stable.
 func (r *Renderer) emit(dst []byte, plan *Plan, stable int) []byte {
 	marks := r.to.marks.choose(plan.outputs, stable, r.options.Cache)
-	if r.options.Since != nil && r.sendsScriptsUnchanged(&marks) {
-		return r.emitChanges(dst, plan, r.options.Since)
+	if r.options.Since != nil && !plan.cites() {
+		return r.emitChanges(dst, plan, marks, r.options.Since)
 	}
 	if len(plan.outputs) == 0 || !plan.outputs[0].apart {
 		dst = append(dst, `"messages":[`...)

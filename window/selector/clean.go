@@ -52,13 +52,19 @@ const odd = ring.FlagToolCall | ring.FlagToolResult | ring.FlagEmpty | ring.Flag
 func (s *Selection) clean() {
 	s.step.reset()
 	s.orphans = s.orphans[:0]
-	for _, k := range s.kept {
-		for pos := s.s.Up(max(k.lo, s.fixed)); pos < k.hi; pos = s.s.Up(pos + 1) {
+	for i, k := range s.kept {
+		first := s.s.Up(max(k.lo, s.fixed))
+		if i == len(s.kept)-1 {
+			first = s.skipRegular(first, k.hi)
+			s.warm(first, k.hi)
+		}
+		for pos := first; pos < k.hi; pos = s.s.Up(pos + 1) {
 			at := s.nextOdd(pos, k.hi)
 			if at > pos {
 				s.endStep()
 			}
 			if pos = at; pos < k.hi && !s.s.Hole(pos) {
+				s.extendRegular(pos)
 				s.cleanOne(pos)
 			}
 		}
@@ -109,6 +115,7 @@ func (s *Selection) cleanOne(pos int) {
 	t := &s.step
 	s.hasItems = s.hasItems || flags&ring.FlagItem != 0
 	if flags&ring.FlagBlank != 0 || flags&ring.FlagEmpty != 0 && !emptyBesideCalls(s.s.JSON(pos), flags) {
+		s.regular = false
 		s.marks = append(s.marks, mark{pos: pos})
 	}
 	if flags&ring.FlagBlank != 0 {
@@ -191,6 +198,7 @@ func (s *Selection) answer(pos int, parts []pairedPart) (inStep bool) {
 			t.answered, t.finished, here = true, true, true
 			continue
 		}
+		s.regular = false
 		if last := s.answerLate(pos, p.ID); last >= 0 {
 			after = max(after, last)
 			continue
@@ -229,6 +237,7 @@ func (s *Selection) call(parts []pairedPart) {
 // endStep says that no result of the step can come any more.
 func (s *Selection) endStep() {
 	t := &s.step
+	s.regular = s.regular && t.open.len() == 0 && !t.thought
 	if t.open.len() > 0 {
 		s.releaseRunning()
 	}

@@ -3,10 +3,12 @@ package selector
 import "unsafe"
 
 // Memo keeps the expensive results for one context from one read to the next: rewritten messages,
-// and the outlines before a cut. Each follows from its key, so a Memo changes no result. The caller
-// drops it when settings, edits or the summary change. A nil Memo keeps nothing.
+// the outlines before a cut, and which messages need no cleaning. Each follows from its key, so a
+// Memo changes no result. The caller drops it when settings, edits or the summary change. A nil
+// Memo keeps nothing.
 type Memo struct {
 	entries map[memoKey]*memoEntry
+	regular regularRun
 	bytes   int
 	read    uint64 // counts the calls of EndRead
 	last    uint64 // see BeginRead

@@ -124,6 +124,7 @@ type keeping struct {
 	unknowns     unknowns
 	history      history
 	hasItems     bool     // an item of Responses is kept
+	regular      bool     // clean has changed nothing in the tail so far: see regular.go
 	thoughts     []int    // scratch of mendItems
 	dropped      []partAt // parts that clean has removed from messages that stay
 }
@@ -133,6 +134,7 @@ func (k *keeping) reset(n int) {
 	k.openSteps, k.openCalls, k.openMessages, k.moves = k.openSteps[:0], k.openCalls[:0], k.openMessages[:0], k.moves[:0]
 	k.tail, k.gap, k.changed, k.ahead, k.cleared = 0, n, 0, 0, 0
 	k.toolChanges, k.dropped, k.hasItems = k.toolChanges[:0], k.dropped[:0], false
+	k.regular = false
 	k.unknowns.reset()
 	k.history.reset()
 }
@@ -151,7 +153,6 @@ func (s *Selection) Reset() {
 func Select(t *ring.Tail, w ring.Window, ceiling uint64, s *Selection) {
 	Choose(t, w, ceiling, s)
 	s.findGap()
-	s.warm()
 	s.clean()
 	s.count()
 }

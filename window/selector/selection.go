@@ -134,28 +134,35 @@ func (s *Selection) Append(dst []byte) []byte {
 
 // Each calls f with the JSON of every message served, in order. The bytes belong to the log.
 func (s *Selection) Each(f func(json []byte)) {
+	s.EachWithSeq(func(json []byte, _ uint64) { f(json) })
+}
+
+// EachWithSeq is Each that also passes the seq of a message that is served straight from the log,
+// and 0 for any other.
+func (s *Selection) EachWithSeq(f func(json []byte, seq uint64)) {
 	var w walk
 	for r, ok := s.next(&w); ok; r, ok = s.next(&w) {
 		if r.edit != nil {
-			f(s.edited[r.edit.from:r.edit.to:r.edit.to])
+			f(s.edited[r.edit.from:r.edit.to:r.edit.to], 0)
 			continue
 		}
 		for ; r.lo < min(r.hi, len(s.s.Head)); r.lo++ {
-			f(s.s.Head[r.lo].JSON)
+			f(s.s.Head[r.lo].JSON, 0)
 		}
 		if r.lo < r.hi {
-			from := s.s.At(r.lo)
-			s.s.Tail.EachMessage(from, from+uint64(r.hi-r.lo)-1, f)
+			seq := s.s.At(r.lo)
+			s.s.Tail.EachMessage(seq, seq+uint64(r.hi-r.lo)-1, func(json []byte) {
+				f(json, seq)
+				seq++
+			})
 		}
 	}
 }
 
-// warm loads the newest messages that are kept into the processor's cache.
-func (s *Selection) warm() {
-	if len(s.kept) == 0 || s.s.Edits != nil {
-		return
-	}
-	if k := s.kept[len(s.kept)-1]; k.hi > len(s.s.Head) {
-		s.loaded = s.s.Tail.Warm(s.s.Seq(max(k.lo, len(s.s.Head))), s.s.Seq(k.hi-1))
+// warm loads the newest of the messages at the positions [lo, hi) into the processor's cache.
+func (s *Selection) warm(lo, hi int) {
+	lo = max(lo, len(s.s.Head))
+	if lo < hi && s.s.Edits == nil {
+		s.loaded = s.s.Tail.Warm(s.s.Seq(lo), s.s.Seq(hi-1))
 	}
 }

@@ -1,0 +1,52 @@
+package selector
+
+import "github.com/fastpaca/context-store/ring"
+
+// In nearly every window each call is followed by its result, and clean changes nothing. To find
+// that out it has to load all messages. So the Memo keeps how far the previous read found the tail
+// regular, and the next read goes on from there.
+
+// regularRun says that clean, if it is between two steps at the seq from, changes nothing before
+// the seq to, where another step begins.
+type regularRun struct {
+	from, to uint64
+	hasItems bool // see keeping.hasItems
+}
+
+// between reports whether no later message can belong to the step, but for a further result.
+func (t *step) between() bool {
+	return t.open.len() == 0 && !t.thought && (t.answered || len(t.messages) == 0)
+}
+
+// skipRegular begins a run at position lo of a tail that ends at hi. It returns the position from
+// which on clean has to look at the messages.
+func (s *Selection) skipRegular(lo, hi int) int {
+	m := s.opt.Memo
+	contiguous := lo >= len(s.s.Head) && lo < hi && s.s.Edits == nil && len(s.s.Holes) == 0
+	// A call that still waits may have its result, or its id again, in the run.
+	s.regular = m != nil && contiguous && s.step.between() && len(s.openCalls) == 0
+	if !s.regular {
+		return lo
+	}
+	from := s.s.Seq(lo)
+	if m.regular.from != from || m.regular.to > min(s.s.Seq(hi-1), m.last) {
+		m.regular = regularRun{from: from, to: from}
+	}
+	if m.regular.to > from {
+		s.step.reset()
+		s.hasItems = s.hasItems || m.regular.hasItems
+	}
+	return s.s.Pos(m.regular.to)
+}
+
+// extendRegular is called before clean looks at the message at pos.
+func (s *Selection) extendRegular(pos int) {
+	if !s.regular {
+		return
+	}
+	m, seq, flags := s.opt.Memo, s.s.Seq(pos), s.facts(pos)
+	if seq <= m.last && s.step.between() && flags&(ring.FlagToolResult|ring.FlagBlank) == 0 {
+		m.regular.to = seq
+	}
+	m.regular.hasItems = m.regular.hasItems || flags&ring.FlagItem != 0
+}
