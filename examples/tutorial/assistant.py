@@ -36,26 +36,24 @@ def run_tool(call: ToolCall) -> dict[str, str]:
 
 def reply(user: str, chat_id: str, text: str) -> str:
     chat = store.context(chat_id)
-    info = chat.get_or_create(
+    chat.get_or_create(
+        owner={"user": user},
         token_budget=BUDGET,
         policy={"strategy": "summarize"},
-        metadata={"user": user, "title": text[:40]},
+        metadata={"title": text[:40]},
     )
-    if info["metadata"].get("user") != user:
-        sys.exit(f"{chat_id} belongs to another user")
-
-    chat.append({"role": "user", "content": text})
+    window = chat.turn({"role": "user", "content": text}, format="openai")
     for _ in range(MAX_STEPS):
-        window = chat.window(format="openai")
         completion = openai.chat.completions.create(
             model=MODEL, messages=[SYSTEM, *window["messages"]], tools=[STOCK_TOOL]
         )
         chat.report_usage(window["used_tokens"], usage=completion.usage)
         message = completion.choices[0].message
-        results = [run_tool(call) for call in message.tool_calls or []]
-        chat.append_all([message, *results])
-        if not results:
+        if not message.tool_calls:
+            chat.append(message)
             return message.content or ""
+        results = [run_tool(call) for call in message.tool_calls]
+        window = chat.turn([message, *results], format="openai")
     sys.exit(f"no reply after {MAX_STEPS} tool calls")
 
 
