@@ -18,6 +18,9 @@ import (
 // is not counted.
 const leastTokenBytes = 2
 
+// countedAtOnce is the number of messages after which ownFits looks at their sum.
+const countedAtOnce = 32
+
 var budgetPolicy, _ = body.ParsePolicy("budget") // a name that it knows
 
 // respondOwn responds for a turn whose model reads the messages of the request.
@@ -51,9 +54,7 @@ func (t *turnStart) respondOwn(r *window.Request) (ok bool) {
 		if !t.parse(batch) {
 			return uncounted()
 		}
-		for i := range batch {
-			tokens += uint64(w.parser.Message(i).Tokens)
-		}
+		tokens += t.parsedTokens()
 		if !t.previewAppend(state.Defaults{TokenBudget: noBudget, Policy: budgetPolicy}) {
 			return false
 		}
@@ -71,6 +72,52 @@ func (t *turnStart) respondOwn(r *window.Request) (ok bool) {
 	}
 	t.recordCutRequest(r)
 	return t.respondWithWindow()
+}
+
+// lacksResent reports whether the budget has cut a message of the request from the window that was
+// built for r. A cut drops newer tool steps before older questions, also if the client has resent
+// the steps and not the questions. stored is the view without the turn.
+func (t *turnStart) lacksResent(r *window.Request, stored *state.View) (lacks, ok bool) {
+	// Otherwise the window has no more than the request, which would be cut too.
+	if !t.out.Adds {
+		return false, true
+	}
+	lost := t.describeWindow(r).LostToBudget()
+	if len(lost) == 0 {
+		return false, true
+	}
+	end := stored.Last
+	if t.out.Cut > 0 {
+		end = t.out.Cut - 1
+	}
+	previewed := t.w.view
+	t.w.view = *stored
+	log := &turnLog{past: &t.past, identity: t.identity()}
+	places := turns.Align(t.inputPrints()[:t.out.First], log, end)
+	t.w.view = previewed
+	isLost := func(place uint64) bool { return place > 0 && lost.Has(stored.Ext.Edits.Shown(place)) }
+	return slices.ContainsFunc(places, isLost), !log.failed
+}
+
+// ownFits reports whether the model can read all messages of the request.
+func (t *turnStart) ownFits(r *window.Request) bool {
+	_, capacity := t.ownBudget()
+	tokens := r.Turn.Tokens
+	for batch := range slices.Chunk(t.out.Unpurged(t.Input, 0), countedAtOnce) {
+		if tokens > capacity || t.read(batch) != nil {
+			return false
+		}
+		tokens += t.parsedTokens()
+	}
+	return tokens <= capacity
+}
+
+// parsedTokens returns the tokens of the messages in the parser.
+func (t *turnStart) parsedTokens() (tokens uint64) {
+	for i := range t.w.parser.Len() {
+		tokens += uint64(t.w.parser.Message(i).Tokens)
+	}
+	return tokens
 }
 
 // ownBudget returns the budget of the request's own messages, and the tokens up to which they are

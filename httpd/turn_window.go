@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/fastpaca/context-store/httpd/body"
 	"github.com/fastpaca/context-store/internal/feature/gateway/record"
 	"github.com/fastpaca/context-store/internal/feature/gateway/turns"
 	"github.com/fastpaca/context-store/internal/message"
@@ -81,11 +82,21 @@ func (t *turnStart) respondStored(r *window.Request, input [][]byte) (ok bool) {
 	if t.recall != nil {
 		r.Turn.Recall = t.recall.tokens
 	}
+	stored, located := w.view, t.out
 	if !t.addInstructions(r) || !t.preview(input) || !t.build(r) {
 		return false
 	}
 	t.out.UsedTokens = w.window.Used()
 	t.noteBudget(r)
+	lacks, ok := t.lacksResent(r, &stored)
+	if !ok {
+		return false
+	}
+	if lacks && t.ownFits(r) {
+		w.view, t.out = stored, located
+		t.out.Own, t.out.Adds = true, false
+		return t.respond()
+	}
 	e := w.view.Ext
 	cutByPolicy := e.Config.Policy.Strategy != state.Budget && e.Trimmed(w.view.LiveFrom) && t.out.Truncated > 0
 	if t.Whole && (cutByPolicy || w.window.Truncated() > 0) {
@@ -171,9 +182,18 @@ func (t *turnStart) defaults() state.Defaults {
 	return d
 }
 
-// parse checks messages as an append does, and leaves them in the parser.
+// read checks messages as an append does, and leaves them in the parser.
+func (t *turnStart) read(messages [][]byte) *body.Error {
+	return t.w.parser.ParseAppend(appendBodyOf(messages))
+}
+
+func appendBodyOf(messages [][]byte) []byte {
+	return slices.Concat([]byte(`{"messages":[`), bytes.Join(messages, []byte{','}), []byte(`]}`))
+}
+
+// parse is read, and writes the error.
 func (t *turnStart) parse(messages [][]byte) (ok bool) {
-	err := t.w.parser.ParseAppend(slices.Concat([]byte(`{"messages":[`), bytes.Join(messages, []byte{','}), []byte(`]}`)))
+	err := t.read(messages)
 	if err != nil {
 		writeBodyError(t.ctx, err)
 	}

@@ -3,6 +3,7 @@ package node
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -109,6 +110,20 @@ func TestGatewayBudget(t *testing.T) {
 				g.ask(path, id, "auto", nil, filler(1500))
 			}
 			g.ask(path, id, "auto", object{"model": "1000 silent " + id}, "Only cuts of 30% find this limit.")
+		})
+		g.each("trimmed", func(g *gatewayRig, path, id string) {
+			g.ok("PUT", "/v1/contexts/"+id, object{"token_budget": 2000, "policy": object{"strategy": "budget"}})
+			var previous []object
+			for i := range 8 {
+				call, output := toolStep(path, fmt.Sprint("c", i), fmt.Sprint("RESULT", i, filler(700)))
+				exchange := []object{{"role": "user", "content": fmt.Sprint("q", i, filler(100))}, call, output}
+				body := object{"model": "m", listField(path): slices.Concat(previous, exchange)}
+				g.ok("POST", path, body, "X-Fastpaca-Context", id)
+				read, calls := g.sent()
+				require.Contains(g.t, read, fmt.Sprint("RESULT", max(i-1, 0)), "the request fits, so the model reads all of it")
+				previous = append(exchange, object{"role": "assistant", "content": fmt.Sprintf("answer %d.", calls)})
+			}
+			require.Len(g.t, g.logged(id, ""), 32)
 		})
 		g.each("recorded", func(g *gatewayRig, path, id string) {
 			var history []string

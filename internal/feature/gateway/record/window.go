@@ -56,14 +56,40 @@ type span struct {
 	To     uint64 `json:"to_seq"`
 }
 
+type windowFacts struct {
+	Segments  []span
+	LeftOut   []span `json:"left_out"`
+	Shortened []struct {
+		Seq    uint64
+		Reason string
+	}
+}
+
+func (w *Window) readFacts() (facts windowFacts) {
+	_ = json.Unmarshal(w.Facts, &facts) // package window has written it
+	return facts
+}
+
+// LostToBudget returns the messages that the window lacks, or has only in part, for want of room.
+func (w *Window) LostToBudget() Seqs {
+	facts := w.readFacts()
+	var lost [][2]uint64
+	for _, s := range facts.LeftOut {
+		if s.Reason == ReasonBudget || s.Reason == ReasonPolicy && w.PolicyIsBudget {
+			lost = append(lost, [2]uint64{s.From, s.To})
+		}
+	}
+	for _, m := range facts.Shortened {
+		if m.Reason == ReasonBudget {
+			lost = append(lost, [2]uint64{m.Seq, m.Seq})
+		}
+	}
+	return union(lost)
+}
+
 // FromWindow returns what the model gets with a window.
 func FromWindow(w Window) *Pending {
-	var facts struct {
-		Segments  []span
-		LeftOut   []span `json:"left_out"`
-		Shortened []struct{ Seq uint64 }
-	}
-	_ = json.Unmarshal(w.Facts, &facts) // package window has written it
+	facts := w.readFacts()
 	r := Record{Budget: w.Budget}
 
 	var sent [][2]uint64
