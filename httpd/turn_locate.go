@@ -40,6 +40,7 @@ func (t *turnStart) locate() (ok bool) {
 	}
 	// A gateway of an earlier release has no Mode, and expects the stored window.
 	canReadOwn := t.Mode != "" && t.Mode != turns.Append && !t.Partial
+	t.selfContained = canReadOwn && (match.Quotes || out.Anchor == 0)
 	// Rejecting it would block every new question here. So it is sent, but not stored.
 	if match.Suspect && canReadOwn {
 		out.First, match.Differs = len(t.Input), true

@@ -33,7 +33,7 @@ func (t *turnStart) respondOwn(r *window.Request) (ok bool) {
 	}
 	// The provider may accept a message that the store cannot read, and so cannot count.
 	uncounted := func() bool {
-		return intact && !t.Measure && t.Budget == 0 && t.Mode == turns.Record && t.respondAsSent()
+		return intact && !t.Measure && t.Budget == 0 && t.respondAsSent()
 	}
 	if !t.addInstructions(r) {
 		return uncounted()

@@ -36,6 +36,10 @@ type turnStart struct {
 	out     turns.Window
 	prints  []turns.Print   // see inputPrints
 	request *record.Request // set by recordRequest
+	// selfContained says that the model can reply to the request alone: it holds a history, or
+	// none is stored.
+	selfContained bool
+	repaired      bool // read has put another message in the place of one
 }
 
 func (t *turnStart) respondWithoutWindow() {
@@ -92,11 +96,16 @@ func (t *turnStart) respondStored(r *window.Request, input [][]byte) (ok bool) {
 	if !ok {
 		return false
 	}
-	if lacks && t.ownFits(r) {
+	// A window has no empty messages, and a first turn may have no others.
+	empty := t.Mode != "" && !t.Partial && t.out.Anchor == 0 && len(input) > 0 && t.out.Truncated >= len(input)
+	altered := t.selfContained && t.repaired
+	if empty || altered || lacks && t.ownFits(r) {
 		w.view, t.out = stored, located
 		t.out.Own, t.out.Adds = true, false
 		return t.respond()
 	}
+	// The provider may need what the window has left out as incomplete.
+	t.out.Adds = t.out.Adds || t.selfContained && t.out.Truncated > 0
 	e := w.view.Ext
 	cutByPolicy := e.Config.Policy.Strategy != state.Budget && e.Trimmed(w.view.LiveFrom) && t.out.Truncated > 0
 	if t.Whole && (cutByPolicy || w.window.Truncated() > 0) {
@@ -182,9 +191,14 @@ func (t *turnStart) defaults() state.Defaults {
 	return d
 }
 
-// read checks messages as an append does, and leaves them in the parser.
+// read checks messages as the write of the turn will, and leaves them in the parser.
 func (t *turnStart) read(messages [][]byte) *body.Error {
-	return t.w.parser.ParseAppend(appendBodyOf(messages))
+	err := t.w.parser.ParseAppend(appendBodyOf(messages))
+	if err != nil && err.Kind == body.InvalidMessage && t.Repairs {
+		t.repaired = true
+		return t.w.parser.ParseAppend(appendBodyOf(turns.Storable(messages, "user")))
+	}
+	return err
 }
 
 func appendBodyOf(messages [][]byte) []byte {

@@ -36,7 +36,7 @@ func (t *turn) commit(reply [][]byte, inputTokens uint64) (err error) {
 	defer t.end()
 	ctx, cancel := context.WithTimeout(context.Background(), commitWait)
 	defer cancel()
-	messages := slices.Concat(t.input, reply)
+	messages := slices.Concat(turns.Storable(t.input, "user"), turns.Storable(reply, "assistant"))
 	if t.fork != "" {
 		err = t.commitToFork(ctx, t.withRecord(messages, t.Kept))
 	} else {
@@ -127,8 +127,8 @@ func (t *turn) writeAll(ctx context.Context, id, below, incarnation string, body
 		batch := body.With("messages", jsonscan.AppendList(nil, messages[:size]))
 		err := t.write(ctx, id, below+turns.Guard(incarnation), key, batch)
 		invalid := errors.Is(err, codeInvalidMessage)
-		// A recorded client resends such a message, which would fail every later write.
-		leavesOut := errors.Is(err, client.ErrTooLarge) || invalid && t.want.Mode == turns.Record
+		// A client with its own history resends such a message, which would fail every later write.
+		leavesOut := errors.Is(err, client.ErrTooLarge) || invalid && t.Own
 		switch {
 		case leavesOut && size > 1:
 			size = (size + 1) / 2

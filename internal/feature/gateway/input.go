@@ -22,6 +22,9 @@ import (
 // the stored history needs only its end.
 const maxResolved = 8
 
+// maxBareReference bounds the bytes of an item that has nothing but an id.
+const maxBareReference = 256
+
 // placeholderMark begins the unique part of the id that an item without one has until it is stored.
 // The rest is its index, so a resent history has the same bytes in each turn.
 const placeholderMark = "00000000000000000000000000000000ffffffff"
@@ -80,6 +83,13 @@ func storeItem(item []byte, unique string) ([]byte, error) {
 
 // isReference reports whether an item only names a stored one. The AI SDK resends replies that way.
 func isReference(item []byte) bool {
+	if len(item) <= maxBareReference && bytes.Contains(item, []byte(`"id"`)) {
+		// The type is optional.
+		fields := jsonscan.ParseFields(item)
+		if fields.Get("type") == nil && len(fields.Without("id", "type")) == 0 {
+			return true
+		}
+	}
 	return bytes.Contains(item, []byte(`"item_reference"`)) && jsonscan.ParseFields(item).Text("type") == "item_reference"
 }
 

@@ -166,7 +166,7 @@ func (r *request) window(format string, overhead ...string) (w turns.Request, er
 	attempts, _ := strconv.Atoi(r.Header.Get(headerRetries))
 	w = turns.Request{
 		Format: format, Cache: true, Retry: attempts > 0, Mode: r.mode, Tools: len(r.fields.Get("tools")) > len("[ ]"),
-		Digest: uint64(len(r.body))<<32 | uint64(crc32.ChecksumIEEE(r.body)),
+		Repairs: true, Digest: uint64(len(r.body))<<32 | uint64(crc32.ChecksumIEEE(r.body)),
 	}
 	for _, name := range overhead {
 		w.Overhead = append(w.Overhead, r.fields.Get(name)...)

@@ -104,6 +104,8 @@ type Request struct {
 	// Seeks says that the side thread may be in another linked context. The request is then a
 	// Window.Side unless this one has a part of it.
 	Seeks bool
+	// Repairs says that the caller will store the messages as Storable returns them.
+	Repairs bool
 	// Tools says that the model may call tools.
 	Tools bool
 
@@ -177,7 +179,8 @@ type Window struct {
 	// Own says that the model reads the messages of the request. With AsSent it reads all of them,
 	// and there are no Fields.
 	Own, AsSent bool
-	// Adds says that the window has messages or reasoning that a resent history has left out.
+	// Adds says that the provider may accept the request although it rejects the window. That has
+	// messages or reasoning that a resent history has left out, or lacks messages of the request.
 	Adds bool
 
 	// UsedTokens are those of the window, as its context calibrates them.
