@@ -22,6 +22,7 @@ func TestGatewayOutlivesTheLimitOfEveryModel(t *testing.T) {
 			words        int
 		}{
 			{"4000", "2000", 100}, {"32000", "4000", 400}, {"200000", "32000", 750}, {"4000 silent", "2500 silent", 100},
+			{"32000 silent", "4000 silent", 400},
 		} {
 			g.each("limit-"+strings.ReplaceAll(c.model, " ", "-"), func(g *gatewayRig, path, id string) {
 				// The names differ by protocol, so that none profits from what another has learned.
@@ -110,6 +111,21 @@ func TestGatewayBudget(t *testing.T) {
 				g.ask(path, id, "auto", nil, filler(1500))
 			}
 			g.ask(path, id, "auto", object{"model": "1000 silent " + id}, "Only cuts of 30% find this limit.")
+		})
+		g.each("hidden-size", func(g *gatewayRig, path, id string) {
+			model := object{"model": "m " + id}
+			for range 6 {
+				g.ask(path, id, "auto", model, filler(500))
+			}
+			// No cut helps, since the provider counts a document that the request only names.
+			g.intercept(func(w http.ResponseWriter, r *http.Request, _ []byte) bool {
+				http.Error(w, `{"error":{"code":"context_length_exceeded"}}`, http.StatusBadRequest)
+				return true
+			})
+			require.Equal(g.t, 400, g.do("POST", path, conversation(path, model, "Read this file."), "X-Fastpaca-Context", id).status)
+			g.intercept(nil)
+			g.ask(path, id, "auto", model, "Never mind.")
+			require.Len(g.t, g.read(), 13)
 		})
 		g.each("trimmed", func(g *gatewayRig, path, id string) {
 			g.ok("PUT", "/v1/contexts/"+id, object{"token_budget": 2000, "policy": object{"strategy": "budget"}})

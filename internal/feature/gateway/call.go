@@ -10,8 +10,7 @@ import (
 	"github.com/fastpaca/context-store/internal/upstream"
 )
 
-// maxCalls bounds the calls to the upstream for one request. Within it, cuts of 30% bring a million
-// tokens down to 4000.
+// maxCalls bounds the calls to the upstream for one request.
 const maxCalls = 18
 
 // attempt prepares one call to the upstream: the reader of its reply, and its body in pieces. For a
@@ -42,6 +41,7 @@ func (g *gateway) relay(w http.ResponseWriter, r *request, t *turn, prepare atte
 			return err
 		}
 	}
+	known := g.models.get(r.model)
 	for calls := 1; ; calls++ {
 		x := &exchange{gateway: g, w: w, request: r, turn: t}
 		var body [][]byte
@@ -51,6 +51,9 @@ func (g *gateway) relay(w http.ResponseWriter, r *request, t *turn, prepare atte
 			return err
 		}
 		if t == nil || calls == maxCalls || !x.retry(rejected) {
+			if t != nil && t.overflowed {
+				g.models.update(r.model, func(c *capacity) { c.withdrawGuess(known) })
+			}
 			return x.providerFailed(rejected)
 		}
 	}
@@ -131,9 +134,10 @@ func (x *exchange) retry(rejected *rejection) bool {
 	before := t.Estimate
 	var model capacity
 	x.models.update(r.model, func(c *capacity) {
-		c.rejected(*o, before, r.maxReply)
+		c.rejected(*o, before, r.maxReply, t.overflowed)
 		model = *c
 	})
+	t.overflowed = true
 	limit, _ := model.room(r.maxReply)
 	t.want.Limit = min(limit, max(uint64(float64(before)*leastCut), 1))
 	t.want.Capacity, t.want.Measure, t.want.Shorten = t.want.Limit, true, true

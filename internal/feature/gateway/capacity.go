@@ -6,6 +6,9 @@ package gateway
 const (
 	// blindCut is the share of a rejected request that is kept if the provider states no numbers.
 	blindCut = 0.7
+	// repeatedCut takes its place if that was not enough. A steeper one would save rejected calls,
+	// which cost nothing, and leave more of the model's context unused.
+	repeatedCut = 0.45
 	// leastCut is the most that is kept of any rejected request.
 	leastCut = 0.95
 	// scaleMargin is added to a measured scale, since the next request has other text.
@@ -55,15 +58,20 @@ func (c capacity) ratio() float64 {
 	return c.scale
 }
 
-// rejected learns from an overflow. estimate is our count of the request.
-func (c *capacity) rejected(o overflow, estimate, maxReply uint64) {
+// rejected learns from an overflow. estimate is our count of the request, and again says that it
+// was cut after an earlier overflow.
+func (c *capacity) rejected(o overflow, estimate, maxReply uint64, again bool) {
 	c.countsReply = c.countsReply || o.countsReply || 0 < o.input && o.input < o.limit
 	if o.input > 0 {
 		c.setScale(float64(o.input) / float64(estimate))
 	}
 	if o.limit == 0 {
 		size := float64(estimate) * c.ratio()
-		c.limit, c.guessed = max(uint64(size*blindCut), 1), true
+		kept := blindCut
+		if again {
+			kept = repeatedCut
+		}
+		c.limit, c.guessed = max(uint64(size*kept), 1), true
 		// A request with a large file must not shrink all other conversations of the model.
 		if float64(c.accepted) < size {
 			c.limit = max(c.limit, c.accepted)
@@ -74,6 +82,14 @@ func (c *capacity) rejected(o overflow, estimate, maxReply uint64) {
 	if limit, _ := c.room(maxReply); o.input == 0 && estimate <= limit {
 		// By our count it fits, so the provider counts more.
 		c.setScale(c.ratio() * float64(limit) / float64(estimate) / blindCut)
+	}
+}
+
+// withdrawGuess restores the limit from before a request that no cut has saved. Its rejections say
+// nothing about the model: it may name a large file.
+func (c *capacity) withdrawGuess(before capacity) {
+	if c.guessed {
+		c.limit, c.guessed = before.limit, before.guessed
 	}
 }
 

@@ -48,7 +48,8 @@ func (m *models) get(key modelKey) capacity {
 func (m *models) current(key modelKey) rememberedModel {
 	model, ok := m.known[key]
 	if !ok || time.Since(model.since) > limitLife {
-		return rememberedModel{since: time.Now()}
+		// The next guess starts from what has worked, instead of far below it.
+		return rememberedModel{capacity{accepted: model.accepted}, time.Now()}
 	}
 	return model
 }

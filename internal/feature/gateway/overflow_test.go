@@ -2,6 +2,8 @@ package gateway
 
 import (
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -38,7 +40,7 @@ func FuzzOverflow(f *testing.F) {
 	f.Fuzz(func(t *testing.T, body []byte, estimate, maxReply uint16) {
 		if o := readOverflow(400, body); o != nil {
 			var c capacity
-			c.rejected(*o, uint64(estimate)+1, uint64(maxReply))
+			c.rejected(*o, uint64(estimate)+1, uint64(maxReply), maxReply%2 == 0)
 			limit, accepts := c.room(uint64(maxReply))
 			require.Positive(t, limit)
 			require.LessOrEqual(t, limit, accepts)
@@ -49,10 +51,10 @@ func FuzzOverflow(f *testing.F) {
 func TestCapacity(t *testing.T) {
 	var c capacity
 	c.succeeded(20_000, 21_000)
-	c.rejected(overflow{}, 22_000, 0)
+	c.rejected(overflow{}, 22_000, 0, false)
 	require.EqualValues(t, 21_000, c.limit, "a guess is not below what has worked")
 
-	c.rejected(overflow{limit: 32_000, input: 40_000}, 20_000, 2000)
+	c.rejected(overflow{limit: 32_000, input: 40_000}, 20_000, 2000, false)
 	limit, accepts := c.room(2000)
 	require.InDelta(t, 14_500, limit, 500, "the provider counts twice as much, and the reply needs room")
 	require.InDelta(t, 15_500, accepts, 500)
@@ -64,4 +66,19 @@ func TestCapacity(t *testing.T) {
 	c.succeeded(30_000, 60_000)
 	limit, _ = c.room(2000)
 	require.Zero(t, limit, "the model has grown")
+}
+
+func TestExpiredGuessIsLearnedAgainAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var known models
+		known.update(modelKey{}, func(c *capacity) {
+			c.succeeded(15_000, 15_000)
+			c.rejected(overflow{}, 17_000, 0, false)
+		})
+		time.Sleep(limitLife + time.Second)
+		c := known.get(modelKey{})
+		require.Zero(t, c.limit)
+		c.rejected(overflow{}, 20_000, 0, true)
+		require.EqualValues(t, 15_000, c.limit)
+	})
 }

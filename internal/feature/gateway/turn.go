@@ -65,6 +65,8 @@ type turn struct {
 	thread       *thread
 	startsThread bool
 
+	overflowed bool // the provider has rejected one of its windows as too long
+
 	keeper   *keeper // nil while the turn has no lock
 	stored   bool
 	reported record.Reply // by the provider, for the record
