@@ -111,7 +111,7 @@ func (t *turnStart) chooseThread(match *turns.Result) {
 	case t.Extends:
 		out.Side = out.Busy || out.Anchor > 0 && (match.First == 0 || match.Cut > 0)
 	case t.Linked:
-		out.Side = t.Seeks && match.First == 0 && len(match.Purged) == 0
+		out.Side = t.Seeks && (match.First == 0 || t.SeeksPurges) && len(match.Purged) == 0
 		out.First = max(out.First, min(t.From, len(t.Input)))
 	case t.Mode != turns.Record:
 	case followsTitle && !out.Busy:
@@ -120,6 +120,7 @@ func (t *turnStart) chooseThread(match *turns.Result) {
 		out.Side = t.Aside
 	default:
 		out.Side = match.Foreign || match.Tentative || out.Busy && t.Aside
+		out.Unseen = match.Unseen
 	}
 }
 

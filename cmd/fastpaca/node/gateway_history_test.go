@@ -199,6 +199,25 @@ func TestGatewayPurgesCopiesInLinkedContexts(t *testing.T) {
 				purge(g, id, named, path == responsesPath)
 			})
 		}
+		// An edit is in a linked context until the client goes on from it.
+		for name, edit := range map[string]func(history []string) []string{
+			"first-regenerated": func(history []string) []string { return history[:1] },
+			"older-edited":      func(history []string) []string { return append(history[:2:2], "edited") },
+		} {
+			g.each(name, func(g *gatewayRig, path, id string) {
+				history := edit(g.talk(path, id, "record", withTools, nil, "a", "b", "c"))
+				reply, res := g.ask(path, id, "record", withTools, history...)
+				linked := res.header.Get("X-Fastpaca-Context")
+				require.NotEqual(g.t, id, linked)
+				g.ok("POST", "/v1/contexts/"+url.PathEscape(linked)+"/messages/purge?seq=2", nil)
+				history = append(slices.Clip(history), reply)
+				for _, question := range []string{"d", "e"} {
+					history = g.talk(path, id, "record", withTools, history, question)
+					require.Equal(g.t, slices.DeleteFunc(slices.Clone(history[:len(history)-1]), func(s string) bool { return s == reply }), g.read())
+				}
+				require.NotContains(g.t, slices.Concat(g.logged(id, ""), g.logged(linked, "")), reply)
+			})
+		}
 		g.each("displaced", func(g *gatewayRig, path, id string) {
 			history := g.talk(path, id, "record", nil, nil, "SECRET")
 			g.ask(path, id, "record", withTools, "Search the files.")

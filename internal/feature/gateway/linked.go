@@ -34,6 +34,40 @@ func (g *gateway) beginLinked(r *request, parent *turn) (*turn, error) {
 			return nil, err
 		}
 	}
+	t, err := g.newLinkedTurn(ctx, parent)
+	if err != nil {
+		return nil, err
+	}
+	opened, thread := t.id, t.want.Input[t.want.From:]
+	if parent.First == 0 && len(thread) > 1 {
+		found, err := t.seekThread(ctx, opened)
+		if found || err != nil {
+			return t, err
+		}
+	}
+	t.id, t.want.Seeks = opened, false
+	return t, t.start(ctx)
+}
+
+// followPurges returns the turn for a request that has a reply which its context lacks. That may
+// come from a linked context, as after an edit. If a message of the request was purged there, the
+// thread stays there, since parent would send and store that message again.
+func (g *gateway) followPurges(r *request, parent *turn) (*turn, error) {
+	found := false
+	t, err := g.newLinkedTurn(r.Context(), parent)
+	if err == nil {
+		t.want.SeeksPurges = true
+		found, err = t.seekThread(r.Context(), t.id)
+	}
+	if !found && err == nil {
+		return parent, nil
+	}
+	parent.end()
+	return t, err
+}
+
+// newLinkedTurn returns the turn of parent's request in the context that its opening names.
+func (g *gateway) newLinkedTurn(ctx context.Context, parent *turn) (*turn, error) {
 	info, err := parent.store.Conversation(parent.id).Info(ctx)
 	if err != nil {
 		return nil, err
@@ -46,15 +80,8 @@ func (g *gateway) beginLinked(r *request, parent *turn) (*turn, error) {
 	want.From = len(want.Input) - len(thread)
 	t := &turn{store: parent.store, key: parent.key, forks: g.Forks, want: want, settings: inherited(info), parent: info}
 	t.keepsInstructions = parent.keepsInstructions
-	opened := linkedID(info, thread)
-	if parent.First == 0 && len(thread) > 1 {
-		found, err := t.seekThread(ctx, opened)
-		if found || err != nil {
-			return t, err
-		}
-	}
-	t.id, t.want.Seeks = opened, false
-	return t, t.start(ctx)
+	t.id = linkedID(info, thread)
+	return t, nil
 }
 
 // seekThread starts the turn in the linked context that has a part of its thread, if there is one.

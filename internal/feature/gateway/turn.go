@@ -94,6 +94,9 @@ func (g *gateway) begin(r *request, store *client.Client, id string, want turns.
 	if t.Side && !want.Extends {
 		return g.beginLinked(r, t)
 	}
+	if t.Unseen && t.canHaveForks() {
+		return g.followPurges(r, t)
+	}
 	return t, nil
 }
 

@@ -52,6 +52,8 @@ type Result struct {
 	Cut uint64
 	// Quotes says that the request has a reply before its last input.
 	Quotes bool
+	// Unseen says that it continues the history, but with a reply that is not stored.
+	Unseen bool
 	// Foreign says that it shares nothing with a history that has replies.
 	Foreign bool
 	// Tentative says that Cut removes more than the newest exchange, and no reply has followed the
@@ -110,6 +112,7 @@ func Match(sent []Print, log Log, o Options) Result {
 		return m.Result
 	}
 	m.First = int(m.sent.get(at.i).at)
+	m.Unseen = m.Quotes && at.i > m.quoted
 	if m.First > 0 && m.supersedes(at) {
 		m.Cut = m.stored.get(at.j).at + 1
 		m.Tentative = at.i <= m.quoted && m.countQuestions(at.j) > 1

@@ -103,7 +103,8 @@ type Request struct {
 	Forgotten int
 	// Seeks says that the side thread may be in another linked context. The request is then a
 	// Window.Side unless this one has a part of it.
-	Seeks bool
+	// With SeeksPurges, that part must be a purged message.
+	Seeks, SeeksPurges bool
 	// Repairs says that the caller will store the messages as Storable returns them.
 	Repairs bool
 	// Tools says that the model may call tools.
@@ -172,6 +173,8 @@ type Window struct {
 	Side bool
 	// Forgotten counts the purged messages whose copies the request may have, unrecognized.
 	Forgotten int
+	// Unseen says that a request of the mode Record has a reply that the context lacks.
+	Unseen bool
 	// Displaces says that the live view holds a side request, which the turn replaces.
 	Displaces bool
 	// Purged are the indexes in Request.Input of the copies of purged messages, in ascending order.
