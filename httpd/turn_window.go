@@ -172,9 +172,19 @@ func (t *turnStart) addRecall(r *window.Request) (ok bool) {
 }
 
 func (t *turnStart) respondWithWindow() (ok bool) {
-	buf := windowBodies.Get().(*[]byte)
-	*buf = t.w.window.AppendMessages(t.out.AppendHead((*buf)[:0]))
-	t.s.endWindow(t.ctx, t.w, buf)
+	ctx, w := t.ctx, t.w
+	if w.local {
+		// The gateway keeps the response, so a pooled buffer would have to be copied. Rendered
+		// messages are mostly smaller than stored ones.
+		head := t.out.AppendHead(beginBody(ctx, fasthttp.StatusOK))
+		size := 0
+		w.window.Each(func(json []byte) { size += len(json) })
+		t.s.endLarge(ctx, w, w.window.AppendMessages(slices.Grow(head, size)))
+	} else {
+		buf := windowBodies.Get().(*[]byte)
+		*buf = w.window.AppendMessages(t.out.AppendHead((*buf)[:0]))
+		t.s.endWindow(ctx, w, buf)
+	}
 	return t.ctx.Response.StatusCode() == fasthttp.StatusOK
 }
 

@@ -93,11 +93,9 @@ func FromWindow(w Window) *Pending {
 	r := Record{Budget: w.Budget}
 
 	var sent [][2]uint64
-	var messages [][]byte
 	w.Each(func(message []byte) {
 		if seq := seqOf(message); seq > 0 {
 			sent = Seqs(sent).follow(seq)
-			messages = append(messages, message)
 		}
 	})
 	r.Sent = union(sent)
@@ -129,7 +127,8 @@ func FromWindow(w Window) *Pending {
 	}
 	r.Sent = union(append(repeated, r.Sent...))
 	r.LeftOut = byReason(absent, w.PolicyIsBudget)
-	r.Cut = r.dropsMoreThan(newestRecord(messages))
+	// Most windows drop nothing, and need not be read again for that.
+	r.Cut = r.dropsMoreThan(nil) && r.dropsMoreThan(w.newestRecord())
 	return &Pending{Record: r, Before: w.Before, Inputs: w.Inputs}
 }
 
@@ -178,9 +177,11 @@ func byReason(absent []span, policyIsBudget bool) map[string]Seqs {
 }
 
 // newestRecord returns the record of the turn before, or nil if the messages have none.
-func newestRecord(messages [][]byte) *Record {
+func (w *Window) newestRecord() *Record {
+	var messages [][]byte
+	w.Each(func(message []byte) { messages = append(messages, message) })
 	for _, message := range slices.Backward(messages) {
-		if r := Of(message); r != nil && r.Seq == seqOf(message) {
+		if r := Of(message); r != nil && r.Seq > 0 && r.Seq == seqOf(message) {
 			return r
 		}
 	}
