@@ -6,9 +6,6 @@
 //
 //	go test ./sdk/agents -run TestDifferential -first 100 -seeds 200
 //
-// A sweep also meets the known limits of purges: one misses a question that the client had sent
-// with other text and then keeps in a compaction, and the copies of a regenerated first question.
-//
 // pi depends on the SDKs of Bedrock, Google and Mistral, which it loads only for those providers.
 // To shorten the installation, package.json replaces them with a small package.
 //
