@@ -174,12 +174,12 @@ func (t *turnStart) addRecall(r *window.Request) (ok bool) {
 func (t *turnStart) respondWithWindow() (ok bool) {
 	ctx, w := t.ctx, t.w
 	if w.local {
-		// The gateway keeps the response, so a pooled buffer would have to be copied. Rendered
-		// messages are mostly smaller than stored ones.
-		head := t.out.AppendHead(beginBody(ctx, fasthttp.StatusOK))
+		// The gateway keeps the response, and recycles it. Rendered messages are mostly smaller
+		// than stored ones.
 		size := 0
 		w.window.Each(func(json []byte) { size += len(json) })
-		t.s.endLarge(ctx, w, w.window.AppendMessages(slices.Grow(head, size)))
+		beginBody(ctx, fasthttp.StatusOK)
+		t.s.endLarge(ctx, w, w.window.AppendMessages(t.out.AppendHead(turns.Buffer(size))))
 	} else {
 		buf := windowBodies.Get().(*[]byte)
 		*buf = w.window.AppendMessages(t.out.AppendHead((*buf)[:0]))

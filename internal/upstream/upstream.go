@@ -143,6 +143,9 @@ type Request struct {
 	Body []byte
 	// Rest are further pieces of the body, for a caller that would otherwise copy a large one.
 	Rest [][]byte
+	// Sent, unless nil, is called before Do returns if nothing will read Body and Rest again. It is
+	// not called if the provider responds before it has all of them.
+	Sent func()
 }
 
 // Do sends req once and returns the response, whatever its status, except for redirects. The body
@@ -160,8 +163,11 @@ func (c *Client) Do(ctx context.Context, req Request) (*http.Response, error) {
 	// Unlike http.Client, a transport follows no redirects and puts no URL in its errors.
 	release := setBody(r, append([][]byte{req.Body}, req.Rest...))
 	response, err := c.transport.RoundTrip(r)
-	release()
+	unused := release()
 	body.timer.Stop()
+	if unused && err == nil && req.Sent != nil {
+		req.Sent()
+	}
 	if err != nil {
 		err = body.explain(err)
 		cancel(nil)

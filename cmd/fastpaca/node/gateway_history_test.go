@@ -171,6 +171,24 @@ func TestGatewayHistoryModes(t *testing.T) {
 	})
 }
 
+// Large requests and windows share their memory with those before them.
+func TestGatewayKeepsLargeTurnsApart(t *testing.T) {
+	withGateway(t, nil, func(g *gatewayRig) {
+		histories := map[string][]string{}
+		for turn := range 3 {
+			for _, path := range gatewayPaths {
+				id := strings.ReplaceAll(path, "/", "-")
+				question := fmt.Sprint(id, turn, filler(15_000))
+				histories[id] = g.talk(path, id, "auto", object{"stream": turn == 1}, histories[id], question)
+				require.True(t, slices.Equal(histories[id][:2*turn+1], g.read()), "the model read another history")
+			}
+		}
+		for id, history := range histories {
+			require.True(t, slices.Equal(history, g.logged(id, "")), "%s has another history", id)
+		}
+	})
+}
+
 func TestGatewayPurgesCopiesInLinkedContexts(t *testing.T) {
 	withGateway(t, nil, func(g *gatewayRig) {
 		// purge purges the first SECRET of a live view, and requires that no log has one.

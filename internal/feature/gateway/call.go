@@ -71,6 +71,7 @@ func (x *exchange) call(body [][]byte) (rejected *rejection, err error) {
 	}
 	response, err := r.to.Do(x.ctx, upstream.Request{
 		Path: providerPath(r.Request), Query: forwardedQuery(r.Request), Header: r.Header, Body: body[0], Rest: body[1:],
+		Sent: x.turn.recycleWindow,
 	})
 	if err != nil {
 		return nil, x.upstreamFailed(x.ctx, err)

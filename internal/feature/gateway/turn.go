@@ -48,7 +48,8 @@ type turn struct {
 	settings jsonscan.Fields // of its context, if that has to be created
 
 	turns.Window
-	input [][]byte // the messages to store before the reply
+	response []byte   // of the POST; Window.Fields is a part of it
+	input    [][]byte // the messages to store before the reply
 	// keepsInstructions stores the instructions of a context's first turn. A client that sends only
 	// new messages sends them once.
 	keepsInstructions bool
@@ -155,10 +156,13 @@ func (t *turn) post(ctx context.Context) (turns.Window, error) {
 	if t.recall != "" {
 		below += "?" + t.recall
 	}
-	response, err := feature.Exchange(ctx, t.store, http.MethodPost, feature.ContextPath(t.id, below), t.want.Encode())
+	body := t.want.Encode()
+	response, err := feature.Exchange(ctx, t.store, http.MethodPost, feature.ContextPath(t.id, below), body)
 	if err != nil {
 		return turns.Window{}, err
 	}
+	turns.Recycle(body) // like any handler, the leader keeps no reference to a request
+	t.response = response
 	return turns.DecodeWindow(response)
 }
 
@@ -203,8 +207,18 @@ func (t *turn) restart(ctx context.Context) error {
 	return nil
 }
 
+// recycleWindow gives up the memory of a window that has been sent. Each further call to the
+// upstream follows a restart, and so has a new one. t may be nil.
+func (t *turn) recycleWindow() {
+	if t != nil {
+		turns.Recycle(t.response)
+		t.response, t.Fields = nil, nil
+	}
+}
+
 // forgetRequest drops the references to the body of the request.
 func (t *turn) forgetRequest() {
+	t.response = nil
 	t.Fields, t.want.Input, t.want.Instructions, t.want.Overhead = nil, nil, nil, nil
 }
 

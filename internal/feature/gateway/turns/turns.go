@@ -213,16 +213,23 @@ var errMalformed = errors.New("the body of a turn is malformed")
 
 // Encode returns the body of a POST. It has one line each for the scalar fields, the overhead and
 // every message, and an empty line after the instructions. So the leader finds the last messages of
-// a long history without parsing it.
+// a long history without parsing it. The caller may Recycle the result.
 func (r *Request) Encode() []byte {
 	head, _ := json.Marshal(r) // it has only numbers and strings
 	lines := slices.Concat([][]byte{head, r.Overhead}, r.Instructions, [][]byte{nil}, r.Input)
-	for i, line := range lines {
-		if bytes.IndexByte(line, '\n') >= 0 { // in JSON that is white space
-			lines[i] = bytes.ReplaceAll(line, []byte{'\n'}, []byte{' '})
-		}
+	size := len(lines)
+	for _, line := range lines {
+		size += len(line)
 	}
-	return bytes.Join(lines, []byte{'\n'})
+	body := Buffer(size)
+	for _, line := range lines {
+		if bytes.IndexByte(line, '\n') >= 0 { // in JSON that is white space
+			line = bytes.ReplaceAll(line, []byte{'\n'}, []byte{' '})
+		}
+		body = append(body, line...)
+		body = append(body, '\n')
+	}
+	return body[:len(body)-1]
 }
 
 // DecodeRequest is the inverse of Encode. The result refers to body.
