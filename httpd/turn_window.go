@@ -87,7 +87,17 @@ func (t *turnStart) respondStored(r *window.Request, input [][]byte) (ok bool) {
 		r.Turn.Recall = t.recall.tokens
 	}
 	stored, located := w.view, t.out
-	if !t.addInstructions(r) || !t.preview(input) || !t.build(r) {
+	if !t.addInstructions(r) || !t.preview(input) {
+		return false
+	}
+	// Nobody has chosen the gateway's default budget, so it must not fail a request. The messages
+	// then get that budget beside the tools and instructions.
+	budget := w.view.Ext.Config.TokenBudget
+	if r.Budget == 0 && budget == t.New.TokenBudget && r.Turn.Tokens >= budget {
+		r.Budget = noBudget
+		r.Turn.Limit = min(cmp.Or(t.Limit, noBudget), r.Turn.Tokens+budget)
+	}
+	if !t.build(r) {
 		return false
 	}
 	t.out.UsedTokens = w.window.Used()

@@ -159,6 +159,15 @@ func TestGatewayBudget(t *testing.T) {
 				require.Len(g.t, g.read(), 2*i+1)
 			}
 		})
+		g.each("above-default", func(g *gatewayRig, path, id string) {
+			more := object{"tools": []object{{"description": filler(110_000)}}}
+			for i := range 2 {
+				g.ask(path, id, "auto", more, "a")
+				require.Len(g.t, g.read(), 2*i+1)
+			}
+			g.ok("PUT", "/v1/contexts/"+id, object{"token_budget": 90_000})
+			require.Equal(g.t, 422, g.do("POST", path, conversation(path, more, "b"), "X-Fastpaca-Context", id).status)
+		})
 		g.each("counted", func(g *gatewayRig, path, id string) {
 			g.ok("PUT", "/v1/contexts/"+id, object{"token_budget": 2000, "policy": object{"strategy": "budget"}})
 			var res gatewayResponse
