@@ -47,6 +47,10 @@ func (t *turnStart) locate() (ok bool) {
 	}
 	tooMany := len(t.Input)-out.First > turns.MaxInput
 	out.Own = canReadOwn && (t.Own || t.Mode == turns.Record || t.Extends || match.Differs || tooMany)
+	// In Responses, instructions or a stored prompt may be all of a first turn.
+	if t.Format == "responses" && t.Mode != "" && !t.Partial && out.Anchor == 0 && len(t.Input) == 0 {
+		out.Own = true
+	}
 	out.Adds = canReadOwn && !out.Own && match.Omits
 	if !t.ReadOnly && !out.Side && !out.Busy {
 		t.rememberInput()

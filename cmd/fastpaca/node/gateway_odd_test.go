@@ -85,6 +85,10 @@ func TestGatewayAcceptsWhatTheProviderAccepts(t *testing.T) {
 			g.ok("POST", chatPath, conversation(chatPath, nil, "a"), "X-Fastpaca-Context", "reply")
 			require.Equal(t, []string{"a", "answer"}, g.logged("reply", ""))
 		})
+		t.Run("no input", func(t *testing.T) {
+			g.ok("POST", responsesPath, object{"model": "m", "instructions": "Greet the user."}, "X-Fastpaca-Context", "opens")
+			require.Len(t, g.logged("opens", ""), 1)
+		})
 		t.Run("reference without a type", func(t *testing.T) {
 			reply, _ := g.ask(responsesPath, "reference", "auto", nil, "a")
 			_, calls := g.sent()
