@@ -58,7 +58,7 @@ func (s *Server) serveFeature(ctx *fasthttp.RequestCtx, w *work) {
 	if !ok {
 		return
 	}
-	r := featureRequest(ctx, bytes.Clone(text))
+	r := featureRequest(ctx, keepBody(ctx, text))
 	if !setPathValues(ctx, r, w.route) {
 		writeError(ctx, errInvalidRequest, "the path has an invalid percent-encoding; write % as %25")
 		return
@@ -118,6 +118,16 @@ func (s *Server) serveFeature(ctx *fasthttp.RequestCtx, w *work) {
 			}
 		}
 	}
+}
+
+// keepBody returns the text of the request's body for use after the handler has returned.
+func keepBody(ctx *fasthttp.RequestCtx, text []byte) []byte {
+	_, fromNetwork := ctx.Conn().(*conn)
+	if !fromNetwork || len(text) <= retainBody {
+		return bytes.Clone(text)
+	}
+	ctx.Request.ReleaseBody(retainBody) // the connection would drop it anyway
+	return text
 }
 
 // featureRequest returns a copy of the request for net/http handlers, without its credentials.
