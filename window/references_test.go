@@ -26,6 +26,15 @@ func (k *talk) rendered(format string, ceiling uint64, explain bool) (body strin
 	return body, a
 }
 
+// requirePlanAgrees compares a read that reuses the work of the one before it with a fresh one.
+func (k *talk) requirePlanAgrees(format string, ceiling uint64) {
+	k.t.Helper()
+	_, planned := k.rendered(format, ceiling, false)
+	_, fresh := k.rendered(format, ceiling, true)
+	require.Equal(k.t, fresh.texts(), planned.texts(), format)
+	require.Equal(k.t, fresh.Stable, planned.Stable, format)
+}
+
 // windowCase is an element of testdata/cases.json. Each message has 10 tokens, or 500 if it
 // contains "LONG".
 type windowCase struct {
@@ -56,6 +65,9 @@ func TestCases(t *testing.T) {
 			policy := budgetPolicy(state.Retention{MaxResult: c.MaxResult, Results: c.KeepResults})
 			k := &editor{talk: newTalk(t, settings(100_000, policy))}
 			for _, m := range c.Messages {
+				for _, format := range c.Formats {
+					k.requirePlanAgrees(format, c.Budget)
+				}
 				tokens := uint32(10)
 				if strings.Contains(string(m), "LONG") {
 					tokens = 500
@@ -70,6 +82,7 @@ func TestCases(t *testing.T) {
 			}
 			require.NotEmpty(t, c.Formats)
 			for _, format := range c.Formats {
+				k.requirePlanAgrees(format, c.Budget)
 				body, a := k.rendered(format, c.Budget, true)
 				require.NoError(t, convtest.Ready(format, body), body)
 				window := a.texts()

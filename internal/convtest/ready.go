@@ -51,6 +51,8 @@ type ready struct {
 	late   []string        // those that a user's message followed
 	ids    map[string]bool // all calls
 	refs   references
+
+	approvals []string // the ids of the AI SDK's requests
 }
 
 func (r *ready) fault(format string, args ...any) {
@@ -362,6 +364,10 @@ func (r *ready) model(m object) {
 		case "tool-result":
 			r.want(m["role"] == "tool" && str(p, "toolName") != "" && p["output"].(object)["type"] != nil, "result %v", p)
 			r.result(str(p, "toolCallId"))
+		case "tool-approval-request":
+			r.approvals = append(r.approvals, str(p, "approvalId"))
+		case "tool-approval-response":
+			r.want(slices.Contains(r.approvals, str(p, "approvalId")), "no request for %v", p)
 		default:
 			r.want(slices.Contains([]string{"image", "file", "reasoning"}, typ), "part %v", p)
 		}

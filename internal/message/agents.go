@@ -66,6 +66,9 @@ func fromAgents(item []byte) []byte {
 		return jsonObject("seq", seq, "type", typ, "id", id, "summary", summary, "encrypted_content", sealed)
 	case "hosted_tool_call", "unknown":
 		// The provider's own item is in providerData.
+		if name := text(item, "name"); isMember(name, "mcp_approval_request", "mcp_approval_response") {
+			return merged(jsonObject("seq", seq, "type", name, "id", id), extra)
+		}
 		if strings.HasSuffix(plain(text(extra, "type")), "_call") || typ == "unknown" && text(extra, "type") != nil {
 			return merged(jsonObject("seq", seq, "id", id, "status", text(item, "status"), "output", text(item, "output")), extra)
 		}

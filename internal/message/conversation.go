@@ -24,12 +24,14 @@ type conversation struct {
 	opaque []uint64
 	// compacted is the newest message with a compaction block of Claude, if any.
 	compacted *stored
+	approvals []approvalPart
 
 	// late is the place of a turn whose calls may still get results: the user went on, but the
 	// model did not. It counts from the end of the turns, and is -1 if there is none.
 	late int
 
 	first   int   // position in the window of the first message
+	last    int   // position of the window's last message, which may be in another segment
 	stale   Span  // see Options.StaleThinking
 	explain bool  // see Options.Explain
 	begun   bool  // others than system messages were read
@@ -114,11 +116,13 @@ func (t *turn) sources() (all []int) {
 
 // read decodes the next stored message.
 func (c *conversation) read(json []byte) error {
-	if err := c.prepare(json); err != nil {
+	from := &stored{index: c.first + len(c.stored), original: json}
+	if err := c.prepare(from); err != nil {
 		return err
 	}
 	m := c.m
-	from := &stored{shape: m.Shape, role: m.Role, item: m.Item, begins: m.Begins && !m.Has(KindResult), index: c.first + len(c.stored), original: json}
+	from.shape, from.role, from.item = m.Shape, m.Role, m.Item
+	from.begins = m.Begins && !m.Has(KindResult)
 	from.fits = c.to.fits(m)
 	from.native = from.fits || c.to.native != nil && c.to.native(m)
 	c.room = from.takeFields(c.room, m, c.to)
@@ -133,6 +137,7 @@ func (c *conversation) read(json []byte) error {
 	}
 	c.decode(from)
 	c.adapt(from)
+	c.noteApprovals(from)
 	c.checkFiles(from)
 	c.stored = append(c.stored, from)
 	return nil
@@ -140,6 +145,7 @@ func (c *conversation) read(json []byte) error {
 
 // arrange makes turns of the messages that were read.
 func (c *conversation) arrange() {
+	c.answerDenials()
 	c.dropCompacted()
 	c.linkPrograms()
 	for _, from := range c.stored {

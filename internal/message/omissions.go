@@ -69,6 +69,17 @@ func (s *stored) lose(part int, why Reason) {
 	}
 }
 
+// noteConverted takes back the omission of a part as NotConverted.
+func (s *stored) noteConverted(part int) {
+	if s.types == nil {
+		return
+	}
+	if s.converted == nil {
+		s.converted = map[int]bool{}
+	}
+	s.converted[part] = true
+}
+
 var kindNames = [...]string{
 	KindOther: "unknown", KindText: "text", KindCall: "tool_call", KindResult: "tool_result", KindCallResult: "tool_call",
 	KindReasoning: "reasoning", KindMedia: "file", KindCompaction: "compaction", KindMarker: "",
@@ -118,6 +129,9 @@ func (c *conversation) omissions() (all []Omission) {
 		slices.SortStableFunc(from.lost, func(a, b Omission) int { return a.Part - b.Part })
 		seq, _ := strconv.ParseUint(from.seq, 10, 64)
 		for _, o := range slices.Compact(from.lost) {
+			if o.Reason == NotConverted && from.converted[o.Part] && o.Type == from.types[o.Part] {
+				continue
+			}
 			o.Seq = seq
 			all = append(all, o)
 		}

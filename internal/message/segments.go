@@ -12,7 +12,7 @@ import (
 // returns false if they are only a part of the window and depend on the rest.
 func (r *Renderer) render(plan *Plan, from, to int) (ok bool, err error) {
 	c := &conversation{to: r.to, ids: &r.ids, begun: from > 0, first: from, stale: r.options.StaleThinking}
-	c.m, c.explain = &r.peek, r.options.Explain
+	c.m, c.explain, c.last = &r.peek, r.options.Explain, len(r.messages)-1
 	c.room, c.calls = r.room[:0], r.calls
 	defer func() { r.room, r.calls = c.room, c.calls.emptied() }()
 	if from > 0 {

@@ -30,6 +30,8 @@ type stored struct {
 	claims []claim  // of ids for its calls
 	types  []string // of its parts, "" for those without content; only for omissions
 	lost   []Omission
+	// converted has the parts that decode has listed in lost, but that are sent after all.
+	converted map[int]bool
 
 	// extras is an object with further fields for a message of Chat Completions.
 	extras []byte
@@ -92,8 +94,8 @@ func (s *stored) omitPieces(why Reason, drop func(p *Piece) bool) {
 }
 
 // prepare reads a stored message into c.m, after the corrections that it needs for the format.
-func (c *conversation) prepare(json []byte) error {
-	m := c.m
+func (c *conversation) prepare(from *stored) error {
+	m, json := c.m, from.original
 	err := m.Read(json)
 	if err == nil && m.isAgentsItem() {
 		err = m.Read(fromAgents(json))
@@ -101,6 +103,11 @@ func (c *conversation) prepare(json []byte) error {
 	if err == nil {
 		if spaced := m.WithSpacesJoined(); spaced != nil {
 			err = m.Read(spaced)
+		}
+	}
+	if err == nil {
+		if settled := c.withDenialsSettled(from); settled != nil {
+			err = m.Read(settled)
 		}
 	}
 	if err == nil && c.to.rejects != nil {

@@ -240,6 +240,7 @@ func (s *Selection) endStep() {
 	s.regular = s.regular && t.open.len() == 0 && !t.thought
 	if t.open.len() > 0 {
 		s.releaseRunning()
+		s.releaseDenied()
 	}
 	switch {
 	case t.open.len() > 0:

@@ -214,7 +214,7 @@ func (s *Selection) dropSiblings(messages []int) {
 			case p.Kind == message.KindResult:
 				followed, end = false, at
 			case s.msg.IsApproval(i):
-				drop = true
+				drop = !s.history.denied.has(s.msg.Approval(i).ID)
 			case p.Kind != message.KindMarker:
 				if thought {
 					followed, thought, end = false, false, at

@@ -23,6 +23,7 @@ type history struct {
 	calls   map[uint64]partAt
 	results map[int][]resultFacts // of the messages that were read, by position
 	running idList                // calls that have said that they run in the background
+	denied  idList                // approvals that the user has denied
 	parts   []pairedPart          // spares Selection.parts
 }
 
@@ -148,6 +149,32 @@ func (s *Selection) releaseRunning() {
 			if p.Kind == message.KindCall && s.msg.Ties(i).Running && t.open.remove(p.ID) {
 				t.finished = true
 				s.history.running.add(p.ID)
+			}
+		}
+	}
+}
+
+// releaseDenied is releaseRunning for the calls that the user has denied. Rendering gives them a
+// result. As stored they have none, so no provider would accept them.
+func (s *Selection) releaseDenied() {
+	if !s.opt.Rendered {
+		return
+	}
+	t := &s.step
+	calls := map[uint64]uint64{} // by the id of their approval
+	for _, pos := range t.messages {
+		json := s.s.JSON(pos)
+		if !bytes.Contains(json, []byte("approval")) {
+			continue
+		}
+		for i := range s.partsOf(json) {
+			a := s.msg.Approval(i)
+			if a.Call != 0 {
+				calls[a.ID] = a.Call
+			}
+			if call := calls[a.ID]; a.Denied && call != 0 && t.open.remove(call) {
+				t.finished = true
+				s.history.denied.add(a.ID)
 			}
 		}
 	}
