@@ -75,6 +75,7 @@ func (w *Window) Build(v *state.View, history state.History, r *Request) error {
 	w.selected.count = r.Count
 	w.selected.ignoreThinking = r.Recall == 0 && !w.dropsStaleThinking()
 	w.selected.rendered = r.Render.Format != ""
+	w.selected.keepsTools = !r.Claim && message.CarriesToolChanges(r.Render.Format)
 	w.selected.unstored = r.Turn.Unstored
 	m := borrowMemo(v)
 	if m == nil {

@@ -15,6 +15,7 @@ type derived struct {
 	ignoreThinking bool
 	rendered       bool           // see selector.Options
 	unstored       bool           // see selector.Options
+	keepsTools     bool           // the format has messages that change the tools
 	memo           *selector.Memo // only during Build; may be nil
 
 	from  candidates
@@ -141,6 +142,7 @@ func (d *derived) findUnder(ceiling uint64) error {
 	if err := d.findCandidates(e.Room(ceiling)); err != nil {
 		return err
 	}
+	d.restoreToolChanges()
 	d.skipCompacted()
 	return nil
 }

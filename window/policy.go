@@ -52,6 +52,9 @@ func (d *derived) findCandidates(room uint64) error {
 	d.from.options.Memo = d.memo
 	d.from.options.Rendered = d.rendered
 	d.from.options.Unstored = d.unstored
+	if d.keepsTools {
+		d.from.options.ToolRoom = v.Ext.Room(v.Ext.Config.TokenBudget)
+	}
 	d.s.Use(d.from.options)
 	switch {
 	case hasEverything(v):
@@ -65,6 +68,16 @@ func (d *derived) findCandidates(room uint64) error {
 		return d.refillByCount()
 	}
 	return nil
+}
+
+// restoreToolChanges brings back the changes of tools that the limit of a policy has cut.
+func (d *derived) restoreToolChanges() {
+	v := d.view
+	if !d.keepsTools || !d.from.options.Trimmed {
+		return
+	}
+	d.s.Use(d.from.options)
+	d.from.Window = selector.WithToolChanges(&v.Tail, d.from.Window, min(v.LiveFrom, d.from.LiveFrom), &d.s)
 }
 
 // skipCompacted takes the messages out of d.from that a compaction block of Claude replaces.

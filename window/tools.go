@@ -11,19 +11,58 @@ import (
 )
 
 // No summary can stand for a message that adds or removes tools: the model would lose the tool. So
-// the command of a summary carries copies of those that it covers. Like the copies in a compaction,
-// they follow edits and purges of their originals.
+// the command of a summary or a compaction carries copies of those that it covers. Like the other
+// copies in a compaction, they follow edits and purges of their originals.
 
 const (
 	// toolCopiesMax bounds the copies, and the messages of a summary that gets any.
 	toolCopiesMax = 256
 	// The copies take at most 1/toolCopiesShare of the budget, so that the summary still fits.
-	toolCopiesShare = 4
+	toolCopiesShare = 2
 )
 
 // ToolChanges returns the messages to store after those of a summary through a seq. It searches the
 // previous summary and the messages in memory, so a summary never waits for the archive.
-func ToolChanges(v *state.View, through uint64, summary []state.Message) (copies []state.Message) {
+func ToolChanges(v *state.View, through uint64, summary []state.Message) []state.Message {
+	return copyToolChanges(v, summary, coveredSystemMessages(v, through))
+}
+
+// MayHaveToolChanges reports whether CompactedToolChanges may find any. It allocates nothing.
+func MayHaveToolChanges(v *state.View) bool {
+	mayChange := func(msg ring.HeadMsg) bool {
+		return msg.Flags&ring.FlagSystem != 0 && message.MayChangeTools(msg.JSON)
+	}
+	if h := v.Ext.Head; h != nil && slices.ContainsFunc(h.Msgs, mayChange) {
+		return true
+	}
+	// Bounded: each round begins after the message that the last one has found.
+	for from := max(v.Ext.Origin(), v.First); ; {
+		seq, found := v.NextOther(from, v.Last, ring.FlagSystem, 0)
+		if !found || mayChange(v.HeadMsg(seq)) {
+			return found
+		}
+		from = seq + 1
+	}
+}
+
+// CompactedToolChanges returns the messages to store before the replacement of a compaction, which
+// also replaces the system messages at the start. An empty replacement clears the tools too.
+func CompactedToolChanges(v *state.View, replacement []state.Message) []state.Message {
+	var s selector.Selection
+	s.Use(optionsOf(v))
+	_, end := selector.Lead(&v.Tail, v.Stored(), &s)
+	var covered [][]byte
+	for msg := range ring.Messages(&v.View, v.Stored()) {
+		if place, _ := v.Ext.Edits.Place(msg.Seq); msg.Seq == 0 || place > end {
+			break
+		}
+		covered = append(covered, msg.JSON)
+	}
+	return copyToolChanges(v, replacement, append(covered, coveredSystemMessages(v, state.Whole)...))
+}
+
+// copyToolChanges returns copies of the changes of tools among the messages that a summary covers.
+func copyToolChanges(v *state.View, summary []state.Message, covered [][]byte) (copies []state.Message) {
 	if len(summary) == 0 || len(summary) > toolCopiesMax || slices.ContainsFunc(summary, settlesTools) {
 		return nil
 	}
@@ -31,8 +70,8 @@ func ToolChanges(v *state.View, through uint64, summary []state.Message) (copies
 	var in Intake
 	in.For(v.Rules(), &v.Ext.Config.Policy)
 	room := v.Ext.Config.TokenBudget / toolCopiesShare
-	for _, json := range slices.Backward(coveredSystemMessages(v, through)) {
-		if m.Read(json) != nil || !m.ChangesTools() {
+	for _, json := range slices.Backward(covered) {
+		if !message.MayChangeTools(json) || m.Read(json) != nil || !m.ChangesTools() {
 			continue
 		}
 		msg := state.Message{Fields: clientFields(json)}

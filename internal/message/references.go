@@ -99,6 +99,18 @@ func (m *Message) ChangesTools() bool {
 	return slices.ContainsFunc(m.Parts, func(p Part) bool { return p.Kind == KindOther && changesTools(p.Raw.Of(m.b)) })
 }
 
+// MayChangeTools reports whether ChangesTools may be true of a message. It is much faster than
+// Read.
+func MayChangeTools(json []byte) bool {
+	return bytes.Contains(json, []byte("ddition")) || bytes.Contains(json, []byte("emoval"))
+}
+
+// CarriesToolChanges reports whether a format has messages that add or remove tools.
+func CarriesToolChanges(format string) bool {
+	shape := Shape(format)
+	return shape == Anthropic || shape == Bedrock || shape == Responses
+}
+
 func changesTools(part []byte) bool {
 	return hasType(part, "additional_tools", "tool_addition", "tool_removal") || member(part, "toolAddition", "toolRemoval") != nil
 }

@@ -11,7 +11,8 @@
 //	clean.go       single messages that no provider accepts
 //	late.go        late results and cancelled calls
 //	later.go       tools that run in the background, or answer twice
-//	references.go  programs, changes of tools, and items that need their reasoning
+//	references.go  programs, and items that need their reasoning
+//	tools.go       messages that add or remove tools
 //	unknown.go     calls and results in messages of unknown shapes
 //	ids.go         the calls of a step that wait for results
 //	recount.go     messages that older versions have counted too high

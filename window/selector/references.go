@@ -11,13 +11,10 @@ import (
 // Some messages need others, beyond a result and its call (message.Ties):
 //
 //   - A program, the calls that it makes and its output are one step.
-//   - A change of tools stays before the cut, since later calls need it.
+//   - A change of tools stays before the cut, since later calls need it (tools.go).
 //   - An item of OpenAI Responses with an id needs its reasoning, and that the item after it.
 //
 // Where one end is gone all the same, rendering removes the reference to it.
-
-// toolChangesMax bounds the changes of tools that stay before a cut.
-const toolChangesMax = 256
 
 // callerOf returns the program of another message that the message at pos belongs to, 0 for none.
 func (s *Selection) callerOf(pos int) uint64 {
@@ -35,80 +32,6 @@ func (s *Selection) callerOf(pos int) uint64 {
 		}
 	}
 	return 0
-}
-
-// findToolChanges fills s.toolChanges with those that a cut before position step may pass, the
-// newest first and as far as they fit into room. It returns their tokens. The window from step on
-// has at most ceiling tokens.
-func (s *Selection) findToolChanges(step int, ceiling, room uint64) (tokens uint64) {
-	s.toolChanges = s.toolChanges[:0]
-	if s.opt.Sliding { // each would leave unnoticed, and so invalidate signed thinking
-		return 0
-	}
-	lo := s.suffix(s.fixed, s.s.Len(), ceiling)
-	reach := s.toolReach(lo)
-	if reach < s.s.From {
-		lo = s.fixed
-	} else {
-		lo = max(s.s.Pos(reach), s.fixed)
-	}
-	for pos := s.nextSystem(lo, step); pos < step; pos = s.nextSystem(pos+1, step) {
-		json := s.s.JSON(pos)
-		if s.s.Place(pos) >= reach && bytes.Contains(json, []byte("tool")) && s.read(json) && s.msg.ChangesTools() {
-			s.toolChanges = append(s.toolChanges, pos)
-		}
-	}
-	slices.Reverse(s.toolChanges)
-	for i, pos := range s.toolChanges {
-		size := s.sum(pos, pos+1)
-		if tokens+size > room || i == toolChangesMax {
-			s.toolChanges = s.toolChanges[:i]
-			s.changed = s.s.Len() // it is missing only while the newest step is so large
-			break
-		}
-		tokens += size
-	}
-	return tokens
-}
-
-// toolReach returns the first place whose change of tools stays before a tail that begins at start.
-func (s *Selection) toolReach(start int) uint64 {
-	return s.s.Edits.Back(max(s.s.Place(s.s.Down(min(start, s.s.Len()-1))), 1)-1, OutlineReach)
-}
-
-// toolChangesBefore returns those of s.toolChanges that stay before a tail that begins at start.
-func (s *Selection) toolChangesBefore(start int) []int {
-	list := s.toolChanges
-	for len(list) > 0 && list[0] >= start {
-		list = list[1:]
-	}
-	if len(list) == 0 {
-		return nil
-	}
-	reach := s.toolReach(start)
-	for len(list) > 0 && s.s.Place(list[len(list)-1]) < reach {
-		list = list[:len(list)-1]
-	}
-	return list
-}
-
-// nextSystem returns the first position in [lo, hi) with a system message, hi if there is none.
-func (s *Selection) nextSystem(lo, hi int) int {
-	for lo = s.s.Up(lo); lo < hi; lo = s.s.Up(lo + 1) {
-		if lo >= len(s.s.Head) && s.s.At(lo) == s.s.Seq(lo) {
-			end := s.s.Run(lo, hi)
-			seq, ok := s.s.Tail.NextOther(s.s.Seq(lo), s.s.Seq(end)-1, ring.FlagSystem, 0)
-			if !ok {
-				lo = end - 1
-				continue
-			}
-			lo = s.s.Pos(seq)
-		}
-		if !s.s.Hole(lo) && s.s.Flags(lo)&ring.FlagSystem != 0 {
-			return lo
-		}
-	}
-	return hi
 }
 
 // removedBefore reports whether the message right before the one at pos was deleted or purged.

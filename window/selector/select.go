@@ -15,7 +15,8 @@ import (
 //
 // An exchange is a user message and all that answers it. A step is reasoning, tool calls and all
 // their results. What goes first: older exchanges, then older steps of the exchange under way, then
-// the summary, then the system messages. The newest user message and the newest step always stay.
+// the summary, then the system messages. The newest user message and the newest step always stay,
+// and with them the messages that have changed the tools.
 //
 // The cut holds still while messages arrive, because a provider's prompt cache needs equal
 // beginnings (grid.go).
@@ -99,7 +100,8 @@ type keeping struct {
 	pins   []int      // positions that keep_first pins
 	// toolChanges are the positions of messages that add or remove tools, the newest first.
 	toolChanges []int
-	tail        int // where the messages begin that are served up to the end
+	fixedTools  []int // those before Selection.fixed, the oldest first
+	tail        int   // where the messages begin that are served up to the end
 
 	gap     int // the first position that is served differently than when it was appended
 	changed int // the first position that was appended since the window last changed its start
@@ -267,7 +269,9 @@ func (s *Selection) choose(w ring.Window, ceiling uint64) {
 	if ceiling == 0 || w.Used+s.ahead <= ceiling {
 		s.Room = ceiling - w.Used // huge without a ceiling
 		s.keep(0, s.fixed)
-		s.keep(s.firstUser(s.fixed, n), n)
+		first := s.firstUser(s.fixed, n)
+		s.keepToolChangesIn(s.fixed, first)
+		s.keep(first, n)
 	} else {
 		s.chooseCut(ceiling)
 	}
@@ -293,9 +297,9 @@ func (s *Selection) chooseCut(ceiling uint64) {
 		least += s.sum(user, user+1)
 	}
 	lead, summary := s.sum(0, s.lead), s.sum(s.lead, s.fixed)
-	least += s.findPins(user, step, ceiling-min(least+lead, ceiling))
-	// Changes of tools never displace the summary.
 	least += s.findToolChanges(step, ceiling, ceiling-min(least+lead+summary, ceiling))
+	summaryTools := s.findFixedToolChanges(s.lead)
+	least += s.findPins(user, step, ceiling-min(least+lead+summaryTools, ceiling))
 	state := s.compaction(step)
 	if state >= 0 && s.compaction(n) != state {
 		state = -1 // the newest step has a newer one
@@ -305,7 +309,7 @@ func (s *Selection) chooseCut(ceiling uint64) {
 		if least+lead+summary <= ceiling && c.start <= state {
 			state = -1
 		} else {
-			summary = s.sum(state, state+1)
+			summary = s.sum(state, state+1) + summaryTools
 		}
 	}
 
@@ -315,11 +319,15 @@ func (s *Selection) chooseCut(ceiling uint64) {
 		s.keepMerged(s.cutOnGrid(ceiling, lead+summary, s.fixed, user, step), -1)
 	case least+lead+summary <= ceiling:
 		s.keep(0, s.lead)
+		s.keepFixedToolChanges()
 		s.keepMerged(s.cutOnGrid(ceiling, lead+summary, state+1, user, step), state)
-	case least+lead <= ceiling:
+	case least+lead+summaryTools <= ceiling:
 		s.keep(0, s.lead)
+		s.keepFixedToolChanges()
 		s.keepLeast(user, step)
 	default:
+		least += s.findFixedToolChanges(0)
+		s.keepFixedToolChanges()
 		s.keepLeast(user, step)
 		if least > ceiling {
 			s.Needed = least
