@@ -120,7 +120,8 @@ func writeChatAssistant(w *writer, t *turn) {
 	if len(calls) > 0 {
 		list = jsonArray(calls)
 	}
-	w.message(withExtras(jsonObject("role", "assistant", "content", content, "tool_calls", list), t))
+	reply := jsonObject("role", "assistant", "content", content, "reasoning_content", t.reasoningContent(), "tool_calls", list)
+	w.message(withExtras(reply, t))
 }
 
 // chatCall returns an element of "tool_calls".

@@ -103,6 +103,16 @@ func (m *Message) PartType(i int) string {
 	return cmp.Or(plain(m.TypeOf(i)), kindNames[p.Kind])
 }
 
+// losesSignature reports whether a call or a text is sent without the signature that Gemini gave
+// it. Google does not say that one of generateContent is valid in the Interactions API.
+func (c *conversation) losesSignature(p *Piece) bool {
+	if p.Owner != Gemini || len(p.Signature) == 0 || isMember(p.Signature, unsigned) {
+		return false
+	}
+	to := c.to.shape
+	return to != Gemini && to != AISDK && to != AISDKModel && !p.from.native
+}
+
 // omissions returns what the arranged turns lack, nil unless c.explain is set.
 func (c *conversation) omissions() (all []Omission) {
 	if !c.explain {
@@ -112,13 +122,15 @@ func (c *conversation) omissions() (all []Omission) {
 	for _, t := range append([]*turn{{pieces: c.system}}, c.turns...) {
 		asStored := t.asStored()
 		for _, p := range t.pieces {
-			encoded := p.Kind == KindMedia || p.Kind == KindReasoning || p.Kind == KindOther
+			encoded := p.Kind == KindMedia || p.Kind == KindReasoning && !p.inField || p.Kind == KindOther
 			sent[p], sent[p.done] = asStored || !encoded || c.to.part(p) != nil, true
 		}
 	}
 	for _, from := range c.stored {
 		for i := range from.pieces {
 			switch p := &from.pieces[i]; {
+			case sent[p] && c.losesSignature(p):
+				from.lost = append(from.lost, Omission{Part: p.part, Type: "thought_signature", Reason: NotConverted})
 			case sent[p]:
 			case p.Kind == KindCall, p.Kind == KindResult:
 				from.lose(p.part, Incomplete)

@@ -24,6 +24,7 @@ func (c *conversation) restoreReasoning(from *stored) {
 		}
 	}
 	if !m.langChain {
+		c.restoreReasoningContent(from)
 		return
 	}
 	restoreStandardBlocks(from)
@@ -40,6 +41,38 @@ func (c *conversation) restoreReasoning(from *stored) {
 	if item := member(extra, "reasoning"); !jsonscan.IsEmpty(item) {
 		c.restoreReasoningItems(from, "reasoning", [][]byte{item})
 	}
+}
+
+// restoreReasoningContent returns the AI SDK's readable reasoning to "reasoning_content". The SDK
+// notes no provider in such a part. DeepSeek rejects a tool loop in which a reply lacks the field,
+// so the other steps of the message get an empty one.
+func (c *conversation) restoreReasoningContent(from *stored) {
+	if c.to.shape != Chat || c.to.name != "" {
+		return
+	}
+	for i := range from.pieces {
+		p := &from.pieces[i]
+		if p.Kind != KindReasoning || p.Shape != AISDK && p.Shape != AISDKModel || len(p.Signature) > 0 {
+			continue
+		}
+		if len(p.Meta) == 0 || jsonscan.IsEmpty(p.Meta) || member(p.Meta, "deepseek") != nil {
+			p.inField, from.extras = true, []byte(`{"reasoning_content":""}`)
+		}
+	}
+}
+
+// reasoningContent returns the "reasoning_content" that the pieces of a reply make, nil for none.
+func (t *turn) reasoningContent() []byte {
+	var texts [][]byte
+	for _, p := range t.pieces {
+		if p.inField {
+			texts = append(texts, orEmpty(p.Text))
+		}
+	}
+	if len(texts) == 0 {
+		return nil
+	}
+	return joined(texts, "")
 }
 
 // restoreReasoningItems puts OpenAI's encrypted reasoning, which a field has, before the reply. The
