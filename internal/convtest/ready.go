@@ -369,7 +369,7 @@ func (r *ready) model(m object) {
 		case "tool-approval-response":
 			r.want(slices.Contains(r.approvals, str(p, "approvalId")), "no request for %v", p)
 		default:
-			r.want(slices.Contains([]string{"image", "file", "reasoning"}, typ), "part %v", p)
+			r.want(slices.Contains([]string{"image", "file", "reasoning", "custom"}, typ), "part %v", p)
 		}
 	})
 }

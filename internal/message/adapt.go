@@ -5,7 +5,7 @@ import "slices"
 // adapt corrects the pieces of the message at hand where the format cannot say what they mean, or
 // its provider is known to reject them.
 func (c *conversation) adapt(from *stored) {
-	m := c.m
+	c.noteCompaction(from)
 	for i := range from.pieces {
 		p := &from.pieces[i]
 		if p.Kind == KindCall || p.Kind == KindResult || p.Kind == KindOther {
@@ -22,9 +22,6 @@ func (c *conversation) adapt(from *stored) {
 		c.keepSpeaker(from)
 		c.escapeUserText(from)
 		c.markImitation(from)
-	}
-	if m.Has(KindCompaction) {
-		c.noteCompaction(from)
 	}
 }
 

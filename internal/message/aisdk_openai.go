@@ -72,3 +72,17 @@ func (m *Message) reasoningItem(i int) (item []byte, parts int) {
 	}
 	return jsonObject("type", "reasoning", "summary", jsonArray(summary), "encrypted_content", sealed), parts
 }
+
+// compactionItem returns the item of Responses that the AI SDK has stored as part i, nil if that is
+// no compaction of OpenAI's.
+func (m *Message) compactionItem(i int) []byte {
+	if m.Role != RoleAssistant || m.Parts[i].Kind != KindOther || !isMember(m.partField(i, "kind"), "openai.compaction") {
+		return nil
+	}
+	meta := openAIMetadata(m.Parts[i].Raw.Of(m.b))
+	sealed := text(meta, "encryptedContent")
+	if sealed == nil {
+		return nil
+	}
+	return jsonObject("type", "compaction", "id", text(meta, "itemId"), "encrypted_content", sealed)
+}

@@ -10,7 +10,30 @@ import "slices"
 // compaction that has failed.
 func (m *Message) ReplacesEarlier(i int) bool {
 	p := &m.Parts[i]
+	if p.Kind == KindText {
+		return m.compactionMetadata(i) != nil
+	}
 	return p.Kind == KindCompaction && m.inContent(p) && text(p.Raw.Of(m.b), "content") != nil
+}
+
+// compactionMetadata returns the metadata of text i if that is how the AI SDK stores a compaction
+// block, else nil.
+func (m *Message) compactionMetadata(i int) []byte {
+	p := &m.Parts[i]
+	if m.Role != RoleAssistant || p.Empty || !m.inContent(p) {
+		return nil
+	}
+	for _, name := range [...]string{"providerOptions", "providerMetadata"} {
+		if meta := m.partField(i, name); meta != nil && hasType(member(meta, "anthropic"), "compaction") {
+			return meta
+		}
+	}
+	return nil
+}
+
+// isAISDKCompaction reports whether part i is how the AI SDK stores a provider's compaction.
+func (m *Message) isAISDKCompaction(i int) bool {
+	return m.Parts[i].Kind == KindText && m.ReplacesEarlier(i) || m.compactionItem(i) != nil
 }
 
 // IsSignedCompaction reports whether the message is a signed compaction block and nothing else.
@@ -26,6 +49,10 @@ func (c *conversation) noteCompaction(from *stored) {
 			continue
 		}
 		p.compacts, c.compacted = true, from
+		if c.m.Parts[p.part].Kind == KindText {
+			c.restoreCompaction(p, c.m.compactionMetadata(p.part))
+			continue
+		}
 		// A summary may have been stored as a system message, where Claude rejects the block.
 		if from.role == RoleSystem {
 			from.role, from.fits = RoleAssistant, false
@@ -35,6 +62,21 @@ func (c *conversation) noteCompaction(from *stored) {
 		if p.Kind == KindOther && len(clean) < len(p.Raw) {
 			p.Raw, from.fits = clean, false
 		}
+	}
+}
+
+// restoreCompaction converts a text of the AI SDK that its metadata marks as a compaction block.
+func (c *conversation) restoreCompaction(p *Piece, meta []byte) {
+	switch c.to.shape {
+	case AISDK, AISDKModel:
+		p.Meta = meta
+	case Anthropic:
+		block := member(meta, "anthropic")
+		p.Raw = jsonObject("type", "compaction", "content", p.Text, "signature", text(block, "signature"),
+			"encrypted_content", text(block, "encrypted_content", "encryptedContent"))
+		p.Kind, p.Shape, p.from.fits = KindOther, Anthropic, false
+	default:
+		p.Raw, p.from.fits = nil, false
 	}
 }
 

@@ -17,6 +17,11 @@ func (c *conversation) decode(from *stored) {
 				i += parts - 1
 				continue
 			}
+			if item := c.m.compactionItem(i); item != nil {
+				all = append(all, Piece{Kind: KindOther, Shape: Responses, Raw: item, from: from, index: n, part: i})
+				from.fits = false
+				continue
+			}
 		}
 		if all = c.decodePart(all, i, from); len(all) == n {
 			from.lose(i, NotConverted)

@@ -17,6 +17,10 @@ func (m *Message) refine() {
 			p.Shape, m.Shape = Anthropic, Anthropic
 		case p.Kind == KindOther && m.inContent(p) && isMember(m.partField(i, "type"), "reasoning_content"):
 			p.Kind, p.Shape = KindReasoning, Bedrock // as LangChain stores it
+		case p.Shape == Any && m.list == "parts" && m.compactionItem(i) != nil:
+			p.Shape = AISDK
+		case p.Shape == Any && m.compactionItem(i) != nil:
+			p.Shape = AISDKModel
 		}
 	}
 	extra := m.langChainExtra()

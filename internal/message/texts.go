@@ -70,6 +70,9 @@ func (c *conversation) joinSentences(from *stored) {
 		if last.Kind != KindText || p.Kind != KindText || last.Shape == Responses || p.Shape == Responses {
 			return false
 		}
+		if last.compacts || p.compacts {
+			return false
+		}
 		return split || bytes.HasSuffix(last.Text, []byte(` "`)) || bytes.HasPrefix(p.Text, []byte(`" `))
 	}
 	all, n := from.pieces, 0

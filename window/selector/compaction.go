@@ -48,8 +48,8 @@ func hasCompaction(h *ring.Head) bool {
 // replacesEarlier reports whether the message at pos has a compaction block of Claude.
 func (s *Selection) replacesEarlier(pos int) bool {
 	json := s.s.JSON(pos)
-	// OpenAI's item is large, and has no such field.
-	if !bytes.Contains(json, []byte(`"content"`)) {
+	// OpenAI's item is large, and has neither field.
+	if !bytes.Contains(json, []byte(`"content"`)) && !bytes.Contains(json, []byte(`"parts"`)) {
 		return false
 	}
 	for i := range s.partsOf(json) {

@@ -36,7 +36,7 @@ func FactsOf(m *message.Message) uint16 {
 			results = true
 		case p.Kind == message.KindReasoning:
 			thoughts++
-		case p.Kind == message.KindCompaction:
+		case p.Kind == message.KindCompaction, p.Kind == message.KindText && m.ReplacesEarlier(i):
 			flags |= ring.FlagCompaction
 		case p.Kind == message.KindMarker:
 			continue
