@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/internal/unusual"
 	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard/state"
@@ -29,9 +31,6 @@ type twins struct {
 	skipped     bool // the policy has been skip_parts
 	lostStart   bool // a summary has come while version 3 or the tally lacked the start
 	copies      int
-
-	compacted bool            // a message has had a compaction block of Claude
-	steps     map[string]bool // the seqs of messages with calls, results, reasoning or empty texts
 }
 
 var times = regexp.MustCompile(`,"inserted_at":"[^"]*"`)
@@ -94,40 +93,95 @@ func (p *twins) observe() {
 		msg := now.HeadMsg(seq)
 		steps := msg.Flags&(ring.FlagToolCall|ring.FlagToolResult|ring.FlagFollows) != 0
 		p.tools = p.tools || steps || bytes.Contains(msg.JSON, []byte(`"toolCallId"`))
-		p.compacted = p.compacted || isClaudesCompaction(msg)
-		if p.steps == nil {
-			p.steps = map[string]bool{}
-		}
-		if steps || msg.Flags&(ring.FlagThought|ring.FlagItem|ring.FlagEmpty) != 0 {
-			p.steps[fmt.Sprint(seq)] = true
-		}
 	}
-	p.compacted = p.compacted || slices.ContainsFunc(now.Ext.Head.SummaryMsgs(), isClaudesCompaction)
 	p.reshortened = p.reshortened || policy.MaxResult != p.maxResult
 	p.maxResult = policy.MaxResult
 }
 
-func isClaudesCompaction(msg ring.HeadMsg) bool {
-	return msg.Flags&ring.FlagCompaction != 0 && bytes.Contains(msg.JSON, []byte(`"content"`))
+// hasClaudesCompaction reports whether such a block is in the summary of v, or after it.
+func hasClaudesCompaction(v *state.View) bool {
+	isBlock := func(msg ring.HeadMsg) bool {
+		return msg.Flags&ring.FlagCompaction != 0 && bytes.Contains(msg.JSON, []byte(`"content"`))
+	}
+	edits := v.Ext.Edits
+	for place := edits.Down(v.Last); place >= v.Ext.Origin(); place = edits.Down(place - 1) {
+		if isBlock(v.HeadMsg(edits.Shown(place))) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(v.Ext.Head.SummaryMsgs(), isBlock)
 }
 
-// differInSteps reports whether two windows differ only in p.steps. Version 4 keeps later results
-// of a tool, and drops the calls that a retry has repeated or abandoned.
-func (p *twins) differInSteps(a, b []byte) bool {
-	others := func(window []byte) []byte {
-		var all []json.RawMessage
-		if json.Unmarshal(window, &all) != nil {
-			return window // a status
-		}
-		var rest []byte
-		for _, m := range all {
-			if seq := seqs(m); len(seq) == 0 || !p.steps[seq[0]] {
-				rest = append(rest, m...)
+// substance is what the corrections among tool steps must leave of a window. Version 4 drops the
+// calls that a retry has repeated or abandoned, with their reasoning, keeps later results of a
+// tool, and moves a space between two texts to the first.
+type substance struct {
+	content  []string        // texts, files, and calls that hold their result, sorted
+	finished map[uint64]bool // the ids of calls with a result
+	unnamed  bool            // a part has no id, so a dropped call changes the pairs
+	calls    []string        // the seq and the id of each call
+	waiting  []string        // those of the last message
+}
+
+func substanceOf(window []byte) substance {
+	s := substance{finished: map[uint64]bool{}}
+	var all []json.RawMessage
+	if json.Unmarshal(window, &all) != nil {
+		s.content = []string{string(window)} // a status
+	}
+	called := map[uint64]bool{}
+	for _, raw := range all {
+		var m message.Message
+		_ = m.Read(raw) // it is valid JSON
+		earlier := len(s.calls)
+		for i, p := range m.Parts {
+			switch {
+			case p.Empty, p.Kind == message.KindMarker, p.Kind == message.KindReasoning, m.IsApproval(i):
+			case p.Kind == message.KindCall, p.Open:
+				called[p.ID] = true
+				s.calls = append(s.calls, fmt.Sprint(seqs(raw), p.ID))
+				s.unnamed = s.unnamed || p.ID == 0
+			case p.Kind == message.KindResult:
+				s.finished[p.ID] = called[p.ID]
+				s.unnamed = s.unnamed || p.ID == 0
+			case p.Kind == message.KindText && !p.Text.None():
+				s.content = append(s.content, strings.TrimSpace(jsonscan.String(p.Text.Of(raw))))
+			default:
+				s.content = append(s.content, string(p.Raw.Of(raw)))
 			}
 		}
-		return rest
+		s.waiting = s.calls[earlier:]
 	}
-	return bytes.Equal(others(a), others(b))
+	slices.Sort(s.content)
+	return s
+}
+
+// keepsSubstance reports whether got differs from want, a window of version 3, in nothing else.
+func keepsSubstance(got, want []byte) bool {
+	now, before := substanceOf(got), substanceOf(want)
+	for id, finished := range before.finished {
+		if finished && !now.finished[id] && !before.unnamed {
+			return false
+		}
+	}
+	for _, call := range before.waiting {
+		if !slices.Contains(now.calls, call) {
+			return false
+		}
+	}
+	return slices.Equal(now.content, before.content) && slices.Equal(plainQuestions(got), plainQuestions(want))
+}
+
+// plainQuestions returns the seqs of the user messages that are one string, which keep their order.
+func plainQuestions(window []byte) (list []string) {
+	for _, raw := range jsonscan.List(window) {
+		var m message.Message
+		_ = m.Read(raw) // it is valid JSON
+		if m.Begins && len(m.Parts) == 1 && m.Parts[0].Raw == m.Content {
+			list = append(list, seqs(raw)...)
+		}
+	}
+	return list
 }
 
 // correction returns why a read with this query may differ, or "".
@@ -145,7 +199,7 @@ func (p *twins) correction(query string) string {
 		return "max_tool_result_tokens has changed"
 	case endsInStep(&before), resumes(&now, read(p.now, "c", "?budget_tokens=9000000000000000")):
 		return "a summary ends inside a step"
-	case p.compacted:
+	case hasClaudesCompaction(&now):
 		return "Claude's compaction block replaces earlier messages"
 	case lostCompaction(&before):
 		return "a provider's compaction returns"
@@ -209,6 +263,31 @@ func (p *twins) pathFree(query string) []byte {
 	return read(p.before, id, query)
 }
 
+// keepsFirstReplies reports whether got is want plus the replies before the first question. Version
+// 3 drops these from a window that it has cut, even if an edit has since removed all that was cut.
+func (p *twins) keepsFirstReplies(query string, got, want []byte) bool {
+	_, before, _ := p.views()
+	explain := "?explain=true&" + strings.TrimPrefix(query, "?")
+	_, explained := p.now.Send(unusual.Request{Method: http.MethodGet, Path: "/v1/contexts/c/context" + explain})
+	var all []json.RawMessage
+	if !before.Ext.Trimmed(before.LiveFrom) || cutReason.Match(explained) || json.Unmarshal(got, &all) != nil {
+		return false
+	}
+	var rest [][]byte
+	asked := false
+	for _, raw := range all {
+		var m message.Message
+		_ = m.Read(raw) // it is valid JSON
+		asked = asked || m.Begins
+		if asked || m.Role == message.RoleSystem {
+			rest = append(rest, raw)
+		}
+	}
+	return bytes.Equal(jsonscan.AppendList(nil, rest), want)
+}
+
+var cutReason = regexp.MustCompile(`"reason":"(budget|policy)"`)
+
 // TestWindowsOfVersion3 compares the messages of windows with those that version 3 serves.
 func TestWindowsOfVersion3(t *testing.T) {
 	t.Parallel()
@@ -230,10 +309,13 @@ func TestWindowsOfVersion3(t *testing.T) {
 			if !bytes.Equal(got, want) {
 				why = p.correction(query)
 			}
-			if why == "" && p.differInSteps(got, want) {
+			if why == "" && keepsSubstance(got, want) {
 				why = "repeated calls and later results"
 			}
-			if why == "" && p.differInSteps(got, p.pathFree(query)) {
+			if why == "" && p.keepsFirstReplies(query, got, want) {
+				why = "version 3 has kept a cut from before an edit"
+			}
+			if why == "" && keepsSubstance(got, p.pathFree(query)) {
 				why = "version 3 has depended on the path"
 				// The logs have different lengths now, and so claims get other ids.
 				p.diverged = true
