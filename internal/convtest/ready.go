@@ -360,7 +360,9 @@ func (r *ready) model(m object) {
 		case "text":
 			r.text(p["text"])
 		case "tool-call":
-			r.call(str(p, "toolCallId"), str(p, "toolName"), p["input"])
+			if p["providerExecuted"] != true {
+				r.call(str(p, "toolCallId"), str(p, "toolName"), p["input"])
+			}
 		case "tool-result":
 			r.want(m["role"] == "tool" && str(p, "toolName") != "" && p["output"].(object)["type"] != nil, "result %v", p)
 			r.result(str(p, "toolCallId"))

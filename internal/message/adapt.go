@@ -96,6 +96,9 @@ func isPreliminary(shape Shape, part []byte) bool {
 
 // isDenial reports whether a failed result says that its call was not allowed to run.
 func isDenial(part []byte) bool {
+	if nested := member(part, "toolInvocation"); nested != nil { // Mastra
+		part = nested
+	}
 	return isMember(text(part, "state"), "output-denied") || hasType(member(part, "output"), "execution-denied") ||
 		isMember(text(part, "status"), "denied", "rejected")
 }

@@ -72,12 +72,9 @@ func decodeAnthropic(m *Message, p *Part) []Piece {
 	typ := plain(member(raw, "type"))
 	switch {
 	case typ == "tool_use":
-		return []Piece{{Kind: KindCall, ID: p.IDRaw.Of(m.b), Name: text(raw, "name"), Value: member(raw, "input")}}
+		return []Piece{decodeAnthropicCall(m, p)}
 	case typ == "tool_result":
-		return []Piece{{
-			Kind: KindResult, ID: p.IDRaw.Of(m.b), Failed: reportsFailure(raw),
-			Output: outputOf(member(raw, "content"), anyOutput),
-		}}
+		return []Piece{decodeAnthropicResult(m, p)}
 	case typ == "thinking":
 		return []Piece{{Kind: KindReasoning, Text: said(raw, "thinking"), Signature: text(raw, "signature"), Owner: Anthropic}}
 	case typ == "redacted_thinking":
@@ -93,6 +90,37 @@ func decodeAnthropic(m *Message, p *Part) []Piece {
 		return textOf(member(member(raw, "source"), "content")) // a document of text blocks
 	}
 	return nil // what runs at Anthropic
+}
+
+func decodeAnthropicCall(m *Message, p *Part) Piece {
+	raw := p.Raw.Of(m.b)
+	return Piece{Kind: KindCall, ID: p.IDRaw.Of(m.b), Name: text(raw, "name"), Value: member(raw, "input")}
+}
+
+func decodeAnthropicResult(m *Message, p *Part) Piece {
+	raw := p.Raw.Of(m.b)
+	return Piece{Kind: KindResult, ID: p.IDRaw.Of(m.b), Failed: reportsFailure(raw), Output: outputOf(member(raw, "content"), anyOutput)}
+}
+
+// failedMCPCalls returns the ids of the MCP calls in the reply at hand that have failed at
+// Anthropic. Other formats leave out what ran there, but without these the reply would read as a
+// success.
+func (c *conversation) failedMCPCalls() (ids map[uint64]bool) {
+	m := c.m
+	if c.to.shape == Anthropic || m.Shape != Anthropic || m.Role != RoleAssistant {
+		return nil
+	}
+	for i := range m.Parts {
+		p := &m.Parts[i]
+		if p.Kind != KindResult || p.ID == 0 || !isMember(m.TypeOf(i), "mcp_tool_result") || !reportsFailure(p.Raw.Of(m.b)) {
+			continue
+		}
+		if ids == nil {
+			ids = map[uint64]bool{}
+		}
+		ids[p.ID] = true
+	}
+	return ids
 }
 
 // anthropicFile reads a block with a file, nil if it has none that other providers can read.

@@ -1,6 +1,8 @@
 package message
 
 import (
+	"bytes"
+	"cmp"
 	"math"
 	"slices"
 )
@@ -23,9 +25,10 @@ func (m *Message) Approval(i int) Approval {
 	p := &m.Parts[i]
 	raw := p.Raw.Of(m.b)
 	switch {
-	case p.Shape == AISDK && p.Open:
-		approval := member(raw, "approval")
-		denied := isMember(text(raw, "state"), "approval-responded") && isFalse(approval, "approved")
+	case p.Shape == AISDK && p.Kind == KindCallResult:
+		call := m.uiCall(p).Of(m.b)
+		approval := member(call, "approval")
+		denied := isMember(text(call, "state"), "approval-responded") && isFalse(approval, "approved")
 		return Approval{ID: hashID(text(approval, "id")), Call: p.ID, Denied: denied}
 	case p.Kind == KindOther && m.IsApproval(i):
 		a := Approval{ID: hashID(text(raw, "approvalId"))}
@@ -43,15 +46,21 @@ func (m *Message) Approval(i int) Approval {
 	return Approval{}
 }
 
+// uiCall returns the object with the state of a call in a UIMessage. Mastra nests it in the part.
+func (m *Message) uiCall(p *Part) Span { return cmp.Or(m.toolInvocation(p), p.Raw) }
+
 func isFalse(v []byte, name string) bool { return string(member(v, name)) == "false" }
 
 // withDenialsSettled returns the UIMessage at hand with its denied calls in the state
 // "output-denied", nil if it needs no change.
 func (c *conversation) withDenialsSettled(from *stored) (out []byte) {
 	m, done := c.m, 0
+	if !m.Has(KindCallResult) || !bytes.Contains(m.b, []byte("approval-responded")) {
+		return nil
+	}
 	for i := range m.Parts {
 		p := &m.Parts[i]
-		if !p.Open || p.Raw.From < done || !m.Approval(i).Denied {
+		if p.Kind != KindCallResult || p.Raw.From < done || !m.Approval(i).Denied {
 			continue
 		}
 		if c.to.shape == AISDK || c.to.shape == AISDKModel {
@@ -60,7 +69,7 @@ func (c *conversation) withDenialsSettled(from *stored) (out []byte) {
 				return nil // the AI SDK settles these when it is called
 			}
 		}
-		state := Lookup(m.b, p.Raw, "state")
+		state := Lookup(m.b, m.uiCall(p), "state")
 		out = append(append(out, m.b[done:state.From]...), `"output-denied"`...)
 		done = state.To
 	}

@@ -215,7 +215,14 @@ func (c *conversation) addPieces(role Role, pieces []Piece, from *stored) {
 func (c *conversation) addAside(p *Piece) {
 	if c.to.loose {
 		c.begin(&turn{role: RoleTool, pieces: []*Piece{p}})
-	} else if c.asked != nil {
+		return
+	}
+	// The call of a tool that runs at the provider is no KindCall, but may need an approval too.
+	isRequest := func(p *Piece) bool { return hasType(p.Raw, "tool-approval-request") }
+	if c.asked == nil && c.step != nil && slices.ContainsFunc(c.step.pieces, isRequest) {
+		c.asked = c.step
+	}
+	if c.asked != nil {
 		c.asked.aside, c.step = append(c.asked.aside, p), nil
 	}
 }

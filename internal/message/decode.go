@@ -9,8 +9,18 @@ func (c *conversation) decode(from *stored) {
 		from.fits, from.native = false, false // a step looks like an item of Responses
 	}
 	all := make([]Piece, 0, len(c.m.Parts))
+	failed := c.failedMCPCalls()
 	for i := 0; i < len(c.m.Parts); i++ {
 		n := len(all)
+		if part := &c.m.Parts[i]; failed[part.ID] {
+			p := decodeAnthropicCall(c.m, part)
+			if part.Kind == KindResult {
+				p = decodeAnthropicResult(c.m, part)
+			}
+			p.Shape, p.from, p.index, p.part = Anthropic, from, n, i
+			all, from.fits = append(all, p), false
+			continue
+		}
 		if c.to.shape == Responses {
 			if item, parts := c.m.reasoningItem(i); item != nil {
 				all = append(all, Piece{Kind: KindReasoning, Shape: Responses, Owner: Responses, Raw: item, from: from, index: n, part: i})
