@@ -77,7 +77,7 @@ func (w *Window) Build(v *state.View, history state.History, r *Request) error {
 	w.selected.rendered = r.Render.Format != ""
 	w.selected.keepsTools = !r.Claim && message.CarriesToolChanges(r.Render.Format)
 	w.selected.unstored = r.Turn.Unstored
-	m := borrowMemo(v)
+	m := borrowMemo(v, w.selected.keepsTools)
 	if m == nil {
 		return w.selectFor(r)
 	}

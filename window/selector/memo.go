@@ -1,6 +1,10 @@
 package selector
 
-import "unsafe"
+import (
+	"unsafe"
+
+	"github.com/fastpaca/context-store/ring"
+)
 
 // Memo keeps the expensive results for one context from one read to the next: rewritten messages,
 // the outlines before a cut, and which messages need no cleaning. Each follows from its key, so a
@@ -13,6 +17,8 @@ type Memo struct {
 	read    uint64 // counts the calls of EndRead
 	last    uint64 // see BeginRead
 	used    int    // entries that the current read has used
+	// noSystem are seqs that are known to have no system message.
+	noSystem ring.Range
 }
 
 // memoKey names a result.
@@ -93,6 +99,24 @@ func (m *Memo) put(key memoKey, newest uint64, e memoEntry) {
 	m.entries[key] = kept
 	m.bytes += e.size()
 	m.used++
+}
+
+// nextSystem returns the first seq in [from, to] with a system message. Most conversations have
+// none after their start, and then a read searches only the messages that are new.
+func (m *Memo) nextSystem(t *ring.Tail, from, to uint64) (seq uint64, ok bool) {
+	if m == nil {
+		return t.NextOther(from, to, ring.FlagSystem, 0)
+	}
+	known := &m.noSystem
+	if from < known.From || from > known.To+1 {
+		*known = ring.Range{From: from, To: from - 1}
+	}
+	seq, ok = t.NextOther(known.To+1, to, ring.FlagSystem, 0)
+	if ok {
+		to = seq - 1
+	}
+	known.To = max(known.To, min(to, m.last))
+	return seq, ok
 }
 
 // BeginRead prepares for a read. Messages after seq last are not stored yet, so that others may get

@@ -169,7 +169,7 @@ func (s *Selection) nextSystem(lo, hi int) int {
 	for lo = s.s.Up(lo); lo < hi; lo = s.s.Up(lo + 1) {
 		if lo >= len(s.s.Head) && s.s.At(lo) == s.s.Seq(lo) {
 			end := s.s.Run(lo, hi)
-			seq, ok := s.s.Tail.NextOther(s.s.Seq(lo), s.s.Seq(end)-1, ring.FlagSystem, 0)
+			seq, ok := s.opt.Memo.nextSystem(&s.s.Tail, s.s.Seq(lo), s.s.Seq(end)-1)
 			if !ok {
 				lo = end - 1
 				continue
