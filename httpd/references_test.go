@@ -45,6 +45,17 @@ func TestSummaryKeepsAddedTools(t *testing.T) {
 			require.Equal(t, []string{"first", "order", "ship"}, tools())
 			summarize(12, say("user", "Summary.")+","+fmt.Sprintf(change, "own"))
 			require.Equal(t, []string{"first", "own"}, tools(), "the author of the summary has chosen")
+
+			k.add(10, say("user", "Go on."), fmt.Sprintf(change, "late"), say("assistant", "Now I can."))
+			for range 2 {
+				k.post("/compact", `{"replacement":[`+say("user", "Summary.")+`]}`, 200)
+				require.Equal(t, []string{"first", "own", "late"}, tools())
+			}
+			k.post("/messages/purge?seq=1", "", 202)
+			require.Equal(t, []string{"own", "late"}, tools())
+			k.post("/compact", `{"replacement":[]}`, 200)
+			k.add(10, say("user", "A new chat."))
+			require.Empty(t, tools())
 		})
 	}
 }

@@ -11,20 +11,22 @@ import (
 )
 
 // rewrite carries out a compaction or a summary, which w.parser has read from text, and answers it.
-// A nil key means that the client sent none. more are stored after the client's messages.
+// A nil key means that the client sent none. before and after are stored around the client's
+// messages.
 func (s *Server) rewrite(
-	ctx *fasthttp.RequestCtx, w *work, text, key []byte, begin func([]byte, state.AppendHeader) []byte, more ...state.Message,
+	ctx *fasthttp.RequestCtx, w *work, text, key []byte, begin func([]byte, state.AppendHeader) []byte,
+	before, after []state.Message,
 ) {
 	h := state.AppendHeader{ID: w.id}
 	if key != nil {
 		h.HasKey, h.Key, h.BodyHash = true, hash16(key), hash16(text)
 	}
 	r := shard.AcquireRequest()
-	r.Cmd = w.parser.AppendCommand(r.Cmd[:0], begin, h)
-	for i := range more {
-		r.Cmd = state.AppendMessage(r.Cmd, &more[i])
-	}
-	state.SetCount(r.Cmd, w.parser.Len()+len(more))
+	r.Cmd = w.parser.AppendCommand(r.Cmd[:0], func(dst []byte, h state.AppendHeader) []byte {
+		return appendToCommand(begin(dst, h), before)
+	}, h)
+	r.Cmd = appendToCommand(r.Cmd, after)
+	state.SetCount(r.Cmd, len(before)+w.parser.Len()+len(after))
 	if s.do(ctx, w, r) {
 		dst := appendVersion(append(beginBody(ctx, fasthttp.StatusOK), '{'), &r.Result)
 		if r.Result.Deduplicated {
@@ -33,6 +35,13 @@ func (s *Server) rewrite(
 		endBody(ctx, append(dst, '}'))
 	}
 	shard.ReleaseRequest(r)
+}
+
+func appendToCommand(cmd []byte, messages []state.Message) []byte {
+	for i := range messages {
+		cmd = state.AppendMessage(cmd, &messages[i])
+	}
+	return cmd
 }
 
 // serveSummary answers POST /v1/contexts/{id}/summaries.
@@ -60,7 +69,7 @@ func (s *Server) serveSummary(ctx *fasthttp.RequestCtx, w *work) {
 	s.rewrite(ctx, w, text, key, func(dst []byte, h state.AppendHeader) []byte {
 		h.Start = start
 		return state.BeginSummarize(dst, h)
-	}, toolChanges(w)...)
+	}, nil, toolChanges(w))
 }
 
 // toolChanges returns window.ToolChanges for the summary in w.parser. missingStart has read w.view.
@@ -68,11 +77,16 @@ func toolChanges(w *work) []state.Message {
 	if w.rules < state.RulesTally {
 		return nil
 	}
-	summary := make([]state.Message, w.parser.Len())
-	for i := range summary {
-		summary[i] = w.parser.Message(i)
+	return window.ToolChanges(&w.view, w.parser.ThroughSeq(), parsedMessages(w))
+}
+
+// parsedMessages returns the messages in w.parser.
+func parsedMessages(w *work) []state.Message {
+	messages := make([]state.Message, w.parser.Len())
+	for i := range messages {
+		messages[i] = w.parser.Message(i)
 	}
-	return window.ToolChanges(&w.view, w.parser.ThroughSeq(), summary)
+	return messages
 }
 
 // missingStart returns state.AppendHeader.Start for a summary. If ok is false the error is written,

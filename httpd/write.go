@@ -3,6 +3,7 @@ package httpd
 import (
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/window"
 	"github.com/valyala/fasthttp"
 )
 
@@ -68,7 +69,16 @@ func (s *Server) serveCompact(ctx *fasthttp.RequestCtx, w *work) {
 	if len(key) == 0 {
 		key = nil
 	}
-	s.rewrite(ctx, w, body, key, state.BeginCompact)
+	var tools []state.Message
+	if w.rules >= state.RulesTally && w.parser.Len() > 0 {
+		if !s.read(ctx, w) {
+			return
+		}
+		if window.MayHaveToolChanges(&w.view) {
+			tools = window.CompactedToolChanges(&w.view, parsedMessages(w))
+		}
+	}
+	s.rewrite(ctx, w, body, key, state.BeginCompact, tools, nil)
 }
 
 // servePut answers PUT /v1/contexts/{id}.

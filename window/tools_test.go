@@ -110,3 +110,16 @@ func TestHugeToolsDoNotBlockAContext(t *testing.T) {
 	require.Empty(t, names)
 	require.False(t, a.OverBudget)
 }
+
+// TestAddedToolsStayInMemory: a replica that keeps as few messages as it may serves them too.
+func TestAddedToolsStayInMemory(t *testing.T) {
+	k := newTalk(t, settings(150, state.Policy{Strategy: state.LastN, Limit: 4}))
+	k.addExchanges(3)
+	k.append(10, fmt.Sprintf(toolAdditions["anthropic"], "a"))
+	for range 20 {
+		k.append(10, `{"role":"user","content":"`+strings.Repeat("x", 20_000)+`"}`, `{"role":"assistant","content":"Done."}`)
+	}
+	spare := k.spare()
+	require.Greater(t, spare.First, uint64(1))
+	require.Contains(t, response(build(t, spare, k.history(new(int)), 0)), "added_a")
+}

@@ -1,6 +1,10 @@
 package state
 
-import "github.com/fastpaca/context-store/ring"
+import (
+	"slices"
+
+	"github.com/fastpaca/context-store/ring"
+)
 
 // History returns the stored JSON of a message wherever it is, valid until the next call. If ok is
 // false it cannot be read.
@@ -24,8 +28,11 @@ func (p *Policy) Reach(ceiling uint64) uint64 {
 func (m *Machine) neededFrom(v *ring.View[Ext]) uint64 {
 	e := v.Ext
 	p := &e.Config.Policy
-	if m.rules.Load() < RulesTally || p.Strategy != Budget || !e.Trimmed(v.LiveFrom) {
+	if m.rules.Load() < RulesTally || p.Strategy == Manual || !e.Trimmed(v.LiveFrom) {
 		return v.LiveFrom
+	}
+	if p.CountsMessages() {
+		return firstCutSystemMessage(v)
 	}
 	s := ring.NewSpan(&v.Tail, ring.Window{LiveFrom: e.Origin(), Edits: e.Edits})
 	reach := p.Reach(e.Room(e.Config.TokenBudget))
@@ -38,6 +45,24 @@ func (m *Machine) neededFrom(v *ring.View[Ext]) uint64 {
 		tokens += leastServed(&s, pos, p)
 	}
 	return min(v.LiveFrom, max(e.Edits.Back(s.Seq(pos)-1, ReachMessages+1), e.Origin()))
+}
+
+// firstCutSystemMessage returns the oldest system message within ReachMessages before the window of
+// which the window has no copy, or else where the window begins. It may have changed the tools, and
+// a read looks for those in memory only.
+func firstCutSystemMessage(v *ring.View[Ext]) uint64 {
+	e := v.Ext
+	from := max(e.Edits.Back(v.LiveFrom-1, ReachMessages), e.Origin(), v.First)
+	for at := e.Edits.Up(from); at < v.LiveFrom; at = e.Edits.Up(at + 1) {
+		seq := e.Edits.Shown(at)
+		if v.Slot(seq).Flags&ring.FlagSystem == 0 {
+			continue
+		}
+		if e.Head == nil || !slices.ContainsFunc(e.Head.Msgs, func(m ring.HeadMsg) bool { return m.Seq == seq }) {
+			return at
+		}
+	}
+	return v.LiveFrom
 }
 
 // leastServed returns about the fewest tokens that a read serves of the message at pos.
