@@ -96,7 +96,7 @@ func (r *turnRow) prepare(a *agent) error {
 		// Other rows have appended since the last round. An application would hold those windows.
 		return s.readAll(r.how)
 	}
-	// In a cluster any node serves a read, but the leader serves a turn, and has rendered nothing yet.
+	// Any node serves a read, but a turn is served by the leader, whose cache may be empty.
 	return s.eachConversation(r.how, func(i int, session peers.Session) error {
 		_, err := session.Turn(contextID(turnPrefix, i), a.step(i, s.steps[i]))
 		s.steps[i]++

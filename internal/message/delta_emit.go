@@ -63,7 +63,7 @@ func (s *script) writeMarked(dst []byte, i int, m *marking) []byte {
 	return dst
 }
 
-// cites reports whether a message may have citations. emit corrects those from the text before them.
+// cites reports whether a message may have citations. To correct those, emit needs the whole text.
 func (p *Plan) cites() bool {
 	for i := range p.outputs {
 		if p.outputs[i].cites {
