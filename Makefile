@@ -16,7 +16,7 @@ FUZZTIME ?= 30s
 
 .DEFAULT_GOAL := help
 .PHONY: help build install dist sdk run clean
-.PHONY: test test-all test-deps precompile check vet-darwin unit race race-clusters race-others sweeps
+.PHONY: test test-all test-deps precompile check vet-darwin unit race race-clusters race-others sweeps untimed
 .PHONY: integration test-archive test-sdk test-browser test-packages e2e sim
 .PHONY: sim-long planted jepsen jepsen-long jepsen-short build-faults build-older jepsen-plant perturb upgrade-all
 .PHONY: archive-outage silence proxies bench bench-quick bench-peers fuzz
@@ -64,7 +64,7 @@ run: build ## build, then serve one node on 127.0.0.1:4000 with its data in priv
 test: check unit ## everything that needs only Go, in about 5 minutes once compiled
 	@$(RUNNER) others
 
-test-all: test race integration e2e sim jepsen-short vet-darwin ## every suite; needs make test-deps
+test-all: test race integration e2e untimed sim jepsen-short vet-darwin ## every suite; needs make test-deps
 
 test-deps: ## install what make test-all needs: Debian packages (as root or by sudo), Python environments, Helm
 	.ci/install-packages
@@ -92,6 +92,7 @@ SDK_PKGS = $(shell $(GO) list ./sdk/... | grep -vE '/sdk/(browser|script|surface
 # Every package runs under the race detector unless it is named here, because it only drives other
 # processes or has no concurrency. `make test`, `make integration` or `make e2e` runs those.
 NO_RACE := /(jepsen|cmd/lint|deploy|sdk)(/|$$)|/(raft|cluster/place|cluster/found|internal/suite/runner)$$
+NO_RACE := $(NO_RACE)|/(httpd/body|bench/chart|bench/hist|internal/(backoff|bitfix|sse|utf))$$
 NO_RACE := $(NO_RACE)|/(window|shard/state/legacy|shard/edit|transfer/chatfile|internal/jsonscan|internal/feature/markdown)$$
 # These run whole clusters in one process. Under the race detector on two cores, they miss their
 # deadlines if more than two packages run at a time. In both lists the longest packages come first,
@@ -99,8 +100,12 @@ NO_RACE := $(NO_RACE)|/(window|shard/state/legacy|shard/edit|transfer/chatfile|i
 RACE_CLUSTERS := ./cluster ./shard ./cmd/fastpaca/node ./archive ./cmd/fastpaca
 RACE_OTHERS = ./httpd ./archive/s3 ./wal ./sdk/transport \
   $(filter-out $(shell $(GO) list $(RACE_CLUSTERS)),$(shell $(GO) list ./... | grep -vE '$(NO_RACE)'))
-# The packages with long tests that run neither in `make test` nor under the race detector.
-SWEEP_PKGS := ./cluster ./cmd/fastpaca/node ./archive/s3 ./cmd/fastpaca
+# $(call callers,Sweep) is a regular expression for the tests that call suite.Sweep, and
+# $(call caller-pkgs,Sweep) lists their packages.
+caller-files = $(shell grep -rlw --include='*_test.go' --exclude-dir=bin 'suite\.$(1)' .)
+caller-pkgs = $(sort $(dir $(caller-files)))
+callers = '^($(shell awk -F '[^A-Za-z0-9_]' '/^func Test/ { name = $$2 } $$2 == "suite" && $$3 == "$(1)" { print name }' \
+  $(caller-files) | paste -s -d '|' -))$$'
 
 .PHONY: $(RUNNER)
 $(RUNNER):
@@ -130,13 +135,17 @@ race-others: build $(RUNNER)
 	$(RACE) -p 3 $(RACE_OTHERS)
 
 sweeps: build $(RUNNER)
-	$(SUITE) -p 4 -run '(Sweep|Heavy)$$' $(SWEEP_PKGS)
+	$(SUITE) -p 4 -run $(call callers,Sweep) $(call caller-pkgs,Sweep)
+
+# The timeout allows for .ci/run, which runs this at low priority.
+untimed: $(RUNNER) ## long searches and checkers that have no deadline
+	$(SUITE) -timeout 40m -run $(call callers,Untimed) $(call caller-pkgs,Untimed)
 
 test-archive: build $(RUNNER) ## Postgres, PgBouncer and S3
 	$(RACE) ./archive/... ./cmd/fastpaca/node
 
-integration: build $(RUNNER) ## the next three suites at once, which keeps two cores busy
-	FASTPACA_TEST_REST=1 $(SUITE) ./sdk/conformance ./sdk/browser ./sdk/python ./deploy $(SDK_PKGS)
+integration: build $(RUNNER) ## the next three suites at once, except what make untimed runs
+	FASTPACA_TEST_REST=1 $(SUITE) -skip $(call callers,Untimed) ./sdk/conformance ./sdk/browser ./sdk/python ./deploy $(SDK_PKGS)
 
 test-sdk: build $(RUNNER) ## the TypeScript and Python clients, and their linters
 	$(SUITE) $(SDK_PKGS)
@@ -151,7 +160,8 @@ e2e: build $(RUNNER) ## the real binary: upgrades, faults, a full disk (needs ro
 	FASTPACA_TEST_REST=1 $(SUITE) -p 1 -parallel 4 ./jepsen ./jepsen/released
 
 # .ci/run runs this at low priority, while tests that mostly wait leave the processors idle.
-precompile: ## fill the caches with the tools and packages that the suites would otherwise build
+precompile: $(RUNNER) ## fill the caches with the tools and packages that the suites would otherwise build or install
+	-$(SUITE) -timeout 40m -run '^TestInstall$$' ./sdk/script
 	$(STATIC) $(LAZY_GC) $(GO) run ./archive/testserver/install
 	CGO_ENABLED=1 $(TRIMPATH) $(LAZY_GC) $(GO) list -race -test -deps -export $(RACE_CLUSTERS) $(RACE_OTHERS) >/dev/null
 	$(STATIC) $(LAZY_GC) $(GO) tool -modfile=deploy/tools/go.mod -n nfpm

@@ -11,6 +11,7 @@ import (
 
 	"github.com/fastpaca/context-store/archive"
 	"github.com/fastpaca/context-store/archive/conformance"
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/raft"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
@@ -142,6 +143,7 @@ func (c *trio) do(id string, encode func(dst []byte) []byte) {
 // TestClusterArchives: leaders change, and nodes lose power, while their archivers are at work. What the cluster serves
 // in the end is what the store holds: nothing skipped, nothing doubled.
 func TestClusterArchives(t *testing.T) {
+	suite.Sweep(t)
 	onBoth(t, func(t *testing.T, open func() archive.Store) {
 		c := &trio{t: t, open: open, log: &events{}}
 		r := rand.New(rand.NewPCG(5, 6))
@@ -175,7 +177,7 @@ func TestClusterArchives(t *testing.T) {
 				})
 			}
 		}
-		for round := range 12 {
+		for round := range suite.Size(12, 4) {
 			grow(60)
 			i := r.IntN(3)
 			if round%3 == 0 {

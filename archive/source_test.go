@@ -11,6 +11,7 @@ import (
 
 	"github.com/fastpaca/context-store/archive"
 	"github.com/fastpaca/context-store/archive/conformance"
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
 )
@@ -83,6 +84,7 @@ func (l *load) append(n *shard.Node, contexts, batches int) {
 // TestShardSource archives a real node's messages into real stores: live, out of history files after an outage, and
 // after a restart.
 func TestShardSource(t *testing.T) {
+	suite.Sweep(t)
 	onBoth(t, func(t *testing.T, open func() archive.Store) {
 		dir := t.TempDir()
 		n := openNode(t, dir)
@@ -90,6 +92,7 @@ func TestShardSource(t *testing.T) {
 		log := &events{}
 		l := &load{t: t, r: rand.New(rand.NewPCG(1, 2)), last: map[string]uint64{}}
 		const contexts = 10
+		batches := suite.Size(300, 60)
 		start := func() (stop func()) {
 			a := archive.New(archive.Config{Store: open(), Source: archive.NewShardSource(n, tailKeep, log.add), Interval: 20 * time.Millisecond, BatchRows: 300, Logf: log.add})
 			ctx, cancel := context.WithCancel(context.Background())
@@ -111,12 +114,12 @@ func TestShardSource(t *testing.T) {
 			}
 		}
 		stop := start()
-		l.append(n, contexts, 600)
+		l.append(n, contexts, 2*batches)
 		catchUp()
 		stop()
 
 		// No archiver: what it does not take leaves memory for the history files.
-		l.append(n, contexts, 2500)
+		l.append(n, contexts, suite.Size(2500, 600))
 		var v state.View
 		inHistory := func() (gone uint64) {
 			for id := range l.last {
@@ -136,18 +139,18 @@ func TestShardSource(t *testing.T) {
 		}
 		t.Logf("%d rows to archive are in history files only", inHistory())
 		stop = start()
-		l.append(n, contexts, 300)
+		l.append(n, contexts, batches)
 		catchUp()
 		stop()
 
 		// A restart in the middle.
-		l.append(n, contexts, 300)
+		l.append(n, contexts, batches)
 		if err := n.Close(); err != nil {
 			t.Fatal(err)
 		}
 		n = openNode(t, dir)
 		stop = start()
-		l.append(n, contexts, 300)
+		l.append(n, contexts, batches)
 		catchUp()
 		stop()
 

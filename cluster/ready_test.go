@@ -10,9 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestFiveNodesLoseTwoHeavy(t *testing.T) {
+func TestFiveNodesLoseTwo(t *testing.T) {
 	suite.Need(t, suite.Long)
-	suite.Heavy(t)
 	r := newRig(t)
 	r.found(nil, "a", "b", "c", "d", "e")
 	a, pm := r.nodes["a"], r.nodes["a"].Map()

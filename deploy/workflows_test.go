@@ -20,6 +20,7 @@ func workflows(t *testing.T) []string {
 }
 
 func TestWorkflowsPassActionlint(t *testing.T) {
+	suite.Untimed(t)
 	suite.Need(t, suite.Packages)
 	// Without shellcheck and pyflakes, which only some machines have.
 	args := []string{"tool", "-modfile=tools/actionlint/go.mod", "actionlint", "-shellcheck=", "-pyflakes="}

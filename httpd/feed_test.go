@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/fasthttp/websocket"
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/stretchr/testify/require"
 )
@@ -251,7 +252,8 @@ func (m *feedMirror) take(e *feedEvent) error {
 // TestFeedMissesNothing: clients that are cut off again and again, and come back on any node, know
 // at the end what the store has.
 func TestFeedMissesNothing(t *testing.T) {
-	const changes, ids, users = 4000, 60, 3
+	const ids, users = 60, 3
+	changes := suite.Size(4000, 1000)
 	c := newTestCluster(t, 3)
 	g := c.nodes[0]
 	var clients sync.WaitGroup

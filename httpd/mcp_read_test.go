@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/fastpaca/context-store/internal/feature/mcp"
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/stretchr/testify/require"
 )
 
@@ -40,6 +41,7 @@ func newMCPRig(t *testing.T) *rig {
 }
 
 func TestMCPReachesAnyRowInEveryShape(t *testing.T) {
+	suite.Sequential(t)
 	var rows []string
 	for i := range 1000 {
 		rows = append(rows, fmt.Sprintf(`{"order":%d,"city":"Z\u00fcrich%d","paid":true,"bytes":7}`, i, i))

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/stretchr/testify/require"
@@ -63,7 +64,7 @@ func TestPagesReachIntoHistory(t *testing.T) {
 	}
 
 	rng := rand.New(rand.NewPCG(5, 6))
-	for range 300 {
+	for range suite.Size(300, 30) {
 		offset, limit := rng.IntN(total+10), 1+rng.IntN(200)
 		s.maxAnswer = 300 + rng.IntN(30_000)
 		end := max(total-offset, 0)

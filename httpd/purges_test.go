@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/stretchr/testify/require"
@@ -190,7 +191,7 @@ func TestPurgeByFilterAmidWrites(t *testing.T) {
 }
 
 func TestPurgeByFilterResumes(t *testing.T) {
-	const matches = 10_000
+	matches := suite.Size(10_000, 3000)
 	store := &watchedStore{memoryStore: newMemoryStore()}
 	g := newRig(t, func(c *Config) { c.Store = store })
 	for i := range matches {
@@ -213,11 +214,11 @@ func TestPurgeByFilterResumes(t *testing.T) {
 	allowed.Store(1500)
 	require.Contains(t, g.refused(503, "raft_timeout", "POST", "/v1/purges", ofAlice, "Idempotency-Key: k").message(), "after 1500 contexts")
 
-	allowed.Store(matches)
+	allowed.Store(int64(matches))
 	g.s.purgeTime = 0 // one page for each request
 	preview = g.purges(200, "POST", "", dryRun)
 	require.Equal(t, []any{1000, true}, []any{preview.Count, preview.Partial})
-	for range 8 {
+	for range (matches - 1500) / 1000 {
 		g.refused(503, "raft_timeout", "POST", "/v1/purges", ofAlice, "Idempotency-Key: k")
 	}
 	require.Equal(t, matches, g.purges(202, "POST", "", ofAlice, "Idempotency-Key: k").Count)

@@ -8,13 +8,15 @@ import (
 	"time"
 
 	"github.com/fasthttp/websocket"
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/stretchr/testify/require"
 )
 
 // A reader that stalls and comes back finds events without a gap and then 1008, never half a frame. The writer does
 // not wait for it: the store here applies on the writer's goroutine, and all writes are made while it stalls.
 func TestStreamSlowConsumer(t *testing.T) {
-	for _, size := range []int{10, 700, 5000, 40_000, 60_000, 300_000} {
+	sizes := []int{700, 300_000, 10, 5000, 40_000, 60_000}
+	for _, size := range sizes[:suite.Size(len(sizes), 2)] {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
 			s := startStreams(t, func(c *Config) { c.Streams.StallTimeout = 100 * time.Millisecond })
 			s.store.create("c")

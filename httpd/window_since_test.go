@@ -8,11 +8,12 @@ import (
 	"testing"
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/internal/unusual"
 	"github.com/stretchr/testify/require"
 )
 
-var sinceSeeds = flag.Uint64("since-seeds", 40, "sequences of TestAssembledWindowEqualsFullRead")
+var sinceSeeds = flag.Uint64("since-seeds", uint64(suite.Size(40, 8)), "sequences of TestAssembledWindowEqualsFullRead")
 
 // heldWindow is a caller that assembles windows from responses to since.
 type heldWindow struct {

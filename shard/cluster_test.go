@@ -331,7 +331,9 @@ func noSnapshots(_ uint64, o *Options) { o.SnapshotBytes = 1 << 30 }
 
 // TestPartitionedLeader: a leader that is cut off answers nothing stale: its reads fail, its appends are answered
 // "unknown" as soon as it stops leading, and not only when their time is up. The others go on.
-func TestPartitionedLeader(t *testing.T) {
+func TestPartitionedLeader(t *testing.T) { inFakeTime(t, testPartitionedLeader) }
+
+func testPartitionedLeader(t *testing.T) {
 	c := newTestCluster(t, 3, func(id uint64, o *Options) {
 		noSnapshots(id, o)
 		o.RequestTimeout = 30 * time.Second

@@ -155,6 +155,7 @@ func TestHeldRulesKeepSnapshotsWhole(t *testing.T) {
 
 // TestCrashAtEveryFileOperationOfTheMigration loses nothing, and the next life completes it.
 func TestCrashAtEveryFileOperationOfTheMigration(t *testing.T) {
+	suite.Untimed(t)
 	suite.Sequential(t)
 	r := newColdRig(t, state.RulesLive, 60)
 	require.NoError(t, r.disk.MkdirAll("/data/park"))

@@ -206,12 +206,14 @@ func TestPurgeOfMessagesLeavesNoFileWithTheText(t *testing.T) {
 // everything else whole.
 func TestPowerFailsWhileFilesAreErased(t *testing.T) {
 	t.Run("context", func(t *testing.T) {
-		powerFailsInAPurge(t, state.EncodePurge(nil, []byte("gone")), "gone text")
+		inFakeTime(t, func(t *testing.T) { powerFailsInAPurge(t, state.EncodePurge(nil, []byte("gone")), "gone text") })
 	})
 	t.Run("messages", func(t *testing.T) {
 		seqs := []ring.Range{{From: 31, To: 31}, {From: conversation - 1, To: conversation - 1}}
 		cmd := state.EncodePurgeMessages(nil, []byte("gone"), 0, [16]byte{}, seqs)
-		powerFailsInAPurge(t, cmd, "gone text 30 ", fmt.Sprint("gone text ", conversation-2, " "))
+		inFakeTime(t, func(t *testing.T) {
+			powerFailsInAPurge(t, cmd, "gone text 30 ", fmt.Sprint("gone text ", conversation-2, " "))
+		})
 	})
 }
 

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/wal/walfs"
 	"github.com/stretchr/testify/require"
@@ -140,6 +141,7 @@ func TestPanicStopsOneShard(t *testing.T) {
 // Whatever step a snapshot is at when Apply panics, the half-applied state reaches no file, and the
 // background work removes nothing that the shard needs.
 func TestPanicLeavesTheFiles(t *testing.T) {
+	suite.Sequential(t)
 	for steps := range 7 {
 		r := newColdRig(t, state.NewestRules, 3)
 		idle := r.ids
@@ -235,7 +237,9 @@ func TestStuckEntryIsReported(t *testing.T) {
 	require.True(t, log.has("apply_resumed"))
 }
 
-func TestStartGivesUpOnStuckEntries(t *testing.T) {
+func TestStartGivesUpOnStuckEntries(t *testing.T) { inFakeTime(t, testStartGivesUpOnStuckEntries) }
+
+func testStartGivesUpOnStuckEntries(t *testing.T) {
 	o := testOptions(walfs.NewMem())
 	o.SnapshotBytes = 1 << 30
 	n := openNode(t, o)

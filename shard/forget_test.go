@@ -34,7 +34,9 @@ func (c *testCluster) move(group uint32, from, to []uint64) {
 
 // TestForget: a group moves from its founders to three other nodes. The founders forget it; after a power loss they have
 // nothing of it, and do not found it anew, although they are a majority of those that did. One of them comes back.
-func TestForget(t *testing.T) {
+func TestForget(t *testing.T) { inFakeTime(t, testForget) }
+
+func testForget(t *testing.T) {
 	c := newTestCluster(t, 3, nil)
 	c.put("x")
 	group := state.Of([]byte("x"))

@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/wal/walfs"
 	"github.com/stretchr/testify/require"
@@ -89,6 +90,7 @@ func TestBugInAnInlinePassIsFatal(t *testing.T) {
 // TestLargestCommand: what the node takes, its log can hold, whatever the sizes are set to; what
 // can never be taken is too large, and not an overload that the client would retry for ever.
 func TestLargestCommand(t *testing.T) {
+	suite.Sequential(t)
 	o := testOptions(walfs.NewMem())
 	o.MaxCommandBytes = 3 << 20
 	n := openNode(t, o)

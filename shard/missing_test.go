@@ -90,7 +90,9 @@ func cutFile(t *testing.T, fs wal.FS, path string, keep int64) {
 }
 
 // A single node whose directory is removed acknowledges nothing, and can still be exported.
-func TestDirectoryRemovedUnderANode(t *testing.T) {
+func TestDirectoryRemovedUnderANode(t *testing.T) { inFakeTime(t, testDirectoryRemovedUnderANode) }
+
+func testDirectoryRemovedUnderANode(t *testing.T) {
 	o := testOptions(wal.OS())
 	o.Dir, o.RequestTimeout = t.TempDir(), time.Second
 	n := openNode(t, o)

@@ -114,7 +114,9 @@ func TestNodeParks(t *testing.T) {
 
 // TestPressureParksSooner: where memory is short, contexts leave it long before their time, so that writes are taken that would
 // be refused.
-func TestPressureParksSooner(t *testing.T) {
+func TestPressureParksSooner(t *testing.T) { inFakeTime(t, testPressureParksSooner) }
+
+func testPressureParksSooner(t *testing.T) {
 	o := testOptions(walfs.NewMem())
 	o.ParkAfter = time.Hour
 	o.MemoryBytes = 200 << 10

@@ -165,7 +165,9 @@ func TestLeftoversOfAReplacedLog(t *testing.T) {
 
 // TestPlacementGroup: its commands go through the log like any other, its snapshots are files of their own, and all of it
 // survives: a restart, power loss, and being sent to a node that lags.
-func TestPlacementGroup(t *testing.T) {
+func TestPlacementGroup(t *testing.T) { inFakeTime(t, testPlacementGroup) }
+
+func testPlacementGroup(t *testing.T) {
 	lists := map[uint64]*listPlacement{}
 	var newer error
 	c := newTestCluster(t, 3, func(id uint64, o *Options) {

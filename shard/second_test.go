@@ -71,7 +71,9 @@ func TestSecondedReadsShowAcknowledged(t *testing.T) {
 
 // TestOldLeaderNamesNoIndex: followers that have another leader do not take the word of the old
 // one, which believes that it still leads.
-func TestOldLeaderNamesNoIndex(t *testing.T) {
+func TestOldLeaderNamesNoIndex(t *testing.T) { inFakeTime(t, testOldLeaderNamesNoIndex) }
+
+func testOldLeaderNamesNoIndex(t *testing.T) {
 	c := newTestCluster(t, 3, noSnapshots)
 	c.put("x")
 	group := state.Of([]byte("x"))

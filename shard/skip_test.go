@@ -48,7 +48,9 @@ func requireTexts(t *testing.T, o Options, want map[string][]string) {
 	require.NoError(t, n.Close())
 }
 
-func TestSkipKeepsAllOtherEntries(t *testing.T) {
+func TestSkipKeepsAllOtherEntries(t *testing.T) { inFakeTime(t, testSkipKeepsAllOtherEntries) }
+
+func testSkipKeepsAllOtherEntries(t *testing.T) {
 	hang, _ := hangAtPoison(t)
 	for kind, bug := range map[FaultKind]func([]byte){FaultPanic: panicAtPoison, FaultStuck: hang} {
 		o, want := poisonedDir(t)
@@ -69,7 +71,9 @@ func TestSkipKeepsAllOtherEntries(t *testing.T) {
 	}
 }
 
-func TestSalvageSkipsFaults(t *testing.T) {
+func TestSalvageSkipsFaults(t *testing.T) { inFakeTime(t, testSalvageSkipsFaults) }
+
+func testSalvageSkipsFaults(t *testing.T) {
 	hang, _ := hangAtPoison(t)
 	for _, bug := range []func([]byte){panicAtPoison, hang} {
 		o, want := poisonedDir(t)

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/wal/walfs"
 	"github.com/stretchr/testify/require"
@@ -15,6 +16,7 @@ import (
 // next attempt is at the same index: what it says of where contexts lie is not what lies there. They are found all the same, now
 // and after a restart.
 func TestSnapshotTwiceAtOneIndex(t *testing.T) {
+	suite.Sequential(t)
 	const messages = 200
 	disk := walfs.NewMem()
 	failed := false

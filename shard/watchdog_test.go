@@ -14,7 +14,9 @@ import (
 
 // TestHangingDiskGivesUpLeadership: a leader whose disk hangs hands its groups to the others, which go on, says that it is not
 // ready, takes no more appends than fit, and comes back when the disk does.
-func TestHangingDiskGivesUpLeadership(t *testing.T) {
+func TestHangingDiskGivesUpLeadership(t *testing.T) { inFakeTime(t, testHangingDiskGivesUpLeadership) }
+
+func testHangingDiskGivesUpLeadership(t *testing.T) {
 	var mu sync.Mutex
 	hang := map[uint64]chan struct{}{}
 	c := newTestCluster(t, 3, func(id uint64, o *Options) {

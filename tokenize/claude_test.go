@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/stretchr/testify/require"
 )
 
@@ -27,6 +28,7 @@ func TestClaudeGenerations(t *testing.T) {
 }
 
 func TestClaudeCountsByScript(t *testing.T) {
+	suite.Sequential(t)
 	t.Parallel()
 	var s Set
 	count := func(estimator, text string) float64 {

@@ -12,6 +12,7 @@ import (
 // Every code point (of the planes in use; beyond them every 16th) by itself, between letters of either case,
 // and in the company that tells one class from another.
 func TestEveryCodePoint(t *testing.T) {
+	suite.Untimed(t)
 	suite.Sequential(t)
 	t.Parallel()
 	var buf []byte

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/stretchr/testify/require"
 )
 
@@ -30,6 +31,7 @@ func TestKindOf(t *testing.T) {
 }
 
 func TestFamilies(t *testing.T) {
+	suite.Sequential(t)
 	t.Parallel()
 	var s Set
 	base, err := s.Get("tiktoken:gpt-5.1")
@@ -51,6 +53,7 @@ func TestFamilies(t *testing.T) {
 
 // New counts what tiktoken counts, also where the library departs from it.
 func TestNewIsTiktoken(t *testing.T) {
+	suite.Sequential(t)
 	t.Parallel()
 	c, err := New("tiktoken:gpt-4o")
 	require.NoError(t, err)

@@ -66,6 +66,7 @@ func (w *written) compare(t testing.TB, text string) {
 
 // Without asLibrary the count is tiktoken's: that of the expressions as they are written.
 func TestExpressionsAsWritten(t *testing.T) {
+	suite.Sequential(t)
 	t.Parallel()
 	for _, e := range writtenEncodings {
 		w := e()
@@ -91,6 +92,7 @@ func TestExpressionsAsWritten(t *testing.T) {
 
 // The two places where the library departs from the expressions. New does not.
 func TestLibraryDepartures(t *testing.T) {
+	suite.Sequential(t)
 	t.Parallel()
 	for i := range encodings {
 		e, w := &encodings[i], writtenEncodings[encodings[i].name]()

@@ -59,6 +59,7 @@ func repeated(unit string, n int) []byte {
 
 // Worst cases have the library's counts, at lengths around those at which the way changes.
 func TestWorstCasesEqualTheLibrary(t *testing.T) {
+	suite.Sequential(t)
 	t.Parallel()
 	for _, w := range worstCases {
 		for _, n := range []int{1, 2, 3, 7, 8, 9, 14, 15, 16, 17, 31, 32, 33, 63, 64, 65, 66, 95, 96, 97, 127, 128, 129, 130, 255, 256, 257, 600, 2500} {
@@ -110,6 +111,7 @@ func TestMergeIsLinear(t *testing.T) {
 // Both ways of merging do what the definition says, also to pieces that no scanner makes, and whatever the
 // windows.
 func TestMerging(t *testing.T) {
+	suite.Sequential(t)
 	t.Parallel()
 	rnd := rand.New(rand.NewPCG(7, 8))
 	for i := range encodings {

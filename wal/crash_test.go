@@ -2,7 +2,6 @@ package wal
 
 import (
 	"math/rand/v2"
-	"slices"
 	"testing"
 
 	"github.com/fastpaca/context-store/wal/walfs"
@@ -46,25 +45,31 @@ func crashOptions(fs FS) Options {
 // copies at every call that changes the disk, recovers, checks that what was acknowledged is there, that
 // all of it is a prefix of what was submitted, goes on writing, and recovers again.
 //
-// A log that is stepped crashes at every call, one with goroutines at some.
+// The log is stepped, so every run makes the same calls.
 func TestCrashAtEveryFileOperation(t *testing.T) {
-	for i, c := range slices.Concat(crashCases(), crashCases()) {
-		manual := i < len(crashCases())
-		name := c.name
-		if manual {
-			name += ", stepped"
+	suite.Untimed(t)
+	suite.Sequential(t)
+	crashAtFileOperations(t, true, 1)
+}
+
+// TestCrashAtSomeFileOperations does the same to a log with its goroutines.
+func TestCrashAtSomeFileOperations(t *testing.T) {
+	crashAtFileOperations(t, false, suite.Size(5, 13))
+}
+
+func crashAtFileOperations(t *testing.T, manual bool, stride int) {
+	if testing.Short() {
+		stride = 13
+	}
+	for i, c := range crashCases() {
+		if !manual {
+			i += len(crashCases()) // other seeds
+		} else {
 			tune := c.tune
 			c.tune = func(o *Options) { tune(o); o.Manual = true }
 		}
-		t.Run(name, func(t *testing.T) {
+		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			stride := 1
-			switch {
-			case testing.Short() || suite.Race:
-				stride = 13
-			case !manual:
-				stride = 5
-			}
 			var total crashTotals
 			for at := 0; ; at += stride {
 				seed := uint64(i*1_000_000 + at)

@@ -166,20 +166,28 @@ func checkAll(t *testing.T, s *Store, n int, last uint64) {
 	}
 }
 
-// TestFoldingHeavy: many small flushes over many contexts, by two nodes. The index stays a tree of few objects, nothing is
+// TestFolding: many small flushes over many contexts, by two nodes. The index stays a tree of few objects, nothing is
 // lost in it, and no object is left that nobody refers to.
-func TestFoldingHeavy(t *testing.T) {
-	suite.Heavy(t)
+func TestFolding(t *testing.T) {
+	suite.Sweep(t)
 	a, cfg := migrated(t)
 	b := open(t, cfg)
-	const n, last = 3000, 24 // 16 partitions of 4500 extents each
+	const last, checked = 24, 20
+	// Each of the partitions that are filled gets 4500 extents.
+	filled := suite.Size(partitions, 2)
+	var ids []string
+	for i := range 3000 {
+		if id := fmt.Sprint("c", i); i < checked || partitionOf(id) < filled {
+			ids = append(ids, id)
+		}
+	}
 	for seq := uint64(1); seq <= last; seq++ {
 		var wg sync.WaitGroup
 		for node, s := range [...]*Store{a, b} {
 			wg.Go(func() {
 				var rows []archive.Row
-				for i := node; i < n; i += 2 {
-					rows = append(rows, conformance.Row(fmt.Sprint("c", i), seq))
+				for i := node; i < len(ids); i += 2 {
+					rows = append(rows, conformance.Row(ids[i], seq))
 				}
 				if got, exact := conformance.Put(t, s, rows); exact && got != len(rows) {
 					t.Error(got, "rows inserted")
@@ -206,8 +214,8 @@ func TestFoldingHeavy(t *testing.T) {
 			}
 		}
 		want := 0
-		for c := range n {
-			if partitionOf(fmt.Sprint("c", c)) == i {
+		for _, id := range ids {
+			if partitionOf(id) == i {
 				want += last
 			}
 		}
@@ -215,22 +223,22 @@ func TestFoldingHeavy(t *testing.T) {
 			t.Errorf("partition %d: %d extents, want %d", i, extents, want)
 		}
 	}
-	if found := len(objects(t, cfg, "index/")) - partitions - 1; segments < partitions || found != segments {
+	if found := len(objects(t, cfg, "index/")) - partitions - 1; segments < filled || found != segments {
 		t.Errorf("%d segments referred to, %d found", segments, found)
 	}
-	for i := 0; i < n; i += 101 {
-		id := fmt.Sprint("c", i)
+	for i := 0; i < len(ids); i += 101 {
+		id := ids[i]
 		got, err := conformance.ReadAll(context.Background(), fresh, id, 1, 99, whole)
 		if err != nil || len(got) != last {
 			t.Fatal(id, len(got), err)
 		}
 	}
-	checkAll(t, fresh, 20, last)
+	checkAll(t, fresh, checked, last)
 	// a has an old manifest of what b has folded since, and must find its way.
-	checkAll(t, a, 20, last)
+	checkAll(t, a, checked, last)
 	rows := []archive.Row{}
-	for i := range n {
-		rows = append(rows, conformance.Row(fmt.Sprint("c", i), last))
+	for _, id := range ids {
+		rows = append(rows, conformance.Row(id, last))
 	}
 	if got, _ := conformance.Put(t, fresh, rows); got != 0 {
 		t.Error(got, "rows inserted twice")
@@ -279,6 +287,7 @@ func TestRequests(t *testing.T) {
 // TestCrashSweep: a node dies, or is cut off, before each single request of a Put, or right after it. Another one does the
 // same again, and everything is there once.
 func TestCrashSweep(t *testing.T) {
+	suite.Sweep(t)
 	suite.Sequential(t)
 	_, cfg := migrated(t)
 	gate := testserver.NewGate(t, server.Addr())
@@ -328,6 +337,7 @@ func TestCrashSweep(t *testing.T) {
 
 // TestCorruptionSweep: a flipped bit anywhere is found, by name.
 func TestCorruptionSweep(t *testing.T) {
+	suite.Sweep(t)
 	suite.Sequential(t)
 	s, cfg := migrated(t)
 	var rows []archive.Row
@@ -422,6 +432,7 @@ func TestBadConfig(t *testing.T) {
 // TestFoldingRaces: while a node folds the index, another one commits, or folds it, too. Nothing of either is lost, and
 // no segment is left that is not in use, or missing that is.
 func TestFoldingRaces(t *testing.T) {
+	suite.Sweep(t)
 	for _, race := range [...]string{"other commits", "other folds", "answer lost and other commits"} {
 		t.Run(race, func(t *testing.T) {
 			_, cfg := migrated(t)
@@ -483,7 +494,7 @@ func TestFoldingRaces(t *testing.T) {
 			}
 			put(a, 5)
 			fresh := open(t, cfg)
-			for _, id := range ids {
+			for _, id := range ids[:suite.Size(len(ids), 40)] {
 				got, err := conformance.ReadAll(context.Background(), fresh, id, 1, 9, whole)
 				if err != nil || len(got) != 5 {
 					t.Fatalf("%s: %d rows, %v", id, len(got), err)

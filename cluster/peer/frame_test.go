@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/stretchr/testify/require"
 )
 
@@ -87,6 +88,7 @@ func (c *chopped) Read(p []byte) (int, error) {
 
 // TestInbox: frames of all sizes, in pieces of all sizes, come out whole and in order; what was pinned never changes.
 func TestInbox(t *testing.T) {
+	suite.Sequential(t)
 	random := fileOf(1<<20, false)
 	for seed := range uint64(10) {
 		rnd := rand.New(rand.NewPCG(seed, 7))

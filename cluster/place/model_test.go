@@ -346,6 +346,7 @@ func (c *cluster) event() {
 // through what the coordinator and the leaders do, and in the end everything is where the map wants it, evenly,
 // after a number of moves that shows that nothing went to and fro.
 func TestClusterConverges(t *testing.T) {
+	suite.Untimed(t)
 	seeds := uint64(40)
 	if testing.Short() || suite.Race {
 		seeds = 6

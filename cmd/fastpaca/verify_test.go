@@ -164,7 +164,7 @@ func command(args ...string) (code int, said string) {
 }
 
 func TestVerifyAndSalvageSweep(t *testing.T) {
-	suite.Need(t, suite.Long)
+	suite.Sweep(t)
 	suite.Sequential(t)
 	source, stored := filledDir(t)
 	before := contents(t, source)

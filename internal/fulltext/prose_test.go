@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/stretchr/testify/require"
 )
 
@@ -37,6 +38,7 @@ func numberedWords(n int, separator string) string {
 }
 
 func TestQuestionCountsWhereverItStands(t *testing.T) {
+	suite.Sequential(t)
 	// Each word of the paste is rarer than those of the question, and comes with another one.
 	texts := []string{"My dog is called Biscuit.", "A dog barked.", "Somebody called."}
 	for i := range 200 {

@@ -3,8 +3,8 @@ package suite
 import "testing"
 
 // Sequential declares a long test that makes one call at a time. The race detector would find
-// nothing in it and take ten times as long, so it runs only without. If it also calls Need, its
-// name must end in "Sweep": `make race` runs those without the detector.
+// nothing in it and take ten times as long, so it runs only without. If it is too long for
+// `make test`, it also calls Sweep.
 func Sequential(t testing.TB) {
 	t.Helper()
 	if Race {
@@ -12,14 +12,12 @@ func Sequential(t testing.TB) {
 	}
 }
 
-// Heavy declares a test that misses its deadlines under the race detector on two cores, such as one
-// with five nodes in a process. Smaller tests must cover its concurrency. Its name must end in
-// "Heavy": `make race` runs it without the detector.
-func Heavy(t testing.TB) {
+// Sweep declares a test outside `make test` that is also Sequential or has a Size. The race
+// detector runs it at most in part, so `make sweeps` runs it without. The Makefile finds such a
+// test by this call, which must be in the test function itself.
+func Sweep(t testing.TB) {
 	t.Helper()
-	if Race {
-		t.Skip(SkipPrefix + "sweeps: it is too heavy for the race detector")
-	}
+	Need(t, Long)
 }
 
 // Size returns full, or underRace in a build with the race detector. A concurrent test that is too

@@ -26,6 +26,7 @@ const (
 	Packages Suite = "test-packages"
 	E2E      Suite = "e2e"
 	Long     Suite = "race"
+	Patient  Suite = "untimed"
 	Sim      Suite = "sim"
 	Faults   Suite = "jepsen-short"
 )
@@ -42,6 +43,7 @@ var Contents = []struct {
 	{"integration", "test-sdk, test-browser and test-packages at once"},
 	{E2E, "upgrades, more faults of real nodes, and the manual's commands"},
 	{Long, "all concurrent code under the race detector, with the long tests"},
+	{Patient, "long searches and checkers that have no deadline"},
 	{Sim, "100 simulated clusters"},
 	{Faults, "faults on three real nodes"},
 	{"vet-darwin", "go vet for macOS"},
@@ -60,6 +62,14 @@ func Basic(t testing.TB) {
 	if os.Getenv(RestVariable) == "1" {
 		t.Skip(SkipPrefix + "test")
 	}
+}
+
+// Untimed declares a long test that passes however slowly it runs: it starts no server and has no
+// deadline. CI runs it at the lowest priority, beside tests that mostly wait. The Makefile finds
+// such a test by this call, which must be in the test function itself.
+func Untimed(t testing.TB) {
+	t.Helper()
+	Need(t, Patient)
 }
 
 // Need skips the test unless the suites are enabled.

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"github.com/fastpaca/context-store/internal/suite"
 )
 
 var (
@@ -108,6 +110,7 @@ func each(n uint64, f func(i uint64)) {
 
 // TestSeedsReplay plays seeds twice: without the same trace, a failing seed would be worth nothing.
 func TestSeedsReplay(t *testing.T) {
+	suite.Untimed(t)
 	each(3, func(i uint64) {
 		cfg := Config{Seed: i + 1, Unusual: i == 1}
 		a, b := New(cfg).Run(), New(cfg).Run()

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/sdk/script"
 	"github.com/fastpaca/context-store/sdk/transport"
 )
@@ -22,14 +23,16 @@ var settings = map[string]string{
 	"FASTPACA_TOKEN_SECRET": "0123456789012345678901234567890123456789",
 }
 
+func TestMypy(t *testing.T) {
+	suite.Untimed(t)
+	t.Parallel()
+	run(t, ".", nil, script.PythonOf(t, "langgraph"), "-m", "mypy", "--cache-dir", "../../bin/mypy", "src", "tests/typed.py")
+}
+
 // TestPackage checks the sources, and has the package work with a node and with a cluster.
 func TestPackage(t *testing.T) {
 	t.Parallel()
 	python := script.Python(t)
-	t.Run("types", func(t *testing.T) {
-		t.Parallel()
-		run(t, ".", nil, script.PythonOf(t, "langgraph"), "-m", "mypy", "--cache-dir", "../../bin/mypy", "src", "tests/typed.py")
-	})
 	t.Run("lint", func(t *testing.T) {
 		t.Parallel()
 		run(t, ".", nil, python, "-m", "ruff", "check", "--no-cache", ".")

@@ -105,6 +105,7 @@ func compactAll(d *Idle, live Refs) error {
 }
 
 func TestIdleRecordsSurviveARestart(t *testing.T) {
+	suite.Sequential(t)
 	disk := walfs.NewMem()
 	refs := append(someRefs(0, 500, 7), Ref{1000, 1}) // several index pages; three parts
 	require.NoError(t, addRecords(openIdle(t, disk), refs...))
@@ -143,6 +144,7 @@ func TestFailedWriterLeavesNothing(t *testing.T) {
 // TestCompactionIsBounded: contexts come, change and go. Files, space and rewriting stay in
 // proportion to what is live and what was written.
 func TestCompactionIsBounded(t *testing.T) {
+	suite.Sequential(t)
 	d, rng := openIdle(t, walfs.NewMem()), rand.New(rand.NewPCG(2, 2))
 	current := map[uint32]Ref{}
 	var live Refs
@@ -211,6 +213,7 @@ func TestErasedRecordComesBack(t *testing.T) {
 // TestCrashAtEveryFileOperation of writing, erasing and compacting loses no live record, and the
 // next life finishes the erasure.
 func TestCrashAtEveryFileOperation(t *testing.T) {
+	suite.Sequential(t)
 	mem, rng := walfs.NewMem(), rand.New(rand.NewPCG(3, 3))
 	live := append(someRefs(0, 4, 1), someRefs(20, 38, 1)...)
 	require.NoError(t, addRecords(openIdle(t, mem), someRefs(0, 20, 1)...))
@@ -310,6 +313,7 @@ func inventoryOf(t *testing.T, d *Idle) *Inventory {
 
 // TestBrokenTransferResumes, also after a restart of the receiver.
 func TestBrokenTransferResumes(t *testing.T) {
+	suite.Sequential(t)
 	from, refs := openIdle(t, walfs.NewMem()), someRefs(0, 100, 1)
 	require.NoError(t, addRecords(from, refs...))
 	whole, disk := idleStream(t, from, refs), walfs.NewMem()
@@ -328,6 +332,7 @@ func TestBrokenTransferResumes(t *testing.T) {
 
 // TestTransferLeavesOutKnownMessages: a lagging replica gets only the blocks that it lacks.
 func TestTransferLeavesOutKnownMessages(t *testing.T) {
+	suite.Sequential(t)
 	from, to := openIdle(t, walfs.NewMem()), openIdle(t, walfs.NewMem())
 	all := model{}
 	require.NoError(t, spill(from.store, 0, all, 0, 5000))
@@ -347,6 +352,7 @@ func TestTransferLeavesOutKnownMessages(t *testing.T) {
 
 // TestBrokenTransferOfMessagesResumes at the last complete file.
 func TestBrokenTransferOfMessagesResumes(t *testing.T) {
+	suite.Sequential(t)
 	from, to := openIdle(t, walfs.NewMem()), openIdle(t, walfs.NewMem())
 	w, err := from.store.Writer(0)
 	require.NoError(t, err)

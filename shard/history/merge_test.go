@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/wal/walfs"
 
 	"github.com/stretchr/testify/require"
@@ -106,6 +107,7 @@ func countSmall(files []*file) (n int) {
 // TestALookupAsksOneFile: a page is looked for in one file, however many the shard has and whatever context it is of; only
 // among thousands of contexts are those files asked that have too many to keep them in mind.
 func TestALookupAsksOneFile(t *testing.T) {
+	suite.Sequential(t)
 	for _, c := range []struct {
 		contexts int
 		asked    float64 // index pages a lookup, on average

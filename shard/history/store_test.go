@@ -74,6 +74,7 @@ func open(t testing.TB, o Options) *Store {
 }
 
 func TestWhatIsWrittenIsRead(t *testing.T) {
+	suite.Sequential(t)
 	s := open(t, Options{Dir: t.TempDir()})
 	defer s.Close()
 	s.growth = 4

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/stretchr/testify/require"
 )
 
@@ -31,6 +32,7 @@ func TestHashIsPinned(t *testing.T) {
 
 // Ids as people choose them must spread evenly: no shard may hold more than twice its share.
 func TestHashSpreads(t *testing.T) {
+	suite.Sequential(t)
 	for _, format := range []string{"support-%d", "%d", "user/%08d/chat", strings.Repeat("x", 200) + "%d"} {
 		var per [Shards]int
 		const n = Shards * 200

@@ -5,11 +5,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/stretchr/testify/require"
 )
 
 // Patches cannot grow the metadata for ever, and can always shrink it.
 func TestMetadataIsBounded(t *testing.T) {
+	suite.Sequential(t)
 	m := NewMachine(0)
 	var res Result
 	id := []byte("m")

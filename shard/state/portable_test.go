@@ -6,6 +6,7 @@ import (
 	"math"
 	"testing"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/ring"
 	"github.com/stretchr/testify/require"
 )
@@ -40,6 +41,7 @@ func loadCaptured(t *testing.T, c *Captured) *Machine {
 // TestPortableContextsContinueAlike: a context that went through a restore or a load has the same
 // fields and messages as the original, also after further appends.
 func TestPortableContextsContinueAlike(t *testing.T) {
+	suite.Sequential(t)
 	ids := idsInShard(3)
 	for seed := range uint64(15) {
 		r := newRig(t, seed)

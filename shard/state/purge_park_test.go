@@ -7,6 +7,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/wal/walfs"
 
 	"github.com/stretchr/testify/assert"
@@ -85,6 +86,7 @@ func TestPurgesBesideParking(t *testing.T) {
 // Where contexts come and are purged all the time, their places take next to no memory, in the
 // state, in a snapshot that is captured, and after a start.
 func TestPlacesOfPurgedContextsTakeNoRoom(t *testing.T) {
+	suite.Sequential(t)
 	const contexts = 100 * chunkContexts
 	r := newPurgeRig(t, 1)
 	id := func(i int) []byte { return fmt.Append(nil, "context ", i) }

@@ -209,6 +209,7 @@ func TestErasureIsDoneWhenAllHaveReported(t *testing.T) {
 }
 
 func TestPurgesHaveALimit(t *testing.T) {
+	suite.Sequential(t)
 	r := newPurgeRig(t, 1)
 	id := []byte("chat")
 	for range ErasuresMax {

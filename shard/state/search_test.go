@@ -215,6 +215,7 @@ func TestWalkWhileContextsChange(t *testing.T) {
 
 // TestCatalogForgets: a context that was removed is in no list, and its id is not in memory.
 func TestCatalogForgets(t *testing.T) {
+	suite.Sequential(t)
 	r := &listRig{lot: newLot(t, 5, walfs.NewMem()), now: testTime}
 	for range 800 {
 		r.step()

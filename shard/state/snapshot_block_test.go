@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/klauspost/compress/s2"
 	"github.com/stretchr/testify/require"
 )
@@ -22,6 +23,7 @@ func checkBlock(t *testing.T, e *blockEncoder, src []byte) int {
 }
 
 func TestBlock(t *testing.T) {
+	suite.Sequential(t)
 	rng := rand.New(rand.NewPCG(3, 4))
 	var e blockEncoder
 	noise := make([]byte, chunkMax)

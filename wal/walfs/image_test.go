@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/stretchr/testify/require"
 )
 
@@ -28,6 +29,7 @@ func (f *flat) resize(size int) {
 // TestLivesShareNothingThatChanges: files whose blocks are shared, between what is seen and what is durable and between
 // lives of a disk that all go on being written, are at every moment what plain copies of their bytes would be.
 func TestLivesShareNothingThatChanges(t *testing.T) {
+	suite.Sequential(t)
 	const longest = 5 * BlockBytes
 	type life struct {
 		mem  *Mem

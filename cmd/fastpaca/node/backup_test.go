@@ -188,7 +188,12 @@ func (s *archivingServer) reads(id string) map[string]string {
 
 // readAll returns what clients can read of the store.
 func (s *archivingServer) readAll() map[string]map[string]string {
-	list := s.call("GET", "/v1/contexts?limit=1000", "", 200)
+	var list []byte
+	// A slow server ends a page early.
+	s.await("a page with all contexts", func() bool {
+		list = s.call("GET", "/v1/contexts?limit=1000", "", 200)
+		return !strings.Contains(string(list), `"next_cursor":"`)
+	})
 	var page struct{ Contexts []struct{ ID string } }
 	require.NoError(s.t, json.Unmarshal(list, &page))
 	all := map[string]map[string]string{"/": {"list": string(list)}}
@@ -310,15 +315,14 @@ func TestBackupAndRestore(t *testing.T) {
 	})
 }
 
-func TestIncrementalBackupIsSmallHeavy(t *testing.T) {
-	suite.Need(t, suite.Long)
-	suite.Heavy(t)
+func TestIncrementalBackupIsSmall(t *testing.T) {
+	suite.Sweep(t)
 	s, r := startServer(t, t.TempDir(), withoutArchive), rand.New(rand.NewPCG(1, 1))
-	for i := range 500 {
+	for i := range suite.Size(500, 100) {
 		s.add(fmt.Sprint("c", i), noise(r, 10, 1000)...)
 	}
 	// The conversations that change tend to be the long ones.
-	for range 4 {
+	for range suite.Size(4, 1) {
 		s.add("c0", noise(r, 100, 5000)...)
 	}
 	repo := openRepository(t, t.TempDir())
@@ -328,8 +332,10 @@ func TestIncrementalBackupIsSmallHeavy(t *testing.T) {
 	}
 	next := s.backUp(repo, backup.Options{})
 	require.EqualValues(t, 5, next.ReadContexts)
-	require.Less(t, next.WrittenBytes, full.WrittenBytes/20)
-	require.Less(t, next.ReadBytes, full.ReadBytes/20)
+	// The same five changes are a larger share of a smaller store.
+	ratio := int64(suite.Size(20, 3))
+	require.Less(t, next.WrittenBytes, full.WrittenBytes/ratio)
+	require.Less(t, next.ReadBytes, full.ReadBytes/ratio)
 }
 
 func TestInterruptedAndDamagedBackups(t *testing.T) {

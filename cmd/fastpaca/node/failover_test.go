@@ -28,7 +28,7 @@ func TestArchiveFailsOver(t *testing.T) {
 		for range n {
 			text := fmt.Sprintf("%d %s", len(want), strings.Repeat("x", 30_000))
 			want = append(want, text)
-			srv.call("POST", "/v1/contexts/chat/messages", fmt.Sprintf(`{"message":{"role":"user","parts":[{"type":"text","text":%q}]}}`, text), 201)
+			srv.call("POST", "/v1/contexts/chat/messages", fmt.Sprintf(`{"message":{"role":"user","parts":[{"type":"text","text":%q}],"token_count":3750}}`, text), 201)
 		}
 	}
 	has := func(p *testserver.Postgres, n int) func() bool {

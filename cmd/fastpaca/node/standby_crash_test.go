@@ -94,6 +94,7 @@ func (a crashingArchive) DropNotes(ctx context.Context, from, to string) error {
 
 func TestPromotionCrashSweep(t *testing.T) {
 	suite.Need(t, suite.Archive)
+	suite.Sweep(t)
 	suite.Sequential(t)
 	pg, err := testserver.StartPostgres()
 	require.NoError(t, err)

@@ -28,6 +28,11 @@ type sharedArchive struct {
 }
 
 func eachArchive(t *testing.T, test func(t *testing.T, newArchive func() *sharedArchive)) {
+	firstArchives(t, 2, test)
+}
+
+// firstArchives runs a test with Postgres and, if count is 2, with S3.
+func firstArchives(t *testing.T, count int, test func(t *testing.T, newArchive func() *sharedArchive)) {
 	suite.Need(t, suite.Archive)
 	open := func(t *testing.T, env map[string]string) *sharedArchive {
 		env["FASTPACA_ARCHIVE_KEEP_MS"] = "1"
@@ -44,6 +49,9 @@ func eachArchive(t *testing.T, test func(t *testing.T, newArchive func() *shared
 		t.Cleanup(pg.Stop)
 		test(t, func() *sharedArchive { return open(t, map[string]string{"DATABASE_URL": pg.URL(pg.NewDatabase(t))}) })
 	})
+	if count < 2 {
+		return
+	}
 	t.Run("s3", func(t *testing.T) {
 		s3, err := testserver.StartS3()
 		require.NoError(t, err)
@@ -135,10 +143,10 @@ func (s *archivingServer) texts(id string) (texts []string) {
 	return texts
 }
 
-// TestCopiesDoNoHarmHeavy starts outdated copies of a store beside it, with its settings.
-func TestCopiesDoNoHarmHeavy(t *testing.T) {
-	suite.Heavy(t)
-	eachArchive(t, func(t *testing.T, newArchive func() *sharedArchive) {
+// TestCopiesDoNoHarm starts outdated copies of a store beside it, with its settings.
+func TestCopiesDoNoHarm(t *testing.T) {
+	suite.Sweep(t)
+	firstArchives(t, suite.Size(2, 1), func(t *testing.T, newArchive func() *sharedArchive) {
 		a, dir := newArchive(), t.TempDir()
 		production, repo := startServer(t, dir, a.env), a.backups()
 		production.add("in-use", "a")
@@ -203,7 +211,8 @@ func TestCopiesDoNoHarmHeavy(t *testing.T) {
 }
 
 func TestPromotion(t *testing.T) {
-	eachArchive(t, func(t *testing.T, newArchive func() *sharedArchive) {
+	suite.Sweep(t)
+	firstArchives(t, suite.Size(2, 1), func(t *testing.T, newArchive func() *sharedArchive) {
 		a := newArchive()
 		lost, repo := startServer(t, t.TempDir(), a.env), a.backups()
 		for _, id := range []string{"continued", "purged", "redacted", "reborn", "diverged", "deleted", "purged-here", "idle"} {

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/stretchr/testify/require"
 )
@@ -29,6 +30,7 @@ func sample(t *testing.T, name string) string {
 }
 
 func TestImportOfOtherFormats(t *testing.T) {
+	suite.Sequential(t)
 	s := openTestStore(t, shard.Options{})
 	const call = `"tool_calls":[{"id":`
 	for _, c := range []struct {

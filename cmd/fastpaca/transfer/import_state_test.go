@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/stretchr/testify/require"
 )
@@ -54,6 +55,7 @@ func (s *testStore) exchanges(path string, from, to int) {
 }
 
 func TestStateSurvives(t *testing.T) {
+	suite.Sequential(t)
 	old := openTestStore(t, shard.Options{})
 	const summary = `[{"role":"user","content":"Summary\nof it","metadata":{"by":"worker"}}]`
 	summarize := func(path string, through int) {

@@ -253,6 +253,7 @@ func TestExportOfSome(t *testing.T) {
 // TestImportRefuses: a store that has something else under the same id keeps it, and a damaged file
 // is named.
 func TestImportRefuses(t *testing.T) {
+	suite.Sequential(t)
 	s := openTestStore(t, shard.Options{})
 	s.long("a", 5)
 	name := filepath.Join(t.TempDir(), "a.ndjson")
