@@ -264,11 +264,14 @@ type counting struct {
 	err error
 }
 
+// newCounter is replaced by tests, whose many servers share the token tables.
+var newCounter = tokenize.New
+
 // countInBackground builds the token tables, which takes as long as a small log takes to read.
 func countInBackground(estimator string) <-chan counting {
 	counted := make(chan counting, 1)
 	go func() {
-		c, err := tokenize.New(estimator)
+		c, err := newCounter(estimator)
 		counted <- counting{c, err}
 	}()
 	return counted
