@@ -44,7 +44,8 @@ func (s brokenWindows) Read(id []byte, v *state.View) state.Code {
 	code := s.memoryStore.Read(id, v)
 	if code == state.CodeOK && string(id) == "broken" {
 		ext := *v.Ext
-		ext.Head = &ring.Head{Summary: 5}
+		// It counts two messages, and has one.
+		ext.Head = &ring.Head{Lead: 1, Summary: 1, Msgs: make([]ring.HeadMsg, 1), Waiting: make([]ring.HeadMsg, 1)}
 		v.Ext = &ext
 	}
 	return code
