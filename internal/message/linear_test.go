@@ -56,6 +56,7 @@ func useMessage(t testing.TB, json []byte) {
 }
 
 func TestWorkIsLinear(t *testing.T) {
+	suite.Untimed(t)
 	suite.Sequential(t)
 	cases := map[string]func(n int){}
 	for name, template := range largeTemplates(t) {

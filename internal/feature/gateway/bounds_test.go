@@ -35,6 +35,7 @@ func (l *liveLog) Resent(uint64) turns.Print         { return turns.Print{} }
 func (l *liveLog) CountPurged(_, _ uint64) int       { return 0 }
 
 func TestWorkIsLinear(t *testing.T) {
+	suite.Untimed(t)
 	suite.Sequential(t)
 	cases := map[string]func(n int){}
 	for name, deltas := range map[string]string{

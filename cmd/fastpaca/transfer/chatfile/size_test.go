@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/fastpaca/context-store/internal/message/lineartest"
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/stretchr/testify/require"
 )
 
@@ -22,6 +23,7 @@ func repeated(n int, format string) string {
 
 // The Makefile knows this name, and does not repeat the test under the race detector.
 func TestWorkIsLinear(t *testing.T) {
+	suite.Untimed(t)
 	read := func(head, format, tail string) func(int) {
 		return func(n int) {
 			lines, _, err := transcribe(head+repeated(n, format)+tail, nil)
