@@ -36,7 +36,8 @@ func TestTurnsAreStored(t *testing.T) {
 
 	changes := &turnRow{store: s, how: reading{otherFormat, new(peers.WindowIDs)}, appends: true}
 	require.NoError(t, changes.measure(a, 50*time.Millisecond))
-	turns := got.Requests + changes.rounds[0].Requests
+	const unmeasured = turnConns // one turn prepares each conversation
+	turns := got.Requests + unmeasured + changes.rounds[0].Requests
 	require.NoError(t, b.checkSeqs(s.server, turnPrefix, turnConns, before+2*turns))
 	require.Less(t, changes.rounds[0].BodyBytes/changes.rounds[0].Requests, got.BodyBytes/got.Requests)
 
