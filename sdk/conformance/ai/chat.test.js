@@ -42,7 +42,7 @@ for (const approved of [true, false]) {
     let ran = 0;
     const tools = { pay: tool({ inputSchema: z.object({}), needsApproval: true, execute: async () => `paid ${++ran}` }) };
     const hold = gate();
-    const { handle } = backEnd(async function* ({ prompt }, n) {
+    const { handle, calls } = backEnd(async function* ({ prompt }, n) {
       if (n === 1) return yield call('pay', {});
       const outputs = prompt.at(-1).content.filter(({ type }) => type === 'tool-result').map(({ output }) => output.type);
       await hold.opened;
@@ -57,12 +57,15 @@ for (const approved of [true, false]) {
     await page.addToolApprovalResponse({ id: approval.id, approved });
     await until(() => page.status === 'streaming' || page.status === 'submitted');
     await until(async () => (await loadChat(id, { client }))[1].parts.some(({ state }) => state === 'approval-responded'));
+    await until(() => calls.length === 2);
     const late = await Page.load(id, handle);
     const resumed = late.resumeStream();
+    const want = approved ? 'output-available' : 'output-denied';
+    // Otherwise the answer could end before the page has joined it.
+    await until(() => late.messages[1].parts.some(({ state }) => state === want));
     hold.open();
     await resumed;
     await until(() => page.status === 'ready');
-    const want = approved ? 'output-available' : 'output-denied';
     const saved = await loadChat(id, { client });
     assert.deepEqual([late.error, page.error], [undefined, undefined]);
     for (const messages of [saved, page.messages, late.messages]) {
