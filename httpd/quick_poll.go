@@ -78,7 +78,7 @@ type handed struct {
 
 // startPollers is called once. Without pollers each connection's goroutine reads.
 func (s *Server) startPollers() {
-	if s.cfg.Submit == nil || !sock.Quiet {
+	if s.cfg.Submit == nil || !sock.Supported {
 		return
 	}
 	for range max(1, runtime.GOMAXPROCS(0)/pollerProcs) {

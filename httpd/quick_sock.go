@@ -9,8 +9,7 @@ import (
 	"github.com/fastpaca/context-store/internal/sock"
 )
 
-// quickSock reads and writes a client's socket without waiting, and past the scheduler (package
-// sock).
+// quickSock reads and writes a client's socket without waiting.
 //
 // It belongs to whoever serves the connection: its goroutine, or while that is parked its poller or
 // the loop that answers.
@@ -28,7 +27,7 @@ type quickSock struct {
 // system calls are not known.
 func newQuickSock(c net.Conn) *quickSock {
 	tcp, ok := c.(*net.TCPConn)
-	if !ok || !sock.Quiet {
+	if !ok || !sock.Supported {
 		return nil
 	}
 	raw, err := tcp.SyscallConn()
