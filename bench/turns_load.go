@@ -93,7 +93,8 @@ func (r *turnRow) prepare(a *agent) error {
 		return nil
 	}
 	if len(r.rounds) > 0 {
-		// Other rows have appended since the last round. An application would hold those windows.
+		// Other rows have appended since the last round. An application would hold those
+		// windows.
 		return s.readAll(r.how)
 	}
 	// Any node serves a read, but a turn is served by the leader, whose cache may be empty.

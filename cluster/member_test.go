@@ -74,8 +74,8 @@ func TestGrowAndShrink(t *testing.T) {
 	r.write("three", 50, "b", "c")
 	a.start(nil)
 	if suite.Race {
-		// Hundreds of moves on five nodes miss their deadlines there, so it ends at three nodes.
-		// TestDeadNodeIsReplaced moves replicas from one node to another.
+		// Hundreds of moves on five nodes miss their deadlines there, so it ends at three
+		// nodes. TestDeadNodeIsReplaced moves replicas from one node to another.
 		r.waitReady("a")
 		r.holds("three", 50, "a")
 		return

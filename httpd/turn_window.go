@@ -90,8 +90,8 @@ func (t *turnStart) respondStored(r *window.Request, input [][]byte) (ok bool) {
 	if !t.addInstructions(r) || !t.preview(input) {
 		return false
 	}
-	// Nobody has chosen the gateway's default budget, so it must not fail a request. The messages
-	// then get that budget beside the tools and instructions.
+	// Nobody has chosen the gateway's default budget, so it must not fail a request. The
+	// messages then get that budget beside the tools and instructions.
 	budget := w.view.Ext.Config.TokenBudget
 	if r.Budget == 0 && budget == t.New.TokenBudget && r.Turn.Tokens >= budget {
 		r.Budget = noBudget
@@ -184,8 +184,8 @@ func (t *turnStart) addRecall(r *window.Request) (ok bool) {
 func (t *turnStart) respondWithWindow() (ok bool) {
 	ctx, w := t.ctx, t.w
 	if w.local {
-		// The gateway keeps the response, and recycles it. Rendered messages are mostly smaller
-		// than stored ones.
+		// The gateway keeps the response, and recycles it. Rendered messages are mostly
+		// smaller than stored ones.
 		size := 0
 		w.window.Each(func(json []byte) { size += len(json) })
 		beginBody(ctx, fasthttp.StatusOK)

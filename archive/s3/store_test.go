@@ -166,8 +166,8 @@ func checkAll(t *testing.T, s *Store, n int, last uint64) {
 	}
 }
 
-// TestFolding: many small flushes over many contexts, by two nodes. The index stays a tree of few objects, nothing is
-// lost in it, and no object is left that nobody refers to.
+// TestFolding: many small flushes over many contexts, by two nodes. The index stays a tree of few
+// objects, nothing is lost in it, and no object is left that nobody refers to.
 func TestFolding(t *testing.T) {
 	suite.Sweep(t)
 	a, cfg := migrated(t)

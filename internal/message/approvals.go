@@ -162,7 +162,8 @@ func (c *conversation) toolRuns() (ends []int, results map[resultInRun]bool) {
 // denyCall adds the result for a denial of the AI SDK. end is that of its run of tool messages.
 func (c *conversation) denyCall(denial, request *approvalPart, end int) {
 	if c.to.shape == AISDKModel {
-		// The AI SDK answers a denial at the end itself, and passes on that of a provider's tool.
+		// The AI SDK answers a denial at the end itself, and passes on that of a provider's
+		// tool.
 		denial.from.until = max(denial.from.until, end+1)
 		if end == c.last || isTrue(denial.raw, "providerExecuted") {
 			return

@@ -217,7 +217,8 @@ func (c *conversation) addAside(p *Piece) {
 		c.begin(&turn{role: RoleTool, pieces: []*Piece{p}})
 		return
 	}
-	// The call of a tool that runs at the provider is no KindCall, but may need an approval too.
+	// The call of a tool that runs at the provider is no KindCall, but may need an approval
+	// too.
 	isRequest := func(p *Piece) bool { return hasType(p.Raw, "tool-approval-request") }
 	if c.asked == nil && c.step != nil && slices.ContainsFunc(c.step.pieces, isRequest) {
 		c.asked = c.step

@@ -166,7 +166,8 @@ func (r *Renderer) hashMessages() (size int) {
 	for i, json := range r.messages {
 		hash := r.names[i]
 		if hash == 0 {
-			// Comparable hashes a string in one call, which is several times faster than Bytes.
+			// Comparable hashes a string in one call, which is several times faster
+			// than Bytes.
 			hash = maphash.Comparable(keySeed, unsafe.String(unsafe.SliceData(json), len(json)))
 			if !hasSeq(json) { // ids are made from its place among those of the summary
 				unnumbered++

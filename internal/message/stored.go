@@ -133,7 +133,7 @@ func (m *Message) withoutRejected(to *format) (out []byte) {
 		}
 		fields := m.fields[m.parts[i].from:m.parts[i].to]
 		rejected := slices.ContainsFunc(fields, func(f field) bool { return to.rejects(f.key.Of(m.b), f.value.Of(m.b)) })
-		if rejected && !m.isAISDKCompaction(i) { // that is made anew from its metadata
+		if rejected && !m.isAISDKCompaction(i) { // that is rebuilt from its metadata
 			out = append(append(out, m.b[done:p.Raw.From]...), without(p.Raw.Of(m.b), to.rejects)...)
 			done = p.Raw.To
 		}

@@ -143,8 +143,8 @@ type Request struct {
 	Body []byte
 	// Rest are further pieces of the body, for a caller that would otherwise copy a large one.
 	Rest [][]byte
-	// Sent, unless nil, is called before Do returns if nothing will read Body and Rest again. It is
-	// not called if the provider responds before it has all of them.
+	// Sent, unless nil, is called before Do returns if nothing will read Body and Rest again.
+	// It is not called if the provider responds before it has all of them.
 	Sent func()
 }
 

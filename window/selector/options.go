@@ -26,8 +26,9 @@ type Options struct {
 	IgnoreThinking bool
 	// Rendered says that the messages are converted to a format, and not served as stored.
 	Rendered bool
-	// ToolRoom is how many tokens of messages that change the tools stay even if they exceed the
-	// ceiling. It is 0 unless the messages are converted to a format that has such messages.
+	// ToolRoom is how many tokens of messages that change the tools stay even if they exceed
+	// the ceiling. It is 0 unless the messages are converted to a format that has such
+	// messages.
 	ToolRoom uint64
 	// Unstored says that the seqs of the messages are not those of a context, so no note names one.
 	Unstored bool

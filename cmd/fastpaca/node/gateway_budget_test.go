@@ -117,7 +117,8 @@ func TestGatewayBudget(t *testing.T) {
 			for range 6 {
 				g.ask(path, id, "auto", model, filler(500))
 			}
-			// No cut helps, since the provider counts a document that the request only names.
+			// No cut helps, since the provider counts a document that the request only
+			// names.
 			g.intercept(func(w http.ResponseWriter, r *http.Request, _ []byte) bool {
 				http.Error(w, `{"error":{"code":"context_length_exceeded"}}`, http.StatusBadRequest)
 				return true

@@ -6,8 +6,8 @@ package gateway
 const (
 	// blindCut is the share of a rejected request that is kept if the provider states no numbers.
 	blindCut = 0.7
-	// repeatedCut takes its place if that was not enough. A steeper one would save rejected calls,
-	// which cost nothing, and leave more of the model's context unused.
+	// repeatedCut takes its place if that was not enough. A steeper one would save rejected
+	// calls, which cost nothing, and leave more of the model's context unused.
 	repeatedCut = 0.45
 	// leastCut is the most that is kept of any rejected request.
 	leastCut = 0.95

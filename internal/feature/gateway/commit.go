@@ -127,7 +127,8 @@ func (t *turn) writeAll(ctx context.Context, id, below, incarnation string, body
 		batch := body.With("messages", jsonscan.AppendList(nil, messages[:size]))
 		err := t.write(ctx, id, below+turns.Guard(incarnation), key, batch)
 		invalid := errors.Is(err, codeInvalidMessage)
-		// A client with its own history resends such a message, which would fail every later write.
+		// A client with its own history resends such a message, which would fail every
+		// later write.
 		leavesOut := errors.Is(err, client.ErrTooLarge) || invalid && t.Own
 		switch {
 		case leavesOut && size > 1:

@@ -182,8 +182,9 @@ type Window struct {
 	// Own says that the model reads the messages of the request. With AsSent it reads all of them,
 	// and there are no Fields.
 	Own, AsSent bool
-	// Adds says that the provider may accept the request although it rejects the window. That has
-	// messages or reasoning that a resent history has left out, or lacks messages of the request.
+	// Adds says that the provider may accept the request although it rejects the window. That
+	// has messages or reasoning that a resent history has left out, or lacks messages of the
+	// request.
 	Adds bool
 
 	// UsedTokens are those of the window, as its context calibrates them.
