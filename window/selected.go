@@ -65,13 +65,13 @@ func (s *selected) claim(forProvider bool) (err error) {
 	return err
 }
 
-// each is selector.Selection.EachWithSeq. The frozen selectors pass no seq.
+// each is selector.Selection.Each. The frozen selectors pass no seq.
 func (s *selected) each(f func(json []byte, seq uint64)) {
 	if s.isOlder {
 		s.legacy.Each(func(json []byte) { f(json, 0) })
 		return
 	}
-	s.s.EachWithSeq(f)
+	s.s.Each(f)
 }
 
 // appendMessages appends their JSON, separated by commas.

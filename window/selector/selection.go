@@ -132,14 +132,9 @@ func (s *Selection) Append(dst []byte) []byte {
 	return dst
 }
 
-// Each calls f with the JSON of every message served, in order. The bytes belong to the log.
-func (s *Selection) Each(f func(json []byte)) {
-	s.EachWithSeq(func(json []byte, _ uint64) { f(json) })
-}
-
-// EachWithSeq is Each that also passes the seq of a message that is served straight from the log,
-// and 0 for any other.
-func (s *Selection) EachWithSeq(f func(json []byte, seq uint64)) {
+// Each calls f with the JSON of every message served, in order. The bytes belong to the log. seq is
+// that of a message that is served straight from the log, and 0 for any other.
+func (s *Selection) Each(f func(json []byte, seq uint64)) {
 	var w walk
 	for r, ok := s.next(&w); ok; r, ok = s.next(&w) {
 		if r.edit != nil {
