@@ -16,6 +16,10 @@
 //	order.go     their order; branches.go: the same for rows with parents
 //	links.go     whether parents form a tree; clues.go: what the values of unknown columns show
 //	repeat.go    what keeps an import safe to repeat
+//
+// All rows are imported if their parents agree with their order: each names the previous message,
+// the question of its reply, the first message, or nothing. Branches are left out only if the tree
+// has one root, siblings have the same role, and some question continues a chain of parents.
 package chatfile
 
 import (
