@@ -7,6 +7,10 @@
 //
 // Each question is sent as the newest user message. A message counts as present if the window has
 // it, or quotes it in full or in part.
+//
+// The result is the average over the questions that have evidence and are not adversarial. In
+// REALTALK and LoCoMo each message starts with its speaker's name. -recall 0 measures without
+// recall.
 package main
 
 import (
