@@ -18,4 +18,44 @@
 //	eraser.go         purged contexts leave the files
 //	purge_archive.go  and the archive
 //	rebuild.go        a disk lost what this node had acknowledged
+//
+// # Snapshots
+//
+// A snapshot writes the contexts that have changed since the last one: those still being written to
+// into the snapshot file, all others into a new cold file. An unchanged idle context costs only its
+// index entry, about 70 bytes. A write to an idle context blocks its loop while the context is
+// loaded. A shard takes a snapshot when
+//
+//   - its log reaches FASTPACA_SNAPSHOT_LOG_BYTES and the size of what the snapshot would write;
+//   - it holds the node's log back beyond 192 MiB and the snapshot is cheap, which keeps restarts
+//     short;
+//   - the WAL reaches FASTPACA_WAL_SOFT_LIMIT_BYTES;
+//   - changed contexts wait to leave memory, or something was purged.
+//
+// Only snapshots move contexts to the cold tier, so the newest snapshot alone says what is garbage.
+// The order is: cold file, snapshot file, sync, rename, then truncate the log, then remove the old
+// snapshot. A start never falls back to an older snapshot, since the log after it may be gone.
+// Snapshot version 3 is written only from state machine version 3 on; the first snapshot after the
+// version is raised is its migration.
+//
+// Before a leader sends a snapshot, it asks which idle contexts and old messages the receiver has,
+// and sends only the rest. The receiver keeps the cold files of a broken transfer for ten minutes,
+// also across a restart, unless the shard is assigned to another node. The snapshot file itself is
+// sent again, and a corrupt one is rejected each time until the shard takes a new one. Corrupt
+// history is fetched as messages, because replicas hold equal messages in different files.
+//
+// # Purges
+//
+// Releases before state machine version 3 do not know the erase journal of the WAL. Until the
+// cluster has that version, a purge copies the live log and zeroes the old segments instead.
+//
+// A purge that runs out of space deletes purge.reserve, pauses other background writes for up to 30
+// s, compacts the shard's idle files that are at least half garbage, and allocates the reserve
+// again. Each snapshot keeps some of that space, because it takes over the shard's recent writes
+// from the WAL.
+//
+// # Deadlines
+//
+// The loop fails an overdue write with raft_timeout, and keeps its memory budget until the write is
+// applied or lost, so that a hanging disk gets no more work.
 package shard

@@ -12,4 +12,12 @@
 //
 //	go test ./jepsen/inputs -run TestSequences -first 1 -sequences 200000 -timeout 0
 //	go test ./jepsen/inputs -run TestSequences -first 42 -sequences 1 -v
+//
+// make test runs 200 sequences here, and some in shard/state, in the simulation and against the
+// real binary. Each takes about 70 ms on one core. FuzzSequence searches further. Add what either
+// finds to testdata/faults.txt.
+//
+// Two more checks keep the work bounded. Below Apply and in the selector, cmd/lint wants a comment
+// that starts with "Bounded" on each loop without a condition. Package lineartest fails a test if a
+// statement runs quadratically often as its input grows: add large inputs to testdata/large.txt.
 package inputs

@@ -15,4 +15,19 @@
 // The same message may lie in two files: a node that crashed after a write here and before its snapshot
 // brings it back into memory and writes it again. Copies are equal byte for byte (a committed message never changes),
 // so that readers take any and merges keep one.
+//
+// # Compaction
+//
+// Compaction rewrites the idle files of a shard that are at least half garbage, and merges 16 small
+// files of similar size. So a context that stays idle is copied at most three times. Merges of
+// history files rewrite a message at most twice.
+//
+// # Why not Pebble
+//
+// In an LSM tree a deleted value stays until compactions have passed through every level that holds
+// a version of it. Forcing that for each purge rewrites whole tables of other conversations, needs
+// free space, and leaves no simple proof that the text is gone. Here a dead context is overwritten
+// in place. Pebble would also bring a second WAL, and goroutines that the deterministic simulation
+// cannot step. We take from it the separation of large values from their index and compaction by
+// garbage ratio, and from VictoriaMetrics immutable parts that are merged by size.
 package history
