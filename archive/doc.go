@@ -20,4 +20,10 @@
 // between archived_seq and last_seq, stores it, and moves archived_seq by a command in the shard's log. Whatever
 // happens between storing and acknowledging is repaired by doing both again, because storing a row twice is storing it
 // once.
+//
+// # Cost
+//
+// Scanning for new messages uses at most 5% of a core, or 7% per million contexts if that is more.
+// Checking for lost messages uses 1%, and archiving a row 20 µs. The backlog in the metrics is at
+// most 5 s old. The series of tail sizes and window tokens are updated every 30 s.
 package archive

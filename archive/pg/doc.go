@@ -29,4 +29,7 @@
 //
 // fastpaca_contexts and the view fastpaca_messages are for analysts (contexts.go,
 // migrations/optional). The server archives without them, and reads the table only to recover.
+//
+// Three more tables are internal: fastpaca_cluster keeps the cluster's id, fastpaca_births tells a
+// new context from a purged one with the same id, and fastpaca_notes serves restores.
 package pg

@@ -68,4 +68,6 @@
 //
 // Data objects are never merged: a context that got one message in each flush is read back by as many requests,
 // 16 at a time. docs/archive.md has the arithmetic. The format allows to rewrite old extents into larger ones later.
+//
+// The first purge in an archive of version 1 reads all of that archive once.
 package s3

@@ -28,4 +28,11 @@
 //	context.go     into a running store       prune.go    retention
 //	series.go      which backup to build on   corrupt.go  what a corrupt object costs
 //	replace.go     in place of a live context stale.go    contexts that are corrupt in the store
+//
+// # Restores
+//
+// A restore holds one of the 256 shards in memory at a time, and no node starts on an unfinished
+// one. The restored node takes the name and address of its first start. Replacing a live context
+// loads the backup under a temporary id, purges the current context, which the audit log records,
+// loads the backup under its own id, and purges the temporary copy.
 package backup

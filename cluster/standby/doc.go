@@ -11,4 +11,11 @@
 //	from_archive.go  a data directory is built from the archive alone
 //
 // The state of standby itself is in package cluster.
+//
+// A running store writes a mark to its archive every two flush intervals, and each node reads it
+// once per interval.
+//
+// A promotion keeps the seqs and times of the messages that it adopts. It repeats purges from the
+// archive's journal, which has hashes in place of ids, including purges of summaries and of the
+// copies that compact keeps. The versions that follow are derived from the clock.
 package standby
