@@ -39,9 +39,6 @@ type client struct {
 	sentAsNew map[string]bool // marks of requests that have no reply, so no history
 	rejected  int             // calls of the gateway that the provider has rejected
 	trace     []string
-
-	// askedAgain has the marks of the questions that a regeneration has stored a second time.
-	askedAgain map[string]bool
 }
 
 // markPattern finds the unique mark that each text, call and result has, such as question-0012.

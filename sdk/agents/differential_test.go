@@ -82,7 +82,7 @@ func newClient(t *testing.T, g *rig, random *rand.Rand, api *protocol, mode, id 
 	c := &client{
 		t: t, rig: g, rand: random, api: api, mode: mode, id: id, thread: id, keptTurns: 1 + random.IntN(4),
 		retracted: map[string]bool{}, purged: map[string]bool{}, optional: map[string]bool{},
-		sentAsNew: map[string]bool{}, askedAgain: map[string]bool{}, tools: []string{"lookup"},
+		sentAsNew: map[string]bool{}, tools: []string{"lookup"},
 	}
 	c.model = g.provider.add(id, modelLimit, func(*exchange) message { return c.next })
 	t.Cleanup(func() {
@@ -222,10 +222,6 @@ func (c *client) purge() {
 		purged := c.rig.purge(c.t, c.thread, c.rig.liveView(c.t, c.thread), mark)
 		if purged == 0 {
 			continue
-		}
-		// A purge does not reach the replaced messages of a log.
-		if c.askedAgain[mark] {
-			c.rig.purge(c.t, c.thread, c.rig.log(c.t, c.thread), mark)
 		}
 		c.trace = append(c.trace, "  purged "+mark)
 		c.purged[mark] = true

@@ -101,10 +101,6 @@ func (c *client) regenerate() {
 		question = c.write("user", "question", 30)
 	}
 	c.turns[last] = []message{question}
-	// With other retrieved text that is an edit, and without a history auto takes it for new.
-	if c.stamp != "" || c.mode == "auto" && last == 0 {
-		c.askedAgain[marksOf(c.turns[last])[0]] = true
-	}
 	c.finishTurn()
 }
 

@@ -166,7 +166,13 @@ func (f *Forks) changeOthers(ctx context.Context, c feature.Change) (finish func
 			return nil, err
 		}
 	}
-	apply, err := f.actionFor(ctx, c, target)
+	var apply action
+	var replaced []uint64
+	if c.Kind == feature.PurgeMessage && target != nil {
+		apply, replaced, err = f.purgeCopies(ctx, c, isLinked(*target))
+	} else {
+		apply, err = f.actionFor(ctx, c, target)
+	}
 	if apply == nil || err != nil {
 		return nil, err
 	}
@@ -184,9 +190,21 @@ func (f *Forks) changeOthers(ctx context.Context, c feature.Change) (finish func
 	if _, err := applyToNew(ctx, own, relatives, done, apply); err != nil {
 		return nil, err
 	}
-	return func() error {
-		return bounded(func(ctx context.Context) error { return f.applyToAll(ctx, c.Context, target, own, done, apply) })
-	}, nil
+	// Only the message itself leads to its versions, so they go first. But their purge raises the
+	// context's version, so with that precondition they have to follow.
+	if c.IfVersion == nil {
+		if err := f.purgeSeqs(ctx, c.Context, replaced); err != nil {
+			return nil, err
+		}
+		replaced = nil
+	}
+	rest := func(ctx context.Context) error {
+		if err := f.purgeSeqs(ctx, c.Context, replaced); err != nil {
+			return err
+		}
+		return f.applyToAll(ctx, c.Context, target, own, done, apply)
+	}
+	return func() error { return bounded(rest) }, nil
 }
 
 // actionFor returns the action for a change, or nil if there is nothing to do. target may be nil.
@@ -202,8 +220,6 @@ func (f *Forks) actionFor(ctx context.Context, c feature.Change, target *client.
 		return nil, nil
 	case c.Kind == feature.PurgeSummary:
 		return f.request(http.MethodPost, "/summaries/purge"), nil
-	case c.Kind == feature.PurgeMessage:
-		return f.purgeCopies(ctx, c, isLinked(*target))
 	case target.Status == statusDeleted: // it rejects the deletion of a message
 		return nil, nil
 	}

@@ -16,7 +16,6 @@ import (
 	"github.com/fastpaca/context-store/internal/feature/gateway/turns"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/ring"
-	"github.com/fastpaca/context-store/shard/state"
 )
 
 // The copy of a message in another member of its family has another seq, but the same id and
@@ -34,15 +33,20 @@ type loggedMessage struct {
 	erased  bool
 	content content
 	print   turns.Print
+	// question is the text of a message that is neither a reply nor a tool step.
+	question []byte
+	endsTurn bool // it has the record of a turn
 }
 
 // UnmarshalJSON implements json.Unmarshaler.
 func (m *loggedMessage) UnmarshalJSON(stored []byte) error {
 	fields := jsonscan.ParseFields(stored)
-	_, afterSeq, _ := bytes.Cut(record.Strip(stored), []byte{','})
+	stripped := record.Strip(stored)
+	_, afterSeq, _ := bytes.Cut(stripped, []byte{','})
 	*m = loggedMessage{seq: fields.Number("seq"), id: fields.Text("id"), erased: fields.IsTrue("erased"), content: sha256.Sum256(afterSeq)}
 	if !m.erased {
-		m.print = turns.Fingerprint(stored)
+		m.print, m.question = turns.FingerprintQuestion(stored)
+		m.endsTurn = len(stripped) < len(stored)
 	}
 	return nil
 }
@@ -92,11 +96,7 @@ func (f *Forks) readBySeq(ctx context.Context, c feature.Change) (*loggedMessage
 	if err != nil || page.Message == nil || page.Message.erased {
 		return nil, nil, err
 	}
-	described, err := f.read(ctx, c.Context, "?edits=true")
-	if err != nil || described.Edits == nil {
-		return page.Message, nil, err
-	}
-	edits, err := state.ParseEdits(described.Edits)
+	edits, err := f.readEdits(ctx, c.Context)
 	return page.Message, edits, err
 }
 
@@ -116,38 +116,57 @@ func (f *Forks) deleteCopies(ctx context.Context, c feature.Change) (action, err
 	if _, live := edits.Place(m.seq); !live {
 		return nil, nil
 	}
-	return f.onCopies(func(other loggedMessage) bool { return other.content == m.content }, http.MethodDelete, "/messages?seq="), nil
+	return f.deleteContent(m.content), nil
 }
 
 // purgeCopies returns the action that purges the copies of a message, or nil if there is none.
-// linked says that its context is a linked one.
-func (f *Forks) purgeCopies(ctx context.Context, c feature.Change, linked bool) (action, error) {
+// linked says that its context is a linked one. replaced are the seqs of its older versions there.
+func (f *Forks) purgeCopies(ctx context.Context, c feature.Change, linked bool) (apply action, replaced []uint64, err error) {
 	versions, err := f.purgedVersions(ctx, c)
 	if len(versions) == 0 || err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	contents, prints := map[content]bool{}, map[turns.Print]bool{}
 	for _, m := range versions {
 		contents[m.content] = true
 		prints[m.print] = !m.print.IsBlank()
 	}
-	const bySeq = "/messages/purge?seq="
-	inFork := f.onCopies(func(m loggedMessage) bool { return contents[m.content] }, http.MethodPost, bySeq)
-	inLinked := f.onCopies(func(m loggedMessage) bool { return contents[m.content] || prints[m.print] }, http.MethodPost, bySeq)
-	return func(ctx context.Context, member client.Info) (err error) {
-		if c.MessageID != "" {
-			err = f.send(ctx, http.MethodPost, member.ID, messagePath(c.MessageID)+"/purge", nil)
-		}
+	apply = func(ctx context.Context, member client.Info) (err error) {
 		switch {
-		case err != nil:
-			return err
 		case linked || isLinked(member):
-			return inLinked(ctx, member)
+			err = f.purgeMatching(ctx, member.ID, func(m loggedMessage) bool { return contents[m.content] || prints[m.print] })
 		case c.MessageID == "":
-			return inFork(ctx, member)
+			err = f.purgeMatching(ctx, member.ID, func(m loggedMessage) bool { return contents[m.content] })
+		}
+		if err != nil || c.MessageID == "" {
+			return err
+		}
+		return f.send(ctx, http.MethodPost, member.ID, messagePath(c.MessageID)+"/purge", nil)
+	}
+	replaced, err = f.replacedVersions(ctx, c.Context, versions)
+	return apply, replaced, err
+}
+
+// purgeMatching purges the copies in a member, after the versions that they have replaced.
+func (f *Forks) purgeMatching(ctx context.Context, id string, isCopy func(loggedMessage) bool) error {
+	var copies []loggedMessage
+	err := f.scan(ctx, id, "", func(m loggedMessage) error {
+		if isCopy(m) {
+			copies = append(copies, m)
 		}
 		return nil
-	}, nil
+	})
+	if len(copies) == 0 || err != nil {
+		return err
+	}
+	seqs, err := f.replacedVersions(ctx, id, copies)
+	if err != nil {
+		return err
+	}
+	for _, m := range copies {
+		seqs = append(seqs, m.seq)
+	}
+	return f.purgeSeqs(ctx, id, seqs)
 }
 
 // purgedVersions returns the messages that a purge erases in the context that it names.
@@ -183,14 +202,14 @@ func (f *Forks) readVersions(ctx context.Context, contextID, id, before string) 
 	}
 }
 
-// onCopies returns the action that sends a request, followed by the seq, for each copy in a member.
-func (f *Forks) onCopies(isCopy func(loggedMessage) bool, method, below string) action {
+// deleteContent returns the action that deletes each copy of a message in a member.
+func (f *Forks) deleteContent(deleted content) action {
 	return func(ctx context.Context, member client.Info) error {
 		return f.scan(ctx, member.ID, "", func(m loggedMessage) error {
-			if !isCopy(m) {
+			if m.content != deleted {
 				return nil
 			}
-			return f.send(ctx, method, member.ID, below+strconv.FormatUint(m.seq, 10), nil)
+			return f.send(ctx, http.MethodDelete, member.ID, "/messages?seq="+strconv.FormatUint(m.seq, 10), nil)
 		})
 	}
 }

@@ -480,14 +480,13 @@ func (m *matcher) supersedes(at point) bool {
 
 // countQuestions counts the exchanges that begin among the newest n stored entries.
 func (m *matcher) countQuestions(n int) (questions int) {
-	asks := func(e entry) bool { return e.hash != 0 && !e.reply && !e.step }
 	for j := range n {
-		if asks(m.stored.list[j]) && !asks(m.stored.get(j-1)) {
+		if m.stored.list[j].asks() && !m.stored.get(j-1).asks() {
 			questions++
 		}
 	}
 	// The reply to an older question is replaced too.
-	if n > 0 && !asks(m.stored.list[n-1]) {
+	if n > 0 && !m.stored.list[n-1].asks() {
 		questions++
 	}
 	return questions

@@ -1,6 +1,7 @@
 package turns
 
 import (
+	"bytes"
 	"hash/maphash"
 	"sync"
 	"unsafe"
@@ -31,6 +32,18 @@ func Fingerprint(json []byte) Print {
 	f := fingerprinters.Get().(*fingerprinter)
 	defer fingerprinters.Put(f)
 	return f.of(json)
+}
+
+// FingerprintQuestion is Fingerprint, and also returns the text of a message that is neither blank,
+// a reply nor a tool step.
+func FingerprintQuestion(json []byte) (print Print, question []byte) {
+	f := fingerprinters.Get().(*fingerprinter)
+	defer fingerprinters.Put(f)
+	print = f.of(json)
+	if !print.asks() {
+		return print, nil
+	}
+	return print, bytes.Clone(bytes.TrimSpace(f.text))
 }
 
 // Of is Fingerprint with the cache.
@@ -96,6 +109,9 @@ func (p Print) IsBlank() bool { return p.hash == 0 }
 
 // IsReply reports whether the model has written the message, and it is not blank.
 func (p Print) IsReply() bool { return p.reply }
+
+// asks reports whether the message is a question: neither blank, a reply nor a tool step.
+func (p Print) asks() bool { return p.hash != 0 && !p.reply && !p.step }
 
 // Chain returns a hash of a list of messages, given that of the list without this last one. It
 // differs between processes.

@@ -101,6 +101,8 @@ type slot struct {
 	purged bool
 }
 
+func (s slot) isPurgedQuestion() bool { return s.purged && s.asks() }
+
 // judge decides whether the client has changed the messages of a gap.
 func (m *matcher) judge(g gap) {
 	sent := m.sent.list[g.newer.i:g.older.i]
@@ -113,9 +115,15 @@ func (m *matcher) judge(g gap) {
 	stale := map[uint64]bool{}                        // deleted or replaced through the API
 	var steps, replies, questions, blanks, purged int // the first three count what the client lacks
 	forgotten := 0
+	discarded := false // the client has discarded the reply to the newest slot
 	for place := max(g.placeFrom, g.placeEnd-min(g.placeEnd, maxCompared)); place < g.placeEnd; place++ {
 		former, isPurged := m.log.Former(place)
 		if isPurged {
+			// A purge also erases earlier attempts at a question. The client has only the last.
+			if discarded && former.asks() && slots[len(slots)-1].isPurgedQuestion() {
+				slots = slots[:len(slots)-1]
+			}
+			discarded = false
 			slots = append(slots, slot{former, place, true})
 			purged++
 			if former.hash == 0 {
@@ -125,8 +133,10 @@ func (m *matcher) judge(g gap) {
 		}
 		stale[former.hash] = true
 		if m.log.Down(place) != place {
+			discarded = discarded || len(slots) > 0 && former.reply && !sentHashes[former.hash]
 			continue
 		}
+		discarded = false
 		shown := m.log.Shown(place)
 		if shown.hash == 0 {
 			blanks++

@@ -170,6 +170,7 @@ func TestMatch(t *testing.T) {
 		{name: "purged after an equal reply", stored: "a OK x x", sent: "b OK c", fresh: "c", purged: []int{0, 1}},
 		{name: "purged and compacted", stored: "a A b B x C", sent: "sum c C d", fresh: "d", purged: []int{1}, differs: true},
 		{name: "summary is no copy", stored: "x:a A b B c C", sent: "sum c C d", fresh: "d", differs: true},
+		{name: "summary is no copy of an earlier attempt", stored: "x:a1 -Old x:a2 A b B", sent: "sum a A b B c", fresh: "c", purged: []int{1}, differs: true},
 		{name: "summary is no copy of a reply", stored: "a x:A b B", sent: "sum b B c", fresh: "c", differs: true},
 		{name: "summary is no copy of an exchange", stored: "x:a x:A b B", sent: "sum b B c", fresh: "c", differs: true},
 		{name: "purged question had retrieved text", stored: "z Z x:a1 A", sent: "a A c", fresh: "c", purged: []int{0}},
