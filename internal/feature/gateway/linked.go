@@ -18,6 +18,10 @@ import (
 // has its owner and TTL, and is deleted and purged with it. The suffix of its id is a hash of the
 // messages that open the side thread, so the next request of a sub-agent finds it on any node. A
 // thread whose opening has changed, by a compaction or by trimming, is sought among the newest.
+//
+// An edit of an older question goes to a linked context too. It replaces the later messages once
+// the client continues from it, unless a message was purged there. If a title comes before the
+// first turn, the first request with tools takes its place.
 
 // maxSought bounds the linked contexts that one request is compared with.
 const maxSought = 16

@@ -17,6 +17,8 @@ import (
 // A stateless client of Responses names no context, and resends its history in each request. The
 // replies in that history lead to the context that has them: through the memory of the node, or
 // through the metadata of the context, which has the id of its first reply.
+// So a client that resends replies without their ids gets a new context once on each node, and
+// after a restart.
 
 const (
 	// threadMark is that metadata field.
