@@ -133,7 +133,7 @@ func (s *Server) confineUpsert(ctx *fasthttp.RequestCtx, w *work) bool {
 		writeError(ctx, errForbidden, `a token cannot replace messages; send "on_same_id":"skip", or use an API key`)
 		return false
 	}
-	return true
+	return s.confineAppend(ctx, w)
 }
 
 // reach points the request at a context that does not exist, unless its token is for the one that

@@ -183,7 +183,7 @@ func (s *Server) run(ctx *fasthttp.RequestCtx, w *work) {
 	default:
 		s.placeWithCopies(ctx, w)
 	}
-	if withBlocks {
+	if withBlocks && w.op != upsertOperation { // an upsert has its blocks in its window
 		s.addBlocks(ctx, w)
 	}
 	nameFields(ctx, w)

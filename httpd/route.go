@@ -53,17 +53,19 @@ type pathNode struct {
 	writeError func(http.ResponseWriter, *http.Request, *client.Error)
 }
 
-// coreRoutes is the tree of coreOperations. appendOperation and windowOperation are the rows that
-// the append fast paths, and an append with a window, serve without a lookup.
+// coreRoutes is the tree of coreOperations. The operations are the rows that the append fast paths,
+// and a write with a window, serve without a lookup.
 var (
 	coreRoutes      *pathNode
 	appendOperation *operation
+	upsertOperation *operation
 	windowOperation *operation
 )
 
 func init() {
 	coreRoutes = newRouteTree(coreOperations())
 	_, appendOperation, _ = coreRoutes.find([]byte("POST"), []byte(routeMessages))
+	_, upsertOperation, _ = coreRoutes.find([]byte("POST"), []byte(routeUpsert))
 	_, windowOperation, _ = coreRoutes.find([]byte("GET"), []byte(routeWindow))
 }
 

@@ -43,9 +43,13 @@ func init() {
 	internalRoutes.add(string(routeAppendWindow), &leadWindowAppend)
 }
 
-// precheckAppend is the precheck of appends. With window=true it checks the parameters of the
-// window, so that a bad one fails before anything is written, and switches the operation.
 func (s *Server) precheckAppend(ctx *fasthttp.RequestCtx, w *work) bool {
+	return s.precheckWrite(ctx, w, &acceptWindowAppend)
+}
+
+// precheckWrite is the precheck of appends and upserts. With window=true it checks the parameters
+// of the window, so that a bad one fails before anything is written, and switches the operation.
+func (s *Server) precheckWrite(ctx *fasthttp.RequestCtx, w *work, withWindow *operation) bool {
 	reads, ok := queryFlag(ctx, "window")
 	if !ok || !s.dropTokenSettings(ctx, w) {
 		return false
@@ -58,7 +62,7 @@ func (s *Server) precheckAppend(ctx *fasthttp.RequestCtx, w *work) bool {
 	_, query := target(ctx)
 	if value, _ := parameter(&buf, query, "if_version"); len(value) > 0 {
 		// It would look like a precondition of the append.
-		writeError(ctx, errInvalidQuery, `an append has "if_version" in its body, not in the query; nothing was written`)
+		writeError(ctx, errInvalidQuery, `this request has "if_version" in its body, not in the query; nothing was written`)
 		return false
 	}
 	if !s.confineRecall(ctx, w) {
@@ -67,11 +71,11 @@ func (s *Server) precheckAppend(ctx *fasthttp.RequestCtx, w *work) bool {
 	if _, ok := queryWindow(ctx); !ok {
 		return false
 	}
-	w.op = &acceptWindowAppend
+	w.op = withWindow
 	return true
 }
 
-// nameWindowParameters names the parameters that an append ignores for lack of window=true.
+// nameWindowParameters names the parameters that a write ignores for lack of window=true.
 func nameWindowParameters(ctx *fasthttp.RequestCtx) {
 	var buf [64]byte
 	var names [][]byte
@@ -115,8 +119,13 @@ func (s *Server) serveWindowAppend(ctx *fasthttp.RequestCtx, w *work) {
 		// The leader does not know the caller's rate limit.
 		field = joinWindow(ctx, enclosureOf(w, appended, response), &read.Response)
 	}
+	s.auditWindow(ctx, w, field)
+}
+
+// auditWindow logs the read of the window in the response to a write, unless it has failed.
+func (s *Server) auditWindow(ctx *fasthttp.RequestCtx, w *work, field string) {
 	if field == windowField && s.audits(w) {
-		line := s.auditLine(windowOperation.auditType(), routeMessages, &w.who, &w.trace, fasthttp.StatusCreated)
+		line := s.auditLine(windowOperation.auditType(), w.route, &w.who, &w.trace, ctx.Response.StatusCode())
 		line.Bytes("method", ctx.Method()).Bytes("context_id", w.id).Send("audit")
 	}
 }
@@ -128,16 +137,18 @@ func (s *Server) placeAt(ctx *fasthttp.RequestCtx, w *work, op *operation, last 
 	s.place(ctx, w)
 }
 
-// siblingTarget returns the target of the request with another last segment.
+// siblingTarget returns the target of the request with another path below its context.
 func siblingTarget(ctx *fasthttp.RequestCtx, last string) []byte {
 	path, query := target(ctx)
-	return slices.Concat(path[:bytes.LastIndexByte(path, '/')], []byte(last), []byte("?"), query)
+	const idStart = len(contextsPath + "/")
+	idEnd := idStart + bytes.IndexByte(path[idStart:], '/')
+	return slices.Concat(path[:idEnd], []byte(last), []byte("?"), query)
 }
 
-// readSeparately serves the window that an append describes as a read of its own, in read.
+// readSeparately serves the window that a write describes as a read of its own, in read.
 func (s *Server) readSeparately(ctx, read *fasthttp.RequestCtx, w *work, withBlocks bool) {
 	read.Request.SetRequestURIBytes(siblingTarget(ctx, "/context"))
-	w.unsure = false // the outcome of the append is known
+	w.unsure = false // the outcome of the write is known
 	s.serve(read, w, (*Server).serveWindow)
 	if withBlocks {
 		s.addBlocks(read, w)
@@ -198,7 +209,7 @@ func (s *Server) writeWindowSafely(ctx *fasthttp.RequestCtx, w *work, q *windowQ
 // cutWindowField splits the response to an append. appended is the fields of the append, without
 // the closing brace. field is windowField, windowErrorField or empty.
 func cutWindowField(response []byte) (appended []byte, field string) {
-	// The fields of an append are numbers, so no text of a message precedes the first match.
+	// The fields of a write have no text of a message, so none precedes the first match.
 	at := bytes.Index(response, []byte(`,"window`))
 	switch {
 	case at < 0:

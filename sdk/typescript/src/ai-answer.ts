@@ -54,7 +54,7 @@ export class AnswerWriter {
     try {
       const { anchor, begun } = this.turn;
       const { context } = this.chat;
-      const window = await readWindow<Stored>(context, budgetTokens, 'ai-sdk');
+      const window = this.turn.window ?? (await readWindow<Stored>(context, budgetTokens, 'ai-sdk'));
       const prepareStep = stepsWithin(async () => budgetTokens ?? (await context.info()).token_budget, window.used_tokens);
       const messages: M[] = window.messages.map(toUI<M>);
       // An earlier answer may go on

@@ -11,7 +11,7 @@ import { isTool, mergeTools, toUI, type Stored } from './ai-messages.js';
 import type { FastpacaClient } from './client.js';
 import type { Context } from './context.js';
 import { FastpacaError, type ErrorCode } from './errors.js';
-import type { ContextConfig } from './types.js';
+import type { ContextConfig, ContextWindow } from './types.js';
 import type { WriteOptions } from './transport.js';
 
 /** Newest messages that are searched for a question. */
@@ -43,6 +43,8 @@ export interface Turn {
   begun?: UIMessage;
   /** The seqs of the messages that a regenerate has removed, from the anchor's earlier form on. */
   removed?: number[];
+  /** The window for the model, if the request that stored the question has returned it. */
+  window?: ContextWindow<Stored> | undefined;
 }
 
 /** What a request leads to: a new answer, one that is being written, or one that is there. */
@@ -127,11 +129,11 @@ export const isCode = (error: unknown, ...codes: string[]): boolean =>
  * Stores what the user has sent: a question, an edited one, or an answer to a tool call. With
  * `again` the message gets a new answer, and everything behind it goes.
  */
-export function open(chat: Chat, sent: UIMessage, again: boolean, config?: ContextConfig): Promise<Opened> {
-  return sent.role === 'user' ? ask(chat, sent, again, config) : goOn(chat, sent, again);
+export function open(chat: Chat, sent: UIMessage, again: boolean, config?: ContextConfig, budgetTokens?: number): Promise<Opened> {
+  return sent.role === 'user' ? ask(chat, sent, again, config, budgetTokens) : goOn(chat, sent, again);
 }
 
-async function ask(chat: Chat, sent: UIMessage, again: boolean, config?: ContextConfig): Promise<Opened> {
+async function ask(chat: Chat, sent: UIMessage, again: boolean, config?: ContextConfig, budgetTokens?: number): Promise<Opened> {
   const { id, role, metadata, parts } = sent; // other members of the browser's message stay out
   const key = crypto.randomUUID();
   const message = { id, role, metadata, parts, answer_key: key };
@@ -140,10 +142,10 @@ async function ask(chat: Chat, sent: UIMessage, again: boolean, config?: Context
     const rewritten = await found(chat.context.rewrite(id, [message]));
     if (rewritten) return { turn: { key, anchor: id, version: rewritten.version } };
   }
-  const how = { onSameId: 'skip', create: true, context: config } as const;
-  const { results, version } = await chat.context.upsert([message], how);
-  if (results[0]!.status !== 'skipped') return { turn: { key, anchor: id, version } };
-  return (await earlier(chat, id)) ?? ask(chat, sent, true, config);
+  const how = { onSameId: 'skip', create: true, context: config, budgetTokens, format: 'ai-sdk' } as const;
+  const { results, version, window } = await chat.context.upsertAndRead<Stored>([message], how);
+  if (results[0]!.status !== 'skipped') return { turn: { key, anchor: id, version, window } };
+  return (await earlier(chat, id)) ?? ask(chat, sent, true, config, budgetTokens);
 }
 
 /** Returns what became of the same request when it came before. */

@@ -112,7 +112,7 @@ export async function answerChat<M extends UIMessage = UIMessage>(
     const { id, message, again } = newest(request);
     const chat = await chatOf(id, options);
     const removed = request.trigger === 'regenerate-message' ? await chat.seqsFrom(message.id) : undefined;
-    const opened = await open(chat, message, again, creation(options));
+    const opened = await open(chat, message, again, creation(options), options.budgetTokens);
     if ('running' in opened) return (await follow(chat, opened.running)) ?? answerChat(request, answer, options);
     if ('answered' in opened) return respond(streamOf(toChunks(opened.answered)));
     const writer = new AnswerWriter(chat, { ...opened.turn, removed }, options.onError ?? console.error);

@@ -375,6 +375,27 @@ export class Context {
   }
 
   /**
+   * `upsert` that also returns the window, in one request. The window is missing if the server is
+   * older, or if only the window has failed: call `window` then.
+   */
+  async upsertAndRead<Message = any>(
+    messages: readonly NewMessage[],
+    options: TurnOptions & { /** `skip` replaces none. */ onSameId?: 'replace' | 'skip' } = {},
+  ): Promise<Omit<UpsertResponse, 'window'> & { window?: ContextWindow<Message> }> {
+    const { onSameId, ifVersion, create, context, idempotencyKey, ...read } = options;
+    const { signal, timeoutMs } = read;
+    const { windows } = this.transport;
+    const held = windows.get(this.transport.urlOf(this.path), read.format);
+    const query = { window: true, ...windowQuery(read), since: held?.id };
+    const { window, ...upserted } = await this.save<UpsertedWithWindow<Message>>(
+      '/messages/upsert',
+      { messages, on_same_id: onSameId },
+      { ifVersion, create, context, idempotencyKey, signal, timeoutMs, query, optional: Object.keys(query) },
+    );
+    return window ? { ...upserted, window: windows.assemble(held, window) } : upserted;
+  }
+
+  /**
    * Takes a message and all behind it out of the conversation, and appends `messages`: to edit a
    * question, to regenerate an answer, or to clear the chat (from 1).
    */
@@ -510,12 +531,12 @@ export class Context {
     }
   }
 
-  private save<T>(path: string, body: object, saveOptions: SaveOptions, method = 'POST'): Promise<T> {
+  private save<T>(path: string, body: object, saveOptions: SaveOptions & OwnRequest, method = 'POST'): Promise<T> {
     const { ifVersion, create, context, ...options } = saveOptions;
     const settings = context && settingsOf(context);
     return this.call(method, path, {
       ...options,
-      query: { create: create || undefined },
+      query: { create: create || undefined, ...options.query },
       body: { ...body, if_version: ifVersion, context: settings },
     });
   }
@@ -546,6 +567,7 @@ export class Context {
 }
 
 type AppendedWithWindow<Message> = Omit<AppendBatchResponse, 'window'> & { window?: WindowResponse<Message> };
+type UpsertedWithWindow<Message> = Omit<UpsertResponse, 'window'> & { window?: WindowResponse<Message> };
 
 /** The parameters of a window as the server names them. */
 function windowQuery(options: WindowOptions): RequestOptions['query'] {

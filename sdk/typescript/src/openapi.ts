@@ -518,6 +518,9 @@ export interface components {
              * @description Rises by 1 with each append request, edit, summary or compaction, and jumps after a restore from a backup. A new context has 0.
              */
             version: number;
+            window?: components["schemas"]["AppendedWindow"];
+            /** @description With window=true: the upsert succeeded, but the window failed. */
+            window_error?: components["schemas"]["Error"];
             /** @description True if the Idempotency-Key was used before: this is the original response, and nothing was written. */
             deduplicated?: boolean;
         };
