@@ -148,3 +148,23 @@ func isEnglish(text []byte, letters int) bool {
 	}
 	return false
 }
+
+// Accuracy: the estimate divided by the usage that the provider reported, for recorded requests
+// above 200 tokens and without files. Tool definitions are not counted, so requests with tools
+// compare the growth since an earlier request.
+//
+//	traffic                          requests  median      more than 10% too low
+//	OpenAI                           52        1.00        0
+//	Codex sessions                   289       1.02        0
+//	Claude up to 4.6                 32        0.99        0
+//	Claude Code sessions, up to 4.6  1,200     1.05        43
+//	Gemini, Mistral                  7, 1      1.04, 1.00  1, 0
+//	all                              1,581     1.05        44 (2.8%)
+//
+// The traffic is from the public repositories of RubyLLM, OpenLLMetry, agentcmd and Entire. The
+// constants were fitted on that of Rig and Pydantic AI, on other sessions of agentcmd and Entire,
+// and on the count_tokens results that ctok publishes. The table omits 148 requests from incomplete
+// recordings, in which a step has more tokens than bytes; with them, 6.9% are too low. No requests
+// were available for Claude 4.7 and later: of 160 programs that ctok holds out, 5 are too low, at a
+// median of 1.10. Files are rougher: providers differ several times over, and the size of a file
+// behind a URL is unknown.

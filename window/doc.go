@@ -15,4 +15,22 @@
 //	intake.go    the facts that a command carries for each message
 //	tools.go     the changes of tools that a summary keeps
 //	import.go    the older messages that an import or a summary brings to the tally
+//
+// Under the policies budget and manual, contexts with equal messages, summary and settings have the
+// same window. It may begin elsewhere in three cases: one context has had a single edit of more
+// than 2,000 messages that were already cut, or a change of max_tool_result_tokens; the provider's
+// newest compaction item was deleted, and the one before it is not within 1.6 budgets plus 500
+// messages of the end; or usage reports came in another order, since small changes are ignored to
+// keep the prompt cache. Under last_n and skip_parts the window also depends on batching.
+//
+// The tally, which is used outside window responses, counts tool results at their full size, and
+// not the messages that have returned until the next cut. After a cut among tool steps it lacks the
+// older questions and replies, so needs_compaction stays true until a summary covers all that was
+// cut: a worker starts early rather than late. It lacks a step that stays beside a summary, which
+// needs_compaction counts, and under skip_parts the parts appended under other settings.
+//
+// A compaction gets no copy of the changes of tools if it is empty or changes the tools itself.
+//
+// In responses, anthropic and bedrock, changes of tools count toward over_budget and
+// budget_too_small, unless they alone exceed token_budget.
 package window

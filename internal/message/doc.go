@@ -57,4 +57,23 @@
 //	compaction.go    Claude's compaction block
 //	turns.go         the order of turns, and which of them become one
 //	write.go         for the providers' encoders
+//
+// In its own format, Render corrects only what the provider is known to reject. It removes fields
+// of applications and SDKs (id, createdAt, "status":null, "tool_calls":[]); Anthropic, Gemini and
+// Bedrock keep only the role and the content. It converts values of the wrong JSON type, moves an
+// image out of OpenAI's tool message, and says in words that a result with an image has failed for
+// Claude. An empty file becomes a note, a $ref in a result for Gemini makes it text, and half a
+// surrogate pair becomes U+FFFD. A 5-minute cache breakpoint before a 1-hour one is removed, and
+// Gemini's first call of a step gets the placeholder signature. A message with only text and
+// unknown parts is assumed to have the format of the messages before it.
+//
+// Across formats, files get standard base64 and the media type that their content shows. A message
+// that changes the tools stays a system message. A part that is left out leaves a placeholder in a
+// tool result, and in a user message that would be empty. A short reply separates a tool result
+// from a user message for openai-strict, and from a document for bedrock. Empty texts go, except an
+// empty message item of Responses, and white space between a document and a cachePoint of Bedrock.
+//
+// A denied approval of the AI SDK or of OpenAI's MCP tools becomes a result that says so, except
+// that the AI SDK gets its newest denial as stored. The AI SDK's encrypted reasoning and compaction
+// return to responses as items, and its text part with Claude's compaction block counts as one.
 package message
