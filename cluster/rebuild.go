@@ -92,20 +92,31 @@ func (n *Node) serveRebuild(from uint64, req, dst []byte) []byte {
 	return binary.LittleEndian.AppendUint64(dst, st.Last)
 }
 
-// rebuild asks for the replicas of this node that lost what they had acknowledged, in turn.
+// permit is a leader's permission for a replica to begin again, with the arguments of
+// shard.Node.Rebuild.
+type permit struct {
+	group              uint32
+	leader, term, last uint64
+}
+
+// rebuild asks for the replicas of this node that lost what they had acknowledged, in turn. It asks
+// for all before any begins again: that takes syncs, and the leaders of the others cannot wait.
 func (c *coordinator) rebuild() {
 	waiting, err := c.m.store.Losses()
-	begun := 0
+	var permits []permit
 	for range waiting {
 		c.asked = (c.asked + 1) % len(waiting)
-		var heard, begins bool
-		if heard, begins, err = c.n.askRebuild(c.m, waiting[c.asked]); !heard || err != nil {
+		p, heard := c.n.askRebuild(c.m, waiting[c.asked])
+		if !heard {
 			break
 		}
-		if begins {
-			begun++
+		if p != nil && len(permits) < rebuildMost {
+			permits = append(permits, *p)
 		}
-		if begun == rebuildMost {
+	}
+	for _, p := range permits {
+		err = c.m.store.Rebuild(p.group, p.leader, p.term, p.last)
+		if err != nil {
 			break
 		}
 	}
@@ -114,16 +125,18 @@ func (c *coordinator) rebuild() {
 	}
 }
 
-// askRebuild asks the leader of group, and begins again if it says so. It reports whether any node
-// answered, and whether it began.
-func (n *Node) askRebuild(m *member, group uint32) (heard, begins bool, err error) {
+// askRebuild asks the leader of group. It returns the permit, or nil if there is none yet, and
+// whether any node answered.
+func (n *Node) askRebuild(m *member, group uint32) (p *permit, heard bool) {
 	req := binary.LittleEndian.AppendUint32(nil, group)
 	for _, id := range n.asked(m, group) {
 		b, err := n.transport.Call(id, KindRebuild, req, nil, callWait)
 		heard = heard || err == nil
 		if err == nil && len(b) >= rebuildAnswer && b[0] == rebuildBegin {
-			return true, true, m.store.Rebuild(group, id, binary.LittleEndian.Uint64(b[1:]), binary.LittleEndian.Uint64(b[9:]))
+			term := binary.LittleEndian.Uint64(b[1:])
+			last := binary.LittleEndian.Uint64(b[9:])
+			return &permit{group: group, leader: id, term: term, last: last}, true
 		}
 	}
-	return heard, false, nil
+	return nil, heard
 }

@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"os"
 	"testing"
+	"time"
 
+	"github.com/fastpaca/context-store/cluster/place"
 	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
@@ -85,14 +87,31 @@ func TestLostVotersOfTwo(t *testing.T) {
 	slowly := func(o *Options) { o.Shard.ElectionTicks = 24 } // machines may be slow
 	r.found(slowly, "a", "c")
 	a, c := r.nodes["a"], r.nodes["c"]
+
+	// The speed of the machine must not decide the outcome. So a leads every group, and waits 20
+	// seconds for c's votes: a busy machine needs little more than one.
+	a.stop()
+	a.start(r.seeds, func(o *Options) {
+		o.Shard.ElectionTicks = 400
+		o.pace.spreadAfter = time.Hour
+	})
+	c.HandOver(t.Context()) // also of the groups that it wins later
+	r.each("a leads", place.Group+1, func(g int) bool {
+		var st shard.MemberStatus
+		return a.member.Load().leads(uint32(g), &st)
+	})
 	c.stop()
 	old := t.TempDir()
 	require.NoError(t, os.CopyFS(old, os.DirFS(c.path)))
 	c.start(r.seeds, slowly)
 	write := func(i int) bool { return a.put(fmt.Sprint("later-", i)) == state.CodeOK }
-	r.each("written", 120, write)
+	r.each("written", 300, write)
+
+	// At this pace c would be too late if it reported rebuildMost losses per tick.
+	rarely := func(o *Options) { o.pace.coordinate = 8 * time.Second }
 	c.stop()
 	c.path = old
-	c.start(r.seeds, slowly)
-	r.each("written again", 120, write)
+	c.start(r.seeds, slowly, rarely)
+	r.each("written again", 300, write)
+	require.Greater(t, a.moves.steps.Load(), uint64(4*rebuildMost), "c was taken out")
 }
