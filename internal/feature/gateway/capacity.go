@@ -100,7 +100,10 @@ func (c *capacity) succeeded(estimate, input uint64) {
 	} else if estimate > 0 && c.limit > 0 && input > c.limit/4 {
 		// Each change of the scale moves the cut, and so defeats the prompt cache.
 		measured := float64(input) / float64(estimate)
-		if measured > c.ratio() || measured*scaleMargin*scaleMargin*scaleMargin < c.ratio() {
+		tooHigh := measured*scaleMargin*scaleMargin*scaleMargin < c.ratio()
+		// A short request, such as one without tool steps, must not undo what a rejection has taught.
+		nearLimit := float64(estimate)*c.ratio() > float64(c.limit)/2
+		if measured > c.ratio() || tooHigh && nearLimit {
 			c.setScale(max(measured, c.ratio()*blindCut))
 		}
 	}

@@ -68,6 +68,20 @@ func TestCapacity(t *testing.T) {
 	require.Zero(t, limit, "the model has grown")
 }
 
+func TestOnlyLargeRequestsLowerTheScale(t *testing.T) {
+	var c capacity
+	c.rejected(overflow{limit: 3000, input: 3100}, 2500, 200, false)
+	learned, _ := c.room(200)
+
+	c.succeeded(900, 900)
+	limit, _ := c.room(200)
+	require.Equal(t, learned, limit, "the next large request would be rejected again")
+
+	c.succeeded(2000, 2000)
+	limit, _ = c.room(200)
+	require.Greater(t, limit, learned)
+}
+
 func TestExpiredGuessIsLearnedAgainAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var known models
