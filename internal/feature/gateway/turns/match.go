@@ -169,7 +169,26 @@ func (m *matcher) findPoint() (at point, found bool) {
 	if m.equal(at) {
 		return m.extend(at), true
 	}
-	return m.sharedOpening()
+	if at, found = m.sharedOpening(); found {
+		return at, true
+	}
+	return m.sharedQuestion()
+}
+
+// sharedQuestion finds the point for a request whose newest reply was purged from the middle of the
+// history, as when a side request has followed it. The input before that reply is still stored.
+func (m *matcher) sharedQuestion() (at point, found bool) {
+	reply := m.sent.get(m.quoted)
+	if !m.sent.has(m.quoted + 1) {
+		return point{}, false
+	}
+	for _, j := range m.storedWith(m.sent.list[m.quoted+1].hash) {
+		purged := m.remembered(m.placesAfter(j))
+		if purged[reply.hash] || purged[0] {
+			return m.extend(point{m.quoted + 1, j}), true
+		}
+	}
+	return point{}, false
 }
 
 // quotesPurgedEnd reports whether the replies that a request has after a point stand for those that
