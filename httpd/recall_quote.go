@@ -14,6 +14,13 @@ import (
 	"github.com/valyala/fasthttp"
 )
 
+// Ranking: a long message is matched by its 64 terms that are rarest in the scope, which takes a
+// second scan. Its questions and its first and last sentences weigh more than pasted text. The four
+// messages on each side of a match get a share of its score. Recall takes the best message outside
+// the window, and then others by score per size, so that a few long replies do not fill the
+// quotation. The context's leader remembers which messages it has quoted, but not their text, so it
+// serves all windows with recall.
+
 // quotationOverhead is about what providers add to the tokens of a message.
 const quotationOverhead = 4
 
@@ -225,10 +232,3 @@ func (r *recall) scan(v *state.View, question []byte) *scanSpec {
 	spec.Pairs, spec.Status = append(spec.Pairs, state.Pair{Name: []byte(r.scope), Value: value}), state.ActiveOnly
 	return spec
 }
-
-// Ranking: a long message is matched by its 64 terms that are rarest in the scope, which takes a
-// second scan. Its questions and its first and last sentences weigh more than pasted text. The four
-// messages on each side of a match get a share of its score. Recall takes the best message outside
-// the window, and then others by score per size, so that a few long replies do not fill the
-// quotation. The context's leader remembers which messages it has quoted, but not their text, so it
-// serves all windows with recall.
