@@ -62,6 +62,7 @@ func (s *Server) purgeIn(ctx *fasthttp.RequestCtx, w *work, rules uint32, plan f
 		if !f.planned(err) {
 			return
 		}
+		s.rememberPurged(w, purge.Seqs)
 		if r.Cmd = state.EncodePurgeMessages(r.Cmd[:0], w.id, w.view.Ext.Born, purge.Key, purge.Seqs); s.cfg.Archive != nil {
 			r.Cmd = state.PurgeInArchive(r.Cmd)
 		}

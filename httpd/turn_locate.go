@@ -162,9 +162,11 @@ func expectedKey(id []byte, seq uint64) uint64 {
 	return turns.Key([2]uint64{turns.Key(string(id)), seq})
 }
 
-// identity returns a hash that differs between contexts, also between those with the same id.
-func (t *turnStart) identity() uint64 {
-	return turns.Key([2]string{string(t.w.id), t.out.Incarnation})
+func (t *turnStart) identity() uint64 { return contextIdentity(t.w.id, t.out.Incarnation) }
+
+// contextIdentity returns a hash that differs between contexts, even those with the same id.
+func contextIdentity(id []byte, incarnation string) uint64 {
+	return turns.Key([2]string{string(id), incarnation})
 }
 
 // turnLog implements turns.Log for w.view. Once a read has failed, the history seems to end.

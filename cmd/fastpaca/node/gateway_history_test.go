@@ -42,6 +42,15 @@ func TestGatewayHistoryModes(t *testing.T) {
 				require.Equal(g.t, []string{"corrected", history[1], "c", later[3], "d"}, g.read())
 				require.NotContains(g.t, g.logged(id, ""), "SECRET")
 			})
+			g.each("purged-unread-"+mode, func(g *gatewayRig, path, id string) {
+				history := g.talk(path, id, mode, nil, nil, "a", "b", "c with retrieved text")
+				g.ok("POST", "/v1/contexts/"+id+"/messages/purge?seq=6", nil)
+				g.ok("POST", "/v1/contexts/"+id+"/messages/purge?seq=6", nil)
+				// Without the second turn, and with another question, no position tells the copy.
+				g.talk(path, id, mode, nil, []string{"a", history[1], "c", history[5]}, "d")
+				require.NotContains(g.t, g.read(), history[5])
+				require.NotContains(g.t, g.logged(id, ""), history[5])
+			})
 			g.each("long-"+mode, func(g *gatewayRig, path, id string) {
 				var history []string
 				for i := range 600 {

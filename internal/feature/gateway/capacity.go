@@ -101,7 +101,7 @@ func (c *capacity) succeeded(estimate, input uint64) {
 		// Each change of the scale moves the cut, and so defeats the prompt cache.
 		measured := float64(input) / float64(estimate)
 		tooHigh := measured*scaleMargin*scaleMargin*scaleMargin < c.ratio()
-		// A short request, such as one without tool steps, must not undo what a rejection has taught.
+		// A short request, such as one without tool steps, must not undo a rejection.
 		nearLimit := float64(estimate)*c.ratio() > float64(c.limit)/2
 		if measured > c.ratio() || tooHigh && nearLimit {
 			c.setScale(max(measured, c.ratio()*blindCut))

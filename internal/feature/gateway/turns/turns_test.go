@@ -224,6 +224,7 @@ func TestVersionsIdentifyCopies(t *testing.T) {
 		{"and sent again", "a1 A b1 B", "a A b B c1", "a1 A b1 B x C sum d1 D", "a b c sum d D e1", []int{2}},
 		{"hidden tool steps", "a1 tool A", "a A b1", "x:a1 tool A b1 B", "a b sum", []int{0}},
 		{"moved after a restart", "a A x B", "a A b B c", "a A x B c C d D", "c C b d D e", []int{2}},
+		{"moved to a deleted one", "x:a A s S b c C", "s S a c C d", "x:a A s S b c C d D", "s S a c C d D e", []int{2}},
 		{"summary is no version", "a A b B", "sum b B c", "x:a A b B c C", "sum c C d", nil},
 	} {
 		log := newLog(c.later)

@@ -43,7 +43,9 @@ func (m *matcher) adoptVersions(j int) (adopted bool) {
 		if len(sent[e.hash]) > 0 {
 			continue
 		}
-		if version := m.log.Resent(e.at); len(sent[version.hash]) > 0 {
+		// A purged message may have moved to the place of one that the client has deleted.
+		version := m.log.Resent(e.at)
+		if len(sent[version.hash]) > 0 && !m.rememberedAnywhere()[version.hash] {
 			e.hash, adopted = version.hash, true
 		}
 	}
