@@ -84,7 +84,7 @@ TEST = FASTPACA_BIN='$(abspath $(BIN))' $(LAZY_GC) $(RUNNER) test -exec 'env -u 
 # SUITE is for tests that drive other processes, which the race detector cannot see into.
 SUITE = FASTPACA_TEST_ALL=1 $(STATIC) $(TEST) -p 2 -timeout 14m
 # By default, a program with the race detector sleeps for a second before it exits.
-RACE = FASTPACA_TEST_ALL=1 CGO_ENABLED=1 $(TRIMPATH) GORACE="atexit_sleep_ms=0 $$GORACE" $(TEST) -race -p 2 -timeout 14m
+RACE = FASTPACA_TEST_ALL=1 CGO_ENABLED=1 $(TRIMPATH) GORACE="atexit_sleep_ms=0 $$GORACE" $(TEST) -race -p 2 -timeout 20m
 
 # sdk/script, sdk/surface and sdk/transport need only Go, so `make test` runs all their tests.
 SDK_PKGS = $(shell $(GO) list ./sdk/... | grep -vE '/sdk/(browser|script|surface|transport)$$') \

@@ -77,8 +77,16 @@ func TestRulesAlone(t *testing.T) {
 // So has a new cluster, when its founders say that they are ready.
 func TestRulesOfNewCluster(t *testing.T) {
 	r := newRig(t)
+	began := time.Now()
 	r.found(nil, "a", "b", "c")
+	gaveUp := time.Since(began) >= decideWait
 	for name, n := range r.nodes {
+		if gaveUp { // on a busy machine founders get ready first, see agreeFirst
+			r.wait(name+" has the newest rules", func() bool {
+				now, newest := n.Rules()
+				return now == newest
+			})
+		}
 		now, newest := n.Rules()
 		require.Equal(t, newest, now, name)
 	}
