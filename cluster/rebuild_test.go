@@ -88,8 +88,8 @@ func TestLostVotersOfTwo(t *testing.T) {
 	r.found(slowly, "a", "c")
 	a, c := r.nodes["a"], r.nodes["c"]
 
-	// The speed of the machine must not decide the outcome. So a leads every group, and waits 20
-	// seconds for c's votes: a busy machine needs little more than one.
+	// The speed of the machine must not decide the outcome. So a leads every group, and waits
+	// 20 seconds for c's votes: a busy machine needs little more than one.
 	a.stop()
 	a.start(r.seeds, func(o *Options) {
 		o.Shard.ElectionTicks = 400

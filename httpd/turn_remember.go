@@ -26,7 +26,8 @@ func (s *Server) rememberPurged(w *work, seqs []ring.Range) {
 			}
 			json, ok := history.message(seq)
 			if !ok {
-				return // the purge goes ahead, and copies are found by their position
+				// The purge goes ahead, and copies are found by their position.
+				return
 			}
 			s.turns.Memory.Put(log.readKey(seq), turns.Fingerprint(json))
 		}

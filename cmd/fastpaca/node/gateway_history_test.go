@@ -46,7 +46,8 @@ func TestGatewayHistoryModes(t *testing.T) {
 				history := g.talk(path, id, mode, nil, nil, "a", "b", "c with retrieved text")
 				g.ok("POST", "/v1/contexts/"+id+"/messages/purge?seq=6", nil)
 				g.ok("POST", "/v1/contexts/"+id+"/messages/purge?seq=6", nil)
-				// Without the second turn, and with another question, no position tells the copy.
+				// Without the second turn, and with another question, no position
+				// tells the copy.
 				g.talk(path, id, mode, nil, []string{"a", history[1], "c", history[5]}, "d")
 				require.NotContains(g.t, g.read(), history[5])
 				require.NotContains(g.t, g.logged(id, ""), history[5])

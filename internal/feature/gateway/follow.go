@@ -190,8 +190,8 @@ func (f *Forks) changeOthers(ctx context.Context, c feature.Change) (finish func
 	if _, err := applyToNew(ctx, own, relatives, done, apply); err != nil {
 		return nil, err
 	}
-	// Only the message itself leads to its versions, so they go first. But their purge raises the
-	// context's version, so with that precondition they have to follow.
+	// Only the message itself leads to its versions, so they go first. But their purge raises
+	// the context's version, so with that precondition they have to follow.
 	if c.IfVersion == nil {
 		if err := f.purgeSeqs(ctx, c.Context, replaced); err != nil {
 			return nil, err

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/json"
+	"math"
 	"net/http"
 	"net/url"
 	"slices"
@@ -71,8 +72,17 @@ func (f *Forks) read(ctx context.Context, id, below string) (page logPage, err e
 
 // scan visits the log of a context, or with view set to "&view=live" its live view.
 func (f *Forks) scan(ctx context.Context, id, view string, visit func(loggedMessage) error) error {
-	for from := uint64(1); from > 0; {
-		page, err := f.read(ctx, id, "/messages?limit=1000&from_seq="+strconv.FormatUint(from, 10)+view)
+	return f.scanRange(ctx, id, view, ring.Range{From: 1, To: math.MaxInt64}, visit)
+}
+
+// scanPage is the number of messages that one call of a scan reads.
+const scanPage = 1000
+
+// scanRange is scan for a part of the log.
+func (f *Forks) scanRange(ctx context.Context, id, view string, r ring.Range, visit func(loggedMessage) error) error {
+	for from := r.From; from > 0 && from <= r.To; {
+		limit := strconv.FormatUint(min(r.To+1-from, scanPage), 10)
+		page, err := f.read(ctx, id, "/messages?limit="+limit+"&from_seq="+strconv.FormatUint(from, 10)+view)
 		if err != nil {
 			return err
 		}

@@ -19,10 +19,9 @@ import (
 const (
 	// maxReplaced bounds the replaced messages that a purge searches, from the newest on.
 	maxReplaced = 10_000
-	// replacedPage is the number of them that one call reads.
-	replacedPage = 1000
-	// sharedEdge is the number of bytes at the start or end that two attempts at a question share.
-	// It is small because a purge should rather erase a discarded edit than leave a version.
+	// sharedEdge is the number of bytes at the start or end that two attempts at a question
+	// share. It is small because a purge should rather erase a discarded edit than leave a
+	// version.
 	sharedEdge = 4
 )
 
@@ -36,12 +35,14 @@ func (f *Forks) replacedVersions(ctx context.Context, id string, purged []logged
 	versions := newVersionFinder(purged)
 	hasTurn := false
 	for _, run := range newestRanges(edits.Ranges(), maxReplaced) {
-		err := f.scanRange(ctx, id, run, func(m loggedMessage) {
-			_, live := edits.Place(m.seq) // it has moved to the place of an older message
+		err := f.scanRange(ctx, id, "", run, func(m loggedMessage) error {
+			// A live one has moved to the place of an older message.
+			_, live := edits.Place(m.seq)
 			hasTurn = hasTurn || m.endsTurn
 			if !live && versions.isVersion(m, run.To+1) {
 				seqs = append(seqs, m.seq)
 			}
+			return nil
 		})
 		if err != nil {
 			return nil, err
@@ -105,22 +106,6 @@ func newestRanges(ranges []ring.Range, n uint64) (newest []ring.Range) {
 		n -= size
 	}
 	return newest
-}
-
-// scanRange visits a part of the log of a context.
-func (f *Forks) scanRange(ctx context.Context, id string, r ring.Range, visit func(loggedMessage)) error {
-	for from := r.From; from > 0 && from <= r.To; {
-		limit := min(r.To+1-from, replacedPage)
-		page, err := f.read(ctx, id, "/messages?limit="+strconv.FormatUint(limit, 10)+"&from_seq="+strconv.FormatUint(from, 10))
-		if err != nil {
-			return err
-		}
-		for _, m := range page.Messages {
-			visit(m)
-		}
-		from = page.NextSeq
-	}
-	return nil
 }
 
 // readEdits returns the edits of a context, or nil if it has none.

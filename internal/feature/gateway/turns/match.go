@@ -169,7 +169,8 @@ func (m *matcher) findPoint() (at point, found bool) {
 	if m.equal(at) {
 		return m.extend(at), true
 	}
-	if at, found = m.sharedOpening(); found {
+	at, found = m.sharedOpening()
+	if found {
 		return at, true
 	}
 	return m.sharedQuestion()

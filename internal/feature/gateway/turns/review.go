@@ -119,7 +119,8 @@ func (m *matcher) judge(g gap) {
 	for place := max(g.placeFrom, g.placeEnd-min(g.placeEnd, maxCompared)); place < g.placeEnd; place++ {
 		former, isPurged := m.log.Former(place)
 		if isPurged {
-			// A purge also erases earlier attempts at a question. The client has only the last.
+			// A purge also erases earlier attempts at a question. The client has only
+			// the last.
 			if discarded && former.asks() && slots[len(slots)-1].isPurgedQuestion() {
 				slots = slots[:len(slots)-1]
 			}
