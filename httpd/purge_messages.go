@@ -62,11 +62,13 @@ func (s *Server) purgeIn(ctx *fasthttp.RequestCtx, w *work, rules uint32, plan f
 		if !f.planned(err) {
 			return
 		}
-		s.rememberPurged(w, purge.Seqs)
+		prints := s.rememberPurged(w, purge.Seqs)
 		if r.Cmd = state.EncodePurgeMessages(r.Cmd[:0], w.id, w.view.Ext.Born, purge.Key, purge.Seqs); s.cfg.Archive != nil {
 			r.Cmd = state.PurgeInArchive(r.Cmd)
 		}
-		r.Cmd = s.withGoneTokens(w, guard.apply(state.PurgeInSummary(r.Cmd, purge.Summary)), purge.Seqs)
+		r.Cmd = state.PurgeInSummary(r.Cmd, purge.Summary)
+		r.Cmd = state.WithPrints(r.Cmd, prints)
+		r.Cmd = s.withGoneTokens(w, guard.apply(r.Cmd), purge.Seqs)
 		s.store.Do(state.Of(w.id), r)
 		switch res := &r.Result; {
 		case res.Code == state.CodeConflict && res.Conflict == state.ConflictEdited:

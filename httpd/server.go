@@ -128,6 +128,8 @@ type Config struct {
 	Routes []feature.Route
 	// Copies follows the changes that clients make. May be nil.
 	Copies feature.Copies
+	// Sealer encrypts the fingerprints of purged messages. If it is nil, none are stored.
+	Sealer *turns.Sealer
 
 	// APIKey is an admin key, and Keys has the named ones. Without both, every caller is an
 	// admin.

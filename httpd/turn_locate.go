@@ -120,6 +120,8 @@ func (t *turnStart) chooseThread(match *turns.Result) {
 	case t.Mode != turns.Record:
 	case followsTitle && !out.Busy:
 		out.Displaces, out.Cut = true, 1
+		// Its earlier turns may be in a linked context, and have been purged there.
+		out.Unseen = match.Quotes
 	case followsTitle:
 		out.Side = t.Aside
 	default:
@@ -196,12 +198,16 @@ func (l *turnLog) Former(place uint64) (print turns.Print, purged bool) {
 		return turns.Print{}, false
 	case l.CountPurged(place, place) > 0:
 		memory := &l.s.turns.Memory
-		return cmp.Or(memory.Get(l.readKey(place)), memory.Get(expectedKey(l.w.id, place)), l.Resent(place)), true
+		stored, _ := l.openPrint(place)
+		return cmp.Or(stored, memory.Get(l.readKey(place)), memory.Get(expectedKey(l.w.id, place)), l.Resent(place)), true
 	}
 	return l.print(place), false
 }
 
-func (l *turnLog) Resent(place uint64) turns.Print { return l.s.turns.Memory.Get(l.resentKey(place)) }
+func (l *turnLog) Resent(place uint64) turns.Print {
+	_, beforePurge := l.openPrint(place)
+	return cmp.Or(l.s.turns.Memory.Get(l.resentKey(place)), beforePurge)
+}
 
 func (l *turnLog) CountPurged(from, to uint64) (n int) {
 	erased := l.w.view.Ext.Erased

@@ -3,20 +3,28 @@ package httpd
 import (
 	"slices"
 
+	"github.com/fastpaca/context-store/internal/feature/gateway/record"
 	"github.com/fastpaca/context-store/internal/feature/gateway/turns"
 	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state"
 )
 
-// maxFingerprinted bounds the versions of a message that a purge reads for their fingerprints.
-const maxFingerprinted = 64
+const (
+	// maxFingerprinted bounds the versions of a message that a purge reads for their
+	// fingerprints.
+	maxFingerprinted = 64
+	// maxSoughtTurn bounds the newest messages among which a purge looks for a turn.
+	maxSoughtTurn = 64
+)
 
 // rememberPurged keeps the fingerprints of messages that are about to be purged, newest first, so
 // that the gateway knows their copies. No turn has read the newest reply, and after a restart none
-// has read any message.
-func (s *Server) rememberPurged(w *work, seqs []ring.Range) {
+// has read any message. It returns those that the purge is to store.
+func (s *Server) rememberPurged(w *work, seqs []ring.Range) (prints []state.SealedPrint) {
 	history := past{s: s, ctx: s.acquireContext(), w: w}
 	defer s.releaseContext(history.ctx)
 	log := turnLog{past: &history, identity: contextIdentity(w.id, incarnationOf(&w.view))}
+	stores := s.cfg.Sealer != nil && w.view.Rules() >= state.RulesTally && log.hasTurns()
 	left := maxFingerprinted
 	for _, r := range slices.Backward(seqs) {
 		for seq := min(r.To, w.view.Last); seq >= max(r.From, 1) && left > 0; seq-- {
@@ -27,9 +35,43 @@ func (s *Server) rememberPurged(w *work, seqs []ring.Range) {
 			json, ok := history.message(seq)
 			if !ok {
 				// The purge goes ahead, and copies are found by their position.
-				return
+				return prints
 			}
-			s.turns.Memory.Put(log.readKey(seq), turns.Fingerprint(json))
+			print := turns.Fingerprint(json)
+			s.turns.Memory.Put(log.readKey(seq), print)
+			if stores && !print.IsBlank() {
+				sealed := s.cfg.Sealer.Seal(print, log.Resent(seq))
+				prints = slices.Insert(prints, 0, state.SealedPrint{Seq: seq, Sealed: sealed})
+			}
 		}
 	}
+	return prints
+}
+
+// hasTurns reports whether the gateway writes to the context. A purge in any other context leaves
+// no trace of the text.
+func (l *turnLog) hasTurns() bool {
+	if len(l.w.view.Ext.Prints) > 0 { // the purge of a reply has erased its record
+		return true
+	}
+	last := l.Last()
+	for seq := last; seq > last-min(last, maxSoughtTurn); seq-- {
+		json, ok := l.message(seq)
+		if !ok {
+			return false
+		}
+		if record.Of(json) != nil {
+			return true
+		}
+	}
+	return false
+}
+
+// openPrint returns the fingerprints that the purge of a message has stored, or blank ones.
+func (l *turnLog) openPrint(seq uint64) (stored, resent turns.Print) {
+	print := l.w.view.Ext.PrintOf(seq)
+	if print == nil {
+		return turns.Print{}, turns.Print{}
+	}
+	return l.s.cfg.Sealer.Open(&print.Sealed)
 }

@@ -20,6 +20,7 @@ var (
 	firstSeed = flag.Int("first", 1, "the first seed of TestDifferential")
 	seeds     = flag.Int("seeds", 1, "the number of seeds of TestDifferential")
 	alone     = flag.Bool("alone", false, "give each client of TestDifferential one habit, to isolate a fault")
+	restarts  = flag.Bool("restarts", false, "give each client of TestDifferential a node that restarts after each purge")
 	questions = flag.Int("questions", 12, "the length of each conversation of TestDifferential")
 	traced    = flag.Int("trace", 20, "the steps of a failed client that TestDifferential prints")
 )
@@ -54,7 +55,11 @@ func TestDifferential(t *testing.T) {
 					id := fmt.Sprintf("%d-%s-%s-%d.", seed, mode, api.name, stream)
 					t.Run(fmt.Sprintf("%d/%s/%s/%s", seed, mode, api.name, strings.Join(names, ",")), func(t *testing.T) {
 						t.Parallel()
-						newClient(t, g, random, api, mode, id).converse(chosen)
+						own := g
+						if *restarts {
+							own = newRig(t, nil)
+						}
+						newClient(t, own, random, api, mode, id).converse(chosen)
 					})
 				}
 			}
@@ -227,6 +232,10 @@ func (c *client) purge() {
 		c.purged[mark] = true
 		for _, mark := range marksOf(turn) {
 			c.optional[mark] = true
+		}
+		if *restarts {
+			c.rig.restart(c.t)
+			c.rejected = 0 // the node learns the limit again
 		}
 	}
 }

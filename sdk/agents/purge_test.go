@@ -1,6 +1,7 @@
 package agents
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"strings"
@@ -61,6 +62,80 @@ func TestPurgeErasesReplacedVersions(t *testing.T) {
 			require.NotContains(t, log, "secret", id)
 			require.Contains(t, log, `"`+c.kept+`"`, id)
 			require.Len(t, g.liveView(t, id), len(live)-1, id)
+		}
+	}
+}
+
+// TestPurgeOutlastsARestart resends purged messages to a node that has never seen their text.
+func TestPurgeOutlastsARestart(t *testing.T) {
+	suite.Basic(t)
+	t.Parallel()
+	g := newRig(t, nil)
+	// Each request follows "one|Reply 1|two|Reply 2|secret|Reply 3", whose last exchange is purged.
+	cases := map[string]struct {
+		request string
+		status  int
+	}{
+		"regenerated": {"one|Reply 1|two|Reply 2|secret", http.StatusBadRequest},
+		"moved":       {"secret|Reply 3|one|Reply 1|two|Reply 2|next", http.StatusOK},
+		"branch":      {"one|Reply 1|secret|Reply 3|next", http.StatusOK},
+		"replaced":    {"one|Reply 1|two|Reply 2|next", http.StatusOK},
+	}
+	// In "linked", a side request has come first, so the thread is in a linked context.
+	modes := map[string]string{"auto": "auto", "record": "record", "linked": "record"}
+	ask := func(t *testing.T, id, mode, request string) *http.Response {
+		var history []message
+		for i, text := range strings.Split(request, "|") {
+			history = append(history, message{role: []string{"user", "assistant"}[i%2], text: text})
+		}
+		body := jsonText(with(chat.encode(history, []string{"lookup"}), doc{"model": id}))
+		headers := map[string]string{"X-Fastpaca-Context": id, "X-Fastpaca-History": mode}
+		response, _ := send(t, "POST", g.url+chat.path, body, headers)
+		return response
+	}
+
+	models := map[string]*model{}
+	for name := range cases {
+		for variant, mode := range modes {
+			id := name + "-" + variant
+			replies := 0
+			models[id] = g.provider.add(id, modelLimit, func(*exchange) message {
+				replies++
+				return message{role: "assistant", text: fmt.Sprint("Reply ", replies)}
+			})
+			if variant == "linked" {
+				replies = -1
+				require.Equal(t, http.StatusOK, ask(t, id, mode, "aside").StatusCode)
+			}
+			thread := ""
+			for _, request := range []string{"one", "one|Reply 1|two", "one|Reply 1|two|Reply 2|secret"} {
+				response := ask(t, id, mode, request)
+				require.Equal(t, http.StatusOK, response.StatusCode)
+				thread = cmp.Or(response.Header.Get("X-Fastpaca-Context"), id)
+			}
+			require.Equal(t, variant == "linked", thread != id)
+			models[id].take()
+			require.Equal(t, 1, g.purge(t, thread, g.liveView(t, thread), "Reply 3"))
+			require.Equal(t, 1, g.purge(t, thread, g.liveView(t, thread), "secret"))
+		}
+	}
+	g.restart(t)
+
+	for name, c := range cases {
+		for variant, mode := range modes {
+			id := name + "-" + variant
+			t.Run(id, func(t *testing.T) {
+				require.Equal(t, c.status, ask(t, id, mode, c.request).StatusCode)
+				read := ""
+				for _, x := range models[id].take() {
+					read += contentOf(x.messages)
+				}
+				for _, text := range []string{read, jsonText(g.logs(t, id))} {
+					require.NotContains(t, text, "secret")
+					require.NotContains(t, text, "Reply 3")
+					require.Equal(t, c.status == http.StatusOK, strings.Contains(text, "next"), text)
+				}
+			})
 		}
 	}
 }

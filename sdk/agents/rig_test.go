@@ -24,13 +24,14 @@ type rig struct {
 	provider    *provider
 	providerURL string
 	url         string
+	server      *script.Server
 }
 
 // newRig starts a node with no settings but its key, its upstream and these.
 func newRig(t *testing.T, settings map[string]string) *rig {
 	t.Helper()
 	server := script.NewServer(t)
-	g := &rig{provider: &provider{models: map[string]*model{}, stored: map[string]doc{}}, url: server.URL}
+	g := &rig{provider: &provider{models: map[string]*model{}, stored: map[string]doc{}}, url: server.URL, server: server}
 	upstream := httptest.NewServer(g.provider)
 	t.Cleanup(upstream.Close)
 	g.providerURL = upstream.URL
@@ -49,6 +50,15 @@ func newRig(t *testing.T, settings map[string]string) *rig {
 		return rules != nil && rules["in_force"] == rules["newest"]
 	}, time.Minute, 20*time.Millisecond)
 	return g
+}
+
+// restart kills the node and starts it again, so that it has only what is in its files.
+func (g *rig) restart(t *testing.T) {
+	t.Helper()
+	g.server.Kill()
+	require.NoError(t, g.server.Start(nil))
+	// Unlike the default client, the SDKs retry on a connection that the old process has closed.
+	http.DefaultClient.CloseIdleConnections()
 }
 
 // send makes a request, and returns the response and its body.

@@ -82,6 +82,7 @@ import (
 //	purge messages:
 //	    born u64 | key [16] | ranges   as in a snapshot (snapshot_edits.go)
 //	    summary change                 with flagSummary
+//	    prints                         with flagPrints (purged_prints.go)
 //	    if_version u64                 with flagIfVersion
 //
 // A version or kind that this build does not know stops the node: an entry must never be skipped, or

@@ -52,8 +52,9 @@ type command struct {
 	defaults Defaults       // put, append
 	imported *ImportedState // import state
 
-	seqs []ring.Range // purge messages
-	born uint64       // purge messages
+	seqs   []ring.Range  // purge messages
+	born   uint64        // purge messages
+	prints []SealedPrint // purge messages
 
 	match Match  // purge; nil: none
 	place uint32 // purge, with flagUnread
@@ -91,7 +92,7 @@ var kindFlags = [...]uint16{
 	kindPurge:         flagExpired | flagInArchive | flagIfVersion | flagMatch | flagUnread,
 	kindErased:        0,
 	kindStopDraft:     0,
-	kindPurgeMessages: flagInArchive | flagSummary | flagIfVersion | flagGone,
+	kindPurgeMessages: flagInArchive | flagSummary | flagIfVersion | flagGone | flagPrints,
 	kindRecover:       0,
 	kindHoldTTL:       0,
 }
@@ -220,7 +221,12 @@ func (c *command) decodeBody(r *reader) error {
 		if c.seqs = ranges(r); !ring.Ascending(c.seqs) {
 			return errValue
 		}
-		return c.decodeSummaryChange(r)
+		if err := c.decodeSummaryChange(r); err != nil {
+			return err
+		}
+		if c.has&flagPrints != 0 {
+			c.prints = decodePrints(r)
+		}
 	case kindImportEdits:
 		c.edits = decodeEdits(r)
 		if err := c.edit.decodeRestored(r); err != nil {

@@ -99,6 +99,8 @@ type Ext struct {
 
 	// PurgedIDs are the ids of purged messages. From RulesKeep on.
 	PurgedIDs []PurgedMessageID
+	// Prints are the fingerprints of purged messages. From RulesTally on.
+	Prints []SealedPrint
 
 	// PriorVersion is the highest version that a purged context with the same id reached. A stream
 	// cursor up to it may belong to that context. From RulesKeep on.

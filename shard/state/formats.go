@@ -33,4 +33,5 @@ package state
 //   - to commands and exports, the tally of an import (import_tally.go);
 //   - to snapshots and backups, the field "tally" (tallying.go);
 //   - to snapshots and exports, hashes of purged message ids that also hold in other contexts
-//     (purged_ids.go).
+//     (purged_ids.go);
+//   - to message purges, snapshots and backups, encrypted fingerprints (purged_prints.go).

@@ -41,6 +41,7 @@ func extBytes(e *Ext) int64 {
 		n += int64(unsafe.Sizeof(Cuts{}))
 	}
 	n += e.Edited.bytes() + 16*int64(len(e.Stops)+len(e.Erased)+len(e.PurgedIDs))
+	n += int64(sealedPrintSize * len(e.Prints))
 	if e.Edits != nil {
 		n += int64(unsafe.Sizeof(ring.Edits{})) + int64(e.Edits.Len()+len(e.Edits.Moved))*int64(unsafe.Sizeof(ring.Range{}))
 	}

@@ -89,6 +89,7 @@ func (m *Machine) applyPurgeMessages(ctx *Context, res *Result) (changed bool) {
 	if m.rules.Load() >= RulesKeep && c.key != [16]byte{} && len(seqs) > 0 {
 		ext.PurgedIDs = old.withPurgedID(c.key, seqs[len(seqs)-1].To)
 	}
+	ext.Prints = old.withPrints(c.prints)
 	ctx.keys.Load().forget(seqs, inSummary)
 	ctx.log.Erase(seqs, m.keeper().erase)
 	m.publish(ctx, h, old, &ext)

@@ -59,7 +59,7 @@ func (c *command) rulesNeeded() uint32 {
 	if c.described || c.kind == kindImportState && c.imported.Tally != nil {
 		return RulesTally
 	}
-	if c.kind == kindPurge && c.has&flagUnread != 0 {
+	if c.kind == kindPurge && c.has&flagUnread != 0 || c.prints != nil {
 		return RulesTally
 	}
 	if c.has&flagDefaults != 0 || c.policy.Retention != (Retention{}) {

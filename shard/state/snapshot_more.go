@@ -27,6 +27,7 @@ import (
 //	purged ids: see purged_ids.go
 //	prior:    u64                              Ext.PriorVersion
 //	renewed:  i64                              Ext.RenewedMs; from RulesKeep on
+//	prints:   see purged_prints.go             Ext.Prints; from RulesTally on
 //	entry:    u64                              Context.entry; from RulesLive on
 //	due:      i64                              dueFrom, derived; from RulesKeep on
 //
@@ -49,6 +50,7 @@ const (
 	morePurgedIDs = 20
 	morePrior     = 21
 	moreRenewed   = 22
+	morePrints    = 23
 
 	moreEntry = 32 // behind all that appendMore appends
 	moreDue   = 33
@@ -114,6 +116,9 @@ func appendMore(dst []byte, x *Ext) []byte {
 	}
 	if x.RenewedMs != 0 {
 		dst = binary.LittleEndian.AppendUint64(appendMember(dst, moreRenewed, 8), uint64(x.RenewedMs))
+	}
+	if len(x.Prints) > 0 {
+		dst = appendPrints(appendMember(dst, morePrints, 4+sealedPrintSize*len(x.Prints)), x.Prints)
 	}
 	return dst
 }
@@ -197,6 +202,8 @@ func (d *stateDecoder) more(x *Ext) (entry uint64) {
 			x.PriorVersion = v.u64()
 		case tag == moreRenewed:
 			x.RenewedMs = int64(v.u64())
+		case tag == morePrints:
+			x.Prints = decodePrints(&v)
 		case tag == moreEntry:
 			entry = v.u64()
 		case tag == moreDue:

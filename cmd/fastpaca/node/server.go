@@ -25,6 +25,7 @@ import (
 	"github.com/fastpaca/context-store/httpd"
 	"github.com/fastpaca/context-store/internal/feature/conversations"
 	"github.com/fastpaca/context-store/internal/feature/gateway"
+	"github.com/fastpaca/context-store/internal/feature/gateway/turns"
 	"github.com/fastpaca/context-store/internal/feature/markdown"
 	"github.com/fastpaca/context-store/internal/feature/mcp"
 	"github.com/fastpaca/context-store/internal/ops"
@@ -213,7 +214,7 @@ func newServer(
 	srv := httpd.New(httpd.Config{
 		Tokens: newTokens(cfg, node), Revoke: node.RevokeFor,
 		Store: node, Submit: node.SubmitAll, ForwardLater: node.ForwardLater, FlushForwards: node.FlushForwards,
-		Router: node, Peer: node.ServePeer, Copies: cfg.forks,
+		Router: node, Peer: node.ServePeer, Copies: cfg.forks, Sealer: turns.NewSealer(cfg.printSecret),
 		Routes:  slices.Concat(conversations.Routes(), markdown.Routes(), mcp.Routes(cfg.build.Version), gatewayRoutes(cfg, log.Func())),
 		Counter: counter, MediaTokens: cfg.mediaTokens, NodeName: name, Advertise: cfg.advertise, Version: cfg.build.Version,
 		APIKey: cfg.apiKey, Origins: cfg.origins, NoConsole: !cfg.console, MaxBodyBytes: cfg.maxBodyBytes, StreamMax: cfg.streamMax, MaxConns: cfg.maxConns, MemoryBytes: cfg.memoryBytes,

@@ -71,6 +71,7 @@ type settings struct {
 	blankSeeds    bool     // a list was given that is white space only
 	clusterSize   int
 	clusterSecret string
+	printSecret   string // encrypts the fingerprints of purged messages
 	clusterGrace  time.Duration
 	holdRules     bool
 	standby       bool
@@ -359,6 +360,7 @@ func load(args []string, env func(string) (string, bool), out io.Writer) (s sett
 	if s.clusterSecret == "" {
 		s.clusterSecret = s.apiKey
 	}
+	s.printSecret = cmp.Or(s.clusterSecret, s.upstreams.openAIConfig.APIKey, s.upstreams.anthropicConfig.APIKey)
 	s.archive.tailKeep = s.tailKeep
 	s.tokens.Provider.On = s.jwksURL != "" || s.jwksFile != "" || s.discoversKeys()
 	if s.archiver {

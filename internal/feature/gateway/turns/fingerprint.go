@@ -2,14 +2,13 @@ package turns
 
 import (
 	"bytes"
-	"hash/maphash"
+	"crypto/sha256"
+	"encoding/binary"
 	"slices"
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/message"
 )
-
-var seed = maphash.MakeSeed()
 
 // incidental are the fields of a part that clients add, drop or rename when they resend it.
 var incidental = []string{
@@ -74,11 +73,17 @@ func (f *fingerprinter) of(json []byte) (print Print) {
 	if print.reply && hash == 0 && len(text) == 0 {
 		return Print{empty: true, sealed: print.sealed}
 	}
-	print.hash = (hash+maphash.Bytes(seed, text))<<2 | 2
+	print.hash = (hash+hashText(text))<<2 | 2
 	if print.reply {
 		print.hash |= 1
 	}
 	return print
+}
+
+// hashText is equal in all processes, because a purge stores the result (seal.go).
+func hashText(text []byte) uint64 {
+	sum := sha256.Sum256(text)
+	return binary.LittleEndian.Uint64(sum[:])
 }
 
 // hashArguments hashes the arguments of a call. Clients parse them, and write them differently.
@@ -98,9 +103,9 @@ func hashArguments(call []byte) uint64 {
 		value = []byte("{}")
 	}
 	if canonical := message.Canonical(value); canonical != "" {
-		return maphash.String(seed, canonical)
+		return hashText([]byte(canonical))
 	}
-	return maphash.Bytes(seed, value)
+	return hashText(value)
 }
 
 // strings returns the sum of the hashes of the strings in a JSON value. isPart says that the value
@@ -109,7 +114,7 @@ func (f *fingerprinter) strings(value []byte, isPart bool) (sum uint64) {
 	switch value[0] {
 	case '"':
 		f.part = jsonscan.Unescape(f.part[:0], value)
-		return maphash.Bytes(seed, f.part)
+		return hashText(f.part)
 	case '[':
 		for list := jsonscan.Array(value, 0); list.Next(); {
 			sum += f.strings(list.Value(), false)

@@ -2,14 +2,10 @@ package turns
 
 import "slices"
 
-// After a restart the leader has no fingerprints of purged messages. A message of a resent history
-// that stands for no stored one may then be a copy that the client has moved. Nothing can decide
-// that, so the model does not get it.
-//
-// A stored hash would decide it, but would undo the purge of a short secret. Truncating the hash
-// does not help: 16 bits single out a PIN, and with fewer, each purge makes the gateway drop
-// unrelated messages of a long history. Nor would it match a question that was stored with
-// retrieved text and is resent without.
+// After a restart the leader lacks the fingerprint of a purged message if it cannot open a stored
+// one (seal.go): the node has no secret or a new one, or an older release has made the purge. A
+// message of a resent history that stands for no stored one may then be a copy that the client has
+// moved. Nothing can decide that, so the model does not get it.
 
 // countForgotten counts the purged messages whose fingerprints the leader does not have.
 func (m *matcher) countForgotten() (n int) {

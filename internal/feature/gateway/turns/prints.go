@@ -22,6 +22,8 @@ type printSlot struct {
 	print Print
 }
 
+var seed = maphash.MakeSeed()
+
 var fingerprinters = sync.Pool{New: func() any { return new(fingerprinter) }}
 
 // Key returns the key under which a caller keeps the fingerprint of the message that v names.
