@@ -1,12 +1,9 @@
 package httpd
 
 import (
-	"cmp"
-	"slices"
 	"time"
 
 	"github.com/fastpaca/context-store/internal/feature/gateway/turns"
-	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/valyala/fasthttp"
 )
@@ -170,81 +167,3 @@ func (t *turnStart) identity() uint64 { return contextIdentity(t.w.id, t.out.Inc
 func contextIdentity(id []byte, incarnation string) uint64 {
 	return turns.Key([2]string{string(id), incarnation})
 }
-
-// turnLog implements turns.Log for w.view. Once a read has failed, the history seems to end.
-type turnLog struct {
-	*past
-	identity uint64
-	firstKey uint64 // of the cached fingerprints; set by print
-	failed   bool
-}
-
-func (l *turnLog) Last() uint64 { return l.w.view.Last }
-
-func (l *turnLog) Down(place uint64) uint64 {
-	if l.failed {
-		return 0
-	}
-	return l.w.view.Ext.Edits.Down(place)
-}
-
-func (l *turnLog) Shown(place uint64) turns.Print {
-	return l.print(l.w.view.Ext.Edits.Shown(place))
-}
-
-func (l *turnLog) Former(place uint64) (print turns.Print, purged bool) {
-	switch {
-	case l.w.view.Ext.Edits.Shown(place) == place:
-		return turns.Print{}, false
-	case l.CountPurged(place, place) > 0:
-		memory := &l.s.turns.Memory
-		stored, _ := l.openPrint(place)
-		return cmp.Or(stored, memory.Get(l.readKey(place)), memory.Get(expectedKey(l.w.id, place)), l.Resent(place)), true
-	}
-	return l.print(place), false
-}
-
-func (l *turnLog) Resent(place uint64) turns.Print {
-	_, beforePurge := l.openPrint(place)
-	return cmp.Or(l.s.turns.Memory.Get(l.resentKey(place)), beforePurge)
-}
-
-func (l *turnLog) CountPurged(from, to uint64) (n int) {
-	erased := l.w.view.Ext.Erased
-	first, _ := slices.BinarySearchFunc(erased, from, func(r ring.Range, seq uint64) int { return int(int64(r.To - seq)) })
-	for _, r := range erased[first:] {
-		if r.From > to || from > to {
-			break
-		}
-		n += int(min(r.To, to) + 1 - max(r.From, from))
-	}
-	return n
-}
-
-// print returns the fingerprint of a message. One that has left memory is read only once.
-func (l *turnLog) print(seq uint64) turns.Print {
-	prints := &l.s.turns.Prints
-	if l.firstKey == 0 {
-		l.firstKey = turns.Key([3]uint64{l.identity, l.w.view.Ext.PriorVersion})
-	}
-	key := l.firstKey + seq // so a history is read from adjacent slots
-	print, known := prints.Get(key)
-	if known || l.failed {
-		return print
-	}
-	json, ok := l.message(seq)
-	if !ok {
-		l.failed = true
-		return turns.Print{}
-	}
-	print = prints.Of(json)
-	prints.Put(key, print)
-	l.s.turns.Memory.Put(l.readKey(seq), print)
-	return print
-}
-
-// readKey is the key of a fingerprint that outlasts the purge of its message.
-func (l *turnLog) readKey(seq uint64) uint64 { return turns.Key([2]uint64{l.identity, seq}) }
-
-// resentKey is the key of the client's version of the message at a place.
-func (l *turnLog) resentKey(place uint64) uint64 { return turns.Key(l.readKey(place)) }

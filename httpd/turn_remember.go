@@ -29,15 +29,15 @@ func (s *Server) rememberPurged(w *work, seqs []ring.Range) (prints []state.Seal
 	for _, r := range slices.Backward(seqs) {
 		for seq := min(r.To, w.view.Last); seq >= max(r.From, 1) && left > 0; seq-- {
 			left--
-			if log.CountPurged(seq, seq) > 0 {
-				continue // a repeated purge would remember the placeholder
-			}
 			json, ok := history.message(seq)
 			if !ok {
 				// The purge goes ahead, and copies are found by their position.
 				return prints
 			}
 			print := turns.Fingerprint(json)
+			if print.IsErased() { // the purge is repeated
+				continue
+			}
 			s.turns.Memory.Put(log.readKey(seq), print)
 			if stores && !print.IsBlank() {
 				sealed := s.cfg.Sealer.Seal(print, log.Resent(seq))

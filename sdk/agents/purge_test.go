@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/http"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -66,6 +67,28 @@ func TestPurgeErasesReplacedVersions(t *testing.T) {
 	}
 }
 
+// ask sends a request with tools, whose questions and replies alternate and are separated by "|".
+func (g *rig) ask(t *testing.T, id, mode, request string) *http.Response {
+	t.Helper()
+	var history []message
+	for i, text := range strings.Split(request, "|") {
+		history = append(history, message{role: []string{"user", "assistant"}[i%2], text: text})
+	}
+	body := jsonText(with(chat.encode(history, []string{"lookup"}), doc{"model": id}))
+	headers := map[string]string{"X-Fastpaca-Context": id, "X-Fastpaca-History": mode}
+	response, _ := send(t, "POST", g.url+chat.path, body, headers)
+	return response
+}
+
+// addCounter adds a model whose replies are "Reply n", from first on.
+func (g *rig) addCounter(id string, first int) *model {
+	n := first - 1
+	return g.provider.add(id, modelLimit, func(*exchange) message {
+		n++
+		return message{role: "assistant", text: fmt.Sprint("Reply ", n)}
+	})
+}
+
 // TestPurgeOutlastsARestart resends purged messages to a node that has never seen their text.
 func TestPurgeOutlastsARestart(t *testing.T) {
 	suite.Basic(t)
@@ -83,33 +106,19 @@ func TestPurgeOutlastsARestart(t *testing.T) {
 	}
 	// In "linked", a side request has come first, so the thread is in a linked context.
 	modes := map[string]string{"auto": "auto", "record": "record", "linked": "record"}
-	ask := func(t *testing.T, id, mode, request string) *http.Response {
-		var history []message
-		for i, text := range strings.Split(request, "|") {
-			history = append(history, message{role: []string{"user", "assistant"}[i%2], text: text})
-		}
-		body := jsonText(with(chat.encode(history, []string{"lookup"}), doc{"model": id}))
-		headers := map[string]string{"X-Fastpaca-Context": id, "X-Fastpaca-History": mode}
-		response, _ := send(t, "POST", g.url+chat.path, body, headers)
-		return response
-	}
 
 	models := map[string]*model{}
 	for name := range cases {
 		for variant, mode := range modes {
 			id := name + "-" + variant
-			replies := 0
-			models[id] = g.provider.add(id, modelLimit, func(*exchange) message {
-				replies++
-				return message{role: "assistant", text: fmt.Sprint("Reply ", replies)}
-			})
 			if variant == "linked" {
-				replies = -1
-				require.Equal(t, http.StatusOK, ask(t, id, mode, "aside").StatusCode)
+				g.addCounter(id, 0)
+				require.Equal(t, http.StatusOK, g.ask(t, id, mode, "aside").StatusCode)
 			}
+			models[id] = g.addCounter(id, 1)
 			thread := ""
 			for _, request := range []string{"one", "one|Reply 1|two", "one|Reply 1|two|Reply 2|secret"} {
-				response := ask(t, id, mode, request)
+				response := g.ask(t, id, mode, request)
 				require.Equal(t, http.StatusOK, response.StatusCode)
 				thread = cmp.Or(response.Header.Get("X-Fastpaca-Context"), id)
 			}
@@ -125,7 +134,7 @@ func TestPurgeOutlastsARestart(t *testing.T) {
 		for variant, mode := range modes {
 			id := name + "-" + variant
 			t.Run(id, func(t *testing.T) {
-				require.Equal(t, c.status, ask(t, id, mode, c.request).StatusCode)
+				require.Equal(t, c.status, g.ask(t, id, mode, c.request).StatusCode)
 				read := ""
 				for _, x := range models[id].take() {
 					read += contentOf(x.messages)
@@ -136,6 +145,40 @@ func TestPurgeOutlastsARestart(t *testing.T) {
 					require.Equal(t, c.status == http.StatusOK, strings.Contains(text, "next"), text)
 				}
 			})
+		}
+	}
+}
+
+// TestPurgeOutlastsAnImport resends purged messages to a store that has only their placeholders.
+func TestPurgeOutlastsAnImport(t *testing.T) {
+	suite.Basic(t)
+	t.Parallel()
+	from, to := newRig(t, nil), newRig(t, nil)
+	const history = "one|Reply 1|secret two|Reply 2|three|Reply 3|secret four|Reply 4"
+	modes := []string{"auto", "record"}
+	for _, mode := range modes {
+		from.addCounter(mode, 1)
+		messages := strings.Split(history, "|")
+		for n := 1; n < len(messages); n += 2 {
+			require.Equal(t, http.StatusOK, from.ask(t, mode, mode, strings.Join(messages[:n], "|")).StatusCode)
+		}
+		require.Equal(t, 2, from.purge(t, mode, from.liveView(t, mode), "secret"))
+		require.Equal(t, 1, from.purge(t, mode, from.liveView(t, mode), "Reply 4"))
+	}
+	file := filepath.Join(t.TempDir(), "store.ndjson")
+	from.run(t, "export", "-o", file)
+	to.run(t, "import", "-i", file)
+
+	for _, mode := range modes {
+		model := to.addCounter(mode, 5)
+		for _, later := range []string{"|five", "|five|Reply 5|six"} {
+			require.Equal(t, http.StatusOK, to.ask(t, mode, mode, history+later).StatusCode)
+			for _, text := range []string{contentOf(model.take()[0].messages), jsonText(to.logs(t, mode))} {
+				require.NotContains(t, text, "secret")
+				require.NotContains(t, text, "Reply 4")
+				require.Contains(t, text, "three")
+				require.Contains(t, text, "five")
+			}
 		}
 	}
 }

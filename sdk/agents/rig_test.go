@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"os/exec"
 	"strings"
 	"testing"
 	"time"
@@ -59,6 +60,15 @@ func (g *rig) restart(t *testing.T) {
 	require.NoError(t, g.server.Start(nil))
 	// Unlike the default client, the SDKs retry on a connection that the old process has closed.
 	http.DefaultClient.CloseIdleConnections()
+}
+
+// run runs a command of the binary against the node.
+func (g *rig) run(t *testing.T, args ...string) {
+	t.Helper()
+	command := exec.CommandContext(t.Context(), g.server.Binary(), append(args, "--addr", g.url)...)
+	command.Env = []string{"FASTPACA_API_KEY=" + apiKey}
+	output, err := command.CombinedOutput()
+	require.NoError(t, err, "%s", output)
 }
 
 // send makes a request, and returns the response and its body.

@@ -34,10 +34,10 @@ func Align(sent []Print, log Log, end uint64) []uint64 {
 	return places
 }
 
-// placesByHash returns the newest maxCompared live places up to place, in ascending lists.
+// placesByHash returns the newest MaxCompared live places up to place, in ascending lists.
 func placesByHash(log Log, place uint64) map[uint64][]uint64 {
 	index := map[uint64][]uint64{}
-	for n := 0; n < maxCompared && place > 0; n++ {
+	for n := 0; n < MaxCompared && place > 0; n++ {
 		hash := log.Shown(place).hash
 		index[hash] = append(index[hash], place)
 		place = log.Down(place - 1)

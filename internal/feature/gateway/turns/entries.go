@@ -1,7 +1,7 @@
 package turns
 
-// maxCompared bounds how far back the stored history is searched, in messages.
-const maxCompared = 10_000
+// MaxCompared bounds how far back the stored history is searched, in messages.
+const MaxCompared = 10_000
 
 // Log is the stored history. Its places count from 1.
 type Log interface {
@@ -54,7 +54,7 @@ func storedEntries(log Log) entries {
 		}
 		return entry{log.Shown(place), place}
 	}
-	return entries{older: older, next: log.Last() + 1, limit: maxCompared}
+	return entries{older: older, next: log.Last() + 1, limit: MaxCompared}
 }
 
 // has reports whether entry i, which has i others after it, is a message.

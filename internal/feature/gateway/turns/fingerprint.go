@@ -8,6 +8,7 @@ import (
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/message"
+	"github.com/fastpaca/context-store/shard/state"
 )
 
 // incidental are the fields of a part that clients add, drop or rename when they resend it.
@@ -38,11 +39,15 @@ type Print struct {
 	step      bool // it has a tool call or result
 	empty     bool // it is blank, and the model has written it
 	sealed    bool // it has encrypted or signed reasoning, which a provider may reject later
+	erased    bool // it is the placeholder of a purged message
 }
 
 // of returns the fingerprint of a message.
 func (f *fingerprinter) of(json []byte) (print Print) {
 	m := &f.m
+	if isPlaceholder(json) {
+		return Print{erased: true}
+	}
 	if m.Read(json) != nil || m.Role == message.RoleSystem {
 		return Print{}
 	}
@@ -78,6 +83,11 @@ func (f *fingerprinter) of(json []byte) (print Print) {
 		print.hash |= 1
 	}
 	return print
+}
+
+func isPlaceholder(json []byte) bool {
+	// The search is much faster than parsing.
+	return bytes.Contains(json, []byte(`"erased":true`)) && state.IsErased(jsonscan.ParseFields(json).Number("seq"), json)
 }
 
 // hashText is equal in all processes, because a purge stores the result (seal.go).

@@ -13,7 +13,7 @@ func (m *matcher) countForgotten() (n int) {
 		return 0
 	}
 	last := m.log.Last()
-	for place := last - min(last, maxCompared) + 1; place <= last; place++ {
+	for place := last - min(last, MaxCompared) + 1; place <= last; place++ {
 		if m.log.CountPurged(place, place) == 0 {
 			continue
 		}

@@ -98,7 +98,7 @@ type matcher struct {
 // Match compares the messages of a request with the stored history.
 func Match(sent []Print, log Log, o Options) Result {
 	m := &matcher{Options: o, log: log, sent: sentEntries(sent), stored: storedEntries(log)}
-	m.stored.list = make([]entry, 0, min(len(sent), maxCompared)+certain)
+	m.stored.list = make([]entry, 0, min(len(sent), MaxCompared)+certain)
 	prefill := 0 // the model has not written the replies that end a request
 	for m.sent.get(prefill).reply {
 		prefill++
@@ -451,7 +451,7 @@ func (m *matcher) placesAfter(j int) (from, to uint64) {
 	if j > 0 {
 		to = m.stored.list[j-1].at - 1
 	}
-	return max(from, to-min(to, maxCompared)), to
+	return max(from, to-min(to, MaxCompared)), to
 }
 
 // countPurged counts the purged messages between stored entry j and the next newer one.

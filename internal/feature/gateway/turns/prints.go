@@ -109,6 +109,9 @@ func (p *Prints) Put(key uint64, print Print) {
 // IsBlank reports whether the fingerprint says nothing about the text of its message.
 func (p Print) IsBlank() bool { return p.hash == 0 }
 
+// IsErased reports whether the message is the placeholder of a purged one, which is blank.
+func (p Print) IsErased() bool { return p.erased }
+
 // IsReply reports whether the model has written the message, and it is not blank.
 func (p Print) IsReply() bool { return p.reply }
 

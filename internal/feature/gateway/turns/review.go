@@ -116,7 +116,7 @@ func (m *matcher) judge(g gap) {
 	var steps, replies, questions, blanks, purged int // the first three count what the client lacks
 	forgotten := 0
 	discarded := false // the client has discarded the reply to the newest slot
-	for place := max(g.placeFrom, g.placeEnd-min(g.placeEnd, maxCompared)); place < g.placeEnd; place++ {
+	for place := max(g.placeFrom, g.placeEnd-min(g.placeEnd, MaxCompared)); place < g.placeEnd; place++ {
 		former, isPurged := m.log.Former(place)
 		if isPurged {
 			// A purge also erases earlier attempts at a question. The client has only
@@ -265,7 +265,7 @@ func (m *matcher) remembered(from, to uint64) map[uint64]bool {
 func (m *matcher) rememberedAnywhere() map[uint64]bool {
 	if m.purgedHashes == nil {
 		last := m.log.Last()
-		m.purgedHashes = m.remembered(last-min(last, maxCompared)+1, last)
+		m.purgedHashes = m.remembered(last-min(last, MaxCompared)+1, last)
 	}
 	return m.purgedHashes
 }
