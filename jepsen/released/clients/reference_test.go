@@ -24,20 +24,38 @@ const referencePage = "docs/client-reference.md"
 
 const referenceHead = `# Client reference
 
-The methods of the three [clients](clients.md), generated from their source, where your editor shows the options and results.
-Python's ` + "`Client`, `Context` and `Draft`" + ` have the same methods as the asyncio classes below, without ` + "`await`" + `.
+The methods of the three [clients](clients.md), with signatures generated from their source. The [API reference](api.md) explains the
+options and results. A conversation's class is ` + "`Context`, or `Conversation`" + ` in Go. For asyncio, Python has ` + "`AsyncClient`" + `, with the
+same methods as ` + "`Client`" + `.
 `
 
+// languages are the columns of the reference.
+var languages = []string{"TypeScript", "Python", "Go"}
+
 // TestReference keeps the manual's list of methods equal to the clients' source.
+//
+// reference.txt lays out the page. It has a heading for each class: the client, a conversation and
+// a draft. Each line below one is a task, and the methods that do it in each language, or "-".
 func TestReference(t *testing.T) {
 	ts := func(file string) string { return source(t, "sdk/typescript/src/"+file) }
 	py := func(file string) string { return source(t, "sdk/python/src/fastpaca/"+file) }
+	listed := [][]string{
+		output(t, "node", filepath.Join(script.Install(t), "reference.js"),
+			ts("client.ts"), "FastpacaClient", ts("context.ts"), "Context", ts("draft.ts"), "Draft"),
+		output(t, script.Python(t), "-B", "reference.py",
+			py("_client.py"), "AsyncClient", py("_context.py"), "AsyncContext", py("_draft.py"), "AsyncDraft"),
+		goMethods(t, source(t, "client"), "Client", "Conversation", "Draft"),
+	}
+	layout, err := os.ReadFile("reference.txt")
+	require.NoError(t, err)
 	page := referenceHead
-	page += section(t, "TypeScript", output(t, "node", filepath.Join(script.Install(t), "reference.js"),
-		ts("client.ts"), "FastpacaClient", ts("context.ts"), "Context", ts("draft.ts"), "Draft"))
-	page += section(t, "Python", output(t, script.Python(t), "-B", "reference.py",
-		py("_client.py"), "AsyncClient", py("_context.py"), "AsyncContext", py("_draft.py"), "AsyncDraft"))
-	page += section(t, "Go", goMethods(t, source(t, "client"), "Client", "Conversation", "Draft"))
+	for class, section := range strings.Split(string(layout), "## ")[1:] {
+		var calls []map[string]string
+		for _, methods := range listed {
+			calls = append(calls, callsOfClass(t, methods, class))
+		}
+		page += table(t, section, calls)
+	}
 
 	if *update {
 		require.NoError(t, os.WriteFile(source(t, referencePage), []byte(page), 0o644))
@@ -47,20 +65,49 @@ func TestReference(t *testing.T) {
 	require.Equal(t, page, string(written), "run FASTPACA_TEST_ALL=1 go test ./jepsen/released/clients -run TestReference -update")
 }
 
-// section returns a table for each class. A line has the class, the call and its comment.
-func section(t *testing.T, language string, methods []string) string {
-	require.Greater(t, len(methods), 20, "the lister of %s is broken", language)
-	text, class := "\n## "+language+"\n", ""
+// callsOfClass returns the calls of a lister's nth class by method name. A line of methods has the
+// class, the call and its comment.
+func callsOfClass(t *testing.T, methods []string, n int) map[string]string {
+	var classes []string
+	calls := map[string]string{}
 	for _, line := range methods {
 		fields := strings.Split(line, "\t")
 		require.Len(t, fields, 3, line)
-		require.NotEmpty(t, fields[2], "%s of %s in %s needs a comment", fields[1], fields[0], language)
-		if fields[0] != class {
-			class = fields[0]
-			text += fmt.Sprintf("\n| `%s` | |\n| --- | --- |\n", class)
+		class, call, comment := fields[0], fields[1], fields[2]
+		require.NotEmpty(t, comment, "%s of %s needs a comment", call, class)
+		if !slices.Contains(classes, class) {
+			classes = append(classes, class)
 		}
-		sentence, _, _ := strings.Cut(fields[2], ". ")
-		text += fmt.Sprintf("| `%s` | %s. |\n", fields[1], strings.ReplaceAll(strings.TrimSuffix(sentence, "."), "|", `\|`))
+		if slices.Index(classes, class) == n {
+			name, _, _ := strings.Cut(call, "(")
+			calls[name] = call
+		}
+	}
+	return calls
+}
+
+// table renders a section of reference.txt with the calls of each language. Every call must be in
+// exactly one row.
+func table(t *testing.T, section string, calls []map[string]string) string {
+	heading, rows, _ := strings.Cut(section, "\n")
+	text := fmt.Sprintf("\n## %s\n\n| to | %s |\n| --- | --- | --- | --- |\n", heading, strings.Join(languages, " | "))
+	for row := range strings.Lines(rows) {
+		cells := strings.Split(strings.TrimSpace(row), " | ")
+		require.Len(t, cells, 1+len(languages), row)
+		text += "| " + cells[0] + " |"
+		for i, cell := range cells[1:] {
+			var shown []string
+			for name := range strings.FieldsSeq(strings.TrimPrefix(cell, "-")) {
+				require.Contains(t, calls[i], name, "reference.txt, %s: %s has no such method, or it is listed twice", heading, languages[i])
+				shown = append(shown, " `"+calls[i][name]+"`")
+				delete(calls[i], name)
+			}
+			text += strings.Join(shown, ",") + " |"
+		}
+		text += "\n"
+	}
+	for i, left := range calls {
+		require.Empty(t, left, "add these methods of %s to reference.txt, under %q", languages[i], heading)
 	}
 	return text
 }
