@@ -18,6 +18,16 @@
 //	stream_open.go   requests for streams; package stream serves them
 //	console.go   the pages of package console
 //	metrics*.go log*.go openapi*.go health*.go cluster*.go
+//
+// A follower forwards a write to the shard's leader as one frame. "Not leader" always means that
+// nothing was written, so the node retries. If the response is lost, only writes with an
+// Idempotency-Key are retried.
+//
+// Any replica serves a read once one other node has confirmed the leader, and reads that wait for
+// the same node share one call. If two nodes are not a quorum, or one does not respond, the leader
+// serves the read after a round of heartbeats. An append with window=true needs no confirmation,
+// since its own commit is one. Drafts are in the memory of the shard's leader, from where other
+// nodes copy them.
 package httpd
 
 import (

@@ -32,6 +32,9 @@
 //   - the WAL reaches FASTPACA_WAL_SOFT_LIMIT_BYTES;
 //   - changed contexts wait to leave memory, or something was purged.
 //
+// A snapshot refers to an idle context by checksum, not by location. Compaction then changes no
+// snapshot, and any copy repairs a corrupt one.
+//
 // Only snapshots move contexts to the cold tier, so the newest snapshot alone says what is garbage.
 // The order is: cold file, snapshot file, sync, rename, then truncate the log, then remove the old
 // snapshot. A start never falls back to an older snapshot, since the log after it may be gone.

@@ -1,5 +1,8 @@
 // Package backup copies a running store to a directory or an S3 bucket, and restores it.
 //
+// A backup holds contexts, not files. So it does not depend on the size of the cluster or the
+// layout of its disks, and its cost follows what has changed.
+//
 // # Format, version 1
 //
 //	backups/<id>.json   the manifest of one complete backup; written last
