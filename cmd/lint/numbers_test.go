@@ -26,38 +26,32 @@ var docNumber = regexp.MustCompile("([0-9]+(?:[,.][0-9]+)*)(?: (KiB|MiB|GiB|min|
 // unit is the factor of a named number's unit. Times are nanoseconds, as in time.Duration.
 var unit = map[string]float64{"": 1, "KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30, "s": 1e9, "min": 60e9}
 
-// TestNumbersOfDocs compares the limits and the versions of formats in the docs with the constants
-// and the settings' defaults behind them. testdata/limits.txt names the constants of the limits.
+// TestNumbersOfDocs compares the limits in the docs, and the versions of formats, with the
+// constants and the settings' defaults behind them. testdata/limits.txt names the constants of the
+// limits.
 func TestNumbersOfDocs(t *testing.T) {
 	known := evaluateConstants(t)
 	maps.Copy(known, readDefaults(t))
 	unnamed := readLimitNames(t)
-	for page, least := range map[string]int{"limits.md": 40, "developing.md": 7} {
-		text, err := os.ReadFile("../../docs/" + page)
+	for page, least := range map[string]int{"docs/limits.md": 40, "jepsen/released/formats.go": 7} {
+		text, err := os.ReadFile("../../" + page)
 		if err != nil {
 			t.Fatal(err)
 		}
 		checked := 0
 		check := func(name, cell string, stated []float64) {
 			checked++
-			values := known[strings.ToLower(name)]
-			if len(values) == 0 {
-				t.Errorf("docs/%s relies on %s, which the product does not have: was it renamed?", page, name)
-			} else if !slices.ContainsFunc(stated, func(n float64) bool { return slices.Contains(values, n) }) {
-				t.Errorf("docs/%s says %q; in the product %s is %v", page, cell, name, values)
-			}
+			checkNumber(t, known, page, name, cell, stated)
 		}
 		for line := range strings.Lines(string(text)) {
 			cells := strings.Split(line, " | ")
 			if len(cells) < 3 {
 				continue
 			}
-			var stated []float64
-			for _, m := range docNumber.FindAllStringSubmatch(cells[1], -1) {
-				number, _ := strconv.ParseFloat(strings.ReplaceAll(m[1], ",", ""), 64)
-				stated = append(stated, number*unit[m[2]])
+			stated := numbersIn(cells[1])
+			for i, m := range docNumber.FindAllStringSubmatch(cells[1], -1) {
 				if m[3] != "" {
-					check(m[3], cells[1], stated[len(stated)-1:])
+					check(m[3], cells[1], stated[i:i+1])
 				}
 			}
 			limit := strings.TrimPrefix(cells[0], "| ")
@@ -67,15 +61,50 @@ func TestNumbersOfDocs(t *testing.T) {
 			delete(unnamed, limit)
 		}
 		if checked < least {
-			t.Errorf("only %d numbers found in docs/%s: the pattern is broken", checked, page)
+			t.Errorf("only %d numbers found in %s: the pattern is broken", checked, page)
 		}
 	}
-	for limit := range unnamed {
-		t.Errorf("docs/limits.md has no row %q: update testdata/limits.txt", limit)
+	for limit, names := range unnamed {
+		page, phrase, found := strings.Cut(limit, ".md: ")
+		if !found {
+			t.Errorf("docs/limits.md has no row %q: update testdata/limits.txt", limit)
+			continue
+		}
+		text, err := os.ReadFile("../../docs/" + page + ".md")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !strings.Contains(strings.Join(strings.Fields(string(text)), " "), phrase) {
+			t.Errorf("docs/%s.md does not say %q: update testdata/limits.txt", page, phrase)
+		}
+		for _, name := range names {
+			checkNumber(t, known, "docs/"+page+".md", name, phrase, numbersIn(phrase))
+		}
 	}
 }
 
-// readLimitNames returns the names of constants by the first cell of their row in docs/limits.md.
+// numbersIn returns the numbers of a text, in bytes or nanoseconds if they have a unit.
+func numbersIn(text string) (numbers []float64) {
+	for _, m := range docNumber.FindAllStringSubmatch(text, -1) {
+		number, _ := strconv.ParseFloat(strings.ReplaceAll(m[1], ",", ""), 64)
+		numbers = append(numbers, number*unit[m[2]])
+	}
+	return numbers
+}
+
+// checkNumber requires that the constant or setting name has one of the values that text states.
+func checkNumber(t *testing.T, known map[string][]float64, page, name, text string, stated []float64) {
+	t.Helper()
+	values := known[strings.ToLower(name)]
+	if len(values) == 0 {
+		t.Errorf("%s relies on %s, which the product does not have: was it renamed?", page, name)
+	} else if !slices.ContainsFunc(stated, func(n float64) bool { return slices.Contains(values, n) }) {
+		t.Errorf("%s says %q; in the product %s is %v", page, text, name, values)
+	}
+}
+
+// readLimitNames returns the names of constants by the first cell of their row in docs/limits.md,
+// or by another page and its words.
 func readLimitNames(t *testing.T) map[string][]string {
 	t.Helper()
 	text, err := os.ReadFile("testdata/limits.txt")

@@ -171,7 +171,7 @@ func (c *modelContext) write(o *op, a *answer, index uint64, ms int64, rules uin
 	return nil
 }
 
-// keysKept is how many keys a context remembers (docs/limits.md).
+// keysKept is how many keys a context remembers (docs/api.md).
 const keysKept = 1000
 
 // stored is the JSON of the next message as every read shows it for ever.

@@ -71,7 +71,7 @@ func (s *stream) poll() {
 	w.saw(s.ctx, l.at(s.view.Version))
 }
 
-// compactionsKept is how many versions without messages a stream may be behind (docs/limits.md).
+// compactionsKept is how many versions without messages a stream may be behind (docs/api.md).
 const compactionsKept = 64
 
 func (s *stream) event(behind uint64) {
