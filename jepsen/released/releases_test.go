@@ -9,21 +9,21 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestReleases keeps the list, the fixtures and the table of formats together.
+// TestReleases keeps the list, the fixtures and the manual together.
 func TestReleases(t *testing.T) {
 	dirs, err := filepath.Glob("testdata/[0-9]*")
 	require.NoError(t, err)
 	require.Len(t, dirs, len(Releases))
 	readme, err := os.ReadFile("README.md")
 	require.NoError(t, err)
-	formats, err := os.ReadFile("formats.go")
+	manual, err := os.ReadFile("../../docs/developing.md")
 	require.NoError(t, err)
 	rules := -1
 	for i, r := range Releases {
 		require.Contains(t, string(readme), fmt.Sprintf("| `testdata/%d` | `%s` |", i+1, r.Commit))
 		if int(r.Rules) > rules {
 			rules = int(r.Rules)
-			require.Contains(t, string(formats), fmt.Sprintf("| state machine | %d | `shard/state` | %s |", rules, r.Commit))
+			require.Contains(t, string(manual), fmt.Sprintf("| state machine | %d | `shard/state` | %s |", rules, r.Commit))
 		}
 	}
 }
