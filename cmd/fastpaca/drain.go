@@ -28,7 +28,7 @@ func drain(verb string, args []string, stdout, stderr io.Writer) int {
 	if over {
 		return code
 	}
-	c, err := flags.Client()
+	c, err := flags.ClientOfAll()
 	if err != nil {
 		fmt.Fprintf(stderr, "fastpaca %s: %v\n", verb, err)
 		return 2

@@ -49,10 +49,12 @@ func status(args []string, stdout, stderr io.Writer) int {
 	if _, code, done := ask.ParseArgs(fs, args, 0); done {
 		return code
 	}
-	if *check {
+	newClient := flags.ClientOfAll
+	if *check { // another node's health says nothing about this one
 		flags.AskHere()
+		newClient = flags.Client
 	}
-	c, err := flags.Client()
+	c, err := newClient()
 	if err != nil {
 		fmt.Fprintf(stderr, "fastpaca status: %v\n", err)
 		return 2

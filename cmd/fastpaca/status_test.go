@@ -97,6 +97,13 @@ func TestOperatorsCommands(t *testing.T) {
 	f(2, "", "usage: fastpaca status", "status", "extra")
 	f(2, "", "not the URL of a node", "status", "--addr", "ftp://x")
 
+	down := httptest.NewServer(nil)
+	down.Close()
+	both := "--addr=" + down.URL + "," + s.URL
+	f(0, statusTable, "", "status", both)
+	f(0, "a is active again\n", "", "undrain", both, "a")
+	f(1, "", "no response from the node", "status", "--check", both)
+
 	answers["GET /health/ready"] = struct {
 		status int
 		body   string
