@@ -98,6 +98,34 @@ func TestPurgeOfAReplacedMessage(t *testing.T) {
 	require.Equal(t, 3, strings.Count(c.do("GET", c.base+"/messages", "").body, `"erased":true`))
 }
 
+// TestPurgeReachesAnOriginalWithoutAnID edits a message by the id that the server has generated.
+func TestPurgeReachesAnOriginalWithoutAnID(t *testing.T) {
+	const list = `{"messages":[{"role":"user","content":"hidden"},{"role":"user","content":"secret"}]}`
+	for _, id := range []string{"msg_2", "msg_seq_2"} {
+		for _, purge := range []string{"/messages/" + id + "/purge", "/messages/purge?seq=4"} {
+			for _, deleted := range []bool{false, true} {
+				c := newChat(t)
+				c.do("POST", c.base+"/messages", list).want(t, 201)
+				c.do("PUT", c.base+"/messages/"+id, `{"message":`+msg(id, "user", "secret too")+`}`).want(t, 200)
+				c.do("PUT", c.base+"/messages/"+id, `{"message":`+msg(id, "user", "secret again")+`}`).want(t, 200)
+				if deleted {
+					c.do("DELETE", c.base+"/messages/"+id, "").want(t, 200)
+				}
+				c.do("POST", c.base+purge, "").want(t, 202)
+				require.NotContains(t, c.do("GET", c.base+"/messages", "").body, "secret", purge)
+
+				// The client's own msg_1 has not replaced the first message.
+				c.do("POST", c.base+"/messages", `{"messages":[`+msg("m", "user", "hi")+`,`+msg("msg_1", "user", "own")+`]}`).want(t, 201)
+				if deleted {
+					c.do("DELETE", c.base+"/messages?seq=1", "").want(t, 200)
+				}
+				c.do("POST", c.base+"/messages/msg_1/purge", "").want(t, 202)
+				require.Contains(t, c.do("GET", c.base+"/messages", "").body, "hidden")
+			}
+		}
+	}
+}
+
 // TestPurgeOfHalfAToolPair: the window stays one that providers accept.
 func TestPurgeOfHalfAToolPair(t *testing.T) {
 	for _, gone := range []string{"2", "3"} {

@@ -120,10 +120,8 @@ func (f *Finder) EverHad(id string) (first, last uint64, err error) {
 // generated returns the message that an id names which the server made up for a message without
 // one: msg_7 in format=ai-sdk, msg_seq_7 in the Conversations API. seq is 0 for any other id.
 func (f *Finder) generated(id string) (seq uint64, json []byte, err error) {
-	digits, found := strings.CutPrefix(id, "msg_")
-	digits = strings.TrimPrefix(digits, "seq_")
-	seq, err = strconv.ParseUint(digits, 10, 53)
-	if !found || err != nil || digits[0] == '0' || seq > f.View.Last {
+	seq = generatedSeq(id)
+	if seq == 0 || seq > f.View.Last {
 		return 0, nil, nil
 	}
 	// A client may choose such ids, too. Once it has used one, the id is the client's.
@@ -136,6 +134,17 @@ func (f *Finder) generated(id string) (seq uint64, json []byte, err error) {
 		return 0, nil, err
 	}
 	return seq, json, nil
+}
+
+// generatedSeq returns the seq in an id that has the form of a generated one, or 0.
+func generatedSeq(id string) uint64 {
+	digits, found := strings.CutPrefix(id, "msg_")
+	digits = strings.TrimPrefix(digits, "seq_")
+	seq, err := strconv.ParseUint(digits, 10, 53)
+	if !found || err != nil || digits[0] == '0' {
+		return 0
+	}
+	return seq
 }
 
 // follow adds what was written since to the index.

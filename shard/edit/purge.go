@@ -43,7 +43,11 @@ func (f *Finder) PurgeMessage(id string, seq uint64) (p Purge, err error) {
 func (f *Finder) purgeID(id string) (p Purge, err error) {
 	p.Seqs, err = f.under(id, nil)
 	p.Key = f.View.PurgeKey([]byte(id), len(p.Seqs) > 0)
-	if err != nil || len(p.Seqs) > 0 {
+	if err != nil {
+		return p, err
+	}
+	if len(p.Seqs) > 0 {
+		p.Seqs, err = f.withOriginal(id, p.Seqs)
 		return p, err
 	}
 	seq, _, err := f.generated(id)
@@ -64,14 +68,40 @@ func (f *Finder) purgeSeq(seq uint64) (p Purge, err error) {
 	if err != nil {
 		return p, err
 	}
-	if id := idOf(stored); id != "" {
-		if f.View.Rules() >= state.RulesKeep {
-			p.Key = f.View.PurgeKey([]byte(id), true)
-		}
-		p.Seqs, err = f.under(id, func(at uint64) bool { return at < seq && !f.isLive(at) })
+	p.Seqs = []ring.Range{{From: seq, To: seq}}
+	id := idOf(stored)
+	if id == "" {
+		return p, nil
 	}
-	p.Seqs = ring.Union(p.Seqs, []ring.Range{{From: seq, To: seq}})
+	if f.View.Rules() >= state.RulesKeep {
+		p.Key = f.View.PurgeKey([]byte(id), true)
+	}
+	older, err := f.under(id, func(at uint64) bool { return at < seq && !f.isLive(at) })
+	if err != nil {
+		return p, err
+	}
+	p.Seqs, err = f.withOriginal(id, ring.Union(older, p.Seqs))
 	return p, err
+}
+
+// withOriginal adds to the versions of a message the one without an id that they have replaced. An
+// edit of msg_7 stores that id only in the new version.
+func (f *Finder) withOriginal(id string, versions []ring.Range) ([]ring.Range, error) {
+	original := generatedSeq(id)
+	if original == 0 || original >= versions[0].From || f.isLive(original) {
+		return versions, nil
+	}
+	// A replacement stands at the place of the original, or at the next one that has a message.
+	edits := f.View.Ext.Edits
+	place, live := edits.Place(versions[len(versions)-1].To)
+	if live && place != edits.Up(original) {
+		return versions, nil // the client has chosen this id for another message
+	}
+	stored, err := f.read(original)
+	if err != nil || rawID(stored) != nil {
+		return versions, err
+	}
+	return ring.Union(versions, []ring.Range{{From: original, To: original}}), nil
 }
 
 // purgeCopies plans to remove from the summary the copies of these messages, and whatever has the
