@@ -149,6 +149,25 @@ func TestPurgeOutlastsARestart(t *testing.T) {
 	}
 }
 
+func TestEditOfAPurgedQuestionReplacesLaterTurns(t *testing.T) {
+	suite.Basic(t)
+	t.Parallel()
+	g := newRig(t, nil)
+	for _, mode := range []string{"auto", "record"} {
+		model := g.addCounter(mode, 1)
+		for _, request := range []string{"one", "one|Reply 1|secret", "one|Reply 1|secret|Reply 2|three"} {
+			require.Equal(t, http.StatusOK, g.ask(t, mode, mode, request).StatusCode)
+		}
+		require.Equal(t, 1, g.purge(t, mode, g.liveView(t, mode), "secret"))
+		model.take()
+		for _, request := range []string{"one|Reply 1|edited", "one|Reply 1|edited|Reply 4|five"} {
+			require.Equal(t, http.StatusOK, g.ask(t, mode, mode, request).StatusCode)
+			require.Equal(t, strings.ReplaceAll(request, "|", "\n")+"\n", contentOf(model.take()[0].messages))
+		}
+		require.Len(t, g.liveView(t, mode), 6)
+	}
+}
+
 // TestPurgeOutlastsAnImport resends purged messages to a store that has only their placeholders.
 func TestPurgeOutlastsAnImport(t *testing.T) {
 	suite.Basic(t)

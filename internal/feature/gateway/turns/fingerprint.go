@@ -85,6 +85,9 @@ func (f *fingerprinter) of(json []byte) (print Print) {
 	return print
 }
 
+// isReplyHash reports whether Print.hash is that of a reply.
+func isReplyHash(hash uint64) bool { return hash&1 != 0 }
+
 func isPlaceholder(json []byte) bool {
 	// The search is much faster than parsing.
 	return bytes.Contains(json, []byte(`"erased":true`)) && state.IsErased(jsonscan.ParseFields(json).Number("seq"), json)

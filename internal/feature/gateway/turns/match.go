@@ -115,7 +115,9 @@ func Match(sent []Print, log Log, o Options) Result {
 	m.Unseen = m.Quotes && at.i > m.quoted
 	if m.First > 0 && m.supersedes(at) {
 		m.Cut = m.stored.get(at.j).at + 1
-		m.Tentative = at.i <= m.quoted && m.countQuestions(at.j) > 1
+		// If the edit of a purged question went to a linked context, the next request would
+		// seem to have a copy in its position.
+		m.Tentative = at.i <= m.quoted && m.countQuestions(at.j) > 1 && !m.editsPurgedInput(at)
 	}
 	if m.Quotes || m.Record || m.compacted {
 		m.review(at)
@@ -495,7 +497,31 @@ func (m *matcher) supersedes(at point) bool {
 		return false
 	}
 	// Another question, or the client's version of a reply. A reply that it leaves out stays.
-	return !m.stored.list[at.j-1].reply || m.sent.list[at.i-1].reply
+	return !m.stored.list[at.j-1].reply || m.sent.list[at.i-1].reply || m.editsPurgedInput(at)
+}
+
+// editsPurgedInput reports whether the request has new input where other input was purged.
+func (m *matcher) editsPurgedInput(at point) bool {
+	if m.Revives || m.Suspect {
+		return false
+	}
+	for hash := range m.remembered(m.placesAfter(at.j)) {
+		if hash != 0 && !isReplyHash(hash) {
+			return true
+		}
+	}
+	return false
+}
+
+// repeatsPurgedQuestion reports whether the newest message of a request was purged, and no question
+// has followed it. That is a regeneration or a retry.
+func (m *matcher) repeatsPurgedQuestion() bool {
+	j := 0
+	for m.stored.has(j) && !m.stored.list[j].asks() {
+		j++
+	}
+	from, _ := m.placesAfter(j)
+	return m.sent.has(0) && m.remembered(from, m.log.Last())[m.sent.list[0].hash]
 }
 
 // countQuestions counts the exchanges that begin among the newest n stored entries.
@@ -515,10 +541,11 @@ func (m *matcher) countQuestions(n int) (questions int) {
 // describeForeign fills the result for a request that has no stored message.
 func (m *matcher) describeForeign() {
 	if !m.Quotes && !m.Record {
-		// Only the newest message may repeat a purged text on purpose.
+		// Only the newest message may repeat an older purged text on purpose.
 		if count := m.sent.count(); count > 1 {
 			m.dropRemembered(1, count, m.rememberedAnywhere())
 		}
+		m.Revives = m.repeatsPurgedQuestion()
 		return
 	}
 	m.Foreign = m.stored.has(m.stored.firstReply(0))

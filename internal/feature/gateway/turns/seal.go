@@ -68,5 +68,5 @@ func (p Print) encode(dst []byte) {
 
 func decodePrint(encoded []byte) Print {
 	hash := binary.LittleEndian.Uint64(encoded)
-	return Print{hash: hash, reply: hash&1 != 0, step: encoded[8] != 0}
+	return Print{hash: hash, reply: isReplyHash(hash), step: encoded[8] != 0}
 }

@@ -203,6 +203,11 @@ func TestMatch(t *testing.T) {
 		{name: "question after a purged reply", stored: "z Z a1 Wait tool x:A b1 B", sent: "z Z a A b B c", fresh: "c", purged: []int{3}, differs: true},
 		{name: "only exchange regenerated", stored: "env a tool A", sent: "env a", cut: 3, Options: Options{Record: true}},
 		{name: "first of several asked again", stored: "a A b B", sent: "a", fresh: "a", differs: true, Options: Options{Record: true}},
+		{name: "purged question edited", stored: "a A x:b tool B c C", sent: "a A d", fresh: "d", cut: 3},
+		{name: "purged reply left out", stored: "a A x:More B", sent: "a A c", fresh: "c"},
+		{name: "purged question alone", stored: "a A x:b tool B", sent: "b", fresh: "b", revives: true},
+		{name: "and its reply purged", stored: "x:a x:A", sent: "a", fresh: "a", revives: true},
+		{name: "older purged question asked again", stored: "x:a A b B", sent: "a", fresh: "a"},
 		{name: "another after a purged one", stored: "a A x:b x", sent: "a A c", fresh: "c"},
 	} {
 		sent := parse(c.sent)
