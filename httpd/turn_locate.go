@@ -87,6 +87,9 @@ func (t *turnStart) match() (result turns.Result, ok bool) {
 		Record: t.Mode == turns.Record, Tools: t.Tools, Seeks: t.Seeks, Retry: out.Retry || t.Linked, Overlapped: out.Overlapped,
 		Linked: t.Linked, Shortened: t.Shortened, Forgotten: t.Forgotten,
 	}
+	if t.Format == "anthropic" && len(v.Ext.Erased) > 0 {
+		out.Merged = turns.FindMerged(t.Input, t.inputPrints(), log)
+	}
 	result = turns.Match(t.inputPrints(), log, options)
 	for _, version := range result.Versions {
 		t.s.turns.Memory.Put(log.resentKey(version.Place), version.Print)
@@ -112,7 +115,7 @@ func (t *turnStart) chooseThread(match *turns.Result) {
 	case t.Extends:
 		out.Side = out.Busy || out.Anchor > 0 && (match.First == 0 || match.Cut > 0)
 	case t.Linked:
-		out.Side = t.Seeks && (match.First == 0 || t.SeeksPurges) && len(match.Purged) == 0
+		out.Side = t.Seeks && (match.First == 0 || t.SeeksPurges) && !out.HasPurged()
 		out.First = max(out.First, min(t.From, len(t.Input)))
 	case t.Mode != turns.Record:
 	case followsTitle && !out.Busy:

@@ -27,7 +27,7 @@ var budgetPolicy, _ = body.ParsePolicy("budget") // a name that it knows
 func (t *turnStart) respondOwn(r *window.Request) (ok bool) {
 	ctx, w := t.ctx, t.w
 	budget, capacity := t.ownBudget()
-	intact := len(t.out.Purged) == 0 && !t.Shortened && t.Format != "openai-strict"
+	intact := !t.out.HasPurged() && !t.Shortened && t.Format != "openai-strict"
 	if intact && !t.Measure && t.size() <= capacity*leastTokenBytes {
 		return t.respondAsSent()
 	}

@@ -168,6 +168,37 @@ func TestEditOfAPurgedQuestionReplacesLaterTurns(t *testing.T) {
 	}
 }
 
+// TestPurgedBlocksLeaveAMergedMessage has a client that merges consecutive messages of the user.
+func TestPurgedBlocksLeaveAMergedMessage(t *testing.T) {
+	suite.Basic(t)
+	t.Parallel()
+	g := newRig(t, nil)
+	text := func(text string) doc { return doc{"type": "text", "text": text} }
+	user := func(blocks ...doc) doc { return doc{"role": "user", "content": blocks} }
+	reply := func(n int) doc { return doc{"role": "assistant", "content": fmt.Sprint("Reply ", n)} }
+	for _, mode := range []string{"auto", "record"} {
+		model := g.addCounter(mode, 1)
+		ask := func(messages ...doc) (read string) {
+			body := jsonText(doc{"model": mode, "max_tokens": replyTokens, "messages": messages})
+			headers := map[string]string{"X-Fastpaca-Context": mode, "X-Fastpaca-History": mode}
+			response, failure := send(t, "POST", g.url+anthropic.path, body, headers)
+			require.Equal(t, http.StatusOK, response.StatusCode, failure)
+			return contentOf(model.take()[0].messages)
+		}
+		first := user(text("one"))
+		ask(first)
+		ask(first, reply(1), user(text("my "), text("secret")))
+		require.Equal(t, 1, g.purge(t, mode, g.liveView(t, mode), "secret"))
+
+		merged := user(text("my "), text("secret"), text("three"))
+		require.Equal(t, "one\nReply 1\nthree\n", ask(first, reply(1), merged))
+		g.restart(t)
+		require.Equal(t, "one\nReply 1\nthree\nReply 3\nfour\n", ask(first, reply(1), merged, reply(3), user(text("four"))))
+		require.NotContains(t, jsonText(g.logs(t, mode)), "secret")
+		require.Len(t, g.liveView(t, mode), 6)
+	}
+}
+
 // TestPurgeOutlastsAnImport resends purged messages to a store that has only their placeholders.
 func TestPurgeOutlastsAnImport(t *testing.T) {
 	suite.Basic(t)

@@ -78,7 +78,7 @@ func (g *gateway) newLinkedTurn(ctx context.Context, parent *turn) (*turn, error
 	}
 	want := parent.want
 	want.Linked, want.MustExist, want.Aside, want.Overlapped = true, true, false, false
-	want.Shortened, want.Forgotten = len(parent.Purged) > 0, parent.Forgotten
+	want.Shortened, want.Forgotten = parent.HasPurged(), parent.Forgotten
 	thread := parent.Unpurged(want.Input, parent.First)
 	want.Input = parent.Unpurged(want.Input, 0)
 	want.From = len(want.Input) - len(thread)

@@ -169,7 +169,7 @@ type Window struct {
 	KnowsEstimator bool
 
 	// Side says that the request does not continue the context. The lock is free again, and only
-	// State, First, Purged and Forgotten are set.
+	// State, First, Purged, Merged and Forgotten are set.
 	Side bool
 	// Forgotten counts the purged messages whose copies the request may have, unrecognized.
 	Forgotten int
@@ -179,6 +179,8 @@ type Window struct {
 	Displaces bool
 	// Purged are the indexes in Request.Input of the copies of purged messages, in ascending order.
 	Purged []int
+	// Merged is the result of FindMerged.
+	Merged map[int]int `json:",omitempty"`
 	// Own says that the model reads the messages of the request. With AsSent it reads all of them,
 	// and there are no Fields.
 	Own, AsSent bool
@@ -200,11 +202,15 @@ type Window struct {
 	Fields []byte `json:"-"`
 }
 
-// Unpurged returns the messages of Request.Input from an index on, without those in Purged.
+// HasPurged reports whether the request has the copy of a purged message.
+func (w *Window) HasPurged() bool { return len(w.Purged)+len(w.Merged) > 0 }
+
+// Unpurged returns the messages of Request.Input from an index on, without those in Purged and the
+// blocks in Merged.
 func (w *Window) Unpurged(input [][]byte, from int) (kept [][]byte) {
 	for i := from; i < len(input); i++ {
 		if _, purged := slices.BinarySearch(w.Purged, i); !purged {
-			kept = append(kept, input[i])
+			kept = append(kept, withoutBlocks(input[i], w.Merged[i]))
 		}
 	}
 	return kept
