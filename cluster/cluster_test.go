@@ -15,7 +15,7 @@ func putCommand(dst []byte, key string) ([]byte, error) {
 
 // Three nodes find one another by their seeds, found one cluster, and any of them takes any request.
 func TestThreeNodes(t *testing.T) {
-	r := newRig(t)
+	r := newRig(t) // the basic case runs over real sockets
 	r.found(nil, "a", "b", "c")
 	a, b, c := r.nodes["a"], r.nodes["b"], r.nodes["c"]
 	require.Equal(t, a.ClusterID(), b.ClusterID())
@@ -42,8 +42,9 @@ func TestThreeNodes(t *testing.T) {
 }
 
 // One of three may go; what was written stays, and writing goes on; when it is back, the next may go.
-func TestOneOfThreeGoes(t *testing.T) {
-	r := newRig(t)
+func TestOneOfThreeGoes(t *testing.T) { inFakeTime(t, testOneOfThreeGoes) }
+
+func testOneOfThreeGoes(t *testing.T, r *rig) {
 	r.found(nil, "a", "b", "c")
 	names := []string{"a", "b", "c"}
 	written := 0
@@ -60,8 +61,9 @@ func TestOneOfThreeGoes(t *testing.T) {
 }
 
 // All stop and start again, under the cluster that they had.
-func TestAllStopAndStart(t *testing.T) {
-	r := newRig(t)
+func TestAllStopAndStart(t *testing.T) { inFakeTime(t, testAllStopAndStart) }
+
+func testAllStopAndStart(t *testing.T, r *rig) {
 	r.found(nil, "a", "b", "c")
 	id := r.nodes["a"].ClusterID()
 	require.Equal(t, state.CodeOK, r.answer("a write", func() state.Code { return r.nodes["a"].put("ctx") }))
@@ -79,8 +81,9 @@ func TestAllStopAndStart(t *testing.T) {
 }
 
 // A majority that is gone is answered unavailable, within the bound, by the one that is left.
-func TestNoMajority(t *testing.T) {
-	r := newRig(t)
+func TestNoMajority(t *testing.T) { inFakeTime(t, testNoMajority) }
+
+func testNoMajority(t *testing.T, r *rig) {
 	r.found(nil, "a", "b", "c")
 	r.nodes["b"].stop()
 	r.nodes["c"].stop()
@@ -90,8 +93,9 @@ func TestNoMajority(t *testing.T) {
 }
 
 // Leaders are spread evenly, and kept so.
-func TestLeadersAreSpread(t *testing.T) {
-	r := newRig(t)
+func TestLeadersAreSpread(t *testing.T) { inFakeTime(t, testLeadersAreSpread) }
+
+func testLeadersAreSpread(t *testing.T, r *rig) {
 	r.found(nil, "a", "b", "c")
 	r.wait("85 or 86 leaders each", func() bool { return r.even(place.Shards/3, "a", "b", "c") })
 	r.nodes["b"].stop()

@@ -13,8 +13,9 @@ import (
 )
 
 // TestColdTierIsRepairedFromPeers: three kinds of damage on one node, each in a shard of its own.
-func TestColdTierIsRepairedFromPeers(t *testing.T) {
-	r := newRig(t)
+func TestColdTierIsRepairedFromPeers(t *testing.T) { inFakeTime(t, testColdTierIsRepairedFromPeers) }
+
+func testColdTierIsRepairedFromPeers(t *testing.T, r *rig) {
 	idle := func(o *Options) { o.Shard.ParkAfter = 200 * time.Millisecond }
 	r.found(idle, "a", "b", "c")
 	a, c := r.nodes["a"], r.nodes["c"]

@@ -57,7 +57,10 @@ func TestADrainedNodeIsNeededUntilEveryLeaderKnowsTheMap(t *testing.T) {
 // A coordinator that was stopped for longer than the grace time (SIGSTOP, a virtual machine that was paused) has not seen anybody be
 // away for that long: a node that is just not connected yet when it goes on keeps its replicas for another grace time.
 func TestACoordinatorThatStoodStillWaits(t *testing.T) {
-	r := newRig(t)
+	inFakeTime(t, testACoordinatorThatStoodStillWaits)
+}
+
+func testACoordinatorThatStoodStillWaits(t *testing.T, r *rig) {
 	r.found(func(o *Options) { o.pace.settleIn = 10 * time.Minute }, "a", "b", "c", "d") // their own do nothing here
 	a, gone := r.nodes["a"], r.nodes["d"].member.Load().id
 	c := coordinator{n: a.Node, m: a.member.Load(), seen: map[uint64]time.Time{}, out: map[uint32]time.Time{}}
@@ -95,8 +98,9 @@ func TestNoLeadershipForWhoDoesNotKeepUp(t *testing.T) {
 }
 
 // A node that was drained and removed serves no streams: nothing ever happens there any more. Those that it has are told to look elsewhere.
-func TestStreamsOnARemovedNodeEnd(t *testing.T) {
-	r := newRig(t)
+func TestStreamsOnARemovedNodeEnd(t *testing.T) { inFakeTime(t, testStreamsOnARemovedNodeEnd) }
+
+func testStreamsOnARemovedNodeEnd(t *testing.T, r *rig) {
 	r.found(nil, "a", "b", "c")
 	var keys []string
 	for i := range 40 {

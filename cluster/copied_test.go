@@ -10,8 +10,9 @@ import (
 
 // TestCopyBesideItsOriginal: a node does not start on a copy of a data directory that is in use.
 // It starts there when the original is gone.
-func TestCopyBesideItsOriginal(t *testing.T) {
-	r := newRig(t)
+func TestCopyBesideItsOriginal(t *testing.T) { inFakeTime(t, testCopyBesideItsOriginal) }
+
+func testCopyBesideItsOriginal(t *testing.T, r *rig) {
 	r.found(nil, "a", "b", "c")
 	c, moved := r.nodes["c"], r.listen("moved")
 	c.stop()
@@ -20,7 +21,9 @@ func TestCopyBesideItsOriginal(t *testing.T) {
 	c.start(r.seeds)
 	dir, err := found.OpenDirectory(moved.path, "c")
 	require.NoError(t, err)
-	_, err = Open(Options{Dir: dir, Advertise: moved.addr, Seeds: r.seeds, Secret: []byte("secret")})
+	_, err = Open(Options{
+		Dir: dir, Advertise: moved.addr, Seeds: r.seeds, Secret: []byte("secret"), Dial: r.network.dial,
+	})
 	require.ErrorContains(t, err, "is one of two copies")
 	require.NoError(t, dir.Close())
 

@@ -11,8 +11,9 @@ import (
 
 // The archive is the last place that is clean of a purged context: first no node may be sending
 // anything of it any more. The receipt counts it.
-func TestPurgeInTheArchiveComesLast(t *testing.T) {
-	r := newRig(t)
+func TestPurgeInTheArchiveComesLast(t *testing.T) { inFakeTime(t, testPurgeInTheArchiveComesLast) }
+
+func testPurgeInTheArchiveComesLast(t *testing.T, r *rig) {
 	a := r.listen("a").start(nil)
 	r.waitReady("a")
 	r.follows(state.NewestRules, "a")

@@ -56,7 +56,10 @@ func TestPurgeReachesANodeThatWasAway(t *testing.T) {
 }
 
 func purgeWhileAway(t *testing.T, write, purge func(id []byte) []byte) {
-	r := newRig(t)
+	inFakeTime(t, func(t *testing.T, r *rig) { testPurgeWhileAway(t, r, write, purge) })
+}
+
+func testPurgeWhileAway(t *testing.T, r *rig, write, purge func(id []byte) []byte) {
 	r.found(nil, "a", "b", "c")
 	r.follows(state.NewestRules, "a", "b", "c")
 	id, text := []byte("gone"), forgotten
@@ -111,8 +114,9 @@ func purgeWhileAway(t *testing.T, write, purge func(id []byte) []byte) {
 }
 
 // A context with a time to live goes by itself, from the answers and from the files.
-func TestTimeToLivePurges(t *testing.T) {
-	r := newRig(t)
+func TestTimeToLivePurges(t *testing.T) { inFakeTime(t, testTimeToLivePurges) }
+
+func testTimeToLivePurges(t *testing.T, r *rig) {
 	a := r.listen("a").start(nil)
 	r.waitReady("a")
 	r.follows(state.NewestRules, "a")
@@ -139,8 +143,9 @@ func TestTimeToLivePurges(t *testing.T) {
 }
 
 // A list without a filter does not wait for the background expiry either.
-func TestListHasNoExpiredContext(t *testing.T) {
-	r := newRig(t)
+func TestListHasNoExpiredContext(t *testing.T) { inFakeTime(t, testListHasNoExpiredContext) }
+
+func testListHasNoExpiredContext(t *testing.T, r *rig) {
 	var ahead atomic.Int64
 	a := r.listen("a").start(nil, func(o *Options) {
 		o.Shard.NowMs = func() int64 { return time.Now().UnixMilli() + ahead.Load() }
@@ -161,8 +166,9 @@ func TestListHasNoExpiredContext(t *testing.T) {
 }
 
 // A follower serves reads and streams from its replica, but not of a context whose TTL has passed.
-func TestFollowersHideExpiredContexts(t *testing.T) {
-	r := newRig(t)
+func TestFollowersHideExpiredContexts(t *testing.T) { inFakeTime(t, testFollowersHideExpiredContexts) }
+
+func testFollowersHideExpiredContexts(t *testing.T, r *rig) {
 	// The clock moves only in steps, whose sum is less than the jump that a node doubts.
 	var now atomic.Int64
 	now.Store(time.Now().UnixMilli())

@@ -18,8 +18,9 @@ func panicAtPoison(o *Options) {
 	}
 }
 
-func TestPanicOnAllNodes(t *testing.T) {
-	r := newRig(t)
+func TestPanicOnAllNodes(t *testing.T) { inFakeTime(t, testPanicOnAllNodes) }
+
+func testPanicOnAllNodes(t *testing.T, r *rig) {
 	r.found(panicAtPoison, "a", "b", "c")
 	r.wait("the entry is in the log", func() bool {
 		r.nodes["a"].put("poison")
@@ -57,8 +58,9 @@ func TestPanicOnAllNodes(t *testing.T) {
 }
 
 // Where only one node has the bug, as during an upgrade, it is not ready and the others serve.
-func TestPanicOnOneNode(t *testing.T) {
-	r := newRig(t)
+func TestPanicOnOneNode(t *testing.T) { inFakeTime(t, testPanicOnOneNode) }
+
+func testPanicOnOneNode(t *testing.T, r *rig) {
 	r.found(func(o *Options) {
 		if o.Dir.Identity.Name == "c" {
 			panicAtPoison(o)

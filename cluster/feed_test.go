@@ -54,7 +54,10 @@ func (f *follower) look() {
 // TestFeedThroughNodesWithoutReplica: with four nodes each has 3 of 4 replicas, and yet a feed
 // through any of them has all changes, also of shards whose node has died.
 func TestFeedThroughNodesWithoutReplica(t *testing.T) {
-	r := newRig(t)
+	inFakeTime(t, testFeedThroughNodesWithoutReplica)
+}
+
+func testFeedThroughNodesWithoutReplica(t *testing.T, r *rig) {
 	names := []string{"n1", "n2", "n3", "n4"}
 	r.found(nil, names...)
 	r.wait("all nodes follow the newest rules", func() bool {

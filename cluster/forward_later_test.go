@@ -40,8 +40,9 @@ func like(key string, try int) string {
 }
 
 // TestForwardLater: the leader answers, and forwards nothing itself.
-func TestForwardLater(t *testing.T) {
-	r := newRig(t)
+func TestForwardLater(t *testing.T) { inFakeTime(t, testForwardLater) }
+
+func testForwardLater(t *testing.T, r *rig) {
 	slow := func(o *Options) { o.pace.spreadAfter = 1 << 60 } // nobody moves leaders here
 	r.found(slow, "a", "b", "c")
 	a, b := r.nodes["a"], r.nodes["b"]
@@ -87,8 +88,9 @@ func TestForwardLater(t *testing.T) {
 }
 
 // TestForwardLaterWithoutReplica: a node that holds nothing of the shard finds its leader.
-func TestForwardLaterWithoutReplica(t *testing.T) {
-	r := newRig(t)
+func TestForwardLaterWithoutReplica(t *testing.T) { inFakeTime(t, testForwardLaterWithoutReplica) }
+
+func testForwardLaterWithoutReplica(t *testing.T, r *rig) {
 	// Nobody coordinates: replicas stay where they are.
 	still := func(o *Options) { o.pace.settleIn = 1 << 60 }
 	r.found(still, "a")
@@ -102,8 +104,9 @@ func TestForwardLaterWithoutReplica(t *testing.T) {
 
 // TestLostAnswerOfForwardLater: the leader has the request, and nobody may say that nothing was
 // written.
-func TestLostAnswerOfForwardLater(t *testing.T) {
-	r := newRig(t)
+func TestLostAnswerOfForwardLater(t *testing.T) { inFakeTime(t, testLostAnswerOfForwardLater) }
+
+func testLostAnswerOfForwardLater(t *testing.T, r *rig) {
 	r.found(func(o *Options) { o.pace.spreadAfter = 1 << 60 }, "a", "b", "c")
 	a, b := r.nodes["a"], r.nodes["b"]
 	r.wait("the leader has the request", func() bool { // at once, unless there is an election
@@ -135,7 +138,7 @@ func TestLostAnswerOfForwardLater(t *testing.T) {
 // TestForwardLaterToALeaderThatStops: CodeNotLeader is the word that nothing was written, whatever
 // moment the leader stops or is cut off at.
 func TestForwardLaterToALeaderThatStops(t *testing.T) {
-	r := newRig(t)
+	r := newRig(t) // fake time would stand still under the load of the writers
 	r.found(nil, "a", "b", "c")
 	a, b := r.nodes["a"], r.nodes["b"]
 	const writers = 32

@@ -20,7 +20,10 @@ import (
 // TestFullDiskGivesItsLeadershipsAway: the shards of a node whose disk is full take writes through
 // the others, until it has room and leads again.
 func TestFullDiskGivesItsLeadershipsAway(t *testing.T) {
-	r := newRig(t)
+	inFakeTime(t, testFullDiskGivesItsLeadershipsAway)
+}
+
+func testFullDiskGivesItsLeadershipsAway(t *testing.T, r *rig) {
 	var full atomic.Bool
 	r.foundFillable(&full, "a")
 	a := r.nodes["a"]
@@ -48,7 +51,10 @@ func TestFullDiskGivesItsLeadershipsAway(t *testing.T) {
 // storage_full wherever they go, also by the node that has room, until there is room again.
 func TestTwoFullDisks(t *testing.T) {
 	suite.Need(t, suite.Long)
-	r := newRig(t)
+	inFakeTime(t, testTwoFullDisks)
+}
+
+func testTwoFullDisks(t *testing.T, r *rig) {
 	var full atomic.Bool
 	r.foundFillable(&full, "b", "c")
 	a, b, c := r.nodes["a"], r.nodes["b"], r.nodes["c"]

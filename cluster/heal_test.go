@@ -10,8 +10,9 @@ import (
 )
 
 // TestMessagesOfAnotherReplica: what a node asks for when its history is damaged comes from another replica, in pages.
-func TestMessagesOfAnotherReplica(t *testing.T) {
-	r := newRig(t)
+func TestMessagesOfAnotherReplica(t *testing.T) { inFakeTime(t, testMessagesOfAnotherReplica) }
+
+func testMessagesOfAnotherReplica(t *testing.T, r *rig) {
 	r.found(nil, "a", "b", "c")
 	r.waitReady("a", "b", "c")
 	id := []byte("healed")

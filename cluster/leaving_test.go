@@ -21,7 +21,10 @@ func wantsToLead(n *rigNode, id uint64) bool {
 }
 
 func TestStoppingNodeGetsNoLeadershipBack(t *testing.T) {
-	r := newRig(t)
+	inFakeTime(t, testStoppingNodeGetsNoLeadershipBack)
+}
+
+func testStoppingNodeGetsNoLeadershipBack(t *testing.T, r *rig) {
 	r.found(nil, "a", "b", "c")
 	a, b, c := r.nodes["a"], r.nodes["b"], r.nodes["c"]
 	id := a.member.Load().id

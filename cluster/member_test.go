@@ -59,7 +59,10 @@ func (r *rig) join(name string, seeds ...string) *rigNode {
 // A cluster of one without seeds grows to three and to five, online, and is drained back to three. Nothing is lost on the way.
 func TestGrowAndShrink(t *testing.T) {
 	suite.Sweep(t)
-	r := newRig(t)
+	inFakeTime(t, testGrowAndShrink)
+}
+
+func testGrowAndShrink(t *testing.T, r *rig) {
 	r.found(nil, "a")
 	a := r.nodes["a"]
 	r.write("one", 100, "a")
@@ -74,8 +77,8 @@ func TestGrowAndShrink(t *testing.T) {
 	r.write("three", 50, "b", "c")
 	a.start(nil)
 	if suite.Race {
-		// Hundreds of moves on five nodes miss their deadlines there, so it ends at three
-		// nodes. TestDeadNodeIsReplaced moves replicas from one node to another.
+		// Hundreds of moves on five nodes take too long there, so it ends at three nodes.
+		// TestDeadNodeIsReplaced moves replicas from one node to another.
 		r.waitReady("a")
 		r.holds("three", 50, "a")
 		return
@@ -144,7 +147,10 @@ func (n *rigNode) wipe() {
 // A wiped disk under an old name is a new node: it gets a new id, and votes only when it has caught up.
 func TestWipedDirectoryComesBackAsALearner(t *testing.T) {
 	suite.Need(t, suite.Long)
-	r := newRig(t)
+	inFakeTime(t, testWipedDirectoryComesBackAsALearner)
+}
+
+func testWipedDirectoryComesBackAsALearner(t *testing.T, r *rig) {
 	r.found(nil, "a", "b", "c")
 	r.write("before", 100, "a", "b", "c")
 	old := r.nodes["b"].member.Load().id
@@ -165,7 +171,10 @@ func TestWipedDirectoryComesBackAsALearner(t *testing.T) {
 // A node that is gone for longer than the grace time is replaced where there is a spare.
 func TestDeadNodeIsReplaced(t *testing.T) {
 	suite.Need(t, suite.Long)
-	r := newRig(t)
+	inFakeTime(t, testDeadNodeIsReplaced)
+}
+
+func testDeadNodeIsReplaced(t *testing.T, r *rig) {
 	grace := func(o *Options) { o.Grace = 2 * time.Second }
 	r.found(grace, "a", "b", "c", "d")
 	r.write("k", 50, "a")
@@ -177,8 +186,9 @@ func TestDeadNodeIsReplaced(t *testing.T) {
 }
 
 // A node of another cluster is left alone, said once, and so is this one.
-func TestOtherClusterIsRefused(t *testing.T) {
-	r := newRig(t)
+func TestOtherClusterIsRefused(t *testing.T) { inFakeTime(t, testOtherClusterIsRefused) }
+
+func testOtherClusterIsRefused(t *testing.T, r *rig) {
 	r.found(nil, "a")
 	x := r.listen("x").start(nil)
 	r.waitReady("a", "x")
@@ -210,8 +220,9 @@ func (n *rigNode) logged(event string) int {
 }
 
 // A name whose owner is alive is not given away.
-func TestLiveNameIsNotTaken(t *testing.T) {
-	r := newRig(t)
+func TestLiveNameIsNotTaken(t *testing.T) { inFakeTime(t, testLiveNameIsNotTaken) }
+
+func testLiveNameIsNotTaken(t *testing.T, r *rig) {
 	r.found(nil, "a", "b", "c")
 	impostor := r.listen("b2")
 	impostor.name = "b"
@@ -225,8 +236,9 @@ func TestLiveNameIsNotTaken(t *testing.T) {
 }
 
 // A node that comes back under another address is found by its seeds, and the map follows.
-func TestAddressChanges(t *testing.T) {
-	r := newRig(t)
+func TestAddressChanges(t *testing.T) { inFakeTime(t, testAddressChanges) }
+
+func testAddressChanges(t *testing.T, r *rig) {
 	r.found(nil, "a", "b", "c")
 	b := r.nodes["b"]
 	b.stop()
@@ -241,8 +253,9 @@ func TestAddressChanges(t *testing.T) {
 }
 
 // HandOver leaves nothing led where there is somebody to lead it.
-func TestHandOver(t *testing.T) {
-	r := newRig(t)
+func TestHandOver(t *testing.T) { inFakeTime(t, testHandOver) }
+
+func testHandOver(t *testing.T, r *rig) {
 	r.found(nil, "a", "b", "c")
 	a := r.nodes["a"]
 	r.wait("a leads", func() bool { var st shard.Stats; a.Stats(&st); return st.Leading > 0 })
@@ -256,8 +269,9 @@ func TestHandOver(t *testing.T) {
 }
 
 // A node without a replica of a shard has its streams served by one that has.
-func TestStreams(t *testing.T) {
-	r := newRig(t)
+func TestStreams(t *testing.T) { inFakeTime(t, testStreams) }
+
+func testStreams(t *testing.T, r *rig) {
 	r.found(nil, "a", "b", "c", "d")
 	for i := range 30 {
 		key := fmt.Sprintf("ctx-%d", i)
@@ -288,8 +302,9 @@ func TestStreams(t *testing.T) {
 }
 
 // The status is one JSON object with what httpd.Router says, and adds up.
-func TestStatus(t *testing.T) {
-	r := newRig(t)
+func TestStatus(t *testing.T) { inFakeTime(t, testStatus) }
+
+func testStatus(t *testing.T, r *rig) {
 	lone := r.listen("lone").start([]string{"127.0.0.1:1"})
 	require.True(t, json.Valid(lone.AppendStatus(nil)))
 	r.found(nil, "a", "b", "c")
@@ -341,8 +356,9 @@ func TestStatus(t *testing.T) {
 }
 
 // A node that stops right after it was given a place takes it when it is back: its word of it is on disk, the map is not yet.
-func TestJoinSurvivesARestart(t *testing.T) {
-	r := newRig(t)
+func TestJoinSurvivesARestart(t *testing.T) { inFakeTime(t, testJoinSurvivesARestart) }
+
+func testJoinSurvivesARestart(t *testing.T, r *rig) {
 	r.found(nil, "a", "b", "c")
 	r.write("k", 30, "a")
 	x := r.listen("x")
@@ -362,8 +378,9 @@ func TestJoinSurvivesARestart(t *testing.T) {
 
 // A member whose log is gone must not come back as who it was: its empty log would vote, and an acknowledged write that it had with
 // one other node would be lost with that one. Alone, it would begin anew without a word.
-func TestALostLogIsRefused(t *testing.T) {
-	r := newRig(t)
+func TestALostLogIsRefused(t *testing.T) { inFakeTime(t, testALostLogIsRefused) }
+
+func testALostLogIsRefused(t *testing.T, r *rig) {
 	a := r.listen("a")
 	log := filepath.Join(a.path, "wal")
 	dir, err := found.OpenDirectory(a.path, "a")

@@ -12,7 +12,7 @@ import (
 // A read of a follower's replica allocates nothing in steady state, on either end. Heartbeats and
 // the orchestrators of three nodes run beside it, so that "nothing" is less than one in ten reads.
 func TestFollowAllocatesNothing(t *testing.T) {
-	r := newRig(t)
+	r := newRig(t) // the count includes the code that only TCP connections use
 	r.found(func(o *Options) { o.pace = defaultPace() }, "a", "b", "c")
 	key, _ := r.led("a")
 	require.Equal(t, state.CodeOK, r.answer("a put", func() state.Code { return r.nodes["a"].put(key) }))

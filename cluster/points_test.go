@@ -23,7 +23,7 @@ func (n *rigNode) follows(key string) (code state.Code, ok bool) {
 // TestEveryReplicaServesReads: what was written through one node is on every replica, for many
 // readers at the same time.
 func TestEveryReplicaServesReads(t *testing.T) {
-	r := newRig(t)
+	r := newRig(t) // fake time would stand still while readers wait for pointNode.turn
 	r.found(nil, "a", "b", "c")
 	r.waitReady("a", "b", "c")
 	key, _ := r.led("a")
@@ -72,8 +72,9 @@ func TestEveryReplicaServesReads(t *testing.T) {
 }
 
 // TestOlderLeaderIsNotAskedAgain: a node that does not know the call costs one round trip a second.
-func TestOlderLeaderIsNotAskedAgain(t *testing.T) {
-	r := newRig(t)
+func TestOlderLeaderIsNotAskedAgain(t *testing.T) { inFakeTime(t, testOlderLeaderIsNotAskedAgain) }
+
+func testOlderLeaderIsNotAskedAgain(t *testing.T, r *rig) {
 	r.found(func(o *Options) { o.oldBuild = true }, "a", "b", "c")
 	key, _ := r.led("a")
 	b := r.nodes["b"]
@@ -136,7 +137,7 @@ func TestSilentNodeIsLeftAlone(t *testing.T) {
 func TestReplicaThatIsBehindIsLeftAlone(t *testing.T) {
 	var blocked atomic.Bool
 	leave := make(chan struct{})
-	r := newRig(t)
+	r := newRig(t) // fake time would stand still while the blocked loop holds its lock
 	r.found(func(o *Options) {
 		if o.Dir.Identity.Name == "b" {
 			o.Shard.Applied = func(uint32, *raft.Entry) {

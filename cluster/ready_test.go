@@ -12,7 +12,10 @@ import (
 
 func TestFiveNodesLoseTwo(t *testing.T) {
 	suite.Need(t, suite.Long)
-	r := newRig(t)
+	inFakeTime(t, testFiveNodesLoseTwo)
+}
+
+func testFiveNodesLoseTwo(t *testing.T, r *rig) {
 	r.found(nil, "a", "b", "c", "d", "e")
 	a, pm := r.nodes["a"], r.nodes["a"].Map()
 	d, e := r.nodes["d"].member.Load().id, r.nodes["e"].member.Load().id

@@ -15,8 +15,9 @@ import (
 
 // TestLostEntriesAreFetchedAgain: the disk of one of three nodes is an old copy of itself. The node
 // loses its votes, gets what it lost from the others, and votes again, without anybody's help.
-func TestLostEntriesAreFetchedAgain(t *testing.T) {
-	r := newRig(t)
+func TestLostEntriesAreFetchedAgain(t *testing.T) { inFakeTime(t, testLostEntriesAreFetchedAgain) }
+
+func testLostEntriesAreFetchedAgain(t *testing.T, r *rig) {
 	r.found(nil, "a", "b", "c")
 	a, c := r.nodes["a"], r.nodes["c"]
 	key := func(i int) string { return fmt.Sprint("before-", i) }
@@ -83,7 +84,10 @@ func TestLostReplicaIsOfOneTerm(t *testing.T) {
 // takes no writes any more.
 func TestLostVotersOfTwo(t *testing.T) {
 	suite.Need(t, suite.Long)
-	r := newRig(t)
+	inFakeTime(t, testLostVotersOfTwo)
+}
+
+func testLostVotersOfTwo(t *testing.T, r *rig) {
 	slowly := func(o *Options) { o.Shard.ElectionTicks = 24 } // machines may be slow
 	r.found(slowly, "a", "c")
 	a, c := r.nodes["a"], r.nodes["c"]

@@ -18,7 +18,10 @@ import (
 // disks, and one of the lost that turns up after all is a stranger.
 func TestRescue(t *testing.T) {
 	suite.Need(t, suite.Long)
-	r := newRig(t)
+	inFakeTime(t, testRescue)
+}
+
+func testRescue(t *testing.T, r *rig) {
 	r.found(nil, "a", "b", "c")
 	r.write("before", 100, "a", "b", "c")
 	a, b, c := r.nodes["a"], r.nodes["b"], r.nodes["c"]
@@ -66,8 +69,9 @@ func TestRescue(t *testing.T) {
 }
 
 // Rescue may be run again after a crash in its middle, or by somebody who is not sure.
-func TestRescueTwice(t *testing.T) {
-	r := newRig(t)
+func TestRescueTwice(t *testing.T) { inFakeTime(t, testRescueTwice) }
+
+func testRescueTwice(t *testing.T, r *rig) {
 	r.found(nil, "a", "b", "c")
 	r.write("before", 30, "a")
 	for _, n := range r.nodes {
@@ -98,8 +102,9 @@ func TestRescueOfNoCluster(t *testing.T) {
 
 // The node that is left had left a group once (shard.Node.Forget): as long as the old cluster lived, it must not vote in that group
 // before it has as much of its log again. Now nobody has it: the group is empty, but the node serves it.
-func TestRescueOfGroupsThatWereLeft(t *testing.T) {
-	r := newRig(t)
+func TestRescueOfGroupsThatWereLeft(t *testing.T) { inFakeTime(t, testRescueOfGroupsThatWereLeft) }
+
+func testRescueOfGroupsThatWereLeft(t *testing.T, r *rig) {
 	r.found(nil, "a", "b", "c")
 	r.write("before", 20, "a")
 	a := r.nodes["a"]

@@ -10,8 +10,9 @@ import (
 )
 
 // TestRevokedTokens reach every node from any of them, and outlive a restart.
-func TestRevokedTokens(t *testing.T) {
-	r := newRig(t)
+func TestRevokedTokens(t *testing.T) { inFakeTime(t, testRevokedTokens) }
+
+func testRevokedTokens(t *testing.T, r *rig) {
 	r.found(nil, "n1", "n2", "n3")
 	ends := time.Now().Add(time.Hour)
 	for i, name := range []string{"n1", "n2", "n3"} {
@@ -30,7 +31,10 @@ func TestRevokedTokens(t *testing.T) {
 }
 
 func TestTenantCannotUseTheRevocationsOfOthers(t *testing.T) {
-	r := newRig(t)
+	inFakeTime(t, testTenantCannotUseTheRevocationsOfOthers)
+}
+
+func testTenantCannotUseTheRevocationsOfOthers(t *testing.T, r *rig) {
 	r.found(nil, "n1")
 	n := r.nodes["n1"]
 	r.wait("the newest state machine version", func() bool { return n.Map().Rules == state.NewestRules })

@@ -20,11 +20,12 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// rig is a cluster of real nodes in one process, over loopback TCP and temporary directories.
+// rig is a cluster of real nodes in one process, over temporary directories.
 type rig struct {
-	t     *testing.T
-	seeds []string
-	nodes map[string]*rigNode
+	t       *testing.T
+	network network
+	seeds   []string
+	nodes   map[string]*rigNode
 }
 
 // rigNode is one node with its listener.
@@ -44,8 +45,18 @@ type rigNode struct {
 	hook  func(req []byte) // called before a forwarded request is served
 }
 
-func newRig(t *testing.T) *rig {
-	r := &rig{t: t, nodes: map[string]*rigNode{}}
+// network connects the nodes of a rig.
+type network interface {
+	listenAnywhere() (net.Listener, error)
+	listen(addr string) (net.Listener, error)
+	dial(ctx context.Context, addr string) (net.Conn, error)
+}
+
+// newRig returns a rig over loopback TCP, with the real clock. Most tests use inFakeTime instead.
+func newRig(t *testing.T) *rig { return newRigOn(t, loopback{}) }
+
+func newRigOn(t *testing.T, network network) *rig {
+	r := &rig{t: t, network: network, nodes: map[string]*rigNode{}}
 	t.TempDir() // the first call says when all of them are removed: after the nodes have stopped
 	t.Cleanup(func() {
 		for _, n := range r.nodes {
@@ -62,22 +73,32 @@ func newRig(t *testing.T) *rig {
 
 // listen takes an address for a node that is started later, so that it can be a seed before.
 func (r *rig) listen(name string) *rigNode {
-	ln := listenBelow(r.t)
+	ln, err := r.network.listenAnywhere()
+	require.NoError(r.t, err)
 	n := &rigNode{r: r, name: name, path: r.t.TempDir(), addr: ln.Addr().String(), ln: ln}
 	r.nodes[name] = n
 	return n
 }
 
-// listenBelow listens on a port below those that the system gives to whoever asks for any (Linux from 32768 on, others from
-// 49152): a node that was stopped finds its port again, whatever connections were opened meanwhile.
-func listenBelow(t *testing.T) (ln net.Listener) {
-	for try := 0; ; try++ {
-		ln, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", 10000+rand.IntN(22000)))
+// loopback is the network of the operating system.
+type loopback struct{}
+
+// listenAnywhere listens on a port below the ephemeral ones (on Linux from 32768 on, elsewhere from
+// 49152), so that a node that was stopped finds its port again, whatever was opened meanwhile.
+func (l loopback) listenAnywhere() (ln net.Listener, err error) {
+	for range 100 {
+		ln, err = l.listen(fmt.Sprint("127.0.0.1:", 10000+rand.IntN(22000)))
 		if err == nil {
-			return ln
+			break
 		}
-		require.Less(t, try, 100, "%v", err)
 	}
+	return ln, err
+}
+
+func (loopback) listen(addr string) (net.Listener, error) { return net.Listen("tcp", addr) }
+
+func (loopback) dial(ctx context.Context, addr string) (net.Conn, error) {
+	return new(net.Dialer).DialContext(ctx, "tcp", addr)
 }
 
 // start opens the node on its directory.
@@ -86,13 +107,14 @@ func (n *rigNode) start(seeds []string, change ...func(*Options)) *rigNode {
 	t.Helper()
 	var err error
 	if n.ln == nil {
-		n.ln, err = net.Listen("tcp", n.addr)
+		n.ln, err = n.r.network.listen(n.addr)
 		require.NoError(t, err)
 	}
 	n.dir, err = found.OpenDirectory(n.path, n.name)
 	require.NoError(t, err)
 	opt := Options{
 		Dir: n.dir, Advertise: n.addr, Seeds: seeds, Secret: []byte("secret"),
+		Dial: n.r.network.dial,
 		pace: pace{
 			lead: 50 * time.Millisecond, coordinate: 100 * time.Millisecond, spread: 100 * time.Millisecond, spreadMost: 16,
 			spreadAfter: time.Second, settleIn: time.Second, forgetAfter: 2 * time.Second,

@@ -14,7 +14,7 @@ import (
 // Forwarding allocates nothing in steady state, on either end. Heartbeats and the orchestrators of three nodes run beside it,
 // so that "nothing" is less than one in ten requests.
 func TestForwardAllocatesNothing(t *testing.T) {
-	r := newRig(t)
+	r := newRig(t) // the count includes the code that only TCP connections use
 	r.found(func(o *Options) { o.pace = defaultPace() }, "a", "b", "c")
 	_, group := r.led("a")
 	for _, n := range r.nodes {

@@ -11,8 +11,9 @@ import (
 // What the map wants is ahead of what is: a replica that is to come hears of no election yet, and one that is to go may still
 // lead. A request finds the leader all the same, through a node that has been given a replica and has nothing of it, and where
 // none of those that the map names leads.
-func TestTheMapIsAheadOfTheGroups(t *testing.T) {
-	r := newRig(t)
+func TestTheMapIsAheadOfTheGroups(t *testing.T) { inFakeTime(t, testTheMapIsAheadOfTheGroups) }
+
+func testTheMapIsAheadOfTheGroups(t *testing.T, r *rig) {
 	still := func(o *Options) { o.pace.settleIn = 1 << 60 } // nobody coordinates: replicas stay where they are
 	r.found(still, "a")
 	b := r.listen("b").start(r.seeds, still)

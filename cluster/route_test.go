@@ -36,8 +36,9 @@ func (r *rig) led(by string) (key string, group uint32) {
 }
 
 // TestLeaderIsNamed: a node that asks all leaders at once has to tell them apart.
-func TestLeaderIsNamed(t *testing.T) {
-	r := newRig(t)
+func TestLeaderIsNamed(t *testing.T) { inFakeTime(t, testLeaderIsNamed) }
+
+func testLeaderIsNamed(t *testing.T, r *rig) {
 	slow := func(o *Options) { o.pace.spreadAfter = 1 << 60 } // nobody moves leaders here
 	r.found(slow, "a", "b", "c")
 	_, group := r.led("a")
@@ -48,8 +49,9 @@ func TestLeaderIsNamed(t *testing.T) {
 
 // A write whose answer was lost is not sent again: it may have taken effect. What may be sent
 // again is, and its answer is the second one's.
-func TestALostAnswer(t *testing.T) {
-	r := newRig(t)
+func TestALostAnswer(t *testing.T) { inFakeTime(t, testALostAnswer) }
+
+func testALostAnswer(t *testing.T, r *rig) {
 	slow := func(o *Options) { o.pace.spreadAfter = 1 << 60 } // nobody moves leaders here
 	r.found(slow, "a", "b", "c")
 	for _, again := range []bool{false, true} {
@@ -136,8 +138,9 @@ func TestARefusalAfterALostAnswer(t *testing.T) {
 }
 
 // A route that is wrong ends in a bounded wait and a clear answer, and not in a loop: here the leader refuses for ever.
-func TestAWrongRouteIsBounded(t *testing.T) {
-	r := newRig(t)
+func TestAWrongRouteIsBounded(t *testing.T) { inFakeTime(t, testAWrongRouteIsBounded) }
+
+func testAWrongRouteIsBounded(t *testing.T, r *rig) {
 	r.found(func(o *Options) { o.pace.spreadAfter = 1 << 60 }, "a", "b", "c")
 	_, group := r.led("a")
 	for _, n := range r.nodes { // whoever leads
@@ -149,8 +152,9 @@ func TestAWrongRouteIsBounded(t *testing.T) {
 }
 
 // Without a cluster every request is answered, by unavailable.
-func TestWithoutACluster(t *testing.T) {
-	r := newRig(t)
+func TestWithoutACluster(t *testing.T) { inFakeTime(t, testWithoutACluster) }
+
+func testWithoutACluster(t *testing.T, r *rig) {
 	n := r.listen("a").start([]string{"127.0.0.1:1"})
 	require.True(t, n.Local(0))
 	require.Equal(t, state.CodeUnavailable, n.serveLocal([]byte("wxxxxkey")))
@@ -170,8 +174,9 @@ func TestWithoutACluster(t *testing.T) {
 }
 
 // A node that does not know the secret gets nothing.
-func TestWrongSecret(t *testing.T) {
-	r := newRig(t)
+func TestWrongSecret(t *testing.T) { inFakeTime(t, testWrongSecret) }
+
+func testWrongSecret(t *testing.T, r *rig) {
 	r.found(nil, "a")
 	x := r.listen("x").start(r.seeds, func(o *Options) { o.Secret = []byte("guess") })
 	r.wait("a says so", func() bool { return r.nodes["a"].logged("peer_refused") > 0 })

@@ -52,8 +52,9 @@ func (s *rulesStatus) reason(node string) string {
 }
 
 // A new node alone has the newest rules before its first write, and after a restart.
-func TestRulesAlone(t *testing.T) {
-	r := newRig(t)
+func TestRulesAlone(t *testing.T) { inFakeTime(t, testRulesAlone) }
+
+func testRulesAlone(t *testing.T, r *rig) {
 	a := r.listen("a").start(nil)
 	now, newest := a.Rules()
 	require.Equal(t, newest, now)
@@ -75,8 +76,9 @@ func TestRulesAlone(t *testing.T) {
 }
 
 // So has a new cluster, when its founders say that they are ready.
-func TestRulesOfNewCluster(t *testing.T) {
-	r := newRig(t)
+func TestRulesOfNewCluster(t *testing.T) { inFakeTime(t, testRulesOfNewCluster) }
+
+func testRulesOfNewCluster(t *testing.T, r *rig) {
 	began := time.Now()
 	r.found(nil, "a", "b", "c")
 	gaveUp := time.Since(began) >= decideWait
@@ -96,17 +98,18 @@ func TestRulesOfNewCluster(t *testing.T) {
 func TestRulesOfOlderData(t *testing.T) {
 	for name, before := range map[string]func(*Options){"older build": old, "hold": hold} {
 		t.Run(name, func(t *testing.T) {
-			r := newRig(t)
-			a := r.listen("a").start(nil, before)
-			r.write("before", 20, "a")
-			// Nothing must happen, so there is nothing to wait for.
-			time.Sleep(3 * a.opt.pace.coordinate)
-			now, _ := a.Rules()
-			require.Zero(t, now)
-			a.stop()
-			a.start(nil)
-			r.follows(state.NewestRules, "a")
-			r.holds("before", 20, "a")
+			inFakeTime(t, func(t *testing.T, r *rig) {
+				a := r.listen("a").start(nil, before)
+				r.write("before", 20, "a")
+				// Nothing must happen, so there is nothing to wait for.
+				time.Sleep(3 * a.opt.pace.coordinate)
+				now, _ := a.Rules()
+				require.Zero(t, now)
+				a.stop()
+				a.start(nil)
+				r.follows(state.NewestRules, "a")
+				r.holds("before", 20, "a")
+			})
 		})
 	}
 }
@@ -114,7 +117,7 @@ func TestRulesOfOlderData(t *testing.T) {
 // Shards get the rules although their leaders change all the time, and although a leader dies when
 // the cluster has raised them and its shards have not.
 func TestRulesWhileLeadersChange(t *testing.T) {
-	r := newRig(t)
+	r := newRig(t) // fake time would stand still under the load of transfers
 	r.found(old, "a", "b", "c")
 	r.write("before", 50, "a", "b", "c")
 	for _, name := range []string{"a", "b", "c"} {
@@ -147,8 +150,9 @@ func TestRulesWhileLeadersChange(t *testing.T) {
 
 // The rules are raised when the last node of a cluster knows them and none holds. While they are
 // not, every node can go back.
-func TestRulesDuringUpgrade(t *testing.T) {
-	r := newRig(t)
+func TestRulesDuringUpgrade(t *testing.T) { inFakeTime(t, testRulesDuringUpgrade) }
+
+func testRulesDuringUpgrade(t *testing.T, r *rig) {
 	r.found(old, "a", "b", "c")
 	a, b, c := r.nodes["a"], r.nodes["b"], r.nodes["c"]
 	again := func(n *rigNode, change ...func(*Options)) {
@@ -179,8 +183,9 @@ func TestRulesDuringUpgrade(t *testing.T) {
 
 // A node that is down may come back with an older build: the rules wait until it does, or until it
 // is taken out of the cluster.
-func TestRulesWaitForTheDown(t *testing.T) {
-	r := newRig(t)
+func TestRulesWaitForTheDown(t *testing.T) { inFakeTime(t, testRulesWaitForTheDown) }
+
+func testRulesWaitForTheDown(t *testing.T, r *rig) {
 	r.found(old, "a", "b", "c")
 	r.write("before", 20, "a", "b", "c")
 	a, b, c := r.nodes["a"], r.nodes["b"], r.nodes["c"]
@@ -201,8 +206,9 @@ func TestRulesWaitForTheDown(t *testing.T) {
 
 // A node that stops when the cluster has raised the rules and its shards have not finishes that
 // after its next start, and it is too late to hold.
-func TestRulesBetweenTheSteps(t *testing.T) {
-	r := newRig(t)
+func TestRulesBetweenTheSteps(t *testing.T) { inFakeTime(t, testRulesBetweenTheSteps) }
+
+func testRulesBetweenTheSteps(t *testing.T, r *rig) {
 	seldom := func(o *Options) { o.pace.coordinate = time.Hour }
 	a := r.listen("a").start(nil, old, seldom)
 	r.write("before", 20, "a")

@@ -10,8 +10,9 @@ import (
 )
 
 // Nothing expires in standby, which outlasts a restart, nor before the archive has been checked.
-func TestStandbyHoldsExpiry(t *testing.T) {
-	r := newRig(t)
+func TestStandbyHoldsExpiry(t *testing.T) { inFakeTime(t, testStandbyHoldsExpiry) }
+
+func testStandbyHoldsExpiry(t *testing.T, r *rig) {
 	a := r.listen("a").start(nil, func(o *Options) { o.Standby = true })
 	r.waitReady("a")
 	r.follows(state.NewestRules, "a")

@@ -12,8 +12,9 @@ import (
 
 // TestStoppedReplicaIsSeen: a node that stopped one of its replicas for good is not ready, and the
 // status of each node shows the replica, with the whole log as its lag.
-func TestStoppedReplicaIsSeen(t *testing.T) {
-	r := newRig(t)
+func TestStoppedReplicaIsSeen(t *testing.T) { inFakeTime(t, testStoppedReplicaIsSeen) }
+
+func testStoppedReplicaIsSeen(t *testing.T, r *rig) {
 	r.found(nil, "a", "b", "c")
 	const group = 7
 	c := r.nodes["c"]

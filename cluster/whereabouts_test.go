@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -39,23 +38,25 @@ func (r *rig) mapsFollow() {
 }
 
 // newAddrs are addresses where nobody listens yet.
-func newAddrs(t *testing.T) map[string]string {
+func (r *rig) newAddrs() map[string]string {
 	addrs := map[string]string{}
 	for _, name := range []string{"a", "b", "c"} {
-		ln := listenBelow(t)
+		ln, err := r.network.listenAnywhere()
+		require.NoError(r.t, err)
 		addrs[name] = ln.Addr().String()
-		require.NoError(t, ln.Close())
+		require.NoError(r.t, ln.Close())
 	}
 	return addrs
 }
 
 // Nodes that moved all at once find one another, whichever of them their seeds name.
-func TestAllAddressesChange(t *testing.T) {
-	r := newRig(t)
+func TestAllAddressesChange(t *testing.T) { inFakeTime(t, testAllAddressesChange) }
+
+func testAllAddressesChange(t *testing.T, r *rig) {
 	// Seeds are IP addresses, and the nodes advertise names, as in Kubernetes.
 	r.found(func(o *Options) { o.Advertise = strings.Replace(o.Advertise, "127.0.0.1", "localhost", 1) }, "a", "b", "c")
 
-	r.restartAt(newAddrs(t), map[string]string{"a": "a", "b": "a", "c": "b"})
+	r.restartAt(r.newAddrs(), map[string]string{"a": "a", "b": "a", "c": "b"})
 	r.mapsFollow()
 
 	// Each node has the address that another one had.
@@ -65,13 +66,14 @@ func TestAllAddressesChange(t *testing.T) {
 }
 
 // A stranger at the old address of a node, who takes connections and says nothing, holds up nobody.
-func TestAStrangerAtAnOldAddress(t *testing.T) {
-	r := newRig(t)
+func TestAStrangerAtAnOldAddress(t *testing.T) { inFakeTime(t, testAStrangerAtAnOldAddress) }
+
+func testAStrangerAtAnOldAddress(t *testing.T, r *rig) {
 	r.found(nil, "a", "b", "c")
 	old := r.nodes["c"].addr
-	addrs := newAddrs(t)
+	addrs := r.newAddrs()
 	r.nodes["c"].stop()
-	stranger, err := net.Listen("tcp", old)
+	stranger, err := r.network.listen(old)
 	require.NoError(t, err)
 	defer stranger.Close()
 	r.restartAt(addrs, map[string]string{"a": "a", "b": "a", "c": "a"})
@@ -83,10 +85,11 @@ func TestAStrangerAtAnOldAddress(t *testing.T) {
 
 // A node that cannot be reached where it says is not taken into the map, and its log says what to
 // set.
-func TestAnUnreachableNodeDoesNotJoin(t *testing.T) {
-	r := newRig(t)
+func TestAnUnreachableNodeDoesNotJoin(t *testing.T) { inFakeTime(t, testAnUnreachableNodeDoesNotJoin) }
+
+func testAnUnreachableNodeDoesNotJoin(t *testing.T, r *rig) {
 	r.found(nil, "a")
-	nowhere := newAddrs(t)["a"]
+	nowhere := r.newAddrs()["a"]
 	b := r.listen("b").start(r.seeds, func(o *Options) { o.Advertise = nowhere })
 	r.wait("b says why it is refused", func() bool {
 		b.mu.Lock()
