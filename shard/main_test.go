@@ -6,10 +6,13 @@ import (
 	"runtime"
 	"testing"
 	"time"
+
+	"github.com/fastpaca/context-store/internal/suite"
 )
 
 // TestMain fails the run if a test leaves a goroutine behind: nodes end all of theirs in Close.
 func TestMain(m *testing.M) {
+	suite.CollectLess()
 	before := runtime.NumGoroutine()
 	code := m.Run()
 	if code == 0 {

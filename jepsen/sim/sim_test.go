@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"runtime"
-	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -25,8 +24,7 @@ var (
 
 // TestMain lets garbage lie longer: a world lives for a second or less, and has up to a hundred MiB that are alive.
 func TestMain(m *testing.M) {
-	debug.SetGCPercent(400)
-	debug.SetMemoryLimit(1 << 30) // near that, the collector works as ever: a machine may have many processors and little memory
+	suite.CollectLess()
 	os.Exit(m.Run())
 }
 

@@ -1,0 +1,13 @@
+package history
+
+import (
+	"os"
+	"testing"
+
+	"github.com/fastpaca/context-store/internal/suite"
+)
+
+func TestMain(m *testing.M) {
+	suite.CollectLess()
+	os.Exit(m.Run())
+}
