@@ -61,7 +61,7 @@ sdk: ## the clients as packages for npm and pip, in dist/
 run: build ## build, then serve one node on 127.0.0.1:4000 with its data in priv/raft
 	./bin/fastpaca server --listen '$(LISTEN)' --raft-data-dir '$(DATA)'
 
-test: check unit ## everything that needs only Go, in about 5 minutes once compiled
+test: check unit ## everything that needs only Go, in 3 to 4 minutes once compiled
 	@$(RUNNER) others
 
 test-all: test race integration e2e untimed sim jepsen-short vet-darwin ## every suite; needs make test-deps
@@ -121,10 +121,10 @@ check: ## gofmt, vet and staticcheck
 vet-darwin: ## check that the product, the tests and their helpers compile for macOS
 	GOOS=darwin $(STATIC) $(LAZY_GC) $(GO) vet -gcflags='all=-N -l -dwarf=false' ./...
 
-# The longest packages come first, so that none is left to run alone at the end. Tests of clusters
-# mostly wait, so four packages run at a time.
+# The longest packages come first, so that none is left to run alone at the end. Tests of servers
+# often wait, so four packages run at a time.
 unit: build $(RUNNER) ## the tests of make test, without the linters
-	$(STATIC) $(TEST) -p 4 ./cluster ./httpd ./jepsen ./shard ./wal ./...
+	$(STATIC) $(TEST) -p 4 ./httpd ./shard ./cluster ./jepsen ./sdk/gateway ./shard/state ./window ./tokenize ./wal ./...
 
 race: race-clusters race-others sweeps ## all concurrent code under the race detector, with the long tests and test-archive
 

@@ -9,9 +9,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/fastpaca/context-store/bench/report"
+	"github.com/fastpaca/context-store/internal/suite"
 )
 
 func TestCompareAppends(t *testing.T) {
+	suite.Need(t, suite.Long)
 	b := newTestBench(t)
 	b.begin(scenario{name: "test", seconds: 1})
 	floor, err := b.readyDurable(true)

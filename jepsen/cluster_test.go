@@ -93,7 +93,7 @@ func (c *cluster) ready(n *node) {
 	require.NoError(c.t, err)
 }
 
-// rounds is how often a fault is repeated: few in make test, more with JEPSEN_ROUNDS.
+// rounds is how often a fault is repeated: few by default, more with JEPSEN_ROUNDS.
 func rounds(few int) int {
 	if n, err := strconv.Atoi(os.Getenv("JEPSEN_ROUNDS")); err == nil && n > 0 {
 		return n
@@ -223,7 +223,7 @@ func TestClusterColdStart(t *testing.T) {
 
 // TestClusterKillNine kills one node after the other under load and brings it back.
 func TestClusterKillNine(t *testing.T) {
-	suite.Basic(t)
+	suite.Need(t, suite.E2E)
 	c := newCluster(t, 3)
 	c.start()
 	ws := c.writers("w", 16)

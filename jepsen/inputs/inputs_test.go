@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/internal/unusual"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/stretchr/testify/require"
@@ -17,23 +18,32 @@ import (
 
 var (
 	first     = flag.Uint64("first", 1, "the first seed of TestSequences")
-	sequences = flag.Uint64("sequences", 200, "the number of seeds of TestSequences")
+	sequences = flag.Uint64("sequences", 40, "the number of seeds of TestSequences")
 )
 
 // failuresMax ends a search, since further failures probably have the same cause.
 const failuresMax = 5
 
-func TestSequences(t *testing.T) {
+func TestSequences(t *testing.T) { playSequences(t, *first, *sequences) }
+
+// TestMoreSequences plays the seeds after those of TestSequences.
+func TestMoreSequences(t *testing.T) {
+	suite.Untimed(t)
+	playSequences(t, *first+*sequences, 160)
+}
+
+// playSequences plays count seeds, one per processor at a time.
+func playSequences(t *testing.T, from, count uint64) {
 	var next, accepted, spilled, failures atomic.Uint64
 	var workers sync.WaitGroup
 	for range runtime.GOMAXPROCS(0) {
 		workers.Go(func() {
-			for n := next.Add(1); n <= *sequences && failures.Load() < failuresMax; n = next.Add(1) {
-				seed := *first + n - 1
+			for n := next.Add(1); n <= count && failures.Load() < failuresMax; n = next.Add(1) {
+				seed := from + n - 1
 				r, err := Play(unusual.Seeded(seed))
 				accepted.Add(uint64(r.Accepted))
 				spilled.Add(uint64(min(r.Spilled, 1)))
-				if *sequences == 1 {
+				if count == 1 {
 					t.Log(listRequests(r))
 				}
 				if err != nil {
@@ -44,9 +54,9 @@ func TestSequences(t *testing.T) {
 		})
 	}
 	workers.Wait()
-	t.Logf("%d sequences, %d accepted writes; in %d, messages left memory", *sequences, accepted.Load(), spilled.Load())
-	if *sequences >= 100 && !t.Failed() {
-		require.Greater(t, accepted.Load(), *sequences*Operations/2, "most requests must be valid")
+	t.Logf("%d sequences, %d accepted writes; in %d, messages left memory", count, accepted.Load(), spilled.Load())
+	if count >= 100 && !t.Failed() {
+		require.Greater(t, accepted.Load(), count*Operations/2, "most requests must be valid")
 		require.Positive(t, spilled.Load())
 	}
 }

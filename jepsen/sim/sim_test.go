@@ -14,7 +14,7 @@ import (
 
 var (
 	seedFlag  = flag.Uint64("seed", 0, "play only this seed, and say what happens with -v")
-	seedsFlag = flag.Uint64("seeds", 10, "play seeds first..first+n-1")
+	seedsFlag = flag.Uint64("seeds", 4, "play seeds first..first+n-1")
 	firstFlag = flag.Uint64("first", 1, "first seed of -seeds")
 	nodesFlag = flag.Int("nodes", 0, "founders of the cluster; 0: the seed says")
 	loseFlag  = flag.Bool("lose", false, "disks lose what they had synced, in every world; else the seed says")

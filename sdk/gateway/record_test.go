@@ -198,7 +198,7 @@ func (g *rig) gatewayMetric(name string) uint64 {
 // TestRecordsOfAThousandTurns holds one conversation in all protocols, with cuts, edits, summaries
 // and recall.
 func TestRecordsOfAThousandTurns(t *testing.T) {
-	suite.Basic(t)
+	suite.Need(t, suite.SDK)
 	w := &witness{newRig(t, 1), map[string]*received{}}
 	const id = "long"
 	base, random := contextPath(id), rand.New(rand.NewPCG(*recordSeed, 2))

@@ -15,6 +15,7 @@ import (
 
 func TestGatewayOutlivesTheLimitOfEveryModel(t *testing.T) {
 	suite.Sequential(t)
+	suite.Sweep(t)
 	withGateway(t, nil, func(g *gatewayRig) {
 		// Each conversation outgrows the limit or the budget, and has 30 turns with another model.
 		for _, c := range []struct {
