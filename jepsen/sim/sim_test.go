@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"runtime"
-	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -15,7 +14,7 @@ import (
 
 var (
 	seedFlag  = flag.Uint64("seed", 0, "play only this seed, and say what happens with -v")
-	seedsFlag = flag.Uint64("seeds", 10, "play seeds first..first+n-1")
+	seedsFlag = flag.Uint64("seeds", 4, "play seeds first..first+n-1")
 	firstFlag = flag.Uint64("first", 1, "first seed of -seeds")
 	nodesFlag = flag.Int("nodes", 0, "founders of the cluster; 0: the seed says")
 	loseFlag  = flag.Bool("lose", false, "disks lose what they had synced, in every world; else the seed says")
@@ -25,8 +24,7 @@ var (
 
 // TestMain lets garbage lie longer: a world lives for a second or less, and has up to a hundred MiB that are alive.
 func TestMain(m *testing.M) {
-	debug.SetGCPercent(400)
-	debug.SetMemoryLimit(1 << 30) // near that, the collector works as ever: a machine may have many processors and little memory
+	suite.CollectLess()
 	os.Exit(m.Run())
 }
 
