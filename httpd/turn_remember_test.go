@@ -26,7 +26,7 @@ func TestPurgeStoresPrintsOnlyForTheGateway(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			chat := newChat(t, func(cfg *Config) { cfg.Sealer = turns.NewSealer(c.secret) })
 			chat.do("POST", chat.base+"/messages", `{"messages":[`+question+`,`+c.reply+`]}`).want(t, 201)
-			// The first purge erases the only record of a turn, and the last is a retry.
+			// The first purge erases the only record of a turn. The last is a retry.
 			for _, seq := range []string{"2", "1", "1"} {
 				chat.do("POST", chat.base+"/messages/purge?seq="+seq, "").want(t, 202)
 			}

@@ -5,6 +5,7 @@
 // AI SDK, LangChain, pi and Codex against the same mock, on loopback.
 //
 //	go test ./sdk/agents -run TestDifferential -first 100 -seeds 200
+//	go test ./sdk/agents -run TestDifferential -seeds 10 -restarts
 //
 // pi depends on the SDKs of Bedrock, Google and Mistral, which it loads only for those providers.
 // To shorten the installation, package.json replaces them with a small package.

@@ -94,7 +94,7 @@ func TestPurgeOutlastsARestart(t *testing.T) {
 	suite.Basic(t)
 	t.Parallel()
 	g := newRig(t, nil)
-	// Each request follows "one|Reply 1|two|Reply 2|secret|Reply 3", whose last exchange is purged.
+	// Each follows "one|Reply 1|two|Reply 2|secret|Reply 3", whose last exchange is purged.
 	cases := map[string]struct {
 		request string
 		status  int

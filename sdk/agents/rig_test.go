@@ -58,7 +58,7 @@ func (g *rig) restart(t *testing.T) {
 	t.Helper()
 	g.server.Kill()
 	require.NoError(t, g.server.Start(nil))
-	// Unlike the default client, the SDKs retry on a connection that the old process has closed.
+	// The client would not repeat a POST on a connection that the old process has closed.
 	http.DefaultClient.CloseIdleConnections()
 }
 

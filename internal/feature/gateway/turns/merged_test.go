@@ -16,7 +16,7 @@ func TestFindMerged(t *testing.T) {
 	for sent, want := range map[string]string{
 		blocks("b new"):                            blocks("new"),
 		blocks("b c new text"):                     blocks("new text"),
-		blocks("b c"):                              blocks("c"), // Match then finds the rest
+		blocks("b c"):                              blocks("c"), // Match finds the rest
 		blocks("b"):                                "",
 		blocks("a new"):                            "",
 		blocks("new b"):                            "",
