@@ -80,7 +80,8 @@ func TestEveryFileCorrupt(t *testing.T) {
 
 func TestSkipCorruptAndStandby(t *testing.T) {
 	s, repo := startStore(t, t.TempDir(), shard.Options{}), newRepository(t)
-	s.add("lost", "text")
+	// Contexts with equal messages of the same millisecond would share one pack.
+	s.add("lost", "other text")
 	s.add("intact", "text")
 	m := s.backUp(repo, Options{}).Manifest
 	require.NoError(t, repo.eachEntry(ctx, m, func(e *entry) {
