@@ -15,8 +15,10 @@ type turnLog struct {
 	firstKey uint64 // of the cached fingerprints; set by print
 	failed   bool
 
-	purged      []ring.Range // the result of purgedSeqs
-	knowsPurged bool
+	// purged are the purged seqs that purgedSeqs has found so far. unread are the other seqs
+	// outside the live view that it has yet to read. Both are set once listed is.
+	purged, unread []ring.Range
+	listed         bool
 }
 
 func (l *turnLog) Last() uint64 { return l.w.view.Last }
@@ -37,9 +39,11 @@ func (l *turnLog) Former(place uint64) (print turns.Print, purged bool) {
 	case l.w.view.Ext.Edits.Shown(place) == place:
 		return turns.Print{}, false
 	case l.CountPurged(place, place) > 0:
+		if stored, _ := l.openPrint(place); !stored.IsBlank() {
+			return stored, true
+		}
 		memory := &l.s.turns.Memory
-		stored, _ := l.openPrint(place)
-		return cmp.Or(stored, memory.Get(l.readKey(place)), memory.Get(expectedKey(l.w.id, place)), l.Resent(place)), true
+		return cmp.Or(memory.Get(l.readKey(place)), memory.Get(expectedKey(l.w.id, place)), l.Resent(place)), true
 	}
 	return l.print(place), false
 }
@@ -50,7 +54,7 @@ func (l *turnLog) Resent(place uint64) turns.Print {
 }
 
 func (l *turnLog) CountPurged(from, to uint64) (n int) {
-	erased := l.purgedSeqs()
+	erased := l.purgedSeqs(from)
 	first, _ := slices.BinarySearchFunc(erased, from, func(r ring.Range, seq uint64) int { return int(int64(r.To - seq)) })
 	for _, r := range erased[first:] {
 		if r.From > to || from > to {
@@ -61,23 +65,29 @@ func (l *turnLog) CountPurged(from, to uint64) (n int) {
 	return n
 }
 
-// purgedSeqs returns the seqs of the purged messages. Ext.Erased lacks those that were purged
-// before an import, which show only as placeholders outside the live view.
-func (l *turnLog) purgedSeqs() []ring.Range {
-	if l.knowsPurged {
-		return l.purged
+// purgedSeqs returns the seqs of the purged messages, at least those from a seq on. Ext.Erased
+// lacks those that were purged before an import, which show only as placeholders outside the live
+// view. A request without a history asks only for the newest exchange, and so reads no others.
+func (l *turnLog) purgedSeqs(from uint64) []ring.Range {
+	if !l.listed {
+		ext := l.w.view.Ext
+		l.purged, l.unread = ext.Erased, ring.Without(ext.Edits.Ranges(), ext.Erased)
+		l.listed = true
 	}
-	ext := l.w.view.Ext
 	oldest := l.Last() - min(l.Last(), turns.MaxCompared) + 1
 	var imported []ring.Range
-	for _, r := range ring.Without(ext.Edits.Ranges(), ext.Erased) {
+	for len(l.unread) > 0 && l.unread[len(l.unread)-1].To >= from {
+		r := l.unread[len(l.unread)-1]
+		l.unread = l.unread[:len(l.unread)-1]
 		for seq := max(r.From, oldest); seq <= r.To; seq++ {
 			if l.print(seq).IsErased() {
 				imported = append(imported, ring.Range{From: seq, To: seq})
 			}
 		}
 	}
-	l.purged, l.knowsPurged = ring.Union(ext.Erased, imported), true
+	if len(imported) > 0 {
+		l.purged = ring.Union(l.purged, imported)
+	}
 	return l.purged
 }
 
