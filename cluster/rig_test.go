@@ -83,8 +83,9 @@ func (r *rig) listen(name string) *rigNode {
 // loopback is the network of the operating system.
 type loopback struct{}
 
-// listenAnywhere listens on a port below the ephemeral ones (on Linux from 32768 on, elsewhere from
-// 49152), so that a node that was stopped finds its port again, whatever was opened meanwhile.
+// listenAnywhere listens on a port below the ephemeral ones (on Linux from 32768 on, elsewhere
+// from 49152), so that a node that was stopped finds its port again, whatever was opened
+// meanwhile.
 func (l loopback) listenAnywhere() (ln net.Listener, err error) {
 	for range 100 {
 		ln, err = l.listen(fmt.Sprint("127.0.0.1:", 10000+rand.IntN(22000)))

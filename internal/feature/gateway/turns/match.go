@@ -513,8 +513,8 @@ func (m *matcher) editsPurgedInput(at point) bool {
 	return false
 }
 
-// repeatsPurgedQuestion reports whether the newest message of a request was purged, and no question
-// has followed it. That is a regeneration or a retry.
+// repeatsPurgedQuestion reports whether the newest message of a request was purged, and no
+// question has followed it. That is a regeneration or a retry.
 func (m *matcher) repeatsPurgedQuestion() bool {
 	j := 0
 	for m.stored.has(j) && !m.stored.list[j].asks() {

@@ -36,8 +36,8 @@ func FindMerged(input [][]byte, prints []Print, log Log) (merged map[int]int) {
 	return merged
 }
 
-// countPurgedBlocks counts the first blocks of a message that make up purged messages. It leaves at
-// least one block.
+// countPurgedBlocks counts the first blocks of a message that make up purged messages. It leaves
+// at least one block.
 func countPurgedBlocks(json []byte, purged map[uint64]bool) (count int) {
 	fields := jsonscan.ParseFields(json)
 	blocks := jsonscan.List(fields.Get("content"))

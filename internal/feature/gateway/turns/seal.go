@@ -8,9 +8,9 @@ import (
 	"encoding/binary"
 )
 
-// A purge stores the fingerprint of its message, so that a copy is recognized after a restart or a
-// failover. Anyone could test guesses against a plain fingerprint, and so recover a PIN from a disk
-// or a backup. It is therefore encrypted with a secret that the store never writes.
+// A purge stores the fingerprint of its message, so that a copy is recognized after a restart or
+// a failover. Anyone could test guesses against a plain fingerprint, and so recover a PIN from a
+// disk or a backup. It is therefore encrypted with a secret that the store never writes.
 
 // sealLabel names the way in which fingerprints are computed. It must change with that, so that
 // older ones count as forgotten and not as those of other messages.
@@ -46,8 +46,8 @@ func (s *Sealer) Seal(stored, resent Print) Sealed {
 	return Sealed(s.aead.Seal(nil, nil, plain[:], nil))
 }
 
-// Open is the inverse of Seal, as far as a purged message is compared. It returns blank prints if s
-// is nil or has another secret.
+// Open is the inverse of Seal, as far as a purged message is compared. It returns blank prints if
+// s is nil or has another secret.
 func (s *Sealer) Open(sealed *Sealed) (stored, resent Print) {
 	if s == nil {
 		return Print{}, Print{}

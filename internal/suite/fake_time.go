@@ -1,0 +1,21 @@
+package suite
+
+import (
+	"runtime"
+	"testing"
+	"testing/synctest"
+)
+
+// InFakeTime is synctest.Test for code that keeps channels or timers in a sync.Pool.
+func InFakeTime(t *testing.T, test func(t *testing.T)) {
+	emptyPools()
+	defer emptyPools()
+	synctest.Test(t, test)
+}
+
+// emptyPools drops the channels and timers in sync.Pools, which must not enter or leave a bubble
+// of synctest. A pool keeps its items for two garbage collections.
+func emptyPools() {
+	runtime.GC()
+	runtime.GC()
+}
