@@ -9,6 +9,7 @@ import (
 
 	"github.com/fastpaca/context-store/httpd"
 	"github.com/fastpaca/context-store/httpd/access"
+	"github.com/fastpaca/context-store/internal/feature/gateway/turns"
 	"github.com/fastpaca/context-store/internal/ops"
 	"github.com/fastpaca/context-store/internal/unusual"
 	"github.com/fastpaca/context-store/tokenize"
@@ -31,7 +32,7 @@ func NewAPI(store httpd.Store) *API {
 	}
 	a := &API{}
 	a.logger = ops.NewLogger(&a.log, ops.LevelError)
-	a.server = httpd.New(httpd.Config{Store: store, Counter: counter, Logger: a.logger})
+	a.server = httpd.New(httpd.Config{Store: store, Counter: counter, Logger: a.logger, Sealer: turns.NewSealer("a secret")})
 	a.transport = a.server.Client(access.Principal{Role: access.Admin}).HTTPClient.Transport
 	return a
 }

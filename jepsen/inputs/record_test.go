@@ -4,11 +4,13 @@ import (
 	"encoding/binary"
 	"flag"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"testing"
 
 	"github.com/fastpaca/context-store/internal/unusual"
+	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/klauspost/compress/zstd"
 	"github.com/stretchr/testify/require"
@@ -57,6 +59,34 @@ func recordLog(t *testing.T, version uint32, seed uint64) [][]byte {
 		}
 		r.Step(g)
 	}
+	if version >= state.RulesTally {
+		purgeTurn(t, r)
+		purgeUnread(t, r)
+	}
 	require.NoError(t, r.Close(), "seed %d", seed)
 	return r.Log
+}
+
+// purgeTurn purges a question and its reply in the context c. The reply has the record of a turn,
+// so the purges store fingerprints, which those of the generator never do.
+func purgeTurn(t *testing.T, r *Run) {
+	const turn = `{"messages":[{"id":"question","role":"user","content":"My PIN is 1234."},` +
+		`{"id":"reply","role":"assistant","content":"Noted.","metadata":{"fastpaca_turn":{"sent":[]}}}]}`
+	for _, request := range []unusual.Request{
+		{Method: http.MethodPost, Path: "/v1/contexts/c/messages?create=true", Body: turn},
+		{Method: http.MethodPost, Path: "/v1/contexts/c/messages/reply/purge"},
+		{Method: http.MethodPost, Path: "/v1/contexts/c/messages/question/purge"},
+	} {
+		status, body := r.Send(request)
+		require.Less(t, status, 300, "%s: %s", request, body)
+	}
+}
+
+// purgeUnread purges the context c as a leader does that has found it corrupt.
+func purgeUnread(t *testing.T, r *Run) {
+	cmd, ok := r.steady.machine.PurgeUnread(state.EncodePurge(nil, []byte("c")))
+	require.True(t, ok)
+	request := &shard.Request{Cmd: cmd}
+	r.do(request)
+	require.Equal(t, state.CodeOK, request.Result.Code)
 }
