@@ -20,7 +20,8 @@ var everyRelease = flag.Bool("releases", false, "roll clusters of every release 
 
 // TestReleases replaces the nodes of a cluster one after the other, under load: from each release
 // to this build, back, and up again. While the rules are those of the release no answer may change,
-// whichever nodes are old. In the end each replica must have the same windows.
+// whichever nodes are old, except for windows that each build derives. In the end each replica must
+// have the same windows.
 func TestReleases(t *testing.T) {
 	if !*everyRelease {
 		t.Skip("takes minutes: make upgrade-all")
@@ -29,7 +30,7 @@ func TestReleases(t *testing.T) {
 		t.Run(r.Commit, func(t *testing.T) {
 			old, err := released.Build(r.Commit, t.TempDir())
 			require.NoError(t, err)
-			c := newCluster(t, 3, released.StoreSettings...)
+			c := newCluster(t, 3, released.StoreSettings()...)
 			c.pause = 20 * time.Millisecond
 			for _, n := range c.nodes {
 				n.bin = old
@@ -39,6 +40,10 @@ func TestReleases(t *testing.T) {
 				c.awaitRules(r.Rules)
 			}
 			reads := c.content(r)
+			mayDiffer := noDifference
+			if r.Rules >= state.RulesTally { // the selector changes without a new version
+				mayDiffer = released.Exchange.AboutWindow
+			}
 			const hold = "FASTPACA_UPGRADE=hold"
 			for _, n := range c.nodes {
 				n.env = append(slices.Clip(n.env), hold) // from its next start on
@@ -51,7 +56,7 @@ func TestReleases(t *testing.T) {
 				for _, n := range c.nodes {
 					c.restart(n, bin)
 					c.newCalls()
-					c.reads(reads, c.nodes...)
+					c.reads(reads, mayDiffer, c.nodes...)
 				}
 			}
 			for _, n := range c.nodes {
@@ -103,7 +108,7 @@ func (c *cluster) content(r released.Release) []released.Exchange {
 	return slices.DeleteFunc(c.answers(c.nodes[0], reads), func(e released.Exchange) bool { return e.Status == http.StatusNotFound })
 }
 
-// newCalls sends what the newest release does not know. While there is an old node it may be
+// newCalls sends what the first releases do not know. While there is an old node it may be
 // refused, but must not get into its log: it would stop there, or not start again.
 func (c *cluster) newCalls() {
 	c.t.Helper()
@@ -140,12 +145,16 @@ func (c *cluster) answers(n *node, reads []released.Exchange) []released.Exchang
 	return out
 }
 
-// reads demands the same answers of each node.
-func (c *cluster) reads(want []released.Exchange, nodes ...*node) {
+func noDifference(released.Exchange, released.Difference) bool { return false }
+
+// reads demands the same answers of each node, apart from the differences that mayDiffer allows.
+func (c *cluster) reads(want []released.Exchange, mayDiffer func(released.Exchange, released.Difference) bool, nodes ...*node) {
 	c.t.Helper()
 	for _, n := range nodes {
 		for i, now := range c.answers(n, want) {
-			require.Empty(c.t, want[i].Changed(now, released.Errors), "%s %s", want[i].Method, want[i].Path)
+			changed := want[i].Changed(now, released.Errors)
+			changed = slices.DeleteFunc(changed, func(d released.Difference) bool { return mayDiffer(want[i], d) })
+			require.Empty(c.t, changed, "%s %s", want[i].Method, want[i].Path)
 		}
 	}
 }
@@ -162,7 +171,7 @@ func (c *cluster) replicas(ws []*clusterWriter, want []released.Exchange) {
 		require.NoError(c.t, err, "%s", out)
 		n.env = slices.DeleteFunc(n.env, func(v string) bool { return strings.HasPrefix(v, "FASTPACA_CLUSTER_SEED=") })
 		n.start()
-		c.reads(want, n)
+		c.reads(want, noDifference, n)
 		c.check(ws, n)
 		require.NoError(c.t, n.proc.Terminate(30*time.Second))
 	}

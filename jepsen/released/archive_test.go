@@ -29,7 +29,7 @@ func TestArchive(t *testing.T) {
 				t.Cleanup(archive.Stop)
 				require.NoError(t, archive.Load(fixture+".archive.zst"))
 
-				s := start(t, dir, append(archive.Settings(), StoreSettings...)...)
+				s := start(t, dir, append(archive.Settings(), StoreSettings()...)...)
 				table(t, s, fixture+".history.json")
 				e, err := s.Do(Exchange{Name: "append", Method: "POST", Path: contextPath("long") + "/messages",
 					Body: `{"message":{"role":"user","parts":[{"type":"text","text":"after the upgrade"}]}}`})

@@ -96,7 +96,9 @@ func missingMembers(all []Difference, path string, want, got members, v Volatile
 	for _, name := range names {
 		w, g := want[name], got[name]
 		key := name
-		if _, failed := want["error"]; failed && name == "message" {
+		// The gateway's errors have OpenAI's form, {"error":{"message":...}}.
+		failed := want["error"] != nil || path == ".error"
+		if failed && name == "message" {
 			key = "error message"
 		}
 		if _, token := want["token"]; token && name == "id" {
@@ -149,6 +151,9 @@ func allows(want, got string) bool {
 func (e Exchange) AboutWindow(d Difference) bool {
 	if strings.HasSuffix(path(e.Path), "/context") && e.Status == 200 {
 		return d.Path != "status"
+	}
+	if strings.HasPrefix(d.Path, ".window.") { // of a write with window=true
+		return true
 	}
 	return slices.ContainsFunc([]string{".used_tokens", ".needs_compaction", ".needed_tokens", ".token_estimate", ".token_count"},
 		func(field string) bool { return strings.HasSuffix(d.Path, field) })

@@ -25,6 +25,8 @@ func TestMissing(t *testing.T) {
 		{`{"at":"2026-01-01T00:00:00.000Z"}`, `{"at":"2027-02-03T04:05:06Z"}`, ".at"},
 		{`{"at":"2026-01-01T00:00:00.000Z"}`, `{}`, ".at"},
 		{`{"error":"e","message":"old words"}`, `{"error":"e","message":"new words"}`, same},
+		{`{"error":{"code":"e","message":"old words"}}`, `{"error":{"code":"e","message":"new words"}}`, same},
+		{`{"error":{"code":"e","message":"words"}}`, `{"error":{"code":"f","message":"words"}}`, ".error.code"},
 		{`{"message":"a user's"}`, `{"message":"another"}`, ".message"},
 		{`{"id":"a","count":1,"purged_at":"t"}`, `{"id":"b","count":1,"purged_at":"t"}`, same},
 		{`{"id":"a","purged_at":"t"}`, `{"id":"b","purged_at":"t"}`, ".id"},

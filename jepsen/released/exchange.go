@@ -18,7 +18,8 @@ import (
 type Exchange struct {
 	Name   string `json:"name"` // unique within a recording
 	Method string `json:"method"`
-	// Path includes the query. {purge} stands for the id of the last purge by filter.
+	// Path includes the query. {purge} stands for the id of the last purge by filter, and
+	// {window} for the last window_id.
 	Path    string            `json:"path"`
 	Headers map[string]string `json:"headers,omitempty"` // of the request
 	// Body is that of the request, which need not be JSON. {claim} stands for the id of the claim
@@ -56,11 +57,12 @@ const retryPause = 20 * time.Millisecond
 
 // Client sends recorded requests to one server. Close ends the streams that it holds.
 type Client struct {
-	base  string
-	http  *http.Client
-	held  []io.Closer
-	claim string // id of the newest claim of a summary
-	purge string // id of the newest purge by filter
+	base   string
+	http   *http.Client
+	held   []io.Closer
+	claim  string // id of the newest claim of a summary
+	purge  string // id of the newest purge by filter
+	window string // the newest window_id
 }
 
 // NewClient returns a client of the server at addr (host:port).
@@ -103,6 +105,7 @@ func path(target string) string { p, _, _ := strings.Cut(target, "?"); return p 
 func (c *Client) request(e *Exchange) error {
 	text := strings.ReplaceAll(e.Body, "{claim}", c.claim)
 	target := strings.ReplaceAll(e.Path, "{purge}", c.purge)
+	target = strings.ReplaceAll(target, "{window}", c.window)
 	req, err := http.NewRequest(e.Method, "http://"+c.base+target, strings.NewReader(text))
 	if err != nil {
 		return err
@@ -134,6 +137,7 @@ func (c *Client) request(e *Exchange) error {
 		e.Answer = body
 		c.noteClaim(body)
 		c.notePurge(body)
+		c.noteWindow(body)
 	default:
 		e.Answer, err = json.Marshal(string(body))
 	}
@@ -158,6 +162,18 @@ func (c *Client) notePurge(answer []byte) {
 	}
 }
 
+// noteWindow remembers the id of the window that a write has returned.
+func (c *Client) noteWindow(answer []byte) {
+	var write struct {
+		Window struct {
+			ID string `json:"window_id"`
+		}
+	}
+	if json.Unmarshal(answer, &write) == nil && write.Window.ID != "" {
+		c.window = write.Window.ID
+	}
+}
+
 // take notes status and headers.
 func (e *Exchange) take(resp *http.Response) {
 	e.Status, e.Answers = resp.StatusCode, map[string]string{}
@@ -171,7 +187,8 @@ func (e *Exchange) take(resp *http.Response) {
 // Session is a server with settings of its own, and what a client said to it, in this order.
 type Session struct {
 	Name string `json:"name"`
-	// Settings are environment variables. {addr} stands for the server's own address.
+	// Settings are environment variables. {addr} stands for the server's own address, and
+	// {provider} for the base URL of a mock of OpenAI.
 	Settings []string `json:"settings,omitempty"`
 	// Second are the settings of a node that joins the first one, whose address is {first}. Empty:
 	// there is none.

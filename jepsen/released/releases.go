@@ -15,6 +15,7 @@ var Releases = []Release{
 	{Commit: "9e3cb70", Rules: state.RulesLive},
 	{Commit: "9ddb786", Rules: state.RulesLive},
 	{Commit: "39acc05", Rules: state.RulesKeep},
+	{Commit: "80abef5", Rules: state.RulesTally},
 }
 
 // Newest returns the newest release.

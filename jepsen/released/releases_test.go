@@ -23,7 +23,9 @@ func TestReleases(t *testing.T) {
 		require.Contains(t, string(readme), fmt.Sprintf("| `testdata/%d` | `%s` |", i+1, r.Commit))
 		if int(r.Rules) > rules {
 			rules = int(r.Rules)
-			require.Contains(t, string(manual), fmt.Sprintf("| state machine | %d | `shard/state` | %s |", rules, r.Commit))
+			// The row of the newest version also names its constant, and any row may name a test.
+			row := fmt.Sprintf(`\| state machine \| %d\b[^|]*\| .shard/state. \| %s\b`, rules, r.Commit)
+			require.Regexp(t, row, string(manual))
 		}
 	}
 }

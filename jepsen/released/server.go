@@ -38,7 +38,9 @@ func Start(bin, dir string, settings ...string) (*Server, error) {
 		if strings.HasPrefix(s, "FASTPACA_CLUSTER_SEED=") {
 			ready = "/health/live" // it looks for others, and there are none
 		}
-		env = append(env, strings.ReplaceAll(s, "{addr}", addr.String()))
+		s = strings.ReplaceAll(s, "{addr}", addr.String())
+		s = strings.ReplaceAll(s, "{provider}", providerURL())
+		env = append(env, s)
 	}
 	began := time.Now()
 	child, err := proc.Server{Bin: bin, Dir: dir, Addr: addr, Env: env}.Start()

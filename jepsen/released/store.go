@@ -7,10 +7,14 @@ import (
 )
 
 // StoreSettings make rare things frequent: history files after four messages of a context,
-// snapshots after 4 KiB of log, and contexts that leave memory soon.
-var StoreSettings = []string{
-	"FASTPACA_TAIL_KEEP=4", "FASTPACA_PARK_AFTER_MS=500", "FASTPACA_SNAPSHOT_LOG_BYTES=4096",
-	"FASTPACA_WAL_SEGMENT_BYTES=4194304", "FASTPACA_MAX_BODY_BYTES=1048576",
+// snapshots after 4 KiB of log, and contexts that leave memory soon. They also turn the gateway on.
+func StoreSettings() []string {
+	return []string{
+		"FASTPACA_TAIL_KEEP=4", "FASTPACA_PARK_AFTER_MS=500", "FASTPACA_SNAPSHOT_LOG_BYTES=4096",
+		"FASTPACA_WAL_SEGMENT_BYTES=4194304", "FASTPACA_MAX_BODY_BYTES=1048576",
+		// The recorded fingerprints of purged messages are encrypted with this key.
+		"FASTPACA_OPENAI_API_KEY=recorded", "FASTPACA_OPENAI_BASE_URL=" + providerURL(),
+	}
 }
 
 // Store is the requests that fill a data directory, and those that read it.

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fastpaca/context-store/internal/feature/gateway/record"
 	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/stretchr/testify/require"
 )
@@ -29,7 +30,7 @@ func TestDataDirectory(t *testing.T) {
 				require.NoError(t, err)
 
 				// Windows stay as they were until the rules for them are raised.
-				s := start(t, dir, append([]string{"FASTPACA_UPGRADE=hold"}, StoreSettings...)...)
+				s := start(t, dir, append([]string{"FASTPACA_UPGRADE=hold"}, StoreSettings()...)...)
 				t.Run("history", func(t *testing.T) { table(t, s, fixture+".history.json") })
 				t.Run("windows", func(t *testing.T) { table(t, s, fixture+".windows.json") })
 				checkIdentity(t, s, identity)
@@ -78,7 +79,7 @@ func goOn(t *testing.T, s *Server, dir string, export []byte) {
 	require.Greater(t, appended, 10)
 	s.Kill()
 
-	s = start(t, dir, StoreSettings...)
+	s = start(t, dir, StoreSettings()...)
 	before, after := parseExport(t, export), parseExport(t, exported(t, s))
 	require.Len(t, after, len(before))
 	for i, c := range before {
@@ -103,7 +104,7 @@ func TestExport(t *testing.T) {
 		require.NoError(t, err)
 		file := filepath.Join(dir, "export.ndjson")
 		require.NoError(t, os.WriteFile(file, export, 0o600))
-		s := start(t, filepath.Join(dir, "data"), StoreSettings...)
+		s := start(t, filepath.Join(dir, "data"), StoreSettings()...)
 		_, err = s.Run("import", "-i", file)
 		require.NoError(t, err)
 		// An import is one append for many messages, now, and the policy makes the window.
@@ -113,18 +114,50 @@ func TestExport(t *testing.T) {
 			slices.SortFunc(all, func(a, b exportedContext) int { return strings.Compare(a.ID, b.ID) })
 		}
 		checkContexts(t, before, after, Volatile{
-			"version": anyNumber, "metadata_version": anyNumber, "used_tokens": anyNumber, "created_at": anyTime, "updated_at": anyTime})
+			"version": anyNumber, "metadata_version": anyNumber, "used_tokens": anyNumber, "created_at": anyTime, "updated_at": anyTime,
+			"tally": anyText})
+		// The copy may encode a tally differently, but must count the same tokens.
+		for i, c := range before {
+			if c.Tally != "" {
+				require.Equal(t, c.UsedTokens, after[i].UsedTokens, "context %s", c.ID)
+			}
+		}
 	})
+}
+
+// TestTurnRecords: today's parser reads the records that older gateways have stored, and loses no
+// field of them. The other tests only pass them through, as metadata.
+func TestTurnRecords(t *testing.T) {
+	records := 0
+	eachRelease(t, "killed.export.ndjson.zst", func(t *testing.T, release string) {
+		export, err := UnpackFile(filepath.Join(release, "killed.export.ndjson.zst"))
+		require.NoError(t, err)
+		for _, c := range parseExport(t, export) {
+			for _, message := range c.messages {
+				stored := decode[struct{ Metadata map[string]json.RawMessage }](t, message).Metadata["fastpaca_turn"]
+				if stored == nil {
+					continue
+				}
+				records++
+				parsed, err := json.Marshal(record.Of(message))
+				require.NoError(t, err)
+				require.Empty(t, Missing(stored, parsed, nil), "context %s", c.ID)
+			}
+		}
+	})
+	require.NotZero(t, records)
 }
 
 // exportedContext is a context of an export file with its messages.
 type exportedContext struct {
-	raw      json.RawMessage
-	messages []json.RawMessage
-	ID       string
-	Status   string
-	Version  uint64
-	LastSeq  uint64 `json:"last_seq"`
+	raw        json.RawMessage
+	messages   []json.RawMessage
+	ID         string
+	Status     string
+	Version    uint64
+	LastSeq    uint64 `json:"last_seq"`
+	Tally      string
+	UsedTokens uint64 `json:"used_tokens"`
 }
 
 func exported(t *testing.T, s *Server) []byte {

@@ -33,7 +33,8 @@ func TestTypeScript(t *testing.T) {
 }
 
 func TestPython(t *testing.T) {
-	check(t, "client-python.txt", output(t, script.Python(t), "-B", "list.py", source(t, "sdk/python/src")))
+	python := script.PythonOf(t, "langgraph") // fastpaca.langgraph imports it
+	check(t, "client-python.txt", output(t, python, "-B", "list.py", source(t, "sdk/python/src")))
 }
 
 func output(t *testing.T, program string, args ...string) []string {

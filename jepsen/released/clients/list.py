@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 # The modules of the releases. Add a new public module when the next release is recorded.
-MODULES = ["fastpaca", "fastpaca.agents", "fastpaca.errors", "fastpaca.types"]
+MODULES = ["fastpaca", "fastpaca.agents", "fastpaca.errors", "fastpaca.langgraph", "fastpaca.types"]
 PROTOCOLS = {"__enter__", "__aenter__", "__iter__", "__aiter__", "__next__", "__anext__"}
 # Programs get these from a client, so their constructors are not public.
 NOT_CONSTRUCTED = {"Context", "AsyncContext", "Draft", "AsyncDraft", "Reader"}

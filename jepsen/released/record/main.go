@@ -72,7 +72,7 @@ func run(commit, out string, archives bool) (err error) {
 // store fills the data directory dir, and writes it with the server's answers to files whose names
 // begin with out.
 func store(bin, dir, out string, kill bool) error {
-	s, err := released.Start(bin, dir, released.StoreSettings...)
+	s, err := released.Start(bin, dir, released.StoreSettings()...)
 	if err != nil {
 		return err
 	}
@@ -159,7 +159,7 @@ func archived(bin, dir, out string, start func() (released.Archive, error)) erro
 		return err
 	}
 	defer archive.Stop()
-	settings := append(archive.Settings(), released.StoreSettings...)
+	settings := append(archive.Settings(), released.StoreSettings()...)
 	s, err := released.Start(bin, dir, append(settings, "FASTPACA_ARCHIVE_KEEP_MS=1")...)
 	if err != nil {
 		return err
