@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"runtime/debug"
 	"sync"
+	"time"
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/httpd/access"
@@ -173,6 +174,7 @@ func (b *localBody) Close() error {
 type description struct {
 	Status          string          `json:"status"`
 	Version         uint64          `json:"version"`
+	CreatedAt       time.Time       `json:"created_at"`
 	TTLSeconds      uint64          `json:"ttl_seconds"`
 	Metadata        json.RawMessage `json:"metadata"`
 	MetadataVersion *uint64         `json:"metadata_version"` // nil until all nodes know it

@@ -4,10 +4,14 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"errors"
 	"net/url"
+	"slices"
 	"strconv"
 
+	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/httpd/body"
+	"github.com/fastpaca/context-store/internal/feature"
 	"github.com/fastpaca/context-store/internal/fulltext"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/message"
@@ -48,11 +52,44 @@ func (s *Server) confineRecall(ctx *fasthttp.RequestCtx, w *work) bool {
 	if !s.allFollow(ctx, state.RulesKeep, "recall") || !confineScan(ctx, w, &within) {
 		return false
 	}
-	if _, n := parameter(&buf, query, "recall_scope"); n > 0 {
-		w.id = w.decoded[:copy(w.decoded[:], w.id)] // it may point into the target
-		setQuery(ctx, recallWithin, string(mustJSON(within)))
+	if _, n := parameter(&buf, query, "recall_scope"); n == 0 {
+		return true
 	}
+	// A token for metadata needs nothing more, since forks have the metadata of their root.
+	if w.who.OnBehalfOf != nil && len(within.Contexts) > 0 {
+		err := s.addForks(&within, string(w.id))
+		if err != nil {
+			s.writeClientError(ctx, w, err)
+			return false
+		}
+	}
+	w.id = w.decoded[:copy(w.decoded[:], w.id)] // it may point into the target
+	setQuery(ctx, recallWithin, string(mustJSON(within)))
 	return true
+}
+
+// addForks extends the contexts of a token by their forks, which it reaches through the gateway.
+// current is the context of the turn.
+func (s *Server) addForks(within *scanSpec, current string) error {
+	for _, id := range within.Contexts {
+		if feature.IsForkID(id) { // a token for a fork does not reach the other forks
+			continue
+		}
+		root, err := s.describe([]byte(id), false)
+		if errors.Is(err, client.ErrNotFound) { // any forks may be those of a former owner
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		within.Forks = append(within.Forks, feature.ForkPrefix(id, root.CreatedAt.UnixMilli()))
+	}
+	// No prefix finds the turn's own context if it is a legacy fork, or its root has expired.
+	ids := append(within.Contexts, current)
+	slices.Sort(ids)
+	// A context that is both named and found by a prefix would be quoted twice.
+	within.Contexts = slices.DeleteFunc(slices.Compact(ids), within.hasFork)
+	return nil
 }
 
 // queryRecall reads the parameters of recall; r is nil if there is none. On a bad value it writes

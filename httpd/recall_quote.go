@@ -179,14 +179,15 @@ func pinHits(hits []fulltext.Hit) (selected []pinnedMessage) {
 func (s *Server) fetchPinned(ctx *fasthttp.RequestCtx, spec scanSpec, selected []pinnedMessage) (hits []fulltext.Hit, ok bool) {
 	only := map[string][]uint64{}
 	for _, m := range selected {
-		if len(spec.Contexts) == 0 || slices.Contains(spec.Contexts, m.context) {
+		if len(spec.Contexts) == 0 || slices.Contains(spec.Contexts, m.context) || spec.hasFork(m.context) {
 			only[m.context] = append(only[m.context], m.seq)
 		}
 	}
 	if len(only) == 0 {
 		return nil, true
 	}
-	spec.Contexts, spec.Recall = slices.Sorted(maps.Keys(only)), &recallSpec{Only: only, Terms: spec.Recall.Terms}
+	spec.Contexts, spec.Forks = slices.Sorted(maps.Keys(only)), nil
+	spec.Recall = &recallSpec{Only: only, Terms: spec.Recall.Terms}
 	found, ok := s.scan(ctx, &spec)
 	if !ok {
 		return nil, false

@@ -88,11 +88,13 @@ func (s *Server) delegate(w *work, store *client.Client) feature.Delegate {
 		if err := s.checkReach(&who, id, create); err != nil {
 			return nil, err
 		}
-		writer := access.Principal{Role: access.Writer, Prefix: id, OnBehalfOf: g}
 		// The forks of a fork are named after the first context too.
-		if at := strings.LastIndex(id, feature.ForkInfix); at > 0 && who.Covers([]byte(id[:at])) {
-			writer.Prefix = id[:at] + feature.ForkInfix
+		root := id
+		at := strings.LastIndex(id, feature.ForkInfix)
+		if at > 0 && who.Covers([]byte(id[:at])) {
+			root = id[:at]
 		}
+		writer := access.Principal{Role: access.Writer, Context: id, Prefix: root + feature.ForkInfix, OnBehalfOf: g}
 		return newLocalClient(&localTransport{s: s, who: writer, trace: trace}, true), nil
 	}
 }

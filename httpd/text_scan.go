@@ -26,9 +26,12 @@ type scanSpec struct {
 
 	// The scope: contexts that pass all filters, and are among Contexts unless that is empty.
 	Contexts []string
-	Pairs    []state.Pair
-	Prefix   []byte
-	Status   state.ListStatus
+	// Forks extends Contexts by the ids with these prefixes, for recall. Older nodes ignore it, and
+	// so recall less.
+	Forks  []string `json:",omitempty"`
+	Pairs  []state.Pair
+	Prefix []byte
+	Status state.ListStatus
 	// LiveOnly leaves out system messages.
 	LiveOnly bool
 
@@ -127,7 +130,23 @@ func (s *Server) scan(ctx *fasthttp.RequestCtx, spec *scanSpec) (found *scanned,
 			break
 		}
 	}
+	for _, prefix := range spec.Forks {
+		if time.Now().After(until) {
+			found.partial = true
+			break
+		}
+		forks := *spec
+		forks.Contexts, forks.Forks, forks.Prefix = nil, nil, []byte(prefix)
+		if !s.gatherScan(ctx, &forks, found) {
+			return nil, false
+		}
+	}
 	return found, true
+}
+
+// hasFork reports whether an id has one of the prefixes in spec.Forks.
+func (spec *scanSpec) hasFork(id string) bool {
+	return slices.ContainsFunc(spec.Forks, func(prefix string) bool { return strings.HasPrefix(id, prefix) })
 }
 
 // gatherScan adds the results of all nodes to found, for a spec with at most one of Contexts.

@@ -162,16 +162,23 @@ func searchHash(ctx *fasthttp.RequestCtx) uint32 {
 // confineScan narrows the scope of a scan to what the caller may read. If it returns false it has
 // written the error.
 func confineScan(ctx *fasthttp.RequestCtx, w *work, spec *scanSpec) bool {
-	g := w.who.Grant
-	prefix, ok := w.who.Narrow(string(spec.Prefix))
-	if !ok || g == nil && len(spec.Contexts) > 0 && !w.who.Covers([]byte(spec.Contexts[0])) {
+	who := w.who
+	if who.OnBehalfOf != nil {
+		// The gateway writes to one conversation, but reads whatever its token is for.
+		who = access.Principal{Grant: who.OnBehalfOf, Prefix: who.OnBehalfOf.Prefix}
+	}
+	g := who.Grant
+	prefix, ok := who.Narrow(string(spec.Prefix))
+	if !ok || g == nil && len(spec.Contexts) > 0 && !who.Covers([]byte(spec.Contexts[0])) {
 		writeOutsidePrefix(ctx, w)
 		return false
 	}
-	if spec.Prefix = []byte(prefix); g == nil {
+	spec.Prefix = []byte(prefix)
+	if g == nil {
 		return true
 	}
-	spec.LiveOnly = g.Scopes&access.Read == 0
+	// The holder of a token for the gateway is trusted with all that the model reads.
+	spec.LiveOnly = g.Scopes&access.Read == 0 && w.who.OnBehalfOf == nil
 	for _, p := range g.Pairs {
 		spec.Pairs = append(spec.Pairs, state.Pair{Name: []byte(p.Name), Value: []byte(p.Value)})
 	}

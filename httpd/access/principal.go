@@ -26,12 +26,18 @@ type Principal struct {
 	Grant  *Grant // of a token
 	// OnBehalfOf is the token whose turn the gateway carries out with this role.
 	OnBehalfOf *Grant
+	// Context is one id that is covered in addition to those with Prefix. A prefix cannot stand for
+	// it: "shop:1" would also cover "shop:12".
+	Context string
 
 	hash [32]byte // of a key from a Keyring
 }
 
-// Covers reports whether a context id has the principal's prefix.
+// Covers reports whether a context id has the principal's prefix, or is its Context.
 func (p *Principal) Covers(id []byte) bool {
+	if p.Context != "" && string(id) == p.Context {
+		return true
+	}
 	return len(id) >= len(p.Prefix) && string(id[:len(p.Prefix)]) == p.Prefix
 }
 

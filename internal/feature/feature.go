@@ -10,6 +10,7 @@ import (
 	"context"
 	"net/http"
 	"net/url"
+	"strconv"
 	"strings"
 	"sync/atomic"
 
@@ -89,6 +90,12 @@ type Delegate func(id string, create bool) (*client.Client, error)
 
 // ForkInfix separates the id of a context from the suffix of a fork that the gateway has made.
 const ForkInfix = "~fork-"
+
+// ForkPrefix begins the ids of the gateway's forks of a context. The creation time tells them from
+// the forks of other contexts that have had the id.
+func ForkPrefix(id string, createdMs int64) string {
+	return id + ForkInfix + strconv.FormatInt(createdMs, 10) + "-"
+}
 
 // IsForkID reports whether an id may be that of such a fork. No token creates a context with one:
 // it would join the conversation of another user.

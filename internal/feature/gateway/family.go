@@ -92,7 +92,7 @@ func (f family) newForkID() (string, error) {
 
 // prefix begins the ids of all members but the root.
 func (f family) prefix() string {
-	return f.root + forkInfix + strconv.FormatInt(f.createdMs, 10) + "-"
+	return feature.ForkPrefix(f.root, f.createdMs)
 }
 
 // describe returns a context, or nil if it does not exist.
