@@ -27,7 +27,9 @@ func (s *Server) intakeNow(w *work) bool {
 
 func (s *Server) useIntake(w *work, in state.Intake) {
 	w.rules = in.Rules
-	w.parser.For(in.Rules, s.counters.of(s.cfg.Counter, in.Estimator))
+	e := s.counters.get(s.cfg.Counter, in.Estimator)
+	w.parser.For(in.Rules, e.count)
+	w.parser.ForImages(e.images)
 	w.parser.ForPolicy(in.Rules, cmp.Or(in.Policy, s.defaultPolicy()))
 }
 
@@ -63,12 +65,13 @@ func (s *Server) partCounter(c *state.Config) func(m *message.Message, part int)
 	if c.Policy.Strategy != state.SkipParts {
 		return nil
 	}
-	count := s.counters.of(s.cfg.Counter, c.Estimator)
+	e := s.counters.get(s.cfg.Counter, c.Estimator)
+	count := e.count
 	if count == nil {
 		count = s.cfg.Counter.Count
 	}
-	media := cmp.Or(s.cfg.MediaTokens, message.DefaultMediaTokens)
-	return func(m *message.Message, part int) int { return m.Tokens(part, count, media) }
+	media := message.MediaCost{Unknown: cmp.Or(s.cfg.MediaTokens, message.DefaultMediaTokens), Images: e.images}
+	return func(m *message.Message, part int) int { return m.TokensWith(part, count, media) }
 }
 
 // intake is intakeNow with patience. If it returns false it has answered the error, or this node
@@ -133,7 +136,13 @@ func writeNeedsUpgrade(ctx *fasthttp.RequestCtx, feature string) {
 type counters struct {
 	mu     sync.Mutex
 	set    tokenize.Set
-	byName atomic.Pointer[map[string]message.Count]
+	byName atomic.Pointer[map[string]estimator]
+}
+
+// estimator counts the texts and images of a context.
+type estimator struct {
+	count  message.Count // nil stands for the server's
+	images message.Images
 }
 
 // countersMax bounds the names that are remembered. There are more: tiktoken:gpt-5-<anything>.
@@ -142,12 +151,18 @@ const countersMax = 256
 // of returns the counter of an estimator. It returns nil, which stands for the server's, if name is
 // empty or only a newer version knows it.
 func (c *counters) of(server *tokenize.Counter, name string) message.Count {
+	return c.get(server, name).count
+}
+
+// get returns the estimator with this name, or the server's in the same cases as of.
+func (c *counters) get(server *tokenize.Counter, name string) estimator {
+	fallback := estimator{images: message.Images(server.Images())}
 	if name == "" {
-		return nil
+		return fallback
 	}
 	if known := c.byName.Load(); known != nil {
-		if count := (*known)[name]; count != nil {
-			return count
+		if e, ok := (*known)[name]; ok {
+			return e
 		}
 	}
 	c.mu.Lock()
@@ -155,13 +170,13 @@ func (c *counters) of(server *tokenize.Counter, name string) message.Count {
 	c.set.Share(server)
 	counter, err := c.set.Get(name)
 	if err != nil {
-		return nil
+		return fallback
 	}
-	next := map[string]message.Count{}
+	next := map[string]estimator{}
 	if known := c.byName.Load(); known != nil && len(*known) < countersMax {
 		maps.Copy(next, *known)
 	}
-	next[name] = counter.Count
+	next[name] = estimator{count: counter.Count, images: message.Images(counter.Images())}
 	c.byName.Store(&next)
 	return next[name]
 }

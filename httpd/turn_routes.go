@@ -71,6 +71,10 @@ func (s *Server) serveBeginTurn(ctx *fasthttp.RequestCtx, w *work) {
 		return
 	}
 	ok = s.readTurnState(ctx, w, &t.out.State) && !keyWasUsed(ctx, w, key) && t.locate()
+	if w.view.Ext == nil {
+		// The turn will create the context, with this estimator.
+		w.parser.ForImages(s.counters.get(s.cfg.Counter, r.New.Estimator).images)
+	}
 	switch {
 	case !ok:
 	case waits, t.out.Side, r.MustExist && t.out.Incarnation == "":

@@ -19,7 +19,7 @@ var (
 		factors: [kinds]int{prose: 1140, code: 1230, rows: 1230, latin: 1450, foreign: 1450, han: 1200, kana: 1200, cyrillic: 1200},
 	}
 	claudeSince47 = family{
-		name: "anthropic", frame: 4, byScript: true,
+		name: "anthropic", frame: 4, byScript: true, images: claudeSince47Images,
 		factors: [kinds]int{prose: 1570, code: 1600, rows: 1520, latin: 1950, foreign: 1950, han: 1570, kana: 1570, cyrillic: 1570},
 	}
 )

@@ -16,6 +16,7 @@ type family struct {
 	frame int
 	// byScript says that the factors are for Latin text only; see blendScripts.
 	byScript bool
+	images   Images
 }
 
 // textKind is what the factors tell apart.
@@ -38,10 +39,10 @@ func families() []family {
 	return []family{
 		claudeUpTo46,
 		// Gemini charges at most one token for a message, which rounding up covers.
-		{name: "gemini", factors: [kinds]int{1100, 1150, 1400, 1010, 840, 700, 960, 1100}},
-		{name: "llama", frame: 5, factors: [kinds]int{990, 1010, 1000, 1260, 1090, 970, 1100, 1260}},
+		{name: "gemini", images: geminiImages, factors: [kinds]int{1100, 1150, 1400, 1010, 840, 700, 960, 1100}},
+		{name: "llama", frame: 5, images: llamaImages, factors: [kinds]int{990, 1010, 1000, 1260, 1090, 970, 1100, 1260}},
 		{name: "mistral", frame: 2, factors: [kinds]int{1090, 1050, 1400, 1170, 1340, 1030, 1140, 1170}},
-		{name: "openai", frame: 4, factors: [kinds]int{1000, 1000, 1000, 1000, 1000, 1000, 1000, 1000}},
+		{name: "openai", frame: 4, images: openAIImages, factors: [kinds]int{1000, 1000, 1000, 1000, 1000, 1000, 1000, 1000}},
 	}
 }
 
@@ -166,5 +167,13 @@ func isEnglish(text []byte, letters int) bool {
 // and on the count_tokens results that ctok publishes. The table omits 148 requests from incomplete
 // recordings, in which a step has more tokens than bytes; with them, 6.9% are too low. No requests
 // were available for Claude 4.7 and later: of 160 programs that ctok holds out, 5 are too low, at a
-// median of 1.10. Files are rougher: providers differ several times over, and the size of a file
-// behind a URL is unknown.
+// median of 1.10.
+//
+// Files are rougher: providers differ several times over, and the size of a file behind a URL is
+// unknown. These are the requests of any size that Pydantic AI and RubyLLM have recorded, each
+// under the estimator that the gateway chooses for its model. None was held out when the bounds in
+// images.go were chosen.
+//
+//	files                       requests  median  more than 10% too low  more than twice too high
+//	only images in the request  110       1.04    18 (16%)               21
+//	any other, or by URL        266       2.15    46 (17%)               142

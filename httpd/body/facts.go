@@ -34,7 +34,7 @@ func (p *Parser) addFacts(msg *entry, json []byte, count bool) {
 	} else if count || msg.loaded || len(parts) > 1 || len(parts) == 1 && parts[0].Kind != message.KindText {
 		total := 0
 		for i := range parts {
-			n := p.read.Tokens(i, p.count, p.media)
+			n := p.read.TokensWith(i, p.count, p.media)
 			total += n
 			p.tokens = append(p.tokens, uint32(n))
 		}

@@ -29,11 +29,11 @@ const (
 // Parser parses one body after another and keeps its memory in between. Its results refer to the
 // body that was parsed last, which must stay as it is until they have been used.
 type Parser struct {
-	server message.Count   // the server's counter
-	media  int             // tokens of a picture or file whose size is not known
-	count  message.Count   // that of the context that the messages are for
-	shapes bool            // take the messages of all providers
-	read   message.Message // the message being parsed, with shapes
+	server message.Count     // the server's counter
+	media  message.MediaCost // of the context that the messages are for
+	count  message.Count     // that of the context that the messages are for
+	shapes bool              // take the messages of all providers
+	read   message.Message   // the message being parsed, with shapes
 	// inflated counts the PDFs of messages with tool parts (inflation.go); nil until there is one.
 	inflated *message.Message
 	tokens   []uint32 // of its parts
@@ -66,7 +66,7 @@ type Parser struct {
 // NewParser returns a parser that counts tokens with counter, and media for a picture or file whose
 // size is not known.
 func NewParser(counter *tokenize.Counter, media int) Parser {
-	return Parser{server: counter.Count, count: counter.Count, media: media}
+	return Parser{server: counter.Count, count: counter.Count, media: message.MediaCost{Unknown: media}}
 }
 
 // For says for which context the next bodies are. Until the rules of its shard say that all nodes
@@ -84,6 +84,9 @@ func (p *Parser) For(rules uint32, count message.Count) {
 // ForPolicy follows For. It has the facts of the messages include what the policy of their context
 // would save in them.
 func (p *Parser) ForPolicy(rules uint32, policy *state.Policy) { p.intake.For(rules, policy) }
+
+// ForImages sets the bounds for images of the context's estimator, until Reset.
+func (p *Parser) ForImages(images message.Images) { p.media.Images = images }
 
 // entry is one parsed message.
 type entry struct {
@@ -123,6 +126,7 @@ func (p *Parser) Reset() {
 	}
 	p.read.Forget()
 	p.For(0, nil)
+	p.ForImages(message.Images{})
 	p.body, p.inflated = nil, nil
 	if cap(p.messages) > retainMessages {
 		p.messages = nil

@@ -1,6 +1,9 @@
 package message
 
-import "encoding/binary"
+import (
+	"cmp"
+	"encoding/binary"
+)
 
 // Media is what the header of a picture, a sound or a document tells of its size. What is 0 is not
 // known.
@@ -23,15 +26,31 @@ const (
 	bytesPerToken   = 4   // of a text that is not read
 )
 
-// Tokens returns about what a provider charges, and flat where the header did not tell.
-func (m Media) Tokens(flat int) int {
+// Images is tokenize.Images: the bounds of an image under an estimator. The zero value has
+// longestSide and mostPictured, and no minimum.
+type Images struct {
+	Least, Most int // tokens
+	LongestSide int // pixels
+}
+
+// MediaCost is the part of a file's count that depends on settings.
+type MediaCost struct {
+	Unknown int // tokens of a file whose header does not tell its size
+	Images  Images
+}
+
+// Tokens returns about what a provider charges.
+func (m Media) Tokens(cost MediaCost) int {
 	switch {
 	case m.Width > 0 && m.Height > 0:
 		w, h := int64(m.Width), int64(m.Height)
-		if side := max(w, h); side > longestSide {
-			w, h = max(w*longestSide/side, 1), max(h*longestSide/side, 1)
+		longest := int64(cmp.Or(cost.Images.LongestSide, longestSide))
+		if side := max(w, h); side > longest {
+			w, h = max(w*longest/side, 1), max(h*longest/side, 1)
 		}
-		return int(min((w*h+pixelsPerToken-1)/pixelsPerToken, mostPictured))
+		tokens := int((w*h + pixelsPerToken - 1) / pixelsPerToken)
+		tokens = min(tokens, cmp.Or(cost.Images.Most, mostPictured))
+		return max(tokens, cost.Images.Least)
 	case m.Seconds > 0:
 		return m.Seconds * tokensPerSecond
 	case m.Pages > 0:
@@ -39,7 +58,7 @@ func (m Media) Tokens(flat int) int {
 	case m.Text > 0:
 		return (m.Text + bytesPerToken - 1) / bytesPerToken
 	}
-	return flat
+	return cost.Unknown
 }
 
 // ReadMedia reads the header of a file in base64, with or without padding, in either alphabet. ok

@@ -76,12 +76,13 @@ func TestReadMedia(t *testing.T) {
 }
 
 func TestMediaTokens(t *testing.T) {
-	require.Equal(t, 410, Media{Width: 640, Height: 480}.Tokens(7))
-	require.Equal(t, 1600, Media{Width: 4000, Height: 3000}.Tokens(7))
-	require.Equal(t, 3, Media{Width: 1 << 30, Height: 10}.Tokens(7))
-	require.Equal(t, 320, Media{Seconds: 10}.Tokens(7))
-	require.Equal(t, 4000, Media{Pages: 2}.Tokens(7))
-	require.Equal(t, 7, Media{}.Tokens(7))
+	cost := MediaCost{Unknown: 7}
+	require.Equal(t, 410, Media{Width: 640, Height: 480}.Tokens(cost))
+	require.Equal(t, 1600, Media{Width: 4000, Height: 3000}.Tokens(cost))
+	require.Equal(t, 3, Media{Width: 1 << 30, Height: 10}.Tokens(cost))
+	require.Equal(t, 320, Media{Seconds: 10}.Tokens(cost))
+	require.Equal(t, 4000, Media{Pages: 2}.Tokens(cost))
+	require.Equal(t, 7, Media{}.Tokens(cost))
 }
 
 func FuzzReadMedia(f *testing.F) {
@@ -91,7 +92,7 @@ func FuzzReadMedia(f *testing.F) {
 	f.Fuzz(func(t *testing.T, file []byte) {
 		text := base64.StdEncoding.EncodeToString(file)
 		for _, s := range []string{text, string(file)} {
-			if m, _ := ReadMedia([]byte(s)); m.Tokens(1) < 1 {
+			if m, _ := ReadMedia([]byte(s)); m.Tokens(MediaCost{Unknown: 1}) < 1 {
 				t.Fatalf("%+v is free", m)
 			}
 		}

@@ -21,7 +21,7 @@ func framing(shape Shape) (call, result int) {
 type meter struct {
 	m     *Message
 	count Count
-	media int
+	media MediaCost
 }
 
 // part returns the tokens of part i. ok is false where its JSON is the best guess.

@@ -19,10 +19,16 @@ const DefaultMediaTokens = 1000
 // pixels, seconds or pages, and media tokens where that is not known. Encrypted reasoning counts by
 // its length.
 func (m *Message) Tokens(i int, count Count, media int) int {
-	n := m.readableTokens(i, count, media)
+	return m.TokensWith(i, count, MediaCost{Unknown: media})
+}
+
+// TokensWith is Tokens with an estimator's bounds for images.
+func (m *Message) TokensWith(i int, count Count, media MediaCost) int {
 	if m.Legacy {
-		return n
+		media.Images = Images{}
+		return m.readableTokens(i, count, media)
 	}
+	n := m.readableTokens(i, count, media)
 	if m.Parts[i].Kind == KindReasoning {
 		// The readable text is a summary or a copy of the encrypted one, which the model reads
 		// instead.
@@ -32,7 +38,7 @@ func (m *Message) Tokens(i int, count Count, media int) int {
 }
 
 // readableTokens is Tokens without encrypted reasoning.
-func (m *Message) readableTokens(i int, count Count, media int) int {
+func (m *Message) readableTokens(i int, count Count, media MediaCost) int {
 	p := &m.Parts[i]
 	if p.Kind == KindMarker || p.Raw.None() {
 		return 0
@@ -49,7 +55,7 @@ func (m *Message) readableTokens(i int, count Count, media int) int {
 }
 
 // valueTokens counts the JSON value at s, which is a part of this kind or stands in one.
-func (m *Message) valueTokens(s Span, kind Kind, count Count, media int) int {
+func (m *Message) valueTokens(s Span, kind Kind, count Count, media MediaCost) int {
 	if m.b[s.From] == '"' && kind == KindMedia {
 		image, _ := readMedia(m.textOf(s), false, &m.inflation)
 		return image.Tokens(media)
@@ -63,7 +69,7 @@ func (m *Message) valueTokens(s Span, kind Kind, count Count, media int) int {
 	case kind == KindMedia && c.tokens > 0:
 		return c.tokens
 	case kind == KindMedia && !c.told:
-		return media
+		return media.Unknown
 	case c.at == 0: // nothing was left out
 		text := s.Of(m.b)
 		if n := unspaced(text); n < len(text) {
@@ -121,7 +127,7 @@ type coster struct {
 	m      *Message
 	kind   Kind
 	part   Span
-	media  int
+	media  MediaCost
 	tokens int  // of media
 	told   bool // a document brings its text
 	at     int  // end of what was left out last, 0 for none
