@@ -92,8 +92,7 @@ func sealedField(key, value []byte, reasoning bool) int {
 	case isMember(key, "encrypted_content", "encryptedContent", "reasoningEncryptedContent"):
 		return openAISeal.tokens(value)
 	case isMember(key, "thoughtSignature", "thought_signature"):
-		// Gemini 2.5 does not charge for its signatures, which begin with another protobuf tag.
-		if value[1] == 'C' {
+		if isFreeSignature(value) {
 			return 0
 		}
 		return geminiSeal.tokens(value)
@@ -103,4 +102,14 @@ func sealedField(key, value []byte, reasoning bool) int {
 		return openAISeal.tokens(value)
 	}
 	return claudeSeal.tokens(value)
+}
+
+// isFreeSignature reports whether Gemini usually charges nothing for a signature, given as a JSON
+// string. That is so for those of Gemini 2.5, unless the reply was streamed.
+//
+// A signature is protobuf in base64, and with Gemini 2.5 it begins with the tag "C". A streamed one
+// is a list of pieces, of which the first is short. Any other is one piece of 128 bytes or more,
+// and such a length makes the second character one of "o" to "v".
+func isFreeSignature(value []byte) bool {
+	return value[1] == 'C' && value[2] >= 'o' && value[2] <= 'v'
 }
