@@ -140,7 +140,8 @@ func TestBadBodies(t *testing.T) {
 	for _, v := range []string{"0", "-0.5", "1.0000000000000000000000000000000000000000001", "2", `"0.7"`, "null", "0e5", "1e1", "1e-10", "1e400", "1e-400", "0." + strings.Repeat("0", 1000) + "1"} {
 		put(`{"trigger_ratio":`+v+`}`, "invalid_context_config", `"trigger_ratio" must be a number above 0 and at most 1`)
 	}
-	put(`{"policy":"last_n"}`, "invalid_context_config", `"policy" must be an object`)
+	put(`{"policy":"first_n"}`, "invalid_context_config", `"policy" must be an object, or one of "budget"`)
+	put(`{"policy":""}`, "invalid_context_config", `"policy" must be an object, or one of "budget"`)
 	put(`{"policy":null}`, "invalid_context_config", `"policy" must be an object`)
 	put(`{"policy":{}}`, "invalid_context_config", `"policy.strategy" must be`)
 	put(`{"policy":{"strategy":"first_n"}}`, "invalid_context_config", `"last_n", "skip_parts" or "manual"`)

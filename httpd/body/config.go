@@ -126,14 +126,16 @@ func (p *Parser) estimator(v []byte) (string, *Error) {
 	return name, nil
 }
 
-// policy parses {"strategy","config"}; v is valid JSON. The resulting config names every setting of
-// the strategy, with the default where the client gave none, and nothing else.
+// strategyNames lists the strategies for error messages.
+const strategyNames = `"budget", "summarize", "last_n", "skip_parts" or "manual"`
+
+// policy parses {"strategy","config"}, or the name of a strategy; v is valid JSON. The resulting
+// config names every setting of the strategy, with the default where the client gave none, and
+// nothing else.
 func (p *Parser) policy(v []byte) (state.Policy, *Error) {
-	bad := func(message string) (state.Policy, *Error) {
-		return state.Policy{}, refuse(InvalidContextConfig, message)
-	}
 	if v[0] != '{' {
-		return bad(`field "policy" must be an object with "strategy" and "config"`)
+		// "budget" is short for {"strategy":"budget"}.
+		return p.strategyPolicy(v, nil, `field "policy" must be an object, or one of `+strategyNames)
 	}
 	var (
 		seen             seen
@@ -142,7 +144,7 @@ func (p *Parser) policy(v []byte) (state.Policy, *Error) {
 	for m := jsonscan.Object(v, 0); m.Next(); {
 		name := p.member(m.Key())
 		if (name == memberStrategy || name == memberConfig) && seen.twice(name) {
-			return bad(`field "policy.` + name.String() + `" is given twice; send it once`)
+			return state.Policy{}, refuse(InvalidContextConfig, `field "policy.`+name.String()+`" is given twice; send it once`)
 		}
 		switch name {
 		case memberStrategy:
@@ -151,9 +153,14 @@ func (p *Parser) policy(v []byte) (state.Policy, *Error) {
 			config = m.Value()
 		}
 	}
-	const strategies = `field "policy.strategy" must be "budget", "summarize", "last_n", "skip_parts" or "manual"`
+	return p.strategyPolicy(strategy, config, `field "policy.strategy" must be `+strategyNames)
+}
+
+// strategyPolicy returns the policy for the JSON values of a strategy and its config; either may be
+// nil. unknown is the error message for a value that names no strategy.
+func (p *Parser) strategyPolicy(strategy, config []byte, unknown string) (state.Policy, *Error) {
 	if strategy == nil || strategy[0] != '"' {
-		return bad(strategies)
+		return state.Policy{}, refuse(InvalidContextConfig, unknown)
 	}
 	name := string(p.unescape(strategy))
 	kind, ok := state.ParseStrategy(name)
@@ -161,10 +168,10 @@ func (p *Parser) policy(v []byte) (state.Policy, *Error) {
 		kind, ok = state.Budget, true
 	}
 	if !ok {
-		return bad(strategies)
+		return state.Policy{}, refuse(InvalidContextConfig, unknown)
 	}
 	if config != nil && config[0] != '{' {
-		return bad(`field "policy.config" must be an object`)
+		return state.Policy{}, refuse(InvalidContextConfig, `field "policy.config" must be an object`)
 	}
 	policy, err := p.fillPolicy(kind, config)
 	if policy.Summarize = name == state.SummarizeName; err == nil {

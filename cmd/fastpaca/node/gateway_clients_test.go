@@ -32,12 +32,12 @@ func TestGatewayNamesAndCreatesContexts(t *testing.T) {
 				return g.do("POST", path, conversation(path, nil, "a"), "X-Fastpaca-Context", id, "X-Fastpaca-Settings", settings)
 			}
 			_, calls := g.sent()
-			for _, bad := range []string{`{"ttl":1}`, `[]`, `{"policy":{"strategy":"none"}}`} {
+			for _, bad := range []string{`{"ttl":1}`, `[]`, `{"policy":{"strategy":"none"}}`, `{"policy":"none"}`} {
 				require.Equal(g.t, 400, send(bad).status, bad)
 			}
 			_, after := g.sent()
 			require.Equal(g.t, calls, after)
-			require.Equal(g.t, 200, send(`{"metadata":{"user":"`+id+`"},"ttl_seconds":60,"policy":{"strategy":"manual"}}`).status)
+			require.Equal(g.t, 200, send(`{"metadata":{"user":"`+id+`"},"ttl_seconds":60,"policy":"manual"}`).status)
 			require.Equal(g.t, 200, send(`{"ttl_seconds":1}`).status)
 			info := g.ok("GET", "/v1/contexts/"+id, nil).fields
 			require.Equal(g.t, "60 manual", fmt.Sprint(info.Number("ttl_seconds"), " ", info.Object("policy").Text("strategy")))

@@ -150,7 +150,7 @@ class Agents(unittest.IsolatedAsyncioTestCase):
 
     async def test_settings(self):
         """`context` applies to a new conversation. Settings that the application chose stay."""
-        settings = {"metadata": {"user": "u7"}, "policy": {"strategy": "manual"}}
+        settings = {"metadata": {"user": "u7"}, "policy": "manual"}
         first = FastpacaSession(uuid.uuid4(), self.client, budget_tokens=900, context=settings)
         await first.add_items(ITEMS[:1])
         second = FastpacaSession(first.session_id, self.client, budget_tokens=5000, context={})

@@ -177,7 +177,8 @@ export interface components {
             token_budget?: number;
             /** @description Default 0.7. */
             trigger_ratio?: number;
-            policy?: components["schemas"]["Policy"];
+            /** @description A policy, or the name of a strategy: "budget" is short for {"strategy":"budget"}. Responses have the object. */
+            policy?: components["schemas"]["Policy"] | ("budget" | "summarize" | "last_n" | "skip_parts" | "manual");
             /** @description Token counter for this context: a value of FASTPACA_TOKEN_ESTIMATOR. Empty: the server's. */
             token_estimator?: string;
             /**

@@ -38,7 +38,8 @@ export interface ContextConfig {
   budget?: number;
   /** The share of the budget above which the policy acts. */
   trigger?: number;
-  policy?: Partial<ContextPolicy> & Pick<ContextPolicy, 'strategy'>;
+  /** `'budget'` is short for `{ strategy: 'budget' }`. */
+  policy?: (Partial<ContextPolicy> & Pick<ContextPolicy, 'strategy'>) | ContextPolicy['strategy'];
   /** Your own members, by which lists and feeds find the context. */
   metadata?: Record<string, any>;
   /** Fields to merge into the metadata; null removes one. The other fields stay. */

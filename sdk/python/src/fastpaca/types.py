@@ -45,6 +45,8 @@ Format = Literal[
 Order = Literal["updated_at", "-updated_at", "created_at", "-created_at", "id", "-id"]
 #: What a token allows. "view" and "send" are for browsers, the others for trusted code.
 Scope = Literal["view", "send", "read", "append", "draft", "generate"]
+#: The strategy of a policy.
+Strategy = Literal["budget", "summarize", "last_n", "skip_parts", "manual"]
 
 
 class PolicyConfig(TypedDict, total=False):
@@ -59,7 +61,7 @@ class PolicyConfig(TypedDict, total=False):
 
 
 class Policy(TypedDict, total=False):
-    strategy: Literal["budget", "summarize", "last_n", "skip_parts", "manual"]
+    strategy: Strategy
     config: PolicyConfig | dict[str, Any]
 
 
@@ -68,7 +70,7 @@ class Settings(TypedDict, total=False):
 
     token_budget: int
     trigger_ratio: float
-    policy: Policy
+    policy: Policy | Strategy  # "budget" is short for {"strategy": "budget"}
     token_estimator: str
     ttl_seconds: int
     metadata: dict[str, Any]
