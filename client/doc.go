@@ -3,7 +3,8 @@
 //
 //	store := &client.Client{Addr: "http://localhost:4000"}
 //	chat := store.Conversation("chat-1")
-//	_, err := chat.GetOrCreate(ctx, &client.Settings{TokenBudget: 100_000})
+//	settings := &client.Settings{TokenBudget: 100_000, Policy: client.Policy{Strategy: "budget"}}
+//	_, err := chat.GetOrCreate(ctx, settings)
 //	question := client.User("Is the A-19 in stock?")
 //	_, window, err := chat.Turn(ctx, question, nil, &client.WindowOptions{Format: "openai"})
 //	// Send window.Messages to the model, and append its answer.
