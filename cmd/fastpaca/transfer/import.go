@@ -121,6 +121,7 @@ func (m *importer) report(w io.Writer) {
 			fmt.Fprintf(w, note.format, note.count)
 		}
 	}
+	m.policies.print(w)
 	if m.dryRun {
 		printColumns(w, m.read.Columns)
 	}

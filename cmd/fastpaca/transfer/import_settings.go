@@ -58,7 +58,7 @@ type settings struct {
 
 func (s *settings) define(fs *flag.FlagSet) {
 	fs.Var(&s.metadata, "metadata", "`field=value` to add to the metadata of each context, such as its owner; repeatable")
-	fs.Func("budget", "token budget of each context, in `TOKENS`; default: the file's, or the server's", func(text string) error {
+	fs.Func("budget", "token budget of each context, in `TOKENS`, usually with --policy budget; default: the file's, or the server's", func(text string) error {
 		n, err := strconv.ParseUint(text, 10, 31)
 		if err != nil || n == 0 {
 			return errors.New("write a positive number of tokens, such as 100000")

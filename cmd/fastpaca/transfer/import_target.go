@@ -55,6 +55,7 @@ type target struct {
 	incarnation string
 
 	there      *contextEntry     // as the store has it; nil: it did not
+	policy     json.RawMessage   // that it has after the import; nil: the server's default
 	settled    bool              // compared and configured: messages may be appended
 	overlap    json.RawMessage   // the newest message that both have
 	overlapSeq uint64            // its seq
@@ -72,6 +73,10 @@ func (t *target) run(ctx context.Context) error {
 	if err == nil && ctx.Err() == nil {
 		err = t.end(ctx)
 	}
+	onlyBudget := t.m.settings.budget != nil && t.m.settings.policy == nil
+	if err == nil && ctx.Err() == nil && onlyBudget {
+		t.m.policies.add(t.policy)
+	}
 	return err
 }
 
@@ -88,6 +93,7 @@ func (t *target) begin(ctx context.Context) error {
 		return err
 	}
 	t.there = there
+	t.policy = there.Policy
 	t.incarnation = there.Incarnation
 	return nil
 }
@@ -186,6 +192,9 @@ func (t *target) configure(ctx context.Context) error {
 			e.TTL = json.RawMessage(`0`)
 		}
 	}
+	if e.Policy != nil {
+		t.policy = e.Policy // a dry run gets no response that has it
+	}
 	var body []byte
 	for _, f := range [...]struct {
 		name  string
@@ -214,6 +223,7 @@ func (t *target) configure(ctx context.Context) error {
 			return err
 		}
 		t.incarnation = cmp.Or(t.incarnation, written.Incarnation)
+		t.policy = written.Policy
 		return nil
 	}
 	err := put(append(body[:len(body):len(body)], metadata...))
