@@ -118,6 +118,7 @@ export class Conversation extends HTMLElement {
     this.state = el('button', { class: 'state', onclick: () => (this.follower?.wanted ? this.follower.stop() : this.follower?.start()) });
     this.sentence = el('p', { class: 'sentence', role: 'status' });
     this.problem = el('p', { class: 'error', role: 'alert' });
+    this.sliding = el('p', { class: 'sliding' });
     this.map = el('div', { class: 'map' });
     this.legend = el('div', { class: 'legend' });
     this.budget.addEventListener('change', () => this.refreshSoon(80));
@@ -135,6 +136,7 @@ export class Conversation extends HTMLElement {
       controls(() => this.context, () => this.refresh()))),
     el('section', { class: 'panel', 'aria-label': 'What the model gets' },
       el('div', { class: 'spread' }, this.sentence, el('button', { onclick: () => showRequest(this.id_, this.budget.budget) }, 'See the request')),
+      this.sliding,
       // On a phone the messages need the room.
       this.problem, el('details', { class: 'what-if', open: !isNarrow() }, el('summary', {}, 'Try another budget'), this.budget)),
     this.map, el('div', { class: 'spread below' }, this.legend, jump(seq => this.go(seq))),
@@ -156,6 +158,9 @@ export class Conversation extends HTMLElement {
       window.overBudget && el('span', { class: 'chip incomplete' }, 'over its budget'));
     this.concealed = this.langGraph && !this.showsRecords ? gone(context) : [];
     put(this.sentence, window.sentence(this.rowsThrough(this.log.last)));
+    put(this.sliding, window.slides && [
+      `The window slides: the policy ${context.policy.strategy} keeps the newest ${count(context.policy.config.limit)} messages, `,
+      'so its start keeps moving, and requests miss the prompt cache. Set ', el('code', {}, '"policy":"budget"'), ', which cuts in steps.']);
     put(this.problem);
     this.budget.show();
     this.budget.draw(window);

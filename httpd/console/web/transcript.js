@@ -261,7 +261,8 @@ export class Transcript extends HTMLElement {
     document.title = `${titleOf(context)} · Fastpaca`;
     put(this.chips, titleOf(context) !== context.id && el('code', {}, foreign(context.id)),
       context.status !== 'active' && el('span', { class: 'chip edited' }, 'deleted'),
-      window?.wantsSummary && el('span', { class: 'chip budget' }, 'needs a summary'));
+      window?.wantsSummary && el('span', { class: 'chip budget' }, 'needs a summary'),
+      window?.slides && el('span', { class: 'chip budget', title: 'Requests miss the prompt cache. Choose the policy budget.' }, 'its window slides'));
     put(this.sentence, `${count(window?.used ?? context.used_tokens)} of ${count(context.token_budget)} tokens · `);
     put(this.settings, ['token_budget', 'trigger_ratio', 'policy', 'token_estimator', 'ttl_seconds', 'metadata', 'created_at', 'updated_at']
       .filter(name => name in context).flatMap(name => [el('dt', {}, name), el('dd', {}, el('code', {}, foreign(json(context[name]).replace(/\s*\n\s*/g, ' '))))]));

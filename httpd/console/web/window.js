@@ -94,6 +94,23 @@ export class Window {
   }
 
   /**
+   * Whether the policy last_n or skip_parts is above its trigger and at its limit. It then drops an
+   * old message for each new one.
+   */
+  get slides() {
+    const { policy, token_budget, trigger_ratio } = this.context;
+    const limit = policy.config?.limit;
+    if (!limit || this.used <= token_budget * trigger_ratio) return false;
+    const dropped = this.leftOut.find(range => range.reason === 'policy');
+    if (!dropped) return false;
+    // If the budget cuts more than the limit does, the start moves in steps.
+    if (this.reason(dropped.to_seq + 1) === 'budget') return false;
+    // Below its limit, skip_parts also drops the messages that have only skipped parts. At its
+    // limit, a window may be a few messages shorter, since a tool step is dropped whole.
+    return policy.strategy === 'last_n' || this.length >= 0.9 * limit;
+  }
+
+  /**
    * What a request with a prompt cache costs, as a share of its full price. Cached input costs
    * about a tenth.
    */
