@@ -13,7 +13,7 @@ import (
 // budget forgets it in all of its contexts, so further lines would say nothing new.
 const maxCutWarnings = 100
 
-// cutWarnings remembers the contexts whose cut to the default budget has been logged.
+// cutWarnings remembers the contexts about which one warning has been logged.
 type cutWarnings struct {
 	mu     sync.RWMutex
 	hashes map[uint64]struct{} // not ids, which a purge would have to remove
@@ -57,14 +57,23 @@ func (s *Server) warnOfDefaultBudget(w *work, r *window.Request) {
 	if s.cfg.Defaults != nil && s.cfg.Defaults.TokenBudget != state.DefaultTokenBudget {
 		return
 	}
-	cutByRead := w.window.Truncated() > 0
-	// The start of the window also moves past removed messages, and past those of a summary.
-	firstLive := w.view.Ext.Edits.Up(1)
-	cutByPolicy := w.view.LiveFrom > firstLive && w.view.Ext.CompactionCount == 0
-	if !cutByRead && !cutByPolicy || !s.cutWarnings.add(w.id) {
+	if !w.window.IsCut() || !s.cutWarnings.add(w.id) {
 		return
 	}
 	s.log.Line(ops.LevelWarn, "default_budget_cut").Bytes("context_id", w.id).Uint("token_budget", state.DefaultTokenBudget).
 		Send(`the model does not get all messages of a context that has the default budget; PUT the context with ` +
 			`{"token_budget":100000,"policy":{"strategy":"budget"}}, or set FASTPACA_DEFAULT_TOKEN_BUDGET and FASTPACA_DEFAULT_POLICY for new ones`)
+}
+
+// warnOfSlidingWindow logs the first window of a context whose start moves with each message. The
+// default policy does that in long chats, and the provider then charges the full price for every
+// request.
+func (s *Server) warnOfSlidingWindow(w *work) {
+	if !w.window.Slides() || !s.slideWarnings.add(w.id) {
+		return
+	}
+	policy := &w.view.Ext.Config.Policy
+	s.log.Line(ops.LevelWarn, "window_slides").Bytes("context_id", w.id).Str("policy", policy.Name()).Uint("limit", uint64(policy.Limit)).
+		Send(`the policy drops the oldest message with each new one, so the provider's prompt cache never holds; ` +
+			`PUT the context with {"policy":"budget"}, or set FASTPACA_DEFAULT_POLICY=budget for new ones`)
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestCutToTheDefaultBudgetIsLoggedOnce(t *testing.T) {
+func TestCostlyDefaultsAreLoggedOnce(t *testing.T) {
 	var sink logtest.Buffer
 	log := ops.NewLogger(&sink, ops.LevelWarn)
 	g := newRig(t, func(c *Config) { c.Logger = log })
@@ -28,6 +28,9 @@ func TestCutToTheDefaultBudgetIsLoggedOnce(t *testing.T) {
 		{id: "cut-to-200", messages: messages(250, 30)},
 		{id: "edited-and-cut", settings: `{"policy":{"strategy":"budget"}}`, messages: messages(3, 10),
 			then: "/rewrite", thenBody: `{"from_seq":1,` + messages(9, 1000)[1:]},
+		{id: "slides", settings: `{"token_budget":100000}`, messages: messages(250, 400)},
+		{id: "cut-before-the-limit", settings: `{"token_budget":9000}`, messages: messages(250, 400)},
+		{id: "empty-reply", messages: `{"messages":[` + say("user", "Q") + `,` + say("assistant", "") + `,` + say("user", "Hello?") + `]}`},
 		{id: "fits", messages: messages(3, 2000)},
 		{id: "chosen", settings: `{"token_budget":9000}`, messages: messages(3, 5000)},
 		{id: "chosen-by-read", messages: messages(3, 2000), query: "?budget_tokens=3000"},
@@ -45,13 +48,16 @@ func TestCutToTheDefaultBudgetIsLoggedOnce(t *testing.T) {
 		}
 	}
 	log.Close()
-	var ids []any
+	remedies := map[any]string{"default_budget_cut": "FASTPACA_DEFAULT_TOKEN_BUDGET", "window_slides": `{"policy":"budget"}`}
+	ids := map[any][]any{}
 	for _, line := range sink.Lines(t) {
-		require.Equal(t, "default_budget_cut", line["type"])
-		require.Contains(t, line["msg"], "FASTPACA_DEFAULT_TOKEN_BUDGET")
-		ids = append(ids, line["context_id"])
+		require.Contains(t, line["msg"], remedies[line["type"]])
+		ids[line["type"]] = append(ids[line["type"]], line["context_id"])
 	}
-	require.Equal(t, []any{"cut", "cut-by-policy", "cut-to-200", "edited-and-cut"}, ids)
+	require.Equal(t, map[any][]any{
+		"default_budget_cut": {"cut", "cut-by-policy", "cut-to-200", "edited-and-cut"},
+		"window_slides":      {"cut-to-200", "slides"},
+	}, ids)
 }
 
 func TestCutWarningsAreBounded(t *testing.T) {

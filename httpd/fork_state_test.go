@@ -63,7 +63,8 @@ func TestForkBeforeASummary(t *testing.T) {
 		}
 		say("1", "2")
 		g.ok(200, "POST", "/v1/contexts/c/compact", `{"replacement":[]}`)
-		say("3", "4")
+		say("3")
+		g.ok(201, "POST", "/v1/contexts/c/messages", `{"message":`+msg("4", "assistant", "4")+`}`)
 		g.ok(200, "POST", "/v1/contexts/c/summaries", `{"through_seq":4,"messages":[`+msg("s", "user", "So far.")+`]}`)
 		say("5", "6")
 		for through, want := range map[string]string{"1": "[1]", "2": "[]", "3": "[3]", "4": "[So far.]", "5": "[So far. 5]", "6": "[So far. 5 6]"} {

@@ -301,9 +301,9 @@ func TestForkTakesTheSummary(t *testing.T) {
 	c.do("DELETE", c.base+"/messages/1", "").want(t, 200)
 	c.do("POST", c.base+"/summaries", `{"through_seq":3,"messages":[`+msg("s", "user", "So far.")+`]}`).want(t, 200)
 	window := func(id string) []string { return texts(t, c.ok(200, "GET", "/v1/contexts/"+id+"/context", "")) }
-	require.Equal(t, []string{"So far.", "4"}, window("chat"))
+	require.Equal(t, []string{"So far.", "3", "4"}, window("chat"))
 	c.fork("chat", `{"id":"all"}`)
-	require.Equal(t, []string{"So far.", "4"}, window("all"))
+	require.Equal(t, []string{"So far.", "3", "4"}, window("all"))
 	require.Contains(t, c.ok(200, "GET", "/v1/contexts/all/context", ""), `{"type":"summary","from_seq":1,"to_seq":2}`)
 	c.fork("chat", `{"id":"before","through":"2"}`)
 	require.Equal(t, []string{"2"}, window("before"))
@@ -398,12 +398,12 @@ func TestForkHasTheWindowOfItsSource(t *testing.T) {
 		through string
 		want    []string
 	}{
-		"hidden-summary":  {[][2]string{say("1", "1"), say("2", "2"), summary(2), say("3", strings.Repeat("x", 2000))}, "", []string{"So far.", strings.Repeat("x", 2000)}},
+		"hidden-summary":  {[][2]string{say("1", "1"), say("2", "2"), summary(2), say("3", strings.Repeat("x", 2000))}, "", []string{"So far.", "2", strings.Repeat("x", 2000)}},
 		"cleared":         {[][2]string{say("1", "1"), say("2", "2"), clear}, "", nil},
 		"cleared-then-on": {[][2]string{say("1", "1"), clear, say("2", "2"), say("3", "3")}, "", []string{"2", "3"}},
 		"cleared-twice":   {[][2]string{say("1", "1"), clear, say("2", "2"), clear, say("3", "3")}, "", []string{"3"}},
 		"before-clearing": {[][2]string{say("1", "1"), say("2", "2"), clear, say("3", "3")}, "1", []string{"1"}},
-		"then-summary":    {[][2]string{say("1", "1"), clear, say("2", "2"), say("3", "3"), summary(3), say("4", "4")}, "", []string{"So far.", "4"}},
+		"then-summary":    {[][2]string{say("1", "1"), clear, say("2", "2"), say("3", "3"), summary(3), say("4", "4")}, "", []string{"So far.", "3", "4"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			g := newRig(t)

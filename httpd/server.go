@@ -234,10 +234,10 @@ type Server struct {
 	streams *stream.Set
 	drafts  *drafts
 
-	leadersNews leadersNews
-	metrics     *Metrics   // newMetrics(s)
-	log         requestLog // nil-safe
-	cutWarnings cutWarnings
+	leadersNews                leadersNews
+	metrics                    *Metrics   // newMetrics(s)
+	log                        requestLog // nil-safe
+	cutWarnings, slideWarnings cutWarnings
 
 	work     sync.Pool // *work
 	frames   sync.Pool // *frames, of requests that are forwarded

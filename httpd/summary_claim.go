@@ -62,7 +62,8 @@ func (s *Server) planClaim(ctx *fasthttp.RequestCtx, w *work, r *shard.Request, 
 	if limit == 0 && !config.Policy.Summarize {
 		return true
 	}
-	through, err := w.window.PlanClaim(s.ViewForClaim(&w.view), s.history(ctx, w), cmp.Or(limit, config.TokenBudget))
+	turnRoom := s.turns.Budgets.Of(w.view.ID())
+	through, err := w.window.PlanClaim(&w.view, s.history(ctx, w), cmp.Or(limit, config.TokenBudget), turnRoom)
 	r.Cmd = state.EncodePlannedClaim(r.Cmd[:0], w.id, ttlMs, through, w.view.Version)
 	return err == nil
 }

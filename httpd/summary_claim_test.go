@@ -68,10 +68,10 @@ func TestClaimUnderThePolicySummarize(t *testing.T) {
 	k.add(100, say("assistant", "Text"))
 	k.talk(4)
 	c := k.claim("")
-	require.Equal(t, []int{2, 3, 4, 5, 6, 7}, claimedSeqs(c), "the system prompt and the recent exchange stay")
+	require.Equal(t, []int{2, 3, 4, 5}, claimedSeqs(c), "the system prompt and the two newest exchanges stay")
 	before := k.set(`{}`)
 	k.storeSummary(c, "so far", `"fastpaca_generated":true`, 200)
-	require.Equal(t, []int{1, 0, 8, 9}, k.seqs(""))
+	require.Equal(t, []int{1, 0, 6, 7, 8, 9}, k.seqs(""))
 	_, updated, _ := strings.Cut(before, `"updated_at"`)
 	require.Contains(t, k.do("GET", k.base, "").body, `"updated_at"`+updated[:27])
 }

@@ -19,7 +19,7 @@ func (t *turnStart) noteBudget(r *window.Request) {
 		return
 	}
 	room := w.window.TurnCeiling(r, r.Turn.Recall)
-	if room < config.TokenBudget && (t.out.Truncated > 0 || config.AboveTrigger(w.window.Used(), room)) {
+	if room < config.TokenBudget && (w.window.IsCut() || config.AboveTrigger(w.window.Used(), room)) {
 		t.s.turns.Budgets.Note(string(w.id), room, time.Now())
 	} else {
 		t.s.turns.Budgets.Forget(string(w.id))
@@ -34,22 +34,16 @@ func (s *Server) TurnsDue(most int) (due []state.Due) {
 	return due
 }
 
-// TurnBudget returns the room of a context in TurnsDue, and 0 for any other.
-func (s *Server) TurnBudget(id string) uint64 { return s.turns.Budgets.Of(id) }
-
 // ForgetTurnBudget takes a context out of TurnsDue until its next turn.
 func (s *Server) ForgetTurnBudget(id string) { s.turns.Budgets.Forget(id) }
 
-// ViewForClaim returns the view from which a claim is planned: v, with the room of the context's
-// turns as its budget if that is in TurnsDue.
-func (s *Server) ViewForClaim(v *state.View) *state.View {
-	room := s.TurnBudget(v.ID())
-	if room == 0 || room >= v.Ext.Config.TokenBudget {
-		return v
+// SummaryTrigger returns window.SummaryTrigger of a context, or 0 if this node does not have it.
+func (s *Server) SummaryTrigger(id string) uint64 {
+	context, code := s.store.Replica([]byte(id))
+	if code != state.CodeOK {
+		return 0
 	}
-	view, ext, config := *v, *v.Ext, *v.Ext.Config
-	config.TokenBudget = room
-	ext.Config = &config
-	view.Ext = &ext
-	return &view
+	var v state.View
+	context.View(&v)
+	return window.SummaryTrigger(&v, s.turns.Budgets.Of(id))
 }

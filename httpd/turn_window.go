@@ -116,9 +116,7 @@ func (t *turnStart) respondStored(r *window.Request, input [][]byte) (ok bool) {
 	}
 	// The provider may need what the window has left out as incomplete.
 	t.out.Adds = t.out.Adds || t.selfContained && t.out.Truncated > 0
-	e := w.view.Ext
-	cutByPolicy := e.Config.Policy.Strategy != state.Budget && e.Trimmed(w.view.LiveFrom) && t.out.Truncated > 0
-	if t.Whole && (cutByPolicy || w.window.Truncated() > 0) {
+	if t.Whole && w.window.IsCut() && t.out.Truncated > 0 {
 		writeError(ctx, errTurnTooLong, `the policy or budget of the context leaves out messages, and "truncation" is "disabled"; `+
 			`send "truncation":"auto", or give the context the policy "budget"`)
 		return false

@@ -115,6 +115,7 @@ func (s *Server) buildWindow(ctx *fasthttp.RequestCtx, w *work, r *window.Reques
 	switch err := w.window.Build(&w.view, s.history(ctx, w), r).(type) {
 	case nil:
 		s.warnOfDefaultBudget(w, r)
+		s.warnOfSlidingWindow(w)
 		return true
 	case *window.BudgetError:
 		dst := beginError(ctx, errBudgetTooSmall, err.Error())

@@ -292,7 +292,11 @@ func TestFinishedResultsStay(t *testing.T) {
 			k := newKeeper(t, `{"token_budget":500,"policy":{"strategy":`+policy+`}}`)
 			k.talk(11)
 			k.add(100, chatCalls("a"), stop, chatResult("a", "7"))
-			require.Equal(t, []int{11, 12, 14, 13}, k.seqs(""))
+			want := []int{10, 11, 12, 14, 13}
+			if strings.Contains(policy, "limit") {
+				want = want[1:] // the limit wins over the previous reply
+			}
+			require.Equal(t, want, k.seqs(""))
 		})
 	}
 	t.Run("a summary covers the call", func(t *testing.T) {
@@ -300,7 +304,7 @@ func TestFinishedResultsStay(t *testing.T) {
 		k.add(10, ask, chatCalls("a"))
 		k.post("/summaries", `{"through_seq":2,"messages":[`+say("user", "Summary")+`]}`, 200)
 		k.add(10, stop, chatResult("a", "7"))
-		require.Equal(t, []int{0, 2, 4, 3}, k.seqs(""))
+		require.Equal(t, []int{0, 1, 2, 4, 3}, k.seqs(""))
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"net"
+	"slices"
 	"strings"
 	"testing"
 
@@ -161,7 +162,8 @@ func TestWindowsOverHTTP(t *testing.T) {
 				}
 				require.Equal(t, 200, status)
 				require.LessOrEqual(t, w.Used, budget)
-				require.Equal(t, len(all.Messages)+all.Truncated, len(w.Messages)+w.Truncated)
+				uncovered := slices.DeleteFunc(convtest.Seqs(w.texts()), func(seq int) bool { return seq > 0 && seq <= summarized })
+				require.Equal(t, len(c.log)-summarized+min(summarized, 1), len(uncovered)+w.Truncated)
 				cut += min(w.Truncated, 1)
 			}
 			c.conn.Close()

@@ -21,11 +21,11 @@ import (
 // firstRelease is a server that knows only the first rules for windows.
 var firstRelease = released.Releases[0].Commit
 
-// The window of a loops context: its five newest messages by the first rules, and whole exchanges
-// by those of today, which leave out the answer whose question is gone.
+// The window of a loops context: its four newest messages by the first rules. By those of today,
+// the tool step makes room for the exchange that "Bergen" refers to.
 var (
-	windowBefore = []uint64{2, 3, 4, 5, 6}
-	windowAfter  = []uint64{3, 4, 5, 6}
+	windowBefore = []uint64{3, 4, 5, 6}
+	windowAfter  = []uint64{1, 2, 3, 6}
 )
 
 // TestClusterUpgrade replaces three nodes of the first release one after the other, under load. The
@@ -110,7 +110,7 @@ func (c *cluster) until(what string, f func() bool) {
 // contexts is how many loops writes under one name: enough that each node leads shards of some.
 const contexts = 12
 
-// loops writes conversations of six messages with 10 tokens each, and a budget of 50. Tool messages
+// loops writes conversations of six messages with 10 tokens each, and a budget of 45. Tool messages
 // are the reason why the rules were changed.
 func (c *cluster) loops(name string) {
 	c.t.Helper()
@@ -126,7 +126,7 @@ func (c *cluster) loops(name string) {
 		path := fmt.Sprintf("/v1/contexts/%s-%d", name, i)
 		n := c.nodes[i%len(c.nodes)]
 		c.until("a context is created", func() bool {
-			code, err := n.call("PUT", path, map[string]any{"token_budget": 50}, nil)
+			code, err := n.call("PUT", path, map[string]any{"token_budget": 45}, nil)
 			return err == nil && code == http.StatusCreated
 		})
 		c.until("its messages are appended", func() bool {

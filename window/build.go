@@ -12,13 +12,13 @@ import (
 // Request describes a window. The zero value asks for the stored messages that fit the budget of
 // the context. At most one of Whole, Recall, Turn and Claim is set.
 type Request struct {
-	// Budget is a hard limit. 0 stands for the budget of the context, which the newest user message
-	// and the newest step may exceed.
+	// Budget is a hard limit. 0 stands for the budget of the context, which the messages that
+	// always stay may exceed.
 	Budget uint64
 	// Whole asks for all that the policy leaves, whatever the budget.
 	Whole bool
 	// Recall is the part of the budget that is left free for Quote. It must be less than the
-	// budget. The newest user message and the newest step may take it.
+	// budget. The messages that always stay may take it.
 	Recall uint64
 	// Turn is what a gateway turn sends beside the window.
 	Turn Turn
@@ -42,7 +42,7 @@ type BudgetError struct {
 }
 
 func (e *BudgetError) Error() string {
-	return fmt.Sprintf("the latest user message and tool step have %d tokens and do not fit into budget_tokens=%d; "+
+	return fmt.Sprintf("the system messages, the latest user message and the latest tool step have %d tokens and do not fit into budget_tokens=%d; "+
 		"request at least that many", e.Needed, e.Budget)
 }
 
@@ -144,8 +144,17 @@ func (w *Window) Version() uint64 { return w.selected.Version }
 // Used returns the tokens of the selected messages and of the quotation.
 func (w *Window) Used() uint64 { return w.selected.Used }
 
-// Truncated returns the number of messages that were left out to make the window fit.
-func (w *Window) Truncated() int { return w.selected.Truncated }
+// LeftOut returns the number of live messages that are not selected and that no summary covers,
+// whatever the reason.
+func (w *Window) LeftOut() int { return w.selected.leftOut() }
+
+// IsCut reports whether the budget or the policy has left messages out. Others, such as an empty
+// reply, are left out because no provider accepts them.
+func (w *Window) IsCut() bool { return w.selected.isCut() }
+
+// Slides reports whether the limit of last_n or skip_parts moves the start of the window with each
+// message, so that no prompt cache holds.
+func (w *Window) Slides() bool { return w.selected.slides }
 
 // Reset lets go of the view and its pages.
 func (w *Window) Reset() {

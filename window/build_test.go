@@ -118,6 +118,18 @@ func TestInstructionsReplaceTheStoredOnes(t *testing.T) {
 	}
 }
 
+func TestReplacedInstructionsTakeNoRoom(t *testing.T) {
+	k := newTalk(t, settings(1000, budgetPolicy(state.Retention{})))
+	k.append(900, `{"role":"system","content":"old",`+InstructionsMark+`}`)
+	k.append(500, `{"role":"user","content":"paste"}`)
+	k.append(10, `{"role":"assistant","content":"reply"}`, `{"role":"user","content":"question"}`)
+	turn := Turn{Instructions: [][]byte{state.StoredLike(nil, fields("system", "new"), 10)}, Tokens: 10}
+	w := new(Window)
+	require.NoError(t, w.Build(k.view(), k.history(new(int)), &Request{Budget: 600, Turn: turn}))
+	require.Equal(t, []string{"new", "paste", "reply", "question"}, texts(t, w))
+	require.EqualValues(t, 530, w.Used())
+}
+
 func TestQuotationStandsAtItsIndexAndStaysOutOfTheCache(t *testing.T) {
 	c := newChat(t)
 	c.add("user", "a", 1)

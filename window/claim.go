@@ -1,6 +1,7 @@
 package window
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/fastpaca/context-store/ring"
@@ -24,6 +25,9 @@ const (
 type claimLoader struct {
 	v    *state.View
 	live *liveView
+	// shortens is set under the policy "summarize". A summary stands for what the model has read,
+	// so tool results are as short as in the window.
+	shortens bool
 
 	next   uint64 // place of the next message
 	msgs   []ring.HeadMsg
@@ -39,12 +43,22 @@ func (d *derived) newClaimLoader() *claimLoader {
 	d.live.begin(v, d.history, &d.s)
 	d.s.Use(optionsOf(v))
 	tokens, end := selector.Lead(&v.Tail, v.Stored(), &d.s)
-	return &claimLoader{v: v, live: &d.live, next: max(v.Ext.Origin(), v.Ext.Edits.Up(end+1)), leadTokens: tokens}
+	return &claimLoader{
+		v:          v,
+		live:       &d.live,
+		shortens:   v.Ext.Config.Policy.Summarize && v.Rules() >= state.RulesTally,
+		next:       max(v.Ext.Origin(), v.Ext.Edits.Up(end+1)),
+		leadTokens: tokens,
+	}
 }
 
 // at returns the message at a place of the live view.
 func (l *claimLoader) at(place uint64) (ring.HeadMsg, error) {
-	return l.live.message(l.v.Ext.Edits.Shown(place))
+	msg, err := l.live.message(l.v.Ext.Edits.Shown(place))
+	if err == nil && l.shortens {
+		msg = l.live.s.Shortened(msg)
+	}
+	return msg, err
 }
 
 // loadNext adds the next message to l.msgs.
@@ -86,21 +100,69 @@ func (l *claimLoader) recent(tokens uint64) (place uint64, err error) {
 	return place, nil
 }
 
+// countBefore returns the number of loaded messages before a place.
+func (l *claimLoader) countBefore(place uint64) int {
+	n := len(l.msgs)
+	for n > 0 && l.place(n-1) >= place {
+		n--
+	}
+	return n
+}
+
+// SummaryTrigger returns the size, by our count, above which the policy "summarize" summarizes a
+// window: trigger_ratio of the room that the provider's overhead leaves. turnRoom is the budget of
+// the context's gateway turns, or 0.
+func SummaryTrigger(v *state.View, turnRoom uint64) uint64 {
+	return v.Ext.Config.Trigger(v.Ext.Usage.Ours(summaryCeiling(v, turnRoom)))
+}
+
+func summaryCeiling(v *state.View, turnRoom uint64) uint64 {
+	budget := v.Ext.Config.TokenBudget
+	return min(cmp.Or(turnRoom, budget), budget)
+}
+
+// spared builds the window, and returns the first place that a summary has to leave. It is 0 if the
+// window needs no summary. The tally cannot tell that: it counts tool results at their full size,
+// and messages that a provider's compaction has replaced.
+func (w *Window) spared(turnRoom uint64) (place uint64, err error) {
+	s, v := &w.selected, w.selected.view
+	s.ignoreThinking, s.rendered = true, true
+	if err := s.upTo(summaryCeiling(v, turnRoom)); err != nil {
+		return 0, err
+	}
+	trigger := SummaryTrigger(v, turnRoom)
+	if trigger == 0 {
+		return 0, nil // the overhead leaves no room for a summary
+	}
+	if !s.cut && s.s.Used <= trigger {
+		return 0, nil
+	}
+	return s.s.Spared(), nil
+}
+
 // PlanClaim returns the place through which a claim should reach so that its messages, with the
 // current summary, have at most limit tokens. It is 0 if there is too little to summarize. A claim
-// ends before an exchange or a step, and so exceeds the limit where one step is too large. w is
-// working memory. The error is ErrHistory.
-func (w *Window) PlanClaim(v *state.View, history state.History, limit uint64) (through uint64, err error) {
+// ends before an exchange or a step, and so exceeds the limit where one step is too large. turnRoom
+// is that of SummaryTrigger. w is working memory. The error is ErrHistory.
+func (w *Window) PlanClaim(v *state.View, history state.History, limit, turnRoom uint64) (through uint64, err error) {
 	w.Reset()
 	w.selected.begin(v, history)
+	e, keep, spared := v.Ext, uint64(0), uint64(state.Whole)
+	if e.Config.Policy.Summarize && !w.selected.isOlder {
+		spared, err = w.spared(turnRoom)
+		if spared == 0 {
+			return 0, err
+		}
+	}
 	l := w.selected.newClaimLoader()
-	e, keep := v.Ext, uint64(0)
 	split := claimSplit{room: limit - min(limit, ring.TokensOf(e.Head.SummaryMsgs())), least: 1}
 	if e.Config.Policy.Summarize {
-		// A long system prompt leaves less of the trigger for the conversation.
-		trigger := v.RestoreTokens()
-		space := max(trigger-min(trigger, l.leadTokens), trigger/leastShare)
-		keep, split.least = space/recentShare, max(min(space, limit)/leastShare, 1)
+		// A long system prompt or many tools leave less room for the conversation. Claims do not
+		// shrink with it for ever, or each turn would cost a call.
+		trigger := SummaryTrigger(v, turnRoom)
+		space := trigger - min(trigger, l.leadTokens)
+		worthwhile := max(space, e.Config.Trigger(summaryCeiling(v, turnRoom))/leastShare)
+		keep, split.least = space/recentShare, max(min(worthwhile, limit)/leastShare, 1)
 	}
 	recent, err := l.recent(keep)
 	if err != nil {
@@ -115,17 +177,15 @@ func (w *Window) PlanClaim(v *state.View, history state.History, limit uint64) (
 				return 0, err
 			}
 		}
-		split.old = len(l.msgs)
-		for split.old > 0 && l.place(split.old-1) >= recent {
-			split.old--
-		}
+		split.old = l.countBefore(min(recent, spared))
+		split.most = l.countBefore(spared)
 		if split.old < len(l.msgs) && ring.TokensOf(l.msgs[:split.old]) < split.least {
 			return 0, nil
 		}
 		switch n := split.count(l.msgs, w.selected.s.Boundaries(l.msgs), l.full()); {
 		case n > 0:
 			return l.place(n - 1), nil
-		case l.atEnd():
+		case l.atEnd(), split.most < len(l.msgs):
 			return 0, nil
 		}
 	}
@@ -135,14 +195,15 @@ func (w *Window) PlanClaim(v *state.View, history state.History, limit uint64) (
 type claimSplit struct {
 	room, least uint64 // the most and the fewest tokens that are wanted
 	old         int    // the number of messages before the recent ones
+	most        int    // the number of messages before those that have to stay
 }
 
 // count returns how many of msgs to claim, 0 if more must be loaded. If full is set, no more can
-// be, and it returns at least 1.
+// be, and it returns at least 1 unless all have to stay.
 func (s claimSplit) count(msgs []ring.HeadMsg, boundaries []selector.Boundary, full bool) int {
 	var best, exchange int
 	var tokens, bestTokens, exchangeTokens uint64
-	for n := 1; n < len(msgs); n++ {
+	for n := 1; n < len(msgs) && n <= s.most; n++ {
 		if tokens += uint64(msgs[n-1].Tokens); boundaries[n] == selector.NoBoundary {
 			continue
 		}
@@ -159,7 +220,7 @@ func (s claimSplit) count(msgs []ring.HeadMsg, boundaries []selector.Boundary, f
 	case bestTokens >= s.least, full && best > 0:
 		return best
 	case full:
-		return len(msgs) - 1
+		return min(len(msgs)-1, s.most)
 	}
 	return 0
 }

@@ -23,12 +23,16 @@ type derived struct {
 	s     selector.Selection
 	skips skipper
 	stale state.Stale
+
+	cut    bool // the ceiling or the policy "budget" has left messages out
+	slides bool // the limit of the policy moves the start of the window with the next message
 }
 
 // reset lets go of the view and its pages.
 func (d *derived) reset() {
 	d.view, d.history, d.count, d.memo = nil, nil, nil, nil
 	d.from = candidates{}
+	d.cut, d.slides = false, false
 	d.live.reset()
 	d.s.Use(selector.Options{})
 	d.s.Reset()
@@ -50,15 +54,6 @@ func (d *derived) selectUpTo(ceiling uint64) (state.WindowFacts, error) {
 	if err := d.findUnder(ceiling); err != nil {
 		return state.WindowFacts{}, err
 	}
-	// Under the policy "budget" the selection has to make the policy's cut too.
-	byPolicy := d.from.open && c.Policy.Strategy == state.Budget
-	var policy selector.Chosen
-	if byPolicy && ceiling != c.TokenBudget {
-		s.Use(d.from.options)
-		s.IgnoreThinking(true)
-		selector.Choose(&v.Tail, d.from.Window, e.Room(c.TokenBudget), s)
-		policy = s.Chosen
-	}
 	from := d.from.Window
 	if ceiling == state.Whole {
 		from = d.leftByPolicy(s)
@@ -66,15 +61,14 @@ func (d *derived) selectUpTo(ceiling uint64) (state.WindowFacts, error) {
 	s.Use(d.from.options)
 	s.IgnoreThinking(d.ignoreThinking)
 	selector.Select(&v.Tail, from, room, s)
-	if ceiling == c.TokenBudget {
-		policy = s.Chosen
-	}
+	d.cut = s.Cut || from != d.from.Window
 	d.stale = v.StaleAt(ceiling, from.Used)
 	if !d.ignoreThinking && d.swappedSummary(room) {
 		d.stale = state.Stale{}
 	}
 
-	facts := state.WindowFacts{Version: v.Version, Used: e.Usage.Theirs(s.Used), Messages: s.Messages, Truncated: s.Truncated}
+	facts := state.WindowFacts{Version: v.Version, Used: e.Usage.Theirs(s.Used), Messages: s.Messages}
+	facts.Truncated = d.countAll() + s.Covered - s.Messages
 	needed := e.Usage.Theirs(s.Needed)
 	switch {
 	case facts.Used > ceiling: // also where the overhead alone is more than the ceiling
@@ -82,18 +76,11 @@ func (d *derived) selectUpTo(ceiling uint64) (state.WindowFacts, error) {
 	case needed > ceiling: // and not only above Cuts.Room, which is a little less
 		facts.Needed = needed
 	}
-	tokens := from.Used - s.Recounted
-	if c.Policy.Results == 0 && c.Policy.MaxResult > 0 && s.Truncated == 0 {
+	tokens := d.from.Used - s.Recounted
+	if c.Policy.Results == 0 && c.Policy.MaxResult > 0 && !d.cut {
 		tokens = s.Used
 	}
 	tokens = e.Usage.Theirs(tokens)
-	switch {
-	case byPolicy && policy.Cut:
-		facts.Truncated = max(policy.Messages-s.Messages, 0)
-		tokens = d.tokensAfterCut(policy, ceiling, tokens)
-	case d.from.open && !byPolicy:
-		facts.Truncated = max(d.countAll()-s.Messages, 0)
-	}
 	if ceiling == state.Whole {
 		facts.NeedsCompaction = c.AboveTrigger(tokens, c.TokenBudget)
 	} else {
@@ -147,35 +134,10 @@ func (d *derived) findUnder(ceiling uint64) error {
 	return nil
 }
 
-// tokensAfterCut returns the tokens by which needs_compaction is judged once the policy "budget"
-// has cut. all are those of the messages that were selected from.
-func (d *derived) tokensAfterCut(policy selector.Chosen, ceiling, all uint64) uint64 {
-	e := d.view.Ext
-	c := e.Config
-	if ceiling != c.TokenBudget && ceiling != state.Whole {
-		return all // another ceiling makes its own cut in the live view
-	}
-	tokens := e.Usage.Theirs(policy.Tokens)
-	// As in events, a window whose size the tally does not know counts as full.
-	if policy.StepsCut || c.Policy.Reduces() || d.view.Cuts().Refill != state.RefillNone {
-		return max(tokens, c.TokenBudget)
-	}
-	return tokens
-}
-
-// countAll returns the number of messages in the summary and after it.
+// countAll returns the number of messages in the summary, before it, and after it.
 func (d *derived) countAll() int {
-	v := d.view
-	e := v.Ext
-	if d.from.compacted > 0 {
-		n := e.Edits.Count(d.from.compacted, v.Last)
-		if h := d.from.Head; h != nil { // there is none without system messages
-			n += h.Lead
-		}
-		return n
-	}
-	n := e.Edits.Count(e.Origin(), v.Last)
-	if h := e.Head; h != nil && h.Summary > 0 {
+	n := d.view.Ext.Edits.Count(d.from.options.Origin, d.view.Last)
+	if h := d.from.Head; h != nil && h.Summary > 0 {
 		n += h.Lead + h.Summary
 	}
 	return n
@@ -195,6 +157,7 @@ func (d *derived) stable(tokens, room uint64) int {
 		slides = exceeds && room == state.Whole // otherwise the read's own ceiling cuts
 	case c.Policy.CountsMessages():
 		slides = exceeds && s.Messages >= c.Policy.MessageLimit()
+		d.slides = slides && d.from.options.Sliding && !d.cut
 	}
 	switch {
 	case next > s.Room, slides && s.Truncated == 0:

@@ -23,11 +23,14 @@
 // messages of the end; or usage reports came in another order, since small changes are ignored to
 // keep the prompt cache. Under last_n and skip_parts the window also depends on batching.
 //
+// A summary keeps a copy of the question that was being answered when it was stored. So one that
+// has arrived after the next question, or in a partial fork, may lack it.
+//
 // The tally, which is used outside window responses, counts tool results at their full size, and
-// not the messages that have returned until the next cut. After a cut among tool steps it lacks the
-// older questions and replies, so needs_compaction stays true until a summary covers all that was
-// cut: a worker starts early rather than late. It lacks a step that stays beside a summary, which
-// needs_compaction counts, and under skip_parts the parts appended under other settings.
+// not the messages that have returned until the next cut. After a cut it lacks the older questions
+// and replies, and what the contract has added. It lacks a step that stays beside a summary, and
+// under skip_parts the parts appended under other settings. So the tally only wakes the planner of
+// summaries, which builds the window.
 //
 // A compaction gets no copy of the changes of tools if it is empty or changes the tools itself.
 //

@@ -52,6 +52,9 @@ func (d *derived) findCandidates(room uint64) error {
 	d.from.options.Memo = d.memo
 	d.from.options.Rendered = d.rendered
 	d.from.options.Unstored = d.unstored
+	if p.CountsMessages() {
+		d.from.options.Limit = p.MessageLimit()
+	}
 	if d.keepsTools {
 		d.from.options.ToolRoom = v.Ext.Room(v.Ext.Config.TokenBudget)
 	}
@@ -155,7 +158,7 @@ func (d *derived) openByTokens(room uint64) error {
 	own := e.Room(e.Config.TokenBudget)
 	horizon, err := l.horizon(room, p.Reach(room))
 	if err == nil && p.Strategy == state.Budget && room != own {
-		// The response also says what the policy leaves, which is what its own budget does.
+		// An explanation says what the policy leaves, which is what its own budget does.
 		var other uint64
 		other, err = l.horizon(own, p.Reach(own))
 		horizon = min(horizon, other)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/fastpaca/context-store/internal/convtest"
@@ -75,6 +76,19 @@ func TestReplicasAgreeOnCompactions(t *testing.T) {
 		k.edit(state.Edit{Replaces: []uint64{first + 2}}, item)
 		compare("one in the place of a message that was cut")
 	}
+}
+
+// TestReplicasAgreeOnMessagesWithoutFacts has a user message of version 0 that holds a tool step.
+// It has facts only on a replica that loads it.
+func TestReplicasAgreeOnMessagesWithoutFacts(t *testing.T) {
+	k := newTalkAt(t, state.RulesFirst, settings(100, state.Policy{Strategy: state.LastN, Limit: 4}))
+	k.addExchanges(3)
+	k.append(100, `{"role":"user","parts":[{"type":"tool-f","toolCallId":"c","state":"output-available","input":{},"output":"Found."}]}`)
+	k.append(10, `{"role":"assistant","content":"`+strings.Repeat("x", 70_000)+`"}`)
+	k.addExchanges(3)
+	k.apply(state.EncodeRaiseRules(nil, state.NewestRules))
+	k.put(settings(1000, budgetPolicy(state.Retention{MaxResult: 20})))
+	require.Positive(t, k.requireSameWindows(k.from(k.view().LiveFrom), "", 0))
 }
 
 // addSteps appends tool steps to the exchange under way. The first has signed thinking.

@@ -65,6 +65,31 @@ func (s *selected) claim(forProvider bool) (err error) {
 	return err
 }
 
+// leftOut returns the number of messages that are not selected and that no summary covers. The
+// frozen selectors count only some of them.
+func (s *selected) leftOut() int {
+	if !s.isOlder {
+		return s.Truncated
+	}
+	v := s.view
+	all := v.Ext.Edits.Count(v.Ext.Origin(), v.Last)
+	if h := v.Ext.Head; h != nil && h.Summary > 0 {
+		all += h.Lead + h.Summary
+	}
+	return max(all-s.Messages, s.Truncated)
+}
+
+// isCut reports whether the budget or the policy has left messages out.
+func (s *selected) isCut() bool {
+	if !s.isOlder {
+		return s.cut || s.from.options.Trimmed
+	}
+	e := s.view.Ext
+	// Under the policy "budget", a larger ceiling brings back what the stored window lacks.
+	byPolicy := e.Config.Policy.Strategy != state.Budget && e.Trimmed(s.view.LiveFrom) && s.leftOut() > 0
+	return byPolicy || s.Truncated > 0
+}
+
 // each is selector.Selection.Each. The frozen selectors pass no seq.
 func (s *selected) each(f func(json []byte, seq uint64)) {
 	if s.isOlder {

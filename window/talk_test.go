@@ -274,7 +274,7 @@ func (k *talk) spare() *state.View {
 func (k *talk) from(first uint64) *state.View {
 	var v, again state.View
 	p := k.m.Lookup(talkID).Portable(&v)
-	restored, err := state.RestoreMachine(state.Of(talkID), &state.PortableShard{Rules: state.RulesTally})
+	restored, err := state.RestoreMachine(state.Of(talkID), &state.PortableShard{Rules: k.view().Rules()})
 	require.NoError(k.t, err)
 	require.NoError(k.t, restored.Restore(&p, v.AppendStored(nil, max(min(first, v.Last), 1), v.Last, math.MaxInt)))
 	restored.Lookup(talkID).View(&again)

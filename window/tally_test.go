@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"math"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"testing"
 
@@ -57,7 +58,7 @@ func tallyPolicies() []state.Policy {
 }
 
 // TestPlainChatsHaveTheEventsOfVersion3 compares cuts, used_tokens and needs_compaction, also after
-// edits and summaries.
+// edits and summaries. Version 3 stops asking for a summary when the policy "budget" has cut.
 func TestPlainChatsHaveTheEventsOfVersion3(t *testing.T) {
 	cuts := 0
 	for seed := range seeds(40) {
@@ -80,11 +81,24 @@ func TestPlainChatsHaveTheEventsOfVersion3(t *testing.T) {
 				}
 			})
 			now, before := p.events()
+			if v := p.now.view(); v.Ext.Config.Policy.Strategy == state.Budget && v.Ext.Trimmed(v.LiveFrom) {
+				require.True(t, lastContextEvent(t, now).Needs || !lastContextEvent(t, before).Needs, "seed %d, step %d", seed, i)
+				now, before = withoutNeeds(now), withoutNeeds(before)
+			}
 			require.Equal(t, before, now, "seed %d, step %d", seed, i)
 			cuts += len(now) - 4
 		}
 	}
 	require.Positive(t, cuts)
+}
+
+var needsField = regexp.MustCompile(`"needs_compaction":\w+`)
+
+func withoutNeeds(events []string) (rest []string) {
+	for _, event := range events {
+		rest = append(rest, needsField.ReplaceAllString(event, ""))
+	}
+	return rest
 }
 
 // TestAgentsAreCountedAboutAsInVersion3 runs a worker that summarizes when version 3 asks for it.

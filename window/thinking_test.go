@@ -62,28 +62,88 @@ func (c *claude) request(t *testing.T, w *Window, what string) string {
 	return signature
 }
 
+// agent writes the messages of Claude and its user. size returns the tokens of a message that
+// usually has up to so many.
+type agent struct {
+	*editor
+	claude
+	ceiling uint64
+	size    func(usual uint32) uint32
+	what    string
+}
+
+func newAgent(k *editor, ceiling uint64, what string) *agent {
+	return &agent{
+		editor:  k,
+		claude:  claude{prefix: map[string]uint64{}, previous: map[string]string{}},
+		ceiling: ceiling,
+		size:    func(usual uint32) uint32 { return 1 + k.rng.Uint32N(usual) },
+		what:    what,
+	}
+}
+
+func (a *agent) add(usual uint32, m string) {
+	a.live = append(a.live, shownMsg{a.append(a.size(usual), m).FirstSeq, m})
+}
+
+func (a *agent) reply(usual uint32, block string) {
+	v := a.view()
+	w := build(a.t, v, a.history(new(int)), a.ceiling)
+	signature := a.request(a.t, w, fmt.Sprintf("%s, seq %d, %+v, %+v", a.what, v.Last, v.Ext.Config, v.Ext.Cuts))
+	a.add(usual, `{"role":"assistant","content":[{"type":"thinking","thinking":"Hm.","signature":"`+signature+`"},`+block+`]}`)
+}
+
+// work does one task with up to so many steps. afterStep may be nil.
+func (a *agent) work(task, steps int, size uint32, afterStep func()) {
+	a.add(size, fmt.Sprintf(`{"role":"user","content":"Task %d"}`, task))
+	for step := range a.rng.IntN(steps+1) * a.rng.IntN(2) {
+		id := fmt.Sprintf("t%d_%d", task, step)
+		a.reply(size, `{"type":"tool_use","id":"`+id+`","name":"look","input":{}}`)
+		a.add(3*size, `{"role":"user","content":[{"type":"tool_result","tool_use_id":"`+id+`","content":"Found."}]}`)
+		if afterStep != nil {
+			afterStep()
+		}
+	}
+	a.reply(size, `{"type":"text","text":"Done."}`)
+}
+
 // runAgent has an agent work on tasks with up to so many steps. between is called before each task.
 func runAgent(k *editor, ceiling uint64, tasks, steps int, size uint32, what string, between func()) *claude {
-	c, rng := &claude{prefix: map[string]uint64{}, previous: map[string]string{}}, k.rng
-	add := func(tokens uint32, m string) {
-		k.live = append(k.live, shownMsg{k.append(1+rng.Uint32N(tokens), m).FirstSeq, m})
-	}
-	reply := func(block string) {
-		w := build(k.t, k.view(), k.history(new(int)), ceiling)
-		signature := c.request(k.t, w, fmt.Sprintf("%s, seq %d, %+v, %+v", what, k.view().Last, k.view().Ext.Config, k.view().Ext.Cuts))
-		add(size, `{"role":"assistant","content":[{"type":"thinking","thinking":"Hm.","signature":"`+signature+`"},`+block+`]}`)
-	}
+	a := newAgent(k, ceiling, what)
 	for task := range tasks {
 		between()
-		add(size, fmt.Sprintf(`{"role":"user","content":"Task %d"}`, task))
-		for step := range rng.IntN(steps+1) * rng.IntN(2) {
-			id := fmt.Sprintf("t%d_%d", task, step)
-			reply(`{"type":"tool_use","id":"` + id + `","name":"look","input":{}}`)
-			add(3*size, `{"role":"user","content":[{"type":"tool_result","tool_use_id":"`+id+`","content":"Found."}]}`)
-		}
-		reply(`{"type":"text","text":"Done."}`)
+		a.work(task, steps, size, nil)
 	}
-	return c
+	return &a.claude
+}
+
+// TestThinkingStaysValidAmongLargeMessages has messages for whose sake the contract widens a cut,
+// and summaries in the middle of a task.
+func TestThinkingStaysValidAmongLargeMessages(t *testing.T) {
+	sent := 0
+	for seed := range seeds(100) {
+		rng := rand.New(rand.NewPCG(seed, 37))
+		put := randomSettings(rng, state.Strategy(seed%4))
+		a := newAgent(&editor{rng: rng, talk: newTalk(t, put)}, 0, fmt.Sprint("seed ", seed))
+		a.size = func(usual uint32) uint32 {
+			if rng.IntN(10) == 0 {
+				usual = uint32(put.TokenBudget)
+			}
+			return 1 + rng.Uint32N(usual)
+		}
+		summarize := func() {
+			if v := a.view(); seed%8 >= 4 && rng.IntN(10) == 0 {
+				a.storeSummary(v.Ext.Origin()+rng.Uint64N(v.Last+1-v.Ext.Origin()), 1+rng.Uint64N(put.TokenBudget/4))
+			}
+		}
+		steps := []int{0, 3, 12}[rng.IntN(3)]
+		for task := range 24 {
+			a.work(task, steps, 8, summarize)
+			summarize()
+		}
+		sent += a.sent
+	}
+	require.Greater(t, sent, 20*100)
 }
 
 // TestThinkingStaysValid runs an agent through cuts, summaries, edits, usage reports and changed

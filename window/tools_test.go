@@ -84,7 +84,7 @@ func TestAddedToolsOutliveALargeStep(t *testing.T) {
 		k.append(10, `{"role":"assistant","content":"Now I can."}`, `{"role":"user","content":"Go on."}`)
 		k.addStep("large", 800)
 
-		const needed = 50 + 10 + 300 + 10 + 10 + 800
+		const needed = 2*50 + 10 + 300 + 10 + 10 + 800
 		names, a := k.addedTools(format, 0)
 		require.Equal(t, "a b c", names, format)
 		require.True(t, a.OverBudget, format)

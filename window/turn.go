@@ -57,12 +57,19 @@ func (w *Window) selectForTurn(r *Request) error {
 	if beside >= budget {
 		return &OverheadError{Tokens: beside, Budget: budget}
 	}
-	if ceiling := w.TurnCeiling(r, t.Recall); ceiling < budget {
+	// Stored instructions always stay in a selection. Where the turn sends shorter ones in their
+	// place, the difference is room for the conversation.
+	replaced := w.findReplaced()
+	unsent := w.view.Ext.Usage.Scaled(replaced - min(t.Tokens, replaced))
+	if ceiling := w.TurnCeiling(r, t.Recall) + unsent; ceiling != budget {
 		if err := w.selected.upTo(ceiling); err != nil {
 			return err
 		}
-		// The smaller window may have lost the stored instructions.
+		// Below state machine version 4, the smaller window may have lost the stored instructions.
 		beside = w.Beside(t)
+	}
+	if w.replaced > 0 {
+		w.selected.Used -= min(unsent, w.selected.Used)
 	}
 	if needed := w.selected.Used + beside; r.Budget > 0 && needed > budget {
 		return &BudgetError{Budget: budget, Needed: needed}
@@ -92,12 +99,6 @@ func withoutReserve(budget, tokens uint64) uint64 {
 func (w *Window) Beside(t *Turn) uint64 {
 	// The stored instructions are among the selected messages, but will not be sent.
 	return t.Tokens - min(t.Tokens, w.findReplaced())
-}
-
-// LeftOut returns the number of live messages that are not selected and that no summary covers,
-// whether the budget or the policy has cut them.
-func (w *Window) LeftOut() int {
-	return max(w.selected.countAll()-w.selected.Messages, w.selected.Truncated)
 }
 
 // QuoteInTurn is Quote for a window with Turn.Recall. q.At counts the instructions too.

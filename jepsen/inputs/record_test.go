@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/fastpaca/context-store/internal/unusual"
@@ -63,6 +64,9 @@ func recordLog(t *testing.T, version uint32, seed uint64) [][]byte {
 		purgeTurn(t, r)
 		purgeUnread(t, r)
 	}
+	if version >= state.RulesContract && seed%10 == 0 {
+		runLongTask(t, r)
+	}
 	require.NoError(t, r.Close(), "seed %d", seed)
 	return r.Log
 }
@@ -79,6 +83,26 @@ func purgeTurn(t *testing.T, r *Run) {
 	} {
 		status, body := r.Send(request)
 		require.Less(t, status, 300, "%s: %s", request, body)
+	}
+}
+
+// runLongTask does in the context c what the generator hardly does: it reports the usage of many
+// windows of about one size, and claims beside a pinned and a summarized question.
+func runLongTask(t *testing.T, r *Run) {
+	post := func(path, body string) {
+		request := unusual.Request{Method: http.MethodPost, Path: "/v1/contexts/c" + path, Body: body}
+		status, response := r.Send(request)
+		require.Less(t, status, 300, "%s: %s", request, response)
+	}
+	const question, reply = `{"role":"user","content":"Go on."}`, `{"role":"assistant","content":"Wait."}`
+	post("/messages?create=true", `{"context":{"policy":{"strategy":"manual","config":{"keep_first":1}}},"messages":[`+
+		strings.Join([]string{question, reply, question, reply, reply, reply}, ",")+`]}`)
+	post("/summaries", `{"through_seq":4,"messages":[`+question+`]}`)
+	post("/summaries/claim", "")
+	post("/usage", `{"used_tokens":1000,"input_tokens":2000}`)
+	post("/usage", `{"used_tokens":3000,"input_tokens":3500}`)
+	for i := range 10 {
+		post("/usage", fmt.Sprintf(`{"used_tokens":%d,"input_tokens":%d}`, 6000+i, 6000+2*i))
 	}
 }
 

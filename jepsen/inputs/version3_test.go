@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -286,6 +287,19 @@ func (p *twins) keepsFirstReplies(query string, got, want []byte) bool {
 	return bytes.Equal(jsonscan.AppendList(nil, rest), want)
 }
 
+// lacksRoom reports whether version 3 has cut the window for its budget. Version 4 then follows the
+// contract, which TestContract of package window checks.
+func (p *twins) lacksRoom(query string) bool {
+	_, before, _ := p.views()
+	c := before.Ext.Config
+	ceiling := c.TokenBudget
+	if tokens, ok := strings.CutPrefix(query, "?budget_tokens="); ok {
+		ceiling, _ = strconv.ParseUint(tokens, 10, 64) // the test has written it
+	}
+	refills := c.Policy.Strategy == state.Budget || before.Cuts().Refill != state.RefillNone
+	return refills && before.Ext.Trimmed(before.LiveFrom) || before.Used > before.Ext.Room(ceiling)
+}
+
 var cutReason = regexp.MustCompile(`"reason":"(budget|policy)"`)
 
 // TestWindowsOfVersion3 compares the messages of windows with those that version 3 serves.
@@ -314,6 +328,9 @@ func TestWindowsOfVersion3(t *testing.T) {
 			}
 			if why == "" && p.keepsFirstReplies(query, got, want) {
 				why = "version 3 has kept a cut from before an edit"
+			}
+			if why == "" && p.lacksRoom(query) {
+				why = "a cut keeps the contract"
 			}
 			if why == "" && keepsSubstance(got, p.pathFree(query)) {
 				why = "version 3 has depended on the path"

@@ -150,7 +150,8 @@ func allows(want, got string) bool {
 // differences may be accepted, with a reason.
 func (e Exchange) AboutWindow(d Difference) bool {
 	if strings.HasSuffix(path(e.Path), "/context") && e.Status == 200 {
-		return d.Path != "status"
+		// The messages that always stay may have changed, and no longer fit budget_tokens.
+		return d.Path != "status" || strings.HasPrefix(d.Got, "422")
 	}
 	if strings.HasPrefix(d.Path, ".window.") { // of a write with window=true
 		return true

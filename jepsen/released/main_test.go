@@ -82,7 +82,7 @@ func replay(t *testing.T, s *Server, recorded []Exchange, volatile Volatile) {
 				t.Errorf("%s %s: %s", e.Method, e.Path, d)
 			}
 			if accepted > 0 && !t.Failed() {
-				recorded[i].Answer, recorded[i].Reason = now.Answer, *accept
+				recorded[i].Status, recorded[i].Answer, recorded[i].Reason = now.Status, now.Answer, *accept
 			}
 		})
 	}

@@ -36,18 +36,17 @@ type answer struct {
 	code int
 	err  error
 
-	Seq       uint64  `json:"seq"`
-	LastSeq   uint64  `json:"last_seq"`
-	Error     string  `json:"error"`
-	Next      *uint64 `json:"next_seq"`
-	Results   []struct{ Seq uint64 }
-	Messages  []message
-	Truncated int
-	Claim     string `json:"claim_id"`
-	Through   uint64 `json:"through_seq"`
-	Contexts  []described
-	Done      string   `json:"done_at"`
-	Left      []string `json:"left_on"`
+	Seq      uint64  `json:"seq"`
+	LastSeq  uint64  `json:"last_seq"`
+	Error    string  `json:"error"`
+	Next     *uint64 `json:"next_seq"`
+	Results  []struct{ Seq uint64 }
+	Messages []message
+	Claim    string `json:"claim_id"`
+	Through  uint64 `json:"through_seq"`
+	Contexts []described
+	Done     string   `json:"done_at"`
+	Left     []string `json:"left_on"`
 	described
 }
 

@@ -165,7 +165,7 @@ func (c *modelContext) write(o *op, a *answer, index uint64, ms int64, rules uin
 		}
 		w = c.cut(w, rules)
 	} else {
-		w = c.replace(w, o)
+		w = c.replace(w, o, rules)
 	}
 	c.lastAt, c.indexAt, c.windowAt = append(c.lastAt, c.last()), append(c.indexAt, index), append(c.windowAt, w)
 	return nil

@@ -98,7 +98,7 @@ func (c *modelContext) commitClaim(o *op, index uint64, ms int64) *answer {
 	case ms < c.claim.until:
 		a.detail.conflict, a.detail.until = state.ConflictClaimed, c.claim.until
 		return a
-	case c.last() <= w.from: // one message, or none
+	case c.last() <= max(w.from, c.covered+1): // one message after the summary, or none
 		a.detail.conflict, a.detail.through = state.ConflictSummarized, c.covered
 		return a
 	default:

@@ -68,7 +68,7 @@ func (c *modelContext) cut(w modelWindow, rules uint32) modelWindow {
 }
 
 // replace returns the window after a summary or compaction.
-func (c *modelContext) replace(w modelWindow, o *op) modelWindow {
+func (c *modelContext) replace(w modelWindow, o *op, rules uint32) modelWindow {
 	c.covered, c.claim = c.last(), modelClaim{}
 	if o.kind == opSummary {
 		c.covered = o.through
@@ -76,7 +76,11 @@ func (c *modelContext) replace(w modelWindow, o *op) modelWindow {
 	var b bytes.Buffer
 	b.WriteByte('{')
 	c.finish(&b, o.texts[0], 0)
-	return modelWindow{summary: b.Bytes(), from: max(w.from, c.covered+1)}
+	from := c.covered + 1
+	if o.kind == opSummary && rules >= state.RulesContract {
+		from = min(from, c.last()) // the newest question stays beside a summary
+	}
+	return modelWindow{summary: b.Bytes(), from: max(w.from, from)}
 }
 
 // window builds a window of v. Messages that have left memory come from the model.

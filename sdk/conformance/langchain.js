@@ -70,7 +70,7 @@ const ask = async question => (await chain.invoke({ question }, { configurable: 
 assert.equal(await ask('One?'), '1 messages');
 assert.equal(await ask('Two?'), '3 messages');
 assert.equal(await ask('word '.repeat(30)), '5 messages');
-assert.equal(await ask('And now?'), '3 messages');
+assert.equal(await ask('And now?'), '5 messages'); // of 7
 
 // A graph that waits for a person goes on in another process.
 const graph = () => new StateGraph(MessagesAnnotation)

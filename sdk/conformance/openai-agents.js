@@ -137,8 +137,8 @@ await written.append([
   { role: 'tool', tool_call_id: 'c1', content: '17' },
 ]);
 assert.equal((await mixed.getItems(10)).length, 5);
-assert.deepEqual((await mixed.getItems()).map(({ role, type }) => role ?? type), ['user', 'function_call', 'function_call_result']);
-assert.equal((await run(agent, 'Thanks.', { session: mixed })).finalOutput, '6 items');
+assert.deepEqual((await mixed.getItems()).map(({ role, type }) => role ?? type), ['assistant', 'user', 'function_call', 'function_call_result']);
+assert.equal((await run(agent, 'Thanks.', { session: mixed })).finalOutput, '7 items');
 
 // A budget above the server's default
 const large = new FastpacaSession({ client, budgetTokens: 100_000 });

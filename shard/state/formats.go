@@ -35,3 +35,7 @@ package state
 //   - to snapshots and exports, hashes of purged message ids that also hold in other contexts
 //     (purged_ids.go);
 //   - to message purges, snapshots and backups, encrypted fingerprints (purged_prints.go).
+//
+// Version 5 adds no part and needs no migration. After a summary, the head may have a copy of the
+// newest question, in the form of a pinned message. The oldest usage report may be that of an empty
+// request (usage.go).

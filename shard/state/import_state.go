@@ -2,6 +2,7 @@ package state
 
 import (
 	"encoding/binary"
+	"slices"
 	"strconv"
 
 	"github.com/fastpaca/context-store/ring"
@@ -175,6 +176,15 @@ func (e *Ext) pinsStart(head *ring.Head) bool {
 	return e.Config.Policy.First > 0 && place <= e.summarized() && e.Edits.Count(1, place) <= 2
 }
 
+// keepsQuestion reports whether the summary in head has kept the question that was being answered.
+// A compaction keeps none.
+func (v *View) keepsQuestion(head *ring.Head) bool {
+	return v.rules >= RulesContract && slices.ContainsFunc(head.Msgs[head.Lead+head.Summary:], func(m ring.HeadMsg) bool {
+		place, _ := v.Ext.Edits.Place(m.Seq)
+		return m.Flags&ring.FlagBegins != 0 && place <= v.Ext.summarized()
+	})
+}
+
 // applyImportState gives a context whose messages were imported the rest of its state. A summary or
 // usage reports that it has already stay, so that the command can be repeated.
 func (m *Machine) applyImportState(ctx *Context, res *Result) bool {
@@ -260,7 +270,7 @@ func (v *View) AppendState(dst []byte) []byte {
 			head = *e.Head
 		}
 		dst = strconv.AppendUint(append(dst, `,"summary":{"through_seq":`...), e.summarized(), 10)
-		dst = strconv.AppendBool(append(dst, `,"keep_system":`...), head.Lead > 0 || e.pinsStart(&head))
+		dst = strconv.AppendBool(append(dst, `,"keep_system":`...), head.Lead > 0 || e.pinsStart(&head) || v.keepsQuestion(&head))
 		dst = append(dst, `,"messages":[`...)
 		for i, m := range head.Msgs[head.Lead : head.Lead+head.Summary] {
 			if i > 0 {

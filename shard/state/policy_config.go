@@ -149,5 +149,8 @@ func share(n, ppb uint64) uint64 {
 // CountsMessages reports whether the policy limits the number of messages.
 func (p *Policy) CountsMessages() bool { return p.Strategy == LastN || p.Strategy == SkipParts }
 
+// Trigger returns trigger_ratio of a budget.
+func (c *Config) Trigger(budget uint64) uint64 { return share(budget, c.RatioPPB) }
+
 // AboveTrigger reports whether so many of the provider's tokens exceed the trigger of a budget.
 func (c *Config) AboveTrigger(tokens, budget uint64) bool { return above(tokens, budget, c.RatioPPB) }

@@ -25,8 +25,11 @@ const (
 	// RulesTally is state machine version 4. Apply keeps a tally in place of the window, and
 	// reads no provider's message (tallying.go).
 	RulesTally = 4
+	// RulesContract is state machine version 5. A summary keeps a copy of the question that is
+	// being answered, and usage reports keep the tokenizer's ratio.
+	RulesContract = 5
 	// NewestRules are the newest that this build knows.
-	NewestRules = RulesTally
+	NewestRules = RulesContract
 )
 
 // Rules returns the rules of the shard. Any goroutine.

@@ -13,7 +13,7 @@ type Tally struct {
 	// Saved is about what skip_parts has removed. Header.Used lacks its tokens.
 	Saved tally.Saved
 	// StepsCut is the version since which the policy "budget" has cut among tool steps, or 0.
-	// Reads then keep older questions and replies that Header.Used does not count.
+	// Nothing depends on it, but it is part of released snapshots.
 	StepsCut uint64
 	// Imported is the newest seq when an import brought the tally. Up to there the log's flags show
 	// the cuts of the import, and ImportedCut is the last cut of the original.
@@ -37,12 +37,18 @@ func (v *View) LastCut() uint64 {
 // tallyKeeper is the keeper from RulesTally on.
 type tallyKeeper Machine
 
-// tallyOf returns w, a window of e, with the settings that its arithmetic needs.
-func (e *Ext) tallyOf(t *ring.Tail, w ring.Window) tally.Tally {
-	return tally.Tally{Tail: t, Window: w, Origin: e.Origin(), Pins: int(e.Config.Policy.First)}
+// tallyOf returns w, a window of e in m.view, with the settings that its arithmetic needs.
+func (m *Machine) tallyOf(e *Ext, w ring.Window) tally.Tally {
+	return tally.Tally{
+		Tail:          &m.view.Tail,
+		Window:        w,
+		Origin:        e.Origin(),
+		Pins:          int(e.Config.Policy.First),
+		KeepsQuestion: m.rules.Load() >= RulesContract,
+	}
 }
 
-func (k *tallyKeeper) of(w ring.Window) tally.Tally { return k.view.Ext.tallyOf(&k.view.Tail, w) }
+func (k *tallyKeeper) of(w ring.Window) tally.Tally { return (*Machine)(k).tallyOf(k.view.Ext, w) }
 
 func (*tallyKeeper) prepare(Retention) {}
 
@@ -114,13 +120,18 @@ func (k *tallyKeeper) fit(e *Ext, first uint64) (cut bool) {
 	if kept.window.Used <= ceiling {
 		return false
 	}
-	t := e.tallyOf(&v.Tail, kept.window)
+	t := (*Machine)(k).tallyOf(e, kept.window)
 	kept.window = t.Fit(ceiling, tally.Grid{Step: p.gridStep(ceiling), Skew: kept.cuts.Skew})
 	if kept.window == t.Window {
 		return false
 	}
 	if kept.cuts.Refill == RefillUntilCut {
 		kept.cuts.Refill = RefillNone
+	}
+	if t.KeepsQuestion && tally.CoveredCopies(kept.window, t.Origin) < tally.CoveredCopies(t.Window, t.Origin) {
+		// The copy of a summarized question has gone. Reads may have served it until now, and
+		// cannot tell that it was there.
+		kept.cuts.invalidate(0, v.Last)
 	}
 	if kept.tally.StepsCut == 0 && t.CutsSteps(kept.window) {
 		kept.tally.StepsCut = v.Slot(v.Last).Version
@@ -133,7 +144,7 @@ func (k *tallyKeeper) slide(e *Ext) (cut bool) {
 	v, p, kept := &k.view, &e.Config.Policy, &k.kept
 	before := kept.window
 	if e.Config.Exceeded(e.Usage.Theirs(before.Used - kept.tally.Saved.Tokens)) {
-		t := e.tallyOf(&v.Tail, before)
+		t := (*Machine)(k).tallyOf(e, before)
 		cut = p.Strategy == SkipParts && k.saveMore(t)
 		kept.window = t.Newest(p.MessageLimit(), kept.tally.Saved)
 		kept.tally.Saved = t.SavedAfterCut(kept.tally.Saved, kept.window)
@@ -181,26 +192,9 @@ func (m *Machine) settle(e *Ext, w ring.Window) Tally {
 	if !e.Trimmed(w.LiveFrom) && !e.Config.Exceeded(e.Usage.Theirs(w.Used)) {
 		return next // everything fits again
 	}
-	t := e.tallyOf(&m.view.Tail, w)
+	t := m.tallyOf(e, w)
 	next.Saved = t.Save(next.Saved, min(e.Tally.Saved.Through, t.Strippable()))
 	return next
-}
-
-// needsCompactionAt reports whether the window of a version, whose tally had so many tokens, is
-// above the trigger. After a cut among tool steps the window may be fuller than its tally. It then
-// counts as full, so that a summary worker is told early rather than late.
-func (v *View) needsCompactionAt(version, used uint64) bool {
-	e := v.Ext
-	c := e.Config
-	// Reads may have brought back the step that the newest summary ends in.
-	if n := len(e.Compactions); n > 0 && version > e.Compactions[n-1].Version && v.rules >= RulesTally {
-		used += ring.TokensOf(tally.Waiting(ring.Window{Head: e.Head, Edits: e.Edits}, e.Origin()))
-	}
-	tokens := e.Usage.Theirs(used)
-	if since := e.Tally.StepsCut; since > 0 && version >= since && c.Policy.Strategy == Budget {
-		tokens = max(tokens, c.TokenBudget)
-	}
-	return c.AboveTrigger(tokens, c.TokenBudget)
 }
 
 // tallySize is the size of a Tally in a snapshot: its fields in their order, u64 each.

@@ -52,7 +52,7 @@ func (u *Usage) Ours(theirs uint64) uint64 {
 
 // with returns the usage after one more report. used is what our answer said, with what was known
 // then.
-func (u *Usage) with(used, input uint64) *Usage {
+func (u *Usage) with(used, input uint64, rules uint32) *Usage {
 	next := &Usage{ScalePPM: scaleOne}
 	ours := u.Ours(used)
 	if u != nil {
@@ -63,17 +63,47 @@ func (u *Usage) with(used, input uint64) *Usage {
 		}
 	}
 	next.Reports = append(next.Reports, Report{Ours: ours, Input: input})
+	if rules >= RulesContract && u.knowsScale() && !next.differInSize() {
+		// In a long chat, each window is about as large as the last ones. A report of an empty
+		// request then carries the scale, also through an export.
+		next.Reports[0] = Report{Input: overheadOf(next.Reports[1:], u.ScalePPM)}
+	}
 	next.fit()
 	return next
+}
+
+// knowsScale reports whether the reports have told a scale other than one. A scale at a bound is no
+// tokenizer's.
+func (u *Usage) knowsScale() bool {
+	return u != nil && u.differInSize() && u.ScalePPM != scaleOne && u.ScalePPM > scaleLeast && u.ScalePPM < scaleMost
+}
+
+// differInSize reports whether the windows of the reports differ by more than a fifth, and so can
+// tell the scale.
+func (u *Usage) differInSize() bool {
+	least, most := uint64(UsageMax), uint64(0)
+	for _, r := range u.Reports {
+		least, most = min(least, r.Ours), max(most, r.Ours)
+	}
+	return (most-least)*5 > most
+}
+
+// overheadOf returns the mean overhead of reports under a given scale.
+func overheadOf(reports []Report, scalePPM uint64) uint64 {
+	var ours, input uint64
+	for _, r := range reports {
+		ours += r.Ours
+		input += r.Input
+	}
+	messages := mulDiv(ours, scalePPM, scaleOne, false)
+	return (input - min(messages, input)) / uint64(len(reports))
 }
 
 // fit draws the line through the reports by least squares, in whole numbers: all replicas must get
 // the same one. Where their sizes are within a fifth of each other, the scale stays one.
 func (u *Usage) fit() {
 	var n, x, y, xx, xy big.Int
-	least, most := uint64(UsageMax), uint64(0)
 	for _, r := range u.Reports {
-		least, most = min(least, r.Ours), max(most, r.Ours)
 		ours, input := new(big.Int).SetUint64(r.Ours), new(big.Int).SetUint64(r.Input)
 		n.Add(&n, big.NewInt(1))
 		x.Add(&x, ours)
@@ -82,7 +112,7 @@ func (u *Usage) fit() {
 		xy.Add(&xy, new(big.Int).Mul(ours, input))
 	}
 	scale := big.NewInt(scaleOne)
-	if (most-least)*5 > most {
+	if u.differInSize() {
 		up := new(big.Int).Sub(xy.Mul(&xy, &n), new(big.Int).Mul(&x, &y))
 		down := new(big.Int).Sub(xx.Mul(&xx, &n), new(big.Int).Mul(&x, &x))
 		scale = trusted(up.Quo(up.Mul(up, scale), down))
@@ -131,7 +161,7 @@ func (m *Machine) applyUsage(ctx *Context, res *Result) bool {
 		return false
 	}
 	ext := *old
-	ext.Usage = old.Usage.with(m.cmd.used, m.cmd.input)
+	ext.Usage = old.Usage.with(m.cmd.used, m.cmd.input, m.rules.Load())
 	m.publish(ctx, h, old, &ext)
 	m.captureView(ctx, res)
 	return false

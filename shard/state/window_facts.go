@@ -11,13 +11,13 @@ type WindowFacts struct {
 	Version   uint64
 	Used      uint64 // tokens of the messages served
 	Messages  int    // messages served
-	Truncated int    // messages of the window left out
+	Truncated int    // messages that are left out, and that no summary covers
 	// NeedsCompaction compares the whole window, before anything was left out, with ceiling x
 	// trigger ratio.
 	NeedsCompaction bool
-	// Needed is what the newest user message and the newest step take, where that is more than the
-	// ceiling. They are served all the same: it is for the caller to refuse where the ceiling is a
-	// hard limit. A read with Needed as ceiling succeeds.
+	// Needed is what the messages that always stay take, where that is more than the ceiling. They
+	// are served all the same: it is for the caller to refuse where the ceiling is a hard limit. A
+	// read with Needed as ceiling succeeds.
 	Needed uint64
 	// Stable is how many messages from the beginning the next windows will most likely begin with,
 	// too.

@@ -3,6 +3,8 @@
 // version.
 //
 //	select.go      Selection: the part of a window that fits a ceiling
+//	contract.go    what every cut and summary leaves
+//	previous.go    the forms in which the previous exchange stays
 //	options.go     its settings
 //	grid.go        cuts that follow from the messages and the settings alone
 //	outline.go     what stays before a cut: questions, final replies, pinned messages
@@ -17,6 +19,7 @@
 //	ids.go         the calls of a step that wait for results
 //	recount.go     messages that older versions have counted too high
 //	thinking.go    the signed thinking that a cut has invalidated
+//	changed.go     when the contract last moved the cut
 //	selection.go   what a Selection serves
 //	explain.go     why it lacks the other messages
 //	memo.go        rewritten messages and outlines, kept from one read to the next

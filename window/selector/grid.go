@@ -7,7 +7,8 @@ import "slices"
 // Grid lines lie at fixed distances in the running sum of tokens. Each line proposes a candidate:
 // the messages from the first step or exchange after the line on (the tail), and what stays of
 // the messages before it (outline.go). The window is the oldest candidate that fits. A
-// candidate only grows at its end, so the window keeps its start until it is full.
+// candidate only grows at its end, so the window keeps its start until it is full. Where a large
+// message makes that candidate too small, contract.go widens it.
 
 const (
 	// gridLeastPercent bounds the number of candidates that one selection tries.
@@ -30,37 +31,76 @@ type search struct {
 
 	lo, user, step int // the first position to consider, the newest user message, the newest step
 	firstEnd       int // end of the first step of the running exchange if that stays, else 0
+
+	// enough is half of what a cut aims for, less the tokens that are taken already.
+	enough uint64
+	// previous is where the previous exchange begins. It is user if there is none.
+	previous int
+	// reserved is what stays of that exchange beside every cut in the running one.
+	reserved extent
+	// hasOpening says that a summary or a pinned message stands before the candidate.
+	hasOpening bool
 }
 
-// cutOnGrid chooses the beginning of the window from lo on, where fixed tokens are taken already
-// and the newest user message and the newest step fit beside them. It fills s.before.
+// beginSearch prepares for candidates from lo on, where fixed tokens are taken already.
+func (s *Selection) beginSearch(ceiling, fixed uint64, lo, user, step int) {
+	q := &s.search
+	*q = search{room: ceiling - min(fixed, ceiling), grid: s.grid(ceiling), excess: 1<<64 - 1, lo: lo, user: user, step: step}
+	aim := ceiling - min(q.grid, ceiling)
+	// Outlines leave the same share to the newest messages. Otherwise a deep cut would reach into
+	// the previous exchange, which costs the prompt cache again at the next question.
+	share := ceiling/100*gridPercent + ceiling%100*gridPercent/100
+	q.reserve = min(q.grid, share, aim-min(share, aim))
+	half := (aim + 1) / 2
+	q.enough = half - min(fixed, half)
+	q.previous = s.previousExchange(lo, user)
+	q.hasOpening = fixed > s.sum(0, s.lead) || len(s.pins) > 0
+}
+
+// cutOnGrid chooses the beginning of the window from lo on, where fixed tokens are taken already.
+// It fills s.before. The newest user message and the newest step stay even if they do not fit.
 func (s *Selection) cutOnGrid(ceiling, fixed uint64, lo, user, step int) cut {
 	n := s.s.Len()
 	q := &s.search
-	*q = search{room: ceiling - min(fixed, ceiling), grid: s.grid(ceiling), excess: 1<<64 - 1, lo: lo, user: user, step: step}
-	q.reserve = min(q.grid, ceiling/100*gridPercent+ceiling%100*gridPercent/100)
+	s.beginSearch(ceiling, fixed, lo, user, step)
 	// An old message may fit once its files are counted again.
 	for at := s.suffix(lo, n, q.room); at > lo && s.recount(at-1); {
 		at = s.suffix(lo, n, q.room)
 	}
 	q.phase = s.phase(0, q.grid)
-	if s.cleared > 0 {
-		// Tool results were just cleared. Cut early enough that the window holds until they are
-		// cleared again, unless that would cost results that are to stay.
-		whole := *q
-		q.room -= min(s.ahead, q.room)
-		q.phase = q.room % q.grid
-		if c, ok := s.findCut(); ok && c.start <= s.s.Up(s.cleared) {
-			s.Room = s.ahead
-			return c
-		}
-		*q = whole
+	c, ok := s.cutForClearing()
+	if !ok {
+		c, ok = s.findCut()
 	}
-	c, _ := s.findCut()
+	if !ok {
+		s.changed = n
+		return c
+	}
+	c = s.widen(c)
 	if q.excess < 1<<64-1 {
-		s.changed = max(s.changed, s.suffix(0, n, q.excess-1))
+		s.changed = max(s.changed, s.exceededSince(q.excess, 0))
 	}
 	return c
+}
+
+// cutForClearing returns the cut of a window whose tool results were just cleared. It is early
+// enough that the window holds until they are cleared again. There is none if that would cost
+// results that are to stay, or the previous reply.
+func (s *Selection) cutForClearing() (c cut, ok bool) {
+	if s.cleared == 0 {
+		return c, false
+	}
+	q := &s.search
+	whole := *q
+	q.room -= min(s.ahead, q.room)
+	q.phase = q.room % q.grid
+	c, ok = s.findCut()
+	q.room, q.excess = whole.room, whole.excess
+	if !ok || c.start > s.s.Up(s.cleared) || !s.leavesReply(c) {
+		*q = whole
+		return c, false
+	}
+	return c, true
 }
 
 // phase returns how many tokens of the live view follow the newest of the lines that lie at offset
@@ -72,39 +112,40 @@ func (s *Selection) phase(offset, grid uint64) uint64 {
 
 // findCut returns the oldest candidate that fits, or the smallest one and false.
 func (s *Selection) findCut() (c cut, ok bool) {
-	q, n := &s.search, s.s.Len()
-	if s.before = s.before[:0]; s.accepts(cut{-1, q.lo}) {
+	q := &s.search
+	s.before = s.before[:0]
+	if s.accepts(cut{-1, q.lo}) {
 		return cut{-1, q.lo}, true
 	}
-	if q.user >= q.lo {
-		if s.sum(q.user, n) <= q.room {
-			if c, ok = s.firstFit(q.lo, q.user, (*Selection).inEarlierExchange); ok {
-				// Until the next exchange began, this one was cut as the running one.
-				if !s.begins(c.start) {
-					s.changed = max(s.changed, s.nextUser(c.start, q.user)+1)
-				}
-				return c, true
-			}
-			if c = s.outline(q.user, 0); s.accepts(c) {
-				return c, true
-			}
-		}
-		s.before = s.before[:0]
-		if c = (cut{-1, q.user}); s.accepts(c) {
-			s.changed = max(s.changed, q.user+1)
-			return c, true
-		}
+	if q.user >= q.lo && s.holdsRunningExchange() {
+		return s.cutBeforeRunning(), true
 	}
 	lo := max(q.lo, q.user+1)
-	if q.firstEnd = s.firstStep(q.user, q.step, q.room/2); q.user < q.lo {
-		q.firstEnd = 0
-	}
+	s.reservePrevious()
 	if c, ok = s.firstFit(lo, q.step, (*Selection).inRunningExchange); ok {
 		return c, true
 	}
 	s.before = s.before[:0]
 	c = cut{q.user, q.step}
 	return c, s.accepts(c)
+}
+
+// cutBeforeRunning is findCut where the running exchange fits.
+func (s *Selection) cutBeforeRunning() cut {
+	q := &s.search
+	if c, ok := s.firstFit(q.lo, q.user, (*Selection).inEarlierExchange); ok {
+		// Until the next exchange began, this one was cut as the running one.
+		if !s.begins(c.start) {
+			s.changed = max(s.changed, s.nextUser(c.start, q.user)+1)
+		}
+		return c
+	}
+	c := s.outline(q.user, 0)
+	if !s.accepts(c) {
+		s.before = s.before[:0]
+		s.accepts(c)
+	}
+	return c
 }
 
 // firstFit tries the candidates of the grid lines in [lo, hi], oldest first, and then that of hi.
@@ -167,9 +208,20 @@ func (s *Selection) irrelevant(start int) bool {
 	return tail > q.room && (tail-q.room >= q.excess || s.opt.IgnoreThinking)
 }
 
-// accepts reports whether a candidate fits. s.before holds what it keeps before its tail.
+// accepts reports whether a candidate fits, and records by how much in s.Room or search.excess.
 func (s *Selection) accepts(c cut) bool {
 	q := &s.search
+	size := s.sizeOfCut(c)
+	if size > q.room {
+		q.excess, s.Room = min(q.excess, size-q.room), 0
+		return false
+	}
+	s.Room = q.room - size
+	return true
+}
+
+// sizeOfCut returns the tokens of a candidate. s.before holds what it keeps before its tail.
+func (s *Selection) sizeOfCut(c cut) uint64 {
 	size := s.sum(c.start, s.s.Len())
 	if c.user >= 0 {
 		size += s.sum(c.user, c.user+1)
@@ -187,23 +239,18 @@ func (s *Selection) accepts(c cut) bool {
 			size += s.sum(pos, pos+1)
 		}
 	}
-	if size > q.room {
-		q.excess, s.Room = min(q.excess, size-q.room), 0
-		return false
-	}
-	s.Room = q.room - size
-	return true
+	return size
 }
 
 // inRunningExchange returns the candidate of a line at a position after the newest user message.
 func (s *Selection) inRunningExchange(at int) cut {
 	q := &s.search
+	start := max(s.nextStep(at, max(q.lo, q.user+1), q.step), q.firstEnd)
 	s.before = s.before[:0]
-	start := s.nextStep(at, max(q.lo, q.user+1), q.step)
 	if q.firstEnd > 0 {
-		start = max(start, q.firstEnd)
 		s.before = append(s.before, outlined{stretch: stretch{q.user + 1, q.firstEnd}})
 	}
+	s.addPrevious(q.reserved, start)
 	return cut{q.user, start}
 }
 

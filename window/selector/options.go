@@ -40,6 +40,8 @@ type Options struct {
 	Unlimited bool
 	// Sliding means that the start of a trimmed window may move with every message.
 	Sliding bool
+	// Limit is the number of messages at which a sliding window is cut, or 0.
+	Limit int
 	// LastCut is the place with which a policy last cut a trimmed window.
 	LastCut uint64
 	// Stripped means that the messages were rewritten for this read.

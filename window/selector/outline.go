@@ -148,23 +148,32 @@ func (s *Selection) outlineExchange(question, end int) (steps bool) {
 		return false
 	}
 	s.before = append(s.before, outlined{stretch: stretch{question, question + 1}})
+	if reply, ok := s.finalReply(question+1, end); ok {
+		s.before = append(s.before, reply)
+	}
+	return true
+}
+
+// finalReply returns the reply that ends the messages [lo, end) of an exchange, if there is one.
+func (s *Selection) finalReply(lo, end int) (_ outlined, ok bool) {
 	last := s.s.Down(end - 1)
-	for last > question && s.gone(last) {
+	// An application may put a system message before the next question.
+	for last >= lo && (s.gone(last) || s.s.Flags(last)&ring.FlagSystem != 0) {
 		last = s.s.Down(last - 1)
 	}
-	if last <= question {
-		return true
+	if last < lo {
+		return outlined{}, false
 	}
 	if flags, parts := s.look(last); flags&(ring.FlagFollows|ring.FlagThought) != 0 || answers(parts) || waits(parts) {
-		return true // the user went on before the model replied
+		return outlined{}, false // the user went on before the model replied
 	}
 	reply := last // a plain message after a result begins a step
-	if before := s.s.Down(last - 1); s.facts(last)&odd != 0 || s.s.Hole(before) || s.facts(before)&(odd&^ring.FlagItem) != ring.FlagToolResult {
-		reply = s.newestStep(question+1, last+1)
+	before := s.s.Down(last - 1)
+	if before >= lo && (s.facts(last)&odd != 0 || s.s.Hole(before) || s.facts(before)&(odd&^ring.FlagItem) != ring.FlagToolResult) {
+		reply = s.newestStep(lo, last+1)
 	}
 	thin := reply == last && s.holdsSteps(last) && s.thinned(last).less > 0
-	s.before = append(s.before, outlined{stretch: stretch{reply, last + 1}, thin: thin})
-	return true
+	return outlined{stretch: stretch{reply, last + 1}, thin: thin}, true
 }
 
 // hasSteps reports whether the exchange that begins at pos, and ends at hi at the latest, has tool
@@ -201,7 +210,8 @@ func (s *Selection) holdsSteps(pos int) bool {
 	if flags&ring.FlagToolCall != 0 && flags&ring.FlagToolResult != 0 {
 		return true
 	}
-	if flags&(ring.FlagBegins|ring.FlagSystem) != 0 {
+	// Version 0 has stored no facts, but the same message has them once it is loaded from history.
+	if s.facts(pos)&(ring.FlagBegins|ring.FlagSystem) != 0 {
 		return false
 	}
 	json := s.s.JSON(pos)
@@ -229,6 +239,9 @@ func (s *Selection) firstStep(user, step int, room uint64) int {
 	first := s.s.Up(user + 1)
 	if user < 0 || first >= step || s.s.Hole(first) || s.gapAfter(user) {
 		return 0
+	}
+	if s.s.Place(first) < s.opt.Origin {
+		return 0 // a summary covers it, so the tally will not keep it
 	}
 	if s.s.Flags(first)&ring.FlagRead != 0 && len(s.s.AuxOn(first)) == 0 && s.facts(first)&ring.FlagThought == 0 {
 		return 0 // one part, and no reasoning

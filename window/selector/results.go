@@ -178,6 +178,21 @@ func (s *Selection) Shortening(msg ring.HeadMsg) uint64 {
 	return v.less
 }
 
+// Shortened returns a message as max_tool_result_tokens leaves it.
+func (s *Selection) Shortened(msg ring.HeadMsg) ring.HeadMsg {
+	if !s.tooLong(&msg) {
+		return msg
+	}
+	v, _ := s.reduce(&msg, -1)
+	if v.less > 0 {
+		msg.Tokens -= uint32(v.less)
+		msg.JSON = slices.Clone(s.reduced[v.from:v.to])
+		s.Describe(&msg)
+	}
+	s.reduced = s.reduced[:v.from]
+	return msg
+}
+
 // reduce writes a message with its long results shortened and, unless keep is -1, all but its last
 // keep results cleared. results is the number of its results.
 func (s *Selection) reduce(msg *ring.HeadMsg, keep int) (v saving, results int) {

@@ -14,9 +14,8 @@ import (
 //	                                                        | user | step | step | newest step|
 //
 // An exchange is a user message and all that answers it. A step is reasoning, tool calls and all
-// their results. What goes first: older exchanges, then older steps of the exchange under way, then
-// the summary, then the system messages. The newest user message and the newest step always stay,
-// and with them the messages that have changed the tools.
+// their results. Older exchanges go first, then older steps of the exchange under way, then the
+// summary. contract.go says what stays.
 //
 // The cut holds still while messages arrive, because a provider's prompt cache needs equal
 // beginnings (grid.go).
@@ -37,8 +36,11 @@ type Selection struct {
 	Used      uint64 // tokens of the messages served
 	Messages  int    // messages served
 	Truncated int    // messages of the window left out
-	// Needed is set where the newest user message and the newest step exceed the ceiling: their
-	// tokens. They are served then.
+	// Covered is how many of the messages served are copies, such as pinned ones, of messages that
+	// the summary covers.
+	Covered int
+	// Needed is set where the messages that always stay exceed the ceiling: their tokens. They are
+	// served then.
 	Needed uint64
 	// Room is how many tokens may come before the beginning of the window moves, as far as the
 	// ceiling is concerned.
@@ -48,8 +50,8 @@ type Selection struct {
 	// Fixed is how many messages at the beginning stay when the window is cut the next time: system
 	// messages and summary.
 	Fixed int
-	// Chosen describes what the ceiling has left, before single messages were left out.
-	Chosen Chosen
+	// Cut says that messages are left out for lack of room, and not only as incomplete.
+	Cut bool
 
 	opt      Options
 	s        ring.Span
@@ -81,15 +83,6 @@ type Selection struct {
 	msg message.Message
 	// parts are those of the message that was looked at last.
 	parts []pairedPart
-}
-
-// Chosen is the part of a window that a ceiling leaves. It has the system messages and the summary
-// even if there was no room for them.
-type Chosen struct {
-	Messages int
-	Tokens   uint64 // tool results count at their full size
-	Cut      bool   // the window has other messages, too
-	StepsCut bool   // tool steps are among those
 }
 
 // keeping is the state of a selection that reset clears.
@@ -153,68 +146,11 @@ func (s *Selection) Reset() {
 // Select fills s with what a ceiling leaves of a window; 0 is no ceiling. It costs what it serves,
 // however long the log is, and allocates nothing once s has grown.
 func Select(t *ring.Tail, w ring.Window, ceiling uint64, s *Selection) {
-	Choose(t, w, ceiling, s)
+	s.begin(t, w)
+	s.choose(w, ceiling)
 	s.findGap()
 	s.clean()
 	s.count()
-}
-
-// Choose is the first step of Select. It fills only s.Chosen.
-func Choose(t *ring.Tail, w ring.Window, ceiling uint64, s *Selection) {
-	s.begin(t, w)
-	s.choose(w, ceiling)
-	s.describeChosen()
-}
-
-func (s *Selection) describeChosen() {
-	c := Chosen{Messages: s.messagesIn(0, s.fixed), Tokens: s.s.Sum(0, s.fixed)}
-	end := s.fixed
-	for _, k := range s.kept {
-		if k.hi <= s.fixed {
-			continue
-		}
-		k.lo = max(k.lo, s.fixed)
-		if s.s.Up(end) < k.lo {
-			c.Cut = true
-			c.StepsCut = c.StepsCut || s.stepsIn(end, k.lo)
-		}
-		c.Messages += s.messagesIn(k.lo, k.hi)
-		c.Tokens += s.s.Sum(k.lo, k.hi) - s.less(k.lo, k.hi)
-		end = k.hi
-	}
-	for _, v := range s.savings {
-		if v.how == Thinned {
-			c.Tokens -= v.less
-			c.StepsCut = true
-		}
-	}
-	s.Chosen = c
-}
-
-// messagesIn returns the number of messages at the positions [lo, hi).
-func (s *Selection) messagesIn(lo, hi int) int {
-	live := max(lo, len(s.s.Head))
-	n := min(live, hi) - lo
-	if live < hi {
-		from, to := s.s.Seq(live), s.s.Seq(hi)-1
-		n += s.s.Edits.Count(from, to) - len(s.s.HolesFrom(from)) + len(s.s.HolesFrom(to+1))
-	}
-	return n
-}
-
-// stepsIn reports whether one of the newest OutlineReach messages in [lo, hi) has a tool step.
-func (s *Selection) stepsIn(lo, hi int) bool {
-	const tools = ring.FlagToolCall | ring.FlagToolResult
-	inHead := slices.ContainsFunc(s.s.Head, func(m ring.HeadMsg) bool { return m.Flags&tools != 0 })
-	if !inHead && s.s.Tail.NewestTool() < s.s.From {
-		return false // a plain chat
-	}
-	for pos, left := s.s.Down(hi-1), OutlineReach; pos >= lo && left > 0; pos, left = s.s.Down(pos-1), left-1 {
-		if !s.s.Hole(pos) && s.s.Flags(pos)&tools != 0 {
-			return true
-		}
-	}
-	return false
 }
 
 // SelectThrough fills s with the window through a seq, for writing a summary of it.
@@ -234,7 +170,7 @@ func SelectThrough(t *ring.Tail, w ring.Window, through uint64, s *Selection) {
 
 func (s *Selection) begin(t *ring.Tail, w ring.Window) {
 	s.open(ring.NewSpan(t, w))
-	s.Needed, s.Room = 0, 0
+	s.Needed, s.Room, s.Cut = 0, 0, false
 	s.kept, s.marks, s.segs, s.edited = s.kept[:0], s.marks[:0], s.segs[:0], s.edited[:0]
 	s.recounts = s.recounts[:0]
 	n := s.s.Len()
@@ -274,71 +210,79 @@ func (s *Selection) choose(w ring.Window, ceiling uint64) {
 		s.keep(first, n)
 	} else {
 		s.chooseCut(ceiling)
+		s.Cut = s.lacksMessages()
 	}
 	if s.cleared > 0 {
 		s.Room = min(s.Room, s.ahead)
 	}
 }
 
+// lacksMessages reports whether s.kept lacks a message, or has one without its tool steps.
+func (s *Selection) lacksMessages() bool {
+	end := 0
+	for _, k := range s.kept {
+		if s.s.Up(end) < k.lo {
+			return true
+		}
+		end = k.hi
+	}
+	return s.s.Up(end) < s.s.Len() || slices.ContainsFunc(s.savings, func(v saving) bool { return v.how == Thinned })
+}
+
 // chooseCut is choose for a window that exceeds the ceiling.
 func (s *Selection) chooseCut(ceiling uint64) {
 	n := s.s.Len()
-	if s.fixed == n { // nothing came after them: the newest of them is what has to stay
-		if s.fixed == s.lead {
-			s.lead--
-		}
+	if s.fixed == n { // nothing came after the summary, so its newest messages have to stay
 		s.fixed = s.lead
 	}
 	user, step := s.running(ceiling)
 	s.recountAll(step, n)
-	least := s.sum(step, n)
+	lead, summary := s.sum(0, s.lead), s.sum(s.lead, s.fixed)
+	least := lead + s.sum(step, n)
 	if user >= 0 {
 		s.recount(user)
 		least += s.sum(user, user+1)
 	}
-	lead, summary := s.sum(0, s.lead), s.sum(s.lead, s.fixed)
-	least += s.findToolChanges(step, ceiling, ceiling-min(least+lead+summary, ceiling))
-	summaryTools := s.findFixedToolChanges(s.lead)
-	least += s.findPins(user, step, ceiling-min(least+lead+summaryTools, ceiling))
+	least += s.findToolChanges(step, ceiling, ceiling-min(least+summary, ceiling))
+	summaryTools := s.findFixedToolChanges()
+	least += s.findPins(user, step, ceiling-min(least+summaryTools, ceiling))
 	state := s.compaction(step)
 	if state >= 0 && s.compaction(n) != state {
 		state = -1 // the newest step has a newer one
 	}
 	if state >= 0 { // the provider's own summary stands for the client's
 		c := s.cutOnGrid(ceiling, lead+summary, s.fixed, user, step)
-		if least+lead+summary <= ceiling && c.start <= state {
+		if least+summary <= ceiling && c.start <= state {
 			state = -1
 		} else {
 			summary = s.sum(state, state+1) + summaryTools
 		}
 	}
 
+	s.keep(0, s.lead)
 	switch {
-	case least+lead+summary <= ceiling && state < 0:
-		s.keep(0, s.fixed)
-		s.keepMerged(s.cutOnGrid(ceiling, lead+summary, s.fixed, user, step), -1)
-	case least+lead+summary <= ceiling:
-		s.keep(0, s.lead)
+	case least+summary <= ceiling && state >= 0:
 		s.keepFixedToolChanges()
 		s.keepMerged(s.cutOnGrid(ceiling, lead+summary, state+1, user, step), state)
-	case least+lead+summaryTools <= ceiling:
-		s.keep(0, s.lead)
+	case least+summary <= ceiling && !s.displacesSummary(ceiling, summaryTools, user, step):
+		s.keep(s.lead, s.fixed)
+		c := s.cutOnGrid(ceiling, lead+summary, s.fixed, user, step)
+		s.noteDisplaced(c, summary)
+		s.keepMerged(c, -1)
+	default: // without the summary
 		s.keepFixedToolChanges()
-		s.keepLeast(user, step)
-	default:
-		least += s.findFixedToolChanges(0)
-		s.keepFixedToolChanges()
-		s.keepLeast(user, step)
-		if least > ceiling {
-			s.Needed = least
+		lo := max(s.fixed, state+1)
+		if user >= lo && s.cannotBegin(lo, user) {
+			lo = s.nextUser(lo, user)
+		}
+		s.keepMerged(s.cutOnGrid(ceiling, lead+summaryTools, lo, user, step), -1)
+		if summary > summaryTools {
+			s.changed = n // it is missing only while the newest messages are so large
+		}
+		if least+summaryTools > ceiling {
+			s.Needed = least + summaryTools
 		}
 	}
-}
-
-// keepLeast adds the newest user message and the newest step.
-func (s *Selection) keepLeast(user, step int) {
-	s.before, s.changed = s.before[:0], s.s.Len()
-	s.keepMerged(cut{user, step}, -1)
 }
 
 // cut is where a window begins behind its fixed part: at position start, with the message at
@@ -510,14 +454,30 @@ func (s *Selection) firstUser(lo, hi int) int {
 		return lo
 	}
 	user := s.nextUser(first, hi)
-	for pos, left := first, shapeMost; pos <= user && left >= 0; pos, left = s.s.Up(pos+1), left-1 {
+	if s.wantsUserFirst(first, user) {
+		return user
+	}
+	return lo
+}
+
+// cannotBegin reports whether a provider would reject a window that begins at pos. user is a later
+// user message. A format adds an opening where one is needed.
+func (s *Selection) cannotBegin(pos, user int) bool {
+	pos = s.s.Up(pos)
+	return !s.opt.Rendered && !s.begins(pos) && s.wantsUserFirst(pos, user)
+}
+
+// wantsUserFirst reports whether the messages from first through last have the shape of a provider
+// that rejects a list that begins with the model.
+func (s *Selection) wantsUserFirst(first, last int) bool {
+	for pos, left := first, shapeMost; pos <= last && left >= 0; pos, left = s.s.Up(pos+1), left-1 {
 		if s.s.Hole(pos) || !s.read(s.s.JSON(pos)) {
 			continue
 		}
 		switch s.msg.Shape {
 		case message.Anthropic, message.Gemini, message.Bedrock:
-			return user
+			return true
 		}
 	}
-	return lo
+	return false
 }

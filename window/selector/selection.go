@@ -57,16 +57,29 @@ func (s *Selection) next(w *walk) (r piece, ok bool) {
 
 // count sums up what is served.
 func (s *Selection) count() {
-	s.Used, s.Messages, s.Fixed = 0, 0, 0
+	s.Used, s.Messages, s.Fixed, s.Covered = 0, 0, 0, 0
 	var w walk
 	for r, ok := s.next(&w); ok; r, ok = s.next(&w) {
 		s.Used += s.sum(r.lo, r.hi)
 		s.Messages += r.hi - r.lo
 		s.Fixed += max(0, min(r.hi, s.fixed)-r.lo)
+		s.Covered += s.coveredIn(r.lo, r.hi)
 		s.segment(r.lo, r.hi)
 	}
 	s.Recounted = s.less(0, s.s.Len())
 	s.Truncated = s.s.Count() - s.Messages
+}
+
+// coveredIn returns how many of the positions [lo, hi) are copies of messages that the summary
+// covers.
+func (s *Selection) coveredIn(lo, hi int) (n int) {
+	if s.s.Summary > 0 {
+		lo = max(lo, s.s.Lead+s.s.Summary)
+	}
+	for pos := lo; pos < min(hi, len(s.s.Head)) && s.s.Place(pos) < s.opt.Origin; pos++ {
+		n++
+	}
+	return n
 }
 
 // ThroughUser returns how many messages are served up to the newest one that begins an exchange,

@@ -51,6 +51,9 @@ func (s *Selection) StaleThinking(known Stale) (from, to int) {
 
 // servesStart reports whether the selection depends on where a policy has cut the window.
 func (s *Selection) servesStart() bool {
+	if s.opt.Sliding && s.opt.Results > 0 {
+		return true // results are cleared by the size of the whole window
+	}
 	first := s.s.Up(s.fixed)
 	if s.tail <= first || s.opt.Sliding && s.served(first) && s.tail < s.newestUser(s.fixed) {
 		return true

@@ -53,15 +53,14 @@ func (s *Selection) findToolChanges(step int, ceiling, room uint64) (tokens uint
 	return tokens
 }
 
-// findFixedToolChanges fills s.fixedTools with the changes of tools from position lo on among the
-// system messages at the start and in the summary, and returns their tokens. It finds none if they
-// exceed Options.ToolRoom.
-func (s *Selection) findFixedToolChanges(lo int) (tokens uint64) {
+// findFixedToolChanges fills s.fixedTools with the changes of tools in the summary, and returns
+// their tokens. It finds none if they exceed Options.ToolRoom.
+func (s *Selection) findFixedToolChanges() (tokens uint64) {
 	s.fixedTools = s.fixedTools[:0]
 	if s.opt.ToolRoom == 0 {
 		return 0
 	}
-	for pos := s.nextToolChange(lo, s.fixed); pos < s.fixed; pos = s.nextToolChange(pos+1, s.fixed) {
+	for pos := s.nextToolChange(s.lead, s.fixed); pos < s.fixed; pos = s.nextToolChange(pos+1, s.fixed) {
 		s.fixedTools = append(s.fixedTools, pos)
 		tokens += s.sum(pos, pos+1)
 	}

@@ -74,7 +74,11 @@ func TrimToGrid(t *ring.Tail, w ring.Window, ceiling uint64, s *Selection) ring.
 	user, step := s.running(ceiling)
 	s.findPins(user, step, 1<<64-1)
 	s.findToolChanges(step, ceiling, ceiling)
-	return s.trim(w, s.cutOnGrid(ceiling, s.sum(0, s.fixed), s.fixed, user, step))
+	fixed := s.sum(0, s.fixed)
+	if s.displacesSummary(ceiling, 0, user, step) {
+		fixed = s.sum(0, s.lead)
+	}
+	return s.trim(w, s.cutOnGrid(ceiling, fixed, s.fixed, user, step))
 }
 
 // trim returns the window that has the fixed part, the newest compaction of a provider, and the

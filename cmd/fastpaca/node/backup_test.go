@@ -440,6 +440,9 @@ func TestBackupOfVersion1(t *testing.T) {
 		for path := range want[id] {
 			var a, b any
 			require.NoError(t, errors.Join(json.Unmarshal([]byte(want[id][path]), &a), json.Unmarshal([]byte(got[id][path]), &b)))
+			if fields, ok := a.(map[string]any); ok {
+				delete(fields, "truncated") // that release did not count what the policy had cut
+			}
 			require.True(t, holds(b, a), "%s%s\nwant %.900s\n got %.900s", id, path, want[id][path], got[id][path])
 		}
 	}

@@ -87,6 +87,36 @@ func TestGatewayShortensAResultThatIsLargerThanTheModel(t *testing.T) {
 	})
 }
 
+// TestGatewayKeepsTheContract: the model gets the system prompt beside a result that it has to
+// shorten, and a paste together with the question about it.
+func TestGatewayKeepsTheContract(t *testing.T) {
+	withGateway(t, nil, func(g *gatewayRig) {
+		store := func(id string, budget int, messages ...object) {
+			g.ok("PUT", "/v1/contexts/"+id, object{"token_budget": budget, "policy": "budget"})
+			g.ok("POST", "/v1/contexts/"+id+"/messages", object{"messages": messages})
+		}
+		rules := object{"role": "system", "content": "RULES" + filler(600)}
+		store("result", 100_000, rules)
+		call, output := toolStep(chatPath, "c1", "HEAD"+filler(5000)+" TAIL")
+		body := object{"model": "2000 result", "messages": []object{{"role": "user", "content": "TASK"}, call, output}}
+		g.ok("POST", chatPath, body, "X-Fastpaca-Context", "result", "X-Fastpaca-History", "append")
+		require.Regexp(t, `RULES.*TASK.*HEAD.*tokens omitted from seq 4 .*TAIL`, g.body())
+
+		for turns := range 12 {
+			id, history := fmt.Sprint("paste", turns), []object{rules}
+			for range 20 + turns {
+				history = append(history, object{"role": "user", "content": filler(100)}, object{"role": "assistant", "content": filler(100)})
+			}
+			store(id, 8000, history...)
+			// The provider counts a tenth more than we do, so this is 88% of the budget.
+			g.ok("POST", chatPath, conversation(chatPath, nil, "PASTE"+filler(6400)), "X-Fastpaca-Context", id)
+			res := g.ok("POST", chatPath, conversation(chatPath, nil, "QUESTION"), "X-Fastpaca-Context", id)
+			require.Regexp(t, `RULES.*PASTE.*QUESTION`, g.body())
+			require.NotEmpty(t, res.header.Get("X-Fastpaca-Truncated"))
+		}
+	})
+}
+
 func TestGatewayBudget(t *testing.T) {
 	suite.Sequential(t)
 	withGateway(t, nil, func(g *gatewayRig) {

@@ -385,7 +385,7 @@ export class Conversation extends HTMLElement {
       if (this.isConnected) this.show();
     } catch (error) {
       const { body, message } = /** @type {ApiError} */ (error);
-      put(this.problem, body?.needed_tokens ? `The latest user message and tool step need ${count(body.needed_tokens)} tokens. ` : message,
+      put(this.problem, body?.needed_tokens ? `The system prompt, the latest user message and the latest step need ${count(body.needed_tokens)} tokens. ` : message,
         body?.needed_tokens && el('button', { class: 'link', onclick: () => this.budget.choose(body.needed_tokens) }, `Try ${count(body.needed_tokens)}`));
     }
   }

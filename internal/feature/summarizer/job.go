@@ -1,7 +1,6 @@
 package summarizer
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -142,11 +141,11 @@ func (j *job) summarize(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	budget := uint64(info.TokenBudget)
-	if j.cfg.Turns != nil {
-		budget = cmp.Or(j.cfg.Turns.TurnBudget(j.due.ID), budget)
+	trigger := j.cfg.Trigger(j.due.ID)
+	if trigger == 0 {
+		return client.ErrClaimLost // the context has moved to other nodes
 	}
-	size := sizeFor(j.claim.Messages, int(float64(budget)*info.TriggerRatio), j.cfg.OutputTokens)
+	size := sizeFor(j.claim.Messages, int(trigger), j.cfg.OutputTokens)
 	text, err := j.callClaimed(ctx, newPrompt(j.cfg.Prompt, j.claim.Messages, limit, size.target))
 	if err != nil {
 		return err

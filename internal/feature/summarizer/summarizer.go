@@ -49,6 +49,9 @@ type Config struct {
 	Due func(most int) []state.Due
 	// Turns knows the contexts that have less room than their token_budget. It may be nil.
 	Turns Turns
+	// Trigger returns the tokens above which the window of a context is summarized, or 0 if this
+	// node no longer has the context.
+	Trigger func(id string) uint64
 	// Count returns the tokens of a text.
 	Count func(text []byte) int
 	Log   ops.LogFunc
@@ -59,8 +62,6 @@ type Config struct {
 type Turns interface {
 	// TurnsDue returns at most so many of them.
 	TurnsDue(most int) []state.Due
-	// TurnBudget returns the room of one of them, and 0 for any other context.
-	TurnBudget(id string) uint64
 	// ForgetTurnBudget removes one until its next turn.
 	ForgetTurnBudget(id string)
 }

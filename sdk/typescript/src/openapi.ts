@@ -687,10 +687,10 @@ export interface components {
             shortened?: components["schemas"]["Shortened"][];
             /**
              * Format: int64
-             * @description Number of messages dropped to fit the budget, or because no provider accepts them, such as an empty text. Absent if none.
+             * @description Number of messages that no summary covers and that are left out: for the budget, by the policy, or because no provider accepts them. Absent if none.
              */
             truncated?: number;
-            /** @description True if the latest user message and tool step alone exceed token_budget; otherwise absent. */
+            /** @description True if the system messages, the latest user message and the latest step alone exceed token_budget; otherwise absent. */
             over_budget?: boolean;
             /** @description With recall_tokens: the messages that the window quotes. */
             recalled?: {

@@ -7,7 +7,8 @@ import (
 )
 
 // Summarize returns the window in which msgs stand for everything through a place. If keepStart is
-// set, the system messages at the start and the pinned messages stay beside them.
+// set, the system messages at the start, the pinned messages and the question that is being
+// answered stay beside them.
 func (t Tally) Summarize(through uint64, msgs []ring.HeadMsg, keepStart bool) ring.Window {
 	w := t.walk()
 	s := &w.s
@@ -39,12 +40,51 @@ func (t Tally) Summarize(through uint64, msgs []ring.HeadMsg, keepStart bool) ri
 	start = max(s.Up(start), first)
 	head.Waiting = w.lastStep(first, start, through)
 	if keepStart {
-		for _, pos := range w.appendPins(nil, min(start, s.Len())) {
+		kept := w.appendPins(nil, min(start, s.Len()))
+		if question := w.openQuestion(start, msgs); question >= 0 && !slices.Contains(kept, question) {
+			kept = append(kept, question)
+		}
+		for _, pos := range kept {
 			head.Msgs = append(head.Msgs, w.copyOf(pos))
 		}
 	}
 	head.Msgs = append(head.Msgs, s.Head[min(start, len(s.Head)):]...)
 	return w.with(head, start)
+}
+
+// openQuestion returns the newest question if the summary msgs, which covers the positions before
+// end, has to keep it. Otherwise it returns -1.
+func (w *walk) openQuestion(end int, msgs []ring.HeadMsg) int {
+	// A provider's own compaction is made to be continued as it is.
+	byProvider := slices.ContainsFunc(msgs, func(m ring.HeadMsg) bool { return m.Flags&ring.FlagCompaction != 0 })
+	if !w.KeepsQuestion || byProvider {
+		return -1
+	}
+	n, question := w.s.Len(), w.newestUser()
+	if question < 0 || question >= end {
+		return -1
+	}
+	// Without its final reply, a finished question would look like a new one.
+	finished := end >= n && !w.is(w.s.Down(n-1), ring.FlagBegins|toolFlags|ring.FlagThought|ring.FlagFollows)
+	if finished {
+		return -1
+	}
+	return question
+}
+
+// CoveredCopies returns the number of messages in w that stand before the place origin: the
+// summary, and the copies beside it of messages that it covers.
+func CoveredCopies(w ring.Window, origin uint64) (n int) {
+	if w.Head == nil {
+		return 0
+	}
+	for _, msg := range w.Head.Msgs {
+		place, _ := w.Edits.Place(msg.Seq)
+		if place < origin {
+			n++
+		}
+	}
+	return n
 }
 
 // replacedFrom returns the first seq that the window stands for, 0 if there is none.
@@ -137,7 +177,8 @@ func (t Tally) Covered() uint64 {
 	w := t.walk()
 	n, first := w.s.Len(), w.s.Up(w.fixed)
 	end := w.newestUser()
-	if end <= first {
+	// The copy of a covered question begins the window too, whatever is pinned before it.
+	if end <= first || w.KeepsQuestion && w.s.Place(end) < w.Origin {
 		if end == n-1 {
 			return 0
 		}

@@ -23,6 +23,9 @@ type Tally struct {
 	ring.Window
 	Origin uint64 // the first place that no summary covers
 	Pins   int    // keep_first
+	// KeepsQuestion is set from state machine version 5 on: a summary keeps a copy of the question
+	// that is being answered.
+	KeepsQuestion bool
 }
 
 // walk is a tally with numbered positions.
