@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"math/rand/v2"
 	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/fastpaca/context-store/bench/report"
 	"github.com/fastpaca/context-store/tokenize"
@@ -18,21 +20,79 @@ const cachedPrice = 0.1
 type costWindow struct {
 	name   string
 	policy string // of the context; empty for the sliding window, which the application cuts itself
+	pastes bool   // the conversation is the chat with long pastes, and not the agent's run
 }
 
 var costWindows = []costWindow{
-	{"sliding window", ""},
-	{"budget", `{"strategy":"budget"}`},
-	{"budget, keep 0.5", `{"strategy":"budget","config":{"keep":0.5}}`},
-	{"budget, keep 0.9", `{"strategy":"budget","config":{"keep":0.9}}`},
-	{"budget, max_tool_result_tokens 300", `{"strategy":"budget","config":{"max_tool_result_tokens":300}}`},
-	{"budget, keep_tool_results 2", `{"strategy":"budget","config":{"keep_tool_results":2}}`},
-	{"last_n (the default)", `{"strategy":"last_n"}`},
-	{"skip_parts", `{"strategy":"skip_parts"}`},
+	{name: "sliding window"},
+	{name: "budget", policy: `{"strategy":"budget"}`},
+	{name: "budget, keep 0.5", policy: `{"strategy":"budget","config":{"keep":0.5}}`},
+	{name: "budget, keep 0.9", policy: `{"strategy":"budget","config":{"keep":0.9}}`},
+	{name: "budget, max_tool_result_tokens 300", policy: `{"strategy":"budget","config":{"max_tool_result_tokens":300}}`},
+	{name: "budget, keep_tool_results 2", policy: `{"strategy":"budget","config":{"keep_tool_results":2}}`},
+	{name: "last_n (the default)", policy: `{"strategy":"last_n"}`},
+	{name: "skip_parts", policy: `{"strategy":"skip_parts"}`},
+	{name: "chat with pastes: sliding window", pastes: true},
+	{name: "chat with pastes: budget", policy: `{"strategy":"budget"}`, pastes: true},
+	{name: "chat with pastes: last_n", policy: `{"strategy":"last_n"}`, pastes: true},
 }
 
-// costs replays one agent run under each window, and counts what a provider would charge. It
-// measures no time, so its figures are the same on every machine with the same version of Go.
+// pasteEvery is the number of questions from one paste to the next.
+const pasteEvery = 25
+
+// nextStep returns what a conversation appends before its model request number n.
+type nextStep func(n int) [][]byte
+
+// costRun returns the agent's run: a history that fills the budget, and the steps after it.
+func (a *agent) costRun(budget int) (history [][]byte, step nextStep) {
+	history, first := a.history(0, budget)
+	return history, func(n int) [][]byte { return a.step(0, first+n) }
+}
+
+// chatWithPastes returns a chat without tools, in which some questions are source code of 30 to
+// 90% of the budget. Its history ends with the second of them, and so fills the budget.
+func (a *agent) chatWithPastes(budget int, counter *tokenize.Counter) (history [][]byte, step nextStep) {
+	turn := func(n int) [][]byte {
+		rng := rand.New(rand.NewPCG(uint64(budget), uint64(n)))
+		pick := func(texts []string) string { return texts[rng.IntN(len(texts))] }
+		question := pick(a.questions)
+		if n%pasteEvery == 0 {
+			percent := []int{90, 30, 75, 45, 60}[n/pasteEvery%5]
+			question = paste(func() string { return pick(a.outputs) }, budget*percent/100, counter)
+		}
+		return [][]byte{
+			fmt.Appendf(nil, `{"role":"assistant","content":%s}`, pick(a.replies)),
+			fmt.Appendf(nil, `{"role":"user","content":%s}`, question),
+		}
+	}
+	for n := range pasteEvery + 1 {
+		history = append(history, turn(n)...)
+	}
+	return history[1:], func(n int) [][]byte { return turn(pasteEvery + 1 + n) }
+}
+
+// paste joins JSON strings from next into one of at most so many tokens.
+func paste(next func() string, tokens int, counter *tokenize.Counter) string {
+	var text strings.Builder
+	// Short excerpts fill the rest, until several were too long for it.
+	for misses := 0; misses < 8; {
+		var excerpt string
+		_ = json.Unmarshal([]byte(next()), &excerpt) // the agent has encoded it
+		size := counter.Count([]byte(excerpt))
+		if size > tokens {
+			misses++
+			continue
+		}
+		text.WriteString(excerpt)
+		tokens -= size
+	}
+	quoted, _ := json.Marshal(text.String()) // a string always encodes
+	return string(quoted)
+}
+
+// costs replays one agent run, and one chat, under each window, and counts what a provider would
+// charge. It measures no time, so its figures are the same on every machine with the same version
+// of Go.
 func costs(b *bench) error {
 	run, err := newAgent()
 	if err != nil {
@@ -49,11 +109,14 @@ func costs(b *bench) error {
 	requests := b.pickInt(600, 150)
 	for _, budget := range []int{8_000, 100_000} {
 		b.rep.Table(fmt.Sprintf("Means of %d model requests with a full window of %d tokens", requests, budget),
-			"window", "paid tokens", "from the cache", "invalid requests", "questions", "tool results")
-		history, first := run.history(0, budget)
+			"window", "paid tokens", "from the cache", "invalid requests", "questions", "tool results", "smallest window")
 		for i, w := range costWindows {
 			b.stepOf(0.5/float64(len(costWindows)), "%s, %d tokens", w.name, budget)
 			provider := &meteredProvider{counter: counter, parsed: map[string]meteredMessage{}}
+			history, step := run.costRun(budget)
+			if w.pastes {
+				history, step = run.chatWithPastes(budget, counter)
+			}
 			next := provider.sliding(budget)
 			if w.policy != "" {
 				next, err = b.storedWindow(s, fmt.Sprint("costs-", budget, "-", i), budget, w.policy)
@@ -61,10 +124,10 @@ func costs(b *bench) error {
 					return err
 				}
 			}
-			if err := provider.replay(run, history, first, requests, next); err != nil {
+			if err := provider.replay(history, step, requests, next); err != nil {
 				return err
 			}
-			b.rep.Row(provider.row(w.name)...)
+			b.rep.Row(provider.row(w.name, budget)...)
 		}
 	}
 	return nil
@@ -120,6 +183,7 @@ type meteredProvider struct {
 	previous [][]byte
 
 	requests, invalid, tokens, cached, questions, results int
+	smallest                                              int // tokens of one request
 }
 
 func (p *meteredProvider) read(message []byte) meteredMessage {
@@ -153,13 +217,13 @@ func (p *meteredProvider) sliding(budget int) nextWindow {
 	}
 }
 
-// replay fills the window with history, and then sends a request after each step from first on.
-func (p *meteredProvider) replay(run *agent, history [][]byte, first, requests int, next nextWindow) (err error) {
+// replay fills the window with history, and then sends a request after each step.
+func (p *meteredProvider) replay(history [][]byte, step nextStep, requests int, next nextWindow) (err error) {
 	if p.previous, err = next(history); err != nil {
 		return err
 	}
 	for n := range requests {
-		window, err := next(run.step(0, first+n))
+		window, err := next(step(n))
 		if err != nil {
 			return err
 		}
@@ -171,6 +235,7 @@ func (p *meteredProvider) replay(run *agent, history [][]byte, first, requests i
 // charge counts a request. It is invalid if a tool result lacks its call, or a call its result.
 func (p *meteredProvider) charge(window [][]byte) {
 	cached, valid := true, true
+	before := p.tokens
 	var open []string
 	for i, message := range window {
 		m := p.read(message)
@@ -193,6 +258,9 @@ func (p *meteredProvider) charge(window [][]byte) {
 			open = append(open, call.ID)
 		}
 	}
+	if size := p.tokens - before; p.requests == 0 || size < p.smallest {
+		p.smallest = size
+	}
 	p.requests++
 	if !valid || len(open) > 0 {
 		p.invalid++
@@ -200,9 +268,12 @@ func (p *meteredProvider) charge(window [][]byte) {
 	p.previous = window
 }
 
-func (p *meteredProvider) row(name string) []string {
+func (p *meteredProvider) row(name string, budget int) []string {
 	mean := func(sum float64) string { return report.Number(sum/float64(p.requests), "") }
 	percent := func(part, whole int) string { return fmt.Sprintf("%.0f%%", 100*float64(part)/float64(whole)) }
 	paid := float64(p.tokens-p.cached) + cachedPrice*float64(p.cached)
-	return []string{name, mean(paid), percent(p.cached, p.tokens), percent(p.invalid, p.requests), mean(float64(p.questions)), mean(float64(p.results))}
+	return []string{
+		name, mean(paid), percent(p.cached, p.tokens), percent(p.invalid, p.requests),
+		mean(float64(p.questions)), mean(float64(p.results)), percent(p.smallest, budget),
+	}
 }

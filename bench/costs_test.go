@@ -24,7 +24,7 @@ func TestMeteredProvider(t *testing.T) {
 	}
 	// The windows have 10, 20, 20 and 16 tokens. The second repeats the first, and the last has
 	// lost the call of its result.
-	require.Equal(t, []int{4, 66, 10, 1}, []int{p.requests, p.tokens, p.cached, p.invalid})
+	require.Equal(t, []int{4, 66, 10, 1, 10}, []int{p.requests, p.tokens, p.cached, p.invalid, p.smallest})
 
 	p.charge([][]byte{question, call})
 	require.Equal(t, 2, p.invalid, "a call without its result")
