@@ -1,7 +1,6 @@
 package window
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/fastpaca/context-store/ring"
@@ -16,9 +15,6 @@ const (
 	// claimMessagesMax and claimBytesMax bound a planned claim whatever its token limit.
 	claimMessagesMax = 10_000
 	claimBytesMax    = 32 << 20
-	// Under the policy "summarize", the newest 1/recentShare of the trigger stays out of a claim,
-	// and less than 1/leastShare of it is not worth a model call.
-	recentShare, leastShare = 3, 4
 )
 
 // claimLoader reads the messages that no summary covers, oldest first.
@@ -33,8 +29,6 @@ type claimLoader struct {
 	msgs   []ring.HeadMsg
 	tokens uint64
 	bytes  int
-
-	leadTokens uint64 // of the system messages at the start, which stay beside a summary
 }
 
 // newClaimLoader returns a loader that starts after the summary, or after the system messages.
@@ -42,13 +36,12 @@ func (d *derived) newClaimLoader() *claimLoader {
 	v := d.view
 	d.live.begin(v, d.history, &d.s)
 	d.s.Use(optionsOf(v))
-	tokens, end := selector.Lead(&v.Tail, v.Stored(), &d.s)
+	_, end := selector.Lead(&v.Tail, v.Stored(), &d.s)
 	return &claimLoader{
-		v:          v,
-		live:       &d.live,
-		shortens:   v.Ext.Config.Policy.Summarize && v.Rules() >= state.RulesTally,
-		next:       max(v.Ext.Origin(), v.Ext.Edits.Up(end+1)),
-		leadTokens: tokens,
+		v:        v,
+		live:     &d.live,
+		shortens: v.Ext.Config.Policy.Summarize && v.Rules() >= state.RulesTally,
+		next:     max(v.Ext.Origin(), v.Ext.Edits.Up(end+1)),
 	}
 }
 
@@ -109,37 +102,6 @@ func (l *claimLoader) countBefore(place uint64) int {
 	return n
 }
 
-// SummaryTrigger returns the size, by our count, above which the policy "summarize" summarizes a
-// window: trigger_ratio of the room that the provider's overhead leaves. turnRoom is the budget of
-// the context's gateway turns, or 0.
-func SummaryTrigger(v *state.View, turnRoom uint64) uint64 {
-	return v.Ext.Config.Trigger(v.Ext.Usage.Ours(summaryCeiling(v, turnRoom)))
-}
-
-func summaryCeiling(v *state.View, turnRoom uint64) uint64 {
-	budget := v.Ext.Config.TokenBudget
-	return min(cmp.Or(turnRoom, budget), budget)
-}
-
-// spared builds the window, and returns the first place that a summary has to leave. It is 0 if the
-// window needs no summary. The tally cannot tell that: it counts tool results at their full size,
-// and messages that a provider's compaction has replaced.
-func (w *Window) spared(turnRoom uint64) (place uint64, err error) {
-	s, v := &w.selected, w.selected.view
-	s.ignoreThinking, s.rendered = true, true
-	if err := s.upTo(summaryCeiling(v, turnRoom)); err != nil {
-		return 0, err
-	}
-	trigger := SummaryTrigger(v, turnRoom)
-	if trigger == 0 {
-		return 0, nil // the overhead leaves no room for a summary
-	}
-	if !s.cut && s.s.Used <= trigger {
-		return 0, nil
-	}
-	return s.s.Spared(), nil
-}
-
 // PlanClaim returns the place through which a claim should reach so that its messages, with the
 // current summary, have at most limit tokens. It is 0 if there is too little to summarize. A claim
 // ends before an exchange or a step, and so exceeds the limit where one step is too large. turnRoom
@@ -147,24 +109,13 @@ func (w *Window) spared(turnRoom uint64) (place uint64, err error) {
 func (w *Window) PlanClaim(v *state.View, history state.History, limit, turnRoom uint64) (through uint64, err error) {
 	w.Reset()
 	w.selected.begin(v, history)
-	e, keep, spared := v.Ext, uint64(0), uint64(state.Whole)
-	if e.Config.Policy.Summarize && !w.selected.isOlder {
-		spared, err = w.spared(turnRoom)
-		if spared == 0 {
-			return 0, err
-		}
+	bounds, err := w.boundClaim(limit, turnRoom)
+	if err != nil || bounds.end == 0 {
+		return 0, err
 	}
 	l := w.selected.newClaimLoader()
-	split := claimSplit{room: limit - min(limit, ring.TokensOf(e.Head.SummaryMsgs())), least: 1}
-	if e.Config.Policy.Summarize {
-		// A long system prompt or many tools leave less room for the conversation. Claims do not
-		// shrink with it for ever, or each turn would cost a call.
-		trigger := SummaryTrigger(v, turnRoom)
-		space := trigger - min(trigger, l.leadTokens)
-		worthwhile := max(space, e.Config.Trigger(summaryCeiling(v, turnRoom))/leastShare)
-		keep, split.least = space/recentShare, max(min(worthwhile, limit)/leastShare, 1)
-	}
-	recent, err := l.recent(keep)
+	split := claimSplit{room: limit - min(limit, ring.TokensOf(v.Ext.Head.SummaryMsgs())), least: bounds.least}
+	recent, err := l.recent(bounds.recent)
 	if err != nil {
 		return 0, err
 	}
@@ -177,12 +128,16 @@ func (w *Window) PlanClaim(v *state.View, history state.History, limit, turnRoom
 				return 0, err
 			}
 		}
-		split.old = l.countBefore(min(recent, spared))
-		split.most = l.countBefore(spared)
+		split.old = l.countBefore(min(recent, bounds.end))
+		split.most = l.countBefore(bounds.end)
 		if split.old < len(l.msgs) && ring.TokensOf(l.msgs[:split.old]) < split.least {
 			return 0, nil
 		}
-		switch n := split.count(l.msgs, w.selected.s.Boundaries(l.msgs), l.full()); {
+		boundaries := w.selected.s.Boundaries(l.msgs)
+		for i := range boundaries {
+			boundaries[i] = bounds.adjust(boundaries[i], l.place(i))
+		}
+		switch n := split.count(l.msgs, boundaries, l.full()); {
 		case n > 0:
 			return l.place(n - 1), nil
 		case l.atEnd(), split.most < len(l.msgs):

@@ -338,8 +338,8 @@ func TestContract(t *testing.T) {
 
 			if policy.Summarize {
 				if through := k.plan(budget); through > 0 {
-					c.requireSpared(t, &before, int(through), seed)
 					summarize(through)
+					c.requireSpared(t, &before, k.got(1<<40), seed)
 					applied["the planner claims"]++
 				}
 				continue
@@ -358,19 +358,31 @@ func TestContract(t *testing.T) {
 	}
 }
 
-// requireSpared checks that a claim through a seq leaves what the contract has kept in g.
-func (c *transcript) requireSpared(t *testing.T, g *got, through int, seed uint64) {
+// requireSpared checks that the planner's summary has left what the contract had kept before it.
+func (c *transcript) requireSpared(t *testing.T, before *got, after got, seed uint64) {
 	n := len(c.msgs)
-	first := min(c.newestStep(), n-1)
+	require.LessOrEqual(t, c.covered, min(c.newestStep(), n-1), "seed %d: %v", seed, c)
 	question := c.questionBefore(n)
 	previous := c.questionBefore(question)
+	hasAll := func(lo, hi int) bool {
+		for i := lo; i < hi; i++ {
+			if !before.has(i) {
+				return false
+			}
+		}
+		return true
+	}
+	first := question
 	switch {
-	case previous < 0, question <= c.covered, c.lacks(g, question, n):
+	case previous < 0, !hasAll(question, n):
 		// Nothing else can make room for the steps of the current exchange.
-	case !c.lacks(g, previous, question):
-		first = max(previous, c.covered)
-	case c.msgs[question-1].role == asReply && g.has(question-1):
+	case hasAll(previous, question):
+		first = previous
+	case c.msgs[question-1].role == asReply && before.has(question-1):
 		first = question - 1
 	}
-	require.LessOrEqual(t, through, first, "seed %d\n%+v\n%+v", seed, g, c)
+	for i := max(first, 0); i < question; i++ {
+		// The new summary may be larger than the old one, so a message need only be available.
+		require.True(t, i >= c.covered || after.has(i), "seed %d: seq %d of %v", seed, i+1, c)
+	}
 }

@@ -4,6 +4,7 @@
 //	build.go     Request, and Build: the messages that fit
 //	turn.go      room for the tools and instructions of a gateway turn
 //	claim.go     the messages of a claim, and where it ends
+//	due.go       whether a window needs a summary, and what that has to leave
 //	selected.go  the choice between derived and the selectors of versions 0 to 3
 //	derived.go   a selection, and the numbers that describe it
 //	policy.go    the messages that it selects from
@@ -23,8 +24,8 @@
 // messages of the end; or usage reports came in another order, since small changes are ignored to
 // keep the prompt cache. Under last_n and skip_parts the window also depends on batching.
 //
-// A summary keeps a copy of the question that was being answered when it was stored. So one that
-// has arrived after the next question, or in a partial fork, may lack it.
+// A summary keeps copies of the question that was being answered when it was stored, and perhaps of
+// the exchange before it. One that has arrived later, or in a partial fork, may lack them.
 //
 // The tally, which is used outside window responses, counts tool results at their full size, and
 // not the messages that have returned until the next cut. After a cut it lacks the older questions

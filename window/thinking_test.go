@@ -124,6 +124,7 @@ func TestThinkingStaysValidAmongLargeMessages(t *testing.T) {
 	for seed := range seeds(100) {
 		rng := rand.New(rand.NewPCG(seed, 37))
 		put := randomSettings(rng, state.Strategy(seed%4))
+		put.Policy.Summarize = put.Policy.Strategy == state.Budget
 		a := newAgent(&editor{rng: rng, talk: newTalk(t, put)}, 0, fmt.Sprint("seed ", seed))
 		a.size = func(usual uint32) uint32 {
 			if rng.IntN(10) == 0 {

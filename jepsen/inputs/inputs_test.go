@@ -26,6 +26,15 @@ const failuresMax = 5
 
 func TestSequences(t *testing.T) { playSequences(t, *first, *sequences) }
 
+// TestOldFactsOnBothReplicas plays seeds in which a message of an old version was understood only
+// by the replica that loaded it from history.
+func TestOldFactsOnBothReplicas(t *testing.T) {
+	for _, seed := range []uint64{476, 3494} {
+		_, err := Play(unusual.Seeded(seed))
+		require.NoError(t, err, "seed %d", seed)
+	}
+}
+
 // TestMoreSequences plays the seeds after those of TestSequences.
 func TestMoreSequences(t *testing.T) {
 	suite.Untimed(t)

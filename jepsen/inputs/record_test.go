@@ -87,7 +87,7 @@ func purgeTurn(t *testing.T, r *Run) {
 }
 
 // runLongTask does in the context c what the generator hardly does: it reports the usage of many
-// windows of about one size, and claims beside a pinned and a summarized question.
+// windows of about one size, and claims and summarizes in the running exchange.
 func runLongTask(t *testing.T, r *Run) {
 	post := func(path, body string) {
 		request := unusual.Request{Method: http.MethodPost, Path: "/v1/contexts/c" + path, Body: body}
@@ -99,6 +99,9 @@ func runLongTask(t *testing.T, r *Run) {
 		strings.Join([]string{question, reply, question, reply, reply, reply}, ",")+`]}`)
 	post("/summaries", `{"through_seq":4,"messages":[`+question+`]}`)
 	post("/summaries/claim", "")
+	post("/messages", `{"messages":[`+strings.Join([]string{question, reply, question, reply, reply}, ",")+`]}`)
+	r.Send(unusual.Request{Method: http.MethodPut, Path: "/v1/contexts/c", Body: `{"policy":"summarize"}`})
+	post("/summaries", `{"through_seq":10,"messages":[`+question+`]}`)
 	post("/usage", `{"used_tokens":1000,"input_tokens":2000}`)
 	post("/usage", `{"used_tokens":3000,"input_tokens":3500}`)
 	for i := range 10 {

@@ -26,7 +26,7 @@ const (
 	// reads no provider's message (tallying.go).
 	RulesTally = 4
 	// RulesContract is state machine version 5. A summary keeps a copy of the question that is
-	// being answered, and usage reports keep the tokenizer's ratio.
+	// being answered (tally.Summarize), and usage reports keep the tokenizer's ratio.
 	RulesContract = 5
 	// NewestRules are the newest that this build knows.
 	NewestRules = RulesContract

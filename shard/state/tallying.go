@@ -45,7 +45,20 @@ func (m *Machine) tallyOf(e *Ext, w ring.Window) tally.Tally {
 		Origin:        e.Origin(),
 		Pins:          int(e.Config.Policy.First),
 		KeepsQuestion: m.rules.Load() >= RulesContract,
+		PreviousRoom:  e.PreviousRoom(m.rules.Load()),
 	}
+}
+
+// previousShare is the part of the budget that PreviousRoom allows.
+const previousShare = 10
+
+// PreviousRoom returns the size up to which the previous exchange stays beside a summary that
+// covers the running question. So a greeting need not keep a tool loop from being summarized.
+func (e *Ext) PreviousRoom(rules uint32) uint64 {
+	if rules < RulesContract || !e.Config.Policy.Summarize {
+		return 0
+	}
+	return e.Room(e.Config.TokenBudget) / previousShare
 }
 
 func (k *tallyKeeper) of(w ring.Window) tally.Tally { return (*Machine)(k).tallyOf(k.view.Ext, w) }

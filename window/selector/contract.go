@@ -135,31 +135,42 @@ func (s *Selection) mayDisplace(pos int) bool {
 	return s.begins(pos) && s.s.Place(pos) >= s.opt.Origin && !slices.Contains(s.pins, pos)
 }
 
-// Spared returns the first place that a summary has to leave, so that the window of the last Select
-// keeps what the contract has kept.
-func (s *Selection) Spared() uint64 {
-	n := s.s.Len()
+// Spared describes what a summary has to leave, so that the window keeps its contract.
+type Spared struct {
+	Previous, Question, Step uint64 // places; the first two are 0 without a question
+	// From is the first place that has to stay.
+	From uint64
+	// PreviousTokens has tool results at their full size, as the tally counts them.
+	PreviousTokens, QuestionTokens uint64
+}
+
+// Spared returns what a summary has to leave of the window of the last Select.
+func (s *Selection) Spared() Spared {
 	user, step := s.running(1<<64 - 1)
-	newest := s.s.Place(s.s.Down(min(step, n-1)))
-	// Where the running exchange is cut, its steps need a summary, which covers all before them.
-	if user < 0 || s.tail > user {
-		return newest
+	newest := s.s.Place(s.s.Down(min(step, s.s.Len()-1)))
+	spared := Spared{From: newest, Step: newest}
+	if user < 0 {
+		return spared
 	}
-	// The copies beside a summary are no exchange of their own.
-	previous := s.previousExchange(max(s.after(s.opt.Origin-1), s.fixed), user)
-	if previous == user {
-		return newest
+	previous := s.previousExchange(s.fixed, user)
+	spared.Question, spared.QuestionTokens = s.s.Place(user), s.sum(user, user+1)
+	spared.Previous, spared.PreviousTokens = s.s.Place(previous), s.s.Sum(previous, user)
+	// The copies beside a summary need no protection from the next one.
+	previous = min(max(previous, s.s.Up(s.after(s.opt.Origin-1))), user)
+	// Where the running exchange is cut, its steps need a summary, which covers all before them.
+	if s.tail > user || previous == user {
+		return spared
 	}
 	if s.tail <= previous {
-		return s.s.Place(previous)
+		spared.From = s.s.Place(previous)
+		return spared
 	}
 	lo := previous
 	if s.begins(previous) {
 		lo++
 	}
-	reply, ok := s.finalReply(lo, user)
-	if ok && s.served(reply.lo) {
-		return s.s.Place(reply.lo)
+	if reply, ok := s.finalReply(lo, user); ok && s.served(reply.lo) {
+		spared.From = s.s.Place(reply.lo)
 	}
-	return newest
+	return spared
 }

@@ -138,7 +138,8 @@ func factsHold(json []byte, flags uint16) bool {
 		`"role": "user", "content"`, `"role": "assistant", "content"`, `"role": "system", "content"`, `"role": "tool", "tool_call_id"`,
 	} {
 		if len(json) > len(begins) && string(json[:len(begins)]) == begins {
-			return (flags&ring.FlagEmpty == 0 || flags&ring.FlagToolCall != 0) && !bytes.Contains(json, []byte(`"toolCalls"`))
+			ofLibrary := bytes.Contains(json, []byte(`"toolCalls"`)) || bytes.Contains(json, []byte(`"toolInvocations"`))
+			return (flags&ring.FlagEmpty == 0 || flags&ring.FlagToolCall != 0) && !ofLibrary
 		}
 	}
 	return false

@@ -14,7 +14,7 @@ import (
 //	                                                        | user | step | step | newest step|
 //
 // An exchange is a user message and all that answers it. A step is reasoning, tool calls and all
-// their results. Older exchanges go first, then older steps of the exchange under way, then the
+// their results. Older exchanges go first, then older steps of the running exchange, then the
 // summary. contract.go says what stays.
 //
 // The cut holds still while messages arrive, because a provider's prompt cache needs equal

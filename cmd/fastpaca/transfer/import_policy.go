@@ -34,7 +34,11 @@ func (p *policyCounts) print(w io.Writer) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, description := range slices.Sorted(maps.Keys(p.contexts)) {
-		fmt.Fprintf(w, "%d contexts have %s\n", p.contexts[description], description)
+		subject := fmt.Sprint(p.contexts[description], " contexts have")
+		if p.contexts[description] == 1 {
+			subject = "1 context has"
+		}
+		fmt.Fprintln(w, subject, description)
 	}
 }
 

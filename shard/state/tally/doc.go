@@ -23,8 +23,9 @@
 //   - Head: the summary, and copies of what stays before LiveFrom: leading system messages,
 //     keep_first, the provider's newest compaction, and the question of an exchange that was cut,
 //     with its first step if that has signed thinking. From version 5 on, the newest question also
-//     stays beside a summary that covers it. A read could not add it: the state does not tell a
-//     summary from a compaction, and the question may have left memory.
+//     stays beside a summary that covers it, under "summarize" with a short exchange before it. A
+//     read could not add them: the state does not tell a summary from a compaction, and they may
+//     have left memory.
 //   - Used: the tokens of both, less those that skip_parts has removed.
 //   - Cuts.Refill: room has come free, so LiveFrom does not bind until the next cut. Apply never
 //     lowers LiveFrom, since some replicas lack older messages.

@@ -41,8 +41,10 @@ func (t Tally) Summarize(through uint64, msgs []ring.HeadMsg, keepStart bool) ri
 	head.Waiting = w.lastStep(first, start, through)
 	if keepStart {
 		kept := w.appendPins(nil, min(start, s.Len()))
-		if question := w.openQuestion(start, msgs); question >= 0 && !slices.Contains(kept, question) {
-			kept = append(kept, question)
+		if question := w.openQuestion(start, msgs); question >= 0 {
+			kept = append(w.appendPrevious(kept, question), question)
+			slices.Sort(kept)
+			kept = slices.Compact(kept) // they may be pinned
 		}
 		for _, pos := range kept {
 			head.Msgs = append(head.Msgs, w.copyOf(pos))
@@ -70,6 +72,21 @@ func (w *walk) openQuestion(end int, msgs []ring.HeadMsg) int {
 		return -1
 	}
 	return question
+}
+
+// appendPrevious appends the positions of the exchange before a question, if it is short enough.
+// After an earlier summary it may have only its last messages.
+func (w *walk) appendPrevious(dst []int, question int) []int {
+	first := max(w.flaggedBefore(question, ring.FlagBegins), w.s.Up(w.fixed))
+	if w.PreviousRoom == 0 || question-first > stepMax || w.s.Sum(first, question) > w.PreviousRoom {
+		return dst
+	}
+	for pos := first; pos < question; pos = w.s.Up(pos + 1) {
+		if !w.s.Hole(pos) {
+			dst = append(dst, pos)
+		}
+	}
+	return dst
 }
 
 // CoveredCopies returns the number of messages in w that stand before the place origin: the

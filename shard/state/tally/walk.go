@@ -26,6 +26,8 @@ type Tally struct {
 	// KeepsQuestion is set from state machine version 5 on: a summary keeps a copy of the question
 	// that is being answered.
 	KeepsQuestion bool
+	// PreviousRoom is the size up to which the exchange before that question is copied too.
+	PreviousRoom uint64
 }
 
 // walk is a tally with numbered positions.
