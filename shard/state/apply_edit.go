@@ -255,5 +255,5 @@ func (t *EditTrace) touches(old *ring.Edits, through uint64) bool {
 // policy acts.
 func (v *View) RestoreTokens() uint64 {
 	c := v.Ext.Config
-	return v.Ext.Usage.Ours(share(c.TokenBudget, c.RatioPPB))
+	return v.Ext.Usage.Ours(c.Trigger(c.TokenBudget))
 }

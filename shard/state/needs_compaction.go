@@ -40,7 +40,8 @@ func (v *View) uncutTokens() uint64 {
 	if h := e.Head; h != nil && h.Summary > 0 {
 		summary = ring.TokensOf(h.Msgs[:h.Lead+h.Summary])
 	}
-	live := uint64(max(int64(v.Cum(v.Last)-v.Cuts().Skew), 0))
+	cuts := v.Cuts()
+	live := cuts.liveTokens(&v.View)
 	if origin := e.Origin(); origin >= v.First {
 		live = min(live, ring.Tokens(&v.View, ring.Window{LiveFrom: origin, Edits: e.Edits}))
 	}

@@ -100,10 +100,15 @@ func (m *Machine) noteRoom(c *Cuts, how Refill, w ring.Window) {
 	c.Refill = max(c.Refill, how)
 }
 
+// liveTokens returns the tokens of the live view, also those that a summary covers.
+func (c *Cuts) liveTokens(v *ring.View[Ext]) uint64 {
+	return uint64(max(int64(v.Cum(v.Last)-c.Skew), 0))
+}
+
 // aboveTrigger reports whether the live view is above the trigger of the policy. It errs on the
 // high side where messages were summarized.
 func (c *Cuts) aboveTrigger(v *ring.View[Ext], e *Ext) bool {
-	return e.Config.Exceeded(e.Usage.Theirs(uint64(max(int64(v.Cum(v.Last)-c.Skew), 0))))
+	return e.Config.Exceeded(e.Usage.Theirs(c.liveTokens(v)))
 }
 
 // holdsLimit reports whether a policy that counts messages allows no more than those of w.

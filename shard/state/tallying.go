@@ -45,7 +45,6 @@ func (m *Machine) tallyOf(e *Ext, w ring.Window) tally.Tally {
 		Origin:        e.Origin(),
 		Pins:          int(e.Config.Policy.First),
 		KeepsQuestion: m.rules.Load() >= RulesContract,
-		PreviousRoom:  e.PreviousRoom(m.rules.Load()),
 	}
 }
 
@@ -81,7 +80,9 @@ func (k *tallyKeeper) grow(w ring.Window, first uint64) ring.Window {
 }
 
 func (k *tallyKeeper) summarize(w ring.Window, through uint64, msgs []ring.HeadMsg, keepStart bool) ring.Window {
-	return k.of(w).Summarize(through, msgs, keepStart)
+	t := k.of(w)
+	t.PreviousRoom = k.view.Ext.PreviousRoom(k.rules.Load())
+	return t.Summarize(through, msgs, keepStart)
 }
 
 func (k *tallyKeeper) rewrite(w ring.Window, edits *ring.Edits, _ uint64) ring.Window {

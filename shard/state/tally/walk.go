@@ -26,7 +26,7 @@ type Tally struct {
 	// KeepsQuestion is set from state machine version 5 on: a summary keeps a copy of the question
 	// that is being answered.
 	KeepsQuestion bool
-	// PreviousRoom is the size up to which the exchange before that question is copied too.
+	// PreviousRoom is the size up to which Summarize copies the exchange before that question too.
 	PreviousRoom uint64
 }
 
