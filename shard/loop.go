@@ -45,6 +45,7 @@ type loop struct {
 	stuck   atomic.Pointer[Fault] // the entry that keeps a pass from ending
 
 	mail    mail
+	held    []*Request // see held.go
 	ready   raft.Ready
 	batch   *batch
 	free    []*batch
@@ -180,11 +181,8 @@ func (l *loop) pass() {
 	for _, w := range l.mail.reads {
 		l.read(w)
 	}
-	if len(l.mail.requests) > 0 {
-		now, at := l.node.clock.now(), l.nanos()
-		for _, r := range l.mail.requests {
-			l.propose(r, now, at)
-		}
+	if len(l.mail.requests) > 0 || len(l.held) > 0 {
+		l.proposeAll(l.mail.requests)
 	}
 	for range l.mail.ticks {
 		l.tick()
@@ -242,15 +240,13 @@ func (l *loop) recycle(b *batch) {
 func (l *loop) propose(r *Request, now, at int64) {
 	g := r.group
 	if g.stopped { // what raft would take now, nobody would apply, and it would hold its bytes of the budget for ever
-		l.node.inflight.Add(-int64(len(r.Cmd)))
-		r.fail(l.node.notLeader())
+		l.reject(r, l.node.notLeader())
 		return
 	}
 	l.expireBefore(r, now, at)
 	if r.For != nil && g.raft.IsLeader() && !g.meets(r.For) {
-		l.node.inflight.Add(-int64(len(r.Cmd)))
 		r.Result.Conflict = state.ConflictEdited
-		r.fail(state.CodeConflict)
+		l.reject(r, state.CodeConflict)
 		return
 	}
 	if g.place == nil {
@@ -258,8 +254,7 @@ func (l *loop) propose(r *Request, now, at int64) {
 	}
 	index, term, err := g.raft.Propose(raft.KindNormal, l.arena.copy(r.Cmd))
 	if err != nil {
-		l.node.inflight.Add(-int64(len(r.Cmd)))
-		r.fail(l.node.codeOfPropose(err))
+		l.reject(r, l.node.codeOfPropose(err))
 		return
 	}
 	if g.place == nil && state.Purges(r.Cmd) {
@@ -272,6 +267,10 @@ func (l *loop) propose(r *Request, now, at int64) {
 
 // abandon answers what still waits when the loop ends. Nobody will come back to it.
 func (l *loop) abandon() {
+	for _, r := range l.held {
+		l.reject(r, state.CodeShuttingDown)
+	}
+	l.held = nil
 	for _, g := range l.groups {
 		g.abandonReads(state.CodeShuttingDown)
 		g.pending.abandon(l.late, l.release)

@@ -28,7 +28,7 @@ func (w *WAL) settle() {
 	tick := time.NewTicker(settlePoll)
 	defer tick.Stop()
 	for waited := time.Duration(0); waited < w.o.StartPause; waited += settlePoll {
-		if w.pool.urgent() || w.count.room.Load() < w.o.SegmentBytes/2 {
+		if w.pool.urgent() || w.AwaitsSpace() || w.count.room.Load() < w.o.SegmentBytes/2 {
 			return
 		}
 		select {
@@ -73,6 +73,7 @@ func (w *WAL) maintainOnce(tick bool) (again bool) {
 	}
 	w.reclaim()
 	w.prepare()
+	w.updateFull() // appends may be waiting, and the next steps can take seconds
 	w.relieve(tick)
 	w.scrubSome(tick)
 	w.eraseSome()
@@ -100,15 +101,17 @@ func (w *WAL) pressed() bool {
 // overHard says whether another segment would take the log over the hard limit.
 func (w *WAL) overHard() bool { return w.count.live.Load()+w.o.SegmentBytes > w.o.HardLimitBytes }
 
-// updateFull recomputes Full: there will be no next segment for client entries, and the active one has no
-// more room than what may be in flight already (half a segment, by the contract with the caller, plus an
-// eighth of that for padding) and the hard states, votes and no-ops that must go on.
+// updateFull recomputes Full and AwaitsSpace. Both protect the reserve of the active segment: room
+// for the entries in flight (half a segment, by the contract with the caller, plus an eighth of
+// that for padding), for purges, and for the hard states, votes and no-ops that must go on.
 func (w *WAL) updateFull() {
 	reserve := w.o.SegmentBytes/2 + w.o.SegmentBytes/16
 	w.pool.mu.Lock()
+	atReserve := w.count.room.Load() <= reserve
 	noSpace := len(w.pool.free) == 0 && w.pool.noSpace
-	full := (noSpace || w.overHard()) && w.count.room.Load() <= reserve
+	full := (noSpace || w.overHard()) && atReserve
 	changed := w.full.Swap(full) != full // under the lock: two may compute this at once
+	w.awaitsSpace.Store(atReserve && !full && !w.pool.secured)
 	w.pool.mu.Unlock()
 	if changed {
 		event := "wal_full"
@@ -173,6 +176,11 @@ func (w *WAL) makeSpare(size int64, gently bool) (_ spare, err error) {
 	if err := f.Allocate(size + blockBytes); err != nil {
 		return spare{}, fmt.Errorf("wal: reserving %d bytes for %s: %w", size, path, err)
 	}
+	// A file system without fallocate leaves the size at 0. Only the zeros reserve the space then.
+	if allocated, err := f.Size(); gently && err == nil && allocated > size {
+		w.pool.secure()
+		w.updateFull()
+	}
 	if err := w.zero(f, path, size, gently); err != nil {
 		return spare{}, err
 	}
@@ -201,7 +209,7 @@ func (w *WAL) zero(f File, path string, size int64, gently bool) error {
 		if w.stopping() {
 			return errStopped
 		}
-		if gently && z.done < size && !w.o.Manual && !w.pool.urgent() {
+		if gently && z.done < size && !w.o.Manual && !w.pool.urgent() && !w.AwaitsSpace() {
 			time.Sleep(min(w.o.Now().Sub(began), zeroPauseMax))
 			began = w.o.Now()
 		}

@@ -12,6 +12,7 @@ type pool struct {
 	cond    sync.Cond // of everything below
 	free    []spare
 	noSpace bool // the last attempt to make one failed for lack of space
+	secured bool // the next one has its disk space, although it may be being zeroed or erased
 	closing bool // nobody waits for space any more
 	aborted bool // nobody waits for anything any more
 	waiting bool // the writer stands still until there is one
@@ -52,6 +53,7 @@ func (p *pool) take() (s spare, err error) {
 	}
 	s = p.free[0]
 	p.free = append(p.free[:0], p.free[1:]...)
+	p.secured = len(p.free) > 0
 	return s, nil
 }
 
@@ -70,8 +72,16 @@ func (p *pool) put(s spare) {
 	p.mu.Lock()
 	p.free = append(p.free, s)
 	p.noSpace = false
+	p.secured = true
 	p.cond.Broadcast()
 	p.mu.Unlock()
+}
+
+// secure records that the disk space of the spare that is being made is allocated.
+func (p *pool) secure() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.secured = true
 }
 
 // takeIf takes the first spare out that matches.
@@ -98,6 +108,7 @@ func (p *pool) setNoSpace(v bool) (changed bool) {
 	defer p.mu.Unlock()
 	changed = p.noSpace != v
 	p.noSpace = v
+	p.secured = false
 	p.cond.Broadcast()
 	return changed
 }

@@ -53,8 +53,9 @@ func (w *WAL) softLimit() int64 {
 type WAL struct {
 	o Options
 
-	softScale  atomic.Int64 // see ScaleSoftLimit
-	growthHeld atomic.Bool  // see HoldGrowth
+	softScale   atomic.Int64 // see ScaleSoftLimit
+	growthHeld  atomic.Bool  // see HoldGrowth
+	awaitsSpace atomic.Bool  // see AwaitsSpace
 
 	q       queue
 	act     active // the writer's
@@ -146,6 +147,10 @@ func (w *WAL) Submit(b *Batch) { w.q.submit(b, w.o.Now) }
 // what room is left is for batches under way (up to SegmentBytes/2) and raft's own records. It clears by
 // itself.
 func (w *WAL) Full() bool { return w.full.Load() }
+
+// AwaitsSpace reports that client entries should wait: they have reached the room that Full
+// protects, and it is not known yet whether the next segment fits on the disk.
+func (w *WAL) AwaitsSpace() bool { return w.awaitsSpace.Load() }
 
 // Exhausted reports that the log is full, and that only raft's own records should use the rest.
 func (w *WAL) Exhausted() bool {

@@ -1,0 +1,54 @@
+package shard
+
+import (
+	"slices"
+
+	"github.com/fastpaca/context-store/shard/state"
+)
+
+// A loop holds a request back while proposing it could do harm, and looks at it again in each
+// pass. Held requests count against Options.InflightBytes, and wait for RequestTimeout at most.
+
+// needsRoom reports whether a command may not use the room that the log keeps on a full disk.
+func needsRoom(g *group, cmd []byte) bool {
+	return g.id != PlacementGroup && !state.Frees(cmd) && !state.Erases(cmd)
+}
+
+// mustWait reports whether r cannot be proposed yet.
+func (l *loop) mustWait(r *Request) bool {
+	// The disk may turn out to be full, and purges would then find the log's reserve used up.
+	return l.node.wal.AwaitsSpace() && needsRoom(r.group, r.Cmd)
+}
+
+// proposeAll proposes the held requests and then the new ones, except those that must wait.
+func (l *loop) proposeAll(requests []*Request) {
+	now, at := l.node.clock.now(), l.nanos()
+	l.held = slices.DeleteFunc(l.held, func(r *Request) bool {
+		switch {
+		case l.now >= r.deadline:
+			l.reject(r, state.CodeOverloaded)
+		case l.mustWait(r):
+			return false
+		case l.node.wal.Full() && needsRoom(r.group, r.Cmd):
+			l.reject(r, state.CodeStorageFull)
+		default:
+			l.propose(r, now, at)
+		}
+		return true
+	})
+	for _, r := range requests {
+		// The wait can end in the middle of a pass. Appends keep their order then.
+		if l.mustWait(r) || len(l.held) > 0 && needsRoom(r.group, r.Cmd) {
+			r.deadline = l.now + l.node.timeoutTicks
+			l.held = append(l.held, r)
+			continue
+		}
+		l.propose(r, now, at)
+	}
+}
+
+// reject fails a request that was admitted but not written.
+func (l *loop) reject(r *Request, code state.Code) {
+	l.node.inflight.Add(-int64(len(r.Cmd)))
+	r.fail(code)
+}
