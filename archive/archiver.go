@@ -353,7 +353,7 @@ func (a *Archiver) acknowledge(ctx context.Context, runs []run) error {
 				err := a.cfg.Source.Ack(ctx, r.id, r.last)
 				if err == nil {
 					a.stats.acked(&r)
-				} else {
+				} else if !errors.Is(err, errLeaderChanged) {
 					a.stats.ackFailures.Add(1)
 					mu.Lock()
 					if first == nil {

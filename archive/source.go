@@ -2,6 +2,7 @@ package archive
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -167,6 +168,10 @@ func (s *ShardSource) row(id string, seq uint64, json []byte) (Row, bool) {
 	return Row{Context: id, Seq: seq, Tokens: tokens, InsertedMs: ms, Message: json}, true
 }
 
+// errLeaderChanged is no failure: the new leader of the shard stores the rows again, and
+// acknowledges them.
+var errLeaderChanged = errors.New("another node leads the shard now")
+
 // Ack implements Source.
 func (s *ShardSource) Ack(ctx context.Context, id string, seq uint64) error {
 	if err := ctx.Err(); err != nil {
@@ -177,6 +182,9 @@ func (s *ShardSource) Ack(ctx context.Context, id string, seq uint64) error {
 	defer shard.ReleaseRequest(r)
 	r.Cmd = state.EncodeAckArchived(r.Cmd[:0], key, seq, s.keep)
 	s.node.Do(state.Of(key), r)
+	if r.Result.Code == state.CodeNotLeader {
+		return errLeaderChanged
+	}
 	// Not found: the context was purged meanwhile.
 	if code := r.Result.Code; code != state.CodeOK && code != state.CodeNotFound {
 		return fmt.Errorf("acknowledging %q through seq %d: %v", key, seq, code)

@@ -191,3 +191,19 @@ func TestShardSource(t *testing.T) {
 		}
 	})
 }
+
+// deposed is a node that loses its shards between a scan and the acknowledgement.
+type deposed struct{ *shard.Node }
+
+func (deposed) Do(_ uint32, r *shard.Request) { r.Result.Code = state.CodeNotLeader }
+
+func TestChangeOfLeaderIsNoFailure(t *testing.T) {
+	n := openNode(t, t.TempDir())
+	defer n.Close()
+	l := load{t: t, r: rand.New(rand.NewPCG(1, 1)), last: map[string]uint64{}}
+	l.append(n, 1, 1)
+	a := archive.New(archive.Config{Store: &memory{}, Source: archive.NewShardSource(deposed{n}, tailKeep, nil)})
+	if _, err := a.Flush(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+}
