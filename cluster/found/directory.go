@@ -12,6 +12,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/fastpaca/context-store/internal/durable"
 	"github.com/fastpaca/context-store/wal/walfs"
 
 	"golang.org/x/sys/unix"
@@ -33,7 +34,7 @@ type Directory struct {
 // name is the configured node name; empty means the stored one, or a random UUID for a new directory. A
 // name other than the stored one is refused: the directory belongs to another node.
 func OpenDirectory(path, name string) (*Directory, error) {
-	if err := os.MkdirAll(path, 0o750); err != nil {
+	if err := durable.MkdirAll(path); err != nil {
 		return nil, fmt.Errorf("data directory %s: %w", path, err)
 	}
 	lock, err := LockDirectory(path)
