@@ -133,6 +133,7 @@ func (n *Node) start(contacts []place.Node) error {
 	opt := n.opt.Shard
 	opt.ID, opt.Transport, opt.Placement = id.RaftID, n.transport, m.machine
 	opt.Genesis = firstConf(&id)
+	opt.RejoinTicks = shard.DefaultRejoinTicks
 	opt.FetchMessages = func(key []byte, from, to uint64, most int) ([]byte, uint64, error) {
 		return n.fetchMessages(m, key, from, to, most)
 	}

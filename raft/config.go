@@ -15,6 +15,9 @@ type Config struct {
 	// and the time after which a leadership transfer is given up. At least 2*HeartbeatTicks.
 	ElectionTicks  int
 	HeartbeatTicks int // a leader's period between heartbeats, at least 1
+	// RejoinTicks is how long a node that has just started waits for a silent voter, which may have
+	// a newer log (rejoin.go). Several election timeouts; 0 means that it trusts its disk.
+	RejoinTicks int
 
 	MaxEntryBytes       int // longest Data of a proposal; 0 means no limit
 	MaxUncommittedBytes int // bytes (data + 32 each) of entries not yet committed; 0 means no limit

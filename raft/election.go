@@ -122,6 +122,7 @@ func (g *Group) handleVote(m *Message) {
 	}
 	grant := free && !g.damaged && upToDate
 	if pre {
+		grant = grant && g.maySupport(m.Index, m.LogTerm)
 		// Promises nothing, so it need not wait for the disk.
 		r := Message{Type: MsgPreVoteResp, To: m.From, Reject: !grant}
 		if grant {
@@ -164,10 +165,10 @@ func (g *Group) handleVoteResp(m *Message) {
 func (g *Group) countVotes() {
 	switch g.conf().quorumVote(func(id uint64) int8 { return g.peer(id).vote }) {
 	case voteWon:
-		if g.role == PreCandidate {
-			g.becomeCandidate(false)
-		} else {
+		if g.role == Candidate {
 			g.becomeLeader()
+		} else if g.maySupport(g.log.last(), g.log.lastTerm()) {
+			g.becomeCandidate(false)
 		}
 	case voteLost:
 		g.becomeFollower(g.term, 0)
@@ -206,6 +207,7 @@ func (g *Group) resetRole(r Role, leader uint64) {
 // (paper 5.4.2) and no read may be answered (thesis 6.4).
 func (g *Group) becomeLeader() {
 	g.resetRole(Leader, g.cfg.ID)
+	g.rejoin = nil
 	for i := g.log.commit + 1; i <= g.log.last(); i++ {
 		g.uncommitted += g.log.entry(i).size()
 	}

@@ -50,6 +50,9 @@ type Group struct {
 	installing       bool   // a snapshot was taken in and is not durable yet
 	installSeq       uint64 // the submission that makes it durable, 0 not handed out yet
 
+	// rejoin.go
+	rejoin *rejoin // nil once a leader has confirmed the log
+
 	// conf.go
 	confs queue[ConfRecord] // never empty
 	peers []progress        // the members of the newest conf, sorted by id
@@ -107,6 +110,9 @@ func New(cfg Config, st Restored) (*Group, error) {
 	if st.Damaged && (st.DamagedTo == 0 || st.DamagedTo > g.log.applied) {
 		g.damaged, g.damagedTo, g.damagedTerm = true, st.DamagedTo, g.term
 	}
+	if cfg.RejoinTicks > 0 && g.term > 0 { // in term 0 the group is new
+		g.rejoin = &rejoin{}
+	}
 	g.rebuildPeers()
 	g.drawTimeout()
 	g.told = soft{g.role, g.leader, g.term}
@@ -160,6 +166,7 @@ func (g *Group) Tick() {
 		g.tickLeader()
 		return
 	}
+	g.tickRejoin()
 	g.electionElapsed++
 	if g.electionElapsed >= g.electionTimeout && g.promotable() {
 		g.electionElapsed = 0
@@ -178,6 +185,9 @@ func (g *Group) Step(m *Message) error {
 		if err := g.checkFromLeader(m); err != nil {
 			return err
 		}
+	}
+	if g.rejoin != nil {
+		g.compareLogs(m)
 	}
 	switch {
 	case m.Term > g.term:

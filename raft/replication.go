@@ -389,6 +389,10 @@ func (g *Group) handleHeartbeat(m *Message) {
 	if !g.damaged { // a damaged log may not be what the leader believes was acknowledged
 		g.commitTo(commit)
 	}
+	if g.log.lastTerm() == g.term {
+		// The log has all entries of earlier terms, and checkFromLeader missed none of this one.
+		g.rejoin = nil
+	}
 	g.beatTerm = g.term
 	g.send(Message{Type: MsgHeartbeatResp, To: m.From, Round: m.Round, Damaged: g.damaged})
 }

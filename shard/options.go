@@ -21,6 +21,9 @@ const (
 	heartbeatTicks = 2
 )
 
+// DefaultRejoinTicks is 5 s: time for a running node to reconnect, and to campaign more than once.
+const DefaultRejoinTicks = 100
+
 // What one group may hold in memory and on its way, besides its state.
 const (
 	// retainBytes of the applied log stay in memory, so that a follower which is a few round trips behind is not served
@@ -49,6 +52,7 @@ type Options struct {
 
 	ElectionTicks  int // least time without a leader before a campaign, in ticks of 50 ms; default 12
 	HeartbeatTicks int // default 2
+	RejoinTicks    int // see raft.Config; default: no wait
 
 	// Manual: no goroutine runs after Open; the owner calls StepLoops, StepWAL, StepSnapshots and TickAll, all from
 	// one goroutine, and uses Submit. Equal inputs in equal order then give equal outputs.

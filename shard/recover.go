@@ -533,7 +533,7 @@ func (n *Node) raftConfig(group uint32) raft.Config {
 		ID: n.opt.ID, Group: group, ElectionTicks: n.opt.ElectionTicks, HeartbeatTicks: n.opt.HeartbeatTicks,
 		MaxEntryBytes: n.opt.MaxCommandBytes, MaxUncommittedBytes: int(n.opt.InflightBytes),
 		MaxInflightMsgs: windowMessages, MaxInflightBytes: windowBytes, MaxMessageBytes: n.opt.MessageBytes,
-		RetainBytes: n.opt.RetainBytes, LazyCommit: true,
+		RetainBytes: n.opt.RetainBytes, LazyCommit: true, RejoinTicks: n.opt.RejoinTicks,
 		Rand: n.opt.Rand,
 	}
 }
