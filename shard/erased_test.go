@@ -22,6 +22,7 @@ func TestArchivesReportIsNoNodes(t *testing.T) {
 	require.Equal(t, state.CodeOK, doCmd(n, "x", state.EncodeErased(nil, 0, reports)))
 	require.True(t, n.Unerased(g.id))
 
+	awaitErased(t, n, "x")
 	reports[1].Clean = purge
 	require.Equal(t, state.CodeOK, doCmd(n, "x", state.EncodeErased(nil, purge, reports)))
 	require.Zero(t, g.toErase())

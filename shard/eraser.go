@@ -54,8 +54,8 @@ import (
 //     among that;
 //   - a node that was no member when a purge was done becomes one again, and still has its old
 //     files: it has not reported, so it erases them (state.Machine.Unreported);
-//   - a disk goes back to an older state of itself: the replica is rebuilt, and its reports do not
-//     count any more (group.returned);
+//   - a disk goes back to an older state of itself: its reports do not count any more
+//     (group.reporter);
 //   - a spill, a heal or a reception that began before the purge ends after it: files are erased
 //     when none is under way (tasksApart).
 //
@@ -129,10 +129,13 @@ func (g *group) toErase() uint64 {
 // reporter returns the node whose reports say what this node's files are clean of: after a loss,
 // nobody's do.
 func (g *group) reporter() uint64 {
-	if g.returned.Load() {
+	id := g.loop.node.opt.ID
+	// A report that neither the disk had at the start nor this process has made may be from after
+	// a copy of the disk was taken. A new leader brings such a copy up to date without a rebuild.
+	if g.returned.Load() || g.live.Load().Reported(id) > max(g.reportedAtStart, g.clean.Load()) {
 		return state.Nobody
 	}
-	return g.loop.node.opt.ID
+	return id
 }
 
 // unclean says whether this node has to erase something of the group. On the loop.
@@ -268,6 +271,11 @@ func (e *eraser) begin() *erasePass {
 		upTo := g.toErase()
 		if upTo <= g.clean.Load() || !g.member.Load() || g.halted.Load() || !batchDue && !g.urgent() {
 			continue
+		}
+		if g.reporter() == state.Nobody && !g.returned.Swap(true) {
+			if err := e.node.noteUnerased(g.id); err != nil {
+				e.failed(g.id, err) // only a restart during the pass needs the note
+			}
 		}
 		g.eraseTo.Store(upTo)
 		p.jobs = append(p.jobs, eraseJob{group: g, upTo: upTo})

@@ -31,7 +31,7 @@ func (e *eraser) eraseLog(p *erasePass) *wal.Erasure {
 	all := func([]byte) bool { return true }
 	for _, j := range p.jobs {
 		// After a loss, the state does not tell which purges these files have missed.
-		if g := j.group; g.returned.Load() {
+		if g := j.group; g.reporter() == state.Nobody {
 			selects[g.id] = all
 		} else {
 			selects[g.id] = g.live.Load().PurgedCommands(g.reporter(), j.upTo)

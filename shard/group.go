@@ -52,6 +52,8 @@ type group struct {
 	// may have text that it has reported as erased. Until a pass of the eraser is done.
 	returned atomic.Bool
 	told     atomic.Uint64 // snapState.told, while eraseTo is set
+	// reportedAtStart is this node's own report in the state that it started with. Immutable.
+	reportedAtStart uint64
 
 	fault atomic.Pointer[Fault] // that has stopped it
 

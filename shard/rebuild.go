@@ -196,7 +196,10 @@ func (n *Node) Rebuild(id uint32, leader, term, last uint64) error {
 
 // rebuilt notes that a replica votes again. It belongs to the group's loop.
 func (g *group) rebuilt() {
-	if conf := g.raft.Conf(); g.rebuilding.Load() && !g.stopped && conf.Voter(g.loop.node.opt.ID) && !g.raft.Status().Damaged {
+	conf := g.raft.Conf()
+	// In a cluster of four, or of more than five, some nodes stay learners of the placement group.
+	inPlace := conf.Voter(g.loop.node.opt.ID) || g.id == PlacementGroup && g.raft.Member()
+	if g.rebuilding.Load() && !g.stopped && inPlace && !g.raft.Status().Damaged {
 		g.rebuilding.Store(false)
 		g.loop.node.stats.rebuilt.Add(1)
 		g.loop.node.opt.Logf("replica_rebuilt", "group", g.id)

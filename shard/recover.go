@@ -516,6 +516,7 @@ func (n *Node) addGroup(r *recovered) error {
 			return err
 		}
 		g.setMachine(r.machine)
+		g.reportedAtStart = r.machine.Reported(n.opt.ID)
 		g.compactIn(resumeWithin)
 	}
 	if r.corrupt != nil {
