@@ -111,9 +111,10 @@ type Node struct {
 	Ready    bool    `json:"ready"`
 	Alive    bool    `json:"alive"`
 	Replicas int64   `json:"replicas"`
-	Leading  int64   `json:"leading"` // shards
-	Lag      int64   `json:"lag"`     // entries
-	Stopped  []int64 `json:"stopped"` // shards whose replica does not run
+	Leading  int64   `json:"leading"`         // shards
+	Lag      int64   `json:"lag"`             // entries
+	Stopped  []int64 `json:"stopped"`         // shards whose replica does not run
+	Unfit    string  `json:"unfit,omitempty"` // why it should lead no shard, such as "slow"
 }
 
 // Shards are sums over all shards.

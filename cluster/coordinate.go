@@ -5,20 +5,21 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/cluster/place"
+	"github.com/fastpaca/context-store/cluster/steer"
 	"github.com/fastpaca/context-store/internal/pulse"
 	"github.com/fastpaca/context-store/shard"
 )
 
 // coordinate runs the slow loop until Close.
 func (n *Node) coordinate(m *member) {
-	c := coordinator{n: n, m: m, seen: map[uint64]time.Time{}, started: n.opt.Now(), out: map[uint32]time.Time{}}
-	t := pulse.NewTicker(n.opt.pace.coordinate)
+	c := coordinator{n: n, m: m, Coordinator: steer.Coordinator{Pace: n.opt.pace, Grace: n.opt.Grace}}
+	t := pulse.NewTicker(n.opt.pace.Coordinate)
 	defer t.Stop()
 	for {
 		select {
 		case <-t.C:
 			t.Next()
-			c.tick(n.opt.Now())
+			c.tick(n.uptime())
 		case <-m.store.LossFound():
 			c.rebuild()
 		case <-n.ctx.Done():
@@ -29,46 +30,30 @@ func (n *Node) coordinate(m *member) {
 
 // coordinator is the state of the coordinate loop.
 type coordinator struct {
-	n       *Node
-	m       *member
-	started time.Time
-	last    time.Time            // of tick
-	seen    map[uint64]time.Time // when each node was alive last
-	out     map[uint32]time.Time // groups that this node holds and the map does not want it to, since when
-	asked   int                  // where rebuild goes on
-	ended   bool                 // this node was removed, and its streams were told
+	steer.Coordinator
+	n     *Node
+	m     *member
+	asked int  // where rebuild goes on
+	ended bool // this node was removed, and its streams were told
 }
 
-// stoodStill is how long the loop has to have been away for its process to have been stopped: it waits for decisions and reports for
-// most of a minute at most.
-const stoodStill = time.Minute
-
-func (c *coordinator) tick(now time.Time) {
-	pm := c.m.machine.picture()
-	live := c.n.live(c.m)
-	if !c.last.IsZero() && now.Sub(c.last) > max(stoodStill, c.n.opt.Grace/2) {
-		// Nobody was looked for, so nobody was seen to be away; and the connections have to come back first. As after a start.
-		clear(c.seen)
-		c.started = now
-	}
-	c.last = now
-	for i := range pm.Nodes {
-		if id := pm.Nodes[i].ID; live(id) || c.seen[id].IsZero() {
-			c.seen[id] = now
-		}
-	}
+func (c *coordinator) tick(now time.Duration) {
+	known := c.n.known(c.m)
+	pm := known.Map
 	if c.n.departed(c.m, pm) {
 		c.end()
 		return
 	}
 	c.moveIn(pm)
 	c.rebuild()
-	c.moveOut(now, pm)
+	c.moveOut(now, known)
 	if err := c.m.store.KeepHealed(); err != nil && !errors.Is(err, shard.ErrClosed) {
 		c.n.opt.Logf("forget_failed", "error", err.Error())
 	}
-	if now.Sub(c.started) >= c.n.opt.pace.settleIn && place.Coordinator(pm, live) == c.m.id {
-		c.plan(now, pm, live)
+	moves, drained := c.Plan(now, known, func() *steer.Reports { return c.n.collect(c.m, callWait) })
+	c.move(moves)
+	for _, x := range drained {
+		c.said(c.n.decide(&place.Remove{ID: x.ID}), "node_drained", "node", x.Name, "raft_id", x.ID)
 	}
 }
 
@@ -80,27 +65,6 @@ func (c *coordinator) moveIn(pm *place.Map) {
 	}
 	err := c.n.decide(&place.SetAddress{ID: c.m.id, From: own.Addr, To: c.n.self.Address})
 	c.said(err, "address_changed", "from", own.Addr, "to", c.n.self.Address)
-}
-
-// plan changes the map where place.Rebalance wants it changed, and removes nodes that were drained.
-func (c *coordinator) plan(now time.Time, pm *place.Map, live func(uint64) bool) {
-	graceOver := func(id uint64) bool { return now.Sub(c.seen[id]) > c.n.opt.Grace }
-	draining := false
-	for i := range pm.Nodes {
-		draining = draining || pm.Nodes[i].State == place.Draining
-	}
-	// Nothing to do is the usual case, and found without asking anybody.
-	if !draining && len(place.Rebalance(pm, live, graceOver, nil, 1)) == 0 {
-		return
-	}
-	all := c.n.collect(c.m, callWait)
-	settled := func(group uint32) bool { return all[group].settledAt(pm.Version) }
-	c.move(place.Rebalance(pm, live, graceOver, settled, mapMoves))
-	for i := range pm.Nodes {
-		if x := &pm.Nodes[i]; x.State == place.Draining && empty(pm, all, x.ID) {
-			c.said(c.n.decide(&place.Remove{ID: x.ID}), "node_drained", "node", x.Name, "raft_id", x.ID)
-		}
-	}
 }
 
 // move has the map changed, and says so in one line for all that have the same reason: moving in a node is hundreds of them.
@@ -122,27 +86,6 @@ func (c *coordinator) move(moves []place.Move) {
 			c.n.opt.Logf("replicas_move", "why", why, "groups", groups)
 		}
 	}
-}
-
-// empty: neither the map nor any group needs the node, nor will: the word of a leader that has not seen this map yet does not
-// count, since it may be about to make the node a voter again (of two, the one that is left would never lead again). It is
-// a learner of the placement group until it is removed.
-func empty(pm *place.Map, all *reports, id uint64) bool {
-	for g := range uint32(place.Shards) {
-		if r := &all[g]; r.leader == 0 || r.mapVersion < pm.Version || r.holds(id) {
-			return false
-		}
-	}
-	if pm.Load(id) > 0 {
-		return false
-	}
-	r := &all[place.Group]
-	for _, v := range append(r.voters(), pm.Voters...) {
-		if v == id {
-			return false
-		}
-	}
-	return r.leader != 0 && r.mapVersion >= pm.Version
 }
 
 // said logs what was decided. That somebody else was faster is no event.

@@ -58,14 +58,17 @@ func (n *Node) misses(m *member) bool {
 // round asks everybody once and does what follows from the answers.
 func (n *Node) round() {
 	seeds, missing := resolveSeeds(n.ctx, n.opt.Seeds, n.opt.Resolve)
+	var missed []found.Seen
 	n.mu.Lock()
 	if m := n.member.Load(); m != nil {
+		missed = n.missed(m)
 		n.disc.Forget(func(incarnation string) bool { return n.connected(m, incarnation) })
-		n.disc.Learn(n.missed(m))
+		n.disc.Learn(missed)
 		n.disc.Learn(n.witnesses(m))
 	}
 	targets := n.disc.BeginRound(seeds, missing)
 	q := n.disc.Question()
+	q.Missed = missed
 	n.mu.Unlock()
 
 	n.askAll(someOf(targets, targetsMax, n.opt.Rand()), &q)
@@ -195,6 +198,8 @@ func (n *Node) exchange(h peer.Hello, req []byte) []byte {
 	case a.ClusterID == m.clusterID:
 		r.Standing = standingOf(m.machine.picture(), a.From.Incarnation, a.RaftID)
 		r.View = n.whereabouts(m)
+	default:
+		n.checkSecondCluster(m, &a)
 	}
 	return found.EncodeExchange(&r)
 }

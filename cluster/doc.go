@@ -14,7 +14,9 @@
 //	handover.go     the way out                             rescue.go      after a majority was lost for good
 //	rebuild.go      replicas that lost entries              copied.go      two copies of one directory
 //	standby.go      a restored store waits for promotion    restored.go    its first start
-//	shardcall.go    calls of backups and promotions         leaving.go     other nodes that are stopping
+//	shardcall.go    calls of backups and promotions         health.go      probes of the other nodes
+//	ready.go        readiness                               second_cluster.go  a lost first disk
 //
 // Below it, cluster/peer carries bytes between nodes, and cluster/place decides which shard lives where.
+// cluster/steer makes the decisions of the loops here, and is shared with the simulation.
 package cluster

@@ -183,6 +183,7 @@ func testFollowersHideExpiredContexts(t *testing.T, r *rig) {
 			return put.Code
 		})
 		r.wait("the replica has it", func() bool { _, code := n.Replica([]byte(id)); return code == state.CodeOK })
+		time.Sleep(time.Second) // the nodes compare their clocks between two steps
 		now.Add(1000)
 		if i < 3 {
 			require.NotEqual(t, state.CodeOK, n.Follow([]byte(id), new(state.View)))

@@ -3,24 +3,13 @@ package cluster
 import (
 	"time"
 
-	"github.com/fastpaca/context-store/internal/pulse"
 	"github.com/fastpaca/context-store/shard/state"
 )
 
 // expire purges contexts whose time to live has passed, in the shards that this node leads, until
 // Close. That ends their streams and tells feeds. Requests do not depend on it: see package shard.
 func (n *Node) expire(m *member) {
-	t := pulse.NewTicker(n.opt.pace.lead)
-	defer t.Stop()
-	for {
-		select {
-		case <-t.C:
-			t.Next()
-			m.store.ExpireDue(state.AllShards())
-		case <-n.ctx.Done():
-			return
-		}
-	}
+	n.every(n.opt.pace.Lead, func() { m.store.ExpireDue(state.AllShards()) })
 }
 
 // expiryWait bounds how long a new stream waits for the expiry of its context. The clock of the

@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/fastpaca/context-store/internal/pulse"
 	"github.com/fastpaca/context-store/shard"
 )
 
@@ -54,20 +53,12 @@ func (n *Node) noteFaults(from uint64, req []byte) {
 
 // tellFaults sends this node's faults to the others, until Close.
 func (n *Node) tellFaults(m *member) {
-	t := pulse.NewTicker(n.opt.pace.lead)
-	defer t.Stop()
-	for {
-		select {
-		case <-t.C:
-			t.Next()
-		case <-n.ctx.Done():
-			return
-		}
+	n.every(n.opt.pace.Lead, func() {
 		if faults := n.ownFaults(m); len(faults) > 0 {
 			req, _ := json.Marshal(faults) // strings and numbers
 			n.callMembers(m, m.machine.picture(), KindFaults, req, callWait, func(uint64, []byte) {})
 		}
-	}
+	})
 }
 
 func (n *Node) ownFaults(m *member) []shard.Fault {
@@ -103,16 +94,6 @@ func (n *Node) knownFaults(m *member) faultsByNode {
 // stopped reports whether a fault has stopped a node's replica of a group.
 func (known faultsByNode) stopped(id uint64, group uint32) bool {
 	return slices.ContainsFunc(known[id], func(f shard.Fault) bool { return f.Stopped && f.Shard == group })
-}
-
-// affect reports whether a fault has stopped any replica of a group.
-func (known faultsByNode) affect(group uint32) bool {
-	for id := range known {
-		if known.stopped(id, group) {
-			return true
-		}
-	}
-	return false
 }
 
 // Faults returns the entries that any node of the cluster cannot apply, by node and shard.

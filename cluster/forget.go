@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/cluster/place"
+	"github.com/fastpaca/context-store/cluster/steer"
 	"github.com/fastpaca/context-store/raft"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
@@ -15,36 +16,16 @@ import (
 // A node that is no member of a group any more drops what it holds of it. It does not hear of its own removal - who is out
 // gets no more of the log - so it asks the leader, which answers for what is committed, after a round of the quorum: an old
 // leader's word is not enough, since a new one may have taken this node in again.
-//
-// forgetMost bounds the groups dropped per tick. It is not urgent.
-const forgetMost = 8
 
 // moveOut drops groups that this node has left.
-func (c *coordinator) moveOut(now time.Time, pm *place.Map) {
-	if own := pm.Node(c.m.id); own == nil || !own.Member() {
-		return
-	}
-	status := c.m.store.Status()
-	done := 0
-	for i := range status.Groups {
-		g := &status.Groups[i]
-		if wanted(pm, g.Shard, c.m.id) || !g.Stored {
-			delete(c.out, g.Shard)
+func (c *coordinator) moveOut(now time.Duration, known *steer.Node) {
+	for _, group := range c.Unwanted(now, known, c.m.store.Status().Groups) {
+		if !c.n.leftGroup(c.m, group, known.Map.Version) {
 			continue
 		}
-		since, ok := c.out[g.Shard]
-		if !ok {
-			c.out[g.Shard] = now
-		}
-		if !ok || now.Sub(since) < c.n.opt.pace.forgetAfter || done == forgetMost {
-			continue
-		}
-		if done++; !c.n.leftGroup(c.m, g.Shard, pm.Version) {
-			continue
-		}
-		if err := c.m.store.Forget(g.Shard); err != nil {
+		if err := c.m.store.Forget(group); err != nil {
 			if !errors.Is(err, shard.ErrClosed) && !errors.Is(err, shard.ErrBusy) {
-				c.n.opt.Logf("forget_failed", "group", g.Shard, "error", err.Error())
+				c.n.opt.Logf("forget_failed", "group", group, "error", err.Error())
 			}
 			continue
 		}
@@ -65,7 +46,9 @@ func (c *coordinator) end() {
 }
 
 // departed: this node was removed from the cluster, by its own map or by what another node said. Nothing takes that back.
-func (n *Node) departed(m *member, pm *place.Map) bool { return n.removed.Load() || pm.Departed(m.id) }
+func (n *Node) departed(m *member, pm *place.Map) bool {
+	return n.removed.Load() || n.displaced.Load() || pm.Departed(m.id)
+}
 
 func wanted(pm *place.Map, group uint32, id uint64) bool {
 	for _, x := range pm.Set(group) {

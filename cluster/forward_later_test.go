@@ -43,7 +43,7 @@ func like(key string, try int) string {
 func TestForwardLater(t *testing.T) { inFakeTime(t, testForwardLater) }
 
 func testForwardLater(t *testing.T, r *rig) {
-	slow := func(o *Options) { o.pace.spreadAfter = 1 << 60 } // nobody moves leaders here
+	slow := func(o *Options) { o.pace.SpreadAfter = 1 << 60 } // nobody moves leaders here
 	r.found(slow, "a", "b", "c")
 	a, b := r.nodes["a"], r.nodes["b"]
 	for _, again := range []bool{false, true} {
@@ -92,10 +92,10 @@ func TestForwardLaterWithoutReplica(t *testing.T) { inFakeTime(t, testForwardLat
 
 func testForwardLaterWithoutReplica(t *testing.T, r *rig) {
 	// Nobody coordinates: replicas stay where they are.
-	still := func(o *Options) { o.pace.settleIn = 1 << 60 }
+	still := func(o *Options) { o.pace.SettleIn = 1 << 60 }
 	r.found(still, "a")
 	b := r.listen("b").start(r.seeds, still)
-	r.waitReady("a", "b")
+	r.wait("b has the map", func() bool { _, why := b.Ready(); return why == "catching_up" })
 	r.wait("the leader answers", func() bool { // at once, unless there is an election
 		_, code, sent := b.later("far", true)
 		return sent && code == state.CodeOK
@@ -107,7 +107,7 @@ func testForwardLaterWithoutReplica(t *testing.T, r *rig) {
 func TestLostAnswerOfForwardLater(t *testing.T) { inFakeTime(t, testLostAnswerOfForwardLater) }
 
 func testLostAnswerOfForwardLater(t *testing.T, r *rig) {
-	r.found(func(o *Options) { o.pace.spreadAfter = 1 << 60 }, "a", "b", "c")
+	r.found(func(o *Options) { o.pace.SpreadAfter = 1 << 60 }, "a", "b", "c")
 	a, b := r.nodes["a"], r.nodes["b"]
 	r.wait("the leader has the request", func() bool { // at once, unless there is an election
 		key, _ := r.led("a")

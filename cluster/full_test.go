@@ -41,7 +41,7 @@ func testFullDiskGivesItsLeadershipsAway(t *testing.T, r *rig) {
 	r.wait("a leads nothing", func() bool { return leading() == 0 })
 	r.write("k", 50, "a", "b", "c")
 	for _, name := range []string{"b", "c"} {
-		r.wait(name+" knows it", func() bool { return r.nodes[name].isFull(a.member.Load().id) })
+		r.wait(name+" knows it", func() bool { return r.nodes[name].sees(a).NoRoom() })
 	}
 	full.Store(false)
 	r.wait("a leads again", func() bool { return !a.Shard().Full() && leading() > 0 })

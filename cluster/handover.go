@@ -2,13 +2,16 @@ package cluster
 
 import (
 	"context"
+	"time"
 
-	"github.com/fastpaca/context-store/cluster/place"
-	"github.com/fastpaca/context-store/shard"
+	"github.com/fastpaca/context-store/cluster/steer"
 )
 
 // handOverPause is between two looks at what is still led here: about what an election by transfer takes.
 const handOverPause = retryPause
+
+// announceWait bounds the wait for the others to confirm a stop, since one may be frozen.
+const announceWait = 250 * time.Millisecond
 
 // HandOver gives the leaderships of this node to others, until ctx ends at most: those that are left then, their groups
 // elect anew after some ticks. Call it before the listener closes. The others are told not to hand any back. Those that
@@ -20,46 +23,14 @@ func (n *Node) HandOver(ctx context.Context) {
 		return
 	}
 	m.store.Leave()
-	n.announceLeaving(m)
-	for ctx.Err() == nil && n.ctx.Err() == nil && n.handOver(m, nil) > 0 {
+	n.assess(m)
+	n.eachPeer(m, m.machine.picture(), func(id uint64) { n.probe(m, id, announceWait) })
+	for ctx.Err() == nil && n.ctx.Err() == nil {
+		left, transfers := steer.HandOver(n.known(m), nil)
+		n.moves.transfers.Add(uint64(transfers))
+		if left == 0 {
+			return
+		}
 		n.pause(ctx.Done(), handOverPause)
 	}
-}
-
-// handOver starts to hand over the groups that can be and that may accepts (nil: all), and returns
-// how many groups that are.
-func (n *Node) handOver(m *member, may func(*shard.MemberStatus) bool) (left int) {
-	var st shard.MemberStatus
-	for g := range uint32(place.Group + 1) {
-		if id, _ := m.store.Leader(g); id != m.id {
-			continue
-		}
-		m.store.Member(g, &st)
-		to := n.successor(&st, m.id)
-		if to == 0 || may != nil && !may(&st) {
-			continue
-		}
-		left++
-		// Refused: the next look shows why, or that it is led elsewhere.
-		if st.Transferee == 0 && m.store.Transfer(g, to) == nil {
-			n.moves.transfers.Add(1)
-		}
-	}
-	return left
-}
-
-// successor is the voter besides self that has most of the log, a full one only if there is no
-// other; 0: none is alive, close and staying.
-func (n *Node) successor(st *shard.MemberStatus, self uint64) (best uint64) {
-	match, room := uint64(0), false
-	for i := range st.Peers {
-		p := &st.Peers[i]
-		if p.ID == self || !caughtUp(st, p.ID) || n.isLeaving(p.ID) {
-			continue
-		}
-		if has := !n.isFull(p.ID); best == 0 || has && !room || has == room && p.Match >= match {
-			best, match, room = p.ID, p.Match, has
-		}
-	}
-	return best
 }

@@ -7,10 +7,12 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/fastpaca/context-store/cluster/found"
 	"github.com/fastpaca/context-store/cluster/peer"
 	"github.com/fastpaca/context-store/cluster/place"
+	"github.com/fastpaca/context-store/cluster/steer"
 	"github.com/fastpaca/context-store/raft"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/history"
@@ -27,10 +29,10 @@ type Node struct {
 	member    atomic.Pointer[member] // nil until the node belongs to a cluster
 	removed   atomic.Bool            // the cluster said that this node's id is void
 	leaving   atomic.Bool            // HandOver was called
-	leavers   leavingNodes
-	full      fullNodes
+	displaced atomic.Bool            // see checkSecondCluster
+	opened    time.Time
 	faults    peerFaults
-	lost      lostReplicas
+	losses    chan steer.Loss // for the loop of lead
 	hints     hints
 	moves     moves
 	far       far
@@ -61,8 +63,9 @@ type member struct {
 	contacts  []place.Node // the members that were named at the join; the map knows better as soon as it names this node
 	store     *shard.Node
 	machine   *machine
-	young     atomic.Bool // see agreeFirst
-	wasReady  atomic.Bool // see servesMost
+	young     atomic.Bool   // see agreeFirst
+	phase     atomic.Uint32 // a steer.Phase
+	health    health
 }
 
 // handlers are the other end of what Forward and Remote send.
@@ -90,6 +93,7 @@ func Open(opt Options) (*Node, error) {
 		opt:  opt,
 		self: found.Seen{Name: id.Name, Incarnation: id.Incarnation, Address: opt.Advertise, Rules: opt.newestRules()},
 		poke: make(chan struct{}, 1), joined: make(chan struct{}),
+		losses: make(chan steer.Loss, lossesMax), opened: opt.Now(),
 	}
 	if opt.Standby {
 		n.EnterStandby(place.Requested)
@@ -156,6 +160,9 @@ func (n *Node) start(contacts []place.Node) error {
 		n.opt.Logf("identity_failed", "error", err.Error()) // a full disk: the next start notes it
 	}
 	n.mu.Unlock()
+	m.health.state.ID = m.id
+	m.health.view.Store(&steer.View{})
+	n.assess(m) // before an election can have this node date a write by its own clock
 	n.transport.Start(peer.Hello{
 		ClusterID: id.ClusterID, ID: id.RaftID, Name: id.Name, Incarnation: id.Incarnation, Address: n.opt.Advertise,
 	}, snapshotPeer{m.store, n})

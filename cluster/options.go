@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/cluster/found"
+	"github.com/fastpaca/context-store/cluster/steer"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
 )
@@ -59,8 +60,8 @@ type Options struct {
 	Rand    func() uint64                                            // default: math/rand/v2
 	Logf    func(event string, kv ...any)                            // default: silent
 
-	pace     pace // of the orchestrator; for tests
-	oldBuild bool // for tests: says of rules what a build without them does
+	pace     steer.Pace // of the orchestrator; for tests
+	oldBuild bool       // for tests: says of rules what a build without them does
 }
 
 // newestRules are the newest rules of shards that this node knows.
@@ -94,8 +95,8 @@ func (o *Options) setDefaults() {
 	if o.Logf == nil {
 		o.Logf = func(string, ...any) {}
 	}
-	if o.pace == (pace{}) {
-		o.pace = defaultPace()
+	if o.pace == (steer.Pace{}) {
+		o.pace = steer.DefaultPace()
 	}
 	if o.Shard.Dir == "" {
 		o.Shard.Dir = o.Dir.Path

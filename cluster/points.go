@@ -8,6 +8,7 @@ import (
 
 	"github.com/fastpaca/context-store/cluster/peer"
 	"github.com/fastpaca/context-store/cluster/place"
+	"github.com/fastpaca/context-store/cluster/steer"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
 )
@@ -80,7 +81,7 @@ func (n *Node) Follow(id []byte, v *state.View) state.Code {
 		return state.CodeNotLeader
 	}
 	now := n.opt.Now().UnixNano()
-	to := n.points.pick(now, ids, group)
+	to := n.points.pick(now, ids, group, m.health.view.Load())
 	if to == 0 || to == m.id || !n.points.tries(now, group) {
 		return state.CodeNotLeader
 	}
@@ -104,9 +105,12 @@ func (n *Node) Follow(id []byte, v *state.View) state.Code {
 }
 
 // pick returns the one of ids to ask, 0 if none of them answers. Where either will do, half of the
-// groups ask the second.
-func (r *readPoints) pick(now int64, ids [2]uint64, group uint32) uint64 {
+// groups ask the second. An unfit node comes last, since it may be slow.
+func (r *readPoints) pick(now int64, ids [2]uint64, group uint32, view *steer.View) uint64 {
 	if group%2 == 1 {
+		ids[0], ids[1] = ids[1], ids[0]
+	}
+	if !view.IsFit(ids[0]) {
 		ids[0], ids[1] = ids[1], ids[0]
 	}
 	r.mu.Lock()

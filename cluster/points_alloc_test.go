@@ -5,6 +5,7 @@ package cluster
 import (
 	"testing"
 
+	"github.com/fastpaca/context-store/cluster/steer"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/stretchr/testify/require"
 )
@@ -13,7 +14,7 @@ import (
 // the orchestrators of three nodes run beside it, so that "nothing" is less than one in ten reads.
 func TestFollowAllocatesNothing(t *testing.T) {
 	r := newRig(t) // the count includes the code that only TCP connections use
-	r.found(func(o *Options) { o.pace = defaultPace() }, "a", "b", "c")
+	r.found(func(o *Options) { o.pace = steer.DefaultPace() }, "a", "b", "c")
 	key, _ := r.led("a")
 	require.Equal(t, state.CodeOK, r.answer("a put", func() state.Code { return r.nodes["a"].put(key) }))
 	id, b := []byte(key), r.nodes["b"]

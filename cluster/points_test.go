@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/cluster/peer"
+	"github.com/fastpaca/context-store/cluster/steer"
 	"github.com/fastpaca/context-store/raft"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/stretchr/testify/require"
@@ -112,25 +113,25 @@ func TestSilentNodeIsLeftAlone(t *testing.T) {
 	var r readPoints
 	const group, now = 6, int64(1e18)
 	both, one := [2]uint64{2, 3}, [2]uint64{2, 0}
-	require.EqualValues(t, 2, r.pick(now, both, group))
-	require.EqualValues(t, 3, r.pick(now, both, group+1), "half of the groups ask the other one")
+	require.EqualValues(t, 2, r.pick(now, both, group, &steer.View{}))
+	require.EqualValues(t, 3, r.pick(now, both, group+1, &steer.View{}), "half of the groups ask the other one")
 	x, c, first := r.join(now, 2, group)
 	require.True(t, first)
 	x.next, x.until = nil, now+int64(pointPause)
 	r.leave(c)
 
-	require.EqualValues(t, 3, r.pick(now, both, group))
-	require.Zero(t, r.pick(now, one, group))
+	require.EqualValues(t, 3, r.pick(now, both, group, &steer.View{}))
+	require.Zero(t, r.pick(now, one, group, &steer.View{}))
 	_, c, _ = r.join(now, 2, group)
 	require.Nil(t, c)
 
 	later := now + int64(pointPause)
-	require.EqualValues(t, 2, r.pick(later, one, group))
+	require.EqualValues(t, 2, r.pick(later, one, group, &steer.View{}))
 	_, c, first = r.join(later, 2, group)
 	require.True(t, first)
 	require.True(t, c.tries)
-	require.Zero(t, r.pick(later, one, group), "the others do without it meanwhile")
-	require.EqualValues(t, 2, r.pick(later-int64(time.Hour), one, group), "the clock was set back")
+	require.Zero(t, r.pick(later, one, group, &steer.View{}), "the others do without it meanwhile")
+	require.EqualValues(t, 2, r.pick(later-int64(time.Hour), one, group, &steer.View{}), "the clock was set back")
 }
 
 // TestReplicaThatIsBehindIsLeftAlone: while a replica fills up, one read a second waits for it.

@@ -3,9 +3,9 @@ package cluster
 import (
 	"encoding/binary"
 	"errors"
-	"sync"
 
 	"github.com/fastpaca/context-store/cluster/place"
+	"github.com/fastpaca/context-store/cluster/steer"
 	"github.com/fastpaca/context-store/raft"
 	"github.com/fastpaca/context-store/shard"
 )
@@ -29,39 +29,11 @@ const (
 )
 
 // rebuildMost bounds the replicas that begin again per tick, each after some syncs. An old copy of
-// a disk can have 256 of them. All are asked for: the leaders may have to be quick (leads.follow).
+// a disk can have 256 of them. All are asked for: the leaders may have to be quick (steer.Leads).
 const rebuildMost = 32
 
-// lostReplicas are those that asked this node to be rebuilt, by group.
-type lostReplicas struct {
-	mu    sync.Mutex
-	asked [place.Group + 1]lostReplica
-}
-
-// lostReplica is a node that asked the leader of term. Another leader may have rebuilt its replica
-// since: in a later term it asks again, or it is a healthy voter.
-type lostReplica struct{ id, term uint64 }
-
-// note returns whether that is news.
-func (l *lostReplicas) note(group uint32, id, term uint64) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	r := lostReplica{id, term}
-	news := l.asked[group] != r
-	l.asked[group] = r
-	return news
-}
-
-// of returns the node whose replica of group is to be rebuilt by the leader of term, 0 if there is
-// none.
-func (l *lostReplicas) of(group uint32, term uint64) uint64 {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if r := l.asked[group]; r.term == term {
-		return r.id
-	}
-	return 0
-}
+// lossesMax bounds the requests that wait for the loop of lead: two nodes ask for every group.
+const lossesMax = 2 * (place.Group + 1)
 
 // serveRebuild answers KindRebuild.
 func (n *Node) serveRebuild(from uint64, req, dst []byte) []byte {
@@ -74,18 +46,20 @@ func (n *Node) serveRebuild(from uint64, req, dst []byte) []byte {
 	if m.store.Member(group, &st); st.Role != raft.Leader {
 		return append(dst, 0)
 	}
-	if view := viewOf(m.id, &st); !view.New(from) {
+	if view := steer.MemberView(&st); !view.New(from) {
 		// Without a round of the quorum: of two voters, the one that asks answers none. And a
 		// leader that was replaced cannot commit the change.
-		if n.lost.note(group, from, st.Term) {
+		select {
+		case n.losses <- steer.Loss{Group: group, ID: from, Term: st.Term}:
 			n.wake()
+		default: // the node asks again
 		}
 		return append(dst, 0)
 	}
 	if !m.leads(group, &st) { // which looks again
 		return append(dst, 0)
 	}
-	if view := viewOf(m.id, &st); !view.New(from) {
+	if view := steer.MemberView(&st); !view.New(from) {
 		return append(dst, 0)
 	}
 	dst = binary.LittleEndian.AppendUint64(append(dst, rebuildBegin), st.Term)

@@ -66,19 +66,6 @@ func leftToOthers(r *rig, c *rigNode) (key string) {
 	return key
 }
 
-// TestLostReplicaIsOfOneTerm: a node that is made leader again does not take a replica out that
-// another leader has rebuilt since.
-func TestLostReplicaIsOfOneTerm(t *testing.T) {
-	var l lostReplicas
-	require.True(t, l.note(7, 3, 5))
-	require.False(t, l.note(7, 3, 5))
-	require.EqualValues(t, 3, l.of(7, 5))
-	require.Zero(t, l.of(7, 6))
-	require.Zero(t, l.of(8, 5))
-	require.True(t, l.note(7, 3, 6), "it asks again")
-	require.EqualValues(t, 3, l.of(7, 6))
-}
-
 // TestLostVotersOfTwo: of the two nodes, one starts at once on an old copy of its disk. Each leader
 // has to take it out before it misses its vote, however many groups there are. Otherwise the group
 // takes no writes any more.
@@ -97,7 +84,7 @@ func testLostVotersOfTwo(t *testing.T, r *rig) {
 	a.stop()
 	a.start(r.seeds, func(o *Options) {
 		o.Shard.ElectionTicks = 400
-		o.pace.spreadAfter = time.Hour
+		o.pace.SpreadAfter = time.Hour
 	})
 	c.HandOver(t.Context()) // also of the groups that it wins later
 	r.each("a leads", place.Group+1, func(g int) bool {
@@ -112,7 +99,7 @@ func testLostVotersOfTwo(t *testing.T, r *rig) {
 	r.each("written", 300, write)
 
 	// At this pace c would be too late if it reported rebuildMost losses per tick.
-	rarely := func(o *Options) { o.pace.coordinate = 8 * time.Second }
+	rarely := func(o *Options) { o.pace.Coordinate = 8 * time.Second }
 	c.stop()
 	c.path = old
 	c.start(r.seeds, slowly, rarely)

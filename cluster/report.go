@@ -7,69 +7,28 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/cluster/place"
-	"github.com/fastpaca/context-store/raft"
+	"github.com/fastpaca/context-store/cluster/steer"
 	"github.com/fastpaca/context-store/shard"
 )
 
 // A report says how the groups are doing that a node leads: only leaders know who has how much of the log. Little endian:
 //
 //	report  | version u8 = 1 | map version u64 | groups u16 | group ... |
-//	group   | id u16 | flags u8 (1: as the map wants it) | term u64 | commit u64 | applied u64 | members u8 | member ... |
+//	group   | id u16 | flags u8 (1: settled, 2: changing) | term u64 | commit u64 | applied u64 | members u8 | member ... |
 //	member  | id u64 | match u64 | flags u8 (1: learner, 2: heard of lately) |
 //
-// With 257 groups of 3 members that is 20 KB; it is asked for by the coordinator while something moves, and by people.
+// With 257 groups of 3 members that is 20 KB; it is asked for by the coordinator while something moves,
+// by nodes that are starting, and by people.
 const reportVersion = 1
 
 const (
-	reportSettled = 1
-	reportLearner = 1
-	reportActive  = 2
+	reportSettled  = 1
+	reportChanging = 2 // never set by nodes up to commit 80abef5
+	reportLearner  = 1
+	reportActive   = 2
 
 	reportMemberSize = 8 + 8 + 1
 )
-
-// groupReport is what a leader says of a group.
-type groupReport struct {
-	leader                uint64 // 0: nobody reported the group
-	mapVersion            uint64 // that the leader compared with
-	settled               bool
-	term, commit, applied uint64
-	members               []memberReport
-}
-
-type memberReport struct {
-	id, match       uint64
-	learner, active bool
-}
-
-// reports are those of all groups, by number.
-type reports [place.Group + 1]groupReport
-
-// settled: the group is as this version of the map, or a later one, wants it.
-func (r *groupReport) settledAt(version uint64) bool {
-	return r.leader != 0 && r.settled && r.mapVersion >= version
-}
-
-// holds: id is a member of any kind.
-func (r *groupReport) holds(id uint64) bool {
-	for _, x := range r.members {
-		if x.id == id {
-			return true
-		}
-	}
-	return false
-}
-
-// voters are the ids of those that vote, ascending.
-func (r *groupReport) voters() []uint64 {
-	var ids []uint64
-	for _, x := range r.members {
-		if !x.learner {
-			ids = append(ids, x.id)
-		}
-	}
-	return ids
-}
 
 // reportWriter encodes a report.
 type reportWriter struct {
@@ -85,17 +44,17 @@ func (w *reportWriter) begin(dst []byte, mapVersion uint64) {
 }
 
 // group adds one; leader and mapVersion are the whole report's.
-func (w *reportWriter) group(g uint32, r *groupReport) {
+func (w *reportWriter) group(g uint32, r *steer.Report) {
 	w.count++
-	dst := append(binary.LittleEndian.AppendUint16(w.dst, uint16(g)), bit(r.settled, reportSettled))
-	for _, v := range [...]uint64{r.term, r.commit, r.applied} {
+	dst := append(binary.LittleEndian.AppendUint16(w.dst, uint16(g)), bit(r.Settled, reportSettled)|bit(r.Changing, reportChanging))
+	for _, v := range [...]uint64{r.Term, r.Commit, r.Applied} {
 		dst = binary.LittleEndian.AppendUint64(dst, v)
 	}
-	dst = append(dst, byte(len(r.members)))
-	for _, x := range r.members {
-		dst = binary.LittleEndian.AppendUint64(dst, x.id)
-		dst = binary.LittleEndian.AppendUint64(dst, x.match)
-		dst = append(dst, bit(x.learner, reportLearner)|bit(x.active, reportActive))
+	dst = append(dst, byte(len(r.Members)))
+	for _, x := range r.Members {
+		dst = binary.LittleEndian.AppendUint64(dst, x.ID)
+		dst = binary.LittleEndian.AppendUint64(dst, x.Match)
+		dst = append(dst, bit(x.Learner, reportLearner)|bit(x.Active, reportActive))
 	}
 	w.dst = dst
 }
@@ -120,27 +79,17 @@ func (n *Node) appendReport(dst []byte) []byte {
 	}
 	pm := m.machine.picture()
 	var w reportWriter
-	var r groupReport
 	w.begin(dst, pm.Version)
 	m.store.Members(func(st *shard.MemberStatus) {
-		if st.Role != raft.Leader || st.Stopped { // a stopped replica keeps its last role
-			return
+		if r := steer.ReportOf(pm, st); r.Leader != 0 {
+			w.group(st.Group, &r)
 		}
-		r = groupReport{
-			settled: st.ConfCommitted && place.Settled(st.Group, pm, &st.Conf),
-			term:    st.Term, commit: st.Commit, applied: st.Applied, members: r.members[:0],
-		}
-		for i := range st.Peers {
-			p := &st.Peers[i]
-			r.members = append(r.members, memberReport{p.ID, p.Match, p.Learner, p.Active || p.ID == m.id})
-		}
-		w.group(st.Group, &r)
 	})
 	return w.end()
 }
 
-// add merges the report of node from: of two that say they lead a group, the one with the later term does.
-func (r *reports) add(from uint64, b []byte) error {
+// addReport decodes the report of node from, and merges it into all.
+func addReport(all *steer.Reports, from uint64, b []byte) error {
 	bad := func() error { return fmt.Errorf("cluster: node %d sent a report that cannot be read", from) }
 	if len(b) < 11 || b[0] != reportVersion {
 		return bad()
@@ -156,22 +105,20 @@ func (r *reports) add(from uint64, b []byte) error {
 		if group > place.Group {
 			return bad()
 		}
-		g := groupReport{
-			leader: from, mapVersion: version, settled: b[2]&reportSettled != 0,
-			term: binary.LittleEndian.Uint64(b[3:]), commit: binary.LittleEndian.Uint64(b[11:]),
-			applied: binary.LittleEndian.Uint64(b[19:]),
+		g := steer.Report{
+			Leader: from, MapVersion: version, Settled: b[2]&reportSettled != 0, Changing: b[2]&reportChanging != 0,
+			Term: binary.LittleEndian.Uint64(b[3:]), Commit: binary.LittleEndian.Uint64(b[11:]),
+			Applied: binary.LittleEndian.Uint64(b[19:]),
 		}
 		for i := range int(b[27]) {
 			x := b[28+i*reportMemberSize:]
-			g.members = append(g.members, memberReport{
-				id: binary.LittleEndian.Uint64(x), match: binary.LittleEndian.Uint64(x[8:]),
-				learner: x[16]&reportLearner != 0, active: x[16]&reportActive != 0,
+			g.Members = append(g.Members, steer.MemberReport{
+				ID: binary.LittleEndian.Uint64(x), Match: binary.LittleEndian.Uint64(x[8:]),
+				Learner: x[16]&reportLearner != 0, Active: x[16]&reportActive != 0,
 			})
 		}
 		b = b[28+int(b[27])*reportMemberSize:]
-		if r[group].leader == 0 || r[group].term < g.term {
-			r[group] = g
-		}
+		all.Add(uint32(group), g)
 	}
 	if len(b) != 0 {
 		return bad()
@@ -180,13 +127,13 @@ func (r *reports) add(from uint64, b []byte) error {
 }
 
 // collect asks all nodes that are alive for their reports, for wait at most.
-func (n *Node) collect(m *member, wait time.Duration) *reports {
-	all := new(reports)
-	if err := all.add(m.id, n.appendReport(nil)); err != nil {
+func (n *Node) collect(m *member, wait time.Duration) *steer.Reports {
+	all := new(steer.Reports)
+	if err := addReport(all, m.id, n.appendReport(nil)); err != nil {
 		panic(err) // its own encoding: mend appendReport
 	}
 	n.askMembers(m, m.machine.picture(), KindReport, wait, func(id uint64, b []byte) {
-		if err := all.add(id, b); err != nil {
+		if err := addReport(all, id, b); err != nil {
 			n.opt.Logf("report_failed", "node", id, "error", err.Error())
 		}
 	})
@@ -202,21 +149,24 @@ func (n *Node) askMembers(m *member, pm *place.Map, kind uint8, wait time.Durati
 // callMembers is askMembers with a request.
 func (n *Node) callMembers(m *member, pm *place.Map, kind uint8, req []byte, wait time.Duration, take func(id uint64, answer []byte)) {
 	var mu sync.Mutex
-	var asked sync.WaitGroup
-	for i := range pm.Nodes {
-		id := pm.Nodes[i].ID
-		if id == m.id || !pm.Nodes[i].Member() || !n.transport.Alive(id) {
-			continue
+	n.eachPeer(m, pm, func(id uint64) {
+		b, err := n.transport.Call(id, kind, req, nil, wait)
+		if err != nil {
+			return
 		}
-		asked.Go(func() {
-			b, err := n.transport.Call(id, kind, req, nil, wait)
-			if err != nil {
-				return
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			take(id, b)
-		})
+		mu.Lock()
+		defer mu.Unlock()
+		take(id, b)
+	})
+}
+
+// eachPeer calls f concurrently for all other members that are alive, and waits for the calls.
+func (n *Node) eachPeer(m *member, pm *place.Map, f func(id uint64)) {
+	var calls sync.WaitGroup
+	for i := range pm.Nodes {
+		if x := &pm.Nodes[i]; x.ID != m.id && x.Member() && n.transport.Alive(x.ID) {
+			calls.Go(func() { f(x.ID) })
+		}
 	}
-	asked.Wait()
+	calls.Wait()
 }

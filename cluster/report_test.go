@@ -4,15 +4,16 @@ import (
 	"testing"
 
 	"github.com/fastpaca/context-store/cluster/place"
+	"github.com/fastpaca/context-store/cluster/steer"
 	"github.com/stretchr/testify/require"
 )
 
-func testReports() *reports {
-	all := new(reports)
-	all[3] = groupReport{leader: 7, mapVersion: 9, settled: true, term: 2, commit: 100, applied: 99, members: []memberReport{
-		{id: 1, match: 90, active: true}, {id: 7, match: 100, active: true}, {id: 8, match: 5, learner: true},
+func testReports() *steer.Reports {
+	all := new(steer.Reports)
+	all[3] = steer.Report{Leader: 7, MapVersion: 9, Settled: true, Term: 2, Commit: 100, Applied: 99, Members: []steer.MemberReport{
+		{ID: 1, Match: 90, Active: true}, {ID: 7, Match: 100, Active: true}, {ID: 8, Match: 5, Learner: true},
 	}}
-	all[place.Group] = groupReport{leader: 7, mapVersion: 9, term: 1, commit: 4, applied: 4, members: []memberReport{{id: 7, match: 4, active: true}}}
+	all[place.Group] = steer.Report{Leader: 7, MapVersion: 9, Term: 1, Commit: 4, Applied: 4, Members: []steer.MemberReport{{ID: 7, Match: 4, Active: true}}}
 	return all
 }
 
@@ -21,39 +22,39 @@ func TestReportGolden(t *testing.T) {
 	var w reportWriter
 	w.begin(nil, 9)
 	for g := range want {
-		if r := &want[g]; r.leader != 0 {
+		if r := &want[g]; r.Leader != 0 {
 			w.group(uint32(g), r)
 		}
 	}
 	data := golden(t, "report.v1.bin", w.end())
-	got := new(reports)
-	require.NoError(t, got.add(7, data))
+	got := new(steer.Reports)
+	require.NoError(t, addReport(got, 7, data))
 	require.Equal(t, want, got)
-	require.True(t, got[3].settledAt(9))
-	require.False(t, got[3].settledAt(10), "compared with an older map")
-	require.False(t, got[place.Group].settledAt(9))
-	require.Equal(t, []uint64{1, 7}, got[3].voters())
-	require.True(t, got[3].holds(8))
-	require.Equal(t, uint64(95), got[3].lag())
+	require.True(t, got[3].SettledAt(9))
+	require.False(t, got[3].SettledAt(10), "compared with an older map")
+	require.False(t, got[place.Group].SettledAt(9))
+	require.Equal(t, []uint64{1, 7}, got[3].Voters())
+	require.True(t, got[3].Holds(8))
+	require.Equal(t, uint64(95), got[3].Lag())
 }
 
 // Of two that say they lead, the one with the later term does.
 func TestReportsOfTwoLeaders(t *testing.T) {
 	var old, late reportWriter
 	old.begin(nil, 1)
-	old.group(5, &groupReport{term: 3})
+	old.group(5, &steer.Report{Term: 3})
 	late.begin(nil, 1)
-	late.group(5, &groupReport{term: 4})
+	late.group(5, &steer.Report{Term: 4})
 	for _, order := range [][]uint64{{1, 2}, {2, 1}} {
-		all := new(reports)
+		all := new(steer.Reports)
 		for _, id := range order {
 			data := old.end()
 			if id == 2 {
 				data = late.end()
 			}
-			require.NoError(t, all.add(id, data))
+			require.NoError(t, addReport(all, id, data))
 		}
-		require.Equal(t, uint64(2), all[5].leader)
+		require.Equal(t, uint64(2), all[5].Leader)
 	}
 }
 
@@ -61,7 +62,7 @@ func FuzzReport(f *testing.F) {
 	f.Add([]byte{1, 9, 0, 0, 0, 0, 0, 0, 0, 0, 0})
 	f.Add([]byte{1, 9, 0, 0, 0, 0, 0, 0, 0, 1, 0})
 	f.Fuzz(func(t *testing.T, data []byte) {
-		_ = new(reports).add(1, data) // any bytes: an error at most
+		_ = addReport(new(steer.Reports), 1, data) // any bytes: an error at most
 		_ = decodeDecision(data)
 		_ = listed(data, 1)
 	})

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/cluster/found"
+	"github.com/fastpaca/context-store/cluster/steer"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/stretchr/testify/require"
@@ -116,10 +117,9 @@ func (n *rigNode) start(seeds []string, change ...func(*Options)) *rigNode {
 	opt := Options{
 		Dir: n.dir, Advertise: n.addr, Seeds: seeds, Secret: []byte("secret"),
 		Dial: n.r.network.dial,
-		pace: pace{
-			lead: 50 * time.Millisecond, coordinate: 100 * time.Millisecond, spread: 100 * time.Millisecond, spreadMost: 16,
-			spreadAfter: time.Second, settleIn: time.Second, forgetAfter: 2 * time.Second,
-			full: time.Second,
+		pace: steer.Pace{
+			Lead: 50 * time.Millisecond, Coordinate: 100 * time.Millisecond, Spread: 100 * time.Millisecond, SpreadMost: 16,
+			SpreadAfter: time.Second, SettleIn: time.Second, ForgetAfter: 2 * time.Second,
 		},
 		Shard: shard.Options{SegmentBytes: 4 << 20, Loops: 1},
 		Logf: func(event string, kv ...any) {

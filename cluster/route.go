@@ -9,6 +9,7 @@ import (
 
 	"github.com/fastpaca/context-store/cluster/peer"
 	"github.com/fastpaca/context-store/cluster/place"
+	"github.com/fastpaca/context-store/cluster/steer"
 	"github.com/fastpaca/context-store/shard/state"
 )
 
@@ -36,6 +37,19 @@ const (
 // elections. A wrong one costs a round trip.
 type hints struct {
 	leader [place.Group + 1]atomic.Uint64
+}
+
+// avoidUnfit points the hints to the chosen leaders while a node is unfit. Otherwise the next
+// request for each shard could wait for that node, only to hear that it does not lead.
+func (h *hints) avoidUnfit(view *steer.View, choice *[place.Shards]uint64) {
+	if len(view.Unfit) == 0 {
+		return
+	}
+	for g, chosen := range choice {
+		if id := h.leader[g].Load(); chosen != 0 && (id == 0 || !view.IsFit(id)) {
+			h.leader[g].CompareAndSwap(id, chosen)
+		}
+	}
 }
 
 // leaderOf returns the node to send a request for group to: the leader as raft here knows it, or who it was last, or

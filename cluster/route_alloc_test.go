@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fastpaca/context-store/cluster/steer"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/stretchr/testify/require"
 )
@@ -15,7 +16,7 @@ import (
 // so that "nothing" is less than one in ten requests.
 func TestForwardAllocatesNothing(t *testing.T) {
 	r := newRig(t) // the count includes the code that only TCP connections use
-	r.found(func(o *Options) { o.pace = defaultPace() }, "a", "b", "c")
+	r.found(func(o *Options) { o.pace = steer.DefaultPace() }, "a", "b", "c")
 	_, group := r.led("a")
 	for _, n := range r.nodes {
 		n.SetHandlers(func(req, dst []byte) []byte { return append(append(dst, AnswerDone), req...) }, nil)

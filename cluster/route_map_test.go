@@ -14,10 +14,10 @@ import (
 func TestTheMapIsAheadOfTheGroups(t *testing.T) { inFakeTime(t, testTheMapIsAheadOfTheGroups) }
 
 func testTheMapIsAheadOfTheGroups(t *testing.T, r *rig) {
-	still := func(o *Options) { o.pace.settleIn = 1 << 60 } // nobody coordinates: replicas stay where they are
+	still := func(o *Options) { o.pace.SettleIn = 1 << 60 } // nobody coordinates: replicas stay where they are
 	r.found(still, "a")
 	b := r.listen("b").start(r.seeds, still)
-	r.waitReady("a", "b")
+	r.wait("b has the map", func() bool { _, why := b.Ready(); return why == "catching_up" })
 	own := b.member.Load().id
 	for i, set := range [][]uint64{{1}, {1, own}, {own}} {
 		// b alone believes in this map, so that a does nothing about it.

@@ -39,7 +39,7 @@ func (r *rig) led(by string) (key string, group uint32) {
 func TestLeaderIsNamed(t *testing.T) { inFakeTime(t, testLeaderIsNamed) }
 
 func testLeaderIsNamed(t *testing.T, r *rig) {
-	slow := func(o *Options) { o.pace.spreadAfter = 1 << 60 } // nobody moves leaders here
+	slow := func(o *Options) { o.pace.SpreadAfter = 1 << 60 } // nobody moves leaders here
 	r.found(slow, "a", "b", "c")
 	_, group := r.led("a")
 	for _, n := range r.nodes {
@@ -52,7 +52,7 @@ func testLeaderIsNamed(t *testing.T, r *rig) {
 func TestALostAnswer(t *testing.T) { inFakeTime(t, testALostAnswer) }
 
 func testALostAnswer(t *testing.T, r *rig) {
-	slow := func(o *Options) { o.pace.spreadAfter = 1 << 60 } // nobody moves leaders here
+	slow := func(o *Options) { o.pace.SpreadAfter = 1 << 60 } // nobody moves leaders here
 	r.found(slow, "a", "b", "c")
 	for _, again := range []bool{false, true} {
 		for !r.loseAnswer(again) {
@@ -141,7 +141,7 @@ func TestARefusalAfterALostAnswer(t *testing.T) {
 func TestAWrongRouteIsBounded(t *testing.T) { inFakeTime(t, testAWrongRouteIsBounded) }
 
 func testAWrongRouteIsBounded(t *testing.T, r *rig) {
-	r.found(func(o *Options) { o.pace.spreadAfter = 1 << 60 }, "a", "b", "c")
+	r.found(func(o *Options) { o.pace.SpreadAfter = 1 << 60 }, "a", "b", "c")
 	_, group := r.led("a")
 	for _, n := range r.nodes { // whoever leads
 		n.SetHandlers(func(_, dst []byte) []byte { return append(dst, AnswerNotLeader) }, nil)

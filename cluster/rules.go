@@ -8,7 +8,6 @@ import (
 
 	"github.com/fastpaca/context-store/cluster/found"
 	"github.com/fastpaca/context-store/cluster/place"
-	"github.com/fastpaca/context-store/internal/pulse"
 	"github.com/fastpaca/context-store/shard/state"
 )
 
@@ -69,20 +68,12 @@ func (n *Node) leadsAll(m *member) bool {
 // second: a shard whose leader died before it raised the rules has another one by then.
 func (n *Node) agree(m *member) {
 	n.agreeFirst(m)
-	t := pulse.NewTicker(n.opt.pace.coordinate)
-	defer t.Stop()
-	for {
+	n.every(n.opt.pace.Coordinate, func() {
 		n.raiseMap(m)
 		n.raiseShards(m)
 		n.keepStandby(m)
 		n.noteErased(m)
-		select {
-		case <-t.C:
-			t.Next()
-		case <-n.ctx.Done():
-			return
-		}
-	}
+	})
 }
 
 // agreeFirst raises the rules of a new cluster before its founders say that they are ready, so that

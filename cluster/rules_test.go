@@ -102,7 +102,7 @@ func TestRulesOfOlderData(t *testing.T) {
 				a := r.listen("a").start(nil, before)
 				r.write("before", 20, "a")
 				// Nothing must happen, so there is nothing to wait for.
-				time.Sleep(3 * a.opt.pace.coordinate)
+				time.Sleep(3 * a.opt.pace.Coordinate)
 				now, _ := a.Rules()
 				require.Zero(t, now)
 				a.stop()
@@ -168,7 +168,7 @@ func testRulesDuringUpgrade(t *testing.T, r *rig) {
 	c.start(r.seeds, hold)
 	r.waitReady("a", "b", "c")
 	r.wait("a sees c's setting", func() bool { s := a.rulesStatus(); return s.reason("c") == place.RulesHold })
-	time.Sleep(10 * a.opt.pace.coordinate) // nothing must happen, so there is nothing to wait for
+	time.Sleep(10 * a.opt.pace.Coordinate) // nothing must happen, so there is nothing to wait for
 	s := b.rulesStatus()
 	require.Zero(t, s.InForce)
 	require.Equal(t, uint32(state.NewestRules), s.Newest)
@@ -196,7 +196,7 @@ func testRulesWaitForTheDown(t *testing.T, r *rig) {
 	}
 	r.waitReady("a", "b")
 	r.wait("a waits for c", func() bool { s := a.rulesStatus(); return s.reason("c") == place.RulesDown })
-	time.Sleep(10 * a.opt.pace.coordinate) // nothing must happen, so there is nothing to wait for
+	time.Sleep(10 * a.opt.pace.Coordinate) // nothing must happen, so there is nothing to wait for
 	require.Zero(t, a.rulesStatus().InForce)
 	require.NoError(t, a.Drain("c"))
 	r.follows(state.NewestRules, "a", "b")
@@ -209,7 +209,7 @@ func testRulesWaitForTheDown(t *testing.T, r *rig) {
 func TestRulesBetweenTheSteps(t *testing.T) { inFakeTime(t, testRulesBetweenTheSteps) }
 
 func testRulesBetweenTheSteps(t *testing.T, r *rig) {
-	seldom := func(o *Options) { o.pace.coordinate = time.Hour }
+	seldom := func(o *Options) { o.pace.Coordinate = time.Hour }
 	a := r.listen("a").start(nil, old, seldom)
 	r.write("before", 20, "a")
 	require.NoError(t, a.decide(&place.RaiseRules{Rules: state.NewestRules, NextID: a.Map().NextID}))

@@ -5,6 +5,7 @@ import (
 	"net"
 
 	"github.com/fastpaca/context-store/cluster/peer"
+	"github.com/fastpaca/context-store/cluster/steer"
 	"github.com/fastpaca/context-store/shard/state"
 )
 
@@ -22,9 +23,9 @@ func (n *Node) serve(from uint64, kind uint8, req, dst []byte) []byte {
 	case KindStopped:
 		return n.appendStopped(dst)
 	case KindFull:
-		n.full.note(from, n.opt.Now())
+		n.hear(from, &steer.Note{Fitness: steer.Fitness{Reason: steer.DiskFull}})
 	case KindLeaving:
-		n.noteLeaving(from)
+		n.hear(from, &steer.Note{Fitness: steer.Fitness{Reason: steer.Stopping}})
 	case KindFaults:
 		n.noteFaults(from, req)
 	case KindRebuild:
@@ -60,6 +61,7 @@ func (n *Node) serve(from uint64, kind uint8, req, dst []byte) []byte {
 func (n *Node) take(from uint64, calls []peer.Incoming) {
 	if !n.opt.oldBuild {
 		n.takePoints(from, calls)
+		n.takeProbes(from, calls)
 	}
 	if h := n.hand.Load(); h != nil && h.take != nil {
 		h.take(calls)

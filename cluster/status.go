@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/fastpaca/context-store/cluster/place"
+	"github.com/fastpaca/context-store/cluster/steer"
 )
 
 // corruptShown bounds the ids of corrupt contexts in the status.
@@ -34,10 +35,10 @@ func (n *Node) AppendStatus(dst []byte) []byte {
 	all := n.collect(m, callWait)
 	asked.Wait()
 	s := newSummary(pm, all, stopped)
-	live := n.live(m)
+	known := n.known(m)
 	dst = appendName(append(dst, `,"cluster_id":`...), m.clusterID)
 	dst = append(dst, `,"coordinator":`...)
-	dst = appendNode(dst, pm, place.Coordinator(pm, live))
+	dst = appendNode(dst, pm, place.Coordinator(pm, known.Up))
 	dst = appendInt(dst, `,"map_version":`, pm.Version)
 	dst = n.appendRecovery(n.appendRules(dst, m, pm))
 	if faults := n.Faults(); len(faults) > 0 {
@@ -53,7 +54,7 @@ func (n *Node) AppendStatus(dst []byte) []byte {
 		if i > 0 {
 			dst = append(dst, ',')
 		}
-		dst = s.appendNode(dst, &pm.Nodes[i], pm.Nodes[i].ID == m.id, live(pm.Nodes[i].ID))
+		dst = s.appendNode(dst, &pm.Nodes[i], known)
 	}
 	return s.appendShards(append(dst, ']'))
 }
@@ -75,7 +76,7 @@ func (n *Node) appendAlone(dst []byte) []byte {
 // summary is what the reports come to.
 type summary struct {
 	pm       *place.Map
-	all      *reports
+	all      *steer.Reports
 	replicas map[uint64]int // shards that have the node as voter; where nobody reports, that want it
 	leading  map[uint64]int
 	lag      map[uint64]uint64
@@ -85,13 +86,13 @@ type summary struct {
 	maxLag   uint64
 }
 
-func newSummary(pm *place.Map, all *reports, stopped map[uint64][]uint32) *summary {
+func newSummary(pm *place.Map, all *steer.Reports, stopped map[uint64][]uint32) *summary {
 	s := &summary{
 		pm: pm, all: all, stopped: stopped, replicas: map[uint64]int{}, leading: map[uint64]int{}, lag: map[uint64]uint64{},
 	}
 	for id, groups := range stopped {
 		for _, g := range groups {
-			all[g].hasNothing(id)
+			hasNothing(&all[g], id)
 		}
 	}
 	for g := range uint32(place.Shards) {
@@ -99,45 +100,40 @@ func newSummary(pm *place.Map, all *reports, stopped map[uint64][]uint32) *summa
 		for _, id := range s.voters(g) {
 			s.replicas[id]++
 		}
-		if r.leader == 0 {
+		if r.Leader == 0 {
 			continue
 		}
 		s.withLead++
-		s.leading[r.leader]++
-		if !r.settled {
+		s.leading[r.Leader]++
+		if !r.Settled {
 			s.moving = append(s.moving, g)
 		}
-		for _, x := range r.members {
-			s.lag[x.id] += r.commit - min(x.match, r.commit)
+		for _, x := range r.Members {
+			s.lag[x.ID] += r.Commit - min(x.Match, r.Commit)
 		}
-		s.maxLag = max(s.maxLag, r.lag())
+		s.maxLag = max(s.maxLag, r.Lag())
 	}
 	return s
 }
 
 // voters of a shard: as its leader says, or else as the map wants them.
 func (s *summary) voters(g uint32) []uint64 {
-	if s.all[g].leader != 0 {
-		return s.all[g].voters()
+	if s.all[g].Leader != 0 {
+		return s.all[g].Voters()
 	}
 	return s.pm.Set(g)
 }
 
-// lag is how many entries the slowest member is behind.
-func (r *groupReport) lag() (most uint64) {
-	for _, x := range r.members {
-		most = max(most, r.commit-min(x.match, r.commit))
-	}
-	return most
-}
-
-func (s *summary) appendNode(dst []byte, x *place.Node, self, alive bool) []byte {
+func (s *summary) appendNode(dst []byte, x *place.Node, known *steer.Node) []byte {
 	dst = appendName(append(dst, `{"name":`...), x.Name)
 	dst = appendInt(dst, `,"id":`, x.ID)
 	dst = appendName(append(dst, `,"address":`...), x.Addr)
-	dst = strconv.AppendBool(append(dst, `,"self":`...), self)
+	dst = strconv.AppendBool(append(dst, `,"self":`...), x.ID == known.ID)
 	dst = appendName(append(dst, `,"state":`...), x.State.String())
-	dst = strconv.AppendBool(append(dst, `,"alive":`...), alive && x.Member())
+	dst = strconv.AppendBool(append(dst, `,"alive":`...), known.Live(x.ID) && x.Member())
+	if reason := known.View.Of(x.ID).Reason; reason != steer.Fit {
+		dst = appendName(append(dst, `,"unfit":`...), reason.String())
+	}
 	dst = appendName(append(dst, `,"incarnation":`...), x.Incarnation)
 	dst = appendInt(dst, `,"replicas":`, uint64(s.replicas[x.ID]))
 	dst = appendInt(dst, `,"leading":`, uint64(s.leading[x.ID]))
@@ -172,11 +168,11 @@ func (s *summary) appendShards(dst []byte) []byte {
 			dst = append(dst, ',')
 		}
 		dst = appendInt(dst, `{"shard":`, uint64(g))
-		dst = appendNode(append(dst, `,"leader":`...), s.pm, r.leader)
+		dst = appendNode(append(dst, `,"leader":`...), s.pm, r.Leader)
 		dst = s.appendNames(append(dst, `,"replicas":`...), s.voters(g))
-		dst = appendInt(dst, `,"term":`, r.term)
-		dst = appendInt(dst, `,"applied":`, r.applied)
-		dst = append(appendInt(dst, `,"lag":`, r.lag()), '}')
+		dst = appendInt(dst, `,"term":`, r.Term)
+		dst = appendInt(dst, `,"applied":`, r.Applied)
+		dst = append(appendInt(dst, `,"lag":`, r.Lag()), '}')
 	}
 	return append(dst, `]}`...)
 }

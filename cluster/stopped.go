@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/fastpaca/context-store/cluster/place"
+	"github.com/fastpaca/context-store/cluster/steer"
 )
 
 // KindStopped asks a node which of its replicas are stopped (shard.Node.Stopped). Only the node
@@ -53,10 +54,10 @@ func stoppedGroups(b []byte) (groups []uint32) {
 
 // hasNothing counts the whole log of a group as the lag of node id. What the replica acknowledged
 // before it stopped is of no use to anybody.
-func (r *groupReport) hasNothing(id uint64) {
-	for i := range r.members {
-		if r.members[i].id == id {
-			r.members[i].match = 0
+func hasNothing(r *steer.Report, id uint64) {
+	for i := range r.Members {
+		if r.Members[i].ID == id {
+			r.Members[i].Match = 0
 		}
 	}
 }

@@ -3,7 +3,6 @@ package cluster
 import (
 	"strconv"
 
-	"github.com/fastpaca/context-store/cluster/place"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
 )
@@ -133,34 +132,6 @@ func (n *Node) Context(id []byte) (*state.Context, state.Code) {
 		return s.Context(id)
 	}
 	return nil, state.CodeUnavailable
-}
-
-// Ready says whether this node can serve most shards (ready.go), itself or through others, and if not, why: raft_sync while it has no
-// cluster or is not part of it yet, removed when the cluster has no place for it any more, or shard.Node's reasons.
-func (n *Node) Ready() (bool, string) {
-	m := n.member.Load()
-	switch {
-	case n.removed.Load():
-		return false, "removed"
-	case m == nil, m.young.Load():
-		return false, "raft_sync"
-	}
-	pm := m.machine.picture()
-	if pm.Node(m.id) == nil {
-		if pm.Departed(m.id) {
-			return false, "removed"
-		}
-		return false, "raft_sync"
-	}
-	matters := func(group uint32) bool { return group == place.Group || wanted(pm, group, m.id) }
-	ready, why := m.store.ReadyFor(matters)
-	if why == "raft_sync" || why == "shard_stopped" {
-		ready, why = n.servesMost(m, pm, matters)
-	}
-	if ready {
-		m.wasReady.Store(true)
-	}
-	return ready, why
 }
 
 // Status reports every shard; see shard.Node. It has no groups while the node has no cluster.

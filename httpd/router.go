@@ -71,7 +71,7 @@ type Router interface {
 	//	 "rules":{"in_force":0,"newest":1,"waits_for":[{"node":"n3","reason":"older"}]},
 	//	 "nodes":[{"name":"n1","id":1,"address":"10.0.0.1:4000","self":true,"state":"active","alive":true,
 	//	           "incarnation":"...","replicas":256,"leading":86,"lag":0,
-	//	           "stopped":[]}, ...],
+	//	           ["unfit":"slow",]"stopped":[]}, ...],
 	//	 "shards":{"count":256,"with_leader":256,"moving":0,"max_lag":0},
 	//	 "moves":[{"shard":7,"from":["n1","n2","n3"],"to":["n1","n2","n4"]}],
 	//	 "leaders":[{"shard":0,"leader":"n1","replicas":["n1","n2","n3"],"term":2,"applied":17,"lag":0}, ...]}

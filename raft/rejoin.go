@@ -1,6 +1,10 @@
 package raft
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/fastpaca/context-store/internal/planted"
+)
 
 // A node may start from an old copy of its disk, such as a volume snapshot, and cannot tell. Two
 // such nodes are a majority of three, and would elect a leader that lacks committed entries while
@@ -61,6 +65,9 @@ func (r *rejoin) isNewest(index, term uint64) bool {
 
 // maySupport reports whether this node may support the pre-vote of a log that ends as given.
 func (g *Group) maySupport(index, term uint64) bool {
+	if planted.On(planted.OldCopyTrusted) {
+		return true
+	}
 	r := g.rejoin
 	if r == nil {
 		return true

@@ -24,11 +24,14 @@ const (
 //     before: behind times that it gave earlier, or that are stored here.
 //   - A jump back is believed at once. The state machine dates nothing earlier than what its
 //     context has.
+//
+// In a cluster, the time of the majority overrules the result (cluster_time.go).
 type wallClock struct {
 	wallMs, nanos func() int64
 	suspendedMs   func() int64 // how long the machine has been suspended since its start
 	logf          func(event string, kv ...any)
 	jumps         atomic.Uint64 // of clockStep or more, in either direction
+	trusted       atomic.Uint32 // a ClockTrust
 
 	mu        sync.Mutex
 	ms, at    int64 // a time that was believed, and nanos then
@@ -36,6 +39,8 @@ type wallClock struct {
 	suspended int64 // suspendedMs at the last look
 	doubted   bool
 	since     int64 // nanos when the doubt began
+
+	clusterOffset int64 // the cluster's time minus nanos, in ms
 }
 
 func newWallClock(o *Options) *wallClock {
@@ -56,11 +61,8 @@ func (c *wallClock) stored(ms int64) {
 
 func (c *wallClock) behind(ms int64) bool { return ms+clockStep.Milliseconds() <= c.newest }
 
-// now returns the time that a command gets, in Unix ms.
-func (c *wallClock) now() int64 {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	at := c.nanos() // first: a pause between the two clocks then passes with the next look
+// own returns this node's time in Unix ms, when the monotonic clock shows at. mu is held.
+func (c *wallClock) own(at int64) int64 {
 	wall := c.wallMs()
 	steady := c.ms + (at-c.at)/int64(time.Millisecond)
 	step := wall - steady

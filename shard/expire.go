@@ -23,7 +23,7 @@ func (n *Node) Expired(group uint32, most int) (ids [][]byte) {
 	var m *state.Machine
 	var due []uint32
 	_ = g.loop.call(func() {
-		if g.leads.Load() && g.current.Load() {
+		if g.leads.Load() && g.current.Load() && g.clockMayExpire() {
 			m, due = g.machine, g.machine.Expired(n.clock.now(), most)
 		}
 	})
@@ -65,7 +65,7 @@ func (n *Node) ExpireDue(shards state.ShardSet) {
 // mayExpire reports whether contexts of the group may be purged for their TTL. Any goroutine.
 func (g *group) mayExpire() bool {
 	o := &g.loop.node.opt
-	return o.MayExpire != nil && o.MayExpire(g.id) && (!o.PurgeArchive || g.live.Load().Rules() >= o.PurgeRules)
+	return o.MayExpire != nil && o.MayExpire(g.id) && g.clockMayExpire() && (!o.PurgeArchive || g.live.Load().Rules() >= o.PurgeRules)
 }
 
 // expiry returns a request that purges a context if its TTL has passed. It releases itself, and

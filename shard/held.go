@@ -16,8 +16,12 @@ func needsRoom(g *group, cmd []byte) bool {
 
 // mustWait reports whether r cannot be proposed yet.
 func (l *loop) mustWait(r *Request) bool {
+	g := r.group
+	if l.node.clock.trust() == ClockUnchecked && g.place == nil && g.raft.IsLeader() && !g.raft.SoleVoter() {
+		return true // a date in the past would expire the context early
+	}
 	// The disk may turn out to be full, and purges would then find the log's reserve used up.
-	return l.node.wal.AwaitsSpace() && needsRoom(r.group, r.Cmd)
+	return l.node.wal.AwaitsSpace() && needsRoom(g, r.Cmd)
 }
 
 // proposeAll proposes the held requests and then the new ones, except those that must wait.

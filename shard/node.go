@@ -3,6 +3,7 @@ package shard
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -263,6 +264,25 @@ func (n *Node) admit(g *group, cmd []byte) (code state.Code, alone bool) {
 
 // Full reports whether the log has no room for writes: they are answered storage_full.
 func (n *Node) Full() bool { return n.wal.Full() }
+
+// MemoryPercent returns the share of Options.MemoryBytes in use. From 100 on, appends are rejected.
+func (n *Node) MemoryPercent() uint8 {
+	if n.opt.MemoryBytes <= 0 {
+		return 0
+	}
+	return uint8(min(100*n.stats.memoryBytes.Load()/n.opt.MemoryBytes, math.MaxUint8))
+}
+
+// Halt stops all replicas until the next start, so that the node serves neither reads nor writes.
+func (n *Node) Halt() {
+	for _, l := range n.loops {
+		_ = l.call(func() { // a closed loop serves nothing either
+			for _, g := range l.groups {
+				l.halt(g)
+			}
+		})
+	}
+}
 
 // SetCrowded says whether too few replicas of group have room to commit writes. While they have
 // not, writes are answered storage_full, where they would wait out their time otherwise.

@@ -31,6 +31,8 @@ type Ask struct {
 	Offer *place.Genesis `json:"offer,omitempty"`
 	// Join asks for a place in the cluster of the asked.
 	Join bool `json:"join,omitempty"`
+	// Missed are the members of the asker's cluster that it is not connected to.
+	Missed []Seen `json:"missed,omitempty"`
 }
 
 // Reply is the answer.

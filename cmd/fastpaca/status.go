@@ -117,6 +117,9 @@ func (st *clusterStatus) print(w io.Writer) {
 		if !n.Alive && state != "removed" {
 			state += ", down"
 		}
+		if n.Unfit != "" {
+			state += ", unfit (" + n.Unfit + ")"
+		}
 		fmt.Fprintf(t, "%s\t%d\t%s\t%s\t%d\t%d\t%d\n", n.Name, n.ID, n.Address, state, n.Replicas, n.Leading, n.Lag)
 	}
 	_ = t.Flush() // an error is the terminal's

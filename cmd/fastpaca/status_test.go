@@ -121,3 +121,11 @@ func TestDefaultURL(t *testing.T) {
 		require.Equal(t, want, ask.DefaultURL(listen), listen)
 	}
 }
+
+func TestStatusOfAnUnfitNode(t *testing.T) {
+	var st clusterStatus
+	require.NoError(t, json.Unmarshal([]byte(`{"nodes":[{"name":"a","state":"active","alive":true,"unfit":"slow"}]}`), &st))
+	var out bytes.Buffer
+	st.print(&out)
+	require.Contains(t, out.String(), "active, unfit (slow)")
+}

@@ -43,7 +43,7 @@ var layer = map[string]int{
 
 // pure lists the packages that must be step functions over plain values: no clock, no random source,
 // no goroutine, no map iteration, no I/O. The simulator depends on it.
-var pure = map[string]bool{"raft": true, "cluster/place": true}
+var pure = map[string]bool{"raft": true, "cluster/place": true, "cluster/steer": true}
 
 // impureImports may not be imported by a pure package's product code.
 var impureImports = map[string]bool{
@@ -193,7 +193,7 @@ func TestPurePackages(t *testing.T) {
 		seen++
 		for _, imp := range s.file.Imports {
 			path, _ := strconv.Unquote(imp.Path.Value)
-			if impureImports[path] {
+			if impureImports[path] && path != "time" {
 				t.Errorf("%s imports %s: a pure package takes clock, disk, network and randomness from its caller", s.path, path)
 			}
 		}
@@ -201,6 +201,10 @@ func TestPurePackages(t *testing.T) {
 			switch n := n.(type) {
 			case *ast.GoStmt:
 				t.Errorf("%s: goroutine in a pure package", fset.Position(n.Pos()))
+			case *ast.SelectorExpr:
+				if lastName(n.X) == "time" && !slices.Contains([]string{"Duration", "Millisecond", "Second", "Minute"}, n.Sel.Name) {
+					t.Errorf("%s: time.%s in a pure package, which may use only durations", fset.Position(n.Pos()), n.Sel.Name)
+				}
 			case *ast.ChanType, *ast.SelectStmt:
 				t.Errorf("%s: channel in a pure package", fset.Position(n.Pos()))
 			case *ast.MapType:

@@ -85,6 +85,16 @@ groups:
           summary: "{{ or $labels.peer $labels.instance }} is down or not ready."
           runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacanodedown
 
+      # Clients notice little, since the other nodes lead. The two minutes bridge the short times
+      # in which a node that keeps relapsing is fit.
+      - alert: FastpacaNodeUnfit
+        expr: max_over_time(fastpaca_unfit{reason!="stopping"}[2m]) == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is unfit to lead: {{ $labels.reason }}."
+          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacanodeunfit
+
       - alert: FastpacaDiskFilling
         expr: fastpaca_disk_free_bytes / fastpaca_disk_size_bytes < 0.15
         for: 15m

@@ -184,6 +184,21 @@ tests:
               summary: n4 is down or not ready.
               runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacanodedown
 
+  - name: FastpacaNodeUnfit, n1 keeps relapsing; n2 has recovered
+    interval: 1m
+    input_series:
+      - {series: 'fastpaca_unfit{job="fastpaca",instance="n1",reason="slow"}', values: '1x3 0 1x3 0 1x9'}
+      - {series: 'fastpaca_unfit{job="fastpaca",instance="n2",reason="freezes"}', values: '1x2 0x20'}
+    alert_rule_test:
+      - {alertname: FastpacaNodeUnfit, eval_time: 9m}
+      - alertname: FastpacaNodeUnfit
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: fastpaca, instance: n1, reason: slow}
+            exp_annotations:
+              summary: "n1 is unfit to lead: slow."
+              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacanodeunfit
+
   - name: FastpacaDiskFilling
     interval: 1m
     input_series:

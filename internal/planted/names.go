@@ -13,6 +13,7 @@ var names = [End]string{
 	FollowerUnasked: "follower_unasked", ApplyTwice: "apply_twice", GuardIgnored: "guard_ignored",
 	EditOfOldView: "edit_of_old_view", LogNotErased: "log_not_erased", ReturnedNotErased: "returned_not_erased",
 	MessageNotErased: "message_not_erased", ErasedTooSoon: "erased_too_soon", IdleNotErased: "idle_not_erased",
+	ReadyWithoutData: "ready_without_data", OldCopyTrusted: "old_copy_trusted", OwnClockTrusted: "own_clock_trusted",
 	ApplyPanics: "apply_panics", ApplyHangs: "apply_hangs",
 }
 

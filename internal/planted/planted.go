@@ -55,6 +55,12 @@ const (
 	ErasedTooSoon         // history goes while the newest snapshot still relies on it
 	IdleNotErased         // the cold tier keeps the records of a purged context
 
+	// Bugs that only an operator or a wrong clock brings out.
+
+	ReadyWithoutData // a node with a new disk is ready before it has its replicas
+	OldCopyTrusted   // a node votes right after its start, without comparing the logs of the others
+	OwnClockTrusted  // a node dates writes and expires contexts by its own clock
+
 	// Faults that the node must contain. They affect the commands that contain their name.
 
 	ApplyPanics // Apply panics after it has changed the state

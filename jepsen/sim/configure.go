@@ -32,6 +32,8 @@ func (c *client) put(ctx *modelContext) {
 		}
 		if o.set.hasTTL = w.swarm.purge > 0 && w.rng.IntN(8) == 0; o.set.hasTTL {
 			o.set.ttl = w.rng.Uint64N(4)
+		} else if w.swarm.operated {
+			o.set.hasTTL, o.set.ttl = true, longTTL
 		}
 	}
 	o.units = o.set.byBudget || o.set.createOnly || o.set.guarded || o.set.hasTTL

@@ -1,4 +1,4 @@
-// Package sim runs a whole cluster in one goroutine: the product's code of raft, wal, shard, placement and the
+// Package sim runs a whole cluster in one goroutine: the product's code of raft, wal, shard, placement, steer and the
 // peers' message codec, on computers, disks, clocks and a network that are simulated and driven by one seed.
 //
 // A run is a sequence of events in virtual time. Everything that could happen in another order on other hardware is
@@ -21,5 +21,7 @@
 //   - check_replica.go: every replica's state is the model's at its version, also what has left memory for history files;
 //     streams have no repeat, and no gap but what left memory.
 //   - unusual.go: requests that no chat would send stop no replica, and leave all of them equal.
+//   - operator.go: replacing disks by readiness loses nothing, nor does one wrong clock.
+//   - links.go: a node with a slow or broken link soon leads nothing, and no other node is unfit.
 //   - porcupine on the histories of some contexts, which trusts none of the above.
 package sim

@@ -24,7 +24,7 @@ const eraseEvery = 500 * millisecond
 
 // startErasing begins that, in worlds with purges.
 func (w *World) startErasing() {
-	if w.swarm.purge == 0 && w.odd == nil {
+	if w.swarm.purge == 0 && w.odd == nil && !w.swarm.operated {
 		return
 	}
 	var step func()
@@ -92,6 +92,9 @@ func (w *World) erased(g *truth, e *raft.Entry) bool {
 	if ctx := what.expired; ctx != nil {
 		ctx.touched = append(ctx.touched, e.Index)
 		if ctx.created() && ctx.ttl > 0 && max(ctx.updated, ctx.renewed)+1000*int64(ctx.ttl) <= timeOf(e.Data) {
+			if ctx.ttl == longTTL && w.now < longTTL*second {
+				w.violate("context %s expires early: one wrong clock has dated its write or its purge", ctx.id)
+			}
 			w.count.Expired++
 			ctx.expired = true
 			ctx.endLife(e.Index)

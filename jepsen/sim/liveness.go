@@ -65,6 +65,12 @@ func (w *World) liveness() {
 			w.count.Histories++
 		}
 	}
+	if w.swarm.orchestrated {
+		w.await(timeToConverge, w.notReady)
+	}
+	if w.swarm.operated {
+		w.checkSickLinks()
+	}
 }
 
 // await lets time pass until nothing is missing.

@@ -4,7 +4,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"github.com/fastpaca/context-store/cluster/place"
+	"github.com/fastpaca/context-store/cluster/steer"
 	"github.com/fastpaca/context-store/raft"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/wal/walfs"
@@ -25,8 +25,13 @@ func drawLoss(seed uint64, always bool, s *swarm) {
 	}
 	s.orchestrated = true
 	s.lose = second
+	s.calmDown()
+}
+
+// calmDown leaves moments without any fault, which the loss of synced data has to wait for.
+func (s *swarm) calmDown() {
 	for _, mean := range []*int64{&s.crash, &s.powerCut, &s.pause, &s.partition, &s.diskHang, &s.diskSlow, &s.diskFull, &s.diskError, &s.wipe} {
-		*mean *= 3 // there are moments without a fault
+		*mean *= 3
 	}
 	s.net.tail, s.net.loss = 0, min(s.net.loss, 10) // elections come from faults alone
 	s.net.delay = min(s.net.delay, millisecond)
@@ -38,6 +43,7 @@ const lossesMax = 3
 
 // owed is the end of a log as it was when its disk lost it.
 type owed struct {
+	by    *machine
 	group *truth
 	last  uint64
 }
@@ -56,36 +62,41 @@ func (w *World) loseSynced() {
 		if m.disk != disk || w.now > until {
 			return
 		}
-		if !w.quietFor(m) {
+		if !w.quietFor(m) || slices.ContainsFunc(w.groups, func(g *truth) bool { return m.node.Leads(g.id) }) {
 			w.after(20*millisecond, try)
 			return
 		}
-		var st shard.MemberStatus
-		for _, g := range w.groups {
-			m.node.Member(g.id, &st)
-			w.exposed = append(w.exposed, owed{g, st.Last})
-		}
-		m.losses++
-		w.count.Losses++
 		m.hurry = true
-		w.forgetful = m
-		m.crash("its disk loses what it synced")
-		for _, o := range w.machines { // as broken connections tell them
-			if o.running() {
-				o.guard("unreachable", func() { o.node.Unreachable(m.id) })
-				o.wake()
-			}
-		}
-		disk.mem = old
+		w.setBack(m, old)
 		w.recover()
 	}
 	w.after(w.between(10*millisecond, second), try)
 }
 
+// setBack crashes a machine, and has it start from an older state of its disk.
+func (w *World) setBack(m *machine, old *walfs.Mem) {
+	var st shard.MemberStatus
+	for _, g := range w.groups {
+		m.node.Member(g.id, &st)
+		w.exposed = append(w.exposed, owed{m, g, st.Last})
+	}
+	m.losses++
+	w.count.Losses++
+	w.forgetful = m
+	m.crash("its disk loses what it synced")
+	for _, o := range w.machines { // as broken connections tell them
+		if o.running() {
+			o.guard("unreachable", func() { o.node.Unreachable(m.id) })
+			o.wake()
+		}
+	}
+	m.disk.mem = old
+}
+
 // quietFor reports whether nothing else is wrong while m loses its disk's last writes: everybody
-// runs and hears the others, and each group has a leader that stays, other than m.
+// runs and hears the others, and each group has a leader that stays.
 func (w *World) quietFor(m *machine) bool {
-	if w.calm || w.forgetful != nil || m.losses == lossesMax || w.lostVoter() || slices.Contains(w.net.cut, true) || slices.ContainsFunc(w.net.only, func(l int8) bool { return l >= 0 }) {
+	if w.calm || w.forgetful != nil || m.losses == lossesMax || w.lostVoter() || slices.Max(w.net.slow) > 0 || slices.Contains(w.net.cut, true) || slices.ContainsFunc(w.net.only, func(l int8) bool { return l >= 0 }) {
 		return false
 	}
 	for _, o := range w.machines {
@@ -98,7 +109,7 @@ func (w *World) quietFor(m *machine) bool {
 	var st shard.MemberStatus
 	for _, g := range w.groups {
 		l := w.leaderOf(g.id)
-		if l == nil || l == m {
+		if l == nil {
 			return false
 		}
 		l.node.Member(g.id, &st)
@@ -144,8 +155,8 @@ func (w *World) spares(m *machine) bool {
 
 // recover looks for the moment when nothing hangs any more on what the disk lost.
 func (w *World) recover() {
-	m := w.forgetful
 	w.exposed = slices.DeleteFunc(w.exposed, func(o owed) bool {
+		m := o.by
 		if !o.group.conf.Voter(m.id) {
 			return true
 		}
@@ -157,7 +168,7 @@ func (w *World) recover() {
 		return st.Commit >= o.last && !st.Stopped
 	})
 	if len(w.exposed) == 0 {
-		w.trace("nothing hangs on what %s lost", m)
+		w.trace("nothing hangs on what %s lost", w.forgetful)
 		w.forgetful = nil
 		return
 	}
@@ -176,10 +187,10 @@ func (m *machine) rebuild() {
 	})
 	for _, group := range waiting {
 		m.askLeader(group, func(l *machine, st *shard.MemberStatus) (answer func()) {
-			view := viewOf(l, st)
+			view := steer.MemberView(st)
 			if !view.New(m.id) {
 				// Without a round: a leader that was replaced cannot commit the change.
-				l.lost[group] = m.id
+				l.shell.leads.NoteLoss(steer.Loss{Group: group, ID: m.id, Term: st.Term})
 				return nil
 			}
 			term, last := st.Term, st.Last
@@ -192,11 +203,5 @@ func (m *machine) rebuild() {
 				m.wake()
 			}
 		})
-	}
-}
-
-func viewOf(m *machine, st *shard.MemberStatus) place.MemberView {
-	return place.MemberView{
-		Self: m.id, Conf: st.Conf, ConfCommitted: st.ConfCommitted, Commit: st.Commit, Transferee: st.Transferee, Peers: st.Peers,
 	}
 }

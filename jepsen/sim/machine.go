@@ -27,10 +27,12 @@ type machine struct {
 
 	node  *shard.Node // nil: no process
 	place *placement
+	shell *shell // nil in worlds that are not orchestrated
 	life  uint64 // counts processes; what belongs to one checks it
 
-	hurry       bool // it boots again in no time
-	mute        bool // nothing that it sends arrives any more; it crashes soon
+	hurry       bool  // it boots again in no time
+	mute        bool  // nothing that it sends arrives any more; it crashes soon
+	offUntil    int64 // it does not boot before
 	pausedUntil int64
 	diskUntil   int64 // no sync ends before
 	diskDelay   int64 // how long a round of the log takes, at most
@@ -45,10 +47,8 @@ type machine struct {
 	older       bool       // it runs a build that knows the first rules only
 	joining     bool       // a spare that has begun to ask
 	bootedAt    int64
-	outSince    []int64           // by group: since when the map does not want this machine in it
-	losses      int               // how often the disk lost what it had synced
-	lost        map[uint32]uint64 // by group: whose replica asked this machine, which leads, to be rebuilt; looked up only
-	heard       map[uint64]int64  // when a frame of an id came last; looked up only
+	losses      int              // how often the disk lost what it had synced
+	heard       map[uint64]int64 // when a frame of an id came last; looked up only
 
 	loopsDue, walDue, snapDue bool
 	appliedTo                 map[uint32]uint64 // by group, in this life; looked up only
@@ -72,12 +72,14 @@ func (m *machine) boot() {
 	if m.node != nil || m.id == 0 {
 		return
 	}
+	if m.w.now < m.offUntil {
+		m.w.at(m.offUntil, m.boot)
+		return
+	}
 	m.bootedAt = m.w.now
 	m.life++
 	m.pausedUntil = 0
 	m.appliedTo = map[uint32]uint64{}
-	m.lost = map[uint32]uint64{}
-	m.outSince = make([]int64, len(m.w.groups))
 	m.verified = make([]verified, len(m.w.model.contexts))
 	m.loopsDue, m.walDue, m.snapDue, m.mute, m.hurry = false, false, false, false, false
 	m.place = newPlacement(m.w)
@@ -103,26 +105,16 @@ func (m *machine) boot() {
 	m.w.net.remind(m)
 	m.scheduleTick(life)
 	if m.w.swarm.orchestrated {
-		m.scheduleShell()
+		m.startShell()
 	}
 	m.wake()
-}
-
-// scheduleShell lets the machine's shell decide something now and then.
-func (m *machine) scheduleShell() {
-	m.in(m.w.between(stepEvery/2, 2*stepEvery), func() {
-		m.orchestrate()
-		if m.node != nil {
-			m.scheduleShell()
-		}
-	})
 }
 
 func (m *machine) options() shard.Options {
 	o := &m.w.swarm
 	return shard.Options{
 		Dir: dataDir, FS: m.disk.fs(), ID: m.id, Genesis: m.w.genesis(m.id), Transport: &transport{m, m.life}, Placement: m.place,
-		Manual: true, Loops: o.loops, ElectionTicks: o.electionTicks, HeartbeatTicks: 2,
+		Manual: true, Loops: o.loops, ElectionTicks: o.electionTicks, HeartbeatTicks: 2, RejoinTicks: o.rejoinTicks,
 		RequestTimeout: 2 * time.Second, InflightBytes: inflightBytes, SegmentBytes: segmentBytes,
 		MessageBytes: o.messageBytes, RetainBytes: o.retainBytes, WALSoftBytes: o.walSoft, WALHardBytes: o.walHard, SnapshotBytes: o.snapshotBytes,
 		TailKeep: o.tailKeep, SpillBytes: 1, ParkAfter: o.parkAfter, EraseDeadline: time.Duration(m.id%3) * time.Second,

@@ -16,7 +16,7 @@ func (w *World) startNemesis() {
 		{s.crash, w.crashOne}, {s.powerCut, w.powerCut}, {s.pause, w.pauseOne}, {s.partition, w.partition}, {s.clock, w.turnClock},
 		{s.diskSlow, w.slowDisk}, {s.diskHang, w.hangDisk}, {s.diskFull, w.fillDisk}, {s.diskError, w.failDisk},
 		{s.transfer, w.transfer}, {s.conf, w.changeMembers}, {s.rumour, w.rumour}, {s.wipe, w.wipeOrCrash},
-		{s.lose, w.loseSynced},
+		{s.lose, w.loseSynced}, {s.link, w.disturbLinks},
 	} {
 		if f.mean == 0 {
 			continue
@@ -254,6 +254,9 @@ func (w *World) partition() {
 // turnClock sets a machine's wall clock, or changes how fast its time goes.
 func (w *World) turnClock() {
 	m := w.any()
+	if w.swarm.operated {
+		m = w.machines[0] // the others' clocks are right
+	}
 	if w.rng.IntN(2) == 0 {
 		m.clockOff = w.between(-3600_000, 3600_000)
 	} else {

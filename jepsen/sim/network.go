@@ -36,8 +36,9 @@ const oldFramesMax = 256
 type network struct {
 	w    *World
 	opt  networkOptions
-	cut  []bool // [from*len(machines)+to]
-	only []int8 // the only lane that passes a link; -1: both
+	cut  []bool  // [from*len(machines)+to]
+	only []int8  // the only lane that passes a link; -1: both
+	slow []int64 // the delay that a link adds
 	old  []frame
 	next int // place in old
 }
@@ -61,6 +62,7 @@ func newNetwork(w *World, opt networkOptions) *network {
 func (n *network) resize() {
 	k := len(n.w.machines)
 	n.cut, n.only = make([]bool, k*k), make([]int8, k*k)
+	n.slow = make([]int64, k*k)
 	for i := range n.only {
 		n.only[i] = -1
 	}
@@ -70,6 +72,7 @@ func (n *network) link(from, to *machine) int { return from.index*len(n.w.machin
 
 func (n *network) heal() {
 	clear(n.cut)
+	clear(n.slow)
 	for i := range n.only {
 		n.only[i] = -1
 	}
@@ -99,8 +102,22 @@ func (n *network) send(f frame) {
 	}
 }
 
-func (n *network) schedule(f frame) {
+// latency draws the usual time from one machine to another. Either may be nil.
+func (n *network) latency(from, to *machine) int64 {
 	delay := 50 + n.w.rng.Int64N(n.opt.delay)
+	if from != nil && to != nil {
+		delay += n.slow[n.link(from, to)]
+	}
+	return delay
+}
+
+// connects reports whether a call and its response get through now.
+func (n *network) connects(from, to *machine) bool {
+	return n.passes(from, to, laneData) && n.passes(to, from, laneData)
+}
+
+func (n *network) schedule(f frame) {
+	delay := n.latency(n.w.machineOf(f.from), n.w.machineOf(f.to))
 	if n.chance(n.opt.tail) {
 		delay += n.w.rng.Int64N(n.opt.tailDelay)
 	}

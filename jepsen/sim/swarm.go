@@ -33,7 +33,10 @@ type swarm struct {
 	lose                              int64 // what a disk had synced
 	aimed                             int   // 1/1000 of votes, first words of leaders and other delicate moments: a crash follows
 	longPauses                        bool
-	orchestrated                      bool          // memberships follow the map; else they change at random
+	orchestrated                      bool // memberships follow the map; else they change at random
+	operated                          bool // see operator.go
+	rejoinTicks                       int
+	link                              int64         // mean time between slow or broken links
 	allDown                           bool          // crashes may take a majority down
 	tailKeep                          int           // messages that a context keeps in memory, and in its window; 0: all
 	parkAfter                         time.Duration // contexts that nobody touches for so long are on disk only; 0: none ever

@@ -33,7 +33,7 @@ type Counts struct {
 	Raised, Summaries, Claims, Edits, States                                                                                   int
 	Purges, Expired, Erased, Searched, Lists                                                                                   int
 	PurgedMessages, ErasedMessages                                                                                             int
-	Seconded, Unusual                                                                                                          int
+	Seconded, Unusual, Balanced, Unfit, Operations, Restored, Sickened                                                         int
 }
 
 // Add sums up runs.
@@ -50,7 +50,8 @@ func (a *Counts) Add(b *Counts) {
 		{&a.Raised, &b.Raised}, {&a.Summaries, &b.Summaries}, {&a.Claims, &b.Claims}, {&a.Edits, &b.Edits}, {&a.States, &b.States},
 		{&a.Purges, &b.Purges}, {&a.Expired, &b.Expired}, {&a.Erased, &b.Erased}, {&a.Searched, &b.Searched}, {&a.Lists, &b.Lists},
 		{&a.PurgedMessages, &b.PurgedMessages}, {&a.ErasedMessages, &b.ErasedMessages},
-		{&a.Seconded, &b.Seconded}, {&a.Unusual, &b.Unusual},
+		{&a.Seconded, &b.Seconded}, {&a.Unusual, &b.Unusual}, {&a.Balanced, &b.Balanced}, {&a.Unfit, &b.Unfit},
+		{&a.Operations, &b.Operations}, {&a.Restored, &b.Restored}, {&a.Sickened, &b.Sickened},
 	} {
 		*p.a += *p.b
 	}
@@ -100,6 +101,7 @@ func New(cfg Config) *World {
 	w.swarm.parkAfter = drawPark(cfg.Seed)
 	w.swarm.purge = drawPurge(cfg.Seed)
 	drawLoss(cfg.Seed, cfg.Lose, &w.swarm)
+	drawOperator(cfg.Seed, &w.swarm)
 	w.found()
 	w.drawContexts()
 	for i := range w.swarm.nodes + w.swarm.spares {
@@ -267,6 +269,9 @@ func (w *World) Run() Result {
 	w.startErasing()
 	w.run(w.swarm.quiet) // the cluster finds itself first
 	w.startNemesis()
+	if w.swarm.operated {
+		(&operator{w: w}).step()
+	}
 	if w.odd != nil {
 		w.odd.run(w.swarm.quiet + w.swarm.stormy)
 	} else {

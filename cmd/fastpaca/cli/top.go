@@ -87,6 +87,8 @@ func tableOf(cluster *client.Cluster, columns int) []string {
 		state := n.State
 		if !n.Alive && state != "removed" {
 			state += ", down"
+		} else if n.Unfit != "" {
+			state += ", unfit"
 		}
 		lines = append(lines, row(n.Name, state, n.Replicas, n.Leading, n.Lag))
 	}

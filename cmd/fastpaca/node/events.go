@@ -97,6 +97,12 @@ func eventTable() map[string]event {
 		"other_cluster": {warn, "an address leads to a node of another cluster, which is ignored; check FASTPACA_CLUSTER_SEED"},
 		"two_clusters":  {warn, "the seeds lead to two clusters; name the nodes of one only in FASTPACA_CLUSTER_SEED"},
 		"name_taken":    {warn, "two nodes have the same FASTPACA_NODE_NAME; rename one and empty its data directory"},
+		"node_unfit":    {warn, "this node is unfit to lead, and hands its shards to fitter nodes; docs/troubleshooting.md explains the reason"},
+		"node_fit":      {info, "this node is fit to lead again"},
+		"second_cluster": {
+			fail, "this node has lost its data and formed a second cluster, so it has stopped serving; " +
+				"set FASTPACA_CLUSTER_SEED to the other nodes, and restart it with an empty data directory",
+		},
 		"node_removed":  {warn, "the cluster has removed this node, which can be stopped; to bring it back, empty its data directory"},
 		"node_drained":  {info, "a drained node has no replicas left, is removed, and can be stopped"},
 		"replicas_move": {info, "a shard's replicas are being moved"},

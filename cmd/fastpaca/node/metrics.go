@@ -6,6 +6,7 @@ import (
 
 	"github.com/fastpaca/context-store/cluster"
 	"github.com/fastpaca/context-store/cluster/peer"
+	"github.com/fastpaca/context-store/cluster/steer"
 	"github.com/fastpaca/context-store/internal/ops"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/wal"
@@ -24,6 +25,10 @@ func writeMetrics(w io.Writer, node *cluster.Node, lag *lagSampler, arch *archiv
 	peerMetrics(m, &p)
 	shardMetrics(m, &s)
 	m.Gauge("fastpaca_shards_unavailable", "Shards that this node can serve neither itself nor through others.", float64(node.UnavailableShards()))
+	unfit := node.Unfit()
+	for reason := steer.Fit + 1; reason < steer.Reasons; reason++ {
+		m.Gauge(`fastpaca_unfit{reason="`+reason.String()+`"}`, "1 while this node is unfit to lead shards, by reason.", bit(reason == unfit))
+	}
 	rules, newest := node.Rules()
 	m.Gauge("fastpaca_rules", "State machine version that this node's shards use.", float64(rules))
 	m.Gauge("fastpaca_rules_newest", "Newest state machine version that this node supports.", float64(newest))

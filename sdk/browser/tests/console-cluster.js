@@ -18,7 +18,9 @@ export default async ({ server, open }) => {
 
   // An empty cluster is too quick for somebody who changes his mind, so this one stands still.
   const draining = { ...status, nodes: status.nodes.map(n => ({ ...n, alive: true, state: n === drained ? 'draining' : 'active' })) };
+  draining.nodes[0].unfit = 'slow';
   await page.route('**/v1/cluster', route => route.fulfill({ json: draining }));
+  await page.getByText('unfit to lead: slow').waitFor();
   const asked = page.waitForRequest(/nodes\/fastpaca-3\/undrain$/);
   await node.getByRole('button', { name: 'Undrain' }).click();
   assert.equal((await asked).method(), 'POST');

@@ -1187,6 +1187,8 @@ export interface components {
                 ready?: boolean;
                 /** @description The responding node can reach it. */
                 alive: boolean;
+                /** @description Why the node is unfit to lead shards: `slow`, `freezes`, `missing_link`, `wrong_clock`, `memory_full`, `disk_full` or `stopping`. Absent if it is fit. */
+                unfit?: string;
                 /** @description Id of its data directory. */
                 incarnation?: string;
                 /**

@@ -1,0 +1,85 @@
+package steer
+
+// Reason says why a node is unfit to lead. The numbers are on the wire: never reuse one.
+type Reason uint8
+
+// The reasons. Of several, a node reports the last.
+const (
+	Fit         Reason = iota
+	Freezes            // it has stopped responding several times within a minute
+	Slow               // it responds much later than the others: a slow link, or too little CPU
+	MissingLink        // it does not reach a node that the others reach
+	WrongClock
+	MemoryFull
+	DiskFull
+	Stopping
+	Reasons // the number of reasons
+)
+
+var reasonNames = [Reasons]string{"", "freezes", "slow", "missing_link", "wrong_clock", "memory_full", "disk_full", "stopping"}
+
+// String returns the name in the status, the metrics and the log.
+func (r Reason) String() string {
+	if r >= Reasons {
+		return "unknown" // of a newer build
+	}
+	return reasonNames[r]
+}
+
+// Fitness is a node's verdict on itself. The zero value is fit.
+type Fitness struct {
+	Reason     Reason
+	Recovering bool // the reason has passed, and the quiet period has not
+}
+
+// severity orders the states by what they cost clients. Leaderships only move to a lower one, so
+// that unfit nodes do not pass them around.
+type severity uint8
+
+const (
+	healthy severity = iota
+	degraded
+	rejectsWrites
+	exits
+)
+
+func (f Fitness) severity() severity {
+	switch {
+	case f.Reason == Fit:
+		return healthy
+	case f.Reason == Stopping:
+		return exits
+	case !f.Recovering && (f.Reason == MemoryFull || f.Reason == DiskFull):
+		return rejectsWrites
+	}
+	return degraded
+}
+
+// NoRoom reports whether the node's log is full now, so that it cannot be counted on to follow.
+func (f Fitness) NoRoom() bool { return f == Fitness{Reason: DiskFull} }
+
+// View is the result of Health.Assess. It is immutable, so any goroutine may read it.
+type View struct {
+	Unfit   []UnfitNode // this node included
+	Missing []uint64    // nodes that most peers reach and this node does not
+	Time    Time
+}
+
+// UnfitNode is a node that should lead nothing.
+type UnfitNode struct {
+	ID uint64
+	Fitness
+}
+
+// Of returns the fitness of node id. A node that is down has no verdict, and counts as fit.
+func (v *View) Of(id uint64) Fitness {
+	for _, x := range v.Unfit {
+		if x.ID == id {
+			return x.Fitness
+		}
+	}
+	return Fitness{}
+}
+
+// IsFit reports whether nothing is known against node id.
+func (v *View) IsFit(id uint64) bool { return v.Of(id).Reason == Fit }

@@ -1,0 +1,206 @@
+package steer
+
+import (
+	"slices"
+	"time"
+
+	"github.com/fastpaca/context-store/cluster/place"
+	"github.com/fastpaca/context-store/internal/planted"
+	"github.com/fastpaca/context-store/shard"
+)
+
+// Readiness has two readers. An operator or a PodDisruptionBudget stops the next node, and may
+// destroy its disk, as soon as all nodes are ready. So a node that starts is not ready until it has
+// taken its place in every group. A load balancer drops every node that is not ready. So a running
+// node stays ready as long as it serves most shards: when two of five nodes fail, three shards in
+// ten lose their quorum, and that must not become a total outage.
+
+// Phase is the part of a node's readiness that depends on its past.
+type Phase uint8
+
+// The phases.
+const (
+	Starting Phase = iota // it has not taken its place in every group yet
+	Serving
+	Outage // most shards have been unavailable for longer than an election takes
+)
+
+const (
+	// connectWithin is how long a starting node waits before it takes a peer for down.
+	connectWithin = 2 * time.Second
+	// electionWithin is how long shards may be without a leader. Requests wait as long for one.
+	electionWithin = 2500 * time.Millisecond
+)
+
+// Readiness follows the Phase of a node. The zero value is a node that has just started.
+type Readiness struct {
+	phase    Phase
+	running  lasting
+	outage   lasting
+	inPlace  [place.Group + 1]bool
+	catchUps [place.Group + 1]catchUp
+}
+
+// catchUp is where a group's leader stood when it first reported. Under load, a follower is always
+// a little behind the newest report.
+type catchUp struct{ commit, mapVersion uint64 }
+
+// Tick returns the phase. While the node is starting, it calls collect for the leaders' reports.
+func (r *Readiness) Tick(now time.Duration, n *Node, collect func() *Reports) Phase {
+	unavailable, _ := n.Unavailable()
+	outage := 2*unavailable >= place.Shards
+	connecting := r.running.update(now, true) < connectWithin && n.countMembers(func(id uint64) bool { return !n.Live(id) }) > 0
+	if r.phase == Starting && (outage || !r.tookPlace(n, collect(), connecting)) {
+		return Starting
+	}
+	r.phase = Serving
+	if r.outage.update(now, outage) >= electionWithin {
+		r.phase = Outage
+	}
+	return r.phase
+}
+
+// tookPlace reports whether no group waits for this node.
+func (r *Readiness) tookPlace(n *Node, all *Reports, connecting bool) bool {
+	if planted.On(planted.ReadyWithoutData) {
+		return true
+	}
+	done := func(group uint32) bool {
+		if !r.inPlace[group] && all[group].Leader != 0 {
+			r.inPlace[group] = r.isInPlace(n, group, &all[group])
+			return r.inPlace[group]
+		}
+		return r.inPlace[group] || !connecting && n.mayStartWithout(group)
+	}
+	// The map comes first, because it says which shards this node should have.
+	if n.Map.Node(n.ID) == nil || !done(place.Group) {
+		return false
+	}
+	waiting := 0
+	for group := range uint32(place.Shards) {
+		if !done(group) {
+			waiting++
+		}
+	}
+	return waiting == 0
+}
+
+// isInPlace reports whether a group has what it needs from this node, by its leader's report.
+func (r *Readiness) isInPlace(n *Node, group uint32, report *Report) bool {
+	goal := &r.catchUps[group]
+	if goal.commit == 0 {
+		*goal = catchUp{report.Commit, report.MapVersion}
+	}
+	caughtUp := n.Store.Applied(group) >= goal.commit && n.Map.Version >= goal.mapVersion
+	voters := report.Voters()
+	switch {
+	case report.Changing, slices.ContainsFunc(voters, n.replaces):
+		return false // a quorum may still count on the lost disk
+	case slices.Contains(voters, n.ID):
+		return caughtUp
+	case group == place.Group && !caughtUp:
+		return false // a learner needs the map too
+	}
+	// A group that has all its voters can lose one, even if a replica is on its way here. One that
+	// lacks a voter waits only for the nodes that will fill the gap.
+	voters = slices.DeleteFunc(voters, n.Map.Departed)
+	return len(voters) >= n.fullSet() || !n.expectedIn(group)
+}
+
+// mayStartWithout reports whether this node may become ready although no leader reports on group.
+func (n *Node) mayStartWithout(group uint32) bool {
+	if !n.expectedIn(group) {
+		// The group may have been moving away from a disk that this node has replaced.
+		newDisk := slices.ContainsFunc(n.Map.Nodes, func(x place.Node) bool { return n.replaces(x.ID) })
+		return group != place.Group && !newDisk || !n.hasQuorum(group)
+	}
+	if n.hasQuorum(group) {
+		return false // an election is in progress
+	}
+	var st shard.MemberStatus
+	n.Store.Member(group, &st)
+	return st.Conf.Voter(n.ID)
+}
+
+// fullSet returns how many voters each group should have at least.
+func (n *Node) fullSet() int { return min(place.Replicas, n.countMembers(n.Map.Active)) }
+
+// expectedIn reports whether the map gives this node a vote in group, or is about to, because the
+// cluster grows to its first three nodes.
+func (n *Node) expectedIn(group uint32) bool {
+	return n.wanted(group) || n.Map.Active(n.ID) && len(n.Map.Set(group)) < n.fullSet()
+}
+
+// replaces reports whether id belonged to an earlier disk of this node.
+func (n *Node) replaces(id uint64) bool {
+	old := n.Map.Node(id)
+	return old != nil && !old.Member() && old.Name == n.Map.Node(n.ID).Name
+}
+
+// Ready reports whether the node is ready, and if not, why. It asks no loop and no other node.
+func (n *Node) Ready(phase Phase) (bool, string) {
+	if n.Map.Departed(n.ID) {
+		return false, "removed"
+	}
+	if n.Map.Node(n.ID) == nil {
+		return false, "raft_sync"
+	}
+	ready, why := n.Store.ReadyFor(func(group uint32) bool {
+		switch {
+		case group != place.Group && !n.wanted(group):
+			return false
+		case n.Faulty(n.ID, group):
+			return n.hasQuorum(group) // else the entry has stopped the other replicas too
+		case n.Store.Leaderless(group):
+			return phase == Starting && n.hasQuorum(group)
+		}
+		return true
+	})
+	if !ready {
+		return false, why
+	}
+	unavailable, noQuorum := n.Unavailable()
+	if phase == Serving {
+		unavailable = noQuorum // the others are electing a leader
+	}
+	switch {
+	case 2*unavailable >= place.Shards:
+		return false, "raft_sync"
+	case len(n.View.Missing) > 1:
+		// The leaders move away from one broken link, but a shard may have no node left beside two.
+		return false, MissingLink.String()
+	case phase == Starting && n.countMembers(func(id uint64) bool { return id != n.ID }) > 0:
+		return false, "catching_up"
+	}
+	return true, ""
+}
+
+// hasQuorum reports whether this node is connected to a majority of a group's voters whose replica
+// has no fault.
+func (n *Node) hasQuorum(group uint32) bool {
+	voters, up := n.Map.Set(group), 0
+	for _, id := range voters {
+		if n.Live(id) && !n.Faulty(id, group) {
+			up++
+		}
+	}
+	return 2*up > len(voters)
+}
+
+// Unavailable returns how many shards this node cannot serve, itself or through others, and how
+// many of those cannot elect a leader. A shard of which it has no replica counts if most of its
+// nodes are down.
+func (n *Node) Unavailable() (shards, noQuorum int) {
+	for group := range uint32(place.Shards) {
+		own := n.wanted(group) && !n.Faulty(n.ID, group)
+		switch {
+		case own && !n.Store.Leaderless(group):
+		case !n.hasQuorum(group):
+			shards++
+			noQuorum++
+		case own:
+			shards++
+		}
+	}
+	return shards, noQuorum
+}
