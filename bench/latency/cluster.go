@@ -25,9 +25,10 @@ type cluster struct {
 	binary, dir string
 	delay       time.Duration
 	nodes       []*node
+	slow, cut   atomic.Bool // see linkDelay
 }
 
-// node is a server. With a delay, the other nodes reach it through a relay.
+// node is a server. The other nodes reach it through a relay if its two addresses differ.
 type node struct {
 	cluster           *cluster
 	name              string
@@ -39,7 +40,7 @@ type node struct {
 
 // startCluster returns once all nodes are ready. The caller closes the cluster, also after an
 // error.
-func startCluster(binary, dir string, delay time.Duration) (c *cluster, err error) {
+func startCluster(binary, dir string, delay time.Duration, relayed bool) (c *cluster, err error) {
 	c = &cluster{binary: binary, dir: dir, delay: delay}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return c, err
@@ -50,7 +51,7 @@ func startCluster(binary, dir string, delay time.Duration) (c *cluster, err erro
 			return c, err
 		}
 		n.advertise = n.listen
-		if delay > 0 {
+		if relayed {
 			if n.advertise, err = proc.FreeAddr(); err != nil {
 				return c, err
 			}
@@ -94,8 +95,8 @@ func (n *node) start() (err error) {
 	for _, other := range c.nodes {
 		seeds = append(seeds, other.advertise.String())
 	}
-	if c.delay > 0 {
-		if n.relay, err = startRelay(n.advertise.String(), n.listen.String(), c.delay/2); err != nil {
+	if n.advertise != n.listen {
+		if n.relay, err = startRelay(n.advertise.String(), n.listen.String(), n.linkDelay); err != nil {
 			return err
 		}
 	}

@@ -26,7 +26,7 @@ func TestRetriesGoToTheNextNodeWithTheSameKey(t *testing.T) {
 	}
 	relayed, err := proc.FreeAddr()
 	require.NoError(t, err)
-	relay, err := startRelay(relayed.String(), node(http.StatusCreated), time.Millisecond)
+	relay, err := startRelay(relayed.String(), node(http.StatusCreated), func([]byte) time.Duration { return time.Millisecond })
 	require.NoError(t, err)
 	defer relay.Close()
 

@@ -10,6 +10,10 @@
 // count server errors and broken connections, but not refused ones. A node gets requests until it
 // has exited, and after a restart once it is ready. FASTPACA_BIN names a server to use instead of
 // building one.
+//
+// Other events leave one node sick: slow (200 ms away), throttle (runs for 100 ms in 400), flap
+// (freezes for 1.5 s in 9.5) and cut (one broken link). Turns go through the other two, and count
+// from 30 s after the fault began. Their baseline is the event healthy.
 package main
 
 import (
@@ -32,7 +36,7 @@ import (
 // settleTime lets the work of filling the conversations end before the measurement.
 const settleTime = time.Second
 
-var allEvents = []string{"none", "stop", "rolling", "backup", "kill", "freeze"}
+var allEvents = append([]string{"none", "stop", "rolling", "backup", "kill", "freeze"}, sickEvents...)
 
 type options struct {
 	rate, contexts, tokens int
@@ -100,7 +104,7 @@ func compare(opt options, binary, dir string, events []string) error {
 			return fmt.Errorf("%s: %w (the logs are in %s)", event, err, data)
 		}
 		fmt.Printf("%-8s %s\n", event, r.describe(baseline))
-		if event == "none" {
+		if event == "none" || event == "healthy" {
 			baseline = r
 		}
 		if err := os.RemoveAll(data); err != nil {
@@ -112,13 +116,14 @@ func compare(opt options, binary, dir string, events []string) error {
 
 // measure runs turns on a new cluster while an event happens.
 func measure(opt options, binary, dir, event string) (*result, error) {
-	c, err := startCluster(binary, dir, opt.delay)
+	sick := slices.Contains(sickEvents, event)
+	c, err := startCluster(binary, dir, opt.delay, opt.delay > 0 || sick)
 	defer c.close()
 	if err != nil {
 		return nil, err
 	}
 	addrs := c.addrs()
-	if event == "freeze" {
+	if event == "freeze" || sick {
 		// A load balancer would leave the frozen node out. Its shards still need new leaders.
 		addrs = addrs[:len(addrs)-1]
 	}
@@ -127,6 +132,9 @@ func measure(opt options, binary, dir, event string) (*result, error) {
 		return nil, err
 	}
 	time.Sleep(settleTime)
+	if sick {
+		return measureSick(c, l, event)
+	}
 
 	var began, ended time.Time
 	var eventErr error

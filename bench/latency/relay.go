@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"net"
+	"sync"
 	"time"
 )
 
@@ -10,11 +11,20 @@ const (
 	// relayChunk and relayChunks bound the bytes in transit in one direction of a connection.
 	relayChunk  = 64 << 10
 	relayChunks = 1024
+	// headBytes of a connection hold the upgrade request and the hello of a peer.
+	headBytes = 512
 )
+
+// dropped is the delay of a broken link.
+const dropped time.Duration = -1
+
+// delayFunc returns the current delay of a connection, in each direction. head is its first bytes,
+// in which a node says who it is.
+type delayFunc func(head []byte) time.Duration
 
 // startRelay passes connections from one address to another, and delays each direction. It accepts
 // until the listener is closed.
-func startRelay(from, to string, delay time.Duration) (net.Listener, error) {
+func startRelay(from, to string, delayOf delayFunc) (net.Listener, error) {
 	ln, err := net.Listen("tcp", from)
 	if err != nil {
 		return nil, err
@@ -30,16 +40,39 @@ func startRelay(from, to string, delay time.Duration) (net.Listener, error) {
 				in.Close()
 				continue
 			}
-			go copyLate(out, in, delay)
+			dialer := &headConn{Conn: in}
+			delay := func() time.Duration { return delayOf(dialer.head()) }
+			go copyLate(out, dialer, delay)
 			go copyLate(in, out, delay)
 		}
 	}()
 	return ln, nil
 }
 
+// headConn remembers the first bytes that were read from it.
+type headConn struct {
+	net.Conn
+	mu    sync.Mutex
+	first []byte
+}
+
+func (c *headConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.first = append(c.first, p[:min(n, headBytes-len(c.first))]...)
+	return n, err
+}
+
+func (c *headConn) head() []byte {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.first
+}
+
 // copyLate writes what it reads after a delay, which does not limit the throughput. When src ends
 // it closes dst.
-func copyLate(dst, src net.Conn, delay time.Duration) {
+func copyLate(dst, src net.Conn, delay func() time.Duration) {
 	type chunk struct {
 		data []byte
 		due  time.Time
@@ -53,7 +86,9 @@ func copyLate(dst, src net.Conn, delay time.Duration) {
 			if err != nil {
 				return
 			}
-			inTransit <- chunk{bytes.Clone(buf[:n]), time.Now().Add(delay)}
+			if d := delay(); d != dropped {
+				inTransit <- chunk{bytes.Clone(buf[:n]), time.Now().Add(d)}
+			}
 		}
 	}()
 	defer dst.Close()
