@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"time"
 )
 
@@ -83,4 +84,39 @@ func clocks(most, rate, every time.Duration) action {
 		}
 		return fmt.Sprintf("turned by%s, gaining up to %s a second", told, rate), nil
 	}
+}
+
+// ttlContexts are enough for every node to lead some of them.
+const ttlContexts = 30
+
+// wrongClockWithTTLs creates contexts with a TTL of an hour while one clock is two hours behind.
+// That clock is then two hours ahead. No context may expire.
+func wrongClockWithTTLs(n *nemesis, ctx context.Context, held time.Duration) (string, error) {
+	ctx = context.WithoutCancel(ctx)
+	v := n.victims(ctx, 1)[0]
+	defer hold(v)()
+	if err := v.obey("clock -2h 0s"); err != nil {
+		return "", err
+	}
+	var created []string
+	for range ttlContexts {
+		path := fmt.Sprintf("/v1/contexts/ttl-%x", n.dice.Uint64())
+		if n.cl.send(ctx, v, http.MethodPut, path, "", map[string]any{"ttl_seconds": 3600}).code/100 == 2 {
+			created = append(created, path)
+		}
+	}
+	if len(created) == 0 {
+		return "", fmt.Errorf("%s accepted no write while its clock was wrong", v.name)
+	}
+	// A node doubts a jump ahead, unless its clock was behind before.
+	if err := v.obey("clock 2h 0s"); err != nil {
+		return "", err
+	}
+	wait(ctx, held)
+	for _, path := range created {
+		if n.cl.send(ctx, v, http.MethodGet, path, "", nil).code == http.StatusNotFound {
+			return "", fmt.Errorf("%s has expired early, by the clock of %s", path, v.name)
+		}
+	}
+	return fmt.Sprintf("%d contexts outlived the clock of %s", len(created), v.name), v.obey("clock 0s 0s")
 }

@@ -110,6 +110,8 @@ var kinds = []fault{
 	{kind: "pg-forget", class: aside, needs: postgres, do: forgetPostgres},
 
 	{kind: "wipe", class: alone, do: damage(nil)},
+	{kind: "replace-disks", class: alone, do: replaceDisks},
+	{kind: "clock-ttl", class: alone, needs: layer, do: wrongClockWithTTLs},
 	{kind: "truncate-file", class: alone, do: damage(truncate)},
 	{kind: "flip-bit", class: alone, do: damage(flip)},
 	{kind: "old-disk", class: alone, do: restoreOld},
