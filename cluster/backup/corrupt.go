@@ -15,6 +15,26 @@ type corruptError struct{ error }
 
 func (e corruptError) Unwrap() error { return e.error }
 
+// packError is the failure to get a pack, which other contexts may share.
+type packError struct{ error }
+
+func (e packError) Unwrap() error { return e.error }
+
+// malformedError is about one context whose files are intact, and whose data do not add up.
+type malformedError struct {
+	error
+	entry *entry
+}
+
+// failed returns the error for a context that could not be read.
+func (e *entry) failed(err error) error {
+	err = fmt.Errorf("context %q: %w", e.ID, err)
+	if errors.As(err, new(packError)) {
+		return err
+	}
+	return corruptError{malformedError{err, e}}
+}
+
 // IsCorrupt reports whether err is about a corrupt or missing file of a backup.
 func IsCorrupt(err error) bool {
 	return errors.As(err, new(corruptError)) || errors.As(err, new(Losses))
@@ -95,8 +115,8 @@ func (l *listing) dropUsersOf(pack string) (ids []string) {
 	return ids
 }
 
-// withContent calls use with the content of a shard. If that meets a corrupt object and lost is not
-// nil, it reports the losses and calls use again with the intact rest.
+// withContent calls use with the content of a shard. If that meets a corrupt object or context and
+// lost is not nil, it reports the losses and calls use again with the intact rest.
 func (r *Repository) withContent(ctx context.Context, shard uint32, top *shardRoot, lost func(Loss), use func(shardContent) error) error {
 	c, err := r.content(ctx, top)
 	if err == nil {
@@ -109,6 +129,12 @@ func (r *Repository) withContent(ctx context.Context, shard uint32, top *shardRo
 			lost(loss)
 		}
 		if err == nil {
+			err = use(c)
+		}
+		// Each round drops one context.
+		for bad := (malformedError{}); errors.As(err, &bad); {
+			lost(Loss{Shard: shard, Cause: bad, Contexts: []string{bad.entry.ID}})
+			delete(c.entries, bad.entry.Place)
 			err = use(c)
 		}
 	}

@@ -36,7 +36,7 @@ func (p *packReader) frame(ctx context.Context, f *frame) ([]byte, error) {
 	} else {
 		var err error
 		if found.data, err = p.getObject(ctx, f.Pack); err != nil {
-			return nil, err
+			return nil, packError{err}
 		}
 		for i, size := len(p.cache)-1, len(found.data); i >= 0; i-- {
 			if size += len(p.cache[i].data); size > cacheBytes {
@@ -73,7 +73,7 @@ func (p *packReader) portable(ctx context.Context, e *entry) (*state.Portable, e
 
 // tail reads the messages of a context that go to its snapshot: those from e.First on, as far as
 // they are consecutive and have their details.
-func (p *packReader) tail(ctx context.Context, e *entry) (tail []ring.Stored, err error) {
+func (p *packReader) tail(ctx context.Context, e *entry, c *state.Portable) (tail []ring.Stored, err error) {
 	for _, r := range e.Runs {
 		if r.To < e.First {
 			continue
@@ -86,6 +86,11 @@ func (p *packReader) tail(ctx context.Context, e *entry) (tail []ring.Stored, er
 			tail = nil
 		}
 		for _, m := range msgs {
+			// Backups up to commit 80abef5 may lack these details, and a tail is never empty.
+			if m.Version == 0 && m.Seq == e.Last && m.Seq < c.LiveFrom() {
+				tail = tail[:0] // its version may not follow theirs
+				c.CompleteNewest(&m)
+			}
 			if tail = append(tail, m); m.Seq < e.First || m.Version == 0 {
 				tail = tail[:0]
 			}
@@ -113,7 +118,7 @@ func (p *packReader) loadShard(ctx context.Context, id uint32, top *shardRoot, c
 	for _, e := range c.sorted() {
 		tail, err := p.loadContext(ctx, m, e)
 		if err != nil {
-			return nil, nil, t, fmt.Errorf("context %q: %w", e.ID, err)
+			return nil, nil, t, e.failed(err)
 		}
 		if t.add(e.totals()); len(tail) > 0 && e.Runs[0].From < tail[0].Seq {
 			rest = append(rest, older{entry: e, key: m.HistoryKey(e.Place), before: tail[0].Seq})
@@ -132,11 +137,11 @@ func (p *packReader) loadContext(ctx context.Context, m *state.Machine, e *entry
 	if err != nil {
 		return nil, err
 	}
-	if tail, err = p.tail(ctx, e); err != nil {
-		return nil, err
-	}
 	c, err := p.portable(ctx, e)
 	if err != nil {
+		return nil, err
+	}
+	if tail, err = p.tail(ctx, e, c); err != nil {
 		return nil, err
 	}
 	return tail, m.Restore(c, tail)
@@ -151,12 +156,15 @@ func (p *packReader) eachOlder(ctx context.Context, contexts []older, add func(k
 			if err == nil && c.Runs[i].From < next {
 				err = errors.New("its runs overlap")
 			}
-			for k := 0; k < len(msgs) && msgs[k].Seq < c.before && err == nil; k++ {
-				err = add(key, msgs[k].Seq, msgs[k].JSON)
+			if err != nil {
+				return c.failed(err)
 			}
-			if next = c.Runs[i].To + 1; err != nil {
-				return fmt.Errorf("context %q: %w", c.ID, err)
+			for k := 0; k < len(msgs) && msgs[k].Seq < c.before; k++ {
+				if err := add(key, msgs[k].Seq, msgs[k].JSON); err != nil {
+					return fmt.Errorf("context %q: %w", c.ID, err)
+				}
 			}
+			next = c.Runs[i].To + 1
 		}
 	}
 	return nil

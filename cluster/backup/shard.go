@@ -211,7 +211,9 @@ func (s *shardJob) messages(ctx context.Context, c *shard.Captured, e *entry) er
 			return shard.ErrChanged
 		}
 		last := &msgs[len(msgs)-1]
-		if last.Version == 0 && last.Seq >= c.LiveFrom() {
+		// A restore needs the details of the window, and of the newest message even if a compaction
+		// has left it outside.
+		if last.Version == 0 && last.Seq >= min(c.LiveFrom(), c.Last) {
 			return shard.ErrChanged
 		}
 		r := &run{From: msgs[0].Seq, To: last.Seq, Sum: crc32.ChecksumIEEE(last.JSON)}

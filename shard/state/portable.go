@@ -73,6 +73,17 @@ func (p *Portable) LiveFrom() uint64 {
 	return binary.LittleEndian.Uint64(p.Fields[fieldLiveFrom:])
 }
 
+// CompleteNewest gives details to the newest message of p, which is outside the window and has left
+// memory. Its version is unknown. That of the context is never too early, so no cursor skips it.
+func (p *Portable) CompleteNewest(m *ring.Stored) {
+	if len(p.Fields) < fieldsMin {
+		return
+	}
+	m.Version = binary.LittleEndian.Uint64(p.Fields[fieldVersion:])
+	m.Tokens, _, _ = StoredFacts(m.JSON)
+	m.Flags, m.LiveFrom = ring.FlagEnd, m.Seq+1
+}
+
 // AppendStored appends the messages of v from seq on to dst, up to seq to or about maxBytes.
 func (v *View) AppendStored(dst []ring.Stored, seq, to uint64, maxBytes int) []ring.Stored {
 	for ; seq >= v.First && seq <= min(to, v.Last) && maxBytes > 0; seq++ {
