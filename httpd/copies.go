@@ -105,5 +105,5 @@ func (s *Server) readChange(ctx *fasthttp.RequestCtx, w *work) (c feature.Change
 func maySetSharedSettings(text []byte) bool {
 	var fields map[string]json.RawMessage
 	_ = json.Unmarshal(utf.CutMark(text), &fields)
-	return fields["metadata"] != nil || fields["ttl_seconds"] != nil
+	return fields["metadata"] != nil || fields["merge_metadata"] != nil || fields["ttl_seconds"] != nil
 }

@@ -29,6 +29,7 @@ func TestCopiesFollowOnlySharedSettings(t *testing.T) {
 		`{"metadata":{"user":"a"}}`:           1,
 		"\ufeff" + `{"\u006detadata":{}}`:     1,
 		`{"token_budget":9,"ttl_seconds":60}`: 1,
+		`{"merge_metadata":{"user":"b"}}`:     1,
 		`{"ttl_seconds":0}`:                   1,
 	} {
 		require.Less(t, g.do("PUT", "/v1/contexts/chat", body).status, 300, body)
