@@ -81,7 +81,7 @@ func TestGatewayShortensAResultThatIsLargerThanTheModel(t *testing.T) {
 				}
 				g.mu.Lock()
 				defer g.mu.Unlock()
-				require.Equal(g.t, 1, g.rejected[path+model])
+				require.Equal(g.t, 5, g.rejected[path+model], "one for each conversation")
 			})
 		}
 	})
@@ -239,6 +239,6 @@ func TestGatewayBudget(t *testing.T) {
 		}
 		require.LessOrEqual(t, strings.Count(g.body(), " word")*11/10, 2000, "room for the reply")
 		g.ask(responsesPath, "later", "auto", object{"model": "3000 silent"}, "Hello")
-		require.EqualValues(t, 3000, g.ok("GET", "/v1/contexts/later", nil).fields.Number("token_budget"))
+		require.EqualValues(t, 100_000, g.ok("GET", "/v1/contexts/later", nil).fields.Number("token_budget"))
 	})
 }

@@ -52,7 +52,8 @@ func (g *gateway) relay(w http.ResponseWriter, r *request, t *turn, prepare atte
 		}
 		if t == nil || calls == maxCalls || !x.retry(rejected) {
 			if t != nil && t.overflowed {
-				g.models.update(r.model, func(c *capacity) { c.withdrawGuess(known) })
+				// No cut has helped, so the errors say nothing about the model.
+				g.models.update(r.model, func(c *capacity) { *c = known })
 			}
 			return x.providerFailed(rejected)
 		}

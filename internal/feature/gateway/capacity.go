@@ -1,7 +1,8 @@
 package gateway
 
 // The gateway has no table of models. It learns the limit of each from the provider's errors, and
-// how the provider counts from the usage of large requests.
+// how the provider counts from the usage of large requests. A caller's content can set both: an
+// error may repeat its text, and a file counts more than we see. So conversations share neither.
 
 const (
 	// blindCut is the share of a rejected request that is kept if the provider states no numbers.
@@ -72,7 +73,7 @@ func (c *capacity) rejected(o overflow, estimate, maxReply uint64, again bool) {
 			kept = repeatedCut
 		}
 		c.limit, c.guessed = max(uint64(size*kept), 1), true
-		// A request with a large file must not shrink all other conversations of the model.
+		// A request with a large file must not shrink the later ones.
 		if float64(c.accepted) < size {
 			c.limit = max(c.limit, c.accepted)
 		}
@@ -82,14 +83,6 @@ func (c *capacity) rejected(o overflow, estimate, maxReply uint64, again bool) {
 	if limit, _ := c.room(maxReply); o.input == 0 && estimate <= limit {
 		// By our count it fits, so the provider counts more.
 		c.setScale(c.ratio() * float64(limit) / float64(estimate) / blindCut)
-	}
-}
-
-// withdrawGuess restores the limit from before a request that no cut has saved. Its rejections say
-// nothing about the model: it may name a large file.
-func (c *capacity) withdrawGuess(before capacity) {
-	if c.guessed {
-		c.limit, c.guessed = before.limit, before.guessed
 	}
 }
 

@@ -13,8 +13,9 @@ import (
 )
 
 const (
-	// maxModels bounds the models that a node remembers, and maxModelKey the bytes of a key.
-	maxModels   = 1000
+	// maxModels bounds the pairs of model and conversation that a node remembers, and maxModelKey
+	// the bytes of a model's name and betas. A forgotten pair costs one more rejected call.
+	maxModels   = 20_000
 	maxModelKey = 1024
 	// limitLife is how long a limit is remembered. A server may come back with a larger context.
 	limitLife = time.Hour
@@ -22,10 +23,12 @@ const (
 	lookUpWait = 5 * time.Second
 )
 
-// modelKey identifies a model. Anthropic's limits depend on the betas of a request.
+// modelKey identifies a model in one conversation. Anthropic's limits depend on the betas of a
+// request.
 type modelKey struct {
 	to          *upstream.Client
 	name, betas string
+	context     string
 }
 
 // models remembers the capacity of each model. The zero value is ready for use by any goroutine.
@@ -66,8 +69,9 @@ func (m *models) update(key modelKey, change func(*capacity)) {
 	}
 	model := m.current(key)
 	change(&model.capacity)
+	_, remembered := m.known[key]
 	for other := range m.known {
-		if len(m.known) < maxModels {
+		if remembered || len(m.known) < maxModels {
 			break
 		}
 		delete(m.known, other)

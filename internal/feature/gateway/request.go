@@ -80,7 +80,7 @@ func (g *gateway) readRequest(r *http.Request, caller *client.Client, list strin
 		_, _, err = jsonscan.Document(req.body)
 		return nil, feature.Reject(http.StatusBadRequest, "invalid_json", "the body is not valid JSON: "+err.Error())
 	}
-	req.model = modelKey{req.to, req.fields.Text("model"), r.Header.Get("Anthropic-Beta")}
+	req.model = modelKey{to: req.to, name: req.fields.Text("model"), betas: r.Header.Get("Anthropic-Beta")}
 	req.maxReply = cmp.Or(req.fields.Number("max_completion_tokens"), req.fields.Number("max_tokens"), req.fields.Number("max_output_tokens"))
 	if req.mode, err = turns.ParseMode(cmp.Or(r.Header.Get(headerHistory), string(g.History), string(turns.Auto))); err != nil {
 		return nil, badRequest("the header " + headerHistory + " " + err.Error())

@@ -2,12 +2,12 @@ package gateway
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
 	"regexp"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/internal/feature"
@@ -75,9 +75,6 @@ func (g *gateway) defaultsFor(r *request) (d turns.Defaults) {
 	d.BudgetPolicy = !g.HasPolicy
 	if !g.HasBudget {
 		d.TokenBudget = defaultBudget
-		if model := g.models.get(r.model); model.limit > 0 && !model.guessed {
-			d.TokenBudget = min(model.limit, defaultBudget)
-		}
 	}
 	if !g.HasEstimator {
 		d.Estimator = estimatorFor(r.model.name)
@@ -120,17 +117,29 @@ func encodeDefaults(d turns.Defaults) (settings jsonscan.Fields) {
 
 // readSettings reads the header with the settings of a new context. It returns nil without one.
 func (r *request) readSettings() (jsonscan.Fields, error) {
-	text := []byte(r.Header.Get(headerSettings))
+	text := decodeHeader(r.Header.Get(headerSettings))
 	if len(text) == 0 {
 		return nil, nil
 	}
 	settings := jsonscan.ParseFields(text)
 	unknown := settings.Without("metadata", "ttl_seconds", "policy", "token_budget", "trigger_ratio", "token_estimator")
-	if !json.Valid(text) || text[0] != '{' || len(unknown) > 0 {
+	if settings == nil || len(unknown) > 0 {
 		return nil, badRequest("the header " + headerSettings + " must be a JSON object with any of metadata, ttl_seconds, policy, " +
 			"token_budget, trigger_ratio and token_estimator")
 	}
 	return settings, nil
+}
+
+// decodeHeader returns the value of a header in UTF-8. JavaScript's fetch and Python's http.client
+// send Latin-1, whose accented letters are almost never valid UTF-8.
+func decodeHeader(value string) (text []byte) {
+	if utf8.ValidString(value) {
+		return []byte(value)
+	}
+	for _, b := range []byte(value) {
+		text = utf8.AppendRune(text, rune(b))
+	}
+	return text
 }
 
 // storeFor returns the client for the work on a context. With create, a token for some metadata

@@ -76,6 +76,7 @@ type turn struct {
 // begin takes the lock of the context id, and builds the window. The caller calls end.
 func (g *gateway) begin(r *request, store *client.Client, id string, want turns.Request) (t *turn, err error) {
 	want.New, want.MustExist = g.defaultsFor(r), len(r.settings) > 0 && !want.ReadOnly
+	r.model.context = id
 	if !want.Whole {
 		model := g.models.get(r.model)
 		want.Limit, want.Capacity = model.room(r.maxReply)
