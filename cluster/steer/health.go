@@ -180,7 +180,7 @@ func (h *Health) updatePeers(now time.Duration, pm *place.Map, live func(id uint
 		}
 		p := h.peer(x.ID)
 		p.live = live(p.id)
-		p.forgetStalls(now)
+		p.updateStalls(now)
 		if now-p.noteAt > noteLife {
 			p.note = nil
 		}

@@ -2,6 +2,7 @@ package steer
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"testing"
 	"time"
 
@@ -145,6 +146,20 @@ func TestVerdicts(t *testing.T) {
 	}
 }
 
+// The round trips are those of three nodes that saturate two cores: 65 ms in the median, 300 ms at
+// p99, and worse on each node in turn while it takes snapshots.
+func TestBusyClusterMovesNothing(t *testing.T) {
+	rng := rand.New(rand.NewPCG(1, 1))
+	busy := fault{trip: func(now time.Duration, _, to uint64) time.Duration {
+		mean := 70 * ms
+		if uint64(now/(15*time.Second))%6 == to {
+			mean *= 2
+		}
+		return min(time.Duration(rng.ExpFloat64()*float64(mean)), 500*ms)
+	}}
+	require.Equal(t, "[  ]", newNodes(3).run(20*time.Minute, busy))
+}
+
 func TestQuietPeriodGrowsWithEachRelapse(t *testing.T) {
 	n := newNodes(3)
 	relapse := func() float64 {
@@ -170,7 +185,7 @@ func TestOrderlyRestartsAreNoFreezes(t *testing.T) {
 			n.run(time.Second, links(lost, toThird))
 			n.health[2] = &Health{ID: 3}
 		}
-		require.Equal(t, want, n.run(time.Second, fault{}))
+		require.Equal(t, want, n.run(3*time.Second, fault{}))
 	}
 }
 

@@ -11,29 +11,34 @@ const (
 	ProbeTimeout = 2 * time.Second
 	// tripsKept round trips describe a link. They cover five seconds or more.
 	tripsKept = 24
-	// worseFactor is how much worse than the others a peer must be.
-	worseFactor = 3
 
-	// slowMargin comes on top of that. It is far above the round trip between availability zones.
+	// A slow peer takes slowFactor times as long as the others, plus slowMargin. That is far above
+	// the round trip between availability zones.
+	slowFactor = 4
 	slowMargin = 30 * time.Millisecond
 	// slowAfter is how long a peer must be slow. A burst of snapshots is over sooner.
-	slowAfter = 10 * time.Second
+	slowAfter = 15 * time.Second
 
-	// stallMargin is by how much a round trip must exceed twice the usual one to be a stall.
+	// stallMargin is by how much a round trip must exceed the usual one to be a stall.
 	stallMargin = 150 * time.Millisecond
+	// stallFactor is how much longer than those of the others a peer's stalls must be.
+	stallFactor = 3
 	// Stalls that add up to stalledMargin in stallWindow delay more than one request in a hundred.
 	stalledMargin = time.Second
 	stallWindow   = time.Minute
+	// freezesAfter leaves time for the other links to report a stall that they have shared.
+	freezesAfter = time.Second
 )
 
 // link is how one peer has responded to this node's probes.
 type link struct {
-	trips    []time.Duration // the last round trips, oldest first
-	delay    time.Duration   // their upper quartile: a throttled node is fast part of the time
-	usual    time.Duration   // their median
-	stalls   []stall         // within stallWindow, oldest first
-	stalling bool            // the last probe was part of a stall
-	slow     lasting
+	trips         []time.Duration // the last round trips, oldest first
+	delay         time.Duration   // their upper quartile: a throttled node is fast part of the time
+	usual         time.Duration   // their median
+	stalls        []stall         // within stallWindow, oldest first
+	repeated      []time.Duration // their lengths without the longest, ascending
+	stalling      bool            // the last probe was part of a stall
+	slow, freezes lasting
 }
 
 // stall is a run of probes that were late or lost.
@@ -41,7 +46,7 @@ type stall struct{ began, longest time.Duration }
 
 // observe records a round trip.
 func (l *link) observe(now, trip time.Duration) {
-	if trip > 2*l.usual+stallMargin {
+	if trip > l.usual+stallMargin {
 		l.stall(now, trip)
 	} else {
 		l.stalling = false
@@ -70,38 +75,51 @@ func (l *link) stall(now, length time.Duration) {
 	}
 }
 
-// forgetStalls drops the stalls that began before the window.
-func (l *link) forgetStalls(now time.Duration) {
+// updateStalls drops the stalls that began before the window, and brings repeated up to date.
+func (l *link) updateStalls(now time.Duration) {
 	l.stalls = slices.DeleteFunc(l.stalls, func(s stall) bool { return now-s.began > stallWindow })
+	l.repeated = l.repeated[:0]
+	for _, s := range l.stalls {
+		l.repeated = append(l.repeated, s.longest)
+	}
+	slices.Sort(l.repeated)
+	l.repeated = l.repeated[:max(len(l.repeated)-1, 0)] // one crash is no pattern
 }
 
-// stalled returns the sum of the stalls without the longest, since one crash is no pattern.
-func (l *link) stalled() time.Duration {
-	var sum, longest time.Duration
-	for _, s := range l.stalls {
-		sum += s.longest
-		longest = max(longest, s.longest)
+// noise returns how late a probe is more than once a minute.
+func (l *link) noise() time.Duration {
+	if len(l.repeated) == 0 {
+		return l.usual + stallMargin/2
 	}
-	return sum - longest
+	return l.repeated[len(l.repeated)-1]
 }
 
 // judge compares the link with this node's other working links. If this node is the slow one, or
 // all are, they look alike.
 func (l *link) judge(now time.Duration, others []*link) Reason {
 	if len(others) == 0 {
-		l.slow = lasting{}
+		l.slow, l.freezes = lasting{}, lasting{}
 		return Fit
 	}
-	var delays, stalled []time.Duration
+	var delays, noises []time.Duration
 	for _, other := range others {
 		delays = append(delays, other.delay)
-		stalled = append(stalled, other.stalled())
+		noises = append(noises, other.noise())
 	}
-	slower := l.delay > worseFactor*median(delays)+slowMargin
+	// In a busy cluster all nodes stall, in bursts. Only much longer stalls single one out.
+	var stalled time.Duration
+	unusual := stallFactor * median(noises)
+	for _, length := range l.repeated {
+		if length > unusual {
+			stalled += length
+		}
+	}
+	slowFor := l.slow.update(now, l.delay > slowFactor*median(delays)+slowMargin)
+	freezesFor := l.freezes.update(now, stalled > stalledMargin)
 	switch {
-	case l.slow.update(now, slower) >= slowAfter:
+	case slowFor >= slowAfter:
 		return Slow
-	case l.stalled() > worseFactor*median(stalled)+stalledMargin:
+	case freezesFor >= freezesAfter:
 		return Freezes
 	}
 	return Fit
