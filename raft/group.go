@@ -186,7 +186,7 @@ func (g *Group) Step(m *Message) error {
 			return err
 		}
 	}
-	if g.rejoin != nil {
+	if m.Type == MsgPreVote || m.Type == MsgPreVoteResp {
 		g.compareLogs(m)
 	}
 	switch {

@@ -14,19 +14,20 @@ import (
 // included, only if
 //
 //   - it has heard from every other voter, or has waited Config.RejoinTicks for the silent ones;
-//   - no node with a newer log has campaigned within the last Config.RejoinTicks.
+//   - no node has shown a newer log within the last Config.RejoinTicks.
 //
 // Every voter without a leader campaigns within two election timeouts, and its request shows its
-// log. A node that cannot win, because it is damaged or its disk is full, does not campaign, and
-// therefore delays the election by RejoinTicks at most.
+// log. A node may also have the entries and not campaign: its disk hangs, or the group has gone on
+// with other members. It then objects with what it knows to be committed. Every rightful leader has
+// that, so an objection blocks no election that should take place.
 
 // rejoin is what a node has learned about the logs of the others since its start.
 type rejoin struct {
 	heard  []uint64 // voters whose log was compared
 	waited int      // ticks since the first of them
 
-	newestIndex, newestTerm uint64 // end of the newest log of a candidate
-	newestAge               int    // ticks since that candidate was heard
+	newestIndex, newestTerm uint64 // end of the newest log that another node has shown
+	newestAge               int    // ticks since then
 }
 
 // tickRejoin advances the two waits.
@@ -43,18 +44,36 @@ func (g *Group) tickRejoin() {
 	}
 }
 
-// compareLogs records what a message of any term shows of its sender's log.
+// object tells the sender of a pre-vote if its log lacks committed entries. Older builds take that
+// for an ordinary rejection.
+func (g *Group) object(m *Message) {
+	index := g.log.commit
+	term, _ := g.log.term(index)
+	if g.damaged && g.log.last() == 0 && m.Index <= g.damagedTo {
+		// This node has left the group and dropped its log. The sender still counts it as a voter,
+		// so it lacks at least the entry that removed it.
+		index, term = m.Index+1, m.LogTerm
+	}
+	if term > m.LogTerm || term == m.LogTerm && index > m.Index {
+		g.send(Message{Type: MsgPreVoteResp, To: m.From, Reject: true, Index: index, LogTerm: term})
+	}
+}
+
+// compareLogs records what a pre-vote of any term, or a response to one, shows of its sender's log.
 func (g *Group) compareLogs(m *Message) {
+	if m.Type == MsgPreVote && g.cfg.RejoinTicks > 0 {
+		g.object(m)
+	}
 	r := g.rejoin
-	// A granted pre-vote shows that the sender's log is no newer than this one.
-	granted := m.Type == MsgPreVoteResp && !m.Reject
-	if m.Type != MsgPreVote && !granted {
+	if r == nil {
 		return
 	}
-	if !slices.Contains(r.heard, m.From) {
+	// A granted pre-vote shows that the sender's log is no newer than this one. An objection leaves
+	// out the end of the log, which may be committed too.
+	if !m.Reject && !slices.Contains(r.heard, m.From) {
 		r.heard = append(r.heard, m.From)
 	}
-	if m.Type == MsgPreVote && r.isNewest(m.Index, m.LogTerm) {
+	if r.isNewest(m.Index, m.LogTerm) {
 		r.newestIndex, r.newestTerm, r.newestAge = m.Index, m.LogTerm, 0
 	}
 }

@@ -72,6 +72,23 @@ func TestOldCopiesDoNotOutvoteTheNewestLog(t *testing.T) {
 			require.Zero(t, r.run(3*testRejoinTicks, func(m Message) bool { return m.To != 3 }))
 			require.NotZero(t, r.run(2*testRejoinTicks, withoutThird))
 		},
+		"the third node responds but does not campaign": func(t *testing.T, r *restarted) {
+			r.groups[2].log.commit = 2
+			require.Zero(t, r.run(3*testRejoinTicks, func(m Message) bool { return m.From != 3 || m.Type != MsgPreVote }))
+			require.EqualValues(t, 3, r.run(50, all))
+		},
+		"the third node follows a leader that the two do not know": func(t *testing.T, r *restarted) {
+			for range 3 * testRejoinTicks {
+				require.NoError(t, r.groups[2].Step(&Message{Type: MsgHeartbeat, From: 4, To: 3, Term: 1, Commit: 2, LogTerm: 1}))
+				require.Zero(t, r.run(1, func(m Message) bool { return m.To != 4 }))
+			}
+		},
+		"the third node has left the group": func(t *testing.T, r *restarted) {
+			left, err := New(r.groups[2].cfg, Restored{HardState: HardState{Term: 1}, Damaged: true, DamagedTo: 2})
+			require.NoError(t, err)
+			r.groups[2] = left
+			require.Zero(t, r.run(3*testRejoinTicks, all))
+		},
 		"the third node is down": func(t *testing.T, r *restarted) {
 			require.Zero(t, r.run(testRejoinTicks, withoutThird))
 			require.NotZero(t, r.run(testRejoinTicks, withoutThird))

@@ -107,13 +107,13 @@ func (o *operator) restore(victims []*machine) {
 	for _, m := range victims {
 		copies = append(copies, m.disk.mem.Crash(w.rng, walfs.CrashOptions{}))
 	}
-	confs, wiped, until := w.count.Confs, w.count.Wiped, w.now+3*second
+	wiped, until := w.count.Wiped, w.now+3*second
 	unusable := slices.ContainsFunc(victims, func(m *machine) bool { return m.full || !w.spares(m) })
 	var try func()
 	try = func() {
 		switch {
-		case unusable || w.now > until || w.count.Confs != confs || w.count.Wiped != wiped:
-			// A copy from before a change of the members may not know the intact replica.
+		case unusable || w.now > until || w.count.Wiped != wiped:
+			// A copy from before a node was removed may not know the intact replica.
 		case w.notReady() != "" || !w.survivesRestoreOf(victims):
 			w.after(10*millisecond, try)
 			return
