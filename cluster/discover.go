@@ -24,6 +24,8 @@ const (
 	askWait = time.Second
 	// joinWait bounds a join: the placement group has to decide, perhaps after an election.
 	joinWait = 5 * time.Second
+	// rejoinWait is the time within which a cluster finds a member that it misses, and is asked back.
+	rejoinWait = roundMissing + askWait + 2*roundAlone
 	// targetsMax bounds the questions of one round.
 	targetsMax = 128
 )
@@ -75,6 +77,9 @@ func (n *Node) round() {
 
 	n.mu.Lock()
 	s, err := n.disc.EndRound()
+	if err == nil && s.Join == "" && !s.Entered && len(n.opt.Seeds) == 0 && n.uptime() >= rejoinWait {
+		err = n.disc.FoundAlone() // the next round finds it entered
+	}
 	n.mu.Unlock()
 	switch {
 	case err != nil:

@@ -118,7 +118,7 @@ func Open(opt Options) (*Node, error) {
 
 // begin starts the shards if the node has a cluster, or is one.
 func (n *Node) begin() error {
-	if len(n.opt.Seeds) == 0 {
+	if len(n.opt.Seeds) == 0 && !n.opt.MayRejoin {
 		if err := n.disc.FoundAlone(); err != nil {
 			return err
 		}

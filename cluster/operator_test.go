@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fastpaca/context-store/cluster/found"
 	"github.com/fastpaca/context-store/cluster/place"
 	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/shard/state"
@@ -166,5 +167,69 @@ func TestElectionsLeaveTheOthersReady(t *testing.T) {
 		require.Positive(t, leaderless)
 		_, why := c.Ready()
 		require.Equal(t, "raft_sync", why)
+	})
+}
+
+func TestFirstNodeWithASecretJoinsAgain(t *testing.T) {
+	inFakeTime(t, func(t *testing.T, r *rig) {
+		mayRejoin := func(o *Options) { o.MayRejoin = true }
+		a := r.listen("a").start(nil, mayRejoin)
+		r.waitReady("a")
+		r.write("k", 50, "a")
+		r.join("b", a.addr)
+		r.join("c", a.addr)
+		r.waitReady("b", "c")
+		a.wipe()
+		a.start(nil, mayRejoin)
+		r.waitReady("a")
+		r.nodes["b"].wipe()
+		r.holds("k", 50, "a")
+	})
+}
+
+func TestDefaultNameIsLostWithTheDisk(t *testing.T) {
+	inFakeTime(t, func(t *testing.T, r *rig) {
+		name := found.NewUUID()
+		grace := func(o *Options) { o.Grace = 10 * time.Second }
+		r.found(grace, name, "b", "c")
+		r.write("k", 50, "b")
+		a := r.nodes[name]
+		a.wipe()
+		a.name = ""
+		a.start(nil)
+		r.wait("without seeds it stops", func() bool { return a.logged("second_cluster") == 1 })
+		a.wipe()
+		a.start(r.seeds, grace)
+		r.waitReady(name)
+		r.nodes["b"].wipe()
+		r.holds("k", 50, "c")
+	})
+}
+
+func TestOldCopiesOfReplicasThatHaveMoved(t *testing.T) {
+	suite.Need(t, suite.Long)
+	inFakeTime(t, func(t *testing.T, r *rig) {
+		grace := func(o *Options) { o.Grace = 2 * time.Second }
+		r.found(grace, "a", "b", "c", "d", "e")
+		a, b, c := r.nodes["a"], r.nodes["b"], r.nodes["c"]
+		old := t.TempDir()
+		b.stop()
+		require.NoError(t, os.CopyFS(old, os.DirFS(b.path)))
+		b.start(r.seeds, grace)
+		r.waitReady("b")
+		for _, n := range []*rigNode{a, b} {
+			id := n.member.Load().id
+			n.stop()
+			r.wait("its replicas have moved", func() bool { return c.Map().Load(id) == 0 })
+			r.settled("c", 3)
+		}
+		r.write("k", 200, "c")
+		b.path = old
+		still := func(o *Options) { o.pace.SettleIn, o.pace.ForgetAfter = time.Hour, time.Hour }
+		a.start(r.seeds, still)
+		b.start(r.seeds, still)
+		time.Sleep(10 * time.Second)
+		r.holds("k", 200, "a", "b", "c")
+		r.waitReady("a", "b", "c", "d", "e")
 	})
 }

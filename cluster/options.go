@@ -37,6 +37,9 @@ type Options struct {
 	Secret    []byte        // proved to and by every peer; empty: no proof is asked for
 	Grace     time.Duration // see DefaultGrace
 	Version   string        // of the build, for GET /v1/cluster
+	// MayRejoin has a new directory without seeds wait for rejoinWait before it becomes a cluster
+	// of one. If it has replaced the disk of a member, that cluster reaches it, and it joins again.
+	MayRejoin bool
 	// TLS is nil without TLS between nodes; see peer.Config.
 	TLS func(host string) *tls.Config
 	// HoldRules keeps the rules of the shards as they are, for the whole cluster, so that its nodes

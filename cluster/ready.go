@@ -7,7 +7,7 @@ import (
 
 // watchReadiness keeps the node's steer.Phase up to date, until Close.
 func (n *Node) watchReadiness(m *member) {
-	var readiness steer.Readiness
+	readiness := steer.Readiness{Joined: len(m.contacts) > 0}
 	collect := func() *steer.Reports { return n.collect(m, callWait) }
 	n.every(n.opt.pace.Lead, func() {
 		m.phase.Store(uint32(readiness.Tick(n.uptime(), n.known(m), collect)))

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"unicode"
 	"unicode/utf8"
 
@@ -200,6 +201,9 @@ func writeFileDurably(path string, data []byte) error {
 	}
 	return nil
 }
+
+// IsDefaultName reports whether a node's name looks like one of NewUUID.
+func IsDefaultName(name string) bool { return len(name) == 36 && strings.Count(name, "-") == 4 }
 
 // NewUUID returns a random (version 4) UUID.
 func NewUUID() string {

@@ -9,7 +9,8 @@ import (
 // found proposes a genesis if it is this node's turn to.
 func (d *Discovery) found() error {
 	settled := d.seesOnlyItself()
-	if d.round < d.backoff {
+	// Without seeds, the caller decides when it is time for FoundAlone.
+	if d.round < d.backoff || len(d.seeds)+d.missing == 0 {
 		return nil
 	}
 	nodes, ok := d.circle()

@@ -36,6 +36,7 @@ func TestSuccessor(t *testing.T) {
 		"all stop together":                   {[3]Fitness{stopping, stopping, stopping}, 0, 0},
 		"all are unfit":                       {[3]Fitness{slow, {Reason: Freezes}, {DiskFull, true}}, 0, 0},
 		"a slow node takes writes":            {[3]Fitness{full, slow, slow}, 0, 3},
+		"a slow node reaches both ends":       {[3]Fitness{{Reason: MissingLink}, slow, {Reason: MissingLink}}, 0, 2},
 		"no quorum has room":                  {[3]Fitness{full, fit, full}, 2, 0},
 	} {
 		st := &shard.MemberStatus{ID: 1, Commit: 9, Peers: []raft.PeerStatus{

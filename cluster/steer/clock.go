@@ -31,6 +31,8 @@ type clock struct {
 	checked   bool  // a peer has responded since the start
 	confirmed bool  // a majority has agreed since the start
 	agreed    bool  // a majority agreed in the last comparison
+
+	unconfirmed lasting
 }
 
 func (c *clock) compare(now time.Duration, local Local, peers []*peer) Time {
@@ -55,7 +57,12 @@ func (c *clock) compare(now time.Duration, local Local, peers []*peer) Time {
 		return Time{ClusterTime: shard.ClusterTime{Trust: shard.ClockUnchecked}}
 	}
 	t := Time{ClusterTime: shard.ClusterTime{Ms: c.cluster + now.Milliseconds(), Trust: shard.ClockDisputed}}
-	t.Wrong = !c.confirmed || !shard.ClocksAgree(local.WallMs, t.Ms)
+	if c.confirmed {
+		t.Wrong = !shard.ClocksAgree(local.WallMs, t.Ms)
+	} else {
+		// The first peer to respond may be the one with the wrong clock.
+		t.Wrong = c.unconfirmed.update(now, true) >= connectWithin
+	}
 	if c.agreed && !t.Wrong {
 		t.Trust = shard.ClockAgreed
 	}

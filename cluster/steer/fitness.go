@@ -5,18 +5,18 @@ type Reason uint8
 
 // The reasons. Of several, a node reports the last.
 const (
-	Fit         Reason = iota
-	Freezes            // it has stopped responding several times within a minute
-	Slow               // it responds much later than the others: a slow link, or too little CPU
-	MissingLink        // it does not reach a node that the others reach
+	Fit     Reason = iota
+	Freezes        // it has stopped responding several times within a minute
+	Slow           // it responds much later than the others: a slow link, or too little CPU
 	WrongClock
+	MissingLink // it does not reach a node that the others reach
 	MemoryFull
 	DiskFull
 	Stopping
 	Reasons // the number of reasons
 )
 
-var reasonNames = [Reasons]string{"", "freezes", "slow", "missing_link", "wrong_clock", "memory_full", "disk_full", "stopping"}
+var reasonNames = [Reasons]string{"", "freezes", "slow", "wrong_clock", "missing_link", "memory_full", "disk_full", "stopping"}
 
 // String returns the name in the status, the metrics and the log.
 func (r Reason) String() string {
@@ -39,6 +39,7 @@ type severity uint8
 const (
 	healthy severity = iota
 	degraded
+	failsOneNode // the requests of the node that it does not reach
 	rejectsWrites
 	exits
 )
@@ -49,7 +50,11 @@ func (f Fitness) severity() severity {
 		return healthy
 	case f.Reason == Stopping:
 		return exits
-	case !f.Recovering && (f.Reason == MemoryFull || f.Reason == DiskFull):
+	case f.Recovering:
+		return degraded
+	case f.Reason == MissingLink:
+		return failsOneNode
+	case f.Reason == MemoryFull || f.Reason == DiskFull:
 		return rejectsWrites
 	}
 	return degraded

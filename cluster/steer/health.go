@@ -149,10 +149,10 @@ func (h *Health) Assess(now time.Duration, pm *place.Map, live func(id uint64) b
 		reason = DiskFull
 	case local.MemoryPercent >= 100 && fullerFor >= fullerAfter:
 		reason = MemoryFull
-	case view.Time.Wrong:
-		reason = WrongClock
 	case len(view.Missing) > 0:
 		reason = MissingLink
+	case view.Time.Wrong:
+		reason = WrongClock
 	}
 	h.setReason(now, reason)
 

@@ -208,6 +208,13 @@ func TestTimeWithoutAMajority(t *testing.T) {
 	}
 }
 
+func TestWrongClockRespondsFirst(t *testing.T) {
+	n, f := newNodes(3), links(lost, toThird)
+	f.local = clocks(0, time.Hour, 0).local
+	n.run(time.Second, f)
+	require.Equal(t, "[ wrong_clock ]", n.run(5*time.Second, fault{local: f.local}))
+}
+
 func TestNoteOnTheWire(t *testing.T) {
 	note := &Note{Fitness{DiskFull, true}, Slow, 99, 0x0102, []uint64{7}}
 	wire := []byte{6, 1, 2, 99, 2, 1, 0, 0, 0, 0, 0, 0, 1, 7, 0, 0, 0, 0, 0, 0, 0}

@@ -34,6 +34,9 @@ const (
 
 // Readiness follows the Phase of a node. The zero value is a node that has just started.
 type Readiness struct {
+	// Joined says that the node has joined its cluster in this process, with an empty disk.
+	Joined bool
+
 	phase    Phase
 	running  lasting
 	outage   lasting
@@ -70,7 +73,7 @@ func (r *Readiness) tookPlace(n *Node, all *Reports, connecting bool) bool {
 			r.inPlace[group] = r.isInPlace(n, group, &all[group])
 			return r.inPlace[group]
 		}
-		return r.inPlace[group] || !connecting && n.mayStartWithout(group)
+		return r.inPlace[group] || !connecting && r.mayStartWithout(n, group)
 	}
 	// The map comes first, because it says which shards this node should have.
 	if n.Map.Node(n.ID) == nil || !done(place.Group) {
@@ -104,14 +107,19 @@ func (r *Readiness) isInPlace(n *Node, group uint32, report *Report) bool {
 	// A group that has all its voters can lose one, even if a replica is on its way here. One that
 	// lacks a voter waits only for the nodes that will fill the gap.
 	voters = slices.DeleteFunc(voters, n.Map.Departed)
+	if r.Joined && n.Map.Active(n.ID) && slices.ContainsFunc(voters, func(id uint64) bool { return !n.Up(id) }) {
+		// That voter may be this machine's earlier disk, under another name. The default name is
+		// random, and is lost with the disk.
+		return false
+	}
 	return len(voters) >= n.fullSet() || !n.expectedIn(group)
 }
 
 // mayStartWithout reports whether this node may become ready although no leader reports on group.
-func (n *Node) mayStartWithout(group uint32) bool {
+func (r *Readiness) mayStartWithout(n *Node, group uint32) bool {
 	if !n.expectedIn(group) {
 		// The group may have been moving away from a disk that this node has replaced.
-		newDisk := slices.ContainsFunc(n.Map.Nodes, func(x place.Node) bool { return n.replaces(x.ID) })
+		newDisk := r.Joined || slices.ContainsFunc(n.Map.Nodes, func(x place.Node) bool { return n.replaces(x.ID) })
 		return group != place.Group && !newDisk || !n.hasQuorum(group)
 	}
 	if n.hasQuorum(group) {

@@ -28,6 +28,9 @@ func (m *machine) join() {
 				m.id = n.ID
 				w.trace("%s joined", m)
 				m.boot()
+				if m.up() {
+					m.shell.readiness.Joined = true
+				}
 				return
 			}
 		}

@@ -71,6 +71,7 @@ type settings struct {
 	blankSeeds    bool     // a list was given that is white space only
 	clusterSize   int
 	clusterSecret string
+	expectsPeers  bool   // the cluster secret is not just the API key's default
 	printSecret   string // encrypts the fingerprints of purged messages
 	clusterGrace  time.Duration
 	holdRules     bool
@@ -357,6 +358,7 @@ func load(args []string, env func(string) (string, bool), out io.Writer) (s sett
 	s.gateway.HasBudget = source["FASTPACA_DEFAULT_TOKEN_BUDGET"] != "defaults"
 	s.gateway.HasPolicy = source["FASTPACA_DEFAULT_POLICY"] != "defaults"
 	s.gateway.HasEstimator = source["FASTPACA_TOKEN_ESTIMATOR"] != "defaults"
+	s.expectsPeers = s.clusterSecret != ""
 	if s.clusterSecret == "" {
 		s.clusterSecret = s.apiKey
 	}

@@ -118,6 +118,8 @@ func greeting(cfg *settings, listen string, nodes int, own []netip.Addr) string 
 			when = fmt.Sprintf(" when %d nodes run", needed)
 		}
 		return fmt.Sprintf("%s listens on %s and looks for the other nodes of FASTPACA_CLUSTER_SEED. It joins their cluster, or forms one%s.", name, url, when)
+	case nodes == 0 && cfg.expectsPeers:
+		return fmt.Sprintf("%s listens on %s. It forms a single-node cluster in 3 s, unless a cluster is looking for it.", name, url)
 	case nodes == 0: // it was stopped while it waited for the founder of its cluster
 		return fmt.Sprintf("%s listens on %s and waits for the nodes that it began to form a cluster with.", name, url)
 	case nodes > 1:
