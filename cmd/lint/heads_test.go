@@ -5,8 +5,10 @@ import (
 	"go/parser"
 	"go/token"
 	"go/types"
+	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -129,4 +131,36 @@ func expressionsIn(nodes []ast.Node) map[string]bool {
 		ast.Inspect(n, visit)
 	}
 	return found
+}
+
+// olderFiles lists what is excused in a file of testdata, one name a line. The lists only shrink: a
+// name that no longer needs its excuse must go.
+func olderFiles(t *testing.T, list string) map[string]bool {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join("testdata", list))
+	if err != nil {
+		t.Fatal(err)
+	}
+	names := map[string]bool{}
+	for name := range strings.FieldsSeq(string(text)) {
+		names[name] = true
+	}
+	return names
+}
+
+// excused fails for each name that breaks a rule without being on the list, and for each that is on
+// it in vain.
+func excused(t *testing.T, list string, broken map[string]string) {
+	t.Helper()
+	older := olderFiles(t, list)
+	for name, where := range broken {
+		if !older[name] {
+			t.Errorf("%s", where)
+		}
+	}
+	for name := range older {
+		if broken[name] == "" {
+			t.Errorf("%s keeps the rule now: take it off testdata/%s", name, list)
+		}
+	}
 }

@@ -64,22 +64,8 @@ func TestNumbersOfDocs(t *testing.T) {
 			t.Errorf("only %d numbers found in %s: the pattern is broken", checked, page)
 		}
 	}
-	for limit, names := range unnamed {
-		page, phrase, found := strings.Cut(limit, ".md: ")
-		if !found {
-			t.Errorf("docs/limits.md has no row %q: update testdata/limits.txt", limit)
-			continue
-		}
-		text, err := os.ReadFile("../../docs/" + page + ".md")
-		if err != nil {
-			t.Fatal(err)
-		}
-		if !strings.Contains(strings.Join(strings.Fields(string(text)), " "), phrase) {
-			t.Errorf("docs/%s.md does not say %q: update testdata/limits.txt", page, phrase)
-		}
-		for _, name := range names {
-			checkNumber(t, known, "docs/"+page+".md", name, phrase, numbersIn(phrase))
-		}
+	for limit := range unnamed {
+		t.Errorf("docs/limits.md has no row %q: update testdata/limits.txt", limit)
 	}
 }
 
@@ -103,8 +89,7 @@ func checkNumber(t *testing.T, known map[string][]float64, page, name, text stri
 	}
 }
 
-// readLimitNames returns the names of constants by the first cell of their row in docs/limits.md,
-// or by another page and its words.
+// readLimitNames returns the names of constants by the first cell of their row in docs/limits.md.
 func readLimitNames(t *testing.T) map[string][]string {
 	t.Helper()
 	text, err := os.ReadFile("testdata/limits.txt")
