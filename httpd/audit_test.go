@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/fastpaca/context-store/internal/feature/gateway"
+	"github.com/fastpaca/context-store/feature/gateway"
 	"github.com/fastpaca/context-store/internal/ops"
 	"github.com/fastpaca/context-store/internal/upstream"
 	"github.com/stretchr/testify/require"

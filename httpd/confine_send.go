@@ -7,9 +7,9 @@ import (
 	"net/url"
 
 	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/httpd/body"
 	"github.com/fastpaca/context-store/httpd/untrusted"
-	"github.com/fastpaca/context-store/internal/feature"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/valyala/fasthttp"

@@ -3,9 +3,9 @@ package httpd
 import (
 	"cmp"
 
+	"github.com/fastpaca/context-store/feature/conversations/items"
 	"github.com/fastpaca/context-store/httpd/body"
 	"github.com/fastpaca/context-store/httpd/untrusted"
-	"github.com/fastpaca/context-store/internal/feature/conversations/items"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/valyala/fasthttp"
 )

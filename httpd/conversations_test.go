@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/fastpaca/context-store/internal/feature/conversations"
+	"github.com/fastpaca/context-store/feature/conversations"
 	"github.com/stretchr/testify/require"
 )
 

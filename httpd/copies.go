@@ -3,8 +3,8 @@ package httpd
 import (
 	"encoding/json"
 
+	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/httpd/body"
-	"github.com/fastpaca/context-store/internal/feature"
 	"github.com/fastpaca/context-store/internal/utf"
 	"github.com/valyala/fasthttp"
 )

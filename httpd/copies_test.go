@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/fastpaca/context-store/internal/feature"
+	"github.com/fastpaca/context-store/feature"
 )
 
 // countedCopies counts the changes that it would have to follow.

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fastpaca/context-store/feature/conversations"
+	"github.com/fastpaca/context-store/feature/mcp"
 	"github.com/fastpaca/context-store/httpd/access"
-	"github.com/fastpaca/context-store/internal/feature/conversations"
-	"github.com/fastpaca/context-store/internal/feature/mcp"
 	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/stretchr/testify/require"
 )

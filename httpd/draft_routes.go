@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/httpd/draft"
 	"github.com/fastpaca/context-store/httpd/stream"
-	"github.com/fastpaca/context-store/internal/feature"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/valyala/fasthttp"

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/fastpaca/context-store/internal/feature/fork"
+	"github.com/fastpaca/context-store/feature/fork"
 	"github.com/valyala/fasthttp"
 )
 

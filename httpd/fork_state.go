@@ -3,7 +3,7 @@ package httpd
 import (
 	"encoding/json"
 
-	"github.com/fastpaca/context-store/internal/feature/fork"
+	"github.com/fastpaca/context-store/feature/fork"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/valyala/fasthttp"
 )

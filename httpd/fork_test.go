@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	forks "github.com/fastpaca/context-store/internal/feature/fork"
+	forks "github.com/fastpaca/context-store/feature/fork"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/stretchr/testify/require"

@@ -4,10 +4,10 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/fastpaca/context-store/feature/fork"
+	"github.com/fastpaca/context-store/feature/gateway/turns"
+	"github.com/fastpaca/context-store/feature/purge"
 	"github.com/fastpaca/context-store/httpd/body"
-	"github.com/fastpaca/context-store/internal/feature/fork"
-	"github.com/fastpaca/context-store/internal/feature/gateway/turns"
-	"github.com/fastpaca/context-store/internal/feature/purge"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/utf"
 	"github.com/valyala/fasthttp"

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/httpd/access"
 	"github.com/fastpaca/context-store/httpd/limit"
 	"github.com/fastpaca/context-store/httpd/stream"
-	"github.com/fastpaca/context-store/internal/feature"
 	"github.com/valyala/fasthttp"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/fastpaca/context-store/internal/feature/mcp"
+	"github.com/fastpaca/context-store/feature/mcp"
 	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/stretchr/testify/require"
 )

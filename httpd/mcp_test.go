@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fastpaca/context-store/feature/mcp"
 	"github.com/fastpaca/context-store/httpd/limit"
-	"github.com/fastpaca/context-store/internal/feature/mcp"
 	"github.com/stretchr/testify/require"
 )
 

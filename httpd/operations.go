@@ -3,10 +3,10 @@ package httpd
 import (
 	"strings"
 
+	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/feature/gateway/turns"
 	"github.com/fastpaca/context-store/httpd/access"
 	"github.com/fastpaca/context-store/httpd/body"
-	"github.com/fastpaca/context-store/internal/feature"
-	"github.com/fastpaca/context-store/internal/feature/gateway/turns"
 	"github.com/valyala/fasthttp"
 )
 

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/fastpaca/context-store/feature/purge"
 	"github.com/fastpaca/context-store/httpd/body"
-	"github.com/fastpaca/context-store/internal/feature/purge"
 	"github.com/fastpaca/context-store/internal/utf"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/valyala/fasthttp"

@@ -10,8 +10,8 @@ import (
 	"strconv"
 
 	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/httpd/body"
-	"github.com/fastpaca/context-store/internal/feature"
 	"github.com/fastpaca/context-store/internal/fulltext"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/message"

@@ -5,8 +5,8 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/fastpaca/context-store/internal/feature/gateway/record"
-	"github.com/fastpaca/context-store/internal/feature/gateway/turns"
+	"github.com/fastpaca/context-store/feature/gateway/record"
+	"github.com/fastpaca/context-store/feature/gateway/turns"
 	"github.com/fastpaca/context-store/internal/fulltext"
 	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard/state"

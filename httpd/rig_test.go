@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fastpaca/context-store/internal/feature/conversations"
+	"github.com/fastpaca/context-store/feature/conversations"
 	"github.com/fastpaca/context-store/tokenize"
 
 	"github.com/stretchr/testify/require"

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/fastpaca/context-store/internal/feature/gateway/turns"
+	"github.com/fastpaca/context-store/feature/gateway/turns"
 	"github.com/fastpaca/context-store/ring"
 )
 

@@ -3,8 +3,8 @@ package httpd
 import (
 	"slices"
 
-	"github.com/fastpaca/context-store/internal/feature/gateway/record"
-	"github.com/fastpaca/context-store/internal/feature/gateway/turns"
+	"github.com/fastpaca/context-store/feature/gateway/record"
+	"github.com/fastpaca/context-store/feature/gateway/turns"
 	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard/state"
 )

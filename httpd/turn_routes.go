@@ -4,9 +4,9 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/fastpaca/context-store/feature/gateway/turns"
 	"github.com/fastpaca/context-store/httpd/access"
 	"github.com/fastpaca/context-store/httpd/draft"
-	"github.com/fastpaca/context-store/internal/feature/gateway/turns"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/valyala/fasthttp"
 )

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/fastpaca/context-store/client"
-	"github.com/fastpaca/context-store/internal/feature"
-	"github.com/fastpaca/context-store/internal/feature/gateway/turns"
+	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/feature/gateway/turns"
 	"github.com/stretchr/testify/require"
 )
 

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/fastpaca/context-store/feature/gateway/record"
+	"github.com/fastpaca/context-store/feature/gateway/turns"
 	"github.com/fastpaca/context-store/httpd/body"
-	"github.com/fastpaca/context-store/internal/feature/gateway/record"
-	"github.com/fastpaca/context-store/internal/feature/gateway/turns"
 	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/shard/edit"
 	"github.com/fastpaca/context-store/shard/state"

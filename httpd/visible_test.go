@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fastpaca/context-store/feature/conversations"
+	"github.com/fastpaca/context-store/feature/mcp"
 	"github.com/fastpaca/context-store/httpd/access"
-	"github.com/fastpaca/context-store/internal/feature/conversations"
-	"github.com/fastpaca/context-store/internal/feature/mcp"
 	"github.com/stretchr/testify/require"
 )
 

@@ -5,8 +5,8 @@ import (
 	"runtime/debug"
 	"slices"
 
+	"github.com/fastpaca/context-store/feature/gateway/turns"
 	"github.com/fastpaca/context-store/httpd/access"
-	"github.com/fastpaca/context-store/internal/feature/gateway/turns"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/window"
 	"github.com/valyala/fasthttp"

@@ -35,7 +35,7 @@ var layer = map[string]int{
 	"client": -1, "client/tests": 60,
 	"shard": 10, "cluster/peer": 15, "cluster/place": 15, "archive": 15, "cluster": 20, "httpd": 30, "cmd/fastpaca": 40,
 	// Features compose operations through the client, and httpd mounts them.
-	"internal/feature": 25,
+	"feature": 25,
 	// The launcher of servers, for the tests of the binary, too.
 	"bench/proc": 40,
 	"bench":      50, "jepsen": 60, "cmd/lint": 60, "deploy": 60, "sdk": 60,
@@ -144,7 +144,7 @@ func TestFeaturesUseTheClient(t *testing.T) {
 		for _, imp := range s.file.Imports {
 			path, _ := strconv.Unquote(imp.Path.Value)
 			direct := strings.Contains(path, "fasthttp") || path == module+"/shard" || strings.HasPrefix(path, module+"/cluster")
-			if direct && strings.HasPrefix(s.pkg, "internal/feature") {
+			if direct && strings.HasPrefix(s.pkg, "feature") {
 				t.Errorf("%s imports %s: use the client that the handler is given", s.path, path)
 			}
 		}
@@ -398,7 +398,7 @@ func exportedReceiver(d *ast.FuncDecl) bool {
 }
 
 // topLevel is what the repository may track at its top level.
-var topLevel = strings.Fields("raft wal shard ring window httpd tokenize cmd bench jepsen cluster archive internal client examples docs sdk deploy " +
+var topLevel = strings.Fields("raft wal shard ring window httpd tokenize cmd bench jepsen cluster archive store feature internal client examples docs sdk deploy " +
 	"go.mod go.sum Makefile PERF.md README.md CHANGELOG.md LICENSE .gitignore .ci .github")
 
 // TestOnlyFixedTopLevel checks tracked files only: a contributor's notes and editor settings may

@@ -7,9 +7,9 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/fastpaca/context-store/feature/gateway/turns"
 	"github.com/fastpaca/context-store/httpd"
 	"github.com/fastpaca/context-store/httpd/access"
-	"github.com/fastpaca/context-store/internal/feature/gateway/turns"
 	"github.com/fastpaca/context-store/internal/ops"
 	"github.com/fastpaca/context-store/internal/unusual"
 	"github.com/fastpaca/context-store/tokenize"

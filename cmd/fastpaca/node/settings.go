@@ -15,10 +15,10 @@ import (
 
 	"github.com/fastpaca/context-store/cluster/found"
 	"github.com/fastpaca/context-store/cmd/fastpaca/ask"
+	"github.com/fastpaca/context-store/feature/gateway"
 	"github.com/fastpaca/context-store/httpd"
 	"github.com/fastpaca/context-store/httpd/access"
 	"github.com/fastpaca/context-store/httpd/limit"
-	"github.com/fastpaca/context-store/internal/feature/gateway"
 	"github.com/fastpaca/context-store/internal/ops"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/tokenize"

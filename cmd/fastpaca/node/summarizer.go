@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"github.com/fastpaca/context-store/cluster"
+	"github.com/fastpaca/context-store/feature/summarizer"
 	"github.com/fastpaca/context-store/httpd"
 	"github.com/fastpaca/context-store/httpd/access"
-	"github.com/fastpaca/context-store/internal/feature/summarizer"
 	"github.com/fastpaca/context-store/internal/ops"
 	"github.com/fastpaca/context-store/internal/upstream"
 	"github.com/fastpaca/context-store/shard/state"

@@ -1,0 +1,197 @@
+package gateway
+
+import (
+	"encoding/json"
+	"net/http"
+
+	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/feature/gateway/turns"
+	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/internal/sse"
+)
+
+// strictChat is the format for servers that accept only the standard fields.
+const strictChat = "openai-strict"
+
+// chat serves POST /v1/chat/completions.
+func (g *gateway) chat(w http.ResponseWriter, httpRequest *http.Request, caller *client.Client) error {
+	r, err := g.readRequest(httpRequest, caller, "messages")
+	if err != nil {
+		return err
+	}
+	// A context keeps one reply, and a client that is only recorded must not fail for that.
+	if r.context == "" || r.fields.Number("n") > 1 && r.mode == turns.Record {
+		return g.relayAsSent(w, r, unread{&chatReply{}})
+	}
+	if r.fields.Number("n") > 1 {
+		return unsupported(`field "n" must be 1, because a context keeps one reply; leave out the header ` + headerContext + " for more")
+	}
+	want, err := r.window("openai", "tools", "functions", "response_format")
+	if err == nil {
+		err = r.checkMessages("messages")
+	}
+	if err != nil {
+		return err
+	}
+	lead := countInstructions(r.messages)
+	want.Instructions, want.Input = r.messages[:lead], r.messages[lead:]
+	store, err := g.storeFor(r, r.context, true)
+	if err != nil {
+		return err
+	}
+	t, err := g.begin(r, store, r.context, want)
+	if err != nil {
+		return err
+	}
+	return g.relay(w, r, t, func() (protocol, [][]byte) {
+		p := &chatReply{hostedTools: r.fields.Get("web_search_options") != nil}
+		if t.AsSent {
+			return p, [][]byte{r.body}
+		}
+		fields := r.fields.Without("messages")
+		options := fields.Object("stream_options")
+		if fields.IsTrue("stream") && !options.IsTrue("include_usage") && want.Format != strictChat {
+			fields = fields.With("stream_options", options.With("include_usage", []byte("true")).Encode())
+			p.hideUsage = true
+		}
+		return p, fields.Around(t.Fields)
+	})
+}
+
+// chatReply is the protocol of Chat Completions.
+type chatReply struct {
+	hideUsage   bool // only the gateway has asked for the chunk with the usage
+	hostedTools bool // the usage includes text that is not in the request
+
+	message     merged
+	head        []byte // the fields that every chunk has
+	finished    bool
+	counted     bool // the last chunk has only the usage
+	inputTokens uint64
+}
+
+func (c *chatReply) read(body []byte) ([]byte, error) {
+	completion := jsonscan.ParseFields(body)
+	choices := jsonscan.List(completion.Get("choices"))
+	if len(choices) == 0 {
+		return nil, notAReply(completion)
+	}
+	if jsonscan.ParseFields(choices[0]).Text("finish_reason") == "error" {
+		return nil, errReported
+	}
+	message := jsonscan.ParseFields(choices[0]).Object("message")
+	if message == nil {
+		return nil, errBadReply
+	}
+	c.message, c.inputTokens = merged{value: message.Encode()}, completion.Object("usage").Number("prompt_tokens")
+	return body, nil
+}
+
+// notAReply returns the error for a body that came with the status 200 and holds no reply.
+func notAReply(body jsonscan.Fields) error {
+	if body.Get("error") != nil {
+		return errReported
+	}
+	return errBadReply
+}
+
+func (c *chatReply) add(e sse.Event, chunk jsonscan.Fields) (step, error) {
+	s := step{out: e.Raw}
+	switch {
+	case string(e.Data) == "[DONE]" && !c.finished && !c.counted:
+		// Proxies also end a broken stream with [DONE]. But some servers send no
+		// finish_reason.
+		return s, errBrokenStream
+	case string(e.Data) == "[DONE]":
+		return step{out: e.Raw, phase: ended}, nil
+	case len(e.Data) > 0 && chunk == nil:
+		return s, errBadReply
+	case chunk.Get("error") != nil:
+		return step{out: e.Raw, phase: failed}, nil
+	}
+	choices := jsonscan.List(chunk.Get("choices"))
+	usage := chunk.Object("usage")
+	if chunk != nil {
+		c.counted = usage != nil && len(choices) == 0 && c.head != nil
+	}
+	if usage != nil {
+		if c.inputTokens = usage.Number("prompt_tokens"); c.hideUsage && len(choices) == 0 {
+			s.out = nil // many programs read choices[0] of every chunk
+		}
+	}
+	if len(choices) == 0 {
+		return s, nil
+	}
+	if c.head == nil {
+		c.head = chunk.Without("choices", "usage").Encode()
+	}
+	choice := jsonscan.ParseFields(choices[0])
+	delta := withTextContent(choice.Object("delta"))
+	s.text = delta.Text("content")
+	if !c.message.addFields(delta) {
+		return s, errLargeReply
+	}
+	switch choice.Text("finish_reason") {
+	case "":
+	case "error":
+		s.phase = failed
+	default:
+		c.finished, s.phase = true, complete
+	}
+	return s, nil
+}
+
+// withTextContent turns a delta's list of thinking and text parts into the text. Mistral switches
+// between such lists and strings within one reply.
+func withTextContent(delta jsonscan.Fields) jsonscan.Fields {
+	content := delta.Get("content")
+	if len(content) == 0 || content[0] != '[' {
+		return delta
+	}
+	var text []byte
+	for _, element := range jsonscan.List(content) {
+		part := jsonscan.ParseFields(element)
+		if typ := part.Text("type"); typ != "text" && typ != "thinking" {
+			return delta
+		}
+		text = append(text, part.Text("text")...)
+	}
+	return delta.With("content", quote(string(text)))
+}
+
+func (c *chatReply) stop(text string) []byte {
+	c.message, c.inputTokens = merged{value: jsonscan.Fields{{"content", quote(text)}}.Encode()}, 0
+	last := jsonscan.ParseFields(c.head).With("choices", []byte(`[{"index":0,"delta":{},"finish_reason":"stop"}]`))
+	return append(appendEvent(nil, "", last.Encode()), "data: [DONE]\n\n"...)
+}
+
+func (c *chatReply) reply() ([][]byte, uint64) {
+	message := jsonscan.ParseFields(c.message.encode()).With("role", quote("assistant"))
+	if message.Get("content") == nil && len(jsonscan.List(message.Get("tool_calls"))) == 0 && message.Get("function_call") == nil {
+		message = message.With("content", quote(""))
+	}
+	if calls := jsonscan.List(message.Get("tool_calls")); len(calls) > 0 {
+		for i, text := range calls {
+			call := jsonscan.ParseFields(text)
+			if function := call.Object("function"); hasBrokenArguments(function) {
+				calls[i] = call.With("function", function.With("arguments", quote("{}")).Encode()).Encode()
+			}
+		}
+		message = message.With("tool_calls", jsonscan.AppendList(nil, calls))
+	}
+	if c.hostedTools {
+		c.inputTokens = 0
+	}
+	return [][]byte{message.Encode()}, c.inputTokens
+}
+
+// hasBrokenArguments reports whether max_tokens has cut a call short. Local servers parse the
+// arguments of earlier calls, and would reject every later turn.
+func hasBrokenArguments(call jsonscan.Fields) bool {
+	arguments := call.Text("arguments")
+	return arguments != "" && !json.Valid([]byte(arguments))
+}
+
+func (*chatReply) failure(e *client.Error) []byte {
+	return appendEvent(nil, "", jsonscan.Fields{{"error", openAIError(e)}}.Encode())
+}

@@ -1,0 +1,170 @@
+package gateway
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"strconv"
+
+	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/feature/gateway/turns"
+	"github.com/fastpaca/context-store/internal/jsonscan"
+)
+
+const (
+	// usageTolerance is the fraction of a request by which the provider's count may differ from
+	// ours before it is reported. A report is a second write.
+	usageTolerance = 50
+	// maxWriteMessages is the most messages that the store accepts in one write.
+	maxWriteMessages = 1000
+	// maxWriteBytes is the most that a store with default settings may accept in one write.
+	maxWriteBytes = 8 << 20
+
+	codeInvalidMessage client.Code = "invalid_message"
+)
+
+var errPartlyStored = errors.New("a message is invalid or larger than one write may be, and was left out of its turn")
+
+// commit stores the input and the reply, and ends the turn. It goes on after the client has left.
+// inputTokens is the provider's count of the request, or 0.
+func (t *turn) commit(reply [][]byte, inputTokens uint64) (err error) {
+	if t == nil || t.want.ReadOnly {
+		return nil
+	}
+	defer t.end()
+	ctx, cancel := context.WithTimeout(context.Background(), commitWait)
+	defer cancel()
+	messages := slices.Concat(turns.Storable(t.input, "user"), turns.Storable(reply, "assistant"))
+	if t.fork != "" {
+		err = t.commitToFork(ctx, t.withRecord(messages, t.Kept))
+	} else {
+		t.keeper.stop()
+		err = t.commitHere(ctx, messages)
+	}
+	if err == nil {
+		t.reportUsage(ctx, inputTokens)
+	}
+	return err
+}
+
+// reportUsage calibrates the context by the provider's count. Tools and instructions change between
+// requests, so their share is taken out: the context would mistake it for its tokenizer's scale.
+func (t *turn) reportUsage(ctx context.Context, inputTokens uint64) {
+	if t.Beside > 0 {
+		inputTokens = uint64(float64(inputTokens) * float64(t.Estimate-t.Beside) / float64(t.Estimate))
+	}
+	differs := max(inputTokens, t.UsedTokens) - min(inputTokens, t.UsedTokens)
+	if inputTokens == 0 || t.UsedTokens == 0 || differs <= inputTokens/usageTolerance {
+		return
+	}
+	id, _ := t.target()
+	below := "/usage" + turns.Guard(t.Incarnation)
+	if t.fork != "" {
+		below = "/usage" + turns.Guard(t.forkIncarnation)
+	}
+	report := jsonscan.Fields{{"used_tokens", encodeNumber(t.UsedTokens)}, {"input_tokens", encodeNumber(inputTokens)}}
+	// A failure does not concern the caller, and the next turn repeats the report.
+	_, _ = feature.Call(ctx, t.store, http.MethodPost, feature.ContextPath(id, below), report.Encode())
+}
+
+// commitHere writes to the context that the window came from.
+func (t *turn) commitHere(ctx context.Context, messages [][]byte) error {
+	if t.Displaces && t.canHaveForks() {
+		if err := t.keepDisplaced(ctx); err != nil {
+			return err
+		}
+	}
+	for {
+		var now turns.Window
+		err := retry(ctx, func() (err error) {
+			now, err = t.call(ctx, http.MethodGet, "?anchor="+strconv.FormatUint(t.Anchor, 10), nil)
+			return err
+		})
+		if err == nil {
+			err = t.checkUnchanged(now.State)
+		}
+		if err != nil {
+			return err
+		}
+		below, body := "/messages", jsonscan.Fields{{"if_version", encodeNumber(now.Version)}}
+		if t.Cut > 0 {
+			below, body = "/rewrite", body.With("from_seq", encodeNumber(t.Cut))
+		} else if now.Incarnation == "" {
+			below += "?create=true"
+			if len(t.settings) > 0 {
+				body = body.With("context", t.settings.Encode())
+			}
+		}
+		// After a conflict, a summary or another write has come between the two calls.
+		if err := t.writeAll(ctx, t.id, below, now.Incarnation, body, t.withRecord(messages, now.LastSeq)); !errors.Is(err, client.ErrConflict) {
+			return err
+		}
+	}
+}
+
+// checkUnchanged returns an error unless the reply still fits the end of the context. Summaries,
+// edits and appends through the API do no harm, but another turn does.
+func (t *turn) checkUnchanged(now turns.State) error {
+	grown := now.LastSeq != t.LastSeq
+	switch {
+	case t.Incarnation != "" && now.Incarnation != t.Incarnation:
+		return errPurged
+	case now.Anchor != t.Anchor, grown && (!now.Held || t.Cut > 0):
+		t.Overlapped = true
+		return errOvertaken
+	}
+	return nil
+}
+
+// writeAll stores the messages of a turn: in one write if the store accepts that, and otherwise in
+// several, since the reply is paid for. below and body describe the first write.
+func (t *turn) writeAll(ctx context.Context, id, below, incarnation string, body jsonscan.Fields, messages [][]byte) (result error) {
+	key, size := t.key, maxWriteMessages
+	for len(messages) > 0 {
+		size = countFitting(messages[:min(size, len(messages))])
+		batch := body.With("messages", jsonscan.AppendList(nil, messages[:size]))
+		err := t.write(ctx, id, below+turns.Guard(incarnation), key, batch)
+		invalid := errors.Is(err, codeInvalidMessage)
+		// A client with its own history resends such a message, which would fail every
+		// later write.
+		leavesOut := errors.Is(err, client.ErrTooLarge) || invalid && t.Own
+		switch {
+		case leavesOut && size > 1:
+			size = (size + 1) / 2
+			continue
+		case leavesOut:
+			result = errPartlyStored
+		case invalid:
+			return badGateway("the turn cannot be stored: " + asClientError(err).Message)
+		case err != nil:
+			return err
+		default:
+			below, body, key = "/messages", nil, "turn-"+randomHex(16)
+		}
+		messages, size = messages[size:], maxWriteMessages
+	}
+	return result
+}
+
+// countFitting returns how many messages from the first on have at most maxWriteBytes, at least 1.
+func countFitting(messages [][]byte) int {
+	bytes := 0
+	for i, m := range messages {
+		bytes += len(m)
+		if bytes > maxWriteBytes {
+			return max(i, 1)
+		}
+	}
+	return len(messages)
+}
+
+// write sends one write. The key makes a repetition safe, and that of the turn ends its draft.
+func (t *turn) write(ctx context.Context, id, below, key string, body jsonscan.Fields) error {
+	write := client.Request{Method: http.MethodPost, Path: feature.ContextPath(id, below), Body: body.Encode(), Key: key}
+	err := retry(ctx, func() error { return t.store.Do(ctx, write, nil) })
+	// After a temporary error the write may still happen.
+	t.stored = t.stored || err == nil || isTemporary(err)
+	return err
+}

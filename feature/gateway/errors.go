@@ -1,0 +1,116 @@
+package gateway
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+
+	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/internal/upstream"
+)
+
+// The error codes of the gateway, beside those of the store.
+const (
+	codeUnsupported    client.Code = "unsupported"
+	codeBusy           client.Code = "turn_in_progress"
+	codeUpstream       client.Code = "upstream_error"
+	codeNoResponse     client.Code = "response_not_found"
+	codeNoPrevious     client.Code = "previous_response_not_found"
+	codeInvalidRequest client.Code = "invalid_request"
+)
+
+func badRequest(message string) error {
+	return feature.Reject(http.StatusBadRequest, codeInvalidRequest, message)
+}
+
+func unsupported(message string) error {
+	return feature.Reject(http.StatusBadRequest, codeUnsupported, message)
+}
+
+func badGateway(message string) error {
+	return feature.Reject(http.StatusBadGateway, codeUpstream, message+"; nothing was stored")
+}
+
+var (
+	errBrokenStream = badGateway("the upstream's stream ended before the reply was complete")
+	errBadReply     = badGateway("the upstream's reply does not have the format of this API")
+	errLargeReply   = badGateway("the upstream's reply is too large")
+	// errReported means that a response with the status 200 holds an error of the provider.
+	errReported = errors.New("the upstream reported an error")
+)
+
+// upstreamFailed returns the error for the caller when a call to the upstream has failed. The cause
+// may name the upstream's address, so only the log gets it.
+func (g *gateway) upstreamFailed(ctx context.Context, err error) error {
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	g.Warn("a call to the upstream failed", err)
+	switch {
+	case errors.Is(err, upstream.ErrTimeout):
+		return feature.Reject(http.StatusGatewayTimeout, codeUpstream, err.Error()+"; nothing was stored")
+	case errors.Is(err, upstream.ErrRedirect), errors.Is(err, upstream.ErrTooLarge):
+		return badGateway(err.Error())
+	}
+	return badGateway("the connection to the upstream failed, and the node's log says why")
+}
+
+// asClientError returns err as an error of the API.
+func asClientError(err error) *client.Error {
+	if e, ok := errors.AsType[*client.Error](err); ok && e.Code != "" {
+		return e
+	}
+	return &client.Error{
+		Status: http.StatusServiceUnavailable, Code: client.ErrUnavailable, Message: "the request was interrupted; retry",
+	}
+}
+
+// writeError writes an error in the form that the caller's SDK reads.
+func writeError(w http.ResponseWriter, r *http.Request, e *client.Error) {
+	switch e.Code {
+	case client.ErrDeleted, client.ErrKeyReused, "too_many_edits": // the SDKs retry every 409
+		w.Header().Set("X-Should-Retry", "false")
+	case codeBusy:
+		w.Header().Set("Retry-After", "1")
+	}
+	body := jsonscan.Fields{{"error", openAIError(e)}}.Encode()
+	if isAnthropic(r) {
+		body = anthropicError(e)
+	}
+	_ = writeJSON(w, e.Status, body) // the writer buffers
+}
+
+// openAIError returns the value of "error".
+func openAIError(e *client.Error) []byte {
+	kind := "invalid_request_error"
+	if e.Status >= http.StatusInternalServerError {
+		kind = "server_error"
+	}
+	return jsonscan.Fields{{"message", quote(e.Message)}, {"type", quote(kind)}, {"param", []byte("null")}, {"code", quote(string(e.Code))}}.Encode()
+}
+
+var anthropicErrorTypes = map[int]string{
+	http.StatusUnauthorized: "authentication_error", http.StatusForbidden: "permission_error",
+	http.StatusNotFound: "not_found_error", http.StatusRequestEntityTooLarge: "request_too_large",
+	http.StatusTooManyRequests: "rate_limit_error",
+}
+
+// anthropicError returns the body of an error, which is also the data of an error event.
+func anthropicError(e *client.Error) []byte {
+	kind := cmp.Or(anthropicErrorTypes[e.Status], "invalid_request_error")
+	if e.Status >= http.StatusInternalServerError {
+		kind = "api_error"
+	}
+	detail := jsonscan.Fields{{"type", quote(kind)}, {"message", quote(e.Message)}, {"code", quote(string(e.Code))}}
+	return jsonscan.Fields{{"type", quote("error")}, {"error", detail.Encode()}}.Encode()
+}
+
+func writeJSON(w http.ResponseWriter, status int, body []byte) error {
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(status)
+	_, err := w.Write(body)
+	return err
+}

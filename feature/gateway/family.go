@@ -1,0 +1,191 @@
+package gateway
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"regexp"
+	"slices"
+	"strconv"
+
+	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/feature"
+)
+
+// A turn that continues from an older response is stored in a fork. A context, the root, and all
+// forks that the gateway has made of it or of those are a family: one conversation to its users.
+// Clients can replace metadata, so the family is in the id of a fork:
+//
+//	ROOT~fork-CREATED-RANDOM
+//
+// One list by prefix finds the forks. Each member expires by its own TTL, and another context may
+// then take the id of the root. CREATED, the root's created_at in milliseconds, tells them apart.
+// legacy_forks.go covers the ids of an earlier release, which lack it.
+
+const (
+	forkInfix = feature.ForkInfix
+	// forkMark is the metadata field by which a list finds the forks of all families.
+	forkMark = "gateway_fork"
+	// linkedMark is the metadata field of a linked context.
+	linkedMark = "gateway_linked"
+	// reusedMark is the metadata field of a fork that the id of its root does not name any more.
+	reusedMark = "gateway_root_reused"
+	// maxRootID leaves room for the suffix in an id of 255 bytes.
+	maxRootID = 210
+	// noRootMs is the createdMs of a family without members.
+	noRootMs = -1
+)
+
+var forkPattern = regexp.MustCompile(`^(.+)` + forkInfix + `([0-9]{1,15})-[0-9a-f]{12}$`)
+
+// family identifies a conversation.
+type family struct {
+	root      string
+	createdMs int64
+}
+
+// relative is a context whose id has a given root, and the family that it belongs to.
+type relative struct {
+	client.Info
+	family family
+	// branch is the id of the oldest ancestor of a legacy fork, and empty for other contexts.
+	branch string
+}
+
+// rootOf returns the id of the root. A context that is no fork of the gateway is its own root.
+func rootOf(id string) (root string, isFork bool) {
+	l, isLegacy := lineageOf(id)
+	if isLegacy {
+		return l.root, true
+	}
+	f, isFork := familyOfFork(id)
+	return f.root, isFork
+}
+
+// familyOfFork reads an id that has CREATED. For any other, it returns only the id as the root.
+func familyOfFork(id string) (f family, isFork bool) {
+	m := forkPattern.FindStringSubmatch(id)
+	if m == nil {
+		return family{root: id}, false
+	}
+	createdMs, _ := strconv.ParseInt(m[2], 10, 64) // it has at most 15 digits
+	return family{m[1], createdMs}, true
+}
+
+// familyOf returns the family of a context that was created at createdMs, and is no legacy fork.
+func familyOf(id string, createdMs int64) family {
+	f, isFork := familyOfFork(id)
+	if !isFork {
+		f.createdMs = createdMs
+	}
+	return f
+}
+
+func (f family) newForkID() (string, error) {
+	if len(f.root) > maxRootID {
+		return "", badRequest("a turn from an older response needs a fork, and a context whose id has more than " +
+			strconv.Itoa(maxRootID) + " bytes cannot have one; continue from the newest response")
+	}
+	return f.prefix() + randomHex(6), nil
+}
+
+// prefix begins the ids of all members but the root.
+func (f family) prefix() string {
+	return feature.ForkPrefix(f.root, f.createdMs)
+}
+
+// describe returns a context, or nil if it does not exist.
+func describe(ctx context.Context, store *client.Client, id string) (*client.Info, error) {
+	info, err := store.Conversation(id).Info(ctx)
+	if errors.Is(err, client.ErrNotFound) {
+		return nil, nil
+	}
+	return info, err
+}
+
+// listRelatives returns the members of all families with the root of the context id, without that
+// context.
+func listRelatives(ctx context.Context, store *client.Client, id string) (list []client.Info, err error) {
+	rootID, isFork := rootOf(id)
+	for info, err := range store.Conversations(ctx, &client.ListOptions{Prefix: rootID + forkInfix, Order: "id", PageSize: 1000}) {
+		if err != nil {
+			return nil, err
+		}
+		otherRoot, _ := rootOf(info.ID)
+		if otherRoot == rootID && info.ID != id {
+			list = append(list, info)
+		}
+	}
+	if !isFork {
+		return list, nil
+	}
+	root, err := describe(ctx, store, rootID)
+	if root != nil {
+		list = append(list, *root)
+	}
+	return list, err
+}
+
+// relate returns the context id and its relatives, each with its family. named describes that
+// context as it is or was, and is nil if it is unknown.
+func relate(id string, named *client.Info, others []client.Info) (self relative, relatives []relative) {
+	if named != nil {
+		all := withFamilies(append([]client.Info{*named}, others...))
+		return all[0], all[1:]
+	}
+	relatives = withFamilies(others)
+	own, isFork := familyOfFork(id)
+	l, isLegacy := lineageOf(id)
+	if isLegacy {
+		own = familyOfMissingLegacyFork(l, relatives)
+	} else if !isFork {
+		own = lastFamily(id, relatives)
+	}
+	return relative{family: own}, relatives
+}
+
+// relatives is listRelatives followed by relate.
+func (f *Forks) relatives(ctx context.Context, id string, named *client.Info) (self relative, relatives []relative, err error) {
+	others, err := listRelatives(ctx, f.store, id)
+	if err != nil {
+		return self, nil, err
+	}
+	self, relatives = relate(id, named, others)
+	return self, relatives, nil
+}
+
+// lastFamily returns the family that the id of a missing root names: the newest one that has had
+// it. After a purge by that id, none is left that it names.
+func lastFamily(root string, forks []relative) family {
+	last := family{root: root, createdMs: noRootMs}
+	for _, c := range forks {
+		last.createdMs = max(last.createdMs, c.family.createdMs)
+	}
+	if slices.ContainsFunc(forks, func(c relative) bool { return c.family == last && metadataOf(c.Info)[reusedMark] != nil }) {
+		last.createdMs = noRootMs
+	}
+	return last
+}
+
+// markOlderFamilies notes in the forks of earlier roots that a later one has had their id. Once
+// that is purged, nothing else would keep a repetition of the purge from taking them for its own.
+func (f *Forks) markOlderFamilies(ctx context.Context, purged family, relatives []relative) error {
+	for _, c := range relatives {
+		_, isFork := rootOf(c.ID)
+		if !isFork || c.family.createdMs >= purged.createdMs || metadataOf(c.Info)[reusedMark] != nil {
+			continue
+		}
+		err := f.send(ctx, http.MethodPatch, c.ID, "/metadata", []byte(`{"metadata":{"`+reusedMark+`":true}}`))
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func metadataOf(c client.Info) map[string]json.RawMessage {
+	fields := map[string]json.RawMessage{}
+	_ = json.Unmarshal(c.Metadata, &fields) // the store keeps only objects
+	return fields
+}

@@ -1,0 +1,325 @@
+package gateway
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/feature"
+)
+
+const (
+	// followWait is how long each half of a change may take in the forks before its request fails.
+	followWait = 20 * time.Second
+	// followPasses bounds the lists of a family after a change. Each finds the forks that were
+	// made or changed during the one before.
+	followPasses = 8
+	// followWorkers bounds the families of a purge by filter, and the members of a family, that a
+	// request changes at a time.
+	followWorkers = 16
+	// lookEvery is the shortest time between two searches for forks on a node without an upstream.
+	lookEvery = time.Minute
+	// firstLookWait is how long changes wait for the first of these searches. It does not end while
+	// any shard is down, and a change of a context must not depend on other shards.
+	firstLookWait = 2 * time.Second
+)
+
+var errFamilyBusy = feature.Reject(http.StatusServiceUnavailable, client.ErrUnavailable, "its forks keep changing")
+
+// Forks makes the deletes, restores, purges and settings of a context reach its whole family. Its
+// users have not asked for a copy, and may not know of it.
+//
+// Nothing is queued or stored. A request succeeds only when all members have the change, and the
+// context that it names gets the change last. So after a crash that context still shows that the
+// request has to be repeated, and every step is idempotent. Settings go the other way: the members
+// copy those of the context.
+//
+// An expiry reaches no other member: the conversation may go on in a fork while its root is idle.
+type Forks struct {
+	warn  func(message string, err error)
+	store *client.Client
+
+	// exist says that the store may have forks. Until then, a change costs no list.
+	exist     atomic.Bool
+	look      chan struct{} // wakes lookForForks
+	looked    chan struct{} // closed when the first search has ended
+	firstLook sync.Once     // the wait for looked
+}
+
+// NewForks returns a Forks that logs failures with warn. enabled says that the gateway has an
+// upstream. Without one, the store may still have forks from an earlier time or an import.
+func NewForks(enabled bool, warn func(message string, err error)) *Forks {
+	f := &Forks{warn: warn, look: make(chan struct{}, 1), looked: make(chan struct{})}
+	f.exist.Store(enabled)
+	return f
+}
+
+// Start sets the client, which has the role admin. Call it before the server accepts requests.
+func (f *Forks) Start(store *client.Client) (stop func()) {
+	f.store = store
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() { f.lookForForks(ctx) })
+	return func() {
+		cancel()
+		running.Wait()
+	}
+}
+
+// lookForForks repeats findFork in the background, while there are changes.
+func (f *Forks) lookForForks(ctx context.Context) {
+	endFirstLook := sync.OnceFunc(func() { close(f.looked) })
+	defer endFirstLook()
+	for !f.exist.Load() {
+		select {
+		case <-f.look:
+			f.findFork(ctx)
+			endFirstLook()
+		case <-ctx.Done():
+		}
+		if sleep(ctx, lookEvery) != nil {
+			return
+		}
+	}
+}
+
+// findFork sets f.exist if the store has a fork. An error is ignored: in a store that has never had
+// the gateway, no change may depend on other shards than its own.
+func (f *Forks) findFork(ctx context.Context) {
+	for _, err := range f.store.Conversations(ctx, &client.ListOptions{Metadata: map[string]string{forkMark: "true"}}) {
+		if err == nil {
+			f.exist.Store(true)
+		}
+		return
+	}
+}
+
+// mayHaveFamily reports whether a change of the context id has to look for other members.
+func (f *Forks) mayHaveFamily(id, callerPrefix string) bool {
+	root, isFork := rootOf(id)
+	if !strings.HasPrefix(root, callerPrefix) {
+		return false // the prefix covers a fork, but not its root
+	}
+	if isFork {
+		f.exist.Store(true)
+	}
+	if f.exist.Load() {
+		return true
+	}
+	select {
+	case f.look <- struct{}{}:
+	default:
+	}
+	f.firstLook.Do(func() {
+		select {
+		case <-f.looked:
+		case <-time.After(firstLookWait):
+		}
+	})
+	return f.exist.Load()
+}
+
+// action applies a change to one member of a family.
+type action func(ctx context.Context, member client.Info) error
+
+// Begin implements feature.Copies.
+func (f *Forks) Begin(c feature.Change) (finish func() error, err error) {
+	if c.Kind == feature.ChangeSettings {
+		return func() error { return f.settingsChanged(c) }, nil
+	}
+	if !f.mayHaveFamily(c.Context, c.Prefix) {
+		return nil, nil
+	}
+	err = bounded(func(ctx context.Context) (err error) {
+		finish, err = f.changeOthers(ctx, c)
+		return err
+	})
+	return finish, err
+}
+
+// changeOthers applies a change to all members but the one that it names. finish applies it to the
+// forks that are copied from that one in the meantime.
+func (f *Forks) changeOthers(ctx context.Context, c feature.Change) (finish func() error, err error) {
+	target, err := describe(ctx, f.store, c.Context)
+	if err != nil {
+		return nil, err
+	}
+	if c.IfVersion != nil && (target == nil || uint64(target.Version) != *c.IfVersion) {
+		return nil, nil // the request will fail, or repeats one that has succeeded
+	}
+	if c.IfIncarnation != "" {
+		now, err := readIncarnation(ctx, f.store, c.Context)
+		// An older leader names no incarnation, and ignores the precondition.
+		replaced := now.Incarnation != "" && now.Incarnation != c.IfIncarnation
+		if replaced || isMissing(err) {
+			return nil, nil // the request will fail
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	var apply action
+	var replaced []uint64
+	if c.Kind == feature.PurgeMessage && target != nil {
+		apply, replaced, err = f.purgeCopies(ctx, c, isLinked(*target))
+	} else {
+		apply, err = f.actionFor(ctx, c, target)
+	}
+	if apply == nil || err != nil {
+		return nil, err
+	}
+	self, relatives, err := f.relatives(ctx, c.Context, target)
+	if err != nil {
+		return nil, err
+	}
+	own := self.family
+	if c.Kind == feature.PurgeContext {
+		if err := f.markOlderFamilies(ctx, own, relatives); err != nil {
+			return nil, err
+		}
+	}
+	done := map[string]bool{}
+	if _, err := applyToNew(ctx, own, relatives, done, apply); err != nil {
+		return nil, err
+	}
+	// Only the message itself leads to its versions, so they go first. But their purge raises
+	// the context's version, so with that precondition they have to follow.
+	if c.IfVersion == nil {
+		if err := f.purgeSeqs(ctx, c.Context, replaced); err != nil {
+			return nil, err
+		}
+		replaced = nil
+	}
+	rest := func(ctx context.Context) error {
+		if err := f.purgeSeqs(ctx, c.Context, replaced); err != nil {
+			return err
+		}
+		return f.applyToAll(ctx, c.Context, target, own, done, apply)
+	}
+	return func() error { return bounded(rest) }, nil
+}
+
+// actionFor returns the action for a change, or nil if there is nothing to do. target may be nil.
+func (f *Forks) actionFor(ctx context.Context, c feature.Change, target *client.Info) (action, error) {
+	switch {
+	case c.Kind == feature.DeleteContext:
+		return f.request(http.MethodDelete, ""), nil
+	case c.Kind == feature.RestoreContext:
+		return f.request(http.MethodPost, "/restore"), nil
+	case c.Kind == feature.PurgeContext:
+		return f.request(http.MethodPost, "/purge"), nil
+	case target == nil:
+		return nil, nil
+	case c.Kind == feature.PurgeSummary:
+		return f.request(http.MethodPost, "/summaries/purge"), nil
+	case target.Status == statusDeleted: // it rejects the deletion of a message
+		return nil, nil
+	}
+	return f.deleteCopies(ctx, c)
+}
+
+const statusDeleted = "tombstoned"
+
+// request returns the action that sends a request without a body to a member.
+func (f *Forks) request(method, below string) action {
+	return func(ctx context.Context, member client.Info) error { return f.send(ctx, method, member.ID, below, nil) }
+}
+
+// send changes a member. It is no error if there is nothing to change, or the member is deleted.
+func (f *Forks) send(ctx context.Context, method, id, below string, body []byte) error {
+	_, err := feature.Call(ctx, f.store, method, feature.ContextPath(id, below), body)
+	if isMissing(err) {
+		return nil
+	}
+	return err
+}
+
+// applyToAll applies an action to the members other than id, until a list has no new one. named
+// is as in relate.
+func (f *Forks) applyToAll(ctx context.Context, id string, named *client.Info, own family, done map[string]bool, apply action) error {
+	for range followPasses {
+		_, relatives, err := f.relatives(ctx, id, named)
+		if err != nil {
+			return err
+		}
+		found, err := applyToNew(ctx, own, relatives, done, apply)
+		if !found || err != nil {
+			return err
+		}
+	}
+	return errFamilyBusy
+}
+
+// applyToNew applies an action to the members among relatives that are not done yet.
+func applyToNew(ctx context.Context, own family, relatives []relative, done map[string]bool, apply action) (found bool, err error) {
+	var workers errgroup.Group
+	workers.SetLimit(followWorkers)
+	for _, c := range relatives {
+		if c.family == own && !done[c.ID] {
+			done[c.ID], found = true, true
+			workers.Go(func() error { return apply(ctx, c.Info) })
+		}
+	}
+	return found, workers.Wait()
+}
+
+// Purged implements feature.Copies. The filter is a precondition of each purge, so here the forks
+// come second. They have the metadata of their family, so a repetition of the request finds them.
+func (f *Forks) Purged(prefix string, contexts []feature.Incarnation) error {
+	return bounded(func(ctx context.Context) error {
+		var workers errgroup.Group
+		workers.SetLimit(followWorkers)
+		for _, c := range contexts {
+			if f.mayHaveFamily(c.ID, prefix) {
+				workers.Go(func() error { return f.purgeFamily(ctx, c) })
+			}
+		}
+		return workers.Wait()
+	})
+}
+
+func (f *Forks) purgeFamily(ctx context.Context, c feature.Incarnation) error {
+	named := &client.Info{ID: c.ID, CreatedAt: c.CreatedAt}
+	self, relatives, err := f.relatives(ctx, c.ID, named)
+	if err != nil {
+		return err
+	}
+	own, done, purge := self.family, map[string]bool{}, f.request(http.MethodPost, "/purge")
+	if self.branch != "" && own.createdMs == unknownRootMs {
+		// The filter may just have purged the root of this legacy fork, which now looks like the
+		// forks of an earlier root. Only its own branch is surely of the same user.
+		branch := slices.DeleteFunc(relatives, func(r relative) bool { return r.branch != self.branch })
+		_, err := applyToNew(ctx, own, branch, done, purge)
+		return err
+	}
+	if err := f.markOlderFamilies(ctx, own, relatives); err != nil {
+		return err
+	}
+	found, err := applyToNew(ctx, own, relatives, done, purge)
+	if !found || err != nil {
+		return err
+	}
+	return f.applyToAll(ctx, c.ID, named, own, done, purge)
+}
+
+// bounded runs work for at most followWait. A temporary error tells the client to send it again.
+func bounded(work func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(context.Background(), followWait)
+	defer cancel()
+	err := work(ctx)
+	var cause *client.Error
+	if err == nil || errors.As(err, &cause) && !cause.Temporary() {
+		return err
+	}
+	// Of all temporary errors, only this code says that something may have been written.
+	return feature.Reject(http.StatusServiceUnavailable, "raft_timeout",
+		"the change has not reached all forks of this conversation; send it again ("+asClientError(err).Message+")")
+}

@@ -1,0 +1,242 @@
+package gateway
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"math"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+
+	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/feature/gateway/record"
+	"github.com/fastpaca/context-store/feature/gateway/turns"
+	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/ring"
+)
+
+// The copy of a message in another member of its family has another seq, but the same id and
+// otherwise the same bytes, its time included. Only the record of a turn differs: it is renumbered.
+// A linked context gets its messages from the client instead, so a purge finds the copies in it,
+// and those of its own messages, by what they say.
+
+// content is a hash of all but the seq and the record of a stored message.
+type content [sha256.Size]byte
+
+// loggedMessage identifies a stored message.
+type loggedMessage struct {
+	seq     uint64
+	id      string // empty if it has none
+	erased  bool
+	content content
+	print   turns.Print
+	// question is the text of a message that is neither a reply nor a tool step.
+	question []byte
+	endsTurn bool // it has the record of a turn
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (m *loggedMessage) UnmarshalJSON(stored []byte) error {
+	fields := jsonscan.ParseFields(stored)
+	stripped := record.Strip(stored)
+	_, afterSeq, _ := bytes.Cut(stripped, []byte{','})
+	*m = loggedMessage{seq: fields.Number("seq"), id: fields.Text("id"), erased: fields.IsTrue("erased"), content: sha256.Sum256(afterSeq)}
+	if !m.erased {
+		m.print, m.question = turns.FingerprintQuestion(stored)
+		m.endsTurn = len(stripped) < len(stored)
+	}
+	return nil
+}
+
+// logPage is the response to any read of messages.
+type logPage struct {
+	Message  *loggedMessage  `json:"message"`
+	Messages []loggedMessage `json:"messages"`
+	NextSeq  uint64          `json:"next_seq"`
+	PrevSeq  uint64          `json:"prev_seq"`
+	Edits    json.RawMessage `json:"edits"`
+}
+
+// read returns an empty page if the context or the message does not exist.
+func (f *Forks) read(ctx context.Context, id, below string) (page logPage, err error) {
+	err = f.store.Do(ctx, client.Request{Path: feature.ContextPath(id, below)}, &page)
+	if isMissing(err) {
+		err = nil
+	}
+	return page, err
+}
+
+// scan visits the log of a context, or with view set to "&view=live" its live view.
+func (f *Forks) scan(ctx context.Context, id, view string, visit func(loggedMessage) error) error {
+	return f.scanRange(ctx, id, view, ring.Range{From: 1, To: math.MaxInt64}, visit)
+}
+
+// scanPage is the number of messages that one call of a scan reads.
+const scanPage = 1000
+
+// scanRange is scan for a part of the log.
+func (f *Forks) scanRange(ctx context.Context, id, view string, r ring.Range, visit func(loggedMessage) error) error {
+	for from := r.From; from > 0 && from <= r.To; {
+		limit := strconv.FormatUint(min(r.To+1-from, scanPage), 10)
+		page, err := f.read(ctx, id, "/messages?limit="+limit+"&from_seq="+strconv.FormatUint(from, 10)+view)
+		if err != nil {
+			return err
+		}
+		for _, m := range page.Messages {
+			if err := visit(m); err != nil {
+				return err
+			}
+		}
+		from = page.NextSeq
+	}
+	return nil
+}
+
+const liveView = "&view=live"
+
+func messagePath(id string) string { return "/messages/" + url.PathEscape(id) }
+
+// readBySeq returns the message that a change names by its seq, or nil, and its context's edits.
+func (f *Forks) readBySeq(ctx context.Context, c feature.Change) (*loggedMessage, *ring.Edits, error) {
+	page, err := f.read(ctx, c.Context, "/messages?seq="+strconv.FormatUint(c.Seq, 10))
+	if err != nil || page.Message == nil || page.Message.erased {
+		return nil, nil, err
+	}
+	edits, err := f.readEdits(ctx, c.Context)
+	return page.Message, edits, err
+}
+
+// deleteCopies returns the action that deletes the copies of a message, or nil if it is not live.
+func (f *Forks) deleteCopies(ctx context.Context, c feature.Change) (action, error) {
+	if c.MessageID != "" {
+		page, err := f.read(ctx, c.Context, messagePath(c.MessageID))
+		if page.Message == nil {
+			return nil, err
+		}
+		return f.request(http.MethodDelete, messagePath(c.MessageID)), nil
+	}
+	m, edits, err := f.readBySeq(ctx, c)
+	if m == nil || err != nil {
+		return nil, err
+	}
+	if _, live := edits.Place(m.seq); !live {
+		return nil, nil
+	}
+	return f.deleteContent(m.content), nil
+}
+
+// purgeCopies returns the action that purges the copies of a message, or nil if there is none.
+// linked says that its context is a linked one. replaced are the seqs of its older versions there.
+func (f *Forks) purgeCopies(ctx context.Context, c feature.Change, linked bool) (apply action, replaced []uint64, err error) {
+	versions, err := f.purgedVersions(ctx, c)
+	if len(versions) == 0 || err != nil {
+		return nil, nil, err
+	}
+	contents, prints := map[content]bool{}, map[turns.Print]bool{}
+	for _, m := range versions {
+		contents[m.content] = true
+		prints[m.print] = !m.print.IsBlank()
+	}
+	apply = func(ctx context.Context, member client.Info) (err error) {
+		switch {
+		case linked || isLinked(member):
+			err = f.purgeMatching(ctx, member.ID, func(m loggedMessage) bool { return contents[m.content] || prints[m.print] })
+		case c.MessageID == "":
+			err = f.purgeMatching(ctx, member.ID, func(m loggedMessage) bool { return contents[m.content] })
+		}
+		if err != nil || c.MessageID == "" {
+			return err
+		}
+		return f.send(ctx, http.MethodPost, member.ID, messagePath(c.MessageID)+"/purge", nil)
+	}
+	replaced, err = f.replacedVersions(ctx, c.Context, versions)
+	return apply, replaced, err
+}
+
+// purgeMatching purges the copies in a member, after the versions that they have replaced.
+func (f *Forks) purgeMatching(ctx context.Context, id string, isCopy func(loggedMessage) bool) error {
+	var copies []loggedMessage
+	err := f.scan(ctx, id, "", func(m loggedMessage) error {
+		if isCopy(m) {
+			copies = append(copies, m)
+		}
+		return nil
+	})
+	if len(copies) == 0 || err != nil {
+		return err
+	}
+	seqs, err := f.replacedVersions(ctx, id, copies)
+	if err != nil {
+		return err
+	}
+	for _, m := range copies {
+		seqs = append(seqs, m.seq)
+	}
+	return f.purgeSeqs(ctx, id, seqs)
+}
+
+// purgedVersions returns the messages that a purge erases in the context that it names.
+func (f *Forks) purgedVersions(ctx context.Context, c feature.Change) ([]loggedMessage, error) {
+	if c.MessageID != "" {
+		return f.readVersions(ctx, c.Context, c.MessageID, "")
+	}
+	m, edits, err := f.readBySeq(ctx, c)
+	if m == nil || err != nil {
+		return nil, err
+	}
+	if m.id == "" {
+		return []loggedMessage{*m}, nil
+	}
+	// A purge by seq also erases the versions that the message has replaced. A fork may have one.
+	older, err := f.readVersions(ctx, c.Context, m.id, "&before_seq="+strconv.FormatUint(m.seq, 10))
+	replaced := slices.DeleteFunc(older, func(m loggedMessage) bool {
+		_, live := edits.Place(m.seq)
+		return live
+	})
+	return append(replaced, *m), err
+}
+
+// readVersions returns the messages of a log that have an id. before is empty, or that parameter.
+func (f *Forks) readVersions(ctx context.Context, contextID, id, before string) (versions []loggedMessage, err error) {
+	for {
+		page, err := f.read(ctx, contextID, messagePath(id)+"?all=true"+before)
+		versions = append(versions, page.Messages...)
+		if page.PrevSeq == 0 || err != nil {
+			return versions, err
+		}
+		before = "&before_seq=" + strconv.FormatUint(page.PrevSeq, 10)
+	}
+}
+
+// deleteContent returns the action that deletes each copy of a message in a member.
+func (f *Forks) deleteContent(deleted content) action {
+	return func(ctx context.Context, member client.Info) error {
+		return f.scan(ctx, member.ID, "", func(m loggedMessage) error {
+			if m.content != deleted {
+				return nil
+			}
+			return f.send(ctx, http.MethodDelete, member.ID, "/messages?seq="+strconv.FormatUint(m.seq, 10), nil)
+		})
+	}
+}
+
+// isStillCopy reports whether the live view of source has all messages of its new fork.
+func (f *Forks) isStillCopy(ctx context.Context, fork, source string) (bool, error) {
+	missing := map[content]bool{}
+	err := f.scan(ctx, fork, liveView, func(m loggedMessage) error {
+		missing[m.content] = true
+		return nil
+	})
+	if err != nil {
+		return false, err
+	}
+	err = f.scan(ctx, source, liveView, func(m loggedMessage) error {
+		delete(missing, m.content)
+		return nil
+	})
+	return len(missing) == 0, err
+}

@@ -1,0 +1,128 @@
+package gateway
+
+import (
+	"bytes"
+	"context"
+	"net/http"
+	"slices"
+	"strconv"
+
+	"github.com/fastpaca/context-store/feature/gateway/turns"
+	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state"
+)
+
+// A turn can store a message again under a new seq: the client regenerates a question with other
+// retrieved text, or returns to an earlier branch. The older version leaves the live view but stays
+// in the log, and no id ties the two together. So a purge finds it by what it says.
+
+const (
+	// maxReplaced bounds the replaced messages that a purge searches, from the newest on.
+	maxReplaced = 10_000
+	// sharedEdge is the number of bytes at the start or end that two attempts at a question
+	// share. It is small because a purge should rather erase a discarded edit than leave a
+	// version.
+	sharedEdge = 4
+)
+
+// replacedVersions returns the seqs of the versions of the purged messages that have left the live
+// view of a context. It returns none unless the gateway has stored a turn among those messages.
+func (f *Forks) replacedVersions(ctx context.Context, id string, purged []loggedMessage) (seqs []uint64, err error) {
+	edits, err := f.readEdits(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	versions := newVersionFinder(purged)
+	hasTurn := false
+	for _, run := range newestRanges(edits.Ranges(), maxReplaced) {
+		err := f.scanRange(ctx, id, "", run, func(m loggedMessage) error {
+			// A live one has moved to the place of an older message.
+			_, live := edits.Place(m.seq)
+			hasTurn = hasTurn || m.endsTurn
+			if !live && versions.isVersion(m, run.To+1) {
+				seqs = append(seqs, m.seq)
+			}
+			return nil
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	if !hasTurn {
+		return nil, nil
+	}
+	return seqs, nil
+}
+
+// versionFinder recognizes the versions of some messages.
+type versionFinder struct {
+	questions map[uint64][]byte // their texts, by seq; empty for any other message
+	distinct  [][]byte          // the texts of the questions, each once
+	prints    map[turns.Print]bool
+}
+
+func newVersionFinder(purged []loggedMessage) *versionFinder {
+	v := &versionFinder{questions: map[uint64][]byte{}, prints: map[turns.Print]bool{}}
+	for _, m := range purged {
+		if len(m.question) > 0 && !v.prints[m.print] {
+			v.distinct = append(v.distinct, m.question)
+		}
+		v.questions[m.seq] = m.question
+		v.prints[m.print] = !m.print.IsBlank()
+	}
+	return v
+}
+
+// isVersion judges a message that has left the live view. successor is the seq after the run of
+// such messages that it is in.
+func (v *versionFinder) isVersion(m loggedMessage, successor uint64) bool {
+	if _, isPurged := v.questions[m.seq]; isPurged {
+		return false // the caller purges it last
+	}
+	if v.prints[m.print] {
+		return true
+	}
+	// The client has added text to its newest question, and later resent it without that.
+	extends := func(question []byte) bool {
+		return bytes.HasPrefix(m.question, question) || bytes.HasSuffix(m.question, question)
+	}
+	return slices.ContainsFunc(v.distinct, extends) || shareEdge(m.question, v.questions[successor])
+}
+
+// shareEdge reports whether two texts begin or end alike.
+func shareEdge(a, b []byte) bool {
+	n := min(len(a), len(b), sharedEdge)
+	return n > 0 && (bytes.HasPrefix(a, b[:n]) || bytes.HasSuffix(a, b[len(b)-n:]))
+}
+
+// newestRanges returns the part of ascending ranges that has their highest n seqs.
+func newestRanges(ranges []ring.Range, n uint64) (newest []ring.Range) {
+	for _, r := range slices.Backward(ranges) {
+		if n == 0 {
+			break
+		}
+		size := min(r.To+1-r.From, n)
+		newest = append(newest, ring.Range{From: r.To + 1 - size, To: r.To})
+		n -= size
+	}
+	return newest
+}
+
+// readEdits returns the edits of a context, or nil if it has none.
+func (f *Forks) readEdits(ctx context.Context, id string) (*ring.Edits, error) {
+	described, err := f.read(ctx, id, "?edits=true")
+	if err != nil || described.Edits == nil {
+		return nil, err
+	}
+	return state.ParseEdits(described.Edits)
+}
+
+// purgeSeqs purges messages of a context.
+func (f *Forks) purgeSeqs(ctx context.Context, id string, seqs []uint64) error {
+	for _, seq := range seqs {
+		if err := f.send(ctx, http.MethodPost, id, "/messages/purge?seq="+strconv.FormatUint(seq, 10), nil); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,107 @@
+package gateway
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"maps"
+	"net/http"
+
+	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/feature"
+)
+
+// A family has one TTL and, apart from ownFields, one set of metadata, because any field may name
+// the owner.
+
+// forkCopying is the metadata field of a fork that is not complete.
+const forkCopying = "fork_copying"
+
+// ownFields are the metadata fields that the server has set for one member.
+var ownFields = []string{forkMark, linkedMark, reusedMark, forkCopying, "forked_from", "forked_through_seq"}
+
+func (f *Forks) settingsChanged(c feature.Change) error {
+	if !f.mayHaveFamily(c.Context, c.Prefix) {
+		return nil
+	}
+	return bounded(func(ctx context.Context) error { return f.spreadSettings(ctx, c.Context) })
+}
+
+// spreadSettings gives the other members the metadata and the TTL of the context id.
+func (f *Forks) spreadSettings(ctx context.Context, id string) error {
+	for range followPasses {
+		others, err := listRelatives(ctx, f.store, id)
+		if len(others) == 0 || err != nil {
+			return err
+		}
+		// The source is read second, so that it is not older than what it replaces.
+		source, err := describe(ctx, f.store, id)
+		if source == nil {
+			return err
+		}
+		self, relatives := relate(id, source, others)
+		var stale []relative
+		for _, c := range relatives {
+			// A deleted member rejects writes, and commitToFork sees to one that is being copied.
+			writable := c.Status != statusDeleted && metadataOf(c.Info)[forkCopying] == nil
+			if writable && settingsFor(c.Info, *source) != nil {
+				stale = append(stale, c)
+			}
+		}
+		found, err := applyToNew(ctx, self.family, stale, map[string]bool{}, func(ctx context.Context, member client.Info) error {
+			return f.copySettings(ctx, member, *source)
+		})
+		// After a conflict, the next pass has the member's new version.
+		if !found || err != nil && !errors.Is(err, client.ErrConflict) {
+			return err
+		}
+	}
+	return errFamilyBusy
+}
+
+// copySettings gives a member the settings of source, if they differ.
+func (f *Forks) copySettings(ctx context.Context, member, source client.Info) error {
+	body := settingsFor(member, source)
+	if body == nil {
+		return nil
+	}
+	return f.send(ctx, http.MethodPut, member.ID, "", body)
+}
+
+// settingsFor returns the body of the PUT that gives a member the settings of source, or nil if it
+// has them.
+func settingsFor(member, source client.Info) []byte {
+	have, want := metadataOf(member), metadataOf(source)
+	for _, name := range ownFields {
+		delete(want, name)
+		if have[name] != nil {
+			want[name] = have[name]
+		}
+	}
+	change := map[string]any{}
+	if !maps.EqualFunc(have, want, sameJSON) {
+		change["metadata"] = want
+	}
+	if member.TTLSeconds != source.TTLSeconds {
+		change["ttl_seconds"] = source.TTLSeconds
+	}
+	if len(change) == 0 {
+		return nil
+	}
+	// With a precondition, the PUT does not create a member that was purged meanwhile.
+	change["if_metadata_version"] = member.MetadataVersion
+	return encodeUnescaped(change)
+}
+
+// sameJSON compares two values without their white space.
+func sameJSON(a, b json.RawMessage) bool { return bytes.Equal(encodeUnescaped(a), encodeUnescaped(b)) }
+
+// encodeUnescaped is json.Marshal without the escapes for HTML, so that values keep their spelling.
+func encodeUnescaped(v any) []byte {
+	var b bytes.Buffer
+	e := json.NewEncoder(&b)
+	e.SetEscapeHTML(false)
+	_ = e.Encode(v) // numbers and JSON from the store always encode
+	return b.Bytes()
+}

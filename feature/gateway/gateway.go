@@ -1,0 +1,157 @@
+// Package gateway gives the APIs of OpenAI and Anthropic a memory. A client points its SDK at this
+// server and names a context. The gateway sends the context's window to the configured upstream in
+// the same protocol, relays the reply, and stores input and reply in one write.
+//
+//	gateway.go    routes                          request.go   what a request asks for
+//	settings.go   naming and creating contexts    turn.go      lock and window
+//	call.go       calls and their retries         relay.go     the reply on its way to the client
+//	overflow.go   "context length exceeded"       capacity.go  limits, kept by models.go
+//	commit.go     storing a turn                  keeper.go    the lease and the draft of a turn
+//	chat.go       Chat Completions                anthropic.go Messages
+//	responses.go  Responses                       stored.go    response ids, get and delete
+//	input.go      the input items of Responses    stateless.go Responses without a context
+//	forks.go      forks of older responses        linked.go    contexts for side requests
+//	family.go     a context, its forks and links  follow*.go   changes that reach a family
+//	merge.go      deltas into messages            sse.go       writing events
+//	errors.go     errors as each SDK reads them   turns/       the part on the shard's leader
+package gateway
+
+import (
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/internal/upstream"
+)
+
+// Config is what a Gateway is built from.
+type Config struct {
+	Settings
+	// OpenAI and Anthropic are the upstreams. The routes of a nil one return 404.
+	OpenAI, Anthropic *upstream.Client
+	// Forks cleans up the fork of a turn that has failed.
+	Forks *Forks
+	// Metrics counts the calls to the upstreams. It may be nil.
+	Metrics *Metrics
+	// Warn logs a failure whose details are not for the caller, such as the upstream's address.
+	Warn func(message string, err error)
+}
+
+// gateway serves the routes.
+type gateway struct {
+	Config
+	models  models
+	threads threads
+}
+
+// contextPrefix stands before the provider's path in a base URL that names a context.
+const contextPrefix = "/v1/gateway/"
+
+// Routes returns the routes of the feature.
+func Routes(cfg Config) []feature.Route {
+	const response = "/v1/responses/{response_id}"
+	if cfg.Metrics == nil {
+		cfg.Metrics = &Metrics{}
+	}
+	g := &gateway{Config: cfg}
+	routes := []feature.Route{
+		{Method: "POST", Pattern: "/v1/chat/completions", Handler: g.chat, Needs: feature.Write},
+		{Method: "POST", Pattern: "/v1/messages", Handler: g.messages, Needs: feature.Write, Query: []string{"beta"}},
+		{Method: "POST", Pattern: "/v1/responses", Handler: g.responses, Needs: feature.Write},
+		{Method: "GET", Pattern: "/v1/responses", Handler: rejectWebSocket, Needs: feature.Write},
+		{Method: "GET", Pattern: response, Handler: retrieveResponse, Needs: feature.Read, Query: []string{"include", "stream"}},
+		{Method: "DELETE", Pattern: response, Handler: deleteResponse, Needs: feature.Write},
+		{Method: "GET", Pattern: response + "/input_items", Handler: listInputItems, Needs: feature.Read,
+			Query: []string{"after", "limit", "order", "include"}},
+		{Method: "GET", Pattern: "/v1/models", Handler: g.listModels, Needs: feature.Write, Query: []string{"limit", "after_id", "before_id", "beta"}},
+	}
+	for _, path := range []string{"/v1/messages/count_tokens", "/v1/embeddings", "/v1/responses/compact", "/v1/responses/input_tokens"} {
+		routes = append(routes, feature.Route{Method: "POST", Pattern: path, Handler: g.relayOnly, Needs: feature.Write, Query: []string{"beta"}})
+	}
+	model := "/v1/models"
+	for _, name := range modelSegments {
+		model += "/{" + name + "}"
+		routes = append(routes, feature.Route{Method: "GET", Pattern: model, Handler: g.listModels, Needs: feature.Write, Query: []string{"beta"}})
+	}
+	for _, route := range routes {
+		route.Pattern = contextPrefix + "{context}" + route.Pattern
+		routes = append(routes, route)
+	}
+	for i := range routes {
+		// No token deletes messages, whichever route it takes.
+		routes[i].WriteError, routes[i].Generates = writeError, routes[i].Method != "DELETE"
+	}
+	return routes
+}
+
+// isAnthropic reports whether a request comes from one of Anthropic's SDKs.
+func isAnthropic(r *http.Request) bool {
+	path := providerPath(r)
+	return strings.HasPrefix(path, "/v1/messages") || strings.HasPrefix(path, "/v1/models") && r.Header.Get("Anthropic-Version") != ""
+}
+
+// providerPath returns the path of a request without the context that it may name.
+func providerPath(r *http.Request) string {
+	rest, named := strings.CutPrefix(r.URL.EscapedPath(), contextPrefix)
+	if !named {
+		return r.URL.Path
+	}
+	_, path, _ := strings.Cut(rest, "/")
+	return "/" + path
+}
+
+// upstreamFor returns the upstream that speaks the protocol of r.
+func (g *gateway) upstreamFor(r *http.Request) (*upstream.Client, error) {
+	to, variable := g.OpenAI, "FASTPACA_OPENAI_BASE_URL"
+	if isAnthropic(r) {
+		to, variable = g.Anthropic, "FASTPACA_ANTHROPIC_BASE_URL"
+	}
+	if to == nil {
+		return nil, feature.Reject(http.StatusNotFound, "not_found", "this server has no upstream for this API; set "+variable)
+	}
+	return to, nil
+}
+
+// listModels serves GET /v1/models and GET /v1/models/{model}.
+func (g *gateway) listModels(w http.ResponseWriter, r *http.Request, _ *client.Client) error {
+	to, err := g.upstreamFor(r)
+	if err != nil {
+		return err
+	}
+	path, err := modelPath(r)
+	if err != nil {
+		return err
+	}
+	response, err := to.Do(r.Context(), upstream.Request{Method: http.MethodGet, Path: path, Query: forwardedQuery(r), Header: r.Header})
+	if err != nil {
+		return g.upstreamFailed(r.Context(), err)
+	}
+	return g.passThrough(r.Context(), w, response)
+}
+
+// relayOnly serves the routes whose requests go upstream as they are, whichever context they name.
+func (g *gateway) relayOnly(w http.ResponseWriter, httpRequest *http.Request, caller *client.Client) error {
+	r, err := g.readRequest(httpRequest, caller, "")
+	if err != nil {
+		return err
+	}
+	return g.relayAsSent(w, r, unread{&chatReply{}})
+}
+
+// forwardedQuery returns the parameters that go upstream. Others may hold credentials.
+func forwardedQuery(r *http.Request) string {
+	all, kept := r.URL.Query(), url.Values{}
+	for _, name := range []string{"beta", "limit", "after_id", "before_id"} {
+		if all.Has(name) {
+			kept[name] = all[name]
+		}
+	}
+	return kept.Encode()
+}
+
+// rejectWebSocket serves GET /v1/responses, which opens OpenAI's WebSocket mode.
+func rejectWebSocket(http.ResponseWriter, *http.Request, *client.Client) error {
+	return unsupported(`the WebSocket mode of /v1/responses is not supported; send POST with "stream":true`)
+}

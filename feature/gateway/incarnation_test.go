@@ -1,0 +1,79 @@
+package gateway
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/feature/gateway/turns"
+)
+
+// writeRecorder is a store that accepts every write, and notes its URL.
+type writeRecorder struct {
+	state  turns.Window
+	writes []string
+}
+
+func (s *writeRecorder) RoundTrip(r *http.Request) (*http.Response, error) {
+	body := "{}"
+	if r.Method == http.MethodPost {
+		s.writes = append(s.writes, r.URL.RequestURI())
+	} else {
+		body = string(s.state.AppendHead(nil))
+	}
+	return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(body))}, nil
+}
+
+func TestEveryWriteOfATurnNamesItsIncarnation(t *testing.T) {
+	store := &writeRecorder{}
+	store.state.Incarnation, store.state.UsedTokens = "7.3", 10
+	turn := &turn{store: &client.Client{Addr: "http://store", HTTPClient: &http.Client{Transport: store}}, id: "c", key: "k", Window: store.state}
+	turn.keeper = &keeper{turn: turn, quit: func() {}, done: make(chan struct{})}
+	close(turn.keeper.done)
+	require.NoError(t, turn.keeper.write(context.Background(), []byte("A reply"), turns.Lease))
+	require.NoError(t, turn.commit([][]byte{[]byte(`{"role":"assistant","content":"A reply"}`)}, 100))
+	guard := turns.Guard("7.3")
+	require.Equal(t, []string{"/v1/contexts/c/drafts/k" + guard, "/v1/contexts/c/messages" + guard, "/v1/contexts/c/usage" + guard}, store.writes)
+}
+
+func TestWritesToANewForkNameItsIncarnation(t *testing.T) {
+	const path, guard = "/v1/contexts/c~fork-1000-00000000000a", "?if_incarnation=2000.5"
+	for name, c := range map[string]struct {
+		described string // the fork, after the copy that was created at second 2
+		rejects   bool
+		writes    []string
+	}{
+		"stored":   {`"incarnation":"2000.5","created_at":"1970-01-01T00:00:02Z"`, false, []string{"/messages" + guard, "/usage" + guard}},
+		"rejected": {`"incarnation":"2000.5","created_at":"1970-01-01T00:00:02Z"`, true, []string{"/messages" + guard, "/purge" + guard}},
+		"replaced": {`"incarnation":"3000.9","created_at":"1970-01-01T00:00:03Z"`, false, nil},
+		"older":    {`"created_at":"1970-01-01T00:00:02Z"`, false, []string{"/messages", "/usage"}},
+	} {
+		var writes []string
+		store := fakeStore(func(r *http.Request) (int, string) {
+			below, isFork := strings.CutPrefix(r.URL.RequestURI(), path)
+			switch {
+			case !isFork && r.Method == http.MethodPost:
+				return 201, `{"created_at":"1970-01-01T00:00:02Z"}`
+			case !isFork:
+				return 200, `{"id":"c","last_seq":0,"created_at":"1970-01-01T00:00:01Z"}`
+			case r.Method == http.MethodGet:
+				return 200, `{"id":"fork","last_seq":0,` + c.described + "}"
+			}
+			writes = append(writes, below)
+			if c.rejects && strings.HasPrefix(below, "/messages") {
+				return 404, `{"error":"context_not_found","message":"purged"}`
+			}
+			return 200, "{}"
+		}).client()
+		x := &turn{store: store, id: "c", fork: "c~fork-1000-00000000000a", forks: &Forks{store: store}}
+		x.Incarnation, x.UsedTokens = "1000.1", 10
+		err := x.commit([][]byte{[]byte(`{"role":"assistant","content":"A reply"}`)}, 100)
+		require.Equal(t, c.writes, writes, name)
+		require.Equal(t, name == "stored" || name == "older", err == nil, "%s: %v", name, err)
+	}
+}

@@ -1,0 +1,187 @@
+package gateway
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/feature/conversations/items"
+	"github.com/fastpaca/context-store/feature/gateway/turns"
+	"github.com/fastpaca/context-store/internal/jsonscan"
+)
+
+// maxResolved bounds the references that are looked up in a resent history. The comparison with
+// the stored history needs only its end.
+const maxResolved = 8
+
+// maxBareReference bounds the bytes of an item that has nothing but an id.
+const maxBareReference = 256
+
+// placeholderMark begins the unique part of the id that an item without one has until it is stored.
+// The rest is its index, so a resent history has the same bytes in each turn.
+const placeholderMark = "00000000000000000000000000000000ffffffff"
+
+func isPlaceholder(id string) bool { return strings.Contains(id, placeholderMark) }
+
+// withFreshIDs replaces the placeholders in the items that a turn stores.
+func withFreshIDs(input [][]byte) (_ [][]byte, err error) {
+	for i, item := range input {
+		fields := jsonscan.ParseFields(item)
+		if id := fields.Text("id"); id != "" && !isPlaceholder(id) {
+			continue
+		}
+		if input[i], err = storeItem(fields.Without("id").Encode(), randomHex(24)); err != nil {
+			return nil, badRequest(`an item of the field "input" ` + err.Error())
+		}
+	}
+	return input, nil
+}
+
+// inputItems returns the input as it is stored, but with its references and with placeholders.
+func (r *request) inputItems() (stored [][]byte, err error) {
+	switch input := r.fields.Get("input"); {
+	case input == nil:
+	case input[0] == '"':
+		r.messages = [][]byte{jsonscan.Fields{{"role", quote("user")}, {"content", input}}.Encode()}
+	default:
+		if r.checkMessages("input") != nil {
+			return nil, badRequest(`field "input" must be a string or an array of objects`)
+		}
+	}
+	for i, item := range r.messages {
+		if !isReference(item) {
+			if item, err = storeItem(item, fmt.Sprintf("%s%08x", placeholderMark, i)); err != nil {
+				return nil, badRequest(`field "input[` + strconv.Itoa(i) + `]" ` + err.Error())
+			}
+		}
+		stored = append(stored, item)
+	}
+	return stored, nil
+}
+
+// storeItem returns an item as it is stored. unique becomes a part of its id, if it needs one.
+func storeItem(item []byte, unique string) ([]byte, error) {
+	stored, _, own, err := items.Store(nil, item, unique)
+	if err != nil || own || !bytes.Contains(stored, []byte(`"output_text"`)) {
+		return stored, err
+	}
+	// The window leaves out an empty reply unless its id looks like one of OpenAI's.
+	o := jsonscan.ParseFields(stored)
+	if parts := jsonscan.List(o.Get("content")); len(parts) == 1 && strings.TrimSpace(jsonscan.ParseFields(parts[0]).Text("text")) == "" {
+		stored = o.With("id", quote("item_"+unique)).Encode()
+	}
+	return stored, nil
+}
+
+// isReference reports whether an item only names a stored one. The AI SDK resends replies that way.
+func isReference(item []byte) bool {
+	if len(item) <= maxBareReference && bytes.Contains(item, []byte(`"id"`)) {
+		// The type is optional.
+		fields := jsonscan.ParseFields(item)
+		if fields.Get("type") == nil && len(fields.Without("id", "type")) == 0 {
+			return true
+		}
+	}
+	return bytes.Contains(item, []byte(`"item_reference"`)) && jsonscan.ParseFields(item).Text("type") == "item_reference"
+}
+
+func unknownReference(reference []byte) error {
+	return badRequest(`the context has no item with the id ` + strconv.Quote(jsonscan.ParseFields(reference).Text("id")) +
+		` of an "item_reference"; send the item itself`)
+}
+
+// lookUp returns the live item that a reference names, and its seq. item is nil if there is none.
+func lookUp(ctx context.Context, store *client.Client, contextID string, reference []byte) (item []byte, seq uint64, err error) {
+	id := jsonscan.ParseFields(reference).Text("id")
+	if id == "" {
+		return nil, 0, badRequest(`an "item_reference" must have an "id"`)
+	}
+	body, err := feature.Call(ctx, store, http.MethodGet, feature.ContextPath(contextID, "/messages/"+url.PathEscape(id)), nil)
+	m := jsonscan.ParseFields(body).Object("message")
+	switch seq = m.Number("seq"); {
+	case errors.Is(err, client.ErrNotFound):
+		return nil, 0, unknownReference(reference)
+	case errors.Is(err, client.ErrMessageNotFound), err == nil && seq == 0:
+		return nil, 0, nil
+	case err != nil:
+		return nil, 0, err
+	}
+	item, _ = items.Show(nil, m.Encode(), seq)
+	return jsonscan.ParseFields(item).Without("metadata").Encode(), seq, nil
+}
+
+// beginResolved begins a turn in a conversation. Its newest references become items, so that an
+// edit or a regeneration is recognized as in any resent history.
+func (g *gateway) beginResolved(r *request, store *client.Client, id string, want turns.Request) (*turn, error) {
+	if want.Mode == turns.Append { // a reference names what is stored already
+		want.Input = slices.DeleteFunc(want.Input, isReference)
+	}
+	input, from, known, resolved := want.Input, 0, 0, 0 // known counts through the last reference
+	for i := len(input) - 1; i >= from; i-- {
+		if !isReference(input[i]) {
+			continue
+		}
+		var item []byte
+		if known, resolved = max(known, i+1), resolved+1; resolved <= maxResolved {
+			var err error
+			if item, _, err = lookUp(r.Context(), store, id, input[i]); err != nil {
+				return nil, err
+			}
+		}
+		// If the item was purged, so may be the ones before it.
+		if input[i] = item; item == nil {
+			from = i + 1
+		}
+	}
+	want.Input, want.Partial = input[from:], from > 0
+	t, err := g.begin(r, store, id, want)
+	if err != nil || from+t.First >= known {
+		return t, err
+	}
+	// The request is no copy of the history, and what it refers to must not be stored again.
+	t.end()
+	want.Input, want.Partial = input[known:], true
+	return g.begin(r, store, id, want)
+}
+
+// resolveAfter returns the input of a turn that continues from s. A reference to an item of that
+// history ends a copy of it. A later item, such as an earlier step of the same tool loop, is input.
+func (s *storedResponse) resolveAfter(ctx context.Context, input [][]byte) (resolved [][]byte, err error) {
+	loaded := 0
+	for i := len(input) - 1; i >= 0; i-- {
+		item, seq := input[i], uint64(0)
+		if len(input)-i > turns.MaxInput {
+			return nil, feature.Reject(http.StatusBadRequest, "invalid_message", "a turn stores at most "+strconv.Itoa(turns.MaxInput)+
+				" new messages; append the older ones with POST /v1/contexts/{id}/messages first")
+		}
+		if isReference(item) {
+			if item, seq, err = lookUp(ctx, s.store, s.context, item); err != nil {
+				return nil, err
+			}
+			// A reference of a few bytes can stand for megabytes, and can be repeated.
+			loaded += len(item)
+			if loaded > maxLoadedBytes {
+				return nil, errLargeItems
+			}
+		}
+		if 0 < seq && seq <= s.seq {
+			break
+		}
+		// The model can do without reasoning that is missing, but not without other items.
+		if item != nil {
+			resolved = append(resolved, item)
+		} else if !strings.HasPrefix(jsonscan.ParseFields(input[i]).Text("id"), "rs_") {
+			return nil, unknownReference(input[i])
+		}
+	}
+	slices.Reverse(resolved)
+	return resolved, nil
+}

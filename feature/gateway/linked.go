@@ -1,0 +1,182 @@
+package gateway
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"net/http"
+
+	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/feature/gateway/turns"
+	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/internal/message"
+)
+
+// In the mode Record, a request that does not continue the thread of its context goes to a linked
+// context: a title, a sub-agent, a compaction. That is a member of the family, like a fork, and so
+// has its owner and TTL, and is deleted and purged with it. The suffix of its id is a hash of the
+// messages that open the side thread, so the next request of a sub-agent finds it on any node. A
+// thread whose opening has changed, by a compaction or by trimming, is sought among the newest.
+//
+// An edit of an older question goes to a linked context too. It replaces the later messages once
+// the client continues from it, unless a message was purged there. If a title comes before the
+// first turn, the first request with tools takes its place.
+
+// maxSought bounds the linked contexts that one request is compared with.
+const maxSought = 16
+
+// beginLinked begins the turn of a request that parent has found to be a side request.
+func (g *gateway) beginLinked(r *request, parent *turn) (*turn, error) {
+	ctx := r.Context()
+	if !parent.canHaveForks() { // the request is relayed, and not stored
+		parent.want.Linked, parent.want.ReadOnly, parent.want.MustExist = true, true, false
+		return parent, parent.start(ctx)
+	}
+	if parent.Incarnation == "" { // its first turn is still in flight
+		if err := parent.create(ctx); err != nil {
+			return nil, err
+		}
+	}
+	t, err := g.newLinkedTurn(ctx, parent)
+	if err != nil {
+		return nil, err
+	}
+	opened, thread := t.id, t.want.Input[t.want.From:]
+	if parent.First == 0 && len(thread) > 1 {
+		found, err := t.seekThread(ctx, opened)
+		if found || err != nil {
+			return t, err
+		}
+	}
+	t.id, t.want.Seeks = opened, false
+	return t, t.start(ctx)
+}
+
+// followPurges returns the turn for a request that has a reply which its context lacks. That may
+// come from a linked context, as after an edit. If a message of the request was purged there, the
+// thread stays there, since parent would send and store that message again.
+func (g *gateway) followPurges(r *request, parent *turn) (*turn, error) {
+	found := false
+	t, err := g.newLinkedTurn(r.Context(), parent)
+	if err == nil {
+		t.want.SeeksPurges = true
+		found, err = t.seekThread(r.Context(), t.id)
+	}
+	if !found && err == nil {
+		return parent, nil
+	}
+	parent.end()
+	return t, err
+}
+
+// newLinkedTurn returns the turn of parent's request in the context that its opening names.
+func (g *gateway) newLinkedTurn(ctx context.Context, parent *turn) (*turn, error) {
+	info, err := parent.store.Conversation(parent.id).Info(ctx)
+	if err != nil {
+		return nil, err
+	}
+	want := parent.want
+	want.Linked, want.MustExist, want.Aside, want.Overlapped = true, true, false, false
+	want.Shortened, want.Forgotten = parent.HasPurged(), parent.Forgotten
+	thread := parent.Unpurged(want.Input, parent.First)
+	want.Input = parent.Unpurged(want.Input, 0)
+	want.From = len(want.Input) - len(thread)
+	t := &turn{store: parent.store, key: parent.key, forks: g.Forks, want: want, settings: inherited(info), parent: info}
+	t.keepsInstructions = parent.keepsInstructions
+	t.id = linkedID(info, thread)
+	return t, nil
+}
+
+// seekThread starts the turn in the linked context that has a part of its thread, if there is one.
+// Only that context knows which messages of the thread were purged. opened is the most likely one.
+func (t *turn) seekThread(ctx context.Context, opened string) (found bool, err error) {
+	t.id, t.want.Seeks = opened, true
+	if err = t.start(ctx); err != nil || !t.Side {
+		return err == nil, err
+	}
+	prefix := familyOf(t.parent.ID, t.parent.CreatedAt.UnixMilli()).prefix()
+	filter := &client.ListOptions{Prefix: prefix, Status: "active", Order: "-updated_at", PageSize: maxSought}
+	newest, err := t.forks.store.ConversationsPage(ctx, filter)
+	if err != nil {
+		return false, err
+	}
+	for _, info := range newest.Conversations {
+		if info.ID == opened || info.ID == t.parent.ID {
+			continue
+		}
+		t.id = info.ID
+		if err = t.start(ctx); err != nil || !t.Side {
+			return err == nil, err
+		}
+	}
+	return false, nil
+}
+
+func isLinked(member client.Info) bool { return metadataOf(member)[linkedMark] != nil }
+
+// canHaveForks reports whether the id of the turn's context leaves room for a suffix.
+func (t *turn) canHaveForks() bool {
+	own, _ := familyOfFork(t.id)
+	return len(own.root) <= maxRootID
+}
+
+// linkedID returns the id of the context for a side thread that has these messages.
+func linkedID(parent *client.Info, thread [][]byte) string {
+	prefix := familyOf(parent.ID, parent.CreatedAt.UnixMilli()).prefix()
+	hash := sha256.New()
+	hash.Write([]byte(prefix))
+	var m message.Message
+	for i, text := range thread {
+		if m.Read(text) != nil {
+			continue
+		}
+		if i > 0 && !m.Begins && m.Role != message.RoleSystem {
+			break
+		}
+		// Only the text counts, since clients move their cache breakpoints.
+		for _, part := range m.Parts {
+			if part.Kind == message.KindText && !part.Text.None() {
+				hash.Write(jsonscan.Unescape(nil, part.Text.Of(text)))
+			}
+		}
+	}
+	return prefix + hex.EncodeToString(hash.Sum(nil)[:6])
+}
+
+// inherited returns the settings of a new linked context. It has the policy "budget", because no
+// model would read its summaries.
+func inherited(parent *client.Info) jsonscan.Fields {
+	metadata := jsonscan.ParseFields(parent.Metadata).Without(ownFields...).With(forkMark, []byte("true")).With(linkedMark, []byte("true"))
+	settings := encodeDefaults(turns.Defaults{TokenBudget: uint64(parent.TokenBudget), BudgetPolicy: true, Estimator: parent.TokenEstimator})
+	return settings.With("metadata", metadata.Encode()).With("ttl_seconds", encodeNumber(uint64(parent.TTLSeconds)))
+}
+
+// checkParent removes a new linked context again if its parent was deleted or purged before it
+// existed, and otherwise gives it the settings that the parent has got since.
+func (t *turn) checkParent(ctx context.Context) error {
+	parent, err := describe(ctx, t.store, t.parent.ID)
+	if err != nil {
+		return err
+	}
+	if parent == nil || !parent.CreatedAt.Equal(t.parent.CreatedAt) || parent.Status == statusDeleted {
+		t.forks.discard(t.id, "")
+		return errPurged
+	}
+	own, err := describe(ctx, t.store, t.id)
+	if own == nil {
+		return err
+	}
+	return t.forks.copySettings(ctx, *own, *parent)
+}
+
+// keepDisplaced copies the side request that a turn displaces to a linked context.
+func (t *turn) keepDisplaced(ctx context.Context) error {
+	id, err := t.newForkID(ctx)
+	if err != nil {
+		return err
+	}
+	want := jsonscan.Fields{{"id", quote(id)}, {"merge_metadata", []byte(`{"` + forkMark + `":true,"` + linkedMark + `":true}`)}}
+	_, err = feature.Call(ctx, t.store, http.MethodPost, feature.ContextPath(t.id, "/fork"), want.Encode())
+	return err
+}

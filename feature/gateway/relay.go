@@ -1,0 +1,264 @@
+package gateway
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/feature/gateway/record"
+	"github.com/fastpaca/context-store/feature/gateway/turns"
+	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/internal/sse"
+	"github.com/fastpaca/context-store/internal/upstream"
+)
+
+const (
+	// drainWait is how long a complete stream may take to end, so that its connection is reused.
+	drainWait = 100 * time.Millisecond
+	// openingWait is how long opening events are held back while further ones arrive.
+	openingWait = 5 * time.Second
+)
+
+// protocol reads the reply to one request.
+type protocol interface {
+	// read reads a reply that is not streamed, and returns the body for the client. The error is
+	// errReported if the body is an error of the provider.
+	read(body []byte) ([]byte, error)
+	// add reads the next event of a stream. data is nil unless the event holds a JSON object.
+	add(e sse.Event, data jsonscan.Fields) (step, error)
+	// stop makes text the whole reply, and returns the events that end its stream.
+	stop(text string) []byte
+	// reply returns the messages to store, and the provider's count of the request or 0.
+	reply() (messages [][]byte, inputTokens uint64)
+	// failure returns an event that makes the SDKs raise an error.
+	failure(e *client.Error) []byte
+}
+
+// phase says how far a stream is after an event.
+type phase int8
+
+const (
+	// opening events come before any part of the reply. They wait, since the provider may still
+	// report that the request is too long, and the call is then repeated.
+	opening phase = iota - 1
+	running
+	// closing events tell the client that the reply is complete, so they wait for the commit.
+	closing
+	// complete is closing where the stream may also end without a last event.
+	complete
+	ended
+	// failed is an error event of the upstream, which the client gets unchanged.
+	failed
+)
+
+// step is the result of one event.
+type step struct {
+	out   []byte // for the client; valid until the next event
+	text  string // for the draft
+	phase phase
+}
+
+// exchange is one call to the upstream.
+type exchange struct {
+	*gateway
+	w       http.ResponseWriter
+	request *request
+	ctx     context.Context
+	abort   context.CancelCauseFunc
+	proto   protocol
+	turn    *turn // nil for a call without memory
+
+	status int // of the upstream's response
+	header http.Header
+	report report
+
+	text      []byte // of the reply so far
+	held      []byte // what the client has not got yet: opening or closing events, or an error
+	failure   []byte // the data of the provider's error event
+	flushed   bool   // the response has begun
+	delivered bool   // the client has got a part of it
+}
+
+// finish commits a complete reply.
+func (x *exchange) finish() error {
+	x.countReply()
+	t := x.turn
+	if t == nil {
+		return nil
+	}
+	t.reported = x.report.Reply
+	reply, inputTokens := x.proto.reply()
+	x.models.update(x.request.model, func(c *capacity) { c.succeeded(t.Estimate, inputTokens) })
+	err := t.commit(reply, inputTokens)
+	if err == nil && t.thread != nil {
+		x.rememberThread(t, reply)
+	}
+	// A recorded client has its own history, and its next request brings this turn again.
+	if err == errPartlyStored || err != nil && t.want.Mode == turns.Record {
+		x.Warn("a reply was delivered, but not all of its turn was stored", err)
+		return nil
+	}
+	return err
+}
+
+// passThrough makes a response of the upstream that of the gateway.
+func (g *gateway) passThrough(ctx context.Context, w http.ResponseWriter, response *http.Response) error {
+	body, err := upstream.ReadBody(response)
+	if err != nil {
+		return g.upstreamFailed(ctx, err)
+	}
+	upstream.CopyHeader(w.Header(), response.Header)
+	w.WriteHeader(response.StatusCode)
+	_, err = w.Write(body)
+	return err
+}
+
+// beginResponse sets the headers of a reply. There is no further call after it.
+func (x *exchange) beginResponse() {
+	t, h := x.turn, x.w.Header()
+	upstream.CopyHeader(h, x.header)
+	x.request.forget() // a stream must not hold the request for minutes
+	if t == nil {
+		return
+	}
+	t.forgetRequest()
+	id, _ := t.target()
+	h.Set(headerContext, id)
+	if t.Truncated > 0 {
+		h.Set(headerTruncated, strconv.Itoa(t.Truncated))
+	}
+	if !t.want.ReadOnly && t.fork == "" && !t.anonymous {
+		h.Set(headerDraft, t.key)
+	}
+}
+
+// stream relays a stream, and ends it in one of three ways: complete, stopped or with an error.
+func (x *exchange) stream(body io.Reader) (*rejection, error) {
+	last, err := x.copyEvents(sse.NewReader(body, upstream.ReplyMax))
+	cause := context.Cause(x.ctx)
+	switch {
+	case err == nil && last == failed && !x.flushed:
+		return &rejection{x.status, x.failure}, nil
+	case err == nil && last == failed:
+	case err == nil:
+		if err = x.finish(); err == nil {
+			x.send(x.held, true)
+			defer time.AfterFunc(drainWait, func() { x.abort(nil) }).Stop()
+			_, _ = io.Copy(io.Discard, body)
+			return nil, nil
+		}
+	case x.turn != nil && (cause == errStopped || cause == context.Canceled && x.delivered && len(x.text) > 0):
+		// An SDK stops a reply by closing its connection.
+		x.held = x.proto.stop(string(x.text))
+		x.report.Finish = record.Stopped
+		err = x.finish()
+	}
+	x.turn.end()
+	switch {
+	case err != nil && !x.flushed:
+		return nil, err // a status lets the SDK retry
+	case err != nil:
+		x.held = x.proto.failure(asClientError(err))
+	}
+	x.send(x.held, true)
+	return nil, nil
+}
+
+// copyEvents relays events until the reply is complete or has failed. The last ones stay in x.held.
+func (x *exchange) copyEvents(events *sse.Reader) (phase, error) {
+	at, size, began := opening, 0, time.Now()
+	for at < ended {
+		e, err := nextEvent(events)
+		switch {
+		case x.ctx.Err() != nil:
+			return at, context.Cause(x.ctx)
+		case err == io.EOF && (at == complete || x.turn == nil):
+			return at, nil
+		case err == io.EOF:
+			return at, errBrokenStream
+		case err != nil:
+			return at, x.upstreamFailed(x.ctx, err)
+		}
+		size += len(e.Raw)
+		if size > maxStreamBytes || len(x.held) > upstream.ReplyMax {
+			return at, errLargeReply
+		}
+		if x.turn == nil {
+			x.observe(e.Data)
+			x.send(e.Raw, !events.Waiting())
+			continue
+		}
+		data := jsonscan.ParseFields(e.Data)
+		x.report.Read(data)
+		s, err := x.proto.add(e, data)
+		if err != nil {
+			return at, err
+		}
+		// A comment is no part of the reply. But a proxy needs a sign of life in time.
+		if len(e.Data) == 0 {
+			s.phase = opening
+		}
+		if s.phase == opening && time.Since(began) > openingWait {
+			s.phase = running
+		}
+		if s.phase == failed && at > running {
+			x.held = nil
+		}
+		if s.phase == failed {
+			x.failure = slices.Clone(e.Data)
+		} else if at == opening && s.phase > opening {
+			x.send(x.held, false)
+			x.held = nil
+		}
+		at = max(at, s.phase)
+		if at != running {
+			x.held, s.out = append(x.held, s.out...), nil
+		}
+		x.send(s.out, !events.Waiting())
+		if at != opening && at != failed {
+			x.show(s.text)
+		}
+	}
+	return at, nil
+}
+
+// maxStreamBytes bounds the events of one reply. Each token takes some hundred bytes.
+const maxStreamBytes = 256 << 20
+
+// show adds text to the reply so far, and to the draft.
+func (x *exchange) show(text string) {
+	x.text = append(x.text, text...)
+	if x.turn.keeper != nil {
+		x.turn.keeper.show(x.text)
+	}
+}
+
+// send writes events to the client. The first ones begin the response at once. If the client has
+// left, send ends the call.
+func (x *exchange) send(events []byte, flush bool) {
+	if len(events) == 0 && !x.flushed {
+		return
+	}
+	if !x.flushed {
+		x.beginResponse()
+		x.w.Header().Set("X-Accel-Buffering", "no") // nginx would hold events back
+	}
+	_, err := x.w.Write(events)
+	if flush || !x.flushed {
+		x.flushed = true
+		x.w.(http.Flusher).Flush()
+	}
+	if err != nil {
+		x.abort(nil)
+	}
+	x.delivered = x.delivered || x.ctx.Err() == nil
+}
+
+// unread is the protocol of a call without memory. It only formats the gateway's own errors.
+type unread struct{ protocol }
+
+func (unread) read(body []byte) ([]byte, error) { return body, nil }

@@ -1,0 +1,199 @@
+package gateway
+
+import (
+	"cmp"
+	"crypto/rand"
+	"hash/crc32"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/feature/gateway/turns"
+	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/internal/upstream"
+)
+
+// The headers of requests and responses.
+const (
+	headerContext   = "X-Fastpaca-Context"
+	headerHistory   = "X-Fastpaca-History"
+	headerSettings  = "X-Fastpaca-Settings"
+	headerWindow    = "X-Fastpaca-Window"
+	headerDraft     = "X-Fastpaca-Draft"
+	headerTruncated = "X-Fastpaca-Truncated"
+	// headerRetries counts the earlier attempts of the official SDKs, which send no
+	// Idempotency-Key.
+	headerRetries = "X-Stainless-Retry-Count"
+)
+
+// request is a request for a model.
+type request struct {
+	*http.Request
+	to       *upstream.Client
+	body     []byte
+	fields   jsonscan.Fields
+	messages [][]byte // the elements of the field with the conversation
+
+	caller   *client.Client
+	context  string // the id that the request names, apart from the fields of Responses
+	inferred bool   // context comes from Settings.ContextFrom
+	mode     turns.Mode
+	settings jsonscan.Fields // of a new context
+	recall   string          // the parameters of recall, as a query
+	model    modelKey
+	maxReply uint64 // 0 if the request sets no limit
+}
+
+// readRequest parses a request in one pass. list is the name of the field with the conversation.
+func (g *gateway) readRequest(r *http.Request, caller *client.Client, list string) (req *request, err error) {
+	req = &request{Request: r, caller: caller}
+	if req.to, err = g.upstreamFor(r); err != nil {
+		return nil, err
+	}
+	if req.body, err = feature.ReadBody(r.Body); err != nil {
+		return nil, err
+	}
+	r.Body = http.NoBody // see forget
+	start := jsonscan.SkipSpace(req.body, 0)
+	if start == len(req.body) || req.body[start] != '{' {
+		return nil, feature.Reject(http.StatusBadRequest, "invalid_json", "the body must be a JSON object")
+	}
+	m := jsonscan.Object(req.body, start)
+	for m.Next() {
+		name := string(jsonscan.Text(nil, m.Key()))
+		if name == list {
+			req.messages = nil
+		}
+		if name == list && m.Kind() == '[' {
+			all := m.Array()
+			for all.Next() {
+				req.messages = append(req.messages, all.Value())
+			}
+			m.LeaveArray(&all)
+		}
+		req.fields = append(req.fields, jsonscan.Field{name, m.Value()})
+	}
+	if end, err := m.End(); err != nil || jsonscan.SkipSpace(req.body, end) < len(req.body) {
+		_, _, err = jsonscan.Document(req.body)
+		return nil, feature.Reject(http.StatusBadRequest, "invalid_json", "the body is not valid JSON: "+err.Error())
+	}
+	req.model = modelKey{to: req.to, name: req.fields.Text("model"), betas: r.Header.Get("Anthropic-Beta")}
+	req.maxReply = cmp.Or(req.fields.Number("max_completion_tokens"), req.fields.Number("max_tokens"), req.fields.Number("max_output_tokens"))
+	if req.mode, err = turns.ParseMode(cmp.Or(r.Header.Get(headerHistory), string(g.History), string(turns.Auto))); err != nil {
+		return nil, badRequest("the header " + headerHistory + " " + err.Error())
+	}
+	if req.settings, err = req.readSettings(); err != nil {
+		return nil, err
+	}
+	return req, req.findContext(g.ContextFrom)
+}
+
+// findContext sets r.context from the header, the URL or the first of the sources that has an id.
+func (r *request) findContext(sources []Source) error {
+	values, inURL := r.Header[headerContext], r.PathValue("context")
+	// Chat UIs fill the header from a template, which is empty outside a chat. They need no memory.
+	if r.mode == turns.Record && len(values) == 1 && values[0] == "" {
+		values = nil
+	}
+	switch {
+	case len(values) > 1 || len(values) == 1 && values[0] == "":
+		return badRequest("the header " + headerContext + " must name one context; leave it out for a call without memory")
+	case len(values) == 1 && inURL != "" && values[0] != inURL:
+		return badRequest("the URL and the header " + headerContext + " name different contexts; use one of them")
+	case inURL == "" && strings.HasPrefix(r.URL.Path, contextPrefix):
+		return badRequest("the URL must name a context after " + contextPrefix)
+	}
+	r.context = cmp.Or(r.Header.Get(headerContext), inURL)
+	for _, source := range sources {
+		if id := source.read(r); r.context == "" && id != "" {
+			// The client knows nothing of the store's rules for ids, or of the prefix of its key.
+			prefix := feature.Prefix(r.Context())
+			r.context = prefix + strings.TrimPrefix(strings.ReplaceAll(id, "/", "%2F"), prefix)
+			r.inferred = true
+		}
+	}
+	return nil
+}
+
+// forget drops the references to the body.
+func (r *request) forget() { r.body, r.fields, r.messages = nil, nil, nil }
+
+// checkMessages returns an error unless the conversation is an array of objects.
+func (r *request) checkMessages(list string) error {
+	for i, m := range r.messages {
+		if m[0] != '{' {
+			return badRequest(`field "` + list + `[` + strconv.Itoa(i) + `]" must be an object`)
+		}
+	}
+	if value := r.fields.Get(list); value == nil || value[0] != '[' {
+		return badRequest(`field "` + list + `" must be an array`)
+	}
+	return nil
+}
+
+// countInstructions returns the number of system messages that begin a list.
+func countInstructions(messages [][]byte) (n int) {
+	for ; n < len(messages); n++ {
+		m := jsonscan.ParseFields(messages[n])
+		// The item "additional_tools" has such a role too.
+		if role := m.Text("role"); role != "system" && role != "developer" || m.Get("content") == nil {
+			break
+		}
+	}
+	return n
+}
+
+// key returns the key of the turn's lock, draft and write.
+func (r *request) key() (string, error) {
+	key := r.Header.Get("Idempotency-Key")
+	for _, c := range []byte(key) {
+		if c < ' ' || c > '~' || len(key) > 255 {
+			return "", badRequest("the header Idempotency-Key must be 1 to 255 characters of ASCII")
+		}
+	}
+	if key == "" {
+		key = "turn-" + rand.Text()
+	}
+	return key, nil
+}
+
+// window returns the request for the leader, without its messages. format is the protocol's, and
+// overhead names the fields that the model reads beside the messages.
+func (r *request) window(format string, overhead ...string) (w turns.Request, err error) {
+	attempts, _ := strconv.Atoi(r.Header.Get(headerRetries))
+	w = turns.Request{
+		Format: format, Cache: true, Retry: attempts > 0, Mode: r.mode, Tools: len(r.fields.Get("tools")) > len("[ ]"),
+		Repairs: true, Digest: uint64(len(r.body))<<32 | uint64(crc32.ChecksumIEEE(r.body)),
+	}
+	for _, name := range overhead {
+		w.Overhead = append(w.Overhead, r.fields.Get(name)...)
+	}
+	options, err := url.ParseQuery(r.Header.Get(headerWindow))
+	valid, recall := err == nil, url.Values{}
+	for name, values := range options {
+		switch value := values[0]; {
+		case name == "budget_tokens":
+			w.Budget, err = strconv.ParseUint(value, 10, 53)
+			valid = valid && err == nil && w.Budget > 0
+		case name == "format" && (value == format || value == strictChat && format == "openai"):
+			w.Format = value
+		case name == "cache" && (value == "true" || value == "false"):
+			w.Cache = value == "true"
+		case name == "thinking" && value == "keep":
+			w.KeepThinking = true
+		case name == "recall_tokens" || name == "recall_query" || name == "recall_scope":
+			recall[name] = values // the leader checks them
+		default:
+			valid = false
+		}
+	}
+	r.recall = recall.Encode()
+	if !valid {
+		return w, badRequest("the header " + headerWindow + " accepts budget_tokens=N, cache=false, thinking=keep, " +
+			"recall_tokens=N, recall_query, recall_scope and, for Chat Completions, format=openai-strict; join them with &")
+	}
+	return w, nil
+}

@@ -1,0 +1,271 @@
+package gateway
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/rand"
+	"encoding/hex"
+	"net/http"
+	"slices"
+	"strconv"
+
+	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/feature/gateway/turns"
+	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/internal/message"
+	"github.com/fastpaca/context-store/internal/sse"
+)
+
+const encryptedReasoning = `"reasoning.encrypted_content"`
+
+// responses serves POST /v1/responses.
+func (g *gateway) responses(w http.ResponseWriter, httpRequest *http.Request, caller *client.Client) error {
+	r, err := g.readRequest(httpRequest, caller, "input")
+	if err != nil {
+		return err
+	}
+	if r.fields.IsTrue("background") {
+		return unsupported(`field "background" is not supported; leave it out, and use "stream":true for long replies`)
+	}
+	asked := responsesReply{store: string(r.fields.Get("store")) != "false"}
+	if asked.conversation, asked.previous, err = r.continues(); err != nil {
+		return err
+	}
+	anonymous := asked.conversation == "" && asked.previous == ""
+	if anonymous && !asked.store {
+		return g.relayAsSent(w, r, unread{&asked})
+	}
+	want, err := r.window("responses", "instructions", "tools", "text")
+	if err == nil {
+		want.Input, err = r.inputItems()
+	}
+	if err != nil {
+		return err
+	}
+	want.Whole = r.fields.Text("truncation") == "disabled"
+	// Record is an explicit choice, and agents always send store:false.
+	want.ReadOnly = !asked.store && want.Mode != turns.Record
+	// With these fields, or with references, the request relies on the stored history.
+	stateful := asked.previous != "" || r.fields.Get("conversation") != nil
+	relies := stateful || slices.ContainsFunc(want.Input, isReference)
+	if anonymous || relies && want.Mode == turns.Record {
+		want.Mode = turns.Auto
+	}
+	if !anonymous && !stateful {
+		// A client that takes the API for stateless begins every request with its system
+		// prompt.
+		lead := countInstructions(r.messages)
+		want.Instructions, want.Input = r.messages[:lead], want.Input[lead:]
+	}
+	t, err := g.beginResponse(r, &asked, want)
+	if err != nil {
+		return err
+	}
+	return g.relay(w, r, t, func() (protocol, [][]byte) {
+		p := asked
+		id, last := t.target()
+		p.id, p.inputs = newResponseID(id, last+uint64(len(t.input))).String(), len(t.input)
+		return &p, r.responsesBody(t)
+	})
+}
+
+// responsesBody returns the body for the upstream.
+func (r *request) responsesBody(t *turn) [][]byte {
+	recorded := t.want.Mode == turns.Record
+	if recorded && t.AsSent {
+		return [][]byte{r.body}
+	}
+	fields := r.fields.Without("conversation", "previous_response_id")
+	if !recorded {
+		// The provider keeps no copy, which a purge would not reach.
+		fields = fields.With("store", []byte("false"))
+		// Then reasoning can be sent back only in encrypted form. Older servers need to be asked
+		// for that, and reject the question for a model that does not reason.
+		if include := fields.Get("include"); fields.Get("reasoning") != nil && !bytes.Contains(include, []byte(encryptedReasoning)) {
+			fields = fields.With("include", jsonscan.AppendList(nil, append(jsonscan.List(include), []byte(encryptedReasoning))))
+		}
+	}
+	if t.AsSent {
+		return [][]byte{fields.Encode()}
+	}
+	return fields.Without("input").Around([]byte(`"input":`), bytes.TrimPrefix(t.Fields, []byte(`"messages":`)))
+}
+
+// continues returns the conversation or the response that a request continues, if any.
+func (r *request) continues() (conversation, previous string, err error) {
+	conversation = cmp.Or(r.fields.Text("conversation"), r.fields.Object("conversation").Text("id"))
+	previous = r.fields.Text("previous_response_id")
+	switch {
+	case conversation == "" && r.fields.Get("conversation") != nil:
+		err = badRequest(`field "conversation" must be the id of a context, or an object with that "id"`)
+	case previous == "" && r.fields.Get("previous_response_id") != nil:
+		err = badRequest(`field "previous_response_id" must be the id of a response`)
+	case conversation != "" && previous != "":
+		err = badRequest(`fields "conversation" and "previous_response_id" exclude each other; send one of them`)
+	case conversation != "" && r.context != "" && conversation != r.context && !r.inferred:
+		err = badRequest(`field "conversation" and the header ` + headerContext + " name different contexts; send one of them")
+	case previous == "": // a client's default header must not get in the way of a response id
+		conversation = cmp.Or(conversation, r.context)
+	}
+	return conversation, previous, err
+}
+
+func randomHex(bytes int) string {
+	random := make([]byte, bytes)
+	rand.Read(random)
+	return hex.EncodeToString(random)
+}
+
+// beginResponse begins a turn in a conversation, after a response, or in a new context.
+func (g *gateway) beginResponse(r *request, p *responsesReply, want turns.Request) (*turn, error) {
+	if p.previous == "" && p.conversation == "" {
+		return g.beginStateless(r, want)
+	}
+	if p.previous == "" {
+		store, err := g.storeFor(r, p.conversation, !want.ReadOnly)
+		if err != nil {
+			return nil, err
+		}
+		return g.beginResolved(r, store, p.conversation, want)
+	}
+	previous, err := findResponse(r.Context(), p.previous)
+	var t *turn
+	if err == nil {
+		want.Input, err = previous.resolveAfter(r.Context(), want.Input)
+	}
+	if err == nil {
+		want.After = previous.seq
+		t, err = g.begin(r, previous.store, previous.context, want)
+	}
+	if isMissing(err) {
+		err = feature.Reject(http.StatusBadRequest, codeNoPrevious, `no response has the id in "previous_response_id", or it was deleted`)
+	}
+	return t, err
+}
+
+// responsesReply is the protocol of Responses.
+type responsesReply struct {
+	id                     string
+	conversation, previous string
+	store                  bool
+	inputs                 int // items that the turn stores before the reply
+
+	response []byte   // the newest state of the response object
+	output   [][]byte // the items that the stream has completed
+	sequence uint64   // of the next event
+}
+
+// adopt makes a response of the upstream the newest state, with the gateway's id.
+func (p *responsesReply) adopt(response jsonscan.Fields) []byte {
+	response = response.With("id", quote(p.id)).With("store", strconv.AppendBool(nil, p.store))
+	if p.previous != "" {
+		response = response.With("previous_response_id", quote(p.previous))
+	}
+	if p.conversation != "" {
+		response = response.With("conversation", jsonscan.Fields{{"id", quote(p.conversation)}}.Encode())
+	}
+	p.response = response.Encode()
+	return p.response
+}
+
+func (p *responsesReply) read(body []byte) ([]byte, error) {
+	response := jsonscan.ParseFields(body)
+	if status := response.Text("status"); response.Get("output") == nil || status != "" && status != "completed" && status != "incomplete" {
+		return nil, notAReply(response)
+	}
+	return p.adopt(response), nil
+}
+
+func (p *responsesReply) add(e sse.Event, data jsonscan.Fields) (s step, err error) {
+	if s.out = e.Raw; data == nil && len(e.Data) > 0 {
+		return s, errBrokenStream // such as [DONE] before the last event
+	}
+	p.sequence = max(p.sequence, data.Number("sequence_number")+1)
+	response := data.Object("response")
+	switch data.Text("type") {
+	case "response.created", "response.queued", "response.in_progress":
+		s.phase = opening
+	case "response.output_text.delta":
+		s.text = data.Text("delta")
+	case "response.output_item.done":
+		if data.Get("item") != nil {
+			p.output = append(p.output, bytes.Clone(data.Get("item")))
+		}
+	case "response.completed", "response.incomplete":
+		if s.phase = ended; response == nil {
+			return s, errBadReply
+		}
+	case "response.failed", "error":
+		s.phase = failed
+	}
+	if data.Get("error") != nil {
+		s.phase = failed
+	}
+	switch {
+	case response != nil:
+		s.out = appendEvent(nil, e.Name, data.With("response", p.adopt(response)).Encode())
+	case data.Get("response_id") != nil:
+		s.out = appendEvent(nil, e.Name, data.With("response_id", quote(p.id)).Encode())
+	}
+	return s, nil
+}
+
+// textItem returns a message of the model.
+func textItem(id, text, status string) []byte {
+	part := jsonscan.Fields{{"type", quote("output_text")}, {"text", quote(text)}, {"annotations", []byte("[]")}}
+	return jsonscan.Fields{
+		{"id", quote(id)}, {"type", quote("message")}, {"status", quote(status)},
+		{"role", quote("assistant")}, {"content", jsonscan.AppendList(nil, [][]byte{part.Encode()})},
+	}.Encode()
+}
+
+// stop gives the text an item of its own, because OpenAI rejects its items without the reasoning
+// that came before them.
+func (p *responsesReply) stop(text string) []byte {
+	if p.output = nil; text != "" {
+		p.output = [][]byte{textItem("msg_"+randomHex(24), text, "incomplete")}
+	}
+	response := jsonscan.ParseFields(p.response).With("status", quote("incomplete")).With("output", jsonscan.AppendList(nil, p.output))
+	last := jsonscan.Fields{{"type", quote("response.incomplete")}, {"sequence_number", encodeNumber(p.sequence)}, {"response", p.adopt(response)}}
+	return appendEvent(nil, "response.incomplete", last.Encode())
+}
+
+func (p *responsesReply) reply() (stored [][]byte, inputTokens uint64) {
+	response := jsonscan.ParseFields(p.response)
+	output := jsonscan.List(response.Get("output"))
+	if len(output) == 0 { // some servers do not repeat the items in the last event
+		output = p.output
+	}
+	inputTokens = response.Object("usage").Number("input_tokens")
+	var read message.Message
+	for _, item := range output {
+		if item[0] != '{' {
+			continue
+		}
+		if read.Read(item) == nil && read.Has(message.KindCallResult) {
+			inputTokens = 0 // it includes the results of a hosted tool
+		}
+		if call := jsonscan.ParseFields(item); call.Text("type") == "function_call" && hasBrokenArguments(call) {
+			item = call.With("arguments", quote("{}")).Encode()
+		}
+		if item, err := storeItem(item, randomHex(24)); err == nil {
+			stored = append(stored, item)
+		}
+	}
+	if len(stored) == 0 { // the window leaves out an empty text unless its id is OpenAI's
+		stored = [][]byte{textItem("item_"+randomHex(24), "", "completed")}
+	}
+	// The last item carries the rest of the response, without the prompt and other large fields.
+	record := responseRecord(p.inputs, len(stored), response.Without("output", "output_text", "instructions", "prompt", "tools", "text"))
+	last := jsonscan.ParseFields(stored[len(stored)-1]).With("metadata", record).Encode()
+	return append(slices.Clip(stored[:len(stored)-1]), last), inputTokens
+}
+
+// failure has the fields of OpenAI's error event, and "error", which the SDKs look for.
+func (p *responsesReply) failure(e *client.Error) []byte {
+	return appendEvent(nil, "error", jsonscan.Fields{
+		{"type", quote("error")}, {"sequence_number", encodeNumber(p.sequence)}, {"code", quote(string(e.Code))},
+		{"message", quote(e.Message)}, {"param", []byte("null")}, {"error", openAIError(e)},
+	}.Encode())
+}

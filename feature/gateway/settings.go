@@ -1,0 +1,186 @@
+package gateway
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"regexp"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/feature/gateway/turns"
+	"github.com/fastpaca/context-store/internal/jsonscan"
+)
+
+// defaultBudget is the token_budget of the contexts that the gateway creates. It bounds the cost of
+// a turn; the limit of the model is another matter.
+const defaultBudget = 100_000
+
+// maxEstimator is the most bytes that the store accepts in a token_estimator.
+const maxEstimator = 64
+
+var claudeName = regexp.MustCompile(`^[a-z0-9._-]+`)
+
+// Settings are the operator's choices.
+type Settings struct {
+	// History is the mode of a request that names none.
+	History turns.Mode
+	// ContextFrom lists where a request may have the id of its context, beside the gateway's own
+	// header and URL.
+	ContextFrom []Source
+	// HasBudget, HasPolicy and HasEstimator say that the operator has chosen that default for new
+	// contexts. Otherwise the gateway chooses.
+	HasBudget, HasPolicy, HasEstimator bool
+}
+
+// Source is a header, or a field of the body, in which a client sends its own id of a conversation.
+type Source struct {
+	header string
+	path   []string
+}
+
+// ParseSources reads a list such as "header:session-id,body:metadata.session_id".
+func ParseSources(text string) (sources []Source, err error) {
+	for item := range strings.FieldsFuncSeq(text, func(c rune) bool { return c == ',' || c == ' ' }) {
+		kind, name, _ := strings.Cut(item, ":")
+		switch {
+		case kind == "header" && name != "":
+			sources = append(sources, Source{header: name})
+		case kind == "body" && name != "":
+			sources = append(sources, Source{path: strings.Split(name, ".")})
+		default:
+			return nil, fmt.Errorf("%q is neither header:NAME nor body:FIELD", item)
+		}
+	}
+	return sources, nil
+}
+
+// read returns the id in a request, or "".
+func (s Source) read(r *request) string {
+	if s.header != "" {
+		return r.Header.Get(s.header)
+	}
+	fields := r.fields
+	for _, name := range s.path[:len(s.path)-1] {
+		fields = fields.Object(name)
+	}
+	return fields.Text(s.path[len(s.path)-1])
+}
+
+// defaultsFor returns the settings of a context that a request creates.
+func (g *gateway) defaultsFor(r *request) (d turns.Defaults) {
+	d.BudgetPolicy = !g.HasPolicy
+	if !g.HasBudget {
+		d.TokenBudget = defaultBudget
+	}
+	if !g.HasEstimator {
+		d.Estimator = estimatorFor(r.model.name)
+	}
+	return d
+}
+
+// estimatorFor returns the token_estimator for the name of a model, or "" for the server's. Usage
+// reports correct any of them, but only from the second turn on.
+func estimatorFor(model string) string {
+	model = strings.ToLower(model)
+	if at := strings.Index(model, "claude"); at >= 0 {
+		// The version follows, perhaps before a long suffix of a cloud.
+		name := "anthropic:" + claudeName.FindString(model[at:])
+		return name[:min(len(name), maxEstimator)]
+	}
+	for _, family := range [...]struct{ word, estimator string }{
+		{"gemini", "gemini"}, {"gemma", "gemini"}, {"stral", "mistral"}, {"xtral", "mistral"}, {"gpt-", "openai"}, {"llama", "llama"},
+	} {
+		if strings.Contains(model, family.word) {
+			return family.estimator
+		}
+	}
+	return ""
+}
+
+// encodeDefaults returns the fields of a PUT.
+func encodeDefaults(d turns.Defaults) (settings jsonscan.Fields) {
+	if d.TokenBudget > 0 {
+		settings = settings.With("token_budget", encodeNumber(d.TokenBudget))
+	}
+	if d.BudgetPolicy {
+		settings = settings.With("policy", []byte(`{"strategy":"budget"}`))
+	}
+	if d.Estimator != "" {
+		settings = settings.With("token_estimator", quote(d.Estimator))
+	}
+	return settings
+}
+
+// readSettings reads the header with the settings of a new context. It returns nil without one.
+func (r *request) readSettings() (jsonscan.Fields, error) {
+	text := decodeHeader(r.Header.Get(headerSettings))
+	if len(text) == 0 {
+		return nil, nil
+	}
+	settings := jsonscan.ParseFields(text)
+	unknown := settings.Without("metadata", "ttl_seconds", "policy", "token_budget", "trigger_ratio", "token_estimator")
+	if settings == nil || len(unknown) > 0 {
+		return nil, badRequest("the header " + headerSettings + " must be a JSON object with any of metadata, ttl_seconds, policy, " +
+			"token_budget, trigger_ratio and token_estimator")
+	}
+	return settings, nil
+}
+
+// decodeHeader returns the value of a header in UTF-8. JavaScript's fetch and Python's http.client
+// send Latin-1, whose accented letters are almost never valid UTF-8.
+func decodeHeader(value string) (text []byte) {
+	if utf8.ValidString(value) {
+		return []byte(value)
+	}
+	for _, b := range []byte(value) {
+		text = utf8.AppendRune(text, rune(b))
+	}
+	return text
+}
+
+// storeFor returns the client for the work on a context. With create, a token for some metadata
+// gets the context if its id is free.
+func (g *gateway) storeFor(r *request, id string, create bool) (*client.Client, error) {
+	delegate := feature.DelegateOf(r.Context())
+	store, err := delegate(id, false)
+	isToken := store != r.caller
+	if isToken && len(r.settings) > 0 {
+		// Metadata decides whose list a context is in, and which other tokens reach it.
+		return nil, feature.Reject(http.StatusForbidden, client.ErrForbidden,
+			"a token cannot choose the settings of a context; leave out the header "+headerSettings)
+	}
+	if !create || !errors.Is(err, client.ErrNotFound) {
+		return store, err
+	}
+	if store, err = delegate(id, true); err != nil {
+		return nil, err
+	}
+	// The precondition keeps the PUT from creating a context that was purged meanwhile.
+	settings := encodeDefaults(g.defaultsFor(r)).With("if_metadata_version", encodeNumber(0))
+	_, err = feature.Call(r.Context(), store, http.MethodPut, feature.ContextPath(id, ""), settings.Encode())
+	// An older leader knows fewer estimators.
+	if errors.Is(err, client.Code("invalid_context_config")) {
+		_, err = feature.Call(r.Context(), store, http.MethodPut, feature.ContextPath(id, ""), settings.Without("token_estimator").Encode())
+	}
+	if errors.Is(err, client.ErrConflict) {
+		err = nil // the application has set it up meanwhile
+	}
+	return store, err
+}
+
+// create creates the turn's context, unless it exists.
+func (t *turn) create(ctx context.Context) error {
+	var body []byte
+	if len(t.settings) > 0 {
+		body = t.settings.Encode()
+	}
+	_, err := feature.Call(ctx, t.store, http.MethodPost, feature.ContextPath(t.id, "/create"), body)
+	if errors.Is(err, client.ErrExists) {
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,205 @@
+package gateway
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/feature/gateway/turns"
+	"github.com/fastpaca/context-store/internal/jsonscan"
+)
+
+// A stateless client of Responses names no context, and resends its history in each request. The
+// replies in that history lead to the context that has them: through the memory of the node, or
+// through the metadata of the context, which has the id of its first reply.
+// So a client that resends replies without their ids gets a new context once on each node, and
+// after a restart.
+
+const (
+	// threadMark is that metadata field.
+	threadMark = "gateway_first_item"
+	// maxThreads bounds the replies that a node remembers.
+	maxThreads = 100_000
+)
+
+// threads maps the hashes of replies to their contexts. The zero value is ready for use by any
+// goroutine.
+type threads struct {
+	prints turns.Prints
+
+	mu         sync.Mutex
+	now, older map[uint64]string // two generations, each with half the limit
+}
+
+func (t *threads) put(key uint64, id string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.now == nil || len(t.now) >= maxThreads/2 {
+		t.now, t.older = map[uint64]string{}, t.now
+	}
+	t.now[key] = id
+}
+
+// find returns the context of the last of these keys that is known, or "".
+func (t *threads) find(keys []uint64) string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, key := range slices.Backward(keys) {
+		if id, ok := t.now[key]; ok {
+			return id
+		}
+		if id, ok := t.older[key]; ok {
+			return id
+		}
+	}
+	return ""
+}
+
+// thread is a history whose keys are being computed.
+type thread struct {
+	// owner separates callers whose histories are equal.
+	owner uint64
+	chain uint64 // the hash of the items so far
+	keys  []uint64
+	// firstItem is the id of the first reply that has one, apart from reasoning.
+	firstItem string
+}
+
+func newThread(r *request) thread {
+	owner := turns.Key([4]string{
+		feature.Prefix(r.Context()), r.Header.Get(headerSettings), r.fields.Text("user"), r.fields.Text("safety_identifier"),
+	})
+	return thread{owner: owner, chain: owner}
+}
+
+// add gives each reply among the items two keys: the history through it, and its id.
+func (t *thread) add(items [][]byte, prints *turns.Prints) {
+	for _, item := range items {
+		if !isReference(item) {
+			print := prints.Of(item)
+			t.chain = print.Chain(t.chain)
+			if !print.IsReply() {
+				continue
+			}
+			t.keys = append(t.keys, t.chain)
+		}
+		id := jsonscan.String(jsonscan.Lookup(item, "id"))
+		if id == "" || strings.HasPrefix(id, "rs_") || isPlaceholder(id) {
+			continue
+		}
+		t.keys = append(t.keys, turns.Key([2]uint64{t.owner, turns.Key(id)}))
+		if t.firstItem == "" {
+			t.firstItem = id
+		}
+	}
+}
+
+// beginStateless begins the turn of a request that names no context.
+func (g *gateway) beginStateless(r *request, want turns.Request) (*turn, error) {
+	history := newThread(r)
+	history.add(want.Input, &g.threads.prints)
+	t, err := g.continueThread(r, want, history)
+	if t == nil && err == nil {
+		t, err = g.beginThread(r, want)
+	}
+	if err != nil {
+		return nil, err
+	}
+	t.anonymous, t.thread = true, &history
+	return t, nil
+}
+
+// continueThread begins a turn in the context that has the history. Without one it returns nil.
+func (g *gateway) continueThread(r *request, want turns.Request, history thread) (*turn, error) {
+	refers := slices.ContainsFunc(want.Input, isReference)
+	id := g.threads.find(history.keys)
+	if id == "" && history.firstItem != "" {
+		id = g.Forks.findThread(r.Context(), history.firstItem)
+	}
+	if id == "" {
+		return nil, nil
+	}
+	store, err := g.storeFor(r, id, false)
+	var t *turn
+	switch {
+	case err != nil:
+	case refers:
+		t, err = g.beginResolved(r, store, id, want)
+	default:
+		// Earlier responses must stay, so a request that edits the history gets a new context.
+		want.Extends = true
+		t, err = g.begin(r, store, id, want)
+		// Only this context knows what was purged, and that matters more than its responses.
+		if err == nil && t.Side && len(t.Purged) > 0 {
+			want.Extends, want.Own = false, true
+			t, err = g.begin(r, store, id, want)
+		}
+	}
+	switch {
+	case isMissing(err):
+		return nil, nil
+	case err != nil:
+		return nil, err
+	case t.Side || t.Incarnation == "":
+		t.end()
+		return nil, nil
+	}
+	return t, nil
+}
+
+// beginThread begins a turn in a new context.
+func (g *gateway) beginThread(r *request, want turns.Request) (*turn, error) {
+	if i := slices.IndexFunc(want.Input, isReference); i >= 0 {
+		return nil, unknownReference(want.Input[i])
+	}
+	id := feature.Prefix(r.Context()) + "conv_" + randomHex(24)
+	store, err := g.storeFor(r, id, true)
+	if errors.Is(err, client.ErrNotFound) {
+		err = feature.Reject(http.StatusForbidden, client.ErrForbidden, `the token is for certain contexts; name one as "conversation"`)
+	}
+	if err != nil {
+		return nil, err
+	}
+	want.Extends = true
+	t, err := g.begin(r, store, id, want)
+	if err == nil {
+		t.startsThread = true
+	}
+	return t, err
+}
+
+// findThread returns the newest context of the caller whose first reply has this id, or "". After
+// an error the request only gets a new context.
+func (f *Forks) findThread(ctx context.Context, item string) string {
+	filter := &client.ListOptions{Prefix: feature.Prefix(ctx) + "conv_", Metadata: map[string]string{threadMark: item}, Status: "active"}
+	for info, err := range f.store.Conversations(ctx, filter) {
+		if _, isFork := rootOf(info.ID); err != nil || !isFork {
+			return info.ID
+		}
+	}
+	return ""
+}
+
+// rememberThread lets the next request of a stateless client find the context of a stored turn.
+func (g *gateway) rememberThread(t *turn, reply [][]byte) {
+	history := t.thread
+	history.keys = nil
+	history.add(reply, &g.threads.prints)
+	for _, key := range history.keys {
+		g.threads.put(key, t.id)
+	}
+	if !t.startsThread || history.firstItem == "" {
+		return
+	}
+	mark := jsonscan.Fields{{"metadata", jsonscan.Fields{{threadMark, quote(history.firstItem)}}.Encode()}}
+	ctx, cancel := context.WithTimeout(context.Background(), commitWait)
+	defer cancel()
+	if _, err := feature.Call(ctx, t.store, http.MethodPatch, feature.ContextPath(t.id, "/metadata"), mark.Encode()); err != nil {
+		g.Warn("other nodes will not find the context of a response by its items", err)
+	}
+}

@@ -1,0 +1,283 @@
+package gateway
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"encoding/base64"
+	"encoding/binary"
+	"errors"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/feature/conversations/items"
+	"github.com/fastpaca/context-store/internal/jsonscan"
+)
+
+// A response is a run of messages in a context: its input items, then its output items. The last
+// one has the record of the response in its metadata:
+//
+//	{"response":{"inputs":1,"outputs":2,"fields":{"id":"resp_...","model":...,"usage":...}}}
+//
+// So a response needs no index, and goes wherever its context goes: export, backup, TTL and purge.
+
+const (
+	responsePrefix = "resp_"
+	// responseSearchMax bounds the messages after its id's seq among which a record is looked for.
+	responseSearchMax = 4096
+	// maxResponseItems is the most messages of a write, and so of a response.
+	maxResponseItems = 1000
+	// maxLoadedBytes bounds the stored items that one request holds in memory: those of a
+	// response, or those that its input refers to. It is twice the largest write.
+	maxLoadedBytes = 32 << 20
+)
+
+var errLargeItems = feature.Reject(http.StatusRequestEntityTooLarge, client.ErrTooLarge,
+	"the stored items that this request needs have more than "+strconv.Itoa(maxLoadedBytes>>20)+
+		" MiB; read them in pages with GET /v1/contexts/{id}/messages, or refer to fewer")
+
+var errNoResponse = feature.Reject(http.StatusNotFound, codeNoResponse, "no response has this id, or it was deleted")
+
+// responseID is the content of an id. Its text is the prefix, then in base64url:
+//
+//	version u8 = 1 | unique [12] | from uvarint | context id
+type responseID struct {
+	context string
+	// from is a seq before the record. The id is sent before the turn is stored, and others may
+	// append meanwhile.
+	from   uint64
+	unique [12]byte
+}
+
+const responseIDVersion = 1
+
+func newResponseID(context string, from uint64) responseID {
+	id := responseID{context: context, from: from}
+	rand.Read(id.unique[:])
+	return id
+}
+
+func (id responseID) String() string {
+	raw := binary.AppendUvarint(append([]byte{responseIDVersion}, id.unique[:]...), id.from)
+	return responsePrefix + base64.RawURLEncoding.EncodeToString(append(raw, id.context...))
+}
+
+func parseResponseID(text string) (id responseID, ok bool) {
+	encoded, ok := strings.CutPrefix(text, responsePrefix)
+	raw, err := base64.RawURLEncoding.DecodeString(encoded)
+	if !ok || err != nil || len(raw) <= len(id.unique) || raw[0] != responseIDVersion {
+		return id, false
+	}
+	raw = raw[1+copy(id.unique[:], raw[1:]):]
+	from, n := binary.Uvarint(raw)
+	if n <= 0 || n == len(raw) || from >= 1<<52 {
+		return id, false
+	}
+	id.from, id.context = from, string(raw[n:])
+	return id, true
+}
+
+// responseRecord returns the metadata of a response's last item.
+func responseRecord(inputs, outputs int, fields jsonscan.Fields) []byte {
+	record := jsonscan.Fields{{"inputs", encodeNumber(uint64(inputs))}, {"outputs", encodeNumber(uint64(outputs))}, {"fields", fields.Encode()}}
+	return jsonscan.Fields{{"response", record.Encode()}}.Encode()
+}
+
+// storedResponse is a response that was found.
+type storedResponse struct {
+	store   *client.Client
+	context string
+	seq     uint64 // of its last item
+	record  jsonscan.Fields
+}
+
+// isMissing reports whether an error means that a response does not exist for the caller.
+func isMissing(err error) bool {
+	return slices.ContainsFunc([]client.Code{
+		codeNoResponse, client.ErrNotFound, client.ErrDeleted, client.ErrMessageNotFound, "invalid_context_id",
+	}, func(code client.Code) bool { return errors.Is(err, code) })
+}
+
+// findResponse looks a response up with the caller's rights to its context.
+func findResponse(ctx context.Context, text string) (*storedResponse, error) {
+	id, ok := parseResponseID(text)
+	if !ok {
+		return nil, errNoResponse
+	}
+	store, err := delegateFor(ctx, id.context)
+	if err != nil {
+		return nil, err
+	}
+	return id.find(ctx, store)
+}
+
+func (id responseID) find(ctx context.Context, store *client.Client) (*storedResponse, error) {
+	quoted := quote(id.String())
+	for from, limit := id.from+1, uint64(4); from > 0 && limit <= responseSearchMax; limit *= 2 {
+		page, next, err := readLive(ctx, store, id.context, from, limit)
+		if err != nil {
+			return nil, err
+		}
+		for _, m := range page {
+			if record := m.Object("metadata").Object("response"); bytes.Equal(record.Object("fields").Get("id"), quoted) {
+				return &storedResponse{store: store, context: id.context, seq: m.Number("seq"), record: record}, nil
+			}
+		}
+		from = next
+	}
+	return nil, errNoResponse
+}
+
+// readLive reads a page of the live view. next is 0 at its end.
+func readLive(ctx context.Context, store *client.Client, id string, from, limit uint64) (page []jsonscan.Fields, next uint64, err error) {
+	query := "/messages?view=live&from_seq=" + strconv.FormatUint(from, 10) + "&limit=" + strconv.FormatUint(limit, 10)
+	body, err := feature.Call(ctx, store, http.MethodGet, feature.ContextPath(id, query), nil)
+	response := jsonscan.ParseFields(body)
+	for _, m := range jsonscan.List(response.Get("messages")) {
+		page = append(page, jsonscan.ParseFields(m))
+	}
+	return page, response.Number("next_seq"), err
+}
+
+// openResponse finds the response that the path names, in a context that is not deleted. store is
+// the caller's client, or nil on a route that Generates.
+func openResponse(r *http.Request, store *client.Client) (s *storedResponse, err error) {
+	if id, ok := parseResponseID(r.PathValue("response_id")); store != nil && ok {
+		s, err = id.find(r.Context(), store)
+	} else if err = errNoResponse; ok {
+		s, err = findResponse(r.Context(), id.String())
+	}
+	if err == nil {
+		var body []byte
+		body, err = feature.Call(r.Context(), s.store, http.MethodGet, feature.ContextPath(s.context, ""), nil)
+		if jsonscan.ParseFields(body).Text("status") == "tombstoned" {
+			err = errNoResponse
+		}
+	}
+	if isMissing(err) {
+		err = errNoResponse
+	}
+	return s, err
+}
+
+// lastItems returns the live ones among the last count items of the response. An item that was
+// replaced has a later seq, and counts where it stands.
+func (s *storedResponse) lastItems(ctx context.Context, count uint64) (list []jsonscan.Fields, err error) {
+	// The count comes from metadata, which a client can write.
+	if count > maxResponseItems {
+		return nil, errNoResponse
+	}
+	loaded := 0
+	for from := s.seq + 1 - min(max(count, 1), s.seq); from > 0 && from <= s.seq; {
+		var page []jsonscan.Fields
+		if page, from, err = readLive(ctx, s.store, s.context, from, s.seq+1-from); err != nil {
+			return nil, err
+		}
+		for _, m := range page {
+			loaded += m.Size()
+			if loaded > maxLoadedBytes {
+				return nil, errLargeItems
+			}
+			list = append(list, m)
+			if m.Number("seq") == s.seq {
+				return list, nil
+			}
+		}
+	}
+	return nil, errNoResponse // it was deleted just now
+}
+
+// output returns the output items.
+func (s *storedResponse) output(ctx context.Context) (output [][]byte, err error) {
+	stored, err := s.lastItems(ctx, s.record.Number("outputs"))
+	for _, m := range stored {
+		item, _ := items.Show(nil, m.Encode(), m.Number("seq"))
+		output = append(output, jsonscan.ParseFields(item).Without("metadata").Encode())
+	}
+	return output, err
+}
+
+// retrieveResponse serves GET /v1/responses/{response_id}.
+func retrieveResponse(w http.ResponseWriter, r *http.Request, _ *client.Client) error {
+	if r.URL.Query().Get("stream") == "true" {
+		return unsupported(`parameter "stream" is not supported, because it resumes a "background" response; follow the context's drafts instead`)
+	}
+	s, err := openResponse(r, nil)
+	if err != nil {
+		return err
+	}
+	output, err := s.output(r.Context())
+	if err != nil {
+		return err
+	}
+	response := s.record.Object("fields").With("output", jsonscan.AppendList(nil, output)).With("instructions", []byte("null")).With("tools", []byte("[]"))
+	return writeJSON(w, http.StatusOK, response.Encode())
+}
+
+// deleteResponse serves DELETE /v1/responses/{response_id}. It takes the items out of the live
+// view. The one with the record goes last, so that a retry finds what is left.
+func deleteResponse(w http.ResponseWriter, r *http.Request, store *client.Client) error {
+	s, err := openResponse(r, store)
+	if err != nil {
+		return err
+	}
+	stored, err := s.lastItems(r.Context(), s.record.Number("inputs")+s.record.Number("outputs"))
+	if err != nil {
+		return err
+	}
+	for _, m := range stored {
+		path := feature.ContextPath(s.context, "/messages?seq="+string(m.Get("seq")))
+		if _, err := feature.Call(r.Context(), store, http.MethodDelete, path, nil); err != nil && !errors.Is(err, client.ErrMessageNotFound) {
+			return err
+		}
+	}
+	deleted := jsonscan.Fields{{"id", quote(r.PathValue("response_id"))}, {"object", quote("response")}, {"deleted", []byte("true")}}
+	return writeJSON(w, http.StatusOK, deleted.Encode())
+}
+
+// listInputItems serves GET /v1/responses/{response_id}/input_items: the items of the conversation
+// before the response's output.
+func listInputItems(w http.ResponseWriter, r *http.Request, _ *client.Client) error {
+	s, err := openResponse(r, nil)
+	if err != nil {
+		return err
+	}
+	output, err := s.output(r.Context())
+	if err != nil {
+		return err
+	}
+	end, query := jsonscan.ParseFields(output[0]).Text("id"), url.Values{}
+	for _, name := range []string{"after", "limit", "order"} {
+		if value := r.URL.Query().Get(name); value != "" {
+			query.Set(name, value)
+		}
+	}
+	if query.Get("order") != "asc" && !query.Has("after") {
+		query.Set("after", "msg_seq_"+strconv.FormatUint(s.seq+1-min(s.record.Number("outputs"), s.seq), 10))
+	}
+	body, err := feature.Call(r.Context(), s.store, http.MethodGet, "/v1/conversations/"+url.PathEscape(s.context)+"/items?"+query.Encode(), nil)
+	if err != nil {
+		return err
+	}
+	page := jsonscan.ParseFields(body)
+	var list [][]byte
+	first, last, more := "", "", page.IsTrue("has_more")
+	for _, text := range jsonscan.List(page.Get("data")) {
+		item := jsonscan.ParseFields(text)
+		if item.Text("id") == end && query.Get("order") == "asc" {
+			more = false
+			break
+		}
+		if last = item.Text("id"); first == "" {
+			first = last
+		}
+		list = append(list, item.Without("metadata").Encode())
+	}
+	dst := append([]byte(`{"object":"list","data":[`), bytes.Join(list, []byte{','})...)
+	return writeJSON(w, http.StatusOK, items.EndList(dst, first, last, more))
+}

@@ -1,0 +1,297 @@
+package gateway
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/feature/gateway/record"
+	"github.com/fastpaca/context-store/feature/gateway/turns"
+	"github.com/fastpaca/context-store/internal/backoff"
+	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/window"
+)
+
+const (
+	// lockWait is how long a turn waits for the turns before it in the same context.
+	lockWait = 30 * time.Second
+	// lockPollMax is the longest pause between two attempts to take the lock.
+	lockPollMax = 100 * time.Millisecond
+	// commitWait is how long a complete reply waits for a leader that stores it.
+	commitWait = 20 * time.Second
+	// recordWait is lockWait in the mode Record. The turn then goes to a linked context.
+	recordWait = 3 * time.Second
+)
+
+var (
+	errBusy = feature.Reject(http.StatusConflict, codeBusy,
+		"another turn of this context is in progress, and nothing was stored; retry when it has ended")
+	errOvertaken = feature.Reject(http.StatusConflict, client.ErrConflict,
+		"the context changed while the model replied, and nothing was stored; retry")
+	errPurged = feature.Reject(http.StatusNotFound, client.ErrNotFound,
+		"the context was purged while the model replied, and nothing was stored")
+)
+
+// turn is one input and its reply in a context.
+type turn struct {
+	store *client.Client
+	id    string
+	key   string // of its lock, draft and write
+
+	want     turns.Request
+	recall   string          // the parameters of recall, as a query
+	settings jsonscan.Fields // of its context, if that has to be created
+
+	turns.Window
+	response []byte   // of the POST; Window.Fields is a part of it
+	input    [][]byte // the messages to store before the reply
+	// keepsInstructions stores the instructions of a context's first turn. A client that sends only
+	// new messages sends them once.
+	keepsInstructions bool
+	// fork is the id of the context that gets the turn, if Window.Fork is set.
+	fork string
+	// forkIncarnation is set once the fork exists, unless its leader is too old to name it.
+	forkIncarnation string
+	forks           *Forks
+	// parent is set if the context is a linked one.
+	parent *client.Info
+	// anonymous says that nobody knows the context before the reply, so nobody follows a draft.
+	anonymous bool
+	// thread is the history of a stateless client, and startsThread says that its context is new.
+	thread       *thread
+	startsThread bool
+
+	overflowed bool // the provider has rejected one of its windows as too long
+
+	keeper   *keeper // nil while the turn has no lock
+	stored   bool
+	reported record.Reply // by the provider, for the record
+}
+
+// begin takes the lock of the context id, and builds the window. The caller calls end.
+func (g *gateway) begin(r *request, store *client.Client, id string, want turns.Request) (t *turn, err error) {
+	want.New, want.MustExist = g.defaultsFor(r), len(r.settings) > 0 && !want.ReadOnly
+	r.model.context = id
+	if !want.Whole {
+		model := g.models.get(r.model)
+		want.Limit, want.Capacity = model.room(r.maxReply)
+		want.Shorten = model.limit > 0 && !model.guessed
+	}
+	t = &turn{store: store, id: id, want: want, recall: r.recall, settings: encodeDefaults(want.New), forks: g.Forks}
+	t.keepsInstructions = want.Format != "anthropic"
+	for _, f := range r.settings {
+		t.settings = t.settings.With(f.Name, f.Value)
+	}
+	if t.key, err = r.key(); err != nil {
+		return nil, err
+	}
+	if err = t.start(r.Context()); err != nil {
+		return nil, err
+	}
+	if t.Side && !want.Extends {
+		return g.beginLinked(r, t)
+	}
+	if t.Unseen && t.canHaveForks() {
+		return g.followPurges(r, t)
+	}
+	return t, nil
+}
+
+// start makes the POST, and repeats it once the context is free and exists.
+func (t *turn) start(ctx context.Context) (err error) {
+	defer func() {
+		if err != nil {
+			t.unlock()
+		}
+	}()
+	wait := lockWait
+	if t.want.Mode == turns.Record {
+		wait = recordWait
+	}
+	for deadline := time.Now().Add(wait); ; {
+		if t.Window, err = t.post(ctx); err != nil {
+			return err
+		}
+		// During an upgrade, the context gets the server's estimator instead.
+		if !t.KnowsEstimator && t.settings.Text("token_estimator") == t.want.New.Estimator {
+			t.settings = t.settings.Without("token_estimator")
+		}
+		switch {
+		case t.Side:
+			return nil
+		case t.Busy && !t.Fork:
+			t.Overlapped, t.want.Overlapped = true, true
+			err = t.awaitLock(ctx, deadline)
+		case t.want.MustExist && t.Incarnation == "":
+			t.want.MustExist = false
+			err = t.create(ctx)
+			if err == nil && t.parent != nil {
+				err = t.checkParent(ctx)
+			}
+		default:
+			return t.hold(ctx)
+		}
+		// A client that is only recorded must not fail because of another request.
+		if err == errBusy && t.want.Mode == turns.Record {
+			t.want.Aside, t.want.ReadOnly = true, t.want.Linked
+			err = nil
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// post makes the POST that package turns describes.
+func (t *turn) post(ctx context.Context) (turns.Window, error) {
+	below := "/turns/"
+	if t.want.Mode == turns.Append || t.want.Mode == turns.Record || t.want.Extends {
+		below += turns.ModeInfix
+	}
+	below += url.PathEscape(t.key)
+	if t.recall != "" {
+		below += "?" + t.recall
+	}
+	body := t.want.Encode()
+	response, err := feature.Exchange(ctx, t.store, http.MethodPost, feature.ContextPath(t.id, below), body)
+	if err != nil {
+		return turns.Window{}, err
+	}
+	turns.Recycle(body) // like any handler, the leader keeps no reference to a request
+	t.response = response
+	return turns.DecodeWindow(response)
+}
+
+// hold prepares the turn for the time in which the model replies.
+func (t *turn) hold(ctx context.Context) (err error) {
+	t.input = nil
+	if t.keepsInstructions && (t.Anchor == 0 || t.Displaces) {
+		for _, m := range t.want.Instructions {
+			marked := jsonscan.ParseFields(m).Without("metadata").Around([]byte(window.InstructionsMark))
+			t.input = append(t.input, slices.Concat(marked...))
+		}
+	}
+	for _, m := range t.Unpurged(t.want.Input, t.First) {
+		t.input = append(t.input, slices.Clone(m)) // the request may be much larger
+	}
+	if t.want.Format == "responses" {
+		t.input, err = withFreshIDs(t.input)
+	}
+	switch {
+	case err != nil, t.want.ReadOnly:
+	case t.Fork:
+		t.fork, err = t.newForkID(ctx)
+	default:
+		t.keeper = startKeeper(t)
+	}
+	return err
+}
+
+// restart builds the window again, after t.want has changed. The turn keeps its lock.
+func (t *turn) restart(ctx context.Context) error {
+	if t.keeper != nil {
+		t.keeper.stop()
+		t.keeper = nil
+	}
+	t.want.Retry, t.want.Overlapped, t.fork = t.Retry, t.Overlapped, ""
+	if err := t.start(ctx); err != nil {
+		return err
+	}
+	if t.Side { // another writer has changed the context meanwhile
+		return errOvertaken
+	}
+	return nil
+}
+
+// recycleWindow gives up the memory of a window that has been sent. Each further call to the
+// upstream follows a restart, and so has a new one. t may be nil.
+func (t *turn) recycleWindow() {
+	if t != nil {
+		turns.Recycle(t.response)
+		t.response, t.Fields = nil, nil
+	}
+}
+
+// forgetRequest drops the references to the body of the request.
+func (t *turn) forgetRequest() {
+	t.response = nil
+	t.Fields, t.want.Input, t.want.Instructions, t.want.Overhead = nil, nil, nil, nil
+}
+
+// call makes one of the other calls that package turns describes.
+func (t *turn) call(ctx context.Context, method, query string, body []byte) (turns.Window, error) {
+	response, err := feature.Exchange(ctx, t.store, method, feature.ContextPath(t.id, "/turns/"+url.PathEscape(t.key)+query), body)
+	if err != nil || method == http.MethodDelete {
+		return turns.Window{}, err
+	}
+	return turns.DecodeWindow(response)
+}
+
+// awaitLock returns when the turn has the lock.
+func (t *turn) awaitLock(ctx context.Context, deadline time.Time) error {
+	for polls := 0; time.Now().Before(deadline); polls++ {
+		if err := sleep(ctx, backoff.Delay(time.Millisecond, lockPollMax, polls)); err != nil {
+			return err
+		}
+		if now, err := t.call(ctx, http.MethodGet, "", nil); err != nil || !now.Busy {
+			return err
+		}
+	}
+	return errBusy
+}
+
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// target returns the id of the context that gets the turn, and its last seq before the turn.
+func (t *turn) target() (id string, last uint64) {
+	if t.fork != "" {
+		return t.fork, t.Kept
+	}
+	return t.id, t.LastSeq
+}
+
+// end releases the lock. It may be called again, and t may be nil.
+func (t *turn) end() {
+	if t == nil || t.keeper == nil {
+		return
+	}
+	t.keeper.stop()
+	if !t.stored {
+		t.keeper.abortDraft()
+	}
+	t.keeper = nil
+	t.unlock()
+}
+
+// unlock tells the leader that the turn is over. If that fails, the lease expires.
+func (t *turn) unlock() {
+	query := ""
+	if !t.stored {
+		query = "?failed=" + strconv.FormatUint(t.want.Digest, 10) + "&overlapped=" + strconv.FormatBool(t.Overlapped)
+	}
+	_, _ = t.call(context.Background(), http.MethodDelete, query, nil)
+}
+
+func isTemporary(err error) bool { return err != nil && asClientError(err).Temporary() }
+
+// retry repeats a call while it fails for a temporary reason, such as an election.
+func retry(ctx context.Context, call func() error) error {
+	for waits := 0; ; waits++ {
+		err := call()
+		if !isTemporary(err) || sleep(ctx, backoff.Delay(10*time.Millisecond, time.Second, waits)) != nil {
+			return err
+		}
+	}
+}

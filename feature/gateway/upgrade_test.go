@@ -1,0 +1,73 @@
+package gateway
+
+import (
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/feature/gateway/turns"
+	"github.com/fastpaca/context-store/internal/jsonscan"
+)
+
+// leader accepts every write, but the setting token_estimator only if knowsEstimator is set. It
+// keeps the settings that a context was created with.
+type leader struct {
+	knowsEstimator bool
+	created        jsonscan.Fields
+}
+
+func (l *leader) serve(r *http.Request) (int, string) {
+	if strings.Contains(r.URL.Path, "/turns/") {
+		w := turns.Window{KnowsEstimator: l.knowsEstimator}
+		if l.created != nil {
+			w.Incarnation = "1.1"
+		}
+		return http.StatusOK, string(w.AppendHead(nil))
+	}
+	body, _ := io.ReadAll(r.Body)
+	settings := jsonscan.ParseFields(body)
+	if strings.HasSuffix(r.URL.Path, "/messages") {
+		settings = settings.Object("context")
+	}
+	if settings.Get("token_estimator") != nil && !l.knowsEstimator {
+		return http.StatusBadRequest, `{"error":"invalid_context_config","message":"no such estimator"}`
+	}
+	if l.created == nil {
+		l.created = settings
+	}
+	return http.StatusOK, "{}"
+}
+
+func TestNewContextGetsOnlyAnEstimatorThatItsLeaderKnows(t *testing.T) {
+	const chosen = `"anthropic:claude-x"`
+	for _, way := range []string{"by the write", "with settings", "for a token"} {
+		for knows, want := range map[bool]string{true: chosen, false: ""} {
+			l := &leader{knowsEstimator: knows}
+			store := fakeStore(l.serve).client()
+			ctx := feature.WithDelegate(t.Context(), func(_ string, create bool) (*client.Client, error) {
+				if way == "for a token" && !create {
+					return nil, feature.Reject(http.StatusNotFound, client.ErrNotFound, "no such context")
+				}
+				return store, nil
+			})
+			r := &request{Request: httptest.NewRequestWithContext(ctx, "POST", "/", nil), caller: store, model: modelKey{name: "claude-x"}}
+			if way == "with settings" {
+				r.settings = jsonscan.Fields{{"ttl_seconds", []byte("60")}}
+			}
+			g := &gateway{}
+			_, err := g.storeFor(r, "c", true)
+			require.NoError(t, err, way)
+			turn, err := g.begin(r, store, "c", turns.Request{Input: [][]byte{[]byte(`{"role":"user","content":"a"}`)}})
+			require.NoError(t, err, way)
+			require.NoError(t, turn.commit([][]byte{[]byte(`{"role":"assistant","content":"A"}`)}, 0), way)
+			require.Equal(t, want, string(l.created.Get("token_estimator")), way)
+			require.EqualValues(t, defaultBudget, l.created.Number("token_budget"), way)
+		}
+	}
+}

@@ -1,0 +1,38 @@
+// Package mcp serves two read-only tools over the Model Context Protocol: a search of past
+// conversations, and the messages around a hit. The tools act as the caller, so the credential sets
+// their scope and no argument of the model can widen it.
+package mcp
+
+import (
+	"net/http"
+
+	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/feature"
+	sdk "github.com/modelcontextprotocol/go-sdk/mcp"
+)
+
+// Routes returns the route of the streamable HTTP transport. It is stateless, so that any node
+// serves any request.
+func Routes(version string) []feature.Route {
+	schemas := sdk.NewSchemaCache()
+	serve := func(w http.ResponseWriter, r *http.Request, store *client.Client) error {
+		size, err := batchSize(r)
+		if err != nil {
+			return rejectRequest(w, err)
+		}
+		feature.Charge(r.Context(), max(size-1, 0))
+
+		server := sdk.NewServer(&sdk.Implementation{Name: "fastpaca", Version: version}, &sdk.ServerOptions{SchemaCache: schemas})
+		server.AddReceivingMiddleware(oneAtATime)
+		t := tools{store}
+		sdk.AddTool(server, searchTool, t.search)
+		sdk.AddTool(server, readTool, t.read)
+		options := &sdk.StreamableHTTPOptions{Stateless: true, JSONResponse: true}
+		sdk.NewStreamableHTTPHandler(func(*http.Request) *sdk.Server { return server }, options).ServeHTTP(w, r)
+		return nil
+	}
+	return []feature.Route{{
+		Method: http.MethodPost, Pattern: "/mcp", Needs: feature.Read, Handler: serve,
+		Fields: []string{"jsonrpc", "id", "method", "params", "result", "error"},
+	}}
+}

@@ -1,0 +1,85 @@
+package mcp
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"strings"
+
+	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/internal/fulltext"
+	sdk "github.com/modelcontextprotocol/go-sdk/mcp"
+)
+
+type searchInput struct {
+	Query   string `json:"query" jsonschema:"keywords; a phrase in double quotes must match"`
+	Context string `json:"context_id,omitempty" jsonschema:"search this conversation only"`
+	Limit   int    `json:"limit,omitempty" jsonschema:"number of hits, 1 to 100; default 20"`
+	Cursor  string `json:"cursor,omitempty" jsonschema:"next_cursor of a partial result, to search older conversations"`
+}
+
+type searchOutput struct {
+	Hits    []searchHit `json:"hits"`
+	Partial bool        `json:"partial"`
+	Next    string      `json:"next_cursor,omitempty"`
+}
+
+type searchHit struct {
+	client.SearchHit
+	Offset int `json:"offset,omitempty" jsonschema:"pass it to read to get the part of the message that matches"`
+}
+
+func (t tools) search(ctx context.Context, _ *sdk.CallToolRequest, in searchInput) (*sdk.CallToolResult, searchOutput, error) {
+	out := searchOutput{Hits: []searchHit{}}
+	options := &client.SearchOptions{Context: in.Context, Status: "active", Limit: in.Limit, Cursor: in.Cursor}
+	result, err := t.store.Search(ctx, in.Query, options)
+	if err != nil {
+		return nil, out, err
+	}
+	q, err := fulltext.Parse(in.Query)
+	if err != nil {
+		return nil, out, err
+	}
+	out.Partial, out.Next = result.Partial, result.Next
+	for _, hit := range result.Hits {
+		offset, err := t.locate(ctx, q, hit)
+		if isGone(err) {
+			continue // it was deleted since the search
+		}
+		if err != nil {
+			return nil, out, err
+		}
+		out.Hits = append(out.Hits, searchHit{SearchHit: hit, Offset: offset})
+	}
+	return nil, out, nil
+}
+
+// locate returns the offset at which read shows the match of a hit. The search cannot tell, because
+// the text that it scans lacks the keys of structured results.
+func (t tools) locate(ctx context.Context, q *fulltext.Query, hit client.SearchHit) (offset int, err error) {
+	// The snippet of a long message is cut on at least one side.
+	if hit.Seq == 0 || !strings.Contains(hit.Snippet, "…") {
+		return 0, nil
+	}
+	stored, err := t.store.Conversation(hit.ContextID).Message(ctx, client.Ref{Seq: hit.Seq})
+	if err != nil {
+		return 0, err
+	}
+	_, text := readableText(stored.JSON)
+	if len(text) <= maxText {
+		return 0, nil
+	}
+	var info struct{ Metadata json.RawMessage }
+	if err := t.store.Do(ctx, client.Request{Path: feature.ContextPath(hit.ContextID, "")}, &info); err != nil {
+		return 0, err
+	}
+	return runeStart(text, q.Locate(text, fulltext.LanguageOf(info.Metadata), maxText)), nil
+}
+
+// isGone reports whether err says that a message or its conversation does not exist any more.
+func isGone(err error) bool {
+	var response *client.Error
+	return errors.As(err, &response) && (response.Status == http.StatusNotFound || response.Status == http.StatusGone)
+}

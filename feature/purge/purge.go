@@ -1,0 +1,194 @@
+// Package purge purges all contexts that match a metadata filter, for requests to erase a user.
+//
+// The node that gets the request lists the matches and purges them one by one, with the caller's
+// rights. Each purge carries the filter as a precondition (state.Match), so a context that has
+// changed its owner since the list is safe.
+//
+// No job is stored. An interrupted request fails, and its retry, on any node, finds the matches
+// that are left. Only a request that has finished returns a receipt.
+package purge
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"math"
+	"net/http"
+	"net/url"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/shard/state"
+)
+
+const (
+	// MatchParameter carries a state.Match, in hexadecimal, in the purge of one context. Only the
+	// server's own requests have it.
+	MatchParameter = "match"
+	// pageSize is the largest page of a list.
+	pageSize = 1000
+	// purgeWorkers bounds the purges that one request has in flight. They share syncs.
+	purgeWorkers = 64
+	// maxPasses bounds the passes over the list. A further pass finds the contexts that were
+	// created during the one before, such as forks; an application may never stop creating them.
+	maxPasses = 3
+	// previewIDs bounds the ids in the response to a dry run.
+	previewIDs = 1000
+)
+
+// Job is one request in flight.
+type Job struct {
+	*Request
+	Store *client.Client // acts as the caller
+	// Deadline is the time after which no further page of matches is started.
+	Deadline time.Time
+	// Totals queries all shards. Run calls it once, after the last purge.
+	Totals func(state.ErasureQuery) (state.ErasureTotals, error)
+	// After carries the purges of a page over to the copies that features have made. May be
+	// nil.
+	After func([]feature.Incarnation) error
+
+	purged atomic.Int64 // by this request
+}
+
+// Preview is the response to a dry run.
+type Preview struct {
+	DryRun  bool     `json:"dry_run"`
+	Count   int      `json:"count"`
+	IDs     []string `json:"ids"`
+	Partial bool     `json:"partial"` // the deadline passed, so Count is a lower bound
+}
+
+// errDeadline ends a pass over the list.
+var errDeadline = errors.New("there are more matches than one request has time for")
+
+// Preview counts the matches.
+func (j *Job) Preview(ctx context.Context) (*Preview, error) {
+	p := &Preview{DryRun: true, IDs: []string{}}
+	err := j.eachPage(ctx, func(matches []feature.Incarnation) error {
+		p.Count += len(matches)
+		for _, c := range matches[:min(len(matches), previewIDs-len(p.IDs))] {
+			p.IDs = append(p.IDs, c.ID)
+		}
+		return nil
+	})
+	if p.Partial = errors.Is(err, errDeadline); p.Partial {
+		err = nil
+	}
+	return p, err
+}
+
+// Run purges the matches, and returns the receipt. Its count includes the purges of earlier
+// requests with the same filter and idempotency key.
+func (j *Job) Run(ctx context.Context, idempotencyKey string) (Receipt, error) {
+	batch := j.batch(idempotencyKey, feature.Prefix(ctx))
+	query := url.Values{MatchParameter: {hex.EncodeToString(state.NewMatch(batch, statuses[j.status], j.pairs))}}
+	for range maxPasses {
+		before := j.purged.Load()
+		if err := j.eachPage(ctx, func(matches []feature.Incarnation) error { return j.purgeAll(ctx, matches, query) }); err != nil {
+			return Receipt{}, j.interrupted(err)
+		}
+		if j.purged.Load() == before {
+			break
+		}
+	}
+	sum, err := j.Totals(state.ErasureQuery{ThroughMs: math.MaxInt64, Batch: batch})
+	if err != nil {
+		return Receipt{}, j.interrupted(err)
+	}
+	return Receipt{Count: sum.InBatch, PurgedMs: max(time.Now().UnixMilli(), sum.PendingMs), throughMs: sum.PendingMs}, nil
+}
+
+// eachPage lists the matches in the order of their ids, which writes do not change. It passes at
+// least one match to use before the deadline counts, so that retries make progress.
+func (j *Job) eachPage(ctx context.Context, use func([]feature.Incarnation) error) error {
+	query := j.query()
+	query.Set("order", "id")
+	query.Set("limit", strconv.Itoa(pageSize))
+	for {
+		var page struct {
+			Contexts []feature.Incarnation
+			Next     string `json:"next_cursor"`
+		}
+		if err := j.Store.Do(ctx, client.Request{Path: "/v1/contexts", Query: query}, &page); err != nil {
+			return err
+		}
+		if err := use(page.Contexts); err != nil || page.Next == "" {
+			return err
+		}
+		if len(page.Contexts) > 0 && time.Now().After(j.Deadline) {
+			return errDeadline
+		}
+		query.Set("cursor", page.Next)
+	}
+}
+
+// purgeAll purges contexts concurrently, until the first error.
+func (j *Job) purgeAll(ctx context.Context, matches []feature.Incarnation, query url.Values) error {
+	workers, healthy := errgroup.WithContext(context.Background())
+	workers.SetLimit(purgeWorkers)
+	failures, gone := make([]error, len(matches)), make([]bool, len(matches))
+	for i := 0; i < len(matches) && healthy.Err() == nil; i++ {
+		workers.Go(func() error {
+			gone[i], failures[i] = j.purgeOne(ctx, matches[i].ID, query)
+			return failures[i]
+		})
+	}
+	_ = workers.Wait() // failures has every error
+	var done []feature.Incarnation
+	for i, c := range matches {
+		if gone[i] {
+			done = append(done, c)
+		}
+	}
+	var failure error
+	if len(done) > 0 && j.After != nil { // also after a failure, since a retry would not list them
+		failure = j.After(done)
+	}
+	for _, err := range failures {
+		if err != nil && !errors.Is(failure, errUnconfirmed) { // the caller must learn of that one
+			failure = err
+		}
+	}
+	return failure
+}
+
+// errUnconfirmed is the only error code that tells clients that something may have been written.
+const errUnconfirmed client.Code = "raft_timeout"
+
+func (j *Job) purgeOne(ctx context.Context, id string, query url.Values) (gone bool, err error) {
+	err = j.Store.Do(ctx, client.Request{
+		Method: http.MethodPost, Path: feature.ContextPath(id, "/purge"), Query: query, Key: feature.NoKey,
+	}, nil)
+	switch {
+	case err == nil:
+		j.purged.Add(1)
+	case errors.Is(err, client.ErrConflict), errors.Is(err, client.ErrNotFound):
+		return false, nil // it no longer matches
+	}
+	return err == nil, err
+}
+
+// interrupted returns the error of a request that may have purged some of its matches.
+func (j *Job) interrupted(err error) error {
+	purged := j.purged.Load()
+	var cause *client.Error
+	if errors.As(err, &cause) && purged == 0 && cause.Code != errUnconfirmed {
+		return err
+	}
+	if cause != nil && !cause.Temporary() {
+		return feature.Reject(cause.Status, cause.Code, fmt.Sprintf("the purge stopped after %d contexts; at the next one: %s", purged, cause.Message))
+	}
+	reason := err.Error()
+	if cause != nil {
+		reason = string(cause.Code)
+	}
+	return feature.Reject(http.StatusServiceUnavailable, errUnconfirmed, fmt.Sprintf(
+		"the purge is incomplete after %d contexts (%s); repeat the request with the same Idempotency-Key to continue", purged, reason))
+}

@@ -1,0 +1,141 @@
+package purge
+
+import (
+	"bytes"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+
+	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/shard/state"
+)
+
+// maxFilterBytes bounds the body of a request. The filter becomes the query of a list.
+const maxFilterBytes = 8 << 10
+
+// Request is the body of POST /v1/purges.
+type Request struct {
+	DryRun bool
+
+	pairs  []state.Pair // sorted by name; never empty
+	prefix string
+	status string
+}
+
+var statuses = map[string]state.ListStatus{"active": state.ActiveOnly, "tombstoned": state.TombstonedOnly}
+
+func invalid(format string, args ...any) error {
+	return feature.Reject(http.StatusBadRequest, "invalid_query", fmt.Sprintf(format, args...)+"; nothing was purged")
+}
+
+// Parse reads a request. It ignores nothing, and rejects empty and null values: a misspelled field
+// or an unset variable must not widen a purge. The result refers to body.
+func Parse(body []byte) (*Request, error) {
+	if len(body) > maxFilterBytes {
+		return nil, feature.Reject(http.StatusRequestEntityTooLarge, "payload_too_large",
+			fmt.Sprintf("a filter has at most %d bytes; nothing was purged", maxFilterBytes))
+	}
+	if start, _, err := jsonscan.Document(body); err != nil || body[start] != '{' {
+		return nil, feature.Reject(http.StatusBadRequest, "invalid_json",
+			`the body must be a JSON object such as {"metadata":{"user":"u7"}}; nothing was purged`)
+	}
+	r := &Request{}
+	if err := eachField(body, r.setField); err != nil {
+		return nil, err
+	}
+	if len(r.pairs) == 0 {
+		return nil, invalid(`"metadata" needs at least one field, as in {"metadata":{"user":"u7"}}`)
+	}
+	slices.SortFunc(r.pairs, func(a, b state.Pair) int { return bytes.Compare(a.Name, b.Name) })
+	return r, nil
+}
+
+// eachField calls set for the fields of a valid JSON object, and rejects a repeated name.
+func eachField(object []byte, set func(name string, value []byte) error) error {
+	seen := map[string]bool{}
+	for f := jsonscan.Object(object, jsonscan.SkipSpace(object, 0)); f.Next(); {
+		name := string(jsonscan.Text(nil, f.Key()))
+		if seen[name] {
+			return invalid("the field %.64q is given twice", name)
+		}
+		seen[name] = true
+		if err := set(name, f.Value()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *Request) setField(name string, value []byte) error {
+	switch name {
+	case "metadata":
+		if value[0] != '{' {
+			return invalid(`"metadata" must be an object`)
+		}
+		return eachField(value, r.addPair)
+	case "prefix":
+		if r.prefix = stringValue(value); r.prefix == "" {
+			return invalid(`"prefix" must be a string that is not empty, or be left out`)
+		}
+	case "status":
+		if r.status = stringValue(value); statuses[r.status] == state.AnyStatus {
+			return invalid(`"status" must be "active" or "tombstoned", or be left out`)
+		}
+	case "dry_run":
+		if r.DryRun = string(value) == "true"; !r.DryRun && string(value) != "false" {
+			return invalid(`"dry_run" must be true or false`)
+		}
+	default:
+		return invalid(`unknown field %.64q; the fields are "metadata", "prefix", "status" and "dry_run"`, name)
+	}
+	return nil
+}
+
+// addPair adds a field of "metadata". As in a list, values are compared as text. The list also
+// limits the number of pairs.
+func (r *Request) addPair(name string, value []byte) error {
+	switch value[0] {
+	case '"':
+		value = jsonscan.Text(nil, value)
+	case '{', '[', 'n':
+		value = nil
+	}
+	if len(value) == 0 {
+		return invalid(`the field %.64q of "metadata" must be a number, true, false or a string that is not empty`, name)
+	}
+	r.pairs = append(r.pairs, state.Pair{Name: []byte(name), Value: value})
+	return nil
+}
+
+// stringValue returns the text of a JSON string, and "" for any other value.
+func stringValue(value []byte) string {
+	if value[0] != '"' {
+		return ""
+	}
+	return string(jsonscan.Text(nil, value))
+}
+
+// query returns the filter as the query of a list.
+func (r *Request) query() url.Values {
+	q := url.Values{}
+	for _, p := range r.pairs {
+		q.Set("metadata["+string(p.Name)+"]", string(p.Value))
+	}
+	q.Set("prefix", r.prefix) // a list ignores empty ones
+	q.Set("status", r.status)
+	return q
+}
+
+// batch returns the number that marks the purges of this request and of its retries. It is never 0.
+func (r *Request) batch(idempotencyKey, callerPrefix string) uint64 {
+	if idempotencyKey == "" {
+		idempotencyKey = rand.Text()
+	}
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %s", idempotencyKey, callerPrefix, r.query().Encode()))
+	return binary.LittleEndian.Uint64(sum[:]) | 1
+}
