@@ -9,6 +9,7 @@ import (
 
 	"github.com/fastpaca/context-store/cluster/found"
 	"github.com/fastpaca/context-store/cluster/steer"
+	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
 )
@@ -48,6 +49,8 @@ type Options struct {
 	// Expired is told of each context that this node has purged because its TTL had passed. It
 	// must not block. May be nil.
 	Expired func(id []byte)
+	// RepeatInSummary is edit.RepeatInSummary. A promotion needs it.
+	RepeatInSummary func(v *state.View, history state.History, key [16]byte, purgedMs int64, seqs []ring.Range) *state.SummaryChange
 
 	// Standby puts the store in standby (standby.go).
 	Standby bool

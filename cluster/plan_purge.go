@@ -3,7 +3,6 @@ package cluster
 import (
 	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard"
-	"github.com/fastpaca/context-store/shard/edit"
 	"github.com/fastpaca/context-store/shard/state"
 )
 
@@ -16,7 +15,7 @@ type LostPurge struct {
 
 // planSummaryPurge serves OpPlanPurge. It returns the command that erases from the summary what the
 // lost purge had erased there, or nil if there is nothing to erase.
-func planSummaryPurge(store *shard.Node, c *ShardCall) ([]byte, error) {
+func (n *Node) planSummaryPurge(store *shard.Node, c *ShardCall) ([]byte, error) {
 	var v state.View
 	found, err := store.Current(c.ID, &v)
 	if err != nil {
@@ -25,15 +24,15 @@ func planSummaryPurge(store *shard.Node, c *ShardCall) ([]byte, error) {
 	if !found || v.MessagesKey() != c.Key {
 		return nil, shard.ErrChanged
 	}
-	finder := edit.Finder{View: &v, Message: func(seq uint64) ([]byte, bool) {
+	history := func(seq uint64) ([]byte, bool) {
 		run, _ := store.ReadRun(c.ID, c.Key, seq, seq) // empty after an error
 		msgs, _ := state.ParseRun(run)
 		if len(msgs) == 0 {
 			return nil, false
 		}
 		return msgs[0].JSON, true
-	}}
-	change := finder.RepeatInSummary(c.Purge.Key, c.Purge.PurgedMs, c.Purge.Seqs)
+	}
+	change := n.opt.RepeatInSummary(&v, history, c.Purge.Key, c.Purge.PurgedMs, c.Purge.Seqs)
 	if change == nil {
 		return nil, nil
 	}

@@ -191,7 +191,7 @@ func (n *Node) shardCall(m *member, c *ShardCall) *ShardReply {
 	case OpSubmit:
 		submit(m.store, c, r)
 	case OpPlanPurge:
-		r.Data, err = planSummaryPurge(m.store, c)
+		r.Data, err = n.planSummaryPurge(m.store, c)
 	case OpPromote, OpPromoteWith:
 		if promote := n.standby.promote.Load(); promote == nil || !m.store.Leads(place.Group) {
 			err = shard.ErrNotLeading

@@ -18,6 +18,7 @@ import (
 	"github.com/fastpaca/context-store/cluster/found"
 	"github.com/fastpaca/context-store/cluster/place"
 	"github.com/fastpaca/context-store/shard"
+	"github.com/fastpaca/context-store/shard/edit"
 	"github.com/fastpaca/context-store/shard/state"
 )
 
@@ -85,7 +86,9 @@ type rig struct {
 func newRig(t *testing.T) *rig {
 	dir, err := found.OpenDirectory(t.TempDir(), "")
 	require.NoError(t, err)
-	node, err := cluster.Open(cluster.Options{Dir: dir, Advertise: "127.0.0.1:1", Shard: shard.Options{SegmentBytes: 4 << 20}})
+	node, err := cluster.Open(cluster.Options{
+		Dir: dir, Advertise: "127.0.0.1:1", Shard: shard.Options{SegmentBytes: 4 << 20}, RepeatInSummary: edit.RepeatInSummary,
+	})
 	require.NoError(t, err)
 	r := &rig{t: t, node: node, archive: &notesAndRows{notes: map[string][]byte{}}}
 	a := &Archive{Store: r.archive, Named: r.archive, Claim: archive.NewClaim(r.archive, node.StoreID, "")}

@@ -11,7 +11,8 @@ import (
 // RepeatInSummary plans what a purge that a restored store has lost erases from the summary. The
 // purge is known by its Purge.Key, which may be zero, its time, and those of its messages that
 // this context still has. The result is nil if the summary stays as it is.
-func (f *Finder) RepeatInSummary(key [16]byte, purgedMs int64, seqs []ring.Range) *state.SummaryChange {
+func RepeatInSummary(v *state.View, history state.History, key [16]byte, purgedMs int64, seqs []ring.Range) *state.SummaryChange {
+	f := &Finder{View: v, Message: history}
 	summary := planSummary(f.View)
 	if !summary.hasSummary() {
 		return nil

@@ -30,6 +30,7 @@ import (
 	"github.com/fastpaca/context-store/httpd"
 	"github.com/fastpaca/context-store/internal/ops"
 	"github.com/fastpaca/context-store/shard"
+	"github.com/fastpaca/context-store/shard/edit"
 	"github.com/fastpaca/context-store/tokenize"
 )
 
@@ -285,7 +286,7 @@ func clusterOptions(cfg *settings, dir *found.Directory, certs *certificates, lo
 		MayRejoin: cfg.expectsPeers,
 		TLS:       certs.dial(), Grace: cfg.clusterGrace, Version: cfg.build.Version, Logf: opt.Logf, Streams: cfg.streamMax,
 		HoldRules: cfg.holdRules, Expired: func(id []byte) { httpd.AuditExpiry(cfg.auditLog, id) },
-		Standby: cfg.standby, AwaitArchive: cfg.archiver,
+		Standby: cfg.standby, AwaitArchive: cfg.archiver, RepeatInSummary: edit.RepeatInSummary,
 	}
 }
 
