@@ -92,8 +92,8 @@ SDK_PKGS = $(shell $(GO) list ./sdk/... | grep -vE '/sdk/(browser|script|surface
 # Every package runs under the race detector unless it is named here, because it only drives other
 # processes or has no concurrency. `make test`, `make integration` or `make e2e` runs those.
 NO_RACE := /(jepsen|cmd/lint|deploy|sdk)(/|$$)|/(raft|cluster/place|cluster/found|internal/suite/runner)$$
-NO_RACE := $(NO_RACE)|/(httpd/body|bench/chart|bench/hist|internal/(backoff|bitfix|sse|utf))$$
-NO_RACE := $(NO_RACE)|/(window|shard/state/legacy|shard/edit|transfer/chatfile|internal/jsonscan|feature/markdown)$$
+NO_RACE := $(NO_RACE)|/(store/body|bench/chart|bench/hist|internal/(backoff|bitfix|sse|utf))$$
+NO_RACE := $(NO_RACE)|/(window|shard/state/legacy|store/edit|transfer/chatfile|internal/jsonscan|feature/markdown)$$
 # These run whole clusters in one process. Under the race detector on two cores, they miss their
 # deadlines if more than two packages run at a time. In both lists the longest packages come first,
 # so that none is left to run alone at the end.

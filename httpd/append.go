@@ -4,10 +4,11 @@ import (
 	"crypto/sha256"
 	"strconv"
 
-	"github.com/fastpaca/context-store/httpd/body"
+	"github.com/valyala/fasthttp"
+
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
-	"github.com/valyala/fasthttp"
+	"github.com/fastpaca/context-store/store/body"
 )
 
 // An append is most of the work of a node, so there are four ways through the server for it. They

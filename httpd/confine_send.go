@@ -6,13 +6,14 @@ import (
 	"errors"
 	"net/url"
 
+	"github.com/valyala/fasthttp"
+
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
-	"github.com/fastpaca/context-store/httpd/body"
 	"github.com/fastpaca/context-store/httpd/untrusted"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/shard/state"
-	"github.com/valyala/fasthttp"
+	"github.com/fastpaca/context-store/store/body"
 )
 
 // confineSend is reach for an append or upsert that only the scope send allows. It checks and

@@ -3,11 +3,12 @@ package httpd
 import (
 	"cmp"
 
+	"github.com/valyala/fasthttp"
+
 	"github.com/fastpaca/context-store/feature/conversations/items"
-	"github.com/fastpaca/context-store/httpd/body"
 	"github.com/fastpaca/context-store/httpd/untrusted"
 	"github.com/fastpaca/context-store/shard/state"
-	"github.com/valyala/fasthttp"
+	"github.com/fastpaca/context-store/store/body"
 )
 
 // The reads of items in OpenAI's Conversations API. They need the index of message ids, so they are

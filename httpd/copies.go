@@ -3,10 +3,11 @@ package httpd
 import (
 	"encoding/json"
 
-	"github.com/fastpaca/context-store/feature"
-	"github.com/fastpaca/context-store/httpd/body"
-	"github.com/fastpaca/context-store/internal/utf"
 	"github.com/valyala/fasthttp"
+
+	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/internal/utf"
+	"github.com/fastpaca/context-store/store/body"
 )
 
 // placeWithCopies is place for a client's request that Config.Copies may have to follow.

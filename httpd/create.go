@@ -4,12 +4,13 @@ import (
 	"bytes"
 	"errors"
 
+	"github.com/valyala/fasthttp"
+
 	"github.com/fastpaca/context-store/client"
-	"github.com/fastpaca/context-store/httpd/body"
 	"github.com/fastpaca/context-store/internal/utf"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
-	"github.com/valyala/fasthttp"
+	"github.com/fastpaca/context-store/store/body"
 )
 
 // PUT /v1/contexts/{id} with If-None-Match: * creates a context and never changes one. Older

@@ -4,13 +4,14 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/fastpaca/context-store/httpd/body"
+	"github.com/valyala/fasthttp"
+
 	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard"
-	"github.com/fastpaca/context-store/shard/edit"
 	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store/body"
+	"github.com/fastpaca/context-store/store/edit"
 	"github.com/fastpaca/context-store/window"
-	"github.com/valyala/fasthttp"
 )
 
 // Requests that replace, remove or rewrite messages take these steps:

@@ -5,10 +5,11 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/fastpaca/context-store/httpd/body"
+	"github.com/valyala/fasthttp"
+
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/shard/state"
-	"github.com/valyala/fasthttp"
+	"github.com/fastpaca/context-store/store/body"
 )
 
 // apiError is one row of API.md's table of errors.

@@ -6,10 +6,11 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/fastpaca/context-store/httpd/body"
-	"github.com/fastpaca/context-store/shard/edit"
-	"github.com/fastpaca/context-store/shard/state"
 	"github.com/valyala/fasthttp"
+
+	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store/body"
+	"github.com/fastpaca/context-store/store/edit"
 )
 
 // findWait bounds the time in which a request waits for others that edit the same context, and

@@ -6,9 +6,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fastpaca/context-store/shard/edit"
 	"github.com/stretchr/testify/require"
 	"github.com/valyala/fasthttp"
+
+	"github.com/fastpaca/context-store/store/edit"
 )
 
 // TestFindInParts has requests that are late from the start read the ids of a long history. Each

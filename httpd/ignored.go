@@ -4,13 +4,14 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/valyala/fasthttp"
+
 	"github.com/fastpaca/context-store/feature/fork"
-	"github.com/fastpaca/context-store/feature/gateway/turns"
 	"github.com/fastpaca/context-store/feature/purge"
-	"github.com/fastpaca/context-store/httpd/body"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/utf"
-	"github.com/valyala/fasthttp"
+	"github.com/fastpaca/context-store/store/body"
+	"github.com/fastpaca/context-store/store/turn"
 )
 
 // Parameters and fields that the server does not know are ignored, since clients send what later
@@ -60,8 +61,8 @@ func nameParameters(ctx *fasthttp.RequestCtx, w *work) {
 		pairs := filters && bytes.HasPrefix(name, []byte("metadata["))
 		match := w.local && w.route == routePurge && string(name) == purge.MatchParameter
 		copier := w.local && string(name) == fork.GuardParameter
-		turn := w.local && string(name) == turns.GuardParameter
-		if len(raw) > 0 && !pairs && !match && !copier && !turn && (!slices.Contains(known, string(name)) || needsView(ctx, w, name)) {
+		ofTurn := w.local && string(name) == turn.GuardParameter
+		if len(raw) > 0 && !pairs && !match && !copier && !ofTurn && (!slices.Contains(known, string(name)) || needsView(ctx, w, name)) {
 			ignored = append(ignored, raw)
 		}
 	}

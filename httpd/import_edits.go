@@ -1,11 +1,12 @@
 package httpd
 
 import (
+	"github.com/valyala/fasthttp"
+
 	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard"
-	"github.com/fastpaca/context-store/shard/edit"
 	"github.com/fastpaca/context-store/shard/state"
-	"github.com/valyala/fasthttp"
+	"github.com/fastpaca/context-store/store/edit"
 )
 
 // An export keeps the edits of a history beside its messages: GET /v1/contexts/{id}?edits=true

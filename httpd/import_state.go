@@ -1,12 +1,13 @@
 package httpd
 
 import (
-	"github.com/fastpaca/context-store/httpd/body"
-	"github.com/fastpaca/context-store/shard"
-	"github.com/fastpaca/context-store/shard/edit"
-	"github.com/fastpaca/context-store/shard/state"
-	"github.com/fastpaca/context-store/window"
 	"github.com/valyala/fasthttp"
+
+	"github.com/fastpaca/context-store/shard"
+	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store/body"
+	"github.com/fastpaca/context-store/store/edit"
+	"github.com/fastpaca/context-store/window"
 )
 
 // The summary, the usage reports and the dates of a context are not in its log. An export reads

@@ -6,12 +6,13 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/fastpaca/context-store/httpd/body"
+	"github.com/valyala/fasthttp"
+
 	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/internal/utf"
 	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store/body"
 	"github.com/fastpaca/context-store/tokenize"
-	"github.com/valyala/fasthttp"
 )
 
 // intakeNow prepares w.parser for messages of the context w.id: which shapes its shard takes, and

@@ -4,9 +4,10 @@ import (
 	"bytes"
 	"strconv"
 
-	"github.com/fastpaca/context-store/httpd/body"
-	"github.com/fastpaca/context-store/shard/state"
 	"github.com/valyala/fasthttp"
+
+	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store/body"
 )
 
 // A part is what the leader of a shard answers to another node that gathers a page of contexts: how many, the cursor of what

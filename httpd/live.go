@@ -3,8 +3,9 @@ package httpd
 import (
 	"strconv"
 
-	"github.com/fastpaca/context-store/httpd/body"
 	"github.com/valyala/fasthttp"
+
+	"github.com/fastpaca/context-store/store/body"
 )
 
 // serveMessages answers GET /v1/contexts/{id}/messages: the log, the live view, or a single

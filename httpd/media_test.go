@@ -8,9 +8,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/fastpaca/context-store/feature"
-	"github.com/fastpaca/context-store/feature/gateway/turns"
 	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/store/turn"
 )
 
 // TestMediaTokens: a picture behind a URL has as many tokens as the server is configured to take it
@@ -70,13 +71,13 @@ func TestImagesCountByTheEstimator(t *testing.T) {
 // TestFirstTurnCountsImagesByItsEstimator: the gateway counts a request before its context exists.
 func TestFirstTurnCountsImagesByItsEstimator(t *testing.T) {
 	g := newRig(t)
-	request := turns.Request{
-		Format: "openai", Measure: true, New: turns.Defaults{Estimator: "gemini"},
+	request := turn.Request{
+		Format: "openai", Measure: true, New: turn.Defaults{Estimator: "gemini"},
 		Input: [][]byte{[]byte(`{"role":"user","content":[` + imagePart(128, 128) + `]}`)},
 	}
 	response, err := feature.Exchange(t.Context(), g.s.Client(nodeItself), "POST", "/v1/contexts/c/turns/k", request.Encode())
 	require.NoError(t, err)
-	window, err := turns.DecodeWindow(response)
+	window, err := turn.DecodeWindow(response)
 	require.NoError(t, err)
 	require.EqualValues(t, 1120, window.Estimate)
 }

@@ -3,11 +3,12 @@ package httpd
 import (
 	"strings"
 
-	"github.com/fastpaca/context-store/feature"
-	"github.com/fastpaca/context-store/feature/gateway/turns"
-	"github.com/fastpaca/context-store/httpd/access"
-	"github.com/fastpaca/context-store/httpd/body"
 	"github.com/valyala/fasthttp"
+
+	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/httpd/access"
+	"github.com/fastpaca/context-store/store/body"
+	"github.com/fastpaca/context-store/store/turn"
 )
 
 // operation is one row of the route table: everything that the server needs to know about a method
@@ -149,10 +150,10 @@ func contextOperations() []operation {
 			role: access.Reader, scopes: access.Read | access.View, query: []string{"edits", "state", "stale_thinking", incarnationParameter},
 			viewQuery: []string{"edits"}},
 		{method: "PUT", route: routeContext, serve: (*Server).servePut, runs: onLeader,
-			query: []string{"created_at", incarnationParameter, turns.GuardParameter},
+			query: []string{"created_at", incarnationParameter, turn.GuardParameter},
 			role:  access.Writer, fields: body.FieldsOfPut, precheck: (*Server).precheckPut,
 			audit: "put", change: feature.ChangeSettings},
-		{method: "DELETE", route: routeContext, serve: (*Server).serveDelete, runs: onLeader, query: []string{"import", turns.GuardParameter},
+		{method: "DELETE", route: routeContext, serve: (*Server).serveDelete, runs: onLeader, query: []string{"import", turn.GuardParameter},
 			role: access.Writer, audit: "delete", sensitive: true, change: feature.DeleteContext},
 		{method: "POST", route: routeCreate, serve: (*Server).serveCreate, runs: onLeader,
 			role: access.Writer, fields: body.FieldsOfPut, older: noSuchRoute, audit: "create"},
@@ -162,10 +163,10 @@ func contextOperations() []operation {
 		{method: "POST", route: routeContext + "/restore", serve: (*Server).serveRestore, runs: onLeader,
 			role: access.Writer, older: noSuchRoute, audit: "restore", sensitive: true, change: feature.RestoreContext},
 		{method: "POST", route: routeContext + "/import", serve: (*Server).serveImportState, runs: onLeader, audit: "import",
-			resend: always, role: access.Writer, query: []string{turns.GuardParameter}, fields: body.FieldsOfImport, older: noSuchRoute,
+			resend: always, role: access.Writer, query: []string{turn.GuardParameter}, fields: body.FieldsOfImport, older: noSuchRoute,
 			sensitive: true}, // its dates can bring an expiry forward
 		{method: "POST", route: routePurge, serve: (*Server).servePurge, runs: onLeader,
-			query: []string{"if_version", turns.GuardParameter}, fields: body.FieldsOfPurge, precheck: (*Server).purgeHolds, older: noSuchRoute,
+			query: []string{"if_version", turn.GuardParameter}, fields: body.FieldsOfPurge, precheck: (*Server).purgeHolds, older: noSuchRoute,
 			audit: "purge", change: feature.PurgeContext},
 		// For clients that may meet an older server, which would ignore if_version.
 		{method: "POST", route: routePurgeIf, serve: (*Server).servePurge, runs: onLeader,
@@ -190,7 +191,7 @@ func messageOperations() []operation {
 			view:      (*Server).viewMessages},
 		{method: "POST", route: routeMessages, serve: (*Server).serveAppend, runs: onLeader, resend: withKey,
 			role: access.Writer, scopes: access.Append | access.Send, older: appendCreateIgnored,
-			query:  append([]string{"import", "create", turns.GuardParameter, "window"}, windowParameters...),
+			query:  append([]string{"import", "create", turn.GuardParameter, "window"}, windowParameters...),
 			fields: body.FieldsOfAppend | body.FieldsOfSettings, confine: (*Server).confineAppend,
 			precheck: (*Server).precheckAppend, audit: "append"},
 		{method: "DELETE", route: routeMessages, serve: (*Server).serveDeleteSeq, runs: onLeader, resend: withKey,
@@ -218,14 +219,14 @@ func messageOperations() []operation {
 			query: append([]string{"create", "window"}, windowParameters...), fields: body.FieldsOfUpsert, older: editUnknown,
 			audit: "upsert"},
 		{method: "POST", route: routeRewrite, serve: (*Server).serveRewrite, runs: onLeader, resend: withKey,
-			role: access.Writer, query: []string{"create", turns.GuardParameter}, fields: body.FieldsOfRewrite, older: editUnknown,
+			role: access.Writer, query: []string{"create", turn.GuardParameter}, fields: body.FieldsOfRewrite, older: editUnknown,
 			audit: "rewrite", sensitive: true},
 		{method: "POST", route: routePurgeMessage, serve: (*Server).servePurgeMessage, runs: onLeader,
 			query: []string{"if_version"}, fields: body.FieldsOfPurge, precheck: (*Server).purgeHolds,
 			older: noSuchRoute, audit: "message_purge", change: feature.PurgeMessage},
 		// To an older node, this path names a message whose id is "purge".
 		{method: "POST", route: routePurgeSeq, serve: (*Server).servePurgeSeq, runs: onLeader,
-			query: []string{"seq", "if_version", turns.GuardParameter}, fields: body.FieldsOfPurge, precheck: (*Server).purgeHolds,
+			query: []string{"seq", "if_version", turn.GuardParameter}, fields: body.FieldsOfPurge, precheck: (*Server).purgeHolds,
 			older: noSuchMethod, audit: "message_purge", change: feature.PurgeMessage},
 	}
 }

@@ -3,10 +3,11 @@ package httpd
 import (
 	"errors"
 
-	"github.com/fastpaca/context-store/shard"
-	"github.com/fastpaca/context-store/shard/edit"
-	"github.com/fastpaca/context-store/shard/state"
 	"github.com/valyala/fasthttp"
+
+	"github.com/fastpaca/context-store/shard"
+	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store/edit"
 )
 
 // servePurgeMessage answers POST /v1/contexts/{id}/messages/{message_id}/purge.

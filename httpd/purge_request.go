@@ -9,11 +9,12 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/valyala/fasthttp"
+
 	"github.com/fastpaca/context-store/feature/purge"
-	"github.com/fastpaca/context-store/httpd/body"
 	"github.com/fastpaca/context-store/internal/utf"
 	"github.com/fastpaca/context-store/shard/state"
-	"github.com/valyala/fasthttp"
+	"github.com/fastpaca/context-store/store/body"
 )
 
 // A purge cannot be undone, so unlike other requests it ignores nothing: ?seq=2 on the purge of a

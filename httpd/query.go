@@ -4,8 +4,9 @@ import (
 	"bytes"
 	"strconv"
 
-	"github.com/fastpaca/context-store/httpd/body"
 	"github.com/valyala/fasthttp"
+
+	"github.com/fastpaca/context-store/store/body"
 )
 
 // parameter looks up a query parameter in a raw query string. n counts how often it is there; value is

@@ -4,9 +4,10 @@ import (
 	"slices"
 	"sort"
 
-	"github.com/fastpaca/context-store/httpd/body"
-	"github.com/fastpaca/context-store/shard/state"
 	"github.com/valyala/fasthttp"
+
+	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store/body"
 )
 
 const (

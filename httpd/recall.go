@@ -9,15 +9,16 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/valyala/fasthttp"
+
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
-	"github.com/fastpaca/context-store/httpd/body"
 	"github.com/fastpaca/context-store/internal/fulltext"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store/body"
 	"github.com/fastpaca/context-store/window"
-	"github.com/valyala/fasthttp"
 )
 
 // Recall spends a part of a window's budget on earlier messages that match the newest user message.

@@ -5,11 +5,11 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/fastpaca/context-store/feature/gateway/record"
-	"github.com/fastpaca/context-store/feature/gateway/turns"
 	"github.com/fastpaca/context-store/internal/fulltext"
 	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store/turn"
+	"github.com/fastpaca/context-store/store/turn/record"
 	"github.com/fastpaca/context-store/window"
 )
 
@@ -67,7 +67,7 @@ func (t *turnStart) recordRequest() (ok bool) {
 	}
 	v := &t.w.view
 	q := &record.Request{Before: t.out.LastSeq}
-	resent := make([]turns.Print, 0, t.out.First)
+	resent := make([]turn.Print, 0, t.out.First)
 	for i := range t.Input {
 		if _, purged := slices.BinarySearch(t.out.Purged, i); purged {
 			continue
@@ -91,7 +91,7 @@ func (t *turnStart) recordRequest() (ok bool) {
 }
 
 // findResent fills the fields of q that describe the stored history.
-func (t *turnStart) findResent(q *record.Request, resent []turns.Print) (ok bool) {
+func (t *turnStart) findResent(q *record.Request, resent []turn.Print) (ok bool) {
 	v := &t.w.view
 	edits, end := v.Ext.Edits, v.Last
 	gone := edits.Gone()
@@ -102,7 +102,7 @@ func (t *turnStart) findResent(q *record.Request, resent []turns.Print) (ok bool
 	q.Live = ring.Without([]ring.Range{{From: 1, To: v.Last}}, gone)
 
 	log := &turnLog{past: &t.past, identity: t.identity()}
-	for i, place := range slices.Backward(turns.Align(resent, log, end)) {
+	for i, place := range slices.Backward(turn.Align(resent, log, end)) {
 		if place == 0 {
 			continue
 		}

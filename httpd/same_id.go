@@ -5,9 +5,10 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/fastpaca/context-store/httpd/body"
-	"github.com/fastpaca/context-store/shard/edit"
 	"github.com/valyala/fasthttp"
+
+	"github.com/fastpaca/context-store/store/body"
+	"github.com/fastpaca/context-store/store/edit"
 )
 
 // serveSameID answers GET /v1/contexts/{id}/messages/{message_id}?all=true: the messages of the log

@@ -7,7 +7,7 @@
 //	handler.go   one request from bytes to answer      errors.go   every error the API can give
 //	append.go    the steps of an append                write.go    other writes
 //	quick*.go    appends that fasthttp does not see    read.go     the read path
-//	forward*.go  requests that another node answers    body/       request bodies
+//	forward*.go  requests that another node answers
 //	listen.go    connections: limits, linger           query.go    query parameters
 //	edit*.go     messages that replace others          live.go     the history as people see it
 //	find.go      messages by their ids                 past.go     single messages, wherever they are
@@ -42,24 +42,25 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/valyala/fasthttp"
+
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/cluster/backup"
 	"github.com/fastpaca/context-store/cluster/standby"
 	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/feature/fork"
-	"github.com/fastpaca/context-store/feature/gateway/turns"
 	"github.com/fastpaca/context-store/httpd/access"
-	"github.com/fastpaca/context-store/httpd/body"
 	"github.com/fastpaca/context-store/httpd/limit"
 	"github.com/fastpaca/context-store/httpd/stream"
 	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/internal/ops"
 	"github.com/fastpaca/context-store/internal/quota"
 	"github.com/fastpaca/context-store/shard"
-	"github.com/fastpaca/context-store/shard/edit/ids"
 	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store/body"
+	"github.com/fastpaca/context-store/store/edit/ids"
+	"github.com/fastpaca/context-store/store/turn"
 	"github.com/fastpaca/context-store/tokenize"
-	"github.com/valyala/fasthttp"
 )
 
 // Store is what the server needs of a node. *shard.Node is one; tests bring their own.
@@ -139,7 +140,7 @@ type Config struct {
 	// Copies follows the changes that clients make. May be nil.
 	Copies feature.Copies
 	// Sealer encrypts the fingerprints of purged messages. If it is nil, none are stored.
-	Sealer *turns.Sealer
+	Sealer *turn.Sealer
 
 	// APIKey is an admin key, and Keys has the named ones. Without both, every caller is an
 	// admin.
@@ -247,7 +248,7 @@ type Server struct {
 	taken        atomic.Int64 // of them under way
 	longBuffers  sync.Pool    // *longBuffer
 
-	turns   turns.Locks
+	turns   turn.Locks
 	replies replies
 
 	forks    *fork.Jobs

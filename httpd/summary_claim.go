@@ -4,12 +4,13 @@ import (
 	"cmp"
 	"strconv"
 
-	"github.com/fastpaca/context-store/httpd/body"
+	"github.com/valyala/fasthttp"
+
 	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store/body"
 	"github.com/fastpaca/context-store/window"
-	"github.com/valyala/fasthttp"
 )
 
 const claimParameters = `a claim with "budget_tokens" or "format"`

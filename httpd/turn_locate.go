@@ -3,9 +3,10 @@ package httpd
 import (
 	"time"
 
-	"github.com/fastpaca/context-store/feature/gateway/turns"
-	"github.com/fastpaca/context-store/shard/state"
 	"github.com/valyala/fasthttp"
+
+	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store/turn"
 )
 
 var errMessagePurged = &apiError{status: fasthttp.StatusBadRequest, code: "message_purged"}
@@ -17,8 +18,8 @@ func (t *turnStart) locate() (ok bool) {
 	if t.After > 0 {
 		return t.locateAfter()
 	}
-	var match turns.Result
-	if v.Ext != nil && t.Mode != turns.Append {
+	var match turn.Result
+	if v.Ext != nil && t.Mode != turn.Append {
 		match, ok = t.match()
 		if !ok {
 			return false
@@ -36,14 +37,14 @@ func (t *turnStart) locate() (ok bool) {
 		out.Cut = v.Ext.Edits.Up(out.Cut)
 	}
 	// A gateway of an earlier release has no Mode, and expects the stored window.
-	canReadOwn := t.Mode != "" && t.Mode != turns.Append && !t.Partial
+	canReadOwn := t.Mode != "" && t.Mode != turn.Append && !t.Partial
 	t.selfContained = canReadOwn && (match.Quotes || out.Anchor == 0)
 	// Rejecting it would block every new question here. So it is sent, but not stored.
 	if match.Suspect && canReadOwn {
 		out.First, match.Differs = len(t.Input), true
 	}
-	tooMany := len(t.Input)-out.First > turns.MaxInput
-	out.Own = canReadOwn && (t.Own || t.Mode == turns.Record || t.Extends || match.Differs || tooMany)
+	tooMany := len(t.Input)-out.First > turn.MaxInput
+	out.Own = canReadOwn && (t.Own || t.Mode == turn.Record || t.Extends || match.Differs || tooMany)
 	// In Responses, instructions or a stored prompt may be all of a first turn.
 	if t.Format == "responses" && t.Mode != "" && !t.Partial && out.Anchor == 0 && len(t.Input) == 0 {
 		out.Own = true
@@ -75,22 +76,22 @@ func (t *turnStart) locateAfter() (ok bool) {
 }
 
 // match compares the request with the stored history.
-func (t *turnStart) match() (result turns.Result, ok bool) {
+func (t *turnStart) match() (result turn.Result, ok bool) {
 	v, out := &t.w.view, &t.out
 	failed, overlapped := t.s.turns.TakeFailure(string(t.w.id), t.Digest)
-	recent := time.Since(time.UnixMilli(v.UpdatedMs)) < turns.RetryWindow
+	recent := time.Since(time.UnixMilli(v.UpdatedMs)) < turn.RetryWindow
 	out.Overlapped = t.Overlapped || t.Retry && overlapped
 	out.Retry = t.Retry && !failed && recent
 	log := &turnLog{past: &t.past, identity: t.identity()}
 	// A side request that is sent again replaces its earlier reply.
-	options := turns.Options{
-		Record: t.Mode == turns.Record, Tools: t.Tools, Seeks: t.Seeks, Retry: out.Retry || t.Linked, Overlapped: out.Overlapped,
+	options := turn.Options{
+		Record: t.Mode == turn.Record, Tools: t.Tools, Seeks: t.Seeks, Retry: out.Retry || t.Linked, Overlapped: out.Overlapped,
 		Linked: t.Linked, Shortened: t.Shortened, Forgotten: t.Forgotten,
 	}
 	if t.Format == "anthropic" && len(v.Ext.Erased) > 0 {
-		out.Merged = turns.FindMerged(t.Input, t.inputPrints(), log)
+		out.Merged = turn.FindMerged(t.Input, t.inputPrints(), log)
 	}
-	result = turns.Match(t.inputPrints(), log, options)
+	result = turn.Match(t.inputPrints(), log, options)
 	for _, version := range result.Versions {
 		t.s.turns.Memory.Put(log.resentKey(version.Place), version.Print)
 	}
@@ -98,7 +99,7 @@ func (t *turnStart) match() (result turns.Result, ok bool) {
 }
 
 // inputPrints returns the fingerprints of t.Input.
-func (t *turnStart) inputPrints() []turns.Print {
+func (t *turnStart) inputPrints() []turn.Print {
 	if t.prints == nil {
 		t.prints = t.s.turns.Prints.OfAll(t.Input)
 	}
@@ -106,7 +107,7 @@ func (t *turnStart) inputPrints() []turns.Print {
 }
 
 // chooseThread decides whether the request belongs in this context.
-func (t *turnStart) chooseThread(match *turns.Result) {
+func (t *turnStart) chooseThread(match *turn.Result) {
 	out := &t.out
 	// Agents ask for a title before their first turn. Unlike that request, a turn has tools.
 	// A displaced thread goes on in its linked context, or it would be stored twice.
@@ -117,7 +118,7 @@ func (t *turnStart) chooseThread(match *turns.Result) {
 	case t.Linked:
 		out.Side = t.Seeks && (match.First == 0 || t.SeeksPurges) && !out.HasPurged()
 		out.First = max(out.First, min(t.From, len(t.Input)))
-	case t.Mode != turns.Record:
+	case t.Mode != turn.Record:
 	case followsTitle && !out.Busy:
 		out.Displaces, out.Cut = true, 1
 		// Its earlier turns may be in a linked context, and have been purged there.
@@ -133,7 +134,7 @@ func (t *turnStart) chooseThread(match *turns.Result) {
 // rememberInput keeps the fingerprints of the new messages under the seqs that they will most
 // likely get. After a purge they tell a copy of the question from a new one in its place.
 func (t *turnStart) rememberInput() {
-	if t.Mode == turns.Append {
+	if t.Mode == turn.Append {
 		return
 	}
 	prints, memory := &t.s.turns.Prints, &t.s.turns.Memory
@@ -143,13 +144,13 @@ func (t *turnStart) rememberInput() {
 		seq += uint64(len(t.Instructions))
 	}
 	if t.out.Anchor == 0 || t.out.Displaces {
-		var opening turns.Print
+		var opening turn.Print
 		if t.Tools && len(input) > 0 {
 			opening = prints.Of(input[len(input)-1])
 		}
 		memory.Put(expectedKey(t.w.id, 0), opening)
 	}
-	for i, m := range input[:min(len(input), turns.MaxInput)] {
+	for i, m := range input[:min(len(input), turn.MaxInput)] {
 		memory.Put(expectedKey(t.w.id, seq+uint64(i)), prints.Of(m))
 	}
 }
@@ -157,16 +158,16 @@ func (t *turnStart) rememberInput() {
 // openedWithTools reports whether the leader remembers that the context's first turn had tools.
 // rememberInput notes its question under the seq 0.
 func (t *turnStart) openedWithTools() bool {
-	return t.s.turns.Memory.Get(expectedKey(t.w.id, 0)) != turns.Print{}
+	return t.s.turns.Memory.Get(expectedKey(t.w.id, 0)) != turn.Print{}
 }
 
 func expectedKey(id []byte, seq uint64) uint64 {
-	return turns.Key([2]uint64{turns.Key(string(id)), seq})
+	return turn.Key([2]uint64{turn.Key(string(id)), seq})
 }
 
 func (t *turnStart) identity() uint64 { return contextIdentity(t.w.id, t.out.Incarnation) }
 
 // contextIdentity returns a hash that differs between contexts, even those with the same id.
 func contextIdentity(id []byte, incarnation string) uint64 {
-	return turns.Key([2]string{string(id), incarnation})
+	return turn.Key([2]string{string(id), incarnation})
 }

@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/fastpaca/context-store/feature/gateway/turns"
 	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/store/turn"
 )
 
-// turnLog implements turns.Log for w.view. Once a read has failed, the history seems to end.
+// turnLog implements turn.Log for w.view. Once a read has failed, the history seems to end.
 type turnLog struct {
 	*past
 	identity uint64
@@ -30,14 +30,14 @@ func (l *turnLog) Down(place uint64) uint64 {
 	return l.w.view.Ext.Edits.Down(place)
 }
 
-func (l *turnLog) Shown(place uint64) turns.Print {
+func (l *turnLog) Shown(place uint64) turn.Print {
 	return l.print(l.w.view.Ext.Edits.Shown(place))
 }
 
-func (l *turnLog) Former(place uint64) (print turns.Print, purged bool) {
+func (l *turnLog) Former(place uint64) (print turn.Print, purged bool) {
 	switch {
 	case l.w.view.Ext.Edits.Shown(place) == place:
-		return turns.Print{}, false
+		return turn.Print{}, false
 	case l.CountPurged(place, place) > 0:
 		if stored, _ := l.openPrint(place); !stored.IsBlank() {
 			return stored, true
@@ -48,7 +48,7 @@ func (l *turnLog) Former(place uint64) (print turns.Print, purged bool) {
 	return l.print(place), false
 }
 
-func (l *turnLog) Resent(place uint64) turns.Print {
+func (l *turnLog) Resent(place uint64) turn.Print {
 	_, beforePurge := l.openPrint(place)
 	return cmp.Or(l.s.turns.Memory.Get(l.resentKey(place)), beforePurge)
 }
@@ -74,7 +74,7 @@ func (l *turnLog) purgedSeqs(from uint64) []ring.Range {
 		l.purged, l.unread = ext.Erased, ring.Without(ext.Edits.Ranges(), ext.Erased)
 		l.listed = true
 	}
-	oldest := l.Last() - min(l.Last(), turns.MaxCompared) + 1
+	oldest := l.Last() - min(l.Last(), turn.MaxCompared) + 1
 	var imported []ring.Range
 	for len(l.unread) > 0 && l.unread[len(l.unread)-1].To >= from {
 		r := l.unread[len(l.unread)-1]
@@ -92,10 +92,10 @@ func (l *turnLog) purgedSeqs(from uint64) []ring.Range {
 }
 
 // print returns the fingerprint of a message. One that has left memory is read only once.
-func (l *turnLog) print(seq uint64) turns.Print {
+func (l *turnLog) print(seq uint64) turn.Print {
 	prints := &l.s.turns.Prints
 	if l.firstKey == 0 {
-		l.firstKey = turns.Key([3]uint64{l.identity, l.w.view.Ext.PriorVersion})
+		l.firstKey = turn.Key([3]uint64{l.identity, l.w.view.Ext.PriorVersion})
 	}
 	key := l.firstKey + seq // so a history is read from adjacent slots
 	print, known := prints.Get(key)
@@ -105,7 +105,7 @@ func (l *turnLog) print(seq uint64) turns.Print {
 	json, ok := l.message(seq)
 	if !ok {
 		l.failed = true
-		return turns.Print{}
+		return turn.Print{}
 	}
 	print = prints.Of(json)
 	prints.Put(key, print)
@@ -116,7 +116,7 @@ func (l *turnLog) print(seq uint64) turns.Print {
 }
 
 // readKey is the key of a fingerprint that outlasts the purge of its message.
-func (l *turnLog) readKey(seq uint64) uint64 { return turns.Key([2]uint64{l.identity, seq}) }
+func (l *turnLog) readKey(seq uint64) uint64 { return turn.Key([2]uint64{l.identity, seq}) }
 
 // resentKey is the key of the client's version of the message at a place.
-func (l *turnLog) resentKey(place uint64) uint64 { return turns.Key(l.readKey(place)) }
+func (l *turnLog) resentKey(place uint64) uint64 { return turn.Key(l.readKey(place)) }

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/fastpaca/context-store/feature/gateway/turns"
-	"github.com/fastpaca/context-store/httpd/body"
 	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store/body"
+	"github.com/fastpaca/context-store/store/turn"
 	"github.com/fastpaca/context-store/window"
 )
 
@@ -50,7 +50,7 @@ func (t *turnStart) respondOwn(r *window.Request) (ok bool) {
 	r.Turn.Unstored = true
 	w.parser.ForPolicy(w.rules, &budgetPolicy)
 	tokens := r.Turn.Tokens
-	for batch := range slices.Chunk(kept, turns.MaxInput) {
+	for batch := range slices.Chunk(kept, turn.MaxInput) {
 		if !t.parse(batch) {
 			return uncounted()
 		}
@@ -93,7 +93,7 @@ func (t *turnStart) lacksResent(r *window.Request, stored *state.View) (lacks, o
 	previewed := t.w.view
 	t.w.view = *stored
 	log := &turnLog{past: &t.past, identity: t.identity()}
-	places := turns.Align(t.inputPrints()[:t.out.First], log, end)
+	places := turn.Align(t.inputPrints()[:t.out.First], log, end)
 	t.w.view = previewed
 	isLost := func(place uint64) bool { return place > 0 && lost.Has(stored.Ext.Edits.Shown(place)) }
 	return slices.ContainsFunc(places, isLost), !log.failed
@@ -126,7 +126,7 @@ func (t *turnStart) ownBudget() (budget, capacity uint64) {
 	switch {
 	case t.Budget > 0:
 		budget = t.Budget
-	case t.Mode == turns.Record || t.Extends || t.Whole:
+	case t.Mode == turn.Record || t.Extends || t.Whole:
 		budget = noBudget
 	case t.w.view.Ext != nil:
 		budget = t.w.view.Ext.Config.TokenBudget

@@ -3,10 +3,10 @@ package httpd
 import (
 	"slices"
 
-	"github.com/fastpaca/context-store/feature/gateway/record"
-	"github.com/fastpaca/context-store/feature/gateway/turns"
 	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store/turn"
+	"github.com/fastpaca/context-store/store/turn/record"
 )
 
 const (
@@ -34,7 +34,7 @@ func (s *Server) rememberPurged(w *work, seqs []ring.Range) (prints []state.Seal
 				// The purge goes ahead, and copies are found by their position.
 				return prints
 			}
-			print := turns.Fingerprint(json)
+			print := turn.Fingerprint(json)
 			if print.IsErased() { // the purge is repeated
 				continue
 			}
@@ -68,10 +68,10 @@ func (l *turnLog) hasTurns() bool {
 }
 
 // openPrint returns the fingerprints that the purge of a message has stored, or blank ones.
-func (l *turnLog) openPrint(seq uint64) (stored, resent turns.Print) {
+func (l *turnLog) openPrint(seq uint64) (stored, resent turn.Print) {
 	print := l.w.view.Ext.PrintOf(seq)
 	if print == nil {
-		return turns.Print{}, turns.Print{}
+		return turn.Print{}, turn.Print{}
 	}
 	return l.s.cfg.Sealer.Open(&print.Sealed)
 }

@@ -5,26 +5,26 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/fastpaca/context-store/feature/gateway/turns"
 	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store/turn"
 )
 
 func TestPurgeStoresPrintsOnlyForTheGateway(t *testing.T) {
 	const (
 		question = `{"role":"user","content":"My PIN is 1234."}`
 		reply    = `{"role":"assistant","content":"Noted."}`
-		turn     = `{"role":"assistant","content":"Noted.","metadata":{"fastpaca_turn":{"seq":2,"sent":[[1,1]]}}}`
+		ofTurn   = `{"role":"assistant","content":"Noted.","metadata":{"fastpaca_turn":{"seq":2,"sent":[[1,1]]}}}`
 	)
 	for name, c := range map[string]struct {
 		secret, reply string
 		prints        int
 	}{
-		"gateway":   {"a secret", turn, 2},
+		"gateway":   {"a secret", ofTurn, 2},
 		"no turn":   {"a secret", reply, 0},
-		"no secret": {"", turn, 0},
+		"no secret": {"", ofTurn, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			chat := newChat(t, func(cfg *Config) { cfg.Sealer = turns.NewSealer(c.secret) })
+			chat := newChat(t, func(cfg *Config) { cfg.Sealer = turn.NewSealer(c.secret) })
 			chat.do("POST", chat.base+"/messages", `{"messages":[`+question+`,`+c.reply+`]}`).want(t, 201)
 			// The first purge erases the only record of a turn. The last is a retry.
 			for _, seq := range []string{"2", "1", "1"} {
@@ -34,8 +34,8 @@ func TestPurgeStoresPrintsOnlyForTheGateway(t *testing.T) {
 			require.Equal(t, state.CodeOK, chat.store.Read([]byte("chat"), &view))
 			require.Len(t, view.Ext.Prints, c.prints)
 			if c.prints > 0 {
-				stored, _ := turns.NewSealer(c.secret).Open(&view.Ext.PrintOf(1).Sealed)
-				require.Equal(t, turns.Fingerprint([]byte(question)), stored)
+				stored, _ := turn.NewSealer(c.secret).Open(&view.Ext.PrintOf(1).Sealed)
+				require.Equal(t, turn.Fingerprint([]byte(question)), stored)
 			}
 		})
 	}

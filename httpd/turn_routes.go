@@ -4,14 +4,15 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/fastpaca/context-store/feature/gateway/turns"
+	"github.com/valyala/fasthttp"
+
 	"github.com/fastpaca/context-store/httpd/access"
 	"github.com/fastpaca/context-store/httpd/draft"
 	"github.com/fastpaca/context-store/shard/state"
-	"github.com/valyala/fasthttp"
+	"github.com/fastpaca/context-store/store/turn"
 )
 
-// The gateway's calls to the leader of a context; package turns describes them. They are not part
+// The gateway's calls to the leader of a context; package turn describes them. They are not part
 // of the API, so they have a route tree of their own, which forks use too (fork_state.go).
 
 const routeTurn = routeContext + "/turns/{key}"
@@ -26,7 +27,7 @@ func init() {
 		precheck: (*Server).confineRecall, query: []string{"recall_tokens", "recall_query", "recall_scope", recallWithin},
 	}
 	beginWithMode := begin
-	beginWithMode.route = routeContext + "/turns/" + turns.ModeInfix + "{key}"
+	beginWithMode.route = routeContext + "/turns/" + turn.ModeInfix + "{key}"
 	internalRoutes = newRouteTree([]operation{
 		begin,
 		beginWithMode,
@@ -46,7 +47,7 @@ func (s *Server) serveBeginTurn(ctx *fasthttp.RequestCtx, w *work) {
 	if !ok {
 		return
 	}
-	r, err := turns.DecodeRequest(ctx.Request.Body())
+	r, err := turn.DecodeRequest(ctx.Request.Body())
 	if err != nil {
 		writeError(ctx, errInvalidRequest, err.Error())
 		return
@@ -66,7 +67,7 @@ func (s *Server) serveBeginTurn(ctx *fasthttp.RequestCtx, w *work) {
 	}
 	// In the mode Record, a side request does not wait for the turn of its thread.
 	waits := t.out.Busy && r.After == 0 && !r.Extends
-	if waits && r.Mode != turns.Record {
+	if waits && r.Mode != turn.Record {
 		t.respondWithoutWindow()
 		return
 	}
@@ -100,7 +101,7 @@ func keyWasUsed(ctx *fasthttp.RequestCtx, w *work, key []byte) (used bool) {
 }
 
 // readTurnState fills w.view and st. A context that does not exist leaves both as they are.
-func (s *Server) readTurnState(ctx *fasthttp.RequestCtx, w *work, st *turns.State) (ok bool) {
+func (s *Server) readTurnState(ctx *fasthttp.RequestCtx, w *work, st *turn.State) (ok bool) {
 	v := &w.view
 	if !s.read(ctx, w) {
 		v.Reset()
@@ -121,7 +122,7 @@ func (s *Server) serveRenewTurn(ctx *fasthttp.RequestCtx, w *work) {
 	if !ok {
 		return
 	}
-	var out turns.Window
+	var out turn.Window
 	out.Busy, out.Held = s.turns.Lock(string(w.id), string(key), false, time.Now())
 	if !s.readTurnState(ctx, w, &out.State) {
 		return

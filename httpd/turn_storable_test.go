@@ -5,11 +5,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/fastpaca/context-store/feature/gateway/turns"
-	"github.com/fastpaca/context-store/httpd/body"
 	"github.com/fastpaca/context-store/internal/convtest"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store/body"
+	"github.com/fastpaca/context-store/store/turn"
 	"github.com/fastpaca/context-store/tokenize"
 )
 
@@ -37,7 +37,7 @@ func FuzzStorable(f *testing.F) {
 			parser.For(state.RulesTally, func(text []byte) int { return len(text) })
 			return parser.ParseAppend(appendBodyOf(messages)) == nil
 		}
-		storable := turns.Storable([][]byte{m}, "user")
+		storable := turn.Storable([][]byte{m}, "user")
 		require.True(t, accepts(storable...), "%s", storable)
 		require.Equal(t, accepts(m), string(storable[0]) == string(m), "%s", storable)
 	})

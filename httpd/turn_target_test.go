@@ -5,10 +5,11 @@ import (
 	"net/http"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
-	"github.com/fastpaca/context-store/feature/gateway/turns"
-	"github.com/stretchr/testify/require"
+	"github.com/fastpaca/context-store/store/turn"
 )
 
 func TestTurnWritesOnlyToItsIncarnation(t *testing.T) {
@@ -18,7 +19,7 @@ func TestTurnWritesOnlyToItsIncarnation(t *testing.T) {
 		g.ok(201, "POST", "/v1/contexts/c/messages?create=true", `{"message":`+textMessage("Hello.")+`}`)
 		response, err := feature.Exchange(context.Background(), store, http.MethodGet, "/v1/contexts/c/turns/k", nil)
 		require.NoError(t, err)
-		now, err := turns.DecodeWindow(response)
+		now, err := turn.DecodeWindow(response)
 		require.NoError(t, err)
 		return now.Incarnation
 	}
@@ -32,7 +33,7 @@ func TestTurnWritesOnlyToItsIncarnation(t *testing.T) {
 		{"/rewrite", `{"from_seq":2,"messages":[` + message + `]}`},
 	} {
 		send := func(incarnation string) error {
-			_, err := feature.Call(context.Background(), store, http.MethodPost, "/v1/contexts/c"+write[0]+turns.Guard(incarnation), []byte(write[1]))
+			_, err := feature.Call(context.Background(), store, http.MethodPost, "/v1/contexts/c"+write[0]+turn.Guard(incarnation), []byte(write[1]))
 			return err
 		}
 		require.ErrorIs(t, send(old), client.ErrNotFound, write[0])

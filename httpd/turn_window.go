@@ -7,14 +7,15 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/fastpaca/context-store/feature/gateway/record"
-	"github.com/fastpaca/context-store/feature/gateway/turns"
-	"github.com/fastpaca/context-store/httpd/body"
-	"github.com/fastpaca/context-store/internal/message"
-	"github.com/fastpaca/context-store/shard/edit"
-	"github.com/fastpaca/context-store/shard/state"
-	"github.com/fastpaca/context-store/window"
 	"github.com/valyala/fasthttp"
+
+	"github.com/fastpaca/context-store/internal/message"
+	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store/body"
+	"github.com/fastpaca/context-store/store/edit"
+	"github.com/fastpaca/context-store/store/turn"
+	"github.com/fastpaca/context-store/store/turn/record"
+	"github.com/fastpaca/context-store/window"
 )
 
 const (
@@ -31,10 +32,10 @@ var errTurnTooLong = &apiError{status: fasthttp.StatusBadRequest, code: "context
 // error, or set w.notLeader.
 type turnStart struct {
 	past
-	turns.Request
+	turn.Request
 	recall  *recall // nil without recall
-	out     turns.Window
-	prints  []turns.Print   // see inputPrints
+	out     turn.Window
+	prints  []turn.Print    // see inputPrints
 	request *record.Request // set by recordRequest
 	// selfContained says that the model can reply to the request alone: it holds a history, or
 	// none is stored.
@@ -49,8 +50,8 @@ func (t *turnStart) respondWithoutWindow() {
 // respond writes the response.
 func (t *turnStart) respond() (ok bool) {
 	input := t.out.Unpurged(t.Input, t.out.First)
-	if len(input) > turns.MaxInput && !t.out.Own {
-		writeError(t.ctx, errInvalidMessage, "this turn stores at most "+strconv.Itoa(turns.MaxInput)+" new messages, and has "+
+	if len(input) > turn.MaxInput && !t.out.Own {
+		writeError(t.ctx, errInvalidMessage, "this turn stores at most "+strconv.Itoa(turn.MaxInput)+" new messages, and has "+
 			strconv.Itoa(len(input))+"; append the older ones with POST /v1/contexts/{id}/messages first")
 		return false
 	}
@@ -187,7 +188,7 @@ func (t *turnStart) respondWithWindow() (ok bool) {
 		size := 0
 		w.window.Each(func(json []byte) { size += len(json) })
 		beginBody(ctx, fasthttp.StatusOK)
-		t.s.endLarge(ctx, w, w.window.AppendMessages(t.out.AppendHead(turns.Buffer(size))))
+		t.s.endLarge(ctx, w, w.window.AppendMessages(t.out.AppendHead(turn.Buffer(size))))
 	} else {
 		buf := windowBodies.Get().(*[]byte)
 		*buf = w.window.AppendMessages(t.out.AppendHead((*buf)[:0]))
@@ -214,7 +215,7 @@ func (t *turnStart) read(messages [][]byte) *body.Error {
 	err := t.w.parser.ParseAppend(appendBodyOf(messages))
 	if err != nil && err.Kind == body.InvalidMessage && t.Repairs {
 		t.repaired = true
-		return t.w.parser.ParseAppend(appendBodyOf(turns.Storable(messages, "user")))
+		return t.w.parser.ParseAppend(appendBodyOf(turn.Storable(messages, "user")))
 	}
 	return err
 }

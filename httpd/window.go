@@ -4,9 +4,10 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/fastpaca/context-store/httpd/body"
-	"github.com/fastpaca/context-store/window"
 	"github.com/valyala/fasthttp"
+
+	"github.com/fastpaca/context-store/store/body"
+	"github.com/fastpaca/context-store/window"
 )
 
 // windowParameters are the query parameters that describe a window, in a read and in an append.

@@ -5,11 +5,12 @@ import (
 	"runtime/debug"
 	"slices"
 
-	"github.com/fastpaca/context-store/feature/gateway/turns"
+	"github.com/valyala/fasthttp"
+
 	"github.com/fastpaca/context-store/httpd/access"
 	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store/turn"
 	"github.com/fastpaca/context-store/window"
-	"github.com/valyala/fasthttp"
 )
 
 // An append with window=true also returns the window:
@@ -39,7 +40,7 @@ var acceptWindowAppend, leadWindowAppend operation
 func init() {
 	acceptWindowAppend = operation{method: "POST", route: routeMessages, serve: (*Server).serveWindowAppend}
 	leadWindowAppend = operation{method: "POST", route: routeAppendWindow, serve: (*Server).serveAppendThenWindow,
-		runs: onLeader, resend: withKey, role: access.Writer, query: []string{turns.GuardParameter}, audit: "append"}
+		runs: onLeader, resend: withKey, role: access.Writer, query: []string{turn.GuardParameter}, audit: "append"}
 	internalRoutes.add(string(routeAppendWindow), &leadWindowAppend)
 }
 

@@ -6,10 +6,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/fastpaca/context-store/httpd/body"
+	"github.com/stretchr/testify/require"
+
 	"github.com/fastpaca/context-store/internal/convtest"
 	"github.com/fastpaca/context-store/shard/state"
-	"github.com/stretchr/testify/require"
+	"github.com/fastpaca/context-store/store/body"
 )
 
 // keeper is a client of one context that looks at which messages its window keeps.

@@ -2,9 +2,9 @@ package httpd
 
 import (
 	"github.com/fastpaca/context-store/httpd/access"
-	"github.com/fastpaca/context-store/httpd/body"
 	"github.com/fastpaca/context-store/httpd/limit"
 	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store/body"
 	"github.com/fastpaca/context-store/window"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/fastpaca/context-store/client"
-	"github.com/fastpaca/context-store/feature/gateway/record"
+	"github.com/fastpaca/context-store/store/turn/record"
 )
 
 // TestDemo: the demo ignores the settings of a real node, has samples, and leaves nothing behind.

@@ -18,8 +18,8 @@ import (
 	"github.com/fastpaca/context-store/cluster/found"
 	"github.com/fastpaca/context-store/cluster/place"
 	"github.com/fastpaca/context-store/shard"
-	"github.com/fastpaca/context-store/shard/edit"
 	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store/edit"
 )
 
 // notesAndRows is an archive with notes and a table of contexts, but without messages. The tests of

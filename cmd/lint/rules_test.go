@@ -34,6 +34,8 @@ var layer = map[string]int{
 	"internal/backoff": -2, "internal/sse": -2,
 	"client": -1, "client/tests": 60,
 	"shard": 10, "cluster/peer": 15, "cluster/place": 15, "archive": 15, "cluster": 20, "httpd": 30, "cmd/fastpaca": 40,
+	// The store reaches other nodes through an interface, so it and the cluster do not know each other.
+	"store": 20,
 	// Features compose operations through the client, and httpd mounts them.
 	"feature": 25,
 	// The launcher of servers, for the tests of the binary, too.

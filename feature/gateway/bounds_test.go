@@ -10,10 +10,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/fastpaca/context-store/client"
-	"github.com/fastpaca/context-store/feature/gateway/turns"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/message/lineartest"
 	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/store/turn"
 )
 
 // expand returns the JSON values of a template at size n.
@@ -24,15 +24,15 @@ func expand(template string, n int) [][]byte {
 // liveLog is a history without edits.
 type liveLog struct {
 	messages [][]byte
-	prints   turns.Prints
+	prints   turn.Prints
 }
 
-func (l *liveLog) Last() uint64                      { return uint64(len(l.messages)) }
-func (l *liveLog) Down(place uint64) uint64          { return place }
-func (l *liveLog) Shown(place uint64) turns.Print    { return l.prints.Of(l.messages[place-1]) }
-func (l *liveLog) Former(uint64) (turns.Print, bool) { return turns.Print{}, false }
-func (l *liveLog) Resent(uint64) turns.Print         { return turns.Print{} }
-func (l *liveLog) CountPurged(_, _ uint64) int       { return 0 }
+func (l *liveLog) Last() uint64                     { return uint64(len(l.messages)) }
+func (l *liveLog) Down(place uint64) uint64         { return place }
+func (l *liveLog) Shown(place uint64) turn.Print    { return l.prints.Of(l.messages[place-1]) }
+func (l *liveLog) Former(uint64) (turn.Print, bool) { return turn.Print{}, false }
+func (l *liveLog) Resent(uint64) turn.Print         { return turn.Print{} }
+func (l *liveLog) CountPurged(_, _ uint64) int      { return 0 }
 
 func TestWorkIsLinear(t *testing.T) {
 	suite.Untimed(t)
@@ -57,13 +57,13 @@ func TestWorkIsLinear(t *testing.T) {
 	cases["a resent step"] = func(n int) {
 		const step = `{"role":"user","content":"Go."},{"role":"assistant","tool_calls":[«{"id":"c#"}»]},«{"role":"tool","tool_call_id":"c^"}»`
 		log := &liveLog{messages: expand(step, n)}
-		match := turns.Match(log.prints.OfAll(expand(step+`,{"role":"user","content":"More."}`, n)), log, turns.Options{})
+		match := turn.Match(log.prints.OfAll(expand(step+`,{"role":"user","content":"More."}`, n)), log, turn.Options{})
 		require.Equal(t, n+2, match.First)
 	}
 	cases["a history in which every question has changed"] = func(n int) {
 		log := &liveLog{messages: expand(`«{"role":"user","content":"# at noon"},{"role":"assistant","content":"A#"}»`, n)}
 		sent := expand(`«{"role":"user","content":"#"},{"role":"assistant","content":"A#"}»,{"role":"user","content":"More."}`, n)
-		require.Equal(t, 2*n, turns.Match(log.prints.OfAll(sent), log, turns.Options{}).First)
+		require.Equal(t, 2*n, turn.Match(log.prints.OfAll(sent), log, turn.Options{}).First)
 	}
 	lineartest.Check(t, cases, ".", "./turns")
 }

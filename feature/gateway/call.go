@@ -34,7 +34,7 @@ func (g *gateway) relayAsSent(w http.ResponseWriter, r *request, p protocol) err
 }
 
 // relay calls the upstream, and sends the reply to the client. t may be nil.
-func (g *gateway) relay(w http.ResponseWriter, r *request, t *turn, prepare attempt) error {
+func (g *gateway) relay(w http.ResponseWriter, r *request, t *pendingTurn, prepare attempt) error {
 	defer t.end()
 	if reserver, ok := w.(streamReserver); ok && r.fields.IsTrue("stream") {
 		if err := reserver.ReserveStream(); err != nil {

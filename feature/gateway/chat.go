@@ -5,9 +5,9 @@ import (
 	"net/http"
 
 	"github.com/fastpaca/context-store/client"
-	"github.com/fastpaca/context-store/feature/gateway/turns"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/sse"
+	"github.com/fastpaca/context-store/store/turn"
 )
 
 // strictChat is the format for servers that accept only the standard fields.
@@ -20,7 +20,7 @@ func (g *gateway) chat(w http.ResponseWriter, httpRequest *http.Request, caller 
 		return err
 	}
 	// A context keeps one reply, and a client that is only recorded must not fail for that.
-	if r.context == "" || r.fields.Number("n") > 1 && r.mode == turns.Record {
+	if r.context == "" || r.fields.Number("n") > 1 && r.mode == turn.Record {
 		return g.relayAsSent(w, r, unread{&chatReply{}})
 	}
 	if r.fields.Number("n") > 1 {

@@ -9,8 +9,8 @@ import (
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
-	"github.com/fastpaca/context-store/feature/gateway/turns"
 	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/store/turn"
 )
 
 const (
@@ -29,14 +29,14 @@ var errPartlyStored = errors.New("a message is invalid or larger than one write 
 
 // commit stores the input and the reply, and ends the turn. It goes on after the client has left.
 // inputTokens is the provider's count of the request, or 0.
-func (t *turn) commit(reply [][]byte, inputTokens uint64) (err error) {
+func (t *pendingTurn) commit(reply [][]byte, inputTokens uint64) (err error) {
 	if t == nil || t.want.ReadOnly {
 		return nil
 	}
 	defer t.end()
 	ctx, cancel := context.WithTimeout(context.Background(), commitWait)
 	defer cancel()
-	messages := slices.Concat(turns.Storable(t.input, "user"), turns.Storable(reply, "assistant"))
+	messages := slices.Concat(turn.Storable(t.input, "user"), turn.Storable(reply, "assistant"))
 	if t.fork != "" {
 		err = t.commitToFork(ctx, t.withRecord(messages, t.Kept))
 	} else {
@@ -51,7 +51,7 @@ func (t *turn) commit(reply [][]byte, inputTokens uint64) (err error) {
 
 // reportUsage calibrates the context by the provider's count. Tools and instructions change between
 // requests, so their share is taken out: the context would mistake it for its tokenizer's scale.
-func (t *turn) reportUsage(ctx context.Context, inputTokens uint64) {
+func (t *pendingTurn) reportUsage(ctx context.Context, inputTokens uint64) {
 	if t.Beside > 0 {
 		inputTokens = uint64(float64(inputTokens) * float64(t.Estimate-t.Beside) / float64(t.Estimate))
 	}
@@ -60,9 +60,9 @@ func (t *turn) reportUsage(ctx context.Context, inputTokens uint64) {
 		return
 	}
 	id, _ := t.target()
-	below := "/usage" + turns.Guard(t.Incarnation)
+	below := "/usage" + turn.Guard(t.Incarnation)
 	if t.fork != "" {
-		below = "/usage" + turns.Guard(t.forkIncarnation)
+		below = "/usage" + turn.Guard(t.forkIncarnation)
 	}
 	report := jsonscan.Fields{{"used_tokens", encodeNumber(t.UsedTokens)}, {"input_tokens", encodeNumber(inputTokens)}}
 	// A failure does not concern the caller, and the next turn repeats the report.
@@ -70,14 +70,14 @@ func (t *turn) reportUsage(ctx context.Context, inputTokens uint64) {
 }
 
 // commitHere writes to the context that the window came from.
-func (t *turn) commitHere(ctx context.Context, messages [][]byte) error {
+func (t *pendingTurn) commitHere(ctx context.Context, messages [][]byte) error {
 	if t.Displaces && t.canHaveForks() {
 		if err := t.keepDisplaced(ctx); err != nil {
 			return err
 		}
 	}
 	for {
-		var now turns.Window
+		var now turn.Window
 		err := retry(ctx, func() (err error) {
 			now, err = t.call(ctx, http.MethodGet, "?anchor="+strconv.FormatUint(t.Anchor, 10), nil)
 			return err
@@ -106,7 +106,7 @@ func (t *turn) commitHere(ctx context.Context, messages [][]byte) error {
 
 // checkUnchanged returns an error unless the reply still fits the end of the context. Summaries,
 // edits and appends through the API do no harm, but another turn does.
-func (t *turn) checkUnchanged(now turns.State) error {
+func (t *pendingTurn) checkUnchanged(now turn.State) error {
 	grown := now.LastSeq != t.LastSeq
 	switch {
 	case t.Incarnation != "" && now.Incarnation != t.Incarnation:
@@ -120,12 +120,12 @@ func (t *turn) checkUnchanged(now turns.State) error {
 
 // writeAll stores the messages of a turn: in one write if the store accepts that, and otherwise in
 // several, since the reply is paid for. below and body describe the first write.
-func (t *turn) writeAll(ctx context.Context, id, below, incarnation string, body jsonscan.Fields, messages [][]byte) (result error) {
+func (t *pendingTurn) writeAll(ctx context.Context, id, below, incarnation string, body jsonscan.Fields, messages [][]byte) (result error) {
 	key, size := t.key, maxWriteMessages
 	for len(messages) > 0 {
 		size = countFitting(messages[:min(size, len(messages))])
 		batch := body.With("messages", jsonscan.AppendList(nil, messages[:size]))
-		err := t.write(ctx, id, below+turns.Guard(incarnation), key, batch)
+		err := t.write(ctx, id, below+turn.Guard(incarnation), key, batch)
 		invalid := errors.Is(err, codeInvalidMessage)
 		// A client with its own history resends such a message, which would fail every
 		// later write.
@@ -161,7 +161,7 @@ func countFitting(messages [][]byte) int {
 }
 
 // write sends one write. The key makes a repetition safe, and that of the turn ends its draft.
-func (t *turn) write(ctx context.Context, id, below, key string, body jsonscan.Fields) error {
+func (t *pendingTurn) write(ctx context.Context, id, below, key string, body jsonscan.Fields) error {
 	write := client.Request{Method: http.MethodPost, Path: feature.ContextPath(id, below), Body: body.Encode(), Key: key}
 	err := retry(ctx, func() error { return t.store.Do(ctx, write, nil) })
 	// After a temporary error the write may still happen.

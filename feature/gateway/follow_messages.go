@@ -13,10 +13,10 @@ import (
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
-	"github.com/fastpaca/context-store/feature/gateway/record"
-	"github.com/fastpaca/context-store/feature/gateway/turns"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/store/turn"
+	"github.com/fastpaca/context-store/store/turn/record"
 )
 
 // The copy of a message in another member of its family has another seq, but the same id and
@@ -33,7 +33,7 @@ type loggedMessage struct {
 	id      string // empty if it has none
 	erased  bool
 	content content
-	print   turns.Print
+	print   turn.Print
 	// question is the text of a message that is neither a reply nor a tool step.
 	question []byte
 	endsTurn bool // it has the record of a turn
@@ -46,7 +46,7 @@ func (m *loggedMessage) UnmarshalJSON(stored []byte) error {
 	_, afterSeq, _ := bytes.Cut(stripped, []byte{','})
 	*m = loggedMessage{seq: fields.Number("seq"), id: fields.Text("id"), erased: fields.IsTrue("erased"), content: sha256.Sum256(afterSeq)}
 	if !m.erased {
-		m.print, m.question = turns.FingerprintQuestion(stored)
+		m.print, m.question = turn.FingerprintQuestion(stored)
 		m.endsTurn = len(stripped) < len(stored)
 	}
 	return nil
@@ -136,7 +136,7 @@ func (f *Forks) purgeCopies(ctx context.Context, c feature.Change, linked bool) 
 	if len(versions) == 0 || err != nil {
 		return nil, nil, err
 	}
-	contents, prints := map[content]bool{}, map[turns.Print]bool{}
+	contents, prints := map[content]bool{}, map[turn.Print]bool{}
 	for _, m := range versions {
 		contents[m.content] = true
 		prints[m.print] = !m.print.IsBlank()

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/fastpaca/context-store/feature/gateway/turns"
 	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store/turn"
 )
 
 // A turn can store a message again under a new seq: the client regenerates a question with other
@@ -58,11 +58,11 @@ func (f *Forks) replacedVersions(ctx context.Context, id string, purged []logged
 type versionFinder struct {
 	questions map[uint64][]byte // their texts, by seq; empty for any other message
 	distinct  [][]byte          // the texts of the questions, each once
-	prints    map[turns.Print]bool
+	prints    map[turn.Print]bool
 }
 
 func newVersionFinder(purged []loggedMessage) *versionFinder {
-	v := &versionFinder{questions: map[uint64][]byte{}, prints: map[turns.Print]bool{}}
+	v := &versionFinder{questions: map[uint64][]byte{}, prints: map[turn.Print]bool{}}
 	for _, m := range purged {
 		if len(m.question) > 0 && !v.prints[m.print] {
 			v.distinct = append(v.distinct, m.question)

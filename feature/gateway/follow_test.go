@@ -64,7 +64,7 @@ func TestForkOfAChangedSourceIsRejected(t *testing.T) {
 			}
 			return 200, `{"id":"` + path.Base(r.URL.Path) + `","version":5,"last_seq":4,"created_at":"1970-01-01T00:00:01Z"}`
 		}).client()
-		x := &turn{store: store, id: "chat", fork: fork, forks: &Forks{store: store}}
+		x := &pendingTurn{store: store, id: "chat", fork: fork, forks: &Forks{store: store}}
 		x.Incarnation, x.Version = "1000.1", 4
 		require.Equal(t, want, x.catchUp(t.Context()))
 	}

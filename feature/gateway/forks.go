@@ -9,8 +9,8 @@ import (
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
-	"github.com/fastpaca/context-store/feature/gateway/turns"
 	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/store/turn"
 )
 
 // delegateFor returns the client for the responses in a context. A caller reaches a fork by its
@@ -43,14 +43,14 @@ func delegateFor(ctx context.Context, id string) (*client.Client, error) {
 }
 
 // createdMs returns the creation time of the turn's context.
-func (t *turn) createdMs() int64 {
+func (t *pendingTurn) createdMs() int64 {
 	created, _, _ := strings.Cut(t.Incarnation, ".")
 	createdMs, _ := strconv.ParseInt(created, 10, 64) // the leader has formatted it
 	return createdMs
 }
 
 // newForkID returns the id for a new fork of the turn's context.
-func (t *turn) newForkID(ctx context.Context) (string, error) {
+func (t *pendingTurn) newForkID(ctx context.Context) (string, error) {
 	_, isLegacy := lineageOf(t.id)
 	if !isLegacy {
 		return familyOf(t.id, t.createdMs()).newForkID()
@@ -65,7 +65,7 @@ func (t *turn) newForkID(ctx context.Context) (string, error) {
 
 // commitToFork copies the history and writes the turn to the copy. The fork is made only now, so
 // that a failed call leaves none.
-func (t *turn) commitToFork(ctx context.Context, messages [][]byte) (err error) {
+func (t *pendingTurn) commitToFork(ctx context.Context, messages [][]byte) (err error) {
 	replaced := false // another context has the id of the fork
 	defer func() {
 		if !t.stored && !replaced {
@@ -119,7 +119,7 @@ func readIncarnation(ctx context.Context, store *client.Client, id string) (now 
 
 // catchUp checks the turn's new fork against its source. A change of the family during the copy may
 // have found nothing to change in the fork yet.
-func (t *turn) catchUp(ctx context.Context) error {
+func (t *pendingTurn) catchUp(ctx context.Context) error {
 	for range followPasses {
 		fork, err := t.store.Conversation(t.fork).Info(ctx)
 		if err != nil {
@@ -152,7 +152,7 @@ func (t *turn) catchUp(ctx context.Context) error {
 // discard removes the fork of a turn that was not stored.
 func (f *Forks) discard(id, incarnation string) {
 	err := bounded(func(ctx context.Context) error {
-		return f.send(ctx, http.MethodPost, id, "/purge"+turns.Guard(incarnation), nil)
+		return f.send(ctx, http.MethodPost, id, "/purge"+turn.Guard(incarnation), nil)
 	})
 	if err != nil {
 		f.warn("the fork of a failed turn could not be purged", err)

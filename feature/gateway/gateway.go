@@ -13,7 +13,9 @@
 //	forks.go      forks of older responses        linked.go    contexts for side requests
 //	family.go     a context, its forks and links  follow*.go   changes that reach a family
 //	merge.go      deltas into messages            sse.go       writing events
-//	errors.go     errors as each SDK reads them   turns/       the part on the shard's leader
+//	errors.go     errors as each SDK reads them
+//
+// Package store/turn is the part on the shard's leader.
 package gateway
 
 import (

@@ -10,12 +10,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/fastpaca/context-store/client"
-	"github.com/fastpaca/context-store/feature/gateway/turns"
+	"github.com/fastpaca/context-store/store/turn"
 )
 
 // writeRecorder is a store that accepts every write, and notes its URL.
 type writeRecorder struct {
-	state  turns.Window
+	state  turn.Window
 	writes []string
 }
 
@@ -32,12 +32,12 @@ func (s *writeRecorder) RoundTrip(r *http.Request) (*http.Response, error) {
 func TestEveryWriteOfATurnNamesItsIncarnation(t *testing.T) {
 	store := &writeRecorder{}
 	store.state.Incarnation, store.state.UsedTokens = "7.3", 10
-	turn := &turn{store: &client.Client{Addr: "http://store", HTTPClient: &http.Client{Transport: store}}, id: "c", key: "k", Window: store.state}
-	turn.keeper = &keeper{turn: turn, quit: func() {}, done: make(chan struct{})}
-	close(turn.keeper.done)
-	require.NoError(t, turn.keeper.write(context.Background(), []byte("A reply"), turns.Lease))
-	require.NoError(t, turn.commit([][]byte{[]byte(`{"role":"assistant","content":"A reply"}`)}, 100))
-	guard := turns.Guard("7.3")
+	x := &pendingTurn{store: &client.Client{Addr: "http://store", HTTPClient: &http.Client{Transport: store}}, id: "c", key: "k", Window: store.state}
+	x.keeper = &keeper{turn: x, quit: func() {}, done: make(chan struct{})}
+	close(x.keeper.done)
+	require.NoError(t, x.keeper.write(context.Background(), []byte("A reply"), turn.Lease))
+	require.NoError(t, x.commit([][]byte{[]byte(`{"role":"assistant","content":"A reply"}`)}, 100))
+	guard := turn.Guard("7.3")
 	require.Equal(t, []string{"/v1/contexts/c/drafts/k" + guard, "/v1/contexts/c/messages" + guard, "/v1/contexts/c/usage" + guard}, store.writes)
 }
 
@@ -70,7 +70,7 @@ func TestWritesToANewForkNameItsIncarnation(t *testing.T) {
 			}
 			return 200, "{}"
 		}).client()
-		x := &turn{store: store, id: "c", fork: "c~fork-1000-00000000000a", forks: &Forks{store: store}}
+		x := &pendingTurn{store: store, id: "c", fork: "c~fork-1000-00000000000a", forks: &Forks{store: store}}
 		x.Incarnation, x.UsedTokens = "1000.1", 10
 		err := x.commit([][]byte{[]byte(`{"role":"assistant","content":"A reply"}`)}, 100)
 		require.Equal(t, c.writes, writes, name)

@@ -14,8 +14,8 @@ import (
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/feature/conversations/items"
-	"github.com/fastpaca/context-store/feature/gateway/turns"
 	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/store/turn"
 )
 
 // maxResolved bounds the references that are looked up in a resent history. The comparison with
@@ -120,8 +120,8 @@ func lookUp(ctx context.Context, store *client.Client, contextID string, referen
 
 // beginResolved begins a turn in a conversation. Its newest references become items, so that an
 // edit or a regeneration is recognized as in any resent history.
-func (g *gateway) beginResolved(r *request, store *client.Client, id string, want turns.Request) (*turn, error) {
-	if want.Mode == turns.Append { // a reference names what is stored already
+func (g *gateway) beginResolved(r *request, store *client.Client, id string, want turn.Request) (*pendingTurn, error) {
+	if want.Mode == turn.Append { // a reference names what is stored already
 		want.Input = slices.DeleteFunc(want.Input, isReference)
 	}
 	input, from, known, resolved := want.Input, 0, 0, 0 // known counts through the last reference
@@ -158,8 +158,8 @@ func (s *storedResponse) resolveAfter(ctx context.Context, input [][]byte) (reso
 	loaded := 0
 	for i := len(input) - 1; i >= 0; i-- {
 		item, seq := input[i], uint64(0)
-		if len(input)-i > turns.MaxInput {
-			return nil, feature.Reject(http.StatusBadRequest, "invalid_message", "a turn stores at most "+strconv.Itoa(turns.MaxInput)+
+		if len(input)-i > turn.MaxInput {
+			return nil, feature.Reject(http.StatusBadRequest, "invalid_message", "a turn stores at most "+strconv.Itoa(turn.MaxInput)+
 				" new messages; append the older ones with POST /v1/contexts/{id}/messages first")
 		}
 		if isReference(item) {

@@ -11,8 +11,8 @@ import (
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
-	"github.com/fastpaca/context-store/feature/gateway/turns"
 	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/store/turn"
 )
 
 const (
@@ -30,7 +30,7 @@ var errStopped = errors.New("the draft was stopped")
 // keeper renews the lease of a turn and feeds its draft. It has its own goroutine, so that a slow
 // leader never delays a token.
 type keeper struct {
-	turn *turn
+	turn *pendingTurn
 	wake chan struct{}
 	quit context.CancelFunc
 	done chan struct{}
@@ -47,7 +47,7 @@ type keeper struct {
 	full   bool // the store accepts no more of it
 }
 
-func startKeeper(t *turn) *keeper {
+func startKeeper(t *pendingTurn) *keeper {
 	k := &keeper{turn: t, wake: make(chan struct{}, 1), done: make(chan struct{})}
 	k.ended, k.end = context.WithCancelCause(context.Background())
 	var ctx context.Context
@@ -136,7 +136,7 @@ func (k *keeper) feed(ctx context.Context) error {
 	if k.full {
 		end = k.offset
 	}
-	err := k.write(ctx, text[k.offset:end], turns.Lease)
+	err := k.write(ctx, text[k.offset:end], turn.Lease)
 	switch {
 	case err == nil:
 		k.offset, k.begun = end, true
@@ -159,7 +159,7 @@ func (k *keeper) write(ctx context.Context, piece []byte, ttl time.Duration) err
 	if len(piece) > 0 {
 		body = append(body, jsonscan.Field{"text", quote(string(piece))})
 	}
-	path := feature.ContextPath(k.turn.id, "/drafts/"+url.PathEscape(k.turn.key)+turns.Guard(k.turn.Incarnation))
+	path := feature.ContextPath(k.turn.id, "/drafts/"+url.PathEscape(k.turn.key)+turn.Guard(k.turn.Incarnation))
 	_, err := feature.Exchange(ctx, k.turn.store, http.MethodPost, path, body.Encode())
 	return err
 }

@@ -8,9 +8,9 @@ import (
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
-	"github.com/fastpaca/context-store/feature/gateway/turns"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/message"
+	"github.com/fastpaca/context-store/store/turn"
 )
 
 // In the mode Record, a request that does not continue the thread of its context goes to a linked
@@ -27,7 +27,7 @@ import (
 const maxSought = 16
 
 // beginLinked begins the turn of a request that parent has found to be a side request.
-func (g *gateway) beginLinked(r *request, parent *turn) (*turn, error) {
+func (g *gateway) beginLinked(r *request, parent *pendingTurn) (*pendingTurn, error) {
 	ctx := r.Context()
 	if !parent.canHaveForks() { // the request is relayed, and not stored
 		parent.want.Linked, parent.want.ReadOnly, parent.want.MustExist = true, true, false
@@ -56,7 +56,7 @@ func (g *gateway) beginLinked(r *request, parent *turn) (*turn, error) {
 // followPurges returns the turn for a request that has a reply which its context lacks. That may
 // come from a linked context, as after an edit. If a message of the request was purged there, the
 // thread stays there, since parent would send and store that message again.
-func (g *gateway) followPurges(r *request, parent *turn) (*turn, error) {
+func (g *gateway) followPurges(r *request, parent *pendingTurn) (*pendingTurn, error) {
 	found := false
 	t, err := g.newLinkedTurn(r.Context(), parent)
 	if err == nil {
@@ -71,7 +71,7 @@ func (g *gateway) followPurges(r *request, parent *turn) (*turn, error) {
 }
 
 // newLinkedTurn returns the turn of parent's request in the context that its opening names.
-func (g *gateway) newLinkedTurn(ctx context.Context, parent *turn) (*turn, error) {
+func (g *gateway) newLinkedTurn(ctx context.Context, parent *pendingTurn) (*pendingTurn, error) {
 	info, err := parent.store.Conversation(parent.id).Info(ctx)
 	if err != nil {
 		return nil, err
@@ -82,7 +82,7 @@ func (g *gateway) newLinkedTurn(ctx context.Context, parent *turn) (*turn, error
 	thread := parent.Unpurged(want.Input, parent.First)
 	want.Input = parent.Unpurged(want.Input, 0)
 	want.From = len(want.Input) - len(thread)
-	t := &turn{store: parent.store, key: parent.key, forks: g.Forks, want: want, settings: inherited(info), parent: info}
+	t := &pendingTurn{store: parent.store, key: parent.key, forks: g.Forks, want: want, settings: inherited(info), parent: info}
 	t.keepsInstructions = parent.keepsInstructions
 	t.id = linkedID(info, thread)
 	return t, nil
@@ -90,7 +90,7 @@ func (g *gateway) newLinkedTurn(ctx context.Context, parent *turn) (*turn, error
 
 // seekThread starts the turn in the linked context that has a part of its thread, if there is one.
 // Only that context knows which messages of the thread were purged. opened is the most likely one.
-func (t *turn) seekThread(ctx context.Context, opened string) (found bool, err error) {
+func (t *pendingTurn) seekThread(ctx context.Context, opened string) (found bool, err error) {
 	t.id, t.want.Seeks = opened, true
 	if err = t.start(ctx); err != nil || !t.Side {
 		return err == nil, err
@@ -116,7 +116,7 @@ func (t *turn) seekThread(ctx context.Context, opened string) (found bool, err e
 func isLinked(member client.Info) bool { return metadataOf(member)[linkedMark] != nil }
 
 // canHaveForks reports whether the id of the turn's context leaves room for a suffix.
-func (t *turn) canHaveForks() bool {
+func (t *pendingTurn) canHaveForks() bool {
 	own, _ := familyOfFork(t.id)
 	return len(own.root) <= maxRootID
 }
@@ -148,13 +148,13 @@ func linkedID(parent *client.Info, thread [][]byte) string {
 // model would read its summaries.
 func inherited(parent *client.Info) jsonscan.Fields {
 	metadata := jsonscan.ParseFields(parent.Metadata).Without(ownFields...).With(forkMark, []byte("true")).With(linkedMark, []byte("true"))
-	settings := encodeDefaults(turns.Defaults{TokenBudget: uint64(parent.TokenBudget), BudgetPolicy: true, Estimator: parent.TokenEstimator})
+	settings := encodeDefaults(turn.Defaults{TokenBudget: uint64(parent.TokenBudget), BudgetPolicy: true, Estimator: parent.TokenEstimator})
 	return settings.With("metadata", metadata.Encode()).With("ttl_seconds", encodeNumber(uint64(parent.TTLSeconds)))
 }
 
 // checkParent removes a new linked context again if its parent was deleted or purged before it
 // existed, and otherwise gives it the settings that the parent has got since.
-func (t *turn) checkParent(ctx context.Context) error {
+func (t *pendingTurn) checkParent(ctx context.Context) error {
 	parent, err := describe(ctx, t.store, t.parent.ID)
 	if err != nil {
 		return err
@@ -171,7 +171,7 @@ func (t *turn) checkParent(ctx context.Context) error {
 }
 
 // keepDisplaced copies the side request that a turn displaces to a linked context.
-func (t *turn) keepDisplaced(ctx context.Context) error {
+func (t *pendingTurn) keepDisplaced(ctx context.Context) error {
 	id, err := t.newForkID(ctx)
 	if err != nil {
 		return err

@@ -4,8 +4,8 @@ import (
 	"net/http"
 	"sync/atomic"
 
-	"github.com/fastpaca/context-store/feature/gateway/record"
 	"github.com/fastpaca/context-store/internal/ops"
+	"github.com/fastpaca/context-store/store/turn/record"
 )
 
 // providerFailure says how a call to a provider has failed.

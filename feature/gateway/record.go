@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/fastpaca/context-store/feature/gateway/record"
 	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/store/turn/record"
 )
 
 // What a provider reports about a call goes into the record of its turn, and into the metrics.
@@ -60,7 +60,7 @@ func (x *exchange) countFailure(rejected *rejection) {
 
 // withRecord returns the messages of a turn whose write follows the seq last. The last one, which
 // ends the reply, gets the record.
-func (t *turn) withRecord(messages [][]byte, last uint64) [][]byte {
+func (t *pendingTurn) withRecord(messages [][]byte, last uint64) [][]byte {
 	if t.Record == nil { // the cluster is being upgraded
 		return messages
 	}

@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/client"
-	"github.com/fastpaca/context-store/feature/gateway/record"
-	"github.com/fastpaca/context-store/feature/gateway/turns"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/sse"
 	"github.com/fastpaca/context-store/internal/upstream"
+	"github.com/fastpaca/context-store/store/turn"
+	"github.com/fastpaca/context-store/store/turn/record"
 )
 
 const (
@@ -70,7 +70,7 @@ type exchange struct {
 	ctx     context.Context
 	abort   context.CancelCauseFunc
 	proto   protocol
-	turn    *turn // nil for a call without memory
+	turn    *pendingTurn // nil for a call without memory
 
 	status int // of the upstream's response
 	header http.Header
@@ -98,7 +98,7 @@ func (x *exchange) finish() error {
 		x.rememberThread(t, reply)
 	}
 	// A recorded client has its own history, and its next request brings this turn again.
-	if err == errPartlyStored || err != nil && t.want.Mode == turns.Record {
+	if err == errPartlyStored || err != nil && t.want.Mode == turn.Record {
 		x.Warn("a reply was delivered, but not all of its turn was stored", err)
 		return nil
 	}

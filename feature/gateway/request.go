@@ -11,9 +11,9 @@ import (
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
-	"github.com/fastpaca/context-store/feature/gateway/turns"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/upstream"
+	"github.com/fastpaca/context-store/store/turn"
 )
 
 // The headers of requests and responses.
@@ -40,7 +40,7 @@ type request struct {
 	caller   *client.Client
 	context  string // the id that the request names, apart from the fields of Responses
 	inferred bool   // context comes from Settings.ContextFrom
-	mode     turns.Mode
+	mode     turn.Mode
 	settings jsonscan.Fields // of a new context
 	recall   string          // the parameters of recall, as a query
 	model    modelKey
@@ -82,7 +82,7 @@ func (g *gateway) readRequest(r *http.Request, caller *client.Client, list strin
 	}
 	req.model = modelKey{to: req.to, name: req.fields.Text("model"), betas: r.Header.Get("Anthropic-Beta")}
 	req.maxReply = cmp.Or(req.fields.Number("max_completion_tokens"), req.fields.Number("max_tokens"), req.fields.Number("max_output_tokens"))
-	if req.mode, err = turns.ParseMode(cmp.Or(r.Header.Get(headerHistory), string(g.History), string(turns.Auto))); err != nil {
+	if req.mode, err = turn.ParseMode(cmp.Or(r.Header.Get(headerHistory), string(g.History), string(turn.Auto))); err != nil {
 		return nil, badRequest("the header " + headerHistory + " " + err.Error())
 	}
 	if req.settings, err = req.readSettings(); err != nil {
@@ -95,7 +95,7 @@ func (g *gateway) readRequest(r *http.Request, caller *client.Client, list strin
 func (r *request) findContext(sources []Source) error {
 	values, inURL := r.Header[headerContext], r.PathValue("context")
 	// Chat UIs fill the header from a template, which is empty outside a chat. They need no memory.
-	if r.mode == turns.Record && len(values) == 1 && values[0] == "" {
+	if r.mode == turn.Record && len(values) == 1 && values[0] == "" {
 		values = nil
 	}
 	switch {
@@ -162,9 +162,9 @@ func (r *request) key() (string, error) {
 
 // window returns the request for the leader, without its messages. format is the protocol's, and
 // overhead names the fields that the model reads beside the messages.
-func (r *request) window(format string, overhead ...string) (w turns.Request, err error) {
+func (r *request) window(format string, overhead ...string) (w turn.Request, err error) {
 	attempts, _ := strconv.Atoi(r.Header.Get(headerRetries))
-	w = turns.Request{
+	w = turn.Request{
 		Format: format, Cache: true, Retry: attempts > 0, Mode: r.mode, Tools: len(r.fields.Get("tools")) > len("[ ]"),
 		Repairs: true, Digest: uint64(len(r.body))<<32 | uint64(crc32.ChecksumIEEE(r.body)),
 	}

@@ -11,10 +11,10 @@ import (
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
-	"github.com/fastpaca/context-store/feature/gateway/turns"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/internal/sse"
+	"github.com/fastpaca/context-store/store/turn"
 )
 
 const encryptedReasoning = `"reasoning.encrypted_content"`
@@ -45,12 +45,12 @@ func (g *gateway) responses(w http.ResponseWriter, httpRequest *http.Request, ca
 	}
 	want.Whole = r.fields.Text("truncation") == "disabled"
 	// Record is an explicit choice, and agents always send store:false.
-	want.ReadOnly = !asked.store && want.Mode != turns.Record
+	want.ReadOnly = !asked.store && want.Mode != turn.Record
 	// With these fields, or with references, the request relies on the stored history.
 	stateful := asked.previous != "" || r.fields.Get("conversation") != nil
 	relies := stateful || slices.ContainsFunc(want.Input, isReference)
-	if anonymous || relies && want.Mode == turns.Record {
-		want.Mode = turns.Auto
+	if anonymous || relies && want.Mode == turn.Record {
+		want.Mode = turn.Auto
 	}
 	if !anonymous && !stateful {
 		// A client that takes the API for stateless begins every request with its system
@@ -71,8 +71,8 @@ func (g *gateway) responses(w http.ResponseWriter, httpRequest *http.Request, ca
 }
 
 // responsesBody returns the body for the upstream.
-func (r *request) responsesBody(t *turn) [][]byte {
-	recorded := t.want.Mode == turns.Record
+func (r *request) responsesBody(t *pendingTurn) [][]byte {
+	recorded := t.want.Mode == turn.Record
 	if recorded && t.AsSent {
 		return [][]byte{r.body}
 	}
@@ -118,7 +118,7 @@ func randomHex(bytes int) string {
 }
 
 // beginResponse begins a turn in a conversation, after a response, or in a new context.
-func (g *gateway) beginResponse(r *request, p *responsesReply, want turns.Request) (*turn, error) {
+func (g *gateway) beginResponse(r *request, p *responsesReply, want turn.Request) (*pendingTurn, error) {
 	if p.previous == "" && p.conversation == "" {
 		return g.beginStateless(r, want)
 	}
@@ -130,7 +130,7 @@ func (g *gateway) beginResponse(r *request, p *responsesReply, want turns.Reques
 		return g.beginResolved(r, store, p.conversation, want)
 	}
 	previous, err := findResponse(r.Context(), p.previous)
-	var t *turn
+	var t *pendingTurn
 	if err == nil {
 		want.Input, err = previous.resolveAfter(r.Context(), want.Input)
 	}

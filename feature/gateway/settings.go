@@ -11,8 +11,8 @@ import (
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
-	"github.com/fastpaca/context-store/feature/gateway/turns"
 	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/store/turn"
 )
 
 // defaultBudget is the token_budget of the contexts that the gateway creates. It bounds the cost of
@@ -27,7 +27,7 @@ var claudeName = regexp.MustCompile(`^[a-z0-9._-]+`)
 // Settings are the operator's choices.
 type Settings struct {
 	// History is the mode of a request that names none.
-	History turns.Mode
+	History turn.Mode
 	// ContextFrom lists where a request may have the id of its context, beside the gateway's own
 	// header and URL.
 	ContextFrom []Source
@@ -71,7 +71,7 @@ func (s Source) read(r *request) string {
 }
 
 // defaultsFor returns the settings of a context that a request creates.
-func (g *gateway) defaultsFor(r *request) (d turns.Defaults) {
+func (g *gateway) defaultsFor(r *request) (d turn.Defaults) {
 	d.BudgetPolicy = !g.HasPolicy
 	if !g.HasBudget {
 		d.TokenBudget = defaultBudget
@@ -102,7 +102,7 @@ func estimatorFor(model string) string {
 }
 
 // encodeDefaults returns the fields of a PUT.
-func encodeDefaults(d turns.Defaults) (settings jsonscan.Fields) {
+func encodeDefaults(d turn.Defaults) (settings jsonscan.Fields) {
 	if d.TokenBudget > 0 {
 		settings = settings.With("token_budget", encodeNumber(d.TokenBudget))
 	}
@@ -173,7 +173,7 @@ func (g *gateway) storeFor(r *request, id string, create bool) (*client.Client, 
 }
 
 // create creates the turn's context, unless it exists.
-func (t *turn) create(ctx context.Context) error {
+func (t *pendingTurn) create(ctx context.Context) error {
 	var body []byte
 	if len(t.settings) > 0 {
 		body = t.settings.Encode()

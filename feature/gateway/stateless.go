@@ -10,8 +10,8 @@ import (
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
-	"github.com/fastpaca/context-store/feature/gateway/turns"
 	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/store/turn"
 )
 
 // A stateless client of Responses names no context, and resends its history in each request. The
@@ -30,7 +30,7 @@ const (
 // threads maps the hashes of replies to their contexts. The zero value is ready for use by any
 // goroutine.
 type threads struct {
-	prints turns.Prints
+	prints turn.Prints
 
 	mu         sync.Mutex
 	now, older map[uint64]string // two generations, each with half the limit
@@ -71,14 +71,14 @@ type thread struct {
 }
 
 func newThread(r *request) thread {
-	owner := turns.Key([4]string{
+	owner := turn.Key([4]string{
 		feature.Prefix(r.Context()), r.Header.Get(headerSettings), r.fields.Text("user"), r.fields.Text("safety_identifier"),
 	})
 	return thread{owner: owner, chain: owner}
 }
 
 // add gives each reply among the items two keys: the history through it, and its id.
-func (t *thread) add(items [][]byte, prints *turns.Prints) {
+func (t *thread) add(items [][]byte, prints *turn.Prints) {
 	for _, item := range items {
 		if !isReference(item) {
 			print := prints.Of(item)
@@ -92,7 +92,7 @@ func (t *thread) add(items [][]byte, prints *turns.Prints) {
 		if id == "" || strings.HasPrefix(id, "rs_") || isPlaceholder(id) {
 			continue
 		}
-		t.keys = append(t.keys, turns.Key([2]uint64{t.owner, turns.Key(id)}))
+		t.keys = append(t.keys, turn.Key([2]uint64{t.owner, turn.Key(id)}))
 		if t.firstItem == "" {
 			t.firstItem = id
 		}
@@ -100,7 +100,7 @@ func (t *thread) add(items [][]byte, prints *turns.Prints) {
 }
 
 // beginStateless begins the turn of a request that names no context.
-func (g *gateway) beginStateless(r *request, want turns.Request) (*turn, error) {
+func (g *gateway) beginStateless(r *request, want turn.Request) (*pendingTurn, error) {
 	history := newThread(r)
 	history.add(want.Input, &g.threads.prints)
 	t, err := g.continueThread(r, want, history)
@@ -115,7 +115,7 @@ func (g *gateway) beginStateless(r *request, want turns.Request) (*turn, error) 
 }
 
 // continueThread begins a turn in the context that has the history. Without one it returns nil.
-func (g *gateway) continueThread(r *request, want turns.Request, history thread) (*turn, error) {
+func (g *gateway) continueThread(r *request, want turn.Request, history thread) (*pendingTurn, error) {
 	refers := slices.ContainsFunc(want.Input, isReference)
 	id := g.threads.find(history.keys)
 	if id == "" && history.firstItem != "" {
@@ -125,7 +125,7 @@ func (g *gateway) continueThread(r *request, want turns.Request, history thread)
 		return nil, nil
 	}
 	store, err := g.storeFor(r, id, false)
-	var t *turn
+	var t *pendingTurn
 	switch {
 	case err != nil:
 	case refers:
@@ -153,7 +153,7 @@ func (g *gateway) continueThread(r *request, want turns.Request, history thread)
 }
 
 // beginThread begins a turn in a new context.
-func (g *gateway) beginThread(r *request, want turns.Request) (*turn, error) {
+func (g *gateway) beginThread(r *request, want turn.Request) (*pendingTurn, error) {
 	if i := slices.IndexFunc(want.Input, isReference); i >= 0 {
 		return nil, unknownReference(want.Input[i])
 	}
@@ -186,7 +186,7 @@ func (f *Forks) findThread(ctx context.Context, item string) string {
 }
 
 // rememberThread lets the next request of a stateless client find the context of a stored turn.
-func (g *gateway) rememberThread(t *turn, reply [][]byte) {
+func (g *gateway) rememberThread(t *pendingTurn, reply [][]byte) {
 	history := t.thread
 	history.keys = nil
 	history.add(reply, &g.threads.prints)

@@ -10,10 +10,10 @@ import (
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
-	"github.com/fastpaca/context-store/feature/gateway/record"
-	"github.com/fastpaca/context-store/feature/gateway/turns"
 	"github.com/fastpaca/context-store/internal/backoff"
 	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/store/turn"
+	"github.com/fastpaca/context-store/store/turn/record"
 	"github.com/fastpaca/context-store/window"
 )
 
@@ -37,17 +37,17 @@ var (
 		"the context was purged while the model replied, and nothing was stored")
 )
 
-// turn is one input and its reply in a context.
-type turn struct {
+// pendingTurn is one input and its reply, until they are stored in a context.
+type pendingTurn struct {
 	store *client.Client
 	id    string
 	key   string // of its lock, draft and write
 
-	want     turns.Request
+	want     turn.Request
 	recall   string          // the parameters of recall, as a query
 	settings jsonscan.Fields // of its context, if that has to be created
 
-	turns.Window
+	turn.Window
 	response []byte   // of the POST; Window.Fields is a part of it
 	input    [][]byte // the messages to store before the reply
 	// keepsInstructions stores the instructions of a context's first turn. A client that sends only
@@ -74,7 +74,7 @@ type turn struct {
 }
 
 // begin takes the lock of the context id, and builds the window. The caller calls end.
-func (g *gateway) begin(r *request, store *client.Client, id string, want turns.Request) (t *turn, err error) {
+func (g *gateway) begin(r *request, store *client.Client, id string, want turn.Request) (t *pendingTurn, err error) {
 	want.New, want.MustExist = g.defaultsFor(r), len(r.settings) > 0 && !want.ReadOnly
 	r.model.context = id
 	if !want.Whole {
@@ -82,7 +82,7 @@ func (g *gateway) begin(r *request, store *client.Client, id string, want turns.
 		want.Limit, want.Capacity = model.room(r.maxReply)
 		want.Shorten = model.limit > 0 && !model.guessed
 	}
-	t = &turn{store: store, id: id, want: want, recall: r.recall, settings: encodeDefaults(want.New), forks: g.Forks}
+	t = &pendingTurn{store: store, id: id, want: want, recall: r.recall, settings: encodeDefaults(want.New), forks: g.Forks}
 	t.keepsInstructions = want.Format != "anthropic"
 	for _, f := range r.settings {
 		t.settings = t.settings.With(f.Name, f.Value)
@@ -103,14 +103,14 @@ func (g *gateway) begin(r *request, store *client.Client, id string, want turns.
 }
 
 // start makes the POST, and repeats it once the context is free and exists.
-func (t *turn) start(ctx context.Context) (err error) {
+func (t *pendingTurn) start(ctx context.Context) (err error) {
 	defer func() {
 		if err != nil {
 			t.unlock()
 		}
 	}()
 	wait := lockWait
-	if t.want.Mode == turns.Record {
+	if t.want.Mode == turn.Record {
 		wait = recordWait
 	}
 	for deadline := time.Now().Add(wait); ; {
@@ -137,7 +137,7 @@ func (t *turn) start(ctx context.Context) (err error) {
 			return t.hold(ctx)
 		}
 		// A client that is only recorded must not fail because of another request.
-		if err == errBusy && t.want.Mode == turns.Record {
+		if err == errBusy && t.want.Mode == turn.Record {
 			t.want.Aside, t.want.ReadOnly = true, t.want.Linked
 			err = nil
 		}
@@ -147,11 +147,11 @@ func (t *turn) start(ctx context.Context) (err error) {
 	}
 }
 
-// post makes the POST that package turns describes.
-func (t *turn) post(ctx context.Context) (turns.Window, error) {
+// post makes the POST that package turn describes.
+func (t *pendingTurn) post(ctx context.Context) (turn.Window, error) {
 	below := "/turns/"
-	if t.want.Mode == turns.Append || t.want.Mode == turns.Record || t.want.Extends {
-		below += turns.ModeInfix
+	if t.want.Mode == turn.Append || t.want.Mode == turn.Record || t.want.Extends {
+		below += turn.ModeInfix
 	}
 	below += url.PathEscape(t.key)
 	if t.recall != "" {
@@ -160,15 +160,15 @@ func (t *turn) post(ctx context.Context) (turns.Window, error) {
 	body := t.want.Encode()
 	response, err := feature.Exchange(ctx, t.store, http.MethodPost, feature.ContextPath(t.id, below), body)
 	if err != nil {
-		return turns.Window{}, err
+		return turn.Window{}, err
 	}
-	turns.Recycle(body) // like any handler, the leader keeps no reference to a request
+	turn.Recycle(body) // like any handler, the leader keeps no reference to a request
 	t.response = response
-	return turns.DecodeWindow(response)
+	return turn.DecodeWindow(response)
 }
 
 // hold prepares the turn for the time in which the model replies.
-func (t *turn) hold(ctx context.Context) (err error) {
+func (t *pendingTurn) hold(ctx context.Context) (err error) {
 	t.input = nil
 	if t.keepsInstructions && (t.Anchor == 0 || t.Displaces) {
 		for _, m := range t.want.Instructions {
@@ -193,7 +193,7 @@ func (t *turn) hold(ctx context.Context) (err error) {
 }
 
 // restart builds the window again, after t.want has changed. The turn keeps its lock.
-func (t *turn) restart(ctx context.Context) error {
+func (t *pendingTurn) restart(ctx context.Context) error {
 	if t.keeper != nil {
 		t.keeper.stop()
 		t.keeper = nil
@@ -210,30 +210,30 @@ func (t *turn) restart(ctx context.Context) error {
 
 // recycleWindow gives up the memory of a window that has been sent. Each further call to the
 // upstream follows a restart, and so has a new one. t may be nil.
-func (t *turn) recycleWindow() {
+func (t *pendingTurn) recycleWindow() {
 	if t != nil {
-		turns.Recycle(t.response)
+		turn.Recycle(t.response)
 		t.response, t.Fields = nil, nil
 	}
 }
 
 // forgetRequest drops the references to the body of the request.
-func (t *turn) forgetRequest() {
+func (t *pendingTurn) forgetRequest() {
 	t.response = nil
 	t.Fields, t.want.Input, t.want.Instructions, t.want.Overhead = nil, nil, nil, nil
 }
 
-// call makes one of the other calls that package turns describes.
-func (t *turn) call(ctx context.Context, method, query string, body []byte) (turns.Window, error) {
+// call makes one of the other calls that package turn describes.
+func (t *pendingTurn) call(ctx context.Context, method, query string, body []byte) (turn.Window, error) {
 	response, err := feature.Exchange(ctx, t.store, method, feature.ContextPath(t.id, "/turns/"+url.PathEscape(t.key)+query), body)
 	if err != nil || method == http.MethodDelete {
-		return turns.Window{}, err
+		return turn.Window{}, err
 	}
-	return turns.DecodeWindow(response)
+	return turn.DecodeWindow(response)
 }
 
 // awaitLock returns when the turn has the lock.
-func (t *turn) awaitLock(ctx context.Context, deadline time.Time) error {
+func (t *pendingTurn) awaitLock(ctx context.Context, deadline time.Time) error {
 	for polls := 0; time.Now().Before(deadline); polls++ {
 		if err := sleep(ctx, backoff.Delay(time.Millisecond, lockPollMax, polls)); err != nil {
 			return err
@@ -255,7 +255,7 @@ func sleep(ctx context.Context, d time.Duration) error {
 }
 
 // target returns the id of the context that gets the turn, and its last seq before the turn.
-func (t *turn) target() (id string, last uint64) {
+func (t *pendingTurn) target() (id string, last uint64) {
 	if t.fork != "" {
 		return t.fork, t.Kept
 	}
@@ -263,7 +263,7 @@ func (t *turn) target() (id string, last uint64) {
 }
 
 // end releases the lock. It may be called again, and t may be nil.
-func (t *turn) end() {
+func (t *pendingTurn) end() {
 	if t == nil || t.keeper == nil {
 		return
 	}
@@ -276,7 +276,7 @@ func (t *turn) end() {
 }
 
 // unlock tells the leader that the turn is over. If that fails, the lease expires.
-func (t *turn) unlock() {
+func (t *pendingTurn) unlock() {
 	query := ""
 	if !t.stored {
 		query = "?failed=" + strconv.FormatUint(t.want.Digest, 10) + "&overlapped=" + strconv.FormatBool(t.Overlapped)

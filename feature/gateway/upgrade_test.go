@@ -11,8 +11,8 @@ import (
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
-	"github.com/fastpaca/context-store/feature/gateway/turns"
 	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/store/turn"
 )
 
 // leader accepts every write, but the setting token_estimator only if knowsEstimator is set. It
@@ -24,7 +24,7 @@ type leader struct {
 
 func (l *leader) serve(r *http.Request) (int, string) {
 	if strings.Contains(r.URL.Path, "/turns/") {
-		w := turns.Window{KnowsEstimator: l.knowsEstimator}
+		w := turn.Window{KnowsEstimator: l.knowsEstimator}
 		if l.created != nil {
 			w.Incarnation = "1.1"
 		}
@@ -63,9 +63,9 @@ func TestNewContextGetsOnlyAnEstimatorThatItsLeaderKnows(t *testing.T) {
 			g := &gateway{}
 			_, err := g.storeFor(r, "c", true)
 			require.NoError(t, err, way)
-			turn, err := g.begin(r, store, "c", turns.Request{Input: [][]byte{[]byte(`{"role":"user","content":"a"}`)}})
+			x, err := g.begin(r, store, "c", turn.Request{Input: [][]byte{[]byte(`{"role":"user","content":"a"}`)}})
 			require.NoError(t, err, way)
-			require.NoError(t, turn.commit([][]byte{[]byte(`{"role":"assistant","content":"A"}`)}, 0), way)
+			require.NoError(t, x.commit([][]byte{[]byte(`{"role":"assistant","content":"A"}`)}, 0), way)
 			require.Equal(t, want, string(l.created.Get("token_estimator")), way)
 			require.EqualValues(t, defaultBudget, l.created.Number("token_budget"), way)
 		}

@@ -4,10 +4,10 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/fastpaca/context-store/feature/gateway/record"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store/turn/record"
 )
 
 // Guard limits the events of a stream to those that a token may see. Each event is judged by a

@@ -5,9 +5,9 @@ import (
 	"strconv"
 	"sync"
 
-	"github.com/fastpaca/context-store/feature/gateway/record"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/message"
+	"github.com/fastpaca/context-store/store/turn/record"
 )
 
 // The scope view shows the messages of these roles, in any spelling. It shows no other role: that

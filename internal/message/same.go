@@ -12,7 +12,7 @@ import (
 // since a message passes through clients and files that write JSON in their own way.
 //
 // This is the only definition for a message that was sent and one that is stored. The search for
-// copies in a summary (shard/edit) and the gateway's fingerprint accept more, and say why. The
+// copies in a summary (store/edit) and the gateway's fingerprint accept more, and say why. The
 // import of an export accepts less: it restores the server's fields too, so it compares bytes.
 func Same(a, b []byte) bool {
 	if sameBytes(a, b) { // the usual case, and much cheaper

@@ -7,11 +7,11 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/fastpaca/context-store/feature/gateway/turns"
 	"github.com/fastpaca/context-store/httpd"
 	"github.com/fastpaca/context-store/httpd/access"
 	"github.com/fastpaca/context-store/internal/ops"
 	"github.com/fastpaca/context-store/internal/unusual"
+	"github.com/fastpaca/context-store/store/turn"
 	"github.com/fastpaca/context-store/tokenize"
 )
 
@@ -32,7 +32,7 @@ func NewAPI(store httpd.Store) *API {
 	}
 	a := &API{}
 	a.logger = ops.NewLogger(&a.log, ops.LevelError)
-	a.server = httpd.New(httpd.Config{Store: store, Counter: counter, Logger: a.logger, Sealer: turns.NewSealer("a secret")})
+	a.server = httpd.New(httpd.Config{Store: store, Counter: counter, Logger: a.logger, Sealer: turn.NewSealer("a secret")})
 	a.transport = a.server.Client(access.Principal{Role: access.Admin}).HTTPClient.Transport
 	return a
 }

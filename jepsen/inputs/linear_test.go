@@ -8,11 +8,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/fastpaca/context-store/internal/message/lineartest"
 	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/internal/unusual"
 	"github.com/fastpaca/context-store/shard/state"
-	"github.com/stretchr/testify/require"
 )
 
 // The most messages of an append, and of a compaction.
@@ -108,7 +109,7 @@ func largeCases(t testing.TB) map[string]func(n int) {
 func TestWorkIsLinear(t *testing.T) {
 	suite.Untimed(t)
 	// view.go searches the pages of a log, and at the small size there is only one.
-	lineartest.CheckExcept(t, largeCases(t), "ring/view.go", "../../ring", "../../shard/state", "../../shard/state/legacy/...", "../../shard/edit", "../../shard/state/tally", "../../window/...", "../../httpd")
+	lineartest.CheckExcept(t, largeCases(t), "ring/view.go", "../../ring", "../../shard/state", "../../shard/state/legacy/...", "../../store/edit", "../../shard/state/tally", "../../window/...", "../../httpd")
 }
 
 // BenchmarkLarge also shows work that TestWorkIsLinear does not count, such as copying.

@@ -10,9 +10,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/fastpaca/context-store/feature/gateway/record"
-	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/store/turn/record"
 )
 
 // TestDataDirectory: today's server opens the data directory of an older one whole, and goes on

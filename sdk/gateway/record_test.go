@@ -17,8 +17,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/fastpaca/context-store/feature/gateway/record"
 	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/store/turn/record"
 )
 
 // In these tests the text of each message begins with a tag of its own, such as "#q12", so that the

@@ -1,8 +1,8 @@
 package node
 
 import (
-	"github.com/fastpaca/context-store/httpd/body"
 	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store/body"
 )
 
 // setDefaultPolicy reads FASTPACA_DEFAULT_POLICY.

@@ -3,9 +3,9 @@ package node
 import (
 	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/feature/gateway"
-	"github.com/fastpaca/context-store/feature/gateway/turns"
 	"github.com/fastpaca/context-store/httpd/access"
 	"github.com/fastpaca/context-store/internal/ops"
+	"github.com/fastpaca/context-store/store/turn"
 )
 
 // gatewayItself is the caller that maintains the gateway's forks, as the audit log names it.
@@ -16,7 +16,7 @@ func gatewaySettings() []setting {
 	return []setting{
 		{"FASTPACA_GATEWAY_HISTORY", "gateway-history", "auto", "who owns the history of a request without X-Fastpaca-History: auto, append or record",
 			func(s *settings, v string) (err error) {
-				s.gateway.History, err = turns.ParseMode(v)
+				s.gateway.History, err = turn.ParseMode(v)
 				return err
 			}},
 		{"FASTPACA_GATEWAY_CONTEXT_FROM", "gateway-context-from", "",

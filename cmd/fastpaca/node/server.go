@@ -24,13 +24,13 @@ import (
 	"github.com/fastpaca/context-store/cmd/fastpaca/process"
 	"github.com/fastpaca/context-store/feature/conversations"
 	"github.com/fastpaca/context-store/feature/gateway"
-	"github.com/fastpaca/context-store/feature/gateway/turns"
 	"github.com/fastpaca/context-store/feature/markdown"
 	"github.com/fastpaca/context-store/feature/mcp"
 	"github.com/fastpaca/context-store/httpd"
 	"github.com/fastpaca/context-store/internal/ops"
 	"github.com/fastpaca/context-store/shard"
-	"github.com/fastpaca/context-store/shard/edit"
+	"github.com/fastpaca/context-store/store/edit"
+	"github.com/fastpaca/context-store/store/turn"
 	"github.com/fastpaca/context-store/tokenize"
 )
 
@@ -215,7 +215,7 @@ func newServer(
 	srv := httpd.New(httpd.Config{
 		Tokens: newTokens(cfg, node), Revoke: node.RevokeFor,
 		Store: node, Submit: node.SubmitAll, ForwardLater: node.ForwardLater, FlushForwards: node.FlushForwards,
-		Router: node, Peer: node.ServePeer, Copies: cfg.forks, Sealer: turns.NewSealer(cfg.printSecret),
+		Router: node, Peer: node.ServePeer, Copies: cfg.forks, Sealer: turn.NewSealer(cfg.printSecret),
 		Routes:  slices.Concat(conversations.Routes(), markdown.Routes(), mcp.Routes(cfg.build.Version), gatewayRoutes(cfg, log.Func())),
 		Counter: counter, MediaTokens: cfg.mediaTokens, NodeName: name, Advertise: cfg.advertise, Version: cfg.build.Version,
 		APIKey: cfg.apiKey, Origins: cfg.origins, NoConsole: !cfg.console, MaxBodyBytes: cfg.maxBodyBytes, StreamMax: cfg.streamMax, MaxConns: cfg.maxConns, MemoryBytes: cfg.memoryBytes,

@@ -16,8 +16,8 @@ import (
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/cmd/fastpaca/transfer/chatfile"
-	"github.com/fastpaca/context-store/httpd/body"
 	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store/body"
 	"github.com/fastpaca/context-store/tokenize"
 )
 

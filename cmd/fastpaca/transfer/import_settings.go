@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/fastpaca/context-store/httpd/body"
+	"github.com/fastpaca/context-store/store/body"
 )
 
 // metadataFlag is a repeatable flag of the form field=value.

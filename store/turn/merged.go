@@ -1,4 +1,4 @@
-package turns
+package turn
 
 import "github.com/fastpaca/context-store/internal/jsonscan"
 

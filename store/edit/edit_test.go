@@ -6,10 +6,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/fastpaca/context-store/ring"
-	"github.com/fastpaca/context-store/shard/edit/ids"
-	"github.com/fastpaca/context-store/shard/state"
 	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store/edit/ids"
 )
 
 // words is a Body. Each word is a message: "a" has the id a, and "a=new" another text under it.

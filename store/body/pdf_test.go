@@ -7,9 +7,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/shard/state"
-	"github.com/stretchr/testify/require"
 )
 
 // pdfPart returns a PDF of three pages in a compressed stream, after so many spaces.

@@ -8,9 +8,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/ring"
-	"github.com/stretchr/testify/require"
 )
 
 func TestReplyOfEachProtocol(t *testing.T) {

@@ -1,4 +1,4 @@
-package turns
+package turn
 
 // MaxCompared bounds how far back the stored history is searched, in messages.
 const MaxCompared = 10_000

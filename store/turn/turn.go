@@ -1,4 +1,4 @@
-// Package turns is the part of the gateway that runs on the leader of a context's shard: the lock
+// Package turn is the part of the gateway that runs on the leader of a context's shard: the lock
 // that orders turns, and the comparison of a resent history with the stored one. It also defines
 // the three internal calls that the gateway makes to the leader, which httpd serves:
 //
@@ -8,7 +8,7 @@
 //
 // Only in-process and forwarded requests reach them. Nodes of different versions exchange these
 // bodies, so fields may be added but not changed.
-package turns
+package turn
 
 import (
 	"bytes"
@@ -16,7 +16,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/fastpaca/context-store/feature/gateway/record"
+	"github.com/fastpaca/context-store/store/turn/record"
 )
 
 // MaxInput bounds the new messages of a turn that continues the stored window. They share one write

@@ -9,8 +9,8 @@ import (
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/ring"
-	"github.com/fastpaca/context-store/shard/edit/ids"
 	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store/edit/ids"
 )
 
 var (

@@ -6,12 +6,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/tokenize"
-	"github.com/stretchr/testify/require"
 )
 
 func newParser(t testing.TB) *Parser {
