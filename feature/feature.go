@@ -8,11 +8,16 @@ package feature
 
 import (
 	"context"
+	"crypto/rand"
+	"encoding/hex"
+	"errors"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/fastpaca/context-store/client"
 )
@@ -154,4 +159,38 @@ func NoteRelayed(ctx context.Context) {
 	if ok {
 		relayed.Store(true)
 	}
+}
+
+// AsError returns err as an error of the API.
+func AsError(err error) *client.Error {
+	if e, ok := errors.AsType[*client.Error](err); ok && e.Code != "" {
+		return e
+	}
+	return &client.Error{
+		Status: http.StatusServiceUnavailable, Code: client.ErrUnavailable, Message: "the request was interrupted; retry",
+	}
+}
+
+// IsMissing reports whether an error means that its subject does not exist for the caller.
+func IsMissing(err error) bool {
+	return slices.ContainsFunc([]client.Code{
+		"response_not_found", client.ErrNotFound, client.ErrDeleted, client.ErrMessageNotFound, "invalid_context_id",
+	}, func(code client.Code) bool { return errors.Is(err, code) })
+}
+
+// Sleep waits for d, or returns the cause with which ctx has ended.
+func Sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// RandomHex returns so many random bytes in hexadecimal, for an id.
+func RandomHex(bytes int) string {
+	random := make([]byte, bytes)
+	rand.Read(random)
+	return hex.EncodeToString(random)
 }

@@ -1,8 +1,6 @@
 package conversations
 
 import (
-	"crypto/rand"
-	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -84,9 +82,7 @@ func create(w http.ResponseWriter, r *http.Request, store *client.Client) error 
 	if err := checkMetadata(metadata); err != nil {
 		return err
 	}
-	var unique [24]byte
-	rand.Read(unique[:])
-	id := feature.Prefix(r.Context()) + "conv_" + hex.EncodeToString(unique[:])
+	id := feature.Prefix(r.Context()) + "conv_" + feature.RandomHex(24)
 	sent, err := readItems(r, id, list, 0)
 	if err != nil {
 		return err

@@ -71,7 +71,7 @@ func (t *pendingTurn) reportUsage(ctx context.Context, inputTokens uint64) {
 
 // commitHere writes to the context that the window came from.
 func (t *pendingTurn) commitHere(ctx context.Context, messages [][]byte) error {
-	if t.Displaces && t.canHaveForks() {
+	if t.Displaces && CanFork(t.id) {
 		if err := t.keepDisplaced(ctx); err != nil {
 			return err
 		}
@@ -137,11 +137,11 @@ func (t *pendingTurn) writeAll(ctx context.Context, id, below, incarnation strin
 		case leavesOut:
 			result = errPartlyStored
 		case invalid:
-			return badGateway("the turn cannot be stored: " + asClientError(err).Message)
+			return badGateway("the turn cannot be stored: " + feature.AsError(err).Message)
 		case err != nil:
 			return err
 		default:
-			below, body, key = "/messages", nil, "turn-"+randomHex(16)
+			below, body, key = "/messages", nil, "turn-"+feature.RandomHex(16)
 		}
 		messages, size = messages[size:], maxWriteMessages
 	}

@@ -58,16 +58,6 @@ func (g *gateway) upstreamFailed(ctx context.Context, err error) error {
 	return badGateway("the connection to the upstream failed, and the node's log says why")
 }
 
-// asClientError returns err as an error of the API.
-func asClientError(err error) *client.Error {
-	if e, ok := errors.AsType[*client.Error](err); ok && e.Code != "" {
-		return e
-	}
-	return &client.Error{
-		Status: http.StatusServiceUnavailable, Code: client.ErrUnavailable, Message: "the request was interrupted; retry",
-	}
-}
-
 // writeError writes an error in the form that the caller's SDK reads.
 func writeError(w http.ResponseWriter, r *http.Request, e *client.Error) {
 	switch e.Code {

@@ -25,10 +25,10 @@ import (
 
 const (
 	forkInfix = feature.ForkInfix
-	// forkMark is the metadata field by which a list finds the forks of all families.
-	forkMark = "gateway_fork"
-	// linkedMark is the metadata field of a linked context.
-	linkedMark = "gateway_linked"
+	// ForkMark is the metadata field by which a list finds the forks of all families.
+	ForkMark = "gateway_fork"
+	// LinkedMark is the metadata field of a linked context.
+	LinkedMark = "gateway_linked"
 	// reusedMark is the metadata field of a fork that the id of its root does not name any more.
 	reusedMark = "gateway_root_reused"
 	// maxRootID leaves room for the suffix in an id of 255 bytes.
@@ -53,8 +53,8 @@ type relative struct {
 	branch string
 }
 
-// rootOf returns the id of the root. A context that is no fork of the gateway is its own root.
-func rootOf(id string) (root string, isFork bool) {
+// RootOf returns the id of the root. A context that is no fork of the gateway is its own root.
+func RootOf(id string) (root string, isFork bool) {
 	l, isLegacy := lineageOf(id)
 	if isLegacy {
 		return l.root, true
@@ -82,12 +82,40 @@ func familyOf(id string, createdMs int64) family {
 	return f
 }
 
-func (f family) newForkID() (string, error) {
-	if len(f.root) > maxRootID {
-		return "", badRequest("a turn from an older response needs a fork, and a context whose id has more than " +
-			strconv.Itoa(maxRootID) + " bytes cannot have one; continue from the newest response")
+// CanFork reports whether the id of a context leaves room for the suffix of a fork.
+func CanFork(id string) bool {
+	own, _ := familyOfFork(id)
+	return len(own.root) <= maxRootID
+}
+
+// NewID returns the id for a new fork of the context id, which was created at createdMs.
+func (f *Forks) NewID(ctx context.Context, id string, createdMs int64) (fork string, err error) {
+	own := familyOf(id, createdMs)
+	if _, isLegacy := lineageOf(id); isLegacy {
+		// The caller may have no rights to the root.
+		if own, err = legacyFamily(ctx, f.store, id); err != nil {
+			return "", err
+		}
 	}
-	return f.prefix() + randomHex(6), nil
+	if len(own.root) > maxRootID {
+		return "", feature.Reject(http.StatusBadRequest, "invalid_request", "a turn from an older response needs a fork, and a context "+
+			"whose id has more than "+strconv.Itoa(maxRootID)+" bytes cannot have one; continue from the newest response")
+	}
+	return own.prefix() + feature.RandomHex(6), nil
+}
+
+// HasRoot reports whether a fork belongs to this root, and not to an earlier context with its id.
+func HasRoot(ctx context.Context, store *client.Client, fork string, root *client.Info) (has bool, err error) {
+	own, hasCreated := familyOfFork(fork)
+	if !hasCreated {
+		own, err = legacyFamily(ctx, store, fork)
+	}
+	return own.createdMs == root.CreatedAt.UnixMilli(), err
+}
+
+// Prefix begins the ids of the forks in the family of a member that is no legacy fork.
+func Prefix(member *client.Info) string {
+	return familyOf(member.ID, member.CreatedAt.UnixMilli()).prefix()
 }
 
 // prefix begins the ids of all members but the root.
@@ -95,8 +123,8 @@ func (f family) prefix() string {
 	return feature.ForkPrefix(f.root, f.createdMs)
 }
 
-// describe returns a context, or nil if it does not exist.
-func describe(ctx context.Context, store *client.Client, id string) (*client.Info, error) {
+// Describe returns a context, or nil if it does not exist.
+func Describe(ctx context.Context, store *client.Client, id string) (*client.Info, error) {
 	info, err := store.Conversation(id).Info(ctx)
 	if errors.Is(err, client.ErrNotFound) {
 		return nil, nil
@@ -107,12 +135,12 @@ func describe(ctx context.Context, store *client.Client, id string) (*client.Inf
 // listRelatives returns the members of all families with the root of the context id, without that
 // context.
 func listRelatives(ctx context.Context, store *client.Client, id string) (list []client.Info, err error) {
-	rootID, isFork := rootOf(id)
+	rootID, isFork := RootOf(id)
 	for info, err := range store.Conversations(ctx, &client.ListOptions{Prefix: rootID + forkInfix, Order: "id", PageSize: 1000}) {
 		if err != nil {
 			return nil, err
 		}
-		otherRoot, _ := rootOf(info.ID)
+		otherRoot, _ := RootOf(info.ID)
 		if otherRoot == rootID && info.ID != id {
 			list = append(list, info)
 		}
@@ -120,7 +148,7 @@ func listRelatives(ctx context.Context, store *client.Client, id string) (list [
 	if !isFork {
 		return list, nil
 	}
-	root, err := describe(ctx, store, rootID)
+	root, err := Describe(ctx, store, rootID)
 	if root != nil {
 		list = append(list, *root)
 	}
@@ -172,7 +200,7 @@ func lastFamily(root string, forks []relative) family {
 // that is purged, nothing else would keep a repetition of the purge from taking them for its own.
 func (f *Forks) markOlderFamilies(ctx context.Context, purged family, relatives []relative) error {
 	for _, c := range relatives {
-		_, isFork := rootOf(c.ID)
+		_, isFork := RootOf(c.ID)
 		if !isFork || c.family.createdMs >= purged.createdMs || metadataOf(c.Info)[reusedMark] != nil {
 			continue
 		}
@@ -188,4 +216,18 @@ func metadataOf(c client.Info) map[string]json.RawMessage {
 	fields := map[string]json.RawMessage{}
 	_ = json.Unmarshal(c.Metadata, &fields) // the store keeps only objects
 	return fields
+}
+
+func isLinked(member client.Info) bool { return metadataOf(member)[LinkedMark] != nil }
+
+// Incarnation identifies the context that has an id now.
+type Incarnation struct {
+	Incarnation string `json:"incarnation"` // empty if the leader is too old to name it
+	CreatedAt   string `json:"created_at"`
+}
+
+// ReadIncarnation reads which context has an id.
+func ReadIncarnation(ctx context.Context, store *client.Client, id string) (now Incarnation, err error) {
+	err = store.Do(ctx, client.Request{Path: feature.ContextPath(id, "?incarnation=true")}, &now)
+	return now, err
 }

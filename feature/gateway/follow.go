@@ -14,14 +14,15 @@ import (
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/store/turn"
 )
 
 const (
 	// followWait is how long each half of a change may take in the forks before its request fails.
 	followWait = 20 * time.Second
-	// followPasses bounds the lists of a family after a change. Each finds the forks that were
+	// MaxPasses bounds the lists of a family after a change. Each finds the forks that were
 	// made or changed during the one before.
-	followPasses = 8
+	MaxPasses = 8
 	// followWorkers bounds the families of a purge by filter, and the members of a family, that a
 	// request changes at a time.
 	followWorkers = 16
@@ -74,6 +75,9 @@ func (f *Forks) Start(store *client.Client) (stop func()) {
 	}
 }
 
+// Store returns the client that Start has set.
+func (f *Forks) Store() *client.Client { return f.store }
+
 // lookForForks repeats findFork in the background, while there are changes.
 func (f *Forks) lookForForks(ctx context.Context) {
 	endFirstLook := sync.OnceFunc(func() { close(f.looked) })
@@ -85,7 +89,7 @@ func (f *Forks) lookForForks(ctx context.Context) {
 			endFirstLook()
 		case <-ctx.Done():
 		}
-		if sleep(ctx, lookEvery) != nil {
+		if feature.Sleep(ctx, lookEvery) != nil {
 			return
 		}
 	}
@@ -94,7 +98,7 @@ func (f *Forks) lookForForks(ctx context.Context) {
 // findFork sets f.exist if the store has a fork. An error is ignored: in a store that has never had
 // the gateway, no change may depend on other shards than its own.
 func (f *Forks) findFork(ctx context.Context) {
-	for _, err := range f.store.Conversations(ctx, &client.ListOptions{Metadata: map[string]string{forkMark: "true"}}) {
+	for _, err := range f.store.Conversations(ctx, &client.ListOptions{Metadata: map[string]string{ForkMark: "true"}}) {
 		if err == nil {
 			f.exist.Store(true)
 		}
@@ -104,7 +108,7 @@ func (f *Forks) findFork(ctx context.Context) {
 
 // mayHaveFamily reports whether a change of the context id has to look for other members.
 func (f *Forks) mayHaveFamily(id, callerPrefix string) bool {
-	root, isFork := rootOf(id)
+	root, isFork := RootOf(id)
 	if !strings.HasPrefix(root, callerPrefix) {
 		return false // the prefix covers a fork, but not its root
 	}
@@ -148,7 +152,7 @@ func (f *Forks) Begin(c feature.Change) (finish func() error, err error) {
 // changeOthers applies a change to all members but the one that it names. finish applies it to the
 // forks that are copied from that one in the meantime.
 func (f *Forks) changeOthers(ctx context.Context, c feature.Change) (finish func() error, err error) {
-	target, err := describe(ctx, f.store, c.Context)
+	target, err := Describe(ctx, f.store, c.Context)
 	if err != nil {
 		return nil, err
 	}
@@ -156,10 +160,10 @@ func (f *Forks) changeOthers(ctx context.Context, c feature.Change) (finish func
 		return nil, nil // the request will fail, or repeats one that has succeeded
 	}
 	if c.IfIncarnation != "" {
-		now, err := readIncarnation(ctx, f.store, c.Context)
+		now, err := ReadIncarnation(ctx, f.store, c.Context)
 		// An older leader names no incarnation, and ignores the precondition.
 		replaced := now.Incarnation != "" && now.Incarnation != c.IfIncarnation
-		if replaced || isMissing(err) {
+		if replaced || feature.IsMissing(err) {
 			return nil, nil // the request will fail
 		}
 		if err != nil {
@@ -220,13 +224,14 @@ func (f *Forks) actionFor(ctx context.Context, c feature.Change, target *client.
 		return nil, nil
 	case c.Kind == feature.PurgeSummary:
 		return f.request(http.MethodPost, "/summaries/purge"), nil
-	case target.Status == statusDeleted: // it rejects the deletion of a message
+	case target.Status == StatusDeleted: // it rejects the deletion of a message
 		return nil, nil
 	}
 	return f.deleteCopies(ctx, c)
 }
 
-const statusDeleted = "tombstoned"
+// StatusDeleted is the status of a soft-deleted context.
+const StatusDeleted = "tombstoned"
 
 // request returns the action that sends a request without a body to a member.
 func (f *Forks) request(method, below string) action {
@@ -236,7 +241,7 @@ func (f *Forks) request(method, below string) action {
 // send changes a member. It is no error if there is nothing to change, or the member is deleted.
 func (f *Forks) send(ctx context.Context, method, id, below string, body []byte) error {
 	_, err := feature.Call(ctx, f.store, method, feature.ContextPath(id, below), body)
-	if isMissing(err) {
+	if feature.IsMissing(err) {
 		return nil
 	}
 	return err
@@ -245,7 +250,7 @@ func (f *Forks) send(ctx context.Context, method, id, below string, body []byte)
 // applyToAll applies an action to the members other than id, until a list has no new one. named
 // is as in relate.
 func (f *Forks) applyToAll(ctx context.Context, id string, named *client.Info, own family, done map[string]bool, apply action) error {
-	for range followPasses {
+	for range MaxPasses {
 		_, relatives, err := f.relatives(ctx, id, named)
 		if err != nil {
 			return err
@@ -321,5 +326,15 @@ func bounded(work func(context.Context) error) error {
 	}
 	// Of all temporary errors, only this code says that something may have been written.
 	return feature.Reject(http.StatusServiceUnavailable, "raft_timeout",
-		"the change has not reached all forks of this conversation; send it again ("+asClientError(err).Message+")")
+		"the change has not reached all forks of this conversation; send it again ("+feature.AsError(err).Message+")")
+}
+
+// Discard removes the fork of a turn that was not stored.
+func (f *Forks) Discard(id, incarnation string) {
+	err := bounded(func(ctx context.Context) error {
+		return f.send(ctx, http.MethodPost, id, "/purge"+turn.Guard(incarnation), nil)
+	})
+	if err != nil {
+		f.warn("the fork of a failed turn could not be purged", err)
+	}
 }

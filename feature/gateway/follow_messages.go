@@ -64,7 +64,7 @@ type logPage struct {
 // read returns an empty page if the context or the message does not exist.
 func (f *Forks) read(ctx context.Context, id, below string) (page logPage, err error) {
 	err = f.store.Do(ctx, client.Request{Path: feature.ContextPath(id, below)}, &page)
-	if isMissing(err) {
+	if feature.IsMissing(err) {
 		err = nil
 	}
 	return page, err
@@ -224,8 +224,8 @@ func (f *Forks) deleteContent(deleted content) action {
 	}
 }
 
-// isStillCopy reports whether the live view of source has all messages of its new fork.
-func (f *Forks) isStillCopy(ctx context.Context, fork, source string) (bool, error) {
+// IsStillCopy reports whether the live view of source has all messages of its new fork.
+func (f *Forks) IsStillCopy(ctx context.Context, fork, source string) (bool, error) {
 	missing := map[content]bool{}
 	err := f.scan(ctx, fork, liveView, func(m loggedMessage) error {
 		missing[m.content] = true

@@ -12,14 +12,14 @@ import (
 	"github.com/fastpaca/context-store/feature"
 )
 
-// A family has one TTL and, apart from ownFields, one set of metadata, because any field may name
+// A family has one TTL and, apart from OwnFields, one set of metadata, because any field may name
 // the owner.
 
 // forkCopying is the metadata field of a fork that is not complete.
 const forkCopying = "fork_copying"
 
-// ownFields are the metadata fields that the server has set for one member.
-var ownFields = []string{forkMark, linkedMark, reusedMark, forkCopying, "forked_from", "forked_through_seq"}
+// OwnFields are the metadata fields that the server has set for one member.
+var OwnFields = []string{ForkMark, LinkedMark, reusedMark, forkCopying, "forked_from", "forked_through_seq"}
 
 func (f *Forks) settingsChanged(c feature.Change) error {
 	if !f.mayHaveFamily(c.Context, c.Prefix) {
@@ -30,13 +30,13 @@ func (f *Forks) settingsChanged(c feature.Change) error {
 
 // spreadSettings gives the other members the metadata and the TTL of the context id.
 func (f *Forks) spreadSettings(ctx context.Context, id string) error {
-	for range followPasses {
+	for range MaxPasses {
 		others, err := listRelatives(ctx, f.store, id)
 		if len(others) == 0 || err != nil {
 			return err
 		}
 		// The source is read second, so that it is not older than what it replaces.
-		source, err := describe(ctx, f.store, id)
+		source, err := Describe(ctx, f.store, id)
 		if source == nil {
 			return err
 		}
@@ -44,13 +44,13 @@ func (f *Forks) spreadSettings(ctx context.Context, id string) error {
 		var stale []relative
 		for _, c := range relatives {
 			// A deleted member rejects writes, and commitToFork sees to one that is being copied.
-			writable := c.Status != statusDeleted && metadataOf(c.Info)[forkCopying] == nil
+			writable := c.Status != StatusDeleted && metadataOf(c.Info)[forkCopying] == nil
 			if writable && settingsFor(c.Info, *source) != nil {
 				stale = append(stale, c)
 			}
 		}
 		found, err := applyToNew(ctx, self.family, stale, map[string]bool{}, func(ctx context.Context, member client.Info) error {
-			return f.copySettings(ctx, member, *source)
+			return f.CopySettings(ctx, member, *source)
 		})
 		// After a conflict, the next pass has the member's new version.
 		if !found || err != nil && !errors.Is(err, client.ErrConflict) {
@@ -60,8 +60,8 @@ func (f *Forks) spreadSettings(ctx context.Context, id string) error {
 	return errFamilyBusy
 }
 
-// copySettings gives a member the settings of source, if they differ.
-func (f *Forks) copySettings(ctx context.Context, member, source client.Info) error {
+// CopySettings gives a member the settings of source, if they differ.
+func (f *Forks) CopySettings(ctx context.Context, member, source client.Info) error {
 	body := settingsFor(member, source)
 	if body == nil {
 		return nil
@@ -73,7 +73,7 @@ func (f *Forks) copySettings(ctx context.Context, member, source client.Info) er
 // has them.
 func settingsFor(member, source client.Info) []byte {
 	have, want := metadataOf(member), metadataOf(source)
-	for _, name := range ownFields {
+	for _, name := range OwnFields {
 		delete(want, name)
 		if have[name] != nil {
 			want[name] = have[name]

@@ -3,7 +3,6 @@ package gateway
 import (
 	"net/http"
 	"path"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -35,7 +34,7 @@ func TestInterruptedChangeIsRepeated(t *testing.T) {
 	change := feature.Change{Kind: feature.DeleteContext, Context: "chat"}
 	_, err := forks.Begin(change)
 	require.ErrorContains(t, err, "send it again")
-	require.True(t, isTemporary(err))
+	require.True(t, feature.AsError(err).Temporary())
 
 	reachable = true
 	finish, err := forks.Begin(change)
@@ -47,27 +46,6 @@ func TestInterruptedChangeIsRepeated(t *testing.T) {
 	finish, err = forks.Begin(feature.Change{Kind: feature.DeleteContext, Context: first, Prefix: "chat~"})
 	require.NoError(t, err)
 	require.Nil(t, finish, "the prefix does not cover the root")
-}
-
-func TestForkOfAChangedSourceIsRejected(t *testing.T) {
-	const fork = "chat~fork-1000-00000000000a"
-	for live, want := range map[string]error{
-		`{"seq":3,"content":"a"},{"seq":4,"content":"appended"}`: nil,
-		`{"seq":4,"content":"appended"}`:                         errOvertaken,
-	} {
-		store := fakeStore(func(r *http.Request) (int, string) {
-			switch {
-			case strings.HasSuffix(r.URL.Path, fork+"/messages"):
-				return 200, `{"messages":[{"seq":1,"content":"a"}]}`
-			case strings.HasSuffix(r.URL.Path, "/messages"):
-				return 200, `{"messages":[` + live + `]}`
-			}
-			return 200, `{"id":"` + path.Base(r.URL.Path) + `","version":5,"last_seq":4,"created_at":"1970-01-01T00:00:01Z"}`
-		}).client()
-		x := &pendingTurn{store: store, id: "chat", fork: fork, forks: &Forks{store: store}}
-		x.Incarnation, x.Version = "1000.1", 4
-		require.Equal(t, want, x.catchUp(t.Context()))
-	}
 }
 
 // TestSearchForForksDelaysOneChange: without an upstream, a list that waits for another shard holds

@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"net/http"
+	"path"
 	"strings"
 	"testing"
 
@@ -70,10 +71,37 @@ func TestWritesToANewForkNameItsIncarnation(t *testing.T) {
 			}
 			return 200, "{}"
 		}).client()
-		x := &pendingTurn{store: store, id: "c", fork: "c~fork-1000-00000000000a", forks: &Forks{store: store}}
+		x := &pendingTurn{store: store, id: "c", fork: "c~fork-1000-00000000000a", forks: forksIn(t, store)}
 		x.Incarnation, x.UsedTokens = "1000.1", 10
 		err := x.commit([][]byte{[]byte(`{"role":"assistant","content":"A reply"}`)}, 100)
 		require.Equal(t, c.writes, writes, name)
 		require.Equal(t, name == "stored" || name == "older", err == nil, "%s: %v", name, err)
 	}
+}
+
+func TestForkOfAChangedSourceIsRejected(t *testing.T) {
+	const fork = "chat~fork-1000-00000000000a"
+	for live, want := range map[string]error{
+		`{"seq":3,"content":"a"},{"seq":4,"content":"appended"}`: nil,
+		`{"seq":4,"content":"appended"}`:                         errOvertaken,
+	} {
+		store := fakeStore(func(r *http.Request) (int, string) {
+			switch {
+			case strings.HasSuffix(r.URL.Path, fork+"/messages"):
+				return 200, `{"messages":[{"seq":1,"content":"a"}]}`
+			case strings.HasSuffix(r.URL.Path, "/messages"):
+				return 200, `{"messages":[` + live + `]}`
+			}
+			return 200, `{"id":"` + path.Base(r.URL.Path) + `","version":5,"last_seq":4,"created_at":"1970-01-01T00:00:01Z"}`
+		}).client()
+		x := &pendingTurn{store: store, id: "chat", fork: fork, forks: forksIn(t, store)}
+		x.Incarnation, x.Version = "1000.1", 4
+		require.Equal(t, want, x.catchUp(t.Context()))
+	}
+}
+
+func forksIn(t *testing.T, store *client.Client) *Forks {
+	forks := NewForks(true, nil)
+	t.Cleanup(forks.Start(store))
+	return forks
 }

@@ -38,7 +38,7 @@ func withFreshIDs(input [][]byte) (_ [][]byte, err error) {
 		if id := fields.Text("id"); id != "" && !isPlaceholder(id) {
 			continue
 		}
-		if input[i], err = storeItem(fields.Without("id").Encode(), randomHex(24)); err != nil {
+		if input[i], err = storeItem(fields.Without("id").Encode(), feature.RandomHex(24)); err != nil {
 			return nil, badRequest(`an item of the field "input" ` + err.Error())
 		}
 	}

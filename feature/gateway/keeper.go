@@ -87,7 +87,7 @@ func (k *keeper) run(ctx context.Context) {
 		case <-k.wake:
 		}
 		// The pause comes first, so that a short reply needs no draft at all.
-		if err == nil && sleep(ctx, draftEvery) == nil {
+		if err == nil && feature.Sleep(ctx, draftEvery) == nil {
 			err = k.feed(ctx)
 		}
 		switch {
@@ -142,7 +142,7 @@ func (k *keeper) feed(ctx context.Context) error {
 		k.offset, k.begun = end, true
 	case errors.Is(err, client.ErrConflict):
 		// A new leader has none of it. If a response was lost, it has more than we know.
-		if at := asClientError(err).Offset; k.begun && at <= int64(len(text)) {
+		if at := feature.AsError(err).Offset; k.begun && at <= int64(len(text)) {
 			k.offset = int(at)
 		}
 	case errors.Is(err, client.ErrTooLarge):

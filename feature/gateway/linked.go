@@ -29,7 +29,7 @@ const maxSought = 16
 // beginLinked begins the turn of a request that parent has found to be a side request.
 func (g *gateway) beginLinked(r *request, parent *pendingTurn) (*pendingTurn, error) {
 	ctx := r.Context()
-	if !parent.canHaveForks() { // the request is relayed, and not stored
+	if !CanFork(parent.id) { // the request is relayed, and not stored
 		parent.want.Linked, parent.want.ReadOnly, parent.want.MustExist = true, true, false
 		return parent, parent.start(ctx)
 	}
@@ -95,9 +95,9 @@ func (t *pendingTurn) seekThread(ctx context.Context, opened string) (found bool
 	if err = t.start(ctx); err != nil || !t.Side {
 		return err == nil, err
 	}
-	prefix := familyOf(t.parent.ID, t.parent.CreatedAt.UnixMilli()).prefix()
+	prefix := Prefix(t.parent)
 	filter := &client.ListOptions{Prefix: prefix, Status: "active", Order: "-updated_at", PageSize: maxSought}
-	newest, err := t.forks.store.ConversationsPage(ctx, filter)
+	newest, err := t.forks.Store().ConversationsPage(ctx, filter)
 	if err != nil {
 		return false, err
 	}
@@ -113,17 +113,9 @@ func (t *pendingTurn) seekThread(ctx context.Context, opened string) (found bool
 	return false, nil
 }
 
-func isLinked(member client.Info) bool { return metadataOf(member)[linkedMark] != nil }
-
-// canHaveForks reports whether the id of the turn's context leaves room for a suffix.
-func (t *pendingTurn) canHaveForks() bool {
-	own, _ := familyOfFork(t.id)
-	return len(own.root) <= maxRootID
-}
-
 // linkedID returns the id of the context for a side thread that has these messages.
 func linkedID(parent *client.Info, thread [][]byte) string {
-	prefix := familyOf(parent.ID, parent.CreatedAt.UnixMilli()).prefix()
+	prefix := Prefix(parent)
 	hash := sha256.New()
 	hash.Write([]byte(prefix))
 	var m message.Message
@@ -147,7 +139,7 @@ func linkedID(parent *client.Info, thread [][]byte) string {
 // inherited returns the settings of a new linked context. It has the policy "budget", because no
 // model would read its summaries.
 func inherited(parent *client.Info) jsonscan.Fields {
-	metadata := jsonscan.ParseFields(parent.Metadata).Without(ownFields...).With(forkMark, []byte("true")).With(linkedMark, []byte("true"))
+	metadata := jsonscan.ParseFields(parent.Metadata).Without(OwnFields...).With(ForkMark, []byte("true")).With(LinkedMark, []byte("true"))
 	settings := encodeDefaults(turn.Defaults{TokenBudget: uint64(parent.TokenBudget), BudgetPolicy: true, Estimator: parent.TokenEstimator})
 	return settings.With("metadata", metadata.Encode()).With("ttl_seconds", encodeNumber(uint64(parent.TTLSeconds)))
 }
@@ -155,28 +147,28 @@ func inherited(parent *client.Info) jsonscan.Fields {
 // checkParent removes a new linked context again if its parent was deleted or purged before it
 // existed, and otherwise gives it the settings that the parent has got since.
 func (t *pendingTurn) checkParent(ctx context.Context) error {
-	parent, err := describe(ctx, t.store, t.parent.ID)
+	parent, err := Describe(ctx, t.store, t.parent.ID)
 	if err != nil {
 		return err
 	}
-	if parent == nil || !parent.CreatedAt.Equal(t.parent.CreatedAt) || parent.Status == statusDeleted {
-		t.forks.discard(t.id, "")
+	if parent == nil || !parent.CreatedAt.Equal(t.parent.CreatedAt) || parent.Status == StatusDeleted {
+		t.forks.Discard(t.id, "")
 		return errPurged
 	}
-	own, err := describe(ctx, t.store, t.id)
+	own, err := Describe(ctx, t.store, t.id)
 	if own == nil {
 		return err
 	}
-	return t.forks.copySettings(ctx, *own, *parent)
+	return t.forks.CopySettings(ctx, *own, *parent)
 }
 
 // keepDisplaced copies the side request that a turn displaces to a linked context.
 func (t *pendingTurn) keepDisplaced(ctx context.Context) error {
-	id, err := t.newForkID(ctx)
+	id, err := t.forks.NewID(ctx, t.id, t.createdMs())
 	if err != nil {
 		return err
 	}
-	want := jsonscan.Fields{{"id", quote(id)}, {"merge_metadata", []byte(`{"` + forkMark + `":true,"` + linkedMark + `":true}`)}}
+	want := jsonscan.Fields{{"id", quote(id)}, {"merge_metadata", []byte(`{"` + ForkMark + `":true,"` + LinkedMark + `":true}`)}}
 	_, err = feature.Call(ctx, t.store, http.MethodPost, feature.ContextPath(t.id, "/fork"), want.Encode())
 	return err
 }

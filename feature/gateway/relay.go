@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/sse"
 	"github.com/fastpaca/context-store/internal/upstream"
@@ -162,7 +163,7 @@ func (x *exchange) stream(body io.Reader) (*rejection, error) {
 	case err != nil && !x.flushed:
 		return nil, err // a status lets the SDK retry
 	case err != nil:
-		x.held = x.proto.failure(asClientError(err))
+		x.held = x.proto.failure(feature.AsError(err))
 	}
 	x.send(x.held, true)
 	return nil, nil

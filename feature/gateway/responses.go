@@ -3,8 +3,6 @@ package gateway
 import (
 	"bytes"
 	"cmp"
-	"crypto/rand"
-	"encoding/hex"
 	"net/http"
 	"slices"
 	"strconv"
@@ -111,12 +109,6 @@ func (r *request) continues() (conversation, previous string, err error) {
 	return conversation, previous, err
 }
 
-func randomHex(bytes int) string {
-	random := make([]byte, bytes)
-	rand.Read(random)
-	return hex.EncodeToString(random)
-}
-
 // beginResponse begins a turn in a conversation, after a response, or in a new context.
 func (g *gateway) beginResponse(r *request, p *responsesReply, want turn.Request) (*pendingTurn, error) {
 	if p.previous == "" && p.conversation == "" {
@@ -138,7 +130,7 @@ func (g *gateway) beginResponse(r *request, p *responsesReply, want turn.Request
 		want.After = previous.seq
 		t, err = g.begin(r, previous.store, previous.context, want)
 	}
-	if isMissing(err) {
+	if feature.IsMissing(err) {
 		err = feature.Reject(http.StatusBadRequest, codeNoPrevious, `no response has the id in "previous_response_id", or it was deleted`)
 	}
 	return t, err
@@ -224,7 +216,7 @@ func textItem(id, text, status string) []byte {
 // that came before them.
 func (p *responsesReply) stop(text string) []byte {
 	if p.output = nil; text != "" {
-		p.output = [][]byte{textItem("msg_"+randomHex(24), text, "incomplete")}
+		p.output = [][]byte{textItem("msg_"+feature.RandomHex(24), text, "incomplete")}
 	}
 	response := jsonscan.ParseFields(p.response).With("status", quote("incomplete")).With("output", jsonscan.AppendList(nil, p.output))
 	last := jsonscan.Fields{{"type", quote("response.incomplete")}, {"sequence_number", encodeNumber(p.sequence)}, {"response", p.adopt(response)}}
@@ -249,12 +241,12 @@ func (p *responsesReply) reply() (stored [][]byte, inputTokens uint64) {
 		if call := jsonscan.ParseFields(item); call.Text("type") == "function_call" && hasBrokenArguments(call) {
 			item = call.With("arguments", quote("{}")).Encode()
 		}
-		if item, err := storeItem(item, randomHex(24)); err == nil {
+		if item, err := storeItem(item, feature.RandomHex(24)); err == nil {
 			stored = append(stored, item)
 		}
 	}
 	if len(stored) == 0 { // the window leaves out an empty text unless its id is OpenAI's
-		stored = [][]byte{textItem("item_"+randomHex(24), "", "completed")}
+		stored = [][]byte{textItem("item_"+feature.RandomHex(24), "", "completed")}
 	}
 	// The last item carries the rest of the response, without the prompt and other large fields.
 	record := responseRecord(p.inputs, len(stored), response.Without("output", "output_text", "instructions", "prompt", "tools", "text"))

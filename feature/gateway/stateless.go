@@ -119,7 +119,7 @@ func (g *gateway) continueThread(r *request, want turn.Request, history thread) 
 	refers := slices.ContainsFunc(want.Input, isReference)
 	id := g.threads.find(history.keys)
 	if id == "" && history.firstItem != "" {
-		id = g.Forks.findThread(r.Context(), history.firstItem)
+		id = g.findThread(r.Context(), history.firstItem)
 	}
 	if id == "" {
 		return nil, nil
@@ -141,7 +141,7 @@ func (g *gateway) continueThread(r *request, want turn.Request, history thread) 
 		}
 	}
 	switch {
-	case isMissing(err):
+	case feature.IsMissing(err):
 		return nil, nil
 	case err != nil:
 		return nil, err
@@ -157,7 +157,7 @@ func (g *gateway) beginThread(r *request, want turn.Request) (*pendingTurn, erro
 	if i := slices.IndexFunc(want.Input, isReference); i >= 0 {
 		return nil, unknownReference(want.Input[i])
 	}
-	id := feature.Prefix(r.Context()) + "conv_" + randomHex(24)
+	id := feature.Prefix(r.Context()) + "conv_" + feature.RandomHex(24)
 	store, err := g.storeFor(r, id, true)
 	if errors.Is(err, client.ErrNotFound) {
 		err = feature.Reject(http.StatusForbidden, client.ErrForbidden, `the token is for certain contexts; name one as "conversation"`)
@@ -175,10 +175,10 @@ func (g *gateway) beginThread(r *request, want turn.Request) (*pendingTurn, erro
 
 // findThread returns the newest context of the caller whose first reply has this id, or "". After
 // an error the request only gets a new context.
-func (f *Forks) findThread(ctx context.Context, item string) string {
+func (g *gateway) findThread(ctx context.Context, item string) string {
 	filter := &client.ListOptions{Prefix: feature.Prefix(ctx) + "conv_", Metadata: map[string]string{threadMark: item}, Status: "active"}
-	for info, err := range f.store.Conversations(ctx, filter) {
-		if _, isFork := rootOf(info.ID); err != nil || !isFork {
+	for info, err := range g.Forks.Store().Conversations(ctx, filter) {
+		if _, isFork := RootOf(info.ID); err != nil || !isFork {
 			return info.ID
 		}
 	}

@@ -9,7 +9,6 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -96,13 +95,6 @@ type storedResponse struct {
 	record  jsonscan.Fields
 }
 
-// isMissing reports whether an error means that a response does not exist for the caller.
-func isMissing(err error) bool {
-	return slices.ContainsFunc([]client.Code{
-		codeNoResponse, client.ErrNotFound, client.ErrDeleted, client.ErrMessageNotFound, "invalid_context_id",
-	}, func(code client.Code) bool { return errors.Is(err, code) })
-}
-
 // findResponse looks a response up with the caller's rights to its context.
 func findResponse(ctx context.Context, text string) (*storedResponse, error) {
 	id, ok := parseResponseID(text)
@@ -159,7 +151,7 @@ func openResponse(r *http.Request, store *client.Client) (s *storedResponse, err
 			err = errNoResponse
 		}
 	}
-	if isMissing(err) {
+	if feature.IsMissing(err) {
 		err = errNoResponse
 	}
 	return s, err

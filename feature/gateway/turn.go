@@ -96,7 +96,7 @@ func (g *gateway) begin(r *request, store *client.Client, id string, want turn.R
 	if t.Side && !want.Extends {
 		return g.beginLinked(r, t)
 	}
-	if t.Unseen && t.canHaveForks() {
+	if t.Unseen && CanFork(t.id) {
 		return g.followPurges(r, t)
 	}
 	return t, nil
@@ -185,7 +185,7 @@ func (t *pendingTurn) hold(ctx context.Context) (err error) {
 	switch {
 	case err != nil, t.want.ReadOnly:
 	case t.Fork:
-		t.fork, err = t.newForkID(ctx)
+		t.fork, err = t.forks.NewID(ctx, t.id, t.createdMs())
 	default:
 		t.keeper = startKeeper(t)
 	}
@@ -235,7 +235,7 @@ func (t *pendingTurn) call(ctx context.Context, method, query string, body []byt
 // awaitLock returns when the turn has the lock.
 func (t *pendingTurn) awaitLock(ctx context.Context, deadline time.Time) error {
 	for polls := 0; time.Now().Before(deadline); polls++ {
-		if err := sleep(ctx, backoff.Delay(time.Millisecond, lockPollMax, polls)); err != nil {
+		if err := feature.Sleep(ctx, backoff.Delay(time.Millisecond, lockPollMax, polls)); err != nil {
 			return err
 		}
 		if now, err := t.call(ctx, http.MethodGet, "", nil); err != nil || !now.Busy {
@@ -243,15 +243,6 @@ func (t *pendingTurn) awaitLock(ctx context.Context, deadline time.Time) error {
 		}
 	}
 	return errBusy
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
 }
 
 // target returns the id of the context that gets the turn, and its last seq before the turn.
@@ -284,13 +275,13 @@ func (t *pendingTurn) unlock() {
 	_, _ = t.call(context.Background(), http.MethodDelete, query, nil)
 }
 
-func isTemporary(err error) bool { return err != nil && asClientError(err).Temporary() }
+func isTemporary(err error) bool { return err != nil && feature.AsError(err).Temporary() }
 
 // retry repeats a call while it fails for a temporary reason, such as an election.
 func retry(ctx context.Context, call func() error) error {
 	for waits := 0; ; waits++ {
 		err := call()
-		if !isTemporary(err) || sleep(ctx, backoff.Delay(10*time.Millisecond, time.Second, waits)) != nil {
+		if !isTemporary(err) || feature.Sleep(ctx, backoff.Delay(10*time.Millisecond, time.Second, waits)) != nil {
 			return err
 		}
 	}
