@@ -9,6 +9,7 @@ import (
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/feature/family"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/store/turn"
 )
@@ -71,7 +72,7 @@ func (t *pendingTurn) reportUsage(ctx context.Context, inputTokens uint64) {
 
 // commitHere writes to the context that the window came from.
 func (t *pendingTurn) commitHere(ctx context.Context, messages [][]byte) error {
-	if t.Displaces && CanFork(t.id) {
+	if t.Displaces && family.CanFork(t.id) {
 		if err := t.keepDisplaced(ctx); err != nil {
 			return err
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/feature/family"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 )
 
@@ -16,7 +17,7 @@ import (
 // rights to the fork itself, whose root may have expired, or by those to the root.
 func delegateFor(ctx context.Context, id string) (*client.Client, error) {
 	delegate := feature.DelegateOf(ctx)
-	rootID, isFork := RootOf(id)
+	rootID, isFork := family.RootOf(id)
 	store, err := delegate(id, false)
 	if !isFork || !errors.Is(err, client.ErrNotFound) {
 		return store, err
@@ -24,11 +25,11 @@ func delegateFor(ctx context.Context, id string) (*client.Client, error) {
 	if store, err = delegate(rootID, false); err != nil {
 		return nil, err
 	}
-	root, err := Describe(ctx, store, rootID)
+	root, err := family.Describe(ctx, store, rootID)
 	if root == nil {
 		return store, err
 	}
-	belongs, err := HasRoot(ctx, store, id, root)
+	belongs, err := family.HasRoot(ctx, store, id, root)
 	if err != nil {
 		return nil, err
 	}
@@ -54,7 +55,7 @@ func (t *pendingTurn) commitToFork(ctx context.Context, messages [][]byte) (err 
 			t.forks.Discard(t.fork, t.forkIncarnation)
 		}
 	}()
-	want := jsonscan.Fields{{"id", quote(t.fork)}, {"through_seq", encodeNumber(t.want.After)}, {"merge_metadata", []byte(`{"` + ForkMark + `":true}`)}}
+	want := jsonscan.Fields{{"id", quote(t.fork)}, {"through_seq", encodeNumber(t.want.After)}, {"merge_metadata", []byte(`{"` + family.ForkMark + `":true}`)}}
 	var fork jsonscan.Fields
 	for fork == nil || fork.Object("metadata").Get("fork_copying") != nil {
 		err = retry(ctx, func() error {
@@ -66,9 +67,9 @@ func (t *pendingTurn) commitToFork(ctx context.Context, messages [][]byte) (err 
 			return err
 		}
 	}
-	var now Incarnation
+	var now family.Incarnation
 	err = retry(ctx, func() (err error) {
-		now, err = ReadIncarnation(ctx, t.store, t.fork)
+		now, err = family.ReadIncarnation(ctx, t.store, t.fork)
 		return err
 	})
 	if err != nil {
@@ -91,7 +92,7 @@ func (t *pendingTurn) commitToFork(ctx context.Context, messages [][]byte) (err 
 // catchUp checks the turn's new fork against its source. A change of the family during the copy may
 // have found nothing to change in the fork yet.
 func (t *pendingTurn) catchUp(ctx context.Context) error {
-	for range MaxPasses {
+	for range family.MaxPasses {
 		fork, err := t.store.Conversation(t.fork).Info(ctx)
 		if err != nil {
 			return err
@@ -100,7 +101,7 @@ func (t *pendingTurn) catchUp(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if source.CreatedAt.UnixMilli() != t.createdMs() || source.Status == StatusDeleted {
+		if source.CreatedAt.UnixMilli() != t.createdMs() || source.Status == family.StatusDeleted {
 			return errOvertaken
 		}
 		if uint64(source.Version) != t.Version {

@@ -11,11 +11,10 @@
 //	responses.go  Responses                       stored.go    response ids, get and delete
 //	input.go      the input items of Responses    stateless.go Responses without a context
 //	forks.go      forks of older responses        linked.go    contexts for side requests
-//	family.go     a context, its forks and links  follow*.go   changes that reach a family
 //	merge.go      deltas into messages            sse.go       writing events
 //	errors.go     errors as each SDK reads them
 //
-// Package store/turn is the part on the shard's leader.
+// Package store/turn is the part on the shard's leader, and package family looks after the forks.
 package gateway
 
 import (
@@ -25,6 +24,7 @@ import (
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/feature/family"
 	"github.com/fastpaca/context-store/internal/upstream"
 )
 
@@ -34,7 +34,7 @@ type Config struct {
 	// OpenAI and Anthropic are the upstreams. The routes of a nil one return 404.
 	OpenAI, Anthropic *upstream.Client
 	// Forks cleans up the fork of a turn that has failed.
-	Forks *Forks
+	Forks *family.Forks
 	// Metrics counts the calls to the upstreams. It may be nil.
 	Metrics *Metrics
 	// Warn logs a failure whose details are not for the caller, such as the upstream's address.

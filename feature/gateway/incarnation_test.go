@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/feature/family"
 	"github.com/fastpaca/context-store/store/turn"
 )
 
@@ -100,8 +101,8 @@ func TestForkOfAChangedSourceIsRejected(t *testing.T) {
 	}
 }
 
-func forksIn(t *testing.T, store *client.Client) *Forks {
-	forks := NewForks(true, nil)
+func forksIn(t *testing.T, store *client.Client) *family.Forks {
+	forks := family.NewForks(true, nil)
 	t.Cleanup(forks.Start(store))
 	return forks
 }

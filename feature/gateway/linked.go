@@ -8,6 +8,7 @@ import (
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/feature/family"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/store/turn"
@@ -29,7 +30,7 @@ const maxSought = 16
 // beginLinked begins the turn of a request that parent has found to be a side request.
 func (g *gateway) beginLinked(r *request, parent *pendingTurn) (*pendingTurn, error) {
 	ctx := r.Context()
-	if !CanFork(parent.id) { // the request is relayed, and not stored
+	if !family.CanFork(parent.id) { // the request is relayed, and not stored
 		parent.want.Linked, parent.want.ReadOnly, parent.want.MustExist = true, true, false
 		return parent, parent.start(ctx)
 	}
@@ -95,7 +96,7 @@ func (t *pendingTurn) seekThread(ctx context.Context, opened string) (found bool
 	if err = t.start(ctx); err != nil || !t.Side {
 		return err == nil, err
 	}
-	prefix := Prefix(t.parent)
+	prefix := family.Prefix(t.parent)
 	filter := &client.ListOptions{Prefix: prefix, Status: "active", Order: "-updated_at", PageSize: maxSought}
 	newest, err := t.forks.Store().ConversationsPage(ctx, filter)
 	if err != nil {
@@ -115,7 +116,7 @@ func (t *pendingTurn) seekThread(ctx context.Context, opened string) (found bool
 
 // linkedID returns the id of the context for a side thread that has these messages.
 func linkedID(parent *client.Info, thread [][]byte) string {
-	prefix := Prefix(parent)
+	prefix := family.Prefix(parent)
 	hash := sha256.New()
 	hash.Write([]byte(prefix))
 	var m message.Message
@@ -139,7 +140,7 @@ func linkedID(parent *client.Info, thread [][]byte) string {
 // inherited returns the settings of a new linked context. It has the policy "budget", because no
 // model would read its summaries.
 func inherited(parent *client.Info) jsonscan.Fields {
-	metadata := jsonscan.ParseFields(parent.Metadata).Without(OwnFields...).With(ForkMark, []byte("true")).With(LinkedMark, []byte("true"))
+	metadata := jsonscan.ParseFields(parent.Metadata).Without(family.OwnFields...).With(family.ForkMark, []byte("true")).With(family.LinkedMark, []byte("true"))
 	settings := encodeDefaults(turn.Defaults{TokenBudget: uint64(parent.TokenBudget), BudgetPolicy: true, Estimator: parent.TokenEstimator})
 	return settings.With("metadata", metadata.Encode()).With("ttl_seconds", encodeNumber(uint64(parent.TTLSeconds)))
 }
@@ -147,15 +148,15 @@ func inherited(parent *client.Info) jsonscan.Fields {
 // checkParent removes a new linked context again if its parent was deleted or purged before it
 // existed, and otherwise gives it the settings that the parent has got since.
 func (t *pendingTurn) checkParent(ctx context.Context) error {
-	parent, err := Describe(ctx, t.store, t.parent.ID)
+	parent, err := family.Describe(ctx, t.store, t.parent.ID)
 	if err != nil {
 		return err
 	}
-	if parent == nil || !parent.CreatedAt.Equal(t.parent.CreatedAt) || parent.Status == StatusDeleted {
+	if parent == nil || !parent.CreatedAt.Equal(t.parent.CreatedAt) || parent.Status == family.StatusDeleted {
 		t.forks.Discard(t.id, "")
 		return errPurged
 	}
-	own, err := Describe(ctx, t.store, t.id)
+	own, err := family.Describe(ctx, t.store, t.id)
 	if own == nil {
 		return err
 	}
@@ -168,7 +169,7 @@ func (t *pendingTurn) keepDisplaced(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	want := jsonscan.Fields{{"id", quote(id)}, {"merge_metadata", []byte(`{"` + ForkMark + `":true,"` + LinkedMark + `":true}`)}}
+	want := jsonscan.Fields{{"id", quote(id)}, {"merge_metadata", []byte(`{"` + family.ForkMark + `":true,"` + family.LinkedMark + `":true}`)}}
 	_, err = feature.Call(ctx, t.store, http.MethodPost, feature.ContextPath(t.id, "/fork"), want.Encode())
 	return err
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/feature/family"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/store/turn"
 )
@@ -178,7 +179,7 @@ func (g *gateway) beginThread(r *request, want turn.Request) (*pendingTurn, erro
 func (g *gateway) findThread(ctx context.Context, item string) string {
 	filter := &client.ListOptions{Prefix: feature.Prefix(ctx) + "conv_", Metadata: map[string]string{threadMark: item}, Status: "active"}
 	for info, err := range g.Forks.Store().Conversations(ctx, filter) {
-		if _, isFork := RootOf(info.ID); err != nil || !isFork {
+		if _, isFork := family.RootOf(info.ID); err != nil || !isFork {
 			return info.ID
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/feature/family"
 	"github.com/fastpaca/context-store/internal/backoff"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/store/turn"
@@ -57,7 +58,7 @@ type pendingTurn struct {
 	fork string
 	// forkIncarnation is set once the fork exists, unless its leader is too old to name it.
 	forkIncarnation string
-	forks           *Forks
+	forks           *family.Forks
 	// parent is set if the context is a linked one.
 	parent *client.Info
 	// anonymous says that nobody knows the context before the reply, so nobody follows a draft.
@@ -96,7 +97,7 @@ func (g *gateway) begin(r *request, store *client.Client, id string, want turn.R
 	if t.Side && !want.Extends {
 		return g.beginLinked(r, t)
 	}
-	if t.Unseen && CanFork(t.id) {
+	if t.Unseen && family.CanFork(t.id) {
 		return g.followPurges(r, t)
 	}
 	return t, nil

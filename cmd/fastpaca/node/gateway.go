@@ -2,6 +2,7 @@ package node
 
 import (
 	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/feature/family"
 	"github.com/fastpaca/context-store/feature/gateway"
 	"github.com/fastpaca/context-store/httpd/access"
 	"github.com/fastpaca/context-store/internal/ops"
@@ -32,9 +33,9 @@ func gatewayWarning(say ops.LogFunc) func(string, error) {
 	return func(message string, err error) { say(ops.LevelWarn, "gateway_failed", message, "error", err.Error()) }
 }
 
-func newGatewayForks(cfg *settings, say ops.LogFunc) *gateway.Forks {
+func newGatewayForks(cfg *settings, say ops.LogFunc) *family.Forks {
 	enabled := cfg.upstreams.openAIConfig.BaseURL != nil || cfg.upstreams.anthropicConfig.BaseURL != nil
-	return gateway.NewForks(enabled, gatewayWarning(say))
+	return family.NewForks(enabled, gatewayWarning(say))
 }
 
 func gatewayRoutes(cfg *settings, say ops.LogFunc) []feature.Route {

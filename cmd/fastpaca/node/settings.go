@@ -15,6 +15,7 @@ import (
 
 	"github.com/fastpaca/context-store/cluster/found"
 	"github.com/fastpaca/context-store/cmd/fastpaca/ask"
+	"github.com/fastpaca/context-store/feature/family"
 	"github.com/fastpaca/context-store/feature/gateway"
 	"github.com/fastpaca/context-store/httpd"
 	"github.com/fastpaca/context-store/httpd/access"
@@ -91,7 +92,7 @@ type settings struct {
 	upstreams upstreams
 	gateway   gateway.Settings
 	summaries summaries
-	forks     *gateway.Forks
+	forks     *family.Forks
 
 	gatewayMetrics *gateway.Metrics
 

@@ -1,4 +1,16 @@
-package gateway
+// Package family keeps the forks that the gateway makes together with their context: Forks carries
+// each delete, purge and change of settings to all of them.
+//
+// A turn that continues from an older response is stored in a fork. A context, the root, and all
+// forks that the gateway has made of it or of those are a family: one conversation to its users.
+// Clients can replace metadata, so the family is in the id of a fork:
+//
+//	ROOT~fork-CREATED-RANDOM
+//
+// One list by prefix finds the forks. Each member expires by its own TTL, and another context may
+// then take the id of the root. CREATED, the root's created_at in milliseconds, tells them apart.
+// legacy_forks.go covers the ids of an earlier release, which lack it.
+package family
 
 import (
 	"context"
@@ -12,16 +24,6 @@ import (
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
 )
-
-// A turn that continues from an older response is stored in a fork. A context, the root, and all
-// forks that the gateway has made of it or of those are a family: one conversation to its users.
-// Clients can replace metadata, so the family is in the id of a fork:
-//
-//	ROOT~fork-CREATED-RANDOM
-//
-// One list by prefix finds the forks. Each member expires by its own TTL, and another context may
-// then take the id of the root. CREATED, the root's created_at in milliseconds, tells them apart.
-// legacy_forks.go covers the ids of an earlier release, which lack it.
 
 const (
 	forkInfix = feature.ForkInfix

@@ -1,14 +1,17 @@
-package gateway
+package family
 
 import (
+	"io"
 	"net/http"
 	"path"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
 )
 
@@ -69,4 +72,16 @@ func TestSearchForForksDelaysOneChange(t *testing.T) {
 		synctest.Wait()
 		require.True(t, forks.mayHaveFamily("chat", ""))
 	})
+}
+
+// fakeStore responds to each request with a status and a body.
+type fakeStore func(*http.Request) (int, string)
+
+func (f fakeStore) RoundTrip(r *http.Request) (*http.Response, error) {
+	status, body := f(r)
+	return &http.Response{StatusCode: status, Header: http.Header{}, Body: io.NopCloser(strings.NewReader(body)), Request: r}, nil
+}
+
+func (f fakeStore) client() *client.Client {
+	return &client.Client{Addr: "in-process", Key: "ignored", NoRetry: true, HTTPClient: &http.Client{Transport: f}}
 }
