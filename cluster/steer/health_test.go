@@ -160,6 +160,18 @@ func TestBusyClusterMovesNothing(t *testing.T) {
 	require.Equal(t, "[  ]", newNodes(3).run(20*time.Minute, busy))
 }
 
+// Two nodes froze together, so neither stood out. When one of them dies, that stays so.
+func TestSharedFreezesAreNotJudgedAgain(t *testing.T) {
+	n := newNodes(4)
+	n.run(10*time.Second, fault{})
+	both := fault{trip: func(now time.Duration, from, to uint64) time.Duration {
+		return freezes(3, 1500*ms, 9500*ms).trip(now, from, max(from, to))
+	}}
+	require.Equal(t, "[   ]", n.run(30*time.Second, both))
+	n.run(10*time.Second, fault{})
+	require.Equal(t, "[   ]", n.run(time.Minute, links(lost, func(_, b uint64) bool { return b == 4 })))
+}
+
 func TestQuietPeriodGrowsWithEachRelapse(t *testing.T) {
 	n := newNodes(3)
 	relapse := func() float64 {

@@ -28,6 +28,8 @@ const (
 	stallWindow   = time.Minute
 	// freezesAfter leaves time for the other links to report a stall that they have shared.
 	freezesAfter = time.Second
+	// freshStall is how long after its beginning a stall can make a peer unfit.
+	freshStall = ProbeTimeout + 3*time.Second
 )
 
 // link is how one peer has responded to this node's probes.
@@ -114,8 +116,11 @@ func (l *link) judge(now time.Duration, others []*link) Reason {
 			stalled += length
 		}
 	}
+	// Only a new stall begins the verdict. Old ones seem unusual too once the peer that shared them
+	// is down.
+	fresh := slices.ContainsFunc(l.stalls, func(s stall) bool { return s.longest > unusual && now-s.began < freshStall })
 	slowFor := l.slow.update(now, l.delay > slowFactor*median(delays)+slowMargin)
-	freezesFor := l.freezes.update(now, stalled > stalledMargin)
+	freezesFor := l.freezes.update(now, stalled > stalledMargin && (fresh || l.freezes.holds))
 	switch {
 	case slowFor >= slowAfter:
 		return Slow
