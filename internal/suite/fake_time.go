@@ -8,6 +8,11 @@ import (
 
 // InFakeTime is synctest.Test for code that keeps channels or timers in a sync.Pool.
 func InFakeTime(t *testing.T, test func(t *testing.T)) {
+	if Race {
+		// All timers of a bubble share one context of the race detector, which crashes if two
+		// threads run timers at once (runtime.timer.unlockAndRun in Go 1.26).
+		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	}
 	emptyPools()
 	defer emptyPools()
 	synctest.Test(t, test)
