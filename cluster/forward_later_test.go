@@ -161,11 +161,20 @@ func TestForwardLaterToALeaderThatStops(t *testing.T) {
 			}
 		})
 	}
+	ended := func() int {
+		mu.Lock()
+		defer mu.Unlock()
+		return len(ends)
+	}
+	awaitWrites := func() {
+		before := ended()
+		r.wait("more writes", func() bool { return ended() >= before+4*writers })
+	}
 	for range 5 {
-		time.Sleep(20 * time.Millisecond)
+		awaitWrites()
 		a.cut()
 	}
-	time.Sleep(100 * time.Millisecond)
+	awaitWrites()
 	a.HandOver(t.Context())
 	a.stop()
 	stopped.Store(true)

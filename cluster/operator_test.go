@@ -91,12 +91,13 @@ func TestTwoNodesStartFromOldCopies(t *testing.T) {
 		}
 		r.write("k", 200, "c")
 		submit(state.EncodePurge(nil, gone))
-		time.Sleep(3 * time.Second)
-		require.False(t, c.Shard().Unerased(state.Of(gone)))
+		r.wait("all have erased it", func() bool {
+			return !c.Shard().Unerased(state.Of(gone)) && !r.nodes["a"].has(forgotten) && !r.nodes["b"].has(forgotten)
+		})
 		for n := range copies {
 			n.stop()
 		}
-		time.Sleep(3 * time.Second)
+		r.wait("c leads nothing", func() bool { return c.leading() == 0 })
 		for n, path := range copies {
 			n.path = path
 			require.True(t, n.has(forgotten))
@@ -104,9 +105,9 @@ func TestTwoNodesStartFromOldCopies(t *testing.T) {
 		}
 		r.holds("k", 200, "a", "b", "c")
 		r.waitReady("a", "b", "c")
-		time.Sleep(3 * time.Second)
 		for n := range copies {
-			require.False(t, n.has(forgotten), "the log says that %s has erased it, but its copy had not", n.name)
+			// The log says that it has erased the text, but its copy had not.
+			r.wait(n.name+" erases again", func() bool { return !n.has(forgotten) })
 		}
 	})
 }
@@ -121,7 +122,7 @@ func TestLearnerOfTheMapStartsFromAnOldCopy(t *testing.T) {
 		d.start(r.seeds)
 		r.waitReady("d")
 		require.NoError(t, d.UpdateRecovery(func(r *place.Recovery) { r.BackupMs++ }))
-		time.Sleep(time.Second)
+		r.wait("d has the change", func() bool { return d.Recovery().BackupMs > 0 })
 		d.stop()
 		d.path = old
 		d.start(r.seeds)

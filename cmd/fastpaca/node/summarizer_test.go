@@ -2,6 +2,7 @@ package node
 
 import (
 	"bytes"
+	"crypto/rand"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -14,6 +15,7 @@ import (
 	"regexp"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -31,6 +33,7 @@ type mockModel struct {
 
 	mu       sync.Mutex
 	requests []string
+	given    atomic.Int64 // held calls that got a reply
 	// before runs first, with the number of the call from 1 on. It returns true if it has
 	// replied.
 	before func(n int, w http.ResponseWriter, r *http.Request) bool
@@ -91,7 +94,11 @@ func (m *mockModel) hold() (release func()) {
 		case <-gate:
 		case <-r.Context().Done():
 		}
-		return r.Context().Err() != nil
+		if r.Context().Err() != nil {
+			return true
+		}
+		m.given.Add(1)
+		return false
 	})
 	return func() { close(gate) }
 }
@@ -115,11 +122,34 @@ func (s *archivingServer) chat(id string, from, to int, padding ...string) {
 		list = append(list, fmt.Sprintf(`{"id":"%s%d","role":%q,"content":"#%[1]s%[2]d %[4]s","token_count":1000}`,
 			id, i, [...]string{"assistant", "user"}[i%2], strings.Join(padding, "")))
 	}
-	s.write("POST", id+"/messages?create=true", `{"messages":[`+strings.Join(list, ",")+`]}`)
+	s.retry("POST", id+"/messages?create=true", `{"messages":[`+strings.Join(list, ",")+`]}`)
+}
+
+// retry repeats a request as a client does, since a busy machine makes a cluster hold elections.
+func (s *archivingServer) retry(method, path, body string) (response string) {
+	s.t.Helper()
+	key := rand.Text()
+	s.await("a response to "+path, func() bool {
+		req, err := http.NewRequest(method, s.base+"/v1/contexts/"+path, strings.NewReader(body))
+		require.NoError(s.t, err)
+		req.Header.Set("Idempotency-Key", key)
+		resp, err := http.DefaultClient.Do(req)
+		require.NoError(s.t, err)
+		defer resp.Body.Close()
+		text, err := io.ReadAll(resp.Body)
+		require.NoError(s.t, err)
+		response = string(text)
+		if resp.StatusCode == http.StatusServiceUnavailable || resp.StatusCode == http.StatusGatewayTimeout {
+			return false
+		}
+		require.Less(s.t, resp.StatusCode, 300, "%s %s: %s", method, path, text)
+		return true
+	})
+	return response
 }
 
 func (s *archivingServer) window(id string) string {
-	return string(s.call("GET", "/v1/contexts/"+id+"/context", "", 200))
+	return s.retry("GET", id+"/context", "")
 }
 
 // summarized waits until a window has a summary and needs no other, and returns its tags.
@@ -371,7 +401,7 @@ func TestSummarizerInACluster(t *testing.T) {
 	}
 	nodes[0].await("a call for each", func() bool { return len(m.calls("")) >= len(ids) })
 
-	// The busiest node stops, and the new leaders repeat only the calls that it has canceled.
+	// The busiest node stops, and the new leaders repeat the calls that it has canceled.
 	inFlight := func(i int) int { return int(nodes[i].series("fastpaca_summary_calls_in_flight")) }
 	for i := range nodes {
 		if inFlight(i) > inFlight(2) {
@@ -385,5 +415,5 @@ func TestSummarizerInACluster(t *testing.T) {
 	for _, id := range ids {
 		require.Equal(t, numbered("#"+id, 1, 8), nodes[1].summarized(id))
 	}
-	require.Len(t, m.calls(""), len(ids)+canceled)
+	require.EqualValues(t, len(ids), m.given.Load(), "no call was repeated while it was in flight")
 }
