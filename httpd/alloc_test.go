@@ -6,12 +6,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+	"github.com/valyala/fasthttp"
+
 	"github.com/fastpaca/context-store/cluster"
 	"github.com/fastpaca/context-store/cluster/peer"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
-	"github.com/stretchr/testify/require"
-	"github.com/valyala/fasthttp"
 )
 
 // ackStore answers writes at once and reads from one context.
@@ -93,7 +94,7 @@ func TestTakingAllocatesNothing(t *testing.T) {
 			answers++
 		}
 	})
-	frame, ok := appendForwarded(nil, requestCtx("POST", "/v1/contexts/c/messages",
+	frame, ok := appendRequest(nil, requestCtx("POST", "/v1/contexts/c/messages",
 		`{"message":`+textMessage(strings.Repeat("word ", 40))+`}`, "Idempotency-Key: k"))
 	require.True(t, ok)
 	calls := make([]cluster.Incoming, 2)

@@ -5,32 +5,63 @@ import (
 	"runtime"
 
 	"github.com/valyala/fasthttp"
+
+	"github.com/fastpaca/context-store/store"
 )
 
-// admit reserves room for an answer of size bytes before it is made. It returns false if there is
-// none and it has answered the error. countAnswer or ServeForwarded gives the room back. Answers of
-// up to retainBody bytes do not count: the number of connections bounds them.
-func (s *Server) admit(ctx *fasthttp.RequestCtx, w *work, size int) bool {
-	if size <= retainBody {
-		return true
-	}
-	if !s.reserveResponse(ctx, w, size) {
-		return false
-	}
-	if !s.answers.Take(size) {
-		writeError(ctx, errOverloaded, "this node is buffering too many large responses that clients have not read yet; "+
-			"retry with backoff, or request fewer messages at a time")
-		return false
-	}
-	w.admitted += size
-	return true
+// beginBody starts a JSON response and returns the response's own body buffer, empty, to append to.
+// endBody gives it back: fasthttp then owns the bytes until they are written, so that nothing is copied
+// in between and nothing of ours has to outlive the handler.
+func beginBody(ctx *fasthttp.RequestCtx, status int) []byte {
+	ctx.Response.SetStatusCode(status)
+	ctx.Response.Header.SetContentTypeBytes(contentTypeJSON)
+	return ctx.Response.SwapBody(nil)[:0]
 }
 
-// endLarge is endBody for answers whose size is known only once they are made.
-func (s *Server) endLarge(ctx *fasthttp.RequestCtx, w *work, body []byte) {
-	if s.admit(ctx, w, len(body)) {
-		endBody(ctx, body)
+func endBody(ctx *fasthttp.RequestCtx, body []byte) {
+	if cap(body) <= retainBody {
+		ctx.Response.SwapBody(body)
+		return
 	}
+	// Given as the raw body, the buffer is dropped after it was written; as the connection's own it
+	// would stay with it for as long as it is open.
+	ctx.Response.SetBodyRaw(body)
+}
+
+// respond is endBody as the last step of a handler. It cannot fail, so it suits the response to a
+// write, and any that is small or admitted.
+func respond(ctx *fasthttp.RequestCtx, body []byte) error {
+	endBody(ctx, body)
+	return nil
+}
+
+// admit reserves room for a response of size bytes before it is made. countAnswer or ServeForwarded
+// gives the room back. Responses of up to retainBody bytes do not count: the number of connections
+// bounds them.
+func (s *Server) admit(w *work, size int) error {
+	if size <= retainBody {
+		return nil
+	}
+	// Only reads are charged in advance: a write has already happened.
+	if w.operation.method == fasthttp.MethodGet {
+		if err := s.reserveResponse(w, size); err != nil {
+			return err
+		}
+	}
+	if !s.answers.Take(size) {
+		return store.ErrOverloaded.New("this node is buffering too many large responses that clients have not read yet; " +
+			"retry with backoff, or request fewer messages at a time")
+	}
+	w.admitted += size
+	return nil
+}
+
+// respondLarge is admit and respond, for a response whose size is known only once it is made.
+func (s *Server) respondLarge(ctx *fasthttp.RequestCtx, w *work, body []byte) error {
+	if err := s.admit(w, len(body)); err != nil {
+		return err
+	}
+	return respond(ctx, body)
 }
 
 // countAnswer counts the answer in ctx by its real size until phase sees that it was written.

@@ -40,7 +40,7 @@ func TestLargeAnswersAreBounded(t *testing.T) {
 		a := g.refused(503, "overloaded", "GET", "/v1/contexts/c"+path, "")
 		require.Contains(t, a.header.Get("Retry-After"), "1")
 	}
-	frame, _ := appendForwarded(nil, requestCtx("GET", "/v1/contexts/c/tail", ""))
+	frame, _ := appendRequest(nil, requestCtx("GET", "/v1/contexts/c/tail", ""))
 	require.Contains(t, string(g.s.ServeForwarded(frame, nil)), `"overloaded"`)
 	g.ok(200, "GET", "/v1/contexts/c", "")
 

@@ -7,9 +7,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fastpaca/context-store/shard/state"
-	"github.com/fastpaca/context-store/tokenize"
 	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store"
+	"github.com/fastpaca/context-store/tokenize"
 )
 
 func TestContextLifeCycle(t *testing.T) {
@@ -146,10 +148,9 @@ func TestOutcomes(t *testing.T) {
 
 // TestEveryCodeIsMapped fails when shard grows a code that the API has no answer for.
 func TestEveryCodeIsMapped(t *testing.T) {
-	for c := state.Code(0); !strings.HasPrefix(c.String(), "code("); c++ {
-		if _, ok := outcomes[c]; !ok && c != state.CodeOK && c != state.CodeConflict && c != state.CodeSeqConflict {
-			t.Errorf("code %v is not in outcomes", c)
-		}
+	for _, c := range failureCodes() {
+		err := store.Outcome(c).(*store.Error)
+		require.Contains(t, codesByStatus[statusOf(err)], err.Code, c)
 	}
 }
 

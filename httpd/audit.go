@@ -3,14 +3,17 @@ package httpd
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/valyala/fasthttp"
+
 	"github.com/fastpaca/context-store/httpd/access"
 	"github.com/fastpaca/context-store/internal/ops"
-	"github.com/valyala/fasthttp"
+	"github.com/fastpaca/context-store/store"
 )
 
 // The node that accepted a request writes its audit line, because only that node knows the caller.
@@ -73,8 +76,8 @@ func (op *operation) auditType() string {
 
 // audits reports whether a request that passed authentication is recorded. The calls that a feature
 // makes are recorded in place of its own route.
-func (s *Server) audits(w *work) bool {
-	return w.op != nil && w.entered && w.op.feature == nil && s.cfg.AuditLevel >= w.op.auditLevel() && w.who.Name != nodeItself.Name
+func (s *Server) audits(w *work, op *operation) bool {
+	return op != nil && w.entered && op.feature == nil && s.cfg.AuditLevel >= op.auditLevel() && w.who.Name != nodeItself.Name
 }
 
 // audit records a request whose response is in ctx, if the level asks for it.
@@ -83,11 +86,11 @@ func (s *Server) audit(ctx *fasthttp.RequestCtx, w *work) {
 		return
 	}
 	var typ, code string
-	status, id := ctx.Response.StatusCode(), w.id
+	status, id := ctx.Response.StatusCode(), w.ID
 	if status >= fasthttp.StatusBadRequest {
 		code = errorCode(ctx.Response.Body())
 	}
-	rejection := slices.Index([]string{errUnauthorized.code, errForbidden.code, errRateLimited.code}, code)
+	rejection := slices.Index([]store.Code{errUnauthorized, errForbidden, errRateLimited}, store.Code(code))
 	switch {
 	case rejection >= 0 && !w.local:
 		if typ = rejectionTypes[rejection]; !s.rejections[rejection].allow(s.cfg.Audit, typ) {
@@ -103,8 +106,8 @@ func (s *Server) audit(ctx *fasthttp.RequestCtx, w *work) {
 	case w.relayed:
 		// A turn in a context has the line of routeTurn instead.
 		typ = "generate"
-	case rejection < 0 && s.audits(w):
-		typ = w.op.auditType()
+	case rejection < 0 && s.audits(w, w.operation):
+		typ = w.operation.auditType()
 	default:
 		return
 	}
@@ -144,15 +147,16 @@ func AuditExpiry(log *ops.Logger, id []byte) {
 	log.Line(ops.LevelInfo, "expire").Str("caller", nodeItself.Name).Bytes("request_id", t.id()).Bytes("context_id", id).Send("audit")
 }
 
-// auditUnread is audit for a request that was rejected before its body was read.
-func (s *Server) auditUnread(ctx *fasthttp.RequestCtx) {
+// writeUnread is writeError and audit for a request that was rejected before its body was read.
+func (s *Server) writeUnread(ctx *fasthttp.RequestCtx, err error) {
 	w := s.work.Get().(*work)
+	s.writeError(ctx, w, err)
 	path, _ := target(ctx)
 	if at, _, _ := s.routes.find(ctx.Method(), path); at != nil {
 		w.route = at.route
 	}
-	if ctx.Response.StatusCode() == errRateLimited.status {
-		w.who, _, _ = s.authenticate(credentialOf(&ctx.Request.Header), keysAndTokens)
+	if errors.Is(err, errRateLimited) {
+		w.who, _ = s.authenticate(credentialOf(&ctx.Request.Header), keysAndTokens)
 	}
 	w.trace.read(ctx, s.cfg.AuditLevel)
 	s.audit(ctx, w)
@@ -190,7 +194,7 @@ func (c *conn) auditQuick(w *work, status int) {
 		return
 	}
 	line := s.auditLine(appendOperation.audit, routeMessages, &access.Principal{Name: q.caller}, &q.trace, status).
-		Str("method", fasthttp.MethodPost).Bytes("context_id", w.id)
+		Str("method", fasthttp.MethodPost).Bytes("context_id", w.ID)
 	_, body, _ := bytes.Cut(q.out, []byte(quickHeadEnd))
 	if seq, ok := firstSeq(body); ok {
 		line.Uint("seq", seq)

@@ -3,10 +3,11 @@ package httpd
 import (
 	"errors"
 
+	"github.com/valyala/fasthttp"
+
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/internal/utf"
 	"github.com/fastpaca/context-store/shard/state"
-	"github.com/valyala/fasthttp"
 )
 
 // noteShorterTTL has a PUT audited like a deletion if it shortens the TTL of a context. A write key
@@ -17,11 +18,11 @@ func (s *Server) noteShorterTTL(ctx *fasthttp.RequestCtx, w *work) {
 		return
 	}
 	var put state.Put
-	invalid := w.parser.ParsePut(utf.CutMark(ctx.Request.Body()), &put)
+	invalid := w.Parser.ParsePut(utf.CutMark(ctx.Request.Body()), &put)
 	if invalid != nil || put.TTLSeconds == 0 {
 		return
 	}
-	before, err := s.describe(w.id, false)
+	before, err := s.describe(w.ID, false)
 	if errors.Is(err, client.ErrNotFound) {
 		return // a new context has nothing to lose
 	}
@@ -32,10 +33,10 @@ func (s *Server) noteShorterTTL(ctx *fasthttp.RequestCtx, w *work) {
 }
 
 // precheckPut is the precheck of PUT /v1/contexts/{id}.
-func (s *Server) precheckPut(ctx *fasthttp.RequestCtx, w *work) bool {
-	if !s.guardHolds(ctx, w) {
-		return false
+func (s *Server) precheckPut(ctx *fasthttp.RequestCtx, w *work) error {
+	err := s.guardHolds(ctx, w)
+	if err == nil {
+		s.noteShorterTTL(ctx, w)
 	}
-	s.noteShorterTTL(ctx, w)
-	return true
+	return err
 }

@@ -5,10 +5,12 @@ import (
 	"encoding/json"
 	"errors"
 
+	"github.com/valyala/fasthttp"
+
 	"github.com/fastpaca/context-store/cluster"
 	"github.com/fastpaca/context-store/cluster/backup"
 	"github.com/fastpaca/context-store/cluster/standby"
-	"github.com/valyala/fasthttp"
+	"github.com/fastpaca/context-store/store"
 )
 
 const binaryType = "application/octet-stream"
@@ -18,70 +20,67 @@ var replacePurge = operation{method: fasthttp.MethodPost, audit: "purge"}
 
 // serveBackup answers POST /v1/cluster/backup, through which the backup and restore commands read
 // and load contexts. Package cluster/backup defines the bodies.
-func (s *Server) serveBackup(ctx *fasthttp.RequestCtx, w *work) {
+func (s *Server) serveBackup(ctx *fasthttp.RequestCtx, w *work) error {
 	if string(ctx.Request.Header.ContentType()) != binaryType {
-		writeError(ctx, errUnsupportedMediaType, backup.ErrRequest.Error())
-		return
+		return errUnsupportedMediaType.New(backup.ErrRequest.Error())
 	}
 	if s.cfg.Backup == nil {
-		writeError(ctx, errUnavailable, "this server was started without support for backups")
-		return
+		return store.ErrUnavailable.New("this server was started without support for backups")
 	}
 	out, about, err := s.cfg.Backup(beginBody(ctx, fasthttp.StatusOK), ctx.Request.Body())
 	if about.ID != "" {
-		w.id = []byte(about.ID)
+		w.ID = []byte(about.ID)
 	}
 	if about.Purge {
-		w.op = &replacePurge
+		w.operation = &replacePurge
 	}
 	if err != nil {
-		writeRecoveryError(ctx, err)
-		return
+		return recoveryError(err)
 	}
 	ctx.SetContentType(binaryType)
-	endBody(ctx, out)
+	return respond(ctx, out)
 }
 
 // servePromote answers POST /v1/cluster/promote with the progress or the outcome of the promotion.
-func (s *Server) servePromote(ctx *fasthttp.RequestCtx, _ *work) { s.promote(ctx, standby.Options{}) }
+func (s *Server) servePromote(ctx *fasthttp.RequestCtx, _ *work) error {
+	return s.promote(ctx, standby.Options{})
+}
 
 // servePromotion serves POST /v1/cluster/promotion, which is servePromote with options. It has a
 // route of its own, because an older node would ignore them and promote.
-func (s *Server) servePromotion(ctx *fasthttp.RequestCtx, _ *work) {
-	text, ok := s.body(ctx)
-	if !ok {
-		return
+func (s *Server) servePromotion(ctx *fasthttp.RequestCtx, _ *work) error {
+	text, err := jsonBody(ctx)
+	if err != nil {
+		return err
 	}
 	var opt standby.Options
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	decoder.DisallowUnknownFields()
 	_, query := target(ctx)
 	if decoder.Decode(&opt) != nil || decoder.More() || len(query) > 0 {
-		writeError(ctx, errInvalidJSON, `send no query, and an object with only "dry_run" (boolean) and "skip_purges" (strings); nothing was done`)
-		return
+		return errInvalidJSON.New(`send no query, and an object with only "dry_run" (boolean) and "skip_purges" (strings); nothing was done`)
 	}
-	s.promote(ctx, opt)
+	return s.promote(ctx, opt)
 }
 
-func (s *Server) promote(ctx *fasthttp.RequestCtx, opt standby.Options) {
+func (s *Server) promote(ctx *fasthttp.RequestCtx, opt standby.Options) error {
 	report, err := []byte(`{"state":"active"}`), error(nil) // only a cluster.Node can be in standby
 	if s.cfg.Promote != nil {
 		report, err = s.cfg.Promote(opt)
 	}
 	if err != nil {
-		writeRecoveryError(ctx, err)
-		return
+		return recoveryError(err)
 	}
-	endBody(ctx, append(beginBody(ctx, fasthttp.StatusOK), report...))
+	return respond(ctx, append(beginBody(ctx, fasthttp.StatusOK), report...))
 }
 
-func writeRecoveryError(ctx *fasthttp.RequestCtx, err error) {
+func recoveryError(err error) error {
 	switch {
 	case errors.Is(err, backup.ErrRequest):
-		writeError(ctx, errInvalidRequest, err.Error())
+		return errInvalidRequest.New(err.Error())
 	case errors.Is(err, cluster.ErrOlder):
-		writeNeedsUpgrade(ctx, "this call")
+		return store.NeedsUpgrade("this call")
 	default:
-		writeError(ctx, errUnavailable, err.Error())
+		return store.ErrUnavailable.New(err.Error())
 	}
 }

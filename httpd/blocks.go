@@ -2,12 +2,12 @@ package httpd
 
 import (
 	"bytes"
-	"encoding/json"
 	"slices"
+
+	"github.com/valyala/fasthttp"
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/message"
-	"github.com/valyala/fasthttp"
 )
 
 // With blocks=true, a response also has its messages as people read them. The node that accepted
@@ -42,20 +42,8 @@ var blockKinds = map[message.Kind]string{
 	message.KindReasoning: "reasoning", message.KindMedia: "file", message.KindOther: "other",
 }
 
-// queryBlocks reports whether this node has to add blocks to the response. On a bad value it writes
-// the error, and ok is false.
-func queryBlocks(ctx *fasthttp.RequestCtx, w *work) (wanted, ok bool) {
-	if w.forwarded || !slices.Contains(w.op.query, "blocks") {
-		return false, true
-	}
-	return queryFlag(ctx, "blocks")
-}
-
 // addBlocks adds "blocks" to a successful response that has "messages" or one "message".
-func (s *Server) addBlocks(ctx *fasthttp.RequestCtx, w *work) {
-	if ctx.Response.StatusCode() != fasthttp.StatusOK {
-		return
-	}
+func (s *Server) addBlocks(ctx *fasthttp.RequestCtx, w *work) error {
 	body := ctx.Response.Body()
 	messages := jsonscan.List(jsonscan.Lookup(body, "messages"))
 	if one := jsonscan.Lookup(body, "message"); one != nil {
@@ -67,17 +55,9 @@ func (s *Server) addBlocks(ctx *fasthttp.RequestCtx, w *work) {
 		all[i] = readableOf(&m, stored)
 	}
 	// The body may belong to a pool, so the response is built in a new buffer.
-	var out bytes.Buffer
-	out.Write(body[:bytes.LastIndexByte(body, '}')])
-	out.WriteString(`,"blocks":`)
-	encoder := json.NewEncoder(&out)
-	encoder.SetEscapeHTML(false)
-	_ = encoder.Encode(all) // strings and booleans always encode
-	out.Truncate(out.Len() - len("\n"))
-	out.WriteByte('}')
-	if s.admit(ctx, w, out.Len()-w.admitted) {
-		ctx.Response.SetBodyRaw(out.Bytes())
-	}
+	out := slices.Concat(body[:bytes.LastIndexByte(body, '}')], []byte(`,"blocks":`), jsonscan.Marshal(all), []byte("}"))
+	ctx.Response.SetBodyRaw(out)
+	return s.admit(w, len(out)-w.admitted)
 }
 
 // readableOf returns the blocks of a message. m is scratch.

@@ -7,8 +7,10 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/fastpaca/context-store/httpd/access"
 	"github.com/valyala/fasthttp"
+
+	"github.com/fastpaca/context-store/httpd/access"
+	"github.com/fastpaca/context-store/store"
 )
 
 // A caller has an API key, which has a role and perhaps an id prefix, or a token, which allows a
@@ -22,7 +24,7 @@ var nodeItself = access.Principal{Role: access.Admin, Name: "(node)"}
 // apiKeyName is the name of Config.APIKey. No named key can have it.
 const apiKeyName = "(api-key)"
 
-const unauthorizedMessage = "authentication is required; send the header Authorization: Bearer <key>"
+var errNoCredential = errUnauthorized.New("authentication is required; send the header Authorization: Bearer <key>")
 
 var (
 	headerProtocol = []byte("Sec-WebSocket-Protocol")
@@ -40,37 +42,39 @@ const (
 	headerAPIKey  = "X-Api-Key"
 )
 
-// enter sets w.who, and reports whether the request may go on as far as that does not depend on the
-// context. If not, it has written the error.
-func (s *Server) enter(ctx *fasthttp.RequestCtx, w *work) bool {
-	var e *apiError
-	var message string
-	switch {
-	case w.local:
-		if s.expired(&w.who) {
-			e, message = errUnauthorized, "the token has expired, or the key was revoked"
-		}
-	case s.refusesPage(ctx, w):
-		return false
-	default:
-		credential := credentialOf(&ctx.Request.Header)
-		accepted := keysAndTokens
-		if len(credential) == 0 && w.streams() && s.cfg.Tokens != nil {
-			credential, accepted = streamToken(ctx), tokensOnly // URLs end up in logs
-		}
-		if w.who, e, message = s.authenticate(credential, accepted); w.who.Grant != nil {
-			cutQuery(ctx, tokenQuery)
-		}
+// enter sets w.who. It returns an error unless the request may go on, as far as that does not depend
+// on the context.
+func (s *Server) enter(ctx *fasthttp.RequestCtx, w *work) (err error) {
+	// A feature's request has paid for the calls that it makes.
+	if !w.local {
+		err = s.admitCaller(ctx, w)
+	} else if s.expired(&w.who) {
+		err = errUnauthorized.New("the token has expired, or the key was revoked")
 	}
-	if e != nil {
-		challenge(ctx, e)
-		writeError(ctx, e, message)
-		return false
+	// Without an operation, dispatch returns 404 or 405.
+	if err == nil && w.operation != nil {
+		err = authorize(ctx, w)
 	}
-	// A feature's request has paid for the calls that it makes. Without an operation, dispatch
-	// writes 404 or 405.
-	w.entered = (w.local || s.admitCaller(ctx, w)) && (w.op == nil || allows(ctx, w))
-	return w.entered
+	w.entered = err == nil
+	return err
+}
+
+// admitCaller authenticates a request from the network, and charges it to its caller.
+func (s *Server) admitCaller(ctx *fasthttp.RequestCtx, w *work) (err error) {
+	if err := s.checkOrigin(ctx, w); err != nil {
+		return err
+	}
+	credential, accepted := credentialOf(&ctx.Request.Header), keysAndTokens
+	if len(credential) == 0 && w.streams() && s.cfg.Tokens != nil {
+		credential, accepted = streamToken(ctx), tokensOnly // URLs end up in logs
+	}
+	if w.who, err = s.authenticate(credential, accepted); err != nil {
+		return err
+	}
+	if w.who.Grant != nil {
+		cutQuery(ctx, tokenQuery)
+	}
+	return s.chargeRequest(w, len(ctx.Request.Body()))
 }
 
 // open reports whether authentication is off.
@@ -85,30 +89,29 @@ const (
 	tokensOnly
 )
 
-// authenticate returns the caller that a credential belongs to. If e is not nil, it and message say
-// why there is none. Checking a key does not allocate.
-func (s *Server) authenticate(credential []byte, accepted credentials) (who access.Principal, e *apiError, message string) {
+// authenticate returns the caller that a credential belongs to. Checking a key does not allocate.
+func (s *Server) authenticate(credential []byte, accepted credentials) (who access.Principal, _ error) {
 	if s.open() {
-		return access.Principal{Role: access.Admin}, nil, ""
+		return access.Principal{Role: access.Admin}, nil
 	}
 	if accepted != tokensOnly {
 		if s.auth != nil && subtle.ConstantTimeCompare(credential, s.auth) == 1 {
-			return access.Principal{Role: access.Admin, Name: apiKeyName}, nil, ""
+			return access.Principal{Role: access.Admin, Name: apiKeyName}, nil
 		}
 		if who, ok := s.cfg.Keys.Find(credential); ok {
-			return who, nil, ""
+			return who, nil
 		}
 	}
 	if accepted == keysOnly || s.cfg.Tokens == nil || len(credential) == 0 {
-		return who, errUnauthorized, unauthorizedMessage
+		return who, errNoCredential
 	}
 	switch grant, err := s.cfg.Tokens.Check(string(credential)); {
 	case errors.Is(err, access.ErrKeysMissing):
-		return who, errUnavailable, err.Error() + "; retry shortly"
+		return who, store.ErrUnavailable.New(err.Error() + "; retry shortly")
 	case err != nil:
-		return who, errUnauthorized, err.Error()
+		return who, errUnauthorized.New(err.Error())
 	default:
-		return access.Principal{Grant: grant, Prefix: grant.Prefix}, nil, ""
+		return access.Principal{Grant: grant, Prefix: grant.Prefix}, nil
 	}
 }
 
@@ -120,24 +123,17 @@ func (s *Server) expired(who *access.Principal) bool {
 	return s.cfg.Keys.Withdrawn(who)
 }
 
-// challenge adds the header that every 401 has.
-func challenge(ctx *fasthttp.RequestCtx, e *apiError) {
-	if e == errUnauthorized {
-		ctx.Response.Header.SetBytesK(headerBearer, "Bearer")
-	}
-}
-
 // mayNotSend returns why the node should not read the body of a request, judging by its head: the
 // client has no valid credentials, or the body is large and the client is over its limits.
-func (s *Server) mayNotSend(h *fasthttp.RequestHeader) (e *apiError, message string) {
+func (s *Server) mayNotSend(h *fasthttp.RequestHeader) error {
 	if !isAPI(h.RequestURI()) {
-		return nil, ""
+		return nil
 	}
-	who, e, message := s.authenticate(credentialOf(h), keysAndTokens)
-	if e == nil && h.ContentLength() > retainBody {
+	who, err := s.authenticate(credentialOf(h), keysAndTokens)
+	if err == nil && h.ContentLength() > retainBody {
 		return s.overLimit(&who)
 	}
-	return e, message
+	return err
 }
 
 // credentialOf returns the key or token of a request. Anthropic's SDKs send it as X-Api-Key, so the
@@ -194,29 +190,27 @@ func cutQuery(ctx *fasthttp.RequestCtx, name string) {
 	ctx.Request.SetRequestURIBytes(kept)
 }
 
-// allows reports whether the caller's role or scopes allow the operation, whichever context it is
-// for. If not, it has written the error.
-func allows(ctx *fasthttp.RequestCtx, w *work) bool {
-	who, op, problem := &w.who, w.op, ""
+// authorize returns an error unless the caller's role or scopes allow the operation, whichever
+// context it is for.
+func authorize(ctx *fasthttp.RequestCtx, w *work) error {
+	who, op := &w.who, w.operation
 	role := cmp.Or(op.role, access.Admin)
 	switch {
 	case who.Grant != nil:
-		_, query := target(ctx)
-		if imports, _ := flagIn(query, "import"); op.scopes == 0 || imports {
-			problem = "this endpoint requires an API key, not a token"
-		} else if who.Grant.Scopes&op.scopes == 0 {
-			problem = "the token lacks the scope " + op.scopes.Names()[0]
+		if op.scopes == 0 || hasFlag(ctx, "import") {
+			return errForbidden.New("this endpoint requires an API key, not a token")
+		}
+		if who.Grant.Scopes&op.scopes == 0 {
+			return errForbidden.New("the token lacks the scope " + op.scopes.Names()[0])
 		}
 	case who.Role < role:
-		problem = "this endpoint requires a key with the role " + role.String()
+		problem := "this endpoint requires a key with the role " + role.String()
 		if role == access.Admin && (op.anyPrefix || op.namesContext()) {
 			problem += "; one with a prefix is enough, and reaches only the contexts of that prefix"
 		}
+		return errForbidden.New(problem)
 	case who.Prefix != "" && !op.anyPrefix && !op.namesContext() && (op.feature == nil || role == access.Admin):
-		problem = "this endpoint affects the whole store and requires a key without a prefix"
+		return errForbidden.New("this endpoint affects the whole store and requires a key without a prefix")
 	}
-	if problem != "" {
-		writeError(ctx, errForbidden, problem)
-	}
-	return problem == ""
+	return nil
 }

@@ -17,14 +17,13 @@ import (
 //	 "nodes":[{"name":"n1","address":"10.0.0.1:4000","self":true,"alive":true,"ready":true,"replicas":256,"leading":256}],
 //	 "shards":{"count":256,"with_leader":256,"max_lag":0},
 //	 "leaders":[{"shard":0,"leader":"n1","replicas":["n1"],"term":2,"applied":17,"lag":0}, ...]}
-func (s *Server) serveCluster(ctx *fasthttp.RequestCtx, _ *work) {
+func (s *Server) serveCluster(ctx *fasthttp.RequestCtx, _ *work) error {
 	if s.router != nil {
-		endBody(ctx, s.router.AppendStatus(beginBody(ctx, fasthttp.StatusOK)))
-		return
+		return respond(ctx, s.router.AppendStatus(beginBody(ctx, fasthttp.StatusOK)))
 	}
-	st := s.store.Status()
-	ready, reason := s.store.Ready()
-	endBody(ctx, s.appendCluster(beginBody(ctx, fasthttp.StatusOK), &st, ready, reason))
+	st := s.node.Status()
+	ready, reason := s.node.Ready()
+	return respond(ctx, s.appendCluster(beginBody(ctx, fasthttp.StatusOK), &st, ready, reason))
 }
 
 func (s *Server) appendCluster(dst []byte, st *shard.Status, ready bool, reason string) []byte {

@@ -2,18 +2,21 @@ package httpd
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
+	"math"
 	"net/url"
 	"slices"
 	"strconv"
 	"strings"
-	"time"
+
+	"github.com/valyala/fasthttp"
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/httpd/access"
 	"github.com/fastpaca/context-store/internal/utf"
 	"github.com/fastpaca/context-store/shard/state"
-	"github.com/valyala/fasthttp"
+	"github.com/fastpaca/context-store/store"
 )
 
 // The functions here keep tokens, and keys with a prefix, within their contexts. They check or
@@ -22,35 +25,42 @@ import (
 // To a token, a context out of reach must look like one that does not exist, also in its timing. So
 // the handler runs for an id that nobody can have created, whether the requested one exists or not.
 
-// confine reports whether the request may go on. If not, it has written the error.
-func (s *Server) confine(ctx *fasthttp.RequestCtx, w *work) bool {
-	if w.who.Grant == nil && w.op.namesContext() && !w.who.Covers(w.id) {
-		writeOutsidePrefix(ctx, w)
-		return false
-	}
-	if w.id != nil {
-		// It may point into the target, which is rewritten.
-		w.id = w.decoded[:copy(w.decoded[:], w.id)]
+// confine returns an error unless the request may go on.
+func (s *Server) confine(ctx *fasthttp.RequestCtx, w *work) error {
+	op := w.operation
+	switch {
+	case w.who.Grant == nil && w.who.Prefix == "":
+		return nil
+	case w.who.Grant == nil && op.namesContext() && !w.who.Covers(w.ID):
+		return outsidePrefix(w)
+	case w.ID != nil:
+		w.keepID()
 	}
 	if w.viewing() {
-		narrowQuery(ctx, w.op)
+		narrowQuery(ctx, op)
 	}
-	if w.op.confine != nil && !w.op.confine(s, ctx, w) {
-		return false
+	if op.confine != nil {
+		if err := op.confine(s, ctx, w); err != nil {
+			return err
+		}
 	}
 	switch {
-	case w.who.Grant == nil || w.id == nil:
-		return true
-	case w.op.feature != nil: // its calls come here one by one
-		return true
-	case w.untrusted() && w.op.scopes&access.Append != 0:
+	case w.who.Grant == nil || w.ID == nil:
+		return nil
+	case op.feature != nil: // its calls come here one by one
+		return nil
+	case w.untrusted() && op.scopes&access.Append != 0:
 		return s.confineSend(ctx, w)
 	}
-	return s.reach(ctx, w)
+	found, err := s.inReach(w)
+	if err == nil && !found {
+		s.hide(ctx, w)
+	}
+	return err
 }
 
-func writeOutsidePrefix(ctx *fasthttp.RequestCtx, w *work) {
-	writeError(ctx, errForbidden, "these credentials are for contexts whose id starts with "+strconv.Quote(w.who.Prefix))
+func outsidePrefix(w *work) error {
+	return errForbidden.New("these credentials are for contexts whose id starts with " + strconv.Quote(w.who.Prefix))
 }
 
 // setQuery gives a parameter of the request exactly one value.
@@ -64,115 +74,90 @@ func setQuery(ctx *fasthttp.RequestCtx, name, value string) {
 }
 
 // confineList limits a list to the caller's metadata and prefix.
-func (s *Server) confineList(ctx *fasthttp.RequestCtx, w *work) bool {
-	f, ok := queryFilter(ctx)
-	if f == nil {
-		f = &listFilter{}
-	}
-	if !ok || !filtersOwn(ctx, w, f.Pairs) {
-		return false
+func (s *Server) confineList(ctx *fasthttp.RequestCtx, w *work) error {
+	f, err := queryFilter(ctx)
+	f = cmp.Or(f, &listFilter{})
+	if err = cmp.Or(err, filtersOwn(w, f.Pairs)); err != nil {
+		return err
 	}
 	if w.untrusted() {
 		if f.Status == state.TombstonedOnly {
-			writeError(ctx, errForbidden, "listing deleted contexts requires the scope read")
-			return false
+			return errForbidden.New("listing deleted contexts requires the scope read")
 		}
 		setQuery(ctx, "status", statuses[state.ActiveOnly])
 	}
 	prefix, ok := w.who.Narrow(string(f.Prefix))
 	if !ok {
-		writeOutsidePrefix(ctx, w)
-	} else if prefix != string(f.Prefix) {
+		return outsidePrefix(w)
+	}
+	if prefix != string(f.Prefix) {
 		setQuery(ctx, "prefix", prefix)
 	}
-	return ok
+	return nil
 }
 
 // confineFeed limits a feed to the caller's metadata. serveFeed adds the prefix.
-func (s *Server) confineFeed(ctx *fasthttp.RequestCtx, w *work) bool {
+func (s *Server) confineFeed(ctx *fasthttp.RequestCtx, w *work) error {
 	var f state.Filter
 	if problem := feedFilter(ctx, &f); problem != "" {
-		writeError(ctx, errInvalidQuery, problem)
-		return false
+		return store.ErrInvalidQuery.New(problem)
 	}
-	return filtersOwn(ctx, w, f.Pairs)
+	return filtersOwn(w, f.Pairs)
 }
 
-// filtersOwn reports whether a filter has all metadata of the caller's token, or writes the error.
-func filtersOwn(ctx *fasthttp.RequestCtx, w *work, asked []state.Pair) bool {
+// filtersOwn returns an error unless a filter has all metadata of the caller's token.
+func filtersOwn(w *work, asked []state.Pair) error {
 	g := w.who.Grant
 	if g == nil {
-		return true
+		return nil
 	}
 	for _, p := range g.Pairs {
 		if !slices.ContainsFunc(asked, func(q state.Pair) bool { return string(q.Name) == p.Name && string(q.Value) == p.Value }) {
-			writeError(ctx, errForbidden, "the token can list only contexts that match its metadata; add the parameter metadata["+p.Name+"]="+p.Value)
-			return false
+			return errForbidden.New("the token can list only contexts that match its metadata; add the parameter metadata[" + p.Name + "]=" + p.Value)
 		}
 	}
 	if len(g.Pairs) == 0 {
-		writeError(ctx, errForbidden, "the token is limited to specific context ids and cannot list contexts")
+		return errForbidden.New("the token is limited to specific context ids and cannot list contexts")
 	}
-	return len(g.Pairs) > 0
+	return nil
 }
 
 // confineAppend rejects a token that requests the window with its append but may not read it.
-func (s *Server) confineAppend(ctx *fasthttp.RequestCtx, w *work) bool {
-	_, query := target(ctx)
-	reads, _ := flagIn(query, "window")
-	if g := w.who.Grant; reads && g != nil && g.Scopes&windowOperation.scopes == 0 {
-		writeError(ctx, errForbidden, "window=true requires a token with the scope read, and nothing was written")
-		return false
+func (s *Server) confineAppend(ctx *fasthttp.RequestCtx, w *work) error {
+	if g := w.who.Grant; g != nil && g.Scopes&windowOperation.scopes == 0 && hasFlag(ctx, "window") {
+		return errForbidden.New("window=true requires a token with the scope read, and nothing was written")
 	}
-	return true
+	return nil
 }
 
 // confineUpsert lets a token insert messages, but never replace one.
-func (s *Server) confineUpsert(ctx *fasthttp.RequestCtx, w *work) bool {
-	if w.who.Grant != nil && !w.parser.SkipsSameID(utf.CutMark(ctx.Request.Body())) {
-		writeError(ctx, errForbidden, `a token cannot replace messages; send "on_same_id":"skip", or use an API key`)
-		return false
+func (s *Server) confineUpsert(ctx *fasthttp.RequestCtx, w *work) error {
+	if w.who.Grant != nil && !w.Parser.SkipsSameID(utf.CutMark(ctx.Request.Body())) {
+		return errForbidden.New(`a token cannot replace messages; send "on_same_id":"skip", or use an API key`)
 	}
 	return s.confineAppend(ctx, w)
 }
 
-// reach points the request at a context that does not exist, unless its token is for the one that
-// it names. If it returns false it has written an error.
-func (s *Server) reach(ctx *fasthttp.RequestCtx, w *work) bool {
-	found, ok := s.inReach(ctx, w)
-	if ok && !found {
-		s.hide(ctx, w)
-	}
-	return ok
-}
-
-// inReach reports whether the token is for the context w.id. The scopes send and view do not reach
-// deleted contexts. If ok is false it has written an error.
-func (s *Server) inReach(ctx *fasthttp.RequestCtx, w *work) (found, ok bool) {
+// inReach reports whether the token is for the context w.ID. The scopes send and view do not reach
+// deleted contexts.
+func (s *Server) inReach(w *work) (bool, error) {
 	switch g := w.who.Grant; {
-	case !w.who.Covers(w.id):
-		return false, true
+	case !w.who.Covers(w.ID):
+		return false, nil
+	case len(g.Pairs) > 0 && w.untrusted():
+		return s.hasPairs(w.ID, g.Pairs, state.ActiveOnly)
 	case len(g.Pairs) > 0:
-		status := state.AnyStatus
-		if w.untrusted() {
-			status = state.ActiveOnly
-		}
-		found, code := s.hasPairs(w.id, g.Pairs, status)
-		if code != state.CodeOK {
-			writeOutcome(ctx, readOutcome(code))
-		}
-		return found, code == state.CodeOK
-	case !slices.Contains(g.Contexts, string(w.id)):
-		return false, true
+		return s.hasPairs(w.ID, g.Pairs, state.AnyStatus)
+	case !slices.Contains(g.Contexts, string(w.ID)):
+		return false, nil
 	case !w.untrusted():
-		return true, true
+		return true, nil
 	}
-	now, err := s.describe(w.id, false)
-	if err != nil && !errors.Is(err, client.ErrNotFound) {
-		s.writeClientError(ctx, w, err)
-		return false, false
+	now, err := s.describe(w.ID, false)
+	if errors.Is(err, client.ErrNotFound) {
+		return false, nil
 	}
-	return err == nil && !now.deleted(), true
+	return !now.deleted(), err
 }
 
 // hide replaces the context id of the request with one that does not exist.
@@ -186,28 +171,21 @@ func (s *Server) hide(ctx *fasthttp.RequestCtx, w *work) {
 	}
 	hidden := slices.Concat(path[:from], []byte(s.nobody), below, []byte("?"), query)
 	ctx.Request.SetRequestURIBytes(bytes.TrimSuffix(hidden, []byte("?")))
-	w.hiddenID = bytes.Clone(w.id)
-	w.id = w.decoded[:copy(w.decoded[:], s.nobody)]
+	w.hiddenID = bytes.Clone(w.ID)
+	w.ID = w.decoded[:copy(w.decoded[:], s.nobody)]
 }
 
 // hasPairs says whether a context has these metadata. It looks for it among the contexts that do:
 // the work is the same whether another one has the id or not.
-func (s *Server) hasPairs(id []byte, pairs []access.Pair, status state.ListStatus) (found bool, code state.Code) {
-	f := listFilter{ListQuery: state.ListQuery{Prefix: id, Status: status, Order: state.ByID, Limit: 1, MaxBytes: 1}, order: "id"}
-	query := []byte("limit=1&order=id&status=" + statuses[status] + "&prefix=" + url.QueryEscape(string(id)))
+func (s *Server) hasPairs(id []byte, pairs []access.Pair, status state.ListStatus) (bool, error) {
+	list := &state.ListQuery{Prefix: id, Status: status, Order: state.ByID, Limit: 1, MaxBytes: 1}
+	q := store.Question{Topic: store.TopicList, Older: store.Outcome(state.CodeUnavailable)}
+	q.Filter = "limit=1&order=id&status=" + statuses[status] + "&prefix=" + url.QueryEscape(string(id))
+	q.Shards.Add(state.Of(id))
 	for _, p := range pairs {
-		f.Pairs = append(f.Pairs, state.Pair{Name: []byte(p.Name), Value: []byte(p.Value)})
-		query = append(query, "&"+url.QueryEscape("metadata["+p.Name+"]")+"="+url.QueryEscape(p.Value)...)
+		list.Pairs = append(list.Pairs, state.Pair{Name: []byte(p.Name), Value: []byte(p.Value)})
+		q.Filter += "&" + url.QueryEscape("metadata["+p.Name+"]") + "=" + url.QueryEscape(p.Value)
 	}
-	g := s.newSearch(query, &f.ListQuery)
-	g.left.Add(state.Of(id))
-	if code = g.run(time.Now().Add(routeWait)); code == state.CodeOK && g.older {
-		code = state.CodeUnavailable
-	}
-	for i := range g.pages {
-		for _, x := range g.pages[i].Items {
-			found = found || bytes.Equal(x.Key.ID, id)
-		}
-	}
-	return found, code
+	items, _, err := s.store.GatherPage(q, list, math.MaxInt, s.store.ListPart(list))
+	return len(items) > 0 && bytes.Equal(items[0].Key.ID, id), err
 }

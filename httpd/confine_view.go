@@ -2,24 +2,27 @@ package httpd
 
 import (
 	"bytes"
+	"errors"
 	"slices"
+
+	"github.com/valyala/fasthttp"
 
 	"github.com/fastpaca/context-store/httpd/access"
 	"github.com/fastpaca/context-store/httpd/untrusted"
 	"github.com/fastpaca/context-store/internal/jsonscan"
-	"github.com/valyala/fasthttp"
+	"github.com/fastpaca/context-store/store"
 )
 
 // The functions here serve the reads that only the scope view allows. Such a request keeps only the
 // parameters of operation.viewQuery, and untrusted.Visible judges each stored message. That happens
 // on the node that accepted the connection, so a leader of any version can serve the read. Items,
-// search results and stream events are judged where they are made. reach has already hidden deleted
+// search results and stream events are judged where they are made. confine has already hidden deleted
 // contexts.
 
 // viewing reports whether only the scope view allows a core operation. The calls that a feature
 // makes are checked one by one.
 func (w *work) viewing() bool {
-	return w.untrusted() && w.op.scopes&access.View != 0 && w.op.feature == nil
+	return w.untrusted() && w.operation.scopes&access.View != 0 && w.operation.feature == nil
 }
 
 // narrowQuery removes the parameters that the scope view may not use.
@@ -31,100 +34,79 @@ func narrowQuery(ctx *fasthttp.RequestCtx, op *operation) {
 	}
 }
 
-// succeeded runs the operation, and returns the body of a 200. The caller may replace the response.
-func (s *Server) succeeded(ctx *fasthttp.RequestCtx, w *work) (body []byte, ok bool) {
-	s.place(ctx, w)
-	return ctx.Response.Body(), ctx.Response.StatusCode() == fasthttp.StatusOK
-}
-
 // viewMessages serves the live view in place of the log.
-func (s *Server) viewMessages(ctx *fasthttp.RequestCtx, w *work) {
+func (s *Server) viewMessages(ctx *fasthttp.RequestCtx, w *work) error {
 	view, _, seq, _ := messagesQuery(ctx)
 	if seq {
-		s.viewMessage(ctx, w)
-		return
+		return s.viewMessage(ctx, w)
 	}
 	if !view {
 		setQuery(ctx, "view", "live")
 	}
-	if page, ok := s.succeeded(ctx, w); ok {
-		ctx.Response.SetBodyRaw(untrusted.Filter(nil, page, "messages", untrusted.Visible))
+	err := s.serve(ctx, w, w.operation)
+	if err == nil {
+		ctx.Response.SetBodyRaw(untrusted.Filter(nil, ctx.Response.Body(), "messages", untrusted.Visible))
 	}
+	return err
 }
 
 // viewTail serves those messages of a page of the log that are visible.
-func (s *Server) viewTail(ctx *fasthttp.RequestCtx, w *work) {
-	if page, ok := s.succeeded(ctx, w); ok {
-		if visible := s.visibility(ctx, w); visible != nil {
-			ctx.Response.SetBodyRaw(untrusted.Filter(nil, page, "messages", visible))
-		}
+func (s *Server) viewTail(ctx *fasthttp.RequestCtx, w *work) error {
+	visible, err := s.serveForView(ctx, w)
+	if err == nil {
+		ctx.Response.SetBodyRaw(untrusted.Filter(nil, ctx.Response.Body(), "messages", visible))
 	}
+	return err
 }
 
 // viewMessage serves one message, by its id or seq.
-func (s *Server) viewMessage(ctx *fasthttp.RequestCtx, w *work) {
-	_, query := target(ctx)
-	if all, _ := flagIn(query, "all"); all {
-		writeError(ctx, errForbidden, "all=true shows replaced messages, and needs the scope read")
-		return
+func (s *Server) viewMessage(ctx *fasthttp.RequestCtx, w *work) error {
+	if hasFlag(ctx, "all") {
+		return errForbidden.New("all=true shows replaced messages, and needs the scope read")
 	}
-	found, ok := s.succeeded(ctx, w)
-	if ok {
-		visible := s.visibility(ctx, w)
-		if visible == nil {
-			return
-		}
-		if visible(jsonscan.Lookup(found, "message")) {
-			ctx.Response.SetBodyRaw(bytes.Clone(untrusted.WithoutRecord(found)))
-			return
-		}
-	}
-	// A hidden message and a missing one get the same error.
-	if ok || errorCode(found) == errMessageNotFound.code {
-		writeHiddenMessage(ctx)
-	}
-}
-
-func writeHiddenMessage(ctx *fasthttp.RequestCtx) {
-	writeError(ctx, errMessageNotFound, "the live view has no such message; GET .../messages?view=live lists the current messages")
-}
-
-// visibility returns a function that reports whether a message of the log is visible now. If it
-// returns nil, it has replaced the response with an error.
-func (s *Server) visibility(ctx *fasthttp.RequestCtx, w *work) func(message []byte) bool {
-	now, err := s.describe(w.id, true)
+	visible, err := s.serveForView(ctx, w)
 	if err != nil {
-		s.writeClientError(ctx, w, err)
-		return nil
+		return hideMissing(err)
 	}
+	found := ctx.Response.Body()
+	if !visible(jsonscan.Lookup(found, "message")) {
+		return errHiddenMessage
+	}
+	ctx.Response.SetBodyRaw(bytes.Clone(untrusted.WithoutRecord(found)))
+	return nil
+}
+
+var errHiddenMessage = store.ErrMessageNotFound.New("the live view has no such message; GET .../messages?view=live lists the current messages")
+
+// hideMissing gives a missing message the same error as a hidden one.
+func hideMissing(err error) error {
+	if errors.Is(err, store.ErrMessageNotFound) {
+		return errHiddenMessage
+	}
+	return err
+}
+
+// serveForView serves the request. Then it returns a function that reports whether a message of the
+// log is visible now.
+func (s *Server) serveForView(ctx *fasthttp.RequestCtx, w *work) (visible func(message []byte) bool, err error) {
+	if err := s.serve(ctx, w, w.operation); err != nil {
+		return nil, err
+	}
+	now, err := s.describe(w.ID, true)
 	return func(m []byte) bool {
 		seq := untrusted.Seq(m) // the messages of a summary have none
 		_, live := now.edits.Place(seq)
 		return seq > 0 && live && untrusted.Visible(m)
-	}
+	}, err
 }
 
 // viewItem serves one item of a conversation.
-func (s *Server) viewItem(ctx *fasthttp.RequestCtx, w *work) {
-	toVisibleItems(ctx)
-	s.serve(ctx, w, (*Server).serveVisibleItem)
-	// A hidden message and a missing one get the same error.
-	if ctx.Response.StatusCode() == errMessageNotFound.status && errorCode(ctx.Response.Body()) == errMessageNotFound.code {
-		writeHiddenMessage(ctx)
-	}
+func (s *Server) viewItem(ctx *fasthttp.RequestCtx, w *work) error {
+	return hideMissing(s.serve(ctx, w, visibleItemOperation))
 }
 
-// viewItems serves a page of items.
-func (s *Server) viewItems(ctx *fasthttp.RequestCtx, w *work) {
-	toVisibleItems(ctx)
-	s.serve(ctx, w, (*Server).serveVisibleItems)
-}
-
-// toVisibleItems points a request for items at routeVisibleItems. Only the leader has the stored
-// messages, and an older one must reject the request instead of ignoring a parameter.
-func toVisibleItems(ctx *fasthttp.RequestCtx) {
-	path, query := target(ctx)
-	idStart := len(routeConversations + "/")
-	idEnd := idStart + bytes.IndexByte(path[idStart:], '/')
-	ctx.Request.SetRequestURIBytes(slices.Concat(path[:idEnd], []byte(visiblePath), path[idEnd:], []byte("?"), query))
+// viewItems serves a page of items. Only the leader has the stored messages, and an older one must
+// reject the request instead of ignoring a parameter, so it has a route of its own.
+func (s *Server) viewItems(ctx *fasthttp.RequestCtx, w *work) error {
+	return s.serve(ctx, w, visibleItemsOperation)
 }

@@ -1,6 +1,10 @@
 package httpd
 
-import "github.com/valyala/fasthttp"
+import (
+	"github.com/valyala/fasthttp"
+
+	"github.com/fastpaca/context-store/internal/jsonscan"
+)
 
 // consoleAccessPath tells the console what its key or token may do, so that it offers nothing else.
 // It is below /v1 to be authenticated and limited like any request, but it is not part of the API.
@@ -26,5 +30,5 @@ func serveConsoleAccess(ctx *fasthttp.RequestCtx, w *work) {
 			caller.Metadata[p.Name] = p.Value
 		}
 	}
-	endBody(ctx, append(beginBody(ctx, fasthttp.StatusOK), mustJSON(caller)...))
+	endBody(ctx, append(beginBody(ctx, fasthttp.StatusOK), jsonscan.Marshal(caller)...))
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/fastpaca/context-store/feature/conversations/items"
 	"github.com/fastpaca/context-store/httpd/untrusted"
 	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store"
 	"github.com/fastpaca/context-store/store/body"
 )
 
@@ -23,55 +24,42 @@ const (
 	maxHiddenItems = 10_000
 
 	// routeVisibleItems is an internal route: the items that the scope view may show.
-	routeVisibleItems = routeConversations + "/{id}" + visiblePath + "/items"
-	visiblePath       = "/visible"
+	routeVisibleItems = routeConversations + "/{id}/visible/items"
+	routeVisibleItem  = routeVisibleItems + "/{item_id}"
 )
 
-// there reports whether the conversation in w.view exists, and writes the error if it is deleted.
-func there(ctx *fasthttp.RequestCtx, w *work) bool {
-	if w.view.Ext.Tombstoned {
-		writeOutcome(ctx, state.CodeNotFound)
-	}
-	return !w.view.Ext.Tombstoned
-}
+// errNoConversation is also the error for a deleted conversation.
+var errNoConversation = store.Outcome(state.CodeNotFound)
 
 // serveItems answers GET /v1/conversations/{id}/items.
-func (s *Server) serveItems(ctx *fasthttp.RequestCtx, w *work) { s.listItems(ctx, w, anyMessage) }
+func (s *Server) serveItems(ctx *fasthttp.RequestCtx, w *work) error {
+	return s.listItems(ctx, w, anyMessage)
+}
 
-func (s *Server) serveVisibleItems(ctx *fasthttp.RequestCtx, w *work) {
-	s.listItems(ctx, w, untrusted.Visible)
+func (s *Server) serveVisibleItems(ctx *fasthttp.RequestCtx, w *work) error {
+	return s.listItems(ctx, w, untrusted.Visible)
 }
 
 func anyMessage([]byte) bool { return true }
 
 // listItems writes a page of the messages that shows accepts. The others do not count towards the
 // limit, because OpenAI's packages stop at an empty page.
-func (s *Server) listItems(ctx *fasthttp.RequestCtx, w *work, shows func(stored []byte) bool) {
-	limit, ok := queryInt(ctx, "limit", 1, body.MaxInteger, defaultItems)
-	if !ok {
-		return
-	}
-	limit = min(limit, maxItemPage)
+func (s *Server) listItems(ctx *fasthttp.RequestCtx, w *work, shows func(stored []byte) bool) error {
+	p := paramsOf(ctx)
+	limit := min(p.int("limit", 1, body.MaxInteger, defaultItems), maxItemPage)
 	query := ctx.QueryArgs()
 	order, after := string(query.Peek("order")), string(query.Peek("after"))
 	if order != "" && order != "asc" && order != "desc" {
-		writeError(ctx, errInvalidQuery, `parameter "order" must be asc or desc`)
-		return
+		p.reject(`parameter "order" must be asc or desc`)
 	}
-	from := uint64(0)
-	if after != "" {
-		f, ok := s.openItems(ctx, w)
-		if !ok {
-			return
-		}
-		from, ok = f.placeOf(after)
-		if f.close(); !ok {
-			return
-		}
-	} else if !s.read(ctx, w) || !there(ctx, w) {
-		return
+	if p.err != nil {
+		return p.err
 	}
-	v, edits := &w.view, w.view.Ext.Edits
+	from, err := readFrom(w, after)
+	if err != nil {
+		return err
+	}
+	v, edits := &w.View, w.View.Ext.Edits
 	if after == "" && order != "asc" {
 		from = v.Last + 1
 	}
@@ -84,7 +72,7 @@ func (s *Server) listItems(ctx *fasthttp.RequestCtx, w *work, shows func(stored 
 		}
 		return place
 	}
-	p := past{s: s, ctx: ctx, w: w}
+	history := w.History()
 	dst := append(beginBody(ctx, fasthttp.StatusOK), `{"object":"list","data":[`...)
 	first, last, place := "", "", next(from)
 	skipped := uint64(0) // the seq of the last hidden message
@@ -96,9 +84,9 @@ func (s *Server) listItems(ctx *fasthttp.RequestCtx, w *work, shows func(stored 
 			break
 		}
 		seq := edits.Shown(place)
-		json, ok := p.message(seq)
-		if !ok {
-			return
+		json, err := history.Message(seq)
+		if err != nil {
+			return err
 		}
 		if !shows(json) {
 			hidden++
@@ -112,79 +100,84 @@ func (s *Server) listItems(ctx *fasthttp.RequestCtx, w *work, shows func(stored 
 		first = cmp.Or(first, last)
 		n++
 	}
-	s.endLarge(ctx, w, items.EndList(dst, first, last, place > 0))
+	return s.respondLarge(ctx, w, items.EndList(dst, first, last, place > 0))
 }
 
-// openItems is openFinder for a conversation.
-func (s *Server) openItems(ctx *fasthttp.RequestCtx, w *work) (f *finder, ok bool) {
-	if f, ok = s.openFinder(ctx, w); ok && !there(ctx, w) {
-		f.close()
-		return nil, false
+// findItem returns the message of an item of the live view; seq is 0 if there is none.
+func findItem(w *work, f *store.Finder, id string) (seq uint64, json []byte, err error) {
+	if w.View.Ext.Tombstoned {
+		return 0, nil, errNoConversation
 	}
-	return f, ok
-}
-
-// findItem returns the message of an item of the live view; seq is 0 if there is none. If ok is
-// false the error is answered.
-func (f *finder) findItem(id string) (seq uint64, json []byte, ok bool) {
 	seq, made := items.Seq(id)
 	if !made {
-		return f.find(id)
+		return f.Find(id)
 	}
-	if _, live := f.w.view.Ext.Edits.Place(seq); !live || seq > f.w.view.Last {
-		return 0, nil, true
+	if _, live := w.View.Ext.Edits.Place(seq); !live || seq > w.View.Last {
+		return 0, nil, nil
 	}
-	json, ok = f.message(seq)
-	return seq, json, ok
+	json, err = f.Message(seq)
+	return seq, json, err
 }
 
-// placeOf returns where an item stands, or stood before it was deleted: programs delete the items
-// of a page before they ask for the next one. If ok is false the error is answered.
-func (f *finder) placeOf(id string) (place uint64, ok bool) {
-	seq, _, ok := f.findItem(id)
-	if !ok {
-		return 0, false
+// readFrom reads the conversation. It returns where the item with this id stands, or stood before it
+// was deleted: programs delete the items of a page before they ask for the next one. Without an id
+// it returns 0.
+func readFrom(w *work, id string) (place uint64, err error) {
+	if id == "" {
+		if err = w.Read(); err == nil && w.View.Ext.Tombstoned {
+			err = errNoConversation
+		}
+		return 0, err
 	}
-	if place, live := f.w.view.Ext.Edits.Place(seq); live && seq > 0 {
-		return place, true
+	f, err := w.OpenFinder()
+	if err != nil {
+		return 0, err
 	}
-	if seq, made := items.Seq(id); made && seq <= f.w.view.Last {
-		return seq, true
+	defer f.Close()
+	seq, _, err := findItem(w, f, id)
+	if err != nil {
+		return 0, err
 	}
-	place, _, err := f.EverHad(id) // the oldest stood at its own place
-	if !f.planned(err) {
-		return 0, false
+	if place, live := w.View.Ext.Edits.Place(seq); live && seq > 0 {
+		return place, nil
 	}
-	if place == 0 {
-		writeNoMessage(f.ctx, id, 0)
+	if seq, made := items.Seq(id); made && seq <= w.View.Last {
+		return seq, nil
 	}
-	return place, place > 0
+	place, err = f.Oldest(id) // it stood at its own place
+	if err == nil && place == 0 {
+		err = store.NoMessage(id, 0)
+	}
+	return place, err
 }
 
 // serveItem answers GET /v1/conversations/{id}/items/{item_id}.
-func (s *Server) serveItem(ctx *fasthttp.RequestCtx, w *work) { s.showItem(ctx, w, anyMessage) }
+func (s *Server) serveItem(ctx *fasthttp.RequestCtx, w *work) error {
+	return s.showItem(ctx, w, anyMessage)
+}
 
-func (s *Server) serveVisibleItem(ctx *fasthttp.RequestCtx, w *work) {
-	s.showItem(ctx, w, untrusted.Visible)
+func (s *Server) serveVisibleItem(ctx *fasthttp.RequestCtx, w *work) error {
+	return s.showItem(ctx, w, untrusted.Visible)
 }
 
 // showItem writes the item that the path names, if shows accepts its message.
-func (s *Server) showItem(ctx *fasthttp.RequestCtx, w *work, shows func(stored []byte) bool) {
-	id, ok := messageID(ctx)
-	if !ok {
-		return
+func (s *Server) showItem(ctx *fasthttp.RequestCtx, w *work, shows func(stored []byte) bool) error {
+	id, err := messageID(ctx)
+	if err != nil {
+		return err
 	}
-	f, ok := s.openItems(ctx, w)
-	if !ok {
-		return
+	f, err := w.OpenFinder()
+	if err != nil {
+		return err
 	}
-	defer f.close()
-	switch seq, json, ok := f.findItem(string(id)); {
-	case !ok:
-	case seq == 0 || !shows(json):
-		writeNoMessage(ctx, string(id), 0)
-	default:
-		dst, _ := items.Show(beginBody(ctx, fasthttp.StatusOK), json, seq)
-		s.endLarge(ctx, w, dst)
+	defer f.Close()
+	seq, json, err := findItem(w, f, id)
+	if err != nil {
+		return err
 	}
+	if seq == 0 || !shows(json) {
+		return store.NoMessage(id, 0)
+	}
+	dst, _ := items.Show(beginBody(ctx, fasthttp.StatusOK), json, seq)
+	return s.respondLarge(ctx, w, dst)
 }

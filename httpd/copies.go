@@ -1,43 +1,40 @@
 package httpd
 
 import (
+	"cmp"
 	"encoding/json"
 
 	"github.com/valyala/fasthttp"
 
 	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/internal/utf"
-	"github.com/fastpaca/context-store/store/body"
+	"github.com/fastpaca/context-store/store/turn"
 )
 
-// placeWithCopies is place for a client's request that Config.Copies may have to follow.
-func (s *Server) placeWithCopies(ctx *fasthttp.RequestCtx, w *work) {
+// serveWithCopies is serve for a request that Config.Copies may have to follow.
+func (s *Server) serveWithCopies(ctx *fasthttp.RequestCtx, w *work) error {
 	// The other in-process calls are the server's own steps, such as those of a fork.
-	byClient := !w.forwarded && (!w.local || w.byFeature)
-	if s.cfg.Copies == nil || w.op.change == 0 || !byClient {
-		s.place(ctx, w)
-		return
+	byClient := !w.local || w.byFeature
+	if s.cfg.Copies == nil || w.operation.change == 0 || !byClient {
+		return s.serve(ctx, w, w.operation)
 	}
-	change, ok := s.readChange(ctx, w)
-	if !ok {
-		return
+	var finish func() error
+	change, err := readChange(ctx, w)
+	if err == nil && change.Kind != 0 {
+		finish, err = s.cfg.Copies.Begin(change)
 	}
-	if change.Kind == 0 {
-		s.place(ctx, w)
-		return
-	}
-	finish, err := s.cfg.Copies.Begin(change)
 	if err != nil {
-		s.writeClientError(ctx, w, err)
-		return
+		return err
 	}
-	s.place(ctx, w)
-	if finish == nil || !needsFinish(change.Kind, ctx.Response.StatusCode()) {
-		return
+	err = s.serve(ctx, w, w.operation)
+	status := ctx.Response.StatusCode()
+	if err != nil {
+		status = statusOf(err)
 	}
-	if err := finish(); err != nil {
-		s.writeClientError(ctx, w, err)
+	if finish != nil && needsFinish(change.Kind, status) {
+		return cmp.Or(finish(), err)
 	}
+	return err
 }
 
 // needsFinish reports whether the copies have to follow a request that has got this status.
@@ -52,9 +49,11 @@ func needsFinish(kind feature.ChangeKind, status int) bool {
 }
 
 // readChange describes a request. Its kind is 0 if it is for the context alone, or if its handler
-// will reject it. If ok is false the error is written.
-func (s *Server) readChange(ctx *fasthttp.RequestCtx, w *work) (c feature.Change, ok bool) {
-	c = feature.Change{Kind: w.op.change, Context: string(w.id), Prefix: w.who.Prefix, IfIncarnation: string(turnGuard(ctx, w))}
+// will reject it.
+func readChange(ctx *fasthttp.RequestCtx, w *work) (c feature.Change, err error) {
+	c = feature.Change{Kind: w.operation.change, Context: string(w.ID), Prefix: w.who.Prefix}
+	c.IfIncarnation = string(guardIn(ctx, w, turn.GuardParameter))
+	p := paramsOf(ctx)
 	switch c.Kind {
 	case feature.ChangeSettings:
 		// Applications send a PUT before each turn. It must not wait for a search of all shards.
@@ -63,42 +62,27 @@ func (s *Server) readChange(ctx *fasthttp.RequestCtx, w *work) (c feature.Change
 		}
 	case feature.DeleteContext:
 		// An import deletes each context by itself, while it may still write the others.
-		imports, ok := queryFlag(ctx, "import")
-		if imports {
+		if p.flag("import") {
 			c.Kind = 0
 		}
-		return c, ok
 	case feature.PurgeContext, feature.PurgeSummary, feature.PurgeMessage:
-		guard, ok := readPurge(ctx, w)
-		if !ok {
-			return c, false
+		guard, err := readPurge(ctx, w)
+		if err != nil {
+			return c, err
 		}
-		if guard.given {
-			c.IfVersion = &guard.version
-		}
+		c.IfVersion = guard.IfVersion
 	case feature.DeleteMessage:
-		version, given, ok := queryOptional(ctx, "if_version", 0, body.MaxInteger)
-		if !ok {
-			return c, false
-		}
-		if given {
-			c.IfVersion = new(uint64(version))
-		}
+		c.IfVersion = p.ifVersion()
 	}
 	switch w.route {
 	case routeMessage, routePurgeMessage:
-		id, ok := messageID(ctx)
-		c.MessageID = string(id)
-		return c, ok
+		c.MessageID, err = messageID(ctx)
 	case routeMessages, routePurgeSeq:
-		seq, given, ok := queryOptional(ctx, "seq", 1, body.MaxInteger)
-		c.Seq = uint64(seq)
-		if !given {
+		if c.Seq, _ = p.optional("seq", 1); c.Seq == 0 {
 			c.Kind = 0
 		}
-		return c, ok
 	}
-	return c, true
+	return c, cmp.Or(p.err, err)
 }
 
 // maySetSharedSettings reports whether the body of a PUT or PATCH has the metadata or the TTL,

@@ -8,9 +8,8 @@ import (
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/internal/utf"
-	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
-	"github.com/fastpaca/context-store/store/body"
+	"github.com/fastpaca/context-store/store"
 )
 
 // PUT /v1/contexts/{id} with If-None-Match: * creates a context and never changes one. Older
@@ -32,89 +31,37 @@ func createsOnly(ctx *fasthttp.RequestCtx, w *work) bool {
 
 // toCreate turns the request into one of the route for it.
 func toCreate(ctx *fasthttp.RequestCtx, w *work) {
-	w.id = w.decoded[:copy(w.decoded[:], w.id)] // it may be a part of the target
+	w.keepID()
 	path, query := target(ctx)
 	uri := append(append([]byte(nil), path...), "/create?"...)
 	ctx.Request.SetRequestURIBytes(append(uri, query...))
 	ctx.Request.Header.SetMethod(fasthttp.MethodPost)
 	w.route = routeCreate
-	_, w.op, _ = coreRoutes.find(ctx.Method(), []byte(routeCreate))
+	_, w.operation, _ = coreRoutes.find(ctx.Method(), []byte(routeCreate))
 }
 
 // serveCreate answers POST /v1/contexts/{id}/create.
-func (s *Server) serveCreate(ctx *fasthttp.RequestCtx, w *work) {
-	s.put(ctx, w, state.Put{ID: w.id, CreateOnly: true})
+func (s *Server) serveCreate(ctx *fasthttp.RequestCtx, w *work) error {
+	return putSettings(ctx, w, state.Put{CreateOnly: true})
 }
 
-// guardHolds reports whether the request may go to any leader: an older one would ignore
-// if_metadata_version, and overwrite. If not, guardHolds has answered the error.
-func (s *Server) guardHolds(ctx *fasthttp.RequestCtx, w *work) bool {
-	if w.parser.MergesMetadata(utf.CutMark(ctx.Request.Body())) && !s.allFollow(ctx, state.RulesKeep, `"merge_metadata"`) {
-		return false
+// guardHolds returns an error unless the request may go to any leader: an older one would ignore
+// if_metadata_version, and overwrite.
+func (s *Server) guardHolds(ctx *fasthttp.RequestCtx, w *work) error {
+	text := utf.CutMark(ctx.Request.Body())
+	if w.Parser.MergesMetadata(text) {
+		if err := s.store.RequireOfAll(state.RulesKeep, `"merge_metadata"`); err != nil {
+			return err
+		}
 	}
-	if s.router == nil || !w.parser.HasMetadataGuard(utf.CutMark(ctx.Request.Body())) {
-		return true
+	if s.router == nil || !w.Parser.HasMetadataGuard(text) {
+		return nil
 	}
-	switch now, err := s.describe(w.id, false); {
+	switch now, err := s.describe(w.ID, false); {
 	case errors.Is(err, client.ErrNotFound) || now.MetadataVersion != nil:
-		// There is nothing to overwrite, or nobody who would.
-		return true
+		return nil // there is nothing to overwrite, or nobody who would
 	case err == nil:
-		writeNeedsUpgrade(ctx, `"if_metadata_version"`)
-	default:
-		writeOutcome(ctx, state.CodeUnavailable)
+		return store.NeedsUpgrade(`"if_metadata_version"`)
 	}
-	return false
-}
-
-// createFor makes the context of an edit with create=true, if there is none and the edit will go
-// through on an empty one. text is the body, which may bring settings. If ok is false the request
-// is answered, or goes to another node.
-//
-// Both are not one step: after a crash in between there is an empty context, which the repeated
-// request fills.
-func (s *Server) createFor(ctx *fasthttp.RequestCtx, w *work, b *body.Edit, text []byte) (ok bool) {
-	if !w.creates {
-		return true
-	}
-	if _, code := s.store.Context(w.id); code != state.CodeNotFound {
-		return true
-	}
-	if s.store.Read(w.id, &w.view) != state.CodeNotFound {
-		return true // whatever it is, the edit will find it, too
-	}
-	switch {
-	case b.HasIfVersion && b.IfVersion > 0:
-		writeConflict(ctx, "version", b.IfVersion, 0)
-		return false
-	case b.From != nil:
-		writeNoMessage(ctx, string(b.From), 0)
-		return false
-	case b.FromSeq > 1:
-		writeSeqBeyondEnd(ctx, "from_seq", b.FromSeq, &state.Result{}, "specify an existing message")
-		return false
-	}
-	settings := w.parser.Settings(utf.CutMark(text))
-	if settings == nil {
-		settings = []byte("{}")
-	}
-	return s.createWith(ctx, w, settings)
-}
-
-// createWith creates the context w.id with these settings, unless it exists. It runs on the leader.
-// If ok is false the error is written, or the request goes to another node.
-func (s *Server) createWith(ctx *fasthttp.RequestCtx, w *work, settings []byte) (ok bool) {
-	// w.parser holds the messages of the request, so the settings need a parser of their own.
-	other := s.work.Get().(*work)
-	other.id, other.forwarded, other.unsure = w.id, w.forwarded, w.unsure
-	r := s.submitPut(ctx, other, settings, state.Put{ID: w.id, CreateOnly: true})
-	if r != nil {
-		// A concurrent request may have created the context first.
-		ok = r.Result.Code == state.CodeConflict && r.Result.Conflict == state.ConflictExists || s.outcome(ctx, other, r)
-		shard.ReleaseRequest(r)
-	}
-	w.notLeader = w.notLeader || other.notLeader
-	other.release()
-	s.work.Put(other)
-	return ok
+	return store.Outcome(state.CodeUnavailable)
 }

@@ -331,7 +331,7 @@ func TestAcceptedAreDescribed(t *testing.T) {
 		}
 		w := s.work.Get().(*work)
 		var room [16][]byte
-		names := w.parser.AppendIgnored(room[:0], op.fields, text)
+		names := w.Parser.AppendIgnored(room[:0], op.fields, text)
 		require.Equal(t, []string{"unknown"}, ignoredTexts(names), "%s %s %s", method, r, text)
 	}
 }

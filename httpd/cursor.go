@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 
 	"github.com/fastpaca/context-store/shard/state"
-	"github.com/valyala/fasthttp"
 )
 
 // listCursor is a place in the walk over all contexts: the shards in order, and in each its contexts in order of creation.
@@ -50,18 +49,10 @@ func (c *listCursor) parse(text []byte) bool {
 	return true
 }
 
-// queryCursor reads the parameter cursor; the beginning where it is absent or empty. On a bad value it answers
-// 400 invalid_query and returns false.
-func queryCursor(ctx *fasthttp.RequestCtx) (c listCursor, ok bool) {
-	var buf [64]byte
-	_, query := target(ctx)
-	value, n := parameter(&buf, query, "cursor")
-	if n == 0 || n == 1 && len(value) == 0 {
-		return c, true
+// listCursor reads the parameter cursor; the beginning where it is absent or empty.
+func (p *params) listCursor() (c listCursor) {
+	if value, n := p.value("cursor"); n > 1 || len(value) > 0 && !c.parse(value) {
+		p.reject(`parameter "cursor" must be the "next_cursor" of an earlier page, given once; omit it for the first page`)
 	}
-	if n > 1 || !c.parse(value) {
-		writeError(ctx, errInvalidQuery, `parameter "cursor" must be the "next_cursor" of an earlier page, given once; omit it for the first page`)
-		return c, false
-	}
-	return c, true
+	return c
 }

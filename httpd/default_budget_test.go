@@ -5,9 +5,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/fastpaca/context-store/internal/logtest"
 	"github.com/fastpaca/context-store/internal/ops"
-	"github.com/stretchr/testify/require"
 )
 
 func TestCostlyDefaultsAreLoggedOnce(t *testing.T) {
@@ -58,11 +59,4 @@ func TestCostlyDefaultsAreLoggedOnce(t *testing.T) {
 		"default_budget_cut": {"cut", "cut-by-policy", "cut-to-200", "edited-and-cut"},
 		"window_slides":      {"cut-to-200", "slides"},
 	}, ids)
-}
-
-func TestCutWarningsAreBounded(t *testing.T) {
-	var warnings cutWarnings
-	for n := range 2 * maxCutWarnings {
-		require.Equal(t, n < maxCutWarnings, warnings.add([]byte(itoa(n))))
-	}
 }

@@ -4,35 +4,34 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"net"
 	"net/url"
 	"slices"
 	"strconv"
 	"time"
 
+	"github.com/valyala/fasthttp"
+
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/httpd/draft"
 	"github.com/fastpaca/context-store/httpd/stream"
-	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
-	"github.com/valyala/fasthttp"
+	"github.com/fastpaca/context-store/store"
 )
 
 const draftsPath = "drafts/"
 
-// draftKey returns the key of the draft that the path names, or answers the error.
-func draftKey(ctx *fasthttp.RequestCtx) (key string, ok bool) {
+// draftKey returns the key of the draft that the path names.
+func draftKey(ctx *fasthttp.RequestCtx) (string, error) {
 	path, _ := target(ctx)
 	_, raw, _ := bytes.Cut(path[len(contextsPrefix):], []byte("/"+draftsPath))
 	raw, _, _ = bytes.Cut(raw, []byte("/"))
 	text, ok := decodeSegment(raw)
 	if !ok || !validKey(text) || !fitsHeader(text) {
-		writeError(ctx, errInvalidDraft, "the key of a draft is 1 to 255 characters of ASCII, percent-encoded, without a space "+
+		return "", errInvalidDraft.New("the key of a draft is 1 to 255 characters of ASCII, percent-encoded, without a space " +
 			"at either end; it is the Idempotency-Key of the message that the draft becomes")
-		return "", false
 	}
-	return string(text), true
+	return string(text), nil
 }
 
 // fitsHeader says whether all clients send a key in the header Idempotency-Key as it stands in a
@@ -46,80 +45,59 @@ func fitsHeader(key []byte) bool {
 	return key[0] != ' ' && key[len(key)-1] != ' '
 }
 
-// draftContext finds the context of a draft on the leader. known: the draft was there, so that
-// nothing needs to be asked of other nodes. If ok is false, the request is answered or goes to
-// another node.
-func (s *Server) draftContext(ctx *fasthttp.RequestCtx, w *work, known bool) (c *state.Context, ok bool) {
-	var code state.Code
-	if known {
-		_, known = s.store.Intake(w.id)
+// openDraft returns the drafts of w.ID, to be released, and its context on the leader. With quick, a
+// draft that is known saves the look-up of the context, which may involve other nodes.
+func (s *Server) openDraft(w *work, key string, quick bool) (*draft.Board, *state.Context, error) {
+	b := s.drafts.board(w.ID, true)
+	if b == nil {
+		return nil, nil, store.ErrNotLeader
 	}
-	if known {
-		c, code = s.store.Replica(w.id)
-	} else {
-		c, code = s.store.Context(w.id)
+	find := s.node.Context
+	if quick && b.Knows(key) {
+		if _, leads := s.node.Intake(w.ID); leads {
+			find = s.node.Replica
+		}
 	}
+	c, code := find(w.ID)
 	if code == state.CodeOK {
-		if c.View(&w.view); w.view.Ext.Tombstoned {
+		c.View(&w.View)
+		if w.View.Ext.Tombstoned {
 			code = state.CodeTombstoned
 		}
 	}
-	switch code {
-	case state.CodeOK:
-		return c, true
-	case state.CodeNotLeader:
-		w.notLeader = true
-	default:
-		w.notLeader = w.forwarded && code == state.CodeShuttingDown
-		writeOutcome(ctx, w.honest(code))
-	}
-	return nil, false
-}
-
-// openDraft returns the drafts of w.id, to be released, and its context. With quick, a draft that
-// is known saves the look-up of the context on its leader. If b is nil, the request is answered or
-// goes to another node.
-func (s *Server) openDraft(ctx *fasthttp.RequestCtx, w *work, key string, quick bool) (b *draft.Board, c *state.Context) {
-	if b = s.drafts.board(w.id, true); b == nil {
-		w.notLeader = true
-		return nil, nil
-	}
-	c, ok := s.draftContext(ctx, w, quick && b.Knows(key))
-	if !ok {
+	if code != state.CodeOK {
 		b.Release()
-		return nil, nil
+		return nil, nil, store.Outcome(code)
 	}
-	b.Of(w.view.Ext.Born, time.Now())
-	return b, c
+	b.Of(w.View.Ext.Born, time.Now())
+	return b, c, nil
 }
 
 // serveWriteDraft answers POST /v1/contexts/{id}/drafts/{key}.
-func (s *Server) serveWriteDraft(ctx *fasthttp.RequestCtx, w *work) {
-	key, ok := draftKey(ctx)
-	if !ok {
-		return
-	}
-	text, ok := s.body(ctx)
-	if !ok {
-		return
-	}
-	in, err := w.parser.ParseDraft(text)
+func (s *Server) serveWriteDraft(ctx *fasthttp.RequestCtx, w *work) error {
+	key, err := draftKey(ctx)
 	if err != nil {
-		writeBodyError(ctx, err)
-		return
+		return err
 	}
-	b, c := s.openDraft(ctx, w, key, true)
-	if b == nil {
-		return
+	text, err := jsonBody(ctx)
+	if err != nil {
+		return err
+	}
+	in, err := w.Parser.ParseDraft(text)
+	if err != nil {
+		return err
+	}
+	b, c, err := s.openDraft(w, key, true)
+	if err != nil {
+		return err
 	}
 	defer b.Release()
 	now, hash := time.Now(), draft.HashKey(key)
 	if _, saved := c.Keyed(hash); saved {
 		b.Settle(stream.KeyedIn(c), now)
-		writeError(ctx, errDraftEnded, "the draft is finished: the message with this key was appended; use a new key for another reply")
-		return
+		return errDraftEnded.New("the draft is finished: the message with this key was appended; use a new key for another reply")
 	}
-	if slices.Contains(w.view.Ext.Stops, hash) {
+	if slices.Contains(w.View.Ext.Stops, hash) {
 		b.Stop(key, now)
 	}
 	piece := draft.Write{
@@ -131,98 +109,89 @@ func (s *Server) serveWriteDraft(ctx *fasthttp.RequestCtx, w *work) {
 		b.Settle(stream.KeyedIn(c), now)
 		offset, code = b.Write(&piece, now)
 	}
-	if code == draft.OK && needsHold(&w.view, now) {
-		s.holdTTL(w.id)
+	if code == draft.OK && needsHold(&w.View, now) {
+		s.holdTTL(w.ID)
 	}
-	writeDraftAnswer(ctx, in.Offset, offset, code)
+	return respondToDraft(ctx, in.Offset, offset, code)
 }
 
-func writeDraftAnswer(ctx *fasthttp.RequestCtx, sent, offset uint64, code draft.Code) {
+func respondToDraft(ctx *fasthttp.RequestCtx, sent, offset uint64, code draft.Code) error {
 	switch code {
 	case draft.OK:
 		dst := append(beginBody(ctx, fasthttp.StatusOK), `{"offset":`...)
-		endBody(ctx, append(strconv.AppendUint(dst, offset, 10), '}'))
+		return respond(ctx, append(strconv.AppendUint(dst, offset, 10), '}'))
 	case draft.Differs:
 		at := strconv.FormatUint(offset, 10)
-		dst := beginError(ctx, errConflict, "offset mismatch: the draft ends at offset "+at+", not at "+strconv.FormatUint(sent, 10)+
-			"; resend the text from byte "+at+", or from chunk "+at)
-		endBody(ctx, append(append(append(dst, `,"offset":`...), at...), '}'))
+		return store.ErrConflict.New("offset mismatch: the draft ends at offset "+at+", not at "+strconv.FormatUint(sent, 10)+
+			"; resend the text from byte "+at+", or from chunk "+at, store.Detail{Name: "offset", Value: offset})
 	case draft.IsOver:
-		writeError(ctx, errDraftEnded, "the draft was stopped; stop generating, and append the partial reply with this key as Idempotency-Key")
+		return errDraftEnded.New("the draft was stopped; stop generating, and append the partial reply with this key as Idempotency-Key")
 	case draft.OtherKind:
-		writeError(ctx, errInvalidDraft, "a draft holds either text or chunks; continue with the kind that it started with")
+		return errInvalidDraft.New("a draft holds either text or chunks; continue with the kind that it started with")
 	case draft.TooLong:
-		writeError(ctx, errPayloadTooLarge, "the draft would have more than "+strconv.Itoa(draft.BytesMax>>20)+" MiB; append the message")
+		return store.ErrTooLarge.New("the draft would have more than " + strconv.Itoa(draft.BytesMax>>20) + " MiB; append the message")
 	case draft.TooMany:
-		writeError(ctx, errTooManyDrafts, "this context has "+strconv.Itoa(draft.ContextMax)+" open drafts, which is the maximum; append their messages, or stop some")
-	case draft.Full:
-		writeError(ctx, errOverloaded, "the drafts on this node have reached their memory limit; append without a draft, or retry later")
+		return errTooManyDrafts.New("this context has " + strconv.Itoa(draft.ContextMax) + " open drafts, which is the maximum; append their messages, or stop some")
+	default: // draft.Full
+		return store.ErrOverloaded.New("the drafts on this node have reached their memory limit; append without a draft, or retry later")
 	}
 }
 
 // serveStopDraft answers DELETE /v1/contexts/{id}/drafts/{key}.
-func (s *Server) serveStopDraft(ctx *fasthttp.RequestCtx, w *work) {
-	key, ok := draftKey(ctx)
-	if !ok {
-		return
+func (s *Server) serveStopDraft(ctx *fasthttp.RequestCtx, w *work) error {
+	key, err := draftKey(ctx)
+	if err != nil {
+		return err
 	}
-	b, c := s.openDraft(ctx, w, key, false)
-	if b == nil {
-		return
+	b, c, err := s.openDraft(w, key, false)
+	if err != nil {
+		return err
 	}
 	defer b.Release()
-	if !s.intake(ctx, w) {
-		return
+	if err := w.Prepare(state.RulesFirst, ""); err != nil {
+		return err
 	}
 	hash := draft.HashKey(key)
 	if _, saved := c.Keyed(hash); !saved {
-		if w.rules >= state.RulesLive { // else a new leader would not know of the stop
-			r := shard.AcquireRequest()
-			defer shard.ReleaseRequest(r)
-			r.Cmd = state.EncodeStopDraft(r.Cmd[:0], w.id, hash)
-			if !s.do(ctx, w, r) {
-				return
+		if w.Rules >= state.RulesLive { // else a new leader would not know of the stop
+			if _, err := w.Commit(state.EncodeStopDraft(w.Command(), w.ID, hash)); err != nil {
+				return err
 			}
 		}
 		b.Stop(key, time.Now())
 	}
 	ctx.Response.SetStatusCode(fasthttp.StatusNoContent)
+	return nil
 }
 
 // serveUIStream answers GET /v1/contexts/{id}/drafts/{key}/ui-stream.
-func (s *Server) serveUIStream(ctx *fasthttp.RequestCtx, w *work) {
-	key, ok := draftKey(ctx)
-	if !ok {
-		return
+func (s *Server) serveUIStream(ctx *fasthttp.RequestCtx, w *work) error {
+	key, err := draftKey(ctx)
+	if err != nil {
+		return err
 	}
 	var now struct{ Open bool }
 	var rejected *client.Error
-	path := feature.ContextPath(string(w.id), "/"+draftsPath+url.PathEscape(key))
+	path := feature.ContextPath(string(w.ID), "/"+draftsPath+url.PathEscape(key))
 	switch err := s.self.Do(context.Background(), client.Request{Path: path}, &now); {
 	case err != nil && (!errors.As(err, &rejected) || rejected.Status >= fasthttp.StatusInternalServerError):
-		s.writeClientError(ctx, w, err) // 204 would end useChat's wait
-		return
+		return err // 204 would end useChat's wait
 	case !now.Open:
 		ctx.Response.SetStatusCode(fasthttp.StatusNoContent)
-		return
+		return nil
 	}
-	if st := s.beginStream(ctx, w, stream.UI, &stream.Params{Draft: key, Client: s.clientOf(ctx)}); st != nil {
-		hijack(ctx, func(c net.Conn) {
-			st.ServeUI(c)
-			s.serveNext(c, st)
-		})
-	}
+	return s.beginStream(ctx, w, stream.UI, &stream.Params{Draft: key, Client: s.clientOf(ctx)})
 }
 
 // serveDraft answers GET /v1/contexts/{id}/drafts/{key}.
-func (s *Server) serveDraft(ctx *fasthttp.RequestCtx, w *work) {
-	key, ok := draftKey(ctx)
-	if !ok {
-		return
+func (s *Server) serveDraft(ctx *fasthttp.RequestCtx, w *work) error {
+	key, err := draftKey(ctx)
+	if err != nil {
+		return err
 	}
-	b, c := s.openDraft(ctx, w, key, false)
-	if b == nil {
-		return
+	b, c, err := s.openDraft(w, key, false)
+	if err != nil {
+		return err
 	}
 	defer b.Release()
 	b.Settle(stream.KeyedIn(c), time.Now())
@@ -233,5 +202,5 @@ func (s *Server) serveDraft(ctx *fasthttp.RequestCtx, w *work) {
 	} else {
 		dst = append(dst, `,"open":false}`...)
 	}
-	endBody(ctx, dst)
+	return respond(ctx, dst)
 }

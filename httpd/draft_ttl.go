@@ -22,5 +22,5 @@ func (s *Server) holdTTL(id []byte) {
 	r := shard.AcquireRequest()
 	defer shard.ReleaseRequest(r)
 	r.Cmd = state.EncodeHoldTTL(r.Cmd[:0], id, uint64(draftHold.Milliseconds()))
-	s.store.Do(state.Of(id), r)
+	s.node.Do(state.Of(id), r)
 }

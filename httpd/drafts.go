@@ -93,7 +93,7 @@ func (d *drafts) settle(b *draft.Board) {
 	if !b.Leads() {
 		return // their readers do
 	}
-	c, code := d.s.store.Replica([]byte(b.ID))
+	c, code := d.s.node.Replica([]byte(b.ID))
 	if code == state.CodeNotFound {
 		b.Clear(time.Now())
 	}

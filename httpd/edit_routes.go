@@ -1,240 +1,160 @@
 package httpd
 
 import (
-	"strconv"
+	"cmp"
 
 	"github.com/valyala/fasthttp"
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
-	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
-	"github.com/fastpaca/context-store/store/body"
+	"github.com/fastpaca/context-store/store"
 	"github.com/fastpaca/context-store/store/edit"
 )
 
-// editBody reads the head of a request that edits. If ok is false it is answered, or goes to
-// another node.
-func (s *Server) editBody(ctx *fasthttp.RequestCtx, w *work) (text, key []byte, ok bool) {
-	if text, ok = s.body(ctx); !ok || !guardInPlace(ctx, w, text) {
-		return nil, nil, false
-	}
-	key = ctx.Request.Header.PeekBytes(headerIdempotencyKey)
-	if key != nil && !validKey(key) {
-		writeError(ctx, errInvalidMessage, badKey)
-		return nil, nil, false
-	}
-	if string(ctx.Method()) != fasthttp.MethodDelete {
-		if w.creates, ok = queryFlag(ctx, "create"); !ok {
-			return nil, nil, false
-		}
-	}
-	return text, key, s.intake(ctx, w) && s.follows(ctx, w, state.RulesUnits, "an edit")
-}
-
-// guardInPlace refuses a DELETE with if_version in the body, and other edits with it in the query.
-// To ignore a guard would overwrite what the client has not seen.
-func guardInPlace(ctx *fasthttp.RequestCtx, w *work, text []byte) bool {
-	if string(ctx.Method()) == fasthttp.MethodDelete {
-		if w.parser.HasVersionGuard(text) {
-			writeError(ctx, errInvalidQuery, `a DELETE accepts "if_version" as a query parameter, not in the body`)
-			return false
-		}
-		return true
-	}
-	_, query := target(ctx)
-	var buf [64]byte
-	if _, n := parameter(&buf, query, "if_version"); n > 0 {
-		writeError(ctx, errInvalidQuery, `this request accepts "if_version" in the body, not as a query parameter`)
-		return false
-	}
-	return true
-}
-
-// servePutMessage answers PUT /v1/contexts/{id}/messages/{message_id}.
-func (s *Server) servePutMessage(ctx *fasthttp.RequestCtx, w *work) {
-	id, ok := messageID(ctx)
-	if !ok {
-		return
-	}
-	text, key, ok := s.editBody(ctx, w)
-	if !ok {
-		return
-	}
-	b, err := w.parser.ParseMessage(text, id)
+// readEdit returns the request of an edit. It rejects a DELETE with if_version in the body, and other
+// edits with it in the query: to ignore a precondition would overwrite what the client has not seen.
+func readEdit(ctx *fasthttp.RequestCtx, w *work) (store.Write, error) {
+	write, err := readWrite(ctx, store.ErrInvalidMessage)
 	if err != nil {
-		writeBodyError(ctx, err)
-		return
+		return write, err
 	}
-	if !s.createFor(ctx, w, &b, text) {
-		return
+	p := paramsOf(ctx)
+	switch {
+	case ctx.IsDelete() && w.Parser.HasVersionGuard(write.Body):
+		p.reject(`a DELETE accepts "if_version" as a query parameter, not in the body`)
+	case ctx.IsDelete():
+	case p.has("if_version"):
+		p.reject(`this request accepts "if_version" in the body, not as a query parameter`)
+	default:
+		write.Create = p.flag("create")
 	}
-	e, r := s.edit(ctx, w, editHeader(w, &b, key, text), func(p *edit.Plan) error {
-		return p.Upsert(edit.UpsertOptions{Skip: b.Skip})
-	})
-	if r == nil {
-		return
-	}
-	defer shard.ReleaseRequest(r)
-	results, failure := e.plan.Results(&r.Result)
-	if !e.planned(failure) {
-		return
-	}
-	code := fasthttp.StatusOK
-	if results[0].Status == edit.StatusCreated {
-		code = fasthttp.StatusCreated
-	}
-	dst := beginResult(beginBody(ctx, code), &results[0])
-	endEdit(ctx, append(dst, ','), &r.Result)
+	return write, p.err
 }
 
-// serveUpsert answers POST /v1/contexts/{id}/messages/upsert.
-func (s *Server) serveUpsert(ctx *fasthttp.RequestCtx, w *work) {
-	text, key, ok := s.editBody(ctx, w)
-	if !ok {
-		return
-	}
-	b, err := w.parser.ParseUpsert(text)
+// servePutMessage serves PUT /v1/contexts/{id}/messages/{message_id}.
+func (s *Server) servePutMessage(ctx *fasthttp.RequestCtx, w *work) error {
+	id, err := messageID(ctx)
 	if err != nil {
-		writeBodyError(ctx, err)
-		return
+		return err
 	}
-	if !s.createFor(ctx, w, &b, text) {
-		return
+	write, err := readEdit(ctx, w)
+	if err != nil {
+		return err
 	}
-	e, r := s.edit(ctx, w, editHeader(w, &b, key, text), func(p *edit.Plan) error {
-		return p.Upsert(edit.UpsertOptions{Skip: b.Skip, Whole: true})
-	})
-	if r == nil {
-		return
+	e, err := w.PutMessage(write, []byte(id))
+	if err != nil {
+		return err
 	}
-	defer shard.ReleaseRequest(r)
-	results, failure := e.plan.Results(&r.Result)
-	if !e.planned(failure) {
-		return
+	status := fasthttp.StatusOK
+	if e.Messages[0].Status == edit.StatusCreated {
+		status = fasthttp.StatusCreated
+	}
+	return s.endEdit(ctx, w, append(beginResult(beginBody(ctx, status), &e.Messages[0]), ','), e)
+}
+
+// serveUpsert serves POST /v1/contexts/{id}/messages/upsert.
+func (s *Server) serveUpsert(ctx *fasthttp.RequestCtx, w *work) error {
+	return s.editMessages(ctx, w, w.Upsert)
+}
+
+// serveRewrite serves POST /v1/contexts/{id}/rewrite.
+func (s *Server) serveRewrite(ctx *fasthttp.RequestCtx, w *work) error {
+	return s.editMessages(ctx, w, w.Rewrite)
+}
+
+// editMessages serves an edit with a list of messages.
+func (s *Server) editMessages(ctx *fasthttp.RequestCtx, w *work, apply func(store.Write) (*store.Edited, error)) error {
+	write, err := readEdit(ctx, w)
+	if err != nil {
+		return err
+	}
+	e, err := apply(write)
+	if err != nil {
+		return err
 	}
 	dst := append(beginBody(ctx, fasthttp.StatusOK), `{"results":[`...)
-	for i := range results {
+	for i := range e.Messages {
 		if i > 0 {
 			dst = append(dst, ',')
 		}
-		dst = append(beginResult(dst, &results[i]), '}')
+		dst = append(beginResult(dst, &e.Messages[i]), '}')
 	}
-	endEdit(ctx, append(dst, "],"...), &r.Result)
+	return s.endEdit(ctx, w, append(dst, "],"...), e)
 }
 
-// endEdit ends the answer to an edit.
-func endEdit(ctx *fasthttp.RequestCtx, dst []byte, r *state.Result) {
-	dst = appendVersion(dst, r)
-	if r.Deduplicated {
-		dst = append(dst, `,"deduplicated":true`...)
-	}
-	endBody(ctx, append(dst, '}'))
-}
-
-// beginResult appends what has become of a message of an upsert, and leaves the object open.
+// beginResult appends what has become of a message of an edit, and leaves the object open.
 func beginResult(dst []byte, r *edit.Result) []byte {
-	dst = strconv.AppendUint(append(dst, `{"seq":`...), r.Seq, 10)
-	dst = jsonscan.AppendQuoted(append(dst, `,"status":`...), r.Status)
-	dst = strconv.AppendUint(append(dst, `,"token_estimate":`...), uint64(r.Tokens), 10)
+	dst = appendInt(dst, `{"seq":`, r.Seq)
+	if r.Status != "" {
+		dst = jsonscan.AppendQuoted(append(dst, `,"status":`...), r.Status)
+	}
+	dst = appendInt(dst, `,"token_estimate":`, uint64(r.Tokens))
 	if r.Reason != "" {
 		dst = jsonscan.AppendQuoted(append(dst, `,"reason":`...), r.Reason)
 	}
 	return dst
 }
 
-// serveRewrite answers POST /v1/contexts/{id}/rewrite.
-func (s *Server) serveRewrite(ctx *fasthttp.RequestCtx, w *work) {
-	text, key, ok := s.editBody(ctx, w)
-	if !ok {
-		return
+// endEdit is endWrite, and counts and logs the messages that the edit has written.
+func (s *Server) endEdit(ctx *fasthttp.RequestCtx, w *work, dst []byte, e *store.Edited) error {
+	for _, i := range e.Written {
+		tokens, counted := w.Parser.Tokens(i)
+		s.metrics.appended(w.tally, w.Parser.Role(i), tokens, counted)
 	}
-	b, err := w.parser.ParseRewrite(text)
+	if e.Committed {
+		s.log.appended(w.ID, e.FirstSeq, e.Count, e.Version)
+	}
+	return endWrite(ctx, dst, e.Result)
+}
+
+// endWrite completes the response that dst begins with the version that a write has left.
+func endWrite(ctx *fasthttp.RequestCtx, dst []byte, r *state.Result) error {
+	dst = appendVersion(dst, r)
+	if r.Deduplicated {
+		dst = append(dst, `,"deduplicated":true`...)
+	}
+	return respond(ctx, append(dst, '}'))
+}
+
+// serveDeleteMessage serves DELETE /v1/contexts/{id}/messages/{message_id}.
+func (s *Server) serveDeleteMessage(ctx *fasthttp.RequestCtx, w *work) error {
+	id, err := messageID(ctx)
 	if err != nil {
-		writeBodyError(ctx, err)
-		return
+		return err
 	}
-	if b.Edits != nil {
-		s.importEdits(ctx, w, b.Edits)
-		return
-	}
-	if !s.createFor(ctx, w, &b, text) {
-		return
-	}
-	e, r := s.edit(ctx, w, editHeader(w, &b, key, text), func(p *edit.Plan) error { return p.Rewrite(b.From, b.FromSeq) })
-	if r == nil {
-		return
-	}
-	if e.plan.None && !r.Result.Deduplicated {
-		writeNoMessage(ctx, string(b.From), 0)
-	} else {
-		dst := append(beginBody(ctx, fasthttp.StatusOK), `{"results":[`...)
-		for i := range w.parser.Len() {
-			if i > 0 {
-				dst = append(dst, ',')
-			}
-			tokens, _ := w.parser.Tokens(i)
-			dst = strconv.AppendUint(append(dst, `{"seq":`...), r.Result.FirstSeq+uint64(i), 10)
-			dst = strconv.AppendUint(append(dst, `,"token_estimate":`...), uint64(tokens), 10)
-			dst = append(dst, '}')
-		}
-		endEdit(ctx, append(dst, "],"...), &r.Result)
-	}
-	shard.ReleaseRequest(r)
+	return s.deleteMessage(ctx, w, id, 0)
 }
 
-// serveDeleteMessage answers DELETE /v1/contexts/{id}/messages/{message_id}.
-func (s *Server) serveDeleteMessage(ctx *fasthttp.RequestCtx, w *work) {
-	if id, ok := messageID(ctx); ok {
-		s.deleteMessage(ctx, w, string(id), 0)
+// serveDeleteSeq serves DELETE /v1/contexts/{id}/messages?seq=.
+func (s *Server) serveDeleteSeq(ctx *fasthttp.RequestCtx, w *work) error {
+	seq, err := requiredSeq(ctx, "which message to remove; DELETE /v1/contexts/{id} deletes the context")
+	if err != nil {
+		return err
 	}
+	return s.deleteMessage(ctx, w, "", seq)
 }
 
-// serveDeleteSeq answers DELETE /v1/contexts/{id}/messages?seq=.
-func (s *Server) serveDeleteSeq(ctx *fasthttp.RequestCtx, w *work) {
-	if seq, ok := seqGiven(ctx, "which message to remove; DELETE /v1/contexts/{id} deletes the context"); ok {
-		s.deleteMessage(ctx, w, "", seq)
+// requiredSeq reads the parameter seq. purpose completes the error if it is missing.
+func requiredSeq(ctx *fasthttp.RequestCtx, purpose string) (uint64, error) {
+	p := paramsOf(ctx)
+	seq, given := p.optional("seq", 1)
+	if !given {
+		p.reject(`parameter "seq" must specify ` + purpose)
 	}
-}
-
-// seqGiven reads the parameter seq, which has to say what missing says, or answers the error.
-func seqGiven(ctx *fasthttp.RequestCtx, missing string) (seq uint64, ok bool) {
-	n, given, ok := queryOptional(ctx, "seq", 1, body.MaxInteger)
-	if ok && !given {
-		writeError(ctx, errInvalidQuery, `parameter "seq" must specify `+missing)
-	}
-	return uint64(n), ok && given
+	return seq, p.err
 }
 
 // deleteMessage takes the message with this id, or with this seq, out of the live view.
-func (s *Server) deleteMessage(ctx *fasthttp.RequestCtx, w *work, id string, seq uint64) {
-	guard, guarded, ok := queryOptional(ctx, "if_version", 0, body.MaxInteger)
-	if !ok {
-		return
+func (s *Server) deleteMessage(ctx *fasthttp.RequestCtx, w *work, id string, seq uint64) error {
+	p := paramsOf(ctx)
+	ifVersion := p.ifVersion()
+	write, err := readEdit(ctx, w)
+	if err = cmp.Or(p.err, err); err != nil {
+		return err
 	}
-	_, key, ok := s.editBody(ctx, w)
-	if !ok {
-		return
+	e, err := w.DeleteMessage(id, seq, write.Key, ifVersion)
+	if err != nil {
+		return err
 	}
-	text := []byte("DELETE " + strconv.FormatUint(seq, 10) + " " + id)
-	h := editHeader(w, &body.Edit{HasIfVersion: guarded, IfVersion: uint64(guard)}, key, text)
-	e, r := s.edit(ctx, w, h, func(p *edit.Plan) error { return p.Delete(id, seq) })
-	if r == nil {
-		return
-	}
-	if e.plan.None && !r.Result.Deduplicated {
-		writeNoMessage(ctx, id, seq)
-	} else {
-		endEdit(ctx, append(beginBody(ctx, fasthttp.StatusOK), '{'), &r.Result)
-	}
-	shard.ReleaseRequest(r)
-}
-
-// writeNoMessage is the 404 of a message that is not in the live view.
-func writeNoMessage(ctx *fasthttp.RequestCtx, id string, seq uint64) {
-	name := "id " + strconv.Quote(id)
-	if id == "" {
-		name = "seq " + strconv.FormatUint(seq, 10)
-	}
-	writeError(ctx, errMessageNotFound, "the history has no message with "+name+
-		", or it was removed; GET .../messages?view=live lists the current messages")
+	return s.endEdit(ctx, w, append(beginBody(ctx, fasthttp.StatusOK), '{'), e)
 }

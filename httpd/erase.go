@@ -4,84 +4,71 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/valyala/fasthttp"
+
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/shard"
-	"github.com/fastpaca/context-store/shard/state"
-	"github.com/valyala/fasthttp"
+	"github.com/fastpaca/context-store/store"
 )
 
-// serveRestore answers POST /v1/contexts/{id}/restore, which takes a DELETE back.
-func (s *Server) serveRestore(ctx *fasthttp.RequestCtx, w *work) {
-	if !s.intake(ctx, w) || !s.follows(ctx, w, state.RulesUnits, "a restore") {
-		return
-	}
-	r := shard.AcquireRequest()
-	r.Cmd = state.EncodeRestore(r.Cmd[:0], w.id)
-	if s.do(ctx, w, r) {
-		endBody(ctx, r.Result.View.AppendContext(beginBody(ctx, fasthttp.StatusOK)))
-	}
-	shard.ReleaseRequest(r)
+// servePurge serves POST /v1/contexts/{id}/purge.
+func (s *Server) servePurge(ctx *fasthttp.RequestCtx, w *work) error {
+	return s.purge(ctx, w, w.Purge)
 }
 
-// servePurge answers POST /v1/contexts/{id}/purge. A retry finds no context any more, and gets the
-// receipt again.
-func (s *Server) servePurge(ctx *fasthttp.RequestCtx, w *work) {
-	guard, ok := s.beginPurge(ctx, w, max(state.RulesUnits, s.cfg.PurgeRules), "a purge")
-	if !ok {
-		return
+// servePurgeMessage serves POST /v1/contexts/{id}/messages/{message_id}/purge.
+func (s *Server) servePurgeMessage(ctx *fasthttp.RequestCtx, w *work) error {
+	id, err := messageID(ctx)
+	if err != nil {
+		return err
 	}
-	r := shard.AcquireRequest()
-	defer shard.ReleaseRequest(r)
-	if r.Cmd = state.EncodePurge(r.Cmd[:0], w.id); s.cfg.Archive != nil {
-		r.Cmd = state.PurgeInArchive(r.Cmd)
-	}
-	if guard.match != nil {
-		r.Cmd = state.MatchPurge(r.Cmd, guard.match)
-	}
-	r.Cmd = guard.apply(r.Cmd)
-	s.submit(w, r)
-	if r.Result.Code == state.CodeNotFound {
-		s.receipt(ctx, w, fasthttp.StatusAccepted)
-	} else if r.Result.Code == state.CodeConflict && guard.match != nil {
-		writeError(ctx, errConflict, "the context no longer matches the filter, and was not purged")
-	} else if s.outcome(ctx, w, r) {
-		// Without a question to the shard: where its leader has changed since, this would be done
-		// again, to a new context perhaps.
-		s.writeReceipt(ctx, w, fasthttp.StatusAccepted, &shard.Erasure{PurgedMs: r.Result.PurgedMs})
-	}
+	return s.purge(ctx, w, func(p store.Purge) (shard.Erasure, error) { return w.PurgeMessage(id, 0, p, s.turns.RememberPurged) })
 }
 
-// serveErasure answers GET /v1/contexts/{id}/erasure.
-func (s *Server) serveErasure(ctx *fasthttp.RequestCtx, w *work) {
-	s.receipt(ctx, w, fasthttp.StatusOK)
-}
-
-// receipt answers with the newest purge of a context that was called w.id.
-func (s *Server) receipt(ctx *fasthttp.RequestCtx, w *work, status int) {
-	e, code := s.store.Erasure(w.id)
-	switch code {
-	case state.CodeOK:
-	case state.CodeNotLeader:
-		w.notLeader = true
-		return
-	case state.CodeNotFound:
-		writeError(ctx, errContextNotFound, "no context with this id was purged recently")
-		return
-	default:
-		w.notLeader = w.forwarded && code == state.CodeShuttingDown
-		writeOutcome(ctx, readOutcome(code))
-		return
+// servePurgeSeq serves POST /v1/contexts/{id}/messages/purge?seq=, for messages without an id.
+func (s *Server) servePurgeSeq(ctx *fasthttp.RequestCtx, w *work) error {
+	seq, err := requiredSeq(ctx, `which message to purge; a message whose id is "purge" `+
+		`is purged with POST .../messages/purge/purge, and the context with POST .../purge`)
+	if err != nil {
+		return err
 	}
-	s.writeReceipt(ctx, w, status, &e)
+	return s.purge(ctx, w, func(p store.Purge) (shard.Erasure, error) { return w.PurgeMessage("", seq, p, s.turns.RememberPurged) })
 }
 
-func (s *Server) writeReceipt(ctx *fasthttp.RequestCtx, w *work, status int, e *shard.Erasure) {
+// servePurgeSummary serves POST /v1/contexts/{id}/summaries/purge.
+func (s *Server) servePurgeSummary(ctx *fasthttp.RequestCtx, w *work) error {
+	return s.purge(ctx, w, func(p store.Purge) (shard.Erasure, error) { return w.PurgeSummary(p, s.turns.RememberPurged) })
+}
+
+// purge calls erase with the preconditions of the request, and responds with the receipt.
+func (s *Server) purge(ctx *fasthttp.RequestCtx, w *work, erase func(store.Purge) (shard.Erasure, error)) error {
+	p, err := readPurge(ctx, w)
+	if err != nil {
+		return err
+	}
+	receipt, err := erase(p)
+	if err != nil {
+		return err
+	}
+	return s.respondWithReceipt(ctx, w, fasthttp.StatusAccepted, &receipt)
+}
+
+// serveErasure serves GET /v1/contexts/{id}/erasure.
+func (s *Server) serveErasure(ctx *fasthttp.RequestCtx, w *work) error {
+	receipt, err := w.Receipt()
+	if err != nil {
+		return err
+	}
+	return s.respondWithReceipt(ctx, w, fasthttp.StatusOK, &receipt)
+}
+
+func (s *Server) respondWithReceipt(ctx *fasthttp.RequestCtx, w *work, status int, e *shard.Erasure) error {
 	dst := append(beginBody(ctx, status), `{"id":`...)
-	s.endReceipt(ctx, jsonscan.AppendQuoted(dst, string(w.id)), e)
+	return s.endReceipt(ctx, jsonscan.AppendQuoted(dst, string(w.ID)), e)
 }
 
 // endReceipt completes the response that dst begins with the fields that all receipts have.
-func (s *Server) endReceipt(ctx *fasthttp.RequestCtx, dst []byte, e *shard.Erasure) {
+func (s *Server) endReceipt(ctx *fasthttp.RequestCtx, dst []byte, e *shard.Erasure) error {
 	dst = append(dst, `,"purged_at":"`...)
 	dst = append(appendMoment(dst, e.PurgedMs), `","done_at":`...)
 	if e.DoneMs == 0 {
@@ -108,5 +95,5 @@ func (s *Server) endReceipt(ctx *fasthttp.RequestCtx, dst []byte, e *shard.Erasu
 			dst = append(dst, `,"archive_retention":["`+strings.Join(reasons, `","`)+`"]`...)
 		}
 	}
-	endBody(ctx, append(dst, '}'))
+	return respond(ctx, append(dst, '}'))
 }

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/valyala/fasthttp"
+
+	"github.com/fastpaca/context-store/store"
 )
 
 const (
@@ -52,7 +54,7 @@ func (s *Server) newFast() *fasthttp.Server {
 	}
 	fast.HeaderReceived = func(h *fasthttp.RequestHeader) fasthttp.RequestConfig {
 		// Whoever has no key cannot make the node read a body either.
-		if e, _ := s.mayNotSend(h); e != nil {
+		if s.mayNotSend(h) != nil {
 			return fasthttp.RequestConfig{MaxRequestBodySize: 1}
 		}
 		return fasthttp.RequestConfig{MaxRequestBodySize: s.maxBody(h)}
@@ -70,23 +72,21 @@ func (s *Server) maxBody(h *fasthttp.RequestHeader) int {
 
 // handleBroken answers what fasthttp could not read as a request. The connection is closed afterwards.
 func (s *Server) handleBroken(ctx *fasthttp.RequestCtx, err error) {
-	e, message := s.explain(ctx, err)
-	s.refuse(ctx, e, message)
+	s.refuse(ctx, s.explain(ctx, err))
 }
 
 // refuse answers a request that may not have been read in full. Its connection is closed
 // afterwards.
-func (s *Server) refuse(ctx *fasthttp.RequestCtx, e *apiError, message string) {
+func (s *Server) refuse(ctx *fasthttp.RequestCtx, err error) {
 	linger(ctx)
 	forbidCaching(ctx)
 	ctx.SetConnectionClose()
-	writeError(ctx, e, message)
-	s.auditUnread(ctx)
+	s.writeUnread(ctx, err)
 	s.share(ctx)
-	s.metrics.observe(routeNone, e.status, 0)
+	s.metrics.observe(routeNone, statusOf(err), 0)
 }
 
-func (s *Server) explain(ctx *fasthttp.RequestCtx, err error) (*apiError, string) {
+func (s *Server) explain(ctx *fasthttp.RequestCtx, err error) error {
 	var (
 		small   *fasthttp.ErrSmallBuffer
 		network net.Error
@@ -94,24 +94,23 @@ func (s *Server) explain(ctx *fasthttp.RequestCtx, err error) (*apiError, string
 	)
 	switch {
 	case errors.Is(err, fasthttp.ErrBodyTooLarge):
-		if e, message := s.mayNotSend(&ctx.Request.Header); e != nil {
-			challenge(ctx, e)
-			return e, message
+		if err := s.mayNotSend(&ctx.Request.Header); err != nil {
+			return err
 		}
 		if h := &ctx.Request.Header; h.ContentLength() > retainBody && h.ContentLength() <= s.maxBody(h) {
-			return errRateLimited, "this caller exceeded its rate limit and nothing was done; retry"
+			return errRateLimited.New("this caller exceeded its rate limit and nothing was done; retry")
 		}
-		return errPayloadTooLarge, s.tooLargeMessage()
+		return s.bodyTooLarge()
 	case errors.As(err, &small):
-		return errHeadersTooLarge, "the request line and headers are larger than " + strconv.Itoa(s.fast.ReadBufferSize>>10) + " KiB; send fewer or shorter headers"
+		return errHeadersTooLarge.New("the request line and headers are larger than " + strconv.Itoa(s.fast.ReadBufferSize>>10) + " KiB; send fewer or shorter headers")
 	case errors.As(err, &network) && network.Timeout():
-		return errRequestTimeout, "the request did not arrive in full within " + s.cfg.ReadTimeout.String() + "; send it faster"
+		return errRequestTimeout.New("the request did not arrive in full within " + s.cfg.ReadTimeout.String() + "; send it faster")
 	case errors.As(err, &chunk):
-		return errInvalidRequest, "the chunked body is malformed; check the chunk sizes and the final empty chunk"
+		return errInvalidRequest.New("the chunked body is malformed; check the chunk sizes and the final empty chunk")
 	case isCutShort(err):
-		return errInvalidRequest, "the request ended before it was complete; check Content-Length"
+		return errInvalidRequest.New("the request ended before it was complete; check Content-Length")
 	}
-	return errInvalidRequest, "the request is not valid HTTP/1.1; check the request line and the headers"
+	return errInvalidRequest.New("the request is not valid HTTP/1.1; check the request line and the headers")
 }
 
 // isCutShort says whether the client stopped sending in the middle of a request.
@@ -119,23 +118,21 @@ func isCutShort(err error) bool {
 	return errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF)
 }
 
-func (s *Server) tooLargeMessage() string {
-	return "the body is larger than " + strconv.Itoa(s.cfg.MaxBodyBytes) + " bytes; send less in one request or raise FASTPACA_MAX_BODY_BYTES"
+func (s *Server) bodyTooLarge() error {
+	return store.ErrTooLarge.New("the body is larger than " + strconv.Itoa(s.cfg.MaxBodyBytes) + " bytes; send less in one request or raise FASTPACA_MAX_BODY_BYTES")
 }
 
 // handleExpect answers Expect: 100-continue before the body is sent: what is bound to be refused for its
 // head is refused now. fasthttp sends the answer that it leaves in ctx, and closes the connection.
 func (s *Server) handleExpect(ctx *fasthttp.RequestCtx) int {
 	h := &ctx.Request.Header
-	e, message := s.mayNotSend(h)
-	switch {
-	case e != nil:
-		challenge(ctx, e)
-	case h.ContentLength() <= s.maxBody(h):
-		return fasthttp.StatusContinue
-	default:
-		e, message = errPayloadTooLarge, s.tooLargeMessage()
+	err := s.mayNotSend(h)
+	if err == nil && h.ContentLength() > s.maxBody(h) {
+		err = s.bodyTooLarge()
 	}
-	s.refuse(ctx, e, message)
-	return e.status
+	if err == nil {
+		return fasthttp.StatusContinue
+	}
+	s.refuse(ctx, err)
+	return statusOf(err)
 }

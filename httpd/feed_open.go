@@ -2,65 +2,52 @@ package httpd
 
 import (
 	"bytes"
+	"cmp"
 	"net/url"
 	"strconv"
 	"strings"
 	"unicode/utf8"
 
+	"github.com/valyala/fasthttp"
+
 	"github.com/fastpaca/context-store/httpd/stream"
 	"github.com/fastpaca/context-store/shard/state"
-	"github.com/valyala/fasthttp"
+	"github.com/fastpaca/context-store/store"
 )
 
 // serveFeed answers GET /v1/events: a feed of many contexts, as Server-Sent Events, or as a
 // WebSocket for who asks for one.
-func (s *Server) serveFeed(ctx *fasthttp.RequestCtx, w *work) {
-	p, ok := s.feedParams(ctx)
-	if !ok {
-		return
+func (s *Server) serveFeed(ctx *fasthttp.RequestCtx, w *work) error {
+	p := &stream.ManyParams{Client: s.clientOf(ctx)}
+	if s.router != nil {
+		p.Leaders = s.store.NewestOfLeaders
+	}
+	if problem := cmp.Or(feedFilter(ctx, &p.Filter), s.feedPlace(ctx, p)); problem != "" {
+		return store.ErrInvalidQuery.New(problem)
 	}
 	p.Filter.Prefix, p.HideDeleted, p.Client.Share = w.who.Prefix, w.untrusted(), s.streamShare(&w.who)
 	if s.draining.Load() {
-		writeOutcome(ctx, state.CodeShuttingDown)
-		return
+		return store.Outcome(state.CodeShuttingDown)
 	}
 	kind := stream.SSE
 	if websocketAsked(ctx) {
 		kind = stream.WebSocket
 	}
-	st, code := s.streams.OpenMany(kind, s.store, p, routeWait)
+	st, code := s.streams.OpenMany(kind, s.node, p, store.RouteWait)
 	s.bind(w, st)
 	switch {
 	case code == state.CodeNotFound:
-		writeNeedsUpgrade(ctx, "a feed of many contexts")
+		return store.NeedsUpgrade("a feed of many contexts")
 	case code != state.CodeOK:
-		writeOutcome(ctx, readOutcome(code))
+		return store.ReadOutcome(code)
 	case st == nil:
-		s.writeNoStream(ctx, w)
-	default:
-		s.answerStream(ctx, st, kind)
+		return s.noStream(w)
 	}
+	return s.answerStream(ctx, st, kind)
 }
 
 func websocketAsked(ctx *fasthttp.RequestCtx) bool {
 	return bytes.EqualFold(ctx.Request.Header.Peek(fasthttp.HeaderUpgrade), []byte("websocket"))
-}
-
-// feedParams reads the filter and the place of a feed. On a bad value it answers 400 invalid_query
-// and returns false.
-func (s *Server) feedParams(ctx *fasthttp.RequestCtx) (p *stream.ManyParams, ok bool) {
-	p = &stream.ManyParams{Client: s.clientOf(ctx)}
-	if s.router != nil {
-		p.Leaders = s.newestOfLeaders
-	}
-	problem := feedFilter(ctx, &p.Filter)
-	if problem == "" {
-		problem = s.feedPlace(ctx, p)
-	}
-	if problem != "" {
-		writeError(ctx, errInvalidQuery, problem)
-	}
-	return p, problem == ""
 }
 
 // feedFilter reads the filter. problem is what to tell the client.

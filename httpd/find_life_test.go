@@ -17,8 +17,10 @@ func TestIDsOfTheNextContext(t *testing.T) {
 		c.do("PUT", c.base+"/messages/old", `{"message":`+msg("old", "user", "old")+`}`).want(t, status)
 	}
 
-	index, ok := c.s.ids.Acquire([]byte("chat"), 0)
-	require.True(t, ok)
+	other := c.s.store.NewOp()
+	other.ID = []byte("chat")
+	finder, err := other.OpenFinder()
+	require.NoError(t, err)
 	saved := make(chan *answer)
 	go func() { saved <- c.do("PUT", c.base+"/messages/b", `{"message":`+msg("b", "user", "new")+`}`) }()
 	stacks := make([]byte, 1<<20)
@@ -28,7 +30,7 @@ func TestIDsOfTheNextContext(t *testing.T) {
 	c.do("POST", c.base+"/purge", "").want(t, 202)
 	c.do("PUT", c.base, `{}`).want(t, 201)
 	c.do("POST", c.base+"/messages", `{"message":`+msg("b", "user", "first")+`}`).want(t, 201)
-	c.s.ids.Release(index)
+	finder.Close()
 	(<-saved).want(t, 200)
 	require.Equal(t, []string{"new"}, c.live())
 }

@@ -4,8 +4,9 @@ import (
 	"context"
 	"time"
 
-	"github.com/fastpaca/context-store/feature/fork"
 	"github.com/valyala/fasthttp"
+
+	"github.com/fastpaca/context-store/feature/fork"
 )
 
 // forkWait is how long a request waits for its copy. Longer ones go on without it.
@@ -13,29 +14,25 @@ const forkWait = 5 * time.Second
 
 // serveFork answers POST /v1/contexts/{id}/fork: 201 with the new context, or 202 if it is not
 // complete yet. Package fork makes the copy, with the rights of the caller.
-func (s *Server) serveFork(ctx *fasthttp.RequestCtx, w *work) {
-	text, ok := s.body(ctx)
-	if !ok {
-		return
+func (s *Server) serveFork(ctx *fasthttp.RequestCtx, w *work) error {
+	text, err := jsonBody(ctx)
+	if err != nil {
+		return err
 	}
-	want, invalid := w.parser.ParseFork(text)
-	if invalid != nil {
-		writeBodyError(ctx, invalid)
-		return
+	want, err := w.Parser.ParseFork(text)
+	if err != nil {
+		return err
 	}
 	if !validID(want.ID) {
-		writeError(ctx, errInvalidContextID, `field "id" must be 1 to 255 bytes of UTF-8 without control characters and without /`)
-		return
+		return errInvalidContextID.New(`field "id" must be 1 to 255 bytes of UTF-8 without control characters and without /`)
 	}
 	// The copy's own calls are authorized too, but this request may join another caller's job.
 	if !w.who.Covers([]byte(want.ID)) {
-		writeOutsidePrefix(ctx, w)
-		return
+		return outsidePrefix(w)
 	}
-	job, err := s.forks.Start(s.clientFor(w), string(w.id), fork.Request(want))
+	job, err := s.forks.Start(s.clientFor(w), string(w.ID), fork.Request(want))
 	if err != nil {
-		s.writeClientError(ctx, w, err)
-		return
+		return err
 	}
 	late := time.NewTimer(s.forkWait)
 	defer late.Stop()
@@ -48,8 +45,7 @@ func (s *Server) serveFork(ctx *fasthttp.RequestCtx, w *work) {
 		text, err = job.Progress(context.Background())
 	}
 	if err != nil {
-		s.writeClientError(ctx, w, err)
-		return
+		return err
 	}
-	endBody(ctx, append(beginBody(ctx, status), text...))
+	return respond(ctx, append(beginBody(ctx, status), text...))
 }

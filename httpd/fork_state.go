@@ -3,9 +3,10 @@ package httpd
 import (
 	"encoding/json"
 
+	"github.com/valyala/fasthttp"
+
 	"github.com/fastpaca/context-store/feature/fork"
 	"github.com/fastpaca/context-store/shard/state"
-	"github.com/valyala/fasthttp"
 )
 
 // routeForkState is one of the internalRoutes.
@@ -13,11 +14,11 @@ const routeForkState = routeContext + fork.StatePath
 
 // serveForkState serves the context as an export has it, and state.ForkState in the field
 // "fork" if the shard can import state.
-func (s *Server) serveForkState(ctx *fasthttp.RequestCtx, w *work) {
-	if !s.read(ctx, w) {
-		return
+func (s *Server) serveForkState(ctx *fasthttp.RequestCtx, w *work) error {
+	if err := w.Read(); err != nil {
+		return err
 	}
-	v := &w.view
+	v := &w.View
 	dst := v.AppendContext(beginBody(ctx, fasthttp.StatusOK))
 	dst = dst[:len(dst)-1]
 	if !v.Ext.Edits.Empty() {
@@ -28,5 +29,5 @@ func (s *Server) serveForkState(ctx *fasthttp.RequestCtx, w *work) {
 		text, _ := json.Marshal(v.ForkState()) // numbers and bytes cannot fail
 		dst = append(append(dst, `,"fork":`...), text...)
 	}
-	s.endLarge(ctx, w, append(dst, '}'))
+	return s.respondLarge(ctx, w, append(dst, '}'))
 }

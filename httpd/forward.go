@@ -1,13 +1,18 @@
 package httpd
 
 import (
+	"bytes"
 	"runtime/debug"
+	"slices"
+	"strings"
 	"time"
+
+	"github.com/valyala/fasthttp"
 
 	"github.com/fastpaca/context-store/cluster"
 	"github.com/fastpaca/context-store/internal/ops"
 	"github.com/fastpaca/context-store/shard/state"
-	"github.com/valyala/fasthttp"
+	"github.com/fastpaca/context-store/store"
 )
 
 // frameRetain is the largest frame buffer that goes back to the pool: a window of 50 messages is a
@@ -27,83 +32,119 @@ func (s *Server) releaseFrames(f *frames) {
 	s.frames.Put(f)
 }
 
-// serve has h answer the request, here or on the node that leads the shard of w.id.
-func (s *Server) serve(ctx *fasthttp.RequestCtx, w *work, h handlerFunc) {
-	if s.router == nil || w.forwarded {
-		h(s, ctx, w)
-		return
+// serve runs the handler of op on the node that its row names: here, or on the leader of the shard
+// of w.ID. It is the one place where store.ErrNotLeader becomes a forward. op is w.operation, or a
+// row with a path that differs only after the context id.
+func (s *Server) serve(ctx *fasthttp.RequestCtx, w *work, op *operation) error {
+	if op.runs == here || w.ID == nil {
+		return op.serve(s, ctx, w)
 	}
-	group := state.Of(w.id)
-	deadline := time.Now().Add(routeWait)
+	if s.router == nil || w.forwarded {
+		return s.serveGuarded(ctx, w, op)
+	}
+	group := state.Of(w.ID)
+	deadline := time.Now().Add(store.RouteWait)
+	// ErrNotLeader means that nothing was written, so each step may follow the one before.
 	for {
-		if !s.router.Local(group) && (s.follow(ctx, w, h) || s.forward(ctx, w, group)) {
-			return
+		var err error = store.ErrNotLeader
+		leads := s.router.Local(group)
+		if !leads && op.runs == onReplica {
+			err = s.follow(ctx, w, op)
 		}
-		if h(s, ctx, w); !w.notLeader {
-			return
+		if !leads && err == store.ErrNotLeader {
+			err = s.forward(ctx, w, op, group)
 		}
-		// The shard has another leader than this node thought, and nothing was written: h can be
-		// called again.
-		w.notLeader = false
-		s.metrics.forward.rerouted.Inc()
-		if !s.router.Await(group, deadline) {
-			writeOutcome(ctx, w.honest(state.CodeUnavailable))
-			return
+		if err == store.ErrNotLeader {
+			err = s.serveGuarded(ctx, w, op)
+		}
+		if err != store.ErrNotLeader {
+			return err
+		}
+		if !s.store.Peers.Await(group, deadline) {
+			return store.Outcome(state.CodeUnavailable)
 		}
 	}
 }
 
-// forward has the leader of the group answer the request. false: this node is to do it, because it
-// leads by now, or because the request is none that would get past the handler.
-func (s *Server) forward(ctx *fasthttp.RequestCtx, w *work, group uint32) bool {
+// follow serves a read from this node's replica, though another node leads.
+func (s *Server) follow(ctx *fasthttp.RequestCtx, w *work, op *operation) error {
+	w.Follower = true
+	err := s.serveGuarded(ctx, w, op)
+	w.Follower = false
+	if err == store.ErrNotLeader {
+		s.metrics.forward.notFollowed.Inc()
+	} else {
+		s.metrics.forward.followed.Inc()
+	}
+	return err
+}
+
+// forward has the leader of the group serve the request. It returns store.ErrNotLeader if this node
+// is to do it, because it leads by now, or because the request is none that would get past the handler.
+func (s *Server) forward(ctx *fasthttp.RequestCtx, w *work, op *operation, group uint32) error {
 	key := ctx.Request.Header.PeekBytes(headerIdempotencyKey)
-	keyed := key != nil && w.op.resend == withKey
+	keyed := key != nil && op.resend == withKey
 	if keyed && !validKey(key) {
-		return false
+		return store.ErrNotLeader
+	}
+	path, query := target(ctx)
+	if op != w.operation {
+		path = siblingPath(path, op.route)
 	}
 	f := s.frames.Get().(*frames)
 	defer s.releaseFrames(f)
 	var ok bool
-	if f.request, ok = appendForwarded(f.request[:0], ctx); !ok {
-		return false
+	if f.request, ok = appendForwarded(f.request[:0], ctx, path, query); !ok {
+		return store.ErrNotLeader
 	}
-	read := ctx.IsGet() || ctx.IsHead()
-	again := read || keyed || w.op.resend == always
+	read := op.method == fasthttp.MethodGet
+	again := read || keyed || op.resend == always
 	answer, code, unsure := s.router.Forward(group, f.request, f.answer[:0], again)
 	f.answer = answer
 	w.unsure = w.unsure || unsure && !read
 	s.metrics.forward.count(code)
-	if code == state.CodeNotLeader {
-		return false
-	}
-	s.forwardedAnswer(ctx, w, answer, code, read)
-	return true
+	return s.forwardedAnswer(ctx, w, op, answer, code)
 }
 
-// forwardedAnswer makes the response of ctx what Router.Forward returned, read or write.
-func (s *Server) forwardedAnswer(ctx *fasthttp.RequestCtx, w *work, answer []byte, code state.Code, read bool) {
-	if code == state.CodeOK {
-		if read && !s.admit(ctx, w, len(answer)) {
-			return
-		}
-		if err := takeAnswer(ctx, answer); err != nil {
-			s.log.Line(ops.LevelError, "forward_answer").Str("error", err.Error()).Int("bytes", int64(len(answer))).
-				Send("the leader's response cannot be read; the nodes run incompatible versions")
-			code = state.CodeTimeout // a write may have taken effect
-		} else if w.unsure && ctx.Response.StatusCode() == fasthttp.StatusServiceUnavailable {
-			code = state.CodeTimeout // what refused this attempt does not know of the one before
-		} else if w.op.older != nil && w.op.older(ctx, ctx.Response.Body()) {
-			writeNeedsUpgrade(ctx, "this call")
-		} else if w.op.route == routeWindow && lacksWindowID(ctx) {
-			trimResponse(ctx) // an older leader ignores since
-		}
+// siblingPath returns the path of a route for the context, and perhaps the item, in another path.
+func siblingPath(path []byte, r route) []byte {
+	before, after, _ := strings.Cut(string(r), "{id}")
+	id, _, _ := bytes.Cut(path[len(before):], []byte("/"))
+	after, hasItem := strings.CutSuffix(after, "{item_id}")
+	sibling := slices.Concat([]byte(before), id, []byte(after))
+	if hasItem {
+		return append(sibling, path[bytes.LastIndexByte(path, '/')+1:]...)
 	}
-	if read {
-		code = readOutcome(code)
+	return sibling
+}
+
+// forwardedAnswer makes the result of Router.Forward the response, or returns its error.
+func (s *Server) forwardedAnswer(ctx *fasthttp.RequestCtx, w *work, op *operation, answer []byte, code state.Code) error {
+	outcome := store.Outcome
+	if op.method == fasthttp.MethodGet {
+		outcome = store.ReadOutcome
+		if err := s.admit(w, len(answer)); err != nil {
+			return err
+		}
 	}
 	if code != state.CodeOK {
-		writeOutcome(ctx, w.honest(code))
+		return outcome(code)
 	}
+	if err := takeAnswer(ctx, answer); err != nil {
+		s.log.Line(ops.LevelError, "forward_answer").Str("error", err.Error()).Int("bytes", int64(len(answer))).
+			Send("the leader's response cannot be read; the nodes run incompatible versions")
+		return outcome(state.CodeTimeout) // a write may have taken effect
+	}
+	switch status, body := ctx.Response.StatusCode(), ctx.Response.Body(); {
+	case op.older != nil && op.older(ctx, body):
+		return store.NeedsUpgrade("this call")
+	case status >= fasthttp.StatusBadRequest:
+		w.rejection = leaderError{status, append(w.rejection.body[:0], body...)}
+		return &w.rejection
+	case op.route == routeWindow && lacksWindowID(ctx): // an older leader ignores since
+		trimResponse(ctx)
+	}
+	return nil
 }
 
 // ServeForwarded answers a request that another node sent by Router.Forward: it appends
@@ -114,11 +155,11 @@ func (s *Server) ServeForwarded(req, dst []byte) []byte {
 	ctx := s.acquireContext()
 	w := s.work.Get().(*work)
 	w.forwarded, w.who = true, nodeItself
-	notLeader, bad := s.answerForwarded(ctx, w, req)
+	reroute, bad := s.answerForwarded(ctx, w, req)
 	defer s.answers.Add(int64(-w.admitted)) // from here on the transport bounds it
 	w.admitted = 0
-	s.metrics.forward.answered(notLeader)
-	if body := ctx.Response.Body(); notLeader {
+	s.metrics.forward.answered(reroute)
+	if body := ctx.Response.Body(); reroute {
 		dst = append(dst, cluster.AnswerNotLeader)
 	} else if len(body) > frameRetain && len(dst) == 0 { // its memory is not ctx's: endBody
 		dst = putBefore(appendAnswerHead(append(dst, cluster.AnswerDone), &ctx.Response), body)
@@ -135,19 +176,19 @@ func (s *Server) ServeForwarded(req, dst []byte) []byte {
 }
 
 // answerForwarded fills ctx.Response. bad: the handler panicked, and the answer is a 500.
-func (s *Server) answerForwarded(ctx *fasthttp.RequestCtx, w *work, req []byte) (notLeader, bad bool) {
+func (s *Server) answerForwarded(ctx *fasthttp.RequestCtx, w *work, req []byte) (reroute, bad bool) {
 	defer func() {
 		if v := recover(); v != nil {
 			s.panicked(ctx, w, v, debug.Stack())
-			notLeader, bad = false, true
+			reroute, bad = false, true
 		}
 	}()
 	var f forwarded
 	if err := f.decode(req); err != nil {
 		s.log.Line(ops.LevelError, "forward_request").Str("error", err.Error()).Int("bytes", int64(len(req))).
 			Send("a forwarded request cannot be read; the nodes run incompatible versions")
-		writeError(ctx, errUnavailable, "the node that leads this shard runs an incompatible version and nothing was written; "+
-			"run the same version on all nodes")
+		s.writeError(ctx, w, store.ErrUnavailable.New("the node that leads this shard runs an incompatible version and nothing was written; "+
+			"run the same version on all nodes"))
 		return false, false
 	}
 	ctx.Response.Header.SetNoDefaultContentType(true) // as newFast does for connections
@@ -166,8 +207,17 @@ func (s *Server) answerForwarded(ctx *fasthttp.RequestCtx, w *work, req []byte) 
 	if len(f.body) > 0 {
 		ctx.Request.SetBodyRaw(f.body)
 	}
-	s.dispatch(ctx, w)
-	return w.notLeader, false
+	return s.endForwarded(ctx, w, s.dispatch(ctx, w)), false
+}
+
+// endForwarded completes the response to a forwarded request whose handler has returned err. It
+// returns true instead if nothing was written, and another node leads or soon will.
+func (s *Server) endForwarded(ctx *fasthttp.RequestCtx, w *work, err error) (reroute bool) {
+	reroute = err == store.ErrNotLeader || err == store.ErrShuttingDown
+	if err != nil && !reroute {
+		s.writeError(ctx, w, err)
+	}
+	return reroute
 }
 
 // newContext returns a RequestCtx without a connection.

@@ -77,9 +77,9 @@ type forwarded struct {
 	body    []byte
 }
 
-// appendForwarded appends the frame of a request. ok is false where the wire cannot carry it: a head of 8 KiB
-// (readBufferSize) always fits, so that this is a method that no route has.
-func appendForwarded(dst []byte, ctx *fasthttp.RequestCtx) (_ []byte, ok bool) {
+// appendForwarded appends the frame of a request with this path and query. ok is false where the wire
+// cannot carry it: a head of 8 KiB (readBufferSize) always fits, so that this is a method that no route has.
+func appendForwarded(dst []byte, ctx *fasthttp.RequestCtx, path, query []byte) (_ []byte, ok bool) {
 	h := &ctx.Request.Header
 	method := -1
 	for i := range forwardMethods {
@@ -87,7 +87,6 @@ func appendForwarded(dst []byte, ctx *fasthttp.RequestCtx) (_ []byte, ok bool) {
 			method = i
 		}
 	}
-	path, query := target(ctx)
 	n := len(path) + 1 + len(query)
 	if method < 0 || n > math.MaxUint16 {
 		return dst, false

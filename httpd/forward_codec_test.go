@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/fastpaca/context-store/cluster"
+	"github.com/fastpaca/context-store/store"
 
 	"github.com/stretchr/testify/require"
 	"github.com/valyala/fasthttp"
@@ -32,7 +33,7 @@ func TestForwardedRequestFormat(t *testing.T) {
 	ctx := requestCtx("POST", "/v1/contexts/%e6%bc%a2/messages?a=b%20c", `{"message":1}`,
 		"Content-Type: application/json; charset=utf-8", "Content-Encoding: identity", "Idempotency-Key: a key",
 		"Authorization: Bearer secret", "X-Other: stays here")
-	frame, ok := appendForwarded([]byte("before"), ctx)
+	frame, ok := appendRequest([]byte("before"), ctx)
 	require.True(t, ok)
 	require.True(t, bytes.HasPrefix(frame, []byte("before")))
 	frame = frame[len("before"):]
@@ -47,18 +48,18 @@ func TestForwardedRequestFormat(t *testing.T) {
 
 	// The target travels in origin form, however it came.
 	for _, uri := range []string{"http://elsewhere/v1/contexts/c?x=1", "/v1/contexts/c?x=1#part"} {
-		frame, ok := appendForwarded(nil, requestCtx("GET", uri, ""))
+		frame, ok := appendRequest(nil, requestCtx("GET", uri, ""))
 		require.True(t, ok)
 		require.NoError(t, f.decode(frame))
 		require.Equal(t, "/v1/contexts/c?x=1", string(f.target))
 	}
-	_, ok = appendForwarded(nil, requestCtx("TRACE", "/v1/contexts/c", ""))
+	_, ok = appendRequest(nil, requestCtx("TRACE", "/v1/contexts/c", ""))
 	require.False(t, ok)
 }
 
 func TestForwardedAnswerFormat(t *testing.T) {
 	ctx := &fasthttp.RequestCtx{}
-	writeError(ctx, errUnavailable, "a sentence")
+	new(Server).writeError(ctx, new(work), store.ErrUnavailable.New("a sentence"))
 	ctx.Response.Header.Set("Allow", "GET")
 	ctx.Response.Header.Set("X-Other", "stays there")
 	frame := appendAnswer(nil, &ctx.Response)
@@ -83,7 +84,7 @@ func TestForwardedAnswerFormat(t *testing.T) {
 // TestForwardedOfAnotherVersion: whoever does not understand a request says so in words, and has written nothing.
 func TestForwardedOfAnotherVersion(t *testing.T) {
 	s := bareServer(t)
-	good, _ := appendForwarded(nil, requestCtx("GET", "/v1/contexts/c", "", "Idempotency-Key: k"))
+	good, _ := appendRequest(nil, requestCtx("GET", "/v1/contexts/c", "", "Idempotency-Key: k"))
 	f := func(want error, frame []byte) {
 		t.Helper()
 		var q forwarded
@@ -116,7 +117,7 @@ func FuzzServeForwarded(f *testing.F) {
 		{"PUT", "/v1/contexts/c", `{"token_budget":5}`}, {"POST", "/v1/contexts/c/messages", `{"message":` + textMessage("x") + `}`},
 		{"GET", "/v1/contexts/c/tail?limit=3", ""}, {"GET", "/v1/contexts/c/stream", ""}, {"DELETE", "/v1/contexts/%2f", ""},
 	} {
-		frame, _ := appendForwarded(nil, requestCtx(r[0], r[1], r[2], "Idempotency-Key: k"))
+		frame, _ := appendRequest(nil, requestCtx(r[0], r[1], r[2], "Idempotency-Key: k"))
 		f.Add(frame)
 	}
 	f.Fuzz(func(t *testing.T, frame []byte) {
@@ -137,7 +138,7 @@ func FuzzServeForwarded(f *testing.F) {
 // FuzzTakeAnswer: whatever a peer answers is read or refused.
 func FuzzTakeAnswer(f *testing.F) {
 	ctx := &fasthttp.RequestCtx{}
-	writeError(ctx, errUnavailable, "a sentence")
+	new(Server).writeError(ctx, new(work), store.ErrUnavailable.New("a sentence"))
 	f.Add(appendAnswer(nil, &ctx.Response))
 	f.Fuzz(func(t *testing.T, frame []byte) {
 		got := &fasthttp.RequestCtx{}

@@ -2,6 +2,7 @@ package httpd
 
 import (
 	"github.com/VictoriaMetrics/metrics"
+
 	"github.com/fastpaca/context-store/shard/state"
 )
 
@@ -38,10 +39,10 @@ func (m *forwardMetrics) init(set *metrics.Set) {
 	m.notFollowed = set.NewCounter(`fastpaca_http_followed_total{result="forwarded"}`)
 }
 
-// answered counts a request of another node. notLeader: it was sent back, since this node does not
+// answered counts a request of another node. reroute: it was sent back, since this node does not
 // lead its shard.
-func (m *forwardMetrics) answered(notLeader bool) {
-	if notLeader {
+func (m *forwardMetrics) answered(reroute bool) {
+	if reroute {
 		m.refused.Inc()
 	} else {
 		m.served.Inc()

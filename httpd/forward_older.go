@@ -13,9 +13,8 @@ import (
 
 // beforeSeqIgnored recognizes a tail without the cursor that before_seq adds.
 func beforeSeqIgnored(ctx *fasthttp.RequestCtx, body []byte) bool {
-	var buf [64]byte
-	_, query := target(ctx)
-	before, _ := parameter(&buf, query, "before_seq")
+	p := paramsOf(ctx)
+	before, _ := p.value("before_seq")
 	return len(before) > 0 && bytes.HasPrefix(body, []byte(`{"messages":`)) && bytes.HasSuffix(body, []byte("]}"))
 }
 
@@ -26,9 +25,7 @@ func noSuchMethod(ctx *fasthttp.RequestCtx, _ []byte) bool {
 
 // allIgnored recognizes a single message in response to all=true, or a node without the route.
 func allIgnored(ctx *fasthttp.RequestCtx, body []byte) bool {
-	_, query := target(ctx)
-	all, _ := flagIn(query, "all")
-	return all && bytes.HasPrefix(body, []byte(`{"message":`)) || noSuchRoute(ctx, body)
+	return hasFlag(ctx, "all") && bytes.HasPrefix(body, []byte(`{"message":`)) || noSuchRoute(ctx, body)
 }
 
 // editUnknown recognizes a node without edits, or one that ignores create=true.
@@ -38,9 +35,8 @@ func editUnknown(ctx *fasthttp.RequestCtx, body []byte) bool {
 
 // formatIgnored recognizes stored messages in response to a request for a provider's format.
 func formatIgnored(ctx *fasthttp.RequestCtx, body []byte) bool {
-	var buf [64]byte
-	_, query := target(ctx)
-	if value, _ := parameter(&buf, query, "format"); len(value) == 0 {
+	p := paramsOf(ctx)
+	if value, _ := p.value("format"); len(value) == 0 {
 		return false // messages as stored are what was asked for
 	}
 	// Messages as stored end with the time at which they were.
@@ -64,16 +60,12 @@ func noSuchRoute(ctx *fasthttp.RequestCtx, body []byte) bool {
 // createIgnored says whether an edit with create=true was refused for want of the context. A node
 // that knows the parameter makes one.
 func createIgnored(ctx *fasthttp.RequestCtx, body []byte) bool {
-	_, query := target(ctx)
-	creates, _ := flagIn(query, "create")
-	return creates && bytes.HasPrefix(body, []byte(`{"error":"context_not_found"`))
+	return hasFlag(ctx, "create") && bytes.HasPrefix(body, []byte(`{"error":"context_not_found"`))
 }
 
 // appendCreateIgnored recognizes a 404 in response to an append with create=true.
 func appendCreateIgnored(ctx *fasthttp.RequestCtx, _ []byte) bool {
-	_, query := target(ctx)
-	creates, _ := flagIn(query, "create")
-	return creates && ctx.Response.StatusCode() == fasthttp.StatusNotFound
+	return hasFlag(ctx, "create") && ctx.Response.StatusCode() == fasthttp.StatusNotFound
 }
 
 // viewIgnored recognizes a page of the log in response to the parameter view or seq.

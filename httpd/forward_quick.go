@@ -6,8 +6,9 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/fastpaca/context-store/shard/state"
 	"github.com/valyala/fasthttp"
+
+	"github.com/fastpaca/context-store/shard/state"
 )
 
 // forwardQuick has the leader of the group answer the append in c.quick.head, and leaves the answer
@@ -35,7 +36,11 @@ func (c *conn) finishForwarded(w *work, answer []byte, code state.Code, request 
 	if ok = ok && code == state.CodeOK; ok {
 		c.answerQuick(status, created)
 	} else {
-		status = c.failQuick(w, func(ctx *fasthttp.RequestCtx) { s.forwardedAnswer(ctx, w, answer, code, false) })
+		status = c.failQuick(w, func(ctx *fasthttp.RequestCtx) {
+			if err := s.forwardedAnswer(ctx, w, appendOperation, answer, code); err != nil {
+				s.writeError(ctx, w, err)
+			}
+		})
 	}
 	c.nameIgnored(w, status, request[body:])
 	c.auditQuick(w, status)

@@ -4,10 +4,12 @@ import (
 	"encoding/binary"
 	"time"
 
+	"github.com/valyala/fasthttp"
+
 	"github.com/fastpaca/context-store/cluster"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
-	"github.com/valyala/fasthttp"
+	"github.com/fastpaca/context-store/store"
 )
 
 // maxTaken bounds the forwarded appends that are under way without a goroutine. The node's budget
@@ -58,7 +60,7 @@ func (s *Server) TakeForwarded(calls []cluster.Incoming) {
 			c.Taken = true
 			a.caller = c.Caller
 			subs.list = append(subs.list,
-				shard.Submission{Group: state.Of(a.w.id), Request: a.request})
+				shard.Submission{Group: state.Of(a.w.ID), Request: a.request})
 		}
 	}
 	if len(subs.list) > 0 {
@@ -110,23 +112,23 @@ func (s *Server) take(rawID, text []byte, body int, key []byte, forwarded bool) 
 		}
 	}()
 	w := t.w
-	w.route, w.op, w.forwarded = routeMessages, appendOperation, forwarded
+	w.route, w.operation, w.forwarded = routeMessages, appendOperation, forwarded
 	var ok bool
-	if w.id, ok = decodeID(&w.decoded, rawID); !ok {
+	if w.ID, ok = decodeID(&w.decoded, rawID); !ok {
 		return nil
 	}
-	w.id = w.decoded[:copy(w.decoded[:], w.id)] // it may have been a part of text
+	w.keepID() // it may have been a part of text
 	t.text, t.body = append(t.text[:0], text...), body
-	if !forwarded && s.router != nil && !s.router.Local(state.Of(w.id)) {
+	if !forwarded && s.router != nil && !s.router.Local(state.Of(w.ID)) {
 		if s.cfg.ForwardLater == nil {
 			return nil
 		}
 		return t
 	}
-	if !s.intakeNow(w) {
+	if !w.TryPrepare() {
 		return nil
 	}
-	r, err := w.prepareAppend(t.text[body:], key, false)
+	r, err := w.EncodeAppend(store.Write{Body: t.text[body:], Key: key})
 	if err != nil {
 		return nil
 	}
@@ -141,25 +143,24 @@ func (a *takenAppend) finish(r *shard.Request) {
 	s, w := a.s, a.w
 	if a.conn != nil {
 		a.conn.answerPolled(a, r)
-		shard.ReleaseRequest(r)
 		a.release()
 		return
 	}
+	reroute := false
 	if r.Result.Code == state.CodeOK {
 		dst := appendJSONHead(append(a.answer[:0], cluster.AnswerDone), fasthttp.StatusCreated)
-		a.answer = s.finishAppend(dst, w, r)
+		a.answer = s.finishAppend(dst, w, &r.Result)
 	} else {
 		ctx := s.acquireContext()
-		if s.outcome(ctx, w, r); w.notLeader {
+		if reroute = s.endForwarded(ctx, w, w.Check(&r.Result)); reroute {
 			a.answer = append(a.answer[:0], cluster.AnswerNotLeader)
 		} else {
 			a.answer = appendAnswer(append(a.answer[:0], cluster.AnswerDone), &ctx.Response)
 		}
 		s.releaseContext(ctx)
 	}
-	s.metrics.forward.answered(w.notLeader)
+	s.metrics.forward.answered(reroute)
 	a.caller.Leave(a.answer)
-	shard.ReleaseRequest(r)
 	a.release()
 }
 

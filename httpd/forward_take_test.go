@@ -6,11 +6,12 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/fastpaca/context-store/cluster"
 	"github.com/fastpaca/context-store/cluster/peer"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
-	"github.com/stretchr/testify/require"
 )
 
 // held is a Config.Submit that does nothing until it is told to.
@@ -42,7 +43,7 @@ func takingRig(t *testing.T) (*rig, *held) {
 
 // incoming is a forwarded request as it arrives; its answer is appended to answers.
 func incoming(t *testing.T, answers *[]string, method, path, body string, headers ...string) cluster.Incoming {
-	frame, ok := appendForwarded(nil, requestCtx(method, path, body, headers...))
+	frame, ok := appendRequest(nil, requestCtx(method, path, body, headers...))
 	require.True(t, ok)
 	return cluster.Incoming{Kind: cluster.KindHTTP, Request: frame, Caller: peer.CallerFunc(func(b []byte) { *answers = append(*answers, string(b)) })}
 }

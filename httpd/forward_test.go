@@ -7,10 +7,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/fastpaca/context-store/cluster"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
-	"github.com/stretchr/testify/require"
 )
 
 // TestAnyNodeAnswersAlike sends the same requests to the leader and through another node, each to a context of its own,
@@ -108,7 +109,7 @@ func TestOnlyTheLeaderAnswersForwarded(t *testing.T) {
 		{"GET", "/v1/contexts/c/tail", ""}, {"GET", "/v1/contexts/c/context", ""}, {"GET", "/v1/contexts/c/messages", ""},
 		{"PATCH", "/v1/contexts/c/metadata", `{"metadata":{}}`}, {"POST", "/v1/contexts/c/compact", `{"replacement":[]}`},
 	} {
-		frame, ok := appendForwarded(nil, requestCtx(r.method, r.path, r.body))
+		frame, ok := appendRequest(nil, requestCtx(r.method, r.path, r.body))
 		require.True(t, ok)
 		require.Equal(t, []byte{'x', cluster.AnswerNotLeader}, c.nodes[1].s.ServeForwarded(frame, []byte("x")), r.path)
 	}
@@ -117,7 +118,7 @@ func TestOnlyTheLeaderAnswersForwarded(t *testing.T) {
 		require.Zero(t, r.forwarded.Load()+r.awaited.Load())
 	}
 	// What is wrong in itself is answered, whoever leads.
-	frame, _ := appendForwarded(nil, requestCtx("POST", "/v1/contexts/c/messages", `{`))
+	frame, _ := appendRequest(nil, requestCtx("POST", "/v1/contexts/c/messages", `{`))
 	answer := c.nodes[1].s.ServeForwarded(frame, nil)
 	require.Equal(t, cluster.AnswerDone, answer[0])
 	require.Contains(t, string(answer), "invalid_json")
@@ -127,7 +128,7 @@ func TestOnlyTheLeaderAnswersForwarded(t *testing.T) {
 func TestWhatIsNotForwarded(t *testing.T) {
 	c := newTestCluster(t, 2, func(cfg *Config) { cfg.APIKey = "key" })
 	for _, path := range []string{"/metrics", "/health/live", "/v1/cluster", "/v1/contexts/c/stream", "/v1/contexts/c/events", "/nothing"} {
-		frame, ok := appendForwarded(nil, requestCtx("GET", path, ""))
+		frame, ok := appendRequest(nil, requestCtx("GET", path, ""))
 		require.True(t, ok)
 		answer := c.nodes[0].s.ServeForwarded(frame, nil)
 		require.Contains(t, string(answer), `"not_found"`, path)
@@ -179,7 +180,7 @@ func TestLeaderThatStops(t *testing.T) {
 	for _, r := range []struct{ method, path, body string }{
 		{"GET", "/v1/contexts/c", ""}, {"POST", "/v1/contexts/c/messages", `{"message":` + textMessage("x") + `}`},
 	} {
-		frame, _ := appendForwarded(nil, requestCtx(r.method, r.path, r.body))
+		frame, _ := appendRequest(nil, requestCtx(r.method, r.path, r.body))
 		require.Equal(t, []byte{cluster.AnswerNotLeader}, g.s.ServeForwarded(frame, nil))
 		g.refused(503, "unavailable", r.method, r.path, r.body)
 	}
@@ -280,7 +281,8 @@ func TestNothingIsPromisedOfALostAttempt(t *testing.T) {
 	r.unsure.Store(true)
 	g.refused(409, "conflict", "POST", "/v1/contexts/c/messages", `{"message":`+textMessage("x")+`,"if_version":7}`, "Idempotency-Key: k")
 	g.ok(201, "POST", "/v1/contexts/c/messages", message, "Idempotency-Key: k")
-	require.Equal(t, state.CodeTooLarge, (&work{unsure: true}).honest(state.CodeTooLarge))
+	c.state.forced.Store(int32(state.CodeTooLarge))
+	g.refused(413, "payload_too_large", "POST", "/v1/contexts/c/messages", message, "Idempotency-Key: k")
 }
 
 // panicStore has a bug.
@@ -291,7 +293,7 @@ func (panicStore) Read([]byte, *state.View) state.Code { panic("planted") }
 // TestPanicOfTheLeader is a 500 there and here, and the server goes on.
 func TestPanicOfTheLeader(t *testing.T) {
 	s := New(testConfig(t, panicStore{newMemoryStore()}))
-	frame, _ := appendForwarded(nil, requestCtx("GET", "/v1/contexts/c", ""))
+	frame, _ := appendRequest(nil, requestCtx("GET", "/v1/contexts/c", ""))
 	for range 3 {
 		answer := s.ServeForwarded(frame, nil)
 		require.Equal(t, cluster.AnswerDone, answer[0])

@@ -6,16 +6,18 @@ import (
 	"slices"
 	"time"
 
+	"github.com/valyala/fasthttp"
+
 	"github.com/fastpaca/context-store/httpd/limit"
 	"github.com/fastpaca/context-store/internal/utf"
-	"github.com/valyala/fasthttp"
+	"github.com/fastpaca/context-store/store"
 )
 
 // handle answers one request.
 func (s *Server) handle(ctx *fasthttp.RequestCtx) {
 	framing := framingOf(&ctx.Request.Header)
 	if framing.fault != "" {
-		s.refuse(ctx, errInvalidRequest, framing.fault)
+		s.refuse(ctx, errInvalidRequest.New(framing.fault))
 		return
 	}
 	s.answer(ctx)
@@ -52,7 +54,9 @@ func (s *Server) answer(ctx *fasthttp.RequestCtx) {
 	w.trace.echo(ctx) // now, because a stream writes its head early
 	s.metrics.inflight.Add(1)
 	defer s.finish(ctx, w)
-	s.dispatch(ctx, w)
+	if err := s.dispatch(ctx, w); err != nil {
+		s.writeError(ctx, w, err)
+	}
 }
 
 // finish ends every request: it answers a panic with a 500, observes, and gives w back. A w that saw a
@@ -75,7 +79,7 @@ func (s *Server) finish(ctx *fasthttp.RequestCtx, w *work) {
 	status := ctx.Response.StatusCode()
 	s.metrics.observe(w.route, status, time.Since(ctx.Time()))
 	if status >= 500 && w.route != routeHealthReady { // a node that starts says "not ready" by design
-		s.log.failed(w.route, w.id, status, errorCode(ctx.Response.Body()))
+		s.log.failed(w.route, w.ID, status, errorCode(ctx.Response.Body()))
 	}
 	if status >= 400 && w.path != nil && w.path.writeError != nil && !w.ownResponse {
 		formatError(ctx, w.path.writeError)
@@ -92,60 +96,63 @@ func (s *Server) finish(ctx *fasthttp.RequestCtx, w *work) {
 
 // panicked makes a 500 the answer to a request whose handler panicked with v.
 func (s *Server) panicked(ctx *fasthttp.RequestCtx, w *work, v any, stack []byte) {
-	s.log.panicked(w.route, w.id, v, stack)
+	s.log.panicked(w.route, w.ID, v, stack)
 	ctx.Response.Reset()
-	writeError(ctx, errInternal, internalMessage)
+	s.writeError(ctx, w, errBug)
 }
-
-const internalMessage = "internal server error; the node's log has the details"
 
 // dispatch checks a request in the order that helps a client most: credentials, path, method, id.
 // Then it runs the operation.
-func (s *Server) dispatch(ctx *fasthttp.RequestCtx, w *work) {
+func (s *Server) dispatch(ctx *fasthttp.RequestCtx, w *work) error {
 	path, _ := target(ctx)
 	at, op, rawID := s.routes.find(ctx.Method(), path)
 	if at == nil && (w.local || w.forwarded) {
 		at, op, rawID = internalRoutes.find(ctx.Method(), path)
 	}
-	if w.path, w.op = at, op; at != nil {
+	w.path, w.operation = at, op
+	if at != nil {
 		w.route = at.route
 	}
 	if w.route != routePeer && !w.forwarded && s.reserved(ctx) {
 		ctx.SetConnectionClose()
-		writeError(ctx, errOverloaded, overloadedMessage)
-		return
+		return store.ErrOverloaded.New(overloadedMessage)
 	}
-	if s.rejectsHost(ctx, w) {
-		return
+	if err := s.checkHost(ctx, w); err != nil {
+		return err
 	}
-	if !w.forwarded && isAPI(path) && !s.enter(ctx, w) {
-		return
+	if !w.forwarded && isAPI(path) {
+		if !w.local && isPreflight(ctx) {
+			return s.servePreflight(ctx, w)
+		}
+		if err := s.enter(ctx, w); err != nil {
+			return err
+		}
 	}
 	if at == nil && s.serveConsole(ctx, w, path) {
-		return
+		return nil
 	}
 	if at == nil || w.route == routePeer && s.cfg.Peer == nil || w.forwarded && !at.acceptsForwarded() {
-		writeError(ctx, errNotFound, "unknown path; /openapi.json lists the endpoints")
-		return
+		return errNoRoute.New("unknown path; /openapi.json lists the endpoints")
 	}
 	if op == nil {
 		allow := at.allow()
 		ctx.Response.Header.Set("Allow", allow)
-		writeError(ctx, errMethodNotAllowed, "method not allowed on this path; use one of "+allow)
-		return
+		return errMethodNotAllowed.New("method not allowed on this path; use one of " + allow)
 	}
 	if w.who.Grant != nil { // removing the token from the query has replaced the target
 		path, _ = target(ctx)
 		_, _, rawID = s.routes.find(ctx.Method(), path)
 	}
 	nameParameters(ctx, w)
-	if (op.feature == nil && rawID != nil && w.route != routePurgeReceipt || op.feature != nil && op.namesContext()) && !setID(ctx, w, rawID) {
-		return
+	if op.feature == nil && rawID != nil && w.route != routePurgeReceipt || op.feature != nil && op.namesContext() {
+		if err := setID(w, rawID); err != nil {
+			return err
+		}
 	}
-	if (w.who.Grant != nil || w.who.Prefix != "") && !s.confine(ctx, w) {
-		return
+	if err := s.confine(ctx, w); err != nil {
+		return err
 	}
-	s.run(ctx, w)
+	return s.run(ctx, w)
 }
 
 // acceptsForwarded reports whether other nodes may forward requests for this path.
@@ -155,50 +162,51 @@ func (n *pathNode) acceptsForwarded() bool {
 	})
 }
 
-// setID decodes the id in the path into w.id, or writes the error.
-func setID(ctx *fasthttp.RequestCtx, w *work, rawID []byte) (ok bool) {
-	switch w.id, ok = decodeID(&w.decoded, rawID); {
+// setID decodes the id in the path into w.ID.
+func setID(w *work, rawID []byte) error {
+	var ok bool
+	switch w.ID, ok = decodeID(&w.decoded, rawID); {
 	case ok:
+		return nil
 	case w.route == routeDrain || w.route == routeUndrain:
-		writeError(ctx, errNodeNotFound, noSuchNode)
-	default:
-		writeError(ctx, errInvalidContextID, "a context id is 1 to 255 bytes of UTF-8 without control characters and without /; percent-encode the rest")
+		return errNodeNotFound.New(noSuchNode)
 	}
-	return ok
+	return errInvalidContextID.New("a context id is 1 to 255 bytes of UTF-8 without control characters and without /; percent-encode the rest")
 }
 
-// run serves an authorized request.
-func (s *Server) run(ctx *fasthttp.RequestCtx, w *work) {
+// run serves an authorized request. What it does around serve happens only on the node that accepted
+// the connection.
+func (s *Server) run(ctx *fasthttp.RequestCtx, w *work) (err error) {
 	if createsOnly(ctx, w) {
 		toCreate(ctx, w)
 	}
-	withBlocks, ok := queryBlocks(ctx, w)
-	if !ok {
-		return
+	op := w.operation
+	if w.forwarded {
+		return s.serve(ctx, w, op)
+	}
+	p := paramsOf(ctx)
+	withBlocks := slices.Contains(op.query, "blocks") && p.flag("blocks")
+	if p.err != nil {
+		return p.err
+	}
+	withWindow := op.window && p.flag("window") // precheckWrite rejects a bad value
+	if op.precheck != nil {
+		err = op.precheck(s, ctx, w)
 	}
 	switch {
-	case w.op.precheck != nil && !w.forwarded && !w.op.precheck(s, ctx, w):
-	case w.op.view != nil && w.untrusted():
-		w.op.view(s, ctx, w)
+	case err != nil:
+	case withWindow:
+		err = s.serveWithWindow(ctx, w, withBlocks)
+	case op.view != nil && w.untrusted():
+		err = op.view(s, ctx, w)
 	default:
-		s.placeWithCopies(ctx, w)
+		err = s.serveWithCopies(ctx, w)
 	}
-	if withBlocks && w.op != upsertOperation { // an upsert has its blocks in its window
-		s.addBlocks(ctx, w)
+	if err == nil && withBlocks && !withWindow && ctx.Response.StatusCode() == fasthttp.StatusOK {
+		err = s.addBlocks(ctx, w)
 	}
 	nameFields(ctx, w)
-}
-
-// place calls the handler of w.op on the node that the table names.
-func (s *Server) place(ctx *fasthttp.RequestCtx, w *work) {
-	switch {
-	case w.op.runs == here || w.id == nil:
-		w.op.serve(s, ctx, w)
-	case forkGuard(ctx, w) != nil, turnGuard(ctx, w) != nil:
-		s.serve(ctx, w, (*Server).serveForkWrite)
-	default:
-		s.serve(ctx, w, w.op.serve)
-	}
+	return err
 }
 
 // The names and values of headers, in the form in which fasthttp keeps them. Never written to.
@@ -219,27 +227,24 @@ var (
 	headerETag             = []byte("Etag")
 )
 
-// body returns the request's body once its media type is JSON, or answers the error. The bytes are
-// fasthttp's, valid until the handler returns.
-func (s *Server) body(ctx *fasthttp.RequestCtx) (body []byte, ok bool) {
+// jsonBody returns the request's body once its media type is JSON. The bytes are fasthttp's, valid
+// until the handler returns.
+func jsonBody(ctx *fasthttp.RequestCtx) ([]byte, error) {
 	h := &ctx.Request.Header
-	body = utf.CutMark(ctx.Request.Body())
+	body := utf.CutMark(ctx.Request.Body())
 	if len(body) == 0 {
-		return nil, true // a media type without a body says nothing
+		return nil, nil // a media type without a body says nothing
 	}
 	if !isJSON(h.ContentType()) {
-		writeError(ctx, errUnsupportedMediaType, "send the body as JSON in UTF-8, with the header Content-Type: application/json")
-		return nil, false
+		return nil, errUnsupportedMediaType.New("send the body as JSON in UTF-8, with the header Content-Type: application/json")
 	}
 	if encoding := h.PeekBytes(headerEncoding); len(encoding) > 0 && !bytes.EqualFold(encoding, []byte("identity")) {
-		writeError(ctx, errUnsupportedMediaType, "send the body without Content-Encoding; compressed bodies are not supported")
-		return nil, false
+		return nil, errUnsupportedMediaType.New("send the body without Content-Encoding; compressed bodies are not supported")
 	}
 	if encoding := utf.Wide(body); encoding != "" {
-		writeError(ctx, errInvalidJSON, "the body is "+encoding+" text; send it in UTF-8")
-		return nil, false
+		return nil, errInvalidJSON.New("the body is " + encoding + " text; send it in UTF-8")
 	}
-	return body, true
+	return body, nil
 }
 
 // isJSON accepts application/json, with any parameters but a charset that is not UTF-8, and no type at all.

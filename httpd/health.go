@@ -4,15 +4,16 @@ import (
 	"encoding/json"
 	"strconv"
 
+	"github.com/valyala/fasthttp"
+
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/shard"
-	"github.com/valyala/fasthttp"
 )
 
 // serveHealthLive answers GET /health/live: the process runs and answers. It looks at nothing else, so that an
 // orchestrator does not restart a node for what a restart cannot mend.
-func (s *Server) serveHealthLive(ctx *fasthttp.RequestCtx, _ *work) {
-	endBody(ctx, append(beginBody(ctx, fasthttp.StatusOK), `{"status":"ok"}`...))
+func (s *Server) serveHealthLive(ctx *fasthttp.RequestCtx, _ *work) error {
+	return respond(ctx, append(beginBody(ctx, fasthttp.StatusOK), `{"status":"ok"}`...))
 }
 
 // partialStore is a Store that can be ready without serving every shard.
@@ -24,9 +25,9 @@ type partialStore interface {
 // serveHealthReady answers GET /health/ready: 200 while the node can serve most shards; 503 with a reason while it
 // starts, while its disk hangs, and from the moment it begins to shut down, so that a load balancer turns away
 // before the listener closes.
-func (s *Server) serveHealthReady(ctx *fasthttp.RequestCtx, _ *work) {
+func (s *Server) serveHealthReady(ctx *fasthttp.RequestCtx, _ *work) error {
 	status, reason := "", ""
-	if ok, why := s.store.Ready(); !ok {
+	if ok, why := s.node.Ready(); !ok {
 		status, reason = "starting", why
 	}
 	if s.stopping() {
@@ -34,13 +35,12 @@ func (s *Server) serveHealthReady(ctx *fasthttp.RequestCtx, _ *work) {
 	}
 	if status == "" {
 		dst := append(beginBody(ctx, fasthttp.StatusOK), `{"status":"ok"`...)
-		if store, ok := s.store.(partialStore); ok {
+		if store, ok := s.node.(partialStore); ok {
 			if n := store.UnavailableShards(); n > 0 {
 				dst = strconv.AppendInt(append(dst, `,"unavailable_shards":`...), int64(n), 10)
 			}
 		}
-		endBody(ctx, append(s.appendFaults(dst, ctx), '}'))
-		return
+		return respond(ctx, append(s.appendFaults(dst, ctx), '}'))
 	}
 	dst := beginBody(ctx, fasthttp.StatusServiceUnavailable)
 	ctx.Response.Header.Set("Retry-After", "1")
@@ -48,13 +48,13 @@ func (s *Server) serveHealthReady(ctx *fasthttp.RequestCtx, _ *work) {
 	dst = append(dst, status...)
 	dst = append(dst, `","reason":`...)
 	dst = jsonscan.AppendQuoted(dst, reason)
-	endBody(ctx, append(s.appendFaults(dst, ctx), '}'))
+	return respond(ctx, append(s.appendFaults(dst, ctx), '}'))
 }
 
 // appendFaults appends the field "faults", if there are any. The probe needs no credential, so only
 // a key for the whole store gets to see context ids and stacks.
 func (s *Server) appendFaults(dst []byte, ctx *fasthttp.RequestCtx) []byte {
-	store, ok := s.store.(partialStore)
+	store, ok := s.node.(partialStore)
 	if !ok {
 		return dst
 	}
@@ -62,8 +62,8 @@ func (s *Server) appendFaults(dst []byte, ctx *fasthttp.RequestCtx) []byte {
 	if len(faults) == 0 {
 		return dst
 	}
-	who, e, _ := s.authenticate(bearer(ctx.Request.Header.PeekBytes(headerAuthorization)), keysOnly)
-	if e != nil || who.Prefix != "" {
+	who, err := s.authenticate(bearer(ctx.Request.Header.PeekBytes(headerAuthorization)), keysOnly)
+	if err != nil || who.Prefix != "" {
 		for i := range faults {
 			f := &faults[i]
 			f.Context, f.Reason, f.Stack = "", "", ""

@@ -12,20 +12,18 @@ import (
 // does not apply. Only the Host header shows it. Requests that cannot be a browser's are not
 // checked, because programs may reach the node through a local proxy under any name.
 
-// rejectsHost writes the error for a browser's request to such a node under a name that is not
-// trusted, and reports whether it did.
-func (s *Server) rejectsHost(ctx *fasthttp.RequestCtx, w *work) bool {
+// checkHost returns an error for a browser's request to such a node under a name that is not trusted.
+func (s *Server) checkHost(ctx *fasthttp.RequestCtx, w *work) error {
 	h := &ctx.Request.Header
 	if !s.open() || w.local || w.forwarded || !fromBrowser(h) {
-		return false
+		return nil
 	}
 	local, isTCP := ctx.LocalAddr().(*net.TCPAddr)
 	if !isTCP || !local.IP.IsLoopback() || s.cfg.Origins.TrustsHost(h.Host()) {
-		return false
+		return nil
 	}
-	writeError(ctx, errOriginNotAllowed, "without an API key, this node serves browsers only as localhost, not as "+originText(h.Host())+
+	return errOriginNotAllowed.New("without an API key, this node serves browsers only as localhost, not as " + originText(h.Host()) +
 		"; add that origin to FASTPACA_ALLOWED_ORIGINS, or set FASTPACA_API_KEY")
-	return true
 }
 
 // fromBrowser reports whether a browser may have sent a request. It follows the Fetch standard: a

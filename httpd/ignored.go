@@ -38,9 +38,9 @@ func nameParameters(ctx *fasthttp.RequestCtx, w *work) {
 	if len(query) == 0 || w.forwarded {
 		return
 	}
-	known := w.op.query
+	known := w.operation.query
 	if w.viewing() {
-		known = w.op.viewQuery
+		known = w.operation.viewQuery
 	}
 	var room [ignoredNames + 1][]byte
 	ignored := room[:0]
@@ -81,20 +81,20 @@ func needsView(ctx *fasthttp.RequestCtx, w *work, name []byte) bool {
 
 // nameFields names the members of the body that the request's handler has ignored.
 func nameFields(ctx *fasthttp.RequestCtx, w *work) {
-	if w.route == routeTurn || w.op.feature != nil && w.op.feature.Generates {
+	if w.route == routeTurn || w.operation.feature != nil && w.operation.feature.Generates {
 		return // the gateway passes unknown fields on
 	}
 	text := ctx.Request.Body()
-	if w.op.feature != nil {
-		nameFeatureFields(ctx, w.op.feature.Fields, utf.CutMark(text))
+	if w.operation.feature != nil {
+		nameFeatureFields(ctx, w.operation.feature.Fields, utf.CutMark(text))
 		return
 	}
-	if len(text) == 0 || w.forwarded || w.op.runs == here && w.op.fields == 0 ||
+	if len(text) == 0 || w.forwarded || w.operation.runs == here && w.operation.fields == 0 ||
 		w.route == routeMessages && !mayHaveIgnored(ctx.Response.StatusCode(), ctx.Response.Body()) {
 		return
 	}
 	var room [ignoredNames + 1][]byte
-	setIgnored(ctx, w.parser.AppendIgnored(room[:0], w.op.fields, utf.CutMark(text)))
+	setIgnored(ctx, w.Parser.AppendIgnored(room[:0], w.operation.fields, utf.CutMark(text)))
 }
 
 // nameFeatureFields is nameFields for the body of a feature route.
@@ -159,7 +159,7 @@ func (c *conn) nameIgnored(w *work, status int, text []byte) {
 		return
 	}
 	var room [ignoredNames + 1][]byte
-	names := w.parser.AppendIgnored(room[:0], body.FieldsOfAppend, text)
+	names := w.Parser.AppendIgnored(room[:0], body.FieldsOfAppend, text)
 	at := bytes.Index(out, []byte(quickHeadEnd))
 	if len(names) == 0 || at < 0 {
 		return

@@ -1,10 +1,9 @@
 package httpd
 
 import (
-	"strconv"
-
-	"github.com/fastpaca/context-store/shard/state"
 	"github.com/valyala/fasthttp"
+
+	"github.com/fastpaca/context-store/feature/fork"
 )
 
 // An import is an append (POST .../messages?import=true) of messages that have a history elsewhere.
@@ -25,16 +24,13 @@ const importSlack = 1 << 10
 // slack, too.
 var importQuery = []byte("import=true")
 
-// writeSeqConflict is the 409 of an import that does not follow the newest message.
-func writeSeqConflict(ctx *fasthttp.RequestCtx, first uint64, r *state.Result) {
-	dst := beginBody(ctx, errConflict.status)
-	dst = append(dst, `{"error":"conflict","message":"the import begins at seq `...)
-	dst = strconv.AppendUint(dst, first, 10)
-	dst = append(dst, ` but the context's newest message has seq `...)
-	dst = strconv.AppendUint(dst, r.LastSeq, 10)
-	dst = append(dst, `; continue after that message","version":`...)
-	dst = strconv.AppendUint(dst, r.Version, 10)
-	dst = append(dst, `,"last_seq":`...)
-	dst = strconv.AppendUint(dst, r.LastSeq, 10)
-	endBody(ctx, append(dst, '}'))
+// serveImportState serves POST /v1/contexts/{id}/import, which gives a context the rest of what
+// GET /v1/contexts/{id}?state=true has shown.
+func (s *Server) serveImportState(ctx *fasthttp.RequestCtx, w *work) error {
+	text, err := jsonBody(ctx)
+	if err != nil {
+		return err
+	}
+	r, err := w.ImportState(text, guardIn(ctx, w, fork.GuardParameter) != nil)
+	return respondWithContext(ctx, r, err)
 }

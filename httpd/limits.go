@@ -9,7 +9,7 @@ import (
 	"github.com/fastpaca/context-store/httpd/access"
 	"github.com/fastpaca/context-store/httpd/limit"
 	"github.com/fastpaca/context-store/httpd/stream"
-	"github.com/valyala/fasthttp"
+	"github.com/fastpaca/context-store/store"
 )
 
 // Limits are the limits of each caller on this node, by the kind of its credentials.
@@ -46,18 +46,15 @@ func (s *Server) limitsOf(who *access.Principal) (l *limit.Limits, subject limit
 	return l, limit.Subject{Class: class, Prefix: who.Prefix, Name: who.Name}
 }
 
-// admitCaller charges a request to its caller, or writes a 429. finish returns the ticket.
-func (s *Server) admitCaller(ctx *fasthttp.RequestCtx, w *work) bool {
+// chargeRequest charges a request with a body of size bytes to its caller. finish returns the ticket.
+func (s *Server) chargeRequest(w *work, size int) error {
 	l, subject := s.limitsOf(&w.who)
 	if l == nil {
-		return true
+		return nil
 	}
 	var wait time.Duration
-	if w.ticket, wait = s.limiter.Admit(subject, l, len(ctx.Request.Body()), time.Now()); wait > 0 {
-		e, message := rateLimited(subject, wait)
-		writeError(ctx, e, message)
-	}
-	return wait == 0
+	w.ticket, wait = s.limiter.Admit(subject, l, size, time.Now())
+	return rateLimited(subject, wait)
 }
 
 // withCharge returns a context in which feature.Charge charges the caller of a request.
@@ -70,34 +67,31 @@ func (s *Server) withCharge(parent context.Context, w *work) context.Context {
 	return feature.WithCharge(parent, func(requests int) { s.limiter.Charge(ticket, l, requests, time.Now()) })
 }
 
-// reserveResponse charges a large response to the caller, or writes a 429. Only reads are rejected:
-// a write has already happened.
-func (s *Server) reserveResponse(ctx *fasthttp.RequestCtx, w *work, size int) bool {
-	if w.ticket == (limit.Ticket{}) || w.op.method != fasthttp.MethodGet {
-		return true
+// reserveResponse charges a large response to the caller before it is sent.
+func (s *Server) reserveResponse(w *work, size int) error {
+	if size <= retainBody || w.ticket == (limit.Ticket{}) {
+		return nil
 	}
-	wait := s.limiter.Reserve(&w.ticket, size, time.Now())
-	if wait > 0 {
-		_, subject := s.limitsOf(&w.who)
-		e, message := rateLimited(subject, wait)
-		writeError(ctx, e, message)
-	}
-	return wait == 0
+	_, subject := s.limitsOf(&w.who)
+	return rateLimited(subject, s.limiter.Reserve(&w.ticket, size, time.Now()))
 }
 
-// overLimit is admitCaller for a request whose body has not been read. It charges nothing.
-func (s *Server) overLimit(who *access.Principal) (e *apiError, message string) {
-	if l, subject := s.limitsOf(who); l != nil {
-		if wait := s.limiter.Wait(subject, l, time.Now()); wait > 0 {
-			return rateLimited(subject, wait)
-		}
+// overLimit is chargeRequest for a request whose body has not been read. It charges nothing.
+func (s *Server) overLimit(who *access.Principal) error {
+	l, subject := s.limitsOf(who)
+	if l == nil {
+		return nil
 	}
-	return nil, ""
+	return rateLimited(subject, s.limiter.Wait(subject, l, time.Now()))
 }
 
-func rateLimited(subject limit.Subject, wait time.Duration) (e *apiError, message string) {
-	return &apiError{errRateLimited.status, errRateLimited.code, retrySeconds(wait)},
-		"this caller sends more requests or bytes than " + limitSettings[subject.Class] + " allows and nothing was done; retry after the time in Retry-After"
+// rateLimited returns the error for a caller that has to wait, and nil if wait is 0.
+func rateLimited(subject limit.Subject, wait time.Duration) error {
+	if wait <= 0 {
+		return nil
+	}
+	return &store.Error{Code: errRateLimited, RetryAfter: wait, Message: "this caller sends more requests or bytes than " +
+		limitSettings[subject.Class] + " allows and nothing was done; retry after the time in Retry-After"}
 }
 
 // streamShare returns the share of the node's streams that a caller has.
@@ -113,13 +107,12 @@ func (s *Server) streamShare(who *access.Principal) stream.Share {
 	return share
 }
 
-// writeNoStream writes the 429 for a stream that got no slot.
-func (s *Server) writeNoStream(ctx *fasthttp.RequestCtx, w *work) {
+// noStream returns the error for a stream that got no slot.
+func (s *Server) noStream(w *work) error {
 	if share := s.streamShare(&w.who); s.streams.UsedUp(share) {
 		_, subject := s.limitsOf(&w.who)
-		writeError(ctx, &apiError{errRateLimited.status, errRateLimited.code, errTooManyStreams.retryAfter},
-			fmt.Sprintf("this caller has %d open streams, the maximum that %s allows; close one", share.Max, limitSettings[subject.Class]))
-		return
+		return &store.Error{Code: errRateLimited, RetryAfter: longRetry,
+			Message: fmt.Sprintf("this caller has %d open streams, the maximum that %s allows; close one", share.Max, limitSettings[subject.Class])}
 	}
-	writeError(ctx, errTooManyStreams, tooManyStreams)
+	return errTooManyStreams.New("this node has reached FASTPACA_STREAM_MAX_CONNECTIONS; close some streams, or retry later or on another node")
 }

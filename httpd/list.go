@@ -1,11 +1,14 @@
 package httpd
 
 import (
+	"cmp"
 	"time"
+
+	"github.com/valyala/fasthttp"
 
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
-	"github.com/valyala/fasthttp"
+	"github.com/fastpaca/context-store/store"
 )
 
 const (
@@ -31,54 +34,46 @@ type listing struct {
 // serveContexts answers GET /v1/contexts: every context once, a page at a time, shard by shard. Each shard's part comes from
 // its leader, after a barrier. Where that is another node it gets this request with the cursor at the shard, and answers
 // for this shard alone, in the form of appendPart.
-func (s *Server) serveContexts(ctx *fasthttp.RequestCtx, w *work) {
-	limit, ok := queryInt(ctx, "limit", 1, maxListed, defaultListed)
-	if !ok {
-		return
+func (s *Server) serveContexts(ctx *fasthttp.RequestCtx, w *work) error {
+	p := paramsOf(ctx)
+	limit := int(p.int("limit", 1, maxListed, defaultListed))
+	if w.forwarded && string(p.query) == newestQuery {
+		return servePart(ctx, s.store.AnswerNewest)
 	}
-	if w.forwarded && s.serveNewestPart(ctx, w) {
-		return
-	}
-	filter, ok := queryFilter(ctx)
-	if !ok {
-		return
+	filter, err := queryFilter(ctx)
+	if err = cmp.Or(p.err, err); err != nil {
+		return err
 	}
 	if filter != nil {
-		if filter.Limit = int(limit); filter.queryAfter(ctx) {
-			s.serveSearch(ctx, w, filter)
-		}
-		return
+		filter.Limit = limit
+		return s.serveSearch(ctx, w, filter)
 	}
-	at, ok := queryCursor(ctx)
-	if !ok {
-		return
+	at := p.listCursor()
+	if p.err != nil {
+		return p.err
 	}
-	l := &listing{s: s, w: w, left: int(limit), at: at}
+	l := &listing{s: s, w: w, left: limit, at: at}
 	if w.forwarded {
-		l.servePart(ctx)
-		return
+		return l.servePart(ctx)
 	}
 	l.dst = append(beginBody(ctx, fasthttp.StatusOK), `{"contexts":[`...)
 	l.from = len(l.dst)
 	began := time.Now()
 	for !l.full() && !l.at.end() && time.Since(began) < listWait {
-		code := l.shard(began.Add(routeWait))
+		code := l.shard(began.Add(store.RouteWait))
 		if code == state.CodeOK {
 			continue
 		}
 		if l.at != at {
 			break // what was gathered is an answer; the next request tells the client what is wrong here
 		}
-		ctx.Response.ResetBody()
-		writeOutcome(ctx, readOutcome(code))
-		return
+		return store.ReadOutcome(code)
 	}
 	dst := append(l.dst, `],"next_cursor":`...)
 	if l.at.end() {
-		s.endLarge(ctx, w, append(dst, `null}`...))
-		return
+		return s.respondLarge(ctx, w, append(dst, `null}`...))
 	}
-	s.endLarge(ctx, w, append(l.at.append(append(dst, '"')), `"}`...))
+	return s.respondLarge(ctx, w, append(l.at.append(append(dst, '"')), `"}`...))
 }
 
 func (l *listing) full() bool { return l.left == 0 || len(l.dst)-l.from >= l.s.maxAnswer }
@@ -86,7 +81,7 @@ func (l *listing) full() bool { return l.left == 0 || len(l.dst)-l.from >= l.s.m
 // shard adds what the page takes of the shard at hand, wherever that is led, and moves the cursor. The same loop as
 // serve's, for a request that belongs to many shards.
 func (l *listing) shard(deadline time.Time) state.Code {
-	router := l.s.router
+	router := l.s.store.Peers
 	for {
 		if router != nil && !router.Local(l.at.group) {
 			if code := l.remote(); code != state.CodeNotLeader {
@@ -97,7 +92,6 @@ func (l *listing) shard(deadline time.Time) state.Code {
 		if code != state.CodeNotLeader || router == nil {
 			return code
 		}
-		l.s.metrics.forward.rerouted.Inc()
 		if !router.Await(l.at.group, deadline) {
 			return state.CodeUnavailable
 		}
@@ -107,7 +101,7 @@ func (l *listing) shard(deadline time.Time) state.Code {
 // local adds what this node's replica has, if it leads.
 func (l *listing) local() (code state.Code) {
 	var more bool
-	l.contexts, more, code = l.s.store.List(l.at.group, l.at.place, l.left, l.contexts[:0])
+	l.contexts, more, code = l.s.node.List(l.at.group, l.at.place, l.left, l.contexts[:0])
 	if code != state.CodeOK {
 		return code
 	}
@@ -119,8 +113,8 @@ func (l *listing) local() (code state.Code) {
 		if len(l.dst) > l.from {
 			l.dst = append(l.dst, ',')
 		}
-		c.View(&l.w.view)
-		l.dst = l.w.view.AppendContext(l.dst)
+		c.View(&l.w.View)
+		l.dst = l.w.View.AppendContext(l.dst)
 		l.at.place = c.Place() + 1
 		l.count++
 		l.left--

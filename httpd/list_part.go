@@ -7,6 +7,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store"
 	"github.com/fastpaca/context-store/store/body"
 )
 
@@ -18,54 +19,28 @@ import (
 // It is text of our own, and no JSON, because the depth of JSON is bounded and metadata may use up all of it.
 
 // servePart answers a request that another node sent for the shard that the cursor points to.
-func (l *listing) servePart(ctx *fasthttp.RequestCtx) {
-	switch code := l.local(); code {
-	case state.CodeOK:
-		dst := strconv.AppendUint(beginBody(ctx, fasthttp.StatusOK), uint64(l.count), 10)
-		dst = append(dst, ' ')
-		if l.at.end() {
-			dst = append(dst, '-')
-		} else {
-			dst = l.at.append(dst)
-		}
-		endBody(ctx, append(append(dst, '\n'), l.dst...))
-	case state.CodeNotLeader, state.CodeShuttingDown:
-		l.w.notLeader = true // another node leads, or will soon
-	default:
-		writeOutcome(ctx, readOutcome(code))
+func (l *listing) servePart(ctx *fasthttp.RequestCtx) error {
+	if code := l.local(); code != state.CodeOK {
+		return store.ReadOutcome(code)
 	}
+	dst := strconv.AppendUint(beginBody(ctx, fasthttp.StatusOK), uint64(l.count), 10)
+	dst = append(dst, ' ')
+	if l.at.end() {
+		dst = append(dst, '-')
+	} else {
+		dst = l.at.append(dst)
+	}
+	return respond(ctx, append(append(dst, '\n'), l.dst...))
 }
 
 // remote adds the part of the shard at hand that its leader gives. CodeNotLeader: that is this node.
 func (l *listing) remote() state.Code {
-	s := l.s
-	f := s.frames.Get().(*frames)
-	defer s.releaseFrames(f)
-	ctx := s.contexts.Get().(*fasthttp.RequestCtx) // for the codecs, which know requests and answers by it
-	defer func() {
-		ctx.Request.Reset()
-		ctx.Response.Reset()
-		s.contexts.Put(ctx)
-	}()
-	ctx.Request.Header.SetMethod(fasthttp.MethodGet)
-	uri := strconv.AppendInt([]byte(contextsPath+"?limit="), int64(l.left), 10)
-	ctx.Request.Header.SetRequestURIBytes(l.at.append(append(uri, "&cursor="...)))
-	var ok bool
-	if f.request, ok = appendForwarded(f.request[:0], ctx); !ok {
-		panic("httpd: a request for contexts does not fit a forwarded frame; this is a bug, please report it")
+	query := "limit=" + strconv.Itoa(l.left) + "&cursor=" + string(l.at.append(nil))
+	part, code := l.s.store.Peers.Ask(l.at.group, store.TopicList, query, nil)
+	if code == state.CodeOK && !l.take(part) { // from a node that does not know this request
+		return state.CodeUnavailable
 	}
-	answer, code, _ := s.router.Forward(l.at.group, f.request, f.answer[:0], true)
-	f.answer = answer
-	s.metrics.forward.count(code)
-	if code != state.CodeOK {
-		return code
-	}
-	err := takeAnswer(ctx, answer)
-	if err == nil && ctx.Response.StatusCode() == fasthttp.StatusOK && l.take(ctx.Response.Body()) {
-		return state.CodeOK
-	}
-	// A refusal such as overloaded, or a node that does not know this request yet, or no more.
-	return state.CodeUnavailable
+	return code
 }
 
 // take adds a part. false: it is none.

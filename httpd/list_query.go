@@ -9,9 +9,11 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/valyala/fasthttp"
+
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/shard/state"
-	"github.com/valyala/fasthttp"
+	"github.com/fastpaca/context-store/store"
 )
 
 // listPairs bounds the pairs of metadata that one list may ask for.
@@ -29,9 +31,8 @@ var orders = [...]string{state.ByUpdated: "updated_at", state.ByCreated: "create
 // statuses are the values of the parameter status.
 var statuses = [...]string{state.AnyStatus: "", state.ActiveOnly: "active", state.TombstonedOnly: "tombstoned"}
 
-// queryFilter reads the filter and the order of a list. nil: the query has none. On a bad value it
-// answers 400 invalid_query and returns false.
-func queryFilter(ctx *fasthttp.RequestCtx) (f *listFilter, ok bool) {
+// queryFilter reads the filter and the order of a list. nil: the query has none.
+func queryFilter(ctx *fasthttp.RequestCtx) (f *listFilter, _ error) {
 	_, query := target(ctx)
 	f = &listFilter{}
 	given := map[string]bool{}
@@ -56,18 +57,17 @@ func queryFilter(ctx *fasthttp.RequestCtx) (f *listFilter, ok bool) {
 			problem = f.set(name, value)
 		}
 		if given[name] = true; problem != "" {
-			writeError(ctx, errInvalidQuery, problem)
-			return nil, false
+			return nil, store.ErrInvalidQuery.New(problem)
 		}
 	}
 	if len(f.Pairs) == 0 && len(f.Prefix) == 0 && f.Status == state.AnyStatus && f.order == "" {
-		return nil, true
+		return nil, nil
 	}
 	if f.order == "" {
 		f.set("order", "-"+orders[state.ByUpdated])
 	}
 	slices.SortFunc(f.Pairs, func(a, b state.Pair) int { return bytes.Compare(a.Name, b.Name) })
-	return f, true
+	return f, nil
 }
 
 // isFilter says whether the parameter is one that set knows.

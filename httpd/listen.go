@@ -10,9 +10,10 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/valyala/fasthttp"
+
 	"github.com/fastpaca/context-store/internal/backoff"
 	"github.com/fastpaca/context-store/internal/ops"
-	"github.com/valyala/fasthttp"
 )
 
 const (
@@ -166,7 +167,7 @@ const overloadedAnswer = "HTTP/1.1 503 Service Unavailable\r\nContent-Type: appl
 func (l *listener) reject(c net.Conn) {
 	const body = `{"error":"overloaded","message":"` + overloadedMessage + `"}`
 	answer := overloadedAnswer + strconv.Itoa(len(body)) + "\r\n\r\n" + body
-	l.s.metrics.observe(routeNone, errOverloaded.status, 0)
+	l.s.metrics.observe(routeNone, fasthttp.StatusServiceUnavailable, 0)
 	select {
 	case l.rejecting <- struct{}{}:
 	default:

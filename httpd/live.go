@@ -1,126 +1,124 @@
 package httpd
 
 import (
+	"cmp"
 	"strconv"
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/fastpaca/context-store/store"
 	"github.com/fastpaca/context-store/store/body"
 )
 
 // serveMessages answers GET /v1/contexts/{id}/messages: the log, the live view, or a single
 // message.
-func (s *Server) serveMessages(ctx *fasthttp.RequestCtx, w *work) {
+func (s *Server) serveMessages(ctx *fasthttp.RequestCtx, w *work) error {
 	switch view, live, seq, ok := messagesQuery(ctx); {
 	case !ok:
-		writeError(ctx, errInvalidQuery, `parameters "view" and "seq" are mutually exclusive; send one of them, once`)
+		return store.ErrInvalidQuery.New(`parameters "view" and "seq" are mutually exclusive; send one of them, once`)
 	case view && !live:
-		writeError(ctx, errInvalidQuery, `parameter "view" must be live; omit it for the whole log`)
+		return store.ErrInvalidQuery.New(`parameter "view" must be live; omit it for the whole log`)
 	case view:
-		s.serveLive(ctx, w)
+		return s.serveLive(ctx, w)
 	case seq:
-		s.serveSeq(ctx, w)
+		return s.serveSeq(ctx, w)
 	default:
-		s.serveHistory(ctx, w)
+		return s.serveHistory(ctx, w)
 	}
 }
 
 // messagesQuery says whether a request has the parameters view, which may be live, and seq. ok is
 // false if it has both, or one of them twice.
 func messagesQuery(ctx *fasthttp.RequestCtx) (view, live, seq, ok bool) {
-	_, query := target(ctx)
-	if len(query) == 0 {
-		return false, false, false, true
-	}
-	var buf [64]byte
-	value, views := parameter(&buf, query, "view")
+	p := paramsOf(ctx)
+	value, views := p.value("view")
 	live = string(value) == "live"
-	_, seqs := parameter(&buf, query, "seq")
+	_, seqs := p.value("seq")
 	return views > 0, live, seqs > 0, views+seqs <= 1
 }
 
 // serveMessage answers GET /v1/contexts/{id}/messages/{message_id}.
-func (s *Server) serveMessage(ctx *fasthttp.RequestCtx, w *work) {
-	id, ok := messageID(ctx)
-	if !ok {
-		return
+func (s *Server) serveMessage(ctx *fasthttp.RequestCtx, w *work) error {
+	id, err := messageID(ctx)
+	p := paramsOf(ctx)
+	all := p.flag("all")
+	if err = cmp.Or(err, p.err); err != nil {
+		return err
 	}
-	switch all, ok := queryFlag(ctx, "all"); {
-	case !ok:
-		return
-	case all:
-		s.serveSameID(ctx, w, string(id))
-		return
+	if all {
+		return s.serveSameID(ctx, w, id)
 	}
-	f, ok := s.openFinder(ctx, w)
-	if !ok {
-		return
+	f, err := w.OpenFinder()
+	if err != nil {
+		return err
 	}
-	defer f.close()
-	switch seq, json, ok := f.find(string(id)); {
-	case !ok:
-	case seq == 0:
-		writeNoMessage(ctx, string(id), 0)
-	default:
-		s.endMessage(ctx, w, json)
+	defer f.Close()
+	seq, json, err := f.Find(id)
+	if err != nil {
+		return err
 	}
+	if seq == 0 {
+		return store.NoMessage(id, 0)
+	}
+	return s.endMessage(ctx, w, json)
 }
 
 // serveSeq answers GET /v1/contexts/{id}/messages?seq=.
-func (s *Server) serveSeq(ctx *fasthttp.RequestCtx, w *work) {
-	n, ok := queryInt(ctx, "seq", 1, body.MaxInteger, 0)
-	if !ok || !s.read(ctx, w) {
-		return
+func (s *Server) serveSeq(ctx *fasthttp.RequestCtx, w *work) error {
+	p := paramsOf(ctx)
+	seq := uint64(p.int("seq", 1, body.MaxInteger, 0))
+	if p.err != nil {
+		return p.err
 	}
-	seq := uint64(n)
-	if seq > w.view.Last {
-		writeNoMessage(ctx, "", seq)
-		return
+	if err := w.Read(); err != nil {
+		return err
 	}
-	p := past{s: s, ctx: ctx, w: w}
-	if json, ok := p.message(seq); ok {
-		s.endMessage(ctx, w, json)
+	if seq > w.View.Last {
+		return store.NoMessage("", seq)
 	}
+	history := w.History()
+	json, err := history.Message(seq)
+	if err != nil {
+		return err
+	}
+	return s.endMessage(ctx, w, json)
 }
 
-func (s *Server) endMessage(ctx *fasthttp.RequestCtx, w *work, json []byte) {
+func (s *Server) endMessage(ctx *fasthttp.RequestCtx, w *work, json []byte) error {
 	dst := append(room(beginBody(ctx, fasthttp.StatusOK), len(json)), `{"message":`...)
 	dst = append(append(dst, json...), `,"version":`...)
-	s.endLarge(ctx, w, append(strconv.AppendUint(dst, w.view.Version, 10), '}'))
+	return s.respondLarge(ctx, w, append(strconv.AppendUint(dst, w.View.Version, 10), '}'))
 }
 
 // serveLive answers GET /v1/contexts/{id}/messages?view=live. Its cursors are places: a message
 // that has replaced another stands at that one's, and a page goes on where the last ended, whatever
 // was edited meanwhile.
-func (s *Server) serveLive(ctx *fasthttp.RequestCtx, w *work) {
-	fromSeq, ok := queryInt(ctx, "from_seq", -body.MaxInteger, body.MaxInteger, 0)
-	if !ok {
-		return
-	}
-	before, paged, ok := queryOptional(ctx, "before_seq", 1, body.MaxInteger)
-	if !ok {
-		return
-	}
+func (s *Server) serveLive(ctx *fasthttp.RequestCtx, w *work) error {
+	p := paramsOf(ctx)
+	fromSeq := p.int("from_seq", -body.MaxInteger, body.MaxInteger, 0)
+	before, paged := p.optional("before_seq", 1)
 	if paged && fromSeq != 0 {
-		writeError(ctx, errInvalidQuery, `parameters "from_seq" and "before_seq" are mutually exclusive; send one of them`)
-		return
+		p.reject(`parameters "from_seq" and "before_seq" are mutually exclusive; send one of them`)
 	}
-	limit, ok := queryInt(ctx, "limit", 1, maxPage, defaultPage)
-	if !ok || !s.read(ctx, w) {
-		return
+	limit := p.int("limit", 1, maxPage, defaultPage)
+	if p.err != nil {
+		return p.err
 	}
-	v := &w.view
+	if err := w.Read(); err != nil {
+		return err
+	}
+	v := &w.View
 	edits, first, end := v.Ext.Edits, uint64(max(fromSeq, 1)), v.Last
 	switch {
 	case paged:
-		end = min(end, uint64(before)-1)
+		end = min(end, before-1)
 		first = edits.Back(end, uint64(limit))
 	case fromSeq < 0:
 		first = edits.Back(end, uint64(-fromSeq))
 	}
 	first = edits.Up(first)
 
-	p := past{s: s, ctx: ctx, w: w}
+	history := w.History()
 	dst := append(beginBody(ctx, fasthttp.StatusOK), `{"view":"live","messages":[`...)
 	began, place := len(dst), first
 	for left := uint64(limit); left > 0 && place <= end; {
@@ -133,10 +131,11 @@ func (s *Server) serveLive(ctx *fasthttp.RequestCtx, w *work) {
 			}
 			dst = append(dst, ',')
 		}
-		var next uint64
-		if dst, next, ok = p.appendRange(dst, from, to, size); !ok {
-			return
+		page, next, err := history.AppendRange(dst, from, to, size)
+		if err != nil {
+			return err
 		}
+		dst = page
 		left -= next - from
 		place += next - from
 		if next <= to {
@@ -154,5 +153,5 @@ func (s *Server) serveLive(ctx *fasthttp.RequestCtx, w *work) {
 	dst = strconv.AppendUint(append(dst, `],"version":`...), v.Version, 10)
 	cursor(`,"next_seq":`, place, edits.Up(place) <= v.Last)
 	cursor(`,"prev_seq":`, first, edits.Down(min(first, v.Last+1)-1) > 0)
-	s.endLarge(ctx, w, append(dst, '}'))
+	return s.respondLarge(ctx, w, append(dst, '}'))
 }

@@ -13,12 +13,13 @@ import (
 	"sync"
 	"time"
 
+	"github.com/valyala/fasthttp"
+
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/httpd/access"
 	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard/state"
-	"github.com/valyala/fasthttp"
 )
 
 // Client returns a client that acts as p without a socket. Every call is authorized, and then
@@ -33,7 +34,7 @@ func (s *Server) clientFor(w *work) *client.Client {
 	if s.cfg.AuditLevel > AuditOff {
 		w.trace.ensureID() // the audit lines of all its calls share one id
 	}
-	return newLocalClient(&localTransport{s: s, who: w.who, trace: w.trace, byFeature: w.op.feature != nil}, true)
+	return newLocalClient(&localTransport{s: s, who: w.who, trace: w.trace, byFeature: w.operation.feature != nil}, true)
 }
 
 // newLocalClient sets Addr and Key so that the client does not read them from the environment.
@@ -107,7 +108,9 @@ func (t *localTransport) serve(ctx *fasthttp.RequestCtx) (admitted int) {
 		w.release()
 		s.work.Put(w)
 	}()
-	s.dispatch(ctx, w)
+	if err := s.dispatch(ctx, w); err != nil {
+		s.writeError(ctx, w, err)
+	}
 	s.audit(ctx, w)
 	return 0
 }
@@ -196,22 +199,4 @@ func (s *Server) describe(id []byte, edits bool) (d description, err error) {
 	}
 	d.edits, err = state.ParseEdits(d.EditsJSON)
 	return d, err
-}
-
-// writeClientError makes the error of an in-process call the response.
-func (s *Server) writeClientError(ctx *fasthttp.RequestCtx, w *work, err error) {
-	var e *client.Error
-	switch {
-	case errors.As(err, &e) && e.Code != "":
-		kind := &apiError{status: e.Status, code: string(e.Code)}
-		if e.Temporary() {
-			kind.retryAfter = retrySeconds(e.RetryAfter)
-		}
-		writeError(ctx, kind, e.Message)
-	case errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded):
-		writeError(ctx, errUnavailable, "the request was interrupted, and may have been carried out in part; retry shortly")
-	default:
-		s.log.featureFailed(w.route, w.id, err)
-		writeError(ctx, errInternal, internalMessage)
-	}
 }

@@ -1,7 +1,6 @@
 package httpd
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 
@@ -22,15 +21,6 @@ func (l requestLog) appended(id []byte, firstSeq uint64, count int, version uint
 func (l requestLog) failed(r route, id []byte, status int, code string) {
 	l.Line(ops.LevelWarn, "request_failed").Str("route", r.String()).Bytes("context_id", id).
 		Int("status", int64(status)).Str("error", code).Send("a request failed with a server error")
-}
-
-// historyUnreadable logs that old messages could not be read from disk or archive; err names the file.
-func (l requestLog) historyUnreadable(id []byte, seq uint64, err error) {
-	if err == nil {
-		err = errors.New("they are neither in a history file of this node nor in an archive")
-	}
-	l.Line(ops.LevelError, "history_unreadable").Bytes("context_id", id).Uint("seq", seq).Str("error", err.Error()).
-		Send("older messages of a context cannot be read; restore the history file from a backup or replace this node's data")
 }
 
 // panicked logs a bug with its stack.

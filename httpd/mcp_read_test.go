@@ -6,9 +6,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/fastpaca/context-store/feature/mcp"
-	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/feature/mcp"
+	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/internal/suite"
 )
 
 // mcpOutput has the fields of the results of both tools.
@@ -47,7 +49,7 @@ func TestMCPReachesAnyRowInEveryShape(t *testing.T) {
 		rows = append(rows, fmt.Sprintf(`{"order":%d,"city":"Z\u00fcrich%d","paid":true,"bytes":7}`, i, i))
 	}
 	list := "[" + strings.Join(rows, ",") + "]"
-	text := string(mustJSON(list))
+	text := string(jsonscan.Marshal(list))
 	g := newMCPRig(t)
 	for name, result := range map[string]string{
 		"openai":    `{"role":"tool","tool_call_id":"t","content":` + text + `}`,

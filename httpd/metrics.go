@@ -11,9 +11,10 @@ import (
 	"time"
 
 	"github.com/VictoriaMetrics/metrics"
+	"github.com/valyala/fasthttp"
+
 	"github.com/fastpaca/context-store/httpd/stream"
 	"github.com/fastpaca/context-store/internal/ops"
-	"github.com/valyala/fasthttp"
 )
 
 // Metrics is what the server counts about itself, in a set of its own: two servers in one process do not mix.
@@ -128,7 +129,7 @@ func newMetrics(s *Server) *Metrics {
 	set := metrics.NewSet()
 	m := &Metrics{
 		set: set, extra: s.cfg.Metrics, log: s.cfg.Logger, audit: s.cfg.Audit,
-		ready:    func() bool { ok, _ := s.store.Ready(); return ok && !s.stopping() },
+		ready:    func() bool { ok, _ := s.node.Ready(); return ok && !s.stopping() },
 		build:    `fastpaca_build_info{version=` + ops.LabelValue(s.cfg.Version) + `,node=` + ops.LabelValue(s.cfg.NodeName) + `}`,
 		accepted: set.NewCounter("fastpaca_http_connections_total"),
 		bytesIn:  set.NewCounter("fastpaca_http_received_bytes_total"),
@@ -238,16 +239,16 @@ const metricsType = "text/plain; version=0.0.4; charset=utf-8"
 
 // serveMetrics answers GET /metrics. After the metrics have moved, the console and `fastpaca top`
 // still read them here with their key. Series name contexts, so a key with a prefix does not do.
-func (s *Server) serveMetrics(ctx *fasthttp.RequestCtx, _ *work) {
+func (s *Server) serveMetrics(ctx *fasthttp.RequestCtx, _ *work) error {
 	if s.cfg.MetricsMoved {
-		who, e, _ := s.authenticate(bearer(ctx.Request.Header.PeekBytes(headerAuthorization)), keysOnly)
-		if e != nil || who.Name == "" || who.Prefix != "" {
-			writeError(ctx, errNotFound, "the metrics are at FASTPACA_METRICS_LISTEN; here they need an API key without a prefix")
-			return
+		who, err := s.authenticate(bearer(ctx.Request.Header.PeekBytes(headerAuthorization)), keysOnly)
+		if err != nil || who.Name == "" || who.Prefix != "" {
+			return errNoRoute.New("the metrics are at FASTPACA_METRICS_LISTEN; here they need an API key without a prefix")
 		}
 	}
 	ctx.SetContentType(metricsType)
 	s.metrics.write(ctx.Response.BodyWriter())
+	return nil
 }
 
 // ServeMetrics writes the metrics without authentication, for a listener of their own.

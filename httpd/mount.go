@@ -12,10 +12,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/valyala/fasthttp"
+
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/httpd/access"
-	"github.com/valyala/fasthttp"
 )
 
 // disconnectEvery is how often a feature handler's connection is checked before the first Flush.
@@ -53,21 +54,20 @@ func allOperations(routes []feature.Route) []operation {
 
 // serveFeature runs a feature's handler. The handler has its own goroutine, because a streaming
 // response outlives this function.
-func (s *Server) serveFeature(ctx *fasthttp.RequestCtx, w *work) {
-	text, ok := s.body(ctx)
-	if !ok {
-		return
+func (s *Server) serveFeature(ctx *fasthttp.RequestCtx, w *work) error {
+	text, err := jsonBody(ctx)
+	if err != nil {
+		return err
 	}
 	r := featureRequest(ctx, keepBody(ctx, text))
 	if !setPathValues(ctx, r, w.route) {
-		writeError(ctx, errInvalidRequest, "the path has an invalid percent-encoding; write % as %25")
-		return
+		return errInvalidRequest.New("the path has an invalid percent-encoding; write % as %25")
 	}
-	handler, store, route, id := w.op.feature.Handler, s.clientFor(w), w.route, bytes.Clone(w.id)
+	handler, store, route, id := w.operation.feature.Handler, s.clientFor(w), w.route, bytes.Clone(w.ID)
 	parent, leave := s.life, func() {}
-	if w.op.feature.Generates {
-		if !s.replies.enter(ctx) {
-			return
+	if w.operation.feature.Generates {
+		if err := s.replies.enter(); err != nil {
+			return err
 		}
 		parent, leave = feature.WithDelegate(s.replies.life, s.delegate(w, store)), s.replies.leave
 	}
@@ -101,17 +101,19 @@ func (s *Server) serveFeature(ctx *fasthttp.RequestCtx, w *work) {
 				out.slot.Release()
 			}
 			if out.err == errNoStream {
-				s.writeNoStream(ctx, w)
-			} else if out.err != nil {
-				s.writeClientError(ctx, w, out.err)
-			} else if s.admit(ctx, w, len(out.body)) {
-				out.copyTo(ctx)
-				w.ownResponse = true
+				return s.noStream(w)
 			}
-			return
+			if out.err != nil {
+				return out.err
+			}
+			if err := s.admit(w, len(out.body)); err != nil {
+				return err
+			}
+			out.copyTo(ctx)
+			w.ownResponse = true
+			return nil
 		case <-out.flushed:
-			s.streamFeature(ctx, w, out, cancel)
-			return
+			return s.streamFeature(ctx, w, out, cancel)
 		case <-check.C:
 			if disconnected(ctx.Conn()) {
 				cancel()

@@ -12,8 +12,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/fastpaca/context-store/httpd/stream"
 	"github.com/valyala/fasthttp"
+
+	"github.com/fastpaca/context-store/httpd/stream"
 )
 
 // featureWriter is the http.ResponseWriter of a feature handler. It buffers the response until the
@@ -132,15 +133,14 @@ func (f *featureWriter) copyTo(ctx *fasthttp.RequestCtx) {
 
 // streamFeature connects a handler that waits in its first Flush to the client. cancel ends the
 // handler's context.
-func (s *Server) streamFeature(ctx *fasthttp.RequestCtx, w *work, f *featureWriter, cancel func()) {
+func (s *Server) streamFeature(ctx *fasthttp.RequestCtx, w *work, f *featureWriter, cancel func()) error {
 	if s.holdStream(ctx, w, f, cancel) != nil {
 		cancel()
 		<-f.done
-		s.writeNoStream(ctx, w)
-		return
+		return s.noStream(w)
 	}
 	client, slot := s.clientOf(ctx), f.slot
-	generates := w.op.feature.Generates
+	generates := w.operation.feature.Generates
 	if !generates { // a reply that has begun may outlast its token
 		s.bind(w, slot)
 	}
@@ -177,6 +177,7 @@ func (s *Server) streamFeature(ctx *fasthttp.RequestCtx, w *work, f *featureWrit
 		})
 		s.serveNext(c, slot)
 	})
+	return nil
 }
 
 // disconnected reports whether the client has closed a connection. It consumes no bytes.

@@ -13,6 +13,6 @@ import (
 var openapiJSON []byte
 
 // serveOpenAPI answers GET /openapi.json and GET /v1/openapi.json.
-func (s *Server) serveOpenAPI(ctx *fasthttp.RequestCtx, _ *work) {
-	endBody(ctx, append(beginBody(ctx, fasthttp.StatusOK), openapiJSON...))
+func (s *Server) serveOpenAPI(ctx *fasthttp.RequestCtx, _ *work) error {
+	return respond(ctx, append(beginBody(ctx, fasthttp.StatusOK), openapiJSON...))
 }

@@ -3,9 +3,6 @@ package httpd
 import (
 	"encoding/json"
 	"fmt"
-	"go/ast"
-	goparser "go/parser"
-	"go/token"
 	"math"
 	"regexp"
 	"slices"
@@ -16,6 +13,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/store/turn"
 )
 
 // openapi is the description, decoded, with a checker for the part of JSON Schema that it uses.
@@ -280,28 +279,19 @@ func TestOpenAPIOperationsAreComplete(t *testing.T) {
 	}
 }
 
-// errorTable reads the apiError literals of errors.go: code -> status.
+// errorTable returns the status of each code of the native API.
 func errorTable(t *testing.T) map[string]int {
 	t.Helper()
-	f, err := goparser.ParseFile(token.NewFileSet(), "errors.go", nil, 0)
-	require.NoError(t, err)
 	table := map[string]int{}
-	ast.Inspect(f, func(n ast.Node) bool {
-		lit, ok := n.(*ast.CompositeLit)
-		if !ok || len(lit.Elts) < 2 {
-			return true
+	for status, codes := range codesByStatus {
+		for _, code := range codes {
+			require.NotContains(t, table, string(code), "it has two statuses")
+			table[string(code)] = status
 		}
-		if id, ok := lit.Type.(*ast.Ident); !ok || id.Name != "apiError" {
-			return true
-		}
-		status, err := strconv.Atoi(lit.Elts[0].(*ast.BasicLit).Value)
-		require.NoError(t, err)
-		code, err := strconv.Unquote(lit.Elts[1].(*ast.BasicLit).Value)
-		require.NoError(t, err)
-		table[code] = status
-		return true
-	})
-	require.Greater(t, len(table), 20, "errors.go is read the wrong way")
+	}
+	// These reach clients only through the gateway, in the format of its providers.
+	delete(table, string(turn.ErrMessagePurged))
+	delete(table, string(turn.ErrTooLong))
 	return table
 }
 

@@ -23,8 +23,8 @@ type operation struct {
 	// anyPrefix admits keys with an id prefix although the path has no context id.
 	anyPrefix bool
 	// confine checks and narrows the request of a token, or of a key with a prefix, on the node
-	// that accepted the connection. False means that the error is written.
-	confine func(s *Server, ctx *fasthttp.RequestCtx, w *work) bool
+	// that accepted the connection.
+	confine handlerFunc
 
 	// view serves the operation for a token that has only the scope view; nil serves it
 	// unchanged.
@@ -42,14 +42,16 @@ type operation struct {
 	fields body.Fields // known fields of the body
 
 	// precheck runs before the handler on the node that accepted the connection, for example to
-	// reject a field that an older leader would ignore. False means that the error is written.
-	precheck func(s *Server, ctx *fasthttp.RequestCtx, w *work) bool
+	// reject a field that an older leader would ignore.
+	precheck handlerFunc
 
 	runs   placement
 	resend resendRule
 	// older reports whether the response to a forwarded request comes from a leader that does not
 	// know the operation or one of its parameters.
 	older func(ctx *fasthttp.RequestCtx, body []byte) bool
+	// window marks a write that also returns the window if the request has window=true.
+	window bool
 	// stream marks a response that lasts until one side ends it.
 	stream bool
 
@@ -59,8 +61,9 @@ type operation struct {
 // namesContext reports whether the path of the operation has a context id.
 func (op *operation) namesContext() bool { return strings.Contains(string(op.route), "/{id}") }
 
-// handlerFunc serves a request whose credentials, path, method and id have been checked.
-type handlerFunc func(s *Server, ctx *fasthttp.RequestCtx, w *work)
+// handlerFunc serves a request whose credentials, path, method and id have been checked. It
+// writes the response or returns an error. After store.ErrNotLeader it may be called again.
+type handlerFunc func(s *Server, ctx *fasthttp.RequestCtx, w *work) error
 
 // placement says which node runs an operation's handler.
 type placement uint8
@@ -193,7 +196,7 @@ func messageOperations() []operation {
 			role: access.Writer, scopes: access.Append | access.Send, older: appendCreateIgnored,
 			query:  append([]string{"import", "create", turn.GuardParameter, "window"}, windowParameters...),
 			fields: body.FieldsOfAppend | body.FieldsOfSettings, confine: (*Server).confineAppend,
-			precheck: (*Server).precheckAppend, audit: "append"},
+			precheck: (*Server).precheckWrite, window: true, audit: "append"},
 		{method: "DELETE", route: routeMessages, serve: (*Server).serveDeleteSeq, runs: onLeader, resend: withKey,
 			role: access.Writer, query: []string{"seq", "if_version"}, older: noSuchMethod,
 			audit: "message_delete", sensitive: true, change: feature.DeleteMessage},
@@ -215,7 +218,7 @@ func messageOperations() []operation {
 			role: access.Writer, query: []string{"if_version"}, older: noSuchRoute,
 			audit: "message_delete", sensitive: true, change: feature.DeleteMessage},
 		{method: "POST", route: routeUpsert, serve: (*Server).serveUpsert, runs: onLeader, resend: withKey,
-			role: access.Writer, scopes: access.Append | access.Send, confine: (*Server).confineUpsert, precheck: (*Server).precheckUpsert,
+			role: access.Writer, scopes: access.Append | access.Send, confine: (*Server).confineUpsert, precheck: (*Server).precheckWrite, window: true,
 			query: append([]string{"create", "window"}, windowParameters...), fields: body.FieldsOfUpsert, older: editUnknown,
 			audit: "upsert"},
 		{method: "POST", route: routeRewrite, serve: (*Server).serveRewrite, runs: onLeader, resend: withKey,
@@ -312,5 +315,30 @@ func nodeOperations() []operation {
 		{method: "GET", route: routeMetrics, serve: (*Server).serveMetrics},
 		{method: "GET", route: routeOpenAPI, serve: (*Server).serveOpenAPI,
 			role: access.Reader, scopes: access.Read | access.View, anyPrefix: true},
+	}
+}
+
+// internalOperations serve in-process and forwarded requests that no public route matches. They are
+// not part of the API.
+func internalOperations() []operation {
+	begin := operation{
+		method: "POST", route: routeTurn, serve: (*Server).serveBeginTurn, runs: onLeader, resend: always,
+		role: access.Writer, older: noSuchRoute, audit: "generate", sensitive: true,
+		precheck: (*Server).confineRecall, query: []string{"recall_tokens", "recall_query", "recall_scope", recallWithin},
+	}
+	beginWithMode := begin
+	beginWithMode.route = routeContext + "/turns/" + turn.ModeInfix + "{key}"
+	return []operation{
+		begin,
+		beginWithMode,
+		{method: "GET", route: routeTurn, serve: (*Server).serveRenewTurn, runs: onLeader,
+			role: access.Writer, older: noSuchRoute, query: []string{"anchor"}},
+		{method: "DELETE", route: routeTurn, serve: (*Server).serveEndTurn, runs: onLeader, resend: always,
+			role: access.Writer, older: noSuchRoute, query: []string{"failed", "overlapped"}, audit: "generate_end"},
+		{method: "POST", route: routeAppendWindow, serve: (*Server).serveAppendThenWindow, runs: onLeader, resend: withKey,
+			role: access.Writer, query: []string{turn.GuardParameter}, audit: "append"},
+		{method: "GET", route: routeForkState, serve: (*Server).serveForkState, runs: onLeader, role: access.Writer},
+		{method: "GET", route: routeVisibleItems, serve: (*Server).serveVisibleItems, runs: onLeader, older: noSuchRoute},
+		{method: "GET", route: routeVisibleItem, serve: (*Server).serveVisibleItem, runs: onLeader, older: noSuchRoute},
 	}
 }

@@ -4,8 +4,9 @@ import (
 	"bytes"
 	"strconv"
 
-	"github.com/fastpaca/context-store/httpd/access"
 	"github.com/valyala/fasthttp"
+
+	"github.com/fastpaca/context-store/httpd/access"
 )
 
 // A browser sends some requests of any page to any server: forms, fetch without special headers,
@@ -35,24 +36,24 @@ const (
 	preflightAge = "7200"
 )
 
-// refusesPage answers requests of pages that may not send them, and the preflights of browsers. It
-// returns false for all others.
-func (s *Server) refusesPage(ctx *fasthttp.RequestCtx, w *work) bool {
+// isPreflight reports whether a browser asks if its page may send a request.
+func isPreflight(ctx *fasthttp.RequestCtx) bool {
+	h := &ctx.Request.Header
+	return ctx.IsOptions() && len(h.PeekBytes(headerOrigin)) > 0 && len(h.Peek("Access-Control-Request-Method")) > 0
+}
+
+// checkOrigin returns an error for the request of a page that may not send it.
+func (s *Server) checkOrigin(ctx *fasthttp.RequestCtx, w *work) error {
 	h := &ctx.Request.Header
 	sender := access.Sender{Origin: h.PeekBytes(headerOrigin), Site: h.PeekBytes(headerFetchSite)}
-	preflight := ctx.IsOptions() && len(sender.Origin) > 0 && len(h.Peek("Access-Control-Request-Method")) > 0
-	if len(sender.Origin) == 0 && len(sender.Site) == 0 || !preflight && (ctx.IsGet() || ctx.IsHead()) && !w.streams() {
-		return false
+	if len(sender.Origin) == 0 && len(sender.Site) == 0 || (ctx.IsGet() || ctx.IsHead()) && !w.streams() {
+		return nil
 	}
 	sender.Host, sender.ForwardedHost = h.Host(), h.PeekBytes(headerForwardedHost)
 	if sender.Foreign() && !s.cfg.Origins.Has(sender.Origin) {
-		writeError(ctx, errOriginNotAllowed, "CORS: the origin "+originText(sender.Origin)+" is not allowed; add it to FASTPACA_ALLOWED_ORIGINS on every node")
-		return true
+		return errOriginNotAllowed.New("CORS: the origin " + originText(sender.Origin) + " is not allowed; add it to FASTPACA_ALLOWED_ORIGINS on every node")
 	}
-	if preflight {
-		answerPreflight(ctx)
-	}
-	return preflight
+	return nil
 }
 
 // originText is how an error names an origin.
@@ -63,10 +64,13 @@ func originText(origin []byte) string {
 	return strconv.Quote(string(origin[:min(len(origin), maxID)]))
 }
 
-// answerPreflight allows the request that the page asks about. All headers are allowed: clients
+// servePreflight allows the request that the page asks about. All headers are allowed: clients
 // send some of their own, such as those of traces, and the server ignores headers that it does not
 // know.
-func answerPreflight(ctx *fasthttp.RequestCtx) {
+func (s *Server) servePreflight(ctx *fasthttp.RequestCtx, w *work) error {
+	if err := s.checkOrigin(ctx, w); err != nil {
+		return err
+	}
 	asked, r := &ctx.Request.Header, &ctx.Response
 	r.SetStatusCode(fasthttp.StatusNoContent)
 	r.Header.Set("Access-Control-Allow-Methods", allowedMethods)
@@ -81,6 +85,7 @@ func answerPreflight(ctx *fasthttp.RequestCtx) {
 		// Later ones ask the user.
 		r.Header.Set("Access-Control-Allow-Private-Network", "true")
 	}
+	return nil
 }
 
 // share lets pages of allowed origins read the answer in ctx.

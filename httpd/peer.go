@@ -6,6 +6,8 @@ import (
 	"net"
 
 	"github.com/valyala/fasthttp"
+
+	"github.com/fastpaca/context-store/store"
 )
 
 // upgradePeer is the protocol that nodes ask for on the port that clients use, too.
@@ -14,21 +16,20 @@ const upgradePeer = "fastpaca-peer"
 // servePeer answers GET /internal/peer, which other nodes send: 101, and the connection is Config.Peer's. The API key is
 // not asked for, since peers prove something better to one another; until they have, a connection holds no more
 // than any client's does. A client that gets lost here learns nothing but that.
-func (s *Server) servePeer(ctx *fasthttp.RequestCtx, _ *work) {
+func (s *Server) servePeer(ctx *fasthttp.RequestCtx, _ *work) error {
 	if s.draining.Load() {
 		ctx.SetConnectionClose()
-		writeError(ctx, errUnavailable, "the node is shutting down")
-		return
+		return store.ErrUnavailable.New("the node is shutting down")
 	}
 	h := &ctx.Request.Header
 	if !bytes.EqualFold(h.Peek(fasthttp.HeaderUpgrade), []byte(upgradePeer)) || !h.ConnectionUpgrade() {
-		writeError(ctx, errInvalidRequest, "this path is internal to the cluster; /openapi.json lists the client endpoints")
-		return
+		return errInvalidRequest.New("this path is internal to the cluster; /openapi.json lists the client endpoints")
 	}
 	ctx.SetStatusCode(fasthttp.StatusSwitchingProtocols)
 	ctx.Response.Header.Set(fasthttp.HeaderConnection, "Upgrade")
 	ctx.Response.Header.Set(fasthttp.HeaderUpgrade, upgradePeer)
 	ctx.Hijack(func(c net.Conn) { s.cfg.Peer(newPeerConn(c)) })
+	return nil
 }
 
 // peerConn is a hijacked connection that its owner can close: fasthttp's own Close does nothing, and who waits in a

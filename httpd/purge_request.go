@@ -14,6 +14,7 @@ import (
 	"github.com/fastpaca/context-store/feature/purge"
 	"github.com/fastpaca/context-store/internal/utf"
 	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store"
 	"github.com/fastpaca/context-store/store/body"
 )
 
@@ -25,106 +26,61 @@ var transportParameters = []string{
 	"api-version", "api_version", "api_key", "access_token", "request_id", "trace_id", "pretty", "nocache", "_",
 }
 
-// purgeGuard holds the preconditions of a purge.
-type purgeGuard struct {
-	version uint64
-	given   bool        // if_version
-	match   state.Match // in a purge by filter
-}
-
-// apply adds if_version to cmd, if it is given.
-func (g purgeGuard) apply(cmd []byte) []byte {
-	if !g.given {
-		return cmd
-	}
-	return state.GuardPurge(cmd, g.version)
-}
-
 // purgeHolds is the precheck of purges. An older leader would ignore what readPurge rejects, and
 // if_version.
-func (s *Server) purgeHolds(ctx *fasthttp.RequestCtx, w *work) bool {
-	guard, ok := readPurge(ctx, w)
-	return ok && (!guard.given || s.allFollow(ctx, state.RulesKeep, guardedPurge))
-}
-
-const guardedPurge = `a purge with "if_version"`
-
-// beginPurge checks a purge on the leader, which needs these rules for it. If ok is false the
-// error response is written, or the request goes to another node.
-func (s *Server) beginPurge(ctx *fasthttp.RequestCtx, w *work, rules uint32, name string) (guard purgeGuard, ok bool) {
-	if guard, ok = readPurge(ctx, w); !ok || !s.intakeOfPurge(ctx, w) || !s.follows(ctx, w, rules, name) ||
-		guard.given && !s.follows(ctx, w, state.RulesKeep, guardedPurge) ||
-		guard.match != nil && !s.follows(ctx, w, state.RulesKeep, purgeByFilter) {
-		return guard, false
+func (s *Server) purgeHolds(ctx *fasthttp.RequestCtx, w *work) error {
+	guard, err := readPurge(ctx, w)
+	if err != nil || guard.IfVersion == nil {
+		return err
 	}
-	if s.cfg.Archive != nil && !s.cfg.PurgeArchive {
-		writeError(ctx, errPurgeRefused, archivedMessage)
-		return guard, false
-	}
-	return guard, true
-}
-
-// intakeOfPurge is intake, except that a corrupt context passes if it is to be purged as a whole.
-func (s *Server) intakeOfPurge(ctx *fasthttp.RequestCtx, w *work) bool {
-	if w.route == routePurge && !s.intakeNow(w) {
-		_, code := s.store.Context(w.id)
-		if code == state.CodeCorrupt {
-			in, _ := s.store.Intake(w.id) // it has the rules of the shard in any case
-			w.rules = in.Rules
-			return true
-		}
-	}
-	return s.intake(ctx, w)
+	return s.store.RequireOfAll(state.RulesKeep, store.GuardedPurge)
 }
 
 // readPurge returns the guard of a purge, from its query or its body, and rejects anything else in
 // them.
-func readPurge(ctx *fasthttp.RequestCtx, w *work) (guard purgeGuard, ok bool) {
+func readPurge(ctx *fasthttp.RequestCtx, w *work) (guard store.Purge, err error) {
 	const advice = ", and nothing was purged; POST .../purge erases a whole context, " +
 		"POST .../messages/purge?seq=N or .../messages/{id}/purge one message"
-	reject := func(message string) (purgeGuard, bool) {
-		writeError(ctx, errInvalidQuery, message)
-		return guard, false
-	}
-	_, query := target(ctx)
-	values, err := url.ParseQuery(string(query))
+	reject := func(message string) (store.Purge, error) { return guard, store.ErrInvalidQuery.New(message) }
+	guard.EvenCorrupt = w.route == routePurge
+	p := paramsOf(ctx)
+	values, err := url.ParseQuery(string(p.query))
 	if err != nil {
 		return reject("the query is malformed" + advice)
 	}
 	if w.route == routePurge && (w.local || w.forwarded) && values.Has(purge.MatchParameter) {
-		if guard.match, err = hex.DecodeString(values.Get(purge.MatchParameter)); err != nil || !guard.match.Valid() {
+		if guard.Match, err = hex.DecodeString(values.Get(purge.MatchParameter)); err != nil || !guard.Match.Valid() {
 			return reject("the query is malformed" + advice)
 		}
 		values.Del(purge.MatchParameter)
 	}
 	for _, name := range slices.Sorted(maps.Keys(values)) {
-		if !slices.Contains(w.op.query, name) && !slices.Contains(transportParameters, name) {
+		if !slices.Contains(w.operation.query, name) && !slices.Contains(transportParameters, name) {
 			return reject("unknown parameter " + quoteName(name) + advice)
 		}
 	}
-	n, given, ok := queryOptional(ctx, "if_version", 0, body.MaxInteger)
-	if guard.version, guard.given = uint64(n), given; !ok {
-		return guard, false
+	guard.IfVersion = p.ifVersion()
+	if p.err != nil {
+		return guard, p.err
 	}
 	var fields map[string]json.RawMessage
 	if text := bytes.TrimSpace(utf.CutMark(ctx.Request.Body())); len(text) > 0 && json.Unmarshal(text, &fields) != nil {
-		writeError(ctx, errInvalidJSON, `the body of a purge must be empty, or an object with "if_version"; nothing was purged`)
-		return guard, false
+		return guard, errInvalidJSON.New(`the body of a purge must be empty, or an object with "if_version"; nothing was purged`)
 	}
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
 		if name != "if_version" {
 			return reject("unknown field " + quoteName(name) + advice)
 		}
 		version, valid := body.ParseInteger(fields[name], body.MaxInteger)
-		if !valid || guard.given && guard.version != version {
+		if !valid || guard.IfVersion != nil && *guard.IfVersion != version {
 			return reject(`"if_version" must be a single integer, the version of the context; nothing was purged`)
 		}
-		guard.version, guard.given = version, true
+		guard.IfVersion = &version
 	}
-	if w.route == routePurgeIf && !guard.given {
+	if w.route == routePurgeIf && guard.IfVersion == nil {
 		return reject(`this route needs "if_version"; POST .../purge purges unconditionally`)
 	}
-	return guard, true
+	return guard, nil
 }
 
 // quoteName quotes a name from a request for an error message.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/fastpaca/context-store/store"
 	"github.com/fastpaca/context-store/store/body"
 )
 
@@ -54,67 +55,88 @@ func decodeQuery(buf *[64]byte, raw []byte) []byte {
 	return buf[:n]
 }
 
-// queryInt reads an integer parameter in [low, high]; def where it is absent. On a bad value it answers
-// 400 invalid_query and returns false.
-func queryInt(ctx *fasthttp.RequestCtx, name string, low, high, def int64) (n int64, ok bool) {
-	var buf [64]byte
+// params reads the query parameters of a request, without allocating. It keeps the first error, so
+// a handler reads all of them and then checks err once.
+type params struct {
+	query []byte
+	err   error
+	buf   [64]byte
+}
+
+func paramsOf(ctx *fasthttp.RequestCtx) params {
 	_, query := target(ctx)
-	value, count := parameter(&buf, query, name)
+	return params{query: query}
+}
+
+// reject notes a bad parameter. message says what to change.
+func (p *params) reject(message string) {
+	if p.err == nil {
+		p.err = store.ErrInvalidQuery.New(message)
+	}
+}
+
+// value is parameter. The result is valid until the next call.
+func (p *params) value(name string) (value []byte, n int) { return parameter(&p.buf, p.query, name) }
+
+// has reports whether a parameter is there, even without a value.
+func (p *params) has(name string) bool {
+	_, n := p.value(name)
+	return n > 0
+}
+
+// int reads an integer parameter in [low, high]; def where it is absent.
+func (p *params) int(name string, low, high, def int64) int64 {
+	value, count := p.value(name)
 	switch {
 	case count == 0:
-		return def, true
+		return def
 	case count > 1:
-		writeError(ctx, errInvalidQuery, "parameter "+strconv.Quote(name)+" is given twice; send it once")
-		return 0, false
+		p.reject("parameter " + strconv.Quote(name) + " is given twice; send it once")
 	}
 	digits, negative := bytes.CutPrefix(value, []byte("-"))
 	u, ok := body.ParseInteger(digits, body.MaxInteger)
-	if n = int64(u); negative {
+	n := int64(u)
+	if negative {
 		n = -n
 		ok = ok && u > 0
 	}
 	if !ok || n < low || n > high {
-		writeError(ctx, errInvalidQuery, "parameter "+strconv.Quote(name)+" must be an integer from "+
-			strconv.FormatInt(low, 10)+" to "+strconv.FormatInt(high, 10))
+		p.reject("parameter " + strconv.Quote(name) + " must be an integer from " +
+			strconv.FormatInt(low, 10) + " to " + strconv.FormatInt(high, 10))
+	}
+	return n
+}
+
+// optional is int for a parameter from low on without a default, which may also be there and empty,
+// as in ?budget_tokens=&if_version=. Without a value, n is 0 and given is false.
+func (p *params) optional(name string, low int64) (n uint64, given bool) {
+	if value, count := p.value(name); count == 0 || count == 1 && len(value) == 0 {
 		return 0, false
 	}
-	return n, true
+	return uint64(p.int(name, low, body.MaxInteger, 0)), true
 }
 
-// queryOptional is queryInt for a parameter without a default, which may also be there and empty, as in
-// ?budget_tokens=&if_version=. given says whether it has a value.
-func queryOptional(ctx *fasthttp.RequestCtx, name string, low, high int64) (n int64, given, ok bool) {
-	var buf [64]byte
-	_, query := target(ctx)
-	if value, count := parameter(&buf, query, name); count == 0 || count == 1 && len(value) == 0 {
-		return 0, false, true
+// ifVersion reads the precondition if_version, nil where it is absent.
+func (p *params) ifVersion() *uint64 {
+	if version, given := p.optional("if_version", 0); given {
+		return new(version)
 	}
-	n, ok = queryInt(ctx, name, low, high, 0)
-	return n, true, ok
+	return nil
 }
 
-// queryFlag reads a parameter that is true or false, and false where it is absent. On a bad value
-// it answers 400 invalid_query and returns false for ok.
-func queryFlag(ctx *fasthttp.RequestCtx, name string) (yes, ok bool) {
-	_, query := target(ctx)
-	yes, ok = flagIn(query, name)
-	if !ok {
-		writeError(ctx, errInvalidQuery, "parameter "+strconv.Quote(name)+" must be true or false, given once")
+// flag reads a parameter that is true or false, and false where it is absent or bad.
+func (p *params) flag(name string) bool {
+	value, n := p.value(name)
+	yes := string(value) == "true" || string(value) == "1"
+	no := string(value) == "false" || string(value) == "0"
+	if n > 1 || n == 1 && !yes && !no {
+		p.reject("parameter " + strconv.Quote(name) + " must be true or false, given once")
 	}
-	return yes, ok
+	return yes && n == 1
 }
 
-func flagIn(query []byte, name string) (yes, ok bool) {
-	if len(query) == 0 {
-		return false, true
-	}
-	var buf [64]byte
-	value, n := parameter(&buf, query, name)
-	switch string(value) {
-	case "true", "1":
-		return n == 1, n == 1
-	case "false", "0":
-		return false, n == 1
-	}
-	return false, n == 0
+// hasFlag is params.flag for code that leaves a bad value to the handler.
+func hasFlag(ctx *fasthttp.RequestCtx, name string) bool {
+	p := paramsOf(ctx)
+	return p.flag(name)
 }

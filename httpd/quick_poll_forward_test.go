@@ -11,8 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fastpaca/context-store/shard/state"
 	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/shard/state"
 )
 
 // TestPolledForwards: appends for another node's shards are answered as fasthttp's way does, which
@@ -41,7 +42,7 @@ func TestPolledForwards(t *testing.T) {
 	same("nobody", oneMessage)
 	same("c:1", `{"message":`)
 	same("c:1", `{"message":{"role":"user"}}`)
-	for code := range outcomes {
+	for _, code := range failureCodes() {
 		if code != state.CodeNotLeader && code != state.CodeShuttingDown { // nobody answers these
 			plain.state.forced.Store(int32(code))
 			c.state.forced.Store(int32(code))

@@ -12,10 +12,11 @@ import (
 	"time"
 
 	"github.com/fasthttp/websocket"
+	"github.com/stretchr/testify/require"
+
 	"github.com/fastpaca/context-store/internal/sock"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
-	"github.com/stretchr/testify/require"
 )
 
 const oneMessage = `{"message":{"role":"user","parts":[{"type":"text","text":"x"}]}}`
@@ -44,7 +45,7 @@ func TestPolledAnswers(t *testing.T) {
 		same("keyed", r.body, "Idempotency-Key: "+r.key)
 	}
 	same("nobody", oneMessage)
-	for code := range outcomes {
+	for _, code := range failureCodes() {
 		if code != state.CodeNotLeader {
 			plain.store.forced.Store(int32(code))
 			g.store.forced.Store(int32(code))

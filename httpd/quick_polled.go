@@ -25,7 +25,7 @@ func (p *poller) take(c *conn, request []byte) bool {
 	}
 	a.conn, a.began = c, c.l.elapsed()
 	a.w.tally.inflight.Add(1)
-	group := state.Of(a.w.id)
+	group := state.Of(a.w.ID)
 	if a.request != nil {
 		p.subs = append(p.subs, shard.Submission{Group: group, Request: a.request})
 		return true

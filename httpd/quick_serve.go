@@ -6,9 +6,11 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/valyala/fasthttp"
+
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
-	"github.com/valyala/fasthttp"
+	"github.com/fastpaca/context-store/store"
 )
 
 // admitQuick says whether the request whose head is in c.quick.head may go the quick way. It
@@ -20,8 +22,8 @@ func (c *conn) admitQuick() bool {
 	}
 	// The id needs no decoding here. Tokens, keys with limits and all rejections take the slow
 	// path.
-	who, e, _ := s.authenticate(bearer(h.authorization), keysOnly)
-	if limits, _ := s.limitsOf(&who); e != nil || limits != nil || who.Role < appendOperation.role || !who.Covers(h.id) {
+	who, err := s.authenticate(bearer(h.authorization), keysOnly)
+	if limits, _ := s.limitsOf(&who); err != nil || limits != nil || who.Role < appendOperation.role || !who.Covers(h.id) {
 		return false
 	}
 	c.quick.caller = who.Name
@@ -39,34 +41,33 @@ func (c *conn) serveQuick(request []byte) (done bool) {
 	text := request[h.body:]
 	began := c.l.elapsed()
 	w := s.work.Get().(*work)
-	w.route, w.op = routeMessages, appendOperation
+	w.route, w.operation = routeMessages, appendOperation
 	w.unsure, c.quick.unsure = c.quick.unsure, false
 	t := w.tally
 	t.inflight.Add(1)
 	defer c.endQuick(w, &done)
 	var ok bool
-	if w.id, ok = decodeID(&w.decoded, h.id); !ok {
+	if w.ID, ok = decodeID(&w.decoded, h.id); !ok {
 		return false
 	}
-	group := state.Of(w.id)
+	group := state.Of(w.ID)
 	if s.router != nil && !s.router.Local(group) {
 		if done = c.forwardQuick(w, group, request, began); done {
 			c.writeQuick(t)
 		}
 		return done
 	}
-	if !s.intakeNow(w) {
+	if !w.TryPrepare() {
 		return false
 	}
-	r, refused := w.prepareAppend(text, h.key, false)
-	if refused != nil {
+	r, err := w.EncodeAppend(store.Write{Body: text, Key: h.key})
+	if err != nil {
 		return false
 	}
-	s.store.Do(group, r)
+	s.node.Do(group, r)
 	if done = c.finishQuick(w, r, request, h.body, began); done {
 		c.writeQuick(t)
 	}
-	shard.ReleaseRequest(r)
 	return done
 }
 
@@ -75,14 +76,14 @@ func (c *conn) serveQuick(request []byte) (done bool) {
 func (c *conn) finishQuick(w *work, r *shard.Request, request []byte, body int, began time.Duration) bool {
 	s, t := c.l.s, w.tally
 	status := http.StatusCreated
-	if r.Result.Code == state.CodeOK {
-		w.answer = s.finishAppend(w.answer[:0], w, r)
+	switch err := w.Check(&r.Result); err {
+	case nil:
+		w.answer = s.finishAppend(w.answer[:0], w, &r.Result)
 		c.answerQuick(status, w.answer)
-	} else {
-		status = c.failQuick(w, func(ctx *fasthttp.RequestCtx) { s.outcome(ctx, w, r) })
-		if w.notLeader {
-			return false
-		}
+	case store.ErrNotLeader:
+		return false
+	default:
+		status = c.failQuick(w, func(ctx *fasthttp.RequestCtx) { s.writeError(ctx, w, err) })
 	}
 	c.nameIgnored(w, status, request[body:])
 	c.auditQuick(w, status)
@@ -148,7 +149,7 @@ func (c *conn) failQuick(w *work, answer func(*fasthttp.RequestCtx)) (status int
 	}
 	c.quick.out = append(append(c.quick.out, quickHeadEnd...), text...)
 	if status >= 500 {
-		s.log.failed(w.route, w.id, status, errorCode(text))
+		s.log.failed(w.route, w.ID, status, errorCode(text))
 	}
 	return status
 }

@@ -9,10 +9,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fastpaca/context-store/shard"
-	"github.com/fastpaca/context-store/shard/state"
 	"github.com/stretchr/testify/require"
 	"github.com/valyala/fasthttp"
+
+	"github.com/fastpaca/context-store/shard"
+	"github.com/fastpaca/context-store/shard/state"
 )
 
 // script is a connection whose client has sent everything already; what is written to it is kept.
@@ -100,7 +101,7 @@ func TestQuickAnswersAsFasthttpDoes(t *testing.T) {
 	got, _ := quickly(quick.s, request)
 	require.Equal(t, plainly(slow, request), got)
 
-	for code := range outcomes {
+	for _, code := range failureCodes() {
 		if code == state.CodeNotLeader || code == state.CodeConflict || code == state.CodeSeqConflict {
 			continue
 		}

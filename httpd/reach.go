@@ -27,7 +27,7 @@ func (s *Server) guard(w *work) *stream.Guard {
 	if w.who.Grant == nil || len(w.who.Grant.Pairs) == 0 && !w.untrusted() {
 		return nil
 	}
-	id, filters := bytes.Clone(w.id), w.untrusted()
+	id, filters := bytes.Clone(w.ID), w.untrusted()
 	g := &stream.Guard{Remote: func() (stream.Snapshot, bool) {
 		now, err := s.describe(id, filters)
 		return stream.Snapshot{Version: now.Version, Metadata: now.Metadata, Edits: now.edits}, err == nil
@@ -50,8 +50,8 @@ func (s *Server) bind(w *work, st *stream.Stream) {
 	}
 	over := func() bool { return s.expired(&who) }
 	// A feed says itself what has left it.
-	if who.Grant != nil && len(who.Grant.Pairs) > 0 && w.id != nil {
-		lost := s.pairsLost(bytes.Clone(w.id), who.Grant.Pairs)
+	if who.Grant != nil && len(who.Grant.Pairs) > 0 && w.ID != nil {
+		lost := s.pairsLost(bytes.Clone(w.ID), who.Grant.Pairs)
 		over = func() bool { return s.expired(&who) || lost() }
 	}
 	st.Bind(over)
@@ -73,7 +73,7 @@ func (s *Server) pairsLost(id []byte, pairs []access.Pair) func() bool {
 		checked = time.Now()
 		go func() {
 			defer func() { <-s.checks }()
-			if found, code := s.hasPairs(id, pairs, state.AnyStatus); code == state.CodeOK && !found {
+			if found, err := s.hasPairs(id, pairs, state.AnyStatus); err == nil && !found {
 				lost.Store(true)
 			}
 		}()

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/store/search"
 )
 
 // toolLoop is a model that works on one question. Like Claude, it rejects a thinking block unless
@@ -156,7 +158,7 @@ func TestThinkingStaysValidWithoutAPin(t *testing.T) {
 			l.steps(script)
 		}
 		for _, node := range l.cluster.nodes {
-			node.s.pins = recallPins{} // as after a restart
+			node.s.search = search.New(node.s.store, nil) // as after a restart
 		}
 		for i := range 2 {
 			_, thoughts := l.step(1)
@@ -172,18 +174,4 @@ func TestNextQuestionGetsItsOwnQuotation(t *testing.T) {
 	got, _ := l.step(1)
 	require.Contains(t, got, "likes carrots")
 	require.NotContains(t, got, "My dog is Biscuit")
-}
-
-func TestPinsAreBounded(t *testing.T) {
-	var pins recallPins
-	pin := recallPin{selected: []pinnedMessage{{context: strings.Repeat("c", 1<<20)}}}
-	for i := range 200 {
-		pins.put(pinKey{byte(i)}, pin)
-		pins.put(pinKey{255}, pin)
-		require.LessOrEqual(t, (len(pins.newer)+len(pins.older))*pin.bytes(), recallPinBytes+2*pin.bytes())
-	}
-	for key, want := range map[byte]bool{0: false, 180: true, 255: true} {
-		_, ok := pins.get(pinKey{key})
-		require.Equal(t, want, ok, key)
-	}
 }

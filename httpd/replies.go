@@ -2,8 +2,6 @@ package httpd
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
 	"net/http"
 	"slices"
 	"strings"
@@ -14,7 +12,7 @@ import (
 	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/httpd/access"
 	"github.com/fastpaca/context-store/shard/state"
-	"github.com/valyala/fasthttp"
+	"github.com/fastpaca/context-store/store"
 )
 
 // What the routes with feature.Route.Generates need beyond those of other features.
@@ -36,20 +34,18 @@ type replies struct {
 	closed  bool
 }
 
-// enter admits a request, or writes the error. An admitted one calls leave.
-func (r *replies) enter(ctx *fasthttp.RequestCtx) bool {
+// enter admits a request. An admitted one calls leave.
+func (r *replies) enter() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {
 	case r.closed:
-		writeError(ctx, errUnavailable, "the node is shutting down; retry, or send the request to another node")
+		return store.ErrUnavailable.New("the node is shutting down; retry, or send the request to another node")
 	case r.running == maxReplies:
-		writeError(ctx, errOverloaded, "this node has as many model calls in flight as it allows; retry after a pause")
-	default:
-		r.running++
-		return true
+		return store.ErrOverloaded.New("this node has as many model calls in flight as it allows; retry after a pause")
 	}
-	return false
+	r.running++
+	return nil
 }
 
 func (r *replies) leave() {
@@ -101,23 +97,20 @@ func (s *Server) delegate(w *work, store *client.Client) feature.Delegate {
 
 // checkReach returns an error unless a token is for the context id. With create, a token for some
 // metadata gets a context with them, if the id is free.
-func (s *Server) checkReach(who *access.Principal, id string, create bool) error {
+func (s *Server) checkReach(who *access.Principal, id string, create bool) (err error) {
 	g := who.Grant
-	found, code := slices.Contains(g.Contexts, id), state.CodeOK
+	found := slices.Contains(g.Contexts, id)
 	if len(g.Pairs) > 0 && validID(id) && who.Covers([]byte(id)) {
-		found, code = s.hasPairs([]byte(id), g.Pairs, state.AnyStatus)
-		if !found && code == state.CodeOK && create && !feature.IsForkID(id) {
-			// The metadata was read from JSON, so it encodes.
-			settings, _ := json.Marshal(map[string]any{"metadata": g.Metadata})
-			_, err := feature.Call(context.Background(), s.self, http.MethodPost, feature.ContextPath(id, "/create"), settings)
-			if err != nil && !errors.Is(err, client.ErrExists) {
+		found, err = s.hasPairs([]byte(id), g.Pairs, state.AnyStatus)
+		if !found && err == nil && create && !feature.IsForkID(id) {
+			if err := s.createForToken(id, g); err != nil {
 				return err
 			}
-			found, code = s.hasPairs([]byte(id), g.Pairs, state.AnyStatus) // may be another user's
+			found, err = s.hasPairs([]byte(id), g.Pairs, state.AnyStatus) // may be another user's
 		}
 	}
 	switch {
-	case code != state.CodeOK:
+	case err != nil:
 		return feature.Reject(http.StatusServiceUnavailable, client.ErrUnavailable, "the context's shard has no leader now; retry shortly")
 	case !found || !who.Covers([]byte(id)):
 		return feature.Reject(http.StatusNotFound, client.ErrNotFound, "the token is for no context with this id")

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/feature/conversations"
+	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/tokenize"
 
 	"github.com/stretchr/testify/require"
@@ -218,3 +219,19 @@ func requestCtx(method, path, body string, headers ...string) *fasthttp.RequestC
 
 // servedOperations is the route table of a node.
 func servedOperations() []operation { return allOperations(conversations.Routes()) }
+
+// appendRequest is appendForwarded with the request's own target.
+func appendRequest(dst []byte, ctx *fasthttp.RequestCtx) ([]byte, bool) {
+	path, query := target(ctx)
+	return appendForwarded(dst, ctx, path, query)
+}
+
+// failureCodes returns the codes with which a shard fails a request, except for the conflicts.
+func failureCodes() (codes []state.Code) {
+	for c := state.Code(0); !strings.HasPrefix(c.String(), "code("); c++ {
+		if c != state.CodeOK && c != state.CodeConflict && c != state.CodeSeqConflict {
+			codes = append(codes, c)
+		}
+	}
+	return codes
+}

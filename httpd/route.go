@@ -9,8 +9,9 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/fastpaca/context-store/client"
 	"github.com/valyala/fasthttp"
+
+	"github.com/fastpaca/context-store/client"
 )
 
 // route is a path pattern such as /v1/contexts/{id}/tail. operations.go has the table of routes.
@@ -53,20 +54,20 @@ type pathNode struct {
 	writeError func(http.ResponseWriter, *http.Request, *client.Error)
 }
 
-// coreRoutes is the tree of coreOperations. The operations are the rows that the append fast paths,
-// and a write with a window, serve without a lookup.
+// The trees of coreOperations and internalOperations, and the rows that are served without a lookup.
 var (
-	coreRoutes      *pathNode
-	appendOperation *operation
-	upsertOperation *operation
-	windowOperation *operation
+	coreRoutes, internalRoutes                              *pathNode
+	appendOperation, appendWindowOperation, windowOperation *operation
+	visibleItemsOperation, visibleItemOperation             *operation
 )
 
 func init() {
-	coreRoutes = newRouteTree(coreOperations())
+	coreRoutes, internalRoutes = newRouteTree(coreOperations()), newRouteTree(internalOperations())
 	_, appendOperation, _ = coreRoutes.find([]byte("POST"), []byte(routeMessages))
-	_, upsertOperation, _ = coreRoutes.find([]byte("POST"), []byte(routeUpsert))
 	_, windowOperation, _ = coreRoutes.find([]byte("GET"), []byte(routeWindow))
+	_, appendWindowOperation, _ = internalRoutes.find([]byte("POST"), []byte(routeAppendWindow))
+	_, visibleItemsOperation, _ = internalRoutes.find([]byte("GET"), []byte(routeVisibleItems))
+	_, visibleItemOperation, _ = internalRoutes.find([]byte("GET"), []byte(routeVisibleItem))
 }
 
 // newRouteTree builds the tree of a table. It panics if two rows have the same method and path.

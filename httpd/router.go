@@ -2,9 +2,9 @@ package httpd
 
 import (
 	"net"
-	"time"
 
 	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store"
 )
 
 // Router says where requests are served in a cluster. cluster.Node is one; a Server without one serves
@@ -15,20 +15,14 @@ import (
 //	client ── this node ── Local? ── yes ── handler ── Store ── CodeNotLeader? ── Await ──┐
 //	              ^            ├─ no, a read ── handler ── Follow ── CodeNotLeader? ── Forward
 //	              ^            └──── no ─── Forward ── its ServeForwarded: the same handler, never forwarded again
-//	              └────────────── again, until routeWait is over: 503 unavailable ────────┘
+//	              └────────────── again, until store.RouteWait is over: 503 unavailable ────────┘
 //
 // What makes the loop safe for writes is that CodeNotLeader has one meaning everywhere: nothing was written.
 type Router interface {
-	// Local says whether this node leads the group, as far as it knows: requests for it are served here.
-	Local(group uint32) bool
-
-	// Leader names the node that leads the group, as far as this node knows; 0: it does not. Two
-	// groups with the same leader can be asked at once.
-	Leader(group uint32) uint64
-
+	store.Leaders
 	// Forward sends req, which Server.ServeForwarded of the other end reads, to the group's leader and
 	// appends what that answered to dst, without its first byte. It waits for a leader, bounded by a
-	// moment that is about routeWait away. again says that the request may be sent once more after an
+	// moment that is about store.RouteWait away. again says that the request may be sent once more after an
 	// answer was lost; unsure, that this happened: an attempt before the one that the code and the answer
 	// are about may have been carried out. req is not kept. Codes:
 	//
@@ -39,16 +33,6 @@ type Router interface {
 	//	CodeOverloaded   too much waits for the leader already; nothing was written, unless unsure: then
 	//	                 the leader has answered, and there is no room for that answer
 	Forward(group uint32, req, dst []byte, again bool) (answer []byte, code state.Code, unsure bool)
-
-	// Follow fills v with the context as this node's replica has it, which follows and shows
-	// every write that was acknowledged before the call. CodeNotLeader: this node cannot tell,
-	// use Forward.
-	Follow(id []byte, v *state.View) state.Code
-
-	// Await is called after a local CodeNotLeader. It waits, until deadline at most, for a route that is
-	// worth trying, and at least a moment, so that a route that is wrong is not tried in a busy loop.
-	// false: time is up.
-	Await(group uint32, deadline time.Time) bool
 
 	// Stream finds the context for a stream that is served from this node's replica, whoever leads, after
 	// a barrier: it holds every write acknowledged before the call. CodeNotLeader: this node has no
@@ -81,16 +65,9 @@ type Router interface {
 	// replica, as far as this node knows.
 	AppendStatus(dst []byte) []byte
 
-	// Rules returns the state machine version that all nodes know, and the newest of this build.
-	Rules() (inForce, newest uint32)
-
 	// Drain moves all replicas and leaderships away from the node of that name, Undrain takes that back.
 	// They return once the decision is in the placement group's log; moving takes longer. Errors:
 	// cluster.ErrNoSuchNode, cluster.ErrUnavailable (no quorum decided in time), anything else: refused, and why.
 	Drain(name string) error
 	Undrain(name string) error
 }
-
-// routeWait is how long a request may look for the leader of its shard, from its arrival on: an election takes
-// about a second, and issue 3 promises that a client waits no longer than 3 s for its 503.
-const routeWait = 2500 * time.Millisecond

@@ -7,29 +7,28 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/fastpaca/context-store/store"
 	"github.com/fastpaca/context-store/store/body"
 	"github.com/fastpaca/context-store/store/edit"
 )
 
 // serveSameID answers GET /v1/contexts/{id}/messages/{message_id}?all=true: the messages of the log
 // with this id, also those that were replaced or removed. A chat shows earlier answers from it.
-func (s *Server) serveSameID(ctx *fasthttp.RequestCtx, w *work, id string) {
-	limit, ok := queryInt(ctx, "limit", 1, maxPage, defaultPage)
-	if !ok {
-		return
+func (s *Server) serveSameID(ctx *fasthttp.RequestCtx, w *work, id string) error {
+	p := paramsOf(ctx)
+	limit := p.int("limit", 1, maxPage, defaultPage)
+	before := p.int("before_seq", 1, body.MaxInteger, body.MaxInteger)
+	if p.err != nil {
+		return p.err
 	}
-	before, ok := queryInt(ctx, "before_seq", 1, body.MaxInteger, body.MaxInteger)
-	if !ok {
-		return
-	}
-	f, ok := s.openFinder(ctx, w)
-	if !ok {
-		return
+	f, err := w.OpenFinder()
+	if err != nil {
+		return err
 	}
 	seqs, err := f.Candidates(id)
-	f.close()
-	if !f.planned(err) {
-		return
+	f.Close()
+	if err != nil {
+		return err
 	}
 	var found [][]byte // newest first
 	size, prev := 0, uint64(0)
@@ -37,9 +36,9 @@ func (s *Server) serveSameID(ctx *fasthttp.RequestCtx, w *work, id string) {
 		if seq >= uint64(before) {
 			continue
 		}
-		json, ok := f.message(seq)
-		if !ok {
-			return
+		json, err := f.Message(seq)
+		if err != nil {
+			return err
 		}
 		if !edit.HasID(json, id) {
 			continue
@@ -51,8 +50,7 @@ func (s *Server) serveSameID(ctx *fasthttp.RequestCtx, w *work, id string) {
 		found, size = append(found, bytes.Clone(json)), size+len(json)
 	}
 	if len(found) == 0 && before == body.MaxInteger {
-		writeNoMessage(ctx, id, 0)
-		return
+		return store.NoMessage(id, 0)
 	}
 	slices.Reverse(found)
 	dst := append(room(beginBody(ctx, fasthttp.StatusOK), size+len(found)), `{"messages":[`...)
@@ -62,11 +60,11 @@ func (s *Server) serveSameID(ctx *fasthttp.RequestCtx, w *work, id string) {
 		}
 		dst = append(dst, json...)
 	}
-	dst = strconv.AppendUint(append(dst, `],"version":`...), w.view.Version, 10)
+	dst = strconv.AppendUint(append(dst, `],"version":`...), w.View.Version, 10)
 	if dst = append(dst, `,"prev_seq":`...); prev > 0 {
 		dst = strconv.AppendUint(dst, prev, 10)
 	} else {
 		dst = append(dst, "null"...)
 	}
-	s.endLarge(ctx, w, append(dst, '}'))
+	return s.respondLarge(ctx, w, append(dst, '}'))
 }

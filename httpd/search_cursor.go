@@ -4,8 +4,10 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 
-	"github.com/fastpaca/context-store/shard/state"
 	"github.com/valyala/fasthttp"
+
+	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store"
 )
 
 // A cursor of a filtered list is the place of the context behind which the next page begins, and
@@ -28,21 +30,19 @@ func (f *listFilter) appendCursor(dst []byte, key *state.ListKey) []byte {
 	return base64.RawURLEncoding.AppendEncode(dst, b)
 }
 
-// queryAfter reads the parameter cursor. On a bad value, and on a cursor of another list, it
-// answers 400 invalid_query and returns false.
-func (f *listFilter) queryAfter(ctx *fasthttp.RequestCtx) (ok bool) {
+// queryAfter reads the parameter cursor. That of another list is an error too.
+func (f *listFilter) queryAfter(ctx *fasthttp.RequestCtx) error {
 	text := ctx.QueryArgs().PeekMulti("cursor")
 	if len(text) == 0 || len(text) == 1 && len(text[0]) == 0 {
-		return true
+		return nil
 	}
 	if len(text) == 1 {
 		if f.After = f.parseCursor(text[0]); f.After != nil {
-			return true
+			return nil
 		}
 	}
-	writeError(ctx, errInvalidQuery, `parameter "cursor" must be the "next_cursor" of an earlier page of the same list, given once, with the same filter and order; `+
+	return store.ErrInvalidQuery.New(`parameter "cursor" must be the "next_cursor" of an earlier page of the same list, given once, with the same filter and order; ` +
 		`omit it for the first page`)
-	return false
 }
 
 func (f *listFilter) parseCursor(text []byte) *state.ListKey {

@@ -9,8 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fastpaca/context-store/shard/state"
 	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/shard/state"
 )
 
 // search walks a list by its pages and returns the ids, and the filter that the answers repeat.
@@ -188,22 +189,4 @@ func TestSearchThroughOlderNode(t *testing.T) {
 	require.Contains(t, g.refused(503, "unavailable", "GET", "/v1/contexts?order=id", "").message(), "finish the upgrade")
 	o.status, o.body = 400, `{"error":"invalid_query","message":"x"}`
 	require.Contains(t, g.refused(503, "unavailable", "GET", "/v1/contexts?order=id", "").message(), "finish the upgrade")
-
-	for _, older := range []string{"2 AQABAAAA\n{},{}", "0 -\n", `{"error":"invalid_query","message":"x"}`, "", "\x01"} {
-		_, _, ok := readSearchPart([]byte(older))
-		require.False(t, ok, "%q", older)
-	}
-	page := state.ListPage{
-		Items: []state.ListItem{{Key: state.ListKey{Ms: 5, Place: 7 << 32}, JSON: []byte(`{"id":"a"}`)}, {Key: state.ListKey{ID: []byte("b")}, JSON: []byte(`{"id":"b"}`)}},
-		More:  true, Through: state.ListKey{ID: []byte("through")},
-	}
-	part := appendSearchPart(nil, &page, state.AllShards())
-	got, served, ok := readSearchPart(part)
-	require.True(t, ok)
-	require.Equal(t, state.AllShards(), served)
-	require.Equal(t, page, got)
-	for n := range part {
-		_, _, ok := readSearchPart(part[:n])
-		require.False(t, ok)
-	}
 }

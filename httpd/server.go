@@ -1,16 +1,15 @@
 // Package httpd is the HTTP face of a node: REST, WebSocket and Server-Sent Events on fasthttp.
-// Bytes in, bytes out: it parses, validates, counts and encodes, and keeps no state of its own.
-//
-// Files, and who they belong to:
+// It authenticates a request, finds the node that serves it, calls package store, and encodes the
+// result. It keeps no durable state.
 //
 //	server.go    Server, Config, life cycle            operations.go  the route table
-//	handler.go   one request from bytes to answer      errors.go   every error the API can give
+//	handler.go   one request from bytes to response    errors.go   from an error to its response
 //	append.go    the steps of an append                write.go    other writes
 //	quick*.go    appends that fasthttp does not see    read.go     the read path
-//	forward*.go  requests that another node answers
+//	forward*.go  requests that another node serves     peers.go    the store's questions to other nodes
 //	listen.go    connections: limits, linger           query.go    query parameters
 //	edit*.go     messages that replace others          live.go     the history as people see it
-//	find.go      messages by their ids                 past.go     single messages, wherever they are
+//	window*.go   windows, also those of writes         turn*.go    the gateway's calls to the leader
 //	local.go     the in-process client                 mount*.go   routes of features
 //	limits.go    limits of each caller                 audit.go    the audit log
 //	caller.go    authentication                        confine*.go what keys and tokens may reach
@@ -31,13 +30,11 @@
 package httpd
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
 	"io"
 	"net"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -52,13 +49,14 @@ import (
 	"github.com/fastpaca/context-store/httpd/access"
 	"github.com/fastpaca/context-store/httpd/limit"
 	"github.com/fastpaca/context-store/httpd/stream"
+	"github.com/fastpaca/context-store/httpd/untrusted"
 	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/internal/ops"
 	"github.com/fastpaca/context-store/internal/quota"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
-	"github.com/fastpaca/context-store/store/body"
-	"github.com/fastpaca/context-store/store/edit/ids"
+	"github.com/fastpaca/context-store/store"
+	"github.com/fastpaca/context-store/store/search"
 	"github.com/fastpaca/context-store/store/turn"
 	"github.com/fastpaca/context-store/tokenize"
 )
@@ -66,43 +64,14 @@ import (
 // Store is what the server needs of a node. *shard.Node is one; tests bring their own.
 // All methods are called from many goroutines.
 type Store interface {
-	// Do carries r.Cmd through the shard's log and blocks until the outcome is in r.Result. It keeps
-	// no reference to r after it returns.
-	Do(shard uint32, r *shard.Request)
-	// Read fills v with a linearizable view of the context: CodeOK, CodeNotFound, or a code of the
-	// runtime's. id is not kept.
-	Read(id []byte, v *state.View) state.Code
-	// Intake returns what has to be known before messages are written to the context. It waits for nothing: ok is
-	// false where this node cannot tell yet. After Context or Read has returned it can. id is not kept.
-	Intake(id []byte) (in state.Intake, ok bool)
-	// AppendHistory appends messages of a context that have left memory, from .. to, as JSON separated by commas, up to
-	// about maxBytes (at least one, if there is one); next is the first that was not appended. id is not kept.
-	AppendHistory(dst, id []byte, from, to uint64, maxBytes int) (out []byte, next uint64, err error)
+	store.Node
 	// List appends contexts of one shard to dst, in the order of their creation, from the one with place from on, at most
 	// limit; more says that others follow. CodeNotLeader where this node does not lead the shard.
 	List(group, from uint32, limit int, dst []*state.Context) (out []*state.Context, more bool, code state.Code)
-	// Erasure returns the receipt of the newest purge of a context with this id; CodeNotFound if
-	// there is none, or it was long ago. id is not kept.
-	Erasure(id []byte) (shard.Erasure, state.Code)
-	// Erasures summarizes the purges of contexts in the shards that this node leads, as Search.
-	Erasures(shards state.ShardSet, q state.ErasureQuery) (sum shard.ErasureSummary, served state.ShardSet, code state.Code)
-	// Search returns a page of a list with a filter or an order, of those shards that this node
-	// leads: served says which. code says why there are others, CodeNotLeader where another node
-	// has them.
-	Search(shards state.ShardSet, q *state.ListQuery) (page state.ListPage, served state.ShardSet, code state.Code)
-	// Replica returns the context as this node has it, which may be behind.
-	Replica(id []byte) (*state.Context, state.Code)
-	// Context finds a context for a stream.
-	Context(id []byte) (*state.Context, state.Code)
 	// Contexts are what feeds of many contexts read.
 	stream.Contexts
-	// NewestLasting fills in the newest change of each of the shards, which this node leads, as
-	// every replica counts it that has the same log. CodeNotFound: some node may not know
-	// feeds.
-	NewestLasting(shards state.ShardSet, entries *[state.Shards]uint64) state.Code
 	// Ready says whether all shards can serve, and if not, why, in one snake_case word.
 	Ready() (ok bool, reason string)
-	Status() shard.Status
 	Stats(*shard.Stats)
 }
 
@@ -211,10 +180,10 @@ type Config struct {
 
 // Server answers HTTP on any number of listeners. Build it with New; after Shutdown it is used up.
 type Server struct {
-	cfg   Config
-	store Store
-	fast  *fasthttp.Server
-	auth  []byte // the API key; nil without one
+	cfg  Config
+	node Store
+	fast *fasthttp.Server
+	auth []byte // the API key; nil without one
 	// nobody is the id of a context that does not exist: nobody can guess it.
 	nobody string
 
@@ -226,6 +195,10 @@ type Server struct {
 	limiter    limit.Limiter
 	rejections [len(rejectionTypes)]rejectionRate
 
+	store  *store.Store
+	search *search.Searcher
+	turns  *turn.Leader
+
 	routes *pathNode
 	router Router // nil outside of a cluster
 
@@ -235,10 +208,8 @@ type Server struct {
 	streams *stream.Set
 	drafts  *drafts
 
-	leadersNews                leadersNews
-	metrics                    *Metrics   // newMetrics(s)
-	log                        requestLog // nil-safe
-	cutWarnings, slideWarnings cutWarnings
+	metrics *Metrics   // newMetrics(s)
+	log     requestLog // nil-safe
 
 	work     sync.Pool // *work
 	frames   sync.Pool // *frames, of requests that are forwarded
@@ -248,7 +219,6 @@ type Server struct {
 	taken        atomic.Int64 // of them under way
 	longBuffers  sync.Pool    // *longBuffer
 
-	turns   turn.Locks
 	replies replies
 
 	forks    *fork.Jobs
@@ -259,12 +229,7 @@ type Server struct {
 
 	checks chan struct{} // semaphore for running checks of pairsLost
 
-	scans      chan struct{} // one element for each large scan in flight
-	scanLimit  atomic.Int64  // replaces scanBytes in tests
-	pins       recallPins
 	reachEvery time.Duration // tests lower it
-	counters   counters      // of contexts that name their estimator
-	ids        ids.Set
 
 	pollers     []*poller   // since Serve
 	submissions sync.Pool   // *submissions
@@ -298,7 +263,17 @@ func New(cfg Config) *Server {
 	orDuration(&cfg.WriteTimeout, DefaultWriteTimeout)
 	orDuration(&cfg.IdleTimeout, DefaultIdleTimeout)
 
-	s := &Server{cfg: cfg, store: cfg.Store, router: cfg.Router, log: requestLog{cfg.Logger}, maxAnswer: maxAnswer, forkWait: forkWait, purgeTime: purgeTime}
+	s := &Server{cfg: cfg, node: cfg.Store, router: cfg.Router, log: requestLog{cfg.Logger}, maxAnswer: maxAnswer, forkWait: forkWait, purgeTime: purgeTime}
+	below := store.Config{
+		Node: cfg.Store, Counter: cfg.Counter, MediaTokens: cfg.MediaTokens, Defaults: cfg.Defaults, Logger: cfg.Logger,
+		Archive: cfg.Archive, PurgeArchive: cfg.PurgeArchive, PurgeRules: cfg.PurgeRules,
+	}
+	if cfg.Router != nil {
+		below.Peers = peers{cfg.Router, s}
+	}
+	s.store = store.New(below)
+	s.search = search.New(s.store, untrusted.Visible)
+	s.turns = turn.NewLeader(s.store, s.search, cfg.Sealer)
 	s.routes = newRouteTree(allOperations(cfg.Routes))
 	s.self = newLocalClient(&localTransport{s: s, who: nodeItself}, true)
 	s.life, s.endLife = context.WithCancel(context.Background())
@@ -306,13 +281,12 @@ func New(cfg Config) *Server {
 	s.forks = fork.NewJobs(func(source string, v any, stack []byte) { s.log.panicked(routeFork, []byte(source), v, stack) })
 	s.nobody = "none-" + rand.Text()
 	s.checks, s.reachEvery = make(chan struct{}, maxChecks), reachEvery
-	s.scans = make(chan struct{}, max(runtime.GOMAXPROCS(0)/2, 1)) // the other half serves appends
 	s.answers.Max = quota.Of(cfg.MemoryBytes)
 	if cfg.APIKey != "" {
 		s.auth = []byte(cfg.APIKey)
 	}
 	s.work.New = func() any {
-		return &work{parser: body.NewParser(cfg.Counter, cmp.Or(cfg.MediaTokens, message.DefaultMediaTokens)), tally: &s.metrics.tallies[s.metrics.handed.Add(1)%tallies]}
+		return &work{Op: s.store.NewOp(), tally: &s.metrics.tallies[s.metrics.handed.Add(1)%tallies]}
 	}
 	s.frames.New = func() any { return &frames{} }
 	s.contexts.New = s.newContext
@@ -325,6 +299,9 @@ func New(cfg Config) *Server {
 	s.fast = s.newFast()
 	return s
 }
+
+// Turns returns the part of the gateway that runs on the leader of a context.
+func (s *Server) Turns() *turn.Leader { return s.turns }
 
 // ErrServerClosed is what Serve returns after Shutdown.
 var ErrServerClosed = errors.New("httpd: server closed")

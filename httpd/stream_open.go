@@ -7,16 +7,18 @@ import (
 	"sync"
 
 	"github.com/fasthttp/websocket"
+	"github.com/valyala/fasthttp"
+
 	"github.com/fastpaca/context-store/httpd/stream"
 	"github.com/fastpaca/context-store/shard/state"
-	"github.com/valyala/fasthttp"
+	"github.com/fastpaca/context-store/store"
 )
 
 // streamConfig says where streams find their contexts: with a Router, by way of it.
 func (s *Server) streamConfig() stream.Config {
 	c := stream.Config{
 		Options: s.cfg.Streams, Max: s.cfg.StreamMax, Metrics: s.metrics.streams, Log: s.cfg.Logger,
-		Here: func(id []byte) (stream.Source, state.Code) { return s.store.Context(id) },
+		Here: func(id []byte) (stream.Source, state.Code) { return s.node.Context(id) },
 	}
 	if s.router != nil {
 		c.Here = func(id []byte) (stream.Source, state.Code) { return s.router.Stream(id) }
@@ -30,25 +32,22 @@ func (s *Server) streamConfig() stream.Config {
 // of Router.Remote. It owns c and returns when the stream has ended. open is not kept.
 func (s *Server) ServeRemoteStream(open []byte, c net.Conn) { s.streams.ServeRelay(open, c) }
 
-// openStream checks a request for a stream of w.id and takes a slot for it. It answers the request
-// itself, and returns nil, if there is anything to object to.
-func (s *Server) openStream(ctx *fasthttp.RequestCtx, w *work, kind stream.Kind) *stream.Stream {
+// openStream serves a request for a stream of w.ID.
+func (s *Server) openStream(ctx *fasthttp.RequestCtx, w *work, kind stream.Kind) error {
 	p, message := parseStreamParams(ctx, kind)
 	p.Client = s.clientOf(ctx)
 	if message != "" {
-		writeError(ctx, errInvalidQuery, message)
-		return nil
+		return store.ErrInvalidQuery.New(message)
 	}
 	return s.beginStream(ctx, w, kind, &p)
 }
 
 // beginStream is openStream for a request without fault.
-func (s *Server) beginStream(ctx *fasthttp.RequestCtx, w *work, kind stream.Kind, p *stream.Params) *stream.Stream {
+func (s *Server) beginStream(ctx *fasthttp.RequestCtx, w *work, kind stream.Kind, p *stream.Params) error {
 	if s.draining.Load() {
-		writeOutcome(ctx, state.CodeShuttingDown)
-		return nil
+		return store.Outcome(state.CodeShuttingDown)
 	}
-	if p.Closed && kind == stream.SSE && s.isClosed(w.id, p.Version) {
+	if p.Closed && kind == stream.SSE && s.isClosed(w.ID, p.Version) {
 		ctx.Response.SetStatusCode(fasthttp.StatusNoContent)
 		return nil
 	}
@@ -56,21 +55,16 @@ func (s *Server) beginStream(ctx *fasthttp.RequestCtx, w *work, kind stream.Kind
 	if p.Guard != nil && p.Guard.Shows != nil {
 		p.Guard.Bare, p.Include = !p.Include, true
 	}
-	st, code := s.streams.Open(kind, w.id, p, routeWait)
+	st, code := s.streams.Open(kind, w.ID, p, store.RouteWait)
 	if code != state.CodeOK {
-		writeOutcome(ctx, readOutcome(code))
-		return nil
+		return store.ReadOutcome(code)
 	}
 	if st == nil {
-		s.writeNoStream(ctx, w)
-		return nil
+		return s.noStream(w)
 	}
 	s.bind(w, st)
-	return st
+	return s.answerStream(ctx, st, kind)
 }
-
-const tooManyStreams = "this node has reached FASTPACA_STREAM_MAX_CONNECTIONS; " +
-	"close some streams, or retry later or on another node"
 
 // isClosed says whether nothing happened to a context since it was deleted at this version.
 func (s *Server) isClosed(id []byte, version uint64) bool {
@@ -143,40 +137,42 @@ func parseVersion(b []byte) (v uint64, ok bool) {
 }
 
 // serveEvents answers GET /v1/contexts/{id}/events.
-func (s *Server) serveEvents(ctx *fasthttp.RequestCtx, w *work) {
-	if st := s.openStream(ctx, w, stream.SSE); st != nil {
-		s.answerStream(ctx, st, stream.SSE)
-	}
+func (s *Server) serveEvents(ctx *fasthttp.RequestCtx, w *work) error {
+	return s.openStream(ctx, w, stream.SSE)
 }
 
 // serveStream answers GET /v1/contexts/{id}/stream.
-func (s *Server) serveStream(ctx *fasthttp.RequestCtx, w *work) {
-	if st := s.openStream(ctx, w, stream.WebSocket); st != nil {
-		s.answerStream(ctx, st, stream.WebSocket)
-	}
+func (s *Server) serveStream(ctx *fasthttp.RequestCtx, w *work) error {
+	return s.openStream(ctx, w, stream.WebSocket)
 }
 
 // answerStream gives the connection to st once the request is answered.
-func (s *Server) answerStream(ctx *fasthttp.RequestCtx, st *stream.Stream, kind stream.Kind) {
-	if kind == stream.SSE {
+func (s *Server) answerStream(ctx *fasthttp.RequestCtx, st *stream.Stream, kind stream.Kind) error {
+	if kind != stream.WebSocket {
 		hijack(ctx, func(c net.Conn) {
-			st.ServeSSE(c)
+			if kind == stream.UI {
+				st.ServeUI(c)
+			} else {
+				st.ServeSSE(c)
+			}
 			s.serveNext(c, st)
 		})
-		return
+		return nil
 	}
 	shake := &upgrader
 	if st.Deflates() {
 		shake = &deflatingUpgrader
 	}
-	if err := shake.Upgrade(ctx, st.ServeWebSocket); err != nil {
+	if shake.Upgrade(ctx, st.ServeWebSocket) != nil {
 		st.Release()
+		return store.ErrInvalidQuery.New("this path requires WebSocket version 13; connect with a WebSocket client, or use /events for Server-Sent Events")
 	}
+	return nil
 }
 
 // upgrader makes the WebSocket handshake.
 //
-// CheckOrigin accepts all, since refusesPage has refused pages of other origins.
+// CheckOrigin accepts all, since checkOrigin has refused pages of other origins.
 var upgrader = websocket.FastHTTPUpgrader{
 	ReadBufferSize:  upgradeBuffer,
 	WriteBufferSize: upgradeBuffer,
@@ -185,7 +181,6 @@ var upgrader = websocket.FastHTTPUpgrader{
 	CheckOrigin:     func(*fasthttp.RequestCtx) bool { return true },
 	Error: func(ctx *fasthttp.RequestCtx, _ int, _ error) {
 		ctx.Response.Header.Set("Sec-WebSocket-Version", "13")
-		writeError(ctx, errInvalidQuery, "this path requires WebSocket version 13; connect with a WebSocket client, or use /events for Server-Sent Events")
 	},
 }
 

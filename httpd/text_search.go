@@ -1,7 +1,6 @@
 package httpd
 
 import (
-	"bytes"
 	"encoding/base64"
 	"encoding/json"
 	"hash/fnv"
@@ -11,10 +10,14 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/valyala/fasthttp"
+
 	"github.com/fastpaca/context-store/httpd/access"
 	"github.com/fastpaca/context-store/internal/fulltext"
+	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/shard/state"
-	"github.com/valyala/fasthttp"
+	"github.com/fastpaca/context-store/store"
+	"github.com/fastpaca/context-store/store/search"
 )
 
 const (
@@ -39,74 +42,60 @@ type searchHit struct {
 }
 
 // serveTextSearch serves GET /v1/search.
-func (s *Server) serveTextSearch(ctx *fasthttp.RequestCtx, w *work) {
+func (s *Server) serveTextSearch(ctx *fasthttp.RequestCtx, w *work) error {
 	if w.forwarded {
-		s.serveScanPart(ctx, w)
-		return
+		return servePart(ctx, s.search.Answer)
 	}
-	limit, ok := queryInt(ctx, "limit", 1, maxHits, defaultHits)
-	if !ok {
-		return
-	}
+	p := paramsOf(ctx)
+	limit := p.int("limit", 1, maxHits, defaultHits)
 	spec, problem := readSearch(ctx)
 	if problem != "" {
-		writeError(ctx, errInvalidQuery, problem)
-		return
+		p.reject(problem)
+	}
+	if p.err != nil {
+		return p.err
 	}
 	named := len(spec.Contexts) > 0
-	if !confineScan(ctx, w, spec) {
-		return
+	if err := confineScan(w, spec); err != nil {
+		return err
 	}
 	if len(spec.Contexts)+len(spec.Pairs)+len(spec.Prefix) == 0 && spec.Status == state.AnyStatus {
-		writeError(ctx, errInvalidQuery, "a search needs a scope: context=ID, metadata[NAME]=VALUE or prefix; status=active is the whole store")
-		return
+		return store.ErrInvalidQuery.New("a search needs a scope: context=ID, metadata[NAME]=VALUE or prefix; status=active is the whole store")
 	}
 	if spec.Status == state.AnyStatus && !named || spec.LiveOnly {
 		spec.Status = state.ActiveOnly
 	}
-	found, ok := s.scan(ctx, spec)
-	if !ok {
-		return
+	found, err := s.search.Scan(spec)
+	if err != nil {
+		return err
 	}
-	if named && len(found.results) == 0 {
-		writeOutcome(ctx, state.CodeNotFound)
-		return
+	if named && len(found.Results) == 0 {
+		return store.Outcome(state.CodeNotFound)
 	}
-	s.writeHits(ctx, w, spec, found, int(limit))
+	return s.respondWithHits(ctx, w, spec, found, int(limit))
 }
 
-func (s *Server) writeHits(ctx *fasthttp.RequestCtx, w *work, spec *scanSpec, found *scanned, limit int) {
+func (s *Server) respondWithHits(ctx *fasthttp.RequestCtx, w *work, spec *search.Spec, found *search.Found, limit int) error {
 	response := struct {
 		Hits    []searchHit `json:"hits"`
 		Partial bool        `json:"partial"`
 		Next    string      `json:"next_cursor,omitempty"`
-	}{Hits: []searchHit{}, Partial: found.partial}
-	q := spec.parse()
-	hits := q.Rank(found.results, false)
+	}{Hits: []searchHit{}, Partial: found.Partial}
+	q := spec.Parse()
+	hits := q.Rank(found.Results, false)
 	for _, h := range hits[:min(len(hits), limit)] {
 		snippet := q.Excerpt([]byte(strings.Join(strings.Fields(h.Text), " ")), h.Language, snippetBytes)
 		response.Hits = append(response.Hits, searchHit{h.Context, h.Seq, h.Role, math.Round(h.Score*1e6) / 1e6, snippet})
 	}
-	if found.next != nil {
-		found.next.Search = searchHash(ctx)
-		response.Next = base64.RawURLEncoding.EncodeToString(mustJSON(found.next))
+	if found.Next != nil {
+		found.Next.Search = searchHash(ctx)
+		response.Next = base64.RawURLEncoding.EncodeToString(jsonscan.Marshal(found.Next))
 	}
-	s.endLarge(ctx, w, append(beginBody(ctx, fasthttp.StatusOK), mustJSON(response)...))
-}
-
-// mustJSON encodes a value of the server's own, without escaping HTML.
-func mustJSON(v any) []byte {
-	var b bytes.Buffer
-	e := json.NewEncoder(&b)
-	e.SetEscapeHTML(false)
-	if err := e.Encode(v); err != nil {
-		panic("httpd: " + err.Error() + "; this is a bug, please report it")
-	}
-	return bytes.TrimSpace(b.Bytes())
+	return s.respondLarge(ctx, w, append(beginBody(ctx, fasthttp.StatusOK), jsonscan.Marshal(response)...))
 }
 
 // readSearch reads the query of a search. problem tells the client what to change.
-func readSearch(ctx *fasthttp.RequestCtx) (spec *scanSpec, problem string) {
+func readSearch(ctx *fasthttp.RequestCtx) (spec *search.Spec, problem string) {
 	_, query := target(ctx)
 	values, err := url.ParseQuery(string(query))
 	if err != nil {
@@ -127,7 +116,7 @@ func readSearch(ctx *fasthttp.RequestCtx) (spec *scanSpec, problem string) {
 			return nil, problem
 		}
 	}
-	spec = &scanSpec{Query: values.Get("q"), Pairs: f.Pairs, Prefix: f.Prefix, Status: f.Status}
+	spec = &search.Spec{Query: values.Get("q"), Pairs: f.Pairs, Prefix: f.Prefix, Status: f.Status}
 	if _, err := fulltext.Parse(spec.Query); err != nil {
 		return nil, `parameter "q" ` + err.Error()
 	}
@@ -159,9 +148,8 @@ func searchHash(ctx *fasthttp.RequestCtx) uint32 {
 	return h.Sum32()
 }
 
-// confineScan narrows the scope of a scan to what the caller may read. If it returns false it has
-// written the error.
-func confineScan(ctx *fasthttp.RequestCtx, w *work, spec *scanSpec) bool {
+// confineScan narrows the scope of a scan to what the caller may read.
+func confineScan(w *work, spec *search.Spec) error {
 	who := w.who
 	if who.OnBehalfOf != nil {
 		// The gateway writes to one conversation, but reads whatever its token is for.
@@ -170,12 +158,11 @@ func confineScan(ctx *fasthttp.RequestCtx, w *work, spec *scanSpec) bool {
 	g := who.Grant
 	prefix, ok := who.Narrow(string(spec.Prefix))
 	if !ok || g == nil && len(spec.Contexts) > 0 && !who.Covers([]byte(spec.Contexts[0])) {
-		writeOutsidePrefix(ctx, w)
-		return false
+		return outsidePrefix(w)
 	}
 	spec.Prefix = []byte(prefix)
 	if g == nil {
-		return true
+		return nil
 	}
 	// The holder of a token for the gateway is trusted with all that the model reads.
 	spec.LiveOnly = g.Scopes&access.Read == 0 && w.who.OnBehalfOf == nil
@@ -187,8 +174,7 @@ func confineScan(ctx *fasthttp.RequestCtx, w *work, spec *scanSpec) bool {
 	case len(spec.Contexts) == 0:
 		spec.Contexts = slices.Compact(slices.Sorted(slices.Values(g.Contexts)))
 	case !slices.Contains(g.Contexts, spec.Contexts[0]):
-		writeOutcome(ctx, state.CodeNotFound)
-		return false
+		return store.Outcome(state.CodeNotFound)
 	}
-	return true
+	return nil
 }

@@ -7,8 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/fastpaca/context-store/client"
 	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/client"
 )
 
 // hits returns the hits of a search as "context/seq".
@@ -115,7 +116,7 @@ func TestPartialSearchesAddUp(t *testing.T) {
 	cluster.nodes[1].finds("metadata[user]=u7&limit=100&q=needle", all...)
 	for _, limit := range []int{1, 900, 3000} {
 		for _, node := range cluster.nodes {
-			node.s.scanLimit.Store(int64(limit))
+			node.s.search.MaxBytes.Store(int64(limit))
 		}
 		for scope, want := range map[string][]string{"metadata[user]=u7": all, "context=c1": all[2:7]} {
 			var got []string

@@ -9,9 +9,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/valyala/fasthttp"
+
 	"github.com/fastpaca/context-store/cluster"
 	"github.com/fastpaca/context-store/httpd/access"
-	"github.com/valyala/fasthttp"
+	"github.com/fastpaca/context-store/store"
 )
 
 const (
@@ -19,17 +21,15 @@ const (
 	revokePath = tokensPath + "/revoke"
 
 	defaultTokenLife = 900 // seconds
-	timeFormat       = "2006-01-02T15:04:05.000Z"
 )
 
 // Tokens returns Config.Tokens.
 func (s *Server) Tokens() *access.Tokens { return s.cfg.Tokens }
 
 // serveTokens answers POST /v1/tokens: a token for some contexts.
-func (s *Server) serveTokens(ctx *fasthttp.RequestCtx, w *work) {
+func (s *Server) serveTokens(ctx *fasthttp.RequestCtx, w *work) error {
 	if !s.cfg.Tokens.CanSign() {
-		writeError(ctx, errTokensOff, "this node has no secret to sign tokens with; set FASTPACA_TOKEN_SECRET to the same value on every node")
-		return
+		return errTokensOff.New("this node has no secret to sign tokens with; set FASTPACA_TOKEN_SECRET to the same value on every node")
 	}
 	var wish struct {
 		Contexts []string       `json:"contexts"`
@@ -38,29 +38,25 @@ func (s *Server) serveTokens(ctx *fasthttp.RequestCtx, w *work) {
 		Life     *int64         `json:"expires_in"`
 		Subject  string         `json:"subject"`
 	}
-	if !s.tokenBody(ctx, &wish) {
-		return
+	if err := tokenBody(ctx, &wish); err != nil {
+		return err
 	}
 	life := int64(defaultTokenLife)
 	if wish.Life != nil {
 		life = *wish.Life
 	}
 	if most := int64(access.MaxLife / time.Second); life < 1 || life > most {
-		writeError(ctx, errInvalidToken, fmt.Sprintf(`field "expires_in" must be 1 to %d seconds`, most))
-		return
+		return errInvalidToken.New(fmt.Sprintf(`field "expires_in" must be 1 to %d seconds`, most))
 	}
 	if len(wish.Subject) > maxID {
-		writeError(ctx, errInvalidToken, fmt.Sprintf(`field "subject" must have at most %d bytes`, maxID))
-		return
+		return errInvalidToken.New(fmt.Sprintf(`field "subject" must have at most %d bytes`, maxID))
 	}
 	for _, id := range wish.Contexts {
 		if !validID(id) {
-			writeError(ctx, errInvalidContextID, `field "contexts" must have ids of 1 to 255 bytes of UTF-8 without control characters and without /`)
-			return
+			return errInvalidContextID.New(`field "contexts" must have ids of 1 to 255 bytes of UTF-8 without control characters and without /`)
 		}
 		if !w.who.Covers([]byte(id)) {
-			writeOutsidePrefix(ctx, w)
-			return
+			return outsidePrefix(w)
 		}
 	}
 	var unique [8]byte
@@ -70,41 +66,38 @@ func (s *Server) serveTokens(ctx *fasthttp.RequestCtx, w *work) {
 		Prefix: w.who.Prefix, Subject: wish.Subject,
 	}, unique)
 	if err != nil {
-		writeError(ctx, errInvalidToken, err.Error())
-		return
+		return errInvalidToken.New(err.Error())
 	}
 	w.tokenID = id
 	answer, err := json.Marshal(struct {
 		Token   string `json:"token"`
 		ID      string `json:"id"`
 		Expires string `json:"expires_at"`
-	}{text, id, ends.UTC().Format(timeFormat)})
+	}{text, id, ends.UTC().Format(store.TimeFormat)})
 	if err != nil {
 		panic("httpd: the answer with a token is no JSON: " + err.Error())
 	}
-	endBody(ctx, append(beginBody(ctx, fasthttp.StatusOK), answer...))
+	return respond(ctx, append(beginBody(ctx, fasthttp.StatusOK), answer...))
 }
 
 // serveRevoke answers POST /v1/tokens/revoke: from 204 on all nodes refuse the token, as soon as
 // they have heard of it.
-func (s *Server) serveRevoke(ctx *fasthttp.RequestCtx, w *work) {
+func (s *Server) serveRevoke(ctx *fasthttp.RequestCtx, w *work) error {
 	if s.cfg.Tokens == nil || s.cfg.Revoke == nil {
-		writeError(ctx, errTokensOff, "this node is not configured for tokens; set FASTPACA_TOKEN_SECRET or FASTPACA_JWKS_URL on every node")
-		return
+		return errTokensOff.New("this node is not configured for tokens; set FASTPACA_TOKEN_SECRET or FASTPACA_JWKS_URL on every node")
 	}
 	var which struct {
 		Token string `json:"token"`
 		ID    string `json:"id"`
 	}
-	if !s.tokenBody(ctx, &which) {
-		return
+	if err := tokenBody(ctx, &which); err != nil {
+		return err
 	}
 	var id access.ID
 	var ends time.Time
 	switch {
 	case (which.Token == "") == (which.ID == ""):
-		writeError(ctx, errInvalidToken, `send the "token", or its "id" (the claim jti)`)
-		return
+		return errInvalidToken.New(`send the "token", or its "id" (the claim jti)`)
 	case which.ID != "":
 		id, ends = access.IDOf(which.ID), access.EndOf(which.ID, time.Now())
 		// Never log a whole token that was sent as the id.
@@ -114,48 +107,45 @@ func (s *Server) serveRevoke(ctx *fasthttp.RequestCtx, w *work) {
 	default:
 		grant, err := s.cfg.Tokens.Read(which.Token)
 		if err != nil {
-			writeError(ctx, errInvalidToken, "it cannot be revoked, because it is not valid: "+err.Error())
-			return
+			return errInvalidToken.New("it cannot be revoked, because it is not valid: " + err.Error())
 		}
 		// A token without a prefix may be the caller's too: one that it has signed itself.
 		if grant.Prefix != "" && !w.who.Covers([]byte(grant.Prefix)) {
-			writeOutsidePrefix(ctx, w)
-			return
+			return outsidePrefix(w)
 		}
 		id, ends, w.tokenID = grant.ID, grant.Ends, grant.Name
 	}
 	switch err := s.cfg.Revoke(w.who.Prefix, s.cfg.Keys.Tenants(), id, ends); {
 	case err == nil:
 		ctx.SetStatusCode(fasthttp.StatusNoContent)
+		return nil
 	case errors.Is(err, cluster.ErrOlder):
-		writeNeedsUpgrade(ctx, "this call")
+		return store.NeedsUpgrade("this call")
 	case errors.Is(err, cluster.ErrRevokedShare):
-		writeError(ctx, errStorageFull, err.Error()+"; wait until some have expired, or revoke it with a key without a prefix")
+		return store.ErrStorageFull.New(err.Error() + "; wait until some have expired, or revoke it with a key without a prefix")
 	case errors.Is(err, cluster.ErrRevokeBusy):
-		writeError(ctx, errOverloaded, err.Error()+"; retry after a pause")
+		return store.ErrOverloaded.New(err.Error() + "; retry after a pause")
 	case errors.Is(err, cluster.ErrRevokedFull):
-		writeError(ctx, errStorageFull, err.Error()+"; wait until some have expired, or change FASTPACA_TOKEN_SECRET, which invalidates all tokens")
+		return store.ErrStorageFull.New(err.Error() + "; wait until some have expired, or change FASTPACA_TOKEN_SECRET, which invalidates all tokens")
 	default:
-		writeError(ctx, errUnavailable, "no quorum confirmed the revocation in time, but it may still take effect; retry shortly")
+		return store.ErrUnavailable.New("no quorum confirmed the revocation in time, but it may still take effect; retry shortly")
 	}
 }
 
-// tokenBody reads the body into v. If it returns false it has answered the error.
-func (s *Server) tokenBody(ctx *fasthttp.RequestCtx, v any) bool {
-	text, ok := s.body(ctx)
-	if !ok {
-		return false
+// tokenBody reads the body into v.
+func tokenBody(ctx *fasthttp.RequestCtx, v any) error {
+	text, err := jsonBody(ctx)
+	if err != nil {
+		return err
 	}
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.UseNumber()
 	var wrong *json.UnmarshalTypeError
 	switch err := d.Decode(v); {
 	case errors.As(err, &wrong) && wrong.Field != "":
-		writeError(ctx, errInvalidToken, fmt.Sprintf(`field %q cannot be a JSON %s`, wrong.Field, wrong.Value))
-		return false
+		return errInvalidToken.New(fmt.Sprintf(`field %q cannot be a JSON %s`, wrong.Field, wrong.Value))
 	case err != nil || d.More():
-		writeError(ctx, errInvalidJSON, "the body must be one JSON object, in UTF-8")
-		return false
+		return errInvalidJSON.New("the body must be one JSON object, in UTF-8")
 	}
-	return true
+	return nil
 }

@@ -8,11 +8,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+	"github.com/valyala/fasthttp"
+
 	"github.com/fastpaca/context-store/httpd/limit"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/shard/state"
-	"github.com/stretchr/testify/require"
-	"github.com/valyala/fasthttp"
 )
 
 const windowAppendPath = "/v1/contexts/c/messages?window=true"
@@ -52,7 +53,7 @@ func TestAppendWithWindow(t *testing.T) {
 			g.refused(400, "invalid_query", "POST", windowAppendPath+query, appendOf("never"))
 		}
 		g.refused(409, "conflict", "POST", windowAppendPath, `{"if_version":1,"message":`+textMessage("never")+`}`)
-		g.refused(404, "not_found", "POST", "/v1/contexts/c"+appendWindowPath, appendOf("never"))
+		g.refused(404, "not_found", "POST", "/v1/contexts/c"+"/append-window", appendOf("never"))
 
 		failed := g.ok(201, "POST", windowAppendPath+"&budget_tokens=1", appendOf("more than one token"))
 		require.Equal(t, "3", fieldOf(failed, "seq"))
@@ -92,7 +93,7 @@ func TestAppendWithWindowNeedsTheRightToRead(t *testing.T) {
 // An older node forwards window=true without checking the right to read.
 func TestLeaderIgnoresAForwardedWindowParameter(t *testing.T) {
 	g := newRig(t)
-	frame, _ := appendForwarded(nil, requestCtx("POST", windowAppendPath+"&create=true", appendOf("secret")))
+	frame, _ := appendRequest(nil, requestCtx("POST", windowAppendPath+"&create=true", appendOf("secret")))
 	response := string(g.s.ServeForwarded(frame, nil))
 	require.Contains(t, response, `{"seq":1,`)
 	require.NotContains(t, response, "secret")
@@ -108,7 +109,7 @@ func (l *leaderWithoutSince) Forward(group uint32, req, dst []byte, again bool) 
 	if l.readsFail.Load() && bytes.Contains(req, []byte("/context?")) {
 		return dst, state.CodeUnavailable, false
 	}
-	req = bytes.Replace(req, []byte(appendWindowPath), []byte("/unknown-route"), 1)
+	req = bytes.Replace(req, []byte("/append-window"), []byte("/unknown-route"), 1)
 	req = bytes.Replace(req, []byte("since="), []byte("other="), 1)
 	return l.Router.Forward(group, req, dst, again)
 }
@@ -224,6 +225,9 @@ func TestWindowOfAnAppendCountsAgainstTheRateLimit(t *testing.T) {
 
 func TestPanicInTheWindowOfAnAppendIsAnError(t *testing.T) {
 	ctx := requestCtx("POST", windowAppendPath, "")
-	newRig(t).s.writeWindowSafely(ctx, new(work), &windowQuery{}, enclosure{}) // it has no view
-	require.Equal(t, errInternal.code, errorCode(ctx.Response.Body()))
+	endBody(ctx, append(beginBody(ctx, 201), `{"seq":1}`...))
+	newRig(t).s.addWindow(ctx, new(work), func([]byte) ([]byte, error) { panic("a bug") })
+	require.Equal(t, 201, ctx.Response.StatusCode())
+	require.Equal(t, "1", fieldOf(string(ctx.Response.Body()), "seq"))
+	require.Equal(t, `"internal_error"`, fieldOf(string(ctx.Response.Body()), "window_error", "error"))
 }

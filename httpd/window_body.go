@@ -2,39 +2,44 @@ package httpd
 
 import (
 	"bytes"
-	"sync"
 
 	"github.com/valyala/fasthttp"
+
+	"github.com/fastpaca/context-store/internal/buffers"
 )
 
 // A window is the largest response that clients ask for all the time. Allocating its body, and
 // copying it through fasthttp's buffer, would cost more than selecting and rendering it.
 
-// pooledMax is the largest buffer that returns to windowBodies.
-const pooledMax = 8 << 20
-
-var windowBodies = sync.Pool{New: func() any { return new([]byte) }}
-
-func returnWindowBody(buf *[]byte) {
-	if cap(*buf) <= pooledMax {
-		windowBodies.Put(buf)
+// respondWindow responds with what render appends to a pooled buffer.
+func (s *Server) respondWindow(ctx *fasthttp.RequestCtx, w *work, render func(dst []byte) ([]byte, error)) (err error) {
+	buf := buffers.Get()
+	if *buf, err = render(*buf); err == nil {
+		err = s.admit(w, len(*buf))
 	}
+	if err != nil {
+		buffers.Put(buf)
+		return err
+	}
+	respondPooled(ctx, fasthttp.StatusOK, buf)
+	return nil
 }
 
-// endWindow responds with the body in buf, which is from windowBodies. The connection returns it
-// when the response is written.
-func (s *Server) endWindow(ctx *fasthttp.RequestCtx, w *work, buf *[]byte) {
-	body, own := *buf, beginBody(ctx, fasthttp.StatusOK)
+// respondPooled responds with the admitted body in buf, which is from package buffers. The
+// connection returns it when the response is written.
+func respondPooled(ctx *fasthttp.RequestCtx, status int, buf *[]byte) {
+	body, own := *buf, beginBody(ctx, status)
 	c, ok := ctx.Conn().(*conn)
 	// The quota counts the length of a body, so a slow client must not hold a much larger
 	// buffer.
 	if !ok || cap(body) > 2*len(body)+retainBody || len(body) <= retainBody && cap(body) > retainBody {
-		s.endLarge(ctx, w, append(own, body...))
-		returnWindowBody(buf)
-	} else if endBody(ctx, own); s.admit(ctx, w, len(body)) {
-		ctx.Response.SetBodyRaw(body)
-		c.window.body = buf
+		endBody(ctx, append(own, body...))
+		buffers.Put(buf)
+		return
 	}
+	endBody(ctx, own)
+	ctx.Response.SetBodyRaw(body)
+	c.window.body = buf
 }
 
 // directMin is the size from which a body is not copied into fasthttp's buffer.
@@ -42,7 +47,7 @@ const directMin = 4 << 10
 
 // windowWrite is the state of a connection while it writes a window, or another long response.
 type windowWrite struct {
-	body *[]byte // to return to windowBodies
+	body *[]byte // to return to package buffers
 	// alone says that nothing has followed the request's head. fasthttp then writes the response
 	// before it reads another request.
 	alone bool
@@ -95,7 +100,7 @@ func (c *conn) writeWithBody(b []byte) (n int, err error) {
 // done returns the body of a window that has been written, or never will be.
 func (w *windowWrite) done() {
 	if w.alone, w.direct = false, nil; w.body != nil {
-		returnWindowBody(w.body)
+		buffers.Put(w.body)
 		w.body = nil
 	}
 }

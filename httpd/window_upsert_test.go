@@ -70,7 +70,7 @@ func TestUpsertWithWindowNeedsTheRightToRead(t *testing.T) {
 // An older node forwards window=true without checking the right to read.
 func TestLeaderIgnoresTheWindowParameterOfAForwardedUpsert(t *testing.T) {
 	g := newRig(t)
-	frame, _ := appendForwarded(nil, requestCtx("POST", windowUpsertPath+"&create=true", upsertOf("a", "secret")))
+	frame, _ := appendRequest(nil, requestCtx("POST", windowUpsertPath+"&create=true", upsertOf("a", "secret")))
 	response := string(g.s.ServeForwarded(frame, nil))
 	require.Contains(t, response, `{"seq":1,`)
 	require.NotContains(t, response, "secret")

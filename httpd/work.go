@@ -3,18 +3,18 @@ package httpd
 import (
 	"github.com/fastpaca/context-store/httpd/access"
 	"github.com/fastpaca/context-store/httpd/limit"
-	"github.com/fastpaca/context-store/shard/state"
-	"github.com/fastpaca/context-store/store/body"
-	"github.com/fastpaca/context-store/window"
+	"github.com/fastpaca/context-store/store"
 )
 
 // work is everything that one request needs besides fasthttp's own memory. It is pooled, so that a
 // request in steady state allocates nothing.
 type work struct {
-	route route
-	path  *pathNode  // nil if no route has the path
-	op    *operation // nil if the route does not accept the method
-	id    []byte     // the decoded context id, part of the path or of decoded
+	// Op is the request's operation on the store. Its ID is a part of the path or of decoded.
+	store.Op
+
+	route     route
+	path      *pathNode  // nil if no route has the path
+	operation *operation // nil if the route does not accept the method
 
 	who     access.Principal // the caller
 	ticket  limit.Ticket     // of a caller with limits
@@ -31,67 +31,41 @@ type work struct {
 	local     bool // from the in-process client, which has set who
 	byFeature bool // a local call of a feature's handler, for its client
 	forwarded bool // by another node: authenticated there, and not to be forwarded again
-	notLeader bool // the handler met CodeNotLeader: it wrote nothing and answered nothing
-	replica   bool // reads come from this node's replica, which follows
 	unsure    bool // an attempt on another node may have been carried out
-	creates   bool // the append makes the context if there is none
-
 	// ownResponse says that a feature has written the response, even if it looks like an error of
 	// ours.
 	ownResponse bool
+	// windowField is the field that addWindow has given the response to a write, or empty.
+	windowField string
 
-	rules uint32 // of the shard, after intake
+	admitted int // bytes of the response that admit has reserved
 
-	fork *state.Context // the target, if the request is a write of a copier (fork_target.go)
-
-	admitted int // bytes of the answer that admit has reserved
-
-	decoded [maxID]byte
-
-	// See Server.history.
-	past    past
-	history state.History
-
-	view   state.View
-	window window.Window
-	parser body.Parser
-	answer []byte // scratch
-	tally  *tally
+	decoded   [maxID]byte
+	rejection leaderError // of the last forward
+	answer    []byte      // scratch
+	tally     *tally
 }
 
 // release drops what would keep other memory alive while w waits in the pool.
 func (w *work) release() {
-	w.route, w.id, w.forwarded, w.notLeader, w.unsure = routeNone, nil, false, false, false
-	w.rules, w.creates, w.local, w.who = 0, false, false, access.Principal{}
-	w.path, w.op, w.purge = nil, nil, nil
-	w.shorterTTL, w.relayed, w.byFeature = 0, false, false
-	w.ticket, w.entered, w.hiddenID, w.tokenID = limit.Ticket{}, false, nil, ""
-	w.view, w.ownResponse = state.View{}, false
-	w.past, w.fork = past{}, nil
-	w.window.Reset()
-	w.parser.Reset()
+	w.Reset()
+	w.route, w.path, w.operation = routeNone, nil, nil
+	w.who, w.ticket, w.entered = access.Principal{}, limit.Ticket{}, false
+	w.hiddenID, w.tokenID, w.purge, w.shorterTTL, w.relayed = nil, "", nil, 0, false
+	w.local, w.byFeature, w.forwarded, w.unsure = false, false, false, false
+	w.ownResponse, w.windowField = false, ""
 	if cap(w.answer) > retainBody {
 		w.answer = nil
 	}
 }
 
-// honest returns CodeTimeout in place of a code that says that nothing was written where an attempt before may have been
-// carried out: the next one's refusal is no word about that.
-func (w *work) honest(c state.Code) state.Code {
-	if !w.unsure {
-		return c
-	}
-	switch c {
-	case state.CodeUnavailable, state.CodeNotLeader, state.CodeStorageFull, state.CodeOverloaded, state.CodeShuttingDown:
-		return state.CodeTimeout
-	}
-	return c // the state machine's word, which holds for every attempt with the same key
-}
+// keepID moves the id out of the request's target, before that is rewritten.
+func (w *work) keepID() { w.ID = w.decoded[:copy(w.decoded[:], w.ID)] }
 
 // streams reports whether the response to the request is a stream.
-func (w *work) streams() bool { return w.op != nil && w.op.stream }
+func (w *work) streams() bool { return w.operation != nil && w.operation.stream }
 
 // untrusted reports whether only the scope send or view allows the request.
 func (w *work) untrusted() bool {
-	return w.who.Grant != nil && w.who.Grant.Scopes&w.op.scopes&^access.Untrusted == 0
+	return w.who.Grant != nil && w.who.Grant.Scopes&w.operation.scopes&^access.Untrusted == 0
 }

@@ -1,190 +1,117 @@
 package httpd
 
 import (
-	"github.com/fastpaca/context-store/shard"
-	"github.com/fastpaca/context-store/shard/state"
-	"github.com/fastpaca/context-store/window"
+	"cmp"
+
 	"github.com/valyala/fasthttp"
+
+	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store"
+	"github.com/fastpaca/context-store/store/body"
 )
 
-// do carries the command in r through the log, and returns whether that succeeded. If not, it has
-// answered the error, or has set w.notLeader.
-func (s *Server) do(ctx *fasthttp.RequestCtx, w *work, r *shard.Request) bool {
-	s.submit(w, r)
-	return s.outcome(ctx, w, r)
+// respondWithContext responds to a write with the context that it has left.
+func respondWithContext(ctx *fasthttp.RequestCtx, r *state.Result, err error) error {
+	if err != nil {
+		return err
+	}
+	return respond(ctx, r.View.AppendContext(beginBody(ctx, fasthttp.StatusOK)))
 }
 
-// outcome answers the request with an error if the command in r failed, and returns whether it
-// succeeded. A node that does not lead the shard answers nothing: outcome sets w.notLeader, and the
-// request can go to another node.
-func (s *Server) outcome(ctx *fasthttp.RequestCtx, w *work, r *shard.Request) bool {
-	switch r.Result.Code {
-	case state.CodeOK:
-		return true
-	case state.CodeNotLeader:
-		w.notLeader = true
-	case state.CodeShuttingDown:
-		w.notLeader = w.forwarded // nothing was written, and another node leads, or soon will
-		writeOutcome(ctx, w.honest(r.Result.Code))
-	case state.CodeConflict:
-		switch r.Result.Conflict {
-		case state.ConflictVersion:
-			writeConflict(ctx, "version", r.Result.IfVersion, r.Result.CurrentVersion)
-		case state.ConflictMetadata:
-			writeConflict(ctx, "metadata_version", r.Result.IfVersion, r.Result.CurrentVersion)
-		case state.ConflictExists:
-			writeError(ctx, errContextExists, "a context with this id already exists and was not changed; PUT without If-None-Match updates it")
-		default:
-			writeSummaryConflict(ctx, w, &r.Result)
-		}
-	case state.CodeSeqConflict:
-		if w.route == routeSummaries {
-			writeBeyondEnd(ctx, w.parser.ThroughSeq(), &r.Result)
-			break
-		}
-		writeSeqConflict(ctx, w.parser.FirstSeq(), &r.Result)
-	default:
-		writeOutcome(ctx, w.honest(r.Result.Code))
-	}
-	return false
+// commit commits a command, and responds with the context.
+func commit(ctx *fasthttp.RequestCtx, w *work, cmd []byte) error {
+	r, err := w.Commit(cmd)
+	return respondWithContext(ctx, r, err)
 }
 
-// serveCompact answers POST /v1/contexts/{id}/compact.
-func (s *Server) serveCompact(ctx *fasthttp.RequestCtx, w *work) {
-	body, ok := s.body(ctx)
-	if !ok {
-		return
-	}
-	if !s.intake(ctx, w) {
-		return
-	}
-	if err := w.parser.ParseCompact(body); err != nil {
-		writeBodyError(ctx, err)
-		return
-	}
-	var key []byte
-	if w.rules >= state.RulesUnits { // by older rules the keys of appends would be among them
-		key = ctx.Request.Header.PeekBytes(headerIdempotencyKey)
-	}
-	if len(key) == 0 {
-		key = nil
-	}
-	var tools []state.Message
-	if w.rules >= state.RulesTally && w.parser.Len() > 0 {
-		if !s.read(ctx, w) {
-			return
+// servePut serves PUT /v1/contexts/{id}. An import gives it created_at, which has no effect until
+// all nodes know it, as on an older server.
+func (s *Server) servePut(ctx *fasthttp.RequestCtx, w *work) error {
+	var put state.Put
+	if text := ctx.QueryArgs().Peek("created_at"); text != nil {
+		var ok bool
+		if put.CreatedMs, ok = body.ParseTime(string(text)); !ok {
+			return store.ErrInvalidQuery.New(`parameter "created_at" must be a time in RFC 3339, from 1970 to 9999, such as 2025-01-24T12:00:15.120Z`)
 		}
-		if window.MayHaveToolChanges(&w.view) {
-			tools = window.CompactedToolChanges(&w.view, parsedMessages(w))
+		if err := w.Prepare(state.RulesFirst, ""); err != nil {
+			return err
 		}
+		put.HasCreated = w.Rules >= state.RulesKeep
 	}
-	s.rewrite(ctx, w, body, key, state.BeginCompact, tools, nil)
+	return putSettings(ctx, w, put)
 }
 
-// servePut answers PUT /v1/contexts/{id}.
-func (s *Server) servePut(ctx *fasthttp.RequestCtx, w *work) {
-	if put := (state.Put{ID: w.id}); s.putDate(ctx, w, &put) {
-		s.put(ctx, w, put)
+// putSettings commits put with the settings in the body.
+func putSettings(ctx *fasthttp.RequestCtx, w *work, put state.Put) error {
+	settings, err := jsonBody(ctx)
+	p := paramsOf(ctx)
+	withIncarnation := p.flag(incarnationParameter)
+	if err = cmp.Or(err, p.err); err != nil {
+		return err
 	}
+	r, err := w.Put(settings, put)
+	if err != nil {
+		return err
+	}
+	status := fasthttp.StatusOK
+	if r.Created {
+		status = fasthttp.StatusCreated
+	}
+	dst := r.View.AppendContext(beginBody(ctx, status))
+	if withIncarnation {
+		dst = append(appendIncarnation(dst[:len(dst)-1], &r.View), '}')
+	}
+	return respond(ctx, dst)
 }
 
-// put carries out put with the settings in the body.
-func (s *Server) put(ctx *fasthttp.RequestCtx, w *work, put state.Put) {
-	body, ok := s.body(ctx)
-	if !ok {
-		return
-	}
-	withIncarnation, ok := queryFlag(ctx, incarnationParameter)
-	if !ok {
-		return
-	}
-	r := s.submitPut(ctx, w, body, put)
-	if r == nil {
-		return
-	}
-	if s.outcome(ctx, w, r) {
-		status := fasthttp.StatusOK
-		if r.Result.Created {
-			status = fasthttp.StatusCreated
-		}
-		dst := r.Result.View.AppendContext(beginBody(ctx, status))
-		if withIncarnation {
-			dst = append(appendIncarnation(dst[:len(dst)-1], &r.Result.View), '}')
-		}
-		endBody(ctx, dst)
-	}
-	shard.ReleaseRequest(r)
-}
-
-// submitPut parses settings into put and commits it. The caller checks the result and releases the
-// request. If it is nil, the error is written or w.notLeader is set.
-func (s *Server) submitPut(ctx *fasthttp.RequestCtx, w *work, body []byte, put state.Put) *shard.Request {
-	if err := w.parser.ParsePut(body, &put); err != nil {
-		writeBodyError(ctx, err)
-		return nil
-	}
-	if put.CreateOnly || put.HasIfMetadata || put.HasEstimator || put.HasTTL || put.HasPolicy && put.Policy.Strategy == state.Budget {
-		const newer = `a condition, "token_estimator", "ttl_seconds" or the policy "budget"`
-		if !s.intake(ctx, w) || !s.follows(ctx, w, state.RulesUnits, newer) {
-			return nil
-		}
-	}
-	if put.MergeMetadata != nil && (!s.intake(ctx, w) || !s.follows(ctx, w, state.RulesKeep, `"merge_metadata"`)) {
-		return nil
-	}
-	const retention = `the policy "summarize", "keep_first", "max_tool_result_tokens" or "keep_tool_results"`
-	if p := &put.Policy; (p.Summarize || p.First > 0 || p.Reduces()) && (!s.intake(ctx, w) || !s.follows(ctx, w, state.RulesKeep, retention)) {
-		return nil
-	}
-	if put.TTLSeconds > 0 && s.cfg.Archive != nil && !s.cfg.PurgeArchive {
-		writeError(ctx, errPurgeRefused, `"ttl_seconds" would end with a purge, but `+archivedMessage)
-		return nil
-	}
-	if put.TTLSeconds > 0 && s.cfg.Archive != nil && !s.follows(ctx, w, s.cfg.PurgeRules, `"ttl_seconds" with an archive in S3`) {
-		return nil
-	}
-	r := shard.AcquireRequest()
-	var ok bool
-	if r.Cmd, ok = s.withDefaults(ctx, w, state.EncodePut(r.Cmd[:0], &put)); !ok {
-		shard.ReleaseRequest(r)
-		return nil
-	}
-	s.submit(w, r)
-	return r
-}
-
-// serveDelete answers DELETE /v1/contexts/{id}.
-func (s *Server) serveDelete(ctx *fasthttp.RequestCtx, w *work) {
-	r := shard.AcquireRequest()
-	r.Cmd = state.EncodeDelete(r.Cmd[:0], w.id)
-	if s.do(ctx, w, r) {
+// serveDelete serves DELETE /v1/contexts/{id}.
+func (s *Server) serveDelete(ctx *fasthttp.RequestCtx, w *work) error {
+	_, err := w.Commit(state.EncodeDelete(w.Command(), w.ID))
+	if err == nil {
 		ctx.Response.SetStatusCode(fasthttp.StatusNoContent)
 	}
-	shard.ReleaseRequest(r)
+	return err
 }
 
-// servePatchMetadata answers PATCH /v1/contexts/{id}/metadata.
-func (s *Server) servePatchMetadata(ctx *fasthttp.RequestCtx, w *work) {
-	body, ok := s.body(ctx)
-	if !ok {
-		return
+// serveRestore serves POST /v1/contexts/{id}/restore, which undoes a DELETE.
+func (s *Server) serveRestore(ctx *fasthttp.RequestCtx, w *work) error {
+	if err := w.Prepare(state.RulesUnits, "a restore"); err != nil {
+		return err
 	}
-	patch, err := w.parser.ParsePatch(body)
+	return commit(ctx, w, state.EncodeRestore(w.Command(), w.ID))
+}
+
+// servePatchMetadata serves PATCH /v1/contexts/{id}/metadata.
+func (s *Server) servePatchMetadata(ctx *fasthttp.RequestCtx, w *work) error {
+	text, err := jsonBody(ctx)
 	if err != nil {
-		writeBodyError(ctx, err)
-		return
+		return err
 	}
-	if patch.HasIfMetadata && (!s.intake(ctx, w) || !s.follows(ctx, w, state.RulesUnits, `"if_metadata_version"`)) {
-		return
+	patch, err := w.Parser.ParsePatch(text)
+	if err != nil {
+		return err
 	}
-	r := shard.AcquireRequest()
-	if patch.HasIfMetadata {
-		r.Cmd = state.EncodeGuardedPatch(r.Cmd[:0], w.id, patch.Metadata, patch.IfMetadata)
-	} else {
-		r.Cmd = state.EncodePatchMetadata(r.Cmd[:0], w.id, patch.Metadata)
+	if !patch.HasIfMetadata {
+		return commit(ctx, w, state.EncodePatchMetadata(w.Command(), w.ID, patch.Metadata))
 	}
-	if s.do(ctx, w, r) {
-		endBody(ctx, r.Result.View.AppendContext(beginBody(ctx, fasthttp.StatusOK)))
+	if err := w.Prepare(state.RulesUnits, `"if_metadata_version"`); err != nil {
+		return err
 	}
-	shard.ReleaseRequest(r)
+	return commit(ctx, w, state.EncodeGuardedPatch(w.Command(), w.ID, patch.Metadata, patch.IfMetadata))
+}
+
+// serveUsage serves POST /v1/contexts/{id}/usage.
+func (s *Server) serveUsage(ctx *fasthttp.RequestCtx, w *work) error {
+	text, err := jsonBody(ctx)
+	if err != nil {
+		return err
+	}
+	used, input, err := w.Parser.ParseUsage(text)
+	if err != nil {
+		return err
+	}
+	if err := w.Prepare(state.RulesUnits, "a report of usage"); err != nil {
+		return err
+	}
+	return commit(ctx, w, state.EncodeReportUsage(w.Command(), w.ID, used, input))
 }

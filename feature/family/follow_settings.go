@@ -10,6 +10,7 @@ import (
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/internal/jsonscan"
 )
 
 // A family has one TTL and, apart from OwnFields, one set of metadata, because any field may name
@@ -91,17 +92,10 @@ func settingsFor(member, source client.Info) []byte {
 	}
 	// With a precondition, the PUT does not create a member that was purged meanwhile.
 	change["if_metadata_version"] = member.MetadataVersion
-	return encodeUnescaped(change)
+	return jsonscan.Marshal(change)
 }
 
 // sameJSON compares two values without their white space.
-func sameJSON(a, b json.RawMessage) bool { return bytes.Equal(encodeUnescaped(a), encodeUnescaped(b)) }
-
-// encodeUnescaped is json.Marshal without the escapes for HTML, so that values keep their spelling.
-func encodeUnescaped(v any) []byte {
-	var b bytes.Buffer
-	e := json.NewEncoder(&b)
-	e.SetEscapeHTML(false)
-	_ = e.Encode(v) // numbers and JSON from the store always encode
-	return b.Bytes()
+func sameJSON(a, b json.RawMessage) bool {
+	return bytes.Equal(jsonscan.Marshal(a), jsonscan.Marshal(b))
 }

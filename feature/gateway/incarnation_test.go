@@ -26,7 +26,7 @@ func (s *writeRecorder) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.Method == http.MethodPost {
 		s.writes = append(s.writes, r.URL.RequestURI())
 	} else {
-		body = string(s.state.AppendHead(nil))
+		body = string(s.state.AppendTo(nil))
 	}
 	return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(body))}, nil
 }

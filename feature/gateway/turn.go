@@ -12,6 +12,7 @@ import (
 	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/feature/family"
 	"github.com/fastpaca/context-store/internal/backoff"
+	"github.com/fastpaca/context-store/internal/buffers"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/store/turn"
 	"github.com/fastpaca/context-store/store/turn/record"
@@ -163,7 +164,7 @@ func (t *pendingTurn) post(ctx context.Context) (turn.Window, error) {
 	if err != nil {
 		return turn.Window{}, err
 	}
-	turn.Recycle(body) // like any handler, the leader keeps no reference to a request
+	buffers.Recycle(body) // like any handler, the leader keeps no reference to a request
 	t.response = response
 	return turn.DecodeWindow(response)
 }
@@ -213,7 +214,7 @@ func (t *pendingTurn) restart(ctx context.Context) error {
 // upstream follows a restart, and so has a new one. t may be nil.
 func (t *pendingTurn) recycleWindow() {
 	if t != nil {
-		turn.Recycle(t.response)
+		buffers.Recycle(t.response)
 		t.response, t.Fields = nil, nil
 	}
 }

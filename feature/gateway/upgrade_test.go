@@ -28,7 +28,7 @@ func (l *leader) serve(r *http.Request) (int, string) {
 		if l.created != nil {
 			w.Incarnation = "1.1"
 		}
-		return http.StatusOK, string(w.AppendHead(nil))
+		return http.StatusOK, string(w.AppendTo(nil))
 	}
 	body, _ := io.ReadAll(r.Body)
 	settings := jsonscan.ParseFields(body)

@@ -7,9 +7,6 @@ import (
 	"encoding/json"
 	"net/http"
 
-	"github.com/fastpaca/context-store/client"
-	"github.com/fastpaca/context-store/feature"
-	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/microcosm-cc/bluemonday"
 	"github.com/yuin/goldmark"
 	"github.com/yuin/goldmark/extension"
@@ -20,6 +17,10 @@ import (
 	"github.com/yuin/goldmark/util"
 	"golang.org/x/net/html"
 	"golang.org/x/net/html/atom"
+
+	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/internal/jsonscan"
 )
 
 // The console shows a text as plain text if it is past one of these limits.

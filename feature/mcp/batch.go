@@ -6,10 +6,11 @@ import (
 	"fmt"
 	"net/http"
 
-	"github.com/fastpaca/context-store/feature"
-	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/modelcontextprotocol/go-sdk/jsonrpc"
 	sdk "github.com/modelcontextprotocol/go-sdk/mcp"
+
+	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/internal/jsonscan"
 )
 
 // maxMCPBatch bounds the messages of a JSON-RPC batch, which older versions of the protocol allow.

@@ -11,8 +11,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/fastpaca/context-store/client"
 	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/client"
 )
 
 // slowStore counts calls, and those that began while another was in flight.

@@ -6,9 +6,10 @@ package mcp
 import (
 	"net/http"
 
+	sdk "github.com/modelcontextprotocol/go-sdk/mcp"
+
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
-	sdk "github.com/modelcontextprotocol/go-sdk/mcp"
 )
 
 // Routes returns the route of the streamable HTTP transport. It is stateless, so that any node

@@ -7,10 +7,11 @@ import (
 	"net/http"
 	"strings"
 
+	sdk "github.com/modelcontextprotocol/go-sdk/mcp"
+
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/internal/fulltext"
-	sdk "github.com/modelcontextprotocol/go-sdk/mcp"
 )
 
 type searchInput struct {

@@ -7,10 +7,11 @@ import (
 	"net/url"
 	"strconv"
 
+	sdk "github.com/modelcontextprotocol/go-sdk/mcp"
+
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/shard/state"
-	sdk "github.com/modelcontextprotocol/go-sdk/mcp"
 )
 
 var (

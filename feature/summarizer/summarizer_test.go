@@ -9,10 +9,11 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/internal/convtest"
 	"github.com/fastpaca/context-store/shard/state"
-	"github.com/stretchr/testify/require"
 )
 
 func messages(t testing.TB, list ...string) (msgs []client.Message) {

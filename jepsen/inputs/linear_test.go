@@ -109,7 +109,7 @@ func largeCases(t testing.TB) map[string]func(n int) {
 func TestWorkIsLinear(t *testing.T) {
 	suite.Untimed(t)
 	// view.go searches the pages of a log, and at the small size there is only one.
-	lineartest.CheckExcept(t, largeCases(t), "ring/view.go", "../../ring", "../../shard/state", "../../shard/state/legacy/...", "../../store/edit", "../../shard/state/tally", "../../window/...", "../../httpd")
+	lineartest.CheckExcept(t, largeCases(t), "ring/view.go", "../../ring", "../../shard/state", "../../shard/state/legacy/...", "../../store", "../../store/edit", "../../shard/state/tally", "../../window/...", "../../httpd")
 }
 
 // BenchmarkLarge also shows work that TestWorkIsLinear does not count, such as copying.

@@ -17,7 +17,7 @@ const (
 
 // ParsePut parses the body of PUT /v1/contexts/{id} into put, whose slices then refer to the body.
 // An empty body means the same as {}.
-func (p *Parser) ParsePut(body []byte, put *state.Put) *Error {
+func (p *Parser) ParsePut(body []byte, put *state.Put) error {
 	if len(body) == 0 {
 		return nil
 	}
@@ -293,7 +293,7 @@ type Patch struct {
 }
 
 // ParsePatch parses the body of PATCH metadata.
-func (p *Parser) ParsePatch(body []byte) (patch Patch, _ *Error) {
+func (p *Parser) ParsePatch(body []byte) (patch Patch, _ error) {
 	p.begin(body)
 	err := p.patchBody(&patch)
 	return patch, p.preferSyntax(err)

@@ -27,7 +27,7 @@ type Draft struct {
 }
 
 // ParseDraft parses the body of POST drafts/{key}.
-func (p *Parser) ParseDraft(body []byte) (d Draft, _ *Error) {
+func (p *Parser) ParseDraft(body []byte) (d Draft, _ error) {
 	p.begin(body)
 	d.TTLMs = defaultDraftMs
 	seen, err := p.members(InvalidDraft, func(name member, m *jsonscan.Members) *Error {

@@ -42,6 +42,6 @@ func TestParseDraft(t *testing.T) {
 	} {
 		_, err := p.ParseDraft([]byte(body))
 		require.NotNil(t, err, body)
-		require.Contains(t, err.Message, want, body)
+		require.ErrorContains(t, err, want, body)
 	}
 }

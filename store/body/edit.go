@@ -38,7 +38,7 @@ func (p *Parser) Count(i int) {
 
 // ParseMessage parses the body of PUT messages/{id}. A message without an id gets the one of the
 // path.
-func (p *Parser) ParseMessage(body, id []byte) (Edit, *Error) {
+func (p *Parser) ParseMessage(body, id []byte) (Edit, error) {
 	e, seen, err := p.parseEdit(body, true)
 	switch {
 	case err != nil:
@@ -67,7 +67,7 @@ func (p *Parser) giveID(id []byte) {
 }
 
 // ParseUpsert parses the body of POST messages/upsert.
-func (p *Parser) ParseUpsert(body []byte) (Edit, *Error) {
+func (p *Parser) ParseUpsert(body []byte) (Edit, error) {
 	e, seen, err := p.parseEdit(body, true)
 	switch {
 	case err != nil:
@@ -99,7 +99,7 @@ func (p *Parser) ParseUpsert(body []byte) (Edit, *Error) {
 }
 
 // ParseRewrite parses the body of POST rewrite.
-func (p *Parser) ParseRewrite(body []byte) (Edit, *Error) {
+func (p *Parser) ParseRewrite(body []byte) (Edit, error) {
 	e, seen, err := p.parseEdit(body, false)
 	if err == nil && seen.has(memberEdits) {
 		if seen.has(memberFrom) || seen.has(memberFromSeq) || len(p.messages) > 0 {
@@ -114,7 +114,7 @@ func (p *Parser) ParseRewrite(body []byte) (Edit, *Error) {
 
 // parseEdit parses the members of all three. One that the request at hand does not know is ignored,
 // as in other bodies, but messages always count.
-func (p *Parser) parseEdit(body []byte, later bool) (e Edit, seen seen, _ *Error) {
+func (p *Parser) parseEdit(body []byte, later bool) (e Edit, seen seen, _ error) {
 	p.begin(body)
 	p.later = later
 	seen, err := p.members(InvalidMessage, func(name member, m *jsonscan.Members) *Error {

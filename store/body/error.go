@@ -32,6 +32,8 @@ type Error struct {
 	unknown  bool // the message has no shape that is known; Message is empty
 }
 
+func (e *Error) Error() string { return e.Message }
+
 func refuse(kind Kind, message string) *Error { return &Error{Kind: kind, Message: message} }
 
 // malformed turns an error of the JSON scanner into one of the body.

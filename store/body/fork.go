@@ -17,7 +17,7 @@ type Fork struct {
 }
 
 // ParseFork parses the body of POST fork.
-func (p *Parser) ParseFork(body []byte) (f Fork, _ *Error) {
+func (p *Parser) ParseFork(body []byte) (f Fork, _ error) {
 	p.begin(body)
 	seen, err := p.members(InvalidContextConfig, func(name member, m *jsonscan.Members) *Error {
 		switch name {

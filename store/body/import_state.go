@@ -20,7 +20,7 @@ func ParseTime(text string) (ms int64, ok bool) {
 
 // ParseImportedState parses the body of POST import into s. The parser's messages are then those of
 // the summary. lastSeq is the length of the log that the state belongs to.
-func (p *Parser) ParseImportedState(body []byte, s *state.ImportedState) (lastSeq uint64, _ *Error) {
+func (p *Parser) ParseImportedState(body []byte, s *state.ImportedState) (lastSeq uint64, _ error) {
 	if _, _, err := jsonscan.Document(body); err != nil {
 		return 0, malformed(err)
 	}
@@ -87,7 +87,10 @@ func (p *Parser) ParseImportedState(body []byte, s *state.ImportedState) (lastSe
 	if s.Through > *in.LastSeq {
 		return 0, refuse(InvalidSummary, `field "summary.through_seq" must not exceed "last_seq"`)
 	}
-	return *in.LastSeq, p.importedSummary(in.Summary.Messages)
+	if err := p.importedSummary(in.Summary.Messages); err != nil {
+		return 0, err
+	}
+	return *in.LastSeq, nil
 }
 
 // importedSummary parses the messages of a summary, which bring their time and have no seq.

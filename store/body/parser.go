@@ -151,21 +151,21 @@ func (p *Parser) begin(body []byte) {
 }
 
 // ParseAppend parses the body of POST messages.
-func (p *Parser) ParseAppend(body []byte) *Error {
+func (p *Parser) ParseAppend(body []byte) error {
 	p.begin(body)
 	return p.preferSyntax(p.appendBody())
 }
 
 // ParseImport parses the body of POST messages?import=true, whose messages bring their own seq and
 // inserted_at.
-func (p *Parser) ParseImport(body []byte) *Error {
+func (p *Parser) ParseImport(body []byte) error {
 	p.begin(body)
 	p.importing = true
 	return p.preferSyntax(p.appendBody())
 }
 
 // ParseCompact parses the body of POST compact.
-func (p *Parser) ParseCompact(body []byte) *Error {
+func (p *Parser) ParseCompact(body []byte) error {
 	p.begin(body)
 	return p.preferSyntax(p.compactBody())
 }
@@ -227,11 +227,11 @@ func (p *Parser) Message(i int) state.Message {
 // preferSyntax replaces err by the body's syntax error, if it has one. A walk stops at the first
 // fault, but a body that was cut short is above all cut short, even if a field before the cut has
 // the wrong type.
-func (p *Parser) preferSyntax(err *Error) *Error {
-	if err == nil || err.Kind == InvalidJSON {
-		return err
+func (p *Parser) preferSyntax(err *Error) error {
+	if err == nil {
+		return nil // as an error, a nil *Error would not be nil
 	}
-	if _, _, syntax := jsonscan.Document(p.body); syntax != nil {
+	if _, _, syntax := jsonscan.Document(p.body); syntax != nil && err.Kind != InvalidJSON {
 		return malformed(syntax)
 	}
 	return err

@@ -69,7 +69,7 @@ func TestParsedMessages(t *testing.T) {
 	f := func(message string, want parsed) {
 		t.Helper()
 		if err := p.ParseAppend([]byte(`{"message":` + message + `}`)); err != nil {
-			t.Fatalf("%s: %s", message, err.Message)
+			t.Fatalf("%s: %s", message, err)
 		}
 		got := p.results(t)
 		require.Len(t, got, 1)
@@ -315,8 +315,9 @@ func FuzzParsePut(f *testing.F) {
 }
 
 // requireUseful checks what every refusal must have.
-func requireUseful(t *testing.T, err *Error) {
+func requireUseful(t *testing.T, failure error) {
 	t.Helper()
+	err := failure.(*Error)
 	require.LessOrEqual(t, err.Kind, InvalidMetadata)
 	require.NotEmpty(t, err.Message)
 	require.Less(t, len(err.Message), 300)

@@ -27,10 +27,10 @@ func TestPDFsShareTheInflationOfTheirRequest(t *testing.T) {
 	list := func(part string) string {
 		return "[" + strings.Repeat(`{"id":"m","role":"user","content":[`+part+`]},`, files) + textMessage("x") + "]"
 	}
-	routes := map[string]func(p *Parser, list string) *Error{
-		"append":  func(p *Parser, list string) *Error { return p.ParseAppend([]byte(`{"messages":` + list + `}`)) },
-		"compact": func(p *Parser, list string) *Error { return p.ParseCompact([]byte(`{"replacement":` + list + `}`)) },
-		"rewrite": func(p *Parser, list string) *Error {
+	routes := map[string]func(p *Parser, list string) error{
+		"append":  func(p *Parser, list string) error { return p.ParseAppend([]byte(`{"messages":` + list + `}`)) },
+		"compact": func(p *Parser, list string) error { return p.ParseCompact([]byte(`{"replacement":` + list + `}`)) },
+		"rewrite": func(p *Parser, list string) error {
 			_, err := p.ParseRewrite([]byte(`{"from_seq":1,"messages":` + list + `}`))
 			return err
 		},
@@ -67,7 +67,7 @@ func TestToolMessagesWithHighlyCompressedPDFsAreRejected(t *testing.T) {
 	bomb := pdfPart(1 << 20)
 	err := p.ParseAppend(body(result, bomb))
 	require.NotNil(t, err)
-	require.Contains(t, err.Message, "message of their own")
+	require.ErrorContains(t, err, "message of their own")
 	_, err = p.ParseUpsert(body(result, bomb))
 	require.NotNil(t, err)
 

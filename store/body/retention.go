@@ -77,7 +77,7 @@ func ParsePolicy(text string) (state.Policy, error) {
 	var put state.Put
 	settings := slices.Concat([]byte(`{"policy":`), policy, []byte(`}`))
 	if err := p.ParsePut(settings, &put); err != nil {
-		return state.Policy{}, errors.New(err.Message)
+		return state.Policy{}, err
 	}
 	if unknown := p.AppendIgnored(make([][]byte, 0, 1), 1<<memberPolicy, settings); len(unknown) > 0 {
 		return state.Policy{}, errors.New("has the unknown field " + strconv.Quote(string(unknown[0])))

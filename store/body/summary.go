@@ -8,7 +8,7 @@ import (
 )
 
 // ParseSummary parses the body of POST summaries.
-func (p *Parser) ParseSummary(body []byte) *Error {
+func (p *Parser) ParseSummary(body []byte) error {
 	p.begin(body)
 	return p.preferSyntax(p.summaryBody())
 }
@@ -54,7 +54,7 @@ const defaultClaimMs = 60_000
 
 // ParseClaim parses the body of POST summaries/claim, which may be empty. claim is the id of a
 // claim to renew, 0 for a new one.
-func (p *Parser) ParseClaim(body []byte) (ttlMs, claim uint64, _ *Error) {
+func (p *Parser) ParseClaim(body []byte) (ttlMs, claim uint64, _ error) {
 	ttlMs = defaultClaimMs
 	if len(body) == 0 {
 		return ttlMs, 0, nil

@@ -10,7 +10,7 @@ import (
 
 // ParseUsage parses the body of POST usage. used is what a window said, and input what the provider
 // counted for it.
-func (p *Parser) ParseUsage(body []byte) (used, input uint64, _ *Error) {
+func (p *Parser) ParseUsage(body []byte) (used, input uint64, _ error) {
 	p.begin(body)
 	usage := body // a provider's fields may also stand beside used_tokens
 	seen, err := p.members(InvalidUsage, func(name member, m *jsonscan.Members) *Error {

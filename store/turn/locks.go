@@ -21,11 +21,6 @@ const (
 // new leader has none: a turn that lost its lock checks that no other has written since it began.
 // The zero value is ready for use by any goroutine.
 type Locks struct {
-	// Prints, Memory and Budgets are the rest of what a leader remembers of turns.
-	Prints  Prints
-	Memory  Memory
-	Budgets Budgets
-
 	mu       sync.Mutex
 	held     map[string]lock // by context id
 	failures map[attempt]failure

@@ -16,7 +16,9 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/fastpaca/context-store/internal/buffers"
 	"github.com/fastpaca/context-store/store/turn/record"
+	"github.com/fastpaca/context-store/window"
 )
 
 // MaxInput bounds the new messages of a turn that continues the stored window. They share one write
@@ -200,6 +202,8 @@ type Window struct {
 	Record *record.Pending `json:",omitempty"`
 	// Fields are the rendered window: "messages":[...], perhaps after "system".
 	Fields []byte `json:"-"`
+
+	selected *window.Window // on the leader, in place of Fields; nil if there are none
 }
 
 // HasPurged reports whether the request has the copy of a purged message.
@@ -220,7 +224,7 @@ var errMalformed = errors.New("the body of a turn is malformed")
 
 // Encode returns the body of a POST. It has one line each for the scalar fields, the overhead and
 // every message, and an empty line after the instructions. So the leader finds the last messages of
-// a long history without parsing it. The caller may Recycle the result.
+// a long history without parsing it. The caller may give the result to buffers.Recycle.
 func (r *Request) Encode() []byte {
 	head, _ := json.Marshal(r) // it has only numbers and strings
 	lines := slices.Concat([][]byte{head, r.Overhead}, r.Instructions, [][]byte{nil}, r.Input)
@@ -228,7 +232,7 @@ func (r *Request) Encode() []byte {
 	for _, line := range lines {
 		size += len(line)
 	}
-	body := Buffer(size)
+	body := buffers.Sized(size)
 	for _, line := range lines {
 		if bytes.IndexByte(line, '\n') >= 0 { // in JSON that is white space
 			line = bytes.ReplaceAll(line, []byte{'\n'}, []byte{' '})
@@ -254,10 +258,22 @@ func DecodeRequest(body []byte) (r Request, err error) {
 	return r, nil
 }
 
-// AppendHead appends the first line of a response. Fields follow it.
-func (w *Window) AppendHead(dst []byte) []byte {
+// AppendTo appends the response to a POST or GET: one line for w, and then the Fields.
+func (w *Window) AppendTo(dst []byte) []byte {
 	head, _ := json.Marshal(w) // it has only numbers and strings
-	return append(append(dst, head...), '\n')
+	dst = append(append(dst, head...), '\n')
+	if w.selected == nil {
+		return dst
+	}
+	return w.selected.AppendMessages(dst)
+}
+
+// Size returns about the bytes of the Fields. Rendered messages are mostly smaller than stored ones.
+func (w *Window) Size() (size int) {
+	if w.selected != nil {
+		w.selected.Each(func(json []byte) { size += len(json) })
+	}
+	return size
 }
 
 // DecodeWindow reads the response to a POST or GET. The result refers to body.

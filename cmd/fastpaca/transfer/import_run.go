@@ -275,7 +275,7 @@ func (m *importer) check(message []byte) error {
 	}
 	m.buf = append(append(append(m.buf[:0], `{"message":`...), message...), '}')
 	if err := m.parser.ParseImport(m.buf); err != nil {
-		return errors.New(strings.Replace(err.Message, `field "message.`, `field "`, 1))
+		return errors.New(strings.Replace(err.Error(), `field "message.`, `field "`, 1))
 	}
 	return nil
 }

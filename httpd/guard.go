@@ -1,0 +1,73 @@
+package httpd
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/valyala/fasthttp"
+
+	"github.com/fastpaca/context-store/feature/fork"
+	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store"
+	"github.com/fastpaca/context-store/store/turn"
+)
+
+// Two preconditions tie a write to one context, where a version would also fit the next one with
+// its id. The leader checks them with store.Op.Guard, and an older leader ignores them.
+//
+// turn.GuardParameter names an incarnation. A turn lasts as long as the model takes, and its context
+// may be purged and created again for another user meanwhile. An import has the same problem, so its
+// routes accept the precondition from clients, which get its value with incarnationParameter.
+//
+// fork.GuardParameter says that the target of a copier is the one that it began with, and is still
+// incomplete. A client may repeat a fork on another node while the first one still copies.
+
+// incarnationParameter adds the field "incarnation" to the context in a response.
+const incarnationParameter = "incarnation"
+
+// appendIncarnation appends the field "incarnation" to an object that lacks its closing brace.
+func appendIncarnation(dst []byte, v *state.View) []byte {
+	return jsonscan.AppendQuoted(append(dst, `,"incarnation":`...), store.Incarnation(v))
+}
+
+// guardIn returns the value of a precondition, nil if the request has none or may not have it.
+func guardIn(ctx *fasthttp.RequestCtx, w *work, name string) []byte {
+	_, query := target(ctx)
+	accepted := w.local || w.forwarded || slices.Contains(w.operation.query, name)
+	if !accepted || !bytes.Contains(query, []byte(name)) {
+		return nil
+	}
+	return ctx.QueryArgs().Peek(name)
+}
+
+// serveGuarded runs the handler of op on this node, if the request's precondition holds.
+func (s *Server) serveGuarded(ctx *fasthttp.RequestCtx, w *work, op *operation) (err error) {
+	if text := guardIn(ctx, w, turn.GuardParameter); text != nil {
+		err = w.Guard(hasIncarnation(string(text)))
+	} else if text := guardIn(ctx, w, fork.GuardParameter); text != nil {
+		err = w.Guard(isForkTarget(string(text)))
+	}
+	if err != nil {
+		return err
+	}
+	return op.serve(s, ctx, w)
+}
+
+func hasIncarnation(incarnation string) func(*state.View) error {
+	return func(v *state.View) error {
+		if store.Incarnation(v) != incarnation {
+			return store.ErrNotFound.New("the context was purged meanwhile and another one has its id; nothing was stored")
+		}
+		return nil
+	}
+}
+
+func isForkTarget(guard string) func(*state.View) error {
+	return func(v *state.View) error {
+		if !fork.GuardHolds(guard, v.CreatedMs(), v.Ext.Metadata) {
+			return store.ErrConflict.New("the fork was completed or replaced meanwhile, and nothing was written")
+		}
+		return nil
+	}
+}

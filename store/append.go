@@ -1,0 +1,84 @@
+package store
+
+import (
+	"crypto/sha256"
+
+	"github.com/fastpaca/context-store/shard"
+	"github.com/fastpaca/context-store/shard/state"
+)
+
+// Write is a request that stores messages. Its slices must stay as they are until Op.Reset.
+type Write struct {
+	Body []byte
+	// Key is the idempotency key, nil if there is none.
+	Key []byte
+	// Create creates a missing context, with the settings in the field "context" of Body.
+	Create bool
+	// Import says that the messages of an append bring their own seq and inserted_at.
+	Import bool
+	// Forwarded says that another node has authorized the request.
+	Forwarded bool
+}
+
+// header returns the header of the write's command.
+func (w *Write) header(id []byte) state.AppendHeader {
+	h := state.AppendHeader{ID: id}
+	if w.Key != nil {
+		h.HasKey, h.Key, h.BodyHash = true, HashKey(w.Key), HashKey(w.Body)
+	}
+	return h
+}
+
+// HashKey is the first half of a SHA-256. The log keeps it in place of a key and a body.
+func HashKey(b []byte) (h [16]byte) {
+	sum := sha256.Sum256(b)
+	copy(h[:], sum[:])
+	return h
+}
+
+// Append adds the messages of w to the context. Parser has them afterwards.
+func (op *Op) Append(w Write) (*state.Result, error) {
+	op.write = w
+	rules := uint32(state.RulesFirst)
+	if w.Create {
+		rules = state.RulesUnits
+	}
+	if err := op.Prepare(rules, "an append that creates the context"); err != nil {
+		return nil, err
+	}
+	r, err := op.EncodeAppend(w)
+	if err != nil {
+		return nil, err
+	}
+	if !w.Create {
+		return op.Commit(r.Cmd)
+	}
+	// Without settings the append creates the context by itself. An older node may have passed on
+	// the settings of a token; its append stays accepted, as by that node.
+	mayBeTokens := w.Forwarded && op.Rules < state.RulesKeep
+	if op.Parser.Ignored() && op.Parser.Settings(w.Body) != nil && !mayBeTokens {
+		guards := op.Parser.Guards()
+		if err := op.createFor(&guards); err != nil {
+			return nil, err
+		}
+	}
+	return op.Commit(op.withDefaults(r.Cmd))
+}
+
+// EncodeAppend is the part of Append between Prepare and Commit, for callers that submit the request
+// themselves. The request belongs to op, and its command keeps nothing of w.
+func (op *Op) EncodeAppend(w Write) (r *shard.Request, err error) {
+	if w.Import {
+		err = op.Parser.ParseImport(w.Body)
+	} else {
+		err = op.Parser.ParseAppend(w.Body)
+	}
+	if err != nil {
+		return nil, err
+	}
+	h := w.header(op.ID)
+	h.Create = w.Create
+	r = op.pooledRequest()
+	r.Cmd = op.Parser.AppendCommand(r.Cmd[:0], state.BeginAppend, h)
+	return r, nil
+}

@@ -1,0 +1,264 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"sort"
+
+	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/internal/ops"
+	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store/edit"
+	"github.com/fastpaca/context-store/window"
+)
+
+const (
+	// historyRun is the number of messages that are read together, and historyBytes about their size.
+	historyRun   = 64
+	historyBytes = 4 << 20
+)
+
+// errHistory is told to clients when old messages cannot be read; the log says why.
+var errHistory = ErrUnavailable.New("older messages of this context cannot be read at the moment; newer ones can, and nothing is lost if a replica or the archive has them")
+
+// History reads the messages of a view wherever they are: in memory, in the history files of this
+// node or, where those lack them or are corrupt, in the archive. Those that have left memory come
+// in runs, since their neighbours are mostly wanted, too.
+type History struct {
+	store    *Store
+	view     *state.View
+	follower bool  // Op.Follower
+	err      error // of the last read that has failed
+
+	from uint64   // seq of the first message of run
+	run  [][]byte // parts of text
+	text []byte
+}
+
+// History returns the history of a view.
+func (s *Store) History(v *state.View) History { return History{store: s, view: v} }
+
+// History returns the history of op.View.
+func (op *Op) History() History {
+	return History{store: op.store, view: &op.View, follower: op.Follower}
+}
+
+// pooledHistory returns History().Lookup without allocating, and starts op.history anew.
+func (op *Op) pooledHistory() state.History {
+	op.history = op.History()
+	if op.lookup == nil {
+		op.lookup = op.history.Lookup
+	}
+	return op.lookup
+}
+
+// Message returns the stored JSON of a message, valid until the next call.
+func (h *History) Message(seq uint64) ([]byte, error) {
+	if seq >= h.view.First {
+		json, _, _ := h.view.Message(seq)
+		return json, nil
+	}
+	first := seq - seq%historyRun
+	if err := h.load(seq, max(first, 1), min(first+historyRun, h.view.First)-1); err != nil {
+		return nil, err
+	}
+	// A run of large messages ends early.
+	if err := h.load(seq, seq, seq); err != nil {
+		return nil, err
+	}
+	return h.run[seq-h.from], nil
+}
+
+// Lookup is Message as a state.History, for the packages window and edit. Explain has the error.
+func (h *History) Lookup(seq uint64) (json []byte, ok bool) {
+	json, err := h.Message(seq)
+	return json, err == nil
+}
+
+// forward is Lookup for a walk over the log: it reads as many at once as historyBytes allow.
+func (h *History) forward(seq uint64) (json []byte, ok bool) {
+	if first := h.view.First; seq < first && h.load(seq, seq, first-1) != nil {
+		return nil, false
+	}
+	return h.Lookup(seq)
+}
+
+// Explain replaces an error that only says that Lookup has failed by its cause.
+func (h *History) Explain(err error) error {
+	if errors.Is(err, window.ErrHistory) || errors.Is(err, edit.ErrHistory) {
+		return h.err
+	}
+	return err
+}
+
+// Forget drops the messages that were read, for a view that has changed.
+func (h *History) Forget() { h.run = h.run[:0] }
+
+// load reads the messages from .. to, at least the first, unless the last run has the seq wanted.
+func (h *History) load(wanted, from, to uint64) error {
+	if wanted >= h.from && wanted-h.from < uint64(len(h.run)) {
+		return nil
+	}
+	h.Forget()
+	text, next, err := h.appendOld(append(h.text[:0], '['), from, to, historyBytes)
+	if err != nil {
+		h.err = err
+		return err
+	}
+	h.from, h.text = from, append(text, ']')
+	for all := jsonscan.Array(h.text, 0); all.Next(); {
+		h.run = append(h.run, all.Value())
+	}
+	if uint64(len(h.run)) != next-from {
+		h.Forget()
+		h.err = errHistory
+		return errHistory
+	}
+	return nil
+}
+
+// AppendRange appends the messages from .. to, separated by commas, up to maxBytes and at least
+// one. next is the first that was not appended.
+func (h *History) AppendRange(dst []byte, from, to uint64, maxBytes int) (_ []byte, next uint64, err error) {
+	v := h.view
+	next, began := from, len(dst)
+	if from < v.First {
+		dst, next, err = h.appendOld(dst, from, min(to, v.First-1), maxBytes)
+		if err != nil || next < v.First || next > to {
+			return dst, next, err
+		}
+		maxBytes -= len(dst) - began
+		if v.MessagesLen(next, next) > maxBytes {
+			return dst, next, nil
+		}
+		dst = append(dst, ',')
+	}
+	n, size := Page(v, next, to, maxBytes, false)
+	return v.AppendMessages(slices.Grow(dst, size), next, next+n-1), next + n, nil
+}
+
+// AppendTail appends the messages from .. to, of which the first has left memory. Past maxBytes it
+// leaves out the oldest.
+func (h *History) AppendTail(dst []byte, from, to uint64, maxBytes int) (_ []byte, err error) {
+	v, began := h.view, len(dst)
+	inMemory, size := Page(v, v.First, to, maxBytes, true)
+	left := maxBytes - size
+	oldest := min(to, v.First-1)
+	// Old messages follow on only if all of those in memory fit.
+	if inMemory == 0 || inMemory == to-v.First+1 {
+		for next := from; left > 0 && next <= oldest; {
+			if dst, next, err = h.appendOld(dst[:began], from, oldest, left); err != nil {
+				return nil, err
+			}
+			if next <= oldest { // too much: the newer half, or what came after, whichever is less
+				if dst, _, err = h.appendOld(dst[:began], next, next, 1); err != nil {
+					return nil, err // not too much, but unreadable: a page without it would hide that
+				}
+				from = max(next, from+(oldest-from)/2+1)
+				next = from
+			}
+		}
+		if inMemory > 0 && len(dst)-began > left { // a single message larger than what is left
+			dst = dst[:began]
+		}
+	}
+	if inMemory > 0 {
+		if len(dst) > began {
+			dst = append(dst, ',')
+		}
+		dst = v.AppendMessages(dst, to-inMemory+1, to)
+	}
+	return dst, nil
+}
+
+// Page cuts the messages from .. to, at the front or the back, to what fits into limit bytes: how many
+// they are, and their bytes. Both are 0 where there are none in memory.
+func Page(v *state.View, from, to uint64, limit int, cutFront bool) (n uint64, size int) {
+	from = max(from, v.First, 1)
+	if from > to || to > v.Last {
+		return 0, 0
+	}
+	n = to - from + 1
+	measure := func(n uint64) int {
+		if cutFront {
+			return v.MessagesLen(to-n+1, to)
+		}
+		return v.MessagesLen(from, from+n-1)
+	}
+	if size = measure(n); size <= limit {
+		return n, size
+	}
+	n = uint64(sort.Search(int(n), func(i int) bool { return measure(uint64(i)+1) > limit }))
+	n = max(n, 1)
+	return n, measure(n)
+}
+
+// lostMessages is an error of Config.Archive: the archive has confirmed the messages once, and has
+// lost them.
+type lostMessages interface {
+	error
+	LostThrough() (seq uint64)
+}
+
+// appendOld appends the messages from .. to, all of them older than memory, up to maxBytes (at
+// least one).
+//
+// What is archived may have left memory without getting into a history file, what is not is in one:
+// so the archive's part ends at archived_seq, and history may follow it as well as precede it.
+func (h *History) appendOld(dst []byte, from, to uint64, maxBytes int) (_ []byte, next uint64, err error) {
+	s, v := h.store, h.view
+	began, next := len(dst), from
+	here := []byte(v.HistoryID())
+	var lost lostMessages
+	take := func(read func(dst, id []byte, from, to uint64, maxBytes int) ([]byte, uint64, error), to uint64) {
+		at := len(dst)
+		if next > to || at-began >= maxBytes {
+			return
+		}
+		if at > began {
+			dst = append(dst, ',')
+		}
+		comma := len(dst)
+		var failed error
+		if dst, next, failed = read(dst, here, next, to, maxBytes-(at-began)); len(dst) == comma {
+			dst = dst[:at]
+		}
+		if !errors.As(failed, &lost) {
+			err = errors.Join(err, failed)
+		}
+	}
+	take(s.Node.AppendHistory, to)
+	if next <= v.Archived && s.Archive != nil {
+		take(s.Archive, min(to, v.Archived))
+		if next > v.Archived {
+			take(s.Node.AppendHistory, to)
+		}
+	}
+	switch {
+	case h.follower && (err != nil || lost != nil || next == from): // the leader may have it
+		return nil, from, ErrNotLeader
+	case next > from: // what was read before an error is good
+		return v.WithoutErased(dst, began, from), next, nil
+	case err == nil && lost != nil:
+		h.logUnreadable(from, lost)
+		through := lost.LostThrough()
+		return nil, from, ErrMessagesLost.New(fmt.Sprintf("messages %d to %d are lost: neither this node nor the archive has them any more; "+
+			"continue with from_seq=%d", from, through, through+1))
+	}
+	h.logUnreadable(from, err)
+	// An archived message may only be out of reach for now.
+	if errors.Is(err, state.ErrCorrupt) && from > v.Archived {
+		return nil, from, ErrCorrupt.New("older messages of this context are corrupt; replace it with fastpaca restore --context ID --replace, or purge it")
+	}
+	return nil, from, errHistory
+}
+
+// logUnreadable logs that old messages could not be read from disk or archive; err names the file.
+func (h *History) logUnreadable(seq uint64, err error) {
+	if err == nil {
+		err = errors.New("they are neither in a history file of this node nor in an archive")
+	}
+	h.store.Logger.Line(ops.LevelError, "history_unreadable").Str("context_id", h.view.ID()).Uint("seq", seq).Str("error", err.Error()).
+		Send("older messages of a context cannot be read; restore the history file from a backup or replace this node's data")
+}

@@ -1,0 +1,143 @@
+package store
+
+import (
+	"cmp"
+	"maps"
+	"sync"
+	"sync/atomic"
+
+	"github.com/fastpaca/context-store/internal/message"
+	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store/body"
+	"github.com/fastpaca/context-store/tokenize"
+)
+
+// intakeTries bounds how often a context may leave memory, or its shard change its leader, between
+// two looks at it.
+const intakeTries = 10
+
+// Prepare sets Rules, and sets up Parser for the context: which shapes of messages its shard
+// accepts, and how their tokens are counted. Then it calls Require.
+func (op *Op) Prepare(rules uint32, feature string) error {
+	for range intakeTries {
+		if op.TryPrepare() {
+			return op.Require(rules, feature)
+		}
+		if _, code := op.store.Node.Context(op.ID); code != state.CodeOK && code != state.CodeNotFound {
+			return ReadOutcome(code)
+		}
+	}
+	return Outcome(state.CodeUnavailable)
+}
+
+// TryPrepare is Prepare without waiting. It returns false if this node cannot tell yet, or not any
+// more; Prepare then finds out why.
+func (op *Op) TryPrepare() bool {
+	in, ok := op.store.Node.Intake(op.ID)
+	if !ok {
+		return false
+	}
+	if op.write.Create && in.Policy == nil {
+		in = op.newContextIntake(in.Rules)
+	}
+	op.Rules = in.Rules
+	op.CountWith(in.Estimator, cmp.Or(in.Policy, &op.store.ContextDefaults().Policy))
+	return true
+}
+
+// CountWith has Parser count messages as a context with this estimator and policy does.
+func (op *Op) CountWith(estimator string, policy *state.Policy) {
+	e := op.store.Estimator(estimator)
+	op.Parser.For(op.Rules, e.Count)
+	op.Parser.ForImages(e.Images)
+	op.Parser.ForPolicy(op.Rules, policy)
+}
+
+// newContextIntake returns the intake of the context that a write is about to create: its messages
+// are counted before the settings in its field "context" are committed.
+func (op *Op) newContextIntake(rules uint32) state.Intake {
+	in := state.Intake{Rules: rules}
+	// op.Parser may already hold the messages of the request.
+	parser := body.NewParser(op.store.Counter, 0)
+	var put state.Put
+	if parser.ParsePut(parser.Settings(op.write.Body), &put) != nil {
+		return in // creating the context reports the error
+	}
+	in.Estimator = put.Estimator
+	if put.HasPolicy {
+		in.Policy = &put.Policy
+	}
+	return in
+}
+
+// Require returns an error that names the feature, unless the shard has at least this state machine
+// version. It follows Prepare.
+func (op *Op) Require(rules uint32, feature string) error {
+	if op.Rules < rules {
+		return NeedsUpgrade(feature)
+	}
+	return nil
+}
+
+// RequireOfAll is Op.Require for a request that may be forwarded to an older leader, which would
+// ignore the feature: every node must know the version.
+func (s *Store) RequireOfAll(rules uint32, feature string) error {
+	if s.Peers == nil {
+		return nil
+	}
+	if inForce, _ := s.Peers.Rules(); inForce < rules {
+		return NeedsUpgrade(feature)
+	}
+	return nil
+}
+
+var builtInDefaults = state.Defaults{TokenBudget: state.DefaultTokenBudget, Policy: state.DefaultPolicy()}
+
+// ContextDefaults returns the settings of a new context that names none.
+func (s *Store) ContextDefaults() *state.Defaults { return cmp.Or(s.Defaults, &builtInDefaults) }
+
+// Estimator counts the texts and images of a context.
+type Estimator struct {
+	Count  message.Count
+	Images message.Images
+	Known  bool // false: it is the server's, in place of the one that was asked for
+}
+
+// estimators has those that contexts name.
+type estimators struct {
+	server Estimator
+	mu     sync.Mutex
+	set    tokenize.Set
+	byName atomic.Pointer[map[string]Estimator]
+}
+
+// maxEstimators bounds the names that are remembered. There are more: tiktoken:gpt-5-<anything>.
+const maxEstimators = 256
+
+// Estimator returns the estimator with this name. It returns the server's if name is empty, or if
+// only a newer version knows it.
+func (s *Store) Estimator(name string) Estimator {
+	c := &s.estimators
+	if name == "" {
+		return c.server
+	}
+	if known := c.byName.Load(); known != nil {
+		if e, ok := (*known)[name]; ok {
+			return e
+		}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.set.Share(s.Counter)
+	counter, err := c.set.Get(name)
+	if err != nil {
+		return c.server
+	}
+	next := map[string]Estimator{}
+	if known := c.byName.Load(); known != nil && len(*known) < maxEstimators {
+		maps.Copy(next, *known)
+	}
+	next[name] = Estimator{Count: counter.Count, Images: message.Images(counter.Images()), Known: true}
+	c.byName.Store(&next)
+	return next[name]
+}

@@ -1,0 +1,122 @@
+package store
+
+import (
+	"cmp"
+	"strconv"
+
+	"github.com/fastpaca/context-store/shard"
+	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store/body"
+	"github.com/fastpaca/context-store/window"
+)
+
+// Op is one operation on one context, and all the memory that it needs. After Reset it serves the
+// next one, so that reads and appends in a steady state allocate nothing. It belongs to one
+// goroutine at a time, and must not be copied once it is in use.
+type Op struct {
+	// ID names the context. The caller sets it.
+	ID []byte
+	// Follower lets Read use this node's replica although another node leads. Whatever needs the
+	// leader then returns ErrNotLeader.
+	Follower bool
+
+	View   state.View    // set by Read
+	Window window.Window // set by BuildWindow
+	Parser body.Parser   // ready for the context's messages after Prepare
+	Rules  uint32        // the state machine version of the shard, set by Prepare
+
+	store    *Store
+	write    Write
+	request  *shard.Request // of the last command
+	conflict VersionError
+
+	guard  func(*state.View) error // see Guard
+	target *state.Context          // that guard has accepted
+
+	history History       // see pooledHistory
+	lookup  state.History // history.Lookup, which would otherwise be allocated for each window
+}
+
+// NewOp returns an Op without an ID.
+func (s *Store) NewOp() Op {
+	return Op{store: s, Parser: body.NewParser(s.Counter, s.MediaTokens)}
+}
+
+// Reset ends the operation. Its view, window and results must not be used afterwards.
+func (op *Op) Reset() {
+	op.ID, op.Follower, op.Rules = nil, false, 0
+	op.View, op.write, op.history = state.View{}, Write{}, History{}
+	op.guard, op.target = nil, nil
+	op.Window.Reset()
+	op.Parser.Reset()
+	if op.request != nil {
+		shard.ReleaseRequest(op.request)
+		op.request = nil
+	}
+}
+
+// Read fills View with the context, as of a moment during the call.
+func (op *Op) Read() error {
+	var code state.Code
+	if op.Follower {
+		code = op.store.Peers.Follow(op.ID, &op.View)
+	} else {
+		code = op.store.Node.Read(op.ID, &op.View)
+	}
+	if code != state.CodeOK {
+		return ReadOutcome(code)
+	}
+	if op.guard != nil {
+		return op.guard(&op.View)
+	}
+	return nil
+}
+
+// Guard reads the context, and ties the rest of the operation to it if holds accepts it. Commands
+// then apply only to this very context, and not to one that takes its id after a purge. Each
+// further Read calls holds again, since commands that replace a window are planned for the version
+// that was read.
+func (op *Op) Guard(holds func(*state.View) error) error {
+	op.guard = holds
+	err := op.Read()
+	if err == nil {
+		op.target = op.View.Context()
+	}
+	return err
+}
+
+// Incarnation returns a value that differs between contexts that have had the same id. A version
+// does not tell them apart, since each counts from 0.
+func Incarnation(v *state.View) string {
+	return strconv.FormatInt(v.CreatedMs(), 10) + "." + strconv.FormatUint(v.Ext.Born, 10)
+}
+
+// Command returns an empty buffer into which the caller encodes a command for Commit.
+func (op *Op) Command() []byte { return op.pooledRequest().Cmd[:0] }
+
+func (op *Op) pooledRequest() *shard.Request {
+	if op.request == nil {
+		op.request = shard.AcquireRequest()
+	}
+	return op.request
+}
+
+// Commit carries a command through the log of the shard. The result is valid until the next one.
+func (op *Op) Commit(cmd []byte) (*state.Result, error) {
+	result := op.submit(cmd, nil)
+	return result, op.Check(result)
+}
+
+// submit is Commit without Check. A command that was planned for a context gets ConflictEdited if
+// that one has been purged; planned may be nil.
+func (op *Op) submit(cmd []byte, planned *state.Context) *state.Result {
+	r := op.pooledRequest()
+	r.Cmd, r.For, r.Result = cmd, cmp.Or(op.target, planned), state.Result{}
+	op.store.Node.Do(state.Of(op.ID), r)
+	// Apply sets the version, so this conflict is that of Request.For. The guarded context is
+	// gone, and a retry finds out why.
+	if op.target != nil && r.Result.Conflict == state.ConflictEdited && r.Result.Version == 0 {
+		r.Result = state.Result{Code: state.CodeUnavailable}
+	}
+	return &r.Result
+}

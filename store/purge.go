@@ -1,0 +1,165 @@
+package store
+
+import (
+	"cmp"
+	"errors"
+
+	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard"
+	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store/edit"
+)
+
+// The features that the preconditions of a purge need.
+const (
+	GuardedPurge  = `a purge with "if_version"`
+	PurgeByFilter = "a purge by filter"
+)
+
+// Purge has the preconditions of a purge.
+type Purge struct {
+	IfVersion *uint64     // nil: any
+	Match     state.Match // the filter that a whole context must still match; nil: none
+	// EvenCorrupt also purges a whole context that cannot be read.
+	EvenCorrupt bool
+}
+
+// guard adds IfVersion to a command.
+func (p Purge) guard(cmd []byte) []byte {
+	if p.IfVersion == nil {
+		return cmd
+	}
+	return state.GuardPurge(cmd, *p.IfVersion)
+}
+
+// checkPurge follows Prepare. It returns an error unless the cluster can carry out all of a purge.
+func (op *Op) checkPurge(p Purge) error {
+	switch {
+	case p.IfVersion != nil && op.Rules < state.RulesKeep:
+		return NeedsUpgrade(GuardedPurge)
+	case p.Match != nil && op.Rules < state.RulesKeep:
+		return NeedsUpgrade(PurgeByFilter)
+	case op.store.Archive != nil && !op.store.PurgeArchive:
+		return Outcome(state.CodeArchived)
+	}
+	return nil
+}
+
+// Purge erases the context, and returns the receipt. A retry finds no context any more, and gets
+// the receipt again.
+func (op *Op) Purge(p Purge) (receipt shard.Erasure, err error) {
+	s := op.store
+	rules := max(state.RulesUnits, s.PurgeRules)
+	err = op.Prepare(rules, "a purge")
+	if errors.Is(err, ErrCorrupt) && p.EvenCorrupt {
+		in, _ := s.Node.Intake(op.ID) // it has the rules of the shard in any case
+		op.Rules = in.Rules
+		err = op.Require(rules, "a purge")
+	}
+	if err = cmp.Or(err, op.checkPurge(p)); err != nil {
+		return receipt, err
+	}
+	cmd := state.EncodePurge(op.Command(), op.ID)
+	if s.Archive != nil {
+		cmd = state.PurgeInArchive(cmd)
+	}
+	if p.Match != nil {
+		cmd = state.MatchPurge(cmd, p.Match)
+	}
+	r, err := op.Commit(p.guard(cmd))
+	switch {
+	case r.Code == state.CodeNotFound:
+		return op.Receipt()
+	case r.Code == state.CodeConflict && p.Match != nil:
+		return receipt, ErrConflict.New("the context no longer matches the filter, and was not purged")
+	}
+	// Receipt could return ErrNotLeader by now, and the purge would be repeated, perhaps on a new
+	// context.
+	return shard.Erasure{PurgedMs: r.PurgedMs}, err
+}
+
+// Receipt returns the receipt of the newest purge in a context with this id.
+func (op *Op) Receipt() (shard.Erasure, error) {
+	receipt, code := op.store.Node.Erasure(op.ID)
+	if code == state.CodeNotFound {
+		return receipt, ErrNotFound.New("no context with this id was purged recently")
+	}
+	return receipt, ReadOutcome(code)
+}
+
+// Fingerprints returns what a purge is to keep of the messages of Op.View that it erases.
+type Fingerprints func(op *Op, seqs []ring.Range) []state.SealedPrint
+
+// PurgeMessage erases what was ever stored under an id, or else the message with this seq and those
+// that it has replaced, along with their copies in the summary.
+func (op *Op) PurgeMessage(id string, seq uint64, p Purge, prints Fingerprints) (shard.Erasure, error) {
+	plan := func(f *edit.Finder) (edit.Purge, error) { return f.PurgeMessage(id, seq) }
+	return op.purgeWithin(state.RulesLive, p, plan, prints, NoMessage(id, seq))
+}
+
+// PurgeSummary erases the whole summary. The messages that it covered return to the window.
+func (op *Op) PurgeSummary(p Purge, prints Fingerprints) (shard.Erasure, error) {
+	return op.purgeWithin(state.RulesKeep, p, (*edit.Finder).PurgeSummary, prints, ErrMessageNotFound.New("this context has no summary"))
+}
+
+// purgeWithin commits a purge within the context. It plans again if the summary changes meanwhile.
+// missing is the error for a purge that finds nothing.
+func (op *Op) purgeWithin(
+	rules uint32, p Purge, plan func(*edit.Finder) (edit.Purge, error), prints Fingerprints, missing error,
+) (receipt shard.Erasure, err error) {
+	err = op.Prepare(rules, "the purge of a message")
+	if err = cmp.Or(err, op.checkPurge(p)); err != nil {
+		return receipt, err
+	}
+	f, err := op.OpenFinder()
+	if err != nil {
+		return receipt, err
+	}
+	defer f.Close()
+	for range editTries {
+		planned, err := plan(&f.finder)
+		if errors.As(err, new(*edit.BeyondEndError)) {
+			return receipt, missing
+		}
+		if err != nil {
+			return receipt, f.explainPlan(err)
+		}
+		cmd := state.EncodePurgeMessages(op.Command(), op.ID, op.View.Ext.Born, planned.Key, planned.Seqs)
+		if op.store.Archive != nil {
+			cmd = state.PurgeInArchive(cmd)
+		}
+		cmd = state.PurgeInSummary(cmd, planned.Summary)
+		cmd = state.WithPrints(cmd, prints(op, planned.Seqs))
+		r, err := op.Commit(op.withGoneTokens(p.guard(cmd), planned.Seqs))
+		switch {
+		case r.Conflict == state.ConflictEdited:
+		case err != nil:
+			return receipt, err
+		case r.PurgedMs == 0:
+			return receipt, missing
+		default:
+			return op.receiptWithin(r), nil
+		}
+		f.Forget()
+		if err := op.Read(); err != nil {
+			return receipt, err
+		}
+	}
+	return receipt, ErrOverloaded.New("the summary of this context keeps changing, and nothing was purged; retry with backoff")
+}
+
+// receiptWithin returns the receipt of a purge within the context. A retry gets that of the newest
+// purge there, which is done no sooner than its own.
+func (op *Op) receiptWithin(r *state.Result) shard.Erasure {
+	receipt := shard.Erasure{PurgedMs: r.PurgedMs}
+	if r.Count > 0 {
+		return receipt
+	}
+	switch newest, code := op.store.Node.Erasure(op.ID); code {
+	case state.CodeOK:
+		return newest
+	case state.CodeNotFound: // receipts are dropped when all is done
+		receipt.DoneMs = receipt.PurgedMs
+	}
+	return receipt
+}

@@ -1,0 +1,97 @@
+package store
+
+import (
+	"errors"
+
+	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store/body"
+)
+
+// Put creates the context, or changes its settings. put has what is not among the settings in
+// the JSON, such as CreateOnly.
+func (op *Op) Put(settings []byte, put state.Put) (*state.Result, error) {
+	s := op.store
+	put.ID = op.ID
+	if err := op.Parser.ParsePut(settings, &put); err != nil {
+		return nil, err
+	}
+	p := &put.Policy
+	for _, need := range [...]struct {
+		used    bool
+		rules   uint32
+		feature string
+	}{
+		{put.CreateOnly || put.HasIfMetadata || put.HasEstimator || put.HasTTL || put.HasPolicy && p.Strategy == state.Budget,
+			state.RulesUnits, `a condition, "token_estimator", "ttl_seconds" or the policy "budget"`},
+		{put.MergeMetadata != nil, state.RulesKeep, `"merge_metadata"`},
+		{p.Summarize || p.First > 0 || p.Reduces(),
+			state.RulesKeep, `the policy "summarize", "keep_first", "max_tool_result_tokens" or "keep_tool_results"`},
+	} {
+		if !need.used {
+			continue
+		}
+		if err := op.Prepare(need.rules, need.feature); err != nil {
+			return nil, err
+		}
+	}
+	if put.TTLSeconds > 0 && s.Archive != nil {
+		if !s.PurgeArchive {
+			return nil, ErrPurgeRefused.New(`"ttl_seconds" would end with a purge, but ` + archivedMessage)
+		}
+		if err := op.Require(s.PurgeRules, `"ttl_seconds" with an archive in S3`); err != nil {
+			return nil, err
+		}
+	}
+	if s.Defaults != nil {
+		if err := op.Prepare(state.RulesFirst, ""); err != nil {
+			return nil, err
+		}
+	}
+	return op.Commit(op.withDefaults(state.EncodePut(op.Command(), &put)))
+}
+
+// withDefaults adds Config.Defaults to a command that may create the context. During an upgrade,
+// while older nodes could not apply them, new contexts get the built-in defaults.
+func (op *Op) withDefaults(cmd []byte) []byte {
+	if op.store.Defaults == nil || op.Rules < state.RulesKeep {
+		return cmd
+	}
+	return op.store.Defaults.AppendTo(cmd)
+}
+
+// createFor creates the context of a write with Write.Create, if there is none and the write's
+// preconditions hold for an empty one.
+//
+// Both are not one step: after a crash in between there is an empty context, which the repeated
+// request fills.
+func (op *Op) createFor(b *body.Edit) error {
+	if !op.write.Create {
+		return nil
+	}
+	// Only the second look is linearizable. Whatever else they find, the write finds too.
+	node := op.store.Node
+	if _, code := node.Context(op.ID); code != state.CodeNotFound || node.Read(op.ID, &op.View) != state.CodeNotFound {
+		return nil
+	}
+	switch {
+	case b.HasIfVersion && b.IfVersion > 0:
+		return op.CheckVersion(b.IfVersion, 0)
+	case b.From != nil:
+		return NoMessage(string(b.From), 0)
+	case b.FromSeq > 1:
+		return seqConflict("from_seq is", b.FromSeq, 0, 0, "specify an existing message")
+	}
+	settings := op.Parser.Settings(op.write.Body)
+	if settings == nil {
+		settings = []byte("{}")
+	}
+	// op.Parser holds the messages, so the settings need an Op of their own.
+	other := op.store.NewOp()
+	defer other.Reset()
+	other.ID = op.ID
+	_, err := other.Put(settings, state.Put{CreateOnly: true})
+	if errors.Is(err, ErrExists) { // a concurrent request has created it first
+		return nil
+	}
+	return err
+}

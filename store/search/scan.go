@@ -1,0 +1,260 @@
+// Package search finds messages by their text: for a search, and for the recall of a window.
+//
+// There is no index. A scan is a filtered list whose items are what each context has of a query. So
+// it takes the path of lists (store.GatherPage): each node scans the shards that it leads, after a
+// barrier, newest context first, and idle contexts stay on disk.
+//
+//	scan.go     a scan on all nodes        scanner.go  one node's part of it
+//	recall.go   windows with recall        quote.go    what a window quotes
+//	pins.go     keeps a quotation the same during a turn
+package search
+
+import (
+	"encoding/json"
+	"math"
+	"runtime"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/fastpaca/context-store/internal/fulltext"
+	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store"
+)
+
+// Searcher runs the scans of one node, and remembers what its windows have quoted.
+type Searcher struct {
+	// MaxBytes replaces scanBytes unless it is 0. Tests lower it.
+	MaxBytes atomic.Int64
+
+	store   *store.Store
+	visible func(stored []byte) bool
+	slots   chan struct{} // one element for each large scan in flight
+	pins    recallPins
+}
+
+// New returns a Searcher. visible reports whether a scan with Spec.LiveOnly may show a message.
+func New(st *store.Store, visible func(stored []byte) bool) *Searcher {
+	slots := max(runtime.GOMAXPROCS(0)/2, 1) // the other half serves appends
+	return &Searcher{store: st, visible: visible, slots: make(chan struct{}, slots)}
+}
+
+var errOlderLeader = store.NeedsUpgrade("search")
+
+// scanContexts bounds the contexts of one response.
+const scanContexts = 20_000
+
+// Spec says what to scan for. The node that accepted the request has authorized it, and sends
+// it to the others as JSON.
+type Spec struct {
+	Query string
+
+	// The scope: contexts that pass all filters, and are among Contexts unless that is empty.
+	Contexts []string
+	// Forks extends Contexts by the ids with these prefixes, for recall. Older nodes ignore it, and
+	// so recall less.
+	Forks  []string `json:",omitempty"`
+	Pairs  []state.Pair
+	Prefix []byte
+	Status state.ListStatus
+	// LiveOnly leaves out system messages.
+	LiveOnly bool
+
+	From   Cursor
+	Recall *recallSpec // nil: a search
+}
+
+// recallSpec is what a scan for recall leaves out, besides titles and system messages.
+type recallSpec struct {
+	Context  string // whose window is read
+	Before   uint64 // its position of the newest user message; nothing from there on counts
+	BeforeMs int64  // of other contexts, only messages up to this time count
+	// Only, unless nil, lists seqs by context. They are all returned, and nothing else is read.
+	Only map[string][]uint64
+
+	// A long question takes two scans. The first is a Census of its terms, and the second is for
+	// the Terms that it has found to be rarest.
+	Census bool            `json:",omitempty"`
+	Terms  []fulltext.Term `json:",omitempty"`
+}
+
+// Cursor is where a scan resumes.
+type Cursor struct {
+	Search  uint32         `json:"s"`           // a hash of the query and scope
+	After   *state.ListKey `json:"a,omitempty"` // the last context that was scanned in full
+	Context string         `json:"c,omitempty"` // the next one, if it was scanned in part
+	Place   uint64         `json:"p,omitempty"` // the newest position in it that is left
+}
+
+// Found is the outcome of a scan on all nodes.
+type Found struct {
+	Results []*fulltext.Result
+	Partial bool
+	Next    *Cursor // nil if nothing more can be scanned
+}
+
+// Parse returns the query, nil if it has no term.
+func (spec *Spec) Parse() *fulltext.Query {
+	switch {
+	case spec.Recall == nil:
+		q, _ := fulltext.Parse(spec.Query)
+		return q
+	case len(spec.Recall.Terms) > 0:
+		return fulltext.NewQuery(spec.Recall.Terms)
+	}
+	return fulltext.ParseProse(spec.Query)
+}
+
+// newScan returns an empty scan for a spec that has a query.
+func (spec *Spec) newScan() *fulltext.Scan {
+	if spec.Recall != nil && spec.Recall.Census {
+		return fulltext.NewCensus(spec.Parse())
+	}
+	return fulltext.NewScan(spec.Parse(), spec.Recall != nil)
+}
+
+// timeLimit returns how long a node may scan. The two scans of a long question share scanTime.
+func (spec *Spec) timeLimit() time.Duration {
+	if spec.Recall != nil && (spec.Recall.Census || len(spec.Recall.Terms) > 0) {
+		return scanTime / 2
+	}
+	return scanTime
+}
+
+// list returns the list of the contexts to scan, for a spec with at most one of Contexts.
+func (spec *Spec) list() *state.ListQuery {
+	q := &state.ListQuery{
+		Pairs: spec.Pairs, Prefix: spec.Prefix, Status: spec.Status, Order: state.ByUpdated, Descending: true,
+		After: spec.From.After, Limit: scanContexts, MaxBytes: math.MaxInt,
+	}
+	if len(spec.Contexts) > 0 { // the id is the first of those that start with it
+		q.Prefix, q.Order, q.Descending, q.After, q.Limit = []byte(spec.Contexts[0]), state.ByID, false, nil, 1
+	}
+	return q
+}
+
+// Scan scans the scope of spec on all nodes.
+func (s *Searcher) Scan(spec *Spec) (*Found, error) {
+	found := &Found{}
+	if len(spec.Contexts) == 0 {
+		return found, s.gather(spec, found)
+	}
+	until := time.Now().Add(scanTime)
+	for i, id := range spec.Contexts {
+		if id < spec.From.Context || !strings.HasPrefix(id, string(spec.Prefix)) {
+			continue
+		}
+		if i > 0 && time.Now().After(until) {
+			found.Partial, found.Next = true, &Cursor{Context: id}
+			break
+		}
+		one := *spec
+		one.Contexts = spec.Contexts[i : i+1]
+		if err := s.gather(&one, found); err != nil {
+			return nil, err
+		}
+		if found.Next != nil {
+			break
+		}
+	}
+	for _, prefix := range spec.Forks {
+		if time.Now().After(until) {
+			found.Partial = true
+			break
+		}
+		forks := *spec
+		forks.Contexts, forks.Forks, forks.Prefix = nil, nil, []byte(prefix)
+		if err := s.gather(&forks, found); err != nil {
+			return nil, err
+		}
+	}
+	return found, nil
+}
+
+// HasFork reports whether an id has one of the prefixes in spec.Forks.
+func (spec *Spec) HasFork(id string) bool {
+	return slices.ContainsFunc(spec.Forks, func(prefix string) bool { return strings.HasPrefix(id, prefix) })
+}
+
+// gather adds the results of all nodes to found, for a spec with at most one of Contexts.
+func (s *Searcher) gather(spec *Spec, found *Found) error {
+	q := store.Question{Topic: store.TopicScan, Body: jsonscan.Marshal(spec), Wait: scanTime, Older: errOlderLeader}
+	if len(spec.Contexts) > 0 {
+		q.Shards.Add(state.Of([]byte(spec.Contexts[0])))
+	} else {
+		q.Shards = state.AllShards()
+	}
+	items, next, err := s.store.GatherPage(q, spec.list(), math.MaxInt, s.part(spec))
+	if err != nil {
+		return err
+	}
+	if next != nil && len(spec.Contexts) == 0 {
+		found.Next = &Cursor{After: next}
+	}
+	after := spec.From.After
+	for i := range items {
+		r := &fulltext.Result{}
+		if json.Unmarshal(items[i].JSON, r) != nil {
+			continue // a context whose id only starts with the one in Contexts
+		}
+		found.Results, found.Partial = append(found.Results, r), found.Partial || r.Unreadable
+		if r.Rest > 0 {
+			found.Next = &Cursor{After: after, Context: r.Context, Place: r.Rest}
+			break
+		}
+		after = &items[i].Key
+	}
+	found.Partial = found.Partial || found.Next != nil
+	return nil
+}
+
+// Answer appends this node's part of another node's Scan.
+func (s *Searcher) Answer(dst, request []byte) ([]byte, error) {
+	shards, text := store.SplitRequest(request)
+	spec := &Spec{}
+	if json.Unmarshal(text, spec) != nil || spec.Parse() == nil {
+		return nil, store.Outcome(state.CodeUnavailable)
+	}
+	return store.AnswerPage(dst, shards, s.part(spec))
+}
+
+func (s *Searcher) part(spec *Spec) store.PageFunc {
+	return func(shards state.ShardSet) (state.ListPage, state.ShardSet, state.Code) {
+		return s.scanShards(shards, spec)
+	}
+}
+
+// scanShards scans those of the shards that this node leads.
+func (s *Searcher) scanShards(shards state.ShardSet, spec *Spec) (page state.ListPage, served state.ShardSet, code state.Code) {
+	x := s.newScanner(spec)
+	defer x.close()
+	results := map[string]*fulltext.Result{}
+	q := spec.list()
+	q.Full = x.exhausted
+	q.Describe = func(v *state.View) []byte {
+		if len(spec.Contexts) == 0 || slices.Contains(spec.Contexts, v.ID()) {
+			results[v.ID()] = x.context(v)
+		}
+		return []byte(v.ID())
+	}
+	page, served, code = s.store.Node.Search(shards, q)
+	if spec.Recall == nil || spec.Recall.Only == nil {
+		x.scan.Prune() // only now is it known which candidates are worth sending
+	}
+	census := x.scan.Census()
+	for i := range page.Items {
+		item := &page.Items[i]
+		r := results[string(item.JSON)]
+		item.JSON = nil
+		if r == nil {
+			continue
+		}
+		if census != nil { // the first context carries the counts of all
+			r.Having, census = census, nil
+		}
+		item.JSON = jsonscan.Marshal(r)
+	}
+	return page, served, code
+}

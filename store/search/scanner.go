@@ -1,0 +1,147 @@
+package search
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/fastpaca/context-store/internal/fulltext"
+	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/internal/oneproc"
+	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store"
+)
+
+const (
+	// scanTime and scanBytes bound what one node scans for one request. Past them the response is
+	// partial. scanTime leaves a forwarded request time to return.
+	scanTime  = 1500 * time.Millisecond
+	scanBytes = 256 << 20
+	// smallScan is how much a scan may read before it needs one of Searcher.slots, so that the recall
+	// of an ordinary chat never waits for a large search.
+	smallScan = 1 << 20
+	// scanSlice is how much a scan reads before it lets other goroutines run, such as the loop that
+	// applies an append.
+	scanSlice = 16 << 10
+)
+
+// scanner scans the contexts of one node for one request.
+type scanner struct {
+	s       *Searcher
+	spec    *Spec
+	scan    *fulltext.Scan
+	text    fulltext.Extractor
+	view    state.View    // of the context being scanned
+	history store.History // of view
+	until   time.Time
+	yielder oneproc.Yielder
+
+	bytes, checked int  // read so far, and when the limits were last checked
+	slot, over     bool // it holds one of Searcher.slots; it has reached a limit
+}
+
+func (s *Searcher) newScanner(spec *Spec) *scanner {
+	x := &scanner{s: s, spec: spec, scan: spec.newScan(), until: time.Now().Add(spec.timeLimit())}
+	x.history = s.store.History(&x.view)
+	return x
+}
+
+func (x *scanner) close() {
+	x.yielder.Close()
+	if x.slot {
+		<-x.s.slots
+	}
+}
+
+// exhausted reports whether the scan has to end.
+func (x *scanner) exhausted() bool {
+	x.over = x.over || x.bytes >= cmp.Or(int(x.s.MaxBytes.Load()), scanBytes)
+	if x.over || x.bytes-x.checked < scanSlice {
+		return x.over
+	}
+	x.checked = x.bytes
+	x.yielder.Yield()
+	if x.bytes > smallScan && !x.slot {
+		late := time.NewTimer(time.Until(x.until))
+		defer late.Stop()
+		select {
+		case x.s.slots <- struct{}{}:
+			x.slot = true
+		case <-late.C:
+		}
+	}
+	x.over = !time.Now().Before(x.until)
+	return x.over
+}
+
+// context scans the title and the live view of a context, newest message first.
+func (x *scanner) context(v *state.View) *fulltext.Result {
+	r := x.scan.Begin(v.ID(), fulltext.LanguageOf(v.Ext.Metadata))
+	edits, recall := v.Ext.Edits, x.spec.Recall
+	x.view = *v
+	x.history.Forget()
+	x.bytes += 256 + len(v.Ext.Metadata) // an empty context is not free
+	if recall != nil && recall.Only != nil {
+		x.fetch(v, recall.Only[v.ID()])
+		return r
+	}
+	current, place := recall != nil && recall.Context == v.ID(), v.Last
+	switch from := &x.spec.From; {
+	case current:
+		place = min(place, max(recall.Before, 1)-1)
+	case from.Context == v.ID() && from.Place > 0:
+		place = min(place, from.Place)
+	case recall == nil:
+		x.title(v.Ext.Metadata)
+	}
+	for place, first := edits.Down(place), true; place > 0; place, first = edits.Down(place-1), false {
+		if !first && x.exhausted() { // each request gets further
+			r.Rest = place
+			break
+		}
+		seq := edits.Shown(place)
+		stored, ok := x.history.Lookup(seq)
+		if !ok {
+			r.Unreadable = true
+			break
+		}
+		x.bytes += len(stored)
+		d := fulltext.Doc{Seq: seq}
+		if recall != nil {
+			if _, d.Ms, _ = state.StoredFacts(stored); !current && d.Ms > recall.BeforeMs {
+				continue
+			}
+		}
+		if x.spec.LiveOnly && !x.s.visible(stored) {
+			continue
+		}
+		var text []byte
+		d.Role, text = x.text.Text(stored)
+		if d.Role != "system" || recall == nil {
+			x.scan.Add(d, text)
+		}
+	}
+	return r
+}
+
+// fetch makes candidates of those of the seqs that are in the live view.
+func (x *scanner) fetch(v *state.View, seqs []uint64) {
+	for _, seq := range slices.Sorted(slices.Values(seqs)) { // history is read in runs
+		if _, live := v.Ext.Edits.Place(seq); !live || seq > v.Last {
+			continue
+		}
+		if stored, ok := x.history.Lookup(seq); ok {
+			role, text := x.text.Text(stored)
+			_, ms, _ := state.StoredFacts(stored)
+			x.scan.Keep(fulltext.Doc{Seq: seq, Role: role, Ms: ms}, text)
+		}
+	}
+}
+
+// title scans metadata.title, as a message with seq 0.
+func (x *scanner) title(metadata []byte) {
+	title := jsonscan.Lookup(metadata, "title")
+	if len(title) > 0 && title[0] == '"' {
+		x.scan.Add(fulltext.Doc{Role: "title"}, jsonscan.Unescape(nil, title))
+	}
+}

@@ -1,0 +1,43 @@
+// Package storetest opens the shards for tests of the store, which need no server.
+package storetest
+
+import (
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/shard"
+	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/tokenize"
+)
+
+// Node returns a node in a temporary directory. It leads all shards, and they have the newest state
+// machine version.
+func Node(t testing.TB) *shard.Node {
+	node, err := shard.Open(shard.Options{Dir: t.TempDir(), SegmentBytes: 4 << 20})
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, node.Close()) })
+	require.Eventually(t, func() bool { ready, _ := node.Ready(); return ready }, time.Minute, time.Millisecond)
+	var raising sync.WaitGroup
+	for group := range uint32(state.Shards) {
+		raising.Go(func() { // at the same time, so that they share a sync
+			r := shard.AcquireRequest()
+			defer shard.ReleaseRequest(r)
+			r.Cmd = state.EncodeRaiseRules(r.Cmd, state.NewestRules)
+			node.Do(group, r)
+			assert.Equal(t, state.CodeOK, r.Result.Code)
+		})
+	}
+	raising.Wait()
+	return node
+}
+
+// Counter returns a counter for which four bytes are a token.
+func Counter(t testing.TB) *tokenize.Counter {
+	counter, err := tokenize.New("chars:4")
+	require.NoError(t, err)
+	return counter
+}

@@ -1,0 +1,160 @@
+package turn
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+
+	"github.com/fastpaca/context-store/internal/fulltext"
+	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store/turn/record"
+	"github.com/fastpaca/context-store/window"
+)
+
+// The leader's part of the record of a turn: which messages the model gets. The gateway completes
+// it when it stores the reply.
+
+// records reports whether the turn gets a record. Below version 4 the cluster may have nodes that
+// do not know records. Those would show one to the scope view, and not renumber it in a fork.
+func (t *start) records() bool { return !t.ReadOnly && t.op.Rules >= state.RulesTally }
+
+// recordStored notes that the model gets the window of the context, which was built for r.
+func (t *start) recordStored(r *window.Request) {
+	if !t.records() {
+		return
+	}
+	v := &t.op.View
+	described := t.describeWindow(r)
+	described.Repeats = t.repeats
+	described.Before, described.Inputs = t.out.LastSeq, len(t.Input)-t.out.First
+	pending := record.FromWindow(*described)
+	if t.recall != nil {
+		for _, hit := range t.recall.Quoted {
+			if hit.Context == v.ID() {
+				hit.Context = ""
+			}
+			pending.Recall(hit.Context, hit.Seq)
+		}
+	}
+	if t.out.Fork {
+		pending.Fork(record.NumberingOf(v.Ext.Edits, v.Last), t.out.Kept)
+	}
+	t.out.Record = pending
+}
+
+// describeWindow describes the window that was built for r.
+func (t *start) describeWindow(r *window.Request) *record.Window {
+	w, e := &t.op.Window, t.op.View.Ext
+	facts := w.AppendLeftOut(w.AppendFacts(nil))
+	facts[0] = '{' // each field has a comma before it
+	budget := cmp.Or(r.Budget, e.Config.TokenBudget)
+	if r.Turn.Limit > 0 {
+		budget = min(budget, e.Usage.Theirs(r.Turn.Limit))
+	}
+	if budget >= noBudget {
+		budget = 0
+	}
+	return &record.Window{Each: w.Each, Facts: append(facts, '}'), Budget: budget, PolicyIsBudget: e.Config.Policy.Strategy == state.Budget}
+}
+
+// recordRequest notes that the model gets the request as it came, less the purged messages. Call it
+// while op.View is that of the context.
+func (t *start) recordRequest() error {
+	if !t.records() {
+		return nil
+	}
+	v := &t.op.View
+	q := &record.Request{Before: t.out.LastSeq}
+	resent := make([]Print, 0, t.out.First)
+	for i := range t.Input {
+		if _, purged := slices.BinarySearch(t.out.Purged, i); purged {
+			continue
+		}
+		if i < t.out.First {
+			resent = append(resent, t.inputPrints()[i])
+		} else {
+			q.Inputs++
+		}
+	}
+	q.Seqs = make([]uint64, len(resent))
+	if v.Ext != nil && v.Last > 0 {
+		if err := t.findResent(q, resent); err != nil {
+			return err
+		}
+	}
+	for i := range q.Inputs {
+		q.Seqs = append(q.Seqs, q.Before+uint64(i)+1)
+	}
+	t.request = q
+	t.out.Record = q.Pending(nil)
+	return nil
+}
+
+// findResent fills the fields of q that describe the stored history.
+func (t *start) findResent(q *record.Request, resent []Print) error {
+	v := &t.op.View
+	edits, end := v.Ext.Edits, v.Last
+	gone := edits.Gone()
+	if t.out.Cut > 0 {
+		end = t.out.Cut - 1
+		gone = ring.Union(gone, edits.Cut(t.out.Cut, v.Last))
+	}
+	q.Live = ring.Without([]ring.Range{{From: 1, To: v.Last}}, gone)
+
+	log := t.log()
+	for i, place := range slices.Backward(Align(resent, log, end)) {
+		if place == 0 {
+			continue
+		}
+		q.Seqs[i] = edits.Shown(place)
+		if q.Earlier == nil {
+			q.Earlier = record.Of(messageInMemory(v, q.Seqs[i]))
+		}
+	}
+	place := edits.Up(1)
+	for range t.Instructions {
+		if place <= end && t.repeats(edits.Shown(place)) {
+			q.Instructions = append(q.Instructions, edits.Shown(place))
+		}
+		place = edits.Up(place + 1)
+	}
+	return log.err
+}
+
+// recordCutRequest follows recordRequest if the model gets only a window of the request.
+func (t *start) recordCutRequest(r *window.Request) {
+	if t.request != nil {
+		t.out.Record = t.request.Pending(t.describeWindow(r))
+	}
+}
+
+// repeats reports whether the instructions of the request have the text of stored ones.
+func (t *start) repeats(seq uint64) bool {
+	stored := messageInMemory(&t.op.View, seq)
+	if !bytes.Contains(stored, []byte(window.InstructionsMark)) {
+		return false
+	}
+	var first, second fulltext.Extractor
+	_, want := first.Text(stored)
+	return slices.ContainsFunc(t.Instructions, func(m []byte) bool {
+		_, text := second.Text(m)
+		return bytes.Equal(text, want)
+	})
+}
+
+// messageInMemory returns a message that every replica has in memory, and nil for others. A record
+// is not worth a read from the disk or the archive in each turn.
+func messageInMemory(v *state.View, seq uint64) (stored []byte) {
+	if head := v.Ext.Head; head != nil {
+		for _, m := range head.Msgs {
+			if m.Seq == seq {
+				return m.JSON
+			}
+		}
+	}
+	if seq >= max(v.LiveFrom, 1) && seq <= v.Last {
+		v.Tail.EachMessage(seq, seq, func(json []byte) { stored = json })
+	}
+	return stored
+}

@@ -1,0 +1,46 @@
+package turn
+
+import (
+	"time"
+
+	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/window"
+)
+
+// The state machine finds a summary due by token_budget. A turn may have much less room, and its
+// cut would then come before the summary. So the leader remembers that room, and the summarizer
+// starts from it.
+
+// noteBudget records whether the window of a turn needs a summary for the room that it has.
+func (t *start) noteBudget(r *window.Request) {
+	config := t.op.View.Ext.Config
+	if !config.Policy.Summarize || t.ReadOnly {
+		return
+	}
+	room := t.op.Window.TurnCeiling(r, r.Turn.Recall)
+	if room < config.TokenBudget && (t.op.Window.IsCut() || config.AboveTrigger(t.op.Window.Used(), room)) {
+		t.leader.Budgets.Note(string(t.op.ID), room, time.Now())
+	} else {
+		t.leader.Budgets.Forget(string(t.op.ID))
+	}
+}
+
+// TurnsDue returns up to most contexts that need a summary for the room of their turns.
+func (l *Leader) TurnsDue(most int) (due []state.Due) {
+	l.Budgets.Each(most, time.Now(), func(id string, at time.Time) {
+		due = append(due, state.Due{ID: id, UpdatedMs: at.UnixMilli()})
+	})
+	return due
+}
+
+// ForgetTurnBudget takes a context out of TurnsDue until its next turn.
+func (l *Leader) ForgetTurnBudget(id string) { l.Budgets.Forget(id) }
+
+// SummaryTrigger returns window.SummaryTrigger of a context, or 0 if this node does not have it.
+func (l *Leader) SummaryTrigger(id string) uint64 {
+	var v state.View
+	if !l.store.ViewReplica([]byte(id), &v) {
+		return 0
+	}
+	return window.SummaryTrigger(&v, l.Budgets.Of(id))
+}

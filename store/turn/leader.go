@@ -1,0 +1,140 @@
+package turn
+
+import (
+	"errors"
+	"time"
+
+	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store"
+	"github.com/fastpaca/context-store/store/search"
+	"github.com/fastpaca/context-store/store/turn/record"
+)
+
+// The codes that only a turn returns.
+const (
+	ErrMessagePurged store.Code = "message_purged"
+	ErrTooLong       store.Code = "context_length_exceeded"
+)
+
+// Leader serves the turns of the contexts that one node leads. All that it remembers of them is in
+// memory, and only saves work or sharpens a guess.
+type Leader struct {
+	Budgets Budgets
+
+	store  *store.Store
+	search *search.Searcher
+	sealer *Sealer
+	locks  Locks
+	prints Prints
+	memory Memory
+}
+
+// NewLeader returns a Leader. Without a sealer, a purge stores no fingerprints.
+func NewLeader(st *store.Store, searcher *search.Searcher, sealer *Sealer) *Leader {
+	return &Leader{store: st, search: searcher, sealer: sealer}
+}
+
+// start is one call of Begin.
+type start struct {
+	Request
+	leader  *Leader
+	op      *store.Op
+	history store.History
+	recall  *search.Recall // nil without recall
+
+	out     Window
+	prints  []Print         // see inputPrints
+	request *record.Request // set by recordRequest
+	// selfContained says that the model can reply to the request alone: it holds a history, or
+	// none is stored.
+	selfContained bool
+	repaired      bool // parse has put another message in the place of one
+}
+
+func (t *start) log() *storedLog { return t.leader.newLog(t.op, &t.history, t.out.Incarnation) }
+
+// Begin takes the lock of the context for the turn with this key, compares the request with the
+// stored history, and selects what the model reads. It writes nothing. recall may be nil. The result
+// refers to op.
+func (l *Leader) Begin(op *store.Op, key string, r Request, recall *search.Recall) (*Window, error) {
+	if err := op.Prepare(state.RulesKeep, "the gateway"); err != nil {
+		return nil, err
+	}
+	t := &start{Request: r, leader: l, op: op, history: op.History(), recall: recall}
+	t.out.KnowsEstimator = l.store.Estimator(r.New.Estimator).Known
+	// The lock comes first, so that the view has the turn that held it before.
+	if !r.ReadOnly {
+		t.out.Busy, t.out.Held = l.locks.Lock(string(op.ID), key, true, time.Now())
+	}
+	err := t.run(key)
+	if err != nil || t.out.Fork || t.out.Side {
+		l.End(op, key)
+	}
+	return &t.out, err
+}
+
+// run is Begin with the lock, or after it was found busy.
+func (t *start) run(key string) error {
+	waits := t.out.Busy && t.After == 0 && !t.Extends
+	// In the mode Record, a side request does not wait for the turn of its thread.
+	if waits && t.Mode != Record {
+		return nil
+	}
+	if err := readState(t.op, &t.out.State); err != nil {
+		return err
+	}
+	if c := t.op.View.Context(); c != nil {
+		if _, used := c.Keyed(store.HashKey([]byte(key))); used {
+			return store.ErrKeyReused.New("the turn with this Idempotency-Key is stored already, and the model was not called; " +
+				"read its reply from the context, or send a new key")
+		}
+	}
+	if err := t.locate(); err != nil {
+		return err
+	}
+	// In these cases the gateway calls Begin again, for this context or a linked one.
+	if waits || t.out.Side || t.MustExist && t.out.Incarnation == "" {
+		return nil
+	}
+	return t.selectWindow()
+}
+
+// readState fills op.View and st. For a context that does not exist, both stay empty.
+func readState(op *store.Op, st *State) error {
+	v := &op.View
+	switch err := op.Read(); {
+	case errors.Is(err, store.ErrNotFound):
+		v.Reset()
+		return nil // the turn creates the context
+	case err != nil:
+		return err
+	case v.Ext.Tombstoned:
+		return store.Outcome(state.CodeTombstoned)
+	}
+	st.Incarnation = store.Incarnation(v)
+	st.Version, st.LastSeq, st.Anchor = v.Version, v.Last, v.Ext.Edits.Down(v.Last)
+	return nil
+}
+
+// Renew takes or renews the lock for the turn with this key, and returns the State. anchor is that
+// of the turn's Begin, or 0.
+func (l *Leader) Renew(op *store.Op, key string, anchor uint64) (*Window, error) {
+	out := &Window{}
+	out.Busy, out.Held = l.locks.Lock(string(op.ID), key, false, time.Now())
+	if err := readState(op, &out.State); err != nil {
+		return nil, err
+	}
+	out.Anchor = anchor
+	if anchor > out.LastSeq || anchor > 0 && op.View.Ext.Edits.Shown(anchor) == 0 {
+		out.Anchor = 0
+	}
+	return out, nil
+}
+
+// NoteFailure precedes the End of a turn that has stored nothing; see Locks.NoteFailure.
+func (l *Leader) NoteFailure(op *store.Op, digest uint64, overlapped bool) {
+	l.locks.NoteFailure(string(op.ID), digest, overlapped, time.Now())
+}
+
+// End releases the lock if the turn with this key has it.
+func (l *Leader) End(op *store.Op, key string) { l.locks.Unlock(string(op.ID), key) }

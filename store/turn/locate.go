@@ -1,0 +1,159 @@
+package turn
+
+import (
+	"time"
+
+	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store"
+)
+
+// locate finds which messages of the request are new, where they continue the live view, and whose
+// history the model reads.
+func (t *start) locate() error {
+	v, out := &t.op.View, &t.out
+	if t.After > 0 {
+		return t.locateAfter()
+	}
+	var match Result
+	if v.Ext != nil && t.Mode != Append {
+		var err error
+		if match, err = t.match(); err != nil {
+			return err
+		}
+	}
+	if match.Revives {
+		return ErrMessagePurged.New("the newest message of the request was purged from this context, " +
+			"and the model was not called; remove it from the history, and send another")
+	}
+	out.First, out.Cut, out.Purged = match.First, match.Cut, match.Purged
+	out.Forgotten = match.Unknown
+	t.chooseThread(&match)
+	if out.Cut > 0 { // a rewrite would take an empty place for the seq of a message that has moved
+		out.Cut = v.Ext.Edits.Up(out.Cut)
+	}
+	// A gateway of an earlier release has no Mode, and expects the stored window.
+	canReadOwn := t.Mode != "" && t.Mode != Append && !t.Partial
+	t.selfContained = canReadOwn && (match.Quotes || out.Anchor == 0)
+	// Rejecting it would block every new question here. So it is sent, but not stored.
+	if match.Suspect && canReadOwn {
+		out.First, match.Differs = len(t.Input), true
+	}
+	tooMany := len(t.Input)-out.First > MaxInput
+	out.Own = canReadOwn && (t.Own || t.Mode == Record || t.Extends || match.Differs || tooMany)
+	// In Responses, instructions or a stored prompt may be all of a first turn.
+	if t.Format == "responses" && t.Mode != "" && !t.Partial && out.Anchor == 0 && len(t.Input) == 0 {
+		out.Own = true
+	}
+	out.Adds = canReadOwn && !out.Own && match.Omits
+	if !t.ReadOnly && !out.Side && !out.Busy {
+		t.rememberInput()
+	}
+	return nil
+}
+
+// locateAfter is locate for a turn that names the message that it continues from.
+func (t *start) locateAfter() error {
+	v, out := &t.op.View, &t.out
+	if v.Ext == nil {
+		return store.Outcome(state.CodeNotFound)
+	}
+	place, live := v.Ext.Edits.Place(t.After)
+	if !live || t.After > v.Last {
+		return store.NoMessage("", t.After)
+	}
+	if place < out.Anchor {
+		out.Cut = v.Ext.Edits.Up(place + 1)
+	}
+	out.Fork, out.Kept = out.Busy || out.Cut > 0, uint64(v.Ext.Edits.Count(1, place))
+	return nil
+}
+
+// match compares the request with the stored history.
+func (t *start) match() (Result, error) {
+	v, out := &t.op.View, &t.out
+	failed, overlapped := t.leader.locks.TakeFailure(string(t.op.ID), t.Digest)
+	recent := time.Since(time.UnixMilli(v.UpdatedMs)) < RetryWindow
+	out.Overlapped = t.Overlapped || t.Retry && overlapped
+	out.Retry = t.Retry && !failed && recent
+	log := t.log()
+	// A side request that is sent again replaces its earlier reply.
+	options := Options{
+		Record: t.Mode == Record, Tools: t.Tools, Seeks: t.Seeks, Retry: out.Retry || t.Linked, Overlapped: out.Overlapped,
+		Linked: t.Linked, Shortened: t.Shortened, Forgotten: t.Forgotten,
+	}
+	if t.Format == "anthropic" && len(v.Ext.Erased) > 0 {
+		out.Merged = FindMerged(t.Input, t.inputPrints(), log)
+	}
+	result := Match(t.inputPrints(), log, options)
+	for _, version := range result.Versions {
+		t.leader.memory.Put(log.resentKey(version.Place), version.Print)
+	}
+	return result, log.err
+}
+
+// inputPrints returns the fingerprints of t.Input.
+func (t *start) inputPrints() []Print {
+	if t.prints == nil {
+		t.prints = t.leader.prints.OfAll(t.Input)
+	}
+	return t.prints
+}
+
+// chooseThread decides whether the request belongs in this context.
+func (t *start) chooseThread(match *Result) {
+	out := &t.out
+	// Agents ask for a title before their first turn. Unlike that request, a turn has tools.
+	// A displaced thread goes on in its linked context, or it would be stored twice.
+	followsTitle := match.Single && t.Tools && !t.openedWithTools() && t.op.View.Ext.Edits.Up(1) == 1
+	switch {
+	case t.Extends:
+		out.Side = out.Busy || out.Anchor > 0 && (match.First == 0 || match.Cut > 0)
+	case t.Linked:
+		out.Side = t.Seeks && (match.First == 0 || t.SeeksPurges) && !out.HasPurged()
+		out.First = max(out.First, min(t.From, len(t.Input)))
+	case t.Mode != Record:
+	case followsTitle && !out.Busy:
+		out.Displaces, out.Cut = true, 1
+		// Its earlier turns may be in a linked context, and have been purged there.
+		out.Unseen = match.Quotes
+	case followsTitle:
+		out.Side = t.Aside
+	default:
+		out.Side = match.Foreign || match.Tentative || out.Busy && t.Aside
+		out.Unseen = match.Unseen
+	}
+}
+
+// rememberInput keeps the fingerprints of the new messages under the seqs that they will most
+// likely get. After a purge they tell a copy of the question from a new one in its place.
+func (t *start) rememberInput() {
+	if t.Mode == Append {
+		return
+	}
+	prints, memory := &t.leader.prints, &t.leader.memory
+	input := t.out.Unpurged(t.Input, t.out.First)
+	seq := t.out.LastSeq + 1
+	if t.out.Anchor == 0 && t.Format != "anthropic" || t.out.Displaces {
+		seq += uint64(len(t.Instructions))
+	}
+	if t.out.Anchor == 0 || t.out.Displaces {
+		var opening Print
+		if t.Tools && len(input) > 0 {
+			opening = prints.Of(input[len(input)-1])
+		}
+		memory.Put(expectedKey(t.op.ID, 0), opening)
+	}
+	for i, m := range input[:min(len(input), MaxInput)] {
+		memory.Put(expectedKey(t.op.ID, seq+uint64(i)), prints.Of(m))
+	}
+}
+
+// openedWithTools reports whether the leader remembers that the context's first turn had tools.
+// rememberInput notes its question under the seq 0.
+func (t *start) openedWithTools() bool {
+	return t.leader.memory.Get(expectedKey(t.op.ID, 0)) != Print{}
+}
+
+func expectedKey(id []byte, seq uint64) uint64 {
+	return Key([2]uint64{Key(string(id)), seq})
+}

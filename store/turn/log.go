@@ -1,0 +1,129 @@
+package turn
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/store"
+)
+
+// storedLog implements Log for op.View. Once a read has failed, the history seems to end.
+type storedLog struct {
+	leader   *Leader
+	op       *store.Op
+	history  *store.History
+	identity uint64 // differs between contexts, even those with the same id
+	firstKey uint64 // of the cached fingerprints; set by print
+	err      error  // of the read that has failed
+
+	// purged are the purged seqs that purgedSeqs has found so far. unread are the other seqs
+	// outside the live view that it has yet to read. Both are set once listed is.
+	purged, unread []ring.Range
+	listed         bool
+}
+
+// newLog returns the log of op.View, which is a context with this incarnation.
+func (l *Leader) newLog(op *store.Op, history *store.History, incarnation string) *storedLog {
+	return &storedLog{leader: l, op: op, history: history, identity: Key([2]string{string(op.ID), incarnation})}
+}
+
+func (l *storedLog) Last() uint64 { return l.op.View.Last }
+
+func (l *storedLog) Down(place uint64) uint64 {
+	if l.err != nil {
+		return 0
+	}
+	return l.op.View.Ext.Edits.Down(place)
+}
+
+func (l *storedLog) Shown(place uint64) Print {
+	return l.print(l.op.View.Ext.Edits.Shown(place))
+}
+
+func (l *storedLog) Former(place uint64) (print Print, purged bool) {
+	switch {
+	case l.op.View.Ext.Edits.Shown(place) == place:
+		return Print{}, false
+	case l.CountPurged(place, place) > 0:
+		if stored, _ := l.openPrint(place); !stored.IsBlank() {
+			return stored, true
+		}
+		memory := &l.leader.memory
+		return cmp.Or(memory.Get(l.readKey(place)), memory.Get(expectedKey(l.op.ID, place)), l.Resent(place)), true
+	}
+	return l.print(place), false
+}
+
+func (l *storedLog) Resent(place uint64) Print {
+	_, beforePurge := l.openPrint(place)
+	return cmp.Or(l.leader.memory.Get(l.resentKey(place)), beforePurge)
+}
+
+func (l *storedLog) CountPurged(from, to uint64) (n int) {
+	erased := l.purgedSeqs(from)
+	first, _ := slices.BinarySearchFunc(erased, from, func(r ring.Range, seq uint64) int { return int(int64(r.To - seq)) })
+	for _, r := range erased[first:] {
+		if r.From > to || from > to {
+			break
+		}
+		n += int(min(r.To, to) + 1 - max(r.From, from))
+	}
+	return n
+}
+
+// purgedSeqs returns the seqs of the purged messages, at least those from a seq on. Ext.Erased
+// lacks those that were purged before an import, which show only as placeholders outside the live
+// view. A request without a history asks only for the newest exchange, and so reads no others.
+func (l *storedLog) purgedSeqs(from uint64) []ring.Range {
+	if !l.listed {
+		ext := l.op.View.Ext
+		l.purged, l.unread = ext.Erased, ring.Without(ext.Edits.Ranges(), ext.Erased)
+		l.listed = true
+	}
+	oldest := l.Last() - min(l.Last(), MaxCompared) + 1
+	var imported []ring.Range
+	for len(l.unread) > 0 && l.unread[len(l.unread)-1].To >= from {
+		r := l.unread[len(l.unread)-1]
+		l.unread = l.unread[:len(l.unread)-1]
+		for seq := max(r.From, oldest); seq <= r.To; seq++ {
+			if l.print(seq).IsErased() {
+				imported = append(imported, ring.Range{From: seq, To: seq})
+			}
+		}
+	}
+	if len(imported) > 0 {
+		l.purged = ring.Union(l.purged, imported)
+	}
+	return l.purged
+}
+
+// print returns the fingerprint of a message. One that has left memory is read only once.
+func (l *storedLog) print(seq uint64) Print {
+	prints := &l.leader.prints
+	if l.firstKey == 0 {
+		l.firstKey = Key([3]uint64{l.identity, l.op.View.Ext.PriorVersion})
+	}
+	key := l.firstKey + seq // so a history is read from adjacent slots
+	print, known := prints.Get(key)
+	if known || l.err != nil {
+		return print
+	}
+	json, err := l.history.Message(seq)
+	if err != nil {
+		l.err = err
+		return Print{}
+	}
+	print = prints.Of(json)
+	prints.Put(key, print)
+	if !print.IsErased() { // a placeholder says nothing about the text
+		l.leader.memory.Put(l.readKey(seq), print)
+	}
+	return print
+}
+
+// readKey is the key of a fingerprint that outlasts the purge of its message.
+func (l *storedLog) readKey(seq uint64) uint64 { return Key([2]uint64{l.identity, seq}) }
+
+// resentKey is the key of the client's version of the message at a place.
+func (l *storedLog) resentKey(place uint64) uint64 { return Key(l.readKey(place)) }

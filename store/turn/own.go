@@ -1,0 +1,156 @@
+package turn
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store"
+	"github.com/fastpaca/context-store/store/body"
+	"github.com/fastpaca/context-store/window"
+)
+
+// A request that holds the client's own history goes to the model as it came. If messages have to
+// go, because they were purged or do not fit, the others become a context that exists only for this
+// call. Its window then follows the same rules as any other, such as no result without its call.
+
+// leastTokenBytes is about the fewest bytes of JSON that a token takes. A request that fits even so
+// is not counted.
+const leastTokenBytes = 2
+
+// countedAtOnce is the number of messages after which ownFits looks at their sum.
+const countedAtOnce = 32
+
+var budgetPolicy, _ = body.ParsePolicy("budget") // a name that it knows
+
+// selectOwn is selectWindow for a turn whose model reads the messages of the request.
+func (t *start) selectOwn(r *window.Request) error {
+	if err := t.recordRequest(); err != nil {
+		return err
+	}
+	budget, capacity := t.ownBudget()
+	intact := !t.out.HasPurged() && !t.Shortened && t.Format != "openai-strict"
+	if intact && !t.Measure && t.size() <= capacity*leastTokenBytes {
+		return t.sendAsIs()
+	}
+	// The provider may accept a message that the store cannot read, and so cannot count.
+	uncounted := func(err error) error {
+		if intact && !t.Measure && t.Budget == 0 {
+			return t.sendAsIs()
+		}
+		return err
+	}
+	if err := t.addInstructions(r); err != nil {
+		return uncounted(err)
+	}
+	kept := t.out.Unpurged(t.Input, 0)
+	if len(kept) == 0 && intact {
+		return t.sendAsIs()
+	}
+	if len(kept) == 0 {
+		return store.ErrInvalidMessage.New("all messages of the request were purged; send a new one")
+	}
+	t.op.View.Reset()
+	r.Turn.Unstored = true
+	t.op.Parser.ForPolicy(t.op.Rules, &budgetPolicy)
+	tokens := r.Turn.Tokens
+	for batch := range slices.Chunk(kept, MaxInput) {
+		if err := t.parse(batch); err != nil {
+			return uncounted(err)
+		}
+		tokens += t.parsedTokens()
+		if err := t.previewAppend(state.Defaults{TokenBudget: noBudget, Policy: budgetPolicy}); err != nil {
+			return err
+		}
+	}
+	if intact && tokens <= capacity {
+		t.out.Estimate = tokens
+		return t.sendAsIs()
+	}
+	r.Turn.Limit = min(cmp.Or(t.Limit, noBudget), budget)
+	if tokens <= capacity {
+		r.Turn.Limit = 0
+	}
+	if err := t.build(r); err != nil {
+		return err
+	}
+	t.recordCutRequest(r)
+	t.out.selected = &t.op.Window
+	return nil
+}
+
+// lacksResent reports whether the budget has cut a message of the request from the window that was
+// built for r. A cut drops newer tool steps before older questions, also if the client has resent
+// the steps and not the questions. stored is the view without the turn.
+func (t *start) lacksResent(r *window.Request, stored *state.View) (bool, error) {
+	// Otherwise the window has no more than the request, which would be cut too.
+	if !t.out.Adds {
+		return false, nil
+	}
+	lost := t.describeWindow(r).LostToBudget()
+	if len(lost) == 0 {
+		return false, nil
+	}
+	end := stored.Last
+	if t.out.Cut > 0 {
+		end = t.out.Cut - 1
+	}
+	previewed := t.op.View
+	t.op.View = *stored
+	log := t.log()
+	places := Align(t.inputPrints()[:t.out.First], log, end)
+	t.op.View = previewed
+	isLost := func(place uint64) bool { return place > 0 && lost.Has(stored.Ext.Edits.Shown(place)) }
+	return slices.ContainsFunc(places, isLost), log.err
+}
+
+// ownFits reports whether the model can read all messages of the request.
+func (t *start) ownFits(r *window.Request) bool {
+	_, capacity := t.ownBudget()
+	tokens := r.Turn.Tokens
+	for batch := range slices.Chunk(t.out.Unpurged(t.Input, 0), countedAtOnce) {
+		if tokens > capacity || t.parse(batch) != nil {
+			return false
+		}
+		tokens += t.parsedTokens()
+	}
+	return tokens <= capacity
+}
+
+// parsedTokens returns the tokens of the messages in the parser.
+func (t *start) parsedTokens() (tokens uint64) {
+	for i := range t.op.Parser.Len() {
+		tokens += uint64(t.op.Parser.Message(i).Tokens)
+	}
+	return tokens
+}
+
+// ownBudget returns the budget of the request's own messages, and the tokens up to which they are
+// left alone. The budget of the context does not bind a client that is only recorded.
+func (t *start) ownBudget() (budget, capacity uint64) {
+	switch {
+	case t.Budget > 0:
+		budget = t.Budget
+	case t.Mode == Record || t.Extends || t.Whole:
+		budget = noBudget
+	case t.op.View.Ext != nil:
+		budget = t.op.View.Ext.Config.TokenBudget
+	default:
+		budget = t.defaults().TokenBudget
+	}
+	return budget, min(budget, cmp.Or(t.Capacity, noBudget))
+}
+
+// size returns the bytes of all that the model reads.
+func (t *start) size() uint64 {
+	size := len(t.Overhead)
+	for _, m := range slices.Concat(t.Instructions, t.Input) {
+		size += len(m)
+	}
+	return uint64(size)
+}
+
+func (t *start) sendAsIs() error {
+	t.out.AsSent = true
+	return nil
+}

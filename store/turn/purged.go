@@ -1,0 +1,76 @@
+package turn
+
+import (
+	"slices"
+
+	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store"
+	"github.com/fastpaca/context-store/store/turn/record"
+)
+
+const (
+	// maxFingerprinted bounds the versions of a message that a purge reads for their
+	// fingerprints.
+	maxFingerprinted = 64
+	// maxSoughtTurn bounds the newest messages among which a purge looks for a turn.
+	maxSoughtTurn = 64
+)
+
+// RememberPurged keeps the fingerprints of messages that are about to be purged, newest first, so
+// that the gateway knows their copies. No turn has read the newest reply, and after a restart none
+// has read any message. It returns those that the purge is to store.
+func (l *Leader) RememberPurged(op *store.Op, seqs []ring.Range) (prints []state.SealedPrint) {
+	history := op.History()
+	log := l.newLog(op, &history, store.Incarnation(&op.View))
+	stores := l.sealer != nil && op.View.Rules() >= state.RulesTally && log.hasTurns()
+	left := maxFingerprinted
+	for _, r := range slices.Backward(seqs) {
+		for seq := min(r.To, op.View.Last); seq >= max(r.From, 1) && left > 0; seq-- {
+			left--
+			json, ok := history.Lookup(seq)
+			if !ok {
+				// The purge goes ahead, and copies are found by their position.
+				return prints
+			}
+			print := Fingerprint(json)
+			if print.IsErased() { // the purge is repeated
+				continue
+			}
+			l.memory.Put(log.readKey(seq), print)
+			if stores && !print.IsBlank() {
+				sealed := l.sealer.Seal(print, log.Resent(seq))
+				prints = slices.Insert(prints, 0, state.SealedPrint{Seq: seq, Sealed: sealed})
+			}
+		}
+	}
+	return prints
+}
+
+// hasTurns reports whether the gateway writes to the context. A purge in any other context leaves
+// no trace of the text.
+func (l *storedLog) hasTurns() bool {
+	if len(l.op.View.Ext.Prints) > 0 { // the purge of a reply has erased its record
+		return true
+	}
+	last := l.Last()
+	for seq := last; seq > last-min(last, maxSoughtTurn); seq-- {
+		json, ok := l.history.Lookup(seq)
+		if !ok {
+			return false
+		}
+		if record.Of(json) != nil {
+			return true
+		}
+	}
+	return false
+}
+
+// openPrint returns the fingerprints that the purge of a message has stored, or blank ones.
+func (l *storedLog) openPrint(seq uint64) (stored, resent Print) {
+	print := l.op.View.Ext.PrintOf(seq)
+	if print == nil {
+		return Print{}, Print{}
+	}
+	return l.leader.sealer.Open(&print.Sealed)
+}

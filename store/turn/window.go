@@ -1,0 +1,226 @@
+package turn
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"math"
+	"slices"
+	"strconv"
+
+	"github.com/fastpaca/context-store/internal/message"
+	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store"
+	"github.com/fastpaca/context-store/store/body"
+	"github.com/fastpaca/context-store/window"
+)
+
+const (
+	// noBudget is a budget that cuts no request.
+	noBudget = 1 << 32
+	// leastResultTokens is the smallest size to which a tool result is shortened.
+	leastResultTokens = 50
+)
+
+// selectWindow builds the window of the turn: the one that the context would have if the input were
+// stored, or else one of the request's own messages.
+func (t *start) selectWindow() error {
+	input := t.out.Unpurged(t.Input, t.out.First)
+	if len(input) > MaxInput && !t.out.Own {
+		return store.ErrInvalidMessage.New("this turn stores at most " + strconv.Itoa(MaxInput) + " new messages, and has " +
+			strconv.Itoa(len(input)) + "; append the older ones with POST /v1/contexts/{id}/messages first")
+	}
+	if t.Format == "" {
+		return t.recordRequest()
+	}
+	if t.op.View.Ext == nil { // the turn will create the context
+		defaults := t.defaults()
+		t.op.CountWith(t.New.Estimator, &defaults.Policy)
+	}
+	r := window.Request{Budget: t.Budget, Render: message.Options{Format: t.Format, Cache: t.Cache, KeepThinking: t.KeepThinking}}
+	r.Turn.Limit = t.Limit
+	if t.Whole {
+		r.Budget = cmp.Or(t.Budget, noBudget)
+	}
+	if t.out.Own {
+		return t.selectOwn(&r)
+	}
+	return t.selectStored(&r, input)
+}
+
+// selectStored builds the window of the context.
+func (t *start) selectStored(r *window.Request, input [][]byte) error {
+	if t.op.View.Ext == nil {
+		t.recall = nil
+	}
+	if t.recall != nil {
+		r.Turn.Recall = t.recall.Tokens
+	}
+	stored, located := t.op.View, t.out
+	if err := t.addInstructions(r); err != nil {
+		return err
+	}
+	if err := t.preview(input); err != nil {
+		return err
+	}
+	// Nobody has chosen the gateway's default budget, so it must not fail a request. The
+	// messages then get that budget beside the tools and instructions.
+	budget := t.op.View.Ext.Config.TokenBudget
+	if r.Budget == 0 && budget == t.New.TokenBudget && r.Turn.Tokens >= budget {
+		r.Budget = noBudget
+		r.Turn.Limit = min(cmp.Or(t.Limit, noBudget), r.Turn.Tokens+budget)
+	}
+	if err := t.build(r); err != nil {
+		return err
+	}
+	t.out.UsedTokens = t.op.Window.Used()
+	t.noteBudget(r)
+	lacks, err := t.lacksResent(r, &stored)
+	if err != nil {
+		return err
+	}
+	// A window has no empty messages, and a first turn may have no others.
+	empty := t.Mode != "" && !t.Partial && t.out.Anchor == 0 && len(input) > 0 && t.out.Truncated >= len(input)
+	altered := t.selfContained && t.repaired
+	if empty || altered || lacks && t.ownFits(r) {
+		t.op.View, t.out = stored, located
+		t.out.Own, t.out.Adds = true, false
+		return t.selectWindow()
+	}
+	// The provider may need what the window has left out as incomplete.
+	t.out.Adds = t.out.Adds || t.selfContained && t.out.Truncated > 0
+	if t.Whole && t.op.Window.IsCut() && t.out.Truncated > 0 {
+		return ErrTooLong.New(`the policy or budget of the context leaves out messages, and "truncation" is "disabled"; ` +
+			`send "truncation":"auto", or give the context the policy "budget"`)
+	}
+	if err := t.addRecall(r); err != nil {
+		return err
+	}
+	t.recordStored(r)
+	t.out.selected = &t.op.Window
+	return nil
+}
+
+// build builds and measures the window of op.View. No cut removes the newest step, so if that alone
+// is too large for the model, its results are shortened for this call as by max_tool_result_tokens.
+func (t *start) build(r *window.Request) error {
+	if err := t.op.BuildWindow(r); err != nil {
+		return err
+	}
+	t.measure(r)
+	if !t.Shorten || t.out.Estimate <= t.Capacity {
+		return nil
+	}
+	put := state.Put{ID: t.op.ID, HasPolicy: true, Policy: t.op.View.Ext.Config.Policy}
+	most := min(t.Limit*3/4, uint64(cmp.Or(put.Policy.MaxResult, math.MaxUint32)))
+	for ; most >= leastResultTokens && t.out.Estimate > t.Limit; most /= 2 {
+		put.Policy.MaxResult = uint32(most)
+		if err := t.op.Preview(state.EncodePut(nil, &put)); err != nil {
+			return err
+		}
+		if err := t.op.BuildWindow(r); err != nil {
+			return err
+		}
+		t.measure(r)
+	}
+	return nil
+}
+
+// measure describes the window that was built for r.
+func (t *start) measure(r *window.Request) {
+	t.out.Truncated = t.op.Window.LeftOut()
+	t.out.Beside = t.op.Window.Beside(&r.Turn)
+	t.out.Estimate = t.op.View.Ext.Usage.Ours(t.op.Window.Used()) + t.out.Beside
+}
+
+// addRecall quotes earlier messages in the room that the window has left for them.
+func (t *start) addRecall(r *window.Request) error {
+	if t.recall == nil {
+		return nil
+	}
+	quotation, err := t.leader.search.Quote(t.op, t.recall, t.Budget, t.op.Window.TurnCeiling(r, 0))
+	if err != nil {
+		return err
+	}
+	t.op.Window.QuoteInTurn(quotation)
+	t.measure(r)
+	t.out.UsedTokens = t.op.Window.Used()
+	return nil
+}
+
+// defaults returns the settings that the context gets if the turn creates it.
+func (t *start) defaults() state.Defaults {
+	d := *t.leader.store.ContextDefaults()
+	d.TokenBudget = cmp.Or(t.New.TokenBudget, d.TokenBudget)
+	if t.New.BudgetPolicy {
+		d.Policy = budgetPolicy
+	}
+	return d
+}
+
+// parse checks messages as the write of the turn will, and leaves them in the parser.
+func (t *start) parse(messages [][]byte) error {
+	err := t.op.Parser.ParseAppend(appendBodyOf(messages))
+	if invalid, ok := errors.AsType[*body.Error](err); ok && invalid.Kind == body.InvalidMessage && t.Repairs {
+		t.repaired = true
+		return t.op.Parser.ParseAppend(appendBodyOf(Storable(messages, "user")))
+	}
+	return err
+}
+
+func appendBodyOf(messages [][]byte) []byte {
+	return slices.Concat([]byte(`{"messages":[`), bytes.Join(messages, []byte{','}), []byte(`]}`))
+}
+
+// addInstructions gives r the instructions in the form of stored messages, and the tokens of all
+// that the request has beside the window.
+func (t *start) addInstructions(r *window.Request) error {
+	estimator := t.New.Estimator
+	if e := t.op.View.Ext; e != nil {
+		estimator = e.Config.Estimator
+	}
+	r.Turn.Tokens = uint64(t.leader.store.Estimator(estimator).Count(t.Overhead))
+	if len(t.Instructions) == 0 {
+		return nil
+	}
+	if err := t.parse(t.Instructions); err != nil {
+		return err
+	}
+	for i := range t.Instructions {
+		m := t.op.Parser.Message(i)
+		r.Turn.Instructions = append(r.Turn.Instructions, state.StoredLike(nil, m.Fields, m.Tokens))
+		r.Turn.Tokens += uint64(m.Tokens)
+	}
+	return nil
+}
+
+// preview replaces op.View by the view after the cut and the input.
+func (t *start) preview(input [][]byte) error {
+	if len(input) > 0 {
+		if err := t.parse(input); err != nil {
+			return err
+		}
+	}
+	switch {
+	case t.out.Cut > 0:
+		return t.op.PreviewRewrite(t.out.Cut, len(input))
+	case len(input) > 0:
+		return t.previewAppend(t.defaults())
+	case t.out.Anchor == 0 && len(t.Instructions) > 0 && t.Format != "anthropic":
+		// The model opens the conversation. The instructions take the place of this
+		// message.
+		return t.preview([][]byte{[]byte(`{"role":"system","content":"-",` + window.InstructionsMark + `}`)})
+	case t.out.Anchor == 0:
+		return store.ErrInvalidMessage.New("the first turn of a context needs at least one message that is not a system message")
+	}
+	return nil
+}
+
+// previewAppend adds the parsed messages to op.View. An empty view gets the defaults.
+func (t *start) previewAppend(defaults state.Defaults) error {
+	cmd := t.op.Parser.AppendCommand(nil, state.BeginAppend, state.AppendHeader{ID: t.op.ID, Create: t.op.View.Ext == nil})
+	if t.op.View.Ext == nil {
+		cmd = defaults.AppendTo(cmd)
+	}
+	return t.op.Preview(cmd)
+}

@@ -1,0 +1,107 @@
+package store
+
+import (
+	"hash/maphash"
+	"sync"
+
+	"github.com/fastpaca/context-store/internal/message"
+	"github.com/fastpaca/context-store/internal/ops"
+	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/window"
+)
+
+// BuildWindow fills Window from View.
+func (op *Op) BuildWindow(r *window.Request) error {
+	r.Count = op.store.partCounter(op.View.Ext.Config)
+	switch err := op.Window.Build(&op.View, op.pooledHistory(), r).(type) {
+	case nil:
+		op.warnOfDefaultBudget(r)
+		op.warnOfSlidingWindow()
+		return nil
+	case *window.BudgetError:
+		return ErrBudgetTooSmall.New(err.Error(), Detail{"needed_tokens", err.Needed})
+	case *window.OverheadError:
+		return ErrBudgetTooSmall.New(err.Error())
+	default:
+		return op.history.Explain(err)
+	}
+}
+
+// partCounter returns window.Request.Count for a context, nil if its reads count nothing.
+func (s *Store) partCounter(c *state.Config) func(m *message.Message, part int) int {
+	if c.Policy.Strategy != state.SkipParts {
+		return nil
+	}
+	e := s.Estimator(c.Estimator)
+	media := message.MediaCost{Unknown: s.MediaTokens, Images: e.Images}
+	return func(m *message.Message, part int) int { return m.TokensWith(part, e.Count, media) }
+}
+
+// maxWarnings bounds the contexts that a process warns about. An application that forgets the
+// budget forgets it in all of its contexts, so further lines would say nothing new.
+const maxWarnings = 100
+
+// warnings remembers the contexts about which one warning has been logged.
+type warnings struct {
+	mu     sync.RWMutex
+	hashes map[uint64]struct{} // not ids, which a purge would have to remove
+}
+
+var warningSeed = maphash.MakeSeed()
+
+// add reports whether id is new, and there is room for it.
+func (c *warnings) add(id []byte) bool {
+	hash := maphash.Bytes(warningSeed, id)
+	isDue := func() bool {
+		_, known := c.hashes[hash]
+		return !known && len(c.hashes) < maxWarnings
+	}
+	c.mu.RLock()
+	due := isDue()
+	c.mu.RUnlock()
+	if !due {
+		return false
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !isDue() {
+		return false
+	}
+	if c.hashes == nil {
+		c.hashes = map[uint64]struct{}{}
+	}
+	c.hashes[hash] = struct{}{}
+	return true
+}
+
+// warnOfDefaultBudget logs the first window of a context that lacks messages because nobody has
+// chosen a budget. Contexts do not record that choice, so one that asks for exactly the built-in
+// budget is reported, too.
+func (op *Op) warnOfDefaultBudget(r *window.Request) {
+	if op.View.Ext.Config.TokenBudget != state.DefaultTokenBudget || r.Budget > 0 || r.Whole || r.Claim {
+		return
+	}
+	// With another default, the context must have asked for this budget.
+	if op.store.ContextDefaults().TokenBudget != state.DefaultTokenBudget {
+		return
+	}
+	if !op.Window.IsCut() || !op.store.cutWarnings.add(op.ID) {
+		return
+	}
+	op.store.Logger.Line(ops.LevelWarn, "default_budget_cut").Bytes("context_id", op.ID).Uint("token_budget", state.DefaultTokenBudget).
+		Send(`the model does not get all messages of a context that has the default budget; PUT the context with ` +
+			`{"token_budget":100000,"policy":{"strategy":"budget"}}, or set FASTPACA_DEFAULT_TOKEN_BUDGET and FASTPACA_DEFAULT_POLICY for new ones`)
+}
+
+// warnOfSlidingWindow logs the first window of a context whose start moves with each message. The
+// default policy does that in long chats, and the provider then charges the full price for every
+// request.
+func (op *Op) warnOfSlidingWindow() {
+	if !op.Window.Slides() || !op.store.slideWarnings.add(op.ID) {
+		return
+	}
+	policy := &op.View.Ext.Config.Policy
+	op.store.Logger.Line(ops.LevelWarn, "window_slides").Bytes("context_id", op.ID).Str("policy", policy.Name()).Uint("limit", uint64(policy.Limit)).
+		Send(`the policy drops the oldest message with each new one, so the provider's prompt cache never holds; ` +
+			`PUT the context with {"policy":"budget"}, or set FASTPACA_DEFAULT_POLICY=budget for new ones`)
+}
