@@ -4,9 +4,11 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"maps"
 	"net/http"
 	"net/url"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -155,6 +157,24 @@ func (c *Conversation) GetOrCreate(ctx context.Context, settings *Settings) (*In
 		return info, err
 	}
 	return c.Info(ctx) // another caller created it first
+}
+
+// Get returns a user's conversation, and creates none. owner is metadata such as {"user": "u7"}. A
+// conversation that is missing, deleted or another user's fails with ErrNotFound.
+func (c *Client) Get(ctx context.Context, id string, owner map[string]any) (*Conversation, error) {
+	// Without a user, every conversation that lacks an owner would match.
+	if len(owner) == 0 || slices.Contains(slices.Collect(maps.Values(owner)), nil) {
+		return nil, errors.New(`fastpaca: owner needs a value for each field, as in {"user": "u7"}`)
+	}
+	chat := c.Conversation(id)
+	info, err := chat.Info(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if info.Status != "active" || !info.has(owner) {
+		return nil, &Error{Status: http.StatusNotFound, Code: ErrNotFound, Message: "no chat of this user has this id"}
+	}
+	return chat, nil
 }
 
 // PatchMetadata merges members into the metadata, one by one; nil removes one. With ifVersion it

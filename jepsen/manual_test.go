@@ -106,20 +106,14 @@ func (p *page) useVirtualEnv() {
 	p.t.Setenv("PATH", filepath.Join(venv, "bin")+string(os.PathListSeparator)+os.Getenv("PATH"))
 }
 
-// TestChatExample runs the README of examples/chat, once with each of its two back ends.
+// TestChatExample runs the README of examples/chat: the owner check, edit, refresh and stop.
 func TestChatExample(t *testing.T) {
-	python := script.Python(t) // it has httpx
-	haveProgram(t, "node", "nodejs")
-	for language, start := range map[string]string{"Python": "python3 examples/", "JavaScript": "node examples/"} {
-		t.Run(language, func(t *testing.T) {
-			p := openPage(t, "examples/chat/README.md")
-			p.env = append(p.env, "PATH="+filepath.Dir(python)+string(os.PathListSeparator)+os.Getenv("PATH"))
-			p.start("bin/fastpaca server --listen 127.0.0.1:4000 --raft-data-dir priv/raft")
-			p.run(func(b pageBlock) bool { return !pageServer.MatchString(b.text) || strings.HasPrefix(b.text, start) })
-			require.GreaterOrEqual(t, p.commands, 6)
-			require.Equal(t, 3, p.outputs)
-		})
-	}
+	p := openPage(t, "examples/chat/README.md")
+	p.useVirtualEnv()
+	p.env = append(p.env, "FASTPACA_ADDR=http://"+p.at("4000"))
+	p.start("bin/fastpaca server --listen 127.0.0.1:4000 --raft-data-dir priv/raft")
+	p.run(nil)
+	require.Equal(t, 6, p.outputs)
 }
 
 // TestPagesShowTheirFiles keeps the code on the pages equal to that in examples/.
@@ -131,11 +125,6 @@ func TestPagesShowTheirFiles(t *testing.T) {
 	}
 	shown := strings.Contains(read("docs/tutorial.md"), "```python\n"+read("examples/tutorial/assistant.py")+"```\n")
 	require.True(t, shown, "docs/tutorial.md differs from examples/tutorial/assistant.py: copy the program")
-	// Only the beginning of the page's script is shown.
-	_, rest, _ := strings.Cut(read("examples/chat/README.md"), "## The page")
-	excerpt := pageFence.FindStringSubmatch(rest)
-	require.NotNil(t, excerpt)
-	require.Contains(t, read("examples/chat/index.html"), excerpt[2], "examples/chat/README.md shows what index.html does not have")
 }
 
 // TestRecipePages runs the pages whose commands need only one new store.

@@ -53,7 +53,7 @@ type pageBlock struct{ kind, text string }
 var (
 	pageFence  = regexp.MustCompile("(?ms)^```([a-z]*)\n(.*?)^```$")
 	pagePort   = regexp.MustCompile(`(?:localhost|127\.0\.0\.1):(\d{4})\b`)
-	pageServer = regexp.MustCompile(`^(make run|bin/fastpaca server|python3 examples/(chat/|tutorial/mock)|node examples/)`)
+	pageServer = regexp.MustCompile(`^(make run|bin/fastpaca server|python3 examples/(chat/|tutorial/mock))`)
 	pageMoment = regexp.MustCompile(`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z`)
 	pageUUID   = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`)
 	pageClaim  = regexp.MustCompile(`"claim_id":"\d+"`)
@@ -82,7 +82,7 @@ func openPage(t *testing.T, name string) *page {
 	}
 	// Servers that are started without an address take the printed default from here.
 	p.env = []string{"LISTEN=" + p.at("4000"), "DATA=" + filepath.Join(p.dir, "priv", "raft"),
-		"STORE=http://" + p.at("4000"), "PORT=" + strings.TrimPrefix(p.at("8000"), "127.0.0.1:")}
+		"PORT=" + strings.TrimPrefix(p.at("8000"), "127.0.0.1:")}
 	return p
 }
 

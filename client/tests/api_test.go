@@ -226,3 +226,24 @@ func (s store) testCreateWithWrite(t *testing.T) {
 	require.ErrorIs(t, err, client.ErrNotFound)
 	require.EqualError(t, err, "fastpaca: context_not_found: no context has this id; create it with PUT /v1/contexts/{id}")
 }
+
+// testGet opens only an active conversation of its owner.
+func (s store) testGet(t *testing.T) {
+	ctx, owner := t.Context(), map[string]any{"user": 7}
+	_, err := s.Get(ctx, "owned", owner)
+	require.ErrorIs(t, err, client.ErrNotFound)
+	_, err = s.Conversation("owned").Create(ctx, &client.Settings{Metadata: owner})
+	require.NoError(t, err, "Get must not create the conversation")
+	chat, err := s.Get(ctx, "owned", owner)
+	require.NoError(t, err)
+
+	_, err = s.Get(ctx, "owned", map[string]any{"user": 8})
+	require.ErrorIs(t, err, client.ErrNotFound)
+	for _, nobody := range []map[string]any{nil, {"customer": nil}} {
+		_, err = s.Get(ctx, "owned", nobody)
+		require.ErrorContains(t, err, "owner needs a value")
+	}
+	require.NoError(t, chat.Delete(ctx))
+	_, err = s.Get(ctx, "owned", owner)
+	require.ErrorIs(t, err, client.ErrNotFound)
+}

@@ -30,6 +30,7 @@ func TestOneNode(t *testing.T) {
 	t.Run("API", s.testAPI)
 	t.Run("API of the store", s.testStoreAPI)
 	t.Run("create with a write", s.testCreateWithWrite)
+	t.Run("get", s.testGet)
 	t.Run("events", s.testEvents)
 	t.Run("draft", s.testDraft)
 	t.Run("installed elsewhere", s.testInstalledElsewhere)

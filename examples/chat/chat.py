@@ -1,74 +1,148 @@
-"""A chat back end on Fastpaca Context Store. Start it, then open http://127.0.0.1:8000"""
-import json, os, sys, threading, time
+"""A streaming chat back end. Start it, then open http://127.0.0.1:8000
+
+GET    /chats/ID          the newest messages
+GET    /chats/ID/events   changes, and the reply that is being written
+POST   /chats/ID          a question: {"id": ..., "text": ..., "replaces": ...}
+DELETE /chats/ID/reply    stops the reply
+"""
+
+import contextlib
+import json
+import os
+import threading
+import time
+from collections.abc import Iterable, Iterator
+from http.cookies import SimpleCookie
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from urllib.parse import parse_qs, unquote, urlsplit
 
-# The client in this checkout. It needs httpx.
-sys.path.append(str(Path(__file__).resolve().parents[2] / "sdk/python/src"))
-from fastpaca import Client
+from fastpaca import Client, Context, FastpacaError
+from fastpaca.types import Message, Window
 
-store = Client(os.environ.get("STORE"))
+store = Client()
 
-def message(role, text):
-    return {"role": role, "parts": [{"type": "text", "text": text}]}
 
-def model(messages):  # stands in for a model: yields its answer piece by piece
-    last = messages[-1]["parts"][0]["text"]
-    for word in f"I can see {len(messages)} of our messages. You wrote: {last}".split():
-        time.sleep(0.03)
-        yield word + " "
+def model(messages: list[Message]) -> Iterator[str]:
+    """Stands in for a model: put your provider's streaming call here."""
+    question = messages[-1]["content"]
+    words = f"I can see {len(messages)} of our messages. You wrote: {question}".split()
+    if "count" in question.lower():
+        words = [str(n) for n in range(1, 10_000)]
+    for n, word in enumerate(words):
+        time.sleep(0.05)
+        yield f" {word}" if n else word
 
-def answer(chat, key):  # asks the model, passes its answer on, and stores it
-    window, text = chat.window()["messages"], ""
-    if window and window[-1]["role"] == "user":  # else the page repeats a question that has its answer
-        for piece in model(window):
-            text += piece
-            yield piece.encode()
-        chat.append(message("assistant", text), key=key + "-answer")
-        threading.Thread(target=compact, args=[chat]).start()
 
-def compact(chat):  # puts a summary in the place of all messages but the last four
-    window = chat.window(whole=True)
-    old = window["messages"][:-4]
-    if window["needs_compaction"] and old and "seq" in old[-1]:  # else there is only the summary before
-        summary = "".join(model(old + [message("user", "Summarise our conversation.")]))
-        chat.summarize(old[-1]["seq"], [message("system", summary)])
+def unanswered(chat: Context) -> str | None:
+    """Returns the id of the question that waits for its reply, if there is one."""
+    for message in chat.messages(live=True, from_seq=-1):
+        if message["role"] == "user":
+            return message.get("id")
+    return None
 
-def follow(chat, cursor):  # passes events on, and pings, which end this when the page has gone
-    events = chat.events(cursor, pings=True)
-    for event in events:
-        yield f"data: {json.dumps(event)}\nid: {events.cursor}\n\n".encode()
+
+def ask(chat: Context, id: str, text: str, replaces: str | None) -> None:
+    """Stores a question, or puts it in the place of an earlier one, and starts its reply."""
+    earlier = unanswered(chat)
+    question = {"id": id, "role": "user", "content": text}
+    if replaces:
+        written = chat.rewrite(replaces, [question], key=id)
+        window = chat.window(format="openai")
+    else:
+        window = chat.turn(question, key=id, format="openai")
+        written = window["appended"]
+    if written.get("deduplicated"):
+        return  # the browser has repeated its request
+    if earlier:
+        chat.stop_draft(f"reply-{earlier}")
+    # Not in the request: the reply must go on when the user refreshes the page or closes the tab.
+    threading.Thread(target=reply, args=[chat, id, window]).start()
+
+
+def reply(chat: Context, question_id: str, window: Window) -> None:
+    """Streams the model's reply to all tabs, and stores it if its question still waits."""
+    with chat.draft(f"reply-{question_id}") as draft:
+        for piece in model(window["messages"]):
+            if not draft.write(piece):
+                break  # stopped: the text so far is the reply
+        while True:
+            version = chat.info()["version"]
+            if unanswered(chat) != question_id:
+                return  # the user has edited it, or asked another
+            try:
+                draft.end(if_version=version)
+                return
+            except FastpacaError as error:
+                if error.code != "conflict":  # a conflict is a write since the check above
+                    raise
+
+
+def history(chat: Context) -> dict[str, object]:
+    version = chat.info()["version"]  # read first, so that the events after it miss nothing
+    messages = [
+        {"id": message.get("id"), "role": message["role"], "text": message["content"]}
+        for message in chat.messages(live=True, from_seq=-50)
+    ]
+    return {"version": version, "messages": messages}
+
+
+def events(chat: Context, cursor: str | None) -> Iterator[str]:
+    # Writing a ping fails once the browser has gone, which ends this loop.
+    with chat.events(cursor, drafts=True, include_messages=False, pings=True) as stream:
+        for event in stream:
+            yield f"data: {json.dumps(event)}\n\n"
+
 
 class Handler(BaseHTTPRequestHandler):
-    def reply(self, content_type, pieces):
-        self.send_response(200)
+    def owner(self) -> dict[str, str]:
+        """Trusts a cookie, so that you can try several users. Take the user from your session."""
+        cookie = SimpleCookie(self.headers.get("Cookie", "")).get("user")
+        return {"user": cookie.value if cookie else "demo"}
+
+    def route(self) -> None:
+        url = urlsplit(self.path)
+        match self.command, *map(unquote, url.path.split("/")[1:]):
+            case "GET", "":
+                self.respond(200, "text/html", [Path(__file__).with_name("index.html").read_text()])
+            case "GET", "chats", id:
+                self.respond_json(200, history(store.get(id, self.owner())))
+            case "GET", "chats", id, "events":
+                cursor = parse_qs(url.query).get("cursor", [None])[0]
+                self.respond(200, "text/event-stream", events(store.get(id, self.owner()), cursor))
+            case "POST", "chats", id:
+                sent = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+                chat = store.get_or_create(
+                    id, owner=self.owner(), token_budget=100_000, policy={"strategy": "budget"}
+                )
+                ask(chat, str(sent["id"]), str(sent["text"]), sent.get("replaces"))
+                self.respond(204, "text/plain", [])
+            case "DELETE", "chats", id, "reply":
+                chat = store.get(id, self.owner())
+                if question_id := unanswered(chat):
+                    chat.stop_draft(f"reply-{question_id}")
+                self.respond(204, "text/plain", [])
+            case _:
+                self.respond_json(404, {"error": "not_found"})
+
+    def serve(self) -> None:
+        try:
+            self.route()
+        except FastpacaError as error:
+            self.respond_json(error.status or 503, {"error": error.code})
+
+    do_GET = do_POST = do_DELETE = serve
+
+    def respond_json(self, status: int, value: object) -> None:
+        self.respond(status, "application/json", [json.dumps(value) + "\n"])
+
+    def respond(self, status: int, content_type: str, pieces: Iterable[str]) -> None:
+        self.send_response(status)
         self.send_header("Content-Type", content_type)
         self.end_headers()
-        for piece in pieces:
-            self.wfile.write(piece)
+        with contextlib.suppress(ConnectionError):  # the browser has gone
+            for piece in pieces:
+                self.wfile.write(piece.encode())
 
-    def chat(self):  # that of /chats/ID/...
-        return store.context(unquote(urlsplit(self.path).path.split("/")[2]))
 
-    def do_PUT(self):  # /chats/ID: makes the chat, if there is none
-        info = self.chat().get_or_create(token_budget=400, policy={"strategy": "manual"})
-        self.reply("application/json", [json.dumps(info).encode()])
-
-    def do_GET(self):  # /: the page. /chats/ID/messages and /chats/ID/events, as the store has them
-        if self.path == "/":
-            self.reply("text/html", [Path(__file__).with_name("index.html").read_bytes()])
-        elif "/events" in self.path:
-            asked = parse_qs(urlsplit(self.path).query).get("cursor", [None])[0]
-            cursor = self.headers.get("Last-Event-ID") or asked  # of a page that comes back
-            self.reply("text/event-stream", follow(self.chat(), cursor))
-        else:
-            page = store.request("GET", "/v1/contexts" + self.path[6:])
-            self.reply("application/json", [json.dumps(page).encode()])
-
-    def do_POST(self):  # /chats/ID: stores the user's message and streams the answer
-        sent, chat = json.loads(self.rfile.read(int(self.headers["Content-Length"]))), self.chat()
-        chat.append(message("user", sent["text"]), key=sent["key"])
-        self.reply("text/plain; charset=utf-8", answer(chat, sent["key"]))
-
-ThreadingHTTPServer(("127.0.0.1", int(os.environ.get("PORT", 8000))), Handler).serve_forever()
+ThreadingHTTPServer(("127.0.0.1", int(os.environ.get("PORT", "8000"))), Handler).serve_forever()

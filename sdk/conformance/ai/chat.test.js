@@ -454,6 +454,8 @@ test('chats of other users', async () => {
   await assert.rejects(loadChat('private', other), { status: 404 });
   assert.deepEqual((await (await client.context('private')).info()).metadata, { title: 'Stock', user: 'u1' });
   assert.deepEqual((await loadChat('private', { client, owner: { user: 'u1' } })).map(textOf), ['secret', 'You said: secret']);
+  await client.deleteContext('private');
+  await assert.rejects(loadChat('private', { client, owner: { user: 'u1' } }), { status: 404 });
 });
 
 test('requests that no page sends', async () => {

@@ -26,6 +26,19 @@ test('getOrCreate checks the owner', async () => {
   for (const owner of [{}, { customer: undefined }]) await assert.rejects(client.getOrCreate(id, { owner }), TypeError);
 });
 
+test('get opens only an active chat of its owner', async () => {
+  const chat = client.conversation(crypto.randomUUID());
+  const owner = { user: 'u7' };
+  const missing = { code: 'context_not_found', status: 404 };
+  await assert.rejects(client.get(chat.id, owner), missing);
+  await chat.create({ metadata: owner }); // fails if get has created it
+  assert.equal((await client.get(chat.id, owner)).id, chat.id);
+  await assert.rejects(client.get(chat.id, { user: 'u8' }), missing);
+  for (const nobody of [undefined, {}, { customer: undefined }]) await assert.rejects(client.get(chat.id, nobody), TypeError);
+  await chat.delete();
+  await assert.rejects(client.get(chat.id, owner), missing);
+});
+
 test('an append creates the conversation with its settings', async () => {
   const chat = client.conversation(crypto.randomUUID());
   for (const ttlSeconds of [600, 900]) await chat.append(say('Hi.'), { create: true, context: { ttlSeconds } });

@@ -79,6 +79,25 @@ class Calls(unittest.TestCase):
         for nobody in ({}, {"customer": None}):
             self.assertRaises(ValueError, self.chat.get_or_create, owner=nobody)
 
+    def test_get_opens_only_an_active_chat_of_its_owner(self):
+        id, owner = self.chat.id, {"user": uuid.uuid4()}
+        self.refused("context_not_found", self.client.get, id, owner)
+        self.refused("context_not_found", self.chat.info)  # get has created nothing
+        self.chat.put(metadata=owner)
+        self.assertEqual(self.client.get(id, owner).id, id)
+        self.refused("context_not_found", self.client.get, id, {"user": "u8"})
+        for nobody in (None, {}, {"customer": None}):
+            self.assertRaises(ValueError, self.client.get, id, nobody)
+        self.chat.delete()
+        self.refused("context_not_found", self.client.get, id, owner)
+
+    def test_a_draft_ends_after_a_conflict(self):
+        self.chat.append(user("a"), create=True)
+        with self.chat.draft() as draft:
+            draft.write("b")
+            self.refused("conflict", draft.end, if_version=0)
+            self.assertEqual(draft.end(if_version=1)["seq"], 2)
+
     def test_settings_of_a_write(self):
         chat = self.chat
         settings = {"token_budget": 500, "metadata": {"user": "u7"}}

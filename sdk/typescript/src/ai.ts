@@ -58,24 +58,24 @@ export interface AnswerOptions extends ChatOptions {
 /** Messages that are read at a time. */
 const PAGE = 1000;
 
-async function chatOf(id: string, { owner, ...options }: ChatOptions): Promise<Chat> {
+async function chatOf(id: string, { owner, ...options }: ChatOptions, { active = false } = {}): Promise<Chat> {
   const client = clientOf(options);
   const context = await client.context(id);
   const info = owner && (await found(context.info()));
-  if (info) checkOwner(info, owner);
+  if (info) checkOwner(info, owner, { active });
   return new Chat(client, context);
 }
 
 const creation = ({ owner, context, budgetTokens }: ChatOptions): ContextConfig | undefined =>
   settingsFor(budgetTokens, owner ? { ...context, metadata: { ...context?.metadata, ...owner } } : context);
 
-/** Returns the messages of a chat, for `useChat({ messages })`; none, if it is new. */
+/** Returns the messages of a chat, for `useChat({ messages })`; none, if it is new. With `owner`, it rejects a deleted chat. */
 export async function loadChat<M extends UIMessage = UIMessage>(
   id: string,
   { limit, ...options }: ChatOptions & { /** The newest ones only. */ limit?: number } = {},
 ): Promise<M[]> {
   if (limit !== undefined && !(limit >= 1)) throw new RangeError('limit must be at least 1');
-  const chat = await chatOf(id, options);
+  const chat = await chatOf(id, options, { active: true });
   const messages: M[] = [];
   for (let from: number | null = limit === undefined ? 1 : -limit; from !== null; ) {
     const page = await chat.page(from, PAGE);

@@ -1,9 +1,9 @@
 /** The entrance: a client makes contexts, and has the calls that belong to no single one. */
-import { Context } from './context.js';
+import { Context, checkOwner, requireOwner } from './context.js';
 import { expecting, jsonOf } from './errors.js';
 import { follow } from './follow.js';
 import { Transport, type CallOptions, type FastpacaClientConfig, type RequestOptions } from './transport.js';
-import type { ClusterInfo, ContextInfo, ContextConfig, FeedEvent, NodeState, OwnedConfig, Promotion, PurgePreview, PurgeReceipt, SearchResult, Token } from './types.js';
+import type { ClusterInfo, ContextInfo, ContextConfig, FeedEvent, NodeState, OwnedConfig, Owner, Promotion, PurgePreview, PurgeReceipt, SearchResult, Token } from './types.js';
 
 /** Members of the metadata that a context has. */
 export type MetadataFilter = Record<string, string | number | boolean>;
@@ -93,6 +93,17 @@ export class FastpacaClient {
   /** Returns a handle for the conversation with this id, which need not exist. It sends nothing. */
   conversation(id: string): Context {
     return new Context(this.transport, id);
+  }
+
+  /**
+   * Returns a user's conversation, and creates none. `owner` is metadata such as `{ user: 'u7' }`.
+   * A conversation that is missing, deleted or another user's fails with `context_not_found`.
+   */
+  async get(id: string, owner: Owner, options: CallOptions = {}): Promise<Context> {
+    requireOwner(owner);
+    const context = new Context(this.transport, id);
+    checkOwner(await context.info(options), owner, { active: true });
+    return context;
   }
 
   /** Returns the conversation, and creates it with `settings` if it does not exist. */

@@ -151,11 +151,7 @@ export class Context {
   async getOrCreate(settings?: OwnedConfig, options: CallOptions = {}): Promise<ContextInfo> {
     const owner = settings?.owner;
     if (owner === undefined) return this.infoOrCreate(settings, options);
-    // Without a user, every conversation that lacks an owner would match.
-    const values: unknown[] = Object.values(owner);
-    if (values.length === 0 || values.some(value => value === undefined || value === null)) {
-      throw new TypeError("owner needs a value for each field, as in { user: 'u7' }");
-    }
+    requireOwner(owner);
     const info = await this.infoOrCreate({ ...settings, metadata: { ...settings?.metadata, ...owner } }, options);
     checkOwner(info, owner);
     return info;
@@ -590,9 +586,21 @@ export function settingsOf(settings: ContextConfig) {
   };
 }
 
-/** Fails as for a missing conversation unless it has this owner, so that ids cannot be probed. */
-export function checkOwner({ metadata }: ContextInfo, owner: Owner): void {
-  if (Object.entries(owner).some(([name, value]) => metadata?.[name] !== value)) {
+/** Rejects an owner without a user: every conversation that lacks an owner would match it. */
+export function requireOwner(owner: Owner): void {
+  const values: unknown[] = Object.values(owner ?? {});
+  if (values.length === 0 || values.some(value => value === undefined || value === null)) {
+    throw new TypeError("owner needs a value for each field, as in { user: 'u7' }");
+  }
+}
+
+/**
+ * Fails as for a missing conversation unless it has this owner, so that ids cannot be probed. With
+ * `active`, it also fails for a deleted one.
+ */
+export function checkOwner({ metadata, status }: ContextInfo, owner: Owner, { active = false } = {}): void {
+  const foreign = Object.entries(owner).some(([name, value]) => metadata?.[name] !== value);
+  if (foreign || (active && status !== 'active')) {
     throw new FastpacaError('no chat of this user has this id', { status: 404, code: 'context_not_found' });
   }
 }

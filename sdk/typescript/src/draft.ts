@@ -1,6 +1,7 @@
 /** Shows an answer to all who follow the conversation, while the model writes it. */
+import type { GuardedOptions } from './context.js';
 import { FastpacaError, expecting } from './errors.js';
-import { randomKey, type CallOptions, type Transport, type WriteOptions } from './transport.js';
+import { randomKey, type CallOptions, type Transport } from './transport.js';
 import type { AppendResponse, NewMessage } from './types.js';
 import { sleep } from './wait.js';
 
@@ -59,7 +60,7 @@ export class Draft {
   constructor(
     private readonly transport: Transport,
     private readonly contextPath: string,
-    private readonly append: (message: NewMessage, options: WriteOptions) => Promise<AppendResponse>,
+    private readonly append: (message: NewMessage, options: GuardedOptions) => Promise<AppendResponse>,
     { key = randomKey(), ttlMs = DEFAULT_TTL_MS }: DraftOptions = {},
   ) {
     this.key = key;
@@ -83,7 +84,7 @@ export class Draft {
   }
 
   /** Appends the message that the draft has become. It takes the draft's place on all pages. */
-  async end(message: NewMessage, options: CallOptions = {}): Promise<AppendResponse> {
+  async end(message: NewMessage, options: Omit<GuardedOptions, 'idempotencyKey'> = {}): Promise<AppendResponse> {
     await this.close();
     return this.append(message, { ...options, idempotencyKey: this.key });
   }

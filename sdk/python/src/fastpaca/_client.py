@@ -12,6 +12,7 @@ from ._asyncio import Asyncio
 from ._context import AsyncContext
 from ._follow import Follower
 from ._network import Network
+from ._owner import check_owner, stored_owner
 from ._pages import PAGE_SIZE, Pages, Params
 from ._pool import Pool
 from ._request import path, request
@@ -79,6 +80,17 @@ class AsyncClient:
     def context(self, id: Id) -> AsyncContext:
         """Returns the conversation with this id, without a call to the server."""
         return AsyncContext(self._transport, id, self._timeout)
+
+    async def get(self, id: Id, owner: Mapping[str, object]) -> AsyncContext:
+        """Returns a user's conversation. It creates none.
+
+        `owner` is metadata such as `{"user": "u7"}`. A conversation that is missing, deleted or
+        another user's raises "context_not_found".
+        """
+        wanted = stored_owner(owner)
+        context = self.context(id)
+        check_owner(await context.info(), wanted, active=True)
+        return context
 
     async def get_or_create(
         self, id: Id, *, owner: Mapping[str, object] | None = None, **settings: Unpack[Settings]

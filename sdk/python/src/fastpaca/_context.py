@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import uuid
 from collections.abc import Collection, Mapping, Sequence
 from types import NoneType
@@ -10,7 +9,8 @@ from typing import TYPE_CHECKING, Any, Literal, TypedDict, TypeVar, cast
 
 from ._draft import AsyncDraft
 from ._follow import ConversationFollower
-from ._json import encode, plain
+from ._json import plain
+from ._owner import check_owner, stored_owner
 from ._pages import PAGE_SIZE, Pages, Params
 from ._request import path, request
 from ._response import NO_CONTENT
@@ -163,14 +163,10 @@ class AsyncContext:
         """
         if owner is None:
             return await self._info_or_create(settings)
-        # Without a user, every context that lacks an owner would match.
-        if not owner or any(value is None for value in owner.values()):
-            raise ValueError('owner needs a value for each field, as in {"user": "u7"}')
-        wanted = json.loads(encode(dict(owner)))  # a UUID is stored as a string
+        wanted = stored_owner(owner)
         settings["metadata"] = {**(settings.get("metadata") or {}), **wanted}
         info = await self._info_or_create(settings)
-        if any(info["metadata"].get(name) != value for name, value in wanted.items()):
-            raise FastpacaError(404, "context_not_found", "no chat of this user has this id")
+        check_owner(info, wanted)
         return info
 
     async def _info_or_create(self, settings: Settings) -> ContextInfo:
@@ -613,12 +609,8 @@ class AsyncContext:
         a page finds the answer again. A regenerated answer needs a new key.
         """
         key = str(uuid.uuid4() if key is None else key)
-
-        async def append(message: NewMessage) -> Appended:
-            return await self.append(message, key=key)
-
         below = path("contexts", self.id, "drafts", key)
-        return AsyncDraft(self._transport, below, key, self._timeout, append)
+        return AsyncDraft(self._transport, below, key, self._timeout, self.append)
 
     async def draft_state(self, key: Id) -> DraftState:
         """Says where a draft ends, and whether it is open."""

@@ -17,7 +17,7 @@ TTL = 30.0
 #: How long the end of a draft may wait for a call under way.
 STOP = 2.0
 
-Append = Callable[[NewMessage], Coroutine[Any, Any, Appended]]
+Append = Callable[..., Coroutine[Any, Any, Appended]]
 
 
 class AsyncDraft:
@@ -70,8 +70,13 @@ class AsyncDraft:
         self._job.wake()
         return not self._stopped
 
-    async def end(self, message: NewMessage | None = None) -> Appended:
-        """Appends the finished message, which takes the draft's place. Default: the text"""
+    async def end(
+        self, message: NewMessage | None = None, *, if_version: int | None = None
+    ) -> Appended:
+        """Appends the finished message, which takes the draft's place. Default: the text
+
+        `if_version` is as for `append`. After a conflict you may call `end` again.
+        """
         if message is None:
             if self._chunks:
                 raise ValueError("pass the message that the chunks have become")
@@ -79,7 +84,7 @@ class AsyncDraft:
         self._ended = True
         if self._job is not None:
             self._job.wake()
-        return await self._append(message)
+        return await self._append(message, key=self.key, if_version=if_version)
 
     async def discard(self) -> None:
         """Gives the draft up. Pages take it away."""

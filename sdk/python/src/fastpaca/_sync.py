@@ -254,6 +254,14 @@ class Client:
         """Returns the conversation with this id, without a call to the server."""
         return Context(self._core.context(id))
 
+    def get(self, id: Id, owner: Mapping[str, object]) -> Context:
+        """Returns a user's conversation. It creates none.
+
+        `owner` is metadata such as `{"user": "u7"}`. A conversation that is missing, deleted or
+        another user's raises "context_not_found".
+        """
+        return Context(run(self._core.get(id, owner)))
+
     def get_or_create(
         self, id: Id, *, owner: Mapping[str, object] | None = None, **settings: Unpack[Settings]
     ) -> Context:

@@ -1,0 +1,26 @@
+"""Checks that a conversation is that of a user."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping
+
+from ._json import encode
+from .errors import FastpacaError
+from .types import ContextInfo
+
+
+def stored_owner(owner: Mapping[str, object]) -> dict[str, object]:
+    """Returns an owner as the metadata holds it: a UUID is a string there."""
+    # Without a user, every context that lacks an owner would match.
+    if not owner or any(value is None for value in owner.values()):
+        raise ValueError('owner needs a value for each field, as in {"user": "u7"}')
+    stored: dict[str, object] = json.loads(encode(dict(owner)))
+    return stored
+
+
+def check_owner(info: ContextInfo, owner: Mapping[str, object], *, active: bool = False) -> None:
+    """Fails as for a missing conversation, so that ids cannot be probed."""
+    foreign = any(info["metadata"].get(name) != value for name, value in owner.items())
+    if foreign or (active and info["status"] != "active"):
+        raise FastpacaError(404, "context_not_found", "no chat of this user has this id")
