@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/sse"
 )
@@ -21,12 +22,12 @@ func (g *gateway) messages(w http.ResponseWriter, httpRequest *http.Request, cal
 		return g.relayAsSent(w, r, unread{&anthropicReply{}})
 	}
 	if r.fields.Get("thread") != nil {
-		return unsupported(`field "thread" is not supported with the header ` + headerContext + "; the context keeps the conversation")
+		// With these details, the SDK's tool runner goes on without threads.
+		details := jsonscan.Field{"details", []byte(`{"error_code":"thread_unsupported_request"}`)}
+		err := unsupported(`field "thread" is not supported with the header ` + headerContext + "; the context keeps the conversation")
+		return writeJSON(w, http.StatusBadRequest, anthropicError(feature.AsError(err), details))
 	}
 	want, err := r.window("anthropic", "tools")
-	if err == nil {
-		err = r.checkMessages("messages")
-	}
 	if err != nil {
 		return err
 	}
@@ -37,11 +38,7 @@ func (g *gateway) messages(w http.ResponseWriter, httpRequest *http.Request, cal
 	}
 	// With automatic caching the provider places the breakpoint, for as long as the client says.
 	want.Input, want.Cache = r.messages, want.Cache && r.fields.Get("cache_control") == nil
-	store, err := g.storeFor(r, r.context, true)
-	if err != nil {
-		return err
-	}
-	t, err := g.begin(r, store, r.context, want)
+	t, err := g.beginNamed(r, want)
 	if err != nil {
 		return err
 	}

@@ -4,14 +4,12 @@ import (
 	"cmp"
 	"context"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/internal/upstream"
 )
-
-// maxCalls bounds the calls to the upstream for one request.
-const maxCalls = 18
 
 // attempt prepares one call to the upstream: the reader of its reply, and its body in pieces. For a
 // turn it is called again after each change of the window.
@@ -20,8 +18,10 @@ type attempt func() (p protocol, body [][]byte)
 // rejection is an error of the provider that came before any part of a reply, so the call can be
 // repeated.
 type rejection struct {
-	status int
-	body   []byte // of the response, or the data of the error event
+	status   int
+	header   http.Header
+	body     []byte    // of the response
+	overflow *overflow // nil unless the error reports one
 }
 
 // streamReserver is a response whose stream needs one of a limited number of slots.
@@ -41,23 +41,38 @@ func (g *gateway) relay(w http.ResponseWriter, r *request, t *pendingTurn, prepa
 			return err
 		}
 	}
-	known := g.models.get(r.model)
-	for calls := 1; ; calls++ {
-		x := &exchange{gateway: g, w: w, request: r, turn: t}
-		var body [][]byte
-		x.proto, body = prepare()
-		rejected, err := x.call(body)
+	var first *rejection
+	for {
+		x := &exchange{gateway: g, w: w, request: r, turn: t, attempt: prepare}
+		rejected, err := x.call(x.prepare())
 		if rejected == nil {
 			return err
 		}
-		if t == nil || calls == maxCalls || !x.retry(rejected) {
-			if t != nil && t.overflowed {
-				// No cut has helped, so the errors say nothing about the model.
-				g.models.update(r.model, func(c *capacity) { *c = known })
-			}
+		// An error such as a rate limit says nothing about the request, and the SDK retries it.
+		if t == nil || !rejected.blamesRequest() {
 			return x.providerFailed(rejected)
 		}
+		// The later errors are about requests that the client has not made.
+		first = cmp.Or(first, rejected)
+		if !x.retry(rejected) {
+			return x.providerFailed(first)
+		}
 	}
+}
+
+// prepare sets x.proto, and returns the body of the call.
+func (x *exchange) prepare() (body [][]byte) {
+	x.proto, body = x.attempt()
+	if t := x.turn; t != nil && t.remedy == withoutFiles && !t.want.Whole {
+		body = [][]byte{slices.Concat(body...)}
+		body[0], t.filesLeftOut = withoutOlderFiles(body[0], x.request.list)
+	}
+	return body
+}
+
+// reject describes the response that x holds. failure is its body, or the data of its error event.
+func (x *exchange) reject(failure []byte) *rejection {
+	return &rejection{x.status, x.header, x.held, readOverflow(x.status, failure)}
 }
 
 // call makes one call. Unless the provider rejects it, it also responds to the client.
@@ -88,12 +103,12 @@ func (x *exchange) call(body [][]byte) (rejected *rejection, err error) {
 		return nil, x.upstreamFailed(x.ctx, err)
 	}
 	if !succeeded {
-		return &rejection{x.status, x.held}, nil
+		return x.reject(x.held), nil
 	}
 	x.observe(x.held)
 	reply, err := x.proto.read(x.held)
 	if err == errReported {
-		return &rejection{x.status, x.held}, nil
+		return x.reject(x.held), nil
 	}
 	if err == nil {
 		err = x.finish()
@@ -105,67 +120,12 @@ func (x *exchange) call(body [][]byte) (rejected *rejection, err error) {
 	return nil, writeJSON(x.w, x.status, reply)
 }
 
-// retry changes the window of the turn after a rejection. It reports false if no other window
-// would fare better.
-func (x *exchange) retry(rejected *rejection) bool {
-	r, t := x.request, x.turn
-	ctx := r.Context()
-	o := readOverflow(rejected.status, rejected.body)
-	if o == nil {
-		// The client may have left out on purpose what the provider rejects, such as reasoning
-		// that it cannot decrypt.
-		invalid := rejected.status == http.StatusBadRequest || rejected.status == http.StatusUnprocessableEntity
-		if !invalid || !t.Adds {
-			return false
-		}
-		t.want.Own = true
-		return t.restart(ctx) == nil
-	}
-	if t.want.Whole {
-		return false
-	}
-	if t.Estimate == 0 {
-		t.want.Measure = true
-		if t.restart(ctx) != nil || t.Estimate == 0 {
-			return false
-		}
-	}
-	if o.limit == 0 {
-		o.limit = x.statedLimit(ctx, r.model)
-	}
-	before := t.Estimate
-	var model capacity
-	x.models.update(r.model, func(c *capacity) {
-		c.rejected(*o, before, r.maxReply, t.overflowed)
-		model = *c
-	})
-	t.overflowed = true
-	limit, _ := model.room(r.maxReply)
-	t.want.Limit = min(limit, max(uint64(float64(before)*leastCut), 1))
-	t.want.Capacity, t.want.Measure, t.want.Shorten = t.want.Limit, true, true
-	// Otherwise the newest messages alone are too large.
-	if t.restart(ctx) != nil || t.Estimate >= before {
-		return false
-	}
-	x.Metrics.CountOverflowRetry()
-	return true
-}
-
-// statedLimit returns the limit that the provider has stated before, or does in its list of models.
-func (x *exchange) statedLimit(ctx context.Context, key modelKey) uint64 {
-	var known uint64
-	if model := x.models.get(key); !model.guessed {
-		known = model.limit
-	}
-	return cmp.Or(lookUpLimit(ctx, key), known)
-}
-
 // providerFailed passes an error of the provider on, unchanged.
 func (x *exchange) providerFailed(rejected *rejection) error {
 	x.Metrics.CountError(rejected.status)
 	x.turn.end()
-	upstream.CopyHeader(x.w.Header(), x.header)
+	upstream.CopyHeader(x.w.Header(), rejected.header)
 	x.w.WriteHeader(rejected.status)
-	_, err := x.w.Write(x.held)
+	_, err := x.w.Write(rejected.body)
 	return err
 }

@@ -12,6 +12,8 @@ const (
 	repeatedCut = 0.45
 	// leastCut is the most that is kept of any rejected request.
 	leastCut = 0.95
+	// leastBlindLimit is the lowest limit that is remembered after errors that report no overflow.
+	leastBlindLimit = 2000
 	// scaleMargin is added to a measured scale, since the next request has other text.
 	scaleMargin = 1.04
 	// minScale and maxScale bound the scale. Beyond them the provider has counted what we do not
@@ -46,6 +48,14 @@ func (c capacity) room(maxReply uint64) (limit, accepts uint64) {
 		required = maxReply
 	}
 	return c.ours(c.limit - max(reserve, required)), c.ours(c.limit - required)
+}
+
+// statedLimit returns the limit if the provider has stated it, and otherwise 0.
+func (c capacity) statedLimit() uint64 {
+	if c.guessed {
+		return 0
+	}
+	return c.limit
 }
 
 func (c capacity) ours(theirs uint64) uint64 {

@@ -27,30 +27,24 @@ func (g *gateway) chat(w http.ResponseWriter, httpRequest *http.Request, caller 
 		return unsupported(`field "n" must be 1, because a context keeps one reply; leave out the header ` + headerContext + " for more")
 	}
 	want, err := r.window("openai", "tools", "functions", "response_format")
-	if err == nil {
-		err = r.checkMessages("messages")
-	}
 	if err != nil {
 		return err
 	}
 	lead := countInstructions(r.messages)
 	want.Instructions, want.Input = r.messages[:lead], r.messages[lead:]
-	store, err := g.storeFor(r, r.context, true)
-	if err != nil {
-		return err
-	}
-	t, err := g.begin(r, store, r.context, want)
+	t, err := g.beginNamed(r, want)
 	if err != nil {
 		return err
 	}
 	return g.relay(w, r, t, func() (protocol, [][]byte) {
-		p := &chatReply{hostedTools: r.fields.Get("web_search_options") != nil}
+		p := &chatReply{hostedTools: r.fields.Get("web_search_options") != nil, trustsDone: want.Mode == turn.Record}
 		if t.AsSent {
 			return p, [][]byte{r.body}
 		}
 		fields := r.fields.Without("messages")
 		options := fields.Object("stream_options")
-		if fields.IsTrue("stream") && !options.IsTrue("include_usage") && want.Format != strictChat {
+		mayAdd := want.Format != strictChat && t.remedy < withoutAdditions
+		if fields.IsTrue("stream") && !options.IsTrue("include_usage") && mayAdd {
 			fields = fields.With("stream_options", options.With("include_usage", []byte("true")).Encode())
 			p.hideUsage = true
 		}
@@ -62,6 +56,7 @@ func (g *gateway) chat(w http.ResponseWriter, httpRequest *http.Request, caller 
 type chatReply struct {
 	hideUsage   bool // only the gateway has asked for the chunk with the usage
 	hostedTools bool // the usage includes text that is not in the request
+	trustsDone  bool // the client is only recorded, and judges itself whether a stream is complete
 
 	message     merged
 	head        []byte // the fields that every chunk has
@@ -98,7 +93,7 @@ func notAReply(body jsonscan.Fields) error {
 func (c *chatReply) add(e sse.Event, chunk jsonscan.Fields) (step, error) {
 	s := step{out: e.Raw}
 	switch {
-	case string(e.Data) == "[DONE]" && !c.finished && !c.counted:
+	case string(e.Data) == "[DONE]" && !c.finished && !c.counted && !c.trustsDone:
 		// Proxies also end a broken stream with [DONE]. But some servers send no
 		// finish_reason.
 		return s, errBrokenStream

@@ -89,13 +89,13 @@ var anthropicErrorTypes = map[int]string{
 }
 
 // anthropicError returns the body of an error, which is also the data of an error event.
-func anthropicError(e *client.Error) []byte {
+func anthropicError(e *client.Error, more ...jsonscan.Field) []byte {
 	kind := cmp.Or(anthropicErrorTypes[e.Status], "invalid_request_error")
 	if e.Status >= http.StatusInternalServerError {
 		kind = "api_error"
 	}
 	detail := jsonscan.Fields{{"type", quote(kind)}, {"message", quote(e.Message)}, {"code", quote(string(e.Code))}}
-	return jsonscan.Fields{{"type", quote("error")}, {"error", detail.Encode()}}.Encode()
+	return jsonscan.Fields{{"type", quote("error")}, {"error", append(detail, more...).Encode()}}.Encode()
 }
 
 func writeJSON(w http.ResponseWriter, status int, body []byte) error {

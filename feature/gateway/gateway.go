@@ -4,7 +4,8 @@
 //
 //	gateway.go    routes                          request.go   what a request asks for
 //	settings.go   naming and creating contexts    turn.go      lock and window
-//	call.go       calls and their retries         relay.go     the reply on its way to the client
+//	call.go       calls to the upstream           relay.go     the reply on its way to the client
+//	retry.go      after a rejected window         files.go     a request without older files
 //	overflow.go   "context length exceeded"       capacity.go  limits, kept by models.go
 //	commit.go     storing a turn                  keeper.go    the lease and the draft of a turn
 //	chat.go       Chat Completions                anthropic.go Messages

@@ -52,7 +52,7 @@ func (r *request) inputItems() (stored [][]byte, err error) {
 	case input[0] == '"':
 		r.messages = [][]byte{jsonscan.Fields{{"role", quote("user")}, {"content", input}}.Encode()}
 	default:
-		if r.checkMessages("input") != nil {
+		if r.checkMessages() != nil {
 			return nil, badRequest(`field "input" must be a string or an array of objects`)
 		}
 	}

@@ -84,7 +84,7 @@ func (g *gateway) newLinkedTurn(ctx context.Context, parent *pendingTurn) (*pend
 	want.Input = parent.Unpurged(want.Input, 0)
 	want.From = len(want.Input) - len(thread)
 	t := &pendingTurn{store: parent.store, key: parent.key, forks: g.Forks, want: want, settings: inherited(info), parent: info}
-	t.keepsInstructions = parent.keepsInstructions
+	t.keepsInstructions, t.model = parent.keepsInstructions, parent.model
 	t.id = linkedID(info, thread)
 	return t, nil
 }

@@ -19,6 +19,8 @@ const (
 	maxModelKey = 1024
 	// limitLife is how long a limit is remembered. A server may come back with a larger context.
 	limitLife = time.Hour
+	// guessLife takes its place for a limit that the provider has not stated.
+	guessLife = 5 * time.Minute
 	// lookUpWait bounds the call to the models route.
 	lookUpWait = 5 * time.Second
 )
@@ -50,15 +52,16 @@ func (m *models) get(key modelKey) capacity {
 
 func (m *models) current(key modelKey) rememberedModel {
 	model, ok := m.known[key]
-	if !ok || time.Since(model.since) > limitLife {
+	age := time.Since(model.since)
+	if !ok || age > limitLife || model.guessed && age > guessLife {
 		// The next guess starts from what has worked, instead of far below it.
 		return rememberedModel{capacity{accepted: model.accepted}, time.Now()}
 	}
 	return model
 }
 
-// update changes what is known of a model.
-func (m *models) update(key modelKey, change func(*capacity)) {
+// put replaces what is known of a model.
+func (m *models) put(key modelKey, c capacity) {
 	if len(key.name)+len(key.betas) > maxModelKey {
 		return
 	}
@@ -68,7 +71,10 @@ func (m *models) update(key modelKey, change func(*capacity)) {
 		m.known = map[modelKey]rememberedModel{}
 	}
 	model := m.current(key)
-	change(&model.capacity)
+	if model.limit == 0 {
+		model.since = time.Now()
+	}
+	model.capacity = c
 	_, remembered := m.known[key]
 	for other := range m.known {
 		if remembered || len(m.known) < maxModels {

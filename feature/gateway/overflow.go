@@ -42,6 +42,8 @@ var (
 		`(\d+) input tokens`,
 		`(?:resulted in|too long:|context limit:|prompt \(length|input token count \(|input \(|request \() ?(\d+)`,
 	)
+	ratePattern          = regexp.MustCompile(`tokens per [^:]*: limit (\d+), requested`)
+	rateRequestedPattern = regexp.MustCompile(`, requested (\d+)`)
 	// OpenRouter states the sum, and the part of it that is the reply.
 	requestedPattern = regexp.MustCompile(`you requested (?:about )?(\d+) tokens`)
 	replyPattern     = regexp.MustCompile(`(\d+) in the (?:output|completion)|for the completion|max_(?:completion_)?tokens|output tokens`)
@@ -57,17 +59,17 @@ func compileAll(expressions ...string) (all []*regexp.Regexp) {
 // readOverflow reads the body of an error response, or the data of an error event with the status
 // 200. It returns nil for other errors.
 func readOverflow(status int, body []byte) *overflow {
-	// A rate limit counts tokens too.
-	if status == http.StatusTooManyRequests {
-		return nil
-	}
 	// A failed response repeats the instructions, which may say anything.
 	if failure := jsonscan.ParseFields(body).Object("response").Get("error"); failure != nil {
 		body = failure
 	}
 	text := strings.ToLower(string(body[:min(len(body), maxErrorText)]))
 	text = strings.ReplaceAll(text, `\u003e`, ">")
-	if !overflowPattern.MatchString(text) {
+	// No wait helps a request that is larger than the account's rate limit by itself.
+	if limit := findNumber(text, ratePattern); limit > 0 && findNumber(text, rateRequestedPattern) > limit {
+		return &overflow{limit: limit, countsReply: true}
+	}
+	if status == http.StatusTooManyRequests || !overflowPattern.MatchString(text) {
 		return nil
 	}
 	o := &overflow{limit: findNumber(text, limitPatterns...), input: findNumber(text, inputPatterns...)}

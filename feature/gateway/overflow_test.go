@@ -33,6 +33,18 @@ func TestReadOverflow(t *testing.T) {
 	}
 }
 
+func TestOnlyARequestAboveTheRateLimitIsAnOverflow(t *testing.T) {
+	for text, want := range map[string]*overflow{
+		"Request too large for gpt-5 on tokens per min (TPM): Limit 30000, Requested 31538.":             {limit: 30000, countsReply: true},
+		"Request too large for model on tokens per minute (TPM): Limit 6000, Requested 6001":             {limit: 6000, countsReply: true},
+		"Rate limit reached for gpt-5 on tokens per min (TPM): Limit 30000, Used 29000, Requested 2000.": nil,
+		"Rate limit reached on tokens per min (TPM): Limit 30000, Requested 2000.":                       nil,
+		"Request too large on input-images per min: Limit 5, Requested 6.":                               nil,
+	} {
+		assert.Equal(t, want, readOverflow(429, []byte(text)), text)
+	}
+}
+
 func FuzzOverflow(f *testing.F) {
 	for body := range overflowCases {
 		f.Add([]byte(body), uint16(5000), uint16(100))
@@ -85,12 +97,13 @@ func TestOnlyLargeRequestsLowerTheScale(t *testing.T) {
 func TestExpiredGuessIsLearnedAgainAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var known models
-		known.update(modelKey{}, func(c *capacity) {
-			c.succeeded(15_000, 15_000)
-			c.rejected(overflow{}, 17_000, 0, false)
-		})
-		time.Sleep(limitLife + time.Second)
-		c := known.get(modelKey{})
+		var c capacity
+		c.succeeded(15_000, 15_000)
+		c.rejected(overflow{}, 17_000, 0, false)
+		known.put(modelKey{}, c)
+		require.EqualValues(t, 15_000, known.get(modelKey{}).limit)
+		time.Sleep(guessLife + time.Second)
+		c = known.get(modelKey{})
 		require.Zero(t, c.limit)
 		c.rejected(overflow{}, 20_000, 0, true)
 		require.EqualValues(t, 15_000, c.limit)

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/fastpaca/context-store/client"
@@ -20,7 +21,8 @@ import (
 const (
 	// drainWait is how long a complete stream may take to end, so that its connection is reused.
 	drainWait = 100 * time.Millisecond
-	// openingWait is how long opening events are held back while further ones arrive.
+	// openingWait is how long the headers and the opening events are held back. Clients and
+	// proxies give up on a response that does not begin.
 	openingWait = 5 * time.Second
 )
 
@@ -70,6 +72,7 @@ type exchange struct {
 	request *request
 	ctx     context.Context
 	abort   context.CancelCauseFunc
+	attempt attempt
 	proto   protocol
 	turn    *pendingTurn // nil for a call without memory
 
@@ -93,7 +96,10 @@ func (x *exchange) finish() error {
 	}
 	t.reported = x.report.Reply
 	reply, inputTokens := x.proto.reply()
-	x.models.update(x.request.model, func(c *capacity) { c.succeeded(t.Estimate, inputTokens) })
+	x.models.put(x.request.model, t.learned(inputTokens))
+	if t.filesLeftOut > 0 {
+		inputTokens = 0 // it is not the count of the window
+	}
 	err := t.commit(reply, inputTokens)
 	if err == nil && t.thread != nil {
 		x.rememberThread(t, reply)
@@ -132,6 +138,9 @@ func (x *exchange) beginResponse() {
 	if t.Truncated > 0 {
 		h.Set(headerTruncated, strconv.Itoa(t.Truncated))
 	}
+	if t.filesLeftOut > 0 {
+		h.Set(headerFilesLeftOut, strconv.Itoa(t.filesLeftOut))
+	}
 	if !t.want.ReadOnly && t.fork == "" && !t.anonymous {
 		h.Set(headerDraft, t.key)
 	}
@@ -143,7 +152,7 @@ func (x *exchange) stream(body io.Reader) (*rejection, error) {
 	cause := context.Cause(x.ctx)
 	switch {
 	case err == nil && last == failed && !x.flushed:
-		return &rejection{x.status, x.failure}, nil
+		return x.reject(x.failure), nil
 	case err == nil && last == failed:
 	case err == nil:
 		if err = x.finish(); err == nil {
@@ -171,9 +180,28 @@ func (x *exchange) stream(body io.Reader) (*rejection, error) {
 
 // copyEvents relays events until the reply is complete or has failed. The last ones stay in x.held.
 func (x *exchange) copyEvents(events *sse.Reader) (phase, error) {
-	at, size, began := opening, 0, time.Now()
+	at, size := opening, 0
+	// The timer's goroutine gets the lock only while this one waits for an event, or has left.
+	var busy sync.Mutex
+	busy.Lock()
+	defer busy.Unlock()
+	timer := time.AfterFunc(openingWait, func() {
+		busy.Lock()
+		defer busy.Unlock()
+		if at == opening {
+			x.beginStream()
+			x.send(x.held, true)
+			at, x.held = running, nil
+		}
+	})
+	defer func() {
+		timer.Stop()
+		at = ended
+	}()
 	for at < ended {
+		busy.Unlock()
 		e, err := nextEvent(events)
+		busy.Lock()
 		switch {
 		case x.ctx.Err() != nil:
 			return at, context.Cause(x.ctx)
@@ -199,12 +227,8 @@ func (x *exchange) copyEvents(events *sse.Reader) (phase, error) {
 		if err != nil {
 			return at, err
 		}
-		// A comment is no part of the reply. But a proxy needs a sign of life in time.
-		if len(e.Data) == 0 {
+		if len(e.Data) == 0 { // a comment is no part of the reply
 			s.phase = opening
-		}
-		if s.phase == opening && time.Since(began) > openingWait {
-			s.phase = running
 		}
 		if s.phase == failed && at > running {
 			x.held = nil
@@ -238,19 +262,25 @@ func (x *exchange) show(text string) {
 	}
 }
 
+// beginStream sets the headers of a stream, unless it has begun. They leave with the next send.
+func (x *exchange) beginStream() {
+	if !x.flushed {
+		x.flushed = true
+		x.beginResponse()
+		x.w.Header().Set("X-Accel-Buffering", "no") // nginx would hold events back
+	}
+}
+
 // send writes events to the client. The first ones begin the response at once. If the client has
 // left, send ends the call.
 func (x *exchange) send(events []byte, flush bool) {
 	if len(events) == 0 && !x.flushed {
 		return
 	}
-	if !x.flushed {
-		x.beginResponse()
-		x.w.Header().Set("X-Accel-Buffering", "no") // nginx would hold events back
-	}
+	flush = flush || !x.flushed
+	x.beginStream()
 	_, err := x.w.Write(events)
-	if flush || !x.flushed {
-		x.flushed = true
+	if flush {
 		x.w.(http.Flusher).Flush()
 	}
 	if err != nil {

@@ -24,6 +24,8 @@ const (
 	headerWindow    = "X-Fastpaca-Window"
 	headerDraft     = "X-Fastpaca-Draft"
 	headerTruncated = "X-Fastpaca-Truncated"
+	// headerFilesLeftOut counts the files in whose place the model got a note.
+	headerFilesLeftOut = "X-Fastpaca-Files-Left-Out"
 	// headerRetries counts the earlier attempts of the official SDKs, which send no
 	// Idempotency-Key.
 	headerRetries = "X-Stainless-Retry-Count"
@@ -35,7 +37,8 @@ type request struct {
 	to       *upstream.Client
 	body     []byte
 	fields   jsonscan.Fields
-	messages [][]byte // the elements of the field with the conversation
+	list     string   // the name of the field with the conversation
+	messages [][]byte // its elements
 
 	caller   *client.Client
 	context  string // the id that the request names, apart from the fields of Responses
@@ -49,7 +52,7 @@ type request struct {
 
 // readRequest parses a request in one pass. list is the name of the field with the conversation.
 func (g *gateway) readRequest(r *http.Request, caller *client.Client, list string) (req *request, err error) {
-	req = &request{Request: r, caller: caller}
+	req = &request{Request: r, caller: caller, list: list}
 	if req.to, err = g.upstreamFor(r); err != nil {
 		return nil, err
 	}
@@ -122,14 +125,14 @@ func (r *request) findContext(sources []Source) error {
 func (r *request) forget() { r.body, r.fields, r.messages = nil, nil, nil }
 
 // checkMessages returns an error unless the conversation is an array of objects.
-func (r *request) checkMessages(list string) error {
+func (r *request) checkMessages() error {
 	for i, m := range r.messages {
 		if m[0] != '{' {
-			return badRequest(`field "` + list + `[` + strconv.Itoa(i) + `]" must be an object`)
+			return badRequest(`field "` + r.list + `[` + strconv.Itoa(i) + `]" must be an object`)
 		}
 	}
-	if value := r.fields.Get(list); value == nil || value[0] != '[' {
-		return badRequest(`field "` + list + `" must be an array`)
+	if value := r.fields.Get(r.list); value == nil || value[0] != '[' {
+		return badRequest(`field "` + r.list + `" must be an array`)
 	}
 	return nil
 }

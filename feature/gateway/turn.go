@@ -68,7 +68,7 @@ type pendingTurn struct {
 	thread       *thread
 	startsThread bool
 
-	overflowed bool // the provider has rejected one of its windows as too long
+	recovery
 
 	keeper   *keeper // nil while the turn has no lock
 	stored   bool
@@ -79,12 +79,13 @@ type pendingTurn struct {
 func (g *gateway) begin(r *request, store *client.Client, id string, want turn.Request) (t *pendingTurn, err error) {
 	want.New, want.MustExist = g.defaultsFor(r), len(r.settings) > 0 && !want.ReadOnly
 	r.model.context = id
+	model := g.models.get(r.model)
 	if !want.Whole {
-		model := g.models.get(r.model)
 		want.Limit, want.Capacity = model.room(r.maxReply)
-		want.Shorten = model.limit > 0 && !model.guessed
+		want.Shorten = model.statedLimit() > 0
 	}
 	t = &pendingTurn{store: store, id: id, want: want, recall: r.recall, settings: encodeDefaults(want.New), forks: g.Forks}
+	t.model = model
 	t.keepsInstructions = want.Format != "anthropic"
 	for _, f := range r.settings {
 		t.settings = t.settings.With(f.Name, f.Value)
@@ -102,6 +103,18 @@ func (g *gateway) begin(r *request, store *client.Client, id string, want turn.R
 		return g.followPurges(r, t)
 	}
 	return t, nil
+}
+
+// beginNamed begins a turn in the context that a request of Chat Completions or Messages names.
+func (g *gateway) beginNamed(r *request, want turn.Request) (*pendingTurn, error) {
+	if err := r.checkMessages(); err != nil {
+		return nil, err
+	}
+	store, err := g.storeFor(r, r.context, true)
+	if err != nil {
+		return nil, err
+	}
+	return g.begin(r, store, r.context, want)
 }
 
 // start makes the POST, and repeats it once the context is free and exists.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/internal/sse"
 	"github.com/fastpaca/context-store/internal/upstream"
 )
 
@@ -44,3 +45,33 @@ func TestTurnGivesUpWaiting(t *testing.T) {
 		require.Contains(t, w.Body.String(), "turn_in_progress")
 	})
 }
+
+func TestHeadersDoNotWaitForASlowFirstToken(t *testing.T) {
+	const opened = `data: {"type":"response.created"}` + "\n\n"
+	for _, before := range []string{"", opened} {
+		synctest.Test(t, func(t *testing.T) {
+			w := httptest.NewRecorder()
+			x := &exchange{w: w, request: &request{}, proto: &responsesReply{}, turn: &pendingTurn{}, ctx: t.Context()}
+			stream, provider := io.Pipe()
+			go func() {
+				_, _ = io.WriteString(provider, before)
+				time.Sleep(time.Minute)
+				provider.Close()
+			}()
+			began, flushed := time.Now(), time.Duration(0)
+			x.w = flushRecorder{w, func() { flushed = time.Since(began) }}
+			_, err := x.copyEvents(sse.NewReader(stream, 1<<10))
+			require.ErrorIs(t, err, codeUpstream)
+			require.Equal(t, openingWait, flushed)
+			require.Equal(t, before, w.Body.String())
+		})
+	}
+}
+
+// flushRecorder calls flush for each Flush.
+type flushRecorder struct {
+	http.ResponseWriter
+	flush func()
+}
+
+func (f flushRecorder) Flush() { f.flush() }

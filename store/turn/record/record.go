@@ -47,6 +47,9 @@ type Record struct {
 	Summary uint64 `json:"summary,omitempty"`
 	// Cut says that the budget or the policy has dropped messages since the turn before.
 	Cut bool `json:"cut,omitempty"`
+	// FilesLeftOut counts the files of Sent in whose place the model got a note, after the
+	// provider had rejected the request with them.
+	FilesLeftOut int `json:"files_left_out,omitempty"`
 	// NotStored counts the messages that the model got from the client's own history and that
 	// the context does not have, such as the client's summary.
 	NotStored uint64 `json:"not_stored,omitempty"`

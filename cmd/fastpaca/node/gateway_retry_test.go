@@ -1,0 +1,147 @@
+package node
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// reject makes the provider return an error for the requests that match. Each error has a number.
+func (g *gatewayRig) reject(status int, text string, matches func(body string) bool) (count *int) {
+	count = new(int)
+	g.intercept(func(w http.ResponseWriter, r *http.Request, body []byte) bool {
+		if r.Method != http.MethodPost || !matches(string(body)) {
+			return false
+		}
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		*count++
+		w.WriteHeader(status)
+		fmt.Fprintf(w, `{"error":{"message":%q,"number":%d}}`, text, *count)
+		return true
+	})
+	return count
+}
+
+func containing(text string) func(string) bool {
+	return func(body string) bool { return strings.Contains(body, text) }
+}
+
+func longerThan(words int) func(string) bool {
+	return func(body string) bool { return strings.Count(body, " word") > words }
+}
+
+// imagePart returns a part with an image in the protocol of path.
+func imagePart(path, url string) object {
+	switch path {
+	case chatPath:
+		return object{"type": "image_url", "image_url": object{"url": url}}
+	case messagesPath:
+		return object{"type": "image", "source": object{"type": "url", "url": url}}
+	}
+	return object{"type": "input_image", "image_url": url}
+}
+
+func TestGatewayOutlivesErrorsOfAnyWording(t *testing.T) {
+	withGateway(t, nil, func(g *gatewayRig) {
+		for status, text := range map[int]string{
+			400: "Range of input length should be [1, 4000]", 413: "Request Entity Too Large", 422: "no",
+			429: "Request too large for m on tokens per min (TPM): Limit 4000, Requested 4100.",
+		} {
+			for _, mode := range []string{"append", "auto", "record"} {
+				g.each(fmt.Sprint(mode, status), func(g *gatewayRig, path, id string) {
+					rejected := g.reject(status, text, longerThan(3600))
+					var history []string
+					for i := range 10 {
+						if mode == "append" {
+							history = nil
+						}
+						history = g.talk(path, id, mode, object{"stream": i%2 == 0}, history, fmt.Sprint("q", i, filler(600)))
+						require.Contains(g.t, g.body(), fmt.Sprint("q", max(i-2, 0), " "))
+					}
+					require.Len(g.t, g.logged(id, ""), 20)
+					require.Contains(g.t, []int{1, 2, 3}, *rejected)
+				})
+			}
+		}
+	})
+}
+
+func TestGatewayRetries(t *testing.T) {
+	withGateway(t, nil, func(g *gatewayRig) {
+		fill := func(g *gatewayRig, path, id string) {
+			for i := range 8 {
+				g.ask(path, id, "auto", nil, fmt.Sprint("q", i, filler(500)))
+			}
+		}
+		for status, calls := range map[int]int{400: 4, 429: 1, 500: 1} {
+			g.each(fmt.Sprint("uncured", status), func(g *gatewayRig, path, id string) {
+				fill(g, path, id)
+				rejected := g.reject(status, "too hot", containing("temperature"))
+				res := g.do("POST", path, conversation(path, object{"temperature": 9}, "a"), "X-Fastpaca-Context", id)
+				require.Equal(g.t, []any{status, `{"error":{"message":"too hot","number":1}}`, calls}, []any{res.status, res.text, *rejected})
+				g.ask(path, id, "auto", nil, "b")
+				require.Len(g.t, g.read(), 17, "the error has taught nothing")
+			})
+		}
+		g.each("one-message", func(g *gatewayRig, path, id string) {
+			fill(g, path, id)
+			g.ask(path, id, "auto", nil, "FLAGGED")
+			g.reject(400, "content policy", containing("FLAGGED"))
+			_, res := g.ask(path, id, "auto", nil, "a")
+			require.Equal(g.t, "18", res.header.Get("X-Fastpaca-Truncated"))
+			g.intercept(nil)
+			g.ask(path, id, "auto", nil, "b")
+			require.Greater(g.t, len(g.read()), 12, "a request of that size has worked before")
+		})
+		g.each("large-result", func(g *gatewayRig, path, id string) {
+			g.reject(400, "no", longerThan(2000))
+			call, output := toolStep(path, "c1", "HEAD"+filler(10_000))
+			g.ok("POST", path, object{"model": "m", listField(path): []object{{"role": "user", "content": "TASK"}, call, output}}, "X-Fastpaca-Context", id)
+			require.Regexp(g.t, "TASK.*HEAD"+filler(100), g.body())
+		})
+		for _, mode := range []string{"append", "record"} {
+			g.each("expired-"+mode, func(g *gatewayRig, path, id string) {
+				var history []object
+				show := func(url string) gatewayResponse {
+					if mode == "append" {
+						history = nil
+					}
+					history = append(history, object{"role": "user", "content": []object{imagePart(path, url)}})
+					res := g.do("POST", path, object{"model": "m", listField(path): history}, "X-Fastpaca-Context", id, "X-Fastpaca-History", mode)
+					_, calls := g.sent()
+					history = append(history, object{"role": "assistant", "content": fmt.Sprintf("answer %d.", calls)})
+					return res
+				}
+				show("https://files.invalid/old")
+				g.reject(400, "cannot download", containing("/old"))
+				res := show("https://files.invalid/new")
+				require.Equal(g.t, "200 1", fmt.Sprint(res.status, " ", res.header.Get("X-Fastpaca-Files-Left-Out")))
+				require.Regexp(g.t, "no longer available.*answer.*/new", g.body())
+				require.Regexp(g.t, `/old.*"files_left_out":1`, g.ok("GET", "/v1/contexts/"+id+"/messages", nil).text)
+				require.Equal(g.t, 400, show("https://files.invalid/old").status, "a question does not lose its own file")
+
+				g.intercept(nil)
+				g.ask(path, id, "append", nil, filler(5000))
+				require.Contains(g.t, g.body(), "/old", "the limit is as it was")
+			})
+		}
+
+		image := []object{{"role": "user", "content": []object{imagePart(chatPath, "https://files.invalid/kept")}}}
+		g.reject(422, "unknown field stream_options", containing("stream_options"))
+		g.ok("POST", chatPath, object{"model": "m", "stream": true, "messages": image}, "X-Fastpaca-Context", "options")
+		g.ask(chatPath, "options", "auto", object{"stream": true}, "a")
+		require.Contains(t, g.body(), "/kept")
+
+		g.intercept(func(w http.ResponseWriter, _ *http.Request, _ []byte) bool {
+			writeEvents(w, `{"choices":[{"delta":{"content":"answer 0."}}]}`, "[DONE]")
+			return true
+		})
+		_, res := g.ask(chatPath, "unfinished", "record", object{"stream": true}, "a")
+		require.True(t, strings.HasSuffix(res.text, "data: [DONE]\n\n"), res.text)
+		require.Equal(t, []string{"a", "answer 0."}, g.logged("unfinished", ""))
+	})
+}

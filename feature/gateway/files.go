@@ -1,0 +1,67 @@
+package gateway
+
+import (
+	"regexp"
+	"slices"
+
+	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/internal/message"
+)
+
+// fileNote is what the model reads in the place of a file.
+const fileNote = "[a file that is no longer available]"
+
+// fileType matches the types of the parts that hold or name a file, in all three protocols.
+var fileType = regexp.MustCompile(`^(input_)?(image|audio|video|file|document)(_url)?$`)
+
+// withoutOlderFiles returns the body of a request with notes in the place of its files, and their
+// number. The newest question and the input after the newest reply keep theirs. list is the name
+// of the field with the conversation.
+func withoutOlderFiles(body []byte, list string) (_ []byte, count int) {
+	textType := "text"
+	if list == "input" {
+		textType = "input_text"
+	}
+	note := jsonscan.Fields{{"type", quote(textType)}, {"text", quote(fileNote)}}.Encode()
+	fields := jsonscan.ParseFields(body)
+	messages := jsonscan.List(fields.Get(list))
+	var m message.Message
+	answered, asked := false, false // a reply, or a question, follows the message
+	for i, text := range slices.Backward(messages) {
+		if m.Read(text) != nil {
+			continue
+		}
+		answered = answered || m.Role == message.RoleAssistant || m.Has(message.KindCall)
+		if answered && (asked || !m.Begins) {
+			messages[i] = replaceFiles(text, note, maxPartDepth, &count)
+		}
+		asked = asked || m.Begins
+	}
+	if count == 0 {
+		return body, 0
+	}
+	return fields.With(list, jsonscan.AppendList(nil, messages)).Encode(), count
+}
+
+// maxPartDepth is how deep files are nested: among the parts of a tool result that is a part itself.
+const maxPartDepth = 2
+
+// replaceFiles puts note in the place of each file among the parts of an object, and counts them.
+func replaceFiles(object, note []byte, depth int, count *int) []byte {
+	fields := jsonscan.ParseFields(object)
+	for _, name := range []string{"content", "output"} {
+		parts := jsonscan.List(fields.Get(name))
+		for i, part := range parts {
+			if fileType.MatchString(jsonscan.ParseFields(part).Text("type")) {
+				parts[i] = note
+				*count++
+			} else if depth > 1 {
+				parts[i] = replaceFiles(part, note, depth-1, count)
+			}
+		}
+		if len(parts) > 0 {
+			return fields.With(name, jsonscan.AppendList(nil, parts)).Encode()
+		}
+	}
+	return object
+}
