@@ -37,7 +37,8 @@ func (t *pendingTurn) commit(reply [][]byte, inputTokens uint64) (err error) {
 	defer t.end()
 	ctx, cancel := context.WithTimeout(context.Background(), commitWait)
 	defer cancel()
-	messages := slices.Concat(turn.Storable(t.input, "user"), turn.Storable(reply, "assistant"))
+	// The reply is repaired now, since it gets the record. The input is only if its write fails.
+	messages := slices.Concat(t.input, turn.Storable(reply, "assistant"))
 	if t.fork != "" {
 		err = t.commitToFork(ctx, t.withRecord(messages, t.Kept))
 	} else {
@@ -77,6 +78,14 @@ func (t *pendingTurn) commitHere(ctx context.Context, messages [][]byte) error {
 			return err
 		}
 	}
+	// Mostly nothing has changed since the turn began, and the preconditions of the write prove
+	// that. A turn without a record may meet a leader that ignores turn.GuardParameter.
+	if t.Record != nil {
+		err := t.writeAfter(ctx, t.State, messages)
+		if !errors.Is(err, client.ErrConflict) && !errors.Is(err, client.ErrNotFound) {
+			return err
+		}
+	}
 	for {
 		var now turn.Window
 		err := retry(ctx, func() (err error) {
@@ -89,20 +98,25 @@ func (t *pendingTurn) commitHere(ctx context.Context, messages [][]byte) error {
 		if err != nil {
 			return err
 		}
-		below, body := "/messages", jsonscan.Fields{{"if_version", encodeNumber(now.Version)}}
-		if t.Cut > 0 {
-			below, body = "/rewrite", body.With("from_seq", encodeNumber(t.Cut))
-		} else if now.Incarnation == "" {
-			below += "?create=true"
-			if len(t.settings) > 0 {
-				body = body.With("context", t.settings.Encode())
-			}
-		}
 		// After a conflict, a summary or another write has come between the two calls.
-		if err := t.writeAll(ctx, t.id, below, now.Incarnation, body, t.withRecord(messages, now.LastSeq)); !errors.Is(err, client.ErrConflict) {
+		if err := t.writeAfter(ctx, now.State, messages); !errors.Is(err, client.ErrConflict) {
 			return err
 		}
 	}
+}
+
+// writeAfter stores the messages of the turn if its context is still in the given state.
+func (t *pendingTurn) writeAfter(ctx context.Context, now turn.State, messages [][]byte) error {
+	below, body := "/messages", jsonscan.Fields{{"if_version", encodeNumber(now.Version)}}
+	if t.Cut > 0 {
+		below, body = "/rewrite", body.With("from_seq", encodeNumber(t.Cut))
+	} else if now.Incarnation == "" {
+		below += "?create=true"
+		if len(t.settings) > 0 {
+			body = body.With("context", t.settings.Encode())
+		}
+	}
+	return t.writeAll(ctx, t.id, below, now.Incarnation, body, t.withRecord(messages, now.LastSeq))
 }
 
 // checkUnchanged returns an error unless the reply still fits the end of the context. Summaries,
@@ -122,7 +136,7 @@ func (t *pendingTurn) checkUnchanged(now turn.State) error {
 // writeAll stores the messages of a turn: in one write if the store accepts that, and otherwise in
 // several, since the reply is paid for. below and body describe the first write.
 func (t *pendingTurn) writeAll(ctx context.Context, id, below, incarnation string, body jsonscan.Fields, messages [][]byte) (result error) {
-	key, size := t.key, maxWriteMessages
+	key, size, repaired := t.key, maxWriteMessages, false
 	for len(messages) > 0 {
 		size = countFitting(messages[:min(size, len(messages))])
 		batch := body.With("messages", jsonscan.AppendList(nil, messages[:size]))
@@ -132,6 +146,9 @@ func (t *pendingTurn) writeAll(ctx context.Context, id, below, incarnation strin
 		// later write.
 		leavesOut := errors.Is(err, client.ErrTooLarge) || invalid && t.Own
 		switch {
+		case invalid && !repaired:
+			messages, repaired = turn.Storable(messages, "user"), true
+			continue
 		case leavesOut && size > 1:
 			size = (size + 1) / 2
 			continue

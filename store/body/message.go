@@ -37,6 +37,17 @@ func (p *Parser) message(m *jsonscan.Members, start int, at place) *Error {
 	return nil
 }
 
+// IsMessage reports whether an append accepts the shape of a message. It counts no tokens.
+func IsMessage(json []byte) bool {
+	p := Parser{shapes: true, shapeOnly: true}
+	p.begin(json)
+	m, err := p.object(InvalidMessage)
+	if err == nil {
+		err = p.message(&m, jsonscan.SkipSpace(json, 0), place{InvalidMessage, "message", -1})
+	}
+	return err == nil && p.end(&m) == nil
+}
+
 // errNoParts stands for the error about a message without "parts". Most such messages have a
 // provider's shape, so its text is only made by about.
 var errNoParts = &Error{Kind: InvalidMessage}
@@ -141,6 +152,8 @@ func (p *Parser) add(msg entry, kept *keptMembers, seen seen, raw span, plain bo
 		p.countParts(&msg, count)
 	} else if !p.understand(&msg, raw, plain) && !p.isErased(&msg, seen) {
 		return &Error{Kind: at.kind, unknown: true}
+	} else if p.shapeOnly {
+		return nil
 	} else if err := p.checkReadable(raw, at); err != nil {
 		return err
 	} else if err := p.checkInflation(raw, at); err != nil {

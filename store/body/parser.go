@@ -40,6 +40,7 @@ type Parser struct {
 	intake   window.Intake
 	// upgrading says that older nodes may remain (upgrade.go).
 	upgrading bool
+	shapeOnly bool // see IsMessage
 
 	body     []byte
 	messages []entry

@@ -1,49 +1,13 @@
 package turn
 
 import (
-	"math"
-	"strconv"
-
 	"github.com/fastpaca/context-store/internal/jsonscan"
-	"github.com/fastpaca/context-store/internal/message"
+	"github.com/fastpaca/context-store/store/body"
 )
 
 // An append rejects a message that looks like a mistake, such as a question with "content":[]. Some
 // providers accept those, and a turn must not fail where the provider alone would reply. So the
 // context gets the nearest message that it accepts.
-
-// IsStorable reports whether an append accepts the shape of a message.
-func IsStorable(json []byte) bool {
-	var m message.Message
-	if m.Read(json) != nil || !m.Fits() {
-		return false
-	}
-	seen := map[string]bool{}
-	for _, f := range jsonscan.ParseFields(json) {
-		if !isAccepted(f, seen) {
-			return false
-		}
-	}
-	return true
-}
-
-// isAccepted checks a field that the store reads, and adds it to seen. It accepts all others.
-func isAccepted(f jsonscan.Field, seen map[string]bool) bool {
-	valid := true
-	switch f.Name {
-	case "role", "parts":
-	case "metadata":
-		valid = f.Value[0] == '{'
-	case "token_count":
-		n, err := strconv.ParseUint(string(f.Value), 10, 64)
-		valid = err == nil && n <= math.MaxInt32
-	default:
-		return true
-	}
-	valid = valid && !seen[f.Name]
-	seen[f.Name] = true
-	return valid
-}
 
 // Storable returns the messages in a form that an append accepts. An item of an unknown shape
 // becomes a text with the given role. A message with neither role nor type stays as it is, since no
@@ -52,7 +16,7 @@ func Storable(messages [][]byte, role string) [][]byte {
 	storable := make([][]byte, len(messages))
 	for i, json := range messages {
 		storable[i] = json
-		if !IsStorable(json) {
+		if !body.IsMessage(json) {
 			storable[i] = standIn(json, role)
 		}
 	}
@@ -66,20 +30,14 @@ func standIn(json []byte, role string) []byte {
 	if sent.Text("role") == "" && sent.Text("type") == "" {
 		return json
 	}
-	var fields jsonscan.Fields
-	seen := map[string]bool{}
-	for _, f := range sent {
-		if isAccepted(f, seen) {
-			fields = append(fields, f)
-		}
-	}
-	if kept := fields.Encode(); IsStorable(kept) {
+	fields := withoutRejected(sent)
+	if kept := fields.Encode(); body.IsMessage(kept) {
 		return kept
 	}
 	if sent.Text("role") != "" {
 		role = sent.Text("role")
 		repaired := fields.With("content", readableContent(sent)).Encode()
-		if IsStorable(repaired) {
+		if body.IsMessage(repaired) {
 			return repaired
 		}
 	}
@@ -91,6 +49,27 @@ func standIn(json []byte, role string) []byte {
 		}
 	}
 	return quoted.Encode()
+}
+
+// withoutRejected drops the fields that the store reads, where they are repeated or have a value that
+// it rejects.
+func withoutRejected(sent jsonscan.Fields) (kept jsonscan.Fields) {
+	seen := map[string]bool{}
+	for _, f := range sent {
+		accepted := true
+		switch f.Name {
+		case "role", "parts":
+			accepted = !seen[f.Name]
+		case "metadata", "token_count":
+			probe := jsonscan.Fields{{"role", quote("user")}, {"content", quote("-")}, f}
+			accepted = !seen[f.Name] && body.IsMessage(probe.Encode())
+		}
+		seen[f.Name] = true
+		if accepted {
+			kept = append(kept, f)
+		}
+	}
+	return kept
 }
 
 // readableContent returns the content of a message as a text, or as a list of typed parts.
