@@ -143,6 +143,8 @@ func (s *Server) forwardedAnswer(ctx *fasthttp.RequestCtx, w *work, op *operatio
 		return &w.rejection
 	case op.route == routeWindow && lacksWindowID(ctx): // an older leader ignores since
 		trimResponse(ctx)
+	case op.route == routeAppendWindow:
+		s.takeLeadersWindow(ctx, w)
 	}
 	return nil
 }

@@ -98,7 +98,7 @@ func (s *Server) serveWithWindow(ctx *fasthttp.RequestCtx, w *work, withBlocks b
 		return err
 	}
 	if w.windowField == "" {
-		s.completeWrite(ctx, w, withBlocks)
+		s.addWindow(ctx, w, func(dst []byte) ([]byte, error) { return s.readSeparately(dst, ctx, w, withBlocks) })
 	}
 	if w.windowField == windowField && s.audits(w, windowOperation) {
 		line := s.auditLine(windowOperation.auditType(), w.route, &w.who, &w.trace, ctx.Response.StatusCode())
@@ -107,22 +107,23 @@ func (s *Server) serveWithWindow(ctx *fasthttp.RequestCtx, w *work, withBlocks b
 	return nil
 }
 
-// completeWrite sees to the window of a write whose response has not got one from this node.
-func (s *Server) completeWrite(ctx *fasthttp.RequestCtx, w *work, withBlocks bool) {
+// takeLeadersWindow notes which field the leader has added to its response to a forwarded
+// routeAppendWindow, and charges the window to the caller, whose rate limit the leader does not know.
+func (s *Server) takeLeadersWindow(ctx *fasthttp.RequestCtx, w *work) {
 	response := ctx.Response.Body()
 	// The fields of a write have no text of a message, so none precedes the first match.
-	switch at := bytes.Index(response, []byte(`,"window`)); {
-	case at < 0:
-		s.addWindow(ctx, w, func(dst []byte) ([]byte, error) { return s.readSeparately(dst, ctx, w, withBlocks) })
-	case !bytes.HasPrefix(response[at:], []byte(windowField)):
+	at := bytes.Index(response, []byte(`,"window`))
+	if at < 0 {
+		return // the leader has lost its replica since the append
+	}
+	if bytes.HasPrefix(response[at:], []byte(windowErrorField)) {
 		w.windowField = windowErrorField
-	default:
-		w.windowField = windowField
-		// The leader does not know the caller's rate limit.
-		if err := s.reserveResponse(w, len(response)); err != nil {
-			ctx.Response.SetBodyRaw(slices.Concat(response[:at], response[bytes.LastIndexByte(response, '}'):]))
-			s.addWindow(ctx, w, func(dst []byte) ([]byte, error) { return dst, err })
-		}
+		return
+	}
+	w.windowField = windowField
+	if err := s.reserveResponse(w, len(response)); err != nil {
+		ctx.Response.SetBodyRaw(slices.Concat(response[:at], response[bytes.LastIndexByte(response, '}'):]))
+		s.addWindow(ctx, w, func(dst []byte) ([]byte, error) { return dst, err })
 	}
 }
 
