@@ -70,6 +70,7 @@ type options struct {
 	keep     bool
 	profiles string
 	storage  storageOptions
+	steady   steadyOptions
 }
 
 // scenario is one part of the benchmark.
@@ -112,6 +113,7 @@ func run(ctx context.Context, args []string) int {
 	fs.BoolVar(&o.keep, "keep", false, "keep data directories and logs")
 	fs.StringVar(&o.profiles, "profiles", "", "write the CPU profile of every server into this `directory`")
 	o.storage.register(fs)
+	o.steady.register(fs)
 	if err := fs.Parse(args); err != nil {
 		if errors.Is(err, flag.ErrHelp) {
 			return 0
@@ -125,7 +127,7 @@ func run(ctx context.Context, args []string) int {
 	}
 	if o.list {
 		if o.only == "" {
-			picked = append(picked, turnsScenario, peersScenario, storageScenario, replaceScenario)
+			picked = append(picked, steadyScenario, overloadScenario, turnsScenario, peersScenario, storageScenario, replaceScenario)
 		}
 		for _, s := range picked {
 			fmt.Printf("%-13s %s\n", s.name, s.about)
@@ -154,7 +156,7 @@ func pick(only string) ([]scenario, error) {
 	if only == "" {
 		return all, nil
 	}
-	all = append(all, turnsScenario, peersScenario, storageScenario, replaceScenario)
+	all = append(all, steadyScenario, overloadScenario, turnsScenario, peersScenario, storageScenario, replaceScenario)
 	var names []string
 	for _, s := range all {
 		names = append(names, s.name)

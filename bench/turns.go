@@ -27,6 +27,8 @@ const (
 	nameConverted             = nameOurs + ", converted"
 	// idleReads is how many idle conversations are read for the first time.
 	idleReads = 100
+	// windowSamples is how many windows are looked at for their size.
+	windowSamples = 60
 )
 
 // turns measures what an application does for each model request: it appends a step, and reads the
@@ -127,8 +129,8 @@ func (t *turnBench) run() (string, error) {
 	return t.show(reads, whole, first), nil
 }
 
-// fastpaca starts our server, fills it, and reads each conversation in both formats.
-func (t *turnBench) fastpaca(start func() (*server, error)) (*store, error) {
+// filled starts our server and fills it.
+func (t *turnBench) filled(start func() (*server, error)) (*store, error) {
 	server, err := start()
 	if err != nil {
 		return nil, err
@@ -138,8 +140,7 @@ func (t *turnBench) fastpaca(start func() (*server, error)) (*store, error) {
 		addrs := s.server.addrs()
 		return peers.DialFastpaca(addrs[conn%len(addrs)], how.format, how.held)
 	}
-	empty, err := server.resident()
-	if err != nil {
+	if s.emptyResident, err = server.resident(); err != nil {
 		return nil, err
 	}
 	if err := t.putContexts(server, turnPrefix, t.conversations, fmt.Sprintf(`{"token_budget":%d,"policy":{"strategy":"budget"}}`, t.tokens)); err != nil {
@@ -148,6 +149,16 @@ func (t *turnBench) fastpaca(start func() (*server, error)) (*store, error) {
 	if err := s.fill(t.agent, t.tokens); err != nil {
 		return nil, t.explain(server, err)
 	}
+	return s, nil
+}
+
+// fastpaca is filled, and then reads each conversation in both formats.
+func (t *turnBench) fastpaca(start func() (*server, error)) (*store, error) {
+	s, err := t.filled(start)
+	if err != nil {
+		return nil, err
+	}
+	server := s.server
 	if err := s.readAll(reading{format: storedFormat}); err != nil || server.kind == kindCluster {
 		return s, err
 	}
@@ -155,7 +166,7 @@ func (t *turnBench) fastpaca(start func() (*server, error)) (*store, error) {
 	if err != nil {
 		return nil, err
 	}
-	t.memory = float64(full-empty) / float64(t.conversations)
+	t.memory = float64(full-s.emptyResident) / float64(t.conversations)
 	if err := s.readAll(reading{format: otherFormat}); err != nil {
 		return nil, err
 	}
@@ -164,7 +175,7 @@ func (t *turnBench) fastpaca(start func() (*server, error)) (*store, error) {
 
 // sampleWindows sets t.last, and fails unless the windows fill the budget.
 func (t *turnBench) sampleWindows(s *server) error {
-	samples, messages := min(60, t.conversations), 0
+	samples, messages := min(windowSamples, t.conversations), 0
 	for i := range samples {
 		body, err := t.call(s, http.MethodGet, contextPath(contextID(turnPrefix, i))+"/context?format="+storedFormat, nil, http.StatusOK)
 		if err != nil {

@@ -19,6 +19,8 @@ type store struct {
 	dial   func(conn int, how reading) (peers.Session, error)
 	steps  []int // appended so far, by conversation
 	cursor int   // where the next round begins among the conversations
+
+	emptyResident int64 // memory of our server before it was filled
 }
 
 // reading says how a session reads windows.

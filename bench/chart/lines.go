@@ -29,6 +29,7 @@ type Lines struct {
 	XTitle string // with the unit
 	YTitle string // with the unit
 	LogY   bool   // otherwise the axis is linear and begins at 0
+	Time   bool   // the X axis is linear, and there are no dots
 	X      []float64
 	Panels []Panel // one or two
 }
@@ -143,7 +144,7 @@ func (c *Lines) endsWidth(panel Panel) float64 {
 
 func (c *Lines) drawPanel(p *picture, panel Panel, plot area, y scale, colors map[string]int) {
 	last := len(c.X) - 1
-	x := scale{from: c.X[0], to: c.X[last], start: plot.x + 2*dotRadius, end: plot.x + plot.w - dotRadius, log: true}
+	x := scale{from: c.X[0], to: c.X[last], start: plot.x + 2*dotRadius, end: plot.x + plot.w - dotRadius, log: !c.Time}
 	end := 0.0 // of the name before, so that names never touch
 	for _, v := range c.X {
 		if half := textWidth(compact(v)) / 2; x.at(v)-half > end {
@@ -165,7 +166,9 @@ func (c *Lines) drawPanel(p *picture, panel Panel, plot area, y scale, colors ma
 			}
 			p.polyline("s"+class+q.style, points)
 			for _, at := range points {
-				p.circle("f"+class, at, dotRadius)
+				if !c.Time {
+					p.circle("f"+class, at, dotRadius)
+				}
 			}
 			heights = append(heights, y.at(q.values[last]))
 		}

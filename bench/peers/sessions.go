@@ -150,7 +150,9 @@ func (s *httpSession) exchange() (size int, err error) {
 	}
 	if !success || size == 0 {
 		body, _ := s.in.Peek(min(size, 400))
-		return 0, fmt.Errorf("%.60q failed: %s", s.out, body)
+		err = fmt.Errorf("%.60q failed: %s", s.out, body)
+		_, _ = s.in.Discard(size) // for the next request, which also finds a broken connection
+		return 0, err
 	}
 	last := min(size, endBytes)
 	if _, err := s.in.Discard(size - last); err != nil {

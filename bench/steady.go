@@ -1,0 +1,267 @@
+package main
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"net/http"
+	"os/exec"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/fastpaca/context-store/archive/testserver"
+	"github.com/fastpaca/context-store/bench/peers"
+	"github.com/fastpaca/context-store/bench/proc"
+)
+
+// steadyScenario runs only where -only names it, because it needs Redis and Postgres.
+var steadyScenario = scenario{
+	"steady", "latency of turns at a fixed rate for minutes, beside Redis and Postgres; only with -only steady", 3200, 200, steady,
+}
+
+// steadyOptions are the flags of that scenario.
+type steadyOptions struct {
+	rows, base                  string
+	rate, conversations, tokens int
+	duration                    time.Duration
+}
+
+func (o *steadyOptions) register(fs *flag.FlagSet) {
+	fs.StringVar(&o.rows, "steady-rows", "redis,postgres,one,three,busy", "the stores of the scenario steady; busy has an archive, expiries and a backup")
+	fs.StringVar(&o.base, "steady-base", "", "also measure one node of this `binary`")
+	fs.IntVar(&o.rate, "steady-rate", 400, "turns a second")
+	fs.IntVar(&o.conversations, "steady-conversations", 2000, "conversations")
+	fs.IntVar(&o.tokens, "steady-tokens", 32_000, "budget of their windows")
+	fs.DurationVar(&o.duration, "steady-time", 0, "for each store; default 10m, or 30s with -quick")
+}
+
+const (
+	nameBusy = nameCluster + ", archive, expiries, backup"
+	nameBase = "base"
+	// steadyConns is below the 100 connections that Postgres allows.
+	steadyConns = 64
+)
+
+// steadyRow is one store under steady load.
+type steadyRow struct {
+	name     string
+	outcomes []outcome
+	cpu      time.Duration // of the servers; 0: not known
+	written  int64         // to the disk; 0: not known
+}
+
+// steady measures turns for long enough that snapshots take part. The stores run one after the
+// other, each alone on the machine.
+func steady(b *bench) error {
+	opt := &b.opt.steady
+	if opt.rate < 1 || opt.conversations < 1 || opt.tokens < 1 {
+		return fmt.Errorf("-steady-rate, -steady-conversations and -steady-tokens must be at least 1")
+	}
+	if opt.duration == 0 {
+		opt.duration = b.pickTime(10*time.Minute, 30*time.Second)
+	}
+	a, err := newAgent()
+	if err != nil {
+		return err
+	}
+	t := &turnBench{bench: b, agent: a, tokens: opt.tokens, conversations: opt.conversations}
+	stores := map[string]func() (*steadyRow, error){
+		"one": t.steadyOne, "base": t.steadyBase, "three": t.steadyThree, "busy": t.steadyBusy,
+		"redis": t.steadyRedis, "postgres": t.steadyPostgres,
+	}
+	names := strings.Split(opt.rows, ",")
+	if opt.base != "" {
+		names = append(names, "base")
+	}
+	if i := slices.IndexFunc(names, func(name string) bool { return stores[name] == nil }); i >= 0 {
+		return fmt.Errorf("-steady-rows: there is no row %q; there are redis, postgres, one, three and busy", names[i])
+	}
+	var rows []*steadyRow
+	for _, name := range names {
+		b.stepOf(1/float64(len(names)), "%s", name)
+		row, err := stores[name]()
+		if err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+		rows = append(rows, row)
+		b.stopAll()
+	}
+	return t.showSteady(rows)
+}
+
+func (t *turnBench) steadyOne() (*steadyRow, error) {
+	return t.steadyOurs(nameOurs, func() (*server, error) { return t.startOurs("") })
+}
+
+func (t *turnBench) steadyBase() (*steadyRow, error) {
+	defer func(bin string) { t.bin = bin }(t.bin)
+	t.bin = t.opt.steady.base
+	return t.steadyOurs(nameBase, func() (*server, error) { return t.startOurs("") })
+}
+
+func (t *turnBench) steadyThree() (*steadyRow, error) {
+	return t.steadyOurs(nameCluster, func() (*server, error) { return t.startCluster(t.share()) })
+}
+
+func (t *turnBench) steadyBusy() (*steadyRow, error) {
+	pg, err := testserver.StartPostgres()
+	if err != nil {
+		return nil, err
+	}
+	defer pg.Stop()
+	start := func() (*server, error) {
+		return t.startCluster(t.share(), "FASTPACA_ARCHIVER_ENABLED=true", "DATABASE_URL="+pg.URL("postgres"))
+	}
+	return t.steadyOurs(nameBusy, start, t.expireEachSecond, t.backUpOnce)
+}
+
+// chore is what happens to a server beside the turns, until ctx ends.
+type chore func(ctx context.Context, s *server) error
+
+func (t *turnBench) steadyOurs(name string, start func() (*server, error), chores ...chore) (*steadyRow, error) {
+	s, how, err := t.activeStore(start)
+	if err != nil {
+		return nil, err
+	}
+	ctx, stop := context.WithCancel(t.ctx)
+	defer stop()
+	var beside errgroup.Group
+	for _, c := range chores {
+		beside.Go(func() error { return c(ctx, s.server) })
+	}
+	row, err := t.measureSteady(name, s, how)
+	stop()
+	if err != nil {
+		return nil, t.explain(s.server, err)
+	}
+	return row, beside.Wait()
+}
+
+// activeStore starts our server with conversations whose windows the application holds.
+func (t *turnBench) activeStore(start func() (*server, error)) (*store, reading, error) {
+	how := reading{storedFormat, new(peers.WindowIDs)}
+	s, err := t.filled(start)
+	if err == nil {
+		err = (&turnRow{store: s, how: how}).prepare(t.agent)
+	}
+	if err == nil {
+		err = t.sampleWindows(s.server)
+	}
+	if err == nil {
+		err = t.awaitArchive(s.server)
+	}
+	return s, how, err
+}
+
+// awaitArchive waits until the archive, if there is one, has what filled the conversations.
+func (t *turnBench) awaitArchive(s *server) error {
+	deadline := time.Now().Add(startTimeout)
+	for _, node := range s.nodes() {
+		for {
+			metrics, err := t.call(node, http.MethodGet, "/metrics", nil, http.StatusOK)
+			if err != nil {
+				return err
+			}
+			waiting, _ := sampleSum(string(metrics), "fastpaca_archive_pending_rows")
+			if waiting == 0 {
+				break
+			}
+			if time.Now().After(deadline) {
+				return fmt.Errorf("%v messages are not archived after %v", waiting, startTimeout)
+			}
+			time.Sleep(time.Second)
+		}
+	}
+	return nil
+}
+
+func (t *turnBench) expireEachSecond(ctx context.Context, s *server) error {
+	tick := time.NewTicker(time.Second)
+	defer tick.Stop()
+	for i := 0; ; i++ {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-tick.C:
+		}
+		path := contextPath(contextID("expiring", i))
+		if _, err := t.call(s, http.MethodPut, path, []byte(`{"token_budget":1000,"ttl_seconds":1}`), http.StatusOK); err != nil {
+			return err
+		}
+	}
+}
+
+// backUpOnce takes a backup a third into the run, and waits for its end.
+func (t *turnBench) backUpOnce(ctx context.Context, s *server) error {
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(t.opt.steady.duration / 3):
+	}
+	out, err := exec.CommandContext(t.ctx, t.bin, "backup", t.path("backup"), "--addr", "http://"+s.Addr.String()).CombinedOutput()
+	if err != nil {
+		return fmt.Errorf("backup: %w: %s", err, out)
+	}
+	return nil
+}
+
+func (t *turnBench) steadyRedis() (*steadyRow, error) {
+	if err := t.sizeWindows(); err != nil {
+		return nil, err
+	}
+	s, err := t.redis()
+	if err != nil {
+		return nil, err
+	}
+	return t.measureSteady(nameRedis, s, reading{})
+}
+
+func (t *turnBench) steadyPostgres() (*steadyRow, error) {
+	if err := t.sizeWindows(); err != nil {
+		return nil, err
+	}
+	pg, err := testserver.StartPostgres()
+	if err != nil {
+		return nil, err
+	}
+	defer pg.Stop()
+	s, err := t.postgres(pg.URL("postgres"))
+	if err != nil {
+		return nil, err
+	}
+	return t.measureSteady(namePostgres, s, reading{})
+}
+
+// sizeWindows finds out how many messages the peers have to return, unless that is known.
+func (t *turnBench) sizeWindows() error {
+	if t.last > 0 {
+		return nil
+	}
+	sample := *t
+	sample.conversations = min(t.conversations, windowSamples)
+	_, _, err := sample.activeStore(func() (*server, error) { return t.startOurs("") })
+	t.last = sample.last
+	t.stopAll()
+	return err
+}
+
+func (t *turnBench) measureSteady(name string, s *store, how reading) (*steadyRow, error) {
+	usage := func() (cpu time.Duration, written int64) {
+		// Both are left out where they are not known.
+		if s.server != nil {
+			cpu, _ = s.server.cpu()
+		}
+		written, _ = proc.DeviceWritten(t.dir)
+		return cpu, written
+	}
+	cpuBefore, writtenBefore := usage()
+	outcomes, err := s.openLoop(t.agent, how, steadyConns, phase{t.opt.steady.rate, t.opt.steady.duration})
+	if err != nil {
+		return nil, err
+	}
+	cpu, written := usage()
+	return &steadyRow{name, outcomes, cpu - cpuBefore, written - writtenBefore}, firstError(outcomes)
+}

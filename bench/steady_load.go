@@ -1,0 +1,148 @@
+package main
+
+import (
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/fastpaca/context-store/bench/peers"
+)
+
+// stepsPerTurn make one exchange of the agent, about 6 KB.
+const stepsPerTurn = 3
+
+// outcome is how one turn of an open loop went.
+type outcome struct {
+	due  time.Duration // since the loop began
+	took time.Duration // since it was due
+	err  error
+}
+
+// phase is a stretch of an open loop.
+type phase struct {
+	rate     int // turns a second
+	duration time.Duration
+}
+
+// openLoop starts turns in random conversations at the times that the phases say, whether or not
+// earlier ones have ended. A turn that finds all connections busy waits, which counts as latency.
+func (s *store) openLoop(a *agent, how reading, conns int, phases ...phase) ([]outcome, error) {
+	var outcomes []outcome
+	var start time.Duration
+	for _, p := range phases {
+		for at := time.Duration(0); at < p.duration; at += time.Second / time.Duration(p.rate) {
+			outcomes = append(outcomes, outcome{due: start + at})
+		}
+		start += p.duration
+	}
+	// The connection that was used last is used first, as in the pools of real clients.
+	pool := sessionPool{room: make(chan struct{}, conns)}
+	defer pool.close()
+	for i := range conns {
+		session, err := s.dial(i, how)
+		if err != nil {
+			return nil, err
+		}
+		pool.put(session)
+	}
+	var running sync.WaitGroup
+	rng := rand.New(rand.NewPCG(1, uint64(len(outcomes))))
+	began := time.Now()
+	for i := range outcomes {
+		o, c := &outcomes[i], rng.IntN(len(s.steps))
+		messages := s.nextExchange(a, c)
+		time.Sleep(time.Until(began.Add(o.due)))
+		running.Go(func() {
+			session := pool.take()
+			defer pool.put(session)
+			_, o.err = session.Turn(contextID(turnPrefix, c), messages)
+			o.took = time.Since(began) - o.due
+		})
+	}
+	running.Wait()
+	return outcomes, nil
+}
+
+// nextExchange returns what a conversation appends next.
+func (s *store) nextExchange(a *agent, conversation int) (messages [][]byte) {
+	for range stepsPerTurn {
+		messages = append(messages, a.step(conversation, s.steps[conversation])...)
+		s.steps[conversation]++
+	}
+	return messages
+}
+
+// capacity returns how many of those turns a second a closed loop gets.
+func (s *store) capacity(a *agent, how reading, duration time.Duration) (int, error) {
+	var turns atomic.Int64
+	began := time.Now()
+	err := s.each(how, func(conn int, session peers.Session) error {
+		for time.Since(began) < duration {
+			for c := conn; c < len(s.steps) && time.Since(began) < duration; c += turnConns {
+				if _, err := session.Turn(contextID(turnPrefix, c), s.nextExchange(a, c)); err != nil {
+					return err
+				}
+				turns.Add(1)
+			}
+		}
+		return nil
+	})
+	return int(float64(turns.Load()) / duration.Seconds()), err
+}
+
+// sessionPool is a stack of idle sessions.
+type sessionPool struct {
+	room chan struct{} // one token for each of them
+	mu   sync.Mutex
+	idle []peers.Session
+}
+
+func (p *sessionPool) put(s peers.Session) {
+	p.mu.Lock()
+	p.idle = append(p.idle, s)
+	p.mu.Unlock()
+	p.room <- struct{}{}
+}
+
+func (p *sessionPool) take() peers.Session {
+	<-p.room
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	last := len(p.idle) - 1
+	s := p.idle[last]
+	p.idle = p.idle[:last]
+	return s
+}
+
+func (p *sessionPool) close() {
+	for _, s := range p.idle {
+		_ = s.Close() // all responses were read
+	}
+}
+
+// between returns the outcomes of the turns that were due in this time.
+func between(outcomes []outcome, from, to time.Duration) []outcome {
+	return slices.DeleteFunc(slices.Clone(outcomes), func(o outcome) bool { return o.due < from || o.due >= to })
+}
+
+// quantileMs returns a quantile of the latencies in milliseconds.
+func quantileMs(outcomes []outcome, q float64) float64 {
+	took := make([]time.Duration, len(outcomes))
+	for i, o := range outcomes {
+		took[i] = o.took
+	}
+	slices.Sort(took)
+	return took[int(q*float64(len(took)-1))].Seconds() * 1000
+}
+
+// firstError returns the error of the first turn that has failed.
+func firstError(outcomes []outcome) error {
+	for _, o := range outcomes {
+		if o.err != nil {
+			return o.err
+		}
+	}
+	return nil
+}
