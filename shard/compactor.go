@@ -12,8 +12,8 @@ import (
 	"github.com/fastpaca/context-store/shard/state"
 )
 
-// compactor removes garbage from the files of idle contexts, for one shard at a time and at a
-// bounded rate. Only snapshots make garbage, so it looks at a shard after each.
+// compactor removes garbage from the files of idle contexts, for one shard at a time.
+// Only snapshots make garbage, so it looks at a shard after each.
 type compactor struct {
 	node  *Node
 	queue worklist[*group] // a group is queued at most once (compactState.queued)
@@ -26,12 +26,8 @@ type compactState struct {
 	queued bool
 }
 
-const (
-	// compactRate is how many bytes a second compactions write at most.
-	compactRate = 32 << 20
-	// resumeWithin is how long the records of a broken transfer wait for the next attempt.
-	resumeWithin = 10 * time.Minute
-)
+// resumeWithin is how long the records of a broken transfer wait for the next attempt.
+const resumeWithin = 10 * time.Minute
 
 func newCompactor(n *Node) *compactor {
 	c := &compactor{node: n}
@@ -76,7 +72,7 @@ func (c *compactor) step() bool {
 	if !begun {
 		return true
 	}
-	worked, wrote, err := n.compactShard(g.id, inUse)
+	worked, err := n.compactShard(g.id, inUse)
 	_ = g.loop.call(func() {
 		if g.tasks.end(taskCompact); worked {
 			g.compactIn(0)
@@ -86,26 +82,24 @@ func (c *compactor) step() bool {
 	})
 	c.pause = err != nil
 	n.idleFailed(g.id, err)
-	if !c.manual {
-		c.wait(time.Duration(wrote) * time.Second / compactRate)
-	}
 	return true
 }
 
 // compactShard does one compaction, if one is due. The caller holds taskCompact.
-func (n *Node) compactShard(shard uint32, inUse history.Refs) (worked bool, wrote int64, err error) {
+func (n *Node) compactShard(shard uint32, inUse history.Refs) (worked bool, err error) {
 	// Snapshot files only add live records, so they are read only if inUse leaves work.
 	if !n.idle.CompactionDue(shard, inUse) {
-		return false, 0, nil
+		return false, nil
 	}
 	live, err := n.liveRecords(shard, inUse)
 	if err != nil {
-		return false, 0, err
+		return false, err
 	}
-	if worked, wrote, err = n.idle.Compact(shard, live); outOfSpace(err) {
-		return n.idle.Reclaim(shard, live)
+	worked, _, err = n.idle.Compact(shard, live)
+	if outOfSpace(err) {
+		worked, _, err = n.idle.Reclaim(shard, live)
 	}
-	return worked, wrote, err
+	return worked, err
 }
 
 // liveRecords returns the records of a shard that must stay: those that its machine has in use, and

@@ -11,6 +11,7 @@
 //	recover.go        a start: the snapshots, then the log
 //	fault.go          an entry that panics or does not return; skip.go removes it from the log
 //	snapshotter.go    snapshots, which let the log be cut and move idle contexts to the cold tier
+//	pacing.go         such work yields to requests
 //	compactor.go      garbage leaves the cold tier
 //	scrubber.go       corruption is found; heal.go and repair.go repair it
 //	spiller.go        old messages move from memory to history files

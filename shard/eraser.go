@@ -67,6 +67,10 @@ type eraser struct {
 	background
 	next  atomic.Int64 // when a pass may begin, by Options.Nanos
 	batch atomic.Int64 // when the waiting expiries are due, by Options.Nanos; 0: there are none
+	// filesBegan is when the pass began, until it has done this node's files; else 0.
+	filesBegan atomic.Int64
+	// hurryTicks are left of the time for which a loop has seen a purge that must not wait.
+	hurryTicks atomic.Int32
 	// left: this node has left a shard (Forget), whose entries still stand in old files of the log.
 	// Nobody would ask it for what is purged there later, so they go at once.
 	left      atomic.Bool
@@ -86,6 +90,7 @@ type erasePass struct {
 	left     bool // see eraser
 	failed   bool // in a shard at least
 	rewrites bool // the whole log
+	batch    bool // of expiries
 }
 
 // eraseJob is one shard of a pass.
@@ -160,6 +165,9 @@ func (e *eraser) tick() {
 // maybeErase wakes the eraser, and has the snapshot taken that it waits for. On the loop, once a
 // tick.
 func (g *group) maybeErase() {
+	if g.unclean() && !g.stopped && g.urgent() {
+		g.loop.node.erases.hurryTicks.Store(quietTicks)
+	}
 	switch e := g.loop.node.erases; {
 	case !g.unclean() || g.stopped || g.toErase() <= g.eraseTo.Load():
 	case !g.urgent():
@@ -209,6 +217,7 @@ func (e *eraser) step() bool {
 		return false
 	case p.wrote == 0:
 		p.wrote = e.node.opt.Nanos()
+		e.filesBegan.Store(0)
 		e.manageReserve()
 	}
 	if !e.node.archived.sent(e.pass.sent) {
@@ -283,7 +292,24 @@ func (e *eraser) begin() *erasePass {
 	if len(p.jobs) == 0 && !p.left {
 		return nil
 	}
+	p.batch = batchDue
+	e.filesBegan.Store(now)
 	return p
+}
+
+// debt returns the share of its time that the pass has used, once a tick. Expiries wait for half of
+// Options.EraseDeadline, and are paced for a quarter, which leaves the rest for work at full
+// speed. Other purges get no time.
+func (e *eraser) debt() float64 {
+	hurry, began := countDown(&e.hurryTicks), e.filesBegan.Load()
+	switch allowed := e.node.opt.EraseDeadline / 4; {
+	case began == 0:
+		return 0
+	case hurry || allowed == 0:
+		return 1
+	default:
+		return float64(e.node.opt.Nanos()-began) / float64(allowed)
+	}
 }
 
 // end ends the pass.
@@ -299,10 +325,14 @@ func (e *eraser) end() {
 	if deadline := int64(e.node.opt.EraseDeadline); !e.pass.rewrites && deadline > 0 {
 		pause = min(pause, deadline/2)
 	}
+	if e.pass.batch && !e.pass.rewrites {
+		pause = 0 // batches are apart anyway, and this one has rested while it worked
+	}
 	if e.pass.failed {
 		pause = max(pause, int64(eraseRetry))
 	}
 	e.next.Store(now + pause)
+	e.filesBegan.Store(0)
 	e.pass = nil
 }
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/internal/message"
+	"github.com/fastpaca/context-store/internal/pace"
 	"github.com/fastpaca/context-store/internal/pulse"
 	"github.com/fastpaca/context-store/shard/history"
 	"github.com/fastpaca/context-store/shard/state"
@@ -36,6 +37,7 @@ type Node struct {
 	heals        *healer
 	erases       *eraser
 	reserve      reserve
+	pacing       pacing
 	expiring     sync.Mutex // see ExpireDue
 	archived     archivePurges
 	fetcher      fetcher
@@ -67,6 +69,9 @@ func Open(opt Options) (*Node, error) {
 	n := &Node{
 		opt: opt, stop: make(chan struct{}), timeoutTicks: ticksOf(opt.RequestTimeout),
 		receiving: make(chan struct{}, receivesMax), lossFound: make(chan struct{}, 1),
+	}
+	if !opt.Manual {
+		n.pacing.Pacer = pace.New()
 	}
 	n.fetcher.init(n)
 	n.heals = newHealer(n) // before: history may be found damaged while it is opened
@@ -171,6 +176,7 @@ func (n *Node) tick() {
 		l.watch()
 	}
 	n.erases.tick()
+	n.updateDebt()
 	n.wal.ScaleSoftLimit(n.stats.snapshotCost.Load())
 }
 
@@ -341,6 +347,7 @@ func (n *Node) Close() error {
 		return errors.New("shard: the node is closed already")
 	}
 	n.Leave()
+	n.pacing.Close()
 	for _, l := range n.loops {
 		l.box.close()
 	}

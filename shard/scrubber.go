@@ -5,6 +5,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/fastpaca/context-store/internal/pace"
 	"github.com/fastpaca/context-store/shard/history"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/wal/walfs"
@@ -15,17 +16,11 @@ import (
 type scrubber struct {
 	node *Node
 	background
-	owed time.Duration // of the pause for what was read
+	job pace.Job
 }
 
-const (
-	// scrubRate is how many bytes a second the scrub reads at most.
-	scrubRate = 16 << 20
-	// scrubAfterStart is when the first scrub begins, unless Options.ScrubEvery is shorter.
-	scrubAfterStart = 10 * time.Minute
-	// scrubPause is the shortest pause that is worth a timer.
-	scrubPause = 20 * time.Millisecond
-)
+// scrubAfterStart is when the first scrub begins, unless Options.ScrubEvery is shorter.
+const scrubAfterStart = 10 * time.Minute
 
 func newScrubber(n *Node) *scrubber {
 	s := &scrubber{node: n}
@@ -39,6 +34,7 @@ func (s *scrubber) run() {
 	for pause := min(every, scrubAfterStart); every > 0; {
 		s.wait(pause)
 		began := time.Now()
+		s.job = s.node.pacing.BeginPatient()
 		for _, g := range s.node.groups[:state.Shards] {
 			if s.shard(g) != nil {
 				return
@@ -49,15 +45,12 @@ func (s *scrubber) run() {
 	}
 }
 
-// Write paces the scrub by the bytes that it has read.
+// Write counts and paces what the scrub reads.
 func (s *scrubber) Write(p []byte) (int, error) { return len(p), s.pace(len(p)) }
 
 func (s *scrubber) pace(bytes int) error {
 	s.node.stats.scrubbed.Add(uint64(bytes))
-	if s.owed += time.Duration(bytes) * time.Second / scrubRate; s.owed >= scrubPause && !s.manual {
-		s.wait(s.owed)
-		s.owed = 0
-	}
+	s.job.Yield()
 	select {
 	case <-s.stop:
 		return ErrClosed

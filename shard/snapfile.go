@@ -93,7 +93,7 @@ func (w *idleWriter) Add(ref history.Ref, record []byte) error {
 // writeTemp makes a complete, synced file with a temporary name out of what fill writes. After an error it is removed,
 // which gives the space back on a full disk.
 func (n *Node) writeTemp(tmp string, fill func(w io.Writer) error) (size int64, err error) {
-	disk, path := n.opt.FS, filepath.Join(snapDir(n.opt.Dir), tmp)
+	disk, path := n.pacedFS(), filepath.Join(snapDir(n.opt.Dir), tmp)
 	if err := disk.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return 0, err
 	}

@@ -138,6 +138,7 @@ func (s *snapshotter) step() bool {
 	s.mu.Unlock()
 	switch {
 	case j == nil:
+		s.queue.prefer(func(g *group) bool { return g.eraseTo.Load() > 0 }) // a purge has a deadline
 		g, ok := s.queue.pop()
 		if ok && s.node.reserve.withholds(g) {
 			// It is still due at the next tick.

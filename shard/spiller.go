@@ -196,7 +196,7 @@ func idleDir(dir string) string { return filepath.Join(dir, "idle") }
 // openHistory opens the cold tier.
 func (n *Node) openHistory() (err error) {
 	n.history, err = history.Open(history.Options{
-		FS: n.opt.FS, Dir: histDir(n.opt.Dir), Shards: state.Shards, Logf: n.opt.Logf,
+		FS: n.pacedFS(), Dir: histDir(n.opt.Dir), Shards: state.Shards, Logf: n.opt.Logf,
 		Heal: n.opt.FetchMessages != nil, OnDamage: n.heals.damaged,
 	})
 	if err != nil {

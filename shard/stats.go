@@ -70,9 +70,10 @@ type Stats struct {
 	Repaired       uint64 // idle contexts
 	Scrubs         uint64 // that were completed
 	ScrubbedBytes  uint64
-	Leading        int // groups that this node leads
-	LeaderUnknown  int // groups that it is a member of and knows no leader of
-	Stopped        int // groups whose replica here is stopped, see Node.Stopped
+	Debt           float64 // of background work, from 0 to 1
+	Leading        int     // groups that this node leads
+	LeaderUnknown  int     // groups that it is a member of and knows no leader of
+	Stopped        int     // groups whose replica here is stopped, see Node.Stopped
 
 	Commit Latency // of requests that this node proposed, from the proposal to the commit
 	Apply  Latency // of each run of committed entries through a state machine
@@ -115,6 +116,7 @@ func (n *Node) Stats(s *Stats) {
 		ReceiveErrors: n.stats.receiveErrors.Load(),
 	}
 	s.ClockJumps = n.clock.jumps.Load()
+	s.Debt = n.pacing.Debt()
 	n.wal.Stats(&s.WAL)
 	for _, l := range n.loops {
 		l.commits.add(&s.Commit)

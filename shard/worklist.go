@@ -1,6 +1,9 @@
 package shard
 
-import "sync"
+import (
+	"slices"
+	"sync"
+)
 
 // worklist is a queue of jobs for one background goroutine, or for whoever steps it in manual mode. Its owner bounds
 // what is pushed.
@@ -23,6 +26,23 @@ func (w *worklist[T]) signal() {
 	select {
 	case w.wake <- struct{}{}:
 	default:
+	}
+}
+
+func (w *worklist[T]) waits() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return len(w.jobs) > 0
+}
+
+// prefer moves the first job that matches to the front.
+func (w *worklist[T]) prefer(matches func(T) bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if i := slices.IndexFunc(w.jobs, matches); i > 0 {
+		job := w.jobs[i]
+		copy(w.jobs[1:], w.jobs[:i])
+		w.jobs[0] = job
 	}
 }
 

@@ -219,6 +219,17 @@ func (w *WAL) serveBarrier() error {
 	return nil
 }
 
+// yielder returns what paces the reading of one file. Maintenance also makes the spares, so it does
+// not rest when the writer will soon lack one.
+func (w *WAL) yielder() func() {
+	job := w.o.Pacer.Begin()
+	return func() {
+		if w.pool.len() > 0 || w.count.room.Load() > w.o.SegmentBytes/2 {
+			job.Yield()
+		}
+	}
+}
+
 // eraseSpare handles a spare that is out of the pool. False: the spare is gone, see dropSpare.
 func (w *WAL) eraseSpare(e *Erasure, sp *spare) bool {
 	size, err := sp.file.Size() // a crash may have left another one than the log reckons with
@@ -227,7 +238,7 @@ func (w *WAL) eraseSpare(e *Erasure, sp *spare) bool {
 		from = headerBytes
 	}
 	if err == nil {
-		r := region{file: sp.file, path: sp.path, life: sp.former, from: from, to: size}
+		r := region{file: sp.file, path: sp.path, life: sp.former, from: from, to: size, yield: w.yielder()}
 		sp.used, err = w.eraseRemains(e.selects, r, &extent{})
 	}
 	if err != nil {
@@ -251,7 +262,7 @@ func (w *WAL) eraseSegment(selects Selector, s segment, floors []position) error
 	defer f.Close() // all writes are synced
 	end := s.written.load()
 	j := journal{life: s.life}
-	records := region{file: f, path: path, life: s.life, from: headerBytes, to: end}
+	records := region{file: f, path: path, life: s.life, from: headerBytes, to: end, yield: w.yielder()}
 	err = records.walk(func(off, _ int64, r *record, raw []byte) error {
 		switch {
 		case r == nil:
@@ -270,7 +281,7 @@ func (w *WAL) eraseSegment(selects Selector, s segment, floors []position) error
 	if err != nil || !s.recycled {
 		return err
 	}
-	remains := region{file: f, path: path, life: s.former, from: end}
+	remains := region{file: f, path: path, life: s.former, from: end, yield: w.yielder()}
 	if remains.to, err = f.Size(); err == nil {
 		_, err = w.eraseRemains(selects, remains, s.written)
 	}

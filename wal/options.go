@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/fastpaca/context-store/internal/pace"
 )
 
 // Defaults of Options, and limits that are no options.
@@ -62,6 +64,9 @@ type Options struct {
 
 	// Logf hears of the rare events of the log's life: an event name in snake_case, then key-value pairs.
 	Logf func(event string, keyvals ...any)
+
+	// Pacer paces erasures. Default: they run at full speed.
+	Pacer *pace.Pacer
 
 	// FreeSegments is how many finished segments wait for another life: default and most 4; negative: none,
 	// every segment is removed and the next one pre-written from nothing.

@@ -12,6 +12,7 @@ type region struct {
 	path     string
 	life     life
 	from, to int64
+	yield    func() // before each read; may be nil
 }
 
 // regionWindow is how much of a region is read at a time. A longer record is read whole.
@@ -35,6 +36,9 @@ func (g region) walk(visit func(off, size int64, r *record, raw []byte) error, d
 			n := int(min(int64(max(need, regionWindow)), g.to-off))
 			if n > len(buf) {
 				buf = make([]byte, n)
+			}
+			if g.yield != nil {
+				g.yield()
 			}
 			rest = buf[:n]
 			if _, err := g.file.ReadAt(rest, off); err != nil {

@@ -95,8 +95,6 @@ type Server struct {
 	HasArchive bool
 	// MaxBytes bounds the decompressed data of a request.
 	MaxBytes int
-
-	yielder yielder
 }
 
 // Subject is the context that a request changes, for the audit log. The zero value is none.
@@ -116,7 +114,10 @@ func (s *Server) Serve(dst, body []byte) (_ []byte, about Subject, err error) {
 		about = Subject{ID: req.Load.ID, Purge: req.Op == opPurge}
 	}
 	if req.Op == opRead && req.Call.Op != cluster.OpLookup { // lookups belong to a restore
-		defer s.yield(time.Now())
+		// The command compresses and syncs what it gets, often on the same machine, so holding
+		// back the response paces that too.
+		job := s.Node.Shard().PaceBackup()
+		defer job.Finish()
 	}
 	var resp response
 	err = s.serve(&req, &resp)
@@ -128,14 +129,6 @@ func (s *Server) Serve(dst, body []byte) (_ []byte, about Subject, err error) {
 	b := bytes.NewBuffer(dst)
 	err = gob.NewEncoder(b).Encode(&resp)
 	return b.Bytes(), about, err
-}
-
-// yield holds back the response to a read that began at a time, if clients are writing.
-func (s *Server) yield(began time.Time) {
-	var stats shard.Stats
-	s.Node.Stats(&stats)
-	now := time.Now()
-	time.Sleep(s.yielder.pause(now, now.Sub(began), stats.Applied))
 }
 
 func (s *Server) serve(req *request, resp *response) (err error) {

@@ -14,9 +14,10 @@ import (
 )
 
 const (
-	// writeChunk is how much is gathered before it is written, syncEvery how much may be unsynced: the log's own
+	// writeChunk is how much is gathered before it is written: about a millisecond of compression,
+	// since the writer is paced at each write. syncEvery is how much may be unsynced: the log's own
 	// fdatasync must not inherit a big flush.
-	writeChunk = 256 << 10
+	writeChunk = 64 << 10
 	syncEvery  = 1 << 20
 	// indexPage is about the size of an index page: what a lookup reads and searches.
 	indexPage = 8 << 10

@@ -74,6 +74,7 @@ func shardMetrics(m *ops.MetricsWriter, s *shard.Stats) {
 	m.Counter("fastpaca_shard_snapshots_total", "Snapshots written.", s.Snapshots)
 	m.Counter("fastpaca_shard_snapshot_bytes_total", "Bytes of snapshot files written.", s.SnapshotBytes)
 	m.Counter("fastpaca_shard_snapshot_errors_total", "Snapshots that failed.", s.SnapshotErrors)
+	m.Gauge("fastpaca_background_debt", "How far background work is behind, from 0 to 1. At 1 it no longer yields to requests.", s.Debt)
 	m.Gauge("fastpaca_shard_replay_seconds", "Time the last start took to rebuild the state.", s.Replay.Took.Seconds())
 }
 

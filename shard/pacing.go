@@ -1,0 +1,131 @@
+package shard
+
+import (
+	"slices"
+	"sync/atomic"
+
+	"github.com/fastpaca/context-store/internal/pace"
+	"github.com/fastpaca/context-store/wal/walfs"
+)
+
+// Background work yields to requests (package pace). All of it that costs much ends in a new file,
+// so it is paced where those are written: snapshots, evictions, spills, merges and compactions.
+// This file also tells the pacer how far that work is behind.
+
+const (
+	// backlogBytes of log may be written while work waits, before it runs at full speed.
+	backlogBytes = 256 << 20
+	// quietTicks without a write let work run at full speed.
+	quietTicks = 4
+	// Between these percentages of Options.MemoryBytes the debt rises from none to full.
+	memoryCalm, memoryUrgent = 88, 98
+	// backupDebt gives a backup about a fifth of the time, until backupTicks after its last read.
+	backupDebt, backupTicks = 0.5, 20
+)
+
+// backlog is what decides on the debt.
+type backlog struct {
+	urgent  bool    // somebody waits for the work, or no request would notice it
+	log     float64 // written since no work was waiting, as a share of what is allowed
+	erasure float64 // share of its time that the eraser has used
+	memory  uint8   // percent of the limit
+	backup  bool
+}
+
+func (b backlog) debt() float64 {
+	if b.urgent {
+		return 1
+	}
+	debt := max(b.log, b.erasure, (float64(b.memory)-memoryCalm)/(memoryUrgent-memoryCalm))
+	if b.backup {
+		debt = max(debt, backupDebt)
+	}
+	return debt
+}
+
+// pacing is a node's pacer, and what it remembers from tick to tick.
+type pacing struct {
+	*pace.Pacer // nil in manual mode
+
+	logged    int64 // stats.logged at the last tick
+	caughtUp  int64 // the same, when no work was waiting
+	unchanged int   // ticks for which logged has been
+
+	backupTicks atomic.Int32 // left
+}
+
+// updateDebt runs once a tick.
+func (n *Node) updateDebt() {
+	p, logged := &n.pacing, n.stats.logged.Load()
+	p.unchanged++
+	if logged != p.logged {
+		p.logged, p.unchanged = logged, 0
+	}
+	if !n.workWaits() {
+		p.caughtUp = logged
+	}
+	b := backlog{
+		urgent:  p.unchanged >= quietTicks || len(n.receiving) > 0 || n.wal.Full(),
+		log:     float64(logged-p.caughtUp) / float64(min(backlogBytes, n.opt.WALSoftBytes/4)),
+		erasure: n.erases.debt(),
+		memory:  n.MemoryPercent(),
+		backup:  countDown(&p.backupTicks),
+	}
+	p.SetDebt(b.debt())
+}
+
+// countDown takes one off, and reports whether there was one.
+func countDown(ticks *atomic.Int32) bool { return ticks.Load() > 0 && ticks.Add(-1) >= 0 }
+
+// workWaits reports whether a shard is queued for background work.
+func (n *Node) workWaits() bool {
+	queued := func(s *snapshotter) bool { return s.queue.waits() }
+	return slices.ContainsFunc(n.snaps, queued) || n.spills.queue.waits() || n.compacts.queue.waits()
+}
+
+// PaceBackup starts a job for one read of a backup.
+func (n *Node) PaceBackup() pace.Job {
+	n.pacing.backupTicks.Store(backupTicks)
+	return n.pacing.Begin()
+}
+
+// pacedFS is Options.FS for background work.
+func (n *Node) pacedFS() walfs.FS {
+	if n.opt.Manual {
+		return n.opt.FS
+	}
+	return pacedFS{n.opt.FS, n.pacing.Pacer}
+}
+
+// pacedFS paces the writer of each new file. What it does between two writes counts as its work.
+// Files that exist already are not paced, since requests read them.
+type pacedFS struct {
+	walfs.FS
+	pacer *pace.Pacer
+}
+
+func (d pacedFS) Create(name string) (walfs.File, error) {
+	job := d.pacer.Begin()
+	// For the rename and the directory's sync. It also keeps lanes from starting together.
+	job.Rest(pace.Slice)
+	f, err := d.FS.Create(name)
+	if err != nil {
+		return nil, err
+	}
+	return &pacedFile{f, job}, nil
+}
+
+type pacedFile struct {
+	walfs.File
+	job pace.Job
+}
+
+func (f *pacedFile) WriteAt(p []byte, off int64) (int, error) {
+	defer f.job.Yield()
+	return f.File.WriteAt(p, off)
+}
+
+func (f *pacedFile) Sync() error {
+	defer f.job.Yield()
+	return f.File.Sync()
+}

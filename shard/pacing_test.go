@@ -1,0 +1,95 @@
+package shard
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/wal/walfs"
+)
+
+// wave is a node on which all shards have become due for a snapshot at once, while a client writes.
+type wave struct {
+	*Node
+	t *testing.T
+}
+
+func newWave(t *testing.T) wave {
+	o := testOptions(walfs.NewMem())
+	o.SnapshotBytes, o.EraseDeadline = 1<<40, 20*time.Second
+	w := wave{openNode(t, o), t}
+	t.Cleanup(func() { require.NoError(t, w.Close()) })
+	raiseRules(t, w.Node)
+	require.Equal(t, state.CodeOK, put(w.Node, "chat"))
+	w.write(time.Second, 1)
+	var all []uint32
+	for id := range uint32(state.Shards) {
+		all = append(all, id)
+	}
+	w.requestSnapshots(all)
+	return w
+}
+
+// write appends a message of this size every 20 ms.
+func (w wave) write(d time.Duration, size int) {
+	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
+		_, code := appendText(w.Node, "chat", strings.Repeat("x", size))
+		require.Equal(w.t, state.CodeOK, code)
+	}
+}
+
+func (w wave) taken() int { return int(w.stats.snapshots.Load()) }
+
+func TestSnapshotsAreSpreadWhileClientsWrite(t *testing.T) {
+	inFakeTime(t, func(t *testing.T) {
+		w := newWave(t)
+		w.write(time.Second, 1)
+		require.InDelta(t, 50, w.taken(), 10, "each costs a slice, at a twentieth of the time")
+		w.write(5*time.Second, 1)
+		require.Equal(t, state.Shards, w.taken())
+	})
+}
+
+func TestSnapshotsHurry(t *testing.T) {
+	for name, then := range map[string]func(w wave){
+		"the log grows":    func(w wave) { w.write(time.Second, 100_000) },
+		"the writes cease": func(wave) { time.Sleep(time.Second) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inFakeTime(t, func(t *testing.T) {
+				w := newWave(t)
+				then(w)
+				require.GreaterOrEqual(t, w.taken(), state.Shards)
+			})
+		})
+	}
+}
+
+func TestPurgeDoesNotWaitForPacedSnapshots(t *testing.T) {
+	inFakeTime(t, func(t *testing.T) {
+		w := newWave(t)
+		id := "gone"
+		for i := 0; state.Of([]byte(id)) != state.Shards-1; i++ { // the last of its lane
+			id = fmt.Sprint("gone-", i)
+		}
+		require.Equal(t, state.CodeOK, put(w.Node, id))
+		w.write(200*time.Millisecond, 1)
+		require.Equal(t, state.CodeOK, doCmd(w.Node, id, state.EncodePurge(nil, []byte(id))))
+		g := w.groups[state.Shards-1]
+		require.Less(t, g.clean.Load(), g.toErase())
+		w.write(time.Second, 1)
+		require.Equal(t, g.toErase(), g.clean.Load())
+	})
+}
+
+func TestDebt(t *testing.T) {
+	require.Zero(t, backlog{memory: memoryCalm}.debt())
+	require.InDelta(t, 0.5, backlog{memory: 93, log: 0.2}.debt(), 0.01)
+	require.InDelta(t, 0.7, backlog{erasure: 0.7, backup: true}.debt(), 0.01)
+	require.InDelta(t, backupDebt, backlog{backup: true}.debt(), 0.01)
+	require.GreaterOrEqual(t, backlog{memory: 100}.debt(), 1.0, "writes never wait for paced work")
+}
