@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"encoding/json"
 
+	"github.com/fastpaca/context-store/internal/wire"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
 )
@@ -35,9 +36,9 @@ func (s *Store) SummarizeErasures(q state.ErasureQuery) (sum shard.ErasureSummar
 
 // AnswerErasures appends the answer to another node's SummarizeErasures.
 func (s *Store) AnswerErasures(dst, request []byte) ([]byte, error) {
-	r := partReader{b: request}
+	r := wire.Reader{Rest: request}
 	shards := readShards(&r)
-	sum, served, code := s.Node.Erasures(shards, state.ErasureQuery{ThroughMs: int64(r.number(8)), Batch: r.number(8)})
+	sum, served, code := s.Node.Erasures(shards, state.ErasureQuery{ThroughMs: int64(r.U64()), Batch: r.U64()})
 	if served.Len() == 0 {
 		return nil, ReadOutcome(code)
 	}

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/fastpaca/context-store/internal/wire"
 	"github.com/fastpaca/context-store/shard/state"
 )
 
@@ -139,31 +140,9 @@ func appendShards(dst []byte, shards state.ShardSet) []byte {
 	return dst
 }
 
-func readShards(r *partReader) (shards state.ShardSet) {
+func readShards(r *wire.Reader) (shards state.ShardSet) {
 	for i := range shards {
-		shards[i] = r.number(8)
+		shards[i] = r.U64()
 	}
 	return shards
-}
-
-// partReader reads a request or an answer. After an error everything is zero.
-type partReader struct {
-	b   []byte
-	bad bool
-}
-
-func (r *partReader) take(n int) []byte {
-	if r.bad || len(r.b) < n {
-		r.bad = true
-		return nil
-	}
-	b := r.b[:n:n]
-	r.b = r.b[n:]
-	return b
-}
-
-func (r *partReader) number(size int) uint64 {
-	var b [8]byte
-	copy(b[:], r.take(size))
-	return binary.LittleEndian.Uint64(b[:])
 }

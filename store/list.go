@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"github.com/fastpaca/context-store/internal/wire"
 	"github.com/fastpaca/context-store/shard/state"
 )
 
@@ -57,9 +58,9 @@ func (s *Store) GatherPage(q Question, list *state.ListQuery, maxBytes int, here
 
 // SplitRequest returns the shards that another node asks for, and its Question.Body.
 func SplitRequest(request []byte) (shards state.ShardSet, body []byte) {
-	r := partReader{b: request}
+	r := wire.Reader{Rest: request}
 	shards = readShards(&r)
-	return shards, r.b
+	return shards, r.Rest
 }
 
 // AnswerPage appends this node's part of another node's GatherPage.
@@ -92,28 +93,28 @@ func appendListKey(dst []byte, k *state.ListKey) []byte {
 
 // readPart reads the result of AnswerPage, whose memory the page keeps.
 func readPart(b []byte) (page state.ListPage, served state.ShardSet) {
-	r := partReader{b: b}
-	if r.number(1) != partVersion {
+	r := wire.Reader{Rest: b}
+	if r.U8() != partVersion {
 		return page, served
 	}
 	served = readShards(&r)
-	page.More = r.number(1) != 0
+	page.More = r.U8() != 0
 	page.Through = readListKey(&r)
-	for n := r.number(4); n > 0 && !r.bad; n-- {
+	for n := r.U32(); n > 0 && !r.Bad; n-- {
 		x := state.ListItem{Key: readListKey(&r)}
-		x.JSON = r.take(int(r.number(4)))
+		x.JSON = r.Bytes32()
 		page.Items = append(page.Items, x)
 	}
-	if r.bad || len(r.b) > 0 {
+	if r.Bad || len(r.Rest) > 0 {
 		return page, state.ShardSet{}
 	}
 	return page, served
 }
 
-func readListKey(r *partReader) state.ListKey {
-	k := state.ListKey{Ms: int64(r.number(8)), Place: r.number(8)}
-	if n := r.number(1); n > 0 {
-		k.ID = r.take(int(n))
+func readListKey(r *wire.Reader) state.ListKey {
+	k := state.ListKey{Ms: int64(r.U64()), Place: r.U64()}
+	if n := r.U8(); n > 0 {
+		k.ID = r.Take(int(n))
 	}
 	return k
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"sync"
 
+	"github.com/fastpaca/context-store/internal/wire"
 	"github.com/fastpaca/context-store/shard/state"
 )
 
@@ -101,16 +102,16 @@ func (s *Store) AnswerNewest(dst, request []byte) ([]byte, error) {
 
 // readNewest reads the result of AnswerNewest.
 func readNewest(b []byte) (entries *[state.Shards]uint64, served state.ShardSet) {
-	r := partReader{b: b}
-	version, served := r.number(1), readShards(&r)
+	r := wire.Reader{Rest: b}
+	version, served := r.U8(), readShards(&r)
 	entries = new([state.Shards]uint64)
 	for shard := range uint32(state.Shards) {
-		entry := r.number(8)
+		entry := r.U64()
 		if served.Has(shard) {
 			entries[shard] = entry
 		}
 	}
-	if version != newestVersion || r.bad {
+	if version != newestVersion || r.Bad {
 		return nil, state.ShardSet{}
 	}
 	return entries, served

@@ -10,6 +10,8 @@ import (
 	"slices"
 
 	"github.com/klauspost/compress/zstd"
+
+	"github.com/fastpaca/context-store/internal/wire"
 )
 
 // id names a data object by its contents, or a segment at random.
@@ -121,7 +123,7 @@ func (c *codec) decodeSegment(b []byte) (table, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := reader{b: body}
+	r := reader{wire.Reader{Rest: body}}
 	t := r.table()
 	return t, r.end()
 }
@@ -163,19 +165,19 @@ func (c *codec) decodeManifest(b []byte) (*manifest, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := reader{b: body}
-	m := &manifest{version: version, generation: r.uvarint()}
+	r := reader{wire.Reader{Rest: body}}
+	m := &manifest{version: version, generation: r.Uvarint()}
 	if version >= versionPurges {
-		m.purged = r.uvarint()
+		m.purged = r.Uvarint()
 	}
 	r.id(&m.commit)
-	m.levels = make([][]ref, r.count(1))
+	m.levels = make([][]ref, r.Count(1))
 	for i := range m.levels {
-		m.levels[i] = make([]ref, r.count(len(id{})))
+		m.levels[i] = make([]ref, r.Count(len(id{})))
 		for j := range m.levels[i] {
 			s := &m.levels[i][j]
 			r.id(&s.id)
-			s.extents = int(r.uvarint())
+			s.extents = int(r.Uvarint())
 			s.first, s.last = r.string(), r.string()
 		}
 	}
@@ -218,64 +220,29 @@ func appendTable(b []byte, t table) []byte {
 	return b
 }
 
-// reader takes the parts of an encoding off b. After a mistake it returns zeros, and end says what was wrong.
-type reader struct {
-	b   []byte
-	bad bool
-}
-
-func (r *reader) fail() { r.b, r.bad = nil, true }
-
-func (r *reader) uvarint() uint64 {
-	n, size := binary.Uvarint(r.b)
-	if size <= 0 {
-		r.fail()
-		return 0
-	}
-	r.b = r.b[size:]
-	return n
-}
-
 // contextMax is the longest name of a context: an id of 255 bytes, and a birth.
 const contextMax = 255 + len(lastBirth)
 
-// count reads a number of things that take at least size bytes each.
-func (r *reader) count(size int) int {
-	n := r.uvarint()
-	if n > uint64(len(r.b)/size) {
-		r.fail()
-		return 0
-	}
-	return int(n)
-}
+// reader reads the parts of an index.
+type reader struct{ wire.Reader }
 
-func (r *reader) bytes(n int) []byte {
-	if n > len(r.b) {
-		r.fail()
-		return nil
-	}
-	b := r.b[:n]
-	r.b = r.b[n:]
-	return b
-}
+func (r *reader) string() string { return string(r.VarBytes()) }
 
-func (r *reader) string() string { return string(r.bytes(r.count(1))) }
-
-func (r *reader) id(id *id) { copy(id[:], r.bytes(len(id))) }
+func (r *reader) id(id *id) { copy(id[:], r.Take(len(id))) }
 
 func (r *reader) table() table {
-	objects := make([]id, r.count(len(id{})))
+	objects := make([]id, r.Count(len(id{})))
 	for i := range objects {
 		r.id(&objects[i])
 	}
-	t := make(table, r.count(7))
+	t := make(table, r.Count(7))
 	before := ""
 	for i := range t {
 		e := &t[i]
-		shared := r.uvarint()
-		rest := r.bytes(r.count(1))
+		shared := r.Uvarint()
+		rest := r.VarBytes()
 		if shared > uint64(len(before)) || int(shared)+len(rest) > contextMax {
-			r.fail()
+			r.Fail()
 			return nil
 		}
 		if int(shared) == len(before) && len(rest) == 0 {
@@ -284,12 +251,12 @@ func (r *reader) table() table {
 			e.context = before[:shared] + string(rest)
 		}
 		before = e.context
-		e.from = r.uvarint()
-		e.to = e.from + r.uvarint()
-		object, off, length := r.uvarint(), r.uvarint(), r.uvarint()
-		if r.bad || object >= uint64(len(objects)) || off > math.MaxUint32 || length > math.MaxUint32 || e.to < e.from ||
+		e.from = r.Uvarint()
+		e.to = e.from + r.Uvarint()
+		object, off, length := r.Uvarint(), r.Uvarint(), r.Uvarint()
+		if r.Bad || object >= uint64(len(objects)) || off > math.MaxUint32 || length > math.MaxUint32 || e.to < e.from ||
 			i > 0 && compareExtents(t[i-1], *e) >= 0 {
-			r.fail()
+			r.Fail()
 			return nil
 		}
 		e.object, e.off, e.len = objects[object], uint32(off), uint32(length)
@@ -298,7 +265,7 @@ func (r *reader) table() table {
 }
 
 func (r *reader) end() error {
-	if r.bad || len(r.b) > 0 {
+	if r.Bad || len(r.Rest) > 0 {
 		return errors.New("it is malformed")
 	}
 	return nil

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/fastpaca/context-store/internal/wire"
 )
 
 // Large answers travel apart from raft's messages, on connections that carry nothing else (lane
@@ -204,9 +206,9 @@ func (t *Transport) readApart(c net.Conn, mem *[]byte, want byte, wait time.Dura
 // receiveAnswer reads one answer, whose head has come. From here on its call waits for as long as
 // bytes keep coming.
 func (p *peer) receiveAnswer(c net.Conn, mem *[]byte, head []byte) (err error) {
-	d := decoder{b: head}
-	tag, id, length := d.bytes(8), d.uvarint(), d.uvarint()
-	if d.bad || length > maxFrame {
+	d := wire.Reader{Rest: head}
+	tag, id, length := d.Take(8), d.Uvarint(), d.Uvarint()
+	if d.Bad || length > maxFrame {
 		return errApart
 	}
 	x := p.claim(binary.LittleEndian.Uint64(tag), id)

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/fastpaca/context-store/internal/wire"
 )
 
 // Calls travel on the data lane, as many at a time as one likes, told apart by a number that the caller picks:
@@ -251,9 +253,9 @@ func (s *session) call(kind uint8, req, dst []byte, deadline int64, then func([]
 
 // answered handles an answer.
 func (s *session) answered(body []byte) error {
-	d := decoder{b: body}
-	id, outcome := d.uvarint(), d.byte()
-	if d.bad {
+	d := wire.Reader{Rest: body}
+	id, outcome := d.Uvarint(), d.U8()
+	if d.Bad {
 		return errAnswer
 	}
 	s.mu.Lock()
@@ -274,10 +276,10 @@ func (s *session) answered(body []byte) error {
 		if err != nil {
 			s.t.counters.lost(err)
 		}
-		then(d.b, err)
+		then(d.Rest, err)
 	default:
 		if err == nil {
-			x.dst = append(x.dst, d.b...)
+			x.dst = append(x.dst, d.Rest...)
 		}
 		x.finish(err)
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/fastpaca/context-store/internal/wire"
 	"github.com/fastpaca/context-store/raft"
 )
 
@@ -133,12 +134,12 @@ func appendSnapshotMeta(dst []byte, s *raft.SnapshotMeta) []byte {
 // capacity of msgs. The entries' data refers to b, which therefore must never change again. After an error the messages
 // before the bad one are there. It allocates no more than a small multiple of len(b).
 func DecodeMessages(b []byte, from, to uint64, msgs []raft.Message) ([]raft.Message, error) {
-	d := decoder{b: b}
-	for len(d.b) > 0 {
+	d := wire.Reader{Rest: b}
+	for len(d.Rest) > 0 {
 		msgs = extend(msgs)
 		m := &msgs[len(msgs)-1]
-		d.message(m)
-		if d.bad {
+		decodeMessage(&d, m)
+		if d.Bad {
 			return msgs[:len(msgs)-1], errCodec
 		}
 		m.From, m.To = from, to
@@ -154,102 +155,61 @@ func extend(msgs []raft.Message) []raft.Message {
 	return append(msgs, raft.Message{})
 }
 
-// decoder reads from b and turns bad for good at the first thing that is not there.
-type decoder struct {
-	b   []byte
-	bad bool
-}
-
-func (d *decoder) byte() byte {
-	if len(d.b) == 0 {
-		d.bad = true
-		return 0
-	}
-	v := d.b[0]
-	d.b = d.b[1:]
-	return v
-}
-
-func (d *decoder) uvarint() uint64 {
-	v, n := binary.Uvarint(d.b)
-	if n <= 0 {
-		d.bad = true
-		return 0
-	}
-	d.b = d.b[n:]
-	return v
-}
-
-// bytes takes the next n bytes, without room behind them for a careless append.
-func (d *decoder) bytes(n uint64) []byte {
-	if n > uint64(len(d.b)) {
-		d.bad = true
-		return nil
-	}
-	v := d.b[:n:n]
-	d.b = d.b[n:]
-	return v
-}
-
-func (d *decoder) message(m *raft.Message) {
-	tag, present := d.byte(), d.byte()
+func decodeMessage(d *wire.Reader, m *raft.Message) {
+	tag, present := d.U8(), d.U8()
 	if tag>>7 != 0 || present>>7 != 0 {
-		d.bad = true
+		d.Bad = true
 		return
 	}
 	*m = raft.Message{
 		Type: raft.MessageType(tag & 0xf), Reject: tag&tagReject != 0, Force: tag&tagForce != 0, Damaged: tag&tagDamaged != 0,
 		Entries: m.Entries[:0],
 	}
-	group := d.uvarint()
+	group := d.Uvarint()
 	if group > 1<<32-1 {
-		d.bad = true
+		d.Bad = true
 	}
-	m.Group, m.Term = uint32(group), d.uvarint()
+	m.Group, m.Term = uint32(group), d.Uvarint()
 	for i, v := range [...]*uint64{&m.Index, &m.LogTerm, &m.Commit, &m.Hint, &m.Round} {
 		if present&(1<<i) != 0 {
-			*v = d.uvarint()
+			*v = d.Uvarint()
 		}
 	}
 	if present&hasEntries != 0 {
-		d.entries(m)
+		decodeEntries(d, m)
 	}
 	if present&hasSnapshot != 0 {
-		d.snapshotMeta(m)
+		decodeSnapshotMeta(d, m)
 	}
 }
 
-func (d *decoder) entries(m *raft.Message) {
-	n := d.uvarint()
-	if n > uint64(len(d.b)/entryMin) {
-		d.bad = true
-		return
-	}
+func decodeEntries(d *wire.Reader, m *raft.Message) {
+	n := d.Count(entryMin)
 	index := m.Index
 	for range n {
-		flags := d.byte()
+		flags := d.U8()
 		e := raft.Entry{Kind: raft.EntryKind(flags & entryKind), Term: m.Term, Index: index + 1}
 		if flags&entryHasTerm != 0 {
-			e.Term = d.uvarint()
+			e.Term = d.Uvarint()
 		}
 		if flags&entryHasIndex != 0 {
-			e.Index = d.uvarint()
+			e.Index = d.Uvarint()
 		}
 		index = e.Index
-		e.Data = d.bytes(d.uvarint())
-		if d.bad {
+		e.Data = d.VarBytes()
+		if d.Bad {
 			return
 		}
 		m.Entries = append(m.Entries, e)
 	}
 }
 
-func (d *decoder) snapshotMeta(m *raft.Message) {
-	s := decoder{b: d.bytes(d.uvarint())}
-	meta := &raft.SnapshotMeta{Index: s.uvarint(), Term: s.uvarint()}
-	conf, err := raft.DecodeConf(s.b)
-	if err != nil || s.bad {
-		d.bad = true
+func decodeSnapshotMeta(d *wire.Reader, m *raft.Message) {
+	s := wire.Reader{Rest: d.VarBytes()}
+	meta := &raft.SnapshotMeta{Index: s.Uvarint(), Term: s.Uvarint()}
+	conf, err := raft.DecodeConf(s.Rest)
+	if err != nil || s.Bad {
+		d.Bad = true
 		return
 	}
 	meta.Conf, m.Snapshot = conf, meta

@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+
+	"github.com/fastpaca/context-store/internal/wire"
 )
 
 // protocolVersion is raised by any change of what follows the magic. Both ends must speak the same one: nodes that are
@@ -68,16 +70,16 @@ func (g *greeting) decode(b []byte) error {
 	if err := checkMagic(b); err != nil {
 		return err
 	}
-	d := decoder{b: b[len(magic)+1:]}
-	g.lane = lane(d.byte())
-	if id := d.bytes(8); id != nil {
+	d := wire.Reader{Rest: b[len(magic)+1:]}
+	g.lane = lane(d.U8())
+	if id := d.Take(8); id != nil {
 		g.ID = binary.LittleEndian.Uint64(id)
 	}
-	copy(g.nonce[:], d.bytes(nonceSize))
+	copy(g.nonce[:], d.Take(nonceSize))
 	for _, s := range [...]*string{&g.ClusterID, &g.Name, &g.Incarnation, &g.Address} {
-		*s = string(d.bytes(uint64(d.byte())))
+		*s = string(d.Bytes8())
 	}
-	if d.bad || len(d.b) > 0 || g.lane == 0 || g.lane >= laneLimit {
+	if d.Bad || len(d.Rest) > 0 || g.lane == 0 || g.lane >= laneLimit {
 		return errHello
 	}
 	return nil

@@ -3,6 +3,8 @@ package peer
 import (
 	"encoding/binary"
 	"sync"
+
+	"github.com/fastpaca/context-store/internal/wire"
 )
 
 const (
@@ -86,16 +88,16 @@ func (p *pool) close() {
 
 // called handles a call: what may be taken at once gathers until the chunk's end, the rest is a worker's.
 func (s *session) called(in *inbox, body []byte) error {
-	d := decoder{b: body}
-	id, kind := d.uvarint(), d.byte()
-	if d.bad {
+	d := wire.Reader{Rest: body}
+	id, kind := d.Uvarint(), d.U8()
+	if d.Bad {
 		return errAnswer
 	}
-	if s.t.cfg.Take == nil || len(d.b) > takeMax {
-		s.serve(in, id, kind, d.b)
+	if s.t.cfg.Take == nil || len(d.Rest) > takeMax {
+		s.serve(in, id, kind, d.Rest)
 		return nil
 	}
-	in.calls = append(in.calls, Incoming{Caller: Caller{to: s, id: id}, Kind: kind, Request: d.b})
+	in.calls = append(in.calls, Incoming{Caller: Caller{to: s, id: id}, Kind: kind, Request: d.Rest})
 	if len(in.calls) == takesMax {
 		s.offer(in)
 	}

@@ -10,6 +10,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/fastpaca/context-store/internal/wire"
 	"github.com/fastpaca/context-store/raft"
 
 	"github.com/klauspost/compress/s2"
@@ -96,13 +97,13 @@ func (d *download) offer(p *peer) (raft.Message, error) {
 	if kind != kindOffer {
 		return raft.Message{}, errTransfer
 	}
-	dec := decoder{b: body}
-	size := dec.uvarint()
-	msgs, err := DecodeMessages(append([]byte(nil), dec.b...), p.ID, d.t.self().ID, nil)
+	dec := wire.Reader{Rest: body}
+	size := dec.Uvarint()
+	msgs, err := DecodeMessages(append([]byte(nil), dec.Rest...), p.ID, d.t.self().ID, nil)
 	if err != nil {
 		return raft.Message{}, err
 	}
-	if dec.bad || size > 1<<62 || len(msgs) != 1 || msgs[0].Type != raft.MsgSnapshot || msgs[0].Snapshot == nil {
+	if dec.Bad || size > 1<<62 || len(msgs) != 1 || msgs[0].Type != raft.MsgSnapshot || msgs[0].Snapshot == nil {
 		return raft.Message{}, errTransfer
 	}
 	d.size = int64(size)
@@ -160,9 +161,9 @@ func (d *download) advance() error {
 	case kind == kindChunk && len(body) > 1:
 		return d.unpack(body[0], body[1:])
 	case kind == kindEnd:
-		e := decoder{b: body}
-		sum, size := e.bytes(4), e.uvarint()
-		if e.bad || int64(size) != d.size || d.arrived != d.size || binary.LittleEndian.Uint32(sum) != d.sum {
+		e := wire.Reader{Rest: body}
+		sum, size := e.Take(4), e.Uvarint()
+		if e.Bad || int64(size) != d.size || d.arrived != d.size || binary.LittleEndian.Uint32(sum) != d.sum {
 			return fmt.Errorf("%w: %d of %d bytes, or another checksum", errDamaged, d.arrived, d.size)
 		}
 		return io.EOF

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/fastpaca/context-store/internal/wire"
 	"github.com/fastpaca/context-store/raft"
 
 	"github.com/klauspost/compress/s2"
@@ -282,7 +283,7 @@ func (u *upload) await(want byte) error {
 	if err != nil {
 		return unexpected(err)
 	}
-	d := decoder{b: body}
+	d := wire.Reader{Rest: body}
 	switch {
 	case kind == kindDone && len(body) > 0 && body[0] == doneOK:
 		return errInstalled
@@ -291,15 +292,15 @@ func (u *upload) await(want byte) error {
 	case kind != want:
 		return errTransfer
 	case kind == kindAck:
-		acked := d.uvarint()
-		if d.bad || acked > uint64(u.sent) {
+		acked := d.Uvarint()
+		if d.Bad || acked > uint64(u.sent) {
 			return errTransfer
 		}
 		u.acked = int64(acked)
 	case kind == kindAccept:
-		if v := d.byte(); v == acceptBusy {
+		if v := d.U8(); v == acceptBusy {
 			return errBusy
-		} else if d.bad || v != acceptGo {
+		} else if d.Bad || v != acceptGo {
 			return errTransfer
 		}
 	}

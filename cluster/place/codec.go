@@ -2,9 +2,12 @@ package place
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
+
+	"github.com/fastpaca/context-store/internal/wire"
 )
 
 // Strings are a length byte and the bytes; ids and versions are u64 LE; a set is a count byte and ids. Decoding is
@@ -30,69 +33,33 @@ func appendSet(dst []byte, set []uint64) []byte {
 	return dst
 }
 
-// reader takes values off the front of b; the first error stays.
+// reader also keeps the reason why it has rejected a value.
 type reader struct {
-	b   []byte
-	err error
+	wire.Reader
+	reason error // nil if the input has only ended too early
 }
 
-func (r *reader) fail(err error) {
-	if r.err == nil {
-		r.err = err
+func newReader(b []byte) *reader { return &reader{Reader: wire.Reader{Rest: b}} }
+
+func (r *reader) fail(reason error) {
+	if !r.Bad {
+		r.reason = reason
 	}
-	r.b = nil
+	r.Fail()
 }
 
-func (r *reader) take(n int) []byte {
-	if len(r.b) < n {
-		r.fail(errShort)
-		return nil
-	}
-	p := r.b[:n]
-	r.b = r.b[n:]
-	return p
-}
-
-func (r *reader) u8() byte {
-	if p := r.take(1); p != nil {
-		return p[0]
-	}
-	return 0
-}
-
-func (r *reader) u16() uint16 {
-	if p := r.take(2); p != nil {
-		return binary.LittleEndian.Uint16(p)
-	}
-	return 0
-}
-
-func (r *reader) u32() uint32 {
-	if p := r.take(4); p != nil {
-		return binary.LittleEndian.Uint32(p)
-	}
-	return 0
-}
-
-func (r *reader) u64() uint64 {
-	if p := r.take(8); p != nil {
-		return binary.LittleEndian.Uint64(p)
-	}
-	return 0
-}
-
-func (r *reader) string() string { return string(r.take(int(r.u8()))) }
+func (r *reader) string() string { return string(r.Bytes8()) }
 
 // set reads an ascending list of at most MaxReplicas ids.
 func (r *reader) set() []uint64 {
-	n := int(r.u8())
+	n := int(r.U8())
 	if n > MaxReplicas {
 		r.fail(errSet)
 		return nil
 	}
 	set := make([]uint64, n)
 	for i := range set {
-		set[i] = r.u64()
+		set[i] = r.U64()
 	}
 	if !ascending(set) {
 		r.fail(errSet)
@@ -102,18 +69,18 @@ func (r *reader) set() []uint64 {
 
 // revoked reads Map.Revoked, which is empty only if it is optional.
 func (r *reader) revoked(optional bool) (list []Revoked) {
-	n := int(r.u16())
+	n := int(r.U16())
 	if n == 0 && !optional || n > MaxRevoked {
 		r.fail(errRevoked)
 	}
 	for range n {
 		var x Revoked
-		copy(x.Key[:], r.take(len(x.Key)))
-		x.Ends = r.u32()
-		if r.err == nil && len(list) > 0 && bytes.Compare(list[len(list)-1].Key[:], x.Key[:]) >= 0 {
+		copy(x.Key[:], r.Take(len(x.Key)))
+		x.Ends = r.U32()
+		if !r.Bad && len(list) > 0 && bytes.Compare(list[len(list)-1].Key[:], x.Key[:]) >= 0 {
 			r.fail(errRevoked)
 		}
-		if r.err != nil {
+		if r.Bad {
 			return nil
 		}
 		list = append(list, x)
@@ -123,11 +90,11 @@ func (r *reader) revoked(optional bool) (list []Revoked) {
 
 // end returns the first error, or that something is left.
 func (r *reader) end(what string) error {
-	if r.err == nil && len(r.b) > 0 {
-		r.err = errTrailing
+	if len(r.Rest) > 0 {
+		r.fail(errTrailing)
 	}
-	if r.err != nil {
-		return fmt.Errorf("place: %s: %w", what, r.err)
+	if r.Bad {
+		return fmt.Errorf("place: %s: %w", what, cmp.Or(r.reason, errShort))
 	}
 	return nil
 }

@@ -103,41 +103,41 @@ func Append(dst []byte, c Command) ([]byte, error) {
 
 // Decode is the inverse of Append. It keeps nothing of b.
 func Decode(b []byte) (Command, error) {
-	r := &reader{b: b}
-	version, kind := r.u8(), r.u8()
-	if r.err == nil && version != commandVersion {
+	r := newReader(b)
+	version, kind := r.U8(), r.U8()
+	if !r.Bad && version != commandVersion {
 		return nil, fmt.Errorf("place: command of version %d, this node reads %d: upgrade this node", version, commandVersion)
 	}
 	var c Command
 	switch kind {
 	case kindJoin:
-		c = &Join{Name: r.string(), Incarnation: r.string(), Addr: r.string(), Replaces: r.u64()}
+		c = &Join{Name: r.string(), Incarnation: r.string(), Addr: r.string(), Replaces: r.U64()}
 	case kindJoinKnowing:
-		j := &Join{Rules: r.u32()}
+		j := &Join{Rules: r.U32()}
 		if j.Rules == 0 {
 			r.fail(errRules)
 		}
-		j.Name, j.Incarnation, j.Addr, j.Replaces = r.string(), r.string(), r.string(), r.u64()
+		j.Name, j.Incarnation, j.Addr, j.Replaces = r.string(), r.string(), r.string(), r.U64()
 		c = j
 	case kindRaiseRules:
-		c = &RaiseRules{Rules: r.u32(), NextID: r.u64()}
+		c = &RaiseRules{Rules: r.U32(), NextID: r.U64()}
 	case kindRevoke:
 		x := &Revoke{}
-		copy(x.Key[:], r.take(len(x.Key)))
-		x.Ends, x.Now = r.u32(), r.u32()
+		copy(x.Key[:], r.Take(len(x.Key)))
+		x.Ends, x.Now = r.U32(), r.U32()
 		c = x
 	case kindSetRecovery:
 		c = &SetRecovery{To: r.recovery()}
 	case kindSetAddress:
-		c = &SetAddress{ID: r.u64(), From: r.string(), To: r.string()}
+		c = &SetAddress{ID: r.U64(), From: r.string(), To: r.string()}
 	case kindDrain:
-		c = &Drain{ID: r.u64()}
+		c = &Drain{ID: r.U64()}
 	case kindUndrain:
-		c = &Undrain{ID: r.u64()}
+		c = &Undrain{ID: r.U64()}
 	case kindRemove:
-		c = &Remove{ID: r.u64()}
+		c = &Remove{ID: r.U64()}
 	case kindSetReplicas:
-		c = &SetReplicas{Group: uint32(r.u16()), From: r.set(), To: r.set()}
+		c = &SetReplicas{Group: uint32(r.U16()), From: r.set(), To: r.set()}
 	default:
 		r.fail(fmt.Errorf("unknown kind %d", kind))
 	}

@@ -88,8 +88,8 @@ func (r *Recovery) append(dst []byte) []byte {
 
 func (r *reader) recovery() Recovery {
 	x := Recovery{
-		Revision: r.u64(), Standby: Standby(r.u8()), FencedMs: int64(r.u64()), BackupMs: int64(r.u64()),
-		Mark: Mark{Count: r.u64(), Nonce: r.u64(), Ms: int64(r.u64())}, StoreID: r.string(),
+		Revision: r.U64(), Standby: Standby(r.U8()), FencedMs: int64(r.U64()), BackupMs: int64(r.U64()),
+		Mark: Mark{Count: r.U64(), Nonce: r.U64(), Ms: int64(r.U64())}, StoreID: r.string(),
 	}
 	if err := (&SetRecovery{To: x}).check(); err != nil {
 		r.fail(err)

@@ -81,21 +81,21 @@ func (m *Map) AppendSnapshot(dst []byte) []byte {
 // LoadMap is the inverse of AppendSnapshot. It keeps nothing of b and accepts only what AppendSnapshot makes of a
 // valid map.
 func LoadMap(b []byte) (*Map, error) {
-	r := &reader{b: b}
-	version := r.u8()
-	if r.err == nil && (version < snapshotVersion || version > snapshotVersionRecovery) {
+	r := newReader(b)
+	version := r.U8()
+	if !r.Bad && (version < snapshotVersion || version > snapshotVersionRecovery) {
 		return nil, fmt.Errorf("place: the map's snapshot has format %d, this version reads up to %d: upgrade this node",
 			version, snapshotVersionRecovery)
 	}
-	m := &Map{Version: r.u64(), NextID: r.u64(), ClusterID: r.string()}
-	count := int(r.u8())
+	m := &Map{Version: r.U64(), NextID: r.U64(), ClusterID: r.string()}
+	count := int(r.U8())
 	if count > MaxNodes+MaxRemoved {
 		r.fail(errors.New("too many nodes"))
 		count = 0
 	}
 	for range count {
 		m.Nodes = append(m.Nodes, Node{
-			ID: r.u64(), State: State(r.u8()), Name: r.string(), Incarnation: r.string(), Addr: r.string(),
+			ID: r.U64(), State: State(r.U8()), Name: r.string(), Incarnation: r.string(), Addr: r.string(),
 		})
 	}
 	for i := range m.Replicas {
@@ -103,7 +103,7 @@ func LoadMap(b []byte) (*Map, error) {
 	}
 	m.Voters = r.set()
 	if version >= snapshotVersionRules {
-		if m.Rules = r.u32(); m.Rules == 0 {
+		if m.Rules = r.U32(); m.Rules == 0 {
 			r.fail(errRules)
 		}
 	}
@@ -192,13 +192,13 @@ func AppendGenesis(dst []byte, g *Genesis) []byte {
 // DecodeGenesis is the inverse of AppendGenesis. It keeps nothing of b and accepts only what AppendGenesis makes
 // of a valid genesis.
 func DecodeGenesis(b []byte) (*Genesis, error) {
-	r := &reader{b: b}
-	if v := r.u8(); r.err == nil && v != genesisVersion {
+	r := newReader(b)
+	if v := r.U8(); !r.Bad && v != genesisVersion {
 		return nil, fmt.Errorf("place: the genesis has format %d, this version reads %d: bootstrap the cluster with one version", v, genesisVersion)
 	}
 	g := &Genesis{ClusterID: r.string()}
-	for i := range int(r.u8()) {
-		if r.err != nil {
+	for i := range int(r.U8()) {
+		if r.Bad {
 			break
 		}
 		g.Nodes = append(g.Nodes, Node{ID: uint64(i) + 1, State: Active, Name: r.string(), Incarnation: r.string(), Addr: r.string()})

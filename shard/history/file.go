@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/fastpaca/context-store/internal/wire"
 	"github.com/fastpaca/context-store/wal/walfs"
 )
 
@@ -163,20 +164,20 @@ func (h *file) parseTop(b []byte) error {
 	if le.Uint32(b) != checksum(b[4:]) {
 		return h.damaged(h.foot.topOffset, "checksum of the index")
 	}
-	c := cursor{b: b[8:]}
+	c := wire.Reader{Rest: b[8:]}
 	n := le.Uint32(b[4:])
 	h.top = make([]pageRef, 0, min(int(n), len(b)/4))
 	for range n {
 		var p pageRef
-		p.offset, p.length = c.uvarint(), c.uvarint()
-		p.id = string(c.bytes())
-		p.first = c.uvarint()
-		if c.bad || p.length < 8 || len(h.top) > 0 && !h.top[len(h.top)-1].less(p.key) {
+		p.offset, p.length = c.Uvarint(), c.Uvarint()
+		p.id = string(c.Bytes8())
+		p.first = c.Uvarint()
+		if c.Bad || p.length < 8 || len(h.top) > 0 && !h.top[len(h.top)-1].less(p.key) {
 			return h.damaged(h.foot.topOffset, "the index is not in order")
 		}
 		h.top = append(h.top, p)
 	}
-	if len(c.b) != 0 || (n == 0) != (h.foot.blocks == 0) {
+	if len(c.Rest) != 0 || (n == 0) != (h.foot.blocks == 0) {
 		return h.damaged(h.foot.topOffset, "the index does not add up")
 	}
 	return nil
@@ -214,7 +215,7 @@ type pageEntries struct {
 	h    *file
 	at   uint64
 	left uint32
-	c    cursor
+	c    wire.Reader
 	e    entry
 	err  error
 }
@@ -223,7 +224,7 @@ func (p *pageEntries) begin(page []byte) error {
 	if le.Uint32(page) != checksum(page[4:]) {
 		return p.h.damaged(p.at, "checksum of an index page")
 	}
-	p.left, p.c = le.Uint32(page[4:]), cursor{b: page[8:]}
+	p.left, p.c = le.Uint32(page[4:]), wire.Reader{Rest: page[8:]}
 	return nil
 }
 
@@ -232,12 +233,12 @@ func (p *pageEntries) next() bool {
 		return false
 	}
 	p.left--
-	id := p.c.bytes()
+	id := p.c.Bytes8()
 	if string(id) != p.e.id { // most entries of a page are of one context: one string for all of them
 		p.e.id = string(id)
 	}
-	p.e.first, p.e.count, p.e.offset, p.e.length = p.c.uvarint(), p.c.uvarint(), p.c.uvarint(), p.c.uvarint()
-	if p.c.bad || p.e.count == 0 || p.e.length < blockHeader {
+	p.e.first, p.e.count, p.e.offset, p.e.length = p.c.Uvarint(), p.c.Uvarint(), p.c.Uvarint(), p.c.Uvarint()
+	if p.c.Bad || p.e.count == 0 || p.e.length < blockHeader {
 		p.err = p.h.damaged(p.at, "an entry of an index page")
 		return false
 	}

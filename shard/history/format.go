@@ -190,30 +190,3 @@ func appendEntry(dst []byte, e *entry) []byte {
 	dst = binary.AppendUvarint(dst, e.offset)
 	return binary.AppendUvarint(dst, e.length)
 }
-
-// cursor reads what the append functions write. bad is sticky.
-type cursor struct {
-	b   []byte
-	bad bool
-}
-
-func (c *cursor) uvarint() uint64 {
-	v, n := binary.Uvarint(c.b)
-	if n <= 0 {
-		c.bad, c.b = true, nil
-		return 0
-	}
-	c.b = c.b[n:]
-	return v
-}
-
-func (c *cursor) bytes() []byte {
-	if len(c.b) == 0 || len(c.b)-1 < int(c.b[0]) {
-		c.bad, c.b = true, nil
-		return nil
-	}
-	n := int(c.b[0])
-	s := c.b[1 : 1+n]
-	c.b = c.b[1+n:]
-	return s
-}

@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"slices"
+
+	"github.com/fastpaca/context-store/internal/wire"
 )
 
 // Inventory is what a replica holds of a shard, so that a transfer can leave it out. Encoded:
@@ -84,19 +86,19 @@ func (v *Inventory) Append(dst []byte) []byte {
 // ParseInventory decodes what Append wrote.
 func ParseInventory(b []byte) (*Inventory, error) {
 	malformed := errors.New("the inventory of a replica is malformed")
-	c := cursor{b: b}
-	n := c.uvarint()
-	if c.bad || n > uint64(len(c.b)/RefBytes) {
+	c := wire.Reader{Rest: b}
+	n := c.Uvarint()
+	if c.Bad || n > uint64(len(c.Rest)/RefBytes) {
 		return nil, malformed
 	}
 	refs := make([]Ref, n)
 	for i := range refs {
-		refs[i], c.b = ParseRef(c.b), c.b[RefBytes:]
+		refs[i], c.Rest = ParseRef(c.Rest), c.Rest[RefBytes:]
 	}
 	var runs []entry
-	for len(c.b) > 0 {
-		e := entry{key: key{id: string(c.bytes())}}
-		if e.first, e.count = c.uvarint(), c.uvarint(); c.bad || e.first == 0 || e.count == 0 || e.last()+1 <= e.first {
+	for len(c.Rest) > 0 {
+		e := entry{key: key{id: string(c.Bytes8())}}
+		if e.first, e.count = c.Uvarint(), c.Uvarint(); c.Bad || e.first == 0 || e.count == 0 || e.last()+1 <= e.first {
 			return nil, malformed
 		}
 		runs = append(runs, e)

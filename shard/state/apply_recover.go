@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"github.com/fastpaca/context-store/internal/wire"
 	"github.com/fastpaca/context-store/ring"
 )
 
@@ -35,10 +36,10 @@ func encodeRecover(dst []byte, id string, step uint8, number uint64, metadata, d
 	return appendBytes(appendBytes(binary.LittleEndian.AppendUint64(dst, number), metadata), data)
 }
 
-func (c *command) decodeRecover(r *reader) bool {
-	x := &recoverCommand{step: r.u8(), number: r.u64()}
-	c.recover, c.metadata, x.data = x, r.bytes(), r.bytes()
-	return r.bad || x.step >= stepFence && x.step <= stepFinish && ValidLoadNumber(x.number)
+func (c *command) decodeRecover(r *wire.Reader) bool {
+	x := &recoverCommand{step: r.U8(), number: r.U64()}
+	c.recover, c.metadata, x.data = x, r.Bytes32(), r.Bytes32()
+	return r.Bad || x.step >= stepFence && x.step <= stepFinish && ValidLoadNumber(x.number)
 }
 
 // ValidLoadNumber reports whether a time or a seq may be given to a step of Load.

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 
+	"github.com/fastpaca/context-store/internal/wire"
 	"github.com/fastpaca/context-store/ring"
 )
 
@@ -133,19 +134,19 @@ func (c *command) decode(b []byte) error {
 	if idLen == 0 != (c.kind == kindRaiseRules || c.kind == kindErased) || b[14]|b[15] != 0 {
 		return errValue
 	}
-	r := reader{b: b[headerSize:]}
+	r := wire.Reader{Rest: b[headerSize:]}
 	var err error
 	if c.has&flagDefaults != 0 {
-		r.b, err = c.decodeDefaults(r.b)
+		r.Rest, err = c.decodeDefaults(r.Rest)
 	} else if c.hasGone() {
-		r.b, err = c.decodeGone(r.b)
+		r.Rest, err = c.decodeGone(r.Rest)
 	}
 	if err != nil {
 		return err
 	}
-	c.id = r.take(idLen)
+	c.id = r.Take(idLen)
 	if c.dated {
-		c.createdMs = int64(r.u64())
+		c.createdMs = int64(r.U64())
 	}
 
 	if c.kind == kindAppend || c.kind == kindCompact || c.kind == kindSummarize || c.kind == kindEdit {
@@ -155,12 +156,12 @@ func (c *command) decode(b []byte) error {
 		return err
 	}
 	if c.has&flagIfVersion != 0 && (c.kind == kindPurge || c.kind == kindPurgeMessages) {
-		c.ifVersion = r.u64()
+		c.ifVersion = r.U64()
 	}
 	switch {
-	case r.bad:
+	case r.Bad:
 		return errTruncated
-	case len(r.b) != 0:
+	case len(r.Rest) != 0:
 		return errTrailing
 	case count != 0:
 		return errValue
@@ -169,36 +170,36 @@ func (c *command) decode(b []byte) error {
 }
 
 // decodeBody reads what follows the id in a command without messages. What is too short shows in r.
-func (c *command) decodeBody(r *reader) error {
+func (c *command) decodeBody(r *wire.Reader) error {
 	switch c.kind {
 	case kindPut:
 		if !c.decodePut(r) {
 			return errValue
 		}
 	case kindPatchMetadata:
-		c.metadata = r.bytes()
+		c.metadata = r.Bytes32()
 		if c.has&flagIfMetadata != 0 {
-			c.ifMetadata = r.u64()
+			c.ifMetadata = r.U64()
 		}
 	case kindAckArchived:
-		c.archived, c.keep = r.u64(), r.u64()
+		c.archived, c.keep = r.U64(), r.U64()
 	case kindClaim:
-		c.ttlMs = r.u64()
+		c.ttlMs = r.U64()
 		if c.has&flagClaim != 0 {
-			c.claim = r.u64()
+			c.claim = r.U64()
 		}
 		if c.has&flagPlanned != 0 {
-			c.through, c.ifVersion = r.u64(), r.u64()
+			c.through, c.ifVersion = r.U64(), r.U64()
 		}
 		if c.ttlMs > ClaimMaxMs {
 			return errValue
 		}
 	case kindHoldTTL:
-		if c.ttlMs = r.u64(); c.ttlMs > holdMaxMs {
+		if c.ttlMs = r.U64(); c.ttlMs > holdMaxMs {
 			return errValue
 		}
 	case kindReportUsage:
-		if c.used, c.input = r.u64(), r.u64(); c.used > UsageMax || c.input > UsageMax {
+		if c.used, c.input = r.U64(), r.U64(); c.used > UsageMax || c.input > UsageMax {
 			return errValue
 		}
 	case kindPurge:
@@ -214,10 +215,10 @@ func (c *command) decodeBody(r *reader) error {
 			return errValue
 		}
 	case kindStopDraft:
-		copy(c.key[:], r.take(16))
+		copy(c.key[:], r.Take(16))
 	case kindPurgeMessages:
-		c.born = r.u64()
-		copy(c.key[:], r.take(16))
+		c.born = r.U64()
+		copy(c.key[:], r.Take(16))
 		if c.seqs = ranges(r); !ring.Ascending(c.seqs) {
 			return errValue
 		}
@@ -234,7 +235,7 @@ func (c *command) decodeBody(r *reader) error {
 		}
 		c.described = c.edit.described
 	case kindRaiseRules:
-		if c.rules = r.u32(); c.rules > NewestRules {
+		if c.rules = r.U32(); c.rules > NewestRules {
 			return errRules
 		}
 	}
@@ -242,22 +243,22 @@ func (c *command) decodeBody(r *reader) error {
 }
 
 // decodeMessages reads what follows the id in a command with messages.
-func (c *command) decodeMessages(r *reader, count int) error {
+func (c *command) decodeMessages(r *wire.Reader, count int) error {
 	if c.has&flagIfVersion != 0 {
-		c.ifVersion = r.u64()
+		c.ifVersion = r.U64()
 	}
 	if c.has&flagKey != 0 {
-		copy(c.key[:], r.take(16))
-		copy(c.bodyHash[:], r.take(16))
+		copy(c.key[:], r.Take(16))
+		copy(c.bodyHash[:], r.Take(16))
 	}
 	if c.has&flagFirstSeq != 0 {
-		c.firstSeq = r.u64()
+		c.firstSeq = r.U64()
 	}
 	if c.has&flagClaim != 0 {
-		c.claim = r.u64()
+		c.claim = r.U64()
 	}
 	if c.kind == kindSummarize {
-		c.through = r.u64()
+		c.through = r.U64()
 	}
 	if c.has&flagStart != 0 {
 		var list editCommand
@@ -275,25 +276,25 @@ func (c *command) decodeMessages(r *reader, count int) error {
 			return err
 		}
 	}
-	if r.bad {
+	if r.Bad {
 		return errTruncated
 	}
 	if c.kind == kindAppend && count == 0 {
 		return errValue
 	}
-	c.messages = messageReader{b: r.b, left: count}
+	c.messages = messageReader{b: r.Rest, left: count}
 	return c.messages.check()
 }
 
 // decodePut reads the settings of a context. It returns false if one is out of its range.
-func (c *command) decodePut(r *reader) bool {
+func (c *command) decodePut(r *wire.Reader) bool {
 	if c.has&flagBudget != 0 {
-		if c.budget = r.u64(); c.budget == 0 && !r.bad {
+		if c.budget = r.U64(); c.budget == 0 && !r.Bad {
 			return false
 		}
 	}
 	if c.has&flagRatio != 0 {
-		if c.ratio = r.u64(); (c.ratio == 0 || c.ratio > RatioOne) && !r.bad {
+		if c.ratio = r.U64(); (c.ratio == 0 || c.ratio > RatioOne) && !r.Bad {
 			return false
 		}
 	}
@@ -303,47 +304,47 @@ func (c *command) decodePut(r *reader) bool {
 		}
 	}
 	if c.has&flagEstimator != 0 {
-		if c.estimator = r.bytes(); len(c.estimator) > EstimatorMax {
+		if c.estimator = r.Bytes32(); len(c.estimator) > EstimatorMax {
 			return false
 		}
 	}
 	if c.has&flagTTL != 0 {
-		if c.ttlSeconds = r.u64(); c.ttlSeconds > 1<<53 {
+		if c.ttlSeconds = r.U64(); c.ttlSeconds > 1<<53 {
 			return false
 		}
 	}
 	if c.has&flagMetadata != 0 {
-		c.metadata = r.bytes()
+		c.metadata = r.Bytes32()
 	}
 	if c.has&flagIfMetadata != 0 {
-		c.ifMetadata = r.u64()
+		c.ifMetadata = r.U64()
 	}
 	if c.has&flagMerge != 0 {
-		c.merge = r.bytes()
+		c.merge = r.Bytes32()
 	}
 	return true
 }
 
 // decode reads a policy. Its kinds are copied: they outlive the log entry.
-func (p *Policy) decode(r *reader) bool {
-	if p.Strategy = Strategy(r.u8()); p.Strategy&strategyRetains != 0 {
+func (p *Policy) decode(r *wire.Reader) bool {
+	if p.Strategy = Strategy(r.U8()); p.Strategy&strategyRetains != 0 {
 		p.Strategy &^= strategyRetains
-		p.Retention = Retention{First: r.u32(), MaxResult: r.u32(), Results: r.u32()}
+		p.Retention = Retention{First: r.U32(), MaxResult: r.U32(), Results: r.U32()}
 	}
 	if p.Summarize = p.Strategy == Budget|strategySummarizes; p.Summarize {
 		p.Strategy = Budget
 	}
-	p.Limit = r.u32()
-	n := int(r.u16())
-	if n*2 > len(r.b) {
-		r.bad = true
+	p.Limit = r.U32()
+	n := int(r.U16())
+	if n*2 > len(r.Rest) {
+		r.Bad = true
 		return true // reported as truncated
 	}
 	for range n {
-		p.SkipKinds = append(p.SkipKinds, string(r.take(int(r.u16()))))
+		p.SkipKinds = append(p.SkipKinds, string(r.Take(int(r.U16()))))
 	}
-	p.Config = r.bytes()
-	if r.bad {
+	p.Config = r.Bytes32()
+	if r.Bad {
 		return true
 	}
 	return p.Strategy <= Budget && (p.Limit > 0 || p.Strategy == Manual) && (p.Strategy != Budget || p.Limit <= RatioOne)
@@ -413,51 +414,3 @@ func (m *messageReader) next(out *Message) bool {
 	m.b = m.b[head+fields+aux:]
 	return true
 }
-
-// reader takes fixed-size values from a slice. Reading past the end sets bad and gives zeros, so that a
-// decoder checks once.
-type reader struct {
-	b   []byte
-	bad bool
-}
-
-func (r *reader) take(n int) []byte {
-	if r.bad || n < 0 || n > len(r.b) {
-		r.bad = true
-		return nil
-	}
-	out := r.b[:n:n]
-	r.b = r.b[n:]
-	return out
-}
-
-func (r *reader) u8() uint8 {
-	if b := r.take(1); b != nil {
-		return b[0]
-	}
-	return 0
-}
-
-func (r *reader) u16() uint16 {
-	if b := r.take(2); b != nil {
-		return binary.LittleEndian.Uint16(b)
-	}
-	return 0
-}
-
-func (r *reader) u32() uint32 {
-	if b := r.take(4); b != nil {
-		return binary.LittleEndian.Uint32(b)
-	}
-	return 0
-}
-
-func (r *reader) u64() uint64 {
-	if b := r.take(8); b != nil {
-		return binary.LittleEndian.Uint64(b)
-	}
-	return 0
-}
-
-// bytes takes a slice with a u32 length in front.
-func (r *reader) bytes() []byte { return r.take(int(r.u32())) }

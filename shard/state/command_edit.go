@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/internal/wire"
 	"github.com/fastpaca/context-store/ring"
 )
 
@@ -110,19 +111,19 @@ type editCommand struct {
 
 // decode reads what stands between the idempotency key and the messages. count is that of the
 // messages.
-func (e *editCommand) decode(r *reader, count int) error {
-	e.seen, e.cut = r.u64(), r.u64()
+func (e *editCommand) decode(r *wire.Reader, count int) error {
+	e.seen, e.cut = r.U64(), r.U64()
 	seqs := func(dst []uint64, n int) []uint64 {
-		if n > len(r.b)/8 {
-			r.bad = true
+		if n > len(r.Rest)/8 {
+			r.Bad = true
 			return dst[:0]
 		}
 		for dst = dst[:0]; n > 0; n-- {
-			dst = append(dst, r.u64())
+			dst = append(dst, r.U64())
 		}
 		return dst
 	}
-	e.removed = seqs(e.removed, int(r.u32()))
+	e.removed = seqs(e.removed, int(r.U32()))
 	if err := e.decodeRestored(r); err != nil {
 		return err
 	}
@@ -131,18 +132,18 @@ func (e *editCommand) decode(r *reader, count int) error {
 }
 
 // decodeRestored reads the messages that come back into the window.
-func (e *editCommand) decodeRestored(r *reader) error {
+func (e *editCommand) decodeRestored(r *wire.Reader) error {
 	e.restored = e.restored[:0]
-	n := r.u32()
+	n := r.U32()
 	e.restores = n != notRestored
 	e.described = e.restores && n&withFacts != 0
-	for n &^= withFacts; e.restores && n > 0 && !r.bad; n-- {
-		m := StoredMessage{Seq: r.u64(), JSON: r.bytes()}
+	for n &^= withFacts; e.restores && n > 0 && !r.Bad; n-- {
+		m := StoredMessage{Seq: r.U64(), JSON: r.Bytes32()}
 		if e.described {
-			m.Flags = r.u16()
-			m.Aux = r.bytes()
+			m.Flags = r.U16()
+			m.Aux = r.Bytes32()
 		}
-		if !r.bad && (!IsMessage(m.JSON, m.Seq) || !validHeadMsg(&ring.HeadMsg{Flags: m.Flags, JSON: m.JSON, Aux: m.Aux})) {
+		if !r.Bad && (!IsMessage(m.JSON, m.Seq) || !validHeadMsg(&ring.HeadMsg{Flags: m.Flags, JSON: m.JSON, Aux: m.Aux})) {
 			return errValue
 		}
 		e.restored = append(e.restored, m)

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+
+	"github.com/fastpaca/context-store/internal/wire"
 )
 
 // What a shard remembers of purged contexts: which they were, by a hash of their ids, and which
@@ -171,8 +173,8 @@ func (m *Machine) applyErased() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	nodes := make([]NodeClean, 0, len(c.nodes)/16)
-	for r := (reader{b: c.nodes}); len(r.b) > 0; {
-		nodes = append(nodes, NodeClean{Node: r.u64(), Clean: r.u64()})
+	for r := (wire.Reader{Rest: c.nodes}); len(r.Rest) > 0; {
+		nodes = append(nodes, NodeClean{Node: r.U64(), Clean: r.U64()})
 	}
 	e.nodes = nodes
 	e.inArchive.done(c.through)
@@ -237,35 +239,35 @@ func (m *Machine) appendPurged(dst []byte) []byte {
 
 // purged reads what appendPurged wrote, for a shard with so many places.
 func (d *stateDecoder) purged(m *Machine, places uint32) (gaps []gap) {
-	r := reader{b: d.own(uint64(d.u32()))}
+	r := wire.Reader{Rest: d.own(uint64(d.u32()))}
 	last := uint32(0)
-	for n := r.u32(); n > 0 && !r.bad; n-- {
-		g := gap{r.u32(), r.u32()}
+	for n := r.U32(); n > 0 && !r.Bad; n-- {
+		g := gap{r.U32(), r.U32()}
 		if g.from < last || g.to <= g.from || g.to > places || last > 0 && g.from == last {
-			r.bad = true
+			r.Bad = true
 		}
 		last = g.to
 		gaps = append(gaps, g)
 	}
 	e := &m.erasures
-	for n := r.u32(); n > 0 && !r.bad; n-- {
-		e.nodes = append(e.nodes, NodeClean{Node: r.u64(), Clean: r.u64()})
+	for n := r.U32(); n > 0 && !r.Bad; n-- {
+		e.nodes = append(e.nodes, NodeClean{Node: r.U64(), Clean: r.U64()})
 	}
-	for n := r.u32(); n > 0 && !r.bad; n-- {
+	for n := r.U32(); n > 0 && !r.Bad; n-- {
 		var x Erasure
-		copy(x.Name[:], r.take(16))
-		x.Born, x.Index, x.PurgedMs, x.DoneMs = r.u64(), r.u64(), int64(r.u64()), int64(r.u64())
+		copy(x.Name[:], r.Take(16))
+		x.Born, x.Index, x.PurgedMs, x.DoneMs = r.U64(), r.U64(), int64(r.U64()), int64(r.U64())
 		e.add(x)
 	}
 	e.inArchive.read(&r)
 	e.messages.read(&r)
-	for i, versions := 0, len(r.b) > 0; versions && i < len(e.list); i++ {
-		e.list[i].Version = r.u64()
+	for i, versions := 0, len(r.Rest) > 0; versions && i < len(e.list); i++ {
+		e.list[i].Version = r.U64()
 	}
-	for i, batches := 0, len(r.b) > 0; batches && i < len(e.list); i++ {
-		e.list[i].Batch = r.u64()
+	for i, batches := 0, len(r.Rest) > 0; batches && i < len(e.list); i++ {
+		e.list[i].Batch = r.U64()
 	}
-	if r.bad || len(r.b) > 0 {
+	if r.Bad || len(r.Rest) > 0 {
 		d.fail("its list of purged contexts is invalid")
 	}
 	e.note()

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/fastpaca/context-store/internal/wire"
 	"github.com/fastpaca/context-store/ring"
 )
 
@@ -99,46 +100,46 @@ func BeginImportState(dst, id []byte, s *ImportedState, restored []StoredMessage
 
 // decodeImportState reads the command b.
 func (c *command) decodeImportState(b []byte) error {
-	r := &reader{b: b[offFlags:]}
-	flags := r.u16()
+	r := &wire.Reader{Rest: b[offFlags:]}
+	flags := r.U16()
 	if flags&^(flagMoreState|flagStaleThinking|flagTally) != 0 {
 		return errFlags
 	}
-	c.timeMs = int64(r.u64())
-	idLen, zero, count := int(r.u16()), r.u16(), int(r.u32())
-	if c.id = r.take(idLen); !r.bad && (idLen == 0 || zero != 0) {
+	c.timeMs = int64(r.U64())
+	idLen, zero, count := int(r.U16()), r.U16(), int(r.U32())
+	if c.id = r.Take(idLen); !r.Bad && (idLen == 0 || zero != 0) {
 		return errValue
 	}
-	s := &ImportedState{Version: r.u64(), UpdatedMs: int64(r.u64())}
-	for n := r.u8(); n > 0; n-- {
-		report := Report{Ours: r.u64(), Input: r.u64()}
+	s := &ImportedState{Version: r.U64(), UpdatedMs: int64(r.U64())}
+	for n := r.U8(); n > 0; n-- {
+		report := Report{Ours: r.U64(), Input: r.U64()}
 		if s.Reports = append(s.Reports, report); report.Ours > UsageMax || report.Input > UsageMax {
 			return errValue
 		}
 	}
 	if flags&flagMoreState != 0 {
-		s.RenewedMs, s.PurgedIDs = int64(r.u64()), decodePurgedIDs(r)
+		s.RenewedMs, s.PurgedIDs = int64(r.U64()), decodePurgedIDs(r)
 	}
 	if flags&flagStaleThinking != 0 {
-		s.Stale = Stale{After: r.u64(), Through: r.u64()}
+		s.Stale = Stale{After: r.U64(), Through: r.U64()}
 	}
 	if flags&flagTally != 0 {
-		s.Tally = parseTally(r.bytes())
-		r.bad = r.bad || s.Tally == nil
+		s.Tally = parseTally(r.Bytes32())
+		r.Bad = r.Bad || s.Tally == nil
 	}
-	summary := r.u8()
-	s.HasSummary, s.KeepSystem, s.Through = summary != summaryNone, summary == summaryAfterSystem, r.u64()
+	summary := r.U8()
+	s.HasSummary, s.KeepSystem, s.Through = summary != summaryNone, summary == summaryAfterSystem, r.U64()
 	if err := c.edit.decodeRestored(r); err != nil {
 		return err
 	}
 	c.described = c.edit.described
 	switch {
-	case r.bad:
+	case r.Bad:
 		return errTruncated
 	case summary > summaryAfterSystem || len(s.Reports) > ReportsMax || min(s.UpdatedMs, s.RenewedMs) < 0 || max(s.UpdatedMs, s.RenewedMs) > maxTimeMs:
 		return errValue
 	}
-	c.imported, c.messages = s, messageReader{b: r.b, left: count}
+	c.imported, c.messages = s, messageReader{b: r.Rest, left: count}
 	return c.messages.check()
 }
 

@@ -6,6 +6,7 @@ import (
 	"hash/crc32"
 	"slices"
 
+	"github.com/fastpaca/context-store/internal/wire"
 	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard/state/tally"
 )
@@ -127,18 +128,18 @@ func ParseTally(text string) *ExportedTally {
 }
 
 func parseTally(b []byte) *ExportedTally {
-	r := reader{b: b}
-	format := r.u8()
-	t := &ExportedTally{key: r.u32()}
+	r := wire.Reader{Rest: b}
+	format := r.U8()
+	t := &ExportedTally{key: r.U32()}
 	for _, n := range [...]*uint64{&t.liveFrom, &t.stripped, &t.lastCut, &t.covers, &t.lead, &t.waiting} {
-		*n = r.u64()
+		*n = r.U64()
 	}
-	t.stepsCut = r.u8() != 0
-	tag := r.u8()
-	member := reader{b: r.bytes()}
+	t.stepsCut = r.U8() != 0
+	tag := r.U8()
+	member := wire.Reader{Rest: r.Bytes32()}
 	t.cuts = *decodeCuts(&member)
 	t.kept = ranges(&r)
-	if r.bad || member.bad || len(r.b)+len(member.b) > 0 || format != tallyFormat || tag != moreCuts || t.cuts.fromEnd {
+	if r.Bad || member.Bad || len(r.Rest)+len(member.Rest) > 0 || format != tallyFormat || tag != moreCuts || t.cuts.fromEnd {
 		return nil
 	}
 	end := uint64(0)

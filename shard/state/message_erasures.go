@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"github.com/fastpaca/context-store/internal/wire"
 	"github.com/fastpaca/context-store/ring"
 )
 
@@ -134,19 +135,19 @@ func (l *messageErasures) append(dst []byte, more bool) []byte {
 }
 
 // read reads what append wrote, up to the end of r.
-func (l *messageErasures) read(r *reader) {
-	if len(r.b) == 0 || r.bad {
+func (l *messageErasures) read(r *wire.Reader) {
+	if len(r.Rest) == 0 || r.Bad {
 		return
 	}
-	for n := r.u32(); n > 0 && !r.bad; n-- {
+	for n := r.U32(); n > 0 && !r.Bad; n-- {
 		var x MessageErasure
-		copy(x.Context[:], r.take(16))
-		x.Born = r.u64()
-		copy(x.Key[:], r.take(16))
-		x.Index, x.PurgedMs, x.DoneMs = r.u64(), int64(r.u64()), int64(r.u64())
-		x.archived = string(r.bytes())
+		copy(x.Context[:], r.Take(16))
+		x.Born = r.U64()
+		copy(x.Key[:], r.Take(16))
+		x.Index, x.PurgedMs, x.DoneMs = r.U64(), int64(r.U64()), int64(r.U64())
+		x.archived = string(r.Bytes32())
 		x.Seqs = ranges(r)
-		r.bad = r.bad || !ring.Ascending(x.Seqs)
+		r.Bad = r.Bad || !ring.Ascending(x.Seqs)
 		l.add(x)
 	}
 }

@@ -3,6 +3,7 @@ package state
 import (
 	"encoding/binary"
 
+	"github.com/fastpaca/context-store/internal/wire"
 	"github.com/fastpaca/context-store/ring"
 )
 
@@ -256,12 +257,12 @@ func appendCuts(dst []byte, c *Cuts) []byte {
 	return dst
 }
 
-func decodeCuts(r *reader) *Cuts {
-	c := &Cuts{Skew: r.u64(), Stale: Stale{After: r.u64(), Through: r.u64()}, Room: r.u64(), Refill: Refill(r.u8())}
+func decodeCuts(r *wire.Reader) *Cuts {
+	c := &Cuts{Skew: r.U64(), Stale: Stale{After: r.U64(), Through: r.U64()}, Room: r.U64(), Refill: Refill(r.U8())}
 	c.Refill, c.fromEnd = c.Refill&^cutsFromEnd, c.Refill&cutsFromEnd != 0
-	if len(r.b) > 0 {
-		c.Settled = Settled{r.u64(), r.u64(), r.u64()}
+	if len(r.Rest) > 0 {
+		c.Settled = Settled{r.U64(), r.U64(), r.U64()}
 	}
-	r.bad = r.bad || c.Refill > RefillStart
+	r.Bad = r.Bad || c.Refill > RefillStart
 	return c
 }

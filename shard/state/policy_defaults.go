@@ -1,6 +1,10 @@
 package state
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+
+	"github.com/fastpaca/context-store/internal/wire"
+)
 
 // Defaults are the settings of a new context whose creator names none. They are a node's
 // configuration, so they travel in each command that may create a context: replicas must not
@@ -35,9 +39,9 @@ func (c *command) decodeDefaults(b []byte) ([]byte, error) {
 		return nil, errTruncated
 	}
 	at := end - int(binary.LittleEndian.Uint32(b[end:]))
-	r := reader{b: b[at:end]}
-	c.defaults.TokenBudget = r.u64()
-	if !c.defaults.Policy.decode(&r) || r.bad || len(r.b) > 0 || c.defaults.TokenBudget == 0 {
+	r := wire.Reader{Rest: b[at:end]}
+	c.defaults.TokenBudget = r.U64()
+	if !c.defaults.Policy.decode(&r) || r.Bad || len(r.Rest) > 0 || c.defaults.TokenBudget == 0 {
 		return nil, errValue
 	}
 	return b[:at], nil

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/fastpaca/context-store/internal/wire"
 	"github.com/fastpaca/context-store/ring"
 )
 
@@ -120,28 +121,21 @@ func ParseRun(b []byte) (msgs []ring.Stored, err error) {
 	if len(b) == 0 {
 		return nil, nil
 	}
-	r := reader{b: b}
-	for seq := r.uvarint(); len(r.b) > 0 && !r.bad; seq++ {
+	r := wire.Reader{Rest: b}
+	for seq := r.Uvarint(); len(r.Rest) > 0 && !r.Bad; seq++ {
 		m := ring.Stored{SlotInfo: ring.SlotInfo{Seq: seq}}
-		m.JSON = r.take(int(r.uvarint()))
-		if m.Version = r.uvarint(); m.Version != 0 {
-			m.Tokens, m.Flags, m.LiveFrom, m.Used = uint32(r.uvarint()), uint16(r.uvarint()), r.uvarint(), r.uvarint()
-			m.Aux = r.take(int(r.uvarint()))
+		m.JSON = r.VarBytes()
+		if m.Version = r.Uvarint(); m.Version != 0 {
+			m.Tokens, m.Flags, m.LiveFrom, m.Used = uint32(r.Uvarint()), uint16(r.Uvarint()), r.Uvarint(), r.Uvarint()
+			m.Aux = r.VarBytes()
 		}
-		r.bad = r.bad || seq == 0 || len(m.JSON) == 0
+		r.Bad = r.Bad || seq == 0 || len(m.JSON) == 0
 		msgs = append(msgs, m)
 	}
-	if r.bad || len(msgs) == 0 {
+	if r.Bad || len(msgs) == 0 {
 		return nil, errRun
 	}
 	return msgs, nil
-}
-
-func (r *reader) uvarint() uint64 {
-	n, size := binary.Uvarint(r.b)
-	r.bad = r.bad || size <= 0
-	r.take(size)
-	return n
 }
 
 // decodeContext builds and validates a context from its fields and pages.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/fastpaca/context-store/internal/wire"
 	"github.com/fastpaca/context-store/ring"
 )
 
@@ -23,12 +24,12 @@ type PortableShard struct {
 
 // Portable returns the state of the shard without its contexts. Writer only.
 func (m *Machine) Portable() PortableShard {
-	r := reader{b: m.appendPurged(nil)}
-	r.take(8 * int(r.u32()))  // gaps follow from the places of the contexts
-	r.take(16 * int(r.u32())) // reports are about the files of this cluster's nodes
+	r := wire.Reader{Rest: m.appendPurged(nil)}
+	r.Take(8 * int(r.U32()))  // gaps follow from the places of the contexts
+	r.Take(16 * int(r.U32())) // reports are about the files of this cluster's nodes
 	return PortableShard{
 		Index: m.index, LastMs: m.lastMs, Rules: m.rules.Load(), LiveSince: m.live.Load(),
-		Places: uint32(m.contexts.len()), Purges: r.b,
+		Places: uint32(m.contexts.len()), Purges: r.Rest,
 	}
 }
 

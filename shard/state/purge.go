@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"strings"
 
+	"github.com/fastpaca/context-store/internal/wire"
 	"github.com/fastpaca/context-store/ring"
 )
 
@@ -19,14 +20,14 @@ func GuardPurge(cmd []byte, ifVersion uint64) []byte {
 }
 
 // decodePurge reads what precedes the if_version of a purge.
-func (c *command) decodePurge(r *reader) bool {
+func (c *command) decodePurge(r *wire.Reader) bool {
 	if c.has&flagMatch != 0 {
-		c.match = r.bytes()
+		c.match = r.Bytes32()
 	}
 	if c.has&flagUnread != 0 {
-		c.place = r.u32()
+		c.place = r.U32()
 	}
-	return r.bad || c.has&flagMatch == 0 || c.match.Valid()
+	return r.Bad || c.has&flagMatch == 0 || c.match.Valid()
 }
 
 // versionMatches reports whether the if_version of the current purge, if it has one, holds. If not,
@@ -54,9 +55,9 @@ func EncodeErased(dst []byte, done uint64, nodes []NodeClean) []byte {
 }
 
 // decodeErased reads what follows the header of EncodeErased.
-func (c *command) decodeErased(r *reader) bool {
-	c.through, c.nodes = r.u64(), r.bytes()
-	return r.bad || len(c.nodes)%16 == 0 && len(c.nodes) <= 16*erasureNodes
+func (c *command) decodeErased(r *wire.Reader) bool {
+	c.through, c.nodes = r.U64(), r.Bytes32()
+	return r.Bad || len(c.nodes)%16 == 0 && len(c.nodes) <= 16*erasureNodes
 }
 
 // applyPurge removes ctx. What of it is in files goes later: see package shard, eraser.go.

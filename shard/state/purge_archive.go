@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/fastpaca/context-store/internal/wire"
 	"github.com/fastpaca/context-store/ring"
 )
 
@@ -63,13 +64,13 @@ func (a inArchive) append(dst []byte, more bool) []byte {
 }
 
 // read reads what append wrote, up to the end of r.
-func (a *inArchive) read(r *reader) {
-	if len(r.b) == 0 || r.bad {
+func (a *inArchive) read(r *wire.Reader) {
+	if len(r.Rest) == 0 || r.Bad {
 		return
 	}
-	for n := r.u32(); n > 0 && !r.bad; n-- {
-		index := r.u64()
-		a.add(string(r.bytes()), index)
+	for n := r.U32(); n > 0 && !r.Bad; n-- {
+		index := r.U64()
+		a.add(string(r.Bytes32()), index)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/internal/wire"
 )
 
 // PurgedMessageID records that a message id was purged, so that an upsert from a stale client does
@@ -140,6 +141,6 @@ func appendPurgedList(dst []byte, list []PurgedMessageID) []byte {
 }
 
 // decodePurgedIDs reads what appendPurgedIDs wrote.
-func decodePurgedIDs(r *reader) []PurgedMessageID {
+func decodePurgedIDs(r *wire.Reader) []PurgedMessageID {
 	return pairs(r, func(hash, seq uint64) PurgedMessageID { return PurgedMessageID{hash, seq} })
 }

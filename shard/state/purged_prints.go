@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"encoding/binary"
 	"slices"
+
+	"github.com/fastpaca/context-store/internal/wire"
 )
 
 // SealedPrint is the encrypted fingerprint of a purged message, by which the gateway recognizes a
@@ -70,19 +72,19 @@ func appendPrints(dst []byte, prints []SealedPrint) []byte {
 }
 
 // decodePrints reads what appendPrints wrote. An invalid list sets r.bad.
-func decodePrints(r *reader) []SealedPrint {
-	n := int(r.u32())
-	if n == 0 || n > maxPrints || n > len(r.b)/sealedPrintSize {
-		r.bad = true
+func decodePrints(r *wire.Reader) []SealedPrint {
+	n := int(r.U32())
+	if n == 0 || n > maxPrints || n > len(r.Rest)/sealedPrintSize {
+		r.Bad = true
 		return nil
 	}
 	prints := make([]SealedPrint, n)
 	previous := uint64(0)
 	for i := range prints {
 		p := &prints[i]
-		p.Seq = r.u64()
-		copy(p.Sealed[:], r.take(len(p.Sealed)))
-		r.bad = r.bad || p.Seq <= previous
+		p.Seq = r.U64()
+		copy(p.Sealed[:], r.Take(len(p.Sealed)))
+		r.Bad = r.Bad || p.Seq <= previous
 		previous = p.Seq
 	}
 	return prints

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/fastpaca/context-store/internal/wire"
 	"github.com/fastpaca/context-store/shard/history"
 )
 
@@ -85,20 +86,20 @@ func (d *stateDecoder) atStub() bool {
 // stub reads one into o, and returns the sum and length of its record.
 func (d *stateDecoder) stub(o *outline) (p place) {
 	d.skip(stubMark)
-	r := reader{b: d.next(uint64(d.u32()))}
-	p.sum, p.size = r.u64(), uint64(r.u32())
-	o.id = append(o.id[:0], r.take(int(r.u16()))...)
-	o.hash, o.createdMs, o.updatedMs = hash64(o.id), int64(r.u64()), int64(r.u64())
-	o.first, o.Last, o.Archived, o.ttl, o.entry = r.u64(), r.u64(), r.u64(), r.u64(), r.u64()
-	o.born, o.due, o.pairs = r.u64(), 0, o.pairs[:0]
-	flags := r.u8()
+	r := wire.Reader{Rest: d.next(uint64(d.u32()))}
+	p.sum, p.size = r.U64(), uint64(r.U32())
+	o.id = append(o.id[:0], r.Take(int(r.U16()))...)
+	o.hash, o.createdMs, o.updatedMs = hash64(o.id), int64(r.U64()), int64(r.U64())
+	o.first, o.Last, o.Archived, o.ttl, o.entry = r.U64(), r.U64(), r.U64(), r.U64(), r.U64()
+	o.born, o.due, o.pairs = r.U64(), 0, o.pairs[:0]
+	flags := r.U8()
 	if o.tombstoned = flags&stubTombstoned != 0; flags&stubDue != 0 {
-		o.due = int64(r.u64())
+		o.due = int64(r.U64())
 	}
-	for len(r.b) > 0 && !r.bad {
-		o.pairs = append(o.pairs, r.u32())
+	for len(r.Rest) > 0 && !r.Bad {
+		o.pairs = append(o.pairs, r.U32())
 	}
-	if r.bad || p.sum == 0 || len(o.id) == 0 {
+	if r.Bad || p.sum == 0 || len(o.id) == 0 {
 		d.fail("the index entry of context %d is malformed", d.n)
 	}
 	return p

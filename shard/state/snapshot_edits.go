@@ -3,6 +3,7 @@ package state
 import (
 	"encoding/binary"
 
+	"github.com/fastpaca/context-store/internal/wire"
 	"github.com/fastpaca/context-store/ring"
 )
 
@@ -62,38 +63,38 @@ func appendMoves(dst []byte, list []ring.Move) []byte {
 }
 
 // pairs reads a list of pairs of numbers.
-func pairs[T any](r *reader, one func(a, b uint64) T) (list []T) {
-	n := int(r.u32())
-	if n > len(r.b)/16 {
-		r.bad = true
+func pairs[T any](r *wire.Reader, one func(a, b uint64) T) (list []T) {
+	n := int(r.U32())
+	if n > len(r.Rest)/16 {
+		r.Bad = true
 		return nil
 	}
 	for ; n > 0; n-- {
-		a := r.u64()
-		list = append(list, one(a, r.u64()))
+		a := r.U64()
+		list = append(list, one(a, r.U64()))
 	}
 	return list
 }
 
-func ranges(r *reader) []ring.Range {
+func ranges(r *wire.Reader) []ring.Range {
 	return pairs(r, func(from, to uint64) ring.Range { return ring.Range{From: from, To: to} })
 }
 
-func moves(r *reader) []ring.Move {
+func moves(r *wire.Reader) []ring.Move {
 	return pairs(r, func(place, seq uint64) ring.Move { return ring.Move{Place: place, Seq: seq} })
 }
 
 // decodeEdits reads what appendEdits wrote. Whether it can be is for ring.Edits.Valid to say.
-func decodeEdits(r *reader) *ring.Edits {
+func decodeEdits(r *wire.Reader) *ring.Edits {
 	away := ranges(r)
 	return ring.NewEdits(away, moves(r))
 }
 
-func decodeEdited(r *reader) *EditLog {
-	l := &EditLog{Version: r.u64(), Restored: r.u64(), Bare: r.u64(), Forgotten: r.u64()}
-	for n := r.u32(); n > 0 && !r.bad; n-- {
+func decodeEdited(r *wire.Reader) *EditLog {
+	l := &EditLog{Version: r.U64(), Restored: r.U64(), Bare: r.U64(), Forgotten: r.U64()}
+	for n := r.U32(); n > 0 && !r.Bad; n-- {
 		l.Traces = append(l.Traces, EditTrace{
-			Version: r.u64(), First: r.u64(), Used: r.u64(), Gone: ranges(r), Moved: moves(r),
+			Version: r.U64(), First: r.U64(), Used: r.U64(), Gone: ranges(r), Moved: moves(r),
 		})
 	}
 	return l
@@ -117,14 +118,14 @@ func appendErased(dst []byte, x *Ext) []byte {
 }
 
 // decodeErasedSeqs reads what appendErased wrote. The traces of x are there already.
-func decodeErasedSeqs(r *reader, x *Ext) (ok bool) {
+func decodeErasedSeqs(r *wire.Reader, x *Ext) (ok bool) {
 	x.Erased = ranges(r)
-	for n := r.u32(); n > 0 && !r.bad; n-- {
-		t := x.Edited.trace(r.u64())
+	for n := r.U32(); n > 0 && !r.Bad; n-- {
+		t := x.Edited.trace(r.U64())
 		if t == nil {
 			return false
 		}
 		t.Erased = ranges(r)
 	}
-	return !r.bad && x.Edited != nil && ring.Ascending(x.Erased)
+	return !r.Bad && x.Edited != nil && ring.Ascending(x.Erased)
 }

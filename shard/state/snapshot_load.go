@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/fastpaca/context-store/internal/wire"
 	"github.com/fastpaca/context-store/ring"
 )
 
@@ -233,11 +234,11 @@ func (d *stateDecoder) configuration() *Config {
 	if d.last != nil && bytes.Equal(blob, d.blob) {
 		return d.last
 	}
-	r := reader{b: blob}
-	c := &Config{TokenBudget: r.u64(), RatioPPB: r.u64()}
+	r := wire.Reader{Rest: blob}
+	c := &Config{TokenBudget: r.U64(), RatioPPB: r.U64()}
 	valid := c.Policy.decode(&r)
-	c.Estimator = string(r.b)
-	if !valid || r.bad || len(r.b) > EstimatorMax || c.TokenBudget == 0 || c.RatioPPB == 0 || c.RatioPPB > RatioOne {
+	c.Estimator = string(r.Rest)
+	if !valid || r.Bad || len(r.Rest) > EstimatorMax || c.TokenBudget == 0 || c.RatioPPB == 0 || c.RatioPPB > RatioOne {
 		d.fail("context %d has an invalid configuration", d.n)
 		return nil
 	}

@@ -3,6 +3,7 @@ package state
 import (
 	"encoding/binary"
 
+	"github.com/fastpaca/context-store/internal/wire"
 	"github.com/fastpaca/context-store/ring"
 )
 
@@ -157,15 +158,15 @@ func endMember(dst []byte, at int) {
 
 // more reads the members of a context. It returns Context.entry.
 func (d *stateDecoder) more(x *Ext) (entry uint64) {
-	r := reader{b: d.own(uint64(d.u32()))}
-	for last := byte(0); len(r.b) > 0 && d.err == nil; {
-		tag := r.u8()
-		v := reader{b: r.bytes()}
+	r := wire.Reader{Rest: d.own(uint64(d.u32()))}
+	for last := byte(0); len(r.Rest) > 0 && d.err == nil; {
+		tag := r.U8()
+		v := wire.Reader{Rest: r.Bytes32()}
 		switch {
-		case r.bad || tag <= last:
+		case r.Bad || tag <= last:
 			d.fail("context %d has invalid fields", d.n)
 		case tag == moreLead && x.Head != nil:
-			if x.Head.Lead = int(v.u32()); x.Head.Lead+x.Head.Summary > len(x.Head.Msgs) {
+			if x.Head.Lead = int(v.U32()); x.Head.Lead+x.Head.Summary > len(x.Head.Msgs) {
 				d.fail("context %d has %d system messages in a head of %d", d.n, x.Head.Lead, len(x.Head.Msgs))
 			}
 		case tag == moreWaiting && x.Head != nil:
@@ -173,25 +174,25 @@ func (d *stateDecoder) more(x *Ext) (entry uint64) {
 				d.fail("context %d waits for an invalid message", d.n)
 			}
 		case tag == moreBorn:
-			x.Born = v.u64()
+			x.Born = v.U64()
 		case tag == moreTTL:
-			if x.TTLSeconds = v.u64(); x.TTLSeconds > 1<<53 {
+			if x.TTLSeconds = v.U64(); x.TTLSeconds > 1<<53 {
 				d.fail("context %d has an invalid TTL", d.n)
 			}
 		case tag == moreStops:
 			x.Stops = decodeStops(&v)
 		case tag == moreErased:
-			v.bad = !decodeErasedSeqs(&v, x)
+			v.Bad = !decodeErasedSeqs(&v, x)
 		case tag == moreCuts:
 			x.Cuts = decodeCuts(&v)
 		case tag == moreTally:
 			x.Tally = decodeTally(&v)
 		case tag == moreClaim:
-			x.Claim = &Claim{ID: v.u64(), Through: v.u64(), UntilMs: int64(v.u64()), Planned: len(v.b) > 0 && v.u8() == 1}
+			x.Claim = &Claim{ID: v.U64(), Through: v.U64(), UntilMs: int64(v.U64()), Planned: len(v.Rest) > 0 && v.U8() == 1}
 		case tag == moreUsage:
 			x.Usage = d.usage(&v)
 		case tag == moreMetadata:
-			x.MetadataVersion = v.u64()
+			x.MetadataVersion = v.U64()
 		case tag == moreEdits:
 			x.Edits = decodeEdits(&v)
 		case tag == moreEdited:
@@ -199,19 +200,19 @@ func (d *stateDecoder) more(x *Ext) (entry uint64) {
 		case tag == morePurgedIDs:
 			x.PurgedIDs = decodePurgedIDs(&v)
 		case tag == morePrior:
-			x.PriorVersion = v.u64()
+			x.PriorVersion = v.U64()
 		case tag == moreRenewed:
-			x.RenewedMs = int64(v.u64())
+			x.RenewedMs = int64(v.U64())
 		case tag == morePrints:
 			x.Prints = decodePrints(&v)
 		case tag == moreEntry:
-			entry = v.u64()
+			entry = v.U64()
 		case tag == moreDue:
-			v.u64()
+			v.U64()
 		default:
 			d.fail("context %d has a member %d that this build does not know", d.n, tag)
 		}
-		if v.bad || len(v.b) > 0 {
+		if v.Bad || len(v.Rest) > 0 {
 			d.fail("context %d has a member %d of the wrong length", d.n, tag)
 		}
 		last = tag
@@ -220,15 +221,15 @@ func (d *stateDecoder) more(x *Ext) (entry uint64) {
 }
 
 // decodeWaiting reads Head.Waiting, and reports whether it is valid.
-func decodeWaiting(v *reader, h *ring.Head) bool {
-	for len(v.b) > 0 && !v.bad {
-		m := ring.HeadMsg{Seq: v.u64(), Tokens: v.u32(), Flags: v.u16()}
-		json, aux := int(v.u32()), int(v.u32())
-		m.JSON, m.Aux = v.take(json), v.take(aux)
+func decodeWaiting(v *wire.Reader, h *ring.Head) bool {
+	for len(v.Rest) > 0 && !v.Bad {
+		m := ring.HeadMsg{Seq: v.U64(), Tokens: v.U32(), Flags: v.U16()}
+		json, aux := int(v.U32()), int(v.U32())
+		m.JSON, m.Aux = v.Take(json), v.Take(aux)
 		if len(m.Aux) == 0 {
 			m.Aux = nil
 		}
-		if v.bad || m.JSON == nil || !validHeadMsg(&m) {
+		if v.Bad || m.JSON == nil || !validHeadMsg(&m) {
 			return false
 		}
 		h.Waiting = append(h.Waiting, m)
@@ -237,10 +238,10 @@ func decodeWaiting(v *reader, h *ring.Head) bool {
 }
 
 // usage reads the member moreUsage.
-func (d *stateDecoder) usage(v *reader) *Usage {
-	u := &Usage{Overhead: v.u64(), ScalePPM: v.u64()}
-	for len(v.b) > 0 && !v.bad {
-		u.Reports = append(u.Reports, Report{Ours: v.u64(), Input: v.u64()})
+func (d *stateDecoder) usage(v *wire.Reader) *Usage {
+	u := &Usage{Overhead: v.U64(), ScalePPM: v.U64()}
+	for len(v.Rest) > 0 && !v.Bad {
+		u.Reports = append(u.Reports, Report{Ours: v.U64(), Input: v.U64()})
 	}
 	if u.ScalePPM < scaleLeast || u.ScalePPM > scaleMost || len(u.Reports) > reportsKept {
 		d.fail("context %d has invalid usage counts", d.n)

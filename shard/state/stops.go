@@ -1,6 +1,10 @@
 package state
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/fastpaca/context-store/internal/wire"
+)
 
 // A draft is an answer while it is written. Its text is in the memory of the shard's leader only
 // (package httpd/draft). The state has the two facts that must outlive that leader: drafts that
@@ -70,11 +74,11 @@ func appendStops(dst []byte, stops [][16]byte) []byte {
 }
 
 // decodeStops reads what appendStops wrote. A list that cannot be sets r.bad.
-func decodeStops(r *reader) (stops [][16]byte) {
-	r.bad = r.bad || len(r.b) == 0 || len(r.b) > 16*StopsKept
-	for len(r.b) > 0 && !r.bad {
+func decodeStops(r *wire.Reader) (stops [][16]byte) {
+	r.Bad = r.Bad || len(r.Rest) == 0 || len(r.Rest) > 16*StopsKept
+	for len(r.Rest) > 0 && !r.Bad {
 		stops = append(stops, [16]byte{})
-		copy(stops[len(stops)-1][:], r.take(16))
+		copy(stops[len(stops)-1][:], r.Take(16))
 	}
 	return stops
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"github.com/fastpaca/context-store/internal/wire"
 	"github.com/fastpaca/context-store/ring"
 )
 
@@ -61,14 +62,14 @@ func addFlag(cmd []byte, flag uint16) {
 }
 
 // decodeSummaryChange reads the SummaryChange of the command, if it has one.
-func (c *command) decodeSummaryChange(r *reader) error {
+func (c *command) decodeSummaryChange(r *wire.Reader) error {
 	if c.has&flagSummary == 0 {
 		return nil
 	}
-	s := &SummaryChange{Seen: r.u64()}
-	for n := r.u32(); n > 0 && !r.bad; n-- {
-		e := SummaryEdit{Index: int(r.u32())}
-		if with := (messageReader{b: r.bytes(), left: 1}); len(with.b) > 0 {
+	s := &SummaryChange{Seen: r.U64()}
+	for n := r.U32(); n > 0 && !r.Bad; n-- {
+		e := SummaryEdit{Index: int(r.U32())}
+		if with := (messageReader{b: r.Bytes32(), left: 1}); len(with.b) > 0 {
 			if err := with.check(); err != nil {
 				return err
 			}
@@ -76,7 +77,7 @@ func (c *command) decodeSummaryChange(r *reader) error {
 		}
 		s.Edits = append(s.Edits, e)
 	}
-	s.Withdraw = r.u64()
+	s.Withdraw = r.U64()
 	var list editCommand
 	err := list.decodeRestored(r)
 	s.Restored, c.summary = list.restored, s

@@ -3,6 +3,7 @@ package state
 import (
 	"encoding/binary"
 
+	"github.com/fastpaca/context-store/internal/wire"
 	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard/state/tally"
 )
@@ -222,7 +223,7 @@ func appendTally(dst []byte, t Tally) []byte {
 	return dst
 }
 
-func decodeTally(r *reader) Tally {
-	saved := tally.Saved{Through: r.u64(), Tokens: r.u64(), Messages: r.u64()}
-	return Tally{Saved: saved, StepsCut: r.u64(), Imported: r.u64(), ImportedCut: r.u64()}
+func decodeTally(r *wire.Reader) Tally {
+	saved := tally.Saved{Through: r.U64(), Tokens: r.U64(), Messages: r.U64()}
+	return Tally{Saved: saved, StepsCut: r.U64(), Imported: r.U64(), ImportedCut: r.U64()}
 }

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"math"
 	"slices"
+
+	"github.com/fastpaca/context-store/internal/wire"
 )
 
 // ttls knows the contexts that are to be purged some time after their last write (Ext.TTLSeconds),
@@ -98,10 +100,10 @@ func (m *Machine) watchNew(c *Context) {
 
 // numberOf finds a number among the members of a context in a snapshot (snapshot_more.go).
 func numberOf(members []byte, want byte) uint64 {
-	for r := (reader{b: members}); len(r.b) > 0 && !r.bad; {
-		tag := r.u8()
-		if v := (reader{b: r.bytes()}); tag == want {
-			return v.u64()
+	for r := (wire.Reader{Rest: members}); len(r.Rest) > 0 && !r.Bad; {
+		tag := r.U8()
+		if v := (wire.Reader{Rest: r.Bytes32()}); tag == want {
+			return v.U64()
 		}
 	}
 	return 0
