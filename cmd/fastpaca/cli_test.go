@@ -150,6 +150,21 @@ func TestCommandsForPeople(t *testing.T) {
 	require.Len(t, shown.History, 5)
 	require.Len(t, shown.Window.Messages, 2)
 
+	// None of these words is a flag or a command.
+	for _, word := range []string{"help", "h", " -x", " -- ", "\n- item"} {
+		f(0, "append", "--create", "help", word, "--role", "assistant")
+		out, _ = f(0, "tail", "help", "-n", "1", "--json")
+		var last client.Message
+		require.NoError(t, json.Unmarshal([]byte(out), &last))
+		require.Equal(t, []string{"assistant", word}, []string{last.Role, last.Text()})
+	}
+	out, _ = f(0, "create", "spaced", "--metadata=a= b,c ", "--metadata", "d=e ", "--json")
+	require.Contains(t, out, `{"a":" b,c ","d":"e "}`)
+	f(0, "rm", "--purge", "spaced")
+	out, _ = f(0, "list", "help")
+	require.Contains(t, out, " help\n")
+	f(0, "delete", "--purge", "help")
+
 	out, _ = f(0, "top")
 	require.Contains(t, out, "256 shards, 256 with a leader")
 	require.Contains(t, out, "since the node started")
@@ -311,13 +326,14 @@ func TestHelpAndMistakes(t *testing.T) {
 	listed := regexp.MustCompile(`(?m)^  fastpaca (\w+)`).FindAllStringSubmatch(out.String(), -1)
 	require.Greater(t, len(listed), 15)
 	for _, m := range listed {
-		for _, args := range [][]string{{"help", m[1]}, {m[1], "--help"}} {
-			if m[1] == "version" || m[1] == "wal" && args[0] == "wal" {
+		for _, args := range [][]string{{"help", m[1]}, {m[1], "--help"}, {m[1], "word", "-h"}} {
+			if args[0] == "version" || args[1] == "word" && (m[1] == "key" || m[1] == "wal") {
 				continue
 			}
 			out.Reset()
 			require.Zero(t, run(args, &out, &errs), args)
 			require.Contains(t, out.String(), "usage: fastpaca "+m[1])
+			require.NotRegexp(t, `(?m)^  -\w\w`, out.String(), "long flags have two dashes")
 			require.Empty(t, errs.String())
 		}
 	}
@@ -332,6 +348,12 @@ func TestHelpAndMistakes(t *testing.T) {
 		{"neither text nor json", "ls", "--output", "yaml"},
 		{"from 1 to 256", "bench", "--clients", "0"},
 		{"name your shell", "completion", "tcsh"},
+		{`"keep" for flag --keep: `, "backup", "-keep", "keep", "dir"},
+		{`unknown flag "-1"`, "rm", "a", "-1", "--addr", "staging"},
+		{"flag needs an argument: --addr", "rm", "a", "--addr"},
+		{`unknown command "dumb" (did you mean "dump"?)`, "wal", "dumb"},
+		{`unknown command "xyz"; `, "xyz"},
+		{`"--purge=" has no value`, "rm", "a", "--purge="},
 	} {
 		out.Reset()
 		errs.Reset()

@@ -2,45 +2,44 @@ package main
 
 import (
 	"context"
-	"flag"
 	"fmt"
-	"io"
 
+	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/cmd/fastpaca/ask"
+	"github.com/urfave/cli/v3"
 )
 
-// drain empties a node, undrain takes that back. verb is which.
-func drain(verb string, args []string, stdout, stderr io.Writer) int {
-	about := "Moves all replicas and leaderships off the node, so that it can be removed. It keeps serving meanwhile."
-	done := "%s is being drained; `fastpaca status` shows when it holds no replica any more and can be stopped\n"
-	if verb == "undrain" {
-		about = "Cancels a drain: the node can hold replicas again."
-		done = "%s is active again\n"
+func drainCommand() *cli.Command {
+	return &cli.Command{
+		Name: "drain", ArgsUsage: "NAME", Usage: "move all replicas off a node",
+		Description: "The node keeps serving meanwhile, and can then be removed. --addr can be any node.",
+		Flags:       ask.Flags(),
+		Action: changeNode((*client.Client).Drain,
+			"is being drained; `fastpaca status` shows when it holds no replica any more and can be stopped"),
 	}
-	fs := flag.NewFlagSet("fastpaca "+verb, flag.ContinueOnError)
-	fs.SetOutput(stderr)
-	fs.Usage = func() {
-		fmt.Fprintf(fs.Output(), "usage: fastpaca %s [flags] NAME\n\n%s\n--addr can be any node.\n\n", verb, about)
-		fs.PrintDefaults()
+}
+
+func undrainCommand() *cli.Command {
+	return &cli.Command{
+		Name: "undrain", ArgsUsage: "NAME", Usage: "cancel a drain",
+		Description: "The node can hold replicas again. --addr can be any node.",
+		Flags:       ask.Flags(),
+		Action:      changeNode((*client.Client).Undrain, "is active again"),
 	}
-	flags := ask.NewFlags(fs)
-	names, code, over := ask.ParseArgs(fs, args, 1)
-	if over {
-		return code
+}
+
+// changeNode returns an action that applies change to the node that the argument names.
+func changeNode(change func(*client.Client, context.Context, string) error, outcome string) cli.ActionFunc {
+	return func(ctx context.Context, cmd *cli.Command) error {
+		c, err := ask.ClientOfAll(cmd)
+		if err != nil {
+			return err
+		}
+		name := cmd.Args().First()
+		if err := change(c, ctx, name); err != nil {
+			return fmt.Errorf("%s: %w", name, ask.ExplainOne(c, err))
+		}
+		fmt.Fprintln(cmd.Writer, name, outcome)
+		return nil
 	}
-	c, err := flags.ClientOfAll()
-	if err != nil {
-		fmt.Fprintf(stderr, "fastpaca %s: %v\n", verb, err)
-		return 2
-	}
-	call := c.Drain
-	if verb == "undrain" {
-		call = c.Undrain
-	}
-	if err := call(context.Background(), names[0]); err != nil {
-		fmt.Fprintf(stderr, "fastpaca %s: %s: %v\n", verb, names[0], ask.ExplainOne(c, err))
-		return 1
-	}
-	fmt.Fprintf(stdout, done, names[0])
-	return 0
 }

@@ -1,53 +1,41 @@
 package main
 
 import (
+	"cmp"
+	"context"
 	"crypto/rand"
-	"errors"
-	"flag"
 	"fmt"
-	"io"
 
+	"github.com/fastpaca/context-store/cmd/fastpaca/cmdline"
 	"github.com/fastpaca/context-store/httpd/access"
+	"github.com/urfave/cli/v3"
 )
 
-const keyUsage = "usage: fastpaca key new [--role read|write|admin] [--prefix PREFIX] NAME"
+func keyCommand() *cli.Command {
+	create := &cli.Command{
+		Name: "new", ArgsUsage: "[NAME]", Usage: "create an API key, and its line for FASTPACA_API_KEYS_FILE",
+		Flags: []cli.Flag{
+			&cli.StringFlag{Name: "name", Usage: "`NAME` of the key in the audit log, instead of the argument"},
+			&cli.StringFlag{Name: "role", Value: "write", Usage: "`ROLE` of the key: read, write or admin"},
+			&cli.StringFlag{Name: "prefix", Usage: "limit the key to contexts whose id starts with `TEXT`"},
+		},
+		Action: newKey,
+	}
+	return &cli.Command{Name: "key", Usage: "manage API keys", Commands: []*cli.Command{create}}
+}
 
-// key runs `fastpaca key new`. It prints a new API key, and then its line for the keys file.
-func key(args []string, stdout, stderr io.Writer) int {
-	fs := flag.NewFlagSet("key new", flag.ContinueOnError)
-	fs.SetOutput(stderr)
-	name := fs.String("name", "", "name of the key in the audit log, instead of the argument")
-	role := fs.String("role", "write", "read, write or admin")
-	prefix := fs.String("prefix", "", "limit the key to contexts whose id starts with this")
-	fs.Usage = func() {
-		fmt.Fprintln(stderr, keyUsage)
-		fs.PrintDefaults()
-	}
-	isNew := len(args) > 0 && args[0] == "new"
-	if isNew {
-		args = args[1:]
-	}
-	err := fs.Parse(args)
-	if err == nil && fs.NArg() > 0 && *name == "" { // flags may follow the name
-		*name = fs.Arg(0)
-		err = fs.Parse(fs.Args()[1:])
-	}
-	switch {
-	case errors.Is(err, flag.ErrHelp):
-		return 0
-	case err != nil:
-		return 2
-	case !isNew || *name == "" || fs.NArg() > 0:
-		fs.Usage()
-		return 2
+// newKey prints a new API key, and then its line for the keys file.
+func newKey(_ context.Context, cmd *cli.Command) error {
+	name := cmp.Or(cmd.String("name"), cmd.Args().First())
+	if name == "" || cmd.String("name") != "" && cmd.Args().Present() {
+		return cmdline.UsageError("give the key one name, as in `fastpaca key new shop`")
 	}
 	secret := "fpk_" + rand.Text() + rand.Text() // the prefix lets secret scanners recognize it
-	line, err := access.KeyLine(*name, *role, *prefix, secret)
+	line, err := access.KeyLine(name, cmd.String("role"), cmd.String("prefix"), secret)
 	if err != nil {
-		fmt.Fprintf(stderr, "fastpaca key new: %v\n", err)
-		return 2
+		return cmdline.UsageError(err.Error())
 	}
-	fmt.Fprintf(stdout, "%s\n%s\n", secret, line)
-	fmt.Fprintln(stderr, "Give the first line to the application; it is not stored anywhere. Add the second to FASTPACA_API_KEYS_FILE on every node.")
-	return 0
+	fmt.Fprintf(cmd.Writer, "%s\n%s\n", secret, line)
+	fmt.Fprintln(cmd.ErrWriter, "Give the first line to the application; it is not stored anywhere. Add the second to FASTPACA_API_KEYS_FILE on every node.")
+	return nil
 }

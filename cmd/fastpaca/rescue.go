@@ -1,61 +1,50 @@
 package main
 
 import (
+	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"strings"
 
 	"github.com/fastpaca/context-store/cluster"
 	"github.com/fastpaca/context-store/cluster/found"
-	"github.com/fastpaca/context-store/cmd/fastpaca/ask"
 	"github.com/fastpaca/context-store/shard"
+	"github.com/urfave/cli/v3"
 )
 
-const rescueUsage = `usage: fastpaca rescue [--skip] [--yes] DIR
-
-After a permanent loss of quorum, turns the data directory of a stopped node into a new single-node cluster with
+func rescueCommand() *cli.Command {
+	return &cli.Command{
+		Name: "rescue", ArgsUsage: "DIR", Usage: "force a new cluster after quorum loss, or salvage corrupt files",
+		Description: `After a permanent loss of quorum, turns the data directory of a stopped node into a new single-node cluster with
 all data of that node. On a single node with corrupt or missing files, it salvages the rest and lists the affected
-contexts. It also skips log entries that a bug keeps from being applied. Without --yes it only reports what it would do.
-See docs/recovery.md.
-
-`
+contexts. It also skips log entries that a bug keeps from being applied. See docs/recovery.md.`,
+		Flags: []cli.Flag{
+			&cli.BoolFlag{Name: "yes", Usage: "change the directory; without this flag the command only reports"},
+			&cli.BoolFlag{Name: "skip", Usage: "only skip the log entries that cannot be applied; the node stays in its cluster"},
+		},
+		Action: rescue,
+	}
+}
 
 // rescue makes the directory of a stopped node a cluster of one, after the majority of its cluster
 // was lost for good.
-func rescue(args []string, stdout, stderr io.Writer) int {
-	fs := flag.NewFlagSet("fastpaca rescue", flag.ContinueOnError)
-	fs.SetOutput(stderr)
-	fs.Usage = func() {
-		fmt.Fprint(fs.Output(), rescueUsage)
-		fs.PrintDefaults()
+func rescue(_ context.Context, cmd *cli.Command) error {
+	dir, yes, stdout := cmd.Args().First(), cmd.Bool("yes"), cmd.Writer
+	if cmd.Bool("skip") {
+		return skipEntries(dir, yes, stdout)
 	}
-	yes := fs.Bool("yes", false, "change the directory; without this flag the command only reports")
-	skip := fs.Bool("skip", false, "only skip the log entries that cannot be applied; the node stays in its cluster")
-	dirs, code, over := ask.ParseArgs(fs, args, 1)
-	if over {
-		return code
-	}
-	if *skip {
-		if err := skipEntries(dirs[0], *yes, stdout); err != nil {
-			fmt.Fprintf(stderr, "fastpaca rescue: %v\n", err)
-			return 1
-		}
-		return 0
-	}
-	corrupt, err := salvageDir(dirs[0], *yes, stdout)
-	if err == nil && corrupt && !*yes {
-		fmt.Fprintln(stdout, "nothing was changed; --yes salvages the rest, and makes this node a single-node cluster. If other nodes of its cluster run, wipe it instead.")
-		return 0
-	}
-	var s *cluster.Survey
-	if err == nil {
-		s, err = rescueDir(dirs[0], *yes)
-	}
+	corrupt, err := salvageDir(dir, yes, stdout)
 	if err != nil {
-		fmt.Fprintf(stderr, "fastpaca rescue: %v\n", err)
-		return 1
+		return err
+	}
+	if corrupt && !yes {
+		fmt.Fprintln(stdout, "nothing was changed; --yes salvages the rest, and makes this node a single-node cluster. If other nodes of its cluster run, wipe it instead.")
+		return nil
+	}
+	s, err := rescueDir(dir, yes)
+	if err != nil {
+		return err
 	}
 	fmt.Fprintf(stdout, "node %s has %d log entries in all (of several survivors, use the one with the most)\n", s.Name, s.Entries)
 	if len(s.Others) > 0 {
@@ -67,17 +56,17 @@ func rescue(args []string, stdout, stderr io.Writer) int {
 	if n := len(s.Partial); n > 0 {
 		fmt.Fprintf(stdout, "its replica of %d groups may be incomplete: %s\n", n, numbers(s.Partial))
 	}
-	if !*yes {
+	if !yes {
 		fmt.Fprintln(stdout, "nothing was changed; --yes makes this node a single-node cluster. The other nodes must then be wiped.")
-		return 0
+		return nil
 	}
 	fmt.Fprintf(stdout, "it is a single-node cluster now, %s: start it, then start the others with empty data directories, or drain them\n", s.ClusterID)
 	if s.StoreID != "" {
 		fmt.Fprintf(stdout, "it keeps the store id %s, so its backups and its archive continue\n", s.StoreID)
-		return 0
+		return nil
 	}
 	fmt.Fprintf(stdout, "if it has an archive, start it with FASTPACA_ARCHIVE_FROM_CLUSTER=%s\n", s.Before)
-	return 0
+	return nil
 }
 
 // salvageDir reports whether files of the directory are corrupt or missing, or entries cannot be

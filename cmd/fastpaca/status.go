@@ -4,9 +4,10 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"flag"
 	"fmt"
 	"io"
+	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"text/tabwriter"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/cmd/fastpaca/ask"
+	"github.com/urfave/cli/v3"
 )
 
 // clusterStatus is the cluster for people.
@@ -35,53 +37,52 @@ func rulesLine(r *client.Rules) string {
 	return line
 }
 
+func statusCommand() *cli.Command {
+	check := &cli.BoolFlag{Name: "check",
+		Usage: "health check: exit 0 if the node is ready; otherwise print the reason and exit 1; ignores FASTPACA_ADDR"}
+	return &cli.Command{
+		Name: "status", Usage: "show the cluster: nodes, leaders, lag, moves; --check for health checks",
+		Flags:  slices.Concat([]cli.Flag{check}, ask.OutputFlags(), ask.Flags()),
+		Action: status,
+	}
+}
+
 // status shows the cluster as a node sees it.
-func status(args []string, stdout, stderr io.Writer) int {
-	fs := flag.NewFlagSet("fastpaca status", flag.ContinueOnError)
-	fs.SetOutput(stderr)
-	fs.Usage = func() {
-		fmt.Fprint(fs.Output(), "usage: fastpaca status [flags]\n\nShows the nodes of the cluster with their replicas, leaderships and lag, and the shards that are moving.\n\n")
-		fs.PrintDefaults()
+func status(ctx context.Context, cmd *cli.Command) error {
+	if cmd.Bool("check") {
+		return checkHealth(ctx, cmd)
 	}
-	flags := ask.NewFlags(fs)
-	raw := fs.Bool("json", false, "print the node's JSON response")
-	check := fs.Bool("check", false, "health check: exit 0 if the node is ready; otherwise print the reason and exit 1; ignores FASTPACA_ADDR")
-	if _, code, done := ask.ParseArgs(fs, args, 0); done {
-		return code
-	}
-	newClient := flags.ClientOfAll
-	if *check { // another node's health says nothing about this one
-		flags.AskHere()
-		newClient = flags.Client
-	}
-	c, err := newClient()
+	c, err := ask.ClientOfAll(cmd)
 	if err != nil {
-		fmt.Fprintf(stderr, "fastpaca status: %v\n", err)
-		return 2
-	}
-	if *check {
-		if err := c.Ready(context.Background()); err != nil {
-			fmt.Fprintf(stderr, "fastpaca status: %v\n", ask.ExplainOne(c, err))
-			return 1
-		}
-		return 0
+		return err
 	}
 	var body []byte
-	err = ask.ExplainOne(c, c.Do(context.Background(), client.Request{Path: "/v1/cluster"}, &body))
+	if err := c.Do(ctx, client.Request{Path: "/v1/cluster"}, &body); err != nil {
+		return ask.ExplainOne(c, err)
+	}
+	if ask.WantsJSON(cmd) {
+		fmt.Fprintf(cmd.Writer, "%s\n", body)
+		return nil
+	}
 	var st clusterStatus
-	if err == nil && !*raw {
-		err = json.Unmarshal(body, &st)
+	if err := json.Unmarshal(body, &st); err != nil {
+		return err
 	}
-	switch {
-	case err != nil:
-		fmt.Fprintf(stderr, "fastpaca status: %v\n", err)
-		return 1
-	case *raw:
-		fmt.Fprintf(stdout, "%s\n", body)
-	default:
-		st.print(stdout)
+	st.print(cmd.Writer)
+	return nil
+}
+
+// checkHealth asks one node whether it is ready. Without --addr that is the server of this machine,
+// also where FASTPACA_ADDR names another one.
+func checkHealth(ctx context.Context, cmd *cli.Command) error {
+	if !cmd.IsSet("addr") {
+		_ = cmd.Set("addr", ask.DefaultURL(os.Getenv("FASTPACA_LISTEN"))) // the flag accepts any text
 	}
-	return 0
+	c, err := ask.Client(cmd)
+	if err != nil {
+		return err
+	}
+	return ask.ExplainOne(c, c.Ready(ctx))
 }
 
 // shownMax bounds lists of shards: a table is to fit on a screen.

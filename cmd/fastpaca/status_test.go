@@ -87,6 +87,7 @@ func TestOperatorsCommands(t *testing.T) {
 	at := "--addr=" + s.URL
 	f(0, statusTable, "", "status", at)
 	f(0, statusAnswer+"\n", "", "status", "--json", at)
+	f(0, statusAnswer+"\n", "", "status", "--output", "json", at)
 	f(0, "", "", "status", "--check", at)
 	f(0, "a b is being drained; `fastpaca status` shows when it holds no replica any more and can be stopped\n", "", "drain", "a b", at, "--api-key", "k")
 	require.Equal(t, "Bearer k", asked[len(asked)-1])

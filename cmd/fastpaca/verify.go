@@ -1,61 +1,58 @@
 package main
 
 import (
-	"flag"
+	"context"
 	"fmt"
 	"io"
 
 	"github.com/fastpaca/context-store/cluster"
 	"github.com/fastpaca/context-store/cluster/backup"
 	"github.com/fastpaca/context-store/cluster/found"
-	"github.com/fastpaca/context-store/cmd/fastpaca/ask"
+	"github.com/fastpaca/context-store/cmd/fastpaca/cmdline"
 	"github.com/fastpaca/context-store/cmd/fastpaca/recovery"
 	"github.com/fastpaca/context-store/shard"
+	"github.com/urfave/cli/v3"
 )
 
-const verifyUsage = `usage: fastpaca verify PATH
-
-Checks the data directory of a stopped node, or a copy of one, and changes nothing: that no file is missing or truncated,
-all checksums, that no message is missing, and that every log entry can be applied. PATH may also be the directory or
-s3:// bucket of backups; then the newest one is checked. Exits 0 if it is intact, and 1 if not.
-`
+func verifyCommand() *cli.Command {
+	return &cli.Command{
+		Name: "verify", ArgsUsage: "PATH", Usage: "check a backup, or the data directory of a stopped node",
+		Description: `Checks that no file is missing or truncated, all checksums, that no message is missing, and that every log entry can be
+applied. It changes nothing. PATH may be a copy of a data directory, or the directory or s3:// bucket of backups; then
+the newest one is checked. Exits 0 if it is intact, and 1 if not.`,
+		Action: verify,
+	}
+}
 
 // verify runs fastpaca verify.
-func verify(args []string, stdout, stderr io.Writer) int {
-	fs := flag.NewFlagSet("fastpaca verify", flag.ContinueOnError)
-	fs.SetOutput(stderr)
-	fs.Usage = func() { fmt.Fprint(fs.Output(), verifyUsage) }
-	dirs, code, over := ask.ParseArgs(fs, args, 1)
-	if over {
-		return code
+func verify(ctx context.Context, cmd *cli.Command) error {
+	path, stdout := cmd.Args().First(), cmd.Writer
+	if backup.IsRepository(path) {
+		return recovery.Verify(ctx, cmd)
 	}
-	if backup.IsRepository(dirs[0]) {
-		return recovery.Verify(dirs[0], stdout, stderr)
-	}
-	dir, err := found.Inspect(dirs[0])
+	dir, err := found.Inspect(path)
 	if err != nil {
-		fmt.Fprintf(stderr, "fastpaca verify: %v\n", err)
-		return 1
+		return err
 	}
 	defer func() { _ = dir.Close() }() // only a lock
 	c, err := cluster.Verify(dir)
 	if err == nil && len(c.Faults) > 0 {
 		printFaults(stdout, c.Faults)
 		fmt.Fprintln(stdout, "the files are intact; fastpaca rescue --skip gets past these entries")
-		return 1
+		return cmdline.ErrReported
 	}
 	if err == nil {
 		fmt.Fprintf(stdout, "%s is intact: %d contexts in %d snapshots, %d log entries and %d history files\n",
 			dir.Path, c.Contexts, c.Snapshots, c.Entries, c.HistoryFiles)
-		return 0
+		return nil
 	}
-	fmt.Fprintf(stderr, "fastpaca verify: %v\n", err)
+	fmt.Fprintf(cmd.ErrWriter, "fastpaca verify: %v\n", err)
 	// A start ends at the first problem. A salvage finds all, and the contexts that they concern.
 	if loss, err := shard.Salvage(shard.Options{Dir: dir.Path}, c.Faults, false); err == nil {
 		printLoss(stdout, loss)
 		fmt.Fprintln(stdout, "with replicas or a backup, use those; otherwise fastpaca rescue salvages the rest")
 	}
-	return 1
+	return cmdline.ErrReported
 }
 
 // printLoss says what is wrong with a data directory, and what a salvage makes of it.

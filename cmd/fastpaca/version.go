@@ -1,6 +1,12 @@
 package main
 
-import "runtime/debug"
+import (
+	"context"
+	"fmt"
+	"runtime/debug"
+
+	"github.com/urfave/cli/v3"
+)
 
 // unnamed is the version of a build that neither the Makefile nor Go's module system has named.
 const unnamed = "dev"
@@ -23,4 +29,14 @@ func release(linked string, info *debug.BuildInfo) string {
 		return v
 	}
 	return linked
+}
+
+func versionCommand() *cli.Command {
+	return &cli.Command{
+		Name: "version", Aliases: []string{"--version", "-v"}, Usage: "print the version", SkipFlagParsing: true,
+		Action: func(_ context.Context, cmd *cli.Command) error {
+			fmt.Fprintln(cmd.Writer, "fastpaca", version)
+			return nil
+		},
+	}
 }

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/fastpaca/context-store/cmd/fastpaca/cmdline"
 	"github.com/fastpaca/context-store/cmd/fastpaca/node"
 
 	"github.com/fastpaca/context-store/cluster"
@@ -27,11 +28,8 @@ import (
 var version = "dev"
 
 func main() {
-	if len(os.Args) < 2 || os.Args[1] != "server" {
-		fmt.Fprintln(os.Stderr, "usage: faulty server [flags]")
-		os.Exit(2)
-	}
-	os.Exit(node.Run(node.Build{Version: version, Open: openNode}, os.Args[2:], os.Stdout, os.Stderr))
+	server := node.Command(node.Build{Version: version, Open: openNode})
+	os.Exit(cmdline.Run(cmdline.Root(os.Stdout, os.Stderr, server), os.Args[1:]))
 }
 
 // openNode opens the node on the machine that the socket in the environment controls.

@@ -3,8 +3,6 @@ package ask
 import (
 	"cmp"
 	"errors"
-	"flag"
-	"fmt"
 	"net"
 	"net/netip"
 	"net/url"
@@ -13,44 +11,47 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/cmd/fastpaca/cmdline"
+	"github.com/urfave/cli/v3"
 )
 
 // wait bounds one request of a command: longer than a node takes to answer 503 (3 s), and to ask
 // the others.
 const wait = 10 * time.Second
 
-// Flags are the flags of every command that asks a node. The environment that a server on this
+// Flags returns the flags of every command that asks a node. The environment that a server on this
 // machine runs with gives the defaults, so that the commands work as they are in its container.
-type Flags struct {
-	set  *flag.FlagSet
-	addr *string
-	key  *string
-}
-
-// NewFlags defines the flags of a command that asks a node.
-func NewFlags(fs *flag.FlagSet) Flags {
+func Flags() []cli.Flag {
 	addr := cmp.Or(os.Getenv("FASTPACA_ADDR"), DefaultURL(os.Getenv("FASTPACA_LISTEN")))
-	return Flags{
-		set:  fs,
-		addr: fs.String("addr", addr, "`URL` of a node, or a name from the servers file"),
-		key:  fs.String("api-key", "", "API key or token, if the node requires authentication; default: FASTPACA_API_KEY or FASTPACA_API_KEY_FILE"),
+	return []cli.Flag{
+		&cli.StringFlag{Name: "addr", Value: addr, Usage: "`URL` of a node, or a name from the servers file"},
+		&cli.StringFlag{Name: "api-key", DefaultText: "FASTPACA_API_KEY or FASTPACA_API_KEY_FILE",
+			Usage: "API `KEY` or token, if the node requires authentication"},
 	}
 }
 
-// AskHere makes the server of this machine the default, also where FASTPACA_ADDR names another one.
-// A health check is about the server beside it.
-func (f Flags) AskHere() {
-	given := false
-	f.set.Visit(func(set *flag.Flag) { given = given || set.Name == "addr" })
-	if !given {
-		*f.addr = DefaultURL(os.Getenv("FASTPACA_LISTEN"))
+// OutputFlags returns the flags of every command that can print JSON.
+func OutputFlags() []cli.Flag {
+	return []cli.Flag{
+		&cli.StringFlag{Name: "output", Value: "text", Usage: "`FORMAT` of the output: text or json", Validator: checkOutput},
+		&cli.BoolFlag{Name: "json", Usage: "short for --output json"},
 	}
 }
 
-// Client checks the flags. The client asks one node, the first if there are several, and sends each
-// request once, so that a command says at once what is wrong.
-func (f Flags) Client() (*client.Client, error) {
-	c, err := f.ClientOfAll()
+func checkOutput(format string) error {
+	if format != "text" && format != "json" {
+		return errors.New("it is neither text nor json")
+	}
+	return nil
+}
+
+// WantsJSON reads the OutputFlags of a command.
+func WantsJSON(cmd *cli.Command) bool { return cmd.Bool("json") || cmd.String("output") == "json" }
+
+// Client returns a client for the Flags of a command. It asks one node, the first if there are
+// several, and sends each request once, so that a command says at once what is wrong.
+func Client(cmd *cli.Command) (*client.Client, error) {
+	c, err := ClientOfAll(cmd)
 	if err != nil {
 		return nil, err
 	}
@@ -61,10 +62,10 @@ func (f Flags) Client() (*client.Client, error) {
 
 // ClientOfAll is Client for a command that may ask any of several nodes. If one does not answer, it
 // asks the next.
-func (f Flags) ClientOfAll() (*client.Client, error) {
-	server, err := find(*f.addr)
+func ClientOfAll(cmd *cli.Command) (*client.Client, error) {
+	server, err := find(cmd.String("addr"))
 	if err != nil {
-		return nil, err
+		return nil, cmdline.UsageError(err.Error())
 	}
 	var nodes []string
 	for base := range strings.SplitSeq(server.Addr, ",") {
@@ -73,15 +74,15 @@ func (f Flags) ClientOfAll() (*client.Client, error) {
 		}
 		u, err := url.Parse(base)
 		if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
-			return nil, fmt.Errorf("--addr %q is not the URL of a node, such as http://127.0.0.1:4000", *f.addr)
+			return nil, cmdline.Usagef("--addr %q is not the URL of a node, such as http://127.0.0.1:4000", cmd.String("addr"))
 		}
 		below := strings.TrimSuffix(strings.TrimRight(u.EscapedPath(), "/"), "/v1") // of a proxy
 		nodes = append(nodes, u.Scheme+"://"+u.Host+strings.TrimRight(below, "/"))
 	}
-	key := cmp.Or(*f.key, server.Key)
+	key := cmp.Or(cmd.String("api-key"), server.Key)
 	if key == "" {
 		if key, err = Secret(os.LookupEnv, "FASTPACA_API_KEY"); err != nil {
-			return nil, err
+			return nil, cmdline.UsageError(err.Error())
 		}
 	}
 	return &client.Client{

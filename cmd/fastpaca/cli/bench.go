@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"flag"
 	"fmt"
 	"net/http"
 	"slices"
@@ -13,6 +12,8 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/cmd/fastpaca/cmdline"
+	"github.com/urfave/cli/v3"
 )
 
 const (
@@ -32,27 +33,29 @@ type load struct {
 	force   bool
 }
 
-var benchCommand = command{
-	name: "bench", about: "benchmark appends and window reads",
-	more: "It creates its own conversations and purges them afterwards. It refuses to run on a store that has conversations unless you add --force.",
-	setup: func(fs *flag.FlagSet) func(context.Context, *call) error {
-		l := &load{}
-		fs.IntVar(&l.clients, "clients", 8, "`COUNT` of concurrent conversations")
-		fs.DurationVar(&l.time, "time", 5*time.Second, "`TIME` to run")
-		fs.IntVar(&l.size, "size", 200, "`BYTES` of text in a message")
-		fs.BoolVar(&l.force, "force", false, "run even if the store has conversations")
-		return func(ctx context.Context, c *call) error {
+func benchCommand() *cli.Command {
+	l := &load{}
+	return &cli.Command{
+		Name: "bench", Usage: "benchmark appends and window reads",
+		Description: "It creates its own conversations and purges them afterwards. It refuses to run on a store that has conversations unless you add --force.",
+		Flags: []cli.Flag{
+			&cli.IntFlag{Name: "clients", Destination: &l.clients, Value: 8, Usage: "`COUNT` of concurrent conversations"},
+			&cli.DurationFlag{Name: "time", Destination: &l.time, Value: 5 * time.Second, Usage: "`TIME` to run"},
+			&cli.IntFlag{Name: "size", Destination: &l.size, Value: 200, Usage: "`BYTES` of text in a message"},
+			&cli.BoolFlag{Name: "force", Destination: &l.force, Usage: "run even if the store has conversations"},
+		},
+		Action: action(func(ctx context.Context, c *call) error {
 			switch {
 			case l.clients < 1 || l.clients > benchClientsMax:
-				return usagef("--clients must be from 1 to %d", benchClientsMax)
+				return cmdline.Usagef("--clients must be from 1 to %d", benchClientsMax)
 			case l.time <= 0 || l.time > benchTimeMax:
-				return usagef("--time must be above 0 and at most %v", benchTimeMax)
+				return cmdline.Usagef("--time must be above 0 and at most %v", benchTimeMax)
 			case l.size < 1 || l.size > benchTextMax:
-				return usagef("--size must be from 1 to %d", benchTextMax)
+				return cmdline.Usagef("--size must be from 1 to %d", benchTextMax)
 			}
 			return c.bench(ctx, l)
-		}
-	},
+		}),
+	}
 }
 
 func (c *call) bench(ctx context.Context, l *load) error {

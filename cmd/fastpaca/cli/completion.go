@@ -1,33 +1,43 @@
 package cli
 
 import (
-	"bytes"
 	"context"
-	"flag"
 	"fmt"
 	"io"
+	"maps"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/cmd/fastpaca/ask"
+	"github.com/fastpaca/context-store/cmd/fastpaca/cmdline"
+	"github.com/urfave/cli/v3"
 )
 
-// completeCommand is the command that the shells' scripts ask for candidates. Its arguments are the
-// words up to the cursor; the last one may be empty. It prints a candidate a line, perhaps with a
-// tab and a description.
-const completeCommand = "__complete"
-
-const completionHelp = `usage: fastpaca completion bash|zsh|fish
-
-Prints a script that completes commands, flags, server names and conversation ids.
-
+// CompletionCommands returns the command that prints a shell's script, and the command that the
+// scripts call. tree returns a new tree of all commands.
+func CompletionCommands(tree func(stdout, stderr io.Writer) *cli.Command) []*cli.Command {
+	script := &cli.Command{
+		Name: "completion", ArgsUsage: "SHELL", Usage: "print a script that completes commands, flags, server names and conversation ids",
+		Description: `
   bash   echo 'source <(fastpaca completion bash)' >>~/.bashrc
   zsh    echo 'source <(fastpaca completion zsh)' >>~/.zshrc     (after compinit)
-  fish   fastpaca completion fish >~/.config/fish/completions/fastpaca.fish
-`
+  fish   fastpaca completion fish >~/.config/fish/completions/fastpaca.fish`,
+		Action: printScript,
+	}
+	candidates := &cli.Command{
+		Name: "__complete", Usage: "print the candidates for the last word", Hidden: true, SkipFlagParsing: true,
+		Action: func(_ context.Context, cmd *cli.Command) error {
+			return complete(tree(cmd.Writer, io.Discard), cmd.Args().Slice())
+		},
+	}
+	return []*cli.Command{script, candidates}
+}
 
+// scripts pass the words up to the cursor to __complete; the last one may be empty. The library's
+// own scripts leave out that word, so they could not ask the server for the ids that begin with it.
 var scripts = map[string]string{
 	"bash": `_fastpaca() {
     local line current=${COMP_WORDS[COMP_CWORD]}
@@ -68,18 +78,13 @@ complete -c fastpaca -f -a '(__fastpaca_complete)'
 `,
 }
 
-// completion prints the script for a shell.
-func completion(args []string, stdout, stderr io.Writer) int {
-	if len(args) == 1 && scripts[args[0]] != "" {
-		fmt.Fprint(stdout, scripts[args[0]])
-		return 0
+func printScript(_ context.Context, cmd *cli.Command) error {
+	script, ok := scripts[cmd.Args().First()]
+	if !ok {
+		return cmdline.UsageError("name your shell: bash, zsh or fish")
 	}
-	if len(args) == 1 && strings.TrimLeft(args[0], "-") == "h" || len(args) == 1 && args[0] == "--help" {
-		fmt.Fprint(stdout, completionHelp)
-		return 0
-	}
-	fmt.Fprintln(stderr, "fastpaca completion: name your shell; usage: fastpaca completion bash|zsh|fish")
-	return 2
+	fmt.Fprint(cmd.Writer, script)
+	return nil
 }
 
 const (
@@ -87,12 +92,9 @@ const (
 	completeTime = 2 * time.Second
 )
 
-var (
-	flagInHelp = regexp.MustCompile(`(?m)^ +--?([a-z][a-z0-9-]*)`)
-	// plainID has no character that a shell would act on: a candidate becomes a part of the command
-	// line.
-	plainID = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.-]*$`)
-)
+// plainID has no character that a shell would act on: a candidate becomes a part of the command
+// line.
+var plainID = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.-]*$`)
 
 // flagValues are the values of flags that take one of a few.
 var flagValues = map[string][]string{
@@ -103,65 +105,61 @@ var flagValues = map[string][]string{
 	"role":   {"user", "assistant", "system"},
 }
 
-// complete prints the candidates for the last word.
-func complete(p *Program, words []string, stdout io.Writer) {
+// complete prints the candidates for the last word, one per line, perhaps with a tab and a
+// description. The library finds the command, and parses the flags before that word.
+func complete(root *cli.Command, words []string) error {
 	if len(words) == 0 {
-		return
+		return nil
 	}
-	current := words[len(words)-1]
-	for _, c := range candidates(p, words) {
-		if strings.HasPrefix(c, current) {
-			fmt.Fprintln(stdout, c)
+	words = append([]string{root.Name}, words...)
+	before, current := words[:len(words)-1], words[len(words)-1]
+	// After a --, the library would complete nothing.
+	before = slices.DeleteFunc(slices.Clone(before), func(word string) bool { return word == "--" })
+	root.EnableShellCompletion = true
+	_ = root.Walk(func(cmd *cli.Command) error {
+		cmd.ShellComplete = func(ctx context.Context, cmd *cli.Command) {
+			for _, c := range candidates(ctx, cmd, before[len(before)-1], current) {
+				if strings.HasPrefix(c, current) {
+					fmt.Fprintln(root.Writer, c)
+				}
+			}
 		}
-	}
+		return nil
+	})
+	return root.Run(context.Background(), slices.Concat(before, []string{"--generate-shell-completion"}))
 }
 
-func candidates(p *Program, words []string) []string {
-	current := words[len(words)-1]
-	if len(words) == 1 || len(words) == 2 && words[0] == "help" {
-		return described(p)
-	}
-	if name := strings.TrimLeft(words[len(words)-2], "-"); name != words[len(words)-2] {
-		if name == "addr" {
-			return serverNames()
-		}
-		if values := flagValues[name]; values != nil {
-			return values
-		}
+func candidates(ctx context.Context, cmd *cli.Command, previous, current string) (found []string) {
+	flag := "" // whose value is being completed
+	if strings.HasPrefix(previous, "-") {
+		flag = strings.TrimLeft(previous, "-")
 	}
 	switch {
-	case words[0] == "completion":
-		return []string{"bash", "zsh", "fish"}
-	case words[0] == "wal" && len(words) == 2:
-		return []string{"dump"}
+	case flag == "addr":
+		return serverNames()
+	case flagValues[flag] != nil:
+		return flagValues[flag]
+	case cmd.Name == "help" && !cmd.Args().Present():
+		return subcommands(cmd.Root())
+	case len(cmd.Commands) > 0 && !cmd.Args().Present():
+		return subcommands(cmd)
 	case strings.HasPrefix(current, "-"):
-		var text bytes.Buffer
-		help(p, words[:1], &text, io.Discard)
-		var all []string
-		for _, m := range flagInHelp.FindAllStringSubmatch(text.String(), -1) {
-			all = append(all, ask.Dashed(m[1]))
+		for _, f := range cmd.Flags {
+			found = append(found, cmdline.Dashed(f.Names()[0]))
 		}
-		return all
+	case cmd.ArgsUsage == "SHELL":
+		return slices.Sorted(maps.Keys(scripts))
+	case strings.HasPrefix(cmd.ArgsUsage, "ID"):
+		return conversationIDs(ctx, cmd, current)
 	}
-	for _, cmd := range commands() {
-		if cmd.name == words[0] && strings.HasPrefix(cmd.args, "ID") {
-			return conversationIDs(words[1:], current)
-		}
-	}
-	return nil
+	return found
 }
 
-// described returns the names of all commands, with descriptions where this package has them.
-func described(p *Program) []string {
-	abouts := map[string]string{}
-	for _, cmd := range commands() {
-		abouts[cmd.name] = "\t" + cmd.about
+func subcommands(cmd *cli.Command) (found []string) {
+	for _, sub := range cmd.VisibleCommands() {
+		found = append(found, sub.Name+"\t"+sub.Usage)
 	}
-	all := names(p)
-	for i, name := range all {
-		all[i] += abouts[name]
-	}
-	return all
+	return found
 }
 
 func serverNames() []string {
@@ -175,24 +173,13 @@ func serverNames() []string {
 	return found
 }
 
-// conversationIDs asks the server that the words name for ids.
-func conversationIDs(words []string, prefix string) []string {
-	fs := flag.NewFlagSet("", flag.ContinueOnError)
-	flags := ask.NewFlags(fs)
-	for i, word := range words[:len(words)-1] {
-		name, value, joined := strings.Cut(strings.TrimLeft(word, "-"), "=")
-		if !joined {
-			value = words[i+1]
-		}
-		if strings.HasPrefix(word, "-") && (name == "addr" || name == "api-key") {
-			_ = fs.Set(name, value) // a text takes every value
-		}
-	}
-	c, err := flags.Client()
+// conversationIDs asks the server that the command's flags name for ids.
+func conversationIDs(ctx context.Context, cmd *cli.Command, prefix string) []string {
+	c, err := ask.Client(cmd)
 	if err != nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), completeTime)
+	ctx, cancel := context.WithTimeout(ctx, completeTime)
 	defer cancel()
 	var found []string
 	for info, err := range c.Conversations(ctx, &client.ListOptions{Prefix: prefix, Order: "-updated_at", PageSize: completeMax}) {

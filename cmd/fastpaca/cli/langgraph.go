@@ -2,10 +2,10 @@ package cli
 
 import (
 	"context"
-	"flag"
 	"slices"
 
 	"github.com/fastpaca/context-store/client"
+	"github.com/urfave/cli/v3"
 )
 
 // LangGraph's savers write several records, such as checkpoints, for each message of a thread. They
@@ -18,8 +18,8 @@ const (
 	recordRunsMax = 64
 )
 
-func allFlag(fs *flag.FlagSet) *bool {
-	return fs.Bool("all", false, "also print LangGraph's records, as --output json does")
+func allFlag() cli.Flag {
+	return &cli.BoolFlag{Name: "all", Usage: "also print LangGraph's records, as --output json does"}
 }
 
 // recordFilter hides records. Its zero value hides nothing.

@@ -3,18 +3,17 @@ package cli
 import (
 	"context"
 	"encoding/json"
-	"flag"
 	"fmt"
 	"strings"
 
 	"github.com/fastpaca/context-store/client"
+	"github.com/urfave/cli/v3"
 )
 
 // metadata is a flag of the form member=value that may be given several times.
 type metadata map[string]string
 
-func (m metadata) String() string { return "" }
-func (m metadata) Set(s string) error {
+func (m metadata) add(s string) error {
 	name, value, ok := strings.Cut(s, "=")
 	if !ok {
 		return fmt.Errorf("write it as field=value")
@@ -28,25 +27,22 @@ const (
 	titleColumns = 60
 )
 
-var lsCommand = command{
-	name: "ls", args: "[PREFIX]", about: "list conversations, most recently updated first", max: 1,
-	more: "PREFIX filters by id prefix.",
-	setup: func(fs *flag.FlagSet) func(context.Context, *call) error {
-		opts := client.ListOptions{Metadata: metadata{}}
-		fs.Var(metadata(opts.Metadata), "metadata", "`field=value` filter on metadata; repeatable")
-		fs.StringVar(&opts.Status, "status", "", "filter by status: `active` or tombstoned (soft-deleted)")
-		fs.StringVar(&opts.Order, "order", "-updated_at", "`FIELD` to sort by: updated_at, created_at or id; a - prefix sorts in descending order")
-		count := fs.Int("n", listPage, "`COUNT` of conversations to list; 0: all")
-		return func(ctx context.Context, c *call) error {
-			if *count < 0 {
-				return usagef("-n must not be negative")
-			}
-			if len(c.args) > 0 {
-				opts.Prefix = c.args[0]
-			}
-			return c.list(ctx, &opts, *count)
-		}
-	},
+func lsCommand() *cli.Command {
+	opts := client.ListOptions{Metadata: metadata{}}
+	return &cli.Command{
+		Name: "ls", Aliases: []string{"list"}, ArgsUsage: "[PREFIX]", Usage: "list conversations, most recently updated first",
+		Description: "PREFIX filters by id prefix.",
+		Flags: []cli.Flag{
+			&cli.StringFlag{Name: "metadata", Validator: metadata(opts.Metadata).add, Usage: "`field=value` filter on metadata; repeatable"},
+			&cli.StringFlag{Name: "status", Destination: &opts.Status, Usage: "filter by `STATUS`: active or tombstoned (soft-deleted)"},
+			&cli.StringFlag{Name: "order", Destination: &opts.Order, Value: "-updated_at", Usage: "`FIELD` to sort by: updated_at, created_at or id; a - prefix sorts in descending order"},
+			&cli.IntFlag{Name: "n", Value: listPage, Validator: notNegative[int], Usage: "`COUNT` of conversations to list; 0: all"},
+		},
+		Action: action(func(ctx context.Context, c *call) error {
+			opts.Prefix = c.flags.Args().First()
+			return c.list(ctx, &opts, c.flags.Int("n"))
+		}),
+	}
 }
 
 func (c *call) list(ctx context.Context, opts *client.ListOptions, count int) error {

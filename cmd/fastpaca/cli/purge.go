@@ -3,12 +3,13 @@ package cli
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"strings"
 	"time"
 
 	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/cmd/fastpaca/cmdline"
+	"github.com/urfave/cli/v3"
 )
 
 const (
@@ -18,38 +19,41 @@ const (
 	purgeTimeout = 2 * time.Minute
 )
 
-var purgeCommand = command{
-	name: "purge", about: "erase all conversations with given metadata, such as those of a user",
-	more: "This cannot be undone: try --dry-run first. For single conversations, use rm --purge.",
-	setup: func(fs *flag.FlagSet) func(context.Context, *call) error {
-		filter := client.PurgeFilter{Metadata: map[string]string{}}
-		fs.Func("metadata", "`field=value` that the metadata must have; up to four different fields", func(pair string) error {
-			name, value, ok := strings.Cut(pair, "=")
-			if _, repeated := filter.Metadata[name]; !ok || repeated {
-				return errors.New("write it as field=value, once for each field")
-			}
-			filter.Metadata[name] = value
-			return nil
-		})
-		var receiptID string
-		fs.Func("prefix", "only conversations whose id starts with `TEXT`", setOnce(&filter.Prefix))
-		fs.Func("status", "filter by status: `active` or tombstoned (soft-deleted)", setOnce(&filter.Status))
-		fs.Func("receipt", "purge nothing, and show the receipt with this `ID`", setOnce(&receiptID))
-		dryRun := fs.Bool("dry-run", false, "list the matches, and purge nothing")
-		wait := fs.Bool("wait", false, "wait until the text has left all nodes and the archive")
-		return func(ctx context.Context, c *call) (err error) {
+func purgeCommand() *cli.Command {
+	var receiptID string
+	filter := client.PurgeFilter{Metadata: map[string]string{}}
+	addField := func(pair string) error {
+		name, value, ok := strings.Cut(pair, "=")
+		if _, repeated := filter.Metadata[name]; !ok || repeated {
+			return errors.New("write it as field=value, once for each field")
+		}
+		filter.Metadata[name] = value
+		return nil
+	}
+	return &cli.Command{
+		Name: "purge", Usage: "erase all conversations with given metadata, such as those of a user",
+		Description: "This cannot be undone: try --dry-run first. For single conversations, use rm --purge.",
+		Flags: []cli.Flag{
+			&cli.StringFlag{Name: "metadata", Validator: addField, Usage: "`field=value` that the metadata must have; up to four different fields"},
+			&cli.StringFlag{Name: "prefix", Validator: setOnce(&filter.Prefix), Usage: "only conversations whose id starts with `TEXT`"},
+			&cli.StringFlag{Name: "status", Validator: setOnce(&filter.Status), Usage: "filter by `STATUS`: active or tombstoned (soft-deleted)"},
+			&cli.StringFlag{Name: "receipt", Validator: setOnce(&receiptID), Usage: "purge nothing, and show the receipt with this `ID`"},
+			&cli.BoolFlag{Name: "dry-run", Usage: "list the matches, and purge nothing"},
+			&cli.BoolFlag{Name: "wait", Usage: "wait until the text has left all nodes and the archive"},
+		},
+		Action: action(func(ctx context.Context, c *call) (err error) {
 			// A large purge takes several requests, and a wait should survive a
 			// failover.
 			c.client.NoRetry, c.client.Timeout = false, purgeTimeout
 			var receipt *client.PurgeReceipt
 			switch {
-			case receiptID != "" && (*dryRun || len(filter.Metadata) > 0 || filter.Prefix+filter.Status != ""):
-				return usagef("--receipt cannot be combined with a filter or --dry-run")
+			case receiptID != "" && (c.flags.Bool("dry-run") || len(filter.Metadata) > 0 || filter.Prefix+filter.Status != ""):
+				return cmdline.Usagef("--receipt cannot be combined with a filter or --dry-run")
 			case receiptID != "":
 				receipt, err = c.client.PurgeReceipt(ctx, receiptID)
 			case len(filter.Metadata) == 0:
-				return usagef("--metadata is missing")
-			case *dryRun:
+				return cmdline.Usagef("--metadata is missing")
+			case c.flags.Bool("dry-run"):
 				return c.previewPurge(ctx, filter)
 			default:
 				receipt, err = c.client.PurgeConversations(ctx, filter)
@@ -57,9 +61,9 @@ var purgeCommand = command{
 			if err != nil {
 				return err
 			}
-			return c.showReceipt(ctx, receipt, *wait)
-		}
-	},
+			return c.showReceipt(ctx, receipt, c.flags.Bool("wait"))
+		}),
+	}
 }
 
 // setOnce parses a flag that must not be empty, as it is for an unset shell variable, or repeated.

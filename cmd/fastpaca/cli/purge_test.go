@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"testing"
 
+	"github.com/fastpaca/context-store/cmd/fastpaca/cmdline"
 	"github.com/stretchr/testify/require"
 )
 
@@ -21,7 +22,8 @@ func TestPurgeContinuesAfterAnIncompleteRequest(t *testing.T) {
 	}))
 	defer server.Close()
 	var out bytes.Buffer
-	require.Zero(t, purgeCommand.run([]string{"--addr", server.URL, "--metadata", "user=u7"}, nil, &out, &out), out.String())
+	root := cmdline.Root(&out, &out, Commands()...)
+	require.Zero(t, cmdline.Run(root, []string{"purge", "--addr", server.URL, "--metadata", "user=u7"}), out.String())
 	require.Equal(t, "receipt: purge_x\npurged:  10000\npending: n1\n", out.String())
 	require.Equal(t, <-keys, <-keys)
 }

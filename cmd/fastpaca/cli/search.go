@@ -2,25 +2,27 @@ package cli
 
 import (
 	"context"
-	"flag"
 	"fmt"
 	"strings"
 
 	"github.com/fastpaca/context-store/client"
+	"github.com/urfave/cli/v3"
 )
 
-var searchCommand = command{
-	name: "search", args: "WORDS...", about: "search messages by keywords", min: 1, max: -1,
-	more: "A phrase in double quotes must match: fastpaca search '\"in stock\"'.\n" +
-		"Without --context, --metadata or --prefix it searches all active conversations.",
-	setup: func(fs *flag.FlagSet) func(context.Context, *call) error {
-		opts := client.SearchOptions{Metadata: metadata{}}
-		fs.StringVar(&opts.Context, "context", "", "`ID` of the one conversation to search")
-		fs.Var(metadata(opts.Metadata), "metadata", "`field=value` filter on metadata; repeatable")
-		fs.StringVar(&opts.Prefix, "prefix", "", "`PREFIX` of the ids of the conversations")
-		fs.StringVar(&opts.Cursor, "cursor", "", "`CURSOR` of a partial search, to search the rest")
-		fs.IntVar(&opts.Limit, "n", 20, "`COUNT` of hits, at most 100")
-		return func(ctx context.Context, c *call) error {
+func searchCommand() *cli.Command {
+	opts := client.SearchOptions{Metadata: metadata{}}
+	return &cli.Command{
+		Name: "search", ArgsUsage: "WORDS...", Usage: "search messages by keywords",
+		Description: `A phrase in double quotes must match: fastpaca search '"in stock"'.
+Without --context, --metadata or --prefix it searches all active conversations.`,
+		Flags: []cli.Flag{
+			&cli.StringFlag{Name: "context", Destination: &opts.Context, Usage: "`ID` of the one conversation to search"},
+			&cli.StringFlag{Name: "metadata", Validator: metadata(opts.Metadata).add, Usage: "`field=value` filter on metadata; repeatable"},
+			&cli.StringFlag{Name: "prefix", Destination: &opts.Prefix, Usage: "`PREFIX` of the ids of the conversations"},
+			&cli.StringFlag{Name: "cursor", Destination: &opts.Cursor, Usage: "`CURSOR` of a partial search, to search the rest"},
+			&cli.IntFlag{Name: "n", Destination: &opts.Limit, Value: 20, Usage: "`COUNT` of hits, at most 100"},
+		},
+		Action: action(func(ctx context.Context, c *call) error {
 			if opts.Context == "" {
 				opts.Status = "active"
 			}
@@ -33,8 +35,8 @@ var searchCommand = command{
 			}
 			c.printHits(result)
 			return nil
-		}
-	},
+		}),
+	}
 }
 
 func (c *call) printHits(result *client.SearchResult) {

@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"flag"
 	"fmt"
 	"slices"
 	"sort"
 	"strings"
 
 	"github.com/fastpaca/context-store/client"
+	"github.com/urfave/cli/v3"
 )
 
 const (
@@ -18,21 +18,20 @@ const (
 	gutter     = " | "
 )
 
-var showCommand = command{
-	name: "show", args: "ID", about: "show history and window side by side, and why messages were dropped", min: 1, max: 1,
-	more: "The left column lists the history. The right column shows what the model gets, or why a message was dropped.",
-	setup: func(fs *flag.FlagSet) func(context.Context, *call) error {
-		budget := fs.Int64("budget", 0, "budget in `TOKENS`, instead of the conversation's own")
-		count := fs.Int64("n", 50, "`COUNT` of the last messages to show; 0: all")
-		full := fs.Bool("full", false, "show long messages in full")
-		all := allFlag(fs)
-		return func(ctx context.Context, c *call) error {
-			if *count < 0 {
-				return usagef("-n must not be negative")
-			}
-			return c.show(ctx, *budget, *count, *full, *all)
-		}
-	},
+func showCommand() *cli.Command {
+	return &cli.Command{
+		Name: "show", ArgsUsage: "ID", Usage: "show history and window side by side, and why messages were dropped",
+		Description: "The left column lists the history. The right column shows what the model gets, or why a message was dropped.",
+		Flags: []cli.Flag{
+			&cli.Int64Flag{Name: "budget", DefaultText: "the conversation's", Usage: "budget in `TOKENS`"},
+			&cli.Int64Flag{Name: "n", Value: 50, Validator: notNegative[int64], Usage: "`COUNT` of the last messages to show; 0: all"},
+			&cli.BoolFlag{Name: "full", Usage: "show long messages in full"},
+			allFlag(),
+		},
+		Action: action(func(ctx context.Context, c *call) error {
+			return c.show(ctx, c.flags.Int64("budget"), c.flags.Int64("n"), c.flags.Bool("full"), c.flags.Bool("all"))
+		}),
+	}
 }
 
 func (c *call) show(ctx context.Context, budget, count int64, full, all bool) error {

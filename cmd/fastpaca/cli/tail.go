@@ -3,42 +3,42 @@ package cli
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"math"
 
 	"github.com/fastpaca/context-store/client"
+	"github.com/urfave/cli/v3"
 )
 
 // historyPage is how many messages a request asks for.
 const historyPage = 1000
 
-var tailCommand = command{
-	name: "tail", args: "ID", about: "print the last messages; -f follows new ones", min: 1, max: 1,
-	setup: func(fs *flag.FlagSet) func(context.Context, *call) error {
-		follow := fs.Bool("f", false, "follow new messages until Ctrl-C")
-		count := fs.Int64("n", 10, "`COUNT` of recent messages to print first")
-		all := allFlag(fs)
-		return func(ctx context.Context, c *call) error {
-			if *count < 0 {
-				return usagef("-n must not be negative")
-			}
+func tailCommand() *cli.Command {
+	return &cli.Command{
+		Name: "tail", ArgsUsage: "ID", Usage: "print the last messages; -f follows new ones",
+		Flags: []cli.Flag{
+			&cli.BoolFlag{Name: "f", Usage: "follow new messages until Ctrl-C"},
+			&cli.Int64Flag{Name: "n", Value: 10, Validator: notNegative[int64], Usage: "`COUNT` of recent messages to print first"},
+			allFlag(),
+		},
+		Action: action(func(ctx context.Context, c *call) error {
+			count := c.flags.Int64("n")
 			chat := c.client.Conversation(c.args[0])
-			filter := &recordFilter{hides: !*all && !c.json}
-			entries := *count
+			filter := &recordFilter{hides: !c.flags.Bool("all") && !c.json}
+			entries := count
 			if filter.hides && entries > 0 {
 				info, err := chat.Info(ctx)
 				if err != nil {
 					return err
 				}
-				end, err := filter.findEnd(ctx, chat, info.LastSeq, *count)
+				end, err := filter.findEnd(ctx, chat, info.LastSeq, count)
 				if err != nil {
 					return err
 				}
-				entries = *count + end.hidden
+				entries = count + end.hidden
 			}
 			version, err := history(ctx, chat, entries, filter.pass(c.printMessage))
-			if err != nil || !*follow {
+			if err != nil || !c.flags.Bool("f") {
 				return err
 			}
 			if err := c.out.Flush(); err != nil {
@@ -49,8 +49,8 @@ var tailCommand = command{
 				return nil
 			}
 			return err
-		}
-	},
+		}),
+	}
 }
 
 // history passes the last messages to each, and returns a version of the conversation: its events

@@ -2,38 +2,42 @@ package cli
 
 import (
 	"context"
-	"flag"
 	"fmt"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/cmd/fastpaca/cmdline"
+	"github.com/urfave/cli/v3"
 )
 
 // shortestPause bounds how often top asks.
 const shortestPause = 100 * time.Millisecond
 
-var topCommand = command{
-	name: "top", about: "show the cluster, live",
-	more: "Ctrl-C exits. If the output is not a terminal, it prints the cluster once.",
-	setup: func(fs *flag.FlagSet) func(context.Context, *call) error {
-		every := fs.Duration("every", 2*time.Second, "`TIME` between refreshes")
-		count := fs.Int("n", 0, "`COUNT` of refreshes; 0: until Ctrl-C")
-		return func(ctx context.Context, c *call) error {
-			if *count < 0 || *every < shortestPause {
-				return usagef("-n must not be negative, and --every must be at least %v", shortestPause)
+func topCommand() *cli.Command {
+	return &cli.Command{
+		Name: "top", Usage: "show the cluster, live",
+		Description: "Ctrl-C exits. If the output is not a terminal, it prints the cluster once.",
+		Flags: []cli.Flag{
+			&cli.DurationFlag{Name: "every", Value: 2 * time.Second, Usage: "`TIME` between refreshes"},
+			&cli.IntFlag{Name: "n", DefaultText: "until Ctrl-C", Validator: notNegative[int], Usage: "`COUNT` of refreshes"},
+		},
+		Action: action(func(ctx context.Context, c *call) error {
+			every, count := c.flags.Duration("every"), c.flags.Int("n")
+			if every < shortestPause {
+				return cmdline.Usagef("--every must be at least %v", shortestPause)
 			}
-			if *count == 0 && !c.screen.terminal {
-				*count = 1
+			if count == 0 && !c.screen.terminal {
+				count = 1
 			}
-			err := c.top(ctx, *every, *count)
+			err := c.top(ctx, every, count)
 			if ctx.Err() != nil { // Ctrl-C is how it ends
 				return nil
 			}
 			return err
-		}
-	},
+		}),
+	}
 }
 
 func (c *call) top(ctx context.Context, every time.Duration, count int) error {

@@ -3,13 +3,13 @@ package cli
 import (
 	"context"
 	"encoding/json"
-	"flag"
 	"fmt"
 	"net/url"
 	"strconv"
 	"strings"
 
 	"github.com/fastpaca/context-store/client"
+	"github.com/urfave/cli/v3"
 )
 
 // windowAnswer is a window with the reasons for the messages that it lacks.
@@ -62,18 +62,21 @@ func (c *call) window(ctx context.Context, id string, budget int64, format strin
 	return w, body, nil
 }
 
-var contextCommand = command{
-	name: "context", args: "ID", about: "print the messages that the model gets", min: 1, max: 1,
-	more: "With --format it prints JSON: `messages` are ready for the provider.",
-	setup: func(fs *flag.FlagSet) func(context.Context, *call) error {
-		budget := fs.Int64("budget", 0, "budget in `TOKENS`, instead of the conversation's own")
-		format := fs.String("format", "", "`PROVIDER`: openai, openai-strict, responses, anthropic, gemini, gemini-interactions, bedrock, ai-sdk or ai-sdk-model")
-		return func(ctx context.Context, c *call) error {
-			w, raw, err := c.window(ctx, c.args[0], *budget, *format, false)
+func contextCommand() *cli.Command {
+	return &cli.Command{
+		Name: "context", ArgsUsage: "ID", Usage: "print the messages that the model gets",
+		Description: "With --format it prints JSON: `messages` are ready for the provider.",
+		Flags: []cli.Flag{
+			&cli.Int64Flag{Name: "budget", DefaultText: "the conversation's", Usage: "budget in `TOKENS`"},
+			&cli.StringFlag{Name: "format", Usage: "`PROVIDER`: " + strings.Join(flagValues["format"], ", ")},
+		},
+		Action: action(func(ctx context.Context, c *call) error {
+			format := c.flags.String("format")
+			w, raw, err := c.window(ctx, c.args[0], c.flags.Int64("budget"), format, false)
 			if err != nil {
 				return err
 			}
-			if c.json || *format != "" {
+			if c.json || format != "" {
 				_, err := fmt.Fprintln(c.out, strings.TrimSpace(string(raw)))
 				return err
 			}
@@ -88,6 +91,6 @@ var contextCommand = command{
 			}
 			fmt.Fprintln(c.out, c.screen.grey(fmt.Sprintf("%d messages, %d tokens%s", len(w.Messages), w.UsedTokens, left)))
 			return nil
-		}
-	},
+		}),
+	}
 }

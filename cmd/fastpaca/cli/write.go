@@ -4,13 +4,14 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"strings"
 	"time"
 
 	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/cmd/fastpaca/cmdline"
+	"github.com/urfave/cli/v3"
 )
 
 // inputMax bounds a text from standard input. The server's own limit is lower by default.
@@ -22,7 +23,7 @@ func (c *call) text(at int) (string, error) {
 		return c.args[at], nil
 	}
 	if len(c.args) <= at && isTerminal(c.stdin) {
-		return "", usagef("TEXT is missing; give it in quotes, or pipe it in")
+		return "", cmdline.Usagef("TEXT is missing; give it in quotes, or pipe it in")
 	}
 	text, err := io.ReadAll(io.LimitReader(c.stdin, inputMax+1))
 	if err != nil {
@@ -48,25 +49,27 @@ func messages(text, role string, isJSON bool) (any, error) {
 	return json.RawMessage(text), nil
 }
 
-var appendCommand = command{
-	name: "append", args: "ID [TEXT]", about: "append a message", min: 1, max: 2,
-	more: "Without TEXT it reads standard input.",
-	setup: func(fs *flag.FlagSet) func(context.Context, *call) error {
-		role := fs.String("role", "user", "`ROLE` of the message: user, assistant or system")
-		raw := fs.Bool("raw", false, "TEXT is JSON: a message in your provider's format, or a list of them")
-		create := fs.Bool("create", false, "create the conversation if it does not exist")
-		key := fs.String("key", "", "idempotency `KEY`: repeating the command with it appends nothing")
-		return func(ctx context.Context, c *call) error {
+func appendCommand() *cli.Command {
+	return &cli.Command{
+		Name: "append", ArgsUsage: "ID [TEXT]", Usage: "append a message",
+		Description: "Without TEXT it reads standard input.",
+		Flags: []cli.Flag{
+			&cli.StringFlag{Name: "role", Value: "user", Usage: "`ROLE` of the message: user, assistant or system"},
+			&cli.BoolFlag{Name: "raw", Usage: "TEXT is JSON: a message in your provider's format, or a list of them"},
+			&cli.BoolFlag{Name: "create", Usage: "create the conversation if it does not exist"},
+			&cli.StringFlag{Name: "key", Usage: "idempotency `KEY`: repeating the command with it appends nothing"},
+		},
+		Action: action(func(ctx context.Context, c *call) error {
 			text, err := c.text(1)
 			if err != nil {
 				return err
 			}
-			all, err := messages(text, *role, *raw)
+			all, err := messages(text, c.flags.String("role"), c.flags.Bool("raw"))
 			if err != nil {
 				return err
 			}
-			opts := &client.WriteOptions{Key: *key}
-			if *create {
+			opts := &client.WriteOptions{Key: c.flags.String("key")}
+			if c.flags.Bool("create") {
 				opts.Create = &client.Settings{}
 			}
 			done, err := c.client.Conversation(c.args[0]).Append(ctx, all, opts)
@@ -74,8 +77,8 @@ var appendCommand = command{
 				return errors.New("no conversation has this id; --create creates it")
 			}
 			return c.printWritten(done, err)
-		}
-	},
+		}),
+	}
 }
 
 // printWritten says what a write has done.
@@ -101,54 +104,56 @@ func (c *call) printWritten(w *client.Written, err error) error {
 	return err
 }
 
-var compactCommand = command{
-	name: "compact", args: "ID [TEXT]", about: "replace older messages in the window with your summary", min: 1, max: 2,
-	more: "The history is unchanged. Without TEXT it reads standard input.",
-	setup: func(fs *flag.FlagSet) func(context.Context, *call) error {
-		keep := fs.Int64("keep", 0, "`COUNT` of the newest messages to keep after the summary")
-		role := fs.String("role", "system", "`ROLE` of the summary")
-		raw := fs.Bool("raw", false, "TEXT is JSON: a message in your provider's format, or a list of them")
-		return func(ctx context.Context, c *call) error {
-			if *keep < 0 {
-				return usagef("--keep must not be negative")
-			}
+func compactCommand() *cli.Command {
+	return &cli.Command{
+		Name: "compact", ArgsUsage: "ID [TEXT]", Usage: "replace older messages in the window with your summary",
+		Description: "The history is unchanged. Without TEXT it reads standard input.",
+		Flags: []cli.Flag{
+			&cli.Int64Flag{Name: "keep", Validator: notNegative[int64], Usage: "`COUNT` of the newest messages to keep after the summary"},
+			&cli.StringFlag{Name: "role", Value: "system", Usage: "`ROLE` of the summary"},
+			&cli.BoolFlag{Name: "raw", Usage: "TEXT is JSON: a message in your provider's format, or a list of them"},
+		},
+		Action: action(func(ctx context.Context, c *call) error {
+			keep := c.flags.Int64("keep")
 			chat := c.client.Conversation(c.args[0])
 			info, err := chat.Info(ctx) // before the text: later messages are in no summary of it
 			if err != nil {
 				return err
 			}
-			if info.LastSeq <= *keep {
+			if info.LastSeq <= keep {
 				return fmt.Errorf("the conversation has %d messages, so there is nothing to summarize", info.LastSeq)
 			}
 			text, err := c.text(1)
 			if err != nil {
 				return err
 			}
-			all, err := messages(text, *role, *raw)
+			all, err := messages(text, c.flags.String("role"), c.flags.Bool("raw"))
 			if err != nil {
 				return err
 			}
-			return c.printWritten(chat.Summarize(ctx, client.Summary{ThroughSeq: info.LastSeq - *keep, Messages: all}, nil))
-		}
-	},
+			return c.printWritten(chat.Summarize(ctx, client.Summary{ThroughSeq: info.LastSeq - keep, Messages: all}, nil))
+		}),
+	}
 }
 
-var rmCommand = command{
-	name: "rm", args: "ID...", about: "soft-delete conversations; --purge erases them", min: 1, max: -1,
-	more: "Without --purge they stay readable, and fastpaca undelete restores them.",
-	setup: func(fs *flag.FlagSet) func(context.Context, *call) error {
-		purge := fs.Bool("purge", false, "erase the content from all disks of the cluster; this cannot be undone")
-		return func(ctx context.Context, c *call) error {
+func rmCommand() *cli.Command {
+	return &cli.Command{
+		Name: "rm", Aliases: []string{"delete"}, ArgsUsage: "ID...", Usage: "soft-delete conversations; --purge erases them",
+		Description: "Without --purge they stay readable, and fastpaca undelete restores them.",
+		Flags: []cli.Flag{
+			&cli.BoolFlag{Name: "purge", Usage: "erase the content from all disks of the cluster; this cannot be undone"},
+		},
+		Action: action(func(ctx context.Context, c *call) error {
 			for _, id := range c.args {
-				if err := c.remove(ctx, id, *purge); errors.Is(err, client.ErrNotFound) {
+				if err := c.remove(ctx, id, c.flags.Bool("purge")); errors.Is(err, client.ErrNotFound) {
 					return fmt.Errorf("%s: no conversation has this id", id)
 				} else if err != nil {
 					return err
 				}
 			}
 			return nil
-		}
-	},
+		}),
+	}
 }
 
 func (c *call) remove(ctx context.Context, id string, purge bool) error {

@@ -4,7 +4,6 @@ package demo
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"net"
@@ -13,37 +12,25 @@ import (
 	"syscall"
 
 	"github.com/fastpaca/context-store/client"
-	"github.com/fastpaca/context-store/cmd/fastpaca/ask"
 	"github.com/fastpaca/context-store/cmd/fastpaca/node"
+	"github.com/urfave/cli/v3"
 )
 
-const usage = `usage: fastpaca demo [flags]
-
-Runs a node with sample conversations in a temporary directory, which is deleted when it stops.
-
-`
-
-// Run runs the command until SIGINT or SIGTERM, and returns its exit code.
-func Run(build node.Build, args []string, stdout, stderr io.Writer) int {
-	fs := flag.NewFlagSet("fastpaca demo", flag.ContinueOnError)
-	fs.SetOutput(stderr)
-	port := fs.Int("port", 4000, "`PORT` on 127.0.0.1; if it is taken, or 0, a free one is used")
-	fs.Usage = func() {
-		fmt.Fprint(fs.Output(), usage)
-		fs.PrintDefaults()
+// Command returns the command, which runs until SIGINT or SIGTERM.
+func Command(build node.Build) *cli.Command {
+	return &cli.Command{
+		Name: "demo", Usage: "run a throwaway node with sample conversations",
+		Description: "Its data is in a temporary directory, which is deleted when it stops.",
+		Flags: []cli.Flag{
+			&cli.IntFlag{Name: "port", Value: 4000, Usage: "`PORT` on 127.0.0.1; if it is taken, or 0, a free one is used"},
+		},
+		Action: func(_ context.Context, cmd *cli.Command) error {
+			return run(build, cmd.Int("port"), cmd.Writer, cmd.ErrWriter)
+		},
 	}
-	if _, code, done := ask.ParseArgs(fs, args, 0); done {
-		return code
-	}
-	code, err := run(build, *port, stdout, stderr)
-	if err != nil {
-		fmt.Fprintf(stderr, "fastpaca demo: %v\n", err)
-		return 1
-	}
-	return code
 }
 
-func run(build node.Build, port int, stdout, stderr io.Writer) (code int, err error) {
+func run(build node.Build, port int, stdout, stderr io.Writer) error {
 	// The shell may have the settings of a real node, such as its cluster and its archive.
 	for _, variable := range os.Environ() {
 		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, "FASTPACA_") || name == "DATABASE_URL" {
@@ -54,28 +41,28 @@ func run(build node.Build, port int, stdout, stderr io.Writer) (code int, err er
 	os.Setenv("FASTPACA_AUDIT", "off") // it would print a line for each turn
 	conversation, err := readScript()
 	if err != nil {
-		return 0, err
+		return err
 	}
 	modelURL, stopModel, err := startModel(conversation)
 	if err != nil {
-		return 0, err
+		return err
 	}
 	defer stopModel()
 	os.Setenv("FASTPACA_OPENAI_BASE_URL", modelURL)
 	addr, err := freeAddress(port)
 	if err != nil {
-		return 0, err
+		return err
 	}
 	dir, err := os.MkdirTemp("", "fastpaca-demo-")
 	if err != nil {
-		return 0, err
+		return err
 	}
 	defer os.RemoveAll(dir)
 	ctx, cancel := context.WithCancel(context.Background())
-	done := make(chan int, 1)
+	done := make(chan error, 1)
 	go func() {
 		defer cancel()
-		done <- node.Run(build, []string{"--listen", addr, "--raft-data-dir", dir}, io.Discard, stderr)
+		done <- node.Run(build, map[string]string{"listen": addr, "raft-data-dir": dir}, stderr)
 	}()
 	// The client retries until the node is up.
 	store := &client.Client{Addr: "http://" + addr}
@@ -85,16 +72,16 @@ func run(build node.Build, port int, stdout, stderr io.Writer) (code int, err er
 	}
 	if err != nil {
 		if ctx.Err() != nil {
-			return <-done, nil
+			return <-done
 		}
 		syscall.Kill(os.Getpid(), syscall.SIGTERM)
 		<-done
-		return 0, err
+		return err
 	}
 	fmt.Fprintf(stdout, "A demo store is running. Ctrl-C stops it and deletes its data.\n\n"+
 		"  console  http://%[1]s\n  why?     http://%[1]s/#/c/%[2]s\n"+
 		"  search   fastpaca search --addr %[1]s refund\n  window   fastpaca show --addr %[1]s support-4411\n", addr, conversation.ID)
-	return <-done, nil
+	return <-done
 }
 
 // freeAddress returns a loopback address that nobody listens on, so that the samples cannot end up

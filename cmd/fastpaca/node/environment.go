@@ -7,6 +7,7 @@ import (
 
 	"github.com/fastpaca/context-store/cmd/fastpaca/ask"
 	"github.com/fastpaca/context-store/internal/ops"
+	"github.com/urfave/cli/v3"
 )
 
 // secrets are the settings that have a variant NAME_FILE.
@@ -62,16 +63,18 @@ func warnUnknown(environ []string, say ops.LogFunc) {
 	}
 }
 
-// nearestSetting returns the known variable that is most like name, which has no prefix. Names that
-// contain each other are near: DATA_DIR is RAFT_DATA_DIR.
+// nearestSetting returns the known variable that is most like name, which has no prefix. A variable
+// that ends with the name is nearest: DATA_DIR is RAFT_DATA_DIR.
 func nearestSetting(name string, known []string) string {
-	distance := func(variable string) int {
+	var candidates []*cli.Command // the library compares only the names of commands and flags
+	variables := map[string]string{}
+	for _, variable := range known {
 		short := strings.TrimPrefix(variable, "FASTPACA_")
-		d := ask.Edits(name, short)
-		if strings.Contains(short, name) || strings.Contains(name, short) {
-			return (d + 3) / 4
+		if strings.HasSuffix(variable, "_"+name) {
+			return variable
 		}
-		return d
+		variables[short] = variable
+		candidates = append(candidates, &cli.Command{Name: short})
 	}
-	return slices.MinFunc(known, func(a, b string) int { return distance(a) - distance(b) })
+	return variables[cli.SuggestCommand(candidates, name)]
 }

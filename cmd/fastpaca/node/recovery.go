@@ -1,7 +1,6 @@
 package node
 
 import (
-	"io"
 	"os"
 	"strings"
 	"time"
@@ -29,7 +28,7 @@ func OpenArchive() (archive.Recoverable, error) {
 			return "", false
 		}
 		return os.LookupEnv(name)
-	}, io.Discard)
+	})
 	if err != nil {
 		return nil, err
 	}

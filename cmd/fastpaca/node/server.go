@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"net"
@@ -21,6 +20,7 @@ import (
 	"github.com/fastpaca/context-store/cluster/found"
 	"github.com/fastpaca/context-store/cluster/peer"
 	"github.com/fastpaca/context-store/cluster/standby"
+	"github.com/fastpaca/context-store/cmd/fastpaca/cmdline"
 	"github.com/fastpaca/context-store/cmd/fastpaca/process"
 	"github.com/fastpaca/context-store/feature/conversations"
 	"github.com/fastpaca/context-store/feature/gateway"
@@ -42,17 +42,13 @@ type Build struct {
 	Open func(cluster.Options) (*cluster.Node, error)
 }
 
-// Run runs a node until SIGTERM or SIGINT, and returns the exit code of the process.
-func Run(build Build, args []string, stdout, stderr io.Writer) int {
-	cfg, notes, err := load(args, os.LookupEnv, stdout)
-	cfg.build = build
-	if errors.Is(err, flag.ErrHelp) {
-		return 0
-	}
+// Run runs a node until SIGTERM or SIGINT. flags are the values of the command line, by name.
+func Run(build Build, flags map[string]string, stderr io.Writer) error {
+	cfg, notes, err := load(flags, os.LookupEnv)
 	if err != nil {
-		fmt.Fprintf(stderr, "fastpaca server: %v\n", err)
-		return 2
+		return cmdline.UsageError(err.Error())
 	}
+	cfg.build = build
 	log := newLog(stderr, &cfg)
 	defer log.Close()
 	say := log.Func()
@@ -67,10 +63,9 @@ func Run(build Build, args []string, stdout, stderr io.Writer) int {
 	cfg.rebuilt = process.HugePagesForRecovery(cfg.dataDir)
 	if err := serve(ctx, &cfg, log); err != nil {
 		say(ops.LevelError, "stopped", "the node cannot run", "error", err.Error())
-		log.Close()
-		return 1
+		return cmdline.ErrReported
 	}
-	return 0
+	return nil
 }
 
 // serve is one life of a node: directory, address, recovery, cluster, listening, and the way back in the opposite

@@ -3,9 +3,7 @@ package node
 import (
 	"cmp"
 	"errors"
-	"flag"
 	"fmt"
-	"io"
 	"net"
 	"slices"
 	"strconv"
@@ -14,7 +12,6 @@ import (
 	"unicode"
 
 	"github.com/fastpaca/context-store/cluster/found"
-	"github.com/fastpaca/context-store/cmd/fastpaca/ask"
 	"github.com/fastpaca/context-store/feature/family"
 	"github.com/fastpaca/context-store/feature/gateway"
 	"github.com/fastpaca/context-store/httpd"
@@ -312,33 +309,15 @@ func storeSettings() []setting {
 
 // load builds the settings from flags, the environment and the defaults, in this order of precedence. An
 // error names the variable and the flag. notes are settings that were given but have no effect without archiving.
-func load(args []string, env func(string) (string, bool), out io.Writer) (s settings, notes []string, err error) {
-	fs := flag.NewFlagSet("fastpaca server", flag.ContinueOnError)
-	rows := table()
-	given := map[string]*string{}
-	for _, row := range rows {
-		given[row.flag] = fs.String(row.flag, row.def, row.help)
-	}
-	fs.Func("data-dir", "", func(dir string) error { return fs.Set("raft-data-dir", dir) })
-	rest, err := ask.Parse(fs, args)
-	if errors.Is(err, flag.ErrHelp) {
-		usage(out, rows)
-	}
-	if err != nil {
-		return s, nil, err
-	}
-	if len(rest) > 0 {
-		return s, nil, fmt.Errorf("unexpected argument %q: settings are flags, see `fastpaca server -h`", rest[0])
-	}
-	onLine, source := map[string]bool{}, map[string]string{}
-	fs.Visit(func(f *flag.Flag) { onLine[f.Name] = true })
-	for _, row := range rows {
+func load(flags map[string]string, env func(string) (string, bool)) (s settings, notes []string, err error) {
+	source := map[string]string{}
+	for _, row := range table() {
 		value, from, set := row.def, "defaults", false
 		if v, ok := env(row.env); ok && v != "" {
 			value, from, set = v, "environment", true
 		}
-		if onLine[row.flag] {
-			value, from, set = *given[row.flag], "command line", true
+		if v, ok := flags[row.flag]; ok {
+			value, from, set = v, "command line", true
 		}
 		source[row.env] = from
 		if secret, ok := secretOf(row.env); ok && set && source[secret] == from {
@@ -354,6 +333,13 @@ func load(args []string, env func(string) (string, bool), out io.Writer) (s sett
 		}
 		if set && onlyArchiving(row.env) {
 			notes = append(notes, row.env)
+		}
+	}
+	if port, ok := flags["port"]; ok {
+		host, _, _ := net.SplitHostPort(s.listen)
+		s.listen = net.JoinHostPort(host, port)
+		if err := checkAddress(s.listen); err != nil {
+			return s, nil, fmt.Errorf("--port: %w", err)
 		}
 	}
 	s.gateway.HasBudget = source["FASTPACA_DEFAULT_TOKEN_BUDGET"] != "defaults"
@@ -393,17 +379,6 @@ func (s *settings) refuse() error {
 		return errors.New("FASTPACA_MAX_BODY_BYTES must be at most half of FASTPACA_WAL_SEGMENT_BYTES: a request is one log entry and must fit into a segment")
 	}
 	return nil
-}
-
-func usage(out io.Writer, rows []setting) {
-	fmt.Fprint(out, "usage: fastpaca server [flags]\n\nEvery flag is also an environment variable; the flag takes precedence.\n--data-dir is short for --raft-data-dir.\n\n")
-	for _, row := range rows {
-		def := ""
-		if row.def != "" {
-			def = ", default " + row.def
-		}
-		fmt.Fprintf(out, "  --%s VALUE\n        %s\n        %s%s\n", row.flag, row.help, row.env, def)
-	}
 }
 
 func intSetting(set func(*settings, int64), least, most int64) func(*settings, string) error {

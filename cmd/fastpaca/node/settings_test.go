@@ -1,7 +1,7 @@
 package node
 
 import (
-	"io"
+	"context"
 	"os"
 	"regexp"
 	"strings"
@@ -11,10 +11,27 @@ import (
 	"github.com/fastpaca/context-store/httpd"
 	"github.com/fastpaca/context-store/internal/ops"
 	"github.com/stretchr/testify/require"
+	"github.com/urfave/cli/v3"
 )
 
-func loadWith(args []string, env map[string]string) (settings, []string, error) {
-	return load(args, func(k string) (string, bool) { v, ok := env[k]; return v, ok }, io.Discard)
+func loadWith(args []string, env map[string]string) (s settings, notes []string, err error) {
+	cmd := Command(Build{})
+	cmd.Action = func(context.Context, *cli.Command) error {
+		s, notes, err = load(givenFlags(cmd), func(k string) (string, bool) { v, ok := env[k]; return v, ok })
+		return err
+	}
+	err = cmd.Run(context.Background(), append([]string{"server"}, args...))
+	return s, notes, err
+}
+
+func TestPortKeepsTheHost(t *testing.T) {
+	for listen, want := range map[string]string{"": ":5000", "127.0.0.1:4000": "127.0.0.1:5000", "[::1]:1": "[::1]:5000"} {
+		s, _, err := loadWith([]string{"--port", "5000"}, map[string]string{"FASTPACA_LISTEN": listen})
+		require.NoError(t, err)
+		require.Equal(t, want, s.listen)
+	}
+	_, _, err := loadWith([]string{"--port", "http"}, nil)
+	require.ErrorContains(t, err, "--port")
 }
 
 func TestDefaultsAreTheSeeds(t *testing.T) {

@@ -22,6 +22,7 @@ import (
 	"github.com/fastpaca/context-store/archive/testserver"
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/cluster/backup"
+	"github.com/fastpaca/context-store/cmd/fastpaca/cmdline"
 	"github.com/fastpaca/context-store/cmd/fastpaca/transfer"
 	"github.com/fastpaca/context-store/internal/upstream"
 	"github.com/stretchr/testify/require"
@@ -346,13 +347,13 @@ func TestSummarizerAfterImportAndRestore(t *testing.T) {
 	}
 	file, repo := filepath.Join(t.TempDir(), "export.jsonl"), openRepository(t, t.TempDir())
 	var out bytes.Buffer
-	require.Zero(t, transfer.Export([]string{"--addr", source.base, "-o", file}, &out, &out), &out)
+	require.Zero(t, cmdline.Run(cmdline.Root(&out, &out, transfer.ExportCommand()), []string{"export", "--addr", source.base, "-o", file}), &out)
 	source.backUp(repo, backup.Options{})
 
 	imported := newMockModel(t)
 	began := time.Now()
 	target := startServer(t, t.TempDir(), imported.env("FASTPACA_SUMMARY_CALLS_PER_MINUTE", "2"))
-	require.Zero(t, transfer.Import([]string{"--addr", target.base, file}, &out, &out), &out)
+	require.Zero(t, cmdline.Run(cmdline.Root(&out, &out, transfer.ImportCommand()), []string{"import", "--addr", target.base, file}), &out)
 	require.Equal(t, want, target.summarized("done"))
 	target.await("the allowed calls", func() bool { return target.summaryCalls("stored") >= 2 })
 

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"io"
 	"os"
 	"path/filepath"
 	"testing"
@@ -11,7 +10,7 @@ import (
 
 func TestUpstreamSettings(t *testing.T) {
 	parse := func(args ...string) (upstreams, error) {
-		s, _, err := load(args, func(string) (string, bool) { return "", false }, io.Discard)
+		s, _, err := loadWith(args, nil)
 		s.upstreams.open()
 		return s.upstreams, err
 	}

@@ -5,80 +5,80 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"text/tabwriter"
 	"time"
 
 	"github.com/fastpaca/context-store/cluster/backup"
 	"github.com/fastpaca/context-store/cmd/fastpaca/ask"
+	"github.com/fastpaca/context-store/cmd/fastpaca/cmdline"
+	"github.com/urfave/cli/v3"
 )
-
-const backupUsage = `usage: fastpaca backup [flags] DEST
-
-Backs up a running store through any of its nodes. DEST is a directory or s3://BUCKET/PREFIX.
-Only what has changed since the previous backup there is transferred. See docs/backup.md.
-`
 
 // keepDaysMax keeps --keep-days within a time.Duration.
 const keepDaysMax = 36500
 
-// Backup runs fastpaca backup, and returns the exit code.
-func Backup(args []string, stdout, stderr io.Writer) int {
-	c := &command{name: "backup", stdout: stdout, stderr: stderr}
-	fs := c.flags(backupUsage)
-	node := ask.NewFlags(fs)
-	opt := backup.Options{Progress: c.progress}
-	fs.BoolVar(&opt.Full, "full", false, "transfer everything again, and share nothing with earlier backups")
-	fs.BoolVar(&opt.AllowStandby, "allow-standby", false, "let a store in standby add to the backups in DEST, and delete them")
-	fs.IntVar(&opt.Keep.Count, "keep", 0, "afterwards delete all but the newest `N` backups; default: keep all")
-	days := fs.Int("keep-days", 0, "afterwards delete backups older than `N` days, except those that --keep keeps")
-	rate := fs.Float64("max-rate", 0, "read at most this many `MB` per second from the store; default: no limit")
-	list := fs.Bool("list", false, "list the backups in DEST instead")
-	archived := fs.Bool("list-archived", false, "list the messages that the newest backup omits because only the archive has them, as JSON lines")
-	contexts := fs.Bool("list-contexts", false, "list the context ids of the newest backup instead, one per line")
-	id := fs.String("backup", "", "with --list-contexts or --list-archived: the `id` of another backup than the newest")
-	rest, code, done := ask.ParseArgs(fs, args, 1)
-	if done {
-		return code
+// BackupCommand returns fastpaca backup.
+func BackupCommand() *cli.Command {
+	return &cli.Command{
+		Name: "backup", ArgsUsage: "DEST", Usage: "back up the running store to a directory or an S3 bucket",
+		Description: `DEST is a directory or s3://BUCKET/PREFIX, and --addr can be any node.
+Only what has changed since the previous backup there is transferred. See docs/backup.md.`,
+		Flags: append([]cli.Flag{
+			&cli.BoolFlag{Name: "full", Usage: "transfer everything again, and share nothing with earlier backups"},
+			&cli.BoolFlag{Name: "allow-standby", Usage: "let a store in standby add to the backups in DEST, and delete them"},
+			&cli.IntFlag{Name: "keep", DefaultText: "keep all", Usage: "afterwards delete all but the newest `N` backups"},
+			&cli.IntFlag{Name: "keep-days", DefaultText: "keep all", Usage: "afterwards delete backups older than `N` days, except those that --keep keeps"},
+			&cli.FloatFlag{Name: "max-rate", DefaultText: "no limit", Usage: "read at most this many `MB` per second from the store"},
+			&cli.BoolFlag{Name: "list", Usage: "list the backups in DEST instead"},
+			&cli.BoolFlag{Name: "list-archived", Usage: "list the messages that the newest backup omits because only the archive has them, as JSON lines"},
+			&cli.BoolFlag{Name: "list-contexts", Usage: "list the context ids of the newest backup instead, one per line"},
+			&cli.StringFlag{Name: "backup", Usage: "with --list-contexts or --list-archived: the `ID` of another backup than the newest"},
+		}, ask.Flags()...),
+		Action: action((*command).backup),
 	}
-	return c.run(func(ctx context.Context) error {
-		repo, err := backup.Open(rest[0], getenv)
-		switch {
-		case err != nil:
-			return usageError(err.Error())
-		case opt.Keep.Count < 0 || *days < 0 || *days > keepDaysMax || !(*rate == 0 || *rate >= 0.001 && *rate <= 1e6):
-			return usageError("use --keep from 1, --keep-days from 1 to 36500, and --max-rate from 0.001 to 1000000")
-		case *id != "" && !*contexts && !*archived:
-			return usageError("--backup needs --list-contexts or --list-archived")
-		case *contexts:
-			return c.listContexts(ctx, repo, *id)
-		case *list:
-			return c.list(ctx, repo)
-		case *archived:
-			return c.listArchived(ctx, repo, *id)
-		}
-		opt.Keep.Age, opt.BytesPerSecond = time.Duration(*days)*24*time.Hour, int64(*rate*1e6)
-		store, err := connect(ctx, node)
-		if err != nil {
-			return err
-		}
-		res, err := repo.Backup(ctx, transport(store), opt)
-		if res != nil {
-			c.describe("is complete", res.Manifest)
-			c.printf("%d contexts were new or changed: read %s, wrote %s in %v", res.ReadContexts,
-				size(res.ReadBytes), size(res.WrittenBytes), res.Finished.Sub(res.Started).Round(100*time.Millisecond))
-			for _, cause := range res.Replaced {
-				c.printf("warning: %v; its data were read from the store again, and older backups may lack them", cause)
-			}
-			for _, id := range res.Deleted {
-				c.printf("deleted backup %s", id)
-			}
-		}
-		if err == nil {
-			err = c.printUnreadable(res.Unreadable)
-		}
+}
+
+func (c *command) backup(ctx context.Context, cmd *cli.Command) error {
+	opt := backup.Options{Progress: c.progress, Full: cmd.Bool("full"), AllowStandby: cmd.Bool("allow-standby")}
+	opt.Keep.Count = cmd.Int("keep")
+	days, rate := cmd.Int("keep-days"), cmd.Float("max-rate")
+	id, contexts, archived := cmd.String("backup"), cmd.Bool("list-contexts"), cmd.Bool("list-archived")
+	repo, err := backup.Open(cmd.Args().First(), getenv)
+	switch {
+	case err != nil:
+		return cmdline.UsageError(err.Error())
+	case opt.Keep.Count < 0 || days < 0 || days > keepDaysMax || !(rate == 0 || rate >= 0.001 && rate <= 1e6):
+		return cmdline.UsageError("use --keep from 1, --keep-days from 1 to 36500, and --max-rate from 0.001 to 1000000")
+	case id != "" && !contexts && !archived:
+		return cmdline.UsageError("--backup needs --list-contexts or --list-archived")
+	case contexts:
+		return c.listContexts(ctx, repo, id)
+	case cmd.Bool("list"):
+		return c.list(ctx, repo)
+	case archived:
+		return c.listArchived(ctx, repo, id)
+	}
+	opt.Keep.Age, opt.BytesPerSecond = time.Duration(days)*24*time.Hour, int64(rate*1e6)
+	store, err := connect(ctx, cmd)
+	if err != nil {
 		return err
-	})
+	}
+	res, err := repo.Backup(ctx, transport(store), opt)
+	if res != nil {
+		c.describe("is complete", res.Manifest)
+		c.printf("%d contexts were new or changed: read %s, wrote %s in %v", res.ReadContexts,
+			size(res.ReadBytes), size(res.WrittenBytes), res.Finished.Sub(res.Started).Round(100*time.Millisecond))
+		for _, cause := range res.Replaced {
+			c.printf("warning: %v; its data were read from the store again, and older backups may lack them", cause)
+		}
+		for _, id := range res.Deleted {
+			c.printf("deleted backup %s", id)
+		}
+	}
+	if err == nil {
+		err = c.printUnreadable(res.Unreadable)
+	}
+	return err
 }
 
 // printUnreadable names the contexts that are corrupt in the store. It returns an error if there

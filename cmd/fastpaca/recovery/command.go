@@ -5,7 +5,6 @@ package recovery
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"net/http"
@@ -18,8 +17,10 @@ import (
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/cluster/backup"
 	"github.com/fastpaca/context-store/cmd/fastpaca/ask"
+	"github.com/fastpaca/context-store/cmd/fastpaca/cmdline"
 	"github.com/fastpaca/context-store/internal/ops"
 	"github.com/fastpaca/context-store/shard/state"
+	"github.com/urfave/cli/v3"
 )
 
 // requestWait bounds one request with its retries. It outlasts an election, or the restart of a
@@ -28,43 +29,24 @@ const requestWait = time.Minute
 
 // command is one run of a command.
 type command struct {
-	name           string
 	stdout, stderr io.Writer
 	barShown       bool
 	lastCause      string // of the loss that was printed last
 }
 
-// usageError is a mistake in the command line.
-type usageError string
-
-func (e usageError) Error() string { return string(e) }
-
-func (c *command) flags(usage string) *flag.FlagSet {
-	fs := flag.NewFlagSet("fastpaca "+c.name, flag.ContinueOnError)
-	fs.SetOutput(c.stderr)
-	fs.Usage = func() {
-		fmt.Fprint(fs.Output(), usage+"\n")
-		fs.PrintDefaults()
+// action runs f until SIGINT or SIGTERM.
+func action(f func(*command, context.Context, *cli.Command) error) cli.ActionFunc {
+	return func(ctx context.Context, cmd *cli.Command) error {
+		ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+		defer stop()
+		c := &command{stdout: cmd.Writer, stderr: cmd.ErrWriter}
+		err := f(c, ctx, cmd)
+		c.clearBar()
+		if err != nil && ctx.Err() != nil {
+			return errors.New("interrupted; run the same command again to resume")
+		}
+		return err
 	}
-	return fs
-}
-
-// run runs f until SIGINT or SIGTERM, and returns the exit code.
-func (c *command) run(f func(ctx context.Context) error) int {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	err := f(ctx)
-	if c.clearBar(); err == nil {
-		return 0
-	}
-	if ctx.Err() != nil {
-		err = errors.New("interrupted; run the same command again to resume")
-	}
-	fmt.Fprintf(c.stderr, "fastpaca %s: %v\n", c.name, err)
-	if errors.As(err, new(usageError)) {
-		return 2
-	}
-	return 1
 }
 
 // progress shows a bar of finished shards, if standard error is a terminal.
@@ -98,10 +80,10 @@ func (c *command) printf(format string, args ...any) {
 func getenv(name string) (string, error) { return ask.Secret(os.LookupEnv, name) }
 
 // connect returns a client that retries, after it has checked that a node responds at all.
-func connect(ctx context.Context, flags ask.Flags) (*client.Client, error) {
-	probe, err := flags.ClientOfAll()
+func connect(ctx context.Context, cmd *cli.Command) (*client.Client, error) {
+	probe, err := ask.ClientOfAll(cmd)
 	if err != nil {
-		return nil, usageError(err.Error())
+		return nil, err
 	}
 	if err := probe.Do(ctx, client.Request{Path: "/health/live"}, nil); err != nil {
 		return nil, ask.Explain(err)
@@ -149,16 +131,15 @@ func (c *command) describe(verb string, m *backup.Manifest) {
 	}
 }
 
-// Verify checks the newest backup at a location, and returns the exit code.
-func Verify(location string, stdout, stderr io.Writer) int {
-	c := &command{name: "verify", stdout: stdout, stderr: stderr}
-	return c.run(func(ctx context.Context) error { return c.verify(ctx, location, "") })
-}
+// Verify checks the newest backup at the location that is the command's argument.
+var Verify = action(func(c *command, ctx context.Context, cmd *cli.Command) error {
+	return c.verify(ctx, cmd.Args().First(), "")
+})
 
 func (c *command) verify(ctx context.Context, location, id string) error {
 	repo, err := backup.Open(location, getenv)
 	if err != nil {
-		return usageError(err.Error())
+		return cmdline.UsageError(err.Error())
 	}
 	m, err := repo.Verify(ctx, id, c.progress)
 	var losses backup.Losses

@@ -4,57 +4,55 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/cluster/standby"
 	"github.com/fastpaca/context-store/cmd/fastpaca/ask"
+	"github.com/fastpaca/context-store/cmd/fastpaca/cmdline"
+	"github.com/urfave/cli/v3"
 )
 
-const promoteUsage = `usage: fastpaca promote [flags]
-
-Ends the standby of a restored or copied store. It adopts newer messages from the archive, repeats
-newer purges, and then lets contexts expire and writes to the archive. Stop the original store
-first. See docs/backup.md.
-`
-
-// Promote runs fastpaca promote, and returns the exit code.
-func Promote(args []string, stdout, stderr io.Writer) int {
-	c := &command{name: "promote", stdout: stdout, stderr: stderr}
-	fs := c.flags(promoteUsage)
-	node := ask.NewFlags(fs)
-	var opt standby.Options
-	fs.BoolVar(&opt.DryRun, "dry-run", false, "list what it would purge and adopt, and change nothing")
-	skip := fs.String("skip-purges", "", "do not repeat the purges in this `file`, which has lines of --dry-run")
-	if _, code, done := ask.ParseArgs(fs, args, 0); done {
-		return code
+// PromoteCommand returns fastpaca promote.
+func PromoteCommand() *cli.Command {
+	return &cli.Command{
+		Name: "promote", Usage: "end the standby of a restored or copied store",
+		Description: `It adopts newer messages from the archive, repeats newer purges, and then lets contexts expire and
+writes to the archive. Stop the original store first. See docs/backup.md.`,
+		Flags: append([]cli.Flag{
+			&cli.BoolFlag{Name: "dry-run", Usage: "list what it would purge and adopt, and change nothing"},
+			&cli.StringFlag{Name: "skip-purges", Usage: "do not repeat the purges in this `FILE`, which has lines of --dry-run"},
+		}, ask.Flags()...),
+		Action: action((*command).promote),
 	}
-	return c.run(func(ctx context.Context) (err error) {
-		if *skip != "" {
-			opt.SkipPurges, err = readPurgeIDs(*skip)
-			if err != nil {
-				return usageError(err.Error())
-			}
-		}
-		request := client.Request{Path: "/v1/cluster/promote"}
-		if opt.DryRun || *skip != "" {
-			request = client.Request{Path: "/v1/cluster/promotion", Body: opt}
-		}
-		store, err := connect(ctx, node)
+}
+
+func (c *command) promote(ctx context.Context, cmd *cli.Command) (err error) {
+	opt := standby.Options{DryRun: cmd.Bool("dry-run")}
+	skip := cmd.String("skip-purges")
+	if skip != "" {
+		opt.SkipPurges, err = readPurgeIDs(skip)
 		if err != nil {
+			return cmdline.UsageError(err.Error())
+		}
+	}
+	request := client.Request{Path: "/v1/cluster/promote"}
+	if opt.DryRun || skip != "" {
+		request = client.Request{Path: "/v1/cluster/promotion", Body: opt}
+	}
+	store, err := connect(ctx, cmd)
+	if err != nil {
+		return err
+	}
+	for {
+		var r standby.Report
+		if err := post(ctx, store, request, &r); err != nil {
 			return err
 		}
-		for {
-			var r standby.Report
-			if err := post(ctx, store, request, &r); err != nil {
-				return err
-			}
-			if r.State != "running" { // the node waits for the end before it says so
-				return c.promoted(&r)
-			}
-			c.show(fmt.Sprintf("%d contexts checked, %d messages adopted", r.Checked, r.Adopted))
+		if r.State != "running" { // the node waits for the end before it says so
+			return c.promoted(&r)
 		}
-	})
+		c.show(fmt.Sprintf("%d contexts checked, %d messages adopted", r.Checked, r.Adopted))
+	}
 }
 
 func (c *command) promoted(r *standby.Report) error {

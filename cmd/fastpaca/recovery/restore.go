@@ -4,29 +4,21 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"flag"
 	"fmt"
-	"io"
 	"net/url"
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/cluster/backup"
 	"github.com/fastpaca/context-store/cluster/standby"
 	"github.com/fastpaca/context-store/cmd/fastpaca/ask"
+	"github.com/fastpaca/context-store/cmd/fastpaca/cmdline"
 	"github.com/fastpaca/context-store/cmd/fastpaca/node"
+	"github.com/urfave/cli/v3"
 )
-
-const restoreUsage = `usage: fastpaca restore SRC --raft-data-dir DIR            a whole store, to an empty directory
-       fastpaca restore SRC --context ID [--addr URL]      one context, to a running store
-       fastpaca restore --from-archive --raft-data-dir DIR what the archive has, without a backup
-
-SRC is a directory or s3://BUCKET/PREFIX. --from-archive reads the server's variables for the
-archive, such as DATABASE_URL. An interrupted restore resumes. See docs/backup.md.
-`
 
 // restoreFlags are the flags of fastpaca restore.
 type restoreFlags struct {
-	node        ask.Flags
+	node        *cli.Command // has the flags of package ask
 	dir, id     string
 	fromArchive bool
 	dryRun      bool
@@ -34,51 +26,55 @@ type restoreFlags struct {
 	context     backup.ContextOptions
 }
 
-// Restore runs fastpaca restore, and returns the exit code.
-func Restore(args []string, stdout, stderr io.Writer) int {
-	c := &command{name: "restore", stdout: stdout, stderr: stderr}
-	fs := c.flags(restoreUsage)
-	f := restoreFlags{node: ask.NewFlags(fs)}
-	fs.StringVar(&f.dir, "raft-data-dir", "", "the empty `directory` to restore to")
-	fs.StringVar(&f.dir, "data-dir", "", "short for --raft-data-dir `directory`")
-	fs.StringVar(&f.id, "backup", "", "`id` of the backup, as fastpaca backup --list shows it; default: the newest")
-	fs.BoolVar(&f.fromArchive, "from-archive", false, "recover from the archive alone")
-	fs.BoolVar(&f.dryRun, "dry-run", false, "read and check the whole backup, and write nothing")
-	fs.BoolVar(&f.skipCorrupt, "skip-corrupt", false, "leave out and name the contexts whose data in the backup are corrupt or missing")
-	fs.StringVar(&f.context.ID, "context", "", "restore only the context with this `id`, to a running store")
-	fs.StringVar(&f.context.As, "as", "", "with --context: restore it under this `id`")
-	fs.BoolVar(&f.context.Replace, "replace", false, "with --context: purge the context that has the id now, once its replacement is loaded")
-	fs.BoolVar(&f.context.AllowMissing, "allow-missing", false, "with --context: restore it even without messages that were only in the archive")
-	rest, err := ask.Parse(fs, args)
-	if err == flag.ErrHelp {
-		fs.Usage()
-		return 0
+// RestoreCommand returns fastpaca restore.
+func RestoreCommand() *cli.Command {
+	var f restoreFlags
+	return &cli.Command{
+		Name: "restore", ArgsUsage: "[SRC]", Usage: "restore a backup to a data directory, or one context to a running store",
+		Description: `
+  fastpaca restore SRC --raft-data-dir DIR             a whole store, to an empty directory
+  fastpaca restore SRC --context ID [--addr URL]       one context, to a running store
+  fastpaca restore --from-archive --raft-data-dir DIR  what the archive has, without a backup
+
+SRC is a directory or s3://BUCKET/PREFIX. --from-archive reads the server's variables for the
+archive, such as DATABASE_URL. An interrupted restore resumes. See docs/backup.md.`,
+		Flags: append([]cli.Flag{
+			&cli.StringFlag{Name: "raft-data-dir", Destination: &f.dir, Usage: "the empty `DIR` to restore to"},
+			&cli.StringFlag{Name: "data-dir", Destination: &f.dir, Usage: "short for --raft-data-dir `DIR`"},
+			&cli.StringFlag{Name: "backup", Destination: &f.id, DefaultText: "the newest", Usage: "`ID` of the backup, as fastpaca backup --list shows it"},
+			&cli.BoolFlag{Name: "from-archive", Destination: &f.fromArchive, Usage: "recover from the archive alone"},
+			&cli.BoolFlag{Name: "dry-run", Destination: &f.dryRun, Usage: "read and check the whole backup, and write nothing"},
+			&cli.BoolFlag{Name: "skip-corrupt", Destination: &f.skipCorrupt, Usage: "leave out and name the contexts whose data in the backup are corrupt or missing"},
+			&cli.StringFlag{Name: "context", Destination: &f.context.ID, Usage: "restore only the context with this `ID`, to a running store"},
+			&cli.StringFlag{Name: "as", Destination: &f.context.As, Usage: "with --context: restore it under this `ID`"},
+			&cli.BoolFlag{Name: "replace", Destination: &f.context.Replace, Usage: "with --context: purge the context that has the id now, once its replacement is loaded"},
+			&cli.BoolFlag{Name: "allow-missing", Destination: &f.context.AllowMissing, Usage: "with --context: restore it even without messages that were only in the archive"},
+		}, ask.Flags()...),
+		Action: action(func(c *command, ctx context.Context, cmd *cli.Command) error {
+			f.node = cmd
+			if err := f.check(cmd.Args().Slice()); err != nil {
+				return err
+			}
+			return c.restore(ctx, &f, cmd.Args().Slice())
+		}),
 	}
-	return c.run(func(ctx context.Context) error {
-		if err != nil {
-			return usageError(err.Error())
-		} else if err := f.check(rest); err != nil {
-			return err
-		}
-		return c.restore(ctx, &f, rest)
-	})
 }
 
 func (f *restoreFlags) check(rest []string) error {
 	one := f.context.ID != ""
 	switch {
 	case f.fromArchive && (len(rest) > 0 || one || f.id != "" || f.dryRun || f.dir == ""):
-		return usageError("--from-archive takes --raft-data-dir DIR and nothing else")
+		return cmdline.UsageError("--from-archive takes --raft-data-dir DIR and nothing else")
 	case f.skipCorrupt && (f.fromArchive || one || f.dryRun):
-		return usageError("--skip-corrupt is for the restore of a whole backup to --raft-data-dir DIR")
+		return cmdline.UsageError("--skip-corrupt is for the restore of a whole backup to --raft-data-dir DIR")
 	case !f.fromArchive && len(rest) != 1:
-		return usageError("name one source: a directory or s3://BUCKET/PREFIX; see fastpaca restore -h")
+		return cmdline.UsageError("name one source: a directory or s3://BUCKET/PREFIX; see fastpaca restore -h")
 	case one && (f.dir != "" || f.dryRun):
-		return usageError("--context restores to a running store: leave out --raft-data-dir and --dry-run")
+		return cmdline.UsageError("--context restores to a running store: leave out --raft-data-dir and --dry-run")
 	case !one && (f.context.As != "" || f.context.Replace || f.context.AllowMissing):
-		return usageError("--as, --replace and --allow-missing need --context ID")
+		return cmdline.UsageError("--as, --replace and --allow-missing need --context ID")
 	case !one && f.dir == "" && !f.dryRun:
-		return usageError("say where to restore to: --raft-data-dir DIR for the whole store, or --context ID for one context")
+		return cmdline.UsageError("say where to restore to: --raft-data-dir DIR for the whole store, or --context ID for one context")
 	}
 	return nil
 }
@@ -91,7 +87,7 @@ func (c *command) restore(ctx context.Context, f *restoreFlags, rest []string) e
 	}
 	repo, err := backup.Open(rest[0], getenv)
 	if err != nil {
-		return usageError(err.Error())
+		return cmdline.UsageError(err.Error())
 	}
 	m, err := repo.Manifest(ctx, f.id)
 	if err != nil {
@@ -157,7 +153,7 @@ func (c *command) restoreContext(ctx context.Context, f *restoreFlags, repo *bac
 func (c *command) fromArchive(ctx context.Context, dir string) error {
 	store, err := node.OpenArchive()
 	if err != nil {
-		return usageError(err.Error())
+		return cmdline.UsageError(err.Error())
 	}
 	defer store.Close()
 	got, err := standby.FromArchive(ctx, store, dir, func(id string, missing uint64) {

@@ -2,88 +2,77 @@ package transfer
 
 import (
 	"context"
-	"errors"
-	"flag"
 	"fmt"
-	"io"
 	"os"
 	"os/signal"
 	"slices"
-	"strings"
 	"syscall"
 
 	"github.com/fastpaca/context-store/cmd/fastpaca/ask"
+	"github.com/fastpaca/context-store/cmd/fastpaca/cmdline"
+	"github.com/urfave/cli/v3"
 )
 
 // names is a flag that may be given several times.
 type names []string
 
-func (n *names) String() string { return strings.Join(*n, ",") }
-func (n *names) Set(s string) error {
+func (n *names) add(s string) error {
 	if !slices.Contains(*n, s) {
 		*n = append(*n, s)
 	}
 	return nil
 }
 
-const exportUsage = `usage: fastpaca export [flags]
-
-Writes contexts with their whole histories as lines of JSON, for fastpaca import or any other program.
-With -o, a finished export in FILE is replaced once the new one is complete, and an unfinished one is resumed.
-
-`
-
-// Export runs fastpaca export and returns its exit code.
-func Export(args []string, stdout, stderr io.Writer) int {
-	fs := flag.NewFlagSet("fastpaca export", flag.ContinueOnError)
-	fs.SetOutput(stderr)
-	fs.Usage = func() {
-		fmt.Fprint(fs.Output(), exportUsage)
-		fs.PrintDefaults()
-	}
-	flags := ask.NewFlags(fs)
+// ExportCommand returns fastpaca export.
+func ExportCommand() *cli.Command {
 	var only names
-	fs.Var(&only, "context", "`ID` of a context to export; repeatable; default: all")
 	var metadata metadataFlag
-	fs.Var(&metadata, "metadata", "`field=value` that the metadata of a context must have, such as its owner; up to four fields")
-	file := fs.String("o", "-", "`FILE` to write; - is standard output")
-	skipLost := fs.Bool("skip-lost", false, "write empty placeholders for messages that the archive has lost, and leave out corrupt contexts, instead of failing")
-	if _, code, done := ask.ParseArgs(fs, args, 0); done {
-		return code
+	return &cli.Command{
+		Name: "export", Usage: "write contexts with their histories to a file of JSON lines",
+		Description: `The file is for fastpaca import or any other program.
+With -o, a finished export in FILE is replaced once the new one is complete, and an unfinished one is resumed.`,
+		Flags: append([]cli.Flag{
+			&cli.StringFlag{Name: "o", Value: "-", Usage: "`FILE` to write; - is standard output"},
+			&cli.StringFlag{Name: "context", Validator: only.add, DefaultText: "all", Usage: "`ID` of a context to export; repeatable"},
+			&cli.StringFlag{Name: "metadata", Validator: metadata.add, Usage: "`field=value` that the metadata of a context must have, such as its owner; up to four fields"},
+			&cli.BoolFlag{Name: "skip-lost", Usage: "write empty placeholders for messages that the archive has lost, and leave out corrupt contexts, instead of failing"},
+		}, ask.Flags()...),
+		Action: func(ctx context.Context, cmd *cli.Command) error { return runExport(ctx, cmd, only, metadata) },
 	}
-	c, err := flags.Client()
+}
+
+func runExport(ctx context.Context, cmd *cli.Command, only []string, metadata map[string]string) error {
 	if only != nil && metadata != nil {
-		err = errors.New("choose contexts with either --context or --metadata")
+		return cmdline.UsageError("choose contexts with either --context or --metadata")
 	}
+	c, err := ask.Client(cmd)
 	if err != nil {
-		fmt.Fprintf(stderr, "fastpaca export: %v\n", err)
-		return 2
+		return err
 	}
-	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, os.Interrupt)
+	ctx, stop := signal.NotifyContext(ctx, syscall.SIGTERM, os.Interrupt)
 	defer stop()
+	file, stderr := cmd.String("o"), cmd.ErrWriter
 	bar := newProgress(stderr, "export")
-	x := &exporter{api: newTransferAPI(c, bar.say), bar: bar, only: only, metadata: metadata, skipLost: *skipLost}
+	x := &exporter{api: newTransferAPI(c, bar.say), bar: bar, only: only, metadata: metadata, skipLost: cmd.Bool("skip-lost")}
 	defer x.api.close()
 	bar.start()
-	if *file == "-" {
-		err = x.stream(ctx, stdout)
+	if file == "-" {
+		err = x.stream(ctx, cmd.Writer)
 	} else {
-		err = x.file(ctx, *file)
+		err = x.file(ctx, file)
 	}
 	bar.close()
 	switch {
-	case err != nil && ctx.Err() != nil && *file != "-":
-		fmt.Fprintf(stderr, "fastpaca export: interrupted; run the same command to resume %s\n", *file)
-		return 1
+	case err != nil && ctx.Err() != nil && file != "-":
+		return fmt.Errorf("interrupted; run the same command to resume %s", file)
 	case err != nil:
-		fmt.Fprintf(stderr, "fastpaca export: %v\n", err)
-		return 1
+		return err
 	}
 	if x.vanished > 0 {
 		fmt.Fprintf(stderr, "left out %d contexts that were purged or expired during the export\n", x.vanished)
 	}
 	fmt.Fprintf(stderr, "exported %d contexts with %d messages\n", bar.contexts.Load(), bar.messages.Load())
-	return 0
+	return nil
 }
 
 // exporter is one run of export.

@@ -3,7 +3,6 @@ package transfer
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"os"
@@ -13,49 +12,69 @@ import (
 	"syscall"
 
 	"github.com/fastpaca/context-store/cmd/fastpaca/ask"
+	"github.com/fastpaca/context-store/cmd/fastpaca/cmdline"
 	"github.com/fastpaca/context-store/cmd/fastpaca/transfer/chatfile"
+	"github.com/urfave/cli/v3"
 )
 
-const importUsage = `usage: fastpaca import [flags] [FILE...]
-
-Reads conversations into a store: an export of fastpaca, OpenAI-style JSONL, a JSON array of messages, ShareGPT,
+// ImportCommand returns fastpaca import.
+func ImportCommand() *cli.Command {
+	m := &importer{reading: chatfile.Options{Columns: map[string]string{}, Roles: map[string]string{}}}
+	const inherited = "the file's, or the server's"
+	return &cli.Command{
+		Name: "import", ArgsUsage: "[FILE...]", Usage: "import an export, or conversations in other formats",
+		Description: `It reads an export of fastpaca, OpenAI-style JSONL, a JSON array of messages, ShareGPT,
 a ChatGPT or Claude export (conversations.json or the zip file), a session of Codex or Claude Code,
 or a messages table as CSV or JSON.
-It is safe to repeat: messages that the store already has are compared and skipped.
+It is safe to repeat: messages that the store already has are compared and skipped.`,
+		Flags: append([]cli.Flag{
+			&cli.StringFlag{Name: "i", Value: "-", Usage: "`FILE` to read; - is standard input"},
+			&cli.BoolFlag{Name: "dry-run", Destination: &m.dryRun, Usage: "show how the file is read, compare it with the store if that responds, and write nothing"},
+			&cli.StringFlag{Name: "context", Validator: m.only.add, DefaultText: "all", Usage: "`ID` of a conversation in the file to import; repeatable"},
+			&cli.StringFlag{Name: "prefix", Destination: &m.prefix, Usage: "`TEXT` to prefix each id with"},
+			&cli.StringFlag{Name: "id", Destination: &m.id, DefaultText: "the file's, or a hash of the messages", Usage: "`ID` for a file with one conversation"},
+			&cli.StringFlag{Name: "metadata", Validator: m.settings.metadata.add, Usage: "`field=value` to add to the metadata of each context, such as its owner; repeatable"},
+			&cli.StringFlag{Name: "budget", Validator: m.settings.setBudget, DefaultText: inherited, Usage: "token budget of each context, in `TOKENS`, usually with --policy budget"},
+			&cli.StringFlag{Name: "policy", Validator: m.settings.setPolicy, DefaultText: inherited, Usage: "`STRATEGY` of each context, such as budget, or a policy in JSON"},
+			&cli.StringFlag{Name: "column", Validator: m.setColumn, Usage: "`MEANING=NAME` of a column or field, for " + strings.Join(chatfile.Meanings, ", ") + "; an empty name disables it"},
+			&cli.StringFlag{Name: "role", Validator: m.setRole, Usage: "`NAME=ROLE` says that a role of the file is " + strings.Join(chatfile.Roles, ", ")},
+		}, ask.Flags()...),
+		Action: m.runCommand,
+	}
+}
 
-`
+func (m *importer) setColumn(s string) error {
+	meaning, name, ok := strings.Cut(s, "=")
+	if !ok || !slices.Contains(chatfile.Meanings, meaning) {
+		return fmt.Errorf("write it like role=sender, for one of %s", strings.Join(chatfile.Meanings, ", "))
+	}
+	m.reading.Columns[meaning] = name
+	return nil
+}
 
-// Import runs fastpaca import and returns its exit code.
-func Import(args []string, _, stderr io.Writer) int {
-	fs := flag.NewFlagSet("fastpaca import", flag.ContinueOnError)
-	fs.SetOutput(stderr)
-	fs.Usage = func() {
-		fmt.Fprint(fs.Output(), importUsage)
-		fs.PrintDefaults()
+func (m *importer) setRole(s string) error {
+	name, role, _ := strings.Cut(s, "=")
+	if !slices.Contains(chatfile.Roles, role) {
+		return fmt.Errorf("write it like customer=user, with one of %s", strings.Join(chatfile.Roles, ", "))
 	}
-	flags := ask.NewFlags(fs)
-	m := &importer{bar: newProgress(stderr, "import")}
-	file := m.define(fs)
-	// The first parse counts the files. It has flags of its own, since some cannot be set twice.
-	count := flag.NewFlagSet(fs.Name(), flag.ContinueOnError)
-	ask.NewFlags(count)
-	new(importer).define(count)
-	files, _ := ask.Parse(count, args) // ParseArgs reports the error
-	if _, code, done := ask.ParseArgs(fs, args, len(files)); done {
-		return code
+	m.reading.Roles[strings.ToLower(strings.TrimSpace(name))] = role
+	return nil
+}
+
+func (m *importer) runCommand(ctx context.Context, cmd *cli.Command) error {
+	files := cmd.Args().Slice()
+	if len(files) == 0 {
+		files = []string{cmd.String("i")}
+	} else if cmd.String("i") != "-" {
+		return cmdline.UsageError("specify the files as arguments, or one with -i")
 	}
-	c, err := flags.Client()
-	if len(files) > 0 && *file != "-" {
-		err = errors.New("specify the files as arguments, or one with -i")
-	} else if len(files) == 0 {
-		files = []string{*file}
-	}
+	c, err := ask.Client(cmd)
 	if err != nil {
-		fmt.Fprintf(stderr, "fastpaca import: %v\n", err)
-		return 2
+		return err
 	}
-	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, os.Interrupt)
+	ctx, stop := signal.NotifyContext(ctx, syscall.SIGTERM, os.Interrupt)
 	defer stop()
+	m.bar = newProgress(cmd.ErrWriter, "import")
 	m.api = newTransferAPI(c, m.bar.say)
 	defer m.api.close()
 	m.bar.start()
@@ -63,44 +82,11 @@ func Import(args []string, _, stderr io.Writer) int {
 	m.bar.close()
 	switch {
 	case err != nil && ctx.Err() != nil:
-		fmt.Fprintln(stderr, "fastpaca import: interrupted; run the same command to resume")
-		return 1
+		return errors.New("interrupted; run the same command to resume")
 	case err == nil || m.bar.contexts.Load() > 0:
-		m.report(stderr)
+		m.report(cmd.ErrWriter)
 	}
-	if err != nil {
-		fmt.Fprintf(stderr, "fastpaca import: %v\n", err)
-		return 1
-	}
-	return 0
-}
-
-// define defines the flags of an import, and returns that of the file.
-func (m *importer) define(fs *flag.FlagSet) (file *string) {
-	fs.BoolVar(&m.dryRun, "dry-run", false, "show how the file is read, compare it with the store if that responds, and write nothing")
-	fs.Var(&m.only, "context", "`ID` of a conversation in the file to import; repeatable; default: all")
-	fs.StringVar(&m.prefix, "prefix", "", "`TEXT` to prefix each id with")
-	fs.StringVar(&m.id, "id", "", "`ID` for a file with one conversation; default: the file's, or a hash of the messages")
-	m.settings.define(fs)
-	m.reading = chatfile.Options{Columns: map[string]string{}, Roles: map[string]string{}}
-	fs.Func("column", "`MEANING=NAME` of a column or field, for "+strings.Join(chatfile.Meanings, ", ")+"; an empty name disables it",
-		func(s string) error {
-			meaning, name, ok := strings.Cut(s, "=")
-			if !ok || !slices.Contains(chatfile.Meanings, meaning) {
-				return fmt.Errorf("write it like role=sender, for one of %s", strings.Join(chatfile.Meanings, ", "))
-			}
-			m.reading.Columns[meaning] = name
-			return nil
-		})
-	fs.Func("role", "`NAME=ROLE` says that a role of the file is "+strings.Join(chatfile.Roles, ", "), func(s string) error {
-		name, role, _ := strings.Cut(s, "=")
-		if !slices.Contains(chatfile.Roles, role) {
-			return fmt.Errorf("write it like customer=user, with one of %s", strings.Join(chatfile.Roles, ", "))
-		}
-		m.reading.Roles[strings.ToLower(strings.TrimSpace(name))] = role
-		return nil
-	})
-	return fs.String("i", "-", "`FILE` to read; - is standard input")
+	return err
 }
 
 // report prints what the import has done.

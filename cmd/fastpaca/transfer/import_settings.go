@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"flag"
 	"fmt"
 	"maps"
 	"slices"
@@ -17,9 +16,7 @@ import (
 // metadataFlag is a repeatable flag of the form field=value.
 type metadataFlag map[string]string
 
-func (m *metadataFlag) String() string { return "" }
-
-func (m *metadataFlag) Set(s string) error {
+func (m *metadataFlag) add(s string) error {
 	name, value, ok := strings.Cut(s, "=")
 	if !ok || name == "" {
 		return errors.New("write it as field=value")
@@ -56,26 +53,24 @@ type settings struct {
 	budget, policy json.RawMessage // nil: the file's, or the server's default
 }
 
-func (s *settings) define(fs *flag.FlagSet) {
-	fs.Var(&s.metadata, "metadata", "`field=value` to add to the metadata of each context, such as its owner; repeatable")
-	fs.Func("budget", "token budget of each context, in `TOKENS`, usually with --policy budget; default: the file's, or the server's", func(text string) error {
-		n, err := strconv.ParseUint(text, 10, 31)
-		if err != nil || n == 0 {
-			return errors.New("write a positive number of tokens, such as 100000")
-		}
-		s.budget = strconv.AppendUint(nil, n, 10)
-		return nil
-	})
-	fs.Func("policy", "`STRATEGY` of each context, such as budget, or a policy in JSON; default: the file's, or the server's", func(text string) error {
-		if _, err := body.ParsePolicy(text); err != nil {
-			return err
-		}
-		s.policy = json.RawMessage(text)
-		if !strings.HasPrefix(strings.TrimSpace(text), "{") {
-			s.policy = appendJSON(nil, map[string]string{"strategy": text})
-		}
-		return nil
-	})
+func (s *settings) setBudget(text string) error {
+	n, err := strconv.ParseUint(text, 10, 31)
+	if err != nil || n == 0 {
+		return errors.New("write a positive number of tokens, such as 100000")
+	}
+	s.budget = strconv.AppendUint(nil, n, 10)
+	return nil
+}
+
+func (s *settings) setPolicy(text string) error {
+	if _, err := body.ParsePolicy(text); err != nil {
+		return err
+	}
+	s.policy = json.RawMessage(text)
+	if !strings.HasPrefix(strings.TrimSpace(text), "{") {
+		s.policy = appendJSON(nil, map[string]string{"strategy": text})
+	}
+	return nil
 }
 
 // apply overrides the settings that the file has for a context.
