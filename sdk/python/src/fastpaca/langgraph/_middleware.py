@@ -2,19 +2,29 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable
-from typing import TYPE_CHECKING, Any
+from collections.abc import Awaitable, Callable, Sequence
+from typing import Any, Protocol
 
 from langchain.agents.middleware import AgentMiddleware, ModelRequest, ModelResponse
+from langchain_core.messages import BaseMessage
 
-if TYPE_CHECKING:
-    from ._saver import FastpacaSaver
+
+class WindowSource(Protocol):
+    """The part of the saver that the middleware uses."""
+
+    def window(
+        self, messages: Sequence[BaseMessage], *, budget_tokens: int | None
+    ) -> list[BaseMessage]: ...
+
+    async def awindow(
+        self, messages: Sequence[BaseMessage], *, budget_tokens: int | None
+    ) -> list[BaseMessage]: ...
 
 
 class WindowMiddleware(AgentMiddleware[Any, Any]):
     """Gives the model the window in place of all messages. The state keeps all of them."""
 
-    def __init__(self, saver: FastpacaSaver, budget_tokens: int | None) -> None:
+    def __init__(self, saver: WindowSource, budget_tokens: int | None) -> None:
         self._saver = saver
         self._budget_tokens = budget_tokens
 
