@@ -16,7 +16,7 @@ FUZZTIME ?= 30s
 
 .DEFAULT_GOAL := help
 .PHONY: help build install dist sdk run clean
-.PHONY: test test-all test-deps precompile check vet-darwin unit race race-clusters race-others sweeps untimed
+.PHONY: test test-all test-deps precompile check vet-darwin unit race race-clusters race-others sweeps untimed skips
 .PHONY: integration test-archive test-sdk test-browser test-packages e2e sim
 .PHONY: sim-long planted jepsen jepsen-long jepsen-short build-faults build-older jepsen-plant perturb upgrade-all
 .PHONY: archive-outage silence proxies bench bench-quick bench-peers fuzz
@@ -62,7 +62,7 @@ run: build ## build, then serve one node on 127.0.0.1:4000 with its data in priv
 	./bin/fastpaca server --listen '$(LISTEN)' --raft-data-dir '$(DATA)'
 
 test: check unit ## everything that needs only Go, in 3 to 4 minutes once compiled
-	@$(RUNNER) others
+	@$(RUNNER) others bin/ci/unit.jsonl
 
 test-all: test race integration e2e untimed sim jepsen-short vet-darwin ## every suite; needs make test-deps
 
@@ -77,9 +77,12 @@ LAZY_GC := GOGC=400
 # Any other flag, also in a build that a test starts, compiles the standard library once more.
 TRIMPATH := GOFLAGS="$$($(GO) env GOFLAGS) -trimpath -buildvcs=false"
 STATIC := CGO_ENABLED=0 $(TRIMPATH)
-RUNNER := bin/test-runner
+RUNNER := $(STATIC) $(GO) run ./internal/suite/runner
+# Prints a line for each package, then the output of the failed tests. Each target's events go to a file.
+REPORTER := bin/gotestsum
+REPORT = $(REPORTER) --no-color --format-hide-empty-pkg --format-icons text --hide-summary skipped --jsonfile bin/ci/$@.jsonl --
 # `make check` has vetted the tests. Go's test cache does not notice a new server binary.
-TEST = FASTPACA_BIN='$(abspath $(BIN))' $(LAZY_GC) $(RUNNER) test -exec 'env -u GOGC' -vet=off -count=1 $(TESTFLAGS)
+TEST = FASTPACA_BIN='$(abspath $(BIN))' $(LAZY_GC) $(REPORT) -exec 'env -u GOGC' -vet=off -count=1 $(TESTFLAGS)
 # FASTPACA_TEST_ALL enables the tests that call suite.Need.
 # SUITE is for tests that drive other processes, which the race detector cannot see into.
 SUITE = FASTPACA_TEST_ALL=1 $(STATIC) $(TEST) -p 2 -timeout 14m
@@ -107,9 +110,12 @@ caller-pkgs = $(sort $(dir $(caller-files)))
 callers = '^($(shell awk -F '[^A-Za-z0-9_]' '/^func Test/ { name = $$2 } $$2 == "suite" && $$3 == "$(1)" { print name }' \
   $(caller-files) | paste -s -d '|' -))$$'
 
-.PHONY: $(RUNNER)
-$(RUNNER):
-	$(STATIC) $(GO) build -o $@ ./internal/suite/runner
+$(REPORTER): deploy/tools/gotestsum/go.mod
+	$(STATIC) $(GO) build -modfile=$< -o $@ gotest.tools/gotestsum
+
+# .ci/run ends with this: a test that every suite skipped must be listed.
+skips:
+	$(RUNNER) skips .ci/skips.txt bin/ci/*.jsonl
 
 check: ## gofmt, vet and staticcheck
 	@out="$$(find . \( -name bin -o -name node_modules \) -prune -o -name '*.go' -print | xargs "$$($(GO) env GOROOT)/bin/gofmt" -l)" && \
@@ -123,51 +129,51 @@ vet-darwin: ## check that the product, the tests and their helpers compile for m
 
 # The longest packages come first, so that none is left to run alone at the end. Tests of servers
 # often wait, so four packages run at a time.
-unit: build $(RUNNER) ## the tests of make test, without the linters
+unit: build $(REPORTER) ## the tests of make test, without the linters
 	$(STATIC) $(TEST) -p 4 ./httpd ./shard ./cluster ./jepsen ./sdk/gateway ./shard/state ./window ./tokenize ./wal ./...
 
 race: race-clusters race-others sweeps ## all concurrent code under the race detector, with the long tests and test-archive
 
-race-clusters: build $(RUNNER)
+race-clusters: build $(REPORTER)
 	$(RACE) $(RACE_CLUSTERS)
 
-race-others: build $(RUNNER)
+race-others: build $(REPORTER)
 	$(RACE) -p 3 $(RACE_OTHERS)
 
-sweeps: build $(RUNNER)
+sweeps: build $(REPORTER)
 	$(SUITE) -p 4 -run $(call callers,Sweep) $(call caller-pkgs,Sweep)
 
 # The timeout allows for .ci/run, which runs this at low priority.
-untimed: $(RUNNER) ## long searches and checkers that have no deadline
+untimed: $(REPORTER) ## long searches and checkers that have no deadline
 	$(SUITE) -timeout 40m -run $(call callers,Untimed) $(call caller-pkgs,Untimed)
 
-test-archive: build $(RUNNER) ## Postgres, PgBouncer and S3
+test-archive: build $(REPORTER) ## Postgres, PgBouncer and S3
 	$(RACE) ./archive/... ./cmd/fastpaca/node
 
-integration: build $(RUNNER) ## the next three suites at once, except what make untimed runs
+integration: build $(REPORTER) ## the next three suites at once, except what make untimed runs
 	FASTPACA_TEST_REST=1 $(SUITE) -skip $(call callers,Untimed) ./sdk/conformance ./sdk/browser ./sdk/python ./deploy $(SDK_PKGS)
 
-test-sdk: build $(RUNNER) ## the TypeScript and Python clients, and their linters
+test-sdk: build $(REPORTER) ## the TypeScript and Python clients, and their linters
 	$(SUITE) $(SDK_PKGS)
 
-test-browser: build $(RUNNER) ## the console and the examples in Chromium
+test-browser: build $(REPORTER) ## the console and the examples in Chromium
 	$(SUITE) ./sdk/browser
 
-test-packages: build $(RUNNER) ## deb, rpm, Helm chart, Dockerfile, Prometheus rules, workflows; needs root
+test-packages: build $(REPORTER) ## deb, rpm, Helm chart, Dockerfile, Prometheus rules, workflows; needs root
 	$(SUITE) ./deploy
 
-e2e: build $(RUNNER) ## the real binary: upgrades, faults, a full disk (needs root), the manual's commands
+e2e: build $(REPORTER) ## the real binary: upgrades, faults, a full disk (needs root), the manual's commands
 	FASTPACA_TEST_REST=1 $(SUITE) -p 1 -parallel 4 ./jepsen ./jepsen/released
 
 # .ci/run runs this at low priority, while tests that mostly wait leave the processors idle.
-precompile: $(RUNNER) ## fill the caches with the tools and packages that the suites would otherwise build or install
+precompile: $(REPORTER) ## fill the caches with the tools and packages that the suites would otherwise build or install
 	-$(SUITE) -timeout 40m -run '^TestInstall$$' ./sdk/script
 	$(STATIC) $(LAZY_GC) $(GO) run ./archive/testserver/install
 	CGO_ENABLED=1 $(TRIMPATH) $(LAZY_GC) $(GO) list -race -test -deps -export $(RACE_CLUSTERS) $(RACE_OTHERS) >/dev/null
 	$(STATIC) $(LAZY_GC) $(GO) tool -modfile=deploy/tools/go.mod -n nfpm
 
 # The timeout allows for .ci/run, which runs this at low priority.
-sim: $(RUNNER) ## whole clusters in one goroutine each, 100 seeds; a failing one prints the line that replays it
+sim: $(REPORTER) ## whole clusters in one goroutine each, 100 seeds; a failing one prints the line that replays it
 	$(STATIC) $(TEST) -timeout 40m -run 'Test(Unusual)?Seeds$$' ./jepsen/sim -seeds=100
 
 SEEDS ?= 20000
@@ -197,7 +203,7 @@ jepsen-long: build-faults build-older ## the same, an hour each
 	nice -n 5 $(GO) run ./jepsen/run -nodes 3 -duration 1h -archive -seed $(JEPSEN_SEED)
 	nice -n 5 $(GO) run ./jepsen/run -nodes 5 -duration 1h -archive -seed $(JEPSEN_SEED)
 
-jepsen-short: build-faults $(RUNNER) ## thirteen faults in a fixed order on 3 nodes, about 90 s; first the harness' own tests
+jepsen-short: build-faults $(REPORTER) ## thirteen faults in a fixed order on 3 nodes, about 90 s; first the harness' own tests
 	$(RACE) ./jepsen/run/... ./jepsen/faults ./jepsen/perturb/...
 	$(STATIC) nice -n 5 $(GO) run ./jepsen/run -short -seed 1
 

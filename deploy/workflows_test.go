@@ -50,7 +50,7 @@ func TestCIRunsEverySuite(t *testing.T) {
 	for _, m := range regexp.MustCompile(`(?m)^\t?step ([a-z-]+) .*\bmake `).FindAllStringSubmatch(run, -1) {
 		steps = append(steps, m[1])
 	}
-	require.ElementsMatch(t, append(strings.Fields(all), "test-deps"), steps)
+	require.ElementsMatch(t, append(strings.Fields(all), "test-deps", "skips"), steps)
 
 	named := []string{"test"}
 	for _, c := range suite.Contents {

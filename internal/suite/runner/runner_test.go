@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -14,39 +15,42 @@ import (
 
 const sample = "internal/suite/runner/testdata/sample"
 
-// runSample reports a real `go test` of the sample package.
-func runSample(t *testing.T, log *bytes.Buffer, all, tests string) (string, error) {
-	cmd := exec.Command("go", "test", "-json", "-vet=off", "-run", tests, "./testdata/sample")
+// runSample returns the log of a real `go test` of the sample package.
+func runSample(t *testing.T, all string) string {
+	cmd := exec.Command("go", "test", "-json", "-vet=off", "./testdata/sample")
 	cmd.Env = append(os.Environ(), suite.Variable+"="+all)
-	events, _ := cmd.Output() // some of its tests fail
-	var out strings.Builder
-	err := report(bytes.NewReader(events), &out, log)
-	return out.String(), err
+	events, err := cmd.Output()
+	require.NoError(t, err)
+	log := filepath.Join(t.TempDir(), "log.jsonl")
+	require.NoError(t, os.WriteFile(log, events, 0o644))
+	return log
 }
 
-func TestFailuresAreReported(t *testing.T) {
-	out, err := runSample(t, new(bytes.Buffer), "", "Passes|Fails|Exits")
-	require.EqualError(t, err, "FAILED:\n  "+sample+" TestFails\n  "+sample)
-	require.Contains(t, out, "output of a failure")
-	require.Contains(t, out, "output of an unfinished test")
-	require.NotContains(t, out, "output of a success")
+func TestFailuresAreShown(t *testing.T) {
+	log := filepath.Join(t.TempDir(), "step.log")
+	text := "a.go:1: unused\nmake: *** [Makefile:1: check] Error 1\n" +
+		"PASS quiet\nDONE 1 tests in 1s\n" +
+		"FAIL wal\n\n=== Failed\n=== FAIL: wal TestLong (1s)\nfirst\n" + strings.Repeat("noise\n", 1000) + "last\n" +
+		"=== FAIL: wal TestShort (1s)\nwhy\nDONE 2 tests, 2 failures in 2s\nmake: *** [Makefile:2: race] Error 1\n" +
+		strings.Repeat("PASS quiet\n", 100) + "DONE 100 tests in 1s\n"
+	require.NoError(t, os.WriteFile(log, []byte(text), 0o644))
+	out, err := exec.Command("../../../.ci/failures", log).Output()
+	require.NoError(t, err)
+	require.Regexp(t, `(?s)unused.*TestLong.*first.*lines left out.*last.*TestShort.*why`, string(out))
+	require.NotContains(t, string(out), "quiet")
+	require.Less(t, bytes.Count(out, []byte("\n")), 80)
 }
 
 func TestSkippedTestsMustRunLaterOrBeListed(t *testing.T) {
-	var log bytes.Buffer
-	check := func(list string) error {
-		return checkSkips(bytes.NewReader(log.Bytes()), list, new(bytes.Buffer))
-	}
+	var logs []string
+	check := func(list string) error { return checkSkips(logs, list, new(bytes.Buffer)) }
 	require.ErrorContains(t, check(""), "empty")
-	out, err := runSample(t, &log, "", "Passes|Skips|Marked")
-	require.NoError(t, err)
-	require.Contains(t, out, "1 left to other suites")
-	require.Regexp(t, `skip .* TestSkips/case: .*no such device`, out)
+	logs = append(logs, runSample(t, ""))
+	require.Regexp(t, `TestSkips/case .*no such device`, check("").Error())
 
 	listed := "# comment\n" + sample + " TestSkips/* needs a device\n"
 	require.ErrorContains(t, check(listed), "TestMarked")
-	_, err = runSample(t, &log, "1", "Skips|Marked")
-	require.NoError(t, err)
+	logs = append(logs, runSample(t, "1"), logs[0])
 	require.NoError(t, check(listed))
 	require.ErrorContains(t, check(""), "TestSkips/case")
 	require.ErrorContains(t, check("wal TestSkips/* another package"), "TestSkips/case")

@@ -6,10 +6,13 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"os"
 	"path"
 	"slices"
 	"strings"
 )
+
+const module = "github.com/fastpaca/context-store/"
 
 // allowedSkip is a line of the list: a package, a pattern of test names, and a reason.
 type allowedSkip struct{ pkg, pattern, reason string }
@@ -32,52 +35,87 @@ func parseSkipList(list string) ([]allowedSkip, error) {
 	return all, nil
 }
 
-// neverRan returns the tests of the log that were skipped every time, sorted by name. A test that
-// `make test` skipped and a later suite ran is not among them.
-func neverRan(log io.Reader) ([]result, error) {
-	byName := map[string]result{}
+// test is a test of the logs.
+type test struct {
+	pkg, name string
+	reason    string // its last line of output, which for a skipped test says why
+	ran       bool
+	skipped   bool
+}
+
+// readLog adds the tests of a log to tests. `go doc cmd/test2json` describes the events.
+func readLog(file string, tests map[string]test) error {
+	log, err := os.Open(file)
+	if err != nil {
+		return err
+	}
+	defer log.Close()
 	for d := json.NewDecoder(log); d.More(); {
-		var r result
-		if err := d.Decode(&r); err != nil {
-			return nil, fmt.Errorf("read the test log: %w", err)
+		var e struct{ Action, Package, Test, Output string }
+		if err := d.Decode(&e); err != nil {
+			return fmt.Errorf("read %s: %w", file, err)
 		}
-		name := r.Package + " " + r.Test
-		if old, seen := byName[name]; !seen || old.Action == "skip" {
-			byName[name] = r
+		if e.Test == "" {
+			continue
+		}
+		key := e.Package + " " + e.Test
+		t := tests[key]
+		t.pkg, t.name = strings.TrimPrefix(e.Package, module), e.Test
+		line := strings.TrimSpace(e.Output)
+		switch {
+		case e.Action == "pass" || e.Action == "fail":
+			t.ran = true
+		case e.Action == "skip":
+			t.skipped = true
+		case line != "" && !strings.HasPrefix(line, "--- SKIP"):
+			t.reason = line
+		}
+		tests[key] = t
+	}
+	return nil
+}
+
+// neverRan returns the tests that were skipped every time, sorted by name. A test that
+// `make test` skipped and a later suite ran is not among them.
+func neverRan(logs []string) ([]test, error) {
+	tests := map[string]test{}
+	for _, log := range logs {
+		if err := readLog(log, tests); err != nil {
+			return nil, err
 		}
 	}
-	if len(byName) == 0 {
-		return nil, errors.New("the test log is empty")
+	if len(tests) == 0 {
+		return nil, errors.New("the test logs are empty")
 	}
-	var skipped []result
-	for _, name := range slices.Sorted(maps.Keys(byName)) {
-		if byName[name].Action == "skip" {
-			skipped = append(skipped, byName[name])
+	var skipped []test
+	for _, key := range slices.Sorted(maps.Keys(tests)) {
+		if tests[key].skipped && !tests[key].ran {
+			skipped = append(skipped, tests[key])
 		}
 	}
 	return skipped, nil
 }
 
 // checkSkips prints the listed tests that never ran, and returns an error for any others.
-func checkSkips(log io.Reader, list string, out io.Writer) error {
+func checkSkips(logs []string, list string, out io.Writer) error {
 	allowed, err := parseSkipList(list)
 	if err != nil {
 		return err
 	}
-	skipped, err := neverRan(log)
+	skipped, err := neverRan(logs)
 	if err != nil {
 		return err
 	}
 	var unlisted []string
 	for _, r := range skipped {
 		i := slices.IndexFunc(allowed, func(a allowedSkip) bool {
-			matches, _ := path.Match(a.pattern, r.Test) // parseSkipList has checked the pattern
-			return a.pkg == r.Package && matches
+			matches, _ := path.Match(a.pattern, r.name) // parseSkipList has checked the pattern
+			return a.pkg == r.pkg && matches
 		})
 		if i < 0 {
-			unlisted = append(unlisted, fmt.Sprintf("%s %s (%s)", r.Package, r.Test, r.Reason))
+			unlisted = append(unlisted, fmt.Sprintf("%s %s (%s)", r.pkg, r.name, r.reason))
 		} else {
-			fmt.Fprintf(out, "skipped  %s %s: %s\n", r.Package, r.Test, allowed[i].reason)
+			fmt.Fprintf(out, "skipped  %s %s: %s\n", r.pkg, r.name, allowed[i].reason)
 		}
 	}
 	if len(unlisted) > 0 {

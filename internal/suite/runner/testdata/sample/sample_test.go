@@ -1,7 +1,6 @@
 package sample
 
 import (
-	"os"
 	"testing"
 
 	"github.com/fastpaca/context-store/internal/suite"
@@ -9,13 +8,6 @@ import (
 
 func TestPasses(t *testing.T) { t.Log("output of a success") }
 
-func TestFails(t *testing.T) { t.Error("output of a failure") }
-
 func TestSkips(t *testing.T) { t.Run("case", func(t *testing.T) { t.Skip("no such device") }) }
 
 func TestMarked(t *testing.T) { suite.Need(t, suite.Archive) }
-
-func TestExits(t *testing.T) {
-	t.Log("output of an unfinished test")
-	os.Exit(3)
-}
