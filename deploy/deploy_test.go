@@ -248,7 +248,7 @@ func TestOperations(t *testing.T) {
 		}
 	}
 	var source strings.Builder
-	for _, dir := range []string{"../cmd/fastpaca", "../httpd", "../cluster", "../shard", "../internal"} {
+	for _, dir := range []string{"../cmd/fastpaca", "../httpd", "../cluster", "../shard", "../store", "../feature", "../internal"} {
 		err := filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
 			if err == nil && strings.HasSuffix(path, ".go") && !strings.HasSuffix(path, "_test.go") {
 				source.WriteString(read(t, path))
