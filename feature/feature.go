@@ -39,9 +39,11 @@ type Route struct {
 	// calls go through DelegateOf. A shutdown waits for its handler, and ends r.Context() with the
 	// cause ErrShutdown only when time runs out. A stream outlasts the caller's credentials.
 	Generates bool
+	// Opaque marks such a route that passes a body of any media type on. It admits no tokens.
+	Opaque bool
 
 	// Handler runs on the node that accepted the connection, and store acts as the caller. The
-	// body is empty or has a JSON media type. r.Context() ends on disconnect or shutdown.
+	// body is empty, Opaque or has a JSON media type. r.Context() ends on disconnect or shutdown.
 	//
 	// w is an http.Flusher. The first Flush starts a streaming response, which counts against
 	// the stream limits; if there is no room, the client gets 429 and the context ends.

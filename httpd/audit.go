@@ -152,7 +152,8 @@ func (s *Server) writeUnread(ctx *fasthttp.RequestCtx, err error) {
 	w := s.work.Get().(*work)
 	s.writeError(ctx, w, err)
 	path, _ := target(ctx)
-	if at, _, _ := s.routes.find(ctx.Method(), path); at != nil {
+	at, _, _ := s.routes.find(ctx.Method(), path)
+	if at != nil {
 		w.route = at.route
 	}
 	if errors.Is(err, errRateLimited) {
@@ -161,6 +162,9 @@ func (s *Server) writeUnread(ctx *fasthttp.RequestCtx, err error) {
 	w.trace.read(ctx, s.cfg.AuditLevel)
 	s.audit(ctx, w)
 	w.trace.echo(ctx)
+	if at != nil && at.writeError != nil {
+		formatError(ctx, at.writeError)
+	}
 	w.release()
 	s.work.Put(w)
 }

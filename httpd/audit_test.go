@@ -167,6 +167,7 @@ func TestAuditHasEveryCallToAModel(t *testing.T) {
 		worker.ok(200, "POST", "/v1/chat/completions", `{`+question)
 		require.Contains(t, worker.do("POST", "/v1/chat/completions", `{"stream":true,`+question).body, "[DONE]")
 		worker.ok(200, "POST", "/v1/chat/completions", `{`+question, "X-Fastpaca-Context: c")
+		g.with("app").do("POST", "/v1/audio/speech", `{}`)
 	})
 	var got []string
 	for _, l := range lines {
@@ -174,5 +175,5 @@ func TestAuditHasEveryCallToAModel(t *testing.T) {
 			got = append(got, fmt.Sprint(l["subject"], " ", l["context_id"]))
 		}
 	}
-	require.ElementsMatch(t, []string{"u7 <nil>", "u7 <nil>", "u7 c"}, got)
+	require.ElementsMatch(t, []string{"u7 <nil>", "u7 <nil>", "u7 c", "<nil> <nil>"}, got)
 }

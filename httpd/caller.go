@@ -136,11 +136,15 @@ func (s *Server) mayNotSend(h *fasthttp.RequestHeader) error {
 	return err
 }
 
-// credentialOf returns the key or token of a request. Anthropic's SDKs send it as X-Api-Key, so the
-// paths of their API accept that header, too.
+// apiKeyPaths begin the paths of Anthropic's API, whose SDKs send the credential as X-Api-Key.
+// Elsewhere that header may be meant for a proxy.
+var apiKeyPaths = [][]byte{[]byte("/v1/messages"), []byte("/v1/models"), []byte("/v1/gateway/")}
+
+// credentialOf returns the key or token of a request.
 func credentialOf(h *fasthttp.RequestHeader) []byte {
-	credential, path := bearer(h.PeekBytes(headerAuthorization)), h.RequestURI()
-	if credential == nil && (bytes.HasPrefix(path, []byte("/v1/messages")) || bytes.HasPrefix(path, []byte("/v1/models"))) {
+	credential := bearer(h.PeekBytes(headerAuthorization))
+	begins := func(path []byte) bool { return bytes.HasPrefix(h.RequestURI(), path) }
+	if credential == nil && slices.ContainsFunc(apiKeyPaths, begins) {
 		return h.Peek(headerAPIKey)
 	}
 	return credential

@@ -87,6 +87,7 @@ func phase(nc net.Conn, state fasthttp.ConnState) {
 		}
 		c.read.set(until, c.Conn.SetReadDeadline)
 	case fasthttp.StateClosed:
+		c.body.release()
 		c.answered()
 	case fasthttp.StateIdle:
 		c.answered()

@@ -1,7 +1,6 @@
 package httpd
 
 import (
-	"bytes"
 	"errors"
 	"io"
 	"net"
@@ -9,8 +8,6 @@ import (
 	"time"
 
 	"github.com/valyala/fasthttp"
-
-	"github.com/fastpaca/context-store/store"
 )
 
 const (
@@ -29,10 +26,11 @@ const (
 
 // newFast configures fasthttp.
 func (s *Server) newFast() *fasthttp.Server {
-	fast := &fasthttp.Server{
-		Handler:       s.handle,
-		ErrorHandler:  s.handleBroken,
-		ExpectHandler: s.handleExpect,
+	return &fasthttp.Server{
+		Handler:        s.handle,
+		ErrorHandler:   s.handleBroken,
+		ExpectHandler:  s.handleExpect,
+		HeaderReceived: s.admitBody,
 
 		NoDefaultServerHeader: true,
 		NoDefaultDate:         true,
@@ -52,22 +50,6 @@ func (s *Server) newFast() *fasthttp.Server {
 		SecureErrorLogMessage:        true,
 		Logger:                       s.log,
 	}
-	fast.HeaderReceived = func(h *fasthttp.RequestHeader) fasthttp.RequestConfig {
-		// Whoever has no key cannot make the node read a body either.
-		if s.mayNotSend(h) != nil {
-			return fasthttp.RequestConfig{MaxRequestBodySize: 1}
-		}
-		return fasthttp.RequestConfig{MaxRequestBodySize: s.maxBody(h)}
-	}
-	return fast
-}
-
-// maxBody bounds the body of a request.
-func (s *Server) maxBody(h *fasthttp.RequestHeader) int {
-	if bytes.Contains(h.RequestURI(), importQuery) {
-		return s.cfg.MaxBodyBytes + importSlack
-	}
-	return s.cfg.MaxBodyBytes
 }
 
 // handleBroken answers what fasthttp could not read as a request. The connection is closed afterwards.
@@ -78,6 +60,7 @@ func (s *Server) handleBroken(ctx *fasthttp.RequestCtx, err error) {
 // refuse answers a request that may not have been read in full. Its connection is closed
 // afterwards.
 func (s *Server) refuse(ctx *fasthttp.RequestCtx, err error) {
+	bodyOf(ctx).release()
 	linger(ctx)
 	forbidCaching(ctx)
 	ctx.SetConnectionClose()
@@ -92,15 +75,11 @@ func (s *Server) explain(ctx *fasthttp.RequestCtx, err error) error {
 		network net.Error
 		chunk   fasthttp.ErrBrokenChunk
 	)
-	switch {
+	switch body := bodyOf(ctx); {
+	case body.rejection != nil:
+		return body.rejection
 	case errors.Is(err, fasthttp.ErrBodyTooLarge):
-		if err := s.mayNotSend(&ctx.Request.Header); err != nil {
-			return err
-		}
-		if h := &ctx.Request.Header; h.ContentLength() > retainBody && h.ContentLength() <= s.maxBody(h) {
-			return errRateLimited.New("this caller exceeded its rate limit and nothing was done; retry")
-		}
-		return s.bodyTooLarge()
+		return body.tooLarge()
 	case errors.As(err, &small):
 		return errHeadersTooLarge.New("the request line and headers are larger than " + strconv.Itoa(s.fast.ReadBufferSize>>10) + " KiB; send fewer or shorter headers")
 	case errors.As(err, &network) && network.Timeout():
@@ -118,18 +97,10 @@ func isCutShort(err error) bool {
 	return errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF)
 }
 
-func (s *Server) bodyTooLarge() error {
-	return store.ErrTooLarge.New("the body is larger than " + strconv.Itoa(s.cfg.MaxBodyBytes) + " bytes; send less in one request or raise FASTPACA_MAX_BODY_BYTES")
-}
-
 // handleExpect answers Expect: 100-continue before the body is sent: what is bound to be refused for its
 // head is refused now. fasthttp sends the answer that it leaves in ctx, and closes the connection.
 func (s *Server) handleExpect(ctx *fasthttp.RequestCtx) int {
-	h := &ctx.Request.Header
-	err := s.mayNotSend(h)
-	if err == nil && h.ContentLength() > s.maxBody(h) {
-		err = s.bodyTooLarge()
-	}
+	err := bodyOf(ctx).rejection
 	if err == nil {
 		return fasthttp.StatusContinue
 	}

@@ -20,7 +20,10 @@ func (s *Server) handle(ctx *fasthttp.RequestCtx) {
 		s.refuse(ctx, errInvalidRequest.New(framing.fault))
 		return
 	}
+	body := bodyOf(ctx)
+	body.chunked = false // it is complete
 	s.answer(ctx)
+	body.release()
 	if ctx.Hijacked() {
 		return // a stream has a head of its own, and ends its connection by itself
 	}

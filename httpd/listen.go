@@ -203,6 +203,7 @@ type conn struct {
 
 	answer int // bytes of large answers that it is writing; see countAnswer
 	window windowWrite
+	body   incomingBody
 }
 
 func (c *conn) Read(b []byte) (int, error) {
@@ -218,6 +219,9 @@ func (c *conn) Read(b []byte) (int, error) {
 	c.window.alone = false
 	n, err := c.Conn.Read(b)
 	c.l.s.metrics.bytesIn.Add(n)
+	if full := c.body.arrived(n); full != nil {
+		return 0, full
+	}
 	return n, err
 }
 

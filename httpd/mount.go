@@ -41,7 +41,7 @@ func allOperations(routes []feature.Route) []operation {
 			panic("httpd: the route " + r.Pattern + " is outside " + apiPrefix + ", where requests are authenticated")
 		}
 		needs := permissions[r.Needs]
-		if r.Generates {
+		if r.Generates && !r.Opaque {
 			needs.scopes |= access.Generate
 		}
 		table = append(table, operation{
@@ -56,6 +56,9 @@ func allOperations(routes []feature.Route) []operation {
 // response outlives this function.
 func (s *Server) serveFeature(ctx *fasthttp.RequestCtx, w *work) error {
 	text, err := jsonBody(ctx)
+	if w.operation.feature.Opaque {
+		text, err = ctx.Request.Body(), nil
+	}
 	if err != nil {
 		return err
 	}
@@ -78,9 +81,11 @@ func (s *Server) serveFeature(ctx *fasthttp.RequestCtx, w *work) error {
 	life, cancel := context.WithCancel(feature.WithPrefix(parent, w.who.Prefix))
 	r = r.WithContext(life)
 	out := newFeatureWriter(life)
+	out.room = bodyOf(ctx).handOver()
 	go func() {
 		defer leave()
 		defer close(out.done)
+		defer out.room.shrink(0)
 		defer func() {
 			if v := recover(); v != nil {
 				s.log.panicked(route, id, v, debug.Stack())

@@ -23,6 +23,7 @@ type featureWriter struct {
 	header http.Header
 	status int
 	body   []byte
+	room   *bodyRoom // of the request; belongs to the handler
 
 	life    context.Context
 	flushed chan struct{}     // closed by the first Flush
@@ -77,6 +78,9 @@ func (f *featureWriter) Write(p []byte) (n int, err error) {
 	}
 	return n, f.broken
 }
+
+// KeepOfRequest tells the quota of request bodies that the handler holds only so many bytes of its own.
+func (f *featureWriter) KeepOfRequest(bytes int) { f.room.shrink(bytes) }
 
 // errNoStream is the result of ReserveStream if all slots are in use.
 var errNoStream = errors.New("no room for a stream")

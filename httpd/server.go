@@ -15,7 +15,7 @@
 //	caller.go    authentication                        confine*.go what keys and tokens may reach
 //	origin.go    pages of other origins                access/     origins and tokens
 //	stream_open.go   requests for streams; package stream serves them
-//	console.go   the pages of package console
+//	console.go   the pages of package console         bodies.go   the size and quota of request bodies
 //	metrics*.go log*.go openapi*.go health*.go cluster*.go
 //
 // A follower forwards a write to the shard's leader as one frame. "Not leader" always means that
@@ -125,8 +125,8 @@ type Config struct {
 	MaxBodyBytes int
 	StreamMax    int // WebSocket and SSE connections of this node
 	MaxConns     int // TCP connections of this node; one more gets 503 overloaded
-	// MemoryBytes is how many bytes of messages the Store holds at most; 0: unknown. The quota of
-	// large answers follows it.
+	// MemoryBytes is how many bytes of messages the Store holds at most; 0: unknown. The quotas of
+	// large requests and answers follow it.
 	MemoryBytes int64
 
 	ReadTimeout  time.Duration
@@ -205,6 +205,8 @@ type Server struct {
 	maxAnswer int         // bytes of messages in one page; tests lower it
 	answers   quota.Bytes // of the large answers that are made here or not taken yet
 
+	bodies, modelBodies quota.Bytes // see bodies.go
+
 	streams *stream.Set
 	drafts  *drafts
 
@@ -282,6 +284,7 @@ func New(cfg Config) *Server {
 	s.nobody = "none-" + rand.Text()
 	s.checks, s.reachEvery = make(chan struct{}, maxChecks), reachEvery
 	s.answers.Max = quota.Of(cfg.MemoryBytes)
+	s.bodies.Max, s.modelBodies.Max = s.answers.Max, s.answers.Max
 	if cfg.APIKey != "" {
 		s.auth = []byte(cfg.APIKey)
 	}

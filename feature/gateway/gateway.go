@@ -52,6 +52,12 @@ type gateway struct {
 // contextPrefix stands before the provider's path in a base URL that names a context.
 const contextPrefix = "/v1/gateway/"
 
+// opaquePaths are the provider's routes that keep no state, and whose bodies need not be JSON.
+var opaquePaths = []string{
+	"/v1/moderations", "/v1/completions", "/v1/audio/speech", "/v1/audio/transcriptions", "/v1/audio/translations",
+	"/v1/images/generations", "/v1/images/edits", "/v1/images/variations",
+}
+
 // Routes returns the routes of the feature.
 func Routes(cfg Config) []feature.Route {
 	const response = "/v1/responses/{response_id}"
@@ -72,6 +78,14 @@ func Routes(cfg Config) []feature.Route {
 	}
 	for _, path := range []string{"/v1/messages/count_tokens", "/v1/embeddings", "/v1/responses/compact", "/v1/responses/input_tokens"} {
 		routes = append(routes, feature.Route{Method: "POST", Pattern: path, Handler: g.relayOnly, Needs: feature.Write, Query: []string{"beta"}})
+	}
+	for _, path := range opaquePaths {
+		routes = append(routes, feature.Route{Method: "POST", Pattern: path, Handler: g.relayBytes, Needs: feature.Write, Opaque: true})
+	}
+	for _, path := range []string{"/v1/files", "/v1/batches", "/v1/messages/batches"} {
+		for _, method := range []string{"GET", "POST"} {
+			routes = append(routes, feature.Route{Method: method, Pattern: path, Handler: rejectShared, Needs: feature.Write, Opaque: true})
+		}
 	}
 	model := "/v1/models"
 	for _, name := range modelSegments {
@@ -119,19 +133,21 @@ func (g *gateway) upstreamFor(r *http.Request) (*upstream.Client, error) {
 
 // listModels serves GET /v1/models and GET /v1/models/{model}.
 func (g *gateway) listModels(w http.ResponseWriter, r *http.Request, _ *client.Client) error {
-	to, err := g.upstreamFor(r)
-	if err != nil {
-		return err
-	}
 	path, err := modelPath(r)
 	if err != nil {
 		return err
 	}
-	response, err := to.Do(r.Context(), upstream.Request{Method: http.MethodGet, Path: path, Query: forwardedQuery(r), Header: r.Header})
+	return g.passThrough(w, r, upstream.Request{Method: http.MethodGet, Path: path})
+}
+
+// relayBytes serves the opaquePaths.
+func (g *gateway) relayBytes(w http.ResponseWriter, r *http.Request, _ *client.Client) error {
+	body, err := feature.ReadBody(r.Body)
 	if err != nil {
-		return g.upstreamFailed(r.Context(), err)
+		return err
 	}
-	return g.passThrough(r.Context(), w, response)
+	feature.NoteRelayed(r.Context())
+	return g.passThrough(w, r, upstream.Request{Path: providerPath(r), Body: body, ContentType: r.Header.Get("Content-Type")})
 }
 
 // relayOnly serves the routes whose requests go upstream as they are, whichever context they name.
@@ -157,4 +173,10 @@ func forwardedQuery(r *http.Request) string {
 // rejectWebSocket serves GET /v1/responses, which opens OpenAI's WebSocket mode.
 func rejectWebSocket(http.ResponseWriter, *http.Request, *client.Client) error {
 	return unsupported(`the WebSocket mode of /v1/responses is not supported; send POST with "stream":true`)
+}
+
+// rejectShared serves the routes of files and batches.
+func rejectShared(http.ResponseWriter, *http.Request, *client.Client) error {
+	return feature.Reject(http.StatusNotFound, codeUnsupported, "files and batches are not relayed, because all callers would share "+
+		"those of the provider's key; call the provider directly for them")
 }

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -112,23 +113,53 @@ func (x *exchange) finish() error {
 	return err
 }
 
-// passThrough makes a response of the upstream that of the gateway.
-func (g *gateway) passThrough(ctx context.Context, w http.ResponseWriter, response *http.Response) error {
-	body, err := upstream.ReadBody(response)
+// passThrough makes a call for r, and relays the response as bytes.
+func (g *gateway) passThrough(w http.ResponseWriter, r *http.Request, call upstream.Request) error {
+	to, err := g.upstreamFor(r)
 	if err != nil {
-		return g.upstreamFailed(ctx, err)
+		return err
 	}
+	call.Query, call.Header = forwardedQuery(r), r.Header
+	response, err := to.Do(r.Context(), call)
+	if err != nil {
+		return g.upstreamFailed(r.Context(), err)
+	}
+	defer response.Body.Close()
 	upstream.CopyHeader(w.Header(), response.Header)
 	w.WriteHeader(response.StatusCode)
+	// Speech and events are passed on as they are generated.
+	if mediaType := response.Header.Get("Content-Type"); response.ContentLength < 0 && !strings.Contains(mediaType, "json") {
+		_, err = io.Copy(flushing{w}, response.Body)
+		return err
+	}
+	body, err := upstream.ReadBody(response)
+	if err != nil {
+		return g.upstreamFailed(r.Context(), err)
+	}
 	_, err = w.Write(body)
 	return err
 }
+
+// flushing sends each write to the client at once.
+type flushing struct{ http.ResponseWriter }
+
+// Write implements io.Writer.
+func (f flushing) Write(p []byte) (int, error) {
+	defer f.ResponseWriter.(http.Flusher).Flush()
+	return f.ResponseWriter.Write(p)
+}
+
+// requestKeeper is a response whose request counts against a quota of bytes.
+type requestKeeper interface{ KeepOfRequest(bytes int) }
 
 // beginResponse sets the headers of a reply. There is no further call after it.
 func (x *exchange) beginResponse() {
 	t, h := x.turn, x.w.Header()
 	upstream.CopyHeader(h, x.header)
 	x.request.forget() // a stream must not hold the request for minutes
+	if keeper, ok := x.w.(requestKeeper); ok {
+		keeper.KeepOfRequest(t.inputBytes())
+	}
 	if t == nil {
 		return
 	}

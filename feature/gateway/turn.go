@@ -238,6 +238,17 @@ func (t *pendingTurn) forgetRequest() {
 	t.Fields, t.want.Input, t.want.Instructions, t.want.Overhead = nil, nil, nil, nil
 }
 
+// inputBytes returns the size of the messages that wait for the reply. t may be nil.
+func (t *pendingTurn) inputBytes() (size int) {
+	if t == nil {
+		return 0
+	}
+	for _, m := range t.input {
+		size += len(m)
+	}
+	return size
+}
+
 // call makes one of the other calls that package turn describes.
 func (t *pendingTurn) call(ctx context.Context, method, query string, body []byte) (turn.Window, error) {
 	response, err := feature.Exchange(ctx, t.store, method, feature.ContextPath(t.id, "/turns/"+url.PathEscape(t.key)+query), body)

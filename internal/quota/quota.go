@@ -20,9 +20,9 @@ func (b *Bytes) Take(n int) bool {
 	return true
 }
 
-// A node has five quotas: for large answers that it makes, sends to other nodes and gets from them,
-// for large requests of theirs, and for drafts. Messages have 60% of the memory, unless the
-// operator says otherwise, and the quotas another 19% in all.
+// A node has seven quotas: for large answers that it makes, sends to other nodes and gets from them,
+// for large requests of theirs, of clients and for models, and for drafts. Messages have 60% of the
+// memory, unless the operator says otherwise, and the quotas another 26% in all.
 const (
 	maxQuota   = 256 << 20 // eight of the largest pages
 	minQuota   = 32 << 20  // one

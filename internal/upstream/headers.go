@@ -1,7 +1,11 @@
 package upstream
 
 import (
+	"cmp"
+	"encoding/json"
+	"errors"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -28,7 +32,7 @@ func (c *Client) setHeaders(r *http.Request, req Request) {
 	}
 	r.Header.Set("User-Agent", "fastpaca")
 	if req.Body != nil {
-		r.Header.Set("Content-Type", "application/json")
+		r.Header.Set("Content-Type", cmp.Or(req.ContentType, "application/json"))
 	}
 	if c.protocol == Anthropic && r.Header.Get("Anthropic-Version") == "" {
 		r.Header.Set("Anthropic-Version", anthropicVersion)
@@ -40,6 +44,24 @@ func (c *Client) setHeaders(r *http.Request, req Request) {
 	default:
 		r.Header.Set("Authorization", "Bearer "+c.key)
 	}
+	for name, value := range c.headers {
+		r.Header.Set(name, value)
+	}
+}
+
+var headerName, headerValue = regexp.MustCompile(`^[\w.-]+$`), regexp.MustCompile(`^[ -~]*$`)
+
+// ParseHeaders reads Config.Headers from a JSON object. Its error does not quote the text, which
+// may hold a secret.
+func ParseHeaders(text string) (headers map[string]string, err error) {
+	valid := text == "" || json.Unmarshal([]byte(text), &headers) == nil
+	for name, value := range headers {
+		valid = valid && headerName.MatchString(name) && headerValue.MatchString(value)
+	}
+	if !valid {
+		return nil, errors.New(`not a JSON object with header names and values in ASCII, such as {"OpenAI-Project":"proj_1"}`)
+	}
+	return headers, nil
 }
 
 // CopyHeader copies the headers of a provider's response that a caller should see. The provider's

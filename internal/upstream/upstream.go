@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"net/url"
@@ -64,6 +65,8 @@ type Config struct {
 	BaseURL *url.URL
 	// APIKey is empty for servers that need none, such as Ollama.
 	APIKey string
+	// Headers are added to each request, and replace any others with their names.
+	Headers map[string]string
 }
 
 // ParseBaseURL parses a base URL, and returns nil for an empty one. Its errors do not quote the
@@ -90,6 +93,7 @@ type Client struct {
 	root      string // the base URL without its query; it stands for /v1 of the API's paths
 	query     string // of the base URL, such as Azure's api-version
 	key       string
+	headers   map[string]string
 	transport *http.Transport
 	silence   time.Duration
 }
@@ -104,7 +108,7 @@ func New(protocol Protocol, cfg Config) *Client {
 		root += "/v1" // the AI SDK's convention includes it already
 	}
 	return &Client{
-		protocol: protocol, root: root, query: cfg.BaseURL.RawQuery, key: cfg.APIKey, silence: silenceTimeout,
+		protocol: protocol, root: root, query: cfg.BaseURL.RawQuery, key: cfg.APIKey, headers: cfg.Headers, silence: silenceTimeout,
 		transport: &http.Transport{
 			Proxy:       http.ProxyFromEnvironment,
 			DialContext: (&net.Dialer{Timeout: dialTimeout}).DialContext, TLSHandshakeTimeout: dialTimeout,
@@ -139,8 +143,9 @@ type Request struct {
 	Query string
 	// Header may be the caller's whole header: only forwardedHeaders are sent.
 	Header http.Header
-	// Body is JSON, or nil.
-	Body []byte
+	// Body may be nil. ContentType defaults to JSON.
+	Body        []byte
+	ContentType string
 	// Rest are further pieces of the body, for a caller that would otherwise copy a large one.
 	Rest [][]byte
 	// Sent, unless nil, is called before Do returns if nothing will read Body and Rest again.
@@ -208,9 +213,11 @@ func (c *Client) newRequest(ctx context.Context, req Request) (*http.Request, er
 func (c *Client) redactError(response *http.Response) {
 	text, _ := io.ReadAll(io.LimitReader(response.Body, errorBodyMax))
 	response.Body.Close()
-	// Local servers take placeholders such as "ollama", which are words of the message too.
-	if len(c.key) >= 12 {
-		text = bytes.ReplaceAll(text, []byte(c.key), []byte("[redacted]"))
+	for _, secret := range append(slices.Collect(maps.Values(c.headers)), c.key) {
+		// Local servers take placeholders such as "ollama", which are words of the message too.
+		if len(secret) >= 12 {
+			text = bytes.ReplaceAll(text, []byte(secret), []byte("[redacted]"))
+		}
 	}
 	response.Body, response.ContentLength = io.NopCloser(bytes.NewReader(text)), int64(len(text))
 }

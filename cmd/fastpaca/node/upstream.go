@@ -24,6 +24,11 @@ func upstreamSettings() []setting {
 			}},
 		{"FASTPACA_OPENAI_API_KEY", "openai-api-key", "", "key for that provider; default: none is sent",
 			func(s *settings, v string) error { s.upstreams.openAIConfig.APIKey = v; return checkKey(v) }},
+		{"FASTPACA_OPENAI_HEADERS", "openai-headers", "", "further headers for that provider, as a JSON object",
+			func(s *settings, v string) (err error) {
+				s.upstreams.openAIConfig.Headers, err = upstream.ParseHeaders(v)
+				return err
+			}},
 		{"FASTPACA_ANTHROPIC_BASE_URL", "anthropic-base-url", "",
 			"base URL of an Anthropic-compatible provider, such as https://api.anthropic.com; default: none is called",
 			func(s *settings, v string) (err error) {
@@ -32,6 +37,11 @@ func upstreamSettings() []setting {
 			}},
 		{"FASTPACA_ANTHROPIC_API_KEY", "anthropic-api-key", "", "key for that provider; default: none is sent",
 			func(s *settings, v string) error { s.upstreams.anthropicConfig.APIKey = v; return checkKey(v) }},
+		{"FASTPACA_ANTHROPIC_HEADERS", "anthropic-headers", "", "further headers for that provider, as a JSON object",
+			func(s *settings, v string) (err error) {
+				s.upstreams.anthropicConfig.Headers, err = upstream.ParseHeaders(v)
+				return err
+			}},
 		secretFile("FASTPACA_OPENAI_API_KEY", "openai-api-key-file"),
 		secretFile("FASTPACA_ANTHROPIC_API_KEY", "anthropic-api-key-file"),
 	}

@@ -1,0 +1,55 @@
+package httpd
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestLargeBodiesAreBounded(t *testing.T) {
+	t.Parallel()
+	g := newIdleRig(t, func(cfg *Config) { cfg.MaxBodyBytes, cfg.ReadTimeout = 1<<20, time.Hour })
+	g.s.bodies.Max = 300 << 10
+	g.serve()
+	const path = "/v1/contexts/c/messages?create=true"
+	body := `{"message":` + textMessage(strings.Repeat("x ", 200<<10)) + `}`
+	whole := g.request("POST", path, body)
+	chunked := fmt.Sprintf("POST %s HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n%x\r\n%s\r\n0\r\n\r\n", path, len(body), body)
+	awaitHeld := func(least, most int) {
+		t.Helper()
+		isHeld := func() bool { return g.s.bodies.Load() >= int64(least) && g.s.bodies.Load() <= int64(most) }
+		require.Eventually(t, isHeld, time.Minute, time.Millisecond)
+	}
+
+	for _, request := range []string{whole, chunked} {
+		require.Equal(t, 201, g.raw(request).status, "a single body may exceed the quota")
+		awaitHeld(0, 0)
+
+		slow := g.dial()
+		_, err := io.WriteString(slow, request[:len(request)-10])
+		require.NoError(t, err)
+		awaitHeld(300<<10, 500<<10)
+		rejected := g.raw(request)
+		g.isError(rejected, 503, "overloaded")
+		require.NotEmpty(t, rejected.header.Get("Retry-After"))
+		g.ok(201, "POST", path, `{"message":`+textMessage("small")+`}`)
+
+		require.NoError(t, slow.Close())
+		awaitHeld(0, 0)
+	}
+}
+
+func TestExpectInAnyCase(t *testing.T) {
+	g := newRig(t)
+	c := g.dial()
+	_, err := io.WriteString(c, "PUT /v1/contexts/c HTTP/1.1\r\nHost: localhost\r\nExpect: 100-Continue\r\nContent-Length: 2\r\n\r\n")
+	require.NoError(t, err)
+	line, err := bufio.NewReader(c).ReadString('\n')
+	require.NoError(t, err)
+	require.Equal(t, "HTTP/1.1 100 Continue\r\n", line)
+}
