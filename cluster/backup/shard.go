@@ -158,11 +158,15 @@ func (s *shardJob) capture(ctx context.Context, places []uint32, bare bool) ([]s
 
 // context stores a captured context, and captures it again if it changes under the reads.
 func (s *shardJob) context(ctx context.Context, c *shard.Captured, place uint32, stamp uint64) error {
+	old := s.base.entries[place]
+	if !s.worthKeeping(old) {
+		old = nil
+	}
 	for try := 1; c.ID != ""; try++ { // a context without an id was purged since the listing
 		e := &entry{
 			ID: c.ID, Place: place, Stamp: stamp, CreatedMs: c.CreatedMs, Key: c.Key, First: c.First, Last: c.Last, Archived: c.Archived,
 		}
-		err := s.messages(ctx, c, e)
+		err := s.messages(ctx, c, e, old)
 		if err == nil {
 			s.readContexts.Add(1)
 			s.next.entries[place], s.delta.Entries = e, append(s.delta.Entries, e)
@@ -170,6 +174,10 @@ func (s *shardJob) context(ctx context.Context, c *shard.Captured, place uint32,
 		}
 		if !errors.Is(err, shard.ErrChanged) || try == changeTries {
 			return fmt.Errorf("context %q: %w", c.ID, err)
+		}
+		// From the start, a long context would never be read before its window has moved on.
+		if len(e.Runs) > 0 {
+			old = e
 		}
 		again, err := s.capture(ctx, []uint32{place}, false)
 		if err != nil {
@@ -180,8 +188,9 @@ func (s *shardJob) context(ctx context.Context, c *shard.Captured, place uint32,
 	return nil
 }
 
-// messages stores the messages of c that the nodes have, and lists them in e.
-func (s *shardJob) messages(ctx context.Context, c *shard.Captured, e *entry) error {
+// messages stores the messages of c that the nodes have, and lists them in e. old, which may be
+// nil, has runs that are stored already.
+func (s *shardJob) messages(ctx context.Context, c *shard.Captured, e, old *entry) error {
 	tail, err := state.ParseRun(c.Run)
 	if err != nil {
 		return err
@@ -190,7 +199,11 @@ func (s *shardJob) messages(ctx context.Context, c *shard.Captured, e *entry) er
 		if len(tail) > 0 && from >= tail[0].Seq && from-tail[0].Seq < uint64(len(tail)) {
 			return tail[from-tail[0].Seq:], nil
 		}
-		r, err := s.store.read(ctx, cluster.ShardCall{Op: cluster.OpReadRun, Shard: s.id, ID: c.ID, Key: c.Key, From: from, To: c.Last})
+		to := c.Last
+		if len(c.Run) > 0 && from < c.First && from > c.Archived {
+			to = c.First - 1 // the captured ones may have lost their details since
+		}
+		r, err := s.store.read(ctx, cluster.ShardCall{Op: cluster.OpReadRun, Shard: s.id, ID: c.ID, Key: c.Key, From: from, To: to})
 		if err != nil {
 			return nil, err
 		}
@@ -200,7 +213,7 @@ func (s *shardJob) messages(ctx context.Context, c *shard.Captured, e *entry) er
 		}
 		return msgs, err
 	}
-	next, err := s.keepRuns(c, e, read)
+	next, err := keepRuns(c, e, old, read)
 	for err == nil && next <= c.Last {
 		var msgs []ring.Stored
 		if msgs, err = read(next); err != nil {
@@ -237,11 +250,10 @@ func (s *shardJob) worthKeeping(old *entry) bool {
 	return size >= continueBytes && int64(len(old.Runs)) <= spareRuns+size/continueBytes
 }
 
-// keepRuns gives e the runs of the previous backup if they are still valid and worth keeping. It
-// returns the first seq that has to be read.
-func (s *shardJob) keepRuns(c *shard.Captured, e *entry, read func(from uint64) ([]ring.Stored, error)) (uint64, error) {
-	old := s.base.entries[e.Place]
-	if !s.worthKeeping(old) || old.Key != c.Key || old.Last > c.Last || old.Archived > c.Archived {
+// keepRuns gives e the runs of old if they are still valid. It returns the first seq that has to be
+// read.
+func keepRuns(c *shard.Captured, e, old *entry, read func(from uint64) ([]ring.Stored, error)) (uint64, error) {
+	if old == nil || old.Key != c.Key || old.Last > c.Last || old.Archived > c.Archived {
 		return 1, nil
 	}
 	// A copy of the store may have continued the context differently.

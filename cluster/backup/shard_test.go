@@ -41,7 +41,7 @@ func TestLastMessageLeavesMemoryDuringABackup(t *testing.T) {
 		s.node.Read([]byte("chat"), &v)
 		return v.First > 3
 	})
-	require.ErrorIs(t, j.messages(ctx, &captured[0], &entry{}), shard.ErrChanged, "the context is captured again")
+	require.ErrorIs(t, j.messages(ctx, &captured[0], &entry{}, nil), shard.ErrChanged, "the context is captured again")
 }
 
 // rewriteChat changes the messages of "chat" in a backup, and returns the new manifest.
