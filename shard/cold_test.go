@@ -56,12 +56,10 @@ func textOf(id string) string {
 
 // add makes more conversations, and lets them become idle.
 func (r *coldRig) add(contexts int) {
-	for i, want := 0, len(r.ids)+contexts; len(r.ids) < want; i++ {
-		if id := fmt.Sprint("chat-", len(r.ids), "-", i); state.Of([]byte(id)) == r.g.id {
-			r.ids = append(r.ids, id)
-			r.do(state.EncodePut(nil, &state.Put{ID: []byte(id)}))
-			r.do(encodeText(nil, id, textOf(id)))
-		}
+	for range contexts {
+		id := r.newID()
+		r.do(state.EncodePut(nil, &state.Put{ID: []byte(id)}))
+		r.do(encodeText(nil, id, textOf(id)))
 	}
 	r.settle()
 }

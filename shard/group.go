@@ -43,6 +43,7 @@ type group struct {
 	tasks                tasks
 	compact              compactState
 	sweepDue             int64     // contexts that the sweep owes, times its period in ticks
+	leavingBytes         int64     // its share of stats.leavingBytes
 	incoming             *received // the snapshot that raft is about to be told of
 	purging              []purging // see planned.go
 
@@ -134,6 +135,7 @@ func (g *group) setMachine(m *state.Machine) {
 	m.OnPublish(g.loop.node.hub.changed)
 	m.KeepTail(uint64(g.loop.node.opt.TailKeep))
 	m.UseCache(g.loop.node.plans)
+	m.UseClock(&g.loop.node.ticked)
 	m.EndReplay()
 	m.Watch(&g.loop.node.hub.watches)
 	g.machine = m

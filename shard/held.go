@@ -9,7 +9,8 @@ import (
 // A loop holds a request back while proposing it could do harm, and looks at it again in each
 // pass. Held requests count against Options.InflightBytes, and wait for RequestTimeout at most.
 
-// needsRoom reports whether a command may not use the room that the log keeps on a full disk.
+// needsRoom reports whether a command has to wait for memory, and may not use the room that the log
+// keeps on a full disk.
 func needsRoom(g *group, cmd []byte) bool {
 	return g.id != PlacementGroup && !state.Frees(cmd) && !state.Erases(cmd)
 }
@@ -21,7 +22,8 @@ func (l *loop) mustWait(r *Request) bool {
 		return true // a date in the past would expire the context early
 	}
 	// The disk may turn out to be full, and purges would then find the log's reserve used up.
-	return l.node.wal.AwaitsSpace() && needsRoom(g, r.Cmd)
+	noRoom := l.node.wal.AwaitsSpace() || l.node.memoryFull()
+	return noRoom && needsRoom(g, r.Cmd)
 }
 
 // proposeAll proposes the held requests and then the new ones, except those that must wait.
@@ -29,6 +31,8 @@ func (l *loop) proposeAll(requests []*Request) {
 	now, at := l.node.clock.now(), l.nanos()
 	l.held = slices.DeleteFunc(l.held, func(r *Request) bool {
 		switch {
+		case l.node.memoryStuck() && needsRoom(r.group, r.Cmd):
+			l.reject(r, state.CodeStorageFull)
 		case l.now >= r.deadline:
 			l.reject(r, state.CodeOverloaded)
 		case l.mustWait(r):

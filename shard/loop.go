@@ -40,6 +40,9 @@ type loop struct {
 	logged int64        // bytes of log since the last tick
 	nanos  func() int64 // of a clock that never goes back, for latencies
 
+	shedding  shedding
+	oldestUse atomic.Uint32 // of the contexts that the last round of shedding has left
+
 	scratch state.Scratch // of the machines
 	applier applier
 	stuck   atomic.Pointer[Fault] // the entry that keeps a pass from ending

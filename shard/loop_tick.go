@@ -31,12 +31,14 @@ func (l *loop) tick() {
 		}
 		l.touchReady(g)
 		l.catchUp(g)
+		g.countMemory()
 		g.maybeErase()
 		g.maybeSnapshot()
 		g.maybeSpill()
 		g.maybeCompact()
 		g.sweep()
 	}
+	l.shed()
 }
 
 // tickGroup advances raft's clock, but not where an election could only lead to a vote that the disk does not take.

@@ -59,6 +59,10 @@ type Node struct {
 	closing      atomic.Bool
 	fatalOnce    sync.Once
 	replay       ReplayStats
+
+	ticked           atomic.Uint32 // ticks since the start
+	memoryBefore     atomic.Int64  // see watchMemory
+	memoryStuckTicks atomic.Int64
 }
 
 // Open recovers the node's state from its directory (newest snapshot of each shard, then the log) and
@@ -171,6 +175,8 @@ func (n *Node) ticks() {
 func (n *Node) tick() {
 	n.stalled.Store(n.wal.Stalled() > diskStall)
 	n.clock.now()
+	n.ticked.Add(1)
+	n.watchMemory()
 	for _, l := range n.loops {
 		l.box.tick()
 		l.watch()
@@ -257,7 +263,7 @@ func (n *Node) admit(g *group, cmd []byte) (code state.Code, alone bool) {
 	case state.Erases(cmd) && !n.wal.Exhausted() && (!n.wal.Full() || n.erasesInPlace()):
 	case n.wal.Full() || g.crowded.Load():
 		return state.CodeStorageFull, false
-	case n.opt.MemoryBytes > 0 && n.stats.memoryBytes.Load() > n.opt.MemoryBytes:
+	case n.memoryStuck():
 		return state.CodeStorageFull, false
 	}
 	now := n.inflight.Add(int64(size))
@@ -271,7 +277,7 @@ func (n *Node) admit(g *group, cmd []byte) (code state.Code, alone bool) {
 // Full reports whether the log has no room for writes: they are answered storage_full.
 func (n *Node) Full() bool { return n.wal.Full() }
 
-// MemoryPercent returns the share of Options.MemoryBytes in use. From 100 on, appends are rejected.
+// MemoryPercent returns the share of Options.MemoryBytes in use. From 100 on, appends wait.
 func (n *Node) MemoryPercent() uint8 {
 	if n.opt.MemoryBytes <= 0 {
 		return 0

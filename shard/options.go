@@ -61,7 +61,7 @@ type Options struct {
 	Loops          int           // default GOMAXPROCS/2, at least 1
 	RequestTimeout time.Duration // how long a write may wait for its quorum; default 5 s
 	InflightBytes  int64         // commands between arrival and apply, all shards; default 32 MiB; past it: overloaded
-	MemoryBytes    int64         // message bytes held in memory; past it appends answer storage_full; default: no limit
+	MemoryBytes    int64         // message bytes held in memory; past it appends wait (memory.go); default: no limit
 
 	MaxCommandBytes int // largest command; default 9 MiB, room for a body of 8 MiB; at most InflightBytes and about SegmentBytes/2
 
@@ -73,8 +73,9 @@ type Options struct {
 	WALHardBytes  int64 // live log past which appends answer storage_full; default 16 GiB
 	SnapshotBytes int64 // least log of a shard before a snapshot of it is due; default 4 MiB
 
-	// TailKeep is how many messages of a context stay in memory at least; once there are twice as many, older ones go to
-	// history files. Default: all stay. SpillBytes is what could leave a shard's memory before it does; default 1 MiB.
+	// TailKeep is how many messages of a context stay in memory at least, unless they are large. Once
+	// there are twice as many, older ones go to history files. Default: all stay. SpillBytes is what
+	// could leave a shard's memory before it does; default 1 MiB.
 	TailKeep   int
 	SpillBytes int64
 

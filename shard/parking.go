@@ -10,38 +10,22 @@ import (
 	"github.com/fastpaca/context-store/shard/state"
 )
 
-// pressure is the share of Options.MemoryBytes from which on contexts are parked sooner, after
-// pressureTicks and not after Options.ParkAfter: what nobody has touched for two seconds or so
-// makes room for what would be refused otherwise.
-const (
-	pressureNum, pressureDen = 3, 4
-	pressureTicks            = 20
-)
-
-// memoryShort reports whether the node is under that pressure.
-func (n *Node) memoryShort() bool {
-	limit := n.opt.MemoryBytes
-	return limit > 0 && n.stats.memoryBytes.Load() > limit/pressureDen*pressureNum
-}
-
 // sweepMax bounds the contexts that one tick of one shard looks at: some microseconds.
 const sweepMax = 512
 
-// sweep moves the hand of the clock on, such that it goes around once in Options.ParkAfter. On the
-// loop, once a tick.
+// sweep evicts contexts that were not used for Options.ParkAfter. It looks at each of them once in
+// that time. On the loop, once a tick.
 func (g *group) sweep() {
 	n := g.loop.node
 	period := int64(n.opt.ParkAfter / tickInterval)
 	if g.machine == nil || period == 0 {
 		return
 	}
-	if n.memoryShort() {
-		period = min(period, pressureTicks)
-	}
 	g.sweepDue += int64(g.machine.Len())
 	looks := g.sweepDue / period
 	g.sweepDue -= looks * period
-	g.machine.Sweep(int(min(looks, sweepMax)))
+	horizon := max(int64(n.ticked.Load())-period, 0)
+	g.machine.Sweep(int(min(looks, sweepMax)), uint32(horizon))
 }
 
 // coldReader returns where the machines of a shard read their idle contexts.

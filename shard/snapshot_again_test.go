@@ -97,9 +97,7 @@ func TestSnapshotTwiceAtOneIndex(t *testing.T) {
 	require.Equal(t, at, g.snap.covered, "at the same index")
 	check := func() {
 		t.Helper()
-		for range 2 {
-			n.groups[g.id].machine.Sweep(len(ids)) // those that are known to lie in a snapshot leave memory
-		}
+		n.groups[g.id].machine.SweepAll(n.ticked.Add(1)) // those that are known to lie in a snapshot leave memory
 		for _, id := range ids {
 			c, err := n.groups[g.id].machine.Find([]byte(id))
 			require.NoError(t, err)

@@ -51,9 +51,6 @@ func (g *group) maybeSnapshot() {
 		if old := g.snapshotCost.Swap(need.cost); old != need.cost {
 			n.stats.snapshotCost.Add(need.cost - old)
 		}
-		if now := m.Bytes(); g.memoryBytes.Load() != now {
-			n.stats.memoryBytes.Add(now - g.memoryBytes.Swap(now))
-		}
 	}
 	if (need.due() || migrates || g.snap.wanted) && g.applied > g.snap.covered && g.tasks.begin(taskSnapshot) {
 		g.snapshotter().queue.push(g)

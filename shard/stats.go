@@ -15,6 +15,7 @@ type stats struct {
 	logged         atomic.Int64 // bytes of log since the start, with what that replayed
 	snapshotCost   atomic.Int64 // of all shards
 	memoryBytes    atomic.Int64 // of the contexts in memory
+	leavingBytes   atomic.Int64 // of those that wait for a snapshot in order to leave it
 	snapshots      atomic.Uint64
 	snapshotErrors atomic.Uint64
 	snapshotBytes  atomic.Uint64

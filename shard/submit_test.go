@@ -113,9 +113,7 @@ func TestSubmitAllWaitsForNoDisk(t *testing.T) {
 	}
 	g := n.groups[state.Of([]byte("asleep"))]
 	require.NoError(t, g.loop.call(func() {
-		for range 2 {
-			g.machine.Sweep(g.machine.Len())
-		}
+		g.machine.SweepAll(n.ticked.Add(1))
 		g.snap.wanted = true
 	}))
 	parked(t, n, 1)

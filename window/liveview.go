@@ -109,6 +109,23 @@ func (l *liveView) loadMore() error {
 	return l.loadFrom(l.v.Ext.Edits.Back(l.oldest-1, uint64(max(len(l.older), loadRun))))
 }
 
+// loadReach loads the messages within the reach of a place (ring.Span.Reach), which must be loaded,
+// and returns the first of their places.
+func (l *liveView) loadReach(place uint64) (uint64, error) {
+	// Only loaded messages tell their size.
+	// Bounded: the steps double, up to ring.ReachMessages.
+	for step := uint64(1); ; step *= 2 {
+		s := ring.NewSpan(&l.v.Tail, l.available())
+		from := l.bounded(s.Reach(place))
+		if from >= l.oldest || step > 2*ring.ReachMessages {
+			return from, nil
+		}
+		if err := l.loadFrom(max(from, l.v.Ext.Edits.Back(l.oldest-1, step))); err != nil {
+			return 0, err
+		}
+	}
+}
+
 // available returns all that is loaded or in memory, for a search. It has no token count.
 func (l *liveView) available() ring.Window {
 	w := ring.Window{LiveFrom: l.inMemory, Edits: l.v.Ext.Edits}

@@ -166,8 +166,8 @@ func (d *derived) openByTokens(room uint64) error {
 	if err != nil {
 		return err
 	}
-	from := l.bounded(e.Edits.Back(horizon-1, state.ReachMessages))
-	if err := l.loadFrom(from); err != nil {
+	from, err := l.loadReach(horizon)
+	if err != nil {
 		return err
 	}
 	// An exchange may be longer than all that. The tally has a copy of the question that comes

@@ -109,7 +109,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its memory for messages. At 100% it rejects appends."
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its memory for messages. At 100% appends wait."
           runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacamemoryfilling
 
       # One failure is enough: a healthy disk has none.

@@ -230,7 +230,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: fastpaca, instance: n1}
             exp_annotations:
-              summary: n1 uses 90% of its memory for messages. At 100% it rejects appends.
+              summary: n1 uses 90% of its memory for messages. At 100% appends wait.
               runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacamemoryfilling
 
   - name: FastpacaDiskErrors, one failure of each kind

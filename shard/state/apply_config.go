@@ -49,7 +49,7 @@ func (m *Machine) create(hash uint64, res *Result) {
 		ext = &own
 	}
 	ctx.log.Publish(ring.Header{LiveFrom: 1, UpdatedMs: c.timeMs}, ext)
-	ctx.touch()
+	m.touch(ctx)
 	m.bytes.Add(seatBytes + ctx.bytes())
 	if c.kind == kindAppend {
 		m.applyAppend(ctx, res)

@@ -22,7 +22,8 @@ type Context struct {
 	corrupt  bool   // immutable: it is a stand-in (corrupt.go)
 	overTail bool   // writer only: in Machine.tails.over
 
-	touched atomic.Bool // since the sweep came by
+	used   atomic.Uint32 // when last, by the clock of its machine
+	stayed int64         // writer only: bytes of the tail that could not leave memory last time
 
 	log  ring.Log[Ext]
 	subs subscribers

@@ -35,8 +35,9 @@ type Machine struct {
 	nextExpiry atomic.Int64 // see NextExpiry
 	due        dueIndex
 	fence      fence
-	captures   uint32 // how many were begun
-	workMax    uint64 // see LimitWork
+	captures   uint32         // how many were begun
+	workMax    uint64         // see LimitWork
+	clock      *atomic.Uint32 // see UseClock
 	sharing
 }
 

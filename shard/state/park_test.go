@@ -10,6 +10,7 @@ import (
 	"runtime"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/fastpaca/context-store/internal/suite"
@@ -27,6 +28,7 @@ type lot struct {
 	files int
 	names []string // files that are there
 	cold  coldRecords
+	clock atomic.Uint32
 }
 
 func newLot(t testing.TB, seed uint64, fs walfs.FS) *lot {
@@ -63,15 +65,12 @@ func (c *coldRecords) read(dst []byte, ref history.Ref) ([]byte, error) {
 
 // sweep lets the sweep go around; all: as if nothing had been touched.
 func (l *lot) sweep(all bool) {
-	if all {
-		l.m.contexts.each(func(_ uint32, c *Context) bool {
-			if c != nil {
-				c.touched.Store(false)
-			}
-			return true
-		})
+	horizon := l.clock.Add(1)
+	if !all {
+		horizon--
 	}
-	l.m.Sweep(l.m.contexts.len())
+	l.m.UseClock(&l.clock)
+	l.m.Sweep(l.m.contexts.len(), horizon)
 }
 
 // park parks what has not been touched lately; all: everything.

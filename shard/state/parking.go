@@ -88,7 +88,7 @@ func (m *Machine) find(id []byte, hash uint64) (*Context, error) {
 			}
 		}
 		if c.hash == hash && c.id == string(id) {
-			c.touch()
+			m.touch(c)
 			return c, nil
 		}
 	}
@@ -112,13 +112,6 @@ func (m *Machine) asleep(hash uint64) (ordinal uint32, found bool) {
 		if m.contexts.live(ordinal).Load() == nil && m.contexts.hashOf(ordinal) == hash {
 			return ordinal, true
 		}
-	}
-}
-
-// touch keeps c in memory until the sweep has come by twice.
-func (c *Context) touch() {
-	if !c.touched.Load() {
-		c.touched.Store(true)
 	}
 }
 
@@ -206,7 +199,7 @@ func (m *Machine) seatBack(c *Context, f *RecordFile) bool {
 	if p.closed || live.Load() != nil || m.contexts.seat(c.ordinal).place != at || p.file != f {
 		return false
 	}
-	c.touched.Store(true)
+	m.touch(c)
 	c.replaced.Store(p.detached)
 	live.Store(c)
 	m.bytes.Add(bytes)
@@ -259,7 +252,7 @@ func (m *Machine) lookup(id []byte, hash uint64) (*Context, error) {
 
 // parkable says whether c may leave memory now.
 func (m *Machine) parkable(c *Context) bool {
-	return !c.touched.Load() && !c.HasSubscribers() && m.inMemory(c)
+	return c.used.Load() < m.parking.idle.horizon && !c.HasSubscribers() && m.inMemory(c)
 }
 
 // inMemory says whether c is the context that the machine has, and not one that was parked.

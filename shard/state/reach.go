@@ -13,10 +13,6 @@ type History func(seq uint64) (json []byte, ok bool)
 // Whole as a ceiling is none. NeedsCompaction is then judged by the token budget of the context.
 const Whole = 1<<64 - 1
 
-// ReachMessages is how many messages before its tokens (Policy.Reach) a read looks at, for the
-// questions and replies that stay before a cut.
-const ReachMessages = 500
-
 // Reach returns how many of the newest tokens a read under a ceiling looks at: the ceiling, and
 // two steps of the grid for the cuts before the current one.
 func (p *Policy) Reach(ceiling uint64) uint64 {
@@ -44,15 +40,17 @@ func (m *Machine) neededFrom(v *ring.View[Ext]) uint64 {
 		pos = s.Down(pos - 1)
 		tokens += leastServed(&s, pos, p)
 	}
-	return min(v.LiveFrom, max(e.Edits.Back(s.Seq(pos)-1, ReachMessages+1), e.Origin()))
+	horizon := e.Edits.Down(s.Seq(pos) - 1)
+	return min(v.LiveFrom, max(s.Reach(horizon), e.Origin()))
 }
 
-// firstCutSystemMessage returns the oldest system message within ReachMessages before the window of
+// firstCutSystemMessage returns the oldest system message within reach before the window of
 // which the window has no copy, or else where the window begins. It may have changed the tools, and
 // a read looks for those in memory only.
 func firstCutSystemMessage(v *ring.View[Ext]) uint64 {
 	e := v.Ext
-	from := max(e.Edits.Back(v.LiveFrom-1, ReachMessages), e.Origin(), v.First)
+	s := ring.NewSpan(&v.Tail, ring.Window{Edits: e.Edits})
+	from := max(s.Reach(v.LiveFrom), e.Origin(), v.First)
 	for at := e.Edits.Up(from); at < v.LiveFrom; at = e.Edits.Up(at + 1) {
 		seq := e.Edits.Shown(at)
 		if v.Slot(seq).Flags&ring.FlagSystem == 0 {

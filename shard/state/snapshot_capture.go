@@ -224,7 +224,7 @@ func (m *Machine) EndSnapshot(c *Captured, f *RecordFile) {
 	})
 	p.mu.Unlock()
 	old.Release()
-	p.idle = idleness{cursor: p.idle.cursor}
+	p.idle = idleness{horizon: p.idle.horizon, cursor: p.idle.cursor}
 	for _, ctx := range leaving {
 		if m.parkable(ctx) {
 			m.parkAt(ctx, ctx.home)

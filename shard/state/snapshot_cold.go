@@ -198,6 +198,10 @@ type slotWriter struct {
 	outline outline
 }
 
+// wholeMax bounds a context that goes to the cold tier as one record, which is built in memory. A
+// larger one stays in the snapshot, to which it is streamed.
+const wholeMax = 16 << 20
+
 // slot writes one context, and notes where it lies then.
 func (w *slotWriter) slot(ordinal uint32, item *capturedContext, mark *captureMark) (err error) {
 	inMemory := item.view.Ext != nil
@@ -205,7 +209,7 @@ func (w *slotWriter) slot(ordinal uint32, item *capturedContext, mark *captureMa
 	switch cold := w.c.coldWriter != nil; {
 	case cold && mark.was.cold() && !item.spilled:
 		mark.now, err = mark.was, w.records.copyStub(w.file, w.c.file, mark.was)
-	case cold && !item.active && item.size(mark.was) <= history.RecordMax/2:
+	case cold && !item.active && item.size(mark.was) <= wholeMax:
 		mark.now, err = w.toCold(ordinal, item, mark.was)
 	default:
 		before := w.file.rawBytes()

@@ -1,19 +1,41 @@
 package state
 
-// idleness is what the sweep has found: contexts that nobody touches, but that cannot leave memory
+import (
+	"math"
+	"sync/atomic"
+)
+
+// idleness is what the sweep has found: contexts that nobody uses, but that cannot leave memory
 // before a snapshot has stored their state. It belongs to the loop.
 type idleness struct {
-	cursor uint32
-	bytes  int64 // found in the current round
-	before int64 // found in the round before
-	rounds int64 // that have ended with some, since the last snapshot
+	horizon uint32 // contexts that were last used before this time may leave
+	cursor  uint32
+	bytes   int64 // found in the current round
+	before  int64 // found in the round before
+	rounds  int64 // that have ended with some, since the last snapshot
 }
 
-// Sweep looks at the next n contexts, like the hand of a clock. One that was touched since the last
-// round stays for another. Any other leaves memory: at once if its state is on disk, and otherwise
-// with the next snapshot.
-func (m *Machine) Sweep(n int) {
+// UseClock sets the clock by which contexts note their last use. It may have any unit. Call it
+// before the machine is shared.
+func (m *Machine) UseClock(clock *atomic.Uint32) { m.clock = clock }
+
+// touch notes that c, a context of m, is in use now.
+func (m *Machine) touch(c *Context) {
+	if m.clock == nil {
+		return
+	}
+	if now := m.clock.Load(); c.used.Load() != now {
+		c.used.Store(now)
+	}
+}
+
+// Sweep looks at the next n contexts. Those that were last used before the horizon leave memory: at
+// once if their state is on disk, and otherwise with the next snapshot. It returns the oldest use
+// among those that a later horizon would remove.
+func (m *Machine) Sweep(n int, horizon uint32) (oldest uint32) {
 	s := &m.parking.idle
+	s.horizon = max(s.horizon, horizon)
+	oldest = math.MaxUint32
 	total := uint32(m.contexts.len())
 	for n = min(n, int(total)); n > 0; n-- {
 		if s.cursor >= total {
@@ -21,16 +43,17 @@ func (m *Machine) Sweep(n int) {
 		}
 		if m.contexts.purged(s.cursor) {
 			s.cursor += chunkContexts
+			n -= chunkContexts - 1
 			continue
 		}
 		c := m.contexts.live(s.cursor).Load()
 		s.cursor++
 		switch {
 		case c == nil:
-		case c.touched.Load():
-			c.touched.Store(false)
-			c.idle = false
+		case c.HasSubscribers():
 		case !m.parkable(c):
+			c.idle = false
+			oldest = min(oldest, c.used.Load())
 		case c.home.known():
 			m.parkAt(c, c.home)
 		default:
@@ -38,6 +61,16 @@ func (m *Machine) Sweep(n int) {
 			s.bytes += c.bytes()
 		}
 	}
+	return oldest
+}
+
+// SweepAll is Sweep for a whole round.
+func (m *Machine) SweepAll(horizon uint32) (oldest uint32) {
+	s := &m.parking.idle
+	s.cursor, s.bytes = 0, 0
+	oldest = m.Sweep(m.contexts.len(), horizon)
+	s.endRound()
+	return oldest
 }
 
 func (s *idleness) endRound() {

@@ -15,21 +15,50 @@ import (
 // state that equal logs make equal, and no answer to a client depends on it.
 type tails struct {
 	keep  uint64     // messages that every context keeps in memory (FASTPACA_TAIL_KEEP)
-	over  []*Context // hold at least twice that, each once
+	over  []*Context // hold twice that, or more bytes than they should; each once
 	bytes int64      // about what could leave memory
 }
 
+const (
+	// keepBytes bounds the messages that stay for tails.keep alone. Those that reads need stay in
+	// any case.
+	keepBytes = 2 << 20
+	// streamKeepBytes is keepBytes for a context with streams, which replay from memory only.
+	streamKeepBytes = 16 << 20
+)
+
+// surplusBytes returns how many bytes are worth a spill, where so many stay in memory.
+func surplusBytes(stay int64) int64 { return max(stay/8, keepBytes/2) }
+
+// tooMany reports whether the tail of ctx has twice the messages that it should keep.
+func (t *tails) tooMany(ctx *Context) bool { return ctx.log.Last() >= ctx.log.First()+2*t.keep }
+
 // note is called when the tail of ctx has grown by so many bytes.
 func (t *tails) note(ctx *Context, grown int64) {
+	stay := max(ctx.stayed, keepBytes)
 	switch {
 	case t.keep == 0:
 	case ctx.overTail:
 		t.bytes += grown
-	case ctx.log.Last() >= ctx.log.First()+2*t.keep:
+	case t.tooMany(ctx), ctx.log.Bytes() >= stay+surplusBytes(stay):
 		ctx.overTail = true
 		t.over = append(t.over, ctx)
 		t.bytes += ctx.log.Bytes() / 2
 	}
+}
+
+// keptFrom returns the oldest seq that stays in memory for tails.keep. v shows ctx.
+func (t *tails) keptFrom(ctx *Context, v *ring.View[Ext]) uint64 {
+	left := keepBytes
+	if ctx.HasSubscribers() {
+		left = streamKeepBytes
+	}
+	from := v.Last + 1
+	for from > v.First && v.Last+1-from < t.keep && left > 0 {
+		from--
+		left -= v.MessagesLen(from, from)
+	}
+	return from
 }
 
 // forget is called when ctx leaves memory as a whole, which the list would keep it in.
@@ -46,8 +75,8 @@ func (t *tails) forget(ctx *Context) {
 	}
 }
 
-// KeepTail bounds the tails: from now on contexts with twice n messages in memory are given to BeginSpill. Call it
-// before the first Apply.
+// KeepTail bounds the tails: from now on contexts with twice n messages in memory, or with too many
+// bytes, are given to BeginSpill. Call it before the first Apply.
 func (m *Machine) KeepTail(n uint64) {
 	m.tails.keep = n
 	m.contexts.each(func(_ uint32, ctx *Context) bool {
@@ -75,7 +104,8 @@ type spillRun struct {
 }
 
 // BeginSpill takes note of what can leave memory now: of every context over its bound the oldest whole pages, down to
-// keep messages, but never what is in its window. The messages stay where they are until EndSpill. nil: nothing can.
+// keep messages or keepBytes, but never what is in its window. The messages stay where they are
+// until EndSpill. nil: nothing can.
 func (m *Machine) BeginSpill() *Spill {
 	t := &m.tails
 	sp := &Spill{}
@@ -87,7 +117,11 @@ func (m *Machine) BeginSpill() *Spill {
 		}
 		r := spillRun{ctx: ctx}
 		ctx.log.View(&r.view)
-		if r.to = pagesBefore(&r.view, min(r.view.Last-min(r.view.Last, t.keep)+1, m.neededFrom(&r.view))); r.to > 0 {
+		r.to = pagesBefore(&r.view, min(t.keptFrom(ctx, &r.view), m.neededFrom(&r.view)))
+		surplus := int64(r.view.MessagesLen(r.view.First, r.to))
+		ctx.stayed = ctx.log.Bytes() - surplus
+		// A context that was loaded again and again would otherwise spill one page each time.
+		if r.to > 0 && (t.tooMany(ctx) || surplus >= surplusBytes(ctx.stayed)/2) {
 			_, r.key = SplitHistoryID(historyID(ctx.id, r.view.Ext.Born))
 			sp.runs = append(sp.runs, r)
 		}

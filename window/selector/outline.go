@@ -12,8 +12,6 @@ import (
 // Without it, the window after a long tool loop could be just "Yes, order them."
 
 const (
-	// OutlineReach is how many messages before the tail are searched for older outlines.
-	OutlineReach = 500
 	// outlineBytes bounds the messages that one candidate parses to remove the steps inside them.
 	outlineBytes = 1 << 20
 	// pinReach is how many messages from the start are searched for those that keep_first pins.
@@ -65,7 +63,7 @@ func (s *Selection) inEarlierExchange(at int) cut {
 // A conversation without tool steps keeps nothing before its tail.
 func (s *Selection) outline(start int, reserve uint64) cut {
 	s.before = s.before[:0]
-	reach := s.s.Edits.Back(max(s.s.Place(start), 1)-1, OutlineReach)
+	reach := s.s.Reach(s.s.Place(start))
 	// The memo holds if the outlines follow from the log alone, wherever the window begins.
 	inLog := start >= len(s.s.Head) && s.s.From <= max(reach, s.opt.Origin)
 	if s.opt.Memo == nil || !inLog || s.search.lo != s.fixed || s.opt.Reduces() || len(s.recounts) > 0 {
@@ -108,7 +106,7 @@ func (s *Selection) outlineAnew(start int, reserve, reach uint64) (lowest int) {
 		s.before, steps = append(s.before, outlined{stretch: stretch{end, end + 1}}), true
 	}
 	for steps && reserve > 0 || !steps && (used <= reserve/2 || end == start) {
-		limit := OutlineReach
+		limit := ring.ReachMessages
 		if end == start {
 			limit = searchMax
 		}

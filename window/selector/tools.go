@@ -89,11 +89,12 @@ func (s *Selection) keepToolChangesIn(lo, hi int) {
 }
 
 // WithToolChanges returns w, which a limit of messages has cut before the place start, with the
-// changes of tools among the OutlineReach messages before that place. It searches only the messages
+// changes of tools within the reach of that place (ring.Span.Reach). It searches only the messages
 // in memory, so that an ordinary read never waits for the archive.
 func WithToolChanges(t *ring.Tail, w ring.Window, start uint64, s *Selection) ring.Window {
 	_, leadEnd := Lead(t, w, s)
-	from := max(w.Edits.Back(max(start, 1)-1, OutlineReach), s.opt.Origin, leadEnd+1)
+	all := ring.NewSpan(t, ring.Window{Edits: w.Edits})
+	from := max(all.Reach(start), s.opt.Origin, leadEnd+1)
 	s.open(ring.NewSpan(t, ring.Window{LiveFrom: from, Edits: w.Edits}))
 	end := s.after(w.LiveFrom - 1)
 	var cut []ring.HeadMsg
@@ -125,7 +126,7 @@ func WithToolChanges(t *ring.Tail, w ring.Window, start uint64, s *Selection) ri
 
 // toolReach returns the first place whose change of tools stays before a tail that begins at start.
 func (s *Selection) toolReach(start int) uint64 {
-	return s.s.Edits.Back(max(s.s.Place(s.s.Down(min(start, s.s.Len()-1))), 1)-1, OutlineReach)
+	return s.s.Reach(s.s.Place(s.s.Down(min(start, s.s.Len()-1))))
 }
 
 // isWithin reports whether the message at pos is within a reach. Those of a summary have no place,

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -68,12 +69,22 @@ func Run(build Build, flags map[string]string, stderr io.Writer) error {
 	return nil
 }
 
+// messagePercent is the default share of a node's memory that messages may use.
+const messagePercent = 60
+
+// nodeMemory returns the memory of the node for which the limit of messages is the default, or
+// that of the machine if it has less.
+func (s *settings) nodeMemory() int64 {
+	implied := s.memoryBytes / messagePercent * 100
+	return min(implied, cmp.Or(process.MemoryTotal(), implied))
+}
+
 // serve is one life of a node: directory, address, recovery, cluster, listening, and the way back in the opposite
 // order, so that nothing answers for what is closed already.
 func serve(ctx context.Context, cfg *settings, log *ops.Logger) (err error) {
 	say := log.Func()
 	if cfg.memoryBytes == 0 {
-		cfg.memoryBytes = process.MemoryTotal() / 10 * 6
+		cfg.memoryBytes = process.MemoryTotal() / 100 * messagePercent
 	}
 	stopProfile, err := profile(cfg.cpuProfile)
 	if err != nil {
@@ -174,7 +185,7 @@ func serveClients(
 // rebuild opens the node, which reads the whole log, and makes the token counter meanwhile.
 func rebuild(cfg *settings, opt cluster.Options, log *ops.Logger) (*cluster.Node, *tokenize.Counter, error) {
 	counted := countInBackground(cfg.estimator)
-	recovered := process.CollectForRecovery()
+	recovered := process.CollectForRecovery(cfg.nodeMemory())
 	open := cfg.build.Open
 	if open == nil {
 		open = cluster.Open

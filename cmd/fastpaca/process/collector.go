@@ -50,14 +50,14 @@ func operatorPaces() bool {
 }
 
 // CollectForRecovery sets the collector for the time of a recovery. settleTime after done, it collects as usual again, and what
-// recovery used beyond the state goes back to the system.
-func CollectForRecovery() (done func()) {
+// recovery used beyond the state goes back to the system. total is the memory of the node, 0 if that is unknown.
+func CollectForRecovery(total int64) (done func()) {
 	if operatorPaces() {
 		return func() {}
 	}
 	percent := debug.SetGCPercent(recoveryPercent)
 	limit := debug.SetMemoryLimit(-1)
-	if total := MemoryTotal(); total > 0 {
+	if total > 0 {
 		debug.SetMemoryLimit(int64(float64(total) * recoveryShare))
 	}
 	return func() {
