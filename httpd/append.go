@@ -3,6 +3,7 @@ package httpd
 import (
 	"cmp"
 	"strconv"
+	"time"
 
 	"github.com/valyala/fasthttp"
 
@@ -62,7 +63,13 @@ func (s *Server) commitAppend(ctx *fasthttp.RequestCtx, w *work) (*state.Result,
 	if err = cmp.Or(err, p.err); err != nil {
 		return nil, err
 	}
+	began := time.Now()
 	result, err := w.Append(write)
+	// A failed commit counts too: it may have timed out.
+	if w.Waited > 0 {
+		s.metrics.phases.observe(phasePrepare, time.Since(began)-w.Waited)
+		s.metrics.phases.observe(phaseCommit, w.Waited)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -133,7 +133,7 @@ func TestEveryRouteWithEveryCredential(t *testing.T) {
 	}
 	contexts, id, before := 0, "", ""
 	for _, op := range allOperations(features) {
-		if !isAPI([]byte(op.route)) && op.route != routeOpenAPI {
+		if !isAPI([]byte(op.route)) && op.route != routeOpenAPI || isProfile(op) {
 			continue
 		}
 		name := op.method + " " + strings.Replace(string(op.route), string(routeContext), "C", 1)

@@ -38,6 +38,7 @@ type Metrics struct {
 
 	appends [len(roles)][len(tokenSources)]*metrics.Counter
 	tokens  *ops.Histogram
+	phases  phaseTimes
 
 	streams *stream.Metrics
 	forward forwardMetrics
@@ -135,6 +136,7 @@ func newMetrics(s *Server) *Metrics {
 		bytesIn:  set.NewCounter("fastpaca_http_received_bytes_total"),
 		bytesOut: set.NewCounter("fastpaca_http_sent_bytes_total"),
 		tokens:   ops.NewHistogram(1, tokenBounds()...),
+		phases:   newPhaseTimes(),
 	}
 	m.routes = map[route]*routeSeries{}
 	m.addRoutes(s.routes)
@@ -225,6 +227,7 @@ func (m *Metrics) write(w io.Writer) {
 				"Time from the last byte of the request headers to the response, by route. For a stream, until it starts.", h)
 		}
 	}
+	m.phases.write(&mw)
 	if m.log != nil {
 		mw.Counter("fastpaca_log_dropped_total", metricsHelp["fastpaca_log_dropped_total"], m.log.Dropped()+m.audit.Dropped())
 		mw.Counter("fastpaca_log_write_errors_total", metricsHelp["fastpaca_log_write_errors_total"], m.log.WriteErrors()+m.audit.WriteErrors())

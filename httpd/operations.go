@@ -135,7 +135,7 @@ func coreOperations() []operation {
 	var all []operation
 	for _, part := range [][]operation{
 		contextOperations(), messageOperations(), windowOperations(), streamOperations(),
-		conversationOperations(), nodeOperations(),
+		conversationOperations(), nodeOperations(), profileOperations(),
 	} {
 		all = append(all, part...)
 	}

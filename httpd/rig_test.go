@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -218,7 +219,12 @@ func requestCtx(method, path, body string, headers ...string) *fasthttp.RequestC
 }
 
 // servedOperations is the route table of a node.
-func servedOperations() []operation { return allOperations(conversations.Routes()) }
+func servedOperations() []operation {
+	return slices.DeleteFunc(allOperations(conversations.Routes()), isProfile)
+}
+
+// isProfile reports whether Go describes the operation, and not our API.
+func isProfile(op operation) bool { return strings.HasPrefix(string(op.route), profilesPath) }
 
 // appendRequest is appendForwarded with the request's own target.
 func appendRequest(dst []byte, ctx *fasthttp.RequestCtx) ([]byte, bool) {

@@ -39,6 +39,7 @@ const (
 // isAPI says whether a request target wants the API key.
 func isAPI(path []byte) bool {
 	return bytes.HasPrefix(path, []byte(apiPrefix)) || bytes.HasPrefix(path, []byte(mcpPath)) ||
+		bytes.HasPrefix(path, []byte(profilesPath)) ||
 		string(path) == "/v1" || !bytes.HasPrefix(path, []byte("/")) // absolute-form: be strict
 }
 

@@ -2,6 +2,7 @@ package httpd
 
 import (
 	"strconv"
+	"time"
 
 	"github.com/valyala/fasthttp"
 
@@ -28,7 +29,9 @@ func (s *Server) serveBeginTurn(ctx *fasthttp.RequestCtx, w *work) error {
 	if p.err != nil {
 		return p.err
 	}
+	began := time.Now()
 	result, err := s.turns.Begin(&w.Op, key, request, recall)
+	s.metrics.phases.observe(phaseBegin, time.Since(began))
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,8 @@
 package httpd
 
 import (
+	"time"
+
 	"github.com/valyala/fasthttp"
 
 	"github.com/fastpaca/context-store/store/search"
@@ -58,6 +60,7 @@ func (s *Server) serveWindow(ctx *fasthttp.RequestCtx, w *work) error {
 
 // appendWindow builds the window of w.View, and appends it as a JSON object.
 func (s *Server) appendWindow(dst []byte, ctx *fasthttp.RequestCtx, w *work, q *windowQuery) (_ []byte, err error) {
+	began := time.Now()
 	if q.recall != nil {
 		err = s.search.BuildWindow(&w.Op, q.recall, &q.request)
 	} else {
@@ -66,6 +69,8 @@ func (s *Server) appendWindow(dst []byte, ctx *fasthttp.RequestCtx, w *work, q *
 	if err != nil {
 		return dst, err
 	}
+	selected := time.Since(began)
+	s.metrics.phases.observe(phaseSelect, selected)
 	v := &w.View
 	delta := queryDelta(ctx)
 	if delta == nil && q.request.Budget == 0 && v.Last+1-v.LiveFrom <= maxMeasured {
@@ -89,5 +94,6 @@ func (s *Server) appendWindow(dst []byte, ctx *fasthttp.RequestCtx, w *work, q *
 		dst = delta.AppendFields(dst)
 		delta.Release()
 	}
+	s.metrics.phases.observe(phaseRender, time.Since(began)-selected)
 	return append(dst, '}'), nil
 }

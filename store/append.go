@@ -38,7 +38,7 @@ func HashKey(b []byte) (h [16]byte) {
 
 // Append adds the messages of w to the context. Parser has them afterwards.
 func (op *Op) Append(w Write) (*state.Result, error) {
-	op.write = w
+	op.write, op.Waited = w, 0
 	rules := uint32(state.RulesFirst)
 	if w.Create {
 		rules = state.RulesUnits

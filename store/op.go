@@ -3,6 +3,7 @@ package store
 import (
 	"cmp"
 	"strconv"
+	"time"
 
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
@@ -24,6 +25,7 @@ type Op struct {
 	Window window.Window // set by BuildWindow
 	Parser body.Parser   // ready for the context's messages after Prepare
 	Rules  uint32        // the state machine version of the shard, set by Prepare
+	Waited time.Duration // for the commits of the last Append
 
 	store    *Store
 	write    Write
@@ -112,7 +114,9 @@ func (op *Op) Commit(cmd []byte) (*state.Result, error) {
 func (op *Op) submit(cmd []byte, planned *state.Context) *state.Result {
 	r := op.pooledRequest()
 	r.Cmd, r.For, r.Result = cmd, cmp.Or(op.target, planned), state.Result{}
+	began := time.Now()
 	op.store.Node.Do(state.Of(op.ID), r)
+	op.Waited += time.Since(began)
 	// Apply sets the version, so this conflict is that of Request.For. The guarded context is
 	// gone, and a retry finds out why.
 	if op.target != nil && r.Result.Conflict == state.ConflictEdited && r.Result.Version == 0 {

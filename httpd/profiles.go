@@ -1,0 +1,63 @@
+package httpd
+
+import (
+	"context"
+	"net/http"
+	"net/http/pprof"
+	"time"
+
+	"github.com/valyala/fasthttp"
+)
+
+// Go's profiles, at the paths that go tool pprof knows. The package pprof also registers them with
+// http.DefaultServeMux, so no listener may serve that.
+
+const profilesPath = "/debug/pprof/"
+
+// maxProfileSeconds bounds a profile or trace, which is held in memory until it is complete.
+const maxProfileSeconds = 60
+
+// profileOperations leaves out cmdline, since the command line may hold secrets.
+func profileOperations() (rows []operation) {
+	for _, name := range []string{"", "allocs", "block", "goroutine", "heap", "mutex", "profile", "threadcreate", "trace"} {
+		rows = append(rows, operation{method: "GET", route: route(profilesPath + name), serve: (*Server).serveProfile,
+			query: []string{"seconds", "debug", "gc"}})
+	}
+	return rows
+}
+
+func (s *Server) serveProfile(ctx *fasthttp.RequestCtx, w *work) error {
+	p := paramsOf(ctx)
+	p.int("seconds", 1, maxProfileSeconds, 0)
+	if p.err != nil {
+		return p.err
+	}
+	var handler http.HandlerFunc
+	switch w.route {
+	case profilesPath + "profile":
+		handler = pprof.Profile
+	case profilesPath + "trace":
+		handler = pprof.Trace
+	default:
+		handler = pprof.Index // it serves the other profiles by their path
+	}
+	life, cancel := context.WithCancel(s.life)
+	defer cancel()
+	out, r := newFeatureWriter(life), featureRequest(ctx, nil).WithContext(life)
+	go func() {
+		defer close(out.done)
+		handler(out, r)
+	}()
+	for {
+		select {
+		case <-out.done:
+			out.copyTo(ctx)
+			return s.admit(w, len(out.body))
+		case <-time.After(disconnectEvery):
+			// Only one CPU profile runs at a time, so an abandoned one would block the next.
+			if s.stopping() || disconnected(ctx.Conn()) {
+				cancel()
+			}
+		}
+	}
+}
