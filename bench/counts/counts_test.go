@@ -30,19 +30,29 @@ const baseline = "testdata/counts.json"
 // tolerance is the share by which a count may differ from the baseline, in either direction: an
 // improvement is recorded too, so that it cannot be lost unnoticed. Allocations vary a little with
 // the Go version and with garbage collections, which empty pools.
-var tolerance = map[string]float64{"syncs": 0.02, "bytes_written": 0.02, "raft_messages": 0.02, "allocations": 0.10}
+var tolerance = map[string]float64{
+	"syncs": 0.02, "file_calls": 0.02, "bytes_written": 0.02, "raft_messages": 0.02, "allocations": 0.10,
+	"socket_calls": 0.02, "bytes_sent": 0.02,
+}
 
-// workload appends rounds times to each of its contexts. The appends of a round are concurrent.
-type workload struct {
+// workload returns its counts by their names in tolerance.
+type workload interface {
+	run(t *testing.T) map[string]int
+}
+
+// appends appends rounds times to each of its contexts. The appends of a round are concurrent.
+type appends struct {
 	nodes, contexts, rounds, textBytes int
 }
 
 var workloads = map[string]workload{
-	"one writer":                  {nodes: 1, contexts: 1, rounds: 1000, textBytes: 200},
-	"64 writers":                  {nodes: 1, contexts: 64, rounds: 100, textBytes: 200},
-	"snapshots and history files": {nodes: 1, contexts: 4, rounds: 1000, textBytes: 8000},
-	"one writer, three nodes":     {nodes: 3, contexts: 1, rounds: 1000, textBytes: 200},
-	"64 writers, three nodes":     {nodes: 3, contexts: 64, rounds: 100, textBytes: 200},
+	"one writer":                  appends{nodes: 1, contexts: 1, rounds: 1000, textBytes: 200},
+	"64 writers":                  appends{nodes: 1, contexts: 64, rounds: 100, textBytes: 200},
+	"snapshots and history files": appends{nodes: 1, contexts: 4, rounds: 1000, textBytes: 8000},
+	"one writer, three nodes":     appends{nodes: 3, contexts: 1, rounds: 1000, textBytes: 200},
+	"64 writers, three nodes":     appends{nodes: 3, contexts: 64, rounds: 100, textBytes: 200},
+	"200 turns":                   turns{nodes: 1},
+	"200 turns, three nodes":      turns{nodes: 3},
 }
 
 func TestCounts(t *testing.T) {
@@ -69,10 +79,10 @@ func TestCounts(t *testing.T) {
 	}
 }
 
-func (w workload) run(t *testing.T) map[string]int {
+func (w appends) run(t *testing.T) map[string]int {
 	c := newCluster(t, w.nodes)
 	defer c.close()
-	var puts, appends []command
+	var puts, writes []command
 	rng := rand.New(rand.NewPCG(1, 2))
 	for i := range w.contexts {
 		id := fmt.Append(nil, "chat-", i)
@@ -83,19 +93,18 @@ func (w workload) run(t *testing.T) map[string]int {
 		fields := fmt.Appendf(nil, `"role":"user","parts":[{"type":"text","text":%q}]`, words(rng, w.textBytes))
 		cmd := state.BeginAppend(nil, state.AppendHeader{ID: id, Count: 1})
 		cmd = state.AppendMessage(cmd, &state.Message{Fields: fields, Tokens: uint32(w.textBytes / 4), Flags: state.FlagNoMetadata})
-		appends = append(appends, command{state.Of(id), cmd})
+		writes = append(writes, command{state.Of(id), cmd})
 	}
 	c.commit(puts)
 
-	c.syncs, c.bytes, c.messages = 0, 0, 0
+	c.reset()
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	for round := range slices.Chunk(appends, w.contexts) {
+	for round := range slices.Chunk(writes, w.contexts) {
 		c.commit(round)
 	}
 	runtime.ReadMemStats(&after)
-	return map[string]int{"syncs": c.syncs, "bytes_written": c.bytes, "raft_messages": c.messages,
-		"allocations": int(after.Mallocs - before.Mallocs)}
+	return c.counts(int(after.Mallocs - before.Mallocs))
 }
 
 // words returns text that compresses about as well as prose.
@@ -123,7 +132,7 @@ type cluster struct {
 	owed    int // commands since the last tick
 	done    func(*shard.Request)
 
-	syncs, bytes, messages int
+	syncs, fileCalls, bytes, messages int
 }
 
 func newCluster(t *testing.T, size int) *cluster {
@@ -160,7 +169,16 @@ func (c *cluster) close() {
 	}
 }
 
+func (c *cluster) reset() { c.syncs, c.fileCalls, c.bytes, c.messages = 0, 0, 0, 0 }
+
+func (c *cluster) counts(allocations int) map[string]int {
+	return map[string]int{
+		"syncs": c.syncs, "file_calls": c.fileCalls, "bytes_written": c.bytes, "raft_messages": c.messages, "allocations": allocations,
+	}
+}
+
 func (c *cluster) count(call walfs.Call) walfs.Fault {
+	c.fileCalls++
 	switch call.Op {
 	case walfs.OpSync, walfs.OpSyncDir:
 		c.syncs++
@@ -202,8 +220,7 @@ func (c *cluster) tick() {
 	c.settle()
 }
 
-// commit submits commands to their leaders, and works until all are acknowledged. Each command
-// takes a millisecond, so that heartbeats and background work have their share.
+// commit submits commands to their leaders, and works until all are acknowledged.
 func (c *cluster) commit(commands []command) {
 	for _, cmd := range commands {
 		leader, _ := c.nodes[0].Leader(cmd.group)
@@ -212,11 +229,17 @@ func (c *cluster) commit(commands []command) {
 		c.pending++
 		c.nodes[leader-1].Submit(cmd.group, r)
 	}
+	c.finish(len(commands))
+}
+
+// finish works until the submitted commands are acknowledged. Each takes a millisecond, so that
+// heartbeats and background work have their share.
+func (c *cluster) finish(commands int) {
 	c.settle()
 	if c.pending > 0 {
-		c.t.Fatalf("%d commands wait for a timer", c.pending)
+		panic(fmt.Sprint(c.pending, " commands wait for a timer")) // perhaps on a goroutine of the server
 	}
-	for c.owed += len(commands); c.owed >= 50; c.owed -= 50 {
+	for c.owed += commands; c.owed >= 50; c.owed -= 50 {
 		c.tick()
 	}
 }

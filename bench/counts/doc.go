@@ -1,6 +1,7 @@
 // Package counts is the benchmark that gates every change. It runs fixed workloads on nodes without
-// goroutines, clocks or disks, and compares allocations, syncs, bytes written and Raft messages
-// with testdata/counts.json. Unlike times, counts do not depend on the machine. It ships nothing.
+// goroutines, clocks or disks, and compares allocations, calls to files and sockets, bytes written
+// and Raft messages with testdata/counts.json. Turns also pass through the HTTP server, one at a
+// time. Unlike times, counts do not depend on the machine. It ships nothing.
 //
 // After a deliberate change, record the new counts and give the reason in the commit message:
 //
