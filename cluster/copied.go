@@ -14,6 +14,7 @@ import (
 // one acknowledged.
 //
 // The other process is looked for where the map has this node, if that is another address than now.
+// A learned address does not count: it is stored in the directory, so the copy has it too.
 // This node must not serve yet, so that an answer as itself is not its own.
 func (n *Node) checkCopy(m *member) error {
 	pm := m.machine.picture()
@@ -22,7 +23,7 @@ func (n *Node) checkCopy(m *member) error {
 		others = others || pm.Nodes[i].ID != m.id && pm.Nodes[i].Member()
 	}
 	// A node without others may have copies: they do not vote in anything that is not their own.
-	if own == nil || own.Addr == "" || own.Addr == n.self.Address || !others {
+	if own == nil || own.Addr == "" || own.Addr == n.opt.Advertise || !others {
 		return nil
 	}
 	n.mu.Lock()

@@ -37,7 +37,8 @@ func (n *Node) discover() {
 	for n.ctx.Err() == nil {
 		wait := roundAlone + time.Duration(n.opt.Rand()%uint64(roundAlone/4)) // nodes that started together drift apart
 		m := n.member.Load()
-		if m == nil || n.opt.Now().Sub(last) >= roundMember || n.misses(m) {
+		refused := n.refused.Swap(false)
+		if m == nil || refused || n.opt.Now().Sub(last) >= roundMember || n.misses(m) {
 			n.round()
 			last = n.opt.Now()
 		}
@@ -54,7 +55,7 @@ func (n *Node) discover() {
 // misses: somebody, this node included, is not where the map says.
 func (n *Node) misses(m *member) bool {
 	own := m.machine.picture().Node(m.id)
-	return own == nil || own.Addr != n.self.Address || len(n.missed(m)) > 0
+	return own == nil || own.Addr != n.address() || len(n.missed(m)) > 0
 }
 
 // round asks everybody once and does what follows from the answers.
@@ -186,7 +187,10 @@ func (n *Node) exchange(h peer.Hello, req []byte) []byte {
 	var r found.Reply
 	if err == nil {
 		n.mu.Lock()
-		r, err = n.disc.Answer(&a)
+		err = n.learnAddress(&a)
+		if err == nil {
+			r, err = n.disc.Answer(&a)
+		}
 		n.mu.Unlock()
 	}
 	if err != nil {
@@ -224,6 +228,7 @@ func standingOf(pm *place.Map, incarnation string, id uint64) found.Standing {
 // admit gets a place for a node, from the leader of the placement group.
 func (n *Node) admit(s found.Seen) (*found.Welcome, string) {
 	if err := n.reach(s); err != nil {
+		n.refused.Store(true) // the next rounds look for it behind the seeds, and tell it its address
 		return nil, err.Error()
 	}
 	answer, err := n.toPlacement(KindJoin, found.EncodeExchange(&s))

@@ -23,7 +23,9 @@ import (
 // from many goroutines.
 type Node struct {
 	opt       Options
-	self      found.Seen
+	self      found.Seen             // with the address of the start; see address
+	learned   atomic.Pointer[string] // see learnAddress
+	refused   atomic.Bool            // a node that wants to join was not reached since the last round
 	transport *peer.Transport
 	hand      atomic.Pointer[handlers]
 	member    atomic.Pointer[member] // nil until the node belongs to a cluster
@@ -91,7 +93,7 @@ func Open(opt Options) (*Node, error) {
 	id := opt.Dir.Identity
 	n := &Node{
 		opt:  opt,
-		self: found.Seen{Name: id.Name, Incarnation: id.Incarnation, Address: opt.Advertise, Rules: opt.newestRules()},
+		self: found.Seen{Name: id.Name, Incarnation: id.Incarnation, Address: startAddress(&opt), Rules: opt.newestRules()},
 		poke: make(chan struct{}, 1), joined: make(chan struct{}),
 		losses: make(chan steer.Loss, lossesMax), opened: opt.Now(),
 	}
@@ -102,7 +104,7 @@ func Open(opt Options) (*Node, error) {
 	n.disc = found.NewDiscovery(n.self, opt.Size, opt.Dir, found.NewUUID, opt.Rand, opt.Logf)
 	n.disc.NamedSeeds = haveNames(opt.Seeds)
 	n.transport = peer.New(peer.Config{
-		Self: peer.Hello{Name: id.Name, Incarnation: id.Incarnation, Address: opt.Advertise}, Secret: opt.Secret, TLS: opt.TLS,
+		Self: peer.Hello{Name: id.Name, Incarnation: id.Incarnation, Address: n.self.Address}, Secret: opt.Secret, TLS: opt.TLS,
 		Serve: n.serve, Take: n.take, ServeStream: n.serveStream, Exchange: n.exchange, Dial: opt.Dial, Now: opt.Now, Logf: opt.Logf,
 		MemoryBytes: n.opt.Shard.MemoryBytes, MaxStreams: max(peer.DefaultMaxStreams, 2*opt.Streams),
 	})
@@ -131,7 +133,9 @@ func (n *Node) begin() error {
 
 // start starts the shards of a node that is in a cluster now.
 func (n *Node) start(contacts []place.Node) error {
+	n.mu.Lock()
 	id := n.opt.Dir.Identity
+	n.mu.Unlock()
 	m := &member{id: id.RaftID, clusterID: id.ClusterID, genesis: id.Genesis, contacts: contacts}
 	m.machine = newMachine(id.Genesis, n.wake)
 	opt := n.opt.Shard
@@ -164,7 +168,7 @@ func (n *Node) start(contacts []place.Node) error {
 	m.health.view.Store(&steer.View{})
 	n.assess(m) // before an election can have this node date a write by its own clock
 	n.transport.Start(peer.Hello{
-		ClusterID: id.ClusterID, ID: id.RaftID, Name: id.Name, Incarnation: id.Incarnation, Address: n.opt.Advertise,
+		ClusterID: id.ClusterID, ID: id.RaftID, Name: id.Name, Incarnation: id.Incarnation, Address: n.address(),
 	}, snapshotPeer{m.store, n})
 	if first {
 		n.raiseFirst(m)

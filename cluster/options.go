@@ -33,6 +33,7 @@ type Options struct {
 	Shard shard.Options
 
 	Advertise string        // host:port at which the other nodes reach this one; required
+	Guessed   bool          // Advertise is a guess, which the other nodes may correct (address.go)
 	Seeds     []string      // host:port, names may have several addresses; none: a new directory is a cluster of one
 	Size      int           // nodes that found a cluster together; default DefaultSize
 	Secret    []byte        // proved to and by every peer; empty: no proof is asked for

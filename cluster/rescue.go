@@ -43,6 +43,7 @@ func Rescue(dir *found.Directory, opt shard.Options) (*Survey, error) {
 	}
 	s.StoreID, s.recovery = seen.StoreID, seen.recovery
 	next := dir.Identity
+	next.Address = "" // the directory may be on another host now
 	g := *next.Genesis
 	g.ClusterID = found.NewUUID()
 	next.ClusterID, next.Genesis = g.ClusterID, &g

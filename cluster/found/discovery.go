@@ -98,6 +98,9 @@ const (
 	// offerRounds is how long a founder waits for all promises. A node that is slow to write takes part; one that died since it
 	// was seen must not hold up the others.
 	offerRounds = 20
+	// tellRounds is how long a node may answer only at another address than the one that it
+	// advertises before it is told that address. One lost question must not move a node.
+	tellRounds = 4
 	// unreachedRounds is how long a node may answer only at another address than the one that it
 	// advertises before this node says so. A name may take some seconds to appear in DNS.
 	unreachedRounds = 15
@@ -174,6 +177,11 @@ func (d *Discovery) BeginRound(seeds []string, missing int) []string {
 func (d *Discovery) Question() Ask {
 	id := d.ids.identity()
 	a := Ask{Version: exchangeVersion, From: d.self, ClusterID: id.ClusterID, RaftID: id.RaftID, View: d.view()}
+	for _, s := range d.fresh() {
+		if !s.reached && s.round-s.since >= tellRounds {
+			a.Unreached = append(a.Unreached, Seen{Name: s.Node.Name, Incarnation: s.Node.Incarnation, Address: s.at})
+		}
+	}
 	if g := id.Pending; g != nil {
 		a.Promised = g.ClusterID
 		if founderOf(g).Incarnation == d.self.Incarnation {
@@ -182,6 +190,9 @@ func (d *Discovery) Question() Ask {
 	}
 	return a
 }
+
+// Advertise changes the address that this node tells the others.
+func (d *Discovery) Advertise(address string) { d.self.Address = address }
 
 // view is this node and those without a cluster that answered it lately, in name order.
 func (d *Discovery) view() []Seen {

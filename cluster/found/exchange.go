@@ -33,6 +33,9 @@ type Ask struct {
 	Join bool `json:"join,omitempty"`
 	// Missed are the members of the asker's cluster that it is not connected to.
 	Missed []Seen `json:"missed,omitempty"`
+	// Unreached are the nodes that do not respond to the asker at the address that they advertise,
+	// each with the address at which it does respond.
+	Unreached []Seen `json:"unreached,omitempty"`
 }
 
 // Reply is the answer.

@@ -35,6 +35,9 @@ type Identity struct {
 	// LogBegun: a member's log was begun beside this file. Where it is gone, so is what this node acknowledged and whom it
 	// voted for, and the directory is refused: with an empty log the node would vote under its old identity.
 	LogBegun bool `json:"log_begun,omitempty"`
+	// Address is where the other nodes reach this one, if it had to learn that from them. It is only
+	// a hint: a build that does not know the field may drop it.
+	Address string `json:"address,omitempty"`
 }
 
 func encodeIdentity(id *Identity) ([]byte, error) {
@@ -118,7 +121,7 @@ func (d *Directory) Enter(raftID uint64, joined bool, g *place.Genesis) error {
 	}
 	return d.Store(Identity{
 		Version: IdentityVersion, Name: old.Name, Incarnation: old.Incarnation,
-		ClusterID: g.ClusterID, RaftID: raftID, Joined: joined, Genesis: g,
+		ClusterID: g.ClusterID, RaftID: raftID, Joined: joined, Genesis: g, Address: old.Address,
 	})
 }
 

@@ -21,18 +21,20 @@ const resolveWait = 2 * time.Second
 //  4. the machine's first address that others can reach;
 //  5. the loopback address.
 //
-// A container whose port is published by its host (docker run -p) has no way to know that host's address: there
-// FASTPACA_ADVERTISE must be set, or the host's network used.
-func advertise(cfg *settings, listen net.Addr, own []netip.Addr, resolve func(ctx context.Context, host string) ([]string, error)) string {
+// The last two are guesses. A container whose port is published by its host (docker run -p) guesses
+// wrong, and learns its address from the other nodes.
+func advertise(
+	cfg *settings, listen net.Addr, own []netip.Addr, resolve func(ctx context.Context, host string) ([]string, error),
+) (address string, guessed bool) {
 	if cfg.advertise != "" {
-		return cfg.advertise
+		return cfg.advertise, false
 	}
 	host, port, err := net.SplitHostPort(listen.String())
 	if err != nil {
-		return listen.String() // no TCP; the cluster says what is wrong with it
+		return listen.String(), false // no TCP; the cluster says what is wrong with it
 	}
 	if ip, err := netip.ParseAddr(host); host != "" && (err != nil || !ip.IsUnspecified()) {
-		return listen.String()
+		return listen.String(), false
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), resolveWait)
 	defer cancel()
@@ -44,18 +46,18 @@ func advertise(cfg *settings, listen net.Addr, own []netip.Addr, resolve func(ct
 		found, _ := resolve(ctx, name) // what does not resolve is not us
 		for _, text := range found {
 			if ip, err := netip.ParseAddr(text); err == nil && slices.Contains(own, ip.Unmap()) {
-				return net.JoinHostPort(ip.Unmap().String(), port)
+				return net.JoinHostPort(ip.Unmap().String(), port), false
 			}
 		}
 	}
 	for _, four := range []bool{true, false} {
 		for _, ip := range own {
 			if ip.Is4() == four && ip.IsGlobalUnicast() {
-				return net.JoinHostPort(ip.String(), port)
+				return net.JoinHostPort(ip.String(), port), true
 			}
 		}
 	}
-	return net.JoinHostPort("127.0.0.1", port)
+	return net.JoinHostPort("127.0.0.1", port), true
 }
 
 // ownAddresses are the addresses of this machine's interfaces that are up, in their order.

@@ -25,11 +25,14 @@ func TestAdvertise(t *testing.T) {
 		}
 		return nil, errors.New("no such host")
 	}
+	guess := false
 	f := func(want, given, listen string, own []netip.Addr, seeds ...string) {
 		t.Helper()
 		addr, err := net.ResolveTCPAddr("tcp", listen)
 		require.NoError(t, err)
-		require.Equal(t, want, advertise(&settings{advertise: given, seeds: seeds}, addr, own, resolve))
+		address, guessed := advertise(&settings{advertise: given, seeds: seeds}, addr, own, resolve)
+		require.Equal(t, want, address)
+		require.Equal(t, guess, guessed)
 	}
 	f("db1.example:4000", "db1.example:4000", ":4000", own, "fastpaca.internal:4000")
 	f("127.0.0.1:4001", "", "127.0.0.1:4001", own, "fastpaca.internal:4001")
@@ -37,6 +40,7 @@ func TestAdvertise(t *testing.T) {
 	f("192.168.0.5:4000", "", "0.0.0.0:4000", own, "nowhere:4000", "fastpaca.internal:4000")
 	f("[fd00::5]:4000", "", ":4000", own, "six.internal:4000")
 	f("127.0.0.1:4002", "", ":4002", own, "127.0.0.1:4001", "127.0.0.1:4002", "127.0.0.1:4003")
+	guess = true
 	f("10.0.0.5:4000", "", ":4000", own, "nowhere:4000")
 	f("10.0.0.5:4009", "", ":4009", own, "fastpaca.internal:4000")
 	f("10.0.0.5:4000", "", ":4000", own)

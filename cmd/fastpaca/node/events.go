@@ -107,8 +107,9 @@ func eventTable() map[string]event {
 		"node_drained":  {info, "a drained node has no replicas left, is removed, and can be stopped"},
 		"replicas_move": {info, "a shard's replicas are being moved"},
 		"address_unreachable": {
-			warn, "a node cannot be reached at its advertised address, as in a container behind a published port; set its FASTPACA_ADVERTISE",
+			warn, "a node cannot be reached at its advertised address; set or correct its FASTPACA_ADVERTISE",
 		},
+		"address_learned": {info, "the other nodes reach this one at another address than it had guessed; it now advertises that address"},
 		"address_changed": {info, "a node's address has changed"},
 		"decision_failed": {info, "a decision about nodes or placement was superseded or had no quorum; retrying"},
 		"exchange_failed": {warn, "a request from another node failed"},

@@ -125,7 +125,7 @@ func serve(ctx context.Context, cfg *settings, log *ops.Logger) (err error) {
 	if err != nil {
 		return fmt.Errorf("FASTPACA_LISTEN: %w", err)
 	}
-	cfg.advertise = advertise(cfg, ln.Addr(), ownAddresses(), net.DefaultResolver.LookupHost)
+	cfg.advertise, cfg.guessed = advertise(cfg, ln.Addr(), ownAddresses(), net.DefaultResolver.LookupHost)
 	node, counter, err := rebuild(cfg, clusterOptions(cfg, dir, certs, log), log)
 	if err != nil {
 		return errors.Join(err, ln.Close())
@@ -289,8 +289,8 @@ func clusterOptions(cfg *settings, dir *found.Directory, certs *certificates, lo
 	opt := nodeOptions(cfg, log)
 	return cluster.Options{
 		Dir: dir, Shard: opt, Advertise: cfg.advertise, Seeds: cfg.seeds, Size: cfg.clusterSize, Secret: []byte(cfg.clusterSecret),
-		MayRejoin: cfg.expectsPeers,
-		TLS:       certs.dial(), Grace: cfg.clusterGrace, Version: cfg.build.Version, Logf: opt.Logf, Streams: cfg.streamMax,
+		MayRejoin: cfg.expectsPeers, Guessed: cfg.guessed,
+		TLS: certs.dial(), Grace: cfg.clusterGrace, Version: cfg.build.Version, Logf: opt.Logf, Streams: cfg.streamMax,
 		HoldRules: cfg.holdRules, Expired: func(id []byte) { httpd.AuditExpiry(cfg.auditLog, id) },
 		Standby: cfg.standby, AwaitArchive: cfg.archiver, RepeatInSummary: edit.RepeatInSummary,
 	}

@@ -29,6 +29,7 @@ type settings struct {
 	rebuilt     func() // called when the state is there; may be nil
 	listen      string
 	advertise   string
+	guessed     bool // advertise is only a guess
 	nodeName    string
 	dataDir     string
 	apiKey      string
