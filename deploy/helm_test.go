@@ -106,6 +106,10 @@ nodeSelector: {disk: nvme}
 tolerations: [{key: storage, operator: Exists}]
 affinity: {podAntiAffinity: {}}
 podAnnotations: {example.com/team: chat}
+podLabels: {team: chat}
+extraEnv:
+  - {name: HTTPS_PROXY, value: "http://proxy.internal:3128"}
+  - {name: FASTPACA_OPENAI_API_KEY, valueFrom: {secretKeyRef: {name: openai, key: api-key}}}
 `
 
 func TestChartConforms(t *testing.T) {
@@ -169,6 +173,8 @@ func TestChartValues(t *testing.T) {
 	want(t, env, "false", "MIGRATE_ON_BOOT")
 	want(t, env, "/tls/tls.crt", "FASTPACA_CLUSTER_TLS_CERT")
 	want(t, env, "chats", "FASTPACA_S3_BUCKET")
+	want(t, env, "http://proxy.internal:3128", "HTTPS_PROXY")
+	want(t, set, "chat", "spec", "template", "metadata", "labels", "team")
 	pod := at(set, "spec", "template", "spec")
 	want(t, pod, "bucket-key", "containers", 0, "envFrom", 0, "secretRef", "name")
 	want(t, pod, "fastpaca-tls", "volumes", 0, "secret", "secretName")

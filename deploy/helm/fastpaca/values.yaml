@@ -60,6 +60,10 @@ backup:
 # Other variables of docs/configuration.md, such as FASTPACA_TAIL_KEEP: 2000
 settings: {}
 
+# More variables for the nodes, as in a pod's env. Use it for a proxy, or for a value from a secret:
+#   - {name: FASTPACA_OPENAI_API_KEY, valueFrom: {secretKeyRef: {name: openai, key: api-key}}}
+extraEnv: []
+
 # Files that settings name, such as FASTPACA_API_KEYS_FILE or a database's CA:
 #   extraVolumes: [{name: keys, secret: {secretName: fastpaca-keys}}]
 #   extraVolumeMounts: [{name: keys, mountPath: /keys, readOnly: true}]
@@ -124,3 +128,4 @@ nodeSelector: {}
 tolerations: []
 affinity: {}
 podAnnotations: {}
+podLabels: {}

@@ -63,4 +63,7 @@
 - name: {{ $variable }}
   value: {{ include "fastpaca.value" $value }}
 {{- end }}
+{{- with .Values.extraEnv }}
+{{ toYaml . }}
+{{- end }}
 {{- end }}

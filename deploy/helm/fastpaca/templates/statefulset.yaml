@@ -26,6 +26,9 @@ spec:
       # No version of the chart: it would restart the nodes for nothing.
       labels:
         {{- include "fastpaca.selector" . | nindent 8 }}
+        {{- with .Values.podLabels }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
       {{- if or .Values.podAnnotations (not .Values.serviceMonitor.enabled) }}
       annotations:
         {{- if not .Values.serviceMonitor.enabled }}
