@@ -13,16 +13,20 @@ RUN CGO_ENABLED=0 GOOS=$TARGETOS GOARCH=$TARGETARCH \
     go build -trimpath -ldflags "-s -w -X main.version=$VERSION" -o /out/fastpaca ./cmd/fastpaca
 # A named volume takes owner and mode of the directory that it is mounted on.
 RUN install -d -m 0750 /out/data
+# COPY keeps the mode of a directory only if it is inside the one that is copied.
+RUN install -d -m 1777 /out/root/tmp
 
 FROM scratch
 # For TLS to Postgres and S3.
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
+# For import, export and demo.
+COPY --from=build /out/root/ /
 COPY --from=build --chown=65532:65532 /out/data /data
 COPY --from=build /out/fastpaca /fastpaca
 
-# By number, so that Kubernetes can see that it is not root. A host directory mounted at /data must belong to it:
-# install -d -o 65532 -g 65532 -m 0750 /var/lib/fastpaca
-USER 65532:65532
+# There is no USER: a host directory at /data may belong to root. Every command gives the data directory to this
+# user and switches to it before it does anything else. With --user 65532:65532 nothing runs as root.
+ENV FASTPACA_RUN_AS=65532
 ENV FASTPACA_RAFT_DATA_DIR=/data
 VOLUME /data
 EXPOSE 4000

@@ -5,7 +5,7 @@
 #   docker compose -f deploy/compose.yaml exec fastpaca-1 /fastpaca status
 #   docker compose -f deploy/compose.yaml kill fastpaca-2     # writes go on
 #
-# Clients may use any of the ports 4001, 4002 and 4003.
+# Clients on this machine may use any of the ports 4001, 4002 and 4003.
 
 name: fastpaca
 
@@ -17,7 +17,9 @@ x-node: &node
   restart: unless-stopped
   # Hand over leaderships (FASTPACA_SHUTDOWN_TIMEOUT_MS, 15 s) and sync the log, before Docker kills.
   stop_grace_period: 45s
+  user: "65532:65532"
   read_only: true
+  tmpfs: [/tmp]
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
   ulimits:
@@ -37,7 +39,7 @@ services:
       <<: *environment
       FASTPACA_NODE_NAME: fastpaca-1
       FASTPACA_ADVERTISE: fastpaca-1:4000
-    ports: ["4001:4000"]
+    ports: ["127.0.0.1:4001:4000"]
     volumes: ["data-1:/data"]
   fastpaca-2:
     <<: *node
@@ -45,7 +47,7 @@ services:
       <<: *environment
       FASTPACA_NODE_NAME: fastpaca-2
       FASTPACA_ADVERTISE: fastpaca-2:4000
-    ports: ["4002:4000"]
+    ports: ["127.0.0.1:4002:4000"]
     volumes: ["data-2:/data"]
   fastpaca-3:
     <<: *node
@@ -53,7 +55,7 @@ services:
       <<: *environment
       FASTPACA_NODE_NAME: fastpaca-3
       FASTPACA_ADVERTISE: fastpaca-3:4000
-    ports: ["4003:4000"]
+    ports: ["127.0.0.1:4003:4000"]
     volumes: ["data-3:/data"]
 
 volumes:

@@ -142,6 +142,8 @@ func TestCompose(t *testing.T) {
 		}
 		want(t, s, "deploy/Dockerfile", "build", "dockerfile")
 		want(t, s, true, "read_only")
+		want(t, s, "65532:65532", "user")
+		want(t, s, "127.0.0.1:400"+strings.TrimPrefix(name, "fastpaca-")+":4000", "ports", 0)
 		volume, _ := at(s, "volumes", 0).(string)
 		data, dir, _ := strings.Cut(volume, ":")
 		if _, declared := at(o, "volumes").(object)[data]; !declared || dir != "/data" {
@@ -157,7 +159,7 @@ func TestDockerfile(t *testing.T) {
 		goVersion = m[1]
 	}
 	for _, line := range []string{
-		"golang:" + goVersion + " AS build", "CGO_ENABLED=0", "\nFROM scratch\n", "\nUSER 65532:65532\n", "\nVOLUME /data\n", "\nEXPOSE 4000\n",
+		"golang:" + goVersion + " AS build", "CGO_ENABLED=0", "\nFROM scratch\n", "\nENV FASTPACA_RUN_AS=65532\n", "\nVOLUME /data\n", "\nEXPOSE 4000\n",
 		"\nENV FASTPACA_RAFT_DATA_DIR=/data\n", "\nENTRYPOINT [\"/fastpaca\"]\n",
 	} {
 		if !strings.Contains(text, line) {

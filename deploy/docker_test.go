@@ -46,23 +46,24 @@ func TestDockerIgnores(t *testing.T) {
 // dockerStep is an instruction of a Dockerfile, its continued lines joined.
 type dockerStep struct{ name, args string }
 
-// buildStage returns the steps of the Dockerfile's first stage.
-func buildStage(t *testing.T) []dockerStep {
+// dockerStages returns the steps of the Dockerfile's two stages.
+func dockerStages(t *testing.T) (build, image []dockerStep) {
 	t.Helper()
 	text := regexp.MustCompile(`(?m)^#.*\n`).ReplaceAllString(read(t, "Dockerfile"), "")
 	text = strings.ReplaceAll(text, "\\\n", " ")
-	var steps []dockerStep
+	var stages [][]dockerStep
 	for line := range strings.SplitSeq(text, "\n") {
 		name, args, _ := strings.Cut(line, " ")
-		if name == "FROM" && len(steps) > 0 {
-			return steps
+		if name == "FROM" {
+			stages = append(stages, nil)
 		}
 		if name != "" {
-			steps = append(steps, dockerStep{name, args})
+			last := len(stages) - 1
+			stages[last] = append(stages[last], dockerStep{name, args})
 		}
 	}
-	t.Fatal("the Dockerfile has no second stage")
-	return nil
+	require.Len(t, stages, 2)
+	return stages[0], stages[1]
 }
 
 func sum(t *testing.T, path string) [sha256.Size]byte {
@@ -88,7 +89,8 @@ func TestDockerfileBuilds(t *testing.T) {
 	}
 	env := append(os.Environ(), "VERSION=v1.2.3-test", "TARGETOS="+runtime.GOOS, "TARGETARCH="+runtime.GOARCH)
 	ran := 0
-	for _, step := range buildStage(t) {
+	build, _ := dockerStages(t)
+	for _, step := range build {
 		switch step.name {
 		case "FROM", "WORKDIR", "ARG":
 		case "COPY":

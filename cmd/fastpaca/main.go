@@ -33,5 +33,8 @@ func tree(stdout, stderr io.Writer) *cli.Command {
 	}
 	commands = append(commands, conversations.Commands()...)
 	commands = append(commands, conversations.CompletionCommands(tree)...)
+	for _, cmd := range commands {
+		cmd.Before = dropRoot
+	}
 	return cmdline.Root(stdout, stderr, commands...)
 }

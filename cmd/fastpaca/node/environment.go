@@ -38,9 +38,9 @@ func secretOf(env string) (secret string, ok bool) {
 	return secret, ok && slices.Contains(secrets, secret)
 }
 
-// notSettings matches variables that are meant for other programs: those of the clients, those of
-// the tests, and those that Kubernetes injects for a Service whose name starts with "fastpaca".
-var notSettings = regexp.MustCompile(`^FASTPACA_(ADDR|SERVERS|BIN|(TEST|FAULTS|JEPSEN)_.*)$` +
+// notSettings matches variables that are meant for other programs: those of the clients, the image
+// and the tests, and those that Kubernetes injects for a Service whose name starts with "fastpaca".
+var notSettings = regexp.MustCompile(`^FASTPACA_(ADDR|SERVERS|RUN_AS|BIN|(TEST|FAULTS|JEPSEN)_.*)$` +
 	`|_SERVICE_(HOST|PORT)|_PORT_\d+_(TCP|UDP|SCTP)`)
 
 // warnUnknown logs each FASTPACA_* variable of environ that is not a setting. It never logs a
