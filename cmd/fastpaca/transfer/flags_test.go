@@ -32,7 +32,7 @@ func TestFlags(t *testing.T) {
 
 	t.Run("dry run", func(t *testing.T) {
 		require.Equal(t, `columns: owner="user_id" conversation="chat_id" role="sender" content="text"
-ignored, and kept only as metadata of the messages: "app_version"
+no model gets these fields, which are kept as metadata: "app_version"
 read the file as CSV; its first conversation has the id "a"
 its metadata: {"user_id":"u7"}
 a model gets it like this, as far as it fits the budget:

@@ -20,6 +20,7 @@ import (
 // ImportCommand returns fastpaca import.
 func ImportCommand() *cli.Command {
 	m := &importer{reading: chatfile.Options{Columns: map[string]string{}, Roles: map[string]string{}}}
+	m.unsent.counts = map[string]int{}
 	const inherited = "the file's, or the server's"
 	return &cli.Command{
 		Name: "import", ArgsUsage: "[FILE...]", Usage: "import an export, or conversations in other formats",
@@ -108,9 +109,8 @@ func (m *importer) report(w io.Writer) {
 		}
 	}
 	m.policies.print(w)
-	if m.dryRun {
-		printColumns(w, m.read.Columns)
-	}
+	m.unsent.print(w)
+	printColumns(w, m.read.Columns, m.dryRun)
 	if m.firstID != "" {
 		fmt.Fprintf(w, "read the file as %s; its first conversation has the id %q\n", m.read.Format, m.firstID)
 	}

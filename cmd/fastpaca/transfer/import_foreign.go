@@ -77,6 +77,7 @@ func (f *foreignFeed) Conversation(c *chatfile.Conversation) error {
 		if isShown {
 			m.preview.add(text)
 		}
+		m.unsent.add(message.JSON)
 		f.add(text)
 	}
 	return errors.Join(f.close(true), f.ctx.Err())

@@ -47,6 +47,8 @@ func TestImportOfOtherFormats(t *testing.T) {
 		{"claude-code.jsonl", "1 contexts with 9 messages", "s1", []string{"in stock?", call, `"c2"`, "17 of A-19", "4 of B-2", "17 pieces", "Ordered 10."}},
 		{"claude.json", "2 contexts with 6 messages", "c-1", []string{"sku.txt", "in stock?", call, `"role":"tool"`, "17 pieces"}},
 		{"llama-factory.jsonl", "1 contexts with 3 messages", "v", []string{"in stock?", `"name":"lookup"`, "A-19", `"17"`}},
+		{"librechat.json", "1 contexts with 5 messages", "libre", []string{"Be brief.", "One moment.", call, "A-19", "17 units", "4 euros", "17 pieces.", "Ordering."}},
+		{"open-webui.json", "1 contexts with 3 messages", "webui", []string{"Be brief.", call, "A-19", "17 units", "4 euros", "17 pieces.", "On shelf 3."}},
 		{"messages.csv", "2 contexts with 4 messages", "a", []string{"=1+1", "17 pieces"}},
 		{"langchain.csv", "1 contexts with 2 messages", "s1", []string{`"user","content":"Hello"`, `"assistant","content":"Hi."`}},
 	} {

@@ -5,11 +5,13 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 	"unicode"
 
 	"github.com/fastpaca/context-store/cmd/fastpaca/transfer/chatfile"
+	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/message"
 )
 
@@ -74,20 +76,60 @@ func previewLine(text []byte) string {
 	}, line)
 }
 
-// printColumns prints which column has which meaning.
-func printColumns(w io.Writer, columns []chatfile.Column) {
+// printColumns prints the columns that no model gets. A dry run also has the meanings of the others.
+func printColumns(w io.Writer, columns []chatfile.Column, dryRun bool) {
 	var mapped, ignored []string
 	for _, c := range columns {
-		if c.Meaning == "" {
+		switch c.Meaning {
+		case "":
 			ignored = append(ignored, fmt.Sprintf("%q", c.Name))
-		} else {
+		case chatfile.Changing:
+			fmt.Fprintf(w, "warning: %q changes within a conversation; if it tells conversations apart, name it in --column conversation=NAME,NAME\n", c.Name)
+		case chatfile.HasTimes:
+			fmt.Fprintf(w, "warning: kept the order of the file, although %q has times; sort by them with --column time=NAME\n", c.Name)
+		default:
 			mapped = append(mapped, fmt.Sprintf("%s=%q", c.Meaning, c.Name))
 		}
 	}
-	if mapped != nil {
+	if mapped != nil && dryRun {
 		fmt.Fprintf(w, "columns: %s\n", strings.Join(mapped, " "))
 	}
 	if ignored != nil {
-		fmt.Fprintf(w, "ignored, and kept only as metadata of the messages: %s\n", strings.Join(ignored, " "))
+		fmt.Fprintf(w, "no model gets these fields, which are kept as metadata: %s\n", strings.Join(ignored, " "))
+	}
+}
+
+// partTypesMax bounds the types that unsentParts names.
+const partTypesMax = 100
+
+// unsentParts counts the imported parts that no model gets, by type.
+type unsentParts struct {
+	counts  map[string]int
+	scratch message.Message
+}
+
+func (u *unsentParts) add(text []byte) {
+	m := &u.scratch
+	if m.Read(text) != nil {
+		return // the store reports it
+	}
+	if !slices.Contains([]message.Shape{message.Any, message.Chat, message.Own, message.AISDK}, m.Shape) {
+		return // a provider gets all parts of its own messages
+	}
+	for i, p := range m.Parts {
+		if p.Kind != message.KindOther || p.Shape != message.Any {
+			continue
+		}
+		kind := fmt.Sprintf("%.40q", jsonscan.String(m.TypeOf(i)))
+		if u.counts[kind] == 0 && len(u.counts) >= partTypesMax {
+			kind = "others"
+		}
+		u.counts[kind]++
+	}
+}
+
+func (u *unsentParts) print(w io.Writer) {
+	for _, kind := range slices.Sorted(maps.Keys(u.counts)) {
+		fmt.Fprintf(w, "no model gets %d parts of the type %s, which are kept in the history\n", u.counts[kind], kind)
 	}
 }

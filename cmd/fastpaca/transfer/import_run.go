@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -61,6 +62,7 @@ type importer struct {
 	read       chatfile.Summary
 	seen       map[string]string // the places of conversations, by id
 	firstID    string
+	unsent     unsentParts
 	duplicates int
 	preview    *preview
 }
@@ -74,6 +76,9 @@ func (m *importer) files(ctx context.Context, names []string) error {
 		info, err := os.Stat(name)
 		if err != nil {
 			return err // before anything is written
+		}
+		if info.IsDir() {
+			return fmt.Errorf("%s is a directory; name the files in it, as in %s", name, filepath.Join(name, "*.json"))
 		}
 		m.bar.total.Add(info.Size())
 	}

@@ -11,10 +11,12 @@
 //	columns.go   which column has which meaning
 //	row.go       a row's conversation, owner and place; deleted.go: whether it is deleted
 //	message.go   its message; content.go and fields.go: the content, and the other columns
+//	exchange.go  the same for a row with a question and a reply
+//	apps.go      the reasoning and tool calls of LibreChat and Open WebUI
 //	inspect.go   whether a model can read the message
 //	group.go     the checks that rows are one conversation of one owner
 //	order.go     their order; branches.go: the same for rows with parents
-//	links.go     whether parents form a tree; clues.go: what the values of unknown columns show
+//	links.go     whether parents form a tree; clues.go: times and addresses in unknown columns
 //	repeat.go    what keeps an import safe to repeat
 //
 // All rows are imported if their parents agree with their order: each names the previous message,
@@ -141,6 +143,9 @@ func (s *Summary) Add(other Summary) {
 
 // ErrUnknown is in the error for a file of no known format.
 var ErrUnknown = errors.New("the file is neither an export, JSON with messages, nor CSV with a role and a content column")
+
+const columnAdvice = "for other names use --column role=NAME --column content=NAME, " +
+	"or --column question=NAME --column reply=NAME if each row has both"
 
 // reader is one run of Read.
 type reader struct {

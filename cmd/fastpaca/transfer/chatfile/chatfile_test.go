@@ -127,7 +127,7 @@ func TestCases(t *testing.T) {
 		{"[" + hi + "]\n[" + hi + "," + hi + "]\n", Options{}, []string{"import-", hi + "\nimport-"}},
 		{"[[" + hi + "]]", Options{}, []string{"import-", hi}},
 		{ok, Options{Columns: map[string]string{"conversation": ""}}, []string{"import-", `{"id":"ok"}`}},
-		{`{"prompt":"a","completion":"b"}`, Options{}, []string{"error: line 1: the file is neither"}},
+		{`{"title":"a","url":"b"}`, Options{}, []string{"error: line 1: the file is neither"}},
 		{`{"id":"x","current_node":"a","mapping":{"a":{"parent":"b"},"b":{"parent":"a"}}}`, Options{}, []string{"form a cycle"}},
 		// Tables.
 		{"Export of chats\nsep=;\n\nChat ID; Role ;Text\n;;\nc;USER;hi\nChat ID;Role;Text\n", Options{}, []string{"c - - \n  - " + hi + "\n{"}},

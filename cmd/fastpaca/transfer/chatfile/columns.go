@@ -13,6 +13,8 @@ const (
 	meansRole         = "role"
 	meansContent      = "content"
 	meansParts        = "parts" // content that is a JSON array
+	meansQuestion     = "question"
+	meansReply        = "reply"
 	meansTime         = "time"
 	meansOrder        = "order"
 	meansID           = "id"
@@ -22,7 +24,7 @@ const (
 
 // Meanings are the keys of Options.Columns.
 var Meanings = []string{
-	meansConversation, meansOwner, meansRole, meansContent, meansParts,
+	meansConversation, meansOwner, meansRole, meansContent, meansParts, meansQuestion, meansReply,
 	meansTime, meansOrder, meansID, meansParent, meansDeleted,
 }
 
@@ -35,11 +37,14 @@ var usualNames = map[string][]string{
 	meansRole:    {"role", createdByUser, "from", "sender", "author", "speaker", "sendertype", "authorrole", "messagerole"},
 	meansContent: {"content", "value", "text", "message", "body", "messagetext", "messagecontent"},
 	meansParts:   {"parts"},
-	meansTime:    {"insertedat", "createdat", "createtime", "timestamp", "sentat", "created", "createdon", "datetime", "time", "ts", "date"},
-	meansOrder:   {"seq", "sequence", "position", "messageindex", "index", "idx", "turn", "order", "ordinal"},
-	meansID:      {"id", "messageid", "uuid"},
-	meansParent:  {"parentid", "parentmessageid", "parentuuid", "parent"},
-	meansDeleted: {"deletedat", "deleted", "isdeleted", "deletedon", "softdeleted", "removedat", "discardedat"},
+	// "input" and "instruction" are missing on purpose: Alpaca's files split a question over both.
+	meansQuestion: {"question", "prompt", "userinput", "usermessage", "userquery", "query", "human", "message"},
+	meansReply:    {"answer", "reply", "response", "completion", "aioutput", "airesponse", "botresponse", "assistantmessage", "assistant", "output"},
+	meansTime:     {"insertedat", "createdat", "createtime", "timestamp", "sentat", "created", "createdon", "datetime", "time", "ts", "date"},
+	meansOrder:    {"seq", "sequence", "position", "messageindex", "index", "idx", "turn", "order", "ordinal"},
+	meansID:       {"id", "messageid", "uuid"},
+	meansParent:   {"parentid", "parentmessageid", "parentuuid", "parent"},
+	meansDeleted:  {"deletedat", "deleted", "isdeleted", "deletedon", "softdeleted", "removedat", "discardedat"},
 }
 
 // createdByUser is the role column whose values are true and false.
@@ -108,6 +113,12 @@ type Column struct {
 	Name    string
 	Meaning string // one of Meanings, or a field of the message; empty if it only became metadata
 }
+
+// An unknown column that deserves a warning is listed again, with one of these as its Meaning.
+const (
+	Changing = "changing" // it may tell conversations apart
+	HasTimes = "times"    // it may give the order
+)
 
 // use records how a column was read, for the Summary.
 func (r *reader) use(name, meaning string) {

@@ -43,14 +43,16 @@ func unwrapped(o object) object {
 		return body.with("id", o.get("custom_id"))
 	}
 	// Open WebUI has the messages of all branches by their ids.
-	history := o.get("chat").object().get("history").object()
+	chat := o.get("chat").object()
+	history := chat.get("history").object()
 	if !history.get("messages").is('{') {
 		return o
 	}
 	var messages []value
 	for _, f := range history.get("messages").object() {
-		messages = append(messages, f.value)
+		messages = append(messages, withDetails(f.value))
 	}
+	o = o.with("system", chat.get("params").object().get("system"))
 	return o.without("chat").with("messages", array(messages)).with(leafField, history.get("currentId"))
 }
 
@@ -190,6 +192,11 @@ func (r *reader) readRecord(l *messageList, o object, id int, messages []value) 
 		o = merged(o.without("metadata"), own.object())
 	}
 	o = slices.DeleteFunc(o, func(f field) bool { return f.value.isNull() })
+	for _, f := range o {
+		if !r.means(f.name, meansOwner) {
+			r.use(f.name, "")
+		}
+	}
 	l.g.identity = recordIdentity(o, l.written)
 	r.setMetadata(&l.c, merged(o, l.g.metadata))
 	return false, err
@@ -208,6 +215,7 @@ func (r *reader) recordID(o object, id int) (string, error) {
 
 // takeSystem moves the system prompt from the fields of a record to the front of its messages.
 func (r *reader) takeSystem(l *messageList, o object) (object, error) {
+	o = slices.Clone(o).with("system", o.get("options").object().get("promptPrefix")) // LibreChat
 	for _, name := range systemNames {
 		content := field{"content", o.get(name)}
 		if parts := content.value.object().get("parts"); parts != nil { // Gemini

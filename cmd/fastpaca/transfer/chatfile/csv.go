@@ -41,7 +41,8 @@ func (r *reader) findHeader(head []byte) (h header, found bool) {
 				h.columns = append(h.columns, field{name: strings.TrimSpace(name)})
 			}
 			content := max(r.find(h.columns, meansContent), r.find(h.columns, meansParts))
-			if content >= 0 && max(r.roleColumn(h.columns, fromCSV), r.find(h.columns, meansConversation)) >= 0 {
+			hasMessage := content >= 0 && max(r.roleColumn(h.columns, fromCSV), r.find(h.columns, meansConversation)) >= 0
+			if hasMessage || r.isExchange(h.columns) {
 				h.spaced = h.comma != '\t' && bytes.Count(text, []byte{byte(h.comma), ' '}) >= len(names)-1
 				return h, true
 			}
@@ -73,7 +74,7 @@ func (r *reader) readCSV(in *bufio.Reader, head []byte) error {
 	h, found := r.findHeader(head)
 	if !found {
 		first, _, _ := bytes.Cut(bytes.TrimSpace(head), []byte{'\n'})
-		return fmt.Errorf("%w: it begins with %.60q; for other column names use --column role=NAME --column content=NAME", ErrUnknown, first)
+		return fmt.Errorf("%w: it begins with %.60q; %s", ErrUnknown, first, columnAdvice)
 	}
 	r.format(formatCSV)
 	if err := r.check(&h); err != nil {

@@ -23,17 +23,13 @@ type group struct {
 	parentColumn string
 	linkColumn   string // an unknown column from which rows have their parent
 	isTree       bool   // the format says that the parents form a tree
-
-	clocks    []clock
-	hasClocks bool                   // the first message has named the clocks
-	speakers  map[speakerValue]uint8 // a bit for each speaker that has the value
 }
 
 // constant is a column that has one value in all rows, unless they are of several conversations or
 // branches.
 type constant struct {
 	name, value string
-	branch      bool
+	risk        risk
 	rows        int // that have a value
 	// inQuestion says that a user's message has a value. A column that only replies have, such as
 	// a rating, cannot tell conversations apart.
@@ -41,6 +37,16 @@ type constant struct {
 	other      string // a second value
 	otherAt    Position
 }
+
+// risk is what it may mean that a column changes within a conversation.
+type risk uint8
+
+const (
+	harmless      risk = iota
+	unclear            // probably nothing, as with "provider"; the import warns
+	mixesChats         // the file is rejected
+	mixesBranches      // the same
+)
 
 // shownMax bounds the part of a value that is kept for an error message, in bytes.
 const shownMax = 256
@@ -50,11 +56,13 @@ var (
 	scopeNames = []string{"tenantid", "tenant", "orgid", "organizationid", "workspaceid", "teamid", "projectid", "appid"}
 	// authorNames are the same for users. In replies they name the bot.
 	authorNames = []string{"senderid", "authorid", "fromid", "createdby", "username", "useremail", "email", "phone", "phonenumber"}
+	// personWords are parts of the names of other columns that may identify a user.
+	personWords = []string{"user", "person", "customer", "client", "member", "patient", "student", "employee", "visitor", "contact"}
 	// keyWords end the names of other columns that may identify a conversation.
 	keyWords = []string{"id", "key", "room", "channel", "ticket", "topic"}
 	// perMessageWords are parts of the names of columns that describe a single message.
 	perMessageWords = []string{
-		"model", "token", "usage", "cost", "reason", "status", "latency", "duration", "updated", "edited", "rating", "feedback",
+		"model", "token", "usage", "cost", "reason", "status", "latency", "duration", "updated", "edited", "deleted", "rating", "feedback",
 		"weight", "messageid", "msgid", "request", "response", "completion", "runid", "trace", "span", "callid", "fileid",
 		"attachment", "parent", "replyto",
 	}
@@ -77,12 +85,11 @@ func (r *reader) addToGroup(g *group, p *parsedRow) error {
 	}
 	for _, f := range p.others {
 		name := r.folded(f.name)
-		isBranch := !r.chosen(meansParent) && containsAny(name, branchWords)
-		if isBranch && isSet(f.value) && g.noteLink(f, name, p) {
-			continue
-		}
-		if isBranch && isSet(f.value) || !isBranch && r.maySeparate(name, p) {
-			g.compare(f, p, isBranch)
+		switch {
+		case r.chosen(meansParent) || !containsAny(name, branchWords):
+			g.compare(f, p, r.riskOf(name, p))
+		case isSet(f.value) && !g.noteLink(f, name, p):
+			g.compare(f, p, mixesBranches)
 		}
 	}
 	r.noteClues(g, p)
@@ -124,33 +131,36 @@ func (g *group) keyWith(name string) string {
 	return name + "," + g.keyColumn
 }
 
-// maySeparate reports whether different values in a column may mean different conversations.
-func (r *reader) maySeparate(name string, p *parsedRow) bool {
+// riskOf returns what different values in an unknown column may mean.
+func (r *reader) riskOf(name string, p *parsedRow) risk {
 	isKey := slices.ContainsFunc(keyWords, func(word string) bool { return strings.HasSuffix(name, word) })
+	isPerson := containsAny(name, personWords)
+	// A UUID is unique by itself, but chat 1 may exist once for each patient_id.
+	isNumbered := number(p.conversation) != noNumber
 	switch {
 	case r.chosen(meansConversation) || r.opt.Single && p.conversation == "":
-		return false
 	case r.means(name, meansOwner) || r.means(name, meansID) || containsAny(name, perMessageWords):
-		return false
 	case slices.Contains(usualNames[meansOwner], name): // --column owner has excluded it
-		return false
 	case slices.Contains(authorNames, name):
-		return p.speaker == speakerUser && !r.chosen(meansOwner)
-	case slices.Contains(scopeNames, name):
-		return true
+		if p.speaker == speakerUser && !r.chosen(meansOwner) {
+			return mixesChats
+		}
+	case slices.Contains(scopeNames, name), p.from == fromNamedList && r.means(name, meansConversation):
+		return mixesChats
 	case p.from == fromNamedList:
-		return r.means(name, meansConversation)
-	case p.from == fromList:
-		return isKey
-	case p.conversation == "":
-		return true
+	case isKey && (p.conversation == "" || isNumbered && isPerson):
+		return mixesChats
+	case isKey && isNumbered, p.conversation == "" && p.from != fromList:
+		return unclear
 	}
-	// A UUID is unique by itself, but chat 1 may exist once for each patient_id.
-	return isKey && number(p.conversation) != noNumber
+	return harmless
 }
 
 // compare compares the value of a column with that of the earlier rows.
-func (g *group) compare(f field, p *parsedRow, branch bool) {
+func (g *group) compare(f field, p *parsedRow, risk risk) {
+	if risk == harmless {
+		return
+	}
 	text := string(f.value[:min(len(f.value), shownMax)])
 	if f.value.is('{') || f.value.is('[') {
 		text = f.value.object().get("id").text()
@@ -164,10 +174,11 @@ func (g *group) compare(f field, p *parsedRow, branch bool) {
 	}
 	if i < 0 {
 		i = len(g.constants)
-		g.constants = append(g.constants, constant{name: f.name, value: text, branch: branch})
+		g.constants = append(g.constants, constant{name: f.name, value: text, risk: risk})
 	}
 	c := &g.constants[i]
 	c.rows++
+	c.risk = max(c.risk, risk)
 	c.inQuestion = c.inQuestion || p.speaker == speakerUser
 	if c.other == "" && text != c.value {
 		c.other, c.otherAt = text, p.at
@@ -186,13 +197,16 @@ func (g *group) messages() int {
 }
 
 // checkConstants returns an error if the rows may be of several conversations or branches.
-func (g *group) checkConstants() error {
+func (r *reader) checkConstants(g *group) error {
 	messages := g.messages()
 	for _, c := range g.constants {
 		switch {
-		case c.branch && (c.other != "" || c.rows < messages):
+		case c.risk == mixesBranches && (c.other != "" || c.rows < messages):
 			return g.branchError(c.name)
-		case c.inQuestion && c.other != "":
+		case !c.inQuestion || c.other == "":
+		case c.risk == unclear:
+			r.use(c.name, Changing)
+		default:
 			one := "--column conversation=" + g.keyColumn
 			return c.otherAt.Wrap(ambiguous("%q is %.40s here and %.40s in another row, so they may be of different conversations; "+
 				"split them with --column conversation=%s, or keep them together with %s", c.name, c.other, c.value, g.keyWith(c.name), one))
@@ -229,10 +243,7 @@ func (g *group) checkRepeats() error {
 
 // arrange checks the rows, puts them in order, and drops those that are not to be imported.
 func (r *reader) arrange(g *group, use linkUse) error {
-	if err := g.checkConstants(); err != nil {
-		return err
-	}
-	if err := g.checkSpeakers(); err != nil {
+	if err := r.checkConstants(g); err != nil {
 		return err
 	}
 	if g.hasParents() {
@@ -245,9 +256,6 @@ func (r *reader) arrange(g *group, use linkUse) error {
 func (r *reader) arrangeUnlinked(g *group) error {
 	g.rows = slices.DeleteFunc(g.rows, func(row row) bool { return row.omitted() })
 	if err := g.checkRepeats(); err != nil {
-		return err
-	}
-	if err := g.checkClocks(); err != nil {
 		return err
 	}
 	return r.sort(g)
@@ -266,6 +274,9 @@ func (g *group) unreadable() bool {
 func (g *group) deliver(h Handler, c *Conversation, texts *spool) error {
 	c.Len = len(g.rows)
 	for _, r := range g.rows {
+		if r.replySize > 0 {
+			c.Len++
+		}
 		c.CreatedMs = cmp.Or(c.CreatedMs, r.timeMs)
 		c.UpdatedMs = max(c.UpdatedMs, r.timeMs, c.CreatedMs)
 	}
@@ -273,7 +284,11 @@ func (g *group) deliver(h Handler, c *Conversation, texts *spool) error {
 	c.Messages = func(yield func(Message, error) bool) {
 		for _, r := range g.rows {
 			text, err := texts.read(r.offset, int(r.size))
-			if !yield(Message{At: r.at, JSON: text, TimeMs: r.timeMs}, err) {
+			first := max(len(text)-int(r.replySize), 0) // text is empty after an error
+			if !yield(Message{At: r.at, JSON: text[:first], TimeMs: r.timeMs}, err) {
+				return
+			}
+			if r.replySize > 0 && !yield(Message{At: r.at, JSON: text[first:], TimeMs: r.timeMs}, err) {
 				return
 			}
 		}

@@ -34,8 +34,7 @@ func (r *reader) readJSON(in *bufio.Reader, head []byte) error {
 		case session != nil:
 			err = session.add(rec.at, rec.value.object())
 		case first && rec.value.is('{') && !r.known(rec.value.object()):
-			return rec.at.Wrap(fmt.Errorf(`%w: the first record has neither "messages" nor "role"; `+
-				`for other names use --column role=NAME --column content=NAME`, ErrUnknown))
+			return rec.at.Wrap(fmt.Errorf(`%w: the first record has neither "messages" nor "role"; %s`, ErrUnknown, columnAdvice))
 		default:
 			err = r.record(rec)
 		}

@@ -39,7 +39,7 @@ func (r *reader) role(name string) (string, error) {
 // isMessage reports whether o has a role, a type as Responses items and LangChain messages do, or
 // a column with a whole message.
 func (r *reader) isMessage(o object) bool {
-	if r.find(o, meansRole) >= 0 || r.wholeMessage(o) >= 0 {
+	if r.find(o, meansRole) >= 0 || r.wholeMessage(o) >= 0 || r.isExchange(o) {
 		return true
 	}
 	hasContent := o.index("data") >= 0 || o.index("kwargs") >= 0 || r.find(o, meansContent) >= 0

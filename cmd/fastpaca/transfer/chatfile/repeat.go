@@ -15,9 +15,12 @@ import (
 // SameMessage reports whether stored is an import of the same row as read. Columns that no model
 // gets may be fields or metadata, and only one of the two messages needs to have them.
 func SameMessage(stored, read []byte) bool {
-	if message.Same(stored, read) {
-		return true
-	}
+	// An earlier release stored the parts of LibreChat and Open WebUI as they were.
+	return message.Same(stored, read) || sameColumns(stored, read) ||
+		sameColumns(withAppParts(withDetails(stored), new(message.Message)), read)
+}
+
+func sameColumns(stored, read []byte) bool {
 	storedFields, storedColumns := columnsOf(stored)
 	readFields, readColumns := columnsOf(read)
 	if storedFields.index("role") < 0 && readFields.index("role") >= 0 {
@@ -78,10 +81,12 @@ func (r *reader) addIdentity(texts *spool, p *parsedRow, o object) error {
 func (r *reader) identity(p *parsedRow, o object) []byte {
 	whole := r.wholeMessage(o)
 	switch {
+	case r.isExchange(o):
+		return o.json()
 	case whole >= 0 && len(p.owners) > 0:
-		return p.text // the equal chats of two owners need two ids
+		return p.written // the equal chats of two owners need two ids
 	case whole >= 0:
-		inner := &parsedRow{from: fromList, text: p.text}
+		inner := &parsedRow{from: fromList, written: p.written}
 		return r.identity(inner, o[whole].value.embedded().object())
 	case p.from == fromCSV:
 		return r.identityOfCells(p, o)
@@ -99,13 +104,13 @@ func (r *reader) identity(p *parsedRow, o object) []byte {
 	}
 	o, err := r.rename(p, o, role)
 	if err != nil {
-		return p.text // the row needs a conversion to be a message at all
+		return p.written // the row needs a conversion to be a message at all
 	}
 	if o.index("content") >= 0 {
 		o = r.shape(o)
 	}
 	if o == nil {
-		return p.text
+		return p.written
 	}
 	return o.json()
 }
@@ -116,9 +121,9 @@ func (r *reader) identityOfCells(p *parsedRow, cells object) []byte {
 		return f.value.isEmpty() || !r.means(f.name, meansParent) && !r.means(f.name, meansDeleted)
 	})
 	if len(consumed) == 0 {
-		return p.text
+		return p.written
 	}
-	m := value(p.text).object()
+	m := value(p.written).object()
 	metadata := merged(m.get("metadata").object(), consumed)
 	return m.without("metadata").with("metadata", metadata.json()).json()
 }

@@ -37,7 +37,7 @@ type row struct {
 	// identitySize is the size of the text that stands for the row in a derived id. It follows the
 	// message in the spool; 0 means that it is the message.
 	identitySize int32
-	flags        uint32 // a bit for each of table.flags that is true
+	replySize    int32 // the last bytes of the text, in a row with a question and its reply
 	traits
 }
 
@@ -58,6 +58,7 @@ type parsedRow struct {
 	row
 	from         origin
 	text         []byte // the message; nil if it is deleted or empty
+	written      []byte // the same before withAppParts, for a derived id
 	conversation string // its id; empty if the row has no column for it
 	keyColumn    string // the name of that column
 	parentColumn string
@@ -107,6 +108,9 @@ func (r *reader) parseRow(at Position, o object, from origin) (*parsedRow, error
 		r.summary.Deleted++
 		return p, nil
 	}
+	if r.isExchange(o) {
+		return p, r.readExchange(p, o)
+	}
 	m, err := r.message(p, o)
 	if err != nil {
 		return nil, err
@@ -115,7 +119,8 @@ func (r *reader) parseRow(at Position, o object, from origin) (*parsedRow, error
 		r.summary.Empty++
 		return p, nil
 	}
-	p.text = m.json()
+	p.written = m.json()
+	p.text = withAppParts(p.written, &r.scratch)
 	p.traits, err = r.inspect(p.text)
 	return p, err
 }

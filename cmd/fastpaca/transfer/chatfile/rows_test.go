@@ -88,5 +88,10 @@ func checkRun(t *testing.T, file, run string) {
 	if s.Deleted+s.Subagents+s.Tied > 0 {
 		lines = append(lines, fmt.Sprintf("{Deleted:%d Subagents:%d Tied:%d}", s.Deleted, s.Subagents, s.Tied))
 	}
+	for _, c := range s.Columns {
+		if c.Meaning == Changing || c.Meaning == HasTimes {
+			lines = append(lines, c.Meaning+": "+c.Name)
+		}
+	}
 	require.Equal(t, strings.TrimSpace(want), strings.Join(lines, "\n"))
 }

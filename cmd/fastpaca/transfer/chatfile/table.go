@@ -11,12 +11,9 @@ type table struct {
 	texts  spool
 	groups []*group
 	byKey  map[groupKey]*group
-	// flags are the unknown columns, and harmless has a bit for each that marks no deleted rows.
-	flags    []string
-	harmless uint32
 }
 
-// groupKey identifies a conversation: by its id, or else by the JSON array that it is.
+// groupKey identifies a conversation: by its id, or else by the JSON array or row that it is.
 type groupKey struct {
 	id    string
 	array int
@@ -33,7 +30,11 @@ func (r *reader) row(at Position, array int, o object, from origin) error {
 	}
 	t := &r.rows
 	key := groupKey{id: p.conversation}
-	if key.id == "" {
+	switch {
+	case key.id != "":
+	case r.isExchange(o) && !r.opt.Single:
+		key.array = len(t.groups) // nothing says that two such rows belong together
+	default:
 		key.array = array
 	}
 	if len(t.groups) > 0 && (t.groups[0].id == "") != (key.id == "") {
@@ -87,9 +88,6 @@ func (r *reader) emitTable() error {
 			return err
 		}
 		hasContent = hasContent || slices.ContainsFunc(g.rows, func(r row) bool { return r.readable })
-	}
-	if err := r.checkFlags(); err != nil {
-		return first.Wrap(err)
 	}
 	if !hasContent {
 		return first.Wrap(errUnreadable)
