@@ -21,7 +21,7 @@ func main() {
 	case len(args) > 2 && args[0] == "skips":
 		err = checkSkipFiles(args[1], args[2:])
 	default:
-		err = errors.New("usage: runner others LOG | skips LIST LOG...")
+		err = errors.New("usage: runner skips LIST LOG... | others LOG")
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
