@@ -9,7 +9,7 @@ import (
 )
 
 var overloadScenario = scenario{
-	"overload", "turns at twice the capacity of one node, in an open loop, and the recovery; only with -only overload", 70, 40, overload,
+	"overload", "turns at twice the capacity of one and of three nodes, and the recovery; only with -only overload", 140, 80, overload,
 }
 
 const (
@@ -19,45 +19,70 @@ const (
 	patience = 2 * time.Second
 	// recoveryTime after the overload, latency has to be normal.
 	recoveryTime = 10 * time.Second
+	termsMetric  = "fastpaca_raft_terms_total"
 )
 
-// overload finds the capacity in a closed loop. It then offers a fifth of that, twice that, and a
-// fifth again.
 func overload(b *bench) error {
 	a, err := newAgent()
 	if err != nil {
 		return err
 	}
 	t := &turnBench{bench: b, agent: a, tokens: b.opt.steady.tokens, conversations: b.opt.steady.conversations}
-	b.stepOf(0.3, "filling")
-	s, how, err := t.activeStore(func() (*server, error) { return t.startOurs("") })
+	err = t.overload("one", func() (*server, error) { return t.startOurs("") })
 	if err != nil {
 		return err
 	}
-	b.stepOf(0.7, "turns")
-	span := b.pickTime(10*time.Second, 4*time.Second)
-	capacity, err := s.capacity(a, how, span)
+	b.stopAll()
+	return t.overload("three", func() (*server, error) { return t.startCluster(t.share()) })
+}
+
+// overload finds the capacity in a closed loop. It then offers a tenth of that, twice that, and a
+// tenth again.
+func (t *turnBench) overload(name string, start func() (*server, error)) error {
+	t.stepOf(0.5, "%s", name)
+	s, how, err := t.activeStore(start)
 	if err != nil {
 		return err
 	}
-	calm := phase{capacity / 5, span}
-	outcomes, err := s.openLoop(a, how, overloadConns, calm, phase{2 * capacity, span}, phase{calm.rate, recoveryTime}, calm)
+	span := t.pickTime(10*time.Second, 4*time.Second)
+	capacity, err := s.capacity(t.agent, how, span)
 	if err != nil {
 		return err
 	}
-	during := between(outcomes, span, 2*span)
-	rejected := len(slices.DeleteFunc(slices.Clone(during), func(o outcome) bool { return o.err == nil }))
-	served := len(slices.DeleteFunc(during, func(o outcome) bool { return o.err != nil || o.took > patience }))
+	termsBefore, err := t.sumOverNodes(s.server, termsMetric)
+	if err != nil {
+		return err
+	}
+	calm := phase{capacity / 10, span}
+	outcomes, err := s.openLoop(t.agent, how, overloadConns, calm, phase{2 * capacity, span}, phase{calm.rate, recoveryTime}, calm)
+	if err != nil {
+		return err
+	}
+	terms, err := t.sumOverNodes(s.server, termsMetric)
+	if err != nil {
+		return err
+	}
 	before, after := between(outcomes, 0, span), between(outcomes, 2*span+recoveryTime, 3*span+recoveryTime)
 	if err := firstError(slices.Concat(before, after)); err != nil {
 		return t.explain(s.server, err)
 	}
-	b.rep.Fact("overload.capacity", "turns a second in a closed loop", float64(capacity), "")
-	b.rep.Fact("overload.rejected", "turns a second that were rejected", float64(rejected)/span.Seconds(), "")
-	b.claim("overload.served", fmt.Sprintf("turns served within %v at twice the capacity, of the capacity", patience),
-		[]float64{100 * float64(served) / span.Seconds() / float64(capacity)}, "%", atLeast(80))
+	var served, rejected float64
+	for _, o := range between(outcomes, span, 2*span) {
+		switch {
+		case o.err != nil:
+			rejected++
+		case o.took <= patience:
+			served++
+		}
+	}
+	id, label := "overload."+name+".", name+": "
+	t.rep.Fact(id+"capacity", label+"turns a second in a closed loop", float64(capacity), "")
+	t.rep.Fact(id+"rejected", label+"turns a second that were rejected", rejected/span.Seconds(), "")
+	t.rep.Fact(id+"terms", label+"new Raft terms, of all replicas", terms-termsBefore, "")
+	t.claim(id+"served", fmt.Sprintf("%sturns served within %v at twice the capacity, of the capacity", label, patience),
+		[]float64{100 * served / span.Seconds() / float64(capacity)}, "%", atLeast(80))
 	normal := quantileMs(before, 0.99)
-	b.claim("overload.recovered", fmt.Sprintf("p99 %v later, of the %s ms before", recoveryTime, report.Number(normal, "")),
+	t.claim(id+"recovered", fmt.Sprintf("%sp99 %v later, of the %s ms before", label, recoveryTime, report.Number(normal, "")),
 		[]float64{quantileMs(after, 0.99) / normal}, "x", atMost(2))
 	return nil
 }

@@ -159,23 +159,29 @@ func (t *turnBench) activeStore(start func() (*server, error)) (*store, reading,
 // awaitArchive waits until the archive, if there is one, has what filled the conversations.
 func (t *turnBench) awaitArchive(s *server) error {
 	deadline := time.Now().Add(startTimeout)
-	for _, node := range s.nodes() {
-		for {
-			metrics, err := t.call(node, http.MethodGet, "/metrics", nil, http.StatusOK)
-			if err != nil {
-				return err
-			}
-			waiting, _ := sampleSum(string(metrics), "fastpaca_archive_pending_rows")
-			if waiting == 0 {
-				break
-			}
-			if time.Now().After(deadline) {
-				return fmt.Errorf("%v messages are not archived after %v", waiting, startTimeout)
-			}
-			time.Sleep(time.Second)
+	for {
+		waiting, err := t.sumOverNodes(s, "fastpaca_archive_pending_rows")
+		if err != nil || waiting == 0 {
+			return err
 		}
+		if time.Now().After(deadline) {
+			return fmt.Errorf("%v messages are not archived after %v", waiting, startTimeout)
+		}
+		time.Sleep(time.Second)
 	}
-	return nil
+}
+
+// sumOverNodes adds up a metric. A node that lacks it adds nothing.
+func (t *turnBench) sumOverNodes(s *server, metric string) (sum float64, err error) {
+	for _, node := range s.nodes() {
+		metrics, err := t.call(node, http.MethodGet, "/metrics", nil, http.StatusOK)
+		if err != nil {
+			return 0, err
+		}
+		value, _ := sampleSum(string(metrics), metric)
+		sum += value
+	}
+	return sum, nil
 }
 
 func (t *turnBench) expireEachSecond(ctx context.Context, s *server) error {

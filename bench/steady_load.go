@@ -7,11 +7,16 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/fastpaca/context-store/bench/peers"
 )
 
-// stepsPerTurn make one exchange of the agent, about 6 KB.
-const stepsPerTurn = 3
+const (
+	// stepsPerTurn make one exchange of the agent, about 6 KB.
+	stepsPerTurn  = 3
+	capacityConns = 128
+)
 
 // outcome is how one turn of an open loop went.
 type outcome struct {
@@ -74,21 +79,33 @@ func (s *store) nextExchange(a *agent, conversation int) (messages [][]byte) {
 	return messages
 }
 
-// capacity returns how many of those turns a second a closed loop gets.
+// capacity returns how many of those turns a second a closed loop gets. It has enough connections
+// that the CPU is the limit, and not the wait for the disk.
 func (s *store) capacity(a *agent, how reading, duration time.Duration) (int, error) {
 	var turns atomic.Int64
+	var clients errgroup.Group
+	conns := min(capacityConns, len(s.steps))
 	began := time.Now()
-	err := s.each(how, func(conn int, session peers.Session) error {
-		for time.Since(began) < duration {
-			for c := conn; c < len(s.steps) && time.Since(began) < duration; c += turnConns {
+	for conn := range conns {
+		clients.Go(func() error {
+			session, err := s.dial(conn, how)
+			if err != nil {
+				return err
+			}
+			defer session.Close()
+			for c := conn; time.Since(began) < duration; c += conns {
+				if c >= len(s.steps) {
+					c = conn
+				}
 				if _, err := session.Turn(contextID(turnPrefix, c), s.nextExchange(a, c)); err != nil {
 					return err
 				}
 				turns.Add(1)
 			}
-		}
-		return nil
-	})
+			return nil
+		})
+	}
+	err := clients.Wait()
 	return int(float64(turns.Load()) / duration.Seconds()), err
 }
 

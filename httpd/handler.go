@@ -123,6 +123,9 @@ func (s *Server) dispatch(ctx *fasthttp.RequestCtx, w *work) error {
 	if err := s.checkHost(ctx, w); err != nil {
 		return err
 	}
+	if mayBeShed(w, path) && !s.hasCPU() {
+		return errNoProcessor
+	}
 	if !w.forwarded && isAPI(path) {
 		if !w.local && isPreflight(ctx) {
 			return s.servePreflight(ctx, w)

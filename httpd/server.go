@@ -52,6 +52,7 @@ import (
 	"github.com/fastpaca/context-store/httpd/untrusted"
 	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/internal/ops"
+	"github.com/fastpaca/context-store/internal/overload"
 	"github.com/fastpaca/context-store/internal/quota"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
@@ -192,6 +193,7 @@ type Server struct {
 	life    context.Context
 	endLife context.CancelFunc
 
+	hasCPU     func() bool // overload.Gate.Admit; tests replace it
 	limiter    limit.Limiter
 	rejections [len(rejectionTypes)]rejectionRate
 
@@ -281,6 +283,7 @@ func New(cfg Config) *Server {
 	s.life, s.endLife = context.WithCancel(context.Background())
 	s.replies.life, s.replies.interrupt = context.WithCancelCause(s.life)
 	s.forks = fork.NewJobs(func(source string, v any, stack []byte) { s.log.panicked(routeFork, []byte(source), v, stack) })
+	s.hasCPU = overload.NewGate().Admit
 	s.nobody = "none-" + rand.Text()
 	s.checks, s.reachEvery = make(chan struct{}, maxChecks), reachEvery
 	s.answers.Max = quota.Of(cfg.MemoryBytes)
