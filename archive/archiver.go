@@ -58,6 +58,7 @@ type Config struct {
 	// stored, and they are called again. ErrReadOnly is no failure. Both may be nil.
 	Admit, Admitted func(ctx context.Context) error
 	OnLoss          func() // the store turns out to lack rows that it had confirmed; default: nothing
+	Rest            func() // pays for a slice of background work; default: nothing
 
 	Interval   time.Duration // a row waits no longer than this; default 5 s (FASTPACA_ARCHIVE_FLUSH_INTERVAL_MS)
 	BatchRows  int           // as many rows do not wait; the most of a batch; default 5000 (FASTPACA_ARCHIVER_BATCH_SIZE)
@@ -77,6 +78,8 @@ const (
 	backoffMin, backoffMax = 500 * time.Millisecond, 5 * time.Second
 	// ackParallel is how many acknowledgements are under way at a time: they share the log's fsyncs.
 	ackParallel = 64
+	// ackSlice is how many of them are about a slice of background work.
+	ackSlice = 16
 	// stuckMax bounds the contexts that are left out because the store refuses them. With more of them the store is not ours.
 	stuckMax = 1000
 	// stuckRetry is when such a context gets another chance.
@@ -136,6 +139,9 @@ func New(cfg Config) *Archiver {
 	}
 	if cfg.OnLoss == nil {
 		cfg.OnLoss = func() {}
+	}
+	if cfg.Rest == nil {
+		cfg.Rest = func() {}
 	}
 	if cfg.Logf == nil {
 		cfg.Logf = func(string, ...any) {}
@@ -245,7 +251,7 @@ func (a *Archiver) Flush(ctx context.Context) (more bool, err error) {
 	if stored, err := a.store(ctx, b); err != nil || !stored {
 		return b.full && err == nil, err
 	}
-	if err := a.acknowledge(ctx, b.runs); err != nil {
+	if err := a.acknowledge(ctx, b); err != nil {
 		return false, err
 	}
 	return b.full || more, unaudited
@@ -334,14 +340,15 @@ func culprit(err error) (id string, ok bool) {
 }
 
 // acknowledge moves archived_seq of each context to what is stored. Some may fail; the others have still got on.
-func (a *Archiver) acknowledge(ctx context.Context, runs []run) error {
+// Each is a write on all replicas, so they yield to requests, unless more rows are waiting.
+func (a *Archiver) acknowledge(ctx context.Context, b *batch) error {
 	var (
 		wg    sync.WaitGroup
 		mu    sync.Mutex
 		first error
 	)
 	next := make(chan run)
-	for range min(ackParallel, len(runs)) {
+	for range min(ackParallel, len(b.runs)) {
 		wg.Go(func() {
 			for r := range next {
 				if first := r.last + 1 - uint64(r.rows); first <= r.acked {
@@ -364,8 +371,11 @@ func (a *Archiver) acknowledge(ctx context.Context, runs []run) error {
 			}
 		})
 	}
-	for _, r := range runs {
+	for i, r := range b.runs {
 		next <- r
+		if !b.full && (i+1)%ackSlice == 0 {
+			a.cfg.Rest()
+		}
 	}
 	close(next)
 	wg.Wait()

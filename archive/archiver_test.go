@@ -387,6 +387,24 @@ func TestBatches(t *testing.T) {
 	}
 }
 
+func TestAcknowledgementsYieldUnlessRowsWait(t *testing.T) {
+	s := newShards(164)
+	for i := range 164 {
+		s.grow(i, 1)
+	}
+	rests := 0
+	a := archive.New(archive.Config{Store: &memory{}, Source: s, BatchRows: 100, Rest: func() { rests++ }})
+	for _, want := range []int{0, 4} {
+		_, err := a.Flush(context.Background())
+		if err != nil || rests != want {
+			t.Fatalf("%d rests, want %d: %v", rests, want, err)
+		}
+	}
+	if s.pending() != 0 {
+		t.Fatalf("%d rows are not acknowledged", s.pending())
+	}
+}
+
 // TestPanicsOnAGap: rows that do not follow archived_seq must never be acknowledged.
 func TestPanicsOnAGap(t *testing.T) {
 	s := newShards(1)

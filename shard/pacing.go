@@ -74,6 +74,12 @@ func (n *Node) updateDebt() {
 	p.SetDebt(b.debt())
 }
 
+// Rest pays for a slice of background work outside this package.
+func (n *Node) Rest() {
+	job := n.pacing.Begin()
+	job.Rest(pace.Slice)
+}
+
 // countDown takes one off, and reports whether there was one.
 func countDown(ticks *atomic.Int32) bool { return ticks.Load() > 0 && ticks.Add(-1) >= 0 }
 
