@@ -17,6 +17,7 @@ func mayBeShed(w *work, path []byte) bool {
 		// Turns cost a leader most. Anything else may be the last step of a request that has begun.
 		return w.route == routeAppendWindow
 	}
-	// Operators must be able to see and drain the node.
-	return isAPI(path) && !strings.HasPrefix(string(w.route), "/v1/cluster")
+	// Operators must be able to see, profile and drain the node.
+	forOperators := strings.HasPrefix(string(w.route), "/v1/cluster") || strings.HasPrefix(string(w.route), profilesPath)
+	return isAPI(path) && !forOperators
 }

@@ -22,6 +22,7 @@ func TestOverloadedNodeRejectsClientsOnly(t *testing.T) {
 	leader.ok(200, "GET", "/health/ready", "")
 	assert.Equal(t, 200, leader.do("GET", "/metrics", "").status)
 	leader.ok(200, "GET", "/v1/cluster", "")
+	assert.Equal(t, 200, leader.do("GET", "/debug/pprof/heap", "").status)
 	rejection = follower.refused(503, "overloaded", "POST", turn, body)
 	assert.Equal(t, "1", rejection.header.Get("Retry-After"))
 	assert.Contains(t, follower.ok(201, "POST", "/v1/contexts/chat/messages", body), `"seq":1,`, "it may store a model's reply")
