@@ -41,6 +41,7 @@ type group struct {
 	lateBytes            int64 // log written since entries were applied last
 	snap                 snapState
 	tasks                tasks
+	prefetching          prefetching
 	compact              compactState
 	sweepDue             int64     // contexts that the sweep owes, times its period in ticks
 	leavingBytes         int64     // its share of stats.leavingBytes

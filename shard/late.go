@@ -1,5 +1,7 @@
 package shard
 
+import "math"
+
 // A replica that follows applies late, some entries of a group at once: of an entry by itself, most of the work is to fetch
 // what it touches into the processor's caches, its group, its machine, often its context (a tenth of the processor time of three busy
 // nodes, PERF.md "Three nodes"). Nobody waits for it: an append is answered by the leader, and what is committed is in the log.
@@ -16,6 +18,9 @@ const (
 
 // lateness is how many committed entries of g may wait to be applied. Those of a leader never do.
 func (g *group) lateness() int {
+	if g.awaitsPrefetch() {
+		return math.MaxInt
+	}
 	if g.machine == nil || g.applied == 0 || g.hurry || len(g.waits) > 0 || g.pending.size > 0 || g.lateBytes > lateBytesMax || g.machine.Watched() || g.loop.node.hub.watches.Any() {
 		return 0
 	}

@@ -36,6 +36,7 @@ func (l *loop) step(m *raft.Message) {
 	switch m.Type {
 	case raft.MsgAppend, raft.MsgHeartbeat, raft.MsgSnapshot:
 		g.heardAt = l.now
+		g.prefetch(m.Entries)
 	}
 	l.touchReady(g)
 }
