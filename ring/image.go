@@ -141,6 +141,12 @@ func (l *Log[E]) FinishRestore(h Header, ext *E) error {
 	return nil
 }
 
+// RestoreHeader publishes h and ext in a zero Log, as if all messages had left memory.
+func (l *Log[E]) RestoreHeader(h Header, ext *E) {
+	l.w.last, h.LiveFrom = h.Last, h.Last+1
+	l.Publish(h, ext)
+}
+
 // maxSeq bounds the first seq of a restored page, so that no arithmetic on seqs overflows.
 const maxSeq = 1 << 62
 

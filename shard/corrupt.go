@@ -3,6 +3,7 @@ package shard
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/fastpaca/context-store/shard/history"
 	"github.com/fastpaca/context-store/shard/state"
@@ -68,5 +69,5 @@ func (g *group) corruptIDs() (ids []string) {
 			ids = append(ids, m.ColdID(ref))
 		}
 	}
-	return ids
+	return slices.Compact(ids) // a context may have several corrupt pieces
 }

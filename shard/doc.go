@@ -12,6 +12,7 @@
 //	fault.go          an entry that panics or does not return; skip.go removes it from the log
 //	snapshotter.go    snapshots, which let the log be cut and move idle contexts to the cold tier
 //	pacing.go         such work yields to requests
+//	memory.go         the least recently used contexts leave memory
 //	compactor.go      garbage leaves the cold tier
 //	scrubber.go       corruption is found; heal.go and repair.go repair it
 //	spiller.go        old messages move from memory to history files
@@ -24,8 +25,7 @@
 //
 // A snapshot writes the contexts that have changed since the last one: those still being written to
 // into the snapshot file, all others into a new cold file. An unchanged idle context costs only its
-// index entry, about 70 bytes. A write to an idle context blocks its loop while the context is
-// loaded. A shard takes a snapshot when
+// index entry, about 70 bytes. A shard takes a snapshot when
 //
 //   - its log reaches FASTPACA_SNAPSHOT_LOG_BYTES and the size of what the snapshot would write;
 //   - it holds the node's log back beyond 192 MiB and the snapshot is cheap, which keeps restarts
@@ -47,6 +47,28 @@
 // also across a restart, unless the shard is assigned to another node. The snapshot file itself is
 // sent again, and a corrupt one is rejected each time until the shard takes a new one. Corrupt
 // history is fetched as messages, because replicas hold equal messages in different files.
+//
+// # Cold turns
+//
+// A turn on an evicted context loads it, and a later snapshot evicts it again. The load happens
+// outside the loop: on the request's goroutine, and on followers in prefetch.go.
+//
+// The eviction writes only what is new. A context's messages are cut into pieces of 32 KiB or a
+// little more, at the ends of pages (state/pieces.go). A piece is a record in idle/ like any other,
+// named by its checksum. The context's own record has its settings, the checksums of its pieces,
+// and less than 32 KiB of the newest messages. A snapshot writes that record, and the pieces that the
+// snapshot before did not have. A list reads only that record. A load takes one read more for each
+// piece, and a context has no more pieces than its tail and window fill. The files of history/ would
+// not do: they have the JSON of messages, but not the tokens, versions and flags that windows need.
+//
+//   - Garbage: the index entry lists the pieces, so a snapshot still says what is live.
+//   - Purges: a piece without the purged text has another checksum. The old one is garbage after
+//     the next snapshot, and is overwritten like an old record.
+//   - Repair and transfers: replicas cut equal tails into equal pieces, so a piece is fetched, or left
+//     out of a transfer, like a record. A snapshot writes a piece again if it is known to be corrupt.
+//   - Backups and exports read contexts, not records, and do not change.
+//   - Rollback: pieces are written from state machine version 5 on, which no older release opens.
+//     Older records stay valid, and are cut into pieces when their context next changes.
 //
 // # Purges
 //

@@ -13,6 +13,8 @@ const ListMax = 1000
 // behind the place of the last one seen (Context.Place) misses nothing that was there when it
 // began, whoever leads by then.
 //
+// A context that is on disk only comes without its messages.
+//
 // It shows every context whose creation was acknowledged before the call. Codes as for Read.
 func (n *Node) List(group, from uint32, limit int, dst []*state.Context) (out []*state.Context, more bool, code state.Code) {
 	g := n.group(group)
@@ -40,7 +42,7 @@ func (n *Node) List(group, from uint32, limit int, dst []*state.Context) (out []
 		return dst, false, code
 	}
 	began := len(dst)
-	if dst, more, err = m.List(from, min(limit, ListMax), dst); err != nil {
+	if dst, more, err = m.ListHeaders(from, min(limit, ListMax), dst); err != nil {
 		return dst[:began], false, n.unread(g, err)
 	}
 	return dst, more, state.CodeOK

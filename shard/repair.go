@@ -50,6 +50,9 @@ func (h *healer) repair(job hurt) error {
 	}
 	left, err := h.restoreRecords(g, n.idle.Missing(g.id, live), alone, job.tries == 0)
 	g.corrupt.Store(&left)
+	if m := g.live.Load(); m != nil {
+		m.SetDamaged(len(left) > 0)
+	}
 	if len(left) == 0 {
 		return err
 	}

@@ -332,7 +332,7 @@ func (s *salvager) rewriteSnapshot(id uint32, index uint64, file []byte, corrupt
 	}
 	m, lost := state.SalvageSnapshot(file, id, index, s.rules, find)
 	for i := 0; (corrupt || len(lost) > 0) && i < len(all); i++ {
-		if context := m.SalvageRecord(find(all[i].Sum)); context != "" {
+		if context := m.SalvageRecord(all[i].Sum, find); context != "" {
 			s.loss.affect(context, "it is restored from its newest intact copy in the cold tier; later writes may be lost")
 		}
 	}

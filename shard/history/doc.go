@@ -1,6 +1,6 @@
 // Package history is the cold tier: immutable, compressed files on the local disk for what has left
 // a shard's memory. One file format holds both kinds of data: messages older than the in-memory
-// tail (Store), and whole idle contexts (Idle, see idle.go).
+// tail (Store), and the records of idle contexts (Idle, see idle.go).
 //
 // A message is written here once, when it leaves the tail, and is never changed. Files are written whole,
 // synced, renamed and their directory synced before anything counts on them; a file is either there and

@@ -55,6 +55,16 @@ func (s Refs) Has(ref Ref) bool {
 	return found
 }
 
+// Of returns the Refs of one context.
+func (s Refs) Of(ordinal uint32) Refs {
+	from, _ := slices.BinarySearchFunc(s, Ref{Ordinal: ordinal}, Ref.Compare)
+	to := from
+	for to < len(s) && s[to].Ordinal == ordinal {
+		to++
+	}
+	return s[from:to:to]
+}
+
 // SortRefs makes a set of refs, in place.
 func SortRefs(refs []Ref) Refs {
 	slices.SortFunc(refs, Ref.Compare)
@@ -89,7 +99,7 @@ type idleFile struct {
 	records    []idleRecord // by Ref
 }
 
-// idleRecord is where the blocks of a record lie: 24 bytes of memory for each idle context.
+// idleRecord is where the blocks of a record lie: 24 bytes of memory for each record.
 type idleRecord struct {
 	sum            uint64
 	ordinal        uint32

@@ -47,6 +47,9 @@ func (w *IdleWriter) Add(ref Ref, record []byte) error {
 	return w.w.flushBlock()
 }
 
+// Has is Idle.Has for the writer's shard.
+func (w *IdleWriter) Has(ref Ref) bool { return w.d.Has(w.shard, ref) }
+
 // addStored adds a record as the blocks that checkBlocks has verified.
 func (w *IdleWriter) addStored(stored []byte) error {
 	if err := w.next(); err != nil {

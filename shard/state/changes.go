@@ -181,7 +181,7 @@ func (s *changeScan) consider(ordinal uint32) bool {
 		s.page.More, s.page.Next = true, ordinal
 		return false
 	}
-	ctx, err := s.m.peekOrStandIn(s.records, ordinal)
+	ctx, err := s.m.peekOrStandIn(s.records, ordinal, allMessages)
 	if err != nil {
 		s.err = err
 		return false
@@ -303,7 +303,7 @@ func (s *changeScan) departed() bool {
 			if !s.q.All && !s.q.takes(x.id, x.metadata) {
 				continue
 			}
-			ctx, err := s.m.peekOrStandIn(s.records, x.ordinal)
+			ctx, err := s.m.peekOrStandIn(s.records, x.ordinal, headerOnly)
 			if err != nil {
 				s.err = err
 				return true

@@ -25,9 +25,16 @@ func CorruptID(err error) (id string, ok bool) {
 // Corrupt reports whether c is a stand-in. Only its id, place, status and times are real.
 func (c *Context) Corrupt() bool { return c.corrupt }
 
+// SetDamaged says whether the cold tier has corrupt records of m. Lists then read the pieces too,
+// in order to show which contexts are corrupt. Any goroutine.
+func (m *Machine) SetDamaged(damaged bool) { m.parking.damaged.Store(damaged) }
+
 // peekOrStandIn is Peek with a stand-in for a context that is corrupt for good.
-func (m *Machine) peekOrStandIn(r *recordReader, ordinal uint32) (*Context, error) {
-	c, err := m.fetchBy(r, ordinal, false)
+func (m *Machine) peekOrStandIn(r *recordReader, ordinal uint32, read extent) (*Context, error) {
+	if m.parking.damaged.Load() {
+		read = allMessages
+	}
+	c, err := m.fetchWith(r, ordinal, false, read)
 	if !errors.Is(err, ErrCorrupt) {
 		return c, err
 	}

@@ -17,5 +17,6 @@
 //	legacy_*.go       the calls of the frozen selectors, for versions 0 to 3
 //	snapshot_*.go     the state as a file
 //	formats.go        what each state machine version adds to commands and snapshots
+//	pieces.go         the messages of an idle conversation, in parts that are written once
 //	parking.go        idle conversations are on disk only: in the snapshot, or in the cold tier
 package state

@@ -36,6 +36,7 @@ package state
 //     (purged_ids.go);
 //   - to message purges, snapshots and backups, encrypted fingerprints (purged_prints.go).
 //
-// Version 5 adds no part and needs no migration. After a summary, the head may have copies of the
-// newest question and of the exchange before it, in the form of pinned messages. The oldest usage
-// report may be that of an empty request (usage.go).
+// Version 5 needs no migration. It adds pieces to the records and stubs of idle contexts
+// (pieces.go). After a summary, the head may have copies of the newest question and of the exchange
+// before it, in the form of pinned messages. The oldest usage report may be that of an empty
+// request (usage.go).

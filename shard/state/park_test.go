@@ -55,6 +55,11 @@ func (c *coldRecords) Add(ref history.Ref, record []byte) error {
 	return nil
 }
 
+func (c *coldRecords) Has(ref history.Ref) bool {
+	_, ok := c.Load(ref)
+	return ok
+}
+
 func (c *coldRecords) read(dst []byte, ref history.Ref) ([]byte, error) {
 	record, ok := c.Load(ref)
 	if !ok {
@@ -418,7 +423,7 @@ func TestLateReaderOfAnOlderRecord(t *testing.T) {
 		at := away(1)
 		f := l.m.parking.file.Retain()
 		r := acquireRecords()
-		late, err := r.context(recordSource{f, l.cold.read}, at, 0)
+		late, err := r.context(recordSource{f, l.cold.read}, at, 0, allMessages)
 		require.NoError(t, err)
 		releaseRecords(r)
 

@@ -32,11 +32,14 @@ import (
 //     subscribes in that moment is woken and finds it Replaced, or subscribes later and finds the same.
 type parking struct {
 	mu     sync.Mutex
-	file   *RecordFile // the snapshot in which the places of this machine are; holds a reference
+	file   *RecordFile  // the snapshot in which the places of this machine are; holds a reference
+	pieces history.Refs // that the stubs in file list; replaced, never changed
 	cold   ColdReader
 	closed bool // the machine has been replaced
 
 	detached bool // whoever follows a context of it is to look elsewhere (Detach)
+
+	damaged atomic.Bool // see SetDamaged
 
 	count atomic.Int64 // contexts without a state in memory
 	bytes atomic.Int64 // of their records
@@ -134,6 +137,11 @@ func (m *Machine) fetch(ordinal uint32, keep bool) (*Context, error) {
 }
 
 func (m *Machine) fetchBy(r *recordReader, ordinal uint32, keep bool) (*Context, error) {
+	return m.fetchWith(r, ordinal, keep, allMessages)
+}
+
+// fetchWith is fetchBy for an extent. Only a context with all its messages may be kept.
+func (m *Machine) fetchWith(r *recordReader, ordinal uint32, keep bool, read extent) (*Context, error) {
 	p, live := &m.parking, m.contexts.live(ordinal)
 	// Bounded: it repeats only if a snapshot or another reader has moved the context meanwhile.
 	for {
@@ -154,7 +162,7 @@ func (m *Machine) fetchBy(r *recordReader, ordinal uint32, keep bool) (*Context,
 		f, hash := p.file.Retain(), m.contexts.hashOf(ordinal) // a purge may take the seat from here on
 		p.mu.Unlock()
 
-		c, err := r.context(recordSource{f, p.cold}, at, ordinal)
+		c, err := r.context(recordSource{f, p.cold}, at, ordinal, read)
 		if err == nil && c.hash != hash {
 			err = at.unreadable(f, fmt.Errorf("context %q is where another one should be", c.id))
 		}
@@ -323,6 +331,15 @@ type EvictedRun struct {
 
 // List is for any goroutine. Contexts that are on disk only are read from there, and stay there.
 func (m *Machine) List(from uint32, limit int, dst []*Context) (_ []*Context, more bool, err error) {
+	return m.list(from, limit, dst, allMessages)
+}
+
+// ListHeaders is List without the messages of contexts that are on disk only.
+func (m *Machine) ListHeaders(from uint32, limit int, dst []*Context) (_ []*Context, more bool, err error) {
+	return m.list(from, limit, dst, headerOnly)
+}
+
+func (m *Machine) list(from uint32, limit int, dst []*Context, read extent) (_ []*Context, more bool, err error) {
 	total := m.contexts.len()
 	r := acquireRecords()
 	defer releaseRecords(r)
@@ -330,7 +347,7 @@ func (m *Machine) List(from uint32, limit int, dst []*Context) (_ []*Context, mo
 	for ; i < total && limit > 0; i++ {
 		c := m.contexts.live(uint32(i)).Load()
 		if c == nil {
-			if c, err = m.peekOrStandIn(r, uint32(i)); err != nil {
+			if c, err = m.peekOrStandIn(r, uint32(i), read); err != nil {
 				return dst, false, err
 			}
 		}

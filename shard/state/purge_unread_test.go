@@ -16,6 +16,7 @@ import (
 type discardedRecords struct{}
 
 func (discardedRecords) Add(history.Ref, []byte) error { return nil }
+func (discardedRecords) Has(history.Ref) bool          { return false }
 
 // TestPurgeUnreadAgreesWithReplicas applies the purge of a corrupt context to a replica that has
 // only its stub, and to one that has it in memory.

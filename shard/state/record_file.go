@@ -4,10 +4,10 @@ import (
 	"bufio"
 	"encoding/binary"
 	"fmt"
-	"slices"
 	"sync"
 	"sync/atomic"
 
+	"github.com/fastpaca/context-store/shard/history"
 	"github.com/fastpaca/context-store/wal/walfs"
 )
 
@@ -80,12 +80,13 @@ func (e *RecordError) Unwrap() error { return e.Err }
 // recordReader reads records. Those that lie in one chunk of a snapshot are decompressed once if they are read one after
 // the other.
 type recordReader struct {
-	file *RecordFile // of the chunk in c; nil: none
-	pos  filePos
-	buf  *bufio.Reader
-	c    chunkReader
-	d    stateDecoder
-	room []byte // a record of the cold tier
+	file  *RecordFile // of the chunk in c; nil: none
+	pos   filePos
+	buf   *bufio.Reader
+	c     chunkReader
+	d     stateDecoder
+	room  []byte // a record of the cold tier
+	piece []byte // one of its pieces
 }
 
 // recordBuffer is about a chunk as it is stored: most records come with one read.
@@ -104,8 +105,8 @@ func acquireRecords() *recordReader { return recordReaders.Get().(*recordReader)
 const recordsRetain = 4 << 20
 
 func releaseRecords(r *recordReader) {
-	r.file, r.pos.f = nil, nil
-	if cap(r.room)+cap(r.d.scratch)+cap(r.c.buf)+cap(r.c.stored) > recordsRetain {
+	r.file, r.pos.f, r.d.readPiece = nil, nil, nil
+	if cap(r.room)+cap(r.piece)+cap(r.d.scratch)+cap(r.c.buf)+cap(r.c.stored) > recordsRetain {
 		return
 	}
 	recordReaders.Put(r)
@@ -128,7 +129,7 @@ func (p *filePos) Read(b []byte) (int, error) {
 
 // seek places r at p in the snapshot.
 func (r *recordReader) seek(f *RecordFile, p place) error {
-	r.d.err = nil
+	r.d.err, r.d.readPiece = nil, nil
 	chunk, off := int64(p.at>>chunkShift), int(p.at&(chunkMax-1))
 	if r.file != f || r.c.at != chunk {
 		r.file = nil
@@ -154,26 +155,27 @@ func (r *recordReader) open(from recordSource, p place, ordinal uint32) (err err
 	}
 	r.file, r.d.err = nil, nil
 	if err = errNoColdTier; from.cold != nil {
-		r.room, err = from.cold(slices.Grow(r.room[:0], int(min(p.bytes(), recordsRetain))), p.ref(ordinal))
-	}
-	if err == nil && int64(len(r.room)) != p.bytes() {
-		err = fmt.Errorf("its record has %d bytes, not %d", len(r.room), p.bytes())
+		r.room, err = from.cold(r.room[:0], p.ref(ordinal))
 	}
 	if err != nil {
 		return p.unreadable(from.file, err)
 	}
 	r.c.from(nil, 0)
 	r.c.raw, r.c.done = r.room, true
+	r.d.readPiece = func(sum uint64) (_ []byte, err error) {
+		r.piece, err = from.cold(r.piece[:0], history.Ref{Ordinal: ordinal, Sum: sum})
+		return r.piece, err
+	}
 	return nil
 }
 
 // context builds the context of the record at p.
-func (r *recordReader) context(from recordSource, p place, ordinal uint32) (*Context, error) {
+func (r *recordReader) context(from recordSource, p place, ordinal uint32, read extent) (*Context, error) {
 	if err := r.open(from, p, ordinal); err != nil {
 		return nil, err
 	}
 	r.d.n = int(ordinal)
-	ctx := r.d.context()
+	ctx := r.d.contextWith(read)
 	if r.d.err != nil {
 		r.file = nil
 		return nil, p.unreadable(from.file, r.d.err)
@@ -182,12 +184,12 @@ func (r *recordReader) context(from recordSource, p place, ordinal uint32) (*Con
 	return ctx, nil
 }
 
-// copyTo gives the record at p to w.
-func (r *recordReader) copyTo(w rawWriter, from recordSource, p place, ordinal uint32) error {
-	if err := r.open(from, p, ordinal); err != nil {
+// copyTo gives the record at p, which is in the snapshot, to w.
+func (r *recordReader) copyTo(w rawWriter, f *RecordFile, p place) error {
+	if err := r.seek(f, p); err != nil {
 		return err
 	}
-	return r.copyNext(w, from.file, p.bytes())
+	return r.copyNext(w, f, p.bytes())
 }
 
 // copyStub gives the stub at p to w.

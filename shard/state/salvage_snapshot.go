@@ -129,18 +129,24 @@ func (d *stateDecoder) salvage(find func(sum uint64) []byte) (ctx *Context, lost
 	if d.err != nil {
 		return nil, ""
 	}
-	record := stateDecoder{c: &chunkReader{raw: find(p.sum), done: true}}
-	if ctx = record.context(); ctx == nil {
+	if ctx = salvageContext(p.sum, find); ctx == nil {
 		return nil, string(o.id)
 	}
 	return ctx, ""
 }
 
+// salvageContext returns the context of the record with this sum. It returns nil if that is a
+// piece, or if it or one of its pieces is lost.
+func salvageContext(sum uint64, find func(sum uint64) []byte) *Context {
+	d := stateDecoder{c: &chunkReader{raw: find(sum), done: true}}
+	d.readPiece = func(sum uint64) ([]byte, error) { return find(sum), nil }
+	return d.context()
+}
+
 // SalvageRecord adds the context of a record from the cold tier to a machine of SalvageSnapshot,
 // and returns its id. It adds none that the machine has, or knows to be purged since.
-func (m *Machine) SalvageRecord(record []byte) (id string) {
-	d := stateDecoder{c: &chunkReader{raw: record, done: true}}
-	ctx := d.context()
+func (m *Machine) SalvageRecord(sum uint64, find func(sum uint64) []byte) (id string) {
+	ctx := salvageContext(sum, find)
 	if ctx == nil || m.Lookup([]byte(ctx.id)) != nil {
 		return ""
 	}

@@ -109,7 +109,10 @@ func (q *ListQuery) describe(v *View) []byte {
 func Search(machines []*Machine, q *ListQuery) (page ListPage, err error) {
 	r := acquireRecords()
 	defer releaseRecords(r)
-	after, size := q.After, 0
+	after, size, read := q.After, 0, headerOnly
+	if q.Describe != nil {
+		read = allMessages
+	}
 	for range searchRounds {
 		s := selection{q: q, after: after, keep: q.Limit - len(page.Items)}
 		for _, m := range machines {
@@ -119,7 +122,7 @@ func Search(machines []*Machine, q *ListQuery) (page ListPage, err error) {
 		page.More = s.more
 		for i := range s.found {
 			c := &s.found[i]
-			ctx, err := c.m.peekOrStandIn(r, c.ordinal)
+			ctx, err := c.m.peekOrStandIn(r, c.ordinal, read)
 			if err != nil {
 				return ListPage{}, fmt.Errorf("shard %d: %w", c.m.shard, err)
 			}

@@ -6,25 +6,28 @@ import (
 
 	"github.com/fastpaca/context-store/internal/planted"
 	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/history"
 )
 
 // Captured is the state of a shard at one index, ready to be written by another goroutine while Apply
 // goes on. Messages are not copied: pages are immutable below what the captured view shows. Of contexts that are on
 // disk only, the records are copied as they lie there.
 type Captured struct {
-	info   SnapshotInfo
-	lastMs int64
-	rules  uint32
-	live   uint64 // Machine.LiveSince
-	fence  []byte // encoded; nil: none
-	id     uint32
-	next   int // contexts before it are captured
-	places int
-	slots  []int32 // of each chunk of contexts: where it begins in items and marks; -1: all were purged
-	items  []capturedContext
-	marks  []captureMark
-	file   *RecordFile // that marks refer to
-	purged []byte      // encoded, see erasures.go; nil: nothing was ever purged
+	info      SnapshotInfo
+	lastMs    int64
+	rules     uint32
+	live      uint64 // Machine.LiveSince
+	fence     []byte // encoded; nil: none
+	id        uint32
+	next      int // contexts before it are captured
+	places    int
+	slots     []int32 // of each chunk of contexts: where it begins in items and marks; -1: all were purged
+	items     []capturedContext
+	marks     []captureMark
+	file      *RecordFile  // that marks refer to
+	oldPieces history.Refs // of the stubs in file
+	pieces    history.Refs // of the stubs that were written
+	purged    []byte       // encoded, see erasures.go; nil: nothing was ever purged
 
 	activeFrom uint64 // contexts changed after this entry stay in the snapshot
 	coldReader ColdReader
@@ -40,6 +43,7 @@ type capturedContext struct {
 	entry     uint64
 	view      ring.View[Ext]
 	keys      []keyEntry
+	pieces    []piece // that its record refers to, in place of their pages
 
 	memory          int64 // Context.bytes
 	active, spilled bool
@@ -153,7 +157,7 @@ func (m *Machine) CaptureSome(n int) *Captured {
 	m.capture = nil
 	m.parking.mu.Lock()
 	defer m.parking.mu.Unlock()
-	c.file = m.parking.file.Retain()
+	c.file, c.oldPieces = m.parking.file.Retain(), m.parking.pieces
 	return c
 }
 
@@ -212,6 +216,7 @@ func (m *Machine) EndSnapshot(c *Captured, f *RecordFile) {
 	p.mu.Lock()
 	old := p.file
 	p.file, p.index, p.cost, p.whole = f, c.info.Index, c.rawBytes, c.coldWriter == nil
+	p.pieces = c.pieces
 	var leaving []*Context
 	m.contexts.eachPlace(func(ordinal uint32, live *Context) {
 		k := &captureMark{} // of what is younger than the snapshot

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/fastpaca/context-store/internal/wire"
 	"github.com/fastpaca/context-store/shard/history"
@@ -17,15 +18,18 @@ import (
 //
 //	0 u16 | length of the rest u32 | sum u64 | record length u32 | id len u16 | id
 //	created i64 | updated i64 | first u64 | last u64 | archived u64 | ttl u64 | entry u64
-//	born u64 | flags u8 | due i64, with stubDue | until the end: hash of a metadata pair u32
+//	born u64 | flags u8 | due i64, with stubDue
+//	with stubPieces: n u32 | n times sum u64, ascending
+//	until the end: hash of a metadata pair u32
 //
-// A record begins with the length of its id, which is never 0.
+// The record length includes the pieces. A record begins with the length of its id, which is never 0.
 const stubMark = 2
 
 // The flags of a stub.
 const (
 	stubTombstoned = 1 << iota
 	stubDue        // see summary_due.go
+	stubPieces     // see pieces.go
 )
 
 // ColdReader appends a record of the cold tier to dst. Any goroutine may call it.
@@ -34,6 +38,8 @@ type ColdReader func(dst []byte, ref history.Ref) ([]byte, error)
 // ColdWriter takes records for the cold tier, in the order of their Refs.
 type ColdWriter interface {
 	Add(ref history.Ref, record []byte) error
+	// Has reports whether the cold tier lists a copy of a record that is not known to be corrupt.
+	Has(ref history.Ref) bool
 }
 
 // ReadColdWith sets where the records of idle contexts come from. Nobody else may have m yet.
@@ -59,10 +65,19 @@ func appendStub(b []byte, p place, o *outline) []byte {
 	if o.tombstoned {
 		flags = stubTombstoned
 	}
+	if len(o.pieces) > 0 {
+		flags |= stubPieces
+	}
 	if o.due == 0 {
 		b = append(b, flags)
 	} else {
 		b = le.AppendUint64(append(b, flags|stubDue), uint64(o.due))
+	}
+	if len(o.pieces) > 0 {
+		b = le.AppendUint32(b, uint32(len(o.pieces)))
+	}
+	for _, sum := range o.pieces {
+		b = le.AppendUint64(b, sum)
 	}
 	for _, hash := range o.pairs {
 		b = le.AppendUint32(b, hash)
@@ -96,10 +111,16 @@ func (d *stateDecoder) stub(o *outline) (p place) {
 	if o.tombstoned = flags&stubTombstoned != 0; flags&stubDue != 0 {
 		o.due = int64(r.U64())
 	}
+	o.pieces = o.pieces[:0]
+	if flags&stubPieces != 0 {
+		for n := r.U32(); n > 0 && !r.Bad; n-- {
+			o.pieces = append(o.pieces, r.U64())
+		}
+	}
 	for len(r.Rest) > 0 && !r.Bad {
 		o.pairs = append(o.pairs, r.U32())
 	}
-	if r.Bad || p.sum == 0 || len(o.id) == 0 {
+	if r.Bad || p.sum == 0 || len(o.id) == 0 || !slices.IsSorted(o.pieces) {
 		d.fail("the index entry of context %d is malformed", d.n)
 	}
 	return p
@@ -120,8 +141,9 @@ func ReadColdRefs(r io.Reader) (refs history.Refs, err error) {
 			return
 		}
 		refs = append(refs, d.stub(&o).ref(uint32(d.n)))
+		refs = o.appendPieces(refs, uint32(d.n))
 	})
-	return refs, err
+	return history.SortRefs(refs), err
 }
 
 // ColdRefs returns the records that m can still ask for. Same goroutine as Apply.
@@ -135,9 +157,10 @@ func (m *Machine) ColdRefs() (refs history.Refs) {
 		}
 		if at.cold() {
 			refs = append(refs, at.ref(ordinal))
+			refs = append(refs, m.parking.pieces.Of(ordinal)...)
 		}
 	})
-	return refs
+	return history.SortRefs(refs)
 }
 
 // ColdID returns the id of the context that a record belongs to. Any goroutine.
@@ -149,27 +172,45 @@ func (m *Machine) ColdID(ref history.Ref) string {
 	return string((*ch.ids.Load())[ch.start(i):ch.end[i]])
 }
 
-// CheckCold reads a record that m refers to, and verifies that it is a well-formed context with the
-// right sum. It is for records from another node. Nobody else may have m yet.
+// CheckCold reads a record that m refers to, and verifies that it has the right sum, and that a
+// context is well-formed. It is for records from another node. Nobody else may have m yet.
 func (m *Machine) CheckCold(ref history.Ref) error {
 	r := acquireRecords()
 	defer releaseRecords(r)
-	c, err := m.fetchBy(r, ref.Ordinal, false)
+	var err error
+	if m.parking.pieces.Has(ref) {
+		r.room, err = m.parking.cold(r.room[:0], ref)
+	} else {
+		_, err = m.fetchBy(r, ref.Ordinal, false)
+	}
 	if err == nil && recordSum(r.room) != ref.Sum {
-		err = fmt.Errorf("the record of context %q has another checksum than its index entry", c.id)
+		err = fmt.Errorf("a record of context %q has another checksum than its index entry", m.ColdID(ref))
 	}
 	return err
 }
 
-// Encoder captures c for its record, which the result encodes on any goroutine; nil unless it has
-// this sum. That repairs a corrupt record from any replica with the context in the same state,
+// Encoder captures c for its record or piece with this sum, which the result encodes on any goroutine;
+// nil if it has none. That repairs a corrupt record from any replica with the context in the same state,
 // wherever it lies there. Same goroutine as Apply.
 func (c *Context) Encoder(sum uint64) func() []byte {
 	item := c.captured()
 	return func() []byte {
 		var buf rawBuffer
-		(&stateEncoder{out: &buf}).context(&item)
-		return Matching(buf.b, sum)
+		pieces := cutPieces(&item.view, &buf)
+		for i := range pieces {
+			if pieces[i].sum == sum {
+				return pieces[i].encode(&item.view, &buf)
+			}
+		}
+		// A record from before RulesContract has all pages in itself.
+		for _, item.pieces = range [][]piece{pieces, nil} {
+			buf.b = buf.b[:0]
+			(&stateEncoder{out: &buf}).context(&item)
+			if recordSum(buf.b) == sum {
+				return buf.b
+			}
+		}
+		return nil
 	}
 }
 
@@ -195,11 +236,12 @@ type slotWriter struct {
 	file    *chunkWriter
 	records *recordReader
 	record  rawBuffer
+	piece   rawBuffer
 	outline outline
 }
 
-// wholeMax bounds a context that goes to the cold tier as one record, which is built in memory. A
-// larger one stays in the snapshot, to which it is streamed.
+// wholeMax bounds a context that is built in memory on its way to the cold tier. A larger one goes
+// there in pieces, or else stays in the snapshot, to which it is streamed.
 const wholeMax = 16 << 20
 
 // slot writes one context, and notes where it lies then.
@@ -209,7 +251,8 @@ func (w *slotWriter) slot(ordinal uint32, item *capturedContext, mark *captureMa
 	switch cold := w.c.coldWriter != nil; {
 	case cold && mark.was.cold() && !item.spilled:
 		mark.now, err = mark.was, w.records.copyStub(w.file, w.c.file, mark.was)
-	case cold && !item.active && item.size(mark.was) <= wholeMax:
+		w.c.pieces = append(w.c.pieces, w.c.oldPieces.Of(ordinal)...)
+	case cold && w.goesCold(ordinal, item, mark.was):
 		mark.now, err = w.toCold(ordinal, item, mark.was)
 	default:
 		before := w.file.rawBytes()
@@ -225,6 +268,19 @@ func (w *slotWriter) slot(ordinal uint32, item *capturedContext, mark *captureMa
 	return err
 }
 
+// goesCold reports whether a context is written to the cold tier, and not into the snapshot.
+func (w *slotWriter) goesCold(ordinal uint32, item *capturedContext, was place) bool {
+	size := item.size(was)
+	switch {
+	case size > wholeMax:
+		return w.c.rules >= RulesContract && item.view.Ext != nil && size <= history.RecordMax
+	case item.active:
+		// In the snapshot it would be written whole, and its pieces would become garbage.
+		return len(w.c.oldPieces.Of(ordinal)) > 0
+	}
+	return true
+}
+
 // size is about the length of the record: of item, or else of the one at was.
 func (item *capturedContext) size(was place) int64 {
 	if item.view.Ext == nil {
@@ -235,16 +291,35 @@ func (item *capturedContext) size(was place) int64 {
 
 // emit gives out the record of item, or else the one at was.
 func (w *slotWriter) emit(out rawWriter, ordinal uint32, item *capturedContext, was place) error {
-	if item.view.Ext == nil {
-		return w.records.copyTo(out, recordSource{w.c.file, w.c.coldReader}, was, ordinal)
+	if item.view.Ext == nil && !was.cold() {
+		return w.records.copyTo(out, w.c.file, was)
+	}
+	if err := w.load(ordinal, item, was); err != nil {
+		return err
 	}
 	w.out = out
 	w.context(item)
 	return nil
 }
 
+// load fills item from the record at was, unless the context was captured in memory.
+func (w *slotWriter) load(ordinal uint32, item *capturedContext, was place) error {
+	if item.view.Ext != nil {
+		return nil
+	}
+	ctx, err := w.records.context(recordSource{w.c.file, w.c.coldReader}, was, ordinal, allMessages)
+	if err == nil {
+		*item = ctx.captured()
+	}
+	return err
+}
+
 // toCold writes a record to the cold tier, and its stub to the snapshot.
 func (w *slotWriter) toCold(ordinal uint32, item *capturedContext, was place) (p place, err error) {
+	// A record that cannot be decoded is copied as it is: it must not stop the shard's snapshots.
+	if w.c.rules >= RulesContract && item.size(was) >= pieceBytes && w.load(ordinal, item, was) == nil {
+		item.pieces = cutPieces(&item.view, &w.piece)
+	}
 	w.record.b = w.record.b[:0]
 	if err := w.emit(&w.record, ordinal, item, was); err != nil {
 		return p, err
@@ -254,9 +329,15 @@ func (w *slotWriter) toCold(ordinal uint32, item *capturedContext, was place) (p
 		return p, d.err
 	}
 	p = place{sum: recordSum(w.record.b), size: uint64(len(w.record.b))}
+	for i := range item.pieces {
+		p.size += uint64(item.pieces[i].size)
+		w.outline.first = item.view.First // the outline has not seen the first page
+	}
 	p.setBehind(&w.outline.Header)
+	w.outline.pieces, err = w.addRecords(p.ref(ordinal), item)
+	w.c.pieces = w.outline.appendPieces(w.c.pieces, ordinal)
 	w.b = appendStub(w.b[:0], p, &w.outline)
 	w.file.write(w.b)
 	w.c.moved++
-	return p, w.c.coldWriter.Add(p.ref(ordinal), w.record.b)
+	return p, err
 }

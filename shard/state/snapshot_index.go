@@ -41,6 +41,7 @@ func OpenSnapshot(f *RecordFile, size int64, verify bool) (_ *Machine, _ Snapsho
 		p.at = at
 		p.setBehind(&o.Header)
 		ordinal := m.addAsleep(o.hash, p, &o.listed)
+		m.parking.pieces = o.appendPieces(m.parking.pieces, ordinal)
 		if o.ttl > 0 {
 			m.watchTTL(ordinal, o.updatedMs, o.ttl)
 		}
@@ -65,6 +66,7 @@ func (d *stateDecoder) entry(o *outline, verify bool) place {
 		return d.stub(o)
 	}
 	before := d.c.consumed()
+	o.pieces = o.pieces[:0]
 	if !verify {
 		d.outline(o)
 	} else if ctx := d.context(); d.err == nil {
@@ -79,11 +81,12 @@ func (d *stateDecoder) entry(o *outline, verify bool) place {
 
 // outline is what indexing needs to know of a context.
 type outline struct {
-	hash  uint64
-	first uint64 // oldest seq in the record, 0 if there are no messages
-	ttl   uint64 // Ext.TTLSeconds
-	born  uint64 // Ext.Born
-	due   int64  // dueFrom
+	hash   uint64
+	first  uint64   // oldest seq in the record, 0 if there are no messages
+	ttl    uint64   // Ext.TTLSeconds
+	born   uint64   // Ext.Born
+	due    int64    // dueFrom
+	pieces []uint64 // their sums, ascending; only a stub has them
 	ring.Header
 	listed
 }
@@ -134,6 +137,9 @@ func (d *stateDecoder) outline(o *outline) {
 		head := d.next(pageImageHeader)
 		if d.err != nil {
 			return
+		}
+		if binary.LittleEndian.Uint32(head) == 0 {
+			continue // a reference to a piece
 		}
 		rest := uint64(binary.LittleEndian.Uint32(head[4:])) + uint64(binary.LittleEndian.Uint32(head[8:]))*pageSlotSize
 		if o.first == 0 && rest >= 8 {

@@ -50,6 +50,9 @@ type stateDecoder struct {
 	scratch []byte // values that span chunks
 	blob    []byte // the last configuration, encoded
 	last    *Config
+
+	// readPiece returns a piece of the context at hand, valid until the next call. nil: it has none.
+	readPiece func(sum uint64) ([]byte, error)
 }
 
 // next returns the next n bytes, valid until the next call.
@@ -160,7 +163,20 @@ func (d *stateDecoder) state(m *Machine, one func()) error {
 }
 
 // context reads one context, all of it and checked. It is nil if d.err is not.
-func (d *stateDecoder) context() *Context {
+func (d *stateDecoder) context() *Context { return d.contextWith(allMessages) }
+
+// extent says how much of a context is read.
+type extent uint8
+
+const (
+	allMessages extent = iota
+	// headerOnly gives a context without messages and window, for View.AppendContext. The decoder
+	// stops in the middle of the record.
+	headerOnly
+)
+
+// contextWith is context for an extent.
+func (d *stateDecoder) contextWith(read extent) *Context {
 	id := d.next(uint64(d.u16()))
 	if d.err != nil {
 		return nil
@@ -198,9 +214,15 @@ func (d *stateDecoder) context() *Context {
 	if flags&stateMore != 0 {
 		ctx.entry = d.more(&ext)
 	}
-	if d.err == nil { // or the summary may be longer than the head
-		ext.summaryBytes = summaryBytes(ext.Head)
+	if d.err != nil {
+		return nil
 	}
+	if read == headerOnly && h.Version < versionMax {
+		ext.Head = nil
+		ctx.log.RestoreHeader(h, &ext)
+		return ctx
+	}
+	ext.summaryBytes = summaryBytes(ext.Head)
 	for n := d.u32(); n > 0 && d.err == nil; n-- {
 		d.page(ctx)
 	}
@@ -400,6 +422,10 @@ func (d *stateDecoder) page(ctx *Context) {
 		return
 	}
 	size := binary.LittleEndian.Uint32(head)
+	if size == 0 {
+		d.piece(ctx, binary.LittleEndian.Uint64(head[4:]))
+		return
+	}
 	front, slots := uint64(binary.LittleEndian.Uint32(head[4:])), uint64(binary.LittleEndian.Uint32(head[8:]))*pageSlotSize
 	if front+slots > uint64(size) {
 		d.fail("context %q has a page of %d bytes with %d in it", ctx.id, size, front+slots)

@@ -32,7 +32,7 @@ import (
 //	      in log = 1: both are those of seq in the pages; the lengths are 0
 //	  keys, with stateKeys: n u16 | n times (key [16] | body hash [16] | version u64 | first u64 | count u32)
 //	  more, with stateMore: len u32 | see snapshot_more.go; from RulesUnits on
-//	  pages u32 | pages times ring's encoded page image
+//	  pages u32 | pages times ring's encoded page image, or in the cold tier a reference (pieces.go)
 //
 // Pages are stored as they lie in memory, so that loading copies and checks, but parses and builds nothing.
 const hasPurged = 1 << 31
@@ -146,10 +146,17 @@ func (e *stateEncoder) context(c *capturedContext) {
 	if len(e.more) > 0 {
 		b = appendBytes(b, e.more)
 	}
-	b = binary.LittleEndian.AppendUint32(b, uint32(v.Pages()))
+	inPieces := 0 // pages
+	if n := len(c.pieces); n > 0 {
+		inPieces = c.pieces[n-1].to
+	}
+	b = binary.LittleEndian.AppendUint32(b, uint32(len(c.pieces)+v.Pages()-inPieces))
+	for i := range c.pieces {
+		b = c.pieces[i].appendReference(b)
+	}
 	e.out.write(b)
 	e.b = b[:0]
-	e.pages(v)
+	e.pages(v, inPieces)
 }
 
 // appendKeys appends the idempotency keys of a context, nothing if it has none.
@@ -169,9 +176,9 @@ func appendKeys(b []byte, keys []keyEntry) []byte {
 	return b
 }
 
-// pages writes the pages of a context's log as they are in memory.
-func (e *stateEncoder) pages(v *ring.View[Ext]) {
-	for i := range v.Pages() {
+// pages writes the pages of a context's log as they are in memory, from an index on.
+func (e *stateEncoder) pages(v *ring.View[Ext], from int) {
+	for i := from; i < v.Pages(); i++ {
 		p := v.Page(i)
 		var h [pageImageHeader]byte
 		binary.LittleEndian.PutUint32(h[0:], p.Size)
