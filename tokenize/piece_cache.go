@@ -3,8 +3,8 @@ package tokenize
 import "sync/atomic"
 
 // cacheBits is the size of a Counter's pieceCache: 2^cacheBits buckets, three pieces each, one line of memory
-// each (256 KiB).
-const cacheBits = 12
+// each (1 MiB). The identifiers of one large repository fit.
+const cacheBits = 14
 
 // pieceCache remembers how many tokens short pieces are that are not tokens themselves. A text has the same few
 // thousand of them again and again, and merging one costs as much as ten lookups. It forgets: a bucket holds the

@@ -1,6 +1,10 @@
 package message
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/fastpaca/context-store/internal/jsonscan"
+)
 
 // adapt corrects the pieces of the message at hand where the format cannot say what they mean, or
 // its provider is known to reject them.
@@ -105,6 +109,10 @@ func isDenial(part []byte) bool {
 
 // reportsFailure reports whether the fields of a result say that its call has not succeeded.
 func reportsFailure(result []byte) bool {
+	// Each lookup walks over the whole output, and most results have none of these fields.
+	if len(jsonscan.Lookup(result, "is_error", "isError", "status")) == 0 {
+		return false
+	}
 	return isTrue(result, "is_error") || isTrue(result, "isError") ||
 		isMember(text(result, "status"), "error", "failed", "incomplete", "cancelled", "canceled", "denied", "rejected")
 }

@@ -13,6 +13,9 @@ const maxMarks = 4
 // markSyntax is how a format writes cache breakpoints.
 type markSyntax struct {
 	field string
+	// hint is the end of field from its rarest byte on. A search stops at each copy of its first
+	// byte, and text is full of the letter c.
+	hint string
 	// block says that a mark is a block of its own, and not a field of the block that it ends.
 	block bool
 	// add is the text to insert for a new mark, "" if the format only passes stored ones on.
@@ -20,14 +23,14 @@ type markSyntax struct {
 }
 
 var (
-	anthropicMarks = &markSyntax{field: "cache_control", add: `,"cache_control":{"type":"ephemeral"}`}
-	bedrockMarks   = &markSyntax{field: "cachePoint", block: true, add: `,{"cachePoint":{"type":"default"}}`}
-	chatMarks      = &markSyntax{field: "cache_control"} // gateways pass them on to Claude
+	anthropicMarks = &markSyntax{field: "cache_control", hint: "_control", add: `,"cache_control":{"type":"ephemeral"}`}
+	bedrockMarks   = &markSyntax{field: "cachePoint", hint: "Point", block: true, add: `,{"cachePoint":{"type":"default"}}`}
+	chatMarks      = &markSyntax{field: "cache_control", hint: "_control"} // gateways pass them on to Claude
 )
 
 // count returns the number of marks in a rendered message or system text.
 func (s *markSyntax) count(json []byte) (n int) {
-	if s != nil && bytes.Contains(json, []byte(s.field)) {
+	if s != nil && bytes.Contains(json, []byte(s.hint)) && bytes.Contains(json, []byte(s.field)) {
 		s.each(json, 0, 0, func(Span) { n++ })
 	}
 	return n

@@ -193,7 +193,7 @@ func (c *conversation) isOwn(p *Part) bool {
 // repairSurrogates replaces each escape of half a surrogate pair by that of U+FFFD, in place. They
 // come from cutting a string in JavaScript or Python, and providers reject the whole request.
 func repairSurrogates(json []byte) {
-	if !bytes.Contains(json, []byte(`\u`)) {
+	if !jsonscan.MayHaveSurrogate(json) {
 		return
 	}
 	for i := 0; i < len(json); {
