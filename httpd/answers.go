@@ -48,13 +48,34 @@ func (s *Server) admit(w *work, size int) error {
 			return err
 		}
 	}
-	if !s.answers.Take(size) {
-		return store.ErrOverloaded.New("this node is buffering too many large responses that clients have not read yet; " +
-			"retry with backoff, or request fewer messages at a time")
+	if w.building.bytes > 0 {
+		s.answers.Add(int64(size)) // in place of that room, which is given back next
+	} else if !s.answers.Take(size) {
+		return errManyAnswers
 	}
 	w.admitted += size
 	return nil
 }
+
+var errManyAnswers = store.ErrOverloaded.New("this node is buffering too many large responses that clients have not read yet; " +
+	"retry with backoff, or request fewer messages at a time")
+
+// awaitRoom takes room for a large window before it is rendered, and waits for it as a body does.
+// size is that of its stored messages. The caller admits the response, whose size may differ, and
+// then calls w.endBuilding.
+func (s *Server) awaitRoom(w *work, size int) error {
+	w.building.quota = &s.answers
+	if size > smallWindow && w.building.grow(size) != nil {
+		return errManyAnswers
+	}
+	return nil
+}
+
+// smallWindow is the size up to which a window is rendered before it has room. Mostly only its
+// changes are sent, and those should not wait for other clients' large responses.
+const smallWindow = 1 << 20
+
+func (w *work) endBuilding() { w.building.shrink(0) }
 
 // respondLarge is admit and respond, for a response whose size is known only once it is made.
 func (s *Server) respondLarge(ctx *fasthttp.RequestCtx, w *work, body []byte) error {

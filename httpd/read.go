@@ -16,11 +16,6 @@ const (
 	// maxAnswer bounds the bytes of messages in one page. A page of large messages ends early: the client
 	// sees it by next_seq, or by fewer messages than it asked for. One message is always given.
 	maxAnswer = 32 << 20
-	// maxRoom bounds the room that is made for an answer before its size is known for certain.
-	maxRoom = 1 << 20
-	// maxMeasured bounds the messages of a window whose size is added up beforehand: a window of a million
-	// may have a budget of a hundred.
-	maxMeasured = 1000
 	// envelope is room for what surrounds the messages of an answer: braces, names, numbers, segments.
 	envelope = 512
 )

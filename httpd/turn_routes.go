@@ -35,16 +35,23 @@ func (s *Server) serveBeginTurn(ctx *fasthttp.RequestCtx, w *work) error {
 	if err != nil {
 		return err
 	}
-	if w.local { // the gateway keeps the response, and recycles it
-		beginBody(ctx, fasthttp.StatusOK)
-		err = s.respondLarge(ctx, w, result.AppendTo(buffers.Sized(result.Size())))
-	} else {
-		err = s.respondWindow(ctx, w, func(dst []byte) ([]byte, error) { return result.AppendTo(dst), nil })
-	}
-	if err != nil {
+	if err = s.respondWithTurn(ctx, w, result); err != nil {
 		s.turns.End(&w.Op, key)
 	}
 	return err
+}
+
+func (s *Server) respondWithTurn(ctx *fasthttp.RequestCtx, w *work, result *turn.Window) error {
+	defer w.endBuilding()
+	size := result.Size()
+	if err := s.awaitRoom(w, size); err != nil {
+		return err
+	}
+	if w.local { // the gateway keeps the response, and recycles it
+		beginBody(ctx, fasthttp.StatusOK)
+		return s.respondLarge(ctx, w, result.AppendTo(buffers.Sized(size)))
+	}
+	return s.respondWindow(ctx, w, func(dst []byte) ([]byte, error) { return result.AppendTo(room(dst, size)), nil })
 }
 
 // serveRenewTurn serves the GET.

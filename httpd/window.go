@@ -71,11 +71,13 @@ func (s *Server) appendWindow(dst []byte, ctx *fasthttp.RequestCtx, w *work, q *
 	}
 	selected := time.Since(began)
 	s.metrics.phases.observe(phaseSelect, selected)
-	v := &w.View
+	size := w.Window.Size()
+	if err := s.awaitRoom(w, size); err != nil {
+		return dst, err
+	}
 	delta := queryDelta(ctx)
-	if delta == nil && q.request.Budget == 0 && v.Last+1-v.LiveFrom <= maxMeasured {
-		// The size of the window if nothing has to be left out of it.
-		dst = room(dst, min(v.MessagesLen(v.LiveFrom, v.Last), maxRoom))
+	if delta == nil {
+		dst = room(dst, size)
 	}
 	dst = append(appendInt(dst, `{"version":`, w.Window.Version()), ',')
 	if delta == nil {

@@ -13,6 +13,7 @@ import (
 
 // respondWindow responds with what render appends to a pooled buffer.
 func (s *Server) respondWindow(ctx *fasthttp.RequestCtx, w *work, render func(dst []byte) ([]byte, error)) (err error) {
+	defer w.endBuilding()
 	buf := buffers.Get()
 	if *buf, err = render(*buf); err == nil {
 		err = s.admit(w, len(*buf))

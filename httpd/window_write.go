@@ -162,6 +162,7 @@ func (s *Server) serveAppendThenWindow(ctx *fasthttp.RequestCtx, w *work) error 
 // addWindow adds to the response to a write the window that read appends, or else its error. The
 // write has happened, so nothing here may fail the request, or have it repeated.
 func (s *Server) addWindow(ctx *fasthttp.RequestCtx, w *work, read func(dst []byte) ([]byte, error)) {
+	defer w.endBuilding()
 	response := ctx.Response.Body()
 	// The brace may be followed by ignoredMark, which has to stay at the end.
 	end := bytes.LastIndexByte(response, '}')

@@ -38,7 +38,8 @@ type work struct {
 	// windowField is the field that addWindow has given the response to a write, or empty.
 	windowField string
 
-	admitted int // bytes of the response that admit has reserved
+	admitted int      // bytes of the response that admit has reserved
+	building bodyRoom // see awaitRoom
 
 	decoded   [maxID]byte
 	rejection leaderError // of the last forward

@@ -32,6 +32,12 @@ func (w *Window) Each(f func(json []byte)) {
 	w.each(func(json []byte, _ uint64) { f(json) })
 }
 
+// Size returns the bytes of the messages as they are stored, with a comma each.
+func (w *Window) Size() (size int) {
+	w.each(func(json []byte, _ uint64) { size += len(json) + 1 })
+	return size
+}
+
 // each is Each with the seqs of selected.each.
 func (w *Window) each(f func(json []byte, seq uint64)) {
 	q := &w.quotation

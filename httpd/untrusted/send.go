@@ -126,6 +126,9 @@ func (s *sender) checkContent(text []byte) error {
 	if err := checkUnique(text); err != nil {
 		return err
 	}
+	if message.HasTooManyParts(text) {
+		return fmt.Errorf("a message has at most %d parts; join them, or send several messages", message.MaxParts)
+	}
 	m := &s.read
 	if m.Read(text) != nil || m.RoleRaw.None() || !jsonscan.Equal(m.RoleRaw.Of(text), "user") {
 		return errRole

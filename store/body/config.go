@@ -99,12 +99,36 @@ func putMetadata(put *state.Put, name member, v []byte) *Error {
 	switch {
 	case v[0] != '{':
 		return refuse(InvalidMetadata, `field "`+name.String()+`" must be an object`)
+	case hasTooManyFields(v):
+		return tooManyFields(name)
 	case name == memberMetadata:
 		put.HasMetadata, put.Metadata = true, v
 	default:
 		put.MergeMetadata = v
 	}
 	return nil
+}
+
+// maxLargeMetadataFields bounds the fields of metadata that exceeds state.MetadataMax. The shard's
+// loop merges and indexes each field, while its other contexts wait. Smaller metadata has no such
+// limit, so a fork accepts whatever patches have built.
+const maxLargeMetadataFields = 10_000
+
+// hasTooManyFields checks a valid JSON object against maxLargeMetadataFields.
+func hasTooManyFields(metadata []byte) bool {
+	if len(metadata) <= state.MetadataMax {
+		return false
+	}
+	n := 0
+	for fields := jsonscan.ValidObject(metadata, 0); fields.Next(); {
+		n++
+	}
+	return n > maxLargeMetadataFields
+}
+
+func tooManyFields(name member) *Error {
+	return refuse(InvalidMetadata, `field "`+name.String()+`" has more than 1 MiB and more than `+
+		strconv.Itoa(maxLargeMetadataFields)+` keys; put such data under one key, or in a message`)
 }
 
 // estimator parses the name of an estimator. An empty one stands for the server's.
@@ -329,6 +353,9 @@ func (p *Parser) patchBody(patch *Patch) *Error {
 	if patch.Metadata == nil {
 		return refuse(InvalidMetadata, `the body must have a field "metadata", an object;`+
 			` a null value removes its key`)
+	}
+	if hasTooManyFields(patch.Metadata) {
+		return tooManyFields(memberMetadata)
 	}
 	return nil
 }

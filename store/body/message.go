@@ -2,8 +2,10 @@ package body
 
 import (
 	"bytes"
+	"strconv"
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard/state"
 )
@@ -137,6 +139,10 @@ func (p *Parser) messageAs(m *jsonscan.Members, start int, at place, foreign boo
 
 // add adds a message to p.messages whose members were all read. It stands at raw.
 func (p *Parser) add(msg entry, kept *keptMembers, seen seen, raw span, plain bool, at place) *Error {
+	// An import or a fork may bring a message that is older than the limit.
+	if !p.importing && message.HasTooManyParts(raw.of(p.body)) {
+		return at.refuse("content", "has more than "+strconv.Itoa(message.MaxParts)+" parts; join them, or send several messages")
+	}
 	msg.fields = kept.last
 	if len(p.fields) > kept.from {
 		p.copyMembers(kept)
