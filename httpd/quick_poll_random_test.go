@@ -44,11 +44,15 @@ func TestPolledRequestsCount(t *testing.T) {
 		c.send(r.request("PUT", "/v1/contexts/c", ""))
 		c.expect(201)
 		for range 3 {
-			for _, body := range appendBodies {
+			for i, body := range appendBodies {
 				c.send(r.request("POST", "/v1/contexts/c/messages", body))
 				_ = c.raw()
 				c.served = servedConn(r.s, c.Conn)
-				eventually(t, func() bool { return c.stage() == quickParked || c.stage() == quickWaiting })
+				// A connection passes through quickWaiting before it parks, and would then
+				// read the next request itself.
+				if r == g.rig && i+1 >= pollAfter {
+					c.isParked()
+				}
 			}
 			c.send(longRequest(r, 20_000))
 			c.expect(201)
