@@ -13,10 +13,12 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/httpd/access"
 	"github.com/fastpaca/context-store/internal/utf"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/store"
+	"github.com/fastpaca/context-store/store/turn/record"
 )
 
 // The functions here keep tokens, and keys with a prefix, within their contexts. They check or
@@ -139,13 +141,18 @@ func (s *Server) confineUpsert(ctx *fasthttp.RequestCtx, w *work) error {
 }
 
 // inReach reports whether the token is for the context w.ID. The scopes send and view do not reach
-// deleted contexts.
+// deleted contexts, nor side requests unless the token names them.
 func (s *Server) inReach(w *work) (bool, error) {
 	switch g := w.who.Grant; {
 	case !w.who.Covers(w.ID):
 		return false, nil
 	case len(g.Pairs) > 0 && w.untrusted():
-		return s.hasPairs(w.ID, g.Pairs, state.ActiveOnly)
+		found, err := s.hasPairs(w.ID, g.Pairs, state.ActiveOnly)
+		if err != nil || !feature.IsForkID(string(w.ID)) {
+			return found, err
+		}
+		isSide, err := s.hasPairs(w.ID, []access.Pair{{Name: record.LinkedMark, Value: "true"}}, state.ActiveOnly)
+		return found && !isSide && err == nil, err
 	case len(g.Pairs) > 0:
 		return s.hasPairs(w.ID, g.Pairs, state.AnyStatus)
 	case !slices.Contains(g.Contexts, string(w.ID)):

@@ -1,10 +1,14 @@
 package httpd
 
 import (
+	"slices"
+
 	"github.com/valyala/fasthttp"
 
+	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/store"
+	"github.com/fastpaca/context-store/store/turn/record"
 )
 
 // maxPartBytes is where one node's part of a page ends early: the node that asked has all of them
@@ -32,6 +36,9 @@ func (s *Server) serveSearch(ctx *fasthttp.RequestCtx, w *work, f *listFilter) e
 	items, next, err := s.store.GatherPage(q, &f.ListQuery, s.maxAnswer, here)
 	if err != nil {
 		return err
+	}
+	if w.untrusted() {
+		items = slices.DeleteFunc(items, func(x state.ListItem) bool { return record.IsSideRequest(jsonscan.Lookup(x.JSON, "metadata")) })
 	}
 	dst := append(beginBody(ctx, fasthttp.StatusOK), `{"contexts":[`...)
 	for i, x := range items {

@@ -171,6 +171,7 @@ func (op *Op) withGoneTokens(cmd []byte, gone []ring.Range) []byte {
 // Preview replaces View by the view that a command would leave. Nothing is written.
 func (op *Op) Preview(cmd []byte) error {
 	var result state.Result
+	state.StampTime(cmd, time.Now().UnixMilli())
 	op.View, result = op.View.Preview(op.Rules, cmd)
 	return op.Check(&result)
 }

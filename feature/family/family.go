@@ -23,6 +23,7 @@ import (
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/store/turn/record"
 )
 
 const (
@@ -30,7 +31,7 @@ const (
 	// ForkMark is the metadata field by which a list finds the forks of all families.
 	ForkMark = "gateway_fork"
 	// LinkedMark is the metadata field of a linked context.
-	LinkedMark = "gateway_linked"
+	LinkedMark = record.LinkedMark
 	// reusedMark is the metadata field of a fork that the id of its root does not name any more.
 	reusedMark = "gateway_root_reused"
 	// maxRootID leaves room for the suffix in an id of 255 bytes.
@@ -218,6 +219,15 @@ func metadataOf(c client.Info) map[string]json.RawMessage {
 	fields := map[string]json.RawMessage{}
 	_ = json.Unmarshal(c.Metadata, &fields) // the store keeps only objects
 	return fields
+}
+
+// MarkThread notes that a linked context holds a part of the conversation, and no side request.
+func (f *Forks) MarkThread(ctx context.Context, id string) error {
+	info, err := Describe(ctx, f.store, id)
+	if info == nil || !record.IsSideRequest(info.Metadata) {
+		return err
+	}
+	return f.send(ctx, http.MethodPatch, id, "/metadata", []byte(`{"metadata":{"`+LinkedMark+`":"thread"}}`))
 }
 
 func isLinked(member client.Info) bool { return metadataOf(member)[LinkedMark] != nil }

@@ -10,6 +10,7 @@ import (
 	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/sse"
+	"github.com/fastpaca/context-store/store/turn"
 )
 
 // messages serves POST /v1/messages.
@@ -43,7 +44,7 @@ func (g *gateway) messages(w http.ResponseWriter, httpRequest *http.Request, cal
 		return err
 	}
 	return g.relay(w, r, t, func() (protocol, [][]byte) {
-		if t.AsSent {
+		if t.Reads == turn.WholeRequest {
 			return &anthropicReply{}, [][]byte{r.body}
 		}
 		fields, rendered := r.fields.Without("messages", "system"), t.Fields

@@ -9,6 +9,7 @@ import (
 
 	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/internal/upstream"
+	"github.com/fastpaca/context-store/store/turn"
 )
 
 // attempt prepares one call to the upstream: the reader of its reply, and its body in pieces. For a
@@ -63,7 +64,7 @@ func (g *gateway) relay(w http.ResponseWriter, r *request, t *pendingTurn, prepa
 // prepare sets x.proto, and returns the body of the call.
 func (x *exchange) prepare() (body [][]byte) {
 	x.proto, body = x.attempt()
-	if t := x.turn; t != nil && t.remedy == withoutFiles && !t.want.Whole {
+	if t := x.turn; t != nil && t.remedy == withoutFiles && t.want.Fit != turn.CutNothing {
 		body = [][]byte{slices.Concat(body...)}
 		body[0], t.filesLeftOut = withoutOlderFiles(body[0], x.request.list)
 	}

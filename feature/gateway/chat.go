@@ -38,7 +38,7 @@ func (g *gateway) chat(w http.ResponseWriter, httpRequest *http.Request, caller 
 	}
 	return g.relay(w, r, t, func() (protocol, [][]byte) {
 		p := &chatReply{hostedTools: r.fields.Get("web_search_options") != nil, trustsDone: want.Mode == turn.Record}
-		if t.AsSent {
+		if t.Reads == turn.WholeRequest {
 			return p, [][]byte{r.body}
 		}
 		fields := r.fields.Without("messages")

@@ -47,6 +47,7 @@ func (t *pendingTurn) commit(reply [][]byte, inputTokens uint64) (err error) {
 	}
 	if err == nil {
 		t.reportUsage(ctx, inputTokens)
+		t.markThread(ctx)
 	}
 	return err
 }
@@ -73,7 +74,7 @@ func (t *pendingTurn) reportUsage(ctx context.Context, inputTokens uint64) {
 
 // commitHere writes to the context that the window came from.
 func (t *pendingTurn) commitHere(ctx context.Context, messages [][]byte) error {
-	if t.Displaces && family.CanFork(t.id) {
+	if t.Place == turn.Displacing && family.CanFork(t.id) {
 		if err := t.keepDisplaced(ctx); err != nil {
 			return err
 		}
@@ -144,7 +145,7 @@ func (t *pendingTurn) writeAll(ctx context.Context, id, below, incarnation strin
 		invalid := errors.Is(err, codeInvalidMessage)
 		// A client with its own history resends such a message, which would fail every
 		// later write.
-		leavesOut := errors.Is(err, client.ErrTooLarge) || invalid && t.Own
+		leavesOut := errors.Is(err, client.ErrTooLarge) || invalid && t.Reads.IsRequest()
 		switch {
 		case invalid && !repaired:
 			messages, repaired = turn.Storable(messages, "user"), true

@@ -141,14 +141,17 @@ func (g *gateway) beginResolved(r *request, store *client.Client, id string, wan
 			from = i + 1
 		}
 	}
-	want.Input, want.Partial = input[from:], from > 0
+	want.Input = input[from:]
+	if known > 0 {
+		want.Owner = turn.OwnerStore
+	}
 	t, err := g.begin(r, store, id, want)
 	if err != nil || from+t.First >= known {
 		return t, err
 	}
 	// The request is no copy of the history, and what it refers to must not be stored again.
 	t.end()
-	want.Input, want.Partial = input[known:], true
+	want.Input = input[known:]
 	return g.begin(r, store, id, want)
 }
 

@@ -14,8 +14,8 @@ import (
 	"github.com/fastpaca/context-store/store/turn"
 )
 
-// In the mode Record, a request that does not continue the thread of its context goes to a linked
-// context: a title, a sub-agent, a compaction. That is a member of the family, like a fork, and so
+// A request that does not continue the thread of its context goes to a linked context: a guardrail,
+// or in the mode Record also a title, a sub-agent or a compaction. That is a member of the family, like a fork, and so
 // has its owner and TTL, and is deleted and purged with it. The suffix of its id is a hash of the
 // messages that open the side thread, so the next request of a sub-agent finds it on any node. A
 // thread whose opening has changed, by a compaction or by trimming, is sought among the newest.
@@ -31,7 +31,7 @@ const maxSought = 16
 func (g *gateway) beginLinked(r *request, parent *pendingTurn) (*pendingTurn, error) {
 	ctx := r.Context()
 	if !family.CanFork(parent.id) { // the request is relayed, and not stored
-		parent.want.Linked, parent.want.ReadOnly, parent.want.MustExist = true, true, false
+		parent.want.Thread, parent.want.ReadOnly, parent.want.MustExist = turn.Linked, true, false
 		return parent, parent.start(ctx)
 	}
 	if parent.Incarnation == "" { // its first turn is still in flight
@@ -45,12 +45,12 @@ func (g *gateway) beginLinked(r *request, parent *pendingTurn) (*pendingTurn, er
 	}
 	opened, thread := t.id, t.want.Input[t.want.From:]
 	if parent.First == 0 && len(thread) > 1 {
-		found, err := t.seekThread(ctx, opened)
+		found, err := t.seekThread(ctx, turn.Sought)
 		if found || err != nil {
 			return t, err
 		}
 	}
-	t.id, t.want.Seeks = opened, false
+	t.id, t.want.Thread = opened, turn.Linked
 	return t, t.start(ctx)
 }
 
@@ -61,8 +61,7 @@ func (g *gateway) followPurges(r *request, parent *pendingTurn) (*pendingTurn, e
 	found := false
 	t, err := g.newLinkedTurn(r.Context(), parent)
 	if err == nil {
-		t.want.SeeksPurges = true
-		found, err = t.seekThread(r.Context(), t.id)
+		found, err = t.seekThread(r.Context(), turn.SoughtPurges)
 	}
 	if !found && err == nil {
 		return parent, nil
@@ -78,22 +77,23 @@ func (g *gateway) newLinkedTurn(ctx context.Context, parent *pendingTurn) (*pend
 		return nil, err
 	}
 	want := parent.want
-	want.Linked, want.MustExist, want.Aside, want.Overlapped = true, true, false, false
+	want.Thread, want.MustExist, want.Overlapped = turn.Linked, true, false
 	want.Shortened, want.Forgotten = parent.HasPurged(), parent.Forgotten
 	thread := parent.Unpurged(want.Input, parent.First)
 	want.Input = parent.Unpurged(want.Input, 0)
 	want.From = len(want.Input) - len(thread)
 	t := &pendingTurn{store: parent.store, key: parent.key, forks: g.Forks, want: want, settings: inherited(info), parent: info}
 	t.keepsInstructions, t.model = parent.keepsInstructions, parent.model
-	t.id = linkedID(info, thread)
+	t.id, t.parentPrompt = linkedID(info, thread), parent.Prompt
 	return t, nil
 }
 
 // seekThread starts the turn in the linked context that has a part of its thread, if there is one.
-// Only that context knows which messages of the thread were purged. opened is the most likely one.
-func (t *pendingTurn) seekThread(ctx context.Context, opened string) (found bool, err error) {
-	t.id, t.want.Seeks = opened, true
-	if err = t.start(ctx); err != nil || !t.Side {
+// Only that context knows which messages of the thread were purged. t.id is the most likely one.
+func (t *pendingTurn) seekThread(ctx context.Context, thread turn.Thread) (found bool, err error) {
+	opened := t.id
+	t.want.Thread = thread
+	if err = t.start(ctx); err != nil || t.Place != turn.Side {
 		return err == nil, err
 	}
 	prefix := family.Prefix(t.parent)
@@ -107,7 +107,7 @@ func (t *pendingTurn) seekThread(ctx context.Context, opened string) (found bool
 			continue
 		}
 		t.id = info.ID
-		if err = t.start(ctx); err != nil || !t.Side {
+		if err = t.start(ctx); err != nil || t.Place != turn.Side {
 			return err == nil, err
 		}
 	}
@@ -161,6 +161,15 @@ func (t *pendingTurn) checkParent(ctx context.Context) error {
 		return err
 	}
 	return t.forks.CopySettings(ctx, *own, *parent)
+}
+
+// markThread shows a linked context to browsers once the conversation itself goes on there, as after
+// a compaction. A sub-agent goes on too, but has other instructions.
+func (t *pendingTurn) markThread(ctx context.Context) {
+	continues := t.First > t.want.From && t.Cut == 0
+	if t.parent != nil && continues && t.parentPrompt == t.want.Prompt {
+		_ = t.forks.MarkThread(ctx, t.id) // the next turn tries again
+	}
 }
 
 // keepDisplaced copies the side request that a turn displaces to a linked context.

@@ -41,7 +41,9 @@ func (g *gateway) responses(w http.ResponseWriter, httpRequest *http.Request, ca
 	if err != nil {
 		return err
 	}
-	want.Whole = r.fields.Text("truncation") == "disabled"
+	if r.fields.Text("truncation") == "disabled" {
+		want.Fit = turn.CutNothing
+	}
 	// Record is an explicit choice, and agents always send store:false.
 	want.ReadOnly = !asked.store && want.Mode != turn.Record
 	// With these fields, or with references, the request relies on the stored history.
@@ -71,7 +73,7 @@ func (g *gateway) responses(w http.ResponseWriter, httpRequest *http.Request, ca
 // responsesBody returns the body for the upstream.
 func (r *request) responsesBody(t *pendingTurn) [][]byte {
 	recorded := t.want.Mode == turn.Record
-	if recorded && t.AsSent {
+	if recorded && t.Reads == turn.WholeRequest {
 		return [][]byte{r.body}
 	}
 	fields := r.fields.Without("conversation", "previous_response_id")
@@ -84,7 +86,7 @@ func (r *request) responsesBody(t *pendingTurn) [][]byte {
 			fields = fields.With("include", jsonscan.AppendList(nil, append(jsonscan.List(include), []byte(encryptedReasoning))))
 		}
 	}
-	if t.AsSent {
+	if t.Reads == turn.WholeRequest {
 		return [][]byte{fields.Encode()}
 	}
 	return fields.Without("input").Around([]byte(`"input":`), bytes.TrimPrefix(t.Fields, []byte(`"messages":`)))

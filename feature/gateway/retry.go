@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"cmp"
 	"net/http"
+
+	"github.com/fastpaca/context-store/store/turn"
 )
 
 // A client that sends only new messages cannot change a window that the provider rejects, so the
@@ -56,8 +58,10 @@ func (x *exchange) retry(rejected *rejection) bool {
 		return x.cut(o)
 	}
 	t.blindRetries++
-	addedMessages := t.Adds
-	t.want.Own = t.want.Own || addedMessages
+	addedMessages := t.Reads == turn.AlteredWindow
+	if addedMessages {
+		t.want.Owner = turn.OwnerClient
+	}
 	if t.blindRetries > maxBlindRetries || t.restart(x.request.Context()) != nil {
 		return false
 	}
@@ -81,7 +85,7 @@ func (x *exchange) retry(rejected *rejection) bool {
 // cut gives the turn a smaller window. It reports false if the newest messages are all that is left.
 func (x *exchange) cut(o overflow) bool {
 	t, ctx, maxReply := x.turn, x.request.Context(), x.request.maxReply
-	if t.want.Whole || t.cuts == maxCuts {
+	if t.want.Fit == turn.CutNothing || t.cuts == maxCuts {
 		return false
 	}
 	t.want.Measure = true
@@ -97,11 +101,11 @@ func (x *exchange) cut(o overflow) bool {
 	// The last retry has no history, since any message of it may be the cause. A client with its
 	// own history can remove that message itself.
 	limits := []uint64{limit}
-	if t.blindRetries == maxBlindRetries && !t.Own {
+	if t.blindRetries == maxBlindRetries && !t.Reads.IsRequest() {
 		limits = []uint64{1, limit}
 	}
 	for _, tokens := range limits {
-		t.want.Limit, t.want.Capacity, t.want.Shorten = tokens, tokens, true
+		t.want.Limit, t.want.Capacity, t.want.Fit = tokens, tokens, turn.CutResults
 		if t.restart(ctx) != nil {
 			return false
 		}

@@ -133,11 +133,11 @@ func (g *gateway) continueThread(r *request, want turn.Request, history thread) 
 		t, err = g.beginResolved(r, store, id, want)
 	default:
 		// Earlier responses must stay, so a request that edits the history gets a new context.
-		want.Extends = true
+		want.Thread = turn.Extension
 		t, err = g.begin(r, store, id, want)
 		// Only this context knows what was purged, and that matters more than its responses.
-		if err == nil && t.Side && len(t.Purged) > 0 {
-			want.Extends, want.Own = false, true
+		if err == nil && t.Place == turn.Side && len(t.Purged) > 0 {
+			want.Thread, want.Owner = turn.Main, turn.OwnerClient
 			t, err = g.begin(r, store, id, want)
 		}
 	}
@@ -146,7 +146,7 @@ func (g *gateway) continueThread(r *request, want turn.Request, history thread) 
 		return nil, nil
 	case err != nil:
 		return nil, err
-	case t.Side || t.Incarnation == "":
+	case t.Place == turn.Side || t.Incarnation == "":
 		t.end()
 		return nil, nil
 	}
@@ -166,7 +166,7 @@ func (g *gateway) beginThread(r *request, want turn.Request) (*pendingTurn, erro
 	if err != nil {
 		return nil, err
 	}
-	want.Extends = true
+	want.Thread = turn.Extension
 	t, err := g.begin(r, store, id, want)
 	if err == nil {
 		t.startsThread = true

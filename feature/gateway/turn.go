@@ -55,13 +55,14 @@ type pendingTurn struct {
 	// keepsInstructions stores the instructions of a context's first turn. A client that sends only
 	// new messages sends them once.
 	keepsInstructions bool
-	// fork is the id of the context that gets the turn, if Window.Fork is set.
+	// fork is the id of the context that gets the turn, if that is a turn.Fork.
 	fork string
 	// forkIncarnation is set once the fork exists, unless its leader is too old to name it.
 	forkIncarnation string
 	forks           *family.Forks
-	// parent is set if the context is a linked one.
-	parent *client.Info
+	// parent is set if the context is a linked one. parentPrompt is that of its newest turn.
+	parent       *client.Info
+	parentPrompt uint16
 	// anonymous says that nobody knows the context before the reply, so nobody follows a draft.
 	anonymous bool
 	// thread is the history of a stateless client, and startsThread says that its context is new.
@@ -80,9 +81,12 @@ func (g *gateway) begin(r *request, store *client.Client, id string, want turn.R
 	want.New, want.MustExist = g.defaultsFor(r), len(r.settings) > 0 && !want.ReadOnly
 	r.model.context = id
 	model := g.models.get(r.model)
-	if !want.Whole {
+	want.Prompt = turn.HashPrompt(append(slices.Clip(want.Instructions), r.fields.Get("instructions"))...)
+	if want.Fit != turn.CutNothing {
 		want.Limit, want.Capacity = model.room(r.maxReply)
-		want.Shorten = model.statedLimit() > 0
+		if model.statedLimit() > 0 {
+			want.Fit = turn.CutResults
+		}
 	}
 	t = &pendingTurn{store: store, id: id, want: want, recall: r.recall, settings: encodeDefaults(want.New), forks: g.Forks}
 	t.model = model
@@ -96,7 +100,7 @@ func (g *gateway) begin(r *request, store *client.Client, id string, want turn.R
 	if err = t.start(r.Context()); err != nil {
 		return nil, err
 	}
-	if t.Side && !want.Extends {
+	if t.Place == turn.Side && want.Thread != turn.Extension {
 		return g.beginLinked(r, t)
 	}
 	if t.Unseen && family.CanFork(t.id) {
@@ -137,9 +141,9 @@ func (t *pendingTurn) start(ctx context.Context) (err error) {
 			t.settings = t.settings.Without("token_estimator")
 		}
 		switch {
-		case t.Side:
+		case t.Place == turn.Side:
 			return nil
-		case t.Busy && !t.Fork:
+		case t.Busy && t.Place != turn.Fork:
 			t.Overlapped, t.want.Overlapped = true, true
 			err = t.awaitLock(ctx, deadline)
 		case t.want.MustExist && t.Incarnation == "":
@@ -153,7 +157,8 @@ func (t *pendingTurn) start(ctx context.Context) (err error) {
 		}
 		// A client that is only recorded must not fail because of another request.
 		if err == errBusy && t.want.Mode == turn.Record {
-			t.want.Aside, t.want.ReadOnly = true, t.want.Linked
+			t.want.Thread = max(t.want.Thread, turn.MainIfFree)
+			t.want.ReadOnly = t.want.Thread >= turn.Linked
 			err = nil
 		}
 		if err != nil {
@@ -165,7 +170,7 @@ func (t *pendingTurn) start(ctx context.Context) (err error) {
 // post makes the POST that package turn describes.
 func (t *pendingTurn) post(ctx context.Context) (turn.Window, error) {
 	below := "/turns/"
-	if t.want.Mode == turn.Append || t.want.Mode == turn.Record || t.want.Extends {
+	if t.want.Mode == turn.Append || t.want.Mode == turn.Record || t.want.Thread == turn.Extension {
 		below += turn.ModeInfix
 	}
 	below += url.PathEscape(t.key)
@@ -185,7 +190,7 @@ func (t *pendingTurn) post(ctx context.Context) (turn.Window, error) {
 // hold prepares the turn for the time in which the model replies.
 func (t *pendingTurn) hold(ctx context.Context) (err error) {
 	t.input = nil
-	if t.keepsInstructions && (t.Anchor == 0 || t.Displaces) {
+	if t.keepsInstructions && (t.Anchor == 0 || t.Place == turn.Displacing) {
 		for _, m := range t.want.Instructions {
 			marked := jsonscan.ParseFields(m).Without("metadata").Around([]byte(window.InstructionsMark))
 			t.input = append(t.input, slices.Concat(marked...))
@@ -199,7 +204,7 @@ func (t *pendingTurn) hold(ctx context.Context) (err error) {
 	}
 	switch {
 	case err != nil, t.want.ReadOnly:
-	case t.Fork:
+	case t.Place == turn.Fork:
 		t.fork, err = t.forks.NewID(ctx, t.id, t.createdMs())
 	default:
 		t.keeper = startKeeper(t)
@@ -217,7 +222,7 @@ func (t *pendingTurn) restart(ctx context.Context) error {
 	if err := t.start(ctx); err != nil {
 		return err
 	}
-	if t.Side { // another writer has changed the context meanwhile
+	if t.Place == turn.Side { // another writer has changed the context meanwhile
 		return errOvertaken
 	}
 	return nil

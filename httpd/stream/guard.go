@@ -125,11 +125,12 @@ func (s *Stream) filter(event []byte, seq uint64) (_ []byte, visible bool) {
 	return nil, false
 }
 
-// hideDeleted removes deleted contexts from a page of a feed. A client that may have listed one
-// learns that it has left, and nothing else about it.
+// hideDeleted removes side requests and deleted contexts from a page of a feed. A client that may
+// have listed a deleted one learns that it has left, and nothing else about it.
 func hideDeleted(items []state.Change, fromStart bool) []state.Change {
 	deleted := func(c state.Change) bool { return bytes.HasPrefix(c.Event, []byte(`{"type":"deleted"`)) }
-	if items = slices.Clone(items); fromStart {
+	items = slices.DeleteFunc(slices.Clone(items), func(c state.Change) bool { return record.IsSideRequest(c.Now) })
+	if fromStart {
 		return slices.DeleteFunc(items, deleted)
 	}
 	for i, c := range items {

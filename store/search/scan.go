@@ -59,7 +59,7 @@ type Spec struct {
 	Pairs  []state.Pair
 	Prefix []byte
 	Status state.ListStatus
-	// LiveOnly leaves out system messages.
+	// LiveOnly leaves out system messages, and with Pairs the contexts of side requests.
 	LiveOnly bool
 
 	From   Cursor

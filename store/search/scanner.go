@@ -10,6 +10,7 @@ import (
 	"github.com/fastpaca/context-store/internal/oneproc"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/store"
+	"github.com/fastpaca/context-store/store/turn/record"
 )
 
 const (
@@ -81,6 +82,9 @@ func (x *scanner) context(v *state.View) *fulltext.Result {
 	x.view = *v
 	x.history.Forget()
 	x.bytes += 256 + len(v.Ext.Metadata) // an empty context is not free
+	if x.spec.LiveOnly && len(x.spec.Pairs) > 0 && record.IsSideRequest(v.Ext.Metadata) {
+		return r
+	}
 	if recall != nil && recall.Only != nil {
 		x.fetch(v, recall.Only[v.ID()])
 		return r

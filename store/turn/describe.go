@@ -37,7 +37,7 @@ func (t *start) recordStored(r *window.Request) {
 			pending.Recall(hit.Context, hit.Seq)
 		}
 	}
-	if t.out.Fork {
+	if t.out.Place == Fork {
 		pending.Fork(record.NumberingOf(v.Ext.Edits, v.Last), t.out.Kept)
 	}
 	t.out.Record = pending

@@ -67,7 +67,7 @@ func (l *Leader) Begin(op *store.Op, key string, r Request, recall *search.Recal
 		t.out.Busy, t.out.Held = l.locks.Lock(string(op.ID), key, true, time.Now())
 	}
 	err := t.run(key)
-	if err != nil || t.out.Fork || t.out.Side {
+	if err != nil || t.out.Place == Fork || t.out.Place == Side {
 		l.End(op, key)
 	}
 	return &t.out, err
@@ -75,7 +75,7 @@ func (l *Leader) Begin(op *store.Op, key string, r Request, recall *search.Recal
 
 // run is Begin with the lock, or after it was found busy.
 func (t *start) run(key string) error {
-	waits := t.out.Busy && t.After == 0 && !t.Extends
+	waits := t.out.Busy && t.After == 0 && t.Thread != Extension
 	// In the mode Record, a side request does not wait for the turn of its thread.
 	if waits && t.Mode != Record {
 		return nil
@@ -93,10 +93,14 @@ func (t *start) run(key string) error {
 		return err
 	}
 	// In these cases the gateway calls Begin again, for this context or a linked one.
-	if waits || t.out.Side || t.MustExist && t.out.Incarnation == "" {
+	if waits || t.out.Place == Side || t.MustExist && t.out.Incarnation == "" {
 		return nil
 	}
-	return t.selectWindow()
+	err := t.selectWindow()
+	if t.out.Record != nil {
+		t.out.Record.Record.Prompt = t.Prompt
+	}
+	return err
 }
 
 // readState fills op.View and st. For a context that does not exist, both stay empty.

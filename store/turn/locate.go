@@ -15,7 +15,7 @@ func (t *start) locate() error {
 		return t.locateAfter()
 	}
 	var match Result
-	if v.Ext != nil && t.Mode != Append {
+	if v.Ext != nil && (t.Mode != Append || t.Retry) {
 		var err error
 		if match, err = t.match(); err != nil {
 			return err
@@ -27,28 +27,50 @@ func (t *start) locate() error {
 	}
 	out.First, out.Cut, out.Purged = match.First, match.Cut, match.Purged
 	out.Forgotten = match.Unknown
-	t.chooseThread(&match)
+	out.Place = t.choosePlace(&match)
+	if out.Place == Side || out.Unseen {
+		out.Prompt = t.promptBefore(out.LastSeq + 1)
+	}
 	if out.Cut > 0 { // a rewrite would take an empty place for the seq of a message that has moved
 		out.Cut = v.Ext.Edits.Up(out.Cut)
 	}
-	// A gateway of an earlier release has no Mode, and expects the stored window.
-	canReadOwn := t.Mode != "" && t.Mode != Append && !t.Partial
-	t.selfContained = canReadOwn && (match.Quotes || out.Anchor == 0)
-	// Rejecting it would block every new question here. So it is sent, but not stored.
-	if match.Suspect && canReadOwn {
-		out.First, match.Differs = len(t.Input), true
+	if t.mayReadRequest() {
+		t.chooseReading(&match)
 	}
-	tooMany := len(t.Input)-out.First > MaxInput
-	out.Own = canReadOwn && (t.Own || t.Mode == Record || t.Extends || match.Differs || tooMany)
 	// In Responses, instructions or a stored prompt may be all of a first turn.
-	if t.Format == "responses" && t.Mode != "" && !t.Partial && out.Anchor == 0 && len(t.Input) == 0 {
-		out.Own = true
+	if t.Format == "responses" && t.Mode != "" && t.Owner != OwnerStore && out.Anchor == 0 && len(t.Input) == 0 {
+		out.Reads = CutRequest
 	}
-	out.Adds = canReadOwn && !out.Own && match.Omits
-	if !t.ReadOnly && !out.Side && !out.Busy {
+	if !t.ReadOnly && out.Place != Side && !out.Busy {
 		t.rememberInput()
 	}
 	return nil
+}
+
+// mayReadRequest reports whether the client can own the history. A gateway of an earlier release has
+// no Mode, and expects the stored window.
+func (t *start) mayReadRequest() bool {
+	return t.Mode != "" && t.Mode != Append && t.Owner != OwnerStore
+}
+
+// isClientsThread reports whether the client owns the history, whatever is stored.
+func (t *start) isClientsThread() bool { return t.Mode == Record || t.Thread >= Extension }
+
+// chooseReading decides whose history the model reads.
+func (t *start) chooseReading(match *Result) {
+	out := &t.out
+	t.selfContained = match.Quotes || out.Anchor == 0
+	// Rejecting it would block every new question here. So it is sent, but not stored.
+	if match.Suspect {
+		out.First = len(t.Input)
+	}
+	tooMany := len(t.Input)-out.First > MaxInput
+	switch {
+	case t.Owner == OwnerClient, t.isClientsThread(), match.Differs, match.Suspect, tooMany:
+		out.Reads = CutRequest
+	case match.Omits:
+		out.Reads = AlteredWindow
+	}
 }
 
 // locateAfter is locate for a turn that names the message that it continues from.
@@ -64,7 +86,9 @@ func (t *start) locateAfter() error {
 	if place < out.Anchor {
 		out.Cut = v.Ext.Edits.Up(place + 1)
 	}
-	out.Fork, out.Kept = out.Busy || out.Cut > 0, uint64(v.Ext.Edits.Count(1, place))
+	if out.Busy || out.Cut > 0 {
+		out.Place, out.Kept = Fork, uint64(v.Ext.Edits.Count(1, place))
+	}
 	return nil
 }
 
@@ -76,15 +100,32 @@ func (t *start) match() (Result, error) {
 	out.Overlapped = t.Overlapped || t.Retry && overlapped
 	out.Retry = t.Retry && !failed && recent
 	log := t.log()
+	if t.Mode == Append {
+		if !out.Retry {
+			return Result{}, nil
+		}
+		result := MatchRetry(t.inputPrints(), log)
+		return result, log.err
+	}
 	// A side request that is sent again replaces its earlier reply.
+	linked := t.Thread >= Linked
 	options := Options{
-		Record: t.Mode == Record, Tools: t.Tools, Seeks: t.Seeks, Retry: out.Retry || t.Linked, Overlapped: out.Overlapped,
-		Linked: t.Linked, Shortened: t.Shortened, Forgotten: t.Forgotten,
+		Record: t.Mode == Record || linked, Tools: t.Tools, Seeks: t.Thread >= Sought, Retry: out.Retry || linked, Overlapped: out.Overlapped,
+		Linked: linked, Shortened: t.Shortened, Forgotten: t.Forgotten,
 	}
 	if t.Format == "anthropic" && len(v.Ext.Erased) > 0 {
 		out.Merged = FindMerged(t.Input, t.inputPrints(), log)
 	}
 	result := Match(t.inputPrints(), log, options)
+	// A guardrail and its agent both send the first question. Neither must read the other's reply.
+	if t.Thread == Main && t.mayReadRequest() && t.contestsOpening(&result) {
+		options.Record = true
+		again := Match(t.inputPrints(), log, options)
+		result.Differs = result.Differs || again.Cut > 0
+		if again.Cut > 0 && t.Tools != t.openedWithTools() { // otherwise either may be the agent
+			result = again
+		}
+	}
 	for _, version := range result.Versions {
 		t.leader.memory.Put(log.resentKey(version.Place), version.Print)
 	}
@@ -99,29 +140,35 @@ func (t *start) inputPrints() []Print {
 	return t.prints
 }
 
-// chooseThread decides whether the request belongs in this context.
-func (t *start) chooseThread(match *Result) {
+// choosePlace decides whether the request belongs in this context.
+func (t *start) choosePlace(match *Result) Placement {
 	out := &t.out
 	// Agents ask for a title before their first turn. Unlike that request, a turn has tools.
 	// A displaced thread goes on in its linked context, or it would be stored twice.
-	followsTitle := match.Single && t.Tools && !t.openedWithTools() && t.op.View.Ext.Edits.Up(1) == 1
+	followsTitle := t.Mode == Record && match.Single && t.Tools && !t.openedWithTools() && t.op.View.Ext.Edits.Up(1) == 1
+	givesWay := out.Busy && t.Thread == MainIfFree
+	side := false
 	switch {
-	case t.Extends:
-		out.Side = out.Busy || out.Anchor > 0 && (match.First == 0 || match.Cut > 0)
-	case t.Linked:
-		out.Side = t.Seeks && (match.First == 0 || t.SeeksPurges) && !out.HasPurged()
+	case t.Thread == Extension:
+		side = out.Busy || out.Anchor > 0 && (match.First == 0 || match.Cut > 0)
+	case t.Thread >= Linked:
+		side = !out.HasPurged() && (t.Thread == SoughtPurges || t.Thread == Sought && match.First == 0)
 		out.First = max(out.First, min(t.From, len(t.Input)))
-	case t.Mode != Record:
+	case !t.mayReadRequest(), t.ReadOnly:
 	case followsTitle && !out.Busy:
-		out.Displaces, out.Cut = true, 1
 		// Its earlier turns may be in a linked context, and have been purged there.
-		out.Unseen = match.Quotes
+		out.Cut, out.Unseen = 1, match.Quotes
+		return Displacing
 	case followsTitle:
-		out.Side = t.Aside
+		side = givesWay
 	default:
-		out.Side = match.Foreign || match.Tentative || out.Busy && t.Aside
+		side = t.Mode == Record && (match.Foreign || match.Tentative) || givesWay || t.hasOtherPrompt(match)
 		out.Unseen = match.Unseen
 	}
+	if side {
+		return Side
+	}
+	return Here
 }
 
 // rememberInput keeps the fingerprints of the new messages under the seqs that they will most
@@ -133,10 +180,10 @@ func (t *start) rememberInput() {
 	prints, memory := &t.leader.prints, &t.leader.memory
 	input := t.out.Unpurged(t.Input, t.out.First)
 	seq := t.out.LastSeq + 1
-	if t.out.Anchor == 0 && t.Format != "anthropic" || t.out.Displaces {
+	if t.out.Anchor == 0 && t.Format != "anthropic" || t.out.Place == Displacing {
 		seq += uint64(len(t.Instructions))
 	}
-	if t.out.Anchor == 0 || t.out.Displaces {
+	if t.out.Anchor == 0 || t.out.Place == Displacing {
 		var opening Print
 		if t.Tools && len(input) > 0 {
 			opening = prints.Of(input[len(input)-1])

@@ -128,6 +128,19 @@ func Match(sent []Print, log Log, o Options) Result {
 	return m.Result
 }
 
+// MatchRetry is Match for a request whose messages are all new, unless an earlier attempt has
+// stored them. It then replaces the reply to that attempt.
+func MatchRetry(sent []Print, log Log) Result {
+	m := &matcher{log: log, sent: sentEntries(sent), stored: storedEntries(log)}
+	count := m.sent.count()
+	for replies := 1; 0 < count && count <= MaxInput && m.stored.get(replies-1).reply; replies++ {
+		if m.overlap(count, replies) == count {
+			return Result{First: int(m.sent.get(0).at), Cut: m.stored.get(replies).at + 1}
+		}
+	}
+	return Result{}
+}
+
 // passEmptyReplies moves First past the copies of the empty replies that are stored after a point.
 func (m *matcher) passEmptyReplies(at point, sent []Print) {
 	from, to := m.placesAfter(at.j)

@@ -83,13 +83,18 @@ func (t *start) selectOwn(r *window.Request) error {
 // built for r. A cut drops newer tool steps before older questions, also if the client has resent
 // the steps and not the questions. stored is the view without the turn.
 func (t *start) lacksResent(r *window.Request, stored *state.View) (bool, error) {
-	// Otherwise the window has no more than the request, which would be cut too.
-	if !t.out.Adds {
+	// Otherwise the window has no more than the request, which would be cut as much.
+	_, capacity := t.ownBudget()
+	hasMoreRoom := t.selfContained && capacity > t.op.View.Ext.Config.TokenBudget && t.Budget == 0
+	if t.out.Reads != AlteredWindow && !hasMoreRoom || t.out.Truncated == 0 {
 		return false, nil
 	}
 	lost := t.describeWindow(r).LostToBudget()
 	if len(lost) == 0 {
 		return false, nil
+	}
+	if lost[len(lost)-1][1] > stored.Last { // a message that is not stored yet
+		return true, nil
 	}
 	end := stored.Last
 	if t.out.Cut > 0 {
@@ -107,6 +112,9 @@ func (t *start) lacksResent(r *window.Request, stored *state.View) (bool, error)
 // ownFits reports whether the model can read all messages of the request.
 func (t *start) ownFits(r *window.Request) bool {
 	_, capacity := t.ownBudget()
+	if t.size() <= capacity*leastTokenBytes {
+		return true
+	}
 	tokens := r.Turn.Tokens
 	for batch := range slices.Chunk(t.out.Unpurged(t.Input, 0), countedAtOnce) {
 		if tokens > capacity || t.parse(batch) != nil {
@@ -126,18 +134,18 @@ func (t *start) parsedTokens() (tokens uint64) {
 }
 
 // ownBudget returns the budget of the request's own messages, and the tokens up to which they are
-// left alone. The budget of the context does not bind a client that is only recorded.
+// left alone.
 func (t *start) ownBudget() (budget, capacity uint64) {
-	switch {
-	case t.Budget > 0:
-		budget = t.Budget
-	case t.Mode == Record || t.Extends || t.Whole:
-		budget = noBudget
-	case t.op.View.Ext != nil:
-		budget = t.op.View.Ext.Config.TokenBudget
-	default:
-		budget = t.defaults().TokenBudget
+	budget = t.defaults().TokenBudget
+	if e := t.op.View.Ext; e != nil {
+		budget = e.Config.TokenBudget
 	}
+	// The context does not bind a client that is only recorded, and nobody has chosen the gateway's
+	// default budget.
+	if t.isClientsThread() || t.Fit == CutNothing || budget == t.New.TokenBudget {
+		budget = noBudget
+	}
+	budget = cmp.Or(t.Budget, budget)
 	return budget, min(budget, cmp.Or(t.Capacity, noBudget))
 }
 
@@ -151,6 +159,6 @@ func (t *start) size() uint64 {
 }
 
 func (t *start) sendAsIs() error {
-	t.out.AsSent = true
+	t.out.Reads = WholeRequest
 	return nil
 }

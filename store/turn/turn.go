@@ -11,12 +11,9 @@
 package turn
 
 import (
-	"bytes"
-	"encoding/json"
 	"errors"
 	"slices"
 
-	"github.com/fastpaca/context-store/internal/buffers"
 	"github.com/fastpaca/context-store/store/turn/record"
 	"github.com/fastpaca/context-store/window"
 )
@@ -63,6 +60,51 @@ func Guard(incarnation string) string {
 	return "?" + GuardParameter + "=" + incarnation
 }
 
+// Owner says whose history the model reads: the client's in the request, or the store's window.
+type Owner uint8
+
+// The owners.
+const (
+	// OwnerByMode leaves it to the Mode, and in Auto to the comparison of both histories.
+	OwnerByMode Owner = iota
+	// OwnerClient makes the model read the request, whatever is stored.
+	OwnerClient
+	// OwnerStore is for a request that refers to stored messages, so the model cannot read it.
+	OwnerStore
+)
+
+// Fit says what may be left out of a request that is too large.
+type Fit uint8
+
+// The fits.
+const (
+	// CutHistory leaves out older messages.
+	CutHistory Fit = iota
+	// CutResults also shortens the tool results of the newest step, if that exceeds Capacity.
+	CutResults
+	// CutNothing forbids any cut.
+	CutNothing
+)
+
+// Thread says which requests a context accepts. Any other is a Side request.
+type Thread uint8
+
+// The threads.
+const (
+	// Main is the conversation that the client has named.
+	Main Thread = iota
+	// MainIfFree is Main for a request that waits no longer for another turn.
+	MainIfFree
+	// Extension accepts only a request that continues the end of the context.
+	Extension
+	// Linked is a side thread, and accepts any request.
+	Linked
+	// Sought is a side thread that accepts a request if it has a part of it.
+	Sought
+	// SoughtPurges is Sought, where that part must be a purged message.
+	SoughtPurges
+)
+
 // Request begins a turn.
 type Request struct {
 	// Format, Budget, Cache and KeepThinking are the parameters of a window. Without a Format no
@@ -77,36 +119,24 @@ type Request struct {
 	Limit, Capacity uint64
 	// Measure asks for Window.Estimate even if the request obviously fits.
 	Measure bool
-	// Shorten lets the tool results of the newest step be shortened if that exceeds Capacity.
-	Shorten bool
-	// Whole forbids any cut.
-	Whole bool
+	Fit     Fit `json:"-"`
 	// New are the settings that the context will get if it does not exist. With MustExist, the
 	// response for such a context has only the State.
 	New       Defaults
 	MustExist bool
 
 	// Mode is empty if the caller is of an earlier release, which always needs Window.Fields.
-	Mode Mode
-	// Own makes the model read the messages of the request, whatever is stored.
-	Own bool
-	// Partial says that Input lacks the beginning of the request, so the model cannot read that.
-	Partial bool
-	// Extends accepts only a request that continues the end of the context. Any other is a
-	// Window.Side.
-	Extends bool
-	// Aside makes the request a Window.Side if the context is busy.
-	Aside bool
-	// Linked says that the context holds a side thread, which starts at the index From of Input.
-	// Shortened says that Input then lacks the messages that were purged in its parent.
-	Linked, Shortened bool
-	From              int
+	Mode   Mode
+	Owner  Owner  `json:"-"`
+	Thread Thread `json:"-"`
+	// From is the index of Input at which a side thread starts. Shortened says that Input lacks the
+	// messages that were purged in the parent of that thread.
+	From      int
+	Shortened bool
 	// Forgotten is the Window.Forgotten of its parent.
 	Forgotten int
-	// Seeks says that the side thread may be in another linked context. The request is then a
-	// Window.Side unless this one has a part of it.
-	// With SeeksPurges, that part must be a purged message.
-	Seeks, SeeksPurges bool
+	// Prompt is the result of HashPrompt, or 0 from an earlier release.
+	Prompt uint16
 	// Repairs says that the caller will store the messages as Storable returns them.
 	Repairs bool
 	// Tools says that the model may call tools.
@@ -151,16 +181,49 @@ type State struct {
 	Anchor uint64
 }
 
+// Placement says where a turn is stored.
+type Placement uint8
+
+// The placements.
+const (
+	// Here is the context of the request.
+	Here Placement = iota
+	// Fork is a copy of it up to Request.After.
+	Fork
+	// Side is another context. The lock is free again, and no window is built.
+	Side
+	// Displacing is Here, in the place of a side request that the live view holds.
+	Displacing
+)
+
+// Reading says what the model gets.
+type Reading uint8
+
+// The readings.
+const (
+	// StoredWindow is the window of the context.
+	StoredWindow Reading = iota
+	// AlteredWindow is that too, but the provider may reject it and accept the request: it has
+	// messages or reasoning that a resent history has left out, or lacks messages of the request.
+	AlteredWindow
+	// CutRequest is a window of the request's own messages.
+	CutRequest
+	// WholeRequest is the request as it came. There are no Window.Fields.
+	WholeRequest
+)
+
+// IsRequest reports whether the client owns the history of the turn.
+func (r Reading) IsRequest() bool { return r >= CutRequest }
+
 // Window is the result of a Request.
 type Window struct {
 	State
 	// First is the index of the first message of Request.Input that is not stored yet.
 	First int
 	// Cut is the place from which the turn replaces the live view, or 0.
-	Cut uint64
-	// Fork says that the turn cannot continue in this context. Kept is then the number of
-	// messages up to Request.After.
-	Fork bool
+	Cut   uint64
+	Place Placement `json:"-"`
+	// Kept is the number of messages that a Fork gets.
 	Kept uint64
 	// Overlapped is Request.Overlapped, or that of a failed attempt.
 	Overlapped bool
@@ -170,27 +233,18 @@ type Window struct {
 	// KnowsEstimator says that the leader accepts the estimator of Request.New.
 	KnowsEstimator bool
 
-	// Side says that the request does not continue the context. The lock is free again, and only
-	// State, First, Purged, Merged and Forgotten are set.
-	Side bool
+	// Prompt is that of the newest turn, if it is known and the request is Side or Unseen.
+	Prompt uint16
 	// Forgotten counts the purged messages whose copies the request may have, unrecognized.
 	Forgotten int
-	// Unseen says that a request of the mode Record has a reply that the context lacks.
+	// Unseen says that the request has a reply that the context lacks.
 	Unseen bool
-	// Displaces says that the live view holds a side request, which the turn replaces.
-	Displaces bool
 	// Purged are the indexes in Request.Input of the copies of purged messages, in ascending order.
 	Purged []int
 	// Merged is the result of FindMerged.
 	Merged map[int]int `json:",omitempty"`
-	// Own says that the model reads the messages of the request. With AsSent it reads all of them,
-	// and there are no Fields.
-	Own, AsSent bool
-	// Adds says that the provider may accept the request although it rejects the window. That
-	// has messages or reasoning that a resent history has left out, or lacks messages of the
-	// request.
-	Adds bool
 
+	Reads Reading `json:"-"`
 	// UsedTokens are those of the window, as its context calibrates them.
 	UsedTokens uint64
 	// Estimate is our own count of the whole request, or 0 if it was not needed. Beside is the
@@ -218,70 +272,4 @@ func (w *Window) Unpurged(input [][]byte, from int) (kept [][]byte) {
 		}
 	}
 	return kept
-}
-
-var errMalformed = errors.New("the body of a turn is malformed")
-
-// Encode returns the body of a POST. It has one line each for the scalar fields, the overhead and
-// every message, and an empty line after the instructions. So the leader finds the last messages of
-// a long history without parsing it. The caller may give the result to buffers.Recycle.
-func (r *Request) Encode() []byte {
-	head, _ := json.Marshal(r) // it has only numbers and strings
-	lines := slices.Concat([][]byte{head, r.Overhead}, r.Instructions, [][]byte{nil}, r.Input)
-	size := len(lines)
-	for _, line := range lines {
-		size += len(line)
-	}
-	body := buffers.Sized(size)
-	for _, line := range lines {
-		if bytes.IndexByte(line, '\n') >= 0 { // in JSON that is white space
-			line = bytes.ReplaceAll(line, []byte{'\n'}, []byte{' '})
-		}
-		body = append(body, line...)
-		body = append(body, '\n')
-	}
-	return body[:len(body)-1]
-}
-
-// DecodeRequest is the inverse of Encode. The result refers to body.
-func DecodeRequest(body []byte) (r Request, err error) {
-	lines := bytes.Split(body, []byte{'\n'})
-	if len(lines) < 3 || json.Unmarshal(lines[0], &r) != nil {
-		return r, errMalformed
-	}
-	r.Overhead, lines = lines[1], lines[2:]
-	end := slices.IndexFunc(lines, func(line []byte) bool { return len(line) == 0 })
-	if end < 0 {
-		return r, errMalformed
-	}
-	r.Instructions, r.Input = lines[:end], lines[end+1:]
-	return r, nil
-}
-
-// AppendTo appends the response to a POST or GET: one line for w, and then the Fields.
-func (w *Window) AppendTo(dst []byte) []byte {
-	head, _ := json.Marshal(w) // it has only numbers and strings
-	dst = append(append(dst, head...), '\n')
-	if w.selected == nil {
-		return dst
-	}
-	return w.selected.AppendMessages(dst)
-}
-
-// Size returns about the bytes of the Fields. Rendered messages are mostly smaller than stored ones.
-func (w *Window) Size() (size int) {
-	if w.selected != nil {
-		w.selected.Each(func(json []byte) { size += len(json) })
-	}
-	return size
-}
-
-// DecodeWindow reads the response to a POST or GET. The result refers to body.
-func DecodeWindow(body []byte) (w Window, err error) {
-	head, fields, ok := bytes.Cut(body, []byte{'\n'})
-	if !ok || json.Unmarshal(head, &w) != nil {
-		return w, errMalformed
-	}
-	w.Fields = fields
-	return w, nil
 }

@@ -26,7 +26,7 @@ const (
 // stored, or else one of the request's own messages.
 func (t *start) selectWindow() error {
 	input := t.out.Unpurged(t.Input, t.out.First)
-	if len(input) > MaxInput && !t.out.Own {
+	if len(input) > MaxInput && !t.out.Reads.IsRequest() {
 		return store.ErrInvalidMessage.New("this turn stores at most " + strconv.Itoa(MaxInput) + " new messages, and has " +
 			strconv.Itoa(len(input)) + "; append the older ones with POST /v1/contexts/{id}/messages first")
 	}
@@ -39,10 +39,10 @@ func (t *start) selectWindow() error {
 	}
 	r := window.Request{Budget: t.Budget, Render: message.Options{Format: t.Format, Cache: t.Cache, KeepThinking: t.KeepThinking}}
 	r.Turn.Limit = t.Limit
-	if t.Whole {
+	if t.Fit == CutNothing {
 		r.Budget = cmp.Or(t.Budget, noBudget)
 	}
-	if t.out.Own {
+	if t.out.Reads.IsRequest() {
 		return t.selectOwn(&r)
 	}
 	return t.selectStored(&r, input)
@@ -80,16 +80,18 @@ func (t *start) selectStored(r *window.Request, input [][]byte) error {
 		return err
 	}
 	// A window has no empty messages, and a first turn may have no others.
-	empty := t.Mode != "" && !t.Partial && t.out.Anchor == 0 && len(input) > 0 && t.out.Truncated >= len(input)
+	empty := t.Mode != "" && t.Owner != OwnerStore && t.out.Anchor == 0 && len(input) > 0 && t.out.Truncated >= len(input)
 	altered := t.selfContained && t.repaired
 	if empty || altered || lacks && t.ownFits(r) {
 		t.op.View, t.out = stored, located
-		t.out.Own, t.out.Adds = true, false
+		t.out.Reads = CutRequest
 		return t.selectWindow()
 	}
 	// The provider may need what the window has left out as incomplete.
-	t.out.Adds = t.out.Adds || t.selfContained && t.out.Truncated > 0
-	if t.Whole && t.op.Window.IsCut() && t.out.Truncated > 0 {
+	if t.selfContained && t.out.Truncated > 0 {
+		t.out.Reads = AlteredWindow
+	}
+	if t.Fit == CutNothing && t.op.Window.IsCut() && t.out.Truncated > 0 {
 		return ErrTooLong.New(`the policy or budget of the context leaves out messages, and "truncation" is "disabled"; ` +
 			`send "truncation":"auto", or give the context the policy "budget"`)
 	}
@@ -108,7 +110,7 @@ func (t *start) build(r *window.Request) error {
 		return err
 	}
 	t.measure(r)
-	if !t.Shorten || t.out.Estimate <= t.Capacity {
+	if t.Fit != CutResults || t.out.Estimate <= t.Capacity {
 		return nil
 	}
 	put := state.Put{ID: t.op.ID, HasPolicy: true, Policy: t.op.View.Ext.Config.Policy}

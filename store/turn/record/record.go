@@ -31,6 +31,8 @@ type Record struct {
 	// message, and the other seqs mean nothing where it is now.
 	Seq uint64 `json:"seq"`
 	Reply
+	// Prompt is a short hash of the instructions, which tells a side request from a regeneration.
+	Prompt uint16 `json:"prompt_hash,omitempty"`
 	// Budget is the number of tokens that the request had to fit into.
 	Budget uint64 `json:"budget,omitempty"`
 	// Sent are the messages that the model got. Shortened are those among them that it got with

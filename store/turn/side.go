@@ -1,0 +1,89 @@
+package turn
+
+import "github.com/fastpaca/context-store/store/turn/record"
+
+// By its messages, a guardrail that gets the history looks like a regeneration, and a request for a
+// title of the first exchange like an edit. Their instructions tell them apart. The record of each
+// turn has a hash of those:
+//
+//	stored, with instructions    request       is
+//	q1 a1:M q2 a2:M              q1 a1 q2 :M   a regeneration
+//	q1 a1:M q2 a2:M              q1 a1 q2 :G   a side request
+//	q1 a1:M q2 verdict:G         q1 a1 q2 :M   the real turn, after a guardrail that was faster
+//
+// A side request goes to a linked context. If the client continues from its reply, that request
+// replaces the stored one.
+
+// NoPrompt is the Request.Prompt of a request without instructions.
+const NoPrompt = 1
+
+// HashPrompt returns Request.Prompt for the JSON of instructions. It skips digits, because many
+// state the time. It has 16 bits: enough for the few prompts of one application, and too few to
+// reveal a text.
+func HashPrompt(instructions ...[]byte) uint16 {
+	var hash uint32
+	for _, text := range instructions {
+		for _, c := range text {
+			if c < '0' || c > '9' {
+				hash = (hash ^ uint32(c)) * 16777619 // FNV
+			}
+		}
+	}
+	if hash == 0 {
+		return NoPrompt
+	}
+	return max(uint16(hash>>16^hash), NoPrompt+1)
+}
+
+// findPrompt returns the prompt of the first turn that it meets at a live place and those that next
+// leads to, or 0 if it is unknown.
+func (t *start) findPrompt(place uint64, next func(uint64) uint64) uint16 {
+	v := &t.op.View
+	for n := 0; n < maxSoughtTurn && 0 < place && place <= v.Last; n++ {
+		json, _ := t.history.Lookup(v.Ext.Edits.Shown(place))
+		if r := record.Of(json); r != nil {
+			return r.Prompt
+		}
+		place = next(place)
+	}
+	return 0
+}
+
+// promptBefore returns the prompt of the newest turn that ends before a place, or 0.
+func (t *start) promptBefore(place uint64) uint16 {
+	if place == 1 { // the context may not exist
+		return 0
+	}
+	older := func(place uint64) uint64 { return t.op.View.Ext.Edits.Down(place - 1) }
+	return t.findPrompt(older(place), older)
+}
+
+// hasOtherPrompt reports whether the instructions of a request forbid it to replace stored turns.
+func (t *start) hasOtherPrompt(match *Result) bool {
+	if match.Cut == 0 || t.Prompt == 0 {
+		return false
+	}
+	newer := func(place uint64) uint64 { return t.op.View.Ext.Edits.Up(place + 1) }
+	replaced, continued := t.findPrompt(newer(match.Cut-1), newer), t.promptBefore(match.Cut)
+	if match.Unseen {
+		// The client has dropped the first reply to these instructions, and kept one from a linked
+		// context. So they may be those of a guardrail, whose reply needs no protection.
+		if continued == 0 && replaced == t.Prompt {
+			t.Prompt = 0
+		}
+		return false
+	}
+	// In the first exchange nothing shows whose instructions are the real ones. Agents have tools.
+	outranks := continued == 0 && t.Tools && !t.openedWithTools()
+	return replaced != 0 && t.Prompt != replaced && t.Prompt != continued && !outranks
+}
+
+// contestsOpening reports whether a request without a history has other instructions than the
+// newest turn of a context that is short enough to have no other exchange.
+func (t *start) contestsOpening(match *Result) bool {
+	if t.Mode != Auto || match.Quotes || match.First > 0 || t.Prompt <= NoPrompt || t.out.LastSeq > maxSoughtTurn {
+		return false
+	}
+	newest := t.promptBefore(t.out.LastSeq + 1)
+	return newest != 0 && newest != t.Prompt
+}
