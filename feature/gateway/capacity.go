@@ -1,5 +1,7 @@
 package gateway
 
+import "time"
+
 // The gateway has no table of models. It learns the limit of each from the provider's errors, and
 // how the provider counts from the usage of large requests. A caller's content can set both: an
 // error may repeat its text, and a file counts more than we see. So conversations share neither.
@@ -30,6 +32,9 @@ type capacity struct {
 	countsReply bool    // see overflow
 	scale       float64 // the provider's tokens for one of ours; 0 stands for 1
 	accepted    uint64  // the largest request that has succeeded, in the provider's tokens
+	// altered is the size, by our count, from which on the provider rejects a turn.AlteredWindow, or 0.
+	altered uint64
+	since   time.Time // when it was learned
 }
 
 // room returns the size to which a request is cut, and the size that the provider still accepts,

@@ -5,18 +5,14 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/upstream"
+	"github.com/fastpaca/context-store/store/turn"
 )
 
 const (
-	// maxModels bounds the pairs of model and conversation that a node remembers, and maxModelKey
-	// the bytes of a model's name and betas. A forgotten pair costs one more rejected call.
-	maxModels   = 20_000
-	maxModelKey = 1024
 	// limitLife is how long a limit is remembered. A server may come back with a larger context.
 	limitLife = time.Hour
 	// guessLife takes its place for a limit that the provider has not stated.
@@ -33,56 +29,26 @@ type modelKey struct {
 	context     string
 }
 
-// models remembers the capacity of each model. The zero value is ready for use by any goroutine.
-type models struct {
-	mu    sync.Mutex
-	known map[modelKey]rememberedModel
-}
-
-type rememberedModel struct {
-	capacity
-	since time.Time
-}
+// models remembers the capacity of each model. A forgotten one costs one more rejected call.
+type models struct{ known turn.Memory[capacity] }
 
 func (m *models) get(key modelKey) capacity {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.current(key).capacity
-}
-
-func (m *models) current(key modelKey) rememberedModel {
-	model, ok := m.known[key]
-	age := time.Since(model.since)
-	if !ok || age > limitLife || model.guessed && age > guessLife {
+	model, life := m.known.Get(turn.Key(key)), limitLife
+	if model.guessed || model.altered > 0 {
+		life = guessLife
+	}
+	if time.Since(model.since) > life || model.limit+model.altered == 0 {
 		// The next guess starts from what has worked, instead of far below it.
-		return rememberedModel{capacity{accepted: model.accepted}, time.Now()}
+		return capacity{accepted: model.accepted}
 	}
 	return model
 }
 
-// put replaces what is known of a model.
 func (m *models) put(key modelKey, c capacity) {
-	if len(key.name)+len(key.betas) > maxModelKey {
-		return
+	if c.since.IsZero() {
+		c.since = time.Now()
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.known == nil {
-		m.known = map[modelKey]rememberedModel{}
-	}
-	model := m.current(key)
-	if model.limit == 0 {
-		model.since = time.Now()
-	}
-	model.capacity = c
-	_, remembered := m.known[key]
-	for other := range m.known {
-		if remembered || len(m.known) < maxModels {
-			break
-		}
-		delete(m.known, other)
-	}
-	m.known[key] = model
+	m.known.Put(turn.Key(key), c)
 }
 
 // lookUpLimit returns the limit that the provider's list of models states, or 0.

@@ -60,7 +60,7 @@ func (x *exchange) retry(rejected *rejection) bool {
 	t.blindRetries++
 	addedMessages := t.Reads == turn.AlteredWindow
 	if addedMessages {
-		t.want.Owner = turn.OwnerClient
+		t.want.Owner, t.model.altered = turn.OwnerClient, uint64(float64(t.Estimate)*blindCut)
 	}
 	if t.blindRetries > maxBlindRetries || t.restart(x.request.Context()) != nil {
 		return false

@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
@@ -21,40 +20,19 @@ import (
 // So a client that resends replies without their ids gets a new context once on each node, and
 // after a restart.
 
-const (
-	// threadMark is that metadata field.
-	threadMark = "gateway_first_item"
-	// maxThreads bounds the replies that a node remembers.
-	maxThreads = 100_000
-)
+// threadMark is that metadata field.
+const threadMark = "gateway_first_item"
 
-// threads maps the hashes of replies to their contexts. The zero value is ready for use by any
-// goroutine.
+// threads maps the hashes of replies to their contexts.
 type threads struct {
+	turn.Memory[string]
 	prints turn.Prints
-
-	mu         sync.Mutex
-	now, older map[uint64]string // two generations, each with half the limit
-}
-
-func (t *threads) put(key uint64, id string) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.now == nil || len(t.now) >= maxThreads/2 {
-		t.now, t.older = map[uint64]string{}, t.now
-	}
-	t.now[key] = id
 }
 
 // find returns the context of the last of these keys that is known, or "".
 func (t *threads) find(keys []uint64) string {
-	t.mu.Lock()
-	defer t.mu.Unlock()
 	for _, key := range slices.Backward(keys) {
-		if id, ok := t.now[key]; ok {
-			return id
-		}
-		if id, ok := t.older[key]; ok {
+		if id := t.Get(key); id != "" {
 			return id
 		}
 	}
@@ -192,7 +170,7 @@ func (g *gateway) rememberThread(t *pendingTurn, reply [][]byte) {
 	history.keys = nil
 	history.add(reply, &g.threads.prints)
 	for _, key := range history.keys {
-		g.threads.put(key, t.id)
+		g.threads.Put(key, t.id)
 	}
 	if !t.startsThread || history.firstItem == "" {
 		return

@@ -100,6 +100,12 @@ func (g *gateway) begin(r *request, store *client.Client, id string, want turn.R
 	if err = t.start(r.Context()); err != nil {
 		return nil, err
 	}
+	if t.Reads == turn.AlteredWindow && 0 < model.altered && model.altered <= t.Estimate {
+		t.want.Owner = turn.OwnerClient
+		if err = t.restart(r.Context()); err != nil {
+			return nil, err
+		}
+	}
 	if t.Place == turn.Side && want.Thread != turn.Extension {
 		return g.beginLinked(r, t)
 	}

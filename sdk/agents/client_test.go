@@ -29,6 +29,10 @@ type client struct {
 	stamp    string      // precedes the newest question in each request
 	next     message     // what the model replies next
 
+	guarded       bool // the next question also goes to a guardrail
+	losesResponse bool // the response to the next question does not arrive, and the SDK retries
+	attempt       int  // of the current request
+
 	storedIn  string // the context that got the last request: id, or a linked one
 	thread    string // the context that got the last turn
 	marks     int
@@ -110,7 +114,20 @@ func (c *client) extendTurn(messages ...message) {
 // ask makes a turn with a new question.
 func (c *client) ask() {
 	c.turns = append(c.turns, []message{c.write("user", "question", 150)})
+	request := c.history()
+	guardrailWins := c.guarded && c.rand.IntN(2) == 0
+	if guardrailWins {
+		c.runGuardrail(request)
+	}
+	if c.losesResponse {
+		c.retract([]message{c.send(request, c.write("assistant", "reply", 20))})
+		c.attempt = 1
+	}
 	c.finishTurn()
+	if c.guarded && !guardrailWins {
+		c.runGuardrail(request)
+	}
+	c.guarded, c.losesResponse = false, false
 }
 
 // finishTurn runs up to two tool steps, and gets the final reply.

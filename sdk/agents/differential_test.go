@@ -2,11 +2,14 @@ package agents
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"errors"
 	"flag"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -18,11 +21,11 @@ import (
 
 var (
 	firstSeed = flag.Int("first", 1, "the first seed of TestDifferential")
-	seeds     = flag.Int("seeds", 1, "the number of seeds of TestDifferential")
+	seeds     = flag.Int("seeds", 5, "the number of seeds of TestDifferential")
 	alone     = flag.Bool("alone", false, "give each client of TestDifferential one habit, to isolate a fault")
 	restarts  = flag.Bool("restarts", false, "give each client of TestDifferential a node that restarts after each purge")
 	questions = flag.Int("questions", 12, "the length of each conversation of TestDifferential")
-	traced    = flag.Int("trace", 20, "the steps of a failed client that TestDifferential prints")
+	traced    = flag.Int("steps", 20, "the steps of a failed client that TestDifferential prints")
 )
 
 const (
@@ -40,7 +43,7 @@ const (
 func TestDifferential(t *testing.T) {
 	suite.Basic(t)
 	t.Parallel()
-	g := newRig(t, nil)
+	g := newRig(t, withSecondTenant(t))
 	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
 		for _, mode := range []string{"record", "auto"} {
 			for number, api := range protocols {
@@ -57,7 +60,7 @@ func TestDifferential(t *testing.T) {
 						t.Parallel()
 						own := g
 						if *restarts {
-							own = newRig(t, nil)
+							own = newRig(t, withSecondTenant(t))
 						}
 						newClient(t, own, random, api, mode, id).converse(chosen)
 					})
@@ -90,6 +93,7 @@ func newClient(t *testing.T, g *rig, random *rand.Rand, api *protocol, mode, id 
 		sentAsNew: map[string]bool{}, tools: []string{"lookup"},
 	}
 	c.model = g.provider.add(id, modelLimit, func(*exchange) message { return c.next })
+	c.model.wording = wordings[random.IntN(len(wordings))]
 	t.Cleanup(func() {
 		if t.Failed() {
 			t.Log("the last steps:\n" + strings.Join(c.trace[max(0, len(c.trace)-*traced):], "\n"))
@@ -109,6 +113,7 @@ func (c *client) converse(chosen []habit) {
 		c.ask()
 	}
 	c.checkStorage()
+	c.checkSecondTenant()
 	require.LessOrEqual(c.t, c.rejected, maxRejections, "calls that the provider has rejected")
 }
 
@@ -126,7 +131,8 @@ func (c *client) send(history []message, reply message) message {
 		require.NoError(c.t, direct.err, "the client has made a bad request")
 	}
 
-	headers := map[string]string{"X-Fastpaca-Context": c.id, "X-Fastpaca-History": c.mode}
+	headers := map[string]string{"X-Fastpaca-Context": c.id, "X-Fastpaca-History": c.mode, "X-Stainless-Retry-Count": fmt.Sprint(c.attempt)}
+	c.attempt = 0
 	response, text := send(c.t, "POST", c.rig.url+c.api.path, body, headers)
 	relayed := c.model.take()
 	for _, x := range relayed {
@@ -162,6 +168,34 @@ func (c *client) send(history []message, reply message) message {
 		reply.items = c.outputItems(text)
 	}
 	return reply
+}
+
+const secondKey = "the-key-of-the-second-tenant"
+
+// withSecondTenant returns the settings that add a key for the contexts with the prefix "second:".
+func withSecondTenant(t *testing.T) map[string]string {
+	file := filepath.Join(t.TempDir(), "keys")
+	require.NoError(t, os.WriteFile(file, fmt.Appendf(nil, "second write prefix=second: sha256:%x\n", sha256.Sum256([]byte(secondKey))), 0o600))
+	return map[string]string{"FASTPACA_API_KEYS_FILE": file}
+}
+
+// checkSecondTenant holds another tenant's conversation with the client's model. It barely fits, so
+// any limit that the client has taught the node would cut it.
+func (c *client) checkSecondTenant() {
+	headers := map[string]string{"Authorization": "Bearer " + secondKey, "X-Fastpaca-Context": "second:" + c.id, "X-Fastpaca-History": c.mode}
+	history := []message{{role: "system", text: "You sell boats."}}
+	c.next = message{role: "assistant", text: "Noted."}
+	for _, size := range []int{(modelLimit - replyTokens) * 3 / 4, 10} {
+		history = append(history, message{role: "user", text: c.mark("question") + words(size)})
+		body := jsonText(with(c.api.encode(history, nil), doc{"model": c.id}))
+		send(c.t, "POST", c.rig.providerURL+c.api.path, body, nil)
+		send(c.t, "POST", c.rig.url+c.api.path, body, headers)
+		calls := c.model.take()
+		require.Len(c.t, calls, 2)
+		require.NoError(c.t, calls[1].err)
+		require.Equal(c.t, contentOf(calls[0].messages), contentOf(calls[1].messages), "the model read something else for the second tenant")
+		history = append(history, c.next)
+	}
 }
 
 // checkRead compares what the model has read through the gateway with what the client has sent.
@@ -227,6 +261,10 @@ func (c *client) purge() {
 		purged := c.rig.purge(c.t, c.thread, c.rig.liveView(c.t, c.thread), mark)
 		if purged == 0 {
 			continue
+		}
+		// As the manual says, a purge does not find another context's version with other retrieved text.
+		if c.thread != c.id && c.stamp != "" {
+			c.rig.purge(c.t, c.id, c.rig.liveView(c.t, c.id), mark)
 		}
 		c.trace = append(c.trace, "  purged "+mark)
 		c.purged[mark] = true

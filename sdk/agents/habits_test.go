@@ -25,6 +25,8 @@ var habits = []habit{
 	{"title", 0.3, (*client).requestTitle},
 	{"suggest", 0.3, (*client).requestSuggestions},
 	{"subagent", 0.2, (*client).runSubagent},
+	{"guardrail", 0.6, func(c *client) { c.guarded = true }},
+	{"retry", 0.4, func(c *client) { c.losesResponse = true }},
 }
 
 var purging = habit{"purge", 0.2, (*client).purge}
@@ -168,4 +170,9 @@ func (c *client) runSubagent() {
 		history = append(history, c.runTools(reply)...)
 	}
 	c.sendSide(history)
+}
+
+// runGuardrail has another agent judge a request, as an input guardrail of OpenAI's Agents SDK does.
+func (c *client) runGuardrail(history []message) {
+	c.sendTask(append([]message{{role: "system", text: "You review questions."}}, history[1:]...))
 }

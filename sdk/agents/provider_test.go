@@ -82,10 +82,27 @@ func (x *exchange) toolNames() (names []string) {
 
 var errTooLong = errors.New("the context limit is exceeded")
 
+// wording is an error for a request that is too long. Its text may have LIMIT and TOKENS.
+type wording struct {
+	status int
+	text   string
+}
+
+var wordings = []wording{
+	{},
+	{http.StatusBadRequest, "This model's maximum prompt length is LIMIT but the request contains TOKENS tokens."},
+	{http.StatusBadRequest, "Range of input length should be [1, LIMIT]"},
+	{http.StatusRequestEntityTooLarge, "Request Entity Too Large"},
+	{http.StatusUnprocessableEntity, "Input validation error"},
+	{http.StatusTooManyRequests, "Request too large for m on tokens per min (TPM): Limit LIMIT, Requested TOKENS."},
+}
+
 // model is one model of the provider.
 type model struct {
 	limit  int // of the request and the reserved reply together
 	answer func(x *exchange) message
+	// wording replaces the protocol's error for a request that is too long, unless it is zero.
+	wording wording
 
 	mu        sync.Mutex
 	exchanges []*exchange
@@ -151,6 +168,9 @@ func (p *provider) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	m.mu.Unlock()
 
 	switch {
+	case errors.Is(x.err, errTooLong) && m.wording.status != 0:
+		numbers := strings.NewReplacer("LIMIT", fmt.Sprint(m.limit), "TOKENS", fmt.Sprint(x.tokens+reservedTokens(x.body)))
+		writeJSON(w, m.wording.status, errorBody(numbers.Replace(m.wording.text)))
 	case errors.Is(x.err, errTooLong):
 		writeJSON(w, http.StatusBadRequest, api.tooLong(x.tokens+reservedTokens(x.body), m.limit))
 	case x.err != nil:

@@ -87,6 +87,35 @@ func TestSDKs(t *testing.T) {
 	}
 }
 
+// TestRunners runs Anthropic's tool runner, and OpenAI's Agents SDK with a guardrail.
+func TestRunners(t *testing.T) {
+	dir := script.Install(t)
+	g := newRig(t, 1)
+	g.useMock(dir)
+	var want []string
+	for n := 1; n <= 6; n++ {
+		want = append(want, fmt.Sprint("question ", n))
+		if n == 4 {
+			want = append(want, "found 4")
+		}
+		want = append(want, fmt.Sprint("reply to question ", n))
+	}
+	for _, name := range []string{"runner", "guardrail"} {
+		for _, mode := range []string{"auto", "record"} {
+			g.run(t, dir, "node", "runners.js", name, mode)
+			history := g.ok("GET", contextPath(name+"-"+mode)+"/messages?view=live", nil)
+			got := regexp.MustCompile(`(reply to )?question \d+|found \d+|verdict`).FindAllString(history.text, -1)
+			// In record, a turn that waits 3 s for the guardrail joins the conversation with the next turn.
+			require.GreaterOrEqual(t, len(got), len(want), name+" "+mode)
+			if name == "guardrail" && mode == "record" {
+				require.Equal(t, want[:len(want)-1], got[:len(got)-1])
+				continue
+			}
+			require.Equal(t, want, got, name+" "+mode)
+		}
+	}
+}
+
 // spoken leaves out the reasoning items, which have no text.
 func spoken(texts []string) []string {
 	return slices.DeleteFunc(texts, func(text string) bool { return text == "" })

@@ -26,7 +26,7 @@ type Leader struct {
 	sealer *Sealer
 	locks  Locks
 	prints Prints
-	memory Memory
+	memory Memory[Print] // the fingerprints that must outlast the purge of their messages
 }
 
 // NewLeader returns a Leader. Without a sealer, a purge stores no fingerprints.

@@ -95,7 +95,7 @@ func (t *start) locateAfter() error {
 // match compares the request with the stored history.
 func (t *start) match() (Result, error) {
 	v, out := &t.op.View, &t.out
-	failed, overlapped := t.leader.locks.TakeFailure(string(t.op.ID), t.Digest)
+	failed, overlapped := t.leader.locks.TakeFailure(string(t.op.ID), t.Digest, time.Now())
 	recent := time.Since(time.UnixMilli(v.UpdatedMs)) < RetryWindow
 	out.Overlapped = t.Overlapped || t.Retry && overlapped
 	out.Retry = t.Retry && !failed && recent

@@ -13,18 +13,17 @@ const (
 	// RetryWindow is how long after an attempt a request may still be its retry. The SDKs wait 10
 	// minutes for a response.
 	RetryWindow = 15 * time.Minute
-	// maxFailures bounds the failed attempts that a node remembers.
-	maxFailures = 10_000
 )
 
 // Locks lets one turn at a time run in each context that a node leads. They are in memory, so a
 // new leader has none: a turn that lost its lock checks that no other has written since it began.
 // The zero value is ready for use by any goroutine.
 type Locks struct {
-	mu       sync.Mutex
-	held     map[string]lock // by context id
-	failures map[attempt]failure
-	swept    time.Time
+	mu    sync.Mutex
+	held  map[string]lock // by context id
+	swept time.Time
+
+	failures Memory[failure] // by attempt
 }
 
 type lock struct {
@@ -70,36 +69,28 @@ func (l *Locks) Unlock(id, key string) {
 // NoteFailure records that the request with this digest has stored nothing. Its retry is then not
 // mistaken for that of an equal earlier request, as when a user says "yes" twice.
 func (l *Locks) NoteFailure(id string, digest uint64, overlapped bool, now time.Time) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.sweep(now)
-	for old := range l.failures {
-		if len(l.failures) < maxFailures {
-			break
-		}
-		delete(l.failures, old)
-	}
-	l.failures[attempt{id, digest}] = failure{at: now, overlapped: overlapped}
+	l.failures.Put(Key(attempt{id, digest}), failure{at: now, overlapped: overlapped})
 }
 
 // TakeFailure returns and forgets what NoteFailure has recorded.
-func (l *Locks) TakeFailure(id string, digest uint64) (failed, overlapped bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	f, failed := l.failures[attempt{id, digest}]
-	delete(l.failures, attempt{id, digest})
-	return failed, f.overlapped
+func (l *Locks) TakeFailure(id string, digest uint64, now time.Time) (failed, overlapped bool) {
+	key := Key(attempt{id, digest})
+	f := l.failures.Get(key)
+	if now.Sub(f.at) > RetryWindow {
+		return false, false
+	}
+	l.failures.Put(key, failure{})
+	return true, f.overlapped
 }
 
 // sweep forgets expired entries, at most once a minute.
 func (l *Locks) sweep(now time.Time) {
 	if l.held == nil {
-		l.held, l.failures = map[string]lock{}, map[attempt]failure{}
+		l.held = map[string]lock{}
 	}
 	if now.Sub(l.swept) < time.Minute {
 		return
 	}
 	l.swept = now
 	maps.DeleteFunc(l.held, func(_ string, k lock) bool { return now.After(k.until) })
-	maps.DeleteFunc(l.failures, func(_ attempt, f failure) bool { return now.Sub(f.at) > RetryWindow })
 }

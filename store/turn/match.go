@@ -204,6 +204,12 @@ func (m *matcher) sharedQuestion() (at point, found bool) {
 			return m.extend(point{m.quoted + 1, j}), true
 		}
 	}
+	// That input may have had retrieved text. A retry also has the stored input after the reply.
+	for _, j := range m.storedWith(m.sent.list[m.quoted-1].hash) {
+		if m.remembered(m.placesAfter(j + 1))[reply.hash] {
+			return m.extend(point{m.quoted - 1, j}), true
+		}
+	}
 	return point{}, false
 }
 

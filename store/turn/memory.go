@@ -2,41 +2,40 @@ package turn
 
 import "sync"
 
-// maxRemembered is the number of fingerprints that a Memory keeps at least, and half the most.
+// maxRemembered is the number of entries that a Memory keeps at least, and half the most.
 const maxRemembered = 100_000
 
-// Memory keeps the fingerprints that must outlast the purge of their messages. Unlike Prints, it
-// forgets only those that have been unused the longest. It holds no text. The zero value is ready
-// for use by any goroutine.
-type Memory struct {
+// Memory is a map that forgets the entries that have been unused the longest. Its keys are results
+// of Key. The zero value is ready for use by any goroutine.
+type Memory[V any] struct {
 	mu           sync.Mutex
-	newer, older map[uint64]Print
+	newer, older map[uint64]V
 }
 
-// Get returns what Put has stored, or the zero Print.
-func (m *Memory) Get(key uint64) Print {
+// Get returns what Put has stored, or the zero value.
+func (m *Memory[V]) Get(key uint64) V {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if print, ok := m.newer[key]; ok {
-		return print
+	if value, ok := m.newer[key]; ok {
+		return value
 	}
-	print, ok := m.older[key]
+	value, ok := m.older[key]
 	if ok {
-		m.put(key, print)
+		m.put(key, value)
 	}
-	return print
+	return value
 }
 
-// Put stores a fingerprint.
-func (m *Memory) Put(key uint64, print Print) {
+// Put stores a value.
+func (m *Memory[V]) Put(key uint64, value V) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.put(key, print)
+	m.put(key, value)
 }
 
-func (m *Memory) put(key uint64, print Print) {
+func (m *Memory[V]) put(key uint64, value V) {
 	if m.newer == nil || len(m.newer) >= maxRemembered {
-		m.newer, m.older = map[uint64]Print{}, m.newer
+		m.newer, m.older = map[uint64]V{}, m.newer
 	}
-	m.newer[key] = print
+	m.newer[key] = value
 }

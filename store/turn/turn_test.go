@@ -165,6 +165,7 @@ func TestMatch(t *testing.T) {
 		{name: "edit before a purged reply", stored: "a A b B c x", sent: "a A d D e", fresh: "d D e", cut: 3},
 		{name: "purged first reply before a side request", stored: "a x side S", sent: "a A b", fresh: "b", cut: 2, purged: []int{1}},
 		{name: "purged later reply before a side request", stored: "a A b x:B side S", sent: "b B c", fresh: "c", cut: 4, purged: []int{1}},
+		{name: "retry after a purged reply", stored: "z Z a1 x:A b B", sent: "a A b", cut: 6, purged: []int{1}, differs: true},
 		{name: "and forgotten", stored: "a A b x side S", sent: "b B c", fresh: "c", cut: 4, purged: []int{1}},
 		{name: "and after new state", stored: "a A b x:B side S", sent: "state b B c", fresh: "c", cut: 4, purged: []int{2}, differs: true},
 		{name: "purged elsewhere", stored: "x:A a b B", sent: "a A b B c", fresh: "c", purged: []int{1}},
@@ -230,6 +231,7 @@ func TestVersionsIdentifyCopies(t *testing.T) {
 		{"hidden tool steps", "a1 tool A", "a A b1", "x:a1 tool A b1 B", "a b sum", []int{0}},
 		{"moved after a restart", "a A x B", "a A b B c", "a A x B c C d D", "c C b d D e", []int{2}},
 		{"moved to a deleted one", "x:a A s S b c C", "s S a c C d", "x:a A s S b c C d D", "s S a c C d D e", []int{2}},
+		{"first question regenerated", "a1 Old a2 A", "a A b", "x:a1 Old x:a2 x:A c C d D", "a A d D e", []int{0, 1}},
 		{"summary is no version", "a A b B", "sum b B c", "x:a A b B c C", "sum c C d", nil},
 	} {
 		log := newLog(c.later)
@@ -330,7 +332,7 @@ func TestSameMessagesHaveOneFingerprint(t *testing.T) {
 }
 
 func TestMemoryKeepsWhatIsInUse(t *testing.T) {
-	var m Memory
+	var m Memory[Print]
 	want := testPrints.Of(parse("a")[0])
 	m.Put(0, want)
 	for key := uint64(1); key < 3*maxRemembered; key++ {
@@ -354,10 +356,9 @@ func TestLocks(t *testing.T) {
 	require.Equal(t, "false true", lock("b", true), "the lease has expired")
 	l.Unlock("c", "b")
 	require.Equal(t, "false false", lock("a", false), "it has the lock again, but not since it began")
-	for digest := range uint64(2 * maxFailures) {
-		l.NoteFailure("c", digest, false, now)
-	}
-	require.Len(t, l.failures, maxFailures)
+	l.NoteFailure("c", 7, true, now)
+	require.Equal(t, "true true", fmt.Sprint(l.TakeFailure("c", 7, now)))
+	require.Equal(t, "false false", fmt.Sprint(l.TakeFailure("c", 7, now)))
 }
 
 func FuzzRequest(f *testing.F) {

@@ -20,6 +20,10 @@ func (m *matcher) noteVersions(sent []entry, slots []slot) {
 		slots = slices.DeleteFunc(slots, func(s slot) bool { return s.step })
 	}
 	slices.Reverse(slots)
+	// The history may have earlier attempts at the only question, each with other retrieved text.
+	if len(sent) == 1 && len(slots) > 1 && sent[0].asks() && sent[0].at == 1 {
+		slots = slots[:1]
+	}
 	fits := func(e entry, s slot) bool {
 		forgotten := s.hash == 0
 		return forgotten || s.reply == e.reply && s.step == e.step
