@@ -194,7 +194,12 @@ func (t *turnBench) expireEachSecond(ctx context.Context, s *server) error {
 		case <-tick.C:
 		}
 		path := contextPath(contextID("expiring", i))
-		if _, err := t.call(s, http.MethodPut, path, []byte(`{"token_budget":1000,"ttl_seconds":1}`), http.StatusOK); err != nil {
+		_, err := t.call(s, http.MethodPut, path, []byte(`{"token_budget":1000,"ttl_seconds":5}`), http.StatusCreated)
+		if err != nil {
+			return err
+		}
+		_, err = t.call(s, http.MethodPost, path+"/messages", []byte(`{"message":{"role":"user","content":"Forget this."}}`), http.StatusCreated)
+		if err != nil {
 			return err
 		}
 	}
