@@ -57,7 +57,8 @@ func TestGatewayKeepsAnswersBesideAGuardrail(t *testing.T) {
 							}
 							history = append(history, reply)
 							// Without tools, nothing tells the agent in the first exchange.
-							if shown := g.shown(id); more != nil {
+							shown := g.shown(id)
+							if more != nil {
 								require.Equal(g.t, history, shown)
 							} else if n > 0 {
 								require.Equal(g.t, history, shown[len(shown)-len(history):])
