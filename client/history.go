@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"iter"
 	"net/url"
 	"slices"
@@ -21,6 +22,9 @@ type HistoryOptions struct {
 	// Live leaves out messages that were replaced or removed, so that the history is as people see
 	// it. Without it, it is the log.
 	Live bool
+	// Format, with Live, converts the messages as WindowOptions.Format does. A page then has whole
+	// exchanges, and may exceed PageSize.
+	Format string
 	// PageSize is the number of messages in a request, up to 10,000. Default 100.
 	PageSize int
 }
@@ -32,6 +36,11 @@ type Page struct {
 	Version int64 `json:"version"`
 	NextSeq int64 `json:"next_seq"` // From of the next page; 0 at the end
 	PrevSeq int64 `json:"prev_seq"` // Before of the page before; 0 at the beginning
+	// With a Format: System and Omitted are as in Window, and Seqs has for each message the seq of
+	// the last stored one that it was made from.
+	System  json.RawMessage `json:"system,omitempty"`
+	Omitted []Omitted       `json:"omitted,omitempty"`
+	Seqs    []int64         `json:"seqs,omitempty"`
 }
 
 // Messages returns the history, however long: it reads pages as the loop goes on. opts may be nil.
@@ -90,6 +99,9 @@ func (c *Conversation) Page(ctx context.Context, opts *HistoryOptions) (*Page, e
 	}
 	if opts.Live {
 		query.Set("view", "live")
+	}
+	if opts.Format != "" {
+		query.Set("format", opts.Format)
 	}
 	page := &Page{}
 	if err := c.client.call(ctx, Request{Path: path, Query: query}, page, "messages"); err != nil {

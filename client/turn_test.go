@@ -2,6 +2,7 @@ package client_test
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -88,4 +89,26 @@ func TestConcurrentTurns(t *testing.T) {
 		})
 	}
 	turns.Wait()
+}
+
+func TestReplyKeepsTheRecordOfItsWindow(t *testing.T) {
+	ctx, chat := t.Context(), (&client.Client{}).Conversation(t.Name())
+	_, window, err := chat.Turn(ctx, client.User("In stock?"), &client.WriteOptions{Create: &client.Settings{}}, &client.WindowOptions{Record: true})
+	require.NoError(t, err)
+	window.Record.Model = "m"
+	window.Record.Usage = map[string]int{"input_tokens": 9, "output_tokens": 2}
+	_, err = chat.Append(ctx, client.Assistant("Yes."), &client.WriteOptions{Record: window.Record})
+	require.NoError(t, err)
+
+	reply, err := chat.Message(ctx, client.Ref{Seq: 2})
+	require.NoError(t, err)
+	stored, err := json.Marshal(reply)
+	require.NoError(t, err)
+	require.Contains(t, string(stored),
+		`"fastpaca_turn":{"seq":2,"source":"client","model":"m","usage":{"input":9,"cached":0,"output":2},"budget":8000,"sent":[[1,1]]}`)
+
+	page, err := chat.Page(ctx, &client.HistoryOptions{Live: true, Format: "gemini"})
+	require.NoError(t, err)
+	require.Equal(t, []int64{1, 2}, page.Seqs)
+	require.Equal(t, "model", page.Messages[1].Role)
 }

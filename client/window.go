@@ -36,8 +36,10 @@ type WindowOptions struct {
 	RecallTokens int64
 	RecallQuery  string
 	RecallScope  string
-	// Explain fills LeftOut, Shortened and Omitted of the window.
+	// Explain fills LeftOut, Shortened, Omitted and Seqs of the window.
 	Explain bool
+	// Record fills Window.Record.
+	Record bool
 }
 
 // Window has the messages to send to a model.
@@ -55,12 +57,14 @@ type Window struct {
 	// place for a cache breakpoint.
 	StableMessages int64       `json:"stable_messages"`
 	Segments       []Segment   `json:"segments"`
-	Truncated      int64       `json:"truncated"`   // number of messages left out
-	OverBudget     bool        `json:"over_budget"` // the newest exchange alone is above the budget
-	LeftOut        []LeftOut   `json:"left_out"`    // with WindowOptions.Explain
-	Shortened      []Shortened `json:"shortened"`   // likewise
-	Omitted        []Omitted   `json:"omitted"`     // likewise, with a Format
-	Recalled       []Recalled  `json:"recalled"`    // with WindowOptions.RecallTokens
+	Truncated      int64       `json:"truncated"`        // number of messages left out
+	OverBudget     bool        `json:"over_budget"`      // the newest exchange alone is above the budget
+	LeftOut        []LeftOut   `json:"left_out"`         // with WindowOptions.Explain
+	Shortened      []Shortened `json:"shortened"`        // likewise
+	Omitted        []Omitted   `json:"omitted"`          // likewise, with a Format
+	Seqs           []int64     `json:"seqs"`             // likewise; as in Page
+	Recalled       []Recalled  `json:"recalled"`         // with WindowOptions.RecallTokens
+	Record         *Record     `json:"record,omitempty"` // with WindowOptions.Record; nil from an older server
 }
 
 // Recalled is an earlier message that the window quotes.
@@ -157,6 +161,9 @@ func (opts *WindowOptions) query() url.Values {
 	}
 	if opts.Explain {
 		query.Set("explain", "true")
+	}
+	if opts.Record {
+		query.Set("record", "true")
 	}
 	if opts.IfVersion != nil {
 		query.Set("if_version", strconv.FormatInt(*opts.IfVersion, 10))

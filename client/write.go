@@ -21,6 +21,8 @@ type WriteOptions struct {
 	Create *Settings
 	// SkipSameID makes Upsert "skip" a message whose id exists, instead of "replace" it.
 	SkipSameID bool
+	// Record, for Append, is that of the window which the messages answer.
+	Record *Record
 }
 
 // Ref names a message of a conversation, by the id that you gave it or by its seq.
@@ -154,7 +156,7 @@ func (c *Conversation) writeOrCreate(ctx context.Context, r Request, body object
 	if opts == nil {
 		return c.sendWrite(ctx, r)
 	}
-	r.Key, r.Body = opts.Key, append(body, member{"if_version", opts.IfVersion})
+	r.Key, r.Body = opts.Key, append(body, member{"if_version", opts.IfVersion}, member{"record", opts.Record})
 	response, err := c.sendWrite(ctx, r)
 	if opts.Create == nil || !errors.Is(err, ErrNotFound) {
 		return response, err

@@ -6,6 +6,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/store"
 	"github.com/fastpaca/context-store/store/body"
 )
@@ -101,6 +102,7 @@ func (s *Server) serveLive(ctx *fasthttp.RequestCtx, w *work) error {
 		p.reject(`parameters "from_seq" and "before_seq" are mutually exclusive; send one of them`)
 	}
 	limit := p.int("limit", 1, maxPage, defaultPage)
+	format := p.format()
 	if p.err != nil {
 		return p.err
 	}
@@ -108,40 +110,32 @@ func (s *Server) serveLive(ctx *fasthttp.RequestCtx, w *work) error {
 		return err
 	}
 	v := &w.View
-	edits, first, end := v.Ext.Edits, uint64(max(fromSeq, 1)), v.Last
+	edits, history := v.Ext.Edits, w.History()
+	page := livePage{edits: edits, first: uint64(max(fromSeq, 1)), end: v.Last, limit: uint64(limit), maxBytes: s.maxAnswer}
 	switch {
 	case paged:
-		end = min(end, before-1)
-		first = edits.Back(end, uint64(limit))
+		page.end = min(page.end, before-1)
+		page.first = edits.Back(page.end, page.limit)
 	case fromSeq < 0:
-		first = edits.Back(end, uint64(-fromSeq))
+		page.first = edits.Back(page.end, uint64(-fromSeq))
 	}
-	first = edits.Up(first)
-
-	history := w.History()
-	dst := append(beginBody(ctx, fasthttp.StatusOK), `{"view":"live","messages":[`...)
-	began, place := len(dst), first
-	for left := uint64(limit); left > 0 && place <= end; {
-		from, to := edits.Run(place, end)
-		to = min(to, from+left-1)
-		size := s.maxAnswer - (len(dst) - began)
-		if len(dst) > began {
-			if size <= 0 {
-				break
-			}
-			dst = append(dst, ',')
-		}
-		page, next, err := history.AppendRange(dst, from, to, size)
-		if err != nil {
+	page.first = edits.Up(page.first)
+	if format != "" && (paged || fromSeq < 0) {
+		if err := page.growBackward(&history); err != nil {
 			return err
 		}
-		dst = page
-		left -= next - from
-		place += next - from
-		if next <= to {
-			break
-		}
-		place = edits.Up(place)
+	}
+
+	dst := append(beginBody(ctx, fasthttp.StatusOK), `{"view":"live",`...)
+	var next uint64
+	var err error
+	if format == "" {
+		dst, next, err = page.appendStored(dst, &history)
+	} else {
+		dst, next, err = page.appendConverted(dst, &history, format)
+	}
+	if err != nil {
+		return err
 	}
 	cursor := func(name string, place uint64, more bool) {
 		if dst = append(dst, name...); more {
@@ -150,8 +144,45 @@ func (s *Server) serveLive(ctx *fasthttp.RequestCtx, w *work) error {
 			dst = append(dst, "null"...)
 		}
 	}
-	dst = strconv.AppendUint(append(dst, `],"version":`...), v.Version, 10)
-	cursor(`,"next_seq":`, place, edits.Up(place) <= v.Last)
-	cursor(`,"prev_seq":`, first, edits.Down(min(first, v.Last+1)-1) > 0)
+	dst = strconv.AppendUint(append(dst, `,"version":`...), v.Version, 10)
+	cursor(`,"next_seq":`, next, edits.Up(next) <= v.Last)
+	cursor(`,"prev_seq":`, page.first, edits.Down(min(page.first, v.Last+1)-1) > 0)
 	return s.respondLarge(ctx, w, append(dst, '}'))
+}
+
+// livePage is a page of the live view: the places from first to end, up to its limits.
+type livePage struct {
+	edits      *ring.Edits
+	first, end uint64
+	limit      uint64
+	maxBytes   int
+}
+
+// appendStored appends the field "messages", and returns the place at which the next page begins.
+func (p *livePage) appendStored(dst []byte, history *store.History) (_ []byte, place uint64, err error) {
+	dst = append(dst, `"messages":[`...)
+	began, place := len(dst), p.first
+	for left := p.limit; left > 0 && place <= p.end; {
+		from, to := p.edits.Run(place, p.end)
+		to = min(to, from+left-1)
+		size := p.maxBytes - (len(dst) - began)
+		if len(dst) > began {
+			if size <= 0 {
+				break
+			}
+			dst = append(dst, ',')
+		}
+		page, next, err := history.AppendRange(dst, from, to, size)
+		if err != nil {
+			return nil, 0, err
+		}
+		dst = page
+		left -= next - from
+		place += next - from
+		if next <= to {
+			break
+		}
+		place = p.edits.Up(place)
+	}
+	return append(dst, ']'), place, nil
 }

@@ -189,7 +189,7 @@ func messageOperations() []operation {
 	return []operation{
 		{method: "GET", route: routeMessages, serve: (*Server).serveMessages, runs: onReplica,
 			role: access.Reader, scopes: access.Read | access.View, older: viewIgnored,
-			query:     []string{"from_seq", "limit", "view", "before_seq", "seq", "blocks"},
+			query:     []string{"from_seq", "limit", "view", "before_seq", "seq", "blocks", "format"},
 			viewQuery: []string{"from_seq", "limit", "view", "before_seq", "seq", "blocks"},
 			view:      (*Server).viewMessages},
 		{method: "POST", route: routeMessages, serve: (*Server).serveAppend, runs: onLeader, resend: withKey,

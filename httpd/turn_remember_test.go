@@ -14,12 +14,14 @@ func TestPurgeStoresPrintsOnlyForTheGateway(t *testing.T) {
 		question = `{"role":"user","content":"My PIN is 1234."}`
 		reply    = `{"role":"assistant","content":"Noted."}`
 		ofTurn   = `{"role":"assistant","content":"Noted.","metadata":{"fastpaca_turn":{"seq":2,"sent":[[1,1]]}}}`
+		ofClient = `{"role":"assistant","content":"Noted.","metadata":{"fastpaca_turn":{"seq":2,"source":"client","sent":[[1,1]]}}}`
 	)
 	for name, c := range map[string]struct {
 		secret, reply string
 		prints        int
 	}{
 		"gateway":   {"a secret", ofTurn, 2},
+		"client":    {"a secret", ofClient, 0},
 		"no turn":   {"a secret", reply, 0},
 		"no secret": {"", ofTurn, 0},
 	} {

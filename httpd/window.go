@@ -6,19 +6,21 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/fastpaca/context-store/store/search"
+	"github.com/fastpaca/context-store/store/turn/record"
 	"github.com/fastpaca/context-store/window"
 )
 
 // windowParameters are the query parameters that describe a window, in a read and in an append.
 var windowParameters = []string{
 	"budget_tokens", "scope", "format", "cache", "thinking", "explain", "since",
-	"recall_tokens", "recall_query", "recall_scope", "blocks",
+	"recall_tokens", "recall_query", "recall_scope", "blocks", "record",
 }
 
 // windowQuery is the window that a request describes.
 type windowQuery struct {
 	request window.Request
 	recall  *search.Recall // nil: none
+	record  bool
 }
 
 // window reads the parameters of a window.
@@ -37,6 +39,7 @@ func (p *params) window() (q windowQuery) {
 	q.recall = p.recall(q.request.Whole)
 	q.request.Budget, q.request.Render = budget, p.rendering()
 	q.request.Render.Explain = explain
+	q.record = p.flag("record")
 	return q
 }
 
@@ -92,10 +95,25 @@ func (s *Server) appendWindow(dst []byte, ctx *fasthttp.RequestCtx, w *work, q *
 	if q.request.Render.Explain {
 		dst = w.Window.AppendLeftOut(dst)
 	}
+	if q.record {
+		dst = appendRecord(dst, w, q)
+	}
 	if delta != nil {
 		dst = delta.AppendFields(dst)
 		delta.Release()
 	}
 	s.metrics.phases.observe(phaseRender, time.Since(began)-selected)
 	return append(dst, '}'), nil
+}
+
+// appendRecord appends the field that the client sends back with the model's reply.
+func appendRecord(dst []byte, w *work, q *windowQuery) []byte {
+	pending := record.FromWindow(*w.DescribeWindow(q.request.Budget))
+	if q.request.Whole {
+		pending.Record.Budget = 0
+	}
+	if q.recall != nil {
+		q.recall.AddTo(pending, w.View.ID())
+	}
+	return pending.AppendForClient(append(dst, `,"record":`...))
 }

@@ -72,6 +72,9 @@ func (op *Op) EncodeAppend(w Write) (r *shard.Request, err error) {
 		err = op.Parser.ParseImport(w.Body)
 	} else {
 		err = op.Parser.ParseAppend(w.Body)
+		if err == nil && op.Parser.Ignored() { // so that other appends pay nothing for records
+			err = op.moveRecordToReply(w.Body)
+		}
 	}
 	if err != nil {
 		return nil, err

@@ -90,7 +90,7 @@ func (w *Window) dropsStaleThinking() bool {
 }
 
 // AppendMessages appends the field "messages" of a response. A provider's format may add "system"
-// before it, and "omitted" after it if the request has asked for an explanation.
+// before it, and "omitted" and "seqs" after it if the request has asked for an explanation.
 func (w *Window) AppendMessages(dst []byte) []byte {
 	if w.render.Format != "" {
 		return w.appendRendered(dst)
@@ -133,10 +133,9 @@ func (w *Window) appendRendered(dst []byte) []byte {
 
 	w.selected.Stable = result.Stable
 	if o.Explain {
-		dst = append(dst, `,"omitted":`...)
-		omitted := w.selected.appendDropped(result.Omitted)
-		message.SortOmissions(omitted)
-		dst = message.AppendOmissions(dst, omitted)
+		result.Omitted = w.selected.appendDropped(result.Omitted)
+		message.SortOmissions(result.Omitted)
+		dst = result.AppendExplanation(dst)
 	}
 	return dst
 }

@@ -48,9 +48,9 @@ def ask(chat: Context, id: str, text: str, replaces: str | None) -> None:
     question = {"id": id, "role": "user", "content": text}
     if replaces:
         written = chat.rewrite(replaces, [question], key=id)
-        window = chat.window(format="openai")
+        window = chat.window(format="openai", record=True)
     else:
-        window = chat.turn(question, key=id, format="openai")
+        window = chat.turn(question, key=id, format="openai", record=True)
         written = window["appended"]
     if written.get("deduplicated"):
         return  # the browser has repeated its request
@@ -71,7 +71,7 @@ def reply(chat: Context, question_id: str, window: Window) -> None:
             if unanswered(chat) != question_id:
                 return  # the user has edited it, or asked another
             try:
-                draft.end(if_version=version)
+                draft.end(if_version=version, record=window.get("record"))
                 return
             except FastpacaError as error:
                 if error.code != "conflict":  # a conflict is a write since the check above

@@ -4,7 +4,10 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"strconv"
 	"strings"
+
+	"github.com/fastpaca/context-store/internal/jsonscan"
 )
 
 // format is the writing side of a provider: how messages of any shape become messages of its own.
@@ -117,7 +120,7 @@ type Options struct {
 	KeepThinking bool
 	// Cache places cache breakpoints, in formats that have them.
 	Cache bool
-	// Explain fills Result.Omitted. It makes the rendering slow.
+	// Explain fills Result.Omitted and Result.Seqs. It makes the rendering slow.
 	Explain bool
 	// Since, if set, gets all messages, and those that it keeps are left out.
 	Since *Delta
@@ -135,6 +138,15 @@ type Result struct {
 	// Stable is Options.Stable in rendered messages, of which one may stand for several.
 	Stable  int
 	Omitted []Omission
+	// Seqs has for each rendered message the seq of the last stored one that it has anything of, or
+	// 0 if that has none.
+	Seqs []uint64
+}
+
+// AppendExplanation appends the fields "omitted" and "seqs", each after a comma.
+func (r *Result) AppendExplanation(dst []byte) []byte {
+	dst = AppendOmissions(append(dst, `,"omitted":`...), r.Omitted)
+	return append(append(dst, `,"seqs":`...), jsonscan.Marshal(r.Seqs)...)
 }
 
 // Renderer writes windows as a provider's SDK accepts them. A value can be used again and then
@@ -204,10 +216,29 @@ func (r *Renderer) Append(dst []byte, o Options, plan *Plan) ([]byte, Result, er
 	dst = r.emit(dst, plan, result.Stable)
 	result.Omitted = r.omitted
 	SortOmissions(result.Omitted)
+	if o.Explain {
+		result.Seqs = r.seqs(plan)
+	}
 	if !r.reusable {
 		*plan = Plan{}
 	}
 	return dst, result, nil
+}
+
+// seqs returns Result.Seqs.
+func (r *Renderer) seqs(plan *Plan) []uint64 {
+	seqs := []uint64{}
+	var from counts
+	for _, s := range plan.segments {
+		for _, out := range plan.outputs[from.outputs:s.end.outputs] {
+			if !out.apart {
+				seq, _ := strconv.ParseUint(string(jsonscan.Lookup(r.messages[from.keys+out.newest], "seq")), 10, 64)
+				seqs = append(seqs, seq)
+			}
+		}
+		from = s.end
+	}
+	return seqs
 }
 
 // Bounds of the memory that a Renderer keeps between windows.

@@ -12,7 +12,7 @@ type Fields uint64
 
 // The fields of each kind of body.
 const (
-	FieldsOfAppend  = Fields(1<<memberMessage | 1<<memberMessages | 1<<memberIfVersion)
+	FieldsOfAppend  = Fields(1<<memberMessage | 1<<memberMessages | 1<<memberIfVersion | 1<<memberRecord)
 	FieldsOfMessage = Fields(1<<memberMessage | 1<<memberIfVersion | 1<<memberContext)
 	FieldsOfUpsert  = Fields(1<<memberMessage | 1<<memberMessages | 1<<memberOnSameID | 1<<memberIfVersion | 1<<memberContext)
 	FieldsOfRewrite = Fields(1<<memberFrom | 1<<memberFromSeq | 1<<memberMessage | 1<<memberMessages | 1<<memberEdits | 1<<memberIfVersion | 1<<memberContext)
@@ -32,8 +32,8 @@ const (
 		1<<memberTokenEstimator | 1<<memberTTLSeconds | 1<<memberMetadata | 1<<memberMergeMetadata | 1<<memberIfMetadata)
 )
 
-// Ignored says whether the append that was parsed last has members that are not among
-// FieldsOfAppend. It costs nothing to ask; AppendIgnored finds out which.
+// Ignored says whether the append that was parsed last has members beside its messages and
+// if_version. It costs nothing to ask; AppendIgnored finds out which of them are unknown.
 func (p *Parser) Ignored() bool { return p.ignored }
 
 // HasMetadataGuard says whether body has the member if_metadata_version.

@@ -60,6 +60,7 @@ const (
 	memberChunks
 	memberErased
 	memberMergeMetadata
+	memberRecord
 	memberCount
 )
 
@@ -84,7 +85,7 @@ var memberNames = [memberCount]string{
 	memberContext: "context",
 	memberOffset:  "offset", memberChunks: "chunks", memberErased: "erased",
 
-	memberMergeMetadata: "merge_metadata",
+	memberMergeMetadata: "merge_metadata", memberRecord: "record",
 }
 
 const memberNameMax = len("if_metadata_version")
@@ -193,6 +194,8 @@ func requestMember(name []byte) member {
 		return memberUsage
 	case "if_metadata_version":
 		return memberIfMetadata
+	case "record":
+		return memberRecord
 	case "merge_metadata":
 		return memberMergeMetadata
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/store"
 	"github.com/fastpaca/context-store/store/body"
+	"github.com/fastpaca/context-store/store/turn/record"
 	"github.com/fastpaca/context-store/window"
 )
 
@@ -58,6 +59,16 @@ func (s *Searcher) Quote(op *store.Op, r *Recall, asked, ceiling uint64) (window
 	quotation, err := s.quote(op, r, ceiling-min(op.Window.Used(), ceiling))
 	quotation.At, quotation.StaleBefore = r.place()
 	return quotation, err
+}
+
+// AddTo notes the quoted messages in the record of a turn of the context current.
+func (r *Recall) AddTo(pending *record.Pending, current string) {
+	for _, hit := range r.Quoted {
+		if hit.Context == current {
+			hit.Context = ""
+		}
+		pending.Recall(hit.Context, hit.Seq)
+	}
 }
 
 // place returns the fields At and StaleBefore of the quotation, which stands before the newest user

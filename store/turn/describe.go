@@ -2,7 +2,6 @@ package turn
 
 import (
 	"bytes"
-	"cmp"
 	"slices"
 
 	"github.com/fastpaca/context-store/internal/fulltext"
@@ -30,12 +29,7 @@ func (t *start) recordStored(r *window.Request) {
 	described.Before, described.Inputs = t.out.LastSeq, len(t.Input)-t.out.First
 	pending := record.FromWindow(*described)
 	if t.recall != nil {
-		for _, hit := range t.recall.Quoted {
-			if hit.Context == v.ID() {
-				hit.Context = ""
-			}
-			pending.Recall(hit.Context, hit.Seq)
-		}
+		t.recall.AddTo(pending, v.ID())
 	}
 	if t.out.Place == Fork {
 		pending.Fork(record.NumberingOf(v.Ext.Edits, v.Last), t.out.Kept)
@@ -45,17 +39,14 @@ func (t *start) recordStored(r *window.Request) {
 
 // describeWindow describes the window that was built for r.
 func (t *start) describeWindow(r *window.Request) *record.Window {
-	w, e := &t.op.Window, t.op.View.Ext
-	facts := w.AppendLeftOut(w.AppendFacts(nil))
-	facts[0] = '{' // each field has a comma before it
-	budget := cmp.Or(r.Budget, e.Config.TokenBudget)
+	described := t.op.DescribeWindow(r.Budget)
 	if r.Turn.Limit > 0 {
-		budget = min(budget, e.Usage.Theirs(r.Turn.Limit))
+		described.Budget = min(described.Budget, t.op.View.Ext.Usage.Theirs(r.Turn.Limit))
 	}
-	if budget >= noBudget {
-		budget = 0
+	if described.Budget >= noBudget {
+		described.Budget = 0
 	}
-	return &record.Window{Each: w.Each, Facts: append(facts, '}'), Budget: budget, PolicyIsBudget: e.Config.Policy.Strategy == state.Budget}
+	return described
 }
 
 // recordRequest notes that the model gets the request as it came, less the purged messages. Call it

@@ -59,7 +59,7 @@ func (l *storedLog) hasTurns() bool {
 		if !ok {
 			return false
 		}
-		if record.Of(json) != nil {
+		if r := record.Of(json); r != nil && r.Source != record.SourceClient {
 			return true
 		}
 	}

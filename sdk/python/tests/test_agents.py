@@ -8,6 +8,7 @@ from agents import Agent, RunConfig, Runner, SessionSettings, SQLiteSession, fun
 from agents.memory import Session
 from budget import BUDGET, QUESTIONS, STEPS, check_prompts, shelf
 from conversations import Scripted, stock
+from formats import CHATS, FACTS, call, result
 from openai.types.responses import ResponseFunctionToolCall
 from stage import URLS
 
@@ -50,6 +51,18 @@ def text_of(item: dict) -> str:
     return text if isinstance(text, str) else text[0]["text"]
 
 
+def facts_of(item: dict) -> list[str]:
+    if item.get("type") == "function_call":
+        return [call(item["name"], json.loads(item["arguments"]))]
+    if item.get("type") == "function_call_output":
+        return [result(item["output"])]
+    content = item["content"]
+    return [
+        f"image: {part['image_url']}" if "image_url" in part else f"{item['role']}: {part['text']}"
+        for part in ([{"text": content}] if isinstance(content, str) else content)
+    ]
+
+
 class Agents(unittest.IsolatedAsyncioTestCase):
     async def asyncSetUp(self):
         self.client = AsyncClient(URLS)
@@ -57,6 +70,32 @@ class Agents(unittest.IsolatedAsyncioTestCase):
 
     async def asyncTearDown(self):
         await self.client.close()
+
+    async def test_loads_a_chat_of_each_format(self):
+        for name, messages in CHATS.items():
+            for budget in (None, 100_000):
+                with self.subTest(format=name, budget=budget):
+                    session = FastpacaSession(str(uuid.uuid4()), self.client, budget_tokens=budget)
+                    await session.context.append_all(messages, create=True)
+                    items = await session.get_items()
+                    self.assertEqual([fact for item in items for fact in facts_of(item)], FACTS)
+                    self.assertEqual(facts_of(await session.pop_item()), FACTS[-1:])
+
+    async def test_records_what_the_model_saw(self):
+        session = FastpacaSession(str(uuid.uuid4()), self.client, budget_tokens=100_000)
+        await session.context.append_all(CHATS["anthropic"], create=True)
+        await Runner.run(
+            Agent(name="clerk", model=Scripted(), tools=[stock]), "Hi", session=session
+        )
+        reply = (await session.context.tail(1))["messages"][0]
+        record = reply["metadata"]["fastpaca_turn"]
+        self.assertEqual((record["seq"], record["sent"]), (reply["seq"], [[1, reply["seq"] - 1]]))
+
+    async def test_live_view_in_a_format(self):
+        await self.ours.context.append_all(CHATS["anthropic"] * 2, create=True)
+        pages = self.ours.context.messages(live=True, format="openai", backwards=True, page_size=1)
+        roles = [message["role"] async for message in pages]
+        self.assertEqual(roles, ["assistant", "tool", "assistant", "user"] * 2)
 
     async def test_behaves_as_the_own_session(self):
         theirs = SQLiteSession("a")

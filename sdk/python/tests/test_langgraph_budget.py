@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 from unittest import mock
 
 from budget import BUDGET, QUESTIONS, STEPS, check_prompts, shelf
+from formats import CHATS, FACTS, call, result
 from graphs import Model, chat_graph, new_thread
 from langchain.agents import create_agent
 from langchain_core.messages import AIMessage, BaseMessage, HumanMessage, RemoveMessage
@@ -24,9 +25,30 @@ class Clerk(Model):
     def _generate(self, messages: list[BaseMessage], *_: object, **__: object) -> ChatResult:
         self.prompts.append([one.content or str(one.tool_calls[0]["args"]) for one in messages])
         n = len(self.prompts)
-        call = {"id": f"c{n}", "name": "shelf", "args": {"n": n}}
-        reply = AIMessage("", tool_calls=[call]) if n <= STEPS else AIMessage("Done.")
+        step = {"id": f"c{n}", "name": "shelf", "args": {"n": n}}
+        reply = AIMessage("", tool_calls=[step]) if n <= STEPS else AIMessage("Done.")
         return ChatResult(generations=[ChatGeneration(message=reply)])
+
+
+class Witness(Model):
+    """Records the facts of its prompts."""
+
+    def _generate(self, messages: list[BaseMessage], *_: object, **__: object) -> ChatResult:
+        self.prompts.append([fact for message in messages for fact in facts_of(message)])
+        return ChatResult(generations=[ChatGeneration(message=AIMessage("Welcome."))])
+
+
+def facts_of(message: BaseMessage) -> list[str]:
+    content = message.content
+    if message.type == "tool":
+        return [result(content)]
+    role = {"human": "user", "ai": "assistant"}[message.type]
+    parts = [{"text": content}] if content and isinstance(content, str) else content
+    said = [
+        f"image: {part['image_url']['url']}" if "image_url" in part else f"{role}: {part['text']}"
+        for part in parts
+    ]
+    return said + [call(one["name"], one["args"]) for one in getattr(message, "tool_calls", [])]
 
 
 class OwnSerializer(JsonPlusSerializer):
@@ -48,6 +70,20 @@ class Budget(unittest.TestCase):
         self.chat = self.client.context(
             self.saver.context_id(self.config["configurable"]["thread_id"])
         )
+
+    def test_the_window_has_a_chat_of_each_format(self) -> None:
+        for name, messages in CHATS.items():
+            with self.subTest(format=name):
+                saver, model, config = self.saver, Witness(prompts=[]), new_thread()
+                chat = self.client.context(saver.context_id(config["configurable"]["thread_id"]))
+                chat.append_all(messages, create=True)
+                agent = create_agent(model, checkpointer=saver, middleware=[saver.middleware()])
+                agent.invoke({"messages": [HumanMessage("Thanks.")]}, config)
+                self.assertEqual(model.prompts, [[*FACTS, "user: Thanks."]])
+                *seen, reply = chat.messages(live=True)
+                record = reply["metadata"]["fastpaca_turn"]
+                sent = [seq for first, last in record["sent"] for seq in range(first, last + 1)]
+                self.assertEqual((record["seq"], sent), (reply["seq"], [m["seq"] for m in seen]))
 
     def test_tool_loop_and_a_message_of_twice_the_budget(self) -> None:
         for serde in (None, OwnSerializer()):

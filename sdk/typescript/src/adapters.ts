@@ -1,9 +1,9 @@
 /** Shared by the adapters for frameworks. */
 import { FastpacaClient } from './client.js';
-import type { Context, WindowOptions } from './context.js';
+import type { AppendOptions, Context, WindowOptions } from './context.js';
 import { FastpacaError } from './errors.js';
-import { environment, type FastpacaClientConfig, type WriteOptions } from './transport.js';
-import type { ContextConfig } from './types.js';
+import { environment, type FastpacaClientConfig } from './transport.js';
+import type { AppendBatchResponse, ContextConfig, ContextWindow, TurnRecord } from './types.js';
 
 /**
  * An adapter takes a client that you have, or the settings for one of its own. `baseUrl` and
@@ -56,37 +56,33 @@ export function settingsFor(budgetTokens: number | undefined, config: ContextCon
  * Returns the newest messages that fit into the budget, none where the conversation does not exist.
  * A step that alone is larger comes nevertheless: no later one could follow it otherwise.
  */
-export async function windowOf<M>(context: Context, budgetTokens: number | undefined, format?: WindowOptions['format']): Promise<M[]> {
-  return (await found(readWindow<M>(context, budgetTokens, format)))?.messages ?? [];
+export async function windowOf<M>(context: Context, budgetTokens: number | undefined): Promise<M[]> {
+  return (await found(readWindow<M>(context, { budgetTokens })))?.messages ?? [];
 }
 
-/** Like `windowOf`, but with the count of tokens, and the conversation must exist. */
-export async function readWindow<M>(
-  context: Context,
-  budgetTokens: number | undefined,
-  format?: WindowOptions['format'],
-): Promise<{ messages: M[]; used_tokens: number }> {
+/** Like `windowOf`, but with all fields of the window, and the conversation must exist. */
+export async function readWindow<M>(context: Context, options: WindowOptions): Promise<ContextWindow<M>> {
   try {
-    return await context.window<M>({ budgetTokens, format });
+    return await context.window<M>(options);
   } catch (error) {
     const needed = error instanceof FastpacaError && error.code === 'budget_too_small' && error.details.needed_tokens;
     if (!needed) throw error;
-    return readWindow(context, needed, format);
+    return readWindow(context, { ...options, budgetTokens: needed });
   }
 }
 
 /**
  * Appends messages if the conversation has this version, and returns the window with them. The
- * window is missing if only it has failed: `windowOf` then copes with the failure, or throws it.
+ * window is missing if only it has failed: `readWindow` then copes with the failure, or throws it.
  */
 export async function appendAndRead<M>(
   context: Context,
   messages: readonly object[],
-  options: { ifVersion: number | undefined; budgetTokens: number | undefined },
-): Promise<{ version: number; window?: M[] }> {
+  options: { ifVersion: number | undefined; budgetTokens: number | undefined; record: true | TurnRecord },
+): Promise<{ version: number; window?: ContextWindow<M> }> {
   try {
     const turn = await context.turn<M>(messages, options);
-    return { version: turn.appended.version, window: turn.messages };
+    return { version: turn.appended.version, window: turn };
   } catch (error) {
     if (error instanceof FastpacaError && error.appended) return { version: error.appended.version };
     throw error;
@@ -99,10 +95,10 @@ export async function append(
   id: string,
   messages: readonly object[],
   config?: ContextConfig,
-  options: WriteOptions = {},
-): Promise<void> {
+  options: AppendOptions = {},
+): Promise<AppendBatchResponse> {
   const context = await client.context(id);
-  await context.append(messages, { ...options, create: true, context: config });
+  return context.append(messages, { ...options, create: true, context: config });
 }
 
 export async function sha256(text: string): Promise<string> {

@@ -7,6 +7,7 @@ import { restore } from './ai-restore.js';
 import { stepsWithin, type PrepareStep } from './ai-steps.js';
 import { running, save, type Chat, type Turn } from './ai-turn.js';
 import type { Draft } from './draft.js';
+import type { TurnRecord } from './types.js';
 
 /** The result of `streamText`, or a stream of UI message chunks. */
 export type Answer = ReadableStream<UIMessageChunk> | { toUIMessageStream(): ReadableStream<UIMessageChunk> };
@@ -31,6 +32,7 @@ export class AnswerWriter {
   /** Its reason is the standard's: by that, SDKs tell a stop from a failure. */
   private readonly stop = new AbortController();
   private readonly chunks: UIMessageChunk[] = [];
+  private record: TurnRecord | undefined;
 
   constructor(
     private readonly chat: Chat,
@@ -54,7 +56,8 @@ export class AnswerWriter {
     try {
       const { anchor, begun } = this.turn;
       const { context } = this.chat;
-      const window = this.turn.window ?? (await readWindow<Stored>(context, budgetTokens, 'ai-sdk'));
+      const window = this.turn.window ?? (await readWindow<Stored>(context, { budgetTokens, format: 'ai-sdk', record: true }));
+      this.record = window.record;
       const prepareStep = stepsWithin(async () => budgetTokens ?? (await context.info()).token_budget, window.used_tokens);
       const messages: M[] = window.messages.map(toUI<M>);
       // An earlier answer may go on
@@ -133,7 +136,7 @@ export class AnswerWriter {
       await this.draft.discard();
       return;
     }
-    if (!hasContent(message) || !(await save(this.chat, this.turn, message))) await this.draft.discard();
+    if (!hasContent(message) || !(await save(this.chat, this.turn, message, this.record))) await this.draft.discard();
   }
 }
 

@@ -1,5 +1,6 @@
 /** Messages as the store has them, and as `useChat` and the model need them. */
 import type { UIMessage } from 'ai';
+import { asText } from './foreign.js';
 
 /** A part of any type, as the store and the browser send it. */
 export interface Part {
@@ -14,7 +15,7 @@ export interface Stored {
   role: string;
   parts?: Part[];
   content?: unknown;
-  metadata?: unknown;
+  metadata?: object;
   /** The draft of the answer to this message, or of the rest of this answer. */
   answer_key?: string;
 }
@@ -23,22 +24,31 @@ const STOPPED = 'The answer ended before this tool had finished.';
 
 export const isTool = (part: Part): boolean => part.type === 'dynamic-tool' || part.type.startsWith('tool-');
 
-/** Returns a stored message as `useChat` knows it, without the members that the store adds. */
+/** Types of parts such as `tool_call` and `input_image`. Those of the AI SDK have an underscore only in a name. */
+const FOREIGN_PART = /^(?!tool-|data-).*_|^image$/;
+
+export const hasUIRole = ({ role }: { role?: unknown }): boolean => role === 'user' || role === 'assistant' || role === 'system';
+
+/** Reports whether a message was stored in the format of `useChat`. */
+export function isUI(message: Stored): boolean {
+  const isUIPart = (part: Part) => typeof part?.type === 'string' && !FOREIGN_PART.test(part.type);
+  return message.id !== undefined && hasUIRole(message) && Array.isArray(message.parts) && message.parts.every(isUIPart);
+}
+
+/** Returns a message in the format of `useChat`, or one of plain text, without the fields that the store adds. */
 export function toUI<M extends UIMessage>({ seq, id, role, parts, content, metadata }: Stored): M {
-  const own = typeof metadata === 'object' && metadata !== null && Object.keys(metadata).length === 0;
+  const { fastpaca_turn: _, ...own } = (metadata ?? {}) as Record<string, unknown>;
   return {
     id: id ?? `msg_${seq}`,
     role,
-    ...(metadata === undefined || own ? {} : { metadata }),
-    parts: parts ?? textParts(content),
+    ...(Object.keys(own).length > 0 && { metadata: own }),
+    parts: parts ?? (typeof content === 'string' ? [{ type: 'text', text: content }] : []),
   } as unknown as M;
 }
 
-/** Returns the texts of a message that another SDK has stored. */
-function textParts(content: unknown): Part[] {
-  if (typeof content === 'string') return [{ type: 'text', text: content }];
-  if (!Array.isArray(content)) return [];
-  return content.filter(part => typeof part?.text === 'string').map(({ text }) => ({ type: 'text', text }));
+/** Returns a reply that a page has missed. Of one that another program has stored it has the text. */
+export function toReply(stored: Stored): UIMessage {
+  return toUI(isUI(stored) ? stored : { ...stored, parts: undefined, content: asText({ ...stored }).content });
 }
 
 /** Returns JSON that is the same for the same value, whatever the order of its members. */

@@ -1,25 +1,12 @@
 /** Makes the stored conversation what a list of messages says, with as few writes as possible. */
 import type { UIMessage } from 'ai';
 import { batches } from './adapters.js';
-import { canonical, hasContent, settle, toUI, type Stored } from './ai-messages.js';
-import { isCode, refuse, type Chat } from './ai-turn.js';
+import { canonical, hasContent, settle } from './ai-messages.js';
+import { isCode, refuse, type Chat, type Shown } from './ai-turn.js';
 import type { ContextConfig } from './types.js';
 
-/** Messages that are read at a time. */
-const PAGE = 1000;
 /** Times that a save begins again because somebody else has written. */
 const TRIES = 20;
-
-/** Reads the live view. `version` is the first page's: a change meanwhile is a conflict. */
-async function live(chat: Chat): Promise<{ messages: Stored[]; version: number }> {
-  const { messages, version, next_seq } = await chat.page(1, PAGE);
-  for (let from = next_seq; from !== null; ) {
-    const page = await chat.page(from, PAGE);
-    messages.push(...page.messages);
-    from = page.next_seq;
-  }
-  return { messages, version };
-}
 
 /** Saves `sent` as the end of the chat, or with `replace` as all of it. */
 export async function save(chat: Chat, sent: readonly UIMessage[], config?: ContextConfig, replace = false): Promise<void> {
@@ -32,10 +19,10 @@ export async function save(chat: Chat, sent: readonly UIMessage[], config?: Cont
   // A reply that failed at once is no request to clear the chat.
   if (messages.length === 0 && sent.length > 0 && !replace) return;
   for (let attempt = 0; ; attempt++) {
-    const before = await live(chat);
-    const start = replace ? 0 : await startOf(chat, messages, before.messages);
+    const { shown, version } = await chat.load(1);
+    const start = replace ? 0 : await startOf(chat, messages, shown);
     try {
-      return await write(chat, messages, { ...before, messages: before.messages.slice(start) }, config);
+      return await write(chat, messages, shown.slice(start), version, config);
     } catch (error) {
       if (!isCode(error, 'conflict') || attempt === TRIES) throw error;
     }
@@ -43,9 +30,9 @@ export async function save(chat: Chat, sent: readonly UIMessage[], config?: Cont
 }
 
 /** Returns the place in the stored chat where `messages` begin. What is before it stays. */
-async function startOf(chat: Chat, messages: UIMessage[], stored: Stored[]): Promise<number> {
+async function startOf(chat: Chat, messages: UIMessage[], stored: Shown[]): Promise<number> {
   if (messages.length === 0 || stored.length === 0) return 0;
-  const places = new Map(stored.map((message, n) => [toUI(message).id, n]));
+  const places = new Map(stored.map(({ message }, n) => [message.id, n]));
   const shared = messages.findIndex(({ id }) => places.has(id));
   if (shared >= 0) {
     // New messages before the first shared one replace the stored ones only if they cover them all.
@@ -62,16 +49,12 @@ function unrelated(): Error {
   return refuse(400, 'invalid_message', `saveChat: the messages share no id with the stored chat, so nothing was saved; ${advice}`);
 }
 
-async function write(
-  chat: Chat,
-  messages: UIMessage[],
-  { messages: stored, version }: { messages: Stored[]; version: number },
-  config?: ContextConfig,
-): Promise<void> {
-  const before = stored.map(message => toUI(message));
-  const differs = messages.findIndex((message, n) => message.id !== before[n]?.id);
+async function write(chat: Chat, messages: UIMessage[], stored: Shown[], version: number, config?: ContextConfig): Promise<void> {
+  const isChanged = (message: UIMessage, n: number) => canonical(message) !== canonical(stored[n]!.message);
+  // Another program's message may have no id or span several, so it cannot be replaced in place.
+  const differs = messages.findIndex((message, n) => message.id !== stored[n]?.message.id || (stored[n]!.foreign && isChanged(message, n)));
   const same = differs < 0 ? messages.length : differs;
-  const changed = messages.slice(0, same).filter((message, n) => canonical(message) !== canonical(before[n]));
+  const changed = messages.slice(0, same).filter(isChanged);
   const added = [...batches(messages.slice(same))];
   let ifVersion = stored.length > 0 ? version : undefined;
   if (stored.length > same) {

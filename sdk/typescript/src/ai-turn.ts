@@ -7,13 +7,16 @@
  */
 import type { UIMessage } from 'ai';
 import { found } from './adapters.js';
-import { isTool, mergeTools, toUI, type Stored } from './ai-messages.js';
+import { hasUIRole, isTool, isUI, mergeTools, toReply, toUI, type Stored } from './ai-messages.js';
 import type { FastpacaClient } from './client.js';
 import type { Context } from './context.js';
 import { FastpacaError, type ErrorCode } from './errors.js';
-import type { ContextConfig, ContextWindow } from './types.js';
+import { convertForeign, liveSource } from './foreign.js';
+import type { ContextConfig, ContextWindow, TurnRecord } from './types.js';
 import type { WriteOptions } from './transport.js';
 
+/** Messages that are read at a time. */
+const PAGE = 1000;
 /** Newest messages that are searched for a question. */
 const TAIL = 100;
 /** A regenerate that removes more messages than this cannot restore them after a failure. */
@@ -30,6 +33,14 @@ interface Page {
   messages: Stored[];
   version: number;
   next_seq: number | null;
+}
+
+/** A message as `useChat` shows it. One that another program has stored may span several seqs. */
+export interface Shown {
+  /** The first of them. */
+  seq: number;
+  message: UIMessage;
+  foreign: boolean;
 }
 
 /** An answer that is to be written. */
@@ -68,6 +79,32 @@ export class Chat {
   async page(from_seq: number, limit: number): Promise<Page> {
     const page = await found(this.context.page<Stored>({ view: 'live', fromSeq: from_seq, pageSize: limit }));
     return page ?? { messages: [], version: 0, next_seq: null };
+  }
+
+  /** Reads the live view to its end. `version` is the first page's: a change meanwhile is a conflict. */
+  async load(first: number): Promise<{ shown: Shown[]; version: number }> {
+    const { messages, version, next_seq } = await this.page(first, PAGE);
+    for (let from = next_seq; from !== null; ) {
+      const page = await this.page(from, PAGE);
+      messages.push(...page.messages);
+      from = page.next_seq;
+    }
+    // The newest messages may begin with the last step of a reply, whose other steps belong to it.
+    const always = first < 0 && messages[0]?.role === 'assistant' && !isUI(messages[0]);
+    const converted = await convertForeign(messages, isUI, 'ai-sdk', liveSource(this.context, first), { always });
+    const shown: Shown[] = [];
+    let start: number | undefined; // of the foreign messages that a later one will stand for
+    for (const [n, stored] of messages.entries()) {
+      const forms = converted[n]?.filter(hasUIRole);
+      if (!forms) shown.push({ seq: stored.seq, message: toUI(stored), foreign: false });
+      start ??= stored.seq;
+      for (const form of forms ?? []) {
+        shown.push({ seq: start, message: toUI({ ...stored, parts: undefined, ...form, metadata: stored.metadata }), foreign: true });
+        start = stored.seq;
+      }
+      if (forms?.length !== 0) start = undefined;
+    }
+    return { shown, version };
   }
 
   message(id: string): Promise<{ message: Stored; version: number } | undefined> {
@@ -142,7 +179,7 @@ async function ask(chat: Chat, sent: UIMessage, again: boolean, config?: Context
     const rewritten = await found(chat.context.rewrite(id, [message]));
     if (rewritten) return { turn: { key, anchor: id, version: rewritten.version } };
   }
-  const how = { onSameId: 'skip', create: true, context: config, budgetTokens, format: 'ai-sdk' } as const;
+  const how = { onSameId: 'skip', create: true, context: config, budgetTokens, format: 'ai-sdk', record: true } as const;
   const { results, version, window } = await chat.context.upsertAndRead<Stored>([message], how);
   if (results[0]!.status !== 'skipped') return { turn: { key, anchor: id, version, window } };
   return (await earlier(chat, id)) ?? ask(chat, sent, true, config, budgetTokens);
@@ -154,7 +191,7 @@ async function earlier(chat: Chat, id: string): Promise<Opened | undefined> {
     const { messages } = await chat.page(-TAIL, TAIL);
     const place = messages.findIndex(message => message.id === id);
     const next = messages[place + 1];
-    if (place >= 0 && next?.role === 'assistant') return { answered: toUI(next) };
+    if (place >= 0 && next?.role === 'assistant') return { answered: toReply(next) };
     const key = messages[place]?.answer_key;
     if (!key) return undefined;
     if (await chat.isOpen(key)) return { running: key };
@@ -175,7 +212,7 @@ async function goOn(chat: Chat, sent: UIMessage, again: boolean): Promise<Opened
     if (!news && !again) {
       if (await chat.isOpen(message.answer_key)) return { running: message.answer_key! };
       const last = parts.at(-1);
-      if (!last || !isTool(last) || last.state === 'approval-requested') return { answered: toUI(message) };
+      if (!last || !isTool(last) || last.state === 'approval-requested') return { answered: toReply(message) };
     }
     const key = crypto.randomUUID();
     const next = { ...message, parts, answer_key: key };
@@ -195,14 +232,14 @@ async function goOn(chat: Chat, sent: UIMessage, again: boolean): Promise<Opened
  * Puts an answer behind its question, also when other messages came there meanwhile. Returns false
  * if the question is gone, or gets another answer.
  */
-export async function save(chat: Chat, turn: Turn, message: UIMessage): Promise<boolean> {
+export async function save(chat: Chat, turn: Turn, message: UIMessage, record?: TurnRecord): Promise<boolean> {
   const how = { idempotencyKey: turn.key, timeoutMs: SAVE_TIMEOUT_MS };
   let ifVersion = turn.version;
   let behind: Stored[] = [];
   for (let attempt = 0; ; attempt++) {
     try {
       if (turn.begun) await chat.replace(message, ifVersion, how);
-      else if (behind.length === 0) await chat.context.append(message, { ...how, ifVersion });
+      else if (behind.length === 0) await chat.context.append(message, { ...how, ifVersion, record });
       else await chat.context.rewrite(behind[0]!.seq, [message, ...behind], { ...how, ifVersion });
       return true;
     } catch (error) {

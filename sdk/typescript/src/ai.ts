@@ -13,7 +13,7 @@ import type { UIMessage } from 'ai';
 import { clientOf, found, settingsFor, type AdapterOptions } from './adapters.js';
 import { AnswerWriter, type Answerer } from './ai-answer.js';
 import { streamOf, toChunks } from './ai-chunks.js';
-import { toUI } from './ai-messages.js';
+import { toReply } from './ai-messages.js';
 import { save } from './ai-save.js';
 import { follow, respond } from './ai-stream.js';
 import { Chat, open, refuse } from './ai-turn.js';
@@ -55,9 +55,6 @@ export interface AnswerOptions extends ChatOptions {
   onError?: (error: unknown) => void;
 }
 
-/** Messages that are read at a time. */
-const PAGE = 1000;
-
 async function chatOf(id: string, { owner, ...options }: ChatOptions, { active = false } = {}): Promise<Chat> {
   const client = clientOf(options);
   const context = await client.context(id);
@@ -76,13 +73,8 @@ export async function loadChat<M extends UIMessage = UIMessage>(
 ): Promise<M[]> {
   if (limit !== undefined && !(limit >= 1)) throw new RangeError('limit must be at least 1');
   const chat = await chatOf(id, options, { active: true });
-  const messages: M[] = [];
-  for (let from: number | null = limit === undefined ? 1 : -limit; from !== null; ) {
-    const page = await chat.page(from, PAGE);
-    messages.push(...page.messages.map(toUI<M>));
-    from = page.next_seq;
-  }
-  return messages;
+  const { shown } = await chat.load(limit === undefined ? 1 : -limit);
+  return shown.map(({ message }) => message as M);
 }
 
 /**
@@ -149,7 +141,7 @@ export function resumeChat(id: string, { seen, ...options }: ChatOptions & { see
     if (running) return running;
     const [question, answer] = (await chat.page(-2, 2)).messages;
     const missed = seen !== undefined && question?.id === seen && answer?.role === 'assistant';
-    return missed ? respond(streamOf(toChunks(toUI(answer)))) : new Response(null, { status: 204 });
+    return missed ? respond(streamOf(toChunks(toReply(answer)))) : new Response(null, { status: 204 });
   });
 }
 

@@ -19,6 +19,7 @@ import type {
   PutMessageResponse,
   SummaryClaim,
   Turn,
+  TurnRecord,
   UpsertResponse,
 } from './types.js';
 import type { WindowResponse } from './window-cache.js';
@@ -31,6 +32,8 @@ export interface GuardedOptions extends WriteOptions {
 export interface AppendOptions extends GuardedOptions {
   /** The tokens of the message, if you know them. Otherwise the server counts. */
   tokenCount?: number;
+  /** The `record` of the window that the message answers. The console then shows what the model saw. */
+  record?: TurnRecord | undefined;
   /** Makes the context if there is none, with the settings in `context`. */
   create?: boolean;
   context?: ContextConfig;
@@ -63,10 +66,15 @@ export interface WindowOptions extends CallOptions {
   recallScope?: string;
   /** Adds `left_out`, `shortened` and `omitted`, which say what the model does not get, and why. */
   explain?: boolean;
+  /** Adds `record`, for the `append` of the reply. */
+  record?: boolean;
 }
 
 /** Options of the append and of the window. `ifVersion` is the precondition of the append. */
-export interface TurnOptions extends SaveOptions, Omit<WindowOptions, 'ifVersion'> {}
+export interface TurnOptions extends SaveOptions, Omit<WindowOptions, 'ifVersion' | 'record'> {
+  /** `true` adds `record` to the window. So does the record of the window before, which `turn` stores with the reply among its messages. */
+  record?: boolean | TurnRecord;
+}
 
 export interface TailOptions extends CallOptions {
   /** Leaves out so many of the newest messages. */
@@ -81,6 +89,8 @@ export interface MessagesOptions extends CallOptions {
   fromSeq?: number;
   /** `live` leaves out messages that were replaced or removed. */
   view?: 'live';
+  /** In the live view: converts the messages. A page then has whole exchanges, and may exceed `pageSize`. */
+  format?: WindowOptions['format'];
   /** Messages in a request. */
   pageSize?: number;
 }
@@ -188,9 +198,9 @@ export class Context {
   append(messages: readonly NewMessage[], options?: Omit<AppendOptions, 'tokenCount'>): Promise<AppendBatchResponse>;
   append(message: NewMessage, options?: AppendOptions): Promise<AppendResponse>;
   async append(message: NewMessage, appendOptions: AppendOptions = {}): Promise<any> {
-    const { tokenCount, ...options } = appendOptions;
+    const { tokenCount, record, ...options } = appendOptions;
     const counted = tokenCount === undefined ? message : { ...message, token_count: tokenCount };
-    return this.sendAppend(Array.isArray(message) ? { messages: message } : { message: counted }, options);
+    return this.sendAppend(Array.isArray(message) ? { messages: message, record } : { message: counted, record }, options);
   }
 
   private async sendAppend<T>(messages: object, appendOptions: SaveOptions & OwnRequest): Promise<T> {
@@ -216,13 +226,14 @@ export class Context {
     messages: NewMessage | readonly NewMessage[],
     options: TurnOptions = {},
   ): Promise<Turn<Message>> {
-    const { ifVersion, create, context, idempotencyKey, ...read } = options;
+    const { ifVersion, create, context, idempotencyKey, ...rest } = options;
+    const read = { ...rest, record: rest.record ? true : undefined };
     const { signal, timeoutMs } = read;
     const { windows } = this.transport;
     const held = windows.get(this.transport.urlOf(this.path), read.format);
     const query = { window: true, ...windowQuery(read), since: held?.id };
     const response = await this.sendAppend<AppendedWithWindow<Message>>(
-      { messages: Array.isArray(messages) ? messages : [messages] },
+      { messages: Array.isArray(messages) ? messages : [messages], record: typeof rest.record === 'object' ? rest.record : undefined },
       { ifVersion, create, context, idempotencyKey, signal, timeoutMs, query, optional: Object.keys(query) },
     );
     const { window, window_error: _, ...appended } = response;
@@ -246,7 +257,7 @@ export class Context {
     const { windows } = this.transport;
     const held = windows.get(this.transport.urlOf(this.path), format);
     const query = { ...windowQuery(options), if_version: ifVersion, since: held?.id };
-    const request = { signal, timeoutMs, query, optional: ['since'] };
+    const request = { signal, timeoutMs, query, optional: ['since', 'record'] };
     return windows.assemble(held, await this.call<WindowResponse<Message>>('GET', '/context', request, ['messages']));
   }
 
@@ -321,8 +332,8 @@ export class Context {
 
   /** Returns one page of the history. */
   page<Message = FastpacaMessage>(options: PageOptions = {}): Promise<MessagePage<Message>> {
-    const { fromSeq, beforeSeq, view, pageSize, ...rest } = options;
-    const query = { from_seq: fromSeq, before_seq: beforeSeq, view, limit: pageSize };
+    const { fromSeq, beforeSeq, view, format, pageSize, ...rest } = options;
+    const query = { from_seq: fromSeq, before_seq: beforeSeq, view, format, limit: pageSize };
     return this.call('GET', '/messages', { ...rest, query }, ['messages']);
   }
 
@@ -376,7 +387,7 @@ export class Context {
    */
   async upsertAndRead<Message = any>(
     messages: readonly NewMessage[],
-    options: TurnOptions & { /** `skip` replaces none. */ onSameId?: 'replace' | 'skip' } = {},
+    options: TurnOptions & { record?: boolean; /** `skip` replaces none. */ onSameId?: 'replace' | 'skip' } = {},
   ): Promise<Omit<UpsertResponse, 'window'> & { window?: ContextWindow<Message> }> {
     const { onSameId, ifVersion, create, context, idempotencyKey, ...read } = options;
     const { signal, timeoutMs } = read;
@@ -567,9 +578,9 @@ type UpsertedWithWindow<Message> = Omit<UpsertResponse, 'window'> & { window?: W
 
 /** The parameters of a window as the server names them. */
 function windowQuery(options: WindowOptions): RequestOptions['query'] {
-  const { scope, format, cache, thinking, explain } = options;
+  const { scope, format, cache, thinking, explain, record } = options;
   const recall = { recall_tokens: options.recallTokens, recall_query: options.recallQuery, recall_scope: options.recallScope };
-  return { budget_tokens: options.budgetTokens, scope, format, cache, thinking, explain, ...recall };
+  return { budget_tokens: options.budgetTokens, scope, format, cache, thinking, explain, record, ...recall };
 }
 
 /** The settings as the server names them. */

@@ -1,5 +1,5 @@
 /** Shows an answer to all who follow the conversation, while the model writes it. */
-import type { GuardedOptions } from './context.js';
+import type { AppendOptions, GuardedOptions } from './context.js';
 import { FastpacaError, expecting } from './errors.js';
 import { randomKey, type CallOptions, type Transport } from './transport.js';
 import type { AppendResponse, NewMessage } from './types.js';
@@ -84,7 +84,7 @@ export class Draft {
   }
 
   /** Appends the message that the draft has become. It takes the draft's place on all pages. */
-  async end(message: NewMessage, options: Omit<GuardedOptions, 'idempotencyKey'> = {}): Promise<AppendResponse> {
+  async end(message: NewMessage, options: Omit<GuardedOptions, 'idempotencyKey'> & Pick<AppendOptions, 'record'> = {}): Promise<AppendResponse> {
     await this.close();
     return this.append(message, { ...options, idempotencyKey: this.key });
   }

@@ -11,6 +11,7 @@ import { BaseListChatMessageHistory } from '@langchain/core/chat_history';
 import { mapStoredMessagesToChatMessages, type BaseMessage, type StoredMessage } from '@langchain/core/messages';
 import { append, batches, clientOf, collect, found, settingsFor, windowOf, type AdapterOptions } from './adapters.js';
 import type { FastpacaClient } from './client.js';
+import { convertForeign, liveSource, windowSource } from './foreign.js';
 import type { ContextConfig } from './types.js';
 
 export interface FastpacaChatMessageHistoryOptions extends AdapterOptions {
@@ -49,7 +50,9 @@ export class FastpacaChatMessageHistory extends BaseListChatMessageHistory {
       budgetTokens === undefined
         ? await collect(context.messages<Members>({ view: 'live', pageSize: PAGE }))
         : await windowOf<Members>(context, budgetTokens);
-    return mapStoredMessagesToChatMessages(messages.map(fromMessage));
+    const source = budgetTokens === undefined ? liveSource(context, 1) : windowSource(context, budgetTokens);
+    const converted = await convertForeign(messages, ({ metadata }) => Boolean(metadata?.langchain), 'openai', source);
+    return mapStoredMessagesToChatMessages(messages.flatMap((message, n) => withId(message, converted[n])).map(fromMessage));
   }
 
   async addMessage(message: BaseMessage): Promise<void> {
@@ -93,7 +96,12 @@ function isContent(content: unknown): boolean {
   return Array.isArray(content) && content.length > 0 && content.every(block => typeof block?.type === 'string');
 }
 
-/** Other programs may have written the message. */
+/** Returns what a message was converted to, or else itself. The first part keeps its id, which a conversion drops. */
+export function withId<M extends Members>(stored: M, converted: Members[] | undefined): M[] {
+  return converted?.map((message, n) => ({ ...message, id: n === 0 ? stored.id : undefined }) as unknown as M) ?? [stored];
+}
+
+/** Returns the message of LangChain for one in the Chat Completions format. */
 export function fromMessage({ id, role, content, parts, tool_call_id, tool_calls, metadata }: Members): StoredMessage {
   const own = metadata?.langchain;
   if (own && role === 'langchain') return own;

@@ -45,7 +45,7 @@ async function packedKey(message: BaseMessage, packer: Packer): Promise<string> 
 
 /** Returns the key of a stored message: its JSON without the fields that the server adds. */
 export function keyOf({ id, role, content, parts, tool_call_id, tool_calls, metadata }: Partial<Entry>): string {
-  return JSON.stringify({ id, role, content, parts, tool_call_id, tool_calls, metadata });
+  return JSON.stringify({ id, role, content, parts, tool_call_id, tool_calls, metadata: metadata && { ...metadata, fastpaca_turn: undefined } });
 }
 
 /** Returns the message of an entry, which may also be a summary or another program's message. */

@@ -1,11 +1,11 @@
 /** The context of one LangGraph thread: guarded writes, and a cache of what it holds. */
-import { appendAndRead, batches, found, windowOf } from './adapters.js';
+import { appendAndRead, batches, found, readWindow } from './adapters.js';
 import type { Context } from './context.js';
 import { hasCode } from './errors.js';
 import { planEdits, type List, type LiveEntry } from './langgraph-diff.js';
 import { keyOf } from './langgraph-messages.js';
 import { RECORD_ROLE, type CheckpointRecord, type Entry } from './langgraph-records.js';
-import type { ContextConfig } from './types.js';
+import type { ContextConfig, ContextWindow, TurnRecord } from './types.js';
 import { pauseOf, sleep } from './wait.js';
 
 /** The largest page that the server returns. */
@@ -43,6 +43,8 @@ export class Thread {
   /** Entries of the current write that are not sent yet: messages first, then records. */
   private pending: object[] = [];
   private firstRecord: number | undefined;
+  /** What the model has got with the last window, until its reply is stored. */
+  private turnRecord: TurnRecord | undefined;
 
   constructor(readonly context: Context) {}
 
@@ -62,7 +64,7 @@ export class Thread {
   async refresh(): Promise<boolean> {
     const info = await found(this.context.info());
     const same = info !== undefined && info.created_at === this.createdAt && info.last_seq >= this.lastSeq;
-    if (!same) [this.lists, this.checkpoints] = [[], []];
+    if (!same) [this.lists, this.checkpoints, this.turnRecord] = [[], [], undefined];
     if (!same || info.version !== this.version || this.keys.size > (this.live?.length ?? 0) + MAX_DEAD_MESSAGES) {
       this.keys.clear();
       this.seqs.clear();
@@ -172,19 +174,25 @@ export class Thread {
    * of them also reads it.
    */
   async showAndRead(settings: () => ContextConfig, keys: readonly string[], budgetTokens: number | undefined): Promise<Entry[]> {
-    let window: Entry[] | undefined;
+    let window: ContextWindow<Entry> | undefined;
     await this.write(settings, async () => {
       await this.show(keys);
       const last = [...batches(this.pending)].at(-1);
       if (!last) return;
       this.pending.length -= last.length;
       await this.appendPending();
-      const turn = await appendAndRead<Entry>(this.context, last, { ifVersion: this.version, budgetTokens });
+      const turn = await appendAndRead<Entry>(this.context, last, { ifVersion: this.version, budgetTokens, record: this.turnRecordFor(last) ?? true });
       this.version = turn.version;
       this.lastSeq += last.length;
       window = turn.window;
     });
-    return window ?? windowOf<Entry>(this.context, budgetTokens);
+    window ??= await found(readWindow<Entry>(this.context, { budgetTokens, record: true }));
+    this.turnRecord = window?.record;
+    return window?.messages ?? [];
+  }
+
+  private turnRecordFor(batch: object[]): TurnRecord | undefined {
+    return batch.some(entry => (entry as Entry).role === 'assistant') ? this.turnRecord : undefined;
   }
 
   /** Adds a record to the current write, and returns the seq that it will have. */
@@ -233,7 +241,9 @@ export class Thread {
 
   private async appendPending(): Promise<void> {
     for (const batch of batches(this.pending)) {
-      this.version = (await this.context.append(batch, { ifVersion: this.version })).version;
+      const record = this.turnRecordFor(batch);
+      this.version = (await this.context.append(batch, { ifVersion: this.version, record })).version;
+      if (record) this.turnRecord = undefined;
       this.lastSeq += batch.length;
     }
     this.pending = [];

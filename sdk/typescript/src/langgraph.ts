@@ -119,7 +119,7 @@ export class FastpacaSaver extends BaseCheckpointSaver {
       // LangGraph saves checkpoints in the background, so the live view may be a step behind.
       const window = await thread.showAndRead(() => this.settings(config, budgetTokens), keys, budgetTokens);
       thread.hookCheckpoint = config.configurable?.checkpoint_map?.[''] ?? '';
-      return storedWindow(thread, this.packer, window);
+      return storedWindow(thread, this.packer, window, budgetTokens);
     });
   }
 

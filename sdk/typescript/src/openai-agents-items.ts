@@ -4,6 +4,7 @@
  * `metadata.agents`.
  */
 import type { AgentInputItem } from '@openai/agents';
+import { convertForeign, type Source } from './foreign.js';
 import { responsesForm, restore, skeletonOf, type Skeleton } from './openai-agents-responses.js';
 
 type Members = Record<string, any>;
@@ -97,11 +98,17 @@ export function markOperation(message: Members, id: string, operation: string): 
   return { ...message, id, metadata: { agents: { ...agents, item, operation } } };
 }
 
-/** Returns the items of a message: one, if this module made it. */
-export function fromMessage({ seq, token_count, inserted_at, metadata, ...message }: StoredItem): AgentInputItem[] {
-  const hidden = metadata?.agents;
-  if (hidden?.whole) return [restore({ item: hidden.item!, shared: hidden.shared ?? [] }, message) as AgentInputItem];
-  if (!hidden) return fromOthers(message);
+/** Returns the items of stored messages. The server converts those of other programs, which `source` reads. */
+export async function itemsOf(stored: StoredItem[], source: Source): Promise<AgentInputItem[]> {
+  const converted = await convertForeign(stored, ({ metadata }) => Boolean(metadata?.agents), 'responses', source);
+  const names = new Map<string, string>();
+  return stored.flatMap((message, n) => converted[n]?.flatMap(item => fromResponses(item, names)) ?? fromMessage(message)) as AgentInputItem[];
+}
+
+/** Returns the item of a message that this module has made. */
+function fromMessage({ seq, token_count, inserted_at, metadata, ...message }: StoredItem): Members {
+  const hidden = metadata!.agents!;
+  if (hidden.whole) return restore({ item: hidden.item!, shared: hidden.shared ?? [] }, message);
   const { id, ...own } = message;
   const item: Members = { ...(hidden.operation ? own : message), ...hidden.item };
   if (item.type === 'function_call' || item.type === 'function_call_output') {
@@ -114,44 +121,30 @@ export function fromMessage({ seq, token_count, inserted_at, metadata, ...messag
     if (Array.isArray(item.output)) item.output = readParts(item.output, hidden);
     else if (!hidden.plain) item.output = { type: 'text', text: item.output };
   }
-  return [item as AgentInputItem];
+  return item;
 }
 
-/** Items for a message of another program: an item of Responses, a chat message, or texts. */
-function fromOthers(message: Members): AgentInputItem[] {
-  const { type, role, id } = message;
-  const status = message.status ?? 'completed';
-  const result = (callId: string, output: unknown) =>
-    ({ type: 'function_call_result', callId, name: message.name ?? callId, status, output: { type: 'text', text: textOf(output) } });
-  const items: Members[] = [];
-  if (type === 'function_call') {
-    items.push({ type, id, callId: message.call_id, name: message.name, arguments: message.arguments, status });
-  } else if (type === 'function_call_output') {
-    items.push(result(message.call_id, message.output));
-  } else if (type === 'reasoning') {
-    const { summary = [], encrypted_content } = message;
-    const content = summary.map(({ text }: Members) => ({ type: 'input_text', text }));
-    items.push({ type, id, content, providerData: { encrypted_content } });
-  } else if (role === 'tool') {
-    items.push(result(message.tool_call_id, message.content));
-  } else {
-    const text = textOf(message.parts ?? message.content);
-    if (role === 'assistant' && text) {
-      items.push({ type: 'message', role, status, content: [{ type: 'output_text', text }] });
-    } else if (text) {
-      items.push({ type: 'message', role: role === 'user' ? role : 'system', content: text });
+/** Gives an item of Responses the names that the Agents SDK has for its fields. `names` has the tools of earlier calls. */
+function fromResponses(item: Members, names: Map<string, string>): Members[] {
+  const { type, id, role, call_id: callId, output, content } = item;
+  const status = item.status ?? 'completed';
+  switch (type) {
+    case 'function_call':
+      names.set(callId, item.name);
+      return [{ type, id, callId, name: item.name, arguments: item.arguments, status }];
+    case 'function_call_output': {
+      const shown = Array.isArray(output) ? readParts(output, {}) : { type: 'text', text: output };
+      return [{ type: 'function_call_result', callId, name: names.get(callId) ?? callId, status, output: shown }];
     }
-    for (const { id, function: f } of message.tool_calls ?? []) {
-      items.push({ type: 'function_call', callId: id, name: f?.name, arguments: f?.arguments, status });
+    case 'reasoning': {
+      const summary = (item.summary ?? []).map(({ text }: Members) => ({ type: 'input_text', text }));
+      return [{ type, id, content: summary, providerData: { encrypted_content: item.encrypted_content } }];
     }
   }
-  return items as AgentInputItem[];
-}
-
-function textOf(content: unknown): string {
-  if (typeof content === 'string') return content;
-  if (!Array.isArray(content)) return content ? JSON.stringify(content) : '';
-  return content.map(part => part?.text).filter(text => typeof text === 'string').join('\n\n');
+  if (!content || !['user', 'assistant', 'system'].includes(role)) return [];
+  if (role !== 'assistant') return [{ type: 'message', role, content: Array.isArray(content) ? readParts(content, {}) : content }];
+  const parts: Members[] = Array.isArray(content) ? content : [{ text: content }];
+  return [{ type: 'message', role, status, content: parts.map(({ text, refusal }) => ({ type: 'output_text', text: text ?? refusal })) }];
 }
 
 function isOutput(output: any): boolean {

@@ -7,14 +7,15 @@
  * A session is the context with its id, and each item a message.
  */
 import type { AgentInputItem, Session } from '@openai/agents';
-import { append, batches, clientOf, collect, found, settingsFor, sha256, windowOf, type AdapterOptions } from './adapters.js';
+import { append, batches, clientOf, collect, found, readWindow, settingsFor, sha256, type AdapterOptions } from './adapters.js';
 import type { FastpacaClient } from './client.js';
 import type { Context } from './context.js';
 import { FastpacaError } from './errors.js';
+import { liveSource, windowSource } from './foreign.js';
 import { RunStart, fitInput, type ModelInput } from './openai-agents-input.js';
-import { costOf, fitOldItems, fromMessage, markOperation, toMessage, type StoredItem } from './openai-agents-items.js';
+import { costOf, fitOldItems, itemsOf, markOperation, toMessage, type StoredItem } from './openai-agents-items.js';
 import type { RequestOptions } from './transport.js';
-import type { ContextConfig } from './types.js';
+import type { ContextConfig, TurnRecord } from './types.js';
 
 export interface FastpacaSessionOptions extends AdapterOptions {
   /** The id of the context. Default: a random one */
@@ -46,6 +47,8 @@ export class FastpacaSession implements Session {
   private readonly options: FastpacaSessionOptions;
   private readonly id: string;
   private start: RunStart | undefined;
+  /** What the model has got in the current run, unless that is not known exactly. */
+  private record: TurnRecord | undefined;
 
   constructor(options: FastpacaSessionOptions = {}) {
     const { sessionId, budgetTokens, context, ...client } = options;
@@ -63,15 +66,17 @@ export class FastpacaSession implements Session {
     const { budgetTokens } = this.options;
     const context = await this.context();
     if (limit === undefined && budgetTokens !== undefined) {
-      const window = fitOldItems(await windowOf<StoredItem>(context, budgetTokens), budgetTokens);
-      const items = window.flatMap(fromMessage);
+      const read = await found(readWindow<StoredItem>(context, { budgetTokens, record: true }));
+      const window = fitOldItems(read?.messages ?? [], budgetTokens);
+      const items = await itemsOf(window, windowSource(context, budgetTokens));
+      this.record = window.length === read?.messages.length ? read.record : undefined;
       this.start = new RunStart(items, window.reduce((sum, message) => sum + costOf(message), 0));
       return items;
     }
     if (limit !== undefined && limit <= 0) return [];
     const fromSeq = limit === undefined ? undefined : -limit;
     const messages = await collect(context.messages<StoredItem>({ fromSeq, view: 'live', pageSize: PAGE }));
-    return messages.flatMap(fromMessage).slice(fromSeq);
+    return (await itemsOf(messages, liveSource(context, fromSeq))).slice(fromSeq);
   }
 
   /**
@@ -80,22 +85,29 @@ export class FastpacaSession implements Session {
    */
   readonly inputFilter = ({ modelData }: { modelData: ModelInput }): ModelInput => {
     const { budgetTokens } = this.options;
-    return budgetTokens === undefined ? modelData : fitInput(modelData, budgetTokens, this.start);
+    if (budgetTokens === undefined) return modelData;
+    const fitted = fitInput(modelData, budgetTokens, this.start);
+    if (fitted.input.length < modelData.input.length) this.record = undefined;
+    return fitted;
   };
 
   async addItems(items: AgentInputItem[]): Promise<void> {
-    for (const batch of batches(items.map(toMessage))) await append(this.client, this.id, batch, this.options.context);
+    for (const batch of batches(items.map(toMessage))) {
+      const { results } = await append(this.client, this.id, batch, this.options.context, { record: this.record });
+      // A run may store its question and its steps before the reply.
+      this.record?.sent.push([results[0].seq, results.at(-1)!.seq]);
+    }
   }
 
   async popItem(): Promise<AgentInputItem | undefined> {
     for (;;) {
       const newest = await this.newest(1);
       if (newest.messages.length === 0) return undefined;
-      const [message] = newest.messages;
+      const context = await this.context();
+      const item = (await itemsOf(newest.messages, liveSource(context, -1))).at(-1);
       // Nothing is found if another process has taken it meanwhile.
-      const taken = await found((await this.context()).remove(message.seq!));
-      const item = taken && fromMessage(message).at(-1);
-      if (item) return item;
+      const taken = await found(context.remove(newest.messages[0].seq!));
+      if (taken && item) return item;
     }
   }
 
@@ -131,7 +143,8 @@ export class FastpacaSession implements Session {
           await append(this.client, this.id, messages, this.options.context, { idempotencyKey: id });
         } else {
           const newest = await this.newest(expected.length);
-          if (canonical(newest.messages.flatMap(fromMessage)) !== canonical(expected)) {
+          const suffix = await itemsOf(newest.messages, liveSource(await this.context(), -expected.length));
+          if (canonical(suffix) !== canonical(expected)) {
             throw new Error('the newest items of the session are not those that the transaction replaces');
           }
           await (await this.context()).rewrite(newest.messages[0].seq!, messages, { ifVersion: newest.version });

@@ -362,6 +362,7 @@ export interface components {
             merge_metadata?: components["schemas"]["Metadata"];
         };
         AppendOne: {
+            record?: components["schemas"]["TurnRecord"];
             /** @description With create=true: the initial settings and metadata, used if the context does not exist. */
             context?: components["schemas"]["ContextConfig"];
             message: components["schemas"]["NewMessage"];
@@ -372,6 +373,7 @@ export interface components {
             if_version?: number;
         };
         AppendBatch: {
+            record?: components["schemas"]["TurnRecord"];
             /** @description With create=true: the initial settings and metadata, used if the context does not exist. */
             context?: components["schemas"]["ContextConfig"];
             /** @description Atomic: one version, all or none. */
@@ -455,6 +457,49 @@ export interface components {
             next_seq: number | null;
             /** @description before_seq of the previous page, null at the beginning. */
             prev_seq: number | null;
+        };
+        /** @description The live view as returned with the parameter format. The other fields are those of LiveHistory. */
+        RenderedLiveHistory: {
+            /** @constant */
+            view: "live";
+            /** @description The system prompt, for providers that take it separately. Absent if there is none. */
+            system?: unknown;
+            /** @description Messages in the provider's format. */
+            messages: Record<string, never>[];
+            omitted: components["schemas"]["Omitted"];
+            seqs: components["schemas"]["Seqs"];
+            blocks?: components["schemas"]["Blocks"];
+            /** Format: int64 */
+            version: number;
+            next_seq: number | null;
+            prev_seq: number | null;
+        };
+        /** @description The parts that the format left out or replaced by a note. A window has it with explain. */
+        Omitted: {
+            /**
+             * Format: int64
+             * @description Absent for a message of a summary.
+             */
+            seq?: number;
+            /** @description Index of the part. Fields such as tool_calls count after the content. */
+            part: number;
+            type: string;
+            /** @enum {string} */
+            reason: "not_converted" | "thinking" | "media_limit" | "incomplete";
+        }[];
+        /** @description For each converted message, the seq of the last stored message that it was made from; 0 for a summary or a quotation. A window has it with explain. */
+        Seqs: number[];
+        /** @description Which messages the model gets. A window has it with record=true. An append stores it in metadata.fastpaca_turn of its reply, and may add model, finish and usage. */
+        TurnRecord: {
+            /** @description Ranges of seqs, with both ends included. */
+            sent: number[][];
+            model?: string;
+            /** @description Why the reply ended. */
+            finish?: string | null;
+            /** @description The usage object of a response of OpenAI or Anthropic, or one with input, cached and output. */
+            usage?: unknown;
+        } & {
+            [key: string]: unknown;
         };
         SameID: {
             /** @description In chronological order. */
@@ -673,6 +718,7 @@ export interface components {
             kept?: number;
             /** @description With since: its value for the next request. */
             window_id?: string;
+            record?: components["schemas"]["TurnRecord"];
             /**
              * Format: int64
              * @description Tokens of these messages, calibrated by usage reports.
@@ -713,19 +759,8 @@ export interface components {
             system?: unknown;
             /** @description Messages in the provider's format. */
             messages: Record<string, never>[];
-            /** @description With explain: the parts of the window's messages that the format left out or replaced by a note. */
-            omitted?: {
-                /**
-                 * Format: int64
-                 * @description Absent for a message of a summary.
-                 */
-                seq?: number;
-                /** @description Index of the part. Fields such as tool_calls count after the content. */
-                part: number;
-                type: string;
-                /** @enum {string} */
-                reason: "not_converted" | "thinking" | "media_limit" | "incomplete";
-            }[];
+            omitted?: components["schemas"]["Omitted"];
+            seqs?: components["schemas"]["Seqs"];
             /**
              * Format: int64
              * @description With since: the window is the first kept messages of the one that the caller holds, followed by messages.
@@ -733,6 +768,7 @@ export interface components {
             kept?: number;
             /** @description With since: its value for the next request. */
             window_id?: string;
+            record?: components["schemas"]["TurnRecord"];
             /** Format: int64 */
             used_tokens: number;
             needs_compaction: boolean;

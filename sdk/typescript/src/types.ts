@@ -90,11 +90,18 @@ export interface ContextWindow<Message = any> {
   shortened?: Schemas['Shortened'][];
   /** With `explain` and `format`: the parts that were left out or replaced by a note, and why. */
   omitted?: Schemas['RenderedWindow']['omitted'];
+  /** With `explain` and `format`: for each message, the seq of the last stored one that it was made from. */
+  seqs?: number[];
+  /** With `record`: pass it to the `append` of the reply. An older server sends none. */
+  record?: TurnRecord;
   /** With `recallTokens`: the earlier messages that the window quotes. */
   recalled?: Schemas['Window']['recalled'];
   /** The system text, for providers that take it apart from the messages. */
   system?: any;
 }
+
+/** Which messages a window has. You may add `model`, `finish` and the provider's `usage`. */
+export type TurnRecord = Schemas['TurnRecord'];
 
 /** The window after the append of a turn. */
 export interface Turn<Message = any> extends ContextWindow<Message> {
@@ -124,6 +131,10 @@ export interface MessagePage<Message = FastpacaMessage> {
   next_seq: number | null;
   /** In the live view: `beforeSeq` of the previous page; null at the start. */
   prev_seq?: number | null;
+  /** With `format`, these are as in a window. */
+  system?: any;
+  omitted?: Schemas['Omitted'];
+  seqs?: number[];
 }
 
 /** The job to write a summary. */

@@ -1,4 +1,4 @@
-// Package record is what the gateway stores with each reply: what the provider reported, and which
+// Package record is what is stored with a reply: what the provider reported, and which
 // messages the model got. It is the field "fastpaca_turn" of the reply's metadata:
 //
 //	{"seq":42,"model":"gpt-5","finish":"stop","usage":{"input":1873,"cached":1536,"output":41},
@@ -9,6 +9,7 @@
 //	record.go    the format, and its place in a message
 //	window.go    the part that the leader derives from the window
 //	request.go   the same for a client that keeps its own history
+//	client.go    the record of a client that calls its model itself
 //	reply.go     the part that the provider reports
 //	renumber.go  records in a fork, whose messages have other seqs
 package record
@@ -30,6 +31,8 @@ type Record struct {
 	// Seq is that of the message that has the record. If they differ, a client has copied the
 	// message, and the other seqs mean nothing where it is now.
 	Seq uint64 `json:"seq"`
+	// Source is SourceClient, or empty for the gateway.
+	Source string `json:"source,omitempty"`
 	Reply
 	// Prompt is a short hash of the instructions, which tells a side request from a regeneration.
 	Prompt uint16 `json:"prompt_hash,omitempty"`
@@ -118,17 +121,18 @@ func (s Seqs) valid() bool {
 func Of(message []byte) *Record {
 	from, to := locate(message)
 	r := &Record{}
-	if from == to || json.Unmarshal(message[from:to], r) != nil {
+	if from == to || json.Unmarshal(message[from:to], r) != nil || !r.valid() {
 		return nil
 	}
+	return r
+}
+
+func (r *Record) valid() bool {
 	valid := r.Sent != nil && r.Sent.valid() && r.Shortened.valid() && r.Recalled.valid() && len(r.LeftOut) <= maxLeftOut
 	for _, seqs := range r.LeftOut {
 		valid = valid && seqs.valid()
 	}
-	if !valid {
-		return nil
-	}
-	return r
+	return valid
 }
 
 // locate returns where the record of a message is. The range is empty if there is none.

@@ -30,6 +30,7 @@ async def window_of(
     budget_tokens: int | None,
     format: Format | None = None,
     explain: bool = False,
+    record: bool = False,
 ) -> Window:
     """Returns the window, even if its newest step alone exceeds the budget.
 
@@ -37,7 +38,9 @@ async def window_of(
     """
     while True:
         try:
-            return await context.window(format=format, budget_tokens=budget_tokens, explain=explain)
+            return await context.window(
+                format=format, budget_tokens=budget_tokens, explain=explain, record=record
+            )
         except FastpacaError as error:
             needed = error.needed_tokens or 0
             if error.code != "budget_too_small" or needed <= (budget_tokens or 0):

@@ -269,12 +269,14 @@ class AsyncContext:
         if_version: int | None = None,
         create: bool = False,
         settings: Settings | None = None,
+        record: Mapping[str, object] | None = None,
     ) -> Appended:
         """Appends a message. With `create` it creates a missing context, with these `settings`.
 
-        A call with the same `key` appends nothing twice, also in another process.
+        A call with the same `key` appends nothing twice, also in another process. With the `record`
+        of the window that the message answers, the console shows what the model saw.
         """
-        body = {"message": message, "if_version": if_version, "context": settings}
+        body = {"message": message, "if_version": if_version, "context": settings, "record": record}
         params: Params = {"create": create or None}
         return await self._call(Appended, "POST", "messages", params=params, body=body, key=key)
 
@@ -286,9 +288,15 @@ class AsyncContext:
         if_version: int | None = None,
         create: bool = False,
         settings: Settings | None = None,
+        record: Mapping[str, object] | None = None,
     ) -> AppendedAll:
         """Appends up to 1000 messages: all of them or none."""
-        body = {"messages": messages, "if_version": if_version, "context": settings}
+        body = {
+            "messages": messages,
+            "if_version": if_version,
+            "context": settings,
+            "record": record,
+        }
         params: Params = {"create": create or None}
         return await self._call(AppendedAll, "POST", "messages", params=params, body=body, key=key)
 
@@ -309,12 +317,14 @@ class AsyncContext:
         live: bool = False,
         backwards: bool = False,
         page_size: int = PAGE_SIZE,
+        format: Format | None = None,
     ) -> Pages[Message]:
         """Iterates over the history, from `from_seq` on; below 0: so many messages before the end.
 
         `live` leaves out what was replaced or removed. `backwards` begins with the newest message.
+        With `live`, `format` converts the messages, and begins at the question of an exchange.
         """
-        first: Params = {"limit": page_size, "view": "live" if live else None}
+        first: Params = {"limit": page_size, "view": "live" if live else None, "format": format}
         if not backwards:
             return Pages(self._page, {**first, "from_seq": from_seq})
         if from_seq != 1:
@@ -326,13 +336,23 @@ class AsyncContext:
         end = page["next_seq"] is None
         return page["messages"], None if end else {**params, "from_seq": page["next_seq"]}
 
+    async def _pages_in(self, format: Format, first: int) -> list[_Listed]:
+        """Returns the whole responses for the live view in a format, which have `seqs`."""
+        pages: list[_Listed] = []
+        from_seq: int | None = first
+        while from_seq is not None:
+            params = {"view": "live", "format": format, "from_seq": from_seq, "limit": PAGE_SIZE}
+            pages.append(await self._call(_Listed, "GET", "messages", params=dict(params)))
+            from_seq = pages[-1]["next_seq"]
+        return pages
+
     async def _page_before(self, params: Params) -> tuple[list[Message], Params | None]:
         view = params["view"]
         below = "tail" if view is None else "messages"
         page = await self._call(_Listed, "GET", below, params=params)
         messages = page["messages"]
         before = page["prev_seq"] if view else messages[0]["seq"] if messages else None
-        following = {"limit": params["limit"], "view": view, "before_seq": before}
+        following = {**params, "from_seq": None, "before_seq": before}
         return messages[::-1], following if before is not None and before > 1 else None
 
     async def tail(self, limit: int = 100, *, before_seq: int | None = None) -> Page:
@@ -437,6 +457,7 @@ class AsyncContext:
         recall_tokens: int | None = None,
         recall_query: str | None = None,
         recall_scope: str | None = None,
+        record: bool = False,
         if_version: int | None = None,
     ) -> Window:
         """Returns the messages for the model, ready for a provider if you name its `format`.
@@ -447,7 +468,7 @@ class AsyncContext:
 
         `recall_tokens` spends part of the budget on earlier messages that match the newest user
         message, or `recall_query`. `recall_scope` is a metadata key, such as "user": contexts with
-        the same value are searched too.
+        the same value are searched too. `record` adds the record for the `append` of the reply.
 
         Only messages that the client has not cached are transferred. The result is yours to modify.
         """
@@ -464,8 +485,9 @@ class AsyncContext:
         )
         windows = self._transport.windows
         held = windows.get(self.id, format)
-        params.update(if_version=if_version, since=held.id if held else None)
-        response = await self._call(Window, "GET", "context", params=params, optional=["since"])
+        params.update(record=record or None, if_version=if_version, since=held.id if held else None)
+        optional = ["since", "record"]
+        response = await self._call(Window, "GET", "context", params=params, optional=optional)
         return windows.assemble(held, dict(response))
 
     async def turn(
@@ -476,19 +498,25 @@ class AsyncContext:
         if_version: int | None = None,
         create: bool = False,
         settings: Settings | None = None,
+        record: bool | Mapping[str, object] | None = None,
         **options: Unpack[WindowOptions],
     ) -> Turn:
         """Appends a message or several, and returns the window for the model, in one request.
 
         It takes the arguments of `append` and of `window`. `if_version` is that of the append. If
         only the window fails, for example with "budget_too_small", the error has `appended`.
+
+        `record=True` adds the record to the window. So does the record of the window before, which
+        is stored with the reply among `messages`.
         """
         windows = self._transport.windows
         held = windows.get(self.id, options.get("format"))
         reading = {"window": True, **_window_params(**options), "since": held.id if held else None}
+        reading["record"] = True if record else None
         params: Params = {"create": create or None, **reading}
         batch = messages if isinstance(messages, Sequence) else [messages]
-        body = {"messages": batch, "if_version": if_version, "context": settings}
+        earlier = record if isinstance(record, Mapping) else None
+        body = {"messages": batch, "if_version": if_version, "context": settings, "record": earlier}
         appended = await self._call(
             AppendedAll, "POST", "messages", params=params, body=body, key=key, optional=reading
         )
@@ -498,7 +526,10 @@ class AsyncContext:
         try:
             # Without a window the server is older, or the window has failed. A read of its own has
             # retries, and raises a lasting failure.
-            window = windows.assemble(held, response) if response else await self.window(**options)
+            if response:
+                window = windows.assemble(held, response)
+            else:
+                window = await self.window(record=bool(record), **options)
         except FastpacaError as error:
             error.appended = appended
             raise

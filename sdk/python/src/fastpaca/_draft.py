@@ -71,11 +71,15 @@ class AsyncDraft:
         return not self._stopped
 
     async def end(
-        self, message: NewMessage | None = None, *, if_version: int | None = None
+        self,
+        message: NewMessage | None = None,
+        *,
+        if_version: int | None = None,
+        record: Mapping[str, object] | None = None,
     ) -> Appended:
         """Appends the finished message, which takes the draft's place. Default: the text
 
-        `if_version` is as for `append`. After a conflict you may call `end` again.
+        `if_version` and `record` are as for `append`. After a conflict you may call `end` again.
         """
         if message is None:
             if self._chunks:
@@ -84,7 +88,7 @@ class AsyncDraft:
         self._ended = True
         if self._job is not None:
             self._job.wake()
-        return await self._append(message, key=self.key, if_version=if_version)
+        return await self._append(message, key=self.key, if_version=if_version, record=record)
 
     async def discard(self) -> None:
         """Gives the draft up. Pages take it away."""

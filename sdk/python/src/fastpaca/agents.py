@@ -19,6 +19,7 @@ from ._adapters import batches, settings_for, window_of
 from ._client import AsyncClient
 from ._context import AsyncContext
 from ._fit import Kind, Measure, estimate, fit
+from ._foreign import convert_foreign
 from ._json import plain
 from .errors import FastpacaError
 from .types import Id, Message, Settings
@@ -27,6 +28,11 @@ from .types import Id, Message, Settings
 RESERVED = frozenset(("seq", "token_count", "inserted_at", "metadata"))
 #: The field that holds an item's own values of these.
 OWN = "item_members"
+#: Fields that only the messages of other formats have, and how the types of items' parts begin.
+_FOREIGN_FIELDS = ("parts", "tool_calls", "function_call", "images", "callId", "data", "kwargs")
+_PART_TYPES = ("input_", "output_", "refusal", "reasoning_text")
+#: Steps of Gemini's Interactions, which have a type and no role as items do.
+_INTERACTION_TYPES = ("user_input", "model_output", "thought", "function_result")
 #: Budget and policy of a context that was created without settings.
 _UNCONFIGURED = (8000, {"strategy": "last_n", "config": {"limit": 200}})
 
@@ -57,6 +63,8 @@ class FastpacaSession:
         self._settings = context
         self._configured = False
         self._scale = 1.0  # the server's count for each estimated token of the last window
+        # What the model has got in the current run, unless that is not known exactly.
+        self._record: dict[str, Any] | None = None
 
     async def get_items(self, limit: int | None = None) -> list[Any]:
         """Returns the newest items, oldest first.
@@ -72,16 +80,26 @@ class FastpacaSession:
         try:
             if limit == configured and self.budget_tokens is not None:
                 await self._configure()
-                window = await window_of(self.context, self.budget_tokens, "responses")
+                window = await window_of(self.context, self.budget_tokens, "responses", record=True)
+                self._record = window.get("record")
                 items = [_item(message) for message in window["messages"]]
                 self._scale = window["used_tokens"] / sum(map(estimate, items)) if items else 1.0
+                if len(items[first:]) < len(items):
+                    self._record = None
                 return items[first:]
             messages = self.context.messages(live=True, from_seq=first or 1)
-            return [_item(message) async for message in messages]
+            return (await self._items([one async for one in messages], first or 1))[first:]
         except FastpacaError as error:
             if error.code != "context_not_found":
                 raise
             return []  # nothing has been added yet
+
+    async def _items(self, stored: list[Message], from_seq: int) -> list[Any]:
+        """Returns the items of the live view's messages from `from_seq` on."""
+        converted = await convert_foreign(
+            stored, _is_item, lambda: self.context._pages_in("responses", from_seq)
+        )
+        return [_item(message) for messages in converted for message in messages]
 
     def input_filter(self, call: Any) -> Any:
         """Keeps every model call of a run within `budget_tokens`, however many tools it calls.
@@ -98,7 +116,10 @@ class FastpacaSession:
         for at in range(max(questions, default=0)):
             measures[at] = measures[at]._replace(tokens=measures[at].tokens * self._scale)
         budget = self.budget_tokens - (estimate(data.instructions) if data.instructions else 0)
-        return dataclasses.replace(data, input=fit(data.input, measures, budget))
+        fitted = fit(data.input, measures, budget)
+        if len(fitted) < len(data.input):
+            self._record = None
+        return dataclasses.replace(data, input=fitted)
 
     async def add_items(self, items: list[Any]) -> None:
         """Appends items. The first ones create the conversation."""
@@ -106,12 +127,16 @@ class FastpacaSession:
         for batch in batches([_message(item) for item in items]):
             try:
                 await self._configure()
-                await self.context.append_all(batch, create=not settings)
+                done = await self.context.append_all(
+                    batch, create=not settings, record=self._record
+                )
             except FastpacaError as error:
                 if error.code != "context_not_found":
                     raise
                 await self.context.get_or_create(**settings)
-                await self.context.append_all(batch)
+                done = await self.context.append_all(batch)
+            if self._record:  # a run may store its question and its steps before the reply
+                self._record["sent"].append([done["results"][0]["seq"], done["results"][-1]["seq"]])
 
     async def _configure(self) -> None:
         """Gives the budget to a conversation that still has the server's default settings.
@@ -137,10 +162,13 @@ class FastpacaSession:
         while True:
             try:
                 version = (await self.context.info())["version"]
-                async for message in self.context.messages(live=True, from_seq=-1):
-                    await self.context.remove(message["seq"], if_version=version)
-                    return _item(message)
-                return None
+                newest = [one async for one in self.context.messages(live=True, from_seq=-1)]
+                if not newest:
+                    return None
+                items = await self._items(newest[:1], -1)
+                await self.context.remove(newest[0]["seq"], if_version=version)
+                if items:
+                    return items[-1]
             except FastpacaError as error:
                 if error.code == "context_not_found":
                     return None
@@ -154,6 +182,19 @@ class FastpacaSession:
         except FastpacaError as error:
             if error.code not in ("context_not_found", "message_not_found"):
                 raise
+
+
+def _is_item(message: Message) -> bool:
+    """Reports whether a message has the format of Responses, which is that of the SDK's items."""
+    content = message.get("content")
+    parts = content if isinstance(content, list) else []
+    return (
+        message.get("role") in (None, "user", "assistant", "system", "developer")
+        and message.get("type") not in _INTERACTION_TYPES
+        and (message.get("type") != "function_call" or "call_id" in message)
+        and not any(message.get(name) for name in _FOREIGN_FIELDS)
+        and all(isinstance(p, dict) and str(p.get("type")).startswith(_PART_TYPES) for p in parts)
+    )
 
 
 def _measure(item: Any) -> Measure:

@@ -180,6 +180,8 @@ class _Window(TypedDict, total=False):
     shortened: list[dict[str, Any]]  # with explain=True
     recalled: list[dict[str, Any]]  # with recall_tokens: context_id and seq
     omitted: list[dict[str, Any]]  # with explain=True and a format
+    seqs: list[int]  # likewise: the last stored message that each one was made from
+    record: dict[str, Any]  # with record=True, unless the server is older
 
 
 class Window(_Window):

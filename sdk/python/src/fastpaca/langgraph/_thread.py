@@ -70,6 +70,8 @@ class Thread:
         self.shown = ""
         #: The newest messages that were rebuilt for a delta channel.
         self.replayed: Replayed | None = None
+        #: What the model has got with the last window, until its reply is stored.
+        self.turn_record: dict[str, Any] | None = None
 
     def forget(self) -> None:
         self._reset(None)
@@ -245,17 +247,23 @@ class Thread:
 
     def _append(self, entries: list[Message], read: WindowOptions | None = None) -> Window | None:
         window = None
+        has_reply = any(entry.get("role") == "assistant" for entry in entries)
+        record = self.turn_record if has_reply else None
         if read is None:
-            appended = self.context.append_all(entries, if_version=self._version)
+            appended = self.context.append_all(entries, if_version=self._version, record=record)
         else:
             try:
-                window = self.context.turn(entries, if_version=self._version, **read)
+                window = self.context.turn(
+                    entries, if_version=self._version, record=record or True, **read
+                )
                 appended = window["appended"]
             except FastpacaError as error:
                 if error.appended is None:
                     raise
                 # Only the window has failed. A separate read copes with that, or raises it.
                 appended = error.appended
+        if record:
+            self.turn_record = None
         self._version, self._last_seq = appended["version"], appended["results"][-1]["seq"]
         return window
 

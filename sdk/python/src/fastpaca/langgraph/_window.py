@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from itertools import chain
 from typing import Any
 
 from langchain_core.messages import BaseMessage
 
 from .._adapters import window_of
 from .._fit import Kind, Measure, estimate, fit
+from .._foreign import convert_foreign
 from .._network import run
-from ..types import Window
+from ..types import Message, Window
 from ._messages import as_in_window, foreign, without_blocks
 from ._records import ROLE
 from ._thread import Thread
@@ -31,11 +33,20 @@ def read_window(
     """
     by_key = dict(messages)
     if stored is None:
-        stored = run(window_of(thread.context._core, budget_tokens))
+        stored = run(window_of(thread.context._core, budget_tokens, record=True))
     thread.expect(stored["version"])
+    thread.turn_record = stored.get("record")
     invalid = _invalid_thinking(thread, stored, budget_tokens)
+
+    def is_ready(entry: Message) -> bool:
+        return thread.keys.get(entry.get("seq", 0)) in by_key or entry.get("role") == ROLE
+
+    async def source() -> list[Window]:
+        return [await window_of(thread.context._core, budget_tokens, "openai", explain=True)]
+
+    converted = run(convert_foreign(stored["messages"], is_ready, source))
     window: list[BaseMessage] = []
-    for entry in stored["messages"]:
+    for entry in chain.from_iterable(converted):
         key = thread.keys.get(entry.get("seq", 0))
         if key in by_key:
             message = as_in_window(by_key[key], entry)

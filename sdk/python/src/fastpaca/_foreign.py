@@ -1,0 +1,58 @@
+"""Messages that other programs have stored: by an import, the gateway, or another SDK.
+
+An adapter restores its own messages exactly, and has the server convert these.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from typing import Any
+
+from .types import Message
+
+#: Reads the stored messages once more in a format, as windows or pages.
+Source = Callable[[], Awaitable[Sequence[Mapping[str, Any]]]]
+
+_SYSTEM = ("system", "developer")
+
+
+async def convert_foreign(
+    stored: Sequence[Message], is_ready: Callable[[Message], bool], source: Source
+) -> list[list[Message]]:
+    """Returns for each stored message what it becomes in the format of `source`.
+
+    Those that are ready stay as they are, and so do all if the server is too old to convert them. A
+    message that is made of several stored ones is listed with the last of them.
+    """
+    needs_server = any(not is_ready(one) and one.get("role") not in _SYSTEM for one in stored)
+    converted = _by_seq(await source()) if needs_server else None
+    result: list[list[Message]] = []
+    for message in stored:
+        if is_ready(message):
+            result.append([message])
+        elif message.get("role") in _SYSTEM:  # a format may join these, also with ready ones
+            result.append([{"role": message["role"], "content": _text(message)}])
+        elif converted is None:
+            result.append([message])
+        else:
+            result.append(converted.pop(message.get("seq", 0), []))  # a summary's share the 0
+    return result
+
+
+def _by_seq(pages: Sequence[Mapping[str, Any]]) -> dict[int, list[Message]] | None:
+    converted: dict[int, list[Message]] = {}
+    for page in pages:
+        if "seqs" not in page:
+            return None
+        for seq, message in zip(page["seqs"], page["messages"], strict=True):
+            if message.get("role") not in _SYSTEM:
+                converted.setdefault(seq, []).append(message)
+    return converted
+
+
+def _text(message: Message) -> str:
+    content = message.get("parts") or message.get("content") or ""
+    if not isinstance(content, list):
+        return str(content)
+    texts = (part.get("text") for part in content if isinstance(part, dict))
+    return "\n\n".join(text for text in texts if isinstance(text, str))

@@ -1,0 +1,52 @@
+package store
+
+import (
+	"cmp"
+
+	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store/turn/record"
+)
+
+// DescribeWindow describes Window for the record of a turn. asked is the budget that the caller has
+// named, or 0.
+func (op *Op) DescribeWindow(asked uint64) *record.Window {
+	w, config := &op.Window, op.View.Ext.Config
+	facts := w.AppendLeftOut(w.AppendFacts(nil))
+	facts[0] = '{' // each field has a comma before it
+	return &record.Window{
+		Each:           w.Each,
+		Facts:          append(facts, '}'),
+		Budget:         cmp.Or(asked, config.TokenBudget),
+		PolicyIsBudget: config.Policy.Strategy == state.Budget,
+	}
+}
+
+// moveRecordToReply parses an append again, with its field "record" in the metadata of its reply.
+// Parser has accepted the body, which need not have that field.
+func (op *Op) moveRecordToReply(body []byte) error {
+	fields := jsonscan.ParseFields(body)
+	text := fields.Get("record")
+	// A node of an older version would take any record for the gateway's.
+	if text == nil || op.Rules < state.RulesContract {
+		return nil
+	}
+	r := record.FromClient(text)
+	if r == nil {
+		return ErrInvalidMessage.New(`field "record" must be the "record" of a window that was read with record=true, or omitted`)
+	}
+	// If a concurrent write takes the next seq, the record has another one than its message, and
+	// does not apply. The reply is stored all the same.
+	var v state.View
+	op.store.ViewReplica(op.ID, &v)
+	if op.Parser.Batch() {
+		messages := jsonscan.List(fields.Get("messages"))
+		r.AttachToReply(messages, v.Last)
+		fields = fields.With("messages", jsonscan.AppendList(nil, messages))
+	} else {
+		messages := [][]byte{fields.Get("message")}
+		r.AttachToReply(messages, v.Last)
+		fields = fields.With("message", messages[0])
+	}
+	return op.Parser.ParseAppend(fields.Without("record").Encode())
+}
