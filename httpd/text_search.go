@@ -82,7 +82,7 @@ func (s *Server) respondWithHits(ctx *fasthttp.RequestCtx, w *work, spec *search
 		Next    string      `json:"next_cursor,omitempty"`
 	}{Hits: []searchHit{}, Partial: found.Partial}
 	q := spec.Parse()
-	hits := q.Rank(found.Results, false)
+	hits := q.Best(found.Results)
 	for _, h := range hits[:min(len(hits), limit)] {
 		snippet := q.Excerpt([]byte(strings.Join(strings.Fields(h.Text), " ")), h.Language, snippetBytes)
 		response.Hits = append(response.Hits, searchHit{h.Context, h.Seq, h.Role, math.Round(h.Score*1e6) / 1e6, snippet})

@@ -10,7 +10,7 @@
 //
 // The result is the average over the questions that have evidence and are not adversarial. In
 // REALTALK and LoCoMo each message starts with its speaker's name. -recall 0 measures without
-// recall.
+// recall, and -hits 10 the first ten hits of a search for the question.
 package main
 
 import (
@@ -40,6 +40,7 @@ func main() {
 	var window client.WindowOptions
 	flag.Int64Var(&window.BudgetTokens, "budget", 4000, "budget_tokens of the window")
 	flag.Int64Var(&window.RecallTokens, "recall", 2000, "recall_tokens of the window; 0 measures the newest messages alone")
+	hits := flag.Int("hits", 0, "measure so many hits of a search instead of the window")
 	flag.Parse()
 
 	store := &client.Client{Addr: *addr}
@@ -50,7 +51,7 @@ func main() {
 			log.Fatalf("%s: %v", path, err)
 		}
 		for _, c := range conversations {
-			if err := measure(context.Background(), store, c, &window, &total); err != nil {
+			if err := measure(context.Background(), store, c, &window, *hits, &total); err != nil {
 				log.Fatalf("%s: %v", path, err)
 			}
 		}
@@ -63,9 +64,9 @@ func main() {
 		total.questions, 100*total.evidence/n, 100*float64(total.complete)/n)
 }
 
-// measure stores a conversation, reads the window for each of its questions, and adds them to
-// total.
-func measure(ctx context.Context, store *client.Client, c conversation, options *client.WindowOptions, total *score) (err error) {
+// measure stores a conversation, reads the window or so many hits for each of its questions, and
+// adds them to total.
+func measure(ctx context.Context, store *client.Client, c conversation, options *client.WindowOptions, hits int, total *score) (err error) {
 	chat := store.Conversation("recall-" + rand.Text())
 	if _, err := chat.Create(ctx, &client.Settings{Policy: client.Policy{Strategy: "budget"}}); err != nil {
 		return err
@@ -80,6 +81,14 @@ func measure(ctx context.Context, store *client.Client, c conversation, options 
 		}
 	}
 	for _, q := range c.questions {
+		if hits > 0 {
+			found, err := store.Search(ctx, q.text, &client.SearchOptions{Context: chat.ID(), Limit: hits})
+			if err != nil {
+				return err
+			}
+			total.addHits(q, found.Hits)
+			continue
+		}
 		asked, err := chat.Append(ctx, client.User(q.text), nil)
 		if err != nil {
 			return err
@@ -105,6 +114,19 @@ func (s *score) add(q question, window *client.Window) {
 	for _, m := range window.Recalled {
 		present[m.Seq] = true
 	}
+	s.count(q, present)
+}
+
+// addHits scores the hits of a search for a question.
+func (s *score) addHits(q question, hits []client.SearchHit) {
+	present := map[int64]bool{}
+	for _, hit := range hits {
+		present[hit.Seq] = true
+	}
+	s.count(q, present)
+}
+
+func (s *score) count(q question, present map[int64]bool) {
 	found := 0
 	for _, seq := range q.evidence {
 		if present[seq] {

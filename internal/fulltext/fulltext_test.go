@@ -319,3 +319,19 @@ func BenchmarkTextOfEveryShape(b *testing.B) {
 		}
 	}
 }
+
+// A long reply has many words of any question, and the fact is usually in a short message.
+func TestBestIsNotFilledWithLongReplies(t *testing.T) {
+	q := parse(t, "When is the deadline of my thesis draft?")
+	s := NewScan(q, false)
+	long := strings.Repeat("A thesis draft needs a plan. Set a deadline for every chapter, and keep to it. ", 30)
+	for seq, text := range []string{long, long, long, "My thesis draft has its deadline on 3 May.", "Unrelated."} {
+		s.Begin(fmt.Sprint("chat-", seq), "")
+		s.Add(Doc{Seq: uint64(seq)}, []byte(text))
+	}
+	require.EqualValues(t, 3, q.Rank(s.Results, false)[3].Seq, "BM25 alone has it last")
+	hits := q.Best(s.Results)
+	require.Len(t, hits, 4)
+	require.EqualValues(t, 3, hits[1].Seq)
+	require.GreaterOrEqual(t, hits[0].Score, hits[1].Score)
+}

@@ -63,7 +63,7 @@ func (q *Query) Quote(hits []Hit, current string, planned, tokens int, count fun
 
 // byDensity returns the best hit, and then the others by their score per byte, which becomes their
 // Score. So a few long replies do not displace many short messages that match almost as well. size
-// is the most that is quoted of a message.
+// is the most that counts of a message.
 func byDensity(hits []Hit, size int) []Hit {
 	if len(hits) == 0 {
 		return nil
@@ -71,7 +71,7 @@ func byDensity(hits []Hit, size int) []Hit {
 	hits = slices.Clone(hits)
 	others := hits[1:]
 	for i := range others {
-		others[i].Score /= float64(min(len(others[i].Text), size) + sizeBias)
+		others[i].Score *= sizeBias / float64(min(len(others[i].Text), size)+sizeBias)
 	}
 	slices.SortStableFunc(others, func(x, y Hit) int { return cmp.Compare(y.Score, x.Score) })
 	return hits

@@ -52,6 +52,13 @@ func (q *Query) Rank(results []*Result, neighbors bool) (hits []Hit) {
 	return hits
 }
 
+// Best returns the hits of a search, in the order in which recall would quote them. A long message
+// loses at most half of its score, since only a snippet of it is shown. A search has only matches
+// as candidates, so no other neighbor becomes a hit.
+func (q *Query) Best(results []*Result) []Hit {
+	return byDensity(q.Rank(results, true), sizeBias)
+}
+
 // eachNeighbor calls f with the index and the share of each candidate near candidate i.
 func (r *Result) eachNeighbor(i int, f func(k int, share float64)) {
 	reach, number := len(neighborShares), r.Candidates[i].Number

@@ -54,6 +54,9 @@ func runPage(t *testing.T, dir, file string, server *script.Server, home string)
 	cmd.Dir = dir
 	cmd.Env = append(append(os.Environ(), server.Env()...),
 		"CHROMIUM="+chromium, "HOME_ORIGIN="+home, "OTHER_ORIGIN="+serveOther(t))
+	if file == "tests/chat.js" {
+		cmd.Env = append(cmd.Env, "PYTHON="+script.Python(t))
+	}
 	cmd.WaitDelay = 10 * time.Second // Chromium, if it outlives node
 	out, err := cmd.CombinedOutput()
 	require.NoError(t, err, "%s:\n%s", file, out)

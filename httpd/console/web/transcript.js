@@ -7,6 +7,7 @@ import { bubble } from './bubble.js';
 import { showMessage } from './details.js';
 import { count, el, foreign, json, notice, put } from './dom.js';
 import { Follower } from './follow.js';
+import { Hits } from './hits.js';
 import { jump } from './jump.js';
 import { changeBudget, controls, titleOf, views } from './manage.js';
 import { renderMarkdown } from './markdown.js';
@@ -20,6 +21,7 @@ import { Window } from './window.js';
 
 const pageLength = 50;
 const shownMax = 500; // messages; past it those at the other end leave the page
+const typingPause = 200; // before a search begins, in milliseconds
 const refreshPause = 250; // between two reads while messages arrive, in milliseconds
 
 /**
@@ -71,6 +73,7 @@ export class Transcript extends HTMLElement {
     this.later = el('button', { class: 'more', onclick: () => this.extend(false) }, 'Show later messages');
     this.scroller = el('section', { class: 'scroller', tabindex: 0, 'aria-label': 'Messages', onkeydown: (/** @type {KeyboardEvent} */ event) => this.press(event) },
       this.earlier, this.messages, this.later, this.writing);
+    this.hits = new Hits(seq => this.go(seq));
     this.usage = new Usage(turn => this.select(turn, true));
     this.panel = el('section', { class: 'panel why-panel', hidden: true, 'aria-label': 'What the model saw', 'aria-live': 'polite' });
     /** @type {HTMLElement[]} The messages of the current summary. */
@@ -93,8 +96,9 @@ export class Transcript extends HTMLElement {
     if (!this.isConnected) return;
     put(this, el('header', { class: 'title' }, el('div', {}, this.heading, this.chips),
       el('div', { class: 'tools' }, views(this.id_, 'Transcript'), controls(() => this.context, () => this.refresh()))),
-    el('div', { class: 'spread above' }, el('details', { class: 'settings' }, el('summary', {}, this.sentence, 'settings'), this.settings), jump(seq => this.go(seq))),
-    this.usage, this.scroller, this.panel);
+    el('div', { class: 'spread above' }, el('details', { class: 'settings' }, el('summary', {}, this.sentence, 'settings'), this.settings),
+      this.searchBox(), jump(seq => this.go(seq))),
+    this.hits, this.usage, this.scroller, this.panel);
     await this.show();
     this.reveal();
     if (!document.querySelector('dialog')) this.scroller.focus({ preventScroll: true }); // for PageUp and Home
@@ -106,6 +110,18 @@ export class Transcript extends HTMLElement {
   disconnectedCallback() {
     this.follower?.close();
     clearTimeout(this.timer);
+  }
+
+  searchBox() {
+    /** @type {ReturnType<typeof setTimeout> | undefined} */
+    let typing;
+    const search = (/** @type {Event} */ event) => {
+      event.preventDefault();
+      clearTimeout(typing);
+      typing = setTimeout(() => this.hits.search(field.value, new URLSearchParams({ context: this.id_ })), typingPause);
+    };
+    const field = el('input', { type: 'search', placeholder: 'Search', 'aria-label': 'Search this conversation', oninput: search });
+    return el('form', { role: 'search', class: 'jump', onsubmit: search }, field);
   }
 
   /**

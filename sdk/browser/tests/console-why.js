@@ -31,6 +31,7 @@ export default async ({ server, browser }) => {
 
   for (const viewport of [desktop, phone]) await findsReason(await open('c/dinner', 'secret', viewport), viewport);
   await opensByLink(await open('c/dinner?reply=200&seq=3'));
+  for (const viewport of [desktop, phone]) await searches(await open('c/dinner?reply=200', 'secret', viewport));
   await jumps(await open('c/dinner'));
   await hidesLangGraph(open, api);
   await offersWhatIsAllowed(open, server);
@@ -39,6 +40,18 @@ export default async ({ server, browser }) => {
   await erasesUser(await open('c/dinner', 'secret', phone), api);
   assert.deepEqual(errors, []);
 };
+
+/** The search box finds a forgotten message, and the selected reply says why the model lacked it. */
+async function searches(page) {
+  const box = page.getByLabel('Search this conversation');
+  await box.fill('zebra');
+  await page.getByText('0 matching messages').waitFor();
+  await box.fill('"Question 41"');
+  await page.getByRole('link', { name: /Question 41.*message 41/ }).click();
+  await page.locator('[data-seq="41"].found').getByText('budget of 300 tokens').waitFor();
+  assert.ok(page.url().endsWith('?seq=41&reply=200'), page.url());
+  await page.close();
+}
 
 /** 100 turns. The model saw the last ten messages, and for the last reply recall quoted message 3. */
 function dinner() {
