@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"fmt"
 	"net/http"
 
 	"github.com/fastpaca/context-store/client"
@@ -78,13 +79,16 @@ func (g *gateway) newLinkedTurn(ctx context.Context, parent *pendingTurn) (*pend
 	}
 	want := parent.want
 	want.Thread, want.MustExist, want.Overlapped = turn.Linked, true, false
-	want.Shortened, want.Forgotten = parent.HasPurged(), parent.Forgotten
+	want.Shortened, want.Forgotten = want.Shortened || parent.HasPurged(), max(want.Forgotten, parent.Forgotten)
 	thread := parent.Unpurged(want.Input, parent.First)
 	want.Input = parent.Unpurged(want.Input, 0)
 	want.From = len(want.Input) - len(thread)
 	t := &pendingTurn{store: parent.store, key: parent.key, forks: g.Forks, want: want, settings: inherited(info), parent: info}
 	t.keepsInstructions, t.model = parent.keepsInstructions, parent.model
-	t.id, t.parentPrompt = linkedID(info, thread), parent.Prompt
+	t.id, t.parentPrompt = linkedID(info, "", thread), parent.Prompt
+	if parent.parent != nil { // a guardrail opens like the side thread that it guards
+		t.id, t.want.Prompt = linkedID(info, fmt.Sprint(info.ID, want.Prompt), thread), 0
+	}
 	return t, nil
 }
 
@@ -93,7 +97,7 @@ func (g *gateway) newLinkedTurn(ctx context.Context, parent *pendingTurn) (*pend
 func (t *pendingTurn) seekThread(ctx context.Context, thread turn.Thread) (found bool, err error) {
 	opened := t.id
 	t.want.Thread = thread
-	if err = t.start(ctx); err != nil || t.Place != turn.Side {
+	if err = t.start(ctx); err != nil || t.Place != turn.Side || t.Cut > 0 {
 		return err == nil, err
 	}
 	prefix := family.Prefix(t.parent)
@@ -107,7 +111,7 @@ func (t *pendingTurn) seekThread(ctx context.Context, thread turn.Thread) (found
 			continue
 		}
 		t.id = info.ID
-		if err = t.start(ctx); err != nil || t.Place != turn.Side {
+		if err = t.start(ctx); err != nil || t.Place != turn.Side || t.Cut > 0 {
 			return err == nil, err
 		}
 	}
@@ -115,10 +119,10 @@ func (t *pendingTurn) seekThread(ctx context.Context, thread turn.Thread) (found
 }
 
 // linkedID returns the id of the context for a side thread that has these messages.
-func linkedID(parent *client.Info, thread [][]byte) string {
+func linkedID(parent *client.Info, variant string, thread [][]byte) string {
 	prefix := family.Prefix(parent)
 	hash := sha256.New()
-	hash.Write([]byte(prefix))
+	hash.Write([]byte(prefix + variant))
 	var m message.Message
 	for i, text := range thread {
 		if m.Read(text) != nil {
@@ -167,7 +171,7 @@ func (t *pendingTurn) checkParent(ctx context.Context) error {
 // a compaction. A sub-agent goes on too, but has other instructions.
 func (t *pendingTurn) markThread(ctx context.Context) {
 	continues := t.First > t.want.From && t.Cut == 0
-	if t.parent != nil && continues && t.parentPrompt == t.want.Prompt {
+	if t.parent != nil && continues && t.want.Prompt != 0 && t.parentPrompt == t.want.Prompt {
 		_ = t.forks.MarkThread(ctx, t.id) // the next turn tries again
 	}
 }

@@ -106,13 +106,18 @@ func (g *gateway) begin(r *request, store *client.Client, id string, want turn.R
 			return nil, err
 		}
 	}
-	if t.Place == turn.Side && want.Thread != turn.Extension {
+	switch {
+	case want.Thread == turn.Extension:
+		return t, nil
+	case t.Place == turn.Side:
+		t, err = g.beginLinked(r, t)
+	case t.Unseen && family.CanFork(t.id):
+		t, err = g.followPurges(r, t)
+	}
+	if err == nil && t.Place == turn.Side { // that linked context has turns with other instructions
 		return g.beginLinked(r, t)
 	}
-	if t.Unseen && family.CanFork(t.id) {
-		return g.followPurges(r, t)
-	}
-	return t, nil
+	return t, err
 }
 
 // beginNamed begins a turn in the context that a request of Chat Completions or Messages names.

@@ -34,6 +34,8 @@ const (
 
 	// maxRejections bounds the calls that the gateway may spend on learning a model's limit.
 	maxRejections = 3
+	// maxBlindRejections takes its place if the errors have an unknown wording: that many in three turns.
+	maxBlindRejections = 3 * maxRejections
 	// maxStorage bounds the stored text as a multiple of the conversation's. A copy of the history
 	// for each request would be above 6.
 	maxStorage = 3
@@ -114,7 +116,11 @@ func (c *client) converse(chosen []habit) {
 	}
 	c.checkStorage()
 	c.checkSecondTenant()
-	require.LessOrEqual(c.t, c.rejected, maxRejections, "calls that the provider has rejected")
+	allowed := maxRejections
+	if c.model.wording.status != 0 {
+		allowed = maxBlindRejections
+	}
+	require.LessOrEqual(c.t, c.rejected, allowed, "calls that the provider has rejected")
 }
 
 // send sends a request to the provider and then through the gateway, and compares the two. The

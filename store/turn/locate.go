@@ -152,7 +152,11 @@ func (t *start) choosePlace(match *Result) Placement {
 	case t.Thread == Extension:
 		side = out.Busy || out.Anchor > 0 && (match.First == 0 || match.Cut > 0)
 	case t.Thread >= Linked:
-		side = !out.HasPurged() && (t.Thread == SoughtPurges || t.Thread == Sought && match.First == 0)
+		if !out.HasPurged() && (t.Thread == SoughtPurges || t.Thread == Sought && match.First == 0) {
+			out.Cut = 0
+			return Side
+		}
+		side = !t.ReadOnly && t.hasOtherPrompt(match)
 		out.First = max(out.First, min(t.From, len(t.Input)))
 	case !t.mayReadRequest(), t.ReadOnly:
 	case followsTitle && !out.Busy:

@@ -204,9 +204,11 @@ func (m *matcher) sharedQuestion() (at point, found bool) {
 			return m.extend(point{m.quoted + 1, j}), true
 		}
 	}
-	// That input may have had retrieved text. A retry also has the stored input after the reply.
+	// A retry also has the stored input after the reply. The input before it may have had retrieved
+	// text, or be a summary that was stored without the reply.
 	for _, j := range m.storedWith(m.sent.list[m.quoted-1].hash) {
-		if m.remembered(m.placesAfter(j + 1))[reply.hash] {
+		wasDropped := m.rememberedAnywhere()[reply.hash] && m.equal(point{m.quoted + 1, j + 1})
+		if wasDropped || m.remembered(m.placesAfter(j + 1))[reply.hash] {
 			return m.extend(point{m.quoted - 1, j}), true
 		}
 	}

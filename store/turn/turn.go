@@ -97,7 +97,7 @@ const (
 	MainIfFree
 	// Extension accepts only a request that continues the end of the context.
 	Extension
-	// Linked is a side thread, and accepts any request.
+	// Linked is a side thread, and accepts any request whose instructions allow it.
 	Linked
 	// Sought is a side thread that accepts a request if it has a part of it.
 	Sought
@@ -190,7 +190,8 @@ const (
 	Here Placement = iota
 	// Fork is a copy of it up to Request.After.
 	Fork
-	// Side is another context. The lock is free again, and no window is built.
+	// Side is another context. The lock is free again, and no window is built. A side thread sets
+	// Window.Cut only if the request has a part of it, but other instructions.
 	Side
 	// Displacing is Here, in the place of a side request that the live view holds.
 	Displacing

@@ -166,6 +166,7 @@ func TestMatch(t *testing.T) {
 		{name: "purged first reply before a side request", stored: "a x side S", sent: "a A b", fresh: "b", cut: 2, purged: []int{1}},
 		{name: "purged later reply before a side request", stored: "a A b x:B side S", sent: "b B c", fresh: "c", cut: 4, purged: []int{1}},
 		{name: "retry after a purged reply", stored: "z Z a1 x:A b B", sent: "a A b", cut: 6, purged: []int{1}, differs: true},
+		{name: "and after a summary", stored: "a x:A side S sum b B", sent: "sum A b", cut: 7, purged: []int{1}},
 		{name: "and forgotten", stored: "a A b x side S", sent: "b B c", fresh: "c", cut: 4, purged: []int{1}},
 		{name: "and after new state", stored: "a A b x:B side S", sent: "state b B c", fresh: "c", cut: 4, purged: []int{2}, differs: true},
 		{name: "purged elsewhere", stored: "x:A a b B", sent: "a A b B c", fresh: "c", purged: []int{1}},

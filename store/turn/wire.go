@@ -94,11 +94,11 @@ func (w *Window) AppendTo(dst []byte) []byte {
 }
 
 // Size returns about the bytes of the Fields. Rendered messages are mostly smaller than stored ones.
-func (w *Window) Size() (size int) {
-	if w.selected != nil {
-		w.selected.Each(func(json []byte) { size += len(json) })
+func (w *Window) Size() int {
+	if w.selected == nil {
+		return 0
 	}
-	return size
+	return w.selected.Size()
 }
 
 // DecodeWindow reads the response to a POST or GET. The result refers to body.

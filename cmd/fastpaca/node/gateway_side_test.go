@@ -80,6 +80,13 @@ func TestGatewayKeepsAnswersBesideAGuardrail(t *testing.T) {
 				require.Equal(g.t, []string{"q1", first, "q2", again, "q3", third}, g.shown(id), "the client has continued from it")
 			})
 		}
+		g.each("compacted", func(g *gatewayRig, path, id string) {
+			g.instructed(path, id, "record", agentPrompt, nil, "q1")
+			first, thread := g.instructed(path, id, "record", agentPrompt, nil, "summary")
+			second, _ := g.instructed(path, id, "record", agentPrompt, nil, "summary", first, "q2")
+			g.instructed(path, id, "record", guardrailPrompt, nil, "summary", first, "q2")
+			require.Equal(g.t, []string{"summary", first, "q2", second}, g.shown(thread))
+		})
 	})
 }
 
