@@ -30,7 +30,8 @@ type steadyOptions struct {
 }
 
 func (o *steadyOptions) register(fs *flag.FlagSet) {
-	fs.StringVar(&o.rows, "steady-rows", "redis,postgres,one,three,busy", "the stores of the scenario steady; busy has an archive, expiries and a backup")
+	fs.StringVar(&o.rows, "steady-rows", "redis,postgres,one,three,busy",
+		"the stores of the scenario steady; busy has an archive, expiries and a backup; cold is one node past its memory limit")
 	fs.StringVar(&o.base, "steady-base", "", "also measure one node of this `binary`")
 	fs.IntVar(&o.rate, "steady-rate", 400, "turns a second")
 	fs.IntVar(&o.conversations, "steady-conversations", 2000, "conversations")
@@ -41,6 +42,7 @@ func (o *steadyOptions) register(fs *flag.FlagSet) {
 const (
 	nameBusy = nameCluster + ", archive, expiries, backup"
 	nameBase = "base"
+	nameCold = nameOurs + ", past the memory limit"
 	// steadyConns is below the 100 connections that Postgres allows.
 	steadyConns = 64
 )
@@ -70,14 +72,14 @@ func steady(b *bench) error {
 	t := &turnBench{bench: b, agent: a, tokens: opt.tokens, conversations: opt.conversations}
 	stores := map[string]func() (*steadyRow, error){
 		"one": t.steadyOne, "base": t.steadyBase, "three": t.steadyThree, "busy": t.steadyBusy,
-		"redis": t.steadyRedis, "postgres": t.steadyPostgres,
+		"redis": t.steadyRedis, "postgres": t.steadyPostgres, "cold": t.steadyCold,
 	}
 	names := strings.Split(opt.rows, ",")
 	if opt.base != "" {
 		names = append(names, "base")
 	}
 	if i := slices.IndexFunc(names, func(name string) bool { return stores[name] == nil }); i >= 0 {
-		return fmt.Errorf("-steady-rows: there is no row %q; there are redis, postgres, one, three and busy", names[i])
+		return fmt.Errorf("-steady-rows: there is no row %q; there are redis, postgres, one, cold, three and busy", names[i])
 	}
 	var rows []*steadyRow
 	for _, name := range names {
@@ -94,6 +96,13 @@ func steady(b *bench) error {
 
 func (t *turnBench) steadyOne() (*steadyRow, error) {
 	return t.steadyOurs(nameOurs, func() (*server, error) { return t.startOurs("") })
+}
+
+// steadyCold has memory for about half of the conversations.
+func (t *turnBench) steadyCold() (*steadyRow, error) {
+	const bytesPerToken = 3
+	limit := fmt.Sprint("FASTPACA_MEMORY_LIMIT_BYTES=", t.conversations*t.tokens*bytesPerToken)
+	return t.steadyOurs(nameCold, func() (*server, error) { return t.startOurs("", limit) })
 }
 
 func (t *turnBench) steadyBase() (*steadyRow, error) {
