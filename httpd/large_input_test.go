@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/fastpaca/context-store/internal/message"
+	"github.com/fastpaca/context-store/internal/suite"
 )
 
 // allocatedBy returns the bytes that the process allocates during f.
@@ -30,6 +31,7 @@ func largeBodies(c *Config) {
 }
 
 func TestTinyPartsDoNotMultiplyARequest(t *testing.T) {
+	suite.Sequential(t)
 	g := newRig(t, new(clerk).withTokens, largeBodies).with("key")
 	g.ok(201, "PUT", "/v1/contexts/c", "")
 	browser := g.with(g.token(`{"contexts":["c"],"scopes":["send"]}`))
