@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -250,10 +251,31 @@ func message(text string) string {
 	return `{"message":{"role":"user","parts":[{"type":"text","text":"` + text + `"}]}}`
 }
 
+// follow opens a stream, and reads it until ctx ends.
+func follow(ctx context.Context, t *testing.T, address string) {
+	t.Helper()
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
+	require.NoError(t, err)
+	req.Header.Set("Accept", "text/event-stream")
+	res, err := http.DefaultClient.Do(req)
+	require.NoError(t, err)
+	require.Equal(t, http.StatusOK, res.StatusCode)
+	go func() {
+		_, _ = io.Copy(io.Discard, res.Body)
+		_ = res.Body.Close()
+	}()
+}
+
 // fill appends to a context until the nodes' memory is full: an answer 503 counts as an error.
 func (w *watched) fill(t *testing.T) {
 	t.Helper()
 	require.Equal(t, http.StatusCreated, w.call(t, "PUT", "/v1/contexts/large", `{"token_budget":1000}`))
+	// Without a stream on each node, the context would leave memory.
+	following, stop := context.WithCancel(t.Context())
+	defer stop()
+	for _, node := range w.URLs {
+		follow(following, t, node+"/v1/contexts/large/events")
+	}
 	require.Eventually(t, func() bool {
 		return w.call(t, "POST", "/v1/contexts/large/messages", message(strings.Repeat("x", 200_000))) == http.StatusServiceUnavailable
 	}, time.Minute, time.Millisecond)
