@@ -310,6 +310,8 @@ func (x *exchange) send(events []byte, flush bool) {
 	}
 	flush = flush || !x.flushed
 	x.beginStream()
+	// Set first, since the client may leave as soon as it has these events.
+	x.delivered = x.delivered || x.ctx.Err() == nil
 	_, err := x.w.Write(events)
 	if flush {
 		x.w.(http.Flusher).Flush()
@@ -317,7 +319,6 @@ func (x *exchange) send(events []byte, flush bool) {
 	if err != nil {
 		x.abort(nil)
 	}
-	x.delivered = x.delivered || x.ctx.Err() == nil
 }
 
 // unread is the protocol of a call without memory. It only formats the gateway's own errors.

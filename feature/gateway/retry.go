@@ -23,10 +23,9 @@ const (
 type remedy uint8
 
 const (
-	noRemedy remedy = iota
 	// withoutAdditions leaves out what the client has not sent, such as stream_options, or
 	// reasoning that it has removed from its history.
-	withoutAdditions
+	withoutAdditions remedy = iota + 1
 	// withoutFiles also leaves out the older files. Their URLs may have expired.
 	withoutFiles
 )
