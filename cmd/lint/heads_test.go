@@ -147,20 +147,3 @@ func olderFiles(t *testing.T, list string) map[string]bool {
 	}
 	return names
 }
-
-// excused fails for each name that breaks a rule without being on the list, and for each that is on
-// it in vain.
-func excused(t *testing.T, list string, broken map[string]string) {
-	t.Helper()
-	older := olderFiles(t, list)
-	for name, where := range broken {
-		if !older[name] {
-			t.Errorf("%s", where)
-		}
-	}
-	for name := range older {
-		if broken[name] == "" {
-			t.Errorf("%s keeps the rule now: take it off testdata/%s", name, list)
-		}
-	}
-}
