@@ -402,10 +402,13 @@ func (m *matcher) keptQuestions() (at point, found bool) {
 			// The questions after it may be copies of purged ones.
 			purged := m.log.CountPurged(m.stored.list[places[0]].at, m.log.Last())
 			at, found = point{max(i-purged, 1), 0}, true
+			if at.i < i {
+				needed-- // such a copy counts as a kept question
+			}
 		}
 		needed--
 	}
-	m.compacted = needed == 0
+	m.compacted = needed <= 0
 	return at, m.compacted
 }
 

@@ -190,6 +190,7 @@ func TestMatch(t *testing.T) {
 		{name: "questions and a summary", stored: "env a A b B", sent: "env a b sum", fresh: "sum", differs: true},
 		{name: "with a purged one", stored: "a A x B c C x D", sent: "a b c d sum", fresh: "sum", purged: []int{1, 3}, differs: true},
 		{name: "with only a purged one", stored: "x:a A", sent: "a sum b", fresh: "a sum b", purged: []int{0}},
+		{name: "with a live and a purged one", stored: "a A x:b1 B side S", sent: "a b sum c", fresh: "sum c", purged: []int{1}, differs: true},
 		{name: "one question and a summary", stored: "a tool", sent: "a sum", fresh: "sum", differs: true, Options: Options{Record: true, Tools: true}},
 		{name: "sub-agent", stored: "env a tool", sent: "env task", fresh: "env task", differs: true, Options: Options{Record: true, Tools: true}},
 		{name: "title of a purged question", stored: "a A x:b B", sent: "b title", fresh: "b title", purged: []int{0}, differs: true, Options: Options{Record: true}},
