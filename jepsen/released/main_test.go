@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"strings"
 	"testing"
 
 	"github.com/fastpaca/context-store/bench/proc"
@@ -67,7 +68,7 @@ func started(t *testing.T, s *Server, err error, dir string) *Server {
 }
 
 // replay sends the exchanges again and wants the recorded answers. With -accept it changes those
-// that differ in windows.
+// that differ in windows or scores.
 func replay(t *testing.T, s *Server, recorded []Exchange, volatile Volatile) {
 	for i, e := range recorded {
 		t.Run(e.Name, func(t *testing.T) {
@@ -75,7 +76,7 @@ func replay(t *testing.T, s *Server, recorded []Exchange, volatile Volatile) {
 			require.NoError(t, err)
 			accepted := 0
 			for _, d := range e.Changed(now, volatile) {
-				if *accept != "" && e.AboutWindow(d) {
+				if *accept != "" && (e.AboutWindow(d) || isScore(d)) {
 					accepted++
 					continue
 				}
@@ -86,6 +87,10 @@ func replay(t *testing.T, s *Server, recorded []Exchange, volatile Volatile) {
 			}
 		})
 	}
+}
+
+func isScore(d Difference) bool {
+	return strings.HasPrefix(d.Path, ".hits[") && strings.HasSuffix(d.Path, ".score")
 }
 
 // table replays a file of exchanges on one server.
