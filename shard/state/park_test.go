@@ -35,6 +35,7 @@ func newLot(t testing.TB, seed uint64, fs walfs.FS) *lot {
 	l := &lot{t: t, rng: rand.New(rand.NewPCG(seed, 77)), fs: fs, m: NewMachine(5)}
 	require.NoError(t, fs.MkdirAll("/lot"))
 	l.m.ReadColdWith(l.cold.read)
+	l.m.UseClock(&l.clock)
 	return l
 }
 
@@ -74,7 +75,9 @@ func (l *lot) sweep(all bool) {
 	if !all {
 		horizon--
 	}
-	l.m.UseClock(&l.clock)
+	if l.m.clock == nil { // a test has replaced the machine
+		l.m.UseClock(&l.clock)
+	}
 	l.m.Sweep(l.m.contexts.len(), horizon)
 }
 
