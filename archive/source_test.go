@@ -163,17 +163,19 @@ func TestShardSource(t *testing.T) {
 			if uint64(len(got)) != last {
 				t.Fatalf("%s: %d rows, want %d", id, len(got), last)
 			}
-			// What is archived leaves memory soon, not at once.
+			// What is archived leaves memory soon, not at once. It leaves by pages, and a tail's only
+			// page grows to hundreds of these messages.
+			isShort := func() bool { return v.Last-v.First <= 8*tailKeep || v.Pages() <= 2 }
 			for deadline := time.Now().Add(patience); ; time.Sleep(5 * time.Millisecond) {
 				if code := n.Read([]byte(id), &v); code != state.CodeOK {
 					t.Fatal(code)
 				}
-				if v.Last-v.First <= 8*tailKeep || time.Now().After(deadline) {
+				if isShort() || time.Now().After(deadline) {
 					break
 				}
 			}
-			if v.Archived != last || v.Last-v.First > 8*tailKeep {
-				t.Errorf("%s: archived to %d of %d, %d in memory", id, v.Archived, last, v.Last-v.First+1)
+			if v.Archived != last || !isShort() {
+				t.Errorf("%s: archived to %d of %d, %d in memory on %d pages", id, v.Archived, last, v.Last-v.First+1, v.Pages())
 			}
 			for i, r := range got {
 				seq := uint64(i + 1)
