@@ -85,6 +85,14 @@ func Reject(status int, code client.Code, message string) error {
 	return &client.Error{Status: status, Code: code, Message: message}
 }
 
+// WriteJSON writes a response with a JSON body.
+func WriteJSON(w http.ResponseWriter, status int, body []byte) error {
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(status)
+	_, err := w.Write(body)
+	return err
+}
+
 // ErrShutdown is the cause with which a shutdown interrupts a route that Generates.
 var ErrShutdown = Reject(http.StatusServiceUnavailable, client.ErrUnavailable,
 	"the node shut down before the reply was complete, and nothing was stored; retry")

@@ -97,7 +97,7 @@ func addItems(w http.ResponseWriter, r *http.Request, store *client.Client) erro
 		return err
 	}
 	dst := append([]byte(`{"object":"list","data":[`), bytes.Join(sent.json, []byte{','})...)
-	return writeJSON(w, http.StatusOK, items.EndList(dst, sent.ids[0], sent.ids[len(sent.ids)-1], false))
+	return feature.WriteJSON(w, http.StatusOK, items.EndList(dst, sent.ids[0], sent.ids[len(sent.ids)-1], false))
 }
 
 // store writes the items. Items with ids of their own are upserted, so that a resent item is not

@@ -46,7 +46,7 @@ func respond(w http.ResponseWriter, r *http.Request, store *client.Client, id st
 	}
 	dst := append(jsonscan.AppendQuoted([]byte(`{"id":`), id), `,"object":"conversation","created_at":`...)
 	dst = append(strconv.AppendInt(dst, c.Created.Unix(), 10), `,"metadata":`...)
-	return writeJSON(w, http.StatusOK, append(append(dst, c.Metadata...), '}'))
+	return feature.WriteJSON(w, http.StatusOK, append(append(dst, c.Metadata...), '}'))
 }
 
 // retrieve serves GET /v1/conversations/{id}.
@@ -162,5 +162,5 @@ func remove(w http.ResponseWriter, r *http.Request, store *client.Client) error 
 		return err
 	}
 	dst := jsonscan.AppendQuoted([]byte(`{"id":`), id)
-	return writeJSON(w, http.StatusOK, append(dst, `,"object":"conversation.deleted","deleted":true}`...))
+	return feature.WriteJSON(w, http.StatusOK, append(dst, `,"object":"conversation.deleted","deleted":true}`...))
 }

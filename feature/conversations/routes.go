@@ -55,14 +55,7 @@ func writeError(w http.ResponseWriter, r *http.Request, e *client.Error) {
 		kind = "server_error"
 	}
 	dst := jsonscan.AppendQuoted([]byte(`{"error":{"message":`), strings.ReplaceAll(message, `"messages[`, `"items[`))
-	_ = writeJSON(w, status, append(dst, `,"type":"`+kind+`","param":null,"code":"`+string(code)+`"}}`...))
-}
-
-func writeJSON(w http.ResponseWriter, status int, body []byte) error {
-	w.Header().Set("Content-Type", "application/json")
-	w.WriteHeader(status)
-	_, err := w.Write(body)
-	return err
+	_ = feature.WriteJSON(w, status, append(dst, `,"type":"`+kind+`","param":null,"code":"`+string(code)+`"}}`...))
 }
 
 func badRequest(code client.Code, message string) error {

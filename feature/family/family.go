@@ -14,15 +14,16 @@ package family
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"net/http"
 	"regexp"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/store/turn/record"
 )
 
@@ -104,7 +105,7 @@ func (f *Forks) NewID(ctx context.Context, id string, createdMs int64) (fork str
 		return "", feature.Reject(http.StatusBadRequest, "invalid_request", "a turn from an older response needs a fork, and a context "+
 			"whose id has more than "+strconv.Itoa(maxRootID)+" bytes cannot have one; continue from the newest response")
 	}
-	return own.prefix() + feature.RandomHex(6), nil
+	return feature.ForkPrefix(own.root, own.createdMs) + feature.RandomHex(6), nil
 }
 
 // HasRoot reports whether a fork belongs to this root, and not to an earlier context with its id.
@@ -118,12 +119,8 @@ func HasRoot(ctx context.Context, store *client.Client, fork string, root *clien
 
 // Prefix begins the ids of the forks in the family of a member that is no legacy fork.
 func Prefix(member *client.Info) string {
-	return familyOf(member.ID, member.CreatedAt.UnixMilli()).prefix()
-}
-
-// prefix begins the ids of all members but the root.
-func (f family) prefix() string {
-	return feature.ForkPrefix(f.root, f.createdMs)
+	own := familyOf(member.ID, member.CreatedAt.UnixMilli())
+	return feature.ForkPrefix(own.root, own.createdMs)
 }
 
 // Describe returns a context, or nil if it does not exist.
@@ -176,14 +173,11 @@ func relate(id string, named *client.Info, others []client.Info) (self relative,
 	return relative{family: own}, relatives
 }
 
-// relatives is listRelatives followed by relate.
-func (f *Forks) relatives(ctx context.Context, id string, named *client.Info) (self relative, relatives []relative, err error) {
-	others, err := listRelatives(ctx, f.store, id)
-	if err != nil {
-		return self, nil, err
-	}
+// findRelatives is listRelatives followed by relate.
+func findRelatives(ctx context.Context, store *client.Client, id string, named *client.Info) (self relative, relatives []relative, err error) {
+	others, err := listRelatives(ctx, store, id)
 	self, relatives = relate(id, named, others)
-	return self, relatives, nil
+	return self, relatives, err
 }
 
 // lastFamily returns the family that the id of a missing root names: the newest one that has had
@@ -193,7 +187,7 @@ func lastFamily(root string, forks []relative) family {
 	for _, c := range forks {
 		last.createdMs = max(last.createdMs, c.family.createdMs)
 	}
-	if slices.ContainsFunc(forks, func(c relative) bool { return c.family == last && metadataOf(c.Info)[reusedMark] != nil }) {
+	if slices.ContainsFunc(forks, func(c relative) bool { return c.family == last && hasMark(c.Info, reusedMark) }) {
 		last.createdMs = noRootMs
 	}
 	return last
@@ -204,7 +198,7 @@ func lastFamily(root string, forks []relative) family {
 func (f *Forks) markOlderFamilies(ctx context.Context, purged family, relatives []relative) error {
 	for _, c := range relatives {
 		_, isFork := RootOf(c.ID)
-		if !isFork || c.family.createdMs >= purged.createdMs || metadataOf(c.Info)[reusedMark] != nil {
+		if !isFork || c.family.createdMs >= purged.createdMs || hasMark(c.Info, reusedMark) {
 			continue
 		}
 		err := f.send(ctx, http.MethodPatch, c.ID, "/metadata", []byte(`{"metadata":{"`+reusedMark+`":true}}`))
@@ -215,10 +209,9 @@ func (f *Forks) markOlderFamilies(ctx context.Context, purged family, relatives 
 	return nil
 }
 
-func metadataOf(c client.Info) map[string]json.RawMessage {
-	fields := map[string]json.RawMessage{}
-	_ = json.Unmarshal(c.Metadata, &fields) // the store keeps only objects
-	return fields
+// hasMark reports whether the metadata of a context has a field.
+func hasMark(c client.Info, name string) bool {
+	return jsonscan.ParseFields(c.Metadata).Get(name) != nil
 }
 
 // MarkThread notes that a linked context holds a part of the conversation, and no side request.
@@ -230,12 +223,10 @@ func (f *Forks) MarkThread(ctx context.Context, id string) error {
 	return f.send(ctx, http.MethodPatch, id, "/metadata", []byte(`{"metadata":{"`+LinkedMark+`":"thread"}}`))
 }
 
-func isLinked(member client.Info) bool { return metadataOf(member)[LinkedMark] != nil }
-
 // Incarnation identifies the context that has an id now.
 type Incarnation struct {
-	Incarnation string `json:"incarnation"` // empty if the leader is too old to name it
-	CreatedAt   string `json:"created_at"`
+	Incarnation string    `json:"incarnation"` // empty if the leader is too old to name it
+	CreatedAt   time.Time `json:"created_at"`
 }
 
 // ReadIncarnation reads which context has an id.

@@ -20,9 +20,9 @@ import (
 const (
 	// followWait is how long each half of a change may take in the forks before its request fails.
 	followWait = 20 * time.Second
-	// MaxPasses bounds the lists of a family after a change. Each finds the forks that were
+	// maxPasses bounds the lists of a family after a change. Each finds the forks that were
 	// made or changed during the one before.
-	MaxPasses = 8
+	maxPasses = 8
 	// followWorkers bounds the families of a purge by filter, and the members of a family, that a
 	// request changes at a time.
 	followWorkers = 16
@@ -170,17 +170,11 @@ func (f *Forks) changeOthers(ctx context.Context, c feature.Change) (finish func
 			return nil, err
 		}
 	}
-	var apply action
-	var replaced []uint64
-	if c.Kind == feature.PurgeMessage && target != nil {
-		apply, replaced, err = f.purgeCopies(ctx, c, isLinked(*target))
-	} else {
-		apply, err = f.actionFor(ctx, c, target)
-	}
+	apply, replaced, err := f.actionFor(ctx, c, target)
 	if apply == nil || err != nil {
 		return nil, err
 	}
-	self, relatives, err := f.relatives(ctx, c.Context, target)
+	self, relatives, err := findRelatives(ctx, f.store, c.Context, target)
 	if err != nil {
 		return nil, err
 	}
@@ -197,13 +191,13 @@ func (f *Forks) changeOthers(ctx context.Context, c feature.Change) (finish func
 	// Only the message itself leads to its versions, so they go first. But their purge raises
 	// the context's version, so with that precondition they have to follow.
 	if c.IfVersion == nil {
-		if err := f.purgeSeqs(ctx, c.Context, replaced); err != nil {
+		if err := f.purgeEach(ctx, c.Context, replaced); err != nil {
 			return nil, err
 		}
 		replaced = nil
 	}
 	rest := func(ctx context.Context) error {
-		if err := f.purgeSeqs(ctx, c.Context, replaced); err != nil {
+		if err := f.purgeEach(ctx, c.Context, replaced); err != nil {
 			return err
 		}
 		return f.applyToAll(ctx, c.Context, target, own, done, apply)
@@ -212,22 +206,24 @@ func (f *Forks) changeOthers(ctx context.Context, c feature.Change) (finish func
 }
 
 // actionFor returns the action for a change, or nil if there is nothing to do. target may be nil.
-func (f *Forks) actionFor(ctx context.Context, c feature.Change, target *client.Info) (action, error) {
+// replaced is that of purgeCopies.
+func (f *Forks) actionFor(ctx context.Context, c feature.Change, target *client.Info) (apply action, replaced []loggedMessage, err error) {
 	switch {
 	case c.Kind == feature.DeleteContext:
-		return f.request(http.MethodDelete, ""), nil
+		apply = f.request(http.MethodDelete, "")
 	case c.Kind == feature.RestoreContext:
-		return f.request(http.MethodPost, "/restore"), nil
+		apply = f.request(http.MethodPost, "/restore")
 	case c.Kind == feature.PurgeContext:
-		return f.request(http.MethodPost, "/purge"), nil
+		apply = f.request(http.MethodPost, "/purge")
 	case target == nil:
-		return nil, nil
 	case c.Kind == feature.PurgeSummary:
-		return f.request(http.MethodPost, "/summaries/purge"), nil
-	case target.Status == StatusDeleted: // it rejects the deletion of a message
-		return nil, nil
+		apply = f.request(http.MethodPost, "/summaries/purge")
+	case c.Kind == feature.PurgeMessage:
+		return f.purgeCopies(ctx, c, hasMark(*target, LinkedMark))
+	case target.Status != StatusDeleted: // a deleted one rejects the deletion of a message
+		apply, err = f.deleteCopies(ctx, c)
 	}
-	return f.deleteCopies(ctx, c)
+	return apply, nil, err
 }
 
 // StatusDeleted is the status of a soft-deleted context.
@@ -250,8 +246,8 @@ func (f *Forks) send(ctx context.Context, method, id, below string, body []byte)
 // applyToAll applies an action to the members other than id, until a list has no new one. named
 // is as in relate.
 func (f *Forks) applyToAll(ctx context.Context, id string, named *client.Info, own family, done map[string]bool, apply action) error {
-	for range MaxPasses {
-		_, relatives, err := f.relatives(ctx, id, named)
+	for range maxPasses {
+		_, relatives, err := findRelatives(ctx, f.store, id, named)
 		if err != nil {
 			return err
 		}
@@ -293,7 +289,7 @@ func (f *Forks) Purged(prefix string, contexts []feature.Incarnation) error {
 
 func (f *Forks) purgeFamily(ctx context.Context, c feature.Incarnation) error {
 	named := &client.Info{ID: c.ID, CreatedAt: c.CreatedAt}
-	self, relatives, err := f.relatives(ctx, c.ID, named)
+	self, relatives, err := findRelatives(ctx, f.store, c.ID, named)
 	if err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/json"
+	"fmt"
 	"math"
 	"net/http"
 	"net/url"
@@ -70,33 +71,25 @@ func (f *Forks) read(ctx context.Context, id, below string) (page logPage, err e
 	return page, err
 }
 
-// scan visits the log of a context, or with view set to "&view=live" its live view.
-func (f *Forks) scan(ctx context.Context, id, view string, visit func(loggedMessage) error) error {
-	return f.scanRange(ctx, id, view, ring.Range{From: 1, To: math.MaxInt64}, visit)
-}
-
 // scanPage is the number of messages that one call of a scan reads.
 const scanPage = 1000
 
-// scanRange is scan for a part of the log.
-func (f *Forks) scanRange(ctx context.Context, id, view string, r ring.Range, visit func(loggedMessage) error) error {
-	for from := r.From; from > 0 && from <= r.To; {
-		limit := strconv.FormatUint(min(r.To+1-from, scanPage), 10)
-		page, err := f.read(ctx, id, "/messages?limit="+limit+"&from_seq="+strconv.FormatUint(from, 10)+view)
-		if err != nil {
-			return err
-		}
-		for _, m := range page.Messages {
-			if err := visit(m); err != nil {
-				return err
-			}
-		}
+// liveView restricts a scan to the live view.
+const liveView = "&view=live"
+
+// wholeLog is the range of all seqs.
+var wholeLog = ring.Range{From: 1, To: math.MaxInt64}
+
+// scan returns the messages that keep accepts in a range of a context's log. view is empty or liveView.
+func (f *Forks) scan(ctx context.Context, id, view string, r ring.Range, keep func(loggedMessage) bool) (kept []loggedMessage, err error) {
+	for from := r.From; from > 0 && from <= r.To && err == nil; {
+		var page logPage
+		page, err = f.read(ctx, id, fmt.Sprintf("/messages?limit=%d&from_seq=%d%s", min(r.To+1-from, scanPage), from, view))
+		kept = append(kept, slices.DeleteFunc(page.Messages, func(m loggedMessage) bool { return !keep(m) })...)
 		from = page.NextSeq
 	}
-	return nil
+	return kept, err
 }
-
-const liveView = "&view=live"
 
 func messagePath(id string) string { return "/messages/" + url.PathEscape(id) }
 
@@ -126,12 +119,18 @@ func (f *Forks) deleteCopies(ctx context.Context, c feature.Change) (action, err
 	if _, live := edits.Place(m.seq); !live {
 		return nil, nil
 	}
-	return f.deleteContent(m.content), nil
+	return func(ctx context.Context, member client.Info) error {
+		copies, err := f.scan(ctx, member.ID, "", wholeLog, func(other loggedMessage) bool { return other.content == m.content })
+		if err != nil {
+			return err
+		}
+		return f.sendEach(ctx, http.MethodDelete, member.ID, "/messages", copies)
+	}, nil
 }
 
 // purgeCopies returns the action that purges the copies of a message, or nil if there is none.
-// linked says that its context is a linked one. replaced are the seqs of its older versions there.
-func (f *Forks) purgeCopies(ctx context.Context, c feature.Change, linked bool) (apply action, replaced []uint64, err error) {
+// linked says that its context is a linked one. replaced are its older versions there.
+func (f *Forks) purgeCopies(ctx context.Context, c feature.Change, linked bool) (apply action, replaced []loggedMessage, err error) {
 	versions, err := f.purgedVersions(ctx, c)
 	if len(versions) == 0 || err != nil {
 		return nil, nil, err
@@ -142,11 +141,9 @@ func (f *Forks) purgeCopies(ctx context.Context, c feature.Change, linked bool) 
 		prints[m.print] = !m.print.IsBlank()
 	}
 	apply = func(ctx context.Context, member client.Info) (err error) {
-		switch {
-		case linked || isLinked(member):
-			err = f.purgeMatching(ctx, member.ID, func(m loggedMessage) bool { return contents[m.content] || prints[m.print] })
-		case c.MessageID == "":
-			err = f.purgeMatching(ctx, member.ID, func(m loggedMessage) bool { return contents[m.content] })
+		byText := linked || hasMark(member, LinkedMark)
+		if byText || c.MessageID == "" {
+			err = f.purgeMatching(ctx, member.ID, func(m loggedMessage) bool { return contents[m.content] || byText && prints[m.print] })
 		}
 		if err != nil || c.MessageID == "" {
 			return err
@@ -159,24 +156,29 @@ func (f *Forks) purgeCopies(ctx context.Context, c feature.Change, linked bool) 
 
 // purgeMatching purges the copies in a member, after the versions that they have replaced.
 func (f *Forks) purgeMatching(ctx context.Context, id string, isCopy func(loggedMessage) bool) error {
-	var copies []loggedMessage
-	err := f.scan(ctx, id, "", func(m loggedMessage) error {
-		if isCopy(m) {
-			copies = append(copies, m)
-		}
-		return nil
-	})
+	copies, err := f.scan(ctx, id, "", wholeLog, isCopy)
 	if len(copies) == 0 || err != nil {
 		return err
 	}
-	seqs, err := f.replacedVersions(ctx, id, copies)
+	replaced, err := f.replacedVersions(ctx, id, copies)
 	if err != nil {
 		return err
 	}
-	for _, m := range copies {
-		seqs = append(seqs, m.seq)
+	return f.purgeEach(ctx, id, append(replaced, copies...))
+}
+
+func (f *Forks) purgeEach(ctx context.Context, id string, messages []loggedMessage) error {
+	return f.sendEach(ctx, http.MethodPost, id, "/messages/purge", messages)
+}
+
+// sendEach makes a request for each of these messages of a context, by its seq.
+func (f *Forks) sendEach(ctx context.Context, method, id, below string, messages []loggedMessage) error {
+	for _, m := range messages {
+		if err := f.send(ctx, method, id, below+"?seq="+strconv.FormatUint(m.seq, 10), nil); err != nil {
+			return err
+		}
 	}
-	return f.purgeSeqs(ctx, id, seqs)
+	return nil
 }
 
 // purgedVersions returns the messages that a purge erases in the context that it names.
@@ -212,31 +214,16 @@ func (f *Forks) readVersions(ctx context.Context, contextID, id, before string) 
 	}
 }
 
-// deleteContent returns the action that deletes each copy of a message in a member.
-func (f *Forks) deleteContent(deleted content) action {
-	return func(ctx context.Context, member client.Info) error {
-		return f.scan(ctx, member.ID, "", func(m loggedMessage) error {
-			if m.content != deleted {
-				return nil
-			}
-			return f.send(ctx, http.MethodDelete, member.ID, "/messages?seq="+strconv.FormatUint(m.seq, 10), nil)
-		})
-	}
-}
-
 // IsStillCopy reports whether the live view of source has all messages of its new fork.
 func (f *Forks) IsStillCopy(ctx context.Context, fork, source string) (bool, error) {
-	missing := map[content]bool{}
-	err := f.scan(ctx, fork, liveView, func(m loggedMessage) error {
-		missing[m.content] = true
-		return nil
+	live := map[content]bool{}
+	_, err := f.scan(ctx, source, liveView, wholeLog, func(m loggedMessage) bool {
+		live[m.content] = true
+		return false
 	})
 	if err != nil {
 		return false, err
 	}
-	err = f.scan(ctx, source, liveView, func(m loggedMessage) error {
-		delete(missing, m.content)
-		return nil
-	})
+	missing, err := f.scan(ctx, fork, liveView, wholeLog, func(m loggedMessage) bool { return !live[m.content] })
 	return len(missing) == 0, err
 }

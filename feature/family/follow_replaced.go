@@ -3,9 +3,7 @@ package family
 import (
 	"bytes"
 	"context"
-	"net/http"
 	"slices"
-	"strconv"
 
 	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard/state"
@@ -25,9 +23,9 @@ const (
 	sharedEdge = 4
 )
 
-// replacedVersions returns the seqs of the versions of the purged messages that have left the live
+// replacedVersions returns the versions of the purged messages that have left the live
 // view of a context. It returns none unless the gateway has stored a turn among those messages.
-func (f *Forks) replacedVersions(ctx context.Context, id string, purged []loggedMessage) (seqs []uint64, err error) {
+func (f *Forks) replacedVersions(ctx context.Context, id string, purged []loggedMessage) (replaced []loggedMessage, err error) {
 	edits, err := f.readEdits(ctx, id)
 	if err != nil {
 		return nil, err
@@ -35,23 +33,21 @@ func (f *Forks) replacedVersions(ctx context.Context, id string, purged []logged
 	versions := newVersionFinder(purged)
 	hasTurn := false
 	for _, run := range newestRanges(edits.Ranges(), maxReplaced) {
-		err := f.scanRange(ctx, id, "", run, func(m loggedMessage) error {
+		found, err := f.scan(ctx, id, "", run, func(m loggedMessage) bool {
 			// A live one has moved to the place of an older message.
 			_, live := edits.Place(m.seq)
 			hasTurn = hasTurn || m.endsTurn
-			if !live && versions.isVersion(m, run.To+1) {
-				seqs = append(seqs, m.seq)
-			}
-			return nil
+			return !live && versions.isVersion(m, run.To+1)
 		})
 		if err != nil {
 			return nil, err
 		}
+		replaced = append(replaced, found...)
 	}
 	if !hasTurn {
 		return nil, nil
 	}
-	return seqs, nil
+	return replaced, nil
 }
 
 // versionFinder recognizes the versions of some messages.
@@ -115,14 +111,4 @@ func (f *Forks) readEdits(ctx context.Context, id string) (*ring.Edits, error) {
 		return nil, err
 	}
 	return state.ParseEdits(described.Edits)
-}
-
-// purgeSeqs purges messages of a context.
-func (f *Forks) purgeSeqs(ctx context.Context, id string, seqs []uint64) error {
-	for _, seq := range seqs {
-		if err := f.send(ctx, http.MethodPost, id, "/messages/purge?seq="+strconv.FormatUint(seq, 10), nil); err != nil {
-			return err
-		}
-	}
-	return nil
 }

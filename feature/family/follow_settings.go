@@ -31,7 +31,7 @@ func (f *Forks) settingsChanged(c feature.Change) error {
 
 // spreadSettings gives the other members the metadata and the TTL of the context id.
 func (f *Forks) spreadSettings(ctx context.Context, id string) error {
-	for range MaxPasses {
+	for range maxPasses {
 		others, err := listRelatives(ctx, f.store, id)
 		if len(others) == 0 || err != nil {
 			return err
@@ -44,14 +44,14 @@ func (f *Forks) spreadSettings(ctx context.Context, id string) error {
 		self, relatives := relate(id, source, others)
 		var stale []relative
 		for _, c := range relatives {
-			// A deleted member rejects writes, and commitToFork sees to one that is being copied.
-			writable := c.Status != StatusDeleted && metadataOf(c.Info)[forkCopying] == nil
+			// A deleted member rejects writes, and Join sees to one that is being copied.
+			writable := c.Status != StatusDeleted && !hasMark(c.Info, forkCopying)
 			if writable && settingsFor(c.Info, *source) != nil {
 				stale = append(stale, c)
 			}
 		}
 		found, err := applyToNew(ctx, self.family, stale, map[string]bool{}, func(ctx context.Context, member client.Info) error {
-			return f.CopySettings(ctx, member, *source)
+			return f.copySettings(ctx, member, *source)
 		})
 		// After a conflict, the next pass has the member's new version.
 		if !found || err != nil && !errors.Is(err, client.ErrConflict) {
@@ -61,8 +61,28 @@ func (f *Forks) spreadSettings(ctx context.Context, id string) error {
 	return errFamilyBusy
 }
 
-// CopySettings gives a member the settings of source, if they differ.
-func (f *Forks) CopySettings(ctx context.Context, member, source client.Info) error {
+// Join gives a new member the settings of the context that it was made from, since a change of the
+// family may have missed it. It returns that source, or nil if it is deleted or is not the one that
+// was created at createdMs.
+func (f *Forks) Join(ctx context.Context, id, sourceID string, createdMs int64) (*client.Info, error) {
+	for range maxPasses {
+		member, err := Describe(ctx, f.store, id)
+		if member == nil {
+			return nil, err
+		}
+		source, err := Describe(ctx, f.store, sourceID)
+		if source == nil || source.CreatedAt.UnixMilli() != createdMs || source.Status == StatusDeleted {
+			return nil, err
+		}
+		if err := f.copySettings(ctx, *member, *source); !errors.Is(err, client.ErrConflict) {
+			return source, err
+		}
+	}
+	return nil, errFamilyBusy
+}
+
+// copySettings gives a member the settings of source, if they differ.
+func (f *Forks) copySettings(ctx context.Context, member, source client.Info) error {
 	body := settingsFor(member, source)
 	if body == nil {
 		return nil
@@ -73,7 +93,9 @@ func (f *Forks) CopySettings(ctx context.Context, member, source client.Info) er
 // settingsFor returns the body of the PUT that gives a member the settings of source, or nil if it
 // has them.
 func settingsFor(member, source client.Info) []byte {
-	have, want := metadataOf(member), metadataOf(source)
+	have, want := map[string]json.RawMessage{}, map[string]json.RawMessage{}
+	_ = json.Unmarshal(member.Metadata, &have) // the store keeps only objects
+	_ = json.Unmarshal(source.Metadata, &want)
 	for _, name := range OwnFields {
 		delete(want, name)
 		if have[name] != nil {

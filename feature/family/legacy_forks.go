@@ -40,12 +40,8 @@ func legacyFamily(ctx context.Context, store *client.Client, id string) (family,
 	if err != nil {
 		return family{}, err
 	}
-	others, err := listRelatives(ctx, store, id)
-	if err != nil {
-		return family{}, err
-	}
-	self, _ := relate(id, fork, others)
-	return self.family, nil
+	self, _, err := findRelatives(ctx, store, id, fork)
+	return self.family, err
 }
 
 // withFamilies returns the contexts, which have the same root id, each with its family.

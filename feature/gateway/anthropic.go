@@ -14,19 +14,15 @@ import (
 )
 
 // messages serves POST /v1/messages.
-func (g *gateway) messages(w http.ResponseWriter, httpRequest *http.Request, caller *client.Client) error {
-	r, err := g.readRequest(httpRequest, caller, "messages")
-	if err != nil {
-		return err
-	}
+func (g *gateway) messages(w http.ResponseWriter, r *request) error {
 	if r.context == "" {
-		return g.relayAsSent(w, r, unread{&anthropicReply{}})
+		return g.relayAsSent(w, r, &anthropicReply{})
 	}
 	if r.fields.Get("thread") != nil {
 		// With these details, the SDK's tool runner goes on without threads.
 		details := jsonscan.Field{"details", []byte(`{"error_code":"thread_unsupported_request"}`)}
 		err := unsupported(`field "thread" is not supported with the header ` + headerContext + "; the context keeps the conversation")
-		return writeJSON(w, http.StatusBadRequest, anthropicError(feature.AsError(err), details))
+		return feature.WriteJSON(w, http.StatusBadRequest, anthropicError(feature.AsError(err), details))
 	}
 	want, err := r.window("anthropic", "tools")
 	if err != nil {
@@ -97,35 +93,21 @@ func keepLastBreakpoint(tools [][]byte) (changed bool) {
 
 // anthropicReply is the protocol of Anthropic's Messages.
 type anthropicReply struct {
-	content     []byte // of a reply that came whole
-	blocks      []*merged
-	open        []byte // the index of the block that has not ended, or nil
-	started     bool
-	inputTokens uint64
-	hostedTools bool // the usage includes text that is not in the request
+	blocks  []*merged
+	open    []byte // the index of the block that has not ended, or nil
+	started bool
 }
 
 func (a *anthropicReply) read(body []byte) ([]byte, error) {
 	message := jsonscan.ParseFields(body)
-	if a.content = message.Get("content"); a.content == nil || a.content[0] != '[' {
+	content := message.Get("content")
+	if content == nil || content[0] != '[' {
 		return nil, notAReply(message)
 	}
-	for _, block := range jsonscan.List(a.content) {
-		a.noteBlock(jsonscan.ParseFields(block))
+	for _, block := range jsonscan.List(content) {
+		a.blocks = append(a.blocks, &merged{value: block})
 	}
-	a.noteUsage(message.Object("usage"))
 	return body, nil
-}
-
-func (a *anthropicReply) noteBlock(block jsonscan.Fields) {
-	typ := block.Text("type")
-	a.hostedTools = a.hostedTools || strings.HasSuffix(typ, "_tool_use") || typ == "compaction"
-}
-
-// noteUsage reads a usage object. That of the last event may lack the counts of the first.
-func (a *anthropicReply) noteUsage(usage jsonscan.Fields) {
-	a.inputTokens = max(a.inputTokens,
-		usage.Number("input_tokens")+usage.Number("cache_read_input_tokens")+usage.Number("cache_creation_input_tokens"))
 }
 
 func (a *anthropicReply) add(e sse.Event, data jsonscan.Fields) (s step, err error) {
@@ -133,14 +115,14 @@ func (a *anthropicReply) add(e sse.Event, data jsonscan.Fields) (s step, err err
 	switch data.Text("type") {
 	case "message_start":
 		a.started, s.phase = true, opening
-		a.noteUsage(data.Object("message").Object("usage"))
 	case "content_block_start":
-		block := data.Object("content_block")
-		a.noteBlock(block)
-		a.open, s.text = encodeNumber(data.Number("index")), block.Text("text")
-		if a.blocks = append(a.blocks, &merged{}); !a.blocks[len(a.blocks)-1].addFields(block) || len(a.blocks) > maxMergedParts {
+		if len(a.blocks) == maxMergedParts {
 			return s, errLargeReply
 		}
+		block := data.Object("content_block")
+		a.open, s.text = encodeNumber(data.Number("index")), block.Text("text")
+		a.blocks = append(a.blocks, &merged{})
+		return s, a.blocks[len(a.blocks)-1].addFields(block)
 	case "content_block_delta":
 		index, delta := data.Number("index"), data.Object("delta").Without("type")
 		if index >= uint64(len(a.blocks)) {
@@ -150,15 +132,12 @@ func (a *anthropicReply) add(e sse.Event, data jsonscan.Fields) (s step, err err
 			delta = jsonscan.Fields{{"citations", jsonscan.AppendList(nil, [][]byte{citation})}}
 		}
 		s.text = delta.Text("text")
-		if !a.blocks[index].addFields(delta) {
-			return s, errLargeReply
-		}
+		return s, a.blocks[index].addFields(delta)
 	case "ping":
 		s.phase = opening
 	case "content_block_stop":
 		a.open = nil
 	case "message_delta":
-		a.noteUsage(data.Object("usage"))
 		s.phase = closing
 	case "message_stop":
 		if s.phase = ended; !a.started {
@@ -178,7 +157,7 @@ func (a *anthropicReply) add(e sse.Event, data jsonscan.Fields) (s step, err err
 }
 
 func (a *anthropicReply) stop(text string) (events []byte) {
-	a.content, a.inputTokens = jsonscan.AppendList(nil, [][]byte{jsonscan.Fields{{"type", quote("text")}, {"text", quote(text)}}.Encode()}), 0
+	a.blocks = []*merged{{value: jsonscan.Fields{{"type", quote("text")}, {"text", quote(text)}}.Encode()}}
 	if a.open != nil {
 		events = appendEvent(events, "content_block_stop", jsonscan.Fields{{"type", quote("content_block_stop")}, {"index", a.open}}.Encode())
 	}
@@ -187,26 +166,26 @@ func (a *anthropicReply) stop(text string) (events []byte) {
 	return appendEvent(events, "message_stop", []byte(`{"type":"message_stop"}`))
 }
 
-func (a *anthropicReply) reply() ([][]byte, uint64) {
-	blocks := jsonscan.List(a.content)
-	for i := 0; a.content == nil && i < len(a.blocks); i++ {
-		block := jsonscan.ParseFields(a.blocks[i].encode())
-		input := []byte(block.Text("partial_json"))
-		if block = block.Without("partial_json"); jsonscan.ParseFields(input) != nil {
-			block = block.With("input", input)
-		} else if len(input) > 0 {
-			continue // max_tokens has cut the call short
+func (a *anthropicReply) reply() (_ [][]byte, hostedTools bool) {
+	var blocks [][]byte
+	for _, b := range a.blocks {
+		text := b.encode()
+		block := jsonscan.ParseFields(text)
+		hostedTools = hostedTools || strings.HasSuffix(block.Text("type"), "_tool_use") || block.Text("type") == "compaction"
+		switch input := []byte(block.Text("partial_json")); {
+		case block.Get("partial_json") == nil:
+			blocks = append(blocks, text)
+		case len(input) == 0:
+			blocks = append(blocks, block.Without("partial_json").Encode())
+		case jsonscan.ParseFields(input) != nil: // otherwise max_tokens has cut the call short
+			blocks = append(blocks, block.Without("partial_json").With("input", input).Encode())
 		}
-		blocks = append(blocks, block.Encode())
 	}
 	content := jsonscan.AppendList(nil, blocks)
 	if len(blocks) == 0 {
 		content = quote("")
 	}
-	if a.hostedTools {
-		a.inputTokens = 0
-	}
-	return [][]byte{jsonscan.Fields{{"role", quote("assistant")}, {"content", content}}.Encode()}, a.inputTokens
+	return [][]byte{jsonscan.Fields{{"role", quote("assistant")}, {"content", content}}.Encode()}, hostedTools
 }
 
 func (*anthropicReply) failure(e *client.Error) []byte {

@@ -16,19 +16,10 @@ import (
 // turn it is called again after each change of the window.
 type attempt func() (p protocol, body [][]byte)
 
-// rejection is an error of the provider that came before any part of a reply, so the call can be
-// repeated.
-type rejection struct {
-	status   int
-	header   http.Header
-	body     []byte    // of the response
-	overflow *overflow // nil unless the error reports one
-}
-
 // streamReserver is a response whose stream needs one of a limited number of slots.
 type streamReserver interface{ ReserveStream() error }
 
-// relayAsSent relays a request without a context.
+// relayAsSent relays a request without a context. p only formats the errors of a stream.
 func (g *gateway) relayAsSent(w http.ResponseWriter, r *request, p protocol) error {
 	feature.NoteRelayed(r.Context())
 	return g.relay(w, r, nil, func() (protocol, [][]byte) { return p, [][]byte{r.body} })
@@ -42,21 +33,21 @@ func (g *gateway) relay(w http.ResponseWriter, r *request, t *pendingTurn, prepa
 			return err
 		}
 	}
-	var first *rejection
+	var first *exchange
 	for {
 		x := &exchange{gateway: g, w: w, request: r, turn: t, attempt: prepare}
-		rejected, err := x.call(x.prepare())
-		if rejected == nil {
+		if err := x.call(x.prepare()); err != errRejected {
 			return err
 		}
 		// An error such as a rate limit says nothing about the request, and the SDK retries it.
-		if t == nil || !rejected.blamesRequest() {
-			return x.providerFailed(rejected)
+		overflow := readOverflow(x.status, x.failure)
+		if t == nil || overflow == nil && !slices.Contains(blamesRequest, x.status) {
+			return x.providerFailed()
 		}
 		// The later errors are about requests that the client has not made.
-		first = cmp.Or(first, rejected)
-		if !x.retry(rejected) {
-			return x.providerFailed(first)
+		first = cmp.Or(first, x)
+		if !x.retry(overflow) {
+			return first.providerFailed()
 		}
 	}
 }
@@ -71,17 +62,12 @@ func (x *exchange) prepare() (body [][]byte) {
 	return body
 }
 
-// reject describes the response that x holds. failure is its body, or the data of its error event.
-func (x *exchange) reject(failure []byte) *rejection {
-	return &rejection{x.status, x.header, x.held, readOverflow(x.status, failure)}
-}
-
-// call makes one call. Unless the provider rejects it, it also responds to the client.
-func (x *exchange) call(body [][]byte) (rejected *rejection, err error) {
+// call makes one call. Unless it returns errRejected, it also responds to the client.
+func (x *exchange) call(body [][]byte) (err error) {
 	r := x.request
 	x.ctx, x.abort = context.WithCancelCause(r.Context())
 	defer x.abort(nil)
-	defer func() { x.countFailure(rejected) }()
+	defer func() { x.countFailure(err) }()
 	if x.turn != nil && x.turn.keeper != nil {
 		k := x.turn.keeper
 		defer context.AfterFunc(k.ended, func() { x.abort(context.Cause(k.ended)) })()
@@ -91,7 +77,7 @@ func (x *exchange) call(body [][]byte) (rejected *rejection, err error) {
 		Sent: x.turn.recycleWindow,
 	})
 	if err != nil {
-		return nil, x.upstreamFailed(x.ctx, err)
+		return x.upstreamFailed(x.ctx, err)
 	}
 	defer response.Body.Close()
 	x.status, x.header = response.StatusCode, response.Header
@@ -101,32 +87,36 @@ func (x *exchange) call(body [][]byte) (rejected *rejection, err error) {
 	}
 	x.held, err = upstream.ReadBody(response)
 	if err != nil {
-		return nil, x.upstreamFailed(x.ctx, err)
+		return x.upstreamFailed(x.ctx, err)
 	}
-	if !succeeded {
-		return x.reject(x.held), nil
+	reply := x.held
+	switch {
+	case !succeeded:
+		err = errRejected
+	case x.turn != nil:
+		reply, err = x.proto.read(x.held)
+	}
+	if err == errRejected {
+		x.failure = x.held
+		return err
 	}
 	x.observe(x.held)
-	reply, err := x.proto.read(x.held)
-	if err == errReported {
-		return x.reject(x.held), nil
-	}
 	if err == nil {
 		err = x.finish()
 	}
 	if err != nil {
-		return nil, err
+		return err
 	}
 	x.beginResponse()
-	return nil, writeJSON(x.w, x.status, reply)
+	return feature.WriteJSON(x.w, x.status, reply)
 }
 
 // providerFailed passes an error of the provider on, unchanged.
-func (x *exchange) providerFailed(rejected *rejection) error {
-	x.Metrics.CountError(rejected.status)
+func (x *exchange) providerFailed() error {
+	x.Metrics.countError(x.status)
 	x.turn.end()
-	upstream.CopyHeader(x.w.Header(), rejected.header)
-	x.w.WriteHeader(rejected.status)
-	_, err := x.w.Write(rejected.body)
+	upstream.CopyHeader(x.w.Header(), x.header)
+	x.w.WriteHeader(x.status)
+	_, err := x.w.Write(x.held)
 	return err
 }

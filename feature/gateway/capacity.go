@@ -1,6 +1,9 @@
 package gateway
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 // The gateway has no table of models. It learns the limit of each from the provider's errors, and
 // how the provider counts from the usage of large requests. A caller's content can set both: an
@@ -67,12 +70,7 @@ func (c capacity) ours(theirs uint64) uint64 {
 	return max(uint64(float64(theirs)/c.ratio()), 1)
 }
 
-func (c capacity) ratio() float64 {
-	if c.scale == 0 {
-		return 1
-	}
-	return c.scale
-}
+func (c capacity) ratio() float64 { return cmp.Or(c.scale, 1) }
 
 // rejected learns from an overflow. estimate is our count of the request, and again says that it
 // was cut after an earlier overflow.

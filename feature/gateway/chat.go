@@ -14,14 +14,10 @@ import (
 const strictChat = "openai-strict"
 
 // chat serves POST /v1/chat/completions.
-func (g *gateway) chat(w http.ResponseWriter, httpRequest *http.Request, caller *client.Client) error {
-	r, err := g.readRequest(httpRequest, caller, "messages")
-	if err != nil {
-		return err
-	}
+func (g *gateway) chat(w http.ResponseWriter, r *request) error {
 	// A context keeps one reply, and a client that is only recorded must not fail for that.
 	if r.context == "" || r.fields.Number("n") > 1 && r.mode == turn.Record {
-		return g.relayAsSent(w, r, unread{&chatReply{}})
+		return g.relayAsSent(w, r, &chatReply{})
 	}
 	if r.fields.Number("n") > 1 {
 		return unsupported(`field "n" must be 1, because a context keeps one reply; leave out the header ` + headerContext + " for more")
@@ -55,14 +51,13 @@ func (g *gateway) chat(w http.ResponseWriter, httpRequest *http.Request, caller 
 // chatReply is the protocol of Chat Completions.
 type chatReply struct {
 	hideUsage   bool // only the gateway has asked for the chunk with the usage
-	hostedTools bool // the usage includes text that is not in the request
+	hostedTools bool // see protocol.reply
 	trustsDone  bool // the client is only recorded, and judges itself whether a stream is complete
 
-	message     merged
-	head        []byte // the fields that every chunk has
-	finished    bool
-	counted     bool // the last chunk has only the usage
-	inputTokens uint64
+	message  merged
+	head     []byte // the fields that every chunk has
+	finished bool
+	counted  bool // the last chunk has only the usage
 }
 
 func (c *chatReply) read(body []byte) ([]byte, error) {
@@ -72,20 +67,20 @@ func (c *chatReply) read(body []byte) ([]byte, error) {
 		return nil, notAReply(completion)
 	}
 	if jsonscan.ParseFields(choices[0]).Text("finish_reason") == "error" {
-		return nil, errReported
+		return nil, errRejected
 	}
 	message := jsonscan.ParseFields(choices[0]).Object("message")
 	if message == nil {
 		return nil, errBadReply
 	}
-	c.message, c.inputTokens = merged{value: message.Encode()}, completion.Object("usage").Number("prompt_tokens")
+	c.message = merged{value: message.Encode()}
 	return body, nil
 }
 
 // notAReply returns the error for a body that came with the status 200 and holds no reply.
 func notAReply(body jsonscan.Fields) error {
 	if body.Get("error") != nil {
-		return errReported
+		return errRejected
 	}
 	return errBadReply
 }
@@ -105,14 +100,12 @@ func (c *chatReply) add(e sse.Event, chunk jsonscan.Fields) (step, error) {
 		return step{out: e.Raw, phase: failed}, nil
 	}
 	choices := jsonscan.List(chunk.Get("choices"))
-	usage := chunk.Object("usage")
+	onlyUsage := chunk.Object("usage") != nil && len(choices) == 0
 	if chunk != nil {
-		c.counted = usage != nil && len(choices) == 0 && c.head != nil
+		c.counted = onlyUsage && c.head != nil
 	}
-	if usage != nil {
-		if c.inputTokens = usage.Number("prompt_tokens"); c.hideUsage && len(choices) == 0 {
-			s.out = nil // many programs read choices[0] of every chunk
-		}
+	if onlyUsage && c.hideUsage {
+		s.out = nil // many programs read choices[0] of every chunk
 	}
 	if len(choices) == 0 {
 		return s, nil
@@ -123,9 +116,6 @@ func (c *chatReply) add(e sse.Event, chunk jsonscan.Fields) (step, error) {
 	choice := jsonscan.ParseFields(choices[0])
 	delta := withTextContent(choice.Object("delta"))
 	s.text = delta.Text("content")
-	if !c.message.addFields(delta) {
-		return s, errLargeReply
-	}
 	switch choice.Text("finish_reason") {
 	case "":
 	case "error":
@@ -133,7 +123,7 @@ func (c *chatReply) add(e sse.Event, chunk jsonscan.Fields) (step, error) {
 	default:
 		c.finished, s.phase = true, complete
 	}
-	return s, nil
+	return s, c.message.addFields(delta)
 }
 
 // withTextContent turns a delta's list of thinking and text parts into the text. Mistral switches
@@ -155,29 +145,26 @@ func withTextContent(delta jsonscan.Fields) jsonscan.Fields {
 }
 
 func (c *chatReply) stop(text string) []byte {
-	c.message, c.inputTokens = merged{value: jsonscan.Fields{{"content", quote(text)}}.Encode()}, 0
+	c.message = merged{value: jsonscan.Fields{{"content", quote(text)}}.Encode()}
 	last := jsonscan.ParseFields(c.head).With("choices", []byte(`[{"index":0,"delta":{},"finish_reason":"stop"}]`))
 	return append(appendEvent(nil, "", last.Encode()), "data: [DONE]\n\n"...)
 }
 
-func (c *chatReply) reply() ([][]byte, uint64) {
+func (c *chatReply) reply() ([][]byte, bool) {
 	message := jsonscan.ParseFields(c.message.encode()).With("role", quote("assistant"))
-	if message.Get("content") == nil && len(jsonscan.List(message.Get("tool_calls"))) == 0 && message.Get("function_call") == nil {
+	calls := jsonscan.List(message.Get("tool_calls"))
+	for i, text := range calls {
+		call := jsonscan.ParseFields(text)
+		if function := call.Object("function"); hasBrokenArguments(function) {
+			calls[i] = call.With("function", function.With("arguments", quote("{}")).Encode()).Encode()
+		}
+	}
+	if len(calls) > 0 {
+		message = message.With("tool_calls", jsonscan.AppendList(nil, calls))
+	} else if message.Get("content") == nil && message.Get("function_call") == nil {
 		message = message.With("content", quote(""))
 	}
-	if calls := jsonscan.List(message.Get("tool_calls")); len(calls) > 0 {
-		for i, text := range calls {
-			call := jsonscan.ParseFields(text)
-			if function := call.Object("function"); hasBrokenArguments(function) {
-				calls[i] = call.With("function", function.With("arguments", quote("{}")).Encode()).Encode()
-			}
-		}
-		message = message.With("tool_calls", jsonscan.AppendList(nil, calls))
-	}
-	if c.hostedTools {
-		c.inputTokens = 0
-	}
-	return [][]byte{message.Encode()}, c.inputTokens
+	return [][]byte{message.Encode()}, c.hostedTools
 }
 
 // hasBrokenArguments reports whether max_tokens has cut a call short. Local servers parse the

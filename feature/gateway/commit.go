@@ -31,7 +31,7 @@ var errPartlyStored = errors.New("a message is invalid or larger than one write 
 // commit stores the input and the reply, and ends the turn. It goes on after the client has left.
 // inputTokens is the provider's count of the request, or 0.
 func (t *pendingTurn) commit(reply [][]byte, inputTokens uint64) (err error) {
-	if t == nil || t.want.ReadOnly {
+	if t.want.ReadOnly {
 		return nil
 	}
 	defer t.end()
@@ -40,7 +40,7 @@ func (t *pendingTurn) commit(reply [][]byte, inputTokens uint64) (err error) {
 	// The reply is repaired now, since it gets the record. The input is only if its write fails.
 	messages := slices.Concat(t.input, turn.Storable(reply, "assistant"))
 	if t.fork != "" {
-		err = t.commitToFork(ctx, t.withRecord(messages, t.Kept))
+		err = t.commitToFork(ctx, messages)
 	} else {
 		t.keeper.stop()
 		err = t.commitHere(ctx, messages)
@@ -62,14 +62,9 @@ func (t *pendingTurn) reportUsage(ctx context.Context, inputTokens uint64) {
 	if inputTokens == 0 || t.UsedTokens == 0 || differs <= inputTokens/usageTolerance {
 		return
 	}
-	id, _ := t.target()
-	below := "/usage" + turn.Guard(t.Incarnation)
-	if t.fork != "" {
-		below = "/usage" + turn.Guard(t.forkIncarnation)
-	}
 	report := jsonscan.Fields{{"used_tokens", encodeNumber(t.UsedTokens)}, {"input_tokens", encodeNumber(inputTokens)}}
 	// A failure does not concern the caller, and the next turn repeats the report.
-	_, _ = feature.Call(ctx, t.store, http.MethodPost, feature.ContextPath(id, below), report.Encode())
+	_, _ = feature.Call(ctx, t.store, http.MethodPost, feature.ContextPath(t.id, "/usage"+turn.Guard(t.Incarnation)), report.Encode())
 }
 
 // commitHere writes to the context that the window came from.
@@ -88,10 +83,8 @@ func (t *pendingTurn) commitHere(ctx context.Context, messages [][]byte) error {
 		}
 	}
 	for {
-		var now turn.Window
-		err := retry(ctx, func() (err error) {
-			now, err = t.call(ctx, http.MethodGet, "?anchor="+strconv.FormatUint(t.Anchor, 10), nil)
-			return err
+		now, err := retry(ctx, func() (turn.Window, error) {
+			return t.call(ctx, http.MethodGet, "?anchor="+strconv.FormatUint(t.Anchor, 10))
 		})
 		if err == nil {
 			err = t.checkUnchanged(now.State)
@@ -117,7 +110,19 @@ func (t *pendingTurn) writeAfter(ctx context.Context, now turn.State, messages [
 			body = body.With("context", t.settings.Encode())
 		}
 	}
-	return t.writeAll(ctx, t.id, below, now.Incarnation, body, t.withRecord(messages, now.LastSeq))
+	return t.writeAll(ctx, below, now.Incarnation, body, t.withRecord(messages, now.LastSeq))
+}
+
+// withRecord returns the messages of a turn whose write follows the seq last. The last one, which
+// ends the reply, gets the record.
+func (t *pendingTurn) withRecord(messages [][]byte, last uint64) [][]byte {
+	if t.Record == nil { // the cluster is being upgraded
+		return messages
+	}
+	r := t.Record.Complete(t.reported, last, len(t.input), len(messages)-len(t.input))
+	r.FilesLeftOut, r.Prompt = t.filesLeftOut, t.Record.Record.Prompt
+	end := len(messages) - 1
+	return append(slices.Clip(messages[:end]), r.Attach(messages[end]))
 }
 
 // checkUnchanged returns an error unless the reply still fits the end of the context. Summaries,
@@ -136,12 +141,12 @@ func (t *pendingTurn) checkUnchanged(now turn.State) error {
 
 // writeAll stores the messages of a turn: in one write if the store accepts that, and otherwise in
 // several, since the reply is paid for. below and body describe the first write.
-func (t *pendingTurn) writeAll(ctx context.Context, id, below, incarnation string, body jsonscan.Fields, messages [][]byte) (result error) {
+func (t *pendingTurn) writeAll(ctx context.Context, below, incarnation string, body jsonscan.Fields, messages [][]byte) (result error) {
 	key, size, repaired := t.key, maxWriteMessages, false
 	for len(messages) > 0 {
 		size = countFitting(messages[:min(size, len(messages))])
 		batch := body.With("messages", jsonscan.AppendList(nil, messages[:size]))
-		err := t.write(ctx, id, below+turn.Guard(incarnation), key, batch)
+		err := t.write(ctx, below+turn.Guard(incarnation), key, batch)
 		invalid := errors.Is(err, codeInvalidMessage)
 		// A client with its own history resends such a message, which would fail every
 		// later write.
@@ -180,9 +185,9 @@ func countFitting(messages [][]byte) int {
 }
 
 // write sends one write. The key makes a repetition safe, and that of the turn ends its draft.
-func (t *pendingTurn) write(ctx context.Context, id, below, key string, body jsonscan.Fields) error {
-	write := client.Request{Method: http.MethodPost, Path: feature.ContextPath(id, below), Body: body.Encode(), Key: key}
-	err := retry(ctx, func() error { return t.store.Do(ctx, write, nil) })
+func (t *pendingTurn) write(ctx context.Context, below, key string, body jsonscan.Fields) error {
+	write := client.Request{Method: http.MethodPost, Path: feature.ContextPath(t.id, below), Body: body.Encode(), Key: key}
+	_, err := retry(ctx, func() (any, error) { return nil, t.store.Do(ctx, write, nil) })
 	// After a temporary error the write may still happen.
 	t.stored = t.stored || err == nil || isTemporary(err)
 	return err

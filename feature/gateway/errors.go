@@ -38,8 +38,9 @@ var (
 	errBrokenStream = badGateway("the upstream's stream ended before the reply was complete")
 	errBadReply     = badGateway("the upstream's reply does not have the format of this API")
 	errLargeReply   = badGateway("the upstream's reply is too large")
-	// errReported means that a response with the status 200 holds an error of the provider.
-	errReported = errors.New("the upstream reported an error")
+	// errRejected means that the provider has reported an error before any part of a reply, so the
+	// call can be repeated. The status may be 200.
+	errRejected = errors.New("the upstream reported an error")
 )
 
 // upstreamFailed returns the error for the caller when a call to the upstream has failed. The cause
@@ -70,7 +71,7 @@ func writeError(w http.ResponseWriter, r *http.Request, e *client.Error) {
 	if isAnthropic(r) {
 		body = anthropicError(e)
 	}
-	_ = writeJSON(w, e.Status, body) // the writer buffers
+	_ = feature.WriteJSON(w, e.Status, body) // the writer buffers
 }
 
 // openAIError returns the value of "error".
@@ -96,11 +97,4 @@ func anthropicError(e *client.Error, more ...jsonscan.Field) []byte {
 	}
 	detail := jsonscan.Fields{{"type", quote(kind)}, {"message", quote(e.Message)}, {"code", quote(string(e.Code))}}
 	return jsonscan.Fields{{"type", quote("error")}, {"error", append(detail, more...).Encode()}}.Encode()
-}
-
-func writeJSON(w http.ResponseWriter, status int, body []byte) error {
-	w.Header().Set("Content-Type", "application/json")
-	w.WriteHeader(status)
-	_, err := w.Write(body)
-	return err
 }

@@ -3,14 +3,12 @@ package gateway
 import (
 	"context"
 	"errors"
-	"net/http"
 	"strconv"
 	"strings"
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/feature/family"
-	"github.com/fastpaca/context-store/internal/jsonscan"
 )
 
 // delegateFor returns the client for the responses in a context. A caller reaches a fork by its
@@ -46,77 +44,50 @@ func (t *pendingTurn) createdMs() int64 {
 	return createdMs
 }
 
-// commitToFork copies the history and writes the turn to the copy. The fork is made only now, so
-// that a failed call leaves none.
-func (t *pendingTurn) commitToFork(ctx context.Context, messages [][]byte) (err error) {
-	replaced := false // another context has the id of the fork
-	defer func() {
-		if !t.stored && !replaced {
-			t.forks.Discard(t.fork, t.forkIncarnation)
-		}
-	}()
-	want := jsonscan.Fields{{"id", quote(t.fork)}, {"through_seq", encodeNumber(t.want.After)}, {"merge_metadata", []byte(`{"` + family.ForkMark + `":true}`)}}
-	var fork jsonscan.Fields
-	for fork == nil || fork.Object("metadata").Get("fork_copying") != nil {
-		err = retry(ctx, func() error {
-			body, err := feature.Call(ctx, t.store, http.MethodPost, feature.ContextPath(t.id, "/fork"), want.Encode())
-			fork = jsonscan.ParseFields(body)
-			return err
-		})
-		if err != nil {
-			return err
-		}
-	}
+// copyTo forks the turn's context up to the seq through, or 0 for all of it. marks are added to
+// the metadata.
+func (t *pendingTurn) copyTo(ctx context.Context, id string, through uint64, marks map[string]bool) (*client.Info, error) {
+	options := &client.ForkOptions{Through: client.Ref{Seq: int64(through)}, MergeMetadata: marks}
+	return retry(ctx, func() (*client.Info, error) { return t.store.Conversation(t.id).Fork(ctx, id, options) })
+}
+
+// commitToFork copies the history and writes the turn to the copy, which becomes the turn's context.
+// The fork is made only now, so that a failed call leaves none.
+func (t *pendingTurn) commitToFork(ctx context.Context, messages [][]byte) error {
 	var now family.Incarnation
-	err = retry(ctx, func() (err error) {
-		now, err = family.ReadIncarnation(ctx, t.store, t.fork)
-		return err
-	})
+	fork, err := t.copyTo(ctx, t.fork, t.want.After, map[string]bool{family.ForkMark: true})
+	if err == nil {
+		now, err = retry(ctx, func() (family.Incarnation, error) { return family.ReadIncarnation(ctx, t.store, t.fork) })
+	}
+	if err == nil && !now.CreatedAt.Equal(fork.CreatedAt) {
+		return errPurged // another context has the id, and must not be discarded
+	}
+	if err == nil {
+		err = t.checkFork(ctx, fork)
+	}
+	if err == nil {
+		t.id, t.Incarnation = t.fork, now.Incarnation
+		err = t.writeAll(ctx, "/messages", t.Incarnation, nil, t.withRecord(messages, t.Kept))
+	}
+	if !t.stored {
+		t.forks.Discard(t.fork, now.Incarnation)
+	}
+	return err
+}
+
+// checkFork checks the turn's new fork against its source. A change of the family during the copy may
+// have found nothing to change in the fork yet.
+func (t *pendingTurn) checkFork(ctx context.Context, fork *client.Info) error {
+	source, err := t.forks.Join(ctx, t.fork, t.id, t.createdMs())
 	if err != nil {
 		return err
 	}
-	replaced = now.CreatedAt != fork.Text("created_at")
-	if replaced {
-		return errPurged
+	same := source != nil && uint64(fork.LastSeq) == t.Kept
+	if same && uint64(source.Version) != t.Version {
+		same, err = t.forks.IsStillCopy(ctx, t.fork, t.id)
 	}
-	t.forkIncarnation = now.Incarnation
-	if fork.Number("last_seq") != t.Kept {
+	if err == nil && !same {
 		return errOvertaken
 	}
-	if err := t.catchUp(ctx); err != nil {
-		return err
-	}
-	return t.writeAll(ctx, t.fork, "/messages", t.forkIncarnation, nil, messages)
-}
-
-// catchUp checks the turn's new fork against its source. A change of the family during the copy may
-// have found nothing to change in the fork yet.
-func (t *pendingTurn) catchUp(ctx context.Context) error {
-	for range family.MaxPasses {
-		fork, err := t.store.Conversation(t.fork).Info(ctx)
-		if err != nil {
-			return err
-		}
-		source, err := t.store.Conversation(t.id).Info(ctx)
-		if err != nil {
-			return err
-		}
-		if source.CreatedAt.UnixMilli() != t.createdMs() || source.Status == family.StatusDeleted {
-			return errOvertaken
-		}
-		if uint64(source.Version) != t.Version {
-			same, err := t.forks.IsStillCopy(ctx, t.fork, t.id)
-			if err != nil {
-				return err
-			}
-			if !same {
-				return errOvertaken
-			}
-		}
-		err = t.forks.CopySettings(ctx, *fork, *source)
-		if !errors.Is(err, client.ErrConflict) {
-			return err
-		}
-	}
-	return errOvertaken
+	return err
 }

@@ -13,7 +13,7 @@
 //	input.go      the input items of Responses    stateless.go Responses without a context
 //	forks.go      forks of older responses        linked.go    contexts for side requests
 //	merge.go      deltas into messages            sse.go       writing events
-//	errors.go     errors as each SDK reads them
+//	errors.go     errors as each SDK reads them   metrics.go   what the providers report
 //
 // Package store/turn is the part on the shard's leader, and package family looks after the forks.
 package gateway
@@ -66,18 +66,18 @@ func Routes(cfg Config) []feature.Route {
 	}
 	g := &gateway{Config: cfg}
 	routes := []feature.Route{
-		{Method: "POST", Pattern: "/v1/chat/completions", Handler: g.chat, Needs: feature.Write},
-		{Method: "POST", Pattern: "/v1/messages", Handler: g.messages, Needs: feature.Write, Query: []string{"beta"}},
-		{Method: "POST", Pattern: "/v1/responses", Handler: g.responses, Needs: feature.Write},
+		{Method: "POST", Pattern: "/v1/chat/completions", Handler: g.parsing("messages", g.chat), Needs: feature.Write},
+		{Method: "POST", Pattern: "/v1/messages", Handler: g.parsing("messages", g.messages), Needs: feature.Write, Query: []string{"beta"}},
+		{Method: "POST", Pattern: "/v1/responses", Handler: g.parsing("input", g.responses), Needs: feature.Write},
 		{Method: "GET", Pattern: "/v1/responses", Handler: rejectWebSocket, Needs: feature.Write},
 		{Method: "GET", Pattern: response, Handler: retrieveResponse, Needs: feature.Read, Query: []string{"include", "stream"}},
 		{Method: "DELETE", Pattern: response, Handler: deleteResponse, Needs: feature.Write},
 		{Method: "GET", Pattern: response + "/input_items", Handler: listInputItems, Needs: feature.Read,
 			Query: []string{"after", "limit", "order", "include"}},
-		{Method: "GET", Pattern: "/v1/models", Handler: g.listModels, Needs: feature.Write, Query: []string{"limit", "after_id", "before_id", "beta"}},
+		{Method: "GET", Pattern: "/v1/models", Handler: g.relayBytes, Needs: feature.Write, Query: []string{"limit", "after_id", "before_id", "beta"}},
 	}
 	for _, path := range []string{"/v1/messages/count_tokens", "/v1/embeddings", "/v1/responses/compact", "/v1/responses/input_tokens"} {
-		routes = append(routes, feature.Route{Method: "POST", Pattern: path, Handler: g.relayOnly, Needs: feature.Write, Query: []string{"beta"}})
+		routes = append(routes, feature.Route{Method: "POST", Pattern: path, Handler: g.parsing("", g.relayOnly), Needs: feature.Write, Query: []string{"beta"}})
 	}
 	for _, path := range opaquePaths {
 		routes = append(routes, feature.Route{Method: "POST", Pattern: path, Handler: g.relayBytes, Needs: feature.Write, Opaque: true})
@@ -87,10 +87,11 @@ func Routes(cfg Config) []feature.Route {
 			routes = append(routes, feature.Route{Method: method, Pattern: path, Handler: rejectShared, Needs: feature.Write, Opaque: true})
 		}
 	}
+	// Ids such as Qwen/Qwen3 have slashes, which some clients escape and some do not.
 	model := "/v1/models"
-	for _, name := range modelSegments {
+	for _, name := range []string{"model", "second", "third", "fourth"} {
 		model += "/{" + name + "}"
-		routes = append(routes, feature.Route{Method: "GET", Pattern: model, Handler: g.listModels, Needs: feature.Write, Query: []string{"beta"}})
+		routes = append(routes, feature.Route{Method: "GET", Pattern: model, Handler: g.relayBytes, Needs: feature.Write, Query: []string{"beta"}})
 	}
 	for _, route := range routes {
 		route.Pattern = contextPrefix + "{context}" + route.Pattern
@@ -109,54 +110,18 @@ func isAnthropic(r *http.Request) bool {
 	return strings.HasPrefix(path, "/v1/messages") || strings.HasPrefix(path, "/v1/models") && r.Header.Get("Anthropic-Version") != ""
 }
 
-// providerPath returns the path of a request without the context that it may name.
+// providerPath returns the escaped path of a request, without the context that it may name.
 func providerPath(r *http.Request) string {
-	rest, named := strings.CutPrefix(r.URL.EscapedPath(), contextPrefix)
-	if !named {
-		return r.URL.Path
+	path, named := strings.CutPrefix(r.URL.EscapedPath(), contextPrefix)
+	if named {
+		return path[strings.Index(path, "/"):]
 	}
-	_, path, _ := strings.Cut(rest, "/")
-	return "/" + path
-}
-
-// upstreamFor returns the upstream that speaks the protocol of r.
-func (g *gateway) upstreamFor(r *http.Request) (*upstream.Client, error) {
-	to, variable := g.OpenAI, "FASTPACA_OPENAI_BASE_URL"
-	if isAnthropic(r) {
-		to, variable = g.Anthropic, "FASTPACA_ANTHROPIC_BASE_URL"
-	}
-	if to == nil {
-		return nil, feature.Reject(http.StatusNotFound, "not_found", "this server has no upstream for this API; set "+variable)
-	}
-	return to, nil
-}
-
-// listModels serves GET /v1/models and GET /v1/models/{model}.
-func (g *gateway) listModels(w http.ResponseWriter, r *http.Request, _ *client.Client) error {
-	path, err := modelPath(r)
-	if err != nil {
-		return err
-	}
-	return g.passThrough(w, r, upstream.Request{Method: http.MethodGet, Path: path})
-}
-
-// relayBytes serves the opaquePaths.
-func (g *gateway) relayBytes(w http.ResponseWriter, r *http.Request, _ *client.Client) error {
-	body, err := feature.ReadBody(r.Body)
-	if err != nil {
-		return err
-	}
-	feature.NoteRelayed(r.Context())
-	return g.passThrough(w, r, upstream.Request{Path: providerPath(r), Body: body, ContentType: r.Header.Get("Content-Type")})
+	return path
 }
 
 // relayOnly serves the routes whose requests go upstream as they are, whichever context they name.
-func (g *gateway) relayOnly(w http.ResponseWriter, httpRequest *http.Request, caller *client.Client) error {
-	r, err := g.readRequest(httpRequest, caller, "")
-	if err != nil {
-		return err
-	}
-	return g.relayAsSent(w, r, unread{&chatReply{}})
+func (g *gateway) relayOnly(w http.ResponseWriter, r *request) error {
+	return g.relayAsSent(w, r, &chatReply{})
 }
 
 // forwardedQuery returns the parameters that go upstream. Others may hold credentials.

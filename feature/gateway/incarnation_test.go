@@ -60,7 +60,7 @@ func TestWritesToANewForkNameItsIncarnation(t *testing.T) {
 			below, isFork := strings.CutPrefix(r.URL.RequestURI(), path)
 			switch {
 			case !isFork && r.Method == http.MethodPost:
-				return 201, `{"created_at":"1970-01-01T00:00:02Z"}`
+				return 201, `{"last_seq":0,"created_at":"1970-01-01T00:00:02Z"}`
 			case !isFork:
 				return 200, `{"id":"c","last_seq":0,"created_at":"1970-01-01T00:00:01Z"}`
 			case r.Method == http.MethodGet:
@@ -97,7 +97,7 @@ func TestForkOfAChangedSourceIsRejected(t *testing.T) {
 		}).client()
 		x := &pendingTurn{store: store, id: "chat", fork: fork, forks: forksIn(t, store)}
 		x.Incarnation, x.Version = "1000.1", 4
-		require.Equal(t, want, x.catchUp(t.Context()))
+		require.Equal(t, want, x.checkFork(t.Context(), &client.Info{}))
 	}
 }
 

@@ -114,8 +114,7 @@ func lookUp(ctx context.Context, store *client.Client, contextID string, referen
 	case err != nil:
 		return nil, 0, err
 	}
-	item, _ = items.Show(nil, m.Encode(), seq)
-	return jsonscan.ParseFields(item).Without("metadata").Encode(), seq, nil
+	return asItem(m).Encode(), seq, nil
 }
 
 // beginResolved begins a turn in a conversation. Its newest references become items, so that an

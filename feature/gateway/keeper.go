@@ -102,7 +102,7 @@ func (k *keeper) run(ctx context.Context) {
 // renew extends the lease. After a change of leader it takes the lock there, if that is free.
 func (k *keeper) renew(ctx context.Context) error {
 	t := k.turn
-	now, err := t.call(ctx, http.MethodGet, "", nil)
+	now, err := t.call(ctx, http.MethodGet, "")
 	if err == nil && t.Incarnation != "" && now.Incarnation != t.Incarnation {
 		return errPurged
 	}
@@ -118,7 +118,7 @@ func (k *keeper) feed(ctx context.Context) error {
 	k.mu.Lock()
 	text, open := k.text, k.open
 	k.mu.Unlock()
-	if !open || t.anonymous {
+	if !open || t.thread != nil {
 		return nil
 	}
 	if t.Incarnation == "" { // a draft needs its context

@@ -5,10 +5,8 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
-	"net/http"
 
 	"github.com/fastpaca/context-store/client"
-	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/feature/family"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/message"
@@ -84,7 +82,7 @@ func (g *gateway) newLinkedTurn(ctx context.Context, parent *pendingTurn) (*pend
 	want.Input = parent.Unpurged(want.Input, 0)
 	want.From = len(want.Input) - len(thread)
 	t := &pendingTurn{store: parent.store, key: parent.key, forks: g.Forks, want: want, settings: inherited(info), parent: info}
-	t.keepsInstructions, t.model = parent.keepsInstructions, parent.model
+	t.model = parent.model
 	t.id, t.parentPrompt = linkedID(info, "", thread), parent.Prompt
 	if parent.parent != nil { // a guardrail opens like the side thread that it guards
 		t.id, t.want.Prompt = linkedID(info, fmt.Sprint(info.ID, want.Prompt), thread), 0
@@ -152,19 +150,12 @@ func inherited(parent *client.Info) jsonscan.Fields {
 // checkParent removes a new linked context again if its parent was deleted or purged before it
 // existed, and otherwise gives it the settings that the parent has got since.
 func (t *pendingTurn) checkParent(ctx context.Context) error {
-	parent, err := family.Describe(ctx, t.store, t.parent.ID)
-	if err != nil {
-		return err
-	}
-	if parent == nil || !parent.CreatedAt.Equal(t.parent.CreatedAt) || parent.Status == family.StatusDeleted {
+	parent, err := t.forks.Join(ctx, t.id, t.parent.ID, t.parent.CreatedAt.UnixMilli())
+	if parent == nil && err == nil {
 		t.forks.Discard(t.id, "")
 		return errPurged
 	}
-	own, err := family.Describe(ctx, t.store, t.id)
-	if own == nil {
-		return err
-	}
-	return t.forks.CopySettings(ctx, *own, *parent)
+	return err
 }
 
 // markThread shows a linked context to browsers once the conversation itself goes on there, as after
@@ -179,10 +170,8 @@ func (t *pendingTurn) markThread(ctx context.Context) {
 // keepDisplaced copies the side request that a turn displaces to a linked context.
 func (t *pendingTurn) keepDisplaced(ctx context.Context) error {
 	id, err := t.forks.NewID(ctx, t.id, t.createdMs())
-	if err != nil {
-		return err
+	if err == nil {
+		_, err = t.copyTo(ctx, id, 0, map[string]bool{family.ForkMark: true, family.LinkedMark: true})
 	}
-	want := jsonscan.Fields{{"id", quote(id)}, {"merge_metadata", []byte(`{"` + family.ForkMark + `":true,"` + family.LinkedMark + `":true}`)}}
-	_, err = feature.Call(ctx, t.store, http.MethodPost, feature.ContextPath(t.id, "/fork"), want.Encode())
 	return err
 }

@@ -49,12 +49,12 @@ func (m *merged) scalar(name string) []byte {
 	return nil
 }
 
-// add merges the next delta, which is valid JSON. It reports false past maxMergedParts.
-func (m *merged) add(delta []byte) (ok bool) {
+// add merges the next delta, which is valid JSON. It fails past maxMergedParts.
+func (m *merged) add(delta []byte) error {
 	empty := delta[0] == 'n' || string(delta) == `""`
 	switch {
 	case empty && m.kind != 0 && m.kind != 'n':
-		return true
+		return nil
 	case m.kind != delta[0]:
 		m.kind, m.value, m.parts, m.byKey = delta[0], m.value[:0], nil, nil
 	}
@@ -63,8 +63,8 @@ func (m *merged) add(delta []byte) (ok bool) {
 		return m.addFields(jsonscan.ParseFields(delta))
 	case m.kind == '[':
 		for i, element := range jsonscan.List(delta) {
-			if !m.elementFor(jsonscan.ParseFields(element), i == 0).add(element) || len(m.parts) > maxMergedParts {
-				return false
+			if m.elementFor(jsonscan.ParseFields(element), i == 0).add(element) != nil || len(m.parts) > maxMergedParts {
+				return errLargeReply
 			}
 		}
 	case m.kind == '"' && len(m.value) > 0 && slices.Contains(streamedFields, m.name):
@@ -72,22 +72,22 @@ func (m *merged) add(delta []byte) (ok bool) {
 	default:
 		m.value = append(m.value[:0], delta...)
 	}
-	return true
+	return nil
 }
 
 // addFields merges the fields of a delta into an object.
-func (m *merged) addFields(delta jsonscan.Fields) (ok bool) {
+func (m *merged) addFields(delta jsonscan.Fields) error {
 	m.kind = '{'
 	for _, f := range delta {
 		p := m.byKey[f.Name]
 		if p == nil {
 			p = m.addPart(f.Name, &merged{name: f.Name})
 		}
-		if !p.add(f.Value) || len(m.parts) > maxMergedParts {
-			return false
+		if p.add(f.Value) != nil || len(m.parts) > maxMergedParts {
+			return errLargeReply
 		}
 	}
-	return true
+	return nil
 }
 
 // elementFor returns the element of an array that a delta continues, or a new one. Some servers

@@ -1,71 +1,89 @@
 package gateway
 
 import (
+	"bytes"
 	"net/http"
+	"slices"
 	"sync/atomic"
 
+	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/ops"
 	"github.com/fastpaca/context-store/store/turn/record"
 )
 
-// providerFailure says how a call to a provider has failed.
-type providerFailure int
+// What a provider reports about a call goes into the record of its turn, and into the metrics.
 
-const (
-	failureRejected providerFailure = iota
-	failureRateLimited
-	failureServer
-	failureBroken
-)
-
-// failureReasons are the values of the label "reason". They are fixed, as no label names a model:
-// callers choose those names, and could create any number of series.
-var failureReasons = [...]string{
-	failureRejected:    "rejected",
-	failureRateLimited: "rate_limited",
-	failureServer:      "server_error",
-	failureBroken:      "broken",
-}
-
-// Metrics counts the calls that a node's gateway makes to providers.
+// Metrics counts the calls that a node's gateway makes to providers. No label names a model: callers
+// choose those names, and could create any number of series.
 type Metrics struct {
-	replies, input, cached, output atomic.Uint64
-	cuts, overflowRetries          atomic.Uint64
-	failures                       [len(failureReasons)]atomic.Uint64
+	replies, input, cached, output             atomic.Uint64
+	cuts, overflowRetries                      atomic.Uint64
+	rejected, rateLimited, serverError, broken atomic.Uint64
 }
 
-// CountTokens counts what a provider has reported for a call.
-func (m *Metrics) CountTokens(usage record.Usage) {
+// generatingPaths are the provider's routes whose responses are replies of a model.
+var generatingPaths = []string{"/v1/chat/completions", "/v1/messages", "/v1/responses", "/v1/responses/compact"}
+
+func (x *exchange) generates() bool {
+	return x.turn != nil || slices.Contains(generatingPaths, providerPath(x.request.Request))
+}
+
+// observe reads a body or an event that nothing else parses.
+func (x *exchange) observe(data []byte) {
+	// Without a turn only the usage matters, and most events have none.
+	if x.turn != nil || bytes.Contains(data, []byte(`"usage"`)) && x.generates() {
+		x.report.Read(jsonscan.ParseFields(data))
+	}
+}
+
+// countReply counts a reply before it is stored: the provider bills it either way.
+func (x *exchange) countReply() {
+	x.replied = true
+	if x.report.Model == "" {
+		x.report.SetModel(x.request.model.name)
+	}
+	if x.generates() {
+		x.Metrics.countTokens(x.report.Usage)
+		x.Metrics.replies.Add(1)
+	}
+	if x.turn != nil && x.turn.Record != nil && x.turn.Record.Record.Cut {
+		x.Metrics.cuts.Add(1)
+	}
+}
+
+// countFailure counts a call that has ended without a reply. A rejection is counted by its caller,
+// which may repeat the call.
+func (x *exchange) countFailure(err error) {
+	if x.replied || err == errRejected {
+		return
+	}
+	x.Metrics.countTokens(x.report.Usage)
+	switch {
+	case x.failure != nil: // an error event in the middle of the stream
+		x.Metrics.serverError.Add(1)
+	case x.ctx.Err() == nil: // otherwise the client has left, or the turn was ended
+		x.Metrics.broken.Add(1)
+	}
+}
+
+func (m *Metrics) countTokens(usage record.Usage) {
 	m.input.Add(usage.Input)
 	m.cached.Add(usage.Cached)
 	m.output.Add(usage.Output)
 }
 
-// CountReply counts a reply. cut is that of its record.
-func (m *Metrics) CountReply(cut bool) {
-	m.replies.Add(1)
-	if cut {
-		m.cuts.Add(1)
-	}
-}
-
-// CountOverflowRetry counts a call that is repeated with a smaller window.
-func (m *Metrics) CountOverflowRetry() { m.overflowRetries.Add(1) }
-
-// CountError counts an error that the client gets. One within a response with the status 200
+// countError counts an error that the client gets. One within a response with the status 200
 // is the server's.
-func (m *Metrics) CountError(status int) {
-	failure := failureServer
-	if status == http.StatusTooManyRequests {
-		failure = failureRateLimited
-	} else if status/100 == 4 {
-		failure = failureRejected
+func (m *Metrics) countError(status int) {
+	switch {
+	case status == http.StatusTooManyRequests:
+		m.rateLimited.Add(1)
+	case status/100 == 4:
+		m.rejected.Add(1)
+	default:
+		m.serverError.Add(1)
 	}
-	m.failures[failure].Add(1)
 }
-
-// CountBroken counts a call that got no response, or no complete reply.
-func (m *Metrics) CountBroken() { m.failures[failureBroken].Add(1) }
 
 // Write renders the series.
 func (m *Metrics) Write(w *ops.MetricsWriter) {
@@ -76,8 +94,9 @@ func (m *Metrics) Write(w *ops.MetricsWriter) {
 	w.Counter("fastpaca_gateway_cuts_total", "Turns whose window lost messages to the budget or the policy since the turn before.", m.cuts.Load())
 	w.Counter("fastpaca_gateway_overflow_retries_total", "Calls that exceeded the model's context and were repeated with fewer messages.",
 		m.overflowRetries.Load())
-	for failure, reason := range failureReasons {
-		w.Counter(`fastpaca_gateway_provider_errors_total{reason="`+reason+`"}`, "Calls to a provider that failed, without overflow retries.",
-			m.failures[failure].Load())
-	}
+	const failed = "Calls to a provider that failed, without overflow retries."
+	w.Counter(`fastpaca_gateway_provider_errors_total{reason="rejected"}`, failed, m.rejected.Load())
+	w.Counter(`fastpaca_gateway_provider_errors_total{reason="rate_limited"}`, failed, m.rateLimited.Load())
+	w.Counter(`fastpaca_gateway_provider_errors_total{reason="server_error"}`, failed, m.serverError.Load())
+	w.Counter(`fastpaca_gateway_provider_errors_total{reason="broken"}`, failed, m.broken.Load())
 }

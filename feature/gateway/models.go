@@ -3,8 +3,6 @@ package gateway
 import (
 	"context"
 	"net/http"
-	"net/url"
-	"strings"
 	"time"
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
@@ -83,22 +81,3 @@ func limitOf(model jsonscan.Fields) uint64 {
 	}
 	return model.Object("meta").Number("n_ctx")
 }
-
-// modelPath returns the upstream's path for a request to the models route. Ids such as Qwen/Qwen3
-// have slashes, which some clients escape and some do not.
-func modelPath(r *http.Request) (string, error) {
-	path := "/v1/models"
-	for _, name := range modelSegments {
-		segment := r.PathValue(name)
-		if strings.Contains(segment, "..") {
-			return "", badRequest(`the name of a model cannot contain ".."`)
-		}
-		if segment != "" {
-			path += "/" + url.PathEscape(segment)
-		}
-	}
-	return path, nil
-}
-
-// modelSegments are the variables of the longest path of a model.
-var modelSegments = []string{"model", "second", "third", "fourth"}

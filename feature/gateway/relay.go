@@ -30,14 +30,15 @@ const (
 // protocol reads the reply to one request.
 type protocol interface {
 	// read reads a reply that is not streamed, and returns the body for the client. The error is
-	// errReported if the body is an error of the provider.
+	// errRejected if the body is an error of the provider.
 	read(body []byte) ([]byte, error)
 	// add reads the next event of a stream. data is nil unless the event holds a JSON object.
 	add(e sse.Event, data jsonscan.Fields) (step, error)
 	// stop makes text the whole reply, and returns the events that end its stream.
 	stop(text string) []byte
-	// reply returns the messages to store, and the provider's count of the request or 0.
-	reply() (messages [][]byte, inputTokens uint64)
+	// reply returns the messages to store. hostedTools says that the provider has run tools, so its
+	// count of the input includes text that is not in the request.
+	reply() (messages [][]byte, hostedTools bool)
 	// failure returns an event that makes the SDKs raise an error.
 	failure(e *client.Error) []byte
 }
@@ -79,13 +80,14 @@ type exchange struct {
 
 	status int // of the upstream's response
 	header http.Header
-	report report
+	report record.Reply
 
 	text      []byte // of the reply so far
 	held      []byte // what the client has not got yet: opening or closing events, or an error
-	failure   []byte // the data of the provider's error event
+	failure   []byte // the provider's error: a body, or the data of an event
 	flushed   bool   // the response has begun
 	delivered bool   // the client has got a part of it
+	replied   bool   // the reply is complete, or was stopped
 }
 
 // finish commits a complete reply.
@@ -95,8 +97,12 @@ func (x *exchange) finish() error {
 	if t == nil {
 		return nil
 	}
-	t.reported = x.report.Reply
-	reply, inputTokens := x.proto.reply()
+	t.reported = x.report
+	reply, hostedTools := x.proto.reply()
+	inputTokens := x.report.Usage.Input
+	if hostedTools || x.report.Finish == record.Stopped {
+		inputTokens = 0
+	}
 	x.models.put(x.request.model, t.learned(inputTokens))
 	if t.filesLeftOut > 0 {
 		inputTokens = 0 // it is not the count of the window
@@ -113,14 +119,20 @@ func (x *exchange) finish() error {
 	return err
 }
 
-// passThrough makes a call for r, and relays the response as bytes.
-func (g *gateway) passThrough(w http.ResponseWriter, r *http.Request, call upstream.Request) error {
-	to, err := g.upstreamFor(r)
+// relayBytes serves the routes whose bodies are not parsed: the opaquePaths, and those of models.
+func (g *gateway) relayBytes(w http.ResponseWriter, httpRequest *http.Request, caller *client.Client) error {
+	r, err := g.readRequest(httpRequest, caller)
 	if err != nil {
 		return err
 	}
-	call.Query, call.Header = forwardedQuery(r), r.Header
-	response, err := to.Do(r.Context(), call)
+	call := upstream.Request{Method: http.MethodGet, Path: providerPath(r.Request), Query: forwardedQuery(r.Request), Header: r.Header}
+	if r.Method == http.MethodPost {
+		call.Method, call.Body, call.ContentType = r.Method, r.body, r.Header.Get("Content-Type")
+		feature.NoteRelayed(r.Context())
+	} else if _, model, _ := strings.Cut(r.URL.Path, "/v1/models/"); strings.Contains(model, "..") {
+		return badRequest(`the name of a model cannot contain ".."`)
+	}
+	response, err := r.to.Do(r.Context(), call)
 	if err != nil {
 		return g.upstreamFailed(r.Context(), err)
 	}
@@ -156,14 +168,15 @@ type requestKeeper interface{ KeepOfRequest(bytes int) }
 func (x *exchange) beginResponse() {
 	t, h := x.turn, x.w.Header()
 	upstream.CopyHeader(h, x.header)
-	x.request.forget() // a stream must not hold the request for minutes
+	// A stream must not hold the request for minutes.
+	x.request.body, x.request.fields, x.request.messages = nil, nil, nil
 	if keeper, ok := x.w.(requestKeeper); ok {
 		keeper.KeepOfRequest(t.inputBytes())
 	}
 	if t == nil {
 		return
 	}
-	t.forgetRequest()
+	t.response, t.Fields, t.want.Input, t.want.Instructions, t.want.Overhead = nil, nil, nil, nil, nil
 	id, _ := t.target()
 	h.Set(headerContext, id)
 	if t.Truncated > 0 {
@@ -172,25 +185,25 @@ func (x *exchange) beginResponse() {
 	if t.filesLeftOut > 0 {
 		h.Set(headerFilesLeftOut, strconv.Itoa(t.filesLeftOut))
 	}
-	if !t.want.ReadOnly && t.fork == "" && !t.anonymous {
+	if !t.want.ReadOnly && t.fork == "" && t.thread == nil {
 		h.Set(headerDraft, t.key)
 	}
 }
 
 // stream relays a stream, and ends it in one of three ways: complete, stopped or with an error.
-func (x *exchange) stream(body io.Reader) (*rejection, error) {
+func (x *exchange) stream(body io.Reader) error {
 	last, err := x.copyEvents(sse.NewReader(body, upstream.ReplyMax))
 	cause := context.Cause(x.ctx)
 	switch {
 	case err == nil && last == failed && !x.flushed:
-		return x.reject(x.failure), nil
+		return errRejected
 	case err == nil && last == failed:
 	case err == nil:
 		if err = x.finish(); err == nil {
 			x.send(x.held, true)
 			defer time.AfterFunc(drainWait, func() { x.abort(nil) }).Stop()
 			_, _ = io.Copy(io.Discard, body)
-			return nil, nil
+			return nil
 		}
 	case x.turn != nil && (cause == errStopped || cause == context.Canceled && x.delivered && len(x.text) > 0):
 		// An SDK stops a reply by closing its connection.
@@ -201,12 +214,12 @@ func (x *exchange) stream(body io.Reader) (*rejection, error) {
 	x.turn.end()
 	switch {
 	case err != nil && !x.flushed:
-		return nil, err // a status lets the SDK retry
+		return err // a status lets the SDK retry
 	case err != nil:
 		x.held = x.proto.failure(feature.AsError(err))
 	}
 	x.send(x.held, true)
-	return nil, nil
+	return nil
 }
 
 // copyEvents relays events until the reply is complete or has failed. The last ones stay in x.held.
@@ -320,8 +333,3 @@ func (x *exchange) send(events []byte, flush bool) {
 		x.abort(nil)
 	}
 }
-
-// unread is the protocol of a call without memory. It only formats the gateway's own errors.
-type unread struct{ protocol }
-
-func (unread) read(body []byte) ([]byte, error) { return body, nil }

@@ -50,48 +50,70 @@ type request struct {
 	maxReply uint64 // 0 if the request sets no limit
 }
 
-// readRequest parses a request in one pass. list is the name of the field with the conversation.
-func (g *gateway) readRequest(r *http.Request, caller *client.Client, list string) (req *request, err error) {
-	req = &request{Request: r, caller: caller, list: list}
-	if req.to, err = g.upstreamFor(r); err != nil {
-		return nil, err
+// readRequest reads the body of a request, and chooses the upstream that speaks its protocol.
+func (g *gateway) readRequest(r *http.Request, caller *client.Client) (*request, error) {
+	to, variable := g.OpenAI, "FASTPACA_OPENAI_BASE_URL"
+	if isAnthropic(r) {
+		to, variable = g.Anthropic, "FASTPACA_ANTHROPIC_BASE_URL"
 	}
-	if req.body, err = feature.ReadBody(r.Body); err != nil {
-		return nil, err
+	if to == nil {
+		return nil, feature.Reject(http.StatusNotFound, "not_found", "this server has no upstream for this API; set "+variable)
 	}
-	r.Body = http.NoBody // see forget
-	start := jsonscan.SkipSpace(req.body, 0)
-	if start == len(req.body) || req.body[start] != '{' {
-		return nil, feature.Reject(http.StatusBadRequest, "invalid_json", "the body must be a JSON object")
+	body, err := feature.ReadBody(r.Body)
+	r.Body = http.NoBody // see beginResponse
+	return &request{Request: r, to: to, body: body, caller: caller}, err
+}
+
+// parsing returns the handler of a route with a JSON body. list is the name of the field with the
+// conversation.
+func (g *gateway) parsing(list string, serve func(http.ResponseWriter, *request) error) func(http.ResponseWriter, *http.Request, *client.Client) error {
+	return func(w http.ResponseWriter, httpRequest *http.Request, caller *client.Client) error {
+		r, err := g.readRequest(httpRequest, caller)
+		if err == nil {
+			r.list = list
+			err = r.parse(&g.Settings)
+		}
+		if err != nil {
+			return err
+		}
+		return serve(w, r)
 	}
-	m := jsonscan.Object(req.body, start)
+}
+
+// parse reads the body in one pass, and then the gateway's headers.
+func (r *request) parse(s *Settings) (err error) {
+	start := jsonscan.SkipSpace(r.body, 0)
+	if start == len(r.body) || r.body[start] != '{' {
+		return feature.Reject(http.StatusBadRequest, "invalid_json", "the body must be a JSON object")
+	}
+	m := jsonscan.Object(r.body, start)
 	for m.Next() {
 		name := string(jsonscan.Text(nil, m.Key()))
-		if name == list {
-			req.messages = nil
+		if name == r.list {
+			r.messages = nil
 		}
-		if name == list && m.Kind() == '[' {
+		if name == r.list && m.Kind() == '[' {
 			all := m.Array()
 			for all.Next() {
-				req.messages = append(req.messages, all.Value())
+				r.messages = append(r.messages, all.Value())
 			}
 			m.LeaveArray(&all)
 		}
-		req.fields = append(req.fields, jsonscan.Field{name, m.Value()})
+		r.fields = append(r.fields, jsonscan.Field{name, m.Value()})
 	}
-	if end, err := m.End(); err != nil || jsonscan.SkipSpace(req.body, end) < len(req.body) {
-		_, _, err = jsonscan.Document(req.body)
-		return nil, feature.Reject(http.StatusBadRequest, "invalid_json", "the body is not valid JSON: "+err.Error())
+	if end, err := m.End(); err != nil || jsonscan.SkipSpace(r.body, end) < len(r.body) {
+		_, _, err = jsonscan.Document(r.body)
+		return feature.Reject(http.StatusBadRequest, "invalid_json", "the body is not valid JSON: "+err.Error())
 	}
-	req.model = modelKey{to: req.to, name: req.fields.Text("model"), betas: r.Header.Get("Anthropic-Beta")}
-	req.maxReply = cmp.Or(req.fields.Number("max_completion_tokens"), req.fields.Number("max_tokens"), req.fields.Number("max_output_tokens"))
-	if req.mode, err = turn.ParseMode(cmp.Or(r.Header.Get(headerHistory), string(g.History), string(turn.Auto))); err != nil {
-		return nil, badRequest("the header " + headerHistory + " " + err.Error())
+	r.model = modelKey{to: r.to, name: r.fields.Text("model"), betas: r.Header.Get("Anthropic-Beta")}
+	r.maxReply = cmp.Or(r.fields.Number("max_completion_tokens"), r.fields.Number("max_tokens"), r.fields.Number("max_output_tokens"))
+	if r.mode, err = turn.ParseMode(cmp.Or(r.Header.Get(headerHistory), string(s.History), string(turn.Auto))); err != nil {
+		return badRequest("the header " + headerHistory + " " + err.Error())
 	}
-	if req.settings, err = req.readSettings(); err != nil {
-		return nil, err
+	if r.settings, err = r.readSettings(); err != nil {
+		return err
 	}
-	return req, req.findContext(g.ContextFrom)
+	return r.findContext(s.ContextFrom)
 }
 
 // findContext sets r.context from the header, the URL or the first of the sources that has an id.
@@ -120,9 +142,6 @@ func (r *request) findContext(sources []Source) error {
 	}
 	return nil
 }
-
-// forget drops the references to the body.
-func (r *request) forget() { r.body, r.fields, r.messages = nil, nil, nil }
 
 // checkMessages returns an error unless the conversation is an array of objects.
 func (r *request) checkMessages() error {

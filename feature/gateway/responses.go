@@ -18,11 +18,7 @@ import (
 const encryptedReasoning = `"reasoning.encrypted_content"`
 
 // responses serves POST /v1/responses.
-func (g *gateway) responses(w http.ResponseWriter, httpRequest *http.Request, caller *client.Client) error {
-	r, err := g.readRequest(httpRequest, caller, "input")
-	if err != nil {
-		return err
-	}
+func (g *gateway) responses(w http.ResponseWriter, r *request) (err error) {
 	if r.fields.IsTrue("background") {
 		return unsupported(`field "background" is not supported; leave it out, and use "stream":true for long replies`)
 	}
@@ -32,7 +28,7 @@ func (g *gateway) responses(w http.ResponseWriter, httpRequest *http.Request, ca
 	}
 	anonymous := asked.conversation == "" && asked.previous == ""
 	if anonymous && !asked.store {
-		return g.relayAsSent(w, r, unread{&asked})
+		return g.relayAsSent(w, r, &asked)
 	}
 	want, err := r.window("responses", "instructions", "tools", "text")
 	if err == nil {
@@ -123,7 +119,7 @@ func (g *gateway) beginResponse(r *request, p *responsesReply, want turn.Request
 		}
 		return g.beginResolved(r, store, p.conversation, want)
 	}
-	previous, err := findResponse(r.Context(), p.previous)
+	previous, err := findResponse(r.Context(), p.previous, nil)
 	var t *pendingTurn
 	if err == nil {
 		want.Input, err = previous.resolveAfter(r.Context(), want.Input)
@@ -225,21 +221,18 @@ func (p *responsesReply) stop(text string) []byte {
 	return appendEvent(nil, "response.incomplete", last.Encode())
 }
 
-func (p *responsesReply) reply() (stored [][]byte, inputTokens uint64) {
+func (p *responsesReply) reply() (stored [][]byte, hostedTools bool) {
 	response := jsonscan.ParseFields(p.response)
 	output := jsonscan.List(response.Get("output"))
 	if len(output) == 0 { // some servers do not repeat the items in the last event
 		output = p.output
 	}
-	inputTokens = response.Object("usage").Number("input_tokens")
 	var read message.Message
 	for _, item := range output {
 		if item[0] != '{' {
 			continue
 		}
-		if read.Read(item) == nil && read.Has(message.KindCallResult) {
-			inputTokens = 0 // it includes the results of a hosted tool
-		}
+		hostedTools = hostedTools || read.Read(item) == nil && read.Has(message.KindCallResult)
 		if call := jsonscan.ParseFields(item); call.Text("type") == "function_call" && hasBrokenArguments(call) {
 			item = call.With("arguments", quote("{}")).Encode()
 		}
@@ -252,8 +245,9 @@ func (p *responsesReply) reply() (stored [][]byte, inputTokens uint64) {
 	}
 	// The last item carries the rest of the response, without the prompt and other large fields.
 	record := responseRecord(p.inputs, len(stored), response.Without("output", "output_text", "instructions", "prompt", "tools", "text"))
-	last := jsonscan.ParseFields(stored[len(stored)-1]).With("metadata", record).Encode()
-	return append(slices.Clip(stored[:len(stored)-1]), last), inputTokens
+	last := len(stored) - 1
+	stored[last] = jsonscan.ParseFields(stored[last]).With("metadata", record).Encode()
+	return stored, hostedTools
 }
 
 // failure has the fields of OpenAI's error event, and "error", which the SDKs look for.

@@ -40,21 +40,18 @@ type recovery struct {
 	model capacity
 }
 
-// blamesRequest reports whether a smaller request may get another response.
-func (e *rejection) blamesRequest() bool {
-	return e.status == http.StatusBadRequest || e.status == http.StatusRequestEntityTooLarge ||
-		e.status == http.StatusUnprocessableEntity || e.overflow != nil
-}
+// blamesRequest are the statuses after which a smaller request may get another response.
+var blamesRequest = []int{http.StatusBadRequest, http.StatusRequestEntityTooLarge, http.StatusUnprocessableEntity}
 
-// retry changes the request of the turn after a rejection. It reports false if nothing is left to try.
-func (x *exchange) retry(rejected *rejection) bool {
+// retry changes the request of the turn after a rejection. o is nil unless that reports an overflow.
+// It reports false if nothing is left to try.
+func (x *exchange) retry(o *overflow) bool {
 	t := x.turn
-	if rejected.overflow != nil {
-		o := *rejected.overflow
+	if o != nil {
 		if o.limit == 0 {
 			o.limit = cmp.Or(lookUpLimit(x.request.Context(), x.request.model), t.model.statedLimit())
 		}
-		return x.cut(o)
+		return x.cut(*o)
 	}
 	t.blindRetries++
 	addedMessages := t.Reads == turn.AlteredWindow
@@ -66,7 +63,7 @@ func (x *exchange) retry(rejected *rejection) bool {
 	}
 	chat, isChat := x.proto.(*chatReply)
 	addedOptions := isChat && chat.hideUsage
-	blamesOptions := addedOptions && bytes.Contains(rejected.body, []byte("stream_options"))
+	blamesOptions := addedOptions && bytes.Contains(x.failure, []byte("stream_options"))
 	if t.remedy < withoutAdditions && (addedMessages || blamesOptions) {
 		t.remedy = withoutAdditions
 		return true
@@ -116,7 +113,7 @@ func (x *exchange) cut(o overflow) bool {
 	if t.Estimate >= before {
 		return false
 	}
-	x.Metrics.CountOverflowRetry()
+	x.Metrics.overflowRetries.Add(1)
 	return true
 }
 

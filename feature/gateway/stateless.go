@@ -29,16 +29,6 @@ type threads struct {
 	prints turn.Prints
 }
 
-// find returns the context of the last of these keys that is known, or "".
-func (t *threads) find(keys []uint64) string {
-	for _, key := range slices.Backward(keys) {
-		if id := t.Get(key); id != "" {
-			return id
-		}
-	}
-	return ""
-}
-
 // thread is a history whose keys are being computed.
 type thread struct {
 	// owner separates callers whose histories are equal.
@@ -47,6 +37,7 @@ type thread struct {
 	keys  []uint64
 	// firstItem is the id of the first reply that has one, apart from reasoning.
 	firstItem string
+	isNew     bool // its context is created by this turn
 }
 
 func newThread(r *request) thread {
@@ -84,22 +75,19 @@ func (g *gateway) beginStateless(r *request, want turn.Request) (*pendingTurn, e
 	history.add(want.Input, &g.threads.prints)
 	t, err := g.continueThread(r, want, history)
 	if t == nil && err == nil {
+		history.isNew = true
 		t, err = g.beginThread(r, want)
 	}
-	if err != nil {
-		return nil, err
+	if err == nil {
+		t.thread = &history
 	}
-	t.anonymous, t.thread = true, &history
-	return t, nil
+	return t, err
 }
 
 // continueThread begins a turn in the context that has the history. Without one it returns nil.
 func (g *gateway) continueThread(r *request, want turn.Request, history thread) (*pendingTurn, error) {
 	refers := slices.ContainsFunc(want.Input, isReference)
-	id := g.threads.find(history.keys)
-	if id == "" && history.firstItem != "" {
-		id = g.findThread(r.Context(), history.firstItem)
-	}
+	id := g.findThread(r.Context(), history)
 	if id == "" {
 		return nil, nil
 	}
@@ -145,17 +133,22 @@ func (g *gateway) beginThread(r *request, want turn.Request) (*pendingTurn, erro
 		return nil, err
 	}
 	want.Thread = turn.Extension
-	t, err := g.begin(r, store, id, want)
-	if err == nil {
-		t.startsThread = true
-	}
-	return t, err
+	return g.begin(r, store, id, want)
 }
 
-// findThread returns the newest context of the caller whose first reply has this id, or "". After
-// an error the request only gets a new context.
-func (g *gateway) findThread(ctx context.Context, item string) string {
-	filter := &client.ListOptions{Prefix: feature.Prefix(ctx) + "conv_", Metadata: map[string]string{threadMark: item}, Status: "active"}
+// findThread returns the context of the newest reply that the node remembers, or else the newest
+// context of the caller with the same first reply, or "". After an error the request only gets a new
+// context.
+func (g *gateway) findThread(ctx context.Context, history thread) string {
+	for _, key := range slices.Backward(history.keys) {
+		if id := g.threads.Get(key); id != "" {
+			return id
+		}
+	}
+	if history.firstItem == "" {
+		return ""
+	}
+	filter := &client.ListOptions{Prefix: feature.Prefix(ctx) + "conv_", Metadata: map[string]string{threadMark: history.firstItem}, Status: "active"}
 	for info, err := range g.Forks.Store().Conversations(ctx, filter) {
 		if _, isFork := family.RootOf(info.ID); err != nil || !isFork {
 			return info.ID
@@ -172,13 +165,12 @@ func (g *gateway) rememberThread(t *pendingTurn, reply [][]byte) {
 	for _, key := range history.keys {
 		g.threads.Put(key, t.id)
 	}
-	if !t.startsThread || history.firstItem == "" {
+	if !history.isNew || history.firstItem == "" {
 		return
 	}
-	mark := jsonscan.Fields{{"metadata", jsonscan.Fields{{threadMark, quote(history.firstItem)}}.Encode()}}
 	ctx, cancel := context.WithTimeout(context.Background(), commitWait)
 	defer cancel()
-	if _, err := feature.Call(ctx, t.store, http.MethodPatch, feature.ContextPath(t.id, "/metadata"), mark.Encode()); err != nil {
+	if _, err := t.store.Conversation(t.id).PatchMetadata(ctx, map[string]string{threadMark: history.firstItem}, nil); err != nil {
 		g.Warn("other nodes will not find the context of a response by its items", err)
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/feature/conversations/items"
+	"github.com/fastpaca/context-store/feature/family"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 )
 
@@ -95,20 +96,18 @@ type storedResponse struct {
 	record  jsonscan.Fields
 }
 
-// findResponse looks a response up with the caller's rights to its context.
-func findResponse(ctx context.Context, text string) (*storedResponse, error) {
+// findResponse looks a response up with the caller's rights to its context. store is the caller's
+// client, or nil on a route that Generates.
+func findResponse(ctx context.Context, text string, store *client.Client) (_ *storedResponse, err error) {
 	id, ok := parseResponseID(text)
 	if !ok {
 		return nil, errNoResponse
 	}
-	store, err := delegateFor(ctx, id.context)
-	if err != nil {
-		return nil, err
+	if store == nil {
+		if store, err = delegateFor(ctx, id.context); err != nil {
+			return nil, err
+		}
 	}
-	return id.find(ctx, store)
-}
-
-func (id responseID) find(ctx context.Context, store *client.Client) (*storedResponse, error) {
 	quoted := quote(id.String())
 	for from, limit := id.from+1, uint64(4); from > 0 && limit <= responseSearchMax; limit *= 2 {
 		page, next, err := readLive(ctx, store, id.context, from, limit)
@@ -136,25 +135,26 @@ func readLive(ctx context.Context, store *client.Client, id string, from, limit 
 	return page, response.Number("next_seq"), err
 }
 
-// openResponse finds the response that the path names, in a context that is not deleted. store is
-// the caller's client, or nil on a route that Generates.
-func openResponse(r *http.Request, store *client.Client) (s *storedResponse, err error) {
-	if id, ok := parseResponseID(r.PathValue("response_id")); store != nil && ok {
-		s, err = id.find(r.Context(), store)
-	} else if err = errNoResponse; ok {
-		s, err = findResponse(r.Context(), id.String())
-	}
+// openResponse finds the response that the path names, in a context that is not deleted. It also
+// returns the live ones among its items: the output, or for a DELETE the input too.
+func openResponse(r *http.Request, store *client.Client) (*storedResponse, []jsonscan.Fields, error) {
+	var info *client.Info
+	s, err := findResponse(r.Context(), r.PathValue("response_id"), store)
 	if err == nil {
-		var body []byte
-		body, err = feature.Call(r.Context(), s.store, http.MethodGet, feature.ContextPath(s.context, ""), nil)
-		if jsonscan.ParseFields(body).Text("status") == "tombstoned" {
-			err = errNoResponse
-		}
+		info, err = s.store.Conversation(s.context).Info(r.Context())
 	}
-	if feature.IsMissing(err) {
+	if feature.IsMissing(err) || err == nil && info.Status == family.StatusDeleted {
 		err = errNoResponse
 	}
-	return s, err
+	if err != nil {
+		return nil, nil, err
+	}
+	count := s.record.Number("outputs")
+	if r.Method == http.MethodDelete {
+		count += s.record.Number("inputs")
+	}
+	stored, err := s.lastItems(r.Context(), count)
+	return s, stored, err
 }
 
 // lastItems returns the live ones among the last count items of the response. An item that was
@@ -184,14 +184,10 @@ func (s *storedResponse) lastItems(ctx context.Context, count uint64) (list []js
 	return nil, errNoResponse // it was deleted just now
 }
 
-// output returns the output items.
-func (s *storedResponse) output(ctx context.Context) (output [][]byte, err error) {
-	stored, err := s.lastItems(ctx, s.record.Number("outputs"))
-	for _, m := range stored {
-		item, _ := items.Show(nil, m.Encode(), m.Number("seq"))
-		output = append(output, jsonscan.ParseFields(item).Without("metadata").Encode())
-	}
-	return output, err
+// asItem returns a stored message as an item of Responses.
+func asItem(m jsonscan.Fields) jsonscan.Fields {
+	item, _ := items.Show(nil, m.Encode(), m.Number("seq"))
+	return jsonscan.ParseFields(item).Without("metadata")
 }
 
 // retrieveResponse serves GET /v1/responses/{response_id}.
@@ -199,26 +195,22 @@ func retrieveResponse(w http.ResponseWriter, r *http.Request, _ *client.Client) 
 	if r.URL.Query().Get("stream") == "true" {
 		return unsupported(`parameter "stream" is not supported, because it resumes a "background" response; follow the context's drafts instead`)
 	}
-	s, err := openResponse(r, nil)
+	s, stored, err := openResponse(r, nil)
 	if err != nil {
 		return err
 	}
-	output, err := s.output(r.Context())
-	if err != nil {
-		return err
+	var output [][]byte
+	for _, m := range stored {
+		output = append(output, asItem(m).Encode())
 	}
 	response := s.record.Object("fields").With("output", jsonscan.AppendList(nil, output)).With("instructions", []byte("null")).With("tools", []byte("[]"))
-	return writeJSON(w, http.StatusOK, response.Encode())
+	return feature.WriteJSON(w, http.StatusOK, response.Encode())
 }
 
 // deleteResponse serves DELETE /v1/responses/{response_id}. It takes the items out of the live
 // view. The one with the record goes last, so that a retry finds what is left.
 func deleteResponse(w http.ResponseWriter, r *http.Request, store *client.Client) error {
-	s, err := openResponse(r, store)
-	if err != nil {
-		return err
-	}
-	stored, err := s.lastItems(r.Context(), s.record.Number("inputs")+s.record.Number("outputs"))
+	s, stored, err := openResponse(r, store)
 	if err != nil {
 		return err
 	}
@@ -229,28 +221,24 @@ func deleteResponse(w http.ResponseWriter, r *http.Request, store *client.Client
 		}
 	}
 	deleted := jsonscan.Fields{{"id", quote(r.PathValue("response_id"))}, {"object", quote("response")}, {"deleted", []byte("true")}}
-	return writeJSON(w, http.StatusOK, deleted.Encode())
+	return feature.WriteJSON(w, http.StatusOK, deleted.Encode())
 }
 
 // listInputItems serves GET /v1/responses/{response_id}/input_items: the items of the conversation
 // before the response's output.
 func listInputItems(w http.ResponseWriter, r *http.Request, _ *client.Client) error {
-	s, err := openResponse(r, nil)
+	s, stored, err := openResponse(r, nil)
 	if err != nil {
 		return err
 	}
-	output, err := s.output(r.Context())
-	if err != nil {
-		return err
-	}
-	end, query := jsonscan.ParseFields(output[0]).Text("id"), url.Values{}
+	end, query := asItem(stored[0]).Text("id"), url.Values{}
 	for _, name := range []string{"after", "limit", "order"} {
 		if value := r.URL.Query().Get(name); value != "" {
 			query.Set(name, value)
 		}
 	}
 	if query.Get("order") != "asc" && !query.Has("after") {
-		query.Set("after", "msg_seq_"+strconv.FormatUint(s.seq+1-min(s.record.Number("outputs"), s.seq), 10))
+		query.Set("after", items.IDOfSeq(s.seq+1-min(s.record.Number("outputs"), s.seq)))
 	}
 	body, err := feature.Call(r.Context(), s.store, http.MethodGet, "/v1/conversations/"+url.PathEscape(s.context)+"/items?"+query.Encode(), nil)
 	if err != nil {
@@ -271,5 +259,5 @@ func listInputItems(w http.ResponseWriter, r *http.Request, _ *client.Client) er
 		list = append(list, item.Without("metadata").Encode())
 	}
 	dst := append([]byte(`{"object":"list","data":[`), bytes.Join(list, []byte{','})...)
-	return writeJSON(w, http.StatusOK, items.EndList(dst, first, last, more))
+	return feature.WriteJSON(w, http.StatusOK, items.EndList(dst, first, last, more))
 }

@@ -52,22 +52,15 @@ type pendingTurn struct {
 	turn.Window
 	response []byte   // of the POST; Window.Fields is a part of it
 	input    [][]byte // the messages to store before the reply
-	// keepsInstructions stores the instructions of a context's first turn. A client that sends only
-	// new messages sends them once.
-	keepsInstructions bool
 	// fork is the id of the context that gets the turn, if that is a turn.Fork.
-	fork string
-	// forkIncarnation is set once the fork exists, unless its leader is too old to name it.
-	forkIncarnation string
-	forks           *family.Forks
+	fork  string
+	forks *family.Forks
 	// parent is set if the context is a linked one. parentPrompt is that of its newest turn.
 	parent       *client.Info
 	parentPrompt uint16
-	// anonymous says that nobody knows the context before the reply, so nobody follows a draft.
-	anonymous bool
-	// thread is the history of a stateless client, and startsThread says that its context is new.
-	thread       *thread
-	startsThread bool
+	// thread is the history of a stateless client. Nobody knows its context before the reply, so
+	// nobody follows a draft.
+	thread *thread
 
 	recovery
 
@@ -90,7 +83,6 @@ func (g *gateway) begin(r *request, store *client.Client, id string, want turn.R
 	}
 	t = &pendingTurn{store: store, id: id, want: want, recall: r.recall, settings: encodeDefaults(want.New), forks: g.Forks}
 	t.model = model
-	t.keepsInstructions = want.Format != "anthropic"
 	for _, f := range r.settings {
 		t.settings = t.settings.With(f.Name, f.Value)
 	}
@@ -201,7 +193,9 @@ func (t *pendingTurn) post(ctx context.Context) (turn.Window, error) {
 // hold prepares the turn for the time in which the model replies.
 func (t *pendingTurn) hold(ctx context.Context) (err error) {
 	t.input = nil
-	if t.keepsInstructions && (t.Anchor == 0 || t.Place == turn.Displacing) {
+	// A client that sends only new messages sends its instructions once, so the first turn stores
+	// them. Anthropic's are no messages, and come with each request.
+	if t.want.Format != "anthropic" && (t.Anchor == 0 || t.Place == turn.Displacing) {
 		for _, m := range t.want.Instructions {
 			marked := jsonscan.ParseFields(m).Without("metadata").Around([]byte(window.InstructionsMark))
 			t.input = append(t.input, slices.Concat(marked...))
@@ -248,12 +242,6 @@ func (t *pendingTurn) recycleWindow() {
 	}
 }
 
-// forgetRequest drops the references to the body of the request.
-func (t *pendingTurn) forgetRequest() {
-	t.response = nil
-	t.Fields, t.want.Input, t.want.Instructions, t.want.Overhead = nil, nil, nil, nil
-}
-
 // inputBytes returns the size of the messages that wait for the reply. t may be nil.
 func (t *pendingTurn) inputBytes() (size int) {
 	if t == nil {
@@ -266,8 +254,8 @@ func (t *pendingTurn) inputBytes() (size int) {
 }
 
 // call makes one of the other calls that package turn describes.
-func (t *pendingTurn) call(ctx context.Context, method, query string, body []byte) (turn.Window, error) {
-	response, err := feature.Exchange(ctx, t.store, method, feature.ContextPath(t.id, "/turns/"+url.PathEscape(t.key)+query), body)
+func (t *pendingTurn) call(ctx context.Context, method, query string) (turn.Window, error) {
+	response, err := feature.Exchange(ctx, t.store, method, feature.ContextPath(t.id, "/turns/"+url.PathEscape(t.key)+query), nil)
 	if err != nil || method == http.MethodDelete {
 		return turn.Window{}, err
 	}
@@ -280,7 +268,7 @@ func (t *pendingTurn) awaitLock(ctx context.Context, deadline time.Time) error {
 		if err := feature.Sleep(ctx, backoff.Delay(time.Millisecond, lockPollMax, polls)); err != nil {
 			return err
 		}
-		if now, err := t.call(ctx, http.MethodGet, "", nil); err != nil || !now.Busy {
+		if now, err := t.call(ctx, http.MethodGet, ""); err != nil || !now.Busy {
 			return err
 		}
 	}
@@ -314,17 +302,17 @@ func (t *pendingTurn) unlock() {
 	if !t.stored {
 		query = "?failed=" + strconv.FormatUint(t.want.Digest, 10) + "&overlapped=" + strconv.FormatBool(t.Overlapped)
 	}
-	_, _ = t.call(context.Background(), http.MethodDelete, query, nil)
+	_, _ = t.call(context.Background(), http.MethodDelete, query)
 }
 
 func isTemporary(err error) bool { return err != nil && feature.AsError(err).Temporary() }
 
 // retry repeats a call while it fails for a temporary reason, such as an election.
-func retry(ctx context.Context, call func() error) error {
+func retry[T any](ctx context.Context, call func() (T, error)) (T, error) {
 	for waits := 0; ; waits++ {
-		err := call()
+		result, err := call()
 		if !isTemporary(err) || feature.Sleep(ctx, backoff.Delay(10*time.Millisecond, time.Second, waits)) != nil {
-			return err
+			return result, err
 		}
 	}
 }
