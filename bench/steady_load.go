@@ -42,15 +42,15 @@ func (s *store) openLoop(a *agent, how reading, conns int, phases ...phase) ([]o
 		}
 		start += p.duration
 	}
-	// The connection that was used last is used first, as in the pools of real clients.
-	pool := sessionPool{room: make(chan struct{}, conns)}
-	defer pool.close()
+	// The connections take turns, since a server closes one that stays unused.
+	pool := make(chan peers.Session, conns)
 	for i := range conns {
 		session, err := s.dial(i, how)
 		if err != nil {
 			return nil, err
 		}
-		pool.put(session)
+		defer session.Close()
+		pool <- session
 	}
 	var running sync.WaitGroup
 	rng := rand.New(rand.NewPCG(1, uint64(len(outcomes))))
@@ -60,8 +60,8 @@ func (s *store) openLoop(a *agent, how reading, conns int, phases ...phase) ([]o
 		messages := s.nextExchange(a, c)
 		time.Sleep(time.Until(began.Add(o.due)))
 		running.Go(func() {
-			session := pool.take()
-			defer pool.put(session)
+			session := <-pool
+			defer func() { pool <- session }()
 			_, o.err = session.Turn(contextID(turnPrefix, c), messages)
 			o.took = time.Since(began) - o.due
 		})
@@ -107,36 +107,6 @@ func (s *store) capacity(a *agent, how reading, duration time.Duration) (int, er
 	}
 	err := clients.Wait()
 	return int(float64(turns.Load()) / duration.Seconds()), err
-}
-
-// sessionPool is a stack of idle sessions.
-type sessionPool struct {
-	room chan struct{} // one token for each of them
-	mu   sync.Mutex
-	idle []peers.Session
-}
-
-func (p *sessionPool) put(s peers.Session) {
-	p.mu.Lock()
-	p.idle = append(p.idle, s)
-	p.mu.Unlock()
-	p.room <- struct{}{}
-}
-
-func (p *sessionPool) take() peers.Session {
-	<-p.room
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	last := len(p.idle) - 1
-	s := p.idle[last]
-	p.idle = p.idle[:last]
-	return s
-}
-
-func (p *sessionPool) close() {
-	for _, s := range p.idle {
-		_ = s.Close() // all responses were read
-	}
 }
 
 // between returns the outcomes of the turns that were due in this time.
