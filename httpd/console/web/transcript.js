@@ -158,11 +158,11 @@ export class Transcript extends HTMLElement {
   /** @param {number} seq Beyond the last one, it stands for the end. */
   async go(seq) {
     this.target = seq > this.context.last_seq ? undefined : seq;
+    this.remember();
     try {
       if (!this.nodes.has(seq)) await this.readAround(this.target);
       await this.show();
       this.reveal();
-      this.remember();
       this.scroller.focus({ preventScroll: true });
     } catch (error) {
       notice(/** @type {Error} */ (error).message);
