@@ -158,6 +158,7 @@ func testOneWrongClock(t *testing.T, r *rig, wrong time.Duration) {
 	}
 	r.found(clock, "a", "b", "c")
 	a, b, c := r.nodes["a"], r.nodes["b"], r.nodes["c"]
+	r.wait("c leads its share", func() bool { return r.even(85, "a", "b", "c") })
 
 	offset.Store(wrong.Milliseconds())
 	require.Positive(t, r.putWithTTL("jump", 30, time.Hour, c), "c dates writes before any node has noticed")
