@@ -63,6 +63,9 @@ type Config struct {
 	Interval   time.Duration // a row waits no longer than this; default 5 s (FASTPACA_ARCHIVE_FLUSH_INTERVAL_MS)
 	BatchRows  int           // as many rows do not wait; the most of a batch; default 5000 (FASTPACA_ARCHIVER_BATCH_SIZE)
 	BatchBytes int           // of messages in a batch; default 8 MiB; a longer message goes alone
+	// CalmBytes replaces BatchBytes while the archive keeps up, so that the work comes in slices. It is
+	// for stores in which a batch costs little more than its rows. Default: BatchBytes.
+	CalmBytes int
 
 	Now   func() time.Time                     // default time.Now
 	After func(time.Duration) <-chan time.Time // default time.After
@@ -106,6 +109,7 @@ type Archiver struct {
 
 	scannedAt time.Time     // when the last scan for todo ended
 	scanTook  time.Duration // and how long it took
+	backlog   uint64        // the rows that were waiting at the last scan
 
 	auditing auditing
 
@@ -124,6 +128,9 @@ func New(cfg Config) *Archiver {
 	}
 	if cfg.BatchBytes == 0 {
 		cfg.BatchBytes = 8 << 20
+	}
+	if cfg.CalmBytes == 0 {
+		cfg.CalmBytes = cfg.BatchBytes
 	}
 	if cfg.Now == nil {
 		cfg.Now = time.Now
@@ -340,7 +347,7 @@ func culprit(err error) (id string, ok bool) {
 }
 
 // acknowledge moves archived_seq of each context to what is stored. Some may fail; the others have still got on.
-// Each is a write on all replicas, so they yield to requests, unless more rows are waiting.
+// Each is a write on all replicas, so they yield to requests, unless the archive is behind.
 func (a *Archiver) acknowledge(ctx context.Context, b *batch) error {
 	var (
 		wg    sync.WaitGroup
@@ -373,7 +380,7 @@ func (a *Archiver) acknowledge(ctx context.Context, b *batch) error {
 	}
 	for i, r := range b.runs {
 		next <- r
-		if !b.full && (i+1)%ackSlice == 0 {
+		if b.calm && i%ackSlice == 0 {
 			a.cfg.Rest()
 		}
 	}

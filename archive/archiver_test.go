@@ -387,21 +387,36 @@ func TestBatches(t *testing.T) {
 	}
 }
 
-func TestAcknowledgementsYieldUnlessRowsWait(t *testing.T) {
-	s := newShards(164)
-	for i := range 164 {
-		s.grow(i, 1)
-	}
-	rests := 0
-	a := archive.New(archive.Config{Store: &memory{}, Source: s, BatchRows: 100, Rest: func() { rests++ }})
-	for _, want := range []int{0, 4} {
-		_, err := a.Flush(context.Background())
-		if err != nil || rests != want {
-			t.Fatalf("%d rests, want %d: %v", rests, want, err)
-		}
-	}
-	if s.pending() != 0 {
-		t.Fatalf("%d rows are not acknowledged", s.pending())
+func TestBatchesAreSmallAndRestUnlessTheArchiveIsBehind(t *testing.T) {
+	for name, c := range map[string]struct {
+		rows           int
+		restTakes      time.Duration
+		batches, rests int
+	}{
+		"it keeps up":               {rows: 20, batches: 20, rests: 20},
+		"a backlog":                 {rows: 201, batches: 3},
+		"half the interval is over": {rows: 20, restTakes: time.Second, batches: 4, rests: 3},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newShards(c.rows)
+			for i := range c.rows {
+				s.grow(i, 1)
+			}
+			now, batches, rests := time.Unix(1, 0), 0, 0
+			a := archive.New(archive.Config{
+				Store: &memory{}, Source: s, BatchRows: 100, CalmBytes: 1, Now: func() time.Time { return now },
+				Rest: func() { now, rests = now.Add(c.restTakes), rests+1 },
+			})
+			for more := true; more; batches++ {
+				var err error
+				if more, err = a.Flush(t.Context()); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if batches != c.batches || rests != c.rests || s.pending() != 0 {
+				t.Fatalf("%d batches, %d rests, and %d rows left", batches, rests, s.pending())
+			}
+		})
 	}
 }
 

@@ -8,6 +8,7 @@ type batch struct {
 	runs []run
 	sent []Row // given to the Store, which may sort it
 	full bool  // there was more than fits
+	calm bool  // see keepsUp
 }
 
 // run is the rows of one context in a batch: all from its archived_seq on through last.
@@ -80,6 +81,15 @@ const scanShare = 20
 // scanDue says whether it is time for another scan because rows have come; after Config.Interval it always is.
 func (a *Archiver) scanDue(now time.Time) bool { return now.Sub(a.scannedAt) >= scanShare*a.scanTook }
 
+// calmBatches is the backlog, in full batches, up to which the archive keeps up.
+const calmBatches = 2
+
+// keepsUp reports whether the rows of the last scan have time to yield to requests. They may do so
+// for half of the interval, and the others follow at full speed.
+func (a *Archiver) keepsUp(now time.Time) bool {
+	return a.backlog <= uint64(calmBatches*a.cfg.BatchRows) && now.Sub(a.scannedAt) < a.cfg.Interval/2 && !a.auditing.resending
+}
+
 // candidates are the rest of the last scan, while it is fresh, or those of a new one.
 func (a *Archiver) candidates(now time.Time) []candidate {
 	if a.auditing.resending && len(a.todo) > 0 {
@@ -133,6 +143,7 @@ func (a *Archiver) scan(now time.Time) (found []candidate, cut bool) {
 			cut = true
 		}
 	})
+	a.backlog = rows
 	a.stats.scanned(rows, contexts, len(a.stuck), tops)
 	return append(behind, before...), cut
 }
@@ -141,12 +152,15 @@ func (a *Archiver) scan(now time.Time) (found []candidate, cut bool) {
 // batch has as many rows of one context as there are, which is what the store and the acknowledgements are cheapest
 // with, and one that never ends does not keep the others waiting for more than its batch.
 func (a *Archiver) gather(now time.Time) *batch {
-	out := &batch{}
 	size, used := 0, 0
 	todo := a.candidates(now)
+	out, most := &batch{calm: a.keepsUp(now)}, a.cfg.BatchBytes
+	if out.calm {
+		most = a.cfg.CalmBytes
+	}
 	var again []candidate // had no room for all of their rows
 	for _, c := range todo {
-		room := Page{Rows: a.cfg.BatchRows - len(out.rows), Bytes: a.cfg.BatchBytes - size}
+		room := Page{Rows: a.cfg.BatchRows - len(out.rows), Bytes: most - size}
 		if room.Rows <= 0 || room.Bytes <= 0 {
 			break
 		}
@@ -164,7 +178,7 @@ func (a *Archiver) gather(now time.Time) *batch {
 				panic("archive: the source gave rows that do not follow archived_seq; this is a bug, please report it")
 			}
 			size += len(got[i].Message)
-			if i == 0 && at > 0 && size > a.cfg.BatchBytes {
+			if i == 0 && at > 0 && size > most {
 				break // long, and not alone: in the next batch
 			}
 			taken++

@@ -100,6 +100,15 @@ func (cfg *archiveSettings) purgeRules() uint32 {
 	return state.RulesUnits
 }
 
+// calmBytes returns archive.Config.CalmBytes: a few milliseconds of work for Postgres. In a bucket,
+// each batch costs many requests.
+func (cfg *archiveSettings) calmBytes() int {
+	if cfg.adapter == "s3" {
+		return 0
+	}
+	return 128 << 10
+}
+
 // forAll returns store as nodes of all versions can use it at a time.
 func (cfg *archiveSettings) forAll(store archive.Store, shards func() *shard.Node) archive.Store {
 	purger, ok := store.(archive.Purger)
@@ -189,7 +198,7 @@ func (a *archiving) write(ctx context.Context, cfg *archiveSettings, node *clust
 	})
 	archiver := archive.New(archive.Config{
 		Store: store, Source: archive.NewShardSource(shards, cfg.tailKeep, logf), Migrate: cfg.migrate, Claim: a.guarded.Claim, OnLoss: onLoss,
-		Interval: cfg.interval, BatchRows: cfg.batch, Logf: logf, Admit: guard.Admit, Rest: shards.Rest,
+		Interval: cfg.interval, BatchRows: cfg.batch, Logf: logf, Admit: guard.Admit, Rest: shards.Rest, CalmBytes: cfg.calmBytes(),
 		Admitted: func(ctx context.Context) (err error) {
 			if err = guard.Admitted(ctx); err == nil {
 				close(admitted)
