@@ -13,6 +13,7 @@ import (
 
 	"github.com/fastpaca/context-store/cluster"
 	"github.com/fastpaca/context-store/cluster/place"
+	"github.com/fastpaca/context-store/internal/pace"
 	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
@@ -103,6 +104,9 @@ type Subject struct {
 	Purge bool
 }
 
+// sliceBytes of a response take the command about a pace.Slice.
+const sliceBytes = 192 << 10
+
 // Serve appends the response to a request to dst. Errors: ErrRequest, cluster.ErrOlder, and others
 // that may pass.
 func (s *Server) Serve(dst, body []byte) (_ []byte, about Subject, err error) {
@@ -113,11 +117,12 @@ func (s *Server) Serve(dst, body []byte) (_ []byte, about Subject, err error) {
 	if req.Op >= opBegin && CheckID(req.Load.ID) == nil {
 		about = Subject{ID: req.Load.ID, Purge: req.Op == opPurge}
 	}
+	var out bytes.Buffer
 	if req.Op == opRead && req.Call.Op != cluster.OpLookup { // lookups belong to a restore
 		// The command compresses and syncs what it gets, often on the same machine, so holding
 		// back the response paces that too.
 		job := s.Node.Shard().PaceBackup()
-		defer job.Finish()
+		defer func() { job.Finish(time.Duration(out.Len()) * pace.Slice / sliceBytes) }()
 	}
 	var resp response
 	err = s.serve(&req, &resp)
@@ -126,9 +131,9 @@ func (s *Server) Serve(dst, body []byte) (_ []byte, about Subject, err error) {
 	if err != nil && !resp.Changed && resp.Corrupt == nil {
 		return dst, about, err
 	}
-	b := bytes.NewBuffer(dst)
-	err = gob.NewEncoder(b).Encode(&resp)
-	return b.Bytes(), about, err
+	out = *bytes.NewBuffer(dst)
+	err = gob.NewEncoder(&out).Encode(&resp)
+	return out.Bytes(), about, err
 }
 
 func (s *Server) serve(req *request, resp *response) (err error) {

@@ -71,7 +71,6 @@ func Share(debt float64) float64 { return math.Pow(leastShare, 1-debt) }
 
 // charge adds a slice that has just ended to the budget, and returns when the next may begin.
 func (p *Pacer) charge(now time.Time, worked time.Duration, debt float64) time.Time {
-	worked = min(worked, sliceMax)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if began := now.Add(-worked); p.free.Before(began) {
@@ -97,12 +96,12 @@ func (p *Pacer) BeginPatient() Job { return Job{pacer: p, patient: true, began: 
 // Yield rests if the job has used up its slice. The caller must hold nothing that a request needs.
 func (j *Job) Yield() {
 	if worked := time.Since(j.began); worked >= Slice {
-		j.Rest(worked)
+		j.Rest(min(worked, sliceMax))
 	}
 }
 
-// Finish pays for the last slice, however short it was.
-func (j *Job) Finish() { j.Rest(time.Since(j.began)) }
+// Finish pays for the last slice, however short it was, and for work that it causes elsewhere.
+func (j *Job) Finish(elsewhere time.Duration) { j.Rest(min(time.Since(j.began), sliceMax) + elsewhere) }
 
 // Rest pays for work of this duration, and starts a new slice.
 func (j *Job) Rest(worked time.Duration) {

@@ -98,3 +98,13 @@ func TestNilPacer(t *testing.T) {
 		p.Close()
 	})
 }
+
+func TestFinishPaysForWorkElsewhere(t *testing.T) {
+	suite.InFakeTime(t, func(t *testing.T) {
+		p := New()
+		p.SetDebt(0)
+		start, job := time.Now(), p.Begin()
+		job.Finish(100 * Slice)
+		require.InEpsilon(t, 1900*time.Millisecond, time.Since(start), 0.01)
+	})
+}
