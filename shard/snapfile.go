@@ -172,8 +172,9 @@ func (s *snapshotter) removeOldSnapshots(shard uint32, keep string) error {
 	if err != nil || !slices.Contains(names, keep) {
 		return err
 	}
+	first := snapName(shard, 0)
 	for _, name := range names {
-		if id, _, ok := parseSnapName(name); ok && id == shard && name < keep {
+		if name >= first && name < keep && strings.HasSuffix(name, snapSuffix) {
 			// The eraser may have been faster.
 			if err := disk.Remove(filepath.Join(dir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 				return err
