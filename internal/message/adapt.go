@@ -107,10 +107,13 @@ func isDenial(part []byte) bool {
 		isMember(text(part, "status"), "denied", "rejected")
 }
 
+// failureFields are those that reportsFailure reads.
+var failureFields = []string{"is_error", "isError", "status"}
+
 // reportsFailure reports whether the fields of a result say that its call has not succeeded.
 func reportsFailure(result []byte) bool {
 	// Each lookup walks over the whole output, and most results have none of these fields.
-	if len(jsonscan.Lookup(result, "is_error", "isError", "status")) == 0 {
+	if len(jsonscan.Lookup(result, failureFields...)) == 0 {
 		return false
 	}
 	return isTrue(result, "is_error") || isTrue(result, "isError") ||

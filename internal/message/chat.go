@@ -214,7 +214,9 @@ func decodeChat(m *Message, p *Part) []Piece {
 				output = append(output, Piece{Kind: KindMedia, Media: *f})
 			}
 		}
-		return []Piece{{Kind: KindResult, ID: p.IDRaw.Of(m.b), Name: name, Output: output, Failed: reportsFailure(m.body.Of(m.b))}}
+		// hasField spares most results a scan of their output.
+		failed := m.hasField(failureFields...) && reportsFailure(m.body.Of(m.b))
+		return []Piece{{Kind: KindResult, ID: p.IDRaw.Of(m.b), Name: name, Output: output, Failed: failed}}
 	case KindReasoning:
 		return []Piece{{Kind: KindReasoning, Text: p.Text.Of(m.b), Owner: Chat}}
 	case KindMedia:

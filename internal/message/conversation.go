@@ -16,6 +16,7 @@ type conversation struct {
 	system []*Piece // texts of system messages, where they stand apart
 
 	room  []byte // holds stored.json
+	slabs *slabs
 	calls calls
 	ids   *idSet
 	step  *turn // the assistant's turn that may go on
@@ -116,7 +117,8 @@ func (t *turn) sources() (all []int) {
 
 // read decodes the next stored message.
 func (c *conversation) read(json []byte) error {
-	from := &stored{index: c.first + len(c.stored), original: json}
+	from := &c.slabs.stored.take(1)[0]
+	from.index, from.original = c.first+len(c.stored), json
 	if err := c.prepare(from); err != nil {
 		return err
 	}

@@ -8,7 +8,7 @@ func (c *conversation) decode(from *stored) {
 	if c.m.Shape == Interactions && c.to.shape != Interactions {
 		from.fits, from.native = false, false // a step looks like an item of Responses
 	}
-	all := make([]Piece, 0, len(c.m.Parts))
+	all := c.slabs.pieces.take(len(c.m.Parts))[:0]
 	failed := c.failedMCPCalls()
 	for i := 0; i < len(c.m.Parts); i++ {
 		n := len(all)

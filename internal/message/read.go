@@ -10,6 +10,7 @@ import (
 type reader struct {
 	b      []byte
 	top    []field // members of the message, without role, parts and content
+	all    []field // all members of the outer object
 	fields []field // members of all parts
 	parts  []object
 	list   string // the member that the parts came from
@@ -67,7 +68,7 @@ func (m *Message) Read(b []byte) error {
 func (m *Message) reset(b []byte) {
 	r := &m.reader
 	*m = Message{Legacy: m.Legacy, Valid: m.Valid, Parts: m.Parts[:0], inflation: m.inflation, reader: reader{
-		b: b, legacy: m.Legacy, top: r.top[:0], fields: r.fields[:0], parts: r.parts[:0], text: r.text[:0], index: r.index,
+		b: b, legacy: m.Legacy, top: r.top[:0], all: r.all[:0], fields: r.fields[:0], parts: r.parts[:0], text: r.text[:0], index: r.index,
 	}}
 	if r.index != nil {
 		r.index.reset()
@@ -82,7 +83,9 @@ func (m *Message) readFields(start int) error {
 		o = jsonscan.ValidObject(r.b, start)
 	}
 	for o.Next() {
-		switch key := o.Key(); {
+		key := o.Key()
+		f := field{key: Span{o.KeyStart(), o.KeyStart() + len(key)}}
+		switch {
 		case jsonscan.Equal(key, "role"):
 			m.RoleRaw = valueOf(&o)
 		case jsonscan.Equal(key, "parts") && o.Kind() == '[':
@@ -92,9 +95,10 @@ func (m *Message) readFields(start int) error {
 		case r.langChain && r.list == "" && jsonscan.Equal(key, "content_blocks") && o.Kind() == '[':
 			m.readList(&o, "content")
 		default:
-			f := field{key: Span{o.KeyStart(), o.KeyStart() + len(key)}}
-			f.value = valueOf(&o)
-			r.top = append(r.top, f)
+			r.top = append(r.top, field{f.key, valueOf(&o)})
+		}
+		if !r.langChain {
+			r.all = append(r.all, field{f.key, valueOf(&o)})
 		}
 	}
 	end, err := o.End()

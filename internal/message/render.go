@@ -168,8 +168,9 @@ type Renderer struct {
 	own   Plan // stands in where the caller has no plan
 	text  []byte
 	peek  Message
-	// room and calls are the memory of one rendering, kept for the next.
+	// room, slabs and calls are the memory of one rendering, kept for the next.
 	room  []byte
+	slabs slabs
 	calls calls
 	// omitted and reusable describe the last rendering of a whole window.
 	omitted  []Omission

@@ -13,8 +13,12 @@ import (
 func (r *Renderer) render(plan *Plan, from, to int) (ok bool, err error) {
 	c := &conversation{to: r.to, ids: &r.ids, begun: from > 0, first: from, stale: r.options.StaleThinking}
 	c.m, c.explain, c.last = &r.peek, r.options.Explain, len(r.messages)-1
-	c.room, c.calls = r.room[:0], r.calls
-	defer func() { r.room, r.calls = c.room, c.calls.emptied() }()
+	c.room, c.calls, c.slabs = r.room[:0], r.calls, &r.slabs
+	defer func() {
+		r.room, r.calls = c.room, c.calls.emptied()
+		r.slabs.stored.reset()
+		r.slabs.pieces.reset()
+	}()
 	if from > 0 {
 		c.extra = r.unnumbered[from-1]
 	}

@@ -56,7 +56,7 @@ func (s *stored) takeFields(room []byte, m *Message, to *format) []byte {
 		room = make([]byte, 0, max(len(m.b), roomSize))
 	}
 	counted, start := false, len(room)
-	room = jsonscan.AppendWithout(room, m.b, func(key, value []byte) bool {
+	room = m.appendWithout(room, func(key, value []byte) bool {
 		switch {
 		case jsonscan.Equal(key, "seq"):
 			s.seq = string(value)
@@ -77,6 +77,29 @@ func (s *stored) takeFields(room []byte, m *Message, to *format) []byte {
 	})
 	s.json = room[start:len(room):len(room)]
 	return room
+}
+
+// appendWithout is jsonscan.AppendWithout for the message, without another scan of its text.
+func (m *Message) appendWithout(dst []byte, drop func(key, value []byte) bool) []byte {
+	dst = append(dst, '{')
+	empty := len(dst)
+	last := 0 // end of the field before, if that was kept
+	for _, f := range m.all {
+		switch {
+		case drop(f.key.Of(m.b), f.value.Of(m.b)):
+			last = 0
+			continue
+		case last > 0:
+			dst = append(dst, m.b[last:f.value.To]...)
+		default:
+			if len(dst) > empty {
+				dst = append(dst, ',')
+			}
+			dst = append(dst, m.b[f.key.From:f.value.To]...)
+		}
+		last = f.value.To
+	}
+	return append(dst, '}')
 }
 
 // omitPieces removes the pieces for which drop returns true.
