@@ -42,3 +42,23 @@ func TestLate(t *testing.T) {
 	_, committed = settle(t, lead)
 	require.Len(t, committed, 1)
 }
+
+// TestPostpone: entries that the shell gives back are handed out again.
+func TestPostpone(t *testing.T) {
+	g, err := New(fill(Config{}), voters(1, 2))
+	require.NoError(t, err)
+	entries := []Entry{{Index: 1, Term: 1}, {Index: 2, Term: 1}, {Index: 3, Term: 1}}
+	require.NoError(t, g.Step(&Message{Type: MsgAppend, From: 2, To: 1, Term: 1, Commit: 3, Entries: entries}))
+	var rd Ready
+	g.Ready(&rd)
+	require.Equal(t, entries, rd.Committed)
+	g.Applied(1)
+	require.Panics(t, func() { g.Postpone(1) })
+	g.Postpone(2)
+	g.Late(100)
+	require.True(t, g.Behind())
+	require.False(t, g.HasReady())
+	g.Late(0)
+	g.Ready(&rd)
+	require.Equal(t, entries[1:], rd.Committed)
+}

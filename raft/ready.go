@@ -18,7 +18,7 @@ type Ready struct {
 	// Then Applied(Index).
 	Snapshot *SnapshotMeta
 
-	// Committed entries, in order, each once. They may be ahead of the local disk where a quorum of
+	// Committed entries, in order, each once (but see Postpone). They may be ahead of the local disk where a quorum of
 	// other nodes has them.
 	Committed []Entry
 
@@ -59,6 +59,16 @@ func (g *Group) HasReady() bool {
 // are more, or Late is called with less. 0, as at the start: none waits. For a shell that has nobody who looks at what it applies:
 // some entries at once cost less than each by itself.
 func (g *Group) Late(n int) { g.late = uint64(n) }
+
+// Postpone takes back the committed entries of the last Ready from index on, which the shell has not applied. They are
+// handed out again when Late allows it.
+func (g *Group) Postpone(index uint64) {
+	l := &g.log
+	if index <= max(l.applied, l.snapIndex) || index > l.handed {
+		panicf("raft: group %d: Postpone(%d) with applied %d, handed out %d: a bug in the shell, report it", g.cfg.Group, index, l.applied, l.handed)
+	}
+	l.handed = index - 1
+}
 
 // Behind says whether committed entries wait to be handed out.
 func (g *Group) Behind() bool { return g.log.handed < g.log.commit }

@@ -51,7 +51,9 @@
 // # Cold turns
 //
 // A turn on an evicted context loads it, and a later snapshot evicts it again. The load happens
-// outside the loop: on the request's goroutine, and on followers in prefetch.go.
+// outside the loop: on the request's goroutine, and on followers in prefetch.go. Only a leader can
+// still load in its loop: the entries that it had not applied when it was elected, and a context that
+// was evicted again while its write waited, for which all others have to leave memory first.
 //
 // The eviction writes only what is new. A context's messages are cut into pieces of 32 KiB or a
 // little more, at the ends of pages (state/pieces.go). A piece is a record in idle/ like any other,

@@ -18,7 +18,7 @@ const (
 
 // lateness is how many committed entries of g may wait to be applied. Those of a leader never do.
 func (g *group) lateness() int {
-	if g.awaitsPrefetch() {
+	if g.prefetching.running {
 		return math.MaxInt
 	}
 	if g.machine == nil || g.applied == 0 || g.hurry || len(g.waits) > 0 || g.pending.size > 0 || g.lateBytes > lateBytesMax || g.machine.Watched() || g.loop.node.hub.watches.Any() {

@@ -17,7 +17,7 @@ func (l *loop) step(m *raft.Message) {
 	if g.stopped {
 		return
 	}
-	if m.Type == raft.MsgAppend && len(m.Entries) > 0 && n.stalled.Load() {
+	if m.Type == raft.MsgAppend && len(m.Entries) > 0 && (n.stalled.Load() || g.prefetchFull()) {
 		// The disk hangs. What it is given now would only queue, without a bound: the leader sends it again.
 		n.stats.dropped.Add(1)
 		return
@@ -36,7 +36,6 @@ func (l *loop) step(m *raft.Message) {
 	switch m.Type {
 	case raft.MsgAppend, raft.MsgHeartbeat, raft.MsgSnapshot:
 		g.heardAt = l.now
-		g.prefetch(m.Entries)
 	}
 	l.touchReady(g)
 }
@@ -193,8 +192,13 @@ func (l *loop) apply(g *group, entries []raft.Entry) {
 		l.began = l.nanos()
 	}
 	g.seconding.committed.Store(entries[len(entries)-1].Index)
+	g.lateBytes = 0
 	for i := range entries {
 		e := &entries[i]
+		if g.mustPrefetch(e) {
+			g.prefetch(entries[i:])
+			break
+		}
 		if l.node.opt.Applied != nil {
 			l.node.opt.Applied(g.id, e)
 		}
@@ -223,7 +227,6 @@ func (l *loop) apply(g *group, entries []raft.Entry) {
 		}
 	}
 	g.raft.Applied(g.applied)
-	g.lateBytes = 0
 	if g.raft.IsLeader() && !g.raft.SoleVoter() {
 		l.share = append(l.share, g)
 	}

@@ -50,7 +50,7 @@ type Node struct {
 	stalled      atomic.Bool   // the disk hangs; looked at once per tick
 	removed      atomic.Bool   // the files of the log were deleted; see logFailed
 	inflight     atomic.Int64  // bytes of commands between Do and apply
-	wakes        atomic.Int64  // goroutines of SubmitAll
+	wakes        chan struct{} // semaphore of wakesMax
 	timeoutTicks int64
 	stop         chan struct{}
 	ticker       sync.WaitGroup
@@ -73,6 +73,7 @@ func Open(opt Options) (*Node, error) {
 	n := &Node{
 		opt: opt, stop: make(chan struct{}), timeoutTicks: ticksOf(opt.RequestTimeout),
 		receiving: make(chan struct{}, receivesMax), lossFound: make(chan struct{}, 1),
+		wakes: make(chan struct{}, wakesMax),
 	}
 	if !opt.Manual {
 		n.pacing.Pacer = pace.New()

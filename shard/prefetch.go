@@ -7,60 +7,77 @@ import (
 	"github.com/fastpaca/context-store/shard/state"
 )
 
-// A follower loads the evicted contexts of new entries on another goroutine, and applies the group's
-// entries afterwards (late.go), so that its loop does not wait for the disk. A leader has them
-// loaded before it proposes (group.preload).
+// A follower stops before a committed entry whose context is evicted. Another goroutine loads the
+// context, and the group goes on from that entry (late.go), so the loop does not wait for the disk.
+//
+// A leader has its contexts loaded before it proposes (group.preload). It never stops, because the
+// reads of second.go rely on a leader having applied all that it has committed.
 
-// prefetchBytesMax is how much log may wait for loads, in memory. A follower that falls further
-// behind applies it anyway, which slows its leader down.
-const prefetchBytesMax = 4 << 20
+const (
+	// prefetchBytesMax is how much log may wait for a load, in memory. Beyond it the follower takes
+	// no more entries, and its leader sends them again.
+	prefetchBytesMax = 4 << 20
+	// prefetchMax bounds the contexts of one run, which all come into memory before any is used.
+	prefetchMax = 64
+)
 
 // prefetching belongs to the group's loop.
 type prefetching struct {
 	running bool
-	ids     [][]byte // for the next run
+	index   uint64 // of the entry at which the last run began
 }
 
-// prefetch has the evicted contexts of entries loaded.
+// mustPrefetch reports whether a committed entry has to wait for a load.
+func (g *group) mustPrefetch(e *raft.Entry) bool {
+	if g.raft.IsLeader() || g.loop.node.opt.Manual {
+		return false
+	}
+	// An entry waits only once. If its load has failed, Apply meets the error again and handles it.
+	return e.Index != g.prefetching.index && g.evictedID(e) != nil
+}
+
+// evictedID returns the id of an entry's context if that is on disk only, and otherwise nil.
+func (g *group) evictedID(e *raft.Entry) []byte {
+	if g.machine == nil || e.Kind != raft.KindNormal {
+		return nil
+	}
+	id := state.CommandID(e.Data)
+	if parked, _ := g.machine.Parked(); parked == 0 || id == nil || !g.machine.Asleep(id) {
+		return nil
+	}
+	return id
+}
+
+// prefetch gives the rest of a Ready's committed entries back to raft, until their contexts are loaded.
 func (g *group) prefetch(entries []raft.Entry) {
-	if g.machine == nil || g.loop.node.opt.Manual {
-		return
-	}
-	if parked, _ := g.machine.Parked(); parked == 0 {
-		return
-	}
+	var ids [][]byte
+	// The first entry does not count as waiting log, or one large message would stop replication.
+	g.lateBytes = -int64(len(entries[0].Data))
 	for i := range entries {
-		if entries[i].Kind != raft.KindNormal {
+		g.lateBytes += int64(len(entries[i].Data)) + entryOverhead
+		if len(ids) == prefetchMax {
 			continue
 		}
-		id := state.CommandID(entries[i].Data)
-		if id != nil && g.machine.Asleep(id) && g.lateBytes <= prefetchBytesMax {
-			g.prefetching.ids = append(g.prefetching.ids, bytes.Clone(id))
+		if id := g.evictedID(&entries[i]); id != nil {
+			ids = append(ids, bytes.Clone(id))
 		}
 	}
-	g.runPrefetch()
-}
-
-// runPrefetch starts the next run, unless one is under way.
-func (g *group) runPrefetch() {
-	p, m, ids := &g.prefetching, g.machine, g.prefetching.ids
-	if p.running || len(ids) == 0 || m == nil {
-		return
-	}
-	p.running, p.ids = true, nil
+	g.prefetching = prefetching{running: true, index: entries[0].Index}
+	g.raft.Postpone(entries[0].Index)
+	g.raft.Late(g.lateness())
+	m := g.machine
 	go func() {
 		for _, id := range ids {
-			_, _ = m.Find(id) // Apply meets an error again, and handles it
+			_, _ = m.Find(id)
 		}
 		g.loop.box.do(func() {
-			p.running, g.hurry = false, true
-			g.runPrefetch()
+			g.prefetching.running, g.hurry = false, true
 			g.loop.touch(g)
 		})
 	}()
 }
 
-// awaitsPrefetch reports whether committed entries have to wait for a load.
-func (g *group) awaitsPrefetch() bool {
-	return g.prefetching.running && g.lateBytes <= prefetchBytesMax
+// prefetchFull reports whether too much log waits for a load.
+func (g *group) prefetchFull() bool {
+	return g.prefetching.running && g.lateBytes > prefetchBytesMax
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/wal/walfs"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -26,11 +27,11 @@ func TestFollowerLoadsOutsideItsLoop(t *testing.T) { inFakeTime(t, testFollowerL
 
 func testFollowerLoadsOutsideItsLoop(t *testing.T) {
 	var slow atomic.Uint64 // the node whose cold tier hangs
-	reading, resume := make(chan struct{}, 1), make(chan struct{})
+	reading, resume := make(chan struct{}, 100), make(chan struct{})
 	c := newTestCluster(t, 3, func(id uint64, o *Options) {
-		o.ParkAfter = 4 * tickInterval
+		o.ParkAfter, o.SnapshotBytes = 4*tickInterval, 64<<20
 		o.FS = openHook{o.FS, func(path string) {
-			if strings.HasPrefix(path, idleDir("/data")) && slow.CompareAndSwap(id, 0) {
+			if strings.HasPrefix(path, idleDir("/data")) && slow.Load() == id {
 				reading <- struct{}{}
 				<-resume
 			}
@@ -49,14 +50,20 @@ func testFollowerLoadsOutsideItsLoop(t *testing.T) {
 	slow.Store(follower)
 	c.mustAppend("chat", "second")
 	<-reading
-	time.Sleep(time.Second) // the entry is committed, and would be applied by now
-	free := make(chan struct{})
-	g.loop.box.do(func() { close(free) })
+	const large = 1 << 19
+	for range 2 * prefetchBytesMax / large {
+		c.mustAppend("chat", strings.Repeat("x", large))
+	}
+	time.Sleep(time.Second) // the entries are committed, and would be applied by now
+	waiting := make(chan uint64, 1)
+	g.loop.box.do(func() { waiting <- g.raft.Status().Last - g.applied })
 	select {
-	case <-free:
+	case entries := <-waiting:
+		assert.Less(t, entries, uint64(prefetchBytesMax/large+3), "the log in memory is bounded")
 	case <-time.After(time.Second):
 		t.Error("the loop waits for the disk")
 	}
+	slow.Store(0)
 	close(resume)
 	c.converge(group)
 }

@@ -51,24 +51,23 @@ func (n *Node) SubmitAll(subs []Submission) {
 	}
 }
 
-// wakesMax bounds the goroutines of SubmitAll, each with a few hundred KiB to read a context with. What comes on top is loaded by
-// the loops.
+// wakesMax bounds the goroutines of SubmitAll that load a context at a time, each with a few hundred KiB to read it with. The others
+// wait for their turn: one for each request, and a connection has one request under way.
 const wakesMax = 256
 
 // wake is Submit on a goroutine of its own.
 func (n *Node) wake(s Submission) {
-	n.wakes.Add(1)
 	go func() {
-		defer n.wakes.Add(-1)
+		n.wakes <- struct{}{}
+		defer func() { <-n.wakes }()
 		n.Submit(s.Group, s.Request)
 	}()
 }
 
-// asleep says whether the context of s is on disk only, where that is this node's business and there is a goroutine left to wait
-// for it.
+// asleep says whether the context of s is on disk only, where that is this node's business.
 func (n *Node) asleep(s *Submission) bool {
 	g := n.group(s.Group)
-	if g == nil || n.opt.Manual || n.wakes.Load() >= wakesMax {
+	if g == nil || n.opt.Manual {
 		return false
 	}
 	m, id := g.mayBeParked(s.Request.Cmd)

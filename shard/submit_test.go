@@ -2,6 +2,7 @@ package shard
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -121,7 +122,7 @@ func TestSubmitAllWaitsForNoDisk(t *testing.T) {
 	free := sync.OnceFunc(func() { close(back) })
 	defer free()
 	hang.Store(&back)
-	for _, ids := range [][]string{{"asleep"}, {"asleep", "awake"}} {
+	for _, ids := range [][]string{{"asleep"}, slices.Repeat([]string{"asleep"}, wakesMax), {"asleep", "awake"}} {
 		answers := map[string]chan state.Code{}
 		var subs []Submission
 		for _, id := range ids {
@@ -133,7 +134,7 @@ func TestSubmitAllWaitsForNoDisk(t *testing.T) {
 			subs = append(subs, Submission{state.Of([]byte(id)), r})
 		}
 		n.SubmitAll(subs)
-		if len(ids) == 1 {
+		if answers["awake"] == nil {
 			continue
 		}
 		require.Equal(t, state.CodeOK, <-answers["awake"])
