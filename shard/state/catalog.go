@@ -199,8 +199,9 @@ func (l *catalog) note(ctx *Context, old *Ext) (lost bool) {
 	l.old = appendPairs(l.old[:0], old.Metadata)
 	l.now = appendPairs(l.now[:0], ext.Metadata)
 	l.bytes.Add(int64(len(l.now)-len(l.old)) * pairBytes)
-	l.pairs.flip(ctx.ordinal, difference(l.old, l.now))
-	lost = loses(l.old, l.now)
+	changed := difference(l.old, l.now)
+	l.pairs.flip(ctx.ordinal, changed)
+	lost = len(changed) > len(l.now)-len(l.old) // equal if all of them are new
 	if cap(l.old)+cap(l.now) > scratchPairs {
 		l.old, l.now = nil, nil
 	}

@@ -356,14 +356,6 @@ func (m *Machine) tellChange(id string, old, now []byte) {
 	}
 }
 
-// loses says whether a context with the pairs old has lost one of them. Both are sorted.
-func loses(old, now []uint32) bool {
-	return slices.ContainsFunc(old, func(pair uint32) bool {
-		_, kept := slices.BinarySearch(now, pair)
-		return !kept
-	})
-}
-
 // Newest returns the newest entry of the log that has changed a context. Any goroutine.
 func (m *Machine) Newest() uint64 { return m.catalog.newest.Load() }
 

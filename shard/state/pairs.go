@@ -62,9 +62,12 @@ func (x *pairIndex) merge() {
 	out := make([]uint64, 0, len(x.run)+len(flips))
 	run := x.run
 	for _, w := range flips {
-		i, found := slices.BinarySearch(run, w)
+		i := 0
+		for i < len(run) && run[i] < w {
+			i++
+		}
 		out = append(out, run[:i]...)
-		if found {
+		if i < len(run) && run[i] == w {
 			i++
 		} else {
 			out = append(out, w)
@@ -76,7 +79,7 @@ func (x *pairIndex) merge() {
 
 // odd sorts words and leaves one of each that is there an odd number of times.
 func odd(words []uint64) []uint64 {
-	slices.Sort(words)
+	sortWords(words)
 	out := words[:0]
 	for _, w := range words {
 		if n := len(out); n > 0 && out[n-1] == w {
@@ -151,8 +154,38 @@ func appendPairs(dst []uint32, metadata []byte) []uint32 {
 			dst = append(dst, pairHash(jsonscan.Text(keyRoom[:], p.Key()), value))
 		}
 	}
-	slices.Sort(dst[from:])
+	sortWords(dst[from:])
 	return dst[:from+len(slices.Compact(dst[from:]))]
+}
+
+// radixLeast is the length from which a radix sort is faster than slices.Sort.
+const radixLeast = 1024
+
+// sortWords sorts in linear time, because the loop waits for it, and metadata may have a million keys.
+func sortWords[W uint32 | uint64](words []W) {
+	if len(words) < radixLeast {
+		slices.Sort(words)
+		return
+	}
+	// One pass for each byte. Their number is even, so the last one writes to words.
+	from, to := words, make([]W, len(words))
+	for shift := 0; ^W(0)>>shift != 0; shift += 8 {
+		var next [256]int
+		for _, w := range from {
+			next[byte(w>>shift)]++
+		}
+		at := 0
+		for digit, count := range next {
+			next[digit] = at
+			at += count
+		}
+		for _, w := range from {
+			digit := byte(w >> shift)
+			to[next[digit]] = w
+			next[digit]++
+		}
+		from, to = to, from
+	}
 }
 
 // scalarText is the text that a list asks for a value by: that of a string, and a number, true or
