@@ -57,7 +57,8 @@ func TestTinyPartsDoNotMultiplyARequest(t *testing.T) {
 		`"role":"user","token_count":1,"parts":`+listOf(`{"type":"x"}`, message.MaxParts+1)+`}}`)
 }
 
-func TestLargeMetadataHasFewFields(t *testing.T) {
+func TestOnlyPatchesOfMetadataHaveFewFields(t *testing.T) {
+	suite.Sequential(t)
 	metadata := func(fields, valueBytes int) string {
 		var b strings.Builder
 		for i := range fields {
@@ -66,15 +67,20 @@ func TestLargeMetadataHasFewFields(t *testing.T) {
 		return "{" + b.String()[1:] + "}"
 	}
 	g := newRig(t, largeBodies)
-	g.ok(201, "PUT", "/v1/contexts/many", `{"metadata":`+metadata(20_000, 1)+`}`)
-	g.ok(201, "PUT", "/v1/contexts/large", `{"metadata":`+metadata(10_000, 110)+`}`)
+	g.ok(201, "PUT", "/v1/contexts/many", `{"merge_metadata":`+metadata(20_000, 1)+`}`)
+	g.ok(201, "PUT", "/v1/contexts/large", `{"merge_metadata":`+metadata(10_000, 110)+`}`)
 
 	both, writes := metadata(10_001, 110), g.store.writes.Load()
-	g.refused(400, "invalid_metadata", "PUT", "/v1/contexts/many", `{"metadata":`+both+`}`)
-	g.refused(400, "invalid_metadata", "PUT", "/v1/contexts/many", `{"merge_metadata":`+both+`}`)
+	g.refused(400, "invalid_metadata", "PUT", "/v1/contexts/new", `{"merge_metadata":`+both+`}`)
 	g.refused(400, "invalid_metadata", "PATCH", "/v1/contexts/many/metadata", `{"metadata":`+both+`}`)
-	g.refused(400, "invalid_metadata", "POST", "/v1/contexts/many/fork", `{"id":"copy","merge_metadata":`+both+`}`)
 	require.Equal(t, writes, g.store.writes.Load(), "no shard has spent time on it")
+
+	// Released versions stored such metadata and such messages, so copies must accept them.
+	g.ok(201, "PUT", "/v1/contexts/old", `{"metadata":`+both+`}`)
+	g.ok(201, "POST", "/v1/contexts/old/messages?import=true", `{"message":{"seq":1,"inserted_at":"2025-01-24T12:00:15.120Z",`+
+		`"role":"user","token_count":1,"parts":`+listOf(`{"type":"x"}`, message.MaxParts+1)+`}}`)
+	require.True(t, strings.Contains(g.fork("old", `{"id":"copy"}`), both[:len(both)-1]), "the fork has all fields")
+	require.True(t, g.history("old")[0] == g.history("copy")[0], "the fork has the message")
 }
 
 func TestWindowTakesItsRoomBeforeItIsBuilt(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/internal/quota"
 	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/store/turn/record"
@@ -250,11 +251,11 @@ func (c *copier) page(id string, seq, limit uint64) (messages [][]byte, err erro
 
 // copy appends the copy's messages has+1 to goal.
 func (c *copier) copy(has, goal uint64) error {
-	first, size, limit := has+1, 0, uint64(64)
+	first, size, limit := has+1, 0, quota.FirstPage
 	var batch [][]byte
 	for _, r := range c.sourceRuns(has, goal) {
 		for seq := r.From; seq <= r.To; {
-			page, err := c.page(c.source, seq, min(limit, r.To+1-seq))
+			page, err := c.page(c.source, seq, min(uint64(limit), r.To+1-seq))
 			if err != nil {
 				return err
 			}
@@ -273,10 +274,7 @@ func (c *copier) copy(has, goal uint64) error {
 				}
 				batch, size = append(batch, m), size+len(m)
 			}
-			// Pages grow until they have about the size of a batch.
-			if limit = min(2*limit, forkCount); read > forkPage {
-				limit = max(limit/4, 1)
-			}
+			limit = quota.NextPage(len(page), read, forkPage, forkCount)
 		}
 	}
 	return c.write(first, batch)

@@ -99,19 +99,19 @@ func putMetadata(put *state.Put, name member, v []byte) *Error {
 	switch {
 	case v[0] != '{':
 		return refuse(InvalidMetadata, `field "`+name.String()+`" must be an object`)
-	case hasTooManyFields(v):
-		return tooManyFields(name)
 	case name == memberMetadata:
 		put.HasMetadata, put.Metadata = true, v
+	case hasTooManyFields(v):
+		return tooManyFields(name)
 	default:
 		put.MergeMetadata = v
 	}
 	return nil
 }
 
-// maxLargeMetadataFields bounds the fields of metadata that exceeds state.MetadataMax. The shard's
-// loop merges and indexes each field, while its other contexts wait. Smaller metadata has no such
-// limit, so a fork accepts whatever patches have built.
+// maxLargeMetadataFields bounds the fields of a patch that exceeds state.MetadataMax. The shard's
+// loop builds a map of them, while its other contexts wait. Whole metadata has no such limit, since
+// forks, imports and linked contexts copy whatever a context has.
 const maxLargeMetadataFields = 10_000
 
 // hasTooManyFields checks a valid JSON object against maxLargeMetadataFields.
@@ -128,7 +128,7 @@ func hasTooManyFields(metadata []byte) bool {
 
 func tooManyFields(name member) *Error {
 	return refuse(InvalidMetadata, `field "`+name.String()+`" has more than 1 MiB and more than `+
-		strconv.Itoa(maxLargeMetadataFields)+` keys; put such data under one key, or in a message`)
+		strconv.Itoa(maxLargeMetadataFields)+` keys; send several patches, or replace the metadata with PUT`)
 }
 
 // estimator parses the name of an estimator. An empty one stands for the server's.

@@ -32,9 +32,6 @@ func (p *Parser) ParseFork(body []byte) (f Fork, _ error) {
 			if v != nil && v[0] != '{' {
 				return refuse(InvalidMetadata, `field "`+name.String()+`" must be an object`)
 			}
-			if hasTooManyFields(v) {
-				return tooManyFields(name)
-			}
 			if name == memberMetadata {
 				f.Metadata = bytes.Clone(v)
 			} else {

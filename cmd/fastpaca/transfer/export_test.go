@@ -78,7 +78,7 @@ func TestNightlyExportReplacesTheFile(t *testing.T) {
 
 	s.long("tuesday", 1500)
 	ctx, kill := context.WithCancel(context.Background())
-	x := &exporter{bar: quiet(), api: s.before("tuesday/messages?from_seq=1001", func() {
+	x := &exporter{bar: quiet(), api: s.before("tuesday/messages?from_seq=1017", func() {
 		second := (&exporter{api: s.api, bar: quiet()}).file(context.Background(), name)
 		require.ErrorContains(t, second, "another export is writing")
 		kill()
@@ -112,7 +112,7 @@ func TestPurgeDuringExport(t *testing.T) {
 	s := openTestStore(t, shard.Options{})
 	s.long("before", 2)
 	s.long("other", 2)
-	for _, at := range []string{"victim?edits", "victim/messages?from_seq=1&", "victim/messages?from_seq=1001"} {
+	for _, at := range []string{"victim?edits", "victim/messages?from_seq=1&", "victim/messages?from_seq=1017"} {
 		for _, reused := range []int{0, 1, 1200} {
 			for _, toFile := range []bool{false, true} {
 				s.long("victim", 1100)

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/internal/quota"
 )
 
 const (
@@ -17,8 +18,9 @@ const (
 	exportPage = 100
 	// measurePage is how many contexts are counted at a time.
 	measurePage = 1000
-	// messagePage is how many messages are asked for at a time.
-	messagePage = 1000
+	// messagePage and pageBytes bound the messages that are requested at a time. The node's own
+	// limit of bytes is so high that a few pages would take all its room for responses.
+	messagePage, pageBytes = 1000, 2 << 20
 	// exportAhead is how many contexts are read at the same time, each a page of messages ahead of
 	// the file.
 	exportAhead = 6
@@ -182,11 +184,17 @@ func (x *exporter) read(ctx context.Context, p *piece) {
 		}
 		send(part{context: c})
 	}
+	limit := quota.FirstPage
 	for next := p.after + 1; next <= c.LastSeq && err == nil; {
 		var messages []json.RawMessage
-		if messages, err = x.page(ctx, c, next); err != nil {
+		if messages, err = x.page(ctx, c, next, min(uint64(limit), c.LastSeq-next+1)); err != nil {
 			err = fmt.Errorf("messages from %d on: %w", next, err)
 		}
+		size := 0
+		for _, m := range messages {
+			size += len(m)
+		}
+		limit = quota.NextPage(len(messages), size, pageBytes, messagePage)
 		send(part{messages: messages})
 		next += uint64(len(messages))
 	}
@@ -211,8 +219,7 @@ func vanishedOr(err error) error {
 }
 
 // page returns the next messages of c. With --skip-lost, placeholders stand for lost ones.
-func (x *exporter) page(ctx context.Context, c *contextEntry, from uint64) ([]json.RawMessage, error) {
-	limit := min(messagePage, c.LastSeq-from+1)
+func (x *exporter) page(ctx context.Context, c *contextEntry, from, limit uint64) ([]json.RawMessage, error) {
 	messages, err := x.api.messages(ctx, c.ID, from, int(limit))
 	var refused *client.Error
 	if !errors.As(err, &refused) || refused.Status != http.StatusGone {

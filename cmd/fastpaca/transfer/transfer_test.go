@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/stretchr/testify/require"
@@ -389,4 +391,44 @@ func TestProgressLine(t *testing.T) {
 	p.done.Store(2000)
 	require.Contains(t, p.line(0), "[##############################] 100%")
 	require.False(t, isTerminal(&bytes.Buffer{}))
+}
+
+// Released versions had no limit on the parts of a message, or on the keys of metadata.
+func TestRoundTripOfManyPartsAndKeys(t *testing.T) {
+	suite.Sequential(t)
+	var fields strings.Builder
+	for i := range 20_000 {
+		fmt.Fprintf(&fields, `"key-%060d":1,`, i)
+	}
+	old := openTestStore(t, shard.Options{})
+	old.do("PUT", contextPath("c"), `{"metadata":{`+fields.String()+`"user":"u1"}}`)
+	old.do("POST", contextPath("c")+"/messages?import=true", `{"message":{"seq":1,"inserted_at":"2025-01-24T12:00:15.120Z",`+
+		`"role":"user","token_count":1,"parts":[`+strings.Repeat(`{"type":"x"},`, message.MaxParts)+`{"type":"x"}]}}`)
+	name := filepath.Join(t.TempDir(), "export.ndjson")
+	exportFile(t, old, name)
+
+	fresh := openTestStore(t, shard.Options{})
+	_, err := importBytesOf(fresh, readFile(t, name))
+	require.NoError(t, err)
+	old.contents().sameAs(t, fresh.contents())
+}
+
+func TestExportReadsLargeMessagesInSmallPages(t *testing.T) {
+	suite.Sequential(t)
+	s := openTestStore(t, shard.Options{})
+	s.do("PUT", contextPath("c"), "")
+	const count, size = 64, 100_000
+	for range count {
+		s.do("POST", contextPath("c")+"/messages", `{"message":{"role":"user","content":"`+strings.Repeat("x", size)+`"}}`)
+	}
+	var limits []string
+	s.api = s.hooked(func(r *http.Request) *http.Response {
+		if strings.HasSuffix(r.URL.Path, "/messages") {
+			limits = append(limits, r.URL.Query().Get("limit"))
+		}
+		return nil
+	})
+	x := exportFile(t, s, filepath.Join(t.TempDir(), "export.ndjson"), "c")
+	require.EqualValues(t, count, x.bar.messages.Load())
+	require.Equal(t, []string{"16", "20", "20", "8"}, limits, "20 messages fill pageBytes")
 }
