@@ -34,6 +34,8 @@ type entries struct {
 	older func(at uint64) entry
 	next  uint64 // the place of the last message read; 0 once the start is in list
 	limit int
+
+	byHash map[uint64][]int // see with
 }
 
 func sentEntries(sent []Print) entries {
@@ -99,11 +101,21 @@ func (l *entries) firstReply(i int) int {
 	return i
 }
 
-// index returns the indexes of the messages with each hash, in ascending order.
-func (l *entries) index() map[uint64][]int {
-	index := make(map[uint64][]int, l.count())
-	for i := 0; l.has(i); i++ {
-		index[l.list[i].hash] = append(index[l.list[i].hash], i)
+// firstQuestion is firstReply for a question.
+func (l *entries) firstQuestion(i int) int {
+	for l.has(i) && !l.list[i].asks() {
+		i++
 	}
-	return index
+	return i
+}
+
+// with returns the indexes of the messages with a hash, in ascending order. It reads the whole list.
+func (l *entries) with(hash uint64) []int {
+	if l.byHash == nil {
+		l.byHash = make(map[uint64][]int, l.count())
+		for i := 0; l.has(i); i++ {
+			l.byHash[l.list[i].hash] = append(l.byHash[l.list[i].hash], i)
+		}
+	}
+	return l.byHash[hash]
 }

@@ -85,10 +85,10 @@ type matcher struct {
 	Result
 	log          Log
 	sent, stored entries
-	quoted       int  // the newest sent reply that has input after it
-	work         int  // see maxWork
-	compacted    bool // see keptQuestions
-	byHash       map[uint64][]int
+	quoted       int             // the newest sent reply that has input after it
+	earlier      entry           // the sent question before the newest one
+	work         int             // see maxWork
+	compacted    bool            // see keptQuestions
 	purgedHashes map[uint64]bool // see rememberedAnywhere
 
 	unplaced        []entry // messages of the resent history that stand for no stored one
@@ -195,21 +195,32 @@ func (m *matcher) findPoint() (at point, found bool) {
 // history, as when a side request has followed it. The input before that reply is still stored.
 func (m *matcher) sharedQuestion() (at point, found bool) {
 	reply := m.sent.get(m.quoted)
-	if !m.sent.has(m.quoted + 1) {
-		return point{}, false
-	}
-	for _, j := range m.storedWith(m.sent.list[m.quoted+1].hash) {
+	for _, j := range m.stored.with(m.sent.get(m.quoted + 1).hash) {
 		purged := m.remembered(m.placesAfter(j))
+		// The input may be a summary that was stored without the reply, and this request a retry.
+		wasDropped := m.rememberedAnywhere()[reply.hash] && m.equal(point{m.quoted - 1, j - 1})
+		if wasDropped {
+			return m.extend(point{m.quoted - 1, j - 1}), true
+		}
 		if purged[reply.hash] || purged[0] {
 			return m.extend(point{m.quoted + 1, j}), true
 		}
 	}
-	// A retry also has the stored input after the reply. The input before it may have had retrieved
-	// text, or be a summary that was stored without the reply.
-	for _, j := range m.storedWith(m.sent.list[m.quoted-1].hash) {
-		wasDropped := m.rememberedAnywhere()[reply.hash] && m.equal(point{m.quoted + 1, j + 1})
-		if wasDropped || m.remembered(m.placesAfter(j + 1))[reply.hash] {
-			return m.extend(point{m.quoted - 1, j}), true
+	return m.sharedPurgedReply()
+}
+
+// sharedPurgedReply is sharedReply for the purged replies that the leader remembers.
+func (m *matcher) sharedPurgedReply() (at point, found bool) {
+	i := m.quoted
+	for m.sent.has(i) && !m.rememberedAnywhere()[m.sent.list[i].hash] {
+		i = m.sent.firstReply(i + 1)
+	}
+	if !m.sent.has(i + 1) { // a reply at the start of a request may be a greeting
+		return point{}, false
+	}
+	for j := range m.stored.count() + 1 {
+		if m.remembered(m.placesAfter(j))[m.sent.list[i].hash] {
+			return m.extend(point{i + 1, j}), true
 		}
 	}
 	return point{}, false
@@ -241,7 +252,7 @@ func (m *matcher) isUnrelated() bool {
 	remembered := m.rememberedAnywhere()
 	for i := 0; m.sent.has(i); i++ {
 		hash := m.sent.list[i].hash
-		if remembered[hash] || len(m.storedWith(hash)) > 0 {
+		if remembered[hash] || len(m.stored.with(hash)) > 0 {
 			return false
 		}
 	}
@@ -291,14 +302,6 @@ func (m *matcher) hasCopies(at point) bool {
 	return with >= without
 }
 
-// storedWith returns the indexes of the stored messages with a hash. It reads the whole history.
-func (m *matcher) storedWith(hash uint64) []int {
-	if m.byHash == nil {
-		m.byHash = m.stored.index()
-	}
-	return m.byHash[hash]
-}
-
 // sharedReply finds the newest sent reply that is stored after the same message. A reply that the
 // request has only once needs no such neighbor: clients add retrieved text or the time to their
 // newest question, and hide tool steps.
@@ -309,11 +312,10 @@ func (m *matcher) sharedReply() (at point, found bool) {
 	if n == certain || n > 0 && !m.sent.has(m.afterCopies(point{at.i + n, at.j + n}).i) {
 		return at, true
 	}
-	copies := m.sent.index()
 	for i := m.quoted; m.sent.has(i) && m.work < maxWork; i = m.sent.firstReply(i + 1) {
 		hash := m.sent.list[i].hash
 		best := 0
-		for _, j := range m.storedWith(hash) {
+		for _, j := range m.stored.with(hash) {
 			n, _ := m.run(point{i, j})
 			if n > best {
 				best, at = n, point{i, j}
@@ -324,7 +326,7 @@ func (m *matcher) sharedReply() (at point, found bool) {
 		}
 		// An older reply at the start of a request is a greeting, unless the history starts so too.
 		greets := !m.sent.has(i+1) && at.j > 0 && m.stored.has(at.j+1)
-		if best > 1 || best == 1 && len(copies[hash]) == 1 && !greets {
+		if best > 1 || best == 1 && len(m.sent.with(hash)) == 1 && !greets {
 			return at, true
 		}
 	}
@@ -394,7 +396,7 @@ func (m *matcher) keptQuestions() (at point, found bool) {
 	}
 	m.adoptVersions(0)
 	for i := 1; m.sent.has(i) && needed > 0; i++ {
-		places := m.storedWith(m.sent.list[i].hash)
+		places := m.stored.with(m.sent.list[i].hash)
 		if len(places) == 0 || !m.stored.get(places[0]-1).reply || m.sent.list[i].step {
 			continue
 		}
@@ -540,11 +542,7 @@ func (m *matcher) editsPurgedInput(at point) bool {
 // repeatsPurgedQuestion reports whether the newest message of a request was purged, and no
 // question has followed it. That is a regeneration or a retry.
 func (m *matcher) repeatsPurgedQuestion() bool {
-	j := 0
-	for m.stored.has(j) && !m.stored.list[j].asks() {
-		j++
-	}
-	from, _ := m.placesAfter(j)
+	from, _ := m.placesAfter(m.stored.firstQuestion(0))
 	return m.sent.has(0) && m.remembered(from, m.log.Last())[m.sent.list[0].hash]
 }
 

@@ -12,6 +12,7 @@ func (m *matcher) review(at point) {
 	_, placeEnd := m.placesAfter(at.j)
 	placeEnd++
 	m.Differs = m.compacted
+	m.earlier = m.sent.get(m.sent.firstQuestion(m.sent.firstQuestion(0) + 1))
 	// The more messages pair up, the better the position tells the copy of a purged one.
 	if len(m.rememberedAnywhere()) > 0 && m.adoptVersions(at.j) {
 		m.Differs = true
@@ -36,6 +37,7 @@ func (m *matcher) review(at point) {
 			m.Purged = slices.Compact(slices.Sorted(slices.Values(m.Purged)))
 			return
 		}
+		m.noteVersion(sent, stored.Print, stored.at)
 		m.Differs = m.Differs || sent.arguments != stored.arguments
 		at = point{next.i + 1, next.j + 1}
 		// Reading the next entries has added the reasoning before these two.
@@ -78,7 +80,7 @@ func (m *matcher) nextPair(at point) point {
 	best := point{m.sent.count(), m.stored.count()}
 	distance := func(p point) int { return p.i - at.i + p.j - at.j }
 	for i := at.i; m.sent.has(i) && i-at.i < distance(best); i++ {
-		places := m.storedWith(m.sent.list[i].hash)
+		places := m.stored.with(m.sent.list[i].hash)
 		k, _ := slices.BinarySearch(places, at.j)
 		if k < len(places) && distance(point{i, places[k]}) < distance(best) {
 			best = point{i, places[k]}
@@ -193,9 +195,17 @@ func (m *matcher) markCopies(sent []entry, slots []slot, isCopy []bool, begins b
 		hasItsText := s.purged && e.reply // a chat UI shows the text beside a call
 		return s.step && !e.step && !hasItsText || s.reply && !hasReply
 	}
+	// Another text proves nothing, since the stored question may have had retrieved text. But a
+	// question is no reply, and a message whose text the request has needs no other copy.
+	standsFor := func(e entry, s slot) bool {
+		isFound := len(m.sent.with(s.hash))+len(m.sent.with(m.log.Resent(s.place).hash)) > 0
+		return s.purged && (s.hash == 0 || s.reply == e.reply && !isFound)
+	}
+
 	next := len(slots) - 1
+	lacksReply := false
+	placed := false // the newest message stands for a live one, right before the next pair
 	for k, e := range sent {
-		lacksReply := false
 		for next >= 0 && hidden(slots[next], e) {
 			lacksReply = lacksReply || slots[next].reply && !slots[next].step
 			next--
@@ -203,12 +213,15 @@ func (m *matcher) markCopies(sent []entry, slots []slot, isCopy []bool, begins b
 		if next < 0 {
 			break
 		}
-		// The client's summary stands where a reply stood, or a whole exchange. Otherwise another
-		// text proves nothing: the stored question may have had retrieved text. It also moves up
-		// to a copy that the parent has removed.
+		// The client's summary or state begins the request, where whole exchanges stood. It
+		// also moves up to a copy that the parent has removed. After the first message it
+		// could be a kept question, unless the client's form of that is known.
 		s := slots[next]
-		isSummary := s.reply && !e.reply || begins && k == len(sent)-1 && (lacksReply || m.Shortened) && s.hash != 0
-		isCopy[k] = s.purged && !isSummary
+		isFirst := k == len(sent)-1
+		replacesExchange := lacksReply && (isFirst || m.log.Resent(s.place).hash != 0)
+		isSummary := begins && s.hash != 0 && (replacesExchange || m.Shortened && isFirst)
+		isCopy[k] = standsFor(e, s) && !isSummary
+		placed = placed || k == 0 && !s.purged && !lacksReply && s.reply == e.reply
 		next--
 	}
 	next = 0
@@ -216,10 +229,11 @@ func (m *matcher) markCopies(sent []entry, slots []slot, isCopy []bool, begins b
 		for next < len(slots) && hidden(slots[next], e) {
 			next++
 		}
-		if next < len(slots) && slots[next].purged {
-			// The first message may also be the client's summary, and a question is no reply.
+		if next < len(slots) && standsFor(e, slots[next]) {
+			// A request may begin anywhere in the history, and the client may have deleted the
+			// purged turn before a message that is placed.
 			s := slots[next]
-			isOther := s.hash != 0 && (begins && s.hash != e.hash || s.reply != e.reply)
+			isOther := s.hash != 0 && (begins || k == 0 && placed)
 			isCopy[k] = isCopy[k] || !isOther
 		}
 		next++

@@ -169,6 +169,14 @@ func TestMatch(t *testing.T) {
 		{name: "and after a summary", stored: "a x:A side S sum b B", sent: "sum A b", cut: 7, purged: []int{1}},
 		{name: "and forgotten", stored: "a A b x side S", sent: "b B c", fresh: "c", cut: 4, purged: []int{1}},
 		{name: "and after new state", stored: "a A b x:B side S", sent: "state b B c", fresh: "c", cut: 4, purged: []int{2}, differs: true},
+		{name: "only a purged reply is shared", stored: "z Z a1 x:A side S", sent: "a A b", fresh: "b", cut: 4, purged: []int{1}, differs: true},
+		{name: "and regenerated with other retrieved text", stored: "z Z a1 x:A b1 B", sent: "a A b2", fresh: "b2", cut: 4, purged: []int{1}, differs: true},
+		{name: "and followed by an unseen reply", stored: "old a x:A b Verdict", sent: "new a A b B c", fresh: "B c", cut: 5, purged: []int{2}, differs: true},
+		{name: "purged greeting", stored: "x:G a A", sent: "G b", fresh: "G b", purged: []int{0}, differs: true},
+		{name: "state is no second copy", stored: "old x:a Wait tool x:A b B", sent: "new a A b B c", fresh: "c", purged: []int{1, 2}, differs: true},
+		{name: "question is no second copy", stored: "x:a A x:a -Verdict b1 B", sent: "a A b B c", fresh: "c", purged: []int{0}, differs: true},
+		{name: "question before its own reply", stored: "z Z x:a1 A b1 B", sent: "z Z b B c", fresh: "c", differs: true},
+		{name: "reply is no copy of a question", stored: "z Z x:a x:A x:b c C", sent: "z Z b A c C d", fresh: "d", purged: []int{2, 3}},
 		{name: "purged elsewhere", stored: "x:A a b B", sent: "a A b B c", fresh: "c", purged: []int{1}},
 		{name: "purged on another branch", stored: "x:b z Z a A", sent: "a A b B c", fresh: "b B c", purged: []int{2}},
 		{name: "purged among equal replies", stored: "a OK x x c OK", sent: "a OK b OK c OK d", fresh: "d", purged: []int{2, 3}},
@@ -235,6 +243,12 @@ func TestVersionsIdentifyCopies(t *testing.T) {
 		{"moved to a deleted one", "x:a A s S b c C", "s S a c C d", "x:a A s S b c C d D", "s S a c C d D e", []int{2}},
 		{"first question regenerated", "a1 Old a2 A", "a A b", "x:a1 Old x:a2 x:A c C d D", "a A d D e", []int{0, 1}},
 		{"summary is no version", "a A b B", "sum b B c", "x:a A b B c C", "sum c C d", nil},
+		{"state and summary", "old a A", "old a A b", "old x:a A b B c C", "new sum b B c C d", nil},
+		{"and purged before it was resent", "old x:a A", "new a A b", "old x:a A b B c C", "newer sum b B c C d", nil},
+		{"but resent only in its own turn", "old a1 tool", "old a1 tool", "old x:a1 tool A b B c C", "new a b B c C d", []int{1}},
+		{"changed again", "z Z x:a1 A", "z Z a2 A b", "z Z x:a1 A b B", "a3 A b B c", []int{0}},
+		{"and its reply left out", "z Z x:a1 A", "z Z a2 A b", "z Z x:a1 A b B", "z Z a3 b B c", []int{2}},
+		{"and the next turn deleted", "z Z x:a1 x:A", "z Z a2 A b", "z Z x:a1 x:A b B c C", "z Z a3 A c C d", []int{2, 3}},
 	} {
 		log := newLog(c.later)
 		for _, version := range Match(testPrints.OfAll(parse(c.resent)), newLog(c.stored), Options{}).Versions {

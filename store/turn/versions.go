@@ -32,29 +32,34 @@ func (m *matcher) noteVersions(sent []entry, slots []slot) {
 		return
 	}
 	for k, e := range sent {
-		if e.hash != slots[k].hash {
-			m.Versions = append(m.Versions, Version{slots[k].place, e.Print})
-		}
+		m.noteVersion(e, slots[k].Print, slots[k].place)
+	}
+}
+
+// noteVersion adds a sent message to Versions if it differs from the stored one. A question takes
+// its lasting form once another has followed it, so that form is added even if it is the same.
+func (m *matcher) noteVersion(sent entry, stored Print, place uint64) {
+	if sent.hash != stored.hash || sent.at == m.earlier.at {
+		m.Versions = append(m.Versions, Version{place, sent.Print})
 	}
 }
 
 // adoptVersions makes the stored entries from j on equal to their versions that the request has. It
 // reports whether there are any.
 func (m *matcher) adoptVersions(j int) (adopted bool) {
-	sent := m.sent.index()
 	for ; m.stored.has(j); j++ {
 		e := &m.stored.list[j]
-		if len(sent[e.hash]) > 0 {
+		if len(m.sent.with(e.hash)) > 0 {
 			continue
 		}
 		// A purged message may have moved to the place of one that the client has deleted.
 		version := m.log.Resent(e.at)
-		if len(sent[version.hash]) > 0 && !m.rememberedAnywhere()[version.hash] {
+		if len(m.sent.with(version.hash)) > 0 && !m.rememberedAnywhere()[version.hash] {
 			e.hash, adopted = version.hash, true
 		}
 	}
 	if adopted {
-		m.byHash = nil
+		m.stored.byHash = nil
 	}
 	return adopted
 }
