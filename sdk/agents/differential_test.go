@@ -117,7 +117,7 @@ func (c *client) converse(chosen []habit) {
 	c.checkStorage()
 	c.checkSecondTenant()
 	allowed := maxRejections
-	if c.model.wording.status != 0 {
+	if c.model.wording.isUnknown() {
 		allowed = maxBlindRejections
 	}
 	require.LessOrEqual(c.t, c.rejected, allowed, "calls that the provider has rejected")
@@ -151,6 +151,8 @@ func (c *client) send(history []message, reply message) message {
 			c.rejected++
 		}
 	}
+
+	require.LessOrEqual(c.t, len(relayed), 1+maxRejections, "the calls of one turn")
 
 	// A client that regenerates the reply to a purged question has nothing left to send.
 	newest := marksOf(history[len(history)-1:])[0]
@@ -264,13 +266,15 @@ func (c *client) purge() {
 	}
 	turn := c.turns[c.rand.IntN(len(c.turns))]
 	for _, mark := range marksOf([]message{turn[c.rand.IntN(len(turn))]}) {
-		purged := c.rig.purge(c.t, c.thread, c.rig.liveView(c.t, c.thread), mark)
-		if purged == 0 {
+		live := c.rig.liveView(c.t, c.thread)
+		if c.rig.purge(c.t, c.thread, live, mark) == 0 {
 			continue
 		}
-		// As the manual says, a purge does not find another context's version with other retrieved text.
+		// As the manual says, a purge does not find another context's version with other retrieved
+		// text. It must find an equal one.
 		if c.thread != c.id && c.stamp != "" {
-			c.rig.purge(c.t, c.id, c.rig.liveView(c.t, c.id), mark)
+			isEqual := func(m doc) bool { return strings.Contains(jsonText(live), jsonText(m["content"])) }
+			c.rig.purge(c.t, c.id, slices.DeleteFunc(c.rig.liveView(c.t, c.id), isEqual), mark)
 		}
 		c.trace = append(c.trace, "  purged "+mark)
 		c.purged[mark] = true

@@ -65,6 +65,9 @@ func (c *client) compact() {
 		// pi may cut within a turn, so that a reply follows the summary.
 		c.turns = [][]message{append(summary, last[1:]...)}
 	default:
+		// Nothing tells a new summary in the very place of a purged one from a version of that.
+		replaced := c.turns[len(c.turns)-3]
+		c.optional[marksOf(summary)[0]] = len(replaced) == 1 && c.purged[marksOf(replaced)[0]]
 		c.turns = append([][]message{summary}, c.turns[len(c.turns)-2:]...)
 	}
 }

@@ -88,6 +88,9 @@ type wording struct {
 	text   string
 }
 
+// isUnknown reports whether the manual lets the gateway miss the limit in such an error.
+func (w wording) isUnknown() bool { return w.status != 0 && w.status != http.StatusTooManyRequests }
+
 var wordings = []wording{
 	{},
 	{http.StatusBadRequest, "This model's maximum prompt length is LIMIT but the request contains TOKENS tokens."},
