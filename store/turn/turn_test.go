@@ -176,7 +176,7 @@ func TestMatch(t *testing.T) {
 		{name: "state is no second copy", stored: "old x:a Wait tool x:A b B", sent: "new a A b B c", fresh: "c", purged: []int{1, 2}, differs: true},
 		{name: "question is no second copy", stored: "x:a A x:a -Verdict b1 B", sent: "a A b B c", fresh: "c", purged: []int{0}, differs: true},
 		{name: "question before its own reply", stored: "z Z x:a1 A b1 B", sent: "z Z b B c", fresh: "c", differs: true},
-		{name: "reply is no copy of a question", stored: "z Z x:a x:A x:b c C", sent: "z Z b A c C d", fresh: "d", purged: []int{2, 3}},
+		{name: "reply is no copy of a question", stored: "z Z x:a x:A x:c -Old x:b c C", sent: "z Z b A c C d", fresh: "d", purged: []int{2, 3}, differs: true},
 		{name: "purged elsewhere", stored: "x:A a b B", sent: "a A b B c", fresh: "c", purged: []int{1}},
 		{name: "purged on another branch", stored: "x:b z Z a A", sent: "a A b B c", fresh: "b B c", purged: []int{2}},
 		{name: "purged among equal replies", stored: "a OK x x c OK", sent: "a OK b OK c OK d", fresh: "d", purged: []int{2, 3}},
