@@ -19,7 +19,7 @@ const (
 	longWait  = 100 * time.Millisecond
 	// After that, a round serves shortQueue requests, or more if they take less than shortWait.
 	shortQueue = 32
-	shortWait  = 50 * time.Millisecond
+	shortWait  = 15 * time.Millisecond
 	// calmAfter this time without a long round or a rejection, all requests are served again.
 	calmAfter = time.Second
 	// probeEvery is the number of requests for each probe, while all are served.

@@ -35,17 +35,18 @@ func play(batches ...batch) []int {
 }
 
 func TestGate(t *testing.T) {
-	long := batch{requests: 1000, cost: time.Millisecond}
-	later := batch{pause: 2 * time.Second, requests: 1000, cost: time.Millisecond}
-	paused := batch{pause: 900 * time.Millisecond, requests: 1000, cost: time.Millisecond}
-	short := batch{requests: 40, cost: time.Millisecond}
+	const cost = 300 * time.Microsecond
+	long := batch{requests: 1000, cost: cost}
+	later := batch{pause: 2 * time.Second, requests: 1000, cost: cost}
+	paused := batch{pause: 900 * time.Millisecond, requests: 1000, cost: cost}
+	short := batch{requests: 40, cost: cost}
 	frozen := batch{requests: longQueue, cost: time.Second}
 	cheap := batch{requests: 5000, cost: 10 * time.Microsecond}
 	cases := map[string]struct {
 		batches []batch
 		served  []int
 	}{
-		"a lasting queue is cut to 50 ms":     {[]batch{long, long, long}, []int{1000, 51, 51}},
+		"a lasting queue is cut to 15 ms":     {[]batch{long, long, long}, []int{1000, 51, 51}},
 		"bursts are served whole":             {[]batch{long, later, later}, []int{1000, 1000, 1000}},
 		"a short queue is served at once":     {[]batch{long, long, short, long}, []int{1000, 51, 40, 51}},
 		"rejections keep the queue short":     {[]batch{long, paused, paused, later}, []int{1000, 51, 51, 1000}},
