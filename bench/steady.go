@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -45,6 +46,7 @@ const (
 	nameCold = nameOurs + ", past the memory limit"
 	// steadyConns is below the 100 connections that Postgres allows.
 	steadyConns = 64
+	settleTime  = 5 * time.Second
 )
 
 // steadyRow is one store under steady load.
@@ -135,6 +137,7 @@ func (t *turnBench) steadyOurs(name string, start func() (*server, error), chore
 	if err != nil {
 		return nil, err
 	}
+	settle()
 	ctx, stop := context.WithCancel(t.ctx)
 	defer stop()
 	var beside errgroup.Group
@@ -236,6 +239,7 @@ func (t *turnBench) steadyRedis() (*steadyRow, error) {
 	if err != nil {
 		return nil, err
 	}
+	settle()
 	return t.measureSteady(nameRedis, s, reading{})
 }
 
@@ -252,6 +256,7 @@ func (t *turnBench) steadyPostgres() (*steadyRow, error) {
 	if err != nil {
 		return nil, err
 	}
+	settle()
 	return t.measureSteady(namePostgres, s, reading{})
 }
 
@@ -266,6 +271,12 @@ func (t *turnBench) sizeWindows() error {
 	t.last = sample.last
 	t.stopAll()
 	return err
+}
+
+// settle lets a store, and then the disk, finish the work of the filling.
+func settle() {
+	time.Sleep(settleTime)
+	syscall.Sync()
 }
 
 func (t *turnBench) measureSteady(name string, s *store, how reading) (*steadyRow, error) {
