@@ -93,7 +93,7 @@ func (s *Server) audit(ctx *fasthttp.RequestCtx, w *work) {
 	rejection := slices.Index([]store.Code{errUnauthorized, errForbidden, errRateLimited}, store.Code(code))
 	switch {
 	case rejection >= 0 && !w.local:
-		if typ = rejectionTypes[rejection]; !s.rejections[rejection].allow(s.cfg.Audit, typ) {
+		if typ = rejectionTypes[rejection]; !s.rejections[rejection].allow(s.cfg.Audit, "audit", typ) {
 			return
 		}
 		if id == nil { // rejected before the id was decoded
@@ -243,8 +243,9 @@ type rejectionRate struct {
 	suppressed int
 }
 
-// allow reports whether a line may be written. Those that may not are counted in a later line.
-func (r *rejectionRate) allow(log *ops.Logger, typ string) bool {
+// allow reports whether a line may be written. Those that may not are counted in a later line
+// of the type NAME_suppressed.
+func (r *rejectionRate) allow(log *ops.Logger, name, typ string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if now := time.Now(); now.Sub(r.began) >= time.Second {
@@ -258,7 +259,7 @@ func (r *rejectionRate) allow(log *ops.Logger, typ string) bool {
 		time.AfterFunc(time.Second, func() {
 			r.mu.Lock()
 			defer r.mu.Unlock()
-			log.Line(ops.LevelInfo, "audit_suppressed").Str("of_type", typ).Int("count", int64(r.suppressed)).Send("audit")
+			log.Line(ops.LevelInfo, name+"_suppressed").Str("of_type", typ).Int("count", int64(r.suppressed)).Send(name)
 			r.suppressed = 0
 		})
 	}

@@ -8,7 +8,12 @@ import (
 )
 
 // requestLog writes the lines of the request path. Each names its route and context, none any content.
-type requestLog struct{ *ops.Logger }
+type requestLog struct {
+	*ops.Logger
+	overloads *rejectionRate
+}
+
+func newRequestLog(log *ops.Logger) requestLog { return requestLog{log, new(rejectionRate)} }
 
 // appended logs a successful append, at debug: one line per write would cost more than the write. id is not
 // kept.
@@ -19,6 +24,10 @@ func (l requestLog) appended(id []byte, firstSeq uint64, count int, version uint
 
 // failed logs an answer of 500 and above, at warn: all but 500 are the node protecting itself.
 func (l requestLog) failed(r route, id []byte, status int, code string) {
+	// An overloaded node rejects thousands of requests a second.
+	if code == "overloaded" && !l.overloads.allow(l.Logger, "log", "request_failed") {
+		return
+	}
 	l.Line(ops.LevelWarn, "request_failed").Str("route", r.String()).Bytes("context_id", id).
 		Int("status", int64(status)).Str("error", code).Send("a request failed with a server error")
 }

@@ -36,3 +36,16 @@ func TestLogNeverQuotesClients(t *testing.T) {
 		require.Contains(t, line["msg"], "127.0.0.1", "it still says where the trouble came from")
 	}
 }
+
+func TestOverloadWritesFewLines(t *testing.T) {
+	var out logtest.Buffer
+	log := newRequestLog(ops.NewLogger(&out, ops.LevelInfo))
+	for range 200 {
+		log.failed(routeMessages, nil, 503, "overloaded")
+	}
+	log.failed(routeMessages, nil, 500, "internal")
+	log.Close()
+	require.Contains(t, out.String(), `"internal"`)
+	require.Contains(t, out.String(), `"overloaded"`)
+	require.Less(t, len(out.Lines(t)), 100)
+}

@@ -267,7 +267,7 @@ func New(cfg Config) *Server {
 	orDuration(&cfg.WriteTimeout, DefaultWriteTimeout)
 	orDuration(&cfg.IdleTimeout, DefaultIdleTimeout)
 
-	s := &Server{cfg: cfg, node: cfg.Store, router: cfg.Router, log: requestLog{cfg.Logger}, maxAnswer: maxAnswer, forkWait: forkWait, purgeTime: purgeTime}
+	s := &Server{cfg: cfg, node: cfg.Store, router: cfg.Router, log: newRequestLog(cfg.Logger), maxAnswer: maxAnswer, forkWait: forkWait, purgeTime: purgeTime}
 	below := store.Config{
 		Node: cfg.Store, Counter: cfg.Counter, MediaTokens: cfg.MediaTokens, Defaults: cfg.Defaults, Logger: cfg.Logger,
 		Archive: cfg.Archive, PurgeArchive: cfg.PurgeArchive, PurgeRules: cfg.PurgeRules,
