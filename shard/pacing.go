@@ -19,8 +19,8 @@ const (
 	quietTicks = 4
 	// Between these percentages of Options.MemoryBytes the debt rises from none to full.
 	memoryCalm, memoryUrgent = 88, 98
-	// backupDebt gives a backup about a fifth of the time, until backupTicks after its last read.
-	backupDebt, backupTicks = 0.5, 20
+	// backupDebt gives a backup about a seventh of the time.
+	backupDebt = 0.35
 )
 
 // backlog is what decides on the debt.
@@ -29,29 +29,24 @@ type backlog struct {
 	log     float64 // written since no work was waiting, as a share of what is allowed
 	erasure float64 // share of its time that the eraser has used
 	memory  uint8   // percent of the limit
-	backup  bool
 }
 
 func (b backlog) debt() float64 {
 	if b.urgent {
 		return 1
 	}
-	debt := max(b.log, b.erasure, (float64(b.memory)-memoryCalm)/(memoryUrgent-memoryCalm))
-	if b.backup {
-		debt = max(debt, backupDebt)
-	}
-	return debt
+	return max(b.log, b.erasure, (float64(b.memory)-memoryCalm)/(memoryUrgent-memoryCalm))
 }
 
 // pacing is a node's pacer, and what it remembers from tick to tick.
 type pacing struct {
 	*pace.Pacer // nil in manual mode
+	// backup has a budget of its own. It pays off no debt, so it must not speed up with it.
+	backup *pace.Pacer
 
 	logged    int64 // stats.logged at the last tick
 	caughtUp  int64 // the same, when no work was waiting
 	unchanged int   // ticks for which logged has been
-
-	backupTicks atomic.Int32 // left
 }
 
 // updateDebt runs once a tick.
@@ -69,9 +64,13 @@ func (n *Node) updateDebt() {
 		log:     float64(logged-p.caughtUp) / float64(min(backlogBytes, n.opt.WALSoftBytes/4)),
 		erasure: n.erases.debt(),
 		memory:  n.MemoryPercent(),
-		backup:  countDown(&p.backupTicks),
 	}
 	p.SetDebt(b.debt())
+	if p.unchanged >= quietTicks {
+		p.backup.SetDebt(1)
+	} else {
+		p.backup.SetDebt(backupDebt)
+	}
 }
 
 // Rest pays for a slice of background work outside this package.
@@ -90,10 +89,7 @@ func (n *Node) workWaits() bool {
 }
 
 // PaceBackup starts a job for one read of a backup.
-func (n *Node) PaceBackup() pace.Job {
-	n.pacing.backupTicks.Store(backupTicks)
-	return n.pacing.Begin()
-}
+func (n *Node) PaceBackup() pace.Job { return n.pacing.backup.Begin() }
 
 // pacedFS is Options.FS for background work.
 func (n *Node) pacedFS() walfs.FS {

@@ -86,10 +86,24 @@ func TestPurgeDoesNotWaitForPacedSnapshots(t *testing.T) {
 	})
 }
 
+func TestBackupYieldsWhileClientsWrite(t *testing.T) {
+	inFakeTime(t, func(t *testing.T) {
+		w := newWave(t)
+		rest := func() time.Duration {
+			start, job := time.Now(), w.PaceBackup()
+			job.Finish(time.Millisecond)
+			return time.Since(start)
+		}
+		w.pacing.SetDebt(1)
+		require.Greater(t, rest(), 5*time.Millisecond, "whatever the debt of other work")
+		time.Sleep(time.Second)
+		require.Zero(t, rest())
+	})
+}
+
 func TestDebt(t *testing.T) {
 	require.Zero(t, backlog{memory: memoryCalm}.debt())
 	require.InDelta(t, 0.5, backlog{memory: 93, log: 0.2}.debt(), 0.01)
-	require.InDelta(t, 0.7, backlog{erasure: 0.7, backup: true}.debt(), 0.01)
-	require.InDelta(t, backupDebt, backlog{backup: true}.debt(), 0.01)
+	require.InDelta(t, 0.7, backlog{erasure: 0.7}.debt(), 0.01)
 	require.GreaterOrEqual(t, backlog{memory: 100}.debt(), 1.0, "writes never wait for paced work")
 }
