@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/jackc/pgx/v5"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/fastpaca/context-store/archive/testserver"
@@ -123,10 +124,28 @@ func (t *turnBench) steadyBusy() (*steadyRow, error) {
 		return nil, err
 	}
 	defer pg.Stop()
+	if err := writeGradually(t.ctx, pg.URL("postgres")); err != nil {
+		return nil, err
+	}
 	start := func() (*server, error) {
 		return t.startCluster(t.share(), "FASTPACA_ARCHIVER_ENABLED=true", "DATABASE_URL="+pg.URL("postgres"))
 	}
 	return t.steadyOurs(nameBusy, start, t.expireEachSecond, t.backUpOnce)
+}
+
+// writeGradually configures an archive that shares the nodes' disk. By default Postgres leaves its
+// pages to the kernel, which flushes hundreds of megabytes at once, and every sync waits for that.
+func writeGradually(ctx context.Context, url string) error {
+	conn, err := pgx.Connect(ctx, url)
+	if err != nil {
+		return err
+	}
+	defer conn.Close(ctx)
+	if _, err := conn.Exec(ctx, "ALTER SYSTEM SET backend_flush_after = '256kB'"); err != nil {
+		return err
+	}
+	_, err = conn.Exec(ctx, "SELECT pg_reload_conf()")
+	return err
 }
 
 // chore is what happens to a server beside the turns, until ctx ends.

@@ -81,7 +81,7 @@ func steadyChart(note string, rows []*steadyRow, duration time.Duration) *chart.
 		c.X = append(c.X, ((i + 1) * step).Seconds())
 	}
 	for _, r := range rows {
-		if r.name == nameBusy || r.name == nameBase {
+		if len(rows) > 2 && (r.name == nameBusy || r.name == nameBase) {
 			continue // they are compared with one row only
 		}
 		line := chart.Line{Name: r.name}
