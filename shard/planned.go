@@ -39,6 +39,5 @@ func (g *group) meets(c *state.Context) bool {
 	if slices.ContainsFunc(g.purging, func(p purging) bool { return p.id == c.ID() }) {
 		return false
 	}
-	found, err := g.machine.Find([]byte(c.ID()))
-	return err == nil && found == c
+	return g.machine.Has(c)
 }

@@ -27,6 +27,13 @@ func (m *Machine) PurgeUnread(cmd []byte) (_ []byte, ok bool) {
 	return binary.LittleEndian.AppendUint32(cmd, place), true
 }
 
+// Has reports whether m still has the context c, which may have been evicted or loaded again since.
+// A successor with its id has another place. It reads nothing from disk. Any goroutine.
+func (m *Machine) Has(c *Context) bool {
+	place, found := m.placeOf([]byte(c.id))
+	return found && place == c.ordinal && c.of == &m.shared
+}
+
 // placeOf finds a context without reading it. Any goroutine.
 func (m *Machine) placeOf(id []byte) (place uint32, found bool) {
 	hash := hash64(id)
