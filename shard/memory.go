@@ -87,6 +87,9 @@ func (l *loop) shed() {
 		}
 		if g := l.groups[s.next]; g.machine != nil {
 			s.oldest = min(s.oldest, g.machine.SweepAll(s.horizon))
+			if n.memoryFull() {
+				g.machine.Squeeze()
+			}
 			looks += g.machine.Len()
 			g.countMemory()
 		}

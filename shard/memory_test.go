@@ -137,3 +137,36 @@ func TestWritesWaitForMemory(t *testing.T) {
 	r.do(encodeText(nil, other, "again"))
 	require.Equal(t, []string{"hello", "again"}, texts(t, r.n, other))
 }
+
+func TestWatchedContextsShrinkToTheirWindowsAtTheLimit(t *testing.T) {
+	suite.Sequential(t)
+	const images, imageBytes = 24, 512 << 10
+	r := newMemoryRig(t, func(o *Options) { o.TailKeep, o.MemoryBytes = 1000, 8<<20 })
+	id := r.newID()
+	r.do(encodeBudget(id, 2000))
+	watched, _ := r.n.Context([]byte(id))
+	watched.Subscribe(make(chan struct{}, 1))
+	for range images {
+		outcome := r.submit(encodeCounted(state.AppendHeader{ID: []byte(id)}, strings.Repeat("A", imageBytes), 1000))
+		r.run(500)
+		require.Equal(t, new(state.CodeOK), *outcome)
+	}
+	require.False(t, watched.Replaced(), "its stream goes on")
+	require.Len(t, texts(t, r.n, id), images)
+}
+
+func TestPlannedWriteOutlastsAnEviction(t *testing.T) {
+	suite.Sequential(t)
+	r := newMemoryRig(t, func(o *Options) { o.MemoryBytes = 256 << 10 })
+	id := r.newID()
+	r.do(state.EncodePut(nil, &state.Put{ID: []byte(id)}))
+	planned, _ := r.n.Context([]byte(id))
+	r.do(encodeText(nil, id, strings.Repeat("A", 300<<10)))
+	r.pass(50)
+	request := &Request{Cmd: encodeText(nil, id, "hello"), For: planned, Done: func(*Request) {}}
+	r.n.Submit(r.g.id, request)
+	r.run(1000)
+	require.True(t, planned.Replaced(), "it was evicted while the write waited for memory")
+	require.Equal(t, state.CodeOK, request.Result.Code)
+	require.Len(t, texts(t, r.n, id), 2)
+}

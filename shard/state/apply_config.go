@@ -270,7 +270,7 @@ func (m *Machine) applyAck(ctx *Context, res *Result) bool {
 	h.Archived = max(h.Archived, min(c.archived, ctx.log.Last()))
 	if h.Archived > c.keep && m.tails.keep == 0 {
 		before := ctx.log.Bytes()
-		ctx.log.EvictBefore(min(h.Archived-c.keep+1, m.neededFrom(&m.view)))
+		ctx.log.EvictBefore(min(h.Archived-c.keep+1, m.neededFrom(&m.view, false)))
 		m.bytes.Add(ctx.log.Bytes() - before)
 	}
 	ctx.log.Publish(h, nil)

@@ -21,6 +21,7 @@ type Context struct {
 	spilled  bool   // writer only: what lies at home has messages that have left memory since
 	corrupt  bool   // immutable: it is a stand-in (corrupt.go)
 	overTail bool   // writer only: in Machine.tails.over
+	squeezed bool   // writer only: until the next spill; see Machine.Squeeze
 
 	used   atomic.Uint32 // when last, by the clock of its machine
 	stayed int64         // writer only: bytes of the tail that could not leave memory last time

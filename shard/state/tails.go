@@ -41,16 +41,40 @@ func (t *tails) note(ctx *Context, grown int64) {
 	case ctx.overTail:
 		t.bytes += grown
 	case t.tooMany(ctx), ctx.log.Bytes() >= stay+surplusBytes(stay):
-		ctx.overTail = true
-		t.over = append(t.over, ctx)
-		t.bytes += ctx.log.Bytes() / 2
+		t.offer(ctx)
 	}
+}
+
+// offer has the next spill look at ctx.
+func (t *tails) offer(ctx *Context) {
+	ctx.overTail = true
+	t.over = append(t.over, ctx)
+	t.bytes += ctx.log.Bytes() / 2
+}
+
+// Squeeze is for a node whose writes wait for memory. Contexts with streams cannot be evicted, so
+// the next spill takes all but their windows and keepBytes. Reads then load the messages before a
+// cut from history, and a stream that is further behind gets a gap.
+func (m *Machine) Squeeze() {
+	if m.tails.keep == 0 || !m.Watched() {
+		return
+	}
+	m.contexts.each(func(_ uint32, ctx *Context) bool {
+		if ctx == nil || !ctx.HasSubscribers() || ctx.log.Bytes() <= keepBytes {
+			return true
+		}
+		ctx.squeezed = true
+		if !ctx.overTail {
+			m.tails.offer(ctx)
+		}
+		return true
+	})
 }
 
 // keptFrom returns the oldest seq that stays in memory for tails.keep. v shows ctx.
 func (t *tails) keptFrom(ctx *Context, v *ring.View[Ext]) uint64 {
 	left := keepBytes
-	if ctx.HasSubscribers() {
+	if ctx.HasSubscribers() && !ctx.squeezed {
 		left = streamKeepBytes
 	}
 	from := v.Last + 1
@@ -117,7 +141,8 @@ func (m *Machine) BeginSpill() *Spill {
 		}
 		r := spillRun{ctx: ctx}
 		ctx.log.View(&r.view)
-		r.to = pagesBefore(&r.view, min(t.keptFrom(ctx, &r.view), m.neededFrom(&r.view)))
+		r.to = pagesBefore(&r.view, min(t.keptFrom(ctx, &r.view), m.neededFrom(&r.view, ctx.squeezed)))
+		ctx.squeezed = false
 		surplus := int64(r.view.MessagesLen(r.view.First, r.to))
 		ctx.stayed = ctx.log.Bytes() - surplus
 		// A context that was loaded again and again would otherwise spill one page each time.
