@@ -37,14 +37,14 @@ func (s *Server) serveItems(ctx *fasthttp.RequestCtx, w *work) error {
 }
 
 func (s *Server) serveVisibleItems(ctx *fasthttp.RequestCtx, w *work) error {
-	return s.listItems(ctx, w, untrusted.Visible)
+	return s.listItems(ctx, w, untrusted.Show)
 }
 
-func anyMessage([]byte) bool { return true }
+func anyMessage(stored []byte) []byte { return stored }
 
-// listItems writes a page of the messages that shows accepts. The others do not count towards the
-// limit, because OpenAI's packages stop at an empty page.
-func (s *Server) listItems(ctx *fasthttp.RequestCtx, w *work, shows func(stored []byte) bool) error {
+// listItems writes a page of the messages as show returns them. Those for which it returns nil do not
+// count towards the limit, because OpenAI's packages stop at an empty page.
+func (s *Server) listItems(ctx *fasthttp.RequestCtx, w *work, show func(stored []byte) []byte) error {
 	p := paramsOf(ctx)
 	limit := min(p.int("limit", 1, body.MaxInteger, defaultItems), maxItemPage)
 	query := ctx.QueryArgs()
@@ -88,7 +88,8 @@ func (s *Server) listItems(ctx *fasthttp.RequestCtx, w *work, shows func(stored 
 		if err != nil {
 			return err
 		}
-		if !shows(json) {
+		json = show(json)
+		if json == nil {
 			hidden++
 			skipped = seq
 			continue
@@ -157,11 +158,11 @@ func (s *Server) serveItem(ctx *fasthttp.RequestCtx, w *work) error {
 }
 
 func (s *Server) serveVisibleItem(ctx *fasthttp.RequestCtx, w *work) error {
-	return s.showItem(ctx, w, untrusted.Visible)
+	return s.showItem(ctx, w, untrusted.Show)
 }
 
-// showItem writes the item that the path names, if shows accepts its message.
-func (s *Server) showItem(ctx *fasthttp.RequestCtx, w *work, shows func(stored []byte) bool) error {
+// showItem writes the item that the path names, unless show returns nil for its message.
+func (s *Server) showItem(ctx *fasthttp.RequestCtx, w *work, show func(stored []byte) []byte) error {
 	id, err := messageID(ctx)
 	if err != nil {
 		return err
@@ -175,7 +176,10 @@ func (s *Server) showItem(ctx *fasthttp.RequestCtx, w *work, shows func(stored [
 	if err != nil {
 		return err
 	}
-	if seq == 0 || !shows(json) {
+	if seq > 0 {
+		json = show(json)
+	}
+	if seq == 0 || json == nil {
 		return store.NoMessage(id, 0)
 	}
 	dst, _ := items.Show(beginBody(ctx, fasthttp.StatusOK), json, seq)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/fastpaca/context-store/httpd/untrusted"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard/state"
@@ -116,8 +117,7 @@ func (s *Stream) filter(event []byte, seq uint64) (_ []byte, visible bool) {
 		visible = g.Shows(message)
 		if g.Bare {
 			event = slices.Delete(event, m.KeyStart()-len(","), m.Start()+len(message))
-		} else if stripped := record.Strip(message); len(stripped) < len(message) {
-			// The record of a turn names hidden messages, the model and its costs.
+		} else if stripped := untrusted.Strip(message); len(stripped) < len(message) {
 			event = slices.Replace(event, m.Start(), m.Start()+len(message), stripped...)
 		}
 		return event, visible

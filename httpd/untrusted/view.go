@@ -1,6 +1,7 @@
 package untrusted
 
 import (
+	"bytes"
 	"slices"
 	"strconv"
 	"sync"
@@ -34,11 +35,41 @@ func Visible(stored []byte) bool {
 	return m.Item && len(m.Parts) == 1 && slices.Contains(visibleItems, m.Parts[0].Kind)
 }
 
-// WithoutRecord returns a response or an event whose field "message" has no record of a turn. That
-// names hidden messages, the model and its costs. The argument is not changed.
+// publicFields are those fields of a stored response of the gateway that the scope view shows. The
+// others have the model, its costs, and whatever the provider repeats of the application's request.
+var publicFields = []string{"id", "object", "created_at", "status", "incomplete_details", "conversation", "previous_response_id"}
+
+// Strip returns a message without the record of its turn, which names hidden messages, the model and
+// its costs. Of a response it leaves the publicFields. The argument is not changed.
+func Strip(stored []byte) []byte { return withPublicResponse(record.Strip(stored)) }
+
+// Show returns nil for a message that is not Visible, and otherwise the message for items.Show, which
+// removes the record of a turn itself.
+func Show(stored []byte) []byte {
+	if !Visible(stored) {
+		return nil
+	}
+	return withPublicResponse(stored)
+}
+
+func withPublicResponse(stored []byte) []byte {
+	if !bytes.Contains(stored, []byte(`"response":{"inputs":`)) { // as the gateway writes it
+		return stored
+	}
+	from, to := 0, 0
+	for _, name := range []string{"metadata", "response", "fields"} {
+		if from, to = jsonscan.Locate(stored, from, name); to == 0 || stored[from] != '{' {
+			return stored
+		}
+	}
+	public := jsonscan.AppendWithout(nil, stored[from:to], func(key, _ []byte) bool { return !slices.Contains(publicFields, jsonscan.String(key)) })
+	return slices.Concat(stored[:from], public, stored[to:])
+}
+
+// WithoutRecord applies Strip to the field "message" of a response or an event.
 func WithoutRecord(object []byte) []byte {
 	from, to := jsonscan.Locate(object, 0, "message")
-	stripped := record.Strip(object[from:to])
+	stripped := Strip(object[from:to])
 	if len(stripped) == to-from {
 		return object
 	}
@@ -52,7 +83,7 @@ func Seq(text []byte) uint64 {
 }
 
 // Filter appends a JSON object to dst, with only those elements of its array name that keep
-// accepts, and without the records of turns.
+// accepts, after Strip.
 func Filter(dst, object []byte, name string, keep func(element []byte) bool) []byte {
 	dst = append(dst, '{')
 	for m := jsonscan.Object(object, 0); m.Next(); {
@@ -64,7 +95,7 @@ func Filter(dst, object []byte, name string, keep func(element []byte) bool) []b
 		dst = append(dst, '[')
 		for all := jsonscan.Array(value, 0); all.Next(); {
 			if element := all.Value(); keep(element) {
-				dst = append(comma(dst), record.Strip(element)...)
+				dst = append(comma(dst), Strip(element)...)
 			}
 		}
 		dst = append(dst, ']')
