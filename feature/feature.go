@@ -71,6 +71,13 @@ const (
 // generates a key, which the context has to store although the request is never retried.
 const NoKey = "fastpaca: no idempotency key"
 
+// DefaultBudgetParameter is a flag of the in-process calls that create or configure a context. It says
+// that their token_budget is a default or a copy, and no client's choice. An older leader ignores it.
+const DefaultBudgetParameter = "default_budget"
+
+// DefaultBudget is the query that sets it.
+const DefaultBudget = "?" + DefaultBudgetParameter + "=true"
+
 // ContextPath returns the path of a context, followed by below.
 func ContextPath(id, below string) string { return "/v1/contexts/" + url.PathEscape(id) + below }
 

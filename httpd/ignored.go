@@ -6,6 +6,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/feature/fork"
 	"github.com/fastpaca/context-store/feature/purge"
 	"github.com/fastpaca/context-store/internal/jsonscan"
@@ -61,7 +62,7 @@ func nameParameters(ctx *fasthttp.RequestCtx, w *work) {
 		pairs := filters && bytes.HasPrefix(name, []byte("metadata["))
 		match := w.local && w.route == routePurge && string(name) == purge.MatchParameter
 		copier := w.local && string(name) == fork.GuardParameter
-		ofTurn := w.local && string(name) == turn.GuardParameter
+		ofTurn := w.local && (string(name) == turn.GuardParameter || string(name) == feature.DefaultBudgetParameter)
 		if len(raw) > 0 && !pairs && !match && !copier && !ofTurn && (!slices.Contains(known, string(name)) || needsView(ctx, w, name)) {
 			ignored = append(ignored, raw)
 		}

@@ -14,6 +14,8 @@ type Write struct {
 	Key []byte
 	// Create creates a missing context, with the settings in the field "context" of Body.
 	Create bool
+	// DefaultBudget says that no client has chosen the token_budget among those settings.
+	DefaultBudget bool
 	// Import says that the messages of an append bring their own seq and inserted_at.
 	Import bool
 	// Forwarded says that another node has authorized the request.

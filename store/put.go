@@ -42,11 +42,12 @@ func (op *Op) Put(settings []byte, put state.Put) (*state.Result, error) {
 			return nil, err
 		}
 	}
-	if s.Defaults != nil {
+	if s.Defaults != nil || put.HasBudget {
 		if err := op.Prepare(state.RulesFirst, ""); err != nil {
 			return nil, err
 		}
 	}
+	put.BudgetChosen = put.BudgetChosen && op.Rules >= state.RulesContract
 	return op.Commit(op.withDefaults(state.EncodePut(op.Command(), &put)))
 }
 
@@ -89,7 +90,7 @@ func (op *Op) createFor(b *body.Edit) error {
 	other := op.store.NewOp()
 	defer other.Reset()
 	other.ID = op.ID
-	_, err := other.Put(settings, state.Put{CreateOnly: true})
+	_, err := other.Put(settings, state.Put{CreateOnly: true, BudgetChosen: !op.write.DefaultBudget})
 	if errors.Is(err, ErrExists) { // a concurrent request has created it first
 		return nil
 	}

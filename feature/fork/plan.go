@@ -154,7 +154,7 @@ func (c *copier) create() (*copied, error) {
 		}
 	}
 	// If it exists, another node has begun the same copy, or another client has taken the id.
-	_, err := feature.Call(c.jobs.ctx, c.store, http.MethodPost, feature.ContextPath(c.want.ID, "/create"), append(text, '}'))
+	_, err := feature.Call(c.jobs.ctx, c.store, http.MethodPost, feature.ContextPath(c.want.ID, "/create"+feature.DefaultBudget), append(text, '}'))
 	if err != nil && !errors.Is(err, client.ErrExists) {
 		return nil, err
 	}

@@ -105,7 +105,7 @@ func (t *pendingTurn) writeAfter(ctx context.Context, now turn.State, messages [
 	if t.Cut > 0 {
 		below, body = "/rewrite", body.With("from_seq", encodeNumber(t.Cut))
 	} else if now.Incarnation == "" {
-		below += "?create=true"
+		below += feature.DefaultBudget + "&create=true" // a context with chosen settings exists already
 		if len(t.settings) > 0 {
 			body = body.With("context", t.settings.Encode())
 		}

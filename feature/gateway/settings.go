@@ -161,10 +161,10 @@ func (g *gateway) storeFor(r *request, id string, create bool) (*client.Client, 
 	}
 	// The precondition keeps the PUT from creating a context that was purged meanwhile.
 	settings := encodeDefaults(g.defaultsFor(r)).With("if_metadata_version", encodeNumber(0))
-	_, err = feature.Call(r.Context(), store, http.MethodPut, feature.ContextPath(id, ""), settings.Encode())
+	_, err = feature.Call(r.Context(), store, http.MethodPut, feature.ContextPath(id, feature.DefaultBudget), settings.Encode())
 	// An older leader knows fewer estimators.
 	if errors.Is(err, client.Code("invalid_context_config")) {
-		_, err = feature.Call(r.Context(), store, http.MethodPut, feature.ContextPath(id, ""), settings.Without("token_estimator").Encode())
+		_, err = feature.Call(r.Context(), store, http.MethodPut, feature.ContextPath(id, feature.DefaultBudget), settings.Without("token_estimator").Encode())
 	}
 	if errors.Is(err, client.ErrConflict) {
 		err = nil // the application has set it up meanwhile
@@ -178,7 +178,11 @@ func (t *pendingTurn) create(ctx context.Context) error {
 	if len(t.settings) > 0 {
 		body = t.settings.Encode()
 	}
-	_, err := feature.Call(ctx, t.store, http.MethodPost, feature.ContextPath(t.id, "/create"), body)
+	below := "/create"
+	if !t.budgetChosen {
+		below += feature.DefaultBudget
+	}
+	_, err := feature.Call(ctx, t.store, http.MethodPost, feature.ContextPath(t.id, below), body)
 	if errors.Is(err, client.ErrExists) {
 		return nil
 	}

@@ -48,6 +48,8 @@ type pendingTurn struct {
 	want     turn.Request
 	recall   string          // the parameters of recall, as a query
 	settings jsonscan.Fields // of its context, if that has to be created
+	// budgetChosen says that the caller has put the token_budget there.
+	budgetChosen bool
 
 	turn.Window
 	response []byte   // of the POST; Window.Fields is a part of it
@@ -82,7 +84,7 @@ func (g *gateway) begin(r *request, store *client.Client, id string, want turn.R
 		}
 	}
 	t = &pendingTurn{store: store, id: id, want: want, recall: r.recall, settings: encodeDefaults(want.New), forks: g.Forks}
-	t.model = model
+	t.model, t.budgetChosen = model, r.settings.Get("token_budget") != nil
 	for _, f := range r.settings {
 		t.settings = t.settings.With(f.Name, f.Value)
 	}

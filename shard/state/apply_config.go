@@ -90,7 +90,7 @@ func (m *Machine) putConfig(base *Config) *Config {
 	c := &m.cmd
 	next := *base
 	if c.has&flagBudget != 0 {
-		next.TokenBudget = c.budget
+		next.TokenBudget, next.BudgetChosen = c.budget, c.chosen
 	}
 	if c.has&flagRatio != 0 {
 		next.RatioPPB = c.ratio

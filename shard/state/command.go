@@ -34,7 +34,7 @@ import (
 //	        inserted i64 (Unix ms)     with FlagInserted in message flags
 //	        fields | aux
 //	put:
-//	    budget u64                     with flagBudget
+//	    budget u64                     with flagBudget; it may have the bit budgetChosen
 //	    ratio u64 (parts per billion)  with flagRatio
 //	    strategy u8 | limit u32 | kinds u16 | kinds times (len u16 | kind) | config len u32 | config
 //	                                   with flagPolicy
@@ -307,6 +307,8 @@ type Put struct {
 	// CreatedMs is the created_at of a context that the put creates. From RulesKeep on.
 	HasCreated bool
 	CreatedMs  int64
+	// BudgetChosen becomes Config.BudgetChosen, with HasBudget. From RulesContract on.
+	BudgetChosen bool
 }
 
 // EncodePut appends the command to dst.
@@ -330,7 +332,7 @@ func EncodePut(dst []byte, p *Put) []byte {
 		dst = appendHeader(dst, kindPut, flags, p.ID, 0)
 	}
 	if p.HasBudget {
-		dst = binary.LittleEndian.AppendUint64(dst, p.TokenBudget)
+		dst = binary.LittleEndian.AppendUint64(dst, encodeBudget(p.TokenBudget, p.BudgetChosen))
 	}
 	if p.HasRatio {
 		dst = binary.LittleEndian.AppendUint64(dst, p.RatioPPB)

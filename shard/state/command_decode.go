@@ -26,6 +26,7 @@ type command struct {
 	messages messageReader // append, compact
 
 	budget, ratio uint64
+	chosen        bool   // the budget
 	policy        Policy // Config and SkipKinds are copies only in put
 	metadata      []byte // put; the patch of patch metadata
 	merge         []byte // put
@@ -289,7 +290,8 @@ func (c *command) decodeMessages(r *wire.Reader, count int) error {
 // decodePut reads the settings of a context. It returns false if one is out of its range.
 func (c *command) decodePut(r *wire.Reader) bool {
 	if c.has&flagBudget != 0 {
-		if c.budget = r.U64(); c.budget == 0 && !r.Bad {
+		c.budget, c.chosen = decodeBudget(r.U64())
+		if c.budget == 0 && !r.Bad {
 			return false
 		}
 	}

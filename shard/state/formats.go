@@ -39,4 +39,5 @@ package state
 // Version 5 needs no migration. It adds pieces to the records and stubs of idle contexts
 // (pieces.go). After a summary, the head may have copies of the newest question and of the exchange
 // before it, in the form of pinned messages. The oldest usage report may be that of an empty
-// request (usage.go).
+// request (usage.go). The budget in a put, a snapshot or a backup has a bit that says whether a
+// client has chosen it (policy_config.go).

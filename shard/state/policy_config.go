@@ -85,6 +85,23 @@ type Config struct {
 	RatioPPB    uint64
 	Policy      Policy
 	Estimator   string // of the messages' tokens; empty: the server's
+	// BudgetChosen says that a client has set TokenBudget, which may still equal a default. From
+	// RulesContract on.
+	BudgetChosen bool
+}
+
+// budgetChosen is the bit for Config.BudgetChosen in an encoded budget, which is below 2^53.
+const budgetChosen = 1 << 63
+
+func encodeBudget(tokens uint64, chosen bool) uint64 {
+	if chosen {
+		return tokens | budgetChosen
+	}
+	return tokens
+}
+
+func decodeBudget(encoded uint64) (tokens uint64, chosen bool) {
+	return encoded &^ budgetChosen, encoded&budgetChosen != 0
 }
 
 // EstimatorMax bounds the name of an estimator, in bytes.
@@ -95,7 +112,8 @@ func defaultConfig() *Config {
 }
 
 func (c *Config) equal(o *Config) bool {
-	return c == o || c.TokenBudget == o.TokenBudget && c.RatioPPB == o.RatioPPB && c.Estimator == o.Estimator && c.Policy.equal(&o.Policy)
+	return c == o || c.TokenBudget == o.TokenBudget && c.BudgetChosen == o.BudgetChosen &&
+		c.RatioPPB == o.RatioPPB && c.Estimator == o.Estimator && c.Policy.equal(&o.Policy)
 }
 
 // above says whether used tokens exceed budget x ratio. Both sides are scaled by 1e9 and compared in 128

@@ -257,7 +257,9 @@ func (d *stateDecoder) configuration() *Config {
 		return d.last
 	}
 	r := wire.Reader{Rest: blob}
-	c := &Config{TokenBudget: r.U64(), RatioPPB: r.U64()}
+	c := &Config{}
+	c.TokenBudget, c.BudgetChosen = decodeBudget(r.U64())
+	c.RatioPPB = r.U64()
 	valid := c.Policy.decode(&r)
 	c.Estimator = string(r.Rest)
 	if !valid || r.Bad || len(r.Rest) > EstimatorMax || c.TokenBudget == 0 || c.RatioPPB == 0 || c.RatioPPB > RatioOne {

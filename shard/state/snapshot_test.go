@@ -403,3 +403,25 @@ func BenchmarkSnapshot(b *testing.B) {
 		}
 	})
 }
+
+func TestSnapshotKeepsWhetherABudgetWasChosen(t *testing.T) {
+	m := NewMachine(17)
+	chosen := []bool{false, true, false}
+	for i := range chosen {
+		cmd := EncodePut(nil, &Put{ID: []byte{'a' + byte(i)}, HasBudget: true, TokenBudget: 1<<53 - 1, BudgetChosen: chosen[i]})
+		StampTime(cmd, testTime)
+		require.NoError(t, m.Apply(uint64(i+1), cmd, &Result{}))
+	}
+	m.BeginSnapshot(m.index, 3)
+	var b bytes.Buffer
+	_, err := m.CaptureSome(math.MaxInt).WriteTo(&b)
+	require.NoError(t, err)
+	loaded, _, err := LoadMachine(&b)
+	require.NoError(t, err)
+	for i, want := range chosen {
+		var v View
+		loaded.Lookup([]byte{'a' + byte(i)}).View(&v)
+		require.Equal(t, want, v.Ext.Config.BudgetChosen)
+		require.EqualValues(t, 1<<53-1, v.Ext.Config.TokenBudget)
+	}
+}

@@ -136,13 +136,15 @@ func (t *start) parsedTokens() (tokens uint64) {
 // ownBudget returns the budget of the request's own messages, and the tokens up to which they are
 // left alone.
 func (t *start) ownBudget() (budget, capacity uint64) {
-	budget = t.defaults().TokenBudget
+	config := state.Config{TokenBudget: t.defaults().TokenBudget}
 	if e := t.op.View.Ext; e != nil {
-		budget = e.Config.TokenBudget
+		config = *e.Config
 	}
-	// The context does not bind a client that is only recorded, and nobody has chosen the gateway's
+	budget = config.TokenBudget
+	// The context does not bind a client that is only recorded, and neither does the gateway's
 	// default budget.
-	if t.isClientsThread() || t.Fit == CutNothing || budget == t.New.TokenBudget {
+	isDefault := budget == t.New.TokenBudget && !config.BudgetChosen
+	if t.isClientsThread() || t.Fit == CutNothing || isDefault {
 		budget = noBudget
 	}
 	budget = cmp.Or(t.Budget, budget)

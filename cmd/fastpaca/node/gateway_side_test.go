@@ -3,13 +3,17 @@ package node
 import (
 	"bufio"
 	"fmt"
+	"io"
 	"net/http"
 	"net/url"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/internal/jsonscan"
 )
 
 // instructed makes a turn with instructions, and returns the reply and the context that has it.
@@ -132,6 +136,68 @@ func TestGatewayCutsAHistoryOnlyByAChosenBudget(t *testing.T) {
 	})
 }
 
+// TestGatewayKnowsWhoSetTheDefaultBudget: the owner may choose the very number that is the default.
+func TestGatewayKnowsWhoSetTheDefaultBudget(t *testing.T) {
+	withGateway(t, withCredentials(), func(g *gatewayRig) {
+		budget, hello := object{"token_budget": 100_000}, conversation(chatPath, nil, "Hello.")
+		start := func(caller *gatewayRig, id string, headers ...string) {
+			caller.ok("POST", chatPath, hello, append(headers, "X-Fastpaca-Context", id)...)
+		}
+		start(g, "default")
+		start(g, "default-with-settings", "X-Fastpaca-Settings", `{"ttl_seconds":600}`)
+		start(g.token(object{"metadata": object{"user": "ann"}, "scopes": []string{"generate"}}), "default-of-a-token")
+		start(g, "default-changed")
+		g.ok("PUT", "/v1/contexts/default-changed", object{"trigger_ratio": 0.5})
+		g.ok("POST", "/v1/contexts/default/fork", object{"id": "default-forked"})
+		g.ok("PUT", "/v1/contexts/default-imported?created_at=2025-01-24T12:00:15.120Z", budget)
+
+		g.ok("PUT", "/v1/contexts/chosen-first", budget)
+		g.ok("POST", "/v1/contexts/chosen-by-an-append/messages?create=true", object{"context": budget, "messages": hello["messages"]})
+		start(g, "chosen-by-header", "X-Fastpaca-Settings", `{"token_budget":100000}`)
+		start(g, "chosen-later")
+		g.ok("PUT", "/v1/contexts/chosen-later", budget)
+		g.ok("PUT", "/v1/contexts/chosen-later", object{"trigger_ratio": 0.5})
+
+		contexts := jsonscan.List(g.ok("GET", "/v1/contexts", nil).fields.Get("contexts"))
+		require.Len(t, contexts, 10)
+		for _, text := range contexts {
+			id := jsonscan.ParseFields(text).Text("id")
+			g.ask(chatPath, id, "auto", nil, "CONTRACT"+filler(120_000), "answer 0.", "And clause 7?")
+			require.Equal(t, strings.HasPrefix(id, "default"), strings.Contains(g.body(), "CONTRACT"), id)
+		}
+	})
+}
+
+// TestBrowsersDoNotSeeTheRequestOfAResponse: a provider repeats the application's fields in its response.
+func TestBrowsersDoNotSeeTheRequestOfAResponse(t *testing.T) {
+	withGateway(t, withCredentials(), func(g *gatewayRig) {
+		g.intercept(func(w http.ResponseWriter, _ *http.Request, _ []byte) bool {
+			_, _ = io.WriteString(w, `{"status":"completed","model":"SECRET","metadata":{"plan":"SECRET"},"input_messages":["SECRET"],"output":[`+
+				`{"id":"msg_1","type":"message","role":"assistant","content":[{"type":"output_text","text":"answer 1."}]}]}`)
+			return true
+		})
+		_, res := g.ask(responsesPath, "chat", "auto", nil, "Hello.")
+		own := object{"role": "user", "content": "Thanks.", "metadata": object{"response": object{"rating": "MINE"}}}
+		g.ok("POST", "/v1/contexts/chat/messages", object{"message": own})
+
+		for scope, sees := range map[string]bool{"view": false, "read": true} {
+			caller := g.token(object{"contexts": []string{"chat"}, "scopes": []string{scope}})
+			require.Contains(t, caller.ok("GET", "/v1/contexts/chat/messages", nil).text, "MINE")
+			texts := map[string]string{"events": caller.eventsUntil("/v1/contexts/chat/events?cursor=0&include_messages=true", "Thanks.")}
+			for _, path := range []string{
+				"/contexts/chat/messages", "/contexts/chat/messages?seq=2", "/contexts/chat/messages/msg_1", "/contexts/chat/tail",
+				"/conversations/chat/items", "/conversations/chat/items/msg_1", "/responses/" + res.fields.Text("id"),
+			} {
+				texts[path] = caller.ok("GET", "/v1"+path, nil).text
+			}
+			for path, text := range texts {
+				require.Contains(t, text, "answer 1.", path)
+				assert.Equal(t, sees, strings.Contains(text, "SECRET"), "%s %s", scope, path)
+			}
+		}
+	})
+}
+
 func TestBrowsersDoNotReachSideRequests(t *testing.T) {
 	withGateway(t, withCredentials(), func(g *gatewayRig) {
 		owner := object{"user": "u1"}
@@ -157,7 +223,7 @@ func TestBrowsersDoNotReachSideRequests(t *testing.T) {
 			for _, text := range []string{
 				caller.ok("GET", "/v1/contexts?metadata[user]=u1", nil).text,
 				caller.ok("GET", "/v1/search?q=answer", nil).text,
-				caller.feedSoFar("metadata[user]=u1"),
+				caller.eventsUntil("/v1/events?cursor=0&metadata[user]=u1", `"synced"`),
 			} {
 				require.Contains(t, text, thread)
 				require.Equal(t, reaches, strings.Contains(text, side), text)
@@ -166,15 +232,15 @@ func TestBrowsersDoNotReachSideRequests(t *testing.T) {
 	})
 }
 
-// feedSoFar returns the events of a feed from its start until it has caught up.
-func (g *gatewayRig) feedSoFar(query string) (events string) {
-	r, err := http.NewRequestWithContext(g.t.Context(), "GET", g.url+"/v1/events?cursor=0&"+query, nil)
+// eventsUntil returns the events of a stream through the first line that has the text last.
+func (g *gatewayRig) eventsUntil(path, last string) (events string) {
+	r, err := http.NewRequestWithContext(g.t.Context(), "GET", g.url+path, nil)
 	require.NoError(g.t, err)
 	r.Header.Set("Authorization", "Bearer "+g.key)
 	response, err := http.DefaultClient.Do(r)
 	require.NoError(g.t, err)
 	defer response.Body.Close()
-	for lines := bufio.NewScanner(response.Body); !strings.Contains(events, `"synced"`) && lines.Scan(); {
+	for lines := bufio.NewScanner(response.Body); !strings.Contains(events, last) && lines.Scan(); {
 		events += lines.Text()
 	}
 	return events
