@@ -35,6 +35,8 @@ type capacity struct {
 	countsReply bool    // see overflow
 	scale       float64 // the provider's tokens for one of ours; 0 stands for 1
 	accepted    uint64  // the largest request that has succeeded, in the provider's tokens
+	// suspected is the limit that errors of unknown wording have suggested last, or 0.
+	suspected uint64
 	// altered is the size, by our count, from which on the provider rejects a turn.AlteredWindow, or 0.
 	altered uint64
 	since   time.Time // when it was learned
@@ -90,6 +92,10 @@ func (c *capacity) rejected(o overflow, estimate, maxReply uint64, again bool) {
 		if float64(c.accepted) < size {
 			c.limit = max(c.limit, c.accepted)
 		}
+		// An earlier turn has tried the sizes in between.
+		if 0 < c.suspected && float64(c.suspected) < size {
+			c.limit = min(c.limit, c.suspected)
+		}
 		return
 	}
 	c.limit, c.guessed = o.limit, false
@@ -114,11 +120,25 @@ func (c *capacity) succeeded(estimate, input uint64) {
 		}
 	}
 	c.accepted = max(c.accepted, input)
+	if !c.guessed && input > c.suspected {
+		c.suspected = 0
+	}
 	switch {
 	case c.guessed:
 		c.limit = max(c.limit, input)
 	case float64(input)*blindCut > float64(c.limit):
 		c.limit = 0 // the model has a larger context by now
+	}
+}
+
+// suspect follows a reply to a request that was cut after an error of unknown wording. The cause may
+// have been one message or a passing fault, so the guess cuts later turns only if it happens again.
+func (c *capacity) suspect() {
+	confirmed := c.suspected > 0
+	c.limit = max(c.limit, leastBlindLimit)
+	c.suspected = c.limit
+	if !confirmed {
+		c.limit, c.guessed = 0, false
 	}
 }
 

@@ -26,7 +26,7 @@ const (
 	codeInvalidMessage client.Code = "invalid_message"
 )
 
-var errPartlyStored = errors.New("a message is invalid or larger than one write may be, and was left out of its turn")
+var errPartlyStored = errors.New("a message is invalid or larger than one write may be, and it or its files were left out of its turn")
 
 // commit stores the input and the reply, and ends the turn. It goes on after the client has left.
 // inputTokens is the provider's count of the request, or 0.
@@ -159,7 +159,13 @@ func (t *pendingTurn) writeAll(ctx context.Context, below, incarnation string, b
 			size = (size + 1) / 2
 			continue
 		case leavesOut:
+			// The text of a message may fit without its files.
 			result = errPartlyStored
+			files := 0
+			messages[0] = replaceFiles(messages[0], noteFor(t.want.Format == "responses"), maxPartDepth, &files)
+			if files > 0 {
+				continue
+			}
 		case invalid:
 			return badGateway("the turn cannot be stored: " + feature.AsError(err).Message)
 		case err != nil:

@@ -14,15 +14,20 @@ const fileNote = "[a file that is no longer available]"
 // fileType matches the types of the parts that hold or name a file, in all three protocols.
 var fileType = regexp.MustCompile(`^(input_)?(image|audio|video|file|document)(_url)?$`)
 
+// noteFor returns the part with the fileNote, for an item of Responses or for a message.
+func noteFor(item bool) []byte {
+	textType := "text"
+	if item {
+		textType = "input_text"
+	}
+	return jsonscan.Fields{{"type", quote(textType)}, {"text", quote(fileNote)}}.Encode()
+}
+
 // withoutOlderFiles returns the body of a request with notes in the place of its files, and their
 // number. The newest question and the input after the newest reply keep theirs. list is the name
 // of the field with the conversation.
 func withoutOlderFiles(body []byte, list string) (_ []byte, count int) {
-	textType := "text"
-	if list == "input" {
-		textType = "input_text"
-	}
-	note := jsonscan.Fields{{"type", quote(textType)}, {"text", quote(fileNote)}}.Encode()
+	note := noteFor(list == "input")
 	fields := jsonscan.ParseFields(body)
 	messages := jsonscan.List(fields.Get(list))
 	var m message.Message

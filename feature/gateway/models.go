@@ -37,7 +37,7 @@ func (m *models) get(key modelKey) capacity {
 	}
 	if time.Since(model.since) > life || model.limit+model.altered == 0 {
 		// The next guess starts from what has worked, instead of far below it.
-		return capacity{accepted: model.accepted}
+		return capacity{accepted: model.accepted, suspected: model.suspected}
 	}
 	return model
 }

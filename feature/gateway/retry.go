@@ -124,9 +124,8 @@ func (t *pendingTurn) learned(input uint64) capacity {
 	if t.filesLeftOut == 0 { // our estimate includes them
 		model.succeeded(t.Estimate, input)
 	}
-	// The cause may have been one message, and not the size.
 	if t.blindRetries > 0 && t.cuts > 0 && model.guessed {
-		model.limit = max(model.limit, model.accepted, leastBlindLimit)
+		model.suspect()
 	}
 	return model
 }

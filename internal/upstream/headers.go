@@ -45,6 +45,9 @@ func (c *Client) setHeaders(r *http.Request, req Request) {
 		r.Header.Set("Authorization", "Bearer "+c.key)
 	}
 	for name, value := range c.headers {
+		if strings.HasSuffix(strings.ToLower(name), "-beta") { // a list, and the caller needs its own
+			value = strings.Join(append(slices.Clone(r.Header.Values(name)), value), ",")
+		}
 		r.Header.Set(name, value)
 	}
 }

@@ -65,7 +65,7 @@ type Config struct {
 	BaseURL *url.URL
 	// APIKey is empty for servers that need none, such as Ollama.
 	APIKey string
-	// Headers are added to each request, and replace any others with their names.
+	// Headers are added to each request, and replace any others with their names. Lists of betas are joined.
 	Headers map[string]string
 }
 

@@ -26,9 +26,14 @@ func (g *gatewayRig) token(claims object) *gatewayRig {
 func TestGatewayAcceptsWhatTheProviderDoes(t *testing.T) {
 	env := withCredentials()
 	env["FASTPACA_OPENAI_HEADERS"] = `{"OpenAI-Project":"proj_0123456789"}`
+	env["FASTPACA_ANTHROPIC_HEADERS"] = `{"anthropic-beta":"ours"}`
 	env["FASTPACA_MAX_BODY_BYTES"] = "65536"
 	withGateway(t, env, func(g *gatewayRig) {
-		g.as("").ok("POST", "/v1/gateway/c"+messagesPath, conversation(messagesPath, nil, "a"), "X-Api-Key", g.key)
+		g.as("").ok("POST", "/v1/gateway/c"+messagesPath, conversation(messagesPath, nil, "a"), "X-Api-Key", g.key, "Anthropic-Beta", "theirs")
+		g.mu.Lock()
+		betas := g.header["Anthropic-Beta"]
+		g.mu.Unlock()
+		require.Equal(t, []string{"theirs,ours"}, betas)
 
 		g.each("large", func(g *gatewayRig, path, id string) {
 			questions := []string{"a" + filler(10_000), "b" + filler(10_000), "c" + filler(10_000)}
@@ -64,5 +69,16 @@ func TestGatewayAcceptsWhatTheProviderDoes(t *testing.T) {
 
 		g.reject(401, "no project proj_0123456789", containing(""))
 		require.Contains(t, g.do("POST", "/v1/moderations", object{}).text, "no project [redacted]")
+	})
+}
+
+func TestGatewayStoresTheTextBesideAFileThatIsTooLarge(t *testing.T) {
+	withGateway(t, nil, func(g *gatewayRig) {
+		g.each("scan", func(g *gatewayRig, path, id string) {
+			text := object{"type": map[bool]string{true: "input_text", false: "text"}[path == responsesPath], "text": "My scan: "}
+			question := object{"role": "user", "content": []object{text, imagePart(path, "data:image/png;base64,"+strings.Repeat("A", 9<<20))}}
+			g.ok("POST", path, object{"model": "m", listField(path): []object{question}}, "X-Fastpaca-Context", id)
+			require.Equal(g.t, "My scan: [a file that is no longer available]", g.logged(id, "")[0])
+		})
 	})
 }

@@ -97,6 +97,30 @@ func TestGatewayRetries(t *testing.T) {
 			g.ask(path, id, "auto", nil, "b")
 			require.Greater(g.t, len(g.read()), 12, "a request of that size has worked before")
 		})
+		for _, mode := range []string{"auto", "record"} {
+			g.each("passing-"+mode, func(g *gatewayRig, path, id string) {
+				history := g.talk(path, id, mode, nil, nil, "a"+filler(2000), "b"+filler(2000), "c"+filler(2000))
+				g.reject(400, "try again", longerThan(7000))
+				history = g.talk(path, id, mode, nil, history, "d"+filler(2000))
+				g.intercept(nil)
+				g.talk(path, id, mode, nil, history, "e")
+				require.Len(g.t, g.read(), 9, "one error does not show a limit")
+			})
+		}
+		g.each("far-above", func(g *gatewayRig, path, id string) {
+			for i := range 40 {
+				g.ask(path, id, "append", nil, fmt.Sprint("q", i, filler(600)))
+			}
+			rejected := g.reject(400, "no", longerThan(3000))
+			g.ask(path, id, "append", nil, "Turn 0.")
+			g.ask(path, id, "append", nil, "Turn 1.")
+			before := *rejected
+			for i := 2; i < 5; i++ {
+				require.Contains(g.t, g.body(), "q39 ", "only the first of these turns has no history")
+				g.ask(path, id, "append", nil, fmt.Sprint("Turn ", i, "."))
+			}
+			require.Equal(g.t, before, *rejected)
+		})
 		g.each("large-result", func(g *gatewayRig, path, id string) {
 			g.reject(400, "no", longerThan(2000))
 			call, output := toolStep(path, "c1", "HEAD"+filler(10_000))
