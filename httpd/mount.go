@@ -82,6 +82,9 @@ func (s *Server) serveFeature(ctx *fasthttp.RequestCtx, w *work) error {
 	r = r.WithContext(life)
 	out := newFeatureWriter(life)
 	out.room = bodyOf(ctx).handOver()
+	if w.operation.feature.Generates { // a small request has no share yet, and may need one for its window
+		out.room.quota = &s.modelBodies
+	}
 	go func() {
 		defer leave()
 		defer close(out.done)

@@ -82,6 +82,15 @@ func (f *featureWriter) Write(p []byte) (n int, err error) {
 // KeepOfRequest tells the quota of request bodies that the handler holds only so many bytes of its own.
 func (f *featureWriter) KeepOfRequest(bytes int) { f.room.shrink(bytes) }
 
+// ReserveWindow counts a large window that the handler holds in place of its request, if that is
+// smaller. The handler returns the error.
+func (f *featureWriter) ReserveWindow(bytes int) error {
+	if bytes <= smallWindow {
+		return nil
+	}
+	return f.room.grow(bytes)
+}
+
 // errNoStream is the result of ReserveStream if all slots are in use.
 var errNoStream = errors.New("no room for a stream")
 

@@ -16,8 +16,14 @@ import (
 // turn it is called again after each change of the window.
 type attempt func() (p protocol, body [][]byte)
 
-// streamReserver is a response whose stream needs one of a limited number of slots.
-type streamReserver interface{ ReserveStream() error }
+// limitedResponse is the server's response writer, through which a call counts against its limits.
+type limitedResponse interface {
+	// ReserveStream takes one of the slots for streams.
+	ReserveStream() error
+	// ReserveWindow and KeepOfRequest raise and lower the call's share of a quota of bytes.
+	ReserveWindow(bytes int) error
+	KeepOfRequest(bytes int)
+}
 
 // relayAsSent relays a request without a context. p only formats the errors of a stream.
 func (g *gateway) relayAsSent(w http.ResponseWriter, r *request, p protocol) error {
@@ -28,10 +34,8 @@ func (g *gateway) relayAsSent(w http.ResponseWriter, r *request, p protocol) err
 // relay calls the upstream, and sends the reply to the client. t may be nil.
 func (g *gateway) relay(w http.ResponseWriter, r *request, t *pendingTurn, prepare attempt) error {
 	defer t.end()
-	if reserver, ok := w.(streamReserver); ok && r.fields.IsTrue("stream") {
-		if err := reserver.ReserveStream(); err != nil {
-			return err
-		}
+	if err := reserve(w, r, t); err != nil {
+		return err
 	}
 	var first *exchange
 	for {
@@ -50,6 +54,18 @@ func (g *gateway) relay(w http.ResponseWriter, r *request, t *pendingTurn, prepa
 			return first.providerFailed()
 		}
 	}
+}
+
+// reserve takes what a call holds while it waits for the model. t may be nil.
+func reserve(w http.ResponseWriter, r *request, t *pendingTurn) (err error) {
+	limits, ok := w.(limitedResponse)
+	if ok && t != nil {
+		err = limits.ReserveWindow(len(t.response))
+	}
+	if ok && err == nil && r.fields.IsTrue("stream") {
+		err = limits.ReserveStream()
+	}
+	return err
 }
 
 // prepare sets x.proto, and returns the body of the call.

@@ -161,17 +161,14 @@ func (f flushing) Write(p []byte) (int, error) {
 	return f.ResponseWriter.Write(p)
 }
 
-// requestKeeper is a response whose request counts against a quota of bytes.
-type requestKeeper interface{ KeepOfRequest(bytes int) }
-
 // beginResponse sets the headers of a reply. There is no further call after it.
 func (x *exchange) beginResponse() {
 	t, h := x.turn, x.w.Header()
 	upstream.CopyHeader(h, x.header)
 	// A stream must not hold the request for minutes.
 	x.request.body, x.request.fields, x.request.messages = nil, nil, nil
-	if keeper, ok := x.w.(requestKeeper); ok {
-		keeper.KeepOfRequest(t.inputBytes())
+	if limits, ok := x.w.(limitedResponse); ok {
+		limits.KeepOfRequest(t.inputBytes())
 	}
 	if t == nil {
 		return

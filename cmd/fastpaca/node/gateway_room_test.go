@@ -3,6 +3,7 @@ package node
 import (
 	"fmt"
 	"net/http"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -22,6 +23,30 @@ func TestGatewayTakesTheStreamSlotFirst(t *testing.T) {
 		require.Equal(t, 429, g.do("POST", chatPath, conversation(chatPath, stream, "a"), "X-Fastpaca-Context", "c").status)
 		_, calls := g.sent()
 		require.Equal(t, 2, calls)
+	})
+}
+
+// TestGatewayCountsTheWindowsThatWaitForAModel has a quota of 32 MiB, and a window of 18.
+func TestGatewayCountsTheWindowsThatWaitForAModel(t *testing.T) {
+	withGateway(t, map[string]string{"FASTPACA_MEMORY_LIMIT_BYTES": fmt.Sprint(512 << 20)}, func(g *gatewayRig) {
+		g.ok("PUT", "/v1/contexts/c", object{"token_budget": 100_000})
+		scan := object{"role": "user", "content": []object{imagePart(chatPath, "data:image/png;base64,"+strings.Repeat("A", 6<<20))}}
+		for range 3 {
+			g.ok("POST", "/v1/contexts/c/messages", object{"message": scan})
+		}
+		question := conversation(responsesPath, object{"conversation": "c", "store": false}, "And?")
+		var second gatewayResponse
+		done := make(chan struct{})
+		g.intercept(func(http.ResponseWriter, *http.Request, []byte) bool {
+			defer close(done)
+			g.intercept(nil)
+			second = g.do("POST", responsesPath, question)
+			return false
+		})
+		g.ok("POST", responsesPath, question)
+		<-done
+		require.Equal(t, "503 overloaded", fmt.Sprint(second.status, " ", second.fields.Object("error").Text("code")))
+		g.ok("POST", responsesPath, question)
 	})
 }
 
