@@ -134,7 +134,7 @@ func withModel(t *testing.T) func(*Config) {
 	t.Cleanup(model.Close)
 	address, err := url.Parse(model.URL)
 	require.NoError(t, err)
-	routes := gateway.Routes(gateway.Config{OpenAI: upstream.New(upstream.OpenAI, upstream.Config{BaseURL: address})})
+	routes := gateway.Routes(gateway.Config{Metrics: &gateway.Metrics{}, OpenAI: upstream.New(upstream.OpenAI, upstream.Config{BaseURL: address})})
 	return func(c *Config) { c.Routes = slices.Concat(c.Routes, routes) }
 }
 

@@ -28,13 +28,10 @@ func delegateFor(ctx context.Context, id string) (*client.Client, error) {
 		return store, err
 	}
 	belongs, err := family.HasRoot(ctx, store, id, root)
-	if err != nil {
-		return nil, err
+	if err == nil && !belongs {
+		err = errNoResponse
 	}
-	if !belongs {
-		return nil, errNoResponse
-	}
-	return store, nil
+	return store, err
 }
 
 // createdMs returns the creation time of the turn's context.

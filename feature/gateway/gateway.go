@@ -27,6 +27,7 @@ import (
 	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/feature/family"
 	"github.com/fastpaca/context-store/internal/upstream"
+	"github.com/fastpaca/context-store/store/turn"
 )
 
 // Config is what a Gateway is built from.
@@ -36,7 +37,7 @@ type Config struct {
 	OpenAI, Anthropic *upstream.Client
 	// Forks cleans up the fork of a turn that has failed.
 	Forks *family.Forks
-	// Metrics counts the calls to the upstreams. It may be nil.
+	// Metrics counts the calls to the upstreams.
 	Metrics *Metrics
 	// Warn logs a failure whose details are not for the caller, such as the upstream's address.
 	Warn func(message string, err error)
@@ -46,7 +47,8 @@ type Config struct {
 type gateway struct {
 	Config
 	models  models
-	threads threads
+	threads turn.Memory[string] // the contexts of stateless clients, by the keys of their replies
+	prints  turn.Prints
 }
 
 // contextPrefix stands before the provider's path in a base URL that names a context.
@@ -61,9 +63,6 @@ var opaquePaths = []string{
 // Routes returns the routes of the feature.
 func Routes(cfg Config) []feature.Route {
 	const response = "/v1/responses/{response_id}"
-	if cfg.Metrics == nil {
-		cfg.Metrics = &Metrics{}
-	}
 	g := &gateway{Config: cfg}
 	routes := []feature.Route{
 		{Method: "POST", Pattern: "/v1/chat/completions", Handler: g.parsing("messages", g.chat), Needs: feature.Write},

@@ -56,8 +56,11 @@ func startKeeper(t *pendingTurn) *keeper {
 	return k
 }
 
-// show makes text, which extends that of the last call, the text of the draft.
+// show makes text, which extends that of the last call, the text of the draft. k may be nil.
 func (k *keeper) show(text []byte) {
+	if k == nil {
+		return
+	}
 	k.mu.Lock()
 	k.text, k.open = text, true
 	k.mu.Unlock()

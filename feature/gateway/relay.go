@@ -286,7 +286,8 @@ func (x *exchange) copyEvents(events *sse.Reader) (phase, error) {
 		}
 		x.send(s.out, !events.Waiting())
 		if at != opening && at != failed {
-			x.show(s.text)
+			x.text = append(x.text, s.text...)
+			x.turn.keeper.show(x.text)
 		}
 	}
 	return at, nil
@@ -294,14 +295,6 @@ func (x *exchange) copyEvents(events *sse.Reader) (phase, error) {
 
 // maxStreamBytes bounds the events of one reply. Each token takes some hundred bytes.
 const maxStreamBytes = 256 << 20
-
-// show adds text to the reply so far, and to the draft.
-func (x *exchange) show(text string) {
-	x.text = append(x.text, text...)
-	if x.turn.keeper != nil {
-		x.turn.keeper.show(x.text)
-	}
-}
 
 // beginStream sets the headers of a stream, unless it has begun. They leave with the next send.
 func (x *exchange) beginStream() {

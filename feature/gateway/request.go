@@ -176,10 +176,7 @@ func (r *request) key() (string, error) {
 			return "", badRequest("the header Idempotency-Key must be 1 to 255 characters of ASCII")
 		}
 	}
-	if key == "" {
-		key = "turn-" + rand.Text()
-	}
-	return key, nil
+	return cmp.Or(key, "turn-"+rand.Text()), nil
 }
 
 // window returns the request for the leader, without its messages. format is the protocol's, and

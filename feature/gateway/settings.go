@@ -174,15 +174,11 @@ func (g *gateway) storeFor(r *request, id string, create bool) (*client.Client, 
 
 // create creates the turn's context, unless it exists.
 func (t *pendingTurn) create(ctx context.Context) error {
-	var body []byte
-	if len(t.settings) > 0 {
-		body = t.settings.Encode()
-	}
 	below := "/create"
 	if !t.budgetChosen {
 		below += feature.DefaultBudget
 	}
-	_, err := feature.Call(ctx, t.store, http.MethodPost, feature.ContextPath(t.id, below), body)
+	_, err := feature.Call(ctx, t.store, http.MethodPost, feature.ContextPath(t.id, below), t.settings.Encode())
 	if errors.Is(err, client.ErrExists) {
 		return nil
 	}

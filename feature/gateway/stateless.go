@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -22,12 +23,6 @@ import (
 
 // threadMark is that metadata field.
 const threadMark = "gateway_first_item"
-
-// threads maps the hashes of replies to their contexts.
-type threads struct {
-	turn.Memory[string]
-	prints turn.Prints
-}
 
 // thread is a history whose keys are being computed.
 type thread struct {
@@ -63,16 +58,14 @@ func (t *thread) add(items [][]byte, prints *turn.Prints) {
 			continue
 		}
 		t.keys = append(t.keys, turn.Key([2]uint64{t.owner, turn.Key(id)}))
-		if t.firstItem == "" {
-			t.firstItem = id
-		}
+		t.firstItem = cmp.Or(t.firstItem, id)
 	}
 }
 
 // beginStateless begins the turn of a request that names no context.
 func (g *gateway) beginStateless(r *request, want turn.Request) (*pendingTurn, error) {
 	history := newThread(r)
-	history.add(want.Input, &g.threads.prints)
+	history.add(want.Input, &g.prints)
 	t, err := g.continueThread(r, want, history)
 	if t == nil && err == nil {
 		history.isNew = true
@@ -161,7 +154,7 @@ func (g *gateway) findThread(ctx context.Context, history thread) string {
 func (g *gateway) rememberThread(t *pendingTurn, reply [][]byte) {
 	history := t.thread
 	history.keys = nil
-	history.add(reply, &g.threads.prints)
+	history.add(reply, &g.prints)
 	for _, key := range history.keys {
 		g.threads.Put(key, t.id)
 	}

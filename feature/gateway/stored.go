@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/base64"
@@ -253,9 +254,8 @@ func listInputItems(w http.ResponseWriter, r *http.Request, _ *client.Client) er
 			more = false
 			break
 		}
-		if last = item.Text("id"); first == "" {
-			first = last
-		}
+		last = item.Text("id")
+		first = cmp.Or(first, last)
 		list = append(list, item.Without("metadata").Encode())
 	}
 	dst := append([]byte(`{"object":"list","data":[`), bytes.Join(list, []byte{','})...)

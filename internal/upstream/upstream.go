@@ -8,6 +8,7 @@ package upstream
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -196,10 +197,7 @@ func (c *Client) newRequest(ctx context.Context, req Request) (*http.Request, er
 	if !ok || err != nil || strings.ContainsAny(below, "?#") || slices.Contains(strings.Split(decoded, "/"), "..") {
 		return nil, fmt.Errorf("%q is not a path below /v1/", req.Path)
 	}
-	if req.Method == "" {
-		req.Method = http.MethodPost
-	}
-	r, err := http.NewRequestWithContext(ctx, req.Method, c.root+"/"+below, nil)
+	r, err := http.NewRequestWithContext(ctx, cmp.Or(req.Method, http.MethodPost), c.root+"/"+below, nil)
 	if err != nil {
 		return nil, err
 	}
