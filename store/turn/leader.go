@@ -27,6 +27,8 @@ type Leader struct {
 	locks  Locks
 	prints Prints
 	memory Memory[Print] // the fingerprints that must outlast the purge of their messages
+
+	sideTurns Memory[sideTurn] // the newest of each linked context
 }
 
 // NewLeader returns a Leader. Without a sealer, a purge stores no fingerprints.

@@ -42,6 +42,7 @@ func (t *start) locate() error {
 		out.Reads = CutRequest
 	}
 	if !t.ReadOnly && out.Place != Side && !out.Busy {
+		t.replaceAttempt()
 		t.rememberInput()
 	}
 	return nil
@@ -175,6 +176,16 @@ func (t *start) choosePlace(match *Result) Placement {
 	return Here
 }
 
+// inputSeq returns the seq that the first message of the turn after its instructions will most
+// likely get.
+func (t *start) inputSeq() uint64 {
+	seq := t.out.LastSeq + 1
+	if t.out.Anchor == 0 && t.Format != "anthropic" || t.out.Place == Displacing {
+		seq += uint64(len(t.Instructions))
+	}
+	return seq
+}
+
 // rememberInput keeps the fingerprints of the new messages under the seqs that they will most
 // likely get. After a purge they tell a copy of the question from a new one in its place.
 func (t *start) rememberInput() {
@@ -183,10 +194,7 @@ func (t *start) rememberInput() {
 	}
 	prints, memory := &t.leader.prints, &t.leader.memory
 	input := t.out.Unpurged(t.Input, t.out.First)
-	seq := t.out.LastSeq + 1
-	if t.out.Anchor == 0 && t.Format != "anthropic" || t.out.Place == Displacing {
-		seq += uint64(len(t.Instructions))
-	}
+	seq := t.inputSeq()
 	if t.out.Anchor == 0 || t.out.Place == Displacing {
 		var opening Print
 		if t.Tools && len(input) > 0 {

@@ -87,3 +87,26 @@ func (t *start) contestsOpening(match *Result) bool {
 	newest := t.promptBefore(t.out.LastSeq + 1)
 	return newest != 0 && newest != t.Prompt
 }
+
+// sideTurn identifies a turn of a linked context.
+type sideTurn struct {
+	digest uint64 // of its request
+	first  int    // its Window.First
+	seq    uint64 // its inputSeq
+}
+
+// replaceAttempt makes the retry of a side request replace its earlier attempt, if that is the newest
+// turn of the linked context. That context lacks the history which the request quotes, so no
+// comparison of messages finds the attempt.
+func (t *start) replaceAttempt() {
+	if t.Thread < Linked {
+		return
+	}
+	out, key := &t.out, t.log().identity
+	newest := t.leader.sideTurns.Get(key)
+	if !out.Retry || out.Cut > 0 || newest.digest != t.Digest || newest.first != out.First {
+		t.leader.sideTurns.Put(key, sideTurn{digest: t.Digest, first: out.First, seq: t.inputSeq()})
+	} else if newest.seq <= out.Anchor { // otherwise the attempt has stored nothing
+		out.Cut = t.op.View.Ext.Edits.Up(newest.seq)
+	}
+}

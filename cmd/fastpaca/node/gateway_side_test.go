@@ -19,6 +19,12 @@ import (
 // instructed makes a turn with instructions, and returns the reply and the context that has it.
 func (g *gatewayRig) instructed(path, id, mode, instructions string, more object, texts ...string) (reply, storedIn string) {
 	g.t.Helper()
+	return g.instructedAttempt("0", path, id, mode, instructions, more, texts...)
+}
+
+// instructedAttempt is instructed for an SDK that has made so many earlier attempts.
+func (g *gatewayRig) instructedAttempt(retries, path, id, mode, instructions string, more object, texts ...string) (reply, storedIn string) {
+	g.t.Helper()
 	body := conversation(path, more, texts...)
 	switch path {
 	case chatPath:
@@ -28,7 +34,7 @@ func (g *gatewayRig) instructed(path, id, mode, instructions string, more object
 	default:
 		body["instructions"] = instructions
 	}
-	res := g.ok("POST", path, body, "X-Fastpaca-Context", id, "X-Fastpaca-History", mode)
+	res := g.ok("POST", path, body, "X-Fastpaca-Context", id, "X-Fastpaca-History", mode, "X-Stainless-Retry-Count", retries)
 	_, calls := g.sent()
 	return fmt.Sprintf("answer %d.", calls), res.header.Get("X-Fastpaca-Context")
 }
@@ -117,6 +123,44 @@ func TestGatewayStoresARetryOnceInAppend(t *testing.T) {
 			want = append(want, "yes", send("1", "yes"))
 			require.Equal(g.t, want, g.shown(id), "the failed attempt has stored nothing to replace")
 		})
+	})
+}
+
+func TestGatewayStoresARetriedGuardrailOnce(t *testing.T) {
+	withGateway(t, nil, func(g *gatewayRig) {
+		for _, mode := range []string{"auto", "record"} {
+			g.each(mode, func(g *gatewayRig, path, id string) {
+				first, _ := g.instructed(path, id, mode, agentPrompt, nil, "q0")
+				history := []string{"q0", first}
+				var verdicts []string
+				// In the second turn the first attempt has never arrived, so there is nothing to replace.
+				for n, attempts := range [][]string{{"0", "1", "2"}, {"1"}, {"0", "1"}} {
+					history = append(history, fmt.Sprint("q", n+1))
+					reply, _ := g.instructed(path, id, mode, agentPrompt, nil, history...)
+					var verdict, linked string
+					for _, retries := range attempts {
+						verdict, linked = g.instructedAttempt(retries, path, id, mode, guardrailPrompt, nil, history...)
+						require.Equal(g.t, history, withoutPrompts(g.read()))
+					}
+					verdicts = append(verdicts, verdict)
+					require.Equal(g.t, verdicts, g.shown(linked))
+					history = append(history, reply)
+					require.Equal(g.t, history, g.shown(id))
+				}
+
+				question := history[:len(history)-1]
+				lost, linked := g.instructed(path, id, mode, guardrailPrompt, nil, question...)
+				other, _ := g.instructed(path, id, mode, "You check spelling.", nil, question...)
+				again, _ := g.instructedAttempt("1", path, id, mode, guardrailPrompt, nil, question...)
+				require.Equal(g.t, append(verdicts, lost, other, again), g.shown(linked), "another guardrail's reply stays")
+
+				var title string
+				for _, retries := range []string{"0", "1"} {
+					title, linked = g.instructedAttempt(retries, path, id, mode, guardrailPrompt, nil, "q0", first, "Write a title.")
+				}
+				require.Equal(g.t, []string{"Write a title.", title}, g.shown(linked))
+			})
+		}
 	})
 }
 
