@@ -120,7 +120,7 @@ func (t *pendingTurn) withRecord(messages [][]byte, last uint64) [][]byte {
 		return messages
 	}
 	r := t.Record.Complete(t.reported, last, len(t.input), len(messages)-len(t.input))
-	r.FilesLeftOut, r.Prompt = t.filesLeftOut, t.Record.Record.Prompt
+	r.FilesLeftOut = t.filesLeftOut
 	end := len(messages) - 1
 	return append(slices.Clip(messages[:end]), r.Attach(messages[end]))
 }

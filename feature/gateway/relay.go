@@ -100,13 +100,10 @@ func (x *exchange) finish() error {
 	t.reported = x.report
 	reply, hostedTools := x.proto.reply()
 	inputTokens := x.report.Usage.Input
-	if hostedTools || x.report.Finish == record.Stopped {
-		inputTokens = 0
-	}
-	x.models.put(x.request.model, t.learned(inputTokens))
-	if t.filesLeftOut > 0 {
+	if hostedTools || x.report.Finish == record.Stopped || t.filesLeftOut > 0 {
 		inputTokens = 0 // it is not the count of the window
 	}
+	x.models.put(x.request.model, t.learned(inputTokens))
 	err := t.commit(reply, inputTokens)
 	if err == nil && t.thread != nil {
 		x.rememberThread(t, reply)

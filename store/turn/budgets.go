@@ -3,6 +3,8 @@ package turn
 import (
 	"sync"
 	"time"
+
+	"github.com/fastpaca/context-store/shard/state"
 )
 
 const (
@@ -37,8 +39,8 @@ func (b *Budgets) Note(id string, tokens uint64, now time.Time) {
 	}
 }
 
-// Forget removes a context that needs no summary.
-func (b *Budgets) Forget(id string) {
+// ForgetTurnBudget removes a context until its next turn.
+func (b *Budgets) ForgetTurnBudget(id string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	delete(b.byID, id)
@@ -51,16 +53,16 @@ func (b *Budgets) Of(id string) uint64 {
 	return b.byID[id].tokens
 }
 
-// Each calls visit with up to most contexts, and the time of their newest turn.
-func (b *Budgets) Each(most int, now time.Time, visit func(id string, at time.Time)) {
+// TurnsDue returns up to most contexts, with the time of their newest turn.
+func (b *Budgets) TurnsDue(most int) (due []state.Due) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for id, budget := range b.byID {
-		if now.Sub(budget.at) > budgetLife {
+		if time.Since(budget.at) > budgetLife {
 			delete(b.byID, id)
-		} else if most > 0 {
-			visit(id, budget.at)
-			most--
+		} else if len(due) < most {
+			due = append(due, state.Due{ID: id, UpdatedMs: budget.at.UnixMilli()})
 		}
 	}
+	return due
 }

@@ -21,20 +21,9 @@ func (t *start) noteBudget(r *window.Request) {
 	if room < config.TokenBudget && (t.op.Window.IsCut() || config.AboveTrigger(t.op.Window.Used(), room)) {
 		t.leader.Budgets.Note(string(t.op.ID), room, time.Now())
 	} else {
-		t.leader.Budgets.Forget(string(t.op.ID))
+		t.leader.Budgets.ForgetTurnBudget(string(t.op.ID))
 	}
 }
-
-// TurnsDue returns up to most contexts that need a summary for the room of their turns.
-func (l *Leader) TurnsDue(most int) (due []state.Due) {
-	l.Budgets.Each(most, time.Now(), func(id string, at time.Time) {
-		due = append(due, state.Due{ID: id, UpdatedMs: at.UnixMilli()})
-	})
-	return due
-}
-
-// ForgetTurnBudget takes a context out of TurnsDue until its next turn.
-func (l *Leader) ForgetTurnBudget(id string) { l.Budgets.Forget(id) }
 
 // SummaryTrigger returns window.SummaryTrigger of a context, or 0 if this node does not have it.
 func (l *Leader) SummaryTrigger(id string) uint64 {

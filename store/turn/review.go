@@ -18,11 +18,7 @@ func (m *matcher) review(at point) {
 		m.Differs = true
 	}
 	// History after the point is stored as new. Only the input after it may repeat a purged text.
-	for i := m.quoted; i < at.i; i++ {
-		if e := m.sent.list[i]; m.rememberedAnywhere()[e.hash] {
-			m.Purged = append(m.Purged, int(e.at)-1)
-		}
-	}
+	m.dropRemembered(min(m.quoted, at.i), at.i, m.rememberedAnywhere())
 	// Bounded: each round passes at least one sent message.
 	for {
 		next := m.nextPair(at)

@@ -84,7 +84,7 @@ func (s *summaries) start(
 		provider = u.anthropic
 	}
 	s.running = summarizer.New(summarizer.Config{
-		Settings: s.Settings, Provider: provider, Count: counter.Count, Log: say, Turns: srv.Turns(), Trigger: srv.Turns().SummaryTrigger,
+		Settings: s.Settings, Provider: provider, Count: counter.Count, Log: say, Turns: &srv.Turns().Budgets, Trigger: srv.Turns().SummaryTrigger,
 		Store: srv.Client(access.Principal{Role: access.Writer, Name: "summarizer"}),
 		Due: func(most int) []state.Due {
 			ready, _ := node.SummariesDue(most)

@@ -16,6 +16,7 @@ package record
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"slices"
 
@@ -89,12 +90,7 @@ func union(ranges [][2]uint64) Seqs {
 
 // Has reports whether seq is in one of the ranges.
 func (s Seqs) Has(seq uint64) bool {
-	i, _ := slices.BinarySearchFunc(s, seq, func(r [2]uint64, seq uint64) int {
-		if r[1] < seq {
-			return -1
-		}
-		return 1
-	})
+	i, _ := slices.BinarySearchFunc(s, seq, func(r [2]uint64, seq uint64) int { return cmp.Compare(r[1], seq) })
 	return i < len(s) && s[i][0] <= seq
 }
 

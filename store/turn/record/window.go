@@ -6,6 +6,8 @@ import (
 	"encoding/json"
 	"slices"
 	"strconv"
+
+	"github.com/fastpaca/context-store/ring"
 )
 
 // The reasons of Record.LeftOut. The others are those of a window's "left_out".
@@ -192,20 +194,12 @@ func (w *Window) newestRecord() *Record {
 // Without an earlier turn, any such message counts.
 func (r *Record) dropsMoreThan(earlier *Record) bool {
 	dropped := union(slices.Concat(r.LeftOut[ReasonBudget], r.LeftOut[ReasonPolicy]))
-	if earlier == nil {
+	if earlier == nil || len(dropped) == 0 {
 		return len(dropped) > 0
 	}
-	for _, had := range earlier.Sent {
-		for _, gone := range dropped {
-			// Bounded: the loop ends at the first seq that is not among those sent.
-			for seq := max(had[0], gone[0]); seq <= min(had[1], gone[1]); seq++ {
-				if !r.Sent.Has(seq) {
-					return true
-				}
-			}
-		}
-	}
-	return false
+	// A range of LeftOut may span messages that were sent.
+	lacking := ring.Without(dropped.ranges(), r.Sent.ranges())
+	return slices.ContainsFunc(earlier.Sent, func(had [2]uint64) bool { return ring.Overlap(lacking, had[0], had[1]) })
 }
 
 // Recall notes a quoted message of the turn's context, or of another one if context is not empty.
