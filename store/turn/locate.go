@@ -180,7 +180,7 @@ func (t *start) choosePlace(match *Result) Placement {
 // likely get.
 func (t *start) inputSeq() uint64 {
 	seq := t.out.LastSeq + 1
-	if t.out.Anchor == 0 && t.Format != "anthropic" || t.out.Place == Displacing {
+	if t.Format != "anthropic" && (t.out.Anchor == 0 || t.out.Place == Displacing) {
 		seq += uint64(len(t.Instructions))
 	}
 	return seq
