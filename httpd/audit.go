@@ -93,7 +93,8 @@ func (s *Server) audit(ctx *fasthttp.RequestCtx, w *work) {
 	rejection := slices.Index([]store.Code{errUnauthorized, errForbidden, errRateLimited}, store.Code(code))
 	switch {
 	case rejection >= 0 && !w.local:
-		if typ = rejectionTypes[rejection]; !s.rejections[rejection].allow(s.cfg.Audit, "audit", typ) {
+		typ = rejectionTypes[rejection]
+		if !s.rejections[rejection].allow(s.cfg.Audit, "audit", typ) {
 			return
 		}
 		if id == nil { // rejected before the id was decoded

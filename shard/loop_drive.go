@@ -18,7 +18,7 @@ func (l *loop) step(m *raft.Message) {
 		return
 	}
 	if m.Type == raft.MsgAppend && len(m.Entries) > 0 && (n.stalled.Load() || g.prefetchFull()) {
-		// The disk hangs. What it is given now would only queue, without a bound: the leader sends it again.
+		// The disk hangs, or too much log waits for a load. More would only queue, without a bound: the leader sends it again.
 		n.stats.dropped.Add(1)
 		return
 	}

@@ -117,12 +117,12 @@ func (s *Server) Serve(dst, body []byte) (_ []byte, about Subject, err error) {
 	if req.Op >= opBegin && CheckID(req.Load.ID) == nil {
 		about = Subject{ID: req.Load.ID, Purge: req.Op == opPurge}
 	}
-	var out bytes.Buffer
+	out := bytes.NewBuffer(dst)
 	if req.Op == opRead && req.Call.Op != cluster.OpLookup { // lookups belong to a restore
 		// The command compresses and syncs what it gets, often on the same machine, so holding
 		// back the response paces that too.
 		job := s.Node.Shard().PaceBackup()
-		defer func() { job.Finish(time.Duration(out.Len()) * pace.Slice / sliceBytes) }()
+		defer func() { job.Finish(time.Duration(out.Len()-len(dst)) * pace.Slice / sliceBytes) }()
 	}
 	var resp response
 	err = s.serve(&req, &resp)
@@ -131,8 +131,7 @@ func (s *Server) Serve(dst, body []byte) (_ []byte, about Subject, err error) {
 	if err != nil && !resp.Changed && resp.Corrupt == nil {
 		return dst, about, err
 	}
-	out = *bytes.NewBuffer(dst)
-	err = gob.NewEncoder(&out).Encode(&resp)
+	err = gob.NewEncoder(out).Encode(&resp)
 	return out.Bytes(), about, err
 }
 

@@ -58,7 +58,8 @@ func withPublicResponse(stored []byte) []byte {
 	}
 	from, to := 0, 0
 	for _, name := range []string{"metadata", "response", "fields"} {
-		if from, to = jsonscan.Locate(stored, from, name); to == 0 || stored[from] != '{' {
+		from, to = jsonscan.Locate(stored, from, name)
+		if to == 0 || stored[from] != '{' {
 			return stored
 		}
 	}
