@@ -63,43 +63,41 @@ func RootOf(id string) (root string, isFork bool) {
 	if isLegacy {
 		return l.root, true
 	}
-	f, isFork := familyOfFork(id)
-	return f.root, isFork
-}
-
-// familyOfFork reads an id that has CREATED. For any other, it returns only the id as the root.
-func familyOfFork(id string) (f family, isFork bool) {
-	m := forkPattern.FindStringSubmatch(id)
-	if m == nil {
-		return family{root: id}, false
-	}
-	createdMs, _ := strconv.ParseInt(m[2], 10, 64) // it has at most 15 digits
-	return family{m[1], createdMs}, true
+	root = familyOf(id, 0).root
+	return root, root != id
 }
 
 // familyOf returns the family of a context that was created at createdMs, and is no legacy fork.
 func familyOf(id string, createdMs int64) family {
-	f, isFork := familyOfFork(id)
-	if !isFork {
-		f.createdMs = createdMs
+	m := forkPattern.FindStringSubmatch(id)
+	if m == nil {
+		return family{id, createdMs}
 	}
-	return f
+	createdMs, _ = strconv.ParseInt(m[2], 10, 64) // it has at most 15 digits
+	return family{m[1], createdMs}
+}
+
+// findFamily is familyOf for any context. For a legacy fork, store needs the rights to its root.
+func findFamily(ctx context.Context, store *client.Client, id string, createdMs int64) (family, error) {
+	if _, isLegacy := lineageOf(id); !isLegacy {
+		return familyOf(id, createdMs), nil
+	}
+	fork, err := store.Conversation(id).Info(ctx)
+	if err != nil {
+		return family{}, err
+	}
+	self, _, err := findRelatives(ctx, store, id, fork)
+	return self.family, err
 }
 
 // CanFork reports whether the id of a context leaves room for the suffix of a fork.
-func CanFork(id string) bool {
-	own, _ := familyOfFork(id)
-	return len(own.root) <= maxRootID
-}
+func CanFork(id string) bool { return len(familyOf(id, 0).root) <= maxRootID }
 
 // NewID returns the id for a new fork of the context id, which was created at createdMs.
 func (f *Forks) NewID(ctx context.Context, id string, createdMs int64) (fork string, err error) {
-	own := familyOf(id, createdMs)
-	if _, isLegacy := lineageOf(id); isLegacy {
-		// The caller may have no rights to the root.
-		if own, err = legacyFamily(ctx, f.store, id); err != nil {
-			return "", err
-		}
+	own, err := findFamily(ctx, f.store, id, createdMs) // the caller may have no rights to the root
+	if err != nil {
+		return "", err
 	}
 	if len(own.root) > maxRootID {
 		return "", feature.Reject(http.StatusBadRequest, "invalid_request", "a turn from an older response needs a fork, and a context "+
@@ -110,10 +108,7 @@ func (f *Forks) NewID(ctx context.Context, id string, createdMs int64) (fork str
 
 // HasRoot reports whether a fork belongs to this root, and not to an earlier context with its id.
 func HasRoot(ctx context.Context, store *client.Client, fork string, root *client.Info) (has bool, err error) {
-	own, hasCreated := familyOfFork(fork)
-	if !hasCreated {
-		own, err = legacyFamily(ctx, store, fork)
-	}
+	own, err := findFamily(ctx, store, fork, 0)
 	return own.createdMs == root.CreatedAt.UnixMilli(), err
 }
 
@@ -163,11 +158,11 @@ func relate(id string, named *client.Info, others []client.Info) (self relative,
 		return all[0], all[1:]
 	}
 	relatives = withFamilies(others)
-	own, isFork := familyOfFork(id)
+	own := familyOf(id, 0)
 	l, isLegacy := lineageOf(id)
 	if isLegacy {
 		own = familyOfMissingLegacyFork(l, relatives)
-	} else if !isFork {
+	} else if own.root == id {
 		own = lastFamily(id, relatives)
 	}
 	return relative{family: own}, relatives

@@ -2,7 +2,6 @@ package family
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"slices"
 	"strings"
@@ -49,16 +48,18 @@ type Forks struct {
 	store *client.Client
 
 	// exist says that the store may have forks. Until then, a change costs no list.
-	exist     atomic.Bool
-	look      chan struct{} // wakes lookForForks
-	looked    chan struct{} // closed when the first search has ended
-	firstLook sync.Once     // the wait for looked
+	exist atomic.Bool
+	look  chan struct{} // wakes lookForForks
+	// endFirstLook cancels firstLook once the first search has ended, or has taken firstLookWait.
+	firstLook    context.Context
+	endFirstLook context.CancelFunc
 }
 
 // NewForks returns a Forks that logs failures with warn. enabled says that the gateway has an
 // upstream. Without one, the store may still have forks from an earlier time or an import.
 func NewForks(enabled bool, warn func(message string, err error)) *Forks {
-	f := &Forks{warn: warn, look: make(chan struct{}, 1), looked: make(chan struct{})}
+	f := &Forks{warn: warn, look: make(chan struct{}, 1)}
+	f.firstLook, f.endFirstLook = context.WithCancel(context.Background())
 	f.exist.Store(enabled)
 	return f
 }
@@ -78,31 +79,26 @@ func (f *Forks) Start(store *client.Client) (stop func()) {
 // Store returns the client that Start has set.
 func (f *Forks) Store() *client.Client { return f.store }
 
-// lookForForks repeats findFork in the background, while there are changes.
+// lookForForks sets f.exist once the store has a fork. It searches in the background, while there are
+// changes. An error is ignored: in a store that has never had the gateway, no change may depend on
+// other shards than its own.
 func (f *Forks) lookForForks(ctx context.Context) {
-	endFirstLook := sync.OnceFunc(func() { close(f.looked) })
-	defer endFirstLook()
+	defer f.endFirstLook()
 	for !f.exist.Load() {
 		select {
 		case <-f.look:
-			f.findFork(ctx)
-			endFirstLook()
 		case <-ctx.Done():
-		}
-		if feature.Sleep(ctx, lookEvery) != nil {
 			return
 		}
-	}
-}
-
-// findFork sets f.exist if the store has a fork. An error is ignored: in a store that has never had
-// the gateway, no change may depend on other shards than its own.
-func (f *Forks) findFork(ctx context.Context) {
-	for _, err := range f.store.Conversations(ctx, &client.ListOptions{Metadata: map[string]string{ForkMark: "true"}}) {
-		if err == nil {
-			f.exist.Store(true)
+		time.AfterFunc(firstLookWait, f.endFirstLook)
+		for _, err := range f.store.Conversations(ctx, &client.ListOptions{Metadata: map[string]string{ForkMark: "true"}}) {
+			if err == nil {
+				f.exist.Store(true)
+			}
+			break
 		}
-		return
+		f.endFirstLook()
+		_ = feature.Sleep(ctx, lookEvery) // the next pass sees that ctx has ended
 	}
 }
 
@@ -122,12 +118,7 @@ func (f *Forks) mayHaveFamily(id, callerPrefix string) bool {
 	case f.look <- struct{}{}:
 	default:
 	}
-	f.firstLook.Do(func() {
-		select {
-		case <-f.looked:
-		case <-time.After(firstLookWait):
-		}
-	})
+	<-f.firstLook.Done()
 	return f.exist.Load()
 }
 
@@ -137,7 +128,8 @@ type action func(ctx context.Context, member client.Info) error
 // Begin implements feature.Copies.
 func (f *Forks) Begin(c feature.Change) (finish func() error, err error) {
 	if c.Kind == feature.ChangeSettings {
-		return func() error { return f.settingsChanged(c) }, nil
+		spread := func(ctx context.Context) error { return f.spreadSettings(ctx, c.Context, c.Prefix) }
+		return func() error { return bounded(spread) }, nil
 	}
 	if !f.mayHaveFamily(c.Context, c.Prefix) {
 		return nil, nil
@@ -163,11 +155,8 @@ func (f *Forks) changeOthers(ctx context.Context, c feature.Change) (finish func
 		now, err := ReadIncarnation(ctx, f.store, c.Context)
 		// An older leader names no incarnation, and ignores the precondition.
 		replaced := now.Incarnation != "" && now.Incarnation != c.IfIncarnation
-		if replaced || feature.IsMissing(err) {
-			return nil, nil // the request will fail
-		}
-		if err != nil {
-			return nil, err
+		if replaced || err != nil {
+			return nil, unlessMissing(err) // the request will fail
 		}
 	}
 	apply, replaced, err := f.actionFor(ctx, c, target)
@@ -237,6 +226,11 @@ func (f *Forks) request(method, below string) action {
 // send changes a member. It is no error if there is nothing to change, or the member is deleted.
 func (f *Forks) send(ctx context.Context, method, id, below string, body []byte) error {
 	_, err := feature.Call(ctx, f.store, method, feature.ContextPath(id, below), body)
+	return unlessMissing(err)
+}
+
+// unlessMissing returns err, or nil if that only says that a context or message does not exist.
+func unlessMissing(err error) error {
 	if feature.IsMissing(err) {
 		return nil
 	}
@@ -316,8 +310,7 @@ func bounded(work func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(context.Background(), followWait)
 	defer cancel()
 	err := work(ctx)
-	var cause *client.Error
-	if err == nil || errors.As(err, &cause) && !cause.Temporary() {
+	if err == nil || !feature.AsError(err).Temporary() {
 		return err
 	}
 	// Of all temporary errors, only this code says that something may have been written.

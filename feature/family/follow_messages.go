@@ -65,10 +65,7 @@ type logPage struct {
 // read returns an empty page if the context or the message does not exist.
 func (f *Forks) read(ctx context.Context, id, below string) (page logPage, err error) {
 	err = f.store.Do(ctx, client.Request{Path: feature.ContextPath(id, below)}, &page)
-	if feature.IsMissing(err) {
-		err = nil
-	}
-	return page, err
+	return page, unlessMissing(err)
 }
 
 // scanPage is the number of messages that one call of a scan reads.

@@ -30,14 +30,14 @@ func (f *Forks) replacedVersions(ctx context.Context, id string, purged []logged
 	if err != nil {
 		return nil, err
 	}
-	versions := newVersionFinder(purged)
+	isVersion := versionsOf(purged)
 	hasTurn := false
 	for _, run := range newestRanges(edits.Ranges(), maxReplaced) {
 		found, err := f.scan(ctx, id, "", run, func(m loggedMessage) bool {
 			// A live one has moved to the place of an older message.
 			_, live := edits.Place(m.seq)
 			hasTurn = hasTurn || m.endsTurn
-			return !live && versions.isVersion(m, run.To+1)
+			return !live && isVersion(m, run.To+1)
 		})
 		if err != nil {
 			return nil, err
@@ -50,39 +50,29 @@ func (f *Forks) replacedVersions(ctx context.Context, id string, purged []logged
 	return replaced, nil
 }
 
-// versionFinder recognizes the versions of some messages.
-type versionFinder struct {
-	questions map[uint64][]byte // their texts, by seq; empty for any other message
-	distinct  [][]byte          // the texts of the questions, each once
-	prints    map[turn.Print]bool
-}
-
-func newVersionFinder(purged []loggedMessage) *versionFinder {
-	v := &versionFinder{questions: map[uint64][]byte{}, prints: map[turn.Print]bool{}}
+// versionsOf returns the test whether a message that has left the live view is a version of a purged
+// one. successor is the seq after the run of such messages that it is in.
+func versionsOf(purged []loggedMessage) func(m loggedMessage, successor uint64) bool {
+	questions := map[uint64][]byte{} // their texts, by seq; empty for any other message
+	var distinct [][]byte            // the texts of the questions, each once
+	prints := map[turn.Print]bool{}
 	for _, m := range purged {
-		if len(m.question) > 0 && !v.prints[m.print] {
-			v.distinct = append(v.distinct, m.question)
+		if len(m.question) > 0 && !prints[m.print] {
+			distinct = append(distinct, m.question)
 		}
-		v.questions[m.seq] = m.question
-		v.prints[m.print] = !m.print.IsBlank()
+		questions[m.seq] = m.question
+		prints[m.print] = !m.print.IsBlank()
 	}
-	return v
-}
-
-// isVersion judges a message that has left the live view. successor is the seq after the run of
-// such messages that it is in.
-func (v *versionFinder) isVersion(m loggedMessage, successor uint64) bool {
-	if _, isPurged := v.questions[m.seq]; isPurged {
-		return false // the caller purges it last
+	return func(m loggedMessage, successor uint64) bool {
+		if _, isPurged := questions[m.seq]; isPurged {
+			return false // the caller purges it last
+		}
+		// The client has added text to its newest question, and later resent it without that.
+		extends := func(question []byte) bool {
+			return bytes.HasPrefix(m.question, question) || bytes.HasSuffix(m.question, question)
+		}
+		return prints[m.print] || slices.ContainsFunc(distinct, extends) || shareEdge(m.question, questions[successor])
 	}
-	if v.prints[m.print] {
-		return true
-	}
-	// The client has added text to its newest question, and later resent it without that.
-	extends := func(question []byte) bool {
-		return bytes.HasPrefix(m.question, question) || bytes.HasSuffix(m.question, question)
-	}
-	return slices.ContainsFunc(v.distinct, extends) || shareEdge(m.question, v.questions[successor])
 }
 
 // shareEdge reports whether two texts begin or end alike.

@@ -1,16 +1,15 @@
 package family
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
-	"maps"
 	"net/http"
+	"slices"
 
 	"github.com/fastpaca/context-store/client"
-	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/internal/message"
 )
 
 // A family has one TTL and, apart from OwnFields, one set of metadata, because any field may name
@@ -22,15 +21,11 @@ const forkCopying = "fork_copying"
 // OwnFields are the metadata fields that the server has set for one member.
 var OwnFields = []string{ForkMark, LinkedMark, reusedMark, forkCopying, "forked_from", "forked_through_seq"}
 
-func (f *Forks) settingsChanged(c feature.Change) error {
-	if !f.mayHaveFamily(c.Context, c.Prefix) {
+// spreadSettings gives the other members the metadata and the TTL of the context id.
+func (f *Forks) spreadSettings(ctx context.Context, id, callerPrefix string) error {
+	if !f.mayHaveFamily(id, callerPrefix) {
 		return nil
 	}
-	return bounded(func(ctx context.Context) error { return f.spreadSettings(ctx, c.Context) })
-}
-
-// spreadSettings gives the other members the metadata and the TTL of the context id.
-func (f *Forks) spreadSettings(ctx context.Context, id string) error {
 	for range maxPasses {
 		others, err := listRelatives(ctx, f.store, id)
 		if len(others) == 0 || err != nil {
@@ -93,31 +88,15 @@ func (f *Forks) copySettings(ctx context.Context, member, source client.Info) er
 // settingsFor returns the body of the PUT that gives a member the settings of source, or nil if it
 // has them.
 func settingsFor(member, source client.Info) []byte {
-	have, want := map[string]json.RawMessage{}, map[string]json.RawMessage{}
-	_ = json.Unmarshal(member.Metadata, &have) // the store keeps only objects
-	_ = json.Unmarshal(source.Metadata, &want)
-	for _, name := range OwnFields {
-		delete(want, name)
-		if have[name] != nil {
-			want[name] = have[name]
-		}
-	}
-	change := map[string]any{}
-	if !maps.EqualFunc(have, want, sameJSON) {
-		change["metadata"] = want
-	}
-	if member.TTLSeconds != source.TTLSeconds {
-		change["ttl_seconds"] = source.TTLSeconds
-	}
-	if len(change) == 0 {
+	isShared := func(f jsonscan.Field) bool { return !slices.Contains(OwnFields, f.Name) }
+	own := slices.DeleteFunc(jsonscan.ParseFields(member.Metadata), isShared)
+	metadata := append(jsonscan.ParseFields(source.Metadata).Without(OwnFields...), own...)
+	have := map[string]any{"metadata": member.Metadata, "ttl_seconds": member.TTLSeconds}
+	want := map[string]any{"metadata": json.RawMessage(metadata.Encode()), "ttl_seconds": source.TTLSeconds}
+	if message.Same(jsonscan.Marshal(have), jsonscan.Marshal(want)) {
 		return nil
 	}
 	// With a precondition, the PUT does not create a member that was purged meanwhile.
-	change["if_metadata_version"] = member.MetadataVersion
-	return jsonscan.Marshal(change)
-}
-
-// sameJSON compares two values without their white space.
-func sameJSON(a, b json.RawMessage) bool {
-	return bytes.Equal(jsonscan.Marshal(a), jsonscan.Marshal(b))
+	want["if_metadata_version"] = member.MetadataVersion
+	return jsonscan.Marshal(want)
 }

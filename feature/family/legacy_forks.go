@@ -1,7 +1,6 @@
 package family
 
 import (
-	"context"
 	"regexp"
 
 	"github.com/fastpaca/context-store/client"
@@ -32,16 +31,6 @@ func lineageOf(id string) (l lineage, isLegacy bool) {
 		return l, false
 	}
 	return lineage{root: m[1], parent: m[2], own: m[3]}, true
-}
-
-// legacyFamily returns the family of the legacy fork id. store needs the rights to its root.
-func legacyFamily(ctx context.Context, store *client.Client, id string) (family, error) {
-	fork, err := store.Conversation(id).Info(ctx)
-	if err != nil {
-		return family{}, err
-	}
-	self, _, err := findRelatives(ctx, store, id, fork)
-	return self.family, err
 }
 
 // withFamilies returns the contexts, which have the same root id, each with its family.
