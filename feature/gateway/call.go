@@ -40,6 +40,7 @@ func (g *gateway) relay(w http.ResponseWriter, r *request, t *pendingTurn, prepa
 	var first *exchange
 	for {
 		x := &exchange{gateway: g, w: w, request: r, turn: t, attempt: prepare}
+		x.report.SetModel(r.model.name) // unless the provider names one
 		if err := x.call(x.prepare()); err != errRejected {
 			return err
 		}
@@ -83,15 +84,14 @@ func (x *exchange) call(body [][]byte) (err error) {
 	r := x.request
 	x.ctx, x.abort = context.WithCancelCause(r.Context())
 	defer x.abort(nil)
-	defer func() { x.countFailure(err) }()
+	defer func() { x.count(err) }()
 	if x.turn != nil && x.turn.keeper != nil {
 		k := x.turn.keeper
 		defer context.AfterFunc(k.ended, func() { x.abort(context.Cause(k.ended)) })()
 	}
-	response, err := r.to.Do(x.ctx, upstream.Request{
-		Path: providerPath(r.Request), Query: forwardedQuery(r.Request), Header: r.Header, Body: body[0], Rest: body[1:],
-		Sent: x.turn.recycleWindow,
-	})
+	call := r.forwarded(body[0])
+	call.Rest, call.Sent = body[1:], x.turn.recycleWindow
+	response, err := r.to.Do(x.ctx, call)
 	if err != nil {
 		return x.upstreamFailed(x.ctx, err)
 	}

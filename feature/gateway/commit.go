@@ -83,17 +83,12 @@ func (t *pendingTurn) commitHere(ctx context.Context, messages [][]byte) error {
 		}
 	}
 	for {
-		now, err := retry(ctx, func() (turn.Window, error) {
-			return t.call(ctx, http.MethodGet, "?anchor="+strconv.FormatUint(t.Anchor, 10))
-		})
-		if err == nil {
-			err = t.checkUnchanged(now.State)
-		}
+		now, err := t.checkUnchanged(ctx)
 		if err != nil {
 			return err
 		}
 		// After a conflict, a summary or another write has come between the two calls.
-		if err := t.writeAfter(ctx, now.State, messages); !errors.Is(err, client.ErrConflict) {
+		if err := t.writeAfter(ctx, now, messages); !errors.Is(err, client.ErrConflict) {
 			return err
 		}
 	}
@@ -125,18 +120,22 @@ func (t *pendingTurn) withRecord(messages [][]byte, last uint64) [][]byte {
 	return append(slices.Clip(messages[:end]), r.Attach(messages[end]))
 }
 
-// checkUnchanged returns an error unless the reply still fits the end of the context. Summaries,
-// edits and appends through the API do no harm, but another turn does.
-func (t *pendingTurn) checkUnchanged(now turn.State) error {
+// checkUnchanged returns the state of the context, or an error unless the reply still fits its end.
+// Summaries, edits and appends through the API do no harm, but another turn does.
+func (t *pendingTurn) checkUnchanged(ctx context.Context) (turn.State, error) {
+	now, err := retry(ctx, func() (turn.Window, error) {
+		return t.call(ctx, http.MethodGet, "?anchor="+strconv.FormatUint(t.Anchor, 10))
+	})
 	grown := now.LastSeq != t.LastSeq
 	switch {
+	case err != nil:
 	case t.Incarnation != "" && now.Incarnation != t.Incarnation:
-		return errPurged
+		err = errPurged
 	case now.Anchor != t.Anchor, grown && (!now.Held || t.Cut > 0):
 		t.Overlapped = true
-		return errOvertaken
+		err = errOvertaken
 	}
-	return nil
+	return now.State, err
 }
 
 // writeAll stores the messages of a turn: in one write if the store accepts that, and otherwise in

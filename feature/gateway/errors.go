@@ -9,6 +9,7 @@ import (
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/internal/sse"
 	"github.com/fastpaca/context-store/internal/upstream"
 )
 
@@ -53,7 +54,7 @@ func (g *gateway) upstreamFailed(ctx context.Context, err error) error {
 	switch {
 	case errors.Is(err, upstream.ErrTimeout):
 		return feature.Reject(http.StatusGatewayTimeout, codeUpstream, err.Error()+"; nothing was stored")
-	case errors.Is(err, upstream.ErrRedirect), errors.Is(err, upstream.ErrTooLarge):
+	case errors.Is(err, upstream.ErrRedirect), errors.Is(err, upstream.ErrTooLarge), errors.Is(err, sse.ErrTooLong):
 		return badGateway(err.Error())
 	}
 	return badGateway("the connection to the upstream failed, and the node's log says why")

@@ -19,8 +19,10 @@
 package gateway
 
 import (
+	"maps"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/fastpaca/context-store/client"
@@ -123,15 +125,11 @@ func (g *gateway) relayOnly(w http.ResponseWriter, r *request) error {
 	return g.relayAsSent(w, r, &chatReply{})
 }
 
-// forwardedQuery returns the parameters that go upstream. Others may hold credentials.
-func forwardedQuery(r *http.Request) string {
-	all, kept := r.URL.Query(), url.Values{}
-	for _, name := range []string{"beta", "limit", "after_id", "before_id"} {
-		if all.Has(name) {
-			kept[name] = all[name]
-		}
-	}
-	return kept.Encode()
+// parameters returns those of these parameters that a request sets.
+func parameters(r *http.Request, names ...string) url.Values {
+	query := r.URL.Query()
+	maps.DeleteFunc(query, func(name string, values []string) bool { return !slices.Contains(names, name) || values[0] == "" })
+	return query
 }
 
 // rejectWebSocket serves GET /v1/responses, which opens OpenAI's WebSocket mode.

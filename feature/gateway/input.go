@@ -31,18 +31,14 @@ const placeholderMark = "00000000000000000000000000000000ffffffff"
 
 func isPlaceholder(id string) bool { return strings.Contains(id, placeholderMark) }
 
-// withFreshIDs replaces the placeholders in the items that a turn stores.
-func withFreshIDs(input [][]byte) (_ [][]byte, err error) {
+// setFreshIDs replaces the placeholders in the items that a turn stores.
+func setFreshIDs(input [][]byte) {
 	for i, item := range input {
 		fields := jsonscan.ParseFields(item)
-		if id := fields.Text("id"); id != "" && !isPlaceholder(id) {
-			continue
-		}
-		if input[i], err = storeItem(fields.Without("id").Encode(), feature.RandomHex(24)); err != nil {
-			return nil, badRequest(`an item of the field "input" ` + err.Error())
+		if id := fields.Text("id"); id == "" || isPlaceholder(id) {
+			input[i], _ = storeItem(fields.Without("id").Encode(), feature.RandomHex(24)) // inputItems has accepted it
 		}
 	}
-	return input, nil
 }
 
 // inputItems returns the input as it is stored, but with its references and with placeholders.

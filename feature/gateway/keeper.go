@@ -5,7 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
-	"sync"
+	"sync/atomic"
 	"time"
 	"unicode/utf8"
 
@@ -38,9 +38,8 @@ type keeper struct {
 	ended context.Context
 	end   context.CancelCauseFunc
 
-	mu   sync.Mutex
-	text []byte // of the reply so far; only appended to
-	open bool   // the upstream has begun to stream
+	// text is the reply so far, and only appended to. It is nil until the upstream begins to stream.
+	text atomic.Pointer[[]byte]
 
 	offset int  // how much of text the draft has
 	begun  bool // the draft exists
@@ -61,9 +60,7 @@ func (k *keeper) show(text []byte) {
 	if k == nil {
 		return
 	}
-	k.mu.Lock()
-	k.text, k.open = text, true
-	k.mu.Unlock()
+	k.text.Store(&text)
 	select {
 	case k.wake <- struct{}{}:
 	default:
@@ -118,10 +115,7 @@ func (k *keeper) renew(ctx context.Context) error {
 // feed writes the new text to the draft, or else a sign of life.
 func (k *keeper) feed(ctx context.Context) error {
 	t := k.turn
-	k.mu.Lock()
-	text, open := k.text, k.open
-	k.mu.Unlock()
-	if !open || t.thread != nil {
+	if k.text.Load() == nil || t.thread != nil {
 		return nil
 	}
 	if t.Incarnation == "" { // a draft needs its context
@@ -132,6 +126,7 @@ func (k *keeper) feed(ctx context.Context) error {
 			return err
 		}
 	}
+	text := *k.text.Load()
 	end := min(len(text), k.offset+draftPieceMax)
 	for end < len(text) && !utf8.RuneStart(text[end]) {
 		end--

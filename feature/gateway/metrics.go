@@ -8,7 +8,6 @@ import (
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/ops"
-	"github.com/fastpaca/context-store/store/turn/record"
 )
 
 // What a provider reports about a call goes into the record of its turn, and into the metrics.
@@ -36,40 +35,28 @@ func (x *exchange) observe(data []byte) {
 	}
 }
 
-// countReply counts a reply before it is stored: the provider bills it either way.
-func (x *exchange) countReply() {
-	x.replied = true
-	if x.report.Model == "" {
-		x.report.SetModel(x.request.model.name)
-	}
-	if x.generates() {
-		x.Metrics.countTokens(x.report.Usage)
-		x.Metrics.replies.Add(1)
-	}
-	if x.turn != nil && x.turn.Record != nil && x.turn.Record.Record.Cut {
-		x.Metrics.cuts.Add(1)
-	}
-}
-
-// countFailure counts a call that has ended without a reply. A rejection is counted by its caller,
-// which may repeat the call.
-func (x *exchange) countFailure(err error) {
-	if x.replied || err == errRejected {
+// count counts a call that has ended with err. A reply counts even if it was not stored, since the
+// provider bills it. A rejection is counted by the caller, which may repeat the call.
+func (x *exchange) count(err error) {
+	if err == errRejected {
 		return
 	}
-	x.Metrics.countTokens(x.report.Usage)
+	m := x.Metrics
+	m.input.Add(x.report.Usage.Input)
+	m.cached.Add(x.report.Usage.Cached)
+	m.output.Add(x.report.Usage.Output)
 	switch {
+	case x.replied && x.generates():
+		m.replies.Add(1)
+		if x.turn != nil && x.turn.Record != nil && x.turn.Record.Record.Cut {
+			m.cuts.Add(1)
+		}
+	case x.replied: // such as embeddings
 	case x.failure != nil: // an error event in the middle of the stream
-		x.Metrics.serverError.Add(1)
+		m.serverError.Add(1)
 	case x.ctx.Err() == nil: // otherwise the client has left, or the turn was ended
-		x.Metrics.broken.Add(1)
+		m.broken.Add(1)
 	}
-}
-
-func (m *Metrics) countTokens(usage record.Usage) {
-	m.input.Add(usage.Input)
-	m.cached.Add(usage.Cached)
-	m.output.Add(usage.Output)
 }
 
 // countError counts an error that the client gets. One within a response with the status 200

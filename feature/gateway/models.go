@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"time"
@@ -43,9 +44,7 @@ func (m *models) get(key modelKey) capacity {
 }
 
 func (m *models) put(key modelKey, c capacity) {
-	if c.since.IsZero() {
-		c.since = time.Now()
-	}
+	c.since = cmp.Or(c.since, time.Now())
 	m.known.Put(turn.Key(key), c)
 }
 
@@ -74,10 +73,6 @@ func lookUpLimit(ctx context.Context, key modelKey) uint64 {
 
 // limitOf reads an element of the list of vLLM, OpenRouter, Anthropic, Groq, Mistral or llama.cpp.
 func limitOf(model jsonscan.Fields) uint64 {
-	for _, name := range []string{"max_model_len", "context_length", "max_input_tokens", "context_window", "max_context_length"} {
-		if limit := model.Number(name); limit > 0 {
-			return limit
-		}
-	}
-	return model.Object("meta").Number("n_ctx")
+	return cmp.Or(model.Number("max_model_len"), model.Number("context_length"), model.Number("max_input_tokens"),
+		model.Number("context_window"), model.Number("max_context_length"), model.Object("meta").Number("n_ctx"))
 }

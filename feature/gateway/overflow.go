@@ -28,33 +28,26 @@ var (
 		`(exceeds?|exceeded|longer than|greater than) (the )?(model's )?(available |maximum |max )?(context|model length)|` +
 		`exceed context limit|context (length|window|size|limit) (is only|exceeded|has been exceeded)|input is too long|` +
 		`exceeds the maximum number of tokens|exceed the configured limit`)
-	limitPatterns = compileAll(
-		`n_ctx\\?": ?(\d+)`, // llama.cpp
+	limitPatterns = []*regexp.Regexp{
+		regexp.MustCompile(`n_ctx\\?": ?(\d+)`), // llama.cpp
 		// OpenAI, vLLM, OpenRouter, SGLang
-		`(?:context|model) (?:length|size|window)(?: is| is only| of)? \(?(\d+)`,
-		`> (\d+)`, // Anthropic
-		`(\d+) maximum context length`,
-		`(?:configured limit of|tokens allowed) \(?(\d+)`,
-	)
-	inputPatterns = compileAll(
-		`n_prompt_tokens\\?": ?(\d+)`,
-		`(\d+) in (?:the|your) (?:messages|prompt)`,
-		`(\d+) input tokens`,
-		`(?:resulted in|too long:|context limit:|prompt \(length|input token count \(|input \(|request \() ?(\d+)`,
-	)
+		regexp.MustCompile(`(?:context|model) (?:length|size|window)(?: is| is only| of)? \(?(\d+)`),
+		regexp.MustCompile(`> (\d+)`), // Anthropic
+		regexp.MustCompile(`(\d+) maximum context length`),
+		regexp.MustCompile(`(?:configured limit of|tokens allowed) \(?(\d+)`),
+	}
+	inputPatterns = []*regexp.Regexp{
+		regexp.MustCompile(`n_prompt_tokens\\?": ?(\d+)`),
+		regexp.MustCompile(`(\d+) in (?:the|your) (?:messages|prompt)`),
+		regexp.MustCompile(`(\d+) input tokens`),
+		regexp.MustCompile(`(?:resulted in|too long:|context limit:|prompt \(length|input token count \(|input \(|request \() ?(\d+)`),
+	}
 	ratePattern          = regexp.MustCompile(`tokens per [^:]*: limit (\d+), requested`)
 	rateRequestedPattern = regexp.MustCompile(`, requested (\d+)`)
 	// OpenRouter states the sum, and the part of it that is the reply.
 	requestedPattern = regexp.MustCompile(`you requested (?:about )?(\d+) tokens`)
 	replyPattern     = regexp.MustCompile(`(\d+) in the (?:output|completion)|for the completion|max_(?:completion_)?tokens|output tokens`)
 )
-
-func compileAll(expressions ...string) (all []*regexp.Regexp) {
-	for _, expression := range expressions {
-		all = append(all, regexp.MustCompile(expression))
-	}
-	return all
-}
 
 // readOverflow reads the body of an error response, or the data of an error event with the status
 // 200. It returns nil for other errors.

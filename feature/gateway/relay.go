@@ -92,7 +92,7 @@ type exchange struct {
 
 // finish commits a complete reply.
 func (x *exchange) finish() error {
-	x.countReply()
+	x.replied = true
 	t := x.turn
 	if t == nil {
 		return nil
@@ -122,7 +122,8 @@ func (g *gateway) relayBytes(w http.ResponseWriter, httpRequest *http.Request, c
 	if err != nil {
 		return err
 	}
-	call := upstream.Request{Method: http.MethodGet, Path: providerPath(r.Request), Query: forwardedQuery(r.Request), Header: r.Header}
+	call := r.forwarded(nil)
+	call.Method = http.MethodGet
 	if r.Method == http.MethodPost {
 		call.Method, call.Body, call.ContentType = r.Method, r.body, r.Header.Get("Content-Type")
 		feature.NoteRelayed(r.Context())

@@ -64,6 +64,13 @@ func (g *gateway) readRequest(r *http.Request, caller *client.Client) (*request,
 	return &request{Request: r, to: to, body: body, caller: caller}, err
 }
 
+// forwarded returns the call that passes a request on with this body. Other parameters than these
+// may hold credentials.
+func (r *request) forwarded(body []byte) upstream.Request {
+	query := parameters(r.Request, "beta", "limit", "after_id", "before_id")
+	return upstream.Request{Path: providerPath(r.Request), Query: query.Encode(), Header: r.Header, Body: body}
+}
+
 // parsing returns the handler of a route with a JSON body. list is the name of the field with the
 // conversation.
 func (g *gateway) parsing(list string, serve func(http.ResponseWriter, *request) error) func(http.ResponseWriter, *http.Request, *client.Client) error {
@@ -171,10 +178,8 @@ func countInstructions(messages [][]byte) (n int) {
 // key returns the key of the turn's lock, draft and write.
 func (r *request) key() (string, error) {
 	key := r.Header.Get("Idempotency-Key")
-	for _, c := range []byte(key) {
-		if c < ' ' || c > '~' || len(key) > 255 {
-			return "", badRequest("the header Idempotency-Key must be 1 to 255 characters of ASCII")
-		}
+	if len(key) > 255 || strings.ContainsFunc(key, func(c rune) bool { return c < ' ' || c > '~' }) {
+		return "", badRequest("the header Idempotency-Key must be 1 to 255 characters of ASCII")
 	}
 	return cmp.Or(key, "turn-"+rand.Text()), nil
 }

@@ -37,37 +37,30 @@ type Settings struct {
 }
 
 // Source is a header, or a field of the body, in which a client sends its own id of a conversation.
-type Source struct {
-	header string
-	path   []string
-}
+type Source struct{ kind, name string }
 
 // ParseSources reads a list such as "header:session-id,body:metadata.session_id".
 func ParseSources(text string) (sources []Source, err error) {
 	for item := range strings.FieldsFuncSeq(text, func(c rune) bool { return c == ',' || c == ' ' }) {
 		kind, name, _ := strings.Cut(item, ":")
-		switch {
-		case kind == "header" && name != "":
-			sources = append(sources, Source{header: name})
-		case kind == "body" && name != "":
-			sources = append(sources, Source{path: strings.Split(name, ".")})
-		default:
+		if kind != "header" && kind != "body" || name == "" {
 			return nil, fmt.Errorf("%q is neither header:NAME nor body:FIELD", item)
 		}
+		sources = append(sources, Source{kind, name})
 	}
 	return sources, nil
 }
 
 // read returns the id in a request, or "".
 func (s Source) read(r *request) string {
-	if s.header != "" {
-		return r.Header.Get(s.header)
+	if s.kind == "header" {
+		return r.Header.Get(s.name)
 	}
-	fields := r.fields
-	for _, name := range s.path[:len(s.path)-1] {
+	fields, path := r.fields, strings.Split(s.name, ".")
+	for _, name := range path[:len(path)-1] {
 		fields = fields.Object(name)
 	}
-	return fields.Text(s.path[len(s.path)-1])
+	return fields.Text(path[len(path)-1])
 }
 
 // defaultsFor returns the settings of a context that a request creates.

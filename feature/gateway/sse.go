@@ -2,23 +2,18 @@ package gateway
 
 import (
 	"bytes"
-	"errors"
 	"io"
 
 	"github.com/fastpaca/context-store/internal/sse"
-	"github.com/fastpaca/context-store/internal/upstream"
 )
 
 // nextEvent returns the next event of a provider's stream, which is valid until the following call.
 // Some servers omit the last blank line. The event gets one, since SDKs would discard it otherwise.
 func nextEvent(events *sse.Reader) (sse.Event, error) {
 	e, err := events.Next()
-	switch {
-	case err == io.EOF && len(e.Data) > 0:
+	if err == io.EOF && len(e.Data) > 0 {
 		e.Raw = append(e.Raw, '\n')
 		return e, nil
-	case errors.Is(err, sse.ErrTooLong):
-		return e, upstream.ErrTooLarge
 	}
 	return e, err
 }

@@ -35,13 +35,6 @@ type thread struct {
 	isNew     bool // its context is created by this turn
 }
 
-func newThread(r *request) thread {
-	owner := turn.Key([4]string{
-		feature.Prefix(r.Context()), r.Header.Get(headerSettings), r.fields.Text("user"), r.fields.Text("safety_identifier"),
-	})
-	return thread{owner: owner, chain: owner}
-}
-
 // add gives each reply among the items two keys: the history through it, and its id.
 func (t *thread) add(items [][]byte, prints *turn.Prints) {
 	for _, item := range items {
@@ -64,7 +57,10 @@ func (t *thread) add(items [][]byte, prints *turn.Prints) {
 
 // beginStateless begins the turn of a request that names no context.
 func (g *gateway) beginStateless(r *request, want turn.Request) (*pendingTurn, error) {
-	history := newThread(r)
+	owner := turn.Key([4]string{
+		feature.Prefix(r.Context()), r.Header.Get(headerSettings), r.fields.Text("user"), r.fields.Text("safety_identifier"),
+	})
+	history := thread{owner: owner, chain: owner}
 	history.add(want.Input, &g.prints)
 	t, err := g.continueThread(r, want, history)
 	if t == nil && err == nil {

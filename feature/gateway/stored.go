@@ -8,6 +8,7 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -111,29 +112,21 @@ func findResponse(ctx context.Context, text string, store *client.Client) (_ *st
 	}
 	quoted := quote(id.String())
 	for from, limit := id.from+1, uint64(4); from > 0 && limit <= responseSearchMax; limit *= 2 {
-		page, next, err := readLive(ctx, store, id.context, from, limit)
+		query := fmt.Sprintf("/messages?view=live&from_seq=%d&limit=%d", from, limit)
+		body, err := feature.Call(ctx, store, http.MethodGet, feature.ContextPath(id.context, query), nil)
 		if err != nil {
 			return nil, err
 		}
-		for _, m := range page {
+		page := jsonscan.ParseFields(body)
+		for _, text := range jsonscan.List(page.Get("messages")) {
+			m := jsonscan.ParseFields(text)
 			if record := m.Object("metadata").Object("response"); bytes.Equal(record.Object("fields").Get("id"), quoted) {
 				return &storedResponse{store: store, context: id.context, seq: m.Number("seq"), record: record}, nil
 			}
 		}
-		from = next
+		from = page.Number("next_seq")
 	}
 	return nil, errNoResponse
-}
-
-// readLive reads a page of the live view. next is 0 at its end.
-func readLive(ctx context.Context, store *client.Client, id string, from, limit uint64) (page []jsonscan.Fields, next uint64, err error) {
-	query := "/messages?view=live&from_seq=" + strconv.FormatUint(from, 10) + "&limit=" + strconv.FormatUint(limit, 10)
-	body, err := feature.Call(ctx, store, http.MethodGet, feature.ContextPath(id, query), nil)
-	response := jsonscan.ParseFields(body)
-	for _, m := range jsonscan.List(response.Get("messages")) {
-		page = append(page, jsonscan.ParseFields(m))
-	}
-	return page, response.Number("next_seq"), err
 }
 
 // openResponse finds the response that the path names, in a context that is not deleted. It also
@@ -165,21 +158,20 @@ func (s *storedResponse) lastItems(ctx context.Context, count uint64) (list []js
 	if count > maxResponseItems {
 		return nil, errNoResponse
 	}
+	count = min(max(count, 1), s.seq)
+	options := &client.HistoryOptions{Live: true, From: int64(s.seq + 1 - count), PageSize: int(count)}
 	loaded := 0
-	for from := s.seq + 1 - min(max(count, 1), s.seq); from > 0 && from <= s.seq; {
-		var page []jsonscan.Fields
-		if page, from, err = readLive(ctx, s.store, s.context, from, s.seq+1-from); err != nil {
+	for m, err := range s.store.Conversation(s.context).Messages(ctx, options) {
+		if err != nil {
 			return nil, err
 		}
-		for _, m := range page {
-			loaded += m.Size()
-			if loaded > maxLoadedBytes {
-				return nil, errLargeItems
-			}
-			list = append(list, m)
-			if m.Number("seq") == s.seq {
-				return list, nil
-			}
+		loaded += len(m.JSON)
+		if loaded > maxLoadedBytes {
+			return nil, errLargeItems
+		}
+		list = append(list, jsonscan.ParseFields(m.JSON))
+		if uint64(m.Seq) == s.seq {
+			return list, nil
 		}
 	}
 	return nil, errNoResponse // it was deleted just now
@@ -232,12 +224,7 @@ func listInputItems(w http.ResponseWriter, r *http.Request, _ *client.Client) er
 	if err != nil {
 		return err
 	}
-	end, query := asItem(stored[0]).Text("id"), url.Values{}
-	for _, name := range []string{"after", "limit", "order"} {
-		if value := r.URL.Query().Get(name); value != "" {
-			query.Set(name, value)
-		}
-	}
+	end, query := asItem(stored[0]).Text("id"), parameters(r, "after", "limit", "order")
 	if query.Get("order") != "asc" && !query.Has("after") {
 		query.Set("after", items.IDOfSeq(s.seq+1-min(s.record.Number("outputs"), s.seq)))
 	}

@@ -207,10 +207,10 @@ func (t *pendingTurn) hold(ctx context.Context) (err error) {
 		t.input = append(t.input, slices.Clone(m)) // the request may be much larger
 	}
 	if t.want.Format == "responses" {
-		t.input, err = withFreshIDs(t.input)
+		setFreshIDs(t.input)
 	}
 	switch {
-	case err != nil, t.want.ReadOnly:
+	case t.want.ReadOnly:
 	case t.Place == turn.Fork:
 		t.fork, err = t.forks.NewID(ctx, t.id, t.createdMs())
 	default:

@@ -171,13 +171,12 @@ func (c *Client) Do(ctx context.Context, req Request) (*http.Response, error) {
 	response, err := c.transport.RoundTrip(r)
 	unused := release()
 	body.timer.Stop()
-	if unused && err == nil && req.Sent != nil {
-		req.Sent()
-	}
 	if err != nil {
-		err = body.explain(err)
-		cancel(nil)
-		return nil, err
+		cancel(err) // an earlier cause stays, such as ErrTimeout
+		return nil, context.Cause(ctx)
+	}
+	if unused && req.Sent != nil {
+		req.Sent()
 	}
 	body.source, response.Body = response.Body, body
 	response.Request = nil // its headers hold the key
@@ -246,7 +245,7 @@ func (b *watchedBody) Read(p []byte) (int, error) {
 	n, err := b.source.Read(p)
 	b.timer.Stop()
 	if err != nil && err != io.EOF {
-		err = b.explain(err)
+		err = cmp.Or(context.Cause(b.ctx), err) // HTTP/2 does not report the cause
 	}
 	return n, err
 }
@@ -255,12 +254,4 @@ func (b *watchedBody) Read(p []byte) (int, error) {
 func (b *watchedBody) Close() error {
 	defer b.cancel(nil)
 	return b.source.Close()
-}
-
-// explain returns ErrTimeout in place of err if the timer canceled the call.
-func (b *watchedBody) explain(err error) error {
-	if context.Cause(b.ctx) == ErrTimeout {
-		return ErrTimeout
-	}
-	return err
 }
