@@ -21,14 +21,17 @@ func (e *eraser) noteLeft(shard uint32) {
 	e.left.Store(true)
 }
 
+// logTag is wal.Options.Tag: the group, and the tag of the command's context.
+func logTag(group uint32, cmd []byte) uint32 { return group<<state.TagBits | state.CommandTag(cmd) }
+
 // eraseLog starts the last step of a pass.
 func (e *eraser) eraseLog(p *erasePass) *wal.Erasure {
 	n := e.node
 	if planted.On(planted.LogNotErased) {
-		return n.wal.Erase(func(uint32, []byte) bool { return false })
+		return n.wal.Erase(func(uint32) bool { return false })
 	}
-	var selects [groupCount]func(cmd []byte) bool
-	all := func([]byte) bool { return true }
+	var selects [groupCount]wal.Selector
+	all := func(uint32) bool { return true }
 	for _, j := range p.jobs {
 		// After a loss, the state does not tell which purges these files have missed.
 		if g := j.group; g.reporter() == state.Nobody {
@@ -46,7 +49,8 @@ func (e *eraser) eraseLog(p *erasePass) *wal.Erasure {
 	if p.rewrites = !n.erasesInPlace(); p.rewrites {
 		return n.wal.Erase(nil)
 	}
-	return n.wal.Erase(func(group uint32, cmd []byte) bool {
-		return group < groupCount && selects[group] != nil && selects[group](cmd)
+	return n.wal.Erase(func(tag uint32) bool {
+		group := tag >> state.TagBits
+		return group < groupCount && selects[group] != nil && selects[group](tag&(1<<state.TagBits-1))
 	})
 }

@@ -447,6 +447,7 @@ func (n *Node) recover() error {
 		SegmentBytes: n.opt.SegmentBytes, SoftLimitBytes: n.opt.WALSoftBytes, HardLimitBytes: n.opt.WALHardBytes,
 		RequestSnapshot: n.requestSnapshots,
 		Fatal:           n.logFailed,
+		Tag:             logTag,
 		Pacer:           n.pacing.Pacer,
 		Logf:            n.opt.Logf,
 	}

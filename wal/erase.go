@@ -3,13 +3,15 @@ package wal
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
 )
 
-// Erasing overwrites selected dead entries where they are. It reads all files of the log and writes
-// only what it removes. Maintenance does one file per round, in this order:
+// Erasing overwrites selected dead entries where they are. It reads what earlier passes cannot rule
+// out (outline.go), and writes only what it removes. Maintenance does one file per round, in this
+// order:
 //
 //  1. Spares. All their records are dead, so selected entries become zeros. A segment that is
 //     recycled during the pass is handled before it enters the pool.
@@ -31,9 +33,9 @@ import (
 // erasedKind is the Entry.Kind of an entry whose data was erased. Callers must not use it.
 const erasedKind = 0xff
 
-// Selector reports whether a dead entry of a group with this data is to be erased. It is called
-// from a background goroutine and must not keep data.
-type Selector func(group uint32, data []byte) bool
+// Selector reports whether the dead entries with an Options.Tag are to be erased. It is called from
+// a background goroutine.
+type Selector func(tag uint32) bool
 
 // Erasure is one pass of Erase.
 type Erasure struct {
@@ -69,6 +71,8 @@ type erasures struct {
 
 	wantsBarrier atomic.Pointer[Erasure]
 	blocked      bool // by a journal that Open could not apply
+
+	outlines map[life]outline // belongs to maintenance
 }
 
 // extent is how far a segment has been written. Its lock excludes the writer's file operations from
@@ -176,7 +180,7 @@ func (w *WAL) eraseStep(e *Erasure) (more bool, err error) {
 	if s.written == nil {
 		return false, nil // not replayed by Open, and about to be reclaimed
 	}
-	if err := w.eraseSegment(e.selects, s, b.floors); err != nil {
+	if err := w.eraseSegment(e, s, b.floors); err != nil {
 		return false, err
 	}
 	e.next++
@@ -187,6 +191,7 @@ func (w *WAL) endErasure(e *Erasure) {
 	w.erasures.mu.Lock()
 	w.erasures.queue = slices.Delete(w.erasures.queue, 0, 1)
 	w.erasures.mu.Unlock()
+	maps.DeleteFunc(w.erasures.outlines, func(_ life, o outline) bool { return o.pass != e })
 	e.done.Store(true)
 	w.kickMaintenance()
 }
@@ -239,7 +244,7 @@ func (w *WAL) eraseSpare(e *Erasure, sp *spare) bool {
 	}
 	if err == nil {
 		r := region{file: sp.file, path: sp.path, life: sp.former, from: from, to: size, yield: w.yielder()}
-		sp.used, err = w.eraseRemains(e.selects, r, &extent{})
+		sp.used, err = w.eraseRemains(e, r, &extent{})
 	}
 	if err != nil {
 		w.dropSpare(sp, err)
@@ -250,7 +255,7 @@ func (w *WAL) eraseSpare(e *Erasure, sp *spare) bool {
 }
 
 // eraseSegment handles a live segment.
-func (w *WAL) eraseSegment(selects Selector, s segment, floors []position) error {
+func (w *WAL) eraseSegment(e *Erasure, s segment, floors []position) error {
 	path := segmentPath(w.o.Dir, s.id)
 	if s.life.version != formatVersion {
 		return fmt.Errorf("%s has version %d and %w", path, s.life.version, errNotInPlace)
@@ -263,11 +268,11 @@ func (w *WAL) eraseSegment(selects Selector, s segment, floors []position) error
 	end := s.written.load()
 	j := journal{life: s.life}
 	records := region{file: f, path: path, life: s.life, from: headerBytes, to: end, yield: w.yielder()}
-	err = records.walk(func(off, _ int64, r *record, raw []byte) error {
+	_, err = w.walkSelected(e, records, func(off, _ int64, r *record, raw []byte) error {
 		switch {
 		case r == nil:
 			return fmt.Errorf("%s has a corrupt record at offset %d and %w", path, off, errNotInPlace)
-		case r.hasData() && int(r.group) < len(floors) && makePosition(s.id, off) < floors[r.group] && selects(r.group, r.data):
+		case r.hasData() && int(r.group) < len(floors) && makePosition(s.id, off) < floors[r.group] && e.selects(r.tag):
 			j.add(off, r, raw)
 		}
 		if len(j.patches) < journalPatches {
@@ -283,7 +288,7 @@ func (w *WAL) eraseSegment(selects Selector, s segment, floors []position) error
 	}
 	remains := region{file: f, path: path, life: s.former, from: end, yield: w.yielder()}
 	if remains.to, err = f.Size(); err == nil {
-		_, err = w.eraseRemains(selects, remains, s.written)
+		_, err = w.eraseRemains(e, remains, s.written)
 	}
 	return err
 }
@@ -298,11 +303,11 @@ func (r *record) erased() bool { return r.ekind == erasedKind }
 
 // eraseRemains overwrites selected entries and unattributable bytes with zeros, in a region that
 // recovery never relies on. Bytes that the writer has reached meanwhile are skipped. left says
-// whether other records remain.
-func (w *WAL) eraseRemains(selects Selector, r region, written *extent) (left bool, err error) {
+// whether other records may remain.
+func (w *WAL) eraseRemains(e *Erasure, r region, written *extent) (left bool, err error) {
 	var zeros []byte
-	err = r.walk(func(off, size int64, rec *record, _ []byte) error {
-		if rec != nil && !(rec.hasData() && selects(rec.group, rec.data)) {
+	skipped, err := w.walkSelected(e, r, func(off, size int64, rec *record, _ []byte) error {
+		if rec != nil && !(rec.hasData() && e.selects(rec.tag)) {
 			left = true
 			return nil
 		}
@@ -327,7 +332,7 @@ func (w *WAL) eraseRemains(selects Selector, r region, written *extent) (left bo
 	if err := r.file.Sync(); err != nil {
 		return left, fmt.Errorf("wal: sync of %s: %w", r.path, err)
 	}
-	return left, nil
+	return left || skipped, nil
 }
 
 // formerLife returns the incarnation whose header a used spare still has, or the zero value.

@@ -19,9 +19,12 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func everyOther(_ uint32, data []byte) bool { return len(data)%2 == 0 }
+// testTag is a hash of the first six bytes.
+func testTag(_ uint32, data []byte) uint32 { return crc32.ChecksumIEEE(data[:min(6, len(data))]) }
 
-func secrets(_ uint32, data []byte) bool { return bytes.HasPrefix(data, []byte("secret")) }
+func everyOther(tag uint32) bool { return tag%2 == 0 }
+
+func secrets(tag uint32) bool { return tag == testTag(0, []byte("secret")) }
 
 // eraseRig is a stepped log with dead secrets of group 0 in every kind of place: live segments, the
 // last block, spares, the remains under the active segment, carried copies and overwritten entries.
@@ -150,7 +153,7 @@ func TestEraseWritesOnlyWhatItRemoves(t *testing.T) {
 
 func TestEraseLeavesLiveEntries(t *testing.T) {
 	r := newEraseRig(t, inBlocks)
-	r.finish(r.w.Erase(func(uint32, []byte) bool { return true }))
+	r.finish(r.w.Erase(func(uint32) bool { return true }))
 	require.Empty(t, filesWith(t, r.mem, "neighbour"))
 	r.reopen(r.mem)
 }

@@ -65,6 +65,10 @@ type Options struct {
 	// Logf hears of the rare events of the log's life: an event name in snake_case, then key-value pairs.
 	Logf func(event string, keyvals ...any)
 
+	// Tag says what an entry is about, for the Selector of an erasure. It is called from a background
+	// goroutine, and must not keep data. Default: the group.
+	Tag func(group uint32, data []byte) uint32
+
 	// Pacer paces erasures. Default: they run at full speed.
 	Pacer *pace.Pacer
 
@@ -127,6 +131,9 @@ func (o *Options) setDefaults() error {
 	}
 	if o.RequestSnapshot == nil {
 		o.RequestSnapshot = func([]uint32) {}
+	}
+	if o.Tag == nil {
+		o.Tag = func(group uint32, _ []byte) uint32 { return group }
 	}
 	if o.Fatal == nil {
 		o.Fatal = func(err error) { panic(err) }

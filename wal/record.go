@@ -15,6 +15,7 @@ type record struct {
 	durable position
 	words   [maxWords]uint64 // as many as the kind has; the rest is old
 	data    []byte
+	tag     uint32 // Options.Tag; only an erasure sets it
 }
 
 // verdict is what decodeRecord found.

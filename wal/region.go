@@ -21,7 +21,7 @@ const regionWindow = 1 << 20
 // walk calls visit for each valid record, with its bytes, and with a nil record for each run of
 // other bytes. Zeros between records are skipped, unless the region must be dense. Unlike the
 // scanner of recovery, walk finds the next valid record after a bad one.
-func (g region) walk(visit func(off, size int64, r *record, raw []byte) error, dense bool) error {
+func (g region) walk(visit visitor, dense bool) error {
 	var buf, rest []byte // rest begins at off
 	var r record
 	junk, need := g.from, 0 // a run of invalid bytes reaches from junk to off

@@ -1,21 +1,32 @@
 package state
 
-// PurgedCommands returns a function that reports whether a command of the shard's log may hold text
-// that was purged up to an index. Text reaches the log only in commands of its own context, so
+import "encoding/binary"
+
+// TagBits is the size of a CommandTag. It leaves room for the number of a group in 32 bits.
+const TagBits = 23
+
+// CommandTag stands for the context of a command. If two contexts have the same tag, a purge of one
+// also erases those commands of the other that a snapshot has replaced, which does no harm.
+func CommandTag(cmd []byte) uint32 { return tagOf(eraseName(CommandID(cmd))) }
+
+func tagOf(name [16]byte) uint32 { return binary.BigEndian.Uint32(name[:]) >> (32 - TagBits) }
+
+// PurgedCommands returns a function that reports whether the commands with a CommandTag may hold
+// text that was purged up to an index. Text reaches the log only in commands of its own context, so
 // these are the commands with the id of a purged context, or of one with purged messages.
 //
 // The list of purges drops old ones that are done. If one was done without the report of node, as
 // after an absence, the list may be incomplete for it, and every command is selected. Any
 // goroutine.
-func (m *Machine) PurgedCommands(node, upTo uint64) func(cmd []byte) bool {
+func (m *Machine) PurgedCommands(node, upTo uint64) func(tag uint32) bool {
 	reported := m.Reported(node)
 	e := &m.erasures
 	e.mu.RLock()
 	defer e.mu.RUnlock()
-	names, missed := map[[16]byte]bool{}, false
+	tags, missed := map[uint32]bool{}, false
 	note := func(name [16]byte, index uint64, doneMs int64) {
 		if index <= upTo {
-			names[name] = true
+			tags[tagOf(name)] = true
 			missed = missed || doneMs != 0 && index > reported
 		}
 	}
@@ -26,7 +37,7 @@ func (m *Machine) PurgedCommands(node, upTo uint64) func(cmd []byte) bool {
 		x := &e.messages.list[i]
 		note(x.Context, x.Index, x.DoneMs)
 	}
-	return func(cmd []byte) bool { return missed || names[eraseName(CommandID(cmd))] }
+	return func(tag uint32) bool { return missed || tags[tag] }
 }
 
 // UrgentPurge returns the index of the newest purge whose erasure must not wait for a batch, 0 if

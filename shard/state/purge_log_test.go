@@ -30,7 +30,7 @@ func TestPurgedCommands(t *testing.T) {
 	selected := func(node, upTo uint64) (ids []string) {
 		selects := r.m[0].PurgedCommands(node, upTo)
 		for _, id := range []string{"gone", "edited", "stays"} {
-			if selects(oneMessage(id)) {
+			if selects(CommandTag(oneMessage(id))) {
 				ids = append(ids, id)
 			}
 		}
