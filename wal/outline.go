@@ -28,6 +28,11 @@ type visitor func(off, size int64, r *record, raw []byte) error
 // walkSelected is region.walk without the stretches that have no entry for e. In a region that need
 // not be dense, visit must replace the bytes that are no record with zeros.
 func (w *WAL) walkSelected(e *Erasure, g region, visit visitor, dense bool) (skipped bool, err error) {
+	// Through the page cache, the kernel would read megabytes ahead, which no pacer slows down.
+	if once, err := openOnce(w.o.FS, g.path); err == nil {
+		defer once.Close()
+		g.file = once
+	}
 	var stretches []stretch
 	unread := g
 	for _, s := range w.erasures.outlines[g.life].stretches {

@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+
+	"github.com/fastpaca/context-store/wal/walfs"
 )
 
 // region is a range of a file that holds records of one incarnation. from is a multiple of 8.
@@ -16,7 +18,7 @@ type region struct {
 }
 
 // regionWindow is how much of a region is read at a time. A longer record is read whole.
-const regionWindow = 1 << 20
+const regionWindow = 256 << 10
 
 // walk calls visit for each valid record, with its bytes, and with a nil record for each run of
 // other bytes. Zeros between records are skipped, unless the region must be dense. Unlike the
@@ -33,15 +35,16 @@ func (g region) walk(visit visitor, dense bool) error {
 	}
 	for off := g.from; off < g.to; {
 		if len(rest) < max(need, int(min(recordHeaderV1, g.to-off))) {
-			n := int(min(int64(max(need, regionWindow)), g.to-off))
+			front := int(off % walfs.DirectAlign) // reads begin with a block
+			n := int(min(alignUp(int64(front+max(need, regionWindow)), walfs.DirectAlign), g.to-off+int64(front)))
 			if n > len(buf) {
-				buf = make([]byte, n)
+				buf = walfs.Aligned(n + walfs.DirectAlign)
 			}
 			if g.yield != nil {
 				g.yield()
 			}
-			rest = buf[:n]
-			if _, err := g.file.ReadAt(rest, off); err != nil {
+			rest = buf[front:n]
+			if _, err := g.file.ReadAt(buf[:n], off-int64(front)); err != nil {
 				if err == io.EOF {
 					err = io.ErrUnexpectedEOF
 				}
