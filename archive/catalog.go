@@ -128,12 +128,15 @@ func (c *Catalog) Run(ctx context.Context) {
 	}
 }
 
-// Update stores the contexts that have changed since the last call.
+// Update stores the contexts that have changed since the last call. The shards share their batches,
+// since each one is a commit.
 func (c *Catalog) Update(ctx context.Context, now time.Time) error {
 	defer c.cfg.Node.BeginSending()()
 	if c.forget.CompareAndSwap(true, false) {
 		clear(c.shards[:])
 	}
+	b := catalogBatch{catalog: c}
+	seen := map[*cataloged]uint64{} // what applied becomes once b is stored
 	for g := range c.shards {
 		if err := ctx.Err(); err != nil {
 			return err
@@ -152,15 +155,21 @@ func (c *Catalog) Update(ctx context.Context, now time.Time) error {
 				s.swept, s.sweptAt, s.applied = applied, now, applied
 			}
 		case applied != s.applied:
-			b := catalogBatch{catalog: c, shard: s}
+			b.shard, seen[s] = s, applied
 			c.cfg.Node.EachContext(group, b.add)
-			if err = b.put(ctx); err == nil {
-				s.applied = applied
+			if len(b.rows) >= catalogRows {
+				err = b.put(ctx)
 			}
 		}
 		if err != nil {
 			return err
 		}
+	}
+	if err := b.put(ctx); err != nil {
+		return err
+	}
+	for s, applied := range seen {
+		s.applied = applied
 	}
 	return nil
 }
@@ -186,14 +195,20 @@ func (c *Catalog) sweep(ctx context.Context, group uint32) (whole bool, err erro
 	}
 }
 
-// catalogBatch is the rows of a shard that the table lacks.
+// catalogBatch is rows that the table lacks.
 type catalogBatch struct {
 	catalog *Catalog
-	shard   *cataloged
+	shard   *cataloged // whose contexts add gets
 	view    state.View
 	rows    []ContextRow
-	places  []int
-	prints  []uint64
+	prints  []rowPrint // one for each row
+}
+
+// rowPrint is an element of cataloged.prints, to be set when its row is stored.
+type rowPrint struct {
+	shard *cataloged
+	place int
+	print uint64
 }
 
 func (b *catalogBatch) add(place int, c *state.Context) {
@@ -214,7 +229,7 @@ func (b *catalogBatch) add(place int, c *state.Context) {
 	if v.Ext.Tombstoned {
 		status = "tombstoned"
 	}
-	b.places, b.prints = append(b.places, place), append(b.prints, mark)
+	b.prints = append(b.prints, rowPrint{b.shard, place, mark})
 	b.rows = append(b.rows, ContextRow{
 		ID: c.ID(), Metadata: bytes.Clone(v.Ext.Metadata), Status: status, // c must not be kept
 		CreatedMs: v.CreatedMs(), UpdatedMs: v.UpdatedMs, LastSeq: v.Last,
@@ -244,6 +259,7 @@ func (c *Catalog) fingerprint(v *state.View) uint64 {
 	return h.Sum64() | 1
 }
 
+// put stores the rows, and empties b.
 func (b *catalogBatch) put(ctx context.Context) error {
 	for from := 0; from < len(b.rows); {
 		to, size := from, 0
@@ -253,9 +269,11 @@ func (b *catalogBatch) put(ctx context.Context) error {
 		if err := b.catalog.cfg.Store.PutContexts(ctx, b.rows[from:to]); err != nil {
 			return err
 		}
-		for ; from < to; from++ {
-			b.shard.prints[b.places[from]] = b.prints[from]
+		for _, p := range b.prints[from:to] {
+			p.shard.prints[p.place] = p.print
 		}
+		from = to
 	}
+	b.rows, b.prints = nil, nil
 	return nil
 }

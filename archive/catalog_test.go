@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/stretchr/testify/require"
 
 	"github.com/fastpaca/context-store/archive"
 	"github.com/fastpaca/context-store/archive/pg"
@@ -156,5 +157,39 @@ func TestCatalogWithoutRights(t *testing.T) {
 	a := archive.New(archive.Config{Store: store, Source: s})
 	if _, err := a.Flush(context.Background()); err != nil || s.pending() != 0 {
 		t.Error(s.pending(), err)
+	}
+}
+
+// countedTable counts the batches and rows that it takes, unless it is down.
+type countedTable struct {
+	archive.ContextStore
+	down          bool
+	batches, rows int
+}
+
+func (c *countedTable) PutContexts(_ context.Context, rows []archive.ContextRow) error {
+	if c.down {
+		return archive.ErrUnavailable
+	}
+	c.batches++
+	c.rows += len(rows)
+	return nil
+}
+
+func TestShardsShareTheBatchesOfTheCatalog(t *testing.T) {
+	n := openNode(t, t.TempDir())
+	defer n.Close()
+	table := &countedTable{}
+	c := archive.NewCatalog(archive.CatalogConfig{Store: table, Node: n})
+	require.NoError(t, c.Update(t.Context(), time.Now()))
+	for i := range 40 {
+		describe(t, n, fmt.Sprint("chat-", i), `{}`)
+	}
+	table.down = true
+	require.ErrorIs(t, c.Update(t.Context(), time.Now()), archive.ErrUnavailable)
+	table.down = false
+	for range 2 {
+		require.NoError(t, c.Update(t.Context(), time.Now()))
+		require.Equal(t, countedTable{batches: 1, rows: 40}, *table)
 	}
 }
