@@ -16,7 +16,7 @@ import (
 const (
 	// BackupBytes is about how many bytes of messages one read returns. Small reads keep the
 	// latency of appends beside them low.
-	BackupBytes = 1 << 20
+	BackupBytes = 256 << 10
 	// BackupContexts is how many contexts the loop captures at a time.
 	BackupContexts = 64
 	// backupPlaces is how many places one listing covers.
