@@ -124,7 +124,7 @@ func (t *turnBench) steadyBusy() (*steadyRow, error) {
 		return nil, err
 	}
 	defer pg.Stop()
-	if err := writeGradually(t.ctx, pg.URL("postgres")); err != nil {
+	if err := shareMachine(t.ctx, pg.URL("postgres")); err != nil {
 		return nil, err
 	}
 	start := func() (*server, error) {
@@ -133,16 +133,22 @@ func (t *turnBench) steadyBusy() (*steadyRow, error) {
 	return t.steadyOurs(nameBusy, start, t.expireEachSecond, t.backUpOnce)
 }
 
-// writeGradually configures an archive that shares the nodes' disk. By default Postgres leaves its
-// pages to the kernel, which flushes hundreds of megabytes at once, and every sync waits for that.
-func writeGradually(ctx context.Context, url string) error {
+// sharingSettings are for an archive that shares the nodes' machine, as docs/archive.md advises.
+var sharingSettings = []string{
+	"backend_flush_after = '256kB'", // else the kernel flushes hundreds of megabytes at once
+	"default_toast_compression = lz4",
+}
+
+func shareMachine(ctx context.Context, url string) error {
 	conn, err := pgx.Connect(ctx, url)
 	if err != nil {
 		return err
 	}
 	defer conn.Close(ctx)
-	if _, err := conn.Exec(ctx, "ALTER SYSTEM SET backend_flush_after = '256kB'"); err != nil {
-		return err
+	for _, setting := range sharingSettings {
+		if _, err := conn.Exec(ctx, "ALTER SYSTEM SET "+setting); err != nil {
+			return err
+		}
 	}
 	_, err = conn.Exec(ctx, "SELECT pg_reload_conf()")
 	return err
