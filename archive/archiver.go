@@ -162,7 +162,8 @@ func (a *Archiver) Run(ctx context.Context) {
 		return
 	}
 	failures := 0
-	begun := a.cfg.Now()
+	// The first interval is cut short, so that nodes that start together do not flush together.
+	begun := a.cfg.Now().Add(-time.Duration((1 - a.cfg.Rand()) * float64(a.cfg.Interval)))
 	for {
 		more, err := a.flushLogged(ctx)
 		wait := pollEvery

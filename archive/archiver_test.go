@@ -6,6 +6,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"math"
 	"os"
 	"slices"
 	"strings"
@@ -436,6 +437,24 @@ type gapSource struct{ *shards }
 
 func (g gapSource) Read(id string, from uint64, page archive.Page, dst []archive.Row) []archive.Row {
 	return g.shards.Read(id, from+1, page, dst)
+}
+
+func TestNodesThatStartTogetherFlushApart(t *testing.T) {
+	for _, share := range []float64{0.2, 0.7} {
+		suite.InFakeTime(t, func(t *testing.T) {
+			s := newShards(1)
+			a := archive.New(archive.Config{Store: &memory{}, Source: s, Interval: 10 * time.Second, Rand: func() float64 { return share }})
+			go a.Run(t.Context())
+			start := time.Now()
+			time.Sleep(time.Millisecond)
+			for s.grow(0, 1); s.pending() > 0; {
+				time.Sleep(10 * time.Millisecond)
+			}
+			if got := time.Since(start).Seconds(); math.Abs(got-10*share) > 0.1 {
+				t.Errorf("with %v, the first interval took %v s", share, got)
+			}
+		})
+	}
 }
 
 // TestWhenItFlushes drives Run by a clock of its own: by time, by rows, and more slowly the longer the store fails.

@@ -109,6 +109,8 @@ const (
 	// eraseRetry is the least pause after a pass that failed. A damaged history file, for example,
 	// stays until it is healed.
 	eraseRetry = 10 * time.Second
+	// eraseDebt gives a batch of expiries about a tenth of the time.
+	eraseDebt = 0.25
 )
 
 func newEraser(n *Node) *eraser {
@@ -171,7 +173,7 @@ func (g *group) maybeErase() {
 	switch e := g.loop.node.erases; {
 	case !g.unclean() || g.stopped || g.toErase() <= g.eraseTo.Load():
 	case !g.urgent():
-		e.batch.CompareAndSwap(0, g.loop.nanos()+int64(e.node.opt.EraseDeadline/2)+1)
+		e.batch.CompareAndSwap(0, g.loop.nanos()+int64(e.untilBatch()))
 	case g.loop.nanos() >= e.next.Load():
 		e.queue.signal()
 	}
@@ -179,6 +181,17 @@ func (g *group) maybeErase() {
 		g.told.Store(g.snap.told)
 		g.snap.wanted = g.snap.wanted || g.snap.covered < to
 	}
+}
+
+// untilBatch returns the time until this node's next batch of expiries. There are two in each
+// Options.EraseDeadline. Replicas see an expiry at the same moment, so each node has a phase of its
+// own, and a quorum is rarely at work all at once.
+func (e *eraser) untilBatch() time.Duration {
+	opt := &e.node.opt
+	period := opt.EraseDeadline/2 + 1
+	_, phase := math.Modf(float64(uint32(opt.ID)) * math.Phi) // multiples of it are evenly spread
+	now := time.Duration(opt.NowMs())*time.Millisecond + time.Duration(phase*float64(period))
+	return period - now%period
 }
 
 func (e *eraser) run() {
@@ -297,7 +310,7 @@ func (e *eraser) begin() *erasePass {
 	return p
 }
 
-// debt returns the share of its time that the pass has used, once a tick. Expiries wait for half of
+// debt says how far the pass is behind, once a tick. Expiries wait for up to half of
 // Options.EraseDeadline, and are paced for a quarter, which leaves the rest for work at full
 // speed. Other purges get no time.
 func (e *eraser) debt() float64 {
@@ -308,7 +321,9 @@ func (e *eraser) debt() float64 {
 	case hurry || allowed == 0:
 		return 1
 	default:
-		return float64(e.node.opt.Nanos()-began) / float64(allowed)
+		// An even pace for most of the time, so that a usual pass ends without a burst.
+		used := float64(e.node.opt.Nanos()-began) / float64(allowed)
+		return max(eraseDebt, math.Pow(used, 4))
 	}
 }
 

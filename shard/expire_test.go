@@ -86,6 +86,7 @@ func TestExpiriesAreErasedInBatches(t *testing.T) {
 		r := newEraserRigOn(t, func(o *Options) { o.EraseDeadline = deadline * time.Millisecond })
 		r.do(encodeTTL("gone", 1))
 		r.pass(1000)
+		r.pass(r.n.erases.untilBatch().Milliseconds() + 1)
 		r.do(state.EncodePurgeExpired(nil, []byte("gone")))
 		return r
 	}
@@ -105,6 +106,20 @@ func TestExpiriesAreErasedInBatches(t *testing.T) {
 	r.do(state.EncodePurge(nil, []byte(r.stays)))
 	r.background(deadline / 4)
 	requireClean(r, true)
+}
+
+func TestNodesHaveTheirBatchesAtDifferentTimes(t *testing.T) {
+	var waits []time.Duration
+	for id := range uint64(5) {
+		n := &Node{opt: Options{ID: id + 1, EraseDeadline: 20 * time.Second, NowMs: func() int64 { return 1_800_000_012_345 }}}
+		wait := (&eraser{node: n}).untilBatch()
+		require.Positive(t, wait)
+		require.LessOrEqual(t, wait, 10*time.Second+1)
+		for _, other := range waits {
+			require.Greater(t, (wait - other).Abs(), time.Second)
+		}
+		waits = append(waits, wait)
+	}
 }
 
 // A purge leaves the log entries of other contexts alone, but not before a rollback is ruled out.

@@ -27,7 +27,7 @@ const (
 type backlog struct {
 	urgent  bool    // somebody waits for the work, or no request would notice it
 	log     float64 // written since no work was waiting, as a share of what is allowed
-	erasure float64 // share of its time that the eraser has used
+	erasure float64 // eraser.debt
 	memory  uint8   // percent of the limit
 }
 
