@@ -31,8 +31,11 @@ func (f *Forks) replacedVersions(ctx context.Context, id string, purged []logged
 		return nil, err
 	}
 	isVersion := versionsOf(purged)
-	hasTurn := false
-	for _, run := range newestRanges(edits.Ranges(), maxReplaced) {
+	hasTurn, left := false, uint64(maxReplaced)
+	for _, run := range slices.Backward(edits.Ranges()) {
+		size := min(run.To+1-run.From, left) // a scan of none reads nothing
+		run.From = run.To + 1 - size
+		left -= size
 		found, err := f.scan(ctx, id, "", run, func(m loggedMessage) bool {
 			// A live one has moved to the place of an older message.
 			_, live := edits.Place(m.seq)
@@ -79,19 +82,6 @@ func versionsOf(purged []loggedMessage) func(m loggedMessage, successor uint64) 
 func shareEdge(a, b []byte) bool {
 	n := min(len(a), len(b), sharedEdge)
 	return n > 0 && (bytes.HasPrefix(a, b[:n]) || bytes.HasSuffix(a, b[len(b)-n:]))
-}
-
-// newestRanges returns the part of ascending ranges that has their highest n seqs.
-func newestRanges(ranges []ring.Range, n uint64) (newest []ring.Range) {
-	for _, r := range slices.Backward(ranges) {
-		if n == 0 {
-			break
-		}
-		size := min(r.To+1-r.From, n)
-		newest = append(newest, ring.Range{From: r.To + 1 - size, To: r.To})
-		n -= size
-	}
-	return newest
 }
 
 // readEdits returns the edits of a context, or nil if it has none.

@@ -3,6 +3,7 @@ package gateway
 import (
 	"cmp"
 	"context"
+	"io"
 	"net/http"
 	"slices"
 	"strings"
@@ -27,7 +28,9 @@ type limitedResponse interface {
 
 // relayAsSent relays a request without a context. p only formats the errors of a stream.
 func (g *gateway) relayAsSent(w http.ResponseWriter, r *request, p protocol) error {
-	feature.NoteRelayed(r.Context())
+	if r.Method == http.MethodPost { // a list of models costs nothing
+		feature.NoteRelayed(r.Context())
+	}
 	return g.relay(w, r, nil, func() (protocol, [][]byte) { return p, [][]byte{r.body} })
 }
 
@@ -89,16 +92,24 @@ func (x *exchange) call(body [][]byte) (err error) {
 		k := x.turn.keeper
 		defer context.AfterFunc(k.ended, func() { x.abort(context.Cause(k.ended)) })()
 	}
-	call := r.forwarded(body[0])
-	call.Rest, call.Sent = body[1:], x.turn.recycleWindow
+	call := r.forwarded(body)
+	call.Sent = x.turn.recycleWindow
 	response, err := r.to.Do(x.ctx, call)
 	if err != nil {
 		return x.upstreamFailed(x.ctx, err)
 	}
 	defer response.Body.Close()
 	x.status, x.header = response.StatusCode, response.Header
-	succeeded := response.StatusCode/100 == 2
-	if succeeded && strings.HasPrefix(response.Header.Get("Content-Type"), "text/event-stream") {
+	succeeded, mediaType := response.StatusCode/100 == 2, response.Header.Get("Content-Type")
+	// Speech and events are passed on as they are generated.
+	if succeeded && r.list == opaque && response.ContentLength < 0 && !strings.Contains(mediaType, "json") {
+		x.beginResponse()
+		x.w.WriteHeader(x.status)
+		_, err = io.Copy(flushing{x.w}, response.Body)
+		x.replied = err == nil
+		return err
+	}
+	if succeeded && strings.HasPrefix(mediaType, "text/event-stream") {
 		return x.stream(response.Body)
 	}
 	x.held, err = upstream.ReadBody(response)
@@ -124,7 +135,12 @@ func (x *exchange) call(body [][]byte) (err error) {
 		return err
 	}
 	x.beginResponse()
-	return feature.WriteJSON(x.w, x.status, reply)
+	if r.list != opaque {
+		x.w.Header().Set("Content-Type", "application/json")
+	}
+	x.w.WriteHeader(x.status)
+	_, err = x.w.Write(reply)
+	return err
 }
 
 // providerFailed passes an error of the provider on, unchanged.

@@ -67,21 +67,21 @@ func Routes(cfg Config) []feature.Route {
 	const response = "/v1/responses/{response_id}"
 	g := &gateway{Config: cfg}
 	routes := []feature.Route{
-		{Method: "POST", Pattern: "/v1/chat/completions", Handler: g.parsing("messages", g.chat), Needs: feature.Write},
-		{Method: "POST", Pattern: "/v1/messages", Handler: g.parsing("messages", g.messages), Needs: feature.Write, Query: []string{"beta"}},
-		{Method: "POST", Pattern: "/v1/responses", Handler: g.parsing("input", g.responses), Needs: feature.Write},
+		{Method: "POST", Pattern: "/v1/chat/completions", Handler: g.reading("messages", g.chat), Needs: feature.Write},
+		{Method: "POST", Pattern: "/v1/messages", Handler: g.reading("messages", g.messages), Needs: feature.Write, Query: []string{"beta"}},
+		{Method: "POST", Pattern: "/v1/responses", Handler: g.reading("input", g.responses), Needs: feature.Write},
 		{Method: "GET", Pattern: "/v1/responses", Handler: rejectWebSocket, Needs: feature.Write},
 		{Method: "GET", Pattern: response, Handler: retrieveResponse, Needs: feature.Read, Query: []string{"include", "stream"}},
 		{Method: "DELETE", Pattern: response, Handler: deleteResponse, Needs: feature.Write},
 		{Method: "GET", Pattern: response + "/input_items", Handler: listInputItems, Needs: feature.Read,
 			Query: []string{"after", "limit", "order", "include"}},
-		{Method: "GET", Pattern: "/v1/models", Handler: g.relayBytes, Needs: feature.Write, Query: []string{"limit", "after_id", "before_id", "beta"}},
+		{Method: "GET", Pattern: "/v1/models", Handler: g.reading(opaque, g.relayOnly), Needs: feature.Write, Query: []string{"limit", "after_id", "before_id", "beta"}},
 	}
 	for _, path := range []string{"/v1/messages/count_tokens", "/v1/embeddings", "/v1/responses/compact", "/v1/responses/input_tokens"} {
-		routes = append(routes, feature.Route{Method: "POST", Pattern: path, Handler: g.parsing("", g.relayOnly), Needs: feature.Write, Query: []string{"beta"}})
+		routes = append(routes, feature.Route{Method: "POST", Pattern: path, Handler: g.reading("", g.relayOnly), Needs: feature.Write, Query: []string{"beta"}})
 	}
 	for _, path := range opaquePaths {
-		routes = append(routes, feature.Route{Method: "POST", Pattern: path, Handler: g.relayBytes, Needs: feature.Write, Opaque: true})
+		routes = append(routes, feature.Route{Method: "POST", Pattern: path, Handler: g.reading(opaque, g.relayOnly), Needs: feature.Write, Opaque: true})
 	}
 	for _, path := range []string{"/v1/files", "/v1/batches", "/v1/messages/batches"} {
 		for _, method := range []string{"GET", "POST"} {
@@ -92,7 +92,7 @@ func Routes(cfg Config) []feature.Route {
 	model := "/v1/models"
 	for _, name := range []string{"model", "second", "third", "fourth"} {
 		model += "/{" + name + "}"
-		routes = append(routes, feature.Route{Method: "GET", Pattern: model, Handler: g.relayBytes, Needs: feature.Write, Query: []string{"beta"}})
+		routes = append(routes, feature.Route{Method: "GET", Pattern: model, Handler: g.reading(opaque, g.relayOnly), Needs: feature.Write, Query: []string{"beta"}})
 	}
 	for _, route := range routes {
 		route.Pattern = contextPrefix + "{context}" + route.Pattern
@@ -122,6 +122,9 @@ func providerPath(r *http.Request) string {
 
 // relayOnly serves the routes whose requests go upstream as they are, whichever context they name.
 func (g *gateway) relayOnly(w http.ResponseWriter, r *request) error {
+	if _, model, _ := strings.Cut(r.URL.Path, "/v1/models/"); strings.Contains(model, "..") {
+		return badRequest(`the name of a model cannot contain ".."`)
+	}
 	return g.relayAsSent(w, r, &chatReply{})
 }
 

@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
@@ -113,40 +112,6 @@ func (x *exchange) finish() error {
 		x.Warn("a reply was delivered, but not all of its turn was stored", err)
 		return nil
 	}
-	return err
-}
-
-// relayBytes serves the routes whose bodies are not parsed: the opaquePaths, and those of models.
-func (g *gateway) relayBytes(w http.ResponseWriter, httpRequest *http.Request, caller *client.Client) error {
-	r, err := g.readRequest(httpRequest, caller)
-	if err != nil {
-		return err
-	}
-	call := r.forwarded(nil)
-	call.Method = http.MethodGet
-	if r.Method == http.MethodPost {
-		call.Method, call.Body, call.ContentType = r.Method, r.body, r.Header.Get("Content-Type")
-		feature.NoteRelayed(r.Context())
-	} else if _, model, _ := strings.Cut(r.URL.Path, "/v1/models/"); strings.Contains(model, "..") {
-		return badRequest(`the name of a model cannot contain ".."`)
-	}
-	response, err := r.to.Do(r.Context(), call)
-	if err != nil {
-		return g.upstreamFailed(r.Context(), err)
-	}
-	defer response.Body.Close()
-	upstream.CopyHeader(w.Header(), response.Header)
-	w.WriteHeader(response.StatusCode)
-	// Speech and events are passed on as they are generated.
-	if mediaType := response.Header.Get("Content-Type"); response.ContentLength < 0 && !strings.Contains(mediaType, "json") {
-		_, err = io.Copy(flushing{w}, response.Body)
-		return err
-	}
-	body, err := upstream.ReadBody(response)
-	if err != nil {
-		return g.upstreamFailed(r.Context(), err)
-	}
-	_, err = w.Write(body)
 	return err
 }
 

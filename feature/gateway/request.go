@@ -50,34 +50,25 @@ type request struct {
 	maxReply uint64 // 0 if the request sets no limit
 }
 
-// readRequest reads the body of a request, and chooses the upstream that speaks its protocol.
-func (g *gateway) readRequest(r *http.Request, caller *client.Client) (*request, error) {
-	to, variable := g.OpenAI, "FASTPACA_OPENAI_BASE_URL"
-	if isAnthropic(r) {
-		to, variable = g.Anthropic, "FASTPACA_ANTHROPIC_BASE_URL"
-	}
-	if to == nil {
-		return nil, feature.Reject(http.StatusNotFound, "not_found", "this server has no upstream for this API; set "+variable)
-	}
-	body, err := feature.ReadBody(r.Body)
-	r.Body = http.NoBody // see beginResponse
-	return &request{Request: r, to: to, body: body, caller: caller}, err
-}
+// opaque takes the place of request.list on the routes whose bodies are not parsed: the opaquePaths,
+// and those of models.
+const opaque = "(opaque)"
 
-// forwarded returns the call that passes a request on with this body. Other parameters than these
-// may hold credentials.
-func (r *request) forwarded(body []byte) upstream.Request {
-	query := parameters(r.Request, "beta", "limit", "after_id", "before_id")
-	return upstream.Request{Path: providerPath(r.Request), Query: query.Encode(), Header: r.Header, Body: body}
-}
-
-// parsing returns the handler of a route with a JSON body. list is the name of the field with the
-// conversation.
-func (g *gateway) parsing(list string, serve func(http.ResponseWriter, *request) error) func(http.ResponseWriter, *http.Request, *client.Client) error {
-	return func(w http.ResponseWriter, httpRequest *http.Request, caller *client.Client) error {
-		r, err := g.readRequest(httpRequest, caller)
-		if err == nil {
-			r.list = list
+// reading returns a handler that reads the body, and chooses the upstream that speaks its protocol.
+// list is the name of the field with the conversation.
+func (g *gateway) reading(list string, serve func(http.ResponseWriter, *request) error) func(http.ResponseWriter, *http.Request, *client.Client) error {
+	return func(w http.ResponseWriter, httpRequest *http.Request, caller *client.Client) (err error) {
+		r := &request{Request: httpRequest, to: g.OpenAI, list: list, caller: caller}
+		variable := "FASTPACA_OPENAI_BASE_URL"
+		if isAnthropic(httpRequest) {
+			r.to, variable = g.Anthropic, "FASTPACA_ANTHROPIC_BASE_URL"
+		}
+		if r.to == nil {
+			return feature.Reject(http.StatusNotFound, "not_found", "this server has no upstream for this API; set "+variable)
+		}
+		r.body, err = feature.ReadBody(r.Body)
+		r.Body = http.NoBody // see beginResponse
+		if err == nil && list != opaque {
 			err = r.parse(&g.Settings)
 		}
 		if err != nil {
@@ -85,6 +76,19 @@ func (g *gateway) parsing(list string, serve func(http.ResponseWriter, *request)
 		}
 		return serve(w, r)
 	}
+}
+
+// forwarded returns the call that passes a request on with this body. Other parameters than these
+// may hold credentials.
+func (r *request) forwarded(body [][]byte) upstream.Request {
+	query := parameters(r.Request, "beta", "limit", "after_id", "before_id")
+	call := upstream.Request{Path: providerPath(r.Request), Query: query.Encode(), Header: r.Header, Body: body[0], Rest: body[1:]}
+	if r.Method != http.MethodPost {
+		call.Method, call.Body = http.MethodGet, nil
+	} else if r.list == opaque {
+		call.ContentType = r.Header.Get("Content-Type")
+	}
+	return call
 }
 
 // parse reads the body in one pass, and then the gateway's headers.

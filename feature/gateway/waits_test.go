@@ -39,7 +39,7 @@ func TestTurnGivesUpWaiting(t *testing.T) {
 		// The URL has no scheme, so a call would fail before it connects.
 		g := &gateway{Config: Config{OpenAI: upstream.New(upstream.OpenAI, upstream.Config{BaseURL: &url.URL{}})}}
 		w, began := httptest.NewRecorder(), time.Now()
-		writeError(w, r, feature.AsError(g.parsing("messages", g.chat)(w, r, nil)))
+		writeError(w, r, feature.AsError(g.reading("messages", g.chat)(w, r, nil)))
 		require.WithinDuration(t, began.Add(lockWait), time.Now(), lockPollMax)
 		require.Equal(t, []any{409, "1"}, []any{w.Code, w.Header().Get("Retry-After")})
 		require.Contains(t, w.Body.String(), "turn_in_progress")
