@@ -189,8 +189,7 @@ func (g *group) maybeErase() {
 func (e *eraser) untilBatch() time.Duration {
 	opt := &e.node.opt
 	period := opt.EraseDeadline/2 + 1
-	_, phase := math.Modf(float64(uint32(opt.ID)) * math.Phi) // multiples of it are evenly spread
-	now := time.Duration(opt.NowMs())*time.Millisecond + time.Duration(phase*float64(period))
+	now := time.Duration(opt.NowMs())*time.Millisecond + time.Duration(phase(opt.ID)*float64(period))
 	return period - now%period
 }
 

@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"math"
 	"slices"
 	"sync/atomic"
 
@@ -78,6 +79,9 @@ func (n *Node) Rest() {
 	job := n.pacing.Begin()
 	job.Rest(pace.Slice)
 }
+
+// phase returns a number from 0 to 1. Those of any run of consecutive n are evenly spread.
+func phase(n uint64) float64 { return math.Mod(float64(uint32(n))*math.Phi, 1) }
 
 // countDown takes one off, and reports whether there was one.
 func countDown(ticks *atomic.Int32) bool { return ticks.Load() > 0 && ticks.Add(-1) >= 0 }

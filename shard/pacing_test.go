@@ -107,3 +107,24 @@ func TestDebt(t *testing.T) {
 	require.InDelta(t, 0.7, backlog{erasure: 0.7}.debt(), 0.01)
 	require.GreaterOrEqual(t, backlog{memory: 100}.debt(), 1.0, "writes never wait for paced work")
 }
+
+func TestEvenLoadMakesReplicasDueOneAfterTheOther(t *testing.T) {
+	const cost, step = 3 << 20, 100 << 10
+	dueAt := func(node, shard uint64) (log int64) {
+		need := snapshotNeed{cost: cost, minLog: 4 << 20, phase: phase(node*state.Shards + shard)}
+		for ; !need.due(); need.log += step {
+			need.age += state.Shards * step
+		}
+		return need.log
+	}
+	together := map[int64]int{}
+	for shard := range uint64(state.Shards) {
+		together[dueAt(1, shard)]++
+		require.InEpsilon(t, cost, dueAt(1, shard), 0.4)
+		require.NotEqual(t, dueAt(1, shard), dueAt(2, shard))
+		require.NotEqual(t, dueAt(1, shard), dueAt(3, shard))
+	}
+	for _, shards := range together {
+		require.Less(t, shards, state.Shards/12)
+	}
+}

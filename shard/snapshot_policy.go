@@ -1,5 +1,7 @@
 package shard
 
+import "github.com/fastpaca/context-store/shard/state"
+
 // When a snapshot is due. A snapshot costs its index, the active contexts, and the contexts that
 // have changed since the last one; idle ones cost nothing more. It is taken when it gains about as
 // much as it costs, in log or in memory, so all snapshots together write a bounded multiple of
@@ -12,6 +14,9 @@ const (
 	// A snapshot is taken for idle contexts whose memory is this part of its cost, or
 	// pressedShare while memory is short; and for less the longer they wait.
 	idleShare, pressedShare = 2, 8
+	// Under even load all replicas of all shards would be due at once. So each waits for its own
+	// share of the log that a snapshot is worth, between these two.
+	earliestShare, latestShare = 0.6, 1.2
 )
 
 // snapshotNeed is what decides on a snapshot, in bytes.
@@ -23,6 +28,7 @@ type snapshotNeed struct {
 	idle     int64 // memory that waits for a snapshot
 	rounds   int64 // of the sweep, for which it has waited
 	pressure bool
+	phase    float64 // of the replica, from 0 to 1
 }
 
 func (s *snapshotNeed) due() bool {
@@ -30,15 +36,17 @@ func (s *snapshotNeed) due() bool {
 	if s.pressure {
 		share = pressedShare
 	}
-	return s.log >= max(s.minLog, s.cost) ||
-		s.age >= startLogBytes && s.cost <= max(s.log, cheapBytes) ||
+	wait := earliestShare + (latestShare-earliestShare)*s.phase
+	worth := int64(wait * float64(s.cost))
+	return s.log >= max(s.minLog, worth) ||
+		s.age >= int64(wait*startLogBytes) && worth <= max(s.log, cheapBytes) ||
 		s.idle > 0 && s.idle*share*s.rounds >= s.cost+s.log-cheapBytes && s.rounds > 0
 }
 
 // maybeSnapshot queues the group when a snapshot is due. On the loop, once a tick.
 func (g *group) maybeSnapshot() {
 	n := g.loop.node
-	need := snapshotNeed{log: g.logBytes, minLog: n.opt.SnapshotBytes}
+	need := snapshotNeed{log: g.logBytes, minLog: n.opt.SnapshotBytes, phase: phase(n.opt.ID*state.Shards + uint64(g.id))}
 	if logged := n.stats.logged.Load(); g.logBytes == 0 {
 		g.snap.logFrom = logged
 	} else {
