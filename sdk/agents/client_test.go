@@ -29,6 +29,8 @@ type client struct {
 	stamp    string      // precedes the newest question in each request
 	next     message     // what the model replies next
 
+	displacesPurged bool // the preamble stands where a purged message stood
+
 	guarded       bool // the next question also goes to a guardrail
 	losesResponse bool // the response to the next question does not arrive, and the SDK retries
 	attempt       int  // of the current request

@@ -264,11 +264,17 @@ func (c *client) purge() {
 	if len(c.turns) == 0 {
 		return
 	}
-	turn := c.turns[c.rand.IntN(len(c.turns))]
+	index := c.rand.IntN(len(c.turns))
+	turn := c.turns[index]
 	for _, mark := range marksOf([]message{turn[c.rand.IntN(len(turn))]}) {
 		live := c.rig.liveView(c.t, c.thread)
+		copies := strings.Count(jsonText(c.rig.log(c.t, c.thread)), mark)
 		if c.rig.purge(c.t, c.thread, live, mark) == 0 {
 			continue
+		}
+		// The client's history lacks the second copy, such as a guardrail's.
+		if copies > 1 && mark == marksOf(turn)[0] && index == len(c.turns)-2 {
+			c.excuseUnstamped()
 		}
 		// As the manual says, a purge does not find another context's version with other retrieved
 		// text. It must find an equal one.

@@ -52,6 +52,7 @@ func (c *client) compact() {
 	}
 	summary := []message{c.write("user", "summary", 40)}
 	last := c.turns[len(c.turns)-1]
+	c.displacesPurged = false
 	switch c.rand.IntN(4) {
 	case 0:
 		c.turns = [][]message{summary}
@@ -65,9 +66,16 @@ func (c *client) compact() {
 		// pi may cut within a turn, so that a reply follows the summary.
 		c.turns = [][]message{append(summary, last[1:]...)}
 	default:
-		// Nothing tells a new summary in the very place of a purged one from a version of that.
+		// Nothing tells a new summary in the very place of a purged one from a version of that. After
+		// a preamble, it also looks like a changed question whose reply the client has dropped.
 		replaced := c.turns[len(c.turns)-3]
-		c.optional[marksOf(summary)[0]] = len(replaced) == 1 && c.purged[marksOf(replaced)[0]]
+		c.optional[marksOf(summary)[0]] = c.purged[marksOf(replaced)[0]] && (len(replaced) == 1 || c.preamble != nil)
+		// The preamble then stands where the message before that question stood.
+		if len(c.turns) > 3 && c.preamble != nil {
+			before := c.turns[len(c.turns)-4]
+			c.displacesPurged = len(before) == 1 && c.purged[marksOf(before)[0]]
+			c.optional[marksOf(c.preamble)[0]] = c.displacesPurged
+		}
 		c.turns = append([][]message{summary}, c.turns[len(c.turns)-2:]...)
 	}
 }
@@ -129,12 +137,24 @@ func (c *client) deleteOldTurn() {
 	}
 	index := 1 + c.rand.IntN(len(c.turns)-2)
 	c.retract(c.turns[index])
+	if index == len(c.turns)-2 && c.purged[marksOf(c.turns[index])[0]] {
+		c.excuseUnstamped()
+	}
 	c.turns = slices.Delete(c.turns, index, index+1)
+}
+
+// excuseUnstamped is for a newest question that will stand where a purged one stood. If the gateway
+// has seen it only with its stamp, nothing tells it from a changed copy of the purged one.
+func (c *client) excuseUnstamped() {
+	if c.stamp != "" {
+		c.optional[marksOf(c.turns[len(c.turns)-1])[0]] = true
+	}
 }
 
 // refreshFirstMessage starts each request with current data, such as the open files of an editor.
 func (c *client) refreshFirstMessage() {
 	c.preamble = []message{c.write("user", "state", 20)}
+	c.optional[marksOf(c.preamble)[0]] = c.displacesPurged
 }
 
 // stampQuestion adds retrieved text to the next question, but does not keep it in the history.

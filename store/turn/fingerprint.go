@@ -40,6 +40,7 @@ type Print struct {
 	empty     bool // it is blank, and the model has written it
 	sealed    bool // it has encrypted or signed reasoning, which a provider may reject later
 	erased    bool // it is the placeholder of a purged message
+	guessed   bool // it is a Version that may belong to another message, and counts only after a purge
 }
 
 // of returns the fingerprint of a message.

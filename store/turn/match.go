@@ -85,8 +85,8 @@ type matcher struct {
 	Result
 	log          Log
 	sent, stored entries
+	prefill      int             // counts the replies that end the request, which the model has not written
 	quoted       int             // the newest sent reply that has input after it
-	earlier      entry           // the sent question before the newest one
 	work         int             // see maxWork
 	compacted    bool            // see keptQuestions
 	purgedHashes map[uint64]bool // see rememberedAnywhere
@@ -99,11 +99,10 @@ type matcher struct {
 func Match(sent []Print, log Log, o Options) Result {
 	m := &matcher{Options: o, log: log, sent: sentEntries(sent), stored: storedEntries(log)}
 	m.stored.list = make([]entry, 0, min(len(sent), MaxCompared)+certain)
-	prefill := 0 // the model has not written the replies that end a request
-	for m.sent.get(prefill).reply {
-		prefill++
+	for m.sent.get(m.prefill).reply {
+		m.prefill++
 	}
-	m.quoted = m.sent.firstReply(prefill)
+	m.quoted = m.sent.firstReply(m.prefill)
 	m.Quotes = m.sent.has(m.quoted)
 
 	at, found := m.findPoint()

@@ -12,13 +12,12 @@ func (m *matcher) review(at point) {
 	_, placeEnd := m.placesAfter(at.j)
 	placeEnd++
 	m.Differs = m.compacted
-	m.earlier = m.sent.get(m.sent.firstQuestion(m.sent.firstQuestion(0) + 1))
 	// The more messages pair up, the better the position tells the copy of a purged one.
 	if len(m.rememberedAnywhere()) > 0 && m.adoptVersions(at.j) {
 		m.Differs = true
 	}
-	// History after the point is stored as new. Only the input after it may repeat a purged text.
-	m.dropRemembered(min(m.quoted, at.i), at.i, m.rememberedAnywhere())
+	// What follows the point is stored as new. Only the newest input may repeat a purged text.
+	m.dropRemembered(min(m.prefill+1, at.i), at.i, m.rememberedAnywhere())
 	// Bounded: each round passes at least one sent message.
 	for {
 		next := m.nextPair(at)
@@ -33,7 +32,6 @@ func (m *matcher) review(at point) {
 			m.Purged = slices.Compact(slices.Sorted(slices.Values(m.Purged)))
 			return
 		}
-		m.noteVersion(sent, stored.Print, stored.at)
 		m.Differs = m.Differs || sent.arguments != stored.arguments
 		at = point{next.i + 1, next.j + 1}
 		// Reading the next entries has added the reasoning before these two.
@@ -110,6 +108,7 @@ func (m *matcher) judge(g gap) {
 	}
 
 	var slots []slot                                  // live and purged, oldest first
+	live := map[uint64]bool{}                         // the texts of the live slots
 	stale := map[uint64]bool{}                        // deleted or replaced through the API
 	var steps, replies, questions, blanks, purged int // the first three count what the client lacks
 	forgotten := 0
@@ -142,6 +141,7 @@ func (m *matcher) judge(g gap) {
 			continue
 		}
 		slots = append(slots, slot{shown, place, false})
+		live[shown.hash] = true
 		switch {
 		case sentHashes[former.hash]:
 		case shown.step:
@@ -161,8 +161,10 @@ func (m *matcher) judge(g gap) {
 		m.placedForgotten += min(len(sent), forgotten)
 	}
 	for k, e := range sent {
+		// The text of a live message is no changed copy. But a forgotten one may have had that text too.
+		isLive := live[e.hash] && forgotten == 0
 		switch {
-		case isCopy[k], m.rememberedAnywhere()[e.hash]:
+		case isCopy[k] && !isLive, m.rememberedAnywhere()[e.hash]:
 			m.Purged = append(m.Purged, int(e.at)-1)
 		case stale[e.hash]:
 		case steps > 0 && e.reply && !e.step: // a chat UI's texts around tool calls
@@ -183,6 +185,9 @@ func (m *matcher) judge(g gap) {
 // markCopies marks the sent messages of a gap that stand where a purged one stood, counted from
 // either end. sent is newest first, and slots oldest first. begins says that the gap begins the
 // request.
+//
+// Another text proves nothing, since a client may change a message at any time. So a message in such
+// a position counts as a copy, although it may be new. Only the first of a request can be exempt.
 func (m *matcher) markCopies(sent []entry, slots []slot, isCopy []bool, begins bool) {
 	// Clients leave out tool steps, and a compaction may keep only the questions. A purged message
 	// that the leader has forgotten may be of any kind.
@@ -191,17 +196,10 @@ func (m *matcher) markCopies(sent []entry, slots []slot, isCopy []bool, begins b
 		hasItsText := s.purged && e.reply // a chat UI shows the text beside a call
 		return s.step && !e.step && !hasItsText || s.reply && !hasReply
 	}
-	// Another text proves nothing, since the stored question may have had retrieved text. But a
-	// question is no reply, and a message whose text the request has needs no other copy.
-	standsFor := func(e entry, s slot) bool {
-		isFound := len(m.sent.with(s.hash))+len(m.sent.with(m.log.Resent(s.place).hash)) > 0
-		return s.purged && (s.hash == 0 || s.reply == e.reply && !isFound)
-	}
-
+	allFound := m.hasAllTexts(sent, slots)
 	next := len(slots) - 1
-	lacksReply := false
-	placed := false // the newest message stands for a live one, right before the next pair
 	for k, e := range sent {
+		lacksReply := false
 		for next >= 0 && hidden(slots[next], e) {
 			lacksReply = lacksReply || slots[next].reply && !slots[next].step
 			next--
@@ -209,15 +207,12 @@ func (m *matcher) markCopies(sent []entry, slots []slot, isCopy []bool, begins b
 		if next < 0 {
 			break
 		}
-		// The client's summary or state begins the request, where whole exchanges stood. It
-		// also moves up to a copy that the parent has removed. After the first message it
-		// could be a kept question, unless the client's form of that is known.
+		// The client's summary or state stands where a reply stood, or a whole exchange. It also
+		// moves up to a copy that the parent has removed, or that stands later in the gap.
 		s := slots[next]
-		isFirst := k == len(sent)-1
-		replacesExchange := lacksReply && (isFirst || m.log.Resent(s.place).hash != 0)
-		isSummary := begins && s.hash != 0 && (replacesExchange || m.Shortened && isFirst)
-		isCopy[k] = standsFor(e, s) && !isSummary
-		placed = placed || k == 0 && !s.purged && !lacksReply && s.reply == e.reply
+		isFirst := begins && k == len(sent)-1
+		isSummary := s.reply && !e.reply || isFirst && s.hash != 0 && (lacksReply || m.Shortened || allFound)
+		isCopy[k] = s.purged && !isSummary
 		next--
 	}
 	next = 0
@@ -225,15 +220,36 @@ func (m *matcher) markCopies(sent []entry, slots []slot, isCopy []bool, begins b
 		for next < len(slots) && hidden(slots[next], e) {
 			next++
 		}
-		if next < len(slots) && standsFor(e, slots[next]) {
-			// A request may begin anywhere in the history, and the client may have deleted the
-			// purged turn before a message that is placed.
+		if next < len(slots) && slots[next].purged {
+			// The first message may also be the client's summary, and a question is no reply.
 			s := slots[next]
-			isOther := s.hash != 0 && (begins || k == 0 && placed)
+			isOther := s.hash != 0 && (begins && s.hash != e.hash || s.reply != e.reply)
 			isCopy[k] = isCopy[k] || !isOther
 		}
 		next++
 	}
+}
+
+// hasAllTexts reports whether each purged slot of a gap has a copy of its own with a known text.
+func (m *matcher) hasAllTexts(sent []entry, slots []slot) bool {
+	unused := map[uint64]int{}
+	for _, e := range sent {
+		unused[e.hash]++
+	}
+	for _, s := range slots {
+		if !s.purged {
+			continue
+		}
+		hash := s.hash
+		if unused[hash] == 0 {
+			hash = m.log.Resent(s.place).hash
+		}
+		if unused[hash] == 0 {
+			return false
+		}
+		unused[hash]--
+	}
+	return true
 }
 
 // dropBlanks takes the blank messages of a gap for purged ones, such as reasoning, if the request

@@ -174,9 +174,16 @@ func TestMatch(t *testing.T) {
 		{name: "and followed by an unseen reply", stored: "old a x:A b Verdict", sent: "new a A b B c", fresh: "B c", cut: 5, purged: []int{2}, differs: true},
 		{name: "purged greeting", stored: "x:G a A", sent: "G b", fresh: "G b", purged: []int{0}, differs: true},
 		{name: "state is no second copy", stored: "old x:a Wait tool x:A b B", sent: "new a A b B c", fresh: "c", purged: []int{1, 2}, differs: true},
-		{name: "question is no second copy", stored: "x:a A x:a -Verdict b1 B", sent: "a A b B c", fresh: "c", purged: []int{0}, differs: true},
-		{name: "question before its own reply", stored: "z Z x:a1 A b1 B", sent: "z Z b B c", fresh: "c", differs: true},
-		{name: "reply is no copy of a question", stored: "z Z x:a x:A x:c -Old x:b c C", sent: "z Z b A c C d", fresh: "d", purged: []int{2, 3}, differs: true},
+		{name: "live text is no copy", stored: "z Z x:a x:A x:c -Old x:b c C", sent: "z Z b A c C d", fresh: "d", purged: []int{2, 3}, differs: true},
+		{name: "asked twice, and changed once", stored: "x:a A x:a B", sent: "a A a2 B c", fresh: "c", purged: []int{0, 2}},
+		{name: "and its reply purged", stored: "x:a x:A x:a B", sent: "a2 A a B c", fresh: "c", purged: []int{0, 1, 2}},
+		{name: "changed, and typed again", stored: "x:a A b B", sent: "a2 A b B a", fresh: "a", purged: []int{0}},
+		{name: "changed, before the next reply", stored: "z Z x:a A b B", sent: "z Z a2 B c", fresh: "c", purged: []int{2}, differs: true},
+		{name: "changed reply before a deleted turn", stored: "a x:A b B c C", sent: "a A2 c C d", fresh: "d", purged: []int{1}, differs: true},
+		{name: "changed reply before a purged question", stored: "a x:A x:b B", sent: "A2 B c", fresh: "c", purged: []int{0}},
+		{name: "purged among new input", stored: "a A x:b B c C", sent: "a note b d", fresh: "b d", purged: []int{1, 2}, differs: true},
+		{name: "and after an edit", stored: "a A b B x:c C", sent: "a A b2 c d", fresh: "b2 c d", cut: 3, purged: []int{3}},
+		{name: "typed again before a prefill", stored: "x:a A b B", sent: "b B a P", fresh: "a P"},
 		{name: "purged elsewhere", stored: "x:A a b B", sent: "a A b B c", fresh: "c", purged: []int{1}},
 		{name: "purged on another branch", stored: "x:b z Z a A", sent: "a A b B c", fresh: "b B c", purged: []int{2}},
 		{name: "purged among equal replies", stored: "a OK x x c OK", sent: "a OK b OK c OK d", fresh: "d", purged: []int{2, 3}},
@@ -242,10 +249,11 @@ func TestVersionsIdentifyCopies(t *testing.T) {
 		{"moved after a restart", "a A x B", "a A b B c", "a A x B c C d D", "c C b d D e", []int{2}},
 		{"moved to a deleted one", "x:a A s S b c C", "s S a c C d", "x:a A s S b c C d D", "s S a c C d D e", []int{2}},
 		{"first question regenerated", "a1 Old a2 A", "a A b", "x:a1 Old x:a2 x:A c C d D", "a A d D e", []int{0, 1}},
+		{"a guess pairs nothing", "a1 A b1 B", "a B c", "a1 x:A b1 B", "a A2 b B d", []int{1}},
 		{"summary is no version", "a A b B", "sum b B c", "x:a A b B c C", "sum c C d", nil},
-		{"state and summary", "old a A", "old a A b", "old x:a A b B c C", "new sum b B c C d", nil},
-		{"and purged before it was resent", "old x:a A", "new a A b", "old x:a A b B c C", "newer sum b B c C d", nil},
-		{"but resent only in its own turn", "old a1 tool", "old a1 tool", "old x:a1 tool A b B c C", "new a b B c C d", []int{1}},
+		{"changed after it was resent", "old a A", "old a A b", "old x:a A b B c C", "new a2 b B c C d", []int{1}},
+		{"and purged before that", "old x:a A", "new a A b", "old x:a A b B c C", "newer a2 b B c C d", []int{1}},
+		{"resent only in its own turn", "old a1 tool", "old a1 tool", "old x:a1 tool A b B c C", "new a b B c C d", []int{1}},
 		{"changed again", "z Z x:a1 A", "z Z a2 A b", "z Z x:a1 A b B", "a3 A b B c", []int{0}},
 		{"and its reply left out", "z Z x:a1 A", "z Z a2 A b", "z Z x:a1 A b B", "z Z a3 b B c", []int{2}},
 		{"and the next turn deleted", "z Z x:a1 x:A", "z Z a2 A b", "z Z x:a1 x:A b B c C", "z Z a3 A c C d", []int{2, 3}},
@@ -281,6 +289,28 @@ func TestNoCopyOfAPurgedMessageSurvives(t *testing.T) {
 					}
 				}
 				assert.Equal(t, len(sent)-1, got.First, "%v, from %d", stored, from)
+			}
+		}
+	}
+}
+
+// TestPositionFindsAChangedCopy purges each message, and resends it in an unknown form with every
+// subset of its neighbors. It keeps its position while the history goes on from the message before it.
+func TestPositionFindsAChangedCopy(t *testing.T) {
+	words := strings.Fields("a A b B c C d D")
+	for purged := 2; purged < len(words)-1; purged++ {
+		stored := slices.Clone(words)
+		stored[purged] = "x:" + words[purged]
+		for dropped := range 1 << (len(words) - purged - 2) {
+			sent := append(slices.Clone(words[:purged]), words[purged]+"2")
+			for k, word := range words[purged+1:] {
+				if dropped>>k&1 == 0 {
+					sent = append(sent, word)
+				}
+			}
+			for _, options := range []Options{{}, {Record: true, Tools: true}} {
+				got := Match(testPrints.OfAll(parse(strings.Join(sent, " ")+" new")), newLog(strings.Join(stored, " ")), options)
+				assert.Equal(t, []int{purged}, got.Purged, "%v after %v", sent, stored)
 			}
 		}
 	}

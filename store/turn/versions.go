@@ -21,8 +21,11 @@ func (m *matcher) noteVersions(sent []entry, slots []slot) {
 	}
 	slices.Reverse(slots)
 	// The history may have earlier attempts at the only question, each with other retrieved text.
-	if len(sent) == 1 && len(slots) > 1 && sent[0].asks() && sent[0].at == 1 {
-		slots = slots[:1]
+	// The message may as well be a summary or an older question, so a known version is better.
+	isOpening := len(sent) == 1 && sent[0].asks() && sent[0].at == 1
+	if isOpening && len(slots) > 1 && m.log.Resent(slots[0].place).hash == 0 {
+		sent, slots = slices.Clone(sent), slots[:1]
+		sent[0].guessed = true
 	}
 	fits := func(e entry, s slot) bool {
 		forgotten := s.hash == 0
@@ -32,15 +35,9 @@ func (m *matcher) noteVersions(sent []entry, slots []slot) {
 		return
 	}
 	for k, e := range sent {
-		m.noteVersion(e, slots[k].Print, slots[k].place)
-	}
-}
-
-// noteVersion adds a sent message to Versions if it differs from the stored one. A question takes
-// its lasting form once another has followed it, so that form is added even if it is the same.
-func (m *matcher) noteVersion(sent entry, stored Print, place uint64) {
-	if sent.hash != stored.hash || sent.at == m.earlier.at {
-		m.Versions = append(m.Versions, Version{place, sent.Print})
+		if e.hash != slots[k].hash {
+			m.Versions = append(m.Versions, Version{slots[k].place, e.Print})
+		}
 	}
 }
 
@@ -54,7 +51,7 @@ func (m *matcher) adoptVersions(j int) (adopted bool) {
 		}
 		// A purged message may have moved to the place of one that the client has deleted.
 		version := m.log.Resent(e.at)
-		if len(m.sent.with(version.hash)) > 0 && !m.rememberedAnywhere()[version.hash] {
+		if len(m.sent.with(version.hash)) > 0 && !version.guessed && !m.rememberedAnywhere()[version.hash] {
 			e.hash, adopted = version.hash, true
 		}
 	}
