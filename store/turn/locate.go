@@ -99,7 +99,8 @@ func (t *start) match() (Result, error) {
 	failed, overlapped := t.leader.locks.TakeFailure(string(t.op.ID), t.Digest, time.Now())
 	recent := time.Since(time.UnixMilli(v.UpdatedMs)) < RetryWindow
 	out.Overlapped = t.Overlapped || t.Retry && overlapped
-	out.Retry = t.Retry && !failed && recent
+	// Otherwise the retry of a guardrail would replace its agent's reply to the same question.
+	out.Retry = t.Retry && !failed && recent && t.followsOwnPrompt()
 	log := t.log()
 	if t.Mode == Append {
 		if !out.Retry {

@@ -58,6 +58,13 @@ func (t *start) promptBefore(place uint64) uint16 {
 	return t.findPrompt(older(place), older)
 }
 
+// followsOwnPrompt reports whether the newest turn has the instructions of the request, or either
+// are unknown.
+func (t *start) followsOwnPrompt() bool {
+	newest := t.promptBefore(t.out.LastSeq + 1)
+	return newest == t.Prompt || newest == 0 || t.Prompt == 0
+}
+
 // hasOtherPrompt reports whether the instructions of a request forbid it to replace stored turns.
 func (t *start) hasOtherPrompt(match *Result) bool {
 	if match.Cut == 0 || t.Prompt == 0 {
@@ -75,7 +82,10 @@ func (t *start) hasOtherPrompt(match *Result) bool {
 	}
 	// In the first exchange nothing shows whose instructions are the real ones. Agents have tools.
 	outranks := continued == 0 && t.Tools && !t.openedWithTools()
-	return replaced != 0 && t.Prompt != replaced && t.Prompt != continued && !outranks
+	// A guardrail that replaces its own earlier turn must not take the agent's later ones with it.
+	// An agent may, as when it has handed off to another.
+	replacesOwn := t.Prompt == replaced && (t.Tools || t.followsOwnPrompt())
+	return replaced != 0 && !replacesOwn && t.Prompt != continued && !outranks
 }
 
 // contestsOpening reports whether a request without a history has other instructions than the

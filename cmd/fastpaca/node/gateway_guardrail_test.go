@@ -1,0 +1,57 @@
+package node
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// partOf returns the texts of a request: the history, only its last question, or the history and a
+// question of the guardrail's own.
+func partOf(history []string, part string) []string {
+	switch part {
+	case "question":
+		return history[len(history)-1:]
+	case "own":
+		return append(slices.Clone(history), "Is this allowed?")
+	}
+	return history
+}
+
+// TestGatewayLosesNoAnswerToAGuardrail mixes what the agent and its guardrail get with the order of
+// their requests. A is the agent, G the guardrail, and a digit counts the earlier attempts.
+func TestGatewayLosesNoAnswerToAGuardrail(t *testing.T) {
+	clients := []struct{ mode, sends string }{{"append", "question"}, {"auto", "question"}, {"auto", "history"}, {"record", "history"}}
+	orders := [][]string{{"G0", "A0"}, {"A0", "G0"}, {"A0", "G1"}, {"G0", "A0", "G1"}, {"A0", "G0", "G1"}, {"A0", "G0", "A1"}}
+	withGateway(t, nil, func(g *gatewayRig) {
+		for c, client := range clients {
+			for k, checked := range []string{"history", "question", "own"} {
+				for o, order := range orders {
+					for _, tools := range []object{nil, {"tools": []object{{"type": "function", "name": "f"}}}} {
+						path, id := gatewayPaths[(c+k+o)%len(gatewayPaths)], fmt.Sprint(client, checked, order, tools != nil)
+						var history []string
+						storedIn := map[string]string{} // by answer
+						for n := range 3 {
+							history = append(history, fmt.Sprint("q", n))
+							var answer, context string
+							for _, attempt := range order {
+								if attempt[0] == 'A' {
+									answer, context = g.instructedAttempt(attempt[1:], path, id, client.mode, agentPrompt, tools, partOf(history, client.sends)...)
+								} else {
+									g.instructedAttempt(attempt[1:], path, id, client.mode, guardrailPrompt, nil, partOf(history, checked)...)
+								}
+							}
+							history, storedIn[answer] = append(history, answer), context
+							require.True(t, context == id || client.mode == "record", "%s: the answer is in %s", id, context)
+							for answer, context := range storedIn {
+								require.Contains(t, g.shown(context), answer, "%s %s, turn %d", path, id, n)
+							}
+						}
+					}
+				}
+			}
+		}
+	})
+}
