@@ -187,7 +187,7 @@ func (m *matcher) judge(g gap) {
 // request.
 //
 // Another text proves nothing, since a client may change a message at any time. So a message in such
-// a position counts as a copy, although it may be new. Only the first of a request can be exempt.
+// a position counts as a copy, although it may be new.
 func (m *matcher) markCopies(sent []entry, slots []slot, isCopy []bool, begins bool) {
 	// Clients leave out tool steps, and a compaction may keep only the questions. A purged message
 	// that the leader has forgotten may be of any kind.
@@ -216,7 +216,13 @@ func (m *matcher) markCopies(sent []entry, slots []slot, isCopy []bool, begins b
 		next--
 	}
 	next = 0
+	newest, lastQuestion := slots[len(slots)-1], m.sent.firstQuestion(0)
 	for k, e := range slices.Backward(sent) {
+		// In a tool loop, the request's last question is history too. It stands for the live one.
+		isLast := e == m.sent.get(lastQuestion)
+		if isLast && newest.asks() && !newest.purged {
+			break
+		}
 		for next < len(slots) && hidden(slots[next], e) {
 			next++
 		}

@@ -175,6 +175,8 @@ func TestMatch(t *testing.T) {
 		{name: "purged greeting", stored: "x:G a A", sent: "G b", fresh: "G b", purged: []int{0}, differs: true},
 		{name: "state is no second copy", stored: "old x:a Wait tool x:A b B", sent: "new a A b B c", fresh: "c", purged: []int{1, 2}, differs: true},
 		{name: "live text is no copy", stored: "z Z x:a x:A x:c -Old x:b c C", sent: "z Z b A c C d", fresh: "d", purged: []int{2, 3}, differs: true},
+		{name: "last question in a tool loop", stored: "z Z x:a A b1 tool", sent: "z Z b2 tool", differs: true},
+		{name: "and purged itself", stored: "z Z x:a A x:b1 tool", sent: "z Z b2 tool", purged: []int{2}, differs: true},
 		{name: "asked twice, and changed once", stored: "x:a A x:a B", sent: "a A a2 B c", fresh: "c", purged: []int{0, 2}},
 		{name: "and its reply purged", stored: "x:a x:A x:a B", sent: "a2 A a B c", fresh: "c", purged: []int{0, 1, 2}},
 		{name: "changed, and typed again", stored: "x:a A b B", sent: "a2 A b B a", fresh: "a", purged: []int{0}},
