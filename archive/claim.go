@@ -54,10 +54,7 @@ func (c *Claim) Look(owner string) error {
 	return nil
 }
 
-// Ours is closed once the store is known to be this cluster's.
-func (c *Claim) Ours() <-chan struct{} { return c.ours }
-
-// Wait waits for Ours. If the store is another cluster's, it fails at once.
+// Wait waits until the store is known to be this cluster's. If it is another cluster's, it fails at once.
 func (c *Claim) Wait(ctx context.Context) error {
 	select {
 	case <-c.ours:

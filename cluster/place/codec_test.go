@@ -92,7 +92,6 @@ func TestSnapshotEncoding(t *testing.T) {
 	m := genesis(t, 5).Map()
 	join(t, m, "n03", 2)
 	applied(t, m, &Drain{2})
-	golden(t, "genesis.golden", AppendGenesis(nil, genesis(t, 2)))
 	for _, file := range []string{"map.golden", "map_rules.golden", "map_revoked.golden"} {
 		b := m.AppendSnapshot(nil)
 		golden(t, file, b)
@@ -112,11 +111,6 @@ func TestSnapshotEncoding(t *testing.T) {
 		applied(t, m, &RaiseRules{Rules: 2, NextID: m.NextID})
 		applied(t, m, &Revoke{Key: [16]byte{2}, Ends: 100, Now: 50})
 		applied(t, m, &Revoke{Key: [16]byte{1}, Ends: 100, Now: 50})
-	}
-	g := genesis(t, 4)
-	back, err := DecodeGenesis(AppendGenesis(nil, g))
-	if err != nil || !back.Equal(g) {
-		t.Fatalf("%+v, %v", back, err)
 	}
 }
 
@@ -193,21 +187,5 @@ func FuzzLoadMap(f *testing.F) {
 		}
 		Rebalance(m, all, none, nil, 16)
 		Leaders(m, all)
-	})
-}
-
-func FuzzDecodeGenesis(f *testing.F) {
-	f.Add(AppendGenesis(nil, genesis(f, 3)))
-	f.Fuzz(func(t *testing.T, b []byte) {
-		g, err := DecodeGenesis(b)
-		if err != nil {
-			return
-		}
-		if again := AppendGenesis(nil, g); !bytes.Equal(again, b) {
-			t.Fatal("two encodings of one genesis")
-		}
-		if err := g.Map().validate(); err != nil {
-			t.Fatal(err)
-		}
 	})
 }

@@ -7,14 +7,13 @@ import (
 	"slices"
 )
 
-// The snapshot of a Map, and the encoding of a Genesis:
+// The snapshot of a Map:
 //
 //	map      | version u8 = 1 | Version u64 | NextID u64 | cluster id str | nodes u8 | node ... | set of group 0 | ... | set of group 256 |
 //	         | version u8 = 2 | as in 1 | rules u32, not 0 |
 //	         | version u8 = 3 | as in 2 | revoked u16, not 0 | key [16], ends u32 ... |
 //	         | version u8 = 4 | as in 3, but revoked may be 0 | Recovery |
 //	node     | id u64 | state u8 | name str | incarnation str | address str (empty: removed) |
-//	genesis  | version u8 = 1 | cluster id str | nodes u8 | name str, incarnation str, address str ... |
 //
 // MaxNodes members and MaxRemoved tombstones with the longest strings and the largest sets make less than 60 KiB:
 // 64*459 + 64*204 + 257*41 + 87 bytes. MaxRevoked tokens make 200,000 bytes more.
@@ -28,7 +27,6 @@ const (
 	snapshotVersionRules    = 2
 	snapshotVersionRevoked  = 3
 	snapshotVersionRecovery = 4
-	genesisVersion          = 1
 
 	// maxID bounds ids and versions that come from outside, so that adding one never wraps.
 	maxID = 1 << 62
@@ -175,38 +173,6 @@ func (m *Map) validate() error {
 		}
 	}
 	return nil
-}
-
-// AppendGenesis appends the encoding of g, which must be valid, to dst.
-func AppendGenesis(dst []byte, g *Genesis) []byte {
-	dst = append(dst, genesisVersion)
-	dst = appendString(dst, g.ClusterID)
-	dst = append(dst, byte(len(g.Nodes)))
-	for i := range g.Nodes {
-		n := &g.Nodes[i]
-		dst = appendString(appendString(appendString(dst, n.Name), n.Incarnation), n.Addr)
-	}
-	return dst
-}
-
-// DecodeGenesis is the inverse of AppendGenesis. It keeps nothing of b and accepts only what AppendGenesis makes
-// of a valid genesis.
-func DecodeGenesis(b []byte) (*Genesis, error) {
-	r := newReader(b)
-	if v := r.U8(); !r.Bad && v != genesisVersion {
-		return nil, fmt.Errorf("place: the genesis has format %d, this version reads %d: bootstrap the cluster with one version", v, genesisVersion)
-	}
-	g := &Genesis{ClusterID: r.string()}
-	for i := range int(r.U8()) {
-		if r.Bad {
-			break
-		}
-		g.Nodes = append(g.Nodes, Node{ID: uint64(i) + 1, State: Active, Name: r.string(), Incarnation: r.string(), Addr: r.string()})
-	}
-	if err := r.end("genesis"); err != nil {
-		return nil, err
-	}
-	return g, g.Validate()
 }
 
 // Equal compares two genesis values.

@@ -49,7 +49,6 @@ func useMessage(t testing.TB, json []byte) {
 	for i := range m.Parts {
 		m.Tokens(i, func(text []byte) int { return len(text) }, message.DefaultMediaTokens)
 		m.OutputText(i)
-		m.IsSignedThinking(i)
 	}
 	m.AppendWithout(nil, func(i int) bool { return i%2 == 1 })
 	m.AppendWithOutputs(nil, func(int) []byte { return []byte("cleared") })

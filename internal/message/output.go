@@ -111,21 +111,6 @@ func (m *Message) AppendWithOutputs(dst []byte, replace func(i int) []byte) []by
 	return append(dst, m.b[done:]...)
 }
 
-// IsSignedThinking reports whether part i is Claude's signed thinking, in the shape of any provider
-// or library that carries it.
-func (m *Message) IsSignedThinking(i int) bool {
-	p := &m.Parts[i]
-	if p.Kind != KindReasoning || formats[p.Shape] == nil {
-		return false
-	}
-	return slices.ContainsFunc(formats[p.Shape].decode(m, p), func(piece Piece) bool {
-		if piece.Shape = p.Shape; m.langChain {
-			m.completeLangChain(&piece, i, Anthropic)
-		}
-		return piece.signedThinking()
-	})
-}
-
 // signedThinking reports whether the piece is thinking that Claude has bound to the messages before
 // it.
 func (p *Piece) signedThinking() bool {
