@@ -19,7 +19,7 @@ type PageImage struct {
 //	size u32 | frontLen u32 | count u32 | front | slots
 const imageHeader = 12
 
-// ErrPage is wrapped by every error of ParsePage, RestorePage and FinishRestore.
+// ErrPage is wrapped by every error of RestorePage and FinishRestore.
 var ErrPage = errors.New("ring: invalid page image")
 
 // Pages returns the number of pages.
@@ -52,22 +52,6 @@ func (p PageImage) Append(dst []byte) []byte {
 	dst = le.AppendUint32(dst, uint32(p.Count()))
 	dst = append(dst, p.Front...)
 	return append(dst, p.Slots...)
-}
-
-// ParsePage decodes the page at the start of b and returns what follows it. The result refers to b. Only the lengths
-// are checked: RestorePage checks the rest.
-func ParsePage(b []byte) (p PageImage, rest []byte, err error) {
-	if len(b) < imageHeader {
-		return p, nil, fmt.Errorf("%w: %d bytes are too short for a header", ErrPage, len(b))
-	}
-	front, slots := uint64(le.Uint32(b[4:])), uint64(le.Uint32(b[8:]))*slotSize
-	if front < pageHeader || front+slots > uint64(len(b)-imageHeader) {
-		return p, nil, fmt.Errorf("%w: %d+%d bytes promised, %d there", ErrPage, front, slots, len(b)-imageHeader)
-	}
-	p.Size = le.Uint32(b)
-	b = b[imageHeader:]
-	p.Front, p.Slots = b[:front:front], b[front:front+slots:front+slots]
-	return p, b[front+slots:], nil
 }
 
 // RestorePage appends a page to a log that is being restored: a zero Log, all of its pages oldest first, then

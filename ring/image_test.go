@@ -2,6 +2,7 @@ package ring
 
 import (
 	"encoding/binary"
+	"fmt"
 	"math"
 	"math/rand/v2"
 	"testing"
@@ -263,4 +264,20 @@ func FuzzRestorePatch(f *testing.F) {
 			use(l)
 		}
 	})
+}
+
+// ParsePage decodes the page at the start of b and returns what follows it. The result refers to b. Only the lengths
+// are checked: RestorePage checks the rest.
+func ParsePage(b []byte) (p PageImage, rest []byte, err error) {
+	if len(b) < imageHeader {
+		return p, nil, fmt.Errorf("%w: %d bytes are too short for a header", ErrPage, len(b))
+	}
+	front, slots := uint64(le.Uint32(b[4:])), uint64(le.Uint32(b[8:]))*slotSize
+	if front < pageHeader || front+slots > uint64(len(b)-imageHeader) {
+		return p, nil, fmt.Errorf("%w: %d+%d bytes promised, %d there", ErrPage, front, slots, len(b)-imageHeader)
+	}
+	p.Size = le.Uint32(b)
+	b = b[imageHeader:]
+	p.Front, p.Slots = b[:front:front], b[front:front+slots:front+slots]
+	return p, b[front+slots:], nil
 }

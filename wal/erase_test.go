@@ -15,6 +15,7 @@ import (
 
 	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/wal/walfs"
+	"github.com/fastpaca/context-store/wal/walfs/inblocks"
 
 	"github.com/stretchr/testify/require"
 )
@@ -124,7 +125,7 @@ func (r *eraseRig) requireErased() {
 	require.Empty(r.t, filesWith(r.t, r.mem.Crash(rand.New(rand.NewPCG(1, 1)), walfs.CrashOptions{}), "secret"))
 }
 
-func inBlocks(o *Options) { o.FS = walfs.InBlocks(o.FS) }
+func inBlocks(o *Options) { o.FS = inblocks.Wrap(o.FS) }
 
 func TestEraseWritesOnlyWhatItRemoves(t *testing.T) {
 	r := newEraseRig(t, inBlocks)

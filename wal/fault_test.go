@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/wal/walfs"
+	"github.com/fastpaca/context-store/wal/walfs/inblocks"
 
 	"github.com/stretchr/testify/require"
 )
@@ -42,7 +43,7 @@ func TestFailedWriteOrSyncIsFatalOnce(t *testing.T) {
 		for _, blocks := range []bool{false, true} {
 			name, fs := name, func(fs FS) FS { return fs }
 			if blocks {
-				name, fs = name+", in blocks", walfs.InBlocks
+				name, fs = name+", in blocks", inblocks.Wrap
 			}
 			t.Run(name, func(t *testing.T) { fatalOnce(t, name, fault, fs) })
 		}

@@ -10,12 +10,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/fastpaca/context-store/wal/walfs"
+	"github.com/fastpaca/context-store/wal/walfs/inblocks"
 )
 
 // newOutlineRig returns an empty log whose segments have several stretches.
 func newOutlineRig(t *testing.T) *eraseRig {
 	r := &eraseRig{t: t, mem: walfs.NewMem(), want: make(state, 2), clock: time.Unix(1, 0)}
-	r.o = testOptions(walfs.InBlocks(walfs.NewFaulty(r.mem, func(c walfs.Call) walfs.Fault {
+	r.o = testOptions(inblocks.Wrap(walfs.NewFaulty(r.mem, func(c walfs.Call) walfs.Fault {
 		if r.fault == nil {
 			return walfs.Fault{}
 		}

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/fastpaca/context-store/wal/walfs"
+	"github.com/fastpaca/context-store/wal/walfs/inblocks"
 
 	"github.com/stretchr/testify/require"
 )
@@ -14,7 +15,7 @@ func TestWritesAreWholeBlocks(t *testing.T) {
 	for _, blocks := range []bool{false, true} {
 		var log wholeFS
 		if log.FS = walfs.NewMem(); blocks {
-			log.FS = walfs.InBlocks(log.FS)
+			log.FS = inblocks.Wrap(log.FS)
 		}
 		wholeBlocks(t, &log)
 		require.Greater(t, log.writes, 20)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/wal/walfs"
+	"github.com/fastpaca/context-store/wal/walfs/inblocks"
 )
 
 // Environment variables of a server built with the tag.
@@ -21,7 +22,7 @@ const (
 	SocketVar = "FASTPACA_FAULTS_SOCKET"
 	// SourceVar is the address that connections to other nodes come from, so that a proxy knows whose they are. Default: the kernel's choice.
 	SourceVar = "FASTPACA_FAULTS_SOURCE"
-	// BlocksVar set to 1 makes the disk one that writes and syncs in one operation (walfs.InBlocks), as most do. Without it a log
+	// BlocksVar set to 1 makes the disk one that writes and syncs in one operation (inblocks.Wrap), as most do. Without it a log
 	// writes by WriteAt and Sync. What is under way when power is lost is as bytes that were not synced, either way.
 	BlocksVar = "FASTPACA_FAULTS_BLOCKS"
 )
@@ -51,7 +52,7 @@ func NewMachine() *Machine {
 	m := &Machine{Disk: NewDisk(walfs.OS())}
 	m.FS = m.Disk
 	if os.Getenv(BlocksVar) == "1" {
-		m.FS = walfs.InBlocks(m.Disk)
+		m.FS = inblocks.Wrap(m.Disk)
 	}
 	return m
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/wal/walfs"
+	"github.com/fastpaca/context-store/wal/walfs/inblocks"
 
 	"github.com/stretchr/testify/require"
 )
@@ -18,7 +19,7 @@ import (
 // served is d as a machine serves it, by BlocksVar.
 func served(d *Disk, inBlocks bool) walfs.FS {
 	if inBlocks {
-		return walfs.InBlocks(d)
+		return inblocks.Wrap(d)
 	}
 	return d
 }
@@ -52,7 +53,7 @@ func TestDiskIsAFile(t *testing.T) {
 					p := write(off, blockSize)
 					done, err := w.WriteBlocks(p, int64(off))
 					require.NoError(t, err)
-					if !done { // InBlocks refuses some
+					if !done { // inblocks refuses some
 						_, err = f.WriteAt(p, int64(off))
 						require.NoError(t, err)
 						require.NoError(t, f.Sync())

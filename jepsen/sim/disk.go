@@ -6,6 +6,7 @@ import (
 
 	"github.com/fastpaca/context-store/wal"
 	"github.com/fastpaca/context-store/wal/walfs"
+	"github.com/fastpaca/context-store/wal/walfs/inblocks"
 )
 
 // disk is one computer's disk. Power may fail in any call that changes it: the call panics with powerLoss, which takes
@@ -58,7 +59,7 @@ func (d *disk) change(call func() error) error {
 // fs returns the disk as a process sees it that starts now.
 func (d *disk) fs() wal.FS {
 	if d.blocks {
-		return walfs.InBlocks(diskFS{d, d.mem})
+		return inblocks.Wrap(diskFS{d, d.mem})
 	}
 	return diskFS{d, d.mem}
 }

@@ -45,19 +45,6 @@ func extend(t *ring.Tail, w ring.Window, from uint64) ring.Window {
 	return ring.WithHead(w, head)
 }
 
-// Orphan reports whether a new message with this aux, not yet in the log, holds a tool result whose call was cut out
-// of the window before. Such a message is kept in the log and left out of the window. Extend asks the same question
-// for messages that are in the log.
-func Orphan[E any](v *ring.View[E], w ring.Window, aux []byte) bool {
-	if w.Head == nil || !w.Head.CutCalls {
-		return false
-	}
-	s := ring.NewSpan(&v.Tail, w)
-	n := s.Len()
-	p := pairing{s: &s, older: lookback{pos: n, prefix: n}}
-	return p.add(aux)
-}
-
 // Replace returns the window after a compaction that put msgs in place of all of w. The summary covers the seqs that
 // it replaces, those of an earlier summary included.
 func Replace[E any](v *ring.View[E], w ring.Window, msgs []ring.HeadMsg) ring.Window {

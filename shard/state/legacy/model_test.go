@@ -289,17 +289,9 @@ func (r *rig) rewrite() {
 func (r *rig) reload() {
 	var v ring.View[ext]
 	r.twin.View(&v)
-	var buf []byte
-	for i := range v.Pages() {
-		require.Equal(r.t, v.Page(i).Len(), len(v.Page(i).Append(nil)))
-		buf = v.Page(i).Append(buf)
-	}
 	var l ring.Log[ext]
-	for len(buf) > 0 {
-		p, rest, err := ring.ParsePage(buf)
-		require.NoError(r.t, err)
-		require.NoError(r.t, l.RestorePage(p))
-		buf = rest
+	for i := range v.Pages() {
+		require.NoError(r.t, l.RestorePage(v.Page(i)))
 	}
 	require.NoError(r.t, l.FinishRestore(v.Header, v.Ext))
 	r.twin = &l
@@ -443,4 +435,17 @@ func TestModel(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Orphan reports whether a new message with this aux, not yet in the log, holds a tool result whose call was cut out
+// of the window before. Such a message is kept in the log and left out of the window. Extend asks the same question
+// for messages that are in the log.
+func Orphan[E any](v *ring.View[E], w ring.Window, aux []byte) bool {
+	if w.Head == nil || !w.Head.CutCalls {
+		return false
+	}
+	s := ring.NewSpan(&v.Tail, w)
+	n := s.Len()
+	p := pairing{s: &s, older: lookback{pos: n, prefix: n}}
+	return p.add(aux)
 }
