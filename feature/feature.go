@@ -71,6 +71,10 @@ const (
 // generates a key, which the context has to store although the request is never retried.
 const NoKey = "fastpaca: no idempotency key"
 
+// CallerHeader is the header in which a handler gets a hash of the caller's key or token, and not
+// that itself. It is equal on all nodes.
+const CallerHeader = "Caller-Hash"
+
 // DefaultBudgetParameter is a flag of the in-process calls that create or configure a context. It says
 // that their token_budget is a default or a copy, and no client's choice. An older leader ignores it.
 const DefaultBudgetParameter = "default_budget"

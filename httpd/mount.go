@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/url"
 	"runtime/debug"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"github.com/valyala/fasthttp"
+	"github.com/zeebo/xxh3"
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
@@ -154,6 +156,7 @@ func featureRequest(ctx *fasthttp.RequestCtx, body []byte) *http.Request {
 	}
 	r.Header.Del("Authorization")
 	r.Header.Del(headerAPIKey)
+	r.Header.Set(feature.CallerHeader, fmt.Sprint(xxh3.Hash(credentialOf(&ctx.Request.Header))))
 	return r
 }
 

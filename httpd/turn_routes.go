@@ -68,7 +68,7 @@ func (s *Server) serveRenewTurn(ctx *fasthttp.RequestCtx, w *work) error {
 }
 
 // serveEndTurn serves the DELETE. The parameter failed is the digest of a request that stored
-// nothing.
+// nothing, and stored is that of a request that stored the response with the id in response.
 func (s *Server) serveEndTurn(ctx *fasthttp.RequestCtx, w *work) error {
 	key, err := messageID(ctx)
 	if err != nil {
@@ -76,6 +76,9 @@ func (s *Server) serveEndTurn(ctx *fasthttp.RequestCtx, w *work) error {
 	}
 	if digest := queryUint(ctx, "failed"); digest != 0 {
 		s.turns.NoteFailure(&w.Op, digest, hasFlag(ctx, "overlapped"))
+	}
+	if digest := queryUint(ctx, "stored"); digest != 0 {
+		s.turns.NoteResponse(&w.Op, digest, string(ctx.QueryArgs().Peek("response")))
 	}
 	s.turns.End(&w.Op, key)
 	ctx.Response.SetStatusCode(fasthttp.StatusNoContent)

@@ -162,9 +162,9 @@ func (k *keeper) write(ctx context.Context, piece []byte, ttl time.Duration) err
 	return err
 }
 
-// abortDraft tells the readers of the draft that no message will come. Call it after stop.
+// abortDraft tells the readers of the draft if no message will come. Call it after stop.
 func (k *keeper) abortDraft() {
-	if k.begun {
+	if k.begun && !k.turn.stored {
 		_ = k.write(context.Background(), nil, time.Millisecond) // otherwise it expires later
 	}
 }

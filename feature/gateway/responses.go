@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/zeebo/xxh3"
+
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/internal/jsonscan"
@@ -58,10 +60,16 @@ func (g *gateway) responses(w http.ResponseWriter, r *request) (err error) {
 	if err != nil {
 		return err
 	}
+	if t.Response != "" {
+		if err := repeatResponse(w, r, t); err != errNoResponse {
+			return err
+		}
+	}
 	return g.relay(w, r, t, func() (protocol, [][]byte) {
 		p := asked
 		id, last := t.target()
 		p.id, p.inputs = newResponseID(id, last+uint64(len(t.input))).String(), len(t.input)
+		t.responseID = p.id
 		return &p, r.responsesBody(t)
 	})
 }
@@ -126,6 +134,8 @@ func (g *gateway) beginResponse(r *request, p *responsesReply, want turn.Request
 	}
 	if err == nil {
 		want.After = previous.seq
+		// An equal digest may get a stored reply, which depends on the caller through recall.
+		want.Digest = xxh3.HashSeed(r.body, xxh3.HashString(r.Header.Get(feature.CallerHeader)+r.Header.Get(headerWindow)))
 		t, err = g.begin(r, previous.store, previous.context, want)
 	}
 	if feature.IsMissing(err) {

@@ -96,6 +96,7 @@ type storedResponse struct {
 	context string
 	seq     uint64 // of its last item
 	record  jsonscan.Fields
+	info    *client.Info // of its context; set by openResponse
 }
 
 // findResponse looks a response up with the caller's rights to its context. store is the caller's
@@ -129,15 +130,14 @@ func findResponse(ctx context.Context, text string, store *client.Client) (_ *st
 	return nil, errNoResponse
 }
 
-// openResponse finds the response that the path names, in a context that is not deleted. It also
-// returns the live ones among its items: the output, or for a DELETE the input too.
-func openResponse(r *http.Request, store *client.Client) (*storedResponse, []jsonscan.Fields, error) {
-	var info *client.Info
-	s, err := findResponse(r.Context(), r.PathValue("response_id"), store)
+// openResponse finds the response id in a context that is not deleted. It also returns the live ones
+// among its items: the output, or for a DELETE the input too.
+func openResponse(r *http.Request, id string, store *client.Client) (*storedResponse, []jsonscan.Fields, error) {
+	s, err := findResponse(r.Context(), id, store)
 	if err == nil {
-		info, err = s.store.Conversation(s.context).Info(r.Context())
+		s.info, err = s.store.Conversation(s.context).Info(r.Context())
 	}
-	if feature.IsMissing(err) || err == nil && info.Status == family.StatusDeleted {
+	if feature.IsMissing(err) || err == nil && s.info.Status == family.StatusDeleted {
 		err = errNoResponse
 	}
 	if err != nil {
@@ -188,22 +188,26 @@ func retrieveResponse(w http.ResponseWriter, r *http.Request, _ *client.Client) 
 	if r.URL.Query().Get("stream") == "true" {
 		return unsupported(`parameter "stream" is not supported, because it resumes a "background" response; follow the context's drafts instead`)
 	}
-	s, stored, err := openResponse(r, nil)
+	s, stored, err := openResponse(r, r.PathValue("response_id"), nil)
 	if err != nil {
 		return err
 	}
+	return feature.WriteJSON(w, http.StatusOK, s.withOutput(stored).Encode())
+}
+
+// withOutput returns the response object, given its stored output.
+func (s *storedResponse) withOutput(stored []jsonscan.Fields) jsonscan.Fields {
 	var output [][]byte
 	for _, m := range stored {
 		output = append(output, asItem(m).Encode())
 	}
-	response := s.record.Object("fields").With("output", jsonscan.AppendList(nil, output)).With("instructions", []byte("null")).With("tools", []byte("[]"))
-	return feature.WriteJSON(w, http.StatusOK, response.Encode())
+	return s.record.Object("fields").With("output", jsonscan.AppendList(nil, output)).With("instructions", []byte("null")).With("tools", []byte("[]"))
 }
 
 // deleteResponse serves DELETE /v1/responses/{response_id}. It takes the items out of the live
 // view. The one with the record goes last, so that a retry finds what is left.
 func deleteResponse(w http.ResponseWriter, r *http.Request, store *client.Client) error {
-	s, stored, err := openResponse(r, store)
+	s, stored, err := openResponse(r, r.PathValue("response_id"), store)
 	if err != nil {
 		return err
 	}
@@ -220,7 +224,7 @@ func deleteResponse(w http.ResponseWriter, r *http.Request, store *client.Client
 // listInputItems serves GET /v1/responses/{response_id}/input_items: the items of the conversation
 // before the response's output.
 func listInputItems(w http.ResponseWriter, r *http.Request, _ *client.Client) error {
-	s, stored, err := openResponse(r, nil)
+	s, stored, err := openResponse(r, r.PathValue("response_id"), nil)
 	if err != nil {
 		return err
 	}

@@ -1,11 +1,12 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/fastpaca/context-store/client"
@@ -54,9 +55,12 @@ type pendingTurn struct {
 	turn.Window
 	response []byte   // of the POST; Window.Fields is a part of it
 	input    [][]byte // the messages to store before the reply
-	// fork is the id of the context that gets the turn, if that is a turn.Fork.
-	fork  string
-	forks *family.Forks
+	// fork is the id of the context that gets the turn, if that is a turn.Fork. source is the
+	// context that it began in, until the turn has ended there.
+	fork, source string
+	forks        *family.Forks
+	// responseID is the id of the reply in Responses.
+	responseID string
 	// parent is set if the context is a linked one. parentPrompt is that of its newest turn.
 	parent       *client.Info
 	parentPrompt uint16
@@ -148,7 +152,8 @@ func (t *pendingTurn) start(ctx context.Context) (err error) {
 		switch {
 		case t.Place == turn.Side:
 			return nil
-		case t.Busy && t.Place != turn.Fork:
+		// A fork needs no lock, but the turn that has it may be the first attempt of a retry.
+		case t.Busy && (t.Place != turn.Fork || t.Retry && t.Response == ""):
 			t.Overlapped, t.want.Overlapped = true, true
 			err = t.awaitLock(ctx, deadline)
 		case t.want.MustExist && t.Incarnation == "":
@@ -165,6 +170,9 @@ func (t *pendingTurn) start(ctx context.Context) (err error) {
 			t.want.Thread = max(t.want.Thread, turn.MainIfFree)
 			t.want.ReadOnly = t.want.Thread >= turn.Linked
 			err = nil
+		}
+		if err == errBusy && t.Place == turn.Fork { // it waits no longer
+			t.want.Retry, err = false, nil
 		}
 		if err != nil {
 			return err
@@ -212,6 +220,7 @@ func (t *pendingTurn) hold(ctx context.Context) (err error) {
 	switch {
 	case t.want.ReadOnly:
 	case t.Place == turn.Fork:
+		t.source = t.id
 		t.fork, err = t.forks.NewID(ctx, t.id, t.createdMs())
 	default:
 		t.keeper = startKeeper(t)
@@ -257,7 +266,7 @@ func (t *pendingTurn) inputBytes() (size int) {
 
 // call makes one of the other calls that package turn describes.
 func (t *pendingTurn) call(ctx context.Context, method, query string) (turn.Window, error) {
-	response, err := feature.Exchange(ctx, t.store, method, feature.ContextPath(t.id, "/turns/"+url.PathEscape(t.key)+query), nil)
+	response, err := feature.Exchange(ctx, t.store, method, feature.ContextPath(cmp.Or(t.source, t.id), "/turns/"+url.PathEscape(t.key)+query), nil)
 	if err != nil || method == http.MethodDelete {
 		return turn.Window{}, err
 	}
@@ -287,22 +296,25 @@ func (t *pendingTurn) target() (id string, last uint64) {
 
 // end releases the lock. It may be called again, and t may be nil.
 func (t *pendingTurn) end() {
-	if t == nil || t.keeper == nil {
+	if t == nil || t.keeper == nil && t.source == "" {
 		return
 	}
-	t.keeper.stop()
-	if !t.stored {
+	if t.keeper != nil {
+		t.keeper.stop()
 		t.keeper.abortDraft()
 	}
-	t.keeper = nil
 	t.unlock()
+	t.keeper, t.source = nil, ""
 }
 
-// unlock tells the leader that the turn is over. If that fails, the lease expires.
+// unlock tells the leader that the turn is over, and what a retry needs to know of it. If that
+// fails, the lease expires.
 func (t *pendingTurn) unlock() {
 	query := ""
 	if !t.stored {
-		query = "?failed=" + strconv.FormatUint(t.want.Digest, 10) + "&overlapped=" + strconv.FormatBool(t.Overlapped)
+		query = fmt.Sprintf("?failed=%d&overlapped=%t", t.want.Digest, t.Overlapped)
+	} else if t.want.After > 0 && t.reported.Finish != record.Stopped { // a retry needs a whole reply
+		query = fmt.Sprintf("?stored=%d&response=%s", t.want.Digest, t.responseID)
 	}
 	_, _ = t.call(context.Background(), http.MethodDelete, query)
 }

@@ -29,6 +29,7 @@ type Leader struct {
 	memory Memory[Print] // the fingerprints that must outlast the purge of their messages
 
 	sideTurns Memory[sideTurn] // the newest of each linked context
+	responses Memory[string]   // see NoteResponse
 }
 
 // NewLeader returns a Leader. Without a sealer, a purge stores no fingerprints.
@@ -140,6 +141,12 @@ func (l *Leader) Renew(op *store.Op, key string, anchor uint64) (*Window, error)
 // NoteFailure precedes the End of a turn that has stored nothing; see Locks.NoteFailure.
 func (l *Leader) NoteFailure(op *store.Op, digest uint64, overlapped bool) {
 	l.locks.NoteFailure(string(op.ID), digest, overlapped, time.Now())
+}
+
+// NoteResponse precedes the End of a turn with a Request.After that has stored the response id, here
+// or in a fork. A retry of the request with this digest then gets the id as Window.Response.
+func (l *Leader) NoteResponse(op *store.Op, digest uint64, id string) {
+	l.responses.Put(Key(attempt{string(op.ID), digest}), id)
 }
 
 // End releases the lock if the turn with this key has it.

@@ -90,6 +90,12 @@ func (t *start) locateAfter() error {
 	if out.Busy || out.Cut > 0 {
 		out.Place, out.Kept = Fork, uint64(v.Ext.Edits.Count(1, place))
 	}
+	failed, _ := t.leader.locks.TakeFailure(string(t.op.ID), t.Digest, time.Now())
+	out.Retry = t.Retry && !failed
+	if !out.Retry { // the response to an equal earlier request is not meant for its retries either
+		t.leader.NoteResponse(t.op, t.Digest, "")
+	}
+	out.Response = t.leader.responses.Get(Key(attempt{string(t.op.ID), t.Digest}))
 	return nil
 }
 

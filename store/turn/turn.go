@@ -230,6 +230,8 @@ type Window struct {
 	Overlapped bool
 	// Retry is Request.Retry, unless the earlier attempt is known to have stored nothing.
 	Retry bool
+	// Response is the id that Leader.NoteResponse has got for that attempt, if the turn has a Request.After.
+	Response string `json:",omitempty"`
 
 	// KnowsEstimator says that the leader accepts the estimator of Request.New.
 	KnowsEstimator bool
