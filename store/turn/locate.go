@@ -202,10 +202,12 @@ func (t *start) rememberInput() {
 	prints, memory := &t.leader.prints, &t.leader.memory
 	input := t.out.Unpurged(t.Input, t.out.First)
 	seq := t.inputSeq()
-	if t.out.Anchor == 0 || t.out.Place == Displacing {
+	// An agent that replaces its guardrail's turn becomes the first.
+	replacesOpening := t.Tools && t.out.Cut > 0 && t.promptBefore(t.out.Cut) == 0
+	if t.out.Anchor == 0 || t.out.Place == Displacing || replacesOpening {
 		var opening Print
-		if t.Tools && len(input) > 0 {
-			opening = prints.Of(input[len(input)-1])
+		if t.Tools && len(t.Input) > 0 {
+			opening = prints.Of(t.Input[len(t.Input)-1])
 		}
 		memory.Put(expectedKey(t.op.ID, 0), opening)
 	}

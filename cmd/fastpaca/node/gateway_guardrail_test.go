@@ -55,3 +55,18 @@ func TestGatewayLosesNoAnswerToAGuardrail(t *testing.T) {
 		}
 	})
 }
+
+func TestGatewayKeepsAGuardrailAsideOnceItsAgentHasReplacedIt(t *testing.T) {
+	tools := object{"tools": []object{{"type": "function", "name": "f"}}}
+	withGateway(t, nil, func(g *gatewayRig) {
+		for p, path := range gatewayPaths {
+			for _, retries := range []string{"0", "1"} {
+				id := fmt.Sprint("again", p, retries)
+				g.instructedAttempt("0", path, id, "auto", guardrailPrompt, nil, "q")
+				answer, _ := g.instructedAttempt("0", path, id, "auto", agentPrompt, tools, "q")
+				g.instructedAttempt(retries, path, id, "auto", guardrailPrompt, nil, "q")
+				require.Equal(t, []string{"q", answer}, g.shown(id), "%s, retry %s", path, retries)
+			}
+		}
+	})
+}
