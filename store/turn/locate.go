@@ -173,6 +173,9 @@ func (t *start) choosePlace(match *Result) Placement {
 		return Displacing
 	case followsTitle:
 		side = givesWay
+	case t.displacesGuardrail(match):
+		out.First, out.Cut, match.Differs = 0, 1, true
+		return Displacing
 	default:
 		side = t.Mode == Record && (match.Foreign || match.Tentative) || givesWay || t.hasOtherPrompt(match)
 		out.Unseen = match.Unseen

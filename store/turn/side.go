@@ -1,6 +1,11 @@
 package turn
 
-import "github.com/fastpaca/context-store/store/turn/record"
+import (
+	"bytes"
+
+	"github.com/fastpaca/context-store/store/turn/record"
+	"github.com/fastpaca/context-store/window"
+)
 
 // By its messages, a guardrail that gets the history looks like a regeneration, and a request for a
 // title of the first exchange like an edit. Their instructions tell them apart. The record of each
@@ -86,6 +91,23 @@ func (t *start) hasOtherPrompt(match *Result) bool {
 	// An agent may, as when it has handed off to another.
 	replacesOwn := t.Prompt == replaced && (t.Tools || t.followsOwnPrompt())
 	return replaced != 0 && !replacesOwn && t.Prompt != continued && !outranks
+}
+
+// displacesGuardrail reports whether an agent repeats all the input of a first turn that has stored
+// other instructions. It replaces those too, or they would stay the context's system messages.
+func (t *start) displacesGuardrail(match *Result) bool {
+	sent := uint64(len(t.Input))
+	if match.First != len(t.Input) || match.Cut <= sent+1 || t.out.HasPurged() || t.out.Busy {
+		return false
+	}
+	// A request without instructions may rely on the stored ones.
+	isAgent := t.Tools && t.Prompt > NoPrompt && !t.openedWithTools()
+	if !isAgent || t.followsOwnPrompt() || t.promptBefore(match.Cut) != 0 {
+		return false
+	}
+	v := &t.op.View
+	before := messageInMemory(v, v.Ext.Edits.Shown(match.Cut-sent-1))
+	return bytes.Contains(before, []byte(window.InstructionsMark))
 }
 
 // contestsOpening reports whether a request without a history has other instructions than the

@@ -70,3 +70,17 @@ func TestGatewayKeepsAGuardrailAsideOnceItsAgentHasReplacedIt(t *testing.T) {
 		}
 	})
 }
+
+func TestGatewayStoresTheInstructionsOfTheAgentThatFollowsItsGuardrail(t *testing.T) {
+	tools := object{"tools": []object{{"type": "function", "name": "f"}}}
+	withGateway(t, nil, func(g *gatewayRig) {
+		for _, mode := range []string{"auto", "record"} {
+			g.instructedAttempt("0", chatPath, mode, mode, guardrailPrompt, nil, "q1")
+			first, _ := g.instructedAttempt("0", chatPath, mode, mode, agentPrompt, tools, "q1")
+			g.instructedAttempt("1", chatPath, mode, mode, guardrailPrompt, nil, "q1")
+			require.Equal(t, []string{agentPrompt, "q1", first}, g.logged(mode, "&view=live"), mode)
+			second, _ := g.instructedAttempt("0", chatPath, mode, mode, agentPrompt, tools, "q1", first, "q2")
+			require.Equal(t, []string{agentPrompt, "q1", first, "q2", second}, g.logged(mode, "&view=live"), mode)
+		}
+	})
+}
