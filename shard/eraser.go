@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -336,8 +337,10 @@ func (e *eraser) end() {
 	if e.pass.wrote != 0 {
 		pause = erasePause * (e.pass.wrote - e.pass.began)
 	}
-	if deadline := int64(e.node.opt.EraseDeadline); !e.pass.rewrites && deadline > 0 {
-		pause = min(pause, deadline/2)
+	if !e.pass.rewrites && e.node.opt.EraseDeadline > 0 {
+		// The next batch has its deadline. It may have become due during the pass.
+		due := cmp.Or(e.batch.Load(), now+int64(e.untilBatch()))
+		pause = min(pause, due-now)
 	}
 	if e.pass.batch && !e.pass.rewrites {
 		pause = 0 // batches are apart anyway, and this one has rested while it worked

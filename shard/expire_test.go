@@ -108,6 +108,20 @@ func TestExpiriesAreErasedInBatches(t *testing.T) {
 	requireClean(r, true)
 }
 
+func TestThePauseAfterAPurgeEndsWhenABatchIsDue(t *testing.T) {
+	const deadline = 8000
+	r := newEraserRigOn(t, func(o *Options) { o.EraseDeadline = deadline * time.Millisecond })
+	r.do(state.EncodePut(nil, &state.Put{ID: []byte(r.stays), HasTTL: true, TTLSeconds: 1}))
+	r.pass(1000)
+	r.pass(r.n.erases.untilBatch().Milliseconds() + 1)
+	r.do(state.EncodePurge(nil, []byte("gone")))
+	r.n.erases.step() // begins its pass
+	r.do(state.EncodePurgeExpired(nil, []byte(r.stays)))
+	r.pass(deadline / 4) // the pass is slow
+	r.background(deadline * 3 / 8)
+	require.Empty(t, filesWith(t, r.disk, "stays text"))
+}
+
 func TestNodesHaveTheirBatchesAtDifferentTimes(t *testing.T) {
 	var waits []time.Duration
 	for id := range uint64(5) {
