@@ -52,7 +52,7 @@ func (n *Node) SubmitAll(subs []Submission) {
 }
 
 // wakesMax bounds the goroutines of SubmitAll that load a context at a time, each with a few hundred KiB to read it with. The others
-// queue for the semaphore. Their number is bounded, since a connection has one request under way.
+// queue for the semaphore. Their number is bounded, since a connection has one request in flight.
 const wakesMax = 256
 
 // wake is Submit on a goroutine of its own.

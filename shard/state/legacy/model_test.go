@@ -291,6 +291,7 @@ func (r *rig) reload() {
 	r.twin.View(&v)
 	var l ring.Log[ext]
 	for i := range v.Pages() {
+		require.Equal(r.t, v.Page(i).Len(), len(v.Page(i).Append(nil)))
 		require.NoError(r.t, l.RestorePage(v.Page(i)))
 	}
 	require.NoError(r.t, l.FinishRestore(v.Header, v.Ext))

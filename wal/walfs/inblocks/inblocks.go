@@ -35,8 +35,8 @@ type blockFile struct {
 // blockRefusal is how many of a file's WriteBlocks it takes for one to be refused.
 const blockRefusal = 7
 
-// WriteAt leaves out what does not change: a disk writes such bytes again in any case, with the block that they are in, and what
-// walfs.Mem takes from a block that was under way, it takes from the bytes that were written.
+// WriteAt skips the leading bytes that do not change. A disk rewrites them with their block in any case, but
+// in a crash walfs.Mem may tear any byte of an unsynced write.
 func (f *blockFile) WriteAt(p []byte, off int64) (int, error) {
 	have := make([]byte, len(p))
 	n, err := f.ReadAt(have, off)
