@@ -165,7 +165,7 @@ func (e *eraser) tick() {
 	}
 }
 
-// maybeErase wakes the eraser, and has the snapshot taken that it waits for. On the loop, once a
+// maybeErase wakes the eraser, and tells it of the snapshot that it waits for. On the loop, once a
 // tick.
 func (g *group) maybeErase() {
 	if g.unclean() && !g.stopped && g.urgent() {
@@ -178,9 +178,8 @@ func (g *group) maybeErase() {
 	case g.loop.nanos() >= e.next.Load():
 		e.queue.signal()
 	}
-	if to := g.eraseTo.Load(); to > 0 {
+	if g.eraseTo.Load() > 0 {
 		g.told.Store(g.snap.told)
-		g.snap.wanted = g.snap.wanted || g.snap.covered < to
 	}
 }
 

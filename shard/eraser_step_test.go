@@ -117,6 +117,22 @@ func TestPurgeBetweenCaptureAndColdFile(t *testing.T) {
 	require.NoError(t, r.n.Close())
 }
 
+// A paced snapshot lasts for many ticks. None of them may ask for another.
+func TestSlowSnapshotOfAPurgeIsTakenOnce(t *testing.T) {
+	r := newEraserRigOn(t, func(o *Options) { o.ParkAfter = time.Hour })
+	before := r.n.stats.snapshots.Load()
+	r.do(state.EncodePurge(nil, []byte("gone")))
+	r.n.erases.step() // begins the pass
+	r.pass(50)
+	require.True(t, r.n.snaps[0].step(), "the snapshot begins")
+	r.pass(200)
+	r.do(encodeText(nil, r.stays, "more text"))
+	r.finish()
+	r.background(1000)
+	require.Empty(t, filesWith(t, r.disk, "gone text"))
+	require.Equal(t, before+1, r.n.stats.snapshots.Load())
+}
+
 // While the log is scrubbed, the last step of a pass, this node forgets the shard. Made a member
 // anew it may get the text again: it must not count as clean.
 func TestForgottenShardIsNotClean(t *testing.T) {

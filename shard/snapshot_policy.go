@@ -60,7 +60,8 @@ func (g *group) maybeSnapshot() {
 			n.stats.snapshotCost.Add(need.cost - old)
 		}
 	}
-	if (need.due() || migrates || g.snap.wanted) && g.applied > g.snap.covered && g.tasks.begin(taskSnapshot) {
+	wanted := g.snap.wanted || g.snap.covered < g.eraseTo.Load()
+	if (need.due() || migrates || wanted) && g.applied > g.snap.covered && g.tasks.begin(taskSnapshot) {
 		g.snapshotter().queue.push(g)
 	}
 }
