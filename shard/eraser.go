@@ -110,8 +110,6 @@ const (
 	// eraseRetry is the least pause after a pass that failed. A damaged history file, for example,
 	// stays until it is healed.
 	eraseRetry = 10 * time.Second
-	// eraseDebt gives a batch of expiries about a tenth of the time.
-	eraseDebt = 0.25
 )
 
 func newEraser(n *Node) *eraser {
@@ -320,9 +318,9 @@ func (e *eraser) debt() float64 {
 	case hurry || allowed == 0:
 		return 1
 	default:
-		// An even pace for most of the time, so that a usual pass ends without a burst.
+		// Little for most of the time, so that a usual pass does not hurry other work.
 		used := float64(e.node.opt.Nanos()-began) / float64(allowed)
-		return max(eraseDebt, math.Pow(used, 4))
+		return math.Pow(used, 4)
 	}
 }
 

@@ -76,7 +76,7 @@ func Open(opt Options) (*Node, error) {
 		wakes: make(chan struct{}, wakesMax),
 	}
 	if !opt.Manual {
-		n.pacing.Pacer, n.pacing.backup = pace.New(), pace.New()
+		n.pacing = pacing{Pacer: pace.New(), backup: pace.New(), archive: pace.New(), erasure: pace.New()}
 	}
 	n.fetcher.init(n)
 	n.heals = newHealer(n) // before: history may be found damaged while it is opened
@@ -356,6 +356,8 @@ func (n *Node) Close() error {
 	n.Leave()
 	n.pacing.Close()
 	n.pacing.backup.Close()
+	n.pacing.archive.Close()
+	n.pacing.erasure.Close()
 	for _, l := range n.loops {
 		l.box.close()
 	}

@@ -2,10 +2,14 @@ package shard
 
 import (
 	"math"
+	"path/filepath"
 	"slices"
+	"strconv"
+	"strings"
 	"sync/atomic"
 
 	"github.com/fastpaca/context-store/internal/pace"
+	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/wal/walfs"
 )
 
@@ -22,6 +26,8 @@ const (
 	memoryCalm, memoryUrgent = 88, 98
 	// backupDebt gives a backup about a seventh of the time.
 	backupDebt = 0.35
+	// eraseDebt gives a batch of expiries about a tenth of the time.
+	eraseDebt = 0.25
 )
 
 // backlog is what decides on the debt.
@@ -39,11 +45,14 @@ func (b backlog) debt() float64 {
 	return max(b.log, b.erasure, (float64(b.memory)-memoryCalm)/(memoryUrgent-memoryCalm))
 }
 
-// pacing is a node's pacer, and what it remembers from tick to tick.
+// pacing is a node's budgets, and what it remembers from tick to tick.
 type pacing struct {
 	*pace.Pacer // nil in manual mode
 	// backup has a budget of its own. It pays off no debt, so it must not speed up with it.
 	backup *pace.Pacer
+	// Work with a deadline has one, too. Behind a wave of snapshots it would be late, and then run
+	// at full speed.
+	archive, erasure *pace.Pacer
 
 	logged    int64 // stats.logged at the last tick
 	caughtUp  int64 // the same, when no work was waiting
@@ -67,16 +76,18 @@ func (n *Node) updateDebt() {
 		memory:  n.MemoryPercent(),
 	}
 	p.SetDebt(b.debt())
+	p.erasure.SetDebt(max(b.debt(), eraseDebt))
+	least := 0.0
 	if p.unchanged >= quietTicks {
-		p.backup.SetDebt(1)
-	} else {
-		p.backup.SetDebt(backupDebt)
+		least = 1
 	}
+	p.backup.SetDebt(max(least, backupDebt))
+	p.archive.SetDebt(least)
 }
 
-// Rest pays for a slice of background work outside this package.
-func (n *Node) Rest() {
-	job := n.pacing.Begin()
+// PaceArchive pays for a slice of the archive's work.
+func (n *Node) PaceArchive() {
+	job := n.pacing.archive.Begin()
 	job.Rest(pace.Slice)
 }
 
@@ -100,18 +111,29 @@ func (n *Node) pacedFS() walfs.FS {
 	if n.opt.Manual {
 		return n.opt.FS
 	}
-	return pacedFS{n.opt.FS, n.pacing.Pacer}
+	return pacedFS{n.opt.FS, n.pacerOf}
+}
+
+// pacerOf returns the budget for a new file. Its name begins with its shard.
+func (n *Node) pacerOf(path string) *pace.Pacer {
+	prefix, _, _ := strings.Cut(filepath.Base(path), "-")
+	id, err := strconv.ParseUint(prefix, 10, 32)
+	// Until the recovery has ended, the groups may not be there.
+	if err == nil && id < state.Shards && n.recovered.Load() && n.groups[id].eraseTo.Load() > 0 {
+		return n.pacing.erasure
+	}
+	return n.pacing.Pacer
 }
 
 // pacedFS paces the writer of each new file. What it does between two writes counts as its work.
 // Files that exist already are not paced, since requests read them.
 type pacedFS struct {
 	walfs.FS
-	pacer *pace.Pacer
+	pacerOf func(path string) *pace.Pacer
 }
 
 func (d pacedFS) Create(name string) (walfs.File, error) {
-	job := d.pacer.Begin()
+	job := d.pacerOf(name).Begin()
 	// For the rename and the directory's sync. It also keeps lanes from starting together.
 	job.Rest(pace.Slice)
 	f, err := d.FS.Create(name)

@@ -18,9 +18,12 @@ type wave struct {
 	t *testing.T
 }
 
+// waveDeadline gives a batch of expiries 2 s to begin, and 1 s of paced work. A wave takes 5 s.
+const waveDeadline = 4 * time.Second
+
 func newWave(t *testing.T) wave {
 	o := testOptions(walfs.NewMem())
-	o.SnapshotBytes, o.EraseDeadline = 1<<40, 20*time.Second
+	o.SnapshotBytes, o.EraseDeadline = 1<<40, waveDeadline
 	w := wave{openNode(t, o), t}
 	t.Cleanup(func() { require.NoError(t, w.Close()) })
 	raiseRules(t, w.Node)
@@ -83,6 +86,50 @@ func TestPurgeDoesNotWaitForPacedSnapshots(t *testing.T) {
 		require.Less(t, g.clean.Load(), g.toErase())
 		w.write(time.Second, 1)
 		require.Equal(t, g.toErase(), g.clean.Load())
+	})
+}
+
+// The expiries are all in one lane, where they would fall behind with an eighth of a common budget.
+func TestExpiriesDoNotHurryOtherSnapshots(t *testing.T) {
+	inFakeTime(t, func(t *testing.T) {
+		w := newWave(t)
+		expiring := map[uint32]string{}
+		for i := 0; len(expiring) < state.Shards/snapshotLanes; i++ {
+			id := fmt.Sprint("gone-", i)
+			if shard := state.Of([]byte(id)); shard%snapshotLanes == 0 {
+				expiring[shard] = id
+			}
+		}
+		for _, id := range expiring {
+			require.Equal(t, state.CodeOK, doCmd(w.Node, id, encodeTTL(id, 1)))
+		}
+		w.write(time.Second+tickInterval, 1)
+		for _, id := range expiring {
+			require.Equal(t, state.CodeOK, doCmd(w.Node, id, state.EncodePurgeExpired(nil, []byte(id))))
+		}
+		w.write(100*time.Millisecond, 1)
+		w.write(w.erases.untilBatch()+waveDeadline/4+2*tickInterval, 1)
+		for shard := range expiring {
+			require.Positive(t, w.groups[shard].clean.Load(), "shard %d is erased", shard)
+		}
+		require.True(t, w.workWaits(), "the wave is still spread out")
+	})
+}
+
+// The archive sends what is left after half of its interval at full speed.
+func TestArchiveKeepsItsPaceDuringAWave(t *testing.T) {
+	inFakeTime(t, func(t *testing.T) {
+		w := newWave(t)
+		rest := func() time.Duration {
+			start := time.Now()
+			w.PaceArchive()
+			return time.Since(start)
+		}
+		w.write(time.Second, 1)
+		require.True(t, w.workWaits())
+		require.InEpsilon(t, 20*time.Millisecond, rest(), 0.1, "a slice, at a twentieth of the time")
+		time.Sleep(time.Second)
+		require.Zero(t, rest(), "the writes have ceased")
 	})
 }
 

@@ -448,7 +448,7 @@ func (n *Node) recover() error {
 		RequestSnapshot: n.requestSnapshots,
 		Fatal:           n.logFailed,
 		Tag:             logTag,
-		Pacer:           n.pacing.Pacer,
+		Pacer:           n.pacing.erasure,
 		Logf:            n.opt.Logf,
 	}
 	if n.opt.Manual {

@@ -198,7 +198,7 @@ func (a *archiving) write(ctx context.Context, cfg *archiveSettings, node *clust
 	})
 	archiver := archive.New(archive.Config{
 		Store: store, Source: archive.NewShardSource(shards, cfg.tailKeep, logf), Migrate: cfg.migrate, Claim: a.guarded.Claim, OnLoss: onLoss,
-		Interval: cfg.interval, BatchRows: cfg.batch, Logf: logf, Admit: guard.Admit, Rest: shards.Rest, CalmBytes: cfg.calmBytes(),
+		Interval: cfg.interval, BatchRows: cfg.batch, Logf: logf, Admit: guard.Admit, Rest: shards.PaceArchive, CalmBytes: cfg.calmBytes(),
 		Admitted: func(ctx context.Context) (err error) {
 			if err = guard.Admitted(ctx); err == nil {
 				close(admitted)
