@@ -14,7 +14,7 @@ import (
 	"github.com/fastpaca/context-store/shard/state"
 )
 
-// restorable returns the contexts that RestoreIntact would write. It builds the shards in memory,
+// restorable returns the contexts that Restore would write. It builds the shards in memory,
 // which saves 256 snapshots.
 func restorable(t *testing.T, repo *Repository, m *Manifest) (ids []string) {
 	top, err := repo.root(ctx, m)
@@ -90,9 +90,9 @@ func TestSkipCorruptAndStandby(t *testing.T) {
 		}
 	}))
 	dir := t.TempDir()
-	require.True(t, IsCorrupt(repo.Restore(ctx, m, dir, nil)))
+	require.True(t, IsCorrupt(repo.Restore(ctx, m, dir, nil, nil)))
 	var named []string
-	require.NoError(t, repo.RestoreIntact(ctx, m, dir, nil, func(l Loss) { named = append(named, l.Contexts...) }))
+	require.NoError(t, repo.Restore(ctx, m, dir, nil, func(l Loss) { named = append(named, l.Contexts...) }))
 	require.Equal(t, []string{"lost"}, named)
 	drill := startStore(t, dir, shard.Options{})
 	require.Equal(t, "text", drill.texts("intact"))

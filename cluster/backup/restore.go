@@ -18,13 +18,10 @@ import (
 
 // Restore writes a backup to an empty data directory, as a cluster of one in standby. No node
 // starts on the directory until it has succeeded. After an interruption the same call resumes.
-func (r *Repository) Restore(ctx context.Context, m *Manifest, dir string, progress func(shards int)) error {
-	return r.RestoreIntact(ctx, m, dir, progress, nil)
-}
-
-// RestoreIntact is Restore without the contexts that depend on a corrupt or missing object. lost is
-// told of them. If it is nil, such an object is an error.
-func (r *Repository) RestoreIntact(ctx context.Context, m *Manifest, dir string, progress func(shards int), lost func(Loss)) error {
+//
+// It leaves out the contexts that depend on a corrupt or missing object, and tells lost of them. If
+// lost is nil, such an object is an error.
+func (r *Repository) Restore(ctx context.Context, m *Manifest, dir string, progress func(shards int), lost func(Loss)) error {
 	top, err := r.root(ctx, m)
 	if err != nil {
 		return err

@@ -73,7 +73,7 @@ func TestRestoreWithoutDetailsOfTheLastMessage(t *testing.T) {
 			msgs[i].Version = 0
 		}
 	})
-	require.NoError(t, repo.Restore(ctx, m, dir, nil))
+	require.NoError(t, repo.Restore(ctx, m, dir, nil, nil))
 	s := startStore(t, dir, shard.Options{})
 	s.add("chat", "text 4")
 	var v state.View
@@ -88,11 +88,11 @@ func TestOneMalformedContextDoesNotBlockTheOthers(t *testing.T) {
 	s, repo := compactedChat(t), newRepository(t)
 	s.add(sameShard("chat"), "in the same pack")
 	m := rewriteChat(t, s, repo, func(msgs []ring.Stored) { msgs[2].Version = 1 })
-	require.True(t, IsCorrupt(repo.Restore(ctx, m, t.TempDir(), nil)), "the error names --skip-corrupt")
+	require.True(t, IsCorrupt(repo.Restore(ctx, m, t.TempDir(), nil, nil)), "the error names --skip-corrupt")
 
 	var lost []string
 	dir := t.TempDir()
-	require.NoError(t, repo.RestoreIntact(ctx, m, dir, nil, func(l Loss) { lost = append(lost, l.Contexts...) }))
+	require.NoError(t, repo.Restore(ctx, m, dir, nil, func(l Loss) { lost = append(lost, l.Contexts...) }))
 	require.Equal(t, []string{"chat"}, lost)
 	require.Equal(t, "in the same pack", startStore(t, dir, shard.Options{}).texts(sameShard("chat")))
 }

@@ -68,7 +68,7 @@ func restoreAndStart(t *testing.T, repo *backup.Repository, env map[string]strin
 	m, err := repo.Manifest(context.Background(), "")
 	require.NoError(t, err)
 	dir := t.TempDir()
-	require.NoError(t, repo.Restore(context.Background(), m, dir, nil))
+	require.NoError(t, repo.Restore(context.Background(), m, dir, nil, nil))
 	return startServer(t, dir, env)
 }
 
@@ -387,7 +387,7 @@ func TestInterruptedAndDamagedBackups(t *testing.T) {
 	}
 	require.NoError(t, os.Rename(missing, missing+".away"))
 	dir := t.TempDir()
-	require.ErrorIs(t, repo.Restore(ctx, res.Manifest, dir, nil), os.ErrNotExist)
+	require.ErrorIs(t, repo.Restore(ctx, res.Manifest, dir, nil, nil), os.ErrNotExist)
 	log := ops.NewLogger(io.Discard, ops.LevelInfo)
 	defer log.Close()
 	require.ErrorContains(t, runOnce(t, dir, nil, log, func() bool { return false }), "unfinished restore")
@@ -395,11 +395,11 @@ func TestInterruptedAndDamagedBackups(t *testing.T) {
 	_, err = repo.Verify(ctx, next.ID, nil)
 	require.NoError(t, err, "the next backup replaces what is missing")
 	require.NoError(t, os.Rename(missing+".away", missing))
-	require.ErrorContains(t, repo.Restore(ctx, next.Manifest, dir, nil), "holds a restore of backup "+res.ID)
-	require.NoError(t, repo.Restore(ctx, res.Manifest, dir, nil))
+	require.ErrorContains(t, repo.Restore(ctx, next.Manifest, dir, nil, nil), "holds a restore of backup "+res.ID)
+	require.NoError(t, repo.Restore(ctx, res.Manifest, dir, nil, nil))
 	restored := startServer(t, dir, withoutArchive)
 	requireSameReads(t, s.readAll(), restored.readAll())
-	require.ErrorContains(t, repo.Restore(ctx, res.Manifest, dir, nil), "not empty")
+	require.ErrorContains(t, repo.Restore(ctx, res.Manifest, dir, nil, nil), "not empty")
 
 	other := t.TempDir()
 	require.NoError(t, os.CopyFS(other, os.DirFS("testdata/backup-v1")))

@@ -120,7 +120,7 @@ func TestPromotionCrashSweep(t *testing.T) {
 	m, err := repo.Manifest(context.Background(), "")
 	require.NoError(t, err)
 	c := &crashes{t: t, seen: map[string]bool{}, dir: t.TempDir()}
-	require.NoError(t, repo.Restore(context.Background(), m, c.dir, nil))
+	require.NoError(t, repo.Restore(context.Background(), m, c.dir, nil, nil))
 	start := func() *archivingServer {
 		return startServer(t, c.dir, env, func(s *settings) {
 			s.archive.wrap = func(store archive.Recoverable) archive.Recoverable { return crashingArchive{c, store} }

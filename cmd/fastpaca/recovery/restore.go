@@ -104,7 +104,7 @@ func (c *command) restoreStore(ctx context.Context, f *restoreFlags, repo *backu
 	if f.skipCorrupt {
 		lost = c.printLoss
 	}
-	err := repo.RestoreIntact(ctx, m, f.dir, c.progress, lost)
+	err := repo.Restore(ctx, m, f.dir, c.progress, lost)
 	switch {
 	case backup.IsCorrupt(err) && !f.skipCorrupt:
 		return fmt.Errorf("%w; fastpaca restore --dry-run names the affected contexts, and --skip-corrupt restores the others", err)
