@@ -147,12 +147,12 @@ func (g *group) reporter() uint64 {
 // unclean says whether this node has to erase something of the group. On the loop.
 func (g *group) unclean() bool { return g.member.Load() && g.toErase() > g.clean.Load() }
 
-// urgent reports whether the group has a purge to erase that must not wait for a batch. Any
-// goroutine.
+// urgent reports whether the group has a purge to erase that must not wait for a batch. Expiries
+// from before the start have done their waiting. Any goroutine.
 func (g *group) urgent() bool {
 	m := g.live.Load()
 	return g.loop.node.opt.EraseDeadline == 0 || g.returned.Load() ||
-		m.UrgentPurge() > max(g.clean.Load(), m.Reported(g.reporter()))
+		max(m.UrgentPurge(), g.purgedAtStart) > max(g.clean.Load(), m.Reported(g.reporter()))
 }
 
 // tick wakes the eraser for work that belongs to no group.

@@ -106,6 +106,12 @@ func TestExpiriesAreErasedInBatches(t *testing.T) {
 	r.do(state.EncodePurge(nil, []byte(r.stays)))
 	r.background(deadline / 4)
 	requireClean(r, true)
+
+	// It may have waited for a batch before the restart, so it does not wait for another.
+	r = expired()
+	r.restart() // takes 3 s
+	r.background(deadline/2 - 3100)
+	requireClean(r, true)
 }
 
 func TestThePauseAfterAPurgeEndsWhenABatchIsDue(t *testing.T) {

@@ -56,6 +56,8 @@ type group struct {
 	told     atomic.Uint64 // snapState.told, while eraseTo is set
 	// reportedAtStart is this node's own report in the state that it started with. Immutable.
 	reportedAtStart uint64
+	// purgedAtStart is the newest purge in that state. Immutable.
+	purgedAtStart uint64
 
 	fault atomic.Pointer[Fault] // that has stopped it
 

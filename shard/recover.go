@@ -519,6 +519,7 @@ func (n *Node) addGroup(r *recovered) error {
 		}
 		g.setMachine(r.machine)
 		g.reportedAtStart = r.machine.Reported(n.opt.ID)
+		g.purgedAtStart = r.machine.NewestPurge()
 		g.compactIn(resumeWithin)
 	}
 	if r.corrupt != nil {

@@ -1,7 +1,7 @@
 // Package pace spreads a node's background work over time, so that requests rarely meet it.
 //
 // A job works for about a millisecond, and then rests for as long as its share of the time demands.
-// All jobs draw on one budget, so several of them together take no more than one would. The share
+// All jobs of a Pacer draw on one budget, so together they take no more than one would. The share
 // rises with the debt, which the owner of the Pacer reports, and at full debt nothing rests.
 //
 // CockroachDB grants its elastic work such slices too, and sizes their share by the scheduler's
@@ -27,7 +27,7 @@ const (
 	restStep = 50 * time.Millisecond
 )
 
-// Pacer is the budget of one node. A nil Pacer lets nothing rest.
+// Pacer is one budget. A nil Pacer lets nothing rest.
 type Pacer struct {
 	debt   atomic.Uint64 // the bits of a float64
 	closed atomic.Bool
