@@ -18,12 +18,11 @@ type wave struct {
 	t *testing.T
 }
 
-// waveDeadline gives a batch of expiries 2 s to begin, and 1 s of paced work. A wave takes 5 s.
-const waveDeadline = 4 * time.Second
+func newWave(t *testing.T) wave { return newWaveWithDeadline(t, 20*time.Second) }
 
-func newWave(t *testing.T) wave {
+func newWaveWithDeadline(t *testing.T, eraseDeadline time.Duration) wave {
 	o := testOptions(walfs.NewMem())
-	o.SnapshotBytes, o.EraseDeadline = 1<<40, waveDeadline
+	o.SnapshotBytes, o.EraseDeadline = 1<<40, eraseDeadline
 	w := wave{openNode(t, o), t}
 	t.Cleanup(func() { require.NoError(t, w.Close()) })
 	raiseRules(t, w.Node)
@@ -86,13 +85,16 @@ func TestPurgeDoesNotWaitForPacedSnapshots(t *testing.T) {
 		require.Less(t, g.clean.Load(), g.toErase())
 		w.write(time.Second, 1)
 		require.Equal(t, g.toErase(), g.clean.Load())
+		require.False(t, w.workWaits(), "all work has run at full speed, since the purge may need any of it")
 	})
 }
 
 // The expiries are all in one lane, where they would fall behind with an eighth of a common budget.
 func TestExpiriesDoNotHurryOtherSnapshots(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {
-		w := newWave(t)
+		// A batch begins within 2 s, and is paced for 1 s. The wave takes 5 s.
+		const deadline = 4 * time.Second
+		w := newWaveWithDeadline(t, deadline)
 		expiring := map[uint32]string{}
 		for i := 0; len(expiring) < state.Shards/snapshotLanes; i++ {
 			id := fmt.Sprint("gone-", i)
@@ -108,7 +110,7 @@ func TestExpiriesDoNotHurryOtherSnapshots(t *testing.T) {
 			require.Equal(t, state.CodeOK, doCmd(w.Node, id, state.EncodePurgeExpired(nil, []byte(id))))
 		}
 		w.write(100*time.Millisecond, 1)
-		w.write(w.erases.untilBatch()+waveDeadline/4+2*tickInterval, 1)
+		w.write(w.erases.untilBatch()+deadline/4+2*tickInterval, 1)
 		for shard := range expiring {
 			require.Positive(t, w.groups[shard].clean.Load(), "shard %d is erased", shard)
 		}

@@ -47,8 +47,11 @@ func TestWhatHasComeInIsInTheSync(t *testing.T) {
 			submit(1, index)
 		}
 	}()
-	shared := 0
-	for index := uint64(1); index <= 100; index++ {
+	// On a busy machine, the runtime may preempt a goroutine in the middle of a round. The count
+	// then begins again. Without gathering, no round shares a sync.
+	const wanted, roundsMax = 100, 5000
+	inARow := 0
+	for index := uint64(1); index <= roundsMax && inARow < wanted; index++ {
 		for range 4 {
 			runtime.Gosched() // the reader waits
 		}
@@ -59,12 +62,12 @@ func TestWhatHasComeInIsInTheSync(t *testing.T) {
 		<-done
 		<-done
 		if w.count.syncs.Load() == syncs+1 {
-			shared++
+			inARow++
+		} else {
+			inARow = 0
 		}
 	}
-	// On a busy machine, the runtime may preempt a goroutine in the middle of a round.
-	// Without gathering, no round shares a sync.
-	require.GreaterOrEqual(t, shared, 50, "rounds with both in one sync")
+	require.Equal(t, wanted, inARow, "rounds in a row with both in one sync")
 	require.NoError(t, out.Close())
 	<-ended
 	require.NoError(t, in.Close())
