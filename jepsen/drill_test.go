@@ -2,8 +2,6 @@ package jepsen
 
 import (
 	"bytes"
-	"net"
-	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fastpaca/context-store/bench/proc"
+	"github.com/fastpaca/context-store/archive/testserver"
 	"github.com/fastpaca/context-store/internal/suite"
 
 	"github.com/stretchr/testify/require"
@@ -46,7 +44,9 @@ func TestDrill(t *testing.T) {
 	c.start()
 
 	t.Setenv("PATH", filepath.Join(p.dir, "bin")+":"+os.Getenv("PATH"))
-	t.Setenv("DRILL_PORT", freePorts(t, 3))
+	firstPort, err := testserver.FreePorts(3)
+	require.NoError(t, err)
+	t.Setenv("DRILL_PORT", strconv.Itoa(firstPort))
 	stop := make(chan struct{})
 	load := c.load(ws, stop)
 	p.run(func(b pageBlock) bool { return strings.Contains(b.text, "drill.sh") })
@@ -73,26 +73,6 @@ func (c *cluster) export(n *node) []byte {
 	out, err := cmd.Output()
 	require.NoError(c.t, err, "%s", said.Bytes())
 	return out
-}
-
-// freePorts returns the first of count ports in a row that nobody uses.
-func freePorts(t *testing.T, count uint16) string {
-	t.Helper()
-	for {
-		first, err := proc.FreeAddr()
-		require.NoError(t, err)
-		free := uint16(0)
-		for ; free < count; free++ {
-			l, err := net.Listen("tcp", netip.AddrPortFrom(first.Addr(), first.Port()+free).String())
-			if err != nil {
-				break
-			}
-			_ = l.Close()
-		}
-		if free == count {
-			return strconv.Itoa(int(first.Port()))
-		}
-	}
 }
 
 // withoutCursors returns the lines of an export but for its cursors, which depend on the cluster.

@@ -3,8 +3,6 @@ package testserver
 import (
 	"bytes"
 	"fmt"
-	"math/rand/v2"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -114,25 +112,6 @@ func (t *tail) String() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return string(bytes.ToValidUTF8(t.b, []byte("?")))
-}
-
-// The ports of servers are below those that systems give to whoever asks for any (Linux from 32768 on, others from 49152): a
-// server that was killed finds its port again, whatever connections other tests have opened meanwhile.
-// Browsers and Node's fetch refuse 10080.
-const portMin, portMax = 10081, 32000
-
-// FreePort returns a TCP port that nobody listens on right now, and that stays free as long as nobody asks for that very one.
-func FreePort() (int, error) {
-	for try := 0; ; try++ {
-		port := portMin + rand.IntN(portMax-portMin)
-		l, err := net.Listen("tcp", "127.0.0.1:"+strconv.Itoa(port))
-		if err == nil {
-			return port, l.Close()
-		}
-		if try == 100 {
-			return 0, err
-		}
-	}
 }
 
 const ownerFile = "owner.pid"
