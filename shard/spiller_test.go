@@ -31,21 +31,19 @@ func TestLostHistoryStopsTheStart(t *testing.T) {
 			require.Equal(t, state.CodeOK, code)
 			n.Stats(&st)
 		}
-		settle := func() {
-			idle := false
+		await := func(condition func() bool) {
+			met := false
 			require.Eventually(t, func() bool {
-				require.NoError(t, g.loop.call(func() { idle = !g.tasks.any(taskSpill|taskSnapshot) && g.machine.SpillBytes() == 0 }))
-				return idle
+				require.NoError(t, g.loop.call(func() { met = condition() }))
+				return met
 			}, 40*time.Second, time.Millisecond)
 		}
-		settle()
-		_, code := appendText(n, "x", "one more") // a snapshot wants something new
-		require.Equal(t, state.CodeOK, code)
-		settle() // that may have been enough to spill: the snapshot must be of what is left then
-		n.Stats(&st)
-		taken := st.Snapshots
+		await(func() bool { return !g.tasks.any(taskSpill|taskHistory) && g.machine.SpillBytes() == 0 })
+		// The last snapshot must lack the messages that were spilled. A snapshot needs a new entry,
+		// and this one adds no message, so it starts no further spill.
+		require.Equal(t, state.CodeOK, put(n, "x"))
 		n.requestSnapshots([]uint32{group})
-		require.Eventually(t, func() bool { n.Stats(&st); return st.Snapshots > taken }, 40*time.Second, time.Millisecond)
+		await(func() bool { return g.snap.covered == g.applied })
 		require.NoError(t, n.Close())
 
 		names, err := disk.List("/data/history")
