@@ -38,12 +38,15 @@ func TestAllocAppendThroughNode(t *testing.T) {
 	require.Zero(t, testing.AllocsPerRun(2000, do))
 
 	var v state.View
+	var w state.Window
 	buf := make([]byte, 0, 64<<10)
 	require.Zero(t, testing.AllocsPerRun(1000, func() {
 		if n.Read(id, &v) != state.CodeOK {
 			t.Fatal("read")
 		}
-		buf = v.AppendWindow(buf[:0], 0)
+		v.Window(0, &w)
+		buf = w.AppendFacts(w.AppendMessages(buf[:0]))
+		w.Reset()
 	}))
 	require.Zero(t, testing.AllocsPerRun(1000, func() {
 		if n.Read(id, &v) != state.CodeOK {

@@ -52,7 +52,9 @@ func TestNodeParks(t *testing.T) {
 			var v state.View
 			require.Equal(t, state.CodeOK, n.Read([]byte(id(i)), &v))
 			require.Equal(t, version, v.Version)
-			require.Contains(t, string(v.AppendWindow(nil, 0)), "hello "+id(i))
+			var w state.Window
+			v.Window(0, &w)
+			require.Contains(t, string(w.AppendMessages(nil)), "hello "+id(i))
 		}
 	}
 	check(1)

@@ -15,6 +15,14 @@ import (
 	"github.com/fastpaca/context-store/tokenize"
 )
 
+// windowJSON returns the window of v for a budget, as a JSON object.
+func windowJSON(v *state.View, ceiling uint64) []byte {
+	var w state.Window
+	v.Window(ceiling, &w)
+	object := append(w.AppendMessages([]byte(`{"messages":[`)), ']')
+	return append(w.AppendFacts(object), '}')
+}
+
 func newParser(t testing.TB) *Parser {
 	counter, err := tokenize.New("chars:4")
 	require.NoError(t, err)
@@ -235,7 +243,7 @@ func FuzzParseAppend(f *testing.F) {
 			stored, _, _ := v.Message(res.FirstSeq + uint64(i))
 			requireSame(t, text, stored)
 		}
-		for _, answer := range [][]byte{v.AppendTail(nil, 100, 0), v.AppendHistory(nil, 1, 100), v.AppendWindow(nil, 0)} {
+		for _, answer := range [][]byte{v.AppendTail(nil, 100, 0), v.AppendHistory(nil, 1, 100), windowJSON(&v, 0)} {
 			require.True(t, json.Valid(answer), "%s", answer)
 		}
 	})
@@ -271,7 +279,7 @@ func FuzzParseCompact(f *testing.F) {
 		_, sent := rawMessages(t, body, "", "replacement")
 		var v state.View
 		m.Lookup([]byte("c")).View(&v)
-		window := v.AppendWindow(nil, 1<<50)
+		window := windowJSON(&v, 1<<50)
 		var got struct{ Messages []json.RawMessage }
 		require.NoError(t, json.Unmarshal(window, &got), "%s", window)
 		require.LessOrEqual(t, len(got.Messages), len(sent)) // orphaned tool results may be left out
