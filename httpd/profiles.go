@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"net/http/pprof"
+	"regexp"
 	"time"
 
 	"github.com/valyala/fasthttp"
@@ -16,6 +17,9 @@ const profilesPath = "/debug/pprof/"
 
 // maxProfileSeconds bounds a profile or trace, which is held in memory until it is complete.
 const maxProfileSeconds = 60
+
+// unservedProfiles matches the lines of the standard index that name a path which is not served.
+var unservedProfiles = regexp.MustCompile(`.*>(cmdline|symbol)[<:].*\n`)
 
 // profileOperations leaves out cmdline, since the command line may hold secrets.
 func profileOperations() (rows []operation) {
@@ -51,6 +55,9 @@ func (s *Server) serveProfile(ctx *fasthttp.RequestCtx, w *work) error {
 	for {
 		select {
 		case <-out.done:
+			if w.route == profilesPath {
+				out.body = unservedProfiles.ReplaceAll(out.body, nil)
+			}
 			out.copyTo(ctx)
 			return s.admit(w, len(out.body))
 		case <-time.After(disconnectEvery):

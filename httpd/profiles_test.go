@@ -4,6 +4,7 @@ import (
 	"compress/gzip"
 	"context"
 	"io"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -32,6 +33,18 @@ func TestProfilesNeedAnAdminKeyWithoutPrefix(t *testing.T) {
 	text, err := io.ReadAll(heap)
 	require.NoError(t, err)
 	require.Contains(t, string(text), "inuse_space")
+}
+
+func TestProfileIndexLinksOnlyToWhatIsServed(t *testing.T) {
+	g := newRig(t)
+	var linked, served []string
+	for _, link := range regexp.MustCompile(`href='(\w+)`).FindAllStringSubmatch(g.do("GET", profilesPath, "").body, -1) {
+		linked = append(linked, profilesPath+link[1])
+	}
+	for _, op := range profileOperations() {
+		served = append(served, string(op.route))
+	}
+	require.ElementsMatch(t, served, append(linked, profilesPath))
 }
 
 func TestProfileEndsEarly(t *testing.T) {
