@@ -283,7 +283,6 @@ func New(cfg Config) *Server {
 	s.life, s.endLife = context.WithCancel(context.Background())
 	s.replies.life, s.replies.interrupt = context.WithCancelCause(s.life)
 	s.forks = fork.NewJobs(func(source string, v any, stack []byte) { s.log.panicked(routeFork, []byte(source), v, stack) })
-	s.hasCPU = overload.NewGate().Admit
 	s.nobody = "none-" + rand.Text()
 	s.checks, s.reachEvery = make(chan struct{}, maxChecks), reachEvery
 	s.answers.Max = quota.Of(cfg.MemoryBytes)
@@ -300,6 +299,7 @@ func New(cfg Config) *Server {
 	s.longBuffers.New = func() any { return new(longBuffer) }
 	s.submissions.New = func() any { return &submissions{} }
 	s.metrics = newMetrics(s)
+	s.hasCPU = overload.NewGate(s.metrics.inflight.Load).Admit
 	s.drafts = newDrafts(s)
 	s.streams = stream.New(s.streamConfig())
 	s.fast = s.newFast()

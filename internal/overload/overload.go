@@ -13,8 +13,9 @@ import (
 )
 
 const (
-	// A round is long if it has more than longQueue requests, and takes more than longWait. A slow
-	// round without many requests is a freeze of the process, which rejections do not cure.
+	// A round is long if it takes more than longWait, and more than longQueue requests arrive in it
+	// or are in flight at its end. A slow round without many requests is a freeze of the process,
+	// which rejections do not cure.
 	longQueue = 256
 	longWait  = 100 * time.Millisecond
 	// After that, a round serves shortQueue requests, or more if they take less than shortWait.
@@ -28,8 +29,9 @@ const (
 
 // Gate admits requests.
 type Gate struct {
-	now   func() time.Duration
-	queue func(func()) // runs a function after the goroutines that are waiting
+	now      func() time.Duration
+	queue    func(func()) // runs a function after the goroutines that are waiting
+	inFlight func() int64
 
 	arrived     atomic.Uint64
 	round       atomic.Pointer[round] // nil: no probe is waiting
@@ -42,11 +44,12 @@ type round struct {
 	first uint64 // the number of the request that sent it
 }
 
-// NewGate returns a Gate that watches Go's scheduler.
-func NewGate() *Gate {
+// NewGate returns a Gate that watches Go's scheduler. inFlight counts the clients' unfinished requests.
+func NewGate(inFlight func() int64) *Gate {
 	start := time.Now()
 	return &Gate{
-		now: func() time.Duration { return time.Since(start) },
+		inFlight: inFlight,
+		now:      func() time.Duration { return time.Since(start) },
 		queue: func(f func()) {
 			go func() {
 				runtime.Gosched() // a new goroutine would run first
@@ -86,7 +89,10 @@ func (g *Gate) probe(r *round) {
 	}
 	g.queue(func() {
 		now := g.now()
-		if g.arrived.Load() > r.first+longQueue && now-r.began > longWait {
+		// Arrivals alone miss most of the queue in a cluster. A turn joins it again after its commit,
+		// and after the leader's response, and these can fill rounds until leaders are lost.
+		crowded := g.arrived.Load() > r.first+longQueue || g.inFlight() > longQueue
+		if crowded && now-r.began > longWait {
 			g.strictUntil.Store(int64(now + calmAfter))
 		}
 		g.round.Store(nil)

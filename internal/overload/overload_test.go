@@ -12,6 +12,7 @@ type batch struct {
 	pause    time.Duration // before it
 	requests int
 	cost     time.Duration // of a request that is served
+	inFlight int64         // requests that were admitted earlier, and have not ended
 }
 
 // play returns how many requests of each batch were served.
@@ -23,6 +24,7 @@ func play(batches ...batch) []int {
 	for i, b := range batches {
 		now += b.pause
 		probe = func() {}
+		g.inFlight = func() int64 { return b.inFlight }
 		for range b.requests {
 			if g.Admit() {
 				now += b.cost
@@ -42,6 +44,10 @@ func TestGate(t *testing.T) {
 	short := batch{requests: 40, cost: cost}
 	frozen := batch{requests: longQueue, cost: time.Second}
 	cheap := batch{requests: 5000, cost: 10 * time.Microsecond}
+	// In a cluster, most of a round is spent on turns that come back from their commit.
+	piled := batch{requests: 150, cost: 2 * time.Millisecond, inFlight: longQueue + 1}
+	closedLoop := batch{requests: 150, cost: 2 * time.Millisecond, inFlight: longQueue}
+	modelCalls := batch{requests: 150, cost: cost, inFlight: 4000}
 	cases := map[string]struct {
 		batches []batch
 		served  []int
@@ -52,6 +58,9 @@ func TestGate(t *testing.T) {
 		"rejections keep the queue short":     {[]batch{long, paused, paused, later}, []int{1000, 51, 51, 1000}},
 		"slow requests still get some turns":  {[]batch{long, {requests: 100, cost: 10 * time.Millisecond}}, []int{1000, 33}},
 		"few clients are never rejected":      {[]batch{frozen, frozen, frozen}, []int{longQueue, longQueue, longQueue}},
+		"requests in flight count as queued":  {[]batch{piled, piled, piled}, []int{150, 33, 33}},
+		"few in flight are never rejected":    {[]batch{closedLoop, closedLoop, closedLoop}, []int{150, 150, 150}},
+		"waiting for a model is no overload":  {[]batch{modelCalls, modelCalls, modelCalls}, []int{150, 150, 150}},
 		"a queue that moves fast is no fault": {[]batch{cheap, cheap, long}, []int{5000, 5000, 1000}},
 	}
 	for name, c := range cases {
