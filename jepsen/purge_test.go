@@ -71,7 +71,9 @@ func TestPurgeAndKill(t *testing.T) {
 	converse("stays", kept)
 	require.Eventually(t, func() bool {
 		found := dirsWith(t, n.dir, secret)
-		return found["wal"] && found["snap"] && found["history"]
+		// The last snapshot has put the context into the cold tier, unless it found it active.
+		snapshotted := found["snap"] || found["idle"]
+		return found["wal"] && snapshotted && found["history"]
 	}, 60*time.Second, 50*time.Millisecond)
 
 	var got receipt
