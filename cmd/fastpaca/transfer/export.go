@@ -96,4 +96,5 @@ type exporter struct {
 	from     resumePoint
 	vanished int            // contexts that were listed, and gone before they were read
 	missing  state.ShardSet // that were down when they were to be listed or read
+	corrupt  []string       // contexts that were left out
 }

@@ -266,8 +266,8 @@ func (x *exporter) write(pieces <-chan *piece) error {
 			continue
 		}
 		if p.id == "" {
-			// A resumed export must come by a missing shard again, and one by metadata starts over.
-			if x.missing.Len() > 0 || x.metadata != nil {
+			// A resumed export must come by what it left out again, and one by metadata starts over.
+			if x.missing.Len() > 0 || len(x.corrupt) > 0 || x.metadata != nil {
 				continue
 			}
 			// Only after a context of this run: before, the list may not have passed all contexts
@@ -292,6 +292,7 @@ func (x *exporter) write(pieces <-chan *piece) error {
 			err = x.out.rollback()
 		case errors.Is(err, client.ErrContextCorrupt) && x.skipLost:
 			x.api.say(fmt.Sprintf("context %q is corrupt; leaving it out", p.id))
+			x.corrupt = append(x.corrupt, p.id)
 			x.bar.messages.Add(-written)
 			err = x.out.rollback()
 		case errors.Is(err, client.ErrContextCorrupt):

@@ -169,11 +169,13 @@ func appendMessageLine(dst []byte, id string, message []byte) []byte {
 	return append(appendRaw(dst, "message", message), "}\n"...)
 }
 
+// lostFields marks the placeholder of a lost message.
+const lostFields = `"role":"user","content":"","erased":true,"lost":true`
+
 // appendLost appends the placeholder of a message that a store has lost. It has the form of a
 // purged message, which every import accepts.
 func appendLost(dst []byte, seq uint64, insertedAt string) []byte {
-	return fmt.Appendf(dst, `{"seq":%d,"role":"user","content":"","erased":true,"lost":true,"token_count":0,"metadata":{},"inserted_at":%q}`,
-		seq, insertedAt)
+	return fmt.Appendf(dst, `{"seq":%d,%s,"token_count":0,"metadata":{},"inserted_at":%q}`, seq, lostFields, insertedAt)
 }
 
 func appendCursorLine(dst []byte, cursor string) []byte {
