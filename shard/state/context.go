@@ -27,6 +27,7 @@ type Context struct {
 
 	log    ring.Log[Ext]
 	stored atomic.Pointer[storedPages] // of a head, in place of the messages of log (heads.go)
+	sums   atomic.Pointer[pieceSums]   // nil: none is known
 	subs   subscribers
 	// of is its machine's. nil: of no machine yet.
 	of *shared

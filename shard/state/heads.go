@@ -139,6 +139,7 @@ func (m *Machine) complete(r *recordReader, c *Context, stored *storedPages) (*C
 	}
 	before := c.bytes()
 	c.hasBodies.Store(whole.hasBodies.Load())
+	c.sums.Store(whole.sums.Load())
 	c.log.Adopt(&whole.log)
 	m.bytes.Add(c.bytes() - stored.bytes() - before)
 	c.stored.Store(nil) // from here on the loop changes c without the lock

@@ -43,14 +43,15 @@ type layout struct {
 	rest   []ring.PageImage // in the context's own record
 	bodies []piece          // of pages that are whole in memory
 	hollow []ring.PageImage // pages that are hollow there already
+	known  *pieceSums       // of pieces and bodies, for the next cut
 }
 
 // hasBodies reports whether l, which may be nil, has hollow pages.
 func (l *layout) hasBodies() bool { return l != nil && len(l.bodies)+len(l.hollow) > 0 }
 
 // cutPieces returns the layout of a log under a state machine version. An append changes no piece but the
-// last. It reads no body. room is scratch memory.
-func cutPieces(v *ring.View[Ext], rules uint32, room *rawBuffer) *layout {
+// last. It reads no body. known may be nil, and room is scratch memory.
+func cutPieces(v *ring.View[Ext], rules uint32, known *pieceSums, room *rawBuffer) *layout {
 	l, size := &layout{}, 0
 	for i := range v.Pages() {
 		page := v.Image(i)
@@ -58,24 +59,30 @@ func cutPieces(v *ring.View[Ext], rules uint32, room *rawBuffer) *layout {
 		case page.Body != nil:
 			l.hollow = append(l.hollow, page)
 		case rules >= rulesBodies && page.Removable() > 0:
-			body := newPiece([]ring.PageImage{page}, room)
+			body := l.newPiece([]ring.PageImage{page}, known, room)
 			l.bodies = append(l.bodies, body)
 			page = page.Hollowed(&ring.Body{Sum: body.sum})
 		}
 		l.rest = append(l.rest, page)
 		size += page.Len()
 		if size >= pieceBytes {
-			l.pieces = append(l.pieces, newPiece(l.rest, room))
+			l.pieces = append(l.pieces, l.newPiece(l.rest, known, room))
 			l.rest, size = nil, 0
 		}
 	}
 	return l
 }
 
-func newPiece(pages []ring.PageImage, room *rawBuffer) piece {
+// newPiece makes a piece, and notes its sum in l.known.
+func (l *layout) newPiece(pages []ring.PageImage, known *pieceSums, room *rawBuffer) piece {
 	p := piece{pages: pages}
 	raw := p.encode(room)
-	p.sum, p.size = recordSum(raw), len(raw)
+	hash := quickHash(raw)
+	p.sum, p.size = known.find(hash), len(raw)
+	if p.sum == 0 {
+		p.sum = recordSum(raw)
+	}
+	l.known = l.known.add(hash, p.sum)
 	return p
 }
 
@@ -148,6 +155,7 @@ func (d *stateDecoder) piece(ctx *Context, sum uint64) {
 	}
 	pages := stateDecoder{c: &chunkReader{done: true}, n: d.n, bodyOf: d.bodyOf, readPiece: d.readPiece}
 	pages.c.raw, pages.err = d.readPiece(sum)
+	ctx.sums.Store(ctx.sums.Load().add(quickHash(pages.c.raw), sum))
 	if d.bodyOf == nil {
 		pages.c.raw = slices.Clone(pages.c.raw) // the read of a body would overwrite it
 	}

@@ -156,3 +156,31 @@ func TestActiveContextKeepsItsPieces(t *testing.T) {
 	w.snapshot(func() {})
 	require.Len(t, w.m.parking.pieces, 3)
 }
+
+func TestSnapshotDoesNotSumUnchangedPieces(t *testing.T) {
+	more := encodeText(nil, "chat", strings.Repeat("x", 15_000)) // too long for the page of an old piece
+	for name, learn := range map[string]func(w *twins){
+		"loaded":            func(*twins) {},
+		"loaded after head": func(w *twins) { w.apply(retitle("chat", 1)) },
+		"written": func(w *twins) {
+			w.apply(more)
+			w.m.Lookup([]byte("chat")).sums.Store(nil)
+			w.snapshot(func() {})
+		},
+	} {
+		w := longTwins(t)
+		learn(w)
+		w.apply(more)
+		known := w.m.Lookup([]byte("chat")).sums.Load()
+		require.NotNil(t, known, name)
+		// Forged sums show which ones the snapshot takes over.
+		var forged history.Refs
+		for hash, sum := range known.byHash {
+			require.True(t, w.m.parking.pieces.Has(history.Ref{Sum: sum}), name)
+			known.byHash[hash] = sum + 1
+			forged = append(forged, history.Ref{Sum: sum + 1})
+		}
+		w.snapshot(func() {})
+		require.Subset(t, w.m.parking.pieces, forged, name)
+	}
+}

@@ -46,6 +46,7 @@ type capturedContext struct {
 	keys      []keyEntry
 	layout    *layout      // nil: its record has all pages
 	stored    *storedPages // of a head, in place of all pages
+	sums      *pieceSums
 
 	memory          int64 // Context.bytes
 	active, spilled bool
@@ -221,6 +222,7 @@ func (m *Machine) take(c *Captured, ordinal uint32) {
 func (c *Context) captured() capturedContext {
 	item := capturedContext{id: c.id, createdMs: c.createdMs, entry: c.entry, stored: c.stored.Load()}
 	item.hasBodies = c.hasBodies.Load()
+	item.sums = c.sums.Load()
 	c.log.View(&item.view)
 	item.keys = c.keys.Load().snapshot()
 	if planted.On(planted.KeysNotInSnapshot) {

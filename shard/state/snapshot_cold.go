@@ -200,10 +200,10 @@ func (c *Context) Encoder(sum uint64) func() []byte {
 	item := c.captured()
 	return func() []byte {
 		var buf rawBuffer
-		layouts := []*layout{cutPieces(&item.view, rulesBodies, &buf)}
+		layouts := []*layout{cutPieces(&item.view, rulesBodies, nil, &buf)}
 		if len(layouts[0].hollow) == 0 {
 			// A record from before RulesContract has all pages in itself.
-			layouts = append(layouts, cutPieces(&item.view, RulesContract, &buf), nil)
+			layouts = append(layouts, cutPieces(&item.view, RulesContract, nil, &buf), nil)
 		}
 		for _, item.layout = range layouts {
 			if item.layout != nil && item.layout.encode(sum, &buf) != nil {
@@ -268,6 +268,7 @@ func (w *slotWriter) slot(ordinal uint32, item *capturedContext, mark *captureMa
 		mark.now, err = w.toCold(ordinal, item, mark.was)
 		if inMemory && item.layout != nil {
 			mark.bodies = item.layout.bodies
+			mark.ctx.sums.Store(item.layout.known)
 		}
 	default:
 		before := w.file.rawBytes()
@@ -347,7 +348,7 @@ func (w *slotWriter) toCold(ordinal uint32, item *capturedContext, was place) (p
 	long := item.hasBodies || item.size(was) >= pieceBytes
 	// A record that cannot be decoded is copied as it is: it must not stop the shard's snapshots.
 	if w.c.rules >= RulesContract && long && w.load(ordinal, item, was) == nil {
-		item.layout = cutPieces(&item.view, w.c.rules, &w.piece)
+		item.layout = cutPieces(&item.view, w.c.rules, item.sums, &w.piece)
 	}
 	w.record.b = w.record.b[:0]
 	if err := w.emit(&w.record, ordinal, item, was); err != nil {
