@@ -12,6 +12,7 @@ const Bedrock Shape = "bedrock"
 var _ = register(provider{
 	formats: []*format{{
 		shape: Bedrock, decode: decodeBedrock, answers: RoleUser, userFirst: true, unique: true, alternates: true, media: true,
+		unchanged: unchangedBedrock,
 		fits: func(m *Message) bool {
 			for i := range m.Parts {
 				if m.Parts[i].Raw == m.Content || !isBlock(m.Parts[i].Raw.Of(m.b)) {

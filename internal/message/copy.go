@@ -22,6 +22,7 @@ type copier struct {
 	messages []copied
 	calls    []uint64 // the hashes of the ids of all calls
 	open     [][]byte // the ids of those without a result
+	byName   bool     // the calls have no ids, so open has the names of their tools
 	thinks   bool     // a message may have signed thinking
 }
 
@@ -100,7 +101,8 @@ func (c *copier) mayFollow(last, next copied, first bool) bool {
 	case RoleSystem:
 		return first || last.role == RoleSystem
 	case RoleUser:
-		return (first || last.role != RoleNone) && !last.thought && len(c.open) == 0
+		joined := c.to.alternates && last.awaitsReply()
+		return (first || last.role != RoleNone) && !joined && !last.thought && len(c.open) == 0
 	case RoleAssistant:
 		// Other formats may join two replies.
 		return !first && last.role == RoleNone || last.role == RoleAssistant && (c.to.loose || c.to.whole)
@@ -148,7 +150,7 @@ func (r *Renderer) copySegment(plan *Plan, at int) bool {
 	c := &r.copier
 	for i, hash := range c.calls {
 		free := r.ids.take(hash)
-		if !free && r.to.unique {
+		if !free && (r.to.unique || c.byName) {
 			r.ids.release(c.calls[:i])
 			plan.claims = plan.claims[:len(plan.claims)-i]
 			return false
@@ -160,6 +162,10 @@ func (r *Renderer) copySegment(plan *Plan, at int) bool {
 		plan.literal = append(plan.literal, "{}"...)
 		plan.ops = append(plan.ops, fields, op{literal: 1})
 		plan.outputs = append(plan.outputs, output{ops: 2, newest: uint32(i), role: m.role, settled: true})
+	}
+	last := &plan.outputs[len(plan.outputs)-1]
+	if r.to.alternates || r.to.callAfterUser && last.role == RoleAssistant {
+		last.settled = false // the next message may join it: see conversation.grows
 	}
 	plan.keys = append(plan.keys, r.keys[at:at+len(c.messages)]...)
 	plan.seal(segment{first: at == 0, closed: c.messages[len(c.messages)-1].awaitsReply(), thinks: c.thinks})

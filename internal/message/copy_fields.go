@@ -51,6 +51,18 @@ const (
 	fieldStep // this and the next mark a reply that is stored in steps
 	fieldOffset
 	fieldAnswerKey // the AI SDK adapter adds it to each question
+	fieldGeminiCall
+	fieldGeminiResult
+	fieldArgs
+	fieldResponse
+	fieldThought
+	fieldThoughtSignature
+	fieldBedrockCall
+	fieldBedrockResult
+	fieldBedrockID
+	fieldBedrockReasoning
+	fieldReasoningText
+	fieldJSON
 
 	knownFields = iota
 )
@@ -98,6 +110,18 @@ var fieldsByKey = map[string]fieldSet{
 	"fastpaca_step":        fieldStep,
 	"fastpaca_offset":      fieldOffset,
 	"answer_key":           fieldAnswerKey,
+	"functionCall":         fieldGeminiCall,
+	"functionResponse":     fieldGeminiResult,
+	"args":                 fieldArgs,
+	"response":             fieldResponse,
+	"thought":              fieldThought,
+	"thoughtSignature":     fieldThoughtSignature,
+	"toolUse":              fieldBedrockCall,
+	"toolResult":           fieldBedrockResult,
+	"toolUseId":            fieldBedrockID,
+	"reasoningContent":     fieldBedrockReasoning,
+	"reasoningText":        fieldReasoningText,
+	"json":                 fieldJSON,
 }
 
 // plainObject is a message or a part that has only known fields, each of them once.
@@ -152,7 +176,7 @@ func (o *plainObject) readMessage(json []byte, to Shape) bool {
 		case `"metadata"`:
 			removed = counted || to != AISDK
 		case `"id"`:
-			removed = (to == Chat || to == Anthropic) && walk.Kind() == '"'
+			removed = to != Responses && to != AISDK && walk.Kind() == '"'
 		}
 		if removed {
 			ended = o.has != 0
@@ -193,7 +217,8 @@ func (o *plainObject) hasOnly(fields fieldSet) bool { return o.has&^fields == 0 
 
 // isReply reports whether the message looks like the model's.
 func (o *plainObject) isReply() bool {
-	return o.is(fieldRole, `"assistant"`) || o.is(fieldType, `"function_call"`) || o.is(fieldType, `"reasoning"`)
+	return o.is(fieldRole, `"assistant"`) || o.is(fieldRole, `"model"`) ||
+		o.is(fieldType, `"function_call"`) || o.is(fieldType, `"reasoning"`)
 }
 
 // allOf reports whether a field is a list of at least one plain object, and ok is true of each.

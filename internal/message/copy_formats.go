@@ -44,6 +44,12 @@ func (o *plainObject) hasTextOutput() bool {
 		o.allOf(fieldContent, func(p plainObject) bool { return p.isTextPart() && !isBlank(p.get(fieldText)) })
 }
 
+// holdsFiles reports whether rendering may lift files out of the JSON of a result.
+func holdsFiles(json []byte) bool {
+	_, files := splitFiles(json)
+	return len(files) > 0
+}
+
 func unchangedChat(c *copier, o plainObject) Role {
 	const common = fieldRole | fieldContent | fieldName
 	if o.is(fieldRole, `"tool"`) {

@@ -17,7 +17,7 @@ import (
 	"github.com/fastpaca/context-store/internal/suite"
 )
 
-var copySeeds = flag.Uint64("copy-seeds", 1200, "conversations of TestCopiesEqualTheRendering")
+var copySeeds = flag.Uint64("copy-seeds", 1800, "conversations of TestCopiesEqualTheRendering")
 
 // regularExchanges have every form of a message that is copied, one in a line. $ is a number.
 var regularExchanges = map[string]string{
@@ -44,9 +44,20 @@ var regularExchanges = map[string]string{
 	"ai-sdk": `{"id":"u$","metadata":{"a":1},"role":"user","parts":[{"type":"text","text":"Hi"}],"answer_key":"k$"}
 {"id":"m$","role":"assistant","parts":[{"type":"step-start"},{"type":"reasoning","text":"Hm.","providerMetadata":{"anthropic":{"signature":"c2ln"}}},{"type":"tool-f","toolCallId":"a$","state":"output-available","input":{},"output":{"n":1},"callProviderMetadata":{}}]}
 {"fastpaca_step":0,"fastpaca_offset":0,"id":"n$","role":"assistant","parts":[{"type":"dynamic-tool","toolName":"f","toolCallId":"b$","state":"output-error","errorText":"No."},{"type":"text","text":"Yes.","state":"done","providerMetadata":{}}]}`,
+	"gemini": `{"role":"user","parts":[{"text":"Hi"}]}
+{"role":"model","parts":[{"text":"Hm.","thought":true},{"functionCall":{"name":"f","args":{}},"thoughtSignature":"c2ln"},{"functionCall":{"name":"g"}},{"functionCall":{"name":"f"}}]}
+{"role":"user","parts":[{"functionResponse":{"name":"g","response":{"output":"17"}}},{"functionResponse":{"name":"f","response":{"error":"No."}}},{"functionResponse":{"name":"f","response":{"data":1}}}]}
+{"parts":[{"functionCall":{"id":"a$","name":"f","args":{}},"thoughtSignature":"c2ln"},{"functionCall":{"id":"b$","name":"f"}}],"role":"model"}
+{"role":"user","parts":[{"functionResponse":{"id":"b$","name":"f","response":{}}},{"functionResponse":{"id":"a$","name":"f","response":{"n":1}}}]}
+{"role":"user","parts":[{"text":"And"},{"text":"then?"}]}
+{"id":"m$","role":"model","parts":[{"text":"Yes.","thoughtSignature":"c2ln"}]}`,
+	"bedrock": `{"role":"user","content":[{"text":"Hi"},{"text":"there"}]}
+{"role":"assistant","content":[{"reasoningContent":{"reasoningText":{"text":"Hm.","signature":"c2ln"}}},{"toolUse":{"toolUseId":"a$","name":"f","input":{}}},{"toolUse":{"toolUseId":"b$","name":"f","input":{},"type":"tool_use"}}]}
+{"role":"user","content":[{"toolResult":{"toolUseId":"b$","content":[{"text":"17"}],"status":"error"}},{"toolResult":{"toolUseId":"a$","content":[{"json":{"data":1}}]}}]}
+{"id":"m$","role":"assistant","content":[{"text":"Yes."}]}`,
 }
 
-var copiedFormats = []string{"openai", "anthropic", "responses", "ai-sdk"}
+var copiedFormats = []string{"openai", "anthropic", "responses", "ai-sdk", "gemini", "bedrock"}
 
 func regularChat(format string, exchanges int) (sent []string) {
 	for i := range exchanges {
@@ -57,14 +68,16 @@ func regularChat(format string, exchanges int) (sent []string) {
 
 // oddValues and oddKeys are those that some rule of rendering looks for.
 var (
+	oddFile   = `"data:image/png;base64,` + strings.Repeat("AAAA", 300) + `"`
 	oddValues = []string{
 		`null`, `""`, `" "`, `"\u00a0"`, `[]`, `{}`, `7`, `true`, `"a0"`, `"b0"`, `"\u00610"`, `"\ud83d"`, `"<system>"`, `"<sys"`, `"not a message of the user"`,
 		`"system"`, `"user"`, `"assistant"`, `"tool"`, `"message"`, `"reasoning"`, `"text"`, `"error"`, `"running"`, `"tool-error"`, `"input-available"`,
 		`{"tool_id":"p"}`, `{"type":"ephemeral"}`, `{"anthropic":{"type":"compaction"}}`, `[{"type":"text","text":""}]`, `[{"type":"unknown"}]`,
 		`[{"type":"image_url","image_url":{"url":"https://example.com/a.png"}}]`,
+		`"model"`, `"f"`, `"call_2_1"`, `"server_tool_use"`, `{"$ref":"a"}`, `{"cachePoint":{"type":"default"}}`, oddFile, `{"data":` + oddFile + `}`,
 	}
 	oddKeys = strings.Fields(`role type id content parts text name status metadata tool_calls refusal function_call reasoning_content is_error
-		caller citations cache_control state summary async createdAt \u0072ole`)
+		caller citations cache_control state summary async createdAt thought willContinue json \u0072ole`)
 	jsonKey = regexp.MustCompile(`"\w+": ?`)
 )
 
@@ -100,7 +113,7 @@ func TestCopiesEqualTheRendering(t *testing.T) {
 	var r message.Renderer
 	for seed := range *copySeeds {
 		rng := rand.New(rand.NewPCG(seed, 3))
-		format := copiedFormats[seed%4]
+		format := copiedFormats[int(seed)%len(copiedFormats)]
 		sent := regularChat(format, 2)
 		for range rng.IntN(4) {
 			at := rng.IntN(len(sent))
@@ -108,7 +121,7 @@ func TestCopiesEqualTheRendering(t *testing.T) {
 			case 0:
 				sent = slices.Insert(sent, at, sent[rng.IntN(len(sent))])
 			case 1:
-				other := append(regularChat(copiedFormats[rng.IntN(4)], 1), `{"role":"system","content":"Be kind."}`)
+				other := append(regularChat(copiedFormats[rng.IntN(len(copiedFormats))], 1), `{"role":"system","content":"Be kind."}`)
 				sent = slices.Insert(sent, at, other[rng.IntN(len(other))])
 			default:
 				sent[at] = disturb(rng, sent[at])
@@ -119,7 +132,7 @@ func TestCopiesEqualTheRendering(t *testing.T) {
 			window = slices.Delete(window, at, at+1)
 		}
 		o := message.Options{Format: format, Stable: rng.IntN(2 * len(window)), Cache: rng.IntN(2) == 0}
-		o.Gateway = format != "ai-sdk" && rng.IntN(2) == 0
+		o.Gateway = slices.Contains([]string{"openai", "anthropic", "responses"}, format) && rng.IntN(2) == 0
 		o.StaleThinking.To = rng.IntN(4)
 		requireSameAsRendering(t, &r, o, window)
 	}
@@ -146,7 +159,7 @@ func FuzzCopies(f *testing.F) {
 		if !json.Valid([]byte(text)) || !strings.HasPrefix(text, `{"`) || !strings.HasSuffix(text, "}") {
 			return
 		}
-		format := copiedFormats[which%4]
+		format := copiedFormats[int(which)%len(copiedFormats)]
 		sent := regularChat(format, 2)
 		sent[int(at)%len(sent)] = text
 		requireSameAsRendering(t, new(message.Renderer), message.Options{Format: format}, store(sent))

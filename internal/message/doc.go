@@ -42,7 +42,7 @@
 //	same.go          Same: whether two spellings are one message
 //	render.go        Renderer, and the rules that a format may have
 //	plan.go          reuse of work between windows; segments.go: making what is reused
-//	copy.go          the fast path for messages that need no change; copy_formats.go, copy_fields.go
+//	copy.go          the fast path for messages that need no change; copy_*.go have its rules
 //	cache.go         the plans of many conversations
 //	stored.go        what a stored message needs before it is decoded
 //	limits.go        a provider's limits on files; marks.go: cache breakpoints

@@ -18,6 +18,7 @@ const unsigned = "skip_thought_signature_validator"
 var _ = register(provider{
 	formats: []*format{{
 		shape: Gemini, decode: decodeGemini, write: writeGemini, answers: RoleUser, userFirst: true, callAfterUser: true, bareResults: true, draws: true, google: true,
+		unchanged: unchangedGemini,
 		fits: func(m *Message) bool {
 			for i := range m.Parts {
 				if !Lookup(m.b, m.Parts[i].Raw, "type").None() {
