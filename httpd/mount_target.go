@@ -28,12 +28,23 @@ func (t *flushTarget) Write(p []byte) (int, error) {
 
 // timedWriter gives each write to a connection a timeout.
 type timedWriter struct {
-	conn    net.Conn
-	timeout time.Duration
+	conn     net.Conn
+	accepted *conn // below conn; nil for an in-process call
+	timeout  time.Duration
 }
 
 // Write implements io.Writer.
 func (w timedWriter) Write(p []byte) (int, error) {
+	sent := 0
+	// A token nearly always fits into the socket, and then needs no deadline.
+	if c := w.accepted; c != nil && c.quick.sock != nil {
+		sent = c.quick.sock.tryWrite(p[:min(len(p), movePiece)])
+		c.l.s.metrics.bytesOut.Add(sent)
+	}
+	if sent == len(p) {
+		return sent, nil
+	}
 	w.conn.SetWriteDeadline(time.Now().Add(w.timeout))
-	return w.conn.Write(p)
+	n, err := w.conn.Write(p[sent:])
+	return sent + n, err
 }

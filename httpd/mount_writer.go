@@ -163,11 +163,12 @@ func (s *Server) streamFeature(ctx *fasthttp.RequestCtx, w *work, f *featureWrit
 		slot.Release() // which cancels the handler
 		record()
 	})
+	accepted, _ := ctx.Conn().(*conn)
 	hijack(ctx, func(c net.Conn) {
 		lost.Stop()
 		defer cancel()
 		slot.ServeHeld(c, func() (last []byte) {
-			t := &flushTarget{buffer: bufio.NewWriter(timedWriter{c, s.cfg.WriteTimeout}), chunked: client.Chunked}
+			t := &flushTarget{buffer: bufio.NewWriter(timedWriter{c, accepted, s.cfg.WriteTimeout}), chunked: client.Chunked}
 			fmt.Fprintf(t.buffer, "HTTP/1.1 %d %s\r\n%s", status, http.StatusText(status), client.Head)
 			_ = header.Write(t.buffer) // the buffer keeps the error for Flush
 			t.buffer.WriteString("\r\n")

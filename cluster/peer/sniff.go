@@ -2,9 +2,12 @@ package peer
 
 import (
 	"crypto/tls"
+	"io"
 	"net"
 	"sync"
 	"sync/atomic"
+
+	"github.com/fastpaca/context-store/internal/sock"
 )
 
 // recordHandshake is the first byte of every TLS connection (RFC 8446, section 5.1), and of no HTTP request.
@@ -47,7 +50,10 @@ type sniffed struct {
 type unread struct {
 	net.Conn
 	first []byte
+	out   io.Writer // to Conn
 }
+
+func (u *unread) Write(b []byte) (int, error) { return u.out.Write(b) }
 
 func (u *unread) Read(b []byte) (int, error) {
 	if len(u.first) > 0 && len(b) > 0 {
@@ -78,7 +84,7 @@ func (s *sniffed) decide() (net.Conn, error) {
 			return nil, err // as a deadline: the next Read tries again
 		}
 	}
-	var c net.Conn = &unread{Conn: s.Conn, first: first[:]}
+	var c net.Conn = &unread{Conn: s.Conn, first: first[:], out: sock.QuietWriter(s.Conn)}
 	if first[0] == recordHandshake {
 		c = tls.Server(c, s.cfg)
 	}

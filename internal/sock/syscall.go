@@ -11,8 +11,8 @@ const Supported = runtime.GOOS == "linux"
 // Read is read(2). A signal does not interrupt it.
 func Read(fd uintptr, b []byte) (int, syscall.Errno) { return retried(syscall.Read, fd, b) }
 
-// Write is write(2). A signal does not interrupt it.
-func Write(fd uintptr, b []byte) (int, syscall.Errno) { return retried(syscall.Write, fd, b) }
+// Write is write(2), as a quiet call. A signal does not interrupt it.
+func Write(fd uintptr, b []byte) (int, syscall.Errno) { return retried(quietWrite, fd, b) }
 
 func retried(call func(int, []byte) (int, error), fd uintptr, b []byte) (int, syscall.Errno) {
 	for {

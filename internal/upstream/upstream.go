@@ -20,6 +20,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/fastpaca/context-store/internal/sock"
 )
 
 const (
@@ -115,7 +117,7 @@ func New(protocol Protocol, cfg Config) *Client {
 		protocol: protocol, root: root, query: cfg.BaseURL.RawQuery, key: cfg.APIKey, headers: cfg.Headers, silence: silenceTimeout,
 		transport: &http.Transport{
 			Proxy:       http.ProxyFromEnvironment,
-			DialContext: (&net.Dialer{Timeout: dialTimeout}).DialContext, TLSHandshakeTimeout: dialTimeout,
+			DialContext: dial, TLSHandshakeTimeout: dialTimeout,
 			MaxIdleConnsPerHost: idleConnsMax, IdleConnTimeout: idleConnTimeout,
 			MaxResponseHeaderBytes: responseHeadMax,
 			DisableCompression:     true, // or a proxy may buffer a stream's events
@@ -127,6 +129,16 @@ func New(protocol Protocol, cfg Config) *Client {
 	}
 	c.limits.lookUp = c.lookUpLimit
 	return c
+}
+
+// dial connects to the provider or a proxy. TLS and HTTP/2 run on top of the result.
+func dial(ctx context.Context, network, address string) (net.Conn, error) {
+	dialer := net.Dialer{Timeout: dialTimeout}
+	c, err := dialer.DialContext(ctx, network, address)
+	if err != nil {
+		return nil, err
+	}
+	return sock.WithQuietReads(c), nil
 }
 
 // Protocol returns the API that the provider speaks.

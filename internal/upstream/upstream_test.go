@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -134,6 +135,42 @@ func TestStreamEnds(t *testing.T) {
 	c.silence = 20 * time.Millisecond
 	_, err := c.Do(t.Context(), Request{Path: "/v1/silent"})
 	require.ErrorIs(t, err, ErrTimeout)
+}
+
+func TestStreamOverTLS(t *testing.T) {
+	for _, major := range []int{1, 2} {
+		chunks := make(chan string)
+		server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			for {
+				w.(http.Flusher).Flush()
+				select {
+				case chunk := <-chunks:
+					io.WriteString(w, chunk)
+				case <-r.Context().Done():
+					return
+				}
+			}
+		}))
+		server.EnableHTTP2 = major == 2
+		server.StartTLS()
+		t.Cleanup(server.Close)
+		c := clientOf(t, OpenAI, server.URL)
+		c.transport.TLSClientConfig = server.Client().Transport.(*http.Transport).TLSClientConfig.Clone()
+
+		response, err := c.Do(t.Context(), Request{Path: "/v1/stream"})
+		require.NoError(t, err)
+		require.Equal(t, major, response.ProtoMajor)
+		for _, chunk := range []string{"a", strings.Repeat("word ", 50_000), "b"} {
+			chunks <- chunk
+			got := make([]byte, len(chunk))
+			_, err = io.ReadFull(response.Body, got)
+			require.NoError(t, err)
+			require.Equal(t, chunk, string(got))
+		}
+		server.CloseClientConnections()
+		_, err = ReadBody(response)
+		require.Error(t, err, "a broken stream is not complete")
+	}
 }
 
 func TestConnectionsAreReused(t *testing.T) {
