@@ -7,6 +7,7 @@ import (
 	"github.com/fastpaca/context-store/httpd/draft"
 	"github.com/fastpaca/context-store/httpd/stream"
 	"github.com/fastpaca/context-store/internal/backoff"
+	"github.com/fastpaca/context-store/internal/pulse"
 	"github.com/fastpaca/context-store/internal/quota"
 	"github.com/fastpaca/context-store/shard/state"
 )
@@ -63,13 +64,14 @@ func (d *drafts) board(id []byte, leader bool) *draft.Board {
 }
 
 func (d *drafts) run() {
-	t := time.NewTicker(draftTick)
+	t := pulse.NewTicker(draftTick)
 	defer t.Stop()
 	for n := 1; ; n++ {
 		select {
 		case <-d.stop:
 			return
 		case <-t.C:
+			t.Next()
 		}
 		d.book.Tick(time.Now(), func(b *draft.Board) {
 			b.Lead(d.leads(b.ID), time.Now())

@@ -21,6 +21,9 @@ const (
 	// draftBeat is the time between two writes to a draft that nobody follows, or that does not grow.
 	// The responses tell of a new follower and of a stop.
 	draftBeat = 500 * time.Millisecond
+	// beatGrid aligns the beats of all drafts, so that several share one wake-up of the node and one
+	// write to their leader. A coarser grid would delay tokens by longer bursts.
+	beatGrid = 100 * time.Millisecond
 	// draftFollowed is the least time between two writes to a draft that is followed.
 	draftFollowed = 50 * time.Millisecond
 	// draftFlush is how long the end of a reply may begin writes to its draft.
@@ -111,10 +114,14 @@ func (k *keeper) run(ctx context.Context) {
 // await waits for the pause, and then for new text or the heartbeat. Nothing waits for k.wake during
 // the pause, so that a token wakes no goroutine. It returns false after stop.
 func (k *keeper) await(ctx context.Context) bool {
+	untilBeat := draftBeat - time.Duration(time.Now().UnixNano())%beatGrid
+	if k.pause >= untilBeat {
+		return feature.Sleep(ctx, untilBeat) == nil
+	}
 	if feature.Sleep(ctx, k.pause) != nil {
 		return false
 	}
-	beat := time.After(draftBeat - k.pause)
+	beat := time.After(untilBeat - k.pause)
 	for !k.isBehind() {
 		select {
 		case <-k.wake:

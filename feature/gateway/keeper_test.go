@@ -100,6 +100,20 @@ func TestRequestsOfAReply(t *testing.T) {
 	}
 }
 
+func TestDraftsShareTheirBeats(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const drafts = 9
+		l := &draftLeader{fields: unfollowed}
+		beat := time.Now().Add(draftBeat) // the fake clock starts on the grid
+		for range drafts {
+			time.Sleep(beatGrid / (drafts + 1))
+			l.start(t).show(nil)
+		}
+		l.after(time.Until(beat)-1, func() { require.Equal(t, drafts, l.writes) })
+		l.after(1, func() { require.Equal(t, 2*drafts, l.writes) })
+	})
+}
+
 func TestSilentReplyHearsOfANewLeaderAndOfAStop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := &draftLeader{fields: unfollowed}
