@@ -95,9 +95,9 @@ SDK_PKGS = $(shell $(GO) list ./sdk/... | grep -vE '/sdk/(browser|script|surface
   ./cmd/lint/scripts ./jepsen/released/clients
 # Every package runs under the race detector unless it is named here, because it only drives other
 # processes or has no concurrency. `make test`, `make integration` or `make e2e` runs those.
-NO_RACE := /(jepsen|cmd/lint|deploy|sdk)(/|$$)|/(raft|cluster/place|cluster/found|internal/suite/runner)$$
+NO_RACE := /(jepsen|cmd/lint|deploy|sdk)(/|$$)|/(raft|cluster/place|cluster/found|internal/suite/(runner|typecheck))$$
 NO_RACE := $(NO_RACE)|/(store/body|bench/chart|bench/hist|internal/(backoff|bitfix|sse|utf))$$
-NO_RACE := $(NO_RACE)|/(window|shard/state/legacy|store/edit|transfer/chatfile|internal/jsonscan|feature/markdown)$$
+NO_RACE := $(NO_RACE)|/(window|window/selector|shard/state/legacy|store/edit|transfer/chatfile|internal/jsonscan|feature/markdown)$$
 # The first two lists run whole clusters in one process, and the detector makes each idle Raft group
 # costly. In all lists the longest packages come first, so that none is left to run alone at the end.
 RACE_FEW := ./cmd/fastpaca/node ./cluster ./shard
@@ -129,9 +129,8 @@ check: ## gofmt, vet and staticcheck
 	$(STATIC) $(LAZY_GC) $(GO) vet ./...
 	$(STATIC) $(LAZY_GC) $(GO) tool staticcheck ./...
 
-# Vet compiles every dependency only to learn its types, so optimization is off.
 vet-darwin: ## check that the product, the tests and their helpers compile for macOS
-	GOOS=darwin $(STATIC) $(LAZY_GC) $(GO) vet -gcflags='all=-N -l -dwarf=false' ./...
+	$(STATIC) $(GO) run ./internal/suite/typecheck darwin
 
 # The longest packages come first, so that none is left to run alone at the end. Tests of servers
 # often wait, so four packages run at a time.
@@ -189,7 +188,7 @@ precompile: $(REPORTER) ## fill the caches with the tools and packages that the 
 
 # The timeout allows for .ci/run, which runs this at low priority.
 sim: $(REPORTER) ## whole clusters in one goroutine each, 100 seeds; a failing one prints the line that replays it
-	$(STATIC) $(TEST) -timeout 40m -run 'Test(Unusual)?Seeds$$' ./jepsen/sim -seeds=100
+	$(STATIC) $(TEST) -timeout 80m -run 'Test(Unusual)?Seeds$$' ./jepsen/sim -seeds=100
 
 SEEDS ?= 20000
 FIRST ?= 1

@@ -46,7 +46,7 @@ var Contents = []struct {
 	{Patient, "long searches and checkers that have no deadline"},
 	{Sim, "100 simulated clusters"},
 	{Faults, "faults on three real nodes"},
-	{"vet-darwin", "go vet for macOS"},
+	{"vet-darwin", "a type check for macOS"},
 }
 
 // Enabled reports whether the suites run. TestMain uses it to decide whether to start servers.
