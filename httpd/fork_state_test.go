@@ -78,6 +78,7 @@ func TestForkBeforeASummary(t *testing.T) {
 // TestWholeForkServesTheSameWindow forks random conversations, and then continues both sides alike.
 // Each seed is a subtest, and -fork-seeds runs more of them.
 func TestWholeForkServesTheSameWindow(t *testing.T) {
+	suite.Sequential(t)
 	g := newRig(t)
 	seeds := []uint64{768} // its window begins with a call that the summary covers
 	for seed := range *forkSeeds {

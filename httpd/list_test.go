@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/stretchr/testify/require"
 )
@@ -43,6 +44,7 @@ func (g *rig) contextsOf(limit int) (entries map[string]string, ids []string) {
 
 // TestListHasEveryContextOnce: as GET shows it, in an order that stays, whatever the size of the pages.
 func TestListHasEveryContextOnce(t *testing.T) {
+	suite.Sequential(t)
 	g := newRig(t)
 	require.Equal(t, `{"contexts":[],"next_cursor":null}`, g.ok(200, "GET", "/v1/contexts", ""))
 	const total = 300

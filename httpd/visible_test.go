@@ -10,6 +10,7 @@ import (
 	"github.com/fastpaca/context-store/feature/conversations"
 	"github.com/fastpaca/context-store/feature/mcp"
 	"github.com/fastpaca/context-store/httpd/access"
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/stretchr/testify/require"
 )
 
@@ -104,6 +105,7 @@ func appendShapes(back *rig) (ids []string) {
 // TestEveryRouteWithTheScopeView reads every message shape through each route and parameter that
 // the route table opens to the scope view.
 func TestEveryRouteWithTheScopeView(t *testing.T) {
+	suite.Sequential(t)
 	features := append(conversations.Routes(), mcp.Routes("test")...)
 	shown := strings.Count(strings.Join(messageShapes, ""), "SHOWN")
 	for node, kind := range []string{"leader", "follower", "relay"} {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/raft"
 	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard/state"
@@ -91,6 +92,7 @@ func (nowhere) SendSnapshot(raft.Message) {}
 // snapshot was taken before. As long as the newest snapshot has the context, so has the history: a
 // replica that starts from it would miss messages.
 func TestPurgeDuringAPass(t *testing.T) {
+	suite.Sequential(t)
 	r := newHistoryRig(t, func(string) {})
 	r.do(state.EncodePurge(nil, []byte("gone")))
 	for r.n.erases.pass == nil || r.g.told.Load() < r.n.erases.pass.jobs[0].upTo {

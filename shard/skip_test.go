@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/raft"
 	"github.com/fastpaca/context-store/shard/datadir"
 	"github.com/fastpaca/context-store/shard/state"
@@ -49,7 +50,10 @@ func requireTexts(t *testing.T, o Options, want map[string][]string) {
 	require.NoError(t, n.Close())
 }
 
-func TestSkipKeepsAllOtherEntries(t *testing.T) { inFakeTime(t, testSkipKeepsAllOtherEntries) }
+func TestSkipKeepsAllOtherEntries(t *testing.T) {
+	suite.Sequential(t)
+	inFakeTime(t, testSkipKeepsAllOtherEntries)
+}
 
 func testSkipKeepsAllOtherEntries(t *testing.T) {
 	hang, _ := hangAtPoison(t)
@@ -72,7 +76,10 @@ func testSkipKeepsAllOtherEntries(t *testing.T) {
 	}
 }
 
-func TestSalvageSkipsFaults(t *testing.T) { inFakeTime(t, testSalvageSkipsFaults) }
+func TestSalvageSkipsFaults(t *testing.T) {
+	suite.Sequential(t)
+	inFakeTime(t, testSalvageSkipsFaults)
+}
 
 func testSalvageSkipsFaults(t *testing.T) {
 	hang, _ := hangAtPoison(t)

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"unsafe"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/wal/walfs"
 
 	"github.com/stretchr/testify/require"
@@ -14,6 +15,7 @@ import (
 // TestBlocksAreTheFile: whatever is appended and written, in pieces of any length, whole is what the file has from the block
 // on in which the piece begins, padded what it has from the piece on, and the memory is as a disk wants it.
 func TestBlocksAreTheFile(t *testing.T) {
+	suite.Sequential(t)
 	noise := make([]byte, 202000)
 	for i := range noise {
 		noise[i] = byte(i*i>>3) | 1

@@ -115,6 +115,7 @@ func TestURLRefused(t *testing.T) {
 // TestURLKeepsPasswords: a password of any characters, not encoded, is refused or taken as one:
 // no part becomes a host, a database or a setting, which are logged.
 func TestURLKeepsPasswords(t *testing.T) {
+	suite.Sequential(t)
 	r := rand.New(rand.NewPCG(20, 6))
 	taken := 0
 	for range 20_000 {

@@ -107,6 +107,7 @@ func TestSkipCorruptAndStandby(t *testing.T) {
 }
 
 func TestRetentionWithBrokenManifests(t *testing.T) {
+	suite.Sequential(t)
 	s, repo := startStore(t, t.TempDir(), shard.Options{}), newRepository(t)
 	s.add("secret", "text")
 	first, second := s.backUp(repo, Options{}), s.backUp(repo, Options{})

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/stretchr/testify/require"
 
 	"github.com/fastpaca/context-store/ring"
@@ -67,6 +68,7 @@ func rewriteChat(t *testing.T, s *testStore, repo *Repository, change func([]rin
 
 // Commit 80abef5 wrote such backups.
 func TestRestoreWithoutDetailsOfTheLastMessage(t *testing.T) {
+	suite.Sequential(t)
 	repo, dir := newRepository(t), t.TempDir()
 	m := rewriteChat(t, compactedChat(t), repo, func(msgs []ring.Stored) {
 		for i := range msgs {
@@ -85,6 +87,7 @@ func TestRestoreWithoutDetailsOfTheLastMessage(t *testing.T) {
 }
 
 func TestOneMalformedContextDoesNotBlockTheOthers(t *testing.T) {
+	suite.Sequential(t)
 	s, repo := compactedChat(t), newRepository(t)
 	s.add(sameShard("chat"), "in the same pack")
 	m := rewriteChat(t, s, repo, func(msgs []ring.Stored) { msgs[2].Version = 1 })

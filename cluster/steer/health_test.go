@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/cluster/place"
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/stretchr/testify/require"
 )
@@ -102,6 +103,7 @@ func clocks(offsets ...time.Duration) fault {
 func toThird(_, b uint64) bool { return b == 3 }
 
 func TestVerdicts(t *testing.T) {
+	suite.Sequential(t)
 	firstPair := func(a, b uint64) bool { return a == 1 && b == 2 }
 	oneWay := fault{trip: func(_ time.Duration, from, to uint64) time.Duration {
 		if from == 1 && to == 2 {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/stretchr/testify/require"
 
 	"github.com/fastpaca/context-store/internal/convtest"
@@ -77,6 +78,7 @@ func withOutput(m *message.Message, text string) string {
 }
 
 func TestOutputsAreCountedAsTheyAreSent(t *testing.T) {
+	suite.Sequential(t)
 	words := strings.Repeat("word ", 2000)
 	for output, isFile := range map[string]bool{
 		`{"content":[{"type":"image","data":"` + screenshot + `","mimeType":"image/png"}]}`:                          true,

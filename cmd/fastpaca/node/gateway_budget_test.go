@@ -63,6 +63,7 @@ func toolStep(path, id, result string) (call, output object) {
 }
 
 func TestGatewayShortensAResultThatIsLargerThanTheModel(t *testing.T) {
+	suite.Sequential(t)
 	withGateway(t, nil, func(g *gatewayRig) {
 		for _, mode := range []string{"append", "record"} {
 			g.each(mode, func(g *gatewayRig, path, id string) {
@@ -90,6 +91,7 @@ func TestGatewayShortensAResultThatIsLargerThanTheModel(t *testing.T) {
 // TestGatewayKeepsTheContract: the model gets the system prompt beside a result that it has to
 // shorten, and a paste together with the question about it.
 func TestGatewayKeepsTheContract(t *testing.T) {
+	suite.Sequential(t)
 	withGateway(t, nil, func(g *gatewayRig) {
 		store := func(id string, budget int, messages ...object) {
 			g.ok("PUT", "/v1/contexts/"+id, object{"token_budget": budget, "policy": "budget"})

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/stretchr/testify/require"
 )
 
@@ -23,6 +24,7 @@ func partOf(history []string, part string) []string {
 // TestGatewayLosesNoAnswerToAGuardrail mixes what the agent and its guardrail get with the order of
 // their requests. A is the agent, G the guardrail, and a digit counts the earlier attempts.
 func TestGatewayLosesNoAnswerToAGuardrail(t *testing.T) {
+	suite.Sequential(t)
 	clients := []struct{ mode, sends string }{{"append", "question"}, {"auto", "question"}, {"auto", "history"}, {"record", "history"}}
 	orders := [][]string{{"G0", "A0"}, {"A0", "G0"}, {"A0", "G1"}, {"G0", "A0", "G1"}, {"A0", "G0", "G1"}, {"A0", "G0", "A1"}}
 	withGateway(t, nil, func(g *gatewayRig) {

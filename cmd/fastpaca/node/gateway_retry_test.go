@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/stretchr/testify/require"
 )
 
@@ -46,6 +47,7 @@ func imagePart(path, url string) object {
 }
 
 func TestGatewayOutlivesErrorsOfAnyWording(t *testing.T) {
+	suite.Sequential(t)
 	withGateway(t, nil, func(g *gatewayRig) {
 		for status, text := range map[int]string{
 			400: "Range of input length should be [1, 4000]", 413: "Request Entity Too Large", 422: "no",

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -165,6 +166,7 @@ func TestGatewayStoresARetriedGuardrailOnce(t *testing.T) {
 }
 
 func TestGatewayCutsAHistoryOnlyByAChosenBudget(t *testing.T) {
+	suite.Sequential(t)
 	document := "CONTRACT" + filler(120_000)
 	withGateway(t, nil, func(g *gatewayRig) {
 		g.each("default", func(g *gatewayRig, path, id string) {
@@ -182,6 +184,7 @@ func TestGatewayCutsAHistoryOnlyByAChosenBudget(t *testing.T) {
 
 // TestGatewayKnowsWhoSetTheDefaultBudget: the owner may choose the very number that is the default.
 func TestGatewayKnowsWhoSetTheDefaultBudget(t *testing.T) {
+	suite.Sequential(t)
 	withGateway(t, withCredentials(), func(g *gatewayRig) {
 		budget, hello := object{"token_budget": 100_000}, conversation(chatPath, nil, "Hello.")
 		start := func(caller *gatewayRig, id string, headers ...string) {
