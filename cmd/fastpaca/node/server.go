@@ -149,7 +149,7 @@ func serveOnce(ctx context.Context, cfg *settings, log *ops.Logger) (err error) 
 	if err != nil {
 		return errors.Join(err, ln.Close())
 	}
-	stopPacing := process.PaceCollector(ctx)
+	stopPacing := process.PaceCollector(ctx, cfg.nodeMemory())
 	defer stopPacing()
 	cfg.upstreams.open()
 	defer cfg.upstreams.close()

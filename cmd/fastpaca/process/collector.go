@@ -2,6 +2,7 @@ package process
 
 import (
 	"context"
+	"math"
 	"os"
 	"runtime/debug"
 	"runtime/metrics"
@@ -26,6 +27,49 @@ func gcPercent(live uint64) int {
 		return percentMax
 	}
 	return max(garbagePercent, min(percentMax, int(garbageFloor*100/live)))
+}
+
+// Messages may take 60% of a node's memory. With buffers, garbage, and the free pages that Go keeps beside
+// that garbage, a busy node would pass 90%. So the collector works harder from ceilingPercent on.
+const (
+	ceilingPercent = 75
+	// ceilingLeast is for a low limit of messages, which says little about the memory of the process.
+	ceilingLeast = 400 << 20
+	// tightPercent takes the place of garbagePercent above the ceiling.
+	tightPercent = 10
+)
+
+// softLimit is the GOMEMLIMIT of a node with total bytes of memory, 0 if that is unknown. It stays above the
+// needed bytes, which no collection frees: below them the collector would never stop.
+func softLimit(total, needed int64) int64 {
+	if total <= 0 {
+		return math.MaxInt64
+	}
+	return max(total/100*ceilingPercent, ceilingLeast, needed+max(garbageFloor, needed/100*tightPercent))
+}
+
+// heapGauge reads the memory of the runtime.
+type heapGauge [5]metrics.Sample
+
+func newHeapGauge() *heapGauge {
+	return &heapGauge{
+		{Name: "/gc/heap/live:bytes"},
+		{Name: "/memory/classes/total:bytes"},
+		{Name: "/memory/classes/heap/objects:bytes"},
+		{Name: "/memory/classes/heap/free:bytes"},
+		{Name: "/memory/classes/heap/released:bytes"},
+	}
+}
+
+// read returns the live heap, and that with stacks, metadata and fragmentation.
+func (g *heapGauge) read() (live uint64, needed int64) {
+	metrics.Read(g[:])
+	live = g[0].Value.Uint64()
+	overhead := g[1].Value.Uint64()
+	for _, heap := range g[2:] {
+		overhead -= heap.Value.Uint64()
+	}
+	return live, int64(live + overhead)
 }
 
 const (
@@ -72,10 +116,10 @@ func CollectForRecovery(total int64) (done func()) {
 // paceEvery is how often the pace is looked at.
 const paceEvery = 200 * time.Millisecond
 
-// PaceCollector sets GOGC from the live heap every paceEvery, unless the operator has set GOGC or GOMEMLIMIT. It begins
-// when what collectForRecovery leaves to do must be done.
-// Setting it stops the world for some microseconds, so that small changes are left alone.
-func PaceCollector(ctx context.Context) (stop func()) {
+// PaceCollector sets GOGC and GOMEMLIMIT from the live heap every paceEvery, unless the operator has set one of them. It begins
+// when what CollectForRecovery leaves to do must be done. total is as there.
+// Setting either stops the world for some microseconds, so that small changes are left alone.
+func PaceCollector(ctx context.Context, total int64) (stop func()) {
 	if operatorPaces() {
 		return func() {}
 	}
@@ -84,7 +128,8 @@ func PaceCollector(ctx context.Context) (stop func()) {
 	current := 100 // Go's default
 	go func() {
 		defer close(done)
-		sample := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+		gauge := newHeapGauge()
+		limit := int64(math.MaxInt64)
 		tick := time.NewTimer(2 * settleTime)
 		defer tick.Stop()
 		for {
@@ -93,10 +138,15 @@ func PaceCollector(ctx context.Context) (stop func()) {
 				tick.Reset(pulse.Until(paceEvery))
 			case <-ctx.Done():
 				debug.SetGCPercent(100)
+				debug.SetMemoryLimit(math.MaxInt64)
 				return
 			}
-			metrics.Read(sample)
-			if want := gcPercent(sample[0].Value.Uint64()); want*5 < current*4 || want*4 > current*5 {
+			live, needed := gauge.read()
+			if want := softLimit(total, needed); max(want-limit, limit-want) > garbageFloor/8 {
+				debug.SetMemoryLimit(want)
+				limit = want
+			}
+			if want := gcPercent(live); want*5 < current*4 || want*4 > current*5 {
 				debug.SetGCPercent(want)
 				current = want
 			}
