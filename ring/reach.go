@@ -32,7 +32,7 @@ func (s *Span) Reach(place uint64) uint64 {
 // bytes returns at least the size of all messages of s, without a look at those in the log.
 func (s *Span) bytes() (n int) {
 	for i := range s.Head {
-		n += len(s.Head[i].JSON)
+		n += s.Size(i)
 	}
 	for i := range s.Tail.pages {
 		n += s.Tail.pages[i].size()

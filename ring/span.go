@@ -14,11 +14,20 @@ type Span struct {
 	From  uint64 // place of position len(head)
 	Last  uint64 // the newest place that has a message
 
+	// Absent has the JSON that messages of Head lack. If it is nil, they are as in Tail (see Facts).
+	Absent Absent
+
 	near    entry  // the page that was looked at last
 	nearEnd uint64 // the seq after its last message
 
 	Lead, Summary int       // of the head
 	Covers        [2]uint64 // seqs that the summary stands for
+}
+
+// Absent supplies the JSON of messages on demand, by their positions.
+type Absent interface {
+	JSON(pos int, use Use) []byte
+	Size(pos int) int
 }
 
 // NewSpan returns the span of a window over t.
@@ -215,16 +224,24 @@ func (s *Span) Tokens(pos int) uint32 {
 }
 
 // JSON returns the message at pos, without copying.
-func (s *Span) JSON(pos int) []byte { return s.json(pos, Again) }
+func (s *Span) JSON(pos int) []byte { return s.JSONFor(pos, Again) }
 
 // JSONOnce is JSON for a caller that remembers what it has learned, so that a body need not stay in memory.
-func (s *Span) JSONOnce(pos int) []byte { return s.json(pos, Once) }
+func (s *Span) JSONOnce(pos int) []byte { return s.JSONFor(pos, Once) }
 
-func (s *Span) json(pos int, use Use) []byte {
-	if pos < len(s.Head) {
+// JSONFor is JSON or JSONOnce.
+func (s *Span) JSONFor(pos int, use Use) []byte {
+	var seq uint64
+	switch {
+	case pos >= len(s.Head):
+		seq = s.At(pos)
+	case s.Head[pos].JSON != nil:
 		return s.Head[pos].JSON
+	case s.Absent != nil:
+		return s.Absent.JSON(pos, use)
+	default:
+		seq = s.Head[pos].Seq
 	}
-	seq := s.At(pos)
 	if !s.Tail.has(seq) {
 		return nil
 	}
@@ -239,10 +256,17 @@ func (s *Span) json(pos int, use Use) []byte {
 
 // Size returns the length of the JSON at pos. It reads no body.
 func (s *Span) Size(pos int) int {
-	if pos < len(s.Head) {
+	var seq uint64
+	switch {
+	case pos >= len(s.Head):
+		seq = s.At(pos)
+	case s.Head[pos].JSON != nil:
 		return len(s.Head[pos].JSON)
+	case s.Absent != nil:
+		return s.Absent.Size(pos)
+	default:
+		seq = s.Head[pos].Seq
 	}
-	seq := s.At(pos)
 	if !s.Tail.has(seq) {
 		return 0
 	}
@@ -250,7 +274,8 @@ func (s *Span) Size(pos int) int {
 	return int(slot.len())
 }
 
-// Facts is Message without a read of a body. JSON is nil if the message is in one.
+// Facts is Message without a read of a body. JSON is nil if the message is in one. A read may put such a
+// message into the head of another window over the same tail.
 func (s *Span) Facts(pos int) HeadMsg {
 	if pos < len(s.Head) {
 		return s.Head[pos]
@@ -261,7 +286,9 @@ func (s *Span) Facts(pos int) HeadMsg {
 // Message returns the message at pos with its facts, without copying.
 func (s *Span) Message(pos int) HeadMsg {
 	if pos < len(s.Head) {
-		return s.Head[pos]
+		msg := s.Head[pos]
+		msg.JSON = s.JSON(pos)
+		return msg
 	}
 	return s.Tail.HeadMsg(s.At(pos))
 }

@@ -186,8 +186,8 @@ func (s *cutter) firstStep(user, step int, room uint64) int {
 	if s.s.Flags(first)&ring.FlagRead != 0 && len(s.s.AuxOn(first)) == 0 && s.facts(first)&ring.FlagThought == 0 {
 		return 0 // one part, and no reasoning
 	}
-	json := s.s.JSON(first)
-	if !hasSignature(json) || !s.read(json) || !s.msg.Has(message.KindReasoning) {
+	signed := func(json []byte) bool { return hasSignature(json) && s.read(json) && s.msg.Has(message.KindReasoning) }
+	if !s.ask(first, memoSignedReasoning, signed) {
 		return 0
 	}
 	end := s.nextStep(first+1, first, step)

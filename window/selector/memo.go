@@ -8,8 +8,8 @@ import (
 
 // Memo keeps the expensive results for one context from one read to the next: rewritten messages,
 // the outlines before a cut, and which messages need no cleaning. Each follows from its key, so a
-// Memo changes no result. The caller drops it when settings, edits or the summary change. A nil
-// Memo keeps nothing.
+// Memo changes no result. The caller shrinks it when edits, the summary or settings change, and drops
+// it when messages are purged or rewritten by other rules. A nil Memo keeps nothing.
 type Memo struct {
 	entries map[memoKey]*memoEntry
 	regular regularRun
@@ -40,11 +40,24 @@ const (
 	memoStrip
 	memoOutline
 	memoRun
+
+	// The questions of reader.ask:
+	memoHoldsSteps
+	memoSignedReasoning
+	memoWantsUserFirst
+	memoNamesProgram
+	memoEmptyBesideCalls
+	memoHasText
 )
 
 // memoEntry is immutable but for read.
 type memoEntry struct {
 	read uint64 // the last one that has used it
+	// source is the size of the largest message that it was derived from.
+	source int
+
+	// Of ask:
+	answer bool
 
 	// Of reduce and thinned:
 	json       []byte
@@ -68,6 +81,9 @@ type memoEntry struct {
 // memoSlack is how many unused entries a Memo may have beyond the number of used ones.
 const memoSlack = 8
 
+// lastingShare is how many times larger than an entry its message must be for Shrink to keep it.
+const lastingShare = 4
+
 func (e *memoEntry) size() int {
 	const beside = unsafe.Sizeof(memoEntry{}) + 2*unsafe.Sizeof(memoKey{})
 	size := int(beside) + len(e.json) + cap(e.outlines)*int(unsafe.Sizeof(outlined{}))
@@ -76,8 +92,9 @@ func (e *memoEntry) size() int {
 		size += int(unsafe.Sizeof(*c)) + len(c.left.JSON) + len(c.left.Aux)
 	}
 	if e.run != nil {
+		size += len(e.run.before) + len(e.run.after)
 		for _, step := range e.run.steps {
-			size += int(unsafe.Sizeof(step)) + len(step.JSON) + len(step.Aux)
+			size += int(unsafe.Sizeof(step)) + len(step.JSON) + len(step.Aux) + len(step.opening)
 		}
 	}
 	return size
@@ -109,6 +126,7 @@ func (m *Memo) put(key memoKey, newest uint64, e memoEntry) {
 	kept := new(memoEntry)
 	*kept = e
 	kept.read = m.read
+	kept.source = max(e.source, key.size)
 	m.entries[key] = kept
 	m.bytes += e.size()
 	m.used++
@@ -153,6 +171,18 @@ func (m *Memo) EndRead() {
 	}
 	m.read++
 	m.used = 0
+}
+
+// Shrink keeps only the entries that spare the read of a large message, which may be on disk, and are
+// much smaller than it. They follow from messages of the log alone, so they outlast edits and evictions.
+func (m *Memo) Shrink() {
+	for key, e := range m.entries {
+		if e.source < max(ring.LargeMessage, lastingShare*e.size()) {
+			m.bytes -= e.size()
+			delete(m.entries, key)
+		}
+	}
+	*m = Memo{entries: m.entries, bytes: m.bytes, read: m.read}
 }
 
 // Bytes returns about the memory of m.

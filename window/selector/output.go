@@ -134,7 +134,7 @@ func (s *Selection) Append(dst []byte) []byte {
 			continue
 		}
 		for ; r.lo < min(r.hi, len(s.s.Head)); r.lo++ {
-			dst = append(append(dst, s.s.Head[r.lo].JSON...), ',')
+			dst = append(append(dst, s.s.JSON(r.lo)...), ',')
 		}
 		if r.lo < r.hi {
 			from := s.s.At(r.lo)
@@ -157,7 +157,7 @@ func (s *Selection) Each(f func(json []byte, seq uint64)) {
 			continue
 		}
 		for ; r.lo < min(r.hi, len(s.s.Head)); r.lo++ {
-			f(s.s.Head[r.lo].JSON, 0)
+			f(s.s.JSON(r.lo), 0)
 		}
 		if r.lo < r.hi {
 			seq := s.s.At(r.lo)
@@ -173,10 +173,17 @@ func (s *Selection) Each(f func(json []byte, seq uint64)) {
 func (s *Selection) EachRun(f func(from, to uint64)) {
 	var w walk
 	for r, ok := s.next(&w); ok; r, ok = s.next(&w) {
-		lo := max(r.lo, len(s.s.Head))
-		if r.edit == nil && lo < r.hi {
-			from := s.s.At(lo)
-			f(from, from+uint64(r.hi-lo)-1)
+		if r.edit != nil {
+			continue
+		}
+		for ; r.lo < min(r.hi, len(s.s.Head)); r.lo++ {
+			if msg := &s.s.Head[r.lo]; msg.JSON == nil {
+				f(msg.Seq, msg.Seq)
+			}
+		}
+		if r.lo < r.hi {
+			from := s.s.At(r.lo)
+			f(from, from+uint64(r.hi-r.lo)-1)
 		}
 	}
 }

@@ -71,6 +71,37 @@ func (s *reader) partsOf(json []byte) []message.Part {
 	return s.msg.Parts
 }
 
+// keyAt names a result for the message at pos.
+func (s *reader) keyAt(pos int, of memoKind) memoKey {
+	return memoKey{of: of, seq: s.seqAt(pos), size: s.s.Size(pos), step: s.stepAt(pos)}
+}
+
+// messageToRemember returns the message at pos for a result that goes into the memo. Its body then need
+// not stay in memory.
+func (s *reader) messageToRemember(pos int) ring.HeadMsg {
+	if s.opt.Memo == nil {
+		return s.s.Message(pos)
+	}
+	msg := s.s.Facts(pos)
+	msg.JSON = s.s.JSONOnce(pos)
+	return msg
+}
+
+// ask returns what test says of the JSON at pos. It remembers that for a large message, which the window
+// may not serve, or only without its tool results.
+func (s *reader) ask(pos int, question memoKind, test func(json []byte) bool) bool {
+	if s.opt.Memo == nil || s.s.Size(pos) < ring.LargeMessage {
+		return test(s.s.JSON(pos))
+	}
+	key := s.keyAt(pos, question)
+	if e := s.opt.Memo.get(key); e != nil {
+		return e.answer
+	}
+	answer := test(s.s.JSONOnce(pos))
+	s.opt.Memo.put(key, key.seq, memoEntry{answer: answer})
+	return answer
+}
+
 // known reports whether flags, the stored facts of the message at pos, can be used as they are.
 func (s *reader) known(pos int, flags uint16) bool {
 	if Generation > 0 && ring.NoteOf(s.s.AuxOn(pos)).Generation < Generation {

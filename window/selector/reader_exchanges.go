@@ -107,12 +107,11 @@ func (s *reader) cannotBegin(pos, user int) bool {
 // wantsUserFirst reports whether the messages from first through last have the shape of a provider
 // that rejects a list that begins with the model.
 func (s *reader) wantsUserFirst(first, last int) bool {
+	wants := func(json []byte) bool {
+		return s.read(json) && (s.msg.Shape == message.Anthropic || s.msg.Shape == message.Gemini || s.msg.Shape == message.Bedrock)
+	}
 	for pos, left := first, shapeMost; pos <= last && left >= 0; pos, left = s.s.Up(pos+1), left-1 {
-		if s.s.Hole(pos) || !s.read(s.s.JSON(pos)) {
-			continue
-		}
-		switch s.msg.Shape {
-		case message.Anthropic, message.Gemini, message.Bedrock:
+		if !s.s.Hole(pos) && s.ask(pos, memoWantsUserFirst, wants) {
 			return true
 		}
 	}

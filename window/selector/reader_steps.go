@@ -188,11 +188,13 @@ func (s *reader) holdsSteps(pos int) bool {
 	if s.facts(pos)&(ring.FlagBegins|ring.FlagSystem) != 0 {
 		return false
 	}
-	json := s.s.JSON(pos)
-	if onePart := flags&ring.FlagCurrent != 0 && len(s.s.AuxOn(pos)) == 0; onePart && isPlainReply(json) {
-		return false
-	}
-	return bytes.Contains(json, []byte(`"toolCallId"`))
+	onePart := flags&ring.FlagCurrent != 0 && len(s.s.AuxOn(pos)) == 0
+	return s.ask(pos, memoHoldsSteps, func(json []byte) bool {
+		if onePart && isPlainReply(json) {
+			return false
+		}
+		return bytes.Contains(json, []byte(`"toolCallId"`))
+	})
 }
 
 func (s *reader) mayHaveResults(pos int) bool {
@@ -201,11 +203,10 @@ func (s *reader) mayHaveResults(pos int) bool {
 
 // callerOf returns the program of another message that the message at pos belongs to, 0 for none.
 func (s *reader) callerOf(pos int) uint64 {
-	json := s.s.JSON(pos)
-	if !message.MayNameProgram(json) {
+	if !s.ask(pos, memoNamesProgram, message.MayNameProgram) {
 		return 0
 	}
-	for i := range s.partsOf(json) {
+	for i := range s.partsOf(s.s.JSON(pos)) {
 		ties := s.msg.Ties(i)
 		if ties.Caller != 0 {
 			return ties.Caller

@@ -156,7 +156,8 @@ func (s *repairer) cleanOne(pos int) {
 	flags, parts := s.look(pos)
 	t := &s.step
 	s.hasItems = s.hasItems || flags&ring.FlagItem != 0
-	if flags&ring.FlagBlank != 0 || flags&ring.FlagEmpty != 0 && !emptyBesideCalls(s.s.JSON(pos), flags) {
+	emptyStays := func(json []byte) bool { return emptyBesideCalls(json, flags) }
+	if flags&ring.FlagBlank != 0 || flags&ring.FlagEmpty != 0 && !s.ask(pos, memoEmptyBesideCalls, emptyStays) {
 		s.regular = false
 		s.marks = append(s.marks, mark{pos: pos})
 	}
@@ -221,7 +222,7 @@ func (s *repairer) dropPart(part partAt) {
 // the calls before it, though it names none of them: Ollama's calls have no ids. An approval has no
 // text, and the result is still to come.
 func (s *repairer) tells(pos int) bool {
-	return s.read(s.s.JSON(pos)) && s.msg.Has(message.KindText)
+	return s.ask(pos, memoHasText, func(json []byte) bool { return s.read(json) && s.msg.Has(message.KindText) })
 }
 
 // answer takes the results of a message out of the calls that wait. Results of other calls are

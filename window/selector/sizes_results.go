@@ -216,12 +216,15 @@ func (s *sizes) reduce(msg *ring.HeadMsg, step, keep int) (v saving, results int
 
 // reduceAt is reduce for the message at pos. It needs the JSON only once, so that can stay on disk.
 func (s *sizes) reduceAt(pos, keep int) (v saving, results int) {
-	msg := s.s.Facts(pos)
-	key := memoKey{of: memoReduce, seq: msg.Seq, size: s.s.Size(pos), step: s.stepAt(pos), setting: uint64(keep)}
+	key := s.keyAt(pos, memoReduce)
+	key.setting = uint64(keep)
 	if e := s.opt.Memo.get(key); e != nil {
 		return s.recall(e), e.results
 	}
-	msg.JSON = s.s.JSONOnce(pos)
+	msg := s.messageToRemember(pos)
+	if keep >= 0 && key.step == 0 && key.size >= ring.LargeMessage && s.opt.Memo != nil {
+		s.runAt(pos) // unfold will ask, and would read the body again
+	}
 	return s.reduce(&msg, key.step, keep)
 }
 
@@ -311,12 +314,11 @@ func (s *sizes) thinned(pos int) *saving {
 		return &s.thins[i]
 	}
 	var v saving
-	msg := s.s.Message(pos)
-	key := memoKey{of: memoThinned, seq: msg.Seq, size: len(msg.JSON), step: s.stepAt(pos)}
+	key := s.keyAt(pos, memoThinned)
 	if e := s.opt.Memo.get(key); e != nil {
 		v = s.recall(e)
 	} else {
-		v = s.thinAnew(msg)
+		v = s.thinAnew(s.messageToRemember(pos))
 		s.remember(key, v, 0)
 	}
 	v.pos = pos

@@ -16,13 +16,29 @@ type run struct {
 	list  message.Span // its parts in its JSON, with the brackets
 	field string       // the name of that list
 	steps []runStep
+
+	before, after []byte // its JSON around the parts
 }
 
-// runStep is one step of a run as a message of its own, with the seq of the run.
+// runStep is one step of a run as a message of its own, with the seq of the run. A large one lacks
+// its JSON, which the memo would keep in memory.
 type runStep struct {
 	ring.HeadMsg
 	parts stretch // the indexes of its parts in the run
+
+	opening []byte       // its JSON before the parts
+	raw     message.Span // its parts in the JSON of the run
 }
+
+// stepClosing is the JSON of a step after its parts.
+const stepClosing = "]}"
+
+// build returns the JSON of t from that of its run.
+func (t *runStep) build(run []byte) []byte {
+	return slices.Concat(t.opening, t.raw.Of(run), []byte(stepClosing))
+}
+
+func (t *runStep) size() int { return len(t.opening) + t.raw.To - t.raw.From + len(stepClosing) }
 
 // runAt returns the message at pos as a run, or nil if it has only one step.
 func (s *sizes) runAt(pos int) *run {
@@ -38,11 +54,11 @@ func (s *sizes) runAt(pos int) *run {
 	if !s.holdsSteps(pos) {
 		return nil
 	}
-	msg := s.s.Message(pos)
-	key := memoKey{of: memoRun, seq: msg.Seq, size: len(msg.JSON)}
+	key := s.keyAt(pos, memoRun)
 	if e := s.opt.Memo.get(key); e != nil {
 		return e.run
 	}
+	msg := s.messageToRemember(pos)
 	r := s.split(&msg)
 	if s.opt.Memo != nil {
 		s.opt.Memo.put(key, key.seq, memoEntry{run: r})
@@ -70,6 +86,8 @@ func (s *sizes) split(msg *ring.HeadMsg) *run {
 	if len(r.steps) < 2 {
 		return nil
 	}
+	r.before = slices.Clone(msg.JSON[:r.list.From+len("[")])
+	r.after = slices.Clone(msg.JSON[r.list.To:])
 	s.countSteps(msg, r.steps)
 	for i := range r.steps {
 		step := &r.steps[i]
@@ -77,17 +95,22 @@ func (s *sizes) split(msg *ring.HeadMsg) *run {
 		if m.IsSteering(step.parts.lo) {
 			role = "user"
 		}
-		parts := msg.JSON[m.Parts[step.parts.lo].Raw.From:m.Parts[step.parts.hi-1].Raw.To]
+		step.raw = message.Span{From: m.Parts[step.parts.lo].Raw.From, To: m.Parts[step.parts.hi-1].Raw.To}
 		step.Seq = msg.Seq
-		step.JSON = fmt.Appendf(nil, `{"seq":%d,"role":%q,`, msg.Seq, role)
+		step.opening = fmt.Appendf(nil, `{"seq":%d,"role":%q,`, msg.Seq, role)
 		// The text beside the list is served with any step, and so belongs to the one that goes last.
 		if i == len(r.steps)-1 && r.list != m.Content && !m.Content.None() {
-			step.JSON = fmt.Appendf(step.JSON, `"content":%s,`, m.Content.Of(msg.JSON))
+			step.opening = fmt.Appendf(step.opening, `"content":%s,`, m.Content.Of(msg.JSON))
 		}
-		step.JSON = fmt.Appendf(step.JSON, `%q:[%s]}`, r.field, parts)
+		step.opening = fmt.Appendf(step.opening, `%q:[`, r.field)
 	}
 	for i := range r.steps {
-		s.Describe(&r.steps[i].HeadMsg) // overwrites m
+		step := &r.steps[i]
+		step.JSON = step.build(msg.JSON)
+		s.Describe(&step.HeadMsg) // overwrites m
+		if len(step.JSON) >= ring.LargeMessage && s.opt.Memo != nil {
+			step.JSON = nil
+		}
 	}
 	return r
 }
@@ -100,7 +123,7 @@ func (r *run) partsOf(step []byte) []byte {
 			break // it is the last
 		}
 	}
-	return step[fields.Start()+len("[") : len(step)-len("]}")]
+	return step[fields.Start()+len("[") : len(step)-len(stepClosing)]
 }
 
 func fieldOf(json []byte, name string) message.Span {

@@ -72,9 +72,17 @@ func (t *stripper) step(lo, end int, keepsText bool) (hi int) {
 	changes := t.stripAnew(lo, hi)
 	if s.opt.Memo != nil && s.beginsStep(hi, s.fixed) {
 		step := s.identify(lo, hi)
-		s.opt.Memo.put(key, step.newest, memoEntry{step: step, changes: changes})
+		s.opt.Memo.put(key, step.newest, memoEntry{step: step, changes: changes, source: s.largest(lo, hi)})
 	}
 	return hi
+}
+
+// largest returns the size of the largest message in [lo, hi).
+func (s *reader) largest(lo, hi int) (size int) {
+	for pos := lo; pos < hi; pos = s.s.Up(pos + 1) {
+		size = max(size, s.s.Size(pos))
+	}
+	return size
 }
 
 // stepID identifies the messages of a step, and the one after it.
@@ -212,7 +220,7 @@ func isTool(k message.Kind) bool {
 func (t *stripper) replace(pos int, left ring.HeadMsg) {
 	for t.next = t.s.s.Up(t.next); t.next < pos; t.next = t.s.s.Up(t.next + 1) {
 		if !t.s.s.Hole(t.next) {
-			t.msgs = append(t.msgs, t.s.s.Message(t.next))
+			t.msgs = append(t.msgs, t.s.s.Facts(t.next))
 		}
 	}
 	t.next = pos + 1

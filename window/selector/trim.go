@@ -134,7 +134,7 @@ func (s *plan) trim(w ring.Window) ring.Window {
 
 // trimmedAt returns the message at pos, without its tool steps if the cut has thinned it.
 func (s *sizes) trimmedAt(pos int) ring.HeadMsg {
-	msg := s.s.Message(pos)
+	msg := s.s.Facts(pos)
 	if i, found := s.savingAt(pos); found && s.savings[i].how == Thinned {
 		msg.Tokens -= uint32(s.savings[i].less)
 		msg.JSON = slices.Clone(s.json(pos))

@@ -19,6 +19,10 @@ type unfolding struct {
 	head ring.Head // of the unfolded window; it reaches through the last run
 	end  int       // the stored position after that head
 
+	// The large messages and steps of head lack their JSON, which is read from stored on demand.
+	stored  ring.Span
+	sources []source
+
 	kept    []stretch // scratch of fold
 	savings []saving
 }
@@ -26,7 +30,7 @@ type unfolding struct {
 // placedRun is a run with its position in the stored window, and its first in the unfolded one.
 type placedRun struct {
 	*run
-	msg           ring.HeadMsg
+	tokens        uint32
 	stored, first int
 }
 
@@ -34,6 +38,26 @@ type placedRun struct {
 type source struct {
 	stored int // a position
 	step   int // counted from 1; 0 for a whole message
+	run    int // of a step: an index of unfolding.runs
+}
+
+// JSON implements ring.Absent.
+func (u *unfolding) JSON(pos int, use ring.Use) []byte {
+	from := u.sources[pos]
+	json := u.stored.JSONFor(from.stored, use)
+	if from.step == 0 {
+		return json
+	}
+	return u.runs[from.run].steps[from.step-1].build(json)
+}
+
+// Size implements ring.Absent.
+func (u *unfolding) Size(pos int) int {
+	from := u.sources[pos]
+	if from.step == 0 {
+		return u.stored.Size(from.stored)
+	}
+	return u.runs[from.run].steps[from.step-1].size()
 }
 
 // release lets go of the messages.
@@ -41,6 +65,7 @@ func (u *unfolding) release() {
 	clear(u.runs)
 	clear(u.head.Msgs)
 	u.runs = u.runs[:0]
+	u.stored = ring.Span{}
 	u.head = ring.Head{Msgs: u.head.Msgs[:0]}
 }
 
@@ -58,11 +83,12 @@ func (s *Selection) unfold(t *ring.Tail, w ring.Window, ceiling uint64) (_ ring.
 	}
 	u.end = max(u.runs[len(u.runs)-1].stored+1, len(s.s.Head))
 	u.head.Lead, u.head.Summary = s.s.Lead, s.s.Summary
-	sources := s.fillHead(horizon)
+	u.stored = s.s
+	u.sources = s.fillHead(horizon)
 	w = s.with(w, u.head, u.end)
 	u.end = min(s.s.Pos(w.LiveFrom), s.s.Len()) // past the holes and emptied places there
 	s.begin(t, w)
-	s.sources = sources
+	s.sources, s.s.Absent = u.sources, u
 	return w, true
 }
 
@@ -78,7 +104,7 @@ func (s *Selection) findRuns(lo int) {
 			continue
 		}
 		if r := s.runAt(pos); r != nil {
-			u.runs = append(u.runs, placedRun{run: r, msg: s.s.Message(pos), stored: pos})
+			u.runs = append(u.runs, placedRun{run: r, tokens: s.s.Tokens(pos), stored: pos})
 		}
 	}
 	if remembers && len(u.runs) == 0 {
@@ -108,11 +134,11 @@ func (s *Selection) fillHead(horizon int) []source {
 			runs[0].first = len(sources)
 			for i, step := range runs[0].steps {
 				u.head.Msgs = append(u.head.Msgs, step.HeadMsg)
-				sources = append(sources, source{stored: pos, step: i + 1})
+				sources = append(sources, source{stored: pos, step: i + 1, run: len(u.runs) - len(runs)})
 			}
 			runs = runs[1:]
 		case !s.s.Hole(pos):
-			u.head.Msgs = append(u.head.Msgs, s.s.Message(pos))
+			u.head.Msgs = append(u.head.Msgs, s.s.Facts(pos))
 			sources = append(sources, source{stored: pos})
 		}
 	}
@@ -180,7 +206,7 @@ func (s *Selection) foldSizes() {
 // join writes a run with the steps that stay, as they are served. It saves nothing if the run is
 // unchanged, or left out.
 func (s *Selection) join(r placedRun) saving {
-	v := saving{pos: r.stored, less: uint64(r.msg.Tokens), from: len(s.reduced)}
+	v := saving{pos: r.stored, less: uint64(r.tokens), from: len(s.reduced)}
 	stays := false
 	for i := range r.steps {
 		if s.served(r.first + i) {
@@ -191,21 +217,26 @@ func (s *Selection) join(r placedRun) saving {
 	if v.less == 0 || !stays {
 		return saving{}
 	}
-	s.reduced = append(s.reduced, r.msg.JSON[:r.list.From+1]...)
+	s.reduced = append(s.reduced, r.before...)
 	for i, step := range r.steps {
 		// Steps before the tail may stay too: signed thinking, a compaction block, the user's words.
 		if !s.served(r.first + i) {
 			v.lose(step.parts)
 			continue
 		}
-		if at, found := s.savingAt(r.first + i); found {
+		at, reduced := s.savingAt(r.first + i)
+		if reduced {
 			v.how = max(v.how, s.savings[at].how)
 		}
-		s.reduced = append(s.reduced, r.partsOf(s.json(r.first+i))...)
+		if reduced || step.JSON != nil {
+			s.reduced = append(s.reduced, r.partsOf(s.json(r.first+i))...)
+		} else {
+			s.reduced = append(s.reduced, step.raw.Of(s.unfolding.stored.JSON(r.stored))...)
+		}
 		s.reduced = append(s.reduced, ',')
 	}
 	s.reduced[len(s.reduced)-1] = ']'
-	s.reduced = append(s.reduced, r.msg.JSON[r.list.To:]...)
-	s.finishReduced(&v, r.msg.Tokens)
+	s.reduced = append(s.reduced, r.after...)
+	s.finishReduced(&v, r.tokens)
 	return v
 }
