@@ -84,13 +84,18 @@ func sayDone(w http.ResponseWriter, r *http.Request) {
 func (g *photoRig) evictAll(t *testing.T) {
 	require.NoError(t, g.node.Close())
 	g.start(t, shard.Options{ParkAfter: 50 * time.Millisecond})
+	g.awaitEvictions(t)
+	require.NoError(t, g.node.Close())
+	g.start(t, shard.Options{})
+}
+
+// awaitEvictions waits until no chat is in memory.
+func (g *photoRig) awaitEvictions(t *testing.T) {
 	require.Eventually(t, func() bool {
 		var st shard.Stats
 		g.node.Stats(&st)
 		return int(st.Parked) == g.chats
 	}, testWait, time.Millisecond)
-	require.NoError(t, g.node.Close())
-	g.start(t, shard.Options{})
 }
 
 // newID names a chat in a shard of its own, so that no work for another chat touches it.

@@ -6,18 +6,20 @@ import (
 	"math/rand/v2"
 	"regexp"
 	"runtime"
+	"runtime/debug"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/stretchr/testify/require"
 )
 
 var (
-	memorySeeds  = flag.Uint64("memory-seeds", 1, "seeds of TestLimitedMemoryChangesNoResponse")
-	memoryRounds = flag.Int("memory-rounds", 16, "its steps for each context")
+	memorySeeds  = flag.Uint64("memory-seeds", 2, "seeds of TestLimitedMemoryChangesNoResponse")
+	memoryRounds = flag.Int("memory-rounds", 10, "its steps for each context")
 )
 
 var everyPolicy = []string{
@@ -39,6 +41,14 @@ func screenshotStep(n int) string {
 	return fmt.Sprintf(`{"role":"assistant","content":[{"type":"tool_use","id":"t%d","name":"look","input":{}}]},`+
 		`{"role":"user","content":[{"type":"tool_result","tool_use_id":"t%d","content":[{"type":"text","text":"Done."},%s]}]}`, n, n, photoPart(n))
 }
+
+// screenshotReply returns a reply of the AI SDK with a tool step, and then further parts.
+func screenshotReply(n int, further string) string {
+	return fmt.Sprintf(`{"id":"reply","role":"assistant","token_count":1000,"parts":[{"type":"step-start"},`+
+		`{"type":"tool-look","toolCallId":"t%d","state":"output-available","input":{},"output":[%s]}%s]}`, n, photoPart(n), further)
+}
+
+const finalText = `,{"type":"step-start"},{"type":"text","text":"Done."}`
 
 // randomRequest returns a request for a context with about so many messages.
 func randomRequest(rng *rand.Rand, messages int) (method, path, body string) {
@@ -66,10 +76,9 @@ func randomRequest(rng *rand.Rand, messages int) (method, path, body string) {
 
 var timestamps = regexp.MustCompile(`_at":"[^"]*`)
 
-// Each policy has two agents, of which one has a follower and so cannot be evicted. The followed ones alone
-// outgrow the limit.
+// Each policy has an agent, which has a follower with every other seed.
 func TestLimitedMemoryChangesNoResponse(t *testing.T) {
-	const limit = 3 << 20
+	const limit = 1 << 20
 	for seed := range *memorySeeds {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 80))
@@ -88,32 +97,51 @@ func TestLimitedMemoryChangesNoResponse(t *testing.T) {
 				return got.status
 			}
 			var paths []string
-			for i := range 2 * len(everyPolicy) {
+			followers := map[string]*sseClient{}
+			for i, policy := range everyPolicy {
 				id := fmt.Sprint("agent-", i)
 				paths = append(paths, "/v1/contexts/"+id)
-				require.Equal(t, 201, both("PUT", paths[i], `{"token_budget":4500,"policy":`+everyPolicy[i/2]+`}`), everyPolicy[i/2])
-				if i%2 == 0 {
-					followed, _ := limited.node.Context([]byte(id))
-					followed.Subscribe(make(chan struct{}, 1))
-					defer func() { require.False(t, followed.Replaced()) }()
+				require.Equal(t, 201, both("PUT", paths[i], `{"token_budget":4500,"policy":`+policy+`}`), policy)
+				if (i+int(seed))%2 == 0 {
+					followers[paths[i]] = limited.follow(t, id)
 				}
 			}
-			for round := range suite.Size(*memoryRounds, 6) {
+			for round := range suite.Size(*memoryRounds, 4) {
 				for _, path := range paths {
 					messages := screenshotStep(round)
+					if rng.IntN(3) == 0 {
+						messages = screenshotReply(round, "") + "," + screenshotReply(round+100, finalText)
+					}
 					if round == 0 || rng.IntN(4) == 0 {
 						messages = `{"role":"assistant","content":"And?"},` + photoMessage(round)
 					}
 					require.Equal(t, 201, both("POST", path+"/messages", `{"messages":[`+messages+`]}`))
+					if follower := followers[path]; follower != nil {
+						follower.readThrough(jsonscan.ParseFields([]byte(unlimited.ok(200, "GET", path, ""))).Number("version"))
+					}
 					method, route, body := randomRequest(rng, 2*round+2)
 					both(method, path+route, body)
 				}
 				// The limit is enforced once a tick.
 				require.Eventually(t, func() bool { return limited.resident() <= limit }, testWait, time.Millisecond)
-				runtime.GC() // an evicted body can be found until then
 			}
 			require.Eventually(t, func() bool { return unlimited.resident() > limit }, testWait, time.Millisecond)
 		})
+	}
+}
+
+func (g *photoRig) follow(t *testing.T, id string) *sseClient {
+	return (&streamServer{addr: g.addr}).dialSSE(t, id, "?include_messages=false", "")
+}
+
+// readThrough reads the events up to the end of a version, of which none may be missing.
+func (c *sseClient) readThrough(version uint64) {
+	for {
+		e := c.must()
+		require.NotContains(c.t, []string{"gap", "reset"}, e.Type)
+		if e.Type == "context" && e.Version == version {
+			return
+		}
 	}
 }
 
@@ -151,5 +179,86 @@ func TestWarmTurnsReadNoBodies(t *testing.T) {
 				require.Zero(t, turn(id, steps+1+step, withWindow), "step %d", step)
 			}
 		})
+	}
+}
+
+func TestStreamsOutlastEvictions(t *testing.T) {
+	g := newPhotoRig(t, shard.Options{ParkAfter: 50 * time.Millisecond})
+	cases := []struct{ method, path, body, event string }{
+		{"POST", "/messages", `{"message":` + sayHi + `}`, "message"},
+		{"DELETE", "/messages?seq=1", "", "edit"},
+		{"DELETE", "", "", "tombstoned"},
+		{"POST", "/purge", "", "tombstoned"},
+	}
+	var paths []string
+	var followers []*sseClient
+	for range cases {
+		id := g.newID()
+		g.addChat(id, `{}`, 3)
+		follower := g.follow(t, id)
+		g.ok(200, "PATCH", "/v1/contexts/"+id+"/metadata", `{"metadata":{"title":"new"}}`)
+		g.addChat(id, `{}`, 1)
+		follower.readThrough(2)
+		paths, followers = append(paths, "/v1/contexts/"+id), append(followers, follower)
+	}
+	g.awaitEvictions(t)
+	for i, c := range cases {
+		require.Less(t, g.do(c.method, paths[i]+c.path, c.body).status, 300)
+		require.Equal(t, c.event, followers[i].must().Type, "%s %s", c.method, c.path)
+	}
+}
+
+// A window has the rest of each message whose tool result it removes. It reads such a message once.
+func TestRemovedResultsStayOnDisk(t *testing.T) {
+	suite.Sequential(t)
+	const steps = 24
+	const clears, skips = `{"strategy":"budget","config":{"keep_tool_results":1}}`, `{"strategy":"skip_parts"}`
+	agents := []struct {
+		name, policy string
+		step         func(n int) string
+	}{
+		{"calls and results", clears, screenshotStep},
+		{"steps", clears, func(n int) string { return screenshotReply(n, "") }},
+		{"whole replies", clears, func(n int) string { return sayHi + "," + screenshotReply(n, finalText) }},
+		{"skipped steps", skips, func(n int) string { return sayHi + "," + screenshotReply(n, finalText) }},
+		{"photos between skipped steps", skips, func(n int) string { return photoMessage(n) + "," + screenshotStep(n) }},
+	}
+	g := newPhotoRig(t, shard.Options{})
+	var ids []string
+	for _, agent := range agents {
+		id := g.newID()
+		ids = append(ids, id)
+		g.addChat(id, `{"token_budget":6000,"policy":`+agent.policy+`}`, 1)
+		for n := range steps {
+			g.ok(201, "POST", "/v1/contexts/"+id+"/messages", `{"messages":[`+agent.step(n)+`]}`)
+		}
+	}
+	g.evictAll(t)
+	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // a collection would drop bodies between two looks
+	window := func(t *testing.T, id string) (photosRead int) {
+		runtime.GC()
+		return g.cost(t, id, 200, "GET", idleChat+"/context?format=anthropic", "") / photoBytes
+	}
+	for i, id := range ids {
+		t.Run(agents[i].name, func(t *testing.T) {
+			first := window(t, id)
+			require.Greater(t, first, steps/2)
+			require.Less(t, first-g.photosOnDisk(t, id), steps/3, "they stay in memory")
+
+			last := jsonscan.ParseFields([]byte(g.ok(200, "GET", "/v1/contexts/"+id, ""))).Number("last_seq")
+			g.ok(200, "POST", "/v1/contexts/"+id+"/steps", stepBody("after_seq", last, "next", "Yes."))
+			require.Zero(t, window(t, id), "after a step")
+		})
+	}
+
+	require.NoError(t, g.node.Close())
+	g.start(t, shard.Options{ParkAfter: 50 * time.Millisecond})
+	for _, id := range ids {
+		window(t, id)
+		window(t, id) // the first remembers nothing if the chat is evicted right after its load
+	}
+	g.awaitEvictions(t)
+	for i, id := range ids {
+		require.Less(t, window(t, id), steps/2, "%s after an eviction", agents[i].name)
 	}
 }

@@ -2,6 +2,7 @@ package shard
 
 import (
 	"fmt"
+	"math"
 	"runtime"
 	"runtime/debug"
 	"strings"
@@ -87,8 +88,8 @@ func TestOnlyWindowsKeepBodies(t *testing.T) {
 	watched := c.view().Context()
 	watched.Subscribe(make(chan struct{}, 1))
 	c.run(3 * c.n.opt.ParkAfter.Milliseconds())
-	require.False(t, watched.Replaced())
-	require.Equal(t, 1, c.pastesInMemory())
+	require.NotNil(t, watched.Successor())
+	require.Zero(t, c.pastesInMemory())
 }
 
 // An older release may have to open the files until then.
@@ -104,11 +105,13 @@ func TestBodiesBeginWithVersion6(t *testing.T) {
 	c.requireWhole(c.n)
 }
 
+var commandsWithBodies = map[string]func(id []byte) []byte{
+	"cut":   func(id []byte) []byte { return encodeCounted(state.AppendHeader{ID: id}, "more", 1000) },
+	"purge": func(id []byte) []byte { return encodePurgeOf(id, 3) },
+}
+
 func TestApplyReadsNoBody(t *testing.T) {
-	for name, encode := range map[string]func(id []byte) []byte{
-		"cut":   func(id []byte) []byte { return encodeCounted(state.AppendHeader{ID: id}, "more", 1000) },
-		"purge": func(id []byte) []byte { return encodePurgeOf(id, 3) },
-	} {
+	for name, encode := range commandsWithBodies {
 		t.Run(name, func(t *testing.T) {
 			c := newPastedChat(t, state.NewestRules)
 			m, cmd := c.g.machine, encode([]byte(c.id))
@@ -127,6 +130,39 @@ func TestApplyReadsNoBody(t *testing.T) {
 			require.LessOrEqual(t, c.view().Last, uint64(11))
 		})
 	}
+}
+
+func TestNoEvictionBetweenPreloadAndApply(t *testing.T) {
+	for name, encode := range commandsWithBodies {
+		t.Run(name, func(t *testing.T) {
+			c := newPastedChat(t, state.NewestRules)
+			code := state.CodeTimeout
+			c.n.Submit(c.g.id, &Request{Cmd: encode([]byte(c.id)), Done: func(r *Request) { code = r.Result.Code }})
+			c.g.machine.SweepAll(math.MaxUint32) // in the mailbox
+			c.n.StepLoops()
+			require.Equal(t, 1, c.g.pending.size)
+			c.g.machine.SweepAll(math.MaxUint32) // in the log
+			require.Zero(t, c.pastesRead(c.work))
+			require.Equal(t, state.CodeOK, code)
+			c.settle() // the hold has ended
+		})
+	}
+}
+
+func TestRejectedWritesHoldNothing(t *testing.T) {
+	c := newPastedChat(t, state.NewestRules)
+	var codes []state.Code
+	write := func(planned *state.Context) Submission {
+		done := func(r *Request) { codes = append(codes, r.Result.Code) }
+		return Submission{c.g.id, &Request{Cmd: encodeText(nil, c.id, "more"), For: planned, Done: done}}
+	}
+	c.n.SubmitAll([]Submission{write(new(state.Context))})
+	c.work()
+	c.n.SetCrowded(c.g.id, true)
+	c.n.SubmitAll([]Submission{write(nil)})
+	c.n.SubmitAll([]Submission{write(nil), write(nil)})
+	require.Equal(t, []state.Code{state.CodeConflict, state.CodeStorageFull, state.CodeStorageFull, state.CodeStorageFull}, codes)
+	c.settle()
 }
 
 func failPasteReads(call walfs.Call) (f walfs.Fault) {

@@ -54,9 +54,12 @@
 // # Cold turns
 //
 // A turn on an evicted context loads it, and a later snapshot evicts it again. The load happens
-// outside the loop: on the request's goroutine, and on followers in prefetch.go. Only a leader can
-// still load in its loop: the entries that it had not applied when it was elected, and a context that
-// was evicted again while its write waited, for which all others have to leave memory first.
+// outside the loop: on the request's goroutine, and on followers in prefetch.go. From then until it is
+// applied, the command holds the context in memory (state/holds.go). A write that waits for memory gives
+// its hold up, and loads again afterwards (held.go). Only a new leader still loads a context in its loop,
+// for the entries that it had not applied when it was elected.
+//
+// A stream keeps no context in memory. It waits at a placeholder for the next load (state/placeholders.go).
 //
 // The eviction writes only what is new. A context's messages are cut into pieces of 32 KiB or a
 // little more, at the ends of pages (state/pieces.go). A piece is a record in idle/ like any other,
@@ -107,11 +110,13 @@
 //   - In: a window reserves room for the bodies that it serves, loads them, and holds them until it is
 //     written. Walks over the history, such as pages, streams, search, spills and backups, read one body at a
 //     time past the cache. So does a selection that removes a tool result, since it remembers what is left.
+//     That memo outlasts edits and evictions. After a start it has to be read again: the ids and the time of a
+//     message are in its body.
 //   - Out: the least recently used leave when memory is short, by the same clock as contexts. A body also
 //     leaves when its context has grown by 32 messages without using it, or when a purge has replaced it.
 //   - Commands: a cut copies the few messages that stay before it. If one of them may be on disk, the command
-//     first runs on a copy of the context, outside the loop (state/preload.go). The loop reads a body itself
-//     only if another write or a lack of memory came in between.
+//     first runs on a copy of the context, outside the loop (state/preload.go). Its hold keeps those bodies
+//     cached. The loop reads one itself only if another write to the context came in between and moved the cut.
 //   - Errors: a selection looks at messages in too many places to return an error from each. So a failed
 //     read panics, and state.CatchUnread makes it an error where the operation began. A snapshot needs only
 //     the checksum of a body, so a corrupt one does not stop it.

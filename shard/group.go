@@ -80,6 +80,7 @@ type group struct {
 	snapshotCost atomic.Int64
 	corrupt      atomic.Pointer[history.Refs] // idle contexts that the healer could not repair
 	memoryBytes  atomic.Int64
+	holds        state.Holds
 	seconding    seconding     // second.go
 	lives        atomic.Uint64 // see Node.Lives
 }
@@ -139,6 +140,7 @@ func (g *group) setMachine(m *state.Machine) {
 	m.UseCache(g.loop.node.plans)
 	m.UseClock(&g.loop.node.ticked)
 	m.LimitLoads(g.loop.node.loads)
+	m.UseHolds(&g.holds)
 	m.EndReplay()
 	m.Watch(&g.loop.node.hub.watches)
 	g.machine = m

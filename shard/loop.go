@@ -264,7 +264,8 @@ func (l *loop) propose(r *Request, now, at int64) {
 		g.notePurge(index, term, r.Cmd)
 	}
 	r.deadline = l.now + l.node.timeoutTicks
-	g.pending.push(proposal{index: index, term: term, bytes: len(r.Cmd), at: at, req: r})
+	g.pending.push(proposal{index: index, term: term, bytes: len(r.Cmd), at: at, req: r, hold: r.hold})
+	r.hold = state.Hold{}
 	l.touch(g)
 }
 

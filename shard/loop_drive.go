@@ -120,6 +120,9 @@ func (l *loop) drive() {
 			g.appliedNow.Store(g.applied) // before who waited for it looks there
 			g.waits = reached(g.waits, g.applied)
 		}
+		if !g.prefetching.running {
+			g.prefetching.hold.Release()
+		}
 		g.hurry = false
 		g.publishRole()
 	}

@@ -2,6 +2,7 @@ package shard
 
 import (
 	"fmt"
+	"runtime/debug"
 	"strings"
 	"syscall"
 	"testing"
@@ -152,7 +153,7 @@ func TestWatchedContextsShrinkToTheirWindowsAtTheLimit(t *testing.T) {
 		r.run(500)
 		require.Equal(t, new(state.CodeOK), *outcome)
 	}
-	require.False(t, watched.Replaced(), "its stream goes on")
+	require.True(t, !watched.Replaced() || watched.Successor() != nil, "its stream goes on")
 	require.Len(t, texts(t, r.n, id), images)
 }
 
@@ -170,4 +171,47 @@ func TestPlannedWriteOutlastsAnEviction(t *testing.T) {
 	require.True(t, planned.Replaced(), "it was evicted while the write waited for memory")
 	require.Equal(t, state.CodeOK, request.Result.Code)
 	require.Len(t, texts(t, r.n, id), 2)
+}
+
+func TestSmallMessagesOfWatchedContextsLeaveMemory(t *testing.T) {
+	suite.Sequential(t)
+	r := newMemoryRig(t, func(o *Options) { o.MemoryBytes = 256 << 10 })
+	for range 6 {
+		id := r.newID()
+		r.do(state.EncodePut(nil, &state.Put{ID: []byte(id), HasPolicy: true, Policy: state.Policy{Strategy: state.Manual}}))
+		watched, _ := r.n.Context([]byte(id))
+		watched.Subscribe(make(chan struct{}, 1))
+		for range 100 {
+			r.do(encodeText(nil, id, strings.Repeat("a", 800)))
+		}
+		r.run(1000)
+		require.False(t, r.n.memoryFull())
+	}
+}
+
+// The context alone fills the memory, so each write waits until it has left.
+func TestWriteThatWaitedForMemoryLoadsOutsideTheLoop(t *testing.T) {
+	inFakeTime(t, func(t *testing.T) {
+		o := testOptions(walfs.NewMem())
+		o.MemoryBytes, o.ParkAfter = 256<<10, time.Hour
+		o.FS = walfs.NewFaulty(o.FS, func(call walfs.Call) walfs.Fault {
+			if call.Op == walfs.OpRead && strings.Contains(string(debug.Stack()), "(*loop).apply") {
+				t.Errorf("the loop reads %s", call.Path)
+			}
+			return walfs.Fault{}
+		})
+		n := openNode(t, o)
+		defer func() { require.NoError(t, n.Close()) }()
+		require.Equal(t, state.CodeOK, put(n, "chat"))
+		_, code := appendText(n, "chat", strings.Repeat("A", 300<<10))
+		require.Equal(t, state.CodeOK, code)
+		for !n.memoryFull() {
+			time.Sleep(time.Millisecond)
+		}
+		before, _ := n.Context([]byte("chat"))
+		_, code = appendText(n, "chat", "hello")
+		require.Equal(t, state.CodeOK, code)
+		require.True(t, before.Replaced())
+		require.Len(t, texts(t, n, "chat"), 2)
+	})
 }

@@ -231,30 +231,39 @@ func (n *Node) enter(group uint32, r *Request) bool {
 		r.Result.Code = state.CodeUnavailable
 		return false
 	}
+	r.wait = notWaited
+	r.takeHold(g)
+	if code := n.enqueue(g, r); code != state.CodeOK {
+		r.hold.Release()
+		r.Result.Code = code
+		return false
+	}
+	return true
+}
+
+// enqueue loads what r needs, and puts it into the mailbox of its loop.
+func (n *Node) enqueue(g *group, r *Request) state.Code {
 	code := g.preload(r.Cmd)
 	if code == state.CodeCorrupt {
 		code = g.purgeUnread(r)
 	}
 	if code != state.CodeOK {
-		r.Result.Code = code
-		return false
+		return code
 	}
 	code, alone := n.admit(g, r.Cmd)
 	if code != state.CodeOK {
-		r.Result.Code = code
-		return false
+		return code
 	}
 	r.group = g
 	code, first := g.loop.box.request(r)
 	if code != state.CodeOK {
 		n.inflight.Add(-int64(len(r.Cmd)))
-		r.Result.Code = code
-		return false
+		return code
 	}
 	if first {
 		g.loop.wake(alone)
 	}
-	return true
+	return state.CodeOK
 }
 
 // admit takes a command for g out of the node's budget, or says why there is no room. alone:

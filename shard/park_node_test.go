@@ -21,7 +21,7 @@ func parked(t *testing.T, n *Node, want int) {
 }
 
 // TestNodeParks: contexts leave memory when nobody touches them, and come back for reads, writes, lists and streams, before
-// and after a restart; one with a stream stays.
+// and after a restart.
 func TestNodeParks(t *testing.T) {
 	const contexts = 60
 	disk := walfs.NewMem()
@@ -84,14 +84,11 @@ func TestNodeParks(t *testing.T) {
 	wake := make(chan struct{}, 1)
 	c.Subscribe(wake)
 	check(2)
-	parked(t, n, contexts-1)
+	parked(t, n, contexts)
+	require.Eventually(t, c.Replaced, time.Minute, time.Millisecond, "a stream keeps nothing in memory")
 	_, code = appendText(n, id(3), "for the stream")
 	require.Equal(t, state.CodeOK, code)
-	<-wake
-	require.False(t, c.Replaced())
-	c.Unsubscribe(wake)
 	parked(t, n, contexts)
-	require.True(t, c.Replaced())
 
 	want := stateBytes(t, n)
 	require.NoError(t, n.Close())

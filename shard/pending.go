@@ -1,6 +1,10 @@
 package shard
 
-import "math"
+import (
+	"math"
+
+	"github.com/fastpaca/context-store/shard/state"
+)
 
 // pending is the queue of proposals of one group that wait for their entry to be applied, in log order.
 // It is a ring buffer: no allocation once it has grown to the group's usual depth.
@@ -17,6 +21,7 @@ type proposal struct {
 	bytes       int
 	at          int64 // when it was proposed, in nanoseconds of loop.nanos
 	req         *Request
+	hold        state.Hold
 }
 
 func (p *pending) push(x proposal) {
@@ -39,6 +44,7 @@ func (p *pending) grow() {
 func (p *pending) at(i int) *proposal { return &p.buf[(p.head+i)&(len(p.buf)-1)] }
 
 func (p *pending) pop() {
+	p.at(0).hold.Release()
 	*p.at(0) = proposal{}
 	p.head = (p.head + 1) & (len(p.buf) - 1)
 	p.size--

@@ -27,7 +27,8 @@ const (
 // prefetching belongs to the group's loop.
 type prefetching struct {
 	running bool
-	index   uint64 // of the entry at which the last run began
+	index   uint64     // of the entry at which the last run began
+	hold    state.Hold // of that entry, which does not wait twice
 }
 
 // mustPrefetch reports whether a committed entry has to wait for a load.
@@ -57,7 +58,8 @@ func (g *group) prefetch(entries []raft.Entry) {
 			loads = append(loads, bytes.Clone(entries[i].Data))
 		}
 	}
-	g.prefetching = prefetching{running: true, index: entries[0].Index}
+	g.prefetching.hold.Release()
+	g.prefetching = prefetching{running: true, index: entries[0].Index, hold: g.holds.Take(entries[0].Data)}
 	g.raft.Postpone(entries[0].Index)
 	g.raft.Late(g.lateness())
 	m := g.machine

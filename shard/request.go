@@ -21,7 +21,9 @@ type Request struct {
 	Done func(*Request)
 
 	group    *group
-	deadline int64 // in loop ticks
+	deadline int64      // in loop ticks
+	hold     state.Hold // until it is proposed
+	wait     memoryWait
 	then     func(*Request)
 	done     chan struct{} // used where then is nil
 }
@@ -55,8 +57,16 @@ func (r *Request) finish() {
 	r.done <- struct{}{}
 }
 
+// takeHold keeps what r needs in memory from now on.
+func (r *Request) takeHold(g *group) {
+	if g.id != PlacementGroup && r.hold == (state.Hold{}) {
+		r.hold = g.holds.Take(r.Cmd)
+	}
+}
+
 // fail finishes r with a code of the runtime's own.
 func (r *Request) fail(c state.Code) {
+	r.hold.Release()
 	r.Result.Code = c
 	r.finish()
 }

@@ -13,7 +13,13 @@ type Submission struct {
 // neither the caller nor a loop waits for the disk then, each of them has a goroutine that does. subs is not kept.
 func (n *Node) SubmitAll(subs []Submission) {
 	for i := range subs {
-		if s := &subs[i]; n.asleep(s) {
+		s := &subs[i]
+		if g := n.group(s.Group); g != nil {
+			s.Request.wait = notWaited
+			s.Request.takeHold(g)
+		}
+		if n.asleep(s) {
+			s.Request.hold.Release() // it may wait long for its turn to load
 			n.wake(*s)
 			s.Request = nil
 		}
@@ -46,6 +52,7 @@ func (n *Node) SubmitAll(subs []Submission) {
 	// Last: Done takes a request back, and what loops took may be back already.
 	for i := range subs {
 		if r := subs[i].Request; r != nil {
+			r.hold.Release()
 			r.Done(r)
 		}
 	}

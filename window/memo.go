@@ -1,13 +1,15 @@
 package window
 
 import (
+	"slices"
+
 	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/window/selector"
 )
 
 // memo is the selector's Memo of a context. It lives in the node's cache beside the render plans,
-// so it counts against the same limit, and edits and purges clear it.
+// so it counts against the same limit, and purges clear it. Edits and evictions shrink it.
 type memo struct {
 	selector.Memo
 	holdsFor memoState
@@ -19,6 +21,13 @@ type memoState struct {
 	log    logState
 	config *state.Config
 	origin uint64
+}
+
+// rewritesLike reports whether a message of the log is rewritten alike under both states.
+func (s memoState) rewritesLike(o memoState) bool {
+	a, b := &s.config.Policy, &o.config.Policy
+	sameContext := s.log.createdMs == o.log.createdMs && s.log.born == o.log.born
+	return sameContext && s.config.Estimator == o.config.Estimator && a.MaxResult == b.MaxResult && slices.Equal(a.SkipKinds, b.SkipKinds)
 }
 
 // logState changes whenever a seq of a context id may come to stand for other bytes.
@@ -58,9 +67,13 @@ func borrowMemo(v *state.View, keepsTools bool) *memo {
 	}
 	now := memoState{log: logStateOf(v), config: e.Config, origin: e.Origin()}
 	m, _ := cache.Take(v.ID()).(*memo)
-	if m == nil || m.holdsFor != now {
-		m = &memo{holdsFor: now}
+	switch {
+	case m == nil || !m.holdsFor.rewritesLike(now):
+		m = &memo{}
+	case m.holdsFor != now:
+		m.Shrink()
 	}
+	m.holdsFor = now
 	m.BeginRead(v.StoredLast())
 	return m
 }
@@ -73,8 +86,5 @@ func (m *memo) giveBack(v *state.View) {
 	}
 	m.EndRead()
 	cache.Keep(v.ID(), m)
-	// An edit or a purge since the view was taken found nothing to forget yet.
-	if v.Outdated() {
-		cache.Forget(v.ID())
-	}
+	v.ForgetOutdated()
 }

@@ -70,6 +70,27 @@ func TestMemoIsCountedAndCleared(t *testing.T) {
 	}
 }
 
+// What the memo has of large messages outlasts an eviction, but neither a purge nor other settings.
+func TestMemoOfLargeMessages(t *testing.T) {
+	k := newTalk(t, settings(4000, budgetPolicy(state.Retention{MaxResult: 14})))
+	k.append(10, `{"role":"user","content":"Task"}`)
+	k.append(10, `{"role":"assistant","content":null,"tool_calls":[{"id":"c"}]}`)
+	k.append(2000, `{"role":"tool","tool_call_id":"c","content":"`+strings.Repeat("a", 8000)+`"}`)
+	require.Contains(t, response(build(t, k.view(), nil, 0)), "1998 tokens omitted")
+	k.view().Cache().Shrink(string(talkID))
+	require.Positive(t, k.cacheBytes.Load())
+
+	k.apply(state.EncodePut(nil, &state.Put{ID: talkID, HasPolicy: true, Policy: budgetPolicy(state.Retention{MaxResult: 22})}))
+	var old state.View
+	k.m.Lookup(talkID).View(&old)
+	require.Contains(t, response(build(t, &old, nil, 0)), "1990 tokens omitted")
+
+	k.apply(state.EncodePurgeMessages(nil, talkID, 0, [16]byte{}, []ring.Range{{From: 3, To: 3}}))
+	require.Zero(t, k.cacheBytes.Load())
+	build(t, &old, nil, 0)
+	require.Zero(t, k.cacheBytes.Load(), "a read that began before the purge")
+}
+
 // A gateway turn reads messages that are not stored yet. If it fails, others get their seqs.
 func TestMemoForgetsAPreview(t *testing.T) {
 	k := newTalk(t, settings(400, budgetPolicy(state.Retention{MaxResult: 14})))

@@ -128,9 +128,8 @@ func (w *Window) appendRendered(dst []byte) []byte {
 		panic(err) // the caller has checked the format, and only JSON is stored
 	}
 	renderers.Put(r)
-	// An edit or a purge since the view was taken found nothing to forget yet.
-	if cache != nil && w.view.Outdated() {
-		cache.Forget(w.view.ID())
+	if cache != nil {
+		w.view.ForgetOutdated()
 	}
 
 	w.selected.Stable = result.Stable

@@ -149,8 +149,19 @@ func (f *draftFeed) look() bool {
 	if f.source == nil {
 		return true
 	}
-	f.board.Settle(KeyedIn(f.source), time.Now())
-	return !f.source.Replaced()
+	// Bounded: it repeats only if the context was evicted or loaded meanwhile.
+	for {
+		replaced := f.source.Replaced()
+		f.board.Settle(KeyedIn(f.source), time.Now())
+		if !replaced {
+			return true
+		}
+		successor := f.source.Successor()
+		if successor == nil {
+			return false
+		}
+		f.source = resubscribe(f.wake, f.source, successor)
+	}
 }
 
 func (f *draftFeed) next(dst []byte) ([]byte, state.Event, bool) { return dst, state.Event{}, false }

@@ -37,9 +37,26 @@ type Source interface {
 	Unsubscribe(wake chan<- struct{})
 	// Keyed returns what was written under the Idempotency-Key with this hash.
 	Keyed(key [16]byte) (state.Keyed, bool)
-	// Replaced says whether the shard has got another state since. The context has to be looked up
-	// again.
+	// Replaced says whether the context was evicted or loaded, or its shard has got another state.
+	// Without a Successor it has to be looked up again.
 	Replaced() bool
+	Successor() *state.Context
+}
+
+// resubscribe moves a subscription to the successor of its context, and returns that.
+func resubscribe(wake chan struct{}, old Source, successor *state.Context) Source {
+	successor.Subscribe(wake)
+	old.Unsubscribe(wake)
+	lookAgain(wake) // the successor may have changed before the subscription
+	return successor
+}
+
+// lookAgain keeps a stream from sleeping before its next look.
+func lookAgain(wake chan struct{}) {
+	select {
+	case wake <- struct{}{}:
+	default:
+	}
 }
 
 // localFeed reads from the memory of this node.
@@ -89,10 +106,26 @@ func (f *localFeed) start(wake chan struct{}) {
 }
 
 func (f *localFeed) look() bool {
-	// The view must come first: one of a replaced state is complete, and all later events are in
-	// the new state.
-	f.source.View(&f.view)
-	return !f.source.Replaced()
+	// Bounded: it repeats only if the context was evicted or loaded meanwhile.
+	for {
+		// The view must come last: one of a replaced context is complete, and all later events are in
+		// its successor. A later replacement wakes the stream again.
+		replaced := f.source.Replaced()
+		f.source.View(&f.view)
+		if !replaced {
+			return true
+		}
+		successor := f.source.Successor()
+		if successor == nil {
+			return false
+		}
+		if !f.view.Delivered(&f.cursor) {
+			// The successor may have no messages. The stream looks again when it has sent these.
+			lookAgain(f.wake)
+			return true
+		}
+		f.source = resubscribe(f.wake, f.source, successor)
+	}
 }
 
 func (f *localFeed) next(dst []byte) (out []byte, e state.Event, ok bool) {

@@ -97,6 +97,10 @@ func (s *Stream) snapshot() (Snapshot, bool) {
 	if source == nil {
 		return s.params.Guard.Remote()
 	}
+	// The feed may not have noticed yet that the context was evicted, loaded and changed.
+	for next := source.Successor(); next != nil; next = next.Successor() {
+		source = next
+	}
 	var v state.View
 	source.View(&v)
 	return Snapshot{Version: v.Version, Metadata: v.Ext.Metadata, Edits: v.Ext.Edits}, true

@@ -46,7 +46,11 @@ type entry struct {
 }
 
 // Kept is further data of a conversation that a Cache holds for its readers.
-type Kept interface{ Bytes() int }
+type Kept interface {
+	Bytes() int
+	// Shrink drops all but the part that is most expensive to make again.
+	Shrink()
+}
 
 // Take removes and returns what Keep has stored for a conversation, or nil. Its bytes count until
 // the next Keep.
@@ -74,6 +78,9 @@ func (c *Cache) Keep(id string, kept Kept) {
 	defer s.mu.Unlock()
 	e.kept = kept
 	e.planned = max(e.planned, entryBytes+len(id))
+	if e.planned+kept.Bytes() > c.stripeLimit {
+		kept.Shrink()
+	}
 	c.resize(s, e, e.planned+kept.Bytes())
 }
 
@@ -170,6 +177,32 @@ func (c *Cache) Forget(id string) {
 	if e := s.entries[id]; e != nil {
 		c.remove(s, e)
 	}
+}
+
+// Shrink is Forget, but keeps what Kept.Shrink leaves.
+func (c *Cache) Shrink(id string) {
+	if c == nil {
+		return
+	}
+	s := c.stripe(id)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	old := s.entries[id]
+	if old == nil {
+		return
+	}
+	c.remove(s, old)
+	if old.kept == nil {
+		return
+	}
+	old.kept.Shrink()
+	if old.kept.Bytes() == 0 {
+		return
+	}
+	// It takes a new entry, since a rendering in flight may have the plans of the old one.
+	e := &entry{id: id, kept: old.kept, planned: entryBytes + len(id)}
+	s.entries[id], e.element = e, s.used.PushFront(e)
+	c.resize(s, e, e.planned+e.kept.Bytes())
 }
 
 // Clear drops all plans.

@@ -50,7 +50,7 @@ func CatchUnread(err *error) {
 	}
 }
 
-// Read implements ring.Source. It never waits for memory: without room, the cache does not keep the page.
+// Read implements ring.Source. It never waits for memory.
 func (b *body) Read(use ring.Use, last uint64) []byte {
 	page, err := b.load()
 	if err != nil {
@@ -60,11 +60,24 @@ func (b *body) Read(use ring.Use, last uint64) []byte {
 		return *page
 	}
 	b.touch(last)
-	limit := b.machine.parking.limit
-	if b.cached.Load() == nil && (limit == nil || limit.HasRoom(int64(b.Size))) {
+	if b.cached.Load() == nil && b.mayCache() {
 		b.machine.cacheBody(b, page)
 	}
 	return *page
+}
+
+// mayCache reports whether memory has room for b, or Apply may be about to need it.
+func (b *body) mayCache() bool {
+	m := b.machine
+	if limit := m.parking.limit; limit == nil || limit.HasRoom(int64(b.Size)) {
+		return true
+	}
+	c := m.contexts.live(b.ordinal).Load()
+	if c == nil {
+		return false
+	}
+	need, _ := m.holds.of(c.hash)
+	return need != needsNoBody
 }
 
 func (b *body) touch(last uint64) {

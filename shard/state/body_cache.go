@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"sync"
@@ -49,12 +50,19 @@ func (m *Machine) cacheBody(b *body, page *[]byte) {
 	cache.bytes.Add(int64(b.Size))
 }
 
-// evictBodies drops the bodies of c that were last used before a time, or not for unusedMessages, or that
-// it no longer has. It returns the oldest use among the others.
+// evictBodies drops the bodies of c that it no longer has. Unless a command holds them, it also drops those
+// that were last used before a time, or not for unusedMessages. It returns the oldest use among the others.
 func (m *Machine) evictBodies(c *Context, horizon uint32) (oldest uint32) {
 	oldest = math.MaxUint32
 	if !c.hasBodies.Load() {
 		return oldest
+	}
+	m.holds.beginEviction()
+	defer m.holds.endEviction()
+	need, _ := m.holds.of(c.hash)
+	var stayers []*body // in the order of their seqs
+	if need == needsStayers && m.inMemory(c) {
+		stayers = slices.Collect(c.stayers())
 	}
 	cache := &m.bodies
 	cache.mu.Lock()
@@ -62,8 +70,13 @@ func (m *Machine) evictBodies(c *Context, horizon uint32) (oldest uint32) {
 	tail := m.liveTail(c.ordinal)
 	left := slices.DeleteFunc(cache.byContext[c.ordinal], func(b *body) bool {
 		inUse := b.used.Load() >= horizon && b.usedSeq.Load()+unusedMessages >= tail.Newest()
-		if inUse && tail.BodyAt(b.first) == &b.Body {
+		_, stays := slices.BinarySearchFunc(stayers, b, func(x, y *body) int { return cmp.Compare(x.first, y.first) })
+		switch {
+		case tail.BodyAt(b.first) != &b.Body: // spilled, purged or evicted with its context
+		case inUse:
 			oldest = min(oldest, b.used.Load())
+			return false
+		case stays, need == needsAnyBody:
 			return false
 		}
 		b.cached.Store(nil)

@@ -4,6 +4,8 @@ package state
 type Cache interface {
 	// Forget drops what it has of a context. Any goroutine.
 	Forget(id string)
+	// Shrink is Forget, but may keep what it has derived from single messages of the log.
+	Shrink(id string)
 }
 
 // UseCache gives reads of the machine's contexts a cache. Call it before the machine is shared.
@@ -17,30 +19,58 @@ func (v *View) Cache() Cache {
 	return v.ctx.of.cache
 }
 
-// Outdated reports whether a command since v was taken may have removed text from the context.
-func (v *View) Outdated() bool {
-	if stored := v.ctx.of.previewOf; stored != nil {
-		return stored.Outdated()
+// ForgetOutdated follows each addition to the cache that was derived from v. An edit, a purge or an
+// eviction since v was taken found nothing to drop yet.
+func (v *View) ForgetOutdated() {
+	of := v.ctx.of
+	if of.previewOf != nil {
+		of.previewOf.ForgetOutdated()
+		return
 	}
 	var now View
 	v.ctx.View(&now)
-	return now.Ext != v.Ext || v.ctx.Replaced()
-}
-
-// forget drops what the cache has of a context, and the bodies that it no longer has.
-func (m *Machine) forget(ctx *Context) {
-	m.evictBodies(ctx, 0)
-	if m.cache != nil {
-		m.cache.Forget(ctx.id)
+	if now.Ext == v.Ext && !v.ctx.Replaced() {
+		return
+	}
+	if v.removals == of.removals.Load()+1 {
+		of.cache.Shrink(v.ID())
+	} else {
+		of.cache.Forget(v.ID())
 	}
 }
 
-// forgetRemoved calls forget after any command that may have removed text.
+// removalsSeen returns View.removals.
+func (c *Context) removalsSeen() uint64 {
+	if c.of == nil {
+		return 0
+	}
+	seen := c.of.removals.Load() + 1
+	if c.Replaced() {
+		return 0 // it does not show the purges since its eviction
+	}
+	return seen
+}
+
+// shrink drops the bodies that a context no longer has, and what the cache has of its window.
+func (m *Machine) shrink(ctx *Context) {
+	m.evictBodies(ctx, 0)
+	if m.cache != nil {
+		m.cache.Shrink(ctx.id)
+	}
+}
+
+// forgetRemoved drops from the caches any text that the command at hand may have removed.
 func (m *Machine) forgetRemoved(ctx *Context) {
 	switch m.cmd.kind {
 	case kindAppend, kindAckArchived, kindReportUsage, kindPatchMetadata, kindClaim, kindPut, kindStopDraft, kindHoldTTL:
+	case kindEdit, kindSummarize:
+		m.shrink(ctx) // the log keeps its messages
 	default:
-		m.forget(ctx)
+		m.evictBodies(ctx, 0)
+		m.removals.Add(1)
+		if m.cache != nil {
+			m.cache.Forget(ctx.id)
+		}
 	}
 }
 

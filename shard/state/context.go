@@ -22,6 +22,8 @@ type Context struct {
 	corrupt  bool   // immutable: it is a stand-in (corrupt.go)
 	overTail bool   // writer only: in Machine.tails.over
 
+	placeholder bool // immutable; see placeholders.go
+
 	used   atomic.Uint32 // when last, by the clock of its machine
 	stayed int64         // writer only: bytes of the tail that could not leave memory last time
 
@@ -32,8 +34,9 @@ type Context struct {
 	// of is its machine's. nil: of no machine yet.
 	of *shared
 
-	replaced  atomic.Bool // see Replaced
-	hasBodies atomic.Bool // its log has, or has had, a hollow page (bodies.go)
+	successor atomic.Pointer[Context] // see Successor
+	replaced  atomic.Bool             // see Replaced
+	hasBodies atomic.Bool             // its log has, or has had, a hollow page (bodies.go)
 
 	// keys is nil until the first keyed append. Only the writer changes it, with keyRing.mu held.
 	keys  atomic.Pointer[keyRing]
@@ -152,6 +155,8 @@ type View struct {
 	ring.View[Ext]
 	ctx   *Context
 	rules uint32 // by which the window is read
+	// removals is shared.removals from before the view, plus 1. It is 0 if the context was Replaced by then.
+	removals uint64
 
 	// Wanted tells a node that fills the view how much of an idle context to load.
 	Wanted Extent
@@ -159,6 +164,7 @@ type View struct {
 
 // View fills v with the state after some command, never with a part of one. Any goroutine, no locks.
 func (c *Context) View(v *View) {
+	v.removals = c.removalsSeen()
 	c.log.View(&v.View)
 	v.ctx, v.rules = c, 0
 	if c.of != nil {
@@ -178,8 +184,8 @@ func (v *View) ID() string { return v.ctx.id }
 // CreatedMs returns when the context was made, in Unix ms.
 func (v *View) CreatedMs() int64 { return v.ctx.createdMs }
 
-// Replaced says that a snapshot from the leader has replaced the state of the shard, this context included: it will not
-// change any more, and has to be looked up again. Subscribers are woken when that happens. Any goroutine.
+// Replaced says that c was evicted, or that a snapshot from the leader has replaced the state of the shard: it will not
+// change any more. See also Successor. Subscribers are woken when that happens. Any goroutine.
 func (c *Context) Replaced() bool { return c.replaced.Load() }
 
 // Stored returns the stored window. From RulesTally on it is that of the tally, with the tokens that

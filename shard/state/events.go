@@ -71,6 +71,11 @@ func (v *View) LiveCursor() Cursor {
 	return Cursor{Version: h.Version, next: h.Last + 1}
 }
 
+// Delivered reports whether cur is past the last event of v.
+func (v *View) Delivered(cur *Cursor) bool {
+	return cur.Version == v.Version && cur.stage == stageVersion && (cur.closed || !v.Ext.Tombstoned)
+}
+
 // NextEvent appends the event that follows cur, as JSON, and moves cur past it. ok is false, and dst
 // as it was, when v holds nothing more: the caller then waits for a wake, takes a new View, and goes on.
 //

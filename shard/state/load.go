@@ -298,6 +298,7 @@ func (m *Machine) seatBack(c *Context, f *RecordFile) bool {
 	m.touch(c)
 	c.replaced.Store(p.detached)
 	m.heads.note(c, 1)
+	m.replacePlaceholder(c)
 	live.Store(c)
 	m.bytes.Add(bytes)
 	p.count.Add(-1)

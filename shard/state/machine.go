@@ -42,6 +42,9 @@ type Machine struct {
 	workMax    uint64         // see LimitWork
 	clock      *atomic.Uint32 // see UseClock
 	sharing
+
+	holds        *Holds // see UseHolds
+	placeholders placeholders
 }
 
 // Scratch is what Apply works in, some 2 KiB, so that it is not on the heap. Machines to which one
@@ -73,8 +76,8 @@ func (m *Machine) LimitWork(limit uint64) { m.workMax = limit }
 // WorkIn has the machine use s from now on. Same goroutine as Apply.
 func (m *Machine) WorkIn(s *Scratch) { m.scratch = s }
 
-// OnPublish sets what Apply calls after changing a context that has subscribers. It runs on the loop and
-// must not block. Set it before the first Apply.
+// OnPublish sets what Apply calls after changing a context that has subscribers. Loads call it too,
+// on any goroutine. It must not block. Set it before the first Apply.
 func (m *Machine) OnPublish(f func(*Context)) { m.onPublish = f }
 
 // Watch sets who is told of changes. Set it before others see the machine.
@@ -109,8 +112,9 @@ type shared struct {
 	rules   atomic.Uint32
 	live    atomic.Uint64 // Machine.LiveSince
 
-	cache     Cache // see UseCache
-	previewOf *View // the stored context, in the machine of a Preview
+	removals  atomic.Uint64 // counts the events that may have changed stored messages (cache.go)
+	cache     Cache         // see UseCache
+	previewOf *View         // the stored context, in the machine of a Preview
 }
 
 // sharing is what contexts made alike share: the newest configuration, and the newest Ext with nothing but it.

@@ -25,8 +25,7 @@ import (
 //     meanwhile has another place by then, or the same one in another file: within a file, a place is used once.
 //   - Holders of a parked *Context keep a state that was right when it was parked and that will not change any more.
 //     For those who read it once that is as good as any: they looked it up after their read began, and it held
-//     everything that was acknowledged by then. Streams are told: a context with subscribers is not parked, and one who
-//     subscribes in that moment is woken and finds it Replaced, or subscribes later and finds the same.
+//     everything that was acknowledged by then. Streams find it Replaced, and wait for its return (placeholders.go).
 type parking struct {
 	mu     sync.Mutex
 	file   *RecordFile  // the snapshot in which the places of this machine are; holds a reference
@@ -74,31 +73,41 @@ func (m *Machine) dropped() bool {
 
 // parkable says whether c may leave memory now.
 func (m *Machine) parkable(c *Context) bool {
-	return c.used.Load() < m.parking.idle.horizon && !c.HasSubscribers() && m.inMemory(c)
+	return c.used.Load() < m.parking.idle.horizon && m.inMemory(c)
 }
 
 // inMemory says whether c is the context that the machine has, and not one that was parked.
 func (m *Machine) inMemory(c *Context) bool { return m.contexts.live(c.ordinal).Load() == c }
 
-// parkAt takes c, whose state is that of the record at p, out of memory. Under heads.mu.
+// parkAt takes c, whose state is that of the record at a place, out of memory, unless a command holds it.
+// Under heads.mu.
 func (m *Machine) parkAt(c *Context, at place) {
+	if !m.unseat(c, at) {
+		return
+	}
+	m.tails.forget(c)
+	m.heads.note(c, -1)
+	m.markReplaced(c)
+	m.shrink(c)
+}
+
+// unseat makes the next use of c a load. It returns false if a command holds c.
+func (m *Machine) unseat(c *Context, at place) bool {
+	m.holds.beginEviction()
+	defer m.holds.endEviction()
+	if _, held := m.holds.of(c.hash); held {
+		return false
+	}
 	p := &m.parking
-	bytes := c.bytes()
 	p.mu.Lock()
+	defer p.mu.Unlock()
+	m.leavePlaceholder(c)
 	m.contexts.seat(c.ordinal).place = at
 	m.contexts.live(c.ordinal).Store(nil)
-	p.mu.Unlock()
-	m.tails.forget(c)
-	m.bytes.Add(-bytes)
-	p.count.Add(1)
-	m.heads.note(c, -1)
+	m.bytes.Add(-c.bytes())
 	p.bytes.Add(at.bytes())
-	// In this order: who subscribed before the first line is seen by the second, who subscribes later looks and sees the first.
-	c.replaced.Store(true)
-	m.forget(c)
-	if c.HasSubscribers() && m.onPublish != nil {
-		m.onPublish(c)
-	}
+	p.count.Add(1)
+	return true
 }
 
 // Parked returns how many contexts are on disk only, and the bytes of their records. Any goroutine.
@@ -113,21 +122,20 @@ func (m *Machine) Retire() {
 	m.tell()
 }
 
-// Abandon is Retire after a panic in Apply. It takes no lock, as Apply may still hold one, and so
+// Abandon is Retire after a panic in Apply. It takes no lock that Apply may still hold, and so
 // leaves the machine's files open.
 func (m *Machine) Abandon() { m.tell() }
 
 // tell marks all contexts in memory as replaced and wakes their subscribers.
 func (m *Machine) tell() {
+	m.dropPlaceholders()
 	m.contexts.each(func(_ uint32, c *Context) bool {
 		if c != nil {
-			c.replaced.Store(true)
-			if c.HasSubscribers() && m.onPublish != nil {
-				m.onPublish(c)
-			}
+			m.markReplaced(c)
 		}
 		return true
 	})
+	m.removals.Add(1) // the state that takes its place may have purged messages
 }
 
 // NameSnapshot sets the path that errors about the machine's snapshot file name. Nobody else may have the machine yet.

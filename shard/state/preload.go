@@ -1,9 +1,34 @@
 package state
 
-import "github.com/fastpaca/context-store/shard/state/tally"
+import (
+	"iter"
+
+	"github.com/fastpaca/context-store/shard/state/tally"
+)
 
 // Apply reads the JSON of a stored message in two cases: a cut or a summary copies one that stays before
-// it, and a purge rewrites its page. Preload brings those bodies into the cache beforehand.
+// it, and a purge rewrites its page. Preload brings those bodies into the cache beforehand, and a Hold keeps
+// them there.
+
+// bodyNeed says which bodies a command may read.
+type bodyNeed int
+
+const (
+	needsNoBody  bodyNeed = iota
+	needsStayers          // see Context.stayers
+	needsAnyBody
+	bodyNeeds // their number
+)
+
+func bodyNeedOf(cmd []byte) bodyNeed {
+	switch commandKind(cmd[1]) {
+	case kindPurgeMessages, kindSummarize, kindCompact:
+		return needsAnyBody
+	case kindAppend, kindEdit:
+		return needsStayers
+	}
+	return needsNoBody
+}
 
 // Preload loads what applying an encoded command needs from disk. Its errors are those of Load. Any
 // goroutine but the loop.
@@ -53,25 +78,34 @@ func (c *Context) mayReadBodies(cmd []byte) bool {
 	if c == nil || !c.hasBodies.Load() {
 		return false
 	}
-	var v View
-	c.View(&v)
-	policy := &v.Ext.Config.Policy
-	switch commandKind(cmd[1]) {
-	case kindPurgeMessages, kindSummarize, kindCompact:
-		return true
-	case kindAppend, kindEdit:
-		if policy.Strategy == Manual {
-			return false // it never cuts
-		}
-		t := tally.Tally{Tail: &v.Tail, Window: v.Stored(), Origin: v.Ext.Origin(), Pins: int(policy.First)}
-		stays := t.Stayers()
-		for seq := range v.uncached(v.LiveFrom, v.Last) {
-			if stays.Has(seq) {
-				return true
-			}
+	if need := bodyNeedOf(cmd); need != needsStayers {
+		return need == needsAnyBody
+	}
+	for b := range c.stayers() {
+		if b.cached.Load() == nil {
+			return true
 		}
 	}
 	return false
+}
+
+// stayers yields the bodies with a message that the next cut may copy.
+func (c *Context) stayers() iter.Seq[*body] {
+	return func(yield func(*body) bool) {
+		var v View
+		c.View(&v)
+		policy := &v.Ext.Config.Policy
+		if policy.Strategy == Manual {
+			return // it never cuts
+		}
+		t := tally.Tally{Tail: &v.Tail, Window: v.Stored(), Origin: v.Ext.Origin(), Pins: int(policy.First)}
+		stays := t.Stayers()
+		for seq, b := range v.Bodies(v.LiveFrom, v.Last) {
+			if stays.Has(seq) && !yield(b.Source.(*body)) {
+				return
+			}
+		}
+	}
 }
 
 // changeOrRewind is change. If a body cannot be read, it returns the error and leaves ctx as it was.

@@ -49,6 +49,9 @@ func (c *Context) Unsubscribe(wake chan<- struct{}) {
 		}
 		if c.subs.list.CompareAndSwap(old, next) {
 			c.watch(-1)
+			if next == nil && !c.placeholder {
+				c.successor.Store(nil) // a request that still has c would keep all its successors in memory
+			}
 			return
 		}
 	}

@@ -55,8 +55,6 @@ func (m *Machine) Sweep(n int, horizon uint32) (oldest uint32) {
 		}
 		oldest = min(oldest, m.evictBodies(c, s.horizon))
 		switch {
-		case c.HasSubscribers():
-			oldest = min(oldest, m.sweepWatched(c))
 		case !m.parkable(c):
 			c.idle = false
 			oldest = min(oldest, c.used.Load())
@@ -68,21 +66,6 @@ func (m *Machine) Sweep(n int, horizon uint32) (oldest uint32) {
 		}
 	}
 	return oldest
-}
-
-// sweepWatched is Sweep for a context with a stream. That stays in memory, but its large messages can leave
-// after a snapshot.
-func (m *Machine) sweepWatched(c *Context) (oldest uint32) {
-	if c.home.known() {
-		return math.MaxUint32 // a snapshot would not write it
-	}
-	s, tail := &m.parking.idle, m.liveTail(c.ordinal)
-	removable := removableBytes(&tail, m.Rules())
-	if removable > 0 && c.used.Load() >= s.horizon {
-		return c.used.Load()
-	}
-	s.bytes += removable
-	return math.MaxUint32
 }
 
 // SweepAll is Sweep for a whole round.
