@@ -391,8 +391,10 @@ func TestDashboardAndAlerts(t *testing.T) {
 		for _, series := range selector.FindAllString(a.Expr, -1) {
 			queries[series] = "the alert " + a.Alert
 		}
+		// This Prometheus has no samples from minutes ago.
+		recent := strings.ReplaceAll(a.Expr, " offset 5m", " offset 1s")
 		// With bool a comparison says 0 where it would leave a series out.
-		queries[limit.ReplaceAllString(a.Expr, " $1 bool $2")] = "the alert " + a.Alert
+		queries[limit.ReplaceAllString(recent, " $1 bool $2")] = "the alert " + a.Alert
 	}
 	w.await(t, queries, func() {
 		w.call(t, "POST", "/v1/contexts/chat/messages", message("Do you have the A-19 in stock?"))

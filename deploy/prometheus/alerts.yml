@@ -30,9 +30,10 @@ groups:
           runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacaunavailable
 
       # With more than three nodes, the survivors of two failures stay ready for the other shards.
+      # The minimum ignores a scrape that catches the elections of a hand-over.
       - alert: FastpacaShardsUnavailable
-        expr: max by (namespace, job) (fastpaca_shards_unavailable * fastpaca_ready) > 0
-        for: 2m
+        expr: min_over_time(max by (namespace, job) (fastpaca_shards_unavailable * fastpaca_ready)[1m:5s]) > 0
+        for: 1m
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} of the 256 shards of {{ $labels.job }} have no leader. Their conversations are unavailable."
@@ -40,10 +41,12 @@ groups:
 
       # Each shard has three replicas. With more nodes, others take the replicas of a lost one
       # after five minutes. A node counts if it was ready at some time in five minutes, so that the
-      # restarts of an upgrade do not add up.
+      # restarts of an upgrade do not add up. A stopping node counts too: it still votes while it
+      # finishes its replies.
       - alert: FastpacaNoSpareNode
         expr: |
-          sum by (namespace, job) (max_over_time(fastpaca_ready[5m])) < 3 > 0
+          sum by (namespace, job) (max without (reason) (
+            max_over_time(fastpaca_ready[5m]) or max_over_time(fastpaca_unfit{reason="stopping"}[5m]))) < 3 > 0
           and max by (namespace, job) (count by (namespace, job, instance) (fastpaca_peer_connected)) >= 2
         for: 5m
         labels: {severity: critical}
@@ -88,11 +91,15 @@ groups:
           summary: "Many model calls of {{ $labels.job }} fail."
           runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacamodelcallsfailing
 
-      # A provider that hangs causes no error: its calls stay open, or users cancel them.
+      # A provider that hangs causes no error: its calls stay open, or users cancel them. A reply
+      # can take five minutes, so replies lag when traffic rises. They are compared with the calls
+      # of these five minutes or of the five before, whichever are fewer.
       - alert: FastpacaNoReplies
         expr: |
           sum by (namespace, job) (rate(fastpaca_gateway_calls_total{outcome="ok"}[5m]))
-          / sum by (namespace, job) (rate(fastpaca_gateway_calls_started_total[5m])) < 0.2
+          / (sum by (namespace, job) (rate(fastpaca_gateway_calls_started_total[5m]))
+            < sum by (namespace, job) (rate(fastpaca_gateway_calls_started_total[5m] offset 5m))
+            or sum by (namespace, job) (rate(fastpaca_gateway_calls_started_total[5m] offset 5m))) < 0.2
           and sum by (namespace, job) (increase(fastpaca_gateway_calls_started_total[5m])) > 4
         for: 5m
         labels: {severity: critical}

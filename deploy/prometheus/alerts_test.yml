@@ -54,6 +54,33 @@ tests:
     promql_expr_test:
       - {expr: 'count_over_time(ALERTS{alertstate="firing"}[30m])', eval_time: 30m}
 
+  # A stopping node is not ready, but votes. Scrapes catch the elections of each hand-over.
+  - name: in an upgrade, each node finishes replies for five minutes and restarts for four
+    interval: 1m
+    input_series:
+      - {series: 'fastpaca_ready{job="fastpaca",instance="n1"}', values: '1x4 0x4 stale _x3 1x26'}
+      - {series: 'fastpaca_unfit{job="fastpaca",instance="n1",reason="stopping"}', values: '0x4 1x4 stale _x3 0x26'}
+      - {series: 'fastpaca_ready{job="fastpaca",instance="n2"}', values: '1x14 0x4 stale _x3 1x16'}
+      - {series: 'fastpaca_unfit{job="fastpaca",instance="n2",reason="stopping"}', values: '0x14 1x4 stale _x3 0x16'}
+      - {series: 'fastpaca_ready{job="fastpaca",instance="n3"}', values: '1x24 0x4 stale _x3 1x6'}
+      - {series: 'fastpaca_unfit{job="fastpaca",instance="n3",reason="stopping"}', values: '0x24 1x4 stale _x3 0x6'}
+      - {series: 'fastpaca_peer_connected{job="fastpaca",instance="n1",peer="n2"}', values: '1x9 stale _x3 1x5 0x3 1x16'}
+      - {series: 'fastpaca_peer_connected{job="fastpaca",instance="n1",peer="n3"}', values: '1x9 stale _x3 1x15 0x3 1x6'}
+      - {series: 'fastpaca_shards_unavailable{job="fastpaca",instance="n1"}', values: '0x9 stale _x3 0 40 0x8 40 0x14'}
+    promql_expr_test:
+      - {expr: 'count_over_time(ALERTS{severity="critical"}[40m])', eval_time: 40m}
+      - {expr: 'count_over_time(ALERTS{alertstate="firing"}[40m])', eval_time: 40m}
+
+  - name: replies take five minutes, and traffic begins or surges
+    interval: 1m
+    input_series:
+      - {series: 'fastpaca_gateway_calls_started_total{job="begins",instance="n1"}', values: '0x9 0+100x20'}
+      - {series: 'fastpaca_gateway_calls_total{job="begins",instance="n1",outcome="ok"}', values: '0x14 0+100x15'}
+      - {series: 'fastpaca_gateway_calls_started_total{job="surges",instance="n1"}', values: '0+2x9 20+100x20'}
+      - {series: 'fastpaca_gateway_calls_total{job="surges",instance="n1",outcome="ok"}', values: '0x4 0+2x9 20+100x15'}
+    promql_expr_test:
+      - {expr: 'count_over_time(ALERTS[30m])', eval_time: 30m}
+
   - name: FastpacaShardsUnavailable, on a node that is ready
     interval: 1m
     input_series:
@@ -446,9 +473,9 @@ tests:
       - {series: 'fastpaca_gateway_calls_started_total{job="fewer",instance="n1"}', values: '0+0.6x30'}
       - {series: 'fastpaca_gateway_calls_total{job="fewer",instance="n1",outcome="ok"}', values: '0+0x30'}
     alert_rule_test:
-      - {alertname: FastpacaNoReplies, eval_time: 5m}
+      - {alertname: FastpacaNoReplies, eval_time: 10m}
       - alertname: FastpacaNoReplies
-        eval_time: 10m
+        eval_time: 15m
         exp_alerts:
           - exp_labels: {severity: critical, job: share}
             exp_annotations:
@@ -457,6 +484,24 @@ tests:
           - exp_labels: {severity: critical, job: few}
             exp_annotations:
               summary: Model calls of few begin, but few replies complete.
+              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacanoreplies
+
+  - name: FastpacaNoReplies, ten minutes after the last reply, but not when traffic falls
+    interval: 1m
+    input_series:
+      - {series: 'fastpaca_gateway_calls_started_total{job="hangs",instance="n1"}', values: '0+100x30'}
+      - {series: 'fastpaca_gateway_calls_total{job="hangs",instance="n1",outcome="ok"}', values: '0+100x9 1000x20'}
+      - {series: 'fastpaca_gateway_calls_started_total{job="falls",instance="n1"}', values: '0+100x9 1000+2x20'}
+      - {series: 'fastpaca_gateway_calls_total{job="falls",instance="n1",outcome="ok"}', values: '0+100x9 1000+2x20'}
+    promql_expr_test:
+      - {expr: 'count_over_time(ALERTS{job="falls"}[30m])', eval_time: 30m}
+    alert_rule_test:
+      - alertname: FastpacaNoReplies
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: hangs}
+            exp_annotations:
+              summary: Model calls of hangs begin, but few replies complete.
               runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacanoreplies
 
   - name: FastpacaCorruption, unless it is repaired
