@@ -8,6 +8,8 @@ import (
 	"reflect"
 	"strings"
 	"time"
+
+	"github.com/fastpaca/context-store/internal/jsonscan"
 )
 
 // Message is a message as the store has it.
@@ -120,12 +122,6 @@ func (m *Message) UnmarshalJSON(raw []byte) error {
 	return nil
 }
 
-// membersOf splits an object. encoding/json would take a member "Role" for "role" in a struct.
-func membersOf(object []byte) (members map[string]json.RawMessage, err error) {
-	err = json.Unmarshal(object, &members)
-	return members, err
-}
-
 // encode writes v as JSON. json.RawMessage and Message stay byte for byte, while encoding/json
 // would take out their spaces. nil is no text at all.
 func encode(v any) ([]byte, error) {
@@ -219,8 +215,8 @@ func list(messages any) ([]json.RawMessage, error) {
 		return nil, err
 	}
 	if text := bytes.TrimLeft(raw, " \t\r\n"); len(text) > 0 && text[0] == '[' {
-		var out []json.RawMessage
-		if err := json.Unmarshal(raw, &out); err != nil {
+		out, err := elementsOf(raw)
+		if err != nil {
 			return nil, fmt.Errorf("fastpaca: the messages are not valid JSON: %w", err)
 		}
 		return out, nil
@@ -230,7 +226,7 @@ func list(messages any) ([]json.RawMessage, error) {
 
 // array joins messages byte for byte.
 func array(messages []json.RawMessage) json.RawMessage {
-	return append(append(json.RawMessage{'['}, bytes.Join(rawBytes(messages), []byte{','})...), ']')
+	return jsonscan.AppendList(nil, rawBytes(messages))
 }
 
 func rawBytes(messages []json.RawMessage) [][]byte {

@@ -28,7 +28,7 @@ func (c *Client) call(ctx context.Context, r Request, out any, fields ...string)
 	case out == nil:
 		return nil
 	}
-	if err := json.Unmarshal(body, out); err != nil {
+	if err := decodeResponse(body, out); err != nil {
 		return unexpectedResponse(&r, body, err)
 	}
 	return nil
