@@ -39,8 +39,9 @@ func (c *Client) retry(ctx context.Context, attempt func(node string, patience t
 		if ctx.Err() != nil {
 			return ended(ctx, last)
 		}
-		at := c.node.Load()
-		sent, err := c.throttled(func() error {
+		var at uint32
+		sent, err := c.throttled(ctx, tried == 1, func() error {
+			at = c.node.Load() // only now, since other calls may have failed over while this one waited
 			return attempt(c.nodes[int(at)%len(c.nodes)], c.patience(ctx, len(c.nodes)-tried))
 		})
 		if err == nil {
@@ -53,14 +54,12 @@ func (c *Client) retry(ctx context.Context, attempt func(node string, patience t
 		if ctx.Err() != nil {
 			return ended(ctx, err)
 		}
-		if c.NoRetry || !passes(err) {
+		if c.NoRetry || !sent || !passes(err) {
 			return err
 		}
 		last = err
 		uncertain = uncertain || mayHaveWorked(err)
-		if sent {
-			c.node.CompareAndSwap(at, at+1)
-		}
+		c.node.CompareAndSwap(at, at+1)
 		var wait time.Duration
 		switch {
 		case refused != nil && refused.Code == codeOverloaded:

@@ -64,7 +64,7 @@ func TestOverloadHoldsOtherCallsBack(t *testing.T) {
 		require.Greater(t, served.Load(), int64(5*40*throttleCut))
 		require.Less(t, rejected.Load(), int64(150), "backoff alone leaves over 200")
 		for range 1000 {
-			require.True(t, c.throttle.enter(), "the limit has ended")
+			require.True(t, c.throttle.enter(ctx, true), "the limit has ended")
 		}
 	})
 }

@@ -48,7 +48,7 @@ func TestPackage(t *testing.T) {
 		t.Parallel()
 		server := script.NewServer(t)
 		require.NoError(t, server.Start(settings))
-		test(t, script.PythonOf(t, "newest"), server, "test_wire", "test_draft", "test_calls", "test_kill")
+		test(t, script.PythonOf(t, "newest"), server, "test_wire", "test_throttle", "test_draft", "test_calls", "test_kill")
 	})
 	t.Run("LangGraph", func(t *testing.T) {
 		t.Parallel()

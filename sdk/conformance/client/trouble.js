@@ -91,21 +91,49 @@ const tests = {
       assert(waits[i] >= 3000 + most / 2 && waits[i] <= 3000 + most, String(waits));
     }
   },
-  async 'an overload holds other calls back'() {
-    const headers = { 'Retry-After': '3600' };
-    let sent = 0;
-    const fetch = async () => {
-      sent++;
-      await new Promise(resolve => setImmediate(resolve));
-      return Response.json({ error: 'overloaded', message: 'wait' }, { status: 503, headers });
+  async 'an overload holds other calls back until a place is free'() {
+    const sent = [];
+    const fetch = url => new Promise(respond => sent.push({ id: url.split('/').at(-2), respond }));
+    const settle = () => new Promise(resolve => setImmediate(resolve));
+    const reject = async request => {
+      const headers = { 'Retry-After': '3600' };
+      request.respond(Response.json({ error: 'overloaded', message: 'wait' }, { status: 503, headers }));
+      await failures[request.id];
+      await settle();
     };
-    // The timeout is shorter than any backoff, so each call has one attempt.
-    const chat = await createClient({ baseUrl: 'http://store.invalid', fetch, timeoutMs: 400 }).context('chat');
-    await failureOf(chat.append(message, { timeoutMs: 60_000 }));
-    sent = 0;
-    const errors = await Promise.all(Array.from({ length: 50 }, () => failureOf(chat.append(message))));
-    assert.equal(sent, 16);
-    assert.deepEqual([errors[49].status, errors[49].code], [503, 'overloaded']);
+    const client = createClient({ baseUrl: 'http://store.invalid', fetch, timeoutMs: 600_000 });
+    const abort = new AbortController();
+    const failures = {};
+    const start = async (id, options) => {
+      const chat = await client.context(id);
+      failures[id] = failureOf(chat.append(message, { signal: abort.signal, ...options }));
+    };
+    const realNow = Date.now;
+    let now = realNow();
+    Date.now = () => now;
+    try {
+      await start('first');
+      await settle();
+      await reject(sent.pop());
+      for (let i = 0; i < 20; i++) await start(`c${i}`);
+      await start('hasty', { timeoutMs: 1 });
+      const late = await failures.hasty;
+      assert.deepEqual([late.status, late.code, sent.length], [503, 'overloaded', 16]);
+
+      await reject(sent[0]);
+      now += 2001;
+      await reject(sent[1]);
+      const admitted = sent.slice(16).map(request => request.id);
+      assert.deepEqual(admitted, ['c16', 'c19'], 'in order at first, and then the newest');
+
+      for (let held = 2; held <= 1000; held++) await start(`d${held}`);
+      assert.equal((await failures.d1000).code, 'overloaded', 'the backlog is full');
+      abort.abort();
+      assert.equal(await failures.d999, abort.signal.reason);
+      assert.equal(sent.length, 18);
+    } finally {
+      Date.now = realNow;
+    }
   },
   async 'another node takes over'() {
     const away = await serve(refused(503, 'unavailable'));

@@ -1,7 +1,6 @@
 """Answers as networks and proxies may deliver them, from a server with prepared ones."""
 
 import asyncio
-import contextlib
 import os
 import socket
 import threading
@@ -15,6 +14,8 @@ from stage import Crowd, Scripted, hello
 
 from fastpaca import AsyncClient, Client, FastpacaError, FastpacaWarning
 from fastpaca._address import addresses, proxy_of
+from fastpaca._blocking import Blocking
+from fastpaca._network import run
 from fastpaca._throttle import Throttle
 
 INFO = {"id": "a", "version": 7, "last_seq": 9, "metadata": {}}
@@ -140,21 +141,21 @@ class Wire(unittest.TestCase):
 
     def test_overload_holds_other_calls_back(self):
         busy = hello({"error": "overloaded", "message": "wait"}, "503 Busy", "Retry-After: 3600")
-        throttle = Throttle()
+        throttle = Throttle(Blocking())
         with (
-            mock.patch("fastpaca._transport.Throttle", return_value=throttle),
+            mock.patch("fastpaca._throttle.Throttle", return_value=throttle),
             Scripted(busy, hello(INFO)) as server,
             Client(server.address) as client,
-            contextlib.ExitStack() as others,
             mock.patch("fastpaca._throttle.LASTS", 3600),
-            mock.patch("fastpaca._blocking.Blocking.sleep") as sleep,
+            mock.patch("fastpaca._blocking._Sleeper.pause") as pause,
         ):
             self.assertRaises(FastpacaError, client.context("a").info)
             for _ in range(16):
-                others.enter_context(throttle.attempt())
-            sleep.side_effect = lambda _: others.close()
+                self.assertTrue(run(throttle.enter(0)))
+            self.assertRaisesRegex(FastpacaError, "held this request", client.context("a").info)
+            pause.side_effect = lambda _: throttle.leave()
             self.assertEqual(client.context("a").info(), INFO)
-            sleep.assert_called_once()
+            self.assertEqual(pause.call_count, 2)
 
     def test_no_wait_for_an_ack(self):
         """Sockets get TCP_NODELAY even from an httpcore that does not set it."""

@@ -156,11 +156,13 @@ export class Transport {
     let repeated = false;
     let overloads = 0;
     for (let tries = 1; ; tries++) {
-      options.signal?.throwIfAborted();
-      const node = this.current;
+      let node = this.current;
       // A node that hangs must not take the whole time while others could answer.
       const patience = tries < this.bases.length ? timeoutMs / 3 : Infinity;
-      const sent = await this.throttle.run(() => this.attempt(request, this.bases[node]!, end, patience, read));
+      const sent = await this.throttle.run(tries === 1, end, options.signal, () => {
+        node = this.current; // other calls may have failed over while this one waited
+        return this.attempt(request, this.bases[node]!, end, patience, read);
+      });
       const result = sent ?? heldBack(request.call);
       if ('value' in result) return result.value;
       const { error, passing, elsewhere, uncertain, retryAfterMs } = result;
@@ -279,11 +281,11 @@ function checkHeaders(call: string, headers: Record<string, string>): void {
   }
 }
 
-/** The failure of a try that the throttle has held back. */
+/** The failure of a call for which the throttle had no place. */
 function heldBack(call: string): Failure {
   const message = `${call}: the store is overloaded, so the client held this request back; retry with backoff, or send fewer at a time: 503 Service Unavailable`;
   const error = new FastpacaError(message, { status: 503, code: 'overloaded' });
-  return { error, passing: true, elsewhere: false, uncertain: false };
+  return { error, passing: false, elsewhere: false, uncertain: false };
 }
 
 /** The failure of a try that was answered with an error. */

@@ -11,7 +11,7 @@ from typing import Any, cast
 
 import httpx
 
-from ._network import ONE_CONNECTION, Connection, Job
+from ._network import ONE_CONNECTION, Connection, Job, Sleeper
 
 #: Tasks that close discarded connections. An event loop holds only weak references to tasks.
 _closing: set[asyncio.Task[None]] = set()
@@ -79,10 +79,9 @@ class _Connection:
         task.add_done_callback(_closing.discard)
 
 
-class _Task:
-    def __init__(self, work: Callable[[Job], Coroutine[Any, Any, None]]) -> None:
+class _Sleeper:
+    def __init__(self) -> None:
         self._woken = asyncio.Event()
-        self._task = asyncio.create_task(work(self))
 
     def wake(self) -> None:
         self._woken.set()
@@ -94,6 +93,12 @@ class _Task:
         finally:
             timer.cancel()
         self._woken.clear()
+
+
+class _Task(_Sleeper):
+    def __init__(self, work: Callable[[Job], Coroutine[Any, Any, None]]) -> None:
+        super().__init__()
+        self._task = asyncio.create_task(work(self))
 
     async def join(self, seconds: float) -> None:
         if not self._task.done():  # its event loop may be closed by now
@@ -118,6 +123,9 @@ class Asyncio:
 
     async def sleep(self, seconds: float) -> None:
         await asyncio.sleep(seconds)
+
+    def sleeper(self) -> Sleeper:
+        return _Sleeper()
 
     def start(self, work: Callable[[Job], Coroutine[Any, Any, None]]) -> Job:
         return _Task(work)

@@ -13,7 +13,7 @@ from typing import Any
 
 import httpx
 
-from ._network import ONE_CONNECTION, Connection, Job, run
+from ._network import ONE_CONNECTION, Connection, Job, Sleeper, run
 
 
 def _disable_nagle(event: str, info: dict[str, Any]) -> None:
@@ -63,14 +63,9 @@ class _Connection:
         self._transport.close()
 
 
-class _Thread:
-    def __init__(self, work: Callable[[Job], Coroutine[Any, Any, None]]) -> None:
+class _Sleeper:
+    def __init__(self) -> None:
         self._woken = threading.Event()
-        self._thread = threading.Thread(target=self._run, args=[work], name="fastpaca", daemon=True)
-        self._thread.start()
-
-    def _run(self, work: Callable[[Job], Coroutine[Any, Any, None]]) -> None:
-        run(work(self))
 
     def wake(self) -> None:
         self._woken.set()
@@ -78,6 +73,16 @@ class _Thread:
     async def pause(self, seconds: float) -> None:
         self._woken.wait(seconds)
         self._woken.clear()
+
+
+class _Thread(_Sleeper):
+    def __init__(self, work: Callable[[Job], Coroutine[Any, Any, None]]) -> None:
+        super().__init__()
+        self._thread = threading.Thread(target=self._run, args=[work], name="fastpaca", daemon=True)
+        self._thread.start()
+
+    def _run(self, work: Callable[[Job], Coroutine[Any, Any, None]]) -> None:
+        run(work(self))
 
     async def join(self, seconds: float) -> None:
         self._thread.join(seconds)
@@ -99,6 +104,9 @@ class Blocking:
 
     async def sleep(self, seconds: float) -> None:
         time.sleep(seconds)
+
+    def sleeper(self) -> Sleeper:
+        return _Sleeper()
 
     def start(self, work: Callable[[Job], Coroutine[Any, Any, None]]) -> Job:
         return _Thread(work)

@@ -41,13 +41,17 @@ class Connection(Protocol):
         """Closes the connection without waiting: for finalizers, and from other event loops."""
 
 
-class Job(Protocol):
-    """A coroutine that runs in the background."""
+class Sleeper(Protocol):
+    """A wait that another thread or task can end."""
 
     def wake(self) -> None:
-        """Ends the job's current or next `pause`."""
+        """Ends the current or next `pause`."""
 
     async def pause(self, seconds: float) -> None: ...
+
+
+class Job(Sleeper, Protocol):
+    """A coroutine that runs in the background."""
 
     async def join(self, seconds: float) -> None:
         """Waits at most this long for the job to end."""
@@ -66,6 +70,8 @@ class Network(Protocol):
     def connection(self, tls: ssl.SSLContext, proxy: httpx.Proxy | None) -> Connection: ...
 
     async def sleep(self, seconds: float) -> None: ...
+
+    def sleeper(self) -> Sleeper: ...
 
     def start(self, work: Callable[[Job], Coroutine[Any, Any, None]]) -> Job: ...
 

@@ -25,7 +25,7 @@ from ._response import (
     retry_after,
     unexpected,
 )
-from ._throttle import HeldBack, Throttle
+from ._throttle import Throttles
 from ._version import VERSION
 from ._warnings import Warnings
 from ._windows import CACHE_BYTES, WindowCache
@@ -97,7 +97,7 @@ class Transport:
         self.warnings = Warnings()
         self.windows = WindowCache(cache_bytes)
         self._at = 0
-        self._throttle = Throttle()
+        self._throttles = Throttles(pool.network)
         self._headers = {"User-Agent": f"fastpaca-python/{VERSION}"}
         if api_key := (api_key or "").strip():
             if not api_key.isprintable():
@@ -157,23 +157,29 @@ class Transport:
         request = request._replace(headers={**self._headers, **request.headers})
         pause, attempt, repeated = PAUSE_FIRST, 0, False
         overload_pause = OVERLOAD_PAUSE_FIRST
+        throttle = self._throttles.current()
         while True:
+            if not await throttle.enter(deadline.left(), is_new=attempt == 0):
+                error = FastpacaError(503, "overloaded", HELD_BACK)
+                error.repeated = repeated
+                raise error
             at = self._at
             attempt += 1
             try:
-                with self._throttle.attempt():
-                    return await self._attempt(self.nodes[at], request, deadline, accept)
-            except HeldBack:
-                error, wait = FastpacaError(503, "overloaded", HELD_BACK), 0.0
+                value = await self._attempt(self.nodes[at], request, deadline, accept)
+                throttle.note_success()
+                return value
             except _Retryable as failed:
                 error, wait = failed.error, failed.wait
                 if error.code == "overloaded":
-                    self._throttle.note_overload()
+                    throttle.note_overload()
                 if self._at == at:  # otherwise another call has already moved on
                     self._at = (at + 1) % len(self.nodes)
             except FastpacaError as final:
                 final.repeated = repeated
                 raise
+            finally:
+                throttle.leave()
             error.repeated = repeated
             repeated = repeated or error.status == 0 or error.code in UNCERTAIN
             if error.code == "overloaded":
