@@ -129,7 +129,7 @@ func run(ctx context.Context, args []string) int {
 	}
 	if o.list {
 		if o.only == "" {
-			picked = append(picked, wholeScenario, steadyScenario, overloadScenario, turnsScenario, peersScenario, storageScenario, replaceScenario)
+			picked = append(picked, wholeScenario, steadyScenario, overloadScenario, backoffScenario, turnsScenario, peersScenario, storageScenario, replaceScenario)
 		}
 		for _, s := range picked {
 			fmt.Printf("%-13s %s\n", s.name, s.about)
@@ -158,7 +158,7 @@ func pick(only string) ([]scenario, error) {
 	if only == "" {
 		return all, nil
 	}
-	all = append(all, wholeScenario, steadyScenario, overloadScenario, turnsScenario, peersScenario, storageScenario, replaceScenario)
+	all = append(all, wholeScenario, steadyScenario, overloadScenario, backoffScenario, turnsScenario, peersScenario, storageScenario, replaceScenario)
 	var names []string
 	for _, s := range all {
 		names = append(names, s.name)
