@@ -43,6 +43,8 @@ type Node struct {
 	standby   standby
 	turn      atomic.Uint32 // spreads what any replica can serve
 
+	separateLogged bool // since the seeds last agreed; under mu
+
 	points       readPoints
 	pointAnswers sync.Pool // *[]byte
 

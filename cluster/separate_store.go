@@ -50,15 +50,20 @@ func (n *Node) checkSeeds() {
 	}
 	if rival == "" {
 		n.seedCheck.Store(uint32(seedsAgree))
+		n.separateLogged = false
 		return
 	}
-	before := seedCheck(n.seedCheck.Swap(uint32(seedsDisagree)))
+	n.seedCheck.Store(uint32(seedsDisagree))
+	looksUnused := m.hasUnusedMap() && m.store.NeverHadContexts()
 	switch {
 	case n.isSuperfluous():
-	case m.hasUnusedMap() && m.store.Unused():
+	case looksUnused && m.store.Unused():
 		n.opt.Logf("unused_store", "other_at", rival)
 		close(n.superfluous)
-	case before != seedsDisagree:
+	case looksUnused:
+		// Its shards are still starting, so a later round decides.
+	case !n.separateLogged:
+		n.separateLogged = true
 		n.opt.Logf("separate_store", "other_at", rival, "empty", m.isEmpty())
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fastpaca/context-store/wal"
+	"github.com/fastpaca/context-store/wal/walfs"
 	"github.com/stretchr/testify/require"
 )
 
@@ -71,4 +73,22 @@ func TestUnusedStoreIsDiscarded(t *testing.T) {
 		r.holds("a", 3, "b")
 		require.False(t, a.isSuperfluous())
 	})
+}
+
+// The first round of discovery can end before the shards have elected their leader. The clock is
+// real, because the slow disk is called under a lock.
+func TestUnusedStoreThatStartsSlowlyIsNotReported(t *testing.T) {
+	r := newRig(t)
+	a, b := r.runAlone("a", 3), r.runAlone("b", 0)
+	a.start(r.seeds)
+	r.waitReady("a")
+	slow := walfs.NewFaulty(wal.OS(), func(c walfs.Call) walfs.Fault {
+		if c.Op == walfs.OpSync {
+			time.Sleep(50 * time.Millisecond)
+		}
+		return walfs.Fault{}
+	})
+	b.start(r.seeds, func(o *Options) { o.Shard.FS = slow })
+	r.wait("b gives up", b.isSuperfluous)
+	require.Zero(t, b.logged("separate_store"))
 }
