@@ -14,7 +14,7 @@ import (
 // A report says how the groups are doing that a node leads: only leaders know who has how much of the log. Little endian:
 //
 //	report  | version u8 = 1 | map version u64 | groups u16 | group ... |
-//	group   | id u16 | flags u8 (1: settled, 2: changing) | term u64 | commit u64 | applied u64 | members u8 | member ... |
+//	group   | id u16 | flags u8 (1: settled, 2: changing, 4: fragile) | term u64 | commit u64 | applied u64 | members u8 | member ... |
 //	member  | id u64 | match u64 | flags u8 (1: learner, 2: heard of lately) |
 //
 // With 257 groups of 3 members that is 20 KB; it is asked for by the coordinator while something moves,
@@ -24,6 +24,7 @@ const reportVersion = 1
 const (
 	reportSettled  = 1
 	reportChanging = 2 // never set by nodes up to commit 80abef5
+	reportFragile  = 4 // never set by nodes up to commit a5f9ae6
 	reportLearner  = 1
 	reportActive   = 2
 
@@ -46,7 +47,8 @@ func (w *reportWriter) begin(dst []byte, mapVersion uint64) {
 // group adds one; leader and mapVersion are the whole report's.
 func (w *reportWriter) group(g uint32, r *steer.Report) {
 	w.count++
-	dst := append(binary.LittleEndian.AppendUint16(w.dst, uint16(g)), bit(r.Settled, reportSettled)|bit(r.Changing, reportChanging))
+	flags := bit(r.Settled, reportSettled) | bit(r.Changing, reportChanging) | bit(r.Fragile, reportFragile)
+	dst := append(binary.LittleEndian.AppendUint16(w.dst, uint16(g)), flags)
 	for _, v := range [...]uint64{r.Term, r.Commit, r.Applied} {
 		dst = binary.LittleEndian.AppendUint64(dst, v)
 	}
@@ -106,7 +108,8 @@ func addReport(all *steer.Reports, from uint64, b []byte) error {
 			return bad()
 		}
 		g := steer.Report{
-			Leader: from, MapVersion: version, Settled: b[2]&reportSettled != 0, Changing: b[2]&reportChanging != 0,
+			Leader: from, MapVersion: version,
+			Settled: b[2]&reportSettled != 0, Changing: b[2]&reportChanging != 0, Fragile: b[2]&reportFragile != 0,
 			Term: binary.LittleEndian.Uint64(b[3:]), Commit: binary.LittleEndian.Uint64(b[11:]),
 			Applied: binary.LittleEndian.Uint64(b[19:]),
 		}

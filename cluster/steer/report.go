@@ -15,6 +15,7 @@ type Report struct {
 	MapVersion            uint64 // that the leader compared with
 	Settled               bool   // the membership is as that map wants it
 	Changing              bool   // the membership is joint, or not committed
+	Fragile               bool   // it is joint, and its old or its new voters are too few to lose one
 	Term, Commit, Applied uint64
 	Members               []MemberReport
 }
@@ -37,6 +38,7 @@ func ReportOf(pm *place.Map, st *shard.MemberStatus) Report {
 		Leader: st.ID, MapVersion: pm.Version,
 		Settled:  st.ConfCommitted && place.Settled(st.Group, pm, &st.Conf),
 		Changing: !st.ConfCommitted || st.Conf.Joint(),
+		Fragile:  st.Conf.Joint() && min(len(st.Conf.Outgoing), len(st.Conf.Voters)) < place.Replicas,
 		Term:     st.Term, Commit: st.Commit, Applied: st.Applied,
 	}
 	for i := range st.Peers {

@@ -33,6 +33,10 @@ func (n *Node) Tolerance(all *Reports) Tolerance {
 }
 
 func (n *Node) toleranceOf(group uint32, report *Report) Tolerance {
+	// On its way from one voter to three, a group lists three, but still needs the first.
+	if report.Fragile {
+		return CanLoseNothing
+	}
 	voters := report.Voters()
 	if report.Leader == 0 {
 		voters = n.Voters(group)
