@@ -107,9 +107,13 @@ type groupRescue struct {
 	prepared uint64
 }
 
+func (r *groupRescue) steps() []func(*census) error {
+	return []func(*census) error{r.seizeMap, r.removeLost, r.fence, r.seizeShards, r.dropPlaceholders}
+}
+
 func (r *groupRescue) run() error {
 	deadline := r.n.opt.Now().Add(RescueWait)
-	for _, step := range []func(*census) error{r.seizeMap, r.removeLost, r.fence, r.seizeShards, r.dropPlaceholders} {
+	for _, step := range r.steps() {
 		if err := r.retry(step, deadline); err != nil {
 			return fmt.Errorf("the rescue is incomplete, run it again: %w", err)
 		}
