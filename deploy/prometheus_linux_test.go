@@ -65,7 +65,8 @@ func TestAlerts(t *testing.T) {
 	suite.Need(t, suite.Packages)
 	out, err := promtool(t, "check", "config", "prometheus/prometheus.yml") // with its rules
 	require.NoError(t, err, out)
-	out, err = promtool(t, "test", "rules", "prometheus/alerts_test.yml")
+	// The split tests must pass too, or their failures would prove nothing in TestAlertTestsNotice.
+	out, err = promtool(t, append([]string{"test", "rules", "prometheus/alerts_test.yml"}, writeAlertTests(t, alerts(t))...)...)
 	require.NoError(t, err, out)
 	manual := read(t, "../docs/monitoring.md")
 	for _, a := range alerts(t) {
@@ -133,14 +134,7 @@ func TestAlertTestsNotice(t *testing.T) {
 					file[i] = wrong[i][round]
 				}
 			}
-			dir := t.TempDir()
-			// JSON is YAML, too.
-			text, err := json.Marshal(object{"groups": []any{object{"name": "fastpaca", "rules": file}}})
-			require.NoError(t, err)
-			require.NoError(t, os.WriteFile(filepath.Join(dir, "alerts.yml"), text, 0o600))
-			tests := filepath.Join(dir, "alerts_test.yml")
-			require.NoError(t, os.WriteFile(tests, []byte(read(t, "prometheus/alerts_test.yml")), 0o600))
-			out, err := promtool(t, "test", "rules", tests)
+			out, err := promtool(t, append([]string{"test", "rules"}, writeAlertTests(t, file)...)...)
 			require.Error(t, err)
 			for i, a := range file {
 				if round < len(wrong[i]) && !strings.Contains(out, "alertname: "+a.Alert+",") && !strings.Contains(out, `alertname="`+a.Alert+`"`) {
@@ -149,6 +143,33 @@ func TestAlertTestsNotice(t *testing.T) {
 			}
 		})
 	}
+}
+
+// writeAlertTests writes each test of alerts_test.yml to a file of its own, and returns the paths. A
+// test gets only the rules that it looks at, since promtool evaluates every rule at every minute.
+func writeAlertTests(t *testing.T, rules []alert) (paths []string) {
+	t.Helper()
+	dir := t.TempDir()
+	write := func(name string, content object) string {
+		text, err := json.Marshal(content) // JSON is YAML, too
+		require.NoError(t, err)
+		path := filepath.Join(dir, name)
+		require.NoError(t, os.WriteFile(path, text, 0o600))
+		return path
+	}
+	var file object
+	require.NoError(t, yaml.Unmarshal([]byte(read(t, "prometheus/alerts_test.yml")), &file))
+	for i, test := range file["tests"].([]any) {
+		text := fmt.Sprint(test)
+		needed := slices.DeleteFunc(slices.Clone(rules), func(a alert) bool {
+			return !strings.Contains(text, a.Alert) && !strings.Contains(text, "ALERTS")
+		})
+		groups := object{"groups": []any{object{"name": "fastpaca", "rules": needed}}}
+		file["rule_files"] = []string{write(fmt.Sprint("rules", i), groups)}
+		file["tests"] = []any{test}
+		paths = append(paths, write(fmt.Sprint("test", i), file))
+	}
+	return paths
 }
 
 // panel is a panel of Grafana, or a row of panels.
