@@ -49,8 +49,11 @@ func (f *fingerprinter) of(json []byte) (print Print) {
 	if isPlaceholder(json) {
 		return Print{erased: true}
 	}
+	if m.Read(json) != nil {
+		return Print{}
+	}
 	// An item that changes settings is read as a system message, but has no role and is no prompt.
-	if m.Read(json) != nil || m.Role == message.RoleSystem && !m.RoleRaw.None() {
+	if m.Role == message.RoleSystem && !m.RoleRaw.None() {
 		return Print{}
 	}
 	f.text = f.text[:0]
