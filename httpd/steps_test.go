@@ -88,7 +88,7 @@ func TestRunIsOneMessage(t *testing.T) {
 			c.do(step.method, c.base+step.path, step.body).want(t, 200, 202)
 			require.Equal(t, step.want, c.liveTexts(), step)
 			if !summarized {
-				require.Equal(t, strings.ReplaceAll(step.want, " ", ""), strings.Join(joinedTexts(c.getFields("/context")), ""), step)
+				require.Equal(t, step.want, strings.Join(joinedTexts(c.getFields("/context")), " "), step)
 			}
 			if strings.Contains(step.path, "purge") {
 				require.NotRegexp(t, `"[ABC]"`, c.ok(200, "GET", c.base+"/messages", ""), step)
@@ -111,6 +111,52 @@ func TestRunIsOneMessage(t *testing.T) {
 	c.base = "/v1/contexts/copy"
 	c.addSteps(4, "a", "D")
 	require.Equal(t, "q1 ABCD", c.liveTexts())
+}
+
+func TestWindowJoinsRuns(t *testing.T) {
+	c := chatWithRun(newRig(t), "chat")
+	require.JSONEq(t, string(c.getFields("/messages?view=live").Get("messages")), string(c.getFields("/context").Get("messages")))
+	for query, seqs := range map[string]string{"ai-sdk": "[1,4,5]", "ai-sdk&steps=true": "[1,2,3,4,5]"} {
+		require.Equal(t, seqs, string(c.getFields("/context?explain=true&format="+query).Get("seqs")), query)
+	}
+	saved := c.ok(200, "POST", c.base+"/messages/upsert", `{"messages":`+string(c.getFields("/context?format=ai-sdk").Get("messages"))+`}`)
+	require.Equal(t, 3, strings.Count(saved, "skipped"))
+
+	for i, format := range []string{"", "&format=ai-sdk"} {
+		c = chatWithRun(c.rig, fmt.Sprint("c", i))
+		last := c.addSteps(5, "b", "D")
+		held := c.getFields("/context?record=true&since=" + format)
+		require.Equal(t, []string{"q1", "ABC", "q2", "D"}, joinedTexts(held))
+		require.EqualValues(t, 4, held.Number("stable_messages"))
+		require.Equal(t, "[[1,6]]", string(held.Object("record").Get("sent")))
+
+		// Messages that only share an id are no run.
+		c.addSteps(last, "b", "E")
+		twins := `{"messages":[` + msg("t", "assistant", "X") + "," + msg("t", "assistant", "Y") + `]}`
+		response := c.ok(201, "POST", c.base+"/messages?window=true&since="+held.Text("window_id")+format, twins)
+		changed := jsonscan.ParseFields([]byte(response)).Object("window")
+		require.EqualValues(t, 3, changed.Number("kept"))
+		require.Equal(t, []string{"DE", "X", "Y"}, joinedTexts(changed))
+	}
+}
+
+func TestCutWindowJoinsItsSteps(t *testing.T) {
+	c := newChat(t)
+	c.ok(200, "PUT", c.base, `{"token_budget":400,"policy":{"strategy":"budget","config":{"max_tool_result_tokens":50}}}`)
+	const step = `{"after_seq":%d,"message":{"id":"a","role":"assistant","parts":[{"type":"step-start"},` +
+		`{"type":"tool-read","toolCallId":"same","state":"output-available","input":{},"output":%q}]}}`
+	for seq := c.addQuestion("q"); seq <= 9; seq++ {
+		c.ok(200, "POST", c.base+"/steps", fmt.Sprintf(step, seq, strings.Repeat("word ", 200)))
+	}
+	steps := len(joinedTexts(c.getFields("/context?steps=true"))) - 1
+	require.True(t, 1 < steps && steps < 9, steps)
+	for _, query := range []string{"", "?format=ai-sdk"} {
+		messages := jsonscan.List(c.getFields("/context" + query).Get("messages"))
+		require.Len(t, messages, 2)
+		require.Equal(t, steps, strings.Count(string(messages[1]), "tokens omitted"))
+	}
+	// Adapters of other frameworks look up the calls and results by the seq of the joined message.
+	require.Equal(t, "[1"+strings.Repeat(",10", 2*steps)+"]", string(c.getFields("/context?format=openai&explain=true").Get("seqs")))
 }
 
 func TestPagesOfRuns(t *testing.T) {
@@ -282,7 +328,7 @@ func TestReplacedStepKeepsTheWholeCopyInASummary(t *testing.T) {
 	c.addSteps(last, "a", "C")
 	c.ok(200, "POST", c.base+"/steps", stepBody("replace_seq", last, "a", "Y"))
 	c.ok(200, "POST", c.base+"/steps", stepBody("replace_seq", last-1, "a", "X"))
-	require.Equal(t, []string{"q", "XY", "C"}, joinedTexts(c.getFields("/context")))
+	require.Equal(t, []string{"q", "XYC"}, joinedTexts(c.getFields("/context")))
 	require.Equal(t, "q XYC", c.liveTexts())
 }
 
@@ -309,7 +355,7 @@ func TestPurgeErasesTheCopiesThatARunHasLeft(t *testing.T) {
 func TestUpsertOfAWindowWithSteps(t *testing.T) {
 	c := chatWithRun(newRig(t), "chat")
 	path := c.base + "/messages/upsert"
-	window := `{"messages":` + string(c.getFields("/context?format=ai-sdk").Get("messages")) + `}`
+	window := `{"messages":` + string(c.getFields("/context?format=ai-sdk&steps=true").Get("messages")) + `}`
 	require.Equal(t, 5, strings.Count(c.ok(200, "POST", path, window), "skipped"))
 	for range 2 { // the second is a retry
 		response := c.do("POST", path, strings.Replace(window, `"B"`, `"Y"`, 1), "Idempotency-Key: k").want(t, 200)

@@ -5,6 +5,8 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/fastpaca/context-store/internal/message"
+	"github.com/fastpaca/context-store/store/run"
 	"github.com/fastpaca/context-store/store/search"
 	"github.com/fastpaca/context-store/store/turn/record"
 	"github.com/fastpaca/context-store/window"
@@ -13,7 +15,7 @@ import (
 // windowParameters are the query parameters that describe a window, in a read and in an append.
 var windowParameters = []string{
 	"budget_tokens", "scope", "format", "cache", "thinking", "explain", "since",
-	"recall_tokens", "recall_query", "recall_scope", "blocks", "record",
+	"recall_tokens", "recall_query", "recall_scope", "blocks", "record", "steps",
 }
 
 // windowQuery is the window that a request describes.
@@ -21,6 +23,7 @@ type windowQuery struct {
 	request window.Request
 	recall  *search.Recall // nil: none
 	record  bool
+	steps   bool // the steps of a run stay separate messages
 }
 
 // window reads the parameters of a window.
@@ -40,6 +43,7 @@ func (p *params) window() (q windowQuery) {
 	q.request.Budget, q.request.Render = budget, p.rendering()
 	q.request.Render.Explain = explain
 	q.record = p.flag("record")
+	q.steps = p.flag("steps")
 	return q
 }
 
@@ -84,18 +88,21 @@ func (s *Server) appendBuiltWindow(dst []byte, ctx *fasthttp.RequestCtx, w *work
 	selected := time.Since(began)
 	s.metrics.phases.observe(phaseSelect, selected)
 	size := w.Window.Size()
+	runs := runsToJoin(&w.Window, q)
 	p := paramsOf(ctx)
-	if size > smallWindow || !p.has("since") {
+	writesAll := !p.has("since") || runs.HasRuns()
+	if size > smallWindow || writesAll {
 		if err := s.takeRoom(w, size, s.roomWait); err != nil {
 			return dst, err
 		}
 	}
 	delta := queryDelta(ctx)
-	if delta == nil {
+	if writesAll {
 		dst = room(dst, size)
 	}
+	start := len(dst)
 	dst = append(appendInt(dst, `{"version":`, w.Window.Version()), ',')
-	if delta == nil {
+	if writesAll {
 		dst = w.Window.AppendMessages(dst)
 	} else {
 		dst = w.Window.AppendChanged(dst, delta)
@@ -110,12 +117,34 @@ func (s *Server) appendBuiltWindow(dst []byte, ctx *fasthttp.RequestCtx, w *work
 	if q.record {
 		dst = appendRecord(dst, w, q)
 	}
+	if runs.HasRuns() {
+		joined := runs.Join(append(dst[start:], '}'))
+		dst = append(dst[:start], joined[:len(joined)-1]...)
+	}
 	if delta != nil {
+		if writesAll {
+			dst = delta.Trim(dst, start)
+		}
 		dst = delta.AppendFields(dst)
 		delta.Release()
 	}
 	s.metrics.phases.observe(phaseRender, time.Since(began)-selected)
 	return append(dst, '}'), nil
+}
+
+// runsToJoin returns the runs of a window, unless its response cannot show that they have steps.
+func runsToJoin(built *window.Window, q *windowQuery) (runs run.Window) {
+	render := &q.request.Render
+	hasIDs := render.Format == "" || render.Format == string(message.AISDK)
+	if q.steps || !hasIDs && !render.Explain {
+		return runs
+	}
+	hasSteps := false
+	built.Each(func(stored []byte) { hasSteps = hasSteps || run.BeginsWithMark(stored) })
+	if hasSteps {
+		built.Each(runs.Add)
+	}
+	return runs
 }
 
 // appendRecord appends the field that the client sends back with the model's reply.

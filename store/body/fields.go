@@ -18,7 +18,7 @@ const (
 	FieldsOfRewrite = Fields(1<<memberFrom | 1<<memberFromSeq | 1<<memberMessage | 1<<memberMessages | 1<<memberEdits | 1<<memberIfVersion | 1<<memberContext)
 	FieldsOfCompact = Fields(1<<memberReplacement | 1<<memberIfVersion)
 	FieldsOfSummary = Fields(1<<memberThroughSeq | 1<<memberMessages | 1<<memberClaimID | 1<<memberIfVersion)
-	FieldsOfPreview = Fields(1<<memberMessages | 1<<memberUnsavedID | 1<<memberInstructions | 1<<memberHistory | 1<<memberSummaries | 1<<memberMore)
+	FieldsOfPreview = Fields(1<<memberMessages | 1<<memberUnsavedID | 1<<memberInstructions | 1<<memberHistory | 1<<memberSummaries | 1<<memberMore | 1<<memberAllowOverBudget)
 	FieldsOfPurge   = Fields(1 << memberIfVersion)
 	FieldsOfClaim   = Fields(1<<memberTTL | 1<<memberClaimID)
 	FieldsOfUsage   = Fields(1<<memberUsedTokens | 1<<memberInputTokens | 1<<memberUsage)

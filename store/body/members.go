@@ -66,6 +66,7 @@ const (
 	memberHistory
 	memberSummaries
 	memberMore
+	memberAllowOverBudget
 	memberAfterSeq
 	memberAfterID
 	memberReplaceSeq
@@ -95,7 +96,7 @@ var memberNames = [memberCount]string{
 
 	memberMergeMetadata: "merge_metadata", memberRecord: "record",
 	memberUnsavedID: "unsaved_id", memberInstructions: "instructions", memberHistory: "history",
-	memberSummaries: "summaries", memberMore: "more",
+	memberSummaries: "summaries", memberMore: "more", memberAllowOverBudget: "allow_over_budget",
 	memberAfterSeq: "after_seq", memberAfterID: "after_id", memberReplaceSeq: "replace_seq",
 }
 
@@ -223,6 +224,8 @@ func requestMember(name []byte) member {
 		return memberSummaries
 	case "more":
 		return memberMore
+	case "allow_over_budget":
+		return memberAllowOverBudget
 	case "merge_metadata":
 		return memberMergeMetadata
 	}

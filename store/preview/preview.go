@@ -31,7 +31,7 @@ const reserveSteps = 100
 func (l *List) Build(op *store.Op, body *Request, r window.Request) error {
 	usage := op.View.Ext.Usage
 	budget := cmp.Or(r.Budget, op.View.Ext.Config.TokenBudget)
-	isHardLimit := r.Budget > 0
+	isHardLimit := r.Budget > 0 && !body.AllowOverBudget
 	r.Budget = budget - l.reserve(budget, usage)
 	if !body.History {
 		// The private context has no usage reports, and its seqs name no stored messages.

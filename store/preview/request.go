@@ -25,7 +25,7 @@ const (
 
 var (
 	errMalformed = store.ErrInvalidMessage.New(`the body must be an object with "messages" (an array), and optionally ` +
-		`"unsaved_id" and "instructions" (strings), "history" and "more" (booleans), and "summaries" (0 to 255)`)
+		`"unsaved_id" and "instructions" (strings), "history", "more" and "allow_over_budget" (booleans), and "summaries" (0 to 255)`)
 	errNoMessages = store.ErrInvalidMessage.New(`with "history":false, field "messages" must have at least one message`)
 	errNotHeld    = store.ErrConflict.New(`the node no longer holds the messages of this "unsaved_id"; send all of them again without it`)
 	errTooLarge   = store.ErrTooLarge.New(fmt.Sprintf("a preview has at most %d unsaved messages and %d MiB; "+
@@ -45,6 +45,8 @@ type Request struct {
 	Summaries uint8 `json:"summaries"`
 	// More says that further messages follow in another request, so no window is needed yet.
 	More bool `json:"more"`
+	// AllowOverBudget accepts a tool step that does not fit, for hooks that must not fail their run.
+	AllowOverBudget bool `json:"allow_over_budget"`
 }
 
 // Parse decodes a body, but not yet its messages.

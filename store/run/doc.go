@@ -13,9 +13,9 @@
 // run, each model call has its own record, and a window changes only at its end. Snapshots, forks,
 // exports and the archive copy steps like other messages, since the mark names no seq.
 //
-// Steps are joined where a request names a message or reads the live view. The joined message has
-// the parts of all steps, and the other fields of the last one, its seq included. So it stands at
-// the place of its last step, and a fork through it is complete.
+// Steps are joined where a request names a message, or reads the live view or a window. The joined
+// message has the parts of all steps, and the other fields of the last one, its seq included. So it
+// stands at the place of its last step, and a fork through it is complete.
 //
 // Two alternatives were rejected. A command that extends a stored message would make the log
 // mutable, and a message larger than any entry. Joining in the client would show released clients

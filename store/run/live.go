@@ -2,8 +2,6 @@ package run
 
 import (
 	"errors"
-	"math"
-	"strconv"
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/ring"
@@ -88,26 +86,16 @@ func (l Live) MessageAt(place uint64) ([]byte, Span, error) {
 
 // join returns the steps of a run as one stored message.
 func (l Live) join(s Span) ([]byte, error) {
-	var last jsonscan.Fields
-	var tokens uint64
-	parts := []byte{'['}
+	var whole joiner
 	for _, seq := range l.Seqs(s) {
 		stored, err := l.Read(seq)
 		if err != nil {
 			return nil, err
 		}
-		if len(parts)+len(stored) > maxJoined {
+		if len(whole.parts)+len(stored) > maxJoined {
 			return nil, ErrTooLarge
 		}
-		last = jsonscan.ParseFields(stored)
-		tokens += last.Number("token_count")
-		for _, part := range jsonscan.List(last.Get("parts")) {
-			if len(parts) > 1 {
-				parts = append(parts, ',')
-			}
-			parts = append(parts, part...)
-		}
+		whole.add(jsonscan.ParseFields(stored))
 	}
-	whole := last.Without(stepField, offsetField).With("parts", append(parts, ']'))
-	return whole.With("token_count", strconv.AppendUint(nil, min(tokens, math.MaxInt32), 10)).Encode(), nil
+	return whole.encode(), nil
 }

@@ -81,7 +81,7 @@ export class Conversation extends HTMLElement {
     const budget = this.budget.budget ? `&budget_tokens=${this.budget.budget}` : '';
     const turn = ++this.turn;
     const [context, answer] = await Promise.all([
-      get(`${contextPath(this.id_)}?edits=true`), getMessages(`${contextPath(this.id_)}/context?explain=true${budget}`)]);
+      get(`${contextPath(this.id_)}?edits=true`), getMessages(`${contextPath(this.id_)}/context?explain=true&steps=true${budget}`)]);
     this.langGraph ||= await this.isLangGraph(context, answer);
     if (turn !== this.turn) return;
     this.context = context;

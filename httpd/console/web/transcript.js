@@ -260,7 +260,7 @@ export class Transcript extends HTMLElement {
    */
   async read(range, limit) {
     const turn = ++this.turn;
-    const [context, answer, page] = await Promise.all([get(this.path + '?edits=true'), may.inspect && getMessages(this.path + '/context?explain=true'),
+    const [context, answer, page] = await Promise.all([get(this.path + '?edits=true'), may.inspect && getMessages(this.path + '/context?explain=true&steps=true'),
       getMessages(`${this.path}/messages?view=live&steps=true&limit=${limit}&${range}`)]);
     if (turn !== this.turn) return;
     this.context = context;
