@@ -26,7 +26,7 @@ func TestAdapters(t *testing.T) {
 	}
 	t.Run("claude.js", func(t *testing.T) {
 		t.Parallel()
-		installClaude(t, dir)
+		installClaude(t, dir, "--omit=optional")
 		node(t, dir, nil, "node_modules/typescript/bin/tsc", "--strict", "--skipLibCheck", "--noEmit",
 			"--target", "es2022", "--module", "nodenext", "claude/check.ts")
 		require.Equal(t, allAsExpected, node(t, dir, env, "claude.js"))
@@ -49,8 +49,9 @@ func TestAdaptersSurviveKills(t *testing.T) {
 }
 
 // installClaude adds the Claude Agent SDK to the packages in dir. It is not open source, so it is
-// installed for this test alone, by a lock file of its own.
-func installClaude(t *testing.T, dir string) {
+// installed for its tests alone, by a lock file of its own. optional is npm's flag for the large
+// program that the SDK starts for a session.
+func installClaude(t *testing.T, dir, optional string) {
 	t.Helper()
 	if os.Getenv("FASTPACA_TEST_NO_CLAUDE") != "" {
 		t.Skip("FASTPACA_TEST_NO_CLAUDE is set: the adapter for the Claude Agent SDK IS NOT TESTED")
@@ -62,8 +63,7 @@ func installClaude(t *testing.T, dir string) {
 		require.NoError(t, err)
 		require.NoError(t, os.WriteFile(filepath.Join(own, name), b, 0o644))
 	}
-	// Without the program that it starts for a session, which is large and not needed here.
-	cmd := exec.Command("npm", "ci", "--omit=optional", "--legacy-peer-deps", "--ignore-scripts", "--no-audit", "--no-fund")
+	cmd := exec.Command("npm", "ci", optional, "--prefer-offline", "--legacy-peer-deps", "--ignore-scripts", "--no-audit", "--no-fund")
 	cmd.Dir = own
 	out, err := cmd.CombinedOutput()
 	require.NoError(t, err, "npm ci in %s; set FASTPACA_TEST_NO_CLAUDE=1 to leave this test out:\n%s", own, out)

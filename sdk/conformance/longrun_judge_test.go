@@ -199,11 +199,7 @@ func (s *scenario) judgeCost(logBytes, chatBytes int) {
 		return
 	}
 	require.Less(s.t, cheapest(late, transferred), cheapest(early, transferred)*3/2)
-	copies := 2
-	if s.driver.checkpoints {
-		copies++
-	}
-	require.LessOrEqual(s.t, logBytes, copies*chatBytes)
+	require.LessOrEqual(s.t, logBytes, 2*chatBytes)
 }
 
 // messages returns all pages of the log, or of a view.

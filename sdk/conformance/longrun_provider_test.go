@@ -53,6 +53,8 @@ func (s *scenario) provider() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /chat/completions", s.serveModel)
 	mux.HandleFunc("POST /responses", s.serveModel)
+	mux.HandleFunc("POST /v1/messages", s.serveModel)
+	mux.HandleFunc("POST /v1/messages/count_tokens", serveTokenCount)
 	mux.HandleFunc("GET /tools/{name}", s.serveTool)
 	return mux
 }
@@ -73,9 +75,13 @@ func (s *scenario) serveModel(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")
-	if r.URL.Path == "/responses" {
+	switch r.URL.Path {
+	case "/v1/messages":
+		w.Header().Set("Content-Type", "text/event-stream")
+		streamMessage(w, n, s.toolOf(n))
+	case "/responses":
 		fmt.Fprint(w, responsesReply(n, s.toolOf(n)))
-	} else {
+	default:
 		fmt.Fprint(w, chatReply(n, s.toolOf(n)))
 	}
 }

@@ -23,6 +23,7 @@ import (
 //	longrun_test.go           the forms of the scenario, and the user's part
 //	longrun_provider_test.go  the model, the tools, and a proxy that counts the adapter's requests
 //	longrun_judge_test.go     what must hold for each call that the model got
+//	longrun_claude_test.go    the same for the Claude Agent SDK, which selects its own messages
 //	longrun/                  a driver for each adapter; that of the AI SDK is ai/longrun.js
 
 var fullRun = flag.Bool("full-run", false, "TestLongRun takes 200 steps under each policy")
@@ -39,16 +40,14 @@ type driver struct {
 	requests int
 	// savesAtEnd says that the framework stores nothing of a run that fails or is killed.
 	savesAtEnd bool
-	// checkpoints says that the framework also stores its own state, with a copy of each message.
-	checkpoints bool
 }
 
 var drivers = []driver{
 	{name: "AI SDK", program: "ai7/longrun.js", requests: 1},
 	{name: "Agents TypeScript", program: "longrun/agents.js", requests: 1, savesAtEnd: true},
 	{name: "Agents Python", program: "longrun/openai_agents.py", python: "oldest", requests: 2},
-	{name: "LangChain TypeScript", program: "longrun/langchain.js", requests: 9, checkpoints: true},
-	{name: "LangChain Python", program: "longrun/langchain_agent.py", python: "langgraph", requests: 11, checkpoints: true},
+	{name: "LangChain TypeScript", program: "longrun/langchain.js", requests: 9},
+	{name: "LangChain Python", program: "longrun/langchain_agent.py", python: "langgraph", requests: 11},
 }
 
 // form is the size of a scenario. Steps count from 1.
@@ -112,6 +111,9 @@ func TestLongRun(t *testing.T) {
 				})
 			}
 		})
+	}
+	if *fullRun { // it downloads a program of over 300 MB
+		t.Run("Claude", func(t *testing.T) { runClaude(t, dir, server.URL, forms()[0]) })
 	}
 }
 

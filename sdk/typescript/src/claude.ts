@@ -2,7 +2,7 @@
  * Keeps the sessions of the Claude Agent SDK, so that any machine can resume them.
  *
  *     const sessionStore = new FastpacaSessionStore({ owner: { user: 'u7' } });
- *     for await (const message of query({ prompt, options: { sessionStore, resume: sessionId } })) { ... }
+ *     for await (const message of query({ prompt, options: { sessionStore, sessionStoreFlush: 'eager', resume } })) { ... }
  *
  * A transcript is a context, and each of its entries a message. What the user and Claude said
  * stands there as the API has it, so that the context's window and pages can show it. The rest of
