@@ -135,3 +135,18 @@ test('the synchronous filter keeps the summary and the task', async () => {
   for (const input of inputs) assert.match(input, /^SUMMARY TASK PLAN go/);
   assert.doesNotMatch(inputs.at(-1), /R1/);
 });
+
+test('the synchronous filter passes a step that cannot fit, with a warning', async () => {
+  const { session, agent, inputs, warnings } = await setUp({ steps: 1, budgetTokens: 100 });
+  await run(agent, 'go', { session, callModelInputFilter: session.inputFilter });
+  assert.match(inputs.at(-1), /go call R1$/);
+  assert.match(warnings.join(), /max_tool_result_tokens/);
+});
+
+test('a task that is stored before its run survives the end of that run', async () => {
+  const { ask, session, inputs, stored } = await setUp({ steps: 1, history: [], onStep: () => assert.fail('ended') });
+  await session.addItems([{ role: 'user', content: 'TASK' }]);
+  await assert.rejects(ask([]), /ended/);
+  await ask('continue');
+  assert.deepEqual([inputs, outline(await stored())], [['TASK', 'TASK continue'], 'TASK continue Done.']);
+});

@@ -74,7 +74,9 @@ test('what the application adds, redacts or removes', async () => {
   const page = new Page('redacts', async request => answerChat(await request.json(), answer, { client }));
   await page.sendMessage({ text: 'My secret task.' });
   assert.equal(prompts.length, 11);
-  assert.deepEqual((await logOf('redacts')).slice(3).map(({ metadata }) => metadata.fastpaca_turn.not_stored), Array(11).fill(1));
+  // The addition, the question and each result are not what the chat has.
+  const records = (await logOf('redacts')).slice(3).map(({ metadata }) => metadata.fastpaca_turn);
+  assert.deepEqual(records.map(record => record.not_stored), prompts.map(prompt => 2 + marks(prompt).length));
   for (const [n, prompt] of prompts.entries()) {
     assert.deepEqual(JSON.stringify(prompt).match(/Added|My XXX task|secret|Unwanted/g), ['Added', 'My XXX task']);
     if (n > 0) assert.match(prompt.at(-1).content[0].output.value, new RegExp(`^<<${n}>> XXX.*tokens omitted`, 's'));
@@ -124,12 +126,19 @@ test('a step that cannot fit is stored, and its error names the remedy', async (
   assert.deepEqual(marks(await loadChat('too-large', { client })), ['<<1>>']);
 });
 
-test('a file that the SDK sends as text gets a warning', async () => {
-  const warnings = [];
-  const execute = () => ({ type: 'audio', mimeType: 'audio/ogg', data: `T2dnUwAC${'A'.repeat(2000)}` });
-  const warned = watched(fetch, { onWarning: warning => warnings.push(warning) });
-  await new Page('base64', backEnd(reads(1), { client: warned, tools: { read: tool({ inputSchema, execute }) } }).handle).sendMessage({ text: 'Read.' });
-  assert.match(warnings.join(), /"read".*toModelOutput/);
+test("the files in a tool's JSON are those that the server counts", async () => {
+  const file = (head, size = 90) => btoa(head.padEnd(size, '\0'));
+  const heads = ['%PDF-1.7', 'RIFF....WAVE', 'RIFF....WEBP', 'ID3', 'fLaC', 'OggS', '....ftypM4A', '....ftypheic', '....ftypavif', '....ftypisom', '\x1aE\xdf\xa3', 'GIF89a', '\xff\xd8\xff'];
+  const output = {
+    files: [...heads.map(head => ({ data: file(head) })), file('\xff\xfb\x90', 4200), `data:application/zip;base64,${file('PK')}`, `data:image/png;base64,${file('%PDF-1.4')}`],
+    texts: [file('unknown'), file('\xff\xfb\x90'), { note: file('%PDF-1.7') }, `${file('OggS')} and words`],
+  };
+  const { handle, calls } = backEnd(reads(1), { tools: { read: tool({ inputSchema, execute: () => output }) }, budgetTokens: 100_000 });
+  await new Page('files', handle).sendMessage({ text: 'Read.' });
+  const { messages } = await client.conversation('files').window({ format: 'ai-sdk-model' });
+  const partsOf = prompt => prompt[2].content[0].output.value.map(({ text, mediaType, data }) => text ?? [mediaType, data.data ?? data]);
+  assert.deepEqual(partsOf(calls[1]), partsOf(messages));
+  assert.equal(partsOf(messages).length, 1 + output.files.length);
 });
 
 test('results from the browser are written once, and keep the records', async () => {
@@ -324,4 +333,80 @@ test('a run goes on when a compaction covers its question', async () => {
   const { handle } = backEnd(reads(3, n => n === 2 && client.conversation('covered').compact([say('s', 'user', 'Summary.')])), { tools });
   await new Page('covered', handle).sendMessage({ text: 'Read.' });
   assert.deepEqual(await stored('covered'), ['Read.', 'Done.']);
+});
+
+test('without args, a step that cannot fit gets a warning, and the run goes on', async () => {
+  for (const isReply of [true, false]) {
+    const warnings = [];
+    const prompts = [];
+    const brain = model(({ prompt }) => reads(1)(prompt, prompts.push(prompt)));
+    const answer = async ({ messages, prepareStep }) => {
+      const result = streamText({ model: brain, tools, stopWhen: () => false, messages: await convertToModelMessages(messages), prepareStep });
+      return isReply ? result : ReadableStream.from(words(await result.text));
+    };
+    const options = { client: watched(fetch, { onWarning: warning => warnings.push(warning) }), budgetTokens: 200 };
+    await (await answerChat({ id: `goes-on-${isReply}`, message: say('q', 'user', '<<task>>') }, answer, options)).text();
+    assert.deepEqual([prompts.map(marks).at(-1), await stored(`goes-on-${isReply}`)], [['<<task>>', '<<1>>'], ['<<task>>', 'Done.']]);
+    assert.match(warnings.join(), /max_tool_result_tokens/);
+  }
+});
+
+test('without args, a result from the browser may exceed the budget', async () => {
+  const part = { type: 'tool-read', toolCallId: 'c', state: 'input-available', input: {} };
+  const reply = { id: 'a', role: 'assistant', parts: [part] };
+  await saveChat({ id: 'large-result', messages: [say('q', 'user', 'Read.'), reply] }, { client });
+  const message = { ...reply, parts: [{ ...part, state: 'output-available', output: resultOf({ n: 1 }) }] };
+  const answer = ({ messages }) => ReadableStream.from(words(marks(messages).join()));
+  await (await answerChat({ id: 'large-result', message }, answer, { client, budgetTokens: 200 })).text();
+  assert.deepEqual(await stored('large-result'), ['Read.', '<<1>>']);
+});
+
+const cached = message => ({ ...message, providerOptions: { anthropic: { cacheControl: { type: 'ephemeral' } } } });
+for (const [name, change, getsSummary] of [
+  ['redacts', messages => JSON.parse(JSON.stringify(messages).replaceAll('<<private>>', 'XXX')), false],
+  ['removes', messages => messages.toSpliced(1, 1), false],
+  ['only adds', messages => [{ role: 'system', content: 'Added.' }, ...messages.map(cached)], true],
+]) {
+  test(`a summary in the middle of a run, if the application ${name}`, async () => {
+    const id = `summary-${name.replace(' ', '-')}`;
+    const context = { budget: 700, policy: { strategy: 'budget', config: { max_tool_result_tokens: 150 } } };
+    await saveChat({ id, messages: [say('q0', 'user', '<<task>>'), say('a0', 'assistant', '<<private>>')] }, { client, context });
+    const summarize = n => n === 2 && client.conversation(id).summarize([say('s', 'user', 'In short: <<private>>')], { throughSeq: 2 });
+    const prompts = [];
+    const brain = model(({ prompt }) => reads(6, summarize)(prompt, prompts.push(prompt)));
+    const answer = ({ args }) => streamText({ model: brain, stopWhen: () => false, ...args, messages: change(args.messages) });
+    const read = { ...tools.read, toModelOutput: ({ output }) => ({ type: 'text', value: output.toUpperCase() }) };
+    await (await answerChat({ id, message: say('q', 'user', '<<go>>') }, answer, { client, tools: { read } })).text();
+
+    const log = await logOf(id);
+    assert.equal(prompts.length, 7);
+    for (const [n, prompt] of prompts.entries()) {
+      const record = log[3 + n].metadata.fastpaca_turn;
+      const listed = marks(record.sent.map(([from, to]) => log.slice(from - 1, to)));
+      assert.deepEqual(marks(prompt), [...(record.summary ? ['<<private>>'] : []), ...listed]);
+      assert.equal(Boolean(record.summary), getsSummary && n >= 2);
+      assert.equal(record.not_stored, name === 'removes' ? undefined : 1);
+      if (n > 0) assert.match(prompt.at(-1).content[0].output.value, new RegExp(`^<<${n}>> SECRET.*tokens omitted`, 's'));
+      if (getsSummary) continue;
+      assert.match(marks(prompt).join(''), /^<<task>><<go>>(<<\d>>){0,4}$/);
+      assert.deepEqual(record.left_out.client, [[2, 2]]);
+    }
+  });
+}
+
+test('an edit in the middle of a run does not bypass a redaction', async () => {
+  await saveChat({ id: 'edited', messages: [say('q0', 'user', 'Hello.'), say('a0', 'assistant', '<<private>>')] }, { client });
+  const edit = n => n === 1 && client.conversation('edited').putMessage('a0', say('a0', 'assistant', 'Still <<private>>'));
+  const prompts = [];
+  const brain = model(({ prompt }) => reads(1, edit)(prompt, prompts.push(prompt)));
+  const answer = ({ args }) => streamText({ model: brain, stopWhen: () => false, ...args, messages: args.messages.with(1, { role: 'assistant', content: 'XXX' }) });
+  await (await answerChat({ id: 'edited', message: say('q', 'user', '<<task>>') }, answer, { client, tools })).text();
+  assert.deepEqual(prompts.map(marks), [['<<task>>'], ['<<task>>', '<<1>>']]);
+});
+
+test('the window of a program that knows no steps has a run as one message', async () => {
+  const page = new Page('joined', backEnd(reads(2), { tools }).handle);
+  await page.sendMessage({ text: 'Read.' });
+  const { messages } = await client.conversation('joined').window({ format: 'ai-sdk' });
+  assert.deepEqual(messages.map(({ id, role, parts }) => ({ id, role, parts })), json(page.messages));
 });

@@ -4,6 +4,7 @@ import { randomBytes } from 'node:crypto';
 import { test } from 'node:test';
 import { BaseChatModel } from '@langchain/core/language_models/chat_models';
 import { AIMessage, HumanMessage, ToolMessage } from '@langchain/core/messages';
+import { Command, MessagesAnnotation, START, Send, StateGraph, interrupt } from '@langchain/langgraph';
 import { createAgent, tool } from 'langchain';
 import { z } from 'zod';
 import { FastpacaSaver } from '@fastpaca/fastpaca/langgraph';
@@ -112,5 +113,46 @@ for (const [name, messageOf] of [['an object', content => ({ role: 'user', conte
 
     await contextOf(saver, thread).purgeMessage('["file"]');
     await assert.rejects(all(restarted.list(thread)), /a file record is missing/);
+  });
+}
+
+test('a step that cannot fit fails only with agentOptions, and else gets a warning', async () => {
+  const messages = [new HumanMessage('Hi'), toolStep('a')[0], new ToolMessage({ tool_call_id: 'a', content: 'word '.repeat(500) })];
+  for (const serde of [undefined, new FastpacaSaver({ client }).serde]) {
+    const warnings = [];
+    const saver = new FastpacaSaver({ baseUrl, serde, budgetTokens: 200, onWarning: text => warnings.push(text) });
+    const through = ({ wrapModelCall }) => wrapModelCall({ messages, state: { messages }, runtime: newThread() }, request => request.messages);
+    await assert.rejects(through(saver.agentOptions().middleware[0]), /max_tool_result_tokens/);
+    const { llmInputMessages } = await saver.preModelHook()({ messages }, newThread());
+    for (const window of [llmInputMessages, await saver.window(messages, newThread()), await through(saver.middleware())]) {
+      assert.deepEqual(texts(window), texts(messages));
+    }
+    assert.match(warnings.join(), /max_tool_result_tokens/);
+  }
+});
+
+for (const [waiting, copies] of [[2, [1, 1]], [1, [1, 2]]]) {
+  test(`large results are written once if they come in order, and survive an interrupt of call ${waiting}`, async () => {
+    const runs = [];
+    const result = n => `<<${n}>>${' word'.repeat(300)}`;
+    const tools = ({ n }) => {
+      if (n === waiting) interrupt('May I?');
+      runs.push(n);
+      return { messages: [new ToolMessage({ tool_call_id: `c${n}`, content: result(n) })] };
+    };
+    const graphOf = checkpointer => new StateGraph(MessagesAnnotation)
+      .addNode('model', () => ({ messages: new AIMessage({ content: '', tool_calls: [1, 2].map(n => ({ id: `c${n}`, name: 'read', args: {} })) }) }))
+      .addNode('tools', tools)
+      .addEdge(START, 'model')
+      .addConditionalEdges('model', () => [1, 2].map(n => new Send('tools', { n })))
+      .compile({ checkpointer });
+    const saver = new FastpacaSaver({ client });
+    const thread = { ...newThread(), durability: 'sync' };
+    await graphOf(saver).invoke({ messages: 'Hi' }, thread);
+    const { messages } = await graphOf(new FastpacaSaver({ client })).invoke(new Command({ resume: true }), thread);
+    const expected = ['Hi', '', result(1), result(2)];
+    assert.deepEqual([texts(messages), texts(await liveView(saver, thread)), runs.length], [expected, expected, 2]);
+    const log = JSON.stringify(await all(contextOf(saver, thread).messages()));
+    assert.deepEqual([1, 2].map(n => log.split(`<<${n}>>`).length - 1), copies);
   });
 }

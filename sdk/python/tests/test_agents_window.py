@@ -154,6 +154,13 @@ class Window(unittest.IsolatedAsyncioTestCase):
             self.assertRegex(outline(items), "^SUMMARY TASK PLAN go")
         self.assertNotIn("R1", outline(self.model.inputs[-1]))
 
+    async def test_synchronous_filter_passes_a_step_that_cannot_fit(self):
+        self.session.budget_tokens = 50
+        config = RunConfig(call_model_input_filter=self.session.input_filter)
+        with self.assertWarnsRegex(FastpacaWarning, "max_tool_result_tokens"):
+            await Runner.run(self.agent(1), "go", session=self.session, run_config=config)
+        self.assertEqual(outline(self.model.inputs[-1]), "go call R1")
+
     async def test_owner(self):
         await self.session.add_items(OPENING)
         other = self.session_of("u8", self.chat.id)

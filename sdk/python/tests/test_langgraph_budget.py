@@ -18,7 +18,7 @@ from langgraph.checkpoint.base import empty_checkpoint
 from langgraph.checkpoint.serde.jsonplus import JsonPlusSerializer
 from stage import URLS
 
-from fastpaca import Client, FastpacaError
+from fastpaca import Client, FastpacaError, FastpacaWarning
 from fastpaca.langgraph import FastpacaSaver
 
 
@@ -137,6 +137,46 @@ class Budget(unittest.TestCase):
         self.assertNotIn(b"secret", b"".join(one.args[0].body for one in call.call_args_list))
         self.assertEqual(window[:2], messages[:2])
         self.assertRegex(window[2].content, "(?s)^secret.{200,400}tokens omitted.{200,400}$")
+
+    def test_step_that_cannot_fit_fails_only_with_agent_options(self) -> None:
+        step = AIMessage("", tool_calls=[{"id": "c", "name": "read", "args": {}}])
+        state = {"messages": ["Hi", step, ToolMessage("word " * 500, tool_call_id="c")]}
+        for serde in (None, OwnSerializer()):
+            client, model = Client(URLS), Witness(prompts=[])  # a client warns once
+            self.addCleanup(client.close)
+            saver = FastpacaSaver(client, serde=serde, budget_tokens=200)
+            with self.assertRaisesRegex(FastpacaError, "max_tool_result_tokens"):
+                create_agent(model, **saver.agent_options()).invoke(state, new_thread())
+            with self.assertWarnsRegex(FastpacaWarning, "max_tool_result_tokens"):
+                window = saver.window(state["messages"], new_thread())
+            hooked = saver.pre_model_hook().invoke(state, new_thread())["llm_input_messages"]
+            agent = create_agent(model, checkpointer=saver, middleware=[saver.middleware()])
+            agent.invoke(state, new_thread())
+            self.assertEqual([*map(len, [window, hooked, *model.prompts])], [3, 3, 3])
+
+    def test_large_results_are_written_once_if_they_come_in_order(self) -> None:
+        calls = [{"id": id, "name": "read", "args": {}} for id in "ab"]
+        asked = [HumanMessage("Hi", id="q"), AIMessage("", id="r", tool_calls=calls)]
+        size = 20_000
+        results = {id: ToolMessage("word " * (size // 5), id=id, tool_call_id=id) for id in "ab"}
+
+        def put(saver: FastpacaSaver, parent: Any, messages: list[BaseMessage]) -> Any:
+            checkpoint = {**empty_checkpoint(), "channel_values": {"messages": messages}}
+            return saver.put(parent, checkpoint, {}, {})
+
+        for order, copies in (("ab", 2), ("ba", 3)):
+            parent = put(self.saver, new_thread(), asked)
+            for id in order:
+                self.saver.put_writes(parent, [("messages", [results[id]])], id)
+            restarted = FastpacaSaver(self.client)
+            pending = [value[0] for _, _, value in restarted.get_tuple(parent).pending_writes]
+            self.assertEqual(pending, [*results.values()])
+            put(restarted, parent, asked + pending)
+            chat = self.client.context(restarted.context_id(parent["configurable"]["thread_id"]))
+            self.assertEqual([one["id"] for one in chat.messages(live=True)], [*"qrab"])
+            self.assertEqual(len(json.dumps(list(chat.messages()))) // size, copies)
+            put(restarted, parent, asked)  # a run that drops the results
+            self.assertEqual([one["id"] for one in chat.messages(live=True)], [*"qr"])
 
     def test_owner(self) -> None:
         saver = FastpacaSaver(

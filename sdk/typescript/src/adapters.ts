@@ -87,27 +87,39 @@ export function settingsFor(budgetTokens: number | undefined, config: ContextCon
  */
 export async function windowOf<M>(context: Context, budgetTokens: number | undefined): Promise<M[]> {
   const window = await found(readWindow<M>(context, { budgetTokens }));
-  if (window && window.used_tokens > (budgetTokens ?? Infinity)) warnOverBudget(context);
+  if (window && exceeds(window, budgetTokens)) warnOverBudget(context);
   return window?.messages ?? [];
+}
+
+/** The budget of a hook. */
+export interface Limit {
+  budgetTokens?: number;
+  /**
+   * A tool step that exceeds `budgetTokens` fails the run. Only ready arguments, such as those of
+   * `agentOptions`, set it: programs rely on the single hooks to keep running.
+   */
+  strict?: boolean;
+}
+
+export function exceeds(window: ContextWindow, budgetTokens: number | undefined): boolean {
+  return Boolean(window.over_budget) || window.used_tokens > (budgetTokens ?? Infinity);
 }
 
 /** Says that a model call exceeds its budget with messages that no cut may remove. */
 export function warnOverBudget(context: Context): void {
-  const message = `the newest input of "${context.id}" alone exceeds the budget, and the model gets it all the same; shorten it, or raise the budget`;
+  const message =
+    `the newest input or tool step of "${context.id}" alone exceeds the budget, and is not cut; ` +
+    'shorten the input, set max_tool_result_tokens in the policy of the context, or raise the budget';
   transportOf(context).warnOnce('over budget', message);
 }
 
-/**
- * Checks a window of stored messages before a model call. If the question alone exceeds the budget,
- * it warns. If a tool step exceeds `budgetTokens`, it fails, since a setting can shorten that.
- */
-export function checkFit(context: Context, window: ContextWindow<{ role?: string; token_count?: number }>, budgetTokens: number | undefined): void {
+/** Fails if a window of stored messages exceeds `budgetTokens` because of its tool step, which a setting can shorten. */
+export function requireStepFits(window: ContextWindow<{ role?: string; token_count?: number }>, budgetTokens: number | undefined): void {
   const excess = window.used_tokens - (budgetTokens ?? Infinity);
-  if (excess <= 0 && !window.over_budget) return;
   const question = window.messages.map(({ role }) => role).lastIndexOf('user');
   const step = window.messages.slice(question + 1).filter(({ role }) => role !== 'system');
   const tokens = step.reduce((sum, { token_count = 0 }) => sum + token_count, 0);
-  if (excess <= 0 || tokens < excess) return warnOverBudget(context);
+  if (excess <= 0 || tokens < excess) return;
   const message =
     `the latest tool step has ${tokens} tokens and does not fit into the budget of ${budgetTokens}; ` +
     'set max_tool_result_tokens in the policy of the context, or raise the budget';

@@ -20,7 +20,7 @@ export interface ModelArguments<T extends ToolSet = ToolSet> {
   messages: ModelMessage[];
   /** The option `tools`. */
   tools?: T;
-  /** Stores each finished step, and gets the window for the next one. */
+  /** Stores each finished step, and gets the window for the next one. A step that exceeds `budgetTokens` fails the run. */
   prepareStep: PrepareStep;
   abortSignal: AbortSignal;
   /** Safe, because `answerChat` accepts no system message from a browser. */
@@ -32,6 +32,7 @@ export interface AnswerInput<M extends UIMessage = UIMessage, T extends ToolSet 
   readonly args: ModelArguments<T>;
   messages: M[];
   signal: AbortSignal;
+  /** Like that of `args`, but a step that exceeds the budget only logs a warning. */
   prepareStep: PrepareStep;
 }
 
@@ -86,13 +87,13 @@ export class AnswerWriter<T extends ToolSet> {
   async begin<M extends UIMessage>(answer: (input: AnswerInput<M, T>) => Answer | Promise<Answer>): Promise<ReadableStream<UIMessageChunk>> {
     try {
       const { messages, forModel } = await this.steps.begin();
-      const { prepareStep } = this;
+      const prepareStep: PrepareStep = step => this.prepareStep(step, { strict: true });
       const { signal } = this.stop;
       const { tools } = this.options;
       const result = await answer({
         messages: messages as M[],
         signal,
-        prepareStep,
+        prepareStep: step => this.prepareStep(step, { strict: false }),
         get args(): ModelArguments<T> {
           // An undefined `tools` would replace those of an agent.
           return { messages: forModel(), ...(tools && { tools }), prepareStep, abortSignal: signal, allowSystemInMessages: true };
@@ -178,22 +179,22 @@ export class AnswerWriter<T extends ToolSet> {
     else if (!wasFull || chunk.type === 'finish-step') this.draft.write(OVERFLOW); // a silent draft would end
   }
 
-  private readonly prepareStep: PrepareStep = async step => {
+  private async prepareStep(step: Parameters<PrepareStep>[0], { strict }: { strict: boolean }): ReturnType<PrepareStep> {
     const { messages, stepNumber } = step;
     if (this.ended) return { messages };
+    const call = { strict, carries: 'initialMessages' in step };
     // The steps of generateText, for example, are no part of the reply.
-    if (!(await this.progress.reach(stepNumber, messages))) return { messages: await this.steps.selectUnsaved(messages) };
-    const carries = 'initialMessages' in step; // from AI SDK 7 on
+    if (!(await this.progress.reach(stepNumber, messages))) return { messages: await this.steps.selectUnsaved(messages, call) };
     try {
       await this.storeSteps(true);
       this.stop.signal.throwIfAborted();
-      return { messages: await this.steps.select(messages, carries) };
+      return { messages: await this.steps.select(messages, call) };
     } catch (error) {
       // The SDK hides its text from the stream.
       if (!this.stop.signal.aborted) this.onError(error);
       throw error;
     }
-  };
+  }
 
   /** Stores the steps and results that have come since the last call. */
   private storeSteps(reads: boolean): Promise<void> {

@@ -3,20 +3,23 @@
  *
  * The input is not what is stored: the application may have added, redacted or removed messages. So
  * this is a three-way merge. The stored messages are the base, the window decides which of them stay
- * and how long results are, and the input decides what they say.
+ * and how long results are, and the input decides what they say. Once the application has redacted or
+ * removed anything, the model gets no message that the application has not seen.
  */
 import type { ModelMessage } from 'ai';
-import { liftImages } from './ai-images.js';
+import { liftFiles } from './ai-files.js';
 import { isSame, type Part } from './ai-messages.js';
 import { shortenLike } from './ai-model.js';
+import type { Losses } from './ai-record.js';
 
 /** An id that the server gives to a call whose own id is taken. */
 const MADE_UP_ID = /^call_(summary_)?\d+_\d+_*$/;
 
 /** A stored message in the model's format. Each tool result is a message of its own. */
 export interface Unit {
-  /** The id of the message of `useChat` that it comes from. */
+  /** The id and the seq of the message of `useChat` that it comes from. */
   from: string;
+  seq: number;
   message: ModelMessage;
 }
 
@@ -26,10 +29,25 @@ interface Entry extends Unit {
   own: ModelMessage | undefined;
   /** The form in which the next input should have it. */
   expected: ModelMessage;
+  /** The application has changed what it says. */
+  isRedacted?: boolean;
 }
 
-export function unitsOf(from: string, messages: ModelMessage[]): Unit[] {
-  return splitResults(messages).map(message => ({ from, message }));
+/** The input of a model call, and the entry of each message that is no addition. */
+interface Compared {
+  given: ModelMessage[];
+  sources: (Entry | undefined)[];
+}
+
+interface Merged {
+  messages: ModelMessage[];
+  /** Counts the messages that the application has added or redacted. */
+  notStored: number;
+  losses: Losses;
+}
+
+export function unitsOf(from: string, seq: number, messages: ModelMessage[]): Unit[] {
+  return splitResults(messages).map(message => ({ from, seq, message }));
 }
 
 /** The inputs of the model calls of one reply. */
@@ -46,14 +64,21 @@ export class Inputs {
     this.expected.push(...added);
   }
 
+  /** Reports whether the application has redacted or removed a message. */
+  get hides(): boolean {
+    return !this.entries.every(isIntact);
+  }
+
+  knows(unit: Unit): boolean {
+    return this.entries.some(entry => isVersionOf(unit, entry));
+  }
+
   /**
    * Returns the messages for the model. `carries` says that the next input will continue them, as in
-   * AI SDK 7. Earlier versions pass the whole run each time. `added` counts those that are not stored.
+   * AI SDK 7. Earlier versions pass the whole run each time. `reply` is the id of the running reply.
    */
-  merge(input: ModelMessage[], window: Unit[], carries: boolean): { messages: ModelMessage[]; added: number } {
-    const given = splitResults(input);
-    const sources = this.readChanges(given);
-    const selected = this.entriesOf(window);
+  merge({ given, sources }: Compared, window: Unit[], carries: boolean, reply: string | undefined): Merged {
+    const selected = this.entriesOf(window, reply);
 
     // An addition stays before the next message that is selected. One at the very start stays there.
     const stays = new Set(selected);
@@ -76,18 +101,19 @@ export class Inputs {
     for (const [n, entry] of selected.entries()) {
       if (!entry.own) continue;
       const served = withServersChanges(entry.own, entry.message, window[n].message);
-      const message = liftImages(served, carries);
+      const message = liftFiles(served, carries);
       output.push(...(before.get(entry) ?? []), message);
       sent.push(entry);
       if (carries) entry.expected = message;
     }
     if (carries) this.expected = sent;
     output.push(...last);
-    return { messages: joinResults(output), added: output.length - sent.length };
+    return { messages: joinResults(output), notStored: output.length - sent.filter(isIntact).length, losses: lossesOf(window, selected) };
   }
 
-  /** Notes what the application has done to the expected messages. Returns the entry of each given one, if any. */
-  private readChanges(given: ModelMessage[]): (Entry | undefined)[] {
+  /** Notes what the application has done to the expected messages. */
+  compare(input: ModelMessage[]): Compared {
+    const given = splitResults(input);
     const places = align(given, this.expected.map(entry => entry.expected));
     const sources = places.map(place => this.expected[place] as Entry | undefined);
     const kept = new Set(sources);
@@ -96,14 +122,16 @@ export class Inputs {
     }
     for (const [n, entry] of sources.entries()) {
       if (!entry || (entry.own && isSame(given[n], entry.expected))) continue;
+      entry.isRedacted ||= !isSame(contentOf(given[n]), contentOf(entry.expected));
       entry.own = given[n];
       entry.expected = given[n];
     }
-    return sources;
+    return { given, sources };
   }
 
   /** Returns the entry of each unit of a window. Of equal messages, a window has the newest. */
-  private entriesOf(window: Unit[]): Entry[] {
+  private entriesOf(window: Unit[], reply: string | undefined): Entry[] {
+    const { hides } = this;
     const free = [...this.entries];
     const found: Entry[] = [];
     for (const unit of [...window].reverse()) {
@@ -113,7 +141,8 @@ export class Inputs {
         found.push(...free.splice(place, 1));
         continue;
       }
-      const entry = newEntry(unit); // a new summary, for example
+      const entry = newEntry(unit); // a new summary or an edited message, for example
+      if (hides && unit.from !== reply) entry.own = undefined;
       this.entries.unshift(entry);
       found.push(entry);
     }
@@ -123,6 +152,32 @@ export class Inputs {
 
 function newEntry(unit: Unit): Entry {
   return { ...unit, own: unit.message, expected: unit.message };
+}
+
+function isIntact({ own, isRedacted }: Entry): boolean {
+  return own !== undefined && !isRedacted;
+}
+
+function lossesOf(window: Unit[], entries: Entry[]): Losses {
+  const kept = new Set<number>();
+  const lost = new Set<number>();
+  for (const [n, { seq }] of window.entries()) {
+    if (isIntact(entries[n])) kept.add(seq);
+    else lost.add(seq);
+  }
+  return { whole: [...lost].filter(seq => !kept.has(seq)), partial: [...lost].filter(seq => kept.has(seq)) };
+}
+
+/** Returns what a message says, without options for providers, and without what the SDK words differently in a run. */
+function contentOf(message: ModelMessage): unknown[] {
+  const others = partsOf(message).flatMap(({ type, input, output }) => {
+    if (type === 'tool-call') return [input];
+    if (type === 'file' || type === 'image') return ['file'];
+    // The SDK gives the model the text of an error, and hides it from the stored message.
+    if (type === 'tool-result') return [output?.type?.startsWith('error') ? 'error' : output?.value];
+    return [];
+  });
+  return [textKeyOf(message), ...others];
 }
 
 /** Returns for each given message its index among the expected ones, or -1 if it is an addition. */

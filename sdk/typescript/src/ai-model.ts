@@ -1,16 +1,13 @@
 /** Converts the messages of a window for the model. */
-import { convertToModelMessages, type ModelMessage, type ToolSet, type UIMessage } from 'ai';
-import type { Part } from './ai-messages.js';
+import { convertToModelMessages, type ModelMessage, type ToolSet } from 'ai';
+import { toUI, type Part, type Stored } from './ai-messages.js';
 
 /** The notes that the server puts in the place of a tool's result, or of its middle. */
 const CLEARED = /^\[Tool result removed to save space: seq \d+\]$/;
 const SHORTENED = /\n\[\.\.\. \d+ tokens omitted(?: from seq (\d+))? \.\.\.\]\n/;
 
-/** A JSON string that begins with so much base64 is a file. */
-const INLINE_FILE = /(?:"|;base64,)[A-Za-z0-9+/]{1000}/;
-
 /** Converts one message. */
-export type Convert = (message: UIMessage) => Promise<ModelMessage[]>;
+export type Convert = (message: Stored) => Promise<ModelMessage[]>;
 
 /**
  * Returns a conversion that applies `toModelOutput` of the tools. That function cannot read a result
@@ -18,12 +15,17 @@ export type Convert = (message: UIMessage) => Promise<ModelMessage[]>;
  * from `partsAt`, and its output is shortened alike.
  */
 export function converter(tools: ToolSet = {}, partsAt: (seq: number) => Promise<Part[]>): Convert {
+  return async message => convertToModelMessages([toUI(message)], { tools: guard(tools, seq => partsAt(seq ?? message.seq)) });
+}
+
+/** `partsAt` gets no seq for the note of a preview, which names none. */
+function guard(tools: ToolSet, partsAt: (seq?: number) => Promise<Part[]>): ToolSet {
   const guarded = { ...tools };
   for (const [name, tool] of Object.entries(tools)) {
     const own = tool.toModelOutput?.bind(tool);
     if (!own) continue;
     const shorten = async (call: Parameters<typeof own>[0], [note, seq]: string[]) => {
-      const parts = seq ? await partsAt(Number(seq)) : [];
+      const parts = await partsAt(seq ? Number(seq) : undefined);
       const whole = parts.find(({ toolCallId }) => toolCallId === call.toolCallId);
       const value = whole ? shortenLike(await own({ ...call, output: whole.output }), call.output) : note;
       return { type: 'text' as const, value };
@@ -36,13 +38,7 @@ export function converter(tools: ToolSet = {}, partsAt: (seq: number) => Promise
     };
     guarded[name] = { ...tool, toModelOutput };
   }
-  return async message => convertToModelMessages([message], { tools: guarded });
-}
-
-/** Returns the name of a tool whose result has a file inside JSON. The server counts that as a file. */
-export function toolWithInlineFile(message: ModelMessage | undefined): string | undefined {
-  const results: Part[] = message?.role === 'tool' ? message.content : [];
-  return results.find(({ output }) => output?.type === 'json' && INLINE_FILE.test(JSON.stringify(output.value)))?.toolName;
+  return guarded;
 }
 
 /** Returns the text of a tool's output for the model, cut as the server has cut another form of it into `served`. */

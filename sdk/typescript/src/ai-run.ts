@@ -10,6 +10,9 @@ import type { WindowResponse } from './window-cache.js';
 /** A reply costs money: a store that restarts gets this long to accept it. */
 export const SAVE_TIMEOUT_MS = 120_000;
 
+/** The window of a model call. With `steps`, a step changes only its end. `explain` adds the seqs of its messages. */
+export const WINDOW = { format: 'ai-sdk', record: true, steps: true, explain: true } as const;
+
 export interface StepOptions {
   /** The key of the draft of a reply that is still being written. Each step carries it. */
   key?: string;
@@ -80,8 +83,8 @@ export class Run {
     // The route serves only this adapter, so Context has no method for it.
     const transport = transportOf(this.context);
     const path = `/contexts/${encodeURIComponent(this.context.id)}`;
-    const held = read && transport.windows.get(transport.urlOf(path), 'ai-sdk');
-    const query = read && { window: true, format: 'ai-sdk', record: true, budget_tokens: read.budgetTokens, since: held?.id };
+    const held = read && transport.windows.get(transport.urlOf(path), WINDOW.format);
+    const query = read && { window: true, ...WINDOW, budget_tokens: read.budgetTokens, since: held?.id };
     const request = { body, query, idempotencyKey, timeoutMs: SAVE_TIMEOUT_MS };
     const response: Written & { window?: WindowResponse<Stored> } = await transport.send('POST', `${path}/steps`, request, expecting('seq'));
     return { ...response, window: response.window && transport.windows.assemble(held, response.window) };

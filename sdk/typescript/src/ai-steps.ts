@@ -1,16 +1,26 @@
 /** The steps of a reply: stores each one, and gets the window for the next from the same request. */
 import type { ModelMessage, ToolSet, UIMessage } from 'ai';
-import { checkFit, readWindow, transportOf } from './adapters.js';
+import { exceeds, readWindow, requireStepFits, transportOf, warnOverBudget } from './adapters.js';
+import { liftFiles } from './ai-files.js';
 import { Inputs, unitsOf, type Unit } from './ai-input.js';
 import { joinSteps, toUI, type Part, type Stored } from './ai-messages.js';
-import { converter, toolWithInlineFile, type Convert } from './ai-model.js';
-import { Run, type StepOptions, type Written } from './ai-run.js';
+import { converter, type Convert } from './ai-model.js';
+import { rangesOf, recordAfter, seqsIn, withSteps, type Selection } from './ai-record.js';
+import { Run, WINDOW, type StepOptions, type Written } from './ai-run.js';
 import { SAVE_TRIES, isCode, placeOf, save, type Chat, type Turn } from './ai-turn.js';
-import { Preview, isShortened } from './preview.js';
+import { Preview, isShortened, renumber } from './preview.js';
 import type { ContextWindow, TurnRecord } from './types.js';
 
 /** A `prepareStep` for `streamText`. */
 export type PrepareStep = (step: { messages: ModelMessage[]; stepNumber: number }) => Promise<{ messages: ModelMessage[] }>;
+
+/** How a model call gets its input. */
+interface Call {
+  /** A step that exceeds the budget fails the run. */
+  strict: boolean;
+  /** The next input will continue this one, as from AI SDK 7 on. */
+  carries: boolean;
+}
 
 const OLD_SERVER =
   'this reply is stored only at its end, and its later steps may exceed the budget; ' +
@@ -29,6 +39,8 @@ export class Steps {
   /** Undefined after a write that did not return it. */
   private window: ContextWindow<Stored> | undefined;
   private record: TurnRecord | undefined;
+  /** The newest window whose summary the model may get, and the steps since. */
+  private usable: Selection = { messages: [], record: undefined };
   private readonly inputs = new Inputs();
   private readonly convert: Convert;
   private readonly preview: Preview;
@@ -49,7 +61,9 @@ export class Steps {
 
   /** Returns the first window, for `useChat` and for the model. The latter throws if the SDK cannot convert it. */
   async begin(): Promise<{ messages: UIMessage[]; forModel: () => ModelMessage[] }> {
-    const stored = await this.read();
+    this.usable = await this.read({ strict: false });
+    this.record = this.usable.record;
+    const stored = this.usable.messages;
     const questions = stored.filter(({ role, answer_key }) => role === 'user' && answer_key);
     this.question = this.turn.begun ? questions.at(-1)?.id : this.turn.anchor;
     const { units, messages, errors } = await this.toModel(stored);
@@ -71,35 +85,59 @@ export class Steps {
     // If `select` does not follow, the model gets the same messages again, and this step.
     this.record &&= { ...this.record, sent: [...this.record.sent, [written.seq, written.seq]] };
     const after = this.run.steps;
-    const changed = await this.toModel(after.filter((step, n) => step !== before[n]));
-    const known = await this.toModel(before.filter((step, n) => step !== after[n]));
+    const added = after.filter((step, n) => step !== before[n]);
+    const replaced = before.filter((step, n) => step !== after[n]);
+    this.usable = withSteps(this.usable, added, replaced);
+    const changed = await this.toModel(added);
+    const known = await this.toModel(replaced);
     this.inputs.expect(changed.units, known.units);
   }
 
   /** Returns the part of a model call's input that the window has. */
-  async select(input: ModelMessage[], carries: boolean): Promise<ModelMessage[]> {
-    if (this.whole || this.abandoned) return input;
-    const { units } = await this.toModel(await this.read());
-    const { messages, added } = this.inputs.merge(input, units, carries);
-    this.record &&= { ...this.record, not_stored: added || undefined };
-    const tool = toolWithInlineFile(messages.at(-1));
-    if (tool) {
-      const warning = `the model gets base64 from the tool "${tool}" as text, which can exceed the budget; give the tool a toModelOutput`;
-      transportOf(this.chat.context).warnOnce('base64 as text', warning);
-    }
+  async select(input: ModelMessage[], call: Call): Promise<ModelMessage[]> {
+    if (this.whole || this.abandoned) return input.map(message => liftFiles(message, call.carries));
+    const compared = this.inputs.compare(input);
+    let selection = await this.read(call);
+    // A summary is made from the stored messages, so it may repeat what the application hides.
+    if (this.inputs.hides && (await this.hasNewSummary(selection))) selection = await this.selectUsable(call);
+    else this.usable = selection;
+    const { units } = await this.toModel(selection.messages);
+    const { messages, notStored, losses } = this.inputs.merge(compared, units, call.carries, this.run.steps[0]?.id);
+    const record = recordAfter(selection, losses, 'client');
+    this.record = record && { ...record, not_stored: notStored || undefined };
     return messages;
   }
 
+  private async hasNewSummary({ messages }: Selection): Promise<boolean> {
+    const { units } = await this.toModel(messages.filter(({ seq }) => seq === 0));
+    return units.some(unit => !this.inputs.knows(unit));
+  }
+
+  /** Has the server select among `usable`, as if the newer summary did not exist. */
+  private async selectUsable({ strict }: Call): Promise<Selection> {
+    const all = this.usable.messages;
+    const candidates = all.map(message => ({ seq: message.seq, json: JSON.stringify(toUI(message)), isStep: message.id === this.run.steps[0]?.id }));
+    const summaries = all.filter(({ seq, role }) => seq === 0 && role === 'user').length;
+    const options = { budgetTokens: this.options.budgetTokens, strict, history: false, summaries, format: WINDOW.format };
+    const read = await this.preview.read<Stored, (typeof candidates)[number]>(candidates, options);
+    const messages = read.window.messages.map((message, n) => ({ ...message, seq: read.listed[read.window.seqs![n] - 1].seq }));
+    const { sent, shortened } = renumber(read.window.record!, read);
+    const kept = new Set([...seqsIn(sent), ...messages.map(({ seq }) => seq)]);
+    const whole = all.map(({ seq }) => seq).filter(seq => !kept.has(seq));
+    return { messages, record: recordAfter(this.usable, { whole, partial: seqsIn(shortened) }, 'budget') };
+  }
+
   /** Like `select`, for steps that are not stored. The server selects among the input itself. */
-  async selectUnsaved(input: ModelMessage[]): Promise<ModelMessage[]> {
+  async selectUnsaved(input: ModelMessage[], { strict, carries }: Call): Promise<ModelMessage[]> {
     const question = input.map(({ role }) => role).lastIndexOf('user');
     const candidates = input.map((message, n) => ({ message, json: JSON.stringify(message), isStep: n > question }));
-    const options = { budgetTokens: this.options.budgetTokens, history: false };
+    const options = { budgetTokens: this.options.budgetTokens, strict, history: false };
     const { window, listed } = await this.preview.read<Stored, (typeof candidates)[number]>(candidates, options);
     this.record = undefined; // it would not say what the model saw
     return window.messages.map(({ seq, content }) => {
       const { message } = listed[seq - 1];
-      return isShortened(window.record, seq) ? ({ ...message, content } as ModelMessage) : message;
+      const served = isShortened(window.record, seq) ? ({ ...message, content } as ModelMessage) : message;
+      return liftFiles(served, carries);
     });
   }
 
@@ -146,29 +184,33 @@ export class Steps {
     else this.abandoned = true;
   }
 
-  /** Returns the messages of the window up to this reply, and notes their record. */
-  private async read(): Promise<Stored[]> {
+  /** Returns the window up to this reply. */
+  private async read({ strict }: Pick<Call, 'strict'>): Promise<Selection> {
     const { budgetTokens } = this.options;
     const { context } = this.chat;
-    this.window ??= await readWindow<Stored>(context, { budgetTokens, format: 'ai-sdk', record: true });
-    const { messages, record, used_tokens, over_budget } = this.window;
-    // Only messages as they are stored have the counts that tell a large question from a large step.
-    if (over_budget || used_tokens > (budgetTokens ?? Infinity)) checkFit(context, await readWindow(context, { budgetTokens }), budgetTokens);
-    this.record = record;
+    this.window ??= await readWindow<Stored>(context, { budgetTokens, ...WINDOW });
+    const { window } = this;
+    if (exceeds(window, budgetTokens)) {
+      // Only messages as they are stored have the counts that tell a large question from a large step.
+      if (strict) requireStepFits(await readWindow(context, { budgetTokens, steps: true }), budgetTokens);
+      warnOverBudget(context);
+    }
+    const { record } = window;
+    // A server that sends no seqs has no records and no steps either.
+    const messages = window.messages.map((message, n) => ({ ...message, seq: window.seqs?.[n] ?? 0 }));
     const newest = this.run.steps.at(-1);
-    if (!newest || messages.at(-1)?.id === newest.id) return messages;
+    if (!newest || messages.at(-1)?.id === newest.id) return { messages, record };
 
     // Other messages follow, such as the question of a second tab. They are not for this reply.
     const { behind = [] } = (await placeOf(this.chat, { key: this.turn.key, anchor: newest.id! })) ?? {};
     const later = new Set(behind.map(message => toUI(message).id));
     const own = messages.filter(({ id }) => !later.has(id!));
-    const seqs = new Set(record?.sent.flatMap(([from, to]) => Array.from({ length: to - from + 1 }, (_, n) => from + n)));
+    const seqs = new Set(seqsIn(record?.sent));
     // To the server this reply is an earlier one, whose tool steps go first.
     if (record && !seqs.has(newest.seq)) own.push(newest);
     seqs.add(newest.seq);
     for (const { seq } of behind) seqs.delete(seq);
-    this.record = record && { ...record, sent: [...seqs].map(seq => [seq, seq]) };
-    return own;
+    return { messages: own, record: record && { ...record, sent: rangesOf(seqs) } };
   }
 
   /** Skips what the SDK cannot convert, such as a file whose URL the application resolves itself. */
@@ -176,11 +218,11 @@ export class Steps {
     const units: Unit[] = [];
     const messages: ModelMessage[] = [];
     const errors: unknown[] = [];
-    for (const message of stored.map(toUI)) {
+    for (const message of stored) {
       try {
         const converted = await this.convert(message);
         messages.push(...converted);
-        units.push(...unitsOf(message.id, converted));
+        units.push(...unitsOf(toUI(message).id, message.seq, converted));
       } catch (error) {
         errors.push(error);
       }
@@ -189,6 +231,7 @@ export class Steps {
   }
 
   private async partsAt(seq: number): Promise<Part[]> {
+    if (seq === 0) return []; // a summary is not in the log
     const known = this.run.steps.find(step => step.seq === seq)?.parts ?? this.originals.get(seq);
     if (known) return known;
     const parts = (await this.chat.context.message<Stored>(seq))?.parts ?? [];

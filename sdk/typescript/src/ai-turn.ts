@@ -9,7 +9,7 @@
 import type { UIMessage } from 'ai';
 import { found } from './adapters.js';
 import { abandonApproved, hasUIRole, isTool, isUI, joinSteps, mergeTools, toReply, toUI, type Stored } from './ai-messages.js';
-import { Run, SAVE_TIMEOUT_MS } from './ai-run.js';
+import { Run, SAVE_TIMEOUT_MS, WINDOW } from './ai-run.js';
 import type { FastpacaClient } from './client.js';
 import type { Context } from './context.js';
 import { FastpacaError, type ErrorCode } from './errors.js';
@@ -230,7 +230,7 @@ async function ask(chat: Chat, sent: UIMessage, again: boolean, config?: Context
     const rewritten = await found(chat.context.rewrite(id, [message]));
     if (rewritten) return { turn: { key, anchor: id, seq: rewritten.results[0]!.seq, version: rewritten.version } };
   }
-  const how = { onSameId: 'skip', create: true, context: config, budgetTokens, format: 'ai-sdk', record: true } as const;
+  const how = { onSameId: 'skip', create: true, context: config, budgetTokens, ...WINDOW } as const;
   const { results, version, window } = await chat.context.upsertAndRead<Stored>([message], how);
   if (results[0]!.status !== 'skipped') return { turn: { key, anchor: id, seq: results[0]!.seq, version, window } };
   return (await earlier(chat, id)) ?? ask(chat, sent, true, config, budgetTokens);

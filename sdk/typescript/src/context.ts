@@ -68,6 +68,8 @@ export interface WindowOptions extends CallOptions {
   explain?: boolean;
   /** Adds `record`, for the `append` of the reply. */
   record?: boolean;
+  /** Returns each step of an AI SDK reply as a message of its own. */
+  steps?: boolean;
 }
 
 /** Options of the append and of the window. `ifVersion` is the precondition of the append. */
@@ -257,7 +259,7 @@ export class Context {
     const { windows } = this.transport;
     const held = windows.get(this.transport.urlOf(this.path), format);
     const query = { ...windowQuery(options), if_version: ifVersion, since: held?.id };
-    const request = { signal, timeoutMs, query, optional: ['since', 'record'] };
+    const request = { signal, timeoutMs, query, optional: ['since', 'record', 'steps'] };
     return windows.assemble(held, await this.call<WindowResponse<Message>>('GET', '/context', request, ['messages']));
   }
 
@@ -578,9 +580,9 @@ type UpsertedWithWindow<Message> = Omit<UpsertResponse, 'window'> & { window?: W
 
 /** The parameters of a window as the server names them. */
 function windowQuery(options: WindowOptions): RequestOptions['query'] {
-  const { scope, format, cache, thinking, explain, record } = options;
+  const { scope, format, cache, thinking, explain, record, steps } = options;
   const recall = { recall_tokens: options.recallTokens, recall_query: options.recallQuery, recall_scope: options.recallScope };
-  return { budget_tokens: options.budgetTokens, scope, format, cache, thinking, explain, record, ...recall };
+  return { budget_tokens: options.budgetTokens, scope, format, cache, thinking, explain, record, steps, ...recall };
 }
 
 /** The settings as the server names them. */

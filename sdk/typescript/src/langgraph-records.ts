@@ -21,7 +21,8 @@
  * `metadata.packed` holds the serialized message instead of `metadata.langchain`.
  *
  * Before each root checkpoint, the saver makes the live view equal to the channel. It appends new messages, deletes or
- * replaces up to 32 older ones individually, and otherwise rewrites from the first difference.
+ * replaces up to 32 older ones individually, and otherwise rewrites from the first difference. A large tool result
+ * is appended earlier, with its task's writes (langgraph-results.ts).
  *
  * ## Records
  *
@@ -44,7 +45,7 @@
  *   Python writes it as base64 and counts bytes.
  * - A **value** is a packed object with an optional `lists`: `[{"path":["messages"],"seq":17}]`. The message list at
  *   each path was replaced by an empty list before packing, and is in the list record `seq`. The empty path is the
- *   value itself. A list is taken out if it has four messages or more, or one that is already stored.
+ *   value itself. A list is taken out if it has four messages or more, one that is already stored, or a large tool result.
  * - `values` maps each channel to a value, or to the seq of a value record if `data` is longer than 256 characters. A
  *   channel that has the same version as in the parent checkpoint repeats the parent's entry.
  * - `items` of a list are seqs of messages or item records, and slices `[start,end]` (end exclusive) of the list

@@ -50,6 +50,12 @@ export class Values {
     return { packed, lists: done };
   }
 
+  /** Like `snapshot`, for messages that are always stored by reference. */
+  async snapshotList(messages: BaseMessage[]): Promise<Snapshot> {
+    const [packed, keys] = await Promise.all([this.packer.pack([]), keysOf(messages, this.packer)]);
+    return { packed, lists: [{ path: [], keys }] };
+  }
+
   private isWorthSharing(list: BaseMessage[]): boolean {
     return list.length >= MIN_LIST_LENGTH || list.some(message => this.thread.seqs.has(plainKey(message) ?? ''));
   }

@@ -1,6 +1,6 @@
 /** Turns a thread's window, or a list that is not the thread's, into the messages for the model. */
 import { ToolMessage, type BaseMessage } from '@langchain/core/messages';
-import { warnOverBudget } from './adapters.js';
+import type { Limit } from './adapters.js';
 import { estimate } from './fit.js';
 import { convertForeign, windowSource } from './foreign.js';
 import { withId } from './langgraph-history.js';
@@ -34,7 +34,7 @@ export async function listWindow(
   thread: Thread,
   messages: readonly BaseMessage[],
   keys: readonly string[] | undefined,
-  budgetTokens: number | undefined,
+  limit: Limit,
 ): Promise<{ messages: BaseMessage[]; record?: TurnRecord }> {
   if (messages.length === 0) return { messages: [] };
   const candidates = messages.map((message, n) => ({
@@ -43,9 +43,8 @@ export async function listWindow(
     isStep: message.type === 'tool' || Boolean((message as ToolFields).tool_calls?.length),
     seq: keys && thread.seqs.get(keys[n]),
   }));
-  const read = await thread.preview.read<Entry, Candidate & { message: BaseMessage }>(candidates, { budgetTokens, history: false });
+  const read = await thread.preview.read<Entry, Candidate & { message: BaseMessage }>(candidates, { ...limit, history: false });
   const { window, listed } = read;
-  if (window.over_budget) warnOverBudget(thread.context);
   const served = window.messages.map(entry => {
     const { message } = listed[entry.seq - 1];
     if (!ToolMessage.isInstance(message) || !isShortened(window.record, entry.seq)) return message;

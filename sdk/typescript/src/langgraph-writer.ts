@@ -1,6 +1,6 @@
 /** Stores one LangGraph checkpoint. */
 import { copyCheckpoint, type ChannelVersions, type Checkpoint, type CheckpointMetadata } from '@langchain/langgraph-checkpoint';
-import { isMessageList, keysOf } from './langgraph-messages.js';
+import { isMessageList } from './langgraph-messages.js';
 import { Reader } from './langgraph-reader.js';
 import { idOf, record, type CheckpointRecord, type Packed, type Packer, type Value } from './langgraph-records.js';
 import type { Thread } from './langgraph-thread.js';
@@ -61,9 +61,7 @@ export class CheckpointWriter {
   }
 
   private async snapshot(value: unknown, isConversation: boolean): Promise<Snapshot> {
-    if (!isConversation || !isMessageList(value)) return this.values.snapshot(value);
-    const [packed, keys] = await Promise.all([this.packer.pack([]), keysOf(value, this.packer)]);
-    return { packed, lists: [{ path: [], keys }] };
+    return isConversation && isMessageList(value) ? this.values.snapshotList(value) : this.values.snapshot(value);
   }
 
   /** Stores the checkpoint, and returns its record. */

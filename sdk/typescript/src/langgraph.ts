@@ -23,13 +23,14 @@ import {
   type PendingWrite,
   type SerializerProtocol,
 } from '@langchain/langgraph-checkpoint';
-import { checkFit, clientOf, found, settingsFor, type AdapterOptions } from './adapters.js';
+import { clientOf, exceeds, found, requireStepFits, settingsFor, warnOverBudget, type AdapterOptions, type Limit } from './adapters.js';
 import type { FastpacaClient } from './client.js';
 import { hasOwner, requireOwner } from './context.js';
 import { replayMessages, unwrapSnapshot } from './langgraph-delta.js';
 import { isMessageList, keysOf } from './langgraph-messages.js';
 import { Reader, configOf, type DeltaHistory } from './langgraph-reader.js';
 import { Packer, idOf, record, type CheckpointRecord } from './langgraph-records.js';
+import { areLargeResults, showResults, withIds } from './langgraph-results.js';
 import { Thread } from './langgraph-thread.js';
 import { Values, type Snapshot } from './langgraph-values.js';
 import { listWindow, storedWindow } from './langgraph-window.js';
@@ -117,7 +118,7 @@ export class FastpacaSaver extends BaseCheckpointSaver {
   }
 
   /** Returns the window of `input`: the state's messages, or what a middleware has made of them. */
-  private async select(state: readonly BaseMessage[], input: readonly BaseMessage[], config: RunnableConfig, options: ModelWindowOptions): Promise<BaseMessage[]> {
+  private async select(state: readonly BaseMessage[], input: readonly BaseMessage[], config: RunnableConfig, options: Limit): Promise<BaseMessage[]> {
     const thread = this.thread(needed(config, 'thread_id'));
     const budgetTokens = options.budgetTokens ?? this.options.budgetTokens;
     const settings = (): ContextConfig => this.settings(config, budgetTokens);
@@ -127,7 +128,7 @@ export class FastpacaSaver extends BaseCheckpointSaver {
     return thread.serial(this.owner(config), bothKeys, async ([keys, inputKeys = keys]) => {
       await thread.open(settings);
       const isReadable = this.options.messagesKey !== undefined;
-      const ofInput = () => listWindow(thread, input, isReadable ? inputKeys : undefined, budgetTokens);
+      const ofInput = () => listWindow(thread, input, isReadable ? inputKeys : undefined, { budgetTokens, strict: options.strict });
       const shown = (await thread.liveView()).flatMap(({ key }) => key ?? []);
       // A subgraph's private messages must not displace the conversation.
       if (!isReadable || (inSubgraph && shown.some((key, n) => key !== keys[n]))) return (await ofInput()).messages;
@@ -136,7 +137,8 @@ export class FastpacaSaver extends BaseCheckpointSaver {
       if (inputKeys.length === keys.length && inputKeys.every((key, n) => key === keys[n])) {
         const window = await thread.showAndRead(settings, keys, budgetTokens);
         thread.hookCheckpoint = running;
-        checkFit(thread.context, window, budgetTokens);
+        if (options.strict) requireStepFits(window, budgetTokens);
+        if (exceeds(window, budgetTokens)) warnOverBudget(thread.context);
         return storedWindow(thread, this.packer, window.messages, budgetTokens);
       }
       await thread.write(settings, () => thread.show(keys));
@@ -147,9 +149,12 @@ export class FastpacaSaver extends BaseCheckpointSaver {
     });
   }
 
-  /** Returns the options that connect LangChain's `createAgent`: the checkpointer, and the window before your own middleware. */
+  /**
+   * Returns the options that connect LangChain's `createAgent`: the checkpointer, and the window before your own middleware.
+   * A tool step that exceeds `budgetTokens` fails the run.
+   */
   agentOptions<const Others extends readonly unknown[]>(...middleware: Others): { checkpointer: FastpacaSaver; middleware: [WindowMiddleware, ...Others] } {
-    return { checkpointer: this, middleware: [this.middleware(), ...middleware] };
+    return { checkpointer: this, middleware: [this.middlewareWithin({ strict: true }), ...middleware] };
   }
 
   /** Returns a `preModelHook` for `createReactAgent` that gives the model the window. */
@@ -167,10 +172,14 @@ export class FastpacaSaver extends BaseCheckpointSaver {
    * middleware has changed the messages, the window is a part of those, without the thread's summary.
    */
   middleware(options: ModelWindowOptions = {}): WindowMiddleware {
+    return this.middlewareWithin(options);
+  }
+
+  private middlewareWithin(limit: Limit): WindowMiddleware {
     return {
       name: 'FastpacaWindow',
       wrapModelCall: async (request, handler) => {
-        const messages = await this.select(request.state.messages, request.messages, { configurable: request.runtime.configurable }, options);
+        const messages = await this.select(request.state.messages, request.messages, { configurable: request.runtime.configurable }, limit);
         return handler({ ...request, messages });
       },
     };
@@ -240,8 +249,11 @@ export class FastpacaSaver extends BaseCheckpointSaver {
     const id = idOf('writes', namespaceOf(config), needed(config, 'checkpoint_id'));
     if (writes.length === 0) return;
     const values = new Values(thread, this.packer);
-    const snapshots = Promise.all(writes.map(([, value]) => values.snapshot(value)));
+    const conversation = namespaceOf(config) === '' ? this.options.messagesKey : undefined;
+    const results = writes.findIndex(([channel, value]) => channel === conversation && areLargeResults(value));
+    const snapshots = Promise.all(writes.map(([, value], n) => (n === results ? values.snapshotList(withIds(value as BaseMessage[])) : values.snapshot(value))));
     const add = async (snapshots: Snapshot[]): Promise<void> => {
+      if (results >= 0) await showResults(thread, snapshots[results].lists[0].keys);
       const parts: object[] = [];
       for (const [i, [channel]] of writes.entries()) {
         const index = Object.hasOwn(WRITES_IDX_MAP, channel) ? WRITES_IDX_MAP[channel] : i;

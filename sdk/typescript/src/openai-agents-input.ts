@@ -35,10 +35,13 @@ export class RunStart {
 }
 
 /** Returns the part of a call's input that fits. `start` is undefined if the run was resumed. */
-export function fitInput({ input, instructions }: ModelInput, budgetTokens: number, start: RunStart | undefined): ModelInput {
+export function fitInput({ input, instructions }: ModelInput, budgetTokens: number, start: RunStart | undefined): ModelInput & { overBudget: boolean } {
   const measures = input.map((item): Measure => ({ kind: kindOf(item), tokens: estimate(item), call: (item as { callId?: string }).callId }));
   start?.correct(input, measures);
-  return { input: fit(input, measures, budgetTokens - (instructions ? estimate(instructions) : 0)), instructions };
+  const room = budgetTokens - (instructions ? estimate(instructions) : 0);
+  const kept = fit([...input.keys()], measures, room);
+  const tokens = kept.reduce((sum, n) => sum + measures[n].tokens, 0);
+  return { input: kept.map(n => input[n]), instructions, overBudget: tokens > room };
 }
 
 export function kindOf(item: AgentInputItem): Kind {

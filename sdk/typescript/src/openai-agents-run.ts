@@ -40,9 +40,6 @@ interface Call extends Numbering<Entry> {
   isAnswered?: boolean;
 }
 
-/** The server's limit for `summaries`. */
-const MAX_SUMMARIES = 255;
-
 export class Run {
   /** By key. Equal items have an entry each, in their order. */
   private readonly entries = new Map<string, Entry[]>();
@@ -116,9 +113,8 @@ export class Run {
     const candidates = entries.slice(history ? this.stored!.length : 0);
     for (const entry of candidates) entry.json ||= JSON.stringify(toMessage(items.get(entry)!));
     const summaries = this.window.items.filter(({ item, seq }) => seq === 0 && kindOf(item) === 'user').length;
-    const options = { budgetTokens, instructions, history, summaries: history ? undefined : Math.min(summaries, MAX_SUMMARIES) };
+    const options = { budgetTokens, strict: true, instructions, history, summaries: history ? undefined : summaries };
     const read = await this.preview.read<StoredItem, Entry>(candidates, options);
-    if (read.window.over_budget) warnOverBudget(this.context);
     const source: Source = async format => [(await this.preview.read<StoredItem, Entry>(candidates, { ...options, format })).window];
     const served = await this.itemsOf(read, items, source);
 

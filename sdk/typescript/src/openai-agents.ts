@@ -7,7 +7,7 @@
  * A session is the context with its id, and each item a message.
  */
 import type { AgentInputItem, CallModelInputFilter, Session } from '@openai/agents';
-import { append, batches, canonical, claim, clientOf, collect, found, mayRead, readWindow, settingsFor, sha256 } from './adapters.js';
+import { append, batches, canonical, claim, clientOf, collect, found, mayRead, readWindow, settingsFor, sha256, warnOverBudget } from './adapters.js';
 import type { AdapterOptions, OwnerOption } from './adapters.js';
 import type { FastpacaClient } from './client.js';
 import type { Context } from './context.js';
@@ -143,7 +143,8 @@ export class FastpacaSession implements Session {
   readonly inputFilter = ({ modelData }: { modelData: ModelInput }): ModelInput => {
     const { budgetTokens } = this.options;
     if (budgetTokens === undefined) return modelData;
-    const fitted = fitInput(modelData, budgetTokens, this.start);
+    const { overBudget, ...fitted } = fitInput(modelData, budgetTokens, this.start);
+    if (overBudget) warnOverBudget(this.client.conversation(this.id));
     if (fitted.input.length < modelData.input.length) this.record = undefined;
     return fitted;
   };

@@ -1,5 +1,5 @@
 /** Reads windows with messages that are not stored. The server holds those, so each is sent once. */
-import { batches, transportOf } from './adapters.js';
+import { batches, transportOf, warnOverBudget, type Limit } from './adapters.js';
 import type { Context, WindowOptions } from './context.js';
 import { FastpacaError, expecting, hasCode } from './errors.js';
 import type { ContextWindow, TurnRecord } from './types.js';
@@ -14,7 +14,7 @@ export interface Candidate {
   seq?: number;
 }
 
-export interface PreviewOptions extends Pick<WindowOptions, 'budgetTokens' | 'format'> {
+export interface PreviewOptions extends Limit, Pick<WindowOptions, 'format'> {
   /** The system prompt, which takes a part of the budget. */
   instructions?: string;
   /** The candidates follow the stored messages. Otherwise they are the whole conversation. */
@@ -53,6 +53,8 @@ const MAX_MESSAGES = 10_000;
 const MAX_BYTES = 48 << 20;
 /** A list beyond them still keeps its first message, and so many of its newest. */
 const NEWEST_KEPT = 16;
+/** The server's limit for `summaries`. */
+const MAX_SUMMARIES = 255;
 /** A read starts over if the server has lost the list, for example with its leader. */
 const MAX_ATTEMPTS = 3;
 const NOTHING_HELD: Held = { indexes: new Map() };
@@ -71,6 +73,7 @@ export class Preview {
       this.held = NOTHING_HELD;
       try {
         const { window, last_seq } = await this.send<M>(listed, held, options);
+        if (window.over_budget) warnOverBudget(this.context);
         return { window, listed, lastSeq: last_seq, offset: options.history ? last_seq : 0 };
       } catch (error) {
         if (hasCode(error, 'not_found')) throw new FastpacaError(NEEDS_SERVER, { status: 404, code: 'not_found', cause: error });
@@ -81,7 +84,7 @@ export class Preview {
 
   /** Takes one request, unless the new messages are too large for that. */
   private async send<M>(listed: readonly Candidate[], held: Held, options: PreviewOptions): Promise<Response<M>> {
-    const { budgetTokens, format, history, summaries, instructions = '' } = options;
+    const { budgetTokens, strict, format, history, summaries, instructions = '' } = options;
     const transport = transportOf(this.context);
     const path = `/contexts/${encodeURIComponent(this.context.id)}`;
     const cached = transport.windows.get(transport.urlOf(path), format);
@@ -96,7 +99,8 @@ export class Preview {
         messages: withRanges(texts, held),
         instructions: instructions === held.instructions ? undefined : instructions,
         history,
-        summaries,
+        summaries: summaries && Math.min(summaries, MAX_SUMMARIES),
+        allow_over_budget: !strict,
         more: later.size > 0,
       };
       const response = await transport.send<Response<M>>('POST', `${path}/context/preview`, { query, body }, expecting('unsaved_id'));

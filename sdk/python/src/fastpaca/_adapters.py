@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from itertools import takewhile
+from typing import NamedTuple
 
 from ._context import AsyncContext
 from ._json import encode
@@ -14,6 +15,15 @@ from .types import Format, Message, Settings, Window
 BATCH = 1000
 #: Bytes of the messages in one request: the server's default limit, less room for other fields.
 BATCH_BYTES = 8 * 1024 * 1024 - 4096
+
+
+class Limit(NamedTuple):
+    """The budget of a hook."""
+
+    budget_tokens: int | None
+    #: A tool step that exceeds it fails the run. Only ready arguments, such as those of
+    #: `agent_options`, set this: programs rely on the single hooks to keep running.
+    strict: bool = False
 
 
 def settings_for(budget_tokens: int | None, given: Settings | None) -> Settings:
@@ -52,21 +62,18 @@ async def window_of(
 def warn_over_budget(context: AsyncContext) -> None:
     """Says that a model call exceeds its budget with messages that no cut may remove."""
     context._transport.warnings.once(
-        "the newest input alone exceeds the budget, and the model gets it all the same;"
-        " shorten it, or raise the budget"
+        "the newest input or tool step alone exceeds the budget, and is not cut; shorten the input,"
+        " set max_tool_result_tokens in the policy of the context, or raise the budget"
     )
 
 
-def check_fit(context: AsyncContext, window: Window, budget_tokens: int | None) -> None:
-    """Checks a window of stored messages before a model call.
-
-    If the question alone exceeds the budget, it warns. If a tool step exceeds `budget_tokens`, it
-    fails, since a setting can shorten that.
-    """
+def check_fit(context: AsyncContext, window: Window, limit: Limit) -> None:
+    """Warns if a window of stored messages exceeds its budget, or fails as `limit` says."""
+    budget_tokens = limit.budget_tokens
     excess = window["used_tokens"] - budget_tokens if budget_tokens else 0
     step = takewhile(lambda one: one.get("role") != "user", reversed(window["messages"]))
     tokens = sum(one["token_count"] for one in step if one.get("role") != "system")
-    if 0 < excess <= tokens:
+    if limit.strict and 0 < excess <= tokens:
         problem = (
             f"the latest tool step has {tokens} tokens and does not fit into the budget of"
             f" {budget_tokens}; set max_tool_result_tokens in the policy of the context, or raise"

@@ -101,6 +101,7 @@ class Preview:
         budget_tokens: int | None,
         *,
         history: bool,
+        strict: bool = True,
         summaries: int = 0,
         instructions: str = "",
         format: Format | None = None,
@@ -108,7 +109,8 @@ class Preview:
         """Returns the window of the stored messages and the candidates.
 
         Without `history` the candidates are the whole conversation, and begin with so many user
-        messages that are `summaries`. The `instructions` take a part of the budget.
+        messages that are `summaries`. The `instructions` take a part of the budget. With `strict`,
+        a tool step that exceeds it is an error.
         """
         listed = _within_limits(candidates)
         windows = self._context._transport.windows
@@ -120,7 +122,7 @@ class Preview:
             "record": True,
             "since": cached.id if cached else None,
         }
-        fields = {"history": history, "summaries": summaries}
+        fields = {"history": history, "summaries": summaries, "allow_over_budget": not strict}
         for attempt in range(1, ATTEMPTS_MAX + 1):
             try:
                 response = await self._send(listed, instructions, params, fields)

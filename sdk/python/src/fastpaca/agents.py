@@ -18,7 +18,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from ._adapters import BATCH as BATCH
-from ._adapters import batches, settings_for, window_of
+from ._adapters import batches, settings_for, warn_over_budget, window_of
 from ._agents_items import OWN as OWN
 from ._agents_items import RESERVED as RESERVED
 from ._agents_items import fields_of, is_item, item_of, kind_of, message_of
@@ -203,7 +203,10 @@ class FastpacaSession:
         for at in range(max(questions, default=0)):
             measures[at] = measures[at]._replace(tokens=measures[at].tokens * self._scale)
         budget = self.budget_tokens - (estimate(data.instructions) if data.instructions else 0)
-        fitted = fit(data.input, measures, budget)
+        kept = fit(range(len(measures)), measures, budget)
+        if sum(measures[at].tokens for at in kept) > budget:
+            warn_over_budget(self.context)
+        fitted = [data.input[at] for at in kept]
         if len(fitted) < len(data.input):
             self._record = None
         return dataclasses.replace(data, input=fitted)

@@ -8,15 +8,16 @@ from typing import TYPE_CHECKING, Any
 from langchain.agents.middleware import AgentMiddleware, ModelRequest, ModelResponse
 
 if TYPE_CHECKING:
+    from .._adapters import Limit
     from ._saver import FastpacaSaver
 
 
 class WindowMiddleware(AgentMiddleware[Any, Any]):
     """Gives the model the window in place of all messages. The state keeps all of them."""
 
-    def __init__(self, saver: FastpacaSaver, budget_tokens: int | None) -> None:
+    def __init__(self, saver: FastpacaSaver, limit: Limit) -> None:
         self._saver = saver
-        self._budget_tokens = budget_tokens
+        self._limit = limit
 
     def wrap_model_call(
         self, request: ModelRequest[Any], handler: Callable[[ModelRequest[Any]], ModelResponse[Any]]
@@ -34,4 +35,4 @@ class WindowMiddleware(AgentMiddleware[Any, Any]):
 
     def _prepare(self, request: ModelRequest[Any]) -> Callable[[], list[Any]]:
         state = request.state["messages"]
-        return self._saver._prepare_window(state, None, self._budget_tokens, request.messages)
+        return self._saver._prepare_window(state, None, self._limit, request.messages)

@@ -28,7 +28,7 @@ from langgraph.checkpoint.base import (
 from langgraph.checkpoint.serde.base import SerializerProtocol
 from langgraph.checkpoint.serde.jsonplus import JsonPlusSerializer
 
-from .._adapters import settings_for
+from .._adapters import Limit, settings_for
 from .._client import AsyncClient
 from .._owner import has_owner, stored_owner
 from .._sync import Client
@@ -37,6 +37,7 @@ from ..types import Message, Settings
 from ._checkpoint import NewCheckpoint, put_checkpoint
 from ._live import plan
 from ._reader import Reader
+from ._results import are_large_results
 from ._thread import Thread
 from ._values import Keyed, capture, is_message_list, keyed, pack, unpack
 from ._window import list_window, read_window
@@ -265,9 +266,18 @@ class FastpacaSaver(BaseCheckpointSaver[Any]):
         if checkpoint is None:
             raise ValueError("the config has no configurable.checkpoint_id to store writes for")
         thread, serde = self._thread(thread_id), self.serde
-        values = [(channel, capture(serde, value, thread.seqs)) for channel, value in writes]
+        conversation = None if namespace else self._messages_key
+        values = []
+        results: builtins.list[Keyed] = []
+        for channel, value in writes:
+            are_results = channel == conversation and are_large_results(value)
+            captured = capture(serde, value, thread.seqs, whole=are_results)
+            values.append((channel, captured))
+            if are_results:
+                results += captured.lists[()]
 
         def attempt() -> None:
+            thread.show_results(serde, results)
             batch = thread.batch(serde)
             parts = [
                 {**batch.value(value), "channel": channel, "index": WRITES_IDX_MAP.get(channel, at)}
@@ -305,20 +315,22 @@ class FastpacaSaver(BaseCheckpointSaver[Any]):
         Call it in a node with all messages of the state, and send the result to the model. The
         config defaults to that of the running node.
         """
-        return self._prepare_window(messages, config, budget_tokens)()
+        return self._prepare_window(messages, config, Limit(budget_tokens))()
 
     def _prepare_window(
         self,
         given: Sequence[BaseMessage],
         config: RunnableConfig | None,
-        budget: int | None,
+        limit: Limit,
         input: Sequence[BaseMessage] | None = None,
     ) -> Callable[[], builtins.list[BaseMessage]]:
         """`input` is what a middleware has made of the state's messages."""
         config = config or ensure_config()
         thread_id, namespace, _ = _place(config)
         thread, serde = self._thread(thread_id), self.serde
-        budget = self._budget_tokens if budget is None else budget
+        if limit.budget_tokens is None:
+            limit = limit._replace(budget_tokens=self._budget_tokens)
+        budget = limit.budget_tokens
         plain = [*given] if is_message_list(given) else convert_to_messages(given)
         messages = keyed(serde, plain, thread.seqs)
         is_changed = input is not None and [*input] != plain
@@ -330,14 +342,14 @@ class FastpacaSaver(BaseCheckpointSaver[Any]):
         def attempt() -> builtins.list[BaseMessage]:
             # A node's namespace is its own name, after those of its subgraphs and a "|" for each.
             if not readable or ("|" in namespace and not _extends(thread, messages)):
-                return list_window(thread, listed, budget, readable)[0]
+                return list_window(thread, listed, limit, readable)[0]
             # LangGraph stores checkpoints in the background, so the live view may be behind.
             window = thread.show(serde, messages, None if is_changed else {"budget_tokens": budget})
             running = config["configurable"].get("checkpoint_map", {}).get("", "")
             thread.shown = max(thread.shown, running)
             if not is_changed:
-                return read_window(thread, messages, budget, window)
-            served, thread.turn_record = list_window(thread, listed, budget, readable)
+                return read_window(thread, messages, limit, window)
+            served, thread.turn_record = list_window(thread, listed, limit, readable)
             return served
 
         return lambda: self._write(thread, config, attempt, budget)
@@ -367,14 +379,18 @@ class FastpacaSaver(BaseCheckpointSaver[Any]):
         """
         from ._middleware import WindowMiddleware
 
-        return WindowMiddleware(self, budget_tokens)
+        return WindowMiddleware(self, Limit(budget_tokens))
 
     def agent_options(self, *middleware: AgentMiddleware[Any, Any]) -> dict[str, Any]:
         """Returns the arguments that connect LangChain's `create_agent`.
 
-        These are the checkpointer, and the window before your own middleware.
+        These are the checkpointer, and the window before your own middleware. A tool step that
+        exceeds `budget_tokens` fails the run.
         """
-        return {"checkpointer": self, "middleware": [self.middleware(), *middleware]}
+        from ._middleware import WindowMiddleware
+
+        window = WindowMiddleware(self, Limit(None, strict=True))
+        return {"checkpointer": self, "middleware": [window, *middleware]}
 
     # asyncio
 
@@ -422,7 +438,7 @@ class FastpacaSaver(BaseCheckpointSaver[Any]):
         budget_tokens: int | None = None,
     ) -> builtins.list[BaseMessage]:
         """The same as `window`, for async nodes. Python 3.10 needs the config to be passed."""
-        return await self._in_worker(self._prepare_window(messages, config, budget_tokens))
+        return await self._in_worker(self._prepare_window(messages, config, Limit(budget_tokens)))
 
     async def _in_worker(self, call: Callable[[], T]) -> T:
         context = contextvars.copy_context()  # for tracing, and for the function `context`

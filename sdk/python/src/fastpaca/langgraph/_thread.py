@@ -24,6 +24,7 @@ from ._live import Entry, plan
 from ._messages import encode, is_own
 from ._reader import Reader
 from ._records import ROLE, Batch, StoredList
+from ._results import open_calls
 from ._values import Keyed, key_of
 
 T = TypeVar("T")
@@ -69,6 +70,7 @@ class Thread:
         self._version: int | None = None  # None: reload before the next write
         self._last_seq = 0
         self.live: list[Entry] = []
+        self._open_calls: list[str] = []  # at the end of the live view, as far as that is known
         self.keys: dict[int, bytes] = {}  # of messages by seq
         self.seqs: dict[bytes, int] = {}  # of messages by key
         self.lists: deque[StoredList] = deque(maxlen=LISTS_KEPT)
@@ -112,6 +114,7 @@ class Thread:
             return reader, False
         self._version = None
         self.live = [_entry(one) for one in reader.live()]
+        self._open_calls = []
         # Other messages may have been purged, and must not be referred to again.
         self.keys = {one.seq: self.keys[one.seq] for one in self.live if one.seq in self.keys}
         self.seqs = {key: seq for seq, key in self.keys.items()}
@@ -201,6 +204,22 @@ class Thread:
             changed = self.context.rewrite(rewrite_from.seq, if_version=self._version)
             self._version = changed["version"]
             del self.live[self.live.index(rewrite_from) :]
+        self._open_calls = open_calls(messages)
+        return self._extend(serde, new, read)
+
+    def show_results(self, serde: SerializerProtocol, results: Sequence[Keyed]) -> None:
+        """Appends tool results if they are next in the conversation.
+
+        Parallel tools may finish in another order, and checkpoints may lag.
+        """
+        calls = [getattr(message, "tool_call_id", None) for _, message in results]
+        if calls == self._open_calls[: len(calls)]:
+            del self._open_calls[: len(calls)]
+            self._extend(serde, results, None)
+
+    def _extend(
+        self, serde: SerializerProtocol, new: Sequence[Keyed], read: WindowOptions | None
+    ) -> Window | None:
         done, window = 0, None
         for batch in batches([encode(serde, message) for _, message in new]):
             end = done + len(batch)

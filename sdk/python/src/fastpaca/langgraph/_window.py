@@ -8,7 +8,7 @@ from typing import Any
 
 from langchain_core.messages import BaseMessage
 
-from .._adapters import check_fit, warn_over_budget, window_of
+from .._adapters import Limit, check_fit, warn_over_budget, window_of
 from .._fit import estimate
 from .._foreign import convert_foreign
 from .._json import encode
@@ -26,7 +26,7 @@ NOTE_TOKENS = 12
 
 
 def read_window(
-    thread: Thread, messages: Sequence[Keyed], budget_tokens: int | None, stored: Window | None
+    thread: Thread, messages: Sequence[Keyed], limit: Limit, stored: Window | None
 ) -> list[BaseMessage]:
     """Returns the server's window of a live view that has these messages.
 
@@ -36,10 +36,11 @@ def read_window(
     conversation can forge the metadata of an entry.
     """
     by_key = dict(messages)
+    budget_tokens = limit.budget_tokens
     if stored is None:
         stored = run(window_of(thread.context._core, budget_tokens, record=True))
     thread.expect(stored["version"])
-    check_fit(thread.context._core, stored, budget_tokens)
+    check_fit(thread.context._core, stored, limit)
     thread.turn_record = stored.get("record")
     invalid = _invalid_thinking(thread, stored, budget_tokens)
 
@@ -85,7 +86,7 @@ def _is_thinking(block: dict[Any, Any]) -> bool:
 
 
 def list_window(
-    thread: Thread, messages: Sequence[Keyed], budget_tokens: int | None, readable: bool
+    thread: Thread, messages: Sequence[Keyed], limit: Limit, readable: bool
 ) -> tuple[list[BaseMessage], dict[str, Any] | None]:
     """Has the server select among messages that are not the live view. Also returns their record.
 
@@ -95,17 +96,17 @@ def list_window(
         return [], None
     if readable:
         try:
-            return _select(thread, messages, budget_tokens, lambda one: visible(one, False))
+            return _select(thread, messages, limit, lambda one: visible(one, False))
         except FastpacaError as error:
             if error.code != "invalid_message":  # else the server cannot read some content
                 raise
-    return _select(thread, messages, budget_tokens, _outline)
+    return _select(thread, messages, limit, _outline)
 
 
 def _select(
     thread: Thread,
     messages: Sequence[Keyed],
-    budget_tokens: int | None,
+    limit: Limit,
     form_of: Callable[[BaseMessage], Message],
 ) -> tuple[list[BaseMessage], dict[str, Any]]:
     originals: dict[Candidate, BaseMessage] = {}
@@ -113,7 +114,9 @@ def _select(
         form = form_of(message)
         is_step = "tool_calls" in form or "tool_call_id" in form
         originals[Candidate(encode(form), is_step, thread.seqs.get(key))] = message
-    window, selection = run(thread.preview.read(list(originals), budget_tokens, history=False))
+    budget_tokens, strict = limit
+    read = thread.preview.read(list(originals), budget_tokens, history=False, strict=strict)
+    window, selection = run(read)
     if window.get("over_budget"):
         warn_over_budget(thread.context._core)
     served: list[BaseMessage] = []

@@ -1,0 +1,54 @@
+/** Keeps the record of a window exact where the model gets more or less than that window. */
+import type { Stored } from './ai-messages.js';
+import { union } from './preview.js';
+import type { TurnRecord } from './types.js';
+
+/** Messages in the format of `useChat`, and their record. A summary has the seq 0. */
+export interface Selection {
+  messages: Stored[];
+  record: TurnRecord | undefined;
+}
+
+/** The seqs of the messages that the model does not get, and of those that it gets in part. */
+export interface Losses {
+  whole: number[];
+  partial: number[];
+}
+
+export function seqsIn(ranges: unknown = []): number[] {
+  return (ranges as number[][]).flatMap(([from, to]) => Array.from({ length: to - from + 1 }, (_, n) => from + n));
+}
+
+export function rangesOf(seqs: Iterable<number>): number[][] {
+  return union([...seqs].map(seq => [seq, seq]));
+}
+
+/** Returns a selection that ends with these steps, and lacks their earlier versions. */
+export function withSteps(selection: Selection, steps: Stored[], replaced: Stored[]): Selection {
+  const old = replaced.map(({ seq }) => seq);
+  const record = recordAfter(selection, { whole: old, partial: [] }, 'edited');
+  return {
+    messages: [...selection.messages.filter(({ seq }) => !old.includes(seq)), ...steps],
+    record: record && { ...record, sent: union([...record.sent, ...steps.map(({ seq }) => [seq, seq])]) },
+  };
+}
+
+/** Returns the record of a selection after these losses. `reason` is their key in `left_out`. */
+export function recordAfter({ messages, record }: Selection, { whole, partial }: Losses, reason: string): TurnRecord | undefined {
+  if (!record || whole.length + partial.length === 0) return record;
+  // A message that is converted from several stored ones has the seq of the last.
+  const ends = messages.map(({ seq }) => seq).sort((a, b) => a - b);
+  const sent = seqsIn(record.sent);
+  const sourcesOf = (seqs: number[]) => sent.filter(seq => seqs.includes(ends.find(end => end >= seq) ?? seq));
+  const lost = new Set(sourcesOf(whole));
+  const shortened = [...seqsIn(record.shortened), ...sourcesOf(partial)].filter(seq => !lost.has(seq));
+  const leftOut = { ...(record.left_out as Record<string, number[][]> | undefined) };
+  if (lost.size > 0) leftOut[reason] = union([...(leftOut[reason] ?? []), ...rangesOf(lost)]);
+  return {
+    ...record,
+    sent: rangesOf(sent.filter(seq => !lost.has(seq))),
+    shortened: rangesOf(shortened),
+    left_out: leftOut,
+    summary: whole.includes(0) ? undefined : record.summary,
+  };
+}
