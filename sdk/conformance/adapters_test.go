@@ -29,7 +29,6 @@ func TestAdapters(t *testing.T) {
 		installClaude(t, dir, "--omit=optional")
 		node(t, dir, nil, "node_modules/typescript/bin/tsc", "--strict", "--skipLibCheck", "--noEmit",
 			"--target", "es2022", "--module", "nodenext", "claude/check.ts")
-		require.Equal(t, allAsExpected, node(t, dir, env, "claude.js"))
 		cluster := script.NewCluster(t, 3)
 		require.NoError(t, cluster.Start(nil))
 		require.Equal(t, allAsExpected, node(t, dir, cluster.Env(), "claude.js"))

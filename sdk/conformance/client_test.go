@@ -88,17 +88,14 @@ func program(t *testing.T, dir, pattern string) string {
 	return found[0]
 }
 
-// TestClientReadme installs the package outside the repository, and runs the examples of its README
-// there, as one program.
+// TestClientReadme runs the examples of the package's README as one program, outside the repository
+// and with no other package.
 func TestClientReadme(t *testing.T) {
 	dir, server, outside := installClient(t), script.NewServer(t), t.TempDir()
-	require.NoError(t, os.WriteFile(filepath.Join(outside, "package.json"), []byte("{}"), 0o644))
-	tarball, err := filepath.Glob(filepath.Join(dir, "typescript/*.tgz"))
-	require.NoError(t, err)
-	require.Len(t, tarball, 1)
-	run(t, outside, "npm", "install", "--offline", "--no-audit", "--no-fund", tarball[0])
+	const installed = "node_modules/@fastpaca/fastpaca"
+	require.NoError(t, os.CopyFS(filepath.Join(outside, installed), os.DirFS(filepath.Join(dir, installed))))
 
-	readme, err := os.ReadFile(filepath.Join(outside, "node_modules/@fastpaca/fastpaca/README.md"))
+	readme, err := os.ReadFile(filepath.Join(outside, installed, "README.md"))
 	require.NoError(t, err)
 	var examples strings.Builder
 	for _, block := range regexp.MustCompile("(?s)```js\n(.*?)```").FindAllStringSubmatch(string(readme), -1) {

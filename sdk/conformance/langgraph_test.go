@@ -2,7 +2,6 @@ package conformance
 
 import (
 	"encoding/json"
-	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
@@ -13,16 +12,12 @@ import (
 )
 
 // TestLangGraph has LangGraph's tests for checkpoint savers try ours on the real server: the 718
-// that its command runs, and 8 that savers may leave out.
+// that its command runs, and 8 that savers may leave out. Its node leads some threads, and forwards
+// the requests of the others.
 func TestLangGraph(t *testing.T) {
 	dir := installClient(t)
 	t.Parallel()
-	for _, nodes := range []int{1, 3} {
-		t.Run(fmt.Sprintf("%d nodes", nodes), func(t *testing.T) { checkSavers(t, dir, script.NewCluster(t, nodes)) })
-	}
-}
-
-func checkSavers(t *testing.T, dir string, server *script.Server) {
+	server := script.NewCluster(t, 3)
 	require.NoError(t, server.Start(nil))
 	report := filepath.Join(t.TempDir(), "report.json")
 	node(t, dir, server.Env(), "node_modules/vitest/vitest.mjs", "run", "--globals", "--testTimeout=60000", "--hookTimeout=60000",

@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 
@@ -125,14 +126,17 @@ func (s *scenario) play(dir string) {
 	defer provider.Close()
 	defer proxy.Close()
 	env := append(os.Environ(), "FASTPACA_URL="+proxy.URL, "FASTPACA_ADDR="+proxy.URL, "MODEL_URL="+provider.URL, "CHAT="+s.chat,
-		fmt.Sprint("BUDGET=", s.budget),
-		"PYTHONPATH=../python/src", "PYTHONDONTWRITEBYTECODE=1", "OPENAI_AGENTS_DISABLE_TRACING=1", "LANGSMITH_TRACING=false")
+		fmt.Sprint("BUDGET=", s.budget), noExtraCerts,
+		"PYTHONPATH=../python/src:.", "PYTHONDONTWRITEBYTECODE=1", "OPENAI_AGENTS_DISABLE_TRACING=1", "LANGSMITH_TRACING=false")
 	interpreter := "node"
+	var flags []string
 	if s.driver.python != "" {
 		interpreter, dir = script.PythonOf(t, s.driver.python), "."
+	} else if !*fullRun {
+		flags = shortLived
 	}
 	act := func(ctx context.Context, actions ...string) (string, error) {
-		cmd := exec.CommandContext(ctx, interpreter, append([]string{s.driver.program}, actions...)...)
+		cmd := exec.CommandContext(ctx, interpreter, slices.Concat(flags, []string{s.driver.program}, actions)...)
 		cmd.Dir, cmd.Env = dir, env
 		out, err := cmd.CombinedOutput()
 		return string(out), err

@@ -17,7 +17,7 @@ func TestPython(t *testing.T) {
 	const key = "secret"
 	require.NoError(t, server.Start(map[string]string{"FASTPACA_API_KEY": key}))
 	cmd := exec.Command(python, "conversations.py")
-	cmd.Env = append(os.Environ(), "FASTPACA_API_KEY="+key, "OPENAI_AGENTS_DISABLE_TRACING=1", "PYTHONDONTWRITEBYTECODE=1")
+	cmd.Env = append(os.Environ(), "FASTPACA_API_KEY="+key, "OPENAI_AGENTS_DISABLE_TRACING=1", "PYTHONDONTWRITEBYTECODE=1", "PYTHONPATH=.")
 	cmd.Env = append(cmd.Env, server.Env()...)
 	out, err := cmd.CombinedOutput()
 	require.NoError(t, err, "%s conversations.py:\n%s", python, out)

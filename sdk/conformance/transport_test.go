@@ -2,6 +2,7 @@ package conformance
 
 import (
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/fastpaca/context-store/sdk/transport"
@@ -11,5 +12,5 @@ import (
 func TestClientTransport(t *testing.T) {
 	dir := installClient(t)
 	t.Parallel()
-	transport.Run(t, "node", filepath.Join(dir, "transport.js"))
+	transport.Run(t, slices.Concat([]string{"node"}, shortLived, []string{filepath.Join(dir, "transport.js")})...)
 }

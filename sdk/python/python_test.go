@@ -71,7 +71,7 @@ func TestTransport(t *testing.T) {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
 			python := script.PythonOf(t, environment)
-			transport.Run(t, "env", "PYTHONPATH=src", python, "-B", "tests/transport.py", kind)
+			transport.RunForking(t, "env", "PYTHONPATH=src", python, "-B", "tests/transport.py", kind)
 		})
 	}
 }

@@ -5,8 +5,6 @@ import (
 	"cmp"
 	_ "embed"
 	"encoding/json"
-	"os"
-	"os/exec"
 	"slices"
 	"strconv"
 	"strings"
@@ -38,8 +36,7 @@ type testCase struct {
 	NoKey    bool   // the store must not get the API key
 }
 
-// Run runs each case with the driver program that command starts.
-func Run(t *testing.T, command ...string) {
+func runCases(t *testing.T, drive driver) {
 	var cases []testCase
 	decoder := json.NewDecoder(bytes.NewReader(casesJSON))
 	decoder.DisallowUnknownFields()
@@ -49,24 +46,18 @@ func Run(t *testing.T, command ...string) {
 			c.Calls = []string{"append"}
 		}
 		for _, call := range c.Calls {
-			t.Run(c.Name+"/"+call, func(t *testing.T) { c.run(t, call, command) })
+			t.Run(c.Name+"/"+call, func(t *testing.T) { c.run(t, call, drive) })
 		}
 	}
 }
 
-func (c testCase) run(t *testing.T, call string, command []string) {
+func (c testCase) run(t *testing.T, call string, drive driver) {
 	m := startMocks(t, c)
 	timeout := strconv.Itoa(cmp.Or(c.TimeoutMs, defaultTimeoutMs))
-	cmd := exec.CommandContext(t.Context(), command[0], slices.Concat(command[1:], []string{call, timeout})...)
-	cmd.Env = append(slices.DeleteFunc(os.Environ(), affectsTransport), m.env...)
-	var stderr bytes.Buffer
-	cmd.Stderr = &stderr
-	out, err := cmd.Output()
-	require.NoError(t, err, "%s%s", out, &stderr)
+	result := drive(t, m.env, call, timeout)
 
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	result := strings.TrimSpace(string(out))
 	if c.Fails {
 		require.True(t, strings.HasPrefix(result, "error: "), "the driver printed %q", result)
 		require.Contains(t, result, m.expand(c.Error))

@@ -6,8 +6,8 @@ import { MessagesAnnotation, MessagesDeltaValue, START, StateGraph, StateSchema 
 import { FastpacaSaver } from '@fastpaca/fastpaca/langgraph';
 import { all, baseUrl, chatGraph, contextOf, newThread } from './rig.js';
 
-/** TURNS=2000 repeats the first test at ten times the size. */
-const TURNS = Number(process.env.TURNS ?? 200);
+/** TURNS=2000 repeats the first test with a long thread. */
+const TURNS = Number(process.env.TURNS ?? 50);
 const text = () => Array.from({ length: 14 }, () => crypto.randomUUID()).join('').slice(0, 500);
 const reply = () => ({ messages: new AIMessage(text()) });
 

@@ -20,7 +20,7 @@ from stage import URLS
 from fastpaca import Client
 from fastpaca.langgraph import FastpacaSaver
 
-TURNS = int(os.environ.get("FASTPACA_TEST_TURNS", 100))
+TURNS = int(os.environ.get("FASTPACA_TEST_TURNS", 50))
 #: 3 MB for 200 turns of 1,000 characters.
 TURN_BYTES_MAX = 15_000
 

@@ -1,27 +1,40 @@
-"""Makes one call for the transport cases that all clients share (sdk/transport).
+"""Makes the calls of the transport cases that all clients share (RunForking in sdk/transport).
 
-Usage: python transport.py blocking|asyncio CALL TIMEOUT_MS
+Usage: python transport.py blocking|asyncio
 """
 
 import asyncio
+import json
+import os
 import sys
 
 from fastpaca import AsyncClient, Client, FastpacaError
 
-kind, name, timeout = sys.argv[1], sys.argv[2], int(sys.argv[3]) / 1000
-arguments = [{"role": "user", "content": "hi"}] if name == "append" else []
+
+def call(name: str, timeout_ms: str) -> str:
+    timeout = int(timeout_ms) / 1000
+    arguments = [{"role": "user", "content": "hi"}] if name == "append" else []
+
+    async def native() -> None:
+        async with AsyncClient(timeout=timeout) as client:
+            await getattr(client.context("c"), name)(*arguments)
+
+    try:
+        if sys.argv[1] == "asyncio":
+            asyncio.run(native())
+        else:
+            getattr(Client(timeout=timeout).context("c"), name)(*arguments)
+    except FastpacaError as error:
+        return f"error: {error}"
+    return "ok"
 
 
-async def native():
-    async with AsyncClient(timeout=timeout) as client:
-        await getattr(client.context("c"), name)(*arguments)
-
-
-try:
-    if kind == "asyncio":
-        asyncio.run(native())
-    else:
-        getattr(Client(timeout=timeout).context("c"), name)(*arguments)
-    print("ok")
-except FastpacaError as error:
-    print("error:", error)
+for line in sys.stdin:
+    case = json.loads(line)
+    if os.fork() == 0:
+        os.environ.update(entry.split("=", 1) for entry in case["env"])
+        print(json.dumps(call(*case["args"])), flush=True)
+        os._exit(0)
+    _, status = os.wait()
+    if status != 0:
+        print(json.dumps(f"the call has ended with status {status}"), flush=True)
