@@ -1,6 +1,6 @@
 """Makes the Python processes of tests cheaper. Python imports it if it is on PYTHONPATH.
 
-The frameworks create so many objects that the collector takes a large part of an import and an exit.
+The frameworks create so many objects that the collector takes much of an import and an exit.
 """
 
 import atexit
