@@ -395,12 +395,12 @@ for (const [name, change, getsSummary] of [
 }
 
 test('an edit in the middle of a run does not bypass a redaction', async () => {
-  await saveChat({ id: 'edited', messages: [say('q0', 'user', 'Hello.'), say('a0', 'assistant', '<<private>>')] }, { client });
-  const edit = n => n === 1 && client.conversation('edited').putMessage('a0', say('a0', 'assistant', 'Still <<private>>'));
+  await saveChat({ id: 'edited-mid-run', messages: [say('q0', 'user', 'Hello.'), say('a0', 'assistant', '<<private>>')] }, { client });
+  const edit = n => n === 1 && client.conversation('edited-mid-run').putMessage('a0', say('a0', 'assistant', 'Still <<private>>'));
   const prompts = [];
   const brain = model(({ prompt }) => reads(1, edit)(prompt, prompts.push(prompt)));
   const answer = ({ args }) => streamText({ model: brain, stopWhen: () => false, ...args, messages: args.messages.with(1, { role: 'assistant', content: 'XXX' }) });
-  await (await answerChat({ id: 'edited', message: say('q', 'user', '<<task>>') }, answer, { client, tools })).text();
+  await (await answerChat({ id: 'edited-mid-run', message: say('q', 'user', '<<task>>') }, answer, { client, tools })).text();
   assert.deepEqual(prompts.map(marks), [['<<task>>'], ['<<task>>', '<<1>>']]);
 });
 
