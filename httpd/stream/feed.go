@@ -66,6 +66,7 @@ type localFeed struct {
 	cursor  state.Cursor
 	view    state.View
 	wake    chan struct{}
+	lost    bool // view may have messages that were purged since
 }
 
 // newLocalFeed begins after p.Version, or with the next event. It returns the version after which
@@ -106,6 +107,9 @@ func (f *localFeed) start(wake chan struct{}) {
 }
 
 func (f *localFeed) look() bool {
+	if f.lost {
+		return f.lose()
+	}
 	// Bounded: it repeats only if the context was evicted or loaded meanwhile.
 	for {
 		// The view must come last: one of a replaced context is complete, and all later events are in
@@ -117,18 +121,35 @@ func (f *localFeed) look() bool {
 		}
 		successor := f.source.Successor()
 		if successor == nil {
-			return false
+			return f.lose()
 		}
 		if !f.view.Delivered(&f.cursor) {
-			// The successor may have no messages. The stream looks again when it has sent these.
-			lookAgain(f.wake)
-			return true
+			if !successor.Replaced() {
+				// It is a placeholder, without messages. The stream looks again when it has sent these.
+				lookAgain(f.wake)
+				return true
+			}
+			// The context is back in memory, where a purge may have changed the messages still to be sent.
+			successor = successor.Successor()
+			if successor == nil || !successor.HasMessages() {
+				return f.lose()
+			}
 		}
 		f.source = resubscribe(f.wake, f.source, successor)
 	}
 }
 
+// lose ends the events of f, and returns the result of look.
+func (f *localFeed) lose() bool {
+	f.lost = true
+	lookAgain(f.wake) // the look after a blocked write does not replace the feed
+	return false
+}
+
 func (f *localFeed) next(dst []byte) (out []byte, e state.Event, ok bool) {
+	if f.lost {
+		return dst, e, false
+	}
 	return f.view.NextEvent(dst, &f.cursor, f.include)
 }
 

@@ -20,6 +20,9 @@ type placeholders struct {
 // unless c is Replaced, and also then if they have to look the context up again. Any goroutine.
 func (c *Context) Successor() *Context { return c.successor.Load() }
 
+// HasMessages reports whether c is neither a placeholder nor a head. Any goroutine.
+func (c *Context) HasMessages() bool { return !c.placeholder && !c.isHead() }
+
 // leavePlaceholder gives c a successor as it leaves memory. Under parking.mu.
 func (m *Machine) leavePlaceholder(c *Context) {
 	if !c.HasSubscribers() || c.Replaced() {
