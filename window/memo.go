@@ -45,6 +45,16 @@ func logStateOf(v *state.View) logState {
 	return s
 }
 
+// mayHaveErased reports whether a purge or a recovery may have come after a version. Both clear the
+// cache, but a read can take the memo just before that.
+func mayHaveErased(edits *state.EditLog, since uint64) bool {
+	if edits == nil || edits.Version <= since {
+		return false
+	}
+	erases := func(t state.EditTrace) bool { return t.Version > since && len(t.Erased) > 0 }
+	return edits.Forgotten > since || slices.ContainsFunc(edits.Traces, erases)
+}
+
 // longWindow is the number of messages from which on a memo pays for a window with tool steps, even
 // if nothing is cut.
 const longWindow = 64
@@ -68,7 +78,7 @@ func borrowMemo(v *state.View, keepsTools bool) *memo {
 	now := memoState{log: logStateOf(v), config: e.Config, origin: e.Origin()}
 	m, _ := cache.Take(v.ID()).(*memo)
 	switch {
-	case m == nil || !m.holdsFor.rewritesLike(now):
+	case m == nil || !m.holdsFor.rewritesLike(now) || mayHaveErased(e.Edited, m.holdsFor.log.edited):
 		m = &memo{}
 	case m.holdsFor != now:
 		m.Shrink()

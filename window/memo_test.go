@@ -91,6 +91,21 @@ func TestMemoOfLargeMessages(t *testing.T) {
 	require.Zero(t, k.cacheBytes.Load(), "a read that began before the purge")
 }
 
+// A read may take the memo after a purge is visible, and before that has cleared the cache.
+func TestMemoThatEscapesAPurgeIsDropped(t *testing.T) {
+	k := newTalk(t, settings(4000, budgetPolicy(state.Retention{MaxResult: 14})))
+	k.append(10, `{"role":"user","content":"Task"}`)
+	k.append(10, `{"role":"assistant","content":null,"tool_calls":[{"id":"c"}]}`)
+	k.append(2000, `{"role":"tool","tool_call_id":"c","content":"`+strings.Repeat("a", 8000)+`"}`)
+	build(t, k.view(), nil, 0)
+	escaped := borrowMemo(k.view(), false)
+	require.Positive(t, escaped.Bytes())
+
+	k.apply(state.EncodePurgeMessages(nil, talkID, 0, [16]byte{}, []ring.Range{{From: 3, To: 3}}))
+	escaped.giveBack(k.view())
+	require.Zero(t, borrowMemo(k.view(), false).Bytes())
+}
+
 // A gateway turn reads messages that are not stored yet. If it fails, others get their seqs.
 func TestMemoForgetsAPreview(t *testing.T) {
 	k := newTalk(t, settings(400, budgetPolicy(state.Retention{MaxResult: 14})))
