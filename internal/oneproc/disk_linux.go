@@ -46,6 +46,7 @@ type Disk struct {
 const (
 	// maxKept bounds how long nothing else of this process runs. A disk worth waiting for takes 40
 	// to 100 us, and as much again until a kernel thread that ends the sync gets a busy processor.
+	// The kernel adds the timer slack of the thread.
 	maxKept = 500 * time.Microsecond
 	// maxRest bounds how many operations are not kept after some that took too long: a slow disk
 	// costs maxKept once in so many. One alone says little: even a fast disk has two to five in a

@@ -61,6 +61,7 @@ func Run(build Build, flags map[string]string, stderr io.Writer) error {
 	defer stop()
 	// Here and not in serve, which tests call many times: both are for a whole process with a fresh heap.
 	shareProcessors(&cfg, say)
+	process.RelaxTimers()
 	cfg.rebuilt = process.HugePagesForRecovery(cfg.dataDir)
 	if err := serve(ctx, &cfg, log); err != nil {
 		say(ops.LevelError, "stopped", "the node cannot run", "error", err.Error())

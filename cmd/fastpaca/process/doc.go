@@ -1,2 +1,2 @@
-// Package process sets up the memory and the garbage collector of the server's process.
+// Package process sets up the memory, the garbage collector and the timers of the server's process.
 package process
