@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto';
 import { test } from 'node:test';
 import { BaseChatModel } from '@langchain/core/language_models/chat_models';
 import { AIMessage, HumanMessage, ToolMessage } from '@langchain/core/messages';
-import { Command, MessagesAnnotation, START, Send, StateGraph, interrupt } from '@langchain/langgraph';
+import { Annotation, Command, START, StateGraph, interrupt } from '@langchain/langgraph';
 import { createAgent, tool } from 'langchain';
 import { z } from 'zod';
 import { FastpacaSaver } from '@fastpaca/fastpaca/langgraph';
@@ -23,6 +23,14 @@ class Clerk extends BaseChatModel {
   async _generate(messages) {
     const n = this.prompts.push(messages.map(({ text, tool_calls }) => text || JSON.stringify(tool_calls[0].args)));
     const message = new AIMessage(n <= STEPS ? { content: '', tool_calls: [{ id: `c${n}`, name: 'shelf', args: { n } }] } : 'Done.');
+    return { generations: [{ text: '', message }] };
+  }
+}
+
+class ParallelReader extends Clerk {
+  async _generate(messages) {
+    const tool_calls = [1, 2].map(n => ({ id: `c${n}`, name: 'read', args: { n } }));
+    const message = new AIMessage(messages.length === 1 ? { content: '', tool_calls } : 'Done.');
     return { generations: [{ text: '', message }] };
   }
 }
@@ -131,28 +139,37 @@ test('a step that cannot fit fails only with agentOptions, and else gets a warni
   }
 });
 
-for (const [waiting, copies] of [[2, [1, 1]], [1, [1, 2]]]) {
-  test(`large results are written once if they come in order, and survive an interrupt of call ${waiting}`, async () => {
+for (const [waiting, restarts, copies] of [[2, false, [1, 1]], [1, false, [1, 2]], [2, true, [1, 2]]]) {
+  test(`large results are written once if they come in order, and survive an interrupt of call ${waiting}${restarts ? ' and a restart' : ''}`, async () => {
     const runs = [];
     const result = n => `<<${n}>>${' word'.repeat(300)}`;
-    const tools = ({ n }) => {
+    const read = tool(({ n }) => {
       if (n === waiting) interrupt('May I?');
       runs.push(n);
-      return { messages: [new ToolMessage({ tool_call_id: `c${n}`, content: result(n) })] };
-    };
-    const graphOf = checkpointer => new StateGraph(MessagesAnnotation)
-      .addNode('model', () => ({ messages: new AIMessage({ content: '', tool_calls: [1, 2].map(n => ({ id: `c${n}`, name: 'read', args: {} })) }) }))
-      .addNode('tools', tools)
-      .addEdge(START, 'model')
-      .addConditionalEdges('model', () => [1, 2].map(n => new Send('tools', { n })))
-      .compile({ checkpointer });
+      return result(n);
+    }, { name: 'read', description: '', schema: z.object({ n: z.number() }) });
+    const agentOf = saver => createAgent({ model: new ParallelReader({}), tools: [read], ...saver.agentOptions() });
     const saver = new FastpacaSaver({ client });
     const thread = { ...newThread(), durability: 'sync' };
-    await graphOf(saver).invoke({ messages: 'Hi' }, thread);
-    const { messages } = await graphOf(new FastpacaSaver({ client })).invoke(new Command({ resume: true }), thread);
-    const expected = ['Hi', '', result(1), result(2)];
+    await agentOf(saver).invoke({ messages: 'Hi' }, thread);
+    const { messages } = await agentOf(restarts ? new FastpacaSaver({ client }) : saver).invoke(new Command({ resume: true }), thread);
+    const expected = ['Hi', '', result(1), result(2), 'Done.'];
     assert.deepEqual([texts(messages), texts(await liveView(saver, thread)), runs.length], [expected, expected, 2]);
     const log = JSON.stringify(await all(contextOf(saver, thread).messages()));
     assert.deepEqual([1, 2].map(n => log.split(`<<${n}>>`).length - 1), copies);
   });
 }
+
+test('a large result that a reducer redacts never becomes a message', async () => {
+  const redact = message => (message.type === 'tool' ? new ToolMessage({ tool_call_id: 'a', content: 'hidden' }) : message);
+  const messages = Annotation({ reducer: (known, added) => [...known, ...added.map(redact)], default: () => [] });
+  const saver = new FastpacaSaver({ client });
+  const thread = { ...newThread(), durability: 'sync' };
+  await new StateGraph(Annotation.Root({ messages }))
+    .addNode('tools', () => ({ messages: [new ToolMessage({ tool_call_id: 'a', content: 'secret '.repeat(200) })] }))
+    .addEdge(START, 'tools')
+    .compile({ checkpointer: saver })
+    .invoke({ messages: [new HumanMessage('Hi'), toolStep('a')[0]] }, thread);
+  const log = await all(contextOf(saver, thread).messages());
+  assert.deepEqual(texts(log.filter(({ role }) => role === 'tool')), ['hidden']);
+});

@@ -164,8 +164,17 @@ class Budget(unittest.TestCase):
             checkpoint = {**empty_checkpoint(), "channel_values": {"messages": messages}}
             return saver.put(parent, checkpoint, {}, {})
 
+        # Another graph's reducer may redact the result, so browsers must not see it yet.
+        parent = put(self.saver, new_thread(), asked)
+        self.saver.put_writes(parent, [("messages", [results["a"]])], "a")
+        chat = self.client.context(self.saver.context_id(parent["configurable"]["thread_id"]))
+        self.assertEqual([one["id"] for one in chat.messages(live=True)], [*"qr"])
+
+        agent = create_agent(Witness(prompts=[]), **self.saver.agent_options())
         for order, copies in (("ab", 2), ("ba", 3)):
-            parent = put(self.saver, new_thread(), asked)
+            thread = new_thread()
+            agent.invoke({"messages": asked[:1]}, thread)
+            parent = put(self.saver, thread, asked)
             for id in order:
                 self.saver.put_writes(parent, [("messages", [results[id]])], id)
             restarted = FastpacaSaver(self.client)

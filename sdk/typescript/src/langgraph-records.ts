@@ -21,7 +21,7 @@
  * `metadata.packed` holds the serialized message instead of `metadata.langchain`.
  *
  * Before each root checkpoint, the saver makes the live view equal to the channel. It appends new messages, deletes or
- * replaces up to 32 older ones individually, and otherwise rewrites from the first difference. A large tool result
+ * replaces up to 32 older ones individually, and otherwise rewrites from the first difference. An agent's large tool result
  * is appended earlier, with its task's writes (langgraph-results.ts).
  *
  * ## Records

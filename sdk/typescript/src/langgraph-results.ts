@@ -2,6 +2,8 @@
  * Writes a tool's result once. LangGraph saves it as a task's write, and then in a checkpoint. So the
  * write already appends it to the conversation, and both refer to that message. `getState` includes
  * the writes of finished tasks too. If the graph drops the result, so does the next checkpoint.
+ *
+ * This is only for agents. The reducer of another graph may redact a result, which browsers must then not see.
  */
 import type { BaseMessage } from '@langchain/core/messages';
 import { isMessageList } from './langgraph-messages.js';

@@ -33,6 +33,8 @@ export class Thread {
   checkpoints: CheckpointRecord[] = [];
   /** The newest checkpoint whose step has set the live view through the window hook. */
   hookCheckpoint = '';
+  /** The root graph has used the hook of `agentOptions`, so its reducer keeps results as they are. */
+  isAgent = false;
   /** Calls that are running or waiting. */
   users = 0;
   /** What the model has got with the last window, until its reply is stored. */

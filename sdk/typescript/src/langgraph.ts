@@ -127,6 +127,7 @@ export class FastpacaSaver extends BaseCheckpointSaver {
     const bothKeys = Promise.all([keysOf(state, this.packer), isState ? undefined : keysOf(input, this.packer)]);
     return thread.serial(this.owner(config), bothKeys, async ([keys, inputKeys = keys]) => {
       await thread.open(settings);
+      if (!inSubgraph) thread.isAgent = Boolean(options.strict);
       const isReadable = this.options.messagesKey !== undefined;
       const ofInput = () => listWindow(thread, input, isReadable ? inputKeys : undefined, { budgetTokens, strict: options.strict });
       const shown = (await thread.liveView()).flatMap(({ key }) => key ?? []);
@@ -249,7 +250,7 @@ export class FastpacaSaver extends BaseCheckpointSaver {
     const id = idOf('writes', namespaceOf(config), needed(config, 'checkpoint_id'));
     if (writes.length === 0) return;
     const values = new Values(thread, this.packer);
-    const conversation = namespaceOf(config) === '' ? this.options.messagesKey : undefined;
+    const conversation = thread.isAgent && namespaceOf(config) === '' ? this.options.messagesKey : undefined;
     const results = writes.findIndex(([channel, value]) => channel === conversation && areLargeResults(value));
     const snapshots = Promise.all(writes.map(([, value], n) => (n === results ? values.snapshotList(withIds(value as BaseMessage[])) : values.snapshot(value))));
     const add = async (snapshots: Snapshot[]): Promise<void> => {

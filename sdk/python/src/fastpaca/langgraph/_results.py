@@ -3,6 +3,9 @@
 LangGraph saves a result as a task's write, and then in a checkpoint. So the write already appends
 it to the conversation, and both refer to that message. `get_state` includes the writes of finished
 tasks too. If the graph drops the result, so does the next checkpoint.
+
+This is only for agents. The reducer of another graph may redact a result, which browsers must then
+not see.
 """
 
 from __future__ import annotations

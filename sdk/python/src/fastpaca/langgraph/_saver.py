@@ -266,7 +266,7 @@ class FastpacaSaver(BaseCheckpointSaver[Any]):
         if checkpoint is None:
             raise ValueError("the config has no configurable.checkpoint_id to store writes for")
         thread, serde = self._thread(thread_id), self.serde
-        conversation = None if namespace else self._messages_key
+        conversation = self._messages_key if thread.is_agent and not namespace else None
         values = []
         results: builtins.list[Keyed] = []
         for channel, value in writes:
@@ -341,7 +341,10 @@ class FastpacaSaver(BaseCheckpointSaver[Any]):
 
         def attempt() -> builtins.list[BaseMessage]:
             # A node's namespace is its own name, after those of its subgraphs and a "|" for each.
-            if not readable or ("|" in namespace and not _extends(thread, messages)):
+            in_subgraph = "|" in namespace
+            if not in_subgraph:
+                thread.is_agent = limit.strict
+            if not readable or (in_subgraph and not _extends(thread, messages)):
                 return list_window(thread, listed, limit, readable)[0]
             # LangGraph stores checkpoints in the background, so the live view may be behind.
             window = thread.show(serde, messages, None if is_changed else {"budget_tokens": budget})

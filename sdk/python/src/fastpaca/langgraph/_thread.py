@@ -78,6 +78,8 @@ class Thread:
         self.latest: dict[str, Message | None] = {}  # checkpoint records by namespace
         #: The newest root checkpoint from which the window hook has updated the live view.
         self.shown = ""
+        #: The root graph has used the hook of `agent_options`, so its reducer keeps results.
+        self.is_agent = False
         #: The newest messages that were rebuilt for a delta channel.
         self.replayed: Replayed | None = None
         #: What the model has got with the last window, until its reply is stored.
