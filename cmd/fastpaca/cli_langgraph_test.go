@@ -77,6 +77,19 @@ func blamesTheBudget(t *testing.T) {
 	require.NotContains(t, out, "policy")
 }
 
+// showsEachStep: all steps of a run are in the window, although that joins them by default.
+func showsEachStep(t *testing.T) {
+	output(t, "create run --budget 1000")
+	output(t, "append run Hello")
+	for seq := 1; seq <= 3; seq++ {
+		body := fmt.Appendf(nil, `{"after_seq":%d,"message":{"id":"a","role":"assistant","parts":[{"type":"text","text":"Step"}]}}`, seq)
+		request := client.Request{Method: "POST", Path: "/v1/contexts/run/steps", Body: json.RawMessage(body)}
+		require.NoError(t, (&client.Client{}).Do(t.Context(), request, nil))
+	}
+	out := output(t, "show run")
+	require.Equal(t, 3, strings.Count(out, "|   Step"), out)
+}
+
 func output(t *testing.T, args string) string {
 	t.Helper()
 	var out, errs bytes.Buffer

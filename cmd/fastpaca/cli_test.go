@@ -174,6 +174,7 @@ func TestCommandsForPeople(t *testing.T) {
 	t.Run("completion", completes)
 	t.Run("langgraph", hidesLangGraph)
 	t.Run("reasons", blamesTheBudget)
+	t.Run("steps", showsEachStep)
 	t.Run("servers", func(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "servers")
 		t.Setenv("FASTPACA_SERVERS", file)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"log/slog"
 	"net/url"
 	"strconv"
 	"strings"
@@ -45,6 +46,10 @@ func (c *call) window(ctx context.Context, id string, budget int64, format strin
 	}
 	if explain {
 		query.Set("explain", "true")
+		// The history beside it has each step. A server that ignores the parameter has no steps,
+		// so that needs no warning.
+		query.Set("steps", "true")
+		c.client.Logger = slog.New(slog.DiscardHandler)
 	}
 	segment := url.PathEscape(id)
 	if id == "." || id == ".." { // proxies would take them for a way up
