@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/fastpaca/context-store/internal/shardcount"
 	"github.com/fastpaca/context-store/internal/suite"
 )
 
@@ -32,7 +33,11 @@ func TestMain(m *testing.M) {
 
 // replay is the line that plays a seed again.
 func replay(seed uint64) string {
-	return fmt.Sprintf("go test ./jepsen/sim -run TestSeed -seed=%d -nodes=%d -lose=%t -light=%t -v", seed, *nodesFlag, *loseFlag, *lightFlag)
+	tags := ""
+	if shardcount.Few {
+		tags = " -tags fewshards" // the number of shards changes the schedule
+	}
+	return fmt.Sprintf("go test%s ./jepsen/sim -run TestSeed -seed=%d -nodes=%d -lose=%t -light=%t -v", tags, seed, *nodesFlag, *loseFlag, *lightFlag)
 }
 
 // TestSeed plays one seed aloud: -seed=N.
