@@ -100,6 +100,12 @@ func isEmpty(pm *place.Map, all *Reports, id uint64) bool {
 		if holds || r.Leader == 0 || r.MapVersion < pm.Version || slices.Contains(pm.Set(g), id) {
 			return false
 		}
+		// The node may have lost its vote before its successor got one. Then only its readiness
+		// tells an operator that the group cannot spare a disk.
+		voters := slices.DeleteFunc(r.Voters(), pm.Departed)
+		if r.Changing || len(voters) < min(place.Replicas, len(pm.Set(g))) {
+			return false
+		}
 	}
 	return true
 }

@@ -48,6 +48,7 @@ type Readiness struct {
 	outage   lasting
 	down     [place.Shards]lasting
 	inPlace  [place.Group + 1]bool
+	involved [place.Group + 1]bool // see noteInvolvement
 	catchUps [place.Group + 1]catchUp
 }
 
@@ -61,6 +62,9 @@ func (r *Readiness) Tick(now time.Duration, n *Node, collect func() *Reports) Ph
 	r.updateLost(now, unavailable)
 	outage := 2*unavailable.Len() >= place.Shards
 	connecting := r.running.update(now, true) < connectWithin && n.countMembers(func(id uint64) bool { return !n.Live(id) }) > 0
+	if r.phase == Starting {
+		r.noteInvolvement(n)
+	}
 	if r.phase == Starting && (outage || !n.isLinkedToAll() || !r.tookPlace(n, collect(), connecting)) {
 		return Starting
 	}
@@ -76,6 +80,21 @@ func (r *Readiness) updateLost(now time.Duration, unavailable state.ShardSet) {
 	for group := range uint32(place.Shards) {
 		if r.down[group].update(now, unavailable.Has(group)) >= lostAfter {
 			r.Lost.Add(group)
+		}
+	}
+}
+
+// noteInvolvement records the groups in which this node's disk may have lost a vote. After a drain
+// or a long absence, the map gives that vote to a running node, which stays ready while it copies.
+// So this node has to wait in its place.
+func (r *Readiness) noteInvolvement(n *Node) {
+	own := n.Map.Node(n.ID)
+	draining := own != nil && own.State == place.Draining
+	for group := range uint32(place.Group + 1) {
+		// Every node has a replica of the map, with or without a vote.
+		hasReplica := group != place.Group && n.Store.Applied(group) > 0
+		if draining || hasReplica {
+			r.involved[group] = true
 		}
 	}
 }
@@ -136,14 +155,14 @@ func (r *Readiness) isInPlace(n *Node, group uint32, report *Report) bool {
 		return false // a learner needs the map too
 	}
 	// A group that has all its voters can lose one, even if a replica is on its way here. One that
-	// lacks a voter waits only for the nodes that will fill the gap.
+	// lacks a voter waits only for the nodes that will fill the gap, or may have left it.
 	voters = slices.DeleteFunc(voters, n.Map.Departed)
 	if r.Joined && n.Map.Active(n.ID) && slices.ContainsFunc(voters, func(id uint64) bool { return !n.Up(id) }) {
 		// That voter may be this machine's earlier disk, under another name. The default name is
 		// random, and is lost with the disk.
 		return false
 	}
-	return len(voters) >= n.fullSet() || !n.expectedIn(group)
+	return len(voters) >= n.fullSet() || !n.expectedIn(group) && !r.involved[group]
 }
 
 // mayStartWithout reports whether this node may become ready although no leader reports on group.
@@ -153,9 +172,9 @@ func (r *Readiness) mayStartWithout(n *Node, group uint32) bool {
 		return false // the next disk to be replaced may hold the last replica
 	}
 	if !n.expectedIn(group) {
-		// The group may have been moving away from a disk that this node has replaced.
+		// The group may have been moving away from a disk that this node has replaced or restored.
 		newDisk := r.Joined || slices.ContainsFunc(n.Map.Nodes, func(x place.Node) bool { return n.replaces(x.ID) })
-		return group != place.Group && !newDisk || !n.hasQuorum(group)
+		return group != place.Group && !newDisk && !r.involved[group] || !n.hasQuorum(group)
 	}
 	if n.hasQuorum(group) {
 		return false // an election is in progress
