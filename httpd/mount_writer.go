@@ -16,6 +16,7 @@ import (
 	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/httpd/stream"
 	"github.com/fastpaca/context-store/internal/quota"
+	"github.com/fastpaca/context-store/internal/sock"
 )
 
 // featureWriter is the http.ResponseWriter of a feature handler. It buffers the response until the
@@ -199,16 +200,16 @@ func disconnected(c net.Conn) (closed bool) {
 		}
 		c = inner.NetConn()
 	}
+	if sniffed, ok := c.(interface{ Socket() net.Conn }); ok { // of a listener with TLS
+		c = sniffed.Socket()
+	}
 	socket, ok := c.(syscall.Conn)
 	if !ok {
 		return false
 	}
 	raw, err := socket.SyscallConn()
 	if err == nil {
-		err = raw.Control(func(fd uintptr) {
-			n, _, err := syscall.Recvfrom(int(fd), make([]byte, 1), syscall.MSG_PEEK|syscall.MSG_DONTWAIT)
-			closed = err == nil && n == 0 || err == syscall.ECONNRESET
-		})
+		err = raw.Control(func(fd uintptr) { closed = sock.PeerClosed(fd) })
 	}
 	return closed || err != nil
 }

@@ -124,6 +124,9 @@ func (u *unread) WritesTo() net.Conn { return u.Conn }
 // Write writes; plain, if the client has not said anything yet: a server that speaks first refuses the connection.
 func (s *sniffed) Write(b []byte) (int, error) { return s.decided().Write(b) }
 
+// Socket returns the connection below TLS, for questions about its state. Nobody may read or write it.
+func (s *sniffed) Socket() net.Conn { return s.Conn }
+
 // Close closes the connection, with TLS's goodbye where there is TLS.
 func (s *sniffed) Close() error { return s.decided().Close() }
 
