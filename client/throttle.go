@@ -12,11 +12,11 @@ import (
 const (
 	codeOverloaded Code = "overloaded"
 
-	// After "overloaded", the limit is throttleCut of the requests in flight, and at least throttleMin.
+	// After "overloaded", the limit is throttleCut of the requests in flight, from throttleMin to throttleMax.
+	// Hundreds pile up before a node rejects the first, and that many would delay its heartbeats.
 	throttleCut = 0.75
 	throttleMin = 16
-	// throttleStep is what each success adds to the limit.
-	throttleStep = 1.0 / 16
+	throttleMax = 32
 	// throttleTime is how long the limit lasts after a request was last rejected or held back.
 	throttleTime = 10 * time.Second
 
@@ -105,9 +105,9 @@ func (t *throttle) leave(err error) {
 	defer t.mu.Unlock()
 	now := time.Now()
 	if err == nil {
-		t.limit += throttleStep
+		t.limit += 1 / max(t.limit, throttleMin) // one more for each round of requests, as in TCP
 	} else if errors.Is(err, codeOverloaded) {
-		t.limit = max(t.inFlight*throttleCut, throttleMin)
+		t.limit = min(max(t.inFlight*throttleCut, throttleMin), throttleMax)
 		t.until = now.Add(throttleTime)
 	}
 	t.inFlight--

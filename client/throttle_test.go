@@ -84,3 +84,16 @@ func TestHeldCallsAreBounded(t *testing.T) {
 		require.Zero(t, took)
 	})
 }
+
+func TestLimitFallsAtOnceAndRisesSlowly(t *testing.T) {
+	var limiter throttle
+	for range 1000 {
+		require.True(t, limiter.enter(t.Context(), true))
+	}
+	limiter.leave(&Error{Status: 503, Code: codeOverloaded})
+	require.EqualValues(t, 32, limiter.limit)
+	for range 32 + 33 + 34 {
+		limiter.leave(nil)
+	}
+	require.InDelta(t, 35, limiter.limit, 0.1, "one more for each round of requests")
+}

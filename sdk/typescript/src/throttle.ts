@@ -1,10 +1,10 @@
 import { after, onAbort } from './wait.js';
 
-/** After `overloaded`, the limit is this part of the requests in flight, and at least MIN_LIMIT. */
+/** After `overloaded`, the limit is this part of the requests in flight, from MIN_LIMIT to MAX_LIMIT. */
 const CUT = 0.75;
 const MIN_LIMIT = 16;
-/** What each success adds to the limit. */
-const STEP = 1 / 16;
+/** Hundreds pile up before a node rejects the first, and that many would delay its heartbeats. */
+const MAX_LIMIT = 32;
 /** How long the limit lasts after a request was last rejected or held back. */
 const LASTS_MS = 10_000;
 /** Bounds the calls that wait to be sent. */
@@ -59,9 +59,10 @@ export class Throttle {
     try {
       const result = await attempt();
       if ('value' in result) {
-        this.limit += STEP;
+        // One more for each round of requests, as in TCP.
+        this.limit += 1 / Math.max(this.limit, MIN_LIMIT);
       } else if (result.error.code === 'overloaded') {
-        this.limit = Math.max(this.inFlight * CUT, MIN_LIMIT);
+        this.limit = Math.min(Math.max(this.inFlight * CUT, MIN_LIMIT), MAX_LIMIT);
         this.until = Date.now() + LASTS_MS;
       }
       return result;

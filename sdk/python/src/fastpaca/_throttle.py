@@ -13,10 +13,9 @@ from time import monotonic
 
 from ._network import Network, Sleeper
 
-#: After `overloaded`, the limit is CUT of the requests in flight, and at least MIN_LIMIT.
-CUT, MIN_LIMIT = 0.75, 16
-#: What each success adds to the limit.
-STEP = 1 / 16
+#: After `overloaded`, the limit is CUT of the requests in flight, from MIN_LIMIT to MAX_LIMIT.
+#: Hundreds pile up before a node rejects the first, and that many would delay its heartbeats.
+CUT, MIN_LIMIT, MAX_LIMIT = 0.75, 16, 32
 #: The seconds that the limit lasts after a request was last rejected or held back.
 LASTS = 10.0
 #: Bounds the calls that wait to be sent.
@@ -82,11 +81,12 @@ class Throttle:
 
     def note_success(self) -> None:
         with self._lock:
-            self._limit += STEP
+            # One more for each round of requests, as in TCP.
+            self._limit += 1 / max(self._limit, MIN_LIMIT)
 
     def note_overload(self) -> None:
         with self._lock:
-            self._limit = max(self._in_flight * CUT, MIN_LIMIT)
+            self._limit = min(max(self._in_flight * CUT, MIN_LIMIT), MAX_LIMIT)
             self._until = monotonic() + LASTS
 
 
