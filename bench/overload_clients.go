@@ -13,7 +13,7 @@ import (
 )
 
 var backoffScenario = scenario{
-	"backoff", "turns through the Go client at twice the capacity of three nodes; only with -only backoff", 90, 45, overloadThroughClients,
+	"backoff", "turns through the Go client at twice the capacity of three nodes; only with -only backoff", 140, 85, overloadThroughClients,
 }
 
 const (
@@ -32,17 +32,19 @@ func overloadThroughClients(b *bench) error {
 		return err
 	}
 	t := &turnBench{bench: b, agent: a, tokens: backoffTokens, conversations: backoffConversations}
-	s, how, err := t.activeStore(func() (*server, error) { return t.startCluster(t.share()) })
+	span := t.pickTime(40*time.Second, 16*time.Second)
+	// The capacity is that of a twin cluster at the same age, for the same time. A shorter loop would
+	// end before the snapshots that it makes due.
+	twin, how, _, err := t.clusterWithClients(span / 8)
 	if err != nil {
 		return err
 	}
-	session := newClientSession(t.ctx, s.server)
-	s.dial = func(int, reading) (peers.Session, error) { return session, nil }
-	span := t.pickTime(40*time.Second, 16*time.Second)
-	if _, err := s.capacity(a, how, span/8); err != nil { // fills the clients' caches
+	capacity, err := twin.capacity(a, how, span)
+	if err != nil {
 		return err
 	}
-	capacity, err := s.capacity(a, how, span/4)
+	t.stopAll()
+	s, how, session, err := t.clusterWithClients(span / 8)
 	if err != nil {
 		return err
 	}
@@ -80,6 +82,35 @@ func overloadThroughClients(b *bench) error {
 	t.rep.Fact("backoff.terms", "new Raft terms, of all replicas", terms-termsBefore, "")
 	t.claim("backoff.served", "turns served at twice the capacity, of the capacity", []float64{100 * served / possible}, "%", atLeast(80))
 	return nil
+}
+
+// clusterWithClients starts three nodes, and fills their clients' caches in a closed loop.
+func (t *turnBench) clusterWithClients(warmUp time.Duration) (*store, reading, *clientSession, error) {
+	s, how, err := t.activeStore(func() (*server, error) { return t.startCluster(t.share()) })
+	if err != nil {
+		return nil, how, nil, err
+	}
+	if err := t.awaitBalance(s.server); err != nil {
+		return nil, how, nil, err
+	}
+	session := newClientSession(t.ctx, s.server)
+	s.dial = func(int, reading) (peers.Session, error) { return session, nil }
+	_, err = s.capacity(t.agent, how, warmUp)
+	return s, how, session, err
+}
+
+// awaitBalance waits until a new cluster has spread its leaders, which also takes new terms.
+func (t *turnBench) awaitBalance(s *server) error {
+	const calm = 3 * time.Second
+	before := -1.0
+	for deadline := time.Now().Add(startTimeout); time.Now().Before(deadline); time.Sleep(calm) {
+		terms, err := t.sumOverNodes(s, termsMetric)
+		if err != nil || terms == before {
+			return err
+		}
+		before = terms
+	}
+	return fmt.Errorf("leaders still change after %v without load", startTimeout)
 }
 
 // clientSession sends the turns of each conversation through one of the clients. Goroutines may share it.
