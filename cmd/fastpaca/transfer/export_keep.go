@@ -7,26 +7,25 @@ import (
 	"io"
 	"math"
 	"slices"
+
+	"github.com/fastpaca/context-store/ring"
 )
 
-// seqRange is the messages first to last of a context.
-type seqRange struct{ first, last uint64 }
-
 // gaps is the messages that an export lacks, by context.
-type gaps map[string][]seqRange
+type gaps map[string][]ring.Range
 
 // add takes the messages of a context in order.
 func (g gaps) add(id string, seq uint64) {
 	ranges := g[id]
-	if n := len(ranges); n > 0 && ranges[n-1].last+1 == seq {
-		ranges[n-1].last = seq
+	if n := len(ranges); n > 0 && ranges[n-1].To+1 == seq {
+		ranges[n-1].To = seq
 		return
 	}
-	g[id] = append(ranges, seqRange{seq, seq})
+	g[id] = append(ranges, ring.Range{From: seq, To: seq})
 }
 
 func (g gaps) has(id string, seq uint64) bool {
-	return slices.ContainsFunc(g[id], func(r seqRange) bool { return r.first <= seq && seq <= r.last })
+	return slices.ContainsFunc(g[id], func(r ring.Range) bool { return r.From <= seq && seq <= r.To })
 }
 
 // checkReplaces returns an error if the old export may be the last copy of something that the fresh
@@ -37,7 +36,7 @@ func (x *exporter) checkReplaces(old, fresh io.ReaderAt) error {
 	}
 	skipped := gaps{}
 	for _, id := range x.corrupt {
-		skipped[id] = []seqRange{{1, math.MaxUint64}}
+		skipped[id] = []ring.Range{{From: 1, To: math.MaxUint64}}
 	}
 	// Only the file knows the placeholders from before an interruption.
 	if x.skipLost || x.from.size > 0 {
