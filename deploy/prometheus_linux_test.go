@@ -1,7 +1,6 @@
 package deploy
 
 import (
-	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -205,7 +204,12 @@ func newWatched(t *testing.T) *watched {
 	t.Cleanup(database.Stop)
 	dir := t.TempDir()
 	certificate := newCertificate(t, dir)
-	provider := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	provider := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		var call struct{ Model string }
+		if err := json.NewDecoder(r.Body).Decode(&call); err != nil || call.Model == "down" {
+			w.WriteHeader(http.StatusServiceUnavailable)
+			return
+		}
 		w.Header().Set("Content-Type", "text/event-stream")
 		fmt.Fprint(w, `data: {"choices":[{"delta":{"content":"Yes."},"finish_reason":"stop"}]}`+"\n\ndata: [DONE]\n\n")
 	}))
@@ -215,7 +219,7 @@ func newWatched(t *testing.T) *watched {
 		"FASTPACA_OPENAI_BASE_URL": provider.URL, "FASTPACA_SUMMARY_MODEL": "m",
 		"FASTPACA_ARCHIVER_ENABLED": "true", "DATABASE_URL": database.URL(database.NewDatabase(t)),
 		"FASTPACA_CLUSTER_TLS_CERT": certificate, "FASTPACA_CLUSTER_TLS_KEY": certificate, "FASTPACA_CLUSTER_TLS_CA": certificate,
-		"FASTPACA_MEMORY_LIMIT_BYTES": strconv.Itoa(1 << 20),
+		"FASTPACA_MEMORY_LIMIT_BYTES": strconv.Itoa(1 << 30),
 	}))
 
 	config := read(t, "prometheus/prometheus.yml")
@@ -277,37 +281,6 @@ func (w *watched) call(t *testing.T, method, path, body string) int {
 
 func message(text string) string {
 	return `{"message":{"role":"user","parts":[{"type":"text","text":"` + text + `"}]}}`
-}
-
-// follow opens a stream, and reads it until ctx ends.
-func follow(ctx context.Context, t *testing.T, address string) {
-	t.Helper()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
-	require.NoError(t, err)
-	req.Header.Set("Accept", "text/event-stream")
-	res, err := http.DefaultClient.Do(req)
-	require.NoError(t, err)
-	require.Equal(t, http.StatusOK, res.StatusCode)
-	go func() {
-		_, _ = io.Copy(io.Discard, res.Body)
-		_ = res.Body.Close()
-	}()
-}
-
-// fill appends to a context until the nodes' memory is full: an answer 503 counts as an error.
-func (w *watched) fill(t *testing.T) {
-	t.Helper()
-	require.Equal(t, http.StatusCreated, w.call(t, "PUT", "/v1/contexts/large", `{"token_budget":1000}`))
-	// Without a stream on each node, the context would leave memory. Its older messages leave even
-	// so, and therefore the newest alone exceeds the limit.
-	following, stop := context.WithCancel(t.Context())
-	defer stop()
-	for _, node := range w.URLs {
-		follow(following, t, node+"/v1/contexts/large/events")
-	}
-	require.Eventually(t, func() bool {
-		return w.call(t, "POST", "/v1/contexts/large/messages", message(strings.Repeat("word ", 300_000))) == http.StatusServiceUnavailable
-	}, time.Minute, time.Millisecond)
 }
 
 // answers reports whether a query has a result now that is a number.
@@ -403,7 +376,8 @@ func TestDashboardAndAlerts(t *testing.T) {
 	suite.Need(t, suite.Packages)
 	w := newWatched(t)
 	require.Equal(t, http.StatusCreated, w.call(t, "PUT", "/v1/contexts/chat", `{"token_budget":1000}`))
-	w.fill(t)
+	// The series of a status code begins with its first response, and FastpacaErrors needs a 5xx.
+	require.Equal(t, http.StatusServiceUnavailable, w.call(t, "POST", "/v1/chat/completions", `{"model":"down","messages":[]}`))
 
 	queries := dashboardQueries(t)
 	expressions := map[string]string{}
