@@ -42,6 +42,7 @@ type photoRig struct {
 	chats int // that newID has named
 
 	photos []string // the messages of addChat
+	manual bool     // the node works only during await, and so serves no writes
 }
 
 func newPhotoRig(t *testing.T, o shard.Options) *photoRig {
@@ -65,12 +66,26 @@ func (g *photoRig) start(t *testing.T, o shard.Options) {
 	o.Dir, o.FS, o.SegmentBytes, o.RequestTimeout = "/data", g.disk, 4<<20, testWait
 	n, err := shard.Open(o)
 	require.NoError(t, err)
-	require.Eventually(t, func() bool { ok, _ := n.Ready(); return ok }, testWait, time.Millisecond)
-	g.node = n
+	g.node, g.manual = n, o.Manual
+	g.await(t, func() bool { ok, _ := n.Ready(); return ok })
 	g.rig = newRig(t, withProvider(t, http.HandlerFunc(sayDone), &gateway.Metrics{}), func(cfg *Config) {
 		cfg.Store, cfg.MaxBodyBytes = &streamStore{n}, 1<<20
 		cfg.ReadTimeout, cfg.WriteTimeout = testWait, testWait
 	})
+}
+
+// await waits for a state of the node. A manual node gets one tick before each look.
+func (g *photoRig) await(t *testing.T, reached func() bool) {
+	t.Helper()
+	require.Eventually(t, func() bool {
+		if g.manual {
+			g.node.TickAll()
+			for g.node.StepLoops() || g.node.StepWAL() || g.node.StepSnapshots() {
+				continue
+			}
+		}
+		return reached()
+	}, testWait, time.Millisecond)
 }
 
 func sayDone(w http.ResponseWriter, r *http.Request) {
@@ -91,11 +106,11 @@ func (g *photoRig) evictAll(t *testing.T) {
 
 // awaitEvictions waits until no chat is in memory.
 func (g *photoRig) awaitEvictions(t *testing.T) {
-	require.Eventually(t, func() bool {
+	g.await(t, func() bool {
 		var st shard.Stats
 		g.node.Stats(&st)
 		return int(st.Parked) == g.chats
-	}, testWait, time.Millisecond)
+	})
 }
 
 // newID names a chat in a shard of its own, so that no work for another chat touches it.

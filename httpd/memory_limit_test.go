@@ -252,10 +252,11 @@ func TestRemovedResultsStayOnDisk(t *testing.T) {
 	}
 
 	require.NoError(t, g.node.Close())
-	g.start(t, shard.Options{ParkAfter: 50 * time.Millisecond})
+	// No tick may come during a window, which remembers nothing if its chat is evicted right after the lookup.
+	g.start(t, shard.Options{ParkAfter: 50 * time.Millisecond, Manual: true})
+	g.awaitEvictions(t)
 	for _, id := range ids {
-		window(t, id)
-		window(t, id) // the first remembers nothing if the chat is evicted right after its load
+		require.Greater(t, window(t, id), steps/2, "a start remembers nothing")
 	}
 	g.awaitEvictions(t)
 	for i, id := range ids {
