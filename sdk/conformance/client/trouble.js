@@ -137,12 +137,24 @@ const tests = {
   },
   async 'another node takes over'() {
     const away = await serve(refused(503, 'unavailable'));
-    const silent = await serve(hang);
+    // The time for the silent node is over when it has the request. No other attempt can time out.
+    let expire;
+    const silent = await serve(() => expire());
     const works = await serve(appended);
-    const client = createClient({ baseUrl: [away.url, silent.url, works.url].join(), timeoutMs: 3000 });
+    const timeoutMs = 600_000;
+    const client = createClient({ baseUrl: [away.url, silent.url, works.url].join(), timeoutMs });
     const chat = await client.context('chat');
-    await chat.append(message);
-    await chat.append(message);
+    const realTimeout = globalThis.setTimeout;
+    globalThis.setTimeout = (task, ms, ...rest) => {
+      if (ms === timeoutMs / 3) expire = task;
+      return realTimeout(task, ms, ...rest);
+    };
+    try {
+      await chat.append(message);
+      await chat.append(message);
+    } finally {
+      globalThis.setTimeout = realTimeout;
+    }
     assert.deepEqual(
       [away, silent, works].map(node => node.requests.length),
       [1, 1, 2],
