@@ -342,13 +342,14 @@ test('a request that comes twice', async () => {
 
 test('questions of two tabs at the same time', async () => {
   const hold = gate();
-  const { handle } = backEnd(async function* (turn, n) {
+  const { handle, calls } = backEnd(async function* (turn, n) {
     if (n === 1) await hold.opened;
     yield* echo(turn);
   });
   const [one, two] = [new Page('tabs', handle), new Page('tabs', handle)];
   const first = one.sendMessage({ text: 'one' });
-  await until(async () => (await stored('tabs')).length === 1);
+  await until(() => calls.length === 1); // or else the second tab's call could be the one that is held
+  assert.deepEqual(await stored('tabs'), ['one']);
   await two.sendMessage({ text: 'two' });
   hold.open();
   await first;
