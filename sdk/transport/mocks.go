@@ -115,7 +115,11 @@ func startMocks(t *testing.T, c testCase) *mocks {
 }
 
 func read(r *http.Request) request {
-	body, _ := io.ReadAll(r.Body)
+	body, err := io.ReadAll(r.Body)
+	if err != nil {
+		// A call may time out between its head and its body. That is no request.
+		panic(http.ErrAbortHandler)
+	}
 	return request{r.Method + " " + r.URL.Path, r.Header.Get("Idempotency-Key"), r.Header.Get("Authorization"), string(body)}
 }
 
