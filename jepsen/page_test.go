@@ -58,6 +58,7 @@ var (
 	pageUUID   = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`)
 	pageClaim  = regexp.MustCompile(`"claim_id":"\d+"`)
 	pagePurge  = regexp.MustCompile(`purge_[\w-]{20,}|\d{4}-\d\d-\d\d \d\d:\d\d:\d\d`) // a receipt's id or time
+	pageStatus = regexp.MustCompile(`^bin/fastpaca status.*\n$`)
 	pageBuild  = regexp.MustCompile(`version [^ :]+:`)
 	pageDigits = regexp.MustCompile(`\d+`)
 	pageBlanks = regexp.MustCompile(`[ \t]+`)
@@ -128,6 +129,9 @@ func (p *page) run(want func(pageBlock) bool) {
 			output, command = p.shell(p.python+" - <<'EOF'\n"+b.text+"EOF"), b.text
 		case command != "" && (b.kind == "json" || b.kind == "text"):
 			p.outputs++
+			if pageStatus.MatchString(command) {
+				output = p.awaitStatus(command, output, b)
+			}
 			require.Equal(p.t, p.settle(b.kind, command, b.text), p.settle(b.kind, command, output),
 				"%s shows another output than this command has:\n%s\nIt printed:\n%s", p.name, command, output)
 			command = ""
@@ -135,6 +139,19 @@ func (p *page) run(want func(pageBlock) bool) {
 			command = ""
 		}
 	}
+}
+
+// awaitStatus repeats a status command until it prints want, and returns the last output. Nodes stay
+// ready while a leader changes or a peer is slow, but the status shows both.
+func (p *page) awaitStatus(command, output string, want pageBlock) string {
+	p.t.Helper()
+	settled := p.settle(want.kind, command, want.text)
+	deadline := time.Now().Add(2 * time.Minute)
+	for p.settle(want.kind, command, output) != settled && time.Now().Before(deadline) {
+		time.Sleep(200 * time.Millisecond)
+		output = p.shell(command)
+	}
+	return output
 }
 
 // block runs the lines of a block and returns what they print.
