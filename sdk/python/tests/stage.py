@@ -1,5 +1,6 @@
 """The servers of the tests. sdk/script starts them, and tells where they are."""
 
+import contextlib
 import faulthandler
 import json
 import os
@@ -53,7 +54,8 @@ class Scripted:
             except OSError:
                 return
             self.connections += 1
-            with connection:
+            # A client that leaves with unread bytes resets the connection.
+            with connection, contextlib.suppress(ConnectionError):
                 self._answer(connection)
 
     def _answer(self, connection):

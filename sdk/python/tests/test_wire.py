@@ -257,7 +257,9 @@ class Wire(unittest.TestCase):
             async with AsyncClient(address) as client:
                 chat = client.context("a")
                 call = asyncio.create_task(chat.info())
-                await asyncio.sleep(0.1)
+                # A call that is cancelled before it is sent would leave its answer to the next.
+                while not server.requests and not call.done():
+                    await asyncio.sleep(0.1)
                 call.cancel()
                 with self.assertRaises(asyncio.CancelledError):
                     await call
