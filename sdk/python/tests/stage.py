@@ -12,8 +12,8 @@ import urllib.request
 URLS = os.environ["FASTPACA_URLS"].split(",")
 CONTROL = os.environ["FASTPACA_CONTROL"]
 
-# A test that hangs says where.
-faulthandler.dump_traceback_later(float(os.environ.get("FASTPACA_TEST_LIMIT", 180)), exit=True)
+# A test that hangs says where. The limit is for all tests of a process, on a busy machine.
+faulthandler.dump_traceback_later(float(os.environ.get("FASTPACA_TEST_LIMIT", 600)), exit=True)
 
 
 def control(command, node=None):
