@@ -3,6 +3,8 @@ package node
 import (
 	"fmt"
 	"net/http"
+	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -58,16 +60,26 @@ func TestSummarizerStartsFromTheRoomOfATurn(t *testing.T) {
 // With this header, Go's transport repeats a request on a broken connection, as it does after GOAWAY.
 func TestWindowThatWasFreedIsBuiltAgainForAResend(t *testing.T) {
 	withGateway(t, map[string]string{"FASTPACA_OPENAI_HEADERS": `{"Idempotency-Key":"k"}`}, func(g *gatewayRig) {
-		first, _ := g.ask(chatPath, "c", "append", nil, "a")
+		// It does so only on a connection that it has reused, and under load it does not keep every one.
+		var connections sync.Map
+		var broken atomic.Bool
 		g.intercept(func(_ http.ResponseWriter, r *http.Request, _ []byte) bool {
-			if r.Method != http.MethodPost {
+			_, reused := connections.LoadOrStore(r.RemoteAddr, true)
+			if r.Method != http.MethodPost || !reused || broken.Load() {
 				return false
 			}
-			g.intercept(nil)
+			broken.Store(true)
 			panic(http.ErrAbortHandler)
 		})
-		second, _ := g.ask(chatPath, "c", "append", nil, "b")
-		require.Equal(t, []string{"a", first, "b"}, g.read())
-		require.Equal(t, []string{"a", first, "b", second}, g.logged("c", ""))
+		var history []string
+		for turn := 0; !broken.Load(); turn++ {
+			require.Less(t, turn, 20, "no connection was reused")
+			question := fmt.Sprint("q", turn)
+			reply, _ := g.ask(chatPath, "c", "append", nil, question)
+			history = append(history, question)
+			require.Equal(t, history, g.read())
+			history = append(history, reply)
+		}
+		require.Equal(t, history, g.logged("c", ""))
 	})
 }
