@@ -262,6 +262,42 @@ test('refresh in the middle of an answer, in two tabs', async () => {
   assert.deepEqual(late.text, ['Go.', 'First half, second half.']);
 });
 
+for (const losesEnd of [true, false]) {
+  test(`a follower gets the whole answer once, if ${losesEnd ? 'its end does not reach the draft' : 'it has no finish chunk'}`, async () => {
+    const id = `draft-end-${losesEnd}`;
+    const hold = gate();
+    async function* chunks() {
+      yield { type: 'text-start', id: 't' };
+      yield { type: 'text-delta', id: 't', delta: 'First half, ' };
+      await hold.opened;
+      yield { type: 'text-delta', id: 't', delta: 'second half.' };
+      yield { type: 'text-end', id: 't' };
+      if (losesEnd) yield { type: 'finish' };
+    }
+    const begun = gate();
+    const writer = createClient({
+      baseUrl: process.env.FASTPACA_URLS ?? process.env.FASTPACA_URL,
+      async fetch(url, init) {
+        if (init.method !== 'POST' || !url.includes('/drafts/')) return fetch(url, init);
+        if (losesEnd && init.body.includes('second half')) throw new TypeError('fetch failed');
+        const response = await fetch(url, init);
+        if (response.ok) begun.open();
+        return response;
+      },
+    });
+    const message = { id: 'q', role: 'user', parts: [{ type: 'text', text: 'Go.' }] };
+    const response = await answerChat({ id, message }, () => ReadableStream.from(chunks()), { client: writer });
+    await begun.opened;
+    const tab = await Page.load(id, backEnd().handle);
+    const resumed = tab.resumeStream();
+    await until(() => tab.text[1] === 'First half, ');
+    hold.open();
+    await Promise.all([response.text(), resumed]);
+    assert.deepEqual([tab.status, tab.text], ['ready', ['Go.', 'First half, second half.']]);
+    assert.deepEqual(JSON.parse(JSON.stringify(tab.messages)), await loadChat(id, { client }));
+  });
+}
+
 test('an answer that ends while its node is away', async () => {
   const hold = gate();
   const { handle } = backEnd(async function* (_, n) {

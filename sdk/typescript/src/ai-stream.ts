@@ -15,6 +15,8 @@ const REOPEN_MS = 4_000;
 const REOPEN_PAUSE_MS = 200;
 /** Stands in a draft for the chunks that it has no room for. */
 export const OVERFLOW = { type: 'data-fastpaca-overflow', data: null, transient: true } as const;
+/** The types of chunk that an answer ends with. A stream that the application builds may have none. */
+const LAST_CHUNKS = new Set<string | undefined>(['finish', 'abort', 'error']);
 const CUT = 'The connection was lost. Reload the page.';
 
 /** Answers with a stream. */
@@ -71,7 +73,12 @@ async function* chunksOf(
     try {
       for await (const { data } of parseEvents(bytesOf(response.body!))) {
         if (data === '[DONE]' && overflows) break;
-        if (data === '[DONE]') return;
+        if (data === '[DONE]') {
+          // A writer stores its answer even if the last pieces have not reached the draft.
+          const complete = LAST_CHUNKS.has(had.at(-1)?.type);
+          if (!complete) yield* (await storedRest(chat, key, had)) ?? [];
+          return;
+        }
         const chunk: UIMessageChunk = JSON.parse(data);
         if (chunk.type === 'error' && chunk.errorText.startsWith(ANEW)) break;
         if (place++ < seen) continue;
@@ -86,10 +93,16 @@ async function* chunksOf(
     }
   }
   // The answer was finished while nobody could follow it, or has outgrown its draft.
-  const { messageId } = had[0] as { messageId?: string };
-  const found = messageId && (await chat.message(messageId));
-  if (found && found.message.answer_key !== key) yield* await restOf(had, toUI(found.message));
-  else yield { type: 'error', errorText: CUT };
+  yield* (await storedRest(chat, key, had)) ?? [{ type: 'error', errorText: CUT }];
+}
+
+/** Returns the chunks that follow those that a page had, or undefined if the answer is not stored whole. */
+async function storedRest(chat: Chat, key: string, had: UIMessageChunk[]): Promise<UIMessageChunk[] | undefined> {
+  const [start] = had;
+  if (start?.type !== 'start' || !start.messageId) return undefined;
+  const found = await chat.message(start.messageId);
+  if (!found || found.message.answer_key === key) return undefined;
+  return restOf(had, toUI(found.message));
 }
 
 async function* bytesOf(body: ReadableStream<Uint8Array>): AsyncGenerator<Uint8Array> {
