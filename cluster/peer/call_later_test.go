@@ -67,7 +67,7 @@ func TestCallLater(t *testing.T) {
 	full.Add(int64(full.Max))
 	require.ErrorIs(t, (<-a.later(9, make([]byte, largeMin), time.Minute)).err, ErrDropped)
 	full.Add(-int64(full.Max))
-	require.ErrorIs(t, (<-a.later(9, make([]byte, maxFrame), time.Minute)).err, ErrTooLarge)
+	require.ErrorIs(t, (<-a.later(9, untouched(t, maxFrame), time.Minute)).err, ErrTooLarge)
 	a.ledger(3 * len(sizes))
 }
 

@@ -221,7 +221,7 @@ func TestCallLimits(t *testing.T) {
 	b.tr.pool.mu.Unlock()
 	_, err = a.tr.Call(2, 1, nil, nil, time.Minute)
 	require.NoError(t, err)
-	_, err = a.tr.Call(2, 1, make([]byte, maxFrame), nil, time.Minute)
+	_, err = a.tr.Call(2, 1, untouched(t, maxFrame), nil, time.Minute)
 	require.ErrorIs(t, err, ErrTooLarge)
 
 	s := newSession(a.tr.view.Load().peers[0], laneData, nil, true)

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -194,6 +195,16 @@ func eventually(t testing.TB, what string, ok func() bool) {
 		}
 	}
 	t.Fatalf("did not happen within %v: %s", patience, what)
+}
+
+// untouched returns zeros that take no memory. make may clear every page, and for the size of a frame
+// that can stall the process for longer than silentMax.
+func untouched(t testing.TB, size int) []byte {
+	t.Helper()
+	zeros, err := syscall.Mmap(-1, 0, size, syscall.PROT_READ, syscall.MAP_ANON|syscall.MAP_PRIVATE)
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, syscall.Munmap(zeros)) })
+	return zeros
 }
 
 // pair returns two connected nodes, 1 and 2.

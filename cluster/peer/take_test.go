@@ -104,7 +104,7 @@ func TestTakenCallsOfALostConnection(t *testing.T) {
 func TestTakenAnswerTooLarge(t *testing.T) {
 	var said []byte
 	c := Caller{to: outcomes{&said}, id: 1}
-	c.Leave(make([]byte, maxFrame-callOverhead+1)) // never touched, so that it costs no memory
+	c.Leave(untouched(t, maxFrame-callOverhead+1))
 	c.Leave([]byte("x"))
 	require.Equal(t, []byte{outcomeTooLarge, outcomeDone}, said)
 }
