@@ -404,6 +404,66 @@ test('an edit in the middle of a run does not bypass a redaction', async () => {
   assert.deepEqual(prompts.map(marks), [['<<task>>'], ['<<task>>', '<<1>>']]);
 });
 
+const summarize = (chat, throughSeq, text = '<<new>> private') => chat.summarize([say('s', 'user', text)], { throughSeq });
+
+/** Returns the prompts of a run that redacts "private". `changes[n]` runs during call n, and two more calls follow. */
+async function redactedRun(chat, changes) {
+  const prompts = [];
+  const script = reads(changes.length + 1, n => changes[n - 1]?.(chat));
+  const brain = model(({ prompt }) => script(prompt, prompts.push(prompt)));
+  const redact = messages => JSON.parse(JSON.stringify(messages).replaceAll('private', 'XXX'));
+  const answer = ({ args }) => streamText({ model: brain, stopWhen: () => false, ...args, messages: redact(args.messages) });
+  await (await answerChat({ id: chat.id, message: say('q', 'user', '<<go>> private') }, answer, { client, tools })).text();
+  assert.equal(prompts.length, changes.length + 2);
+  assert.doesNotMatch(JSON.stringify(prompts), /private/);
+  return prompts;
+}
+
+for (const [name, change, expected] of [
+  ['a purge', chat => chat.purgeMessage('a1'), '<<old>><<q1>><<go>>'],
+  ['a purge of a redacted message', chat => chat.purgeMessage('q1'), '<<old>><<a1>><<go>>'],
+  ['a removal', chat => chat.remove('a1'), '<<old>><<q1>><<go>>'],
+  ['an edit', chat => chat.putMessage('a1', say('a1', 'assistant', 'Now private.')), '<<old>><<q1>><<go>>'],
+  ['a purge of a message in the older summary', chat => chat.purgeMessage('a0'), '<<q1>><<a1>><<go>>'],
+  // The run of another tab also gives the question a new seq.
+  ['a new seq for the same text', async chat => chat.putMessage('q', { ...(await chat.message('q')), metadata: { seen: true } }), '<<old>><<q1>><<a1>><<go>>'],
+]) {
+  test(`a redacted run after a summary: ${name}`, async () => {
+    const chat = client.conversation(`held-${name.replaceAll(' ', '-')}`);
+    const messages = [say('q0', 'user', 'Hello.'), say('a0', 'assistant', 'Hi.'), say('q1', 'user', '<<q1>> private'), say('a1', 'assistant', '<<a1>>')];
+    await saveChat({ id: chat.id, messages }, { client });
+    await summarize(chat, 2, '<<old>>');
+    const prompts = await redactedRun(chat, [() => summarize(chat, 4), change]);
+    const seen = prompts.slice(1).map(prompt => marks(prompt).join(''));
+    assert.deepEqual(seen, ['<<old>><<q1>><<a1>><<go>><<1>>', `${expected}<<1>><<2>>`, `${expected}<<1>><<2>><<3>>`]);
+    const { sent, summary } = (await logOf(chat.id)).at(-1).metadata.fastpaca_turn;
+    assert.equal(sent.some(([from, to]) => from <= 4 && 4 <= to), expected.includes('<<a1>>'));
+    assert.equal(Boolean(summary), expected.includes('<<old>>'));
+  });
+}
+
+test('a redacted run after a summary: a purge in a reply that is made of several messages', async () => {
+  const chat = client.conversation('held-foreign');
+  await chat.append([
+    { role: 'user', content: '<<task>>' },
+    { role: 'assistant', tool_calls: [{ id: 'old', type: 'function', function: { name: 'read', arguments: '{}' } }] },
+    { role: 'tool', tool_call_id: 'old', content: '<<purged>>' },
+    { role: 'assistant', content: 'Read.' },
+  ], { create: true });
+  const prompts = await redactedRun(chat, [() => summarize(chat, 4), () => chat.purgeMessage(3)]);
+  assert.deepEqual(prompts.map(prompt => marks(prompt).includes('<<purged>>')), [true, true, false, false]);
+});
+
+test('a redacted run: an edit that keeps the id of a tool call', async () => {
+  const chat = client.conversation('held-call');
+  const reply = note => ({ id: 'a0', role: 'assistant', parts: [{ type: 'tool-read', toolCallId: 'old', state: 'output-available', input: {}, output: { note } }] });
+  await saveChat({ id: chat.id, messages: [say('q0', 'user', 'Hello.'), reply('<<before>> private')] }, { client });
+  const prompts = await redactedRun(chat, [() => chat.putMessage('a0', reply('<<after>> private'))]);
+  assert.deepEqual(prompts.map(prompt => marks(prompt).join('')), ['<<before>><<go>>', '<<go>><<1>>', '<<go>><<1>><<2>>']);
+  // Providers reject a call without its result.
+  assert.doesNotMatch(JSON.stringify(prompts.slice(1)), /"old"/);
+});
+
 test('the window of a program that knows no steps has a run as one message', async () => {
   const page = new Page('joined', backEnd(reads(2), { tools }).handle);
   await page.sendMessage({ text: 'Read.' });

@@ -55,6 +55,8 @@ export class Inputs {
   private readonly entries: Entry[] = [];
   /** What the next input has, unless the application changes it. */
   private expected: Entry[] = [];
+  /** The seqs of messages that have replaced known ones, and say something else. */
+  private readonly edits = new Set<number>();
 
   /** Notes stored messages that the next input will have. `known` are earlier forms of some. */
   expect(units: Unit[], known: Unit[] = []): void {
@@ -132,11 +134,16 @@ export class Inputs {
   /** Returns the entry of each unit of a window. Of equal messages, a window has the newest. */
   private entriesOf(window: Unit[], reply: string | undefined): Entry[] {
     const { hides } = this;
+    for (const unit of window) {
+      if (unit.from !== reply && this.isEdit(unit)) this.edits.add(unit.seq);
+    }
+    // An edit may keep the ids of its calls. All its units count as new, so that no call loses its result.
+    const matches = (unit: Unit, entry: Entry) => (unit.seq === entry.seq || !this.edits.has(unit.seq)) && isVersionOf(unit, entry);
     const free = [...this.entries];
     const found: Entry[] = [];
     for (const unit of [...window].reverse()) {
       let place = free.length - 1;
-      while (place >= 0 && !isVersionOf(unit, free[place])) place--;
+      while (place >= 0 && !matches(unit, free[place])) place--;
       if (place >= 0) {
         found.push(...free.splice(place, 1));
         continue;
@@ -147,6 +154,12 @@ export class Inputs {
       found.push(entry);
     }
     return found.reverse();
+  }
+
+  private isEdit({ from, seq, message }: Unit): boolean {
+    const known = this.entries.filter(entry => entry.from === from);
+    const isNewer = known.length > 0 && known.every(entry => entry.seq < seq);
+    return isNewer && !known.some(entry => isSame(entry.message, message));
   }
 }
 

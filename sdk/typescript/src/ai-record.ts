@@ -1,7 +1,8 @@
 /** Keeps the record of a window exact where the model gets more or less than that window. */
-import type { Stored } from './ai-messages.js';
+import { isSame, type Stored } from './ai-messages.js';
+import { isEdited, isSummaryStale } from './edits.js';
 import { union } from './preview.js';
-import type { TurnRecord } from './types.js';
+import type { ContextWindow, TurnRecord } from './types.js';
 
 /** Messages in the format of `useChat`, and their record. A summary has the seq 0. */
 export interface Selection {
@@ -33,11 +34,36 @@ export function withSteps(selection: Selection, steps: Stored[], replaced: Store
   };
 }
 
+/** Returns a selection that began as the window `earlier`, without the messages that were edited or purged until `now`. */
+export function withoutEdited(selection: Selection, earlier: ContextWindow<Stored>, now: ContextWindow<Stored>): Selection {
+  const ends = endsOf(selection.messages);
+  const edited = seqsIn(selection.record?.sent).filter(seq => isEdited(now, seq));
+  const stale = new Set(edited.map(seq => ends.find(end => end >= seq) ?? seq));
+  if (isSummaryStale(earlier, now)) stale.add(0);
+
+  const moved: number[] = [];
+  const messages = selection.messages.flatMap(message => {
+    if (!stale.has(message.seq)) return message;
+    // Only its seq may have changed, as when the run of another tab moves the question.
+    const place = now.messages.findIndex(({ id, parts }) => id === message.id && isSame(parts, message.parts));
+    const seq = now.seqs?.[place];
+    if (!seq) return [];
+    moved.push(seq);
+    return { ...message, seq };
+  });
+  const record = recordAfter(selection, { whole: [...stale], partial: [] }, 'edited');
+  return { messages, record: record && { ...record, sent: union([...record.sent, ...rangesOf(moved)]) } };
+}
+
+/** Returns the seqs of messages, ascending. One that is converted from several stored ones has the seq of the last. */
+function endsOf(messages: Stored[]): number[] {
+  return messages.map(({ seq }) => seq).sort((a, b) => a - b);
+}
+
 /** Returns the record of a selection after these losses. `reason` is their key in `left_out`. */
 export function recordAfter({ messages, record }: Selection, { whole, partial }: Losses, reason: string): TurnRecord | undefined {
   if (!record || whole.length + partial.length === 0) return record;
-  // A message that is converted from several stored ones has the seq of the last.
-  const ends = messages.map(({ seq }) => seq).sort((a, b) => a - b);
+  const ends = endsOf(messages);
   const sent = seqsIn(record.sent);
   const sourcesOf = (seqs: number[]) => sent.filter(seq => seqs.includes(ends.find(end => end >= seq) ?? seq));
   const lost = new Set(sourcesOf(whole));

@@ -5,7 +5,7 @@ import { liftFiles } from './ai-files.js';
 import { Inputs, unitsOf, type Unit } from './ai-input.js';
 import { joinSteps, toUI, type Part, type Stored } from './ai-messages.js';
 import { converter, type Convert } from './ai-model.js';
-import { rangesOf, recordAfter, seqsIn, withSteps, type Selection } from './ai-record.js';
+import { rangesOf, recordAfter, seqsIn, withSteps, withoutEdited, type Selection } from './ai-record.js';
 import { Run, WINDOW, type StepOptions, type Written } from './ai-run.js';
 import { SAVE_TRIES, isCode, placeOf, save, type Chat, type Turn } from './ai-turn.js';
 import { Preview, isShortened, renumber } from './preview.js';
@@ -41,6 +41,8 @@ export class Steps {
   private record: TurnRecord | undefined;
   /** The newest window whose summary the model may get, and the steps since. */
   private usable: Selection = { messages: [], record: undefined };
+  /** The window that `usable` began as. */
+  private usableWindow: ContextWindow<Stored> | undefined;
   private readonly inputs = new Inputs();
   private readonly convert: Convert;
   private readonly preview: Preview;
@@ -62,6 +64,7 @@ export class Steps {
   /** Returns the first window, for `useChat` and for the model. The latter throws if the SDK cannot convert it. */
   async begin(): Promise<{ messages: UIMessage[]; forModel: () => ModelMessage[] }> {
     this.usable = await this.read({ strict: false });
+    this.usableWindow = this.window;
     this.record = this.usable.record;
     const stored = this.usable.messages;
     const questions = stored.filter(({ role, answer_key }) => role === 'user' && answer_key);
@@ -98,9 +101,15 @@ export class Steps {
     if (this.whole || this.abandoned) return input.map(message => liftFiles(message, call.carries));
     const compared = this.inputs.compare(input);
     let selection = await this.read(call);
+    const window = this.window!;
     // A summary is made from the stored messages, so it may repeat what the application hides.
-    if (this.inputs.hides && (await this.hasNewSummary(selection))) selection = await this.selectUsable(call);
-    else this.usable = selection;
+    if (this.inputs.hides && (await this.hasNewSummary(selection))) {
+      this.usable = withoutEdited(this.usable, this.usableWindow!, window);
+      selection = await this.selectUsable(call);
+    } else {
+      this.usable = selection;
+      this.usableWindow = window;
+    }
     const { units } = await this.toModel(selection.messages);
     const { messages, notStored, losses } = this.inputs.merge(compared, units, call.carries, this.run.steps[0]?.id);
     const record = recordAfter(selection, losses, 'client');
