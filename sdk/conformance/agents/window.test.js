@@ -76,6 +76,48 @@ test('what the application redacts or adds is preserved, also after a cut', asyn
   assert.equal((await record()).not_stored, 2);
 });
 
+/** A filter that returns copies, and changes every result. */
+const redact = ({ modelData: { input } }) => ({ input: JSON.parse(JSON.stringify(input).replaceAll('secret', 'X').replaceAll('word', 'text')) });
+
+test('a redacted question is stored, also after a cut', async () => {
+  const { ask, inputs, stored } = await setUp({ steps: 2, history: [user('TASK'), said(`PLAN${' long'.repeat(800)}`)] });
+  await ask('go-secret', { callModelInputFilter: redact });
+  assert.doesNotMatch(inputs.at(-1), /PLAN/);
+  assert.equal(outline(await stored()), 'TASK PLAN go-X call R1 call R2 Done.');
+});
+
+const summarize = (chat, content, throughSeq) => chat.summarize([{ role: 'user', content }], { throughSeq });
+for (const [name, change, window] of [
+  ['a purge of one of two equal items', chat => chat.purgeMessage(4), 'OLD TASK-X more OK'],
+  ['a purge of a redacted item', chat => chat.purgeMessage(3), 'OLD OK more OK'],
+  ['an edit', chat => chat.putMessage('msg_5', user('edited-secret')), 'OLD TASK-X OK OK'],
+  ['a purge of the summary', chat => chat.purgeSummary(), 'TASK-X OK more OK'],
+  ['a new summary', chat => summarize(chat, 'NEW-secret', 4), 'OLD TASK-X OK more OK'],
+  ['a new summary, and a purge in the old one', chat => summarize(chat, 'NEW-secret', 4).then(() => chat.purgeMessage(2)), 'TASK-X OK more OK'],
+]) {
+  test(`in the middle of a redacted run: ${name}`, async () => {
+    const history = [user('Hello.'), said('Hi.'), user('TASK-secret'), said('OK'), user('more'), said('OK')];
+    const { ask, chat, inputs, stored } = await setUp({ steps: 2, history, onStep: (n, context) => n === 1 && change(context) });
+    await summarize(chat, 'OLD', 2);
+    await ask('go-secret', { callModelInputFilter: redact });
+    assert.deepEqual(inputs, ['OLD TASK-X OK more OK go-X', `${window} go-X call R1`, `${window} go-X call R1 call R2`]);
+    assert.match(outline(await stored()), / OK go-X call R1 call R2 Done.$/);
+  });
+}
+
+test('an edit of the only redacted item does not bypass the filter', async () => {
+  const onStep = (_, chat) => chat.putMessage('msg_2', said('NEW-secret'));
+  const { ask, inputs } = await setUp({ steps: 1, history: [user('TASK'), said('PLAN-secret')], onStep });
+  await ask('go', { callModelInputFilter: redact });
+  assert.deepEqual(inputs, ['TASK PLAN-X go', 'TASK go call R1']);
+});
+
+test('an edit reaches a run whose filter leaves the history unchanged', async () => {
+  const { ask, inputs, stored } = await setUp({ steps: 1, onStep: (_, chat) => chat.putMessage('msg_2', said('NEW')) });
+  await ask('go-secret', { callModelInputFilter: redact });
+  assert.deepEqual([inputs.at(-1), outline(await stored())], ['TASK NEW go-X call R1', 'TASK NEW go-X call R1 Done.']);
+});
+
 test('history that the application has dropped does not return', async () => {
   const { ask, inputs, record } = await setUp();
   await ask('go', { sessionInputCallback: (_, input) => input });
@@ -149,4 +191,12 @@ test('a task that is stored before its run survives the end of that run', async 
   await assert.rejects(ask([]), /ended/);
   await ask('continue');
   assert.deepEqual([inputs, outline(await stored())], [['TASK', 'TASK continue'], 'TASK continue Done.']);
+});
+
+test('a run that fails stores its input only if it is streamed', async () => {
+  for (const stream of [false, true]) {
+    const { ask, stored } = await setUp({ steps: 2, onStep: n => assert.ok(n < 2, 'ended') });
+    await assert.rejects(async () => (await ask('go', { stream })).completed, /ended/);
+    assert.equal(outline(await stored()), stream ? 'TASK PLAN go' : 'TASK PLAN');
+  }
 });

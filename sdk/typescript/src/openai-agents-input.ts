@@ -1,5 +1,6 @@
-/** The local cut of the synchronous `inputFilter`, which cannot ask the server. */
+/** The input of a model call, and the local cut of the synchronous `inputFilter`, which cannot ask the server. */
 import type { AgentInputItem } from '@openai/agents';
+import { canonical } from './adapters.js';
 import { estimate, fit, type Kind, type Measure } from './fit.js';
 
 /** The input of a model call, as `callModelInputFilter` gets and returns it. */
@@ -42,6 +43,31 @@ export function fitInput({ input, instructions }: ModelInput, budgetTokens: numb
   const kept = fit([...input.keys()], measures, room);
   const tokens = kept.reduce((sum, n) => sum + measures[n].tokens, 0);
   return { input: kept.map(n => input[n]), instructions, overBudget: tokens > room };
+}
+
+/**
+ * Returns the result of a filter in the runner's own objects, which the filter has got as `given`.
+ *
+ * The runner pairs each other object with an equal item that is missing, or else with the oldest. After
+ * a cut that is the wrong one, and it would not store a redacted question. So this pairs them before the cut.
+ */
+export function inOwnObjects(filtered: readonly AgentInputItem[], given: readonly AgentInputItem[]): AgentInputItem[] {
+  const own = new Set(given);
+  const kept = new Set(filtered);
+  const missing = given.filter(item => !kept.has(item)).map(item => ({ item, key: canonical(item) }));
+  const unchanged = filtered.map(item => {
+    if (own.has(item)) return item;
+    const key = canonical(item);
+    const place = missing.findIndex(other => other.key === key);
+    return place < 0 ? undefined : missing.splice(place, 1)[0].item;
+  });
+  return filtered.map((item, n) => {
+    if (unchanged[n]) return unchanged[n];
+    const original = missing.shift()?.item;
+    if (!original) return item; // an addition
+    for (const name of Object.keys(original)) Reflect.deleteProperty(original, name);
+    return Object.assign(original, item);
+  });
 }
 
 export function kindOf(item: AgentInputItem): Kind {

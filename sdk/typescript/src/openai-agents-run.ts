@@ -6,19 +6,22 @@
  * beginning, for example to redact it, the server selects among the input alone.
  */
 import type { AgentInputItem } from '@openai/agents';
-import { canonical, warnOverBudget } from './adapters.js';
+import { canonical, readWindow, warnOverBudget } from './adapters.js';
 import type { Context } from './context.js';
+import { isEdited, isSummaryStale } from './edits.js';
 import { SourceCache, type Source } from './foreign.js';
 import { kindOf, type ModelInput } from './openai-agents-input.js';
 import { itemsOfEach, toMessage, type StoredItem } from './openai-agents-items.js';
 import { Preview, isShortened, renumber, union, type Candidate, type Numbering, type Previewed } from './preview.js';
-import type { TurnRecord } from './types.js';
+import type { ContextWindow, TurnRecord } from './types.js';
 
 /** Items that were read from the conversation. A summary has the seq 0. */
 export interface History {
   items: { item: AgentInputItem; seq: number }[];
   /** That of the window, if it is one. */
   record?: TurnRecord;
+  /** The window as the server has returned it. */
+  read?: ContextWindow<StoredItem>;
   /** The server's counts of the stored items are too low. */
   isMiscounted?: boolean;
 }
@@ -30,6 +33,8 @@ interface Entry extends Candidate {
   shortened?: boolean;
   /** It is a part of the run's own input. */
   isInput?: boolean;
+  /** The conversation no longer has it. */
+  isStale?: boolean;
   /** The call after which it has appeared. */
   follows?: Call;
 }
@@ -48,6 +53,11 @@ export class Run {
   private lastCall: Call | undefined;
   private lastSeq = 0;
   private isResumed = false;
+  /** The server has selected among the stored items for the last call, not among the runner's copies. */
+  private usedHistory = false;
+  /** The version of the conversation up to which `isStale` is set. */
+  private version: number | undefined;
+  private hasStaleSummary = false;
   /** The keys of stored items that the last call has got although the runner lacked them. */
   private injected = new Set<string>();
   /** Items of the run's input, by the key of a shortened form. */
@@ -60,6 +70,7 @@ export class Run {
     private readonly window: History,
   ) {
     this.preview = new Preview(context);
+    this.version = window.read?.version;
   }
 
   /** Begins a run whose runner has got this window. */
@@ -103,6 +114,42 @@ export class Run {
     return this.lastCall !== undefined;
   }
 
+  /**
+   * Returns the runner's input without the items that were edited or purged since it has read them.
+   * That takes a request if `select` may not use the stored items, as after a filter.
+   */
+  async withoutEdited(input: AgentInputItem[], budgetTokens: number | undefined, hasFilter: boolean): Promise<AgentInputItem[]> {
+    const mayUseCopies = hasFilter || (this.hasCalls && !this.usedHistory);
+    if (!mayUseCopies) return input;
+    await this.markStale(budgetTokens);
+    const seen = new Map<string, number>();
+    return input.filter(item => {
+      const key = keyOf(item);
+      const earlier = seen.get(key) ?? 0;
+      seen.set(key, earlier + 1);
+      return !this.entries.get(key)?.[earlier]?.isStale;
+    });
+  }
+
+  private async markStale(budgetTokens: number | undefined): Promise<void> {
+    const { read } = this.window;
+    if (!read) return; // the run has begun without a history
+    const { version } = await this.context.info();
+    if (version === this.version) return;
+    const now = await readWindow<StoredItem>(this.context, { budgetTokens, explain: true });
+    this.version = now.version;
+    const summary = summaryOf(now);
+    const isReplaced = canonical(summary) !== canonical(summaryOf(read));
+    this.hasStaleSummary ||= isReplaced && (summary.length === 0 || isSummaryStale(read, now));
+    for (const entry of [...this.entries.values()].flat()) {
+      if (entry.seq === undefined) continue;
+      entry.isStale ||= entry.seq === 0 ? this.hasStaleSummary : isEdited(now, entry.seq);
+    }
+    if (!this.stored?.some(({ isStale }) => isStale)) return;
+    // Without its only redacted item the input would seem unchanged, and the edit would bypass the filter.
+    this.stored = this.usedHistory ? this.stored.filter(({ isStale }) => !isStale) : undefined;
+  }
+
   /** Returns the items that the model gets. */
   async select({ input, instructions }: ModelInput, budgetTokens: number): Promise<AgentInputItem[]> {
     if (input.length === 0) return input;
@@ -112,7 +159,7 @@ export class Run {
     const history = isUnchanged && !this.window.isMiscounted;
     const candidates = entries.slice(history ? this.stored!.length : 0);
     for (const entry of candidates) entry.json ||= JSON.stringify(toMessage(items.get(entry)!));
-    const summaries = this.window.items.filter(({ item, seq }) => seq === 0 && kindOf(item) === 'user').length;
+    const summaries = this.window.items.filter(({ item, seq }) => seq === 0 && kindOf(item) === 'user' && !this.hasStaleSummary).length;
     const options = { budgetTokens, strict: true, instructions, history, summaries: history ? undefined : summaries };
     const read = await this.preview.read<StoredItem, Entry>(candidates, options);
     const source: Source = async format => [(await this.preview.read<StoredItem, Entry>(candidates, { ...options, format })).window];
@@ -128,6 +175,7 @@ export class Run {
     const sent = this.withInput(served, items, call);
     this.noteHistory(call, entries.filter(entry => !history && sent.includes(items.get(entry)!)));
     this.lastCall = call;
+    this.usedHistory = history;
     this.lastSeq = read.lastSeq;
     return sent;
   }
@@ -137,7 +185,7 @@ export class Run {
     const items = new Map<Entry, AgentInputItem>();
     for (const item of input) {
       const fresh = entryOf(item);
-      const known = this.entries.get(fresh.key)?.find(entry => !items.has(entry));
+      const known = this.entries.get(fresh.key)?.find(entry => !items.has(entry) && !entry.isStale);
       items.set(known ?? this.add({ ...fresh, isInput: !this.hasCalls && !this.isResumed }), item);
     }
     return items;
@@ -254,6 +302,10 @@ export class Run {
 
 function entriesOf({ items, record }: History): Entry[] {
   return items.map(({ item, seq }) => ({ ...entryOf(item), seq, shortened: isShortened(record, seq) }));
+}
+
+function summaryOf({ messages }: ContextWindow<StoredItem>): StoredItem[] {
+  return messages.filter(({ seq }) => !seq);
 }
 
 /** `json` is set when the server first needs it. */

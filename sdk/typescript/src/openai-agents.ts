@@ -13,7 +13,7 @@ import type { FastpacaClient } from './client.js';
 import type { Context } from './context.js';
 import { FastpacaError } from './errors.js';
 import { liveSource, windowSource, type Source } from './foreign.js';
-import { RunStart, fitInput, type ModelInput } from './openai-agents-input.js';
+import { RunStart, fitInput, inOwnObjects, type ModelInput } from './openai-agents-input.js';
 import { costOf, fitOldItems, itemsOf, itemsOfEach, markOperation, toMessage, type StoredItem } from './openai-agents-items.js';
 import { Run, type History } from './openai-agents-run.js';
 import type { RequestOptions } from './transport.js';
@@ -85,7 +85,7 @@ export class FastpacaSession implements Session {
 
   private async window(budgetTokens: number): Promise<History> {
     const context = await this.context();
-    const read = (await this.mayRead()) ? await found(readWindow<StoredItem>(context, { budgetTokens, record: true })) : undefined;
+    const read = (await this.mayRead()) ? await found(readWindow<StoredItem>(context, { budgetTokens, record: true, explain: true })) : undefined;
     const messages = fitOldItems(read?.messages ?? [], budgetTokens);
     const { items } = await historyOf(messages, windowSource(context, budgetTokens));
     this.isNew = read === undefined;
@@ -94,7 +94,7 @@ export class FastpacaSession implements Session {
     this.start = new RunStart(items.map(({ item }) => item), messages.reduce((sum, message) => sum + costOf(message), 0));
     // The server has counted some items of version 0.2 as nearly nothing, so it needs them again.
     const isMiscounted = read?.messages.some(message => costOf(message) > (message.token_count ?? 0));
-    return { items, record: read?.record, isMiscounted };
+    return { items, record: read?.record, read, isMiscounted };
   }
 
   private async live(fromSeq: number | undefined): Promise<History> {
@@ -112,8 +112,12 @@ export class FastpacaSession implements Session {
     options?: Options & { callModelInputFilter?: CallModelInputFilter },
   ): Omit<Options, 'callModelInputFilter'> & { session: Session; callModelInputFilter: CallModelInputFilter } {
     const callModelInputFilter: CallModelInputFilter = async call => {
-      const { input, instructions = call.modelData.instructions } = (await options?.callModelInputFilter?.(call)) ?? call.modelData;
-      return this.windowFilter({ modelData: { input, instructions } });
+      const filter = options?.callModelInputFilter;
+      // Before the filter, because a redacted item does not say which stored one it was.
+      const given = (await this.run?.withoutEdited(call.modelData.input, this.options.budgetTokens, filter !== undefined)) ?? call.modelData.input;
+      const modelData = { ...call.modelData, input: [...given] };
+      const { input, instructions = modelData.instructions } = (await filter?.({ ...call, modelData })) ?? modelData;
+      return this.windowFilter({ modelData: { input: inOwnObjects(input, given), instructions } });
     };
     return { ...options!, session: this, callModelInputFilter };
   }
