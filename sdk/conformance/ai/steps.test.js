@@ -454,6 +454,28 @@ test('a redacted run after a summary: a purge in a reply that is made of several
   assert.deepEqual(prompts.map(prompt => marks(prompt).includes('<<purged>>')), [true, true, false, false]);
 });
 
+test('a redacted run: a purge of one of two equal replies', async () => {
+  const chat = client.conversation('held-equal');
+  const messages = [say('q0', 'user', '<<q0>>'), say('a0', 'assistant', '<<ok>> private'), say('q1', 'user', '<<q1>>'), say('a1', 'assistant', '<<ok>> private')];
+  await saveChat({ id: chat.id, messages }, { client });
+  const prompts = await redactedRun(chat, [() => summarize(chat, 2), () => chat.purgeMessage('a1')]);
+  assert.equal(marks(prompts.at(-1)).join(''), '<<q0>><<ok>><<q1>><<go>><<1>><<2>><<3>>');
+});
+
+test('a redacted run: a purged result whose call stays', async () => {
+  const chat = client.conversation('held-result');
+  const call = id => ({ id, type: 'function', function: { name: 'read', arguments: '{}' } });
+  await chat.append([
+    { role: 'user', content: '<<task>>' },
+    { role: 'assistant', tool_calls: [call('one'), call('two')] },
+    { role: 'tool', tool_call_id: 'one', content: '<<kept>> private' },
+    { role: 'tool', tool_call_id: 'two', content: '<<purged>> private' },
+    { role: 'assistant', content: 'Read.' },
+  ], { create: true });
+  const prompts = await redactedRun(chat, [() => chat.purgeMessage(4)]);
+  assert.doesNotMatch(JSON.stringify(prompts.slice(1)), /<<purged>>|"two"/);
+});
+
 test('a redacted run: an edit that keeps the id of a tool call', async () => {
   const chat = client.conversation('held-call');
   const reply = note => ({ id: 'a0', role: 'assistant', parts: [{ type: 'tool-read', toolCallId: 'old', state: 'output-available', input: {}, output: { note } }] });
