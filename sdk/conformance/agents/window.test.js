@@ -118,6 +118,86 @@ test('an edit reaches a run whose filter leaves the history unchanged', async ()
   assert.deepEqual([inputs.at(-1), outline(await stored())], ['TASK NEW go-X call R1', 'TASK NEW go-X call R1 Done.']);
 });
 
+test('a call leaves a redacted run with its purged result', async () => {
+  const call = { callId: 'old', name: 'read' };
+  const step = [{ ...call, type: 'function_call', arguments: '{}' }, { ...call, type: 'function_call_result', output: 'R0-secret' }];
+  const { ask, inputs } = await setUp({ steps: 1, history: [user('TASK'), ...step], onStep: (_, chat) => chat.purgeMessage(3) });
+  // Without a question between them, both calls would seem to be of the newest step.
+  await ask([], { callModelInputFilter: redact });
+  assert.deepEqual(inputs, ['TASK call R0-X', 'TASK call R1']);
+});
+
+test('a selection that a purge has overtaken leaves no trace', async () => {
+  const { ask, chat, inputs, stored, record } = await setUp({ history: [user('TASK'), said('PLAN'), said('OK')] });
+  // It works in place, so a second pass over the same objects would show.
+  const callModelInputFilter = async ({ modelData: { input } }) => {
+    if (input.length === 4) await chat.purgeMessage(2);
+    for (const item of input.filter(({ role }) => role === 'user')) item.content += '!';
+    return { input };
+  };
+  await ask('go', { callModelInputFilter });
+  assert.deepEqual([inputs, outline(await stored())], [['TASK! OK go!'], 'TASK OK go! Done.']);
+  const { seq, sent, not_stored } = await record();
+  assert.deepEqual([seq, sent, not_stored], [5, [[3, 4]], 1]);
+});
+
+const redactAndAdd = call => ({ input: [{ role: 'system', content: 'NOTE' }, ...redact(call).input] });
+
+test('a redacted question is stored after a purge, if the filter also adds an item', async () => {
+  const { ask, inputs, stored } = await setUp({ steps: 1, history: [user('TASK-secret'), said('PLAN')], onStep: (_, chat) => chat.purgeMessage(2) });
+  await ask('go-secret', { callModelInputFilter: redactAndAdd });
+  assert.equal(inputs.at(-1), 'NOTE TASK-X go-X call R1');
+  assert.equal(outline(await stored()), 'TASK-secret go-X call R1 Done.');
+});
+
+test('an agent as a tool that shares the filter leaves the records of the run alone', async () => {
+  const helper = await setUp();
+  const onStep = async (_, chat) => {
+    await chat.purgeMessage(2);
+    await run(helper.agent, 'PRIVATE', { callModelInputFilter: options.callModelInputFilter });
+  };
+  const { session, agent, inputs, stored } = await setUp({ steps: 1, onStep });
+  const options = session.runOptions({ callModelInputFilter: redactAndAdd });
+  await run(agent, 'go', options);
+  assert.deepEqual([helper.inputs, inputs.at(-1)], [['NOTE PRIVATE'], 'NOTE TASK go call R1']);
+  const call = (await stored()).find(({ type }) => type === 'function_call');
+  assert.deepEqual(call.metadata.fastpaca_turn.sent, [[1, call.seq - 1]]);
+});
+
+for (const isNewSession of [false, true]) {
+  test(`purges reach a redacted run after an approval, in ${isNewSession ? 'a new' : 'the same'} session object`, async () => {
+    // The task is stored as the runner has it, and the question as the filter has returned it.
+    const onStep = (n, chat) => n > 1 && chat.purgeMessage(n === 2 ? 3 : 5);
+    const { ask, session, chat, agent, inputs } = await setUp({ steps: 3, onStep, history: [user('Hello.'), said('Hi.'), user('TASK-secret'), said('OK')] });
+    agent.tools[0].needsApproval = async (_, { n }) => n === 1;
+    const { state, interruptions } = await ask('go-secret', { callModelInputFilter: redact });
+    state.approve(interruptions[0]);
+    const next = isNewSession ? new FastpacaSession({ baseUrl, sessionId: chat.id, budgetTokens: 1000 }) : session;
+    await run(agent, state, next.runOptions({ callModelInputFilter: redact }));
+    assert.deepEqual(inputs.slice(2), ['Hello. Hi. OK go-X call R1 call R2', 'Hello. Hi. OK call R1 call R2 call R3']);
+  });
+}
+
+for (const [name, task, expected] of [
+  ['leaves the history unchanged', 'TASK', ['preview', 'preview', 'preview']],
+  ['redacts the history', 'TASK-secret', ['preview info', 'preview info context preview info', 'preview info']],
+]) {
+  test(`the requests for the steps around a removal, if the filter ${name}`, async () => {
+    const steps = [];
+    const counting = (url, init) => {
+      steps.at(-1)?.push(new URL(url).pathname.split('/').slice(4).at(-1) ?? 'info');
+      return fetch(url, init);
+    };
+    const onStep = async (n, chat) => {
+      if (n === 2) await chat.remove(2);
+      steps.push([]);
+    };
+    const { ask } = await setUp({ steps: 4, history: [user(task), said('PLAN')], onStep, fetch: counting });
+    await ask('go', { callModelInputFilter: redact });
+    assert.deepEqual(steps.slice(0, 3).map(routes => routes.join(' ')), expected);
+  });
+}
+
 test('history that the application has dropped does not return', async () => {
   const { ask, inputs, record } = await setUp();
   await ask('go', { sessionInputCallback: (_, input) => input });

@@ -63,11 +63,17 @@ export function inOwnObjects(filtered: readonly AgentInputItem[], given: readonl
   });
   return filtered.map((item, n) => {
     if (unchanged[n]) return unchanged[n];
-    const original = missing.shift()?.item;
-    if (!original) return item; // an addition
-    for (const name of Object.keys(original)) Reflect.deleteProperty(original, name);
-    return Object.assign(original, item);
+    // An added system message, for example, is no version of a user's message.
+    const place = missing.findIndex(other => kindOf(other.item) === kindOf(item));
+    if (place < 0) return item; // an addition
+    return overwrite(missing.splice(place, 1)[0].item, item);
   });
+}
+
+/** Gives an object the content of another, and returns it. */
+export function overwrite(target: AgentInputItem, content: AgentInputItem): AgentInputItem {
+  for (const name of Object.keys(target)) Reflect.deleteProperty(target, name);
+  return Object.assign(target, content);
 }
 
 export function kindOf(item: AgentInputItem): Kind {

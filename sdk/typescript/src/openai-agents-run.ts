@@ -27,7 +27,7 @@ export interface History {
 }
 
 /** An item of the run. The runner copies its items for each call, so they are known by their content. */
-interface Entry extends Candidate {
+export interface Entry extends Candidate {
   key: string;
   /** The runner has it with less than the conversation has. */
   shortened?: boolean;
@@ -37,6 +37,11 @@ interface Entry extends Candidate {
   isStale?: boolean;
   /** The call after which it has appeared. */
   follows?: Call;
+}
+
+/** The input of a model call after the application's filter. */
+interface Filtered extends ModelInput {
+  unfiltered: readonly AgentInputItem[];
 }
 
 interface Call extends Numbering<Entry> {
@@ -53,10 +58,11 @@ export class Run {
   private lastCall: Call | undefined;
   private lastSeq = 0;
   private isResumed = false;
-  /** The server has selected among the stored items for the last call, not among the runner's copies. */
-  private usedHistory = false;
+  /** The keys of the first call's input, before the application's filter. */
+  private firstKeys: Set<string> | undefined;
   /** The version of the conversation up to which `isStale` is set. */
   private version: number | undefined;
+  private hasStale = false;
   private hasStaleSummary = false;
   /** The keys of stored items that the last call has got although the runner lacked them. */
   private injected = new Set<string>();
@@ -81,7 +87,7 @@ export class Run {
   }
 
   /** Continues a run that another session has begun, as after an approval. */
-  static resume(context: Context, window: History, live: History, input: readonly AgentInputItem[]): Run {
+  static resume(context: Context, window: History, live: History, { input, unfiltered }: Filtered): Run {
     const known = new Run(context, window);
     const onlyInWindow = entriesOf(window).filter(({ seq, shortened }) => seq === 0 || shortened);
     for (const entry of [...entriesOf(live), ...onlyInWindow]) known.add(entry);
@@ -103,6 +109,10 @@ export class Run {
     }
     const run = new Run(context, window);
     for (const entry of found.reverse()) run.add(entry);
+    // A purge must also find the items that the filter has changed.
+    const changed = unfiltered.map(keyOf).filter(key => !run.entries.has(key));
+    const originals = changed.flatMap(key => known.entries.get(key)?.pop() ?? []);
+    for (const entry of originals.reverse()) run.add(entry);
     const seqs = new Set([0, ...found.map(({ seq }) => seq)]);
     run.stored = isIntact && window.items.every(({ seq }) => seqs.has(seq)) ? found : undefined;
     run.isResumed = true;
@@ -114,45 +124,55 @@ export class Run {
     return this.lastCall !== undefined;
   }
 
-  /**
-   * Returns the runner's input without the items that were edited or purged since it has read them.
-   * That takes a request if `select` may not use the stored items, as after a filter.
-   */
-  async withoutEdited(input: AgentInputItem[], budgetTokens: number | undefined, hasFilter: boolean): Promise<AgentInputItem[]> {
-    const mayUseCopies = hasFilter || (this.hasCalls && !this.usedHistory);
-    if (!mayUseCopies) return input;
-    await this.markStale(budgetTokens);
-    const seen = new Map<string, number>();
-    return input.filter(item => {
-      const key = keyOf(item);
-      const earlier = seen.get(key) ?? 0;
-      seen.set(key, earlier + 1);
-      return !this.entries.get(key)?.[earlier]?.isStale;
-    });
+  /** Returns the items that are not known to be edited or purged. `dropped` has the entries that have left this input, and grows. */
+  withoutStale(input: AgentInputItem[], dropped: Set<Entry>): AgentInputItem[] {
+    if (!this.hasStale) return input;
+    const taken = new Set(dropped);
+    const kept: AgentInputItem[] = [];
+    for (const item of input) {
+      const entry = this.entries.get(keyOf(item))?.find(one => !taken.has(one));
+      if (entry) taken.add(entry);
+      if (entry?.isStale) {
+        dropped.add(entry);
+        removeCall(kept, resultId(item));
+      } else {
+        kept.push(item);
+      }
+    }
+    return kept;
   }
 
-  private async markStale(budgetTokens: number | undefined): Promise<void> {
-    const { read } = this.window;
-    if (!read) return; // the run has begun without a history
+  /** Marks the items that were edited or purged, and reports whether it has found new ones. */
+  private async markStale(budgetTokens: number): Promise<boolean> {
+    // A preview without history cannot tell: a removal or a purge leaves its `last_seq` unchanged.
     const { version } = await this.context.info();
-    if (version === this.version) return;
+    if (version === this.version) return false;
     const now = await readWindow<StoredItem>(this.context, { budgetTokens, explain: true });
     this.version = now.version;
-    const summary = summaryOf(now);
-    const isReplaced = canonical(summary) !== canonical(summaryOf(read));
-    this.hasStaleSummary ||= isReplaced && (summary.length === 0 || isSummaryStale(read, now));
-    for (const entry of [...this.entries.values()].flat()) {
-      if (entry.seq === undefined) continue;
-      entry.isStale ||= entry.seq === 0 ? this.hasStaleSummary : isEdited(now, entry.seq);
-    }
-    if (!this.stored?.some(({ isStale }) => isStale)) return;
+    const { read } = this.window;
+    this.hasStaleSummary ||= read !== undefined && hasLostSummary(read, now);
+    const live = [...this.entries.values()].flat().filter(({ seq, isStale }) => seq !== undefined && !isStale);
+    const stale = live.filter(({ seq }) => (seq ? isEdited(now, seq) : this.hasStaleSummary));
+    if (stale.length === 0) return false;
+    for (const entry of stale) entry.isStale = true;
+    this.hasStale = true;
     // Without its only redacted item the input would seem unchanged, and the edit would bypass the filter.
-    this.stored = this.usedHistory ? this.stored.filter(({ isStale }) => !isStale) : undefined;
+    this.stored = undefined;
+    return true;
   }
 
-  /** Returns the items that the model gets. */
-  async select({ input, instructions }: ModelInput, budgetTokens: number): Promise<AgentInputItem[]> {
+  /** Reports whether an input is that of an agent that runs as a tool, and has inherited the hook. It shares no item with this run. */
+  private isNested(unfiltered: readonly AgentInputItem[]): boolean {
+    const isOfRun = ({ seq, isInput, follows }: Entry) => seq !== undefined || isInput || follows;
+    const isShared = (key: string) => this.firstKeys?.has(key) || this.entries.get(key)?.some(isOfRun);
+    return this.hasCalls && !unfiltered.some(item => isShared(keyOf(item)));
+  }
+
+  /** Returns the items that the model gets, or undefined if the input must pass `withoutStale` again. */
+  async select({ input, instructions, unfiltered }: Filtered, budgetTokens: number): Promise<AgentInputItem[] | undefined> {
     if (input.length === 0) return input;
+    this.firstKeys ??= new Set(unfiltered.map(keyOf));
+    const isNested = this.isNested(unfiltered);
     const items = this.identify(input);
     const entries = [...items.keys()];
     const isUnchanged = this.stored?.every((entry, n) => entry === entries[n]) ?? false;
@@ -162,11 +182,11 @@ export class Run {
     const summaries = this.window.items.filter(({ item, seq }) => seq === 0 && kindOf(item) === 'user' && !this.hasStaleSummary).length;
     const options = { budgetTokens, strict: true, instructions, history, summaries: history ? undefined : summaries };
     const read = await this.preview.read<StoredItem, Entry>(candidates, options);
+    const usesCopies = !history && !isNested;
+    if (usesCopies && (await this.markStale(budgetTokens))) return undefined;
     const source: Source = async format => [(await this.preview.read<StoredItem, Entry>(candidates, { ...options, format })).window];
     const served = await this.itemsOf(read, items, source);
 
-    // An agent that runs as a tool may inherit the hook. It shares no item with this run.
-    const isNested = this.hasCalls && !entries.some(({ seq, isInput, follows }) => seq !== undefined || isInput || follows);
     if (isNested) return served;
     for (const entry of candidates) {
       if (entry.seq === undefined && !entry.isInput) entry.follows ??= this.lastCall;
@@ -175,7 +195,6 @@ export class Run {
     const sent = this.withInput(served, items, call);
     this.noteHistory(call, entries.filter(entry => !history && sent.includes(items.get(entry)!)));
     this.lastCall = call;
-    this.usedHistory = history;
     this.lastSeq = read.lastSeq;
     return sent;
   }
@@ -294,6 +313,11 @@ export class Run {
     return messages;
   }
 
+  /** Notes the version after the run's own append, so that it is not taken for another writer's. */
+  noteAppend(version: number): void {
+    if (this.version === version - 1) this.version = version;
+  }
+
   /** Reports whether the items of `messagesOf` have got the seqs that it expected. */
   endsAt(seq: number): boolean {
     return seq === this.lastSeq;
@@ -302,6 +326,13 @@ export class Run {
 
 function entriesOf({ items, record }: History): Entry[] {
   return items.map(({ item, seq }) => ({ ...entryOf(item), seq, shortened: isShortened(record, seq) }));
+}
+
+/** Reports whether the summary of the earlier window was purged, or covers a message that was edited since. */
+function hasLostSummary(earlier: ContextWindow<StoredItem>, now: ContextWindow<StoredItem>): boolean {
+  const summary = summaryOf(now);
+  const isReplaced = canonical(summary) !== canonical(summaryOf(earlier));
+  return isReplaced && (summary.length === 0 || isSummaryStale(earlier, now));
 }
 
 function summaryOf({ messages }: ContextWindow<StoredItem>): StoredItem[] {
@@ -316,6 +347,13 @@ function entryOf(item: AgentInputItem): Entry {
 /** The runner removes some ids when it stores or loads an item. */
 function keyOf(item: AgentInputItem): string {
   return canonical({ ...item, id: undefined, providerData: item.providerData && { ...item.providerData, id: undefined } });
+}
+
+/** Removes a call that has lost its result. In the newest step the server would keep it, as one that still runs. */
+function removeCall(items: AgentInputItem[], callId: string | undefined): void {
+  if (callId === undefined) return;
+  const place = items.map(item => (item as { callId?: string }).callId).lastIndexOf(callId);
+  if (place >= 0 && kindOf(items[place]) !== 'result') items.splice(place, 1);
 }
 
 function resultId(item: AgentInputItem): string | undefined {

@@ -13,9 +13,9 @@ import type { FastpacaClient } from './client.js';
 import type { Context } from './context.js';
 import { FastpacaError } from './errors.js';
 import { liveSource, windowSource, type Source } from './foreign.js';
-import { RunStart, fitInput, inOwnObjects, type ModelInput } from './openai-agents-input.js';
+import { RunStart, fitInput, inOwnObjects, overwrite, type ModelInput } from './openai-agents-input.js';
 import { costOf, fitOldItems, itemsOf, itemsOfEach, markOperation, toMessage, type StoredItem } from './openai-agents-items.js';
-import { Run, type History } from './openai-agents-run.js';
+import { Run, type Entry, type History } from './openai-agents-run.js';
 import type { RequestOptions } from './transport.js';
 import type { ContextConfig, TurnRecord } from './types.js';
 
@@ -111,14 +111,8 @@ export class FastpacaSession implements Session {
   runOptions<const Options extends object = object>(
     options?: Options & { callModelInputFilter?: CallModelInputFilter },
   ): Omit<Options, 'callModelInputFilter'> & { session: Session; callModelInputFilter: CallModelInputFilter } {
-    const callModelInputFilter: CallModelInputFilter = async call => {
-      const filter = options?.callModelInputFilter;
-      // Before the filter, because a redacted item does not say which stored one it was.
-      const given = (await this.run?.withoutEdited(call.modelData.input, this.options.budgetTokens, filter !== undefined)) ?? call.modelData.input;
-      const modelData = { ...call.modelData, input: [...given] };
-      const { input, instructions = modelData.instructions } = (await filter?.({ ...call, modelData })) ?? modelData;
-      return this.windowFilter({ modelData: { input: inOwnObjects(input, given), instructions } });
-    };
+    const filter = options?.callModelInputFilter;
+    const callModelInputFilter: CallModelInputFilter = call => this.select(call.modelData, filter && (modelData => filter({ ...call, modelData })));
     return { ...options!, session: this, callModelInputFilter };
   }
 
@@ -126,19 +120,35 @@ export class FastpacaSession implements Session {
    * A `callModelInputFilter` that gives every model call of a run the server's window for
    * `budgetTokens`, including the steps that are not stored yet. The session still stores all items.
    */
-  readonly windowFilter = async ({ modelData }: { modelData: ModelInput }): Promise<ModelInput> => {
+  readonly windowFilter = ({ modelData }: { modelData: ModelInput }): Promise<ModelInput> => this.select(modelData);
+
+  private async select(modelData: ModelInput, filter?: (data: ModelInput) => ModelInput | Promise<ModelInput>): Promise<ModelInput> {
     const { budgetTokens, owner } = this.options;
-    if (budgetTokens === undefined) return modelData;
+    if (budgetTokens === undefined) return (await filter?.(modelData)) ?? modelData;
     const context = await this.context();
-    const { input } = modelData;
-    this.run ??= Run.resume(context, await this.window(budgetTokens), await this.live(-input.length - RESUME_REACH), input);
-    const { run } = this;
-    // The window depends on the settings, so a new conversation cannot wait for its first write.
-    if (this.isNew) await context.getOrCreate({ ...this.options.context, owner });
-    this.isNew = false;
-    this.record = undefined;
-    return { ...modelData, input: await run.select(modelData, budgetTokens) };
-  };
+    // A filter changes the runner's objects, and may have to run again.
+    const unfiltered = filter ? structuredClone(modelData.input) : modelData.input;
+    for (;;) {
+      // Stale items leave before and after the filter: the history is stored as the filter gets it,
+      // and the run's own input as the filter returns it.
+      const dropped = new Set<Entry>();
+      const given = this.run?.withoutStale(modelData.input, dropped) ?? modelData.input;
+      const data = { ...modelData, input: [...given] };
+      const { input: returned, instructions = data.instructions } = (await filter?.(data)) ?? data;
+      const own = inOwnObjects(returned, given);
+      const filtered = { input: this.run?.withoutStale(own, dropped) ?? own, instructions, unfiltered };
+
+      this.run ??= Run.resume(context, await this.window(budgetTokens), await this.live(-unfiltered.length - RESUME_REACH), filtered);
+      const { run } = this;
+      // The window depends on the settings, so a new conversation cannot wait for its first write.
+      if (this.isNew) await context.getOrCreate({ ...this.options.context, owner });
+      this.isNew = false;
+      this.record = undefined;
+      const input = await run.select(filtered, budgetTokens);
+      if (input) return { input, instructions };
+      for (const [n, item] of modelData.input.entries()) overwrite(item, structuredClone(unfiltered[n]));
+    }
+  }
 
   /**
    * A synchronous `callModelInputFilter`. It cuts locally, by an estimate, and does not apply the
@@ -160,7 +170,8 @@ export class FastpacaSession implements Session {
     // Unless the items get the seqs that the run expects, its next call reads them anew.
     this.run = undefined;
     for (const batch of batches(run ? run.messagesOf(run.restore(items)) : items.map(toMessage))) {
-      const { results } = await append(this.client, this.id, batch, settings, { record: this.record });
+      const { results, version } = await append(this.client, this.id, batch, settings, { record: this.record });
+      run?.noteAppend(version);
       // A run may store its question and its steps before the reply.
       this.record?.sent.push([results[0].seq, results.at(-1)!.seq]);
       if (run?.endsAt(results.at(-1)!.seq)) this.run ??= run;
