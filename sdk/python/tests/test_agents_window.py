@@ -5,6 +5,7 @@ import json
 import unittest
 import uuid
 from types import SimpleNamespace
+from unittest import mock
 
 from agents import Agent, RunConfig, Runner, function_tool
 from agents.run import ModelInputData
@@ -24,6 +25,14 @@ GO = {"role": "user", "content": "go"}
 def outline(items: list[dict]) -> str:
     """Returns the first word of each item."""
     return " ".join("call" if "arguments" in one else text_of(one).split()[0] for one in items)
+
+
+def hide_secrets(call):
+    """A filter that works in place, and adds a note."""
+    for item in call.model_data.input:
+        item.update(json.loads(json.dumps(item).replace("secret", "X").replace("word", "text")))
+    call.model_data.input.insert(0, {"role": "system", "content": "NOTE"})
+    return call.model_data
 
 
 class Stepping(Scripted):
@@ -119,6 +128,90 @@ class Window(unittest.IsolatedAsyncioTestCase):
         self.assertNotIn("R1", inputs[-1])
         record = (await self.records())[-1]
         self.assertEqual((record["sent"][0], record["not_stored"]), ([2, 3], 2))
+
+    async def test_changes_in_the_middle_of_a_redacted_run(self):
+        def summarize(text, seq):
+            return self.chat.summarize(seq, [{"role": "user", "content": text}])
+
+        async def purge_in_older_summary():
+            await summarize("NEW-secret", 4)
+            await self.chat.purge_message(2)
+
+        edited = {"id": "msg_5", "role": "user", "content": "edited-secret"}
+        for change, expected in (
+            (lambda: self.chat.purge_message(3), "OLD OK more OK go call R1"),
+            # One of two equal items.
+            (lambda: self.chat.remove(6), "OLD TASK-X OK more go call R1"),
+            # A result of this run, whose call must not stay alone.
+            (lambda: self.chat.purge_message(9), "OLD TASK-X OK more OK go"),
+            (lambda: self.chat.put_message(edited), "OLD TASK-X OK OK go call R1"),
+            (lambda: self.chat.purge_summary(), "TASK-X OK more OK go call R1"),
+            (lambda: summarize("NEW-secret", 4), "OLD TASK-X OK more OK go call R1"),
+            (purge_in_older_summary, "TASK-X OK more OK go call R1"),
+        ):
+            with self.subTest(expected):
+                session = self.session_of("u7", uuid.uuid4())
+                self.chat = session.context
+                for text in ("Hello.", "TASK-secret", "more"):
+                    reply = {"role": "assistant", "content": "OK"}
+                    await session.add_items([{"role": "user", "content": text}, reply])
+                await summarize("OLD", 2)
+
+                async def on_step(n, change=change):
+                    if n == 2:
+                        await change()
+
+                options = session.run_options(RunConfig(call_model_input_filter=hide_secrets))
+                await Runner.run(self.agent(3, on_step), "go", **options)
+                self.assertEqual(outline(self.model.inputs[2]), f"NOTE {expected} call R2")
+                self.assertEqual(outline(self.model.inputs[3]), f"NOTE {expected} call R2 call R3")
+
+    async def test_an_edit_of_the_only_redacted_item_does_not_bypass_the_filter(self):
+        def redact(call):
+            return ModelInputData([one for one in call.model_data.input if one != OPENING[1]], None)
+
+        agent = self.agent(1, lambda _: self.chat.put_message({**GO, "id": "msg_2"}))
+        inputs = await self.ask(agent, call_model_input_filter=redact)
+        self.assertEqual(inputs, ["TASK go", "TASK go call R1"])
+
+    async def test_a_purge_in_a_streamed_first_run_that_is_redacted(self):
+        agent = self.agent(1, lambda _: self.chat.purge_message(2))
+        options = self.session.run_options(RunConfig(call_model_input_filter=hide_secrets))
+        result = Runner.run_streamed(agent, [GO, {**GO, "content": "my-secret"}], **options)
+        async for _ in result.stream_events():
+            pass
+        self.assertEqual([*map(outline, self.model.inputs)], ["NOTE go my-X", "NOTE go call R1"])
+
+    async def test_a_purge_in_a_resumed_run_that_is_redacted(self):
+        items = [*OPENING, {**GO, "content": "my-secret"}, GO]
+        await self.session.add_items(items)
+        options = self.session.run_options(RunConfig(call_model_input_filter=hide_secrets))
+        agent = self.agent(1, lambda _: self.chat.purge_message(3))
+        # As after an approval, the runner has the items without reading the session.
+        await Runner.run(agent, items, run_config=options["run_config"])
+        self.assertEqual(outline(self.model.inputs[-1]), "NOTE TASK PLAN go call R1")
+
+    async def test_records_of_a_redacted_run_with_a_purge_and_an_agent_as_a_tool(self):
+        async def delegate(_):
+            await self.chat.purge_message(2)
+            options = self.session.run_options(RunConfig(call_model_input_filter=hide_secrets))
+            helper = Agent(name="Helper", model=Stepping(0))
+            await Runner.run(helper, "PRIVATE", run_config=options["run_config"])
+
+        await self.ask(self.agent(1, delegate), call_model_input_filter=hide_secrets)
+        records = [one["sent"] for one in await self.records()]
+        self.assertEqual(records, [[[1, 3]], [[1, 1], [3, 4]]])
+
+    async def test_own_writes_cause_no_read_of_the_window(self):
+        await self.session.add_items([GO])
+        for own, checks in ((lambda call: call.model_data, 0), (hide_secrets, 3)):
+            with (
+                mock.patch.object(self.chat, "info", wraps=self.chat.info) as info,
+                mock.patch.object(self.chat, "window", wraps=self.chat.window) as window,
+            ):
+                await self.ask(self.agent(2), call_model_input_filter=own)
+            # A run begins with a check of the owner, and a window.
+            self.assertEqual((info.call_count, window.call_count), (1 + checks, 1))
 
     async def test_question_above_the_budget_runs_with_a_warning(self):
         with self.assertWarnsRegex(FastpacaWarning, "exceeds the budget"):

@@ -15,9 +15,10 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any, NamedTuple
 
-from ._adapters import warn_over_budget
+from ._adapters import warn_over_budget, window_of
 from ._agents_items import fields_of, is_item, item_of, kind_of, message_of
 from ._context import AsyncContext
+from ._edits import has_edit, has_lost_summary
 from ._foreign import Source, SourceCache, convert_foreign
 from ._json import encode, plain
 from ._preview import Candidate, Preview, Selection, has_seq, union
@@ -35,6 +36,8 @@ class History(NamedTuple):
     items: list[tuple[Any, int]]
     #: That of the window, if it is one.
     record: Mapping[str, Any]
+    #: The window as the server has returned it.
+    read: Window | None = None
 
 
 @dataclass(eq=False)
@@ -66,8 +69,14 @@ class Run:
         self._last_call: Selection[_Entry] | None = None
         self._awaits_reply = False
         self._last_seq = 0
+        # The keys of the first call's input, before the application's filter.
+        self._first_keys: set[bytes] = set()
+        # The items that were edited or purged up to this version of the conversation.
+        self._stale: set[_Entry] = set()
+        self._version = window.read["version"] if window.read else None
+        self._summaries = sum(seq == 0 and kind_of(item) == "user" for item, seq in window.items)
 
-    def resume(self, live: History, input: Sequence[Any]) -> None:
+    def resume(self, live: History, input: Sequence[Any], unfiltered: Sequence[Any]) -> None:
         """Finds the stored items in a run that another session has begun, as before an approval."""
         known: defaultdict[bytes, dict[int, bool]] = defaultdict(dict)  # shortened, by seq
         for history in (live, self._window):
@@ -87,6 +96,11 @@ class Run:
                 is_intact = False
         self._entries.clear()
         stored = [self._add(*one) for one in reversed(found)]
+        # A purge must also find the items that the filter has changed.
+        changed = [item for item in unfiltered if _key(item) not in self._entries]
+        originals = [(item, *known[_key(item)].popitem()) for item in changed if known[_key(item)]]
+        for original in reversed(originals):
+            self._add(*original)
         lacking = {seq for _, seq in self._window.items if seq} - {one.seq for one in stored}
         self._stored = stored if is_intact and not lacking else None
 
@@ -95,35 +109,94 @@ class Run:
         self._entries[_key(item)].append(entry)
         return entry
 
-    async def select(self, input: Sequence[Any], instructions: str, budget: int) -> list[Any]:
-        """Returns the items that the model gets."""
+    def without_stale(self, input: Sequence[Any], dropped: set[Candidate]) -> list[Any]:
+        """Returns the items that are not known to be edited or purged.
+
+        `dropped` has the entries that have left this input, and grows.
+        """
+        if not self._stale:
+            return list(input)
+        taken = set(dropped)
+        kept: list[Any] = []
+        for item in input:
+            entry = next((one for one in self._entries[_key(item)] if one not in taken), None)
+            if entry:
+                taken.add(entry)
+            if entry in self._stale:
+                dropped.add(entry)
+                _remove_call(kept, _result_id(item))
+            else:
+                kept.append(item)
+        return kept
+
+    async def _mark_stale(self, budget: int) -> bool:
+        """Marks the items that were edited or purged, and reports whether it has found new ones."""
+        # A preview without history cannot tell: a removal or a purge leaves `last_seq` unchanged.
+        version = (await self._context.info())["version"]
+        if version == self._version:
+            return False
+        now = await window_of(self._context, budget, "responses", explain=True)
+        self._version = now["version"]
+        live = [one for equal in self._entries.values() for one in equal if one not in self._stale]
+        stale = [one for one in live if one.seq and has_edit(now, one.seq, one.seq)]
+        if self._window.read and has_lost_summary(self._window.read, now):
+            stale += [one for one in live if one.seq == 0]
+            self._summaries = 0
+        if not stale:
+            return False
+        self._stale.update(stale)
+        # Without its only redacted item the input would seem unchanged, and the edit would bypass
+        # the filter.
+        self._stored = None
+        return True
+
+    def _is_nested(self, unfiltered: Sequence[Any]) -> bool:
+        """Reports whether an input is that of an agent that runs as a tool, and inherits the hook.
+
+        It shares no item with this run.
+        """
+        for key in map(_key, unfiltered):
+            is_known = any(one.seen or one.seq is not None for one in self._entries[key])
+            if is_known or key in self._first_keys:
+                return False
+        return self._last_call is not None
+
+    async def select(
+        self, input: Sequence[Any], unfiltered: Sequence[Any], instructions: str, budget: int
+    ) -> list[Any] | None:
+        """Returns the items that the model gets, or None if `without_stale` must run again."""
+        if self._last_call is None:
+            self._first_keys = set(map(_key, unfiltered))
+        is_nested = self._is_nested(unfiltered)
         items: dict[_Entry, Any] = {}
         for item in input:
-            known = (entry for entry in self._entries[_key(item)] if entry not in items)
+            equal = self._entries[_key(item)]
+            known = (one for one in equal if one not in items and one not in self._stale)
             items[next(known, None) or self._add(item)] = item
         entries, count = list(items), len(self._stored or ())
         history = entries[:count] == self._stored
         candidates = entries[count:] if history else entries
         for entry in candidates:
             entry.json = entry.json or encode(message_of(items[entry]))
-        summaries = sum(seq == 0 and kind_of(item) == "user" for item, seq in self._window.items)
         read = partial(
             self._preview.read,
             candidates,
             budget,
             history=history,
-            summaries=min(summaries, SUMMARIES_MAX),
+            summaries=min(self._summaries, SUMMARIES_MAX),
             instructions=instructions,
         )
         window, call = await read()
+        uses_copies = not history and not is_nested
+        if uses_copies and await self._mark_stale(budget):
+            return None
         if window.get("over_budget"):
             warn_over_budget(self._context)
 
         async def source() -> list[Window]:
             return [(await read(format="responses"))[0]]
 
-        # An agent that runs as a tool inherits the hook. It shares no item with this run.
-        if self._last_call is None or any(one.seen or one.seq is not None for one in entries):
+        if not is_nested:
             self._last_call, self._awaits_reply, self._last_seq = call, True, call.last_seq
             for entry in entries:
                 entry.seen = True
@@ -187,6 +260,11 @@ class Run:
         self._awaits_reply = False
         return messages
 
+    def note_append(self, version: int) -> None:
+        """Notes the version after the run's own append, to tell it from another writer's."""
+        if self._version == version - 1:
+            self._version = version
+
     def note_stored(self, items: Sequence[Any], seqs: Sequence[int]) -> None:
         """Notes the seqs that an append has given to items."""
         for item, seq in zip(items, seqs, strict=True):
@@ -202,6 +280,18 @@ class Run:
 def _key(item: Any) -> bytes:
     fields = {name: one for name, one in fields_of(item).items() if name not in _UNSTABLE_FIELDS}
     return hashlib.sha256(json.dumps(fields, sort_keys=True, default=plain).encode()).digest()
+
+
+def _remove_call(items: list[Any], call_id: str | None) -> None:
+    """Removes a call that has lost its result.
+
+    In the newest step the server would keep it, as one that still runs.
+    """
+    if call_id is None:
+        return
+    places = [at for at, item in enumerate(items) if fields_of(item).get("call_id") == call_id]
+    if places and kind_of(items[places[-1]]) != "result":
+        del items[places[-1]]
 
 
 def _result_id(item: Any) -> str | None:

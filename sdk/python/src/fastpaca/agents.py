@@ -28,6 +28,7 @@ from ._context import AsyncContext
 from ._fit import Measure, estimate, fit
 from ._foreign import convert_foreign
 from ._owner import check_owner, stored_owner
+from ._preview import Candidate
 from .errors import FastpacaError
 from .types import ContextInfo, Id, Message, Settings
 
@@ -109,7 +110,7 @@ class FastpacaSession:
         items = [item_of(message) for message in window["messages"]]
         self._scale = window["used_tokens"] / sum(map(estimate, items)) if items else 1.0
         seqs = window.get("seqs") or [0] * len(items)  # an older server sends none
-        return History(list(zip(items, seqs, strict=True)), window.get("record", {}))
+        return History(list(zip(items, seqs, strict=True)), window.get("record", {}), window)
 
     async def _live(self, from_seq: int) -> History:
         if not await self._may_read():
@@ -162,10 +163,7 @@ class FastpacaSession:
         own = config.call_model_input_filter
 
         async def both(call: Any) -> Any:
-            data = own(call) if own else call.model_data
-            if inspect.isawaitable(data):
-                data = await data
-            return await self.window_filter(dataclasses.replace(call, model_data=data))
+            return await self._select(call, own)
 
         config = dataclasses.replace(config, call_model_input_filter=both)
         return {"session": self, "run_config": config}
@@ -175,19 +173,31 @@ class FastpacaSession:
 
         It is a `call_model_input_filter`. The session still stores all items.
         """
-        data = call.model_data
-        if self.budget_tokens is None or not data.input:
-            return data
-        run = self._run
-        if run is None:
-            live = await self._live(-len(data.input) - _RESUME_REACH)
-            run = self._run = Run(self.context, await self._window())
-            run.resume(live, data.input)
-        if not self._exists:  # the window depends on the settings
-            await self._create()
-        self._record = None
-        items = await run.select(data.input, data.instructions or "", self.budget_tokens)
-        return dataclasses.replace(data, input=items)
+        return await self._select(call, None)
+
+    async def _select(self, call: Any, own: Any) -> Any:
+        """Returns the window for a model call, after the application's filter if there is one."""
+        unfiltered = call.model_data.input
+        while True:
+            run = self._run
+            # Stale items leave before and after the filter: a resumed run knows some results
+            # only as the filter returns them.
+            dropped: set[Candidate] = set()
+            given = run.without_stale(unfiltered, dropped) if run else unfiltered
+            data = await _filtered(call, given, own)
+            input = run.without_stale(data.input, dropped) if run else data.input
+            if self.budget_tokens is None or not input:
+                return dataclasses.replace(data, input=input)
+            if run is None:
+                live = await self._live(-len(unfiltered) - _RESUME_REACH)
+                run = self._run = Run(self.context, await self._window())
+                run.resume(live, input, unfiltered)
+            if not self._exists:  # the window depends on the settings
+                await self._create()
+            self._record = None
+            items = await run.select(input, unfiltered, data.instructions or "", self.budget_tokens)
+            if items is not None:
+                return dataclasses.replace(data, input=items)
 
     def input_filter(self, call: Any) -> Any:
         """A synchronous `call_model_input_filter`. Prefer `run_options`.
@@ -230,6 +240,8 @@ class FastpacaSession:
                     self._record = None
                 done = await self.context.append_all(batch, record=self._record)
             seqs.extend(result["seq"] for result in done["results"])
+            if run:
+                run.note_append(done["version"])
             if self._record:  # a run may store its question and its steps before the reply
                 self._record["sent"].append([done["results"][0]["seq"], seqs[-1]])
         if run:
@@ -285,6 +297,16 @@ class FastpacaSession:
         except FastpacaError as error:
             if error.code not in ("context_not_found", "message_not_found"):
                 raise
+
+
+async def _filtered(call: Any, input: list[Any], own: Any) -> Any:
+    """Returns the data of a model call with this input, after the application's filter."""
+    if own is None:
+        return dataclasses.replace(call.model_data, input=input)
+    # A change in place would reach the runner's items, which a purge finds by their content.
+    given = dataclasses.replace(call.model_data, input=copy.deepcopy(input))
+    data = own(dataclasses.replace(call, model_data=given))
+    return await data if inspect.isawaitable(data) else data
 
 
 def _measure(item: Any) -> Measure:
