@@ -37,6 +37,7 @@ func (s *Server) servePreview(ctx *fasthttp.RequestCtx, w *work) error {
 		return err
 	}
 	head := appendInt(nil, `{"last_seq":`, w.View.Last)
+	head = appendInt(head, `,"version":`, w.View.Version)
 	head = append(head, `,"unsaved_id":"`+list.ID()+`"`...)
 	render := func(dst []byte) ([]byte, error) {
 		dst = append(dst, head...)

@@ -24,6 +24,7 @@ type previewedWindow struct {
 type previewed struct {
 	LastSeq int    `json:"last_seq"`
 	ID      string `json:"unsaved_id"`
+	Version int
 	Window  previewedWindow
 }
 
@@ -70,6 +71,19 @@ func TestPreviewEqualsTheStoredWindow(t *testing.T) {
 		require.NotContains(t, g.ok(200, "GET", "/v1/contexts/c/context?format=responses", ""), "go ahead")
 		require.Less(t, g.do("POST", "/v1/contexts/c/purge", "").status, 300)
 	}
+}
+
+func TestPreviewWithoutHistoryHasTheStoredVersion(t *testing.T) {
+	g := newRig(t)
+	g.plannedChat("c", "")
+	const body = `{"history":false,"messages":[%s]}`
+	before := g.preview("", body, unsavedQuestion)
+	g.ok(200, "DELETE", "/v1/contexts/c/messages/msg_2", "")
+	after := g.preview("", body, unsavedQuestion)
+	require.Greater(t, after.Version, before.Version)
+	var stored struct{ Version int }
+	require.NoError(t, json.Unmarshal([]byte(g.ok(200, "GET", "/v1/contexts/c", "")), &stored))
+	require.Equal(t, stored.Version, after.Version)
 }
 
 func TestPreviewFollowsTheContext(t *testing.T) {

@@ -180,7 +180,7 @@ for (const isNewSession of [false, true]) {
 
 for (const [name, task, expected] of [
   ['leaves the history unchanged', 'TASK', ['preview', 'preview', 'preview']],
-  ['redacts the history', 'TASK-secret', ['preview info', 'preview info context preview info', 'preview info']],
+  ['redacts the history', 'TASK-secret', ['preview', 'preview context preview', 'preview']],
 ]) {
   test(`the requests for the steps around a removal, if the filter ${name}`, async () => {
     const steps = [];

@@ -204,14 +204,14 @@ class Window(unittest.IsolatedAsyncioTestCase):
 
     async def test_own_writes_cause_no_read_of_the_window(self):
         await self.session.add_items([GO])
-        for own, checks in ((lambda call: call.model_data, 0), (hide_secrets, 3)):
+        for own in (lambda call: call.model_data, hide_secrets):
             with (
                 mock.patch.object(self.chat, "info", wraps=self.chat.info) as info,
                 mock.patch.object(self.chat, "window", wraps=self.chat.window) as window,
             ):
                 await self.ask(self.agent(2), call_model_input_filter=own)
             # A run begins with a check of the owner, and a window.
-            self.assertEqual((info.call_count, window.call_count), (1 + checks, 1))
+            self.assertEqual((info.call_count, window.call_count), (1, 1))
 
     async def test_question_above_the_budget_runs_with_a_warning(self):
         with self.assertWarnsRegex(FastpacaWarning, "exceeds the budget"):

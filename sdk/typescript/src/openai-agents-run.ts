@@ -143,9 +143,7 @@ export class Run {
   }
 
   /** Marks the items that were edited or purged, and reports whether it has found new ones. */
-  private async markStale(budgetTokens: number): Promise<boolean> {
-    // A preview without history cannot tell: a removal or a purge leaves its `last_seq` unchanged.
-    const { version } = await this.context.info();
+  private async markStale(version: number, budgetTokens: number): Promise<boolean> {
     if (version === this.version) return false;
     const now = await readWindow<StoredItem>(this.context, { budgetTokens, explain: true });
     this.version = now.version;
@@ -183,7 +181,7 @@ export class Run {
     const options = { budgetTokens, strict: true, instructions, history, summaries: history ? undefined : summaries };
     const read = await this.preview.read<StoredItem, Entry>(candidates, options);
     const usesCopies = !history && !isNested;
-    if (usesCopies && (await this.markStale(budgetTokens))) return undefined;
+    if (usesCopies && (await this.markStale(read.version, budgetTokens))) return undefined;
     const source: Source = async format => [(await this.preview.read<StoredItem, Entry>(candidates, { ...options, format })).window];
     const served = await this.itemsOf(read, items, source);
 

@@ -32,6 +32,8 @@ export interface Numbering<C extends Candidate = Candidate> {
 export interface Previewed<M, C extends Candidate> extends Numbering<C> {
   window: ContextWindow<M>;
   lastSeq: number;
+  /** That of the stored conversation. */
+  version: number;
 }
 
 /** The list that the server holds. */
@@ -44,6 +46,7 @@ interface Held {
 
 interface Response<M> {
   last_seq: number;
+  version: number;
   unsaved_id: string;
   window: WindowResponse<M>;
 }
@@ -72,9 +75,9 @@ export class Preview {
       const held = attempt === 1 ? this.held : NOTHING_HELD;
       this.held = NOTHING_HELD;
       try {
-        const { window, last_seq } = await this.send<M>(listed, held, options);
+        const { window, last_seq, version } = await this.send<M>(listed, held, options);
         if (window.over_budget) warnOverBudget(this.context);
-        return { window, listed, lastSeq: last_seq, offset: options.history ? last_seq : 0 };
+        return { window, listed, version, lastSeq: last_seq, offset: options.history ? last_seq : 0 };
       } catch (error) {
         if (hasCode(error, 'not_found')) throw new FastpacaError(NEEDS_SERVER, { status: 404, code: 'not_found', cause: error });
         if (!hasCode(error, 'conflict') || attempt === MAX_ATTEMPTS) throw error;

@@ -129,10 +129,8 @@ class Run:
                 kept.append(item)
         return kept
 
-    async def _mark_stale(self, budget: int) -> bool:
+    async def _mark_stale(self, version: int, budget: int) -> bool:
         """Marks the items that were edited or purged, and reports whether it has found new ones."""
-        # A preview without history cannot tell: a removal or a purge leaves `last_seq` unchanged.
-        version = (await self._context.info())["version"]
         if version == self._version:
             return False
         now = await window_of(self._context, budget, "responses", explain=True)
@@ -188,7 +186,7 @@ class Run:
         )
         window, call = await read()
         uses_copies = not history and not is_nested
-        if uses_copies and await self._mark_stale(budget):
+        if uses_copies and await self._mark_stale(call.version, budget):
             return None
         if window.get("over_budget"):
             warn_over_budget(self._context)

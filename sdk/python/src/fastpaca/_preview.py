@@ -53,6 +53,8 @@ class Selection(Generic[C]):
     listed: list[C]
     offset: int
     last_seq: int
+    #: That of the stored conversation.
+    version: int
 
     def candidates_in(self, ranges: Ranges) -> list[C]:
         """Returns the candidates that have these seqs in the preview."""
@@ -133,7 +135,8 @@ class Preview:
                 if error.code != "conflict" or attempt == ATTEMPTS_MAX:
                     raise
         window, last_seq = windows.assemble(cached, response["window"]), response["last_seq"]
-        return window, Selection(window["record"], listed, last_seq if history else 0, last_seq)
+        offset = last_seq if history else 0
+        return window, Selection(window["record"], listed, offset, last_seq, response["version"])
 
     async def _send(
         self,
