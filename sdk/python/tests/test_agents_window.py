@@ -96,6 +96,15 @@ class Window(unittest.IsolatedAsyncioTestCase):
         inputs = await self.ask(self.agent(2, change))
         self.assertEqual(inputs, ["TASK PLAN go", "TASK go call R1", "SUMMARY call R2"])
 
+    async def test_a_call_leaves_with_its_purged_result(self):
+        async def purge_first_result(n):
+            if n == 2:
+                await self.chat.purge_message(5)
+
+        inputs = await self.ask(self.agent(3, purge_first_result))
+        self.assertEqual(inputs[2:], ["TASK PLAN go call R2", "TASK PLAN go call R2 call R3"])
+        self.assertEqual((await self.records())[2]["sent"], [[1, 3], [6, 7]])
+
     async def test_streamed_first_run_has_exact_records(self):
         result = Runner.run_streamed(self.agent(1), "go", **self.session.run_options())
         async for _ in result.stream_events():

@@ -188,6 +188,10 @@ class Run:
         uses_copies = not history and not is_nested
         if uses_copies and await self._mark_stale(call.version, budget):
             return None
+        if _has_open_call(window["messages"]):
+            # Its result was purged. Only a window for a provider drops a call of the newest step.
+            _, call = await read(format="responses")
+            window = _without_incomplete(window, call.record)
         if window.get("over_budget"):
             warn_over_budget(self._context)
 
@@ -278,6 +282,18 @@ class Run:
 def _key(item: Any) -> bytes:
     fields = {name: one for name, one in fields_of(item).items() if name not in _UNSTABLE_FIELDS}
     return hashlib.sha256(json.dumps(fields, sort_keys=True, default=plain).encode()).digest()
+
+
+def _has_open_call(messages: Sequence[Message]) -> bool:
+    calls = {one.get("call_id") for one in messages if kind_of(one) == "reply"}
+    return bool(calls - {None, *map(_result_id, messages)})
+
+
+def _without_incomplete(window: Window, record: Mapping[str, Any]) -> Window:
+    """Returns a copy of a window without the messages that a record has left out as incomplete."""
+    gaps = record.get("left_out", {})
+    kept = [one for one in window["messages"] if not has_seq(gaps, "incomplete", one.get("seq", 0))]
+    return {**window, "messages": kept}
 
 
 def _remove_call(items: list[Any], call_id: str | None) -> None:
