@@ -137,6 +137,9 @@ type Config struct {
 	IdleTimeout  time.Duration
 
 	Limits Limits // of each caller
+	// ShedLoad rejects requests while Go's scheduler is behind. Tests leave it off, because their
+	// servers share the scheduler with their clients and with other tests.
+	ShedLoad bool
 
 	Logger *ops.Logger // nil: no logs
 	// Audit receives the lines that AuditLevel selects.
@@ -310,7 +313,10 @@ func New(cfg Config) *Server {
 	s.submissions.New = func() any { return &submissions{} }
 	s.metrics = newMetrics(s)
 	s.log = newRequestLog(cfg.Logger, s.metrics.outcomes)
-	s.hasCPU = overload.NewGate(s.inFlight).Admit
+	s.hasCPU = func() bool { return true }
+	if cfg.ShedLoad {
+		s.hasCPU = overload.NewGate(s.inFlight).Admit
+	}
 	s.drafts = newDrafts(s)
 	s.streams = stream.New(s.streamConfig())
 	s.fast = s.newFast()

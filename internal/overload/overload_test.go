@@ -69,3 +69,9 @@ func TestGate(t *testing.T) {
 		})
 	}
 }
+
+// Every append passes the gate. Only a probe allocates, which is less than once for a request.
+func TestAdmitAllocatesNothing(t *testing.T) {
+	gate := NewGate(func() int64 { return 0 })
+	assert.Zero(t, testing.AllocsPerRun(1000, func() { gate.Admit() }))
+}
