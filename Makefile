@@ -61,7 +61,7 @@ sdk: ## the clients as packages for npm and pip, in dist/
 run: build ## build, then serve one node on 127.0.0.1:4000 with its data in priv/raft
 	./bin/fastpaca server --listen '$(LISTEN)' --raft-data-dir '$(DATA)'
 
-test: check unit ## everything that needs only Go, in 3 to 4 minutes once compiled
+test: check unit ## everything that needs only Go, in about 10 minutes once compiled
 	@$(RUNNER) others bin/ci/unit.jsonl
 
 test-all: test race integration e2e untimed sim jepsen-short vet-darwin ## every suite; needs make test-deps
