@@ -76,6 +76,7 @@ func (w *World) committed(g *truth, e *raft.Entry) {
 		return // the placement group: its machine checks itself
 	}
 	g.lastMs = max(g.lastMs, timeOf(e.Data))
+	w.checkDate(g, e)
 	if w.odd != nil && g.id == unusualShard && w.odd.committed(e) {
 		return
 	}

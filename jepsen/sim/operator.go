@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"github.com/fastpaca/context-store/raft"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/wal/walfs"
 )
@@ -40,6 +41,19 @@ func drawOperator(seed uint64, s *swarm) {
 	s.wipe = 0       // only the operator loses disks
 	s.net.replay = 0 // no connection outlives the restore of a disk
 	s.aimed = min(s.aimed, 20)
+}
+
+// checkDate reports a command that the one wrong clock has dated before the run began. The early
+// expiry itself is too rare to wait for, since the next write renews the context. Late dates are
+// allowed: nodes choose them while no majority agrees.
+func (w *World) checkDate(g *truth, e *raft.Entry) {
+	if !w.swarm.operated {
+		return
+	}
+	date := timeOf(e.Data)
+	if date < epochMs && !shard.ClocksAgree(date, epochMs) {
+		w.violate("group %d: one wrong clock has dated entry %d at %d ms before the run", g.id, e.Index, epochMs-date)
+	}
 }
 
 // operator goes from node to node.

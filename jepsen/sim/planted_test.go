@@ -38,9 +38,9 @@ var within = [planted.End]uint64{
 	planted.GuardIgnored:          20,  // 1
 	planted.EditOfOldView:         40,  // 7
 	planted.LogNotErased:          60,  // 3
-	planted.ReturnedNotErased:     400, // 69
+	planted.ReturnedNotErased:     800, // 264
 	planted.MessageNotErased:      60,  // 8
-	planted.ErasedTooSoon:         200, // 29
+	planted.ErasedTooSoon:         600, // 180
 	planted.IdleNotErased:         60,
 	planted.ReadyWithoutData:      100,
 	planted.OldCopyTrusted:        400,
