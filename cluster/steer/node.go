@@ -12,6 +12,7 @@ import (
 type Store interface {
 	Leader(group uint32) (id, term uint64)
 	Leaderless(group uint32) bool
+	Electorate(group uint32) *shard.Electorate
 	Applied(group uint32) uint64
 	Member(group uint32, dst *shard.MemberStatus)
 	ReadyFor(matters func(group uint32) bool) (bool, string)

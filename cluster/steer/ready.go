@@ -168,7 +168,7 @@ func (r *Readiness) isInPlace(n *Node, group uint32, report *Report) bool {
 // mayStartWithout reports whether this node may become ready although no leader reports on group.
 func (r *Readiness) mayStartWithout(n *Node, group uint32) bool {
 	electorate := n.View.electorates[group]
-	if electorate != nil && slices.ContainsFunc(electorate.Voters, n.replaces) {
+	if n.isMissedBy(electorate) {
 		return false // the next disk to be replaced may hold the last replica
 	}
 	if !n.expectedIn(group) {
@@ -179,12 +179,29 @@ func (r *Readiness) mayStartWithout(n *Node, group uint32) bool {
 	if n.hasQuorum(group) {
 		return false // an election is in progress
 	}
+	if n.isMissedBy(n.Store.Electorate(group)) {
+		return false // the entry that ends the change may be on one other disk only
+	}
 	if electorate != nil && len(electorate.Voters) >= n.fullSet() && !r.Joined {
 		return true // also if a move to this node was planned, which now waits for the voters
 	}
 	var st shard.MemberStatus
 	n.Store.Member(group, &st)
-	return st.Conf.Voter(n.ID)
+	return st.Conf.Voter(n.ID) && !st.Conf.Joint()
+}
+
+// isMissedBy reports whether a group still lacks the vote that this node is to replace. e may be nil.
+func (n *Node) isMissedBy(e *shard.Electorate) bool {
+	if e == nil {
+		return false
+	}
+	if slices.ContainsFunc(slices.Concat(e.Voters, e.Outgoing), n.replaces) {
+		return true
+	}
+	// Until a change of voters ends, the outgoing ones need a majority without the new one.
+	entering := len(e.Outgoing) > 0 && slices.Contains(e.Voters, n.ID) && !slices.Contains(e.Outgoing, n.ID)
+	remaining := slices.DeleteFunc(slices.Clone(e.Outgoing), n.Map.Departed)
+	return entering && len(remaining) < n.fullSet()
 }
 
 // fullSet returns how many voters each group should have at least.

@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/fastpaca/context-store/cluster/place"
+	"github.com/fastpaca/context-store/raft"
+	"github.com/fastpaca/context-store/shard"
 	"github.com/stretchr/testify/require"
 )
 
@@ -71,6 +73,49 @@ func TestStartWaitsForTheNodeThatTakesOver(t *testing.T) {
 			all[0].Leader = 1
 			all[0].Members[2].Learner = false
 			require.Equal(t, Serving, tick())
+		})
+	}
+}
+
+// leaderlessStore has replicas with one membership, which know no leader.
+type leaderlessStore struct {
+	appliedStore
+	conf raft.Conf
+}
+
+func (s *leaderlessStore) Member(_ uint32, dst *shard.MemberStatus) { dst.Conf = s.conf }
+
+func (s *leaderlessStore) Electorate(uint32) *shard.Electorate {
+	return &shard.Electorate{Voters: s.conf.Voters, Outgoing: s.conf.Outgoing}
+}
+
+// Node 4 was getting its vote in a shard when that lost its quorum. Until the change ends, the
+// outgoing voters decide too, and two of them cannot spare a disk. Node 5 is the earlier disk of node 4.
+func TestStartWaitsForAnInterruptedChangeOfVoters(t *testing.T) {
+	for name, c := range map[string]struct {
+		own, newest []uint64 // the outgoing voters by node 4's log, and by the newest
+		joined      bool
+		want        Phase
+	}{
+		"its earlier disk still votes":       {own: []uint64{1, 2, 5}, newest: []uint64{1, 2, 5}, want: Starting},
+		"only a peer has the change's end":   {own: []uint64{1, 2, 5}, want: Starting},
+		"its restored replica was taken out": {own: []uint64{1, 2}, newest: []uint64{1, 2}, want: Starting},
+		"it may be node 3 with a new disk":   {own: []uint64{1, 2, 3}, newest: []uint64{1, 2, 3}, joined: true, want: Starting},
+		"a move that loses no vote":          {own: []uint64{1, 2, 3}, newest: []uint64{1, 2, 3}, want: Serving},
+		"the change has ended":               {joined: true, want: Serving},
+	} {
+		t.Run(name, func(t *testing.T) {
+			voters := []uint64{1, 2, 4}
+			n, all := fourthNode(place.Active, &leaderlessStore{conf: raft.Conf{Voters: voters, Outgoing: c.own}})
+			n.Map.Nodes = append(n.Map.Nodes, place.Node{ID: 5, Name: "d", State: place.Removed})
+			n.Map.NextID = 6
+			n.Map.Replicas[0] = voters
+			n.View.electorates[0] = &shard.Electorate{Voters: voters, Outgoing: c.newest}
+			n.Faulty = func(id uint64, group uint32) bool { return group == 0 && id != n.ID }
+			all[0] = Report{}
+
+			r := Readiness{Joined: c.joined}
+			require.Equal(t, c.want, r.Tick(0, n, func() *Reports { return all }))
 		})
 	}
 }
