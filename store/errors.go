@@ -120,10 +120,12 @@ func Outcome(c state.Code) error {
 	return err
 }
 
+var errSlowRead = ErrUnavailable.New("the leader of a shard did not respond in time and nothing was written; retry shortly")
+
 // ReadOutcome is Outcome for a read, which must not be told that it may have taken effect.
 func ReadOutcome(c state.Code) error {
 	if c == state.CodeTimeout {
-		c = state.CodeUnavailable
+		return errSlowRead
 	}
 	return Outcome(c)
 }
