@@ -134,6 +134,10 @@ func (m *machine) checkBuild(group uint32, e *raft.Entry) {
 	if !m.older || e.Kind != raft.KindNormal {
 		return
 	}
+	if m.place.m.Departed(m.id) {
+		m.older = false // it has applied its own removal, so nothing depends on its build any more
+		return
+	}
 	known := false
 	if group >= m.w.firstControl {
 		c, err := place.Decode(e.Data)
