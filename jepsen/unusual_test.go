@@ -104,6 +104,7 @@ func TestDirectoriesThatFaultsHaveLeft(t *testing.T) {
 			n.proc.Kill()
 			n.spawn()
 			awaitEndOfStart(n)
+			awaitDamage(n)
 			status, _ := n.call("POST", "/v1/contexts/c/messages", appendBody{text("in vain")}, nil)
 			require.NotEqual(t, http.StatusCreated, status, "the sequence has not broken the release")
 			n.proc.Kill()
@@ -138,6 +139,19 @@ func awaitEndOfStart(n *node) {
 		}
 		status, _ := n.call("GET", "/health/ready", nil, nil)
 		return status == http.StatusOK
+	})
+}
+
+// awaitDamage waits until the context cannot be read or the node takes no messages, and leaves the
+// context as it is. A node that counts its memory as full takes messages until its first count.
+func awaitDamage(n *node) {
+	fails := func(status int, err error) bool {
+		return err != nil || status >= http.StatusInternalServerError
+	}
+	c := &cluster{t: n.t}
+	c.until("the sequence has broken the release", func() bool {
+		return fails(n.call("GET", "/v1/contexts/c/context", nil, nil)) ||
+			fails(n.call("POST", "/v1/contexts/probe/messages?create=true", appendBody{text("probe")}, nil))
 	})
 }
 
