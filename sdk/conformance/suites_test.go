@@ -18,7 +18,7 @@ func TestNodeSuites(t *testing.T) {
 	fixture, err := filepath.Abs("testdata/adapters-0.2.json")
 	require.NoError(t, err)
 	for _, file := range []string{
-		"langgraph/seeded.test.js", "langgraph/size.test.js", "langgraph/thread.test.js",
+		"langgraph/seeded.test.js", "langgraph/size.test.js", "langgraph/thread.test.js", "langgraph/purge.test.js",
 		"langgraph/budget.test.js", "agents/budget.test.js", "client/calls.test.js", "client/turn.test.js",
 		"client/formats.test.js", "released/load.test.js", "agents/window.test.js", "client/owner.test.js",
 	} {

@@ -5,6 +5,7 @@ import { hasCode } from './errors.js';
 import { SourceCache } from './foreign.js';
 import { planEdits, type List, type LiveEntry } from './langgraph-diff.js';
 import { keyOf } from './langgraph-messages.js';
+import { PurgedMessages } from './langgraph-purged.js';
 import { RECORD_ROLE, type CheckpointRecord, type Entry } from './langgraph-records.js';
 import { Preview } from './preview.js';
 import type { ContextConfig, ContextInfo, ContextWindow, Owner, TurnRecord } from './types.js';
@@ -41,6 +42,7 @@ export class Thread {
   turnRecord: TurnRecord | undefined;
   readonly preview: Preview;
   readonly foreign = new SourceCache();
+  purged = new PurgedMessages();
 
   private queue: Promise<unknown> = Promise.resolve();
   /** Undefined if the cache must be checked against the server before a write. */
@@ -49,6 +51,8 @@ export class Thread {
   private info: ContextInfo | undefined;
   private lastSeq = 0;
   private live: LiveEntry[] | undefined;
+  /** The live view that the cache had before it became stale, until the new one is read. */
+  private formerLive: LiveEntry[] = [];
   /** Entries of the current write that are not sent yet: messages first, then records. */
   private pending: object[] = [];
   private firstRecord: number | undefined;
@@ -79,11 +83,17 @@ export class Thread {
   async refresh(): Promise<boolean> {
     const info = await found(this.context.info());
     const same = info !== undefined && info.created_at === this.info?.created_at && info.last_seq >= this.lastSeq;
-    if (!same) [this.lists, this.checkpoints, this.turnRecord] = [[], [], undefined];
+    if (!same) {
+      [this.lists, this.checkpoints, this.turnRecord] = [[], [], undefined];
+      this.purged = new PurgedMessages();
+      this.formerLive = [];
+    }
     if (!same || info.version !== this.version || this.keys.size > (this.live?.length ?? 0) + MAX_DEAD_MESSAGES) {
       this.keys.clear();
       this.seqs.clear();
       this.size = 0;
+      // Later entries belong to a write that has failed.
+      if (same && this.live) this.formerLive = this.live.filter(({ seq }) => seq <= this.lastSeq);
       this.live = info?.last_seq ? undefined : [];
     }
     [this.version, this.info, this.lastSeq] = [info?.version, info, info?.last_seq ?? 0];
@@ -110,7 +120,18 @@ export class Thread {
       if (role === RECORD_ROLE) live.push({ seq, id });
       else live.push(metadata?.langgraph ? { seq, id, key: this.remember(seq, keyOf(entry)) } : { seq, id, foreign: true });
     }
+    await this.notePurges(live);
     return (this.live = live);
+  }
+
+  /** Finds the messages of the former live view that were purged since. */
+  private async notePurges(live: readonly LiveEntry[]): Promise<void> {
+    const gone = new Map(this.formerLive.flatMap(({ seq, key }) => (key ? [[seq, key] as const] : [])));
+    for (const { seq } of live) gone.delete(seq);
+    // The log still has those that were only removed or replaced.
+    for (const { seq } of await this.entries(gone.keys())) gone.delete(seq);
+    for (const key of gone.values()) await this.purged.add(key);
+    this.formerLive = [];
   }
 
   /** Notes that the message with this key is stored at `seq`. */
@@ -229,9 +250,10 @@ export class Thread {
     return seq;
   }
 
-  /** Makes these messages the live view. It must precede `addRecord`. */
-  async show(keys: readonly string[]): Promise<void> {
+  /** Makes these messages the live view, except purged ones. It must precede `addRecord`. */
+  async show(wanted: readonly string[]): Promise<void> {
     const live = await this.liveView();
+    const keys = await this.purged.dropFrom(wanted);
     const { cut, edits, kept } = planEdits(live, keys);
     if (cut) {
       this.version = (await this.context.rewrite(cut.seq, [], { ifVersion: this.version })).version;

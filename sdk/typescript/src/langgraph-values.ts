@@ -65,7 +65,8 @@ export class Values {
     const value: Value = { ...(await splitFiles(this.thread, packed)) };
     for (const { path, keys } of lists) {
       const seqs: number[] = [];
-      for (const key of keys) seqs.push(this.thread.seqs.get(key) ?? (await this.storeItem(key)));
+      const kept = await this.thread.purged.dropFrom(keys);
+      for (const key of kept) seqs.push(this.thread.seqs.get(key) ?? (await this.storeItem(key)));
       (value.lists ??= []).push({ path, seq: this.storeList(seqs) });
     }
     return value;

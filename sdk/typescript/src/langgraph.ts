@@ -129,10 +129,16 @@ export class FastpacaSaver extends BaseCheckpointSaver {
       await thread.open(settings);
       if (!inSubgraph) thread.isAgent = Boolean(options.strict);
       const isReadable = this.options.messagesKey !== undefined;
-      const ofInput = () => listWindow(thread, input, isReadable ? inputKeys : undefined, { budgetTokens, strict: options.strict });
+      const ofInput = async (): ReturnType<typeof listWindow> => {
+        // By id, because a middleware may have changed the text.
+        const purged = new Set((await thread.purged.among(keys)).values());
+        const isKept = (_: unknown, n: number): boolean => !purged.has(input[n].id);
+        return listWindow(thread, input.filter(isKept), isReadable ? inputKeys.filter(isKept) : undefined, { budgetTokens, strict: options.strict });
+      };
       const shown = (await thread.liveView()).flatMap(({ key }) => key ?? []);
+      const kept = await thread.purged.dropFrom(keys);
       // A subgraph's private messages must not displace the conversation.
-      if (!isReadable || (inSubgraph && shown.some((key, n) => key !== keys[n]))) return (await ofInput()).messages;
+      if (!isReadable || (inSubgraph && shown.some((key, n) => key !== kept[n]))) return (await ofInput()).messages;
       // LangGraph saves checkpoints in the background, so the live view may be a step behind.
       const running: string = config.configurable?.checkpoint_map?.[''] ?? '';
       if (inputKeys.length === keys.length && inputKeys.every((key, n) => key === keys[n])) {

@@ -48,6 +48,11 @@ class Reader:
             self._entries.update((entry["seq"], entry) for entry in self._live)
         return self._live
 
+    def erased(self, seqs: list[int]) -> list[int]:
+        """Returns those of the seqs whose entries were purged."""
+        self._fetch(seqs)
+        return [seq for seq in seqs if self._entry(seq).get("erased")]
+
     def find(self, namespace: str, checkpoint: str | None) -> Message | None:
         """Returns the record of a checkpoint, or of the namespace's latest one."""
         records = self._records(record_id("checkpoints", namespace), page_size=1)

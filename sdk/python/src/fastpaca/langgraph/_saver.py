@@ -344,15 +344,18 @@ class FastpacaSaver(BaseCheckpointSaver[Any]):
             in_subgraph = "|" in namespace
             if not in_subgraph:
                 thread.is_agent = limit.strict
+            # By id, because a middleware may have changed the text.
+            purged = {message.id for key, message in messages if key in thread.purged}
+            kept = [one for one in listed if one.message.id not in purged]
             if not readable or (in_subgraph and not _extends(thread, messages)):
-                return list_window(thread, listed, limit, readable)[0]
+                return list_window(thread, kept, limit, readable)[0]
             # LangGraph stores checkpoints in the background, so the live view may be behind.
             window = thread.show(serde, messages, None if is_changed else {"budget_tokens": budget})
             running = config["configurable"].get("checkpoint_map", {}).get("", "")
             thread.shown = max(thread.shown, running)
             if not is_changed:
                 return read_window(thread, messages, limit, window)
-            served, thread.turn_record = list_window(thread, listed, limit, readable)
+            served, thread.turn_record = list_window(thread, kept, limit, readable)
             return served
 
         return lambda: self._write(thread, config, attempt, budget)
@@ -480,6 +483,7 @@ class FastpacaSaver(BaseCheckpointSaver[Any]):
 
 def _extends(thread: Thread, messages: Sequence[Keyed]) -> bool:
     """Reports whether a subgraph's messages continue the conversation, and are not private."""
+    messages = thread.without_purged(messages)
     edits, rewrite_from, new = plan(thread.live, thread.keys, messages)
     return not edits and rewrite_from is None and len(new) < len(messages)
 

@@ -73,6 +73,8 @@ class Thread:
         self._open_calls: list[str] = []  # at the end of the live view, as far as that is known
         self.keys: dict[int, bytes] = {}  # of messages by seq
         self.seqs: dict[bytes, int] = {}  # of messages by key
+        #: The seqs of purged messages by key. A run in progress still has them in its state.
+        self.purged: dict[bytes, int] = {}
         self.lists: deque[StoredList] = deque(maxlen=LISTS_KEPT)
         self.parents: dict[tuple[str, str], Parent] = {}  # by namespace and checkpoint id
         self.latest: dict[str, Message | None] = {}  # checkpoint records by namespace
@@ -115,14 +117,27 @@ class Thread:
         if info["version"] == self._version:
             return reader, False
         self._version = None
+        self._note_purges(reader)
         self.live = [_entry(one) for one in reader.live()]
         self._open_calls = []
-        # Other messages may have been purged, and must not be referred to again.
+        # Other messages may have been purged unnoticed, and must not be referred to again.
         self.keys = {one.seq: self.keys[one.seq] for one in self.live if one.seq in self.keys}
         self.seqs = {key: seq for seq, key in self.keys.items()}
+        self.seqs.update(self.purged)  # lists refer to the erased entry, and so store no copy
         self.latest = {}
         self._version, self._last_seq = info["version"], info["last_seq"]
         return reader, True
+
+    def _note_purges(self, reader: Reader) -> None:
+        """Finds the messages of the cached live view that were purged since."""
+        remaining = {one["seq"] for one in reader.live()}
+        # Without an id, a purged message cannot be told from a new one with the same text.
+        known = (one.seq for one in self.live if one.id is not None and one.seq in self.keys)
+        for seq in reader.erased([seq for seq in known if seq not in remaining]):
+            self.purged[self.keys[seq]] = seq
+
+    def without_purged(self, messages: Sequence[Keyed]) -> list[Keyed]:
+        return [one for one in messages if one.key not in self.purged]
 
     def learn(self, serde: SerializerProtocol, reader: Reader) -> None:
         """Remembers the messages and lists that a reader has restored."""
@@ -191,10 +206,11 @@ class Thread:
         messages: Sequence[Keyed],
         read: WindowOptions | None = None,
     ) -> Window | None:
-        """Makes the saver's messages in the live view equal to these.
+        """Makes the saver's messages in the live view equal to these, except purged ones.
 
         With `read`, the last append also reads the window. It is None if no append has read it.
         """
+        messages = self.without_purged(messages)
         edits, rewrite_from, new = plan(self.live, self.keys, messages)
         for entry, replacement in edits:
             if replacement is None:

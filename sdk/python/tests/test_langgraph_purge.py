@@ -1,0 +1,87 @@
+"""A message that is purged while a LangGraph run holds it in its state."""
+
+import itertools
+import unittest
+
+from graphs import Model, chat_graph, new_thread
+from langchain.agents import create_agent
+from langchain.agents.middleware import wrap_model_call
+from langchain_core.messages import AIMessage, HumanMessage
+from langchain_core.outputs import ChatGeneration, ChatResult
+from stage import URLS
+
+from fastpaca import Client
+from fastpaca.langgraph import FastpacaSaver
+
+
+class Worker(Model):
+    """Calls the tool twice, and then replies."""
+
+    def _generate(self, messages, *_, **__):
+        self.prompts.append([one.content.lower() for one in messages])
+        n = len(self.prompts)
+        calls = [{"id": f"c{n}", "name": "work", "args": {"n": n}}] if n <= 2 else []
+        reply = AIMessage(f"step {n}", tool_calls=calls)
+        return ChatResult(generations=[ChatGeneration(message=reply)])
+
+
+@wrap_model_call
+def shout(request, handler):
+    loud = [one.model_copy(update={"content": one.content.upper()}) for one in request.messages]
+    return handler(request.override(messages=loud))
+
+
+class Purge(unittest.TestCase):
+    def setUp(self):
+        self.client = Client(URLS)
+        self.addCleanup(self.client.close)
+        self.saver = FastpacaSaver(self.client)
+
+    def chat_of(self, config):
+        return self.client.context(self.saver.context_id(config["configurable"]["thread_id"]))
+
+    def test_run_neither_sends_nor_stores_it_again(self):
+        for case in itertools.product(("sync", "async", "exit"), ([], [shout]), (False, True)):
+            with self.subTest(case=case):
+                self.check_run(*case)
+
+    def check_run(self, durability, earlier, reads_state):
+        config, model = new_thread(), Worker(prompts=[])
+        chat = self.chat_of(config)
+
+        def work(n: int) -> str:
+            """Works."""
+            if n == 1:
+                chat.purge_message("m1")
+            if reads_state:  # as a page does that shows the run
+                self.saver.get_tuple(config)
+            return "ok"
+
+        middleware = [*earlier, self.saver.middleware()]
+        agent = create_agent(model, [work], checkpointer=self.saver, middleware=middleware)
+        messages = [HumanMessage("secret", id="m1"), HumanMessage("task")]
+        agent.invoke({"messages": messages}, config, durability=durability)
+
+        rest = ["task", "step 1", "ok", "step 2", "ok", "step 3"]
+        self.assertEqual(model.prompts, [["secret", "task"], rest[:3], rest[:5]])
+        self.assertEqual([one["content"] for one in chat.messages() if one.get("content")], rest)
+        state = FastpacaSaver(self.client).get(config)["channel_values"]["messages"]
+        self.assertEqual([one.content for one in state], rest)
+
+    def test_its_id_and_its_text_can_each_be_used_again(self):
+        config, graph = new_thread(), chat_graph(self.saver)
+        graph.invoke({"messages": [HumanMessage("secret", id="m1")]}, config)
+        self.chat_of(config).purge_message("m1")
+        again = [HumanMessage("redacted", id="m1"), HumanMessage("secret", id="m2")]
+        graph.invoke({"messages": again}, config)
+        live = [one["content"] for one in self.chat_of(config).messages(live=True)]
+        self.assertEqual(live, ["Yes.", "redacted", "secret", "Yes."])
+
+    def test_other_messages_that_have_left_the_live_view_return(self):
+        removed = HumanMessage("yes", id="m1"), "remove"
+        without_id = HumanMessage("yes"), "purge_message"  # it may be a new, equal message
+        for message, method in (removed, without_id):
+            config = new_thread()
+            self.saver.window([message], config)
+            getattr(self.chat_of(config), method)(1)
+            self.assertEqual(self.saver.window([message], config), [message])

@@ -1,0 +1,34 @@
+/** Recognizes purged messages, which a run in progress still has in its state. */
+import { sha256 } from './adapters.js';
+import type { Entry } from './langgraph-records.js';
+
+/** The purged messages of one thread. A key has the message's text, so only its digest is kept. */
+export class PurgedMessages {
+  private readonly ids = new Set<string | undefined>();
+  private readonly digests = new Set<string>();
+
+  async add(key: string): Promise<void> {
+    const { id } = JSON.parse(key) as Entry;
+    // Without an id, a purged message cannot be told from a new one with the same text.
+    if (!id) return;
+    this.ids.add(id);
+    this.digests.add(await sha256(key));
+  }
+
+  /** Returns the ids of the purged messages among these, by key. */
+  async among(keys: readonly string[]): Promise<Map<string, string | undefined>> {
+    const purged = new Map<string, string | undefined>();
+    if (this.ids.size === 0) return purged;
+    for (const key of keys) {
+      const { id } = JSON.parse(key) as Entry;
+      if (this.ids.has(id) && this.digests.has(await sha256(key))) purged.set(key, id);
+    }
+    return purged;
+  }
+
+  /** Returns the keys of the other messages. */
+  async dropFrom(keys: readonly string[]): Promise<string[]> {
+    const purged = await this.among(keys);
+    return keys.filter(key => !purged.has(key));
+  }
+}
