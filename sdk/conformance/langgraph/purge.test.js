@@ -2,10 +2,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { BaseChatModel } from '@langchain/core/language_models/chat_models';
-import { AIMessage, HumanMessage } from '@langchain/core/messages';
+import { AIMessage, AIMessageChunk, HumanMessage, RemoveMessage, ToolMessage } from '@langchain/core/messages';
+import { Command, MessagesAnnotation, START, StateGraph, interrupt } from '@langchain/langgraph';
 import { createAgent, tool } from 'langchain';
 import { z } from 'zod';
-import { FastpacaSaver } from '@fastpaca/fastpaca/langgraph';
+import { FastpacaChatMessageHistory, FastpacaSaver } from '@fastpaca/fastpaca/langgraph';
 import { all, chatGraph, client, contextOf, liveView, newThread, texts } from './rig.js';
 
 /** Calls the tool twice, and then replies. */
@@ -69,3 +70,63 @@ test('other messages that have left the live view return', async () => {
     assert.deepEqual(texts(await saver.window(messages, thread)), ['yes']);
   }
 });
+
+test('a copy that another process has stored stays', async () => {
+  const [saver, thread] = [new FastpacaSaver({ client }), newThread()];
+  const input = { messages: new HumanMessage({ id: 'm1', content: 'again' }) };
+  await chatGraph(saver).invoke(input, thread);
+  await contextOf(saver, thread).purgeMessage('m1');
+  await saver.getTuple(thread);
+  await chatGraph(new FastpacaSaver({ client })).invoke(input, thread);
+  await chatGraph(saver).invoke({ messages: 'next' }, thread);
+  assert.deepEqual(texts(await liveView(saver, thread)), ['1 messages', 'again', '2 messages', 'next', '4 messages']);
+});
+
+test('the model is not called without messages', async () => {
+  const [saver, thread] = [new FastpacaSaver({ client }), newThread()];
+  const messages = [new HumanMessage({ id: 'm1', content: 'secret' })];
+  await saver.window(messages, thread);
+  await contextOf(saver, thread).purgeMessage('m1');
+  await assert.rejects(saver.window(messages, thread), /purged/);
+});
+
+test('a run resumes with a pending removal of it', async () => {
+  const [saver, thread] = [new FastpacaSaver({ client }), newThread()];
+  const graph = new StateGraph(MessagesAnnotation)
+    .addNode('trim', () => ({ messages: [new AIMessage({ id: 'c', content: 'c' }), ...[...'abc'].map(id => new RemoveMessage({ id }))] }))
+    .addNode('ask', () => ({ messages: interrupt('?') }))
+    .addEdge(START, 'trim')
+    .addEdge(START, 'ask')
+    .compile({ checkpointer: saver });
+  await graph.invoke({ messages: [...'abq'].map(id => new HumanMessage({ id, content: id })) }, thread);
+  await contextOf(saver, thread).purgeMessage('a');
+  assert.deepEqual(texts((await graph.invoke(new Command({ resume: 'yes' }), thread)).messages), ['q', 'yes']);
+});
+
+const CALLS = ['lost', 'kept'].map(id => ({ id, name: 'work', args: {} }));
+const STEPS = {
+  'Chat Completions': { additional_kwargs: { tool_calls: CALLS.map(({ id }) => ({ id, type: 'function', function: { name: 'work', arguments: '{}' } })) } },
+  Responses: { response_metadata: { output: CALLS.map(({ id }, n) => ({ type: 'function_call', id: `fc${n}`, call_id: id })) } },
+  Claude: { content: CALLS.map(({ id }) => ({ type: 'tool_use', id, name: 'work', input: {} })) },
+};
+
+for (const [name, fields] of Object.entries(STEPS)) {
+  test(`a call whose result is gone does not reach the model: ${name}`, async () => {
+    const chatWith = Class => [
+      new HumanMessage('task'),
+      new Class({ content: 'Looking.', tool_calls: CALLS, ...fields }),
+      new ToolMessage({ tool_call_id: 'kept', content: 'ok' }),
+      new HumanMessage('continue'),
+    ];
+    const history = new FastpacaChatMessageHistory({ client, sessionId: crypto.randomUUID(), budgetTokens: 1000 });
+    await history.addMessages(chatWith(AIMessage));
+    const windows = [await history.getMessages()];
+    for (const serde of [undefined, new FastpacaSaver({ client }).serde]) {
+      for (const Class of [AIMessage, AIMessageChunk]) windows.push(await new FastpacaSaver({ client, serde }).window(chatWith(Class), newThread()));
+    }
+    for (const window of windows) {
+      assert.deepEqual(window[1].tool_calls.map(({ id }) => id), ['kept']);
+      assert.doesNotMatch(JSON.stringify(window), /lost/);
+    }
+  });
+}

@@ -6,8 +6,10 @@ import unittest
 from graphs import Model, chat_graph, new_thread
 from langchain.agents import create_agent
 from langchain.agents.middleware import wrap_model_call
-from langchain_core.messages import AIMessage, HumanMessage
+from langchain_core.messages import AIMessage, HumanMessage, RemoveMessage
 from langchain_core.outputs import ChatGeneration, ChatResult
+from langgraph.graph import START, MessagesState, StateGraph
+from langgraph.types import Command, interrupt
 from stage import URLS
 
 from fastpaca import Client
@@ -85,3 +87,32 @@ class Purge(unittest.TestCase):
             self.saver.window([message], config)
             getattr(self.chat_of(config), method)(1)
             self.assertEqual(self.saver.window([message], config), [message])
+
+    def test_copy_that_another_process_has_stored_stays(self):
+        config, graph = new_thread(), chat_graph(self.saver)
+        input = {"messages": [HumanMessage("again", id="m1")]}
+        graph.invoke(input, config)
+        self.chat_of(config).purge_message("m1")
+        graph.get_state(config)
+        chat_graph(FastpacaSaver(self.client)).invoke(input, config)
+        graph.invoke({"messages": ["next"]}, config)
+        live = [one["content"] for one in self.chat_of(config).messages(live=True)]
+        self.assertEqual(live, ["Yes.", "again", "Yes.", "next", "Yes."])
+
+    def test_model_is_not_called_without_messages(self):
+        config, messages = new_thread(), [HumanMessage("secret", id="m1")]
+        self.saver.window(messages, config)
+        self.chat_of(config).purge_message("m1")
+        with self.assertRaisesRegex(ValueError, "purged"):
+            self.saver.window(messages, config)
+
+    def test_run_resumes_with_a_pending_removal_of_it(self):
+        trim = [AIMessage("c", id="c"), *(RemoveMessage(id) for id in "abc")]
+        builder = StateGraph(MessagesState)
+        builder.add_node("trim", lambda _: {"messages": trim}).add_edge(START, "trim")
+        builder.add_node("ask", lambda _: {"messages": interrupt("?")}).add_edge(START, "ask")
+        config, graph = new_thread(), builder.compile(checkpointer=self.saver)
+        graph.invoke({"messages": [HumanMessage(id, id=id) for id in "abq"]}, config)
+        self.chat_of(config).purge_message("a")
+        state = graph.invoke(Command(resume="yes"), config)
+        self.assertEqual([one.content for one in state["messages"]], ["q", "yes"])

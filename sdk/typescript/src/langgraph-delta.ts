@@ -3,7 +3,7 @@ import { coerceMessageLikeToMessage, type BaseMessage, type BaseMessageLike } fr
 import type { DeltaHistory } from './langgraph-reader.js';
 
 /** The id of a RemoveMessage that clears the list. */
-const REMOVE_ALL = '__remove_all__';
+export const REMOVE_ALL = '__remove_all__';
 
 /** Returns the value inside a delta channel's snapshot; any other value as it is. */
 export function unwrapSnapshot(value: unknown): unknown {

@@ -12,6 +12,7 @@ import { mapStoredMessagesToChatMessages, type BaseMessage, type StoredMessage }
 import { append, batches, claim, clientOf, collect, found, mayRead, settingsFor, windowOf, type AdapterOptions, type OwnerOption } from './adapters.js';
 import type { FastpacaClient } from './client.js';
 import { convertForeign, liveSource, windowSource } from './foreign.js';
+import { withCallsOf } from './langgraph-calls.js';
 import type { ContextConfig } from './types.js';
 
 export interface FastpacaChatMessageHistoryOptions extends AdapterOptions, OwnerOption {
@@ -53,7 +54,8 @@ export class FastpacaChatMessageHistory extends BaseListChatMessageHistory {
         : await windowOf<Members>(context, budgetTokens);
     const source = budgetTokens === undefined ? liveSource(context, 1) : windowSource(context, budgetTokens);
     const converted = await convertForeign(messages, ({ metadata }) => Boolean(metadata?.langchain), 'openai', source);
-    return mapStoredMessagesToChatMessages(messages.flatMap((message, n) => withId(message, converted[n])).map(fromMessage));
+    const served = messages.flatMap((message, n) => withId(message, converted[n]));
+    return mapStoredMessagesToChatMessages(served.map(fromMessage)).map((message, n) => withCallsOf(message, served[n]));
   }
 
   async addMessage(message: BaseMessage): Promise<void> {

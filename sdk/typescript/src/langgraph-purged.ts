@@ -15,6 +15,10 @@ export class PurgedMessages {
     this.digests.add(await sha256(key));
   }
 
+  async forget(keys: readonly string[]): Promise<void> {
+    for (const [key] of await this.among(keys)) this.digests.delete(await sha256(key));
+  }
+
   /** Returns the ids of the purged messages among these, by key. */
   async among(keys: readonly string[]): Promise<Map<string, string | undefined>> {
     const purged = new Map<string, string | undefined>();

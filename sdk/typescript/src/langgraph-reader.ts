@@ -10,6 +10,7 @@ import {
 } from '@langchain/langgraph-checkpoint';
 import { legacyCheckpoint, legacyIndex } from './langgraph-legacy.js';
 import { idOf, type CheckpointRecord, type Entry, type Packed, type Packer, type Value, type WritesRecord } from './langgraph-records.js';
+import { withoutVoidRemovals } from './langgraph-removals.js';
 import type { Thread } from './langgraph-thread.js';
 import { Values, damaged } from './langgraph-values.js';
 
@@ -82,7 +83,7 @@ export class Reader {
       config: configOf(threadId, namespace, record.checkpoint),
       checkpoint,
       metadata: await this.packer.unpack<CheckpointMetadata>(parts[1]),
-      pendingWrites: await this.writes(namespace, record.checkpoint),
+      pendingWrites: withoutVoidRemovals(await this.writes(namespace, record.checkpoint), checkpoint.channel_values),
     };
     if (parent !== undefined) tuple.parentConfig = configOf(threadId, namespace, parent);
     return tuple;

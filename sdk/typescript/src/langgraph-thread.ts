@@ -131,6 +131,8 @@ export class Thread {
     // The log still has those that were only removed or replaced.
     for (const { seq } of await this.entries(gone.keys())) gone.delete(seq);
     for (const key of gone.values()) await this.purged.add(key);
+    // Another process may have stored one again.
+    await this.purged.forget(live.flatMap(({ key }) => key ?? []));
     this.formerLive = [];
   }
 

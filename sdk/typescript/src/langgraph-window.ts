@@ -3,6 +3,7 @@ import { ToolMessage, type BaseMessage } from '@langchain/core/messages';
 import type { Limit } from './adapters.js';
 import { estimate } from './fit.js';
 import { convertForeign, windowSource } from './foreign.js';
+import { withCallsOf } from './langgraph-calls.js';
 import { withId } from './langgraph-history.js';
 import { messageOf } from './langgraph-messages.js';
 import { RECORD_ROLE, type Entry, type Packer } from './langgraph-records.js';
@@ -23,7 +24,8 @@ export async function storedWindow(thread: Thread, packer: Packer, window: reado
   const source = thread.foreign.of(entries.filter(({ seq }) => !own.has(seq)), windowSource(thread.context, budgetTokens));
   // Another writer may be a browser. Its metadata must not reach the serializer, or choose a role.
   const converted = await convertForeign(entries, ({ seq }) => own.has(seq), 'openai', source);
-  return Promise.all(entries.flatMap((entry, n) => withId(entry, converted[n])).map(entry => messageOf(entry, packer)));
+  const served = entries.flatMap((entry, n) => withId(entry, converted[n]));
+  return Promise.all(served.map(async entry => withCallsOf(await messageOf(entry, packer), entry)));
 }
 
 /**
@@ -47,7 +49,7 @@ export async function listWindow(
   const { window, listed } = read;
   const served = window.messages.map(entry => {
     const { message } = listed[entry.seq - 1];
-    if (!ToolMessage.isInstance(message) || !isShortened(window.record, entry.seq)) return message;
+    if (!ToolMessage.isInstance(message) || !isShortened(window.record, entry.seq)) return withCallsOf(message, entry);
     return withContent(message, keys ? entry.content : shortenedLike(message, entry));
   });
   return { messages: served, record: renumber(window.record!, read) };

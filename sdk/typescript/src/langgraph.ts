@@ -125,7 +125,7 @@ export class FastpacaSaver extends BaseCheckpointSaver {
     const inSubgraph = namespaceOf(config).includes('|');
     const isState = input.length === state.length && input.every((message, n) => message === state[n]);
     const bothKeys = Promise.all([keysOf(state, this.packer), isState ? undefined : keysOf(input, this.packer)]);
-    return thread.serial(this.owner(config), bothKeys, async ([keys, inputKeys = keys]) => {
+    const served = await thread.serial(this.owner(config), bothKeys, async ([keys, inputKeys = keys]) => {
       await thread.open(settings);
       if (!inSubgraph) thread.isAgent = Boolean(options.strict);
       const isReadable = this.options.messagesKey !== undefined;
@@ -154,6 +154,11 @@ export class FastpacaSaver extends BaseCheckpointSaver {
       thread.turnRecord = record;
       return messages;
     });
+    if (served.length > 0) return served;
+    const [keys] = await bothKeys;
+    const purged = await thread.purged.among(keys);
+    if (purged.size > 0) throw new Error('the messages for this model call were purged; send a new message, with a new id');
+    return served;
   }
 
   /**

@@ -37,6 +37,7 @@ from ..types import Message, Settings
 from ._checkpoint import NewCheckpoint, put_checkpoint
 from ._live import plan
 from ._reader import Reader
+from ._removals import without_void_removals
 from ._results import are_large_results
 from ._thread import Thread
 from ._values import Keyed, capture, is_message_list, keyed, pack, unpack
@@ -200,12 +201,13 @@ class FastpacaSaver(BaseCheckpointSaver[Any]):
     def _tuple(self, reader: Reader, thread_id: object, record: Message) -> CheckpointTuple:
         checkpoint, metadata = (unpack(self.serde, part) for part in record["parts"])
         namespace, parent = record["namespace"], record.get("parent")
+        channels = reader.channels(record)
         return CheckpointTuple(
             config=_config(thread_id, namespace, record["checkpoint"]),
-            checkpoint={**checkpoint, "channel_values": reader.channels(record)},  # type: ignore[typeddict-item]
+            checkpoint={**checkpoint, "channel_values": channels},  # type: ignore[typeddict-item]
             metadata=metadata,
             parent_config=_config(thread_id, namespace, parent) if parent else None,
-            pending_writes=reader.writes(record),
+            pending_writes=without_void_removals(reader.writes(record), channels),
         )
 
     # Writing. Each call serializes its arguments first, because the graph goes on changing them,
@@ -358,7 +360,16 @@ class FastpacaSaver(BaseCheckpointSaver[Any]):
             served, thread.turn_record = list_window(thread, kept, limit, readable)
             return served
 
-        return lambda: self._write(thread, config, attempt, budget)
+        def read() -> builtins.list[BaseMessage]:
+            served = self._write(thread, config, attempt, budget)
+            if not served and any(key in thread.purged for key, _ in messages):
+                raise ValueError(
+                    "the messages for this model call were purged; "
+                    "send a new message, with a new id"
+                )
+            return served
+
+        return read
 
     def pre_model_hook(self, *, budget_tokens: int | None = None) -> Runnable[Any, dict[str, Any]]:
         """Returns a `pre_model_hook` for `create_react_agent` that gives the model the window."""

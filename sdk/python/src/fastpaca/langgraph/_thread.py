@@ -143,6 +143,9 @@ class Thread:
         """Remembers the messages and lists that a reader has restored."""
         for seq, message in reader.loaded_messages.items():
             self._remember(key_of(serde, message), seq)
+        for entry in self.live:  # another process may have stored a purged message again
+            if entry.seq in self.keys:
+                self.purged.pop(self.keys[entry.seq], None)
         known = {one.seq for one in self.lists}
         self.lists.extend(one for one in reader.loaded_lists if one.seq not in known)
 
