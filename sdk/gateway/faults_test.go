@@ -47,16 +47,18 @@ func (g *rig) shardsLedBy(node string) map[uint32]bool {
 func TestCluster(t *testing.T) {
 	suite.Basic(t)
 	g := newRig(t, 3)
-	var all sync.WaitGroup
-	for i := range 9 {
-		all.Go(func() {
-			if res := g.on(g.server.URLs[i%3]).try(chat, "shared", streamed, fmt.Sprint("q", i)); !strings.Contains(res.text, "[DONE]") {
-				t.Errorf("turn %d: %d %s", i, res.status, res.text)
-			}
-		})
-	}
-	all.Wait()
-	history := g.history("shared")
+	shared := g.underOneLeader("shared", func(id string) {
+		var all sync.WaitGroup
+		for i := range 9 {
+			all.Go(func() {
+				if res := g.on(g.server.URLs[i%3]).try(chat, id, streamed, fmt.Sprint("q", i)); !strings.Contains(res.text, "[DONE]") {
+					t.Errorf("turn %d: %d %s", i, res.status, res.text)
+				}
+			})
+		}
+		all.Wait()
+	})
+	history := g.history(shared)
 	require.Len(t, history, 18)
 	require.Equal(t, history[:17], g.last().texts(), "turns on different nodes wait for each other")
 

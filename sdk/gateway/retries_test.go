@@ -53,12 +53,15 @@ func TestSDKRetriesAreStoredOnce(t *testing.T) {
 	g.useMock(dir)
 	proxy := g.losingProxy()
 	for _, way := range []string{"create", "stream"} {
-		before := g.count()
-		g.run(t, dir, "node", "retries.js", proxy, way, way)
-		history := g.ok("GET", contextPath(way)+"/messages?view=live", nil)
+		var before int
+		id := g.underOneLeader(way, func(id string) {
+			before = g.count()
+			g.run(t, dir, "node", "retries.js", proxy, id, way)
+		})
+		history := g.ok("GET", contextPath(id)+"/messages?view=live", nil)
 		want := []string{"question 3", "reply to question 3", "question 4", "found 4", "reply to question 4", "question 5", "reply to question 5"}
 		require.Equal(t, want, regexp.MustCompile(`(reply to )?question \d+|found \d+`).FindAllString(history.text, -1))
-		require.Equal(t, []string{way}, g.listed("prefix="+way), "there is no fork")
+		require.Equal(t, []string{id}, g.listed("prefix="+id), "there is no fork")
 		require.Equal(t, 2+3, g.count()-before, "only the turn that names the conversation calls the model again")
 	}
 }
