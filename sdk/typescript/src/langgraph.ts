@@ -136,12 +136,12 @@ export class FastpacaSaver extends BaseCheckpointSaver {
         return listWindow(thread, input.filter(isKept), isReadable ? inputKeys.filter(isKept) : undefined, { budgetTokens, strict: options.strict });
       };
       const shown = (await thread.liveView()).flatMap(({ key }) => key ?? []);
-      const kept = await thread.purged.dropFrom(keys);
       // A subgraph's private messages must not displace the conversation.
-      if (!isReadable || (inSubgraph && shown.some((key, n) => key !== kept[n]))) return (await ofInput()).messages;
+      const isPrivate = inSubgraph && !startsWith(await thread.purged.dropFrom(keys), shown);
+      if (!isReadable || isPrivate) return (await ofInput()).messages;
       // LangGraph saves checkpoints in the background, so the live view may be a step behind.
       const running: string = config.configurable?.checkpoint_map?.[''] ?? '';
-      if (inputKeys.length === keys.length && inputKeys.every((key, n) => key === keys[n])) {
+      if (inputKeys.length === keys.length && startsWith(keys, inputKeys)) {
         const window = await thread.showAndRead(settings, keys, budgetTokens);
         thread.hookCheckpoint = running;
         if (options.strict) requireStepFits(window, budgetTokens);
@@ -359,6 +359,10 @@ export class FastpacaSaver extends BaseCheckpointSaver {
       if (hasOwner(info, owner)) yield decodeURIComponent(info.id.slice(this.prefix.length));
     }
   }
+}
+
+function startsWith(keys: readonly string[], prefix: readonly string[]): boolean {
+  return prefix.every((key, n) => key === keys[n]);
 }
 
 function namespaceOf(config: RunnableConfig): string {
