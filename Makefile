@@ -70,7 +70,7 @@ test-deps: ## install what make test-all needs: Debian packages (as root or by s
 	.ci/install-packages
 	sdk/python/test-envs.sh
 	deploy/tools/helm.sh install
-	sdk/gateway/llama/server.sh install
+	e2e/gateway/llama/server.sh install
 
 # The compiler, the linker and the linters take a seventh less time if they collect less often.
 LAZY_GC := GOGC=400
@@ -90,19 +90,19 @@ SUITE = FASTPACA_TEST_ALL=1 $(STATIC) $(TEST) -p 2 -timeout 14m
 # By default, a program with the race detector sleeps for a second before it exits.
 RACE = FASTPACA_TEST_ALL=1 CGO_ENABLED=1 $(TRIMPATH) GORACE="atexit_sleep_ms=0 $$GORACE" $(TEST) -race -p 2 -timeout 20m
 
-# sdk/script, sdk/surface and sdk/transport need only Go, so `make test` runs all their tests.
-SDK_PKGS = $(shell $(GO) list ./sdk/... | grep -vE '/sdk/(browser|script|surface|transport)$$') \
+# e2e/script, e2e/surface and e2e/transport need only Go, so `make test` runs all their tests.
+SDK_PKGS = $(shell $(GO) list ./e2e/... ./sdk/... | grep -vE '/e2e/(browser|script|surface|transport)$$') \
   ./cmd/lint/scripts ./jepsen/released/clients
 # Every package runs under the race detector unless it is named here, because it only drives other
 # processes or has no concurrency. `make test`, `make integration` or `make e2e` runs those.
-NO_RACE := /(jepsen|cmd/lint|deploy|sdk)(/|$$)|/(raft|cluster/place|cluster/found|internal/suite/(runner|typecheck))$$
+NO_RACE := /(jepsen|cmd/lint|deploy|sdk|e2e)(/|$$)|/(raft|cluster/place|cluster/found|internal/suite/(runner|typecheck))$$
 NO_RACE := $(NO_RACE)|/(store/body|bench/chart|bench/hist|internal/(backoff|bitfix|sse|utf))$$
 NO_RACE := $(NO_RACE)|/(window|window/selector|shard/state/legacy|store/edit|transfer/chatfile|internal/jsonscan|feature/markdown)$$
 # The first two lists run whole clusters in one process, and the detector makes each idle Raft group
 # costly. In all lists the longest packages come first, so that none is left to run alone at the end.
 RACE_FEW := ./cmd/fastpaca/node ./cluster ./shard
 RACE_CLUSTERS := ./archive ./cmd/fastpaca
-RACE_OTHERS = ./httpd ./archive/s3 ./wal ./sdk/transport \
+RACE_OTHERS = ./httpd ./archive/s3 ./wal ./e2e/transport \
   $(filter-out $(shell $(GO) list $(RACE_FEW) $(RACE_CLUSTERS)),$(shell $(GO) list ./... | grep -vE '$(NO_RACE)'))
 # $(call callers,Sweep) is a regular expression for the tests that call suite.Sweep, and
 # $(call caller-pkgs,Sweep) lists their packages.
@@ -135,7 +135,7 @@ vet-darwin: ## check that the product, the tests and their helpers compile for m
 # The longest packages come first, so that none is left to run alone at the end. Tests of servers
 # often wait, so four packages run at a time.
 unit: build $(REPORTER) ## the tests of make test, without the linters
-	$(STATIC) $(TEST) -p 4 ./httpd ./shard ./cluster ./jepsen ./sdk/gateway ./shard/state ./window ./tokenize ./wal ./...
+	$(STATIC) $(TEST) -p 4 ./httpd ./shard ./cluster ./jepsen ./e2e/gateway ./shard/state ./window ./tokenize ./wal ./...
 
 race: race-few race-clusters race-others sweeps ## all concurrent code under the race detector, with the long tests and test-archive
 
@@ -161,16 +161,16 @@ test-archive: build $(REPORTER) ## Postgres, PgBouncer and S3
 	$(RACE) ./archive/... ./cmd/fastpaca/node
 
 integration: build $(REPORTER) ## the next three suites at once, except what make untimed runs
-	FASTPACA_TEST_REST=1 $(SUITE) -skip $(call callers,Untimed) ./sdk/conformance ./sdk/browser ./sdk/python ./deploy $(SDK_PKGS)
+	FASTPACA_TEST_REST=1 $(SUITE) -skip $(call callers,Untimed) ./e2e/conformance ./e2e/browser ./sdk/python ./deploy $(SDK_PKGS)
 
 test-sdk: build $(REPORTER) ## the TypeScript and Python clients, and their linters
 	$(SUITE) $(SDK_PKGS)
 
 test-model: build $(REPORTER) ## conversations with llama-server, or with the provider in FASTPACA_TEST_MODEL_URL; part of test-sdk
-	$(SUITE) ./sdk/gateway -run '^TestModel$$'
+	$(SUITE) ./e2e/gateway -run '^TestModel$$'
 
 test-browser: build $(REPORTER) ## the console and the examples in Chromium
-	$(SUITE) ./sdk/browser
+	$(SUITE) ./e2e/browser
 
 test-packages: build $(REPORTER) ## deb, rpm, Helm chart, Dockerfile, Prometheus rules, workflows; needs root
 	$(SUITE) ./deploy
@@ -180,7 +180,7 @@ e2e: build $(REPORTER) ## the real binary: upgrades, faults, a full disk (needs 
 
 # .ci/run runs this at low priority, while tests that mostly wait leave the processors idle.
 precompile: $(REPORTER) ## fill the caches with the tools and packages that the suites would otherwise build or install
-	-$(SUITE) -timeout 40m -run '^TestInstall$$' ./sdk/script
+	-$(SUITE) -timeout 40m -run '^TestInstall$$' ./e2e/script
 	$(STATIC) $(LAZY_GC) $(GO) run ./archive/testserver/install
 	CGO_ENABLED=1 $(TRIMPATH) $(LAZY_GC) $(GO) list -race -test -deps -export -tags fewshards $(RACE_FEW) >/dev/null
 	CGO_ENABLED=1 $(TRIMPATH) $(LAZY_GC) $(GO) list -race -test -deps -export $(call caller-pkgs,AllShards) $(RACE_CLUSTERS) $(RACE_OTHERS) >/dev/null
@@ -240,10 +240,10 @@ archive-outage: build ## Postgres stops for a minute under load, frozen and kill
 	FASTPACA_TEST_ALL=1 FASTPACA_BIN=$(CURDIR)/bin/fastpaca $(GO) test -count=1 -timeout 30m -v -run TestArchiveOutage ./cmd/fastpaca/node -outage 1m
 
 proxies: build ## Chromium behind nginx, haproxy and Caddy with the files of deploy/proxy; about 5 minutes
-	FASTPACA_TEST_ALL=1 FASTPACA_BIN=$(CURDIR)/bin/fastpaca $(GO) test -count=1 -timeout 30m -v -run TestProxies ./sdk/browser -proxies
+	FASTPACA_TEST_ALL=1 FASTPACA_BIN=$(CURDIR)/bin/fastpaca $(GO) test -count=1 -timeout 30m -v -run TestProxies ./e2e/browser -proxies
 
 silence: build ## streams of the usual client libraries, over 100 s in which nobody writes
-	FASTPACA_TEST_ALL=1 FASTPACA_BIN=$(CURDIR)/bin/fastpaca $(GO) test -count=1 -timeout 15m -v ./sdk/streams -silence 100s
+	FASTPACA_TEST_ALL=1 FASTPACA_BIN=$(CURDIR)/bin/fastpaca $(GO) test -count=1 -timeout 15m -v ./e2e/streams -silence 100s
 
 bench: build ## speed as ratios to baselines measured in the same run; writes bench/out/result.json
 	$(GO) run ./bench

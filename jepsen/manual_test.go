@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/fastpaca/context-store/sdk/script"
+	"github.com/fastpaca/context-store/e2e/script"
 )
 
 // TestReadme runs every command of the README against the real server and compares every output

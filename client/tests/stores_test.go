@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/fastpaca/context-store/client"
-	"github.com/fastpaca/context-store/sdk/script"
+	"github.com/fastpaca/context-store/e2e/script"
 	"github.com/stretchr/testify/require"
 )
 

@@ -45,7 +45,7 @@ func checkGenerated(t *testing.T, page string, lines []string) {
 func serverSources(t *testing.T) (*token.FileSet, []source) {
 	fset, all := load(t)
 	return fset, slices.DeleteFunc(slices.Clone(all), func(s source) bool {
-		return s.test || slices.Contains([]string{"bench", "jepsen", "sdk", "client", "examples"}, top(s.pkg))
+		return s.test || slices.Contains([]string{"bench", "jepsen", "sdk", "e2e", "client", "examples"}, top(s.pkg))
 	})
 }
 

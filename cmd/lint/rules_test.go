@@ -40,7 +40,7 @@ var layer = map[string]int{
 	"feature": 25,
 	// The launcher of servers, for the tests of the binary, too.
 	"bench/proc": 40,
-	"bench":      50, "jepsen": 60, "cmd/lint": 60, "deploy": 60, "sdk": 60,
+	"bench":      50, "jepsen": 60, "cmd/lint": 60, "deploy": 60, "sdk": 60, "e2e": 60,
 }
 
 // pure lists the packages that must be step functions over plain values: no clock, no random source,
@@ -400,7 +400,7 @@ func exportedReceiver(d *ast.FuncDecl) bool {
 }
 
 // topLevel is what the repository may track at its top level.
-var topLevel = strings.Fields("raft wal shard ring window httpd tokenize cmd bench jepsen cluster archive store feature internal client examples docs sdk deploy " +
+var topLevel = strings.Fields("raft wal shard ring window httpd tokenize cmd bench jepsen cluster archive store feature internal client examples docs sdk e2e deploy " +
 	"go.mod go.sum Makefile PERF.md README.md CHANGELOG.md LICENSE .gitignore .ci .github")
 
 // TestOnlyFixedTopLevel checks tracked files only: a contributor's notes and editor settings may

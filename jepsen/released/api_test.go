@@ -130,7 +130,7 @@ func TestEveryRouteIsRecorded(t *testing.T) {
 				continue
 			}
 			if strings.Contains(route, "/conversations") {
-				continue // with ids made by chance: OpenAI's packages use them in sdk/conformance
+				continue // with ids made by chance: OpenAI's packages use them in e2e/conformance
 			}
 			// The bodies of a backup are private to fastpaca backup and fastpaca restore.
 			if !good[route] && route != "POST /v1/cluster/backup" {

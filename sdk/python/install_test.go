@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/fastpaca/context-store/sdk/script"
+	"github.com/fastpaca/context-store/e2e/script"
 )
 
 // TestInstalled installs the package outside the checkout, in each way that users do, and runs the

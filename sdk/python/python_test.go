@@ -12,9 +12,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/fastpaca/context-store/e2e/script"
+	"github.com/fastpaca/context-store/e2e/transport"
 	"github.com/fastpaca/context-store/internal/suite"
-	"github.com/fastpaca/context-store/sdk/script"
-	"github.com/fastpaca/context-store/sdk/transport"
 )
 
 // settings let the tests make tokens, and feeds of one conversation end quickly.
@@ -96,7 +96,7 @@ func test(t *testing.T, python string, server *script.Server, modules ...string)
 	text := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: secure.Certificate().Raw})
 	require.NoError(t, os.WriteFile(authority, text, 0o644))
 
-	env := append(clientEnv(server), "PYTHONPATH=../src:../../conformance",
+	env := append(clientEnv(server), "PYTHONPATH=../src:../../../e2e/conformance",
 		"FASTPACA_TLS_URL="+secure.URL, "FASTPACA_TLS_CA="+authority)
 	run(t, "tests", env, python, append([]string{"-m", "unittest"}, modules...)...)
 }

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/fastpaca/context-store/sdk/script"
+	"github.com/fastpaca/context-store/e2e/script"
 
 	"github.com/stretchr/testify/require"
 )

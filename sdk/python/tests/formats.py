@@ -4,7 +4,7 @@ import json
 import re
 from pathlib import Path
 
-_FILE = json.loads((Path(__file__).parents[2] / "conformance" / "formats.json").read_text())
+_FILE = json.loads((Path(__file__).parents[3] / "e2e" / "conformance" / "formats.json").read_text())
 CHATS: dict[str, list[dict]] = _FILE["chats"]
 FACTS: list[str] = _FILE["facts"]
 

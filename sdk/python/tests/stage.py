@@ -1,4 +1,4 @@
-"""The servers of the tests. sdk/script starts them, and tells where they are."""
+"""The servers of the tests. e2e/script starts them, and tells where they are."""
 
 import contextlib
 import faulthandler

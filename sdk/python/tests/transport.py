@@ -1,4 +1,4 @@
-"""Makes the calls of the transport cases that all clients share (RunForking in sdk/transport).
+"""Makes the calls of the transport cases that all clients share (RunForking in e2e/transport).
 
 Usage: python transport.py blocking|asyncio
 """

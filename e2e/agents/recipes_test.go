@@ -1,0 +1,184 @@
+package agents
+
+import (
+	"fmt"
+	"image"
+	"image/png"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/e2e/script"
+)
+
+const (
+	recipeModel = "gpt-5"
+	answerWords = 1000
+)
+
+// thirdParty is a client that we did not write.
+type thirdParty struct {
+	name      string
+	questions int
+	limit     int               // of the model
+	call      toolCall          // of a tool that the client has
+	settings  map[string]string // of the node
+	// converse asks the questions, and returns what the client has printed.
+	converse func(w *workspace, prompts []string) string
+}
+
+var lookup = toolCall{name: "lookup", arguments: `{"sku":"A-19"}`}
+
+var thirdParties = []thirdParty{
+	{
+		// The history outgrows the model after the compaction, so the gateway has to cut it.
+		name: "AI SDK", questions: 9, limit: 6000, call: lookup,
+		converse: func(w *workspace, prompts []string) string {
+			return w.runModule("aisdk.js", w.recipe("AI SDK", "js"), prompts)
+		},
+	},
+	{
+		name: "LangChain", questions: 6, limit: 6000, call: lookup,
+		converse: func(w *workspace, prompts []string) string {
+			return w.runModule("langchain.js", w.recipe("LangChain", "js"), prompts)
+		},
+	},
+	{
+		name: "pi", questions: 7, limit: 32000, call: toolCall{name: "read", arguments: `{"path":"stock.txt"}`},
+		converse: conversePi,
+	},
+	{
+		name: "Codex", questions: 4, limit: 32000, call: toolCall{name: "view_image", arguments: `{"path":"saddle.png"}`},
+		settings: map[string]string{"FASTPACA_GATEWAY_CONTEXT_FROM": "header:session-id"},
+		converse: converseCodex,
+	},
+}
+
+func conversePi(w *workspace, prompts []string) string {
+	w.env = append(w.env, "PI_CONTEXT=pi-1")
+	w.write("stock.txt", "The A-19 is in stock.")
+	w.write(".pi/agent/models.json", w.recipe("pi", "json"))
+	w.write(".pi/agent/settings.json", `{"compaction":{"reserveTokens":1000,"keepRecentTokens":1500},"retry":{"enabled":false}}`)
+	return w.run("pi.js", prompts...)
+}
+
+// codexSettings makes Codex compact early, and turns off all that would reach another host.
+const codexSettings = `model_auto_compact_token_limit = 13500
+check_for_update_on_startup = false
+web_search = "disabled"
+analytics.enabled = false
+feedback.enabled = false
+otel = { exporter = "none", metrics_exporter = "none", trace_exporter = "none" }
+features.api_key_model_discovery = false
+features.model_catalog_lookup = false
+features.apps = false
+features.plugins = false
+features.remote_plugin = false
+features.daemon_auto_start = false
+features.daemon_updates = false
+features.shell_snapshot = false
+features.unbounded_connection_retries = false
+`
+
+func converseCodex(w *workspace, prompts []string) (out string) {
+	// Unlike a shell command, viewing an image needs no sandbox on the machine of the test.
+	var picture strings.Builder
+	require.NoError(w.t, png.Encode(&picture, image.NewGray(image.Rect(0, 0, 8, 8))))
+	w.write("saddle.png", picture.String())
+	w.write(".codex/config.toml", codexSettings+w.recipe("Codex", "toml"))
+	args := []string{"exec", "--skip-git-repo-check"}
+	for _, prompt := range prompts {
+		out += w.run("node_modules/.bin/codex", append(args, prompt)...)
+		args = []string{"exec", "--skip-git-repo-check", "resume", "--last"}
+	}
+	return out
+}
+
+// assistant returns a model that calls a tool once for each question, and then replies to it.
+func assistant(call toolCall) func(*exchange) message {
+	question, summaries := 0, 0
+	return func(x *exchange) message {
+		last := x.messages[len(x.messages)-1]
+		if len(x.toolNames()) == 0 || strings.Contains(last.text, "COMPACTION") {
+			summaries++
+			return message{role: "assistant", text: fmt.Sprintf("summary-%04d", summaries)}
+		}
+		if strings.Contains(contentOf(x.messages), fmt.Sprintf("question-%04d", question+1)) {
+			question++
+			call.id = fmt.Sprintf("call_%04d", question)
+			return message{role: "assistant", calls: []toolCall{call}}
+		}
+		return message{role: "assistant", text: fmt.Sprintf("reply-%04d%s", question, words(answerWords))}
+	}
+}
+
+// TestRecipes holds a conversation with tools past a compaction with each recipe of the manual.
+func TestRecipes(t *testing.T) {
+	packages := script.Install(t)
+	for _, party := range thirdParties {
+		t.Run(party.name, func(t *testing.T) {
+			t.Parallel()
+			g := newRig(t, party.settings)
+			model := g.provider.add(recipeModel, party.limit, assistant(party.call))
+			var prompts []string
+			for n := 1; n <= party.questions; n++ {
+				prompts = append(prompts, fmt.Sprintf("question-%04d", n))
+			}
+			out := party.converse(newWorkspace(t, g, packages), prompts)
+
+			for n := 1; n <= party.questions; n++ {
+				require.Contains(t, out, fmt.Sprintf("reply-%04d", n))
+			}
+			checkExchanges(t, model.take())
+			checkStored(t, g, party.questions)
+		})
+	}
+}
+
+// checkExchanges requires that the client has compacted, and that the model then read the summary
+// in place of the first reply.
+func checkExchanges(t *testing.T, exchanges []*exchange) {
+	rejected, compacted := 0, false
+	for _, x := range exchanges {
+		t.Logf("read %v, %d tokens, error %v", marksOf(x.messages), x.tokens, x.err)
+		if x.err != nil {
+			require.ErrorIs(t, x.err, errTooLong)
+			rejected++
+			continue
+		}
+		read := contentOf(x.messages)
+		if len(x.toolNames()) > 0 && strings.Contains(read, "summary-") {
+			compacted = true
+			require.False(t, strings.Contains(read, "reply-0001"), "the model read what the client has compacted")
+		}
+	}
+	require.True(t, compacted, "the model never read a summary")
+	require.LessOrEqual(t, rejected, maxRejections)
+}
+
+// checkStored requires each question, tool step and reply in the store, in a few contexts.
+func checkStored(t *testing.T, g *rig, questions int) {
+	const maxContexts = 6 // the conversation, and the requests of two compactions
+	ids := g.contexts(t, "")
+	for _, id := range ids {
+		t.Logf("%s has %v", id, marksIn(jsonText(g.log(t, id))))
+	}
+	require.LessOrEqual(t, len(ids), maxContexts)
+
+	copies := map[string]int{}
+	for _, m := range g.logs(t, "") {
+		for _, mark := range regexp.MustCompile(`"(question-|reply-|call_)\d{4}`).FindAllString(jsonText(m), -1) {
+			copies[mark[1:]]++
+		}
+	}
+	for n := 1; n <= questions; n++ {
+		// The id of a call is also in its result.
+		for kind, least := range map[string]int{"question-": 1, "reply-": 1, "call_": 2} {
+			mark := fmt.Sprintf("%s%04d", kind, n)
+			require.GreaterOrEqual(t, copies[mark], least, mark)
+			require.LessOrEqual(t, copies[mark], least*maxStorage, mark)
+		}
+	}
+}

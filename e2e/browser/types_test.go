@@ -1,0 +1,20 @@
+package browser
+
+import (
+	"os/exec"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/e2e/script"
+	"github.com/fastpaca/context-store/internal/suite"
+)
+
+// TestConsoleTypes has TypeScript check the console's modules by the types in their comments.
+func TestConsoleTypes(t *testing.T) {
+	suite.Untimed(t)
+	suite.Need(t, suite.Browser)
+	dir := script.Install(t)
+	out, err := exec.Command("node", dir+"/node_modules/typescript/lib/tsc.js", "-p", "../../httpd/console/jsconfig.json").CombinedOutput()
+	require.NoError(t, err, "%s", out)
+}

@@ -1,0 +1,55 @@
+package conformance
+
+import (
+	"os"
+	"path/filepath"
+	"sync"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/e2e/script"
+)
+
+// TestAIChat has useChat and streamText of the npm package ai keep chats in the server: version 7
+// on one node, version 6 on three, which are also killed in the middle of an answer.
+func TestAIChat(t *testing.T) {
+	dir := installClient(t)
+	seven := aiSeven(t, dir)
+	t.Parallel()
+	run := func(dir string, server *script.Server, tests ...string) {
+		t.Helper()
+		require.NoError(t, server.Start(nil))
+		node(t, dir, server.Env(), append([]string{"--test", "--test-concurrency=1", "--test-timeout=180000"}, tests...)...)
+	}
+	run(seven, script.NewServer(t), "chat.test.js", "steps.test.js", "large.test.js")
+	run(dir, script.NewServer(t), "ai/steps.test.js") // it counts requests, which a cluster may make it repeat
+	run(dir, script.NewCluster(t, 3), "ai/chat.test.js", "ai/readme.test.js", "ai/kill.test.js")
+}
+
+// TestAISevenTypes checks the adapter's source against version 7. The package is built with version 6.
+func TestAISevenTypes(t *testing.T) {
+	dir := installClient(t)
+	source := filepath.Join(aiSeven(t, dir), "src")
+	require.NoError(t, os.RemoveAll(source))
+	require.NoError(t, os.CopyFS(source, os.DirFS("../../sdk/typescript/src")))
+	t.Parallel()
+	node(t, dir, nil, "node_modules/typescript/bin/tsc", "--strict", "--skipLibCheck", "--noEmit",
+		"--target", "es2022", "--module", "nodenext", filepath.Join(source, "ai.ts"))
+}
+
+var sevenOnce sync.Once
+
+// aiSeven returns a directory below dir with the same tests, where ai is version 7.
+func aiSeven(t *testing.T, dir string) string {
+	t.Helper()
+	seven := filepath.Join(dir, "ai7")
+	sevenOnce.Do(func() {
+		require.NoError(t, os.RemoveAll(seven))
+		require.NoError(t, os.CopyFS(seven, os.DirFS(filepath.Join(dir, "ai"))))
+		own := filepath.Join(seven, "node_modules/@fastpaca/fastpaca")
+		require.NoError(t, os.CopyFS(own, os.DirFS(filepath.Join(dir, "node_modules/@fastpaca/fastpaca"))))
+		require.NoError(t, os.Symlink(filepath.Join(dir, "node_modules/ai7"), filepath.Join(seven, "node_modules/ai")))
+	})
+	return seven
+}

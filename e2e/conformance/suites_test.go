@@ -1,0 +1,27 @@
+package conformance
+
+import (
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/e2e/script"
+)
+
+// TestNodeSuites runs the suites of Node's test runner that need only a running server: real
+// LangGraph graphs, the client's calls, and the data that the released adapters stored.
+func TestNodeSuites(t *testing.T) {
+	dir, server := installClient(t), script.NewServer(t)
+	t.Parallel()
+	require.NoError(t, server.Start(nil))
+	fixture, err := filepath.Abs("testdata/adapters-0.2.json")
+	require.NoError(t, err)
+	for _, file := range []string{
+		"langgraph/seeded.test.js", "langgraph/size.test.js", "langgraph/thread.test.js", "langgraph/purge.test.js",
+		"langgraph/budget.test.js", "agents/budget.test.js", "client/calls.test.js", "client/turn.test.js",
+		"client/formats.test.js", "released/load.test.js", "agents/window.test.js", "client/owner.test.js",
+	} {
+		t.Run(file, func(t *testing.T) { t.Log(node(t, dir, append(server.Env(), "FIXTURE="+fixture), file)) })
+	}
+}
