@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/bench/hist"
-	"github.com/fastpaca/context-store/bench/proc"
 	"github.com/fastpaca/context-store/bench/report"
+	"github.com/fastpaca/context-store/internal/proc"
 )
 
 const (

@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/bench/load"
-	"github.com/fastpaca/context-store/bench/proc"
 	"github.com/fastpaca/context-store/bench/report"
+	"github.com/fastpaca/context-store/internal/proc"
 )
 
 // Kinds of server, as they appear in the results.

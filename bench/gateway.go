@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/bench/hist"
-	"github.com/fastpaca/context-store/bench/proc"
+	"github.com/fastpaca/context-store/internal/proc"
 )
 
 const (

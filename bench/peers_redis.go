@@ -6,7 +6,7 @@ import (
 
 	"github.com/fastpaca/context-store/bench/load"
 	"github.com/fastpaca/context-store/bench/peers"
-	"github.com/fastpaca/context-store/bench/proc"
+	"github.com/fastpaca/context-store/internal/proc"
 )
 
 const kindRedis = "redis"

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/bench/hist"
-	"github.com/fastpaca/context-store/bench/proc"
 	"github.com/fastpaca/context-store/bench/report"
+	"github.com/fastpaca/context-store/internal/proc"
 )
 
 // storageScenario runs only where -only names it, because it writes many gigabytes.

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/bench/hist"
-	"github.com/fastpaca/context-store/bench/proc"
 	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/internal/proc"
 )
 
 // replaceScenario runs only where -only names it, because it writes many gigabytes.

@@ -8,7 +8,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"github.com/stretchr/testify/require"
 
-	"github.com/fastpaca/context-store/bench/proc"
+	"github.com/fastpaca/context-store/internal/proc"
 	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/internal/testos"
 )

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/bench/hist"
-	"github.com/fastpaca/context-store/bench/proc"
 	"github.com/fastpaca/context-store/bench/report"
+	"github.com/fastpaca/context-store/internal/proc"
 )
 
 // wholeScenario runs only where -only names it, because it needs nginx and Redis.

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/bench/peers"
-	"github.com/fastpaca/context-store/bench/proc"
 	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/internal/proc"
 )
 
 // The ways in which an application has a whole turn, and the model that they call.

@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fastpaca/context-store/archive/testserver"
 	"github.com/fastpaca/context-store/cluster/found"
 	"github.com/fastpaca/context-store/cluster/steer"
+	"github.com/fastpaca/context-store/internal/proc"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/stretchr/testify/require"
@@ -86,7 +86,7 @@ type loopback struct{}
 
 // listenAnywhere listens on a reserved port, so that a node that was stopped finds it free again.
 func (l loopback) listenAnywhere() (net.Listener, error) {
-	port, err := testserver.FreePort()
+	port, err := proc.FreePort()
 	if err != nil {
 		return nil, err
 	}

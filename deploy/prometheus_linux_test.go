@@ -28,8 +28,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/fastpaca/context-store/archive/testserver"
-	"github.com/fastpaca/context-store/bench/proc"
 	"github.com/fastpaca/context-store/e2e/script"
+	"github.com/fastpaca/context-store/internal/proc"
 	"github.com/fastpaca/context-store/internal/suite"
 )
 

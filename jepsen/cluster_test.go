@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fastpaca/context-store/bench/proc"
+	"github.com/fastpaca/context-store/internal/proc"
 	"github.com/fastpaca/context-store/internal/suite"
 
 	"github.com/stretchr/testify/require"

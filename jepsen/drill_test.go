@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fastpaca/context-store/archive/testserver"
+	"github.com/fastpaca/context-store/internal/proc"
 	"github.com/fastpaca/context-store/internal/suite"
 
 	"github.com/stretchr/testify/require"
@@ -44,7 +44,7 @@ func TestDrill(t *testing.T) {
 	c.start()
 
 	t.Setenv("PATH", filepath.Join(p.dir, "bin")+":"+os.Getenv("PATH"))
-	firstPort, err := testserver.FreePorts(3)
+	firstPort, err := proc.FreePorts(3)
 	require.NoError(t, err)
 	t.Setenv("DRILL_PORT", strconv.Itoa(firstPort))
 	stop := make(chan struct{})

@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/archive/testserver"
-	"github.com/fastpaca/context-store/bench/proc"
+	"github.com/fastpaca/context-store/internal/proc"
 	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/internal/testos"
 

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fastpaca/context-store/bench/proc"
+	"github.com/fastpaca/context-store/internal/proc"
 	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/internal/unusual"
 	"github.com/fastpaca/context-store/jepsen/inputs"

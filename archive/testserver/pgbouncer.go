@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"syscall"
 	"testing"
+
+	"github.com/fastpaca/context-store/internal/proc"
 )
 
 // poolerConfig shares few server connections among all clients, so that a client finds another
@@ -40,7 +42,7 @@ func (p *Postgres) NewPgBouncer(t testing.TB) (addr string) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	port, err := FreePort()
+	port, err := proc.FreePort()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fastpaca/context-store/internal/proc"
 	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/jackc/pgx/v5"
 )
@@ -87,7 +88,7 @@ func (p *Postgres) Start() error {
 		port := p.port
 		if port == 0 {
 			var err error
-			if port, err = FreePort(); err != nil {
+			if port, err = proc.FreePort(); err != nil {
 				return err
 			}
 		}

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fastpaca/context-store/internal/proc"
 	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
@@ -85,7 +86,7 @@ func (s *S3) Start() error {
 		port := s.port
 		if port == 0 {
 			var err error
-			if port, err = FreePort(); err != nil {
+			if port, err = proc.FreePort(); err != nil {
 				return err
 			}
 		}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/fastpaca/context-store/bench/proc"
+	"github.com/fastpaca/context-store/internal/proc"
 )
 
 func TestRetriesGoToTheNextNodeWithTheSameKey(t *testing.T) {

@@ -30,7 +30,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/fastpaca/context-store/bench/proc"
+	"github.com/fastpaca/context-store/internal/proc"
 )
 
 // settleTime lets the work of filling the conversations end before the measurement.

@@ -38,9 +38,7 @@ var layer = map[string]int{
 	"store": 20,
 	// Features compose operations through the client, and httpd mounts them.
 	"feature": 25,
-	// The launcher of servers, for the tests of the binary, too.
-	"bench/proc": 40,
-	"bench":      50, "jepsen": 60, "cmd/lint": 60, "deploy": 60, "sdk": 60, "e2e": 60,
+	"bench":   50, "jepsen": 60, "cmd/lint": 60, "deploy": 60, "sdk": 60, "e2e": 60,
 }
 
 // pure lists the packages that must be step functions over plain values: no clock, no random source,

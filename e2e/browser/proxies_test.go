@@ -26,8 +26,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/fastpaca/context-store/archive/testserver"
-	"github.com/fastpaca/context-store/bench/proc"
 	"github.com/fastpaca/context-store/e2e/script"
+	"github.com/fastpaca/context-store/internal/proc"
 )
 
 var proxies = flag.Bool("proxies", false, "try the files of deploy/proxy, which takes nginx, haproxy and Caddy")

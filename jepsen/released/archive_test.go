@@ -4,7 +4,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/fastpaca/context-store/bench/proc"
+	"github.com/fastpaca/context-store/internal/proc"
 	"github.com/fastpaca/context-store/internal/suite"
 
 	"github.com/stretchr/testify/require"

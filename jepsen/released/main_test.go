@@ -9,7 +9,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/fastpaca/context-store/bench/proc"
+	"github.com/fastpaca/context-store/internal/proc"
 
 	"github.com/stretchr/testify/require"
 )

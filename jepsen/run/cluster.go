@@ -18,7 +18,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/fastpaca/context-store/bench/proc"
+	"github.com/fastpaca/context-store/internal/proc"
 	"github.com/fastpaca/context-store/internal/testos"
 	"github.com/fastpaca/context-store/jepsen/faults"
 	"github.com/fastpaca/context-store/jepsen/run/lan"

@@ -15,6 +15,7 @@ import (
 
 	"github.com/fastpaca/context-store/archive/testserver"
 	"github.com/fastpaca/context-store/internal/ops"
+	"github.com/fastpaca/context-store/internal/proc"
 	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/jackc/pgx/v5"
 	"github.com/minio/minio-go/v7"
@@ -53,7 +54,7 @@ const patience = 2 * time.Minute
 
 func startServer(t *testing.T, dir string, env map[string]string, change ...func(*settings)) *archivingServer {
 	t.Helper()
-	port, err := testserver.FreePort()
+	port, err := proc.FreePort()
 	require.NoError(t, err)
 	s := launchServer(t, fmt.Sprint("127.0.0.1:", port), dir, env, change...)
 	s.ready()

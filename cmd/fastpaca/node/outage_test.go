@@ -20,7 +20,7 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/archive/testserver"
-	"github.com/fastpaca/context-store/bench/proc"
+	"github.com/fastpaca/context-store/internal/proc"
 	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"

@@ -19,11 +19,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fastpaca/context-store/archive/testserver"
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/cluster/backup"
 	"github.com/fastpaca/context-store/cmd/fastpaca/cmdline"
 	"github.com/fastpaca/context-store/cmd/fastpaca/transfer"
+	"github.com/fastpaca/context-store/internal/proc"
 	"github.com/fastpaca/context-store/internal/upstream"
 	"github.com/stretchr/testify/require"
 )
@@ -387,7 +387,7 @@ func TestSummarizerInACluster(t *testing.T) {
 	m := newMockModel(t)
 	var addrs []string
 	for range 3 {
-		port, err := testserver.FreePort()
+		port, err := proc.FreePort()
 		require.NoError(t, err)
 		addrs = append(addrs, fmt.Sprint("127.0.0.1:", port))
 	}

@@ -1,5 +1,5 @@
-// Package proc starts the servers that are measured as processes of their own, and reads what the kernel knows of
-// them: CPU time, memory, bytes read and written. Linux only.
+// Package proc starts servers as processes of their own, for tests and benchmarks. It finds them
+// free ports, and on Linux reads their CPU time, memory, and bytes read and written.
 package proc
 
 import (
@@ -16,7 +16,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/fastpaca/context-store/archive/testserver"
 	"github.com/fastpaca/context-store/internal/testos"
 )
 
@@ -151,7 +150,7 @@ func (c *Child) WaitReady(ctx context.Context, path string, from time.Time, time
 
 // FreeAddr returns a loopback address that nothing listens on now, and that no connection is given meanwhile.
 func FreeAddr() (netip.AddrPort, error) {
-	port, err := testserver.FreePort()
+	port, err := FreePort()
 	if err != nil {
 		return netip.AddrPort{}, fmt.Errorf("find a free port: %w", err)
 	}

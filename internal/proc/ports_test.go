@@ -1,4 +1,4 @@
-package testserver
+package proc
 
 import (
 	"fmt"
