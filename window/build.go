@@ -31,6 +31,16 @@ type Request struct {
 	// Count is needed for messages that lose parts, to skip_parts or to a cut between their steps.
 	// If it is nil, these are estimated.
 	Count selector.Counter
+	// Room is asked for the size of the messages before any is loaded from disk. It may be nil.
+	Room interface{ Reserve(bytes int) error }
+	// Record says that the window will be described for the record of a turn.
+	Record bool
+}
+
+// needsExplanation reports whether AppendLeftOut will follow. The gateway records every window of
+// stored messages.
+func (r *Request) needsExplanation() bool {
+	return r.Record || r.Render.Explain || r.Render.Gateway && !r.Turn.Unstored
 }
 
 // ErrHistory means that the state.History of a Build has failed.
@@ -66,13 +76,23 @@ type Window struct {
 }
 
 // Build fills w from v, which must not change while w is in use. history has the messages that
-// have left memory. The error is ErrHistory, a *BudgetError, an *OverheadError, or that of state.Pins.Load.
+// have left memory. The error is ErrHistory, a *BudgetError, an *OverheadError, or that of Request.Room
+// or state.Pins.Load.
 func (w *Window) Build(v *state.View, history state.History, r *Request) (err error) {
 	defer state.CatchUnread(&err)
 	if err := w.choose(v, history, r); err != nil || !v.HasBodies() {
 		return err
 	}
-	w.selected.s.EachRun(func(from, to uint64) { w.bodies.Add(v, from, to) })
+	size := 0
+	w.selected.s.EachRun(func(from, to uint64) {
+		w.bodies.Add(v, from, to)
+		size += v.MessagesLen(from, to)
+	})
+	if r.Room != nil {
+		if err := r.Room.Reserve(size); err != nil {
+			return err
+		}
+	}
 	return w.bodies.Load()
 }
 
@@ -97,6 +117,11 @@ func (w *Window) choose(v *state.View, history state.History, r *Request) error 
 	}
 	w.selected.memo = &m.Memo
 	err := w.selectFor(r)
+	// Without the memo, an explanation would read and shorten all old tool results again. A window
+	// above its budget is complete, and may be served.
+	if r.needsExplanation() && !errors.Is(err, ErrHistory) {
+		w.selected.explain()
+	}
 	w.selected.forgetMemo()
 	m.giveBack(v) // not deferred: a panic may leave it half updated
 	return err

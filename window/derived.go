@@ -27,6 +27,9 @@ type derived struct {
 	skips skipper
 	stale state.Stale
 
+	absent    []selector.Absent // why the other messages are missing
+	explained bool              // absent is filled
+
 	claimed bool // the messages are those of a claim
 	cut     bool // the ceiling or the policy "budget" has left messages out
 	slides  bool // the limit of the policy moves the start of the window with the next message
@@ -42,6 +45,7 @@ func (d *derived) reset() {
 	d.view, d.history, d.count, d.memo = nil, nil, nil, nil
 	d.from = candidates{}
 	d.claimed, d.cut, d.slides = false, false, false
+	d.absent, d.explained = nil, false
 	d.live.reset()
 	d.s.Use(selector.Options{})
 	d.s.Reset()

@@ -2,6 +2,7 @@ package window
 
 import (
 	"strconv"
+	"sync"
 
 	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard/state"
@@ -16,20 +17,35 @@ var absences = [...]string{
 	selector.Edited:     "edited",
 }
 
-// appendExplanation appends the fields left_out and shortened, each after a comma: why the model
-// does not get the other messages of the history, and which ones it gets with fewer tokens.
-func (d *derived) appendExplanation(dst []byte) []byte {
+// explainers are the working memory of explain.
+var explainers = sync.Pool{New: func() any { return new(selector.Selection) }}
+
+// explain fills d.absent, once for each Build.
+func (d *derived) explain() {
+	if d.explained {
+		return
+	}
 	v := d.view
-	var s selector.Selection
+	s := explainers.Get().(*selector.Selection)
 	options := d.from.options
 	options.Unlimited = v.Ext.Config.Policy.Strategy == state.Manual
 	summarized := v.Summarized()
 	if d.from.compacted > 1 {
 		summarized = ring.Union(summarized, []ring.Range{{From: 1, To: d.from.compacted - 1}})
 	}
-	absent := selector.Explain(&v.Tail, d.leftByPolicy(&s), options, d.s.Segments(), summarized)
+	d.absent = selector.Explain(&v.Tail, d.leftByPolicy(s), options, d.s.Segments(), summarized, s)
+	d.explained = true
+	s.Use(selector.Options{})
+	s.Reset()
+	explainers.Put(s)
+}
+
+// appendExplanation appends the fields left_out and shortened, each after a comma: why the model
+// does not get the other messages of the history, and which ones it gets with fewer tokens.
+func (d *derived) appendExplanation(dst []byte) []byte {
+	d.explain()
 	dst = append(dst, `,"left_out":[`...)
-	for i, a := range absent {
+	for i, a := range d.absent {
 		if i > 0 {
 			dst = append(dst, ',')
 		}

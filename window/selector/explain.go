@@ -29,8 +29,8 @@ type Absent struct {
 
 // Explain returns the messages of the log that are not among those served, a part of the window w.
 // Compactions have replaced the messages summarized, which ascend. It costs as much as the whole
-// window and all edits.
-func Explain(t *ring.Tail, w ring.Window, o Options, served []ring.Segment, summarized []ring.Range) (out []Absent) {
+// window and all edits. s is working memory.
+func Explain(t *ring.Tail, w ring.Window, o Options, served []ring.Segment, summarized []ring.Range, s *Selection) (out []Absent) {
 	last := t.Newest()
 	if last == 0 {
 		return nil
@@ -46,10 +46,8 @@ func Explain(t *ring.Tail, w ring.Window, o Options, served []ring.Segment, summ
 		}
 		rest = left
 	}
-	var s Selection
-	defer s.Reset()
 	s.Use(o)
-	Select(t, w, 0, &s)
+	Select(t, w, 0, s)
 	take(OverBudget, live(s.Segments()))
 
 	s.begin(t, w)
