@@ -17,6 +17,7 @@ var Releases = []Release{
 	{Commit: "39acc05", Rules: state.RulesKeep},
 	{Commit: "80abef5", Rules: state.RulesTally},
 	{Commit: "a5f9ae6", Rules: state.RulesContract},
+	{Commit: "43fb269", Rules: state.RulesForks},
 }
 
 // Newest returns the newest release.
