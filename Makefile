@@ -211,11 +211,11 @@ build-older:
 JEPSEN_SEED ?= 0
 jepsen: build-faults build-older ## real processes through every fault, 3 and then 5 nodes, about 12 minutes; jepsen/out has the report
 	nice -n 5 $(GO) run ./jepsen/run -nodes 3 -duration 5m -archive -seed $(JEPSEN_SEED)
-	nice -n 5 $(GO) run ./jepsen/run -nodes 5 -duration 6m -archive -seed $(JEPSEN_SEED)
+	nice -n 5 $(GO) run ./jepsen/run -nodes 5 -older= -duration 6m -archive -seed $(JEPSEN_SEED)
 
 jepsen-long: build-faults build-older ## the same, an hour each
 	nice -n 5 $(GO) run ./jepsen/run -nodes 3 -duration 1h -archive -seed $(JEPSEN_SEED)
-	nice -n 5 $(GO) run ./jepsen/run -nodes 5 -duration 1h -archive -seed $(JEPSEN_SEED)
+	nice -n 5 $(GO) run ./jepsen/run -nodes 5 -older= -duration 1h -archive -seed $(JEPSEN_SEED)
 
 jepsen-short: build-faults $(REPORTER) ## thirteen faults in a fixed order on 3 nodes, about 90 s; first the harness' own tests
 	$(RACE) ./jepsen/run/... ./jepsen/faults ./jepsen/perturb/...

@@ -14,9 +14,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/fastpaca/context-store/jepsen/released"
 	"github.com/fastpaca/context-store/jepsen/run/check"
-	"github.com/fastpaca/context-store/shard/state"
 )
 
 func split(dice *rand.Rand) *rand.Rand { return rand.New(rand.NewPCG(dice.Uint64(), dice.Uint64())) }
@@ -30,15 +28,7 @@ func (o *options) play(r *result, dir string) error {
 		return err
 	}
 	defer end()
-	only := strings.Split(o.faults, ",")
-	switch {
-	case o.faults != "":
-	case o.short:
-		only = shortKinds
-	default:
-		only = nil
-	}
-	deck, err := n.deck(only)
+	deck, err := n.deck(o.kinds())
 	if err != nil {
 		return err
 	}
@@ -90,6 +80,17 @@ func (o *options) play(r *result, dir string) error {
 	return err
 }
 
+// kinds returns the faults that the run is limited to, or nil for all.
+func (o *options) kinds() []string {
+	switch {
+	case o.faults != "":
+		return strings.Split(o.faults, ",")
+	case o.short:
+		return shortKinds
+	}
+	return nil
+}
+
 // found starts a cluster, and the archive if there shall be one, and waits until it is whole. end takes all of it away.
 func (o *options) found(ctx context.Context, dir string) (n *nemesis, end func(), err error) {
 	bin, err := filepath.Abs(o.bin)
@@ -104,12 +105,7 @@ func (o *options) found(ctx context.Context, dir string) (n *nemesis, end func()
 	}
 	n = &nemesis{dice: rand.New(rand.NewPCG(o.seed, 2)), patience: o.patience, mixed: o.mixed, stalled: &stalls{}, large: &largePage{},
 		logf: func(format string, args ...any) { fmt.Printf(format+"\n", args...) }}
-	// One that does not know the rules in force could not come back into the cluster.
-	if older, err := filepath.Abs(o.older); err == nil && released.Newest().Rules == state.NewestRules {
-		if _, err := os.Stat(older); err == nil {
-			n.older = older
-		}
-	}
+	n.older = o.release()
 	var undo []func()
 	end = func() {
 		for _, f := range slices.Backward(undo) {
@@ -146,6 +142,11 @@ func (o *options) found(ctx context.Context, dir string) (n *nemesis, end func()
 		return nil, nil, err
 	}
 	undo = append(undo, n.c.close)
+	if n.older != "" {
+		if err := n.bootstrapOnRelease(ctx, bin); err != nil {
+			return nil, nil, fmt.Errorf("bootstrap on the newest release: %w", err)
+		}
+	}
 	if err := startAll(n.c.nodes); err != nil {
 		return nil, nil, err
 	}

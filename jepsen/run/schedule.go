@@ -72,7 +72,7 @@ func (n *nemesis) deck(only []string) (deck []fault, err error) {
 func (s needs) String() string {
 	var out []string
 	for i, name := range [...]string{"the server of jepsen/faulty", "an archive (-archive)", "five nodes (-nodes 5)", "a file system of its own for a node",
-		"a network of namespaces", "a release that knows today's rules (make build-older)"} {
+		"a network of namespaces", "the newest release (make build-older, -older)"} {
 		if s>>i&1 != 0 {
 			out = append(out, name)
 		}
