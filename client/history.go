@@ -92,10 +92,8 @@ func (c *Conversation) Page(ctx context.Context, opts *HistoryOptions) (*Page, e
 	case !opts.Live:
 		path = c.path("/tail")
 		set("before_seq", opts.Before)
-	case opts.Before != 0:
-		set("before_seq", opts.Before)
 	default:
-		set("from_seq", -int64(cmp.Or(opts.PageSize, defaultPage)))
+		set("before_seq", cmp.Or(opts.Before, afterAll))
 	}
 	if opts.Live {
 		query.Set("view", "live")
@@ -113,7 +111,8 @@ func (c *Conversation) Page(ctx context.Context, opts *HistoryOptions) (*Page, e
 	return page, nil
 }
 
-const defaultPage = 100 // of the server
+// afterAll is the highest seq. At its size limit, only a page before a seq keeps its newest messages.
+const afterAll = 1<<53 - 1
 
 // Message returns a message by its seq, or the newest with an id.
 func (c *Conversation) Message(ctx context.Context, message Ref) (*Message, error) {

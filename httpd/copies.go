@@ -7,6 +7,8 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/feature/family"
+	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/utf"
 	"github.com/fastpaca/context-store/store/turn"
 )
@@ -92,4 +94,25 @@ func maySetSharedSettings(text []byte) bool {
 	var fields map[string]json.RawMessage
 	_ = json.Unmarshal(utf.CutMark(text), &fields)
 	return fields["metadata"] != nil || fields["merge_metadata"] != nil || fields["ttl_seconds"] != nil
+}
+
+// routeMoves is one of the internalRoutes.
+const routeMoves = routeContext + family.MovesPath
+
+// serveMoves serves the seqs that a message has had.
+func (s *Server) serveMoves(ctx *fasthttp.RequestCtx, w *work) error {
+	seq, err := requiredSeq(ctx, "which message to follow")
+	if err != nil {
+		return err
+	}
+	f, err := w.OpenFinder()
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	seqs, err := f.Copies(seq)
+	if err != nil {
+		return err
+	}
+	return respond(ctx, append(beginBody(ctx, fasthttp.StatusOK), jsonscan.Marshal(map[string]any{"seqs": seqs})...))
 }

@@ -131,13 +131,20 @@ func (s *Server) serveLive(ctx *fasthttp.RequestCtx, w *work) error {
 	dst := append(beginBody(ctx, fasthttp.StatusOK), `{"view":"live",`...)
 	var next uint64
 	var err error
-	switch {
-	case steps:
-		dst, next, err = page.appendStored(dst, &history)
-	case format == "":
-		dst, next, err = page.appendJoined(dst, &history)
-	default:
-		dst, next, err = page.appendConverted(dst, history.Live(), format)
+	for began := len(dst); ; {
+		switch {
+		case steps:
+			dst, next, err = page.appendStored(dst[:began], &history)
+		case format == "":
+			dst, next, err = page.appendJoined(dst[:began], &history)
+		default:
+			dst, next, err = page.appendConverted(dst[:began], history.Live(), format)
+		}
+		if err != nil || !paged || edits.Up(next) > page.end {
+			break
+		}
+		// The page must reach its cursor, so it drops its oldest messages.
+		page.first, page.back = edits.Up(next), 0
 	}
 	if err != nil {
 		return history.Explain(err)

@@ -14,7 +14,8 @@ func (p *livePage) alignToRuns(live run.Live) error {
 		if err != nil {
 			return err
 		}
-		if span.Last > p.end {
+		// If no message is left at the cursor, the run has grown past it.
+		if span.Last > p.end && p.edits.Shown(p.end+1) > 0 {
 			p.end = span.First - 1
 		}
 	}

@@ -347,6 +347,7 @@ func internalOperations() []operation {
 		{method: "POST", route: routeAppendWindow, serve: (*Server).serveAppendThenWindow, runs: onLeader, resend: withKey,
 			role: access.Writer, query: []string{turn.GuardParameter}, audit: "append"},
 		{method: "GET", route: routeForkState, serve: (*Server).serveForkState, runs: onLeader, role: access.Writer},
+		{method: "GET", route: routeMoves, serve: (*Server).serveMoves, runs: onLeader, query: []string{"seq"}},
 		{method: "GET", route: routeForkMark, serve: (*Server).serveForkMark, runs: onLeader, role: access.Reader},
 		{method: "PUT", route: routeForkMark, serve: (*Server).serveMarkForked, runs: onLeader, resend: always},
 		{method: "GET", route: routeVisibleItems, serve: (*Server).serveVisibleItems, runs: onLeader, older: noSuchRoute},

@@ -332,26 +332,6 @@ func TestReplacedStepKeepsTheWholeCopyInASummary(t *testing.T) {
 	require.Equal(t, "q XYC", c.liveTexts())
 }
 
-func TestPurgeErasesTheCopiesThatARunHasLeft(t *testing.T) {
-	g := newRig(t)
-	note := func(text string) string { return `{"message":{"role":"user","content":"` + text + `"}}` }
-	for i, purges := range [][]string{{"purge?seq=11"}, {"msg_11/purge"}, {"a/purge", "purge?seq=11"}} {
-		c := &chatRig{g, fmt.Sprint("/v1/contexts/c", i)}
-		c.ok(201, "POST", c.base+"/messages?create=true", note("secret")) // another message, with the same text
-		last := c.addSteps(c.addQuestion("q"), "a", "A")
-		c.ok(201, "POST", c.base+"/messages", note("other"))
-		c.ok(201, "POST", c.base+"/messages", note("secret"))
-		c.addSteps(last, "a", "B", "C")
-		for _, purge := range purges {
-			c.do("POST", c.base+"/messages/"+purge, "").want(t, 200, 202)
-		}
-		log := c.ok(200, "GET", c.base+"/messages?from_seq=2", "")
-		require.NotContains(t, log, "secret", purges)
-		require.Equal(t, 3, strings.Count(log, "other"), purges)
-		require.Contains(t, c.loggedMessage(1), "secret", purges)
-	}
-}
-
 func TestUpsertOfAWindowWithSteps(t *testing.T) {
 	c := chatWithRun(newRig(t), "chat")
 	path := c.base + "/messages/upsert"

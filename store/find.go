@@ -63,6 +63,15 @@ func (f *Finder) Candidates(id string) ([]uint64, error) {
 	return seqs, f.explainPlan(err)
 }
 
+// Copies returns seq, and the other seqs that steps have given the same message.
+func (f *Finder) Copies(seq uint64) ([]uint64, error) {
+	if seq > f.view.Last {
+		return nil, NoMessage("", seq)
+	}
+	seqs, err := f.finder.Copies(seq)
+	return seqs, f.explainPlan(err)
+}
+
 // Oldest returns the first seq of the log that has had this id, or 0.
 func (f *Finder) Oldest(id string) (uint64, error) {
 	seq, _, err := f.finder.EverHad(id)

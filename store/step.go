@@ -173,7 +173,7 @@ func messagesAfter(live run.Live, place uint64, id string) (later [][]byte, take
 			return nil, true, nil
 		}
 		size += len(stored)
-		if len(later) == maxCopied || size > maxCopiedBytes {
+		if len(later) == run.MaxMoved || size > maxCopiedBytes {
 			return nil, false, errRunOvertaken
 		}
 		later = append(later, bytes.Clone(stored))

@@ -39,7 +39,7 @@ func earlierAttempt(r *http.Request, store *client.Client, id string, list []byt
 		return sentItems{}, false
 	}
 	n := strconv.Itoa(count)
-	path := feature.ContextPath(id, "/messages?view=live&from_seq=-"+n+"&limit="+n)
+	path := feature.ContextPath(id, "/messages?view=live&steps=true&from_seq=-"+n+"&limit="+n)
 	body, err := feature.Call(r.Context(), store, http.MethodGet, path, nil)
 	var page struct {
 		Messages []struct {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"math"
 	"net/http"
@@ -59,6 +60,7 @@ type logPage struct {
 	Messages []loggedMessage `json:"messages"`
 	NextSeq  uint64          `json:"next_seq"`
 	PrevSeq  uint64          `json:"prev_seq"`
+	Seqs     []uint64        `json:"seqs"`
 	Edits    json.RawMessage `json:"edits"`
 }
 
@@ -72,7 +74,7 @@ func (f *Forks) read(ctx context.Context, id, below string) (page logPage, err e
 const scanPage = 1000
 
 // liveView restricts a scan to the live view.
-const liveView = "&view=live"
+const liveView = "&view=live&steps=true"
 
 // wholeLog is the range of all seqs.
 var wholeLog = ring.Range{From: 1, To: math.MaxInt64}
@@ -187,8 +189,9 @@ func (f *Forks) purgedVersions(ctx context.Context, c feature.Change) ([]loggedM
 	if m == nil || err != nil {
 		return nil, err
 	}
-	if m.id == "" {
-		return []loggedMessage{*m}, nil
+	copies, err := f.withMoved(ctx, c.Context, *m)
+	if m.id == "" || err != nil {
+		return copies, err
 	}
 	// A purge by seq also erases the versions that the message has replaced. A fork may have one.
 	older, err := f.readVersions(ctx, c.Context, m.id, "&before_seq="+strconv.FormatUint(m.seq, 10))
@@ -196,7 +199,34 @@ func (f *Forks) purgedVersions(ctx context.Context, c feature.Change) ([]loggedM
 		_, live := edits.Place(m.seq)
 		return live
 	})
-	return append(replaced, *m), err
+	return append(replaced, copies...), err
+}
+
+// MovesPath is the internal route, below a context, that lists the seqs which a message has had.
+const MovesPath = "/moves"
+
+// withMoved returns m and the copies that steps have made of it. Each has a time of its own, and a fork
+// may have any of them.
+func (f *Forks) withMoved(ctx context.Context, id string, m loggedMessage) ([]loggedMessage, error) {
+	all := []loggedMessage{m}
+	moves, err := f.read(ctx, id, fmt.Sprint(MovesPath, "?seq=", m.seq))
+	if errors.Is(err, client.Code("not_found")) {
+		return all, nil // an older leader
+	}
+	for _, seq := range moves.Seqs {
+		if seq == m.seq {
+			continue
+		}
+		page, err := f.read(ctx, id, fmt.Sprint("/messages?seq=", seq))
+		if err != nil {
+			return nil, err
+		}
+		if page.Message != nil && !page.Message.erased {
+			page.Message.question = m.question // it is the same, and may be long
+			all = append(all, *page.Message)
+		}
+	}
+	return all, err
 }
 
 // readVersions returns the messages of a log that have an id. before is empty, or that parameter.

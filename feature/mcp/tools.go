@@ -55,10 +55,10 @@ func (t tools) position(ctx context.Context, id string, seq int64) (int64, error
 	return seq, err
 }
 
-// page reads messages of the live view from or before a seq.
+// page reads messages of the live view from or before a seq. Hits name steps, so runs are not joined.
 func (t tools) page(ctx context.Context, id, parameter string, seq int64, limit int) ([]json.RawMessage, error) {
 	var page struct{ Messages []json.RawMessage }
-	query := url.Values{"view": {"live"}, parameter: {strconv.FormatInt(seq, 10)}, "limit": {strconv.Itoa(limit)}}
+	query := url.Values{"view": {"live"}, "steps": {"true"}, parameter: {strconv.FormatInt(seq, 10)}, "limit": {strconv.Itoa(limit)}}
 	err := t.store.Do(ctx, client.Request{Path: feature.ContextPath(id, "/messages"), Query: query}, &page)
 	return page.Messages, err
 }

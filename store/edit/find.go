@@ -88,9 +88,8 @@ func (f *Finder) Candidates(id string) (seqs []uint64, err error) {
 	return seqs, nil
 }
 
-// under returns the messages of the log with this id, live or not, that takes accepts. takes may be
-// nil.
-func (f *Finder) under(id string, takes func(seq uint64) bool) (seqs []ring.Range, err error) {
+// under returns the messages of the log with this id, live or not.
+func (f *Finder) under(id string) (seqs []ring.Range, err error) {
 	candidates, err := f.Candidates(id)
 	if err != nil {
 		return nil, err
@@ -101,7 +100,7 @@ func (f *Finder) under(id string, takes func(seq uint64) bool) (seqs []ring.Rang
 		if err != nil {
 			return nil, err
 		}
-		if HasID(text, id) && (takes == nil || takes(at)) {
+		if HasID(text, id) {
 			seqs = append(seqs, ring.Range{From: at, To: at})
 		}
 	}
@@ -110,7 +109,7 @@ func (f *Finder) under(id string, takes func(seq uint64) bool) (seqs []ring.Rang
 
 // EverHad returns the oldest and the newest message of the log with this id, 0 if there is none.
 func (f *Finder) EverHad(id string) (first, last uint64, err error) {
-	seqs, err := f.under(id, nil)
+	seqs, err := f.under(id)
 	if len(seqs) == 0 {
 		return 0, 0, err
 	}

@@ -44,7 +44,7 @@ func (f *Finder) PurgeMessage(id string, seq uint64) (p Purge, err error) {
 }
 
 func (f *Finder) purgeID(id string) (p Purge, err error) {
-	p.Seqs, err = f.under(id, nil)
+	p.Seqs, err = f.under(id)
 	p.Key = f.View.PurgeKey([]byte(id), len(p.Seqs) > 0)
 	if err != nil {
 		return p, err
@@ -56,12 +56,18 @@ func (f *Finder) purgeID(id string) (p Purge, err error) {
 	seq, _, err := f.generated(id)
 	if seq > 0 {
 		// The key stays bound to this context: in a fork, msg_7 names another message.
-		p.Seqs, err = f.withMoved(seq)
+		p.Seqs, err = f.withCopies(seq)
 	}
 	return p, err
 }
 
-// purgeSeq takes the message seq and the older versions under its id, but no other message with
+// withCopies is Copies as ranges.
+func (f *Finder) withCopies(seq uint64) ([]ring.Range, error) {
+	copies, err := f.Copies(seq)
+	return version(copies).ranges(), err
+}
+
+// purgeSeq takes the version with this seq and the older ones under its id, but no other message with
 // that id that people still see. A step stands for its whole run.
 func (f *Finder) purgeSeq(seq uint64) (p Purge, err error) {
 	if seq > f.View.Last {
@@ -71,32 +77,37 @@ func (f *Finder) purgeSeq(seq uint64) (p Purge, err error) {
 	if err != nil {
 		return p, err
 	}
-	p.Seqs = []ring.Range{{From: seq, To: seq}}
 	id := idOf(stored)
 	if id == "" {
-		p.Seqs, err = f.withMoved(seq)
+		p.Seqs, err = f.withCopies(seq)
 		return p, err
 	}
 	if f.View.Rules() >= state.RulesKeep {
 		p.Key = f.View.PurgeKey([]byte(id), true)
 	}
 	_, isStep := run.MarkOf(stored)
-	steps, err := f.stepsWith(seq)
+	all, err := f.under(id)
+	if err != nil {
+		return p, err
+	}
+	versions, err := f.versionsAmong(all)
+	if err != nil {
+		return p, err
+	}
+	purged := slices.Clone(versionWith(versions, seq))
+	steps, err := f.stepsWith(purged.newest())
 	if err != nil {
 		return p, err
 	}
 	slices.Sort(steps)
-	older, err := f.under(id, func(at uint64) bool {
-		if !f.isLive(at) {
-			return at < seq || isStep // a removed run also has steps after this one
+	for _, v := range versions {
+		_, inRun := slices.BinarySearch(steps, v.newest())
+		isOlder := v[0] < seq || isStep // a removed run also has steps after this one
+		if inRun || isOlder && !slices.ContainsFunc(v, f.isLive) {
+			purged = append(purged, v...)
 		}
-		_, inRun := slices.BinarySearch(steps, at)
-		return inRun
-	})
-	if err != nil {
-		return p, err
 	}
-	p.Seqs, err = f.withOriginal(id, ring.Union(older, p.Seqs))
+	p.Seqs, err = f.withOriginal(id, purged.ranges())
 	return p, err
 }
 
@@ -107,17 +118,23 @@ func (f *Finder) withOriginal(id string, versions []ring.Range) ([]ring.Range, e
 	if original == 0 || original >= versions[0].From || f.isLive(original) {
 		return versions, nil
 	}
-	// A replacement stands at the place of the original, or at the next one that has a message.
-	edits := f.View.Ext.Edits
-	place, live := edits.Place(versions[len(versions)-1].To)
-	if live && place != edits.Up(original) {
+	// A replacement stands at the place of the original, or at the next one that has a message,
+	// unless a step has moved it.
+	edits, newest := f.View.Ext.Edits, versions[len(versions)-1].To
+	place, live := edits.Place(newest)
+	wasMoved := func(r ring.Range) bool { return f.moveOf(r.From).step > 0 }
+	if live && place != edits.Up(original) && !slices.ContainsFunc(versions, wasMoved) {
 		return versions, nil // the client has chosen this id for another message
 	}
 	stored, err := f.read(original)
 	if err != nil || rawID(stored) != nil {
 		return versions, err
 	}
-	return ring.Union(versions, []ring.Range{{From: original, To: original}}), nil
+	copies, err := f.Copies(original)
+	if err != nil || slices.ContainsFunc(copies, f.isLive) {
+		return versions, err // it was moved, not replaced
+	}
+	return ring.Union(versions, version(copies).ranges()), nil
 }
 
 // purgeCopies plans to remove from the summary the copies of these messages, and whatever has the

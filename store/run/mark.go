@@ -15,6 +15,9 @@ const (
 	MaxBytes = 128 << 20
 )
 
+// MaxMoved bounds the messages that a step moves.
+const MaxMoved = 500
+
 const (
 	stepField   = "fastpaca_step"
 	offsetField = "fastpaca_offset"

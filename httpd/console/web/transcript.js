@@ -135,7 +135,7 @@ export class Transcript extends HTMLElement {
 
   /** @param {number | undefined} seq Undefined for the newest messages. */
   async readAround(seq) {
-    if (seq === undefined || seq > this.context.last_seq) return this.read(`from_seq=-${pageLength}`, pageLength);
+    if (seq === undefined || seq > this.context.last_seq) return this.read(`before_seq=${Number.MAX_SAFE_INTEGER}`, pageLength);
     // Pages count live messages, between which the log may have any number of others.
     const earlier = await get(`${this.path}/messages?view=live&steps=true&limit=${pageLength / 2}&before_seq=${this.placeOf(seq)}`);
     return this.read(`from_seq=${this.placeOf(earlier.messages[0]?.seq ?? seq)}`, pageLength);
@@ -314,13 +314,16 @@ export class Transcript extends HTMLElement {
    * @param {boolean} earlier
    */
   async extend(earlier) {
-    const { messages, next_seq: next } = this.page;
+    const { messages, next_seq: next, prev_seq: previous } = this.page;
     const anchor = [...this.nodes.values()].at(earlier ? 0 : -1) ?? this.messages;
     const top = anchor.getBoundingClientRect().top;
     const kept = messages.slice(earlier ? 0 : pageLength - shownMax, earlier ? shownMax - pageLength : undefined);
     const end = kept.length < messages.length ? this.placeOf(kept.at(-1).seq) + 1 : next ?? this.context.last_seq + 1;
     try {
       await this.read(earlier ? `before_seq=${end}` : `from_seq=${this.placeOf(kept[0].seq)}`, kept.length + pageLength);
+      // Large messages that are shown already may fill a page.
+      if (earlier && previous && this.page.prev_seq === previous) await this.read(`before_seq=${previous}`, pageLength);
+      if (!earlier && next && this.page.next_seq === next) await this.read(`from_seq=${next}`, pageLength);
       await this.show();
       this.scroller.scrollTop += anchor.getBoundingClientRect().top - top;
     } catch (error) {

@@ -1,0 +1,25 @@
+package httpd
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	forks "github.com/fastpaca/context-store/feature/family"
+	"github.com/fastpaca/context-store/shard/state"
+)
+
+func TestPurgeOfMovedMessageReachesTheGatewaysForks(t *testing.T) {
+	copies := forks.NewForks(true, nil)
+	g := newRig(t, func(c *Config) { c.Copies = copies })
+	defer copies.Start(g.s.self)()
+	c := chatWithRun(g, "chat")
+	c.addSteps(4, "a", "D")
+	var v state.View
+	g.store.Read([]byte("chat"), &v)
+	id := fmt.Sprintf("chat~fork-%d-00000000000a", v.CreatedMs())
+	c.fork("chat", `{"id":"`+id+`"}`)
+	c.ok(202, "POST", c.base+"/messages/purge?seq=5", "")
+	require.Equal(t, "q1 ABCD", (&chatRig{g, "/v1/contexts/" + id}).liveTexts())
+}
