@@ -29,6 +29,8 @@ type Request struct {
 
 	// optional are parameters that the client makes up for if an older server ignores them.
 	optional []string
+	// ignored, unless nil, gets those of them that the server has ignored.
+	ignored *[]string
 }
 
 // Do sends any request of the API, for calls that have no method here. Retries, addresses and

@@ -202,7 +202,7 @@ func messageOperations() []operation {
 			audit: "message_delete", sensitive: true, change: feature.DeleteMessage},
 		{method: "GET", route: routeSearch, serve: (*Server).serveTextSearch, runs: onLeader,
 			role: access.Reader, scopes: access.Read | access.View, anyPrefix: true, query: searchParameters,
-			viewQuery: []string{"q", "context", "metadata", "prefix", "status", "limit", "cursor"}},
+			viewQuery: searchParameters},
 		{method: "GET", route: routeTail, serve: (*Server).serveTail, runs: onReplica,
 			role: access.Reader, scopes: access.Read | access.View, older: beforeSeqIgnored,
 			query: []string{"limit", "offset", "before_seq"}, view: (*Server).viewTail,
