@@ -29,7 +29,7 @@ app.post('/api/chat', async ({ req }) => {
 });
 app.get('/api/chat/:id/stream', ({ req }) => resumeChat(req.param('id'), { ...user, seen: req.query('seen') }));
 app.delete('/api/chat/:id/stream', ({ req }) => stopChat(req.param('id'), user));
-app.get('/api/chat/:id', async c => c.json(await loadChat(c.req.param('id'), user)));
+app.get('/api/chat/:id', async c => c.json(await loadChat(c.req.param('id'), { ...user, includeSystem: false })));
 app.get('/api/chats', async c => {
   const chats = [];
   for await (const { id, metadata } of client.contexts({ metadata: user.owner, status: 'active', pageSize: 50 })) {

@@ -173,8 +173,8 @@ for (const isNewSession of [false, true]) {
     const { state, interruptions } = await ask('go-secret', { callModelInputFilter: redact });
     state.approve(interruptions[0]);
     const next = isNewSession ? new FastpacaSession({ baseUrl, sessionId: chat.id, budgetTokens: 1000 }) : session;
-    await run(agent, state, next.runOptions({ callModelInputFilter: redact }));
-    assert.deepEqual(inputs.slice(2), ['Hello. Hi. OK go-X call R1 call R2', 'Hello. Hi. OK call R1 call R2 call R3']);
+    await assert.rejects(run(agent, state, next.runOptions({ callModelInputFilter: redact })), /question of this run was purged/);
+    assert.deepEqual(inputs.slice(2), ['Hello. Hi. OK go-X call R1 call R2']);
   });
 }
 
@@ -197,6 +197,17 @@ for (const [name, task, expected] of [
     assert.deepEqual(steps.slice(0, 3).map(routes => routes.join(' ')), expected);
   });
 }
+
+test('a run fails if its question is purged, and goes on if it is edited', async () => {
+  for (const callModelInputFilter of [undefined, redact]) {
+    const history = [user('Hello.'), said('Hi.'), user('TASK-secret')];
+    const purged = await setUp({ steps: 1, history, onStep: (_, chat) => chat.purgeMessage(3) });
+    await assert.rejects(purged.ask([], { callModelInputFilter }), /was purged/);
+    const edited = await setUp({ steps: 1, history, onStep: (_, chat) => chat.putMessage('msg_3', user('NEW')) });
+    await edited.ask([], { callModelInputFilter });
+    assert.deepEqual([purged.inputs.length, edited.inputs.length], [1, 2]);
+  }
+});
 
 test('history that the application has dropped does not return', async () => {
   const { ask, inputs, record } = await setUp();

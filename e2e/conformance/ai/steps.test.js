@@ -258,13 +258,39 @@ test('a server without steps stores the whole reply, and the adapter says so', a
   assert.match(warnings.join(), /need a server with/);
 });
 
-test('an owner has a value, and does not get the system prompt', async () => {
-  const options = { client, owner: { user: 'u7' } };
-  await saveChat({ id: 'prompt', messages: [say('s', 'system', 'Be brief.')] }, options);
-  assert.deepEqual(await loadChat('prompt', options), []);
-  await saveChat({ id: 'prompt', messages: [say('q', 'user', 'Hello.')] }, options);
-  assert.deepEqual(await stored('prompt'), ['Be brief.', 'Hello.']);
-  for (const owner of [{}, { user: undefined }]) await assert.rejects(loadChat('prompt', { client, owner }), /owner needs a value/);
+test('an owner needs one value, and may have null beside it', async () => {
+  const owner = { user: 'u7', org: null };
+  const page = new Page('null-org', backEnd(reads(0), { owner }).handle);
+  for (const text of ['One.', 'Two.']) await page.sendMessage({ text });
+  assert.equal((await loadChat('null-org', { client, owner })).length, 4);
+  for (const other of [{ user: 'u8', org: null }, { user: 'u7', org: 'o1' }]) await assert.rejects(loadChat('null-org', { client, owner: other }), { status: 404 });
+  for (const nobody of [null, {}, { org: null }, { user: undefined }, { user: 'u7', org: undefined }]) {
+    await assert.rejects(loadChat('null-org', { client, owner: nobody }), /owner needs a value/);
+  }
+});
+
+test('includeSystem decides who gets the system prompt, and hiding it by default warns once', async () => {
+  const owner = { user: 'u7' };
+  for (const [choice, shown, warned] of [
+    [{}, 1, 0], [{ includeSystem: false }, 0, 0], [{ owner }, 0, 1], [{ owner, includeSystem: false }, 0, 0], [{ owner, includeSystem: true }, 1, 0],
+  ]) {
+    const [id, warnings] = [crypto.randomUUID(), []];
+    const options = { ...choice, baseUrl: process.env.FASTPACA_URL, onWarning: text => warnings.push(text) };
+    assert.deepEqual([await loadChat(id, options), warnings], [[], []]);
+    await saveChat({ id, messages: [say('s', 'system', 'Be brief.')] }, options);
+    await saveChat({ id, messages: [...(await loadChat(id, options)), say('q', 'user', 'Hello.')] }, options);
+    assert.deepEqual([(await loadChat(id, options)).length, warnings.length], [shown + 1, warned], JSON.stringify(choice));
+    assert.deepEqual(await stored(id), ['Be brief.', 'Hello.']);
+  }
+});
+
+test('a purged question that comes again does not reach the model', async () => {
+  const { handle, calls } = backEnd(reads(0));
+  const request = { id: 'resent', message: say('q', 'user', 'Hello.') };
+  await post(handle, request);
+  await client.conversation('resent').purgeMessage('q');
+  assert.match(await post(handle, request), /was purged/);
+  assert.equal(calls.length, 1);
 });
 
 test('a run goes on after a rewrite has left out one of its steps', async () => {

@@ -90,6 +90,18 @@ test('the model is not called without messages', async () => {
   await assert.rejects(saver.window(messages, thread), /purged/);
 });
 
+test('the model is not called without the newest question', async () => {
+  for (const earlier of [[], [shout]]) {
+    const [saver, thread, model] = [new FastpacaSaver({ client }), newThread(), new Worker({})];
+    const work = tool(() => contextOf(saver, thread).purgeMessage('m1'), { name: 'work', description: '', schema: z.object({}) });
+    const agent = createAgent({ model, tools: [work], checkpointer: saver, middleware: [...earlier, saver.middleware()] });
+    const question = new HumanMessage({ id: 'm1', content: 'secret' });
+    // It is purged during the run, and then sent again.
+    for (const messages of [['Hello.', question], [question]]) await assert.rejects(agent.invoke({ messages }, thread), /was purged/);
+    assert.equal(model.prompts.length, 1);
+  }
+});
+
 test('a run resumes with a pending removal of it', async () => {
   const [saver, thread] = [new FastpacaSaver({ client }), newThread()];
   const graph = new StateGraph(MessagesAnnotation)

@@ -184,12 +184,22 @@ class Window(unittest.IsolatedAsyncioTestCase):
         self.assertEqual(inputs, ["TASK go", "TASK go call R1"])
 
     async def test_a_purge_in_a_streamed_first_run_that_is_redacted(self):
-        agent = self.agent(1, lambda _: self.chat.purge_message(2))
+        agent = self.agent(1, lambda _: self.chat.purge_message(1))
         options = self.session.run_options(RunConfig(call_model_input_filter=hide_secrets))
-        result = Runner.run_streamed(agent, [GO, {**GO, "content": "my-secret"}], **options)
+        result = Runner.run_streamed(agent, [{**GO, "content": "my-secret"}, GO], **options)
         async for _ in result.stream_events():
             pass
-        self.assertEqual([*map(outline, self.model.inputs)], ["NOTE go my-X", "NOTE go call R1"])
+        self.assertEqual([*map(outline, self.model.inputs)], ["NOTE my-X go", "NOTE go call R1"])
+
+    async def test_a_run_fails_if_its_question_is_purged(self):
+        async def purge_question(_):
+            await self.chat.purge_message((await self.chat.info())["last_seq"])
+
+        for own in (None, hide_secrets):
+            agent = self.agent(1, purge_question)
+            with self.assertRaisesRegex(ValueError, "was purged"):
+                await self.ask(agent, "go-secret", call_model_input_filter=own)
+            self.assertEqual(len(self.model.inputs), 1)
 
     async def test_a_purge_in_a_resumed_run_that_is_redacted(self):
         items = [*OPENING, {**GO, "content": "my-secret"}, GO]

@@ -106,6 +106,22 @@ class Purge(unittest.TestCase):
         with self.assertRaisesRegex(ValueError, "purged"):
             self.saver.window(messages, config)
 
+    def test_model_is_not_called_without_the_newest_question(self):
+        def work() -> None:
+            """Works."""
+            self.chat_of(config).purge_message("m1")
+
+        for earlier in ([], [shout]):
+            config, model = new_thread(), Worker(prompts=[])
+            middleware = [*earlier, self.saver.middleware()]
+            agent = create_agent(model, [work], checkpointer=self.saver, middleware=middleware)
+            question = HumanMessage("secret", id="m1")
+            # It is purged during the run, and then sent again.
+            for messages in (["Hello.", question], [question]):
+                with self.assertRaisesRegex(ValueError, "was purged"):
+                    agent.invoke({"messages": messages}, config)
+            self.assertEqual(len(model.prompts), 1)
+
     def test_run_resumes_with_a_pending_removal_of_it(self):
         trim = [AIMessage("c", id="c"), *(RemoveMessage(id) for id in "abc")]
         builder = StateGraph(MessagesState)

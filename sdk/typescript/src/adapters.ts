@@ -60,6 +60,9 @@ export function isMissing(error: unknown): boolean {
   return error instanceof FastpacaError && (error.code === 'context_not_found' || error.code === 'message_not_found');
 }
 
+/** The error of a run that would otherwise call the model without its question. */
+export const QUESTION_PURGED = 'the newest question of this run was purged; send a new message, with a new id';
+
 /** Returns all elements, or none where the conversation does not exist. */
 export async function collect<T>(elements: AsyncIterable<T>): Promise<T[]> {
   const all: T[] = [];

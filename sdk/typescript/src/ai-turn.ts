@@ -7,7 +7,7 @@
  * waits for it.
  */
 import type { UIMessage } from 'ai';
-import { found } from './adapters.js';
+import { QUESTION_PURGED, found } from './adapters.js';
 import { abandonApproved, hasUIRole, isTool, isUI, joinSteps, mergeTools, toReply, toUI, type Stored } from './ai-messages.js';
 import { Run, SAVE_TIMEOUT_MS, WINDOW } from './ai-run.js';
 import type { FastpacaClient } from './client.js';
@@ -233,6 +233,7 @@ async function ask(chat: Chat, sent: UIMessage, again: boolean, config?: Context
   const how = { onSameId: 'skip', create: true, context: config, budgetTokens, ...WINDOW } as const;
   const { results, version, window } = await chat.context.upsertAndRead<Stored>([message], how);
   if (results[0]!.status !== 'skipped') return { turn: { key, anchor: id, seq: results[0]!.seq, version, window } };
+  if (results[0]!.reason === 'purged') throw refuse(400, 'invalid_message', QUESTION_PURGED);
   return (await earlier(chat, id)) ?? ask(chat, sent, true, config, budgetTokens);
 }
 

@@ -9,7 +9,7 @@
  * is a draft while it is written: pages come back to it after a refresh, from any back end.
  */
 import type { ToolSet, UIMessage } from 'ai';
-import { clientOf, found, settingsFor, type AdapterOptions } from './adapters.js';
+import { clientOf, found, settingsFor, transportOf, type AdapterOptions } from './adapters.js';
 import { AnswerWriter, type Answer, type AnswerInput } from './ai-answer.js';
 import { streamOf, toChunks } from './ai-chunks.js';
 import { isStepStart, toReply } from './ai-messages.js';
@@ -25,13 +25,22 @@ export type { PrepareStep } from './ai-steps.js';
 
 /** A page resumes within this time after it has loaded the chat. */
 const LOAD_MS = 10_000;
+const HIDES_SYSTEM =
+  'loadChat has left out a system message, because the call has an owner; ' +
+  'pass includeSystem: false if the messages are for a browser, or true if they are for the model';
 
 export interface ChatOptions extends AdapterOptions {
   /**
    * Metadata that the user's chats have, such as `{ user: 'u7' }`. A new chat gets it. A chat with
-   * other values does not exist for this call: ids come from the browser.
+   * other values does not exist for this call: ids come from the browser. A field may be null if
+   * another has a value.
    */
-  owner?: Owner;
+  owner?: Record<string, Owner[string] | null>;
+  /**
+   * Whether `loadChat` returns system messages: false for a browser, true for a model's input. Give
+   * `saveChat` the same value, so that it keeps the hidden ones. Default: true without an `owner`
+   */
+  includeSystem?: boolean;
   /** Settings and metadata for a new chat. */
   context?: ContextConfig;
   /**
@@ -60,20 +69,26 @@ export interface AnswerOptions<T extends ToolSet = ToolSet> extends ChatOptions 
 }
 
 async function chatOf(id: string, { owner, ...options }: ChatOptions, { active = false } = {}): Promise<Chat> {
-  if (owner !== undefined) requireOwner(owner);
+  if (owner !== undefined) {
+    // Null is a value, as in { user: 'u7', org: null }, but names nobody. Undefined usually means a missing login.
+    const named = Object.entries(owner ?? {}).filter(([, value]) => value !== null);
+    requireOwner(Object.fromEntries(named) as Owner);
+  }
   const client = clientOf(options);
   const context = await client.context(id);
   const info = owner && (await found(context.info()));
-  if (info) checkOwner(info, owner, { active });
+  if (info) checkOwner(info, owner as Owner, { active });
   return new Chat(client, context);
 }
 
 const creation = ({ owner, context, budgetTokens }: ChatOptions): ContextConfig | undefined =>
   settingsFor(budgetTokens, owner ? { ...context, metadata: { ...context?.metadata, ...owner } } : context);
 
+const hidesSystem = ({ owner, includeSystem }: ChatOptions): boolean => !(includeSystem ?? owner === undefined);
+
 /**
  * Returns the messages of a chat, for `useChat({ messages })`; none, if it is new. With `owner` they
- * are for a user: it leaves out system messages, and rejects a deleted chat.
+ * are for a user: it rejects a deleted chat, and by default leaves out system messages.
  */
 export async function loadChat<M extends UIMessage = UIMessage>(
   id: string,
@@ -82,7 +97,11 @@ export async function loadChat<M extends UIMessage = UIMessage>(
   if (limit !== undefined && !(limit >= 1)) throw new RangeError('limit must be at least 1');
   const chat = await chatOf(id, options, { active: true });
   const { shown } = await chat.load(limit === undefined ? 1 : -limit);
-  return shown.map(({ message }) => message as M).filter(({ role }) => !options.owner || role !== 'system');
+  const messages = shown.map(({ message }) => message as M);
+  if (!hidesSystem(options)) return messages;
+  const visible = messages.filter(({ role }) => role !== 'system');
+  if (visible.length < messages.length && options.includeSystem === undefined) transportOf(chat.context).warnOnce('hidden system', HIDES_SYSTEM);
+  return visible;
 }
 
 /**
@@ -97,7 +116,7 @@ export async function saveChat<M extends UIMessage = UIMessage>(
   const name = id ?? chatId;
   if (!name) throw new TypeError('saveChat needs the id of the chat: saveChat({ id, messages })');
   // The list cannot have the system messages that loadChat has left out.
-  const keepSystem = options.owner !== undefined && !replace && messages.every(({ role }) => role !== 'system');
+  const keepSystem = hidesSystem(options) && !replace && messages.every(({ role }) => role !== 'system');
   await save(await chatOf(name, options), messages, { config: creation(options), replace, keepSystem });
 }
 

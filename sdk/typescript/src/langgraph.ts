@@ -23,7 +23,7 @@ import {
   type PendingWrite,
   type SerializerProtocol,
 } from '@langchain/langgraph-checkpoint';
-import { clientOf, exceeds, found, requireStepFits, settingsFor, warnOverBudget, type AdapterOptions, type Limit } from './adapters.js';
+import { QUESTION_PURGED, clientOf, exceeds, found, requireStepFits, settingsFor, warnOverBudget, type AdapterOptions, type Limit } from './adapters.js';
 import type { FastpacaClient } from './client.js';
 import { hasOwner, requireOwner } from './context.js';
 import { replayMessages, unwrapSnapshot } from './langgraph-delta.js';
@@ -154,10 +154,11 @@ export class FastpacaSaver extends BaseCheckpointSaver {
       thread.turnRecord = record;
       return messages;
     });
-    if (served.length > 0) return served;
     const [keys] = await bothKeys;
     const purged = await thread.purged.among(keys);
-    if (purged.size > 0) throw new Error('the messages for this model call were purged; send a new message, with a new id');
+    const question = keys[state.map(({ type }) => type).lastIndexOf('human')];
+    const hasLostAll = served.length === 0 && purged.size > 0;
+    if (purged.has(question) || hasLostAll) throw new Error(QUESTION_PURGED);
     return served;
   }
 

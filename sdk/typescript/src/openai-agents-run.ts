@@ -6,13 +6,13 @@
  * beginning, for example to redact it, the server selects among the input alone.
  */
 import type { AgentInputItem } from '@openai/agents';
-import { canonical, readWindow, warnOverBudget } from './adapters.js';
+import { QUESTION_PURGED, canonical, readWindow, warnOverBudget } from './adapters.js';
 import type { Context } from './context.js';
 import { isEdited, isSummaryStale } from './edits.js';
 import { SourceCache, type Source } from './foreign.js';
 import { kindOf, type ModelInput } from './openai-agents-input.js';
 import { itemsOfEach, toMessage, type StoredItem } from './openai-agents-items.js';
-import { Preview, isShortened, renumber, union, type Candidate, type Numbering, type Previewed } from './preview.js';
+import { Preview, hasSeq, isShortened, renumber, union, type Candidate, type Numbering, type Previewed } from './preview.js';
 import type { ContextWindow, TurnRecord } from './types.js';
 
 /** Items that were read from the conversation. A summary has the seq 0. */
@@ -55,6 +55,8 @@ export class Run {
   private readonly entries = new Map<string, Entry[]>();
   /** The stored items that begin an unchanged input. Undefined if the input is known to differ. */
   private stored: Entry[] | undefined = [];
+  /** The forms of the newest user message, before and after the application's filter. */
+  private question: Entry[] = [];
   private lastCall: Call | undefined;
   private lastSeq = 0;
   private isResumed = false;
@@ -152,11 +154,21 @@ export class Run {
     const live = [...this.entries.values()].flat().filter(({ seq, isStale }) => seq !== undefined && !isStale);
     const stale = live.filter(({ seq }) => (seq ? isEdited(now, seq) : this.hasStaleSummary));
     if (stale.length === 0) return false;
+    await this.requireQuestion(seq => isEdited(now, seq));
     for (const entry of stale) entry.isStale = true;
     this.hasStale = true;
     // Without its only redacted item the input would seem unchanged, and the edit would bypass the filter.
     this.stored = undefined;
     return true;
+  }
+
+  /** Fails if the question was purged. That takes a request only if it `isMissing`, as it also is after an edit. */
+  private async requireQuestion(isMissing: (seq: number) => boolean): Promise<void> {
+    for (const { seq } of this.question) {
+      if (!seq || !isMissing(seq)) continue;
+      const { messages } = await this.context.page<{ erased?: boolean }>({ fromSeq: seq, pageSize: 1 });
+      if (messages[0]?.erased) throw new Error(QUESTION_PURGED);
+    }
   }
 
   /** Reports whether an input is that of an agent that runs as a tool, and has inherited the hook. It shares no item with this run. */
@@ -173,6 +185,7 @@ export class Run {
     const isNested = this.isNested(unfiltered);
     const items = this.identify(input);
     const entries = [...items.keys()];
+    if (!this.hasCalls) this.question = this.newestQuestions(unfiltered, input);
     const isUnchanged = this.stored?.every((entry, n) => entry === entries[n]) ?? false;
     const history = isUnchanged && !this.window.isMiscounted;
     const candidates = entries.slice(history ? this.stored!.length : 0);
@@ -180,6 +193,7 @@ export class Run {
     const summaries = this.window.items.filter(({ item, seq }) => seq === 0 && kindOf(item) === 'user' && !this.hasStaleSummary).length;
     const options = { budgetTokens, strict: true, instructions, history, summaries: history ? undefined : summaries };
     const read = await this.preview.read<StoredItem, Entry>(candidates, options);
+    if (history) await this.requireQuestion(seq => !hasSeq(read.window.record!.sent, seq));
     const usesCopies = !history && !isNested;
     if (usesCopies && (await this.markStale(read.version, budgetTokens))) return undefined;
     const source: Source = async format => [(await this.preview.read<StoredItem, Entry>(candidates, { ...options, format })).window];
@@ -195,6 +209,12 @@ export class Run {
     this.lastCall = call;
     this.lastSeq = read.lastSeq;
     return sent;
+  }
+
+  /** Returns the entry of the newest user message in each input. */
+  private newestQuestions(...inputs: (readonly AgentInputItem[])[]): Entry[] {
+    const questions = inputs.flatMap(input => input.filter(item => kindOf(item) === 'user').slice(-1));
+    return [...new Set(questions.flatMap(item => this.entries.get(keyOf(item))?.slice(-1) ?? []))];
   }
 
   /** Returns the items by their entries, in order. */

@@ -168,7 +168,11 @@ export function renumber(record: TurnRecord, { listed, offset }: Numbering): Tur
 
 /** Reports whether the window of a record has a message with fewer tokens than the original. */
 export function isShortened(record: TurnRecord | undefined, seq: number): boolean {
-  return ((record?.shortened ?? []) as number[][]).some(([from, to]) => from <= seq && seq <= to);
+  return hasSeq((record?.shortened ?? []) as number[][], seq);
+}
+
+export function hasSeq(ranges: readonly number[][], seq: number): boolean {
+  return ranges.some(([from, to]) => from <= seq && seq <= to);
 }
 
 /** Sorts and joins ranges of seqs. */

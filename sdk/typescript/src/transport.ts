@@ -66,8 +66,8 @@ const DEFAULT_URL = 'http://localhost:4000/v1';
 const DEFAULT_TIMEOUT_MS = 30_000;
 /** A client warns about at most this many ignored names. */
 const MAX_IGNORED_NAMES = 256;
-/** Names that were reported by default. Adapters create a client per request, so it is shared. */
-const reportedToConsole = new Set<string>();
+/** The topics that each `onWarning`, or the console, has got. Adapters create a client per request, so it is shared. */
+const reportedTo = new WeakMap<object, Set<string>>();
 /** The default cache, shared for the same reason. Each read is still authorized by the server. */
 const sharedWindows = new WindowCache(DEFAULT_CACHE_BYTES);
 /** The paths of all purges, which are POST requests. */
@@ -117,7 +117,9 @@ export class Transport {
     const apiKey = config.apiKey ?? (config.baseUrl === undefined ? environment('FASTPACA_API_KEY') : undefined);
     this.config = { ...config, apiKey };
     this.bases = addressesOf(config.baseUrl ?? addressInEnvironment() ?? DEFAULT_URL);
-    this.reported = config.onWarning ? new Set() : reportedToConsole;
+    const listener = config.onWarning ?? console;
+    this.reported = reportedTo.get(listener) ?? new Set();
+    reportedTo.set(listener, this.reported);
     const { windowCacheBytes } = config;
     if (windowCacheBytes !== undefined && !(windowCacheBytes >= 0)) {
       throw new TypeError(`windowCacheBytes is ${windowCacheBytes}; give a number of bytes, or 0 for no cache`);

@@ -15,6 +15,8 @@ from .types import Format, Message, Settings, Window
 BATCH = 1000
 #: Bytes of the messages in one request: the server's default limit, less room for other fields.
 BATCH_BYTES = 8 * 1024 * 1024 - 4096
+#: The error of a run that would otherwise call the model without its question.
+QUESTION_PURGED = "the newest question of this run was purged; send a new message, with a new id"
 
 
 class Limit(NamedTuple):

@@ -10,12 +10,12 @@ from __future__ import annotations
 import hashlib
 import json
 from collections import defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 from typing import Any, NamedTuple
 
-from ._adapters import warn_over_budget, window_of
+from ._adapters import QUESTION_PURGED, warn_over_budget, window_of
 from ._agents_items import fields_of, is_item, item_of, kind_of, message_of
 from ._context import AsyncContext
 from ._edits import has_edit, has_lost_summary
@@ -69,6 +69,8 @@ class Run:
         self._last_call: Selection[_Entry] | None = None
         self._awaits_reply = False
         self._last_seq = 0
+        # The key of the newest user message, before the application's filter.
+        self._question = b""
         # The keys of the first call's input, before the application's filter.
         self._first_keys: set[bytes] = set()
         # The items that were edited or purged up to this version of the conversation.
@@ -142,11 +144,25 @@ class Run:
             self._summaries = 0
         if not stale:
             return False
+        await self._require_question(lambda seq: has_edit(now, seq, seq))
         self._stale.update(stale)
         # Without its only redacted item the input would seem unchanged, and the edit would bypass
         # the filter.
         self._stored = None
         return True
+
+    async def _require_question(self, is_missing: Callable[[int], bool]) -> None:
+        """Fails if the question was purged.
+
+        That takes a request only if it `is_missing`, as it also is after an edit.
+        """
+        equal = self._entries[self._question]
+        seq = equal[-1].seq if equal else None
+        if not seq or not is_missing(seq):
+            return
+        stored = await anext(self._context.messages(from_seq=seq, page_size=1), None)
+        if stored and stored.get("erased"):
+            raise ValueError(QUESTION_PURGED)
 
     def _is_nested(self, unfiltered: Sequence[Any]) -> bool:
         """Reports whether an input is that of an agent that runs as a tool, and inherits the hook.
@@ -165,6 +181,8 @@ class Run:
         """Returns the items that the model gets, or None if `without_stale` must run again."""
         if self._last_call is None:
             self._first_keys = set(map(_key, unfiltered))
+            questions = (_key(item) for item in reversed(unfiltered) if kind_of(item) == "user")
+            self._question = next(questions, b"")
         is_nested = self._is_nested(unfiltered)
         items: dict[_Entry, Any] = {}
         for item in input:
@@ -185,6 +203,8 @@ class Run:
             instructions=instructions,
         )
         window, call = await read()
+        if history:
+            await self._require_question(lambda seq: not has_seq(call.record, "sent", seq))
         uses_copies = not history and not is_nested
         if uses_copies and await self._mark_stale(call.version, budget):
             return None

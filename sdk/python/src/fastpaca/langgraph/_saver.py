@@ -28,7 +28,7 @@ from langgraph.checkpoint.base import (
 from langgraph.checkpoint.serde.base import SerializerProtocol
 from langgraph.checkpoint.serde.jsonplus import JsonPlusSerializer
 
-from .._adapters import Limit, settings_for
+from .._adapters import QUESTION_PURGED, Limit, settings_for
 from .._client import AsyncClient
 from .._owner import has_owner, stored_owner
 from .._sync import Client
@@ -362,11 +362,10 @@ class FastpacaSaver(BaseCheckpointSaver[Any]):
 
         def read() -> builtins.list[BaseMessage]:
             served = self._write(thread, config, attempt, budget)
-            if not served and any(key in thread.purged for key, _ in messages):
-                raise ValueError(
-                    "the messages for this model call were purged; "
-                    "send a new message, with a new id"
-                )
+            question = next((key for key, one in reversed(messages) if one.type == "human"), None)
+            has_lost_all = not served and any(key in thread.purged for key, _ in messages)
+            if question in thread.purged or has_lost_all:
+                raise ValueError(QUESTION_PURGED)
             return served
 
         return read
