@@ -15,7 +15,7 @@ import (
 // windowParameters are the query parameters that describe a window, in a read and in an append.
 var windowParameters = []string{
 	"budget_tokens", "scope", "format", "cache", "thinking", "explain", "since",
-	"recall_tokens", "recall_query", "recall_scope", "blocks", "record", "steps",
+	"recall_tokens", "recall_query", "recall_scope", "blocks", "record", "steps", "shorten_results",
 }
 
 // windowQuery is the window that a request describes.
@@ -24,6 +24,8 @@ type windowQuery struct {
 	recall  *search.Recall // nil: none
 	record  bool
 	steps   bool // the steps of a run stay separate messages
+	// shortens makes the results of the newest tool step fit the budget.
+	shortens bool
 }
 
 // window reads the parameters of a window.
@@ -43,7 +45,9 @@ func (p *params) window() (q windowQuery) {
 	q.request.Budget, q.request.Render = budget, p.rendering()
 	q.request.Render.Explain = explain
 	q.record = p.flag("record")
+	q.request.Record = q.record
 	q.steps = p.flag("steps")
+	q.shortens = p.flag("shorten_results")
 	return q
 }
 
@@ -72,10 +76,16 @@ const smallWindow = 1 << 20
 // appendWindow builds the window of w.View, and appends it as a JSON object.
 func (s *Server) appendWindow(dst []byte, ctx *fasthttp.RequestCtx, w *work, q *windowQuery) (_ []byte, err error) {
 	began := time.Now()
-	if q.recall != nil {
-		err = s.search.BuildWindow(&w.Op, q.recall, &q.request)
+	build := func() error {
+		if q.recall != nil {
+			return s.search.BuildWindow(&w.Op, q.recall, &q.request)
+		}
+		return w.BuildWindow(&q.request)
+	}
+	if q.shortens {
+		err = w.BuildShortened(&q.request, build)
 	} else {
-		err = w.BuildWindow(&q.request)
+		err = build()
 	}
 	if err != nil {
 		return dst, err

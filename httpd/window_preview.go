@@ -12,7 +12,7 @@ import (
 const routePreview = routeWindow + "/preview"
 
 // previewParameters are those of windowParameters that a preview has.
-var previewParameters = []string{"budget_tokens", "format", "cache", "thinking", "explain", "since", "record", "steps"}
+var previewParameters = []string{"budget_tokens", "format", "cache", "thinking", "explain", "since", "record", "steps", "shorten_results"}
 
 // previewCopies is how often a preview copies its messages: into a command, and into the view.
 const previewCopies = 2
@@ -69,5 +69,5 @@ func (s *Server) buildPreview(w *work, list *preview.List, request *preview.Requ
 	if size > retainBody && !copies.Extend(size, timeout) {
 		return errNoRoom
 	}
-	return list.Build(&w.Op, request, q.request)
+	return list.Build(&w.Op, request, q.request, q.shortens)
 }

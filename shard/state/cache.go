@@ -78,7 +78,7 @@ func (m *Machine) forgetRemoved(ctx *Context) {
 // other messages may get in the end.
 func (v *View) StoredLast() uint64 {
 	if of := v.ctx.of; of != nil && of.previewOf != nil {
-		return of.previewOf.Last
+		return of.previewOf.StoredLast() // which may be a preview too
 	}
 	return v.Last
 }

@@ -15,7 +15,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/store"
 	"github.com/fastpaca/context-store/window"
@@ -26,9 +25,9 @@ import (
 const reserveSteps = 100
 
 // Build fills op.Window with the window of op.View and the list. Unlike in a plain read, r.Budget
-// may be exceeded by a question: only a tool step that does not fit is an error, since a setting
-// can shorten that.
-func (l *List) Build(op *store.Op, body *Request, r window.Request) error {
+// may be exceeded by a question: only a tool step that does not fit is an error. shortens makes its
+// results fit where that is possible.
+func (l *List) Build(op *store.Op, body *Request, r window.Request, shortens bool) error {
 	usage := op.View.Ext.Usage
 	budget := cmp.Or(r.Budget, op.View.Ext.Config.TokenBudget)
 	isHardLimit := r.Budget > 0 && !body.AllowOverBudget
@@ -41,17 +40,23 @@ func (l *List) Build(op *store.Op, body *Request, r window.Request) error {
 	if err := l.addTo(op, body); err != nil {
 		return err
 	}
-	err := op.BuildWindow(&r)
+	build := func() error { return op.BuildWindow(&r) }
+	var err error
+	remedy := "set max_tool_result_tokens in the policy of the context, or raise the budget"
+	if shortens {
+		err = op.BuildShortened(&r, build)
+		remedy = "its files and calls cannot be shortened, so raise the budget"
+	} else {
+		err = build()
+	}
 	if !errors.Is(err, store.ErrBudgetTooSmall) {
 		return err
 	}
-	// The window is complete all the same, and has only the messages that always stay.
-	used, step := op.Window.Used(), op.View.Ext.Usage.Scaled(stepTokens(&op.Window))
-	if !isHardLimit || used <= r.Budget || used > r.Budget+step {
+	step := op.OversizedStep(r.Budget) // the window is complete all the same
+	if !isHardLimit || step == 0 {
 		return nil
 	}
-	text := fmt.Sprintf("the latest tool step has %d tokens and does not fit into budget_tokens=%d; "+
-		"set max_tool_result_tokens in the policy of the context, or raise the budget", step, budget)
+	text := fmt.Sprintf("the latest tool step has %d tokens and does not fit into budget_tokens=%d; %s", step, budget, remedy)
 	return store.ErrBudgetTooSmall.New(text)
 }
 
@@ -65,8 +70,7 @@ func (l *List) reserve(budget uint64, usage *state.Usage) uint64 {
 	return min((tokens+step-1)/step*step, budget-1)
 }
 
-// addTo replaces op.View by the view with the messages. It uses a single command: a preview of a
-// preview would take the first one's messages for stored, and cache them by their seqs.
+// addTo replaces op.View by the view with the messages.
 func (l *List) addTo(op *store.Op, body *Request) error {
 	if len(l.messages) == 0 {
 		return nil
@@ -84,27 +88,4 @@ func (l *List) addTo(op *store.Op, body *Request) error {
 		op.View.Reset()
 	}
 	return op.Preview(cmd)
-}
-
-// stepTokens returns the tokens after the last question, or 0 if no tool result is among them.
-func stepTokens(w *window.Window) (tokens uint64) {
-	m := message.Message{Valid: true}
-	hasResult := false
-	w.Each(func(stored []byte) {
-		if m.Read(stored) != nil || m.Role == message.RoleSystem {
-			return
-		}
-		isResult := m.Has(message.KindResult)
-		if m.Role == message.RoleUser && !isResult {
-			tokens, hasResult = 0, false
-			return
-		}
-		own, _, _ := state.StoredFacts(stored)
-		tokens += uint64(own)
-		hasResult = hasResult || isResult
-	})
-	if !hasResult {
-		return 0
-	}
-	return tokens
 }

@@ -70,6 +70,8 @@ export interface WindowOptions extends CallOptions {
   record?: boolean;
   /** Returns each step of an AI SDK reply as a message of its own. */
   steps?: boolean;
+  /** Shortens the results of the newest tool step, for this read, if that step alone exceeds the budget. */
+  shortenResults?: boolean;
 }
 
 /** Options of the append and of the window. `ifVersion` is the precondition of the append. */
@@ -259,7 +261,7 @@ export class Context {
     const { windows } = this.transport;
     const held = windows.get(this.transport.urlOf(this.path), format);
     const query = { ...windowQuery(options), if_version: ifVersion, since: held?.id };
-    const request = { signal, timeoutMs, query, optional: ['since', 'record', 'steps'] };
+    const request = { signal, timeoutMs, query, optional: ['since', 'record', 'steps', 'shorten_results'] };
     return windows.assemble(held, await this.call<WindowResponse<Message>>('GET', '/context', request, ['messages']));
   }
 
@@ -582,7 +584,7 @@ type UpsertedWithWindow<Message> = Omit<UpsertResponse, 'window'> & { window?: W
 function windowQuery(options: WindowOptions): RequestOptions['query'] {
   const { scope, format, cache, thinking, explain, record, steps } = options;
   const recall = { recall_tokens: options.recallTokens, recall_query: options.recallQuery, recall_scope: options.recallScope };
-  return { budget_tokens: options.budgetTokens, scope, format, cache, thinking, explain, record, steps, ...recall };
+  return { budget_tokens: options.budgetTokens, shorten_results: options.shortenResults || undefined, scope, format, cache, thinking, explain, record, steps, ...recall };
 }
 
 /** The settings as the server names them. */

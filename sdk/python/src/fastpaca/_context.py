@@ -44,6 +44,9 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 C = TypeVar("C", bound="AsyncContext")
 
+#: The largest seq that the server accepts.
+_SEQ_MAX = 2**53 - 1
+
 
 class _Listed(TypedDict):
     """A page of the log or of the live view."""
@@ -329,7 +332,8 @@ class AsyncContext:
             return Pages(self._page, {**first, "from_seq": from_seq})
         if from_seq != 1:
             raise ValueError("backwards begins at the end; leave the loop at the seq that you want")
-        return Pages(self._page_before, {**first, "from_seq": -page_size} if live else first)
+        # Only a page that is read backward keeps its newest messages at the size limit.
+        return Pages(self._page_before, {**first, "before_seq": _SEQ_MAX} if live else first)
 
     async def _page(self, params: Params) -> tuple[list[Message], Params | None]:
         page = await self._call(_Listed, "GET", "messages", params=params)
@@ -352,7 +356,7 @@ class AsyncContext:
         page = await self._call(_Listed, "GET", below, params=params)
         messages = page["messages"]
         before = page["prev_seq"] if view else messages[0]["seq"] if messages else None
-        following = {**params, "from_seq": None, "before_seq": before}
+        following = {**params, "before_seq": before}
         return messages[::-1], following if before is not None and before > 1 else None
 
     async def tail(self, limit: int = 100, *, before_seq: int | None = None) -> Page:
@@ -458,6 +462,7 @@ class AsyncContext:
         recall_query: str | None = None,
         recall_scope: str | None = None,
         record: bool = False,
+        shorten_results: bool = False,
         if_version: int | None = None,
     ) -> Window:
         """Returns the messages for the model, ready for a provider if you name its `format`.
@@ -469,6 +474,7 @@ class AsyncContext:
         `recall_tokens` spends part of the budget on earlier messages that match the newest user
         message, or `recall_query`. `recall_scope` is a metadata key, such as "user": contexts with
         the same value are searched too. `record` adds the record for the `append` of the reply.
+        `shorten_results` makes the results of the newest tool step fit the budget, for this read.
 
         Only messages that the client has not cached are transferred. The result is yours to modify.
         """
@@ -482,11 +488,12 @@ class AsyncContext:
             recall_tokens=recall_tokens,
             recall_query=recall_query,
             recall_scope=recall_scope,
+            shorten_results=shorten_results,
         )
         windows = self._transport.windows
         held = windows.get(self.id, format)
         params.update(record=record or None, if_version=if_version, since=held.id if held else None)
-        optional = ["since", "record"]
+        optional = ["since", "record", "shorten_results"]
         response = await self._call(Window, "GET", "context", params=params, optional=optional)
         return windows.assemble(held, dict(response))
 

@@ -204,6 +204,7 @@ class WindowOptions(TypedDict, total=False):
     recall_tokens: int | None
     recall_query: str | None
     recall_scope: str | None
+    shorten_results: bool
 
 
 class Turn(Window):
@@ -281,7 +282,13 @@ class Promotion(_Promotion):
     state: Literal["running", "promoted", "planned", "failed", "active"]
 
 
-class Hit(TypedDict):
+class _Hit(TypedDict, total=False):
+    inserted_at: str  # a title has none
+    message_id: str
+    title: str  # of the context
+
+
+class Hit(_Hit):
     context_id: str
     seq: int  # 0 for the title of the context
     role: Literal["system", "user", "assistant", "tool", "title"]

@@ -1,0 +1,100 @@
+package store
+
+import (
+	"cmp"
+	"errors"
+	"math"
+
+	"github.com/fastpaca/context-store/internal/message"
+	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/window"
+)
+
+// No cut removes the newest tool step. If that alone is too large, its results are shortened for one
+// model call, as by max_tool_result_tokens. The context keeps its policy and the whole results.
+
+// leastResultTokens is the smallest size to which a tool result is shortened.
+const leastResultTokens = 50
+
+// ShortenResults gives View ever shorter tool results, and calls build for each size until the window
+// fits. limit is the most that the window may have, by our count. A single result leaves a quarter
+// of it to the other messages.
+func (op *Op) ShortenResults(limit uint64, build func() (fits bool, err error)) error {
+	put := state.Put{ID: op.ID, HasPolicy: true, Policy: op.View.Ext.Config.Policy}
+	most := min(limit*3/4, uint64(cmp.Or(put.Policy.MaxResult, math.MaxUint32)))
+	for ; most >= leastResultTokens; most /= 2 {
+		put.Policy.MaxResult = uint32(most)
+		if err := op.Preview(state.EncodePut(nil, &put)); err != nil {
+			return err
+		}
+		fits, err := build()
+		if fits || err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// BuildShortened calls build, which fills Window for r, and shortens the results of a newest step that
+// exceeds the budget. If that does not help, as with a file, the outcome is that of build alone.
+func (op *Op) BuildShortened(r *window.Request, build func() error) error {
+	budget := cmp.Or(r.Budget, op.View.Ext.Config.TokenBudget)
+	err := build()
+	isBuilt := err == nil || errors.Is(err, ErrBudgetTooSmall)
+	if !isBuilt || r.Whole || op.OversizedStep(budget) == 0 {
+		return err
+	}
+	whole, fits := op.View, false
+	op.Rules = whole.Rules() // a read has not looked them up
+	err = op.ShortenResults(whole.Ext.Usage.Ours(budget), func() (bool, error) {
+		err := build()
+		if errors.Is(err, ErrBudgetTooSmall) {
+			return false, nil
+		}
+		fits = op.Window.Used() <= budget
+		return fits, err
+	})
+	if fits && err == nil {
+		return nil
+	}
+	// Also after an error: a deleted context accepts no policy, but can be read.
+	op.View = whole
+	return build()
+}
+
+// OversizedStep returns the tokens of the newest tool step if Window exceeds the budget because of
+// it, and otherwise 0. Such a window has only the messages that always stay.
+func (op *Op) OversizedStep(budget uint64) uint64 {
+	used := op.Window.Used()
+	if used <= budget {
+		return 0
+	}
+	step := op.View.Ext.Usage.Scaled(stepTokens(&op.Window))
+	if used > budget+step {
+		return 0 // the question is too large by itself
+	}
+	return step
+}
+
+// stepTokens returns the tokens after the last question, or 0 if no tool result is among them.
+func stepTokens(w *window.Window) (tokens uint64) {
+	m := message.Message{Valid: true}
+	hasResult := false
+	w.Each(func(stored []byte) {
+		if m.Read(stored) != nil || m.Role == message.RoleSystem {
+			return
+		}
+		isResult := m.Has(message.KindResult)
+		if m.Role == message.RoleUser && !isResult {
+			tokens, hasResult = 0, false
+			return
+		}
+		own, _, _ := state.StoredFacts(stored)
+		tokens += uint64(own)
+		hasResult = hasResult || isResult
+	})
+	if !hasResult {
+		return 0
+	}
+	return tokens
+}
