@@ -22,7 +22,7 @@ func testCopyBesideItsOriginal(t *testing.T, r *rig) {
 	dir, err := found.OpenDirectory(moved.path, "c")
 	require.NoError(t, err)
 	_, err = Open(Options{
-		Dir: dir, Advertise: moved.addr, Seeds: r.seeds, Secret: []byte("secret"), Dial: r.network.dial,
+		Dir: dir, Advertise: moved.addr, Seeds: r.seeds, Secret: []byte("secret"), Dial: r.network.Dial,
 	})
 	require.ErrorContains(t, err, "is one of two copies")
 	require.NoError(t, dir.Close())

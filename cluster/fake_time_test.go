@@ -3,6 +3,7 @@ package cluster
 import (
 	"testing"
 
+	"github.com/fastpaca/context-store/internal/memnet"
 	"github.com/fastpaca/context-store/internal/suite"
 )
 
@@ -15,6 +16,6 @@ import (
 // keep up a load, nor block a goroutine that holds a lock.
 func inFakeTime(t *testing.T, test func(t *testing.T, r *rig)) {
 	suite.InFakeTime(t, func(t *testing.T) {
-		test(t, newRigOn(t, &memoryNetwork{listeners: map[string]*memoryListener{}}))
+		test(t, newRigOn(t, memnet.New()))
 	})
 }

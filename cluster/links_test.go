@@ -7,6 +7,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/fastpaca/context-store/internal/memnet"
 )
 
 // broken is the delay of a link that drops everything.
@@ -38,11 +40,10 @@ func (l *links) attach(o *Options) {
 		if err != nil {
 			return nil, err
 		}
-		there, back := newMemoryStream(), newMemoryStream()
-		near := &memoryConn{in: there, out: back}
+		dialed, near := memnet.Pipe(addr)
 		go carry(far, near, delay)
 		go carry(near, far, delay)
-		return &memoryConn{in: back, out: there}, nil
+		return dialed, nil
 	}
 }
 

@@ -48,9 +48,9 @@ type rigNode struct {
 
 // network connects the nodes of a rig.
 type network interface {
-	listenAnywhere() (net.Listener, error)
-	listen(addr string) (net.Listener, error)
-	dial(ctx context.Context, addr string) (net.Conn, error)
+	ListenAnywhere() (net.Listener, error)
+	Listen(addr string) (net.Listener, error)
+	Dial(ctx context.Context, addr string) (net.Conn, error)
 }
 
 // newRig returns a rig over loopback TCP, with the real clock. Most tests use inFakeTime instead.
@@ -74,7 +74,7 @@ func newRigOn(t *testing.T, network network) *rig {
 
 // listen takes an address for a node that is started later, so that it can be a seed before.
 func (r *rig) listen(name string) *rigNode {
-	ln, err := r.network.listenAnywhere()
+	ln, err := r.network.ListenAnywhere()
 	require.NoError(r.t, err)
 	n := &rigNode{r: r, name: name, path: r.t.TempDir(), addr: ln.Addr().String(), ln: ln}
 	r.nodes[name] = n
@@ -84,18 +84,18 @@ func (r *rig) listen(name string) *rigNode {
 // loopback is the network of the operating system.
 type loopback struct{}
 
-// listenAnywhere listens on a reserved port, so that a node that was stopped finds it free again.
-func (l loopback) listenAnywhere() (net.Listener, error) {
+// ListenAnywhere listens on a reserved port, so that a node that was stopped finds it free again.
+func (l loopback) ListenAnywhere() (net.Listener, error) {
 	port, err := proc.FreePort()
 	if err != nil {
 		return nil, err
 	}
-	return l.listen(fmt.Sprint("127.0.0.1:", port))
+	return l.Listen(fmt.Sprint("127.0.0.1:", port))
 }
 
-func (loopback) listen(addr string) (net.Listener, error) { return net.Listen("tcp", addr) }
+func (loopback) Listen(addr string) (net.Listener, error) { return net.Listen("tcp", addr) }
 
-func (loopback) dial(ctx context.Context, addr string) (net.Conn, error) {
+func (loopback) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	return new(net.Dialer).DialContext(ctx, "tcp", addr)
 }
 
@@ -105,14 +105,14 @@ func (n *rigNode) start(seeds []string, change ...func(*Options)) *rigNode {
 	t.Helper()
 	var err error
 	if n.ln == nil {
-		n.ln, err = n.r.network.listen(n.addr)
+		n.ln, err = n.r.network.Listen(n.addr)
 		require.NoError(t, err)
 	}
 	n.dir, err = found.OpenDirectory(n.path, n.name)
 	require.NoError(t, err)
 	opt := Options{
 		Dir: n.dir, Advertise: n.addr, Seeds: seeds, Secret: []byte("secret"),
-		Dial: n.r.network.dial,
+		Dial: n.r.network.Dial,
 		pace: steer.Pace{
 			Lead: 50 * time.Millisecond, Coordinate: 100 * time.Millisecond, Spread: 100 * time.Millisecond, SpreadMost: 16,
 			SpreadAfter: time.Second, SettleIn: time.Second, ForgetAfter: 2 * time.Second,

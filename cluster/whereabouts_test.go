@@ -41,7 +41,7 @@ func (r *rig) mapsFollow() {
 func (r *rig) newAddrs() map[string]string {
 	addrs := map[string]string{}
 	for _, name := range []string{"a", "b", "c"} {
-		ln, err := r.network.listenAnywhere()
+		ln, err := r.network.ListenAnywhere()
 		require.NoError(r.t, err)
 		addrs[name] = ln.Addr().String()
 		require.NoError(r.t, ln.Close())
@@ -73,7 +73,7 @@ func testAStrangerAtAnOldAddress(t *testing.T, r *rig) {
 	old := r.nodes["c"].addr
 	addrs := r.newAddrs()
 	r.nodes["c"].stop()
-	stranger, err := r.network.listen(old)
+	stranger, err := r.network.Listen(old)
 	require.NoError(t, err)
 	defer stranger.Close()
 	r.restartAt(addrs, map[string]string{"a": "a", "b": "a", "c": "a"})

@@ -203,6 +203,9 @@ func disconnected(c net.Conn) (closed bool) {
 	if sniffed, ok := c.(interface{ Socket() net.Conn }); ok { // of a listener with TLS
 		c = sniffed.Socket()
 	}
+	if inMemory, ok := c.(interface{ PeerClosed() bool }); ok {
+		return inMemory.PeerClosed()
+	}
 	socket, ok := c.(syscall.Conn)
 	if !ok {
 		return false

@@ -340,7 +340,7 @@ func (s *Server) Serve(ln net.Listener) error {
 		l.closeConns()
 		return ErrServerClosed
 	}
-	if len(s.listeners) == 0 {
+	if len(s.listeners) == 0 && ln.Addr().Network() == "tcp" {
 		s.startPollers()
 	}
 	s.listeners = append(s.listeners, l)

@@ -72,6 +72,8 @@ type Config struct {
 	APIKey string
 	// Headers are added to each request, and replace any others with their names. Lists of betas are joined.
 	Headers map[string]string
+	// Dial replaces TCP, unless it is nil.
+	Dial func(ctx context.Context, addr string) (net.Conn, error)
 }
 
 // ParseBaseURL parses a base URL, and returns nil for an empty one. Its errors do not quote the
@@ -126,6 +128,9 @@ func New(protocol Protocol, cfg Config) *Client {
 			// request.
 			HTTP2: &http.HTTP2Config{SendPingTimeout: 30 * time.Second},
 		},
+	}
+	if cfg.Dial != nil {
+		c.transport.DialContext = func(ctx context.Context, _, addr string) (net.Conn, error) { return cfg.Dial(ctx, addr) }
 	}
 	c.limits.lookUp = c.lookUpLimit
 	return c

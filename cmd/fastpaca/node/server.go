@@ -12,6 +12,7 @@ import (
 	"runtime"
 	"runtime/pprof"
 	"slices"
+	"sync"
 	"syscall"
 
 	"github.com/fastpaca/context-store/archive"
@@ -41,6 +42,35 @@ type Build struct {
 	// Open opens the node; nil is cluster.Open. The fault injection of jepsen puts a disk, a clock and a network
 	// below the node that can be broken.
 	Open func(cluster.Options) (*cluster.Node, error)
+	// Listen and Dial replace TCP, for clients, peers and model providers. Both may be nil.
+	Listen func(addr string) (net.Listener, error)
+	Dial   func(ctx context.Context, addr string) (net.Conn, error)
+
+	// sharesProcess says that the garbage collector is not the node's to tune.
+	sharesProcess bool
+}
+
+func (b *Build) listen(addr string) (net.Listener, error) {
+	if b.Listen != nil {
+		return b.Listen(addr)
+	}
+	return net.Listen("tcp", addr)
+}
+
+// Serve runs a node inside another program, such as a test, until ctx ends. env has its settings.
+func Serve(ctx context.Context, build Build, env map[string]string, stderr io.Writer) error {
+	cfg, _, err := load(nil, func(name string) (string, bool) {
+		value, found := env[name]
+		return value, found
+	})
+	if err != nil {
+		return err
+	}
+	cfg.build = build
+	cfg.build.sharesProcess = true
+	log := newLog(stderr, &cfg)
+	defer log.Close()
+	return serve(ctx, &cfg, log)
 }
 
 // Run runs a node until SIGTERM or SIGINT. flags are the values of the command line, by name.
@@ -141,7 +171,7 @@ func serveOnce(ctx context.Context, cfg *settings, log *ops.Logger) (err error) 
 	}
 	defer metrics.close()
 	// The address is taken before the log is read: a port that is in use should not cost a recovery.
-	ln, err := net.Listen("tcp", cfg.listen)
+	ln, err := cfg.build.listen(cfg.listen)
 	if err != nil {
 		return fmt.Errorf("FASTPACA_LISTEN: %w", err)
 	}
@@ -150,8 +180,12 @@ func serveOnce(ctx context.Context, cfg *settings, log *ops.Logger) (err error) 
 	if err != nil {
 		return errors.Join(err, ln.Close())
 	}
-	stopPacing := process.PaceCollector(ctx, cfg.nodeMemory())
-	defer stopPacing()
+	if !cfg.build.sharesProcess {
+		stopPacing := process.PaceCollector(ctx, cfg.nodeMemory())
+		defer stopPacing()
+	}
+	cfg.upstreams.openAIConfig.Dial = cfg.build.Dial
+	cfg.upstreams.anthropicConfig.Dial = cfg.build.Dial
 	cfg.upstreams.open()
 	defer cfg.upstreams.close()
 	arch := startArchive(&cfg.archive, store, node, logEvents(say))
@@ -210,7 +244,10 @@ func serveClients(
 // rebuild opens the node, which reads the whole log, and makes the token counter meanwhile.
 func rebuild(cfg *settings, opt cluster.Options, log *ops.Logger) (*cluster.Node, *tokenize.Counter, error) {
 	counted := countInBackground(cfg.estimator)
-	recovered := process.CollectForRecovery(cfg.nodeMemory())
+	recovered := func() {}
+	if !cfg.build.sharesProcess {
+		recovered = process.CollectForRecovery(cfg.nodeMemory())
+	}
 	open := cfg.build.Open
 	if open == nil {
 		open = cluster.Open
@@ -276,14 +313,22 @@ type counting struct {
 	err error
 }
 
-// newCounter is replaced by tests, whose many servers share the token tables.
-var newCounter = tokenize.New
+// counters has a function for each estimator, which builds its counter once.
+var counters sync.Map
+
+// sharedCounter returns the counter that all nodes of the process use. Tests start many, and the
+// token tables take most of the time of a start.
+func sharedCounter(estimator string) (*tokenize.Counter, error) {
+	build := sync.OnceValues(func() (*tokenize.Counter, error) { return tokenize.New(estimator) })
+	shared, _ := counters.LoadOrStore(estimator, build)
+	return shared.(func() (*tokenize.Counter, error))()
+}
 
 // countInBackground builds the token tables, which takes as long as a small log takes to read.
 func countInBackground(estimator string) <-chan counting {
 	counted := make(chan counting, 1)
 	go func() {
-		c, err := newCounter(estimator)
+		c, err := sharedCounter(estimator)
 		counted <- counting{c, err}
 	}()
 	return counted
@@ -293,7 +338,7 @@ func clusterOptions(cfg *settings, dir *found.Directory, certs *certificates, lo
 	opt := nodeOptions(cfg, log)
 	return cluster.Options{
 		Dir: dir, Shard: opt, Advertise: cfg.advertise, Seeds: cfg.seeds, Size: cfg.clusterSize, Secret: []byte(cfg.clusterSecret),
-		MayRejoin: cfg.expectsPeers, Guessed: cfg.guessed, Zone: cfg.zone,
+		MayRejoin: cfg.expectsPeers, Guessed: cfg.guessed, Zone: cfg.zone, Dial: cfg.build.Dial,
 		TLS: certs.dial(), Grace: cfg.clusterGrace, Version: cfg.build.Version, Logf: opt.Logf, Streams: cfg.streamMax,
 		HoldRules: cfg.holdRules, Expired: func(id []byte) { httpd.AuditExpiry(cfg.auditLog, id) },
 		Standby: cfg.standby, AwaitArchive: cfg.archiver, RepeatInSummary: edit.RepeatInSummary,

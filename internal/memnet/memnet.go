@@ -1,4 +1,6 @@
-package cluster
+// Package memnet is a network in memory, for tests under testing/synctest. A goroutine that reads a
+// real socket does not count as waiting, so the fake clock would stand still.
+package memnet
 
 import (
 	"bytes"
@@ -14,25 +16,30 @@ import (
 	"time"
 )
 
-// memoryNetwork is the loopback interface of one rig, without sockets.
-type memoryNetwork struct {
+// Network is the loopback interface of one rig, without sockets.
+type Network struct {
 	mu        sync.Mutex
 	listeners map[string]*memoryListener // by address
-	ports     int                        // given out by listenAnywhere
+	ports     int                        // given out by ListenAnywhere
 }
 
 // backlog is how many connections a listener holds before it accepts them. It refuses more.
 const backlog = 128
 
-func (m *memoryNetwork) listenAnywhere() (net.Listener, error) {
+// New returns a network without listeners.
+func New() *Network { return &Network{listeners: map[string]*memoryListener{}} }
+
+// ListenAnywhere listens on a new port.
+func (m *Network) ListenAnywhere() (net.Listener, error) {
 	m.mu.Lock()
 	m.ports++
 	port := 10000 + m.ports
 	m.mu.Unlock()
-	return m.listen("127.0.0.1:" + strconv.Itoa(port))
+	return m.Listen("127.0.0.1:" + strconv.Itoa(port))
 }
 
-func (m *memoryNetwork) listen(addr string) (net.Listener, error) {
+// Listen listens on an address, unless it is in use.
+func (m *Network) Listen(addr string) (net.Listener, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.listeners[addr] != nil {
@@ -43,9 +50,9 @@ func (m *memoryNetwork) listen(addr string) (net.Listener, error) {
 	return ln, nil
 }
 
-// dial takes a millisecond. Nodes that have swapped addresses wake each other to dial again until
+// Dial takes a millisecond. Nodes that have swapped addresses wake each other to dial again until
 // discovery corrects the addresses, and the fake clock must get there.
-func (m *memoryNetwork) dial(_ context.Context, addr string) (net.Conn, error) {
+func (m *Network) Dial(_ context.Context, addr string) (net.Conn, error) {
 	time.Sleep(time.Millisecond)
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -53,14 +60,22 @@ func (m *memoryNetwork) dial(_ context.Context, addr string) (net.Conn, error) {
 	if ln == nil || len(ln.pending) == backlog {
 		return nil, syscall.ECONNREFUSED
 	}
-	there, back := newMemoryStream(), newMemoryStream()
-	ln.pending <- &memoryConn{addr: ln.addr, in: there, out: back}
-	return &memoryConn{addr: ln.addr, in: back, out: there}, nil
+	near, far := Pipe(ln.addr.String())
+	ln.pending <- far
+	return near, nil
 }
 
-// memoryListener is a net.Listener of a memoryNetwork.
+// Pipe returns both ends of a connection to addr.
+func Pipe(addr string) (near, far net.Conn) {
+	there, back := newMemoryStream(), newMemoryStream()
+	near = &memoryConn{addr: memoryAddr(addr), in: back, out: there}
+	far = &memoryConn{addr: memoryAddr(addr), in: there, out: back}
+	return near, far
+}
+
+// memoryListener is a net.Listener of a Network.
 type memoryListener struct {
-	network *memoryNetwork
+	network *Network
 	addr    memoryAddr
 	pending chan net.Conn // closed by Close, under network.mu
 }
@@ -195,3 +210,10 @@ func (c *memoryConn) SetWriteDeadline(t time.Time) error {
 
 func (c *memoryConn) LocalAddr() net.Addr  { return c.addr }
 func (c *memoryConn) RemoteAddr() net.Addr { return c.addr }
+
+// PeerClosed reports whether the other end has closed, which a server otherwise asks the kernel.
+func (c *memoryConn) PeerClosed() bool {
+	c.in.mu.Lock()
+	defer c.in.mu.Unlock()
+	return c.in.writerClosed
+}
