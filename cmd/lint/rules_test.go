@@ -130,6 +130,9 @@ func TestImportsPointDown(t *testing.T) {
 			if s.test && known && below <= height {
 				continue // a test may use what stands beside it
 			}
+			if s.test && strings.HasSuffix(s.file.Name.Name, "_test") && top(s.pkg) == "feature" {
+				continue // an external test of a feature runs a whole node, and its commands
+			}
 			if !known || (below >= height && top(rest) != top(s.pkg)) {
 				t.Errorf("%s imports %s: imports point down only", s.path, path)
 			}

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/cmd/fastpaca/node/testnode"
 )
 
 // programTimeout ends a client that retries without end.
@@ -22,13 +24,13 @@ const programTimeout = 3 * time.Minute
 // workspace runs a third-party client with an empty home and none of the caller's environment.
 type workspace struct {
 	t        *testing.T
-	rig      *rig
+	rig      *testnode.Rig
 	packages string // the directory with node_modules
 	home     string
 	env      []string
 }
 
-func newWorkspace(t *testing.T, g *rig, packages string) *workspace {
+func newWorkspace(t *testing.T, g *testnode.Rig, packages string) *workspace {
 	// A client that wants any host but the node comes to this proxy, which forwards nothing.
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		t.Errorf("the client tried to reach %s: turn that off in its configuration", r.Host)
@@ -37,7 +39,7 @@ func newWorkspace(t *testing.T, g *rig, packages string) *workspace {
 	t.Cleanup(proxy.Close)
 	w := &workspace{t: t, rig: g, packages: packages, home: t.TempDir()}
 	w.env = []string{
-		"PATH=" + os.Getenv("PATH"), "HOME=" + w.home, "FASTPACA_API_KEY=" + apiKey,
+		"PATH=" + os.Getenv("PATH"), "HOME=" + w.home, "FASTPACA_API_KEY=" + testnode.AdminKey,
 		"HTTP_PROXY=" + proxy.URL, "HTTPS_PROXY=" + proxy.URL, "NO_PROXY=127.0.0.1",
 		"DO_NOT_TRACK=1", "LANGSMITH_TRACING=false", "PI_OFFLINE=1", "PI_TELEMETRY=0",
 	}
@@ -52,7 +54,7 @@ func (w *workspace) recipe(heading, language string) string {
 	section, _, _ = strings.Cut(section, "\n## ")
 	block := regexp.MustCompile("(?s)```" + language + "\n(.*?)```").FindStringSubmatch(section)
 	require.NotNil(w.t, block, "no %s under %q", language, heading)
-	return strings.ReplaceAll(block[1], "http://localhost:4000", w.rig.url)
+	return strings.ReplaceAll(block[1], "http://localhost:4000", w.rig.URL)
 }
 
 // write creates a file in the home directory, and returns its path.

@@ -10,12 +10,17 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/fastpaca/context-store/cmd/fastpaca/node/testnode"
 	"github.com/fastpaca/context-store/e2e/script"
 )
 
 const (
 	recipeModel = "gpt-5"
 	answerWords = 1000
+	// maxRejections bounds the calls that the gateway may spend on learning a model's limit.
+	maxRejections = 3
+	// maxStorage bounds the stored text as a multiple of the conversation's.
+	maxStorage = 3
 )
 
 // thirdParty is a client that we did not write.
@@ -23,13 +28,13 @@ type thirdParty struct {
 	name      string
 	questions int
 	limit     int               // of the model
-	call      toolCall          // of a tool that the client has
+	call      testnode.ToolCall // of a tool that the client has
 	settings  map[string]string // of the node
 	// converse asks the questions, and returns what the client has printed.
 	converse func(w *workspace, prompts []string) string
 }
 
-var lookup = toolCall{name: "lookup", arguments: `{"sku":"A-19"}`}
+var lookup = testnode.ToolCall{Name: "lookup", Arguments: `{"sku":"A-19"}`}
 
 var thirdParties = []thirdParty{
 	{
@@ -46,11 +51,11 @@ var thirdParties = []thirdParty{
 		},
 	},
 	{
-		name: "pi", questions: 7, limit: 32000, call: toolCall{name: "read", arguments: `{"path":"stock.txt"}`},
+		name: "pi", questions: 7, limit: 32000, call: testnode.ToolCall{Name: "read", Arguments: `{"path":"stock.txt"}`},
 		converse: conversePi,
 	},
 	{
-		name: "Codex", questions: 4, limit: 32000, call: toolCall{name: "view_image", arguments: `{"path":"saddle.png"}`},
+		name: "Codex", questions: 4, limit: 32000, call: testnode.ToolCall{Name: "view_image", Arguments: `{"path":"saddle.png"}`},
 		settings: map[string]string{"FASTPACA_GATEWAY_CONTEXT_FROM": "header:session-id"},
 		converse: converseCodex,
 	},
@@ -97,20 +102,20 @@ func converseCodex(w *workspace, prompts []string) (out string) {
 }
 
 // assistant returns a model that calls a tool once for each question, and then replies to it.
-func assistant(call toolCall) func(*exchange) message {
+func assistant(call testnode.ToolCall) func(*testnode.Exchange) testnode.Message {
 	question, summaries := 0, 0
-	return func(x *exchange) message {
-		last := x.messages[len(x.messages)-1]
-		if len(x.toolNames()) == 0 || strings.Contains(last.text, "COMPACTION") {
+	return func(x *testnode.Exchange) testnode.Message {
+		last := x.Messages[len(x.Messages)-1]
+		if len(x.ToolNames()) == 0 || strings.Contains(last.Text, "COMPACTION") {
 			summaries++
-			return message{role: "assistant", text: fmt.Sprintf("summary-%04d", summaries)}
+			return testnode.Message{Role: "assistant", Text: fmt.Sprintf("summary-%04d", summaries)}
 		}
-		if strings.Contains(contentOf(x.messages), fmt.Sprintf("question-%04d", question+1)) {
+		if strings.Contains(testnode.ContentOf(x.Messages), fmt.Sprintf("question-%04d", question+1)) {
 			question++
-			call.id = fmt.Sprintf("call_%04d", question)
-			return message{role: "assistant", calls: []toolCall{call}}
+			call.ID = fmt.Sprintf("call_%04d", question)
+			return testnode.Message{Role: "assistant", Calls: []testnode.ToolCall{call}}
 		}
-		return message{role: "assistant", text: fmt.Sprintf("reply-%04d%s", question, words(answerWords))}
+		return testnode.Message{Role: "assistant", Text: fmt.Sprintf("reply-%04d%s", question, testnode.Words(answerWords))}
 	}
 }
 
@@ -120,8 +125,9 @@ func TestRecipes(t *testing.T) {
 	for _, party := range thirdParties {
 		t.Run(party.name, func(t *testing.T) {
 			t.Parallel()
-			g := newRig(t, party.settings)
-			model := g.provider.add(recipeModel, party.limit, assistant(party.call))
+			server := script.NewServer(t)
+			g := testnode.Attach(t, server.URLs, server.Start, party.settings)
+			model := g.AddModel(recipeModel, party.limit, assistant(party.call))
 			var prompts []string
 			for n := 1; n <= party.questions; n++ {
 				prompts = append(prompts, fmt.Sprintf("question-%04d", n))
@@ -131,7 +137,7 @@ func TestRecipes(t *testing.T) {
 			for n := 1; n <= party.questions; n++ {
 				require.Contains(t, out, fmt.Sprintf("reply-%04d", n))
 			}
-			checkExchanges(t, model.take())
+			checkExchanges(t, model.Take())
 			checkStored(t, g, party.questions)
 		})
 	}
@@ -139,17 +145,17 @@ func TestRecipes(t *testing.T) {
 
 // checkExchanges requires that the client has compacted, and that the model then read the summary
 // in place of the first reply.
-func checkExchanges(t *testing.T, exchanges []*exchange) {
+func checkExchanges(t *testing.T, exchanges []*testnode.Exchange) {
 	rejected, compacted := 0, false
 	for _, x := range exchanges {
-		t.Logf("read %v, %d tokens, error %v", marksOf(x.messages), x.tokens, x.err)
-		if x.err != nil {
-			require.ErrorIs(t, x.err, errTooLong)
+		t.Logf("read %v, %d tokens, error %v", testnode.MarksOf(x.Messages), x.Tokens, x.Err)
+		if x.Err != nil {
+			require.ErrorIs(t, x.Err, testnode.ErrTooLong)
 			rejected++
 			continue
 		}
-		read := contentOf(x.messages)
-		if len(x.toolNames()) > 0 && strings.Contains(read, "summary-") {
+		read := testnode.ContentOf(x.Messages)
+		if len(x.ToolNames()) > 0 && strings.Contains(read, "summary-") {
 			compacted = true
 			require.False(t, strings.Contains(read, "reply-0001"), "the model read what the client has compacted")
 		}
@@ -159,17 +165,17 @@ func checkExchanges(t *testing.T, exchanges []*exchange) {
 }
 
 // checkStored requires each question, tool step and reply in the store, in a few contexts.
-func checkStored(t *testing.T, g *rig, questions int) {
+func checkStored(t *testing.T, g *testnode.Rig, questions int) {
 	const maxContexts = 6 // the conversation, and the requests of two compactions
-	ids := g.contexts(t, "")
+	ids := g.Listed("")
 	for _, id := range ids {
-		t.Logf("%s has %v", id, marksIn(jsonText(g.log(t, id))))
+		t.Logf("%s has %v", id, testnode.MarksIn(testnode.JSON(g.Log(id))))
 	}
 	require.LessOrEqual(t, len(ids), maxContexts)
 
 	copies := map[string]int{}
-	for _, m := range g.logs(t, "") {
-		for _, mark := range regexp.MustCompile(`"(question-|reply-|call_)\d{4}`).FindAllString(jsonText(m), -1) {
+	for _, m := range g.Logs("") {
+		for _, mark := range regexp.MustCompile(`"(question-|reply-|call_)\d{4}`).FindAllString(testnode.JSON(m), -1) {
 			copies[mark[1:]]++
 		}
 	}

@@ -1,8 +1,8 @@
 // Package gateway tests the gateway of the real server from outside. It ships nothing.
 //
-// Most tests speak HTTP to a scripted upstream, and need only Go. Those of the SDK suite run the
-// official packages of OpenAI and Anthropic against the mock @copilotkit/aimock. Both upstreams are
-// on loopback, and internal/convtest checks every request that they get.
+// The official packages of OpenAI and Anthropic run against the mock @copilotkit/aimock on loopback,
+// and internal/convtest checks every request that it gets. The tests that need only Go are in
+// feature/gateway.
 //
 // TestModel calls a real model server: llama-server with a model that llama/tiny_model.py generates,
 // or any provider that the environment names.

@@ -18,6 +18,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/fastpaca/context-store/cmd/fastpaca/node/testnode"
 	"github.com/fastpaca/context-store/e2e/script"
 )
 
@@ -45,7 +46,7 @@ type modelServer struct {
 
 	mu         sync.Mutex
 	tokensLeft int
-	turns      []*call // without the calls of the summarizer
+	turns      []*testnode.Call // without the calls of the summarizer
 }
 
 // newModelServer returns the server that the environment names, or else starts llama-server.
@@ -84,23 +85,22 @@ func (s *modelServer) newStore(t *testing.T) *rig {
 	if s.protocols[0] == messages {
 		summarizer = "anthropic"
 	}
-	return newRig(t, 1,
-		"FASTPACA_OPENAI_BASE_URL="+proxy.URL+"/v1", "FASTPACA_OPENAI_API_KEY="+s.key,
-		"FASTPACA_ANTHROPIC_BASE_URL="+proxy.URL, "FASTPACA_ANTHROPIC_API_KEY="+s.key,
-		"FASTPACA_SUMMARY_MODEL="+s.name, "FASTPACA_SUMMARY_PROVIDER="+summarizer, "FASTPACA_SUMMARY_CALLS_PER_MINUTE=1000",
-		"FASTPACA_SUMMARY_OUTPUT_TOKENS="+strconv.Itoa(s.replyTokens))
+	return newRig(t, 1, map[string]string{
+		"FASTPACA_OPENAI_BASE_URL": proxy.URL + "/v1", "FASTPACA_OPENAI_API_KEY": s.key,
+		"FASTPACA_ANTHROPIC_BASE_URL": proxy.URL, "FASTPACA_ANTHROPIC_API_KEY": s.key,
+		"FASTPACA_SUMMARY_MODEL": s.name, "FASTPACA_SUMMARY_PROVIDER": summarizer, "FASTPACA_SUMMARY_CALLS_PER_MINUTE": "1000",
+		"FASTPACA_SUMMARY_OUTPUT_TOKENS": strconv.Itoa(s.replyTokens)})
 }
 
 func (s *modelServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	c := &call{Request: r}
-	c.raw, _ = io.ReadAll(r.Body)
-	_ = json.Unmarshal(c.raw, &c.body) // a request for the model's limit has none
+	raw, _ := io.ReadAll(r.Body)
+	c := testnode.NewCall(r, raw)
 	if slices.Contains(protocols, r.URL.Path) && !s.admit(c) {
 		http.Error(w, "the run has reached FASTPACA_TEST_MODEL_MAX_TOKENS", http.StatusPaymentRequired)
 		return
 	}
 	base := s.url
-	if c.body["model"] == s.callerName {
+	if c.Body()["model"] == s.callerName {
 		base = s.callerURL
 	}
 	base = strings.TrimSuffix(base, "/")
@@ -117,24 +117,24 @@ func (s *modelServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		p.Out.URL, p.Out.Host = target, ""
 		p.Out.Close = true // llama-server closes a connection after a stream without saying so
 	}}
-	r.Body = io.NopCloser(bytes.NewReader(c.raw))
+	r.Body = io.NopCloser(bytes.NewReader(c.Raw))
 	proxy.ServeHTTP(w, r)
 }
 
 // admit notes a call, and reports whether the run can afford it. It assumes the longest reply, and a
 // token for every three bytes, which is more than these English texts have.
-func (s *modelServer) admit(c *call) bool {
+func (s *modelServer) admit(c *testnode.Call) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.tokensLeft -= len(c.raw)/3 + s.replyTokens
-	if c.body["stream"] != nil { // every turn has this field
+	s.tokensLeft -= len(c.Raw)/3 + s.replyTokens
+	if c.Body()["stream"] != nil { // every turn has this field
 		s.turns = append(s.turns, c)
 	}
 	return s.tokensLeft >= 0
 }
 
 // takeTurns returns the calls of the gateway since the last time.
-func (s *modelServer) takeTurns() []*call {
+func (s *modelServer) takeTurns() []*testnode.Call {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	turns := s.turns

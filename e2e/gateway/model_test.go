@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/fastpaca/context-store/cmd/fastpaca/node/testnode"
 	"github.com/fastpaca/context-store/internal/suite"
 )
 
@@ -48,7 +49,7 @@ func TestModel(t *testing.T) {
 			id := c.name + "-" + path.Base(protocol)
 			t.Run(id, func(t *testing.T) {
 				d := &dialog{rig: *store, model: server, path: protocol, id: id}
-				d.t = t
+				d.T = t
 				c.run(d)
 				if d.input > 0 {
 					t.Logf("%d turns; cache_n: %d of %d tokens", d.turns, d.cached, d.input)
@@ -74,10 +75,10 @@ type block struct{ Kind, ID, Text string }
 // send makes a turn that must succeed at the first attempt. It returns the request that the model
 // got, and the stored reply by the kinds of its parts.
 func (d *dialog) send(fields doc, said ...doc) (got string, reply map[string][]block) {
-	d.t.Helper()
+	d.T.Helper()
 	d.turns++
 	stream := d.turns%2 == 0
-	body := prompted(d.path, shopPrompt, said...)
+	body := testnode.Prompted(d.path, shopPrompt, said...)
 	limit := map[string]string{chat: "max_completion_tokens", messages: "max_tokens", responses: "max_output_tokens"}[d.path]
 	maps.Copy(body, d.model.fields)
 	maps.Copy(body, doc{"model": d.model.name, "stream": stream, limit: d.model.replyTokens})
@@ -86,13 +87,13 @@ func (d *dialog) send(fields doc, said ...doc) (got string, reply map[string][]b
 		body["stream_options"] = doc{"include_usage": true}
 	}
 	d.model.takeTurns()
-	res := d.ok("POST", d.path, body, "X-Fastpaca-Context", d.id, "X-Fastpaca-Window", d.window, "Anthropic-Version", "2023-06-01")
-	require.NotRegexp(d.t, cutOffPattern, res.text, "turn %d had no room for its reply", d.turns)
+	res := d.OK("POST", d.path, body, "X-Fastpaca-Context", d.id, "X-Fastpaca-Window", d.window, "Anthropic-Version", "2023-06-01")
+	require.NotRegexp(d.T, cutOffPattern, res.Text, "turn %d had no room for its reply", d.turns)
 	calls := d.model.takeTurns()
-	require.Equal(d.t, 1, len(calls), "the calls of turn %d", d.turns)
-	got = string(calls[0].raw)
-	require.Equal(d.t, 1, strings.Count(got, shopPrompt), got)
-	if counts := cachePattern.FindStringSubmatch(res.text); counts != nil {
+	require.Equal(d.T, 1, len(calls), "the calls of turn %d", d.turns)
+	got = string(calls[0].Raw)
+	require.Equal(d.T, 1, strings.Count(got, shopPrompt), got)
+	if counts := cachePattern.FindStringSubmatch(res.Text); counts != nil {
 		cached, _ := strconv.Atoi(counts[1])
 		computed, _ := strconv.Atoi(counts[2])
 		d.cached += cached
@@ -110,9 +111,9 @@ func (d *dialog) storedReply() map[string][]block {
 			Parts []block
 		}
 	}
-	res := d.ok("GET", contextPath(d.id)+"/messages?view=live&limit=10000&blocks=true", nil)
-	require.NoError(d.t, json.Unmarshal([]byte(res.text), &tail))
-	require.Regexp(d.t, `"usage":\{"input":[1-9]`, string(tail.Messages[len(tail.Messages)-1]))
+	res := d.OK("GET", contextPath(d.id)+"/messages?view=live&limit=10000&blocks=true", nil)
+	require.NoError(d.T, json.Unmarshal([]byte(res.Text), &tail))
+	require.Regexp(d.T, `"usage":\{"input":[1-9]`, string(tail.Messages[len(tail.Messages)-1]))
 	reply := map[string][]block{}
 	for i := len(tail.Blocks) - 1; tail.Blocks[i].Role == "assistant"; i-- {
 		for _, part := range tail.Blocks[i].Parts {
@@ -124,9 +125,9 @@ func (d *dialog) storedReply() map[string][]block {
 
 // ask is send for a question, which must get a text.
 func (d *dialog) ask(question string) (got string) {
-	d.t.Helper()
+	d.T.Helper()
 	got, reply := d.send(nil, user(question))
-	require.NotEmpty(d.t, reply["text"], "turn %d", d.turns)
+	require.NotEmpty(d.T, reply["text"], "turn %d", d.turns)
 	return got
 }
 
@@ -143,8 +144,8 @@ func (d *dialog) fill(exchanges, tokens int) {
 	for n := 1; n <= exchanges; n++ {
 		said = append(said, doc{"id": fmt.Sprint("q", n), "role": "user", "content": orderOf(n, tokens)}, assistant(fmt.Sprintf("Noted %d.", n)))
 	}
-	d.ok("PUT", contextPath(d.id), doc{"token_budget": smallBudget, "policy": "budget"})
-	d.ok("POST", contextPath(d.id)+"/messages", doc{"messages": said})
+	d.OK("PUT", contextPath(d.id), doc{"token_budget": smallBudget, "policy": "budget"})
+	d.OK("POST", contextPath(d.id)+"/messages", doc{"messages": said})
 }
 
 // plainWords finds a piece of a text that is spelled the same in JSON.
@@ -160,103 +161,103 @@ func (d *dialog) callTools() {
 	// A round has three turns, so one of the two calls is streamed.
 	for _, sku := range []string{"A-19", "B-20"} {
 		_, step := d.send(doc{"model": d.model.callerName, "tools": tools}, user("Call lookup once, for the stock of "+sku+"."))
-		require.Len(d.t, step["call"], 1)
-		got, reply := d.send(doc{"tools": tools}, toolResult(d.path, step["call"][0].ID, "17 of "+sku))
-		require.Contains(d.t, got, "17 of "+sku)
-		require.NotEmpty(d.t, reply["text"])
+		require.Len(d.T, step["call"], 1)
+		got, reply := d.send(doc{"tools": tools}, testnode.ToolResult(d.path, step["call"][0].ID, "17 of "+sku))
+		require.Contains(d.T, got, "17 of "+sku)
+		require.NotEmpty(d.T, reply["text"])
 		if d.model.callerName == callingModel { // other models need not reason
-			require.NotEmpty(d.t, step["reasoning"])
-			require.Regexp(d.t, plainWords, step["reasoning"][0].Text)
+			require.NotEmpty(d.T, step["reasoning"])
+			require.Regexp(d.T, plainWords, step["reasoning"][0].Text)
 		}
 		for _, thought := range step["reasoning"] {
-			require.Contains(d.t, got, plainWords.FindString(thought.Text))
+			require.Contains(d.T, got, plainWords.FindString(thought.Text))
 		}
 		got, _ = d.send(doc{"tools": tools}, user("Thanks for checking "+sku+"."))
-		require.Contains(d.t, got, "17 of "+sku)
+		require.Contains(d.T, got, "17 of "+sku)
 	}
 }
 
 func (d *dialog) edit() {
 	d.fill(2, 0)
 	d.ask(orderName(3))
-	d.ok("PUT", contextPath(d.id)+"/messages/q1", doc{"message": user("A saddle.")})
+	d.OK("PUT", contextPath(d.id)+"/messages/q1", doc{"message": user("A saddle.")})
 	got := d.ask(orderName(4))
-	require.Regexp(d.t, "A saddle.*Noted 1.*Order 2.*Order 3", got)
-	require.NotContains(d.t, got, orderName(1))
+	require.Regexp(d.T, "A saddle.*Noted 1.*Order 2.*Order 3", got)
+	require.NotContains(d.T, got, orderName(1))
 }
 
 func (d *dialog) purge() {
 	d.fill(4, 0)
 	for _, seq := range []string{"2", "6", "9"} { // the first question, a later one, and a reply
-		d.ok("POST", contextPath(d.id)+"/messages/purge?seq="+seq, nil)
+		d.OK("POST", contextPath(d.id)+"/messages/purge?seq="+seq, nil)
 	}
 	got := d.ask(orderName(5))
-	require.Regexp(d.t, "Order 2.*Noted 2.*Noted 3.*Order 4.*Order 5", got)
-	require.NotRegexp(d.t, "Order 1|Order 3|Noted 4", got)
+	require.Regexp(d.T, "Order 2.*Noted 2.*Noted 3.*Order 4.*Order 5", got)
+	require.NotRegexp(d.T, "Order 1|Order 3|Noted 4", got)
 }
 
 func (d *dialog) recall() {
 	d.fill(20, 100)
-	d.ok("PUT", contextPath(d.id)+"/messages/q1", doc{"message": user("My locker code is 4711.")})
+	d.OK("PUT", contextPath(d.id)+"/messages/q1", doc{"message": user("My locker code is 4711.")})
 	d.window = "recall_tokens=200"
-	require.Regexp(d.t, "Order 20.*code is 4711", d.ask("Which locker code?"))
+	require.Regexp(d.T, "Order 20.*code is 4711", d.ask("Which locker code?"))
 }
 
 func (d *dialog) changeProtocol() {
 	d.ask(orderName(0))
 	for i, protocol := range d.model.protocols {
 		d.path = protocol
-		require.Contains(d.t, d.ask(orderName(i+1)), orderName(0))
+		require.Contains(d.T, d.ask(orderName(i+1)), orderName(0))
 	}
 }
 
 // goOn asks question n, and checks that the model has got the one before it.
 func (d *dialog) goOn(n, tokens int) (got string) {
 	got = d.ask(orderOf(n, tokens))
-	require.Contains(d.t, got, orderName(max(n-1, 0)), "turn %d had no history", d.turns)
+	require.Contains(d.T, got, orderName(max(n-1, 0)), "turn %d had no history", d.turns)
 	return got
 }
 
 func (d *dialog) summarize() {
-	d.ok("PUT", contextPath(d.id), doc{"token_budget": smallBudget, "policy": "summarize"})
+	d.OK("PUT", contextPath(d.id), doc{"token_budget": smallBudget, "policy": "summarize"})
 	var got string
 	for n := range *modelTurns {
 		got = d.goOn(n, 100)
 		// A summary is due at 70% of the budget, give or take the rounding of calibrated counts.
-		d.eventually(func() bool {
-			return d.ok("GET", contextPath(d.id)+"/context", nil).body["used_tokens"].(float64) < 0.72*smallBudget
+		d.Eventually(func() bool {
+			return d.OK("GET", contextPath(d.id)+"/context", nil).Body()["used_tokens"].(float64) < 0.72*smallBudget
 		})
 	}
-	require.Contains(d.t, got, "Summary of the earlier conversation")
+	require.Contains(d.T, got, "Summary of the earlier conversation")
 }
 
 // outgrow sets no budget if the model's context is small enough to fill.
 func (d *dialog) outgrow() {
 	if d.model.context == 0 {
-		d.ok("PUT", contextPath(d.id), doc{"token_budget": smallBudget, "policy": "budget"})
+		d.OK("PUT", contextPath(d.id), doc{"token_budget": smallBudget, "policy": "budget"})
 	}
 	var got string
 	for n := range *modelTurns {
 		got = d.goOn(n, cmp.Or(d.model.context, smallBudget)/7)
 	}
-	require.NotContains(d.t, got, orderName(0))
+	require.NotContains(d.T, got, orderName(0))
 }
 
 // TestTemplateAcceptsTheRoles has llama-server judge a sample of the requests of TestRolesAlternate.
 func TestTemplateAcceptsTheRoles(t *testing.T) {
 	suite.Need(t, suite.SDK)
-	g := newRig(t, 1)
-	llama := g.on(startLlama(t, "m"))
+	g := newRig(t, 1, nil)
+	llama := testnode.Rig{T: t, URL: startLlama(t, "m")}
 	// Responses has no route that only applies the template.
 	routes := map[string]string{chat: "/apply-template", messages: messages + "/count_tokens", responses: responses}
 	for protocol, route := range routes {
-		require.Contains(t, llama.do("POST", route, prompted(protocol, "s", user("a"), user("b"))).text, "must take turns")
+		require.Contains(t, llama.Do("POST", route, testnode.Prompted(protocol, "s", user("a"), user("b"))).Text, "must take turns")
 	}
 	for seed := range uint64(10) {
-		g.generateTurns(seed, func(c *call) {
-			c.body["max_output_tokens"] = 1
-			res := llama.do("POST", routes[c.URL.Path], c.body)
-			require.Equal(t, 200, res.status, "seed %d: %v %s\n%s", seed, res.err, res.text, c.raw)
+		g.GenerateTurns(seed, func(c *testnode.Call) {
+			c.Body()["max_output_tokens"] = 1
+			res := llama.Do("POST", routes[c.URL.Path], c.Body())
+			require.Equal(t, 200, res.Status, "seed %d: %v %s\n%s", seed, res.Err, res.Text, c.Raw)
 		})
 	}
 }

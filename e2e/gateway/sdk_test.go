@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"log"
+	"net/http"
 	"net/http/httputil"
 	"net/url"
 	"os"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/fastpaca/context-store/cmd/fastpaca/node/testnode"
 	"github.com/fastpaca/context-store/e2e/script"
 )
 
@@ -25,29 +27,30 @@ func (g *rig) useMock(dir string) {
 	mock := exec.Command("node", "mock.js")
 	mock.Dir, mock.Stderr = dir, os.Stderr
 	stdin, err := mock.StdinPipe()
-	require.NoError(g.t, err)
+	require.NoError(g.T, err)
 	stdout, err := mock.StdoutPipe()
-	require.NoError(g.t, err)
-	require.NoError(g.t, mock.Start())
-	g.t.Cleanup(func() {
+	require.NoError(g.T, err)
+	require.NoError(g.T, mock.Start())
+	g.T.Cleanup(func() {
 		stdin.Close()
 		_ = mock.Wait()
 	})
 	line, err := bufio.NewReader(stdout).ReadString('\n')
-	require.NoError(g.t, err)
+	require.NoError(g.T, err)
 	address, err := url.Parse(strings.TrimSpace(line))
-	require.NoError(g.t, err)
+	require.NoError(g.T, err)
 	proxy := httputil.NewSingleHostReverseProxy(address)
 	proxy.ErrorLog = log.New(io.Discard, "", 0) // the mock breaks streams on purpose
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.other = proxy
+	g.Intercept(func(w http.ResponseWriter, r *http.Request, _ []byte) bool {
+		proxy.ServeHTTP(w, r)
+		return true
+	})
 }
 
 func (g *rig) run(t *testing.T, dir string, args ...string) string {
 	cmd := exec.Command(args[0], args[1:]...)
 	cmd.Dir = dir
-	cmd.Env = append(os.Environ(), "FASTPACA_URL="+g.url, "FASTPACA_API_KEY="+adminKey, fmt.Sprint("TURNS=", longConversation),
+	cmd.Env = append(os.Environ(), "FASTPACA_URL="+g.URL, "FASTPACA_API_KEY="+testnode.AdminKey, fmt.Sprint("TURNS=", longConversation),
 		"OPENAI_AGENTS_DISABLE_TRACING=1", "PYTHONDONTWRITEBYTECODE=1")
 	out, err := cmd.CombinedOutput()
 	require.NoError(t, err, "%s", out)
@@ -60,7 +63,7 @@ const longConversation = 200
 // calls fail, so an SDK retries them.
 func TestSDKs(t *testing.T) {
 	dir, python := script.Install(t), script.Python(t)
-	g := newRig(t, 1, "FASTPACA_DEFAULT_TOKEN_BUDGET=600", "FASTPACA_DEFAULT_POLICY=budget")
+	g := newRig(t, 1, map[string]string{"FASTPACA_DEFAULT_TOKEN_BUDGET": "600", "FASTPACA_DEFAULT_POLICY": "budget"})
 	g.useMock(dir)
 	var want []string
 	for n := 1; n <= longConversation; n++ {
@@ -71,18 +74,18 @@ func TestSDKs(t *testing.T) {
 	}
 	for _, name := range []string{"chat", "anthropic", "agents", "python"} {
 		t.Run(name, func(t *testing.T) {
-			g.next(failWith(500, "{}", "Retry-After-Ms", "1"), failWith(429, "{}", "Retry-After-Ms", "1"))
+			g.Next(testnode.FailWith(500, "{}", "Retry-After-Ms", "1"), testnode.FailWith(429, "{}", "Retry-After-Ms", "1"))
 			if name == "python" {
 				g.run(t, ".", python, "conversations.py")
 			} else {
 				g.run(t, dir, "node", "conversations.js", name)
 			}
-			history := g.ok("GET", contextPath(name)+"/messages?view=live&limit=10000", nil)
-			require.Equal(t, want, regexp.MustCompile(`(reply to )?question \d+|found \d+|break|one more`).FindAllString(history.text, -1))
-			others := strings.Count(history.text, `"role":"system"`) + strings.Count(history.text, `"type":"reasoning"`)
-			require.Equal(t, len(want)+longConversation/4+others, len(history.body["messages"].([]any)))
-			require.Greater(t, len(g.last().list()), 10, "the model has a memory")
-			require.Less(t, len(g.last().list()), 300, "the window is cut")
+			history := g.OK("GET", contextPath(name)+"/messages?view=live&limit=10000", nil)
+			require.Equal(t, want, regexp.MustCompile(`(reply to )?question \d+|found \d+|break|one more`).FindAllString(history.Text, -1))
+			others := strings.Count(history.Text, `"role":"system"`) + strings.Count(history.Text, `"type":"reasoning"`)
+			require.Equal(t, len(want)+longConversation/4+others, len(history.Body()["messages"].([]any)))
+			require.Greater(t, len(g.Last().List()), 10, "the model has a memory")
+			require.Less(t, len(g.Last().List()), 300, "the window is cut")
 		})
 	}
 }
@@ -90,7 +93,7 @@ func TestSDKs(t *testing.T) {
 // TestRunners runs Anthropic's tool runner, and OpenAI's Agents SDK with a guardrail.
 func TestRunners(t *testing.T) {
 	dir := script.Install(t)
-	g := newRig(t, 1)
+	g := newRig(t, 1, nil)
 	g.useMock(dir)
 	var want []string
 	for n := 1; n <= 6; n++ {
@@ -103,8 +106,8 @@ func TestRunners(t *testing.T) {
 	for _, name := range []string{"runner", "guardrail"} {
 		for _, mode := range []string{"auto", "record"} {
 			g.run(t, dir, "node", "runners.js", name, mode)
-			history := g.ok("GET", contextPath(name+"-"+mode)+"/messages?view=live", nil)
-			got := regexp.MustCompile(`(reply to )?question \d+|found \d+|verdict`).FindAllString(history.text, -1)
+			history := g.OK("GET", contextPath(name+"-"+mode)+"/messages?view=live", nil)
+			got := regexp.MustCompile(`(reply to )?question \d+|found \d+|verdict`).FindAllString(history.Text, -1)
 			// In record, a turn that waits 3 s for the guardrail joins the conversation with the next turn.
 			require.GreaterOrEqual(t, len(got), len(want), name+" "+mode)
 			if name == "guardrail" && mode == "record" {
@@ -124,7 +127,7 @@ func spoken(texts []string) []string {
 // TestRecipes runs the programs of docs/gateway.md.
 func TestRecipes(t *testing.T) {
 	dir, python := script.Install(t), script.Python(t)
-	g := newRig(t, 1)
+	g := newRig(t, 1, nil)
 	g.useMock(dir)
 	page, err := os.ReadFile("../../docs/gateway.md")
 	require.NoError(t, err)
@@ -132,14 +135,14 @@ func TestRecipes(t *testing.T) {
 	require.Len(t, recipes, 4)
 	for i, recipe := range recipes {
 		require.LessOrEqual(t, strings.Count(recipe[2], "\n"), 10)
-		program := strings.ReplaceAll(recipe[2], "http://localhost:4000", g.url)
+		program := strings.ReplaceAll(recipe[2], "http://localhost:4000", g.URL)
 		args := []string{python, "-c", program}
 		if recipe[1] == "js" {
 			args = []string{"node", filepath.Join(dir, "recipe.mjs")}
 			require.NoError(t, os.WriteFile(args[1], []byte(program), 0o644))
 		}
 		require.Contains(t, g.run(t, dir, args...), "reply to And the B-20?")
-		require.Equal(t, []string{"Is the A-19 in stock?", "reply to Is the A-19 in stock?", "And the B-20?"}, spoken(g.last().texts()))
-		require.Len(t, spoken(g.history(fmt.Sprint("chat-", i+1))), 4)
+		require.Equal(t, []string{"Is the A-19 in stock?", "reply to Is the A-19 in stock?", "And the B-20?"}, spoken(g.Last().Texts()))
+		require.Len(t, spoken(g.History(fmt.Sprint("chat-", i+1))), 4)
 	}
 }

@@ -35,7 +35,9 @@ func (l *liveLog) Resent(uint64) turn.Print         { return turn.Print{} }
 func (l *liveLog) CountPurged(_, _ uint64) int      { return 0 }
 
 func TestWorkIsLinear(t *testing.T) {
-	suite.Untimed(t)
+	if testing.Short() {
+		t.Skip("it builds a binary that counts the statements of large inputs")
+	}
 	suite.Sequential(t)
 	cases := map[string]func(n int){}
 	for name, deltas := range map[string]string{
@@ -81,6 +83,9 @@ func largeItems(calls *int) *client.Client {
 }
 
 func TestReferencesLoadBoundedBytes(t *testing.T) {
+	if testing.Short() {
+		t.Skip("its subject is a limit of many MiB")
+	}
 	suite.Sequential(t)
 	calls := 0
 	s := &storedResponse{store: largeItems(&calls), context: "c", seq: 1}
@@ -92,6 +97,9 @@ func TestReferencesLoadBoundedBytes(t *testing.T) {
 
 // A client can write any record into the metadata of a message.
 func TestForgedRecordLoadsBoundedItems(t *testing.T) {
+	if testing.Short() {
+		t.Skip("its subject is a limit of many MiB")
+	}
 	suite.Sequential(t)
 	calls := 0
 	s := &storedResponse{store: largeItems(&calls), context: "c", seq: 40}

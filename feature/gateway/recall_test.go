@@ -1,0 +1,114 @@
+package gateway_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/httpd/access"
+)
+
+var lockerCode = regexp.MustCompile(`locker code is ([\w-]+)`)
+
+// tell stores a code in a context, and then enough messages that only recall can bring it back.
+func (g *rig) tell(id, code string) {
+	g.T.Helper()
+	said := []doc{user("My locker code is " + code + "."), assistant("Noted."), user("Thanks."), assistant("Welcome.")}
+	g.OK("POST", contextPath(id)+"/messages", doc{"messages": said})
+}
+
+// chatOf creates a context of a user, with a code. All such contexts have the same language.
+func (g *rig) chatOf(owner, id, code string) {
+	g.T.Helper()
+	policy := doc{"strategy": "last_n", "config": doc{"limit": 2}}
+	g.OK("PUT", contextPath(id), doc{"policy": policy, "metadata": doc{"user": owner, "language": "en"}})
+	g.tell(id, code)
+}
+
+// forkWith has the gateway fork a context, and stores a code in the fork.
+func (g *rig) forkWith(root, code string) (fork string) {
+	g.T.Helper()
+	first := g.OK("POST", responses, doc{"conversation": root, "input": "a"}).Body()["id"].(string)
+	g.respond(first, "b")
+	_, fork = g.respond(first, "c")
+	g.tell(fork, code)
+	return fork
+}
+
+// recallIn has a caller ask for the code in a context, and returns the codes that the model got.
+// It continues from a response, because only that lets a token for the root into a fork.
+func (g *rig) recallIn(caller *rig, id string) (codes []string) {
+	g.T.Helper()
+	previous := g.OK("POST", responses, doc{"conversation": id, "input": "Hello."}).Body()["id"]
+	question := doc{"previous_response_id": previous, "input": "Which locker code?", "store": false}
+	caller.OK("POST", responses, question, "X-Fastpaca-Window", "recall_tokens=3000&recall_scope=language")
+	for _, match := range lockerCode.FindAllSubmatch(g.Last().Raw, -1) {
+		codes = append(codes, string(match[1]))
+	}
+	return codes
+}
+
+// TestRecallStaysWithinTheCallersReach has ids that begin alike, and a scope that all chats share.
+func TestRecallStaysWithinTheCallersReach(t *testing.T) {
+	keys := filepath.Join(t.TempDir(), "keys")
+	line, err := access.KeyLine("shop", "write", "shop:", "the-key-of-the-shop")
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(keys, []byte(line+"\n"), 0o600))
+	withNodes(t, 1, map[string]string{"FASTPACA_API_KEYS_FILE": keys}, func(t *testing.T, g *rig) {
+		shop := g.as("the-key-of-the-shop")
+
+		g.chatOf("ann", "shop:1", "ann-1")
+		g.chatOf("bob", "shop:12", "bob-12")
+		g.chatOf("ann", "shop:2", "ann-2")
+		g.chatOf("ann", "shopping:1", "ann-shopping")
+		fork := g.forkWith("shop:1", "ann-1-fork")
+		g.tell("shop:1", "ann-1-later")
+		g.forkWith("shop:12", "bob-12-fork")
+		g.forkWith("shop:2", "ann-2-fork")
+		// This is a fork of an earlier context with the id shop:1, which has expired.
+		g.chatOf("eve", fmt.Sprintf("shop:1~fork-%d-00000000000a", time.Now().Add(-time.Hour).UnixMilli()), "eve-fork")
+
+		token := func(issuer *rig, wish doc) *rig {
+			wish["scopes"] = []string{"generate"}
+			return g.as(issuer.OK("POST", "/v1/tokens", wish).Body()["token"].(string))
+		}
+		copied := []string{"ann-1", "ann-1-fork"} // the fork has a copy of its root's first code
+		first := []string{"ann-1", "ann-1-fork", "ann-1-later"}
+		both := []string{"ann-1", "ann-1-fork", "ann-1-later", "ann-2", "ann-2-fork"}
+		for name, c := range map[string]struct {
+			caller *rig
+			in     string
+			want   []string
+		}{
+			"one context":               {token(g, doc{"contexts": []string{"shop:1"}}), "shop:1", first},
+			"one context, in its fork":  {token(g, doc{"contexts": []string{"shop:1"}}), fork, first},
+			"one context, with prefix":  {token(shop, doc{"contexts": []string{"shop:1"}}), "shop:1", first},
+			"one fork":                  {token(g, doc{"contexts": []string{fork}}), fork, copied},
+			"a context and its fork":    {token(g, doc{"contexts": []string{"shop:1", fork}}), "shop:1", first},
+			"two contexts, one missing": {token(g, doc{"contexts": []string{"shop:", "shop:1"}}), "shop:1", first},
+			"two contexts":              {token(g, doc{"contexts": []string{"shop:1", "shop:2"}}), "shop:1", both},
+			"metadata":                  {token(g, doc{"metadata": doc{"user": "ann"}}), "shop:1", append([]string{"ann-shopping"}, both...)},
+			"metadata, with prefix":     {token(shop, doc{"metadata": doc{"user": "ann"}}), "shop:1", both},
+			"metadata, in a fork":       {token(shop, doc{"metadata": doc{"user": "ann"}}), fork, both},
+			"key with prefix":           {shop, "shop:1", append([]string{"bob-12", "bob-12-fork", "eve-fork"}, both...)},
+		} {
+			require.ElementsMatch(t, c.want, g.recallIn(c.caller, c.in), name)
+		}
+	})
+}
+
+// TestRecallInALegacyFork has a fork whose id lacks the creation time of its root.
+func TestRecallInALegacyFork(t *testing.T) {
+	withNodes(t, 1, nil, func(t *testing.T, g *rig) {
+		g.chatOf("ann", "chat", "root")
+		fork, _ := g.legacyFork("chat", "chat", "0-00000000000a-4")
+		g.tell(fork, "fork")
+		g.chatOf("bob", "chat2", "bob")
+		require.ElementsMatch(t, []string{"root", "fork"}, g.recallIn(g.tokenFor("chat"), fork))
+	})
+}
