@@ -10,15 +10,28 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+// stepForms are a call, a result, and the step that has lists of both, in several formats.
+var stepForms = [][3]string{
+	{`{"id":"ID","type":"function","function":{"name":"read","arguments":"{}"}}`, `{"role":"tool","tool_call_id":"ID","content":"TEXT"}`,
+		`{"role":"assistant","tool_calls":[CALLS]},RESULTS`},
+	{`{"type":"function_call","call_id":"ID","name":"read","arguments":"{}"}`, `{"type":"function_call_output","call_id":"ID","output":"TEXT"}`,
+		`CALLS,RESULTS`},
+	{`{"type":"tool_use","id":"ID","name":"read","input":{}}`, `{"type":"tool_result","tool_use_id":"ID","content":"TEXT"}`,
+		`{"role":"assistant","content":[CALLS]},{"role":"user","content":[RESULTS]}`},
+	{``, `{"type":"tool-read","toolCallId":"ID","state":"output-available","input":{},"output":{"text":"TEXT"}}`,
+		`{"role":"assistant","parts":[{"type":"step-start"},RESULTS]}`},
+}
+
 // parallelStep returns calls and their results, which have so many tokens each.
-func parallelStep(name string, sizes []int) string {
+func parallelStep(form [3]string, name string, sizes []int) string {
 	var calls, results []string
 	for n, size := range sizes {
 		id := fmt.Sprint(name, n)
-		calls = append(calls, fmt.Sprintf(`{"id":%q,"type":"function","function":{"name":"read","arguments":"{}"}}`, id))
-		results = append(results, fmt.Sprintf(`{"role":"tool","tool_call_id":%q,"content":"HEAD-%[1]s %s TAIL-%[1]s"}`, id, strings.Repeat("word ", size)))
+		fill := strings.NewReplacer("ID", id, "TEXT", "HEAD-"+id+strings.Repeat(" word", size)+" TAIL-"+id)
+		calls = append(calls, fill.Replace(form[0]))
+		results = append(results, fill.Replace(form[1]))
 	}
-	return `{"role":"assistant","tool_calls":[` + strings.Join(calls, ",") + `]},` + strings.Join(results, ",")
+	return strings.NewReplacer("CALLS", strings.Join(calls, ","), "RESULTS", strings.Join(results, ",")).Replace(form[2])
 }
 
 // With shorten_results, a window that fits is the plain one. Any other fits too, and has the question
@@ -35,15 +48,16 @@ func TestShortenResults(t *testing.T) {
 		for n := range sizes {
 			sizes[n] = 10 << random.IntN(10)
 		}
-		step := parallelStep("new", sizes)
+		form := stepForms[seed%len(stepForms)]
+		step := parallelStep(form, "new", sizes)
 		plain := "?record=true" + pick("", "&format=openai", "&format=anthropic", "&format=ai-sdk")
 		query := plain + "&shorten_results=true" + pick("", "&budget_tokens=1000")
 		t.Log(seed, sizes, query)
 		g.ok(201, "PUT", chat, `{"token_budget":1000,"policy":`+pick(policies...)+`}`)
-		g.ok(201, "POST", chat+"/messages", `{"messages":[`+unsavedQuestion+`,`+parallelStep("old", []int{random.IntN(2000)})+`]}`)
+		g.ok(201, "POST", chat+"/messages", `{"messages":[`+unsavedQuestion+`,`+parallelStep(form, "old", []int{random.IntN(2000)})+`]}`)
 
 		// These messages have the same seqs and sizes, so no cache may keep them.
-		g.preview(query, `{"messages":[%s]}`, parallelStep("not", sizes))
+		g.preview(query, `{"messages":[%s]}`, parallelStep(form, "not", sizes))
 		unsaved := g.preview(query, `{"messages":[%s]}`, step)
 		private := g.preview(query, `{"history":false,"messages":[%s,%s]}`, unsavedQuestion, step)
 		var turn previewed

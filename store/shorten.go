@@ -41,7 +41,10 @@ func (op *Op) BuildShortened(r *window.Request, build func() error) error {
 	budget := cmp.Or(r.Budget, op.View.Ext.Config.TokenBudget)
 	err := build()
 	isBuilt := err == nil || errors.Is(err, ErrBudgetTooSmall)
-	if !isBuilt || r.Whole || op.OversizedStep(budget) == 0 {
+	if !isBuilt || r.Whole {
+		return err
+	}
+	if step, _ := op.OversizedStep(budget); step == 0 {
 		return err
 	}
 	whole, fits := op.View, false
@@ -62,24 +65,24 @@ func (op *Op) BuildShortened(r *window.Request, build func() error) error {
 	return build()
 }
 
-// OversizedStep returns the tokens of the newest tool step if Window exceeds the budget because of
-// it, and otherwise 0. Such a window has only the messages that always stay.
-func (op *Op) OversizedStep(budget uint64) uint64 {
+// OversizedStep returns the tokens after the last question if Window exceeds the budget because of
+// them, and otherwise 0. hasResult says that a tool result is among them, apart from its call.
+func (op *Op) OversizedStep(budget uint64) (tokens uint64, hasResult bool) {
 	used := op.Window.Used()
 	if used <= budget {
-		return 0
+		return 0, false
 	}
-	step := op.View.Ext.Usage.Scaled(stepTokens(&op.Window))
-	if used > budget+step {
-		return 0 // the question is too large by itself
+	// Such a window has only the messages that always stay.
+	tokens, hasResult = afterQuestion(&op.Window)
+	tokens = op.View.Ext.Usage.Scaled(tokens)
+	if used > budget+tokens {
+		return 0, false // the question is too large by itself
 	}
-	return step
+	return tokens, hasResult
 }
 
-// stepTokens returns the tokens after the last question, or 0 if no tool result is among them.
-func stepTokens(w *window.Window) (tokens uint64) {
+func afterQuestion(w *window.Window) (tokens uint64, hasResult bool) {
 	m := message.Message{Valid: true}
-	hasResult := false
 	w.Each(func(stored []byte) {
 		if m.Read(stored) != nil || m.Role == message.RoleSystem {
 			return
@@ -93,8 +96,5 @@ func stepTokens(w *window.Window) (tokens uint64) {
 		tokens += uint64(own)
 		hasResult = hasResult || isResult
 	})
-	if !hasResult {
-		return 0
-	}
-	return tokens
+	return tokens, hasResult
 }

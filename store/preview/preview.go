@@ -52,8 +52,8 @@ func (l *List) Build(op *store.Op, body *Request, r window.Request, shortens boo
 	if !errors.Is(err, store.ErrBudgetTooSmall) {
 		return err
 	}
-	step := op.OversizedStep(r.Budget) // the window is complete all the same
-	if !isHardLimit || step == 0 {
+	step, hasResult := op.OversizedStep(r.Budget) // the window is complete all the same
+	if !isHardLimit || !hasResult {
 		return nil
 	}
 	text := fmt.Sprintf("the latest tool step has %d tokens and does not fit into budget_tokens=%d; %s", step, budget, remedy)
