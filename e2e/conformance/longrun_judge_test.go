@@ -93,7 +93,7 @@ func (s *scenario) judgeCall(n int) (tokens int) {
 	require.Empty(s.t, open, "call %d lacks its last result", n)
 	require.LessOrEqual(s.t, tokens, s.budget, "call %d", n)
 	require.Contains(s.t, marksOf(s.calls[n].body), taskMark, "call %d", n)
-	beginsRun := n <= 1 || n-1 == s.killedStep || n-1 == s.largeStep && s.maxResult == 0
+	beginsRun := n <= 1 || n-1 == s.killedStep
 	if !beginsRun {
 		require.Contains(s.t, answered, fmt.Sprint("call_", n-1), "call %d", n)
 	}
@@ -128,8 +128,7 @@ func (s *scenario) judgeChat(live [][]byte) []int {
 	stored := repliesIn(marksOf(chat))
 	for n := range s.calls {
 		inKilledRun := s.approvalStep < n && n < s.killedStep
-		inFailedRun := s.maxResult == 0 && s.killedStep < n && n <= s.largeStep
-		mayBeLost := n == s.killedStep || s.driver.savesAtEnd && (inKilledRun || inFailedRun)
+		mayBeLost := n == s.killedStep || s.driver.savesAtEnd && inKilledRun
 		if !mayBeLost {
 			require.Contains(s.t, stored, n, "the chat lacks a reply")
 		}

@@ -56,7 +56,7 @@ type form struct {
 	name   string
 	budget int
 	// maxResult is max_tool_result_tokens, with the policy summarize and keep_first. 0 stands for the
-	// plain policy budget, under which the large result fails its run.
+	// plain policy budget, under which the large result is shortened for one call.
 	maxResult int
 
 	steps, resultTokens      int
@@ -148,11 +148,6 @@ func (s *scenario) play(dir string) {
 	out, _ := act(doomed, taskMark+" Check all shelves.", "<<user 2>> go ahead", "approve")
 	require.Error(t, doomed.Err(), "the driver has ended before it was killed:\n%s", out)
 	out, err := act(t.Context(), "<<user 3>> continue")
-	if s.maxResult == 0 {
-		require.Error(t, err, "the large result cannot fit")
-		require.Contains(t, out, "max_tool_result_tokens", "the error names the remedy")
-		out, err = act(t.Context(), "<<user 4>> continue")
-	}
 	require.NoError(t, err, out)
 }
 

@@ -260,6 +260,11 @@ test('an older server is named as the cause', async () => {
   await assert.rejects(ask('go'), /upgrade the server/);
 });
 
+test('with an older server, a step that cannot fit fails the run', async () => {
+  const { ask } = await setUp({ steps: 1, budgetTokens: 150, fetch: (url, init) => fetch(url.replace('&shorten_results=true', ''), init) });
+  await assert.rejects(ask('go'), /max_tool_result_tokens/);
+});
+
 test('the synchronous filter keeps the summary and the task', async () => {
   const { session, chat, agent, inputs } = await setUp({ steps: 8 });
   await chat.compact([{ role: 'user', content: 'SUMMARY' }]);

@@ -117,8 +117,9 @@ test('toModelOutput gets whole results, also of earlier turns', async () => {
   for (const prompt of calls.slice(1)) assert.match(prompt[2].content[0].output.value, /^<<1>> SECRET.*tokens omitted/s);
 });
 
-test('a step that cannot fit is stored, and its error names the remedy', async () => {
-  const { handle, calls, errors } = backEnd(reads(1), { tools, budgetTokens: 200 });
+test('with an older server, a step that cannot fit is stored, and its error names the remedy', async () => {
+  const older = watched((url, init) => fetch(url.replace('&shorten_results=true', ''), init));
+  const { handle, calls, errors } = backEnd(reads(1), { client: older, tools, budgetTokens: 200 });
   const page = new Page('too-large', handle);
   await page.sendMessage({ text: 'Read.' });
   assert.deepEqual([page.status, calls.length], ['error', 1]);

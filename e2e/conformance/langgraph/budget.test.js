@@ -124,13 +124,16 @@ for (const [name, messageOf] of [['an object', content => ({ role: 'user', conte
   });
 }
 
-test('a step that cannot fit fails only with agentOptions, and else gets a warning', async () => {
-  const messages = [new HumanMessage('Hi'), toolStep('a')[0], new ToolMessage({ tool_call_id: 'a', content: 'word '.repeat(500) })];
+test('a step that cannot fit is shortened only with agentOptions, and else gets a warning', async () => {
+  const messages = [new HumanMessage('Hi'), toolStep('a')[0], new ToolMessage({ tool_call_id: 'a', content: 'word '.repeat(500), artifact: new Set() })];
   for (const serde of [undefined, new FastpacaSaver({ client }).serde]) {
     const warnings = [];
     const saver = new FastpacaSaver({ baseUrl, serde, budgetTokens: 200, onWarning: text => warnings.push(text) });
     const through = ({ wrapModelCall }) => wrapModelCall({ messages, state: { messages }, runtime: newThread() }, request => request.messages);
-    await assert.rejects(through(saver.agentOptions().middleware[0]), /max_tool_result_tokens/);
+    assert.match((await through(saver.agentOptions().middleware[0])).at(-1).content, /^word.{100,500}tokens omitted.{100,500}$/s);
+    assert.deepEqual(warnings, []);
+    const older = new FastpacaSaver({ baseUrl, serde, budgetTokens: 200, fetch: (url, init) => fetch(url.replace('&shorten_results=true', ''), init) });
+    await assert.rejects(through(older.agentOptions().middleware[0]), /max_tool_result_tokens/);
     const { llmInputMessages } = await saver.preModelHook()({ messages }, newThread());
     for (const window of [llmInputMessages, await saver.window(messages, newThread()), await through(saver.middleware())]) {
       assert.deepEqual(texts(window), texts(messages));

@@ -138,15 +138,15 @@ class Budget(unittest.TestCase):
         self.assertEqual(window[:2], messages[:2])
         self.assertRegex(window[2].content, "(?s)^secret.{200,400}tokens omitted.{200,400}$")
 
-    def test_step_that_cannot_fit_fails_only_with_agent_options(self) -> None:
+    def test_step_that_cannot_fit_is_shortened_only_with_agent_options(self) -> None:
         step = AIMessage("", tool_calls=[{"id": "c", "name": "read", "args": {}}])
         state = {"messages": ["Hi", step, ToolMessage("word " * 500, tool_call_id="c")]}
         for serde in (None, OwnSerializer()):
             client, model = Client(URLS), Witness(prompts=[])  # a client warns once
             self.addCleanup(client.close)
             saver = FastpacaSaver(client, serde=serde, budget_tokens=200)
-            with self.assertRaisesRegex(FastpacaError, "max_tool_result_tokens"):
-                create_agent(model, **saver.agent_options()).invoke(state, new_thread())
+            create_agent(model, **saver.agent_options()).invoke(state, new_thread())
+            self.assertIn("tokens omitted", str(model.prompts.pop()))
             with self.assertWarnsRegex(FastpacaWarning, "max_tool_result_tokens"):
                 window = saver.window(state["messages"], new_thread())
             hooked = saver.pre_model_hook().invoke(state, new_thread())["llm_input_messages"]

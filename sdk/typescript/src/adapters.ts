@@ -98,10 +98,10 @@ export async function windowOf<M>(context: Context, budgetTokens: number | undef
 export interface Limit {
   budgetTokens?: number;
   /**
-   * A tool step that exceeds `budgetTokens` fails the run. Only ready arguments, such as those of
-   * `agentOptions`, set it: programs rely on the single hooks to keep running.
+   * The server shortens the results of a tool step that exceeds the budget. If it cannot, the run fails.
+   * Only ready arguments, such as those of `agentOptions`, set it: the single hooks send such a step whole.
    */
-  strict?: boolean;
+  shortenResults?: boolean;
 }
 
 export function exceeds(window: ContextWindow, budgetTokens: number | undefined): boolean {
@@ -116,7 +116,7 @@ export function warnOverBudget(context: Context): void {
   transportOf(context).warnOnce('over budget', message);
 }
 
-/** Fails if a window of stored messages exceeds `budgetTokens` because of its tool step, which a setting can shorten. */
+/** Fails if a window of stored messages exceeds `budgetTokens` because of its tool step. An older server shortens that only by a setting. */
 export function requireStepFits(window: ContextWindow<{ role?: string; token_count?: number }>, budgetTokens: number | undefined): void {
   const excess = window.used_tokens - (budgetTokens ?? Infinity);
   const question = window.messages.map(({ role }) => role).lastIndexOf('user');
@@ -136,7 +136,7 @@ export async function readWindow<M>(context: Context, options: WindowOptions): P
   } catch (error) {
     const needed = error instanceof FastpacaError && error.code === 'budget_too_small' && error.details.needed_tokens;
     if (!needed) throw error;
-    return readWindow(context, { ...options, budgetTokens: needed });
+    return readWindow(context, { ...options, budgetTokens: needed, shortenResults: false });
   }
 }
 
@@ -147,7 +147,7 @@ export async function readWindow<M>(context: Context, options: WindowOptions): P
 export async function appendAndRead<M>(
   context: Context,
   messages: readonly object[],
-  options: { ifVersion: number | undefined; budgetTokens: number | undefined; record: true | TurnRecord },
+  options: Limit & { ifVersion: number | undefined; record: true | TurnRecord },
 ): Promise<{ version: number; window?: ContextWindow<M> }> {
   try {
     const turn = await context.turn<M>(messages, options);

@@ -1,14 +1,16 @@
 /** Writes an answer: to the page that asked, to its draft, and step by step into the conversation. */
 import * as ai from 'ai';
-import type { ModelMessage, ToolSet, UIMessage, UIMessageChunk } from 'ai';
+import type { ModelMessage, PrepareStepFunction, ToolSet, UIMessage, UIMessageChunk } from 'ai';
 import { toChunks } from './ai-chunks.js';
-import { hasContent, settle } from './ai-messages.js';
+import { hasContent } from './ai-messages.js';
 import { Progress } from './ai-progress.js';
 import { Reply } from './ai-reply.js';
+import { Reports } from './ai-reports.js';
 import { restore } from './ai-restore.js';
 import { Steps, type PrepareStep } from './ai-steps.js';
 import { OVERFLOW } from './ai-stream.js';
 import { release, running, type Chat, type Turn } from './ai-turn.js';
+import { settle } from './ai-unfinished.js';
 import type { Draft } from './draft.js';
 
 /** The result of `streamText`, or a stream of UI message chunks. */
@@ -20,7 +22,10 @@ export interface ModelArguments<T extends ToolSet = ToolSet> {
   messages: ModelMessage[];
   /** The option `tools`. */
   tools?: T;
-  /** Stores each finished step, and gets the window for the next one. A step that exceeds `budgetTokens` fails the run. */
+  /**
+   * Runs the option `prepareStep`, stores each finished step, and gets the window for the next one. A tool result
+   * that exceeds the budget is shortened for that call. It replaces an agent's own hook, so pass that as the option.
+   */
   prepareStep: PrepareStep;
   abortSignal: AbortSignal;
   /** Safe, because `answerChat` accepts no system message from a browser. */
@@ -32,7 +37,7 @@ export interface AnswerInput<M extends UIMessage = UIMessage, T extends ToolSet 
   readonly args: ModelArguments<T>;
   messages: M[];
   signal: AbortSignal;
-  /** Like that of `args`, but a step that exceeds the budget only logs a warning. */
+  /** Like that of `args`, but a step that exceeds the budget is sent whole, with a warning. */
   prepareStep: PrepareStep;
 }
 
@@ -61,6 +66,7 @@ export class AnswerWriter<T extends ToolSet> {
   private readonly reply: Reply;
   private readonly steps: Steps;
   private readonly progress: Progress;
+  private readonly reports = new Reports();
   /** The newest write of steps. It never rejects. */
   private storing: Promise<void> = Promise.resolve();
   private ended = false;
@@ -69,7 +75,7 @@ export class AnswerWriter<T extends ToolSet> {
     private readonly chat: Chat,
     private readonly turn: Turn,
     private readonly onError: (error: unknown) => void,
-    private readonly options: { budgetTokens?: number; tools?: T },
+    private readonly options: { budgetTokens?: number; tools?: T; prepareStep?: PrepareStepFunction<T> },
   ) {
     this.reply = new Reply(turn.begun ?? { id: '', role: 'assistant', parts: [] });
     this.steps = new Steps(chat, turn, options);
@@ -87,19 +93,19 @@ export class AnswerWriter<T extends ToolSet> {
   async begin<M extends UIMessage>(answer: (input: AnswerInput<M, T>) => Answer | Promise<Answer>): Promise<ReadableStream<UIMessageChunk>> {
     try {
       const { messages, forModel } = await this.steps.begin();
-      const prepareStep: PrepareStep = step => this.prepareStep(step, { strict: true });
+      const prepareStep: PrepareStep = step => this.prepareStep(step, { shortenResults: true });
       const { signal } = this.stop;
       const { tools } = this.options;
       const result = await answer({
         messages: messages as M[],
         signal,
-        prepareStep: step => this.prepareStep(step, { strict: false }),
+        prepareStep: step => this.prepareStep(step, { shortenResults: false }),
         get args(): ModelArguments<T> {
           // An undefined `tools` would replace those of an agent.
           return { messages: forModel(), ...(tools && { tools }), prepareStep, abortSignal: signal, allowSystemInMessages: true };
         },
       });
-      return chunksOf(result, tools);
+      return chunksOf(result, tools, this.reports.observe);
     } catch (error) {
       running.delete(this.turn.key);
       await restore(this.chat, this.turn).catch(this.onError);
@@ -128,6 +134,7 @@ export class AnswerWriter<T extends ToolSet> {
       }
       this.types.add(chunk.type);
       this.reply.add(chunk);
+      this.reports.note(chunk);
       this.progress.note(chunk);
       this.toDraft(chunk);
       if (chunk.type === 'error') errors.push(chunk);
@@ -179,16 +186,24 @@ export class AnswerWriter<T extends ToolSet> {
     else if (!wasFull || chunk.type === 'finish-step') this.draft.write(OVERFLOW); // a silent draft would end
   }
 
-  private async prepareStep(step: Parameters<PrepareStep>[0], { strict }: { strict: boolean }): ReturnType<PrepareStep> {
-    const { messages, stepNumber } = step;
-    if (this.ended) return { messages };
-    const call = { strict, carries: 'initialMessages' in step };
+  private async prepareStep(given: Parameters<PrepareStep>[0], { shortenResults }: { shortenResults: boolean }): ReturnType<PrepareStep> {
+    const step = given as Parameters<PrepareStepFunction<T>>[0];
+    const own = await this.options.prepareStep?.(step);
+    return { ...own, messages: await this.windowOf({ ...step, messages: own?.messages ?? step.messages }, shortenResults) };
+  }
+
+  /** Stores the steps before this one, and returns the part of its messages that the window has. */
+  private async windowOf(step: Parameters<PrepareStepFunction<T>>[0], shortenResults: boolean): Promise<ModelMessage[]> {
+    const { messages, stepNumber, steps = [] } = step;
+    if (this.ended) return messages;
+    const call = { shortenResults, carries: 'initialMessages' in step };
     // The steps of generateText, for example, are no part of the reply.
-    if (!(await this.progress.reach(stepNumber, messages))) return { messages: await this.steps.selectUnsaved(messages, call) };
+    if (!(await this.progress.reach(stepNumber, messages))) return this.steps.selectUnsaved(messages, call);
+    this.reports.results = steps;
     try {
       await this.storeSteps(true);
       this.stop.signal.throwIfAborted();
-      return { messages: await this.steps.select(messages, call) };
+      return await this.steps.select(messages, call);
     } catch (error) {
       // The SDK hides its text from the stream.
       if (!this.stop.signal.aborted) this.onError(error);
@@ -201,7 +216,7 @@ export class AnswerWriter<T extends ToolSet> {
     const stored = this.storing.then(async () => {
       if (this.ended || !this.reply.awaits(/^(finish-step|tool-output-)/)) return;
       const reply = await this.reply.build();
-      if (hasContent(reply)) await this.steps.store(reply, reads);
+      if (hasContent(reply)) await this.steps.store(reply, this.reports.take(), reads);
       if (this.steps.abandoned) this.stop.abort();
     });
     this.storing = stored.catch(() => {});
@@ -220,17 +235,18 @@ export class AnswerWriter<T extends ToolSet> {
       await this.draft.discard();
       return;
     }
-    if (!hasContent(message) || !(await this.steps.end(message))) await this.draft.discard();
+    if (!hasContent(message) || !(await this.steps.end(message, this.reports.take()))) await this.draft.discard();
   }
 }
 
 /** Returns the chunks of an answer. AI SDK 7 has replaced the method by a function. */
-function chunksOf(answer: Answer, tools: ToolSet | undefined): ReadableStream<UIMessageChunk> {
+function chunksOf(answer: Answer, tools: ToolSet | undefined, messageMetadata: Reports['observe']): ReadableStream<UIMessageChunk> {
   if ('getReader' in answer) return answer;
   const convert = Reflect.get(ai, 'toUIMessageStream'); // bundlers reject an export that a version lacks
   // Only the method knows tools that were not among the options.
   const needsMethod = !convert || !('stream' in answer) || (!tools && typeof answer.toUIMessageStream === 'function');
-  return needsMethod ? answer.toUIMessageStream() : convert({ stream: Reflect.get(answer, 'stream') as ReadableStream, tools });
+  if (needsMethod) return Reflect.apply(answer.toUIMessageStream, answer, [{ messageMetadata }]);
+  return convert({ stream: Reflect.get(answer, 'stream') as ReadableStream, tools, messageMetadata });
 }
 
 /** Yields what a stream has. After a stop it has a moment to end by itself. */

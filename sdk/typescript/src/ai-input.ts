@@ -3,8 +3,8 @@
  *
  * The input is not what is stored: the application may have added, redacted or removed messages. So
  * this is a three-way merge. The stored messages are the base, the window decides which of them stay
- * and how long results are, and the input decides what they say. Once the application has redacted or
- * removed anything, the model gets no message that the application has not seen.
+ * and how long results are, and the input decides what they say and their order. Once the application
+ * has redacted or removed anything, the model gets no message that the application has not seen.
  */
 import type { ModelMessage } from 'ai';
 import { liftFiles } from './ai-files.js';
@@ -79,37 +79,23 @@ export class Inputs {
    * Returns the messages for the model. `carries` says that the next input will continue them, as in
    * AI SDK 7. Earlier versions pass the whole run each time. `reply` is the id of the running reply.
    */
-  merge({ given, sources }: Compared, window: Unit[], carries: boolean, reply: string | undefined): Merged {
+  merge(compared: Compared, window: Unit[], carries: boolean, reply: string | undefined): Merged {
     const selected = this.entriesOf(window, reply);
-
-    // An addition stays before the next message that is selected. One at the very start stays there.
-    const stays = new Set(selected);
-    const before = new Map<Entry, ModelMessage[]>();
+    const inWindow = new Map(selected.map((entry, n) => [entry, window[n].message]));
     const output: ModelMessage[] = [];
-    let additions = output;
-    for (const [n, entry] of sources.entries()) {
-      if (!entry) {
-        additions.push(given[n]);
-      } else if (additions === output) {
-        additions = [];
-      } else if (stays.has(entry)) {
-        before.set(entry, additions);
-        additions = [];
+    const sent: Entry[] = [];
+    for (const item of arrange(compared, selected)) {
+      if ('role' in item) {
+        output.push(item); // an addition
+        continue;
       }
-    }
-    const last = additions === output ? [] : additions;
-
-    const sent = [];
-    for (const [n, entry] of selected.entries()) {
-      if (!entry.own) continue;
-      const served = withServersChanges(entry.own, entry.message, window[n].message);
-      const message = liftFiles(served, carries);
-      output.push(...(before.get(entry) ?? []), message);
-      sent.push(entry);
-      if (carries) entry.expected = message;
+      if (!item.own) continue;
+      const message = liftFiles(withServersChanges(item.own, item.message, inWindow.get(item)!), carries);
+      output.push(message);
+      sent.push(item);
+      if (carries) item.expected = message;
     }
     if (carries) this.expected = sent;
-    output.push(...last);
     return { messages: joinResults(output), notStored: output.length - sent.filter(isIntact).length, losses: lossesOf(window, selected) };
   }
 
@@ -131,7 +117,7 @@ export class Inputs {
     return { given, sources };
   }
 
-  /** Returns the entry of each unit of a window. Of equal messages, a window has the newest. */
+  /** Returns the entry of each unit of a window. Of equal messages it is the one with its id, or else the newest. */
   private entriesOf(window: Unit[], reply: string | undefined): Entry[] {
     const { hides } = this;
     for (const unit of window) {
@@ -142,8 +128,8 @@ export class Inputs {
     const free = [...this.entries];
     const found: Entry[] = [];
     for (const unit of [...window].reverse()) {
-      let place = free.length - 1;
-      while (place >= 0 && !matches(unit, free[place])) place--;
+      let place = lastIndex(free, entry => entry.from === unit.from && matches(unit, entry));
+      if (place < 0) place = lastIndex(free, entry => matches(unit, entry));
       if (place >= 0) {
         found.push(...free.splice(place, 1));
         continue;
@@ -161,6 +147,35 @@ export class Inputs {
     const isNewer = known.length > 0 && known.every(entry => entry.seq < seq);
     return isNewer && !known.some(entry => isSame(entry.message, message));
   }
+}
+
+/**
+ * Returns the additions and the selected entries in the order of the input. An entry that the input
+ * lacks, such as a new summary, follows the one before it in the window.
+ */
+function arrange({ given, sources }: Compared, selected: Entry[]): (Entry | ModelMessage)[] {
+  const inInput = new Set(sources);
+  const leading: Entry[] = [];
+  const groups = new Map<Entry, Entry[]>();
+  let group = leading;
+  for (const entry of selected) {
+    if (inInput.has(entry)) {
+      group = [];
+      groups.set(entry, group);
+    }
+    group.push(entry);
+  }
+  const items = sources.map((entry, n) => (entry ? (groups.get(entry) ?? []) : [given[n]]));
+  // Additions at the very start stay there.
+  const start = sources.findIndex(Boolean);
+  items.splice(start < 0 ? items.length : start, 0, leading);
+  return items.flat();
+}
+
+function lastIndex(entries: Entry[], matches: (entry: Entry) => boolean): number {
+  let place = entries.length - 1;
+  while (place >= 0 && !matches(entries[place])) place--;
+  return place;
 }
 
 function newEntry(unit: Unit): Entry {
@@ -186,8 +201,8 @@ function contentOf(message: ModelMessage): unknown[] {
   const others = partsOf(message).flatMap(({ type, input, output }) => {
     if (type === 'tool-call') return [input];
     if (type === 'file' || type === 'image') return ['file'];
-    // The SDK gives the model the text of an error, and hides it from the stored message.
-    if (type === 'tool-result') return [output?.type?.startsWith('error') ? 'error' : output?.value];
+    // The SDK gives the model the text of an error, and hides it from the stored message. A stored denial becomes an error.
+    if (type === 'tool-result') return [/^(error|execution-denied)/.test(output?.type) ? 'error' : output?.value];
     return [];
   });
   return [textKeyOf(message), ...others];

@@ -23,7 +23,6 @@ export interface Stored {
   inserted_at?: string;
 }
 
-const STOPPED = 'The answer ended before this tool had finished.';
 const INTERRUPTED = 'This tool was interrupted, and may or may not have taken effect.';
 
 export const isTool = (part: Part): boolean => part.type === 'dynamic-tool' || part.type.startsWith('tool-');
@@ -80,23 +79,6 @@ export function isSame(a: any, b: any): boolean {
 
 /** Says whether there is something to store: a model that failed at once leaves only a step. */
 export const hasContent = (message: UIMessage): boolean => message.parts.some(part => !isStepStart(part));
-
-/**
- * Returns an answer that ended early in a form that models accept later: a call without a result
- * would make every following request fail.
- */
-export function settle<M extends UIMessage>(message: M): M {
-  const parts = (message.parts as Part[])
-    .filter(part => !(isTool(part) && part.state === 'input-streaming'))
-    .map(part => {
-      if (part.state === 'streaming') return { ...part, state: 'done' };
-      if (!isTool(part)) return part;
-      if (part.state === 'approval-responded' && !part.approval?.approved) return { ...part, state: 'output-denied' };
-      const open = part.state === 'input-available' || part.state === 'approval-responded';
-      return open ? { ...part, state: 'output-error', errorText: STOPPED } : part;
-    });
-  return { ...message, parts };
-}
 
 /** Gives up the approved calls of a writer that has died. They may have run, and must not run again. */
 export function abandonApproved(parts: Part[]): Part[] {

@@ -1,9 +1,10 @@
 /** Makes the stored conversation what a list of messages says, with as few writes as possible. */
 import type { UIMessage } from 'ai';
 import { batches } from './adapters.js';
-import { hasContent, isSame, settle } from './ai-messages.js';
+import { hasContent, isSame } from './ai-messages.js';
 import { Run, splitSteps } from './ai-run.js';
 import { isCode, refuse, type Chat, type Shown } from './ai-turn.js';
+import { settle } from './ai-unfinished.js';
 import type { ContextConfig } from './types.js';
 
 /** Times that a save begins again because somebody else has written. */

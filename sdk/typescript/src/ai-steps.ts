@@ -8,7 +8,9 @@ import { converter, type Convert } from './ai-model.js';
 import { rangesOf, recordAfter, seqsIn, withSteps, withoutEdited, type Selection } from './ai-record.js';
 import { Run, WINDOW, type StepOptions, type Written } from './ai-run.js';
 import { SAVE_TRIES, isCode, placeOf, save, type Chat, type Turn } from './ai-turn.js';
+import { detachUnfinished } from './ai-unfinished.js';
 import { Preview, isShortened, renumber } from './preview.js';
+import type { Report } from './report.js';
 import type { ContextWindow, TurnRecord } from './types.js';
 
 /** A `prepareStep` for `streamText`. */
@@ -16,8 +18,8 @@ export type PrepareStep = (step: { messages: ModelMessage[]; stepNumber: number 
 
 /** How a model call gets its input. */
 interface Call {
-  /** A step that exceeds the budget fails the run. */
-  strict: boolean;
+  /** See `Limit`. */
+  shortenResults: boolean;
   /** The next input will continue this one, as from AI SDK 7 on. */
   carries: boolean;
 }
@@ -63,7 +65,7 @@ export class Steps {
 
   /** Returns the first window, for `useChat` and for the model. The latter throws if the SDK cannot convert it. */
   async begin(): Promise<{ messages: UIMessage[]; forModel: () => ModelMessage[] }> {
-    this.usable = await this.read({ strict: false });
+    this.usable = await this.read({ shortenResults: false });
     this.usableWindow = this.window;
     this.record = this.usable.record;
     const stored = this.usable.messages;
@@ -79,9 +81,9 @@ export class Steps {
   }
 
   /** Stores the finished steps of a reply that goes on. `reads` says that `select` follows. */
-  async store(reply: UIMessage, reads: boolean): Promise<void> {
+  async store(reply: UIMessage, report: Report, reads: boolean): Promise<void> {
     const before = [...this.run.steps];
-    const written = await this.write(reply, { read: reads ? this.options : undefined });
+    const written = await this.write(reply, { record: this.recordWith(report), read: reads ? this.options : undefined });
     if (!written) return;
     this.window = written.window;
     await this.checkQuestion(written);
@@ -123,11 +125,11 @@ export class Steps {
   }
 
   /** Has the server select among `usable`, as if the newer summary did not exist. */
-  private async selectUsable({ strict }: Call): Promise<Selection> {
+  private async selectUsable({ shortenResults }: Call): Promise<Selection> {
     const all = this.usable.messages;
     const candidates = all.map(message => ({ seq: message.seq, json: JSON.stringify(toUI(message)), isStep: message.id === this.run.steps[0]?.id }));
     const summaries = all.filter(({ seq, role }) => seq === 0 && role === 'user').length;
-    const options = { budgetTokens: this.options.budgetTokens, strict, history: false, summaries, format: WINDOW.format };
+    const options = { budgetTokens: this.options.budgetTokens, shortenResults, history: false, summaries, format: WINDOW.format };
     const read = await this.preview.read<Stored, (typeof candidates)[number]>(candidates, options);
     const messages = read.window.messages.map((message, n) => ({ ...message, seq: read.listed[read.window.seqs![n] - 1].seq }));
     const { sent, shortened } = renumber(read.window.record!, read);
@@ -137,10 +139,10 @@ export class Steps {
   }
 
   /** Like `select`, for steps that are not stored. The server selects among the input itself. */
-  async selectUnsaved(input: ModelMessage[], { strict, carries }: Call): Promise<ModelMessage[]> {
+  async selectUnsaved(input: ModelMessage[], { shortenResults, carries }: Call): Promise<ModelMessage[]> {
     const question = input.map(({ role }) => role).lastIndexOf('user');
     const candidates = input.map((message, n) => ({ message, json: JSON.stringify(message), isStep: n > question }));
-    const options = { budgetTokens: this.options.budgetTokens, strict, history: false };
+    const options = { budgetTokens: this.options.budgetTokens, shortenResults, history: false };
     const { window, listed } = await this.preview.read<Stored, (typeof candidates)[number]>(candidates, options);
     this.record = undefined; // it would not say what the model saw
     return window.messages.map(({ seq, content }) => {
@@ -151,17 +153,22 @@ export class Steps {
   }
 
   /** Stores the rest of the reply. Returns false if it is abandoned. */
-  async end(reply: UIMessage): Promise<boolean> {
+  async end(reply: UIMessage, report: Report): Promise<boolean> {
+    const record = this.recordWith(report);
     // A reply of one step is an ordinary message.
     const inSteps = this.run.steps[0]?.fastpaca_step !== undefined;
-    if (inSteps) return (await this.write(reply, { ends: true })) !== undefined;
-    return !this.abandoned && save(this.chat, this.turn, reply, this.record);
+    if (inSteps) return (await this.write(reply, { record, ends: true })) !== undefined;
+    return !this.abandoned && save(this.chat, this.turn, reply, record);
+  }
+
+  private recordWith(report: Report): TurnRecord | undefined {
+    return this.record && { ...this.record, ...report };
   }
 
   private async write(reply: UIMessage, options: StepOptions): Promise<Written | undefined> {
     for (let attempt = 0; !this.whole && !this.abandoned; attempt++) {
       try {
-        return await this.run.write(reply, { ...options, key: this.turn.key, record: this.record });
+        return await this.run.write(reply, { ...options, key: this.turn.key });
       } catch (error) {
         if (isCode(error, 'not_found') && this.run.steps[0]?.fastpaca_step === undefined) {
           this.whole = true;
@@ -194,19 +201,21 @@ export class Steps {
   }
 
   /** Returns the window up to this reply. */
-  private async read({ strict }: Pick<Call, 'strict'>): Promise<Selection> {
+  private async read({ shortenResults }: Pick<Call, 'shortenResults'>): Promise<Selection> {
     const { budgetTokens } = this.options;
     const { context } = this.chat;
-    this.window ??= await readWindow<Stored>(context, { budgetTokens, ...WINDOW });
+    // A write has read the window for either kind of hook, and so with whole results.
+    if (shortenResults && this.window && exceeds(this.window, budgetTokens)) this.window = undefined;
+    this.window ??= await readWindow<Stored>(context, { budgetTokens, shortenResults, ...WINDOW });
     const { window } = this;
     if (exceeds(window, budgetTokens)) {
       // Only messages as they are stored have the counts that tell a large question from a large step.
-      if (strict) requireStepFits(await readWindow(context, { budgetTokens, steps: true }), budgetTokens);
+      if (shortenResults) requireStepFits(await readWindow(context, { budgetTokens, steps: true }), budgetTokens);
       warnOverBudget(context);
     }
     const { record } = window;
     // A server that sends no seqs has no records and no steps either.
-    const messages = window.messages.map((message, n) => ({ ...message, seq: window.seqs?.[n] ?? 0 }));
+    const messages = detachUnfinished(window.messages).map((message, n) => ({ ...message, seq: window.seqs?.[n] ?? 0 }));
     const newest = this.run.steps.at(-1);
     if (!newest || messages.at(-1)?.id === newest.id) return { messages, record };
 

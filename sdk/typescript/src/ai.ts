@@ -8,7 +8,7 @@
  * The store has the conversation, so that only the newest message of a request counts. The answer
  * is a draft while it is written: pages come back to it after a refresh, from any back end.
  */
-import type { ToolSet, UIMessage } from 'ai';
+import type { PrepareStepFunction, ToolSet, UIMessage } from 'ai';
 import { clientOf, found, settingsFor, transportOf, type AdapterOptions } from './adapters.js';
 import { AnswerWriter, type Answer, type AnswerInput } from './ai-answer.js';
 import { streamOf, toChunks } from './ai-chunks.js';
@@ -16,6 +16,7 @@ import { isStepStart, toReply } from './ai-messages.js';
 import { save } from './ai-save.js';
 import { follow, respond } from './ai-stream.js';
 import { Chat, open, refuse } from './ai-turn.js';
+import { detachCutOff } from './ai-unfinished.js';
 import { checkOwner, requireOwner } from './context.js';
 import { FastpacaError } from './errors.js';
 import type { ContextConfig, Owner } from './types.js';
@@ -62,6 +63,11 @@ export interface ChatRequest<M extends UIMessage = UIMessage> {
 export interface AnswerOptions<T extends ToolSet = ToolSet> extends ChatOptions {
   /** The model's tools. `args` has them, and their `toModelOutput` converts the stored results. */
   tools?: T;
+  /**
+   * Your `prepareStep`, or that of your agent. The SDK has one slot for it, which `args` fills, so pass it
+   * here. It runs before the window is applied to its `messages`, and its other results stay as they are.
+   */
+  prepareStep?: PrepareStepFunction<T>;
   /** Keeps a serverless function alive until the answer is stored: `after` of Next.js. */
   waitUntil?: (written: Promise<void>) => void;
   /** Gets failures of the store and of the answer's stream. Default: `console.error` */
@@ -97,7 +103,7 @@ export async function loadChat<M extends UIMessage = UIMessage>(
   if (limit !== undefined && !(limit >= 1)) throw new RangeError('limit must be at least 1');
   const chat = await chatOf(id, options, { active: true });
   const { shown } = await chat.load(limit === undefined ? 1 : -limit);
-  const messages = shown.map(({ message }) => message as M);
+  const messages = shown.map(({ message }) => detachCutOff(message as M));
   if (!hidesSystem(options)) return messages;
   const visible = messages.filter(({ role }) => role !== 'system');
   if (visible.length < messages.length && options.includeSystem === undefined) transportOf(chat.context).warnOnce('hidden system', HIDES_SYSTEM);

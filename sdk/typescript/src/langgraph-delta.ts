@@ -1,6 +1,12 @@
 /** Rebuilds the messages of a delta channel, which checkpoints do not contain. */
 import { coerceMessageLikeToMessage, type BaseMessage, type BaseMessageLike } from '@langchain/core/messages';
-import type { DeltaHistory } from './langgraph-reader.js';
+import type { CheckpointPendingWrite } from '@langchain/langgraph-checkpoint';
+
+/** What a delta channel is rebuilt from: its last full value, and the writes since, oldest first. */
+export interface DeltaHistory {
+  seed?: unknown;
+  writes: CheckpointPendingWrite[];
+}
 
 /** The id of a RemoveMessage that clears the list. */
 export const REMOVE_ALL = '__remove_all__';

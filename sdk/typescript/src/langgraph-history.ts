@@ -52,7 +52,7 @@ export class FastpacaChatMessageHistory extends BaseListChatMessageHistory {
       budgetTokens === undefined
         ? await collect(context.messages<Members>({ view: 'live', pageSize: PAGE }))
         : await windowOf<Members>(context, budgetTokens);
-    const source = budgetTokens === undefined ? liveSource(context, 1) : windowSource(context, budgetTokens);
+    const source = budgetTokens === undefined ? liveSource(context, 1) : windowSource(context, { budgetTokens });
     const converted = await convertForeign(messages, ({ metadata }) => Boolean(metadata?.langchain), 'openai', source);
     const served = messages.flatMap((message, n) => withId(message, converted[n]));
     return mapStoredMessagesToChatMessages(served.map(fromMessage)).map((message, n) => withCallsOf(message, served[n]));

@@ -5,6 +5,7 @@
 import { AIMessage, BaseMessage, HumanMessage, SystemMessage, ToolMessage } from '@langchain/core/messages';
 import { fromMessage, visibleFields } from './langgraph-history.js';
 import { FORMAT, type Entry, type Packer } from './langgraph-records.js';
+import { report, type Report } from './report.js';
 
 type Fields = Record<string, unknown>;
 
@@ -54,6 +55,19 @@ export function messageOf(entry: Entry, packer: Packer): BaseMessage | Promise<B
   const { type, data } = fromMessage(entry);
   const Class = CLASSES[type as keyof typeof CLASSES] ?? SystemMessage;
   return new Class(data as never);
+}
+
+/** Returns what the provider has reported about a reply. */
+export function reportOf(reply: BaseMessage): Report {
+  const { usage_metadata: usage, response_metadata: about } = reply as AIMessage;
+  return report({
+    model: about?.model_name ?? about?.model,
+    finish: about?.finish_reason ?? about?.stop_reason,
+    input: usage?.input_tokens,
+    cached: usage?.input_token_details?.cache_read,
+    cacheWrite: usage?.input_token_details?.cache_creation,
+    output: usage?.output_tokens,
+  });
 }
 
 /** Reports whether JSON restores a value, apart from fields that are undefined. */

@@ -8,17 +8,12 @@ import {
   type CheckpointPendingWrite,
   type CheckpointTuple,
 } from '@langchain/langgraph-checkpoint';
+import type { DeltaHistory } from './langgraph-delta.js';
 import { legacyCheckpoint, legacyIndex } from './langgraph-legacy.js';
 import { idOf, type CheckpointRecord, type Entry, type Packed, type Packer, type Value, type WritesRecord } from './langgraph-records.js';
 import { withoutVoidRemovals } from './langgraph-removals.js';
 import type { Thread } from './langgraph-thread.js';
 import { Values, damaged } from './langgraph-values.js';
-
-/** What a delta channel is rebuilt from: its last full value, and the writes since, oldest first. */
-export interface DeltaHistory {
-  seed?: unknown;
-  writes: CheckpointPendingWrite[];
-}
 
 /** A checkpoint in a listing. Format 1 has no `record` there. */
 export interface Listed {

@@ -1,12 +1,12 @@
 /** The context of one LangGraph thread: guarded writes, and a cache of what it holds. */
-import { appendAndRead, batches, found, readWindow } from './adapters.js';
+import { appendAndRead, batches, found, readWindow, type Limit } from './adapters.js';
 import { checkOwner, hasOwner, type Context } from './context.js';
 import { hasCode } from './errors.js';
 import { SourceCache } from './foreign.js';
 import { planEdits, type List, type LiveEntry } from './langgraph-diff.js';
-import { keyOf } from './langgraph-messages.js';
+import { keyOf, messageOf, reportOf } from './langgraph-messages.js';
 import { PurgedMessages } from './langgraph-purged.js';
-import { RECORD_ROLE, type CheckpointRecord, type Entry } from './langgraph-records.js';
+import { RECORD_ROLE, type CheckpointRecord, type Entry, type Packer } from './langgraph-records.js';
 import { Preview } from './preview.js';
 import type { ContextConfig, ContextInfo, ContextWindow, Owner, TurnRecord } from './types.js';
 import { pauseOf, sleep } from './wait.js';
@@ -59,7 +59,10 @@ export class Thread {
   /** The user for whom the current task runs. */
   private owner: Owner | undefined;
 
-  constructor(readonly context: Context) {
+  constructor(
+    readonly context: Context,
+    private readonly packer: Packer,
+  ) {
     this.preview = new Preview(context);
   }
 
@@ -218,31 +221,34 @@ export class Thread {
    * Makes these messages the live view, and returns its window. The request that appends the last
    * of them also reads it.
    */
-  async showAndRead(settings: () => ContextConfig, keys: readonly string[], budgetTokens: number | undefined): Promise<ContextWindow<Entry>> {
+  async showAndRead(settings: () => ContextConfig, keys: readonly string[], limit: Limit): Promise<ContextWindow<Entry>> {
     let window: ContextWindow<Entry> | undefined;
     await this.write(settings, async () => {
       await this.show(keys);
       const last = [...batches(this.pending)].at(-1);
-      window = last && (await this.appendLast(last, budgetTokens));
+      window = last && (await this.appendLast(last, limit));
       // The precondition finds out whether the cache is current, as that of a write does.
-      window ??= await readWindow<Entry>(this.context, { budgetTokens, record: true, ifVersion: this.version });
+      window ??= await readWindow<Entry>(this.context, { ...limit, record: true, ifVersion: this.version });
     });
     this.turnRecord = window!.record;
     return window!;
   }
 
   /** Appends the pending entries, which end with `last`. Returns the window unless that has failed. */
-  private async appendLast(last: object[], budgetTokens: number | undefined): Promise<ContextWindow<Entry> | undefined> {
+  private async appendLast(last: object[], limit: Limit): Promise<ContextWindow<Entry> | undefined> {
     this.pending.length -= last.length;
     await this.appendPending();
-    const turn = await appendAndRead<Entry>(this.context, last, { ifVersion: this.version, budgetTokens, record: this.turnRecordFor(last) ?? true });
+    const record = (await this.turnRecordFor(last)) ?? true;
+    const turn = await appendAndRead<Entry>(this.context, last, { ...limit, ifVersion: this.version, record });
     this.version = turn.version;
     this.lastSeq += last.length;
     return turn.window;
   }
 
-  private turnRecordFor(batch: object[]): TurnRecord | undefined {
-    return batch.some(entry => (entry as Entry).role === 'assistant') ? this.turnRecord : undefined;
+  private async turnRecordFor(batch: object[]): Promise<TurnRecord | undefined> {
+    const reply = (batch as Entry[]).filter(({ role }) => role === 'assistant').at(-1);
+    if (!reply || !this.turnRecord) return undefined;
+    return { ...this.turnRecord, ...reportOf(await messageOf(reply, this.packer)) };
   }
 
   /** Adds a record to the current write, and returns the seq that it will have. */
@@ -292,7 +298,7 @@ export class Thread {
 
   private async appendPending(): Promise<void> {
     for (const batch of batches(this.pending)) {
-      const record = this.turnRecordFor(batch);
+      const record = await this.turnRecordFor(batch);
       this.version = (await this.context.append(batch, { ifVersion: this.version, record })).version;
       if (record) this.turnRecord = undefined;
       this.lastSeq += batch.length;

@@ -9,7 +9,7 @@ import { messageOf } from './langgraph-messages.js';
 import { RECORD_ROLE, type Entry, type Packer } from './langgraph-records.js';
 import type { Thread } from './langgraph-thread.js';
 import { isShortened, renumber, type Candidate } from './preview.js';
-import type { TurnRecord } from './types.js';
+import type { ContextWindow, TurnRecord } from './types.js';
 
 const ROLES: Record<string, string> = { system: 'system', human: 'user', tool: 'tool' };
 /** The tokens of the note that the server puts into a shortened result. */
@@ -18,14 +18,20 @@ const NOTE_TOKENS = 12;
 type ToolFields = { tool_call_id?: string; tool_calls?: { id?: string }[] };
 
 /** Returns the messages of the server's window. The live view must have been set just before. */
-export async function storedWindow(thread: Thread, packer: Packer, window: readonly Entry[], budgetTokens: number | undefined): Promise<BaseMessage[]> {
+export async function storedWindow(thread: Thread, packer: Packer, window: ContextWindow<Entry>, limit: Limit): Promise<BaseMessage[]> {
   const own = new Set((await thread.liveView()).filter(({ key }) => key).map(({ seq }) => seq));
-  const entries = window.filter(({ role }) => role !== RECORD_ROLE);
-  const source = thread.foreign.of(entries.filter(({ seq }) => !own.has(seq)), windowSource(thread.context, budgetTokens));
+  const entries = window.messages.filter(({ role }) => role !== RECORD_ROLE);
+  const source = thread.foreign.of(entries.filter(({ seq }) => !own.has(seq)), windowSource(thread.context, limit));
   // Another writer may be a browser. Its metadata must not reach the serializer, or choose a role.
   const converted = await convertForeign(entries, ({ seq }) => own.has(seq), 'openai', source);
   const served = entries.flatMap((entry, n) => withId(entry, converted[n]));
-  return Promise.all(served.map(async entry => withCallsOf(await messageOf(entry, packer), entry)));
+  const restore = async (entry: Entry): Promise<BaseMessage> => {
+    const message = await messageOf(entry, packer);
+    // The packed form of a result has its whole text, even if the window has shortened it.
+    const isPackedWhole = entry.metadata?.packed && ToolMessage.isInstance(message) && isShortened(window.record, entry.seq);
+    return isPackedWhole ? withContent(message, entry.content) : withCallsOf(message, entry);
+  };
+  return Promise.all(served.map(restore));
 }
 
 /**

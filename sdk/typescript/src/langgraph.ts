@@ -26,9 +26,9 @@ import {
 import { QUESTION_PURGED, clientOf, exceeds, found, requireStepFits, settingsFor, warnOverBudget, type AdapterOptions, type Limit } from './adapters.js';
 import type { FastpacaClient } from './client.js';
 import { hasOwner, requireOwner } from './context.js';
-import { replayMessages, unwrapSnapshot } from './langgraph-delta.js';
+import { replayMessages, unwrapSnapshot, type DeltaHistory } from './langgraph-delta.js';
 import { isMessageList, keysOf } from './langgraph-messages.js';
-import { Reader, configOf, type DeltaHistory } from './langgraph-reader.js';
+import { Reader, configOf } from './langgraph-reader.js';
 import { Packer, idOf, record, type CheckpointRecord } from './langgraph-records.js';
 import { areLargeResults, showResults, withIds } from './langgraph-results.js';
 import { Thread } from './langgraph-thread.js';
@@ -121,19 +121,20 @@ export class FastpacaSaver extends BaseCheckpointSaver {
   private async select(state: readonly BaseMessage[], input: readonly BaseMessage[], config: RunnableConfig, options: Limit): Promise<BaseMessage[]> {
     const thread = this.thread(needed(config, 'thread_id'));
     const budgetTokens = options.budgetTokens ?? this.options.budgetTokens;
+    const limit = { budgetTokens, shortenResults: options.shortenResults };
     const settings = (): ContextConfig => this.settings(config, budgetTokens);
     const inSubgraph = namespaceOf(config).includes('|');
     const isState = input.length === state.length && input.every((message, n) => message === state[n]);
     const bothKeys = Promise.all([keysOf(state, this.packer), isState ? undefined : keysOf(input, this.packer)]);
     const served = await thread.serial(this.owner(config), bothKeys, async ([keys, inputKeys = keys]) => {
       await thread.open(settings);
-      if (!inSubgraph) thread.isAgent = Boolean(options.strict);
+      if (!inSubgraph) thread.isAgent = Boolean(limit.shortenResults);
       const isReadable = this.options.messagesKey !== undefined;
       const ofInput = async (): ReturnType<typeof listWindow> => {
         // By id, because a middleware may have changed the text.
         const purged = new Set((await thread.purged.among(keys)).values());
         const isKept = (_: unknown, n: number): boolean => !purged.has(input[n].id);
-        return listWindow(thread, input.filter(isKept), isReadable ? inputKeys.filter(isKept) : undefined, { budgetTokens, strict: options.strict });
+        return listWindow(thread, input.filter(isKept), isReadable ? inputKeys.filter(isKept) : undefined, limit);
       };
       const shown = (await thread.liveView()).flatMap(({ key }) => key ?? []);
       // A subgraph's private messages must not displace the conversation.
@@ -142,11 +143,11 @@ export class FastpacaSaver extends BaseCheckpointSaver {
       // LangGraph saves checkpoints in the background, so the live view may be a step behind.
       const running: string = config.configurable?.checkpoint_map?.[''] ?? '';
       if (inputKeys.length === keys.length && startsWith(keys, inputKeys)) {
-        const window = await thread.showAndRead(settings, keys, budgetTokens);
+        const window = await thread.showAndRead(settings, keys, limit);
         thread.hookCheckpoint = running;
-        if (options.strict) requireStepFits(window, budgetTokens);
+        if (limit.shortenResults) requireStepFits(window, budgetTokens);
         if (exceeds(window, budgetTokens)) warnOverBudget(thread.context);
-        return storedWindow(thread, this.packer, window.messages, budgetTokens);
+        return storedWindow(thread, this.packer, window, limit);
       }
       await thread.write(settings, () => thread.show(keys));
       thread.hookCheckpoint = running;
@@ -164,10 +165,11 @@ export class FastpacaSaver extends BaseCheckpointSaver {
 
   /**
    * Returns the options that connect LangChain's `createAgent`: the checkpointer, and the window before your own middleware.
-   * A tool step that exceeds `budgetTokens` fails the run.
+   * Pass all your middleware here, because the result replaces an earlier `middleware` option. A tool result that exceeds the
+   * budget is shortened for that call.
    */
   agentOptions<const Others extends readonly unknown[]>(...middleware: Others): { checkpointer: FastpacaSaver; middleware: [WindowMiddleware, ...Others] } {
-    return { checkpointer: this, middleware: [this.middlewareWithin({ strict: true }), ...middleware] };
+    return { checkpointer: this, middleware: [this.middlewareWithin({ shortenResults: true }), ...middleware] };
   }
 
   /** Returns a `preModelHook` for `createReactAgent` that gives the model the window. */
@@ -341,7 +343,7 @@ export class FastpacaSaver extends BaseCheckpointSaver {
 
   private thread(threadId: string): Thread {
     const id = this.contextId(threadId);
-    const thread = this.threads.get(id) ?? new Thread(this.client.conversation(id));
+    const thread = this.threads.get(id) ?? new Thread(this.client.conversation(id), this.packer);
     this.threads.delete(id);
     let size = thread.size;
     for (const other of this.threads.values()) size += other.size;

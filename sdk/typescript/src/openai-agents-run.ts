@@ -191,7 +191,7 @@ export class Run {
     const candidates = entries.slice(history ? this.stored!.length : 0);
     for (const entry of candidates) entry.json ||= JSON.stringify(toMessage(items.get(entry)!));
     const summaries = this.window.items.filter(({ item, seq }) => seq === 0 && kindOf(item) === 'user' && !this.hasStaleSummary).length;
-    const options = { budgetTokens, strict: true, instructions, history, summaries: history ? undefined : summaries };
+    const options = { budgetTokens, shortenResults: true, instructions, history, summaries: history ? undefined : summaries };
     const read = await this.preview.read<StoredItem, Entry>(candidates, options);
     if (history) await this.requireQuestion(seq => !hasSeq(read.window.record!.sent, seq));
     const usesCopies = !history && !isNested;

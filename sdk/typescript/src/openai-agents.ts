@@ -87,7 +87,7 @@ export class FastpacaSession implements Session {
     const context = await this.context();
     const read = (await this.mayRead()) ? await found(readWindow<StoredItem>(context, { budgetTokens, record: true, explain: true })) : undefined;
     const messages = fitOldItems(read?.messages ?? [], budgetTokens);
-    const { items } = await historyOf(messages, windowSource(context, budgetTokens));
+    const { items } = await historyOf(messages, windowSource(context, { budgetTokens }));
     this.isNew = read === undefined;
     if (read) this.record = messages.length === read.messages.length ? read.record : undefined;
     else this.record = { sent: [], budget: budgetTokens };
@@ -106,7 +106,8 @@ export class FastpacaSession implements Session {
 
   /**
    * Returns the options for `run`: yours, the session, and `windowFilter`. A `callModelInputFilter`
-   * of yours runs first, so the budget includes what it adds.
+   * of yours runs first, so the budget includes what it adds. Pass that of your `Runner` here too: the SDK
+   * ignores it if a run has one.
    */
   runOptions<const Options extends object = object>(
     options?: Options & { callModelInputFilter?: CallModelInputFilter },
@@ -247,8 +248,12 @@ export class FastpacaSession implements Session {
   }
 
   private async newest(count: number): Promise<{ messages: StoredItem[]; version: number }> {
-    const page = await found(this.call('GET', '/messages', { query: { view: 'live', from_seq: -count, limit: count } }));
-    return page ?? { messages: [], version: 0 };
+    const context = await this.context();
+    const page = await found(context.page<StoredItem>({ view: 'live', fromSeq: -count, pageSize: count }));
+    if (!page) return { messages: [], version: 0 };
+    // A page of large messages ends early.
+    const rest = page.next_seq === null ? [] : await collect(context.messages<StoredItem>({ view: 'live', fromSeq: page.next_seq }));
+    return { messages: [...page.messages, ...rest], version: page.version };
   }
 
   private async mayRead(): Promise<boolean> {

@@ -87,11 +87,11 @@ export class Preview {
 
   /** Takes one request, unless the new messages are too large for that. */
   private async send<M>(listed: readonly Candidate[], held: Held, options: PreviewOptions): Promise<Response<M>> {
-    const { budgetTokens, strict, format, history, summaries, instructions = '' } = options;
+    const { budgetTokens, shortenResults, format, history, summaries, instructions = '' } = options;
     const transport = transportOf(this.context);
     const path = `/contexts/${encodeURIComponent(this.context.id)}`;
     const cached = transport.windows.get(transport.urlOf(path), format);
-    const query = { budget_tokens: budgetTokens, format, explain: format && true, record: true, since: cached?.id };
+    const query = { budget_tokens: budgetTokens, shorten_results: shortenResults || undefined, format, explain: format && true, record: true, since: cached?.id };
     for (;;) {
       const missing = listed.filter(({ json }) => !held.indexes.has(json));
       const [batch = []] = batches(missing, ({ json }) => json.length);
@@ -103,10 +103,11 @@ export class Preview {
         instructions: instructions === held.instructions ? undefined : instructions,
         history,
         summaries: summaries && Math.min(summaries, MAX_SUMMARIES),
-        allow_over_budget: !strict,
+        allow_over_budget: !shortenResults,
         more: later.size > 0,
       };
-      const response = await transport.send<Response<M>>('POST', `${path}/context/preview`, { query, body }, expecting('unsaved_id'));
+      const request = { query, body, optional: ['shorten_results'] };
+      const response = await transport.send<Response<M>>('POST', `${path}/context/preview`, request, expecting('unsaved_id'));
       held = { id: response.unsaved_id, instructions, indexes: new Map(texts.map((json, n) => [json, n])) };
       if (body.more) continue;
       this.held = held;

@@ -23,9 +23,10 @@ class Limit(NamedTuple):
     """The budget of a hook."""
 
     budget_tokens: int | None
-    #: A tool step that exceeds it fails the run. Only ready arguments, such as those of
-    #: `agent_options`, set this: programs rely on the single hooks to keep running.
-    strict: bool = False
+    #: The server shortens the results of a tool step that exceeds it. If it cannot, the run fails.
+    #: Only ready arguments, such as those of `agent_options`, set this: the single hooks send such
+    #: a step whole.
+    shorten_results: bool = False
 
 
 def settings_for(budget_tokens: int | None, given: Settings | None) -> Settings:
@@ -44,6 +45,7 @@ async def window_of(
     format: Format | None = None,
     explain: bool = False,
     record: bool = False,
+    shorten_results: bool = False,
 ) -> Window:
     """Returns the window, even if its newest step alone exceeds the budget.
 
@@ -52,13 +54,17 @@ async def window_of(
     while True:
         try:
             return await context.window(
-                format=format, budget_tokens=budget_tokens, explain=explain, record=record
+                format=format,
+                budget_tokens=budget_tokens,
+                explain=explain,
+                record=record,
+                shorten_results=shorten_results,
             )
         except FastpacaError as error:
             needed = error.needed_tokens or 0
             if error.code != "budget_too_small" or needed <= (budget_tokens or 0):
                 raise
-            budget_tokens = needed
+            budget_tokens, shorten_results = needed, False
 
 
 def warn_over_budget(context: AsyncContext) -> None:
@@ -75,7 +81,7 @@ def check_fit(context: AsyncContext, window: Window, limit: Limit) -> None:
     excess = window["used_tokens"] - budget_tokens if budget_tokens else 0
     step = takewhile(lambda one: one.get("role") != "user", reversed(window["messages"]))
     tokens = sum(one["token_count"] for one in step if one.get("role") != "system")
-    if limit.strict and 0 < excess <= tokens:
+    if limit.shorten_results and 0 < excess <= tokens:
         problem = (
             f"the latest tool step has {tokens} tokens and does not fit into the budget of"
             f" {budget_tokens}; set max_tool_result_tokens in the policy of the context, or raise"

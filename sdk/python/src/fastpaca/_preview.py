@@ -103,7 +103,7 @@ class Preview:
         budget_tokens: int | None,
         *,
         history: bool,
-        strict: bool = True,
+        shorten_results: bool = True,
         summaries: int = 0,
         instructions: str = "",
         format: Format | None = None,
@@ -111,20 +111,25 @@ class Preview:
         """Returns the window of the stored messages and the candidates.
 
         Without `history` the candidates are the whole conversation, and begin with so many user
-        messages that are `summaries`. The `instructions` take a part of the budget. With `strict`,
-        a tool step that exceeds it is an error.
+        messages that are `summaries`. The `instructions` take a part of the budget.
+        `shorten_results` is that of `Limit`.
         """
         listed = _within_limits(candidates)
         windows = self._context._transport.windows
         cached = windows.get(self._context.id, format)
         params = {
             "budget_tokens": budget_tokens,
+            "shorten_results": shorten_results or None,
             "format": format,
             "explain": bool(format) or None,
             "record": True,
             "since": cached.id if cached else None,
         }
-        fields = {"history": history, "summaries": summaries, "allow_over_budget": not strict}
+        fields = {
+            "history": history,
+            "summaries": summaries,
+            "allow_over_budget": not shorten_results,
+        }
         for attempt in range(1, ATTEMPTS_MAX + 1):
             try:
                 response = await self._send(listed, instructions, params, fields)
@@ -162,7 +167,9 @@ class Preview:
             if instructions != held.instructions:
                 body["instructions"] = instructions
             asked = request("POST", route, params, body)
-            response = await context._transport.call(asked, context._timeout, "unsaved_id")
+            response = await context._transport.call(
+                asked, context._timeout, "unsaved_id", optional=["shorten_results"]
+            )
             indexes = {text: at for at, text in enumerate(texts)}
             held = _Held(response["unsaved_id"], instructions, indexes)
             if not body["more"]:

@@ -76,6 +76,30 @@ def is_own(stored: Message) -> bool:
     return bool(stored["metadata"].get("langgraph") == FORMAT)
 
 
+def report_of(reply: AIMessage) -> dict[str, object]:
+    """Returns what the provider has reported about a reply, as fields of its record.
+
+    It leaves out malformed values, for which the server would reject the reply.
+    """
+    about = reply.response_metadata
+    usage: dict[str, Any] = dict(reply.usage_metadata or {})
+    cache = usage.get("input_token_details") or {}
+    names = {
+        "model": about.get("model_name") or about.get("model"),
+        "finish": about.get("finish_reason") or about.get("stop_reason"),
+    }
+    counts = {
+        "input": usage.get("input_tokens"),
+        "cached": cache.get("cache_read"),
+        "cache_write": cache.get("cache_creation"),
+        "output": usage.get("output_tokens"),
+    }
+    return {
+        **{field: name for field, name in names.items() if isinstance(name, str)},
+        "usage": {field: n for field, n in counts.items() if type(n) is int and 0 < n < 2**53},
+    }
+
+
 def as_in_window(message: BaseMessage, stored: Message) -> BaseMessage:
     """Returns the message as the window has it, which may lack tool calls or part of a result."""
     content = stored.get("content") or ""

@@ -33,7 +33,7 @@ from .._client import AsyncClient
 from .._owner import has_owner, stored_owner
 from .._sync import Client
 from ..errors import FastpacaError
-from ..types import Message, Settings
+from ..types import Message, Settings, WindowOptions
 from ._checkpoint import NewCheckpoint, put_checkpoint
 from ._live import plan
 from ._reader import Reader
@@ -345,14 +345,15 @@ class FastpacaSaver(BaseCheckpointSaver[Any]):
             # A node's namespace is its own name, after those of its subgraphs and a "|" for each.
             in_subgraph = "|" in namespace
             if not in_subgraph:
-                thread.is_agent = limit.strict
+                thread.is_agent = limit.shorten_results
             # By id, because a middleware may have changed the text.
             purged = {message.id for key, message in messages if key in thread.purged}
             kept = [one for one in listed if one.message.id not in purged]
             if not readable or (in_subgraph and not _extends(thread, messages)):
                 return list_window(thread, kept, limit, readable)[0]
             # LangGraph stores checkpoints in the background, so the live view may be behind.
-            window = thread.show(serde, messages, None if is_changed else {"budget_tokens": budget})
+            options = WindowOptions(budget_tokens=budget, shorten_results=limit.shorten_results)
+            window = thread.show(serde, messages, None if is_changed else options)
             running = config["configurable"].get("checkpoint_map", {}).get("", "")
             thread.shown = max(thread.shown, running)
             if not is_changed:
@@ -393,19 +394,22 @@ class FastpacaSaver(BaseCheckpointSaver[Any]):
         If an earlier middleware has changed the messages, the window is a part of those, without
         the thread's summary.
         """
+        return self._middleware(Limit(budget_tokens))
+
+    def _middleware(self, limit: Limit) -> AgentMiddleware[Any, Any]:
         from ._middleware import WindowMiddleware
 
-        return WindowMiddleware(self, Limit(budget_tokens))
+        return WindowMiddleware(
+            lambda state, input: self._prepare_window(state, None, limit, input), self._in_worker
+        )
 
     def agent_options(self, *middleware: AgentMiddleware[Any, Any]) -> dict[str, Any]:
         """Returns the arguments that connect LangChain's `create_agent`.
 
-        These are the checkpointer, and the window before your own middleware. A tool step that
-        exceeds `budget_tokens` fails the run.
+        These are the checkpointer, and the window before your own middleware. A tool result that
+        exceeds the budget is shortened for that call.
         """
-        from ._middleware import WindowMiddleware
-
-        window = WindowMiddleware(self, Limit(None, strict=True))
+        window = self._middleware(Limit(None, shorten_results=True))
         return {"checkpointer": self, "middleware": [window, *middleware]}
 
     # asyncio

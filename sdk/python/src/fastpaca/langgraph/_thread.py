@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import Any, NamedTuple, TypeVar
 
+from langchain_core.messages import AIMessage
 from langgraph.checkpoint.serde.base import SerializerProtocol
 
 from .._adapters import batches
@@ -21,7 +22,7 @@ from ..errors import FastpacaError
 from ..types import ContextInfo, Message, Settings, Window, WindowOptions
 from ._delta import Replayed
 from ._live import Entry, plan
-from ._messages import encode, is_own
+from ._messages import encode, is_own, report_of
 from ._reader import Reader
 from ._records import ROLE, Batch, StoredList
 from ._results import open_calls
@@ -270,6 +271,9 @@ class Thread:
         stored: list[Message],
         read: WindowOptions | None = None,
     ) -> Window | None:
+        replies = [message for _, message in messages if isinstance(message, AIMessage)]
+        if replies and self.turn_record:
+            self.turn_record.update(report_of(replies[-1]))
         try:
             window = self._append(stored, read)
         except FastpacaError as error:

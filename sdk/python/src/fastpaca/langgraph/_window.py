@@ -36,13 +36,12 @@ def read_window(
     conversation can forge the metadata of an entry.
     """
     by_key = dict(messages)
-    budget_tokens = limit.budget_tokens
     if stored is None:
-        stored = run(window_of(thread.context._core, budget_tokens, record=True))
+        stored = run(_read(thread, limit, record=True))
     thread.expect(stored["version"])
     check_fit(thread.context._core, stored, limit)
     thread.turn_record = stored.get("record")
-    invalid = _invalid_thinking(thread, stored, budget_tokens)
+    invalid = _invalid_thinking(thread, stored, limit)
 
     def is_ready(entry: Message) -> bool:
         is_own = thread.keys.get(entry.get("seq", 0)) in by_key or entry.get("role") == ROLE
@@ -50,7 +49,7 @@ def read_window(
         return is_own or (is_plain and "seq" not in entry)  # a summary
 
     async def source() -> list[Window]:
-        return [await window_of(thread.context._core, budget_tokens, "openai", explain=True)]
+        return [await _read(thread, limit, format="openai", explain=True)]
 
     cached = thread.foreign.of([one for one in stored["messages"] if not is_ready(one)], source)
     converted = run(convert_foreign(stored["messages"], is_ready, cached))
@@ -67,7 +66,11 @@ def read_window(
     return window
 
 
-def _invalid_thinking(thread: Thread, window: Window, budget_tokens: int | None) -> set[int]:
+async def _read(thread: Thread, limit: Limit, **options: Any) -> Window:
+    return await window_of(thread.context._core, **limit._asdict(), **options)
+
+
+def _invalid_thinking(thread: Thread, window: Window, limit: Limit) -> set[int]:
     """Returns the seqs of messages whose signed thinking Claude would reject after a cut or edit.
 
     The server decides that only for Claude's formats, so this costs a second request.
@@ -76,7 +79,7 @@ def _invalid_thinking(thread: Thread, window: Window, budget_tokens: int | None)
     blocks = (block for content in contents if isinstance(content, list) for block in content)
     if not any(isinstance(block, dict) and _is_thinking(block) for block in blocks):
         return set()
-    explained = run(window_of(thread.context._core, budget_tokens, "anthropic", explain=True))
+    explained = run(_read(thread, limit, format="anthropic", explain=True))
     omitted = explained.get("omitted", [])
     return {part["seq"] for part in omitted if part["reason"] == "thinking" and "seq" in part}
 
@@ -114,8 +117,7 @@ def _select(
         form = form_of(message)
         is_step = "tool_calls" in form or "tool_call_id" in form
         originals[Candidate(encode(form), is_step, thread.seqs.get(key))] = message
-    budget_tokens, strict = limit
-    read = thread.preview.read(list(originals), budget_tokens, history=False, strict=strict)
+    read = thread.preview.read(list(originals), history=False, **limit._asdict())
     window, selection = run(read)
     if window.get("over_budget"):
         warn_over_budget(thread.context._core)

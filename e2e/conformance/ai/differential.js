@@ -1,0 +1,42 @@
+// The driver of TestSameAsOwnMemory for the AI SDK, whose own memory is the list of useChat.
+import assert from 'node:assert/strict';
+import { createOpenAI } from '@ai-sdk/openai';
+import { ToolLoopAgent, convertToModelMessages, tool } from 'ai';
+import { answerChat, stopChat } from '@fastpaca/fastpaca/ai';
+import { TOOLS, execute, owner, playTurns, plots, redact, schema } from '../differential/rig.js';
+import { Page, until } from './rig.js';
+
+const tools = Object.fromEntries(TOOLS.map(name => [name, tool({ inputSchema: schema, execute, needsApproval: name === 'deploy' })]));
+
+for (const plot of plots) {
+  const prepareStep = ({ messages }) => {
+    const activeTools = plot.hides ? ['read', 'deploy'] : undefined;
+    if (!plot.redacts && !plot.adds) return activeTools && { activeTools };
+    const notes = plot.adds ? [{ role: 'user', content: 'NOTE' }] : [];
+    return { activeTools, messages: [...(plot.redacts ? redact(messages) : messages), ...notes] };
+  };
+  const agent = new ToolLoopAgent({ model: createOpenAI({ baseURL: plot.model_url })('gpt-5'), instructions: 'Be brief.', tools, prepareStep });
+  const own = async request => {
+    const { messages } = await request.json();
+    const result = await agent.stream({ messages: await convertToModelMessages(messages), abortSignal: request.signal });
+    return result.toUIMessageStreamResponse({ originalMessages: messages });
+  };
+  // Every reply is streamed, so here `streams` has the application convert the stream itself.
+  const answer = async ({ args }) => (plot.streams ? (await agent.stream(args)).toUIMessageStream() : agent.stream(args));
+  const ours = async request => answerChat(await request.json(), answer, { owner, budgetTokens: plot.budget, tools, prepareStep });
+  const page = new Page(plot.chat, plot.ours ? ours : own);
+  const waiting = () => page.lastMessage.parts.find(({ state }) => state === 'approval-requested');
+
+  await playTurns(plot, async (turn, signal) => {
+    signal.addEventListener('abort', async () => {
+      await until(() => page.text.at(-1).endsWith('unfinished'));
+      await (plot.ours ? stopChat(plot.chat, { owner }) : page.stop());
+    });
+    await page.sendMessage({ text: turn.question });
+    while (waiting()) {
+      await page.addToolApprovalResponse({ id: waiting().approval.id, approved: turn.approves });
+      await page.sendMessage();
+    }
+    assert.ifError(page.error);
+  });
+}

@@ -1,0 +1,34 @@
+// The driver of TestSameAsOwnMemory for LangChain's createAgent.
+import { Command, MemorySaver } from '@langchain/langgraph';
+import { ChatOpenAI } from '@langchain/openai';
+import { FastpacaSaver } from '@fastpaca/fastpaca/langgraph';
+import { HumanMessage, createAgent, humanInTheLoopMiddleware, tool } from 'langchain';
+import { TOOLS, execute, owner, playTurns, plots, redact, schema } from './rig.js';
+
+const tools = TOOLS.map(name => tool(execute, { name, description: name, schema }));
+const redacted = message => (message.type === 'ai' ? message : new message.constructor({ ...message.lc_kwargs, content: redact(message.content) }));
+
+for (const plot of plots) {
+  const wrapModelCall = (request, handler) => handler({
+    ...request,
+    tools: request.tools.filter(({ name }) => name !== 'refund' || !plot.hides),
+    messages: [...(plot.redacts ? request.messages.map(redacted) : request.messages), ...(plot.adds ? [new HumanMessage('NOTE')] : [])],
+  });
+  const middleware = [humanInTheLoopMiddleware({ interruptOn: { deploy: true } }), { name: 'Own', wrapModelCall }];
+  const model = new ChatOpenAI({ model: 'mock', configuration: { baseURL: plot.model_url } });
+  const memory = new MemorySaver();
+
+  await playTurns(plot, async (turn, signal) => {
+    const saver = new FastpacaSaver({ prefix: '', owner, budgetTokens: plot.budget });
+    const options = plot.ours ? saver.agentOptions(...middleware) : { checkpointer: memory, middleware };
+    const agent = createAgent({ model, tools, systemPrompt: 'Be brief.', ...options });
+    const config = { configurable: { thread_id: plot.chat }, signal, durability: 'sync', streamMode: plot.streams ? ['updates', 'messages'] : ['updates'] };
+    for (let input = { messages: turn.question }; input; ) {
+      const stream = await agent.stream(input, config);
+      input = undefined;
+      for await (const [, update] of stream) {
+        if ('__interrupt__' in update) input = new Command({ resume: { decisions: [{ type: turn.approves ? 'approve' : 'reject' }] } });
+      }
+    }
+  });
+}

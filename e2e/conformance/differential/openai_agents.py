@@ -1,0 +1,49 @@
+"""The driver of TestSameAsOwnMemory for the OpenAI Agents SDK."""
+
+import asyncio
+import functools
+
+from agents import Agent, OpenAIProvider, RunConfig, Runner, RunState, SQLiteSession, function_tool
+from agents.run import CallModelData, ModelInputData
+from fastpaca.agents import FastpacaSession
+from rig import OWNER, TOOLS, Fields, execute, play_turns, redact
+
+memory_of = functools.cache(SQLiteSession)
+
+
+async def play(plot: Fields, turn: Fields) -> None:
+    def own_filter(call: CallModelData) -> ModelInputData:
+        data = call.model_data
+        items = redact(data.input) if plot["redacts"] else data.input
+        notes = [{"role": "system", "content": "NOTE"}] if plot["adds"] else []
+        return ModelInputData(items + notes, data.instructions)
+
+    tools = [
+        function_tool(execute, name_override=name, needs_approval=name == "deploy")
+        for name in TOOLS
+    ]
+    tools[-1].is_enabled = not plot["hides"]
+    model = OpenAIProvider(base_url=plot["model_url"]).get_model("mock")
+    agent = Agent(name="Clerk", instructions="Be brief.", model=model, tools=tools)
+    config = RunConfig(call_model_input_filter=own_filter)
+    given = turn["question"]
+    while True:
+        options = {"session": memory_of(plot["chat"]), "run_config": config}
+        if plot["ours"]:
+            session = FastpacaSession(plot["chat"], owner=OWNER, budget_tokens=plot["budget"])
+            options = session.run_options(config)
+        if plot["streams"]:
+            result = Runner.run_streamed(agent, given, **options)
+            async for _ in result.stream_events():
+                pass
+        else:
+            result = await Runner.run(agent, given, **options)
+        if not result.interruptions:
+            return
+        given = await RunState.from_string(agent, result.to_state().to_string())
+        decide = given.approve if turn["approves"] else given.reject
+        for request in given.get_interruptions():
+            decide(request)
+
+
+asyncio.run(play_turns(play))

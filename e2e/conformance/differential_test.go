@@ -1,0 +1,235 @@
+package conformance
+
+import (
+	"encoding/json"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/e2e/script"
+	"github.com/fastpaca/context-store/store/turn/record"
+)
+
+// Each generated chat is played twice by a real framework: with its own memory, and with our adapter.
+// While everything fits the budget, the provider gets the same requests. The intended differences:
+//
+//   - A result that exceeds the budget is shortened for the next call, and later windows are cut.
+//   - AI SDK: a stopped step is sent as its text, and not as references to the provider's storage.
+//
+// langchain.js and claude.js compare the two adapters that have no hook.
+
+var differentialSeeds = flag.Int("differential-seeds", 8, "the chats that TestSameAsOwnMemory generates")
+
+const (
+	tightBudget = 2000
+	roomyBudget = 100_000
+	largeResult = 3000 // words
+)
+
+// plot is a chat as a driver plays it. The drivers are in differential/, and ai/differential.js. Their
+// argument is a file with a list of plots. Their tools are read, deploy, which needs approval, and
+// refund. Each returns "secret", and as many words as its argument says.
+type plot struct {
+	Chat     string `json:"chat"`
+	ModelURL string `json:"model_url"`
+	Ours     bool   `json:"ours"`
+	Budget   int    `json:"budget"`
+	Streams  bool   `json:"streams"`
+	// The application's hook hides refund, replaces "secret", and adds a message.
+	Hides   bool       `json:"hides"`
+	Redacts bool       `json:"redacts"`
+	Adds    bool       `json:"adds"`
+	Turns   []plotTurn `json:"turns"`
+
+	model *scriptedModel
+}
+
+type plotTurn struct {
+	Question string `json:"question"`
+	Approves bool   `json:"approves"`
+	// Stops has the user stop the run when GET ModelURL/stalled returns.
+	Stops bool `json:"stops"`
+}
+
+func generatePlot(seed int) *plot {
+	random := rand.New(rand.NewPCG(uint64(seed), 0))
+	oneIn := func(n int) bool { return random.IntN(n) == 0 }
+	p := &plot{Budget: roomyBudget, Streams: oneIn(2), Hides: oneIn(2), Redacts: oneIn(2), Adds: oneIn(2)}
+	if seed%3 == 0 {
+		p.Budget = tightBudget
+	}
+	const turns = 3
+	var replies []scriptedReply
+	largeTurn := random.IntN(turns)
+	for n := range turns {
+		turn := plotTurn{Question: fmt.Sprint("My secret question ", random.IntN(turns)), Approves: !oneIn(3), Stops: n != largeTurn && oneIn(3)}
+		p.Turns = append(p.Turns, turn)
+		var steps [][]scriptedCall
+		for range random.IntN(3) {
+			steps = append(steps, [][]scriptedCall{{{"read", 5}}, {{"read", 1}, {"read", 9}}, {{"deploy", 3}}}[random.IntN(3)])
+		}
+		if n == largeTurn {
+			large := scriptedCall{"read", largeResult}
+			if turn.Approves && oneIn(2) {
+				large.tool = "deploy"
+			}
+			steps = slices.Insert(steps, random.IntN(len(steps)+1), []scriptedCall{large})
+		}
+		for _, calls := range steps {
+			replies = append(replies, scriptedReply{calls: calls, reasons: oneIn(2), isSilent: oneIn(2)})
+		}
+		replies = append(replies, scriptedReply{reasons: oneIn(2), stalls: turn.Stops})
+	}
+	p.model = newScriptedModel(replies)
+	return p
+}
+
+func TestSameAsOwnMemory(t *testing.T) {
+	dir, server := installClient(t), script.NewServer(t)
+	aiSeven(t, dir)
+	t.Parallel()
+	require.NoError(t, server.Start(nil))
+	for n, d := range []struct {
+		name, program, python string
+		hasUsage              bool
+	}{
+		{name: "AI SDK 6", program: "ai/differential.js", hasUsage: true},
+		{name: "AI SDK 7", program: "ai7/differential.js", hasUsage: true},
+		{name: "Agents TypeScript", program: "differential/agents.js"},
+		{name: "Agents Python", program: "differential/openai_agents.py", python: "oldest"},
+		{name: "LangChain TypeScript", program: "differential/langchain.js", hasUsage: true},
+		{name: "LangChain Python", program: "differential/langchain_agent.py", python: "langgraph", hasUsage: true},
+	} {
+		t.Run(d.name, func(t *testing.T) {
+			mux := http.NewServeMux()
+			provider := httptest.NewServer(mux)
+			defer provider.Close()
+			plots := make([]*plot, 2**differentialSeeds)
+			for i := range plots {
+				p := generatePlot(i / 2)
+				p.Chat, p.Ours = fmt.Sprintf("same-%d-%d", n, i), i%2 == 1
+				p.ModelURL = provider.URL + "/" + p.Chat
+				mux.Handle("/"+p.Chat+"/", p.model)
+				plots[i] = p
+			}
+			file := filepath.Join(t.TempDir(), "plots.json")
+			require.NoError(t, os.WriteFile(file, encode(plots), 0o644))
+			runApplication(t, dir, d.python, server.URL, provider.URL, d.program, file)
+			for seed := range *differentialSeeds {
+				t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+					own, ours := plots[2*seed], plots[2*seed+1]
+					t.Logf("%s\n%v", encode(ours), ours.model.replies)
+					compareRequests(t, own, ours)
+					checkReports(t, server.URL, ours, d.hasUsage)
+				})
+			}
+		})
+	}
+}
+
+// runApplication runs a program of Node.js, or of this Python environment, with a store and a model.
+func runApplication(t *testing.T, dir, python, storeURL, modelURL string, args ...string) {
+	t.Helper()
+	env := []string{"FASTPACA_URL=" + storeURL, "FASTPACA_ADDR=" + storeURL, "OPENAI_BASE_URL=" + modelURL, "OPENAI_API_KEY=mock",
+		"OPENAI_AGENTS_DISABLE_TRACING=1", "LANGSMITH_TRACING=false", "PYTHONPATH=../../sdk/python/src:.", "PYTHONDONTWRITEBYTECODE=1"}
+	if python == "" {
+		node(t, dir, env, args...)
+		return
+	}
+	run(t, ".", slices.Concat([]string{"env"}, env, []string{script.PythonOf(t, python)}, args)...)
+}
+
+func compareRequests(t *testing.T, own, ours *plot) {
+	replies := ours.model.replies
+	require.Len(t, own.model.requests, len(replies))
+	require.Len(t, ours.model.requests, len(replies))
+	fits := true
+	for n, got := range ours.model.requests {
+		want, text := own.model.requests[n], string(encode(got))
+		require.Equal(t, ours.Hides, !strings.Contains(text, "refund"), "call %d", n)
+		require.Equal(t, ours.Redacts, !strings.Contains(text, "secret"), "call %d", n)
+		require.Equal(t, ours.Adds, strings.Contains(text, "NOTE"), "call %d", n)
+		require.Less(t, strings.Count(text, " word"), ours.Budget, "call %d", n)
+		if fits && strings.Count(string(encode(want)), " word") > ours.Budget {
+			fits = false
+			require.Contains(t, text, "tokens omitted", "call %d", n)
+		}
+		if !fits {
+			require.Equal(t, want["tools"], got["tools"], "call %d", n)
+			continue
+		}
+		if input, ok := want["input"].([]any); ok {
+			want["input"] = withStoppedTexts(input, replies)
+		}
+		require.JSONEq(t, abridged(want), abridged(got), "call %d", n)
+	}
+	require.Equal(t, ours.Budget == roomyBudget, fits)
+}
+
+// abridged returns the JSON of a request in a size that suits a failure's message.
+func abridged(request object) string {
+	return strings.ReplaceAll(string(encode(request)), strings.Repeat(" word", largeResult), " LARGE")
+}
+
+// withStoppedTexts replaces the references to stopped replies by their text.
+func withStoppedTexts(input []any, replies []scriptedReply) (items []any) {
+	for _, item := range input {
+		var n int
+		fields := item.(object)
+		kind, number, _ := strings.Cut(fmt.Sprint(fields["id"]), "_")
+		fmt.Sscan(number, &n)
+		switch {
+		case fields["type"] != "item_reference" || !replies[n].stalls:
+			items = append(items, item)
+		case kind == "msg":
+			items = append(items, object{"role": "assistant", "content": []object{{"type": "output_text", "text": replies[n].text(n)}}})
+		}
+	}
+	return items
+}
+
+// checkReports checks that the records have the usage of each call and the shortening, and that
+// neither has changed the context.
+func checkReports(t *testing.T, storeURL string, p *plot, hasUsage bool) {
+	body, err := send("GET", storeURL+"/v1/contexts/"+p.Chat+"/messages?view=live&steps=true&limit=1000", "")
+	require.NoError(t, err)
+	require.NotContains(t, string(body), "tokens omitted")
+	var page struct{ Messages []json.RawMessage }
+	require.NoError(t, json.Unmarshal(body, &page))
+	var got, want []record.Usage
+	isShortened := false
+	for _, m := range page.Messages {
+		r := record.Of(m)
+		if r != nil && r.Usage.Input > 0 {
+			got = append(got, r.Usage)
+		}
+		isShortened = isShortened || r != nil && len(r.Shortened) > 0
+	}
+	for n, reply := range p.model.replies {
+		if hasUsage && !reply.stalls {
+			want = append(want, usageOf(n))
+		}
+	}
+	require.Equal(t, want, got)
+	if !p.Redacts { // a record does not count a redacted result as the stored one
+		require.Equal(t, p.Budget == tightBudget, isShortened)
+	}
+
+	body, err = send("GET", storeURL+"/v1/contexts/"+p.Chat+"/context?budget_tokens=100000", "")
+	require.NoError(t, err)
+	require.NotContains(t, string(body), "tokens omitted")
+	var window struct {
+		Used uint64 `json:"used_tokens"`
+	}
+	require.NoError(t, json.Unmarshal(body, &window))
+	require.Less(t, window.Used, usageOf(0).Input, "the counts are not calibrated")
+}
