@@ -33,9 +33,9 @@ func TestInstalled(t *testing.T) {
 
 	for _, c := range []struct{ name, environment, command, sections, outputs string }{
 		{"wheel", "newest", wheel, "core", "4"},
-		{"checkout", "oldest", printed[0][1], "openai", "2"},
+		{"checkout", "oldest", printed[0][1], "openai", "1"},
 		{"git URL", "oldest", printed[1][1], "core", "4"},
-		{"wheel with LangGraph", "langgraph", wheel, "langgraph", "2"},
+		{"wheel with LangGraph", "langgraph", wheel, "core", "4"},
 		{"editable", "oldest", "pip install -e " + sources, "core", "4"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -46,6 +46,9 @@ func TestInstalled(t *testing.T) {
 			require.NoError(t, err)
 			out := run(t, t.TempDir(), clientEnv(server), filepath.Join(venv, "bin", "python"),
 				runner, filepath.Join(sources, "README.md"), c.sections)
+			if c.environment == "langgraph" {
+				run(t, t.TempDir(), nil, filepath.Join(venv, "bin", "python"), "-c", "import fastpaca.langgraph")
+			}
 			if c.name == "editable" {
 				venv = sources
 			}

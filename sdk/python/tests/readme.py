@@ -1,8 +1,8 @@
 """Runs the code blocks of README.md as printed, and compares their output with the text blocks.
 
-Usage: python readme.py README.md core|openai|langgraph
+Usage: python readme.py README.md core|openai
 
-The frameworks need different environments, so each section belongs to one of these groups.
+Only one environment has OpenAI's SDK, so each section belongs to one of these groups.
 Models are served by a mock of OpenAI's API, which checks that each turn sees the earlier ones.
 """
 
@@ -25,16 +25,10 @@ prompts = []
 class Model(BaseHTTPRequestHandler):
     def do_POST(self):
         request = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-        prompts.append(request.get("messages") or request["input"])
-        number, text = len(prompts), "Yes."
-        reply = {"id": f"id_{number}", "model": request["model"]}
-        if self.path.endswith("/responses"):
-            part = {"type": "output_text", "text": text, "annotations": []}
-            item = {"id": f"msg_{number}", "type": "message", "role": "assistant"}
-            reply["output"] = [{**item, "status": "completed", "content": [part]}]
-        else:
-            message = {"role": "assistant", "content": text}
-            reply["choices"] = [{"index": 0, "finish_reason": "stop", "message": message}]
+        prompts.append(request["messages"])
+        message = {"role": "assistant", "content": "Yes."}
+        choices = [{"index": 0, "finish_reason": "stop", "message": message}]
+        reply = {"id": f"id_{len(prompts)}", "model": request["model"], "choices": choices}
         body = json.dumps(reply).encode()
         self.send_response(200)
         self.send_header("Content-Type", "application/json")
@@ -48,7 +42,7 @@ class Model(BaseHTTPRequestHandler):
 
 def group_of(section):
     heading = section.partition("\n")[0]
-    return next((name for name in ("langgraph", "openai") if name in heading.lower()), "core")
+    return "openai" if "OpenAI" in heading else "core"
 
 
 def run(code, names):

@@ -1,25 +1,25 @@
-// Runs the back end of the client's README, whose model is a name that the AI SDK looks up.
+// Runs the routes of the manual's page $PAGE, whose model is a name that the AI SDK looks up.
 import assert from 'node:assert/strict';
 import { readFile, writeFile } from 'node:fs/promises';
 import { test } from 'node:test';
 import ts from 'typescript';
 import { Page, model, stored, textOf, until, words } from './rig.js';
 
-test('the examples of the README', async () => {
+test('the routes of the manual', async () => {
   const prompts = [];
   globalThis.AI_SDK_DEFAULT_PROVIDER = { languageModel: name => model(({ prompt }) => (prompts.push(prompt), words(`I am ${name}.`))) };
   process.env.FASTPACA_ADDR = process.env.FASTPACA_URL;
-  const readme = await readFile(new URL('../node_modules/@fastpaca/fastpaca/README.md', import.meta.url), 'utf8');
-  const examples = [...readme.matchAll(/```ts\n(.*?)```/gs)].filter(([, code]) => code.includes("fastpaca/ai'"));
+  const manual = await readFile(process.env.PAGE, 'utf8');
+  const examples = [...manual.matchAll(/```ts\n(.*?)```/gs)];
   assert.equal(examples.length, 3);
   const routes = await Promise.all(examples.map(async ([, code], n) => {
     const { outputText } = ts.transpileModule(code, { compilerOptions: { module: 'esnext', target: 'es2022' } });
-    await writeFile(new URL(`readme-${n}.mjs`, import.meta.url), outputText);
-    return import(`./readme-${n}.mjs`);
+    await writeFile(new URL(`route-${n}.mjs`, import.meta.url), outputText);
+    return import(`./route-${n}.mjs`);
   }));
   const { POST, GET, DELETE } = { ...routes[0], ...routes[1] };
-  const params = Promise.resolve({ id: 'readme' });
-  const page = new Page('readme', request => ({ POST, GET })[request.method](request, { params }));
+  const params = Promise.resolve({ id: 'route' });
+  const page = new Page('route', request => ({ POST, GET })[request.method](request, { params }));
   await page.sendMessage({ text: 'Who are you?' });
   assert.match(textOf(page.messages[1]), /^I am \S+\.$/);
   await page.resumeStream();
@@ -29,8 +29,8 @@ test('the examples of the README', async () => {
   await page.sendMessage({ text: 'And now?' });
   assert.equal(prompts.at(-1).length, 5);
 
-  const own = new Page('readme-own', routes[2].POST);
+  const own = new Page('route-own', routes[2].POST);
   for (const text of ['One.', 'Two.', 'Three.']) await own.sendMessage({ text });
   assert.equal(own.text.length, 6);
-  assert.deepEqual(await stored('readme-own'), own.text);
+  assert.deepEqual(await stored('route-own'), own.text);
 });
