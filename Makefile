@@ -16,7 +16,7 @@ FUZZTIME ?= 30s
 
 .DEFAULT_GOAL := help
 .PHONY: help build install dist sdk run clean
-.PHONY: test test-all test-deps precompile check vet-darwin unit race race-few race-clusters race-others sweeps untimed skips slowest
+.PHONY: test lint test-full test-race test-e2e test-all test-long test-deps vet-darwin check unit race untimed searches skips slowest
 .PHONY: integration test-archive test-sdk test-model test-browser test-packages e2e sim
 .PHONY: sim-long planted jepsen jepsen-long jepsen-short build-faults build-older jepsen-plant perturb upgrade-all
 .PHONY: archive-outage silence proxies bench bench-quick bench-peers fuzz
@@ -61,10 +61,70 @@ sdk: ## the clients as packages for npm and pip, in dist/
 run: build ## build, then serve one node on 127.0.0.1:4000 with its data in priv/raft
 	./bin/fastpaca server --listen '$(LISTEN)' --raft-data-dir '$(DATA)'
 
-test: check unit ## everything that needs only Go, in about 10 minutes once compiled
-	@$(RUNNER) others bin/ci/unit.jsonl
+# The flags of `make build`, so that the binary, the linters and the tests share compiled packages.
+# Any other flag, also in a build that a test starts, compiles the standard library once more.
+TRIMPATH := GOFLAGS="$$($(GO) env GOFLAGS) -trimpath -buildvcs=false"
+STATIC := CGO_ENABLED=0 $(TRIMPATH)
+RUNNER := $(STATIC) $(GO) run ./internal/suite/runner
+# $(call go-test,NAME) is go test. It prints a line for each package, then the output of the failed
+# tests, and keeps all events in bin/ci/NAME.jsonl. `make lint` vets the tests.
+REPORTER := bin/gotestsum
+go-test = $(REPORTER) --no-color --format-hide-empty-pkg --format-icons text --hide-summary skipped \
+  --jsonfile bin/ci/$(1).jsonl -- -vet=off -timeout 20m $(TESTFLAGS)
+WITH_BINARY := FASTPACA_BIN='$(abspath $(BIN))'
+# FASTPACA_TEST_ALL enables the tests that call suite.Need. Go's test cache does not notice when their programs change.
+SUITE = FASTPACA_TEST_ALL=1 $(WITH_BINARY) $(STATIC) $(call go-test,$@) -count=1 -p 2
+# By default, a program with the race detector sleeps for a second before it exits.
+race-test = FASTPACA_TEST_ALL=1 $(WITH_BINARY) CGO_ENABLED=1 $(TRIMPATH) GORACE="atexit_sleep_ms=0 $$GORACE" \
+  $(call go-test,$(1)) -count=1 -race -short
 
-test-all: test race integration e2e untimed sim jepsen-short vet-darwin ## every suite; needs make test-deps
+# $(call except,PACKAGES) lists all other packages.
+except = $(filter-out $(shell $(GO) list $(1)),$(shell $(GO) list ./...))
+# The tests of these directories drive the binary or other programs. In each list the longest
+# packages come first, so that none is left to run alone at the end.
+CLIENT_PKGS := ./e2e/conformance ./sdk/... ./e2e/... ./cmd/lint/scripts ./jepsen/released/clients
+BINARY_PKGS := ./jepsen ./jepsen/released ./client/...
+E2E_PKGS := $(CLIENT_PKGS) $(BINARY_PKGS) ./deploy
+# Some tests of these need Postgres or S3.
+ARCHIVE_PKGS := ./cmd/fastpaca/node ./archive/...
+# These run whole clusters in one process, and have 16 shards in the short tiers.
+FEW_SHARDS := ./cluster ./shard ./cmd/fastpaca/node
+# Every package runs under the race detector unless it is named here, because it only drives other
+# processes or has no concurrency. test-race adds the Go client, and jepsen-short the fault harness.
+NO_RACE := $(E2E_PKGS) ./jepsen/... ./cmd/lint ./raft ./cluster/place ./cluster/found ./window/... \
+  ./shard/state/legacy ./store/body ./store/edit ./feature/markdown ./cmd/fastpaca/transfer/chatfile ./bench/chart ./bench/hist \
+  $(addprefix ./internal/,backoff bitfix jsonscan sse utf suite/runner suite/typecheck)
+
+$(REPORTER): deploy/tools/gotestsum/go.mod
+	$(STATIC) $(GO) build -modfile=$< -o $@ gotest.tools/gotestsum
+
+# Tests of servers often wait, so four packages run at a time.
+test: $(REPORTER) ## the short tests; needs only Go, and reruns only what a change affects
+	@$(STATIC) $(call go-test,$@) -short -p 4 ./httpd ./feature/gateway $(call except,$(E2E_PKGS) $(FEW_SHARDS))
+	@$(STATIC) $(call go-test,$@-few) -short -p 4 -tags fewshards $(FEW_SHARDS)
+
+# The linters take a seventh less time if they collect less often.
+lint: vet-darwin ## gofmt, vet, staticcheck, and a type check for macOS
+	@out="$$(find . \( -name bin -o -name node_modules \) -prune -o -name '*.go' -print | xargs "$$($(GO) env GOROOT)/bin/gofmt" -l)" && \
+	  if [ -n "$$out" ]; then echo "gofmt wants to change:"; echo "$$out"; exit 1; fi
+	$(STATIC) GOGC=400 $(GO) vet ./...
+	$(STATIC) GOGC=400 $(GO) tool staticcheck ./...
+
+vet-darwin:
+	$(STATIC) $(GO) run ./internal/suite/typecheck darwin
+
+test-full: $(REPORTER) ## the tests of make test at full size, with 256 shards
+	@$(STATIC) $(call go-test,$@) -p 4 ./httpd ./feature/gateway $(FEW_SHARDS) $(call except,$(E2E_PKGS))
+
+test-race: build $(REPORTER) ## the short tests under the race detector, with those of the archive; needs make test-deps
+	@$(call race-test,$@) -p 3 ./httpd ./feature/gateway ./client/... ./e2e/transport $(call except,$(NO_RACE) $(FEW_SHARDS))
+	@$(call race-test,$@-few) -p 3 -tags fewshards $(FEW_SHARDS)
+
+test-e2e: e2e integration test-archive jepsen-short ## all that needs the binary or another program; needs make test-deps and root
+
+test-all: test lint test-full test-race test-e2e ## the five tiers above, as CI runs them
+
+test-long: searches sim planted upgrade-all jepsen ## before a release: more seeds, upgrades from every release, all faults
 
 test-deps: ## install what make test-all needs: Debian packages (as root or by sudo), Python environments, Helm, llama-server
 	.ci/install-packages
@@ -72,99 +132,30 @@ test-deps: ## install what make test-all needs: Debian packages (as root or by s
 	deploy/tools/helm.sh install
 	e2e/gateway/llama/server.sh install
 
-# The compiler, the linker and the linters take a seventh less time if they collect less often.
-LAZY_GC := GOGC=400
-# The flags of `make build`, so that the binary, the linters and the tests share compiled packages.
-# Any other flag, also in a build that a test starts, compiles the standard library once more.
-TRIMPATH := GOFLAGS="$$($(GO) env GOFLAGS) -trimpath -buildvcs=false"
-STATIC := CGO_ENABLED=0 $(TRIMPATH)
-RUNNER := $(STATIC) $(GO) run ./internal/suite/runner
-# Prints a line for each package, then the output of the failed tests. Each target's events go to a file.
-REPORTER := bin/gotestsum
-REPORT = $(REPORTER) --no-color --format-hide-empty-pkg --format-icons text --hide-summary skipped --jsonfile bin/ci/$@.jsonl --
-# `make check` has vetted the tests. Go's test cache does not notice a new server binary.
-TEST = FASTPACA_BIN='$(abspath $(BIN))' $(LAZY_GC) $(REPORT) -exec 'env -u GOGC' -vet=off -count=1 $(TESTFLAGS)
-# FASTPACA_TEST_ALL enables the tests that call suite.Need.
-# SUITE is for tests that drive other processes, which the race detector cannot see into.
-SUITE = FASTPACA_TEST_ALL=1 $(STATIC) $(TEST) -p 2 -timeout 14m
-# By default, a program with the race detector sleeps for a second before it exits.
-RACE = FASTPACA_TEST_ALL=1 CGO_ENABLED=1 $(TRIMPATH) GORACE="atexit_sleep_ms=0 $$GORACE" $(TEST) -race -p 2 -timeout 20m
+# Earlier names.
+check: lint
+unit: test
+race: test-race
+untimed: searches
 
-# e2e/script, e2e/surface and e2e/transport need only Go, so `make test` runs all their tests.
-SDK_PKGS = $(shell $(GO) list ./e2e/... ./sdk/... | grep -vE '/e2e/(browser|script|surface|transport)$$') \
-  ./cmd/lint/scripts ./jepsen/released/clients
-# Every package runs under the race detector unless it is named here, because it only drives other
-# processes or has no concurrency. `make test`, `make integration` or `make e2e` runs those.
-NO_RACE := /(jepsen|cmd/lint|deploy|sdk|e2e)(/|$$)|/(raft|cluster/place|cluster/found|internal/suite/(runner|typecheck))$$
-NO_RACE := $(NO_RACE)|/(store/body|bench/chart|bench/hist|internal/(backoff|bitfix|sse|utf))$$
-NO_RACE := $(NO_RACE)|/(window|window/selector|shard/state/legacy|store/edit|transfer/chatfile|internal/jsonscan|feature/markdown)$$
-# The first two lists run whole clusters in one process, and the detector makes each idle Raft group
-# costly. In all lists the longest packages come first, so that none is left to run alone at the end.
-RACE_FEW := ./cmd/fastpaca/node ./cluster ./shard
-RACE_CLUSTERS := ./archive ./cmd/fastpaca
-RACE_OTHERS = ./httpd ./archive/s3 ./wal ./e2e/transport \
-  $(filter-out $(shell $(GO) list $(RACE_FEW) $(RACE_CLUSTERS)),$(shell $(GO) list ./... | grep -vE '$(NO_RACE)'))
-# $(call callers,Sweep) is a regular expression for the tests that call suite.Sweep, and
-# $(call caller-pkgs,Sweep) lists their packages.
-caller-files = $(shell grep -rlw --include='*_test.go' --exclude-dir=bin 'suite\.$(1)' .)
-caller-pkgs = $(sort $(dir $(caller-files)))
-callers = '^($(shell awk -F '[^A-Za-z0-9_]' '/^func Test/ { name = $$2 } $$2 == "suite" && $$3 == "$(1)" { print name }' \
-  $(caller-files) | paste -s -d '|' -))$$'
-# $(call tests-of,./archive) is a regular expression for all tests of the packages.
-tests-of = '^($(shell awk -F '[^A-Za-z0-9_]' '/^func (Test|Fuzz|Example)/ { print $$2 }' $(addsuffix /*_test.go,$(1)) | paste -s -d '|' -))$$'
-
-$(REPORTER): deploy/tools/gotestsum/go.mod
-	$(STATIC) $(GO) build -modfile=$< -o $@ gotest.tools/gotestsum
-
-# .ci/run ends with this: a test that every suite skipped must be listed.
+# .ci/run ends with this: a test that every tier skipped must be listed.
 skips:
 	$(RUNNER) skips .ci/skips.txt bin/ci/*.jsonl
 
-slowest: ## list the 20 slowest tests of the suites that have run
+slowest: ## list the 20 slowest tests of the tiers that have run
 	$(RUNNER) slowest bin/ci/*.jsonl
 
-check: ## gofmt, vet and staticcheck
-	@out="$$(find . \( -name bin -o -name node_modules \) -prune -o -name '*.go' -print | xargs "$$($(GO) env GOROOT)/bin/gofmt" -l)" && \
-	  if [ -n "$$out" ]; then echo "gofmt wants to change:"; echo "$$out"; exit 1; fi
-	$(STATIC) $(LAZY_GC) $(GO) vet ./...
-	$(STATIC) $(LAZY_GC) $(GO) tool staticcheck ./...
+e2e: build $(REPORTER) ## the real binary: upgrades, faults, a full disk (needs root), the manual's commands
+	$(SUITE) -parallel 4 $(BINARY_PKGS) ./bench
 
-vet-darwin: ## check that the product, the tests and their helpers compile for macOS
-	$(STATIC) $(GO) run ./internal/suite/typecheck darwin
-
-# The longest packages come first, so that none is left to run alone at the end. Tests of servers
-# often wait, so four packages run at a time.
-unit: build $(REPORTER) ## the tests of make test, without the linters
-	$(STATIC) $(TEST) -p 4 ./httpd ./shard ./cluster ./jepsen ./e2e/gateway ./shard/state ./window ./tokenize ./wal ./...
-
-race: race-few race-clusters race-others sweeps ## all concurrent code under the race detector, with the long tests and test-archive
-
-# With 16 shards. `make unit` and `make sweeps` run these tests with 256, without the detector.
-race-few: build $(REPORTER)
-	$(RACE) -p 3 -tags fewshards $(RACE_FEW)
-
-# With 256 shards on two cores, tests miss their deadlines if more than two packages run at a time.
-race-clusters: build $(REPORTER)
-	$(RACE) -run $(call callers,AllShards)'|'$(call tests-of,$(RACE_CLUSTERS)) $(call caller-pkgs,AllShards) $(RACE_CLUSTERS)
-
-race-others: build $(REPORTER)
-	$(RACE) -p 3 $(RACE_OTHERS)
-
-sweeps: build $(REPORTER)
-	$(SUITE) -p 4 -run $(call callers,Sweep) $(call caller-pkgs,Sweep)
-
-# The timeout allows for .ci/run, which runs this at low priority.
-untimed: $(REPORTER) ## long searches and checkers that have no deadline
-	$(SUITE) -timeout 40m -run $(call callers,Untimed) $(call caller-pkgs,Untimed)
+integration: build $(REPORTER) ## test-sdk, test-browser and test-packages at once
+	$(SUITE) ./deploy $(CLIENT_PKGS)
 
 test-archive: build $(REPORTER) ## Postgres, PgBouncer and S3
-	$(RACE) ./archive/... ./cmd/fastpaca/node
-
-integration: build $(REPORTER) ## the next three suites at once, except what make untimed runs
-	FASTPACA_TEST_REST=1 $(SUITE) -skip $(call callers,Untimed) ./e2e/conformance ./e2e/browser ./sdk/python ./deploy $(SDK_PKGS)
+	$(SUITE) $(ARCHIVE_PKGS)
 
 test-sdk: build $(REPORTER) ## the TypeScript and Python clients, and their linters
-	$(SUITE) $(SDK_PKGS)
+	$(SUITE) $(filter-out %/e2e/browser,$(shell $(GO) list $(CLIENT_PKGS)))
 
 test-model: build $(REPORTER) ## conversations with llama-server, or with the provider in FASTPACA_TEST_MODEL_URL; part of test-sdk
 	$(SUITE) ./e2e/gateway -run '^TestModel$$'
@@ -175,20 +166,14 @@ test-browser: build $(REPORTER) ## the console and the examples in Chromium
 test-packages: build $(REPORTER) ## deb, rpm, Helm chart, Dockerfile, Prometheus rules, workflows; needs root
 	$(SUITE) ./deploy
 
-e2e: build $(REPORTER) ## the real binary: upgrades, faults, a full disk (needs root), the manual's commands
-	FASTPACA_TEST_REST=1 $(SUITE) -p 1 -parallel 4 ./jepsen ./jepsen/released
+SEARCH = $(STATIC) $(GO) test -count=1 -timeout 1h
+searches: ## property tests with more seeds than make test-full
+	$(SEARCH) ./jepsen/inputs -run '^TestSequences$$' -sequences 200
+	$(SEARCH) ./feature/gateway -run '^Test(Differential|RolesAlternate)$$' -seeds 5 -seam-seeds 300
+	$(SEARCH) ./httpd -run '^TestPurgesFollowMoves$$' -move-seeds 2000
 
-# .ci/run runs this at low priority, while tests that mostly wait leave the processors idle.
-precompile: $(REPORTER) ## fill the caches with the tools and packages that the suites would otherwise build or install
-	-$(SUITE) -timeout 40m -run '^TestInstall$$' ./e2e/script
-	$(STATIC) $(LAZY_GC) $(GO) run ./archive/testserver/install
-	CGO_ENABLED=1 $(TRIMPATH) $(LAZY_GC) $(GO) list -race -test -deps -export -tags fewshards $(RACE_FEW) >/dev/null
-	CGO_ENABLED=1 $(TRIMPATH) $(LAZY_GC) $(GO) list -race -test -deps -export $(call caller-pkgs,AllShards) $(RACE_CLUSTERS) $(RACE_OTHERS) >/dev/null
-	$(STATIC) $(LAZY_GC) $(GO) tool -modfile=deploy/tools/go.mod -n nfpm
-
-# The timeout allows for .ci/run, which runs this at low priority.
-sim: $(REPORTER) ## whole clusters in one goroutine each, 100 seeds; a failing one prints the line that replays it
-	$(STATIC) $(TEST) -timeout 80m -run 'Test(Unusual)?Seeds$$' ./jepsen/sim -seeds=100
+sim: ## whole clusters in one goroutine each, 100 seeds; a failing one prints the line that replays it
+	$(SEARCH) ./jepsen/sim -run 'Seeds' -seeds=100
 
 SEEDS ?= 20000
 FIRST ?= 1
@@ -218,7 +203,7 @@ jepsen-long: build-faults build-older ## the same, an hour each
 	nice -n 5 $(GO) run ./jepsen/run -nodes 5 -older= -duration 1h -archive -seed $(JEPSEN_SEED)
 
 jepsen-short: build-faults $(REPORTER) ## thirteen faults in a fixed order on 3 nodes, about 90 s; first the harness' own tests
-	$(RACE) ./jepsen/run/... ./jepsen/faults ./jepsen/perturb/...
+	$(call race-test,$@) ./jepsen/run/... ./jepsen/faults ./jepsen/perturb/...
 	$(STATIC) nice -n 5 $(GO) run ./jepsen/run -short -seed 1
 
 PLANT ?= guard_ignored

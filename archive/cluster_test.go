@@ -143,7 +143,11 @@ func (c *trio) do(id string, encode func(dst []byte) []byte) {
 // TestClusterArchives: leaders change, and nodes lose power, while their archivers are at work. What the cluster serves
 // in the end is what the store holds: nothing skipped, nothing doubled.
 func TestClusterArchives(t *testing.T) {
-	suite.Sweep(t)
+	suite.Need(t, suite.Archive)
+	rounds := 12
+	if testing.Short() {
+		rounds = 4
+	}
 	onBoth(t, func(t *testing.T, open func() archive.Store) {
 		c := &trio{t: t, open: open, log: &events{}}
 		r := rand.New(rand.NewPCG(5, 6))
@@ -178,7 +182,7 @@ func TestClusterArchives(t *testing.T) {
 				})
 			}
 		}
-		for round := range suite.Size(12, 4) {
+		for round := range rounds {
 			grow(60)
 			i := r.IntN(3)
 			if round%3 == 0 {

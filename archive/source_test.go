@@ -105,7 +105,7 @@ func (l *load) append(n *shard.Node, contexts, batches int) {
 // TestShardSource archives a real node's messages into real stores: live, out of history files after an outage, and
 // after a restart.
 func TestShardSource(t *testing.T) {
-	suite.Sweep(t)
+	suite.Need(t, suite.Archive)
 	onBoth(t, func(t *testing.T, open func() archive.Store) {
 		dir := t.TempDir()
 		n := openNode(t, dir)
@@ -116,7 +116,10 @@ func TestShardSource(t *testing.T) {
 		// context gets more than that after the restart alone.
 		l.padding = 700
 		const contexts = 10
-		batches := suite.Size(300, 60)
+		batches := 300
+		if testing.Short() {
+			batches = 60
+		}
 		start := func() (stop func()) {
 			a := archive.New(archive.Config{Store: open(), Source: archive.NewShardSource(n, tailKeep, log.add), Interval: 20 * time.Millisecond, BatchRows: 300, Logf: log.add})
 			ctx, cancel := context.WithCancel(context.Background())

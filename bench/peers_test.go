@@ -13,7 +13,7 @@ import (
 )
 
 func TestCompareAppends(t *testing.T) {
-	suite.Need(t, suite.Long)
+	suite.Need(t, suite.E2E)
 	b := newTestBench(t)
 	b.begin(scenario{name: "test", seconds: 1})
 	floor, err := b.readyDurable(true)

@@ -15,6 +15,9 @@ import (
 
 func TestStoredConversationsAreRealistic(t *testing.T) {
 	suite.Sequential(t)
+	if testing.Short() {
+		t.Skip("it needs a large sample")
+	}
 	f, err := newFiller(nil)
 	require.NoError(t, err)
 	const n = 100
@@ -47,7 +50,7 @@ func TestStorageSizes(t *testing.T) {
 
 func TestStorageScenario(t *testing.T) {
 	testos.NeedLinux(t)
-	suite.Need(t, suite.Long)
+	suite.Need(t, suite.E2E)
 	bin, err := proc.Binary(t.TempDir())
 	require.NoError(t, err)
 	b := newTestBench(t)

@@ -14,7 +14,7 @@ import (
 
 func TestTurnsAreStored(t *testing.T) {
 	testos.NeedLinux(t)
-	suite.Need(t, suite.Long)
+	suite.Need(t, suite.E2E)
 	bin, err := proc.Binary(t.TempDir()) // the fake server of the other tests has no windows
 	require.NoError(t, err)
 	b := newTestBench(t)

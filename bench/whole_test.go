@@ -12,7 +12,7 @@ import (
 
 func TestWholeTurnsAreStored(t *testing.T) {
 	testos.NeedLinux(t)
-	suite.Need(t, suite.Long)
+	suite.Need(t, suite.E2E)
 	bin, err := proc.Binary(t.TempDir())
 	require.NoError(t, err)
 	b := newTestBench(t)

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/internal/diskfind"
-	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
@@ -39,7 +38,6 @@ const forgotten = "to be forgotten"
 // A node is down while a context, or one message, is purged. Until it is back the receipt names it;
 // then it erases its files, too, and the receipt says when all was done.
 func TestPurgeReachesANodeThatWasAway(t *testing.T) {
-	suite.Sweep(t)
 	t.Run("context", func(t *testing.T) {
 		purgeWhileAway(t, func(id []byte) []byte {
 			return state.EncodePut(nil, &state.Put{ID: id, HasMetadata: true, Metadata: []byte(`{"note":"` + forgotten + `"}`)})

@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/wal"
@@ -50,7 +49,6 @@ func testFullDiskGivesItsLeadershipsAway(t *testing.T, r *rig) {
 // TestTwoFullDisks: with two of three disks full no shard can commit. Writes are refused with
 // storage_full wherever they go, also by the node that has room, until there is room again.
 func TestTwoFullDisks(t *testing.T) {
-	suite.Sweep(t)
 	inFakeTime(t, testTwoFullDisks)
 }
 

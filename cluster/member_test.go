@@ -12,7 +12,6 @@ import (
 
 	"github.com/fastpaca/context-store/cluster/found"
 	"github.com/fastpaca/context-store/cluster/place"
-	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/stretchr/testify/require"
@@ -58,7 +57,6 @@ func (r *rig) join(name string, seeds ...string) *rigNode {
 
 // A cluster of one without seeds grows to three and to five, online, and is drained back to three. Nothing is lost on the way.
 func TestGrowAndShrink(t *testing.T) {
-	suite.Sweep(t)
 	inFakeTime(t, testGrowAndShrink)
 }
 
@@ -139,7 +137,6 @@ func (n *rigNode) wipe() {
 
 // A wiped disk under an old name is a new node: it gets a new id, and votes only when it has caught up.
 func TestWipedDirectoryComesBackAsALearner(t *testing.T) {
-	suite.Sweep(t)
 	inFakeTime(t, testWipedDirectoryComesBackAsALearner)
 }
 
@@ -163,7 +160,6 @@ func testWipedDirectoryComesBackAsALearner(t *testing.T, r *rig) {
 
 // A node that is gone for longer than the grace time is replaced where there is a spare.
 func TestDeadNodeIsReplaced(t *testing.T) {
-	suite.Sweep(t)
 	inFakeTime(t, testDeadNodeIsReplaced)
 }
 

@@ -8,7 +8,6 @@ import (
 
 	"github.com/fastpaca/context-store/cluster/found"
 	"github.com/fastpaca/context-store/cluster/place"
-	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/stretchr/testify/require"
 )
@@ -35,7 +34,6 @@ func TestDisksAreReplacedByReadiness(t *testing.T) {
 // The first disk has the only copy until the new nodes are ready, and replicas are still moving to
 // the fourth and fifth node afterwards.
 func TestDisksAreReplacedWhileTheClusterGrows(t *testing.T) {
-	suite.Sweep(t)
 	inFakeTime(t, func(t *testing.T, r *rig) {
 		r.found(nil, "a")
 		r.write("k", 200, "a")
@@ -208,7 +206,6 @@ func TestDefaultNameIsLostWithTheDisk(t *testing.T) {
 }
 
 func TestOldCopiesOfReplicasThatHaveMoved(t *testing.T) {
-	suite.Sweep(t)
 	inFakeTime(t, func(t *testing.T, r *rig) {
 		grace := func(o *Options) { o.Grace = 2 * time.Second }
 		r.found(grace, "a", "b", "c", "d", "e")

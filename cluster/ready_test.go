@@ -6,13 +6,11 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/cluster/place"
-	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/stretchr/testify/require"
 )
 
 func TestFiveNodesLoseTwo(t *testing.T) {
-	suite.Sweep(t)
 	inFakeTime(t, testFiveNodesLoseTwo)
 }
 
@@ -84,7 +82,6 @@ func TestStartWaitsForEveryLink(t *testing.T) {
 // The map names live nodes for shards that lost two of three voters: first by a move that was
 // planned just before, then because both disks are replaced.
 func TestQuorumIsJudgedByRealVoters(t *testing.T) {
-	suite.Sweep(t)
 	inFakeTime(t, func(t *testing.T, r *rig) {
 		r.found(nil, "a", "b", "c", "d", "e")
 		a, d, e := r.nodes["a"], r.nodes["d"], r.nodes["e"]

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/cluster/place"
-	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/stretchr/testify/require"
@@ -70,7 +69,6 @@ func leftToOthers(r *rig, c *rigNode) (key string) {
 // has to take it out before it misses its vote, however many groups there are. Otherwise the group
 // takes no writes any more.
 func TestLostVotersOfTwo(t *testing.T) {
-	suite.Sweep(t)
 	inFakeTime(t, testLostVotersOfTwo)
 }
 

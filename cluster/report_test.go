@@ -19,7 +19,7 @@ func testReports() *steer.Reports {
 
 func TestReportGolden(t *testing.T) {
 	if place.Group != 256 {
-		t.Skip("the recorded report names group 256: run by make test")
+		t.Skip("the recorded report names group 256: run by make test-full")
 	}
 	want := testReports()
 	var w reportWriter

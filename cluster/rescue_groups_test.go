@@ -8,7 +8,6 @@ import (
 
 	"github.com/fastpaca/context-store/cluster/place"
 	"github.com/fastpaca/context-store/cluster/steer"
-	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/stretchr/testify/require"
 )
@@ -32,7 +31,6 @@ func (r *rig) loseOfFive(count int) (lost, left []string) {
 }
 
 func TestRescueOfTwoLostOfFive(t *testing.T) {
-	suite.Sweep(t)
 	inFakeTime(t, func(t *testing.T, r *rig) {
 		lost, left := r.loseOfFive(2)
 		n := r.nodes[left[0]]
@@ -77,7 +75,6 @@ func TestRescueOfTwoLostOfFive(t *testing.T) {
 
 // The placement group has no quorum either, and some shards have no replica.
 func TestRescueOfThreeLostOfFive(t *testing.T) {
-	suite.Sweep(t)
 	inFakeTime(t, func(t *testing.T, r *rig) {
 		lost, left := r.loseOfFive(3)
 		n := r.nodes[left[1]]

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/cluster/steer"
-	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/stretchr/testify/require"
 )
@@ -40,7 +39,6 @@ func (n *rigNode) rescueInPart(steps int) {
 // The node with the last copy of a shard is killed after each step of the rescue, and when the
 // shard has its copies again. The shard may be unavailable, but is never empty.
 func TestRescueWithKillsOfTheLastCopy(t *testing.T) {
-	suite.Sweep(t)
 	inFakeTime(t, func(t *testing.T, r *rig) {
 		lost, left := r.loseOfFive(2)
 		pm := r.nodes[left[0]].Map()

@@ -8,7 +8,6 @@ import (
 
 	"github.com/fastpaca/context-store/cluster/found"
 	"github.com/fastpaca/context-store/cluster/place"
-	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/stretchr/testify/require"
@@ -17,7 +16,6 @@ import (
 // Two of three disks are lost. The third is made a cluster of one that has everything, the others join it with empty
 // disks, and one of the lost that turns up after all is a stranger.
 func TestRescue(t *testing.T) {
-	suite.Sweep(t)
 	inFakeTime(t, testRescue)
 }
 
@@ -136,7 +134,6 @@ func testRescueOfGroupsThatWereLeft(t *testing.T, r *rig) {
 }
 
 func TestRescueOfOneOfFiveEntersStandby(t *testing.T) {
-	suite.Sweep(t)
 	inFakeTime(t, func(t *testing.T, r *rig) {
 		r.loseOfFive(0)
 		for _, n := range r.nodes {

@@ -56,15 +56,12 @@ func testALostAnswer(t *testing.T, r *rig) {
 	slow := func(o *Options) { o.pace.SpreadAfter = 1 << 60 } // nobody moves leaders here
 	r.found(slow, "a", "b", "c")
 	for _, again := range []bool{false, true} {
-		for !r.loseAnswer(again) {
-			r.waitReady("a", "b", "c") // another node leads now: once more
-		}
+		r.loseAnswer(again)
 	}
 }
 
-// loseAnswer forwards a write from b to a, which leads, and cuts their connections before the answer. False: a led no more when the
-// write came to it.
-func (r *rig) loseAnswer(again bool) bool {
+// loseAnswer forwards a write from b to a, which leads, and cuts their connections before the answer.
+func (r *rig) loseAnswer(again bool) {
 	t := r.t
 	key, group := r.led("a")
 	req := append(binary.LittleEndian.AppendUint32([]byte{'w'}, group), key...)
@@ -93,7 +90,7 @@ func (r *rig) loseAnswer(again bool) bool {
 	case <-entered:
 	case <-done:
 		close(release)
-		return false
+		t.Fatal("the write did not reach the leader")
 	}
 	a.cut()
 	b.cut() // either may have dialed the connection of the call
@@ -105,15 +102,11 @@ func (r *rig) loseAnswer(again bool) bool {
 		require.Equal(t, "before", string(got.answer))
 		r.waitReady("a", "b", "c")
 		require.Equal(t, int32(1), calls.Load(), "sent once")
-		return true
+		return
 	}
 	require.True(t, got.unsure, "whatever it is told now, the first attempt may have been carried out")
-	// The cut may cost a its leadership, and the search for the next leader may take longer than the write is given.
-	require.Contains(t, []state.Code{state.CodeOK, state.CodeNotLeader, state.CodeUnavailable, state.CodeTimeout}, got.code)
-	if got.code == state.CodeOK {
-		require.Equal(t, "before\x00", string(got.answer), "without the first byte")
-	}
-	return got.code == state.CodeOK || got.code == state.CodeNotLeader
+	require.Equal(t, state.CodeOK, got.code)
+	require.Equal(t, "before\x00", string(got.answer), "without the first byte")
 }
 
 // After an attempt that may have been carried out, a refusal of the next is no word that nothing was written: the search goes on,

@@ -5,12 +5,10 @@ import (
 	"testing"
 
 	"github.com/fastpaca/context-store/cluster/steer"
-	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/stretchr/testify/require"
 )
 
 func TestClusterAdoptsZonesAndLosesOne(t *testing.T) {
-	suite.Sweep(t)
 	inFakeTime(t, func(t *testing.T, r *rig) {
 		names := []string{"a1", "a2", "b1", "b2", "c1"}
 		zoneByName := func(o *Options) { o.Zone = o.Dir.Identity.Name[:1] }

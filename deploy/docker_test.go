@@ -76,7 +76,6 @@ func sum(t *testing.T, path string) [sha256.Size]byte {
 // TestDockerfileBuilds runs the build stage's commands on the files that Dockerfile.dockerignore
 // lets in. The binary must be the one that `make build` makes, byte for byte.
 func TestDockerfileBuilds(t *testing.T) {
-	suite.Untimed(t)
 	suite.Need(t, suite.Packages)
 	src, out := t.TempDir(), t.TempDir()
 	patterns := strings.Split(read(t, "Dockerfile.dockerignore"), "\n")

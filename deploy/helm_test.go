@@ -115,7 +115,6 @@ extraEnv:
 `
 
 func TestChartConforms(t *testing.T) {
-	suite.Untimed(t)
 	out, err := conform(t, read(t, "kubernetes.yaml"))
 	require.NoError(t, err, out)
 	_, err = conform(t, strings.Replace(read(t, "kubernetes.yaml"), "minReadySeconds", "minReadySecond", 1))

@@ -60,7 +60,6 @@ func promtool(t *testing.T, args ...string) (string, error) {
 
 // TestAlerts: the rules are valid and pass their tests, and each leads to its part of the manual.
 func TestAlerts(t *testing.T) {
-	suite.Untimed(t)
 	suite.Need(t, suite.Packages)
 	out, err := promtool(t, "check", "config", "prometheus/prometheus.yml") // with its rules
 	require.NoError(t, err, out)
@@ -113,7 +112,6 @@ func mistakes(t *testing.T, a alert) []alert {
 // TestAlertTestsNotice: the rule tests fail for each wrong version of each alert. One run has a
 // mistake in every alert.
 func TestAlertTestsNotice(t *testing.T) {
-	suite.Untimed(t)
 	suite.Need(t, suite.Packages)
 	rules := alerts(t)
 	var wrong [][]alert

@@ -20,7 +20,6 @@ func workflows(t *testing.T) []string {
 }
 
 func TestWorkflowsPassActionlint(t *testing.T) {
-	suite.Untimed(t)
 	suite.Need(t, suite.Packages)
 	// Without shellcheck and pyflakes, which only some machines have.
 	args := []string{"tool", "-modfile=tools/actionlint/go.mod", "actionlint", "-shellcheck=", "-pyflakes="}
@@ -41,21 +40,16 @@ func TestWorkflowsCallExistingTargets(t *testing.T) {
 	}
 }
 
-// TestCIRunsEverySuite compares .ci/run and the list that `make test` prints with `make test-all`.
+// TestCIRunsEverySuite compares .ci/run with `make test-all`.
 func TestCIRunsEverySuite(t *testing.T) {
-	makefile := read(t, "../Makefile")
-	all := regexp.MustCompile(`(?m)^test-all:([^#\n]*)`).FindStringSubmatch(makefile)[1]
-	run := read(t, "../.ci/run")
-	steps := strings.Fields(regexp.MustCompile(`for suite in (.*);`).FindStringSubmatch(run)[1])
-	for _, m := range regexp.MustCompile(`(?m)^\t?step ([a-z-]+) .*\bmake `).FindAllStringSubmatch(run, -1) {
-		steps = append(steps, m[1])
-	}
-	require.ElementsMatch(t, append(strings.Fields(all), "test-deps", "skips"), steps)
+	all := regexp.MustCompile(`(?m)^test-all:([^#\n]*)`).FindStringSubmatch(read(t, "../Makefile"))[1]
+	steps := regexp.MustCompile(`for target in (.*);`).FindStringSubmatch(read(t, "../.ci/run"))[1]
+	require.ElementsMatch(t, append(strings.Fields(all), "test-deps", "skips"), strings.Fields(steps))
+}
 
-	named := []string{"test"}
-	for _, c := range suite.Contents {
-		require.True(t, strings.Contains(makefile, "\n"+string(c.Suite)+":"), "no target %s", c.Suite)
-		named = append(named, string(c.Suite))
-	}
-	require.Subset(t, named, strings.Fields(all))
+func TestReleaseRequiresCI(t *testing.T) {
+	release := read(t, "../.github/workflows/release.yml")
+	require.Contains(t, release, "\n  ci:\n    uses: ./.github/workflows/ci.yml\n")
+	require.Contains(t, release, "\n  release:\n    needs: ci\n")
+	require.Contains(t, read(t, "../.github/workflows/ci.yml"), "run: .ci/run\n")
 }

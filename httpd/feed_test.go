@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"github.com/fasthttp/websocket"
-	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/stretchr/testify/require"
 )
@@ -253,7 +252,10 @@ func (m *feedMirror) take(e *feedEvent) error {
 // at the end what the store has.
 func TestFeedMissesNothing(t *testing.T) {
 	const ids, users = 60, 3
-	changes := suite.Size(4000, 1000)
+	changes := 4000
+	if testing.Short() {
+		changes = 1000
+	}
 	c := newTestCluster(t, 3)
 	g := c.nodes[0]
 	var clients sync.WaitGroup

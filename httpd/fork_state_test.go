@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-var forkSeeds = flag.Uint64("fork-seeds", uint64(suite.Size(30, 3)), "conversations of TestWholeForkServesTheSameWindow")
+var forkSeeds = flag.Uint64("fork-seeds", 30, "conversations of TestWholeForkServesTheSameWindow")
 
 // storeAt returns a rig whose shards have this state machine version.
 func storeAt(t *testing.T, rules uint32) *rig {
@@ -81,7 +81,11 @@ func TestWholeForkServesTheSameWindow(t *testing.T) {
 	suite.Sequential(t)
 	g := newRig(t)
 	seeds := []uint64{768} // its window begins with a call that the summary covers
-	for seed := range *forkSeeds {
+	count := *forkSeeds
+	if testing.Short() {
+		count = 3
+	}
+	for seed := range count {
 		seeds = append(seeds, 1000+seed)
 	}
 	for _, seed := range seeds {

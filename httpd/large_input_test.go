@@ -31,6 +31,9 @@ func largeBodies(c *Config) {
 
 func TestTinyPartsDoNotMultiplyARequest(t *testing.T) {
 	suite.Sequential(t)
+	if testing.Short() {
+		t.Skip("it needs large requests")
+	}
 	g := newRig(t, new(clerk).withTokens, largeBodies).with("key")
 	g.ok(201, "PUT", "/v1/contexts/c", "")
 	browser := g.with(g.token(`{"contexts":["c"],"scopes":["send"]}`))
@@ -58,6 +61,9 @@ func TestTinyPartsDoNotMultiplyARequest(t *testing.T) {
 
 func TestOnlyPatchesOfMetadataHaveFewFields(t *testing.T) {
 	suite.Sequential(t)
+	if testing.Short() {
+		t.Skip("it needs large requests")
+	}
 	metadata := func(fields, valueBytes int) string {
 		var b strings.Builder
 		for i := range fields {

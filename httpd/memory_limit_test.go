@@ -79,7 +79,11 @@ var timestamps = regexp.MustCompile(`_at":"[^"]*`)
 // Each policy has an agent, which has a follower with every other seed.
 func TestLimitedMemoryChangesNoResponse(t *testing.T) {
 	const limit = 1 << 20
-	for seed := range *memorySeeds {
+	seeds, rounds := *memorySeeds, *memoryRounds
+	if testing.Short() {
+		seeds, rounds = 1, 4
+	}
+	for seed := range seeds {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 80))
 			limited := newPhotoRig(t, shard.Options{MemoryBytes: limit, ParkAfter: time.Hour, TailKeep: 4})
@@ -106,7 +110,7 @@ func TestLimitedMemoryChangesNoResponse(t *testing.T) {
 					followers[paths[i]] = limited.follow(t, id)
 				}
 			}
-			for round := range suite.Size(*memoryRounds, 4) {
+			for round := range rounds {
 				for _, path := range paths {
 					messages := screenshotStep(round)
 					if rng.IntN(3) == 0 {
@@ -160,7 +164,11 @@ func TestWarmTurnsReadNoBodies(t *testing.T) {
 	turn := func(id string, step int, query string) (read int) {
 		return g.cost(t, id, 201, "POST", "/v1/contexts/ID/messages"+query, `{"messages":[`+screenshotStep(step)+`]}`)
 	}
-	for _, policy := range everyPolicy {
+	policies := everyPolicy
+	if testing.Short() {
+		policies = policies[:1]
+	}
+	for _, policy := range policies {
 		id := g.newID()
 		ids = append(ids, id)
 		g.addChat(id, `{"token_budget":5500,"policy":`+policy+`}`, 1)

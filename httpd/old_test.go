@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/stretchr/testify/require"
@@ -64,7 +63,11 @@ func TestPagesReachIntoHistory(t *testing.T) {
 	}
 
 	rng := rand.New(rand.NewPCG(5, 6))
-	for range suite.Size(300, 30) {
+	reads := 300
+	if testing.Short() {
+		reads = 30
+	}
+	for range reads {
 		offset, limit := rng.IntN(total+10), 1+rng.IntN(200)
 		s.maxAnswer = 300 + rng.IntN(30_000)
 		end := max(total-offset, 0)

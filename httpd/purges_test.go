@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/stretchr/testify/require"
@@ -191,7 +190,10 @@ func TestPurgeByFilterAmidWrites(t *testing.T) {
 }
 
 func TestPurgeByFilterResumes(t *testing.T) {
-	matches := suite.Size(10_000, 3000)
+	matches := 10_000
+	if testing.Short() {
+		matches = 3000
+	}
 	store := &watchedStore{memoryStore: newMemoryStore()}
 	g := newRig(t, func(c *Config) { c.Store = store })
 	for i := range matches {

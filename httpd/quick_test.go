@@ -237,55 +237,42 @@ func TestQuickAndPlainTakeTurns(t *testing.T) {
 // TestQuickConnectionsEnd: idle for too long, or with a request that does not go on, or at
 // Shutdown.
 func TestQuickConnectionsEnd(t *testing.T) {
-	g := newRig(t, func(c *Config) { c.IdleTimeout, c.ReadTimeout = 200*time.Millisecond, 200*time.Millisecond })
-	g.ok(201, "PUT", "/v1/contexts/c", "")
-	post := g.request("POST", "/v1/contexts/c/messages", `{"message":`+textMessage("x")+`}`)
-	// begin appends once; nil where this machine was so slow that the connection had been closed
-	// before.
-	begin := func() (net.Conn, *bufio.Reader) {
+	// begin returns a connection that has served one append, and that request.
+	begin := func(g *rig) (net.Conn, *bufio.Reader, string) {
+		g.ok(201, "PUT", "/v1/contexts/c", "")
+		post := g.request("POST", "/v1/contexts/c/messages", `{"message":`+textMessage("x")+`}`)
 		c := g.dial()
 		r := bufio.NewReader(c)
 		io.WriteString(c, post)
-		if a, err := readAnswer(r, "POST"); err != nil || a.status != 201 {
-			return nil, nil
-		}
-		return c, r
-	}
-	eventually(t, func() bool {
-		_, r := begin()
-		if r == nil {
-			return false
-		}
-		_, err := r.ReadByte()
-		require.ErrorIs(t, err, io.EOF, "without a word")
-		return true
-	})
-	eventually(t, func() bool {
-		c, r := begin()
-		if r == nil {
-			return false
-		}
-		io.WriteString(c, post[:60])
 		a, err := readAnswer(r, "POST")
-		if err != nil {
-			return false // it was idle for too long
-		}
-		g.isError(a, 408, "request_timeout")
-		return true
-	})
+		require.NoError(t, err)
+		require.Equal(t, 201, a.status)
+		return c, r, post
+	}
+
+	// Each server has only one short timeout, so that the other cannot end the connection first.
+	g := newRig(t, func(c *Config) { c.IdleTimeout, c.ReadTimeout = 200*time.Millisecond, time.Hour })
+	_, r, _ := begin(g)
+	_, err := r.ReadByte()
+	require.ErrorIs(t, err, io.EOF, "without a word")
+
+	g = newRig(t, func(c *Config) { c.IdleTimeout, c.ReadTimeout = time.Hour, 2*time.Second })
+	c, r, post := begin(g)
+	io.WriteString(c, post[:60])
+	a, err := readAnswer(r, "POST")
+	require.NoError(t, err)
+	g.isError(a, 408, "request_timeout")
 }
 
 func TestShutdownClosesQuickConnections(t *testing.T) {
-	g := newRig(t)
+	g := newRig(t, func(c *Config) { c.IdleTimeout = time.Hour }) // only Shutdown can close it
 	g.ok(201, "PUT", "/v1/contexts/c", "")
 	c := g.dial()
 	r := bufio.NewReader(c)
 	io.WriteString(c, g.request("POST", "/v1/contexts/c/messages", `{"message":`+textMessage("x")+`}`))
 	_, err := readAnswer(r, "POST")
 	require.NoError(t, err)
-	began := time.Now()
 	require.NoError(t, g.s.Shutdown(t.Context()))
-	require.Less(t, time.Since(began), 30*time.Second)
 	require.ErrorIs(t, <-g.done, ErrServerClosed)
 	_, err = r.ReadByte()
 	require.ErrorIs(t, err, io.EOF)

@@ -77,6 +77,10 @@ func TestWindowFormatsFit(t *testing.T) {
 	g := newRig(t)
 	g.ok(201, "PUT", "/v1/contexts/empty", "")
 	cut := 0
+	stride := 60
+	if testing.Short() {
+		stride = 240
+	}
 	for i, shape := range convtest.Shapes() {
 		rng := rand.New(rand.NewPCG(uint64(i), 5))
 		path := "/v1/contexts/" + shape
@@ -84,7 +88,7 @@ func TestWindowFormatsFit(t *testing.T) {
 		g.ok(201, "POST", path+"/messages", `{"messages":[`+strings.Join(convtest.New(rng, shape, 5), ",")+`]}`)
 		for _, format := range message.Formats() {
 			require.Contains(t, g.ok(200, "GET", "/v1/contexts/empty/context?format="+format, ""), `"messages":[],`)
-			for budget := 1; budget < 1000; budget += 1 + rng.IntN(60) {
+			for budget := 1; budget < 1000; budget += 1 + rng.IntN(stride) {
 				query := fmt.Sprintf("/context?format=%s&budget_tokens=%d", format, budget)
 				a := g.do("GET", path+query, "")
 				if a.status == 422 {

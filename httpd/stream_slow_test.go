@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/fasthttp/websocket"
-	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/stretchr/testify/require"
 )
 
@@ -16,7 +15,10 @@ import (
 // not wait for it: the store here applies on the writer's goroutine, and all writes are made while it stalls.
 func TestStreamSlowConsumer(t *testing.T) {
 	sizes := []int{700, 300_000, 10, 5000, 40_000, 60_000}
-	for _, size := range sizes[:suite.Size(len(sizes), 2)] {
+	if testing.Short() {
+		sizes = sizes[:2]
+	}
+	for _, size := range sizes {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
 			s := startStreams(t, func(c *Config) { c.Streams.StallTimeout = 100 * time.Millisecond })
 			s.store.create("c")

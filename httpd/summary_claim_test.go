@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/fastpaca/context-store/client"
-	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/stretchr/testify/require"
 )
 
@@ -136,7 +135,11 @@ func TestChangesWithdrawTheSummary(t *testing.T) {
 // A summary here lists the texts that it was given. Whatever happens, it must list the start of the
 // live view exactly, and the window must end with the newest message.
 func TestSummariesFollowTheLiveView(t *testing.T) {
-	for seed := range uint64(suite.Size(3, 1)) {
+	seeds := uint64(3)
+	if testing.Short() {
+		seeds = 1
+	}
+	for seed := range seeds {
 		r, k := rand.New(rand.NewPCG(seed, 1)), newKeeper(t, summarizePolicy)
 		var ids, live []string
 		var held *client.Claim

@@ -8,12 +8,11 @@ import (
 	"testing"
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
-	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/internal/unusual"
 	"github.com/stretchr/testify/require"
 )
 
-var sinceSeeds = flag.Uint64("since-seeds", uint64(suite.Size(40, 8)), "sequences of TestAssembledWindowEqualsFullRead")
+var sinceSeeds = flag.Uint64("since-seeds", 40, "sequences of TestAssembledWindowEqualsFullRead")
 
 // heldWindow is a caller that assembles windows from responses to since.
 type heldWindow struct {
@@ -58,7 +57,11 @@ func TestAssembledWindowEqualsFullRead(t *testing.T) {
 	c, queries := newTestCluster(t, 3, func(c *Config) { c.MaxBodyBytes = DefaultMaxBodyBytes }), windowQueries()
 	c.routes[1].follows.Store(true)
 	kept, windowErrors := make([]int, len(queries)), 0
-	for seed := range *sinceSeeds {
+	seeds := *sinceSeeds
+	if testing.Short() {
+		seeds = 8
+	}
+	for seed := range seeds {
 		choices := unusual.Seeded(^seed)
 		anyNode := func() *rig { return c.nodes[choices.IntN(len(c.nodes))] }
 		held := make([]heldWindow, len(queries))

@@ -228,7 +228,6 @@ func totals(ws []*clusterWriter) (acked, unknown int, silence time.Duration) {
 // TestClusterColdStart: three processes with the seeds' variables find one another; what is written through one node is
 // read at once through another.
 func TestClusterColdStart(t *testing.T) {
-	suite.Basic(t)
 	c := newCluster(t, 3)
 	t.Logf("ready after %s", c.start().Round(time.Millisecond))
 	const contexts = 20

@@ -75,7 +75,6 @@ func newWriters(n *node, count int) []*writer {
 // TestKillNine is the first promise: kill -9 under 16 writers, 20 times in a row. Small segments and early
 // snapshots make every round cross rotations, recycling and snapshots.
 func TestKillNine(t *testing.T) {
-	suite.Basic(t)
 	const rounds, readyWithin = 20, 3 * time.Second
 	n := newNode(t, filepath.Join(t.TempDir(), "data"),
 		"FASTPACA_WAL_SEGMENT_BYTES=4194304", "FASTPACA_MAX_BODY_BYTES=65536", "FASTPACA_SNAPSHOT_LOG_BYTES=65536", "FASTPACA_WAL_SOFT_LIMIT_BYTES=16777216")
@@ -109,7 +108,6 @@ func TestKillNine(t *testing.T) {
 
 // TestShutdown: SIGTERM under load ends the process with status 0, and nothing acknowledged is missing.
 func TestShutdown(t *testing.T) {
-	suite.Basic(t)
 	n := newNode(t, filepath.Join(t.TempDir(), "data"))
 	n.start()
 	writers := newWriters(n, 8)
@@ -144,7 +142,6 @@ func (n *node) fill(id string, count, size int) map[uint64]string {
 // TestFlippedBit: one bit of the log, not at its end, is wrong. The node says which file and where, and does
 // not start.
 func TestFlippedBit(t *testing.T) {
-	suite.Basic(t)
 	n := newNode(t, filepath.Join(t.TempDir(), "data"))
 	n.start()
 	n.fill("flip", 200, 1000)
@@ -170,7 +167,6 @@ func TestFlippedBit(t *testing.T) {
 // TestTornTail: the end of the log is cut inside its last record. That is what a power failure leaves, and
 // the node starts.
 func TestTornTail(t *testing.T) {
-	suite.Basic(t)
 	n := newNode(t, filepath.Join(t.TempDir(), "data"))
 	n.start()
 	n.fill("torn", 50, 500)

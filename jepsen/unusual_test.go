@@ -47,7 +47,6 @@ func (n *node) stored(id string) string {
 }
 
 func TestUnusualRequests(t *testing.T) {
-	suite.Basic(t)
 	sendUnusual(t, 1)
 }
 

@@ -227,7 +227,11 @@ func FuzzStep(f *testing.F) {
 
 // TestForgedMessages is FuzzStep on random bytes, for every run of the tests.
 func TestForgedMessages(t *testing.T) {
-	for seed := range uint64(2000) {
+	seeds := uint64(2000)
+	if testing.Short() {
+		seeds = 200
+	}
+	for seed := range seeds {
 		rng := rand.New(rand.NewPCG(seed, 3))
 		b := make([]byte, 1500)
 		for i := range b {

@@ -15,7 +15,11 @@ import (
 // page of their own. What is left is as before, a restored log is equal, and both take more.
 func TestErase(t *testing.T) {
 	suite.Sequential(t)
-	for seed := range uint64(60) {
+	seeds := uint64(60)
+	if testing.Short() {
+		seeds = 6
+	}
+	for seed := range seeds {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		l, _ := images(1 + rng.IntN(40))
 		if seed%3 == 0 {

@@ -218,7 +218,7 @@ func TestRestoreFlippedBits(t *testing.T) {
 	suite.Sequential(t)
 	_, b := images(1 << 30)
 	step := 3
-	if suite.Race {
+	if testing.Short() {
 		step = 37
 	}
 	for i := 0; i < len(b); i += step {

@@ -365,7 +365,7 @@ func (s *stepped) settle() {
 func TestManualPowerLoss(t *testing.T) {
 	suite.Sequential(t)
 	seeds := uint64(8)
-	if testing.Short() || suite.Race { // nothing runs beside anything here
+	if testing.Short() {
 		seeds = 1
 	}
 	for seed := range seeds {

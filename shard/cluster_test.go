@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/raft"
 	"github.com/fastpaca/context-store/shard/datadir"
 	"github.com/fastpaca/context-store/shard/state"
@@ -581,7 +580,7 @@ func TestBarrierCoversAcknowledged(t *testing.T) {
 		group := state.Of([]byte("x"))
 		n := c.node(c.leader(group))
 		rounds := 2000
-		if voters > 1 || suite.Race {
+		if voters > 1 || testing.Short() {
 			rounds = 200
 		}
 		var st MemberStatus

@@ -154,8 +154,10 @@ func TestHeldRulesKeepSnapshotsWhole(t *testing.T) {
 
 // TestCrashAtEveryFileOperationOfTheMigration loses nothing, and the next life completes it.
 func TestCrashAtEveryFileOperationOfTheMigration(t *testing.T) {
-	suite.Untimed(t)
 	suite.Sequential(t)
+	if testing.Short() {
+		t.Skip("it crashes at every operation")
+	}
 	r := newColdRig(t, state.RulesLive, 60)
 	require.NoError(t, r.disk.MkdirAll("/data/park"))
 	scratch, err := r.disk.Create("/data/park/001-1.park")

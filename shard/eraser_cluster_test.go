@@ -72,7 +72,7 @@ func (s *stepped) fail() {
 func TestManualPurges(t *testing.T) {
 	suite.Sequential(t)
 	seeds := uint64(4)
-	if testing.Short() || suite.Race {
+	if testing.Short() {
 		seeds = 1
 	}
 	for seed := range seeds {

@@ -92,6 +92,9 @@ func TestBugInAnInlinePassIsFatal(t *testing.T) {
 // can never be taken is too large, and not an overload that the client would retry for ever.
 func TestLargestCommand(t *testing.T) {
 	suite.Sequential(t)
+	if testing.Short() {
+		t.Skip("it needs the largest command")
+	}
 	o := testOptions(walfs.NewMem())
 	o.MaxCommandBytes = 3 << 20
 	n := openNode(t, o)

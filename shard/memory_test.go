@@ -74,6 +74,9 @@ func encodeBudget(id string, tokens uint64) []byte {
 
 func TestTailsAreBoundedInBytes(t *testing.T) {
 	suite.Sequential(t)
+	if testing.Short() {
+		t.Skip("it needs large tails")
+	}
 	const images, imageBytes, inWindow = 64, 512 << 10, 4
 	r := newMemoryRig(t, func(o *Options) { o.TailKeep = 1000 })
 	id := r.newID()

@@ -144,7 +144,6 @@ func (j *journal) snapshot() []string {
 // not synced, and starts a node on what is left: everything acknowledged before the moment is there at its
 // place, nothing is there that was not sent, and the recovered node works and survives the next crash.
 func TestPowerLoss(t *testing.T) {
-	suite.Sweep(t)
 	t.Run("all in memory", func(t *testing.T) { powerLoss(t, testOptions) })
 	t.Run("with history files", func(t *testing.T) {
 		powerLoss(t, func(fs wal.FS) Options {
@@ -157,7 +156,7 @@ func TestPowerLoss(t *testing.T) {
 
 func powerLoss(t *testing.T, options func(wal.FS) Options) {
 	crashes := 15
-	if testing.Short() || suite.Race {
+	if testing.Short() {
 		crashes = 5
 	}
 	rng := rand.New(rand.NewPCG(1, 2))

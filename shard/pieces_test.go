@@ -133,8 +133,10 @@ func TestPurgedTextIsInNoPiece(t *testing.T) {
 
 // TestCrashAtEveryFileOperationOfColdTurns covers snapshots that keep pieces, and the removal of garbage.
 func TestCrashAtEveryFileOperationOfColdTurns(t *testing.T) {
-	suite.Untimed(t)
 	suite.Sequential(t)
+	if testing.Short() {
+		t.Skip("it crashes at every operation")
+	}
 	c := newLongChat(t, state.NewestRules, 20_000)
 	crashed := map[*walfs.Mem]int{} // and the messages that were acknowledged
 	rng := rand.New(rand.NewPCG(5, 5))

@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/wal/walfs"
 	"github.com/stretchr/testify/require"
@@ -32,7 +31,7 @@ func TestSearchShowsWhatWasAcknowledged(t *testing.T) {
 			c.put(fmt.Sprintf("ctx-%d", i))
 		}
 		rounds := 200
-		if suite.Race {
+		if testing.Short() {
 			rounds = 20
 		}
 		q := &state.ListQuery{Order: state.ByUpdated, Descending: true, Limit: 3, MaxBytes: 1 << 20}
@@ -41,6 +40,7 @@ func TestSearchShowsWhatWasAcknowledged(t *testing.T) {
 			id := fmt.Sprintf("ctx-%d", i%20)
 			shard := state.Of([]byte(id))
 			n := c.node(c.leader(shard))
+			time.Sleep(time.Millisecond) // writes within one millisecond have no order
 			_, code := appendText(n, id, "m")
 			require.Equal(t, state.CodeOK, code)
 			var only state.ShardSet

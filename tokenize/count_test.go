@@ -12,7 +12,6 @@ import (
 // Every code point (of the planes in use; beyond them every 16th) by itself, between letters of either case,
 // and in the company that tells one class from another.
 func TestEveryCodePoint(t *testing.T) {
-	suite.Untimed(t)
 	suite.Sequential(t)
 	t.Parallel()
 	var buf []byte
@@ -41,7 +40,7 @@ func TestEveryCodePoint(t *testing.T) {
 			if step = 16; lo < 0x20000 || lo >= 0xE0000 && lo < 0xE0200 {
 				step = 1
 			}
-			if raceEnabled || testing.Short() {
+			if testing.Short() {
 				step *= 23
 			}
 			buf = buf[:0]

@@ -74,6 +74,9 @@ func TestChars(t *testing.T) {
 // The embedded vocabularies are the library's, token by token, and every token is found as a piece.
 func TestVocabularyIsTheLibrarys(t *testing.T) {
 	suite.Sequential(t)
+	if testing.Short() {
+		t.Skip("it compares whole vocabularies")
+	}
 	t.Parallel()
 	for i := range encodings {
 		e := &encodings[i]

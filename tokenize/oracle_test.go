@@ -67,9 +67,9 @@ func compareAll(t testing.TB, text []byte) bool {
 	return ok
 }
 
-// cases is n, or a twentieth of it with -short or -race: these repeat one thing, on one goroutine.
+// cases is n, or a twentieth of it with -short.
 func cases(n int) int {
-	if raceEnabled || testing.Short() {
+	if testing.Short() {
 		return n / 20
 	}
 	return n

@@ -126,7 +126,7 @@ func TestAlone(t *testing.T) {
 				end = (*bpe).endCL100K
 			}
 			yes := 0
-			for n := range 1 << 14 {
+			for n := range cases(1 << 14) {
 				text := []byte{byte(n >> 7), byte(n & 0x7F), 0}
 				if !c.bpe.classes.alone(text[0], text[1]) {
 					continue

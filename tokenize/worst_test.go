@@ -63,7 +63,7 @@ func TestWorstCasesEqualTheLibrary(t *testing.T) {
 	t.Parallel()
 	for _, w := range worstCases {
 		for _, n := range []int{1, 2, 3, 7, 8, 9, 14, 15, 16, 17, 31, 32, 33, 63, 64, 65, 66, 95, 96, 97, 127, 128, 129, 130, 255, 256, 257, 600, 2500} {
-			if n > 300 && (raceEnabled || testing.Short()) {
+			if n > 300 && testing.Short() {
 				continue
 			}
 			compareAll(t, repeated(w.unit, n))
@@ -96,7 +96,7 @@ func TestMergeIsLinear(t *testing.T) {
 		m := newMerger(&encodings[i].ours().bpe.pairs)
 		for _, w := range worstCases {
 			for _, n := range []int{1 << 10, 1 << 14, 1 << 17} {
-				if n > 1<<14 && (raceEnabled || testing.Short()) {
+				if n > 1<<14 && testing.Short() {
 					continue
 				}
 				before := m.merges

@@ -48,14 +48,13 @@ func crashOptions(fs FS) Options {
 //
 // The log is stepped, so every run makes the same calls.
 func TestCrashAtEveryFileOperation(t *testing.T) {
-	suite.Untimed(t)
 	suite.Sequential(t)
 	crashAtFileOperations(t, true, 1)
 }
 
 // TestCrashAtSomeFileOperations does the same to a log with its goroutines.
 func TestCrashAtSomeFileOperations(t *testing.T) {
-	crashAtFileOperations(t, false, suite.Size(5, 13))
+	crashAtFileOperations(t, false, 5)
 }
 
 func crashAtFileOperations(t *testing.T, manual bool, stride int) {

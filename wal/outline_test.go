@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/stretchr/testify/require"
 
 	"github.com/fastpaca/context-store/wal/walfs"
@@ -64,7 +63,11 @@ func TestLaterErasuresReadOnlyWhatConcernsThem(t *testing.T) {
 
 // Subjects are erased one after the other, while their files are recycled and overwritten.
 func TestErasuresMissNothingThatEarlierOnesSkipped(t *testing.T) {
-	for seed := range uint64(suite.Size(4, 1)) {
+	seeds := uint64(4)
+	if testing.Short() {
+		seeds = 1
+	}
+	for seed := range seeds {
 		r, rng := newOutlineRig(t), rand.New(rand.NewPCG(seed, 1))
 		var alive []string
 		for round := range 40 {

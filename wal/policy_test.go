@@ -8,7 +8,6 @@ import (
 
 	"github.com/fastpaca/context-store/wal/walfs"
 
-	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/stretchr/testify/require"
 )
 
@@ -248,7 +247,11 @@ func TestStaleUnitsAreDropped(t *testing.T) {
 // the log is laid out must not show (after Pebble's metamorphic tests).
 func TestReplayIsTheSameUnderAllOptions(t *testing.T) {
 	const groups = 3
-	for seed := range uint64(suite.Size(4, 1)) {
+	seeds := uint64(4)
+	if testing.Short() {
+		seeds = 1
+	}
+	for seed := range seeds {
 		var batches [][]action
 		g := newGenerator(seed, make(state, groups), groups-1)
 		g.big = true

@@ -4,6 +4,7 @@ on:
   push:
     branches: [main]
   pull_request:
+  workflow_call: # by the release
 
 permissions:
   contents: read
@@ -39,7 +40,7 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
-      - name: make test, make test-deps and the remaining suites
+      - name: Every tier of make test-all
         run: .ci/run
       - uses: actions/upload-artifact@v4
         if: failure()

@@ -8,7 +8,11 @@ permissions:
   contents: read
 
 jobs:
+  ci:
+    uses: ./.github/workflows/ci.yml
+
   release:
+    needs: ci
     runs-on: ubuntu-latest
     timeout-minutes: 60
     permissions:
@@ -33,7 +37,6 @@ jobs:
           python-version: "3.12"
       - uses: docker/setup-buildx-action@v3
       - run: pip install build
-      - run: make test
       - run: make dist sdk VERSION="$GITHUB_REF_NAME"
       - name: Push the image
         run: |

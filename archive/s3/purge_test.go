@@ -75,7 +75,7 @@ func wantConversation(t *testing.T, s *Store, name string, to uint64) {
 // neighbours are whole. Some of its rows are in the index, some were left behind by a node that
 // died before its commit.
 func TestPurgeCrashSweep(t *testing.T) {
-	suite.Sweep(t)
+	suite.Need(t, suite.Archive)
 	suite.Sequential(t)
 	s, cfg := migrated(t)
 	require.NoError(t, s.Prepare(context.Background()))

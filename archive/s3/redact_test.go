@@ -17,7 +17,11 @@ import (
 func TestRedact(t *testing.T) {
 	suite.Sequential(t)
 	c, moved := newCodec(), 0
-	for seed := range uint64(40) {
+	seeds := uint64(40)
+	if testing.Short() {
+		seeds = 4
+	}
+	for seed := range seeds {
 		r := rand.New(rand.NewPCG(seed, 1))
 		w := writer{codec: c}
 		want := map[string]string{} // text by context

@@ -169,12 +169,15 @@ func checkAll(t *testing.T, s *Store, n int, last uint64) {
 // TestFolding: many small flushes over many contexts, by two nodes. The index stays a tree of few
 // objects, nothing is lost in it, and no object is left that nobody refers to.
 func TestFolding(t *testing.T) {
-	suite.Sweep(t)
+	suite.Need(t, suite.Archive)
 	a, cfg := migrated(t)
 	b := open(t, cfg)
 	const last, checked = 24, 20
 	// Each of the partitions that are filled gets 4500 extents.
-	filled := suite.Size(partitions, 2)
+	filled := partitions
+	if testing.Short() {
+		filled = 2
+	}
 	var ids []string
 	for i := range 3000 {
 		if id := fmt.Sprint("c", i); i < checked || partitionOf(id) < filled {
@@ -287,7 +290,7 @@ func TestRequests(t *testing.T) {
 // TestCrashSweep: a node dies, or is cut off, before each single request of a Put, or right after it. Another one does the
 // same again, and everything is there once.
 func TestCrashSweep(t *testing.T) {
-	suite.Sweep(t)
+	suite.Need(t, suite.Archive)
 	suite.Sequential(t)
 	_, cfg := migrated(t)
 	gate := testserver.NewGate(t, server.Addr())
@@ -337,7 +340,7 @@ func TestCrashSweep(t *testing.T) {
 
 // TestCorruptionSweep: a flipped bit anywhere is found, by name.
 func TestCorruptionSweep(t *testing.T) {
-	suite.Sweep(t)
+	suite.Need(t, suite.Archive)
 	suite.Sequential(t)
 	s, cfg := migrated(t)
 	var rows []archive.Row
@@ -432,7 +435,7 @@ func TestBadConfig(t *testing.T) {
 // TestFoldingRaces: while a node folds the index, another one commits, or folds it, too. Nothing of either is lost, and
 // no segment is left that is not in use, or missing that is.
 func TestFoldingRaces(t *testing.T) {
-	suite.Sweep(t)
+	suite.Need(t, suite.Archive)
 	for _, race := range [...]string{"other commits", "other folds", "answer lost and other commits"} {
 		t.Run(race, func(t *testing.T) {
 			_, cfg := migrated(t)
@@ -494,7 +497,11 @@ func TestFoldingRaces(t *testing.T) {
 			}
 			put(a, 5)
 			fresh := open(t, cfg)
-			for _, id := range ids[:suite.Size(len(ids), 40)] {
+			checked := ids
+			if testing.Short() {
+				checked = ids[:40]
+			}
+			for _, id := range checked {
 				got, err := conformance.ReadAll(context.Background(), fresh, id, 1, 9, whole)
 				if err != nil || len(got) != 5 {
 					t.Fatalf("%s: %d rows, %v", id, len(got), err)

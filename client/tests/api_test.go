@@ -187,9 +187,10 @@ func (s store) testStoreAPI(t *testing.T) {
 	require.ErrorIs(t, s.Drain(ctx, cluster.Node), client.Code("drain_refused"))
 	require.ErrorIs(t, s.Undrain(ctx, "nobody"), client.Code("node_not_found"))
 
+	earliest := time.Now().Add(time.Minute).Truncate(time.Second)
 	token, err := s.CreateToken(ctx, client.TokenRequest{Conversations: []string{"list-a"}, Scopes: []string{"read"}, ExpiresIn: time.Minute})
 	require.NoError(t, err)
-	require.WithinDuration(t, time.Now().Add(time.Minute), token.ExpiresAt, 10*time.Second)
+	require.WithinRange(t, token.ExpiresAt, earliest.Add(-time.Second), time.Now().Add(time.Minute+time.Second))
 	page1 := &client.Client{Addr: s.URL, Key: token.Token}
 	_, err = page1.Conversation("list-a").Info(ctx)
 	require.NoError(t, err)

@@ -9,7 +9,6 @@ import (
 
 	"github.com/fastpaca/context-store/cluster/place"
 
-	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/stretchr/testify/require"
 )
 
@@ -254,10 +253,9 @@ func (w *world) check(seed uint64) {
 // TestNeverTwoClusters: under any visibility, with crashes in the middle of writes, lost and late answers, there is at
 // most one cluster; and when the network is whole again, everybody is in it.
 func TestNeverTwoClusters(t *testing.T) {
-	suite.Untimed(t)
 	seeds := uint64(600) // each bug planted so far was found within 100
-	if testing.Short() || suite.Race {
-		seeds = 100 // one goroutine: nothing for the race detector to find
+	if testing.Short() {
+		seeds = 20
 	}
 	founded := 0
 	for seed := range seeds {

@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -80,12 +81,14 @@ func TestStreams(t *testing.T) {
 // afterwards. TestMain looks for goroutines.
 func TestCloseEndsEverything(t *testing.T) {
 	serving := make(chan struct{}, 1)
+	closed, markClosed := context.WithCancel(t.Context())
+	defer markClosed()
 	a, b := pair(t, func(r *rig, c *Config) {
 		echoStream(r, c)
 		c.SnapshotBytesPerSecond = 1 << 20
 		c.Serve = func(_ uint64, _ uint8, _, dst []byte) []byte {
 			serving <- struct{}{}
-			time.Sleep(20 * time.Millisecond)
+			<-closed.Done() // the call must still be in flight
 			return dst
 		}
 	})
@@ -118,6 +121,7 @@ func TestCloseEndsEverything(t *testing.T) {
 	half := stranger(t, a) // in the handshake
 	require.NoError(t, a.tr.Close())
 	require.ErrorIs(t, <-call, ErrUnknown)
+	markClosed()
 	require.Error(t, <-ended)
 	require.Len(t, a.reported(), 11)
 	silence(c)

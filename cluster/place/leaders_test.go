@@ -54,7 +54,11 @@ func TestLeadersWhoAreNotEligible(t *testing.T) {
 // raises the limit per node until all shards fit.
 func TestLeadersAreOptimal(t *testing.T) {
 	r := random(1)
-	for range 200 {
+	cases := 200
+	if testing.Short() {
+		cases = 20
+	}
+	for range cases {
 		m := genesis(t, 6).Map()
 		for s := range m.Replicas {
 			var set []uint64

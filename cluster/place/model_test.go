@@ -6,7 +6,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/raft"
 )
 
@@ -169,7 +168,11 @@ func (g *group) learn(r *rand.Rand, live func(uint64) bool, p float64) {
 // TestNextConfConverges: from any membership, by way of any changes of the map in the middle, a group comes to what
 // the map wants once its nodes are alive; never by a change that raft refuses, never by one that costs its quorum.
 func TestNextConfConverges(t *testing.T) {
-	for seed := range uint64(1000) {
+	seeds := uint64(1000)
+	if testing.Short() {
+		seeds = 100
+	}
+	for seed := range seeds {
 		r := random(seed)
 		pick := func(n int) (set []uint64) {
 			for len(set) < n {
@@ -346,10 +349,9 @@ func (c *cluster) event() {
 // through what the coordinator and the leaders do, and in the end everything is where the map wants it, evenly,
 // after a number of moves that shows that nothing went to and fro.
 func TestClusterConverges(t *testing.T) {
-	suite.Untimed(t)
 	seeds := uint64(40)
-	if testing.Short() || suite.Race {
-		seeds = 6
+	if testing.Short() {
+		seeds = 1
 	}
 	for seed := range seeds {
 		c := newCluster(t, seed, 1+int(seed%6))

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/raft"
 )
 
@@ -185,7 +184,7 @@ func (n *net) quorum(without uint64) bool {
 
 func TestNextConfOnRaft(t *testing.T) {
 	seeds := uint64(150)
-	if testing.Short() || suite.Race {
+	if testing.Short() {
 		seeds = 30
 	}
 	steps := 0

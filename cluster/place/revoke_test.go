@@ -3,6 +3,9 @@ package place
 import "testing"
 
 func TestRevoke(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it fills the list of revocations")
+	}
 	m := genesis(t, 3).Map()
 	key := func(n int) [16]byte { return [16]byte{byte(n), byte(n >> 8)} }
 	revoke := func(n int, ends, now uint32) Outcome { return (&Revoke{Key: key(n), Ends: ends, Now: now}).apply(m) }

@@ -59,7 +59,11 @@ func checkZones(t *testing.T, m *Map, zones Zones, nodes []uint64) {
 }
 
 func TestZonesThroughJoinsDrainsAndLosses(t *testing.T) {
-	for _, size := range []int{3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 16, 23, 35, 50} {
+	sizes := []int{3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 16, 23, 35, 50}
+	if testing.Short() {
+		sizes = sizes[:5]
+	}
+	for _, size := range sizes {
 		t.Run(fmt.Sprint("size and seed ", size), func(t *testing.T) {
 			rng := random(uint64(size))
 			m, zones := genesis(t, size).Map(), Zones{}

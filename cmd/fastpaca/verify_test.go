@@ -164,8 +164,10 @@ func command(args ...string) (code int, said string) {
 }
 
 func TestVerifyAndSalvageSweep(t *testing.T) {
-	suite.Sweep(t)
 	suite.Sequential(t)
+	if testing.Short() {
+		t.Skip("it corrupts every file")
+	}
 	source, stored := filledDir(t)
 	before := contents(t, source)
 	code, said := command("verify", source)

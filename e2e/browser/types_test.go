@@ -12,7 +12,6 @@ import (
 
 // TestConsoleTypes has TypeScript check the console's modules by the types in their comments.
 func TestConsoleTypes(t *testing.T) {
-	suite.Untimed(t)
 	suite.Need(t, suite.Browser)
 	dir := script.Install(t)
 	out, err := exec.Command("node", dir+"/node_modules/typescript/lib/tsc.js", "-p", "../../httpd/console/jsconfig.json").CombinedOutput()

@@ -120,6 +120,9 @@ func TestOrdinaryTextsAreRendered(t *testing.T) {
 }
 
 func TestTextsShareTheLimitsOfTheirRequest(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it fills the limits of a request")
+	}
 	rendered := func(trees [][]any) int {
 		return len(slices.DeleteFunc(trees, func(tree []any) bool { return tree == nil }))
 	}

@@ -111,7 +111,11 @@ func requireSameAsRendering(t *testing.T, r *message.Renderer, o message.Options
 func TestCopiesEqualTheRendering(t *testing.T) {
 	suite.Sequential(t)
 	var r message.Renderer
-	for seed := range *copySeeds {
+	seeds := *copySeeds
+	if testing.Short() {
+		seeds = 300
+	}
+	for seed := range seeds {
 		rng := rand.New(rand.NewPCG(seed, 3))
 		format := copiedFormats[int(seed)%len(copiedFormats)]
 		sent := regularChat(format, 2)

@@ -55,8 +55,10 @@ func useMessage(t testing.TB, json []byte) {
 }
 
 func TestWorkIsLinear(t *testing.T) {
-	suite.Untimed(t)
 	suite.Sequential(t)
+	if testing.Short() {
+		t.Skip("it compares large inputs")
+	}
 	cases := map[string]func(n int){}
 	for name, template := range largeTemplates(t) {
 		cases[name] = func(n int) {

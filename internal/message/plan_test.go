@@ -69,6 +69,10 @@ func TestPlanGivesTheSameOutput(t *testing.T) {
 	suite.Sequential(t)
 	shapes := convtest.Shapes()
 	var reused, fresh message.Renderer
+	steps := 40
+	if testing.Short() {
+		steps = 10
+	}
 	for _, variant := range variants() {
 		format := variant.Format
 		for seed := range uint64(len(shapes)) {
@@ -79,7 +83,7 @@ func TestPlanGivesTheSameOutput(t *testing.T) {
 			all := store(sent)
 			var plan message.Plan
 			var window [][]byte
-			for step, next := 0, 0; step < 40; step++ {
+			for step, next := 0, 0; step < steps; step++ {
 				window = change(rng, window, all, &next)
 				o := message.Options{Format: format, Gateway: variant.Gateway, Stable: rng.IntN(len(window) + 1), Cache: rng.IntN(2) == 0}
 				if rng.IntN(4) == 0 {
@@ -117,8 +121,11 @@ func TestPlanOfEveryShortWindow(t *testing.T) {
 			require.Equal(t, want, got, "%s:\n%s\nafter\n%s", o.Format, after, before)
 		}
 	}
-	const length = 4
-	for number := range int(math.Pow(float64(len(kinds)), length)) {
+	length := 4
+	if testing.Short() {
+		length = 3
+	}
+	for number := range int(math.Pow(float64(len(kinds)), float64(length))) {
 		sent := make([]string, length)
 		for i := range sent {
 			sent[i], number = kinds[number%len(kinds)], number/len(kinds)

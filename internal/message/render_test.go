@@ -126,8 +126,12 @@ func strings_(v any) (all []string) {
 
 func TestRenderRandomConversations(t *testing.T) {
 	suite.Sequential(t)
+	seeds := uint64(20)
+	if testing.Short() {
+		seeds = 3
+	}
 	for _, shape := range convtest.Shapes() {
-		for seed := range uint64(20) {
+		for seed := range seeds {
 			rng := rand.New(rand.NewPCG(seed, 2))
 			sent := convtest.New(rng, shape, 1+rng.IntN(4))
 			if rng.IntN(3) == 0 { // the application changes its provider

@@ -6,12 +6,11 @@ import (
 	"github.com/fastpaca/context-store/internal/shardcount"
 )
 
-// AllShards declares a test that keeps the real number of shards under the race detector, where the
-// rest of its package has fewer: it depends on that number, or no other suite runs it. The Makefile
-// finds such a test by this call, which must be in the test function itself.
+// AllShards declares a test that depends on the real number of shards. It is skipped in the tiers
+// that build its package with the tag fewshards.
 func AllShards(t testing.TB) {
 	t.Helper()
 	if shardcount.Few {
-		t.Skip(SkipPrefix + "race: it needs all shards")
+		t.Skip(SkipPrefix + "test-full: it needs all shards")
 	}
 }

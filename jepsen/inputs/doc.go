@@ -13,7 +13,7 @@
 //	go test ./jepsen/inputs -run TestSequences -first 1 -sequences 200000 -timeout 0
 //	go test ./jepsen/inputs -run TestSequences -first 42 -sequences 1 -v
 //
-// make test runs 200 sequences here, and some in shard/state, in the simulation and against the
+// make test-long runs 200 sequences here. Others run in shard/state, in the simulation and against the
 // real binary. Each takes about 70 ms on one core. FuzzSequence searches further. Add what either
 // finds to testdata/faults.txt.
 //

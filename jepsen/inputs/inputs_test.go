@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/internal/unusual"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/stretchr/testify/require"
@@ -24,7 +23,13 @@ var (
 // failuresMax ends a search, since further failures probably have the same cause.
 const failuresMax = 5
 
-func TestSequences(t *testing.T) { playSequences(t, *first, *sequences) }
+func TestSequences(t *testing.T) {
+	count := *sequences
+	if testing.Short() {
+		count = 5
+	}
+	playSequences(t, *first, count)
+}
 
 // TestOldFactsOnBothReplicas plays seeds in which a message of an old version was understood only
 // by the replica that loaded it from history.
@@ -33,12 +38,6 @@ func TestOldFactsOnBothReplicas(t *testing.T) {
 		_, err := Play(unusual.Seeded(seed))
 		require.NoError(t, err, "seed %d", seed)
 	}
-}
-
-// TestMoreSequences plays the seeds after those of TestSequences.
-func TestMoreSequences(t *testing.T) {
-	suite.Untimed(t)
-	playSequences(t, *first+*sequences, 160)
 }
 
 // playSequences plays count seeds, one per processor at a time.

@@ -11,7 +11,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/fastpaca/context-store/internal/message/lineartest"
-	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/internal/unusual"
 	"github.com/fastpaca/context-store/shard/state"
 )
@@ -107,7 +106,9 @@ func largeCases(t testing.TB) map[string]func(n int) {
 }
 
 func TestWorkIsLinear(t *testing.T) {
-	suite.Untimed(t)
+	if testing.Short() {
+		t.Skip("it compares large inputs")
+	}
 	// view.go searches the pages of a log, and at the small size there is only one.
 	lineartest.CheckExcept(t, largeCases(t), "ring/view.go", "../../ring", "../../shard/state", "../../shard/state/legacy/...", "../../store", "../../store/edit", "../../shard/state/tally", "../../window/...", "../../httpd")
 }

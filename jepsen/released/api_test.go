@@ -7,13 +7,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/stretchr/testify/require"
 )
 
 // TestAPI: a program written against an older version gets the answers that it got then.
 func TestAPI(t *testing.T) {
-	suite.Basic(t)
 	eachRelease(t, "api.json", func(t *testing.T, dir string) {
 		t.Parallel() // several sessions wait for a timeout of their server
 		file := filepath.Join(dir, "api.json")

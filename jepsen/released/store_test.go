@@ -13,7 +13,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/store/turn/record"
 	"github.com/stretchr/testify/require"
@@ -22,7 +21,6 @@ import (
 // TestDataDirectory: today's server opens the data directory of an older one whole, and goes on
 // with it.
 func TestDataDirectory(t *testing.T) {
-	suite.Basic(t)
 	t.Parallel() // these tests mostly wait for servers
 	eachRelease(t, "api.json", func(t *testing.T, release string) {
 		for _, name := range []string{"killed", "stopped"} {
@@ -122,7 +120,6 @@ func goOn(t *testing.T, s *Server, dir string, export []byte) {
 
 // TestExport: a new store takes an older version's export whole, and gives it back.
 func TestExport(t *testing.T) {
-	suite.Basic(t)
 	t.Parallel()
 	eachRelease(t, "api.json", func(t *testing.T, release string) {
 		dir := t.TempDir()

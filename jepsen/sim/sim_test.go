@@ -63,7 +63,7 @@ func TestSeeds(t *testing.T) {
 	}
 	n := *seedsFlag
 	if testing.Short() {
-		n = min(n, 20)
+		n = 1
 	}
 	var total Counts
 	var mu sync.Mutex
@@ -129,7 +129,9 @@ func each(n uint64, f func(i uint64)) {
 
 // TestSeedsReplay plays seeds twice: without the same trace, a failing seed would be worth nothing.
 func TestSeedsReplay(t *testing.T) {
-	suite.Untimed(t)
+	if testing.Short() {
+		t.Skip("it plays six whole worlds")
+	}
 	each(3, func(i uint64) {
 		cfg := Config{Seed: i + 1, Unusual: i == 1}
 		a, b := New(cfg).Run(), New(cfg).Run()

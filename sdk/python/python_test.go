@@ -14,7 +14,6 @@ import (
 
 	"github.com/fastpaca/context-store/e2e/script"
 	"github.com/fastpaca/context-store/e2e/transport"
-	"github.com/fastpaca/context-store/internal/suite"
 )
 
 // settings let the tests make tokens, and feeds of one conversation end quickly.
@@ -24,7 +23,6 @@ var settings = map[string]string{
 }
 
 func TestMypy(t *testing.T) {
-	suite.Untimed(t)
 	t.Parallel()
 	run(t, ".", nil, script.PythonOf(t, "langgraph"), "-m", "mypy", "--cache-dir", "../../bin/mypy", "src", "tests/typed.py")
 }

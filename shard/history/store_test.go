@@ -157,8 +157,12 @@ func TestMergesBoundFilesAndKeepOneCopy(t *testing.T) {
 // torn, and requires that what was committed is there, that the store opens, and that it goes on.
 func TestCrashAtEveryOperation(t *testing.T) {
 	suite.Sequential(t)
+	stride := 1
+	if testing.Short() {
+		stride = 7
+	}
 	for seed := uint64(1); seed <= 2; seed++ {
-		for at := 1; ; at++ {
+		for at := 1; ; at += stride {
 			mem := walfs.NewMem()
 			boom := errors.New("crash")
 			count := 0
@@ -218,7 +222,11 @@ func TestDamageIsNamed(t *testing.T) {
 	path := filepath.Join(dir, fileName(0, 1, 1))
 	good, err := os.ReadFile(path)
 	require.NoError(t, err)
-	for i := range good {
+	stride := 1
+	if testing.Short() {
+		stride = 7
+	}
+	for i := 0; i < len(good); i += stride {
 		bad := append([]byte(nil), good...)
 		bad[i] ^= 1 << (i % 8)
 		require.NoError(t, os.WriteFile(path, bad, 0o600))

@@ -41,11 +41,15 @@ func TestTransferIsWholeOrNothing(t *testing.T) {
 			}
 		})
 	}
+	trials := 200
+	if testing.Short() {
+		trials = 20
+	}
 	t.Run("cut or damaged anywhere", func(t *testing.T) {
 		to := open(t, Options{Dir: t.TempDir()})
 		defer to.Close()
 		rng := rand.New(rand.NewPCG(3, 4))
-		for range 200 {
+		for range trials {
 			require.Error(t, to.Receive(3, bytes.NewReader(whole[:rng.IntN(len(whole))]), nil))
 			bad := bytes.Clone(whole)
 			bad[rng.IntN(len(bad)-4)] ^= 4

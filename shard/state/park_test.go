@@ -557,8 +557,8 @@ func TestIdleContextsCostLittle(t *testing.T) {
 	suite.Sequential(t)
 	const limit = 300
 	contexts, batch := 100_000, 10_000
-	if raceEnabled {
-		contexts, batch = contexts/20, batch/20 // the detector makes it slow, and finds as much in a few
+	if testing.Short() {
+		contexts, batch = contexts/20, batch/20
 	}
 	memory := func() int64 {
 		runtime.GC()
@@ -595,7 +595,7 @@ func TestIdleContextsCostLittle(t *testing.T) {
 	each := bytesEach()
 	t.Logf("%d bytes each", each)
 	require.LessOrEqual(t, each, int64(limit))
-	if !raceEnabled {
+	if !testing.Short() {
 		require.InDelta(t, each, l.m.Bytes()/int64(contexts), 30, "what the node counts is what there is")
 	}
 

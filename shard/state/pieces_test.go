@@ -139,6 +139,9 @@ func TestPiecesOfAChangedHeadAreNoGarbage(t *testing.T) {
 
 // In the snapshot file, it would be written whole every time.
 func TestHugeContextIsEvictedInPieces(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it needs a huge context")
+	}
 	w := newTwins(t, 1, "chat")
 	for range wholeMax>>20 + 1 {
 		w.apply(encodeText(nil, "chat", strings.Repeat("x", 1<<20)))

@@ -397,9 +397,6 @@ func snapshotOf(t testing.TB, m *Machine) []byte {
 func TestMachineAgainstModel(t *testing.T) {
 	suite.Sequential(t)
 	seeds, steps := rounds(12), 600
-	if testing.Short() {
-		seeds = min(seeds, 4)
-	}
 	for seed := range uint64(seeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			rules := modelVersion(seed)

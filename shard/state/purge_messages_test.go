@@ -153,6 +153,9 @@ func TestPurgeMessagesReceipt(t *testing.T) {
 
 func TestPurgesOfMessagesHaveALimit(t *testing.T) {
 	suite.Sequential(t)
+	if testing.Short() {
+		t.Skip("it fills the limit")
+	}
 	k := newTalk(t, Put{})
 	one := func(seq uint64) Code {
 		return k.apply(EncodePurgeMessages(nil, talkID, 0, [16]byte{1}, []ring.Range{{From: seq, To: seq}})).Code

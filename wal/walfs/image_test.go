@@ -36,7 +36,11 @@ func TestLivesShareNothingThatChanges(t *testing.T) {
 		file File
 		flat
 	}
-	for seed := range uint64(10) {
+	seeds := uint64(10)
+	if testing.Short() {
+		seeds = 2
+	}
+	for seed := range seeds {
 		rng := rand.New(rand.NewPCG(seed, 4))
 		first := &life{mem: NewMem()}
 		first.file = create(t, first.mem, "/d/f", "")

@@ -18,7 +18,6 @@ import (
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/httpd/access"
 	"github.com/fastpaca/context-store/internal/ops"
-	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/stretchr/testify/require"
 )
 
@@ -68,8 +67,6 @@ func TestBrokenKeysFileKeepsTheKeys(t *testing.T) {
 // TestKeyRotationUnderLoad follows docs/security.md on three nodes. It also waits for an expiry in
 // the audit log.
 func TestKeyRotationUnderLoad(t *testing.T) {
-	suite.AllShards(t)
-	suite.Need(t, suite.Long)
 	var addresses, files []string
 	for range 3 {
 		ln, err := net.Listen("tcp", "127.0.0.1:0")

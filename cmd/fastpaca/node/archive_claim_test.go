@@ -15,7 +15,6 @@ import (
 // TestArchiveOfAnotherCluster: a cluster that is given the archive of another one stores nothing
 // there and answers with none of its messages. The log says how it takes the archive over.
 func TestArchiveOfAnotherCluster(t *testing.T) {
-	suite.AllShards(t)
 	suite.Need(t, suite.Archive)
 	s, err := testserver.StartS3()
 	require.NoError(t, err)

@@ -91,7 +91,6 @@ func (s *s3Server) erased(id string) {
 // TestPurgeFromS3: a search through the whole bucket finds a conversation before it is purged, and
 // nothing of it once the receipt says done. Another one, and a new one of the same name, are whole.
 func TestPurgeFromS3(t *testing.T) {
-	suite.AllShards(t)
 	suite.Need(t, suite.Archive)
 	const id, secret = "chat-of-ann", "my secret is"
 	s := startWithS3(t)
@@ -111,7 +110,6 @@ func TestPurgeFromS3(t *testing.T) {
 
 // TestPurgeMessageFromS3: the same for a single message, whose seq stays.
 func TestPurgeMessageFromS3(t *testing.T) {
-	suite.AllShards(t)
 	suite.Need(t, suite.Archive)
 	const id, secret = "chat", "my secret is 7."
 	s := startWithS3(t)

@@ -12,7 +12,6 @@ import (
 )
 
 func TestReceiptsReportRetention(t *testing.T) {
-	suite.AllShards(t)
 	suite.Need(t, suite.Archive)
 	server, err := testserver.StartVersionedS3()
 	require.NoError(t, err)

@@ -158,7 +158,6 @@ func TestTrimmerWaitsAfterLosses(t *testing.T) {
 // TestServerArchives: a server archives into a real store, lives on while that is away, says so, catches up, and serves the whole
 // history though most of it has left the node.
 func TestServerArchives(t *testing.T) {
-	suite.AllShards(t)
 	suite.Need(t, suite.Archive)
 	for _, adapter := range []string{"postgres", "s3"} {
 		t.Run(adapter, func(t *testing.T) {

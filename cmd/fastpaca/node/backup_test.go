@@ -233,8 +233,6 @@ func (s *archivingServer) firstEvent(path string) string {
 }
 
 func TestBackupAndRestore(t *testing.T) {
-	suite.AllShards(t)
-	suite.Need(t, suite.Long)
 	ctx := context.Background()
 	original := startServer(t, t.TempDir(), withoutArchive)
 	original.fillEveryKind()
@@ -317,13 +315,16 @@ func TestBackupAndRestore(t *testing.T) {
 }
 
 func TestIncrementalBackupIsSmall(t *testing.T) {
-	suite.Sweep(t)
 	s, r := startServer(t, t.TempDir(), withoutArchive), rand.New(rand.NewPCG(1, 1))
-	for i := range suite.Size(500, 100) {
+	contexts, rounds, ratio := 500, 4, int64(20)
+	if testing.Short() {
+		contexts, rounds, ratio = 100, 1, 3
+	}
+	for i := range contexts {
 		s.add(fmt.Sprint("c", i), noise(r, 10, 1000)...)
 	}
 	// The conversations that change tend to be the long ones.
-	for range suite.Size(4, 1) {
+	for range rounds {
 		s.add("c0", noise(r, 100, 5000)...)
 	}
 	repo := openRepository(t, t.TempDir())
@@ -334,14 +335,12 @@ func TestIncrementalBackupIsSmall(t *testing.T) {
 	next := s.backUp(repo, backup.Options{})
 	require.EqualValues(t, 5, next.ReadContexts)
 	// The same five changes are a larger share of a smaller store.
-	ratio := int64(suite.Size(20, 3))
 	require.Less(t, next.WrittenBytes, full.WrittenBytes/ratio)
 	require.Less(t, next.ReadBytes, full.ReadBytes/ratio)
 }
 
 func TestInterruptedAndDamagedBackups(t *testing.T) {
 	suite.AllShards(t)
-	suite.Need(t, suite.Long)
 	ctx := context.Background()
 	s := startServer(t, t.TempDir(), withoutArchive)
 	for i := range 40 {

@@ -17,7 +17,6 @@ import (
 // that were archived and had left memory are served all the same, and are in the new primary a
 // while later.
 func TestArchiveFailsOver(t *testing.T) {
-	suite.AllShards(t)
 	suite.Need(t, suite.Archive)
 	primary, err := testserver.StartPostgres()
 	require.NoError(t, err)

@@ -42,7 +42,6 @@ const (
 // TestArchiveOutage: Postgres stops under load, for a while, and goes on or is started again. Appends do not notice, the lag shows in the
 // series, the log on disk is not pinned, and the archiver catches up by itself: every message is there once.
 func TestArchiveOutage(t *testing.T) {
-	suite.AllShards(t)
 	suite.Need(t, suite.Archive)
 	long := *outageFor >= 30*time.Second
 	for _, how := range []string{"frozen", "killed"} {

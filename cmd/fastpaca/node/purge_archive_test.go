@@ -19,7 +19,6 @@ import (
 // and says which right is missing. A new context with its id keeps its own messages, also when
 // Postgres comes back with those of the old one.
 func TestPurgeReachesTheArchive(t *testing.T) {
-	suite.AllShards(t)
 	suite.Need(t, suite.Archive)
 	p, err := testserver.StartPostgres()
 	require.NoError(t, err)

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/stretchr/testify/require"
 
 	"github.com/fastpaca/context-store/client"
@@ -14,7 +13,6 @@ import (
 
 // The receipt of a purge by filter covers the archive, and is void in a restored store.
 func TestPurgeByFilterReachesTheArchive(t *testing.T) {
-	suite.AllShards(t)
 	eachArchive(t, func(t *testing.T, newArchive func() *sharedArchive) {
 		a := newArchive()
 		srv := startServer(t, t.TempDir(), a.env)

@@ -94,7 +94,6 @@ func (a crashingArchive) DropNotes(ctx context.Context, from, to string) error {
 
 func TestPromotionCrashSweep(t *testing.T) {
 	suite.Need(t, suite.Archive)
-	suite.Sweep(t)
 	suite.Sequential(t)
 	pg, err := testserver.StartPostgres()
 	require.NoError(t, err)

@@ -145,8 +145,11 @@ func (s *archivingServer) texts(id string) (texts []string) {
 
 // TestCopiesDoNoHarm starts outdated copies of a store beside it, with its settings.
 func TestCopiesDoNoHarm(t *testing.T) {
-	suite.Sweep(t)
-	firstArchives(t, suite.Size(2, 1), func(t *testing.T, newArchive func() *sharedArchive) {
+	archives := 2
+	if testing.Short() {
+		archives = 1
+	}
+	firstArchives(t, archives, func(t *testing.T, newArchive func() *sharedArchive) {
 		a, dir := newArchive(), t.TempDir()
 		production, repo := startServer(t, dir, a.env), a.backups()
 		production.add("in-use", "a")
@@ -211,8 +214,11 @@ func TestCopiesDoNoHarm(t *testing.T) {
 }
 
 func TestPromotion(t *testing.T) {
-	suite.Sweep(t)
-	firstArchives(t, suite.Size(2, 1), func(t *testing.T, newArchive func() *sharedArchive) {
+	archives := 2
+	if testing.Short() {
+		archives = 1
+	}
+	firstArchives(t, archives, func(t *testing.T, newArchive func() *sharedArchive) {
 		a := newArchive()
 		lost, repo := startServer(t, t.TempDir(), a.env), a.backups()
 		for _, id := range []string{"continued", "purged", "redacted", "reborn", "diverged", "deleted", "purged-here", "idle"} {
@@ -308,7 +314,6 @@ func (k withKey) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // TestRevokedTokensStayRevoked: one revocation is in the backup, the other only in the archive.
 func TestRevokedTokensStayRevoked(t *testing.T) {
-	suite.AllShards(t)
 	suite.Need(t, suite.Archive)
 	pg, err := testserver.StartPostgres()
 	require.NoError(t, err)

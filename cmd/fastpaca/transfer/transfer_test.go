@@ -109,6 +109,9 @@ func TestRoundTrip(t *testing.T) {
 		for range 5 {
 			cuts = append(cuts, rng.IntN(len(file)))
 		}
+		if testing.Short() {
+			cuts = pick(rng, cuts, 3)
+		}
 		for i, cut := range cuts {
 			require.NoError(t, os.WriteFile(name, file[:cut], 0o600))
 			x := &exporter{api: old.faulty(uint64(i), 0.02, -1, nil), bar: quiet()}
@@ -193,7 +196,11 @@ func TestExportOfSome(t *testing.T) {
 	exportFile(t, s, name, "c", "a")
 	file := readFile(t, name)
 	require.True(t, strings.HasPrefix(string(file), `{"type":"fastpaca-export","version":1,"only":["c","a"]}`+"\n"+`{"type":"context","context":{"id":"c",`))
-	for cut := 0; cut < len(file); cut += 1 + cut%5 {
+	stride := 1
+	if testing.Short() {
+		stride = 40
+	}
+	for cut := 0; cut < len(file); cut += stride + cut%5 {
 		require.NoError(t, os.WriteFile(name, file[:cut], 0o600))
 		exportFile(t, s, name, "c", "a")
 		require.Equal(t, string(file), string(readFile(t, name)), "cut at %d", cut)
@@ -396,6 +403,9 @@ func TestProgressLine(t *testing.T) {
 // Released versions had no limit on the parts of a message, or on the keys of metadata.
 func TestRoundTripOfManyPartsAndKeys(t *testing.T) {
 	suite.Sequential(t)
+	if testing.Short() {
+		t.Skip("it needs messages at the limits")
+	}
 	var fields strings.Builder
 	for i := range 20_000 {
 		fmt.Fprintf(&fields, `"key-%060d":1,`, i)

@@ -1,6 +1,5 @@
 // Command runner reads the logs of `go test -json` that the Makefile keeps, and reports skipped and slow tests.
 //
-//	runner others LOG          name what `make test` did not run
 //	runner skips LIST LOG...   fail if a test never ran and is not in LIST
 //	runner slowest LOG...      list the slowest tests
 package main
@@ -9,44 +8,22 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"strings"
-
-	"github.com/fastpaca/context-store/internal/suite"
 )
 
 func main() {
 	var err error
 	switch args := os.Args[1:]; {
-	case len(args) == 2 && args[0] == "others":
-		err = printOthers(args[1])
 	case len(args) > 2 && args[0] == "skips":
 		err = checkSkipFiles(args[1], args[2:])
 	case len(args) > 1 && args[0] == "slowest":
 		err = printSlowest(args[1:], os.Stdout)
 	default:
-		err = errors.New("usage: runner skips LIST LOG... | slowest LOG... | others LOG")
+		err = errors.New("usage: runner skips LIST LOG... | slowest LOG...")
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
-}
-
-func printOthers(log string) error {
-	skipped, err := neverRan([]string{log})
-	if err != nil {
-		return err
-	}
-	for _, s := range skipped {
-		if !strings.Contains(s.reason, suite.SkipPrefix) {
-			fmt.Printf("skipped  %s %s: %s\n", s.pkg, s.name, s.reason)
-		}
-	}
-	fmt.Println("\nNot run (make test-deps installs what they need, make test-all runs them all):")
-	for _, c := range suite.Contents {
-		fmt.Printf("  make %-14s %s\n", c.Suite, c.Text)
-	}
-	return nil
 }
 
 func checkSkipFiles(listPath string, logs []string) error {

@@ -9,6 +9,9 @@ import (
 )
 
 func TestFindsWhatOnlyLinuxHas(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it loads the standard library of two systems")
+	}
 	dir, err := filepath.EvalSymlinks(t.TempDir())
 	require.NoError(t, err)
 	for name, text := range map[string]string{

@@ -212,7 +212,7 @@ func plus(n int, seqs []uint64) (out []int) {
 // so in the first place.
 func TestEditsAgainstModel(t *testing.T) {
 	seeds := 3
-	if raceEnabled || testing.Short() {
+	if testing.Short() {
 		seeds = 1
 	}
 	for _, shape := range convtest.Shapes() {
@@ -270,7 +270,7 @@ func (e *edited) checkWindows(what string) {
 // TestEditsOfCutWindows: a window that was cut or summarized before follows each edit, too.
 func TestEditsOfCutWindows(t *testing.T) {
 	seeds := 100
-	if raceEnabled || testing.Short() {
+	if testing.Short() {
 		seeds = 20
 	}
 	pool := []string{

@@ -326,7 +326,7 @@ func (r *rig) checkLog(v *ring.View[ext]) {
 // The log and its windows against the model, for many seeds.
 func TestModel(t *testing.T) {
 	seeds := 80
-	if raceEnabled {
+	if testing.Short() {
 		seeds = 15
 	}
 	for seed := range uint64(seeds) {

@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/fastpaca/context-store/internal/message/lineartest"
-	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/stretchr/testify/require"
 )
 
@@ -23,7 +22,9 @@ func repeated(n int, format string) string {
 
 // The Makefile knows this name, and does not repeat the test under the race detector.
 func TestWorkIsLinear(t *testing.T) {
-	suite.Untimed(t)
+	if testing.Short() {
+		t.Skip("it compares large inputs")
+	}
 	read := func(head, format, tail string) func(int) {
 		return func(n int) {
 			lines, _, err := transcribe(head+repeated(n, format)+tail, nil)
@@ -71,6 +72,9 @@ func (h *heapMeter) Conversation(c *Conversation) error {
 
 // The memory for a table or a session depends on the number of rows, not on their text.
 func TestTextStaysOutOfMemory(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it needs a large file")
+	}
 	const rows, bytesPerRow = 5000, 300
 	text := strings.Repeat("word ", 400) + "end"
 	for head, format := range map[string]string{

@@ -1,0 +1,33 @@
+name: Long tests
+
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  test-long:
+    runs-on: ubuntu-latest
+    timeout-minutes: 180
+    # The suites install Debian packages, mount small disks and create network namespaces.
+    container:
+      image: golang:1.26-trixie
+      options: --privileged --init
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # the upgrade tests build released commits
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - run: make test-deps
+      - run: make test-long --keep-going
+      - uses: actions/upload-artifact@v4
+        if: failure()
+        with:
+          name: logs
+          path: jepsen/out

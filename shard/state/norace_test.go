@@ -1,7 +1,0 @@
-//go:build !race
-
-package state
-
-const raceEnabled = false
-
-func rounds(all int) int { return all }
