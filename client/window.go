@@ -40,6 +40,9 @@ type WindowOptions struct {
 	Explain bool
 	// Record fills Window.Record.
 	Record bool
+	// ShortenResults shortens the results of the newest tool step, for this read, if that step
+	// alone exceeds the budget.
+	ShortenResults bool
 }
 
 // Window has the messages to send to a model.
@@ -158,6 +161,9 @@ func (opts *WindowOptions) query() url.Values {
 	}
 	if opts.Cache {
 		query.Set("cache", "true")
+	}
+	if opts.ShortenResults {
+		query.Set("shorten_results", "true")
 	}
 	if opts.Explain {
 		query.Set("explain", "true")
