@@ -217,3 +217,9 @@ func (c *memoryConn) PeerClosed() bool {
 	defer c.in.mu.Unlock()
 	return c.in.writerClosed
 }
+
+// CloseWrite ends one direction, so that a server can read the rest of a request that it has rejected.
+func (c *memoryConn) CloseWrite() error {
+	c.out.update(func() { c.out.writerClosed = true })
+	return nil
+}
