@@ -61,6 +61,9 @@ func purgeCommand() *cli.Command {
 			if err != nil {
 				return err
 			}
+			if receiptID == "" && receipt.Count == 0 {
+				fmt.Fprintln(c.errs, "no conversation matches the filter, so nothing was erased; a chat matches only if its metadata has these fields")
+			}
 			return c.showReceipt(ctx, receipt, c.flags.Bool("wait"))
 		}),
 	}

@@ -27,3 +27,14 @@ func TestPurgeContinuesAfterAnIncompleteRequest(t *testing.T) {
 	require.Equal(t, "receipt: purge_x\npurged:  10000\npending: n1\n", out.String())
 	require.Equal(t, <-keys, <-keys)
 }
+
+func TestPurgeSaysThatNothingMatched(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.WriteString(w, `{"id":"purge_x","count":0,"purged_at":"2026-01-24T12:00:15.120Z"}`)
+	}))
+	defer server.Close()
+	var out, errs bytes.Buffer
+	require.Zero(t, cmdline.Run(cmdline.Root(&out, &errs, Commands()...), []string{"purge", "--addr", server.URL, "--metadata", "user=u7"}))
+	require.Contains(t, errs.String(), "nothing was erased")
+	require.Contains(t, out.String(), "purged:  0")
+}
