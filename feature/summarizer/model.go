@@ -1,6 +1,7 @@
 package summarizer
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -28,7 +29,7 @@ type request struct {
 	maxTokens int // of the reply
 }
 
-// callModel makes one call. Its error is a *failure.
+// callModel gets one reply. Its error is a *failure.
 func callModel(ctx context.Context, provider *upstream.Client, model string, r request) (reply, error) {
 	type turn struct {
 		Role    string `json:"role"`
@@ -48,10 +49,13 @@ func callModel(ctx context.Context, provider *upstream.Client, model string, r r
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	response, err := provider.Do(ctx, upstream.Request{Path: path, Body: encodeJSON(body)})
-	var text []byte
-	if err == nil {
-		text, err = upstream.ReadBody(response)
+	response, text, err := post(ctx, provider, path, body)
+	// Mistral knows only the older name.
+	blamesName := err == nil && response.StatusCode/100 == 4 && bytes.Contains(text, []byte("max_completion_tokens"))
+	if blamesName {
+		delete(body, "max_completion_tokens")
+		body["max_tokens"] = r.maxTokens
+		response, text, err = post(ctx, provider, path, body)
 	}
 	switch {
 	case err != nil:
@@ -60,6 +64,16 @@ func callModel(ctx context.Context, provider *upstream.Client, model string, r r
 		return reply{}, statusFailure(response, text)
 	}
 	return parseReply(text)
+}
+
+// post makes one call, and reads the body of its response.
+func post(ctx context.Context, provider *upstream.Client, path string, body any) (*http.Response, []byte, error) {
+	response, err := provider.Do(ctx, upstream.Request{Path: path, Body: encodeJSON(body)})
+	if err != nil {
+		return nil, nil, err
+	}
+	text, err := upstream.ReadBody(response)
+	return response, text, err
 }
 
 // statusFailure describes an error response.

@@ -31,6 +31,7 @@ func (c *Client) setHeaders(r *http.Request, req Request) {
 		}
 	}
 	r.Header.Set("User-Agent", "fastpaca")
+	r.Header.Set("Accept-Encoding", "identity") // without the header, any coding is permitted
 	if req.Body != nil {
 		r.Header.Set("Content-Type", cmp.Or(req.ContentType, "application/json"))
 	}

@@ -84,6 +84,7 @@ func TestCredentials(t *testing.T) {
 		for name, value := range map[string]string{"Anthropic-Beta": "b", "User-Agent": "fastpaca", "Content-Type": "application/json", "Content-Length": "2"} {
 			want.Set(name, value)
 		}
+		want.Set("Accept-Encoding", "identity")
 		require.Equal(t, want, <-seen)
 		text, err := ReadBody(response)
 		require.NoError(t, err)
