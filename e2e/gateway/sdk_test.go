@@ -124,14 +124,17 @@ func spoken(texts []string) []string {
 	return slices.DeleteFunc(texts, func(text string) bool { return text == "" })
 }
 
-// TestRecipes runs the programs of docs/gateway.md.
+// TestRecipes runs the manual's programs for the providers' SDKs.
 func TestRecipes(t *testing.T) {
 	dir, python := script.Install(t), script.Python(t)
 	g := newRig(t, 1, nil)
 	g.useMock(dir)
 	page, err := os.ReadFile("../../docs/gateway.md")
 	require.NoError(t, err)
-	recipes := regexp.MustCompile("(?s)```(python|js)\n(.*?)```").FindAllStringSubmatch(string(page), -1)
+	more, err := os.ReadFile("../../docs/gateway-recipes.md")
+	require.NoError(t, err)
+	forSDKs, _, _ := strings.Cut(string(more), "\n## AI SDK")
+	recipes := regexp.MustCompile("(?s)```(python|js)\n(.*?)```").FindAllStringSubmatch(string(page)+forSDKs, -1)
 	require.Len(t, recipes, 4)
 	for i, recipe := range recipes {
 		require.LessOrEqual(t, strings.Count(recipe[2], "\n"), 10)
@@ -144,5 +147,6 @@ func TestRecipes(t *testing.T) {
 		require.Contains(t, g.run(t, dir, args...), "reply to And the B-20?")
 		require.Equal(t, []string{"Is the A-19 in stock?", "reply to Is the A-19 in stock?", "And the B-20?"}, spoken(g.Last().Texts()))
 		require.Len(t, spoken(g.History(fmt.Sprint("chat-", i+1))), 4)
+		require.Len(t, g.Listed("metadata[user]=u7"), i+1)
 	}
 }

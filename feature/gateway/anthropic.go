@@ -94,7 +94,8 @@ func keepLastBreakpoint(tools [][]byte) (changed bool) {
 // anthropicReply is the protocol of Anthropic's Messages.
 type anthropicReply struct {
 	blocks  []*merged
-	open    []byte // the index of the block that has not ended, or nil
+	byIndex map[uint64]*merged // the newest block of a stream with each index
+	open    []byte             // the index of the block that has not ended, or nil
 	started bool
 }
 
@@ -121,22 +122,27 @@ func (a *anthropicReply) add(e sse.Event, data jsonscan.Node) (s step, err error
 		}
 		block := data.Object("content_block")
 		a.open, s.text = encodeNumber(data.Number("index")), block.Get("text")
-		a.blocks = append(a.blocks, &merged{})
-		return s, a.blocks[len(a.blocks)-1].addFields(block)
+		return s, a.startBlock(data.Number("index")).addFields(block)
 	case "content_block_delta":
-		index, delta := data.Number("index"), data.Object("delta")
-		if index >= uint64(len(a.blocks)) {
+		block, delta := a.byIndex[data.Number("index")], data.Object("delta")
+		if block == nil {
 			return s, errBadReply
 		}
 		if citation := delta.Get("citation").JSON(); citation != nil {
 			delta = jsonscan.ParseTree(jsonscan.Fields{{"citations", jsonscan.AppendList(nil, [][]byte{citation})}}.Encode())
 		}
 		s.text = delta.Get("text")
-		return s, a.blocks[index].addFields(delta, "type")
+		return s, block.addFields(delta, "type")
 	case "ping":
 		s.phase = opening
 	case "content_block_stop":
 		a.open = nil
+		// The model has given up on this block, and a fallback model may reuse its index.
+		if string(data.Get("incomplete").JSON()) == "true" {
+			abandoned := a.byIndex[data.Number("index")]
+			a.blocks = slices.DeleteFunc(a.blocks, func(b *merged) bool { return b == abandoned })
+			delete(a.byIndex, data.Number("index"))
+		}
 	case "message_delta":
 		s.phase = closing
 	case "message_stop":
@@ -154,6 +160,16 @@ func (a *anthropicReply) add(e sse.Event, data jsonscan.Node) (s step, err error
 		}
 	}
 	return s, nil
+}
+
+func (a *anthropicReply) startBlock(index uint64) *merged {
+	if a.byIndex == nil {
+		a.byIndex = map[uint64]*merged{}
+	}
+	block := &merged{}
+	a.byIndex[index] = block
+	a.blocks = append(a.blocks, block)
+	return block
 }
 
 func (a *anthropicReply) stop(text string) (events []byte) {

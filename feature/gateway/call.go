@@ -34,6 +34,10 @@ func (g *gateway) relay(w http.ResponseWriter, r *request, t *pendingTurn, prepa
 	if err := reserveStream(w, r); err != nil {
 		return err
 	}
+	if t != nil {
+		t.concessions = t.model.concessions
+		t.lesson = t.model.concessions
+	}
 	var first *exchange
 	for {
 		x := &exchange{gateway: g, w: w, request: r, turn: t, attempt: prepare}
@@ -52,9 +56,9 @@ func (g *gateway) relay(w http.ResponseWriter, r *request, t *pendingTurn, prepa
 		if t == nil {
 			return x.providerFailed()
 		}
-		t.failedStatus = x.status
+		t.failedStatus = failureStatus(x.status, x.failure)
 		overflow := readOverflow(x.status, x.failure)
-		if overflow == nil && !slices.Contains(blamesRequest, x.status) {
+		if overflow == nil && !slices.Contains(blamesRequest, t.failedStatus) {
 			if x.status/100 == 5 && x.retryWithoutFiles() {
 				continue
 			}
@@ -72,7 +76,14 @@ func (g *gateway) relay(w http.ResponseWriter, r *request, t *pendingTurn, prepa
 // prepare sets x.proto, and returns the body of the call.
 func (x *exchange) prepare() (body [][]byte) {
 	x.proto, body = x.attempt()
-	if t := x.turn; t != nil && t.remedy == withoutFiles && t.want.Fit != turn.CutNothing {
+	t := x.turn
+	if t == nil {
+		return body
+	}
+	if t.detail != asStored {
+		body = [][]byte{x.inLessDetail(slices.Concat(body...))}
+	}
+	if t.withoutFiles && t.want.Fit != turn.CutNothing {
 		body = [][]byte{slices.Concat(body...)}
 		body[0], t.filesLeftOut = withoutOlderFiles(body[0], x.request.list, t.input)
 	}

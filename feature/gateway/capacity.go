@@ -52,6 +52,11 @@ type capacity struct {
 	// altered is the size, by our count, from which on the provider rejects a turn.AlteredWindow, or 0.
 	altered uint64
 	since   time.Time // when it was learned
+	// suspectsAltered says that it has rejected one before.
+	suspectsAltered bool
+	// concessions have made it accept a request, at the time conceded.
+	concessions concessions
+	conceded    time.Time
 }
 
 // lowestLimit returns the lower of the two limits, or 0 if neither is known.
@@ -114,9 +119,9 @@ func (c capacity) ours(theirs uint64) uint64 {
 
 func (c capacity) ratio() float64 { return cmp.Or(c.scale, 1) }
 
-// rejected learns from an overflow. estimate is our count of the request, and again says that it
-// was cut after an earlier overflow.
-func (c *capacity) rejected(o overflow, estimate, maxReply uint64, again bool) {
+// rejected learns from an overflow. estimate is our count of the request, and kept the share of it
+// that is assumed to fit if the error states no limit.
+func (c *capacity) rejected(o overflow, estimate, maxReply uint64, kept float64) {
 	c.since = time.Time{}
 	inputFits := 0 < o.input && o.input < o.limit
 	c.countsReply = c.countsReply || o.countsReply || inputFits
@@ -125,10 +130,6 @@ func (c *capacity) rejected(o overflow, estimate, maxReply uint64, again bool) {
 	}
 	if o.limit == 0 {
 		size := float64(estimate) * c.ratio()
-		kept := blindCut
-		if again {
-			kept = repeatedCut
-		}
 		c.limit, c.guessed = max(uint64(size*kept), 1), true
 		// A request with a large file must not shrink the later ones.
 		if float64(c.accepted) < size {
@@ -145,6 +146,16 @@ func (c *capacity) rejected(o overflow, estimate, maxReply uint64, again bool) {
 		// By our count it fits, so the provider counts more.
 		c.setScale(c.ratio() * float64(limit) / float64(estimate) / blindCut)
 	}
+}
+
+// rejectedAltered learns from the rejection of a turn.AlteredWindow. As in suspect, the first one may
+// be a passing fault.
+func (c *capacity) rejectedAltered(estimate uint64) {
+	if c.suspectsAltered {
+		c.altered = uint64(float64(estimate) * blindCut)
+		c.since = time.Time{}
+	}
+	c.suspectsAltered = true
 }
 
 // succeeded learns from a reply. input is the provider's count of the request; both may be 0.

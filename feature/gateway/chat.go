@@ -3,6 +3,7 @@ package gateway
 import (
 	"encoding/json"
 	"net/http"
+	"slices"
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/internal/jsonscan"
@@ -40,7 +41,7 @@ func (g *gateway) chat(w http.ResponseWriter, r *request) error {
 		}
 		fields := r.fields.Without("messages")
 		options := fields.Object("stream_options")
-		mayAdd := want.Format != strictChat && t.remedy < withoutAdditions
+		mayAdd := want.Format != strictChat && !t.withoutOptions
 		if fields.IsTrue("stream") && !options.IsTrue("include_usage") && mayAdd {
 			fields = fields.With("stream_options", options.With("include_usage", []byte("true")).Encode())
 			p.hideUsage = true
@@ -58,7 +59,7 @@ type chatReply struct {
 	message  merged
 	head     []byte // the fields that every chunk has
 	finished bool
-	counted  bool // the last chunk has only the usage
+	counted  bool // a chunk with only the usage has followed all output
 }
 
 func (c *chatReply) read(body []byte) ([]byte, error) {
@@ -102,8 +103,10 @@ func (c *chatReply) add(e sse.Event, chunk jsonscan.Node) (step, error) {
 	}
 	choice := chunk.Get("choices").First()
 	onlyUsage := !choice.Exists() && chunk.Object("usage").Exists()
-	if chunk.Exists() {
-		c.counted = onlyUsage && c.head != nil
+	if onlyUsage {
+		c.counted = c.head != nil
+	} else if c.counted && continuesReply(choice.Object("delta")) {
+		c.counted = false
 	}
 	if onlyUsage && c.hideUsage {
 		s.out = nil // many programs read choices[0] of every chunk
@@ -124,6 +127,18 @@ func (c *chatReply) add(e sse.Event, chunk jsonscan.Node) (step, error) {
 		c.finished, s.phase = true, complete
 	}
 	return s, c.message.addFields(delta)
+}
+
+// continuesReply reports whether a delta has output. After the usage of a spoken reply, OpenAI sends
+// one more that only says when the audio expires.
+func continuesReply(delta jsonscan.Node) bool {
+	for field := range delta.Children() {
+		isOutput := field.Kind() == '"' && slices.Contains(streamedFields, string(field.Name())) && !jsonscan.IsEmpty(field.JSON())
+		if isOutput || continuesReply(field) {
+			return true
+		}
+	}
+	return false
 }
 
 // withTextContent turns a delta's list of thinking and text parts into the text. Mistral switches

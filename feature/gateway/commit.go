@@ -1,8 +1,10 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"math"
 	"net/http"
 	"slices"
@@ -20,6 +22,9 @@ const (
 	// usageTolerance is the fraction of a request by which the provider's count may differ from
 	// ours before it is reported. A report is a second write.
 	usageTolerance = 50
+	// maxUsageFactor and maxUsageExcess bound the count that later turns learn from. Above it, the
+	// provider has counted a cost of this one call, such as an image or its own search.
+	maxUsageFactor, maxUsageExcess = 2, 1000
 	// maxWriteMessages is the most messages that the store accepts in one write.
 	maxWriteMessages = 1000
 	// maxWriteBytes is the most that a store with default settings may accept in one write.
@@ -41,11 +46,20 @@ func (t *pendingTurn) commit(reply [][]byte, inputTokens uint64) (err error) {
 	defer cancel()
 	// The reply is repaired now, since it gets the record. The input is only if its write fails.
 	messages := slices.Concat(t.input, turn.Storable(reply, "assistant"))
+	if t.reported.Declined() {
+		t.markDeclined(messages)
+	}
 	if t.fork != "" {
 		err = t.commitToFork(ctx, messages)
 	} else {
 		t.keeper.stop()
 		err = t.commitHere(ctx, messages)
+	}
+	if t.reported.Declined() && t.stored {
+		_, failure := retry(ctx, func() (any, error) { return nil, t.withdraw(ctx, len(messages)) })
+		if failure != nil && err == nil {
+			return fmt.Errorf("%w: %v", errNotWithdrawn, failure)
+		}
 	}
 	if err == nil {
 		t.reportUsage(ctx, inputTokens)
@@ -60,6 +74,7 @@ func (t *pendingTurn) reportUsage(ctx context.Context, inputTokens uint64) {
 	if t.Beside > 0 {
 		inputTokens = uint64(float64(inputTokens) * float64(t.Estimate-t.Beside) / float64(t.Estimate))
 	}
+	inputTokens = min(inputTokens, plausibleUsage(cmp.Or(t.Estimate-t.Beside, t.UsedTokens)))
 	differs := max(inputTokens, t.UsedTokens) - min(inputTokens, t.UsedTokens)
 	if inputTokens == 0 || t.UsedTokens == 0 || differs <= inputTokens/usageTolerance {
 		return
@@ -68,6 +83,9 @@ func (t *pendingTurn) reportUsage(ctx context.Context, inputTokens uint64) {
 	// A failure does not concern the caller, and the next turn repeats the report.
 	_, _ = feature.Call(ctx, t.store, http.MethodPost, feature.ContextPath(t.id, "/usage"+turn.Guard(t.Incarnation)), report.Encode())
 }
+
+// plausibleUsage returns the most that a provider counts for text of so many of our tokens.
+func plausibleUsage(estimate uint64) uint64 { return maxUsageFactor*estimate + maxUsageExcess }
 
 // commitHere writes to the context that the window came from.
 func (t *pendingTurn) commitHere(ctx context.Context, messages [][]byte) error {

@@ -16,7 +16,8 @@
 //	losses.go     history that was not read       text.go      the size of the text sent
 //	merge.go      deltas into messages            sse.go       writing events
 //	errors.go     errors as each SDK reads them   metrics.go   what the providers report
-//	outcome.go    how a call ended, for the log
+//	outcome.go    how a call ended, for the log   extras.go    replies as text and tool calls
+//	declined.go   turns that a provider declines  owner.go     the user whose chat it is
 //
 // Package store/turn is the part on the shard's leader, and package family looks after the forks.
 package gateway
@@ -133,6 +134,10 @@ func providerPath(r *http.Request) string {
 func (g *gateway) relayOnly(w http.ResponseWriter, r *request) error {
 	if _, model, _ := strings.Cut(r.URL.Path, "/v1/models/"); strings.Contains(model, "..") {
 		return badRequest(`the name of a model cannot contain ".."`)
+	}
+	if _, ours := parseResponseID(r.fields.Text("previous_response_id")); ours {
+		return unsupported(`field "previous_response_id" is not supported on this route, because the provider does not know ` +
+			`the responses of this server; send the items of the conversation as "input"`)
 	}
 	return g.relayAsSent(w, r, &chatReply{})
 }

@@ -75,6 +75,9 @@ func (g *gateway) newLinkedTurn(ctx context.Context, parent *pendingTurn) (*pend
 	if err != nil {
 		return nil, err
 	}
+	if !parent.owner.owns(info.Metadata) {
+		return nil, errNotOwner
+	}
 	want := parent.want
 	want.Thread, want.MustExist, want.Overlapped = turn.Linked, true, false
 	want.Shortened, want.Forgotten = want.Shortened || parent.HasPurged(), max(want.Forgotten, parent.Forgotten)

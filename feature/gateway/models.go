@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// limitLife is how long a limit is remembered. A server may come back with a larger context.
+	// limitLife is how long a limit or a concession is remembered. A server may come back with a larger context.
 	limitLife = time.Hour
 	// guessLife takes its place for a limit that the provider has not stated.
 	guessLife = 5 * time.Minute
@@ -34,7 +34,13 @@ func (m *models) get(key modelKey, listed uint64) capacity {
 	}
 	if time.Since(model.since) > life || model.limit+model.altered+listed == 0 {
 		// The next guess starts from what has worked, instead of far below it.
-		model = capacity{accepted: model.accepted, suspected: model.suspected, longestReply: model.longestReply}
+		model = capacity{
+			accepted: model.accepted, suspected: model.suspected, longestReply: model.longestReply,
+			suspectsAltered: model.suspectsAltered, concessions: model.concessions, conceded: model.conceded,
+		}
+	}
+	if time.Since(model.conceded) > limitLife {
+		model.concessions = concessions{}
 	}
 	model.listed = listed
 	return model

@@ -53,7 +53,7 @@ func FuzzOverflow(f *testing.F) {
 	f.Fuzz(func(t *testing.T, body []byte, estimate, maxReply uint16) {
 		if o := readOverflow(400, body); o != nil {
 			var c capacity
-			c.rejected(*o, uint64(estimate)+1, uint64(maxReply), maxReply%2 == 0)
+			c.rejected(*o, uint64(estimate)+1, uint64(maxReply), []float64{repeatedCut, blindCut}[maxReply%2])
 			limit, accepts := c.room(uint64(maxReply))
 			require.Positive(t, limit)
 			require.LessOrEqual(t, limit, accepts)
@@ -64,10 +64,10 @@ func FuzzOverflow(f *testing.F) {
 func TestCapacity(t *testing.T) {
 	var c capacity
 	c.succeeded(20_000, 21_000)
-	c.rejected(overflow{}, 22_000, 0, false)
+	c.rejected(overflow{}, 22_000, 0, blindCut)
 	require.EqualValues(t, 21_000, c.limit, "a guess is not below what has worked")
 
-	c.rejected(overflow{limit: 32_000, input: 40_000}, 20_000, 2000, false)
+	c.rejected(overflow{limit: 32_000, input: 40_000}, 20_000, 2000, blindCut)
 	limit, accepts := c.room(2000)
 	require.InDelta(t, 14_500, limit, 500, "the provider counts twice as much, and the reply needs room")
 	require.Equal(t, limit, accepts, "also after a client's own history")
@@ -90,7 +90,7 @@ func TestLongRepliesGetMoreRoom(t *testing.T) {
 
 func TestOnlyLargeRequestsLowerTheScale(t *testing.T) {
 	var c capacity
-	c.rejected(overflow{limit: 3000, input: 3100}, 2500, 200, false)
+	c.rejected(overflow{limit: 3000, input: 3100}, 2500, 200, blindCut)
 	learned, _ := c.room(200)
 
 	c.succeeded(900, 900)
@@ -107,13 +107,38 @@ func TestExpiredGuessIsLearnedAgainAtOnce(t *testing.T) {
 		var known models
 		var c capacity
 		c.succeeded(15_000, 15_000)
-		c.rejected(overflow{}, 17_000, 0, false)
+		c.rejected(overflow{}, 17_000, 0, blindCut)
 		known.put(modelKey{}, c)
 		require.EqualValues(t, 15_000, known.get(modelKey{}, 0).limit)
 		time.Sleep(guessLife + time.Second)
 		c = known.get(modelKey{}, 0)
 		require.Zero(t, c.limit)
-		c.rejected(overflow{}, 20_000, 0, true)
+		c.rejected(overflow{}, 20_000, 0, repeatedCut)
 		require.EqualValues(t, 15_000, c.limit)
 	})
+}
+
+func TestConcessionsExpireWhileTheyAreUsed(t *testing.T) {
+	var m models
+	for age, want := range map[time.Duration]detail{limitLife / 2: plain, limitLife + time.Second: asStored} {
+		var x pendingTurn
+		x.lesson.detail = plain
+		x.model = capacity{concessions: x.lesson, conceded: time.Now().Add(-age)}
+		m.put(modelKey{}, x.learned(0))
+		require.Equal(t, want, m.get(modelKey{}, 0).concessions.detail)
+	}
+}
+
+func TestErrorInsideASuccessHasItsOwnStatus(t *testing.T) {
+	for failure, want := range map[string]int{
+		`{"error":{"code":"422"}}`:                                                422,
+		`{"error":{"code":502,"type":"invalid_request_error"}}`:                   502,
+		`{"choices":[{"error":{"code":400}}]}`:                                    400,
+		`{"error":{"type":"invalid_request_error"}}`:                              400,
+		`{"response":{"error":{"code":"failed_to_download_image"}}}`:              400,
+		`{"error":{"type":"invalid_request_error","code":"rate_limit_exceeded"}}`: 200,
+		`{"error":{"type":"overloaded_error","message":"invalid"}}`:               200,
+	} {
+		require.Equal(t, want, failureStatus(200, []byte(failure)), failure)
+	}
 }

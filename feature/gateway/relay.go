@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net/http"
 	"slices"
@@ -119,7 +120,7 @@ func (x *exchange) finish() error {
 	}
 	// A recorded client has its own history, and its next request brings this turn again.
 	onlyCopyFailed := err != nil && t.want.Mode == turn.Record
-	if err == errPartlyStored || onlyCopyFailed {
+	if err == errPartlyStored || errors.Is(err, errNotWithdrawn) || onlyCopyFailed {
 		x.Warn("a reply was delivered, but not all of its turn was stored", err)
 		return nil
 	}

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/rand"
 	"hash/crc32"
@@ -45,6 +46,7 @@ type request struct {
 	inferred bool   // context comes from Settings.ContextFrom
 	mode     turn.Mode
 	settings jsonscan.Fields // of a new context
+	owner    *owner          // nil unless the settings name one
 	recall   string          // the parameters of recall, as a query
 	model    modelKey
 	maxReply uint64 // 0 if the request sets no limit
@@ -131,6 +133,10 @@ func (r *request) parse(s *Settings) (err error) {
 	if r.settings, err = r.readSettings(); err != nil {
 		return err
 	}
+	if r.owner, err = parseOwner(r.settings); err != nil {
+		return err
+	}
+	r.settings = r.owner.label(r.settings)
 	return r.findContext(s.ContextFrom)
 }
 
@@ -210,7 +216,11 @@ func (r *request) window(format string, overhead ...string) (w turn.Request, err
 		Repairs: true, Digest: uint64(len(r.body))<<32 | uint64(crc32.ChecksumIEEE(r.body)),
 	}
 	for _, name := range overhead {
-		w.Overhead = append(w.Overhead, r.fields.Get(name)...)
+		value := r.fields.Get(name)
+		if name == "tools" {
+			value = withoutDeferred(value, maxToolDepth)
+		}
+		w.Overhead = append(w.Overhead, value...)
 	}
 	options, err := url.ParseQuery(r.Header.Get(headerWindow))
 	valid, recall := err == nil, url.Values{}
@@ -241,4 +251,26 @@ func (r *request) window(format string, overhead ...string) (w turn.Request, err
 			"recall_tokens=N, recall_query, recall_scope and, for Chat Completions, format=openai-strict; join them with &")
 	}
 	return w, nil
+}
+
+// maxToolDepth is how deep tools are nested: in Responses, a namespace has tools of its own.
+const maxToolDepth = 2
+
+// withoutDeferred returns a list of tools without those that the model reads only after a tool search.
+func withoutDeferred(tools []byte, depth int) []byte {
+	if depth == 0 || !bytes.Contains(tools, []byte(`"defer_loading"`)) {
+		return tools
+	}
+	var loaded [][]byte
+	for _, text := range jsonscan.List(tools) {
+		tool := jsonscan.ParseFields(text)
+		if tool.IsTrue("defer_loading") {
+			continue
+		}
+		if nested := tool.Get("tools"); nested != nil {
+			text = tool.With("tools", withoutDeferred(nested, depth-1)).Encode()
+		}
+		loaded = append(loaded, text)
+	}
+	return jsonscan.AppendList(nil, loaded)
 }

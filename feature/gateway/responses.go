@@ -99,7 +99,21 @@ func (r *request) responsesBody(t *pendingTurn, p *responsesReply) [][]byte {
 		p.instructions = bytes.Clone(fields.Get("instructions"))
 		fields, input = fields.Without("instructions"), joined
 	}
+	input = r.withTrigger(input)
 	return fields.Without("input").Around([]byte(`"input":`), input)
+}
+
+// withTrigger adds the "compaction_trigger" that ends a request to its window. No window has one,
+// since it commands only the call that it was sent with.
+func (r *request) withTrigger(input []byte) []byte {
+	if len(r.messages) == 0 {
+		return input
+	}
+	last := r.messages[len(r.messages)-1]
+	if jsonscan.String(jsonscan.Lookup(last, "type")) != "compaction_trigger" {
+		return input
+	}
+	return jsonscan.AppendList(nil, append(jsonscan.List(input), last))
 }
 
 // continues returns the conversation or the response that a request continues, if any.
@@ -133,8 +147,11 @@ func (g *gateway) beginResponse(r *request, p *responsesReply, want turn.Request
 		}
 		return g.beginResolved(r, store, p.conversation, want)
 	}
-	previous, err := findResponse(r.Context(), p.previous, nil)
+	previous, err := findPrevious(r.Context(), p.previous)
 	var t *pendingTurn
+	if err == nil {
+		err = r.owner.check(r.Context(), previous.store, previous.context)
+	}
 	if err == nil {
 		want.Input, err = previous.resolveAfter(r.Context(), want.Input)
 	}
@@ -142,6 +159,9 @@ func (g *gateway) beginResponse(r *request, p *responsesReply, want turn.Request
 		want.After = previous.seq
 		// An equal digest may get a stored reply, which depends on the caller through recall.
 		want.Digest = xxh3.HashSeed(r.body, xxh3.HashString(r.Header.Get(feature.CallerHeader)+r.Header.Get(headerWindow)))
+		if previous.seq == 0 { // a declined opening: there is nothing to fork, so the turn goes to the end
+			want.Mode = turn.Append
+		}
 		t, err = g.begin(r, previous.store, previous.context, want)
 	}
 	if feature.IsMissing(err) {

@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"cmp"
 	"net/http"
+	"slices"
 	"time"
 
+	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/store/turn"
 )
 
@@ -20,20 +22,30 @@ const (
 	maxCuts = 17
 )
 
-// remedy is what a retry leaves out, apart from messages. Each includes those before it.
-type remedy uint8
+// remedies are the blind retries, in the order of what they cost the user. Each reports whether it has
+// changed the request. One that has not is skipped, and the last one repeats.
+var remedies = [...]func(*exchange) bool{
+	(*exchange).dropExtras,        // our stream_options, and all of a reply but its text and tool calls
+	(*exchange).dropResentExtras,  // the same of the client's own history, if that was sent instead
+	(*exchange).dropOmitted,       // the stored messages that a resent history leaves out
+	(*exchange).dropFiles,         // the older files, whose URLs may have expired
+	(*exchange).dropLoopReasoning, // the reasoning of the running tool loop
+	(*exchange).dropHistory,       // older messages
+}
 
-const (
-	// withoutAdditions leaves out what the client has not sent, such as stream_options, or
-	// reasoning that it has removed from its history.
-	withoutAdditions remedy = iota + 1
-	// withoutFiles also leaves out the older files. Their URLs may have expired.
-	withoutFiles
-)
+// concessions are what a request leaves out while it keeps every message.
+type concessions struct {
+	detail         detail
+	withoutOptions bool // the gateway adds no stream_options
+}
 
 // recovery is the state of a turn's retries.
 type recovery struct {
-	remedy       remedy
+	concessions
+	// lesson is the part of them that later turns begin with, if this call succeeds.
+	lesson       concessions
+	withoutFiles bool
+	nextRemedy   int
 	blindRetries int
 	cuts         int
 	filesLeftOut int
@@ -58,34 +70,101 @@ func (x *exchange) retry(o *overflow) bool {
 		return x.retryOverflow(*o)
 	}
 	t.blindRetries++
-	addedMessages := t.Reads == turn.AlteredWindow
-	if addedMessages {
-		t.want.Owner, t.model.altered = turn.OwnerClient, uint64(float64(t.Estimate)*blindCut)
-		t.model.since = time.Time{}
-		t.lost = lostToError
-	}
 	if t.blindRetries > maxBlindRetries || t.restart(x.request.Context()) != nil {
 		return false
 	}
-	chat, isChat := x.proto.(*chatReply)
-	addedOptions := isChat && chat.hideUsage
-	blamesOptions := addedOptions && bytes.Contains(x.failure, []byte("stream_options"))
-	suspectsAdditions := addedMessages || blamesOptions
-	if t.remedy < withoutAdditions && suspectsAdditions {
-		t.remedy = withoutAdditions
+	const last = len(remedies) - 1
+	// Only the gateway can take a message out of the window, so its last chance goes to that.
+	lastChance := t.blindRetries == maxBlindRetries
+	// At this size, only a cut has helped an earlier turn.
+	seemsTooLarge := t.blindRetries > 1 && 0 < t.model.suspected && t.model.ours(t.model.suspected) < t.Estimate
+	if t.Reads == turn.StoredWindow && (lastChance || seemsTooLarge) {
+		t.nextRemedy = last
+	}
+	for t.nextRemedy < last {
+		t.nextRemedy++
+		if remedies[t.nextRemedy-1](x) {
+			return true
+		}
+	}
+	return remedies[last](x)
+}
+
+// concede makes these the concessions of the turn, and reports whether that changes its request.
+func (x *exchange) concede(c concessions) bool {
+	before := slices.Concat(x.prepare()...)
+	x.turn.concessions = c
+	return !bytes.Equal(before, slices.Concat(x.prepare()...))
+}
+
+func (x *exchange) dropExtras() bool {
+	t := x.turn
+	lessDetail := concessions{asResent, t.withoutOptions}
+	if t.detail != asStored { // an earlier turn has chosen it, and it no longer works
+		lessDetail.detail = plainButLoop
+	}
+	// An error that names the field spares the replies.
+	if bytes.Contains(x.failure, []byte("stream_options")) && x.concede(concessions{t.detail, true}) {
+		t.lesson = t.concessions
+		t.nextRemedy--
 		return true
 	}
-	if t.remedy < withoutFiles {
-		t.remedy = withoutFiles
-		x.prepare()
-		if t.filesLeftOut > 0 {
-			t.lost = lostToError
-			return true
-		}
-		if addedOptions {
-			return true
-		}
+	hadExtras := x.concede(lessDetail)
+	if hadExtras {
+		t.lesson = lessDetail
 	}
+	// This is no lesson, since a stream has no usage without the options.
+	hadOptions := x.concede(concessions{t.detail, true})
+	return hadExtras || hadOptions
+}
+
+func (x *exchange) dropResentExtras() bool {
+	x.turn.lesson.detail = plainButLoop
+	_, resent := withoutExtras(x.request.messages, plainButLoop)
+	changed := x.concede(concessions{plainButLoop, true})
+	return changed && resent > 0
+}
+
+func (x *exchange) dropOmitted() bool {
+	t := x.turn
+	t.lesson = t.model.concessions
+	if t.Reads != turn.AlteredWindow {
+		return false
+	}
+	t.want.Owner = turn.OwnerClient
+	t.model.rejectedAltered(t.Estimate)
+	t.lost = lostToError
+	return t.restart(x.request.Context()) == nil
+}
+
+func (x *exchange) dropFiles() bool {
+	t := x.turn
+	if t.withoutFiles {
+		return false
+	}
+	t.withoutFiles = true
+	x.prepare()
+	if t.filesLeftOut == 0 {
+		return false
+	}
+	t.lost = lostToError
+	return true
+}
+
+func (x *exchange) dropLoopReasoning() bool {
+	sent := jsonscan.ParseFields(slices.Concat(x.prepare()...)).Get(x.request.list)
+	if !reasoningName.Match(sent) { // its ids alone are not worth a retry
+		return false
+	}
+	x.turn.lesson.detail = plain
+	return x.concede(concessions{plain, true})
+}
+
+func (x *exchange) dropHistory() bool {
+	t := x.turn
+	t.detail = plainButLoop
+	t.withoutFiles = true
+	t.lesson = concessions{} // they have not helped, and may even be the cause
 	t.lost = lostToError
 	return x.cut(overflow{})
 }
@@ -108,13 +187,7 @@ func (x *exchange) retryOverflow(o overflow) bool {
 // text model in that way. An outage looks the same, so no message is cut.
 func (x *exchange) retryWithoutFiles() bool {
 	t := x.turn
-	if t.remedy == withoutFiles || t.restart(x.request.Context()) != nil {
-		return false
-	}
-	t.remedy = withoutFiles
-	t.lost = lostToError
-	x.prepare()
-	return t.filesLeftOut > 0
+	return !t.withoutFiles && t.restart(x.request.Context()) == nil && x.dropFiles()
 }
 
 // cut gives the turn a smaller window. It reports false if the newest messages are all that is left.
@@ -132,7 +205,7 @@ func (x *exchange) cut(o overflow) bool {
 		return false
 	}
 	t.model.fixed = t.Fixed
-	t.model.rejected(o, before, maxReply, t.cuts > 0)
+	t.model.rejected(o, before, maxReply, t.shareToKeep())
 	t.cuts++
 	limit, _ := t.model.room(maxReply)
 	limit = min(limit, max(uint64(float64(before)*leastCut), 1))
@@ -160,11 +233,31 @@ func (x *exchange) cut(o overflow) bool {
 	return true
 }
 
+// shareToKeep returns the share of the request that the next cut keeps, unless the error has numbers.
+func (r *recovery) shareToKeep() float64 {
+	share := repeatedCut
+	if r.cuts == 0 {
+		share = blindCut
+	}
+	// The last retry cuts as far as all would have, had other remedies not taken their place.
+	for n := r.cuts + 1; n < maxBlindRetries && r.blindRetries == maxBlindRetries; n++ {
+		share *= repeatedCut
+	}
+	return share
+}
+
 // learned returns what is known of the model once it has replied. input is the provider's count of
 // the request, or 0.
 func (t *pendingTurn) learned(input uint64) capacity {
 	model := t.model
 	model.longestReply = max(model.longestReply, t.reported.Usage.Output)
+	if t.lesson != model.concessions {
+		model.concessions = t.lesson
+		model.conceded = time.Now()
+	}
+	if t.Estimate > 0 && input > plausibleUsage(t.Estimate) {
+		input = 0
+	}
 	if t.filesLeftOut == 0 && !t.dropped { // otherwise our estimate includes what the model has not read
 		model.succeeded(t.Estimate, input)
 	}

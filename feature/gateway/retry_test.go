@@ -67,7 +67,7 @@ func TestGatewayOutlivesErrorsOfAnyWording(t *testing.T) {
 						require.Contains(g.T, g.body(), fmt.Sprint("q", max(i-2, 0), " "))
 					}
 					require.Len(g.T, g.logged(id, ""), 20)
-					require.Contains(g.T, []int{1, 2, 3}, *rejected)
+					require.Contains(g.T, []int{1, 2, 3, 4}, *rejected, "in two turns, each with and without extras")
 				})
 			}
 		}

@@ -116,9 +116,9 @@ func (r *request) readSettings() (jsonscan.Fields, error) {
 		return nil, nil
 	}
 	settings := jsonscan.ParseFields(text)
-	unknown := settings.Without("metadata", "ttl_seconds", "policy", "token_budget", "trigger_ratio", "token_estimator")
+	unknown := settings.Without("owner", "metadata", "ttl_seconds", "policy", "token_budget", "trigger_ratio", "token_estimator")
 	if settings == nil || len(unknown) > 0 {
-		return nil, badRequest("the header " + headerSettings + " must be a JSON object with any of metadata, ttl_seconds, policy, " +
+		return nil, badRequest("the header " + headerSettings + " must be a JSON object with any of owner, metadata, ttl_seconds, policy, " +
 			"token_budget, trigger_ratio and token_estimator")
 	}
 	return settings, nil
@@ -146,6 +146,9 @@ func (g *gateway) storeFor(r *request, id string, create bool) (*client.Client, 
 		// Metadata decides whose list a context is in, and which other tokens reach it.
 		return nil, feature.Reject(http.StatusForbidden, client.ErrForbidden,
 			"a token cannot choose the settings of a context; leave out the header "+headerSettings)
+	}
+	if err == nil {
+		return store, r.owner.check(r.Context(), store, id)
 	}
 	if !create || !errors.Is(err, client.ErrNotFound) {
 		return store, err

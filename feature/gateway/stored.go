@@ -19,6 +19,7 @@ import (
 	"github.com/fastpaca/context-store/feature/conversations/items"
 	"github.com/fastpaca/context-store/feature/family"
 	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/store/turn"
 )
 
 // A response is a run of messages in a context: its input items, then its output items. The last
@@ -92,16 +93,20 @@ func responseRecord(inputs, outputs int, fields jsonscan.Fields) []byte {
 
 // storedResponse is a response that was found.
 type storedResponse struct {
-	store   *client.Client
-	context string
-	seq     uint64 // of its last item
-	record  jsonscan.Fields
-	info    *client.Info // of its context; set by openResponse
+	store    *client.Client
+	context  string
+	seq      uint64 // of its last item
+	record   jsonscan.Fields
+	declined bool
+	info     *client.Info // of its context; set by openResponse
 }
+
+// The parameters of a page of messages. The steps of a reply stay apart, since a whole run can be huge.
+const liveView, wholeLog = "&view=live&steps=true", ""
 
 // findResponse looks a response up with the caller's rights to its context. store is the caller's
 // client, or nil on a route that Generates.
-func findResponse(ctx context.Context, text string, store *client.Client) (_ *storedResponse, err error) {
+func findResponse(ctx context.Context, text string, store *client.Client, view string) (_ *storedResponse, err error) {
 	id, ok := parseResponseID(text)
 	if !ok {
 		return nil, errNoResponse
@@ -113,7 +118,7 @@ func findResponse(ctx context.Context, text string, store *client.Client) (_ *st
 	}
 	quoted := quote(id.String())
 	for from, limit := id.from+1, uint64(4); from > 0 && limit <= responseSearchMax; limit *= 2 {
-		query := fmt.Sprintf("/messages?view=live&from_seq=%d&limit=%d", from, limit)
+		query := fmt.Sprintf("/messages?from_seq=%d&limit=%d%s", from, limit, view)
 		body, err := feature.Call(ctx, store, http.MethodGet, feature.ContextPath(id.context, query), nil)
 		if err != nil {
 			return nil, err
@@ -122,7 +127,7 @@ func findResponse(ctx context.Context, text string, store *client.Client) (_ *st
 		for _, text := range jsonscan.List(page.Get("messages")) {
 			m := jsonscan.ParseFields(text)
 			if record := m.Object("metadata").Object("response"); bytes.Equal(record.Object("fields").Get("id"), quoted) {
-				return &storedResponse{store: store, context: id.context, seq: m.Number("seq"), record: record}, nil
+				return &storedResponse{store: store, context: id.context, seq: m.Number("seq"), record: record, declined: turn.IsDeclined(text)}, nil
 			}
 		}
 		from = page.Number("next_seq")
@@ -133,12 +138,16 @@ func findResponse(ctx context.Context, text string, store *client.Client) (_ *st
 // openResponse finds the response id in a context that is not deleted. It also returns the live ones
 // among its items: the output, or for a DELETE the input too.
 func openResponse(r *http.Request, id string, store *client.Client) (*storedResponse, []jsonscan.Fields, error) {
-	s, err := findResponse(r.Context(), id, store)
+	owner, err := parseOwner(jsonscan.ParseFields(decodeHeader(r.Header.Get(headerSettings))))
+	if err != nil {
+		return nil, nil, err
+	}
+	s, err := findResponse(r.Context(), id, store, liveView)
 	if err == nil {
 		s.info, err = s.store.Conversation(s.context).Info(r.Context())
 	}
-	deleted := err == nil && s.info.Status == family.StatusDeleted
-	if feature.IsMissing(err) || deleted {
+	hidden := err == nil && (s.info.Status == family.StatusDeleted || !owner.owns(s.info.Metadata))
+	if feature.IsMissing(err) || hidden {
 		err = errNoResponse
 	}
 	if err != nil {

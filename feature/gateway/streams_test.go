@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/fastpaca/context-store/internal/convtest"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/sse"
 )
@@ -74,6 +75,13 @@ var streamCases = []struct {
 	{0, events(`{"choices":[{"delta":{"content":"a"}}]}`, "[DONE]"), ""},
 	{0, events(`{"choices":[{"delta":{"content":"a"}}],"usage":{}}`, "[DONE]"), ""},
 	{0, events(`{"choices":[{"delta":{"content":"a"}}]}`, `{"choices":[],"usage":{}}`, "[DONE]"), `{"role":"assistant","content":"a"}`},
+	{0, events(`{"choices":[{"delta":{"content":"a"}}]}`, `{"choices":[],"usage":{}}`, `{"choices":[{"delta":{"content":"b"}}]}`, "[DONE]"), ""},
+	{0, events(`{"choices":[{"delta":{"audio":{"transcript":"a"}}}]}`, `{"choices":[],"usage":{}}`, `{"choices":[{"delta":{"audio":{"expires_at":1}}}]}`, "[DONE]"),
+		`{"role":"assistant","content":"","audio":{"transcript":"a","expires_at":1}}`},
+	{1, events(`{"type":"message_start"}`, `{"type":"content_block_start","index":0,"content_block":{"type":"thinking"}}`,
+		`{"type":"content_block_stop","index":0,"incomplete":true}`, `{"type":"content_block_start","index":0,"content_block":{"type":"fallback"}}`,
+		`{"type":"content_block_start","index":1,"content_block":{"type":"text"}}`, `{"type":"content_block_delta","index":1,"delta":{"text":"a"}}`,
+		`{"type":"message_stop"}`), `{"role":"assistant","content":[{"type":"fallback"},{"type":"text","text":"a"}]}`},
 }
 
 func TestStreamsBecomeMessages(t *testing.T) {
@@ -106,6 +114,22 @@ func FuzzResponseID(f *testing.F) {
 		if id, ok := parseResponseID(text); ok {
 			again, _ := parseResponseID(id.String())
 			require.Equal(t, id, again)
+		}
+	})
+}
+
+func FuzzWithoutExtras(f *testing.F) {
+	for _, sample := range convtest.Samples() {
+		f.Add([]byte(sample.Message))
+	}
+	f.Fuzz(func(t *testing.T, text []byte) {
+		fields := jsonscan.ParseFields(text)
+		for _, d := range []detail{plainButLoop, plain} {
+			kept, _ := withoutExtras([][]byte{fields.Encode()}, d)
+			require.True(t, json.Valid(jsonscan.AppendList(nil, kept)))
+			if fields.Text("role") == "user" {
+				require.Equal(t, [][]byte{fields.Encode()}, kept)
+			}
 		}
 	})
 }

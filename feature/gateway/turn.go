@@ -51,10 +51,13 @@ type pendingTurn struct {
 	settings jsonscan.Fields // of its context, if that has to be created
 	// budgetChosen says that the caller has put the token_budget there.
 	budgetChosen bool
+	owner        *owner
 
 	turn.Window
 	response []byte   // of the POST; Window.Fields is a part of it
 	input    [][]byte // the messages to store before the reply
+	// storedQuestion is the last message of a request that has nothing new.
+	storedQuestion turn.Print
 	// fork is the id of the context that gets the turn, if that is a turn.Fork. source is the
 	// context that it began in, until the turn has ended there.
 	fork, source string
@@ -115,7 +118,7 @@ func (g *gateway) placeTurn(r *request, store *client.Client, id string, want tu
 			want.Fit = turn.CutResults
 		}
 	}
-	t = &pendingTurn{store: store, id: id, want: want, recall: r.recall, settings: encodeDefaults(want.New), forks: g.Forks}
+	t = &pendingTurn{store: store, id: id, want: want, recall: r.recall, owner: r.owner, settings: encodeDefaults(want.New), forks: g.Forks}
 	t.model, t.budgetChosen = model, r.settings.Get("token_budget") != nil
 	for _, f := range r.settings {
 		t.settings = t.settings.With(f.Name, f.Value)
@@ -194,6 +197,9 @@ func (t *pendingTurn) start(ctx context.Context) (err error) {
 		if t.Window, err = t.awaitWindow(ctx); err != nil {
 			return err
 		}
+		if err = t.owner.confirm(ctx, t.store, t.id, t.Incarnation); err != nil {
+			return err
+		}
 		// During an upgrade, the context gets the server's estimator instead.
 		if !t.KnowsEstimator && t.settings.Text("token_estimator") == t.want.New.Estimator {
 			t.settings = t.settings.Without("token_estimator")
@@ -264,6 +270,9 @@ func (t *pendingTurn) hold(ctx context.Context) (err error) {
 		}
 	}
 	t.input = append(t.input, t.Unpurged(t.want.Input, t.First)...)
+	if len(t.input) == 0 && t.First > 0 && t.Cut == 0 {
+		t.storedQuestion = turn.Fingerprint(t.want.Input[t.First-1])
+	}
 	if t.want.Format == "responses" {
 		if err := setFreshIDs(t.input); err != nil {
 			return err

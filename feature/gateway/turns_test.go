@@ -255,11 +255,13 @@ func TestInstructionsToolsAndUsage(t *testing.T) {
 			require.Equal(g.T, 422, g.try(path, id, tools(1100), "b").Status)
 		})
 		g.each("usage", func(g *rig, path, id string) {
-			for _, stream := range []bool{false, true} {
-				id += "-next"
-				g.Next(func(r *testnode.Reply) { r.Usage = 5000; r.Say("b") })
-				g.turn(path, id, doc{"stream": stream}, "a")
-				require.InDelta(g.T, 5000, g.OK("GET", contextPath(id), nil).Body()["used_tokens"], 20)
+			for reported, learned := range map[int]int{900: 900, 5000: 1002} {
+				for _, stream := range []bool{false, true} {
+					id += "-next"
+					g.Next(func(r *testnode.Reply) { r.Usage = reported; r.Say("b") })
+					g.turn(path, id, doc{"stream": stream}, "a")
+					require.InDelta(g.T, learned, g.OK("GET", contextPath(id), nil).Body()["used_tokens"], 20)
+				}
 			}
 		})
 	})

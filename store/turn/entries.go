@@ -24,6 +24,8 @@ type Log interface {
 type entry struct {
 	Print
 	at uint64 // its place, or one more than its index in the request
+	// answered says that an empty reply follows it.
+	answered bool
 }
 
 // entries is a list of messages that is read on demand, newest first. It ends with an entry for the
@@ -43,7 +45,7 @@ func sentEntries(sent []Print) entries {
 		if at == 1 {
 			return entry{}
 		}
-		return entry{sent[at-2], at - 1}
+		return entry{Print: sent[at-2], at: at - 1}
 	}
 	return entries{list: make([]entry, 0, len(sent)+1), older: older, next: uint64(len(sent)) + 1, limit: len(sent) + 1}
 }
@@ -54,13 +56,14 @@ func storedEntries(log Log) entries {
 		if place == 0 {
 			return entry{}
 		}
-		return entry{log.Shown(place), place}
+		return entry{Print: log.Shown(place), at: place}
 	}
 	return entries{older: older, next: log.Last() + 1, limit: MaxCompared}
 }
 
 // has reports whether entry i, which has i others after it, is a message.
 func (l *entries) has(i int) bool {
+	answered := false
 	for len(l.list) <= i && l.next > 0 {
 		var e entry
 		if l.limit > 0 {
@@ -68,7 +71,10 @@ func (l *entries) has(i int) bool {
 		}
 		l.next = e.at
 		l.limit--
+		answered = answered || e.empty
 		if e.hash != 0 || e.at == 0 {
+			e.answered = answered
+			answered = false
 			l.list = append(l.list, e)
 		} else if e.sealed && len(l.list) > 0 {
 			l.list[len(l.list)-1].sealed = true // an item of reasoning belongs to the next item

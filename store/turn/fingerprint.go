@@ -33,13 +33,14 @@ type Print struct {
 	// reasoning, or an empty reply.
 	hash uint64
 	// arguments is the hash of the arguments of its tool calls. A call is the same call after the
-	// client has repaired them.
+	// client has repaired them. Of a system message, it is the hash of the text.
 	arguments uint64
 	reply     bool // the model has written it
 	step      bool // it has a tool call or result
 	empty     bool // it is blank, and the model has written it
 	sealed    bool // it has encrypted or signed reasoning, which a provider may reject later
 	erased    bool // it is the placeholder of a purged message
+	declined  bool // see MarkDeclined
 	guessed   bool // it is a Version that may belong to another message, and counts only after a purge
 }
 
@@ -53,9 +54,8 @@ func (f *fingerprinter) of(json []byte) (print Print) {
 		return Print{}
 	}
 	// An item that changes settings is read as a system message, but has no role and is no prompt.
-	if m.Role == message.RoleSystem && !m.RoleRaw.None() {
-		return Print{}
-	}
+	isPrompt := m.Role == message.RoleSystem && !m.RoleRaw.None()
+	print.declined = IsDeclined(json)
 	f.text = f.text[:0]
 	var hash uint64
 	for i := range m.Parts {
@@ -77,9 +77,11 @@ func (f *fingerprinter) of(json []byte) (print Print) {
 	print.reply = m.Role == message.RoleAssistant || isOutputItem
 	print.step = m.Has(message.KindCall) || m.Has(message.KindResult)
 	text := bytes.TrimSpace(f.text)
-	// Local models write their reasoning into the text, and clients strip it.
-	if _, rest, closed := bytes.Cut(text, []byte("</think>")); print.reply && closed {
-		text = bytes.TrimSpace(rest)
+	if isPrompt {
+		return Print{arguments: hash + hashText(text), declined: print.declined}
+	}
+	if print.reply {
+		text = afterReasoning(text)
 	}
 	if print.reply && hash == 0 && len(text) == 0 {
 		return Print{empty: true, sealed: print.sealed}
@@ -89,6 +91,14 @@ func (f *fingerprinter) of(json []byte) (print Print) {
 		print.hash |= 1
 	}
 	return print
+}
+
+// afterReasoning strips the reasoning that local models write into their text, as clients do.
+func afterReasoning(text []byte) []byte {
+	if _, rest, closed := bytes.Cut(text, []byte("</think>")); closed {
+		return bytes.TrimSpace(rest)
+	}
+	return text
 }
 
 // isReplyHash reports whether Print.hash is that of a reply.

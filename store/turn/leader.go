@@ -30,6 +30,7 @@ type Leader struct {
 
 	sideTurns Memory[sideTurn] // the newest of each linked context
 	responses Memory[string]   // see NoteResponse
+	retold    Memory[bool]     // see hasRetold
 	// roomsAtEnd has the room of the running turns that may make a summary due, by context.
 	roomsAtEnd Memory[uint64]
 }

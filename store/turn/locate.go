@@ -136,6 +136,9 @@ func (t *start) match() (Result, error) {
 			result = again
 		}
 	}
+	if !result.Differs && !t.isClientsThread() {
+		result.Differs = !t.hasRetold(log, result.Retold)
+	}
 	for _, version := range result.Versions {
 		t.leader.memory.Put(log.resentKey(version.Place), version.Print)
 	}

@@ -52,7 +52,11 @@ func (l *storedLog) Former(place uint64) (print Print, purged bool) {
 		memory := &l.leader.memory
 		return cmp.Or(memory.Get(l.readKey(place)), memory.Get(expectedKey(l.op.ID, place)), l.Resent(place)), true
 	}
-	return l.print(place), false
+	print = l.print(place)
+	if print.declined { // the client may send it again
+		return Print{}, false
+	}
+	return print, false
 }
 
 func (l *storedLog) Resent(place uint64) Print {

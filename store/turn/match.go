@@ -73,6 +73,8 @@ type Result struct {
 	Differs bool
 	// Omits says that it has left out older messages, tool steps or sealed reasoning.
 	Omits bool
+	// Retold are the replies that it has sent in the place of tool steps.
+	Retold []Retold
 	// Versions are for Log.Resent.
 	Versions []Version
 }
@@ -84,6 +86,7 @@ type matcher struct {
 	Options
 	Result
 	log          Log
+	request      []Print // with the blank messages, which sent lacks
 	sent, stored entries
 	prefill      int             // counts the replies that end the request, which the model has not written
 	quoted       int             // the newest sent reply that has input after it
@@ -97,7 +100,7 @@ type matcher struct {
 
 // Match compares the messages of a request with the stored history.
 func Match(sent []Print, log Log, o Options) Result {
-	m := &matcher{Options: o, log: log, sent: sentEntries(sent), stored: storedEntries(log)}
+	m := &matcher{Options: o, log: log, request: sent, sent: sentEntries(sent), stored: storedEntries(log)}
 	m.stored.list = make([]entry, 0, min(len(sent), MaxCompared)+certain)
 	for m.sent.get(m.prefill).reply {
 		m.prefill++
@@ -122,7 +125,7 @@ func Match(sent []Print, log Log, o Options) Result {
 		m.review(at)
 	}
 	if m.First > 0 && m.Cut == 0 {
-		m.passEmptyReplies(at, sent)
+		m.passEmptyReplies(at)
 	}
 	return m.Result
 }
@@ -141,9 +144,9 @@ func MatchRetry(sent []Print, log Log) Result {
 }
 
 // passEmptyReplies moves First past the copies of the empty replies that are stored after a point.
-func (m *matcher) passEmptyReplies(at point, sent []Print) {
+func (m *matcher) passEmptyReplies(at point) {
 	from, to := m.placesAfter(at.j)
-	for place := from; place <= to && m.First < len(sent)-1 && sent[m.First].empty; place++ {
+	for place := from; place <= to && m.First < len(m.request)-1 && m.request[m.First].empty; place++ {
 		if m.log.Down(place) == place && m.log.Shown(place).empty {
 			m.First++
 		}
@@ -155,6 +158,10 @@ func (m *matcher) findPoint() (at point, found bool) {
 		return point{}, false
 	}
 	if !m.Quotes {
+		if at, found = m.sharedEmptyReply(); found {
+			m.Quotes = true
+			return m.extend(at), true
+		}
 		if at, found = m.repeatedInput(); found {
 			return at, true
 		}
@@ -330,6 +337,24 @@ func (m *matcher) sharedReply() (at point, found bool) {
 		uniqueReply := best == 1 && len(m.sent.with(hash)) == 1 && !greets
 		if best > 1 || uniqueReply {
 			return at, true
+		}
+	}
+	return point{}, false
+}
+
+// sharedEmptyReply finds the point for a history whose replies are all empty: after the newest
+// question that has one in both lists.
+func (m *matcher) sharedEmptyReply() (at point, found bool) {
+	for i := m.prefill + 1; m.sent.has(i) && m.work < maxWork; i++ {
+		if !m.sent.list[i].answered {
+			continue
+		}
+		for _, j := range m.stored.with(m.sent.list[i].hash) {
+			m.work++
+			// Mere reasoning is blank too, but the rest of its reply follows it.
+			if m.stored.list[j].answered && !m.stored.get(j-1).reply {
+				return point{i, j}, true
+			}
 		}
 	}
 	return point{}, false
@@ -521,7 +546,7 @@ func (m *matcher) checkInput(at point) {
 // supersedes reports whether the request replaces the stored messages after a point.
 func (m *matcher) supersedes(at point) bool {
 	switch {
-	case m.stored.firstReply(0) >= at.j:
+	case !m.hasReplyAfter(at.j):
 		return false // another writer has added them
 	case at.i == 0:
 		return true // regenerate
@@ -530,6 +555,11 @@ func (m *matcher) supersedes(at point) bool {
 	}
 	// Another question, or the client's version of a reply. A reply that it leaves out stays.
 	return !m.stored.list[at.j-1].reply || m.sent.list[at.i-1].reply || m.editsPurgedInput(at)
+}
+
+// hasReplyAfter reports whether any of the entries after stored entry j is a reply, or has got an empty one.
+func (m *matcher) hasReplyAfter(j int) bool {
+	return slices.ContainsFunc(m.stored.list[:j], func(e entry) bool { return e.reply || e.answered })
 }
 
 // editsPurgedInput reports whether the request has new input where other input was purged.

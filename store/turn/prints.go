@@ -115,6 +115,9 @@ func (p Print) IsErased() bool { return p.erased }
 // IsReply reports whether the model has written the message, and it is not blank.
 func (p Print) IsReply() bool { return p.reply }
 
+// IsPrompt reports whether the message is a system message, which is blank.
+func (p Print) IsPrompt() bool { return p.hash == 0 && p.arguments != 0 }
+
 // asks reports whether the message is a question: neither blank, a reply nor a tool step.
 func (p Print) asks() bool { return p.hash != 0 && !p.reply && !p.step }
 

@@ -114,6 +114,7 @@ func (m *matcher) judge(g gap) {
 	live := map[uint64]bool{}                         // the texts of the live slots
 	stale := map[uint64]bool{}                        // deleted or replaced through the API
 	var steps, replies, questions, blanks, purged int // the first three count what the client lacks
+	prompts := map[uint64]bool{}                      // the texts of the system messages, also of stale ones
 	forgotten := 0
 	discarded := false // the client has discarded the reply to the newest slot
 	for place := max(g.placeFrom, g.placeEnd-min(g.placeEnd, MaxCompared)); place < g.placeEnd; place++ {
@@ -133,6 +134,7 @@ func (m *matcher) judge(g gap) {
 			continue
 		}
 		stale[former.hash] = true
+		prompts[former.arguments] = true
 		if m.log.Down(place) != place {
 			isUnsentReply := len(slots) > 0 && former.reply && !sentHashes[former.hash]
 			discarded = discarded || isUnsentReply
@@ -142,6 +144,7 @@ func (m *matcher) judge(g gap) {
 		shown := m.log.Shown(place)
 		if shown.hash == 0 {
 			blanks++
+			prompts[shown.arguments] = true
 			continue
 		}
 		slots = append(slots, slot{shown, place, false})
@@ -172,12 +175,19 @@ func (m *matcher) judge(g gap) {
 			m.Purged = append(m.Purged, int(e.at)-1)
 		case stale[e.hash]:
 		case steps > 0 && e.reply && !e.step: // a chat UI's texts around tool calls
+			if purged == 0 { // otherwise it may be joined with a purged text
+				m.Retold = append(m.Retold, Retold{Index: int(e.at) - 1, From: g.placeFrom, End: g.placeEnd})
+			}
 		default:
 			m.Differs = true
 			if len(slots) == 0 {
 				m.unplaced = append(m.unplaced, e)
 			}
 		}
+	}
+	isNewPrompt := func(p Print) bool { return p.IsPrompt() && !prompts[p.arguments] }
+	if purged == 0 && slices.ContainsFunc(m.request[g.sentFrom-1:g.sentEnd-1], isNewPrompt) {
+		m.Differs = true
 	}
 	// A request may begin anywhere in the history.
 	lacksPlainReply := replies > 0 && steps == 0

@@ -73,10 +73,10 @@ func (t *start) selectStored(r *window.Request, input [][]byte) error {
 		r.Budget = noBudget
 		r.Turn.Limit = min(cmp.Or(t.Limit, noBudget), r.Turn.Tokens+budget)
 	}
-	if err := t.build(r); err != nil {
+	reported := t.op.View.Ext.Usage
+	if err := t.buildCalibrated(r); err != nil {
 		return err
 	}
-	t.out.UsedTokens = t.op.Window.Used()
 	t.noteBudget(r)
 	lacks, err := t.lacksResent(r, &stored)
 	if err != nil {
@@ -102,6 +102,7 @@ func (t *start) selectStored(r *window.Request, input [][]byte) error {
 	if err := t.addRecall(r); err != nil {
 		return err
 	}
+	t.out.UsedTokens = t.usedTokens(reported)
 	t.recordStored(r)
 	t.out.selected = &t.op.Window
 	return nil
@@ -170,7 +171,6 @@ func (t *start) addRecall(r *window.Request) error {
 	}
 	t.op.Window.QuoteInTurn(quotation)
 	t.measure(r)
-	t.out.UsedTokens = t.op.Window.Used()
 	return nil
 }
 

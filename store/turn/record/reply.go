@@ -55,6 +55,12 @@ func (r *Reply) Read(data jsonscan.Node) {
 	}
 }
 
+// Declined reports whether the provider has stopped the reply for its content. Some servers add the
+// category to "content_filter".
+func (r *Reply) Declined() bool {
+	return r.Finish == "refusal" || strings.HasPrefix(r.Finish, "content_filter")
+}
+
 // SetModel names the model. Call it with that of the request, for providers that name none.
 func (r *Reply) SetModel(model string) { r.Model = clip(model) }
 

@@ -100,7 +100,7 @@ func replyAnthropic(x *Exchange) (whole Doc, events []Doc) {
 	case len(x.reply.Calls) > 0:
 		stop = "tool_use"
 	}
-	blocks := anthropicBlocks(x.reply)
+	blocks := append([]Doc{}, anthropicBlocks(x.reply)...)
 	usage := Doc{"input_tokens": x.Tokens, "output_tokens": 10}
 	head := Doc{"id": "msg_" + x.id, "type": "message", "role": "assistant", "model": x.body["model"], "content": []Doc{}, "usage": usage}
 	events = append(events, Doc{"type": "message_start", "message": head})

@@ -90,7 +90,7 @@ func replyResponses(x *Exchange) (whole Doc, events []Doc) {
 		events = append(events, With(fields, Doc{"type": "response." + kind, "sequence_number": len(events)}))
 	}
 	emit("created", Doc{"response": head})
-	var output []Doc
+	output := []Doc{}
 	if x.reply.Text != "" {
 		part := Doc{"type": "output_text", "text": x.reply.Text, "annotations": []Doc{}}
 		item := Doc{"type": "message", "id": "msg_" + x.id, "role": "assistant", "status": "completed", "content": []Doc{part}}

@@ -3,6 +3,7 @@ package testnode
 import (
 	"encoding/json"
 	"maps"
+	"slices"
 	"strings"
 )
 
@@ -53,3 +54,16 @@ func With(object, fields Doc) Doc {
 
 // Words returns text of about n tokens.
 func Words(n int) string { return strings.Repeat(" word", n) }
+
+// eachObject visits the objects in a decoded value, the inner ones first, in a fixed order.
+func eachObject(name string, value any, visit func(name string, object Doc)) {
+	for _, element := range docs(value) {
+		eachObject(name, element, visit)
+	}
+	if object, ok := value.(Doc); ok {
+		for _, field := range slices.Sorted(maps.Keys(object)) {
+			eachObject(field, object[field], visit)
+		}
+		visit(name, object)
+	}
+}

@@ -177,6 +177,11 @@ func (p *Provider) respond(w http.ResponseWriter, api *API, x *Exchange) {
 		}
 		p.mu.Unlock()
 	}
+	api.write(w, x, whole, events)
+}
+
+// write sends the result of API.reply in the form that the request has asked for.
+func (api *API) write(w http.ResponseWriter, x *Exchange, whole Doc, events []Doc) {
 	if x.body["stream"] != true {
 		writeJSON(w, http.StatusOK, whole)
 		return

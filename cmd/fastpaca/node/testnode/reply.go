@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"slices"
 )
 
 // Reply writes a response in the protocol of the request.
@@ -88,6 +89,22 @@ func (r *Reply) Say(text string) {
 	default:
 		r.Event("response.completed", Doc{"response": whole})
 	}
+}
+
+// Send sends a whole message as a Model would. change, unless nil, may first alter each object of the
+// response, and gets the name of the field that has it.
+func (r *Reply) Send(m Message, change func(name string, object Doc)) {
+	api := APIs[slices.Index(Paths, r.URL.Path)]
+	x := &Exchange{id: fmt.Sprintf("%024d", r.Number), body: r.Body(), Tokens: r.Usage, reply: m}
+	whole, events := api.reply(x)
+	if change != nil {
+		var copies []any // the events share objects
+		_ = json.Unmarshal([]byte(JSON(append(events, whole))), &copies)
+		eachObject("", copies, change)
+		whole = copies[len(events)].(Doc)
+		events = docs(copies[:len(events)])
+	}
+	api.write(r.W, x, whole, events)
 }
 
 // FailWith returns a script that sends this response, with pairs of header names and values.

@@ -1,0 +1,141 @@
+package gateway
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/internal/message"
+	"github.com/fastpaca/context-store/store/turn"
+	"github.com/fastpaca/context-store/store/turn/record"
+)
+
+// A provider that declines a turn also declines every later request that has it. So the turn is stored,
+// and then taken out of the live view, while it still has the lock. If the node fails between these
+// two writes, the next refusal takes out both turns.
+
+// declinedReach is how many messages beyond its own a declined turn looks at.
+const declinedReach = 200
+
+var errNotWithdrawn = errors.New("a declined turn is still in the live view, until the provider declines the next one")
+
+// markDeclined marks those of a turn's messages that will leave the live view.
+func (t *pendingTurn) markDeclined(messages [][]byte) {
+	from := startOfQuestion(t.input)
+	// Like one that has failed, a declined edit or regeneration replaces nothing.
+	if t.Cut > 0 && t.Place != turn.Fork {
+		from = 0
+		t.Cut = 0
+		t.Place = turn.Here
+	}
+	for i := from; i < len(messages); i++ {
+		messages[i] = turn.MarkDeclined(messages[i])
+	}
+}
+
+// startOfQuestion returns the index of the input that the model was to reply to: the newest questions
+// or tool results. The instructions and the history before it stay.
+func startOfQuestion(input [][]byte) int {
+	isReply := func(i int) bool { return turn.Fingerprint(input[i]).IsReply() }
+	start, first := len(input), countInstructions(input)
+	for start > first && isReply(start-1) { // a prefill
+		start--
+	}
+	for start > first && !isReply(start-1) {
+		start--
+	}
+	return start
+}
+
+// withdraw takes the declined messages out of the live view. The turn has stored so many.
+func (t *pendingTurn) withdraw(ctx context.Context, stored int) error {
+	call := func(method, below string, body []byte) ([]byte, error) {
+		return feature.Call(ctx, t.store, method, feature.ContextPath(t.id, below), body)
+	}
+	var page jsonscan.Fields
+	for _, count := range []int{stored + declinedReach, stored} {
+		below := fmt.Sprintf("/messages?from_seq=-%d&limit=%[1]d%s", min(count, turn.MaxCompared), liveView)
+		body, err := call(http.MethodGet, below, nil)
+		if err != nil {
+			return err
+		}
+		page = jsonscan.ParseFields(body)
+		if page.Get("next_seq") == nil { // otherwise large older messages have filled the page
+			break
+		}
+	}
+	live := jsonscan.List(page.Get("messages"))
+	declined := findDeclined(live, t.storedQuestion)
+	if len(declined) == 0 {
+		return nil
+	}
+	endsView := declined[0]+len(declined) == len(live) && page.Get("next_seq") == nil
+	if endsView {
+		rewrite := jsonscan.Fields{{"from_seq", encodeNumber(message.SeqOf(live[declined[0]]))}, {"if_version", page.Get("version")}}
+		_, err := call(http.MethodPost, "/rewrite"+turn.Guard(t.Incarnation), rewrite.Encode())
+		if !errors.Is(err, client.ErrConflict) {
+			return err
+		}
+	}
+	// Another writer has appended, and a rewrite would take its messages too.
+	for _, i := range declined {
+		if _, err := call(http.MethodDelete, fmt.Sprint("/messages?seq=", message.SeqOf(live[i])), nil); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// findDeclined returns the indexes of the declined messages at the end of a live view, in ascending
+// order. storedQuestion is that of the turn.
+func findDeclined(live [][]byte, storedQuestion turn.Print) (indexes []int) {
+	lacksQuestion := false // of a declined reply that an earlier release has stored without marks
+	for i, m := range slices.Backward(live) {
+		print, r := turn.Fingerprint(m), record.Of(m)
+		switch {
+		case turn.IsDeclined(m):
+		case len(indexes) == 0: // another writer has appended it after the turn
+			continue
+		case r != nil && r.Declined():
+			lacksQuestion = true
+		case r == nil && lacksQuestion && !print.IsPrompt():
+			lacksQuestion = print.IsBlank() || print.IsReply()
+		case print == storedQuestion && !print.IsBlank() && !print.IsReply():
+			// The application has stored the question itself.
+		default:
+			slices.Reverse(indexes)
+			return indexes
+		}
+		indexes = append(indexes, i)
+	}
+	slices.Reverse(indexes)
+	return indexes
+}
+
+// findPrevious is findResponse for "previous_response_id". A declined response stands for the live
+// message before it. Its seq is 0 if there is none.
+func findPrevious(ctx context.Context, id string) (*storedResponse, error) {
+	s, err := findResponse(ctx, id, nil, liveView)
+	if err != errNoResponse {
+		return s, err
+	}
+	s, err = findResponse(ctx, id, nil, wholeLog)
+	if err != nil {
+		return nil, err
+	}
+	if !s.declined {
+		return nil, errNoResponse
+	}
+	below := fmt.Sprintf("/messages?before_seq=%d&limit=1%s", s.seq, liveView)
+	body, err := feature.Call(ctx, s.store, http.MethodGet, feature.ContextPath(s.context, below), nil)
+	s.seq = 0
+	for _, m := range jsonscan.List(jsonscan.ParseFields(body).Get("messages")) {
+		s.seq = message.SeqOf(m)
+	}
+	return s, err
+}

@@ -1,0 +1,80 @@
+package gateway_test
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/cmd/fastpaca/node/testnode"
+	"github.com/fastpaca/context-store/store/turn/record"
+)
+
+// declineNext has the provider decline its next call after some text.
+func (g *rig) declineNext(text string) {
+	g.Next(func(r *testnode.Reply) { r.Send(testnode.Message{Role: "assistant", Text: text}, asRefusal) })
+}
+
+func TestDeclinedTurns(t *testing.T) {
+	withNodes(t, 1, nil, func(t *testing.T, g *rig) {
+		g.each("resent", func(g *rig, path, id string) {
+			ann := g.token(doc{"user": "ann"})
+			ann.turn(path, id, nil, "a")
+			g.declineNext("No.")
+			ann.turn(path, id, streamed, "a", "re: a", "b")
+			g.hasHistory(id, "a", "re: a")
+			ann.turn(path, id, nil, "a", "re: a", "b", "No.", "c")
+			require.Equal(t, []string{"a", "re: a", "b", "No.", "c"}, g.Last().Texts())
+		})
+		g.each("purged", func(g *rig, path, id string) {
+			g.turn(path, id, nil, "a")
+			g.declineNext("No.")
+			g.turn(path, id, nil, "secret")
+			g.OK("POST", contextPath(id)+"/messages/purge?seq=3", nil)
+			g.turn(path, id, nil, "a", "re: a", "c")
+			g.turn(path, id, nil, "a", "re: a", "c", "re: c", "d")
+			require.Equal(t, []string{"a", "re: a", "c", "re: c", "d"}, g.Last().Texts())
+			g.turn(path, id, nil, "a", "re: a", "secret", "No.", "e")
+			require.NotContains(t, g.body()+testnode.JSON(g.Log(id)), "secret")
+		})
+		g.each("edit", func(g *rig, path, id string) {
+			g.turn(path, id, nil, "a", "re: a", "b")
+			g.declineNext("")
+			g.turn(path, id, nil, "a", "re: a", "edited")
+			g.hasHistory(id, "a", "re: a", "b", "re: b")
+		})
+		g.each("stored-question", func(g *rig, path, id string) {
+			g.OK("POST", contextPath(id)+"/messages?create=true", doc{"messages": []doc{user("note"), user("a")}})
+			g.declineNext("")
+			g.turn(path, id, nil, "a")
+			g.hasHistory(id, "note")
+		})
+		g.each("earlier-release", func(g *rig, path, id string) {
+			refusal := testnode.With(assistant(""), doc{"metadata": doc{record.Key: doc{"finish": "refusal", "sent": []int{}}}})
+			g.turn(path, id, nil, "a")
+			for range 2 {
+				g.OK("POST", contextPath(id)+"/messages", doc{"messages": []doc{user("b"), refusal}})
+			}
+			g.declineNext("")
+			g.turn(path, id, nil, "c")
+			g.hasHistory(id, "a", "re: a")
+		})
+		g.each("abandoned-loop", func(g *rig, path, id string) {
+			said := slices.Concat([]doc{user("TASK")}, testnode.ToolStep(path, "c1", "One.", "FINISHED"), testnode.ToolStep(path, "c2", "Two.", declinedWord))
+			g.declineNext("")
+			g.OK("POST", path, testnode.Prompted(path, "Be brief.", said...), "X-Fastpaca-Context", id)
+			g.turn(path, id, nil, "next")
+			require.Regexp(t, "TASK.*FINISHED.*next", g.body())
+			require.NotContains(t, g.body(), declinedWord)
+		})
+
+		first, root := g.respond("", "a")
+		g.respond(first, "b")
+		g.declineNext("No.")
+		declined, fork := g.respond(first, "c")
+		g.server.Restart()
+		g.respond(declined, "d")
+		g.hasHistory(fork, "a", "re: a", "d", "re: d")
+		g.hasHistory(root, "a", "re: a", "b", "re: b")
+	})
+}

@@ -1,0 +1,24 @@
+package gateway
+
+import (
+	"net/http"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestWithdrawalSparesAnotherWritersMessage(t *testing.T) {
+	const page = `{"version":3,"messages":[{"seq":1,"role":"user","content":"a"},
+		{"seq":2,"role":"user","content":"b","metadata":{"gateway_declined":true}},
+		{"seq":3,"role":"assistant","content":"","metadata":{"gateway_declined":true}},
+		{"seq":4,"role":"user","content":"note"}]}`
+	var writes []string
+	store := fakeStore(func(r *http.Request) (int, string) {
+		if r.Method != http.MethodGet {
+			writes = append(writes, r.Method+" "+r.URL.RawQuery)
+		}
+		return http.StatusOK, page
+	}).client()
+	require.NoError(t, (&pendingTurn{store: store, id: "c"}).withdraw(t.Context(), 2))
+	require.Equal(t, []string{"DELETE seq=2", "DELETE seq=3"}, writes)
+}
