@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
-	"math"
 	"slices"
 	"strconv"
 
@@ -16,12 +15,8 @@ import (
 	"github.com/fastpaca/context-store/window"
 )
 
-const (
-	// noBudget is a budget that cuts no request.
-	noBudget = 1 << 32
-	// leastResultTokens is the smallest size to which a tool result is shortened.
-	leastResultTokens = 50
-)
+// noBudget is a budget that cuts no request.
+const noBudget = 1 << 32
 
 // selectWindow builds the window of the turn: the one that the context would have if the input were
 // stored, or else one of the request's own messages.
@@ -115,22 +110,16 @@ func (t *start) build(r *window.Request) error {
 		return err
 	}
 	t.measure(r)
-	if t.Fit != CutResults || t.out.Estimate <= t.Capacity {
+	if t.Fit != CutResults || t.out.Estimate <= max(t.Capacity, t.Limit) {
 		return nil
 	}
-	put := state.Put{ID: t.op.ID, HasPolicy: true, Policy: t.op.View.Ext.Config.Policy}
-	most := min(t.Limit*3/4, uint64(cmp.Or(put.Policy.MaxResult, math.MaxUint32)))
-	for ; most >= leastResultTokens && t.out.Estimate > t.Limit; most /= 2 {
-		put.Policy.MaxResult = uint32(most)
-		if err := t.op.Preview(state.EncodePut(nil, &put)); err != nil {
-			return err
-		}
+	return t.op.ShortenResults(t.Limit, func() (bool, error) {
 		if err := t.op.BuildWindow(r); err != nil {
-			return err
+			return false, err
 		}
 		t.measure(r)
-	}
-	return nil
+		return t.out.Estimate <= t.Limit, nil
+	})
 }
 
 // measure describes the window that was built for r.
