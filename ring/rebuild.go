@@ -1,5 +1,7 @@
 package ring
 
+import "iter"
+
 // Stored is a message together with everything that the log keeps about it. It does not depend on
 // the layout of pages, which makes it the unit that backups store.
 type Stored struct {
@@ -9,7 +11,12 @@ type Stored struct {
 
 // BuildPages lays out consecutive messages as pages for RestorePage, which validates them. Running
 // token totals start at 0, because only their differences are ever used.
-func BuildPages(msgs []Stored) (pages []PageImage) {
+// It takes the JSON and aux out of msgs as it goes, so that they are never in memory twice.
+func BuildPages(msgs []Stored) iter.Seq[PageImage] {
+	return func(yield func(PageImage) bool) { buildPages(msgs, yield) }
+}
+
+func buildPages(msgs []Stored, yield func(PageImage) bool) {
 	cum := uint64(0)
 	for len(msgs) > 0 {
 		n, used := 1, pageHeader+msgs[0].pageBytes()
@@ -26,11 +33,13 @@ func BuildPages(msgs []Stored) (pages []PageImage) {
 				p.slot(i).seal(m.Seq+1-m.LiveFrom, m.Used, 0)
 			}
 			end = len(append(append(append(p[:end], m.JSON...), ','), m.Aux...))
+			m.JSON, m.Aux = nil, nil
 		}
-		pages = append(pages, PageImage{Size: uint32(len(p)), Front: p[:end], Slots: p[len(p)-n*slotSize:]})
+		if !yield(PageImage{Size: uint32(len(p)), Front: p[:end], Slots: p[len(p)-n*slotSize:]}) {
+			return
+		}
 		msgs = msgs[n:]
 	}
-	return pages
 }
 
 // pageBytes returns the room that m takes in a page.

@@ -14,11 +14,13 @@ import (
 // restoredTerm is the Raft term of every snapshot that a restore writes.
 const restoredTerm = 1
 
-// Restorer writes the files of a data directory that no node uses: for each shard its history, then
-// its snapshot. A shard is complete once it has a snapshot.
+// Restorer writes the files of a data directory that no node uses: for each shard its history and its
+// contexts, then its snapshot. A shard is complete once it has a snapshot.
 type Restorer struct {
 	files   datadir.Dir
 	history *history.Store
+	idle    *history.Idle
+	cold    *history.IdleWriter // of the shard at hand
 }
 
 // NewRestorer opens dir for a restore. It may hold the files of an interrupted one.
@@ -28,11 +30,19 @@ func NewRestorer(dir string) (*Restorer, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Restorer{files: files, history: h}, files.Create()
+	idle, err := h.OpenIdle(datadir.IdleDir(dir), nil)
+	if err != nil {
+		h.Close()
+		return nil, err
+	}
+	return &Restorer{files: files, history: h, idle: idle, cold: idle.Writer(0)}, files.Create()
 }
 
 // Close releases the files.
-func (r *Restorer) Close() { r.history.Close() }
+func (r *Restorer) Close() {
+	r.cold.Abort()
+	r.history.Close()
+}
 
 // Snapshots returns the index of the snapshot of each group that has one.
 func (r *Restorer) Snapshots() (map[uint32]uint64, error) {
@@ -44,8 +54,15 @@ func (r *Restorer) Snapshots() (map[uint32]uint64, error) {
 	return indexes, err
 }
 
-// Reset removes the history that an interrupted attempt wrote for a shard.
-func (r *Restorer) Reset(shard uint32) error { return r.history.Forget(shard) }
+// Reset begins a shard, and removes what an earlier attempt wrote for it.
+func (r *Restorer) Reset(shard uint32) error {
+	r.cold.Abort()
+	r.cold = r.idle.Writer(shard)
+	return errors.Join(r.history.Forget(shard), r.idle.Forget(shard))
+}
+
+// Cold returns the cold tier of the shard at hand, for state.Machine.MoveToCold.
+func (r *Restorer) Cold() state.ColdWriter { return r.cold }
 
 // WriteHistory writes one history file. each supplies the messages in the order of (key, seq).
 func (r *Restorer) WriteHistory(shard uint32, each func(add func(key []byte, seq uint64, json []byte) error) error) error {
@@ -64,6 +81,7 @@ func (r *Restorer) WriteHistory(shard uint32, each func(add func(key []byte, seq
 func (r *Restorer) WriteShard(m *state.Machine, places uint32, fenceMs int64) error {
 	c := m.FinishRestore(places, fenceMs, restoredTerm)
 	c.SetMeta(soleVoterMeta())
+	c.MoveIdleTo(r.cold)
 	return r.writeSnapshot(c)
 }
 
@@ -72,8 +90,10 @@ func soleVoterMeta() []byte { return raft.AppendConf(nil, &raft.Conf{Voters: []u
 
 func (r *Restorer) writeSnapshot(c capture) error {
 	_, err := r.files.Write(c.Info().Shard, c.Info().Index, func(w io.Writer) error {
-		_, err := c.WriteTo(w)
-		return err
+		if _, err := c.WriteTo(w); err != nil {
+			return err
+		}
+		return r.cold.Commit() // before the snapshot that refers to its records
 	})
 	return err
 }

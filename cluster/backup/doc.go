@@ -34,8 +34,8 @@
 //
 // # Restores
 //
-// A restore holds one of the 256 shards in memory at a time, and no node starts on an unfinished
-// one. The restored node takes the name and address of its first start. Replacing a live context
+// A restore holds one context in memory at a time, and writes it to the cold tier. No node starts on an
+// unfinished one. The restored node takes the name and address of its first start. Replacing a live context
 // loads the backup under a temporary id, purges the current context, which the audit log records,
 // loads the backup under its own id, and purges the temporary copy.
 package backup

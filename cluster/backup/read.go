@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/history"
 	"github.com/fastpaca/context-store/shard/state"
 )
 
@@ -21,6 +22,8 @@ const cacheBytes = 64 << 20
 type packReader struct {
 	*Repository
 	cache []cachedPack // the most recently used last
+	// cold takes each context that loadShard has built. If it is nil, they stay in memory.
+	cold state.ColdWriter
 }
 
 type cachedPack struct {
@@ -123,6 +126,12 @@ func (p *packReader) loadShard(ctx context.Context, id uint32, top *shardRoot, c
 		if t.add(e.totals()); len(tail) > 0 && e.Runs[0].From < tail[0].Seq {
 			rest = append(rest, older{entry: e, key: m.HistoryKey(e.Place), before: tail[0].Seq})
 		}
+		if p.cold == nil {
+			continue
+		}
+		if err := m.MoveToCold(p.cold); err != nil {
+			return nil, nil, t, err
+		}
 	}
 	slices.SortFunc(rest, func(a, b older) int { return strings.Compare(a.key, b.key) })
 	return m, rest, t, nil
@@ -170,6 +179,12 @@ func (p *packReader) eachOlder(ctx context.Context, contexts []older, add func(k
 	return nil
 }
 
+// noFiles is a cold tier that keeps nothing.
+type noFiles struct{}
+
+func (noFiles) Add(history.Ref, []byte) error { return nil }
+func (noFiles) Has(history.Ref) bool          { return false }
+
 // Verify reads a backup as a restore would, and writes nothing. An empty id means the newest.
 // progress, which may be nil, is called with the number of finished shards. If corrupt objects cost
 // only a part of the backup, the error is Losses.
@@ -192,7 +207,7 @@ func (r *Repository) Verify(ctx context.Context, id string, progress func(shards
 	}
 	done := 0
 	err = eachShard(ctx, 2, func(ctx context.Context, shard uint32) error {
-		p := &packReader{Repository: r}
+		p := &packReader{Repository: r, cold: noFiles{}}
 		var t Totals
 		err := r.withContent(ctx, shard, &top.Shards[shard], lost, func(c shardContent) (err error) {
 			var rest []older

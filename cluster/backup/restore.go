@@ -37,6 +37,12 @@ func (r *Repository) Restore(ctx context.Context, m *Manifest, dir string, progr
 		p := &packReader{Repository: r}
 		var m *state.Machine
 		err := r.withContent(ctx, id, &top.Shards[id], lost, func(c shardContent) (err error) {
+			if p.cold != nil { // it begins again, without corrupt contexts
+				if err := files.Reset(id); err != nil {
+					return err
+				}
+			}
+			p.cold = files.Cold()
 			var rest []older
 			m, rest, _, err = p.loadShard(ctx, id, &top.Shards[id], c)
 			if err != nil || len(rest) == 0 {

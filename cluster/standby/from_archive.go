@@ -23,7 +23,7 @@ type Recovered struct {
 	Purged             uint64 // contexts that were left out because the journal has their purge
 }
 
-// rebuildTail is how many messages of a context stay in its snapshot at least: the default of
+// rebuildTail is how many messages of a context stay in its record at least: the default of
 // FASTPACA_TAIL_KEEP. The others go to history files.
 const rebuildTail = 1000
 
@@ -110,8 +110,14 @@ func (b *rebuild) shard(ctx context.Context, id uint32, contexts []*archive.List
 		if err := b.context(ctx, c, apply); err != nil {
 			return nil, fmt.Errorf("context %q: %w", archive.ContextID(c.Name), err)
 		}
+		if err := b.spill(id, m); err != nil {
+			return nil, err
+		}
+		if err := m.MoveToCold(b.files.Cold()); err != nil {
+			return nil, err
+		}
 	}
-	return m, b.spill(id, m)
+	return m, nil
 }
 
 func (b *rebuild) spill(id uint32, m *state.Machine) error {

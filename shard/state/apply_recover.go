@@ -187,7 +187,7 @@ func (m *Machine) finishLoad(ctx *Context, res *Result) (changed bool) {
 	for i := range pages {
 		pages[i] = v.Image(i)
 	}
-	loaded, err := decodeContext(&sharing{}, ctx.id, fields, pages)
+	loaded, err := decodeContext(&sharing{}, ctx.id, fields, slices.Values(pages))
 	if err != nil {
 		return res.conflict(ConflictEdited)
 	}

@@ -33,6 +33,8 @@ type parking struct {
 	cold   ColdReader
 	closed bool // the machine has been replaced
 
+	stubs map[uint32][]byte // by ordinal, of the contexts that MoveToCold has taken out of a restored machine
+
 	flights flights
 	limit   LoadLimit // nil: none
 

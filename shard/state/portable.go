@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"iter"
 
 	"github.com/fastpaca/context-store/internal/wire"
 	"github.com/fastpaca/context-store/ring"
@@ -140,25 +141,10 @@ func ParseRun(b []byte) (msgs []ring.Stored, err error) {
 }
 
 // decodeContext builds and validates a context from its fields and pages.
-func decodeContext(shared *sharing, id string, fields []byte, pages []ring.PageImage) (*Context, error) {
-	size := 2 + len(id) + len(fields) + 4
-	for _, p := range pages {
-		size += p.Len()
-	}
-	b := binary.LittleEndian.AppendUint16(make([]byte, 0, size), uint16(len(id)))
-	b = binary.LittleEndian.AppendUint32(append(append(b, id...), fields...), uint32(len(pages)))
-	for _, p := range pages {
-		b = p.Append(b)
-	}
-	d := stateDecoder{c: &chunkReader{raw: b, done: true}, sharing: *shared}
-	d.bodyOf = func(_, sum uint64, _ uint32) *ring.Body {
-		for _, p := range pages {
-			if p.Body != nil && p.Body.Sum == sum {
-				return p.Body
-			}
-		}
-		return nil
-	}
+func decodeContext(shared *sharing, id string, fields []byte, pages iter.Seq[ring.PageImage]) (*Context, error) {
+	b := binary.LittleEndian.AppendUint16(make([]byte, 0, 2+len(id)+len(fields)+4), uint16(len(id)))
+	b = binary.LittleEndian.AppendUint32(append(append(b, id...), fields...), 0) // no encoded pages
+	d := stateDecoder{c: &chunkReader{raw: b, done: true}, sharing: *shared, images: pages}
 	ctx := d.context()
 	if d.err == nil && len(d.c.raw) > 0 {
 		d.fail("bytes follow its end")

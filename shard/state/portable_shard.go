@@ -7,6 +7,7 @@ import (
 
 	"github.com/fastpaca/context-store/internal/wire"
 	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/history"
 )
 
 // PortableShard is what a backup keeps of a shard besides its contexts. The JSON names are part of
@@ -111,10 +112,10 @@ func RestoreMachine(shard uint32, p *PortableShard) (*Machine, error) {
 }
 
 // Restore adds a context after all others. tail holds its newest messages, with their details, and
-// must cover its window.
+// must cover its window. It takes their JSON out of tail.
 func (m *Machine) Restore(p *Portable, tail []ring.Stored) error {
 	id := []byte(p.ID)
-	if Of(id) != m.shard || int(p.Place) < m.contexts.len() || m.Lookup(id) != nil {
+	if Of(id) != m.shard || int(p.Place) < m.contexts.len() || m.lists(p.ID) {
 		return fmt.Errorf("context %q is out of place", p.ID)
 	}
 	ctx, err := decodeContext(&m.sharing, p.ID, p.Fields, ring.BuildPages(tail))
@@ -127,6 +128,46 @@ func (m *Machine) Restore(p *Portable, tail []ring.Stored) error {
 	m.add(ctx)
 	// A backup reads contexts after the shard's index, so they may have been changed later.
 	m.index, m.lastMs = max(m.index, ctx.entry, ctx.log.Ext().Born), max(m.lastMs, ctx.log.UpdatedMs())
+	return nil
+}
+
+// lists reports whether m has a context with this id. It loads none.
+func (m *Machine) lists(id string) bool {
+	// Bounded by probe.next.
+	for p := m.table.probe(hash64([]byte(id))); ; {
+		ordinal, ok := p.next()
+		if !ok || m.ColdID(history.Ref{Ordinal: ordinal}) == id {
+			return ok
+		}
+	}
+}
+
+// MoveToCold writes the newest context of a restore to the cold tier, as a snapshot writes an idle one,
+// and keeps only its stub. m cannot read it afterwards, and its snapshot needs Captured.MoveIdleTo.
+func (m *Machine) MoveToCold(cold ColdWriter) error {
+	if m.contexts.len() == 0 {
+		return nil
+	}
+	ctx := m.contexts.live(m.Places() - 1).Load()
+	if ctx == nil {
+		return nil // it has moved already
+	}
+	item := ctx.captured()
+	item.memory = ctx.bytes()
+	w := slotWriter{c: &Captured{rules: m.rules.Load(), coldWriter: cold}}
+	if !w.goesCold(ctx.ordinal, &item, place{}) {
+		return nil
+	}
+	p, err := w.writeRecords(ctx.ordinal, &item, place{})
+	if err != nil {
+		return err
+	}
+	if m.parking.stubs == nil {
+		m.parking.stubs = map[uint32][]byte{}
+	}
+	m.parking.stubs[ctx.ordinal] = appendStub(nil, p, &w.outline)
+	p.at = 1 // the stub is in no file yet, and 0 would mean purged
+	m.parkAt(ctx, p)
 	return nil
 }
 
@@ -145,6 +186,7 @@ func (m *Machine) FinishRestore(places uint32, fenceMs int64, term uint64) *Capt
 	m.raiseRules(RulesKeep)
 	m.setFence(fenceMs)
 	m.BeginSnapshot(m.index, term)
+	m.capture.stubs = m.parking.stubs
 	return m.CaptureSome(m.contexts.len() + 1)
 }
 

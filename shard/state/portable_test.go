@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"math"
+	"slices"
 	"testing"
 
 	"github.com/fastpaca/context-store/internal/suite"
@@ -63,7 +64,7 @@ func TestPortableContextsContinueAlike(t *testing.T) {
 			p, run := portableOf(r.m, c.ID)
 			msgs, err := ParseRun(run)
 			require.NoError(t, err)
-			require.NoError(t, restored.Restore(&p, msgs), "seed %d", seed)
+			require.NoError(t, restored.Restore(&p, slices.Clone(msgs)), "seed %d", seed)
 
 			load := Load{ID: c.ID, Marker: []byte(`{"load":"1"}`)}
 			require.Equal(t, CodeOK, loaded.apply(load.Begin(nil, p.CreatedMs)).Code)

@@ -32,9 +32,10 @@ type Captured struct {
 
 	activeFrom uint64 // contexts changed after this entry stay in the snapshot
 	coldReader ColdReader
-	coldWriter ColdWriter // nil: the snapshot holds all contexts
-	moved      int        // contexts that coldWriter got
-	rawBytes   int64      // of what was written
+	coldWriter ColdWriter        // nil: the snapshot holds all contexts
+	stubs      map[uint32][]byte // see parking.stubs
+	moved      int               // contexts that coldWriter got
+	rawBytes   int64             // of what was written
 }
 
 // capturedContext is the state of a context in memory. The zero value stands for one on disk.

@@ -259,6 +259,8 @@ func (w *slotWriter) slot(ordinal uint32, item *capturedContext, mark *captureMa
 	inMemory := item.view.Ext != nil
 	at := w.file.place()
 	switch cold := w.c.coldWriter != nil; {
+	case w.c.stubs[ordinal] != nil:
+		w.file.write(w.c.stubs[ordinal])
 	case cold && mark.was.cold() && !item.spilled:
 		mark.now, err = mark.was, w.records.copyStub(w.file, w.c.file, mark.was)
 		w.c.pieces = append(w.c.pieces, w.c.oldPieces.Of(ordinal)...)
@@ -344,7 +346,16 @@ func (w *slotWriter) load(ordinal uint32, item *capturedContext, was place) erro
 }
 
 // toCold writes a record to the cold tier, and its stub to the snapshot.
-func (w *slotWriter) toCold(ordinal uint32, item *capturedContext, was place) (p place, err error) {
+func (w *slotWriter) toCold(ordinal uint32, item *capturedContext, was place) (place, error) {
+	p, err := w.writeRecords(ordinal, item, was)
+	if err == nil {
+		w.writeStub(ordinal, p)
+	}
+	return p, err
+}
+
+// writeRecords writes a record and its pieces to the cold tier, and describes them in w.outline.
+func (w *slotWriter) writeRecords(ordinal uint32, item *capturedContext, was place) (p place, err error) {
 	long := item.hasBodies || item.size(was) >= pieceBytes
 	// A record that cannot be decoded is copied as it is: it must not stop the shard's snapshots.
 	if w.c.rules >= RulesContract && long && w.load(ordinal, item, was) == nil {
@@ -363,7 +374,6 @@ func (w *slotWriter) toCold(ordinal uint32, item *capturedContext, was place) (p
 		w.outline.first = item.view.First // the outline may not have seen the first page
 	}
 	w.outline.pieces, err = w.addRecords(p.ref(ordinal), item.layout)
-	w.writeStub(ordinal, p)
 	return p, err
 }
 

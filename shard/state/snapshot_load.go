@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"iter"
 
 	"github.com/fastpaca/context-store/internal/wire"
 	"github.com/fastpaca/context-store/ring"
@@ -55,6 +56,8 @@ type stateDecoder struct {
 	readPiece func(sum uint64) ([]byte, error)
 	// bodyOf returns the body of a hollow page. nil: readPiece reads the whole page in its place.
 	bodyOf func(first, sum uint64, size uint32) *ring.Body
+	// images are the pages of a record that has none encoded. It may be nil.
+	images iter.Seq[ring.PageImage]
 }
 
 // next returns the next n bytes, valid until the next call.
@@ -239,10 +242,27 @@ func (d *stateDecoder) pages(ctx *Context) {
 	for n := d.u32(); n > 0 && d.err == nil; n-- {
 		d.page(ctx)
 	}
+	if d.err == nil && d.images != nil {
+		if err := restoreImages(ctx, d.images); err != nil {
+			d.fail("context %q: %v", ctx.id, err)
+		}
+	}
 	if d.err == nil {
 		defer CatchUnread(&d.err)
 		ctx.log.FillNewest()
 	}
+}
+
+func restoreImages(ctx *Context, images iter.Seq[ring.PageImage]) error {
+	for img := range images {
+		if img.Body != nil {
+			ctx.hasBodies.Store(true)
+		}
+		if err := ctx.log.RestorePage(img); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // finish publishes the state of ctx, which has its pages, and reports whether both fit together.
