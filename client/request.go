@@ -13,8 +13,9 @@ import (
 	"time"
 )
 
-// answerMax bounds an answer. A page ends at 32 MiB, or with one message that is larger.
-const answerMax = 80 << 20
+// answerMax bounds an answer. A page ends at 32 MiB, or with one message that is larger: a reply
+// of many steps has up to 256 MiB.
+const answerMax = 320 << 20
 
 // Request is a request for [Client.Do].
 type Request struct {

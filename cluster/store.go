@@ -78,11 +78,11 @@ func (n *Node) AppendHistory(dst, id []byte, from, to uint64, maxBytes int) ([]b
 }
 
 // HistoryBlock returns the seqs that are stored together with an old message; see shard.Node.
-func (n *Node) HistoryBlock(id []byte, seq uint64) (first, last uint64, ok bool) {
+func (n *Node) HistoryBlock(id []byte, seq uint64) (first, last uint64, stored int) {
 	if s := n.Shard(); s != nil {
 		return s.HistoryBlock(id, seq)
 	}
-	return 0, 0, false
+	return 0, 0, 0
 }
 
 // List appends contexts of one shard in the order of their creation; see shard.Node.

@@ -17,8 +17,8 @@ import (
 //	what                  is admitted              until
 //	a body                before it is read        its handler drops it
 //	its copy in a write   always                   the write ends
-//	a window or a page    before it is rendered    it is sent to the client or the model
-//	another read          once it is rendered      it is sent
+//	messages              before they are loaded   they are sent to the client or the model
+//	a list or search      once it is rendered      it is sent
 //	the result of work    always                   it is sent
 //
 // Up to retainBody bytes are free, because the number of connections bounds them. A model call pays
@@ -83,17 +83,18 @@ func (s *Server) takeRoom(w *work, size int, timeout time.Duration) error {
 	}
 	share, admitted := s.responseShare(w), true
 	admittedElsewhere := w.allowance > 0 && w.operation.hasAllowance()
+	cost := w.roomFor(size)
 	switch {
 	case share.Size() > 0 || w.finishing:
-		share.Set(size)
+		share.Set(cost)
 	case admittedElsewhere && size > w.allowance:
 		return errNeedsRoom(size)
 	case admittedElsewhere:
-		share.Set(size)
+		share.Set(cost)
 	case w.operation.method == fasthttp.MethodGet:
-		admitted = share.Admit(size, timeout)
+		admitted = share.Admit(cost, timeout)
 	default: // its body may hold room too
-		admitted = share.Extend(size, timeout)
+		admitted = share.Extend(cost, timeout)
 	}
 	if !admitted {
 		return errNoRoom
@@ -101,7 +102,51 @@ func (s *Server) takeRoom(w *work, size int, timeout time.Duration) error {
 	return nil
 }
 
-// respondLarge is admit and respond, for a read whose size is known only once it is rendered.
+// roomFor returns the room that a response of size bytes needs while it is made.
+func (w *work) roomFor(size int) int {
+	if w.rewrites {
+		return 2 * size
+	}
+	return size
+}
+
+// responseRoom is the store.Room of a request.
+type responseRoom struct {
+	server *Server
+	work   *work
+}
+
+// Reserve implements store.Room.
+func (r *responseRoom) Reserve(size int) error {
+	s, w := r.server, r.work
+	if w.roomFor(size) > w.share.Size() {
+		w.share.Release() // requests that kept their room would wait for each other
+	}
+	return s.takeRoom(w, size, s.roomWait)
+}
+
+// admitPlanned is admit for a response that r has planned.
+func (s *Server) admitPlanned(w *work, r *store.Reader, size int) error {
+	if err := r.Reserve(size); err != nil {
+		return err
+	}
+	return s.reserveResponse(w, size)
+}
+
+// beginPage plans the page of a walk, admits it, and returns an empty response that has room for it.
+func (s *Server) beginPage(ctx *fasthttp.RequestCtx, w *work, r *store.Reader, walk store.Walk) (page store.Page, dst []byte, err error) {
+	page, err = r.Plan(walk)
+	if err == nil {
+		err = s.admitPlanned(w, r, page.Size)
+	}
+	if err != nil {
+		return page, nil, err
+	}
+	return page, room(beginBody(ctx, fasthttp.StatusOK), page.Size), nil
+}
+
+// respondLarge is admit and respond for a list or a search, which is gathered from all leaders, so that no
+// node knows its size in advance.
 func (s *Server) respondLarge(ctx *fasthttp.RequestCtx, w *work, body []byte) error {
 	if err := s.admit(w, len(body), 0); err != nil {
 		return err

@@ -2,7 +2,6 @@ package httpd
 
 import (
 	"bytes"
-	"slices"
 
 	"github.com/valyala/fasthttp"
 
@@ -21,13 +20,7 @@ const (
 	blocksSlack  = 1 << 10
 )
 
-// readable is an element of "blocks".
-type readable struct {
-	Role      string          `json:"role"`
-	Parts     []readableBlock `json:"parts"`
-	Truncated bool            `json:"truncated,omitempty"`
-}
-
+// readableBlock is a part of an element of "blocks".
 type readableBlock struct {
 	Kind   string `json:"kind"`
 	ID     string `json:"id,omitempty"`
@@ -42,37 +35,44 @@ var blockKinds = map[message.Kind]string{
 	message.KindReasoning: "reasoning", message.KindMedia: "file", message.KindOther: "other",
 }
 
-// addBlocks adds "blocks" to a successful response that has "messages" or one "message".
-func (s *Server) addBlocks(ctx *fasthttp.RequestCtx, w *work) error {
+// addBlocks adds "blocks" to a successful response that has "messages" or one "message". Its room
+// includes them.
+func addBlocks(ctx *fasthttp.RequestCtx) {
 	body := ctx.Response.Body()
 	messages := jsonscan.List(jsonscan.Lookup(body, "messages"))
 	if one := jsonscan.Lookup(body, "message"); one != nil {
 		messages = append(messages, one)
 	}
 	m := message.Message{Valid: true}
-	all := make([]readable, len(messages))
-	for i, stored := range messages {
-		all[i] = readableOf(&m, stored)
-	}
 	// The body may belong to a pool, so the response is built in a new buffer.
-	out := slices.Concat(body[:bytes.LastIndexByte(body, '}')], []byte(`,"blocks":`), jsonscan.Marshal(all), []byte("}"))
-	ctx.Response.SetBodyRaw(out)
-	return s.admit(w, len(out), 0)
+	out := append(room(nil, 2*len(body)), body[:bytes.LastIndexByte(body, '}')]...)
+	out = append(out, `,"blocks":[`...)
+	for i, stored := range messages {
+		if i > 0 {
+			out = append(out, ',')
+		}
+		out = appendBlocks(out, &m, stored)
+	}
+	ctx.Response.SetBodyRaw(append(out, "]}"...))
 }
 
-// readableOf returns the blocks of a message. m is scratch.
-func readableOf(m *message.Message, stored []byte) readable {
+// appendBlocks appends the element of "blocks" for a message. m is scratch.
+func appendBlocks(dst []byte, m *message.Message, stored []byte) []byte {
 	_ = m.Read(stored) // the server has stored or rendered it, so it is an object
-	r := readable{Role: m.Speaker(), Parts: []readableBlock{}}
-	room := blocksGrowth*len(stored) + blocksSlack
+	dst = append(append(dst, `{"role":`...), jsonscan.Marshal(m.Speaker())...)
+	dst = append(dst, `,"parts":[`...)
+	began := len(dst)
+	left := blocksGrowth*len(stored) + blocksSlack
 	for b := range m.Blocks(message.ForReading) {
-		if room < 0 {
-			r.Truncated = true
-			break
+		if left < 0 {
+			return append(dst, `],"truncated":true}`...)
+		}
+		if len(dst) > began {
+			dst = append(dst, ',')
 		}
 		block := readableBlock{Kind: blockKinds[b.Kind], ID: b.ID, Name: b.Name, Text: string(b.Text), URL: b.URL(), Failed: b.Failed}
-		r.Parts = append(r.Parts, block)
-		room -= len(`{"kind":"other","text":""},`) + len(block.ID) + len(block.Name) + len(block.Text) + len(block.URL)
+		dst = append(dst, jsonscan.Marshal(block)...)
+		left -= len(`{"kind":"other","text":""},`) + len(block.ID) + len(block.Name) + len(block.Text) + len(block.URL)
 	}
-	return r
+	return append(dst, "]}"...)
 }

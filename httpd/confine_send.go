@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"net/url"
 
 	"github.com/valyala/fasthttp"
 
@@ -88,7 +87,7 @@ func (s *Server) checkSentIDs(w *work, ids []string) error {
 			continue // no lookup can name it
 		}
 		var found struct{ Message json.RawMessage }
-		path := feature.ContextPath(string(w.ID), "/messages/"+url.PathEscape(id))
+		path := feature.ContextPath(string(w.ID), feature.LookupPath(id))
 		switch err := s.self.Do(context.Background(), client.Request{Path: path}, &found); {
 		case errors.Is(err, client.ErrMessageNotFound):
 		case err != nil:

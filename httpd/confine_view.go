@@ -45,7 +45,7 @@ func (s *Server) viewMessages(ctx *fasthttp.RequestCtx, w *work) error {
 	}
 	err := s.serve(ctx, w, w.operation)
 	if err == nil {
-		ctx.Response.SetBodyRaw(untrusted.Filter(nil, ctx.Response.Body(), "messages", untrusted.Visible))
+		filterPage(ctx, untrusted.Visible)
 	}
 	return err
 }
@@ -54,9 +54,15 @@ func (s *Server) viewMessages(ctx *fasthttp.RequestCtx, w *work) error {
 func (s *Server) viewTail(ctx *fasthttp.RequestCtx, w *work) error {
 	visible, err := s.serveForView(ctx, w)
 	if err == nil {
-		ctx.Response.SetBodyRaw(untrusted.Filter(nil, ctx.Response.Body(), "messages", visible))
+		filterPage(ctx, visible)
 	}
 	return err
+}
+
+// filterPage leaves only the visible messages in a response.
+func filterPage(ctx *fasthttp.RequestCtx, visible func(message []byte) bool) {
+	page := ctx.Response.Body()
+	ctx.Response.SetBodyRaw(untrusted.Filter(make([]byte, 0, len(page)), page, "messages", visible))
 }
 
 // viewMessage serves one message, by its id or seq.

@@ -10,7 +10,6 @@ import (
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/store"
 	"github.com/fastpaca/context-store/store/body"
-	"github.com/fastpaca/context-store/store/run"
 )
 
 // The reads of items in OpenAI's Conversations API. They need the index of message ids, so they are
@@ -60,81 +59,98 @@ func (s *Server) listItems(ctx *fasthttp.RequestCtx, w *work, show func(stored [
 	if err != nil {
 		return err
 	}
-	v, edits := &w.View, w.View.Ext.Edits
-	if after == "" && order != "asc" {
-		from = v.Last + 1
+	w.rewrites = true
+	r := w.Reader(s.maxAnswer)
+	live, backward := r.Live(), order != "asc"
+	switch {
+	case after == "" && backward:
+		from = live.Last + 1
+	case after != "" && live.Edits.Shown(from) > 0:
+		from, err = live.End(from, backward) // an item is a whole run
 	}
-	next := func(place uint64) uint64 { // the place of the item behind this one, 0 if there is none
-		if order != "asc" {
-			return edits.Down(place - 1)
-		}
-		if place = edits.Up(place + 1); place > v.Last {
-			return 0
-		}
-		return place
+	list := itemList{show: show, walk: store.Walk{Unit: store.Joined, From: live.Next(from, backward), Backward: backward, Limit: uint64(limit)}}
+	list.dst = append(beginBody(ctx, fasthttp.StatusOK), `{"object":"list","data":[`...)
+	// Further pages of messages fill in for the hidden ones.
+	for hidden := -1; err == nil && list.hidden > hidden && list.isOpen() && len(list.dst) < s.maxAnswer; {
+		hidden = list.hidden
+		err = s.addItems(w, r, &list)
 	}
-	history := w.History()
-	live := history.Live()
-	// An item is a whole run, so the page goes on from the end of it that lies in its direction.
-	farEnd := func(s run.Span) uint64 {
-		if order != "asc" {
-			return s.First
-		}
-		return s.Last
+	if err != nil {
+		return err
 	}
-	if after != "" && edits.Shown(from) > 0 {
-		span, err := live.SpanAt(from)
+	return respond(ctx, items.EndList(list.dst, list.first, list.last, list.walk.From > 0))
+}
+
+// itemList is a page of items while it is written.
+type itemList struct {
+	show        func(stored []byte) []byte
+	walk        store.Walk // of the rest; From is 0 at the end of the conversation
+	dst         []byte
+	first, last string // ids
+	hidden      int
+}
+
+func (l *itemList) isOpen() bool {
+	return l.walk.From > 0 && l.walk.Limit > 0 && l.hidden < maxHiddenItems
+}
+
+// addItems adds the next page of messages to a list.
+func (s *Server) addItems(w *work, r *store.Reader, l *itemList) error {
+	page, err := r.Plan(l.walk)
+	if err == nil {
+		err = s.admitPlanned(w, r, len(l.dst)+page.Size)
+	}
+	if err != nil {
+		return err
+	}
+	l.dst = room(l.dst, page.Size)
+	live := r.Live()
+	var scratch []byte
+	for n := uint64(0); n < page.Count && l.isOpen(); n++ {
+		stored, span, err := r.AppendJoined(scratch[:0], l.walk.From)
 		if err != nil {
 			return err
 		}
-		from = farEnd(span)
+		scratch = stored
+		l.walk.From = live.Next(span.Last, false)
+		if l.walk.Backward {
+			l.walk.From = live.Next(span.First, true)
+		}
+		l.add(l.show(stored), live.Edits.Shown(span.Last))
 	}
-	dst := append(beginBody(ctx, fasthttp.StatusOK), `{"object":"list","data":[`...)
-	first, last, place := "", "", next(from)
-	skipped := uint64(0) // the seq of the last hidden message
-	for n, hidden := int64(0), 0; place > 0 && n < limit && len(dst) < s.maxAnswer; place = next(place) {
-		if hidden == maxHiddenItems {
-			// The next page starts after the skipped messages.
-			last = items.IDOfSeq(skipped)
-			first = cmp.Or(first, last)
-			break
-		}
-		json, span, err := live.MessageAt(place)
-		if err != nil {
-			return history.Explain(err)
-		}
-		seq := edits.Shown(span.Last)
-		place = farEnd(span)
-		json = show(json)
-		if json == nil {
-			hidden++
-			skipped = seq
-			continue
-		}
-		if n > 0 {
-			dst = append(dst, ',')
-		}
-		dst, last = items.Show(dst, json, seq)
-		first = cmp.Or(first, last)
-		n++
-	}
-	return s.respondLarge(ctx, w, items.EndList(dst, first, last, place > 0))
+	return nil
 }
 
-// findItem returns the message of an item of the live view; seq is 0 if there is none.
-func findItem(w *work, f *store.Finder, id string) (seq uint64, json []byte, err error) {
+// add adds a message, which is nil if it is hidden.
+func (l *itemList) add(json []byte, seq uint64) {
+	if json != nil {
+		if l.first != "" {
+			l.dst = append(l.dst, ',')
+		}
+		l.dst, l.last = items.Show(l.dst, json, seq)
+		l.walk.Limit--
+	} else {
+		l.hidden++
+	}
+	if l.hidden == maxHiddenItems && l.walk.From > 0 {
+		l.last = items.IDOfSeq(seq) // the next page starts after the skipped messages
+	}
+	l.first = cmp.Or(l.first, l.last)
+}
+
+// findItem returns the seq of an item of the live view, or 0.
+func findItem(w *work, f *store.Finder, id string) (uint64, error) {
 	if w.View.Ext.Tombstoned {
-		return 0, nil, errNoConversation
+		return 0, errNoConversation
 	}
 	seq, made := items.Seq(id)
 	if !made {
 		return f.Find(id)
 	}
 	if _, live := w.View.Ext.Edits.Place(seq); !live || seq > w.View.Last {
-		return 0, nil, nil
+		return 0, nil
 	}
-	json, err = f.Message(seq)
-	return seq, json, err
+	return seq, nil
 }
 
 // readFrom reads the conversation. It returns where the item with this id stands, or stood before it
@@ -152,7 +168,7 @@ func readFrom(w *work, id string) (place uint64, err error) {
 		return 0, err
 	}
 	defer f.Close()
-	seq, _, err := findItem(w, f, id)
+	seq, err := findItem(w, f, id)
 	if err != nil {
 		return 0, err
 	}
@@ -188,17 +204,22 @@ func (s *Server) showItem(ctx *fasthttp.RequestCtx, w *work, show func(stored []
 	if err != nil {
 		return err
 	}
-	defer f.Close()
-	seq, json, err := findItem(w, f, id)
+	seq, err := findItem(w, f, id)
+	f.Close()
 	if err != nil {
 		return err
 	}
-	if seq > 0 {
-		json = show(json)
-	}
-	if seq == 0 || json == nil {
+	if seq == 0 {
 		return store.NoMessage(id, 0)
 	}
-	dst, _ := items.Show(beginBody(ctx, fasthttp.StatusOK), json, seq)
-	return s.respondLarge(ctx, w, dst)
+	w.rewrites = true
+	place, _ := w.View.Ext.Edits.Place(seq)
+	one := itemList{show: show, walk: store.Walk{Unit: store.Joined, From: place, Limit: 1}, dst: beginBody(ctx, fasthttp.StatusOK)}
+	if err := s.addItems(w, w.Reader(s.maxAnswer), &one); err != nil {
+		return err
+	}
+	if one.hidden > 0 {
+		return store.NoMessage(id, 0)
+	}
+	return respond(ctx, one.dst)
 }

@@ -19,6 +19,9 @@ func (s *Server) serveForkState(ctx *fasthttp.RequestCtx, w *work) error {
 		return err
 	}
 	v := &w.View
+	if err := s.admit(w, v.DescriptionSize(true), s.roomWait); err != nil {
+		return err
+	}
 	dst := v.AppendContext(beginBody(ctx, fasthttp.StatusOK))
 	dst = dst[:len(dst)-1]
 	if !v.Ext.Edits.Empty() {
@@ -29,5 +32,5 @@ func (s *Server) serveForkState(ctx *fasthttp.RequestCtx, w *work) error {
 		text, _ := json.Marshal(v.ForkState()) // numbers and bytes cannot fail
 		dst = append(append(dst, `,"fork":`...), text...)
 	}
-	return s.respondLarge(ctx, w, append(dst, '}'))
+	return respond(ctx, append(dst, '}'))
 }

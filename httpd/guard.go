@@ -54,6 +54,8 @@ func (s *Server) serveGuarded(ctx *fasthttp.RequestCtx, w *work, op *operation) 
 	if err != nil {
 		return err
 	}
+	w.room = responseRoom{s, w}
+	w.Room = &w.room
 	defer func() { err = w.ExplainLoad(err) }()
 	defer state.CatchUnread(&err)
 	return op.serve(s, ctx, w)

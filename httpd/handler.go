@@ -207,6 +207,7 @@ func (s *Server) run(ctx *fasthttp.RequestCtx, w *work) (err error) {
 	if p.err != nil {
 		return p.err
 	}
+	w.rewrites = withBlocks
 	withWindow := op.window && p.flag("window") // precheckWrite rejects a bad value
 	if op.precheck != nil {
 		err = op.precheck(s, ctx, w)
@@ -219,12 +220,13 @@ func (s *Server) run(ctx *fasthttp.RequestCtx, w *work) (err error) {
 	case withWindow:
 		err = s.serveWithWindow(ctx, w, withBlocks)
 	case op.view != nil && w.untrusted():
+		w.rewrites = true
 		err = op.view(s, ctx, w)
 	default:
 		err = s.serveWithCopies(ctx, w)
 	}
 	if err == nil && withBlocks && !withWindow && ctx.Response.StatusCode() == fasthttp.StatusOK {
-		err = s.addBlocks(ctx, w)
+		addBlocks(ctx)
 	}
 	nameFields(ctx, w)
 	return err

@@ -241,23 +241,21 @@ var idleRequests = []idleRequest{
 	{somePhotos, 200, "GET", "/v1/conversations/ID/items?limit=1", ""},
 	{somePhotos, 200, "POST", "/v1/conversations/ID/items", `{"items":[` + sayHi + `]}`},
 	{somePhotos, 200, "POST", "/v1/gateway/ID/v1/chat/completions", `{"model":"m","messages":[` + sayHi + `]}`},
+	{somePhotos, 200, "GET", idleChat + "/messages/m1", ""},
+	{somePhotos, 200, "PUT", idleChat + "/messages/m1", `{"message":` + sayHi + `}`},
+	{somePhotos, 200, "DELETE", idleChat + "/messages/m1", ""},
+	{somePhotos, 200, "POST", idleChat + "/messages/upsert", `{"messages":[{"id":"m1","role":"user","content":"Hi."}]}`},
+	{somePhotos, 200, "GET", "/v1/conversations/ID/items/m1", ""},
+	{somePhotos, 200, "DELETE", "/v1/conversations/ID/items/m1", ""},
 
 	// Their job is the whole history.
 	{allPhotos, 200, "GET", idleChat + "/messages?limit=1000", ""},
 	{allPhotos, 200, "GET", "/v1/search?context=ID&q=nothing", ""},
-	// The first request that names a message by its id builds the index of ids.
-	{allPhotos, 200, "GET", idleChat + "/messages/m1", ""},
-	{allPhotos, 200, "PUT", idleChat + "/messages/m1", `{"message":` + sayHi + `}`},
-	{allPhotos, 200, "DELETE", idleChat + "/messages/m1", ""},
-	{allPhotos, 200, "POST", idleChat + "/messages/upsert", `{"messages":[{"id":"m1","role":"user","content":"Hi."}]}`},
-	{allPhotos, 200, "GET", "/v1/conversations/ID/items/m1", ""},
-	{allPhotos, 200, "DELETE", "/v1/conversations/ID/items/m1", ""},
 
 	// Purges come last, since their erasure runs beside later requests.
 	{noPhoto, 202, "POST", idleChat + "/purge", ""},
-	// That of a message looks for its other versions, by their id.
-	{allPhotos, 202, "POST", idleChat + "/messages/m1/purge", ""},
-	{allPhotos, 202, "POST", idleChat + "/messages/purge?seq=1", ""},
+	{somePhotos, 202, "POST", idleChat + "/messages/m1/purge", ""},
+	{somePhotos, 202, "POST", idleChat + "/messages/purge?seq=1", ""},
 }
 
 func TestIdleRequestsCoverAllRoutes(t *testing.T) {

@@ -61,7 +61,7 @@ func nameParameters(ctx *fasthttp.RequestCtx, w *work) {
 		filters := w.route == routeContexts || w.route == routeFeed || w.route == routeSearch
 		pairs := filters && bytes.HasPrefix(name, []byte("metadata["))
 		match := w.local && w.route == routePurge && string(name) == purge.MatchParameter
-		copier := w.local && string(name) == fork.GuardParameter
+		copier := w.local && (string(name) == fork.GuardParameter || string(name) == feature.LastStepParameter)
 		ofTurn := w.local && (string(name) == turn.GuardParameter || string(name) == feature.DefaultBudgetParameter)
 		if len(raw) > 0 && !pairs && !match && !copier && !ofTurn && (!slices.Contains(known, string(name)) || needsView(ctx, w, name)) {
 			ignored = append(ignored, raw)

@@ -195,6 +195,14 @@ func (h holeStore) AppendHistory(dst, id []byte, from, to uint64, maxBytes int) 
 	return h.streamStore.AppendHistory(dst, id, from, to, maxBytes)
 }
 
+// HistoryBlock has no block for the messages that the files lack.
+func (h holeStore) HistoryBlock(id []byte, seq uint64) (first, last uint64, stored int) {
+	if seq >= h.first && seq <= h.last {
+		return 0, 0, 0
+	}
+	return h.streamStore.HistoryBlock(id, seq)
+}
+
 // TestHistoryAroundTheArchive: of the messages that have left memory some are in the archive only, and older and newer ones in
 // history files because it was away. Every page is whole; where the archive cannot be reached a tail is a 503, and not one without
 // what it has.

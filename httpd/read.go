@@ -1,7 +1,6 @@
 package httpd
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/valyala/fasthttp"
@@ -34,8 +33,13 @@ func (s *Server) serveContext(ctx *fasthttp.RequestCtx, w *work) error {
 	if err := read(); err != nil {
 		return err
 	}
-	dst := w.View.AppendContext(beginBody(ctx, fasthttp.StatusOK))
 	edits = edits && !w.View.Ext.Edits.Empty()
+	if edits || withState {
+		if err := s.admit(w, w.View.DescriptionSize(withState), s.roomWait); err != nil {
+			return err
+		}
+	}
+	dst := w.View.AppendContext(beginBody(ctx, fasthttp.StatusOK))
 	if !edits && !withState && !stale && !withIncarnation {
 		return respond(ctx, dst)
 	}
@@ -52,7 +56,7 @@ func (s *Server) serveContext(ctx *fasthttp.RequestCtx, w *work) error {
 	if withState {
 		dst = w.View.AppendState(dst)
 	}
-	return s.respondLarge(ctx, w, append(dst, '}'))
+	return respond(ctx, append(dst, '}'))
 }
 
 // serveTail answers GET /v1/contexts/{id}/tail.
@@ -70,20 +74,21 @@ func (s *Server) serveTail(ctx *fasthttp.RequestCtx, w *work) error {
 	v := &w.View
 	to := min(v.Last, before-1)
 	to -= min(to, offset)
-	from := to - min(to, limit) + 1
-	if from < v.First && from <= to {
-		history := w.History()
-		dst, err := history.AppendTail(append(beginBody(ctx, fasthttp.StatusOK), `{"messages":[`...), from, to, s.maxAnswer)
-		if err != nil {
-			return err
-		}
-		return s.respondLarge(ctx, w, v.AppendTailEnd(dst))
-	}
-	n, size := store.Page(v, from, to, s.maxAnswer, true)
-	if err := s.admit(w, size, s.roomWait); err != nil {
+	_, dst, err := s.readPage(ctx, w, `{"messages":[`, store.Walk{Unit: store.Logged, From: to, Backward: true, Limit: limit})
+	if err != nil {
 		return err
 	}
-	return respond(ctx, v.AppendTail(room(beginBody(ctx, fasthttp.StatusOK), size), cmp.Or(n, limit), v.Last-to))
+	return respond(ctx, v.AppendTailEnd(dst))
+}
+
+// readPage begins a response with head and the messages of a walk.
+func (s *Server) readPage(ctx *fasthttp.RequestCtx, w *work, head string, walk store.Walk) (store.Page, []byte, error) {
+	r := w.Reader(s.maxAnswer)
+	page, dst, err := s.beginPage(ctx, w, r, walk)
+	if err == nil {
+		dst, err = r.Append(append(dst, head...), &page)
+	}
+	return page, dst, err
 }
 
 // serveHistory answers GET /v1/contexts/{id}/messages.
@@ -104,23 +109,15 @@ func (s *Server) serveHistory(ctx *fasthttp.RequestCtx, w *work) error {
 	if fromSeq < 0 {
 		from = v.Last - min(v.Last, uint64(-fromSeq)) + 1
 	}
-	to := min(from+limit-1, v.Last)
-	if from < v.First {
-		history := w.History()
-		dst, next, err := history.AppendRange(append(beginBody(ctx, fasthttp.StatusOK), `{"messages":[`...), from, to, s.maxAnswer)
-		if err != nil {
-			return err
-		}
-		if next > v.Last {
-			next = 0
-		}
-		return s.respondLarge(ctx, w, v.AppendHistoryEnd(dst, next))
-	}
-	n, size := store.Page(v, from, to, s.maxAnswer, false)
-	if err := s.admit(w, size, s.roomWait); err != nil {
+	page, dst, err := s.readPage(ctx, w, `{"messages":[`, store.Walk{Unit: store.Logged, From: from, Limit: limit})
+	if err != nil {
 		return err
 	}
-	return respond(ctx, v.AppendHistory(room(beginBody(ctx, fasthttp.StatusOK), size), fromSeq, cmp.Or(n, limit)))
+	next := page.Last + 1
+	if next > v.Last {
+		next = 0
+	}
+	return respond(ctx, v.AppendHistoryEnd(dst, next))
 }
 
 // room makes room in dst for size bytes of messages, so that a large answer is allocated once instead of

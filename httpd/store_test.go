@@ -163,7 +163,7 @@ func (m *memoryStore) AppendHistory(dst, _ []byte, from, _ uint64, _ int) ([]byt
 	return dst, from, nil
 }
 
-func (*memoryStore) HistoryBlock([]byte, uint64) (first, last uint64, ok bool) { return 0, 0, false }
+func (*memoryStore) HistoryBlock([]byte, uint64) (first, last uint64, stored int) { return 0, 0, 0 }
 
 // List implements Store. The machine cannot be asked for an order, since that is its loop's alone; that of creation is noted.
 func (m *memoryStore) List(group, from uint32, limit int, dst []*state.Context) ([]*state.Context, bool, state.Code) {

@@ -38,10 +38,12 @@ func (s *Server) serveBeginTurn(ctx *fasthttp.RequestCtx, w *work) error {
 	began := time.Now()
 	result, err := s.turns.Begin(&w.Op, key, request, recall)
 	s.metrics.phases.observe(phaseBegin, time.Since(began))
-	if err != nil {
+	switch {
+	case err == nil:
+		err = s.respondWithTurn(ctx, w, result)
+	case err != errNoRoom && neededRoom(err) == 0: // a window on disk takes its room during Begin
 		return err
 	}
-	err = s.respondWithTurn(ctx, w, result)
 	if err != nil && request.Retry && !result.Retry {
 		// The POST will be repeated, and Begin has used up the note that the client's last attempt failed.
 		s.turns.NoteFailure(&w.Op, request.Digest, result.Overlapped)

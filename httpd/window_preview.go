@@ -69,5 +69,8 @@ func (s *Server) buildPreview(w *work, list *preview.List, request *preview.Requ
 	if size > retainBody && !copies.Extend(size, timeout) {
 		return errNoRoom
 	}
+	if int64(size) > s.room.Stats().Max/2 {
+		w.Room = nil // the window would wait for the copies; it takes its room after them
+	}
 	return list.Build(&w.Op, request, q.request, q.shortens)
 }

@@ -138,7 +138,7 @@ func (s *Server) readSeparately(dst []byte, ctx *fasthttp.RequestCtx, w *work, w
 	read.Request.SetRequestURIBytes(ctx.Request.Header.RequestURI())
 	err := s.serve(read, w, windowOperation)
 	if err == nil && withBlocks {
-		err = s.addBlocks(read, w)
+		addBlocks(read)
 	}
 	return append(dst, read.Response.Body()...), err
 }

@@ -44,9 +44,11 @@ type work struct {
 	// windowField is the field that addWindow has given the response to a write, or empty.
 	windowField string
 
-	share     quota.Share // of the response
-	finishing bool        // see feature.Finishing
-	allowance int         // of a forwarded request; see forward_room.go
+	share     quota.Share  // of the response
+	room      responseRoom // that Op.Room points to
+	rewrites  bool         // the response is made from a first form of it, and so needs twice its room
+	finishing bool         // see feature.Finishing
+	allowance int          // of a forwarded request; see forward_room.go
 
 	decoded   [maxID]byte
 	rejection leaderError // of the last forward
@@ -58,7 +60,7 @@ type work struct {
 func (w *work) release() {
 	w.Reset()
 	w.share.Release()
-	w.finishing, w.allowance = false, 0
+	w.rewrites, w.finishing, w.allowance = false, false, 0
 	w.bug, w.feature, w.recordsLater = nil, nil, false
 	w.route, w.path, w.operation = routeNone, nil, nil
 	w.who, w.ticket, w.entered = access.Principal{}, limit.Ticket{}, false

@@ -6,6 +6,7 @@ package ring
 //	uvarint(Skipped) | 3 | Shortened u32 | Generation u16 | bits u16
 //
 // The state machine reads only the first, so later releases can add more without a new version.
+// The second is a Key.
 type Note struct {
 	// Skipped and Shortened are the tokens that skip_parts and max_tool_result_tokens would save,
 	// under the policy that the context had at intake.

@@ -197,21 +197,21 @@ func (s *Span) Flags(pos int) uint16 {
 // Aux returns the aux of the message at pos.
 func (s *Span) Aux(pos int) []byte {
 	if pos < len(s.Head) {
-		return s.Head[pos].Aux
+		return withoutLoneKey(s.Head[pos].Aux)
 	}
-	return s.Tail.Facts(s.At(pos)).Aux
+	return withoutLoneKey(s.Tail.Facts(s.At(pos)).Aux)
 }
 
 // AuxOn returns the aux of the message at pos and what follows it; a walk of AuxReader ends where it ends.
 func (s *Span) AuxOn(pos int) []byte {
 	if pos < len(s.Head) {
-		return s.Head[pos].Aux
+		return withoutLoneKey(s.Head[pos].Aux)
 	}
 	page, slot := s.slot(s.At(pos))
 	if slot.flags()&FlagAux == 0 {
 		return nil
 	}
-	return page[slot.start()+slot.len()+1:]
+	return withoutLoneKey(page[slot.start()+slot.len()+1:])
 }
 
 // Tokens returns the tokens of the message at pos.

@@ -70,11 +70,11 @@ func (n *Node) AppendHistory(dst []byte, id []byte, from, to uint64, maxBytes in
 }
 
 // HistoryBlock returns the seqs of the block that has an old message, which one read decodes together.
-// ok is false if no history file has it, or after an error, which AppendHistory then meets too.
-func (n *Node) HistoryBlock(id []byte, seq uint64) (first, last uint64, ok bool) {
+// stored is its size on disk. It is 0 if no history file has it, or after an error, which AppendHistory then meets too.
+func (n *Node) HistoryBlock(id []byte, seq uint64) (first, last uint64, stored int) {
 	name, key := state.SplitHistoryID(string(id))
-	first, last, _ = n.history.Block(state.Of([]byte(name)), key, seq)
-	return first, last, last > 0
+	first, last, stored, _ = n.history.Block(state.Of([]byte(name)), key, seq)
+	return first, last, stored
 }
 
 func errNoFile(seq uint64, id, dir string) error {

@@ -55,7 +55,7 @@ func TestAllocAppendThroughNode(t *testing.T) {
 		if n.Read(id, &v) != state.CodeOK {
 			t.Fatal("read")
 		}
-		buf = v.AppendTail(buf[:0], 50, 0)
+		buf = v.AppendMessages(buf[:0], v.Last-min(v.Last, 49), v.Last)
 	}))
 	require.NoError(t, n.Close())
 }

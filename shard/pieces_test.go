@@ -124,7 +124,7 @@ func TestPurgedTextIsInNoPiece(t *testing.T) {
 		c.restart()
 		var v state.View
 		require.Equal(t, state.CodeOK, c.n.Read([]byte(c.id), &v))
-		require.Contains(t, string(v.AppendHistory(nil, 1, 1000)), c.want[50])
+		require.Contains(t, string(v.AppendMessages(nil, 1, v.Last)), c.want[50])
 	}
 	c.do(state.EncodePurge(nil, []byte(c.id)))
 	c.finish()

@@ -50,11 +50,10 @@ func (op *Op) OpenFinder() (*Finder, error) {
 // Close lets other requests edit the context. The History stays usable.
 func (f *Finder) Close() { f.store.ids.Release(f.finder.Index) }
 
-// Find returns the newest message of the live view with this id; seq is 0 if there is none. A run is
-// one message.
-func (f *Finder) Find(id string) (seq uint64, json []byte, err error) {
-	seq, json, err = f.finder.FindWhole(id)
-	return seq, json, f.explainPlan(err)
+// Find returns the newest message of the live view with this id, or 0. In a run that may be any step.
+func (f *Finder) Find(id string) (uint64, error) {
+	seq, err := f.finder.Find(id)
+	return seq, f.explainPlan(err)
 }
 
 // Candidates returns the seqs of the log that may have this id, newest first.

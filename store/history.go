@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"slices"
-	"sort"
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/ops"
@@ -69,32 +67,48 @@ func (h *History) Message(seq uint64) ([]byte, error) {
 	}
 	if !h.has(seq) {
 		from, to := h.runAround(seq)
-		if err := h.load(seq, from, to); err != nil {
+		if err := h.loadWith(seq, from, to); err != nil {
 			return nil, err
 		}
-		if !h.has(to) {
-			// The messages are large. Later runs are no longer than this one turned out.
-			h.runMax = uint64(len(h.run))
-		}
-	}
-	// The run may have ended before seq.
-	if err := h.load(seq, seq, seq); err != nil {
-		return nil, err
 	}
 	return h.run[seq-h.from], nil
+}
+
+// loadWith reads an old message, together with those from .. to if they are small enough.
+func (h *History) loadWith(seq, from, to uint64) error {
+	if h.has(seq) {
+		return nil
+	}
+	if err := h.load(seq, from, to); err != nil {
+		return err
+	}
+	if !h.has(to) {
+		// The messages are large. Later runs are no longer than this one turned out.
+		h.runMax = uint64(len(h.run))
+	}
+	return h.load(seq, seq, seq) // the run may have ended before seq
+}
+
+// block returns the old messages that are stored together with seq, and their compressed size. For the
+// archive, these are all, and the size is 0.
+func (h *History) block(seq uint64) (first, last uint64, stored int) {
+	first, last, stored = h.store.Node.HistoryBlock([]byte(h.view.HistoryID()), seq)
+	if stored == 0 {
+		return 1, h.view.First - 1, 0
+	}
+	return first, min(last, h.view.First-1), stored
 }
 
 // runAround returns the old messages to read together with seq. Runs do not overlap, so a walk in
 // either direction reads each message once.
 func (h *History) runAround(seq uint64) (from, to uint64) {
 	length := uint64(historyRun)
-	first, last, inFile := h.store.Node.HistoryBlock([]byte(h.view.HistoryID()), seq)
-	if !inFile { // the archive does not tell sizes in advance
-		first, last = 1, h.view.First-1
+	first, last, stored := h.block(seq)
+	if stored == 0 { // the archive does not tell sizes in advance
 		length = cmp.Or(h.runMax, historyRun)
 	}
 	from = seq - seq%length
-	return max(from, first), min(from+length-1, last, h.view.First-1)
+	return max(from, first), min(from+length-1, last)
 }
 
 // has reports whether the last run has a message.
@@ -149,82 +163,6 @@ func (h *History) load(wanted, from, to uint64) error {
 		return errHistory
 	}
 	return nil
-}
-
-// AppendRange appends the messages from .. to, separated by commas, up to maxBytes and at least
-// one. next is the first that was not appended.
-func (h *History) AppendRange(dst []byte, from, to uint64, maxBytes int) (_ []byte, next uint64, err error) {
-	v := h.view
-	next, began := from, len(dst)
-	if from < v.First {
-		dst, next, err = h.appendOld(dst, from, min(to, v.First-1), maxBytes)
-		if err != nil || next < v.First || next > to {
-			return dst, next, err
-		}
-		maxBytes -= len(dst) - began
-		if v.MessagesLen(next, next) > maxBytes {
-			return dst, next, nil
-		}
-		dst = append(dst, ',')
-	}
-	n, size := Page(v, next, to, maxBytes, false)
-	return v.AppendMessages(slices.Grow(dst, size), next, next+n-1), next + n, nil
-}
-
-// AppendTail appends the messages from .. to, of which the first has left memory. Past maxBytes it
-// leaves out the oldest.
-func (h *History) AppendTail(dst []byte, from, to uint64, maxBytes int) (_ []byte, err error) {
-	v, began := h.view, len(dst)
-	inMemory, size := Page(v, v.First, to, maxBytes, true)
-	left := maxBytes - size
-	oldest := min(to, v.First-1)
-	// Old messages follow on only if all of those in memory fit.
-	if inMemory == 0 || inMemory == to-v.First+1 {
-		for next := from; left > 0 && next <= oldest; {
-			if dst, next, err = h.appendOld(dst[:began], from, oldest, left); err != nil {
-				return nil, err
-			}
-			if next <= oldest { // too much: the newer half, or what came after, whichever is less
-				if dst, _, err = h.appendOld(dst[:began], next, next, 1); err != nil {
-					return nil, err // not too much, but unreadable: a page without it would hide that
-				}
-				from = max(next, from+(oldest-from)/2+1)
-				next = from
-			}
-		}
-		if inMemory > 0 && len(dst)-began > left { // a single message larger than what is left
-			dst = dst[:began]
-		}
-	}
-	if inMemory > 0 {
-		if len(dst) > began {
-			dst = append(dst, ',')
-		}
-		dst = v.AppendMessages(dst, to-inMemory+1, to)
-	}
-	return dst, nil
-}
-
-// Page cuts the messages from .. to, at the front or the back, to what fits into limit bytes: how many
-// they are, and their bytes. Both are 0 where there are none in memory.
-func Page(v *state.View, from, to uint64, limit int, cutFront bool) (n uint64, size int) {
-	from = max(from, v.First, 1)
-	if from > to || to > v.Last {
-		return 0, 0
-	}
-	n = to - from + 1
-	measure := func(n uint64) int {
-		if cutFront {
-			return v.MessagesLen(to-n+1, to)
-		}
-		return v.MessagesLen(from, from+n-1)
-	}
-	if size = measure(n); size <= limit {
-		return n, size
-	}
-	n = uint64(sort.Search(int(n), func(i int) bool { return measure(uint64(i)+1) > limit }))
-	n = max(n, 1)
-	return n, measure(n)
 }
 
 // lostMessages is an error of Config.Archive: the archive has confirmed the messages once, and has

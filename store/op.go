@@ -23,6 +23,8 @@ type Op struct {
 	// Deadline is when the node that has forwarded the operation stops waiting, or zero. Scans and
 	// waits for memory end in time for it. A write goes on, so that its retry finds it done.
 	Deadline time.Time
+	// Room admits pages and windows before they are loaded. It may be nil.
+	Room Room
 
 	View   state.View    // set by Read
 	Window window.Window // set by BuildWindow
@@ -38,6 +40,7 @@ type Op struct {
 	guard  func(*state.View) error // see Guard
 	target *state.Context          // that guard has accepted
 
+	reader  Reader
 	history History       // see pooledHistory
 	lookup  state.History // history.Lookup, which would otherwise be allocated for each window
 }
@@ -53,6 +56,7 @@ func (op *Op) Reset() {
 	op.View, op.write, op.history = state.View{}, Write{}, History{}
 	op.guard, op.target = nil, nil
 	op.Deadline = time.Time{}
+	op.Room, op.reader = nil, Reader{}
 	op.Window.Reset()
 	op.Parser.Reset()
 	if op.request != nil {

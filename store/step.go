@@ -32,11 +32,6 @@ var (
 		"its earlier steps are stored, so continue in a new reply")
 )
 
-// Live returns the live view, for reading runs.
-func (h *History) Live() run.Live {
-	return run.Live{Edits: h.view.Ext.Edits, Last: h.view.Last, Read: h.Message}
-}
-
 // WriteStep adds a step to a run, or replaces one. Package run has the design.
 func (op *Op) WriteStep(w Write) (*Edited, error) {
 	op.write = w
@@ -93,7 +88,7 @@ func (op *Op) planStep(p *edit.Plan, step *body.Step) error {
 	if step.Replaces {
 		return op.planReplacement(p, step.Seq, message)
 	}
-	later, taken, err := messagesAfter(history.Live(), place, step.Message.Text("id"))
+	later, taken, err := history.messagesAfter(place, step.Message.Text("id"))
 	if err != nil || taken {
 		p.None = taken
 		return err
@@ -161,10 +156,10 @@ func markStep(step *body.Step, named []byte, seq uint64) ([]byte, error) {
 
 // messagesAfter returns the live messages after a place, where the reply id is to get a step. taken
 // says that the reply goes on there already, or that the step would split another run.
-func messagesAfter(live run.Live, place uint64, id string) (later [][]byte, taken bool, err error) {
-	size := 0
-	for at := live.Edits.Up(place + 1); at <= live.Last; at = live.Edits.Up(at + 1) {
-		stored, err := live.Read(live.Edits.Shown(at))
+func (h *History) messagesAfter(place uint64, id string) (later [][]byte, taken bool, err error) {
+	edits, size := h.view.Ext.Edits, 0
+	for at := edits.Up(place + 1); at <= h.view.Last; at = edits.Up(at + 1) {
+		stored, err := h.Message(edits.Shown(at))
 		if err != nil {
 			return nil, false, err
 		}

@@ -24,7 +24,8 @@
 //	import.go    what an export has beside the log window.go   windows
 //	gather.go    questions to all leaders          list.go     lists with a filter
 //	newest.go    the newest changes, for feeds     erasures.go the progress of purges
-//	forks.go     the mark of a forked id
+//	forks.go     the mark of a forked id           step.go     steps of a run
+//	reader.go    room for a response               page.go     pages of messages
 package store
 
 import (
@@ -51,8 +52,9 @@ type Node interface {
 	// AppendHistory appends messages of a context that have left memory, from .. to, as JSON separated by commas, up to
 	// about maxBytes (at least one, if there is one); next is the first that was not appended.
 	AppendHistory(dst, id []byte, from, to uint64, maxBytes int) (out []byte, next uint64, err error)
-	// HistoryBlock returns the seqs of the block that has such a message, if a file of this node has it.
-	HistoryBlock(id []byte, seq uint64) (first, last uint64, ok bool)
+	// HistoryBlock returns the seqs and the compressed size of the block that has such a message, or zeros
+	// unless a file of this node has it.
+	HistoryBlock(id []byte, seq uint64) (first, last uint64, stored int)
 	// Erasure returns the receipt of the newest purge of a context with this id; CodeNotFound if
 	// there is none, or it was long ago.
 	Erasure(id []byte) (shard.Erasure, state.Code)

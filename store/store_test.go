@@ -83,7 +83,7 @@ func TestFindInParts(t *testing.T) {
 		f, err := op.OpenFinder()
 		require.NoError(t, err)
 		f.until = time.Time{}
-		seq, _, err := f.Find("m3")
+		seq, err := f.Find("m3")
 		require.Equal(t, through, f.finder.Index.Through())
 		if through == batches*size {
 			require.NoError(t, err)

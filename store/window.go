@@ -13,6 +13,9 @@ import (
 // BuildWindow fills Window from View.
 func (op *Op) BuildWindow(r *window.Request) error {
 	r.Count = (*partCounter)(op)
+	if op.Room != nil && !r.Claim { // a claim is committed by now
+		r.Room = (*windowRoom)(op)
+	}
 	switch err := op.Window.Build(&op.View, op.pooledHistory(), r).(type) {
 	case nil:
 		op.warnOfDefaultBudget(r)
@@ -25,6 +28,17 @@ func (op *Op) BuildWindow(r *window.Request) error {
 	default:
 		return op.ExplainLoad(op.history.Explain(err))
 	}
+}
+
+// windowRoom is the Room of an operation, for its window.
+type windowRoom Op
+
+// Reserve implements Room. A small window may need none, since the response may have only its changes.
+func (op *windowRoom) Reserve(bytes int) error {
+	if bytes <= freeLoad {
+		return nil
+	}
+	return op.Room.Reserve(bytes)
 }
 
 // partCounter counts parts with the estimator of an operation's context. Unlike a closure, it costs

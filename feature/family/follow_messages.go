@@ -105,7 +105,7 @@ func (f *Forks) readBySeq(ctx context.Context, c feature.Change) (*loggedMessage
 // deleteCopies returns the action that deletes the copies of a message, or nil if it is not live.
 func (f *Forks) deleteCopies(ctx context.Context, c feature.Change) (action, error) {
 	if c.MessageID != "" {
-		page, err := f.read(ctx, c.Context, messagePath(c.MessageID))
+		page, err := f.read(ctx, c.Context, feature.LookupPath(c.MessageID))
 		if page.Message == nil {
 			return nil, err
 		}

@@ -32,10 +32,19 @@ func (f *Forks) replacedVersions(ctx context.Context, id string, purged []logged
 	}
 	isVersion := versionsOf(purged)
 	hasTurn, left := false, uint64(maxReplaced)
+	var known []ring.Range // they may be a long run of steps, and are not read again
+	for _, m := range purged {
+		known = append(known, ring.Range{From: m.seq, To: m.seq})
+		hasTurn = hasTurn || m.endsTurn && edits.Left(m.seq)
+	}
+	known = ring.Union(known, nil)
 	for _, run := range slices.Backward(edits.Ranges()) {
-		size := min(run.To+1-run.From, left) // a scan of none reads nothing
+		size := min(run.To+1-run.From, left)
 		run.From = run.To + 1 - size
 		left -= size
+		if size == 0 || len(ring.Without([]ring.Range{run}, known)) == 0 {
+			continue
+		}
 		found, err := f.scan(ctx, id, "", run, func(m loggedMessage) bool {
 			// A live one has moved to the place of an older message.
 			_, live := edits.Place(m.seq)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"hash/fnv"
 	"net/http"
-	"net/url"
 	"strconv"
 	"time"
 
@@ -84,7 +83,7 @@ func (c *copier) plan(there *copied) (err error) {
 	seq := c.want.ThroughSeq
 	if id := c.want.Through; id != "" {
 		var found struct{ Message struct{ Seq uint64 } }
-		if err := c.getSource("/messages/"+url.PathEscape(id), &found); err != nil {
+		if err := c.getSource(feature.LookupPath(id), &found); err != nil {
 			return err
 		}
 		seq = found.Message.Seq

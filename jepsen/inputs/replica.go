@@ -136,7 +136,7 @@ func (r *replica) Erasure(id []byte) (shard.Erasure, state.Code) {
 }
 
 // HistoryBlock implements httpd.Store. The replica has no files.
-func (*replica) HistoryBlock([]byte, uint64) (first, last uint64, ok bool) { return 0, 0, false }
+func (*replica) HistoryBlock([]byte, uint64) (first, last uint64, stored int) { return 0, 0, 0 }
 
 // AppendHistory implements httpd.Store.
 func (r *replica) AppendHistory(dst, id []byte, from, to uint64, maxBytes int) (_ []byte, next uint64, _ error) {

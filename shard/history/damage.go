@@ -82,7 +82,7 @@ func (s *Store) Condemn(shard uint32, e *DamagedError) (condemned bool) {
 // Covered returns the last message of those from seq on that are here without a gap, as far as one block says; 0 if seq is not
 // here. Any goroutine.
 func (s *Store) Covered(shard uint32, id string, seq uint64) (last uint64, err error) {
-	_, last, err = s.Block(shard, id, seq)
+	_, last, _, err = s.Block(shard, id, seq)
 	return last, err
 }
 

@@ -45,22 +45,22 @@ func (s *Store) Append(dst []byte, shard uint32, id string, from, to uint64, max
 	return dst, next, nil
 }
 
-// Block returns the seqs of the block that has message seq of a context, or zeros. It reads only the
-// index. Any goroutine.
-func (s *Store) Block(shard uint32, id string, seq uint64) (first, last uint64, err error) {
+// Block returns the seqs and the size on disk of the block that has message seq of a context, or zeros.
+// It reads only the index. Any goroutine.
+func (s *Store) Block(shard uint32, id string, seq uint64) (first, last uint64, stored int, err error) {
 	sf := &s.shards[shard]
 	r := s.rooms.Get().(*rooms)
 	defer s.rooms.Put(r)
 	sf.mu.RLock()
 	defer sf.mu.RUnlock()
 	if sf.closed {
-		return 0, 0, ErrClosed
+		return 0, 0, 0, ErrClosed
 	}
 	e, h, err := s.find(sf, id, seq, r)
 	if err != nil || h == nil {
-		return 0, 0, s.hurt(shard, err)
+		return 0, 0, 0, s.hurt(shard, err)
 	}
-	return e.first, e.last(), nil
+	return e.first, e.last(), int(e.length), nil
 }
 
 // Has reports whether message seq of a context is here. Any goroutine.

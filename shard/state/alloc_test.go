@@ -107,10 +107,13 @@ func readsAllocateNothing(t *testing.T, rules uint32) {
 	id := []byte("support-123")
 	buf := make([]byte, 0, 1<<20)
 	for name, read := range map[string]func(){
-		"lookup":  func() { m.Lookup(id) },
-		"view":    func() { c.View(&v) },
-		"tail":    func() { c.View(&v); buf = v.AppendTail(buf[:0], 50, 3) },
-		"history": func() { c.View(&v); buf = v.AppendHistory(buf[:0], -50, 20) },
+		"lookup": func() { m.Lookup(id) },
+		"view":   func() { c.View(&v) },
+		"tail":   func() { c.View(&v); buf = v.AppendTailEnd(v.AppendMessages(buf[:0], v.Last-52, v.Last-3)) },
+		"history": func() {
+			c.View(&v)
+			buf = v.AppendHistoryEnd(v.AppendMessages(buf[:0], v.Last-49, v.Last-30), v.Last-29)
+		},
 		"context": func() { c.View(&v); buf = v.AppendContext(buf[:0]) },
 		"event": func() {
 			c.View(&v)

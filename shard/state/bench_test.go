@@ -55,7 +55,7 @@ func BenchmarkReads(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
 				c.View(&v)
-				buf = v.AppendTail(buf[:0], 50, 0)
+				buf = v.AppendMessages(buf[:0], v.Last-min(v.Last, 49), v.Last)
 			}
 			b.SetBytes(int64(len(buf)))
 		})

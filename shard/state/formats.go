@@ -47,4 +47,5 @@ package state
 // Backups have no marks, since their shards are from different moments: a restore notes the same.
 //
 // Version 6 also adds hollow pages to the records and pieces of the cold tier (pieces.go). An older record
-// stays valid, and gets them when its context next changes.
+// stays valid, and gets them when its context next changes. A large message may have a second note (ring/key.go),
+// which Apply never reads.

@@ -184,7 +184,7 @@ func TestRenameDuringTheSnapshotAfterASpill(t *testing.T) {
 	w.m.Lookup([]byte("chat")).View(&got)
 	w.whole.Lookup([]byte("chat")).View(&want)
 	require.Equal(t, got.First, first)
-	require.Equal(t, want.AppendTail(nil, 100, 0), got.AppendTail(nil, 100, 0))
+	require.Equal(t, want.AppendMessages(nil, want.Last-99, want.Last), got.AppendMessages(nil, got.Last-99, got.Last))
 }
 
 // gatedLimit holds all loads back until open is closed.

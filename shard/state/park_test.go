@@ -242,7 +242,7 @@ func TestParkedMachineAnswersTheSame(t *testing.T) {
 			got.View(&b)
 			require.Equal(t, string(a.AppendContext(nil)), string(b.AppendContext(nil)))
 			require.Equal(t, storedWindow(&a), storedWindow(&b))
-			require.Equal(t, string(a.AppendHistory(nil, 1, 1000)), string(b.AppendHistory(nil, 1, 1000)))
+			require.Equal(t, string(a.AppendMessages(nil, 1, 1000)), string(b.AppendMessages(nil, 1, 1000)))
 		}
 		require.Equal(t, snapshotOf(t, r.m), snapshotOf(t, l.m))
 		l.m.Drop()

@@ -111,7 +111,7 @@ func TestSalvageFindsPieces(t *testing.T) {
 	var want, got View
 	w.whole.Lookup([]byte("chat")).View(&want)
 	m.Lookup([]byte("chat")).View(&got)
-	require.Equal(t, want.AppendHistory(nil, 1, 100), got.AppendHistory(nil, 1, 100))
+	require.Equal(t, want.AppendMessages(nil, 1, 100), got.AppendMessages(nil, 1, 100))
 
 	piece := w.m.parking.pieces[0]
 	require.Empty(t, NewMachine(5).SalvageRecord(piece.Sum, find), "a piece is no context")

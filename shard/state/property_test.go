@@ -319,21 +319,7 @@ func (r *rig) compare(id string, c *modelContext) {
 	limit, offset := 1+r.rng.Uint64N(20), r.rng.Uint64N(c.last()+3)
 	to := max(int64(c.last())-int64(offset), 0)
 	from := max(to-int64(limit), 0)
-	require.Equal(t, fmt.Sprintf(`{"messages":[%s],"version":%d}`, joinShown(c.log[from:to]), c.version), string(v.AppendTail(nil, limit, offset)))
-
-	seq := r.rng.Int64N(int64(c.last())*2+5) - int64(c.last()) - 2
-	start := max(seq-1, 0)
-	if seq < 0 {
-		start = max(int64(c.last())+seq, 0)
-	}
-	end := min(start+int64(limit), int64(c.last()))
-	next := "null"
-	if end < int64(c.last()) {
-		next = fmt.Sprint(end + 1)
-	}
-	start = min(start, end)
-	want := fmt.Sprintf(`{"messages":[%s],"version":%d,"next_seq":%s}`, joinShown(c.log[start:end]), c.version, next)
-	require.Equal(t, want, string(v.AppendHistory(nil, seq, limit)), "from_seq %d", seq)
+	require.Equal(t, joinShown(c.log[from:to]), string(v.AppendMessages(nil, uint64(from)+1, uint64(to))))
 
 	// What a live stream has got since its last look is what the model says happened.
 	s := r.live[id]

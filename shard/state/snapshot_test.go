@@ -117,7 +117,7 @@ func goldenSnapshot(t *testing.T, file string, m *Machine, ids ...string) {
 		loaded.Lookup([]byte(id)).View(&got)
 		require.Equal(t, string(want.AppendContext(nil)), string(got.AppendContext(nil)))
 		require.Equal(t, storedWindow(&want), storedWindow(&got))
-		require.Equal(t, string(want.AppendHistory(nil, 1, 100)), string(got.AppendHistory(nil, 1, 100)))
+		require.Equal(t, string(want.AppendMessages(nil, 1, 100)), string(got.AppendMessages(nil, 1, 100)))
 	}
 	require.InDelta(t, m.Bytes(), loaded.Bytes(), float64(m.Bytes())/10)
 }
@@ -282,7 +282,7 @@ func exercise(t *testing.T, m *Machine) {
 		ctx.View(&v)
 		out = v.AppendContext(out[:0])
 		out = append(out[:0], storedWindow(&v)...)
-		out = v.AppendTail(out[:0], 10, 1)
+		out = v.AppendMessages(out[:0], 1, v.Last)
 		cur := Cursor{}
 		for range 100 {
 			if _, _, more := v.NextEvent(nil, &cur, true); !more {

@@ -61,6 +61,17 @@ func (v *View) AppendContext(dst []byte) []byte {
 	return append(dst, '}')
 }
 
+// DescriptionSize returns about the bytes of AppendContext and AppendEdits, and perhaps of AppendState.
+func (v *View) DescriptionSize(withState bool) int {
+	const edit, purged = 16, 32
+	e := v.Ext
+	size := len(e.Metadata) + edit*e.Edits.Len()
+	if withState {
+		size += int(e.summaryBytes) + purged*(len(e.PurgedIDs)+len(e.Prints))
+	}
+	return size
+}
+
 // AppendEdits appends the edits of the history, as an export keeps them and an import takes them.
 func (v *View) AppendEdits(dst []byte) []byte {
 	pairs := func(name string, n int, pair func(i int) (a, b uint64)) {
@@ -81,25 +92,6 @@ func (v *View) AppendEdits(dst []byte) []byte {
 	return append(dst, `]}`...)
 }
 
-// AppendTail appends the page of at most limit messages that ends offset messages before the
-// newest, in chronological order: {"messages":[...],"version":n}. Beyond the oldest message in
-// memory it is empty.
-func (v *View) AppendTail(dst []byte, limit, offset uint64) []byte {
-	h := &v.Header
-	dst = append(dst, `{"messages":[`...)
-	if offset < h.Last && limit > 0 {
-		to := h.Last - offset
-		from := uint64(1)
-		if to > limit {
-			from = to - limit + 1
-		}
-		if from = max(from, h.First); from <= to {
-			dst = v.AppendMessages(dst, from, to)
-		}
-	}
-	return v.AppendTailEnd(dst)
-}
-
 // AppendTailEnd appends what follows the messages of a GET .../tail: the version.
 func (v *View) AppendTailEnd(dst []byte) []byte {
 	return append(v.appendVersion(dst), '}')
@@ -107,32 +99,6 @@ func (v *View) AppendTailEnd(dst []byte) []byte {
 
 func (v *View) appendVersion(dst []byte) []byte {
 	return strconv.AppendUint(append(dst, `],"version":`...), v.Version, 10)
-}
-
-// AppendHistory appends a page of at most limit messages forwards from fromSeq, with the cursor of the
-// next page. A negative fromSeq counts back from the end (-1 is the newest message); 0 is 1. Messages
-// older than the oldest in memory are left out.
-func (v *View) AppendHistory(dst []byte, fromSeq int64, limit uint64) []byte {
-	h := &v.Header
-	from := uint64(fromSeq)
-	if fromSeq <= 0 {
-		from = 1
-		if back := uint64(-fromSeq); fromSeq < 0 && back <= h.Last {
-			from = h.Last - back + 1
-		}
-	}
-	from = max(from, h.First, 1)
-	dst = append(dst, `{"messages":[`...)
-	next := uint64(0)
-	if from <= h.Last && limit > 0 {
-		to := h.Last
-		if h.Last-from >= limit {
-			to = from + limit - 1
-			next = to + 1
-		}
-		dst = v.AppendMessages(dst, from, to)
-	}
-	return v.AppendHistoryEnd(dst, next)
 }
 
 // AppendHistoryEnd appends what follows the messages of a GET .../messages: the version, and where to go on; next 0

@@ -80,7 +80,7 @@ func TestContextJSON(t *testing.T) {
 		`"version":1,"last_seq":1,"archived_seq":0,"used_tokens":42,`+
 		`"created_at":"2025-01-24T12:00:00.000Z","updated_at":"2025-01-24T12:00:15.121Z"}`, string(v.AppendContext(nil)))
 	require.Equal(t, `{"messages":[{"seq":1,"role":"user","parts":[{"type":"text"}],"token_count":42,"metadata":{},`+
-		`"inserted_at":"2025-01-24T12:00:15.120Z"}],"version":1}`, string(v.AppendTail(nil, 100, 0)))
+		`"inserted_at":"2025-01-24T12:00:15.120Z"}],"version":1}`, string(v.AppendTailEnd(v.AppendMessages([]byte(`{"messages":[`), 1, v.Last))))
 	require.Equal(t, "support-123", v.ID())
 }
 
@@ -130,54 +130,11 @@ func TestCompactionRanges(t *testing.T) {
 	require.Equal(t, [2]uint64{1, 7}, [2]uint64{s.view().Ext.Compactions[2].From, s.view().Ext.Compactions[2].To}, "it covers all messages, although the window was empty")
 }
 
-func TestPages(t *testing.T) {
-	s := newStory(t, Put{HasBudget: true, TokenBudget: 1 << 40})
-	require.Equal(t, `{"messages":[],"version":0}`, string(s.view().AppendTail(nil, 10, 0)))
-	require.Equal(t, `{"messages":[],"version":0,"next_seq":null}`, string(s.view().AppendHistory(nil, 1, 10)))
-	require.Equal(t, `{"messages":[],"version":0,"next_seq":null}`, string(s.view().AppendHistory(nil, math.MinInt64, 10)))
-	s.append(text("user", 1), text("user", 1), text("user", 1))
-	shown := func(seq uint64) string { return text("user", 1).json(seq, "2025-01-24T12:00:15.120Z") }
-	for _, c := range []struct {
-		limit, offset uint64
-		want          string
-	}{
-		{10, 0, shown(1) + "," + shown(2) + "," + shown(3)},
-		{1, 0, shown(3)},
-		{2, 1, shown(1) + "," + shown(2)},
-		{10, 2, shown(1)},
-		{10, 3, ""},
-		{10, math.MaxUint64, ""},
-		{math.MaxUint64, 0, shown(1) + "," + shown(2) + "," + shown(3)},
-		{0, 0, ""},
-	} {
-		require.Equal(t, `{"messages":[`+c.want+`],"version":1}`, string(s.view().AppendTail(nil, c.limit, c.offset)), "%+v", c)
-	}
-	for _, c := range []struct {
-		from  int64
-		limit uint64
-		want  string
-	}{
-		{1, 10, shown(1) + "," + shown(2) + "," + shown(3) + `],"version":1,"next_seq":null}`},
-		{1, 3, shown(1) + "," + shown(2) + "," + shown(3) + `],"version":1,"next_seq":null}`},
-		{1, 2, shown(1) + "," + shown(2) + `],"version":1,"next_seq":3}`},
-		{3, 1, shown(3) + `],"version":1,"next_seq":null}`},
-		{4, 1, `],"version":1,"next_seq":null}`},
-		{math.MaxInt64, math.MaxUint64, `],"version":1,"next_seq":null}`},
-		{-1, 10, shown(3) + `],"version":1,"next_seq":null}`},
-		{-3, 1, shown(1) + `],"version":1,"next_seq":2}`},
-		{-99, 1, shown(1) + `],"version":1,"next_seq":2}`},
-		{math.MinInt64, 1, shown(1) + `],"version":1,"next_seq":2}`},
-		{0, 1, shown(1) + `],"version":1,"next_seq":2}`},
-	} {
-		require.Equal(t, `{"messages":[`+c.want, string(s.view().AppendHistory(nil, c.from, c.limit)), "%+v", c)
-	}
-}
-
 // What the client sent comes back byte for byte, whatever it looks like.
 func TestMessagesAreKeptAsSent(t *testing.T) {
 	s := newStory(t, Put{})
 	fields := `"id" : "x", "parts":[ {"type":"text","text":"\u0041é\n","n":1.50E+3} ], "role":"user","metadata":{"b":1,"a":2}`
 	s.do(AppendMessage(BeginAppend(nil, AppendHeader{ID: []byte("s"), Count: 1}), &Message{Fields: []byte(fields), Tokens: math.MaxUint32}))
-	require.Equal(t, fmt.Sprintf(`{"messages":[{"seq":1,%s,"token_count":4294967295,"inserted_at":"2025-01-24T12:00:15.120Z"}],"version":1}`, fields),
-		string(s.view().AppendTail(nil, 1, 0)))
+	require.Equal(t, fmt.Sprintf(`{"seq":1,%s,"token_count":4294967295,"inserted_at":"2025-01-24T12:00:15.120Z"}`, fields),
+		string(s.view().AppendMessages(nil, 1, 1)))
 }

@@ -1,6 +1,13 @@
 package body
 
-import "github.com/fastpaca/context-store/internal/message"
+import (
+	"github.com/fastpaca/context-store/internal/message"
+	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/store/run"
+)
+
+// keyedBytes is the size from which a message gets a ring.Key. With the server's fields it may be large.
+const keyedBytes = ring.LargeMessage - 128
 
 // understand reads the message that stands at raw into p.read. It returns false if the message has
 // the shape of no provider. A plain message, which has nothing but text, was read already: its
@@ -46,6 +53,10 @@ func (p *Parser) addFacts(msg *entry, json []byte, count bool) {
 	from := len(p.aux)
 	var flags uint16
 	p.aux, flags = p.intake.AppendFacts(p.aux, &p.read, json, msg.tokens, p.tokens)
+	// A message that is counted later may still get its id.
+	if p.keys && !p.later && len(json) >= keyedBytes {
+		p.aux = ring.AddKey(p.aux, from, run.KeyOf(json))
+	}
 	msg.flags |= flags
 	msg.aux = span{from, len(p.aux)}
 }

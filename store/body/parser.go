@@ -40,6 +40,7 @@ type Parser struct {
 	intake   window.Intake
 	// upgrading says that older nodes may remain (upgrade.go).
 	upgrading bool
+	keys      bool // large messages get a ring.Key
 	shapeOnly bool // see IsMessage
 
 	body     []byte
@@ -79,6 +80,7 @@ func (p *Parser) For(rules uint32, count message.Count) {
 	}
 	p.count, p.read.Legacy = count, rules < state.RulesKeep
 	p.upgrading = rules < state.RulesTally
+	p.keys = rules >= state.RulesForks
 	p.intake.For(rules, nil)
 }
 

@@ -236,9 +236,8 @@ func FuzzParseAppend(f *testing.F) {
 			stored, _, _ := v.Message(res.FirstSeq + uint64(i))
 			requireSame(t, text, stored)
 		}
-		for _, answer := range [][]byte{v.AppendTail(nil, 100, 0), v.AppendHistory(nil, 1, 100)} {
-			require.True(t, json.Valid(answer), "%s", answer)
-		}
+		answer := append(v.AppendMessages([]byte{'['}, 1, v.Last), ']')
+		require.True(t, json.Valid(answer), "%s", answer)
 	})
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/store/edit/ids"
+	"github.com/fastpaca/context-store/store/run"
 )
 
 var (
@@ -49,31 +50,40 @@ func (f *Finder) isLive(seq uint64) bool {
 	return live
 }
 
-// Find returns the newest message of the live view with this id; seq is 0 if there is none. json is
-// valid until the next message is read.
-func (f *Finder) Find(id string) (seq uint64, json []byte, err error) {
-	if err := f.follow(); err != nil {
-		return 0, nil, err
+// key returns the key of a message of the log. It reads only a message that has none stored.
+func (f *Finder) key(seq uint64) (ring.Key, error) {
+	if key, noted := f.View.Key(seq); noted {
+		return key, nil
 	}
-	f.Index.Find(hashOf(id), func(at uint64) bool {
+	json, err := f.read(seq)
+	return run.KeyOf(json), err
+}
+
+// Find returns the newest message of the live view with this id, or 0. In a run that may be any step.
+func (f *Finder) Find(id string) (seq uint64, err error) {
+	if err := f.follow(); err != nil {
+		return 0, err
+	}
+	hash := hashOf(id)
+	f.Index.Find(hash, func(at uint64) bool {
 		if !f.isLive(at) {
 			return true
 		}
-		var text []byte
-		text, err = f.read(at)
-		if err == nil && HasID(text, id) {
-			seq, json = at, text
+		var key ring.Key
+		key, err = f.key(at)
+		if key.ID == hash {
+			seq = at
 		}
 		return err == nil && seq == 0
 	})
 	if err != nil || seq > 0 {
-		return seq, json, err
+		return seq, err
 	}
-	seq, json, err = f.generated(id)
+	seq, err = f.generated(id)
 	if seq == 0 || !f.isLive(seq) {
-		return 0, nil, err
+		return 0, err
 	}
-	return seq, json, nil
+	return seq, nil
 }
 
 // Candidates returns the messages of the log that may have this id, the newest first.
@@ -95,12 +105,13 @@ func (f *Finder) under(id string) (seqs []ring.Range, err error) {
 		return nil, err
 	}
 	slices.Sort(candidates) // neighbors are read together
+	hash := hashOf(id)
 	for _, at := range candidates {
-		text, err := f.read(at)
+		key, err := f.key(at)
 		if err != nil {
 			return nil, err
 		}
-		if HasID(text, id) {
+		if key.ID == hash {
 			seqs = append(seqs, ring.Range{From: at, To: at})
 		}
 	}
@@ -118,21 +129,21 @@ func (f *Finder) EverHad(id string) (first, last uint64, err error) {
 
 // generated returns the message that an id names which the server made up for a message without
 // one: msg_7 in format=ai-sdk, msg_seq_7 in the Conversations API. seq is 0 for any other id.
-func (f *Finder) generated(id string) (seq uint64, json []byte, err error) {
+func (f *Finder) generated(id string) (seq uint64, err error) {
 	seq = generatedSeq(id)
 	if seq == 0 || seq > f.View.Last {
-		return 0, nil, nil
+		return 0, nil
 	}
 	// A client may choose such ids, too. Once it has used one, the id is the client's.
 	own, _, err := f.EverHad(id)
 	if err != nil || own > 0 || f.View.PurgedSeq([]byte(id)) > 0 {
-		return 0, nil, err
+		return 0, err
 	}
-	json, err = f.read(seq)
-	if err != nil || rawID(json) != nil {
-		return 0, nil, err
+	key, err := f.key(seq)
+	if err != nil || key.ID != 0 {
+		return 0, err
 	}
-	return seq, json, nil
+	return seq, nil
 }
 
 // generatedSeq returns the seq in an id that has the form of a generated one, or 0.
@@ -152,15 +163,15 @@ func (f *Finder) follow() error {
 	f.Index.Of(ids.Life{CreatedMs: v.CreatedMs(), Born: v.Ext.Born})
 	first := f.Index.Through() + 1
 	for seq := first; seq <= v.Last; seq++ {
-		json, ok := f.Forward(seq)
-		if !ok {
-			return ErrHistory
+		key, noted := v.Key(seq)
+		if !noted {
+			json, ok := f.Forward(seq)
+			if !ok {
+				return ErrHistory
+			}
+			key = run.KeyOf(json)
 		}
-		hash := uint64(0)
-		if id := rawID(json); id != nil {
-			hash = max(jsonscan.Hash(id), 1)
-		}
-		f.Index.Add(seq, hash)
+		f.Index.Add(seq, key.ID)
 		if (seq-first+1)%FollowRun == 0 && seq < v.Last && f.Late() {
 			return ErrIndexing
 		}
@@ -168,10 +179,7 @@ func (f *Finder) follow() error {
 	return nil
 }
 
-func hashOf(id string) uint64 {
-	var quoted [128]byte
-	return jsonscan.Hash(jsonscan.AppendQuoted(quoted[:0], id))
-}
+func hashOf(id string) uint64 { return run.HashID([]byte(id)) }
 
 // rawID returns the id of a stored message as JSON, nil if it has none.
 func rawID(stored []byte) []byte {

@@ -100,7 +100,7 @@ func (p *Plan) write(i int, replaced uint64) {
 // messages of the body. The message has this id or, if that is nil, this seq.
 func (p *Plan) Rewrite(id []byte, seq uint64) (err error) {
 	if id != nil {
-		seq, _, err = p.Find(string(id))
+		seq, err = p.Find(string(id))
 		if err != nil || seq == 0 {
 			p.None = true
 			return err
@@ -142,7 +142,7 @@ func (p *Plan) RewriteAt(place uint64, count int) (err error) {
 // seq.
 func (p *Plan) Delete(id string, seq uint64) (err error) {
 	if id != "" {
-		seq, _, err = p.Find(id)
+		seq, err = p.Find(id)
 		if err != nil {
 			return err
 		}

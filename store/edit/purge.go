@@ -53,7 +53,7 @@ func (f *Finder) purgeID(id string) (p Purge, err error) {
 		p.Seqs, err = f.withOriginal(id, p.Seqs)
 		return p, err
 	}
-	seq, _, err := f.generated(id)
+	seq, err := f.generated(id)
 	if seq > 0 {
 		// The key stays bound to this context: in a fork, msg_7 names another message.
 		p.Seqs, err = f.withCopies(seq)

@@ -2,6 +2,7 @@ package edit
 
 import (
 	"bytes"
+	"math"
 	"slices"
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
@@ -10,44 +11,52 @@ import (
 )
 
 func (f *Finder) live() run.Live {
-	return run.Live{Edits: f.View.Ext.Edits, Last: f.View.Last, Read: f.read}
+	return run.Live{Edits: f.View.Ext.Edits, Last: f.View.Last, Key: f.key}
 }
 
-// FindWhole is Find, but joins the steps of a run. seq is then that of the last step.
-func (f *Finder) FindWhole(id string) (seq uint64, json []byte, err error) {
-	seq, json, err = f.Find(id)
-	if _, isStep := run.MarkOf(json); !isStep {
-		return seq, json, err
-	}
-	edits := f.View.Ext.Edits
-	place, _ := edits.Place(seq)
-	json, span, err := f.live().MessageAt(place)
+// foundRun is findSent for a whole reply, whose run has the step seq.
+func (p *Plan) foundRun(i int, seq uint64, skip bool) (found, error) {
+	steps, err := p.stepsWith(seq)
 	if err != nil {
-		return 0, nil, err
+		return found{}, err
 	}
-	return edits.Shown(span.Last), json, nil
+	f := found{seq: steps[len(steps)-1], live: true, same: skip}
+	// A run with more bytes is another message, even if it escapes every character.
+	left := len(`\u0000`) * len(p.body.Message(i).Fields)
+	tokens := uint64(0)
+	for _, step := range steps {
+		stored, err := p.read(step)
+		if err != nil {
+			return f, err
+		}
+		count, _, _ := state.StoredFacts(stored)
+		tokens += uint64(count)
+		left -= len(jsonscan.Lookup(stored, "parts"))
+		if left < 0 && !skip {
+			return f, nil
+		}
+	}
+	f.tokens = uint32(min(tokens, math.MaxInt32))
+	if skip {
+		return f, nil
+	}
+	whole, err := run.AppendSteps(nil, steps, p.read)
+	f.same = err == nil && p.isStored(i, whole)
+	return f, err
 }
 
 // findSentStep returns the live step that message i of the body is a version of. seq is 0 if there
 // is none.
-func (p *Plan) findSentStep(i int) (seq uint64, json []byte, err error) {
+func (p *Plan) findSentStep(i int) (seq uint64, err error) {
 	sent := p.sentMark(i)
 	if sent.ID == "" {
-		return 0, nil, nil
+		return 0, nil
 	}
 	continues := i > 0 && sent.Follows(p.sentMark(i-1))
 	if !continues {
 		p.liveSteps, err = p.stepsByNumber(sent.ID)
 	}
-	seq = p.liveSteps[sent.Step]
-	if seq == 0 {
-		return 0, nil, err
-	}
-	json, err = p.read(seq)
-	if err != nil {
-		return 0, nil, err
-	}
-	return seq, json, nil
+	return p.liveSteps[sent.Step], err
 }
 
 // sentMark returns the mark of message i of the body, which is zero if it is no step.
@@ -64,7 +73,7 @@ func (p *Plan) isAmongSteps(i int) bool {
 
 // stepsByNumber returns the seqs of the steps of the live run with this id.
 func (f *Finder) stepsByNumber(id string) (map[uint64]uint64, error) {
-	newest, _, err := f.Find(id)
+	newest, err := f.Find(id)
 	if newest == 0 {
 		return nil, err
 	}
@@ -74,12 +83,12 @@ func (f *Finder) stepsByNumber(id string) (map[uint64]uint64, error) {
 	}
 	seqs := map[uint64]uint64{}
 	for _, seq := range steps {
-		stored, err := f.read(seq)
+		key, err := f.key(seq)
 		if err != nil {
 			return nil, err
 		}
-		if mark, ok := run.MarkOf(stored); ok {
-			seqs[mark.Step] = seq
+		if key.Step > 0 {
+			seqs[uint64(key.Step-1)] = seq
 		}
 	}
 	return seqs, nil
@@ -92,7 +101,7 @@ func (f *Finder) stepsWith(seq uint64) ([]uint64, error) {
 		return []uint64{seq}, nil
 	}
 	// A message that is lost or corrupt must stay removable by its seq.
-	if _, readable := f.Message(seq); !readable {
+	if _, err := f.key(seq); err != nil {
 		return []uint64{seq}, nil
 	}
 	span, err := f.live().SpanAt(place)
@@ -130,15 +139,19 @@ func (p *Plan) WholeCopyWith(seq uint64, step []byte) ([]byte, error) {
 	if isStep || place > head.SummaryTo {
 		return nil, nil
 	}
-	covered := run.Live{Edits: p.View.Ext.Edits, Last: head.SummaryTo}
-	covered.Read = func(at uint64) ([]byte, error) {
+	covered := p.live()
+	covered.Last = head.SummaryTo
+	span, err := covered.SpanAt(place)
+	if err != nil || span.First == span.Last {
+		return nil, err
+	}
+	whole, err := run.AppendSteps(nil, covered.Seqs(span), func(at uint64) ([]byte, error) {
 		if at == seq {
 			return step, nil
 		}
 		return p.read(at)
-	}
-	whole, span, err := covered.MessageAt(place)
-	if err != nil || span.First == span.Last {
+	})
+	if err != nil {
 		return nil, err
 	}
 	return jsonscan.ParseFields(whole).Without("seq", "token_count", "inserted_at").Encode(), nil

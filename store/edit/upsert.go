@@ -8,6 +8,7 @@ import (
 	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store/run"
 )
 
 // Why an upsert skipped a message that is not in the live view.
@@ -68,16 +69,23 @@ func (p *Plan) Upsert(o UpsertOptions) error {
 
 // findSent returns what the live view has under the id of message i of the body.
 func (p *Plan) findSent(i int, skip bool) (found, error) {
-	seq, stored, err := p.findSentStep(i)
+	seq, err := p.findSentStep(i)
 	isStep := seq > 0
 	if !isStep && err == nil {
-		seq, stored, err = p.FindWhole(p.sentID(i))
+		seq, err = p.Find(p.sentID(i))
 	}
 	if seq == 0 {
 		return found{}, err
 	}
 	if !isStep && p.isAmongSteps(i) {
 		return found{}, ErrOtherSteps // each of them would replace the whole reply
+	}
+	stored, err := p.read(seq)
+	if err != nil {
+		return found{}, err
+	}
+	if _, isRun := run.MarkOf(stored); isRun && !isStep {
+		return p.foundRun(i, seq, skip)
 	}
 	f := found{seq: seq, live: true, isStep: isStep}
 	f.tokens, _, _ = state.StoredFacts(stored)
@@ -241,7 +249,7 @@ func (f *Finder) removedUnder(id string) (first, last uint64, err error) {
 	if err != nil || last > 0 {
 		return first, last, err
 	}
-	seq, _, err := f.generated(id)
+	seq, err := f.generated(id)
 	if f.isLive(seq) || ring.Overlap(f.View.Ext.Erased, seq, seq) {
 		return 0, 0, err
 	}

@@ -1,65 +1,77 @@
 package run
 
 import (
+	"bytes"
 	"errors"
 
-	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/ring"
 )
 
-// maxJoined bounds a joined message. Replaced or copied steps can take a run past MaxBytes.
-const maxJoined = 2 * MaxBytes
+// MaxJoined bounds a joined message. Replaced or copied steps can take a run past MaxBytes.
+const MaxJoined = 2 * MaxBytes
 
-// ErrTooLarge is the error of Live.MessageAt past maxJoined.
+// ErrTooLarge is the error of a run past MaxJoined.
 var ErrTooLarge = errors.New("a reply is too large for one message; read its steps with GET .../messages?view=live&steps=true")
 
 // Live is the live view of a context.
 type Live struct {
 	Edits *ring.Edits
 	Last  uint64 // the newest seq
-	// Read returns a message of the log, valid until the next call.
-	Read func(seq uint64) ([]byte, error)
+	// Key returns the key of a message of the log. It may be zero for one that is no step.
+	Key func(seq uint64) (ring.Key, error)
 }
 
 // Span is the places of one message: those of its first and last step, or twice the same.
 type Span struct{ First, Last uint64 }
 
-// markAt returns the mark at a place. It is zero for other messages, and beyond either end.
-func (l Live) markAt(place uint64) (Mark, error) {
-	if place == 0 || place > l.Last {
-		return Mark{}, nil
+// Next returns the place of the next or the previous message of the log, or 0 if there is none.
+func (l Live) Next(place uint64, backward bool) uint64 {
+	if backward {
+		return l.Edits.Down(place - 1)
 	}
-	stored, err := l.Read(l.Edits.Shown(place))
-	m, _ := MarkOf(stored)
-	return m, err
+	next := l.Edits.Up(place + 1)
+	if next > l.Last {
+		return 0
+	}
+	return next
+}
+
+// NextStep is Next within a run. It returns 0 at its end, and for a message that is no step.
+func (l Live) NextStep(place uint64, backward bool) (uint64, error) {
+	here, err := l.Key(l.Edits.Shown(place))
+	next := l.Next(place, backward)
+	if err != nil || next == 0 || here.Step == 0 || here.Step == 1 && backward {
+		return 0, err
+	}
+	there, err := l.Key(l.Edits.Shown(next))
+	earlier, later := here, there
+	if backward {
+		earlier, later = there, here
+	}
+	if err != nil || here.ID != there.ID || earlier.Step == 0 || later.Step <= earlier.Step {
+		return 0, err
+	}
+	return next, nil
+}
+
+// End returns the place of the last or the first step of the run at a place, or else that place.
+func (l Live) End(place uint64, backward bool) (uint64, error) {
+	for {
+		next, err := l.NextStep(place, backward)
+		if next == 0 {
+			return place, err
+		}
+		place = next
+	}
 }
 
 // SpanAt returns the span of the message that is at a place, or has a step there.
-func (l Live) SpanAt(place uint64) (Span, error) {
-	s := Span{place, place}
-	here, err := l.markAt(place)
-	if err != nil || here.ID == "" {
-		return s, err
+func (l Live) SpanAt(place uint64) (s Span, err error) {
+	s.First, err = l.End(place, true)
+	if err == nil {
+		s.Last, err = l.End(place, false)
 	}
-	for first := here; first.Step > 0; {
-		at := l.Edits.Down(s.First - 1)
-		before, err := l.markAt(at)
-		if err != nil {
-			return s, err
-		}
-		if !first.Follows(before) {
-			break
-		}
-		s.First, first = at, before
-	}
-	for last := here; ; {
-		at := l.Edits.Up(s.Last + 1)
-		next, err := l.markAt(at)
-		if err != nil || !next.Follows(last) {
-			return s, err
-		}
-		s.Last, last = at, next
-	}
+	return s, err
 }
 
 // Seqs returns the messages of the log that make up a span, in its order.
@@ -70,32 +82,20 @@ func (l Live) Seqs(s Span) (seqs []uint64) {
 	return seqs
 }
 
-// MessageAt returns the whole message at a place, valid until the next read, and its span.
-func (l Live) MessageAt(place uint64) ([]byte, Span, error) {
-	stored, err := l.Read(l.Edits.Shown(place))
-	if _, isStep := MarkOf(stored); !isStep {
-		return stored, Span{place, place}, err
-	}
-	s, err := l.SpanAt(place)
+// AppendSteps appends the steps with these seqs as one stored message. read returns a message of the
+// log, valid until its next call.
+func AppendSteps(dst []byte, seqs []uint64, read func(seq uint64) ([]byte, error)) ([]byte, error) {
+	last, err := read(seqs[len(seqs)-1])
 	if err != nil {
-		return nil, s, err
+		return nil, err
 	}
-	joined, err := l.join(s)
-	return joined, s, err
-}
-
-// join returns the steps of a run as one stored message.
-func (l Live) join(s Span) ([]byte, error) {
-	var whole joiner
-	for _, seq := range l.Seqs(s) {
-		stored, err := l.Read(seq)
-		if err != nil {
-			return nil, err
-		}
-		if len(whole.parts)+len(stored) > maxJoined {
+	size := len(last)
+	return appendJoined(dst, bytes.Clone(last), len(seqs)-1, func(i int) ([]byte, error) {
+		step, err := read(seqs[i])
+		size += len(step)
+		if size > MaxJoined {
 			return nil, ErrTooLarge
 		}
-		whole.add(jsonscan.ParseFields(stored))
-	}
-	return whole.encode(), nil
+		return step, err
+	})
 }

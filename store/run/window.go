@@ -78,45 +78,49 @@ func replyID(message jsonscan.Fields) string {
 func (w *Window) HasRuns() bool { return len(w.ids) > 0 }
 
 // Join returns the response with each run as one message. A format without ids keeps its messages,
-// but "seqs" names the run there too: clients match it with the window as it is stored.
+// but "seqs" names the run there too: clients match it with the window as it is stored. It overwrites
+// its argument.
 func (w *Window) Join(response []byte) []byte {
 	fields := jsonscan.ParseFields(response)
 	messages := jsonscan.List(fields.Get("messages"))
-	var joined [][]byte
-	var lasts []int // for each of joined, the index of its last step in messages
+	joined := append(make([]byte, 0, len(response)), '[')
+	var lasts []int // for each joined message, the index of its last step in messages
 	stable, stableSteps := 0, int(fields.Number("stable_messages"))
 	for done := 0; done < len(messages); {
-		message, count := w.joinFirst(messages[done:])
+		var count int
+		joined, count = w.appendFirst(joined, messages[done:])
+		joined = append(joined, ',')
 		done += count
-		joined = append(joined, message)
 		lasts = append(lasts, done-1)
 		if done <= stableSteps {
 			stable++
 		}
 	}
-	fields = fields.With("messages", jsonscan.AppendList(nil, joined))
+	fields = fields.With("messages", endList(joined, ']'))
 	fields = fields.With("stable_messages", jsonscan.Marshal(stable))
 	if seqs := jsonscan.List(fields.Get("seqs")); len(seqs) > 0 {
 		fields = fields.With("seqs", jsonscan.Marshal(w.lastSeqs(seqs, lasts)))
 	}
-	return fields.Encode()
+	for i, f := range fields {
+		if f.Name != "messages" {
+			fields[i].Value = bytes.Clone(f.Value)
+		}
+	}
+	return endList(appendFields(append(response[:0], '{'), fields), '}')
 }
 
-// joinFirst returns the first whole message of a list, and the number of elements that it takes.
-func (w *Window) joinFirst(messages [][]byte) (message []byte, count int) {
+// appendFirst appends the first whole message of a list, and returns the number of elements that it takes.
+func (w *Window) appendFirst(dst []byte, messages [][]byte) (_ []byte, count int) {
 	id := replyID(jsonscan.ParseFields(messages[0]))
 	if !w.ids[id] {
-		return messages[0], 1
+		return append(dst, messages[0]...), 1
 	}
-	var whole joiner
-	for ; count < len(messages); count++ {
-		step := jsonscan.ParseFields(messages[count])
-		if replyID(step) != id {
-			break
-		}
-		whole.add(step)
+	count = 1
+	for count < len(messages) && replyID(jsonscan.ParseFields(messages[count])) == id {
+		count++
 	}
-	return whole.encode(), count
+	dst, _ = appendJoined(dst, messages[count-1], count-1, func(i int) ([]byte, error) { return messages[i], nil })
+	return dst, count
 }
 
 // lastSeqs returns the seqs at these indexes, with that of a run's last step for each of its steps.

@@ -183,7 +183,7 @@ func withoutRecord(item []byte) []byte {
 // message with its texts and files.
 func convert(it item, stored []byte) item {
 	const list = `"messages":`
-	out, _, err := message.Render(nil, string(message.Responses), slices.Values([][]byte{stored}), 1)
+	out, _, err := message.Render(make([]byte, 0, len(stored)), string(message.Responses), slices.Values([][]byte{stored}), 1)
 	var all []item
 	if err == nil {
 		for e := jsonscan.Array(out, bytes.Index(out, []byte(list))+len(list)); e.Next(); {
@@ -206,7 +206,7 @@ func convert(it item, stored []byte) item {
 			}
 		}
 	}
-	content := slices.Concat([]byte{'['}, bytes.Join(parts, []byte{','}), []byte{']'})
+	content := jsonscan.AppendList(nil, parts)
 	return item{id: it.id, typ: []byte(`"message"`), role: it.role, content: content}
 }
 
