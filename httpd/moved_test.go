@@ -12,6 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/shard"
+	"github.com/fastpaca/context-store/shard/state"
 )
 
 var moveSeeds = flag.Uint64("move-seeds", 150, "chats of TestPurgesFollowMoves")
@@ -137,7 +139,7 @@ func TestPurgesFollowMoves(t *testing.T) {
 	}
 	seeds := *moveSeeds
 	if testing.Short() {
-		seeds = 20
+		seeds = 8
 	}
 	for seed := range seeds {
 		random := rand.New(rand.NewPCG(seed, 0))
@@ -193,5 +195,52 @@ func TestMCPReadsTheStepOfAHit(t *testing.T) {
 		hit := c.useTool("search", `{"context_id":"c","query":%q}`, word).Hits[0]
 		read := c.useTool("read", `{"context_id":"c","seq":%d,"offset":%d}`, hit.Seq, hit.Offset)
 		require.Contains(t, read.Messages[0].Text, word)
+	}
+}
+
+// entryLimit is a store that rejects large commands, as a log does. It loses the command lostAt.
+type entryLimit struct {
+	*memoryStore
+	commands, lostAt int
+}
+
+func (s *entryLimit) Do(group uint32, r *shard.Request) {
+	s.commands++
+	switch {
+	case len(r.Cmd) > 70<<10:
+		r.Result = state.Result{Code: state.CodeTooLarge}
+	case s.commands == s.lostAt:
+		r.Result = state.Result{Code: state.CodeUnavailable}
+	default:
+		s.memoryStore.Do(group, r)
+	}
+}
+
+func TestLargestStepMovesLargestMessage(t *testing.T) {
+	store := &entryLimit{memoryStore: newMemoryStore()}
+	g := newRig(t, func(c *Config) { c.Store = store })
+	photo, step := strings.Repeat("p", 63<<10), strings.Repeat("B", 63<<10)
+	for i, lost := range []int{0, 2, 3} { // none, the move, the step
+		c := &chatRig{g, fmt.Sprint("/v1/contexts/c", i)}
+		body := stepBody("after_seq", c.addSteps(c.addQuestion("q"), "a", "A"), "a", step)
+		c.ok(201, "POST", c.base+"/messages", `{"message":`+textMessage(photo)+`}`)
+		if lost > 0 {
+			store.lostAt = store.commands + lost
+			c.ok(503, "POST", c.base+"/steps", body, "Idempotency-Key: k")
+			require.Equal(t, "q A "+photo, c.liveTexts())
+		} else {
+			body = `{"if_version":3,` + body[1:]
+		}
+		for range 2 { // the second is a retry
+			require.Contains(t, c.ok(200, "POST", c.base+"/steps", body, "Idempotency-Key: k"), `"seq":6`)
+		}
+		last := c.addSteps(6, "a", "C")
+		require.Equal(t, []string{"q", "A", step, "C", photo}, joinedTexts(c.getFields("/messages?view=live&steps=true")))
+
+		c.ok(201, "POST", c.base+"/messages", `{"message":`+textMessage(step)+`}`)
+		rejection := c.refused(413, "payload_too_large", "POST", c.base+"/steps", stepBody("after_seq", last, "a", "D"))
+		require.Contains(t, rejection.message(), "continue in a new reply")
+		c.ok(202, "POST", c.base+"/messages/purge?seq=3", "")
+		require.NotContains(t, c.ok(200, "GET", c.base+"/messages", ""), photo)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/store/body"
 	"github.com/fastpaca/context-store/store/edit"
@@ -13,11 +14,8 @@ import (
 	"github.com/fastpaca/context-store/store/turn/record"
 )
 
-// maxCopied and maxCopiedBytes bound the stored messages that one command writes again.
-const (
-	maxCopied      = 500
-	maxCopiedBytes = 4 << 20
-)
+// maxMovedBytes bounds what a step loads to move it. It is above any log entry, whose limit decides.
+const maxMovedBytes = 17 << 20
 
 var (
 	// ErrNoSteps means that some node may not know runs yet, and would show their steps apart.
@@ -28,7 +26,7 @@ var (
 		"and nothing was written; GET .../messages?view=live&steps=true lists the current steps")
 	errRunFull = ErrTooLarge.New(fmt.Sprintf("a reply has at most %d steps and %d MiB; its earlier steps are stored, so continue in a new reply",
 		run.MaxSteps, run.MaxBytes>>20))
-	errRunOvertaken = ErrTooLarge.New("too many messages follow this reply to insert a step before them; " +
+	errRunOvertaken = ErrTooLarge.New("the messages after this reply are too many or too large to insert a step before them; " +
 		"its earlier steps are stored, so continue in a new reply")
 )
 
@@ -45,8 +43,34 @@ func (op *Op) WriteStep(w Write) (*Edited, error) {
 	if err != nil {
 		return nil, err
 	}
+	s := &stepWrite{Step: step}
+	e, err := op.commitStep(s)
+	if !s.moves || !errors.Is(err, ErrTooLarge) {
+		return e, err
+	}
+	// The step and the messages that it moves need a command each. Only the second has the key.
+	op.write.Key, s.isPlaceholder = nil, true
+	e, err = op.commitStep(s)
+	if errors.Is(err, ErrTooLarge) {
+		return nil, errRunOvertaken
+	}
+	if err != nil {
+		return nil, err
+	}
+	op.write.Key, s.isPlaceholder, s.IfVersion = w.Key, false, e.Version
+	return op.commitStep(s)
+}
+
+// stepWrite is a step on its way into the log.
+type stepWrite struct {
+	body.Step
+	isPlaceholder bool // only its placeholder is written
+	moves         bool // its last plan moves other messages
+}
+
+func (op *Op) commitStep(step *stepWrite) (*Edited, error) {
 	for range editTries {
-		e, err := op.edit(&step.Edit, func(p *edit.Plan) error { return op.planStep(p, &step) })
+		e, err := op.edit(&step.Edit, func(p *edit.Plan) error { return op.planStep(p, step) })
 		_, overtaken := errors.AsType[*VersionError](err)
 		switch {
 		case overtaken && !step.HasIfVersion:
@@ -62,7 +86,7 @@ func (op *Op) WriteStep(w Write) (*Edited, error) {
 }
 
 // planStep plans the write of a step, or sets p.None if it has no place.
-func (op *Op) planStep(p *edit.Plan, step *body.Step) error {
+func (op *Op) planStep(p *edit.Plan, step *stepWrite) error {
 	v, history := &op.View, op.History()
 	// An append in between would separate the steps, and take the seq that the record names.
 	if !step.HasIfVersion {
@@ -81,23 +105,32 @@ func (op *Op) planStep(p *edit.Plan, step *body.Step) error {
 		p.None = true
 		return nil
 	}
-	message, err := markStep(step, named, v.Last+1)
+	marked, err := markStep(&step.Step, named, v.Last+1)
 	if err != nil {
 		return err
 	}
 	if step.Replaces {
-		return op.planReplacement(p, step.Seq, message)
+		return op.planReplacement(p, step.Seq, marked)
 	}
-	later, taken, err := history.messagesAfter(place, step.Message.Text("id"))
+	mark := markAt(&step.Step, named)
+	if step.isPlaceholder {
+		marked = mark.Placeholder()
+	}
+	next := v.Ext.Edits.Up(place + 1)
+	if next <= v.Last && history.isPlaceholder(v.Ext.Edits.Shown(next), mark) {
+		return op.planReplacement(p, v.Ext.Edits.Shown(next), marked)
+	}
+	later, taken, err := history.messagesAfter(place, mark.ID)
 	if err != nil || taken {
 		p.None = taken
 		return err
 	}
-	if err := op.Parser.ParseAppend(batchOf(append([][]byte{message}, later...))); err != nil {
+	if err := op.Parser.ParseAppend(batchOf(append([][]byte{marked}, later...))); err != nil {
 		return err
 	}
-	if len(later) > 0 { // another tab has asked meanwhile, for example
-		return p.RewriteAt(v.Ext.Edits.Up(place+1), op.Parser.Len())
+	step.moves = len(later) > 0
+	if step.moves { // another tab has asked meanwhile, for example
+		return p.RewriteAt(next, op.Parser.Len())
 	}
 	p.AppendStep()
 	return nil
@@ -119,17 +152,29 @@ func (op *Op) planReplacement(p *edit.Plan, seq uint64, step []byte) error {
 	return p.ReplaceStep(seq)
 }
 
-// markStep returns the message of a step that will get seq, with its mark and its record. named is
-// the stored message that it follows or replaces.
-func markStep(step *body.Step, named []byte, seq uint64) ([]byte, error) {
+// isPlaceholder reports whether a message keeps the place of the step with this mark.
+func (h *History) isPlaceholder(seq uint64, mark run.Mark) bool {
+	stored, _ := h.Message(seq) // messagesAfter reports the error
+	found, _ := run.MarkOf(stored)
+	return found.ID == mark.ID && found.Step == mark.Step && message.Same(stored, found.Placeholder())
+}
+
+// markAt returns the mark of a step. named is the stored message that it follows or replaces.
+func markAt(step *body.Step, named []byte) run.Mark {
 	id := step.Message.Text("id")
 	mark, _ := run.MarkOf(named)
 	switch {
 	case mark.ID != id:
-		mark = run.Mark{ID: id}
-	case !step.Replaces:
-		mark = mark.Next(len(named))
+		return run.Mark{ID: id}
+	case step.Replaces:
+		return mark
 	}
+	return mark.Next(len(named))
+}
+
+// markStep returns the message of a step that will get seq, with its mark and its record.
+func markStep(step *body.Step, named []byte, seq uint64) ([]byte, error) {
+	mark := markAt(step, named)
 	message := mark.Attach(step.Message)
 	if !mark.Fits(len(message)) {
 		return nil, errRunFull
@@ -168,7 +213,7 @@ func (h *History) messagesAfter(place uint64, id string) (later [][]byte, taken 
 			return nil, true, nil
 		}
 		size += len(stored)
-		if len(later) == run.MaxMoved || size > maxCopiedBytes {
+		if len(later) == run.MaxMoved || size > maxMovedBytes {
 			return nil, false, errRunOvertaken
 		}
 		later = append(later, bytes.Clone(stored))

@@ -15,6 +15,12 @@ import (
 // are large. Of a run it thus sends only the last step, and the server adds the others. A client that
 // sends several steps has chosen them.
 
+// maxCopied and maxCopiedBytes bound the stored messages that one command writes again.
+const (
+	maxCopied      = 500
+	maxCopiedBytes = 4 << 20
+)
+
 // errMayLackSteps sends an append to appendRuns, which may wait for the history.
 var errMayLackSteps = errors.New("store: the append may restore a run")
 

@@ -109,3 +109,8 @@ func (m Mark) Attach(reply jsonscan.Fields) []byte {
 	others := reply.Without(stepField, offsetField, "role", "id").Encode()
 	return append(dst, others[1:]...)
 }
+
+// Placeholder returns an empty step that keeps the place of the one with this mark.
+func (m Mark) Placeholder() []byte {
+	return m.Attach(jsonscan.ParseFields([]byte(`{"fastpaca_placeholder":true,"parts":[{"type":"step-start"}]}`)))
+}
