@@ -4,6 +4,7 @@
 //	go run ./bench/recall BEAM/chats/100K/*/
 //	go run ./bench/recall REALTALK/data/*.json
 //	go run ./bench/recall locomo/data/locomo10.json
+//	go run ./bench/recall -realmem -budget 100000 RealMemBench/dataset/[A-K]*.json RealMemBench/dataset/Liam*.json
 //
 // Each question is sent as the newest user message. A message counts as present if the window has
 // it, or quotes it in full or in part.
@@ -11,6 +12,8 @@
 // The result is the average over the questions that have evidence and are not adversarial. In
 // REALTALK and LoCoMo each message starts with its speaker's name. -recall 0 measures without
 // recall, and -hits 10 the first ten hits of a search for the question.
+//
+// RealMem has many conversations of one user, and is scored differently: see realmem.go.
 package main
 
 import (
@@ -41,9 +44,16 @@ func main() {
 	flag.Int64Var(&window.BudgetTokens, "budget", 4000, "budget_tokens of the window")
 	flag.Int64Var(&window.RecallTokens, "recall", 2000, "recall_tokens of the window; 0 measures the newest messages alone")
 	hits := flag.Int("hits", 0, "measure so many hits of a search instead of the window")
+	realMem := flag.Bool("realmem", false, "the files are of RealMem")
 	flag.Parse()
 
 	store := &client.Client{Addr: *addr}
+	if *realMem {
+		if err := reportRealMem(context.Background(), store, flag.Args(), window); err != nil {
+			log.Fatal(err)
+		}
+		return
+	}
 	var total score
 	for _, path := range flag.Args() {
 		conversations, err := load(path)

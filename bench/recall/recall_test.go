@@ -3,6 +3,7 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -41,4 +42,23 @@ func TestEachSetIsScored(t *testing.T) {
 		s.add(c.questions[0], &client.Window{Messages: newest, Recalled: []client.Recalled{{Seq: 1}}})
 		require.Equal(t, score{questions: 2, evidence: 1.5, complete: 1}, s, name)
 	}
+}
+
+func TestRealMemIsScored(t *testing.T) {
+	const told = `{"session_uuid":"a","dialogue_turns":[{"speaker":"User","content":"The hotel Alpenrose has a sauna."}]},`
+	const other = `{"session_uuid":"b","dialogue_turns":[{"speaker":"User","content":"The weather."}]},`
+	const asked = `{"session_uuid":"c","dialogue_turns":[{"speaker":"User","is_query":true,"content":"Which hotel?"},
+		{"speaker":"Assistant","memory_used":[{"session_uuid":"a","content":"Likes the hotel Alpenrose, sauna"},{"session_uuid":"later"}]}]}`
+	path := filepath.Join(t.TempDir(), "user.json")
+	require.NoError(t, os.WriteFile(path, []byte(`{"dialogues":[`+told+strings.Repeat(other, 20)+asked+`]}`), 0o600))
+	chats, err := loadRealMem(path)
+	require.NoError(t, err)
+	question := chats[21].Turns[0]
+	require.Equal(t, set{"alpenrose": true, "sauna": true}, question.facts)
+
+	var s realScore
+	messages := []client.Message{client.User(`user: "Yes.\nSauna"`), client.User(question.Content)}
+	s.add(question, &client.Window{Messages: messages[1:]}, "u-")
+	s.add(question, &client.Window{Messages: messages, Recalled: []client.Recalled{{ContextID: "u-a"}}}, "u-")
+	require.Equal(t, realScore{questions: 2, chats: 1, facts: 0.5}, s)
 }
