@@ -60,6 +60,9 @@ func hasField(body []byte, fields []string) bool {
 func (c *Client) warnIgnored(r *Request, header http.Header) {
 	for name := range strings.SplitSeq(header.Get("X-Fastpaca-Ignored"), ",") {
 		name = strings.TrimSpace(name)
+		if r.ignored != nil && slices.Contains(r.optional, name) {
+			*r.ignored = append(*r.ignored, name)
+		}
 		if name == "" || name == "..." || slices.Contains(r.optional, name) || !c.firstIgnored(name) {
 			continue
 		}

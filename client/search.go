@@ -2,7 +2,12 @@ package client
 
 import (
 	"context"
+	"errors"
+	"net/http"
+	"regexp"
 	"strconv"
+	"strings"
+	"time"
 )
 
 // SearchOptions give a search its scope, which it needs unless the token or key has one.
@@ -13,6 +18,11 @@ type SearchOptions struct {
 	Status   string            // "active" or "tombstoned"; "active" alone is the whole store
 	Limit    int               // hits, up to 100; default 20
 	Cursor   string            // SearchResult.Next of the same search
+
+	PerContext int // the most hits of one conversation; default: any number
+	// After and Before keep the messages with After <= time < Before. Each is a time in RFC 3339,
+	// or a date such as 2026-01-24, which stands for 00:00 UTC.
+	After, Before string
 }
 
 // SearchHit is a message that matches a search. A matching title has Seq 0 and Role "title".
@@ -22,6 +32,10 @@ type SearchHit struct {
 	Role      string  `json:"role"`
 	Score     float64 `json:"score"`
 	Snippet   string  `json:"snippet"`
+
+	InsertedAt time.Time `json:"inserted_at,omitzero"` // zero for a title
+	MessageID  string    `json:"message_id,omitempty"` // if the message has one
+	Title      string    `json:"title,omitempty"`      // of the conversation, if it has one
 }
 
 // SearchResult has the best hits first.
@@ -33,7 +47,17 @@ type SearchResult struct {
 	Next    string `json:"next_cursor,omitempty"`
 }
 
-// Search finds messages by their words. Phrases in double quotes must match. opts may be nil.
+// newerSearch are the parameters that came with word*. An older server rejects or ignores them.
+var newerSearch = []string{"per_context", "after", "before"}
+
+var (
+	prefixWord  = regexp.MustCompile(`[\pL\pN\pM]\*([^\pL\pN]|$)`)
+	olderSearch = regexp.MustCompile(`^unknown parameter "(` + strings.Join(newerSearch, "|") + `)"`)
+)
+
+// Search finds messages by their words. Phrases in double quotes must match, and word* also finds
+// the words that begin so. With After or Before, q may be empty: the newest messages then come first.
+// opts may be nil.
 func (c *Client) Search(ctx context.Context, q string, opts *SearchOptions) (*SearchResult, error) {
 	if opts == nil {
 		opts = &SearchOptions{}
@@ -42,6 +66,7 @@ func (c *Client) Search(ctx context.Context, q string, opts *SearchOptions) (*Se
 	query.Set("q", q)
 	for name, value := range map[string]string{
 		"context": opts.Context, "prefix": opts.Prefix, "status": opts.Status, "cursor": opts.Cursor,
+		"after": opts.After, "before": opts.Before,
 	} {
 		if value != "" {
 			query.Set(name, value)
@@ -50,8 +75,21 @@ func (c *Client) Search(ctx context.Context, q string, opts *SearchOptions) (*Se
 	if opts.Limit != 0 {
 		query.Set("limit", strconv.Itoa(opts.Limit))
 	}
+	if opts.PerContext != 0 {
+		query.Set("per_context", strconv.Itoa(opts.PerContext))
+	} else if prefixWord.MatchString(q) {
+		// This limits nothing, but fails on a server that would overlook the star.
+		query.Set("per_context", "100")
+	}
 	result := &SearchResult{}
-	if err := c.call(ctx, Request{Path: "/v1/search", Query: query}, result, "hits"); err != nil {
+	var ignored []string
+	err := c.call(ctx, Request{Path: "/v1/search", Query: query, optional: newerSearch, ignored: &ignored}, result, "hits")
+	var rejected *Error
+	if len(ignored) > 0 || errors.As(err, &rejected) && olderSearch.MatchString(rejected.Message) {
+		return nil, &Error{Status: http.StatusBadRequest, Code: "invalid_query",
+			Message: "this server cannot search with word*, per_context, after or before; upgrade the server"}
+	}
+	if err != nil {
 		return nil, err
 	}
 	return result, nil

@@ -170,7 +170,8 @@ func TestThinkingStaysValidWithoutAPin(t *testing.T) {
 func TestNextQuestionGetsItsOwnQuotation(t *testing.T) {
 	l := newToolLoop(t, "recall_scope=user")
 	l.step(1)
-	l.post("/messages", `{"messages":[{"role":"assistant","content":"Yes."},{"role":"user","content":"Carrots?"}]}`, 201)
+	l.post("/messages", `{"messages":[{"role":"assistant","content":"Yes."},{"role":"user","content":"Thanks."},
+		{"role":"assistant","content":"Welcome."},{"role":"user","content":"Carrots?"}]}`, 201)
 	got, _ := l.step(1)
 	require.Contains(t, got, "likes carrots")
 	require.NotContains(t, got, "My dog is Biscuit")

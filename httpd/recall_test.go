@@ -63,7 +63,7 @@ func TestRecall(t *testing.T) {
 	c.steps("purge m2")
 	require.NotContains(t, c.recall("format=openai").body, "Biscuit")
 	c.steps("remove m1")
-	require.Empty(t, c.recall("").Recalled)
+	require.NotContains(t, c.recall("").body, "Guess")
 }
 
 func TestRecallScope(t *testing.T) {

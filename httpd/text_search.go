@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/valyala/fasthttp"
 
@@ -27,18 +28,23 @@ const (
 	maxHits     = 100
 	// snippetBytes is about the length of the snippet of a hit.
 	snippetBytes = 240
+	// hitTime is the layout of inserted_at, as in a stored message.
+	hitTime = "2006-01-02T15:04:05.000Z"
 )
 
 // searchParameters are the parameters of GET /v1/search.
-var searchParameters = []string{"q", "context", "metadata", "prefix", "status", "limit", "cursor"}
+var searchParameters = []string{"q", "context", "metadata", "prefix", "status", "limit", "cursor", "per_context", "after", "before"}
 
 // searchHit is a hit in the response.
 type searchHit struct {
-	Context string  `json:"context_id"`
-	Seq     uint64  `json:"seq"`
-	Role    string  `json:"role"`
-	Score   float64 `json:"score"`
-	Snippet string  `json:"snippet"`
+	Context    string  `json:"context_id"`
+	Seq        uint64  `json:"seq"`
+	Role       string  `json:"role"`
+	Score      float64 `json:"score"`
+	Snippet    string  `json:"snippet"`
+	InsertedAt string  `json:"inserted_at,omitempty"`
+	MessageID  string  `json:"message_id,omitempty"`
+	Title      string  `json:"title,omitempty"`
 }
 
 // serveTextSearch serves GET /v1/search.
@@ -48,6 +54,7 @@ func (s *Server) serveTextSearch(ctx *fasthttp.RequestCtx, w *work) error {
 	}
 	p := paramsOf(ctx)
 	limit := p.int("limit", 1, maxHits, defaultHits)
+	perContext := p.int("per_context", 1, maxHits, 0)
 	spec, problem := readSearch(ctx)
 	if problem != "" {
 		p.reject(problem)
@@ -55,6 +62,7 @@ func (s *Server) serveTextSearch(ctx *fasthttp.RequestCtx, w *work) error {
 	if p.err != nil {
 		return p.err
 	}
+	spec.Options.PerContext = int(perContext)
 	named := len(spec.Contexts) > 0
 	if err := confineScan(w, spec); err != nil {
 		return err
@@ -82,16 +90,30 @@ func (s *Server) respondWithHits(ctx *fasthttp.RequestCtx, w *work, spec *search
 		Next    string      `json:"next_cursor,omitempty"`
 	}{Hits: []searchHit{}, Partial: found.Partial}
 	q := spec.Parse()
-	hits := q.Best(found.Results)
+	results := map[string]*fulltext.Result{}
+	for _, r := range found.Results {
+		results[r.Context] = r
+	}
+	hits := fulltext.PerContext(q.Best(found.Results), spec.Options.PerContext)
 	for _, h := range hits[:min(len(hits), limit)] {
-		snippet := q.Excerpt([]byte(strings.Join(strings.Fields(h.Text), " ")), h.Language, snippetBytes)
-		response.Hits = append(response.Hits, searchHit{h.Context, h.Seq, h.Role, math.Round(h.Score*1e6) / 1e6, snippet})
+		response.Hits = append(response.Hits, describeHit(q, h, results[h.Context]))
 	}
 	if found.Next != nil {
 		found.Next.Search = searchHash(ctx)
 		response.Next = base64.RawURLEncoding.EncodeToString(jsonscan.Marshal(found.Next))
 	}
 	return s.respondLarge(ctx, w, append(beginBody(ctx, fasthttp.StatusOK), jsonscan.Marshal(response)...))
+}
+
+// describeHit returns a hit of the result r for the response. Whoever may search a context may also
+// read its metadata, and the id and time of each message that it finds.
+func describeHit(q *fulltext.Query, h fulltext.Hit, r *fulltext.Result) searchHit {
+	hit := searchHit{Context: h.Context, Seq: h.Seq, Role: h.Role, Score: math.Round(h.Score*1e6) / 1e6, MessageID: h.ID, Title: r.Title}
+	hit.Snippet = q.Excerpt([]byte(strings.Join(strings.Fields(h.Text), " ")), h.Language, snippetBytes)
+	if h.Seq > 0 && r.Version > 0 { // a title has no time, and an older node tells none
+		hit.InsertedAt = time.UnixMilli(h.Ms).UTC().Format(hitTime)
+	}
+	return hit
 }
 
 // readSearch reads the query of a search. problem tells the client what to change.
@@ -110,14 +132,20 @@ func readSearch(ctx *fasthttp.RequestCtx) (spec *search.Spec, problem string) {
 			problem = f.set(name, given[0])
 		case name == "metadata" || !slices.Contains(searchParameters, name) && looksLikeFilter(name):
 			// Ignoring a misspelled filter would show other users' messages.
-			problem = "unknown parameter " + quoteName(name) + "; supported: q, context, metadata[NAME], prefix, status, limit and cursor"
+			problem = "unknown parameter " + quoteName(name) + "; supported: q, context, metadata[NAME], prefix, status, after, before, per_context, limit and cursor"
 		}
 		if problem != "" {
 			return nil, problem
 		}
 	}
 	spec = &search.Spec{Query: values.Get("q"), Pairs: f.Pairs, Prefix: f.Prefix, Status: f.Status}
-	if _, err := fulltext.Parse(spec.Query); err != nil {
+	spec.Options, problem = readPeriod(values)
+	if problem != "" {
+		return nil, problem
+	}
+	if spec.Options.HasPeriod() && strings.TrimSpace(spec.Query) == "" {
+		spec.MatchAnyText()
+	} else if _, err := fulltext.Parse(spec.Query); err != nil {
 		return nil, `parameter "q" ` + err.Error()
 	}
 	if values.Has("context") {
@@ -134,12 +162,38 @@ func readSearch(ctx *fasthttp.RequestCtx) (spec *search.Spec, problem string) {
 	return spec, ""
 }
 
+// readPeriod reads the parameters after and before.
+func readPeriod(values url.Values) (options *search.Options, problem string) {
+	bounds := map[string]*int64{}
+	for _, name := range []string{"after", "before"} {
+		if !values.Has(name) {
+			continue
+		}
+		text := strings.ToUpper(values.Get(name)) // RFC 3339 allows t and z
+		layout := time.RFC3339
+		if len(text) == len(time.DateOnly) {
+			layout = time.DateOnly
+		}
+		t, err := time.Parse(layout, text)
+		if err != nil {
+			return nil, "parameter " + quoteName(name) + " must be a date such as 2026-01-24, or a time with its zone such as " +
+				"2026-01-24T12:00:00Z; in a URL, write + as %2B"
+		}
+		// Messages have whole milliseconds, so rounding up keeps each on its side of the bound.
+		bounds[name] = new(t.Add(time.Millisecond - 1).UnixMilli())
+	}
+	if len(bounds) == 2 && *bounds["after"] > *bounds["before"] {
+		return nil, `parameter "after" is later than "before"; swap them`
+	}
+	return &search.Options{AfterMs: bounds["after"], BeforeMs: bounds["before"]}, ""
+}
+
 // searchHash identifies the query and scope of a valid search, so that a cursor fits no other.
 func searchHash(ctx *fasthttp.RequestCtx) uint32 {
 	_, query := target(ctx)
 	values, _ := url.ParseQuery(string(query))
 	for name := range values {
-		if name != "q" && name != "context" && !isFilter(name) {
+		if !slices.Contains([]string{"q", "context", "after", "before"}, name) && !isFilter(name) {
 			values.Del(name)
 		}
 	}

@@ -78,6 +78,9 @@ func TestBadSearches(t *testing.T) {
 		"q=x": "needs a scope", "q=x&prefix=": "needs a scope", "q=x&context=": "context id", "q=x&status=active&user=u7": "unknown parameter",
 		"q=x&status=active&metadata=u7": "unknown parameter", "q=x&q=y&context=a": "twice", "q=x&context=a&cursor=e30": "same search",
 		"q=x&context=a&limit=101": "limit", "q=%zz&context=a": "percent-encode",
+		"q=*&context=a": "one word", "q=x&context=a&per_context=0": "per_context", "after=2026-01-24": "needs a scope",
+		"context=a&after=": "a date", "context=a&before=2026-02-30": "a date", "context=a&after=2026-01-24T12:00:00": "its zone",
+		"context=a&after=2026-01-24T12:00:00+01:00": "%2B", "context=a&after=2026-01-25&before=2026-01-24": "swap",
 	} {
 		a := g.do("GET", "/v1/search?"+query, "")
 		a.want(t, 400)

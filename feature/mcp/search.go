@@ -15,10 +15,14 @@ import (
 )
 
 type searchInput struct {
-	Query   string `json:"query" jsonschema:"keywords; a phrase in double quotes must match"`
+	Query   string `json:"query,omitempty" jsonschema:"keywords; a phrase in double quotes must match; word* also finds words that begin so"`
 	Context string `json:"context_id,omitempty" jsonschema:"search this conversation only"`
 	Limit   int    `json:"limit,omitempty" jsonschema:"number of hits, 1 to 100; default 20"`
 	Cursor  string `json:"cursor,omitempty" jsonschema:"next_cursor of a partial result, to search older conversations"`
+
+	PerContext int    `json:"per_context,omitempty" jsonschema:"the most hits of one conversation"`
+	After      string `json:"after,omitempty" jsonschema:"only messages from this time on: RFC 3339, or a date for 00:00 UTC. Without a query, the newest come first"`
+	Before     string `json:"before,omitempty" jsonschema:"only messages before this time or date; the query is then optional, too"`
 }
 
 type searchOutput struct {
@@ -34,15 +38,15 @@ type searchHit struct {
 
 func (t tools) search(ctx context.Context, _ *sdk.CallToolRequest, in searchInput) (*sdk.CallToolResult, searchOutput, error) {
 	out := searchOutput{Hits: []searchHit{}}
-	options := &client.SearchOptions{Context: in.Context, Status: "active", Limit: in.Limit, Cursor: in.Cursor}
+	options := &client.SearchOptions{
+		Context: in.Context, Status: "active", Limit: in.Limit, Cursor: in.Cursor,
+		PerContext: in.PerContext, After: in.After, Before: in.Before,
+	}
 	result, err := t.store.Search(ctx, in.Query, options)
 	if err != nil {
 		return nil, out, err
 	}
-	q, err := fulltext.Parse(in.Query)
-	if err != nil {
-		return nil, out, err
-	}
+	q, _ := fulltext.Parse(in.Query) // the search has accepted it; nil if it is empty
 	out.Partial, out.Next = result.Partial, result.Next
 	for _, hit := range result.Hits {
 		offset, err := t.locate(ctx, q, hit)
@@ -61,7 +65,7 @@ func (t tools) search(ctx context.Context, _ *sdk.CallToolRequest, in searchInpu
 // the text that it scans lacks the keys of structured results.
 func (t tools) locate(ctx context.Context, q *fulltext.Query, hit client.SearchHit) (offset int, err error) {
 	// The snippet of a long message is cut on at least one side.
-	if hit.Seq == 0 || !strings.Contains(hit.Snippet, "…") {
+	if q == nil || hit.Seq == 0 || !strings.Contains(hit.Snippet, "…") {
 		return 0, nil
 	}
 	stored, err := t.store.Conversation(hit.ContextID).Message(ctx, client.Ref{Seq: hit.Seq})

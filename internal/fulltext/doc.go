@@ -6,11 +6,13 @@
 //	language.go  the stemmers of other languages
 //	query.go     parses a query
 //	prose.go     makes a query of a user's message
+//	previous.go  adds the exchange before that message to the query
 //	match.go     finds the terms of a query in a text
 //	text.go      the searchable text of a stored message
 //	plain.go     its fast path, for a message that is only text
 //	scan.go      collects statistics and candidates, context by context
 //	rank.go      BM25 over the results of all nodes
+//	recall.go    the ranking of recall: BM25, the previous exchange and recency
 //	excerpt.go   the part of a text around its best match
 //	quote.go     the quotation that recall adds to a window
 //

@@ -15,12 +15,12 @@ const boundaryReach = 16
 // context.
 func (q *Query) Excerpt(text []byte, language string, size int) string {
 	if len(text) <= size {
-		return strings.ToValidUTF8(string(text), "\uFFFD")
+		return validText(text)
 	}
 	from := q.Locate(text, language, size)
 	to := wordBoundary(text, from+size)
 	from = wordBoundary(text, from)
-	out := strings.TrimSpace(strings.ToValidUTF8(string(text[from:to]), "\uFFFD"))
+	out := strings.TrimSpace(validText(text[from:to]))
 	if from > 0 {
 		out = "…" + out
 	}
@@ -28,6 +28,14 @@ func (q *Query) Excerpt(text []byte, language string, size int) string {
 		out += "…"
 	}
 	return out
+}
+
+// validText returns text as valid UTF-8. Nearly all text is, and checking is much faster than repairing.
+func validText(text []byte) string {
+	if utf8.Valid(text) {
+		return string(text)
+	}
+	return strings.ToValidUTF8(string(text), "\uFFFD")
 }
 
 // Locate returns the offset of the size bytes of text that match best, 0 if nothing matches. A term

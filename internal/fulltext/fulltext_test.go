@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -46,6 +47,11 @@ func TestMatching(t *testing.T) {
 	for _, c := range []struct{ query, hit, miss string }{
 		{"refund", "We REFUNDED it.", "fund"},
 		{"the refunds", "a refund", "the end"},
+		{"my the*", "a thesis", "my other"},
+		{"A-1*", "the A-19", "a B-19"},
+		{"anna@exa*", "anna@example.com", "anna for example"},
+		{"2*3", "2 * 3", "20 * 3"},
+		{"退款*", "申请退款", "退货"},
 		{"the who", "The Who", "them"},
 		{"cafe", "CAFÉ", "cafeteria"},
 		{"Café", "cafe\u0301", "caf"},
@@ -202,14 +208,18 @@ func TestScanFindsTheSameAsKeepingEverything(t *testing.T) {
 		}
 		got := q.Rank(s.Results, neighbors)
 		for i, want := range q.Rank(all, neighbors)[:50] {
-			require.Equal(t, fmt.Sprint(want.Context, want.Seq, want.Text), fmt.Sprint(got[i].Context, got[i].Seq, got[i].Text))
+			// A pruned neighbor counts by the mean length so far, so two hits that almost tie may swap.
+			k := slices.IndexFunc(got, func(h Hit) bool { return h.Context == want.Context && h.Seq == want.Seq && h.Text == want.Text })
+			require.GreaterOrEqual(t, k, 0)
+			require.InEpsilon(t, want.Score, got[k].Score, 0.002)
+			require.InEpsilon(t, want.Score, got[i].Score, 0.002)
 		}
 	}
 }
 
 func TestStemFilterAdmitsEveryInflection(t *testing.T) {
 	for root := range strings.FieldsSeq("a b d l t y é sk ab go id ug ow hop fly happ sens rel gener") {
-		for suffix := range strings.FieldsSeq("s y ies ied ying ing ed ly ably ibility bility ational izer ency ivity ness") {
+		for suffix := range strings.FieldsSeq("s y ies ied ying ing ed ly ably ibility bility ational izer ency ivity ness ation ator alism ization ously ogy ancy eed eedly ingly yed ys") {
 			var f stemFilter
 			f.add(stem(root + suffix))
 			require.True(t, f.admits([]byte(root+suffix)), root+suffix)
@@ -278,7 +288,7 @@ func TestExcerpt(t *testing.T) {
 }
 
 func FuzzSearch(f *testing.F) {
-	f.Add(`"a b" A-19 退款 é`, `{"role":"user","content":"a b é 退款 `+strings.Repeat("x ", 40)+`"}`)
+	f.Add(`"a* b" A-1* 退款 é`, `{"role":"user","content":"a b é 退款 `+strings.Repeat("x ", 40)+`"}`)
 	f.Add("x", `{"role":"tool","parts":[{"type":"tool_result","output":[{"a":[-1,"x\ud83d"]}]}]}`)
 	f.Add("zz", strings.Repeat("Az@[`{09/: naïve ", 9)+strings.Repeat("x", 130)+"é")
 	f.Fuzz(func(t *testing.T, query, stored string) {

@@ -1,22 +1,26 @@
 package fulltext
 
-import "unicode/utf8"
+import (
+	"strings"
+	"unicode/utf8"
+)
 
 // stemsKept bounds the words whose stems a matcher remembers.
 const stemsKept = 1 << 16
 
-// matcher finds the terms of a query in texts of one language. It gives each stem of the query a
-// number, from 1.
+// matcher finds the terms of a query in texts of one language. It gives each stem and each prefix
+// of the query a number, from 1. A word of a text has the number of its stem, and those of its prefixes.
 //
 // Two words match if their English stems are equal, or their stems in their own language. So a
 // language only adds matches: English words in a German text are still found, and so are words that
 // were typed without their accents.
 type matcher struct {
-	latin   *stemmer       // for words in the Latin script; nil: English only
-	english map[string]int // numbers by English stem
-	native  map[string]int // numbers by the stem in the word's own language
-	known   map[string]int // numbers of the words of texts, 0 for none
-	filter  stemFilter
+	latin    *stemmer       // for words in the Latin script; nil: English only
+	english  map[string]int // numbers by English stem
+	native   map[string]int // numbers by the stem in the word's own language
+	prefixes []prefixWord
+	known    map[string][]int // numbers of the words of texts
+	filter   stemFilter
 
 	endings []*phraseNode // by the number of a term's last word, less 1
 	longest int           // words of the longest term
@@ -32,10 +36,20 @@ type phraseNode struct {
 }
 
 // seenWord is a word of a text that some term has.
-type seenWord struct{ number, from int }
+type seenWord struct {
+	numbers []int
+	from    int
+}
+
+// prefixWord is a word* of the query.
+type prefixWord struct {
+	folded string
+	number int
+	stem   int // the number of the word without its star, which finds nothing that the prefix does not
+}
 
 func newMatcher(terms []Term, latin *stemmer) *matcher {
-	m := &matcher{latin: latin, english: map[string]int{}, native: map[string]int{}, known: map[string]int{}}
+	m := &matcher{latin: latin, english: map[string]int{}, native: map[string]int{}, known: map[string][]int{}}
 	for i, t := range terms {
 		last := len(t.Words) - 1
 		number := m.addWord(t.Words[last])
@@ -60,8 +74,25 @@ func (n *phraseNode) extend(number int) *phraseNode {
 	return n.before[number]
 }
 
-// addWord returns the number of a word of the query, and makes its stems known.
+// addWord returns the number of a word of the query.
 func (m *matcher) addWord(w Word) int {
+	number := m.addStems(w)
+	if !w.prefix {
+		return number
+	}
+	for _, p := range m.prefixes {
+		if p.folded == w.Folded && p.stem == number {
+			return p.number
+		}
+	}
+	m.endings = append(m.endings, &phraseNode{})
+	m.prefixes = append(m.prefixes, prefixWord{folded: w.Folded, number: len(m.endings), stem: number})
+	m.filter.addPrefix(w.Folded)
+	return len(m.endings)
+}
+
+// addStems makes the stems of a word of the query known, and returns their number.
+func (m *matcher) addStems(w Word) int {
 	english, native := stem(w.Folded), m.nativeStem(w)
 	number := m.lookUp(english, native)
 	if number == 0 {
@@ -79,7 +110,7 @@ func (m *matcher) addWord(w Word) int {
 	if stemmerOf(w.Folded, m.latin).prefixes {
 		m.filter.addScript(w.Folded[0])
 	} else {
-		m.filter.addInitial(w.Folded[0])
+		m.filter.addPrefix(w.Folded[:1])
 	}
 	return number
 }
@@ -101,26 +132,34 @@ func (m *matcher) lookUp(english, native string) int {
 	return m.native[native]
 }
 
-// number returns the number of the current word of s, 0 if no term has it.
-func (m *matcher) number(s *splitter) int {
+// numbers returns the numbers of the current word of s, none if no term has it.
+func (m *matcher) numbers(s *splitter) []int {
 	if !m.filter.admits(s.word) {
-		return 0
+		return nil
 	}
 	// Words that fold alike may still have different stems in their own language.
 	key := s.word
 	if written := s.written(); written != nil && (m.latin != nil || s.word[0] >= utf8.RuneSelf) {
 		key = written
 	}
-	number, ok := m.known[string(key)]
+	numbers, ok := m.known[string(key)]
 	if ok {
-		return number
+		return numbers
 	}
 	w := s.current()
-	number = m.lookUp(stem(w.Folded), m.nativeStem(w))
-	if len(m.known) < stemsKept {
-		m.known[string(key)] = number
+	number := m.lookUp(stem(w.Folded), m.nativeStem(w))
+	if number != 0 {
+		numbers = append(numbers, number)
 	}
-	return number
+	for _, p := range m.prefixes {
+		if p.stem == number || strings.HasPrefix(w.Folded, p.folded) {
+			numbers = append(numbers, p.number)
+		}
+	}
+	if len(m.known) < stemsKept {
+		m.known[string(key)] = numbers
+	}
+	return numbers
 }
 
 // match calls found for each occurrence of a term, with its index and its bytes in text, in the
@@ -134,26 +173,36 @@ func (m *matcher) match(text []byte, found func(term, from, to int)) (words int)
 		if !s.next() {
 			break
 		}
-		n := m.number(s)
-		if n == 0 {
+		numbers := m.numbers(s)
+		if len(numbers) == 0 {
 			recent = recent[:0]
 			continue
 		}
 		if len(recent) == 2*m.longest {
 			recent = append(recent[:0], recent[m.longest:]...)
 		}
-		recent = append(recent, seenWord{n, s.from})
-		node := m.endings[n-1]
-		for at := len(recent) - 1; node != nil; at-- {
-			for _, term := range node.terms {
-				found(term, recent[at].from, s.to)
-			}
-			if at == 0 {
-				break
-			}
-			node = node.before[recent[at-1].number]
+		recent = append(recent, seenWord{numbers, s.from})
+		for _, number := range numbers {
+			m.endings[number-1].report(recent, s.to, found)
 		}
 	}
 	s.text, m.recent = nil, recent
 	return words
+}
+
+// report calls found for the terms that start at n, the node of the last of words, or at a word
+// before it. They all end at the byte to.
+func (n *phraseNode) report(words []seenWord, to int, found func(term, from, to int)) {
+	last := len(words) - 1
+	for _, term := range n.terms {
+		found(term, words[last].from, to)
+	}
+	if last == 0 || n.before == nil {
+		return
+	}
+	for _, number := range words[last-1].numbers {
+		if before := n.before[number]; before != nil {
+			before.report(words[:last], to, found)
+		}
+	}
 }

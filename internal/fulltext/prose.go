@@ -20,14 +20,14 @@ const (
 	// run into it without punctuation. Past so many in the whole message, they share their weight.
 	requestTerms = 24
 	// statementWeight is the most that a term weighs if it is not in a question.
-	statementWeight = 0.7
+	statementWeight = 0.9
 	// restWeight, divided by the square root of their number, is the weight of the terms outside
 	// the request.
-	restWeight = 2
+	restWeight = 3
 )
 
-// ParseProse makes a query of text that was not written as one, such as a user's message. Quotes
-// mean nothing. It returns nil if there are only stop words. A query that is TooLong must be
+// ParseProse makes a query of text that was not written as one, such as a user's message. Quotes and
+// stars mean nothing. It returns nil if there are only stop words. A query that is TooLong must be
 // narrowed before a scan.
 //
 // People put their request into a question, or before or after the text that they paste. The terms
@@ -42,7 +42,7 @@ func ParseProse(text string) *Query {
 		}
 	}
 	for i, sentence := range all {
-		terms := p.addFree(sentence, false)
+		terms := p.addFree(WithoutPrefixes(sentence), false)
 		head := terms[:min(len(terms), requestTerms)]
 		tail := terms[max(len(terms)-requestTerms, 0):]
 		if i == 0 {
@@ -68,11 +68,14 @@ func ParseProse(text string) *Query {
 }
 
 // ClipProse returns the part of a text that ParseProse reads.
-func ClipProse(text string) string {
-	if len(text) <= ProseMax {
+func ClipProse(text string) string { return clip(text, ProseMax) }
+
+// clip returns the start and the end of a text, at most size bytes.
+func clip(text string, size int) string {
+	if len(text) <= size {
 		return text
 	}
-	head, tail := text[:ProseMax/2-1], text[len(text)-ProseMax/2:]
+	head, tail := text[:size/2-1], text[len(text)-size/2:]
 	return strings.ToValidUTF8(head+"\n"+tail, "")
 }
 
@@ -142,16 +145,19 @@ func (q *Query) Rarest(census []*Result) []int {
 	return slices.Sorted(slices.Values(order[:min(len(order), TermsMax)]))
 }
 
-// Terms returns those of the terms with these indexes that q has.
-func (q *Query) Terms(indexes []int) []Term {
+// Narrow returns the query for those of the terms with these indexes that q has.
+func (q *Query) Narrow(indexes []int) *Query {
 	var terms []Term
 	for _, i := range indexes {
 		if i < len(q.terms) {
 			terms = append(terms, q.terms[i])
 		}
 	}
-	return terms
+	return NewQuery(terms)
 }
+
+// Terms returns the terms of q, for NewQuery on another node.
+func (q *Query) Terms() []Term { return q.terms }
 
 // String returns the terms of q as prose.
 func (q *Query) String() string {

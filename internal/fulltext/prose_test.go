@@ -23,7 +23,7 @@ func recallFrom(message string, texts []string) (*Query, []Hit) {
 		census := NewCensus(q)
 		results := scan(census)
 		results[0].Having = census.Census()
-		q = NewQuery(q.Terms(q.Rarest(results)))
+		q = q.Narrow(q.Rarest(results))
 	}
 	return q, q.Rank(scan(NewScan(q, false)), false)
 }

@@ -27,11 +27,14 @@ type Query struct {
 type Term struct {
 	Words  []Word  `json:"words"`
 	Weight float64 `json:"weight"` // a factor of its score, at most 1
+	// Previous says that the term is not from the question, but from the exchange before it.
+	Previous bool `json:"previous,omitempty"`
 
 	required bool // it was quoted
 }
 
-// NewQuery returns the query for terms of another one.
+// NewQuery returns the query for terms of another one. Without terms it matches every text, and
+// ranks the newest first.
 func NewQuery(terms []Term) *Query {
 	return &Query{terms: terms, matchers: map[*stemmer]*matcher{}}
 }
@@ -46,7 +49,7 @@ func (q *Query) in(language string) *matcher {
 }
 
 // Parse parses the query of a search. A message matches if it has every quoted phrase, and at least
-// one term. The error says what to change.
+// one term. word* also matches the words that begin so. The error says what to change.
 func Parse(text string) (*Query, error) {
 	if len(text) > QueryMax {
 		return nil, fmt.Errorf("must have at most %d bytes", QueryMax)
@@ -74,6 +77,12 @@ func Parse(text string) (*Query, error) {
 	return nil, errors.New("must have at least one word")
 }
 
+// WithoutPrefixes returns a text in which a star is punctuation like any other.
+func WithoutPrefixes(text string) string { return strings.ReplaceAll(text, "*", "#") }
+
+// HasPrefix reports whether q has a word*.
+func (q *Query) HasPrefix() bool { return len(q.in("").prefixes) > 0 }
+
 // parser collects the distinct terms of a query, in the order in which they first occur. The order
 // depends on no language, because nodes identify a term by its index.
 type parser struct {
@@ -91,7 +100,11 @@ func (p *parser) add(words []Word) int {
 	words = words[:min(len(words), p.phraseMax)]
 	var key []byte
 	for _, w := range words {
-		key = append(key, stem(w.Folded)...)
+		if w.prefix {
+			key = append(key, w.Folded+"*"...)
+		} else {
+			key = append(key, stem(w.Folded)...)
+		}
 		key = append(key, 0)
 	}
 	index, ok := p.indexes[string(key)]
@@ -126,7 +139,8 @@ func (p *parser) addFree(text string, withStopWords bool) (indexes []int) {
 		for i, word := range words {
 			switch {
 			case !isUnspaced(word):
-				if withStopWords || !stopWords[word.Folded] {
+				// the* may become "thesis".
+				if withStopWords || word.prefix || !stopWords[word.Folded] {
 					indexes = append(indexes, p.add(words[i:i+1]))
 				}
 			case i+1 < len(words) && isUnspaced(words[i+1]):

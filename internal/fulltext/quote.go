@@ -18,7 +18,7 @@ const (
 	bytesPerToken = 4
 	// sizeBias is added to the bytes of a message when hits are ordered by score per byte. Without
 	// it, "Yes!" next to a match would beat every sentence with content.
-	sizeBias = 800
+	sizeBias = 1300
 	// misfitsMax is how many messages may be too long for the tokens that are left before the
 	// quotation counts as full. Counting the tokens of every hit would take longer than the scan.
 	misfitsMax = 16
@@ -73,7 +73,7 @@ func byDensity(hits []Hit, size int) []Hit {
 	for i := range others {
 		others[i].Score *= sizeBias / float64(min(len(others[i].Text), size)+sizeBias)
 	}
-	slices.SortStableFunc(others, func(x, y Hit) int { return cmp.Compare(y.Score, x.Score) })
+	sortByScore(others)
 	return hits
 }
 

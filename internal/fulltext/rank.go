@@ -15,7 +15,7 @@ const (
 // neighborShares are the shares of a score that go to the messages one to four positions away. The
 // answer to a question rarely repeats its words, and people spread one thought over several
 // messages.
-var neighborShares = [...]float64{0.4, 0.3, 0.2, 0.1}
+var neighborShares = [...]float64{0.4, 0.2, 0.15, 0.05}
 
 // Hit is a candidate with its score.
 type Hit struct {
@@ -26,9 +26,29 @@ type Hit struct {
 }
 
 // Rank scores the candidates by BM25 with the statistics of all results, and returns those with a
-// score, best first. Equal scores keep the order of the scan, which is newest first.
-func (q *Query) Rank(results []*Result, neighbors bool) (hits []Hit) {
+// score, best first. Equal scores keep the order of the scan, which is newest first. Terms of the
+// previous exchange do not count.
+func (q *Query) Rank(results []*Result, neighbors bool) []Hit {
+	if len(q.terms) == 0 {
+		return newestFirst(results)
+	}
 	weights, meanWords := q.statistics(results)
+	return rankBy(weights[:q.ownTerms()], meanWords, results, neighbors)
+}
+
+// newestFirst returns all candidates by their time, without scores.
+func newestFirst(results []*Result) (hits []Hit) {
+	for _, r := range results {
+		for i := range r.Candidates {
+			hits = append(hits, Hit{Doc: &r.Candidates[i], Context: r.Context, Language: r.Language})
+		}
+	}
+	slices.SortStableFunc(hits, func(x, y Hit) int { return cmp.Compare(y.Ms, x.Ms) })
+	return hits
+}
+
+// rankBy is Rank with these weights of the first terms.
+func rankBy(weights []float64, meanWords float64, results []*Result, neighbors bool) (hits []Hit) {
 	var own []float64
 	for _, r := range results {
 		own = own[:0]
@@ -48,11 +68,40 @@ func (q *Query) Rank(results []*Result, neighbors bool) (hits []Hit) {
 			}
 		}
 	}
-	slices.SortStableFunc(hits, func(x, y Hit) int { return cmp.Compare(y.Score, x.Score) })
+	sortByScore(hits)
 	return hits
 }
 
-// Best returns the hits of a search, in the order in which recall would quote them. A long message
+// sortByScore puts the best hits first, and keeps the order of equal ones. A stable sort would move
+// each hit many times.
+func sortByScore(hits []Hit) {
+	order := make([]int, len(hits))
+	for i := range order {
+		order[i] = i
+	}
+	slices.SortFunc(order, func(x, y int) int { return cmp.Or(cmp.Compare(hits[y].Score, hits[x].Score), x-y) })
+	unsorted := slices.Clone(hits)
+	for to, from := range order {
+		hits[to] = unsorted[from]
+	}
+}
+
+// PerContext returns the first n hits of each context in their order, or all if n is 0.
+func PerContext(hits []Hit, n int) (kept []Hit) {
+	if n == 0 {
+		return hits
+	}
+	taken := map[string]int{}
+	for _, h := range hits {
+		if taken[h.Context] < n {
+			taken[h.Context]++
+			kept = append(kept, h)
+		}
+	}
+	return kept
+}
+
+// Best returns the hits of a search, ordered byDensity as those of recall. A long message
 // loses at most half of its score, since only a snippet of it is shown. A search has only matches
 // as candidates, so no other neighbor becomes a hit.
 func (q *Query) Best(results []*Result) []Hit {
@@ -82,11 +131,16 @@ func (q *Query) statistics(results []*Result) (weights []float64, meanWords floa
 	}
 	weights = make([]float64, len(q.terms))
 	for i, t := range q.terms {
-		// A census may have counted in contexts whose results were cut off.
-		lacking := max(messages-having[i], 0)
-		weights[i] = t.Weight * math.Log(1+(lacking+0.5)/(having[i]+0.5))
+		weights[i] = t.Weight * rarity(having[i], messages)
 	}
 	return weights, words / max(messages, 1)
+}
+
+// rarity returns the inverse document frequency of a term that so many of the messages have.
+func rarity(having, messages float64) float64 {
+	// A census may have counted in contexts whose results were cut off.
+	lacking := max(messages-having, 0)
+	return math.Log(1 + (lacking+0.5)/(having+0.5))
 }
 
 func bm25(d *Doc, weights []float64, meanWords float64) (score float64) {

@@ -6,6 +6,8 @@ const (
 	// CandidatesKept is how many of its best messages a node keeps for the final ranking. It is
 	// well above the hits of a page, because a node ranks by its own statistics.
 	CandidatesKept = 400
+	// previousKept is how many it also keeps of those that match the previous exchange best.
+	previousKept = 64
 	// TextMax bounds the text that a candidate keeps, in bytes.
 	TextMax = 4096
 )
@@ -15,8 +17,14 @@ type Result struct {
 	Context string `json:"id"`
 	// Language is the code of its language setting, if that has a stemmer.
 	Language string `json:"lang,omitempty"`
-	Messages int    `json:"n"`
-	Words    int    `json:"words"`
+	// Version is that of the scan that the node knows; 0 if it is older than this field.
+	Version int `json:"v,omitempty"`
+	// Title is that of the context, if a search has candidates in it.
+	Title string `json:"title,omitempty"`
+	// Ms is the time of the newest message that was scanned.
+	Ms       int64 `json:"ms,omitempty"`
+	Messages int   `json:"n"`
+	Words    int   `json:"words"`
 	// Having counts for each term the messages that have it; nil if none has any.
 	Having     []int `json:"df,omitempty"`
 	Candidates []Doc `json:"docs,omitempty"` // by Number
@@ -29,6 +37,7 @@ type Result struct {
 // Doc is a message, or the title of a context.
 type Doc struct {
 	Seq    uint64 `json:"seq"`
+	ID     string `json:"id,omitempty"` // of the message, in a search
 	Role   string `json:"role"`
 	Ms     int64  `json:"ms"` // when it was written
 	Number int    `json:"i"`  // the order in which its context was scanned: neighbors differ by 1
@@ -44,9 +53,10 @@ type Doc struct {
 // messages.
 type Scan struct {
 	Results []*Result
+	// PerContext, unless 0, says that only so many hits of each context will be used.
+	PerContext int
 
 	q         *Query
-	matcher   *matcher // for the current context
 	neighbors bool
 	counts    []int
 	held      int // candidates in Results
@@ -56,9 +66,10 @@ type Scan struct {
 	having, lastIn []int
 	scanned        int
 
-	// The statistics of the last Prune, and the lowest score that it kept if it was full.
-	weights           []float64
-	meanWords, cutoff float64
+	// The statistics of the last Prune, and the last hit that it kept if it was full.
+	weights   []float64
+	meanWords float64
+	cutoff    *Hit
 
 	// With neighbors: the last messages of the current context that no match is near to yet, by
 	// Number modulo their count, and the Number of the first one that the last match is too far
@@ -94,7 +105,6 @@ func (s *Scan) Begin(context, language string) *Result {
 		r.Language = latin.names[0]
 	}
 	s.Results = append(s.Results, r)
-	s.matcher = s.q.in(r.Language)
 	s.beyond = 0
 	return r
 }
@@ -102,8 +112,9 @@ func (s *Scan) Begin(context, language string) *Result {
 // count is Add for a census.
 func (s *Scan) count(text []byte) {
 	s.scanned++
-	s.Results[len(s.Results)-1].Messages++
-	s.matcher.match(text, func(term, _, _ int) {
+	r := s.Results[len(s.Results)-1]
+	r.Messages++
+	s.q.in(r.Language).match(text, func(term, _, _ int) {
 		if s.lastIn[term] != s.scanned {
 			s.lastIn[term] = s.scanned
 			s.having[term]++
@@ -111,19 +122,26 @@ func (s *Scan) count(text []byte) {
 	})
 }
 
-// Add scans a message of the current context. Of d, the caller sets Seq, Role and Ms.
-func (s *Scan) Add(d Doc, text []byte) {
+// Add scans a message of the current context. Of d, the caller sets Seq, Role and Ms. If the message
+// matches and may be among the best, Add returns its candidate, which is valid until the next call.
+func (s *Scan) Add(d Doc, text []byte) *Doc {
 	if s.having != nil {
 		s.count(text)
-		return
+		return nil
 	}
-	r, matched := s.Results[len(s.Results)-1], false
+	// Ranking costs as much as there are contexts and candidates, so it waits for as many new ones.
+	if max(s.held, s.matches) > 4*CandidatesKept+len(s.Results) {
+		s.Prune()
+	}
+	r := s.Results[len(s.Results)-1]
+	matched := len(s.q.terms) == 0 && len(text) > 0
 	clear(s.counts)
-	d.Words = s.matcher.match(text, func(term, _, _ int) { s.counts[term], matched = s.counts[term]+1, true })
-	if d.Words == 0 {
-		return
+	d.Words = s.q.in(r.Language).match(text, func(term, _, _ int) { s.counts[term], matched = s.counts[term]+1, true })
+	if d.Words == 0 && !matched {
+		return nil
 	}
 	d.Number = r.Messages
+	r.Ms = max(r.Ms, d.Ms)
 	r.Messages, r.Words = r.Messages+1, r.Words+d.Words
 	if matched && r.Having == nil {
 		r.Having = make([]int, len(s.counts))
@@ -137,7 +155,7 @@ func (s *Scan) Add(d Doc, text []byte) {
 	}
 	switch {
 	case matched:
-		s.addMatch(d, text)
+		return s.addMatch(d, text)
 	case !s.neighbors:
 	case d.Number < s.beyond:
 		s.Keep(d, opening(text))
@@ -145,11 +163,12 @@ func (s *Scan) Add(d Doc, text []byte) {
 		w := &s.waiting[d.Number%len(s.waiting)]
 		w.Doc, w.start = d, append(w.start[:0], opening(text)...)
 	}
+	return nil
 }
 
 // addMatch makes candidates of a message whose terms are in s.counts, and of the neighbors before
 // it.
-func (s *Scan) addMatch(d Doc, text []byte) {
+func (s *Scan) addMatch(d Doc, text []byte) *Doc {
 	if s.neighbors {
 		for n := max(d.Number-len(s.waiting), s.beyond); n < d.Number; n++ {
 			w := &s.waiting[n%len(s.waiting)]
@@ -157,24 +176,33 @@ func (s *Scan) addMatch(d Doc, text []byte) {
 		}
 		s.beyond = d.Number + len(s.waiting) + 1
 	}
-	// Most matches of a common word would not survive the next Prune. With neighbors, the score
-	// of a message is not known yet.
-	if d.Counts = s.counts; s.neighbors || s.cutoff == 0 || bm25(&d, s.weights, s.meanWords) > s.cutoff {
-		d.Counts = slices.Clone(s.counts)
-		s.Keep(d, text)
+	s.matches++
+	d.Counts = s.counts
+	if !s.maySurvive(&d) {
+		return nil
 	}
-	// Ranking costs as much as there are contexts and candidates, so it waits for as many new ones.
-	if s.matches++; max(s.held, s.matches) > 4*CandidatesKept+len(s.Results) {
-		s.Prune()
+	d.Counts = slices.Clone(s.counts)
+	return s.Keep(d, text)
+}
+
+// maySurvive reports whether the next Prune may keep a match. Most matches of a common word fail.
+func (s *Scan) maySurvive(d *Doc) bool {
+	switch {
+	case s.cutoff == nil || s.neighbors: // with neighbors, the score of a message is not known yet
+		return true
+	case len(s.q.terms) == 0:
+		return d.Ms > s.cutoff.Ms
 	}
+	return bm25(d, s.weights, s.meanWords) > s.cutoff.Score
 }
 
 // Keep makes a message a candidate of the current context, whether it matches or not.
-func (s *Scan) Keep(d Doc, text []byte) {
+func (s *Scan) Keep(d Doc, text []byte) *Doc {
 	r := s.Results[len(s.Results)-1]
 	d.Text = s.q.Excerpt(text, r.Language, TextMax)
 	r.Candidates = append(r.Candidates, d)
 	s.held++
+	return &r.Candidates[len(r.Candidates)-1]
 }
 
 // opening returns enough of a text without a match to make the same excerpt as all of it.
@@ -182,16 +210,23 @@ func opening(text []byte) []byte { return text[:min(len(text), TextMax+2*boundar
 
 // Prune drops all but the best candidates.
 func (s *Scan) Prune() {
-	if len(s.Results) == 0 {
+	if s.held <= previousKept {
 		return
 	}
-	hits, keep := s.q.Rank(s.Results, s.neighbors), map[*Doc]bool{}
-	for _, h := range hits[:min(len(hits), CandidatesKept)] {
-		keep[h.Doc] = true
+	keep := map[*Doc]bool{}
+	keepFirst := func(hits []Hit, n int) {
+		for _, h := range hits[:min(len(hits), n)] {
+			keep[h.Doc] = true
+		}
 	}
+	hits := s.q.Rank(s.Results, s.neighbors)
+	usable := PerContext(hits, s.PerContext)
+	keepFirst(usable, CandidatesKept)
+	keepFirst(hits, CandidatesKept) // the final ranking may prefer others of the same context
+	keepFirst(s.q.rankPrevious(s.Results), previousKept)
 	s.weights, s.meanWords = s.q.statistics(s.Results)
-	if len(hits) >= CandidatesKept {
-		s.cutoff = hits[CandidatesKept-1].Score
+	if len(usable) >= CandidatesKept {
+		s.cutoff = &usable[CandidatesKept-1]
 	}
 	// The last messages that were scanned may be neighbors of a match still to come.
 	last := s.Results[len(s.Results)-1]
@@ -210,6 +245,9 @@ func (s *Scan) Prune() {
 			}
 		}
 		r.Candidates = kept
+		if kept == nil {
+			r.Title = ""
+		}
 	}
 }
 
@@ -225,7 +263,9 @@ func (s *Scan) inherit(r *Result, i int, keep map[*Doc]bool) {
 			d.Inherited = make([]float64, len(s.counts))
 		}
 		for term, n := range neighbor.Counts {
-			d.Inherited[term] += share * saturate(n, neighbor.Words, s.meanWords)
+			if n > 0 {
+				d.Inherited[term] += share * saturate(n, neighbor.Words, s.meanWords)
+			}
 		}
 	})
 }

@@ -3,6 +3,7 @@ package fulltext
 import (
 	"encoding/binary"
 	"math/bits"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/blevesearch/snowballstem"
@@ -70,6 +71,8 @@ type Word struct {
 	Folded string `json:"folded"` // in lower case and without accents
 	// Written is as in the text; "" if that is too long to be stemmed.
 	Written string `json:"written,omitempty"`
+
+	prefix bool // it also matches the words that begin with it
 }
 
 // written returns the current word as it is in the text, nil if it is too long to be stemmed.
@@ -85,12 +88,21 @@ func (s *splitter) current() Word {
 	return Word{Folded: string(s.word), Written: string(s.written())}
 }
 
-// splitWords returns the words of a text.
+// splitWords returns the words of a text. word* is a prefix.
 func splitWords(text string) (words []Word) {
 	for s := (splitter{text: []byte(text)}); s.next(); {
-		words = append(words, s.current())
+		w := s.current()
+		w.prefix = startsWithStar(text[s.to:])
+		words = append(words, w)
 	}
 	return words
+}
+
+// startsWithStar reports whether the text after a word makes a prefix of it. The star of 2*3 does not.
+func startsWithStar(rest string) bool {
+	rest, found := strings.CutPrefix(rest, "*")
+	next, _ := utf8.DecodeRuneInString(rest)
+	return found && classOf(next)&classLetter == 0
 }
 
 // skip moves past the ASCII words that f rules out, and returns their number. Most of a scan is
@@ -102,7 +114,7 @@ func (s *splitter) skip(f *stemFilter) (words int) {
 		letters, n := asciiLetters(text[at:])
 		for starts := letters &^ (letters<<1 | inWord); starts != 0; starts &= starts - 1 {
 			i := at + bits.TrailingZeros64(starts)
-			if f[asciiWord[text[i]]]>>(text[min(i+1, len(text)-1)]%32)&1 != 0 {
+			if i+2 >= len(text) || f.has(text[i], text[i+1], text[i+2]) {
 				s.to += i
 				return words
 			}
@@ -146,33 +158,52 @@ func asciiLetters(text []byte) (letters uint64, n int) {
 	return letters, n
 }
 
-// stemFilter rules out most words that have none of a set of stems, without stemming them. For each
-// first byte it has a bit for each second byte modulo 32, which is the same in both ASCII cases.
-type stemFilter [256]uint32
+// stemFilter rules out most words that have none of a set of stems, without stemming them. It has a
+// bit for the first three bytes of a word, each modulo 32, which is the same in both ASCII cases.
+// Words that do not begin with ASCII have the second half.
+type stemFilter [64][32]uint32
 
-// add admits the words that have this stem. Stemming keeps the first byte, and all but the last two
-// of the stem: "dying" becomes "die".
+// row returns the bits of the words with this first byte.
+func (f *stemFilter) row(first byte) *[32]uint32 { return &f[first/utf8.RuneSelf*32+first%32] }
+
+func (f *stemFilter) has(first, second, third byte) bool {
+	return f.row(first)[second%32]>>(third%32)&1 != 0
+}
+
+// add admits the words that have this English stem. A stem is the start of its word, except for up
+// to two of these letters at its end: "dying" becomes "die", "skies" "sky", and "-bility" "-ble".
 func (f *stemFilter) add(stem string) {
-	if len(stem) >= 4 || stem[0] >= utf8.RuneSelf {
-		f[stem[0]] |= 1 << (stem[1] % 32)
-	} else {
-		f.addInitial(stem[0])
+	kept := max(len(strings.TrimRight(stem, "eily")), len(stem)-2, 1)
+	f.addPrefix(stem[:kept])
+}
+
+// addPrefix admits the words that begin with these bytes.
+func (f *stemFilter) addPrefix(prefix string) {
+	const all = 1<<32 - 1
+	row := f.row(prefix[0])
+	switch len(prefix) {
+	case 1:
+		for second := range row {
+			row[second] = all
+		}
+	case 2:
+		row[prefix[1]%32] = all
+	default:
+		row[prefix[1]%32] |= 1 << (prefix[2] % 32)
 	}
 }
 
-// addInitial admits all words with this first byte.
-func (f *stemFilter) addInitial(first byte) { f[first] = 1<<32 - 1 }
-
 // addScript admits all ASCII words if first is ASCII, and otherwise all other words.
 func (f *stemFilter) addScript(first byte) {
-	for c := range byte(utf8.RuneSelf) {
-		f.addInitial(first&utf8.RuneSelf | c)
+	for c := range byte(32) {
+		f.addPrefix(string([]byte{first&utf8.RuneSelf | c}))
 	}
 }
 
 // admits reports whether a folded word may have one of the stems.
 func (f *stemFilter) admits(word []byte) bool {
-	return f[word[0]]>>(word[min(1, len(word)-1)]%32)&1 != 0
+	last := len(word) - 1
+	return f.has(word[0], word[min(1, last)], word[min(2, last)])
 }
 
 // stem returns the English stem of a folded word: refunds and refunded become refund.

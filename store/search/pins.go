@@ -26,7 +26,8 @@ type recallPin struct {
 	seq      uint64 // of the user message; 0 if it is part of a summary
 	ms       int64  // when that was written, which tells it from one of a recreated context
 	selected []pinnedMessage
-	terms    []int // of a long question: the indexes of the terms that stand for it
+	terms    []int     // of a long question: the indexes of the terms that stand for it
+	previous [2]uint64 // the seqs of the exchange before it
 
 	served [sha256.Size]byte // hash of the last window served, up to the user message
 	// staleThrough is the last seq whose thinking may be signed with another quotation.
@@ -59,7 +60,7 @@ func (p *recallPin) record(v *state.View, served [sha256.Size]byte, differs bool
 }
 
 func (p *recallPin) bytes() int {
-	const pinBytes, messageBytes, termBytes = 216, 48, 8
+	const pinBytes, messageBytes, termBytes = 232, 48, 8
 	n := pinBytes + termBytes*len(p.terms)
 	for _, m := range p.selected {
 		n += messageBytes + len(m.context)

@@ -14,12 +14,10 @@ import (
 	"github.com/fastpaca/context-store/window"
 )
 
-// Ranking: a long message is matched by its 64 terms that are rarest in the scope, which takes a
-// second scan. Its questions and its first and last sentences weigh more than pasted text. The four
-// messages on each side of a match get a share of its score. Recall takes the best message outside
-// the window, and then others by score per size, so that a few long replies do not fill the
-// quotation. The context's leader remembers which messages it has quoted, but not their text, so it
-// serves all windows with recall.
+// A long message is matched by its 64 terms that are rarest in the scope, which takes a second scan.
+// A shorter one leaves room for terms of the exchange before it. Package fulltext has the ranking.
+// The context's leader remembers which messages it has quoted, but not their text, so it serves all
+// windows with recall.
 
 // quotationOverhead is about what providers add to the tokens of a message.
 const quotationOverhead = 4
@@ -37,30 +35,38 @@ func (s *Searcher) quote(op *store.Op, r *Recall, room uint64) (quotation window
 		pin = recallPin{seq: seqOf(question)}
 		_, pin.ms, _ = state.StoredFacts(question)
 	}
+	previous := readExchange(op, pin.previous)
+	newQuery := !pinned || previous.seqs() != pin.previous // the turn is new, or that exchange has changed
+	if newQuery && r.Within.Query == "" {
+		previous = findExchange(op, pin.seq)
+		pin.previous = previous.seqs()
+	}
 	spec := r.scan(v, question)
 	spec.deadline = op.Deadline
-	q := spec.Parse()
-	if q == nil {
-		return quotation, nil
+	q, err := s.completeQuery(spec, &previous, &pin)
+	if err != nil || q == nil && !pinned {
+		return quotation, err
 	}
-	if q.TooLong() {
-		q, err = s.narrowQuery(spec, q, &pin)
-		if err != nil {
-			return quotation, err
-		}
+	var hits []fulltext.Hit
+	if !newQuery {
+		hits, err = s.fetchPinned(*spec, pin.selected)
 	}
-	hits, err := s.fetchPinned(*spec, pin.selected)
-	selects := !pinned || len(hits) < len(pin.selected) // the turn is new, or quoted text is gone
-	if err == nil && selects {
+	selects := newQuery || len(hits) < len(pin.selected) // or quoted text is gone
+	// A purge of the exchange before "Why?" leaves no query. The pin must still note that the quotation is gone.
+	if err == nil && selects && q != nil {
 		room = min(room, r.Tokens)
-		hits, err = s.rankOutsideWindow(spec, q, r.messages, fulltext.LanguageOf(v.Ext.Metadata))
+		hits, err = s.rankOutsideWindow(spec, newShown(q, v, r.messages), &previous)
 	}
 	if err != nil {
 		return quotation, err
 	}
 	count := s.store.Estimator(v.Ext.Config.Estimator).Count
 	cost := func(text []byte) int { return int(v.Ext.Usage.Scaled(uint64(count(text)))) }
-	text, quoted := q.Quote(hits, v.ID(), int(r.Tokens), int(room)-quotationOverhead, cost)
+	var text []byte
+	var quoted []fulltext.Hit
+	if len(hits) > 0 {
+		text, quoted = q.Quote(hits, v.ID(), int(r.Tokens), int(room)-quotationOverhead, cost)
+	}
 	if selects {
 		pin.selected = pinHits(quoted)
 	}
@@ -72,15 +78,34 @@ func (s *Searcher) quote(op *store.Op, r *Recall, room uint64) (quotation window
 	if text == nil {
 		return quotation, nil
 	}
-	quotation.Tokens = uint64(cost(text)) + quotationOverhead
+	tokens := count(text)
+	quotation.Tokens = v.Ext.Usage.Scaled(uint64(tokens)) + quotationOverhead
 	fields := jsonscan.AppendQuoted([]byte(`"role":"user","parts":[{"type":"text","text":`), string(text))
-	quotation.Message = state.StoredLike(question, append(fields, `}],"metadata":{"recalled":true}`...), uint32(count(text))+quotationOverhead)
+	quotation.Message = state.StoredLike(question, append(fields, `}],"metadata":{"recalled":true}`...), uint32(tokens)+quotationOverhead)
 	return quotation, nil
 }
 
-// narrowQuery replaces the long query of spec with its rarest terms, and returns it. They are
-// pinned, because the excerpts of long messages depend on them.
-func (s *Searcher) narrowQuery(spec *Spec, long *fulltext.Query, pin *recallPin) (q *fulltext.Query, err error) {
+// completeQuery replaces the question in spec with the terms to scan for, and returns their query,
+// nil if there are none.
+func (s *Searcher) completeQuery(spec *Spec, previous *exchange, pin *recallPin) (q *fulltext.Query, err error) {
+	q = spec.Parse()
+	if q != nil && q.TooLong() {
+		q, err = s.narrowQuery(spec, q, pin)
+	} else {
+		q = fulltext.WithPrevious(q, previous.question.text, previous.reply.text)
+		spec.Recall.OneScan = true
+	}
+	if q == nil {
+		return nil, err
+	}
+	spec.parsed, spec.Recall.Terms = q, q.Terms()
+	spec.Query = q.String() // for older nodes, which ignore Terms
+	return q, nil
+}
+
+// narrowQuery returns the rarest terms of the long query of spec. They are pinned, because the
+// excerpts of long messages depend on them.
+func (s *Searcher) narrowQuery(spec *Spec, long *fulltext.Query, pin *recallPin) (*fulltext.Query, error) {
 	if pin.terms == nil {
 		census, recall := *spec, *spec.Recall
 		recall.Census = true
@@ -91,10 +116,7 @@ func (s *Searcher) narrowQuery(spec *Spec, long *fulltext.Query, pin *recallPin)
 		}
 		pin.terms = long.Rarest(found.Results)
 	}
-	spec.Recall.Terms = long.Terms(pin.terms)
-	q = spec.Parse()
-	spec.Query = q.String() // for older nodes, which ignore Terms
-	return q, nil
+	return long.Narrow(pin.terms), nil
 }
 
 // pinKey returns the key of a recall's pin. A pin from an earlier term does not count, because
@@ -134,34 +156,23 @@ func (r *Recall) repeatable(op *store.Op) bool {
 	return r.Scope == "" && op.View.Ext.Edits.Empty() && op.View.Ext.Usage == nil && stale <= r.user+1
 }
 
-// rankOutsideWindow returns the hits that are not among the messages of the window, best first. Of
-// a message that a fork has copied it returns one copy, and none if the window has one.
-func (s *Searcher) rankOutsideWindow(spec *Spec, q *fulltext.Query, window [][]byte, language string) (hits []fulltext.Hit, err error) {
+// rankOutsideWindow returns the hits that the window does not show, best first.
+func (s *Searcher) rankOutsideWindow(spec *Spec, window *shown, previous *exchange) ([]fulltext.Hit, error) {
+	spec.Recall.inWindow = window.seqs
 	found, err := s.Scan(spec)
 	if err != nil {
 		return nil, err
 	}
-	type content struct {
-		ms         int64
-		role, text string
-	}
-	current, inWindow, firstIn := spec.Recall.Context, map[uint64]bool{}, map[content]string{}
-	var extractor fulltext.Extractor
-	for _, m := range window {
-		inWindow[seqOf(m)] = true
-		if len(found.Results) > 1 {
-			_, ms, _ := state.StoredFacts(m)
-			role, text := extractor.Text(m)
-			firstIn[content{ms, role, q.Excerpt(text, language, fulltext.TextMax)}] = current
+	q := spec.Parse()
+	for _, r := range found.Results {
+		for i := range r.Candidates {
+			d := &r.Candidates[i]
+			if window.has(r.Context, d) || previous.has(window.current, r.Context, d) {
+				q.IgnorePrevious(d)
+			}
 		}
 	}
-	for _, h := range q.Rank(found.Results, true) {
-		key := content{h.Ms, h.Role, h.Text}
-		if cmp.Or(firstIn[key], h.Context) == h.Context && (h.Context != current || !inWindow[h.Seq]) {
-			hits, firstIn[key] = append(hits, h), h.Context
-		}
-	}
-	return hits, nil
+	return q.Recall(found.Results, window.repeats), nil
 }
 
 func pinHits(hits []fulltext.Hit) (selected []pinnedMessage) {
@@ -184,7 +195,7 @@ func (s *Searcher) fetchPinned(spec Spec, selected []pinnedMessage) (hits []full
 		return nil, nil
 	}
 	spec.Contexts, spec.Forks = slices.Sorted(maps.Keys(only)), nil
-	spec.Recall = &recallSpec{Only: only, Terms: spec.Recall.Terms}
+	spec.Recall = &recallSpec{Only: only, Terms: spec.Recall.Terms, OneScan: true}
 	found, err := s.Scan(&spec)
 	if err != nil {
 		return nil, err
@@ -207,7 +218,7 @@ func (s *Searcher) fetchPinned(spec Spec, selected []pinnedMessage) (hits []full
 
 // scan returns the scan for a user message of v.
 func (r *Recall) scan(v *state.View, question []byte) *Spec {
-	spec := &r.Within
+	spec := new(r.Within)
 	if spec.Query == "" {
 		_, text := new(fulltext.Extractor).Text(question)
 		spec.Query = fulltext.ClipProse(string(text))

@@ -13,8 +13,9 @@ import (
 	"github.com/fastpaca/context-store/window"
 )
 
-// Recall spends a part of a window's budget on earlier messages that match the newest user message.
-// They are quoted in one user message right before it, so the messages before that stay cached.
+// Recall spends a part of a window's budget on earlier messages that match the newest user message, or
+// the exchange before it. They are quoted in one user message right before the newest, so the
+// messages before that stay cached.
 // A Recall serves one window.
 type Recall struct {
 	Tokens uint64
@@ -96,7 +97,7 @@ func (r *Recall) readWindow(op *store.Op) {
 	op.Window.Each(func(json []byte) { r.messages = append(r.messages, bytes.Clone(json)) })
 	var m message.Message
 	for r.user = len(r.messages) - 1; r.user >= 0; r.user-- {
-		if stored := r.messages[r.user]; m.Read(stored) == nil && m.Begins && !m.Has(message.KindResult) {
+		if stored := r.messages[r.user]; m.Read(stored) == nil && isQuestion(&m) {
 			return
 		}
 	}

@@ -6,6 +6,8 @@
 //
 //	scan.go     a scan on all nodes        scanner.go  one node's part of it
 //	recall.go   windows with recall        quote.go    what a window quotes
+//	options.go  what narrows a search      previous.go the exchange before a question
+//	shown.go    what a quotation need not repeat
 //	pins.go     keeps a quotation the same during a turn
 package search
 
@@ -64,8 +66,11 @@ type Spec struct {
 
 	From   Cursor
 	Recall *recallSpec // nil: a search
+	// Options is nil for recall, and for a search that an older node has accepted.
+	Options *Options `json:",omitempty"`
 
-	deadline time.Time // store.Op.Deadline
+	deadline time.Time       // store.Op.Deadline
+	parsed   *fulltext.Query // the result of Parse
 }
 
 // recallSpec is what a scan for recall leaves out, besides titles and system messages.
@@ -76,10 +81,14 @@ type recallSpec struct {
 	// Only, unless nil, lists seqs by context. They are all returned, and nothing else is read.
 	Only map[string][]uint64
 
-	// A long question takes two scans. The first is a Census of its terms, and the second is for
-	// the Terms that it has found to be rarest.
-	Census bool            `json:",omitempty"`
-	Terms  []fulltext.Term `json:",omitempty"`
+	// Terms are the query. A long question takes two scans: the first is a Census of the terms in
+	// Spec.Query, and the second is for those that it has found to be rarest. Otherwise there is OneScan.
+	Terms   []fulltext.Term `json:",omitempty"`
+	Census  bool            `json:",omitempty"`
+	OneScan bool            `json:",omitempty"`
+
+	// inWindow has the seqs of the window. Only this node needs them, since it leads Context.
+	inWindow map[uint64]bool
 }
 
 // Cursor is where a scan resumes.
@@ -97,11 +106,25 @@ type Found struct {
 	Next    *Cursor // nil if nothing more can be scanned
 }
 
-// Parse returns the query, nil if it has no term.
+// Parse returns the query, nil if it has no term. All steps of a request on one node share it, and
+// so the words that it has stemmed.
 func (spec *Spec) Parse() *fulltext.Query {
+	if spec.parsed == nil {
+		spec.parsed = spec.parse()
+	}
+	return spec.parsed
+}
+
+func (spec *Spec) parse() *fulltext.Query {
 	switch {
-	case spec.Recall == nil:
+	case spec.Options != nil && spec.Options.AnyText:
+		return fulltext.NewQuery(nil)
+	case spec.Options != nil:
 		q, _ := fulltext.Parse(spec.Query)
+		return q
+	case spec.Recall == nil:
+		// The older node ranks by its own terms, and knows no prefixes.
+		q, _ := fulltext.Parse(fulltext.WithoutPrefixes(spec.Query))
 		return q
 	case len(spec.Recall.Terms) > 0:
 		return fulltext.NewQuery(spec.Recall.Terms)
@@ -114,7 +137,11 @@ func (spec *Spec) newScan() *fulltext.Scan {
 	if spec.Recall != nil && spec.Recall.Census {
 		return fulltext.NewCensus(spec.Parse())
 	}
-	return fulltext.NewScan(spec.Parse(), spec.Recall != nil)
+	scan := fulltext.NewScan(spec.Parse(), spec.Recall != nil)
+	if spec.Options != nil {
+		scan.PerContext = spec.Options.PerContext
+	}
+	return scan
 }
 
 // timeLimit returns how long a node may scan. The two scans of a long question share scanTime.
@@ -123,7 +150,7 @@ func (spec *Spec) timeLimit() time.Duration {
 	switch {
 	case spec.Recall != nil && spec.Recall.Census:
 		return left / 2
-	case spec.Recall != nil && len(spec.Recall.Terms) > 0:
+	case spec.Recall != nil && len(spec.Recall.Terms) > 0 && !spec.Recall.OneScan:
 		return min(left, scanTime/2)
 	}
 	return left
@@ -200,7 +227,9 @@ func (s *Searcher) gather(spec *Spec, found *Found) error {
 	} else {
 		q.Shards = state.AllShards()
 	}
-	items, next, err := s.store.GatherPage(q, spec.list(), math.MaxInt, s.part(spec))
+	local := map[uint64]*fulltext.Result{} // by ListKey.Place; this node's results need no JSON
+	here := s.part(spec, func(item *state.ListItem, r *fulltext.Result) { local[item.Key.Place] = r })
+	items, next, err := s.store.GatherPage(q, spec.list(), math.MaxInt, here)
 	if err != nil {
 		return err
 	}
@@ -209,9 +238,12 @@ func (s *Searcher) gather(spec *Spec, found *Found) error {
 	}
 	after := spec.From.After
 	for i := range items {
-		r := &fulltext.Result{}
-		if json.Unmarshal(items[i].JSON, r) != nil {
+		r := local[items[i].Key.Place]
+		if r == nil && json.Unmarshal(items[i].JSON, &r) != nil {
 			continue // a context whose id only starts with the one in Contexts
+		}
+		if r.Version < scanVersion && spec.needsOptions() {
+			return errOlderScan
 		}
 		found.Results, found.Partial = append(found.Results, r), found.Partial || r.Unreadable
 		if r.Rest > 0 {
@@ -231,17 +263,21 @@ func (s *Searcher) Answer(dst, request []byte, deadline time.Time) ([]byte, erro
 	if json.Unmarshal(text, spec) != nil || spec.Parse() == nil {
 		return nil, store.Outcome(state.CodeUnavailable)
 	}
-	return store.AnswerPage(dst, shards, s.part(spec))
+	encode := func(item *state.ListItem, r *fulltext.Result) { item.JSON = jsonscan.Marshal(r) }
+	return store.AnswerPage(dst, shards, s.part(spec, encode))
 }
 
-func (s *Searcher) part(spec *Spec) store.PageFunc {
+// deliverFunc gets the result of a context, and its item in the page.
+type deliverFunc func(item *state.ListItem, r *fulltext.Result)
+
+func (s *Searcher) part(spec *Spec, deliver deliverFunc) store.PageFunc {
 	return func(shards state.ShardSet) (state.ListPage, state.ShardSet, state.Code) {
-		return s.scanShards(shards, spec)
+		return s.scanShards(shards, spec, deliver)
 	}
 }
 
 // scanShards scans those of the shards that this node leads.
-func (s *Searcher) scanShards(shards state.ShardSet, spec *Spec) (page state.ListPage, served state.ShardSet, code state.Code) {
+func (s *Searcher) scanShards(shards state.ShardSet, spec *Spec, deliver deliverFunc) (page state.ListPage, served state.ShardSet, code state.Code) {
 	x := s.newScanner(spec)
 	defer x.close()
 	results := map[string]*fulltext.Result{}
@@ -268,7 +304,7 @@ func (s *Searcher) scanShards(shards state.ShardSet, spec *Spec) (page state.Lis
 		if census != nil { // the first context carries the counts of all
 			r.Having, census = census, nil
 		}
-		item.JSON = jsonscan.Marshal(r)
+		deliver(item, r)
 	}
 	return page, served, code
 }

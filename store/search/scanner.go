@@ -3,6 +3,7 @@ package search
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/fastpaca/context-store/internal/fulltext"
@@ -24,6 +25,9 @@ const (
 	// scanSlice is how much a scan reads before it lets other goroutines run, such as the loop that
 	// applies an append.
 	scanSlice = 16 << 10
+	// labelMax bounds the title and the message id of a hit, in bytes. A longer title is cut, and a
+	// longer id left out.
+	labelMax = 4096
 )
 
 // scanner scans the contexts of one node for one request.
@@ -78,6 +82,7 @@ func (x *scanner) exhausted() bool {
 // context scans the title and the live view of a context, newest message first.
 func (x *scanner) context(v *state.View) *fulltext.Result {
 	r := x.scan.Begin(v.ID(), fulltext.LanguageOf(v.Ext.Metadata))
+	r.Version = scanVersion
 	edits, recall := v.Ext.Edits, x.spec.Recall
 	x.view = *v
 	x.history.Forget()
@@ -95,8 +100,8 @@ func (x *scanner) context(v *state.View) *fulltext.Result {
 		place = min(place, max(recall.Before, 1)-1)
 	case from.Context == v.ID() && from.Place > 0:
 		place = min(place, from.Place)
-	case recall == nil:
-		x.title(v.Ext.Metadata)
+	case recall == nil && !x.spec.Options.HasPeriod(): // a title has no time
+		x.scan.Add(fulltext.Doc{Role: "title"}, titleOf(v))
 	}
 	for place, first := edits.Down(place), true; place > 0; place, first = edits.Down(place-1), false {
 		if !first && x.exhausted() { // each request gets further
@@ -111,19 +116,32 @@ func (x *scanner) context(v *state.View) *fulltext.Result {
 		}
 		x.bytes += len(stored)
 		d := fulltext.Doc{Seq: seq}
-		if recall != nil {
-			if _, d.Ms, _ = state.StoredFacts(stored); !current && d.Ms > recall.BeforeMs {
-				continue
-			}
+		_, d.Ms, _ = state.StoredFacts(stored)
+		afterQuestion := recall != nil && !current && d.Ms > recall.BeforeMs
+		if afterQuestion || x.spec.Options.excludes(d.Ms) {
+			continue
 		}
 		if x.spec.LiveOnly && !x.s.visible(stored) {
 			continue
 		}
 		var text []byte
 		d.Role, text = x.text.Text(stored)
-		if d.Role != "system" || recall == nil {
-			x.scan.Add(d, text)
+		if d.Role == "system" && recall != nil {
+			continue
 		}
+		candidate := x.scan.Add(d, text)
+		switch {
+		case candidate == nil:
+		case recall == nil:
+			candidate.ID = idOf(stored)
+		case current && recall.inWindow[seq]:
+			// A long window on the previous topic would take the places of all other candidates.
+			x.spec.Parse().IgnorePrevious(candidate)
+		}
+	}
+	if recall == nil && len(r.Candidates) > 0 {
+		title := titleOf(v)
+		r.Title = strings.ToValidUTF8(string(title[:min(len(title), labelMax)]), "")
 	}
 	return r
 }
@@ -142,10 +160,21 @@ func (x *scanner) fetch(v *state.View, seqs []uint64) {
 	}
 }
 
-// title scans metadata.title, as a message with seq 0.
-func (x *scanner) title(metadata []byte) {
-	title := jsonscan.Lookup(metadata, "title")
-	if len(title) > 0 && title[0] == '"' {
-		x.scan.Add(fulltext.Doc{Role: "title"}, jsonscan.Unescape(nil, title))
+// titleOf returns metadata.title, nil unless that is a string. It is scanned as a message with seq 0.
+func titleOf(v *state.View) []byte {
+	title := jsonscan.Lookup(v.Ext.Metadata, "title")
+	if len(title) == 0 || title[0] != '"' {
+		return nil
 	}
+	return jsonscan.Unescape(nil, title)
+}
+
+// idOf returns the id of a stored message for its hit, "" if it has none.
+func idOf(stored []byte) string {
+	fields := stored[1 : len(stored)-1]
+	id := jsonscan.String(state.MessageID(fields))
+	if len(id) > labelMax {
+		return ""
+	}
+	return id
 }

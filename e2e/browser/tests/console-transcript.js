@@ -26,6 +26,11 @@ export default async ({ server, browser, other }) => {
   });
   await server.api('/v1/contexts/untitled/messages?create=true', { message: { role: 'user', content: 'How tall is a giraffe?' } });
   await server.api('/v1/contexts/words/messages?create=true', { message: { role: 'user', content: '<i>Café</i> replies: card 7700, 7701 要退款' } });
+  await server.api('/v1/contexts/old', { metadata: { title: '<b>Algebra</b>' } }, { method: 'PUT' });
+  await server.api('/v1/contexts/old/messages?import=true', {
+    messages: ['Linear maps take a long time to explain.', 'Matrices.'].map((content, i) => (
+      { seq: i + 1, role: 'user', content, token_count: 9, inserted_at: `2020-03-0${i + 1}T10:00:00.000Z` })),
+  });
 
   for (const viewport of [{ width: 1280, height: 800 }, { width: 390, height: 780 }]) {
     const page = await (await browser.newContext({ viewport })).newPage();
@@ -34,6 +39,7 @@ export default async ({ server, browser, other }) => {
     page.on('request', request => requested.push(request.url()));
     await page.goto(server.url);
     await page.getByText('How tall is a giraffe?').waitFor();
+    await searchesAsYouType(page);
     await page.getByRole('searchbox').fill('Refund');
     await page.getByRole('link', { name: /Refund order 4411.*title/ }).waitFor();
     await page.getByRole('searchbox').fill('cafe reply cart 7700 退款');
@@ -77,3 +83,22 @@ export default async ({ server, browser, other }) => {
     await page.close();
   }
 };
+
+/** Half a word finds hits, 240 of one conversation do not hide another, and a period needs no words. */
+async function searchesAsYouType(page) {
+  const box = page.getByRole('searchbox');
+  await box.pressSequentially('lin');
+  await page.getByText('4 matching messages').waitFor();
+  assert.deepEqual(await page.locator('.hits mark').allTextContents(), ['Line', 'Line', 'Line', 'Linear']);
+  const hit = page.getByRole('link', { name: /Linear maps.*<b>Algebra<\/b>/ });
+  assert.equal(await hit.locator('time').getAttribute('datetime'), '2020-03-01T10:00:00.000Z');
+
+  await box.fill('before:2021-01-01');
+  await page.getByText('2 matching messages').waitFor();
+  assert.match(await page.locator('.hits').textContent(), /Matrices.*Linear/);
+  await box.fill('ma after:2020-03-02 before:2020-03-03');
+  await page.getByText('1 matching message').waitFor();
+  assert.deepEqual(await page.locator('.hits mark').allTextContents(), ['Matrices']);
+  await box.fill('after:2020-13');
+  await page.getByText('must be a date').waitFor();
+}

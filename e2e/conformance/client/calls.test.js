@@ -128,3 +128,23 @@ test('a promotion sends its options', async () => {
   assert.deepEqual(sent, [{ dry_run: true, skip_purges: ['p1'] }]);
   await assert.rejects(client.promoteWith({ dryRun: 'yes' }), { status: 400 });
 });
+
+test('a search takes a prefix, a period and a limit for each conversation', async () => {
+  const context = crypto.randomUUID();
+  await client.conversation(context).turn(['a', 'b'].map(id => ({ id, role: 'user', content: 'Kubernetes' })), { create: true });
+  const ids = async (q, options) => (await client.search(q, { context, ...options })).hits.map(hit => hit.message_id);
+  assert.deepEqual(await ids('kuber*', { perContext: 1 }), ['b']);
+  assert.deepEqual(await ids('', { after: new Date(0) }), ['b', 'a']);
+  assert.deepEqual(await ids('kuber*', { before: '2020-01-01' }), []);
+});
+
+test('a search fails if an older server would find other hits', async () => {
+  for (const respond of [
+    () => Response.json({ error: 'invalid_query', message: 'unknown parameter "per_context"; supported: q' }, { status: 400 }),
+    () => Response.json({ hits: [] }, { headers: { 'X-Fastpaca-Ignored': 'per_context' } }),
+  ]) {
+    const older = createClient({ baseUrl, fetch: async url => (url.includes('per_context') ? respond() : Response.json({ hits: [] })) });
+    await assert.rejects(older.search('kuber*'), /upgrade the server/);
+    assert.deepEqual((await older.search('2*3')).hits, []);
+  }
+});

@@ -1,5 +1,5 @@
 // Marks the words of a search in a snippet. The server's stemmers are not available here, so a word
-// matches if it differs from one of the query only in case, accents or a short ending.
+// matches if it differs from one of the query only in case, accents or a short ending, or begins with a word*.
 
 import { el } from './dom.js';
 
@@ -32,10 +32,11 @@ function sameStem(a, b) {
  * @param {string} query
  */
 export function highlight(snippet, query) {
-  const wanted = (query.match(wordPattern) ?? []).map(foldWord);
+  const wanted = [...query.matchAll(wordPattern)].map(({ 0: word, index }) => ({ word: foldWord(word), prefix: query[index + word.length] === '*' }));
   // split returns the words at odd positions, and the text between them at even ones.
   return el('bdi', {}, snippet.split(wordPattern).map((piece, i) => {
-    const matches = i % 2 === 1 && wanted.some(word => sameStem(word, foldWord(piece)));
+    const folded = foldWord(piece);
+    const matches = i % 2 === 1 && wanted.some(({ word, prefix }) => sameStem(word, folded) || (prefix && folded.startsWith(word)));
     return matches ? el('mark', {}, piece) : piece;
   }));
 }

@@ -1,8 +1,27 @@
 // The messages that match a search, below the list of conversations or above a transcript.
 
 import { ApiError, get } from './api.js';
-import { el, foreign, put, some } from './dom.js';
+import { ago, el, foreign, put, some } from './dom.js';
 import { highlight } from './highlight.js';
+
+const perConversation = 3; // hits, so that one long conversation does not hide the others
+const bound = /"[^"]*"|(?<!\S)(after|before):(\d\S*)/g;
+
+/**
+ * Turns what people type into parameters: `after:2026-01-24 kuber` is a period and the start of a word.
+ * @param {string} text
+ */
+function parametersOf(text) {
+  const query = new URLSearchParams();
+  const words = text.replace(bound, (all, name, time) => {
+    if (!name) return all; // a phrase
+    query.set(name, time);
+    return '';
+  }).trim();
+  // The last word may not be complete yet.
+  if (/[\p{L}\p{N}]/u.test(words)) query.set('q', words.replace(/[\p{L}\p{N}\p{M}]$/u, '$&*'));
+  return query;
+}
 
 export class Hits extends HTMLElement {
   /** @param {(seq: number) => void} [go] Shows a hit of the conversation that is open. */
@@ -22,15 +41,19 @@ export class Hits extends HTMLElement {
     this.abort?.abort();
     const { signal } = (this.abort = new AbortController());
     put(this);
-    if (!/[\p{L}\p{N}]/u.test(words)) return 0;
-    const query = new URLSearchParams([...list].filter(([name]) => name === 'context' || name.startsWith('metadata[')));
-    query.set('q', words);
+    const query = parametersOf(words);
+    if (query.size === 0) return 0;
+    for (const [name, value] of list) {
+      if (name === 'context' || name.startsWith('metadata[')) query.set(name, value);
+    }
     if (!this.go) query.set('status', 'active');
+    // An older node behind the same address rejects this, instead of overlooking a star.
+    query.set('per_context', String(this.go ? 100 : perConversation));
     if (cursor) query.set('cursor', cursor);
     try {
       const { hits, next_cursor: next } = await get('/v1/search?' + query, signal);
       put(this, (hits.length > 0 || next || this.go) && el('h2', {}, some(hits.length, 'matching message')),
-        el('ul', { class: 'hits' }, hits.map((/** @type {any} */ hit) => el('li', {}, this.link(hit, words)))),
+        el('ul', { class: 'hits' }, hits.map((/** @type {any} */ hit) => el('li', {}, this.link(hit, query.get('q') ?? '')))),
         next && el('p', { class: 'dim' }, `Only the newest ${this.go ? 'messages' : 'conversations'} were searched. `,
           el('button', { onclick: () => this.search(words, list, next) }, 'Search older ones')));
       return hits.length;
@@ -51,7 +74,8 @@ export class Hits extends HTMLElement {
       this.go?.(Math.max(hit.seq, 1));
     });
     return el('a', { href: `#/c/${encodeURIComponent(hit.context_id)}?seq=${hit.seq}`, onclick }, highlight(hit.snippet, words),
-      el('span', { class: 'meta' }, !this.go && foreign(hit.context_id), el('span', {}, hit.seq ? `message ${hit.seq}, ${hit.role}` : 'title')));
+      el('span', { class: 'meta' }, !this.go && foreign((hit.seq && hit.title) || hit.context_id), el('span', {}, hit.seq ? `message ${hit.seq}, ${hit.role}` : 'title'),
+        hit.inserted_at && el('time', { datetime: hit.inserted_at, title: hit.inserted_at }, ago(hit.inserted_at))));
   }
 
   disconnectedCallback() {

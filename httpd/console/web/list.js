@@ -47,7 +47,7 @@ export class List extends HTMLElement {
     document.title = 'Conversations · Fastpaca';
     if (may.metadata && !this.search) this.search = Object.entries(may.metadata).map(([name, value]) => `${name}=${JSON.stringify(String(value))}`).join(' ');
     this.field = el('input', {
-      type: 'search', value: this.search, 'aria-label': 'Search by words, id or metadata', placeholder: 'Words, an id, or metadata such as customer=17',
+      type: 'search', value: this.search, 'aria-label': 'Search by words, id or metadata', placeholder: 'Words, an id, customer=17 or after:2026-01-24',
       autocomplete: 'off', spellcheck: 'false', autocapitalize: 'off', 'aria-keyshortcuts': '/', oninput: () => this.type(),
     });
     this.status = el('p', { class: 'dim', role: 'status' });

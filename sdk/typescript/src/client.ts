@@ -2,6 +2,7 @@
 import { Context, checkOwner, requireOwner } from './context.js';
 import { expecting, jsonOf } from './errors.js';
 import { follow } from './follow.js';
+import { sendSearch, timeOf } from './search.js';
 import { Transport, type CallOptions, type FastpacaClientConfig, type RequestOptions } from './transport.js';
 import type { ClusterInfo, ContextInfo, ContextConfig, FeedEvent, NodeState, OwnedConfig, Owner, Promotion, PurgePreview, PurgeReceipt, SearchResult, Token } from './types.js';
 
@@ -31,6 +32,12 @@ export interface SearchOptions extends CallOptions {
   limit?: number;
   /** The `next_cursor` of a partial result. */
   cursor?: string;
+  /** The most hits of one conversation. */
+  perContext?: number;
+  /** Only messages from this time on. A string is RFC 3339, or a date, which stands for 00:00 UTC. */
+  after?: string | Date;
+  /** Only messages before this time. */
+  before?: string | Date;
 }
 
 /** Selects the contexts of a purge, deleted ones and forks included. */
@@ -150,10 +157,13 @@ export class FastpacaClient {
     }
   }
 
-  /** Finds messages by their words, best hits first. Phrases in double quotes must match. */
-  search(q: string, { context, metadata, prefix, status, limit, cursor, ...options }: SearchOptions = {}): Promise<SearchResult> {
-    const query = { q, context, ...pairsOf(metadata), prefix, status, limit, cursor };
-    return this.transport.send('GET', '/search', { ...options, query }, expecting('hits'));
+  /**
+   * Finds messages by their words, best hits first. Phrases in double quotes must match, and `word*` also finds the
+   * words that begin so. With `after` or `before`, `q` may be empty: the newest messages then come first.
+   */
+  search(q: string, { context, metadata, prefix, status, limit, cursor, perContext, after, before, ...options }: SearchOptions = {}): Promise<SearchResult> {
+    const query = { q, context, ...pairsOf(metadata), prefix, status, limit, cursor, per_context: perContext, after: timeOf(after), before: timeOf(before) };
+    return sendSearch(this.transport, query, options);
   }
 
   /**

@@ -880,10 +880,19 @@ export interface components {
                 seq: number;
                 /** @enum {unknown} */
                 role: "system" | "user" | "assistant" | "tool" | "title";
-                /** @description BM25; comparable within one response. */
+                /** @description BM25; comparable within one response. 0 without q. */
                 score: number;
                 /** @description Plain text around the best match. */
                 snippet: string;
+                /**
+                 * Format: date-time
+                 * @description The time of the message. A title has none.
+                 */
+                inserted_at?: string;
+                /** @description The id of the message, if it has one of at most 4 KiB. */
+                message_id?: string;
+                /** @description The first 4 KiB of the context's metadata.title, if that is a string. */
+                title?: string;
             }[];
             /** @description Only the newest part of the scope was searched. */
             partial: boolean;

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import ssl
 from collections.abc import Mapping, Sequence
+from datetime import date
 from typing import TYPE_CHECKING, Any, Literal
 
 from ._address import addresses
@@ -17,6 +18,7 @@ from ._pages import PAGE_SIZE, Pages, Params
 from ._pool import Pool
 from ._request import path, request
 from ._response import NO_CONTENT
+from ._search import send_search, time_of
 from ._transport import Transport
 from ._windows import CACHE_BYTES
 from .types import (
@@ -125,7 +127,7 @@ class AsyncClient:
 
     async def search(
         self,
-        query: str,
+        query: str = "",
         *,
         context: Id | None = None,
         metadata: Mapping[str, object] | None = None,
@@ -133,16 +135,23 @@ class AsyncClient:
         status: Literal["active", "tombstoned"] | None = None,
         limit: int | None = None,
         cursor: str | None = None,
+        per_context: int | None = None,
+        after: str | date | None = None,
+        before: str | date | None = None,
     ) -> SearchResult:
         """Finds messages by their words, in one `context` or in those that the filters select.
 
-        Phrases in double quotes must match. If the result is `partial`, pass its `next_cursor` to
-        search the older messages.
+        Phrases in double quotes must match, and `word*` also finds the words that begin so. If the
+        result is `partial`, pass its `next_cursor` to search the older messages.
+
+        `per_context` limits the hits of one context. `after` and `before` keep the messages with
+        after <= time < before: a datetime with its zone, a date for 00:00 UTC, or their ISO text.
+        With one of them the query is optional, and without it the newest messages come first.
         """
         named = {"context": context, "prefix": prefix, "status": status, "limit": limit}
         params = {"q": query, **_pairs(metadata), **named, "cursor": cursor}
-        result: SearchResult = await self._call("hits", "GET", "/v1/search", params=params)
-        return result
+        newer = {"per_context": per_context, "after": time_of(after), "before": time_of(before)}
+        return await send_search(self._transport, {**params, **newer}, self._timeout)
 
     def events(
         self,

@@ -110,10 +110,12 @@ class Transport:
         timeout: float,
         expect: str = ANYTHING,
         optional: Collection[str] = (),
+        required: Collection[str] = (),
     ) -> Any:
         """Returns the response's JSON. `expect` is as for `_response.result`.
 
         `optional` are parameters that the caller makes up for if an older server ignores them.
+        If it ignores one of the `required`, the call fails as if it had rejected that.
         """
 
         async def accept(
@@ -130,7 +132,11 @@ class Transport:
             if request.method.upper() == "POST" and _PURGE_PATH.search(request.path):
                 self.windows.purge()
         value = None if request.method == "HEAD" else result(node, response, body, expect)
-        self.warnings.ignored(response.headers.get("x-fastpaca-ignored", ""), optional)
+        ignored = response.headers.get("x-fastpaca-ignored", "")
+        for name in map(str.strip, ignored.split(",")):
+            if name in required:
+                raise FastpacaError(400, "invalid_query", f'unknown parameter "{name}"')
+        self.warnings.ignored(ignored, optional)
         return value
 
     async def open(

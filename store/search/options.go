@@ -1,0 +1,42 @@
+package search
+
+import (
+	"github.com/fastpaca/context-store/store"
+)
+
+// scanVersion is fulltext.Result.Version of this build. Version 1 knows Options and word*.
+const scanVersion = 1
+
+var errOlderScan = store.ErrUnavailable.New(`some nodes of the cluster do not support word*, "per_context", "after" and "before" yet; ` +
+	"finish the upgrade, or search without them")
+
+// Options narrow the hits of a search. An older node ignores them, which its results show.
+type Options struct {
+	PerContext int // the most hits of one context; 0: any number
+	// AfterMs and BeforeMs, unless nil, bound the time of a message: AfterMs <= time < BeforeMs.
+	AfterMs, BeforeMs *int64
+	// AnyText makes every message with text a hit, whatever Spec.Query is.
+	AnyText bool
+}
+
+// HasPeriod reports whether the time of a hit is bounded. o may be nil.
+func (o *Options) HasPeriod() bool { return o != nil && (o.AfterMs != nil || o.BeforeMs != nil) }
+
+// excludes reports whether a time is outside the period. o may be nil.
+func (o *Options) excludes(ms int64) bool {
+	if o == nil {
+		return false
+	}
+	return o.AfterMs != nil && ms < *o.AfterMs || o.BeforeMs != nil && ms >= *o.BeforeMs
+}
+
+// MatchAnyText makes a search return the newest messages instead of those that match a query.
+func (spec *Spec) MatchAnyText() {
+	spec.Options.AnyText = true
+	spec.Query = "any" // without a word, an older node would fail as if it had no leader
+}
+
+// needsOptions reports whether a node that knows neither Options nor word* would find other hits.
+func (spec *Spec) needsOptions() bool {
+	return spec.Options != nil && (*spec.Options != Options{} || spec.Parse().HasPrefix())
+}

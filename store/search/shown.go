@@ -1,0 +1,64 @@
+package search
+
+import (
+	"github.com/fastpaca/context-store/internal/fulltext"
+	"github.com/fastpaca/context-store/shard/state"
+)
+
+// shown knows the messages that a quotation need not repeat: those of the window, and all but one
+// of the copies that forks have of a message.
+type shown struct {
+	current  string // the context of the window
+	language string // its setting
+	q        *fulltext.Query
+
+	seqs     map[uint64]bool    // of the window
+	unread   map[int64][][]byte // its messages by time, until another context has one of that time
+	contents map[content]bool   // of its other messages
+	firstIn  map[content]string // the context whose copy is quoted
+}
+
+// content is equal for a message and its copy in a fork.
+type content struct {
+	ms         int64
+	role, text string
+}
+
+func newShown(q *fulltext.Query, v *state.View, window [][]byte) *shown {
+	s := &shown{
+		current: v.ID(), language: fulltext.LanguageOf(v.Ext.Metadata), q: q,
+		seqs: map[uint64]bool{}, unread: map[int64][][]byte{}, contents: map[content]bool{}, firstIn: map[content]string{},
+	}
+	for _, m := range window {
+		_, ms, _ := state.StoredFacts(m)
+		s.seqs[seqOf(m)] = true
+		s.unread[ms] = append(s.unread[ms], m)
+	}
+	return s
+}
+
+// has reports whether the window has a candidate, or a copy of it.
+func (s *shown) has(context string, d *fulltext.Doc) bool {
+	if context == s.current {
+		return s.seqs[d.Seq]
+	}
+	for _, m := range s.unread[d.Ms] {
+		role, text := new(fulltext.Extractor).Text(m)
+		s.contents[content{d.Ms, role, s.q.Excerpt(text, s.language, fulltext.TextMax)}] = true
+	}
+	delete(s.unread, d.Ms)
+	return s.contents[content{d.Ms, d.Role, d.Text}]
+}
+
+// repeats reports whether the window has a hit, or an earlier call had its copy in another context.
+func (s *shown) repeats(h fulltext.Hit) bool {
+	if s.has(h.Context, h.Doc) {
+		return true
+	}
+	key := content{h.Ms, h.Role, h.Text}
+	first, seen := s.firstIn[key]
+	if !seen {
+		s.firstIn[key] = h.Context
+	}
+	return seen && first != h.Context
+}
