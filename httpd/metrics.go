@@ -99,7 +99,7 @@ func tokenBounds() []int64 {
 // metricsHelp is the HELP text of the series in the set.
 var metricsHelp = map[string]string{
 	"fastpaca_build_info":                "1, with the version of this build and the name of the node.",
-	"fastpaca_ready":                     "1 while the node can serve all shards, as /health/ready says.",
+	"fastpaca_ready":                     "1 while the node can serve most shards, as /health/ready says.",
 	"fastpaca_messages_append_total":     "Messages appended, by role; source says who counted the tokens, the client or the server.",
 	"fastpaca_http_requests_total":       "Requests served, by route and status code. 499: the client left first. A live view counts when it begins.",
 	"fastpaca_http_connections":          "TCP connections open now, streams included.",
