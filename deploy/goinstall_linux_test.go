@@ -71,7 +71,7 @@ func TestGoInstall(t *testing.T) {
 	bin := filepath.Join(home, "bin", "fastpaca")
 	version, err := exec.Command(bin, "version").Output()
 	require.NoError(t, err)
-	require.Regexp(t, `^fastpaca v\d+\.\d+\.\d+-\S*\d{14}-[0-9a-f]{12}\n$`, string(version))
+	require.Regexp(t, `^fastpaca v\d+\.\d+\.\d+-(dev\+|\S*\d{14}-)[0-9a-f]{12}\n$`, string(version))
 
 	addr, err := proc.FreeAddr()
 	require.NoError(t, err)
