@@ -74,13 +74,14 @@ func TestLinksLead(t *testing.T) {
 	}
 }
 
-// TestReadmeListsEveryPage keeps the table of pages in the README complete.
+// TestReadmeListsEveryPage keeps the table of pages in docs/README.md complete.
 func TestReadmeListsEveryPage(t *testing.T) {
 	pages := manual(t)
-	_, table, _ := strings.Cut(pages["README.md"], "\n## Documentation\n")
+	table, _, _ := strings.Cut(pages["docs/README.md"], "\n## Tasks\n")
 	for name := range pages {
-		if strings.HasPrefix(name, "docs/") && !strings.Contains(table, "]("+name+")") {
-			t.Errorf("README.md does not list %s under Documentation", name)
+		page, inDocs := strings.CutPrefix(name, "docs/")
+		if inDocs && page != "README.md" && !strings.Contains(table, "]("+page+")") {
+			t.Errorf("docs/README.md does not list %s under Pages", name)
 		}
 	}
 }
