@@ -78,7 +78,9 @@ func TestRecallFollowsChangesOfThePreviousExchange(t *testing.T) {
 func TestLongWindowOnATopicDoesNotHideItsEarlierChat(t *testing.T) {
 	c, _ := newTopics(t)
 	const exchange = `{"role":"user","content":"lima"},{"role":"assistant","content":"lima"},`
-	for range 10 {
+	c.post("/messages", `{"messages":[`+strings.Repeat(exchange, 45)+`{"role":"user","content":"Why?"}]}`, 201)
+	c.post("/fork", `{"id":"copy"}`, 201)
+	for range 3 {
 		c.post("/messages", `{"messages":[`+strings.Repeat(exchange, 25)+`{"role":"user","content":"Why?"}]}`, 201)
 	}
 	body := c.do("GET", c.base+"/context?recall_scope=user&recall_tokens=100", "").want(t, 200)

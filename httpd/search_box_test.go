@@ -73,7 +73,11 @@ func TestSearchBoxEqualsAFilter(t *testing.T) {
 	page := back.with(back.token(`{"metadata":{"user":"u7"},"scopes":["view"]}`))
 	cluster.spread.Store(true)
 
-	for range 50 {
+	searches := 60
+	if testing.Short() {
+		searches = 8
+	}
+	for range searches {
 		caller, query, want := back, url.Values{"limit": {"100"}, "metadata[user]": {"u7"}}, slices.Clone(all)
 		drop := func(f func(client.SearchHit) bool) { want = slices.DeleteFunc(want, f) }
 		if rng.IntN(2) == 0 {

@@ -26,7 +26,11 @@ func recallAmong(q *Query, chats [][]string) []Hit {
 // A follow-up gets the previous topic and a new question its own, whatever the length of the previous
 // reply, the number of other matches, and the age of the chat. Each fact is next to the match.
 func TestFollowUpsAndNewTopics(t *testing.T) {
-	for seed := range uint64(25) {
+	seeds := uint64(100)
+	if testing.Short() {
+		seeds = 8
+	}
+	for seed := range seeds {
 		rng := rand.New(rand.NewPCG(seed, 7))
 		chats := [][]string{{"We booked a hotel in Innsbruck.", "It is 140 euros."}, {"Guess the name of my dog.", "Biscuit?"}}
 		for i := range 20 + rng.IntN(400) {

@@ -223,7 +223,10 @@ func (s *Scan) Prune() {
 	usable := PerContext(hits, s.PerContext)
 	keepFirst(usable, CandidatesKept)
 	keepFirst(hits, CandidatesKept) // the final ranking may prefer others of the same context
-	keepFirst(s.q.rankPrevious(s.Results), previousKept)
+	previous := s.q.rankPrevious(s.Results)
+	keepFirst(previous, previousKept)
+	// The best may all be copies of the window in forks. So other contexts keep a match and its neighbor.
+	keepFirst(PerContext(previous, 2), previousKept/2)
 	s.weights, s.meanWords = s.q.statistics(s.Results)
 	if len(usable) >= CandidatesKept {
 		s.cutoff = &usable[CandidatesKept-1]
