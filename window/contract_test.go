@@ -1,14 +1,12 @@
 package window
 
 import (
-	"encoding/json"
 	"fmt"
 	"math"
 	"math/rand/v2"
 	"slices"
 	"testing"
 
-	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/stretchr/testify/require"
 )
@@ -21,6 +19,7 @@ type role string
 const (
 	asSystem   role = "system"
 	asQuestion role = "question"
+	asThought  role = "thought" // the reasoning of a reply; that of a call counts as a call
 	asCall     role = "call"
 	asResult   role = "result"
 	asReply    role = "reply"
@@ -29,9 +28,13 @@ const (
 type written struct {
 	role   role
 	tokens uint64
+	seq    uint64
+	joined bool // it continues the step of the message before it
 }
 
-// transcript is a conversation. The message at index i has the seq i+1.
+func (m written) isTool() bool { return m.role == asCall || m.role == asResult }
+
+// transcript is the live view of a conversation.
 type transcript struct {
 	msgs    []written
 	keep    float64 // the share of the budget that a cut aims for
@@ -44,23 +47,23 @@ type transcript struct {
 func (c *transcript) String() string {
 	text := fmt.Sprintf("summary of %d through %d:", c.summary, c.covered)
 	for i, m := range c.msgs {
-		text += fmt.Sprintf(" %d:%s=%d", i+1, m.role, m.tokens)
+		text += fmt.Sprintf(" %d:%s=%d", i, m.role, m.tokens)
 	}
 	return text
 }
 
 // got is a window as the oracle sees it.
 type got struct {
-	Messages []struct {
-		Seq int
-	}
 	Used       uint64 `json:"used_tokens"`
 	OverBudget bool   `json:"over_budget"`
 	Truncated  int
+
+	served []int // indexes in the transcript, ascending; -1 is the summary
 }
 
 func (g *got) has(i int) bool {
-	return slices.ContainsFunc(g.Messages, func(m struct{ Seq int }) bool { return m.Seq == i+1 })
+	_, found := slices.BinarySearch(g.served, i)
+	return found
 }
 
 func (g *got) hasSummary() bool { return g.has(-1) }
@@ -90,13 +93,37 @@ func (c *transcript) questionBefore(i int) int {
 // newestStep returns the start of the last call with its result, or of the last reply. After a
 // question it is the end of the conversation.
 func (c *transcript) newestStep() int {
-	switch last := len(c.msgs) - 1; c.msgs[last].role {
-	case asResult:
-		return last - 1
-	case asCall, asReply:
-		return last
+	last := len(c.msgs) - 1
+	if c.msgs[last].role == asQuestion || c.msgs[last].role == asSystem {
+		return len(c.msgs)
 	}
-	return len(c.msgs)
+	return c.stepAround(last)
+}
+
+// stepAround returns the start of the step that has a message.
+func (c *transcript) stepAround(i int) int {
+	for c.msgs[i].joined {
+		i--
+	}
+	return i
+}
+
+// replyBefore returns the start of the final reply before a question, or the question if there is none.
+func (c *transcript) replyBefore(question int) int {
+	if question == 0 || c.msgs[question-1].role != asReply {
+		return question
+	}
+	return c.stepAround(question - 1)
+}
+
+// missingTokens returns the tokens of the messages [lo, hi) that g does not have.
+func (c *transcript) missingTokens(g *got, lo, hi int) (n uint64) {
+	for i := lo; i < hi; i++ {
+		if !g.has(i) {
+			n += c.msgs[i].tokens
+		}
+	}
+	return n
 }
 
 // lacks reports whether g lacks one of the messages [lo, hi) that no summary covers and that
@@ -104,7 +131,7 @@ func (c *transcript) newestStep() int {
 func (c *transcript) lacks(g *got, lo, hi int) bool {
 	running := c.questionBefore(len(c.msgs))
 	for i := max(lo, c.covered); i < hi; i++ {
-		stripped := c.strips && i < running && (c.msgs[i].role == asCall || c.msgs[i].role == asResult)
+		stripped := c.strips && i < running && c.msgs[i].isTool()
 		if !stripped && !g.has(i) {
 			return true
 		}
@@ -174,27 +201,30 @@ func (c *transcript) violation(g *got, budget uint64, applied map[string]int) st
 	}
 
 	// Rule 2.
+	reply := c.replyBefore(question)
 	if previous := c.questionBefore(question); previous >= 0 && c.available(previous) {
-		fits := system+summary+c.tokens(previous, n) <= budget
-		// Only a question and its reply displace the summary.
-		fits = fits || question-previous <= 2 && system+c.tokens(previous, n) <= budget
-		// It also fits if a cut in the current exchange has left room for it.
-		fits = fits || !g.has(previous) && g.Used+c.tokens(previous, question) <= budget
-		if fits && c.lacks(g, previous, question) {
-			return "2: the previous exchange fits"
+		size := c.msgs[previous].tokens + c.tokens(reply, question)
+		// They displace the summary if all of the running exchange then fits.
+		fits := least+summary+size <= budget || system+size+c.tokens(question, n) <= budget
+		if fits && (!g.has(previous) || c.lacks(g, reply, question)) {
+			return "2: the previous question and reply fit"
 		}
 		if fits && missing > 0 {
 			applied["the previous exchange stays"]++
 		}
 	}
-	if reply := question - 1; reply >= lead && c.msgs[reply].role == asReply && c.available(reply) {
-		fits := least+summary+c.msgs[reply].tokens <= budget
-		if fits && !g.has(reply) {
+	if reply < question && c.available(reply) {
+		fits := least+summary+c.tokens(reply, question) <= budget
+		if fits && c.lacks(g, reply, question) {
 			return "2: the previous reply fits"
 		}
 		if fits && !g.has(reply-1) {
 			applied["the previous reply stays"]++
 		}
+	}
+
+	if broken := c.lostDialogue(g, budget, applied); broken != "" {
+		return "5: " + broken
 	}
 
 	// Rule 3.
@@ -207,16 +237,63 @@ func (c *transcript) violation(g *got, budget uint64, applied map[string]int) st
 		if !c.lacks(g, older, end) {
 			continue
 		}
-		size := system + summary + c.tokens(older, n)
-		if older == question && question > 0 && g.has(question-1) {
-			size += c.msgs[question-1].tokens // rule 2 comes first
-		}
-		if c.available(older) && size <= budget {
-			return fmt.Sprintf("3: the exchange of seq %d fits", older+1)
+		if c.available(older) && g.Used+c.missingTokens(g, older, n) <= budget {
+			return fmt.Sprintf("3: the exchange at %d fits", older)
 		}
 		break
 	}
 	return ""
+}
+
+// lostDialogue is the part of violation for rule 5.
+func (c *transcript) lostDialogue(g *got, budget uint64, applied map[string]int) string {
+	n, step := len(c.msgs), c.newestStep()
+	var olderSteps uint64 // tokens that have to make room
+	servesTools := false
+	for _, i := range g.served {
+		if i >= c.covered && c.msgs[i].isTool() {
+			servesTools = true
+			if i < step {
+				olderSteps += c.msgs[i].tokens
+			}
+		}
+	}
+	// A policy may have removed the steps that are not served, and left a chat without tools.
+	limited := c.limit > 0 && n-c.covered > c.limit
+	hadTools := !limited && !c.strips && slices.ContainsFunc(c.msgs[c.covered:], written.isTool)
+	if !servesTools && !hadTools {
+		return ""
+	}
+
+	aim := budget - budget*uint64(math.Round(100-100*c.keep))/100
+	share := min(budget*30/100, aim/2)
+	var newer uint64
+	for end := c.questionBefore(n); ; end = c.questionBefore(end) {
+		question, reply := c.questionBefore(end), c.replyBefore(end)
+		// Past a limit, the dialogue leaves in steps of a quarter of it.
+		if question < 0 || !c.available(question) || limited && !c.available(question-c.limit/4-2) {
+			return ""
+		}
+		size := c.msgs[question].tokens + c.tokens(reply, end)
+		missing := c.missingTokens(g, question, question+1) + c.missingTokens(g, reply, end)
+		if size > share {
+			applied["an exchange exceeds the share"]++
+			continue
+		}
+		newer += size
+		switch {
+		case missing == 0 && n-end > 2000:
+			applied["the dialogue outlasts 1,000 steps"]++
+		case missing == 0:
+		case newer <= share && g.Used-olderSteps+missing <= budget:
+			return fmt.Sprintf("the exchange at %d is within the share", question)
+		case g.Used+size <= aim:
+			return fmt.Sprintf("the exchange at %d fits below keep", question)
+		default:
+			applied["the dialogue fills its room"]++
+			return ""
+		}
+	}
 }
 
 // anySize returns a size from one token to twice the budget. A share of them is large.
@@ -225,25 +302,6 @@ func anySize(rng *rand.Rand, budget uint64, large float64) uint64 {
 		return 1 + rng.Uint64N([]uint64{budget / 2, budget, 2 * budget}[rng.IntN(3)])
 	}
 	return uint64(math.Pow(float64(budget)/8, rng.Float64()))
-}
-
-// nextRole returns a role that may follow the messages so far.
-func (c *transcript) nextRole(rng *rand.Rand, steps float64) role {
-	last := asSystem
-	if len(c.msgs) > 0 {
-		last = c.msgs[len(c.msgs)-1].role
-	}
-	switch {
-	case last == asSystem && len(c.msgs) < 2 && rng.IntN(2) == 0:
-		return asSystem
-	case last == asCall:
-		return asResult
-	case last == asSystem, last == asReply, rng.IntN(20) == 0: // the user need not wait for a reply
-		return asQuestion
-	case rng.Float64() < steps:
-		return asCall
-	}
-	return asReply
 }
 
 func (r role) json(seq int) string {
@@ -260,15 +318,9 @@ func (r role) json(seq int) string {
 	return `{"role":"assistant","content":"Done."}`
 }
 
-func (k *talk) got(ceiling uint64) (g got) {
-	body := response(buildAs(k.t, k.view(), k.history(new(int)), ceiling, message.Options{}))
-	require.NoError(k.t, json.Unmarshal([]byte(body), &g))
-	return g
-}
-
 // storeSummary stores a summary of so many tokens through a seq.
 func (k *talk) storeSummary(through, tokens uint64) {
-	cmd := state.BeginSummarize(nil, state.AppendHeader{ID: talkID, Count: 1, Through: through})
+	cmd := state.BeginSummarize(nil, state.AppendHeader{ID: talkID, Count: 1, Through: through, HasIfVersion: true, IfVersion: k.view().Version})
 	res := k.apply(state.AppendMessage(cmd, k.message(toldSummary, uint32(tokens))))
 	require.Equal(k.t, state.CodeOK, res.Code)
 }
@@ -295,71 +347,23 @@ func contractPolicies() []state.Policy {
 	}
 }
 
-// TestContract checks the window after each message, and after each summary.
+// TestContract checks the window after each message, edit and summary. -seeds 42 gives 10,000 conversations.
 func TestContract(t *testing.T) {
-	const budget = 1000
 	applied := map[string]int{}
 	for seed := range seeds(240) {
-		rng := rand.New(rand.NewPCG(seed, 61))
-		policy := contractPolicies()[seed%8]
-		k := newTalk(t, settings(budget, policy))
-		c := &transcript{keep: 0.7, strips: policy.Strategy == state.SkipParts}
-		if policy.Strategy == state.Budget {
-			c.keep = float64(policy.Limit) / state.RatioOne
-		}
-		if policy.CountsMessages() {
-			c.limit = int(policy.Limit)
-		}
-		check := func() (own got) {
-			for _, ceiling := range []uint64{50 + rng.Uint64N(2*budget), budget} {
-				own = k.got(ceiling)
-				if broken := c.violation(&own, ceiling, applied); broken != "" {
-					t.Fatalf("seed %d, %s, ceiling %d: rule %s\n%+v\n%v", seed, policy.Name(), ceiling, broken, own, c)
-				}
-			}
-			return own
-		}
-		summarize := func(through uint64) {
-			c.covered, c.summary = int(through), 1+rng.Uint64N(budget/4)
-			k.storeSummary(through, c.summary)
-			check()
-		}
-		large := []float64{0.03, 0.1, 0.4}[rng.IntN(3)]
-		steps := []float64{0, 0.5, 0.9}[rng.IntN(3)]
-		hasWorker := rng.IntN(3) == 0
-		for range 80 {
-			m := written{c.nextRole(rng, steps), anySize(rng, budget, large)}
-			if m.role == asSystem && rng.IntN(8) > 0 {
-				m.tokens = m.tokens/10 + 1 // otherwise few conversations would fit at all
-			}
-			c.msgs = append(c.msgs, m)
-			k.append(uint32(m.tokens), m.role.json(len(c.msgs)))
-			before := check()
-
-			if policy.Summarize {
-				if through := k.plan(budget); through > 0 {
-					summarize(through)
-					c.requireSpared(t, &before, k.got(1<<40), seed)
-					applied["the planner claims"]++
-				}
-				continue
-			}
-			// A worker may end its summary anywhere. The oracle does not model a split step.
-			through := 1 + rng.IntN(len(c.msgs))
-			if hasWorker && rng.IntN(8) == 0 && through > max(c.covered, c.lead()) && c.msgs[through-1].role != asCall {
-				summarize(uint64(through))
-			}
-		}
+		newAuthor(t, seed, applied).converse()
 	}
 	for _, rule := range []string{
 		"the previous exchange stays", "the previous reply stays", "a cut leaves less than half", "the summary makes room", "the planner claims",
+		"an exchange exceeds the share", "the dialogue outlasts 1,000 steps", "the dialogue fills its room",
 	} {
-		require.Greater(t, applied[rule], 10, "the generator hardly reaches this case: %s", rule)
+		require.Greater(t, applied[rule], int(seeds(240)/24), "the generator hardly reaches this case: %s", rule)
 	}
 }
 
 // requireSpared checks that the planner's summary has left what the contract had kept before it.
-func (c *transcript) requireSpared(t *testing.T, before *got, after got, seed uint64) {
+// The summary before it has covered so many messages.
+func (c *transcript) requireSpared(t *testing.T, before *got, after got, covered int, seed uint64) {
 	n := len(c.msgs)
 	require.LessOrEqual(t, c.covered, min(c.newestStep(), n-1), "seed %d: %v", seed, c)
 	question := c.questionBefore(n)
@@ -376,13 +380,13 @@ func (c *transcript) requireSpared(t *testing.T, before *got, after got, seed ui
 	switch {
 	case previous < 0, !hasAll(question, n):
 		// Nothing else can make room for the steps of the current exchange.
-	case hasAll(previous, question):
+	case hasAll(previous, question), previous >= covered && before.has(previous):
 		first = previous
 	case c.msgs[question-1].role == asReply && before.has(question-1):
 		first = question - 1
 	}
 	for i := max(first, 0); i < question; i++ {
 		// The new summary may be larger than the old one, so a message need only be available.
-		require.True(t, i >= c.covered || after.has(i), "seed %d: seq %d of %v", seed, i+1, c)
+		require.True(t, i >= c.covered || after.has(i), "seed %d: message %d of %v", seed, i, c)
 	}
 }

@@ -36,6 +36,7 @@ type liveView struct {
 	oldest   uint64         // the first place that is loaded or in memory
 	bytes    int
 	start    []ring.HeadMsg // loaded system messages and pinned messages
+	distant  []ring.HeadMsg // the dialogue before the reach
 	head     ring.Head
 }
 
@@ -49,7 +50,8 @@ func (l *liveView) begin(v *state.View, history state.History, s *selector.Selec
 // reset lets go of the messages.
 func (l *liveView) reset() {
 	clear(l.head.Msgs)
-	*l = liveView{head: ring.Head{Msgs: l.head.Msgs[:0]}}
+	clear(l.distant)
+	*l = liveView{distant: l.distant[:0], head: ring.Head{Msgs: l.head.Msgs[:0]}}
 }
 
 // bounded returns the first place from this one on that a read may use.
@@ -172,6 +174,26 @@ func (l *liveView) hasQuestion(from, through uint64) bool {
 	return selector.UserThrough(&l.v.Tail, l.available(), through, limit, l.s) > 0
 }
 
+// loadDistant loads the dialogue before the place from, as far as a cut from horizon on can keep it
+// under the ceilings least to most.
+func (l *liveView) loadDistant(from, horizon, least, most uint64) (err error) {
+	r := selector.DistantRequest{From: max(from, l.oldest), Horizon: horizon, Least: least, Most: most, Source: l}
+	l.distant, err = selector.AppendDistant(l.distant[:0], &l.v.Tail, l.available(), r, l.s)
+	return err
+}
+
+// Facts implements selector.Source.
+func (l *liveView) Facts(seq uint64) (ring.HeadMsg, error) {
+	if seq >= l.v.First {
+		return l.v.Facts(seq), nil
+	}
+	place, _ := l.v.Ext.Edits.Place(seq)
+	if place >= l.oldest {
+		return l.older[l.v.Ext.Edits.Count(l.oldest, place)-1], nil
+	}
+	return l.message(seq)
+}
+
 // loadStart loads the system messages and the pinned messages that are before the place end.
 func (l *liveView) loadStart(end uint64) error {
 	e := l.v.Ext
@@ -197,8 +219,8 @@ func (l *liveView) loadStart(end uint64) error {
 	return nil
 }
 
-// window returns the summary, the tally's copies of older messages, and the live view from a place
-// on. It is valid until the next call.
+// window returns the summary, the tally's copies of older messages, the distant dialogue, and the
+// live view from a place on. It is valid until the next call.
 func (l *liveView) window(from uint64) (ring.Window, error) {
 	if err := l.loadFrom(from); err != nil {
 		return ring.Window{}, err
@@ -231,13 +253,15 @@ func (l *liveView) window(from uint64) (ring.Window, error) {
 		}
 		head.Waiting = h.Waiting
 	}
-	for _, msg := range l.start {
+	for _, list := range [...][]ring.HeadMsg{l.start, l.distant} {
 		at := head.Lead + head.Summary
-		for at < len(head.Msgs) && placeOf(head.Msgs[at]) < placeOf(msg) {
-			at++
-		}
-		if at == len(head.Msgs) || head.Msgs[at].Seq != msg.Seq {
-			head.Msgs = slices.Insert(head.Msgs, at, msg)
+		for _, msg := range list {
+			for at < len(head.Msgs) && placeOf(head.Msgs[at]) < placeOf(msg) {
+				at++
+			}
+			if at == len(head.Msgs) || head.Msgs[at].Seq != msg.Seq {
+				head.Msgs = slices.Insert(head.Msgs, at, msg)
+			}
 		}
 	}
 	for _, msg := range l.older {

@@ -1,6 +1,8 @@
 package window
 
 import (
+	"slices"
+
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/ring"
@@ -54,6 +56,7 @@ func (d *derived) findCandidates(room uint64) error {
 	d.from.options.Unstored = d.unstored
 	if p.CountsMessages() {
 		d.from.options.Limit = p.MessageLimit()
+		d.from.options.SkipsParts = p.Strategy == state.SkipParts
 	}
 	if d.keepsTools {
 		d.from.options.ToolRoom = v.Ext.Room(v.Ext.Config.TokenBudget)
@@ -155,9 +158,12 @@ func (d *derived) openByTokens(room uint64) error {
 	e := v.Ext
 	p := &e.Config.Policy
 	l.begin(v, d.history, &d.s)
-	own := e.Room(e.Config.TokenBudget)
+	own := room
+	if p.Strategy == state.Budget {
+		own = e.Room(e.Config.TokenBudget)
+	}
 	horizon, err := l.horizon(room, p.Reach(room))
-	if err == nil && p.Strategy == state.Budget && room != own {
+	if err == nil && room != own {
 		// An explanation says what the policy leaves, which is what its own budget does.
 		var other uint64
 		other, err = l.horizon(own, p.Reach(own))
@@ -170,14 +176,8 @@ func (d *derived) openByTokens(room uint64) error {
 	if err != nil {
 		return err
 	}
-	// An exchange may be longer than all that. The tally has a copy of the question that comes
-	// before its own cut, and an ordinary read cuts no earlier.
-	ordinary := p.Strategy == state.Budget && room <= own && !p.Reduces()
-	current := v.Cuts().Refill == state.RefillNone
-	switch {
-	case ordinary && current, from <= d.from.options.Origin, l.hasQuestion(from, horizon):
-	case current && !l.hasQuestion(from, v.LiveFrom-1):
-	default:
+	// The running exchange may be longer than all that, and Claude needs its first step.
+	if !hasRunningCopies(v) && from > d.from.options.Origin && !l.hasQuestion(from, v.Last) {
 		question, err := l.question(horizon)
 		if err != nil {
 			return err
@@ -186,8 +186,22 @@ func (d *derived) openByTokens(room uint64) error {
 			from = min(from, question)
 		}
 	}
+	if err := l.loadDistant(from, horizon, min(room, own), max(room, own)); err != nil {
+		return err
+	}
 	d.from.open = true
 	return d.openFrom(from)
+}
+
+// hasRunningCopies reports whether the tally has its copies of the question and the first step of a
+// running exchange that it has cut. It may lack them if an edit has made an older exchange the running one.
+func hasRunningCopies(v *state.View) bool {
+	if v.Cuts().Refill == state.RefillNone {
+		return true
+	}
+	isQuestion := func(m ring.HeadMsg) bool { return m.Seq > 0 && m.Flags&ring.FlagBegins != 0 }
+	h := v.Ext.Head
+	return v.NewestBegin() < v.LiveFrom && h != nil && slices.ContainsFunc(h.Msgs, isQuestion)
 }
 
 // refillByCount fills d.from with what last_n or skip_parts leaves of the live view.

@@ -104,7 +104,8 @@ func (k *talk) addSteps(n int) {
 }
 
 // TestOrdinaryReadsNeedNoHistory: a replica keeps in memory all that a read at or below the
-// context's budget looks at, so such a read works while the archive is down.
+// context's budget looks at, so such a read works while the archive is down. Only the dialogue before
+// a long run comes from history, once.
 func TestOrdinaryReadsNeedNoHistory(t *testing.T) {
 	for name, policy := range map[string]state.Policy{
 		"last_n":                 state.DefaultPolicy(),
@@ -119,6 +120,9 @@ func TestOrdinaryReadsNeedNoHistory(t *testing.T) {
 			compare := func(what string) {
 				spare := k.spare()
 				require.Greater(t, spare.First, uint64(1), what)
+				if spare.NewestTool() > 0 && !policy.CountsMessages() {
+					require.Positive(t, k.requireSameWindows(spare, what, 0, 300), what)
+				}
 				require.Zero(t, k.requireSameWindows(spare, what, 0, 1500, 300, state.Whole), what)
 			}
 			k.append(10, `{"role":"system","content":"Be brief."}`)

@@ -160,7 +160,7 @@ func TestWindowFollowsFromLiveView(t *testing.T) {
 		}
 		k.same()
 	}
-	require.Greater(t, compared, 10*36)
+	require.Greater(t, compared, 10*int(seeds(36)))
 }
 
 // TestEqualLogsGiveEqualUnits mixes all commands, with snapshots in between at any point.

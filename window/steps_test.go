@@ -213,7 +213,7 @@ func TestRunsAreCutAsSeparateSteps(t *testing.T) {
 			}
 		}
 	}
-	require.Greater(t, inside, 100, "cuts inside the newest run")
+	require.Greater(t, inside, 4*int(seeds(28)), "cuts inside the newest run")
 }
 
 // growRun stores the newest run again with further parts, and returns all of them.
@@ -329,7 +329,9 @@ func TestRunAfterAVeryLongChat(t *testing.T) {
 	}
 	k.append(10, batch[0])
 	k.growRun(nil, loopOf(30, 400))
-	require.Equal(t, []int{1, 3001, 14000, 14001, 14002, 14003}, k.seqsAt(0))
+	seqs := k.seqsAt(0)
+	require.Equal(t, []int{1, 3001, 13966}, seqs[:3])
+	require.Len(t, seqs[2:], 14003-13965, "the dialogue and the run")
 	require.False(t, k.window(0).OverBudget)
 }
 

@@ -265,7 +265,9 @@ func (k *talk) spare() *state.View {
 		}
 	}
 	var v state.View
-	restarted(k.t, m, k.index).Lookup(talkID).View(&v)
+	m = restarted(k.t, m, k.index)
+	m.UseCache(message.NewCache(64<<20, new(atomic.Int64)))
+	m.Lookup(talkID).View(&v)
 	return &v
 }
 
@@ -418,6 +420,12 @@ func (k *editor) fresh(put state.Put) *talk {
 
 var moreSeeds = flag.Uint64("seeds", 1, "multiplies the seeds of property tests")
 
-func seeds(usual uint64) uint64 { return usual * *moreSeeds }
+// seeds returns how many seeds a property test runs.
+func seeds(usual uint64) uint64 {
+	if testing.Short() {
+		return max(usual/8, 4)
+	}
+	return usual * *moreSeeds
+}
 
 const toldSummary = `{"role":"user","content":"Summary."}`

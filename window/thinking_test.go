@@ -144,7 +144,7 @@ func TestThinkingStaysValidAmongLargeMessages(t *testing.T) {
 		}
 		sent += a.sent
 	}
-	require.Greater(t, sent, 20*100)
+	require.Greater(t, sent, 20*int(seeds(100)))
 }
 
 // TestThinkingStaysValid runs an agent through cuts, summaries, edits, usage reports and changed
@@ -183,7 +183,7 @@ func TestThinkingStaysValid(t *testing.T) {
 		})
 		sent += c.sent
 	}
-	require.Greater(t, sent, 20*40)
+	require.Greater(t, sent, 20*int(seeds(40)))
 }
 
 // TestAgentRunsAreCached measures the prompt cache for requests without their stale thinking.

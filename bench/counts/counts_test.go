@@ -52,8 +52,10 @@ var workloads = map[string]workload{
 	"snapshots and history files": appends{nodes: 1, contexts: 4, rounds: 1000, textBytes: 8000},
 	"one writer, three nodes":     appends{nodes: 3, contexts: 1, rounds: 1000, textBytes: 200},
 	"64 writers, three nodes":     appends{nodes: 3, contexts: 64, rounds: 100, textBytes: 200},
-	"200 turns":                   turns{nodes: 1},
-	"200 turns, three nodes":      turns{nodes: 3},
+	"200 turns":                   turns{nodes: 1, policy: plainPolicy, query: plainQuery},
+	"200 turns, three nodes":      turns{nodes: 3, policy: plainPolicy, query: plainQuery},
+	"200 recorded turns":          turns{nodes: 1, policy: clearingPolicy, query: recordedQuery},
+	"200 turns of the AI SDK":     turns{nodes: 1, policy: clearingPolicy, query: aiSDKQuery},
 }
 
 func TestCounts(t *testing.T) {

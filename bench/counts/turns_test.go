@@ -22,8 +22,21 @@ import (
 )
 
 // turns is the work of an agent, through the HTTP server of the leader: each request appends about
-// 6 KB with an idempotency key, and gets the changes of a window of 32,000 tokens in OpenAI's format.
-type turns struct{ nodes int }
+// 6 KB with an idempotency key, and gets the changes of a window of 32,000 tokens.
+type turns struct {
+	nodes         int
+	policy, query string
+}
+
+const (
+	plainPolicy    = `"budget"`
+	clearingPolicy = `{"strategy":"budget","config":{"keep_tool_results":3}}`
+
+	plainQuery = "format=openai"
+	// recordedQuery asks for what the gateway builds in each turn, and aiSDKQuery is that of the AI SDK adapter.
+	recordedQuery = "format=openai&record=true"
+	aiSDKQuery    = "format=ai-sdk&record=true&steps=true&explain=true"
+)
 
 const (
 	warmTurns    = 50 // fill the window, the pools and the caches
@@ -36,7 +49,7 @@ func (w turns) run(t *testing.T) map[string]int {
 	group := state.Of([]byte("agent"))
 	leader, _ := c.nodes[0].Leader(group)
 	client := serve(t, steppedNode{c.nodes[leader-1], c})
-	client.send("PUT", "", nil, []byte(`{"token_budget":32000,"policy":"budget"}`))
+	client.send("PUT", "", nil, []byte(`{"token_budget":32000,"policy":`+w.policy+`}`))
 
 	rng := rand.New(rand.NewPCG(1, 2))
 	var bodies [][]byte
@@ -52,7 +65,7 @@ func (w turns) run(t *testing.T) map[string]int {
 			runtime.ReadMemStats(&before)
 		}
 		key = fmt.Append(key[:0], i)
-		response := client.send("POST", "/messages?window=true&format=openai&since="+string(windowID), key, body)
+		response := client.send("POST", "/messages?window=true&"+w.query+"&since="+string(windowID), key, body)
 		_, rest, found := bytes.Cut(response, []byte(`"window_id":"`))
 		if !found {
 			t.Fatalf("no window in %.200s", response)

@@ -9,8 +9,8 @@ import "github.com/fastpaca/context-store/ring"
 //	                                                        | user | step | step | newest step|
 //
 // An exchange is a user message and all that answers it. A step is reasoning, tool calls and all
-// their results. Older exchanges go first, then older steps of the running exchange, then the
-// summary. cutter_contract.go says what stays.
+// their results. Older steps go first, then the earlier dialogue, then the summary.
+// cutter_contract.go says what stays.
 //
 // The cut holds still while messages arrive, because a provider's prompt cache needs equal
 // beginnings (cutter_grid.go).
@@ -31,7 +31,9 @@ type cutter struct {
 	search search
 	before []outlined // what the candidate at hand keeps before its tail
 	chosen []outlined // that of the accepted one, while others are measured
-	pins   []int      // positions that keep_first pins
+	// exchanges are those before the newest question, the newest first, as far as the search has needed them.
+	exchanges []exchange
+	pins      []int // positions that keep_first pins
 	// toolChanges are the positions of messages that add or remove tools, the newest first.
 	toolChanges []int
 	fixedTools  []int // those before reader.fixed, the oldest first

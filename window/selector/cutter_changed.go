@@ -6,26 +6,62 @@ package selector
 // later position, but never an earlier one than the previous read: thinking that was omitted once
 // must not return.
 
-// noteRule2 raises s.changed to when rule 2 last kept more than c and s.before do.
-func (s *cutter) noteRule2(c cut) {
+// noteRoles raises s.changed to when the line of c last had another candidate.
+func (s *cutter) noteRoles(c candidate) {
 	q := &s.search
 	if s.opt.IgnoreThinking {
 		return
 	}
 	s.noteSlidOut()
-	if c.start >= q.user || s.s.Down(c.start-1) < q.lo {
-		return // the rule still applies, and accepts has noted what does not fit
+	if s.s.Down(c.start-1) >= q.lo {
+		s.noteNextQuestion(c.start)
 	}
-	question := s.nextUser(c.start, q.user)
-	if question > c.start || len(s.before) == 0 {
-		// While the first exchange of the tail was running, the reply before it had precedence.
-		s.noteChange(s.nextUser(c.start+1, q.user) + 1)
+	if past := s.pastLimit(); past > 0 {
+		s.noteChange(s.s.Newest(past - 1)) // see toolsFrom
+		if !c.amongTools && s.dependsOnTools(c) {
+			s.noteChange(s.after(s.opt.LastCut)) // the limit may just have removed the last tool step
+		}
 	}
-	if question < q.user {
-		// The exchange before that question has stayed until the next one came.
-		fitted := s.fittedUntil(cut{-1, s.previousExchange(q.lo, question)})
-		s.noteChange(min(fitted, s.nextUser(question+1, q.user)+1))
+	if !c.amongTools {
+		return
 	}
+	// Until its first tool step, the chat was cut as one without any.
+	tool := s.s.Up(s.toolsFrom(c.line))
+	for tool < q.newestTool && !s.isToolStep(tool) {
+		tool = s.s.Up(tool + 1)
+	}
+	s.noteChange(tool + 1)
+
+	_, since := s.limitFloor()
+	s.noteChange(since)
+	if s.opt.SkipsParts && s.opt.Trimmed {
+		s.noteChange(s.after(s.opt.LastCut))
+	}
+}
+
+// noteNextQuestion raises s.changed to when the exchange at pos ceased to be the running one, if it
+// has. Until then, rule 2 kept the exchange before it, and it had candidates of its own.
+func (s *cutter) noteNextQuestion(pos int) {
+	if user := s.search.user; pos < user {
+		s.noteChange(s.nextUser(pos+1, user) + 1)
+	}
+}
+
+// dependsOnTools reports whether a tool step before the window could give c, a cut without tools,
+// other messages: if the window begins within a step of the grid before its line, or an exchange
+// there is one that the dialogue skips.
+func (s *cutter) dependsOnTools(c candidate) bool {
+	q := &s.search
+	for i := s.exchangeEndingAt(c.start); s.hasExchange(i); i++ {
+		e := &s.exchanges[i]
+		if s.sum(e.end, c.line) > q.grid {
+			return false
+		}
+		if e.tokens() > q.share {
+			break
+		}
+	}
+	return true
 }
 
 // noteRule3 raises s.changed to when rule 3 last kept the unit before the tail of c. size is what
@@ -84,8 +120,8 @@ func (s *cutter) noteDisplaced(c cut, summary uint64) {
 	s.noteChange(min(fitted, next+1))
 }
 
-// fittedUntil returns the first position that was appended after c ceased to fit. Outlines do
-// not count.
+// fittedUntil returns the first position that was appended after c ceased to fit. The dialogue
+// does not count.
 func (s *cutter) fittedUntil(c cut) int {
 	before := s.before
 	s.before = nil

@@ -6,38 +6,48 @@ import "slices"
 //
 //  1. The leading system messages, the newest question and the newest step always stay, with the
 //     messages that have changed the tools. If they exceed the ceiling, Selection.Needed says so.
-//  2. The previous exchange stays if it fits, and otherwise its final reply if that fits. The
-//     limit of a policy and a compaction act before the selection, and so win.
+//  2. The previous question and final reply stay if they fit, and otherwise that reply if it fits.
+//     The limit of a policy and a compaction act before the selection, and so win.
 //  3. A cut never leaves less than half of what it aims for, if the next older exchange would fit.
 //  4. Every response tells how many messages were left out.
+//  5. The earlier dialogue outlasts tool steps up to its share, and takes the room below the aim
+//     that whole steps cannot fill. An exchange that alone exceeds the share is skipped.
 //
-// chooseCut keeps rule 1, and package window rule 4. The grid knows nothing of rules 2 and 3, since
-// its lines must not move. widen adds what they require to the cut that the grid has found.
+// chooseCut keeps rule 1, layOut rules 2 and 5, and package window rule 4. The lines of the grid must
+// not move, so they know nothing of the room that a large message leaves behind. widen fills that.
 
-// widen returns c, a cut that fits, with what rules 2 and 3 add to it. It updates s.before.
-func (s *cutter) widen(c cut) cut {
+// widen returns c, a candidate that fits, with what rules 3 and 5 add to it. It updates s.before.
+func (s *cutter) widen(c candidate) candidate {
 	q := &s.search
-	if q.previous < c.start && c.start <= q.user {
-		s.tryStart(&c, q.previous)
+	if !c.amongTools && c.start == q.user && q.reserved == wholeExchange {
+		s.tryStart(&c, q.previous) // the same messages, as one tail
 	}
-	s.noteRule2(c)
-	size := s.sizeOfCut(c)
+	lasts := q.room // tokens until an addition is no longer needed
+	size := s.sizeOfCut(c.cut)
 	if size < q.enough {
 		s.reachEnough(&c)
+		lasts = q.enough - size
 	}
-	s.noteRule3(c, size)
-	if q.previous < q.user && q.user <= c.start && (c.start > q.user || len(s.before) == 0) {
-		s.fillWithPrevious(c)
+	s.noteRule3(c.cut, size)
+
+	// The allowance rises by a whole step of the grid, so that it does not fall with each message.
+	for c.next > 0 {
+		withNext := s.sizeOfCut(c.cut) + c.next
+		if withNext > q.aim {
+			s.noteChange(s.exceededSince(withNext, q.aim))
+			break
+		}
+		lasts = min(lasts, q.aim-withNext)
+		if !s.tryLayOut(&c, c.start, c.dialogue+c.next+q.grid) {
+			break
+		}
 	}
-	s.Room = q.room - min(s.sizeOfCut(c), q.room)
-	if size < q.enough {
-		s.Room = min(s.Room, q.enough-size) // then the grid's own cut is large enough
-	}
+	s.Room = min(lasts, q.room-s.sizeOfCut(c.cut))
 	return c
 }
 
 // reachEnough moves c back until the tail has search.enough tokens, as far as that fits.
-func (s *cutter) reachEnough(c *cut) {
+func (s *cutter) reachEnough(c *candidate) {
 	q := &s.search
 	at := max(s.s.Down(s.suffix(q.lo, s.s.Len(), q.enough-1)-1), s.s.Up(q.lo))
 	if c.start > q.user {
@@ -68,47 +78,20 @@ func (s *cutter) unitAround(pos int) int {
 }
 
 // tryStart makes the tail of c begin at an earlier step or question, and reports whether that fits.
-func (s *cutter) tryStart(c *cut, start int) bool {
-	if start >= c.start {
-		return false
-	}
-	s.chosen = append(s.chosen[:0], s.before...)
-	var wider cut
-	var fits bool
-	if start > s.search.user {
-		wider = s.inRunningExchange(start)
-		fits = s.accepts(wider)
-	} else {
-		wider = cut{-1, start}
-		fits = s.fitsWithOutlines(wider)
-	}
-	if !fits {
+func (s *cutter) tryStart(c *candidate, start int) bool {
+	return start < c.start && s.tryLayOut(c, start, s.search.share)
+}
+
+// tryLayOut gives c another start and allowance, unless it would not fit then.
+func (s *cutter) tryLayOut(c *candidate, start int, allowance uint64) bool {
+	s.before, s.chosen = s.chosen, s.before
+	wider := s.layOut(min(c.line, start), start, allowance)
+	if !s.accepts(wider.cut) {
 		s.before, s.chosen = s.chosen, s.before
 		return false
 	}
 	*c = wider
 	return true
-}
-
-// fitsWithOutlines reports whether c fits, a cut before the running exchange. s.before has the
-// outlines of the grid's cut. They stay if there is room, so that the prompt cache holds them when
-// that cut takes over.
-func (s *cutter) fitsWithOutlines(c cut) bool {
-	question := s.userBefore(c.start+1, s.search.lo, searchMax)
-	first := c.start
-	if question >= 0 {
-		first = question
-	}
-	s.before = slices.DeleteFunc(s.before, func(k outlined) bool { return k.hi > first })
-	outlines := len(s.before)
-	if first < c.start {
-		s.before = append(s.before, outlined{stretch: stretch{first, first + 1}})
-	}
-	if s.accepts(c) {
-		return true
-	}
-	s.before = slices.Delete(s.before, 0, outlines)
-	return s.accepts(c)
 }
 
 // displacesSummary reports whether the question and the reply of the previous exchange fit only
@@ -125,8 +108,8 @@ func (s *cutter) displacesSummary(ceiling, tools uint64, user, step int) bool {
 	if q.previous == user || !s.mayDisplace(q.previous) {
 		return false
 	}
-	size := s.sizeWith(questionAndReply, user)
-	return size <= q.room && size+summary-tools > q.room
+	// Older steps make room before the summary does.
+	return s.sizeWith(questionAndReply, user) <= q.room && s.sizeWith(questionAndReply, step)+summary-tools > q.room
 }
 
 // mayDisplace reports whether the exchange at pos has a question that stays only with it: one that
@@ -158,10 +141,10 @@ func (s *cutter) Spared() Spared {
 	// The copies beside a summary need no protection from the next one.
 	previous = min(max(previous, s.s.Up(s.after(s.opt.Origin-1))), user)
 	// Where the running exchange is cut, its steps need a summary, which covers all before them.
-	if s.tail > user || previous == user {
+	if s.tail > s.s.Up(user+1) || previous == user {
 		return spared
 	}
-	if s.tail <= previous {
+	if s.tail <= previous || s.begins(previous) && s.served(previous) {
 		spared.From = s.s.Place(previous)
 		return spared
 	}

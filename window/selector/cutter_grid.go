@@ -4,17 +4,26 @@ import "slices"
 
 // A cut is a function of the messages and the settings alone.
 //
-// Grid lines lie at fixed distances in the running sum of tokens. Each line proposes a candidate:
-// the messages from the first step or exchange after the line on (the tail), and what stays of
-// the messages before it (cutter_outline.go). The window is the oldest candidate that fits. A
-// candidate only grows at its end, so the window keeps its start until it is full. Where a large
-// message makes that candidate too small, cutter_contract.go widens it.
+// Grid lines lie at fixed distances in the running sum of tokens. Each line proposes a candidate with
+// about as many tokens as follow that line. The first of them, its share, go to the dialogue
+// (cutter_dialogue.go). The tail begins with the first step or exchange after that, and what this
+// rounding leaves goes to the dialogue too:
+//
+//	         line
+//	... ... ..|<- share ->|.. step | step | step | newest step
+//	          |<--- allowance ---->|<--------- tail ---------->
+//
+// In a chat without tools, the tail simply begins after the line. The window is the oldest candidate
+// that fits. A candidate only grows at its end, so the window keeps its start until it is full. Where
+// a large message makes that candidate too small, cutter_contract.go widens it.
 
 const (
 	// gridPercent is the share of the ceiling by which a cut moves, unless the policy sets one.
 	gridPercent = 30
 	// gridLeastPercent bounds the number of candidates that one selection tries.
 	gridLeastPercent = 5
+	// halvingsMax bounds how often the grid is halved where little room is left for steps.
+	halvingsMax = 3
 	// olderMax bounds the older candidates that are measured to learn when the cut last moved.
 	olderMax = 24
 )
@@ -23,10 +32,10 @@ const (
 type search struct {
 	room uint64 // tokens for the candidate
 	grid uint64
-	// phase is the distance of the newest grid line from the end of the window.
-	phase uint64
-	// reserve is the most that the outlines of older exchanges may take.
-	reserve uint64
+	// clearing says that the lines lie where tool results are cleared.
+	clearing bool
+	// share is what the dialogue may take from tool steps.
+	share uint64
 	// excess is the least by which a rejected candidate exceeds room. That many tokens ago it was
 	// still the window.
 	excess uint64
@@ -34,16 +43,26 @@ type search struct {
 	lo, user, step int // the first position to consider, the newest user message, the newest step
 	firstEnd       int // end of the first step of the running exchange if that stays, else 0
 
-	// enough is half of what a cut aims for, less the tokens that are taken already.
-	enough uint64
+	newestTool int // -1 if no tool step is within reach
+	floor      int // see limitFloor
+
+	// aim is what a cut aims for, and enough half of that, less the tokens that are taken already.
+	aim, enough uint64
 	// previous is where the previous exchange begins. It is user if there is none.
 	previous int
 	// reserved is what stays of that exchange beside every cut in the running one.
 	reserved extent
-	// keepsTask says that the outlines of cutter_task.go stay beside such a cut too.
-	keepsTask bool
 	// hasOpening says that a summary or a pinned message stands before the candidate.
 	hasOpening bool
+}
+
+// candidate is a cut with its dialogue, which is in cutter.before.
+type candidate struct {
+	cut
+	line       int    // the position of its line
+	amongTools bool   // otherwise it has no dialogue before its tail
+	dialogue   uint64 // tokens
+	next       uint64 // those of the exchange that has exceeded the allowance, or 0
 }
 
 // beginSearch prepares for candidates from lo on, where fixed tokens are taken already.
@@ -51,14 +70,15 @@ func (s *cutter) beginSearch(ceiling, fixed uint64, lo, user, step int) {
 	q := &s.search
 	*q = search{room: ceiling - min(fixed, ceiling), grid: s.grid(ceiling), excess: 1<<64 - 1, lo: lo, user: user, step: step}
 	aim := ceiling - min(q.grid, ceiling)
-	// Outlines leave the same share to the newest messages. Otherwise a deep cut would reach into
-	// the previous exchange, which costs the prompt cache again at the next question.
-	share := ceiling/100*gridPercent + ceiling%100*gridPercent/100
-	q.reserve = min(q.grid, share, aim-min(share, aim))
+	q.aim = aim - min(fixed, aim)
+	q.share = s.share(ceiling)
 	half := (aim + 1) / 2
 	q.enough = half - min(fixed, half)
 	q.previous = s.previousExchange(lo, user)
 	q.hasOpening = fixed > s.sum(0, s.lead) || len(s.pins) > 0
+	q.floor, _ = s.limitFloor()
+	q.newestTool = s.newestToolStep(s.toolsFrom(s.suffix(lo, s.s.Len(), s.lookBack(ceiling))))
+	s.exchanges = s.exchanges[:0]
 }
 
 // cutOnGrid chooses the beginning of the window from lo on, where fixed tokens are taken already.
@@ -71,137 +91,206 @@ func (s *cutter) cutOnGrid(ceiling, fixed uint64, lo, user, step int) cut {
 	for at := s.suffix(lo, n, q.room); at > lo && s.recount(at-1); {
 		at = s.suffix(lo, n, q.room)
 	}
-	q.phase = s.phase(0, q.grid)
+	s.reserve()
 	c, ok := s.cutForClearing()
 	if !ok {
 		c, ok = s.findCut()
 	}
 	if !ok {
 		s.noteChange(n)
-		return c
+		return s.squeeze()
 	}
+	s.noteRoles(c)
 	c = s.widen(c)
 	if q.excess < 1<<64-1 {
 		s.noteChange(s.exceededSince(q.excess, 0))
 	}
-	return c
+	return c.cut
 }
 
 // cutForClearing returns the cut of a window whose tool results were just cleared. It is early
 // enough that the window holds until they are cleared again. There is none if that would cost
-// results that are to stay, or the previous reply.
-func (s *cutter) cutForClearing() (c cut, ok bool) {
+// results that are to stay, or the dialogue.
+func (s *cutter) cutForClearing() (c candidate, ok bool) {
 	if s.cleared == 0 {
 		return c, false
 	}
 	q := &s.search
-	whole := *q
+	whole, changed := *q, s.changed
 	q.room -= min(s.ahead, q.room)
-	q.phase = q.room % q.grid
+	q.clearing = true
 	c, ok = s.findCut()
-	q.room, q.excess = whole.room, whole.excess
-	if !ok || c.start > s.s.Up(s.cleared) || !s.leavesReply(c) {
-		*q = whole
-		return c, false
+	*q = whole
+	kept := s.s.Up(s.cleared)
+	if ok && c.start <= kept {
+		return c, true
 	}
-	return c, true
+	s.changed = changed
+	// There may have been one while those results were in the newest step, or in the running exchange.
+	if kept < q.step {
+		s.noteChange(s.nextStep(kept+1, q.lo, q.step) + 1)
+	}
+	s.noteNextQuestion(kept)
+	return c, false
 }
 
-// findCut returns the oldest candidate that fits, or the smallest one and false.
-func (s *cutter) findCut() (c cut, ok bool) {
+// findCut returns the oldest candidate that fits, if there is one.
+func (s *cutter) findCut() (c candidate, ok bool) {
 	q := &s.search
 	s.before = s.before[:0]
 	if s.accepts(cut{-1, q.lo}) {
-		return cut{-1, q.lo}, true
+		return candidate{cut: cut{-1, q.lo}}, true
 	}
-	if q.user >= q.lo && s.holdsRunningExchange() {
-		return s.cutBeforeRunning(), true
+	// The running exchange stays whole for as long as it fits.
+	if q.user >= q.lo && s.accepts(s.layOut(q.user, q.user, q.share).cut) {
+		return s.firstFit(q.lo, q.user, q.grid)
 	}
-	if c, ok = s.cutKeepingTask(); ok {
-		return c, true
-	}
-	lo := max(q.lo, q.user+1)
-	s.reservePrevious()
-	if c, ok = s.firstFit(lo, q.step, (*cutter).inRunningExchange); ok {
-		return c, true
-	}
-	s.before = s.before[:0]
-	c = cut{q.user, q.step}
-	return c, s.accepts(c)
+	return s.firstFit(max(q.lo, q.user+1), q.step, s.gridForSteps())
 }
 
-// cutBeforeRunning is findCut where the running exchange fits.
-func (s *cutter) cutBeforeRunning() cut {
+// gridForSteps returns the grid for a cut in the running exchange. If its lines were further apart
+// than the room for steps, most windows would have only the newest one.
+func (s *cutter) gridForSteps() uint64 {
 	q := &s.search
-	if c, ok := s.firstFit(q.lo, q.user, (*cutter).inEarlierExchange); ok {
-		// Until the next exchange began, this one was cut as the running one.
-		if !s.begins(c.start) {
-			s.noteChange(s.nextUser(c.start, q.user) + 1)
+	c := s.layOut(q.step, q.step, q.share)
+	if q.clearing || !c.amongTools {
+		return q.grid
+	}
+	beside := s.sizeOfCut(c.cut) - s.sum(q.step, s.s.Len())
+	grid := q.grid
+	for range halvingsMax {
+		if beside+grid > q.room {
+			grid = max(grid/2, 1)
 		}
-		return c
 	}
-	if c, ok := s.cutKeepingTask(); ok {
-		return c
+	return grid
+}
+
+// firstFit tries the candidates whose tails begin in [lo, hi]: those of the lines, oldest first,
+// and then that of hi.
+func (s *cutter) firstFit(lo, hi int, grid uint64) (c candidate, ok bool) {
+	q := &s.search
+	phase := s.phase(0, grid) // the distance of the newest line from the end of the window
+	if q.clearing {
+		phase = (q.room + q.share) % grid
 	}
-	c := s.outline(q.user, 0)
-	if !s.accepts(c) {
+	// Even without any dialogue, the tail of an older line would not fit.
+	oldest := q.room + q.share
+	oldest += (phase + grid - oldest%grid) % grid
+	for line := uint64(0); line <= oldest/grid && !ok; line++ {
+		c = s.candidateAt(lo, hi, oldest-line*grid)
+		ok = s.accepts(c.cut)
+	}
+	if !ok {
+		c = s.layOut(hi, hi, q.share)
+		ok = s.accepts(c.cut)
+	}
+	s.before, s.chosen = s.chosen, s.before
+	s.measureOlder(lo, hi, oldest, grid)
+	s.before, s.chosen = s.chosen, s.before
+	s.noteChange(c.start + 1)
+	return c, ok
+}
+
+// candidateAt returns the candidate of the line that so many tokens follow. Its tail begins in [lo, hi].
+func (s *cutter) candidateAt(lo, hi int, distance uint64) candidate {
+	q, n := &s.search, s.s.Len()
+	line := min(s.suffix(q.lo, n, distance), hi)
+	at := max(line, lo)
+	if s.isAmongTools(line) {
+		at = min(s.suffix(lo, n, distance-min(q.share, distance)), hi)
+	}
+	start := s.unitAfter(at)
+	if s.irrelevant(start) {
 		s.before = s.before[:0]
-		s.accepts(c)
+		return candidate{cut: cut{-1, start}}
+	}
+	unfilled := distance - min(s.sum(start, n), distance)
+	return s.layOut(line, start, max(unfilled, q.share))
+}
+
+// unitAfter returns the first position from at on where a tail may begin: a step in the running
+// exchange or in one that has tool steps, and otherwise a question.
+func (s *cutter) unitAfter(at int) int {
+	q := &s.search
+	if at > q.user {
+		return max(s.nextStep(at, max(q.lo, q.user+1), q.step), q.firstEnd)
+	}
+	at = s.s.Up(at)
+	if at == q.user || s.begins(at) {
+		return at
+	}
+	// An exchange whose question a summary covers continues after that summary.
+	question := s.userBefore(at, q.lo, searchMax)
+	if (question >= 0 || s.s.Summary > 0) && s.hasSteps(max(question, q.lo), q.user) {
+		return s.nextStep(at, max(question+1, q.lo), q.user)
+	}
+	return s.nextUser(at, q.user)
+}
+
+// layOut returns the candidate whose tail begins at start, and fills s.before for it. Every cut is
+// made here, wherever it falls.
+func (s *cutter) layOut(line, start int, allowance uint64) candidate {
+	q := &s.search
+	c := candidate{cut: cut{-1, start}, line: line, amongTools: s.isAmongTools(line)}
+	question := q.user
+	if start < q.user {
+		question = s.userBefore(start+1, q.lo, searchMax)
+	}
+	if question < start {
+		c.user = question
+	}
+	s.before = s.before[:0]
+	if c.amongTools && question >= 0 {
+		s.addDialogue(&c, question, allowance)
+	}
+	if start >= q.user {
+		s.addPrevious(q.reserved, start, q.hasOpening || len(s.before) > 0)
+	}
+	if start > q.user && q.firstEnd > 0 {
+		c.start = max(start, q.firstEnd)
+		s.before = append(s.before, outlined{stretch: stretch{q.user + 1, q.firstEnd}})
 	}
 	return c
 }
 
-// firstFit tries the candidates of the grid lines in [lo, hi], oldest first, and then that of hi.
-func (s *cutter) firstFit(lo, hi int, candidate func(s *cutter, at int) cut) (c cut, ok bool) {
-	q, n := &s.search, s.s.Len()
-	oldest := q.room + (q.phase+q.grid-q.room%q.grid)%q.grid
-	lines := oldest/q.grid + 2 // about 100/gridLeastPercent at most
-	for line := uint64(0); line <= lines; line++ {
-		// Even the line at the end of the window is before hi if the messages in between have no
-		// tokens. So the last attempt is hi itself.
-		at := hi
-		if line < lines {
-			at = s.suffix(lo, n, oldest-min(line*q.grid, oldest))
-		}
-		c = candidate(s, min(at, hi))
-		if s.accepts(c) {
-			room := s.Room
-			s.before, s.chosen = s.chosen, s.before
-			s.measureOlder(lo, hi, oldest, candidate)
-			s.before, s.chosen, s.Room = s.chosen, s.before, room
-			s.noteChange(c.start + 1)
-			return c, true
-		}
-		if at >= hi {
-			break
-		}
+// squeeze returns the cut where the newest step leaves less than the share: the dialogue gets the rest.
+func (s *cutter) squeeze() cut {
+	q := &s.search
+	c := s.layOut(q.step, q.step, q.share)
+	// Bounded: each round drops an exchange.
+	for !s.accepts(c.cut) && c.dialogue > 0 {
+		excess := s.sizeOfCut(c.cut) - q.room
+		c = s.layOut(q.step, q.step, c.dialogue-min(excess, c.dialogue))
 	}
-	s.measureOlder(lo, hi, oldest, candidate)
-	s.noteChange(hi + 1)
-	return c, false
+	return c.cut
 }
 
 // measureOlder lowers search.excess to that of the candidates of lines before distance. None of
 // them is a better cut, but one of them may have been the window before this one.
-func (s *cutter) measureOlder(lo, hi int, distance uint64, candidate func(s *cutter, at int) cut) {
+func (s *cutter) measureOlder(lo, hi int, distance, grid uint64) {
 	if s.opt.IgnoreThinking {
 		return
 	}
 	q, n := &s.search, s.s.Len()
-	at := s.suffix(lo, n, distance)
+	var share uint64 // the distance between a line and its tail
+	if q.newestTool >= 0 {
+		share = q.share
+	}
+	at := s.suffix(lo, n, distance-share)
 	for left := olderMax; at > lo; left-- {
 		if left == 0 {
 			s.noteChange(n)
 			return
 		}
-		next := s.sum(s.s.Down(at-1), n) // the least distance that reaches another message
-		distance += max((next-min(distance, next)+q.grid-1)/q.grid, 1) * q.grid
-		at = s.suffix(lo, n, distance)
-		c := candidate(s, min(at, hi))
+		next := s.sum(s.s.Down(at-1), n) + share // the least distance that reaches another message
+		distance += max((next-min(distance, next)+grid-1)/grid, 1) * grid
+		at = s.suffix(lo, n, distance-share)
+		c := s.candidateAt(lo, hi, distance)
 		if s.irrelevant(c.start) {
 			return
 		}
-		s.accepts(c)
+		s.accepts(c.cut)
 	}
 }
 
@@ -246,21 +335,6 @@ func (s *cutter) sizeOfCut(c cut) uint64 {
 	return size
 }
 
-// inRunningExchange returns the candidate of a line at a position after the newest user message.
-func (s *cutter) inRunningExchange(at int) cut {
-	q := &s.search
-	start := max(s.nextStep(at, max(q.lo, q.user+1), q.step), q.firstEnd)
-	s.before = s.before[:0]
-	if q.firstEnd > 0 {
-		s.before = append(s.before, outlined{stretch: stretch{q.user + 1, q.firstEnd}})
-	}
-	s.addPrevious(q.reserved, start)
-	if q.keepsTask {
-		s.addTask(start)
-	}
-	return cut{q.user, start}
-}
-
 // keepMerged adds a cut with everything that stays before it: s.before, the pinned messages, the
 // changes of tools and, unless it is -1, the provider's compaction at position state.
 func (s *cutter) keepMerged(c cut, state int) {
@@ -272,6 +346,7 @@ func (s *cutter) keepMerged(c cut, state int) {
 	for _, pos := range s.toolChangesBefore(c.start) {
 		s.before = append(s.before, outlined{stretch: stretch{pos, pos + 1}})
 	}
+	slices.Reverse(s.before) // the dialogue was added newest first, and is now sorted
 	slices.SortFunc(s.before, func(a, b outlined) int { return a.lo - b.lo })
 	end := 0
 	if len(s.kept) > 0 {

@@ -24,7 +24,8 @@ func TestCutter(t *testing.T) {
 	}{
 		{name: "no ceiling", script: loop, want: "1 2 3 4 5 6 7"},
 		{name: "all fits", script: summarized, ceiling: 90, want: "1 0 4 5 6 7 8 9 10"},
-		{name: "the previous exchange displaces the summary", script: summarized, ceiling: 80, want: "1 4 5 6 7 8 9 10"},
+		{name: "a paste displaces the summary", script: "user reply summary user:50 reply user", ceiling: 70, want: "3 4 5"},
+		{name: "older steps do not", script: summarized, ceiling: 80, want: "1 0 4 5 6 9 10"},
 		{name: "older steps go before the previous reply", script: summarized, ceiling: 60, want: "1 0 5 6 9 10"},
 		{name: "then that reply", script: summarized, ceiling: 50, want: "1 0 6 9 10"},
 		{name: "then the summary", script: summarized, ceiling: 49, want: "1 6 9 10"},

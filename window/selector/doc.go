@@ -31,7 +31,8 @@
 //	cutter_contract.go  what every cut and summary leaves
 //	cutter_previous.go  the forms in which the previous exchange stays
 //	cutter_grid.go      cuts that follow from the messages and the settings alone
-//	cutter_outline.go   what stays before a cut: questions, final replies, pinned messages
+//	cutter_dialogue.go  the questions and final replies that stay before a cut
+//	cutter_pinned.go    the messages of keep_first, and a first step with signed thinking
 //	cutter_tools.go     the changes of tools that stay before a cut
 //	cutter_changed.go   when the contract last moved the cut
 //
@@ -52,12 +53,13 @@
 //	output.go    the messages served
 //	explain.go   why the others are missing
 //	thinking.go  the signed thinking that a cut has invalidated
-//	memo.go      rewritten messages and outlines, kept from one read to the next
+//	memo.go      rewritten messages, kept from one read to the next
 //	ids.go       lists of the ids of calls
 //
 // Before a selection:
 //
 //	horizon.go     how far back it looks
+//	distant.go     the dialogue before that
 //	resume.go      the step that a summary has covered too early
 //	compaction.go  the messages that Claude's compaction block replaces
 //	strip.go       windows without some kinds of parts

@@ -7,7 +7,7 @@ import (
 )
 
 // Memo keeps the expensive results for one context from one read to the next: rewritten messages,
-// the outlines before a cut, and which messages need no cleaning. Each follows from its key, so a
+// the dialogue, and which messages need no cleaning. Each follows from its key, so a
 // Memo changes no result. The caller shrinks it when edits, the summary or settings change, and drops
 // it when messages are purged or rewritten by other rules. A nil Memo keeps nothing.
 type Memo struct {
@@ -21,15 +21,18 @@ type Memo struct {
 	noSystem ring.Range
 	// noRun are seqs that are known to have no message with several steps.
 	noRun ring.Range
+	// noTool are places that are known to have no tool step.
+	noTool  ring.Range
+	distant distantDialogue
 }
 
 // memoKey names a result.
 type memoKey struct {
 	of      memoKind
-	seq     uint64 // of the message, the first of the step, or the first of the tail
+	seq     uint64 // of the message, the first of the step, or the question after the exchange
 	size    int    // tells a message from its rewritten forms, which have its seq
 	step    int    // tells the steps of a run apart, which have its seq too
-	setting uint64 // the argument keep of reduce, or reserve of outline
+	setting uint64 // the argument keep of reduce
 }
 
 type memoKind uint64
@@ -38,7 +41,7 @@ const (
 	memoReduce memoKind = iota
 	memoThinned
 	memoStrip
-	memoOutline
+	memoExchange
 	memoRun
 
 	// The questions of reader.ask:
@@ -73,9 +76,8 @@ type memoEntry struct {
 	step    stepID
 	changes []change
 
-	// Of outline, with positions counted from the tail:
-	outlines []outlined
-	lowest   int
+	// Of exchangeBefore, with positions counted from its end:
+	exchange *exchange
 }
 
 // memoSlack is how many unused entries a Memo may have beyond the number of used ones.
@@ -86,10 +88,13 @@ const lastingShare = 4
 
 func (e *memoEntry) size() int {
 	const beside = unsafe.Sizeof(memoEntry{}) + 2*unsafe.Sizeof(memoKey{})
-	size := int(beside) + len(e.json) + cap(e.outlines)*int(unsafe.Sizeof(outlined{}))
+	size := int(beside) + len(e.json)
 	for i := range e.changes {
 		c := &e.changes[i]
 		size += int(unsafe.Sizeof(*c)) + len(c.left.JSON) + len(c.left.Aux)
+	}
+	if e.exchange != nil {
+		size += int(unsafe.Sizeof(*e.exchange))
 	}
 	if e.run != nil {
 		size += len(e.run.before) + len(e.run.after)
@@ -155,6 +160,11 @@ func (m *Memo) hasNoRun(seq uint64) bool {
 	return m.noRun.From <= seq && seq <= min(m.noRun.To, m.last)
 }
 
+// hasNoTool reports whether the message at a place is known to be no tool step.
+func (m *Memo) hasNoTool(place uint64) bool {
+	return m.noTool.From <= place && place <= min(m.noTool.To, m.last)
+}
+
 // BeginRead prepares for a read. Messages after seq last are not stored yet, so that others may get
 // their seqs. They bypass m.
 func (m *Memo) BeginRead(last uint64) { m.last = last }
@@ -175,6 +185,7 @@ func (m *Memo) EndRead() {
 
 // Shrink keeps only the entries that spare the read of a large message, which may be on disk, and are
 // much smaller than it. They follow from messages of the log alone, so they outlast edits and evictions.
+// So does the distant dialogue, which notices the edits that concern it.
 func (m *Memo) Shrink() {
 	for key, e := range m.entries {
 		if e.source < max(ring.LargeMessage, lastingShare*e.size()) {
@@ -182,8 +193,9 @@ func (m *Memo) Shrink() {
 			delete(m.entries, key)
 		}
 	}
-	*m = Memo{entries: m.entries, bytes: m.bytes, read: m.read}
+	m.distant.shrink()
+	*m = Memo{entries: m.entries, distant: m.distant, bytes: m.bytes, read: m.read}
 }
 
 // Bytes returns about the memory of m.
-func (m *Memo) Bytes() int { return m.bytes }
+func (m *Memo) Bytes() int { return m.bytes + m.distant.bytes() }

@@ -41,6 +41,8 @@ type Options struct {
 	Sliding bool
 	// Limit is the number of messages at which a sliding window is cut, or 0.
 	Limit int
+	// SkipsParts means that the policy is skip_parts, whose Limit ignores the steps that it removes.
+	SkipsParts bool
 	// LastCut is the place with which a policy last cut a trimmed window.
 	LastCut uint64
 	// Stripped means that the messages were rewritten for this read.

@@ -170,7 +170,7 @@ func (s *reader) hasSteps(pos, hi int) bool {
 			return true
 		}
 		pos = next
-		if !s.s.Hole(pos) && (s.facts(pos)&(ring.FlagToolCall|ring.FlagToolResult) != 0 || s.holdsSteps(pos)) {
+		if s.isToolStep(pos) {
 			return true
 		}
 	}
@@ -242,4 +242,36 @@ func (s *reader) awaitsFirstResult(pos int) bool {
 		}
 	}
 	return false
+}
+
+// isToolStep reports whether the message at pos has calls or results.
+func (s *reader) isToolStep(pos int) bool {
+	return !s.s.Hole(pos) && (s.facts(pos)&(ring.FlagToolCall|ring.FlagToolResult) != 0 || s.holdsSteps(pos))
+}
+
+// precedesSkippedSteps reports whether skip_parts has removed steps right after pos.
+func (s *reader) precedesSkippedSteps(pos int) bool {
+	next := s.s.Up(pos + 1)
+	return s.opt.SkipsParts && next < s.s.Len() && s.gapAfter(pos) && !s.begins(next)
+}
+
+// newestToolStep returns the last position from lo on that has calls or results, or -1. In a chat
+// without any, a read searches only the messages that are new.
+func (s *reader) newestToolStep(lo int) int {
+	m, inLog := s.opt.Memo, len(s.s.Head)
+	pos := s.s.Down(s.s.Len() - 1)
+	for ; pos >= lo; pos = s.s.Down(pos - 1) {
+		if m != nil && pos >= inLog && m.hasNoTool(s.s.Seq(pos)) {
+			pos = s.s.Pos(max(m.noTool.From, s.s.From))
+		} else if s.isToolStep(pos) || s.precedesSkippedSteps(pos) {
+			break
+		}
+	}
+	if m != nil && len(s.s.Holes) == 0 {
+		m.noTool = ring.Range{From: s.s.Seq(max(pos+1, inLog)), To: min(s.s.Last, m.last)}
+	}
+	if pos < lo {
+		return -1
+	}
+	return pos
 }

@@ -22,6 +22,10 @@ type Selection struct {
 	repairer
 	unfolding unfolding
 	segs      []ring.Segment
+
+	// Scratch of distantWalk.
+	looked [1]ring.HeadMsg
+	ends   []ring.HeadMsg
 }
 
 // Reset lets go of the pages.
@@ -29,6 +33,8 @@ func (s *Selection) Reset() {
 	s.s = ring.Span{}
 	s.msg.Forget()
 	s.unfolding.release()
+	clear(s.looked[:])
+	clear(s.ends[:cap(s.ends)])
 }
 
 // Select fills s with what a ceiling leaves of a window; 0 is no ceiling. It costs what it serves,

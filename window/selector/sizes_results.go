@@ -146,6 +146,9 @@ func (s *sizes) reduceOld(lo, hi int) {
 			s.older = append(s.older, v)
 		}
 	}
+	if len(s.older) == 0 {
+		return
+	}
 	s.savings = append(s.savings, s.older...)
 	slices.SortFunc(s.savings, func(a, b saving) int { return b.pos - a.pos })
 	s.sumSavings(0)

@@ -1,0 +1,69 @@
+package selector
+
+import (
+	"bytes"
+
+	"github.com/fastpaca/context-store/internal/message"
+	"github.com/fastpaca/context-store/ring"
+)
+
+// pinReach is how many messages from the start are searched for those that keep_first pins.
+const pinReach = 2000
+
+// firstStep returns the end of the first step after the user message, if it has to stay and has at
+// most room tokens, else 0. Without interleaved thinking Claude thinks in that step only, and
+// rejects a running turn that does not begin with the thinking.
+func (s *cutter) firstStep(user, step int, room uint64) int {
+	first := s.s.Up(user + 1)
+	if user < 0 || first >= step || s.s.Hole(first) || s.gapAfter(user) {
+		return 0
+	}
+	if s.s.Place(first) < s.opt.Origin {
+		return 0 // a summary covers it, so the tally will not keep it
+	}
+	if s.s.Flags(first)&ring.FlagRead != 0 && len(s.s.AuxOn(first)) == 0 && s.facts(first)&ring.FlagThought == 0 {
+		return 0 // one part, and no reasoning
+	}
+	signed := func(json []byte) bool { return hasSignature(json) && s.read(json) && s.msg.Has(message.KindReasoning) }
+	if !s.ask(first, memoSignedReasoning, signed) {
+		return 0
+	}
+	end := s.nextStep(first+1, first, step)
+	for pos := first; pos < min(end, len(s.s.Head)); pos++ {
+		if s.gapAfter(pos) { // the tally has copied this much
+			end = pos + 1
+		}
+	}
+	s.reduceOld(first, end)
+	if s.sum(first, end) > room {
+		return 0
+	}
+	return end
+}
+
+// hasSignature reports whether the reasoning of a message, if it has any, is signed or redacted.
+func hasSignature(json []byte) bool {
+	return bytes.Contains(json, []byte(`"signature"`)) || bytes.Contains(json, []byte(`redacted`))
+}
+
+// findPins fills s.pins with the user messages that keep_first pins, as many as fit into room, and
+// returns the tokens of those that are neither the newest user message nor in the newest step.
+func (s *cutter) findPins(user, step int, room uint64) (tokens uint64) {
+	s.pins = s.pins[:0]
+	for pos, left := s.s.Up(s.fixed), pinReach; pos < step && left > 0 && len(s.pins) < int(s.opt.First); pos, left = s.s.Up(pos+1), left-1 {
+		if pos == user {
+			break
+		}
+		if !s.begins(pos) {
+			continue
+		}
+		size := s.sum(pos, pos+1)
+		if tokens+size > room {
+			s.noteChange(s.s.Len()) // it is missing only while the newest step is so large
+			break
+		}
+		s.pins, tokens = append(s.pins, pos), tokens+size
+	}
+	s.pins = append(s.pins, 0, 0)[:len(s.pins)] // room for keepMerged
+	return tokens
+}
