@@ -16,9 +16,6 @@ func TestTaskOutlastsUnfinishedRuns(t *testing.T) {
 			script += " user"
 			for step := range 20 {
 				script += fmt.Sprintf(" call=c%[1]d result=c%[1]d:50", run*100+step)
-				if run == 0 {
-					continue // the task is still the previous exchange, which has its own rule
-				}
 				p, w := emptyPlan(t, script, Options{})
 				s.beginCut(p)
 				s.choose(w, ceiling)
@@ -26,4 +23,21 @@ func TestTaskOutlastsUnfinishedRuns(t *testing.T) {
 			}
 		}
 	}
+}
+
+// The system prompt and the dialogue leave less room for steps than a cut usually drops.
+func TestSeveralStepsStayInLittleRoom(t *testing.T) {
+	var s cutter
+	script := "system:600 user:270 reply user"
+	lone := 0
+	for step := range 100 {
+		script += fmt.Sprintf(" call=c%[1]d:5 result=c%[1]d:5", step)
+		p, w := emptyPlan(t, script, Options{})
+		s.beginCut(p)
+		s.choose(w, 1000)
+		if len(keptPositions(p)) <= 6 {
+			lone++
+		}
+	}
+	require.Equal(t, 1, lone, "windows with only the newest step")
 }
