@@ -9,7 +9,7 @@
 //	derived.go   a selection, and the numbers that describe it
 //	policy.go    the messages that it selects from
 //	liveview.go  loading those that are older than the tally's window
-//	memo.go      the cache of rewritten messages and outlines
+//	memo.go      the cache of rewritten messages and of the dialogue
 //	explain.go   why the other messages are missing
 //	messages.go  the messages of a Window, as stored or in a provider's format
 //	since.go     those of them that a caller does not hold yet
@@ -17,6 +17,7 @@
 //	tools.go     the changes of tools that a summary keeps
 //	import.go    the older messages that an import or a summary brings to the tally
 //
+// All replicas, a whole fork, an imported export and a restored backup serve the same window.
 // Under the policies budget and manual, contexts with equal messages, summary and settings have the
 // same window. It may begin elsewhere in three cases: one context has had a single edit of more
 // than 2,000 messages that were already cut, or a change of max_tool_result_tokens; the provider's
@@ -32,6 +33,19 @@
 // and replies, and what the contract has added. It lacks a step that stays beside a summary, and
 // under skip_parts the parts appended under other settings. So the tally only wakes the planner of
 // summaries, which builds the window.
+//
+// If only the reply to a paste fits, the window begins with a reply. Anthropic, Gemini and Bedrock
+// reject that, so a format adds a short user message, and a read without one leaves the reply out.
+//
+// In a message with many steps, a step begins at each step-start part, or without these once all
+// calls have their results. The toolInvocations of AI SDK 4 are divided by their step. A
+// steering-message part counts as a message of the user, and a compaction block outlasts the steps
+// around it. A provider's own reply is one step. Limits, truncated and summaries count whole
+// messages, and after a cut inside a message all its signed thinking is omitted.
+//
+// With a format, Claude's citations are renumbered or removed. A program that runs at the provider,
+// its calls and its output are one step, and without the program a call loses its caller. An item of
+// Responses loses its id if its reasoning is gone.
 //
 // A compaction gets no copy of the changes of tools if it is empty or changes the tools itself.
 //

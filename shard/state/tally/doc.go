@@ -55,7 +55,8 @@
 // follows from replicated state alone: the budget, two steps of the grid, and 500 messages for the
 // questions and replies that stay before a cut. A replica loads from history what it lacks of that
 // range, so all replicas serve the same window. Each keeps the range in memory, so an ordinary read
-// needs neither the disk nor the archive. A cache keeps what the previous read has checked and
+// needs neither the disk nor the archive. Only the dialogue before a long run is further back, and a
+// cold read finds it in the history. A cache keeps what the previous read has found, checked and
 // rendered, so a turn loads only its new messages. Edits and purges clear it.
 //
 // Entries below version 4 use package legacy, because the result of an old edit
