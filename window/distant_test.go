@@ -55,7 +55,8 @@ func TestDistantDialogue(t *testing.T) {
 				say(asReply)
 			}
 			at := rng.IntN(len(said))
-			switch seq := said[at]; rng.IntN(6) {
+			seq := said[at]
+			switch rng.IntN(6) {
 			case 0:
 				whole.edit(state.Edit{Replaces: []uint64{seq}}, asQuestion.json(0))
 				said[at] = k.edit(state.Edit{Replaces: []uint64{seq}}, asQuestion.json(0)).FirstSeq

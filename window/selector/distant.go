@@ -212,7 +212,8 @@ func (w *distantWalk) withText(kept *ring.HeadMsg) (ring.HeadMsg, error) {
 
 // open makes msgs the window of w.s.
 func (w *distantWalk) open(msgs []ring.HeadMsg) {
-	w.s.begin(w.tail, ring.Window{Head: &ring.Head{Msgs: msgs}, LiveFrom: w.tail.Newest() + 1, Edits: w.edits})
+	w.s.walked.Msgs = msgs
+	w.s.begin(w.tail, ring.Window{Head: &w.s.walked, LiveFrom: w.tail.Newest() + 1, Edits: w.edits})
 }
 
 // look returns the message at a place, and makes it position 0 of w.s.

@@ -24,6 +24,7 @@ type Selection struct {
 	segs      []ring.Segment
 
 	// Scratch of distantWalk.
+	walked ring.Head
 	looked [1]ring.HeadMsg
 	ends   []ring.HeadMsg
 }
@@ -33,6 +34,7 @@ func (s *Selection) Reset() {
 	s.s = ring.Span{}
 	s.msg.Forget()
 	s.unfolding.release()
+	s.walked.Msgs = nil
 	clear(s.looked[:])
 	clear(s.ends[:cap(s.ends)])
 }
