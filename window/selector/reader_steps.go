@@ -188,12 +188,23 @@ func (s *reader) holdsSteps(pos int) bool {
 	if s.facts(pos)&(ring.FlagBegins|ring.FlagSystem) != 0 {
 		return false
 	}
+	// A message with a key has a note too, which spares the read of its body. Without a key, as in
+	// the history, it has to give the same result.
+	byNote := s.s.Size(pos) >= ring.LargeMessage && s.facts(pos)&(ring.FlagToolCall|ring.FlagToolResult) == 0
+	if byNote && pos >= len(s.s.Head) && !ring.NoteOf(s.s.AuxOn(pos)).Steps {
+		if _, hasKey := s.s.Tail.Key(s.s.At(pos)); hasKey {
+			return false
+		}
+	}
 	onePart := flags&ring.FlagCurrent != 0 && len(s.s.AuxOn(pos)) == 0
 	return s.ask(pos, memoHoldsSteps, func(json []byte) bool {
 		if onePart && isPlainReply(json) {
 			return false
 		}
-		return bytes.Contains(json, []byte(`"toolCallId"`))
+		if !bytes.Contains(json, []byte(`"toolCallId"`)) {
+			return false
+		}
+		return !byNote || s.read(json) && s.msg.Has(message.KindCallResult)
 	})
 }
 
