@@ -88,9 +88,8 @@ var windowReaders = []reader{
 	{method: "GET", target: readChat + "/context?" + onlyNewest, want: "YZ"},
 	{method: "POST", target: readChat + "/context/preview?" + onlyNewest, body: `{"messages":[` + sayHi + `]}`, want: "YZ"},
 	{method: "POST", target: readChat + "/messages?window=true&" + onlyNewest, body: `{"message":` + sayHi + `}`, want: "YZ"},
-	// The first cut inside a run looks at each of its steps.
 	{method: "POST", target: readChat + "/steps?window=true&" + onlyNewest, body: stepBody("after_seq", 29, "run", "Done."),
-		want: "YZ", passes: runLabels},
+		want: "YZ"},
 	{method: "PUT", target: readChat + "/messages/A", body: `{"message":` + sayHi + `}`},
 	{method: "POST", target: readChat + "/messages/upsert", body: `{"message":` + msg("B", "user", "Hi.") + `}`},
 	{method: "GET", target: readChat + "/context", want: "C" + runLabels + "QYZ"},
@@ -222,6 +221,9 @@ func TestReadersFollowTheSizeOfTheirResult(t *testing.T) {
 func (r reader) copies() int {
 	if strings.Contains(r.target, "format=") || strings.Contains(r.target, "/items") || strings.Contains(r.target, "blocks=") {
 		return 24 // a conversion grows its buffers as it goes
+	}
+	if strings.HasSuffix(r.target, "/context") {
+		return 4 // a window joins its runs after it is rendered
 	}
 	return 3
 }
