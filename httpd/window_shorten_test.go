@@ -87,6 +87,8 @@ func TestShortenResults(t *testing.T) {
 			shortened++
 			g.refused(422, "budget_too_small", "GET", chat+"/context?budget_tokens=1000", "")
 			require.Contains(t, g.ok(200, "GET", chat+"/context"+query+"&recall_tokens=100", ""), "tokens omitted")
+			noted := g.preview(query, `{"messages":[{"role":"system","content":"NOTE"}]}`)
+			require.Contains(t, string(noted.Window.Messages), "TAIL-new0")
 		} else {
 			require.Equal(t, whole, fitted)
 		}

@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"github.com/fastpaca/context-store/internal/message"
+	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/window"
 )
@@ -15,6 +16,9 @@ import (
 
 // leastResultTokens is the smallest size to which a tool result is shortened.
 const leastResultTokens = 50
+
+// maxNotes bounds the system messages at the end of a chat before which a step is looked for.
+const maxNotes = 64
 
 // ShortenResults gives View ever shorter tool results, and calls build for each size until the window
 // fits. limit is the most that the window may have, by our count. A single result leaves a quarter
@@ -44,7 +48,7 @@ func (op *Op) BuildShortened(r *window.Request, build func() error) error {
 	if !isBuilt || r.Whole {
 		return err
 	}
-	if step, _ := op.OversizedStep(budget); step == 0 {
+	if step, _ := op.OversizedStep(budget); step == 0 && !op.lacksStepBeforeNotes() {
 		return err
 	}
 	whole, fits := op.View, false
@@ -54,15 +58,38 @@ func (op *Op) BuildShortened(r *window.Request, build func() error) error {
 		if errors.Is(err, ErrBudgetTooSmall) {
 			return false, nil
 		}
-		fits = op.Window.Used() <= budget
+		fits = err == nil && op.Window.Used() <= budget && !op.lacksStepBeforeNotes()
 		return fits, err
 	})
-	if fits && err == nil {
+	if err == nil && fits {
 		return nil
 	}
 	// Also after an error: a deleted context accepts no policy, but can be read.
 	op.View = whole
 	return build()
+}
+
+// lacksStepBeforeNotes reports whether a cut has taken the newest step because system messages follow
+// it, such as a reminder from an application's hook. The selector takes the last of them for that step.
+func (op *Op) lacksStepBeforeNotes() bool {
+	if !op.Window.IsCut() {
+		return false
+	}
+	v, edits := &op.View, op.View.Ext.Edits
+	place := edits.Down(v.Last)
+	for notes := 0; notes <= maxNotes && place >= max(v.First, 1); notes++ {
+		seq := edits.Shown(place)
+		if v.Facts(seq).Flags&ring.FlagSystem == 0 {
+			return notes > 0 && !hasSeq(&op.Window, seq)
+		}
+		place = edits.Down(place - 1)
+	}
+	return false
+}
+
+func hasSeq(w *window.Window, seq uint64) (found bool) {
+	w.Each(func(stored []byte) { found = found || message.SeqOf(stored) == seq })
+	return found
 }
 
 // OversizedStep returns the tokens after the last question if Window exceeds the budget because of
