@@ -67,7 +67,7 @@ func TestWorkIsLinear(t *testing.T) {
 		sent := expand(`«{"role":"user","content":"#"},{"role":"assistant","content":"A#"}»,{"role":"user","content":"More."}`, n)
 		require.Equal(t, 2*n, turn.Match(log.prints.OfAll(sent), log, turn.Options{}).First)
 	}
-	lineartest.Check(t, cases, ".", "./turns")
+	lineartest.Check(t, cases, ".", "../../store/turn")
 }
 
 // largeItems is a store in which every item has 1 MiB, and every page one item.

@@ -40,6 +40,10 @@ func CheckExcept(t *testing.T, cases map[string]func(n int), file string, packag
 		cases[name](n)
 		return
 	}
+	for _, path := range packages {
+		// The go command only warns of a package that has moved, and then counts nothing.
+		require.DirExists(t, strings.TrimSuffix(path, "/..."))
+	}
 	dir := t.TempDir()
 	binary, profile := filepath.Join(dir, "counted.test"), filepath.Join(dir, "profile")
 	// The build takes longer than the cases, so the package under test is not optimized. That
