@@ -50,8 +50,8 @@ func (op *Op) Summarize(w Write) (*state.Result, error) {
 	var tools []state.Message
 	if op.Rules >= state.RulesTally {
 		err := op.Read()
-		if err == nil && op.View.Cuts().Refill == state.RefillStart {
-			h.Start, err = window.Start(&op.View, op.pooledHistory())
+		if err == nil {
+			h.Start, err = window.BesideSummary(&op.View, op.pooledHistory())
 		}
 		if err != nil {
 			return nil, op.history.Explain(err)
