@@ -84,9 +84,21 @@ func withoutExtras(messages [][]byte, d detail) (kept [][]byte, removed int) {
 	return kept, s.removed
 }
 
+// hasLoopParts reports whether the messages have a part or item that only a running loop keeps.
+func hasLoopParts(messages [][]byte) bool {
+	count := func(d detail) (n int) {
+		kept, _ := withoutExtras(messages, d)
+		for _, m := range kept {
+			n += 1 + len(jsonscan.List(jsonscan.Lookup(m, "content")))
+		}
+		return n
+	}
+	return count(plain) < count(plainButLoop)
+}
+
 // reply strips a message of the model. It returns nil if nothing is left.
 func (s *stripper) reply(m jsonscan.Fields) []byte {
-	kept := s.only(m, "role", "name", "content", "tool_calls", "function_call")
+	kept := s.only(m, "role", "content", "tool_calls", "function_call")
 	kept = s.parts(kept, "content", maxPartDepth)
 	kept = s.call(kept)
 	calls := jsonscan.List(kept.Get("tool_calls"))
@@ -161,7 +173,9 @@ func (s *stripper) part(p jsonscan.Fields, depth int) []byte {
 func (s *stripper) only(object jsonscan.Fields, names ...string) (kept jsonscan.Fields) {
 	for _, f := range object {
 		isStandard := f.Name == "type" || slices.Contains(names, f.Name)
-		if isStandard || s.inLoop && continuesLoop(f) {
+		// Some servers write null for each field that they do not use, and others reject that.
+		isUnused := f.Name != "content" && string(f.Value) == "null"
+		if isStandard && !isUnused || s.inLoop && continuesLoop(f) {
 			kept = append(kept, f)
 		} else {
 			s.removed++

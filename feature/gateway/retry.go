@@ -25,12 +25,13 @@ const (
 // remedies are the blind retries, in the order of what they cost the user. Each reports whether it has
 // changed the request. One that has not is skipped, and the last one repeats.
 var remedies = [...]func(*exchange) bool{
-	(*exchange).dropExtras,        // our stream_options, and all of a reply but its text and tool calls
-	(*exchange).dropResentExtras,  // the same of the client's own history, if that was sent instead
-	(*exchange).dropOmitted,       // the stored messages that a resent history leaves out
-	(*exchange).dropFiles,         // the older files, whose URLs may have expired
-	(*exchange).dropLoopReasoning, // the reasoning of the running tool loop
-	(*exchange).dropHistory,       // older messages
+	(*exchange).dropExtras,          // our stream_options, and all of a reply but its text and tool calls
+	(*exchange).dropResentExtras,    // the same of the client's own history, if that was sent instead
+	(*exchange).dropOmitted,         // the stored messages that a resent history leaves out
+	(*exchange).dropBlamedReasoning, // the reasoning of the running tool loop, if the error names reasoning
+	(*exchange).dropFiles,           // the older files, whose URLs may have expired
+	(*exchange).dropLoopReasoning,   // that reasoning in any case, and the loop's unknown parts
+	(*exchange).dropHistory,         // older messages
 }
 
 // concessions are what a request leaves out while it keeps every message.
@@ -151,9 +152,14 @@ func (x *exchange) dropFiles() bool {
 	return true
 }
 
+func (x *exchange) dropBlamedReasoning() bool {
+	// reasoningName would also match the signature in the expired URL of a file.
+	return bytes.Contains(x.failure, []byte("reasoning")) && x.dropLoopReasoning()
+}
+
 func (x *exchange) dropLoopReasoning() bool {
 	sent := jsonscan.ParseFields(slices.Concat(x.prepare()...)).Get(x.request.list)
-	if !reasoningName.Match(sent) { // its ids alone are not worth a retry
+	if !reasoningName.Match(sent) && !hasLoopParts(jsonscan.List(sent)) { // its ids alone are not worth a retry
 		return false
 	}
 	x.turn.lesson.detail = plain
