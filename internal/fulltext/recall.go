@@ -29,11 +29,20 @@ func (q *Query) Recall(results []*Result, skip func(Hit) bool) []Hit {
 	}
 	factors := recency(results)
 	for i := range hits {
-		hits[i].Score *= factors[hits[i].Context]
+		factor := factors[hits[i].Context]
+		if hits[i].repliesTo(hits[0]) { // it often has the fact, so its age does not count either
+			factor = recencyAt(0)
+		}
+		hits[i].Score *= factor
 		hits[0].Score = max(hits[0].Score, hits[i].Score)
 	}
 	sortByScore(hits)
 	return hits
+}
+
+// repliesTo reports whether h follows a message of the user. The scan numbers messages backwards.
+func (h *Hit) repliesTo(question Hit) bool {
+	return question.Role == "user" && h.Context == question.Context && h.Number == question.Number-1
 }
 
 // previousGain returns what the best match of the previous exchange gains. However long the exchange
@@ -83,10 +92,12 @@ func recency(results []*Result) map[string]float64 {
 	slices.SortStableFunc(byTime, func(x, y *Result) int { return cmp.Compare(newest(y), newest(x)) })
 	factors := make(map[string]float64, len(results))
 	for rank, r := range byTime {
-		factors[r.Context] = 1 + decay(rank, recentHalf)
+		factors[r.Context] = recencyAt(rank)
 	}
 	return factors
 }
+
+func recencyAt(rank int) float64 { return 1 + decay(rank, recentHalf) }
 
 // decay is 1 for the rank 0, and 0.5 for the rank half.
 func decay(rank, half int) float64 { return float64(half) / float64(half+rank) }

@@ -71,3 +71,12 @@ func TestRecentChatsFollowTheBestMatch(t *testing.T) {
 	}
 	require.Equal(t, []string{"0", "49", "48"}, order)
 }
+
+func TestReplyToAnOldBestMatchComesBeforeWeakRecentMatches(t *testing.T) {
+	chats := slices.Concat(
+		[][]string{{"Which hotel in Innsbruck?", "Take the Adler."}},
+		slices.Repeat([][]string{{"Bake it for an hour."}}, 200),
+		slices.Repeat([][]string{{"The hotel was loud."}}, 20))
+	hits := recallAmong(ParseProse("Which hotel did you suggest in Innsbruck?"), chats)
+	require.Equal(t, "Take the Adler.", hits[1].Text)
+}
