@@ -353,6 +353,9 @@ func TestContract(t *testing.T) {
 	for seed := range seeds(240) {
 		newAuthor(t, seed, applied).converse()
 	}
+	for _, seed := range []uint64{7439, 7983} { // rule 3 brings back a paste that follows skipped steps
+		newAuthor(t, seed, applied).converse()
+	}
 	for _, rule := range []string{
 		"the previous exchange stays", "the previous reply stays", "a cut leaves less than half", "the summary makes room", "the planner claims",
 		"an exchange exceeds the share", "the dialogue outlasts 1,000 steps", "the dialogue fills its room",

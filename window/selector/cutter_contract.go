@@ -85,7 +85,11 @@ func (s *cutter) tryStart(c *candidate, start int) bool {
 // tryLayOut gives c another start and allowance, unless it would not fit then.
 func (s *cutter) tryLayOut(c *candidate, start int, allowance uint64) bool {
 	s.before, s.chosen = s.chosen, s.before
-	wider := s.layOut(min(c.line, start), start, allowance)
+	line := c.line
+	if start <= s.search.newestTool {
+		line = min(line, start) // a tail with tool steps has the dialogue before it
+	}
+	wider := s.layOut(line, start, allowance)
 	if !s.accepts(wider.cut) {
 		s.before, s.chosen = s.chosen, s.before
 		return false
