@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 
@@ -95,6 +96,25 @@ func TestShortenResults(t *testing.T) {
 		g.ok(202, "POST", chat+"/purge", "")
 	}
 	require.InDelta(t, 15, shortened, 10, "both cases occur")
+}
+
+// Whatever the budget, a step fits if it does so with results of 50 tokens.
+func TestShortenResultsOfManyCalls(t *testing.T) {
+	g := newRig(t)
+	step := parallelStep(stepForms[0], "new", slices.Repeat([]int{200}, 20))
+	for id, config := range map[string]string{"whole": `{}`, "least": `{"max_tool_result_tokens":50}`} {
+		g.ok(201, "PUT", "/v1/contexts/"+id, `{"token_budget":9000,"policy":{"strategy":"budget","config":`+config+`}}`)
+		g.ok(201, "POST", "/v1/contexts/"+id+"/messages", `{"messages":[`+unsavedQuestion+`,`+step+`]}`)
+	}
+	var least struct {
+		Used int `json:"used_tokens"`
+	}
+	require.NoError(t, json.Unmarshal([]byte(g.ok(200, "GET", "/v1/contexts/least/context", "")), &least))
+	const read = "/v1/contexts/whole/context?shorten_results=true&budget_tokens="
+	for budget := least.Used; budget < 2*least.Used; budget += 100 {
+		require.Equal(t, 20, strings.Count(g.ok(200, "GET", fmt.Sprint(read, budget), ""), "tokens omitted"))
+	}
+	g.refused(422, "budget_too_small", "GET", fmt.Sprint(read, least.Used-1), "")
 }
 
 func TestShortenResultsThatCannotHelp(t *testing.T) {

@@ -26,15 +26,16 @@ const maxNotes = 64
 func (op *Op) ShortenResults(limit uint64, build func() (fits bool, err error)) error {
 	put := state.Put{ID: op.ID, HasPolicy: true, Policy: op.View.Ext.Config.Policy}
 	most := min(limit*3/4, uint64(cmp.Or(put.Policy.MaxResult, math.MaxUint32)))
-	for ; most >= leastResultTokens; most /= 2 {
+	for most >= leastResultTokens {
 		put.Policy.MaxResult = uint32(most)
 		if err := op.Preview(state.EncodePut(nil, &put)); err != nil {
 			return err
 		}
 		fits, err := build()
-		if fits || err != nil {
+		if fits || err != nil || most == leastResultTokens {
 			return err
 		}
+		most = max(most/2, leastResultTokens)
 	}
 	return nil
 }
