@@ -378,6 +378,25 @@ test('without args, a step that cannot fit gets a warning, and the run goes on',
   }
 });
 
+test('a result from the browser gets a warning only if it is sent whole', async () => {
+  for (const usesArgs of [true, false]) {
+    const [id, warnings, prompts] = [crypto.randomUUID(), [], []];
+    const part = { type: 'tool-read', toolCallId: 'c', state: 'input-available', input: {} };
+    const reply = { id: 'a', role: 'assistant', parts: [part] };
+    await saveChat({ id, messages: [say('q', 'user', 'Read.'), reply] }, { client });
+    const message = { ...reply, parts: [{ ...part, state: 'output-available', output: resultOf({ n: 1 }) }] };
+    const brain = model(({ prompt }) => reads(0)(prompt, prompts.push(prompt)));
+    const answer = async input => {
+      const args = usesArgs ? input.args : { messages: await convertToModelMessages(input.messages) };
+      return streamText({ model: brain, ...args });
+    };
+    const options = { client: watched(fetch, { onWarning: warning => warnings.push(warning) }), budgetTokens: 200 };
+    await (await answerChat({ id, message }, answer, options)).text();
+    assert.equal(JSON.stringify(prompts[0]).includes('tokens omitted'), usesArgs);
+    assert.equal(warnings.length, usesArgs ? 0 : 1);
+  }
+});
+
 test('without args, a result from the browser may exceed the budget', async () => {
   const part = { type: 'tool-read', toolCallId: 'c', state: 'input-available', input: {} };
   const reply = { id: 'a', role: 'assistant', parts: [part] };

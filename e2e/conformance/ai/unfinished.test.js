@@ -42,6 +42,7 @@ for (const [name, end] of [['ends early', []], ['fails', [FAILED]]]) {
     for (let count = 1; count <= EVENTS.length; count++) {
       const id = crypto.randomUUID();
       const { messages } = await turn(id, [...EVENTS.slice(0, count), ...end]);
+      assert.doesNotMatch(JSON.stringify(await loadChat(id, { client })), /itemId/, `${count} events`);
       await saveChat({ id: `${id}-saved`, messages }, { client });
       // As older clients have stored it.
       const older = JSON.parse(JSON.stringify(messages).replaceAll('"streaming"', '"done"'));

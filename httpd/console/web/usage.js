@@ -23,7 +23,7 @@ export class Usage extends HTMLElement {
     const bars = turns.map((turn, i) => this.bar(turn, turns[i - 1], peak, turn.seq === selected));
     put(this,
       el('p', { class: 'dim' },
-        el('span', {}, peak ? `Input per turn, up to ${compact(peak)} tokens · ${Math.round((100 * cached) / input)}% cached` : 'The provider reported no usage'),
+        el('span', {}, peak ? `Input per turn, up to ${compact(peak)} tokens · ${Math.round((100 * cached) / input)}% cached` : 'These records have no usage'),
         el('span', { class: 'keys', 'aria-hidden': 'true' }, el('span', { class: 'cached' }, 'cached'), el('span', { class: 'uncached' }, 'uncached'),
           el('span', { class: 'budget' }, '▼ cut'), el('span', { class: 'summary' }, '◆ summary'))),
       el('div', { class: 'bars', role: 'group', 'aria-label': 'Input tokens of the turns that are shown' }, bars));

@@ -10,7 +10,7 @@ import { restore } from './ai-restore.js';
 import { Steps, type PrepareStep } from './ai-steps.js';
 import { OVERFLOW } from './ai-stream.js';
 import { release, running, type Chat, type Turn } from './ai-turn.js';
-import { settle } from './ai-unfinished.js';
+import { detachCutOff, isUnfinishedReason, settle } from './ai-unfinished.js';
 import type { Draft } from './draft.js';
 
 /** The result of `streamText`, or a stream of UI message chunks. */
@@ -96,15 +96,19 @@ export class AnswerWriter<T extends ToolSet> {
       const prepareStep: PrepareStep = step => this.prepareStep(step, { shortenResults: true });
       const { signal } = this.stop;
       const { tools } = this.options;
+      let usesArgs = false;
       const result = await answer({
         messages: messages as M[],
         signal,
         prepareStep: step => this.prepareStep(step, { shortenResults: false }),
         get args(): ModelArguments<T> {
+          usesArgs = true;
           // An undefined `tools` would replace those of an agent.
           return { messages: forModel(), ...(tools && { tools }), prepareStep, abortSignal: signal, allowSystemInMessages: true };
         },
       });
+      // The hook of `args` may still shorten the window, and warns if it cannot.
+      if (!usesArgs) this.steps.warnIfOverBudget();
       return chunksOf(result, tools, this.reports.observe);
     } catch (error) {
       running.delete(this.turn.key);
@@ -227,7 +231,10 @@ export class AnswerWriter<T extends ToolSet> {
     this.ended = true;
     await this.storing;
     const whole = await this.reply.build();
-    const message = this.has('abort', 'error') ? settle(whole) : whole;
+    const report = this.reports.take();
+    const settled = this.has('abort', 'error') ? settle(whole) : whole;
+    // The parts of a step do not show a cut that fell between two of them.
+    const message = isUnfinishedReason(report.finish) ? detachCutOff(settled, { doubtsLast: true }) : settled;
     await this.draft.close();
     // A regenerate that has failed must not cost the reply that it was to replace.
     if (this.turn.removed && (this.has('error') || !hasContent(message))) {
@@ -235,7 +242,7 @@ export class AnswerWriter<T extends ToolSet> {
       await this.draft.discard();
       return;
     }
-    if (!hasContent(message) || !(await this.steps.end(message, this.reports.take()))) await this.draft.discard();
+    if (!hasContent(message) || !(await this.steps.end(message, report))) await this.draft.discard();
   }
 }
 

@@ -29,6 +29,7 @@ export class Reports {
     if (chunk.type === 'finish-step') this.newest = this.observed.shift() ?? {};
     if (chunk.type === 'finish') this.newest = { finishReason: chunk.finishReason, ...this.newest };
     if (chunk.type === 'abort') this.newest ??= { finishReason: 'stopped' };
+    if (chunk.type === 'error') this.newest ??= { finishReason: 'error' };
   }
 
   /** Returns the report of the newest step, which is about to be stored. */

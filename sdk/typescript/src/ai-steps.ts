@@ -103,6 +103,7 @@ export class Steps {
     if (this.whole || this.abandoned) return input.map(message => liftFiles(message, call.carries));
     const compared = this.inputs.compare(input);
     let selection = await this.read(call);
+    this.warnIfOverBudget();
     const window = this.window!;
     // A summary is made from the stored messages, so it may repeat what the application hides.
     if (this.inputs.hides && (await this.hasNewSummary(selection))) {
@@ -117,6 +118,11 @@ export class Steps {
     const record = recordAfter(selection, losses, 'client');
     this.record = record && { ...record, not_stored: notStored || undefined };
     return messages;
+  }
+
+  /** Call it once the model is known to get the window as it was read. */
+  warnIfOverBudget(): void {
+    if (this.window && exceeds(this.window, this.options.budgetTokens)) warnOverBudget(this.chat.context);
   }
 
   private async hasNewSummary({ messages }: Selection): Promise<boolean> {
@@ -208,10 +214,9 @@ export class Steps {
     if (shortenResults && this.window && exceeds(this.window, budgetTokens)) this.window = undefined;
     this.window ??= await readWindow<Stored>(context, { budgetTokens, shortenResults, ...WINDOW });
     const { window } = this;
-    if (exceeds(window, budgetTokens)) {
+    if (shortenResults && exceeds(window, budgetTokens)) {
       // Only messages as they are stored have the counts that tell a large question from a large step.
-      if (shortenResults) requireStepFits(await readWindow(context, { budgetTokens, steps: true }), budgetTokens);
-      warnOverBudget(context);
+      requireStepFits(await readWindow(context, { budgetTokens, steps: true }), budgetTokens);
     }
     const { record } = window;
     // A server that sends no seqs has no records and no steps either.

@@ -36,13 +36,18 @@ function settlePart(part: Part): Part {
   return open ? { ...part, state: 'output-error', errorText: STOPPED } : part;
 }
 
+/** Reports whether the finish reason of a step says that it was cut off. */
+export function isUnfinishedReason(finish: string | undefined): boolean {
+  return finish !== undefined && !FINISHED.has(finish);
+}
+
 /** Returns a window in which only steps that are known to have finished refer to the provider's storage. */
 export function detachUnfinished(window: Stored[]): Stored[] {
   return window.map((message, n) => {
     const finish = (message.metadata as { fastpaca_turn?: Report } | undefined)?.fastpaca_turn?.finish;
     // Older clients recorded no reason, and marked a stopped text as done. Only the last step of a reply can be such a one.
     const goesOn = message.answer_key !== undefined || window[n + 1]?.id === message.id;
-    return detachCutOff(message, { doubtsLast: finish ? !FINISHED.has(finish) : !goesOn });
+    return detachCutOff(message, { doubtsLast: finish ? isUnfinishedReason(finish) : !goesOn });
   });
 }
 
