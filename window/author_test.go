@@ -171,11 +171,9 @@ func (a *author) summarizeAnywhere() {
 	c := &a.c
 	last := a.rng.IntN(len(c.msgs))
 	splits := last+1 < len(c.msgs) && c.msgs[last+1].joined
-	// The tally may keep no copy of a running question that the summary covers: if it takes the newest
-	// step, one of the AI SDK, for a final reply, or if it has cut that question before a regenerate.
+	// The tally takes a step of the AI SDK for a final reply, and then keeps no copy of its question.
 	endsRun := a.shape == "ai-sdk" && last == len(c.msgs)-1
-	regenerated := a.view().Cuts().Refill != state.RefillNone && a.view().Ext.Edits != nil && last >= c.questionBefore(len(c.msgs))
-	if last >= max(c.covered, c.lead()) && !splits && !endsRun && !regenerated {
+	if last >= max(c.covered, c.lead()) && !splits && !endsRun {
 		a.summarizeThrough(last)
 	}
 }

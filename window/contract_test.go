@@ -320,7 +320,9 @@ func (r role) json(seq int) string {
 
 // storeSummary stores a summary of so many tokens through a seq.
 func (k *talk) storeSummary(through, tokens uint64) {
-	cmd := state.BeginSummarize(nil, state.AppendHeader{ID: talkID, Count: 1, Through: through, HasIfVersion: true, IfVersion: k.view().Version})
+	start, err := BesideSummary(k.view(), k.history(new(int)))
+	require.NoError(k.t, err)
+	cmd := state.BeginSummarize(nil, state.AppendHeader{ID: talkID, Count: 1, Through: through, Start: start, HasIfVersion: true, IfVersion: k.view().Version})
 	res := k.apply(state.AppendMessage(cmd, k.message(toldSummary, uint32(tokens))))
 	require.Equal(k.t, state.CodeOK, res.Code)
 }

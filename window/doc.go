@@ -15,7 +15,8 @@
 //	since.go     those of them that a caller does not hold yet
 //	intake.go    the facts that a command carries for each message
 //	tools.go     the changes of tools that a summary keeps
-//	import.go    the older messages that an import or a summary brings to the tally
+//	import.go    the older messages that an import brings to the tally
+//	summary.go   those that a summary brings
 //
 // All replicas, a whole fork, an imported export and a restored backup serve the same window.
 // Under the policies budget and manual, contexts with equal messages, summary and settings have the
