@@ -90,7 +90,8 @@ ARCHIVE_PKGS := ./cmd/fastpaca/node ./archive/...
 # These run whole clusters in one process, and have 16 shards in the short tiers.
 FEW_SHARDS := ./cluster ./shard ./cmd/fastpaca/node
 # Every package runs under the race detector unless it is named here, because it only drives other
-# processes or has no concurrency. test-race adds the Go client, and jepsen-short the fault harness.
+# processes or has no concurrency. test-race adds the Go client and the concurrent tests of window,
+# and jepsen-short the fault harness.
 NO_RACE := $(E2E_PKGS) ./jepsen/... ./cmd/lint ./raft ./cluster/place ./cluster/found ./window/... \
   ./shard/state/legacy ./store/body ./store/edit ./feature/markdown ./cmd/fastpaca/transfer/chatfile ./bench/chart ./bench/hist \
   $(addprefix ./internal/,backoff bitfix jsonscan sse utf suite/runner suite/typecheck)
@@ -119,6 +120,7 @@ test-full: $(REPORTER) ## the tests of make test at full size, with 256 shards
 test-race: build $(REPORTER) ## the short tests under the race detector, with those of the archive; needs make test-deps
 	@$(call race-test,$@) -p 3 ./httpd ./feature/gateway ./client/... ./e2e/transport $(call except,$(NO_RACE) $(FEW_SHARDS))
 	@$(call race-test,$@-few) -p 3 -tags fewshards $(FEW_SHARDS)
+	@$(call race-test,$@-window) -run Concurrent ./window
 
 test-e2e: e2e integration test-archive jepsen-short ## all that needs the binary or another program; needs make test-deps and root
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/fastpaca/context-store/cluster/found"
 	"github.com/fastpaca/context-store/cluster/place"
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/stretchr/testify/require"
 )
@@ -49,6 +50,7 @@ func TestDisksAreReplacedWhileTheClusterGrows(t *testing.T) {
 
 // A restart does not make a half-filled node ready, and the others do not wait for it.
 func TestRestartsWhileADiskIsFilled(t *testing.T) {
+	suite.AllShards(t) // 16 arrive at once, so no disk is half filled
 	inFakeTime(t, func(t *testing.T, r *rig) {
 		r.found(nil, "a", "b", "c")
 		r.write("k", 100, "a")

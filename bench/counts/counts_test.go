@@ -59,6 +59,9 @@ var workloads = map[string]workload{
 }
 
 func TestCounts(t *testing.T) {
+	if testing.Short() {
+		t.Skip("the baseline has the counts of the full workloads")
+	}
 	// A collection empties pools, and drops large messages that would then be read again. Pools are
 	// also kept for each processor.
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))

@@ -18,7 +18,7 @@ func main() {
 	case len(args) > 1 && args[0] == "slowest":
 		err = printSlowest(args[1:], os.Stdout)
 	default:
-		err = errors.New("usage: runner skips LIST LOG... | slowest LOG...")
+		err = errors.New("usage: runner {skips LIST | slowest} LOG [LOG ...]")
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
