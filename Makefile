@@ -17,7 +17,7 @@ FUZZTIME ?= 30s
 .DEFAULT_GOAL := help
 .PHONY: help build install dist sdk run clean
 .PHONY: test lint test-full test-race test-e2e test-all test-long test-deps vet-darwin check unit race untimed searches skips slowest
-.PHONY: integration test-archive test-sdk test-model test-browser test-packages e2e sim
+.PHONY: race-most race-few race-window integration test-archive test-sdk test-model test-browser test-packages e2e sim
 .PHONY: sim-long planted jepsen jepsen-long jepsen-short build-faults build-older jepsen-plant perturb upgrade-all
 .PHONY: archive-outage silence proxies bench bench-quick bench-peers fuzz
 # The suites have deadlines, and share bin/.
@@ -117,10 +117,16 @@ vet-darwin:
 test-full: $(REPORTER) ## the tests of make test at full size, with 256 shards
 	@$(STATIC) $(call go-test,$@) -p 4 ./httpd ./feature/gateway $(FEW_SHARDS) $(call except,$(E2E_PKGS))
 
-test-race: build $(REPORTER) ## the short tests under the race detector, with those of the archive; needs make test-deps
+test-race: race-most race-few race-window ## the short tests under the race detector, with those of the archive; needs make test-deps
+
+race-most: build $(REPORTER)
 	@$(call race-test,$@) -p 3 ./httpd ./feature/gateway ./client/... ./e2e/transport $(call except,$(NO_RACE) $(FEW_SHARDS))
-	@$(call race-test,$@-few) -p 3 -tags fewshards $(FEW_SHARDS)
-	@$(call race-test,$@-window) -run Concurrent ./window
+
+race-few: build $(REPORTER)
+	@$(call race-test,$@) -p 3 -tags fewshards $(FEW_SHARDS)
+
+race-window: build $(REPORTER)
+	@$(call race-test,$@) -run Concurrent ./window
 
 test-e2e: e2e integration test-archive jepsen-short ## all that needs the binary or another program; needs make test-deps and root
 

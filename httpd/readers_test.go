@@ -19,6 +19,7 @@ import (
 	"github.com/fastpaca/context-store/feature/mcp"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/quota"
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
 )
@@ -200,6 +201,7 @@ func (g *photoRig) requireRejectedEarly(t *testing.T, all []reader, mostRead int
 }
 
 func TestReadersFollowTheSizeOfTheirResult(t *testing.T) {
+	suite.Sequential(t) // the race detector also adds to the allocations
 	g := newPhotoRig(t, shard.Options{})
 	g.addLabeledChat(`{"token_budget":100000,"policy":"budget"}`)
 	g.evictAll(t)
@@ -230,6 +232,7 @@ func (r reader) copies() int {
 
 // History files have no sizes and keys, so a plan reads the messages that it passes.
 func TestReadersOfHistoryFiles(t *testing.T) {
+	suite.Sequential(t)
 	g := newPhotoRig(t, shard.Options{TailKeep: 1, SpillBytes: 1})
 	g.addLabeledChat(`{"token_budget":100,"policy":{"strategy":"last_n","config":{"limit":1}}}`)
 	g.await(t, func() bool {

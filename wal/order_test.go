@@ -2,6 +2,7 @@ package wal
 
 import (
 	"math/rand/v2"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -129,6 +130,8 @@ func TestNamesAreDurableOneByOne(t *testing.T) {
 				}
 				loose = c.Path
 				changes++
+			case c.Path == endPath(filepath.Dir(c.Path)):
+				// The end marker is named like a spare, but has never been a segment.
 			case c.Op == walfs.OpOpen && !old && loose != "":
 				bad = append(bad, "open of "+c.Path+" right after "+loose)
 			}
