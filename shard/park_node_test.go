@@ -36,6 +36,12 @@ func TestNodeParks(t *testing.T) {
 		require.Equal(t, state.CodeOK, code)
 	}
 	parked(t, n, contexts)
+	// A loop counts its evictions after it has made them, so let each finish its step.
+	for group := range state.Shards {
+		done := make(chan struct{})
+		n.groups[group].loop.box.do(func() { close(done) })
+		<-done
+	}
 	var st Stats
 	n.Stats(&st)
 	require.EqualValues(t, contexts, st.Contexts)
