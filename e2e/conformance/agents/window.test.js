@@ -233,7 +233,7 @@ test('more unsaved items than one request or one list can have', async () => {
     const call = { callId: `c${n}`, name: 'read' };
     input.push({ ...call, type: 'function_call', arguments: '{}' }, { ...call, type: 'function_call_result', output: `R${n}` });
   }
-  assert.match(outline((await session.windowFilter({ modelData: { input } })).input), /^TASK go call .* R5100$/);
+  assert.match(outline((await session.windowFilter({ modelData: { input } })).input), /^TASK PLAN go call .* R5100$/);
 });
 
 test("a shell's shortened output keeps the end of its errors", async () => {
