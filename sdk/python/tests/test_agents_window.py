@@ -254,7 +254,7 @@ class Window(unittest.IsolatedAsyncioTestCase):
             items += [call, {"type": "function_call_output", "call_id": f"c{n}", "output": f"R{n}"}]
         call = SimpleNamespace(model_data=ModelInputData(items, None))
         sent = (await self.session.window_filter(call)).input
-        self.assertRegex(outline(sent), "^TASK go call .* R5099$")
+        self.assertRegex(outline(sent), "^TASK PLAN go call .* R5099$")
 
     async def test_synchronous_filter_keeps_the_summary_and_the_task(self):
         await self.session.add_items([GO])
