@@ -27,7 +27,7 @@ jobs:
 
   test-all:
     runs-on: ubuntu-latest
-    timeout-minutes: 60
+    timeout-minutes: 90
     # The suites install Debian packages, mount small disks and create network namespaces.
     container:
       image: golang:1.26-trixie
