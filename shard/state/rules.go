@@ -31,8 +31,10 @@ const (
 	// RulesForks is state machine version 6. A shard knows which of its ids have no forks
 	// (fork_marks.go).
 	RulesForks = 6
+	// RulesAge is state machine version 7. The filter of a purge may have an age (purge_match.go).
+	RulesAge = 7
 	// NewestRules are the newest that this build knows.
-	NewestRules = RulesForks
+	NewestRules = RulesAge
 )
 
 // Rules returns the rules of the shard. Any goroutine.
