@@ -251,7 +251,7 @@ func TestSystemd(t *testing.T) {
 
 // TestOperations: what the pages for operators name exists.
 func TestOperations(t *testing.T) {
-	night := read(t, "../docs/monitoring.md") + read(t, "../docs/troubleshooting.md")
+	night := read(t, "../docs/monitoring.md") + read(t, "../docs/troubleshooting.md") + read(t, "../docs/log-events.md")
 	text := night
 	for _, page := range []string{"deployment", "kubernetes", "scaling", "upgrades", "recovery"} {
 		text += read(t, "../docs/"+page+".md")

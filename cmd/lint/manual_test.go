@@ -41,10 +41,15 @@ func manual(t *testing.T) map[string]string {
 func anchors(page string) map[string]bool {
 	all := map[string]bool{}
 	for _, m := range pageHeading.FindAllStringSubmatch(pageCode.ReplaceAllString(page, ""), -1) {
-		heading := strings.ToLower(linkedText.ReplaceAllString(m[1], "$1"))
-		all[strings.ReplaceAll(notInAnchor.ReplaceAllString(heading, ""), " ", "-")] = true
+		all[anchorOf(m[1])] = true
 	}
 	return all
+}
+
+// anchorOf returns the anchor of one heading.
+func anchorOf(heading string) string {
+	plain := strings.ToLower(linkedText.ReplaceAllString(heading, "$1"))
+	return strings.ReplaceAll(notInAnchor.ReplaceAllString(plain, ""), " ", "-")
 }
 
 // TestLinksLead wants a file, and a heading where one is named, behind each link between pages.
@@ -77,6 +82,7 @@ func TestLinksLead(t *testing.T) {
 // TestReadmeListsEveryPage keeps the table of pages in docs/README.md complete.
 func TestReadmeListsEveryPage(t *testing.T) {
 	pages := manual(t)
+	delete(pages, "docs/operations.md") // it only forwards the links of old releases
 	table, _, _ := strings.Cut(pages["docs/README.md"], "\n## Tasks\n")
 	for name := range pages {
 		page, inDocs := strings.CutPrefix(name, "docs/")

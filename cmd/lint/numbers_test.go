@@ -33,7 +33,7 @@ func TestNumbersOfDocs(t *testing.T) {
 	known := evaluateConstants(t)
 	maps.Copy(known, readDefaults(t))
 	unnamed := readLimitNames(t)
-	for page, least := range map[string]int{"docs/limits.md": 40, "docs/developing.md": 7} {
+	for page, least := range map[string]int{"docs/limits.md": 40, "docs/deletion.md": 3, "docs/developing.md": 7} {
 		text, err := os.ReadFile("../../" + page)
 		if err != nil {
 			t.Fatal(err)
@@ -65,7 +65,7 @@ func TestNumbersOfDocs(t *testing.T) {
 		}
 	}
 	for limit := range unnamed {
-		t.Errorf("docs/limits.md has no row %q: update testdata/limits.txt", limit)
+		t.Errorf("the manual has no row %q: update testdata/limits.txt", limit)
 	}
 }
 
@@ -89,7 +89,7 @@ func checkNumber(t *testing.T, known map[string][]float64, page, name, text stri
 	}
 }
 
-// readLimitNames returns the names of constants by the first cell of their row in docs/limits.md.
+// readLimitNames returns the names of constants by the first cell of their row in the manual.
 func readLimitNames(t *testing.T) map[string][]string {
 	t.Helper()
 	text, err := os.ReadFile("testdata/limits.txt")

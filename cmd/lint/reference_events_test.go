@@ -1,6 +1,7 @@
 package lint
 
 import (
+	"cmp"
 	"fmt"
 	"go/ast"
 	"go/token"
@@ -100,7 +101,7 @@ func eventsOf(declaration ast.Decl) (events []loggedEvent, complete bool) {
 func TestLogEventsReference(t *testing.T) {
 	fset, sources := serverSources(t)
 	unused := maps.Clone(computedEvents)
-	var rows []string
+	var logged []loggedEvent
 	for _, s := range sources {
 		for _, declaration := range s.file.Decls {
 			name := s.pkg
@@ -118,7 +119,7 @@ func TestLogEventsReference(t *testing.T) {
 			}
 			for _, e := range events {
 				if e.typ != "" && e.text != "" {
-					rows = append(rows, fmt.Sprintf("| `%s` | %s | %s |", e.typ, e.level, e.text))
+					logged = append(logged, e)
 				}
 			}
 		}
@@ -126,6 +127,48 @@ func TestLogEventsReference(t *testing.T) {
 	for name := range unused {
 		t.Errorf("remove %q from computedEvents", name)
 	}
+	checkGenerated(t, "docs/log-events.md", eventTable(t, logged))
+}
+
+// advice says when and how an operator should react to a type of event.
+type advice struct{ urgency, remedy string }
+
+// urgencies are those that docs/log-events.md explains.
+var urgencies = []string{"now", "soon", "if repeated"}
+
+// readAdvice returns the advice by type of event.
+func readAdvice(t *testing.T) map[string]advice {
+	all := map[string]advice{}
+	for _, line := range dataLines(t, "events.txt") {
+		types, rest, _ := strings.Cut(line, " | ")
+		urgency, remedy, _ := strings.Cut(rest, " | ")
+		for typ := range strings.FieldsSeq(types) {
+			all[typ] = advice{urgency, remedy}
+		}
+	}
+	return all
+}
+
+// eventTable returns the lines of the reference. It requires advice for exactly these events.
+func eventTable(t *testing.T, events []loggedEvent) []string {
+	adviceFor := readAdvice(t)
+	unused := maps.Clone(adviceFor)
+	var rows []string
+	for _, e := range events {
+		a := adviceFor[e.typ]
+		delete(unused, e.typ)
+		// Many messages end with their remedy: "node.json could not be written; check its disk".
+		meaning, ownRemedy, _ := strings.Cut(e.text, "; ")
+		remedy := cmp.Or(a.remedy, ownRemedy)
+		if !slices.Contains(urgencies, a.urgency) || remedy == "" {
+			t.Errorf("give %s a remedy and one of the urgencies %q in testdata/events.txt", e.typ, urgencies)
+		}
+		rows = append(rows, fmt.Sprintf("| `%s` | %s | %s | %s | %s |", e.typ, e.level, a.urgency, meaning, remedy))
+	}
+	for typ := range unused {
+		t.Errorf("remove %s from testdata/events.txt", typ)
+	}
 	slices.Sort(rows)
-	checkGenerated(t, "docs/log-events.md", append([]string{"", "| `type` | `level` | meaning |", "| --- | --- | --- |"}, slices.Compact(rows)...))
+	head := []string{"", "| `type` | `level` | urgency | meaning | remedy |", "| --- | --- | --- | --- | --- |"}
+	return append(head, slices.Compact(rows)...)
 }
