@@ -126,6 +126,17 @@
 // Small messages are no bodies: their facts are not much smaller than they are. So state.neededFrom still
 // says how far back a context keeps facts and small messages, and the rest moves to history/.
 //
+// # Limits of the memory accounting
+//
+// The memory limit is checked once a tick, so the writes between two ticks can exceed it. Some
+// requests also read more than they return:
+//
+//   - A node's first window of an agent's run reads each step that the budget could hold, before the
+//     request takes room.
+//   - Messages in history/ or the archive have no index of ids and sizes. The first request that names
+//     a message by its id reads them once, and a page reads those that it passes.
+//   - A feed's event loads the messages of an idle context that was cut to its budget.
+//
 // # Purges
 //
 // Releases before state machine version 3 do not know the erase journal of the WAL. Until the

@@ -48,6 +48,10 @@
 // its calls and its output are one step, and without the program a call loses its caller. An item of
 // Responses loses its id if its reasoning is gone.
 //
+// The settings for tool results leave alone the results inside a provider's own reply, and the
+// definitions that a tool search has found. A shell's result keeps its exit code. The screenshot in a
+// computer_call_output becomes a blank image, since OpenAI accepts no text there.
+//
 // A compaction gets no copy of the changes of tools if it is empty or changes the tools itself.
 //
 // In responses, anthropic and bedrock, changes of tools count toward over_budget and
