@@ -180,6 +180,7 @@ searches: ## property tests with more seeds than make test-full
 	$(SEARCH) ./feature/gateway -run '^Test(Differential|RolesAlternate|OneBadTurn.*)$$' -seeds 5 -seam-seeds 300 -accident-seeds 3000
 	$(SEARCH) ./window -run '^TestContract$$' -seeds 42
 	$(SEARCH) ./httpd -run '^TestPurgesFollowMoves$$' -move-seeds 2000
+	$(SEARCH) -tags fewshards ./archive -run '^TestIdleChatsAreNotRead$$' -quiet-for 1h
 	FASTPACA_TEST_ALL=1 TASK_STEPS=300 $(SEARCH) ./e2e/conformance -run '^Test(SameAsOwnMemory|AITask)$$' -differential-seeds 100
 
 sim: ## whole clusters in one goroutine each, 100 seeds; a failing one prints the line that replays it

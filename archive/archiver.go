@@ -18,6 +18,9 @@ type Backlog struct {
 	Last     uint64 // newest seq; equal to Archived where nothing waits
 	Tail     uint64 // messages in memory
 	Tokens   uint64 // of the window
+	// Idle says that the context is on disk only. Context is then its plain id, and of the seqs only
+	// Last - Archived is known. Source.Load gives the rest.
+	Idle bool
 }
 
 // Source is the shards of this node as the archiver sees them. What it shows is committed, so that it may be stored even
@@ -26,9 +29,11 @@ type Backlog struct {
 type Source interface {
 	// Waiting is a cheap guess of how many rows have come since the last Scan.
 	Waiting() int
-	// Scan calls f for every context that this node leads and that has rows to store, and, if all is true, for the others,
-	// too. b is valid during the call.
+	// Scan calls f for every context that this node leads and that has rows to store, and, if all is true, for the others
+	// in memory, too. It reads nothing from disk. b is valid during the call.
 	Scan(all bool, f func(b *Backlog))
+	// Load reads a context that Scan found idle. ok is false if it cannot be archived now.
+	Load(id string) (b Backlog, ok bool)
 	// Read appends the rows of a context from seq from on, as many as fit the page, at least one. The messages belong to the
 	// Source and stay as they are for as long as somebody holds them. None: this node does not lead the context any more, or
 	// does not hold from any more.
@@ -105,9 +110,11 @@ type Archiver struct {
 	stuck    map[string]time.Time // contexts that are left out, until when
 	todo     []candidate          // what the last scan found and no batch has had yet
 	left     bool                 // it found more than todo has room for, or a batch was given up in part
+	failed   bool                 // the last batch has
 	fullScan time.Time            // when the last one was
 
-	scannedAt time.Time     // when the last scan for todo ended
+	todoAt    time.Time     // when todo was found
+	scannedAt time.Time     // when the last scan ended
 	scanTook  time.Duration // and how long it took
 	backlog   uint64        // the rows that were waiting at the last scan
 
@@ -235,8 +242,10 @@ func (a *Archiver) prepare(ctx context.Context) bool {
 }
 
 // backoff grows by powers of two and is anything from half of that to all of it, so that nodes do not come back together.
+// Each retry scans, so it is at least scanPause.
 func (a *Archiver) backoff(failures int) time.Duration {
-	return backoff.Jitter(backoff.Delay(backoffMin, backoffMax, failures), a.cfg.Rand())
+	wait := backoff.Jitter(backoff.Delay(backoffMin, backoffMax, failures), a.cfg.Rand())
+	return max(wait, a.scanPause())
 }
 
 // Flush stores one batch and acknowledges it. more says that there is more to do at once. After an error the same is
@@ -246,11 +255,13 @@ func (a *Archiver) Flush(ctx context.Context) (more bool, err error) {
 	defer a.cfg.Source.BeginSending()()
 	more, unaudited := a.audit(ctx, start)
 	b := a.gather(start)
+	a.failed = false
 	if len(b.runs) == 0 {
 		return more && !a.auditing.resending, unaudited // not at once again what cannot be read
 	}
 	defer func() {
 		if err != nil {
+			a.failed = true
 			a.todo = nil // what is in it may have been done by somebody else until it works again
 			a.auditing.again = a.auditing.resending
 		}
@@ -323,7 +334,7 @@ func (a *Archiver) put(ctx context.Context, rows []Row, after []Tip) (inserted i
 		defer close(done)
 		inserted, err = a.cfg.Store.Put(ctx, rows, after...)
 	}()
-	tick := a.cfg.Tick(lookEvery)
+	tick := a.cfg.Tick(max(lookEvery, a.scanPause()))
 	for {
 		select {
 		case <-done:

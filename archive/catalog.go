@@ -3,8 +3,7 @@ package archive
 import (
 	"bytes"
 	"context"
-	"encoding/binary"
-	"hash/maphash"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -39,16 +38,18 @@ type ContextStore interface {
 	MigrateContexts(ctx context.Context) error
 	// PutContexts adds or replaces rows. An older state never replaces a newer one.
 	PutContexts(ctx context.Context, rows []ContextRow) error
+	// OutdatedContexts returns the indexes of the rows that the table lacks, or has with another status,
+	// UpdatedMs, LastSeq or TTL. It reaches the table even without rows.
+	OutdatedContexts(ctx context.Context, rows []ContextRow) ([]int, error)
 }
 
 // CatalogNode is what a Catalog needs of a shard.Node.
 type CatalogNode interface {
 	Leads(group uint32) bool
-	Applied(group uint32) uint64
-	EachContext(group uint32, f func(place int, c *state.Context))
-	List(group, from uint32, limit int, dst []*state.Context) (_ []*state.Context, more bool, code state.Code)
+	State(shard uint32) *state.Machine
+	Index(shard uint32) ([]state.IndexEntry, state.Code)
+	Header(shard, place uint32) (*state.Context, state.Code)
 	BeginSending() (end func())
-	ArchiveHasPurged(id string) bool
 }
 
 // CatalogConfig is what a Catalog is made of.
@@ -61,9 +62,6 @@ type CatalogConfig struct {
 }
 
 const (
-	// sweepEvery is how often contexts that are on disk only are read, too: one may have gone there
-	// between its last change and the next look.
-	sweepEvery = time.Hour
 	// catalogRows bounds one PutContexts, which also ends with the row that reaches catalogBytes of
 	// metadata.
 	catalogRows, catalogBytes = 500, 4 << 20
@@ -73,26 +71,29 @@ const (
 
 // Catalog keeps the table of contexts up to date with the shards that this node leads. It is apart
 // from the Archiver, so that nothing that is wrong with the table keeps messages from the archive.
+//
+// A new leader compares the index of its shard with the table, and then follows the changes. So it reads
+// the record of an idle context only to write its row.
 type Catalog struct {
 	cfg    CatalogConfig
-	seed   maphash.Seed
+	failed bool // the last update has
 	shards [state.Shards]cataloged
 	forget atomic.Bool // the table may lack rows that shards tells of
 }
 
-// Forget has the next update write all rows, since the store has lost some. Any goroutine.
+// Forget has the next update compare all rows, since the store has lost some. Any goroutine.
 func (c *Catalog) Forget() { c.forget.Store(true) }
 
 // cataloged is what the table has of a shard, as far as this node knows.
 type cataloged struct {
-	applied uint64 // index up to which contexts in memory were looked at
-	swept   uint64 // and those on disk
-	sweptAt time.Time
-	prints  []uint64 // of each context's row, by place; 0: unknown
+	compared bool     // with the table; otherwise the other fields are empty
+	hasTTL   bool     // listsTTL at that time
+	through  uint64   // the changes up to this entry of the log are in the table, or in pending
+	pending  []uint32 // places of the contexts whose rows have to be written
 }
 
 // NewCatalog returns a Catalog that does nothing until Run or Update.
-func NewCatalog(cfg CatalogConfig) *Catalog { return &Catalog{cfg: cfg, seed: maphash.MakeSeed()} }
+func NewCatalog(cfg CatalogConfig) *Catalog { return &Catalog{cfg: cfg} }
 
 // Run updates the table until ctx is done.
 func (c *Catalog) Run(ctx context.Context) {
@@ -105,7 +106,7 @@ func (c *Catalog) Run(ctx context.Context) {
 			ready = err == nil
 		}
 		if err == nil {
-			err = c.Update(ctx, began)
+			err = c.Update(ctx)
 		}
 		wait := max(c.cfg.Interval, min(scanShare*time.Since(began), catalogPause))
 		// The archiver's log lines tell of a store that is away. Whoever wants no such table should
@@ -130,150 +131,194 @@ func (c *Catalog) Run(ctx context.Context) {
 
 // Update stores the contexts that have changed since the last call. The shards share their batches,
 // since each one is a commit.
-func (c *Catalog) Update(ctx context.Context, now time.Time) error {
-	defer c.cfg.Node.BeginSending()()
+func (c *Catalog) Update(ctx context.Context) error {
+	if c.failed {
+		// Nothing is read for a table that is still unreachable.
+		if _, err := c.cfg.Store.OutdatedContexts(ctx, nil); err != nil {
+			return err
+		}
+	}
 	if c.forget.CompareAndSwap(true, false) {
 		clear(c.shards[:])
 	}
-	b := catalogBatch{catalog: c}
-	seen := map[*cataloged]uint64{} // what applied becomes once b is stored
-	for g := range c.shards {
+	err := c.updateShards(ctx)
+	c.failed = err != nil
+	return err
+}
+
+func (c *Catalog) updateShards(ctx context.Context) error {
+	defer c.cfg.Node.BeginSending()()
+	var b catalogBatch
+	defer b.giveBack()
+	for shard := range uint32(state.Shards) {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		group, s := uint32(g), &c.shards[g]
-		applied := c.cfg.Node.Applied(group) // before the contexts: later changes count as not seen
-		if !c.cfg.Node.Leads(group) {
-			*s = cataloged{}
+		if !c.cfg.Node.Leads(shard) {
+			c.shards[shard] = cataloged{}
 			continue
 		}
-		var err error
-		switch {
-		case s.sweptAt.IsZero(), applied != s.swept && now.Sub(s.sweptAt) >= sweepEvery:
-			var whole bool
-			if whole, err = c.sweep(ctx, group); whole {
-				s.swept, s.sweptAt, s.applied = applied, now, applied
-			}
-		case applied != s.applied:
-			b.shard, seen[s] = s, applied
-			c.cfg.Node.EachContext(group, b.add)
-			if len(b.rows) >= catalogRows {
-				err = b.put(ctx)
-			}
+		if err := c.findChanges(ctx, shard); err != nil {
+			return err
 		}
-		if err != nil {
+		if err := c.writePending(ctx, shard, &b); err != nil {
 			return err
 		}
 	}
-	if err := b.put(ctx); err != nil {
-		return err
+	return b.put(ctx, c.cfg.Store)
+}
+
+// findChanges brings the pending contexts of a shard up to date.
+func (c *Catalog) findChanges(ctx context.Context, shard uint32) error {
+	s, m := &c.shards[shard], c.cfg.Node.State(shard)
+	newest := m.Newest() // before the contexts: later changes count as not seen
+	hasTTL := listsTTL(m.Rules())
+	if s.compared && s.hasTTL == hasTTL && s.through <= newest {
+		if s.through < newest {
+			s.pending = append(s.pending, m.ChangedAfter(s.through)...)
+			slices.Sort(s.pending)
+			s.pending = slices.Compact(s.pending)
+			s.through = newest
+		}
+		return nil
 	}
-	for s, applied := range seen {
-		s.applied = applied
+	*s = cataloged{}
+	entries, code := c.cfg.Node.Index(shard)
+	if code != state.CodeOK {
+		return nil // the state was replaced: the next update has it
+	}
+	pending, err := c.outdated(ctx, entries, hasTTL)
+	if err == nil {
+		*s = cataloged{compared: true, hasTTL: hasTTL, through: newest, pending: pending}
+	}
+	return err
+}
+
+// outdated returns the places of the entries whose rows have to be written. The index has no metadata,
+// but a change of them moves UpdatedMs.
+func (c *Catalog) outdated(ctx context.Context, entries []state.IndexEntry, hasTTL bool) (places []uint32, err error) {
+	var idle []*state.IndexEntry
+	for i := range entries {
+		if e := &entries[i]; e.Idle {
+			idle = append(idle, e)
+		} else {
+			// It costs no read, and the previous leader may have seen only one of two changes in a millisecond.
+			places = append(places, e.Place)
+		}
+	}
+	for part := range slices.Chunk(idle, catalogRows) {
+		rows := make([]ContextRow, len(part))
+		for i, e := range part {
+			rows[i] = ContextRow{
+				ID: e.ID, Status: statusOf(e.Tombstoned), UpdatedMs: e.UpdatedMs, LastSeq: e.Last,
+				HasTTL: hasTTL, TTLSeconds: e.TTLSeconds,
+			}
+		}
+		found, err := c.cfg.Store.OutdatedContexts(ctx, rows)
+		if err != nil {
+			return nil, err
+		}
+		for _, i := range found {
+			places = append(places, part[i].Place)
+		}
+	}
+	return places, nil
+}
+
+// writePending moves the pending contexts of a shard to b, which it stores whenever that is full.
+func (c *Catalog) writePending(ctx context.Context, shard uint32, b *catalogBatch) error {
+	s := &c.shards[shard]
+	places := s.pending
+	s.pending = nil
+	for i, place := range places {
+		row, later := c.readRow(shard, place)
+		if later {
+			s.pending = append(s.pending, place)
+		} else if row != nil {
+			b.add(row, rowOrigin{s, place})
+		}
+		if len(b.rows) < catalogRows && b.bytes < catalogBytes {
+			continue
+		}
+		if err := b.put(ctx, c.cfg.Store); err != nil {
+			s.pending = append(s.pending, places[i+1:]...)
+			return err
+		}
 	}
 	return nil
 }
 
-// sweep looks at all contexts of a shard. whole is false where the shard has another leader by now.
-func (c *Catalog) sweep(ctx context.Context, group uint32) (whole bool, err error) {
-	var list []*state.Context
-	for from := uint32(0); ; {
-		var more bool
-		var code state.Code
-		list, more, code = c.cfg.Node.List(group, from, catalogRows, list[:0])
-		if code != state.CodeOK {
-			return false, ctx.Err()
-		}
-		b := catalogBatch{catalog: c, shard: &c.shards[group]}
-		for _, c := range list {
-			from = c.Place() + 1
-			b.add(int(c.Place()), c)
-		}
-		if err := b.put(ctx); err != nil || !more {
-			return err == nil, err
-		}
+// readRow returns the row of a context, or nil. later says that the next update should try again.
+func (c *Catalog) readRow(shard, place uint32) (_ *ContextRow, later bool) {
+	m := c.cfg.Node.State(shard)
+	if m.AwaitsArchive(place) {
+		return nil, true // the archiver is going to load it, and one read serves both
 	}
-}
-
-// catalogBatch is rows that the table lacks.
-type catalogBatch struct {
-	catalog *Catalog
-	shard   *cataloged // whose contexts add gets
-	view    state.View
-	rows    []ContextRow
-	prints  []rowPrint // one for each row
-}
-
-// rowPrint is an element of cataloged.prints, to be set when its row is stored.
-type rowPrint struct {
-	shard *cataloged
-	place int
-	print uint64
-}
-
-func (b *catalogBatch) add(place int, c *state.Context) {
-	if c.Corrupt() {
-		return // its row is better than its stand-in
+	header, code := c.cfg.Node.Header(shard, place)
+	if code != state.CodeOK {
+		return nil, true
 	}
-	v := &b.view
-	c.View(v)
-	defer v.Reset()
-	for place >= len(b.shard.prints) {
-		b.shard.prints = append(b.shard.prints, 0)
+	if header == nil || header.Corrupt() {
+		return nil, false // it was purged, or its row is better than its stand-in
 	}
-	mark := b.catalog.fingerprint(v)
-	if b.shard.prints[place] == mark || v.Ext.Born != 0 && b.catalog.cfg.Node.ArchiveHasPurged(c.ID()) {
-		return
+	var v state.View
+	header.View(&v)
+	if awaitsPurge(m, &v) {
+		return nil, true
 	}
-	status := "active"
-	if v.Ext.Tombstoned {
-		status = "tombstoned"
-	}
-	b.prints = append(b.prints, rowPrint{b.shard, place, mark})
-	b.rows = append(b.rows, ContextRow{
-		ID: c.ID(), Metadata: bytes.Clone(v.Ext.Metadata), Status: status, // c must not be kept
+	return &ContextRow{
+		ID: v.ID(), Metadata: bytes.Clone(v.Ext.Metadata), Status: statusOf(v.Ext.Tombstoned),
 		CreatedMs: v.CreatedMs(), UpdatedMs: v.UpdatedMs, LastSeq: v.Last,
-		HasTTL: listsTTL(v), TTLSeconds: v.Ext.TTLSeconds,
-	})
+		HasTTL: listsTTL(v.Rules()), TTLSeconds: v.Ext.TTLSeconds,
+	}, false
+}
+
+// statusOf returns ContextRow.Status.
+func statusOf(tombstoned bool) string {
+	if tombstoned {
+		return "tombstoned"
+	}
+	return "active"
 }
 
 // listsTTL reports whether rows may have the TTL. While an older node may lead the shard, it would
 // update a row and leave an outdated TTL in it.
-func listsTTL(v *state.View) bool { return v.Rules() >= state.RulesTally }
+func listsTTL(rules uint32) bool { return rules >= state.RulesTally }
 
-// fingerprint returns a hash of all that may change in a row.
-func (c *Catalog) fingerprint(v *state.View) uint64 {
-	var h maphash.Hash
-	h.SetSeed(c.seed)
-	_, _ = h.Write(v.Ext.Metadata) // never fails
-	var rest [25]byte
-	binary.LittleEndian.PutUint64(rest[:], v.Last)
-	binary.LittleEndian.PutUint64(rest[8:], uint64(v.UpdatedMs))
-	if v.Ext.Tombstoned {
-		rest[16] = 1
-	}
-	if listsTTL(v) {
-		binary.LittleEndian.PutUint64(rest[17:], v.Ext.TTLSeconds+1)
-	}
-	_, _ = h.Write(rest[:])
-	return h.Sum64() | 1
+// catalogBatch is rows that the table lacks.
+type catalogBatch struct {
+	rows    []ContextRow
+	origins []rowOrigin // one for each row
+	bytes   int         // of metadata
+}
+
+// rowOrigin names the context of a row.
+type rowOrigin struct {
+	shard *cataloged
+	place uint32
+}
+
+func (b *catalogBatch) add(row *ContextRow, origin rowOrigin) {
+	b.rows = append(b.rows, *row)
+	b.origins = append(b.origins, origin)
+	b.bytes += len(row.Metadata)
 }
 
 // put stores the rows, and empties b.
-func (b *catalogBatch) put(ctx context.Context) error {
-	for from := 0; from < len(b.rows); {
-		to, size := from, 0
-		for ; to < len(b.rows) && to-from < catalogRows && size < catalogBytes; to++ {
-			size += len(b.rows[to].Metadata)
-		}
-		if err := b.catalog.cfg.Store.PutContexts(ctx, b.rows[from:to]); err != nil {
-			return err
-		}
-		for _, p := range b.prints[from:to] {
-			p.shard.prints[p.place] = p.print
-		}
-		from = to
+func (b *catalogBatch) put(ctx context.Context, store ContextStore) error {
+	if len(b.rows) == 0 {
+		return nil
 	}
-	b.rows, b.prints = nil, nil
+	if err := store.PutContexts(ctx, b.rows); err != nil {
+		return err
+	}
+	*b = catalogBatch{}
 	return nil
+}
+
+// giveBack makes the rows that were not stored pending again.
+func (b *catalogBatch) giveBack() {
+	for _, o := range b.origins {
+		o.shard.pending = append(o.shard.pending, o.place)
+	}
 }

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
@@ -55,11 +54,6 @@ func say(t *testing.T, n *shard.Node, id string, count int) {
 	})
 }
 
-// parked is a node whose contexts are on disk only.
-type parked struct{ *shard.Node }
-
-func (parked) EachContext(uint32, func(int, *state.Context)) {}
-
 // TestCatalog: an analyst can group messages by what contexts have in their metadata, which follows
 // changes that come without a message.
 func TestCatalog(t *testing.T) {
@@ -86,10 +80,10 @@ func TestCatalog(t *testing.T) {
 	catalog := func(n archive.CatalogNode) *archive.Catalog {
 		return archive.NewCatalog(archive.CatalogConfig{Store: store, Node: n})
 	}
-	first, now := catalog(n), time.Now()
+	first := catalog(n)
 	check := func(c *archive.Catalog, sql string, want ...string) {
 		t.Helper()
-		if err := c.Update(ctx, now); err != nil {
+		if err := c.Update(ctx); err != nil {
 			t.Fatal(err)
 		}
 		if got := query(t, db, sql); !slices.Equal(got, want) {
@@ -111,14 +105,21 @@ func TestCatalog(t *testing.T) {
 		t.Fatal(err)
 	}
 	check(first, projects, after...) // an older state has not replaced the newer one
-	const d = "SELECT metadata ->> 'x' FROM fastpaca_contexts WHERE id = 'd'"
-	describe(t, n, "d", `{"x":1}`)
-	disk := catalog(parked{n})
-	check(disk, d, "1")
-	describe(t, n, "d", `{"x":2}`)
-	check(disk, d, "1")
-	now = now.Add(time.Hour)
-	check(disk, d, "2")
+
+	// A row is outdated if it differs in anything that the index has.
+	row := archive.ContextRow{ID: `d"é`, Status: "active", UpdatedMs: 1_760_000_000_123, LastSeq: 2, HasTTL: true}
+	require.NoError(t, store.PutContexts(ctx, []archive.ContextRow{row}))
+	rows := slices.Repeat([]archive.ContextRow{row}, 6)
+	rows[0].ID = "new"
+	rows[2].Status = "tombstoned"
+	rows[3].UpdatedMs++
+	rows[4].LastSeq++
+	rows[5].TTLSeconds++
+	outdated, err := store.OutdatedContexts(ctx, rows)
+	require.NoError(t, err)
+	require.Equal(t, []int{0, 2, 3, 4, 5}, outdated)
+	_, err = store.OutdatedContexts(ctx, nil)
+	require.NoError(t, err)
 
 	// Released servers stop archiving where they find a higher version.
 	check(first, "SELECT max(version) FROM fastpaca_schema", "1")
@@ -176,20 +177,24 @@ func (c *countedTable) PutContexts(_ context.Context, rows []archive.ContextRow)
 	return nil
 }
 
+func (c *countedTable) OutdatedContexts(context.Context, []archive.ContextRow) ([]int, error) {
+	return nil, nil
+}
+
 func TestShardsShareTheBatchesOfTheCatalog(t *testing.T) {
 	n := openNode(t, t.TempDir())
 	defer n.Close()
 	table := &countedTable{}
 	c := archive.NewCatalog(archive.CatalogConfig{Store: table, Node: n})
-	require.NoError(t, c.Update(t.Context(), time.Now()))
+	require.NoError(t, c.Update(t.Context()))
 	for i := range 40 {
 		describe(t, n, fmt.Sprint("chat-", i), `{}`)
 	}
 	table.down = true
-	require.ErrorIs(t, c.Update(t.Context(), time.Now()), archive.ErrUnavailable)
+	require.ErrorIs(t, c.Update(t.Context()), archive.ErrUnavailable)
 	table.down = false
 	for range 2 {
-		require.NoError(t, c.Update(t.Context(), time.Now()))
+		require.NoError(t, c.Update(t.Context()))
 		require.Equal(t, countedTable{batches: 1, rows: 40}, *table)
 	}
 }

@@ -23,8 +23,9 @@
 //
 // # Cost
 //
-// Scanning for new messages uses at most 5% of a core, or 7% per million contexts if that is more.
-// It can exceed 5% while the archive is down and over 100,000 idle contexts wait for it.
-// Checking for lost messages uses 1%, and archiving a row 20 µs. The backlog in the metrics is at
-// most 5 s old. The series of tail sizes and window tokens are updated every 30 s.
+// The record of an idle context is read only to archive it. Scans for new messages walk the index in
+// memory, and use about 5% of a core at most. Checking for lost messages reads the stubs in the
+// snapshots and uses 1%, and archiving a row takes 20 µs. The backlog in the metrics is 5 s old, or up
+// to 30 s with millions of waiting contexts. The series of tail sizes and window tokens cover the
+// contexts in memory, and are updated every 30 s.
 package archive

@@ -67,6 +67,7 @@ type candidate struct {
 	last     uint64
 	acked    uint64 // archived_seq; above archived where the store has lost rows
 	gone     uint64 // rows up to here are neither in the store nor on the nodes; 0: none are known
+	idle     bool   // as in Backlog
 }
 
 // scanBatches is for how many batches one scan finds candidates at most. A scan looks at every context of the shards that have
@@ -78,8 +79,11 @@ const scanBatches = 16
 // with a million busy contexts spends a twentieth of a core on them, and flushes somewhat more rows at a time.
 const scanShare = 20
 
-// scanDue says whether it is time for another scan because rows have come; after Config.Interval it always is.
-func (a *Archiver) scanDue(now time.Time) bool { return now.Sub(a.scannedAt) >= scanShare*a.scanTook }
+// scanPause is how long after a scan the next one should wait. Its bound is for a scan during which the process was frozen.
+func (a *Archiver) scanPause() time.Duration { return min(scanShare*a.scanTook, fullScanEvery) }
+
+// scanDue reports whether scanShare allows another scan.
+func (a *Archiver) scanDue(now time.Time) bool { return now.Sub(a.scannedAt) >= a.scanPause() }
 
 // calmBatches is the backlog, in full batches, up to which the archive keeps up.
 const calmBatches = 2
@@ -87,7 +91,7 @@ const calmBatches = 2
 // keepsUp reports whether the rows of the last scan have time to yield to requests. They may do so
 // for half of the interval, and the others follow at full speed.
 func (a *Archiver) keepsUp(now time.Time) bool {
-	return a.backlog <= uint64(calmBatches*a.cfg.BatchRows) && now.Sub(a.scannedAt) < a.cfg.Interval/2 && !a.auditing.resending
+	return a.backlog <= uint64(calmBatches*a.cfg.BatchRows) && now.Sub(a.todoAt) < a.cfg.Interval/2 && !a.auditing.resending
 }
 
 // candidates are the rest of the last scan, while it is fresh, or those of a new one.
@@ -95,10 +99,10 @@ func (a *Archiver) candidates(now time.Time) []candidate {
 	if a.auditing.resending && len(a.todo) > 0 {
 		return a.todo
 	}
-	if len(a.todo) == 0 || now.Sub(a.scannedAt) > a.cfg.Interval {
-		a.todo, a.left = a.scan(now)
-		a.scannedAt = a.cfg.Now()
-		a.scanTook = a.scannedAt.Sub(now)
+	stale := now.Sub(a.todoAt) > max(a.cfg.Interval, a.scanPause())
+	if len(a.todo) == 0 || stale {
+		a.todo, a.left = a.scan(a.cfg.Now())
+		a.todoAt = a.scannedAt
 	}
 	return a.todo
 }
@@ -109,11 +113,15 @@ func (a *Archiver) candidates(now time.Time) []candidate {
 func (a *Archiver) scan(now time.Time) (found []candidate, cut bool) {
 	var (
 		behind, before []candidate // the cursor
+		probe          []candidate // for a retry, if no context in memory waits
 		rows, contexts uint64
 	)
+	stuckIDs := map[string]bool{} // an idle context shows no birth
 	for id, until := range a.stuck {
 		if now.After(until) {
 			delete(a.stuck, id)
+		} else {
+			stuckIDs[ContextID(id)] = true
 		}
 	}
 	all := now.Sub(a.fullScan) >= fullScanEvery
@@ -129,23 +137,40 @@ func (a *Archiver) scan(now time.Time) (found []candidate, cut bool) {
 		rows += b.Last - b.Archived
 		contexts++
 		if len(a.stuck) > 0 {
-			if _, stuck := a.stuck[b.Context]; stuck {
+			if _, stuck := a.stuck[b.Context]; stuck || b.Idle && stuckIDs[b.Context] {
 				return
 			}
+		}
+		if b.Idle && a.failed {
+			// Each retry would load another batch, and an outage would read the whole store again and again.
+			cut = true
+			if probe == nil {
+				probe = []candidate{candidateOf(b)}
+			}
+			return
 		}
 		list := &before
 		if b.Order > a.cursor {
 			list = &behind
 		}
 		if len(*list) < scanBatches*a.cfg.BatchRows {
-			*list = append(*list, candidate{id: b.Context, order: b.Order, archived: b.Archived, last: b.Last, acked: b.Archived})
+			*list = append(*list, candidateOf(b))
 		} else {
 			cut = true
 		}
 	})
 	a.backlog = rows
 	a.stats.scanned(rows, contexts, len(a.stuck), tops)
+	a.scannedAt = a.cfg.Now()
+	a.scanTook = a.scannedAt.Sub(now)
+	if len(behind)+len(before) == 0 {
+		return probe, cut
+	}
 	return append(behind, before...), cut
+}
+
+func candidateOf(b *Backlog) candidate {
+	return candidate{id: b.Context, order: b.Order, archived: b.Archived, last: b.Last, acked: b.Archived, idle: b.Idle}
 }
 
 // gather fills a batch: of each candidate all that it has, as far as there is room. So every context gets its turn, a
@@ -165,6 +190,13 @@ func (a *Archiver) gather(now time.Time) *batch {
 			break
 		}
 		used++
+		if c.idle {
+			loaded, ok := a.cfg.Source.Load(c.id)
+			if !ok {
+				continue
+			}
+			c = candidateOf(&loaded)
+		}
 		at := len(out.rows)
 		out.rows = a.cfg.Source.Read(c.id, c.archived+1, room, out.rows)
 		got := out.rows[at:]

@@ -16,22 +16,20 @@ import (
 type Node interface {
 	Leads(group uint32) bool
 	Applied(group uint32) uint64
-	EachContext(group uint32, f func(place int, c *state.Context))
+	State(shard uint32) *state.Machine
 	Replica(id []byte) (*state.Context, state.Code)
 	AppendHistory(dst []byte, id []byte, from, to uint64, maxBytes int) (_ []byte, next uint64, err error)
 	Do(group uint32, r *shard.Request)
-	Contexts(shard, from uint32, dst []*state.Context) (_ []*state.Context, more bool, code state.Code)
+	Index(shard uint32) ([]state.IndexEntry, state.Code)
 	Kept(id []byte, seq uint64) (first uint64, err error)
 	Trimmed() uint64
 	BeginSending() (end func())
-	ArchiveHasPurged(id string) bool
 }
 
 // ShardSource is the shards of a node as a Source.
 //
-// A scan looks at every context of the shards that this node leads, some 50 ns each, but skips shards in which nothing
-// has been applied since a scan that found nothing there. An idle node costs nothing; one with a million contexts of which
-// a few are active in every shard spends 50 ms on each scan.
+// A scan walks the index in memory of the shards that this node leads. It skips shards in which nothing has been
+// applied since a scan that found nothing there. Only Load and Read read the record of an idle context.
 type ShardSource struct {
 	node Node
 	keep uint64
@@ -72,6 +70,7 @@ func (s *ShardSource) Waiting() int {
 func (s *ShardSource) Scan(all bool, f func(b *Backlog)) {
 	v := &s.view
 	defer v.Reset()
+	var b Backlog
 	for g := range s.seen {
 		group, last := uint32(g), &s.seen[g]
 		applied := s.node.Applied(group) // before the contexts: what is applied meanwhile counts as not seen
@@ -83,22 +82,57 @@ func (s *ShardSource) Scan(all bool, f func(b *Backlog)) {
 			continue
 		}
 		*last = seen{applied: applied, clean: true, led: true}
-		s.node.EachContext(group, func(place int, c *state.Context) {
+		m := s.node.State(group)
+		active := func(c *state.Context) {
 			c.View(v)
 			if v.Last > v.Archived {
 				last.clean = false
 			} else if !all {
 				return
 			}
-			if v.Ext.Born != 0 && s.node.ArchiveHasPurged(c.ID()) {
-				return
+			if !awaitsPurge(m, v) {
+				b = backlogOf(group, v)
+				f(&b)
 			}
-			f(&Backlog{
-				Context: v.HistoryID(), Order: order(group, place),
-				Archived: v.Archived, Last: v.Last, Tail: v.Last + 1 - v.First, Tokens: v.Used,
-			})
-		})
+		}
+		purging := m.LeftInArchive() > 0
+		idle := func(place uint32, id string, unarchived uint64) {
+			last.clean = false
+			if !purging || !m.ArchiveHasPurged(id) {
+				b = Backlog{Context: id, Order: order(group, place), Last: unarchived, Idle: true}
+				f(&b)
+			}
+		}
+		m.EachToArchive(active, idle)
 	}
+}
+
+// awaitsPurge reports whether the archive must first delete an earlier context with the id of v.
+func awaitsPurge(m *state.Machine, v *state.View) bool {
+	return v.Ext.Born != 0 && m.ArchiveHasPurged(v.ID())
+}
+
+func backlogOf(shard uint32, v *state.View) Backlog {
+	return Backlog{
+		Context: v.HistoryID(), Order: order(shard, v.Context().Place()),
+		Archived: v.Archived, Last: v.Last, Tail: v.Last + 1 - v.First, Tokens: v.Used,
+	}
+}
+
+// Load implements Source. The context stays in memory, where Read and the acknowledgement need it.
+func (s *ShardSource) Load(id string) (b Backlog, ok bool) {
+	shard := state.Of([]byte(id))
+	if !s.node.Leads(shard) {
+		return b, false
+	}
+	c, code := s.node.Replica([]byte(id))
+	if code != state.CodeOK {
+		return b, false
+	}
+	v := &s.view
+	c.View(v)
+	defer v.Reset()
+	return backlogOf(shard, v), !awaitsPurge(s.node.State(shard), v)
 }
 
 // Read implements Source: out of memory, or, where the store has not answered for so long that messages had to leave it,
@@ -199,20 +233,17 @@ func (s *ShardSource) Ack(ctx context.Context, id string, seq uint64) error {
 // Trimmed implements Source.
 func (s *ShardSource) Trimmed() uint64 { return s.node.Trimmed() }
 
-// Archived implements Source. Of contexts that are on disk only, it reads no message.
+// Archived implements Source. Of contexts that are on disk only, it reads the stubs.
 func (s *ShardSource) Archived(shard uint32, f func(b *Backlog)) {
-	var list []*state.Context
-	var v state.View
-	for from, more := uint32(0), s.node.Leads(shard); more; {
-		var code state.Code
-		if list, more, code = s.node.Contexts(shard, from, list[:0]); code != state.CodeOK {
-			return // the state was replaced: the next audit has it
-		}
-		for _, c := range list {
-			from = c.Place() + 1
-			if c.View(&v); v.Archived > 0 {
-				f(&Backlog{Context: v.HistoryID(), Order: order(shard, int(c.Place())), Archived: v.Archived, Last: v.Last})
-			}
+	if !s.node.Leads(shard) {
+		return
+	}
+	entries, _ := s.node.Index(shard) // if the state was replaced, the next audit has it
+	var b Backlog
+	for _, e := range entries {
+		if e.Archived > 0 {
+			b = Backlog{Context: e.HistoryID(), Order: order(shard, e.Place), Archived: e.Archived, Last: e.Last}
+			f(&b)
 		}
 	}
 }
@@ -226,4 +257,4 @@ func (s *ShardSource) Kept(id string, seq uint64) (uint64, error) {
 func (s *ShardSource) BeginSending() (end func()) { return s.node.BeginSending() }
 
 // order is Backlog.Order.
-func order(shard uint32, place int) uint64 { return uint64(shard)<<32 | uint64(place) + 1 }
+func order(shard, place uint32) uint64 { return uint64(shard)<<32 | uint64(place) + 1 }

@@ -78,6 +78,8 @@ func (s *shards) Scan(all bool, f func(*archive.Backlog)) {
 	}
 }
 
+func (s *shards) Load(string) (archive.Backlog, bool) { panic("no context is idle") }
+
 func (s *shards) Read(id string, from uint64, page archive.Page, dst []archive.Row) []archive.Row {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -120,7 +120,7 @@ func (t *tops) add(b *Backlog) {
 	if b.Last > b.Archived {
 		t.lag.add(b.Context, b.Last-b.Archived)
 	}
-	if t.tail != nil {
+	if t.tail != nil && !b.Idle {
 		t.tail.add(b.Context, b.Tail)
 		t.tokens.add(b.Context, b.Tokens)
 	}

@@ -74,7 +74,16 @@ type Cluster struct {
 	Leaders      []ShardLeaders `json:"leaders"`
 	Faults       []Fault        `json:"faults"`
 	// CorruptContexts are the ids of the idle contexts that the asked node cannot read.
-	CorruptContexts []string `json:"corrupt_contexts"`
+	CorruptContexts []string   `json:"corrupt_contexts"`
+	Index           *IndexSize `json:"index,omitempty"` // nil: the node does not report it
+}
+
+// IndexSize is the memory that a node needs for its stored contexts, even while all are idle.
+type IndexSize struct {
+	Contexts         int64 `json:"contexts"`
+	Bytes            int64 `json:"bytes"`
+	MemoryLimitBytes int64 `json:"memory_limit_bytes"` // shared with the active contexts; 0: none
+	Full             bool  `json:"full"`               // writes get ErrStorageFull because of the index
 }
 
 // Fault is a log entry that a bug keeps a node from applying.

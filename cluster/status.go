@@ -8,6 +8,7 @@ import (
 
 	"github.com/fastpaca/context-store/cluster/place"
 	"github.com/fastpaca/context-store/cluster/steer"
+	"github.com/fastpaca/context-store/shard"
 )
 
 // corruptShown bounds the ids of corrupt contexts in the status.
@@ -42,6 +43,7 @@ func (n *Node) AppendStatus(dst []byte) []byte {
 	dst = appendInt(dst, `,"map_version":`, pm.Version)
 	dst = appendName(append(dst, `,"can_lose":`...), known.Tolerance(all).String())
 	dst = n.appendRecovery(n.appendRules(dst, m, pm))
+	dst = n.appendIndex(dst)
 	if faults := n.Faults(); len(faults) > 0 {
 		list, _ := json.Marshal(faults) // strings and numbers
 		dst = append(append(dst, `,"faults":`...), list...)
@@ -58,6 +60,23 @@ func (n *Node) AppendStatus(dst []byte) []byte {
 		dst = s.appendNode(dst, &pm.Nodes[i], known)
 	}
 	return s.appendShards(append(dst, ']'))
+}
+
+// IndexFull is shard.Node.IndexFull.
+func (n *Node) IndexFull() bool {
+	s := n.Shard()
+	return s != nil && s.IndexFull()
+}
+
+// appendIndex appends the size of this node's index of contexts.
+func (n *Node) appendIndex(dst []byte) []byte {
+	var s shard.Stats
+	n.Stats(&s)
+	dst = appendInt(dst, `,"index":{"contexts":`, uint64(s.Contexts))
+	dst = appendInt(dst, `,"bytes":`, uint64(s.IndexBytes))
+	dst = appendInt(dst, `,"memory_limit_bytes":`, uint64(n.opt.Shard.MemoryBytes))
+	dst = strconv.AppendBool(append(dst, `,"full":`...), n.IndexFull())
+	return append(dst, '}')
 }
 
 // appendAlone is the rest of the status of a node that has no cluster yet.

@@ -88,6 +88,11 @@ const longRetry = 5 * time.Second
 
 var errBug = errInternal.New("internal server error; the node's log has the details")
 
+// errIndexFull names a cause of storage_full that no retry outlasts. It is no state.Code, since older nodes
+// would not know that in the result of a forwarded write.
+var errIndexFull = store.ErrStorageFull.New("the index of stored contexts, idle ones included, fills the node's memory and nothing was written; " +
+	"reads still work; purge old contexts, or add memory or nodes")
+
 // leaderError is the error response to a forwarded request. It reaches the client as it is, since
 // the leader may be of another version.
 type leaderError struct {
@@ -106,6 +111,9 @@ func (s *Server) writeError(ctx *fasthttp.RequestCtx, w *work, err error) {
 	// Other errors are those of the state machine, and hold for every attempt with the same key.
 	if w.unsure && statusOf(err) == fasthttp.StatusServiceUnavailable {
 		err = store.Outcome(state.CodeTimeout)
+	}
+	if err == store.Outcome(state.CodeStorageFull) && s.cfg.IndexFull != nil && s.cfg.IndexFull() {
+		err = errIndexFull
 	}
 	e := describeError(err)
 	if e.unexpected && (w.local || w.forwarded) {

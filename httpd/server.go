@@ -131,6 +131,8 @@ type Config struct {
 	// MemoryBytes is how many bytes of messages the Store holds at most; 0: unknown. The room for
 	// large requests and responses follows it.
 	MemoryBytes int64
+	// IndexFull is shard.Node.IndexFull; nil: never.
+	IndexFull func() bool
 
 	ReadTimeout  time.Duration
 	WriteTimeout time.Duration

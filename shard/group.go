@@ -79,10 +79,11 @@ type group struct {
 	termNow      atomic.Uint64
 	snapshotCost atomic.Int64
 	corrupt      atomic.Pointer[history.Refs] // idle contexts that the healer could not repair
-	memoryBytes  atomic.Int64
 	holds        state.Holds
 	seconding    seconding     // second.go
 	lives        atomic.Uint64 // see Node.Lives
+
+	activeBytes, indexBytes, countedIndexBytes atomic.Int64 // its parts of those in stats
 }
 
 // publishRole makes what others need to know of raft visible to them.

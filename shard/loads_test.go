@@ -118,9 +118,8 @@ func TestHeadOperationsLeaveThePiecesAlone(t *testing.T) {
 		c.settle()
 	})
 	requireCheap("scans", func() {
-		listed, _, _ := c.n.Contexts(c.g.id, 0, nil)
-		c.n.EachContext(c.g.id, func(_ int, found *state.Context) { listed = append(listed, found) })
-		require.Len(t, listed, 2)
+		header, _ := c.n.Header(c.g.id, 0)
+		require.Equal(t, c.id, header.ID())
 	})
 	requireCheap("feed", func() {
 		page, err := c.g.machine.Changes(&state.ChangeQuery{Filter: state.Filter{IDs: [][]byte{id}}})
@@ -161,8 +160,8 @@ func TestCorruptPieceOfAChangedHead(t *testing.T) {
 	c.do(state.EncodePatchMetadata(nil, id, []byte(`{"title":"new"}`)))
 	c.corruptPieces()
 	require.Equal(t, state.CodeCorrupt, c.n.Read(id, &state.View{Wanted: state.HeadOnly}))
-	listed, _, _ := c.n.Contexts(c.g.id, 0, nil)
-	require.True(t, listed[0].Corrupt())
+	header, _ := c.n.Header(c.g.id, 0)
+	require.True(t, header.Corrupt())
 	c.do(state.EncodePurge(nil, id))
 	c.finish()
 	require.Empty(t, c.n.CorruptContexts())

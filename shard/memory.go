@@ -2,18 +2,16 @@ package shard
 
 import (
 	"math"
+	"sync/atomic"
 
 	"github.com/fastpaca/context-store/shard/state"
 )
 
-// This file keeps a node within Options.MemoryBytes. From memoryTarget on, the least recently used
+// This file keeps a node within Options.MemoryBytes. From a target on (memory_use.go), the least recently used
 // contexts and bodies leave memory, as many as it takes to get below it again. Above the limit writes
 // wait for that (held.go). They fail with storage_full only if no memory comes free.
 
 const (
-	// memoryTarget, in percent of the limit, leaves room for what comes before the next tick, and
-	// for contexts that wait for a snapshot. It is below the threshold of the memory alert.
-	memoryTarget = 75
 	// shedMax is about how many contexts a loop looks at in one tick: a few hundred microseconds.
 	shedMax = 1 << 16
 	// horizonSteps: each round moves the horizon by this part of the oldest context's age.
@@ -22,28 +20,34 @@ const (
 	inUseTicks = 2
 )
 
-// memoryShort reports whether the node is above memoryTarget.
-func (n *Node) memoryShort() bool { return n.aboveTarget(n.stats.memoryBytes.Load()) }
-
-// aboveTarget reports whether so many bytes, with those that loads need, exceed memoryTarget.
-func (n *Node) aboveTarget(bytes int64) bool {
-	return n.opt.MemoryBytes > 0 && bytes+n.loads.wanted.Load() > n.opt.MemoryBytes/100*memoryTarget
+// memoryUse returns the node's memory as the loops have last counted it. Any goroutine.
+func (n *Node) memoryUse() memoryUse {
+	cache := n.stats.cacheBytes.Load()
+	return memoryUse{
+		limit: n.opt.MemoryBytes, active: n.stats.activeBytes.Load() + cache, cache: cache,
+		index: n.stats.indexBytes.Load() + n.idle.IndexBytes(), countedIndex: n.stats.countedIndexBytes.Load(),
+	}
 }
 
-// memoryFull reports whether the node is above its limit.
-func (n *Node) memoryFull() bool {
-	return n.opt.MemoryBytes > 0 && n.stats.memoryBytes.Load() > n.opt.MemoryBytes
-}
+// memoryShort reports whether the node is above its target, with the memory that loads need.
+func (n *Node) memoryShort() bool { return n.memoryUse().aboveTarget(n.loads.wanted.Load()) }
+
+// memoryFull reports whether the active contexts are above their limit.
+func (n *Node) memoryFull() bool { return n.memoryUse().activeFull() }
+
+// IndexFull reports whether writes get storage_full because the node stores too many contexts.
+func (n *Node) IndexFull() bool { return n.memoryUse().indexFull() }
 
 // mustShed reports whether more contexts have to leave memory. Above the limit, those that wait for
 // a snapshot do not count as gone: the disk may be full.
 func (n *Node) mustShed() bool {
-	return n.memoryFull() || n.aboveTarget(n.stats.memoryBytes.Load()-n.stats.leavingBytes.Load())
+	use := n.memoryUse()
+	return use.activeFull() || use.aboveTarget(n.loads.wanted.Load()-n.stats.leavingBytes.Load())
 }
 
 // watchMemory counts the ticks for which the node has been above its limit without freeing any.
 func (n *Node) watchMemory() {
-	bytes := n.stats.memoryBytes.Load()
+	bytes := n.memoryUse().active
 	if before := n.memoryBefore.Swap(bytes); n.memoryFull() && bytes >= before {
 		n.memoryStuckTicks.Add(1)
 	} else {
@@ -60,23 +64,35 @@ func (g *group) countMemory() {
 		return
 	}
 	stats := &g.loop.node.stats
-	if now := g.machine.Bytes(); g.memoryBytes.Load() != now {
-		stats.memoryBytes.Add(now - g.memoryBytes.Swap(now))
-	}
+	counted := g.machine.CountedIndexBytes()
+	recount(&stats.activeBytes, &g.activeBytes, g.machine.Bytes()-counted)
+	recount(&stats.countedIndexBytes, &g.countedIndexBytes, counted)
+	recount(&stats.indexBytes, &g.indexBytes, g.machine.IndexBytes())
 	if now, _ := g.machine.Waiting(); g.leavingBytes != now {
 		stats.leavingBytes.Add(now - g.leavingBytes)
 		g.leavingBytes = now
 	}
 }
 
-// residentNow is stats.memoryBytes with the changes that the loops count at their next tick, such as
-// loads that have just ended. Any goroutine.
+// recount sets a group's part of a total of the node.
+func recount(total, part *atomic.Int64, now int64) {
+	if part.Load() != now {
+		total.Add(now - part.Swap(now))
+	}
+}
+
+// residentNow is the memory that counts against the ceiling of loads. It includes the changes that the loops
+// count at their next tick, such as loads that have just ended. Any goroutine.
 func (n *Node) residentNow() int64 {
 	var uncounted int64
 	for _, g := range n.groups[:state.Shards] {
-		uncounted += g.live.Load().Bytes() - g.memoryBytes.Load()
+		m := g.live.Load()
+		uncounted += m.Bytes() - m.CountedIndexBytes() - g.activeBytes.Load()
 	}
-	return n.stats.memoryBytes.Load() + max(uncounted, 0)
+	use := n.memoryUse()
+	// The index counts by the ceiling's percentage, so that loads may fill that percentage of the room.
+	index := (use.limit - use.room()) * loadCeiling / 100
+	return index + use.active + max(uncounted, 0)
 }
 
 // shedding is a loop's walk over its groups for contexts to evict. Times are those of Node.ticked.

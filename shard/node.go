@@ -286,7 +286,7 @@ func (n *Node) admit(g *group, cmd []byte) (code state.Code, alone bool) {
 	case state.Erases(cmd) && !n.wal.Exhausted() && (!n.wal.Full() || n.erasesInPlace()):
 	case n.wal.Full() || g.crowded.Load():
 		return state.CodeStorageFull, false
-	case n.memoryStuck():
+	case n.memoryStuck() || n.IndexFull():
 		return state.CodeStorageFull, false
 	}
 	now := n.inflight.Add(int64(size))
@@ -300,13 +300,8 @@ func (n *Node) admit(g *group, cmd []byte) (code state.Code, alone bool) {
 // Full reports whether the log has no room for writes: they are answered storage_full.
 func (n *Node) Full() bool { return n.wal.Full() }
 
-// MemoryPercent returns the share of Options.MemoryBytes in use. From 100 on, appends wait.
-func (n *Node) MemoryPercent() uint8 {
-	if n.opt.MemoryBytes <= 0 {
-		return 0
-	}
-	return uint8(min(100*n.stats.memoryBytes.Load()/n.opt.MemoryBytes, math.MaxUint8))
-}
+// MemoryPercent returns how full the memory is. From 100 on, appends wait or fail.
+func (n *Node) MemoryPercent() uint8 { return uint8(min(n.memoryUse().percent(), math.MaxUint8)) }
 
 // Halt stops all replicas until the next start, so that the node serves neither reads nor writes.
 func (n *Node) Halt() {

@@ -14,5 +14,5 @@ func newPlanCache(n *Node) *message.Cache {
 	if n.opt.MemoryBytes > 0 {
 		limit = min(limit, n.opt.MemoryBytes/planCacheShare)
 	}
-	return message.NewCache(limit, &n.stats.memoryBytes)
+	return message.NewCache(limit, &n.stats.cacheBytes)
 }

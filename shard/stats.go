@@ -14,7 +14,7 @@ type stats struct {
 	timeouts       atomic.Uint64
 	logged         atomic.Int64 // bytes of log since the start, with what that replayed
 	snapshotCost   atomic.Int64 // of all shards
-	memoryBytes    atomic.Int64 // of the contexts in memory
+	activeBytes    atomic.Int64 // of the contexts in memory
 	leavingBytes   atomic.Int64 // of those that wait for a snapshot in order to leave it
 	snapshots      atomic.Uint64
 	snapshotErrors atomic.Uint64
@@ -27,6 +27,8 @@ type stats struct {
 	repaired       atomic.Uint64
 	scrubs         atomic.Uint64
 	scrubbed       atomic.Uint64
+
+	cacheBytes, indexBytes, countedIndexBytes atomic.Int64 // see memoryUse
 
 	invalid           atomic.Uint64
 	dropped           atomic.Uint64
@@ -54,6 +56,7 @@ type Stats struct {
 
 	InflightBytes  int64  // commands between arrival and apply
 	StateBytes     int64  // of all contexts, as held in memory
+	IndexBytes     int64  // that stay in memory of all contexts; StateBytes includes only a part of them
 	Timeouts       uint64 // writes whose outcome was not known in time
 	Snapshots      uint64
 	SnapshotErrors uint64
@@ -98,9 +101,11 @@ type Stats struct {
 
 // Stats fills s. It takes no lock that a request waits for.
 func (n *Node) Stats(s *Stats) {
+	use := n.memoryUse()
 	*s = Stats{
 		InflightBytes:  n.inflight.Load(),
-		StateBytes:     n.stats.memoryBytes.Load(),
+		StateBytes:     use.active + use.countedIndex,
+		IndexBytes:     use.index,
 		HistoryHealed:  n.stats.healed.Load(),
 		Parks:          n.stats.parks.Load(),
 		ParkErrors:     n.stats.parkErrors.Load(),

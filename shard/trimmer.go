@@ -40,22 +40,14 @@ func (n *Node) archivedIn(g *group) func(name string) uint64 {
 	}
 }
 
-// archivedSeqs returns how far each context is archived, by its name in history files. Those that
-// cannot be read are missing.
+// archivedSeqs returns how far each context is archived, by its name in history files.
 func (n *Node) archivedSeqs(g *group) map[string]uint64 {
 	archived := map[string]uint64{}
-	var v state.View
-	var list []*state.Context
-	for from, more := uint32(0), true; more; {
-		var code state.Code
-		if list, more, code = n.Contexts(g.id, from, list[:0]); code != state.CodeOK {
-			break
-		}
-		for _, c := range list {
-			from = c.Place() + 1
-			if c.View(&v); v.Archived > 0 {
-				archived[historyKey(&v)] = v.Archived
-			}
+	entries, _ := n.Index(g.id) // without them no file counts as archived
+	for _, e := range entries {
+		if e.Archived > 0 {
+			_, key := state.SplitHistoryID(e.HistoryID())
+			archived[key] = e.Archived
 		}
 	}
 	return archived

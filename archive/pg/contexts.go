@@ -87,15 +87,42 @@ var ttlParts = regexp.MustCompile(`\{([^}]*)\}`)
 func (s *Store) PutContexts(ctx context.Context, rows []archive.ContextRow) error {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()
-	hasTTL, err := s.hasTTL(ctx)
+	sql, err := s.forTable(ctx, putContexts)
 	if err == nil {
-		parts := ""
-		if hasTTL {
-			parts = "$1"
-		}
-		_, err = s.pool.Exec(ctx, ttlParts.ReplaceAllString(putContexts, parts), string(encodeContexts(rows)))
+		_, err = s.pool.Exec(ctx, sql, string(encodeContexts(rows)))
 	}
 	return s.failed("storing contexts", ctx, err)
+}
+
+// forTable returns sql with its parts in braces if the table has ttl_seconds, and otherwise without them.
+func (s *Store) forTable(ctx context.Context, sql string) (string, error) {
+	hasTTL, err := s.hasTTL(ctx)
+	if hasTTL {
+		return ttlParts.ReplaceAllString(sql, "$1"), err
+	}
+	return ttlParts.ReplaceAllString(sql, ""), err
+}
+
+// outdatedContexts looks each row up by its key. A join could scan the table for every batch.
+const outdatedContexts = `SELECT n.ordinality - 1
+	FROM ROWS FROM (json_to_recordset($1::json) AS (id text, status text, updated bigint, last_seq bigint, ttl bigint))
+		WITH ORDINALITY AS n
+	WHERE (SELECT (o.status, o.updated_at, o.last_seq)
+			= (n.status, to_timestamp(n.updated / 1000.0), n.last_seq){ AND o.ttl_seconds IS NOT DISTINCT FROM n.ttl}
+		FROM fastpaca_contexts o WHERE o.id = n.id COLLATE "C") IS NOT TRUE`
+
+// OutdatedContexts implements archive.ContextStore.
+func (s *Store) OutdatedContexts(ctx context.Context, rows []archive.ContextRow) ([]int, error) {
+	var found []struct{ Index int }
+	sql, err := s.forTable(ctx, outdatedContexts)
+	if err == nil {
+		found, err = collect[struct{ Index int }](ctx, s, sql, string(encodeContexts(rows)))
+	}
+	indexes := make([]int, len(found))
+	for i := range found {
+		indexes[i] = found[i].Index
+	}
+	return indexes, s.failed("comparing contexts", ctx, err)
 }
 
 // listRows reads ttl_seconds through to_jsonb, because the column may be missing.

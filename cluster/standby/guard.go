@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/fastpaca/context-store/archive"
@@ -47,8 +48,9 @@ type Guard struct {
 	Archive *Archive
 	Logf    func(event string, keyvals ...any)
 
-	revoked []byte    // as last written to the archive
-	trimmed time.Time // when the journal of purges was last trimmed
+	compared bool      // checkMessages has passed, and the archive has been reachable since
+	revoked  []byte    // as last written to the archive
+	trimmed  time.Time // when the journal of purges was last trimmed
 }
 
 const (
@@ -88,6 +90,8 @@ func (a *Archive) look(ctx context.Context) error {
 
 // Admit is archive.Config.Admit. It changes nothing in the archive.
 func (g *Guard) Admit(ctx context.Context) error {
+	compared := g.compared
+	g.compared = false
 	if g.Node.Sync(place.Group) != nil {
 		return archive.ErrReadOnly // without the map the node cannot know
 	}
@@ -97,11 +101,17 @@ func (g *Guard) Admit(ctx context.Context) error {
 	if _, _, err := g.checkMark(ctx); err != nil {
 		return err
 	}
-	// An archive that is not set up has no messages. The archiver reports what else it may be.
-	if err := g.checkMessages(ctx); !errors.Is(err, archive.ErrNotReady) {
-		return err
+	if compared {
+		// A later step has failed, for example on a read-only database, and is retried every few seconds.
+		g.compared = true
+		return nil
 	}
-	return nil
+	err := g.checkMessages(ctx)
+	g.compared = err == nil
+	if errors.Is(err, archive.ErrNotReady) {
+		return nil // an archive that is not set up has no messages; the archiver reports what else it may be
+	}
+	return err
 }
 
 // checkMark returns the archive's mark, or archive.ErrReadOnly if the store is or goes in standby.
@@ -130,18 +140,16 @@ func (g *Guard) ahead(evidence ...any) error {
 
 // checkMessages compares the contexts of this node's replicas with the archive.
 func (g *Guard) checkMessages(ctx context.Context) error {
+	// An archive that cannot be read fails here, before each retry would read the index.
+	if err := g.Archive.Named.Newest(ctx, []archive.Tip{{Context: "any", Seq: anySeq}}); err != nil {
+		return err
+	}
 	var tips []archive.Tip
-	var page []*state.Context
-	var v state.View
 	for shard := range uint32(state.Shards) {
-		for from, more := uint32(0), true; more; {
-			page, more, _ = g.Node.Shard().Contexts(shard, from, page[:0]) // none without a replica
-			for _, c := range page {
-				from = c.Place() + 1
-				c.View(&v)
-				if !c.Corrupt() && !g.Node.Shard().ArchiveHasPurged(c.ID()) {
-					tips = append(tips, archive.Tip{Context: v.HistoryID(), Seq: v.Last})
-				}
+		entries, _ := g.Node.Shard().Index(shard) // none without a replica
+		for _, e := range entries {
+			if !g.Node.Shard().ArchiveHasPurged(e.ID) {
+				tips = append(tips, archive.Tip{Context: e.HistoryID(), Seq: e.Last})
 			}
 			if len(tips) >= checkContexts {
 				if err := g.compare(ctx, tips); err != nil {
@@ -170,6 +178,9 @@ func (g *Guard) compare(ctx context.Context, own []archive.Tip) error {
 		// This replica may be behind. The leader has everything that this cluster has archived.
 		id, born := archive.Birth(tip.Context)
 		now, err := lookup(g.Node, id)
+		if err != nil && slices.Contains(g.Node.Shard().CorruptContexts(), id) {
+			continue // it must not keep all others from the archive
+		}
 		if err != nil {
 			return archive.ErrReadOnly
 		}

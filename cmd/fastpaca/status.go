@@ -37,6 +37,18 @@ func rulesLine(r *client.Rules) string {
 	return line
 }
 
+// indexLine describes the index of the asked node.
+func indexLine(x *client.IndexSize) string {
+	line := fmt.Sprintf("%d contexts in %.1f MiB", x.Contexts, float64(x.Bytes)/(1<<20))
+	if x.MemoryLimitBytes > 0 {
+		line += fmt.Sprintf(", %d%% of the memory limit", 100*x.Bytes/x.MemoryLimitBytes)
+	}
+	if x.Full {
+		line += "; writes are rejected until you purge contexts or add memory"
+	}
+	return line
+}
+
 func statusCommand() *cli.Command {
 	check := &cli.BoolFlag{Name: "check",
 		Usage: "health check: exit 0 if the node is ready; otherwise print the reason and exit 1; ignores FASTPACA_ADDR"}
@@ -104,6 +116,9 @@ func (st *clusterStatus) print(w io.Writer) {
 	}
 	if st.CanLose != "" {
 		fmt.Fprintf(w, "can lose     %s\n", cmp.Or(failures[st.CanLose], st.CanLose))
+	}
+	if st.Index != nil {
+		fmt.Fprintf(w, "index        %s\n", indexLine(st.Index))
 	}
 	if !st.LastBackupAt.IsZero() {
 		fmt.Fprintf(w, "last backup  %s\n", st.LastBackupAt.Format(time.RFC3339))

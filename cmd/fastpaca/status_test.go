@@ -131,6 +131,14 @@ func TestStatusOfAnUnfitNode(t *testing.T) {
 	require.Contains(t, out.String(), "active, unfit (slow)")
 }
 
+func TestStatusOfTheIndex(t *testing.T) {
+	var st clusterStatus
+	require.NoError(t, json.Unmarshal([]byte(`{"index":{"contexts":15000,"bytes":3145728,"memory_limit_bytes":2097152,"full":true}}`), &st))
+	var out bytes.Buffer
+	st.print(&out)
+	require.Contains(t, out.String(), "index        15000 contexts in 3.0 MiB, 150% of the memory limit; writes are rejected")
+}
+
 func TestStatusOfZones(t *testing.T) {
 	var st clusterStatus
 	require.NoError(t, json.Unmarshal([]byte(`{"can_lose":"node","nodes":[{"name":"a","zone":"east"},{"name":"b"}]}`), &st))

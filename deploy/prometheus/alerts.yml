@@ -156,6 +156,15 @@ groups:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its memory for messages. At 100% appends wait."
           runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacamemoryfilling
 
+      # The index grows over months. At half of the limit, the active contexts have half of their memory left.
+      - alert: FastpacaIndexGrowing
+        expr: fastpaca_shard_index_bytes / fastpaca_shard_state_limit_bytes > 0.5
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The index of stored contexts takes {{ $value | humanizePercentage }} of the memory limit of {{ $labels.instance }}.
+          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacaindexgrowing
+
       # One failure is enough: a healthy disk has none.
       - alert: FastpacaDiskErrors
         expr: |

@@ -260,6 +260,23 @@ tests:
               summary: n1 uses 90% of its memory for messages. At 100% appends wait.
               runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacamemoryfilling
 
+  - name: FastpacaIndexGrowing
+    interval: 1m
+    input_series:
+      - {series: 'fastpaca_shard_index_bytes{job="fastpaca",instance="n1"}', values: '55x30'}
+      - {series: 'fastpaca_shard_state_limit_bytes{job="fastpaca",instance="n1"}', values: '100x30'}
+      - {series: 'fastpaca_shard_index_bytes{job="fastpaca",instance="n2"}', values: '45x30'}
+      - {series: 'fastpaca_shard_state_limit_bytes{job="fastpaca",instance="n2"}', values: '100x30'}
+    alert_rule_test:
+      - {alertname: FastpacaIndexGrowing, eval_time: 14m}
+      - alertname: FastpacaIndexGrowing
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: fastpaca, instance: n1}
+            exp_annotations:
+              summary: The index of stored contexts takes 55% of the memory limit of n1.
+              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacaindexgrowing
+
   - name: FastpacaDiskErrors, one failure of each kind
     interval: 1m
     input_series:

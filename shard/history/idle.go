@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"unsafe"
 )
 
 // Idle contexts. The encoded state of an idle context, its record, is stored in the file format of
@@ -80,7 +81,7 @@ type Idle struct {
 	shards    []idleShard
 	fileBytes int64 // idleFileBytes; less in tests
 
-	files, bytes               atomic.Int64
+	files, bytes, records      atomic.Int64
 	written, compacted, erased atomic.Uint64
 }
 
@@ -143,6 +144,9 @@ type IdleStats struct {
 func (d *Idle) Stats() IdleStats {
 	return IdleStats{d.files.Load(), d.bytes.Load(), d.written.Load(), d.compacted.Load(), d.erased.Load()}
 }
+
+// IndexBytes returns the memory of the files' indexes.
+func (d *Idle) IndexBytes() int64 { return d.records.Load() * int64(unsafe.Sizeof(idleRecord{})) }
 
 // OpenIdle reads the indexes of the files in dir, and removes unfinished files. A file with a
 // corrupt index is left out: Missing tells whether that matters. onDamage is told when a record
@@ -244,12 +248,14 @@ func (d *Idle) swap(shard uint32, gone []*idleFile, added *idleFile) {
 	for _, f := range gone {
 		d.files.Add(-1)
 		d.bytes.Add(-f.size)
+		d.records.Add(-int64(cap(f.records)))
 	}
 	if added != nil {
 		files = append(files, added)
 		slices.SortFunc(files, func(a, b *idleFile) int { return cmp.Compare(a.generation, b.generation) })
 		d.files.Add(1)
 		d.bytes.Add(added.size)
+		d.records.Add(int64(cap(added.records)))
 	}
 	sh.files = files
 }

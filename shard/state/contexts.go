@@ -3,7 +3,6 @@ package state
 import (
 	"sync/atomic"
 
-	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard/history"
 )
 
@@ -13,9 +12,10 @@ type contextList struct {
 	dir atomic.Pointer[[]*contextChunk] // the writer appends behind what readers know
 	n   atomic.Uint32
 
-	gaps  []gap // places of purged contexts, in order; writer only
-	gone  atomic.Uint32
-	empty *contextChunk // see emptyChunk
+	gaps   []gap // places of purged contexts, in order; writer only
+	gone   atomic.Uint32
+	empty  *contextChunk // see emptyChunk
+	chunks int64         // in dir, other than empty; writer only
 }
 
 // chunkContexts make a chunk of 2.5 KiB. Shards with a handful of contexts, of which a node has 256, waste little, and a
@@ -38,25 +38,25 @@ type seat struct {
 // place is where the encoded state of a context lies. The zero value is nowhere.
 type place struct {
 	at   uint64 // of the record or its stub in the snapshot; see record_file.go
-	size uint64 // of the record in bytes, and behindBit
+	size uint64 // of the record in bytes, and above sizeBits its unarchived messages
 	sum  uint64 // of a record in the cold tier; 0: it is in the snapshot
 }
 
 func (p place) cold() bool                     { return p.sum != 0 }
 func (p place) ref(ordinal uint32) history.Ref { return history.Ref{Ordinal: ordinal, Sum: p.sum} }
 
-// behindBit marks the state of a context that has messages which are in no archive.
-const behindBit = 1 << 63
+// A place counts the messages that are in no archive, so that the archiver finds them without the disk.
+const (
+	sizeBits      = 38                   // 256 GiB
+	unarchivedMax = 1<<(64-sizeBits) - 1 // more count as this many, which only the metrics show
+)
 
-func (p place) known() bool  { return p.at != 0 }
-func (p place) bytes() int64 { return int64(p.size &^ behindBit) }
-func (p place) behind() bool { return p.size&behindBit != 0 }
+func (p place) known() bool        { return p.at != 0 }
+func (p place) bytes() int64       { return int64(p.size & (1<<sizeBits - 1)) }
+func (p place) unarchived() uint64 { return p.size >> sizeBits }
 
-// setBehind marks a place whose record says h.
-func (p *place) setBehind(h *ring.Header) {
-	if h.Last > h.Archived {
-		p.size |= behindBit
-	}
+func (p *place) setUnarchived(messages uint64) {
+	p.size = uint64(p.bytes()) | min(messages, unarchivedMax)<<sizeBits
 }
 
 // len is the number of places, those of purged contexts included.
@@ -86,6 +86,7 @@ func (l *contextList) add(c *Context, hash uint64, p place) (ordinal uint32) {
 	}
 	if int(ordinal) == len(chunks)*chunkContexts {
 		chunks = append(chunks, new(contextChunk))
+		l.chunks++
 		l.dir.Store(&chunks)
 	}
 	ch := chunks[ordinal/chunkContexts]

@@ -43,6 +43,7 @@ func (l *contextList) freeChunk(k uint32, g gap) (freed bool) {
 	}
 	chunks := slices.Clone(*l.dir.Load())
 	chunks[k] = l.emptyChunk()
+	l.chunks--
 	l.dir.Store(&chunks)
 	return true
 }

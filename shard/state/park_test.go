@@ -231,6 +231,7 @@ func TestParkedMachineAnswersTheSame(t *testing.T) {
 				was++
 			}
 			l.account()
+			l.requireIndex()
 		}
 		require.Greater(t, was, 20, "contexts were on disk")
 		for i := range uint32(l.m.Len()) {

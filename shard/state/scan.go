@@ -25,35 +25,14 @@ func (m *Machine) ListHeaders(from uint32, limit int, dst []*Context) (_ []*Cont
 	return dst, i < total, nil
 }
 
-// EachToArchive calls f with each context and its place in the order of creation. It leaves out contexts on disk
-// whose messages are all archived, and reads the others without their messages. unread is told of a context
-// that cannot be read, and says whether to go on. Any goroutine.
-func (m *Machine) EachToArchive(f func(place int, c *Context), unread func(error) (goOn bool)) {
+// Header returns one context as ListHeaders does, or nil if it was purged. Any goroutine.
+func (m *Machine) Header(place uint32) (*Context, error) {
+	if !m.Exists(place) {
+		return nil, nil
+	}
 	r := acquireRecords()
 	defer releaseRecords(r)
-	m.contexts.each(func(i uint32, c *Context) bool {
-		if c == nil {
-			if !m.behind(i) {
-				return true
-			}
-			var err error
-			if c, err = m.fetchBy(r, i, headerOnly, loadCopy); err != nil {
-				return unread(err)
-			}
-			if c == nil {
-				return true // purged meanwhile
-			}
-		}
-		f(int(i), c)
-		return true
-	})
-}
-
-// behind says whether the record of a context on disk has messages that are in no archive.
-func (m *Machine) behind(ordinal uint32) bool {
-	m.parking.mu.Lock()
-	defer m.parking.mu.Unlock()
-	return m.contexts.seat(ordinal).behind()
+	return m.peekOrStandIn(r, place, headerOnly)
 }
 
 // EvictedRun is messages of a context that have left memory and are in no archive.

@@ -277,9 +277,9 @@ func (w *slotWriter) slot(ordinal uint32, item *capturedContext, mark *captureMa
 		err = w.emit(w.file, ordinal, item, mark.was)
 		mark.now.size = w.file.rawBytes() - before
 		if inMemory {
-			mark.now.setBehind(&item.view.Header)
-		} else if mark.was.behind() {
-			mark.now.size |= behindBit
+			mark.now.setUnarchived(item.view.Last - item.view.Archived)
+		} else {
+			mark.now.setUnarchived(mark.was.unarchived())
 		}
 	}
 	mark.now.at = at
@@ -398,7 +398,7 @@ func (w *slotWriter) outlineRecord(ordinal uint32) (place, error) {
 	d := stateDecoder{c: &chunkReader{raw: w.record.b, done: true}, n: int(ordinal)}
 	d.outline(&w.outline)
 	p := place{sum: recordSum(w.record.b), size: uint64(len(w.record.b))}
-	p.setBehind(&w.outline.Header)
+	p.setUnarchived(w.outline.Last - w.outline.Archived)
 	return p, d.err
 }
 

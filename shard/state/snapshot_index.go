@@ -39,7 +39,7 @@ func OpenSnapshot(f *RecordFile, size int64, verify bool) (_ *Machine, _ Snapsho
 			return
 		}
 		p.at = at
-		p.setBehind(&o.Header)
+		p.setUnarchived(o.Last - o.Archived)
 		ordinal := m.addAsleep(o.hash, p, &o.listed)
 		m.parking.pieces = o.appendPieces(m.parking.pieces, ordinal)
 		if o.ttl > 0 {

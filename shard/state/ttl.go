@@ -31,6 +31,7 @@ func (m *Machine) watchTTL(ordinal uint32, updatedMs int64, ttlSeconds uint64) {
 	}
 	due := m.fence.expiry(updatedMs, ttlSeconds)
 	m.ttls[ordinal] = due
+	m.mostTTLs = max(m.mostTTLs, len(m.ttls))
 	if due < m.NextExpiry() {
 		m.nextExpiry.Store(due)
 	}

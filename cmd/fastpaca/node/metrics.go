@@ -70,6 +70,7 @@ func walMetrics(m *ops.MetricsWriter, s *wal.Stats) {
 func shardMetrics(m *ops.MetricsWriter, s *shard.Stats) {
 	m.Gauge("fastpaca_shard_inflight_bytes", "Bytes of writes between arrival and apply.", float64(s.InflightBytes))
 	m.Gauge("fastpaca_shard_state_bytes", "Bytes of the contexts in memory.", float64(s.StateBytes))
+	m.Gauge("fastpaca_shard_index_bytes", "Memory of the index of all stored contexts, which no eviction frees.", float64(s.IndexBytes))
 	m.Gauge("fastpaca_shard_contexts", "Contexts of the shards that this node holds, tombstones included.", float64(s.Contexts))
 	m.Gauge("fastpaca_shard_contexts_parked", "Contexts that are on disk only.", float64(s.Parked))
 	m.Counter("fastpaca_shard_parks_total", "Idle contexts written to the cold tier.", s.Parks)

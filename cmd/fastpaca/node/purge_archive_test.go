@@ -67,6 +67,10 @@ func TestPurgeReachesTheArchive(t *testing.T) {
 	}
 
 	converse("old text", 90)
+	srv.await("the table of contexts, which may come after the first messages", func() bool {
+		_, err := db.Exec(context.Background(), "SELECT FROM fastpaca_contexts")
+		return err == nil
+	})
 	srv.await("the old messages", func() bool { return stored("old text") == 90 && listed("old text") == 1 })
 	exec("CREATE TABLE backup AS SELECT * FROM messages")
 	exec("REVOKE DELETE ON messages FROM archiver")

@@ -290,7 +290,7 @@ func newServer(
 		IdleTimeout: cfg.idleTimeout, Logger: log, Keys: cfg.keys, Limits: cfg.limits, Audit: cfg.auditLog, AuditLevel: cfg.audit,
 		HeadBytes: cfg.headBytes(), MetricsMoved: cfg.metricsListen != "",
 		Defaults: cfg.contextDefaults(),
-		ShedLoad: true,
+		ShedLoad: true, IndexFull: node.IndexFull,
 		Metrics: func(w io.Writer) {
 			writeMetrics(w, node, lag, arch, certs)
 			roomMetrics(&ops.MetricsWriter{W: w}, cfg)

@@ -1200,6 +1200,15 @@ export interface components {
             faults?: components["schemas"]["Fault"][];
             /** @description Idle contexts that this node cannot read; absent if none. */
             corrupt_contexts?: string[];
+            /** @description The memory that this node needs for its stored contexts, even while all are idle. */
+            index?: {
+                contexts: number;
+                bytes: number;
+                /** @description Shared with the active contexts; 0 if there is no limit. */
+                memory_limit_bytes: number;
+                /** @description Whether writes get `storage_full` because of the index. */
+                full: boolean;
+            };
             /** @description Id of the cluster, assigned at bootstrap. */
             cluster_id?: string;
             /** @description Node that decides on placement: the live node with the lowest name. */

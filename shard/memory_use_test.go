@@ -1,0 +1,66 @@
+package shard
+
+import (
+	"math/rand/v2"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/shard/state"
+)
+
+func TestSharesOfMemory(t *testing.T) {
+	rng := rand.New(rand.NewPCG(1, 2))
+	for range 20_000 {
+		u := memoryUse{limit: 1000 << rng.IntN(30)}
+		u.countedIndex = rng.Int64N(u.limit * 12 / 10)
+		u.index = u.countedIndex + rng.Int64N(u.countedIndex+1)
+		u.cache = rng.Int64N(u.limit / planCacheShare)
+		contexts := rng.Int64N(u.limit)
+		u.active = contexts + u.cache
+		if u.activeFull() || u.indexFull() {
+			require.Greater(t, u.active+u.countedIndex, u.limit, "released versions were not full at %+v", u)
+			require.GreaterOrEqual(t, u.percent(), int64(100), "%+v", u)
+		}
+		if contexts <= u.limit/10 {
+			require.False(t, u.aboveTarget(0) || u.activeFull(), "the minimum share is evicted at %+v", u)
+		} else if u.active+u.index > u.limit || u.activeFull() {
+			require.True(t, u.aboveTarget(0), "nothing is evicted at %+v", u)
+		}
+	}
+}
+
+func TestIndexLeavesRoomForActiveContexts(t *testing.T) {
+	suite.Sequential(t)
+	r := newMemoryRig(t, func(o *Options) { o.MemoryBytes, o.SnapshotBytes = 100<<10, 1<<20 })
+	create := func() {
+		for range 10 {
+			r.submit(state.EncodePut(nil, &state.Put{ID: []byte(r.newID())}))
+		}
+		r.run(200)
+	}
+	for r.n.memoryUse().countedIndex < 98<<10 {
+		require.Less(t, len(r.ids), 2000)
+		create()
+	}
+	id := r.ids[0]
+	r.do(encodeText(nil, id, "hello"))
+	active, _ := r.n.Context([]byte(id))
+	for range 4 {
+		r.run(1000)
+		r.do(encodeText(nil, id, "hello"))
+	}
+	require.False(t, active.Replaced(), "it was evicted between its turns")
+
+	for range 4 {
+		create()
+	}
+	require.True(t, r.n.IndexFull())
+	require.Equal(t, new(state.CodeStorageFull), *r.submit(encodeText(nil, id, "hello")))
+	for _, old := range r.ids[1:50] {
+		r.do(state.EncodePurge(nil, []byte(old)))
+	}
+	r.run(200)
+	r.do(encodeText(nil, id, "again"))
+}
