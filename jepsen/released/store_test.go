@@ -148,6 +148,25 @@ func TestExport(t *testing.T) {
 	})
 }
 
+// TestBackup: today's restore of an older version's backup has all contexts and messages.
+func TestBackup(t *testing.T) {
+	t.Parallel()
+	eachRelease(t, "backup.tar.zst", func(t *testing.T, release string) {
+		backup, dir := filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "data")
+		require.NoError(t, Unpack(filepath.Join(release, "backup.tar.zst"), backup))
+		bin, err := build()
+		require.NoError(t, err)
+		_, err = Run(bin, "restore", backup, "--raft-data-dir", dir)
+		require.NoError(t, err)
+
+		s := start(t, dir, append([]string{"FASTPACA_UPGRADE=hold"}, StoreSettings()...)...)
+		export, err := UnpackFile(filepath.Join(release, "stopped.export.ndjson.zst"))
+		require.NoError(t, err)
+		// A restore makes versions jump.
+		checkContexts(t, parseExport(t, export), parseExport(t, exported(t, s)), Volatile{"version": anyNumber, "metadata_version": anyNumber})
+	})
+}
+
 // TestTurnRecords: today's parser reads the records that older gateways have stored, and loses no
 // field of them. The other tests only pass them through, as metadata.
 func TestTurnRecords(t *testing.T) {

@@ -61,6 +61,9 @@ func run(commit, out string, archives bool) (err error) {
 			return fmt.Errorf("data directory %q: %w", name, err)
 		}
 	}
+	if err := backup(bin, work, out); err != nil {
+		return fmt.Errorf("backup: %w", err)
+	}
 	if archives {
 		for name, start := range released.Archives {
 			if err := archived(bin, filepath.Join(work, name), filepath.Join(out, name), start); err != nil {
@@ -129,6 +132,23 @@ func store(bin, dir, out string, kill bool) error {
 		return err
 	}
 	return released.Pack(out+".tar.zst", dir)
+}
+
+// backup records a backup of the data directory "stopped" in out.
+func backup(bin, work, out string) error {
+	dir, target := filepath.Join(work, "backed-up"), filepath.Join(work, "backup")
+	if err := released.Unpack(filepath.Join(out, "stopped.tar.zst"), dir); err != nil {
+		return err
+	}
+	s, err := released.Start(bin, dir, released.StoreSettings()...)
+	if err != nil {
+		return err
+	}
+	defer s.Kill()
+	if _, err := s.Run("backup", target); err != nil {
+		return err
+	}
+	return released.Pack(filepath.Join(out, "backup.tar.zst"), target)
 }
 
 // moveToColdTier writes to another context of the same shard, until a snapshot finds the context id
