@@ -22,8 +22,8 @@ const (
 	maxCuts = 17
 )
 
-// remedies are the blind retries, in the order of what they cost the user. Each reports whether it has
-// changed the request. One that has not is skipped, and the last one repeats.
+// remedies are the blind retries, in the order of what they cost the user. Each reports whether it is
+// worth a call. One that is not is skipped, and the last one repeats.
 var remedies = [...]func(*exchange) bool{
 	(*exchange).dropExtras,          // our stream_options, and all of a reply but its text and tool calls
 	(*exchange).dropResentExtras,    // the same of the client's own history, if that was sent instead
@@ -31,6 +31,7 @@ var remedies = [...]func(*exchange) bool{
 	(*exchange).dropBlamedReasoning, // the reasoning of the running tool loop, if the error names reasoning
 	(*exchange).dropFiles,           // the older files, whose URLs may have expired
 	(*exchange).dropLoopReasoning,   // that reasoning in any case, and the loop's unknown parts
+	(*exchange).keepHistory,         // nothing, if this is still the first retry
 	(*exchange).dropHistory,         // older messages
 }
 
@@ -132,6 +133,10 @@ func (x *exchange) dropOmitted() bool {
 	if t.Reads != turn.AlteredWindow {
 		return false
 	}
+	if x.keepHistory() {
+		t.nextRemedy-- // the second retry drops them
+		return true
+	}
 	t.want.Owner = turn.OwnerClient
 	t.model.rejectedAltered(t.Estimate)
 	t.lost = lostToError
@@ -164,6 +169,14 @@ func (x *exchange) dropLoopReasoning() bool {
 	}
 	x.turn.lesson.detail = plain
 	return x.concede(concessions{plain, true})
+}
+
+// keepHistory repeats the request, so that an error that passes by itself costs no message.
+func (x *exchange) keepHistory() bool {
+	t := x.turn
+	sent := jsonscan.List(jsonscan.Lookup(slices.Concat(x.prepare()...), x.request.list))
+	canBeCut := t.want.Fit != turn.CutNothing && len(sent)-countInstructions(sent) > 1
+	return t.blindRetries == 1 && canBeCut
 }
 
 func (x *exchange) dropHistory() bool {
