@@ -21,6 +21,9 @@ var accidentSeeds = flag.Uint64("accident-seeds", 600, "the conversations of Tes
 // The provider rejects each request that has rejectedField, and declines each that has declinedWord.
 const rejectedField, declinedWord = "x_rejected", "pesticide"
 
+// standInText is in the result that the model reads in place of a declined one.
+const standInText = "its result is withheld"
+
 // accidents are the ways in which a turn goes wrong. Each takes the place of the reply.
 var accidents = []struct {
 	name   string
@@ -48,6 +51,8 @@ type chatter struct {
 	next      testnode.Message                // what the model replies next
 	accident  func(*chatter, *testnode.Reply) // of the current turn, or nil
 	delivered *testnode.Message               // the complete reply to the current turn, or nil
+	calls     []string                        // the requests that the provider has got in the current turn
+	abandoned string                          // the id of the call whose declined result the client does not send again
 }
 
 // TestOneBadTurnNeverCostsTheConversation compares what the model reads with the client's own notes.
@@ -62,8 +67,7 @@ func TestOneBadTurnNeverCostsTheConversation(t *testing.T) {
 				}
 				c.accident = accident.happen
 				if accident.name == "refusal" {
-					c.goOn(declinedWord)
-					require.Contains(t, testnode.JSON(g.Logs(c.id)), declinedWord)
+					c.getDeclined()
 				} else {
 					c.goOn("")
 				}
@@ -98,11 +102,32 @@ func (c *chatter) mark(kind string) string {
 	return fmt.Sprintf("%s-%04d", kind, c.marks)
 }
 
+// pendingCall returns the id of the call that the client answers next, or "".
+func (c *chatter) pendingCall() string {
+	n := len(c.history)
+	if n == 0 || len(c.history[n-1].Calls) == 0 || c.history[n-1].Calls[0].ID == c.abandoned {
+		return ""
+	}
+	return c.history[n-1].Calls[0].ID
+}
+
+// getDeclined makes one or two declined turns. In a tool loop, the client then rewords the result or
+// asks something else.
+func (c *chatter) getDeclined() {
+	for range 1 + c.rng.IntN(2) {
+		c.goOn(declinedWord)
+		if c.abandoned == "" && c.rng.IntN(2) == 0 {
+			c.abandoned = c.pendingCall()
+		}
+	}
+	require.Contains(c.T, testnode.JSON(c.Logs(c.id)), declinedWord)
+}
+
 // goOn sends a question or the result of a pending call, and keeps it if the model replies.
 func (c *chatter) goOn(word string) testnode.Result {
 	input := testnode.Message{Role: "user", Text: c.mark("question") + word}
-	if n := len(c.history); n > 0 && len(c.history[n-1].Calls) > 0 {
-		input = testnode.Message{Role: "tool", Text: c.mark("result") + word, CallID: c.history[n-1].Calls[0].ID}
+	if call := c.pendingCall(); call != "" {
+		input = testnode.Message{Role: "tool", Text: c.mark("result") + word, CallID: call}
 	}
 	c.next = testnode.Message{Role: "assistant", Text: c.mark("reply")}
 	if c.rng.IntN(3) == 0 {
@@ -113,8 +138,11 @@ func (c *chatter) goOn(word string) testnode.Result {
 	if c.sends == "chained" && c.previous != "" {
 		body["previous_response_id"] = c.previous
 	}
-	c.delivered = nil
+	c.delivered, c.calls = nil, nil
 	res := c.Do("POST", c.api.Path, body, append(c.headers, "X-Fastpaca-Context", c.id, "X-Fastpaca-History", c.mode)...)
+	if len(c.calls) > 1 {
+		require.Equal(c.T, testnode.MarksIn(c.calls[0]), testnode.MarksIn(c.calls[1]), "the first retry keeps every message")
+	}
 	if c.delivered != nil || word == declinedWord {
 		c.previous = responseIDPattern.FindString(res.Text)
 	}
@@ -149,10 +177,13 @@ func (c *chatter) goOnUnharmed() {
 	require.Contains(c.T, res.Text, c.next.Text, c.body())
 	require.NotNil(c.T, c.delivered, c.body())
 	require.Equal(c.T, testnode.MarksOf(c.history[:len(c.history)-1]), testnode.MarksIn(c.body()), c.body())
+	require.Equal(c.T, c.abandoned != "" && c.mode != "record", strings.Contains(c.body(), standInText), c.body())
+	require.LessOrEqual(c.T, strings.Count(c.body(), standInText), 1, c.body())
 }
 
 func (c *chatter) serve(w http.ResponseWriter, _ *http.Request, body []byte) bool {
 	r := &testnode.Reply{Call: c.Last(), W: w}
+	c.calls = append(c.calls, string(body))
 	switch {
 	case c.accident != nil:
 		c.accident(c, r)

@@ -72,7 +72,7 @@ func TestWorkIsLinear(t *testing.T) {
 
 // largeItems is a store in which every item has 1 MiB, and every page one item.
 func largeItems(calls *int) *client.Client {
-	item := `{"seq":1000000,"role":"user","content":"` + strings.Repeat("x", 1<<20) + `"}`
+	item := `{"seq":1000000,"role":"user","content":"` + strings.Repeat("x", 1<<20) + `","token_count":1,"metadata":{},"inserted_at":"2026-01-24T12:00:15.120Z"}`
 	return fakeStore(func(r *http.Request) (int, string) {
 		*calls++
 		if strings.HasSuffix(r.URL.Path, "/messages") {

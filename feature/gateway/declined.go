@@ -24,7 +24,7 @@ const declinedReach = 200
 
 var errNotWithdrawn = errors.New("a declined turn is still in the live view, until the provider declines the next one")
 
-// markDeclined marks those of a turn's messages that will leave the live view.
+// markDeclined marks those of a turn's messages that will leave the live view, and sets t.standIns.
 func (t *pendingTurn) markDeclined(messages [][]byte) {
 	from := startOfQuestion(t.input)
 	// Like one that has failed, a declined edit or regeneration replaces nothing.
@@ -32,6 +32,8 @@ func (t *pendingTurn) markDeclined(messages [][]byte) {
 		from = 0
 		t.Cut = 0
 		t.Place = turn.Here
+	} else {
+		t.standIns = turn.StandIns(t.input[from:])
 	}
 	for i := from; i < len(messages); i++ {
 		messages[i] = turn.MarkDeclined(messages[i])
@@ -52,7 +54,7 @@ func startOfQuestion(input [][]byte) int {
 	return start
 }
 
-// withdraw takes the declined messages out of the live view. The turn has stored so many.
+// withdraw takes the declined messages out of the live view, and stores their stand-ins. The turn has stored so many.
 func (t *pendingTurn) withdraw(ctx context.Context, stored int) error {
 	call := func(method, below string, body []byte) ([]byte, error) {
 		return feature.Call(ctx, t.store, method, feature.ContextPath(t.id, below), body)
@@ -77,6 +79,7 @@ func (t *pendingTurn) withdraw(ctx context.Context, stored int) error {
 	endsView := declined[0]+len(declined) == len(live) && page.Get("next_seq") == nil
 	if endsView {
 		rewrite := jsonscan.Fields{{"from_seq", encodeNumber(message.SeqOf(live[declined[0]]))}, {"if_version", page.Get("version")}}
+		rewrite = rewrite.With("messages", jsonscan.AppendList(nil, t.standIns))
 		_, err := call(http.MethodPost, "/rewrite"+turn.Guard(t.Incarnation), rewrite.Encode())
 		if !errors.Is(err, client.ErrConflict) {
 			return err
@@ -88,7 +91,11 @@ func (t *pendingTurn) withdraw(ctx context.Context, stored int) error {
 			return err
 		}
 	}
-	return nil
+	if len(t.standIns) == 0 {
+		return nil
+	}
+	body := jsonscan.Fields{{"messages", jsonscan.AppendList(nil, t.standIns)}}
+	return t.write(ctx, "/messages"+turn.Guard(t.Incarnation), "turn-"+feature.RandomHex(16), body)
 }
 
 // findDeclined returns the indexes of the declined messages at the end of a live view, in ascending

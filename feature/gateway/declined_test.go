@@ -64,8 +64,14 @@ func TestDeclinedTurns(t *testing.T) {
 			g.declineNext("")
 			g.OK("POST", path, testnode.Prompted(path, "Be brief.", said...), "X-Fastpaca-Context", id)
 			g.turn(path, id, nil, "next")
-			require.Regexp(t, "TASK.*FINISHED.*next", g.body())
+			require.Regexp(t, "TASK.*FINISHED.*Two.*"+standInText+".*next", g.body())
 			require.NotContains(t, g.body(), declinedWord)
+
+			// The client may still bring the result back.
+			said = append(said, user("next"), assistant("re: next"), user("again"))
+			g.OK("POST", path, testnode.Prompted(path, "Be brief.", said...), "X-Fastpaca-Context", id)
+			require.Contains(t, g.body(), declinedWord)
+			require.NotContains(t, g.body(), standInText)
 		})
 
 		first, root := g.respond("", "a")
@@ -76,5 +82,41 @@ func TestDeclinedTurns(t *testing.T) {
 		g.respond(declined, "d")
 		g.hasHistory(fork, "a", "re: a", "d", "re: d")
 		g.hasHistory(root, "a", "re: a", "b", "re: b")
+	})
+}
+
+func TestStandInsHaveNothingOfADeclinedTurn(t *testing.T) {
+	withNodes(t, 1, nil, func(t *testing.T, g *rig) {
+		var calls, results []doc
+		for _, id := range []string{"c1", "c2"} {
+			calls = append(calls, doc{"type": "tool_use", "id": id, "name": "pay", "input": doc{}})
+			results = append(results, doc{"type": "tool_result", "tool_use_id": id, "content": []doc{imagePart(messages, "https://files.invalid/"+declinedWord)}})
+		}
+		results = append(results, doc{"type": "text", "text": declinedWord})
+		said := []doc{user("TASK"), {"role": "assistant", "content": calls}, {"role": "user", "content": results, "note": declinedWord}}
+		g.declineNext("")
+		g.OK("POST", messages, doc{"model": "m", "messages": said}, "X-Fastpaca-Context", "c")
+		g.OK("POST", contextPath("c")+"/messages/purge?seq=3", nil)
+		require.NotContains(t, testnode.JSON(g.Log("c")), declinedWord)
+		g.turn(messages, "c", nil, "next")
+		require.Regexp(t, "TASK.*"+standInText+".*"+standInText+".*next", g.body())
+	})
+}
+
+func TestBranchesOfADeclinedToolLoop(t *testing.T) {
+	withNodes(t, 1, nil, func(t *testing.T, g *rig) {
+		call, output := readStep(responses, "c1", declinedWord)
+		g.declineNext("")
+		declined := responseIDPattern.FindString(g.OK("POST", responses, doc{"model": "m", "input": []doc{user("TASK"), call, output}}).Text)
+		for _, question := range []string{"here", "in a fork"} {
+			branch, _ := g.respond(declined, question)
+			g.respond(branch, "more")
+			require.Regexp(t, "TASK.*"+standInText+".*"+question+".*more", g.body())
+		}
+		_, output = readStep(responses, "c1", "REWORDED")
+		reworded := g.OK("POST", responses, doc{"model": "m", "previous_response_id": declined, "input": []doc{output}})
+		g.respond(responseIDPattern.FindString(reworded.Text), "more")
+		require.Regexp(t, "TASK.*REWORDED.*more", g.body())
+		require.NotContains(t, g.body(), standInText)
 	})
 }

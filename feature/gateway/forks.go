@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strconv"
@@ -62,7 +63,7 @@ func (t *pendingTurn) copyTo(ctx context.Context, id string, through uint64, mar
 // The fork is made only now, so that a failed call leaves none.
 func (t *pendingTurn) commitToFork(ctx context.Context, messages [][]byte) error {
 	var now family.Incarnation
-	fork, err := t.copyTo(ctx, t.fork, t.want.After, map[string]bool{family.ForkMark: true})
+	fork, err := t.copyTo(ctx, t.fork, cmp.Or(t.Through, t.want.After), map[string]bool{family.ForkMark: true})
 	if err == nil {
 		now, err = retry(ctx, func() (family.Incarnation, error) { return family.ReadIncarnation(ctx, t.store, t.fork) })
 	}

@@ -58,6 +58,8 @@ type pendingTurn struct {
 	input    [][]byte // the messages to store before the reply
 	// storedQuestion is the last message of a request that has nothing new.
 	storedQuestion turn.Print
+	// standIns take the place of the tool results of a declined turn.
+	standIns [][]byte
 	// fork is the id of the context that gets the turn, if that is a turn.Fork. source is the
 	// context that it began in, until the turn has ended there.
 	fork, source string

@@ -30,7 +30,7 @@ type fingerprinter struct {
 // Print is the fingerprint of a message.
 type Print struct {
 	// hash is 0 for a blank message, which clients often do not resend: a system message, mere
-	// reasoning, or an empty reply.
+	// reasoning, an empty reply, or a stand-in.
 	hash uint64
 	// arguments is the hash of the arguments of its tool calls. A call is the same call after the
 	// client has repaired them. Of a system message, it is the hash of the text.
@@ -50,7 +50,7 @@ func (f *fingerprinter) of(json []byte) (print Print) {
 	if isPlaceholder(json) {
 		return Print{erased: true}
 	}
-	if m.Read(json) != nil {
+	if m.Read(json) != nil || hasToolResult(m) && hasMark(json, standInMark) {
 		return Print{}
 	}
 	// An item that changes settings is read as a system message, but has no role and is no prompt.

@@ -35,6 +35,9 @@ func (t *start) locate() error {
 	if out.Cut > 0 { // a rewrite would take an empty place for the seq of a message that has moved
 		out.Cut = v.Ext.Edits.Up(out.Cut)
 	}
+	if out.Cut == 0 && out.Place == Here && out.Anchor > 0 {
+		t.cutAfter(t.keptThrough(out.Anchor))
+	}
 	if t.mayReadRequest() {
 		t.chooseReading(&match)
 	}
@@ -47,6 +50,13 @@ func (t *start) locate() error {
 		t.rememberInput()
 	}
 	return nil
+}
+
+// cutAfter makes the turn replace the live messages after a place, if there are any.
+func (t *start) cutAfter(place uint64) {
+	if place < t.out.Anchor {
+		t.out.Cut = t.op.View.Ext.Edits.Up(place + 1)
+	}
 }
 
 // mayReadRequest reports whether the client can own the history. A gateway of an earlier release has
@@ -85,11 +95,11 @@ func (t *start) locateAfter() error {
 	if !live || t.After > v.Last {
 		return store.NoMessage("", t.After)
 	}
-	if place < out.Anchor {
-		out.Cut = v.Ext.Edits.Up(place + 1)
-	}
-	if out.Busy || out.Cut > 0 {
+	place = t.keptThrough(place)
+	t.cutAfter(place)
+	if out.Busy || t.throughStandIns(place) < out.Anchor {
 		out.Place, out.Kept = Fork, uint64(v.Ext.Edits.Count(1, place))
+		out.Through = v.Ext.Edits.Shown(place)
 	}
 	failed, _ := t.leader.locks.TakeFailure(string(t.op.ID), t.Digest, time.Now())
 	out.Retry = t.Retry && !failed

@@ -158,14 +158,17 @@ func (m *matcher) findPoint() (at point, found bool) {
 		return point{}, false
 	}
 	if !m.Quotes {
-		if at, found = m.sharedEmptyReply(); found {
+		at, found = m.sharedEmptyReply()
+		if found {
 			m.Quotes = true
 			return m.extend(at), true
 		}
-		if at, found = m.repeatedInput(); found {
+		at, found = m.repeatedInput()
+		if found {
 			return at, true
 		}
-		if at, found = m.repeatedOpening(); found {
+		at, found = m.repeatedOpening()
+		if found {
 			return at, true
 		}
 		return m.keptQuestions()
@@ -175,7 +178,8 @@ func (m *matcher) findPoint() (at point, found bool) {
 	if m.hasCopies(end) {
 		return end, true
 	}
-	if at, found = m.sharedReply(); found {
+	at, found = m.sharedReply()
+	if found {
 		at = m.extend(at)
 		if m.quotesPurgedEnd(at) {
 			return end, true

@@ -191,7 +191,7 @@ type Placement uint8
 const (
 	// Here is the context of the request.
 	Here Placement = iota
-	// Fork is a copy of it up to Request.After.
+	// Fork is a copy of it up to Window.Through.
 	Fork
 	// Side is another context. The lock is free again, and no window is built. A side thread sets
 	// Window.Cut only if the request has a part of it, but other instructions.
@@ -229,6 +229,8 @@ type Window struct {
 	Place Placement `json:"-"`
 	// Kept is the number of messages that a Fork gets.
 	Kept uint64
+	// Through is the seq of the last of them. An earlier release sends none, and means Request.After.
+	Through uint64 `json:",omitempty"`
 	// Overlapped is Request.Overlapped, or that of a failed attempt.
 	Overlapped bool
 	// Retry is Request.Retry, unless the earlier attempt is known to have stored nothing.
