@@ -18,7 +18,7 @@ import (
 //	a body                before it is read        its handler drops it
 //	its copy in a write   always                   the write ends
 //	messages              before they are loaded   they are sent to the client or the model
-//	a list or search      once it is rendered      it is sent
+//	a list or search      before it is rendered    it is sent
 //	the result of work    always                   it is sent
 //
 // Up to retainBody bytes are free, because the number of connections bounds them. A model call pays
@@ -142,16 +142,11 @@ func (s *Server) beginPage(ctx *fasthttp.RequestCtx, w *work, r *store.Reader, w
 	if err != nil {
 		return page, nil, err
 	}
-	return page, room(beginBody(ctx, fasthttp.StatusOK), page.Size), nil
-}
-
-// respondLarge is admit and respond for a list or a search, which is gathered from all leaders, so that no
-// node knows its size in advance.
-func (s *Server) respondLarge(ctx *fasthttp.RequestCtx, w *work, body []byte) error {
-	if err := s.admit(w, len(body), 0); err != nil {
-		return err
+	size := page.Size
+	if size > retainBody && !w.forwarded && hasFlag(ctx, "blocks") {
+		size = sizeWithBlocks(size)
 	}
-	return respond(ctx, body)
+	return page, room(beginBody(ctx, fasthttp.StatusOK), size), nil
 }
 
 // holdResponse returns a share with the real size of the response in ctx, admitted or not. The

@@ -2,6 +2,7 @@ package httpd
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/valyala/fasthttp"
 
@@ -35,6 +36,9 @@ var blockKinds = map[message.Kind]string{
 	message.KindReasoning: "reasoning", message.KindMedia: "file", message.KindOther: "other",
 }
 
+// sizeWithBlocks returns the usual size of a response once it has its blocks, which escape JSON again.
+func sizeWithBlocks(size int) int { return 2*size + size/8 }
+
 // addBlocks adds "blocks" to a successful response that has "messages" or one "message". Its room
 // includes them.
 func addBlocks(ctx *fasthttp.RequestCtx) {
@@ -44,8 +48,9 @@ func addBlocks(ctx *fasthttp.RequestCtx) {
 		messages = append(messages, one)
 	}
 	m := message.Message{Valid: true}
-	// The body may belong to a pool, so the response is built in a new buffer.
-	out := append(room(nil, 2*len(body)), body[:bytes.LastIndexByte(body, '}')]...)
+	// The body grows in place if it can, so fasthttp must not return it to its pool.
+	ctx.Response.SwapBody(nil)
+	out := slices.Grow(body[:bytes.LastIndexByte(body, '}')], len(body))
 	out = append(out, `,"blocks":[`...)
 	for i, stored := range messages {
 		if i > 0 {

@@ -65,8 +65,8 @@ func (s *Server) listItems(ctx *fasthttp.RequestCtx, w *work, show func(stored [
 	switch {
 	case after == "" && backward:
 		from = live.Last + 1
-	case after != "" && live.Edits.Shown(from) > 0:
-		from, err = live.End(from, backward) // an item is a whole run
+	case after != "":
+		from, err = endOfItem(r, from, backward)
 	}
 	list := itemList{show: show, walk: store.Walk{Unit: store.Joined, From: live.Next(from, backward), Backward: backward, Limit: uint64(limit)}}
 	list.dst = append(beginBody(ctx, fasthttp.StatusOK), `{"object":"list","data":[`...)
@@ -79,6 +79,18 @@ func (s *Server) listItems(ctx *fasthttp.RequestCtx, w *work, show func(stored [
 		return err
 	}
 	return respond(ctx, items.EndList(list.dst, list.first, list.last, list.walk.From > 0))
+}
+
+// endOfItem returns the place after which a walk goes on from the item that was at a place.
+func endOfItem(r *store.Reader, place uint64, backward bool) (uint64, error) {
+	cursor, err := r.Follow(place, false)
+	switch {
+	case err != nil, cursor.Removed && backward:
+		return cursor.Place, err
+	case cursor.Removed:
+		return cursor.Place - 1, nil
+	}
+	return r.Live().End(cursor.Place, backward) // an item is a whole run
 }
 
 // itemList is a page of items while it is written.

@@ -99,7 +99,7 @@ func maySetSharedSettings(text []byte) bool {
 // routeMoves is one of the internalRoutes.
 const routeMoves = routeContext + family.MovesPath
 
-// serveMoves serves the seqs that a message has had.
+// serveMoves serves the seqs that a message has had, and the one that it has in the live view.
 func (s *Server) serveMoves(ctx *fasthttp.RequestCtx, w *work) error {
 	seq, err := requiredSeq(ctx, "which message to follow")
 	if err != nil {
@@ -114,5 +114,9 @@ func (s *Server) serveMoves(ctx *fasthttp.RequestCtx, w *work) error {
 	if err != nil {
 		return err
 	}
-	return respond(ctx, append(beginBody(ctx, fasthttp.StatusOK), jsonscan.Marshal(map[string]any{"seqs": seqs})...))
+	live, err := f.LiveCopy(seq)
+	if err != nil {
+		return err
+	}
+	return respond(ctx, append(beginBody(ctx, fasthttp.StatusOK), jsonscan.Marshal(map[string]any{"seqs": seqs, "live": live})...))
 }

@@ -23,8 +23,8 @@ const (
 type listing struct {
 	s        *Server
 	w        *work
-	dst      []byte
-	from     int        // where in dst the contexts begin
+	dst      []byte     // the contexts, separated by commas
+	maxBytes int        // of dst, from which on the page is full
 	count    int        // contexts in dst
 	left     int        // contexts that the page may still take
 	at       listCursor // of what follows
@@ -44,6 +44,7 @@ func (s *Server) serveContexts(ctx *fasthttp.RequestCtx, w *work) error {
 	if err = cmp.Or(p.err, err); err != nil {
 		return err
 	}
+	w.rewrites = true // the response is a copy of what was gathered
 	if filter != nil {
 		filter.Limit = limit
 		return s.serveSearch(ctx, w, filter)
@@ -54,10 +55,10 @@ func (s *Server) serveContexts(ctx *fasthttp.RequestCtx, w *work) error {
 	}
 	l := &listing{s: s, w: w, left: limit, at: at}
 	if w.forwarded {
+		l.maxBytes = s.partBytes(ctx)
 		return l.servePart(ctx)
 	}
-	l.dst = append(beginBody(ctx, fasthttp.StatusOK), `{"contexts":[`...)
-	l.from = len(l.dst)
+	l.maxBytes = min(store.FreeLoad, s.maxAnswer)
 	began := time.Now()
 	var lost state.ShardSet
 	if s.router != nil {
@@ -69,6 +70,9 @@ func (s *Server) serveContexts(ctx *fasthttp.RequestCtx, w *work) error {
 		}
 		code := l.shard(began.Add(store.RouteWait))
 		if code == state.CodeOK {
+			if err := l.extend(); err != nil {
+				return err
+			}
 			continue
 		}
 		if l.at != at {
@@ -76,14 +80,26 @@ func (s *Server) serveContexts(ctx *fasthttp.RequestCtx, w *work) error {
 		}
 		return store.ReadOutcome(code)
 	}
-	dst := append(l.dst, `],"next_cursor":`...)
-	if l.at.end() {
-		return s.respondLarge(ctx, w, append(dst, `null}`...))
+	dst, err := s.beginList(ctx, w, l.dst)
+	if err != nil {
+		return err
 	}
-	return s.respondLarge(ctx, w, append(l.at.append(append(dst, '"')), `"}`...))
+	if l.at.end() {
+		return respond(ctx, append(dst, `null}`...))
+	}
+	return respond(ctx, append(l.at.append(append(dst, '"')), `"}`...))
 }
 
-func (l *listing) full() bool { return l.left == 0 || len(l.dst)-l.from >= l.s.maxAnswer }
+func (l *listing) full() bool { return l.left == 0 || len(l.dst) >= l.maxBytes }
+
+// extend takes the room of a full page once the page has gathered all that it may without room.
+func (l *listing) extend() error {
+	if l.left == 0 || len(l.dst) < l.maxBytes {
+		return nil
+	}
+	l.maxBytes = l.s.maxAnswer
+	return l.s.takeRoom(l.w, l.maxBytes, l.s.roomWait)
+}
 
 // shard adds what the page takes of the shard at hand, wherever that is led, and moves the cursor. The same loop as
 // serve's, for a request that belongs to many shards.
@@ -117,7 +133,7 @@ func (l *listing) local() (code state.Code) {
 			more = true
 			break
 		}
-		if len(l.dst) > l.from {
+		if len(l.dst) > 0 {
 			l.dst = append(l.dst, ',')
 		}
 		c.View(&l.w.View)

@@ -37,7 +37,7 @@ func (l *listing) servePart(ctx *fasthttp.RequestCtx) error {
 // remote adds the part of the shard at hand that its leader gives. CodeNotLeader: that is this node.
 func (l *listing) remote(deadline time.Time) state.Code {
 	query := "limit=" + strconv.Itoa(l.left) + "&cursor=" + string(l.at.append(nil))
-	part, code := l.s.store.Peers.Ask(l.at.group, store.TopicList, query, nil, deadline)
+	part, code := l.s.store.Peers.Ask(l.at.group, store.TopicList, partQuery(query, l.maxBytes-len(l.dst)), nil, deadline)
 	if code == state.CodeOK && !l.take(part) { // from a node that does not know this request
 		return state.CodeUnavailable
 	}
@@ -60,7 +60,7 @@ func (l *listing) take(part []byte) bool {
 		return false // a cursor that stands still would have the walk never end
 	}
 	if n > 0 {
-		if len(l.dst) > l.from {
+		if len(l.dst) > 0 {
 			l.dst = append(l.dst, ',')
 		}
 		l.dst = append(l.dst, contexts...)

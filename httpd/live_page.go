@@ -13,7 +13,7 @@ import (
 
 // serveLive answers GET /v1/contexts/{id}/messages?view=live. Its cursors are places: a message
 // that has replaced another stands at that one's, and a page goes on where the last ended, whatever
-// was edited meanwhile. A run counts as one message, and stands at the place of its last step.
+// was edited or moved meanwhile. A run counts as one message, and stands at the place of its last step.
 func (s *Server) serveLive(ctx *fasthttp.RequestCtx, w *work) (err error) {
 	p := paramsOf(ctx)
 	fromSeq := p.int("from_seq", -body.MaxInteger, body.MaxInteger, 0)
@@ -43,6 +43,10 @@ func (s *Server) serveLive(ctx *fasthttp.RequestCtx, w *work) (err error) {
 		err = walkBefore(r, &walk, before)
 	case fromSeq < 0:
 		err = walkFromEnd(r, &walk, uint64(-fromSeq))
+	case fromSeq > 1:
+		var cursor store.Cursor
+		cursor, err = r.Follow(walk.From, steps)
+		walk.From = cursor.Place
 	}
 	if err != nil {
 		return err
@@ -82,7 +86,12 @@ func appendCursor(dst []byte, name string, place uint64) []byte {
 }
 
 // walkBefore makes a walk go backward from the message before a place.
-func walkBefore(r *store.Reader, walk *store.Walk, place uint64) (err error) {
+func walkBefore(r *store.Reader, walk *store.Walk, place uint64) error {
+	cursor, err := r.Follow(place, false)
+	if err != nil {
+		return err
+	}
+	place = cursor.Place
 	// A run with a step at the place is not before it. If no message is left there, a run around it has
 	// grown past the cursor, and is still to be read.
 	live := r.Live()
@@ -125,9 +134,10 @@ func appendConverted(dst []byte, r *store.Reader, page *store.Page, format strin
 		if err != nil {
 			return nil, err
 		}
-		renderer.Add(record.Strip(stored))
+		renderer.Add(record.StripInPlace(stored))
 		place = r.Live().Edits.Up(span.Last + 1)
 	}
+	renderer.Borrow(dst)
 	dst, result, err := renderer.Append(dst, message.Options{Format: format, Explain: true}, nil)
 	return result.AppendExplanation(dst), err
 }

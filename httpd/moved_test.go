@@ -78,12 +78,26 @@ func (c *movedChat) change(i int, text string) {
 	switch {
 	case old.isStep:
 	case old.id == "" || sharesID || old.text == text:
-		c.send("DELETE", fmt.Sprint("/messages?seq=", c.seqOf(old)), "")
+		c.remove(old)
 		c.live = slices.Delete(c.live, i, i+1)
 	default:
 		c.live[i] = &sentMessage{id: old.id, text: text}
 		c.send("PUT", "/messages/"+old.id, c.live[i].body())
 		c.log = append(c.log, c.live[i])
+	}
+}
+
+// remove deletes a message by one of the seqs that it has had. None of them finds a message afterwards.
+func (c *movedChat) remove(m *sentMessage) {
+	var paths []string
+	for i, other := range c.log {
+		if other == m {
+			paths = append(paths, fmt.Sprint("/messages?seq=", i+1))
+		}
+	}
+	c.send("DELETE", paths[len(c.log)%len(paths)], "")
+	for _, path := range paths {
+		c.refused(404, "message_not_found", "DELETE", c.base+path, "")
 	}
 }
 
@@ -169,6 +183,19 @@ func TestPurgesFollowMoves(t *testing.T) {
 			c.purge(i+1, random.IntN(5) == 0)
 		}
 	}
+}
+
+// An imported log does not say which of two equal messages a step has moved.
+func TestDeleteSparesATwin(t *testing.T) {
+	c := &movedChat{chatRig: &chatRig{newRig(t), "/v1/contexts/c"}}
+	c.add(&sentMessage{text: "q"})
+	c.step("a")
+	c.add(&sentMessage{text: "twin"})
+	c.add(&sentMessage{text: "twin"})
+	c.change(2, "")
+	c.step("a")
+	c.importCopy()
+	c.refused(404, "message_not_found", "DELETE", c.base+"/messages?seq=3", "")
 }
 
 func TestPurgeOfMovedMessageWithGeneratedID(t *testing.T) {

@@ -221,8 +221,11 @@ func TestReadersFollowTheSizeOfTheirResult(t *testing.T) {
 
 // copies returns how often a read may allocate its messages: to load, convert and send them.
 func (r reader) copies() int {
-	if strings.Contains(r.target, "format=") || strings.Contains(r.target, "/items") || strings.Contains(r.target, "blocks=") {
-		return 24 // a conversion grows its buffers as it goes
+	if strings.Contains(r.target, "/items") || strings.Contains(r.target, "format=openai") {
+		return 16 // files are decoded, and written in another form
+	}
+	if strings.Contains(r.target, "format=") || strings.Contains(r.target, "blocks=") {
+		return 5
 	}
 	if strings.HasSuffix(r.target, "/context") {
 		return 4 // a window joins its runs after it is rendered

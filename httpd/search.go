@@ -1,8 +1,6 @@
 package httpd
 
 import (
-	"slices"
-
 	"github.com/valyala/fasthttp"
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
@@ -23,35 +21,45 @@ func (s *Server) serveSearch(ctx *fasthttp.RequestCtx, w *work, f *listFilter) e
 	if err := f.queryAfter(ctx); err != nil {
 		return err
 	}
-	f.MaxBytes = min(s.maxAnswer, maxPartBytes)
 	here := s.store.ListPart(&f.ListQuery)
 	if w.forwarded {
+		f.MaxBytes = min(s.partBytes(ctx), maxPartBytes)
 		return servePart(ctx, func(dst, request []byte) ([]byte, error) {
 			shards, _ := store.SplitRequest(request)
 			return store.AnswerPage(dst, shards, here)
 		})
 	}
 	_, query := target(ctx)
-	q := store.Question{Topic: store.TopicList, Filter: string(query), Shards: state.AllShards(), Older: errOlderList}
-	items, next, err := s.store.GatherPage(q, &f.ListQuery, s.maxAnswer, here)
+	gather := func(bytes int) ([]state.ListItem, *state.ListKey, error) {
+		f.MaxBytes = min(bytes, maxPartBytes)
+		q := store.Question{Topic: store.TopicList, Filter: partQuery(string(query), bytes), Shards: state.AllShards(), Older: errOlderList}
+		return s.store.GatherPage(q, &f.ListQuery, bytes, here)
+	}
+	items, next, err := gather(min(store.FreeLoad, s.maxAnswer))
+	if next != nil && len(items) < f.Limit { // its bytes have ended the page
+		if err := s.takeRoom(w, s.maxAnswer, s.roomWait); err != nil {
+			return err
+		}
+		items, next, err = gather(s.maxAnswer)
+	}
 	if err != nil {
 		return err
 	}
-	if w.untrusted() {
-		items = slices.DeleteFunc(items, func(x state.ListItem) bool { return record.IsSideRequest(jsonscan.Lookup(x.JSON, "metadata")) })
-	}
-	dst := append(beginBody(ctx, fasthttp.StatusOK), `{"contexts":[`...)
-	for i, x := range items {
-		if i > 0 {
-			dst = append(dst, ',')
+	contexts := make([][]byte, 0, len(items))
+	for _, x := range items {
+		isHidden := w.untrusted() && record.IsSideRequest(jsonscan.Lookup(x.JSON, "metadata"))
+		if !isHidden {
+			contexts = append(contexts, x.JSON)
 		}
-		dst = append(dst, x.JSON...)
 	}
-	dst = append(dst, `],"next_cursor":`...)
+	dst, err := s.beginList(ctx, w, contexts...)
+	if err != nil {
+		return err
+	}
 	if next == nil {
 		dst = append(dst, `null`...)
 	} else {
 		dst = append(f.appendCursor(append(dst, '"'), next), '"')
 	}
-	return s.respondLarge(ctx, w, append(f.appendFilter(append(dst, `,"filter":`...)), '}'))
+	return respond(ctx, append(f.appendFilter(append(dst, `,"filter":`...)), '}'))
 }

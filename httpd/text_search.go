@@ -28,6 +28,8 @@ const (
 	maxHits     = 100
 	// snippetBytes is about the length of the snippet of a hit.
 	snippetBytes = 240
+	// hitBytes is about the size of a hit without its ids and its title.
+	hitBytes = snippetBytes + 160
 	// hitTime is the layout of inserted_at, as in a stored message.
 	hitTime = "2006-01-02T15:04:05.000Z"
 )
@@ -95,18 +97,26 @@ func (s *Server) respondWithHits(ctx *fasthttp.RequestCtx, w *work, spec *search
 		results[r.Context] = r
 	}
 	hits := fulltext.PerContext(q.Best(found.Results), spec.Options.PerContext)
-	for _, h := range hits[:min(len(hits), limit)] {
+	hits = hits[:min(len(hits), limit)]
+	size := 0
+	for _, h := range hits {
+		size += hitBytes + len(h.Context) + len(h.ID) + len(results[h.Context].Title)
+	}
+	if err := s.admit(w, size, s.roomWait); err != nil {
+		return err
+	}
+	for _, h := range hits {
 		response.Hits = append(response.Hits, describeHit(q, h, results[h.Context]))
 	}
 	if found.Next != nil {
 		found.Next.Search = searchHash(ctx)
 		response.Next = base64.RawURLEncoding.EncodeToString(jsonscan.Marshal(found.Next))
 	}
-	return s.respondLarge(ctx, w, append(beginBody(ctx, fasthttp.StatusOK), jsonscan.Marshal(response)...))
+	return respond(ctx, append(beginBody(ctx, fasthttp.StatusOK), jsonscan.Marshal(response)...))
 }
 
-// describeHit returns a hit of the result r for the response. Whoever may search a context may also
-// read its metadata, and the id and time of each message that it finds.
+// describeHit returns a hit of the result r for the response. A caller that may search a context may
+// also read its metadata, and the id and time of each message that it finds.
 func describeHit(q *fulltext.Query, h fulltext.Hit, r *fulltext.Result) searchHit {
 	hit := searchHit{Context: h.Context, Seq: h.Seq, Role: h.Role, Score: math.Round(h.Score*1e6) / 1e6, MessageID: h.ID, Title: r.Title}
 	hit.Snippet = q.Excerpt([]byte(strings.Join(strings.Fields(h.Text), " ")), h.Language, snippetBytes)

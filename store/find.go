@@ -71,6 +71,12 @@ func (f *Finder) Copies(seq uint64) ([]uint64, error) {
 	return seqs, f.explainPlan(err)
 }
 
+// LiveCopy returns the one of Copies that is in the live view, or 0.
+func (f *Finder) LiveCopy(seq uint64) (uint64, error) {
+	seq, err := f.finder.LiveCopy(seq)
+	return seq, f.explainPlan(err)
+}
+
 // Oldest returns the first seq of the log that has had this id, or 0.
 func (f *Finder) Oldest(id string) (uint64, error) {
 	seq, _, err := f.finder.EverHad(id)

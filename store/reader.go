@@ -22,8 +22,8 @@ type Room interface {
 	Reserve(bytes int) error
 }
 
-// freeLoad is how much an operation may load before it has room.
-const freeLoad = 1 << 20
+// FreeLoad is how much an operation may load before it has room.
+const FreeLoad = 1 << 20
 
 // Reader plans and reads the messages of one response.
 type Reader struct {
@@ -94,15 +94,16 @@ func (r *Reader) size(seq uint64) (int, error) {
 
 // hasID reports whether a message of the log has this id.
 func (r *Reader) hasID(seq uint64, id string) (bool, error) {
-	key, noted := r.history.view.Key(seq)
-	if !noted {
-		json, err := r.inspect(seq)
-		if err != nil {
-			return false, err
-		}
-		key = run.KeyOf(json)
+	key, err := r.key(seq)
+	return key.ID == run.HashID([]byte(id)), err
+}
+
+func (r *Reader) key(seq uint64) (ring.Key, error) {
+	if key, noted := r.history.view.Key(seq); noted {
+		return key, nil
 	}
-	return key.ID == run.HashID([]byte(id)), nil
+	json, err := r.inspect(seq)
+	return run.KeyOf(json), err
 }
 
 func (r *Reader) stepKey(seq uint64) (ring.Key, error) {
@@ -185,7 +186,7 @@ func (r *Reader) loadOld(seq uint64) error {
 
 // beforeLoad takes the room of a page, if a load of at least so many bytes needs room.
 func (r *Reader) beforeLoad(bytes int) error {
-	if r.loadedBytes+bytes <= freeLoad || r.reserved >= r.pageBytes {
+	if r.loadedBytes+bytes <= FreeLoad || r.reserved >= r.pageBytes {
 		return nil
 	}
 	return r.Reserve(r.pageBytes)

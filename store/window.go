@@ -35,7 +35,7 @@ type windowRoom Op
 
 // Reserve implements Room. A small window may need none, since the response may have only its changes.
 func (op *windowRoom) Reserve(bytes int) error {
-	if bytes <= freeLoad {
+	if bytes <= FreeLoad {
 		return nil
 	}
 	return op.Room.Reserve(bytes)

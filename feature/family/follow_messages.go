@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
@@ -41,33 +40,48 @@ type loggedMessage struct {
 	endsTurn bool // it has the record of a turn
 }
 
-// UnmarshalJSON implements json.Unmarshaler.
-func (m *loggedMessage) UnmarshalJSON(stored []byte) error {
+func parseLogged(stored []byte) loggedMessage {
 	fields := jsonscan.ParseFields(stored)
 	stripped := record.Strip(stored)
 	_, afterSeq, _ := bytes.Cut(stripped, []byte{','})
-	*m = loggedMessage{seq: fields.Number("seq"), id: fields.Text("id"), erased: fields.IsTrue("erased"), content: sha256.Sum256(afterSeq)}
+	m := loggedMessage{seq: fields.Number("seq"), id: fields.Text("id"), erased: fields.IsTrue("erased"), content: sha256.Sum256(afterSeq)}
 	if !m.erased {
 		m.print, m.question = turn.FingerprintQuestion(stored)
 		m.endsTurn = len(stripped) < len(stored)
 	}
-	return nil
+	return m
 }
 
 // logPage is the response to any read of messages.
 type logPage struct {
-	Message  *loggedMessage  `json:"message"`
-	Messages []loggedMessage `json:"messages"`
-	NextSeq  uint64          `json:"next_seq"`
-	PrevSeq  uint64          `json:"prev_seq"`
-	Seqs     []uint64        `json:"seqs"`
-	Edits    json.RawMessage `json:"edits"`
+	Message          *loggedMessage
+	Messages         []loggedMessage
+	NextSeq, PrevSeq uint64
+	Seqs             []uint64 // of MovesPath, as is Live
+	Live             uint64
+	Edits            []byte
 }
 
-// read returns an empty page if the context or the message does not exist.
-func (f *Forks) read(ctx context.Context, id, below string) (page logPage, err error) {
-	err = f.store.Do(ctx, client.Request{Path: feature.ContextPath(id, below)}, &page)
-	return page, unlessMissing(err)
+// read returns an empty page if the context or the message does not exist. It avoids encoding/json, which
+// would take seconds for a long run.
+func (f *Forks) read(ctx context.Context, id, below string) (logPage, error) {
+	body, err := feature.Call(ctx, f.store, http.MethodGet, feature.ContextPath(id, below), nil)
+	if err != nil {
+		return logPage{}, unlessMissing(err)
+	}
+	fields := jsonscan.ParseFields(body)
+	page := logPage{NextSeq: fields.Number("next_seq"), PrevSeq: fields.Number("prev_seq"), Live: fields.Number("live"), Edits: fields.Get("edits")}
+	if stored := fields.Get("message"); stored != nil {
+		page.Message = new(parseLogged(stored))
+	}
+	for _, stored := range jsonscan.List(fields.Get("messages")) {
+		page.Messages = append(page.Messages, parseLogged(stored))
+	}
+	for _, text := range jsonscan.List(fields.Get("seqs")) {
+		seq, _ := strconv.ParseUint(string(text), 10, 64) // the leader has written it
+		page.Seqs = append(page.Seqs, seq)
+	}
+	return page, nil
 }
 
 // scanPage is the number of messages that one call of a scan reads.
@@ -115,11 +129,17 @@ func (f *Forks) deleteCopies(ctx context.Context, c feature.Change) (action, err
 	if m == nil || err != nil {
 		return nil, err
 	}
-	if _, live := edits.Place(m.seq); !live {
-		return nil, nil
+	moved, hasLiveCopy, err := f.withMoved(ctx, c.Context, *m)
+	_, isLive := edits.Place(m.seq)
+	if err != nil || !isLive && !hasLiveCopy {
+		return nil, err
+	}
+	contents := map[content]bool{}
+	for _, m := range moved {
+		contents[m.content] = true
 	}
 	return func(ctx context.Context, member client.Info) error {
-		copies, err := f.scan(ctx, member.ID, "", wholeLog, func(other loggedMessage) bool { return other.content == m.content })
+		copies, err := f.scan(ctx, member.ID, "", wholeLog, func(other loggedMessage) bool { return contents[other.content] })
 		if err != nil {
 			return err
 		}
@@ -189,7 +209,7 @@ func (f *Forks) purgedVersions(ctx context.Context, c feature.Change) ([]loggedM
 	if m == nil || err != nil {
 		return nil, err
 	}
-	copies, err := f.withMoved(ctx, c.Context, *m)
+	copies, _, err := f.withMoved(ctx, c.Context, *m)
 	if m.id == "" || err != nil {
 		return copies, err
 	}
@@ -207,11 +227,11 @@ const MovesPath = "/moves"
 
 // withMoved returns m and the copies that steps have made of it. Each has a time of its own, and a fork
 // may have any of them.
-func (f *Forks) withMoved(ctx context.Context, id string, m loggedMessage) ([]loggedMessage, error) {
-	all := []loggedMessage{m}
+func (f *Forks) withMoved(ctx context.Context, id string, m loggedMessage) (all []loggedMessage, hasLiveCopy bool, err error) {
+	all = []loggedMessage{m}
 	moves, err := f.read(ctx, id, fmt.Sprint(MovesPath, "?seq=", m.seq))
 	if errors.Is(err, client.Code("not_found")) {
-		return all, nil // an older leader
+		return all, false, nil // an older leader
 	}
 	for _, seq := range moves.Seqs {
 		if seq == m.seq {
@@ -219,14 +239,14 @@ func (f *Forks) withMoved(ctx context.Context, id string, m loggedMessage) ([]lo
 		}
 		page, err := f.read(ctx, id, fmt.Sprint("/messages?seq=", seq))
 		if err != nil {
-			return nil, err
+			return nil, false, err
 		}
 		if page.Message != nil && !page.Message.erased {
 			page.Message.question = m.question // it is the same, and may be long
 			all = append(all, *page.Message)
 		}
 	}
-	return all, err
+	return all, moves.Live > 0, err
 }
 
 // readVersions returns the messages of a log that have an id. before is empty, or that parameter.

@@ -390,7 +390,11 @@ func writeAISDK(w *writer, t *turn) {
 		id = quoted("msg_" + first.seq)
 	}
 	if len(out) > 0 {
-		w.message(jsonObject("id", id, "role", role, "parts", jsonArray(out)))
+		// The parts may be those of a whole run, and are copied once.
+		w.dst = fields(w.dst, "id", id, "role", role)
+		w.dst = append(w.dst[:len(w.dst)-len("}")], `,"parts":`...)
+		w.dst = jsonscan.AppendList(w.dst, out)
+		w.message([]byte{'}'})
 	}
 }
 

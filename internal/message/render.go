@@ -211,6 +211,14 @@ func (r *Renderer) AddNamed(json []byte, name uint64) {
 	r.seams = append(r.seams, false)
 }
 
+// Borrow lets the next Append use the free capacity of its dst as scratch, which it needs only before it
+// writes there. A huge message is then in memory twice instead of three times.
+func (r *Renderer) Borrow(dst []byte) {
+	if cap(dst)-len(dst) > retainBytes { // so release lets go of it
+		r.text = dst[len(dst):]
+	}
+}
+
 // Append appends the messages that were added, and forgets them: "messages":[...], and "system":...
 // before it where the provider has system messages apart from the others.
 //

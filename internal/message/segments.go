@@ -118,7 +118,7 @@ func (r *Renderer) addSegment(plan *Plan, c *conversation, turns []*turn, at run
 	s.tentative = tentative
 	for i, t := range turns {
 		if t.asStored() {
-			w.message(t.pieces[0].from.json)
+			t.pieces[0].from.writeTo(&w)
 		} else {
 			r.to.write(&w, t)
 		}

@@ -24,6 +24,10 @@ type stored struct {
 	// too.
 	native, fits bool
 
+	// content is the value that json lacks at contentAt, or nil. See takeFields.
+	content   []byte
+	contentAt int
+
 	pieces []Piece
 	parts  int // len(pieces)
 	files  fileCount
@@ -64,11 +68,21 @@ const roomSize = 32 << 10
 
 // takeFields fills in what the fields of m say, beside its content. It appends s.json to room.
 func (s *stored) takeFields(room []byte, m *Message, to *format) []byte {
-	if cap(room)-len(room) < len(m.b) { // what is in it stays where it is
-		room = make([]byte, 0, max(len(m.b), roomSize))
+	// A message with all steps of a run can be huge, so its parts are not copied. In such a format,
+	// only writeTo reads s.json.
+	var shared Span
+	if to.whole {
+		shared = m.Content
+	}
+	size := len(m.b) - len(shared.Of(m.b))
+	if !s.native {
+		size = len("{}")
+	}
+	if cap(room)-len(room) < size { // what is in it stays where it is
+		room = make([]byte, 0, max(size, roomSize))
 	}
 	counted, start := false, len(room)
-	room = m.appendWithout(room, func(key, value []byte) bool {
+	room, gap := m.appendWithout(room, shared, func(key, value []byte) bool {
 		switch {
 		case jsonscan.Equal(key, "seq"):
 			s.seq = string(value)
@@ -92,11 +106,22 @@ func (s *stored) takeFields(room []byte, m *Message, to *format) []byte {
 		room = append(room[:len(room)-1], `,"type":"message"}`...)
 	}
 	s.json = room[start:len(room):len(room)]
+	if gap > 0 {
+		s.content, s.contentAt = shared.Of(m.b), gap-start
+	}
 	return room
 }
 
-// appendWithout is jsonscan.AppendWithout for the message, without another scan of its text.
-func (m *Message) appendWithout(dst []byte, drop func(key, value []byte) bool) []byte {
+// writeTo writes a message that can be sent as it is.
+func (s *stored) writeTo(w *writer) {
+	w.dst = append(w.dst, s.json[:s.contentAt]...)
+	w.dst = append(w.dst, s.content...)
+	w.message(s.json[s.contentAt:])
+}
+
+// appendWithout is jsonscan.AppendWithout for the message, without another scan of its text. It
+// also leaves out the value at skipped. gap is where that belongs in the result, or 0.
+func (m *Message) appendWithout(dst []byte, skipped Span, drop func(key, value []byte) bool) (_ []byte, gap int) {
 	dst = append(dst, '{')
 	empty := len(dst)
 	last := 0 // end of the field before, if that was kept
@@ -106,16 +131,21 @@ func (m *Message) appendWithout(dst []byte, drop func(key, value []byte) bool) [
 			last = 0
 			continue
 		case last > 0:
-			dst = append(dst, m.b[last:f.value.To]...)
+			dst = append(dst, m.b[last:f.value.From]...)
 		default:
 			if len(dst) > empty {
 				dst = append(dst, ',')
 			}
-			dst = append(dst, m.b[f.key.From:f.value.To]...)
+			dst = append(dst, m.b[f.key.From:f.value.From]...)
+		}
+		if f.value == skipped {
+			gap = len(dst)
+		} else {
+			dst = append(dst, f.value.Of(m.b)...)
 		}
 		last = f.value.To
 	}
-	return append(dst, '}')
+	return append(dst, '}'), gap
 }
 
 // omitPieces removes the pieces for which drop returns true.

@@ -3,6 +3,7 @@ package edit
 import (
 	"bytes"
 	"crypto/sha256"
+	"maps"
 	"slices"
 	"sort"
 
@@ -61,6 +62,27 @@ func (f *Finder) Copies(seq uint64) ([]uint64, error) {
 	return versionWith(versions, seq), err
 }
 
+// LiveCopy returns seq if it is live, else the seq that steps have moved the message to, or else 0.
+func (f *Finder) LiveCopy(seq uint64) (uint64, error) {
+	if seq == 0 || seq > f.View.Last {
+		return 0, nil
+	}
+	if f.isLive(seq) {
+		return seq, nil
+	}
+	copies, err := f.Copies(seq)
+	if err != nil || !f.isLive(version(copies).newest()) {
+		return 0, err
+	}
+	// Twins that count as one have no step between them. The live one may be another message.
+	for i := 1; i < len(copies); i++ {
+		if f.moveOf(copies[i]).step <= copies[i-1] {
+			return 0, nil
+		}
+	}
+	return version(copies).newest(), nil
+}
+
 func versionWith(versions []version, seq uint64) version {
 	for _, v := range versions {
 		if slices.Contains(v, seq) {
@@ -87,22 +109,48 @@ func (f *Finder) movesAround(seq uint64) ring.Range {
 
 // versionsAmong divides messages into versions, in no order.
 func (f *Finder) versionsAmong(seqs []ring.Range) (versions []version, _ error) {
-	twins := map[[sha256.Size]byte][]uint64{}
+	byKey := map[ring.Key][]uint64{}
+	var keys []ring.Key // in the order of the log, in which it is read fastest
 	for _, r := range ring.Without(seqs, f.View.Ext.Erased) {
 		for seq := r.From; seq <= r.To; seq++ {
-			stored, err := f.read(seq)
+			key, err := f.key(seq)
 			if err != nil {
 				return nil, err
 			}
-			// A copy has the empty metadata that the server has added to the original.
-			sum := sha256.Sum256(bytes.TrimSuffix(state.ClientFields(stored), []byte(`,"metadata":{}`)))
-			twins[sum] = append(twins[sum], seq)
+			if byKey[key] == nil {
+				keys = append(keys, key)
+			}
+			byKey[key] = append(byKey[key], seq)
 		}
 	}
-	for _, equal := range twins {
-		versions = append(versions, f.versionsOfTwins(equal)...)
+	for _, key := range keys {
+		twins, err := f.twinsAmong(byKey[key])
+		if err != nil {
+			return nil, err
+		}
+		for _, equal := range twins {
+			versions = append(versions, f.versionsOfTwins(equal)...)
+		}
 	}
 	return versions, nil
+}
+
+// twinsAmong groups messages with one key by their bytes.
+func (f *Finder) twinsAmong(seqs []uint64) ([][]uint64, error) {
+	if len(seqs) == 1 { // as for most steps, so a run is not read
+		return [][]uint64{seqs}, nil
+	}
+	twins := map[[sha256.Size]byte][]uint64{}
+	for _, seq := range seqs {
+		stored, err := f.read(seq)
+		if err != nil {
+			return nil, err
+		}
+		// A copy has the empty metadata that the server has added to the original.
+		sum := sha256.Sum256(bytes.TrimSuffix(state.ClientFields(stored), []byte(`,"metadata":{}`)))
+		twins[sum] = append(twins[sum], seq)
+	}
+	return slices.Collect(maps.Values(twins)), nil
 }
 
 // versionsOfTwins divides messages with the same bytes into versions. Their seqs ascend.

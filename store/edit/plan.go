@@ -138,19 +138,21 @@ func (p *Plan) RewriteAt(place uint64, count int) (err error) {
 	return err
 }
 
-// Delete plans to take a message out of the live view. It has this id or, if that is empty, this
-// seq.
+// Delete plans to take a message out of the live view. It has this id or, if that is empty, has or had
+// this seq.
 func (p *Plan) Delete(id string, seq uint64) (err error) {
 	if id != "" {
 		seq, err = p.Find(id)
-		if err != nil {
-			return err
-		}
+	} else {
+		seq, err = p.LiveCopy(seq)
+	}
+	if err != nil {
+		return err
 	}
 	if seq == 0 && len(p.summary.named(id)) > 0 {
 		return p.removeFromSummary(p.summary, id)
 	}
-	p.None = seq == 0 || seq > p.View.Last || !p.isLive(seq)
+	p.None = seq == 0
 	if p.None {
 		return nil
 	}

@@ -13,6 +13,8 @@ const (
 	// maxFingerprinted bounds the versions of a message that a purge reads for their
 	// fingerprints.
 	maxFingerprinted = 64
+	// maxFingerprintedBytes bounds them too, since they may be the steps of a long run.
+	maxFingerprintedBytes = 32 << 20
 	// maxSoughtTurn bounds the newest messages among which a purge looks for a turn.
 	maxSoughtTurn = 64
 )
@@ -24,15 +26,16 @@ func (l *Leader) RememberPurged(op *store.Op, seqs []ring.Range) (prints []state
 	history := op.History()
 	log := l.newLog(op, &history, store.Incarnation(&op.View))
 	stores := l.sealer != nil && op.View.Rules() >= state.RulesTally && log.hasTurns()
-	left := maxFingerprinted
+	left, bytesLeft := maxFingerprinted, maxFingerprintedBytes
 	for _, r := range slices.Backward(seqs) {
-		for seq := min(r.To, op.View.Last); seq >= max(r.From, 1) && left > 0; seq-- {
+		for seq := min(r.To, op.View.Last); seq >= max(r.From, 1) && left > 0 && bytesLeft > 0; seq-- {
 			left--
 			json, ok := history.Lookup(seq)
 			if !ok {
 				// The purge goes ahead, and copies are found by their position.
 				return prints
 			}
+			bytesLeft -= len(json)
 			print := Fingerprint(json)
 			if print.IsErased() { // the purge is repeated
 				continue
@@ -55,6 +58,9 @@ func (l *storedLog) hasTurns() bool {
 	}
 	last := l.Last()
 	for seq := last; seq > last-min(last, maxSoughtTurn); seq-- {
+		if key, _ := l.op.View.Key(seq); key.Step > 0 {
+			continue // the gateway writes no runs, and this step is large
+		}
 		json, ok := l.history.Lookup(seq)
 		if !ok {
 			return false

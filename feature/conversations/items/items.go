@@ -156,9 +156,11 @@ func Seq(id string) (seq uint64, ok bool) {
 // Show appends a stored message as an item. Messages in the shapes of other providers come as far
 // as Responses can say them in one item. id is the item's id.
 func Show(dst, stored []byte, seq uint64) (out []byte, id string) {
-	it := take(withoutRecord(slices.Concat([]byte{'{'}, state.ClientFields(stored), []byte{'}'})))
+	it := take(stored)
 	if it.typ == nil && (len(it.content) == 0 || it.content[0] != '"') {
-		it = convert(it, stored)
+		it = convert(it, stored, dst[len(dst):])
+	} else {
+		it = take(withoutRecord(slices.Concat([]byte{'{'}, state.ClientFields(stored), []byte{'}'})))
 	}
 	it.complete()
 	if len(it.id) < len(`"x"`) || it.id[0] != '"' {
@@ -180,19 +182,22 @@ func withoutRecord(item []byte) []byte {
 }
 
 // convert returns a message of another shape as an item: its only one, such as a call, or else a
-// message with its texts and files.
-func convert(it item, stored []byte) item {
+// message with its texts and files. The result does not refer to scratch.
+func convert(it item, stored, scratch []byte) item {
 	const list = `"messages":`
-	out, _, err := message.Render(make([]byte, 0, len(stored)), string(message.Responses), slices.Values([][]byte{stored}), 1)
+	out, _, err := message.Render(slices.Grow(scratch, len(stored)), string(message.Responses), slices.Values([][]byte{stored}), 1)
 	var all []item
+	var last []byte
 	if err == nil {
 		for e := jsonscan.Array(out, bytes.Index(out, []byte(list))+len(list)); e.Next(); {
-			all = append(all, take(e.Value()))
+			last = e.Value()
+			all = append(all, take(last))
 		}
 	}
 	if len(all) == 1 && all[0].role == nil {
-		all[0].id = it.id
-		return all[0]
+		only := take(slices.Clone(last))
+		only.id = it.id
+		return only
 	}
 	var parts [][]byte
 	for i := range all {

@@ -161,7 +161,15 @@ func Strip(message []byte) []byte {
 	if from, to := locate(message); from == to {
 		return message
 	}
+	return StripInPlace(slices.Clone(message))
+}
+
+// StripInPlace is Strip that overwrites its argument.
+func StripInPlace(message []byte) []byte {
+	if from, to := locate(message); from == to {
+		return message
+	}
 	from, to := jsonscan.Locate(message, 0, "metadata")
 	rest := jsonscan.AppendWithout(nil, message[from:to], func(key, _ []byte) bool { return jsonscan.Equal(key, Key) })
-	return slices.Concat(message[:from], rest, message[to:])
+	return slices.Replace(message, from, to, rest...)
 }
