@@ -165,3 +165,21 @@ func TestStaleIncarnationReachesNoFork(t *testing.T) {
 		require.Empty(t, g.Listed(""))
 	})
 }
+
+func TestDeleteOfAMovedMessageReachesForks(t *testing.T) {
+	withNodes(t, 1, nil, func(t *testing.T, g *rig) {
+		_, root := g.respond("", "a")
+		g.OK("POST", contextPath(root)+"/messages", doc{"message": user("MOVED")})
+		step := doc{"id": "run", "role": "assistant", "parts": []doc{{"type": "text", "text": "step"}}}
+		g.OK("POST", contextPath(root)+"/steps", doc{"after_seq": 2, "message": step})
+		newest := responseIDPattern.FindString(g.OK("POST", responses, doc{"model": "m", "conversation": root, "input": "b"}).Text)
+		g.respond(newest, "c")
+		_, fork := g.respond(newest, "d")
+		require.NotEqual(t, root, fork)
+		require.Contains(t, g.body(), "MOVED")
+		g.OK("DELETE", contextPath(root)+"/messages?seq=3", nil)
+		for _, id := range []string{root, fork} {
+			require.NotContains(t, g.OK("GET", contextPath(id)+"/messages?view=live", nil).Text, "MOVED")
+		}
+	})
+}

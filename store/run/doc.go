@@ -24,7 +24,8 @@
 // # Messages during a run
 //
 // Steps are neighbors, so a step moves the messages that have arrived after its run: one command
-// removes them, and appends the step and their copies. Package edit traces the copies for purges.
+// removes them, and appends the step and their copies. Package edit traces the copies for purges
+// and deletes, and store.Reader.Follow for cursors.
 //
 // A step and a message may each fill a log entry. The move then has a Placeholder in place of the step,
 // and a second command replaces that. Both leave a valid chat. After a crash between them the reply
