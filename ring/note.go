@@ -19,17 +19,30 @@ type Note struct {
 	Steps bool
 	// Signed says that the message has reasoning which the provider has signed.
 	Signed bool
+	// Ending is known from state machine version 7 on, for a message that holds whole tool steps.
+	Ending Ending
 }
+
+// Ending says what comes last in a message.
+type Ending uint8
+
+const (
+	EndingUnknown Ending = iota
+	EndsWithStep
+	EndsWithReply
+)
 
 const (
 	noteVanishes = 1 << 48
 	noteSteps    = 1 << 49
 	noteSigned   = 1 << 50
+
+	noteEndingShift, noteEndingMask = 51, 3
 )
 
 // AppendNote appends a note. It counts as one of the parts that BeginAux has announced.
 func AppendNote(dst []byte, n Note) []byte {
-	word := uint64(n.Shortened) | uint64(n.Generation)<<32
+	word := uint64(n.Shortened) | uint64(n.Generation)<<32 | uint64(n.Ending)<<noteEndingShift
 	if n.Vanishes {
 		word |= noteVanishes
 	}
@@ -60,5 +73,6 @@ func NoteOf(aux []byte) Note {
 		Vanishes:   p.ID&noteVanishes != 0,
 		Steps:      p.ID&noteSteps != 0,
 		Signed:     p.ID&noteSigned != 0,
+		Ending:     Ending(p.ID >> noteEndingShift & noteEndingMask),
 	}
 }

@@ -1,6 +1,7 @@
 package window
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
@@ -10,7 +11,6 @@ import (
 
 	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/shard/state"
-	"github.com/stretchr/testify/require"
 )
 
 const authorBudget = 1000
@@ -22,6 +22,7 @@ type author struct {
 	seed    uint64
 	policy  state.Policy
 	applied map[string]int
+	reused  Window // by all reads, as in the server
 
 	shape, format string  // of the stored steps, and of the reads
 	large         float64 // the share of large messages
@@ -171,9 +172,7 @@ func (a *author) summarizeAnywhere() {
 	c := &a.c
 	last := a.rng.IntN(len(c.msgs))
 	splits := last+1 < len(c.msgs) && c.msgs[last+1].joined
-	// The tally takes a step of the AI SDK for a final reply, and then keeps no copy of its question.
-	endsRun := a.shape == "ai-sdk" && last == len(c.msgs)-1
-	if last >= max(c.covered, c.lead()) && !splits && !endsRun {
+	if last >= max(c.covered, c.lead()) && !splits {
 		a.summarizeThrough(last)
 	}
 }
@@ -195,9 +194,17 @@ func (a *author) indexOf(seq uint64) int {
 
 // read returns the messages that are selected for the format.
 func (a *author) read(ceiling uint64) (g got) {
-	w := buildAs(a.t, a.view(), a.history(new(int)), ceiling, message.Options{Format: a.format})
+	w := &a.reused
+	err := w.Build(a.view(), a.history(new(int)), &Request{Budget: ceiling, Render: message.Options{Format: a.format}})
+	_, tooSmall := err.(*BudgetError)
+	if err != nil && !tooSmall {
+		a.t.Fatalf("seed %d: %v", a.seed, err)
+	}
 	facts := w.AppendFacts([]byte(`{"version":0`))
-	require.NoError(a.t, json.Unmarshal(append(facts, '}'), &g))
+	facts, _, _ = bytes.Cut(facts, []byte(`,"segments"`)) // the longest field, which the oracle does not use
+	if err := json.Unmarshal(append(facts, '}'), &g); err != nil {
+		a.t.Fatalf("seed %d: %v", a.seed, err)
+	}
 	w.Each(func(json []byte) { g.served = append(g.served, a.indexOf(message.SeqOf(json))) })
 	slices.Sort(g.served)
 	return g

@@ -10,8 +10,9 @@ import (
 // Intake derives the facts that a command carries for each message, so that Apply never has to read
 // one. The zero value is for a shard below state machine version 4. A value keeps its memory.
 type Intake struct {
-	policy *state.Policy // nil: the shard takes no notes
-	work   *intakeWork   // nil until a note needs it
+	policy     *state.Policy // nil: the shard takes no notes
+	work       *intakeWork   // nil until a note needs it
+	withEnding bool          // the shard takes ring.Note.Ending
 }
 
 type intakeWork struct {
@@ -23,6 +24,7 @@ type intakeWork struct {
 // For prepares for the messages of a context with this policy, in a shard with these rules.
 func (in *Intake) For(rules uint32, policy *state.Policy) {
 	in.policy = policy
+	in.withEnding = rules >= state.RulesAge
 	if rules < state.RulesTally {
 		in.policy = nil
 	}
@@ -42,6 +44,9 @@ func (in *Intake) AppendFacts(dst []byte, m *message.Message, json []byte, token
 			w := in.prepared()
 			note = w.s.Note(m, json, tokens, parts, w.skips.of(p))
 			w.s.Reset()
+		}
+		if in.withEnding {
+			note.Ending = selector.EndingOf(m, json)
 		}
 	}
 	return selector.AppendFacts(dst, m, parts, note), flags
@@ -77,7 +82,7 @@ func (in *Intake) describe(json []byte) (flags uint16, aux []byte) {
 	msg := ring.HeadMsg{JSON: json}
 	msg.Tokens, _, _ = state.StoredFacts(json)
 	w := in.prepared()
-	w.s.DescribeWithNote(&msg, w.skips.of(in.policy))
+	w.s.DescribeWithNote(&msg, w.skips.of(in.policy), in.withEnding)
 	w.s.Reset()
 	return msg.Flags, msg.Aux
 }

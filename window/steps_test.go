@@ -28,8 +28,8 @@ func (s toolStep) mark() string { return fmt.Sprintf("<%d>", s.id) }
 // each fills a template with the id and the output of each call.
 func (s toolStep) each(template string) (list []string) {
 	for i, size := range s.results {
-		r := strings.NewReplacer("$id", fmt.Sprintf("c%d_%d", s.id, i), "$output", s.mark()+strings.Repeat("x", size))
-		list = append(list, r.Replace(template))
+		text := strings.ReplaceAll(template, "$id", fmt.Sprintf("c%d_%d", s.id, i))
+		list = append(list, strings.ReplaceAll(text, "$output", s.mark()+strings.Repeat("x", size)))
 	}
 	return list
 }

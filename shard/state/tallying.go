@@ -46,6 +46,7 @@ func (m *Machine) tallyOf(e *Ext, w ring.Window) tally.Tally {
 		Origin:        e.Origin(),
 		Pins:          int(e.Config.Policy.First),
 		KeepsQuestion: m.rules.Load() >= RulesContract,
+		FindsReply:    m.rules.Load() >= RulesAge,
 	}
 }
 

@@ -13,6 +13,32 @@ func PlainNote(m *message.Message, json []byte) ring.Note {
 	return ring.Note{Generation: Generation, Steps: m.Has(message.KindCallResult), Signed: signed}
 }
 
+// EndingOf returns the ring.Note.Ending of m, whose text is json.
+func EndingOf(m *message.Message, json []byte) ring.Ending {
+	holdsSteps := m.Has(message.KindCallResult) || m.Has(message.KindCall) && m.Has(message.KindResult)
+	if !holdsSteps {
+		return ring.EndingUnknown
+	}
+	_, replied := finalReplyOf(m)
+	if !isOneList(m, json) {
+		// AI SDK 4 lists its calls beside the text, which may well be the reply to them.
+		replied = slices.ContainsFunc(m.Parts, func(p message.Part) bool { return p.Kind == message.KindText && !p.Empty })
+	}
+	waiting := 0 // calls without a result, such as one that needs an approval
+	for i := range m.Parts {
+		switch kindOf(&m.Parts[i]) {
+		case ring.PartCall:
+			waiting++
+		case ring.PartResult:
+			waiting--
+		}
+	}
+	if replied && waiting <= 0 {
+		return ring.EndsWithReply
+	}
+	return ring.EndsWithStep
+}
+
 // Note returns what the tally has to know of m, a message with so many tokens, under the Options
 // of s. json is its text. parts has the tokens of its parts, if they were counted. skips is nil
 // unless the policy is skip_parts.
@@ -57,11 +83,15 @@ func (s *sizes) skipped(m *message.Message, tokens uint32, parts []uint32, skips
 	return tokens - uint32(min(left, uint64(tokens))), vanishes
 }
 
-// DescribeWithNote is Describe for a message that a command brings to the tally.
-func (s *sizes) DescribeWithNote(msg *ring.HeadMsg, skips Skips) {
+// DescribeWithNote is Describe for a message that a command brings to the tally. The note has an
+// Ending only if withEnding is set.
+func (s *sizes) DescribeWithNote(msg *ring.HeadMsg, skips Skips, withEnding bool) {
 	if !s.read(msg.JSON) {
 		return
 	}
 	note := s.Note(&s.msg, msg.JSON, msg.Tokens, nil, skips) // it leaves the same message in s.msg
+	if withEnding {
+		note.Ending = EndingOf(&s.msg, msg.JSON)
+	}
 	s.setFacts(msg, note)
 }

@@ -25,7 +25,8 @@
 //     with its first step if that has signed thinking. From version 5 on, the newest question also
 //     stays beside a summary that covers it, under "summarize" with a short exchange before it. A
 //     read could not add them: the state does not tell a summary from a compaction, and they may
-//     have left memory.
+//     have left memory. It does not stay if the summary covers its final reply, which version 7 tells
+//     from a tool step in the same message by ring.Note.Ending.
 //   - Used: the tokens of both, less those that skip_parts has removed.
 //   - Cuts.Refill: room has come free, so LiveFrom does not bind until the next cut. Apply never
 //     lowers LiveFrom, since some replicas lack older messages.
@@ -52,7 +53,7 @@
 // reader. Package window reads a message again if its facts are missing or of another generation.
 //
 // A read (window.Build) runs the selector on the head and a range of the live view. The range
-// follows from replicated state alone: the budget, two steps of the grid, and 500 messages for the
+// follows from replicated state alone: the tokens of state.Policy.Reach, and 500 messages for the
 // questions and replies that stay before a cut. A replica loads from history what it lacks of that
 // range, so all replicas serve the same window. Each keeps the range in memory, so an ordinary read
 // needs neither the disk nor the archive. Only the dialogue before a long run is further back, and a

@@ -67,11 +67,28 @@ func (w *walk) openQuestion(end int, msgs []ring.HeadMsg) int {
 		return -1
 	}
 	// Without its final reply, a finished question would look like a new one.
-	finished := end >= n && !w.is(w.s.Down(n-1), ring.FlagBegins|toolFlags|ring.FlagThought|ring.FlagFollows)
-	if finished {
+	if end >= n && w.endsWithReply(question) {
 		return -1
 	}
 	return question
+}
+
+// endsWithReply reports whether the newest question has its final reply.
+func (w *walk) endsWithReply(question int) bool {
+	const noReply = ring.FlagBegins | toolFlags | ring.FlagThought | ring.FlagFollows
+	last := w.s.Down(w.s.Len() - 1)
+	if !w.FindsReply {
+		return !w.is(last, noReply)
+	}
+	// An application may add a reminder, or an empty message for the reply to come.
+	for left := scanMax; left > 0 && last > question && (w.blank(last) || w.is(last, ring.FlagSystem)); left-- {
+		last = w.s.Down(last - 1)
+	}
+	ending := w.noteAt(last).Ending
+	if ending == ring.EndingUnknown {
+		return !w.is(last, noReply)
+	}
+	return ending == ring.EndsWithReply
 }
 
 // appendPrevious appends the positions of the exchange before a question, if it is short enough.

@@ -26,6 +26,8 @@ type Tally struct {
 	// KeepsQuestion is set from state machine version 5 on: a summary keeps a copy of the question
 	// that is being answered.
 	KeepsQuestion bool
+	// FindsReply is set from version 7 on: see endsWithReply.
+	FindsReply bool
 	// PreviousRoom is the size up to which Summarize copies the exchange before that question too.
 	PreviousRoom uint64
 }
