@@ -122,29 +122,37 @@ func runAgent(k *editor, ceiling uint64, tasks, steps int, size uint32, what str
 func TestThinkingStaysValidAmongLargeMessages(t *testing.T) {
 	sent := 0
 	for seed := range seeds(100) {
-		rng := rand.New(rand.NewPCG(seed, 37))
-		put := randomSettings(rng, state.Strategy(seed%4))
-		put.Policy.Summarize = put.Policy.Strategy == state.Budget
-		a := newAgent(&editor{rng: rng, talk: newTalk(t, put)}, 0, fmt.Sprint("seed ", seed))
-		a.size = func(usual uint32) uint32 {
-			if rng.IntN(10) == 0 {
-				usual = uint32(put.TokenBudget)
-			}
-			return 1 + rng.Uint32N(usual)
-		}
-		summarize := func() {
-			if v := a.view(); seed%8 >= 4 && rng.IntN(10) == 0 {
-				a.storeSummary(v.Ext.Origin()+rng.Uint64N(v.Last+1-v.Ext.Origin()), 1+rng.Uint64N(put.TokenBudget/4))
-			}
-		}
-		steps := []int{0, 3, 12}[rng.IntN(3)]
-		for task := range 24 {
-			a.work(task, steps, 8, summarize)
-			summarize()
-		}
-		sent += a.sent
+		sent += thinkAmongLargeMessages(t, seed)
+	}
+	for _, seed := range []uint64{1780, 7023} { // the only cleared result is in a first step, far before the tail
+		thinkAmongLargeMessages(t, seed)
 	}
 	require.Greater(t, sent, 20*int(seeds(100)))
+}
+
+// thinkAmongLargeMessages runs one conversation, and returns the number of thinking blocks sent.
+func thinkAmongLargeMessages(t *testing.T, seed uint64) int {
+	rng := rand.New(rand.NewPCG(seed, 37))
+	put := randomSettings(rng, state.Strategy(seed%4))
+	put.Policy.Summarize = put.Policy.Strategy == state.Budget
+	a := newAgent(&editor{rng: rng, talk: newTalk(t, put)}, 0, fmt.Sprint("seed ", seed))
+	a.size = func(usual uint32) uint32 {
+		if rng.IntN(10) == 0 {
+			usual = uint32(put.TokenBudget)
+		}
+		return 1 + rng.Uint32N(usual)
+	}
+	summarize := func() {
+		if v := a.view(); seed%8 >= 4 && rng.IntN(10) == 0 {
+			a.storeSummary(v.Ext.Origin()+rng.Uint64N(v.Last+1-v.Ext.Origin()), 1+rng.Uint64N(put.TokenBudget/4))
+		}
+	}
+	steps := []int{0, 3, 12}[rng.IntN(3)]
+	for task := range 24 {
+		a.work(task, steps, 8, summarize)
+		summarize()
+	}
+	return a.sent
 }
 
 // TestThinkingStaysValid runs an agent through cuts, summaries, edits, usage reports and changed

@@ -127,7 +127,7 @@ func (s *plan) reduceResults(ceiling uint64) {
 		limit = 1<<64 - 1
 	}
 	if s.opt.MaxResult > 0 {
-		s.reduceNewest(limit, 0)
+		s.reduceNewest(limit, 0, 0)
 	}
 	whole := s.sum(0, n)
 	if s.opt.Results == 0 || ceiling == 0 || whole <= ceiling {
@@ -137,7 +137,8 @@ func (s *plan) reduceResults(ceiling uint64) {
 	end := s.suffix(s.fixed, n, min(since, whole-ceiling-1))
 	s.noteChange(end)
 	s.savings, s.reduced = s.savings[:0], s.reduced[:0]
-	if s.reduceNewest(limit, end); s.cleared > 0 {
+	s.reduceNewest(limit, end, ceiling+grid) // with since, that is within the reach of every read
+	if s.cleared > 0 {
 		s.ahead = grid - 1 - since
 	}
 }

@@ -91,8 +91,9 @@ func (s *sizes) json(pos int) []byte {
 }
 
 // reduceNewest reduces the newest messages, up to limit tokens. Of the results before position end
-// all but the newest are cleared.
-func (s *sizes) reduceNewest(limit uint64, end int) {
+// all but the newest are cleared, provided that one of them is within near tokens of end. That
+// distance does not grow with new messages, so the same results are cleared until end moves.
+func (s *sizes) reduceNewest(limit uint64, end int, near uint64) {
 	// The model has not yet seen the results of the step that was the newest at that point.
 	unseen := 0
 	s.cleared = 0
@@ -103,6 +104,9 @@ func (s *sizes) reduceNewest(limit uint64, end int) {
 	for pos := s.s.Down(s.s.Len() - 1); pos >= s.fixed && size <= limit; pos = s.s.Down(pos - 1) {
 		if s.s.Hole(pos) {
 			continue
+		}
+		if s.cleared == 0 && pos < end && s.sum(pos+1, end) > near {
+			end = 0
 		}
 		msg, keep := s.s.Facts(pos), -1
 		if pos < end && (pos < unseen || s.mayHaveSeenResults(pos)) {
