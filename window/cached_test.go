@@ -69,6 +69,36 @@ func TestWindowsAreCached(t *testing.T) {
 	}
 }
 
+// TestCutsMakeRoomBesideLargeSteps has steps about as large as the room above keep. The oracle is
+// a window that every cut takes down to keep exactly.
+func TestCutsMakeRoomBesideLargeSteps(t *testing.T) {
+	const budget, aim = 8000, 7200
+	rng := rand.New(rand.NewPCG(1, 86))
+	k := newTalk(t, settings(budget, state.Policy{Strategy: state.Budget, Limit: 900_000_000}))
+	exchange := []role{asQuestion, asCall, asResult, asCall, asResult, asReply}
+	mean := map[role]float64{asQuestion: 40, asCall: 10, asResult: 550, asReply: 200}
+	var cuts, leftOut, idealCuts, idealSize int
+	for i := range 1800 {
+		kind := exchange[i%len(exchange)]
+		tokens := 1 + int(rng.ExpFloat64()*mean[kind])
+		k.append(uint32(tokens), kind.json(i+1))
+		idealSize += tokens
+		if kind == asCall || kind == asReply {
+			continue // no model is called after these
+		}
+		if idealSize > budget {
+			idealSize = aim
+			idealCuts++
+		}
+		w := build(t, k.view(), k.history(new(int)), 0)
+		if w.LeftOut() != leftOut {
+			leftOut = w.LeftOut()
+			cuts++
+		}
+	}
+	require.InEpsilon(t, idealCuts, cuts, 0.1)
+}
+
 func tokensIn(t *testing.T, m string) uint32 {
 	n, _, ok := state.StoredFacts([]byte(m))
 	require.True(t, ok, m)

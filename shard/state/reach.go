@@ -14,9 +14,11 @@ type History func(seq uint64) (json []byte, ok bool)
 const Whole = 1<<64 - 1
 
 // Reach returns how many of the newest tokens a read under a ceiling looks at: the ceiling, and
-// two steps of the grid for the cuts before the current one.
+// two steps of the grid for the cuts before the current one. A finer grid than the default needs as
+// much, because a read repeats several of its cuts.
 func (p *Policy) Reach(ceiling uint64) uint64 {
-	return ceiling + min(2*p.gridStep(ceiling), Whole-ceiling)
+	step := max(p.gridStep(ceiling), share(ceiling, RatioOne-DefaultKeepPPB))
+	return ceiling + min(2*step, Whole-ceiling)
 }
 
 // neededFrom returns the oldest seq that an ordinary read of v needs the facts of. This is no part of

@@ -69,7 +69,7 @@ func (v volume) endsReach() bool {
 // share returns the tokens that the dialogue may take from tool steps.
 func (s *reader) share(ceiling uint64) uint64 {
 	aim := ceiling - min(s.grid(ceiling), ceiling)
-	return min(ceiling/100*sharePercent+ceiling%100*sharePercent/100, aim/2)
+	return min(percentOf(ceiling, sharePercent), aim/2)
 }
 
 // addDialogue adds the dialogue before the question at end to s.before, up to allowance tokens.

@@ -16,12 +16,20 @@ import "slices"
 // In a chat without tools, the tail simply begins after the line. The window is the oldest candidate
 // that fits. A candidate only grows at its end, so the window keeps its start until it is full. Where
 // a large message makes that candidate too small, cutter_contract.go widens it.
+//
+// On a fine grid, the tool result that overflows one candidate would use up much of the next one's
+// room, and the prompt cache would be lost again soon. So only one line in each period is fixed. Each
+// further one lies where the window was back at its aim, with the step that overflowed the candidate
+// before it. A read repeats these cuts from a fixed line. On the default grid, all lines are fixed.
 
 const (
 	// gridPercent is the share of the ceiling by which a cut moves, unless the policy sets one.
 	gridPercent = 30
 	// gridLeastPercent bounds the number of candidates that one selection tries.
 	gridLeastPercent = 5
+	// periodPercent is the share of the ceiling that a period of several lines may span. A period
+	// and a step of the grid must be within state.Policy.Reach.
+	periodPercent = 40
 	// halvingsMax bounds how often the grid is halved where little room is left for steps.
 	halvingsMax = 3
 	// olderMax bounds the older candidates that are measured to learn when the cut last moved.
@@ -32,6 +40,8 @@ const (
 type search struct {
 	room uint64 // tokens for the candidate
 	grid uint64
+	// periodSteps is the number of steps of the grid from one fixed line to the next.
+	periodSteps uint64
 	// clearing says that the lines lie where tool results are cleared.
 	clearing bool
 	// share is what the dialogue may take from tool steps.
@@ -72,6 +82,7 @@ func (s *cutter) beginSearch(ceiling, fixed uint64, lo, user, step int) {
 	aim := ceiling - min(q.grid, ceiling)
 	q.aim = aim - min(fixed, aim)
 	q.share = s.share(ceiling)
+	q.periodSteps = s.periodSteps(ceiling)
 	half := (aim + 1) / 2
 	q.enough = half - min(fixed, half)
 	q.previous = s.previousExchange(lo, user)
@@ -119,6 +130,7 @@ func (s *cutter) cutForClearing() (c candidate, ok bool) {
 	whole, changed := *q, s.changed
 	q.room -= min(s.ahead, q.room)
 	q.clearing = true
+	q.periodSteps = 1
 	c, ok = s.findCut()
 	*q = whole
 	kept := s.s.Up(s.cleared)
@@ -170,16 +182,16 @@ func (s *cutter) gridForSteps() uint64 {
 // and then that of hi.
 func (s *cutter) firstFit(lo, hi int, grid uint64) (c candidate, ok bool) {
 	q := &s.search
-	phase := s.phase(0, grid) // the distance of the newest line from the end of the window
+	period := q.periodSteps * grid
+	phase := s.phase(0, period) // the distance of the newest fixed line from the end of the window
 	if q.clearing {
-		phase = (q.room + q.share) % grid
+		phase = (q.room + q.share) % period
 	}
 	// Even without any dialogue, the tail of an older line would not fit.
 	oldest := q.room + q.share
-	oldest += (phase + grid - oldest%grid) % grid
-	for line := uint64(0); line <= oldest/grid && !ok; line++ {
-		c = s.candidateAt(lo, hi, oldest-line*grid)
-		ok = s.accepts(c.cut)
+	oldest += (phase + period - oldest%period) % period
+	for line := uint64(0); line <= oldest/period && !ok; line++ {
+		c, ok = s.fitInPeriod(lo, hi, oldest-line*period, grid)
 	}
 	if !ok {
 		c = s.layOut(hi, hi, q.share)
@@ -192,6 +204,38 @@ func (s *cutter) firstFit(lo, hi int, grid uint64) (c candidate, ok bool) {
 	return c, ok
 }
 
+// fitInPeriod tries the lines of one period, from the fixed line that so many tokens follow. It
+// returns the first candidate that fits, or else the last one.
+func (s *cutter) fitInPeriod(lo, hi int, fixedLine, grid uint64) (c candidate, ok bool) {
+	period := s.search.periodSteps * grid
+	// Bounded: each line is at least a step of the grid after the one before it.
+	for offset := uint64(0); offset < period && offset <= fixedLine; {
+		c = s.candidateAt(lo, hi, fixedLine-offset)
+		if s.accepts(c.cut) {
+			return c, true
+		}
+		offset += grid
+		if c.amongTools && offset < period {
+			next := min(s.lineAfterOverflow(c, grid), fixedLine)
+			offset = max(offset, fixedLine-next)
+		}
+	}
+	return c, false
+}
+
+// lineAfterOverflow returns how many tokens follow the line whose candidate had a step of the grid
+// free when c ceased to fit.
+func (s *cutter) lineAfterOverflow(c candidate, grid uint64) uint64 {
+	q, n := &s.search, s.s.Len()
+	since := max(s.exceededSince(s.sizeOfCut(c.cut), q.room), q.lo)
+	since = s.nextStep(since, q.lo, n) // no model is called in the middle of a step
+	distance := q.room - min(grid, q.room) + s.sum(since, n)
+	if c.next == 0 { // the dialogue is short, and steps get the rest of its share
+		distance += q.share - min(c.dialogue, q.share)
+	}
+	return distance
+}
+
 // candidateAt returns the candidate of the line that so many tokens follow. Its tail begins in [lo, hi].
 func (s *cutter) candidateAt(lo, hi int, distance uint64) candidate {
 	q, n := &s.search, s.s.Len()
@@ -201,7 +245,7 @@ func (s *cutter) candidateAt(lo, hi int, distance uint64) candidate {
 		at = min(s.suffix(lo, n, distance-min(q.share, distance)), hi)
 	}
 	start := s.unitAfter(at)
-	if s.irrelevant(start) {
+	if q.periodSteps == 1 && s.irrelevant(start) { // in a longer period, its size places the next line
 		s.before = s.before[:0]
 		return candidate{cut: cut{-1, start}}
 	}
@@ -277,6 +321,7 @@ func (s *cutter) measureOlder(lo, hi int, distance, grid uint64) {
 	if q.newestTool >= 0 {
 		share = q.share
 	}
+	period := q.periodSteps * grid
 	at := s.suffix(lo, n, distance-share)
 	for left := olderMax; at > lo; left-- {
 		if left == 0 {
@@ -284,13 +329,12 @@ func (s *cutter) measureOlder(lo, hi int, distance, grid uint64) {
 			return
 		}
 		next := s.sum(s.s.Down(at-1), n) + share // the least distance that reaches another message
-		distance += max((next-min(distance, next)+grid-1)/grid, 1) * grid
+		distance += max((next-min(distance, next)+period-1)/period, 1) * period
 		at = s.suffix(lo, n, distance-share)
-		c := s.candidateAt(lo, hi, distance)
+		c, _ := s.fitInPeriod(lo, hi, distance, grid)
 		if s.irrelevant(c.start) {
 			return
 		}
-		s.accepts(c.cut)
 	}
 }
 

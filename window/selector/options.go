@@ -83,9 +83,17 @@ func (s *reader) grid(ceiling uint64) uint64 {
 	return max(ceiling/one*ppb+ceiling%one*ppb/one, 1)
 }
 
+// periodSteps returns the number of steps of the grid from one fixed line to the next.
+func (s *reader) periodSteps(ceiling uint64) uint64 {
+	return max(percentOf(ceiling, periodPercent)/s.grid(ceiling), 1)
+}
+
+// percentOf returns a share of any number of tokens, rounded down.
+func percentOf(tokens, percent uint64) uint64 { return tokens/100*percent + tokens%100*percent/100 }
+
 // lookBack returns how many of the newest tokens the candidates for a cut can have in their tails.
 func (s *reader) lookBack(ceiling uint64) uint64 {
-	return ceiling + min(3*s.grid(ceiling), 1<<64-1-ceiling)
+	return ceiling + min(3*s.periodSteps(ceiling)*s.grid(ceiling), 1<<64-1-ceiling)
 }
 
 // countPart returns the tokens of a part of s.msg.
