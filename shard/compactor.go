@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"time"
 
+	"github.com/fastpaca/context-store/internal/pace"
 	"github.com/fastpaca/context-store/shard/history"
 	"github.com/fastpaca/context-store/shard/state"
 )
@@ -32,6 +33,7 @@ func newCompactor(n *Node) *compactor {
 	c := &compactor{node: n}
 	c.background.init(n)
 	c.queue.init()
+	c.queue.clock = n.stats.logged.Load
 	return c
 }
 
@@ -90,11 +92,12 @@ func (n *Node) compactShard(shard uint32, inUse history.Refs) (worked bool, err 
 	if !n.idle.CompactionDue(shard, inUse) {
 		return false, nil
 	}
-	live, err := n.liveRecords(shard, inUse)
+	job := n.beginJob(shard)
+	live, err := n.liveRecords(shard, inUse, job.Yield)
 	if err != nil {
 		return false, err
 	}
-	worked, _, err = n.idle.Compact(shard, live)
+	worked, _, err = n.idle.Compact(n.filesOf(job), shard, live)
 	if outOfSpace(err) {
 		worked, _, err = n.idle.Reclaim(shard, live)
 	}
@@ -104,13 +107,13 @@ func (n *Node) compactShard(shard uint32, inUse history.Refs) (worked bool, err 
 // liveRecords returns the records of a shard that must stay: those that its machine has in use, and
 // those of every snapshot file from which a start could begin. No snapshot of the shard may be
 // written or received meanwhile.
-func (n *Node) liveRecords(shard uint32, inUse history.Refs) (history.Refs, error) {
+func (n *Node) liveRecords(shard uint32, inUse history.Refs, steps pace.Stepper) (history.Refs, error) {
 	snapshots, err := n.files.Snapshots(shard)
 	if err != nil {
 		return nil, err
 	}
 	for _, snapshot := range snapshots {
-		refs, err := n.readColdRefs(snapshot.Path)
+		refs, err := n.readColdRefs(snapshot.Path, steps)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) { // an older one, removed just now
 			return nil, err
 		}
@@ -120,7 +123,7 @@ func (n *Node) liveRecords(shard uint32, inUse history.Refs) (history.Refs, erro
 }
 
 // readColdRefs is state.ReadColdRefs of the snapshot at path.
-func (n *Node) readColdRefs(path string) (history.Refs, error) {
+func (n *Node) readColdRefs(path string, steps pace.Stepper) (history.Refs, error) {
 	f, err := n.opt.FS.Open(path)
 	if err != nil {
 		return nil, err
@@ -130,7 +133,7 @@ func (n *Node) readColdRefs(path string) (history.Refs, error) {
 	if err != nil {
 		return nil, err
 	}
-	refs, err := state.ReadColdRefs(io.NewSectionReader(f, 0, size))
+	refs, err := state.ReadColdRefs(io.NewSectionReader(f, 0, size), steps)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}

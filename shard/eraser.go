@@ -431,7 +431,7 @@ func (e *eraser) eraseShard(j *eraseJob) (done bool, err error) {
 		return err == nil && !more, err
 	}
 	if err = n.files.KeepNewest(g.id); err == nil && !n.idle.Empty(g.id) {
-		inUse, err = n.liveRecords(g.id, inUse)
+		inUse, err = n.liveRecords(g.id, inUse, n.beginJob(g.id).Yield)
 	}
 	if err == nil {
 		err = n.idle.Erase(g.id, inUse) // also without files: their removal may not be durable yet

@@ -2,20 +2,15 @@ package shard
 
 import (
 	"math"
-	"slices"
 	"sync/atomic"
 
 	"github.com/fastpaca/context-store/internal/pace"
-	"github.com/fastpaca/context-store/shard/datadir"
-	"github.com/fastpaca/context-store/wal/walfs"
 )
 
-// Background work yields to requests (package pace). All of it that costs much ends in a new file,
-// so it is paced where those are written: snapshots, evictions, spills, merges and compactions.
-// This file also tells the pacer how far that work is behind.
+// Background work yields to requests (package pace). This file tells the pacer how far that work is behind.
 
 const (
-	// backlogBytes of log may be written while work waits, before it runs at full speed.
+	// backlogBytes of log may be written while a job waits, before all work runs at full speed.
 	backlogBytes = 256 << 20
 	// quietTicks without a write let work run at full speed.
 	quietTicks = 4
@@ -30,7 +25,7 @@ const (
 // backlog is what decides on the debt.
 type backlog struct {
 	urgent  bool    // somebody waits for the work, or no request would notice it
-	log     float64 // written since no work was waiting, as a share of what is allowed
+	log     float64 // written while the oldest job has waited, as a share of what is allowed
 	erasure float64 // eraser.debt
 	memory  uint8   // percent of the limit
 }
@@ -39,7 +34,9 @@ func (b backlog) debt() float64 {
 	if b.urgent {
 		return 1
 	}
-	return max(b.log, b.erasure, (float64(b.memory)-memoryCalm)/(memoryUrgent-memoryCalm))
+	// Squared, so that what a burst of writes has left behind is worked off slowly. All replicas have
+	// that backlog at once, so no quorum would hide their hurry.
+	return max(b.log*b.log, b.erasure, (float64(b.memory)-memoryCalm)/(memoryUrgent-memoryCalm))
 }
 
 // pacing is a node's budgets, and what it remembers from tick to tick.
@@ -52,7 +49,6 @@ type pacing struct {
 	archive, erasure *pace.Pacer
 
 	logged    int64 // stats.logged at the last tick
-	caughtUp  int64 // the same, when no work was waiting
 	unchanged int   // ticks for which logged has been
 }
 
@@ -63,12 +59,9 @@ func (n *Node) updateDebt() {
 	if logged != p.logged {
 		p.logged, p.unchanged = logged, 0
 	}
-	if !n.workWaits() {
-		p.caughtUp = logged
-	}
 	b := backlog{
 		urgent:  p.unchanged >= quietTicks || len(n.receiving) > 0 || n.wal.Full(),
-		log:     float64(logged-p.caughtUp) / float64(min(backlogBytes, n.opt.WALSoftBytes/4)),
+		log:     float64(n.longestWait()) / float64(min(backlogBytes, n.opt.WALSoftBytes/4)),
 		erasure: n.erases.debt(),
 		memory:  n.MemoryPercent(),
 	}
@@ -97,62 +90,14 @@ func phase(n uint64) float64 {
 // countDown takes one off, and reports whether there was one.
 func countDown(ticks *atomic.Int32) bool { return ticks.Load() > 0 && ticks.Add(-1) >= 0 }
 
-// workWaits reports whether a shard is queued for background work.
-func (n *Node) workWaits() bool {
-	queued := func(s *snapshotter) bool { return s.queue.waits() }
-	return slices.ContainsFunc(n.snaps, queued) || n.spills.queue.waits() || n.compacts.queue.waits()
+// longestWait returns the bytes that were logged since the oldest waiting job was queued.
+func (n *Node) longestWait() int64 {
+	longest := max(n.spills.queue.longestWait(), n.compacts.queue.longestWait())
+	for _, lane := range n.snaps {
+		longest = max(longest, lane.queue.longestWait())
+	}
+	return longest
 }
 
 // PaceBackup starts a job for one read of a backup.
 func (n *Node) PaceBackup() pace.Job { return n.pacing.backup.Begin() }
-
-// pacedFS is Options.FS for background work.
-func (n *Node) pacedFS() walfs.FS {
-	if n.opt.Manual {
-		return n.opt.FS
-	}
-	return pacedFS{n.opt.FS, n.pacerOf}
-}
-
-// pacerOf returns the budget for a new file.
-func (n *Node) pacerOf(path string) *pace.Pacer {
-	id, ok := datadir.ShardOf(path)
-	// Until the recovery has ended, the groups may not be there.
-	if ok && n.recovered.Load() && n.groups[id].eraseTo.Load() > 0 {
-		return n.pacing.erasure
-	}
-	return n.pacing.Pacer
-}
-
-// pacedFS paces the writer of each new file. What it does between two writes counts as its work.
-// Files that exist already are not paced, since requests read them.
-type pacedFS struct {
-	walfs.FS
-	pacerOf func(path string) *pace.Pacer
-}
-
-func (d pacedFS) Create(name string) (walfs.File, error) {
-	job := d.pacerOf(name).Begin()
-	// For the rename and the directory's sync. It also keeps lanes from starting together.
-	job.Rest(pace.Slice)
-	f, err := d.FS.Create(name)
-	if err != nil {
-		return nil, err
-	}
-	return &pacedFile{f, job}, nil
-}
-
-type pacedFile struct {
-	walfs.File
-	job pace.Job
-}
-
-func (f *pacedFile) WriteAt(p []byte, off int64) (int, error) {
-	defer f.job.Yield()
-	return f.File.WriteAt(p, off)
-}
-
-func (f *pacedFile) Sync() error {
-	defer f.job.Yield()
-	return f.File.Sync()
-}

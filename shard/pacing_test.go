@@ -73,6 +73,25 @@ func TestSnapshotsHurry(t *testing.T) {
 	}
 }
 
+// The queue of a busy node may never be empty, and that alone is no reason to hurry.
+func TestTheOldestJobDecidesOnTheDebt(t *testing.T) {
+	var logged int64
+	queue := worklist[int]{clock: func() int64 { return logged }}
+	queue.init()
+	queue.push(0)
+	for job := 1; job < 100; job++ {
+		logged += 10
+		queue.push(job)
+		require.EqualValues(t, 10, queue.longestWait())
+		queue.pop()
+	}
+	logged += 10
+	queue.push(100)
+	queue.prefer(func(job int) bool { return job == 100 })
+	require.EqualValues(t, 10, queue.longestWait(), "also a job that was overtaken")
+	require.Equal(t, 1.0, backlog{log: 1}.debt(), "no job waits longer than allowed")
+}
+
 func TestPurgeDoesNotWaitForPacedSnapshots(t *testing.T) {
 	suite.AllShards(t)
 	inFakeTime(t, func(t *testing.T) {
@@ -88,7 +107,7 @@ func TestPurgeDoesNotWaitForPacedSnapshots(t *testing.T) {
 		require.Less(t, g.clean.Load(), g.toErase())
 		w.write(time.Second, 1)
 		require.Equal(t, g.toErase(), g.clean.Load())
-		require.False(t, w.workWaits(), "all work has run at full speed, since the purge may need any of it")
+		require.Zero(t, w.longestWait(), "all work has run at full speed, since the purge may need any of it")
 	})
 }
 
@@ -118,7 +137,7 @@ func TestExpiriesDoNotHurryOtherSnapshots(t *testing.T) {
 		for shard := range expiring {
 			require.Positive(t, w.groups[shard].clean.Load(), "shard %d is erased", shard)
 		}
-		require.True(t, w.workWaits(), "the wave is still spread out")
+		require.Positive(t, w.longestWait(), "the wave is still spread out")
 	})
 }
 
@@ -133,7 +152,7 @@ func TestArchiveKeepsItsPaceDuringAWave(t *testing.T) {
 			return time.Since(start)
 		}
 		w.write(time.Second, 1)
-		require.True(t, w.workWaits())
+		require.Positive(t, w.longestWait())
 		require.InEpsilon(t, 20*time.Millisecond, rest(), 0.1, "a slice, at a twentieth of the time")
 		time.Sleep(time.Second)
 		require.Zero(t, rest(), "the writes have ceased")

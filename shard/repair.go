@@ -44,7 +44,7 @@ func (h *healer) repair(job hurt) error {
 	}
 	defer func() { _ = g.loop.call(func() { g.tasks.end(taskHeal) }) }()
 	// The snapshot's records count, too: a start would replay the log on them.
-	live, err := n.liveRecords(g.id, inUse)
+	live, err := n.liveRecords(g.id, inUse, nil)
 	if err != nil {
 		return err
 	}

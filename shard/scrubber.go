@@ -63,7 +63,7 @@ func (s *scrubber) pace(bytes int) error {
 // means that the node is being closed.
 func (s *scrubber) shard(g *group) error {
 	n := s.node
-	refs, err := n.liveRecords(g.id, nil)
+	refs, err := n.liveRecords(g.id, nil, s.job.Yield)
 	if damage := (*state.SnapshotError)(nil); errors.As(err, &damage) {
 		s.found(g, err)
 		g.loop.box.do(func() {
@@ -73,12 +73,13 @@ func (s *scrubber) shard(g *group) error {
 		})
 	}
 	for _, ref := range refs {
-		size, _ := n.idle.Check(g.id, ref) // the healer knows whether the record is still live
+		size, _ := n.idle.Scrub(g.id, ref, s.job.Yield) // the healer knows whether the record is still live
 		if err := s.pace(size); err != nil {
 			return err
 		}
 	}
 	if t, err := n.history.Transfer(g.id, nil); err == nil { // or else it is being healed
+		t.PaceWith(s.job.Yield)
 		_, err = io.Copy(s, t)
 		_ = t.Close() // only read
 		if err != nil && !errors.Is(err, ErrClosed) && !errors.Is(err, history.ErrClosed) && !walfs.UsedUp(err) {

@@ -135,7 +135,7 @@ func (n *Node) openSnapshot(path string, have *history.Inventory) (meta raft.Sna
 // openCold adds to s what a snapshot needs of the cold tier, and returns its length.
 func (n *Node) openCold(s *snapshotStream, snapshot io.Reader, info *state.SnapshotInfo, have *history.Inventory) (size int64, err error) {
 	if info.Cold {
-		refs, err := state.ReadColdRefs(snapshot)
+		refs, err := state.ReadColdRefs(snapshot, nil)
 		if err != nil {
 			return 0, err
 		}

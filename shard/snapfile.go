@@ -3,6 +3,7 @@ package shard
 import (
 	"io"
 
+	"github.com/fastpaca/context-store/internal/pace"
 	"github.com/fastpaca/context-store/shard/datadir"
 	"github.com/fastpaca/context-store/shard/history"
 	"github.com/fastpaca/context-store/shard/state"
@@ -10,15 +11,19 @@ import (
 
 // writeSnapshot makes a capture a durable snapshot file.
 func (n *Node) writeSnapshot(group uint32, c capture) (datadir.Written, error) {
-	return n.files.Write(group, c.Info().Index, func(w io.Writer) error { return n.writeCapture(w, group, c) })
+	job := n.beginJob(group)
+	files := n.files
+	files.Paced = n.filesOf(job)
+	return files.Write(group, c.Info().Index, func(w io.Writer) error { return n.writeCapture(w, group, c, job) })
 }
 
 // writeCapture writes a snapshot to w, and makes its idle contexts durable in the cold tier.
-func (n *Node) writeCapture(w io.Writer, shard uint32, c capture) error {
-	records := idleWriter{IdleWriter: n.idle.Writer(shard)}
+func (n *Node) writeCapture(w io.Writer, shard uint32, c capture, job *pace.Job) error {
+	records := idleWriter{IdleWriter: n.idle.WriterOn(n.filesOf(job), shard)}
 	defer records.Abort()
 	if contexts, ok := c.(*state.Captured); ok {
 		contexts.MoveIdleTo(&records)
+		contexts.PaceWith(job.Yield)
 	}
 	_, err := c.WriteTo(w)
 	if err == nil {

@@ -86,6 +86,7 @@ func newSnapshotter(n *Node) *snapshotter {
 	s := &snapshotter{node: n}
 	s.background.init(n)
 	s.queue.init()
+	s.queue.clock = n.stats.logged.Load
 	s.old.init()
 	return s
 }

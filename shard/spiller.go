@@ -44,6 +44,7 @@ func newSpiller(n *Node) *spiller {
 	s := &spiller{node: n}
 	s.background.init(n)
 	s.queue.init()
+	s.queue.clock = n.stats.logged.Load
 	return s
 }
 

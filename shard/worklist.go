@@ -9,15 +9,26 @@ import (
 // what is pushed.
 type worklist[T any] struct {
 	mu   sync.Mutex
-	jobs []T
+	jobs []queuedJob[T]
 	wake chan struct{}
+	// clock measures how long jobs wait. Only longestWait needs it.
+	clock func() int64
+}
+
+type queuedJob[T any] struct {
+	job   T
+	since int64 // by worklist.clock
 }
 
 func (w *worklist[T]) init() { w.wake = make(chan struct{}, 1) }
 
 func (w *worklist[T]) push(job T) {
+	queued := queuedJob[T]{job: job}
+	if w.clock != nil {
+		queued.since = w.clock()
+	}
 	w.mu.Lock()
-	w.jobs = append(w.jobs, job)
+	w.jobs = append(w.jobs, queued)
 	w.mu.Unlock()
 	w.signal()
 }
@@ -29,17 +40,23 @@ func (w *worklist[T]) signal() {
 	}
 }
 
-func (w *worklist[T]) waits() bool {
+// longestWait returns how long the oldest job has waited, and 0 if there is none.
+func (w *worklist[T]) longestWait() (longest int64) {
+	now := w.clock()
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return len(w.jobs) > 0
+	for _, queued := range w.jobs {
+		longest = max(longest, now-queued.since)
+	}
+	return longest
 }
 
 // prefer moves the first job that matches to the front.
 func (w *worklist[T]) prefer(matches func(T) bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if i := slices.IndexFunc(w.jobs, matches); i > 0 {
+	i := slices.IndexFunc(w.jobs, func(queued queuedJob[T]) bool { return matches(queued.job) })
+	if i > 0 {
 		job := w.jobs[i]
 		copy(w.jobs[1:], w.jobs[:i])
 		w.jobs[0] = job
@@ -52,9 +69,8 @@ func (w *worklist[T]) pop() (job T, ok bool) {
 	if len(w.jobs) == 0 {
 		return job, false
 	}
-	job = w.jobs[0]
-	var zero T
-	w.jobs[0] = zero
+	job = w.jobs[0].job
+	w.jobs[0] = queuedJob[T]{}
 	w.jobs = w.jobs[1:]
 	return job, true
 }

@@ -2,7 +2,8 @@
 //
 // A job works for about a millisecond, and then rests for as long as its share of the time demands.
 // All jobs of a Pacer draw on one budget, so together they take no more than one would. The share
-// rises with the debt, which the owner of the Pacer reports, and at full debt nothing rests.
+// rises with the debt, which the owner of the Pacer reports. At full debt a job only lets waiting
+// goroutines go first. A job can rest only between two steps, so each is bounded by StepBytes.
 //
 // CockroachDB grants its elastic work such slices too, and sizes their share by the scheduler's
 // latency. Here the share is the least that keeps up, which also covers the disk, and cores that
@@ -11,6 +12,7 @@ package pace
 
 import (
 	"math"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -110,6 +112,8 @@ func (j *Job) Rest(worked time.Duration) {
 		for j.mayRest() && time.Until(until) > 0 {
 			time.Sleep(min(time.Until(until), restStep))
 		}
+	} else if j.pacer != nil {
+		runtime.Gosched() // or each job would keep its processor for 10 ms
 	}
 	j.began = time.Now()
 }

@@ -6,6 +6,8 @@ import (
 	"sort"
 
 	"github.com/klauspost/compress/zstd"
+
+	"github.com/fastpaca/context-store/internal/pace"
 )
 
 // blockTarget is the raw size at which a block is cut: a page of 100 messages of some hundred bytes lies in one or
@@ -43,14 +45,15 @@ func (b *builder) add(id []byte, seq uint64, json []byte) {
 }
 
 // seal appends the block to dst and empties the builder.
-func (b *builder) seal(dst []byte, enc *zstd.Encoder) []byte {
+func (b *builder) seal(dst []byte, enc *zstd.Encoder, steps pace.Stepper) []byte {
 	b.raw = b.raw[:0]
 	for _, end := range b.ends {
 		b.raw = le.AppendUint32(b.raw, end)
 	}
 	b.raw = append(b.raw, b.text...)
 	payload, codec := b.raw, byte(codecRaw)
-	if b.zip = enc.EncodeAll(b.raw, b.zip[:0]); len(b.zip) < len(b.raw) {
+	b.zip = compress(b.zip[:0], b.raw, enc, steps)
+	if len(b.zip) < len(b.raw) {
 		payload, codec = b.zip, codecZstd
 	}
 	at := len(dst)
@@ -102,7 +105,7 @@ func (b *block) fitting(from, to uint64, room int) uint64 {
 }
 
 // parseBlock checks and decodes one whole block. room is reused for the decompressed payload, and returned.
-func parseBlock(b, room []byte, dec *zstd.Decoder) (blk block, _ []byte, problem string) {
+func parseBlock(b, room []byte, dec *zstd.Decoder, steps pace.Stepper) (blk block, _ []byte, problem string) {
 	if len(b) < blockHeader || le.Uint32(b) != checksum(b[4:]) {
 		return blk, room, "checksum of a block"
 	}
@@ -119,12 +122,7 @@ func parseBlock(b, room []byte, dec *zstd.Decoder) (blk block, _ []byte, problem
 	switch codec {
 	case codecRaw:
 	case codecZstd:
-		// The decoder uses its fast copy loop only if it may write this far past the end.
-		const slack = 16
-		if cap(room) < int(raw)+slack {
-			room = make([]byte, 0, raw+slack)
-		}
-		out, err := dec.DecodeAll(payload, room[:0])
+		out, err := decompress(room, payload, int(raw), dec, steps)
 		if err != nil {
 			return blk, room, fmt.Sprintf("a block does not decompress: %v", err)
 		}

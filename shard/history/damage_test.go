@@ -70,7 +70,7 @@ func TestSeqsThatWrap(t *testing.T) {
 		var b builder
 		b.add([]byte("x"), first, []byte("{}"))
 		b.add([]byte("x"), first+1, []byte("{}"))
-		stored := b.seal(nil, enc)
+		stored := b.seal(nil, enc, nil)
 		stream := append(le.AppendUint32(nil, uint32(len(stored))), stored...)
 		stream = le.AppendUint32(stream, 0)
 		s := open(t, Options{Dir: t.TempDir()})

@@ -123,7 +123,7 @@ func (s *Store) eraseFrom(sf *shardFiles, h *file, purged *Purged) error {
 // copyWithout writes the blocks of h, but for what is purged.
 func (s *Store) copyWithout(w *fileWriter, h *file, purged *Purged) error {
 	in := inserter{w: w}
-	it := s.iterate([]*file{h})
+	it := s.iterate([]*file{h}, w.steps)
 	last, skip, seqs := "", false, []ring.Range(nil)
 	for first := true; ; first = false {
 		b, stored, err := it.next()

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/fastpaca/context-store/internal/pace"
 	"github.com/fastpaca/context-store/internal/wire"
 	"github.com/fastpaca/context-store/wal/walfs"
 )
@@ -114,6 +115,10 @@ func (h *file) damaged(offset uint64, reason string) error {
 
 // read returns the bytes of the file from offset, in room if they fit.
 func (h *file) read(room []byte, offset, length uint64) ([]byte, error) {
+	return h.readInSteps(room, offset, length, nil)
+}
+
+func (h *file) readInSteps(room []byte, offset, length uint64, steps pace.Stepper) ([]byte, error) {
 	if offset > uint64(h.size) || length > uint64(h.size)-offset {
 		return nil, h.damaged(offset, "the file is shorter than its index says")
 	}
@@ -121,7 +126,7 @@ func (h *file) read(room []byte, offset, length uint64) ([]byte, error) {
 		room = make([]byte, length)
 	}
 	room = room[:length]
-	if _, err := h.f.ReadAt(room, int64(offset)); err != nil {
+	if _, err := steps.ReadAt(h.f, room, int64(offset)); err != nil {
 		return nil, fmt.Errorf("reading history file %s at offset %d: %w", h.path, offset, err)
 	}
 	return room, nil

@@ -32,7 +32,7 @@ import (
 //	12  count       u32   messages
 //	16  first       u64   seq of the first
 //	24  idLen       u8
-//	25  codec       u8    0: as it is, 1: zstd
+//	25  codec       u8    0: as it is, 1: zstd, in one frame or several
 //	26  zero        u16
 //	28  context id, payload
 //

@@ -5,6 +5,9 @@ import (
 	"errors"
 	"io/fs"
 	"slices"
+
+	"github.com/fastpaca/context-store/internal/pace"
+	"github.com/fastpaca/context-store/wal/walfs"
 )
 
 // Compaction copies the live records of some files to a new one, and removes those files. It picks
@@ -96,8 +99,8 @@ func (d *Idle) CompactionDue(shard uint32, live Refs) bool {
 }
 
 // Compact does one compaction in a shard, if one is due, and returns the bytes that it wrote. live
-// must hold every record that a snapshot of the shard refers to, on disk or in use.
-func (d *Idle) Compact(shard uint32, live Refs) (worked bool, wrote int64, err error) {
+// must hold every record that a snapshot of the shard refers to, on disk or in use. disk paces it.
+func (d *Idle) Compact(disk walfs.FS, shard uint32, live Refs) (worked bool, wrote int64, err error) {
 	if d.unreadable(shard) != nil && len(d.Missing(shard, live)) == 0 {
 		return true, 0, d.removeUnlisted(shard)
 	}
@@ -105,7 +108,7 @@ func (d *Idle) Compact(shard uint32, live Refs) (worked bool, wrote int64, err e
 	if len(victims) == 0 {
 		return false, 0, nil
 	}
-	return d.rewrite(shard, victims, live)
+	return d.rewrite(disk, shard, victims, live)
 }
 
 // Reclaim is Compact for a full disk. It rewrites the files that are at least half garbage one at a
@@ -116,7 +119,7 @@ func (d *Idle) Reclaim(shard uint32, live Refs) (worked bool, wrote int64, err e
 	slices.SortStableFunc(list, func(a, b fileUse) int { return cmp.Compare(a.live, b.live) })
 	for _, u := range list {
 		if u.wasteful() && err == nil && wrote < idleFileBytes {
-			done, n, failed := d.rewrite(shard, []*idleFile{u.file}, live)
+			done, n, failed := d.rewrite(d.store.opt.FS, shard, []*idleFile{u.file}, live)
 			worked, wrote, err = worked || done, wrote+n, failed
 		}
 	}
@@ -124,8 +127,8 @@ func (d *Idle) Reclaim(shard uint32, live Refs) (worked bool, wrote int64, err e
 }
 
 // rewrite replaces victims by files with their live records.
-func (d *Idle) rewrite(shard uint32, victims []*idleFile, live Refs) (worked bool, wrote int64, err error) {
-	w := &IdleWriter{d: d, shard: shard, counter: &d.compacted}
+func (d *Idle) rewrite(disk walfs.FS, shard uint32, victims []*idleFile, live Refs) (worked bool, wrote int64, err error) {
+	w := &IdleWriter{d: d, disk: disk, shard: shard, counter: &d.compacted}
 	defer w.Abort()
 	if wrote, err = d.copyLive(w, d.list(shard), victims, live); err == nil {
 		err = w.Commit()
@@ -155,7 +158,7 @@ func (d *Idle) copyLive(w *IdleWriter, files, victims []*idleFile, live Refs) (w
 		}
 	}
 	staying := slices.DeleteFunc(slices.Clone(files), func(f *idleFile) bool { return slices.Contains(victims, f) })
-	var room rooms
+	room := rooms{steps: pace.StepperOf(w.disk)}
 	for _, ref := range SortRefs(refs) {
 		intact := func(stored []byte) string { return checkBlocks(ref, stored) }
 		if f, r := usableCopy(staying, ref); r != nil && d.useCopy(f, r, &room, intact) == nil {

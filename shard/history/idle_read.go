@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/internal/bitfix"
+	"github.com/fastpaca/context-store/internal/pace"
 	"github.com/fastpaca/context-store/wal/walfs"
 )
 
@@ -32,9 +33,13 @@ func (d *Idle) Read(dst []byte, shard uint32, ref Ref) ([]byte, error) {
 }
 
 // Check reads a record and verifies its checksums. It returns the bytes that it takes on disk.
-func (d *Idle) Check(shard uint32, ref Ref) (size int, err error) {
+func (d *Idle) Check(shard uint32, ref Ref) (size int, err error) { return d.Scrub(shard, ref, nil) }
+
+// Scrub is Check in steps.
+func (d *Idle) Scrub(shard uint32, ref Ref, steps pace.Stepper) (size int, err error) {
 	room := d.store.rooms.Get().(*rooms)
 	defer d.store.putRooms(room)
+	room.steps = steps
 	stored, err := d.stored(shard, ref, room)
 	return len(stored), err
 }
@@ -105,7 +110,7 @@ func (d *Idle) readCopy(f *idleFile, r *idleRecord, room *rooms) error {
 	}
 	defer func() { _ = file.Close() }() // only read
 	room.stored = slices.Grow(room.stored[:0], int(r.length))[:r.length]
-	switch n, err := file.ReadAt(room.stored, int64(r.offset)); {
+	switch n, err := room.steps.ReadAt(file, room.stored, int64(r.offset)); {
 	case n == len(room.stored):
 		return nil
 	case errors.Is(err, io.EOF):
@@ -149,7 +154,7 @@ func (d *Idle) decode(dst []byte, ref Ref, stored []byte, room *rooms) (_ []byte
 	for len(stored) > 0 {
 		b := nextBlock(stored)
 		var part block
-		if part, room.raw, problem = parseBlock(b, room.raw, d.store.dec); problem != "" {
+		if part, room.raw, problem = parseBlock(b, room.raw, d.store.dec, room.steps); problem != "" {
 			return dst, problem
 		}
 		dst, stored = append(dst, part.text...), stored[len(b):]
@@ -194,6 +199,7 @@ func (d *Idle) Salvage(dst []byte, shard uint32, ref Ref) ([]byte, error) {
 const roomsRetain = 4 << 20
 
 func (s *Store) putRooms(r *rooms) {
+	r.steps = nil
 	if cap(r.stored)+cap(r.raw) <= roomsRetain {
 		s.rooms.Put(r)
 	}

@@ -98,7 +98,7 @@ func idleText(t *testing.T, disk walfs.FS) (text []byte) {
 
 func compactAll(d *Idle, live Refs) error {
 	for {
-		if worked, _, err := d.Compact(0, live); !worked || err != nil {
+		if worked, _, err := d.Compact(d.store.opt.FS, 0, live); !worked || err != nil {
 			return err
 		}
 	}

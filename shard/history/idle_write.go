@@ -3,6 +3,8 @@ package history
 import (
 	"fmt"
 	"sync/atomic"
+
+	"github.com/fastpaca/context-store/wal/walfs"
 )
 
 const (
@@ -17,6 +19,7 @@ const (
 // IdleWriter adds records to a shard, in new files. Records come in the order of their Refs.
 type IdleWriter struct {
 	d       *Idle
+	disk    walfs.FS // for the new files
 	shard   uint32
 	w       *fileWriter    // nil between two files
 	full    []*idleFile    // that were finished before Commit
@@ -24,8 +27,11 @@ type IdleWriter struct {
 }
 
 // Writer begins to add records to a shard. It makes no file before the first.
-func (d *Idle) Writer(shard uint32) *IdleWriter {
-	return &IdleWriter{d: d, shard: shard, counter: &d.written}
+func (d *Idle) Writer(shard uint32) *IdleWriter { return d.WriterOn(d.store.opt.FS, shard) }
+
+// WriterOn is Writer for a job that has a paced file system of its own.
+func (d *Idle) WriterOn(disk walfs.FS, shard uint32) *IdleWriter {
+	return &IdleWriter{d: d, disk: disk, shard: shard, counter: &d.written}
 }
 
 // Add adds a record, which is not kept.
@@ -79,7 +85,7 @@ func (w *IdleWriter) next() (err error) {
 	sh.generation++
 	generation := sh.generation
 	sh.mu.Unlock()
-	w.w, err = newFileWriter(s.opt.FS, w.d.dir, fileName(w.shard, generation, generation), w.shard, generation, generation, s.enc)
+	w.w, err = newFileWriter(w.disk, w.d.dir, fileName(w.shard, generation, generation), w.shard, generation, generation, s.enc)
 	return err
 }
 

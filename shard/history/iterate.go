@@ -1,5 +1,7 @@
 package history
 
+import "github.com/fastpaca/context-store/internal/pace"
+
 // iterator gives the blocks of several files in the order of their keys; two of them may overlap.
 type iterator struct {
 	s     *Store
@@ -9,8 +11,8 @@ type iterator struct {
 	skip  *Inventory // blocks that it covers are left out
 }
 
-func (s *Store) iterate(files []*file) *iterator {
-	it := &iterator{s: s}
+func (s *Store) iterate(files []*file, steps pace.Stepper) *iterator {
+	it := &iterator{s: s, r: rooms{steps: steps}}
 	for _, h := range files {
 		it.scans = append(it.scans, &scan{h: h})
 	}

@@ -143,7 +143,7 @@ func (s *Store) merge(shard uint32, parts []*file) (*file, error) {
 // over as it lies; short ones, and those that overlap what was written, go through the builder again.
 func (s *Store) mergeInto(w *fileWriter, parts []*file) error {
 	in := inserter{w: w}
-	it := s.iterate(parts)
+	it := s.iterate(parts, w.steps)
 	for {
 		b, stored, err := it.next()
 		if err != nil {

@@ -91,12 +91,12 @@ func (s *Store) find(sf *shardFiles, id string, seq uint64, r *rooms) (e entry, 
 // block reads and checks the block at e. It lies in r until the next call.
 func (s *Store) block(h *file, e *entry, r *rooms) (block, error) {
 	s.stats.reads.Add(1)
-	stored, err := h.read(r.stored, e.offset, e.length)
+	stored, err := h.readInSteps(r.stored, e.offset, e.length, r.steps)
 	if err != nil {
 		return block{}, err
 	}
 	r.stored = stored
-	blk, raw, problem := parseBlock(stored, r.raw, s.dec)
+	blk, raw, problem := parseBlock(stored, r.raw, s.dec, r.steps)
 	r.raw = raw
 	if problem == "" && (string(blk.id) != e.id || blk.first != e.first || uint64(blk.count) != e.count) {
 		problem = "a block is not the one that the index names"

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/fastpaca/context-store/internal/pace"
 	"github.com/fastpaca/context-store/wal/walfs"
 
 	"github.com/klauspost/compress/zstd"
@@ -89,7 +90,10 @@ func (s *Store) LargestFile(shard uint32) (size int64) {
 }
 
 // rooms is scratch memory of one read.
-type rooms struct{ page, stored, raw []byte }
+type rooms struct {
+	page, stored, raw []byte
+	steps             pace.Stepper // of a read in the background
+}
 
 // Open reads the directory. Unfinished files and files that another one covers are removed; a gap in a shard's
 // generations, or a file whose index is damaged, is an error that names it.

@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/fastpaca/context-store/internal/pace"
 	"github.com/fastpaca/context-store/ring"
 )
 
@@ -86,9 +87,12 @@ func (s *Store) retainAll(shard uint32) (*Transfer, error) {
 			t.size += int64(h.top[0].offset) - headerBytes + 4*int64(h.foot.blocks)
 		}
 	}
-	t.it = s.iterate(t.files)
+	t.it = s.iterate(t.files, nil)
 	return t, nil
 }
+
+// PaceWith makes Read work in steps.
+func (t *Transfer) PaceWith(steps pace.Stepper) { t.it.r.steps = steps }
 
 // Size is the length of the whole stream in bytes.
 func (t *Transfer) Size() int64 { return t.size }
@@ -167,7 +171,7 @@ func (s *Store) receive(w *Writer, r io.Reader, purged *Purged, newest *key) err
 		if stored, err = readBounded(r, stored[:0], int(n)); err != nil {
 			return fmt.Errorf("history stream: %w", unexpected(err))
 		}
-		blk, room, problem := parseBlock(stored, raw, s.dec)
+		blk, room, problem := parseBlock(stored, raw, s.dec, nil)
 		raw = room
 		if problem != "" {
 			return fmt.Errorf("history stream: %s", problem)

@@ -7,7 +7,7 @@ func (s *Store) Verify(shard uint32) error {
 	if err != nil {
 		return err
 	}
-	for it := s.iterate(files); ; {
+	for it := s.iterate(files, nil); ; {
 		if b, _, err := it.next(); b == nil {
 			return err
 		}

@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"sync"
 
+	"github.com/fastpaca/context-store/internal/pace"
 	"github.com/fastpaca/context-store/internal/planted"
 	"github.com/fastpaca/context-store/wal/walfs"
 
@@ -14,9 +16,8 @@ import (
 )
 
 const (
-	// writeChunk is how much is gathered before it is written: about a millisecond of compression,
-	// since the writer is paced at each write. syncEvery is how much may be unsynced: the log's own
-	// fdatasync must not inherit a big flush.
+	// writeChunk is how much is gathered before it is written. syncEvery is how much may be unsynced:
+	// the log's own fdatasync must not inherit a big flush.
 	writeChunk = 64 << 10
 	syncEvery  = 1 << 20
 	// indexPage is about the size of an index page: what a lookup reads and searches.
@@ -25,15 +26,15 @@ const (
 
 // fileWriter writes one file, front to back.
 type fileWriter struct {
-	fsys     walfs.FS
-	dir      string
-	name     string
-	file     walfs.File
-	enc      *zstd.Encoder
-	build    builder
-	buf      []byte
-	off      int64 // where buf goes
-	unsynced int
+	fsys          walfs.FS
+	dir           string
+	name          string
+	file          walfs.File
+	enc           *zstd.Encoder
+	steps         pace.Stepper
+	*writeBuffers       // nil once the file is finished
+	off           int64 // where buf goes
+	unsynced      int
 
 	page    []byte // the index page being filled
 	entries int    // in page
@@ -41,6 +42,22 @@ type fileWriter struct {
 	top     []pageRef
 	foot    footer
 	newest  key // of the last block
+}
+
+// writeBuffers go from one file to the next, since most files are smaller than they.
+type writeBuffers struct {
+	build builder
+	buf   []byte
+}
+
+var writeBufferPool = sync.Pool{New: func() any { return new(writeBuffers) }}
+
+// releaseBuffers gives back the buffers of a finished file, which are empty.
+func (w *fileWriter) releaseBuffers() {
+	if cap(w.buf)+cap(w.build.text)+cap(w.build.raw)+cap(w.build.zip) <= roomsRetain {
+		writeBufferPool.Put(w.writeBuffers)
+	}
+	w.writeBuffers = nil
 }
 
 func tmpName(name string) string { return name + ".tmp" }
@@ -54,7 +71,10 @@ func newFileWriter(fsys walfs.FS, dir, name string, shard uint32, from, to uint6
 	if err != nil {
 		return nil, fmt.Errorf("creating history file %s: %w", tmp, err)
 	}
-	return &fileWriter{fsys: fsys, dir: dir, name: name, file: f, enc: enc, buf: appendHeader(nil, shard, from, to)}, nil
+	w := &fileWriter{fsys: fsys, dir: dir, name: name, file: f, enc: enc, steps: pace.StepperOf(f)}
+	w.writeBuffers = writeBufferPool.Get().(*writeBuffers)
+	w.buf = appendHeader(w.buf, shard, from, to)
+	return w, nil
 }
 
 // message adds one message. Calls come in the order of (context id, seq), without repeats.
@@ -77,7 +97,7 @@ func (w *fileWriter) flushBlock() error {
 	e := entry{key: key{string(w.build.id), w.build.first}, count: uint64(len(w.build.ends))}
 	w.foot.rawSize += uint64(len(w.build.text) + 4*len(w.build.ends))
 	at := len(w.buf)
-	w.buf = w.build.seal(w.buf, w.enc)
+	w.buf = w.build.seal(w.buf, w.enc, w.steps)
 	return w.placed(&e, at)
 }
 
@@ -179,6 +199,7 @@ func (w *fileWriter) finish() (err error) {
 	if err := w.write(); err != nil {
 		return err
 	}
+	w.releaseBuffers()
 	sync := w.sync
 	if planted.On(planted.HistoryNotSynced) {
 		sync = func() error { return nil }

@@ -56,7 +56,7 @@ func TestKeepFormatsGolden(t *testing.T) {
 	golden(t, "backup_keep.golden", portable.Fields)
 
 	file := snapshotOf(t, k.m)
-	golden(t, "snapshot_keep.golden", file)
+	goldenRaw(t, "snapshot_keep.golden", file)
 	loaded, _, err := LoadMachine(bytes.NewReader(file))
 	require.NoError(t, err)
 	var v View

@@ -1,7 +1,9 @@
 package state
 
 import (
+	"bytes"
 	"flag"
+	"math"
 	"os"
 	"path/filepath"
 	"testing"
@@ -23,4 +25,23 @@ func golden(t *testing.T, name string, got []byte) {
 	want, err := os.ReadFile(path)
 	require.NoError(t, err)
 	require.Equal(t, string(want), string(got), "%s: run with -update only if the format's version was raised", path)
+}
+
+// goldenRaw is golden for a snapshot. It compares the header and the raw bytes, since their compression
+// belongs to a library.
+func goldenRaw(t *testing.T, name string, got []byte) {
+	t.Helper()
+	path := filepath.Join("testdata", name)
+	if *update {
+		require.NoError(t, os.WriteFile(path, got, 0o644))
+	}
+	want, err := os.ReadFile(path)
+	require.NoError(t, err)
+	wantRaw, wantInfo, err := ReadRaw(bytes.NewReader(want), math.MaxInt)
+	require.NoError(t, err)
+	gotRaw, gotInfo, err := ReadRaw(bytes.NewReader(got), math.MaxInt)
+	require.NoError(t, err)
+	require.Equal(t, want[:snapshotHeaderSize], got[:snapshotHeaderSize])
+	require.Equal(t, wantRaw, gotRaw)
+	require.Equal(t, wantInfo, gotInfo)
 }

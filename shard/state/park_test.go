@@ -115,7 +115,7 @@ func (l *lot) snapshot(between func()) ([]byte, *RecordFile, int64) {
 	require.NoError(l.t, err)
 	file := NewRecordFile(f, l.names[len(l.names)-1])
 	l.m.EndSnapshot(c, file)
-	live, err := ReadColdRefs(bytes.NewReader(b.Bytes()))
+	live, err := ReadColdRefs(bytes.NewReader(b.Bytes()), nil)
 	require.NoError(l.t, err)
 	for _, ref := range l.m.ColdRefs() {
 		require.True(l.t, live.Has(ref))

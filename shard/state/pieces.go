@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"github.com/fastpaca/context-store/internal/pace"
 	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard/history"
 )
@@ -51,7 +52,7 @@ func (l *layout) hasBodies() bool { return l != nil && len(l.bodies)+len(l.hollo
 
 // cutPieces returns the layout of a log under a state machine version. An append changes no piece but the
 // last. It reads no body. known may be nil, and room is scratch memory.
-func cutPieces(v *ring.View[Ext], rules uint32, known *pieceSums, room *rawBuffer) *layout {
+func cutPieces(v *ring.View[Ext], rules uint32, known *pieceSums, room *rawBuffer, steps pace.Stepper) *layout {
 	l, size := &layout{}, 0
 	for i := range v.Pages() {
 		page := v.Image(i)
@@ -59,14 +60,14 @@ func cutPieces(v *ring.View[Ext], rules uint32, known *pieceSums, room *rawBuffe
 		case page.Body != nil:
 			l.hollow = append(l.hollow, page)
 		case rules >= rulesBodies && page.Removable() > 0:
-			body := l.newPiece([]ring.PageImage{page}, known, room)
+			body := l.newPiece([]ring.PageImage{page}, known, room, steps)
 			l.bodies = append(l.bodies, body)
 			page = page.Hollowed(&ring.Body{Sum: body.sum})
 		}
 		l.rest = append(l.rest, page)
 		size += page.Len()
 		if size >= pieceBytes {
-			l.pieces = append(l.pieces, l.newPiece(l.rest, known, room))
+			l.pieces = append(l.pieces, l.newPiece(l.rest, known, room, steps))
 			l.rest, size = nil, 0
 		}
 	}
@@ -74,13 +75,14 @@ func cutPieces(v *ring.View[Ext], rules uint32, known *pieceSums, room *rawBuffe
 }
 
 // newPiece makes a piece, and notes its sum in l.known.
-func (l *layout) newPiece(pages []ring.PageImage, known *pieceSums, room *rawBuffer) piece {
+func (l *layout) newPiece(pages []ring.PageImage, known *pieceSums, room *rawBuffer, steps pace.Stepper) piece {
 	p := piece{pages: pages}
 	raw := p.encode(room)
 	hash := quickHash(raw)
 	p.sum, p.size = known.find(hash), len(raw)
+	steps.Step()
 	if p.sum == 0 {
-		p.sum = recordSum(raw)
+		p.sum = sumInSteps(raw, steps)
 	}
 	l.known = l.known.add(hash, p.sum)
 	return p

@@ -109,6 +109,7 @@ const recordsRetain = 4 << 20
 
 func releaseRecords(r *recordReader) {
 	r.file, r.pos.f, r.d.readPiece, r.d.bodyOf = nil, nil, nil, nil
+	r.c.steps = nil
 	if cap(r.room)+cap(r.piece)+cap(r.d.scratch)+cap(r.c.buf)+cap(r.c.stored) > recordsRetain {
 		return
 	}
@@ -173,6 +174,7 @@ func (r *recordReader) decodeCold(from recordSource, ordinal uint32, raw []byte)
 	r.c.raw, r.c.done = raw, true
 	r.d.readPiece = func(sum uint64) (_ []byte, err error) {
 		r.piece, err = from.cold(r.piece[:0], history.Ref{Ordinal: ordinal, Sum: sum})
+		r.c.steps.Step()
 		return r.piece, err
 	}
 	r.d.bodyOf = nil

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/fastpaca/context-store/internal/pace"
 	"github.com/fastpaca/context-store/internal/planted"
 	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard/history"
@@ -31,6 +32,7 @@ type Captured struct {
 	purged    []byte       // encoded, see erasures.go; nil: nothing was ever purged
 
 	activeFrom uint64 // contexts changed after this entry stay in the snapshot
+	steps      pace.Stepper
 	coldReader ColdReader
 	coldWriter ColdWriter        // nil: the snapshot holds all contexts
 	stubs      map[uint32][]byte // see parking.stubs
@@ -107,6 +109,9 @@ func (c *Captured) MoveIdleTo(w ColdWriter) {
 		c.coldWriter = w
 	}
 }
+
+// PaceWith makes WriteTo read and hash in steps. Its writers end a step after each write.
+func (c *Captured) PaceWith(steps pace.Stepper) { c.steps = steps }
 
 // Moved returns how many contexts WriteTo has given to the cold tier.
 func (c *Captured) Moved() int { return c.moved }
@@ -289,7 +294,7 @@ func (m *Machine) rehome(ordinal uint32, live *Context, k *captureMark) bool {
 	return false
 }
 
-// WriteTo writes the snapshot. Without MoveIdleTo, equal states give equal bytes, on every
+// WriteTo writes the snapshot. Without MoveIdleTo, equal states give equal raw bytes, on every
 // architecture. It can be called once, on any goroutine: it lets go of the captured pages as it
 // writes them.
 func (c *Captured) WriteTo(w io.Writer) (int64, error) {

@@ -9,6 +9,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/fastpaca/context-store/internal/pace"
 	"github.com/fastpaca/context-store/internal/wire"
 	"github.com/fastpaca/context-store/shard/history"
 )
@@ -47,8 +48,15 @@ type ColdWriter interface {
 func (m *Machine) ReadColdWith(read ColdReader) { m.parking.cold = read }
 
 // recordSum is the first 8 bytes of the SHA-256 of a record, but never 0.
-func recordSum(record []byte) uint64 {
-	sum := sha256.Sum256(record)
+func recordSum(record []byte) uint64 { return sumInSteps(record, nil) }
+
+func sumInSteps(record []byte, steps pace.Stepper) uint64 {
+	hash := sha256.New()
+	for part := range steps.Split(record) {
+		hash.Write(part)
+	}
+	var sum [sha256.Size]byte
+	hash.Sum(sum[:0])
 	return max(binary.BigEndian.Uint64(sum[:]), 1)
 }
 
@@ -129,11 +137,12 @@ func (d *stateDecoder) stub(o *outline) (p place) {
 
 // ReadColdRefs reads a snapshot file, verifies its checksums, and returns the records that it
 // refers to.
-func ReadColdRefs(r io.Reader) (refs history.Refs, err error) {
+func ReadColdRefs(r io.Reader, steps pace.Stepper) (refs history.Refs, err error) {
 	c, err := newChunkReader(bufio.NewReaderSize(r, recordBuffer))
 	if err != nil {
 		return nil, err
 	}
+	c.steps = steps
 	d := stateDecoder{c: c}
 	var o outline
 	err = d.state(NewMachine(c.info.Shard), func() {
@@ -200,10 +209,10 @@ func (c *Context) Encoder(sum uint64) func() []byte {
 	item := c.captured()
 	return func() []byte {
 		var buf rawBuffer
-		layouts := []*layout{cutPieces(&item.view, rulesBodies, nil, &buf)}
+		layouts := []*layout{cutPieces(&item.view, rulesBodies, nil, &buf, nil)}
 		if len(layouts[0].hollow) == 0 {
 			// A record from before RulesContract has all pages in itself.
-			layouts = append(layouts, cutPieces(&item.view, RulesContract, nil, &buf), nil)
+			layouts = append(layouts, cutPieces(&item.view, RulesContract, nil, &buf, nil), nil)
 		}
 		for _, item.layout = range layouts {
 			if item.layout != nil && item.layout.encode(sum, &buf) != nil {
@@ -359,7 +368,7 @@ func (w *slotWriter) writeRecords(ordinal uint32, item *capturedContext, was pla
 	long := item.hasBodies || item.size(was) >= pieceBytes
 	// A record that cannot be decoded is copied as it is: it must not stop the shard's snapshots.
 	if w.c.rules >= RulesContract && long && w.load(ordinal, item, was) == nil {
-		item.layout = cutPieces(&item.view, w.c.rules, item.sums, &w.piece)
+		item.layout = cutPieces(&item.view, w.c.rules, item.sums, &w.piece, w.c.steps)
 	}
 	w.record.b = w.record.b[:0]
 	if err := w.emit(&w.record, ordinal, item, was); err != nil {
@@ -397,7 +406,7 @@ func (w *slotWriter) headToCold(ordinal uint32, item *capturedContext) (place, e
 func (w *slotWriter) outlineRecord(ordinal uint32) (place, error) {
 	d := stateDecoder{c: &chunkReader{raw: w.record.b, done: true}, n: int(ordinal)}
 	d.outline(&w.outline)
-	p := place{sum: recordSum(w.record.b), size: uint64(len(w.record.b))}
+	p := place{sum: sumInSteps(w.record.b, w.c.steps), size: uint64(len(w.record.b))}
 	p.setUnarchived(w.outline.Last - w.outline.Archived)
 	return p, d.err
 }

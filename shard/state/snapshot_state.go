@@ -80,6 +80,7 @@ func (e *stateEncoder) state(c *Captured, out *chunkWriter) error {
 	out.write(e.b)
 	w := slotWriter{c: c, file: out, records: acquireRecords()}
 	defer releaseRecords(w.records)
+	w.records.c.steps = c.steps
 	for ordinal := 0; ordinal < c.places && out.err == nil; ordinal++ {
 		i := c.slot(ordinal)
 		if i < 0 {
@@ -93,6 +94,7 @@ func (e *stateEncoder) state(c *Captured, out *chunkWriter) error {
 			return err
 		}
 		c.items[i] = capturedContext{} // its pages may go as soon as they are written
+		c.steps.Step()
 	}
 	return out.err
 }

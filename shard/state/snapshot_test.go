@@ -103,7 +103,7 @@ func goldenSnapshot(t *testing.T, file string, m *Machine, ids ...string) {
 	var b bytes.Buffer
 	_, err := c.WriteTo(&b)
 	require.NoError(t, err)
-	golden(t, file, b.Bytes())
+	goldenRaw(t, file, b.Bytes())
 
 	loaded, info, err := LoadMachine(iotest.OneByteReader(bytes.NewReader(b.Bytes())))
 	require.NoError(t, err)
