@@ -172,7 +172,7 @@ func (s *Server) ServeForwarded(req, dst []byte, deadline time.Time) []byte {
 	s.metrics.forward.answered(reroute)
 	if body := ctx.Response.Body(); reroute {
 		dst = append(dst, cluster.AnswerNotLeader)
-	} else if len(body) > frameRetain && len(dst) == 0 { // its memory is not ctx's: endBody
+	} else if len(body) > retainBody && len(dst) == 0 { // its memory is not ctx's: endBody
 		dst = putBefore(appendAnswerHead(append(dst, cluster.AnswerDone), &ctx.Response), body)
 	} else {
 		dst = appendAnswer(append(dst, cluster.AnswerDone), &ctx.Response)

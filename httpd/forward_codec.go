@@ -8,6 +8,8 @@ import (
 	"slices"
 
 	"github.com/valyala/fasthttp"
+
+	"github.com/fastpaca/context-store/internal/buffers"
 )
 
 // A request on its way to the node that leads its shard, and the answer on its way back. Numbers are little
@@ -217,12 +219,7 @@ func takeAnswer(ctx *fasthttp.RequestCtx, frame []byte) error {
 			return errForwardShort
 		}
 	}
-	dst := beginBody(ctx, status)
-	if len(rest) > frameRetain {
-		dst = rest
-	} else {
-		dst = append(dst, rest...)
-	}
+	takeBody(ctx, status, rest)
 	for i, value := range headers {
 		switch {
 		case i == answerContentType:
@@ -231,8 +228,23 @@ func takeAnswer(ctx *fasthttp.RequestCtx, frame []byte) error {
 			ctx.Response.Header.SetBytesKV(answerHeaders[i], value)
 		}
 	}
-	endBody(ctx, dst)
 	return nil
+}
+
+// takeBody responds with the body of a frame, and allocates nothing for a usual window.
+func takeBody(ctx *fasthttp.RequestCtx, status int, body []byte) {
+	_, connected := ctx.Conn().(*conn)
+	switch {
+	case len(body) > frameRetain:
+		beginBody(ctx, status)
+		endBody(ctx, body)
+	case len(body) > retainBody && connected:
+		buf := buffers.Get()
+		*buf = append(*buf, body...)
+		respondPooled(ctx, false, status, buf)
+	default:
+		endBody(ctx, append(beginBody(ctx, status), body...))
+	}
 }
 
 // cutCounted takes a uint16 and so many bytes off the front of b.

@@ -21,25 +21,28 @@ func (s *Server) respondWindow(ctx *fasthttp.RequestCtx, w *work, render func(ds
 		buffers.Put(buf)
 		return err
 	}
-	respondPooled(ctx, fasthttp.StatusOK, buf)
+	respondPooled(ctx, w.forwarded, fasthttp.StatusOK, buf)
 	return nil
 }
 
 // respondPooled responds with the admitted body in buf, which is from package buffers. The
-// connection returns it when the response is written.
-func respondPooled(ctx *fasthttp.RequestCtx, status int, buf *[]byte) {
+// connection returns it when the response is written, or the peer transport if the request was forwarded.
+func respondPooled(ctx *fasthttp.RequestCtx, forwarded bool, status int, buf *[]byte) {
 	body, own := *buf, beginBody(ctx, status)
-	c, ok := ctx.Conn().(*conn)
+	c, connected := ctx.Conn().(*conn)
+	returns := connected || forwarded && len(body) > retainBody
 	// The room counts the length of a body, so a slow client must not hold a much larger
 	// buffer.
-	if !ok || cap(body) > 2*len(body)+retainBody || len(body) <= retainBody && cap(body) > retainBody {
+	if !returns || cap(body) > 2*len(body)+retainBody || len(body) <= retainBody && cap(body) > retainBody {
 		endBody(ctx, append(own, body...))
 		buffers.Put(buf)
 		return
 	}
 	endBody(ctx, own)
 	ctx.Response.SetBodyRaw(body)
-	c.window.body = buf
+	if connected {
+		c.window.body = buf
+	}
 }
 
 // directMin is the size from which a body is not copied into fasthttp's buffer.

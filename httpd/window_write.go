@@ -188,7 +188,7 @@ func (s *Server) addWindow(ctx *fasthttp.RequestCtx, w *work, read func(dst []by
 		dst = appendWindowError(append(written, windowErrorField...), err)
 	}
 	*buf = append(dst, response[end:]...)
-	respondPooled(ctx, ctx.Response.StatusCode(), buf)
+	respondPooled(ctx, w.forwarded, ctx.Response.StatusCode(), buf)
 }
 
 // readSafely turns a panic into an error, so that the caller still learns of its write.

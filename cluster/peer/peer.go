@@ -65,7 +65,8 @@ type Config struct {
 	TLS func(host string) *tls.Config
 
 	// Serve answers a Call of node from: it appends the answer to dst. req is valid during the call only. It may
-	// block; at most serveMax run at once. Left out, these three answer nothing.
+	// block; at most serveMax run at once. The answer's memory belongs to the transport afterwards.
+	// Left out, these three answer nothing.
 	Serve func(from uint64, kind uint8, req, dst []byte) []byte
 	// Take is offered the small calls (of up to takeMax bytes) that came together, on their connection's reader: those that it
 	// sets Taken of are answered through their Caller, by any goroutine, now or later; the others are Serve's. It must

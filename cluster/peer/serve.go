@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"sync"
 
+	"github.com/fastpaca/context-store/internal/buffers"
 	"github.com/fastpaca/context-store/internal/wire"
 )
 
@@ -151,6 +152,7 @@ func (w *worker) run() {
 		}
 		w.session, w.req = nil, nil
 		if cap(w.answer) > keepRequest {
+			buffers.Recycle(w.answer) // usually a window, whose memory came from there
 			w.answer = nil
 		}
 		if !w.pool.park(w) {
