@@ -172,6 +172,7 @@ func (b *bench) build() error {
 	}
 	b.bin = filepath.Join(b.dir, "fastpaca")
 	cmd := exec.CommandContext(b.ctx, "go", "build", "-o", b.bin, "./cmd/fastpaca")
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0") // as users get it
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("build ./cmd/fastpaca (run from the repository's root): %w\n%s", err, out)
 	}

@@ -91,7 +91,10 @@ func Run(build Build, flags map[string]string, stderr io.Writer) error {
 	defer stop()
 	// Here and not in serve, which tests call many times: both are for a whole process with a fresh heap.
 	shareProcessors(&cfg, say)
-	process.RelaxTimers()
+	if err := process.RelaxTimers(); err != nil {
+		say(ops.LevelInfo, "timer_slack_unchanged", "the timer slack cannot be raised, which costs about a tenth more CPU; build with CGO_ENABLED=0",
+			"error", err.Error())
+	}
 	cfg.rebuilt = process.HugePagesForRecovery(cfg.dataDir)
 	if err := serve(ctx, &cfg, log); err != nil {
 		say(ops.LevelError, "stopped", "the node cannot run", "error", err.Error())

@@ -18,12 +18,16 @@ const (
 // RelaxTimers raises the timer slack of all threads, which later ones inherit. Go's monitor thread
 // sleeps for 20 us at a time while a request is served, and then wakes far less often. Changing that
 // thread alone would need CAP_SYS_NICE. Go's own timers can be a millisecond late anyway.
-func RelaxTimers() {
+// It fails with cgo and in some sandboxes, which only costs CPU time.
+func RelaxTimers() error {
 	if currentSlack() != kernelSlack {
-		return
+		return nil
 	}
-	// It fails with cgo and in some sandboxes, which only costs CPU time.
-	_, _, _ = syscall.AllThreadsSyscall(syscall.SYS_PRCTL, unix.PR_SET_TIMERSLACK, uintptr(timerSlack), 0)
+	_, _, errno := syscall.AllThreadsSyscall(syscall.SYS_PRCTL, unix.PR_SET_TIMERSLACK, uintptr(timerSlack), 0)
+	if errno != 0 {
+		return errno
+	}
+	return nil
 }
 
 // currentSlack returns the timer slack of this thread, or 0 if it is unknown.

@@ -19,12 +19,10 @@ func TestRelaxTimers(t *testing.T) {
 		if errno != 0 { // as with cgo, where nothing may change
 			want = currentSlack()
 		}
-		done := make(chan struct{})
-		go func() {
-			defer close(done)
-			RelaxTimers()
-		}()
-		<-done
+		done := make(chan error)
+		go func() { done <- RelaxTimers() }()
+		err := <-done
+		require.Equal(t, want == kernelSlack, err != nil, "a slack that stays at the default is reported")
 		require.Equal(t, want, currentSlack())
 	}
 }

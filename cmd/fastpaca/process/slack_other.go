@@ -3,4 +3,4 @@
 package process
 
 // RelaxTimers does nothing: only Linux has a timer slack.
-func RelaxTimers() {}
+func RelaxTimers() error { return nil }
