@@ -71,6 +71,7 @@ type options struct {
 	profiles string
 	replies  int
 	storage  storageOptions
+	portkey  string
 	steady   steadyOptions
 }
 
@@ -115,6 +116,7 @@ func run(ctx context.Context, args []string) int {
 	fs.StringVar(&o.profiles, "profiles", "", "write the CPU profile of every server into this `directory`")
 	fs.IntVar(&o.replies, "whole-replies", 100, "whole: replies that stream at the same time")
 	o.storage.register(fs)
+	fs.StringVar(&o.portkey, "portkey", "", "first: the program of Portkey's gateway; default: it is left out")
 	o.steady.register(fs)
 	if err := fs.Parse(args); err != nil {
 		if errors.Is(err, flag.ErrHelp) {
@@ -129,7 +131,7 @@ func run(ctx context.Context, args []string) int {
 	}
 	if o.list {
 		if o.only == "" {
-			picked = append(picked, wholeScenario, steadyScenario, overloadScenario, backoffScenario, turnsScenario, peersScenario, storageScenario, replaceScenario)
+			picked = append(picked, wholeScenario, firstTokenScenario, steadyScenario, overloadScenario, backoffScenario, turnsScenario, peersScenario, storageScenario, replaceScenario)
 		}
 		for _, s := range picked {
 			fmt.Printf("%-13s %s\n", s.name, s.about)
@@ -158,7 +160,7 @@ func pick(only string) ([]scenario, error) {
 	if only == "" {
 		return all, nil
 	}
-	all = append(all, wholeScenario, steadyScenario, overloadScenario, backoffScenario, turnsScenario, peersScenario, storageScenario, replaceScenario)
+	all = append(all, wholeScenario, firstTokenScenario, steadyScenario, overloadScenario, backoffScenario, turnsScenario, peersScenario, storageScenario, replaceScenario)
 	var names []string
 	for _, s := range all {
 		names = append(names, s.name)

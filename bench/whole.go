@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
@@ -36,7 +37,8 @@ const (
 type wholeBench struct {
 	*turnBench
 	model           *pacedModel
-	replies, length int // concurrent replies, and the tokens of each
+	replies, length int         // concurrent replies, and the tokens of each
+	header          http.Header // added to each call of the model
 }
 
 // wholeRow is one way to have a turn, with its figures by round.
@@ -104,7 +106,8 @@ func newWholeBench(b *bench, replies, length, rounds int) (*wholeBench, error) {
 	model.Server = httptest.NewServer(model)
 	// An idle conversation serves for one turn. They follow the active ones.
 	conversations := replies + rounds*rowsOfAStore*replies/idleEvery
-	return &wholeBench{&turnBench{bench: b, agent: a, tokens: wholeTokens, conversations: conversations}, model, replies, length}, nil
+	turns := &turnBench{bench: b, agent: a, tokens: wholeTokens, conversations: conversations}
+	return &wholeBench{turnBench: turns, model: model, replies: replies, length: length}, nil
 }
 
 // idleStore returns a filled store whose conversations have all left memory.

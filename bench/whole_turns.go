@@ -6,16 +6,14 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"strings"
 	"sync/atomic"
 	"time"
 
-	"github.com/fastpaca/context-store/bench/peers"
 	"github.com/fastpaca/context-store/client"
-	"github.com/fastpaca/context-store/internal/proc"
 )
 
 // The ways in which an application has a whole turn, and the model that they call.
@@ -63,7 +61,13 @@ func (w *wholeBench) question() string {
 
 // streamReply calls the model at a base URL, and writes each token to out. It returns when the first came.
 func (w *wholeBench) streamReply(base string, request []byte, out io.Writer) (first time.Time, _ error) {
-	response, err := w.http.Post(base+"/v1/chat/completions", "application/json", bytes.NewReader(request))
+	call, err := http.NewRequest(http.MethodPost, base+"/v1/chat/completions", bytes.NewReader(request))
+	if err != nil {
+		return first, err
+	}
+	call.Header.Set("Content-Type", "application/json")
+	maps.Copy(call.Header, w.header)
+	response, err := w.http.Do(call)
 	if err != nil {
 		return first, err
 	}
@@ -153,7 +157,7 @@ func (w *wholeBench) peerRow() (*wholeRow, error) {
 	if err != nil {
 		return nil, err
 	}
-	proxy, err := w.startNginx(w.model.URL)
+	proxy, err := w.startProxy(nginx, w.model.URL)
 	if err != nil {
 		return nil, err
 	}
@@ -177,29 +181,6 @@ func (w *wholeBench) peerRow() (*wholeRow, error) {
 		return first.Sub(began), session.Append(id, [][]byte{reply})
 	}
 	return &wholeRow{name: "nginx and Redis", store: redis, proxy: proxy, turn: turn}, nil
-}
-
-// startNginx starts a proxy for upstream.
-func (b *bench) startNginx(upstream string) (*server, error) {
-	addr, err := proc.FreeAddr()
-	if err != nil {
-		return nil, err
-	}
-	s := &server{kind: "nginx", data: b.path("nginx"), log: b.path("nginx.log")}
-	if err := os.Mkdir(s.data, 0o755); err != nil {
-		return nil, err
-	}
-	args, err := peers.NginxArgs(addr, upstream, s.data)
-	if err != nil {
-		return nil, err
-	}
-	s.Child, err = proc.Start(proc.Spec{Name: s.kind, Log: s.log, Addr: addr, Args: args})
-	if err != nil {
-		return nil, err
-	}
-	b.alive = append(b.alive, s)
-	_, err = s.WaitReady(b.ctx, "/ready", time.Now(), startTimeout)
-	return s, b.explain(s, err)
 }
 
 // checkReplies fails unless each of our conversations ends with the whole reply.

@@ -1,0 +1,24 @@
+package main
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// A closed loop would show a stall in one turn only.
+func TestAStallDelaysAllTurnsThatBeginInIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		stallEnds := time.Now().Add(time.Second)
+		outcomes := atRate(func(int) (time.Duration, error) {
+			wait := max(time.Until(stallEnds), 0)
+			time.Sleep(wait)
+			return wait, nil
+		}, phase{100, 10 * time.Second}, 500)
+		require.Len(t, outcomes, 1000)
+		require.Zero(t, quantileMs(outcomes, 0.5))
+		require.InDelta(t, 900, quantileMs(outcomes, 0.99), 10)
+	})
+}
