@@ -32,6 +32,15 @@ type Purger interface {
 	Erase(ctx context.Context, name string, seqs []ring.Range) error
 }
 
+// batchPurger is a Purger that deletes many contexts for about the cost of one.
+type batchPurger interface {
+	// PurgeAll is Purge for each id, with the number at the same place of before.
+	PurgeAll(ctx context.Context, ids []string, before []uint64) error
+}
+
+// purgeBatch bounds the contexts of a PurgeAll.
+const purgeBatch = 500
+
 // preparer is a Purger that has to look through what it has before the first purge. One node begins
 // with that as soon as it can.
 type preparer interface {
@@ -164,23 +173,46 @@ func (p *Purges) shard(ctx context.Context, group uint32) error {
 	if err := p.journal(ctx, group, job.Purged); err != nil {
 		return err
 	}
+	var due []state.PurgedID
 	for _, x := range job.Purged {
-		if x.Index > job.Settled && x.Index <= tried {
-			continue
+		if x.Index <= job.Settled || x.Index > tried {
+			due = append(due, x)
 		}
-		var err error
-		if len(x.Seqs) > 0 {
-			err = p.cfg.Store.Erase(ctx, x.ID, x.Seqs)
-		} else if !x.Within {
-			err = p.cfg.Store.Purge(ctx, x.ID, x.Index)
-		}
+	}
+	for len(due) > 0 {
+		n, err := p.deleteFirst(ctx, due)
 		if err != nil {
 			return err
 		}
-		p.tried[group] = max(p.tried[group], x.Index)
+		p.tried[group] = max(p.tried[group], due[n-1].Index)
+		due = due[n:]
 	}
 	p.cfg.Node.PurgedInArchive(group, job.Settled)
 	return nil
+}
+
+// deleteFirst carries out the first n purges: one, or a batch of whole contexts.
+func (p *Purges) deleteFirst(ctx context.Context, due []state.PurgedID) (n int, err error) {
+	first := due[0]
+	store, takesBatches := p.cfg.Store.(batchPurger)
+	switch {
+	case len(first.Seqs) > 0:
+		return 1, p.cfg.Store.Erase(ctx, first.ID, first.Seqs)
+	case first.Within:
+		return 1, nil // it has erased no message
+	case !takesBatches:
+		return 1, p.cfg.Store.Purge(ctx, first.ID, first.Index)
+	}
+	var ids []string
+	var before []uint64
+	for _, x := range due[:min(len(due), purgeBatch)] {
+		if len(x.Seqs) > 0 || x.Within {
+			break
+		}
+		ids = append(ids, x.ID)
+		before = append(before, x.Index)
+	}
+	return len(ids), store.PurgeAll(ctx, ids, before)
 }
 
 // journal records the purges of a shard that this node has not tried yet.

@@ -63,6 +63,25 @@ func (s *purgeStore) Erase(_ context.Context, name string, seqs []ring.Range) er
 	return s.Purge(context.Background(), fmt.Sprint(name, seqs), 0)
 }
 
+type batchStore struct{ purgeStore }
+
+func (s *batchStore) PurgeAll(ctx context.Context, ids []string, before []uint64) error {
+	return s.Purge(ctx, fmt.Sprint(ids, before), 0)
+}
+
+func TestBatchesHaveOnlyWholeContexts(t *testing.T) {
+	n := &purgeNode{purged: []state.PurgedID{
+		{ID: "a", Index: 1}, {ID: "b", Index: 2}, {ID: "c", Index: 3, Seqs: []ring.Range{{From: 3, To: 4}}},
+		{ID: "d", Index: 4}, {ID: "e", Index: 5, Within: true}, {ID: "f", Index: 6}, {ID: "g", Index: 7},
+	}}
+	s := &batchStore{}
+	p := archive.NewPurges(archive.PurgesConfig{Store: s, Node: n})
+	for range 2 { // the second round has nothing to do
+		require.NoError(t, p.Round(t.Context()))
+	}
+	require.Equal(t, []string{"[a b] [1 2]", "c[{3 4}]", "[d] [4]", "[f g] [6 7]"}, s.ids)
+}
+
 // Purged contexts are deleted at once, and again when no node sends them any more. Only then the
 // archive is clean of them. What fails is tried again.
 func TestPurgesAreDeletedUntilTheyAreSettled(t *testing.T) {

@@ -106,7 +106,7 @@ func (s *Store) replacing(ctx context.Context, put func() error) error {
 		return err
 	}
 	for _, b := range stale {
-		if err := s.erase(ctx, b.ID, b.Born); err != nil {
+		if err := s.erase(ctx, []string{b.ID}, []uint64{b.Born}); err != nil {
 			return err
 		}
 	}

@@ -11,19 +11,34 @@ import (
 
 var _ archive.Purger = (*Store)(nil)
 
-// deleteRows deletes the first rows of an id, unless they are of a context born at $2 or later. One
-// statement, so that births and rows are those of one moment: a node that does not know yet that it
-// leads no more may delete, too.
-const deleteRows = `DELETE FROM messages WHERE context_id = $1
-		AND seq <= (SELECT max(seq) FROM (SELECT seq FROM messages WHERE context_id = $1 ORDER BY seq LIMIT 5000) portion)
-		AND NOT EXISTS (SELECT FROM fastpaca_births WHERE context_id = $1 AND born >= $2)`
+// purgedIDs selects those of the ids $1 whose rows are not of a context born at $2 or later. It is a
+// part of each statement, so that births and rows are those of one moment: a node that does not know
+// yet that it leads no more may delete, too.
+const purgedIDs = `SELECT p.id FROM unnest($1::text[], $2::bigint[]) p(id, purge)
+		WHERE NOT EXISTS (SELECT FROM fastpaca_births WHERE context_id = p.id AND born >= p.purge)`
+
+// deleteRows deletes the first rows of purgedIDs. ANY keeps the planner from scanning the table.
+const deleteRows = `DELETE FROM messages WHERE context_id = ANY($1::text[]) AND (context_id, seq) IN (
+		SELECT context_id, seq FROM (` + purgedIDs + `) purged,
+			LATERAL (SELECT context_id, seq FROM messages WHERE context_id = purged.id ORDER BY seq LIMIT 5000) portion
+		LIMIT 5000)`
+
+const deleteBirths = `DELETE FROM fastpaca_births USING unnest($1::text[], $2::bigint[]) p(id, purge)
+		WHERE context_id = p.id AND born < p.purge`
+
+const deleteListed = `DELETE FROM fastpaca_contexts WHERE id = ANY(ARRAY(` + purgedIDs + `))`
 
 // Purge implements archive.Purger.
 func (s *Store) Purge(ctx context.Context, id string, before uint64) error {
+	return s.PurgeAll(ctx, []string{id}, []uint64{before})
+}
+
+// PurgeAll is Purge for many contexts, which share its transactions.
+func (s *Store) PurgeAll(ctx context.Context, ids []string, before []uint64) error {
 	if err := s.seesAllRows(ctx); err != nil {
 		return err
 	}
-	return s.failed("deleting a purged context", ctx, s.erase(ctx, id, before))
+	return s.failed("deleting a purged context", ctx, s.erase(ctx, ids, before))
 }
 
 // seesAllRows fails if row security applies to our role. A DELETE would then succeed without
@@ -40,11 +55,11 @@ func (s *Store) seesAllRows(ctx context.Context) error {
 	return s.failed("checking row security", ctx, err)
 }
 
-// erase deletes all rows of contexts with this id that were born before. Each portion is a
+// erase deletes all rows of contexts with these ids that were born before. Each portion is a
 // transaction with a timeout of its own, so that a context of any length comes to its end.
-func (s *Store) erase(ctx context.Context, id string, before uint64) error {
+func (s *Store) erase(ctx context.Context, ids []string, before []uint64) error {
 	for {
-		n, err := s.deleteFrom(ctx, "messages", deleteRows, id, before)
+		n, err := s.deleteFrom(ctx, "messages", deleteRows, ids, before)
 		if err != nil {
 			return err
 		}
@@ -52,24 +67,27 @@ func (s *Store) erase(ctx context.Context, id string, before uint64) error {
 			break
 		}
 	}
-	if _, err := s.deleteFrom(ctx, "fastpaca_births", "DELETE FROM fastpaca_births WHERE context_id = $1 AND born < $2", id, before); err != nil {
+	if _, err := s.deleteFrom(ctx, "fastpaca_births", deleteBirths, ids, before); err != nil {
 		return err
 	}
 	var listed bool
 	if err := s.pool.QueryRow(ctx, "SELECT to_regclass('fastpaca_contexts') IS NOT NULL").Scan(&listed); err != nil || !listed {
 		return err
 	}
-	_, err := s.deleteFrom(ctx, "fastpaca_contexts", `DELETE FROM fastpaca_contexts WHERE id = $1
-		AND NOT EXISTS (SELECT FROM fastpaca_births WHERE context_id = $1 AND born >= $2)`, id, before)
+	_, err := s.deleteFrom(ctx, "fastpaca_contexts", deleteListed, ids, before)
 	return err
 }
 
 // deleteFrom carries out one of erase's statements.
-func (s *Store) deleteFrom(ctx context.Context, table, sql, id string, before uint64) (n int64, err error) {
+func (s *Store) deleteFrom(ctx context.Context, table, sql string, ids []string, before []uint64) (n int64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()
+	indexes := make([]int64, len(before)) // the driver has no type for []uint64
+	for i, index := range before {
+		indexes[i] = int64(index)
+	}
 	err = pgx.BeginTxFunc(ctx, s.pool, durable, func(tx pgx.Tx) error {
-		tag, err := tx.Exec(ctx, sql, id, int64(before))
+		tag, err := tx.Exec(ctx, sql, ids, indexes)
 		n = tag.RowsAffected()
 		return err
 	})

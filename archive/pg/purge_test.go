@@ -9,6 +9,7 @@ import (
 	"github.com/fastpaca/context-store/archive"
 	"github.com/fastpaca/context-store/archive/conformance"
 	"github.com/fastpaca/context-store/archive/testserver"
+	"github.com/stretchr/testify/require"
 )
 
 func TestPurges(t *testing.T) {
@@ -22,6 +23,31 @@ func TestPurges(t *testing.T) {
 			Lossy: func(seed uint64) (archive.Store, func()) { return lossy(t, db, seed) },
 		}
 	})
+}
+
+// TestPurgeAll has more rows than one portion, and ids that mean something in the text of an array.
+func TestPurgeAll(t *testing.T) {
+	s, _ := migrated(t)
+	ctx := t.Context()
+	require.NoError(t, s.MigrateContexts(ctx))
+	stays := map[string]bool{
+		"a,b": false, "NULL": false, ` {"a\`: false, conformance.Born("earlier", 4): false,
+		"a": true, "b": true, conformance.Born("later", 4): true,
+	}
+	for name := range stays {
+		var rows []archive.Row
+		for seq := range uint64(1300) {
+			rows = append(rows, conformance.Row(name, seq+1))
+		}
+		_, err := s.Put(ctx, rows)
+		require.NoError(t, err)
+	}
+	require.NoError(t, s.PurgeAll(ctx, []string{"a,b", "earlier", "later", "NULL", ` {"a\`, "earlier"}, []uint64{1, 2, 3, 5, 6, 7}))
+	for name, stay := range stays {
+		var rows int
+		require.NoError(t, s.pool.QueryRow(ctx, "SELECT count(*) FROM messages WHERE context_id = $1", archive.ContextID(name)).Scan(&rows))
+		require.Equal(t, map[bool]int{true: 1300}[stay], rows, name)
+	}
 }
 
 // TestPurgeWithoutRights: a role that may only archive is told what it lacks, and archives on. What
