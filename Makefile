@@ -178,6 +178,7 @@ SEARCH = $(STATIC) $(GO) test -count=1 -timeout 1h
 searches: ## property tests with more seeds than make test-full
 	$(SEARCH) ./jepsen/inputs -run '^TestSequences$$' -sequences 200
 	$(SEARCH) ./feature/gateway -run '^Test(Differential|RolesAlternate|OneBadTurn.*)$$' -seeds 5 -seam-seeds 300 -accident-seeds 3000
+	$(SEARCH) ./feature/gateway -run '^TestPurgeByAgeLosesNoNewerChat$$' -retention-seeds 40
 	$(SEARCH) ./window -run '^TestContract$$' -seeds 42
 	$(SEARCH) ./httpd -run '^TestPurgesFollowMoves$$' -move-seeds 2000
 	$(SEARCH) -tags fewshards ./archive -run '^TestIdleChatsAreNotRead$$' -quiet-for 1h

@@ -55,6 +55,7 @@ type Error struct {
 	Offset          int64     `json:"offset"`           // where a draft ends
 	NeededTokens    int64     `json:"needed_tokens"`    // with ErrBudgetTooSmall
 	ExpiresAt       time.Time `json:"expires_at"`       // with ErrSummaryClaimed: end of the claim
+	Purged          int64     `json:"purged"`           // by a purge by filter that is incomplete
 
 	// RetryAfter is the pause that the store asks for. The client has kept to it already.
 	RetryAfter time.Duration `json:"-"`

@@ -3,8 +3,10 @@ package client
 import (
 	"context"
 	"iter"
+	"net/http"
 	"net/url"
 	"strconv"
+	"time"
 )
 
 // ListOptions choose conversations. Zero values are the defaults.
@@ -17,6 +19,8 @@ type ListOptions struct {
 	Order    string
 	PageSize int    // conversations in a request, up to 1000; default 100
 	Cursor   string // ListPage.Next of the same list
+	// UpdatedBefore selects the conversations that have been unused since this time.
+	UpdatedBefore time.Time
 }
 
 // ListPage is a part of a list. It may be empty before the end.
@@ -58,6 +62,7 @@ func (c *Client) ConversationsPage(ctx context.Context, opts *ListOptions) (*Lis
 		query = metadataFilter(opts.Metadata)
 		for name, value := range map[string]string{
 			"prefix": opts.Prefix, "status": opts.Status, "order": opts.Order, "cursor": opts.Cursor,
+			"updated_before": cutoffText(opts.UpdatedBefore),
 		} {
 			if value != "" {
 				query.Set(name, value)
@@ -67,11 +72,26 @@ func (c *Client) ConversationsPage(ctx context.Context, opts *ListOptions) (*Lis
 			query.Set("limit", strconv.Itoa(opts.PageSize))
 		}
 	}
-	page := &ListPage{}
-	if err := c.call(ctx, Request{Path: contextsPath, Query: query}, page, "contexts"); err != nil {
+	var page struct {
+		ListPage
+		Filter map[string]any `json:"filter"`
+	}
+	if err := c.call(ctx, Request{Path: contextsPath, Query: query}, &page, "contexts"); err != nil {
 		return nil, err
 	}
-	return page, nil
+	// The first release ignores filters, and the caller may delete what it lists.
+	if query.Has("updated_before") && page.Filter["updated_before"] == nil {
+		return nil, &Error{Status: http.StatusBadRequest, Code: "invalid_query", Message: "this server ignores updated_before; upgrade the server"}
+	}
+	return &page.ListPage, nil
+}
+
+// cutoffText returns the value of updated_before, which is empty for the zero time.
+func cutoffText(t time.Time) string {
+	if t.IsZero() {
+		return ""
+	}
+	return t.UTC().Format(time.RFC3339Nano)
 }
 
 func metadataFilter(members map[string]string) url.Values {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -32,6 +33,8 @@ type Request struct {
 	optional []string
 	// ignored, unless nil, gets those of them that the server has ignored.
 	ignored *[]string
+	// endsAtProgress returns a progressError where the retries would continue a purge.
+	endsAtProgress bool
 }
 
 // Do sends any request of the API, for calls that have no method here. Retries, addresses and
@@ -84,6 +87,10 @@ func (c *Client) do(ctx context.Context, r *Request) (status int, answer []byte,
 	}
 	err = c.retry(ctx, func(node string, patience time.Duration) error {
 		resp, err := c.send(ctx, node, patience, r, body, key)
+		var incomplete *Error
+		if r.endsAtProgress && errors.As(err, &incomplete) && incomplete.Purged > 0 {
+			return progressError(incomplete.Purged)
+		}
 		if err != nil {
 			return err
 		}

@@ -46,6 +46,9 @@ func (s *Server) purge(ctx *fasthttp.RequestCtx, w *work, erase func(store.Purge
 	if err != nil {
 		return err
 	}
+	if p.Match.HasCutoff() && s.isReplying(string(w.ID), p.Match.CutoffMs()) {
+		return store.ErrConflict.New("a reply is being written in the context, and it was not purged")
+	}
 	receipt, err := erase(p)
 	s.previews.Forget(string(w.ID)) // also after an error, since a purge that has timed out may still apply
 	if err != nil {

@@ -14,10 +14,14 @@ import (
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/store"
+	"github.com/fastpaca/context-store/store/body"
 )
 
 // listPairs bounds the pairs of metadata that one list may ask for.
 const listPairs = 4
+
+// cutoffParameter is a filter that lists do not share with searches.
+const cutoffParameter = "updated_before"
 
 // listFilter is what a client asks of a list of contexts, besides limit and cursor.
 type listFilter struct {
@@ -40,16 +44,17 @@ func queryFilter(ctx *fasthttp.RequestCtx) (f *listFilter, _ error) {
 		rawName, rawValue, hasValue := bytes.Cut(pair, []byte("="))
 		name, err := url.QueryUnescape(string(rawName))
 		value, err2 := url.QueryUnescape(string(rawValue))
-		if name == "limit" || name == "cursor" || !hasValue && !isFilter(name) {
+		isKnown := isFilter(name) || name == cutoffParameter
+		if name == "limit" || name == "cursor" || !hasValue && !isKnown {
 			continue
 		}
 		problem := ""
 		switch {
 		case err != nil || err2 != nil || !utf8.ValidString(name+value):
 			problem = "parameter " + strconv.Quote(name) + " must be UTF-8, percent-encoded"
-		case !isFilter(name):
+		case !isKnown:
 			if looksLikeFilter(name) {
-				problem = strconv.Quote(name) + " is an unknown filter; supported: metadata[NAME], prefix, status, order, limit and cursor"
+				problem = strconv.Quote(name) + " is an unknown filter; supported: metadata[NAME], prefix, status, updated_before, order, limit and cursor"
 			}
 		case given[name]:
 			problem = "parameter " + strconv.Quote(name) + " is given twice; send it once"
@@ -60,7 +65,7 @@ func queryFilter(ctx *fasthttp.RequestCtx) (f *listFilter, _ error) {
 			return nil, store.ErrInvalidQuery.New(problem)
 		}
 	}
-	if len(f.Pairs) == 0 && len(f.Prefix) == 0 && f.Status == state.AnyStatus && f.order == "" {
+	if len(f.Pairs) == 0 && len(f.Prefix) == 0 && f.Status == state.AnyStatus && f.CutoffMs == 0 && f.order == "" {
 		return nil, nil
 	}
 	if f.order == "" {
@@ -70,7 +75,7 @@ func queryFilter(ctx *fasthttp.RequestCtx) (f *listFilter, _ error) {
 	return f, nil
 }
 
-// isFilter says whether the parameter is one that set knows.
+// isFilter says whether the parameter is one that set knows, other than cutoffParameter.
 func isFilter(name string) bool {
 	return name == "prefix" || name == "status" || name == "order" || strings.HasPrefix(name, "metadata[") && strings.HasSuffix(name, "]")
 }
@@ -87,6 +92,12 @@ func (f *listFilter) set(name, value string) (problem string) {
 			return `parameter "status" must be active or tombstoned`
 		}
 		f.Status = state.ListStatus(i)
+	case cutoffParameter: // an empty one is an unset variable, and must not list every context
+		ms, ok := body.ParseCutoff(value)
+		if !ok {
+			return `parameter "updated_before" must be ` + body.CutoffFormats + "; in a URL, write + as %2B"
+		}
+		f.CutoffMs = ms
 	case "order":
 		by, descending := strings.CutPrefix(value, "-")
 		i := slices.Index(orders[:], by)
@@ -149,6 +160,9 @@ func (f *listFilter) appendFilter(dst []byte) []byte {
 	}
 	if f.Status != state.AnyStatus {
 		dst = append(jsonscan.AppendQuoted(append(dst, `"status":`...), statuses[f.Status]), ',')
+	}
+	if f.CutoffMs != 0 {
+		dst = append(appendMoment(append(dst, `"updated_before":"`...), f.CutoffMs), `",`...)
 	}
 	return append(jsonscan.AppendQuoted(append(dst, `"order":`...), f.order), '}')
 }

@@ -145,9 +145,9 @@ func coreOperations() []operation {
 func contextOperations() []operation {
 	return []operation{
 		{method: "GET", route: routeContexts, serve: (*Server).serveContexts, runs: onLeader,
-			role: access.Reader, scopes: access.Read | access.View, anyPrefix: true, confine: (*Server).confineList,
-			query:     []string{"limit", "cursor", "metadata", "prefix", "status", "order"},
-			viewQuery: []string{"limit", "cursor", "metadata", "prefix", "status", "order"}},
+			role: access.Reader, scopes: access.Read | access.View, anyPrefix: true, confine: (*Server).confineList, precheck: (*Server).precheckCutoff,
+			query:     []string{"limit", "cursor", "metadata", "prefix", "status", cutoffParameter, "order"},
+			viewQuery: []string{"limit", "cursor", "metadata", "prefix", "status", cutoffParameter, "order"}},
 		// On the leader, because guardHolds learns the leader's version from the response.
 		{method: "GET", route: routeContext, serve: (*Server).serveContext, runs: onLeader,
 			role: access.Reader, scopes: access.Read | access.View, query: []string{"edits", "state", "stale_thinking", incarnationParameter},
@@ -348,6 +348,7 @@ func internalOperations() []operation {
 			role: access.Writer, query: []string{turn.GuardParameter}, audit: "append"},
 		{method: "GET", route: routeForkState, serve: (*Server).serveForkState, runs: onLeader, role: access.Writer},
 		{method: "GET", route: routeMoves, serve: (*Server).serveMoves, runs: onLeader, query: []string{"seq"}},
+		{method: "GET", route: routeInUse, serve: (*Server).serveInUse, runs: onLeader},
 		{method: "GET", route: routeForkMark, serve: (*Server).serveForkMark, runs: onLeader, role: access.Reader},
 		{method: "PUT", route: routeForkMark, serve: (*Server).serveMarkForked, runs: onLeader, resend: always},
 		{method: "GET", route: routeVisibleItems, serve: (*Server).serveVisibleItems, runs: onLeader, older: noSuchRoute},

@@ -21,6 +21,7 @@ var topicTargets = [...]string{
 	store.TopicScan:     string(routeSearch),
 	store.TopicNewest:   contextsPath + "?" + newestQuery,
 	store.TopicErasures: string(routePurges) + "/part",
+	store.TopicInUse:    string(routeInUse),
 }
 
 // peers implements store.Peers.

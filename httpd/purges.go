@@ -46,7 +46,7 @@ func (s *Server) servePurges(ctx *fasthttp.RequestCtx, w *work) error {
 	if s.bulkPurges.Add(1) > maxBulkPurges {
 		return store.ErrOverloaded.New("this node runs as many purges by filter as it can, and nothing was purged; retry after a pause")
 	}
-	job := &purge.Job{Request: request, Store: s.clientFor(w), Deadline: time.Now().Add(s.purgeTime)}
+	job := &purge.Job{Request: request, Store: s.clientFor(w), Deadline: time.Now().Add(s.purgeTime), InUse: s.findInUse}
 	if s.cfg.Copies != nil {
 		job.After = func(purged []feature.Incarnation) error { return s.cfg.Copies.Purged(w.who.Prefix, purged) }
 	}
@@ -82,7 +82,7 @@ func readPurges(ctx *fasthttp.RequestCtx) (*purge.Request, error) {
 	if err != nil {
 		return nil, err
 	}
-	return purge.Parse(text)
+	return purge.Parse(text, time.Now())
 }
 
 func (s *Server) previewPurge(ctx *fasthttp.RequestCtx, w *work, job *purge.Job) error {

@@ -53,8 +53,9 @@ var messageShapes = []string{
 
 // parameterSamples has values for each parameter of a route that the scope view may call.
 var parameterSamples = map[string][]string{
-	"format": {"openai", "ai-sdk"},
-	"after":  {"msg_seq_1", "gone", "2001-01-01"}, "all": {"true"}, "before_seq": {"3", "1000"}, "blocks": {"true"},
+	"updated_before": {"2999-01-01"},
+	"format":         {"openai", "ai-sdk"},
+	"after":          {"msg_seq_1", "gone", "2001-01-01"}, "all": {"true"}, "before_seq": {"3", "1000"}, "blocks": {"true"},
 	"context": {"c"}, "cursor": {"0"}, "drafts": {"true"}, "incarnation": {"true"},
 	"edits": {"true"}, "from_seq": {"1", "-100"}, "include": {"reasoning.encrypted_content"}, "include_messages": {"true", "false"},
 	"limit": {"1", "100"}, "metadata": {"x"}, "needs_compaction": {"true"}, "offset": {"1"}, "order": {"asc", "desc", "id"},

@@ -60,6 +60,7 @@ const (
 	TopicScan                  // search.Searcher.Answer
 	TopicNewest                // Store.AnswerNewest
 	TopicErasures              // Store.AnswerErasures
+	TopicInUse                 // AnswerPage, for a purge by age
 )
 
 // Question is for the leaders of many shards. Each node is asked once, for all that it leads: the

@@ -14,6 +14,7 @@ import (
 const (
 	GuardedPurge  = `a purge with "if_version"`
 	PurgeByFilter = "a purge by filter"
+	FilterByAge   = `a list or purge with "updated_before"`
 )
 
 // Purge has the preconditions of a purge.
@@ -37,6 +38,8 @@ func (op *Op) checkPurge(p Purge) error {
 	switch {
 	case p.IfVersion != nil && op.Rules < state.RulesKeep:
 		return NeedsUpgrade(GuardedPurge)
+	case p.Match.HasCutoff() && op.Rules < state.RulesAge:
+		return NeedsUpgrade(FilterByAge)
 	case p.Match != nil && op.Rules < state.RulesKeep:
 		return NeedsUpgrade(PurgeByFilter)
 	case op.store.Archive != nil && !op.store.PurgeArchive:

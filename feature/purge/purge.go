@@ -1,8 +1,13 @@
-// Package purge purges all contexts that match a metadata filter, for requests to erase a user.
+// Package purge purges all contexts that match a filter: metadata to erase a user, or an age for
+// retention.
 //
 // The node that gets the request lists the matches and purges them one by one, with the caller's
 // rights. Each purge carries the filter as a precondition (state.Match), so a context that has
-// changed its owner since the list is safe.
+// changed its owner or was written since the list is safe.
+//
+// The erasure of a user must miss nothing, so it also reaches the gateway's forks of each match. A
+// purge with an age must erase nothing that is in use. So it reaches only its matches, and skips
+// those whose family has a member in use.
 //
 // No job is stored. An interrupted request fails, and its retry, on any node, finds the matches
 // that are left. Only a request that has finished returns a receipt.
@@ -24,7 +29,9 @@ import (
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/feature/family"
 	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store"
 )
 
 const (
@@ -53,6 +60,8 @@ type Job struct {
 	// After carries the purges of a page over to the copies that features have made. May be
 	// nil.
 	After func([]feature.Incarnation) error
+	// InUse queries all shards. A purge with an age calls it for each page.
+	InUse func(family.UseQuery) ([]feature.Incarnation, error)
 
 	purged atomic.Int64 // by this request
 }
@@ -88,13 +97,13 @@ func (j *Job) Preview(ctx context.Context) (*Preview, error) {
 // requests with the same filter and idempotency key.
 func (j *Job) Run(ctx context.Context, idempotencyKey string) (Receipt, error) {
 	batch := j.batch(idempotencyKey, feature.Prefix(ctx))
-	query := url.Values{MatchParameter: {hex.EncodeToString(state.NewMatch(batch, statuses[j.status], j.pairs))}}
+	query := url.Values{MatchParameter: {hex.EncodeToString(j.match(batch))}}
 	for range maxPasses {
 		before := j.purged.Load()
 		if err := j.eachPage(ctx, func(matches []feature.Incarnation) error { return j.purgeAll(ctx, matches, query) }); err != nil {
 			return Receipt{}, j.interrupted(err)
 		}
-		if j.purged.Load() == before {
+		if j.purged.Load() == before || j.hasAge() { // a context that was created meanwhile is not old
 			break
 		}
 	}
@@ -119,14 +128,34 @@ func (j *Job) eachPage(ctx context.Context, use func([]feature.Incarnation) erro
 		if err := j.Store.Do(ctx, client.Request{Path: "/v1/contexts", Query: query}, &page); err != nil {
 			return err
 		}
-		if err := use(page.Contexts); err != nil || page.Next == "" {
+		matches, err := j.withoutUsed(page.Contexts)
+		if err != nil {
 			return err
 		}
-		if len(page.Contexts) > 0 && time.Now().After(j.Deadline) {
+		if err := use(matches); err != nil || page.Next == "" {
+			return err
+		}
+		if len(matches) > 0 && time.Now().After(j.Deadline) {
 			return errDeadline
 		}
 		query.Set("cursor", page.Next)
 	}
+}
+
+// withoutUsed removes the contexts that a purge with an age skips.
+func (j *Job) withoutUsed(listed []feature.Incarnation) ([]feature.Incarnation, error) {
+	if !j.hasAge() || len(listed) == 0 {
+		return listed, nil
+	}
+	q := family.UseQuery{CutoffMs: j.cutoffMs}
+	for _, c := range listed {
+		q.IDs = append(q.IDs, c.ID)
+	}
+	inUse, err := j.InUse(q)
+	if err != nil {
+		return nil, err
+	}
+	return family.WithoutFamiliesOf(listed, inUse), nil
 }
 
 // purgeAll purges contexts concurrently, until the first error.
@@ -148,7 +177,7 @@ func (j *Job) purgeAll(ctx context.Context, matches []feature.Incarnation, query
 		}
 	}
 	var failure error
-	if len(done) > 0 && j.After != nil { // also after a failure, since a retry would not list them
+	if len(done) > 0 && j.After != nil && !j.hasAge() { // also after a failure, since a retry would not list them
 		failure = j.After(done)
 	}
 	for _, err := range failures {
@@ -171,6 +200,8 @@ func (j *Job) purgeOne(ctx context.Context, id string, query url.Values) (gone b
 		j.purged.Add(1)
 	case errors.Is(err, client.ErrConflict), errors.Is(err, client.ErrNotFound):
 		return false, nil // it no longer matches
+	case errors.Is(err, client.ErrContextCorrupt) && j.hasAge():
+		return false, nil // its age is unknown
 	}
 	return err == nil, err
 }
@@ -189,6 +220,6 @@ func (j *Job) interrupted(err error) error {
 	if cause != nil {
 		reason = string(cause.Code)
 	}
-	return feature.Reject(http.StatusServiceUnavailable, errUnconfirmed, fmt.Sprintf(
-		"the purge is incomplete after %d contexts (%s); repeat the request with the same Idempotency-Key to continue", purged, reason))
+	message := fmt.Sprintf("the purge is incomplete after %d contexts (%s); repeat the request with the same Idempotency-Key to continue", purged, reason)
+	return store.ErrTimeout.New(message, store.Detail{Name: "purged", Value: purged})
 }

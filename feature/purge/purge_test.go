@@ -2,7 +2,9 @@ package purge
 
 import (
 	"encoding/json"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -29,22 +31,35 @@ func FuzzParse(f *testing.F) {
 	for _, seed := range []string{
 		` {"metadata":{"user":"u\u00377","n":1.0,"b":true},"prefix":"p","status":"active","dry_run":true}`,
 		`{"metadata":{"user":"a","user":"b"}}`, `{"metadata":{}}`, `[]`, ``,
+		`{"updated_before":"2020-01-24"}`, `{"updated_before":"2020-01-24t12:00:00.0009+02:00"}`, `{"updated_before":"2020-01-24","metadata":{}}`,
 	} {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
-		r, err := Parse(body)
+		r, err := Parse(body, time.Now())
 		if err != nil {
 			return
 		}
 		var want struct {
 			Metadata       map[string]json.RawMessage
 			Prefix, Status string
-			DryRun         bool `json:"dry_run"`
+			DryRun         bool    `json:"dry_run"`
+			Before         *string `json:"updated_before"`
 		}
 		require.NoError(t, json.Unmarshal(body, &want))
 		require.Equal(t, []any{want.Prefix, want.Status, want.DryRun}, []any{r.prefix, r.status, r.DryRun})
-		require.NotEmpty(t, r.pairs)
+		require.Equal(t, want.Before != nil, r.hasAge())
+		if want.Before == nil || want.Metadata != nil {
+			require.NotEmpty(t, r.pairs)
+		}
+		if want.Before != nil {
+			before, err := time.Parse(time.DateOnly, *want.Before)
+			if err != nil {
+				before, err = time.Parse(time.RFC3339, strings.ToUpper(*want.Before))
+			}
+			require.NoError(t, err)
+			require.Equal(t, before.UnixMilli(), r.cutoffMs)
+		}
 		require.Len(t, r.pairs, len(want.Metadata))
 		for _, p := range r.pairs {
 			text := string(want.Metadata[string(p.Name)])

@@ -9,10 +9,12 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"time"
 
 	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/shard/state"
+	storebody "github.com/fastpaca/context-store/store/body"
 )
 
 // maxFilterBytes bounds the body of a request. The filter becomes the query of a list.
@@ -22,9 +24,10 @@ const maxFilterBytes = 8 << 10
 type Request struct {
 	DryRun bool
 
-	pairs  []state.Pair // sorted by name; never empty
-	prefix string
-	status string
+	pairs    []state.Pair // sorted by name; empty only with a cutoff
+	cutoffMs int64        // of "updated_before"; 0: any age
+	prefix   string
+	status   string
 }
 
 var statuses = map[string]state.ListStatus{"active": state.ActiveOnly, "tombstoned": state.TombstonedOnly}
@@ -35,7 +38,7 @@ func invalid(format string, args ...any) error {
 
 // Parse reads a request. It ignores nothing, and rejects empty and null values: a misspelled field
 // or an unset variable must not widen a purge. The result refers to body.
-func Parse(body []byte) (*Request, error) {
+func Parse(body []byte, now time.Time) (*Request, error) {
 	if len(body) > maxFilterBytes {
 		return nil, feature.Reject(http.StatusRequestEntityTooLarge, "payload_too_large",
 			fmt.Sprintf("a filter has at most %d bytes; nothing was purged", maxFilterBytes))
@@ -48,8 +51,11 @@ func Parse(body []byte) (*Request, error) {
 	if err := eachField(body, r.setField); err != nil {
 		return nil, err
 	}
-	if len(r.pairs) == 0 {
-		return nil, invalid(`"metadata" needs at least one field, as in {"metadata":{"user":"u7"}}`)
+	if len(r.pairs) == 0 && !r.hasAge() {
+		return nil, invalid(`a purge needs "metadata", as in {"metadata":{"user":"u7"}}, or "updated_before"`)
+	}
+	if r.cutoffMs >= now.UnixMilli() {
+		return nil, invalid(`"updated_before" must be in the past, and the server's time is %s`, now.UTC().Format(time.RFC3339))
 	}
 	slices.SortFunc(r.pairs, func(a, b state.Pair) int { return bytes.Compare(a.Name, b.Name) })
 	return r, nil
@@ -77,7 +83,18 @@ func (r *Request) setField(name string, value []byte) error {
 		if value[0] != '{' {
 			return invalid(`"metadata" must be an object`)
 		}
-		return eachField(value, r.addPair)
+		if err := eachField(value, r.addPair); err != nil {
+			return err
+		}
+		if len(r.pairs) == 0 {
+			return invalid(`"metadata" needs at least one field, as in {"metadata":{"user":"u7"}}`)
+		}
+	case "updated_before":
+		ms, ok := storebody.ParseCutoff(stringValue(value))
+		if !ok {
+			return invalid(`"updated_before" must be %s`, storebody.CutoffFormats)
+		}
+		r.cutoffMs = ms
 	case "prefix":
 		if r.prefix = stringValue(value); r.prefix == "" {
 			return invalid(`"prefix" must be a string that is not empty, or be left out`)
@@ -91,7 +108,7 @@ func (r *Request) setField(name string, value []byte) error {
 			return invalid(`"dry_run" must be true or false`)
 		}
 	default:
-		return invalid(`unknown field %.64q; the fields are "metadata", "prefix", "status" and "dry_run"`, name)
+		return invalid(`unknown field %.64q; the fields are "metadata", "updated_before", "prefix", "status" and "dry_run"`, name)
 	}
 	return nil
 }
@@ -128,7 +145,21 @@ func (r *Request) query() url.Values {
 	}
 	q.Set("prefix", r.prefix) // a list ignores empty ones
 	q.Set("status", r.status)
+	if r.hasAge() {
+		q.Set("updated_before", time.UnixMilli(r.cutoffMs).UTC().Format(time.RFC3339Nano))
+	}
 	return q
+}
+
+func (r *Request) hasAge() bool { return r.cutoffMs != 0 }
+
+// match returns the filter as the precondition of each purge.
+func (r *Request) match(batch uint64) state.Match {
+	m := state.NewMatch(batch, statuses[r.status], r.pairs)
+	if r.hasAge() {
+		return m.WithCutoff(r.cutoffMs)
+	}
+	return m
 }
 
 // batch returns the number that marks the purges of this request and of its retries. It is never 0.

@@ -60,6 +60,14 @@ func (k *Book) Board(id []byte) *Board {
 	return b
 }
 
+// HasOpen reports whether a context has a draft that has not ended.
+func (k *Book) HasOpen(id string) bool {
+	k.mu.Lock()
+	b := k.boards[id]
+	k.mu.Unlock()
+	return b != nil && b.HasOpen()
+}
+
 // Release gives back what Book.Board returned.
 func (b *Board) Release() {
 	b.book.mu.Lock()

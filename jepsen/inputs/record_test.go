@@ -60,6 +60,9 @@ func recordLog(t *testing.T, version uint32, seed uint64) [][]byte {
 		}
 		r.Step(g)
 	}
+	if version >= state.RulesAge && seed%2 == 1 {
+		r.purgeByAge("c")
+	}
 	if version >= state.RulesTally {
 		purgeTurn(t, r)
 		purgeUnread(t, r)

@@ -78,6 +78,7 @@ func Play(src unusual.Source) (*Run, error) {
 		}
 		r.Step(g)
 	}
+	r.purgeByAge("c")
 	return r, r.Close()
 }
 

@@ -175,7 +175,8 @@ func (m *Machine) applyPut(ctx *Context, res *Result) bool {
 		return false
 	}
 	if c.has&flagTTL != 0 {
-		if ext.TTLSeconds = c.ttlSeconds; c.ttlSeconds == 0 {
+		ext.TTLSeconds = c.ttlSeconds
+		if c.ttlSeconds == 0 && old.TTLSeconds > 0 {
 			ext.RenewedMs = 0
 		}
 		m.watchTTL(ctx.ordinal, h.UpdatedMs, c.ttlSeconds)

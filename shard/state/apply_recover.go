@@ -200,6 +200,8 @@ func (m *Machine) finishLoad(ctx *Context, res *Result) (changed bool) {
 	}
 	if ext.TTLSeconds > 0 { // or it could expire as soon as it is back
 		h.UpdatedMs = max(h.UpdatedMs, m.cmd.timeMs)
+	} else if m.Rules() >= RulesAge { // or the next purge by age would erase it again
+		ext.RenewedMs = m.cmd.timeMs
 	}
 	m.watchTTL(ctx.ordinal, h.UpdatedMs, ext.TTLSeconds)
 	ctx.keys.Store(loaded.keys.Load())

@@ -49,3 +49,6 @@ package state
 // Version 6 also adds hollow pages to the records and pieces of the cold tier (pieces.go). An older record
 // stays valid, and gets them when its context next changes. A large message may have a second note (ring/key.go),
 // which Apply never reads.
+//
+// Version 7 needs no migration. It adds a cutoff to the filter of a purge (purge_match.go). A context
+// that is restored by itself gets a time of renewal also if it has no TTL (apply_recover.go).

@@ -292,7 +292,7 @@ func (v *View) AppendState(dst []byte) []byte {
 		}
 		dst = append(dst, ']')
 	}
-	if e.RenewedMs > v.UpdatedMs {
+	if e.TTLSeconds > 0 && e.RenewedMs > v.UpdatedMs {
 		dst = append(appendTime(append(dst, `,"ttl_renewed_at":"`...), e.RenewedMs), '"')
 	}
 	return appendPurgedJSON(v.appendTallyJSON(dst), e.PurgedIDs)

@@ -67,7 +67,7 @@ func (m *Machine) applyPurge(ctx *Context, res *Result) (changed bool) {
 	switch {
 	case !m.versionMatches(h.Version, res):
 		return false
-	case m.cmd.match != nil && !m.cmd.match.holds(old):
+	case m.cmd.match != nil && !m.cmd.match.holds(old, &h):
 		res.Code = CodeConflict
 		return false
 	case m.cmd.has&flagExpired != 0 && (old.TTLSeconds == 0 || due > m.cmd.timeMs):

@@ -4,20 +4,26 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"encoding/binary"
+	"slices"
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/ring"
 )
 
 // Match is the precondition of a purge that belongs to a batch: the context must still match the
 // batch's filter. It has salted hashes in place of the metadata, which may be personal data and
 // would otherwise stay in the log.
 //
-//	batch u64 | status u8 | one or more times (hash of the name [16] | hash of the value [16])
+//	batch u64 | status u8 | cutoff i64 | any times (hash of the name [16] | hash of the value [16])
+//
+// The cutoff is there if the status has the bit matchAged, which builds before RulesAge reject. A
+// Match has a cutoff or a pair, so that none holds for every context.
 type Match []byte
 
 const (
 	matchHead = 9
 	matchHash = 16
+	matchAged = 1 << 7
 	// flagMatch marks a purge with a Match. Only puts use its bit otherwise.
 	flagMatch = flagMetadata
 )
@@ -32,9 +38,30 @@ func NewMatch(batch uint64, status ListStatus, pairs []Pair) Match {
 	return m
 }
 
+// WithCutoff returns m with an age: the context must not have been written or renewed since a time
+// in Unix ms. From RulesAge on.
+func (m Match) WithCutoff(ms int64) Match {
+	aged := slices.Concat(m[:matchHead], binary.LittleEndian.AppendUint64(nil, uint64(ms)), m.pairs())
+	aged[8] |= matchAged
+	return aged
+}
+
+// HasCutoff reports whether m has an age. m may be nil.
+func (m Match) HasCutoff() bool { return len(m) >= matchHead && m[8]&matchAged != 0 }
+
+// CutoffMs returns the time of WithCutoff, which m must have.
+func (m Match) CutoffMs() int64 { return int64(binary.LittleEndian.Uint64(m[matchHead:])) }
+
+func (m Match) pairs() []byte {
+	if m.HasCutoff() {
+		return m[matchHead+8:]
+	}
+	return m[matchHead:]
+}
+
 // Valid reports whether m is well-formed.
 func (m Match) Valid() bool {
-	return len(m) > matchHead && (len(m)-matchHead)%(2*matchHash) == 0 && m.batch() != 0 && m.status() <= TombstonedOnly
+	return len(m) >= matchHead+8 && len(m.pairs())%(2*matchHash) == 0 && m.batch() != 0 && m.status() <= TombstonedOnly
 }
 
 // MatchPurge makes the purge of a context in cmd conditional on m. Call it before GuardPurge. From
@@ -52,7 +79,7 @@ func (m Match) batch() uint64 {
 	return binary.LittleEndian.Uint64(m)
 }
 
-func (m Match) status() ListStatus { return ListStatus(m[8]) }
+func (m Match) status() ListStatus { return ListStatus(m[8] &^ matchAged) }
 
 func (m Match) hash(text []byte) [matchHash]byte {
 	sum := sha256.Sum256(append(m[:8:8], text...))
@@ -60,11 +87,17 @@ func (m Match) hash(text []byte) [matchHash]byte {
 }
 
 // holds reports whether a list with the filter would have the context.
-func (m Match) holds(ext *Ext) bool {
-	if len(ext.Metadata) == 0 || m.status() != AnyStatus && (m.status() == TombstonedOnly) != ext.Tombstoned {
+func (m Match) holds(ext *Ext, h *ring.Header) bool {
+	if m.HasCutoff() && ext.ttlFrom(h) >= m.CutoffMs() {
 		return false
 	}
-	for rest := m[matchHead:]; len(rest) > 0; rest = rest[2*matchHash:] {
+	if len(ext.Metadata) == 0 && len(m.pairs()) > 0 {
+		return false
+	}
+	if m.status() != AnyStatus && (m.status() == TombstonedOnly) != ext.Tombstoned {
+		return false
+	}
+	for rest := m.pairs(); len(rest) > 0; rest = rest[2*matchHash:] {
 		found := false // as in Pair.in, the last value of a repeated name counts
 		for f := jsonscan.Object(ext.Metadata, jsonscan.SkipSpace(ext.Metadata, 0)); f.Next(); {
 			if name := m.hash(jsonscan.Text(nil, f.Key())); bytes.Equal(name[:], rest[:matchHash]) {

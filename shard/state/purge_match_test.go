@@ -32,7 +32,14 @@ func TestMatchAgreesWithLists(t *testing.T) {
 		}
 		v := View{ctx: new(Context)}
 		v.Ext = ext
-		require.Equal(t, q.takes(&v), NewMatch(7, q.Status, q.Pairs).holds(ext), "%s %+v", ext.Metadata, q)
+		v.UpdatedMs, ext.RenewedMs, q.CutoffMs = rng.Int64N(3), rng.Int64N(3), rng.Int64N(4)
+		match := NewMatch(7, q.Status, q.Pairs)
+		if q.CutoffMs != 0 {
+			q.Pairs = q.Pairs[rng.IntN(2):]
+			match = NewMatch(7, q.Status, q.Pairs).WithCutoff(q.CutoffMs)
+		}
+		require.True(t, match.Valid())
+		require.Equal(t, q.takes(&v), match.holds(ext, &v.Header), "%s %+v", ext.Metadata, q)
 		if q.takes(&v) {
 			matched++
 		}

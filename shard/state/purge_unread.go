@@ -13,14 +13,17 @@ const flagUnread = flagFirstSeq
 // is false if cmd is no purge, or has a precondition that needs the record. Any goroutine.
 //
 // A Match is not checked again: the list has found the context by its stub, and nothing can change
-// a corrupt context.
+// a corrupt context. But an age needs the record, since the stub lacks renewals.
 func (m *Machine) PurgeUnread(cmd []byte) (_ []byte, ok bool) {
 	if !Purges(cmd) || m.Rules() < RulesTally {
 		return cmd, false
 	}
-	has := binary.LittleEndian.Uint16(cmd[offFlags:])
+	var c command
+	if c.decode(cmd) != nil || c.match.HasCutoff() {
+		return cmd, false
+	}
 	place, found := m.placeOf(CommandID(cmd))
-	if !found || has&(flagIfVersion|flagExpired|flagUnread) != 0 {
+	if !found || c.has&(flagIfVersion|flagExpired|flagUnread) != 0 {
 		return cmd, false
 	}
 	addFlag(cmd, flagUnread)

@@ -67,6 +67,8 @@ func TestPurgeUnreadAgreesWithReplicas(t *testing.T) {
 
 	_, ok = corrupt.PurgeUnread(GuardPurge(EncodePurge(nil, id), 0))
 	require.False(t, ok, "the stub has no version")
+	_, ok = corrupt.PurgeUnread(agedPurge("c", 1_900_000_000_000))
+	require.False(t, ok, "the stub has no renewals")
 	purge, ok := corrupt.PurgeUnread(MatchPurge(EncodePurge(nil, id), NewMatch(7, AnyStatus, []Pair{{[]byte("user"), []byte("u1")}})))
 	require.True(t, ok)
 	require.Equal(t, CodeOK, apply(purge, intact, corrupt))

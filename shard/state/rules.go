@@ -67,6 +67,9 @@ func EncodeRaiseRules(dst []byte, rules uint32) []byte {
 // rulesNeeded returns the rules that allow the command. Under older ones it is refused: its trace
 // would be in snapshots that an older build has to open.
 func (c *command) rulesNeeded() uint32 {
+	if c.match.HasCutoff() {
+		return RulesAge
+	}
 	if c.kind == kindMarkForked {
 		return RulesForks
 	}

@@ -14,6 +14,7 @@ type ListQuery struct {
 	Pairs      []Pair     // the metadata have all of them
 	Prefix     []byte     // of the id
 	Status     ListStatus // AnyStatus: all contexts
+	CutoffMs   int64      // View.UnusedSince holds for this time; 0: any age
 	Order      ListOrder
 	Descending bool
 
@@ -26,6 +27,15 @@ type ListQuery struct {
 	Describe func(v *View) []byte
 	// Full, unless nil, is asked after each context, and ends the page early.
 	Full func() bool
+	// Subset, unless nil, narrows a list in the ascending order of ids.
+	Subset *Subset
+}
+
+// Subset selects contexts by rules that this package does not know.
+type Subset struct {
+	End   []byte               // all its ids are less
+	HasID func(id []byte) bool // only these contexts are read
+	Has   func(v *View) bool
 }
 
 // Pair is a name and a value of metadata: the text of a string, or a number, true or false as the
@@ -170,6 +180,12 @@ func (q *ListQuery) keyOf(v *View, place uint64) ListKey {
 
 // takes says whether the context that v shows is one that q asks for.
 func (q *ListQuery) takes(v *View) bool {
+	if q.CutoffMs != 0 && !v.UnusedSince(q.CutoffMs) {
+		return false
+	}
+	if q.Subset != nil && !q.Subset.Has(v) {
+		return false
+	}
 	if v.ctx.corrupt {
 		// The catalog has matched the hashes of its metadata, and a purge by filter has to find it.
 		// It has no text to describe.
@@ -306,6 +322,9 @@ func (s *selection) consider(m *Machine, ordinal uint32) bool {
 	if word == removedWord || q.Status != AnyStatus && (q.Status == TombstonedOnly) != (word&tombstonedBit != 0) {
 		return true
 	}
+	if q.CutoffMs != 0 && int64(word>>1) >= q.CutoffMs {
+		return true
+	}
 	var ms int64
 	switch q.Order {
 	case ByUpdated:
@@ -336,6 +355,9 @@ func (s *selection) compare(c candidate) bool {
 	if s.last != nil && s.q.Compare(&c.ListKey, &s.last.ListKey) > 0 {
 		s.more = true
 		return false
+	}
+	if s.q.Subset != nil && !s.q.Subset.HasID(c.ID) {
+		return bytes.Compare(c.ID, s.q.Subset.End) < 0
 	}
 	if s.found = append(s.found, c); len(s.found) >= 2*s.keep {
 		s.cut()

@@ -23,6 +23,10 @@ func EncodeHoldTTL(dst, id []byte, ms uint64) []byte {
 // ttlFrom returns the time from which the TTL of a context counts.
 func (e *Ext) ttlFrom(h *ring.Header) int64 { return max(h.UpdatedMs, e.RenewedMs) }
 
+// UnusedSince reports whether the context was last written or renewed before a time in Unix ms. That
+// is not known of a corrupt one.
+func (v *View) UnusedSince(ms int64) bool { return !v.ctx.corrupt && v.Ext.ttlFrom(&v.Header) < ms }
+
 // ExpiresBefore reports whether the TTL of the context ends before a time in Unix ms.
 func (v *View) ExpiresBefore(ms int64) bool {
 	return v.Ext.TTLSeconds > 0 && expiry(v.Ext.ttlFrom(&v.Header), v.Ext.TTLSeconds) < ms

@@ -31,6 +31,7 @@ type Leader struct {
 	sideTurns Memory[sideTurn] // the newest of each linked context
 	responses Memory[string]   // see NoteResponse
 	retold    Memory[bool]     // see hasRetold
+	forkedMs  Memory[int64]    // see IsReplying
 	// roomsAtEnd has the room of the running turns that may make a summary due, by context.
 	roomsAtEnd Memory[uint64]
 }
@@ -73,6 +74,9 @@ func (l *Leader) Begin(op *store.Op, key string, r Request, recall *search.Recal
 		t.out.Busy, t.out.Held = l.locks.Lock(string(op.ID), key, true, time.Now())
 	}
 	err := t.run(key)
+	if err == nil && t.out.Place == Fork && !r.ReadOnly {
+		l.forkedMs.Put(Key(string(op.ID)), time.Now().UnixMilli())
+	}
 	if err != nil || t.out.Place == Fork || t.out.Place == Side {
 		l.End(op, key)
 	}
@@ -146,6 +150,12 @@ func (l *Leader) Renew(op *store.Op, key string, anchor uint64) (*Window, error)
 // Extend is for a write of a turn to its draft; see Locks.Extend.
 func (l *Leader) Extend(op *store.Op, key string) bool {
 	return l.locks.Extend(string(op.ID), key, time.Now())
+}
+
+// IsReplying reports whether a turn may be waiting for the model. A turn that will store its reply
+// in a new fork holds no lock, so it counts if it has begun since a time in Unix ms.
+func (l *Leader) IsReplying(id string, sinceMs int64) bool {
+	return l.locks.IsHeld(id, time.Now()) || l.forkedMs.Get(Key(id)) >= sinceMs
 }
 
 // NoteFailure precedes the End of a turn that has stored nothing; see Locks.NoteFailure.

@@ -71,6 +71,13 @@ func (l *Locks) Extend(id, key string, now time.Time) bool {
 	return true
 }
 
+// IsHeld reports whether any turn has the lock.
+func (l *Locks) IsHeld(id string, now time.Time) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return now.Before(l.held[id].until)
+}
+
 // Unlock releases the lock if the turn with this key has it.
 func (l *Locks) Unlock(id, key string) {
 	l.mu.Lock()

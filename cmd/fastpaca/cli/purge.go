@@ -15,26 +15,30 @@ import (
 const (
 	// receiptPoll is the pause between reads of a receipt, with --wait.
 	receiptPoll = time.Second
-	// purgeTimeout bounds a call with its retries.
+	// purgeTimeout bounds a call with its retries, or the time in which a purge makes no progress.
 	purgeTimeout = 2 * time.Minute
 )
 
 func purgeCommand() *cli.Command {
 	var receiptID string
-	filter := client.PurgeFilter{Metadata: map[string]string{}}
+	var filter client.PurgeFilter
 	addField := func(pair string) error {
 		name, value, ok := strings.Cut(pair, "=")
 		if _, repeated := filter.Metadata[name]; !ok || repeated {
 			return errors.New("write it as field=value, once for each field")
 		}
+		if filter.Metadata == nil {
+			filter.Metadata = map[string]string{}
+		}
 		filter.Metadata[name] = value
 		return nil
 	}
 	return &cli.Command{
-		Name: "purge", Usage: "erase all conversations with given metadata, such as those of a user",
+		Name: "purge", Usage: "erase all conversations of a user, or all that are older than an age",
 		Description: "This cannot be undone: try --dry-run first. For single conversations, use rm --purge.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "metadata", Validator: addField, Usage: "`field=value` that the metadata must have; up to four different fields"},
+			&cli.StringFlag{Name: "older-than", Validator: setCutoff(&filter.UpdatedBefore), Usage: "only conversations without a write for this `AGE`, such as 365d"},
 			&cli.StringFlag{Name: "prefix", Validator: setOnce(&filter.Prefix), Usage: "only conversations whose id starts with `TEXT`"},
 			&cli.StringFlag{Name: "status", Validator: setOnce(&filter.Status), Usage: "filter by `STATUS`: active or tombstoned (soft-deleted)"},
 			&cli.StringFlag{Name: "receipt", Validator: setOnce(&receiptID), Usage: "purge nothing, and show the receipt with this `ID`"},
@@ -42,17 +46,26 @@ func purgeCommand() *cli.Command {
 			&cli.BoolFlag{Name: "wait", Usage: "wait until the text has left all nodes and the archive"},
 		},
 		Action: action(func(ctx context.Context, c *call) (err error) {
+			hasAge := !filter.UpdatedBefore.IsZero()
+			hasFilter := hasAge || len(filter.Metadata) > 0
+			if hasAge && receiptID == "" {
+				if err := c.requireAges(ctx); err != nil {
+					return err
+				}
+				fmt.Fprintf(c.errs, "selecting conversations without a write since %s\n", filter.UpdatedBefore.Format(time.RFC3339))
+			}
+			filter.Progress = func(purged int64) { fmt.Fprintf(c.errs, "purged %d so far\n", purged) }
 			// A large purge takes several requests, and a wait should survive a
 			// failover.
 			c.client.NoRetry, c.client.Timeout = false, purgeTimeout
 			var receipt *client.PurgeReceipt
 			switch {
-			case receiptID != "" && (c.flags.Bool("dry-run") || len(filter.Metadata) > 0 || filter.Prefix+filter.Status != ""):
+			case receiptID != "" && (c.flags.Bool("dry-run") || hasFilter || filter.Prefix+filter.Status != ""):
 				return cmdline.Usagef("--receipt cannot be combined with a filter or --dry-run")
 			case receiptID != "":
 				receipt, err = c.client.PurgeReceipt(ctx, receiptID)
-			case len(filter.Metadata) == 0:
-				return cmdline.Usagef("--metadata is missing")
+			case !hasFilter:
+				return cmdline.Usagef("--metadata is missing; to purge by age alone, give --older-than")
 			case c.flags.Bool("dry-run"):
 				return c.previewPurge(ctx, filter)
 			default:
@@ -61,7 +74,7 @@ func purgeCommand() *cli.Command {
 			if err != nil {
 				return err
 			}
-			if receiptID == "" && receipt.Count == 0 {
+			if receiptID == "" && receipt.Count == 0 && !hasAge {
 				fmt.Fprintln(c.errs, "no conversation matches the filter, so nothing was erased; a chat matches only if its metadata has these fields")
 			}
 			return c.showReceipt(ctx, receipt, c.flags.Bool("wait"))
@@ -92,7 +105,15 @@ func (c *call) previewPurge(ctx context.Context, filter client.PurgeFilter) erro
 		fmt.Fprintln(c.out, line(id))
 	}
 	count := fmt.Sprint(preview.Count)
-	if preview.Partial {
+	switch {
+	case preview.Partial && !filter.UpdatedBefore.IsZero():
+		// A lower bound would hide that the age matches the whole store.
+		listed, err := c.countOlder(ctx, filter)
+		if err != nil {
+			return err
+		}
+		count = fmt.Sprint("up to ", listed)
+	case preview.Partial:
 		count = "at least " + count
 	}
 	_, err = fmt.Fprintf(c.out, "matches: %s; nothing was purged\n", count)

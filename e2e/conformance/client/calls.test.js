@@ -100,6 +100,25 @@ test('purge by filter', async () => {
   await assert.rejects(chat.info(), { code: 'context_not_found' });
 });
 
+test('list and purge by age', async () => {
+  const prefix = crypto.randomUUID();
+  const metadata = { user: prefix };
+  const old = await client.getOrCreate(`${prefix} old`, { metadata });
+  await new Promise(resolve => setTimeout(resolve, 5));
+  const recent = await client.getOrCreate(`${prefix} recent`, { metadata });
+  const updatedBefore = new Date((await recent.info()).updated_at);
+  await new Promise(resolve => setTimeout(resolve, 5));
+  const listed = [];
+  for await (const { id } of client.contexts({ prefix, updatedBefore })) listed.push(id);
+  assert.deepEqual(listed, [old.id]);
+  for (const unset of [{ updatedBefore: undefined }, { updatedBefore: new Date(NaN) }, { metadata: undefined }, { metadata: {} }]) {
+    await assert.rejects(client.purgeContexts({ prefix, metadata, updatedBefore, ...unset }), { code: 'invalid_query' });
+  }
+  assert.deepEqual((await client.previewPurge({ metadata, updatedBefore })).ids, [old.id]);
+  assert.equal((await client.purgeContexts({ prefix, updatedBefore })).count, 1);
+  await recent.info();
+});
+
 test('versions, pages, drafts and explanations', async () => {
   const chat = await client.getOrCreate(crypto.randomUUID());
   for (const content of ['a', 'b', 'c']) await chat.putMessage('m', say(content));

@@ -10,6 +10,7 @@ import ssl
 import subprocess
 import sys
 import threading
+import time
 import unittest
 import uuid
 import warnings
@@ -160,6 +161,21 @@ class Calls(unittest.TestCase):
         receipt = self.client.purge_contexts(metadata=owner, status="active")
         self.assertEqual(self.client.purge_receipt(receipt["id"])["count"], 1)
         self.assertEqual(list(self.client.contexts(metadata=owner)), [])
+
+    def test_list_and_purge_by_age(self):
+        owner, prefix = {"age": self.chat.id}, self.chat.id
+        self.chat.put(metadata=owner)
+        time.sleep(0.005)
+        recent = self.client.get_or_create(f"{prefix} recent", metadata=owner)
+        aged = {"prefix": prefix, "updated_before": recent.info()["updated_at"]}
+        time.sleep(0.005)
+        self.assertEqual([c["id"] for c in self.client.contexts(**aged)], [self.chat.id])
+        for unset in ({"updated_before": None}, {"metadata": None}, {"metadata": {}}):
+            wider = {**aged, "metadata": owner, **unset}
+            self.refused("invalid_query", self.client.purge_contexts, **wider)
+        self.assertEqual(self.client.preview_purge(**aged)["ids"], [self.chat.id])
+        self.assertEqual(self.client.purge_contexts(**aged)["count"], 1)
+        self.assertEqual([c["id"] for c in self.client.contexts(metadata=owner)], [recent.id])
 
     def test_recall(self):
         owner = {"user": self.chat.id}

@@ -1,6 +1,6 @@
 /** The entrance: a client makes contexts, and has the calls that belong to no single one. */
 import { Context, checkOwner, requireOwner } from './context.js';
-import { expecting, jsonOf } from './errors.js';
+import { FastpacaError, expecting, jsonOf } from './errors.js';
 import { follow } from './follow.js';
 import { sendSearch, timeOf } from './search.js';
 import { Transport, type CallOptions, type FastpacaClientConfig, type RequestOptions } from './transport.js';
@@ -14,6 +14,8 @@ export interface ContextsOptions extends CallOptions {
   /** Begins the ids. */
   prefix?: string;
   status?: 'active' | 'tombstoned';
+  /** Only contexts that have been unused since this time. A string is RFC 3339, or a date, which stands for 00:00 UTC. */
+  updatedBefore?: string | Date;
   order?: 'updated_at' | '-updated_at' | 'created_at' | '-created_at' | 'id' | '-id';
   /** Contexts in a request. */
   pageSize?: number;
@@ -47,6 +49,13 @@ export interface PurgeFilter {
   /** Begins the ids. */
   prefix?: string;
   status?: 'active' | 'tombstoned';
+  /** Only contexts that have been unused since this time. A string is RFC 3339, or a date, which stands for 00:00 UTC. */
+  updatedBefore?: string | Date;
+}
+
+/** Selects the contexts of a purge by their age, with or without metadata. */
+export interface AgeFilter extends Partial<PurgeFilter> {
+  updatedBefore: string | Date;
 }
 
 export interface FeedOptions {
@@ -128,19 +137,23 @@ export class FastpacaClient {
   /**
    * Yields the contexts that match. Deleted ones are among them, unless `status` leaves them out.
    */
-  async *contexts({ metadata, prefix, status, order, pageSize, ...options }: ContextsOptions = {}): AsyncGenerator<
+  async *contexts({ metadata, prefix, status, updatedBefore, order, pageSize, ...options }: ContextsOptions = {}): AsyncGenerator<
     ContextInfo,
     void
   > {
     let cursor: string | null | undefined;
     do {
-      const query: RequestOptions['query'] = { ...pairsOf(metadata), prefix, status, order, limit: pageSize, cursor };
-      const page: { contexts: ContextInfo[]; next_cursor: string | null } = await this.transport.send(
+      const query: RequestOptions['query'] = { ...pairsOf(metadata), prefix, status, updated_before: timeOf(updatedBefore), order, limit: pageSize, cursor };
+      const page: { contexts: ContextInfo[]; next_cursor: string | null; filter?: { updated_before?: string } } = await this.transport.send(
         'GET',
         '/contexts',
         { ...options, query },
         expecting('contexts'),
       );
+      // The first release ignores filters, and the caller may delete what it lists.
+      if (updatedBefore !== undefined && !page.filter?.updated_before) {
+        throw new FastpacaError('this server ignores updated_before; upgrade the server', { status: 400, code: 'invalid_query' });
+      }
       yield* page.contexts;
       cursor = page.next_cursor;
     } while (cursor !== null);
@@ -170,12 +183,12 @@ export class FastpacaClient {
    * Permanently erases all contexts that match, for example those of a user. It needs an admin key.
    * After an error some may be purged; call it again.
    */
-  purgeContexts(filter: PurgeFilter, options: CallOptions = {}): Promise<PurgeReceipt> {
+  purgeContexts(filter: PurgeFilter | AgeFilter, options: CallOptions = {}): Promise<PurgeReceipt> {
     return this.transport.send('POST', '/purges', { ...options, body: purgeBody(filter) }, expecting('purged_at'));
   }
 
   /** The dry run of `purgeContexts`. It changes nothing. */
-  previewPurge(filter: PurgeFilter, options: CallOptions = {}): Promise<PurgePreview> {
+  previewPurge(filter: PurgeFilter | AgeFilter, options: CallOptions = {}): Promise<PurgePreview> {
     return this.transport.send('POST', '/purges', { ...options, body: { ...purgeBody(filter), dry_run: true } }, expecting('ids'));
   }
 
@@ -252,9 +265,11 @@ function belowV1(path: string): string {
  * JSON omits `undefined` and functions, which would widen the match. They are sent as null, which
  * the server rejects.
  */
-function purgeBody(filter: PurgeFilter): object {
+function purgeBody(filter: PurgeFilter | AgeFilter): object {
   const omitted = ['undefined', 'function', 'symbol'];
-  return JSON.parse(JSON.stringify(filter, (_, value: unknown) => (omitted.includes(typeof value) ? null : value))) as object;
+  const text = JSON.stringify(filter, (_, value: unknown) => (omitted.includes(typeof value) ? null : value));
+  const { updatedBefore, ...others } = JSON.parse(text) as Record<string, unknown>;
+  return updatedBefore === undefined ? others : { ...others, updated_before: updatedBefore };
 }
 
 function pairsOf(metadata: MetadataFilter = {}): Record<string, string> {

@@ -55,6 +55,11 @@ export interface components {
             message: string;
             /**
              * Format: int64
+             * @description With raft_timeout of a purge by filter: the contexts that this request has purged.
+             */
+            purged?: number;
+            /**
+             * Format: int64
              * @description The smallest budget_tokens with which this read succeeds.
              */
             needed_tokens: number;
@@ -336,6 +341,8 @@ export interface components {
             prefix?: string;
             /** @enum {string} */
             status?: "active" | "tombstoned";
+            /** Format: date-time */
+            updated_before?: string;
             order: string;
         };
         /** @description Merged at the top level (RFC 7396): null removes a key. */
@@ -899,11 +906,14 @@ export interface components {
             /** @description With partial: the cursor for the rest, unless that is unreadable. */
             next_cursor?: string;
         };
+        /** @description Needs metadata, updated_before or both. */
         PurgeFilter: {
             /** @description One to four fields that a context's metadata must all have. Values are compared as text, as in a list. */
-            metadata: {
+            metadata?: {
                 [key: string]: string | number | boolean;
             };
+            /** @description Only contexts without a write or a renewal of their TTL since this time: RFC 3339, or a date for 00:00 UTC. It must be in the past. A conversation stays if it has an open draft, or a newer fork of the gateway. */
+            updated_before?: string;
             /** @description Only contexts whose id starts with it. */
             prefix?: string;
             /**

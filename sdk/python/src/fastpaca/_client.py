@@ -21,6 +21,7 @@ from ._response import NO_CONTENT
 from ._search import send_search, time_of
 from ._transport import Transport
 from ._windows import CACHE_BYTES
+from .errors import FastpacaError
 from .types import (
     ContextInfo,
     Id,
@@ -36,6 +37,9 @@ from .types import (
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack  # type checkers bundle it
+
+#: The default of a purge's filters. None is rejected, since a missing value would widen the match.
+_OMITTED: Any = object()
 
 #: Seconds for a call with all its retries.
 TIMEOUT = 30.0
@@ -114,16 +118,25 @@ class AsyncClient:
         status: Literal["active", "tombstoned"] | None = None,
         order: Order | str | None = None,
         page_size: int = PAGE_SIZE,
+        updated_before: str | date | None = None,
     ) -> Pages[ContextInfo]:
-        """Iterates over the conversations that have these metadata and this prefix of their id."""
+        """Iterates over the conversations that have these metadata and this prefix of their id.
+
+        `updated_before` keeps those that have been unused since then: a datetime with its zone, a
+        date for 00:00 UTC, or their ISO text.
+        """
 
         async def load(params: Params) -> tuple[list[ContextInfo], Params | None]:
             page = await self._call("contexts", "GET", "/v1/contexts", params=params)
+            # The first release ignores filters, and the caller may delete what it lists.
+            if updated_before is not None and "updated_before" not in page.get("filter", {}):
+                message = "this server ignores updated_before; upgrade the server"
+                raise FastpacaError(400, "invalid_query", message)
             cursor = page["next_cursor"]
             return page["contexts"], None if cursor is None else {**params, "cursor": cursor}
 
         named = {"prefix": prefix, "status": status, "order": order, "limit": page_size}
-        return Pages(load, {**_pairs(metadata), **named})
+        return Pages(load, {**_pairs(metadata), **named, "updated_before": time_of(updated_before)})
 
     async def search(
         self,
@@ -173,27 +186,30 @@ class AsyncClient:
     async def purge_contexts(
         self,
         *,
-        metadata: Mapping[str, object],
+        metadata: Mapping[str, object] = _OMITTED,
         prefix: str | None = None,
         status: Literal["active", "tombstoned"] | None = None,
+        updated_before: str | date = _OMITTED,
     ) -> PurgeReceipt:
         """Permanently erases all conversations that match, for example those of a user.
 
-        It needs an admin key. After an error some may be purged; call it again.
+        It needs an admin key, and `metadata` or `updated_before`, which are as for `contexts`.
+        After an error some may be purged; call it again.
         """
-        body = _purge_filter(metadata, prefix, status)
+        body = _purge_filter(metadata, prefix, status, updated_before)
         receipt: PurgeReceipt = await self._call("purged_at", "POST", "/v1/purges", body=body)
         return receipt
 
     async def preview_purge(
         self,
         *,
-        metadata: Mapping[str, object],
+        metadata: Mapping[str, object] = _OMITTED,
         prefix: str | None = None,
         status: Literal["active", "tombstoned"] | None = None,
+        updated_before: str | date = _OMITTED,
     ) -> PurgePreview:
         """The dry run of `purge_contexts`. It changes nothing."""
-        body = {**_purge_filter(metadata, prefix, status), "dry_run": True}
+        body = {**_purge_filter(metadata, prefix, status, updated_before), "dry_run": True}
         preview: PurgePreview = await self._call("ids", "POST", "/v1/purges", body=body)
         return preview
 
@@ -295,10 +311,15 @@ class AsyncClient:
 
 
 def _purge_filter(
-    metadata: Mapping[str, object], prefix: str | None, status: str | None
+    metadata: Mapping[str, object], prefix: str | None, status: str | None, before: str | date
 ) -> dict[str, object]:
-    named = {"metadata": metadata, "prefix": prefix, "status": status}
-    return {name: value for name, value in named.items() if value is not None}
+    named = {
+        "metadata": metadata,
+        "prefix": _OMITTED if prefix is None else prefix,
+        "status": _OMITTED if status is None else status,
+        "updated_before": time_of(before),
+    }
+    return {name: value for name, value in named.items() if value is not _OMITTED}
 
 
 def _pairs(metadata: Mapping[str, object] | None) -> Params:

@@ -1,0 +1,75 @@
+package httpd
+
+import (
+	"encoding/json"
+
+	"github.com/valyala/fasthttp"
+
+	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/feature/family"
+	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store"
+)
+
+// routeInUse is one of the internalRoutes.
+const routeInUse route = "/v1/contexts-in-use"
+
+// precheckCutoff rejects a list with an age until all nodes know that filter. That also stops a
+// purge and its dry run, which begin with a list.
+func (s *Server) precheckCutoff(ctx *fasthttp.RequestCtx, _ *work) error {
+	if !ctx.QueryArgs().Has(cutoffParameter) {
+		return nil
+	}
+	return s.store.RequireOfAll(state.RulesAge, store.FilterByAge)
+}
+
+// isReplying reports whether a context that this node leads has an open draft or a running turn.
+// Neither is in the log, so the precondition of a purge cannot see them.
+func (s *Server) isReplying(id string, cutoffMs int64) bool {
+	return s.drafts.book.HasOpen(id) || s.turns.IsReplying(id, cutoffMs)
+}
+
+// findInUse is purge.Job.InUse. It sees all contexts, since a key's prefix may cover only a part of
+// a family.
+func (s *Server) findInUse(q family.UseQuery) (members []feature.Incarnation, _ error) {
+	question := store.Question{Topic: store.TopicInUse, Shards: state.AllShards(), Older: store.NeedsUpgrade(store.FilterByAge)}
+	for {
+		question.Body = jsonscan.Marshal(q)
+		list := s.listInUse(q)
+		items, next, err := s.store.GatherPage(question, list, list.MaxBytes, s.store.ListPart(list))
+		if err != nil {
+			return nil, err
+		}
+		for _, item := range items {
+			var member feature.Incarnation
+			if err := json.Unmarshal(item.JSON, &member); err != nil {
+				return nil, err
+			}
+			members = append(members, member)
+		}
+		if next == nil {
+			return members, nil
+		}
+		q.After = next
+	}
+}
+
+// serveInUse serves this node's part of another node's findInUse.
+func (s *Server) serveInUse(ctx *fasthttp.RequestCtx, _ *work) error {
+	return servePart(ctx, func(dst, request []byte) ([]byte, error) {
+		shards, text := store.SplitRequest(request)
+		var q family.UseQuery
+		if err := json.Unmarshal(text, &q); err != nil {
+			return nil, err
+		}
+		return store.AnswerPage(dst, shards, s.store.ListPart(s.listInUse(q)))
+	})
+}
+
+func (s *Server) listInUse(q family.UseQuery) *state.ListQuery {
+	list := q.List(s.isReplying)
+	list.Limit = maxListed
+	list.MaxBytes = min(s.maxAnswer, maxPartBytes)
+	return list
+}
