@@ -52,3 +52,5 @@ package state
 //
 // Version 7 needs no migration. It adds a cutoff to the filter of a purge (purge_match.go). A context
 // that is restored by itself gets a time of renewal also if it has no TTL (apply_recover.go).
+// The note of a message with whole tool steps says how it ends (ring/note.go). Older messages lack
+// that, and are judged by their flags.

@@ -32,6 +32,8 @@ const (
 	// (fork_marks.go).
 	RulesForks = 6
 	// RulesAge is state machine version 7. The filter of a purge may have an age (purge_match.go).
+	// A summary keeps the question until its final reply, in every message shape
+	// (tally.Tally.FindsReply).
 	RulesAge = 7
 	// NewestRules are the newest that this build knows.
 	NewestRules = RulesAge
