@@ -202,6 +202,8 @@ func (g *photoRig) requireRejectedEarly(t *testing.T, all []reader, mostRead int
 
 func TestReadersFollowTheSizeOfTheirResult(t *testing.T) {
 	suite.Sequential(t) // the race detector also adds to the allocations
+	// Each processor has its own pools, so a move to another would allocate their buffers again.
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	g := newPhotoRig(t, shard.Options{})
 	g.addLabeledChat(`{"token_budget":100000,"policy":"budget"}`)
 	g.evictAll(t)
