@@ -107,7 +107,7 @@ func SalvageSnapshot(file []byte, shard uint32, index uint64, rules uint32, find
 			expected = false
 			continue
 		}
-		// A chunk begins with a context, unless it continues a very long one.
+		// A chunk begins with a context, unless it continues a long one.
 		d = stateDecoder{c: &chunkReader{}}
 		d.c.from(bytes.NewReader(file[at:]), int64(at))
 		d.c.version = snapshotCold
