@@ -231,5 +231,5 @@ func (h *History) logUnreadable(seq uint64, err error) {
 		err = errors.New("they are neither in a history file of this node nor in an archive")
 	}
 	h.store.Logger.Line(ops.LevelError, "history_unreadable").Str("context_id", h.view.ID()).Uint("seq", seq).Str("error", err.Error()).
-		Send("older messages of a context cannot be read; restore the history file from a backup or replace this node's data")
+		Send("older messages of a context cannot be read; check the archive or the file that the error names")
 }

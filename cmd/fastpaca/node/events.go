@@ -60,7 +60,7 @@ func eventTable() map[string]event {
 		"apply_failed":   {fail, "a bug keeps a log entry from being applied: its shard is stopped here; see docs/recovery.md, and please report it"},
 		"apply_stuck":    {fail, "a log entry does not finish, and blocks other shards of this node; if that lasts, see docs/recovery.md"},
 		"apply_resumed":  {info, "the log entry that blocked other shards has finished"},
-		"group_diverged": {fail, "another node's history contradicts what is on this disk: the group is stopped here; replace this node's data"},
+		"group_diverged": {fail, "another node's history contradicts what is on this disk: the group is stopped here; copy this node's data, then replace it"},
 		"replica_rebuilding": {
 			warn, "this disk lost entries that it had confirmed, or is an old copy: the replica stops voting until it has fetched them from the others; check the disk",
 		},
@@ -142,7 +142,7 @@ func eventTable() map[string]event {
 		// The archive.
 		"archive_failed":        {warn, "the archive does not accept messages; they stay on the nodes until it does"},
 		"archive_recovered":     {info, "the archive accepts messages again"},
-		"archive_unreadable":    {fail, "messages that should be archived cannot be read here; check this node's disk, or move its leaderships to another node"},
+		"archive_unreadable":    {fail, "messages that should be archived cannot be read here; check this node's disk, and in a cluster stop the node so that others archive them"},
 		"archive_context_stuck": {warn, "the archive rejects the messages of one context, which stay on the nodes; retrying"},
 		"archive_keeps_purged_text": {
 			warn, "the bucket may keep old versions of objects, with text that purges remove; add a lifecycle rule that expires them (docs/archive.md)",
