@@ -15,16 +15,13 @@ import (
 	"github.com/fastpaca/context-store/internal/suite"
 )
 
-// newestPinned is the newest version with recorded logs. A later one may still change.
-const newestPinned = RulesForks
-
 // TestPinnedLogs replays recorded logs of each state machine version, and compares a hash of every
 // result and every state on the way. Logs like these are on users' disks, so the hashes never
 // change. They are those of the build that released the version, or of 39acc05 for older ones.
 // TestRecord in jepsen/inputs records the logs of a new version.
 func TestPinnedLogs(t *testing.T) {
 	suite.Sequential(t)
-	for version := range newestPinned + 1 {
+	for version := range NewestRules + 1 {
 		t.Run(fmt.Sprint(version), func(t *testing.T) {
 			t.Parallel()
 			var hashes []byte
