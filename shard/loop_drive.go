@@ -172,6 +172,9 @@ func (l *loop) persist(g *group, rd *raft.Ready) {
 		bytes := int64(len(e.Data)) + entryOverhead
 		g.logBytes += bytes
 		g.lateBytes += bytes
+		if l.logged == 0 { // the first entry of this tick
+			l.node.pacing.noteWrite()
+		}
 		l.logged += bytes
 	}
 	b.marks = append(b.marks, batchMark{group: g, mark: rd.Mark, state: rd.StateChanged})

@@ -2,6 +2,7 @@ package shard
 
 import (
 	"math"
+	"sync"
 	"sync/atomic"
 
 	"github.com/fastpaca/context-store/internal/pace"
@@ -24,7 +25,7 @@ const (
 
 // backlog is what decides on the debt.
 type backlog struct {
-	urgent  bool    // somebody waits for the work, or no request would notice it
+	urgent  bool    // somebody waits for the work
 	log     float64 // written while the oldest job has waited, as a share of what is allowed
 	erasure float64 // eraser.debt
 	memory  uint8   // percent of the limit
@@ -48,29 +49,43 @@ type pacing struct {
 	// at full speed.
 	archive, erasure *pace.Pacer
 
-	logged    int64 // stats.logged at the last tick
-	unchanged int   // ticks for which logged has been
+	mu    sync.Mutex
+	debt  float64 // of the backlog at the last tick
+	quiet int     // ticks since the last write
 }
 
 // updateDebt runs once a tick.
 func (n *Node) updateDebt() {
-	p, logged := &n.pacing, n.stats.logged.Load()
-	p.unchanged++
-	if logged != p.logged {
-		p.logged, p.unchanged = logged, 0
-	}
 	b := backlog{
-		urgent:  p.unchanged >= quietTicks || len(n.receiving) > 0 || n.wal.Full(),
+		urgent:  len(n.receiving) > 0 || n.wal.Full(),
 		log:     float64(n.longestWait()) / float64(min(backlogBytes, n.opt.WALSoftBytes/4)),
 		erasure: n.erases.debt(),
 		memory:  n.MemoryPercent(),
 	}
-	p.SetDebt(b.debt())
-	p.erasure.SetDebt(max(b.debt(), eraseDebt))
+	p := &n.pacing
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.debt = b.debt()
+	p.quiet++
+	p.setDebts()
+}
+
+// noteWrite ends a quiet time at once. At the next tick, many turns would have queued behind work at full speed.
+func (p *pacing) noteWrite() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.quiet = 0
+	p.setDebts()
+}
+
+// setDebts tells all pacers. The caller holds mu.
+func (p *pacing) setDebts() {
 	least := 0.0
-	if p.unchanged >= quietTicks {
+	if p.quiet > quietTicks {
 		least = 1
 	}
+	p.SetDebt(max(least, p.debt))
+	p.erasure.SetDebt(max(least, p.debt, eraseDebt))
 	p.backup.SetDebt(max(least, backupDebt))
 	p.archive.SetDebt(least)
 }

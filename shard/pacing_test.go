@@ -73,6 +73,16 @@ func TestSnapshotsHurry(t *testing.T) {
 	}
 }
 
+func TestTheFirstWriteEndsTheHurry(t *testing.T) {
+	inFakeTime(t, func(t *testing.T) {
+		w := newWave(t)
+		time.Sleep(time.Second + tickInterval/2)
+		require.Equal(t, 1.0, w.pacing.Debt())
+		w.write(time.Millisecond, 1)
+		require.Zero(t, w.pacing.Debt(), "before the next tick")
+	})
+}
+
 // The queue of a busy node may never be empty, and that alone is no reason to hurry.
 func TestTheOldestJobDecidesOnTheDebt(t *testing.T) {
 	var logged int64
