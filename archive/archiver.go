@@ -64,6 +64,8 @@ type Config struct {
 	Admit, Admitted func(ctx context.Context) error
 	OnLoss          func() // the store turns out to lack rows that it had confirmed; default: nothing
 	Rest            func() // pays for a slice of background work; default: nothing
+	// OnLoad is told of the shards whose idle contexts a batch has loaded. It must not block. Default: nothing.
+	OnLoad func(shards []uint32)
 
 	Interval   time.Duration // a row waits no longer than this; default 5 s (FASTPACA_ARCHIVE_FLUSH_INTERVAL_MS)
 	BatchRows  int           // as many rows do not wait; the most of a batch; default 5000 (FASTPACA_ARCHIVER_BATCH_SIZE)
@@ -153,6 +155,9 @@ func New(cfg Config) *Archiver {
 	}
 	if cfg.OnLoss == nil {
 		cfg.OnLoss = func() {}
+	}
+	if cfg.OnLoad == nil {
+		cfg.OnLoad = func([]uint32) {}
 	}
 	if cfg.Rest == nil {
 		cfg.Rest = func() {}

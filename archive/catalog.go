@@ -79,6 +79,21 @@ type Catalog struct {
 	failed bool // the last update has
 	shards [state.Shards]cataloged
 	forget atomic.Bool // the table may lack rows that shards tells of
+
+	loaded [state.Shards]atomic.Bool // see Loaded
+	wake   chan struct{}             // an element of loaded was set
+}
+
+// Loaded is Config.OnLoad. Run then updates these shards at once: by the next interval their contexts
+// may have left memory, and would be read a second time. Any goroutine.
+func (c *Catalog) Loaded(shards []uint32) {
+	for _, shard := range shards {
+		c.loaded[shard].Store(true)
+	}
+	select {
+	case c.wake <- struct{}{}:
+	default:
+	}
 }
 
 // Forget has the next update compare all rows, since the store has lost some. Any goroutine.
@@ -93,7 +108,9 @@ type cataloged struct {
 }
 
 // NewCatalog returns a Catalog that does nothing until Run or Update.
-func NewCatalog(cfg CatalogConfig) *Catalog { return &Catalog{cfg: cfg} }
+func NewCatalog(cfg CatalogConfig) *Catalog {
+	return &Catalog{cfg: cfg, wake: make(chan struct{}, 1)}
+}
 
 // Run updates the table until ctx is done.
 func (c *Catalog) Run(ctx context.Context) {
@@ -121,10 +138,27 @@ func (c *Catalog) Run(ctx context.Context) {
 				c.cfg.Logf("archive_contexts_failed", "kind", kind, "error", err)
 			}
 		}
+		if !c.followLoads(ctx, wait, ready) {
+			return
+		}
+	}
+}
+
+// followLoads serves Loaded for the time between two updates. It returns false if ctx is done.
+func (c *Catalog) followLoads(ctx context.Context, wait time.Duration, hasTable bool) bool {
+	due := time.After(wait)
+	takeLoaded := func(shard uint32) bool { return c.loaded[shard].Swap(false) }
+	for {
 		select {
 		case <-ctx.Done():
-			return
-		case <-time.After(wait):
+			return false
+		case <-due:
+			return true
+		case <-c.wake:
+		}
+		// The next update retries a failure, and reports it.
+		if hasTable && !c.failed {
+			c.failed = c.updateShards(ctx, takeLoaded) != nil
 		}
 	}
 }
@@ -141,12 +175,12 @@ func (c *Catalog) Update(ctx context.Context) error {
 	if c.forget.CompareAndSwap(true, false) {
 		clear(c.shards[:])
 	}
-	err := c.updateShards(ctx)
+	err := c.updateShards(ctx, func(uint32) bool { return true })
 	c.failed = err != nil
 	return err
 }
 
-func (c *Catalog) updateShards(ctx context.Context) error {
+func (c *Catalog) updateShards(ctx context.Context, isDue func(shard uint32) bool) error {
 	defer c.cfg.Node.BeginSending()()
 	var b catalogBatch
 	defer b.giveBack()
@@ -156,6 +190,9 @@ func (c *Catalog) updateShards(ctx context.Context) error {
 		}
 		if !c.cfg.Node.Leads(shard) {
 			c.shards[shard] = cataloged{}
+			continue
+		}
+		if !isDue(shard) {
 			continue
 		}
 		if err := c.findChanges(ctx, shard); err != nil {

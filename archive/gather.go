@@ -184,6 +184,7 @@ func (a *Archiver) gather(now time.Time) *batch {
 		most = a.cfg.CalmBytes
 	}
 	var again []candidate // had no room for all of their rows
+	var loadedShards []uint32
 	for _, c := range todo {
 		room := Page{Rows: a.cfg.BatchRows - len(out.rows), Bytes: most - size}
 		if room.Rows <= 0 || room.Bytes <= 0 {
@@ -196,6 +197,7 @@ func (a *Archiver) gather(now time.Time) *batch {
 				continue
 			}
 			c = candidateOf(&loaded)
+			loadedShards = append(loadedShards, shardOf(c.order))
 		}
 		at := len(out.rows)
 		out.rows = a.cfg.Source.Read(c.id, c.archived+1, room, out.rows)
@@ -228,6 +230,9 @@ func (a *Archiver) gather(now time.Time) *batch {
 		out.rows = out.rows[:at+taken]
 		out.runs = append(out.runs, run{id: c.id, last: last, rows: taken, order: c.order, acked: c.acked, gone: c.gone, whole: last >= c.last})
 		a.cursor = c.order
+	}
+	if len(loadedShards) > 0 {
+		a.cfg.OnLoad(loadedShards)
 	}
 	a.todo = append(todo[used:], again...)
 	out.full = len(a.todo) > 0 || a.left

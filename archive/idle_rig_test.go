@@ -149,8 +149,11 @@ func (s auditedSource) Archived(shard uint32, f func(*archive.Backlog)) {
 func (r *idleRig) workers(migrate bool) (*archive.Archiver, *archive.Catalog) {
 	logf := func(string, ...any) {}
 	source := auditedSource{archive.NewShardSource(r.node, 0, logf), r}
-	return archive.New(archive.Config{Store: r.store, Source: source, BatchRows: 20, Migrate: migrate, Rand: func() float64 { return 0.5 }}),
-		archive.NewCatalog(archive.CatalogConfig{Store: r.store, Node: r.node, Interval: 5 * time.Second, Logf: logf})
+	catalog := archive.NewCatalog(archive.CatalogConfig{Store: r.store, Node: r.node, Interval: 5 * time.Second, Logf: logf})
+	archiver := archive.New(archive.Config{
+		Store: r.store, Source: source, BatchRows: 20, Migrate: migrate, OnLoad: catalog.Loaded, Rand: func() float64 { return 0.5 },
+	})
+	return archiver, catalog
 }
 
 // catchUp stores all that waits. The catalog has a turn before each batch, and after the last.

@@ -92,6 +92,29 @@ func TestEnablingTheArchiveReadsEachChatOnce(t *testing.T) {
 	})
 }
 
+// The chats leave memory long before the catalog's interval ends, as they do in a store that exceeds the memory.
+func TestCatalogSharesTheReadsOfTheArchiver(t *testing.T) {
+	suite.InFakeTime(t, func(t *testing.T) {
+		const chats = 50
+		r := newIdleRig(t, chats, 200*time.Millisecond)
+		a, catalog := r.workers(false)
+		var running sync.WaitGroup
+		t.Cleanup(running.Wait)
+		running.Go(func() { catalog.Run(t.Context()) })
+		time.Sleep(time.Millisecond) // its first update finds no chat in memory
+		running.Go(func() { a.Run(t.Context()) })
+		time.Sleep(2 * time.Second)
+		r.awaitIdle()
+
+		r.recordBytes.Store(0)
+		time.Sleep(4 * time.Second) // for its second update
+		require.Zero(t, r.recordBytes.Load())
+		r.store.mu.Lock()
+		defer r.store.mu.Unlock()
+		require.Len(t, r.store.contexts, chats)
+	})
+}
+
 // Whenever chats become idle, the archive fails or the leader changes, both tables end up with every change.
 func TestArchiveFollowsIdleChats(t *testing.T) {
 	suite.InFakeTime(t, func(t *testing.T) {

@@ -258,3 +258,6 @@ func (s *ShardSource) BeginSending() (end func()) { return s.node.BeginSending()
 
 // order is Backlog.Order.
 func order(shard, place uint32) uint64 { return uint64(shard)<<32 | uint64(place) + 1 }
+
+// shardOf returns the shard of a Backlog.Order.
+func shardOf(order uint64) uint32 { return uint32(order >> 32) }

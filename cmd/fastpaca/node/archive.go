@@ -177,12 +177,14 @@ func (a *archiving) write(ctx context.Context, cfg *archiveSettings, node *clust
 	store, shards := a.guarded.Named, node.Shard()
 	trim := newTrimmer(cfg.keep, time.Now())
 	onLoss := func() { trim.doubt(time.Now()) }
+	var onLoad func(shards []uint32)
 	if contexts, ok := store.(archive.ContextStore); ok {
 		c := archive.NewCatalog(archive.CatalogConfig{Store: contexts, Node: shards, Migrate: cfg.migrate, Interval: cfg.interval, Logf: logf})
 		onLoss = func() {
 			trim.doubt(time.Now())
 			c.Forget()
 		}
+		onLoad = c.Loaded
 		beside(func() { c.Run(ctx) })
 	}
 	if purger, ok := store.(archive.Purger); ok {
@@ -199,6 +201,7 @@ func (a *archiving) write(ctx context.Context, cfg *archiveSettings, node *clust
 	archiver := archive.New(archive.Config{
 		Store: store, Source: archive.NewShardSource(shards, cfg.tailKeep, logf), Migrate: cfg.migrate, Claim: a.guarded.Claim, OnLoss: onLoss,
 		Interval: cfg.interval, BatchRows: cfg.batch, Logf: logf, Admit: guard.Admit, Rest: shards.PaceArchive, CalmBytes: cfg.calmBytes(),
+		OnLoad: onLoad,
 		Admitted: func(ctx context.Context) (err error) {
 			if err = guard.Admitted(ctx); err == nil {
 				close(admitted)
