@@ -83,11 +83,13 @@ type rig struct {
 	promoter *Promoter
 }
 
-func newRig(t *testing.T) *rig {
-	dir, err := found.OpenDirectory(t.TempDir(), "")
+func newRig(t *testing.T) *rig { return openRig(t, t.TempDir(), 0) }
+
+func openRig(t *testing.T, path string, parkAfter time.Duration) *rig {
+	dir, err := found.OpenDirectory(path, "")
 	require.NoError(t, err)
 	node, err := cluster.Open(cluster.Options{
-		Dir: dir, Advertise: "127.0.0.1:1", Shard: shard.Options{SegmentBytes: 4 << 20}, RepeatInSummary: edit.RepeatInSummary,
+		Dir: dir, Advertise: "127.0.0.1:1", Shard: shard.Options{SegmentBytes: 4 << 20, ParkAfter: parkAfter}, RepeatInSummary: edit.RepeatInSummary,
 	})
 	require.NoError(t, err)
 	r := &rig{t: t, node: node, archive: &notesAndRows{notes: map[string][]byte{}}}
