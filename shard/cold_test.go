@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"math/rand/v2"
 	"path/filepath"
 	"strings"
@@ -136,6 +137,31 @@ func TestCostFollowsActivity(t *testing.T) {
 	require.Less(t, written, most)
 	require.Empty(t, filesWith(t, r.disk, "text of "+gone+"."), "nor in its older record")
 	r.ids = append(r.ids[:5], r.ids[6:]...)
+	r.requireAll(r.n)
+}
+
+// TestPurgesReturnDiskSpace, although no file becomes half garbage.
+func TestPurgesReturnDiskSpace(t *testing.T) {
+	r := newColdRig(t, state.NewestRules, 20)
+	full := r.n.idle.Stats().Bytes
+	var kept []string
+	for i, id := range r.ids {
+		if i%5 == 1 || i%5 == 3 {
+			r.do(state.EncodePurge(nil, []byte(id)))
+		} else {
+			kept = append(kept, id)
+		}
+	}
+	// The compactor's look after the snapshot comes before the erasure.
+	r.g.snap.wanted = true
+	r.n.erases.next.Store(math.MaxInt64)
+	r.settle()
+	require.Equal(t, full, r.n.idle.Stats().Bytes)
+	r.n.erases.next.Store(0)
+	r.finish()
+	r.settle()
+	require.Less(t, r.n.idle.Stats().Bytes, full*65/100)
+	r.ids = kept
 	r.requireAll(r.n)
 }
 

@@ -13,7 +13,7 @@ import (
 )
 
 // compactor removes garbage from the files of idle contexts, for one shard at a time.
-// Only snapshots make garbage, so it looks at a shard after each.
+// Only snapshots make garbage, so it looks at a shard after each, and after an erasure.
 type compactor struct {
 	node  *Node
 	queue worklist[*group] // a group is queued at most once (compactState.queued)

@@ -143,7 +143,7 @@
 // cluster has that version, a purge copies the live log and zeroes the old segments instead.
 //
 // A purge that runs out of space deletes purge.reserve, pauses other background writes for up to 30
-// s, compacts the shard's idle files that are at least half garbage, and allocates the reserve
+// s, compacts the shard's idle files that are due (package history), and allocates the reserve
 // again. Each snapshot keeps some of that space, because it takes over the shard's recent writes
 // from the WAL.
 //

@@ -422,7 +422,14 @@ func (e *eraser) eraseShard(j *eraseJob) (done bool, err error) {
 	if err != nil || busy {
 		return false, errors.Join(err, ErrBusy)
 	}
-	defer func() { _ = g.loop.call(func() { g.tasks.end(step) }) }()
+	defer func() {
+		_ = g.loop.call(func() {
+			g.tasks.end(step)
+			if step == taskErase && j.state {
+				g.compactIn(0) // erased records make a file due sooner than other garbage
+			}
+		})
+	}()
 	switch {
 	case purged == nil:
 		return true, nil

@@ -18,9 +18,9 @@
 //
 // # Compaction
 //
-// Compaction rewrites the idle files of a shard that are at least half garbage, and merges 16 small
-// files of similar size. So a context that stays idle is copied at most three times. Merges of
-// history files rewrite a message at most twice.
+// Compaction rewrites the idle files of a shard that are half garbage or a third erased, and merges
+// 16 small files of similar size, which copies a context that stays idle at most three times. Merges
+// of history files rewrite a message at most twice.
 //
 // # Why not Pebble
 //

@@ -14,6 +14,10 @@ import (
 // files that are at least half garbage, or else compactFanIn small ones of similar size. So the
 // files take at most twice their live records, and a record that stays idle is copied at most once
 // for each size class. A crash leaves two copies of some records, of which the older is garbage.
+//
+// A file is also due once a third of it is erased: an operator who purges expects the space back, and
+// the rest of the file may never change. That copies at most two bytes for each one that it frees.
+// After a start, erased records count as plain garbage until the shard's next erasure.
 const (
 	compactFanIn = 16
 	// smallFileBytes is the size from which a file is rewritten only for its garbage.
@@ -26,9 +30,10 @@ const (
 type fileUse struct {
 	file          *idleFile
 	live, garbage int64
+	erased        int64 // a part of garbage
 }
 
-func (u fileUse) wasteful() bool { return u.garbage >= u.live }
+func (u fileUse) wasteful() bool { return u.garbage >= u.live || 2*u.erased >= u.live }
 
 // uses returns the files that can be compacted: not those with the only copy of a corrupt record,
 // which a rescue may still want.
@@ -45,6 +50,9 @@ func uses(files []*idleFile, live Refs) (list []fileUse) {
 				continue
 			}
 			u.garbage += int64(r.length)
+			if r.state.Load() == recordErased {
+				u.erased += int64(r.length)
+			}
 			if isLive && !r.usable() {
 				_, other := usableCopy(files, r.ref())
 				keep = keep || other == nil
@@ -111,7 +119,7 @@ func (d *Idle) Compact(disk walfs.FS, shard uint32, live Refs) (worked bool, wro
 	return d.rewrite(disk, shard, victims, live)
 }
 
-// Reclaim is Compact for a full disk. It rewrites the files that are at least half garbage one at a
+// Reclaim is Compact for a full disk. It rewrites the wasteful files one at a
 // time, those with the fewest live bytes first, so that each makes room for the next. A file
 // without live records needs no room. It stops after about idleFileBytes.
 func (d *Idle) Reclaim(shard uint32, live Refs) (worked bool, wrote int64, err error) {

@@ -172,6 +172,26 @@ func TestCompactionIsBounded(t *testing.T) {
 	require.True(t, d.Empty(0))
 }
 
+// TestErasuresReturnSpace: records are erased one by one, which is the worst case for rewriting.
+func TestErasuresReturnSpace(t *testing.T) {
+	const records = 60
+	d, live := openIdle(t, walfs.NewMem()), someRefs(0, records, 1)
+	require.NoError(t, addRecords(d, live...))
+	full := d.Stats().Bytes
+	require.False(t, d.CompactionDue(0, live[:records*6/10]), "other garbage waits until it is half of a file")
+	rng := rand.New(rand.NewPCG(4, 4))
+	for len(live) > 5 {
+		gone := rng.IntN(len(live))
+		live = slices.Delete(live, gone, gone+1)
+		require.NoError(t, d.Erase(0, live))
+		require.NoError(t, compactAll(d, live))
+		liveBytes := full * int64(len(live)) / records
+		require.Less(t, d.Stats().Bytes, liveBytes*155/100)
+		require.Less(t, int64(d.Stats().CompactedBytes), (full-liveBytes)*205/100)
+	}
+	requireRecords(t, d, live)
+}
+
 // TestEraseWritesWhatItRemoves, and needs no new file.
 func TestEraseWritesWhatItRemoves(t *testing.T) {
 	mem, written := walfs.NewMem(), 0
