@@ -22,7 +22,7 @@ const (
 	firstTokenChats = 500
 	// shortReply is in tokens. Longer replies would measure the relay, as the scenario whole does.
 	shortReply = 20
-	// Turns a second. Portkey gets only the first, since it would fill its one core.
+	// Turns a second. Portkey gets only the first, since the second would need more than its one core.
 	lightRate, heavyRate = 20, 100
 	// warmUpTurns come before a proxy is measured.
 	warmUpTurns = 200
