@@ -11,7 +11,7 @@ import (
 // Leads says whether this node leads the group, as it knows.
 func (n *Node) Leads(group uint32) bool { return n.groups[group].leads.Load() }
 
-// State returns this node's replica of a shard as it is, whoever leads. It is empty if there is none.
+// State returns this node's replica of a shard as it is, also on a follower. It is empty if there is none.
 func (n *Node) State(shard uint32) *state.Machine { return n.groups[shard].live.Load() }
 
 // Index is state.Machine.Index of this node's replica. It fails if the state is replaced meanwhile.

@@ -25,7 +25,7 @@ const (
 
 // backlog is what decides on the debt.
 type backlog struct {
-	urgent  bool    // somebody waits for the work
+	urgent  bool    // a snapshot is being received, or the log is full
 	log     float64 // written while the oldest job has waited, as a share of what is allowed
 	erasure float64 // eraser.debt
 	memory  uint8   // percent of the limit

@@ -154,7 +154,8 @@ func (d *Idle) decode(dst []byte, ref Ref, stored []byte, room *rooms) (_ []byte
 	for len(stored) > 0 {
 		b := nextBlock(stored)
 		var part block
-		if part, room.raw, problem = parseBlock(b, room.raw, d.store.dec, room.steps); problem != "" {
+		part, room.raw, problem = parseBlock(b, room.raw, d.store.dec, room.steps)
+		if problem != "" {
 			return dst, problem
 		}
 		dst, stored = append(dst, part.text...), stored[len(b):]
