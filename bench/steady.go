@@ -162,6 +162,9 @@ func (t *turnBench) steadyOurs(name string, start func() (*server, error), chore
 	if err != nil {
 		return nil, err
 	}
+	if err := t.awaitSnapshots(s.server); err != nil {
+		return nil, err
+	}
 	settle()
 	ctx, stop := context.WithCancel(t.ctx)
 	defer stop()
@@ -206,6 +209,20 @@ func (t *turnBench) awaitArchive(s *server) error {
 		}
 		time.Sleep(time.Second)
 	}
+}
+
+// awaitSnapshots waits for a second without a snapshot. Those that the filling has made due can take
+// longer than settleTime, and are no part of a steady load.
+func (t *turnBench) awaitSnapshots(s *server) error {
+	before := -1.0
+	for deadline := time.Now().Add(startTimeout); time.Now().Before(deadline); time.Sleep(time.Second) {
+		taken, err := t.sumOverNodes(s, "fastpaca_shard_snapshots_total")
+		if err != nil || taken == before {
+			return err
+		}
+		before = taken
+	}
+	return fmt.Errorf("snapshots have not ended after %v", startTimeout)
 }
 
 // sumOverNodes adds up a metric. A node that lacks it adds nothing.
