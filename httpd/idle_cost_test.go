@@ -31,6 +31,10 @@ const (
 	photoBytes = 34_000
 	// storedPhoto adds the message around a photo, and the headers and index pages of its file.
 	storedPhoto = photoBytes * 12 / 10
+	// backgroundBytes allows for what an idle node allocates during a request.
+	backgroundBytes = photoBytes
+
+	photoSegmentBytes = 4 << 20
 )
 
 // photoRig is a server on a real node that counts the bytes read from its cold tier.
@@ -63,7 +67,7 @@ func newPhotoRig(t *testing.T, o shard.Options) *photoRig {
 
 // start opens a node and a server on the rig's disk.
 func (g *photoRig) start(t *testing.T, o shard.Options) {
-	o.Dir, o.FS, o.SegmentBytes, o.RequestTimeout = "/data", g.disk, 4<<20, testWait
+	o.Dir, o.FS, o.SegmentBytes, o.RequestTimeout = "/data", g.disk, photoSegmentBytes, testWait
 	n, err := shard.Open(o)
 	require.NoError(t, err)
 	g.node, g.manual = n, o.Manual
@@ -110,6 +114,25 @@ func (g *photoRig) awaitEvictions(t *testing.T) {
 		var st shard.Stats
 		g.node.Stats(&st)
 		return int(st.Parked) == g.chats
+	})
+}
+
+// awaitSpareSegment waits until the log has prepared its next segment. That allocates a megabyte,
+// which would count for whichever request ran meanwhile.
+func (g *photoRig) awaitSpareSegment(t *testing.T) {
+	const dir = "/data/wal"
+	isSpare := func(name string) bool {
+		f, err := g.disk.Open(filepath.Join(dir, name))
+		if err != nil {
+			return false // renamed meanwhile
+		}
+		defer f.Close()
+		size, err := f.Size()
+		return err == nil && size == photoSegmentBytes && filepath.Ext(name) != ".wal"
+	}
+	g.await(t, func() bool {
+		names, err := g.disk.List(dir)
+		return err == nil && slices.ContainsFunc(names, isSpare)
 	})
 }
 
@@ -283,18 +306,12 @@ func (g *photoRig) measure(t *testing.T, id string, r idleRequest) idleCost {
 func TestRequestsOnIdleChatsReadWhatTheyNeed(t *testing.T) {
 	suite.Sequential(t)
 	for batch := range slices.Chunk(idleRequests, state.Shards/2) {
-		// Allocations are counted for the whole process, so background work can add to them, but never
-		// hide any.
-		for try := 0; len(batch) > 0 && try < 5; try++ {
-			batch = allocatingWithHistory(t, batch)
-		}
-		require.Empty(t, batch, "these allocate more than twice as much for ten times the history")
+		compareHistories(t, batch)
 	}
 }
 
-// allocatingWithHistory sends each request to a short and a long idle chat, and checks what they read. It
-// returns those that have allocated too much.
-func allocatingWithHistory(t *testing.T, requests []idleRequest) (failed []idleRequest) {
+// compareHistories sends each request to a short and a long idle chat, and checks what they read and allocate.
+func compareHistories(t *testing.T, requests []idleRequest) {
 	const photos, settings = 3, `{"token_budget":2500}`
 	g := newPhotoRig(t, shard.Options{})
 	ids := make([][2]string, len(requests))
@@ -304,6 +321,7 @@ func allocatingWithHistory(t *testing.T, requests []idleRequest) (failed []idleR
 		g.addChat(ids[i][1], settings, 10*photos)
 	}
 	g.evictAll(t)
+	g.awaitSpareSegment(t)
 	// A collection would empty the pools, and drop bodies between two looks of one request.
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
@@ -324,12 +342,11 @@ func allocatingWithHistory(t *testing.T, requests []idleRequest) (failed []idleR
 				return
 			}
 			erasing := r.status == http.StatusAccepted // the first purge allocates beside the second
-			if long.allocated > 2*short.allocated && !erasing {
-				failed = append(failed, r)
+			if !erasing {
+				require.LessOrEqual(t, long.allocated, 2*short.allocated+backgroundBytes)
 			}
 		})
 	}
-	return failed
 }
 
 func TestOldPhotosAreReadOnce(t *testing.T) {
