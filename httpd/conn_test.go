@@ -182,9 +182,16 @@ func TestHalfClosed(t *testing.T) {
 	require.Equal(t, []int{1}, seqs(t, g.ok(200, "GET", "/v1/contexts/c/tail", "")))
 }
 
+// newImpatientRig has a short ReadTimeout, and the context c. Another server creates that, since on a
+// busy machine any request could miss this deadline.
+func newImpatientRig(t *testing.T) *rig {
+	patient := newRig(t)
+	patient.ok(201, "PUT", "/v1/contexts/c", "")
+	return newRig(t, func(c *Config) { c.Store, c.ReadTimeout = patient.store, 200*time.Millisecond })
+}
+
 func TestSlowSender(t *testing.T) {
-	g := newRig(t, func(c *Config) { c.ReadTimeout, c.IdleTimeout = 200*time.Millisecond, 300*time.Millisecond })
-	g.ok(201, "PUT", "/v1/contexts/c", "")
+	g := newImpatientRig(t)
 	writes := g.store.writes.Load()
 	request := g.request("POST", "/v1/contexts/c/messages", `{"message":`+textMessage("x")+`}`)
 	for _, n := range []int{0, 5, strings.Index(request, "\r\n\r\n") + 4, len(request) - 1} {
@@ -216,6 +223,7 @@ func TestSlowSender(t *testing.T) {
 	require.Equal(t, writes, g.store.writes.Load())
 
 	// An idle connection is closed without a word.
+	g = newRig(t, func(c *Config) { c.IdleTimeout = 300 * time.Millisecond })
 	c = g.dial()
 	r := bufio.NewReader(c)
 	io.WriteString(c, g.request("GET", "/v1/contexts/c", ""))

@@ -130,8 +130,7 @@ func TestQuickDoesNotWaitForSlowClients(t *testing.T) {
 
 // TestQuickKeepsTheDeadline: a request in pieces has ReadTimeout in all, whoever reads it.
 func TestQuickKeepsTheDeadline(t *testing.T) {
-	g := newRig(t, func(cfg *Config) { cfg.ReadTimeout = 300 * time.Millisecond })
-	g.ok(201, "PUT", "/v1/contexts/c", "")
+	g := newImpatientRig(t)
 	for _, size := range []int{200, 20_000} {
 		request := longRequest(g, size)
 		c := g.dial()

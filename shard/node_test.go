@@ -319,7 +319,9 @@ func TestDamagedSnapshotIsRefused(t *testing.T) {
 
 // TestHangingDisk: writes are answered raft_timeout while a sync hangs, hold their share of the budget so that
 // no more than that is ever queued, are there afterwards, and everything works again by itself.
-func TestHangingDisk(t *testing.T) {
+func TestHangingDisk(t *testing.T) { inFakeTime(t, testHangingDisk) }
+
+func testHangingDisk(t *testing.T) {
 	disk := walfs.NewMem()
 	var mu sync.Mutex
 	var hang chan struct{}
@@ -362,7 +364,9 @@ func TestHangingDisk(t *testing.T) {
 }
 
 // TestFailedSyncIsFatal: the node reports it once, and acknowledges nothing from then on.
-func TestFailedSyncIsFatal(t *testing.T) {
+func TestFailedSyncIsFatal(t *testing.T) { inFakeTime(t, testFailedSyncIsFatal) }
+
+func testFailedSyncIsFatal(t *testing.T) {
 	var mu sync.Mutex
 	fail := false
 	faulty := walfs.NewFaulty(walfs.NewMem(), func(c walfs.Call) walfs.Fault {
