@@ -17,6 +17,10 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/urfave/cli/v3"
+
+	"github.com/fastpaca/context-store/cmd/fastpaca/node"
 )
 
 // docNumber is a number in a table of the docs, perhaps with a name behind it: "8 MiB
@@ -110,10 +114,13 @@ func readLimitNames(t *testing.T) map[string][]string {
 // milliseconds there.
 func readDefaults(t *testing.T) map[string][]float64 {
 	t.Helper()
-	out, err := exec.Command("go", "run", "../fastpaca", "server", "-h").CombinedOutput()
-	found := regexp.MustCompile(`(FASTPACA_[A-Z_]+), default ([0-9]+)\n`).FindAllStringSubmatch(string(out), -1)
+	var help strings.Builder
+	for _, flag := range node.Command(node.Build{}).Flags {
+		help.WriteString(flag.(cli.DocGenerationFlag).GetUsage() + "\n")
+	}
+	found := regexp.MustCompile(`(FASTPACA_[A-Z_]+), default ([0-9]+)\n`).FindAllStringSubmatch(help.String(), -1)
 	if len(found) == 0 {
-		t.Fatalf("the server names no defaults: %v\n%s", err, out)
+		t.Fatalf("the server names no defaults:\n%s", &help)
 	}
 	defaults := map[string][]float64{}
 	for _, m := range found {
