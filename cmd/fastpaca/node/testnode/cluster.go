@@ -1,6 +1,16 @@
 // Package testnode runs whole nodes inside a test: the real server under testing/synctest, with its
 // network and disks in memory, and a scripted model provider. It ships nothing.
 //
+//	testnode.Run(t, func(t *testing.T, network *memnet.Network) {
+//		cluster := testnode.New(t, network, 3, nil)
+//		cluster.Kill(0)
+//		second := cluster.Rig
+//		second.URL = cluster.URLs[1]
+//		turn := testnode.Prompted(testnode.Chat, "Be brief.", testnode.User("Hi"))
+//		second.OK("POST", testnode.Chat, turn, "X-Fastpaca-Context", "chat")
+//		require.Equal(t, []string{"Be brief.", "Hi", "re: Hi"}, second.History("chat"))
+//	})
+//
 // Fake time removes missed deadlines, not races: a test must still cause the state that it needs.
 // Rig and Provider also work with real sockets, for the tests in e2e whose clients are other programs.
 package testnode
