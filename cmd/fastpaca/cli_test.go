@@ -288,7 +288,7 @@ func processes(t *testing.T) {
 
 // completes asks real shells what they would offer.
 func completes(t *testing.T) {
-	suite.Need(t, suite.E2E)
+	suite.Need(t, suite.Shells)
 	path := programDir(t) + string(os.PathListSeparator) + os.Getenv("PATH")
 	require.Zero(t, run([]string{"append", "--create", "$(touch x)", "an id that a shell would run"}, io.Discard, io.Discard))
 	for shell, ask := range map[string]string{

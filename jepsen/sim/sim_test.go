@@ -37,7 +37,7 @@ func replay(seed uint64) string {
 	if shardcount.Few {
 		tags = " -tags fewshards" // the number of shards changes the schedule
 	}
-	return fmt.Sprintf("go test%s ./jepsen/sim -run TestSeed -seed=%d -nodes=%d -lose=%t -light=%t -v", tags, seed, *nodesFlag, *loseFlag, *lightFlag)
+	return fmt.Sprintf("go test%s ./jepsen/sim -run 'TestSeed$' -seed=%d -nodes=%d -lose=%t -light=%t -v", tags, seed, *nodesFlag, *loseFlag, *lightFlag)
 }
 
 // TestSeed plays one seed aloud: -seed=N.
