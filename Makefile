@@ -88,7 +88,7 @@ E2E_PKGS := $(CLIENT_PKGS) $(BINARY_PKGS) ./deploy
 # Some tests of these need Postgres or S3.
 ARCHIVE_PKGS := ./cmd/fastpaca/node ./archive/...
 # These run whole clusters in one process, and have 16 shards in the short tiers.
-FEW_SHARDS := ./cluster ./shard ./cmd/fastpaca/node
+FEW_SHARDS := ./cluster ./shard ./feature/gateway ./cmd/fastpaca/node/...
 # Every package runs under the race detector unless it is named here, because it only drives other
 # processes or has no concurrency. test-race adds the Go client and the concurrent tests of window,
 # and jepsen-short the fault harness.
@@ -101,7 +101,7 @@ $(REPORTER): deploy/tools/gotestsum/go.mod
 
 # Tests of servers often wait, so four packages run at a time.
 test: $(REPORTER) ## the short tests; needs only Go, and reruns only what a change affects
-	@$(STATIC) $(call go-test,$@) -short -p 4 ./httpd ./feature/gateway $(call except,$(E2E_PKGS) $(FEW_SHARDS))
+	@$(STATIC) $(call go-test,$@) -short -p 4 ./httpd $(call except,$(E2E_PKGS) $(FEW_SHARDS))
 	@$(STATIC) $(call go-test,$@-few) -short -p 4 -tags fewshards $(FEW_SHARDS)
 
 # The linters take a seventh less time if they collect less often.
@@ -115,12 +115,12 @@ vet-darwin:
 	$(STATIC) $(GO) run ./internal/suite/typecheck darwin
 
 test-full: $(REPORTER) ## the tests of make test at full size, with 256 shards
-	@$(STATIC) $(call go-test,$@) -p 4 ./httpd ./feature/gateway $(FEW_SHARDS) $(call except,$(E2E_PKGS))
+	@$(STATIC) $(call go-test,$@) -p 4 ./httpd $(FEW_SHARDS) $(call except,$(E2E_PKGS))
 
 test-race: race-most race-few race-window ## the short tests under the race detector, with those of the archive; needs make test-deps
 
 race-most: build $(REPORTER)
-	@$(call race-test,$@) -p 3 ./httpd ./feature/gateway ./client/... ./e2e/transport $(call except,$(NO_RACE) $(FEW_SHARDS))
+	@$(call race-test,$@) -p 3 ./httpd ./client/... ./e2e/transport $(call except,$(NO_RACE) $(FEW_SHARDS))
 
 race-few: build $(REPORTER)
 	@$(call race-test,$@) -p 3 -tags fewshards $(FEW_SHARDS)
