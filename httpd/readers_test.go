@@ -201,12 +201,16 @@ func (g *photoRig) requireRejectedEarly(t *testing.T, all []reader, mostRead int
 }
 
 func TestReadersFollowTheSizeOfTheirResult(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it measures the reads of large messages")
+	}
 	suite.Sequential(t) // the race detector also adds to the allocations
 	// Each processor has its own pools, so a move to another would allocate their buffers again.
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	g := newPhotoRig(t, shard.Options{})
 	g.addLabeledChat(`{"token_budget":100000,"policy":"budget"}`)
 	g.evictAll(t)
+	g.awaitSpareSegment(t)
 	g.serveWithTools(t)
 	g.requireRejectedEarly(t, slices.Concat(readers, windowReaders), 2)
 	for _, r := range slices.Concat(readers, windowReaders) {
@@ -237,6 +241,9 @@ func (r reader) copies() int {
 
 // History files have no sizes and keys, so a plan reads the messages that it passes.
 func TestReadersOfHistoryFiles(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it measures the reads of large messages")
+	}
 	suite.Sequential(t)
 	g := newPhotoRig(t, shard.Options{TailKeep: 1, SpillBytes: 1})
 	g.addLabeledChat(`{"token_budget":100,"policy":{"strategy":"last_n","config":{"limit":1}}}`)
