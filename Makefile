@@ -132,7 +132,7 @@ test-e2e: e2e integration test-archive jepsen-short ## all that needs the binary
 
 test-all: test lint test-full test-race test-e2e ## the five tiers above, as CI runs them
 
-test-long: searches sim planted upgrade-all jepsen ## before a release: more seeds, upgrades from every release, all faults
+test-long: upgrade-all jepsen planted sim searches ## before a release: more seeds, upgrades from every release, all faults
 
 test-deps: ## install what make test-all needs: Debian packages (as root or by sudo), Python environments, Helm, llama-server
 	.ci/install-packages
@@ -192,8 +192,8 @@ FIRST ?= 1
 sim-long: ## the same, SEEDS seeds from FIRST on
 	$(GO) test -count=1 -timeout 48h ./jepsen/sim -run 'Test(Unusual)?Seeds$$' -v -first=$(FIRST) -seeds=$(SEEDS)
 
-planted: ## bugs built in on purpose: the simulation must find each
-	$(GO) test -count=1 -timeout 30m -tags planted ./raft ./jepsen/sim -run 'Planted' -v
+planted: ## bugs built in on purpose: a simulation or a directed test must find each
+	$(SEARCH) -tags planted ./raft ./shard ./jepsen/sim -run 'Planted' -v
 
 # The server with a disk and a clock that can be broken; with the tag planted it has bugs built in (jepsen/README.md).
 build-faults:
@@ -203,12 +203,12 @@ FAULTS_BIN := bin/fastpaca-faults
 
 # The same of the newest release (jepsen/released), for clusters of mixed versions.
 build-older:
-	$(GO) run ./jepsen/released/older bin/fastpaca-older
+	$(STATIC) $(GO) run ./jepsen/released/older bin/fastpaca-older
 
 JEPSEN_SEED ?= 0
 jepsen: build-faults build-older ## real processes through every fault, 3 and then 5 nodes, about 12 minutes; jepsen/out has the report
-	nice -n 5 $(GO) run ./jepsen/run -nodes 3 -duration 5m -archive -seed $(JEPSEN_SEED)
-	nice -n 5 $(GO) run ./jepsen/run -nodes 5 -older= -duration 6m -archive -seed $(JEPSEN_SEED)
+	$(STATIC) nice -n 5 $(GO) run ./jepsen/run -nodes 3 -duration 5m -archive -seed $(JEPSEN_SEED)
+	$(STATIC) nice -n 5 $(GO) run ./jepsen/run -nodes 5 -older= -duration 6m -archive -seed $(JEPSEN_SEED)
 
 jepsen-long: build-faults build-older ## the same, an hour each
 	nice -n 5 $(GO) run ./jepsen/run -nodes 3 -duration 1h -archive -seed $(JEPSEN_SEED)
@@ -231,7 +231,7 @@ perturb: ## tests of a copy of the product with pauses between its statements, a
 	cd bin/perturbed && $(GO) build ./... && FASTPACA_TEST_ALL=1 PERTURB=$(PERTURB) CGO_ENABLED=1 nice -n 5 $(GO) test -race -count=1 -timeout 60m $(PERTURB_PKGS)
 
 upgrade-all: build ## clusters of each release to this build and back, node by node under load; about 12 minutes
-	FASTPACA_TEST_ALL=1 FASTPACA_BIN=$(CURDIR)/bin/fastpaca $(GO) test -count=1 -timeout 30m -v -run 'TestReleases|TestClusterUpgrade' ./jepsen -releases
+	FASTPACA_TEST_ALL=1 $(WITH_BINARY) $(SEARCH) -v -run 'TestReleases|TestClusterUpgrade' ./jepsen -releases
 
 archive-outage: build ## Postgres stops for a minute under load, frozen and killed; about 6 minutes
 	FASTPACA_TEST_ALL=1 FASTPACA_BIN=$(CURDIR)/bin/fastpaca $(GO) test -count=1 -timeout 30m -v -run TestArchiveOutage ./cmd/fastpaca/node -outage 1m

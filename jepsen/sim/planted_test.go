@@ -38,9 +38,9 @@ var within = [planted.End]uint64{
 	planted.GuardIgnored:          20,  // 1
 	planted.EditOfOldView:         40,  // 7
 	planted.LogNotErased:          60,  // 3
-	planted.ReturnedNotErased:     800, // 264
+	planted.ReturnedNotErased:     0,   // in none of several hundred seeds: shard/planted_test.go
 	planted.MessageNotErased:      60,  // 8
-	planted.ErasedTooSoon:         600, // 180
+	planted.ErasedTooSoon:         600, // 105
 	planted.IdleNotErased:         60,
 	planted.ReadyWithoutData:      100,
 	planted.OldCopyTrusted:        400,
@@ -52,17 +52,29 @@ var within = [planted.End]uint64{
 	planted.ApplyHangs:            0,
 }
 
+// canShow reports whether a world has what a rare bug needs. Other worlds are not played.
+func (s *swarm) canShow(b planted.Bug) bool {
+	switch b {
+	case planted.ErasedTooSoon:
+		return s.purge > 0 && s.tailKeep > 0
+	case planted.OldCopyTrusted:
+		return s.operated
+	default:
+		return true
+	}
+}
+
 // TestPlantedBugsAreFound shows that the rig is evidence: each bug, alone, is found. go test -tags planted.
 func TestPlantedBugsAreFound(t *testing.T) {
 	for b := planted.None + 1; b < planted.End; b++ {
 		t.Run(b.String(), func(t *testing.T) {
 			limit := within[b]
 			if limit == 0 {
-				t.Skip("tested in package raft or jepsen")
+				t.Skip("tested in package raft, shard or jepsen")
 			}
 			planted.Plant(b)
 			defer planted.Plant(planted.None)
-			seed, err := firstFailure(limit)
+			seed, err := firstFailure(b, limit)
 			if err == nil {
 				t.Fatalf("not found in %d seeds", limit)
 			}
@@ -73,19 +85,19 @@ func TestPlantedBugsAreFound(t *testing.T) {
 
 // TestNothingPlanted: the tag alone breaks nothing.
 func TestNothingPlanted(t *testing.T) {
-	if seed, err := firstFailure(10); err != nil {
+	if seed, err := firstFailure(planted.None, 10); err != nil {
 		t.Fatalf("seed %d: %v", seed, err)
 	}
 }
 
 // firstFailure plays seeds 1..n until one fails, and returns the lowest that did.
-func firstFailure(n uint64) (seed uint64, err error) {
+func firstFailure(b planted.Bug, n uint64) (seed uint64, err error) {
 	var mu sync.Mutex
 	each(n, func(i uint64) {
 		mu.Lock()
 		over := err != nil && seed < i+1
 		mu.Unlock()
-		if over {
+		if over || !draw(Config{Seed: i + 1}).swarm.canShow(b) {
 			return
 		}
 		r := New(Config{Seed: i + 1}).Run()
