@@ -171,6 +171,7 @@ func (c *Cluster) Kill(which ...int) {
 }
 
 // Restart kills nodes and starts them again, so that they have only what is in their files.
+// A node stays down until the requests that it was serving have timed out, which can take minutes of fake time.
 func (c *Cluster) Restart(which ...int) {
 	c.Kill(which...)
 	c.Start(nil, which...)
