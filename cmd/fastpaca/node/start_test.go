@@ -204,8 +204,10 @@ func TestShutdownDelay(t *testing.T) {
 // only.
 func TestStartAtATerminal(t *testing.T) {
 	dir, screen := t.TempDir(), &lockedBuffer{}
+	// Each start gets another port, which a node would report after a while as a new address.
+	env := map[string]string{"FASTPACA_ADVERTISE": "127.0.0.1:1"}
 	log := ops.NewTerminalLogger(screen, ops.LevelWarn)
-	require.NoError(t, runOnce(t, dir, nil, log, func() bool { return strings.Contains(screen.String(), "\n") }))
+	require.NoError(t, runOnce(t, dir, env, log, func() bool { return strings.Contains(screen.String(), "\n") }))
 	log.Close()
 	lines := strings.Split(strings.TrimSpace(screen.String()), "\n")
 	require.Len(t, lines, 2, "%s", screen)
@@ -215,7 +217,7 @@ func TestStartAtATerminal(t *testing.T) {
 
 	pipe := &lockedBuffer{}
 	log = ops.NewLogger(pipe, ops.LevelInfo)
-	require.NoError(t, runOnce(t, dir, nil, log, func() bool { return strings.Contains(pipe.String(), `"listening"`) }))
+	require.NoError(t, runOnce(t, dir, env, log, func() bool { return strings.Contains(pipe.String(), `"listening"`) }))
 	log.Close()
 	var types []string
 	for _, line := range strings.Split(strings.TrimSpace(pipe.String()), "\n") {
