@@ -16,10 +16,11 @@ type proxy struct {
 	to     string
 	frozen atomic.Bool
 
-	mu    sync.Mutex
-	conns []net.Conn
-	group sync.WaitGroup
-	ended chan struct{}
+	mu        sync.Mutex
+	conns     []net.Conn
+	accepting sync.WaitGroup
+	group     sync.WaitGroup
+	ended     chan struct{}
 }
 
 // through makes all others reach r by way of a proxy. It must be called before start.
@@ -28,14 +29,12 @@ func through(t testing.TB, r *rig) *proxy {
 	require.NoError(t, err)
 	p := &proxy{ln: ln, to: r.peer.Addr, ended: make(chan struct{})}
 	r.peer.Addr = ln.Addr().String()
-	p.group.Add(1)
-	go p.accept()
+	p.accepting.Go(p.accept)
 	t.Cleanup(p.close)
 	return p
 }
 
 func (p *proxy) accept() {
-	defer p.group.Done()
 	for {
 		c, err := p.ln.Accept()
 		if err != nil {
@@ -88,6 +87,8 @@ func (p *proxy) cut() {
 func (p *proxy) close() {
 	close(p.ended)
 	p.ln.Close()
+	// A connection that was just accepted must be listed before all are cut.
+	p.accepting.Wait()
 	p.cut()
 	p.group.Wait()
 }
