@@ -30,7 +30,6 @@ func (g *rig) connect(node int) *client.Client {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	g.T.Cleanup(transport.CloseIdleConnections)
 	store := &client.Client{Addr: g.server.URLs[node], Key: g.Key, HTTPClient: &http.Client{Transport: transport}}
-	store.Timeout = 10 * time.Minute // outlasts a Restart of its only node
 	require.NoError(g.T, store.Do(g.T.Context(), client.Request{Path: "/health/ready"}, nil))
 	return store
 }

@@ -50,6 +50,14 @@ func (m *Network) Listen(addr string) (net.Listener, error) {
 	return ln, nil
 }
 
+// Release frees an address, as the death of a process does. Its listener gets no more connections,
+// and no error until it is closed.
+func (m *Network) Release(addr string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	delete(m.listeners, addr)
+}
+
 // Dial takes a millisecond. Nodes that have swapped addresses wake each other to dial again until
 // discovery corrects the addresses, and the fake clock must get there.
 func (m *Network) Dial(_ context.Context, addr string) (net.Conn, error) {
@@ -78,6 +86,7 @@ type memoryListener struct {
 	network *Network
 	addr    memoryAddr
 	pending chan net.Conn // closed by Close, under network.mu
+	closed  bool
 }
 
 func (l *memoryListener) Accept() (net.Conn, error) {
@@ -92,10 +101,14 @@ func (l *memoryListener) Accept() (net.Conn, error) {
 func (l *memoryListener) Close() error {
 	l.network.mu.Lock()
 	defer l.network.mu.Unlock()
-	if l.network.listeners[l.addr.String()] != l {
+	if l.closed {
 		return net.ErrClosed
 	}
-	delete(l.network.listeners, l.addr.String())
+	l.closed = true
+	// After Release, the address may be another listener's.
+	if l.network.listeners[l.addr.String()] == l {
+		delete(l.network.listeners, l.addr.String())
+	}
 	close(l.pending)
 	for c := range l.pending {
 		_ = c.Close()

@@ -23,7 +23,9 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/http"
+	"os"
 	"os/signal"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -69,6 +71,7 @@ type Cluster struct {
 	t       *testing.T
 	network *memnet.Network
 	members []*member
+	killed  []*process
 	log     logBuffer
 }
 
@@ -108,7 +111,11 @@ func New(t *testing.T, network *memnet.Network, nodes int, settings map[string]s
 			m.disconnect()
 			m.stop()
 		}
-		require.NoError(t, errors.Join(provider.Close(), c.Stop()))
+		err := errors.Join(provider.Close(), c.Stop())
+		for _, p := range c.killed {
+			<-p.done
+		}
+		require.NoError(t, err)
 	})
 	c.Start(Settings(c.ProviderURL, settings))
 	c.Rig.AwaitSettled(c.URLs...)
@@ -136,9 +143,6 @@ func (c *Cluster) chosen(which []int) (members []*member) {
 func (c *Cluster) Start(settings map[string]string, which ...int) {
 	c.t.Helper()
 	for _, m := range c.chosen(which) {
-		if m.process != nil {
-			<-m.done // a killed one still has the address and the directory
-		}
 		if settings != nil {
 			m.settings = maps.Clone(m.identity)
 			maps.Copy(m.settings, settings)
@@ -166,12 +170,15 @@ func (c *Cluster) Kill(which ...int) {
 	for _, m := range c.chosen(which) {
 		m.disconnect()
 		m.disk = m.disk.Crash(rand.New(rand.NewPCG(1, 0)), walfs.CrashOptions{})
-		m.stop() // it winds down unheard, on the old disk
+		// It winds down unheard, on the old disk, which can take minutes. Its successor need not wait.
+		m.stop()
+		c.killed = append(c.killed, m.process)
+		c.network.Release(m.identity["FASTPACA_LISTEN"])
+		require.NoError(c.t, os.RemoveAll(filepath.Join(m.identity["FASTPACA_RAFT_DATA_DIR"], "LOCK")))
 	}
 }
 
 // Restart kills nodes and starts them again, so that they have only what is in their files.
-// A node stays down until the requests that it was serving have timed out, which can take minutes of fake time.
 func (c *Cluster) Restart(which ...int) {
 	c.Kill(which...)
 	c.Start(nil, which...)
