@@ -122,8 +122,11 @@ test-race: race-most race-few race-window ## the short tests under the race dete
 race-most: build $(REPORTER)
 	@$(call race-test,$@) -p 3 ./httpd ./client/... ./e2e/transport $(call except,$(NO_RACE) $(FEW_SHARDS))
 
+# The second command runs the tests that the first has skipped because they need 256 shards.
 race-few: build $(REPORTER)
 	@$(call race-test,$@) -p 3 -tags fewshards $(FEW_SHARDS)
+	@skipped="$$($(RUNNER) all-shards bin/ci/$@.jsonl)" && \
+	  if [ -n "$$skipped" ]; then $(call race-test,race-all-shards) -p 2 $$skipped; fi
 
 race-window: build $(REPORTER)
 	@$(call race-test,$@) -run Concurrent ./window

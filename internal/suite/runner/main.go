@@ -2,6 +2,7 @@
 //
 //	runner skips LIST LOG...   fail if a test never ran and is not in LIST
 //	runner slowest LOG...      list the slowest tests
+//	runner all-shards LOG...   print the arguments of go test for the tests that suite.AllShards skipped
 package main
 
 import (
@@ -17,8 +18,10 @@ func main() {
 		err = checkSkipFiles(args[1], args[2:])
 	case len(args) > 1 && args[0] == "slowest":
 		err = printSlowest(args[1:], os.Stdout)
+	case len(args) > 1 && args[0] == "all-shards":
+		err = printAllShards(args[1:], os.Stdout)
 	default:
-		err = errors.New("usage: runner {skips LIST | slowest} LOG [LOG ...]")
+		err = errors.New("usage: runner {skips LIST | slowest | all-shards} LOG [LOG ...]")
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)

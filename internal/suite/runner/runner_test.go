@@ -16,8 +16,12 @@ import (
 const sample = "internal/suite/runner/testdata/sample"
 
 // runSample returns the log of a real `go test` of the sample package.
-func runSample(t *testing.T, all string) string {
-	cmd := exec.Command("go", "test", "-json", "-vet=off", "./testdata/sample")
+func runSample(t *testing.T, all string) string { return goTest(t, all, "./"+sample) }
+
+// goTest returns the log of `go test` in the root of the module.
+func goTest(t *testing.T, all string, args ...string) string {
+	cmd := exec.Command("go", append([]string{"test", "-json", "-vet=off"}, args...)...)
+	cmd.Dir = "../../.."
 	cmd.Env = append(os.Environ(), suite.Variable+"="+all)
 	events, err := cmd.Output()
 	require.NoError(t, err)

@@ -10,6 +10,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/fastpaca/context-store/internal/suite"
 )
 
 const module = "github.com/fastpaca/context-store/"
@@ -42,6 +44,8 @@ type test struct {
 	seconds   float64
 	ran       bool
 	skipped   bool
+
+	needsAllShards bool
 }
 
 // readLog adds the tests of a log to tests. `go doc cmd/test2json` describes the events.
@@ -66,6 +70,9 @@ func readLog(file string, tests map[string]test) error {
 		t := tests[key]
 		t.pkg, t.name = strings.TrimPrefix(e.Package, module), e.Test
 		line := strings.TrimSpace(e.Output)
+		if strings.HasSuffix(line, suite.NeedsAllShards) {
+			t.needsAllShards = true
+		}
 		switch {
 		case e.Action == "pass" || e.Action == "fail":
 			t.ran = true
