@@ -157,7 +157,7 @@ slowest: ## list the 20 slowest tests of the tiers that have run
 	$(RUNNER) slowest bin/ci/*.jsonl
 
 e2e: build $(REPORTER) ## the real binary: upgrades, faults, a full disk (needs root), the manual's commands
-	$(SUITE) -parallel 4 $(BINARY_PKGS) ./bench
+	$(SUITE) -parallel 4 $(BINARY_PKGS) ./bench ./cmd/fastpaca
 
 integration: build $(REPORTER) ## test-sdk, test-browser and test-packages at once
 	$(SUITE) ./deploy $(CLIENT_PKGS)

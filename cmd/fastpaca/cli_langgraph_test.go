@@ -15,17 +15,17 @@ import (
 // hidesLangGraph writes a thread as the savers do: each message is followed by records, which a
 // rewrite removes.
 func hidesLangGraph(t *testing.T) {
-	post := func(below, body string) {
+	post := func(t *testing.T, below, body string) {
 		request := client.Request{Method: "POST", Path: "/v1/contexts/graph" + below, Body: json.RawMessage(body)}
 		require.NoError(t, (&client.Client{}).Do(t.Context(), request, nil))
 	}
-	step := func(i int) {
+	step := func(t *testing.T, i int) {
 		records := strings.Repeat(`,{"role":"langgraph","token_count":0,"parts":[{"type":"msgpack","data":"gaF2AQ=="}]}`, 3)
-		post("/messages?create=true", fmt.Sprintf(`{"messages":[{"role":"user","content":"Step %d."}%s]}`, i, records))
-		post("/rewrite", fmt.Sprintf(`{"from_seq":%d,"messages":[]}`, 4*i+2))
+		post(t, "/messages?create=true", fmt.Sprintf(`{"messages":[{"role":"user","content":"Step %d."}%s]}`, i, records))
+		post(t, "/rewrite", fmt.Sprintf(`{"from_seq":%d,"messages":[]}`, 4*i+2))
 	}
 	for i := range 6 {
-		step(i)
+		step(t, i)
 	}
 	for _, c := range []struct {
 		args           string
@@ -47,7 +47,11 @@ func hidesLangGraph(t *testing.T) {
 		require.Equal(t, c.records, strings.Count(out, "langgraph"), "%s\n%s", c.args, out)
 		require.Contains(t, out, c.says, c.args)
 	}
+	t.Run("follow", func(t *testing.T) { followsLangGraph(t, step) })
+}
 
+// followsLangGraph: tail -f also hides the records of the steps that are written while it runs.
+func followsLangGraph(t *testing.T, step func(t *testing.T, i int)) {
 	tail := fastpaca(t, "tail", "-f", "-n", "1", "graph")
 	pipe, err := tail.StdoutPipe()
 	require.NoError(t, err)
@@ -62,7 +66,7 @@ func hidesLangGraph(t *testing.T) {
 		require.Contains(t, lines.Text(), " user, ", "nothing stands between the messages")
 		require.True(t, lines.Scan())
 		require.Equal(t, fmt.Sprintf("  Step %d.", i), lines.Text())
-		step(i + 1)
+		step(t, i+1)
 	}
 }
 

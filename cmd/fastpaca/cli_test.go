@@ -3,9 +3,9 @@ package main
 import (
 	"bufio"
 	"bytes"
-	"context"
 	"encoding/json"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -18,20 +18,14 @@ import (
 
 	"github.com/fastpaca/context-store/archive/testserver"
 	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/cmd/fastpaca/node"
 	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/stretchr/testify/require"
 )
 
 // TestMain lets the tests run this binary as fastpaca, without building it again.
 func TestMain(m *testing.M) {
-	switch os.Getenv("FASTPACA_TEST_AS") {
-	case "server": // ends with the test
-		go func() {
-			_, _ = io.Copy(io.Discard, os.Stdin)
-			os.Exit(1)
-		}()
-		main()
-	case "fastpaca":
+	if os.Getenv("FASTPACA_TEST_AS") == "fastpaca" {
 		main()
 	}
 	os.Exit(m.Run())
@@ -46,35 +40,17 @@ func programDir(t *testing.T) string {
 	return dir
 }
 
-// startNode runs a node and has the commands ask it.
+// startNode runs a node in this process and has the commands ask it.
 func startNode(t *testing.T) {
-	self, err := os.Executable()
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
-	node := exec.Command(self, "server")
-	node.Env = append(os.Environ(), "FASTPACA_TEST_AS=server", "FASTPACA_LISTEN=127.0.0.1:0", "FASTPACA_RAFT_DATA_DIR="+t.TempDir())
-	_, err = node.StdinPipe()
-	require.NoError(t, err)
-	out, err := node.StdoutPipe()
-	require.NoError(t, err)
-	node.Stderr = node.Stdout
-	require.NoError(t, node.Start())
-	t.Cleanup(func() {
-		_ = node.Process.Kill()
-		_ = node.Wait()
-	})
-	logs, seen := bufio.NewReader(out), ""
-	for {
-		text, err := logs.ReadString('\n')
-		require.NoError(t, err, "the node did not start:\n%s", seen)
-		var event struct{ Type, Address string }
-		if json.Unmarshal([]byte(text), &event) == nil && event.Type == "listening" {
-			go func() { _, _ = io.Copy(io.Discard, logs) }()
-			t.Setenv("FASTPACA_ADDR", event.Address)
-			require.NoError(t, (&client.Client{}).Ready(context.Background()))
-			return
-		}
-		seen += text
-	}
+	build := node.Build{Version: version, Listen: func(string) (net.Listener, error) { return ln, nil }}
+	settings := map[string]string{"FASTPACA_LISTEN": ln.Addr().String(), "FASTPACA_RAFT_DATA_DIR": t.TempDir()}
+	served := make(chan error, 1)
+	go func() { served <- node.Serve(t.Context(), build, settings, t.Output()) }()
+	t.Cleanup(func() { require.NoError(t, <-served) })
+	t.Setenv("FASTPACA_ADDR", ln.Addr().String())
+	require.NoError(t, (&client.Client{}).Ready(t.Context()))
 }
 
 // evil would colour a terminal, set its title, and turn the direction of writing.
@@ -237,8 +213,9 @@ func TestCommandsForPeople(t *testing.T) {
 // inTerminal tests the output in a terminal, on systems where the tests can make one.
 var inTerminal = func(t *testing.T) { t.Skip("this test makes its terminals on Linux only") }
 
-// fastpaca returns a command that runs as a process of its own.
+// fastpaca returns a command that runs as a process of its own. `make test` skips its caller.
 func fastpaca(t *testing.T, args ...string) *exec.Cmd {
+	suite.Need(t, suite.E2E)
 	self, err := os.Executable()
 	require.NoError(t, err)
 	cmd := exec.Command(self, args...)
@@ -288,7 +265,7 @@ func processes(t *testing.T) {
 
 // completes asks real shells what they would offer.
 func completes(t *testing.T) {
-	suite.Need(t, suite.Shells)
+	suite.Need(t, suite.E2E)
 	path := programDir(t) + string(os.PathListSeparator) + os.Getenv("PATH")
 	require.Zero(t, run([]string{"append", "--create", "$(touch x)", "an id that a shell would run"}, io.Discard, io.Discard))
 	for shell, ask := range map[string]string{

@@ -18,7 +18,7 @@ const SkipPrefix = "run by make "
 // Suite is a group of tests outside `make test`. Its value is the make target that runs it.
 type Suite string
 
-// The suites, all but the last of which are parts of `make test-e2e`.
+// The suites, which are parts of `make test-e2e`.
 const (
 	Archive  Suite = "test-archive"
 	SDK      Suite = "test-sdk"
@@ -26,7 +26,6 @@ const (
 	Packages Suite = "test-packages"
 	E2E      Suite = "e2e"
 	Faults   Suite = "jepsen-short"
-	Shells   Suite = "test-race"
 )
 
 // Enabled reports whether the suites run. TestMain uses it to decide whether to start servers.
