@@ -251,7 +251,7 @@ func (j *job) finished(ctx context.Context, shard uint32, s shardRoot, l *listin
 
 // finish checks that every object is there, and writes the manifest.
 func (j *job) finish(ctx context.Context, m *Manifest) (err error) {
-	if m.Root, err = j.put(ctx, compressJSON(&j.root)); err != nil {
+	if m.Root, err = j.put(ctx, j.compressJSON(&j.root)); err != nil {
 		return err
 	}
 	j.needed[m.Root] = true

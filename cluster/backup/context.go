@@ -154,7 +154,7 @@ func (c *contextLoad) run(ctx context.Context) (err error) {
 // step sends one step of the load, and returns the newest seq that the context has.
 func (c *contextLoad) step(ctx context.Context, req *request, data []byte) (last uint64, err error) {
 	req.Rules = c.rules
-	req.Load, req.Data = c.load, encoder().EncodeAll(data, nil)
+	req.Load, req.Data = c.load, c.packs.encoder().EncodeAll(data, nil)
 	resp, err := c.store.send(ctx, req)
 	if err != nil {
 		return 0, err

@@ -52,7 +52,7 @@ func (p *packReader) frame(ctx context.Context, f *frame) ([]byte, error) {
 	if f.Offset < 0 || f.Size < 0 || f.Size > int64(len(found.data))-f.Offset {
 		return nil, fmt.Errorf("an index points beyond the end of pack %s", f.Pack)
 	}
-	return decoder().DecodeAll(found.data[f.Offset:][:f.Size], nil)
+	return p.decoder().DecodeAll(found.data[f.Offset:][:f.Size], nil)
 }
 
 // run reads a run and checks that it holds the messages that the index promises.

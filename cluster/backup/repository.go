@@ -47,6 +47,24 @@ type storage interface {
 type Repository struct {
 	storage  storage
 	location string
+	encoder  func() *zstd.Encoder
+	decoder  func() *zstd.Decoder
+}
+
+func repositoryOn(s storage, location string) *Repository {
+	r := &Repository{storage: s, location: location}
+	// The options are constant, so neither constructor fails.
+	r.encoder = sync.OnceValue(func() *zstd.Encoder {
+		// Half of the processors stay free for a node on the same machine.
+		atOnce := min(workers, max(runtime.GOMAXPROCS(0)/2, 1))
+		e, _ := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(atOnce), zstd.WithEncoderCRC(false))
+		return e
+	})
+	r.decoder = sync.OnceValue(func() *zstd.Decoder {
+		d, _ := zstd.NewReader(nil, zstd.WithDecoderMaxMemory(decodedMax))
+		return d
+	})
+	return r
 }
 
 // IsRepository reports whether a location is a bucket, or a directory to which a backup was begun.
@@ -67,7 +85,7 @@ func Open(location string, getenv func(name string) (string, error)) (*Repositor
 	if !isBucket && (location == "" || strings.Contains(location, "://")) {
 		return nil, fmt.Errorf("%q is neither a directory nor s3://BUCKET/PREFIX", location)
 	} else if !isBucket {
-		return &Repository{storage: directory(location), location: location}, nil
+		return repositoryOn(directory(location), location), nil
 	}
 	var unreadable error
 	env := func(names ...string) string {
@@ -92,7 +110,7 @@ func Open(location string, getenv func(name string) (string, error)) (*Repositor
 	if err = errors.Join(unreadable, err); err != nil {
 		return nil, err
 	}
-	return &Repository{storage: bucket, location: location}, nil
+	return repositoryOn(bucket, location), nil
 }
 
 // directory is a storage on a local or mounted file system.
@@ -138,20 +156,6 @@ func (d directory) List(_ context.Context, dir string) (map[string]int64, error)
 	return sizes, err
 }
 
-// The options are constant, so neither constructor fails.
-var (
-	encoder = sync.OnceValue(func() *zstd.Encoder {
-		// Half of the processors stay free for a node on the same machine.
-		atOnce := min(workers, max(runtime.GOMAXPROCS(0)/2, 1))
-		e, _ := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(atOnce), zstd.WithEncoderCRC(false))
-		return e
-	})
-	decoder = sync.OnceValue(func() *zstd.Decoder {
-		d, _ := zstd.NewReader(nil, zstd.WithDecoderMaxMemory(decodedMax))
-		return d
-	})
-)
-
 func hashOf(data []byte) string {
 	sum := sha256.Sum256(data)
 	return hex.EncodeToString(sum[:16])
@@ -183,7 +187,7 @@ func (r *Repository) getCompressed(ctx context.Context, name string) ([]byte, er
 	if err != nil {
 		return nil, err
 	}
-	return decoder().DecodeAll(data, nil)
+	return r.decoder().DecodeAll(data, nil)
 }
 
 func (r *Repository) getJSON(ctx context.Context, name string, v any) error {
@@ -194,9 +198,9 @@ func (r *Repository) getJSON(ctx context.Context, name string, v any) error {
 	return json.Unmarshal(text, v)
 }
 
-func compressJSON(v any) []byte {
+func (r *Repository) compressJSON(v any) []byte {
 	text, _ := json.Marshal(v) // strings and numbers do not fail
-	return encoder().EncodeAll(text, nil)
+	return r.encoder().EncodeAll(text, nil)
 }
 
 // sealed is the file of a manifest.

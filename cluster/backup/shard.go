@@ -69,7 +69,7 @@ func (j *job) shard(ctx context.Context, id uint32) error {
 		top.Contexts, err = s.putIndex(ctx)
 	}
 	if err == nil && len(top.Purges) > 0 {
-		data := encoder().EncodeAll(top.Purges, nil)
+		data := j.encoder().EncodeAll(top.Purges, nil)
 		top.Receipts = hashOf(data)
 		if top.Receipts != old.Receipts || !j.intact(ctx, old.Receipts) {
 			_, err = j.put(ctx, data)
@@ -269,7 +269,7 @@ func keepRuns(c *shard.Captured, e, old *entry, read func(from uint64) ([]ring.S
 // add compresses data into the current pack. f is complete once the pack is flushed.
 func (s *shardJob) add(ctx context.Context, f *frame, data []byte) error {
 	f.Offset = int64(len(s.pack))
-	s.pack = encoder().EncodeAll(data, s.pack)
+	s.pack = s.encoder().EncodeAll(data, s.pack)
 	f.Size, s.pending = int64(len(s.pack))-f.Offset, append(s.pending, f)
 	if len(s.pack) < packBytes {
 		return nil
@@ -313,7 +313,7 @@ func (s *shardJob) putIndex(ctx context.Context) (string, error) {
 			}
 		}
 	}
-	name, err := s.put(ctx, compressJSON(x))
+	name, err := s.put(ctx, s.compressJSON(x))
 	s.next.chain = append(s.next.chain, name)
 	return name, err
 }

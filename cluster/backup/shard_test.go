@@ -61,7 +61,7 @@ func rewriteChat(t *testing.T, s *testStore, repo *Repository, change func([]rin
 	j.delta.Entries = []*entry{chat}
 	top.Shards[j.id].Contexts, err = j.putIndex(ctx)
 	require.NoError(t, err)
-	m.Root, err = j.put(ctx, compressJSON(top))
+	m.Root, err = j.put(ctx, j.compressJSON(top))
 	require.NoError(t, err)
 	return m
 }
