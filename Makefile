@@ -17,7 +17,7 @@ FUZZTIME ?= 30s
 .DEFAULT_GOAL := help
 .PHONY: help build install dist sdk run clean
 .PHONY: test lint test-full test-race test-e2e test-all test-long test-deps vet-darwin check unit race untimed searches skips slowest
-.PHONY: race-most race-few race-window integration test-archive test-sdk test-model test-browser test-packages e2e sim
+.PHONY: race-most race-few race-all-shards race-window integration test-archive test-sdk test-model test-browser test-packages e2e sim
 .PHONY: sim-long planted jepsen jepsen-long jepsen-short build-faults build-older jepsen-plant perturb upgrade-all
 .PHONY: archive-outage silence proxies bench bench-quick bench-peers fuzz
 # The suites have deadlines, and share bin/.
@@ -117,16 +117,18 @@ vet-darwin:
 test-full: $(REPORTER) ## the tests of make test at full size, with 256 shards
 	@$(STATIC) $(call go-test,$@) -p 4 ./httpd $(FEW_SHARDS) $(call except,$(E2E_PKGS))
 
-test-race: race-most race-few race-window ## the short tests under the race detector, with those of the archive; needs make test-deps
+test-race: race-most race-few race-all-shards race-window ## the short tests under the race detector, with those of the archive; needs make test-deps
 
 race-most: build $(REPORTER)
 	@$(call race-test,$@) -p 3 ./httpd ./client/... ./e2e/transport $(call except,$(NO_RACE) $(FEW_SHARDS))
 
-# The second command runs the tests that the first has skipped because they need 256 shards.
 race-few: build $(REPORTER)
 	@$(call race-test,$@) -p 3 -tags fewshards $(FEW_SHARDS)
-	@skipped="$$($(RUNNER) all-shards bin/ci/$@.jsonl)" && \
-	  if [ -n "$$skipped" ]; then $(call race-test,race-all-shards) -p 2 $$skipped; fi
+
+# The tests that the last race-few has skipped because they need 256 shards, also if it failed.
+race-all-shards: build $(REPORTER)
+	@skipped="$$($(RUNNER) all-shards bin/ci/race-few.jsonl)" && \
+	  if [ -n "$$skipped" ]; then $(call race-test,$@) -p 2 $$skipped; fi
 
 race-window: build $(REPORTER)
 	@$(call race-test,$@) -run Concurrent ./window

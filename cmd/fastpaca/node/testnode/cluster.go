@@ -170,7 +170,8 @@ func (c *Cluster) Kill(which ...int) {
 	for _, m := range c.chosen(which) {
 		m.disconnect()
 		m.disk = m.disk.Crash(rand.New(rand.NewPCG(1, 0)), walfs.CrashOptions{})
-		// It winds down unheard, on the old disk, which can take minutes. Its successor need not wait.
+		// It winds down on the old disk, which can take minutes. Its successor gets the address at
+		// once, and locks a new file.
 		m.stop()
 		c.killed = append(c.killed, m.process)
 		c.network.Release(m.identity["FASTPACA_LISTEN"])
