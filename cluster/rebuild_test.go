@@ -17,7 +17,8 @@ import (
 func TestLostEntriesAreFetchedAgain(t *testing.T) { inFakeTime(t, testLostEntriesAreFetchedAgain) }
 
 func testLostEntriesAreFetchedAgain(t *testing.T, r *rig) {
-	r.found(nil, "a", "b", "c")
+	// Only the leader that got an acknowledgement can notice its loss, so nobody moves leaders here.
+	r.found(func(o *Options) { o.pace.SpreadAfter = time.Hour }, "a", "b", "c")
 	a, c := r.nodes["a"], r.nodes["c"]
 	key := func(i int) string { return fmt.Sprint("before-", i) }
 	r.each("written", 40, func(i int) bool { return a.put(key(i)) == state.CodeOK })
@@ -31,7 +32,9 @@ func testLostEntriesAreFetchedAgain(t *testing.T, r *rig) {
 	later := leftToOthers(r, c)
 	require.Equal(t, state.CodeOK, r.answer("later", func() state.Code { return a.put(later) }))
 	group := state.Of([]byte(later))
-	r.wait("c has it", func() bool { return c.Shard().Applied(group) == a.Shard().Applied(group) })
+	r.wait("the leader has c's acknowledgement", func() bool {
+		return hasAcknowledged(c, a, group) || hasAcknowledged(c, r.nodes["b"], group)
+	})
 	c.stop()
 	c.path = old
 	c.start(r.seeds)
@@ -48,6 +51,18 @@ func testLostEntriesAreFetchedAgain(t *testing.T, r *rig) {
 	_, code := c.Shard().Replica([]byte(later))
 	require.Equal(t, state.CodeOK, code)
 	r.reads(c, 40, key)
+}
+
+// hasAcknowledged reports whether leader leads the group, and knows that follower has all of its log.
+func hasAcknowledged(follower, leader *rigNode, group uint32) bool {
+	var st shard.MemberStatus
+	leader.Shard().Member(group, &st)
+	for _, p := range st.Peers {
+		if p.ID == follower.member.Load().id {
+			return p.Match == st.Last
+		}
+	}
+	return false
 }
 
 // leftToOthers returns the key of a group that neither c leads nor is to lead.
