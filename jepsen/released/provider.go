@@ -16,7 +16,7 @@ var providerURL = sync.OnceValue(func() string {
 	return httptest.NewServer(mux).URL + "/v1"
 })
 
-// serveCompletion replies "re: " and the text of the last message.
+// serveCompletion replies "re: " and the text of the last message. It declines "Decline this."
 func serveCompletion(w http.ResponseWriter, r *http.Request) {
 	var request struct{ Messages []struct{ Content string } }
 	err := json.NewDecoder(r.Body).Decode(&request)
@@ -25,8 +25,13 @@ func serveCompletion(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	reply := "re: " + request.Messages[len(request.Messages)-1].Content
+	finish := "stop"
+	if reply == "re: Decline this." {
+		reply = ""
+		finish = "content_filter"
+	}
 	w.Header().Set("Content-Type", "application/json")
 	fmt.Fprintf(w, `{"id":"chatcmpl-1","object":"chat.completion","model":"recorded-model",`+
-		`"choices":[{"index":0,"message":{"role":"assistant","content":%s},"finish_reason":"stop"}],`+
-		`"usage":{"prompt_tokens":20,"completion_tokens":2,"prompt_tokens_details":{"cached_tokens":8}}}`, quote(reply))
+		`"choices":[{"index":0,"message":{"role":"assistant","content":%s},"finish_reason":%q}],`+
+		`"usage":{"prompt_tokens":20,"completion_tokens":2,"prompt_tokens_details":{"cached_tokens":8}}}`, quote(reply), finish)
 }

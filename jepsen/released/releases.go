@@ -18,6 +18,7 @@ var Releases = []Release{
 	{Commit: "80abef5", Rules: state.RulesTally},
 	{Commit: "a5f9ae6", Rules: state.RulesContract},
 	{Commit: "43fb269", Rules: state.RulesForks},
+	{Commit: "1b13e5f", Rules: state.RulesAge},
 }
 
 // Newest returns the newest release.
