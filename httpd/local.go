@@ -119,6 +119,9 @@ func (t *localTransport) serve(call context.Context, ctx *fasthttp.RequestCtx) (
 		w.release()
 		s.work.Put(w)
 	}()
+	if h := &ctx.Request.Header; s.cfg.ObserveCall != nil {
+		s.cfg.ObserveCall(h.Method(), h.RequestURI(), h.PeekBytes(headerIdempotencyKey), ctx.Request.Body())
+	}
 	if err := s.dispatch(ctx, w); err != nil {
 		s.writeError(ctx, w, err)
 	}

@@ -111,6 +111,8 @@ type Config struct {
 	Routes []feature.Route
 	// Copies follows the changes that clients make. May be nil.
 	Copies feature.Copies
+	// ObserveCall sees each in-process call before it is served, and must not keep its arguments. May be nil.
+	ObserveCall func(method, target, key, body []byte)
 	// Sealer encrypts the fingerprints of purged messages. If it is nil, none are stored.
 	Sealer *turn.Sealer
 

@@ -45,6 +45,8 @@ type Build struct {
 	// Listen and Dial replace TCP, for clients, peers and model providers. Both may be nil.
 	Listen func(addr string) (net.Listener, error)
 	Dial   func(ctx context.Context, addr string) (net.Conn, error)
+	// ObserveCall lets a test see the calls that features make to the store. May be nil.
+	ObserveCall func(method, target, key, body []byte)
 
 	// sharesProcess says that the garbage collector is not the node's to tune.
 	sharesProcess bool
@@ -284,7 +286,7 @@ func newServer(
 	cfg.forks = newGatewayForks(cfg, log.Func())
 	cfg.gatewayMetrics = &gateway.Metrics{}
 	srv := httpd.New(httpd.Config{
-		Tokens: newTokens(cfg, node), Revoke: node.RevokeFor,
+		Tokens: newTokens(cfg, node), Revoke: node.RevokeFor, ObserveCall: cfg.build.ObserveCall,
 		Store: node, Submit: node.SubmitAll, ForwardLater: node.ForwardLater, FlushForwards: node.FlushForwards,
 		Router: node, Peer: node.ServePeer, Copies: cfg.forks, Sealer: turn.NewSealer(cfg.printSecret),
 		Routes:  slices.Concat(conversations.Routes(), markdown.Routes(), mcp.Routes(cfg.build.Version), gatewayRoutes(cfg, counter, log.Func())),

@@ -73,6 +73,7 @@ type Cluster struct {
 	members []*member
 	killed  []*process
 	log     logBuffer
+	calls   observer
 }
 
 // member is what a node keeps between its starts.
@@ -147,7 +148,7 @@ func (c *Cluster) Start(settings map[string]string, which ...int) {
 			m.settings = maps.Clone(m.identity)
 			maps.Copy(m.settings, settings)
 		}
-		m.process = startProcess(c.network, m.disk, m.settings, &c.log)
+		m.process = startProcess(c.network, m.disk, m.settings, &c.log, &c.calls)
 	}
 	for _, m := range c.chosen(which) {
 		probe := Rig{T: c.t, URL: "http://" + m.identity["FASTPACA_LISTEN"]}

@@ -29,11 +29,12 @@ type process struct {
 	conns        []net.Conn
 }
 
-func startProcess(network *memnet.Network, disk *walfs.Mem, settings map[string]string, log io.Writer) *process {
+func startProcess(network *memnet.Network, disk *walfs.Mem, settings map[string]string, log io.Writer, calls *observer) *process {
 	ctx, stop := context.WithCancel(context.Background())
 	p := &process{stop: stop, done: make(chan struct{})}
 	build := node.Build{
-		Dial: func(ctx context.Context, addr string) (net.Conn, error) { return p.track(network.Dial(ctx, addr)) },
+		ObserveCall: calls.observe,
+		Dial:        func(ctx context.Context, addr string) (net.Conn, error) { return p.track(network.Dial(ctx, addr)) },
 		Listen: func(addr string) (net.Listener, error) {
 			ln, err := network.Listen(addr)
 			return listener{ln, p}, err
