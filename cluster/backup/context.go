@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -30,9 +31,9 @@ func CheckID(id string) error {
 	return nil
 }
 
-// ContextOptions configure RestoreContext.
+// ContextOptions configure RestoreContext and RestoreContexts.
 type ContextOptions struct {
-	ID string // in the backup
+	ID string // in the backup; RestoreContexts sets it
 	As string // in the store; default: ID
 	// Replace purges a context that has the id in the store, once its replacement is complete.
 	Replace bool
@@ -43,10 +44,10 @@ type ContextOptions struct {
 	Archived func(ctx context.Context, from, to uint64) ([][]byte, error)
 }
 
-// contextLoad is one run of RestoreContext.
+// contextLoad is the restore of one context.
 type contextLoad struct {
 	ContextOptions
-	packs   packReader
+	packs   *packReader
 	store   Transport
 	entry   *entry
 	fields  *state.Portable
@@ -55,42 +56,14 @@ type contextLoad struct {
 	inStore bool   // Archived can be used
 	last    uint64 // the newest message that the store has of this load
 	missing uint64
+	present bool // Outcome.Present
 }
 
-// RestoreContext brings one context from a backup into a running store. It returns the number of
-// its messages, and how many of them are missing. After an interruption the same call resumes.
-func (r *Repository) RestoreContext(ctx context.Context, m *Manifest, store Transport, opt ContextOptions) (messages, missing uint64, err error) {
-	opt.As = cmp.Or(opt.As, opt.ID)
-	if err := cmp.Or(CheckID(opt.ID), CheckID(opt.As)); err != nil {
-		return 0, 0, err
-	}
-	c := &contextLoad{ContextOptions: opt, packs: packReader{Repository: r}, store: store}
-	if err := c.find(ctx, m); err != nil {
-		return 0, 0, err
-	}
-	err = c.restore(ctx)
-	return c.entry.Last, c.missing, err
-}
-
-// find reads the context once, so that nothing is replaced by a backup that turns out corrupt.
-func (c *contextLoad) find(ctx context.Context, m *Manifest) error {
-	top, err := c.packs.root(ctx, m)
-	if err != nil {
-		return err
-	}
-	c.rules = top.Rules
-	l, err := c.packs.listing(ctx, top.Shards[state.Of([]byte(c.ID))].Contexts)
-	if err != nil {
-		return err
-	}
-	for _, e := range l.entries {
-		if e.ID == c.ID {
-			c.entry = e
-		}
-	}
-	if c.entry == nil {
-		return fmt.Errorf("backup %s has no context %q; choose another backup with --backup", m.ID, c.ID)
-	}
+// open reads the context once, so that nothing is replaced by a backup that turns out corrupt.
+func (c *contextLoad) open(ctx context.Context, e *entry) (err error) {
+	c.entry = e
+	c.ID = e.ID
+	c.As = cmp.Or(c.As, e.ID)
 	for _, r := range c.entry.Runs {
 		if _, err := c.packs.run(ctx, r); err != nil {
 			return err
@@ -117,7 +90,10 @@ func (c *contextLoad) restore(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	target, err := c.lookup(ctx, c.As)
+	target := source
+	if c.As != c.ID {
+		target, err = c.lookup(ctx, c.As)
+	}
 	if err != nil {
 		return err
 	}
@@ -126,6 +102,9 @@ func (c *contextLoad) restore(ctx context.Context) error {
 	taken := target.Exists && string(target.Metadata) != string(c.load.Marker)
 	switch {
 	case taken && !c.Replace:
+		// The unfinished load of another backup has the same creation time.
+		isLoading := bytes.HasPrefix(target.Metadata, []byte(`{"`+markerField+`"`))
+		c.present = target.CreatedMs == c.entry.CreatedMs && target.Last >= c.entry.Last && !isLoading
 		return fmt.Errorf("the store has a context %q: restore under another id with --as, or purge and replace it with --replace", c.As)
 	case absent > 0 && !c.inStore && !c.AllowMissing:
 		return fmt.Errorf("%d messages of %q were only in the archive when the backup was made. If the store still has the context, "+

@@ -25,7 +25,7 @@ func TestLoadOfMessagesWithoutDetails(t *testing.T) {
 	const trusted = ring.FlagRead | ring.FlagCurrent
 	for id, want := range map[string]uint16{"served": trusted, "bare": 0} {
 		c := &contextLoad{store: s.transport, load: state.Load{ID: id, Marker: []byte(`{"` + markerField + `":"1"}`)}}
-		c.packs.Repository = newRepository(t)
+		c.packs = &packReader{Repository: newRepository(t)}
 		s.submit(c.load.Begin(nil, 1))
 		if id == "bare" {
 			s.submit(c.load.Run(nil, 1, run))
@@ -43,7 +43,7 @@ func TestLoadFromANewerBackup(t *testing.T) {
 	s := startStore(t, t.TempDir(), shard.Options{})
 	load := state.Load{ID: "c", Marker: []byte(`{"` + markerField + `":"1"}`)}
 	c := &contextLoad{store: s.transport, load: load, rules: state.NewestRules + 1}
-	c.packs.Repository = newRepository(t)
+	c.packs = &packReader{Repository: newRepository(t)}
 	_, err := c.step(ctx, &request{Op: opBegin, Ms: 1}, nil)
 	require.ErrorIs(t, err, cluster.ErrOlder)
 	require.Equal(t, state.CodeNotFound.String(), s.texts("c"))

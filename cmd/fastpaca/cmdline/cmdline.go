@@ -61,6 +61,7 @@ func Run(root *cli.Command, args []string) int {
 	path := args[:len(args)-len(rest)]
 	rest, err := flagsFirst(cmd, rest)
 	if err == nil {
+		warnOfDropped(root.ErrWriter, cmd, rest)
 		err = root.Run(context.Background(), slices.Concat([]string{root.Name}, path, rest))
 	}
 	switch {

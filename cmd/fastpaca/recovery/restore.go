@@ -1,13 +1,9 @@
 package recovery
 
 import (
-	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
-	"net/url"
 
-	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/cluster/backup"
 	"github.com/fastpaca/context-store/cluster/standby"
 	"github.com/fastpaca/context-store/cmd/fastpaca/ask"
@@ -23,30 +19,45 @@ type restoreFlags struct {
 	fromArchive bool
 	dryRun      bool
 	skipCorrupt bool
+	contexts    []string
+	idFiles     []string
 	context     backup.ContextOptions
+}
+
+func (f *restoreFlags) namesContexts() bool { return len(f.contexts)+len(f.idFiles) > 0 }
+
+// collect returns a validator that keeps each value of a flag as it is. Ids may have commas and spaces.
+func collect(values *[]string) func(string) error {
+	return func(value string) error {
+		*values = append(*values, value)
+		return nil
+	}
 }
 
 // RestoreCommand returns fastpaca restore.
 func RestoreCommand() *cli.Command {
 	var f restoreFlags
+	oneDir := cmdline.Once()
 	return &cli.Command{
-		Name: "restore", ArgsUsage: "[SRC]", Usage: "restore a backup to a data directory, or one context to a running store",
+		Name: "restore", ArgsUsage: "[SRC]", Usage: "restore a backup to a data directory, or named contexts to a running store",
 		Description: `
   fastpaca restore SRC --raft-data-dir DIR             a whole store, to an empty directory
-  fastpaca restore SRC --context ID [--addr URL]       one context, to a running store
+  fastpaca restore SRC --context ID [--addr URL]       named contexts, to a running store
+  fastpaca restore SRC --contexts-from FILE            the same, with the ids of purge --write-ids
   fastpaca restore --from-archive --raft-data-dir DIR  what the archive has, without a backup
 
 SRC is a directory or s3://BUCKET/PREFIX. --from-archive reads the server's variables for the
 archive, such as DATABASE_URL. An interrupted restore resumes. See docs/backup.md.`,
 		Flags: append([]cli.Flag{
-			&cli.StringFlag{Name: "raft-data-dir", Destination: &f.dir, Usage: "the empty `DIR` to restore to"},
-			&cli.StringFlag{Name: "data-dir", Destination: &f.dir, Usage: "short for --raft-data-dir `DIR`"},
-			&cli.StringFlag{Name: "backup", Destination: &f.id, DefaultText: "the newest", Usage: "`ID` of the backup, as fastpaca backup --list shows it"},
+			&cli.StringFlag{Name: "raft-data-dir", Destination: &f.dir, Validator: oneDir, Usage: "the empty `DIR` to restore to"},
+			&cli.StringFlag{Name: "data-dir", Destination: &f.dir, Validator: oneDir, Usage: "short for --raft-data-dir `DIR`"},
+			&cli.StringFlag{Name: "backup", Destination: &f.id, Validator: cmdline.Once(), DefaultText: "the newest", Usage: "`ID` of the backup, as fastpaca backup --list shows it"},
 			&cli.BoolFlag{Name: "from-archive", Destination: &f.fromArchive, Usage: "recover from the archive alone"},
 			&cli.BoolFlag{Name: "dry-run", Destination: &f.dryRun, Usage: "read and check the whole backup, and write nothing"},
 			&cli.BoolFlag{Name: "skip-corrupt", Destination: &f.skipCorrupt, Usage: "leave out and name the contexts whose data in the backup are corrupt or missing"},
-			&cli.StringFlag{Name: "context", Destination: &f.context.ID, Usage: "restore only the context with this `ID`, to a running store"},
-			&cli.StringFlag{Name: "as", Destination: &f.context.As, Usage: "with --context: restore it under this `ID`"},
+			&cli.StringFlag{Name: "context", Validator: collect(&f.contexts), Usage: "restore only the context with this `ID`, to a running store; repeatable"},
+			&cli.StringFlag{Name: "contexts-from", Validator: collect(&f.idFiles), Usage: "like --context for each line of this `FILE`; - is standard input"},
+			&cli.StringFlag{Name: "as", Destination: &f.context.As, Validator: cmdline.Once(), Usage: "with one --context: restore it under this `ID`"},
 			&cli.BoolFlag{Name: "replace", Destination: &f.context.Replace, Usage: "with --context: purge the context that has the id now, once its replacement is loaded"},
 			&cli.BoolFlag{Name: "allow-missing", Destination: &f.context.AllowMissing, Usage: "with --context: restore it even without messages that were only in the archive"},
 		}, ask.Flags()...),
@@ -61,19 +72,19 @@ archive, such as DATABASE_URL. An interrupted restore resumes. See docs/backup.m
 }
 
 func (f *restoreFlags) check(rest []string) error {
-	one := f.context.ID != ""
+	named := f.namesContexts()
 	switch {
-	case f.fromArchive && (len(rest) > 0 || one || f.id != "" || f.dryRun || f.dir == ""):
+	case f.fromArchive && (len(rest) > 0 || named || f.id != "" || f.dryRun || f.dir == ""):
 		return cmdline.UsageError("--from-archive takes --raft-data-dir DIR and nothing else")
-	case f.skipCorrupt && (f.fromArchive || one || f.dryRun):
+	case f.skipCorrupt && (f.fromArchive || named || f.dryRun):
 		return cmdline.UsageError("--skip-corrupt is for the restore of a whole backup to --raft-data-dir DIR")
 	case !f.fromArchive && len(rest) != 1:
 		return cmdline.UsageError("name one source: a directory or s3://BUCKET/PREFIX; see fastpaca restore -h")
-	case one && (f.dir != "" || f.dryRun):
+	case named && (f.dir != "" || f.dryRun):
 		return cmdline.UsageError("--context restores to a running store: leave out --raft-data-dir and --dry-run")
-	case !one && (f.context.As != "" || f.context.Replace || f.context.AllowMissing):
+	case !named && (f.context.As != "" || f.context.Replace || f.context.AllowMissing):
 		return cmdline.UsageError("--as, --replace and --allow-missing need --context ID")
-	case !one && f.dir == "" && !f.dryRun:
+	case !named && f.dir == "" && !f.dryRun:
 		return cmdline.UsageError("say where to restore to: --raft-data-dir DIR for the whole store, or --context ID for one context")
 	}
 	return nil
@@ -93,8 +104,8 @@ func (c *command) restore(ctx context.Context, f *restoreFlags, rest []string) e
 	if err != nil {
 		return err
 	}
-	if f.context.ID != "" {
-		return c.restoreContext(ctx, f, repo, m)
+	if f.namesContexts() {
+		return c.restoreContexts(ctx, f, repo, m)
 	}
 	return c.restoreStore(ctx, f, repo, m)
 }
@@ -121,34 +132,6 @@ func (c *command) restoreStore(ctx context.Context, f *restoreFlags, repo *backu
 
 const nextSteps = "Start a node on the directory. It is in standby: TTL expiry is held and the archive is read-only.\n" +
 	"If it is to replace the original store, run fastpaca promote before clients use it."
-
-func (c *command) restoreContext(ctx context.Context, f *restoreFlags, repo *backup.Repository, m *backup.Manifest) error {
-	store, err := connect(ctx, f.node)
-	if err != nil {
-		return err
-	}
-	opt := f.context
-	opt.Archived = func(ctx context.Context, from, to uint64) (texts [][]byte, err error) {
-		var page struct{ Messages []json.RawMessage }
-		err = store.Do(ctx, client.Request{
-			Path:  "/v1/contexts/" + url.PathEscape(opt.ID) + "/messages",
-			Query: url.Values{"from_seq": {fmt.Sprint(from)}, "limit": {fmt.Sprint(to + 1 - from)}},
-		}, &page)
-		for _, text := range page.Messages {
-			texts = append(texts, text)
-		}
-		return texts, ask.Explain(err)
-	}
-	messages, missing, err := repo.RestoreContext(ctx, m, transport(store), opt)
-	if err != nil {
-		return err
-	}
-	c.printf("context %q is restored from backup %s: %d messages", cmp.Or(opt.As, opt.ID), m.ID, messages)
-	if missing > 0 {
-		c.printf("%d of them were only in the archive, and are restored as erased messages", missing)
-	}
-	return nil
-}
 
 func (c *command) fromArchive(ctx context.Context, dir string) error {
 	store, err := node.OpenArchive()

@@ -31,7 +31,8 @@ func TestFlags(t *testing.T) {
 	b := save("b.json", `{"id":"b","title":"B","messages":[{"role":"user","content":"Hi"}]}`)
 
 	t.Run("dry run", func(t *testing.T) {
-		require.Equal(t, `columns: owner="user_id" conversation="chat_id" role="sender" content="text"
+		require.Equal(t, `the file does not say when 1 conversations were last used; their updated_at is the time of the import
+columns: owner="user_id" conversation="chat_id" role="sender" content="text"
 no model gets these fields, which are kept as metadata: "app_version"
 read the file as CSV; its first conversation has the id "a"
 its metadata: {"user_id":"u7"}

@@ -29,11 +29,11 @@ a ChatGPT or Claude export (conversations.json or the zip file), a session of Co
 or a messages table as CSV or JSON.
 It is safe to repeat: messages that the store already has are compared and skipped.`,
 		Flags: append([]cli.Flag{
-			&cli.StringFlag{Name: "i", Value: "-", Usage: "`FILE` to read; - is standard input"},
+			&cli.StringFlag{Name: "i", Value: "-", Validator: cmdline.Once(), Usage: "`FILE` to read; - is standard input"},
 			&cli.BoolFlag{Name: "dry-run", Destination: &m.dryRun, Usage: "show how the file is read, compare it with the store if that responds, and write nothing"},
 			&cli.StringFlag{Name: "context", Validator: m.only.add, DefaultText: "all", Usage: "`ID` of a conversation in the file to import; repeatable"},
 			&cli.StringFlag{Name: "prefix", Destination: &m.prefix, Usage: "`TEXT` to prefix each id with"},
-			&cli.StringFlag{Name: "id", Destination: &m.id, DefaultText: "the file's, or a hash of the messages", Usage: "`ID` for a file with one conversation"},
+			&cli.StringFlag{Name: "id", Destination: &m.id, Validator: cmdline.Once(), DefaultText: "the file's, or a hash of the messages", Usage: "`ID` for a file with one conversation"},
 			&cli.StringFlag{Name: "metadata", Validator: m.settings.metadata.add, Usage: "`field=value` to add to the metadata of each context, such as its owner; repeatable"},
 			&cli.StringFlag{Name: "budget", Validator: m.settings.setBudget, DefaultText: inherited, Usage: "token budget of each context, in `TOKENS`, usually with --policy budget"},
 			&cli.StringFlag{Name: "policy", Validator: m.settings.setPolicy, DefaultText: inherited, Usage: "`STRATEGY` of each context, such as budget, or a policy in JSON"},
@@ -102,6 +102,7 @@ func (m *importer) report(w io.Writer) {
 		{m.read.Subagents, "left out %d messages of subagents\n"},
 		{m.read.Tied, "kept the order of the file for %d messages with equal times; --column order=NAME gives another\n"},
 		{m.duplicates, "left out %d conversations that the file has twice\n"},
+		{int(m.undated.Load()), "the file does not say when %d conversations were last used; their updated_at is the time of the import\n"},
 		{int(m.renewed.Load()), "the ttl_seconds of %d contexts had run out since the export; they count from now\n"},
 	} {
 		if note.count > 0 {

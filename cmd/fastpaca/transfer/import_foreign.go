@@ -58,9 +58,12 @@ func (f *foreignFeed) Conversation(c *chatfile.Conversation) error {
 	m.seen[id], m.firstID = f.place+c.At.String(), cmp.Or(m.firstID, id)
 	entry := &contextEntry{ID: id, LastSeq: uint64(c.Len), Metadata: c.Metadata}
 	if c.CreatedMs > 0 {
-		entry.CreatedAt, entry.UpdatedAt = formatMs(c.CreatedMs), formatMs(c.UpdatedMs)
+		entry.CreatedAt = formatMs(c.CreatedMs)
 	}
-	if err := f.begin(&target{entry: entry, at: f.place + c.At.String(), foreign: true, owners: c.Owners}); err != nil {
+	if c.CreatedMs > 0 && c.UpdatedMs > 0 {
+		entry.UpdatedAt = formatMs(max(c.UpdatedMs, c.CreatedMs))
+	}
+	if err := f.begin(&target{entry: entry, at: f.place + c.At.String(), foreign: true, owners: c.Owners, undated: c.UpdatedMs == 0}); err != nil {
 		return err
 	}
 	isShown := m.dryRun && m.preview == nil

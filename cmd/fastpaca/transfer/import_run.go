@@ -53,6 +53,7 @@ type importer struct {
 	// stateless is set once the node has turned out not to take summaries, usage and dates.
 	stateless atomic.Bool
 	renewed   atomic.Uint64 // contexts whose TTL had run out, and starts again
+	undated   atomic.Uint64 // contexts whose last use is not in the file
 	policies  policyCounts
 
 	// Of the goroutine that reads the file:

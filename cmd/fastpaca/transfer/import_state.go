@@ -28,7 +28,14 @@ func awaitsUpgrade(err error) bool {
 // importState sends what the context has beside its log. A store that has more messages than the
 // file has moved on, and keeps its own.
 func (t *target) importState(ctx context.Context) error {
-	e := t.entry
+	e := *t.entry
+	isRepeat := t.there != nil && t.has() >= e.LastSeq
+	if isRepeat {
+		// The file's date would hide a later change, such as a new title, from a purge by age.
+		e.UpdatedAt, e.RenewedAt = "", ""
+	} else if t.undated {
+		t.m.undated.Add(1)
+	}
 	if t.m.stateless.Load() || t.has() > e.LastSeq || e.UpdatedAt == "" && e.Summary == nil && e.Usage == nil && e.PurgedIDs == nil {
 		return nil
 	}

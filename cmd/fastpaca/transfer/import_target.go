@@ -47,6 +47,7 @@ type target struct {
 	// times, and it has no settings for a context that exists.
 	foreign bool
 	owners  []string // the fields of its metadata that name the owner, if it is foreign
+	undated bool     // it is foreign, and the file does not say when it was last used
 	batches chan batch
 	whole   bool // all messages have come; set before batches is closed
 

@@ -29,7 +29,7 @@ func (d *draft) emit(h Handler) error {
 		first, last = cmp.Or(first, m.TimeMs), max(last, m.TimeMs)
 	}
 	d.CreatedMs = cmp.Or(d.CreatedMs, first)
-	d.UpdatedMs = max(d.UpdatedMs, last, d.CreatedMs)
+	d.UpdatedMs = max(d.UpdatedMs, last)
 	return deliver(h, &d.Conversation)
 }
 

@@ -270,6 +270,21 @@ func (g *group) unreadable() bool {
 		!slices.ContainsFunc(g.rows, func(r row) bool { return r.readable })
 }
 
+// lastUse returns when the conversation was last used, or 0 if the file does not say. recordedMs is
+// the time that its record has for that, or 0.
+func (g *group) lastUse(recordedMs int64) int64 {
+	newestMs := recordedMs
+	wentOn := false // a question follows the last message with a time
+	for _, r := range g.rows {
+		newestMs = max(newestMs, r.timeMs)
+		wentOn = r.timeMs == 0 && (wentOn || r.speaker == speakerUser)
+	}
+	if wentOn && recordedMs == 0 {
+		return 0
+	}
+	return newestMs
+}
+
 // deliver hands the rows of g to h as the messages of c.
 func (g *group) deliver(h Handler, c *Conversation, texts *spool) error {
 	c.Len = len(g.rows)
@@ -278,9 +293,8 @@ func (g *group) deliver(h Handler, c *Conversation, texts *spool) error {
 			c.Len++
 		}
 		c.CreatedMs = cmp.Or(c.CreatedMs, r.timeMs)
-		c.UpdatedMs = max(c.UpdatedMs, r.timeMs, c.CreatedMs)
 	}
-	c.UpdatedMs = max(c.UpdatedMs, c.CreatedMs)
+	c.UpdatedMs = g.lastUse(c.UpdatedMs)
 	c.Messages = func(yield func(Message, error) bool) {
 		for _, r := range g.rows {
 			text, err := texts.read(r.offset, int(r.size))
