@@ -73,6 +73,18 @@ func TestPurgeRejectsDoubtfulAges(t *testing.T) {
 	require.Empty(t, sent)
 }
 
+func TestPurgeSpellsMisreadAges(t *testing.T) {
+	for age, advice := range map[string]string{
+		"6m15d": "195d for 6 months and 15 days, or 15d6m", "6 m15 D": "195d", "6m2h15d": "195d", "1.5m1d": "46d",
+		"1.095d": "1095d for whole days, or 26.28h", "1.000 D": "1000d", "3.650d12h": "3650d",
+	} {
+		require.ErrorContains(t, setCutoff(new(time.Time))(age), advice)
+	}
+	for _, age := range []string{"15d6m", "1h30m", "1m30s", "5ms1d", "1.5d", "365.25d", "365.2425d", "1.095h"} {
+		require.NoError(t, setCutoff(new(time.Time))(age))
+	}
+}
+
 func TestLongDryRunByAgeCountsAll(t *testing.T) {
 	const preview, page = `{"count":1,"ids":["a"],"partial":true}`, `{"contexts":[{"id":"a"},{"id":"b"}]`
 	_, output, _ := purgeWith(7, []string{preview, page + `,"filter":{"updated_before":"2025-01-24T12:00:15.120Z"}}`}, "--older-than", "1d", "--dry-run")
