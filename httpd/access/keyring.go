@@ -81,7 +81,8 @@ func (k *Keyring) Load(text []byte) (n int, err error) {
 		return 0, errors.New("the file is empty; to have no keys, leave a comment line in it")
 	}
 	keys, prefixes := map[[32]byte]Principal{}, map[string]bool{}
-	for i, line := range strings.Split(string(text), "\n") {
+	lineEnds := strings.NewReplacer("\r\n", "\n", "\r", "\n")
+	for i, line := range strings.Split(lineEnds.Replace(string(text)), "\n") {
 		fields := strings.Fields(line)
 		if len(fields) == 0 || strings.HasPrefix(fields[0], "#") {
 			continue

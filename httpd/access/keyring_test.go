@@ -40,6 +40,19 @@ func TestKeysFile(t *testing.T) {
 	}
 }
 
+func TestKeysFileWithAnyLineEnds(t *testing.T) {
+	line, err := KeyLine("shop", "write", "", "secret")
+	require.NoError(t, err)
+	for _, end := range []string{"\n", "\r\n", "\r"} {
+		var k Keyring
+		n, err := k.Load([]byte("# keys" + end + line + end))
+		require.NoError(t, err)
+		require.Equal(t, 1, n, "%q", end)
+		_, err = k.Load([]byte("# keys" + end + end + "shop"))
+		require.ErrorContains(t, err, "line 3")
+	}
+}
+
 func FuzzKeysFile(f *testing.F) {
 	line, _ := KeyLine("a", "read", "p", "secret")
 	f.Add([]byte(line))
