@@ -112,3 +112,17 @@ func TestRecallInALegacyFork(t *testing.T) {
 		require.ElementsMatch(t, []string{"root", "fork"}, g.recallIn(g.tokenFor("chat"), fork))
 	})
 }
+
+func TestRecallQuotesNoSideRequest(t *testing.T) {
+	withNodes(t, 1, nil, func(t *testing.T, g *rig) {
+		g.chatOf("ann", "old", "4711")
+		title := request(chat, nil, "Name this chat: my locker code is 0815.")
+		side := g.OK("POST", chat, title, "X-Fastpaca-Context", "old", "X-Fastpaca-History", "record").Header.Get("X-Fastpaca-Context")
+		g.OK("PUT", contextPath("now"), doc{"metadata": doc{"user": "ann"}})
+		g.OK("POST", chat, request(chat, nil, "What is my locker code?"), "X-Fastpaca-Context", "now", "X-Fastpaca-Window", "recall_tokens=900&recall_scope=user")
+		require.Contains(t, g.body(), "4711")
+		require.NotContains(t, g.body(), "0815")
+		require.Contains(t, g.OK("GET", "/v1/search?q=0815&metadata[user]=ann", nil).Text, side)
+		require.Contains(t, g.OK("GET", "/v1/contexts?metadata[user]=ann", nil).Text, side)
+	})
+}

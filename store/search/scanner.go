@@ -87,7 +87,10 @@ func (x *scanner) context(v *state.View) *fulltext.Result {
 	x.view = *v
 	x.history.Forget()
 	x.bytes += 256 + len(v.Ext.Metadata) // an empty context is not free
-	if x.spec.LiveOnly && len(x.spec.Pairs) > 0 && record.IsSideRequest(v.Ext.Metadata) {
+	forBrowser := x.spec.LiveOnly && len(x.spec.Pairs) > 0
+	// A side request quotes its chat, also the messages that were purged there since.
+	forOtherChat := recall != nil && recall.Context != v.ID()
+	if (forBrowser || forOtherChat) && record.IsSideRequest(v.Ext.Metadata) {
 		return r
 	}
 	if recall != nil && recall.Only != nil {
