@@ -30,6 +30,7 @@ type liveLog struct {
 func (l *liveLog) Last() uint64                     { return uint64(len(l.messages)) }
 func (l *liveLog) Down(place uint64) uint64         { return place }
 func (l *liveLog) Shown(place uint64) turn.Print    { return l.prints.Of(l.messages[place-1]) }
+func (l *liveLog) Declined(uint64) turn.Print       { return turn.Print{} }
 func (l *liveLog) Former(uint64) (turn.Print, bool) { return turn.Print{}, false }
 func (l *liveLog) Resent(uint64) turn.Print         { return turn.Print{} }
 func (l *liveLog) CountPurged(_, _ uint64) int      { return 0 }

@@ -14,6 +14,8 @@ type Log interface {
 	// Former returns the message that was deleted or replaced at a place, or the zero Print. Of a
 	// purged message it returns the Print only if the leader still remembers that.
 	Former(place uint64) (print Print, purged bool)
+	// Declined returns the message that has left a place with a declined turn, or the zero Print.
+	Declined(place uint64) Print
 	// Resent returns the newest of the Result.Versions for a place, or the zero Print.
 	Resent(place uint64) Print
 	// CountPurged counts the purged messages in a range of places, which may be empty.

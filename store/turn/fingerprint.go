@@ -41,6 +41,7 @@ type Print struct {
 	sealed    bool // it has encrypted or signed reasoning, which a provider may reject later
 	erased    bool // it is the placeholder of a purged message
 	declined  bool // see MarkDeclined
+	filtered  bool // it ends a reply that the provider's filter has stopped
 	guessed   bool // it is a Version that may belong to another message, and counts only after a purge
 }
 
@@ -89,6 +90,7 @@ func (f *fingerprinter) of(json []byte) (print Print) {
 	print.hash = (hash+hashText(text))<<2 | 2
 	if print.reply {
 		print.hash |= 1
+		print.filtered = isFiltered(json)
 	}
 	return print
 }

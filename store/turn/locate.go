@@ -48,6 +48,7 @@ func (t *start) locate() error {
 	if !t.ReadOnly && out.Place != Side && !out.Busy {
 		t.replaceAttempt()
 		t.rememberInput()
+		t.findDeclinedCopies()
 	}
 	return nil
 }

@@ -52,11 +52,27 @@ func (l *storedLog) Former(place uint64) (print Print, purged bool) {
 		memory := &l.leader.memory
 		return cmp.Or(memory.Get(l.readKey(place)), memory.Get(expectedKey(l.op.ID, place)), l.Resent(place)), true
 	}
-	print = l.print(place)
-	if print.declined { // the client may send it again
+	if l.Declined(place) != (Print{}) { // the client may send it again
 		return Print{}, false
 	}
-	return print, false
+	return l.print(place), false
+}
+
+func (l *storedLog) Declined(place uint64) Print {
+	// A declined turn takes the filtered turn before it along, whose messages have no mark.
+	var previous Print
+	for next := place; next <= min(l.Last(), place+declinedReach) && l.op.View.Ext.Edits.Shown(next) == 0; next++ {
+		print := l.print(next)
+		if print.declined && (next == place || previous.filtered) {
+			return l.print(place)
+		}
+		followsAccepted := previous.reply && !previous.filtered && !print.reply
+		if print.declined || followsAccepted {
+			break
+		}
+		previous = print
+	}
+	return Print{}
 }
 
 func (l *storedLog) Resent(place uint64) Print {

@@ -52,6 +52,8 @@ type Result struct {
 	Cut uint64
 	// Quotes says that the request has a reply before its last input.
 	Quotes bool
+	// NewVisit says that it has only a greeting there, which does not count for Quotes.
+	NewVisit bool
 	// Unseen says that it continues the history, but with a reply that is not stored.
 	Unseen bool
 	// Foreign says that it shares nothing with a history that has replies.
@@ -94,6 +96,9 @@ type matcher struct {
 	compacted    bool            // see keptQuestions
 	purgedHashes map[uint64]bool // see rememberedAnywhere
 
+	opening  map[uint64]uint64 // see storedOpening
+	declined map[uint64]bool   // see isDeclinedCopy
+
 	unplaced        []entry // messages of the resent history that stand for no stored one
 	placedForgotten int     // forgotten purged messages that have a copy in their place
 }
@@ -106,7 +111,8 @@ func Match(sent []Print, log Log, o Options) Result {
 		m.prefill++
 	}
 	m.quoted = m.sent.firstReply(m.prefill)
-	m.Quotes = m.sent.has(m.quoted)
+	m.NewVisit = m.sent.has(m.quoted) && m.beginsVisit()
+	m.Quotes = m.sent.has(m.quoted) && !m.NewVisit
 
 	at, found := m.findPoint()
 	if !found {
@@ -189,16 +195,25 @@ func (m *matcher) findPoint() (at point, found bool) {
 	if m.countPurged(0) > 0 {
 		return end, true
 	}
+	allNew := point{m.sent.count(), 0}
+	if m.quotesOnlyDeclined() {
+		return allNew, true
+	}
 	// All replies may be equal, such as "OK", while the client changes each question.
 	at = point{m.quoted, m.stored.firstReply(0)}
 	if m.equal(at) {
 		return m.extend(at), true
 	}
+	greets := m.isGreeting(m.endOfOpening())
 	at, found = m.sharedOpening()
-	if found {
+	if found && !greets {
 		return at, true
 	}
-	return m.sharedQuestion()
+	at, found = m.sharedQuestion()
+	if !found && greets { // a visit whose first turn has failed
+		return allNew, true
+	}
+	return at, found
 }
 
 // sharedQuestion finds the point for a request whose newest reply was purged from the middle of the
@@ -324,7 +339,11 @@ func (m *matcher) sharedReply() (at point, found bool) {
 	if continuesNewest {
 		return at, true
 	}
+	endOfOpening := m.endOfOpening()
 	for i := m.quoted; m.sent.has(i) && m.work < maxWork; i = m.sent.firstReply(i + 1) {
+		if i == endOfOpening && m.isGreeting(i) {
+			return m.sharedVisit(i)
+		}
 		hash := m.sent.list[i].hash
 		best := 0
 		for _, j := range m.stored.with(hash) {
@@ -339,7 +358,8 @@ func (m *matcher) sharedReply() (at point, found bool) {
 		// An older reply at the start of a request is a greeting, unless the history starts so too.
 		greets := !m.sent.has(i+1) && at.j > 0 && m.stored.has(at.j+1)
 		uniqueReply := best == 1 && len(m.sent.with(hash)) == 1 && !greets
-		if best > 1 || uniqueReply {
+		// A client puts the same words after each declined question.
+		if best > 1 || uniqueReply && !m.isDeclinedCopy(i+1) {
 			return at, true
 		}
 	}
@@ -431,7 +451,7 @@ func (m *matcher) keptQuestions() (at point, found bool) {
 	m.adoptVersions(0)
 	for i := 1; m.sent.has(i) && needed > 0; i++ {
 		places := m.stored.with(m.sent.list[i].hash)
-		if len(places) == 0 || !m.stored.get(places[0]-1).reply || m.sent.list[i].step {
+		if len(places) == 0 || !m.stored.get(places[0]-1).reply || !m.sent.list[i].asks() {
 			continue
 		}
 		if !found {

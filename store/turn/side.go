@@ -127,7 +127,7 @@ func (t *start) displacesGuardrail(match *Result) bool {
 // contestsOpening reports whether a request without a history has other instructions than the
 // newest turn of a context that is short enough to have no other exchange.
 func (t *start) contestsOpening(match *Result) bool {
-	if t.Mode != Auto || match.Quotes || match.First > 0 || t.Prompt <= NoPrompt || t.out.LastSeq > maxSoughtTurn {
+	if t.Mode != Auto || match.Quotes || match.NewVisit || match.First > 0 || t.Prompt <= NoPrompt || t.out.LastSeq > maxSoughtTurn {
 		return false
 	}
 	newest := t.promptBefore(t.out.LastSeq + 1)

@@ -251,6 +251,9 @@ type Window struct {
 	Purged []int
 	// Merged is the result of FindMerged.
 	Merged map[int]int `json:",omitempty"`
+	// DeclinedCopies are the new messages that repeat declined ones, and the client's replies to those.
+	// They count from the end of the unpurged input, whose last message is 1. An earlier release sends none.
+	DeclinedCopies []int `json:",omitempty"`
 
 	Reads Reading `json:"-"`
 	// UsedTokens are those of the window, as its context calibrates them.

@@ -41,10 +41,10 @@ func parse(words string) (list [][]byte) {
 }
 
 // testLog is a Log made of words. "-a" is a deleted message, "a>b" a replaced one, "x" a purged
-// one, and "x:a" a purged one that the leader remembers.
+// one, "x:a" a purged one that the leader remembers, and "!a" a declined one.
 type testLog []struct {
-	shown, former, resent Print
-	live, purged          bool
+	shown, former, resent, declined Print
+	live, purged                    bool
 }
 
 var testPrints Prints
@@ -66,6 +66,8 @@ func newLog(words string) (log testLog) {
 			place.purged, place.former = true, printOf(word[2:])
 		case word[0] == '-':
 			place.former = printOf(word[1:])
+		case word[0] == '!':
+			place.declined = printOf(word[1:])
 		case replaced:
 			place.live, place.former, place.shown = true, printOf(former), printOf(shown)
 		default:
@@ -79,6 +81,8 @@ func (l testLog) Last() uint64             { return uint64(len(l)) }
 func (l testLog) Shown(place uint64) Print { return l[place-1].shown }
 
 func (l testLog) Former(place uint64) (Print, bool) { return l[place-1].former, l[place-1].purged }
+
+func (l testLog) Declined(place uint64) Print { return l[place-1].declined }
 
 func (l testLog) Resent(place uint64) Print { return l[place-1].resent }
 
@@ -114,6 +118,22 @@ func TestMatch(t *testing.T) {
 		{name: "begins with the last reply", stored: "a A b B", sent: "B c", fresh: "c"},
 		{name: "begins with an older reply", stored: "a A b B", sent: "A c", fresh: "A c", differs: true},
 		{name: "greeting", stored: "G a A", sent: "G a A b", fresh: "b"},
+		{name: "edit after a greeting", stored: "G a tool A", sent: "G b", fresh: "b", cut: 2},
+		{name: "regenerate after a greeting", stored: "G a A", sent: "G a", cut: 3},
+		{name: "second visit", stored: "sys G a A b B", sent: "G c", fresh: "G c"},
+		{name: "with the same question", stored: "G a A b B", sent: "G a", fresh: "G a"},
+		{name: "with a long greeting", stored: "G H I a A b B", sent: "G H I c", fresh: "G H I c"},
+		{name: "with a lookup before it", stored: "tool G a A b B", sent: "G c", fresh: "G c"},
+		{name: "with a stored greeting", stored: "G a A b B G", sent: "G c", fresh: "c"},
+		{name: "after a purge", stored: "G x:a A b B", sent: "G c", fresh: "G c"},
+		{name: "and its retry", stored: "G a A b B G c C", sent: "G c", cut: 8, Options: Options{Retry: true}},
+		{name: "and its next turn", stored: "G a A b B G c C", sent: "G c C d", fresh: "d"},
+		{name: "and an interrupted reply", stored: "G a A b B G a Half", sent: "G a Ha d", fresh: "Ha d", cut: 8},
+		{name: "and a failed first turn", stored: "G a A b B", sent: "G c Sorry d", fresh: "G c Sorry d"},
+		{name: "third visit", stored: "G H a A b B G H c C d D", sent: "G H e", fresh: "G H e"},
+		{name: "recorded edit after a greeting", stored: "G a A b B", sent: "G c", fresh: "c", cut: 2, Options: Options{Record: true}},
+		{name: "only declined turns resent", stored: "a A !b !c", sent: "c Sorry d", fresh: "c Sorry d"},
+		{name: "placeholder of an earlier refusal", stored: "a Sorry b B !c", sent: "b B c Sorry d", fresh: "c Sorry d"},
 		{name: "periodic", stored: "a A a A", sent: "a A a A a", fresh: "a"},
 		{name: "first reply regenerated", stored: "a tool Old a Older a A", sent: "a A b", fresh: "b", differs: true},
 		{name: "later question repeated", stored: "z Z a Old a A", sent: "a A b", fresh: "b"},

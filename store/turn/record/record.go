@@ -56,6 +56,9 @@ type Record struct {
 	// FilesLeftOut counts the files of Sent in whose place the model got a note, after the
 	// provider had rejected the request with them.
 	FilesLeftOut int `json:"files_left_out,omitempty"`
+	// PartsLeftOut counts the parts, items and fields of the replies in Sent that the model did not
+	// get for the same reason, such as reasoning or a page that the provider has fetched.
+	PartsLeftOut int `json:"parts_left_out,omitempty"`
 	// NotStored counts the messages that the model got from the client's own history and that
 	// the context does not have, such as the client's summary.
 	NotStored uint64 `json:"not_stored,omitempty"`

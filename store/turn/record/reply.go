@@ -12,6 +12,8 @@ const (
 	maxName = 128
 	// Stopped is the finish reason of a reply that the client has stopped.
 	Stopped = "stopped"
+	// ContentFilter is that of a reply that a filter has stopped or masked.
+	ContentFilter = "content_filter"
 )
 
 // Reply is what a provider reports about a reply.
@@ -60,6 +62,10 @@ func (r *Reply) Read(data jsonscan.Node) {
 func (r *Reply) Declined() bool {
 	return r.Finish == "refusal" || strings.HasPrefix(r.Finish, "content_filter")
 }
+
+// Filtered reports whether a filter has stopped or masked the reply. Some servers add the category
+// to the finish reason.
+func (r *Reply) Filtered() bool { return strings.HasPrefix(r.Finish, ContentFilter) }
 
 // SetModel names the model. Call it with that of the request, for providers that name none.
 func (r *Reply) SetModel(model string) { r.Model = clip(model) }

@@ -1,0 +1,79 @@
+package turn
+
+import "slices"
+
+// A voice agent or a widget opens each visit with the same greeting, and resends only that visit. So
+// in the mode Auto, the replies that open the stored chat prove no shared history:
+//
+//	stored                  sent         new    cut
+//	G q1 a1                 G q          q      q1 a1   an edit, or a visit that costs one exchange
+//	G q1 a1 q2 a2           G q          G q            a new visit
+//	G q1 a1 q2 a2 G q a     G q a q3     q3             its next turn
+//
+// Each visit stores its greeting, so its later requests are the end of the stored history.
+
+// isGreeting reports whether the sent entries from i on all open the stored chat, and that has more
+// than one exchange after them.
+func (m *matcher) isGreeting(i int) bool {
+	if m.Record || !m.sent.get(i).reply || m.sent.has(m.sent.firstQuestion(i)) {
+		return false
+	}
+	opening := m.storedOpening()
+	if slices.ContainsFunc(m.sent.list[i:m.sent.count()], func(e entry) bool { return opening[e.hash] == 0 }) {
+		return false
+	}
+	place := opening[m.sent.list[i].hash]
+	later := 0
+	for m.stored.get(later).at > place {
+		later++
+	}
+	return m.countQuestions(later) > 1
+}
+
+// storedOpening returns the places of the live messages before the first question, by hash.
+func (m *matcher) storedOpening() map[uint64]uint64 {
+	if m.opening != nil {
+		return m.opening
+	}
+	m.opening = map[uint64]uint64{}
+	for place := uint64(1); place <= min(m.log.Last(), MaxCompared); place++ {
+		if m.log.Down(place) != place {
+			continue
+		}
+		shown := m.log.Shown(place)
+		if shown.asks() {
+			break
+		}
+		m.opening[shown.hash] = place
+	}
+	return m.opening
+}
+
+// beginsVisit reports whether a request has only a greeting before its question.
+func (m *matcher) beginsVisit() bool {
+	continuesNewest := m.equal(point{m.quoted, 0})
+	return !continuesNewest && m.sent.get(m.quoted-1).asks() && m.isGreeting(m.quoted)
+}
+
+// sharedVisit finds the point for a request that shares no reply but its greeting, which ends with
+// sent entry i. It belongs to the newest visit if it has the first question of that, as when the
+// user has interrupted the first reply. Otherwise all of it is new.
+func (m *matcher) sharedVisit(i int) (at point, found bool) {
+	copies := m.stored.with(m.sent.list[i].hash)
+	if len(copies) == 0 { // the greeting is older than MaxCompared
+		return point{}, false
+	}
+	at = point{i, copies[0]}
+	purged := m.remembered(m.placesAfter(at.j))
+	mayBePurged := purged[0] || purged[m.sent.get(i-1).hash]
+	return at, at.j == 0 || m.equal(point{i - 1, at.j - 1}) || mayBePurged
+}
+
+// endOfOpening returns the index of the last sent entry before the request's first question.
+func (m *matcher) endOfOpening() int {
+	i := m.sent.count()
+	for i > 0 && !m.sent.list[i-1].asks() {
+		i--
+	}
+	return i
+}
