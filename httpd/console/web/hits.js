@@ -5,6 +5,8 @@ import { ago, el, foreign, put, some } from './dom.js';
 import { highlight } from './highlight.js';
 
 const perConversation = 3; // hits, so that one long conversation does not hide the others
+const listedMax = 20; // hits below the list of conversations
+const requestedMax = 100; // the most hits that the server returns
 const bound = /"[^"]*"|(?<!\S)(after|before):(\d\S*)/g;
 
 /**
@@ -21,6 +23,29 @@ function parametersOf(text) {
   // The last word may not be complete yet.
   if (/[\p{L}\p{N}]/u.test(words)) query.set('q', words.replace(/[\p{L}\p{N}\p{M}]$/u, '$&*'));
   return query;
+}
+
+/**
+ * The hits that are shown below the list of conversations.
+ * @param {any[]} found
+ */
+function listed(found) {
+  const rank = (/** @type {any} */ hit) => found.filter(other => other.context_id === hit.context_id).indexOf(hit);
+  return found.filter(hit => rank(hit) < perConversation).slice(0, listedMax);
+}
+
+/**
+ * The link to all hits of a conversation. It follows the last one that is shown, if there are more.
+ * @param {any} hit
+ * @param {any[]} shown
+ * @param {any[]} found
+ * @param {string} words
+ */
+function linkToRest(hit, shown, found, words) {
+  const last = (/** @type {any[]} */ hits) => hits.filter(other => other.context_id === hit.context_id).at(-1);
+  if (hit !== last(shown) || hit === last(found)) return undefined;
+  const href = `#/c/${encodeURIComponent(hit.context_id)}?q=${encodeURIComponent(words)}`;
+  return el('a', { class: 'rest', href }, 'More matches in this conversation');
 }
 
 export class Hits extends HTMLElement {
@@ -48,12 +73,15 @@ export class Hits extends HTMLElement {
     }
     if (!this.go) query.set('status', 'active');
     // An older node behind the same address rejects this, instead of overlooking a star.
-    query.set('per_context', String(this.go ? 100 : perConversation));
+    query.set('per_context', String(this.go ? requestedMax : perConversation + 1));
+    query.set('limit', String(requestedMax));
     if (cursor) query.set('cursor', cursor);
     try {
-      const { hits, next_cursor: next } = await get('/v1/search?' + query, signal);
-      put(this, (hits.length > 0 || next || this.go) && el('h2', {}, some(hits.length, 'matching message')),
-        el('ul', { class: 'hits' }, hits.map((/** @type {any} */ hit) => el('li', {}, this.link(hit, query.get('q') ?? '')))),
+      const { hits: found, next_cursor: next } = await get('/v1/search?' + query, signal);
+      const hits = this.go ? found : listed(found);
+      const isPart = hits.length < found.length || found.length === requestedMax;
+      put(this, (hits.length > 0 || next || this.go) && el('h2', {}, isPart && 'The best ', some(hits.length, 'matching message')),
+        el('ul', { class: 'hits' }, hits.map((/** @type {any} */ hit) => el('li', {}, this.link(hit, query.get('q') ?? ''), linkToRest(hit, hits, found, words)))),
         next && el('p', { class: 'dim' }, `Only the newest ${this.go ? 'messages' : 'conversations'} were searched. `,
           el('button', { onclick: () => this.search(words, list, next) }, 'Search older ones')));
       return hits.length;

@@ -6,9 +6,11 @@ import { actions, titleOf } from './manage.js';
 import { ago, compact, el, foreign, put, some } from './dom.js';
 import { Hits } from './hits.js';
 import { gone, size } from './seqs.js';
+import { chatOf, foldSides, groupSides } from './sides.js';
 import { getMessages, preview } from './text.js';
 
 const pageLength = 50;
+const loadedMax = 1000; // contexts for one page, with the side requests
 const typingPause = 200; // before a search begins, in milliseconds
 
 /**
@@ -41,6 +43,10 @@ export class List extends HTMLElement {
     this.previews = Promise.resolve();
     /** @type {string | null} */
     this.cursor = null;
+    /** @type {any[]} The contexts of all pages that are shown. */
+    this.contexts = [];
+    /** @type {WeakMap<any, HTMLElement>} */
+    this.rows = new WeakMap();
   }
 
   connectedCallback() {
@@ -117,18 +123,19 @@ export class List extends HTMLElement {
         if (turn !== this.turn) return;
         found.push(...page.contexts);
         cursor = page.next_cursor;
-      } while (cursor && found.length < pageLength);
+      } while (cursor && found.length < loadedMax && found.filter(context => !chatOf(context)).length < pageLength);
     } catch (error) {
       if (turn === this.turn && !(error instanceof ApiError && error.status === 401)) put(this.status, el('span', { class: 'error' }, /** @type {Error} */ (error).message));
       return;
     }
     this.cursor = cursor;
     this.more.hidden = !cursor;
-    const rows = found.map(context => this.item(context));
-    if (anew) put(this.items, rows);
-    else this.items.append(...rows);
+    this.contexts = anew ? found : [...this.contexts, ...found];
+    const rows = [...groupSides(this.contexts)].map(([context, sides]) => this.row(context, sides));
+    const firstNew = rows.find(row => !row.isConnected);
+    put(this.items, rows);
     const all = this.items.children.length;
-    if (!anew) rows[0]?.querySelector('a')?.focus();
+    if (!anew) firstNew?.querySelector('a')?.focus();
     const matching = !all && await hits;
     if (turn !== this.turn) return;
     put(this.status, all ? `${some(all, 'conversation')}${cursor ? ', the most recently updated' : ''}` : matching ? ''
@@ -136,8 +143,23 @@ export class List extends HTMLElement {
         : ['No conversations yet. ', el('code', {}, 'curl -X PUT ' + new URL('v1/contexts/chat-1', document.baseURI.replace(/#.*/, '')).href), ' creates one.']);
   }
 
+  /**
+   * The row of a conversation. A further page may bring more of its side requests.
+   * @param {any} context
+   * @param {any[]} sides
+   * @returns {HTMLElement}
+   */
+  row(context, sides) {
+    const row = this.rows.get(context) ?? this.item(context);
+    this.rows.set(context, row);
+    row.querySelector('.sides')?.remove();
+    if (sides.length) row.append(foldSides(sides, id => this.firstWords(id)));
+    return row;
+  }
+
   /** @param {any} context */
   item(context) {
+    const chat = chatOf(context);
     const title = titleOf(context);
     const metadata = Object.entries(context.metadata).filter(([name, value]) => name !== 'title' && ['string', 'number', 'boolean'].includes(typeof value));
     const full = Math.min(1, context.used_tokens / context.token_budget);
@@ -145,6 +167,7 @@ export class List extends HTMLElement {
       el('div', { class: 'what' }, el('a', { class: 'name', href: '#/c/' + encodeURIComponent(context.id) }, foreign(title)),
         title !== context.id && el('code', {}, foreign(context.id)),
         context.status !== 'active' && el('span', { class: 'chip edited' }, 'deleted'),
+        chat && el('a', { class: 'chip', href: '#/c/' + encodeURIComponent(chat) }, 'side request of ', foreign(chat)),
         metadata.slice(0, 4).map(([name, value]) => el('button', { class: 'tag', title: 'Search for this', onclick: () => this.filter(name, String(value)) }, foreign(`${name}=${String(value).slice(0, 40)}`))),
         title === context.id && context.last_seq > 0 && this.firstWords(context.id)),
       this.length(context),

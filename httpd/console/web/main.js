@@ -14,7 +14,7 @@ const clusterLink = /** @type {HTMLElement} */ (document.querySelector('nav a[hr
 /** @type {string | undefined} The key that `may` describes. */
 let checkedKey;
 
-/** Shows the view of the address: #/, #/c/ID?seq=N&reply=N, #/c/ID?view=window or #/cluster. */
+/** Shows the view of the address: #/, #/c/ID?seq=N&reply=N&q=WORDS, #/c/ID?view=window or #/cluster. */
 async function route() {
   signOut.hidden = !key.get();
   if (checkedKey !== key.get() && !await checkKey()) return;
@@ -31,7 +31,7 @@ async function route() {
   const number = (/** @type {string} */ name) => (/^[1-9]\d{0,14}$/.test(parameters.get(name) ?? '') ? Number(parameters.get(name)) : undefined);
   if (!id) put(view, cluster ? new Cluster() : new List(parameters.get('q') ?? ''));
   else if (parameters.get('view') === 'window' && may.inspect) put(view, new Conversation(decode(id)));
-  else put(view, new Transcript(decode(id), number('seq'), number('reply')));
+  else put(view, new Transcript(decode(id), number('seq'), number('reply'), parameters.get('q') ?? ''));
 }
 
 /** Finds out what the key may do, and returns whether that has worked. */

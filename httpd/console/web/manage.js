@@ -3,7 +3,7 @@
 import { may } from './access.js';
 import { call, contextPath, get } from './api.js';
 import { openDialog } from './details.js';
-import { count, el, foreign, isNarrow, notice } from './dom.js';
+import { count, el, foreign, notice } from './dom.js';
 import { eraseUser, owners } from './erase.js';
 import { exportConversation } from './export.js';
 
@@ -42,8 +42,12 @@ export const actions = (context, done) => (may.write ? [
  */
 export function controls(context, done) {
   const buttons = actions(context, done);
+  const inMenu = actions(context, done);
+  // The style sheet shows one of the two, so they follow the window's width.
+  for (const button of buttons) button.classList.add('wide');
+  for (const button of inMenu) button.classList.add('narrow');
   const items = [
-    ...(isNarrow() ? buttons.splice(0) : []),
+    ...inMenu,
     may.write && context().status === 'active' && el('button', { onclick: () => changeBudget(context(), done) }, 'Change the budget…'),
     may.inspect && el('button', { onclick: () => exportConversation(context().id) }, 'Export'),
     may.purge && owners(context()).length > 0 && el('button', { class: 'danger', onclick: () => eraseUser(context()) }, 'Erase the user…'),

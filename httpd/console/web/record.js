@@ -59,6 +59,8 @@ export class Turn {
     this.budget = whole(record.budget);
     this.summary = whole(record.summary);
     this.cut = record.cut === true;
+    this.filesLeftOut = whole(record.files_left_out);
+    this.partsLeftOut = whole(record.parts_left_out);
     this.notStored = whole(record.not_stored);
     this.notCopied = whole(record.not_copied);
     this.sent = seqs(record.sent);

@@ -43,13 +43,15 @@ export class Transcript extends HTMLElement {
    * @param {string} id
    * @param {number | undefined} seq The message to open at; undefined: the newest.
    * @param {number | undefined} reply The reply to select.
+   * @param {string} words The search to open with, or ''.
    */
-  constructor(id, seq, reply) {
+  constructor(id, seq, reply, words) {
     super();
     this.path = contextPath(id);
     this.id_ = id;
     this.target = seq ?? reply;
     this.firstReply = reply;
+    this.firstWords = words;
     /** @type {Turn | undefined} */
     this.selected = undefined;
     /** @type {any} */
@@ -120,7 +122,8 @@ export class Transcript extends HTMLElement {
       clearTimeout(typing);
       typing = setTimeout(() => this.hits.search(field.value, new URLSearchParams({ context: this.id_ })), typingPause);
     };
-    const field = el('input', { type: 'search', placeholder: 'Search', 'aria-label': 'Search this conversation', oninput: search });
+    const field = el('input', { type: 'search', value: this.firstWords, placeholder: 'Search', 'aria-label': 'Search this conversation', oninput: search });
+    this.hits.search(this.firstWords, new URLSearchParams({ context: this.id_ }));
     return el('form', { role: 'search', class: 'jump', onsubmit: search }, field);
   }
 
@@ -141,18 +144,19 @@ export class Transcript extends HTMLElement {
     return this.read(`from_seq=${this.placeOf(earlier.messages[0]?.seq ?? seq)}`, pageLength);
   }
 
-  /** Scrolls to the target. If that was removed, the next message stands in for it. */
+  /** Scrolls to the target, and returns its element. If it was removed, the next message stands in for it. */
   reveal() {
     const { target } = this;
     const next = target && [...this.nodes].find(([seq]) => this.placeOf(seq) >= this.placeOf(target));
     if (!next) {
       this.scroller.scrollTop = this.scroller.scrollHeight;
-      return;
+      return [...this.nodes.values()].at(-1);
     }
     const [seq, node] = next;
     if (seq !== target && target > 1) notice(`Message ${count(target)} is not in the transcript. This is the one in its place, or the next.`);
     for (const step of seq === target ? node.querySelectorAll('details') : []) step.open = true;
     node.scrollIntoView({ block: node.offsetHeight > this.scroller.clientHeight ? 'start' : 'center' });
+    return node;
   }
 
   /** @param {number} seq Beyond the last one, it stands for the end. */
@@ -162,8 +166,8 @@ export class Transcript extends HTMLElement {
     try {
       if (!this.nodes.has(seq)) await this.readAround(this.target);
       await this.show();
-      this.reveal();
-      this.scroller.focus({ preventScroll: true });
+      const node = this.reveal() ?? this.scroller;
+      node.focus({ preventScroll: true }); // Tab goes on from there
     } catch (error) {
       notice(/** @type {Error} */ (error).message);
     }
@@ -297,15 +301,19 @@ export class Transcript extends HTMLElement {
       if (message.role === 'langgraph') continue;
       const node = before.get(seq) ?? bubble(message, () => this.openMessage(seq, this.fateOf(message)));
       if (this.placeOf(seq) > covered) list.push(...summary.splice(0));
+      node.tabIndex = -1;
       list.push(node);
       this.nodes.set(seq, node);
     }
     if (!page.next_seq) list.push(...summary);
+    const focused = /** @type {HTMLElement | null} */ (this.messages.querySelector(':focus'));
     put(this.messages, list.length ? list : el('p', { class: 'empty dim' }, 'No messages.'));
     this.earlier.hidden = !page.prev_seq;
     this.later.hidden = !page.next_seq;
     this.writing.hidden = Boolean(page.next_seq);
     this.mark();
+    // An element loses the focus when it is put back into the page.
+    if (focused) (focused.isConnected ? focused : this.scroller).focus({ preventScroll: true });
     await renderMarkdown(this.messages);
   }
 
