@@ -43,6 +43,9 @@ type WindowOptions struct {
 	// ShortenResults shortens the results of the newest tool step, for this read, if that step
 	// alone exceeds the budget.
 	ShortenResults bool
+	// OpenCalls "keep" keeps the tool calls that never got a result, so that the model does not
+	// repeat them. A Format adds a result that says so; otherwise add those of Window.OpenCalls.
+	OpenCalls string
 }
 
 // Window has the messages to send to a model.
@@ -60,14 +63,22 @@ type Window struct {
 	// place for a cache breakpoint.
 	StableMessages int64       `json:"stable_messages"`
 	Segments       []Segment   `json:"segments"`
-	Truncated      int64       `json:"truncated"`        // number of messages left out
-	OverBudget     bool        `json:"over_budget"`      // the newest exchange alone is above the budget
-	LeftOut        []LeftOut   `json:"left_out"`         // with WindowOptions.Explain
-	Shortened      []Shortened `json:"shortened"`        // likewise
-	Omitted        []Omitted   `json:"omitted"`          // likewise, with a Format
-	Seqs           []int64     `json:"seqs"`             // likewise; as in Page
-	Recalled       []Recalled  `json:"recalled"`         // with WindowOptions.RecallTokens
-	Record         *Record     `json:"record,omitempty"` // with WindowOptions.Record; nil from an older server
+	Truncated      int64       `json:"truncated"`            // number of messages left out
+	OverBudget     bool        `json:"over_budget"`          // the newest exchange alone is above the budget
+	LeftOut        []LeftOut   `json:"left_out"`             // with WindowOptions.Explain
+	Shortened      []Shortened `json:"shortened"`            // likewise
+	Omitted        []Omitted   `json:"omitted"`              // likewise, with a Format
+	Seqs           []int64     `json:"seqs"`                 // likewise; as in Page
+	Recalled       []Recalled  `json:"recalled"`             // with WindowOptions.RecallTokens
+	OpenCalls      []OpenCall  `json:"open_calls,omitempty"` // with WindowOptions.OpenCalls
+	Record         *Record     `json:"record,omitempty"`     // with WindowOptions.Record; nil from an older server
+}
+
+// OpenCall is a tool call that is in the window although it never got a result.
+type OpenCall struct {
+	Seq    int64  `json:"seq"`
+	ID     string `json:"id"`     // empty if the call has none
+	Result string `json:"result"` // the text that stands for its result
 }
 
 // Recalled is an earlier message that the window quotes.
@@ -145,6 +156,7 @@ func (opts *WindowOptions) query() url.Values {
 	query := url.Values{}
 	for name, value := range map[string]string{
 		"format": opts.Format, "thinking": opts.Thinking, "recall_query": opts.RecallQuery, "recall_scope": opts.RecallScope,
+		"open_calls": opts.OpenCalls,
 	} {
 		if value != "" {
 			query.Set(name, value)

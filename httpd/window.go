@@ -15,7 +15,7 @@ import (
 // windowParameters are the query parameters that describe a window, in a read and in an append.
 var windowParameters = []string{
 	"budget_tokens", "scope", "format", "cache", "thinking", "explain", "since",
-	"recall_tokens", "recall_query", "recall_scope", "blocks", "record", "steps", "shorten_results",
+	"recall_tokens", "recall_query", "recall_scope", "blocks", "record", "steps", "shorten_results", "open_calls",
 }
 
 // windowQuery is the window that a request describes.
@@ -48,6 +48,11 @@ func (p *params) window() (q windowQuery) {
 	q.request.Record = q.record
 	q.steps = p.flag("steps")
 	q.shortens = p.flag("shorten_results")
+	openCalls, n := p.value("open_calls")
+	q.request.KeepOpenCalls = string(openCalls) == "keep"
+	if n > 1 || len(openCalls) > 0 && !q.request.KeepOpenCalls {
+		p.reject(`parameter "open_calls" must be keep, given once; by default, a call that never got a result is left out`)
+	}
 	return q
 }
 

@@ -33,6 +33,8 @@ type Request struct {
 	Count selector.Counter
 	// Room is asked for the size of the messages before any is loaded from disk. It may be nil.
 	Room interface{ Reserve(bytes int) error }
+	// KeepOpenCalls keeps the calls that never got a result. A format adds a result that says so.
+	KeepOpenCalls bool
 	// Record says that the window will be described for the record of a turn.
 	Record bool
 }
@@ -111,6 +113,7 @@ func (w *Window) choose(v *state.View, history state.History, r *Request) error 
 	w.selected.rendered = r.Render.Format != ""
 	w.selected.keepsTools = !r.Claim && message.CarriesToolChanges(r.Render.Format)
 	w.selected.unstored = r.Turn.Unstored
+	w.selected.keepOpenCalls = r.KeepOpenCalls
 	m := borrowMemo(v, w.selected.keepsTools)
 	if m == nil {
 		return w.selectFor(r)

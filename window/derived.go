@@ -18,6 +18,7 @@ type derived struct {
 	ignoreThinking bool
 	rendered       bool           // see selector.Options
 	unstored       bool           // see selector.Options
+	keepOpenCalls  bool           // see selector.Options
 	keepsTools     bool           // the format has messages that change the tools
 	memo           *selector.Memo // only during Build; may be nil
 

@@ -2,8 +2,10 @@ package window
 
 import (
 	"hash/maphash"
+	"strconv"
 	"sync"
 
+	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/message"
 )
 
@@ -29,19 +31,20 @@ func (w *Window) Quote(q Quotation) {
 
 // Each calls f with the JSON of every message, in order. The bytes are valid until w is used again.
 func (w *Window) Each(f func(json []byte)) {
-	w.each(func(json []byte, _ uint64) { f(json) })
+	w.each(func(json []byte, _ uint64) { f(json) }, nil)
 }
 
 // Size returns the bytes of the messages as they are stored, with a comma each.
 func (w *Window) Size() (size int) {
-	w.each(func(json []byte, _ uint64) { size += len(json) + 1 })
+	w.each(func(json []byte, _ uint64) { size += len(json) + 1 }, nil)
 	return size
 }
 
-// each is Each with the seqs of derived.each.
-func (w *Window) each(f func(json []byte, seq uint64)) {
+// each is Each with the seqs of derived.each. standIns, unless it is nil, gets those that follow a message.
+func (w *Window) each(f func(json []byte, seq uint64), standIns func([]message.StandIn)) {
 	q := &w.quotation
-	if len(w.turn.Instructions)+len(w.replaced) == 0 && q.Message == nil {
+	hasStandIns := standIns != nil && w.selected.s.HasStandIns()
+	if len(w.turn.Instructions)+len(w.replaced) == 0 && q.Message == nil && !hasStandIns {
 		w.selected.each(f)
 		return
 	}
@@ -57,6 +60,9 @@ func (w *Window) each(f func(json []byte, seq uint64)) {
 			replaced = replaced[1:]
 		} else {
 			f(json, seq)
+		}
+		if hasStandIns {
+			standIns(w.selected.s.StandInsAfter(index))
 		}
 		index++
 	})
@@ -146,7 +152,7 @@ func (w *Window) appendRendered(dst []byte) []byte {
 func (w *Window) addTo(r *message.Renderer) {
 	log, stored := maphash.Comparable(logSeed, logStateOf(w.view)), w.view.StoredLast()
 	seams := seamFinder{turn: &w.turn, replaced: len(w.replaced)}
-	w.each(func(json []byte, seq uint64) {
+	add := func(json []byte, seq uint64) {
 		if seq == 0 || seq > stored {
 			r.Add(json)
 		} else {
@@ -155,7 +161,8 @@ func (w *Window) addTo(r *message.Renderer) {
 		if w.render.Gateway && seams.isSeam(json) {
 			r.MarkSeam()
 		}
-	})
+	}
+	w.each(add, func(list []message.StandIn) { r.AddStandIns(w.render.Format, list) })
 }
 
 var logSeed = maphash.MakeSeed()
@@ -163,7 +170,24 @@ var logSeed = maphash.MakeSeed()
 // AppendFacts appends the fields of a response that follow the messages, each with a comma before
 // it. Call it after AppendMessages, since a format changes the number of stable messages.
 func (w *Window) AppendFacts(dst []byte) []byte {
-	return w.selected.AppendFields(dst, w.selected.s.Segments())
+	dst = w.selected.AppendFields(dst, w.selected.s.Segments())
+	return w.appendOpenCalls(dst)
+}
+
+// appendOpenCalls appends the field open_calls after a comma, unless there are none.
+func (w *Window) appendOpenCalls(dst []byte) []byte {
+	before, end := `,"open_calls":[`, ""
+	w.selected.s.OpenCalls(func(seq uint64, result *message.StandIn) {
+		dst = append(dst, before...)
+		dst = strconv.AppendUint(append(dst, `{"seq":`...), seq, 10)
+		if result.CallID != nil {
+			dst = append(append(dst, `,"id":`...), result.CallID...)
+		}
+		dst = jsonscan.AppendQuoted(append(dst, `,"result":`...), result.Text)
+		dst = append(dst, '}')
+		before, end = ",", "]"
+	})
+	return append(dst, end...)
 }
 
 // AppendLeftOut appends the fields that say why the model does not get the other messages, each

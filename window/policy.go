@@ -54,6 +54,7 @@ func (d *derived) findCandidates(room uint64) error {
 	d.from.options.Memo = d.memo
 	d.from.options.Rendered = d.rendered
 	d.from.options.Unstored = d.unstored
+	d.from.options.KeepOpenCalls = d.keepOpenCalls
 	if p.CountsMessages() {
 		d.from.options.Limit = p.MessageLimit()
 		d.from.options.SkipsParts = p.Strategy == state.SkipParts

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/fastpaca/context-store/internal/convtest"
+	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/stretchr/testify/require"
 )
@@ -30,7 +31,12 @@ func (c *claude) request(t *testing.T, w *Window, what string) string {
 	from, to := stale.From, stale.To
 	h, before := fnv.New64a(), ""
 	var request []string
-	w.Each(func(b []byte) {
+	addStandIns := func(list []message.StandIn) {
+		for _, s := range list {
+			h.Write([]byte(s.Text))
+		}
+	}
+	w.each(func(b []byte, _ uint64) {
 		m, i := string(b), len(request)
 		head, rest, thinks := strings.Cut(m, `{"type":"thinking","thinking":"Hm.","signature":"`)
 		signature, rest, _ := strings.Cut(rest, `"},`)
@@ -46,7 +52,7 @@ func (c *claude) request(t *testing.T, w *Window, what string) string {
 		}
 		h.Write([]byte(head + rest))
 		request = append(request, m)
-	})
+	}, addStandIns)
 	equal := true
 	for i, m := range request {
 		_, count, _ := strings.Cut(m, `"token_count":`)
@@ -70,6 +76,8 @@ type agent struct {
 	ceiling uint64
 	size    func(usual uint32) uint32
 	what    string
+
+	keepOpenCalls bool
 }
 
 func newAgent(k *editor, ceiling uint64, what string) *agent {
@@ -89,6 +97,9 @@ func (a *agent) add(usual uint32, m string) {
 func (a *agent) reply(usual uint32, block string) {
 	v := a.view()
 	w := build(a.t, v, a.history(new(int)), a.ceiling)
+	if a.keepOpenCalls {
+		_, w = a.withOpenCalls("anthropic", a.ceiling)
+	}
 	signature := a.request(a.t, w, fmt.Sprintf("%s, seq %d, %+v, %+v", a.what, v.Last, v.Ext.Config, v.Ext.Cuts))
 	a.add(usual, `{"role":"assistant","content":[{"type":"thinking","thinking":"Hm.","signature":"`+signature+`"},`+block+`]}`)
 }

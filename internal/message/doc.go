@@ -56,6 +56,7 @@
 //	references.go    Ties: what a part needs in other messages, such as its program
 //	later.go         tools that answer later or twice
 //	approvals.go     calls that the user has denied
+//	standins.go      notes in the place of missing messages
 //	citations.go     citations after a cut; sources.go: finding what they name
 //	compaction.go    Claude's compaction block
 //	turns.go         the order of turns, and which of them become one

@@ -178,6 +178,9 @@ type Renderer struct {
 	options  Options
 	to       *format
 
+	standIns      []byte // the JSON of those among the messages
+	standInsAfter []int  // for each of them, the position in Options that it follows
+
 	// unnumbered[i] counts the messages without a seq among messages[:i+1].
 	unnumbered []int
 
@@ -239,6 +242,8 @@ func (r *Renderer) Append(dst []byte, o Options, plan *Plan) ([]byte, Result, er
 	if r.peek.Valid = true; o.KeepThinking {
 		o.StaleThinking = Span{}
 	}
+	o.Stable = r.withStandIns(o.Stable)
+	o.StaleThinking = Span{r.withStandIns(o.StaleThinking.From), r.withStandIns(o.StaleThinking.To)}
 	r.options, r.reusable = o, true
 	decodesAll := plan == nil || o.Explain
 	if decodesAll {
@@ -285,13 +290,14 @@ const (
 
 // release lets go of the stored messages, and of memory beyond the usual.
 func (r *Renderer) release() {
-	if len(r.messages) > retainMessages || cap(r.text)+cap(r.room)+r.next.Bytes()+r.own.Bytes() > retainBytes {
+	if len(r.messages) > retainMessages || cap(r.text)+cap(r.room)+cap(r.standIns)+r.next.Bytes()+r.own.Bytes() > retainBytes {
 		*r = Renderer{}
 		return
 	}
 	clear(r.messages)
 	r.messages, r.names, r.omitted = r.messages[:0], r.names[:0], nil
 	r.seams = r.seams[:0]
+	r.standIns, r.standInsAfter = r.standIns[:0], r.standInsAfter[:0]
 	r.peek.Forget()
 	clear(r.copier.open[:cap(r.copier.open)])
 	r.own.truncate(0)

@@ -40,6 +40,7 @@
 //
 //	repairer.go             single messages and parts that no provider accepts
 //	repairer_late.go        late results and cancelled calls
+//	repairer_open.go        calls that stay without a result
 //	repairer_later.go       tools that run in the background, or answer twice
 //	repairer_references.go  programs, and items that need their reasoning
 //	repairer_unknown.go     calls and results in messages of unknown shapes
@@ -51,6 +52,7 @@
 //	options.go   its settings
 //	unfold.go    cuts between the steps inside a message
 //	output.go    the messages served
+//	standins.go  the notes between them
 //	explain.go   why the others are missing
 //	thinking.go  the signed thinking that a cut has invalidated
 //	memo.go      rewritten messages, kept from one read to the next

@@ -25,6 +25,8 @@ type Options struct {
 	IgnoreThinking bool
 	// Rendered says that the messages are converted to a format, and not served as stored.
 	Rendered bool
+	// KeepOpenCalls gives the calls that never got a result a stand-in, instead of dropping them.
+	KeepOpenCalls bool
 	// ToolRoom is how many tokens of messages that change the tools stay even if they exceed
 	// the ceiling. It is 0 unless the messages are converted to a format that has such
 	// messages.

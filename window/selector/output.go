@@ -70,6 +70,7 @@ func (s *Selection) count() {
 	}
 	s.Recounted = s.less(0, s.s.Len())
 	s.Truncated = s.s.Count() - s.Messages
+	s.placeStandIns()
 }
 
 // coveredIn returns how many of the positions [lo, hi) are copies of messages that the summary

@@ -14,6 +14,8 @@ type plan struct {
 	tail    int // where the messages begin that are served up to the end
 	gap     int // the first position that is served differently than when it was appended
 	changed int // the first position that was appended since the window last changed its start
+
+	standIns []standIn
 }
 
 // stretch is a run of positions [lo, hi) that stays.
@@ -26,6 +28,8 @@ func (s *plan) beginPlan(t *ring.Tail, w ring.Window) {
 	s.findFixed(w.Head)
 	s.resetSizes()
 	s.kept = s.kept[:0]
+	clear(s.standIns)
+	s.standIns = s.standIns[:0]
 	s.tail, s.gap, s.changed = 0, s.s.Len(), 0
 }
 

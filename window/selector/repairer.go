@@ -78,12 +78,15 @@ type step struct {
 	thought  bool   // the last message is reasoning alone
 	// programmed says that one of the open calls is a program, which has made further calls.
 	programmed bool
+	// repeated says that the next step has one of the open calls again.
+	repeated bool
 }
 
 func (t *step) reset() {
 	t.open.reset()
 	t.messages = t.messages[:0]
 	t.answered, t.finished, t.thought, t.programmed = false, false, false, false
+	t.repeated = false
 }
 
 // odd are the flags of messages that clean has to look at. All others end a step, and stay.
@@ -126,6 +129,7 @@ func (s *repairer) clean() {
 	if s.mendItems() {
 		s.rewrite()
 	}
+	s.moveStandIns()
 }
 
 // nextOdd returns the first position in [lo, hi) that has one of the flags odd, or whose flags are
@@ -189,8 +193,8 @@ func (s *repairer) cleanOne(pos int) {
 		t.programmed = true
 	default:
 		more := flags&(ring.FlagItem|ring.FlagThought) != 0 || waits(parts)
-		repeats := flags&ring.FlagItem == 0 && callsAgain(parts, &t.open)
-		if t.answered || !more || repeats {
+		t.repeated = flags&ring.FlagItem == 0 && callsAgain(parts, &t.open)
+		if t.answered || !more || t.repeated {
 			s.endStep()
 		}
 	}

@@ -23,8 +23,10 @@ const lateMax = 64
 
 // openStep is a step that ended with calls that had no result.
 type openStep struct {
-	from, to int  // its positions in repairer.openMessages
-	finished bool // one of its calls has a result
+	from, to int     // its positions in repairer.openMessages
+	finished bool    // one of its calls has a result
+	repeated bool    // see step.repeated
+	standIns stretch // its indexes in plan.standIns
 }
 
 // openCall is a call of s.openSteps[step] without a result.
@@ -82,7 +84,7 @@ func (s *repairer) suspend() {
 	}
 	from := len(s.openMessages)
 	s.openMessages = append(s.openMessages, t.messages...)
-	s.openSteps = append(s.openSteps, openStep{from, len(s.openMessages), t.finished})
+	s.openSteps = append(s.openSteps, openStep{from: from, to: len(s.openMessages), finished: t.finished, repeated: t.repeated})
 }
 
 // noteCall records a call with this id. Some servers number the calls of each reply from zero.
@@ -130,11 +132,15 @@ func (s *repairer) dropOpenCalls() {
 				s.need.add(calls[0].id)
 			}
 		}
-		switch {
-		case s.need.len() == 0:
-		case step.finished:
+		if s.need.len() == 0 {
+			continue
+		}
+		if s.opt.KeepOpenCalls && !step.repeated {
+			step.standIns = s.keepOpenCalls(messages)
+		}
+		if step.finished || step.standIns.lo < step.standIns.hi {
 			s.dropSiblings(messages)
-		default:
+		} else {
 			s.dropStep(messages)
 		}
 	}
@@ -250,11 +256,18 @@ func (s *repairer) answeredNames(messages []int) {
 	for _, pos := range messages {
 		add(pos)
 	}
-	last := messages[len(messages)-1]
-	i, _ := slices.BinarySearchFunc(s.movesByStep, last, func(m move, after int) int { return m.after - after })
-	for ; i < len(s.movesByStep) && s.movesByStep[i].after == last; i++ {
-		add(s.movesByStep[i].pos)
+	for _, m := range s.movesTo(messages) {
+		add(m.pos)
 	}
+}
+
+// movesTo returns the late results of the step that has these messages.
+func (s *repairer) movesTo(messages []int) []move {
+	last := messages[len(messages)-1]
+	byStep := func(m move, after int) int { return m.after - after }
+	from, _ := slices.BinarySearchFunc(s.movesByStep, last, byStep)
+	to, _ := slices.BinarySearchFunc(s.movesByStep, last+1, byStep)
+	return s.movesByStep[from:to]
 }
 
 // unanswered reports whether the call in part i of s.msg is one of s.need, and takes it from there.

@@ -72,9 +72,18 @@ func (s *repairer) findCalls(messages []int) {
 // answeredByUnknown reports whether a message of an unknown shape in or after the step may be the
 // result of its first call with this id.
 func (s *repairer) answeredByUnknown(id uint64) bool {
+	call, found := s.firstCall(id)
+	return found && s.unknownNear(call, 1)
+}
+
+// firstCall returns the first call with this id that findCalls has found.
+func (s *repairer) firstCall(id uint64) (call partID, found bool) {
 	calls := s.unknowns.calls
 	i, found := slices.BinarySearchFunc(calls, id, func(c partID, id uint64) int { return cmp.Compare(c.id, id) })
-	return found && s.unknownNear(calls[i], 1)
+	if !found {
+		return call, false
+	}
+	return calls[i], true
 }
 
 // calledByUnknown reports whether a message of an unknown shape may be the call of the result in a

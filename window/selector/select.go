@@ -1,6 +1,13 @@
 package selector
 
-import "github.com/fastpaca/context-store/ring"
+import (
+	"github.com/fastpaca/context-store/internal/message"
+	"github.com/fastpaca/context-store/ring"
+)
+
+// lowerPercent is the share of the ceiling that is left after each selection in which the stand-ins
+// of open calls did not fit. It is fixed, so that one more of them does not move the cut again.
+const lowerPercent = 85
 
 // Selection is the part of a window that one read serves. A value can be used again and then keeps
 // its memory. It holds on to the pages of the View that it was made from until Reset.
@@ -22,6 +29,7 @@ type Selection struct {
 	repairer
 	unfolding unfolding
 	segs      []ring.Segment
+	following []message.StandIn // see StandInsAfter
 
 	// Scratch of distantWalk.
 	walked ring.Head
@@ -42,6 +50,20 @@ func (s *Selection) Reset() {
 // Select fills s with what a ceiling leaves of a window; 0 is no ceiling. It costs what it serves,
 // however long the log is, and without runs it allocates nothing once s has grown.
 func Select(t *ring.Tail, w ring.Window, ceiling uint64, s *Selection) {
+	s.selectUnder(t, w, ceiling)
+	// Only the repairer finds open calls, so the cutter has left no room for their stand-ins.
+	for lower := ceiling; lower > 1 && s.Used > ceiling && s.Needed == 0 && s.HasStandIns(); {
+		// The window has overflowed with a message, or when the user went on after its newest open call.
+		wentOn := s.s.Up(s.standIns[len(s.standIns)-1].after+1) + 1
+		changed := max(s.changed, s.exceededSince(s.Used, ceiling), wentOn)
+		lower = percentOf(lower, lowerPercent)
+		s.selectUnder(t, w, lower)
+		s.noteChange(changed)
+	}
+}
+
+// selectUnder runs all stages once.
+func (s *Selection) selectUnder(t *ring.Tail, w ring.Window, ceiling uint64) {
 	s.begin(t, w)
 	s.choose(w, ceiling)
 	if s.Cut || s.Needed > 0 || s.cleared > 0 {

@@ -1,0 +1,96 @@
+package selector
+
+import (
+	"slices"
+
+	"github.com/fastpaca/context-store/ring"
+)
+
+// A call without a result may have had its effect, such as a refund. If it is dropped, the model may
+// repeat it. With Options.KeepOpenCalls it stays, and a stand-in takes the place of its result.
+
+// keepOpenCalls takes the calls that can have a stand-in out of s.need, and returns their indexes
+// in s.standIns. messages are their step, for which findCalls has run.
+func (s *repairer) keepOpenCalls(messages []int) stretch {
+	s.answeredNames(messages)
+	unapproved := s.unapprovedCalls(messages)
+	first := len(s.standIns)
+	var dropped []uint64
+	for _, pos := range slices.Backward(messages) {
+		json := s.s.JSON(pos)
+		for i, p := range slices.Backward(s.partsOf(json)) {
+			if kindOf(&p) != ring.PartCall || !s.unanswered(json, i) {
+				continue
+			}
+			result, ok := s.msg.StandInFor(i, unapproved[p.ID])
+			original, _ := s.firstCall(p.ID)
+			isCopy := p.ID != 0 && (original.pos != pos || original.raw != p.IDRaw) // a retry has stored it twice
+			if !ok || isCopy {
+				dropped = append(dropped, p.ID)
+				continue
+			}
+			s.standIns = append(s.standIns, standIn{StandIn: result, of: pos, after: pos})
+		}
+	}
+	for _, id := range dropped {
+		s.need.add(id)
+	}
+	slices.Reverse(s.standIns[first:])
+	return stretch{first, len(s.standIns)}
+}
+
+// unapprovedCalls returns the ids of the calls of a step that have asked for an approval in vain.
+func (s *repairer) unapprovedCalls(messages []int) map[uint64]bool {
+	unapproved := map[uint64]bool{}
+	requests := map[uint64]uint64{} // the calls, by the id of their approval
+	for _, pos := range messages {
+		for i, p := range s.partsOf(s.s.JSON(pos)) {
+			a := s.msg.Approval(i)
+			switch {
+			case a.ID == 0:
+			case p.Open: // a UIMessage has the request and the response in one part
+				unapproved[a.Call] = a.Denied
+			case a.Call != 0:
+				requests[a.ID], unapproved[a.Call] = a.Call, true
+			default:
+				unapproved[requests[a.ID]] = a.Denied
+			}
+		}
+	}
+	return unapproved
+}
+
+// moveStandIns puts each stand-in after the real results of its step, since a result without an id
+// answers the first call that waits. The marks must be final.
+func (s *repairer) moveStandIns() {
+	for _, step := range s.openSteps {
+		if step.standIns.lo == step.standIns.hi {
+			continue
+		}
+		last := s.lastServed(s.openMessages[step.from:step.to])
+		for i := step.standIns.lo; i < step.standIns.hi; i++ {
+			if !s.standIns[i].InCall {
+				s.standIns[i].after = last
+			}
+		}
+	}
+}
+
+// lastServed returns the last message that stays of a step and its late results.
+func (s *repairer) lastServed(messages []int) (last int) {
+	if late := s.movesTo(messages); len(late) > 0 {
+		return late[len(late)-1].pos
+	}
+	for _, pos := range messages {
+		if !s.isEmptied(pos) {
+			last = pos
+		}
+	}
+	return last
+}
+
+// isEmptied reports whether the marks leave nothing of the message at pos.
+func (s *repairer) isEmptied(pos int) bool {
+	i, marked := slices.BinarySearchFunc(s.marks, pos, func(m mark, pos int) int { return m.pos - pos })
+	return marked && s.marks[i].from == s.marks[i].to
+}
