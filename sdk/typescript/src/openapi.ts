@@ -645,6 +645,15 @@ export interface components {
             /** @description from_seq of the next page, null at the end. */
             next_seq: number | null;
         };
+        /** @description A tool call that never got a result. */
+        OpenCall: {
+            /** Format: int64 */
+            seq: number;
+            /** @description Absent if the call has none. */
+            id?: string;
+            /** @description The text that stands for its result. */
+            result: string;
+        };
         Shortened: {
             /** Format: int64 */
             seq: number;
@@ -745,6 +754,8 @@ export interface components {
             truncated?: number;
             /** @description True if the system messages, the latest user message and the latest step alone exceed token_budget; otherwise absent. */
             over_budget?: boolean;
+            /** @description With open_calls=keep: the calls that stay without a stored result. Absent if there are none. */
+            open_calls?: components["schemas"]["OpenCall"][];
             /** @description With recall_tokens: the messages that the window quotes. */
             recalled?: {
                 context_id: string;
@@ -787,6 +798,8 @@ export interface components {
             /** Format: int64 */
             truncated?: number;
             over_budget?: boolean;
+            /** @description With open_calls=keep: the calls that stay without a stored result. Absent if there are none. */
+            open_calls?: components["schemas"]["OpenCall"][];
             /** @description With recall_tokens: the messages that the window quotes. */
             recalled?: {
                 context_id: string;
