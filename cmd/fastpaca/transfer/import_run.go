@@ -65,6 +65,7 @@ type importer struct {
 	firstID    string
 	unsent     unsentParts
 	duplicates int
+	continued  int // sessions that keep the form in which an earlier release has imported them
 	preview    *preview
 }
 

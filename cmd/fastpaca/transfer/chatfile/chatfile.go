@@ -81,6 +81,8 @@ type Conversation struct {
 	Len                  int
 	// Messages yields them in order, and can be used repeatedly until Handler.Conversation returns.
 	Messages iter.Seq2[Message, error]
+	// Earlier has the Len and the Messages that an earlier release has imported; nil if they are the same.
+	Earlier *Conversation
 }
 
 // Message is one message, in a shape that the store accepts if the file is right.
@@ -120,6 +122,8 @@ type Summary struct {
 	Empty, Branches int
 	// Deleted counts soft-deleted messages and Subagents those of subagents. Both are left out.
 	Deleted, Subagents int
+	// Skipped counts the other entries of a session that are left out, by a name such as "summaries".
+	Skipped map[string]int
 	// Tied counts messages that have the order of the file, because their times are equal.
 	Tied int
 	// Columns says how the columns of rows were read.
@@ -134,11 +138,27 @@ func (s *Summary) Add(other Summary) {
 	s.Deleted += other.Deleted
 	s.Subagents += other.Subagents
 	s.Tied += other.Tied
+	for name, count := range other.Skipped {
+		s.skip(name, count)
+	}
 	for _, c := range other.Columns {
 		if len(s.Columns) < columnsMax && !slices.Contains(s.Columns, c) {
 			s.Columns = append(s.Columns, c)
 		}
 	}
+}
+
+// skippedNamesMax bounds the names in Summary.Skipped, which come from the file.
+const skippedNamesMax = 100
+
+func (s *Summary) skip(name string, count int) {
+	if s.Skipped == nil {
+		s.Skipped = map[string]int{}
+	}
+	if s.Skipped[name] == 0 && len(s.Skipped) >= skippedNamesMax {
+		name = "other entries"
+	}
+	s.Skipped[name] += count
 }
 
 // ErrUnknown is in the error for a file of no known format.

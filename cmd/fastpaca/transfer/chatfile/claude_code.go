@@ -19,9 +19,10 @@ type claudeCodeReader struct {
 }
 
 type claudeCodeSession struct {
-	group
-	index       map[uint64]int // of the rows, by their ids
-	typed       []bool         // for each row: it is a prompt that the user has typed
+	id          string
+	metadata    object
+	entries     claudeCodeLog
+	ids         map[uint64]bool // of the entries
 	hasMessages bool
 }
 
@@ -44,12 +45,13 @@ func (r *claudeCodeReader) add(at Position, entry object) error {
 	kind := entry.get("type").text()
 	isMessage := kind == "user" || kind == "assistant"
 	id := entry.get("uuid").text()
+	queued := queuedPrompt(entry)
 	switch {
 	case kind == "" || isMessage && id == "":
 		return r.problem(at, errors.New(`it lacks the "type" or "uuid" that the lines of a Claude Code session have`))
 	case !isMessage && kind != "system" && entry.get("message").object().index("role") >= 0:
 		return r.problem(at, fmt.Errorf(`it has a message, but its "type" is %.40q instead of "user" or "assistant"`, kind))
-	case id == "":
+	case id == "" && queued == nil:
 		return nil
 	case isSet(entry.get("isSidechain")):
 		if isMessage {
@@ -59,24 +61,46 @@ func (r *claudeCodeReader) add(at Position, entry object) error {
 	}
 	// After a compaction the chain starts again, and has only a logical link to the history.
 	parent := cmp.Or(entry.get("parentUuid").text(), entry.get("logicalParentUuid").text())
-	row := row{at: at, ids: [2]uint64{hashID(id)}, parent: hashID(parent)}
-	s := r.session(entry, row.parent)
-	if _, isRepeated := s.index[row.ids[0]]; isRepeated {
+	e := claudeCodeEntry{row: row{at: at, ids: [2]uint64{hashID(id)}, parent: hashID(parent)}, queued: queued != nil}
+	s := r.session(entry, e.parent)
+	if s.ids[e.ids[0]] {
+		return nil // the file has the entry twice
+	}
+	isSummary := isSet(entry.get("isCompactSummary"))
+	var err error
+	switch {
+	case e.queued:
+		err = r.addMessage(&e.row, entry, "user", queued)
+	case kind == "attachment":
+		r.summary.skip(fmt.Sprintf("attachments of the type %.40q", entry.get("attachment").object().get("type").text()), 1)
+	case kind == "system":
+		r.summary.skip("notices of Claude Code", 1)
+	case isSummary && s.hasMessages:
+		r.summary.skip("summaries of earlier messages", 1)
+	case isSet(entry.get("isApiErrorMessage")):
+		r.summary.skip("error messages of the API", 1) // they are only shown on the screen
+	case isMessage:
+		err = r.addMessage(&e.row, entry, kind, entry.get("message").object())
+	}
+	if err != nil {
+		return err
+	}
+	s.hasMessages = s.hasMessages || !e.omitted()
+	e.typed = isMessage && e.speaker == speakerUser && !isSummary && !isSet(entry.get("isMeta")) && entry.index("toolUseResult") < 0
+	s.ids[e.ids[0]] = id != ""
+	s.entries = append(s.entries, e)
+	return nil
+}
+
+// queuedPrompt returns the message that the user has typed while a step ran, and nil for any other
+// entry. The same queue also has the program's own texts, such as the report of a background task.
+func queuedPrompt(entry object) object {
+	attachment := entry.get("attachment").object()
+	mode := cmp.Or(attachment.get("commandMode").text(), "prompt")
+	if attachment.get("type").text() != "queued_command" || mode != "prompt" || isSet(attachment.get("isMeta")) {
 		return nil
 	}
-	// A summary repeats the history, and an error of the API is only shown on the screen.
-	isSummary := isSet(entry.get("isCompactSummary"))
-	if isMessage && !(isSummary && s.hasMessages) && !isSet(entry.get("isApiErrorMessage")) {
-		if err := r.addMessage(&row, entry); err != nil {
-			return err
-		}
-	}
-	s.hasMessages = s.hasMessages || !row.omitted()
-	isTyped := row.speaker == speakerUser && !isSummary && !isSet(entry.get("isMeta")) && entry.index("toolUseResult") < 0
-	s.index[row.ids[0]] = len(s.rows)
-	s.rows = append(s.rows, row)
-	s.typed = append(s.typed, isTyped)
-	return nil
+	return object{{"content", attachment.get("prompt")}}
 }
 
 // session returns the session of an entry. A resumed session begins with the entries of the
@@ -84,15 +108,16 @@ func (r *claudeCodeReader) add(at Position, entry object) error {
 func (r *claudeCodeReader) session(entry object, parent uint64) *claudeCodeSession {
 	id := entry.get("sessionId").text()
 	s := r.byID[id]
-	if s == nil && r.last != nil {
-		if _, continues := r.last.index[parent]; continues {
-			s = r.last
-			s.id = id
-		}
+	if s == nil && r.last != nil && entry.get("uuid").isEmpty() {
+		return r.last // a queued prompt without links
+	}
+	if s == nil && r.last != nil && r.last.ids[parent] {
+		s = r.last
+		s.id = id
 	}
 	if s == nil {
 		metadata := object{{"source", quoted("claude-code")}}.with("cwd", slices.Clone(entry.get("cwd")))
-		s = &claudeCodeSession{group: group{id: id, metadata: metadata}, index: map[uint64]int{}}
+		s = &claudeCodeSession{id: id, metadata: metadata, ids: map[uint64]bool{}}
 		r.sessions = append(r.sessions, s)
 	}
 	r.byID[id] = s
@@ -102,13 +127,12 @@ func (r *claudeCodeReader) session(entry object, parent uint64) *claudeCodeSessi
 
 // addMessage stores the message of an entry. Its id is that of the entry: each block of a reply is
 // an entry of its own, with the same id of the API.
-func (r *claudeCodeReader) addMessage(row *row, entry object) error {
-	source := entry.get("message").object()
+func (r *claudeCodeReader) addMessage(row *row, entry object, role string, source object) error {
 	if source != nil && source.get("content").isEmpty() {
 		r.summary.Empty++
 		return nil
 	}
-	m := object{{"id", entry.get("uuid")}, {"role", entry.get("type")}}.with("content", source.get("content"))
+	m := object{}.with("id", entry.get("uuid")).with("role", quoted(role)).with("content", source.get("content"))
 	if model := source.get("model"); model.is('"') {
 		m = m.with("metadata", object{{"model", model}}.json())
 	}
@@ -122,48 +146,16 @@ func (r *claudeCodeReader) addMessage(row *row, entry object) error {
 	return r.rows.texts.add(row, text)
 }
 
-// parentOf returns the index of the parent of row i, or -1.
-func (s *claudeCodeSession) parentOf(i int) int {
-	if parent, known := s.index[s.rows[i].parent]; known {
-		return parent
-	}
-	if s.rows[i].parent == 0 && s.typed[i] && s.typed[0] {
-		return -1 // the user has rewound to the first prompt
-	}
-	return i - 1 // the chain has a gap
-}
-
-// keepLastBranch drops what the user has rewound, and returns how many messages that is. Parallel
-// calls and their results are siblings, too, so only a typed prompt begins a branch.
-func (s *claudeCodeSession) keepLastBranch() (dropped int) {
-	leaf := len(s.rows) - 1
-	for leaf >= 0 && s.rows[leaf].omitted() {
-		leaf--
-	}
-	kept := make([]bool, len(s.rows))
-	for i := leaf; i >= 0 && !kept[i]; i = s.parentOf(i) {
-		kept[i] = true
-	}
-	var branch []row
-	for i, row := range s.rows {
-		parent := s.parentOf(i)
-		kept[i] = kept[i] || !s.typed[i] && parent >= 0 && kept[parent]
-		switch {
-		case row.omitted():
-		case kept[i]:
-			branch = append(branch, row)
-		default:
-			dropped++
-		}
-	}
-	s.rows = branch
-	return dropped
-}
-
 func (r *claudeCodeReader) finish() error {
 	for _, s := range r.sessions {
-		r.summary.Branches += s.keepLastBranch()
-		if err := r.emitGroup(&s.group); err != nil {
+		rows, dropped := s.entries.parentsFirst().lastBranch()
+		r.summary.Branches += dropped
+		g := &group{id: s.id, metadata: s.metadata, rows: rows}
+		earlier, _ := s.entries.withoutQueued().lastBranch()
+		if !slices.EqualFunc(earlier, rows, func(a, b row) bool { return a.offset == b.offset }) {
+			g.earlier = earlier
+		}
+		if err := r.emitGroup(g); err != nil {
 			return err
 		}
 	}

@@ -3,6 +3,7 @@ package chatfile
 import (
 	"cmp"
 	"errors"
+	"iter"
 	"slices"
 	"strings"
 )
@@ -18,6 +19,7 @@ type group struct {
 	askers    []string // the owner columns that a question has filled
 	constants []constant
 	rows      []row
+	earlier   []row  // the rows that an earlier release has imported; nil if they are the same
 	identity  []byte // the metadata that goes into a derived id
 
 	parentColumn string
@@ -295,17 +297,9 @@ func (g *group) deliver(h Handler, c *Conversation, texts *spool) error {
 		c.CreatedMs = cmp.Or(c.CreatedMs, r.timeMs)
 	}
 	c.UpdatedMs = g.lastUse(c.UpdatedMs)
-	c.Messages = func(yield func(Message, error) bool) {
-		for _, r := range g.rows {
-			text, err := texts.read(r.offset, int(r.size))
-			first := max(len(text)-int(r.replySize), 0) // text is empty after an error
-			if !yield(Message{At: r.at, JSON: text[:first], TimeMs: r.timeMs}, err) {
-				return
-			}
-			if r.replySize > 0 && !yield(Message{At: r.at, JSON: text[first:], TimeMs: r.timeMs}, err) {
-				return
-			}
-		}
+	c.Messages = messagesOfRows(g.rows, texts)
+	if g.earlier != nil {
+		c.Earlier = &Conversation{Len: len(g.earlier), Messages: messagesOfRows(g.earlier, texts)}
 	}
 	c.Derived = c.ID == ""
 	if c.Derived {
@@ -316,4 +310,19 @@ func (g *group) deliver(h Handler, c *Conversation, texts *spool) error {
 		c.ID = id
 	}
 	return h.Conversation(c)
+}
+
+func messagesOfRows(rows []row, texts *spool) iter.Seq2[Message, error] {
+	return func(yield func(Message, error) bool) {
+		for _, r := range rows {
+			text, err := texts.read(r.offset, int(r.size))
+			first := max(len(text)-int(r.replySize), 0) // text is empty after an error
+			if !yield(Message{At: r.at, JSON: text[:first], TimeMs: r.timeMs}, err) {
+				return
+			}
+			if r.replySize > 0 && !yield(Message{At: r.at, JSON: text[first:], TimeMs: r.timeMs}, err) {
+				return
+			}
+		}
+	}
 }
