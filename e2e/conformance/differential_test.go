@@ -23,7 +23,8 @@ import (
 // While everything fits the budget, the provider gets the same requests. The intended differences:
 //
 //   - A result that exceeds the budget is shortened for the next call, and later windows are cut.
-//   - AI SDK: a stopped step is sent as its text, and not as references to the provider's storage.
+//   - AI SDK: the steps before the newest question, stopped or not, are sent as their text, and not as
+//     references to the provider's storage. Their reasoning is left out unless it is encrypted.
 //
 // langchain.js and claude.js compare the two adapters that have no hook.
 
@@ -168,7 +169,7 @@ func compareRequests(t *testing.T, own, ours *plot) {
 			continue
 		}
 		if input, ok := want["input"].([]any); ok {
-			want["input"] = withStoppedTexts(input, replies)
+			want["input"] = withEarlierTexts(input, replies)
 		}
 		require.JSONEq(t, abridged(want), abridged(got), "call %d", n)
 	}
@@ -180,15 +181,21 @@ func abridged(request object) string {
 	return strings.ReplaceAll(string(encode(request)), strings.Repeat(" word", largeResult), " LARGE")
 }
 
-// withStoppedTexts replaces the references to stopped replies by their text.
-func withStoppedTexts(input []any, replies []scriptedReply) (items []any) {
-	for _, item := range input {
+// withEarlierTexts replaces the references before the newest question by their text.
+func withEarlierTexts(input []any, replies []scriptedReply) (items []any) {
+	question := 0
+	for i, item := range input {
+		if strings.Contains(string(encode(item)), " question ") {
+			question = i
+		}
+	}
+	for i, item := range input {
 		var n int
 		fields := item.(object)
 		kind, number, _ := strings.Cut(fmt.Sprint(fields["id"]), "_")
 		fmt.Sscan(number, &n)
 		switch {
-		case fields["type"] != "item_reference" || !replies[n].stalls:
+		case fields["type"] != "item_reference" || i > question:
 			items = append(items, item)
 		case kind == "msg":
 			items = append(items, object{"role": "assistant", "content": []object{{"type": "output_text", "text": replies[n].text(n)}}})

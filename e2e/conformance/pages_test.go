@@ -56,14 +56,14 @@ func TestFrameworkPages(t *testing.T) {
 			require.NotContains(t, last, "refund", "the application's hook hides this tool")
 			info, err := send("GET", chat, "")
 			require.NoError(t, err)
-			for _, setting := range []string{`"user":"u7"`, `"token_budget":100000`, `"strategy":"budget"`} {
+			for _, setting := range []string{`"user":"u7"`, `"token_budget":100000`, `"strategy":"budget"`, `"keep_first":1`} {
 				require.Contains(t, string(info), setting)
 			}
 		})
 	}
-	t.Run("ai-sdk routes", func(t *testing.T) {
-		page, err := filepath.Abs("../../docs/ai-sdk.md")
+	t.Run("ai-sdk routes and migration", func(t *testing.T) {
+		docs, err := filepath.Abs("../../docs")
 		require.NoError(t, err)
-		node(t, dir, append(server.Env(), "PAGE="+page), "ai/routes.test.js")
+		node(t, dir, append(server.Env(), "DOCS="+docs), "ai/routes.test.js")
 	})
 }

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { lastAssistantMessageIsCompleteWithApprovalResponses, lastAssistantMessageIsCompleteWithToolCalls, tool } from 'ai';
 import { z } from 'zod';
 import { createClient } from '@fastpaca/fastpaca';
-import { answerChat, loadChat, saveChat } from '@fastpaca/fastpaca/ai';
+import { answerChat, loadChat, saveChat, stopChat } from '@fastpaca/fastpaca/ai';
 import { BUDGET, QUESTIONS, STEPS, checkPrompts, resultOf } from '../budget.js';
 import { Page, backEnd, call, client, gate, stored, textOf, until, words } from './rig.js';
 
@@ -158,6 +158,7 @@ test('stop, in a text and in a tool', async () => {
   const first = page.sendMessage({ text: 'Count.' });
   await until(() => page.text[1] === 'One two ');
   await stop();
+  assert.deepEqual(await stored('stop'), ['Count.', 'One two ']);
   await first;
   assert.deepEqual([page.status, await stored('stop')], ['ready', ['Count.', 'One two ']]);
 
@@ -170,6 +171,49 @@ test('stop, in a text and in a tool', async () => {
   await page.sendMessage({ text: 'Go on.' });
   assert.equal(page.error, undefined);
   assert.deepEqual((await stored('stop')).at(-1), 'You said: Go on.');
+});
+
+test('a stop waits for the writer of another process, but not for ever', async () => {
+  await Promise.all([true, false].map(async isAlive => {
+    const chat = client.conversation(`stop-elsewhere-${isAlive}`);
+    await chat.append({ id: 'q', role: 'user', parts: [{ type: 'text', text: 'Count.' }], answer_key: 'k' }, { create: true });
+    const draft = chat.draft({ key: 'k' });
+    if (isAlive) draft.signal.addEventListener('abort', () => draft.end({ role: 'assistant', content: 'One' }));
+    await until(async () => (await chat.draftState('k')).open);
+    assert.equal((await stopChat(chat.id, { client })).status, 204);
+    assert.deepEqual(await stored(chat.id), isAlive ? ['Count.', 'One'] : ['Count.']);
+  }));
+});
+
+test('a message that only the page has is reported', async () => {
+  const reply = (id, text) => ({ id, role: 'assistant', parts: text ? [{ type: 'text', text }] : [] });
+  const long = 'word '.repeat(2000);
+  for (const [name, saved, shown, count] of [
+    ['greeting', [], [reply('a', 'Hello.')], 1],
+    ['greeting-with-a-number', [], [reply('msg_1', 'Hello.')], 1],
+    ['failed-reply', [], [reply('a')], 0],
+    ['cut', [reply('a', long)], [], 0],
+    ['cut-without-id', [{ role: 'assistant', content: long }], [], 0],
+  ]) {
+    const id = `ahead-${name}`;
+    const warnings = [];
+    await client.conversation(id).create();
+    if (saved.length > 0) await client.conversation(id).append([{ role: 'user', content: 'Hi.' }, ...saved]);
+    const { handle } = backEnd(echo, { client: undefined, baseUrl: process.env.FASTPACA_URL, budgetTokens: 500, onWarning: text => warnings.push(text) });
+    const page = await Page.load(id, handle);
+    page.messages = [...page.messages, ...shown];
+    await page.sendMessage({ text: 'Go.' });
+    assert.equal(page.text.at(-1), 'You said: Go.');
+    assert.equal(warnings.filter(text => text.includes('not stored')).length, count, name);
+  }
+});
+
+test("the client accepts a chat's owner", async () => {
+  const owner = { user: 'u7', org: null };
+  await new Page('no-org', backEnd(echo, { owner }).handle).sendMessage({ text: 'Hello.' });
+  assert.equal((await client.get('no-org', owner)).id, 'no-org');
+  await assert.rejects(client.get('no-org', { user: 'u7', team: null }), { code: 'context_not_found' });
+  await assert.rejects(client.get('no-org', { org: null }), TypeError);
 });
 
 test('a model that fails, and another try', async () => {

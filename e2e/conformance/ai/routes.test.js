@@ -1,20 +1,23 @@
-// Runs the routes of the manual's page $PAGE, whose model is a name that the AI SDK looks up.
+// Runs the routes of the manual in $DOCS, whose model is a name that the AI SDK looks up, and its migration recipe.
 import assert from 'node:assert/strict';
 import { readFile, writeFile } from 'node:fs/promises';
 import { test } from 'node:test';
 import ts from 'typescript';
-import { Page, model, stored, textOf, until, words } from './rig.js';
+import { Page, backEnd, client, model, stored, textOf, until, words } from './rig.js';
+
+process.env.FASTPACA_ADDR = process.env.FASTPACA_URL;
+/** Stands in for `next/server`. */
+const NEXT = 'data:text/javascript,export const awaited = []; export const after = task => awaited.push(task)';
 
 test('the routes of the manual', async () => {
   const prompts = [];
   globalThis.AI_SDK_DEFAULT_PROVIDER = { languageModel: name => model(({ prompt }) => (prompts.push(prompt), words(`I am ${name}.`))) };
-  process.env.FASTPACA_ADDR = process.env.FASTPACA_URL;
-  const manual = await readFile(process.env.PAGE, 'utf8');
+  const manual = await readFile(`${process.env.DOCS}/ai-sdk.md`, 'utf8');
   const examples = [...manual.matchAll(/```ts\n(.*?)```/gs)];
   assert.equal(examples.length, 3);
   const routes = await Promise.all(examples.map(async ([, code], n) => {
     const { outputText } = ts.transpileModule(code, { compilerOptions: { module: 'esnext', target: 'es2022' } });
-    await writeFile(new URL(`route-${n}.mjs`, import.meta.url), outputText);
+    await writeFile(new URL(`route-${n}.mjs`, import.meta.url), outputText.replace('next/server', NEXT));
     return import(`./route-${n}.mjs`);
   }));
   const { POST, GET, DELETE } = { ...routes[0], ...routes[1] };
@@ -22,6 +25,7 @@ test('the routes of the manual', async () => {
   const page = new Page('route', request => ({ POST, GET })[request.method](request, { params }));
   await page.sendMessage({ text: 'Who are you?' });
   assert.match(textOf(page.messages[1]), /^I am \S+\.$/);
+  assert.equal((await import(NEXT)).awaited.length, 1);
   await page.resumeStream();
   assert.equal((await DELETE(new Request('http://app'), { params })).status, 204);
   await until(() => page.status === 'ready');
@@ -33,4 +37,34 @@ test('the routes of the manual', async () => {
   for (const text of ['One.', 'Two.', 'Three.']) await own.sendMessage({ text });
   assert.equal(own.text.length, 6);
   assert.deepEqual(await stored('route-own'), own.text);
+});
+
+test('a running product moves its chats', async () => {
+  const manual = await readFile(`${process.env.DOCS}/import-export.md`, 'utf8');
+  await writeFile(new URL('move.mjs', import.meta.url), /```js\n(.*?)```/s.exec(manual)[1]);
+  const { moveChat } = await import('./move.mjs');
+  const owner = { user: 'u7' };
+  const texts = ['No nuts, please.', 'Noted.'];
+  const messages = texts.map((text, n) => ({ id: `m${n}`, role: n ? 'assistant' : 'user', parts: [{ type: 'text', text }] }));
+  const row = { user: 'u7', moved: false, messages };
+  const db = { findChat: id => (id === 'old' ? { ...row } : undefined), markMoved: () => { row.moved = true; } };
+
+  await moveChat(db, 'new');
+  await assert.rejects(client.get('new', owner), { code: 'context_not_found' });
+  // One back end dies before the mark, and two tabs then come at once.
+  await assert.rejects(moveChat({ ...db, markMoved: () => Promise.reject(new Error('killed')) }, 'old'), /killed/);
+  await Promise.all([moveChat(db, 'old'), moveChat(db, 'old')]);
+  const { handle, calls } = backEnd(() => words('Sorbet.'), { owner });
+  await new Page('old', handle, { messages }).sendMessage({ text: 'Which dessert?' });
+  assert.match(JSON.stringify(calls), /No nuts.*Noted.*Which dessert/);
+
+  // A slow request has read the row before the mark.
+  const chat = await client.get('old', owner);
+  await chat.purgeMessage('m0');
+  await moveChat({ ...db, findChat: () => ({ ...row, moved: false }) }, 'old');
+  assert.deepEqual(await stored('old'), ['Noted.', 'Which dessert?', 'Sorbet.']);
+
+  await chat.purge();
+  await moveChat(db, 'old');
+  assert.deepEqual(await stored('old'), []);
 });

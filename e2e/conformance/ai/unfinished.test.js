@@ -1,10 +1,10 @@
-// A step that was cut off at any point is sent to OpenAI as its content, whoever has stored it.
+// A step that was cut off at any point is sent to OpenAI as its content, whoever has stored it. So are earlier replies.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createOpenAI } from '@ai-sdk/openai';
 import { convertToModelMessages, streamText } from 'ai';
 import { answerChat, loadChat, saveChat } from '@fastpaca/fastpaca/ai';
-import { Page, client } from './rig.js';
+import { Page, backEnd, client, words } from './rig.js';
 
 const itemEvents = (item, output_index) => [
   { type: 'response.output_item.added', output_index, item },
@@ -56,7 +56,34 @@ for (const [name, end] of [['ends early', []], ['fails', [FAILED]]]) {
   });
 }
 
-test('a finished step keeps its references', async () => {
+test('an earlier reply needs no storage at the provider, and is stored as it came', async t => {
+  const warnings = [];
+  globalThis.AI_SDK_LOG_WARNINGS = logged => warnings.push(...logged.warnings);
+  t.after(() => { globalThis.AI_SDK_LOG_WARNINGS = false; });
+  for (const encrypted_content of [undefined, 'sealed']) {
+    const id = crypto.randomUUID();
+    const [added, done] = itemEvents({ type: 'reasoning', id: 'rs_1', encrypted_content }, 0);
+    const paragraphs = [0, 1].flatMap(summary_index => ['added', 'done'].map(event => ({ type: `response.reasoning_summary_part.${event}`, item_id: 'rs_1', summary_index })));
+    await turn(id, [added, ...paragraphs, done, ...itemEvents({ type: 'message', id: 'msg_1' }, 1), COMPLETED]);
+    const { input } = await turn(id, [COMPLETED]);
+    assert.deepEqual(input.match(/item_reference|"id":|sealed|Partial/g), encrypted_content ? ['sealed', 'Partial'] : ['Partial']);
+    assert.match(JSON.stringify(await loadChat(id, { client })), /rs_1.*rs_1.*msg_1/);
+  }
+  assert.deepEqual(warnings, []);
+});
+
+test('only the step with a compaction keeps its ids', async () => {
+  const withId = (itemId, part) => ({ ...part, providerMetadata: { openai: { itemId } } });
+  const start = { type: 'step-start' };
+  const text = { type: 'text', text: 'Done.' };
+  const parts = [start, withId('cmp_1', { type: 'custom', kind: 'openai.compaction' }), withId('msg_1', text), start, withId('msg_2', text)];
+  await client.conversation('compacted').append([{ role: 'user', content: 'Go.' }, { id: 'a1', role: 'assistant', parts }], { create: true });
+  const { handle, calls } = backEnd(() => words('Yes.'));
+  await new Page('compacted', handle).sendMessage({ text: 'Sure?' });
+  assert.deepEqual(JSON.stringify(calls).match(/(cmp|msg)_\d/g), ['cmp_1', 'msg_1']);
+});
+
+test('a finished step with a hosted tool keeps its references', async () => {
   await turn('finished', [...EVENTS, COMPLETED]);
   assert.match((await turn('finished', [COMPLETED])).input, /"id":"ws_1".*"id":"rs_1".*"id":"msg_1"/);
 });

@@ -8,7 +8,7 @@ import { converter, type Convert } from './ai-model.js';
 import { rangesOf, recordAfter, seqsIn, withSteps, withoutEdited, type Selection } from './ai-record.js';
 import { Run, WINDOW, type StepOptions, type Written } from './ai-run.js';
 import { SAVE_TRIES, isCode, placeOf, save, type Chat, type Turn } from './ai-turn.js';
-import { detachUnfinished } from './ai-unfinished.js';
+import { detachEarlier, detachUnfinished } from './ai-unfinished.js';
 import { Preview, isShortened, renumber } from './preview.js';
 import type { Report } from './report.js';
 import type { ContextWindow, TurnRecord } from './types.js';
@@ -222,7 +222,7 @@ export class Steps {
     // A server that sends no seqs has no records and no steps either.
     const messages = detachUnfinished(window.messages).map((message, n) => ({ ...message, seq: window.seqs?.[n] ?? 0 }));
     const newest = this.run.steps.at(-1);
-    if (!newest || messages.at(-1)?.id === newest.id) return { messages, record };
+    if (!newest || messages.at(-1)?.id === newest.id) return { messages: detachEarlier(messages), record };
 
     // Other messages follow, such as the question of a second tab. They are not for this reply.
     const { behind = [] } = (await placeOf(this.chat, { key: this.turn.key, anchor: newest.id! })) ?? {};
@@ -233,7 +233,7 @@ export class Steps {
     if (record && !seqs.has(newest.seq)) own.push(newest);
     seqs.add(newest.seq);
     for (const { seq } of behind) seqs.delete(seq);
-    return { messages: own, record: record && { ...record, sent: rangesOf(seqs) } };
+    return { messages: detachEarlier(own), record: record && { ...record, sent: rangesOf(seqs) } };
   }
 
   /** Skips what the SDK cannot convert, such as a file whose URL the application resolves itself. */

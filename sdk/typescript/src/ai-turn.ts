@@ -94,11 +94,11 @@ export class Chat {
   }
 
   /** Returns the end of the live view, with each step of a reply as a message. */
-  async tail(count: number): Promise<{ messages: Stored[]; version: number }> {
+  async tail(count: number, signal?: AbortSignal): Promise<{ messages: Stored[]; version: number }> {
     const pages: Page[] = [];
     for (let from: number | null = -count; from !== null; from = pages.at(-1)!.next_seq) {
       // A server that ignores the parameter has no steps.
-      const request = { query: { view: 'live', steps: true, from_seq: from, limit: PAGE }, optional: ['steps'] };
+      const request = { query: { view: 'live', steps: true, from_seq: from, limit: PAGE }, optional: ['steps'], signal };
       const page = await found(this.client.request<Page>('GET', `${this.path}/messages`, request));
       if (!page) return { messages: [], version: 0 };
       pages.push(page);
@@ -157,6 +157,14 @@ export class Chat {
     return found(this.client.request('GET', `${this.path}/messages/${encodeURIComponent(id)}`));
   }
 
+  /** Reports whether a message of a page is stored. A page knows one without an id by its seq, as `msg_7`. */
+  async has(id: string): Promise<boolean> {
+    if (await this.message(id)) return true;
+    const seq = /^msg_(\d+)$/.exec(id)?.[1];
+    const stored = seq ? await this.context.message<Stored>(Number(seq)) : undefined;
+    return stored !== undefined && !isUI(stored);
+  }
+
   /** Replaces a message. */
   replace(message: { id?: string }, if_version: number, options?: WriteOptions): Promise<{ version: number }> {
     return this.context.putMessage(message.id!, message, { ...options, ifVersion: if_version });
@@ -182,8 +190,8 @@ export class Chat {
   }
 
   /** Says whether the conversation ends with the message that waits for this answer. */
-  async waits(key: string): Promise<boolean> {
-    const { messages } = await this.tail(1);
+  async waits(key: string, signal?: AbortSignal): Promise<boolean> {
+    const { messages } = await this.tail(1, signal);
     return messages[0]?.answer_key === key;
   }
 
@@ -193,9 +201,8 @@ export class Chat {
     return place?.behind.length ? [...place.anchor, ...place.behind].map(({ seq }) => seq) : undefined;
   }
 
-  /** Stops the answer that is being written, if there is one. */
-  async stop(): Promise<void> {
-    const key = await this.newestKey();
+  /** Stops the answer with this key, if it is being written. */
+  async stop(key: string | undefined): Promise<void> {
     if (!key) return;
     await this.context.stopDraft(key);
     running.get(key)?.abort();
@@ -226,7 +233,7 @@ async function ask(chat: Chat, sent: UIMessage, again: boolean, config?: Context
   const key = crypto.randomUUID();
   const message = { id, role, metadata, parts, answer_key: key };
   if (again) {
-    await chat.stop();
+    await chat.stop(await chat.newestKey());
     const rewritten = await found(chat.context.rewrite(id, [message]));
     if (rewritten) return { turn: { key, anchor: id, seq: rewritten.results[0]!.seq, version: rewritten.version } };
   }

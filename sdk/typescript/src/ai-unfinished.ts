@@ -1,9 +1,10 @@
 /**
- * Steps that a stop or a failure has cut off.
+ * Steps that a stop or a failure has cut off, and others that the provider may not have.
  *
  * For a part with an `itemId`, the SDK sends OpenAI only that id. OpenAI may not have stored a response
- * that was cut off, and then rejects every later request of the chat. So the model gets the ids of a
- * step only if that step is known to have finished, and otherwise its content.
+ * that was cut off, and deletes the others after a while. It then rejects every later request of the chat.
+ * So the model gets the ids of a step only if that step is known to have finished, and either follows
+ * the newest question or has no other form. Otherwise it gets the content.
  */
 import type { UIMessage } from 'ai';
 import { isStepStart, isTool, type Part, type Stored } from './ai-messages.js';
@@ -51,6 +52,30 @@ export function detachUnfinished(window: Stored[]): Stored[] {
   });
 }
 
+/** Returns a window whose steps before the newest question are self-contained, where that loses nothing. */
+export function detachEarlier(window: Stored[]): Stored[] {
+  const question = window.map(({ role }) => role).lastIndexOf('user');
+  return window.map((message, n) => {
+    if (n > question || message.role !== 'assistant' || !message.parts) return message;
+    return { ...message, parts: splitSteps(message.parts).flatMap(detachFinished) };
+  });
+}
+
+function detachFinished(step: Part[]): Part[] {
+  // The provider has more of a hosted tool than the store, and the SDK skips a compaction without its id.
+  // OpenAI accepts either only with the other items of its step.
+  if (step.some(part => part.providerExecuted || part.kind === 'openai.compaction')) return step;
+  const isSendable = (part: Part, n: number): boolean => {
+    const id = metadataOf(part, 'itemId');
+    if (part.type !== 'reasoning' || !id) return true;
+    // Without its id, the SDK sends only encrypted reasoning, and warns of the rest at each call. It would
+    // also repeat an item for each paragraph of its summary, of which the last has the whole encrypted form.
+    const isLast = metadataOf(step[n + 1], 'itemId') !== id;
+    return isLast && Boolean(metadataOf(part, 'reasoningEncryptedContent'));
+  };
+  return selfContained(step.filter(isSendable));
+}
+
 /** Makes the steps self-contained whose parts show that they were cut off, and with `doubtsLast` also the last one. */
 export function detachCutOff<M extends { role: string; parts?: Part[] }>(message: M, { doubtsLast = false } = {}): M {
   if (message.role !== 'assistant' || !message.parts) return message;
@@ -67,7 +92,7 @@ function isCutOff({ state, errorText }: Part): boolean {
 function selfContained(step: Part[]): Part[] {
   const said = step.filter(part => !isStepStart(part));
   // The provider's own tools, such as a web search, are referred to by the ids of their calls.
-  const refers = said.some(hasItemId) || said.every(part => part.providerExecuted);
+  const refers = said.some(part => metadataOf(part, 'itemId')) || said.every(part => part.providerExecuted);
   if (!refers) return step;
   return step.map((part, n) => {
     // Reasoning that nothing follows may have only the start of its encrypted form.
@@ -79,8 +104,10 @@ function selfContained(step: Part[]): Part[] {
   });
 }
 
-function hasItemId(part: Part): boolean {
-  return METADATA.some(field => Object.values<{ itemId?: unknown } | null>(part[field] ?? {}).some(notes => notes?.itemId));
+/** Returns the value of this name in the metadata of any provider. */
+function metadataOf(part: Part | undefined, name: string): unknown {
+  const providers = METADATA.flatMap(field => Object.values<Record<string, unknown> | null>(part?.[field] ?? {}));
+  return providers.find(notes => notes?.[name])?.[name];
 }
 
 /** Returns a copy of a part without these names in the metadata of any provider. */

@@ -12,10 +12,11 @@ import type { PrepareStepFunction, ToolSet, UIMessage } from 'ai';
 import { clientOf, found, settingsFor, transportOf, type AdapterOptions } from './adapters.js';
 import { AnswerWriter, type Answer, type AnswerInput } from './ai-answer.js';
 import { streamOf, toChunks } from './ai-chunks.js';
-import { isStepStart, toReply } from './ai-messages.js';
+import { hasContent, isStepStart, toReply } from './ai-messages.js';
 import { save } from './ai-save.js';
+import { stopAndWait } from './ai-stop.js';
 import { follow, respond } from './ai-stream.js';
-import { Chat, open, refuse } from './ai-turn.js';
+import { Chat, open, refuse, type Turn } from './ai-turn.js';
 import { detachCutOff } from './ai-unfinished.js';
 import { checkOwner, requireOwner } from './context.js';
 import { FastpacaError } from './errors.js';
@@ -36,7 +37,7 @@ export interface ChatOptions extends AdapterOptions {
    * other values does not exist for this call: ids come from the browser. A field may be null if
    * another has a value.
    */
-  owner?: Record<string, Owner[string] | null>;
+  owner?: Owner;
   /**
    * Whether `loadChat` returns system messages: false for a browser, true for a model's input. Give
    * `saveChat` the same value, so that it keeps the hidden ones. Default: true without an `owner`
@@ -51,7 +52,7 @@ export interface ChatOptions extends AdapterOptions {
   budgetTokens?: number;
 }
 
-/** What `useChat` sends. `message` may stand for `messages`: only the newest one is read. */
+/** What `useChat` sends. `message` may stand for `messages`: only the newest one is stored. */
 export interface ChatRequest<M extends UIMessage = UIMessage> {
   id: string;
   messages?: M[];
@@ -75,15 +76,11 @@ export interface AnswerOptions<T extends ToolSet = ToolSet> extends ChatOptions 
 }
 
 async function chatOf(id: string, { owner, ...options }: ChatOptions, { active = false } = {}): Promise<Chat> {
-  if (owner !== undefined) {
-    // Null is a value, as in { user: 'u7', org: null }, but names nobody. Undefined usually means a missing login.
-    const named = Object.entries(owner ?? {}).filter(([, value]) => value !== null);
-    requireOwner(Object.fromEntries(named) as Owner);
-  }
+  if (owner !== undefined) requireOwner(owner, { allowsNull: true });
   const client = clientOf(options);
   const context = await client.context(id);
   const info = owner && (await found(context.info()));
-  if (info) checkOwner(info, owner as Owner, { active });
+  if (info) checkOwner(info, owner, { active });
   return new Chat(client, context);
 }
 
@@ -142,6 +139,7 @@ export async function answerChat<M extends UIMessage = UIMessage, T extends Tool
     const opened = await open(chat, message, again, creation(options), options.budgetTokens);
     if ('running' in opened) return (await follow(chat, opened.running)) ?? answerChat(request, answer, options);
     if ('answered' in opened) return respond(streamOf(toChunks(opened.answered)));
+    await warnIfPageIsAhead(chat, request, opened.turn);
     const writer = new AnswerWriter(chat, { ...opened.turn, removed }, options.onError ?? console.error, options);
     const written = writer.write(await writer.begin(answer));
     options.waitUntil?.(written);
@@ -161,6 +159,22 @@ function newest<M extends UIMessage>(request: ChatRequest<M>): { id: string; mes
     throw refuse(400, 'invalid_message', `send what useChat sends, such as ${example}`);
   }
   return { id, message, again: regenerate || (message.role === 'user' && messageId === message.id) };
+}
+
+/** Warns if the page shows a message before its new question that is not stored, and that the model therefore lacks. */
+async function warnIfPageIsAhead(chat: Chat, { messages }: ChatRequest, { anchor, begun, window }: Turn): Promise<void> {
+  // An edit or a regenerate has no window yet. Its question was checked when it was new.
+  if (begun || !window || !Array.isArray(messages)) return;
+  // A reply that has failed at once stays on the page, empty, and is never stored.
+  const said = messages.filter(message => Array.isArray(message?.parts) && message.parts.every(Boolean) && hasContent(message));
+  const previous = said.filter(({ id }) => id !== anchor).at(-1)?.id;
+  if (typeof previous !== 'string' || window.messages.some(({ id }) => id === previous)) return;
+  const isStored = await chat.has(previous).catch(() => true); // a warning must not cost the reply
+  if (isStored) return;
+  const warning =
+    `the page of the chat ${JSON.stringify(chat.context.id)} shows a message that is not stored, so the model does not get it; ` +
+    'answerChat stores only the newest message: save a greeting, or a history from another database, before the first turn';
+  transportOf(chat.context).warnOnce('page is ahead', warning);
 }
 
 /**
@@ -183,10 +197,10 @@ export function resumeChat(id: string, { seen, ...options }: ChatOptions & { see
   });
 }
 
-/** Stops the answer that is being written, for a button. What there is of it is stored. */
+/** Stops the answer that is being written, for a button. It waits up to 3 s until the partial reply is stored. */
 export function stopChat(id: string, options: ChatOptions = {}): Promise<Response> {
   return orRefuse(async () => {
-    await (await chatOf(id, options)).stop();
+    await stopAndWait(await chatOf(id, options));
     return new Response(null, { status: 204 });
   });
 }

@@ -7,7 +7,7 @@ import { Transport, type CallOptions, type FastpacaClientConfig, type RequestOpt
 import type { ClusterInfo, ContextInfo, ContextConfig, FeedEvent, NodeState, OwnedConfig, Owner, Promotion, PurgePreview, PurgeReceipt, SearchResult, Token } from './types.js';
 
 /** Members of the metadata that a context has. */
-export type MetadataFilter = Record<string, string | number | boolean>;
+export type MetadataFilter = Record<string, string | number | boolean | null>;
 
 export interface ContextsOptions extends CallOptions {
   metadata?: MetadataFilter;
@@ -116,7 +116,7 @@ export class FastpacaClient {
    * A conversation that is missing, deleted or another user's fails with `context_not_found`.
    */
   async get(id: string, owner: Owner, options: CallOptions = {}): Promise<Context> {
-    requireOwner(owner);
+    requireOwner(owner, { allowsNull: true });
     const context = new Context(this.transport, id);
     checkOwner(await context.info(options), owner, { active: true });
     return context;

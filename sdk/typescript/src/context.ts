@@ -602,8 +602,9 @@ export function settingsOf(settings: ContextConfig) {
 }
 
 /** Rejects an owner without a user: every conversation that lacks an owner would match it. */
-export function requireOwner(owner: Owner): void {
-  const values: unknown[] = Object.values(owner ?? {});
+export function requireOwner(owner: Owner, { allowsNull = false } = {}): void {
+  // Null can be a value, as in { user: 'u7', org: null }, but names nobody. Undefined usually means a missing login.
+  const values: unknown[] = Object.values(owner ?? {}).filter(value => value !== null || !allowsNull);
   if (values.length === 0 || values.some(value => value === undefined || value === null)) {
     throw new TypeError("owner needs a value for each field, as in { user: 'u7' }");
   }

@@ -60,8 +60,11 @@ export interface ContextConfig {
   id?: string;
 }
 
-/** Metadata that names the user whose conversation it is, such as `{ user: 'u7' }`. */
-export type Owner = Record<string, string | number | boolean>;
+/**
+ * Metadata that names the user whose conversation it is, such as `{ user: 'u7' }`. `client.get` and the adapter
+ * for the AI SDK accept null in a field if another has a value. Other calls take null for a missing login, and throw.
+ */
+export type Owner = Record<string, string | number | boolean | null>;
 
 /** Settings for `getOrCreate`. */
 export interface OwnedConfig extends ContextConfig {
