@@ -1,0 +1,76 @@
+package core
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/fastpaca/context-store/internal/jsonscan"
+)
+
+// Write is an append.
+type Write struct {
+	Messages  [][]byte
+	IfVersion *uint64
+	// ReplaceFrom, unless 0, first removes the live messages from this seq on.
+	ReplaceFrom uint64
+	// Create, unless nil, creates a missing context in the same write. It excludes ReplaceFrom.
+	Create *Settings
+}
+
+// Append stores messages in one write.
+func (c Chat) Append(ctx context.Context, w Write) error {
+	t := c.at("/messages")
+	body := withVersion(nil, "if_version", w.IfVersion)
+	switch {
+	case w.ReplaceFrom > 0:
+		t = c.at("/rewrite")
+		body = body.With("from_seq", encodeNumber(w.ReplaceFrom))
+	case w.Create != nil:
+		t = t.flag(DefaultBudgetParameter, w.Create.DefaultBudget).flag("create", true)
+		if len(w.Create.Fields) > 0 {
+			body = body.With("context", w.Create.Fields.Encode())
+		}
+	}
+	return c.post(ctx, t, withMessages(body, w.Messages))
+}
+
+// withMessages encodes a body that ends with the field "messages".
+func withMessages(body jsonscan.Fields, messages [][]byte) []byte {
+	return body.With("messages", jsonscan.AppendList(nil, messages)).Encode()
+}
+
+// OnSameID says what an upsert does with a message whose id is stored.
+type OnSameID uint8
+
+// The choices. A token may only skip.
+const (
+	Replace OnSameID = iota
+	Skip
+)
+
+// Upsert stores messages by their ids. It returns those that it has skipped because they were deleted.
+func (c Chat) Upsert(ctx context.Context, messages [][]byte, same OnSameID) (deleted [][]byte, err error) {
+	var body jsonscan.Fields
+	if same == Skip {
+		body = body.With("on_same_id", []byte(`"skip"`))
+	}
+	type upserted struct{ Results []struct{ Reason string } }
+	response, err := decode[upserted](c.write(ctx, http.MethodPost, c.at("/messages/upsert"), withMessages(body, messages)))
+	for i, result := range response.Results {
+		if result.Reason == "removed" {
+			deleted = append(deleted, messages[i])
+		}
+	}
+	return deleted, err
+}
+
+// DeleteMessage takes a message out of the live view.
+func (c Chat) DeleteMessage(ctx context.Context, m Ref) error {
+	_, err := c.write(ctx, http.MethodDelete, c.atMessage(m, ""), nil)
+	return err
+}
+
+// PurgeMessage erases a message.
+func (c Chat) PurgeMessage(ctx context.Context, m Ref) error {
+	return c.post(ctx, c.atMessage(m, "/purge"), nil)
+}
