@@ -1,5 +1,5 @@
 // Package feature defines how code outside httpd adds routes to the server. A feature composes
-// core operations through the Go client. The client runs in process and acts as the caller, so a
+// core operations through package core, whose calls run in process and act as the caller, so a
 // feature cannot do anything that the caller could not do over the network.
 //
 // To add one, write a package below this one that returns its routes, list them in
@@ -12,11 +12,9 @@ import (
 	"encoding/hex"
 	"errors"
 	"net/http"
-	"net/url"
 	"slices"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/fastpaca/context-store/client"
@@ -36,26 +34,29 @@ type Route struct {
 	// Forwarded marks a route that older nodes forward to the leader, already authorized.
 	Forwarded bool
 	// Generates marks a route of the gateway. It also admits tokens with the scope generate, whose
-	// calls go through DelegateOf. A shutdown waits for its handler, and ends r.Context() with the
+	// calls go through Caller.Delegate. A shutdown waits for its handler, and ends r.Context() with the
 	// cause ErrShutdown only when time runs out. A stream outlasts the caller's credentials,
 	// and does not count against the node's limit of streams.
 	Generates bool
 	// Opaque marks such a route that passes a body of any media type on. It admits no tokens.
 	Opaque bool
 
-	// Handler runs on the node that accepted the connection, and store acts as the caller. The
-	// body is empty, Opaque or has a JSON media type. r.Context() ends on disconnect or shutdown.
+	// Handler runs on the node that accepted the connection. The body is empty, Opaque or has a JSON
+	// media type. r.Context() ends on disconnect or shutdown.
 	//
 	// w is an http.Flusher. The first Flush starts a streaming response, which counts against
 	// the stream limits; if there is no room, the client gets 429 and the context ends.
 	//
 	// A returned *client.Error becomes the response, and any other error a 500. After a Flush,
 	// an error aborts the response.
-	Handler func(w http.ResponseWriter, r *http.Request, store *client.Client) error
+	Handler Handler
 	// WriteError formats every error on this path, including failed authentication and the
 	// errors of other methods. nil selects the native format.
 	WriteError func(w http.ResponseWriter, r *http.Request, err *client.Error)
 }
+
+// Handler serves a Route.
+type Handler func(w http.ResponseWriter, r *http.Request, caller *Caller) error
 
 // Permission is the least that a caller needs for a route.
 type Permission uint8
@@ -68,29 +69,9 @@ const (
 	Read                     // any key, or a token with the scope read or view
 )
 
-// NoKey as client.Request.Key sends a write without an Idempotency-Key. Otherwise the client
-// generates a key, which the context has to store although the request is never retried.
-const NoKey = "fastpaca: no idempotency key"
-
 // CallerHeader is the header in which a handler gets a hash of the caller's key or token, and not
 // that itself. It is equal on all nodes.
 const CallerHeader = "Caller-Hash"
-
-// DefaultBudgetParameter is a flag of the in-process calls that create or configure a context. It says
-// that their token_budget is a default or a copy, and no client's choice. An older leader ignores it.
-const DefaultBudgetParameter = "default_budget"
-
-// DefaultBudget is the query that sets it.
-const DefaultBudget = "?" + DefaultBudgetParameter + "=true"
-
-// ContextPath returns the path of a context, followed by below.
-func ContextPath(id, below string) string { return "/v1/contexts/" + url.PathEscape(id) + below }
-
-// Call sends a request without an Idempotency-Key, and returns the raw response body.
-func Call(ctx context.Context, store *client.Client, method, path string, body []byte) (response []byte, err error) {
-	err = store.Do(ctx, client.Request{Method: method, Path: path, Body: body, Key: NoKey}, &response)
-	return response, err
-}
 
 // Reject returns an error with a status and a code from docs/api.md.
 func Reject(status int, code client.Code, message string) error {
@@ -109,12 +90,6 @@ func WriteJSON(w http.ResponseWriter, status int, body []byte) error {
 var ErrShutdown = Reject(http.StatusServiceUnavailable, client.ErrUnavailable,
 	"the node shut down before the reply was complete, and nothing was stored; retry")
 
-// Delegate returns the client for the work on one context and its forks. For a token with the scope
-// generate it checks that the token is for the context, and returns a client with the role write.
-// With create, a token for some metadata first gets a context with them. Other callers get their
-// own client.
-type Delegate func(id string, create bool) (*client.Client, error)
-
 // ForkInfix separates the id of a context from the suffix of a fork that the gateway has made.
 const ForkInfix = "~fork-"
 
@@ -127,72 +102,6 @@ func ForkPrefix(id string, createdMs int64) string {
 // IsForkID reports whether an id may be that of such a fork. No token creates a context with one:
 // it would join the conversation of another user.
 func IsForkID(id string) bool { return strings.Contains(id, ForkInfix) }
-
-type delegateKey struct{}
-
-// WithDelegate returns a context that carries the caller's Delegate.
-func WithDelegate(ctx context.Context, d Delegate) context.Context {
-	return context.WithValue(ctx, delegateKey{}, d)
-}
-
-// DelegateOf returns the Delegate of a request to a route that Generates.
-func DelegateOf(ctx context.Context) Delegate { return ctx.Value(delegateKey{}).(Delegate) }
-
-type prefixKey struct{}
-
-// WithPrefix returns a context that carries the caller's context id prefix.
-func WithPrefix(ctx context.Context, prefix string) context.Context {
-	return context.WithValue(ctx, prefixKey{}, prefix)
-}
-
-// Prefix returns the prefix that the ids of the caller's contexts must have. A feature that
-// generates ids starts them with it.
-func Prefix(ctx context.Context) string {
-	prefix, _ := ctx.Value(prefixKey{}).(string)
-	return prefix
-}
-
-type chargeKey struct{}
-
-// WithCharge returns a context in which Charge calls charge.
-func WithCharge(ctx context.Context, charge func(requests int)) context.Context {
-	return context.WithValue(ctx, chargeKey{}, charge)
-}
-
-// Charge counts a request as so many further ones against the limits of its caller. A handler's
-// calls to the store are free, so a route that accepts a batch of requests has to charge for them.
-func Charge(ctx context.Context, requests int) {
-	if charge, ok := ctx.Value(chargeKey{}).(func(int)); ok {
-		charge(requests)
-	}
-}
-
-type finishingKey struct{}
-
-// Finishing returns a context for the calls that complete work which is paid for, such as storing a
-// model's reply. This node does not reject them for lack of room.
-func Finishing(ctx context.Context) context.Context {
-	return context.WithValue(ctx, finishingKey{}, true)
-}
-
-// IsFinishing reports whether a context comes from Finishing.
-func IsFinishing(ctx context.Context) bool { return ctx.Value(finishingKey{}) != nil }
-
-type relayedKey struct{}
-
-// WithRelayed returns a context in which NoteRelayed sets relayed.
-func WithRelayed(ctx context.Context, relayed *atomic.Bool) context.Context {
-	return context.WithValue(ctx, relayedKey{}, relayed)
-}
-
-// NoteRelayed has a request audited as a call to a model. Otherwise only a handler's calls to the
-// store are, and a call without a context makes none. It must come before the first Flush.
-func NoteRelayed(ctx context.Context) {
-	relayed, ok := ctx.Value(relayedKey{}).(*atomic.Bool)
-	if ok {
-		relayed.Store(true)
-	}
-}
 
 // AsError returns err as an error of the API.
 func AsError(err error) *client.Error {

@@ -1,7 +1,7 @@
 package feature
 
 import (
-	"context"
+	"sync/atomic"
 	"time"
 )
 
@@ -27,19 +27,8 @@ type ModelCall struct {
 	StreamError error
 	// Stopped says that a user stopped the reply.
 	Stopped bool
-}
 
-type modelCallKey struct{}
-
-// WithModelCall returns a context that carries call.
-func WithModelCall(ctx context.Context, call *ModelCall) context.Context {
-	return context.WithValue(ctx, modelCallKey{}, call)
-}
-
-// ModelCallOf returns the ModelCall of a request, or one that nobody reads.
-func ModelCallOf(ctx context.Context) *ModelCall {
-	if call, ok := ctx.Value(modelCallKey{}).(*ModelCall); ok {
-		return call
-	}
-	return &ModelCall{}
+	// Relayed has the request audited as a call to a model. Otherwise only a handler's calls to the
+	// store are, and a call without a context makes none. Set it before the first Flush.
+	Relayed atomic.Bool
 }

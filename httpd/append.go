@@ -7,7 +7,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/feature/core"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/store"
 	"github.com/fastpaca/context-store/store/body"
@@ -61,7 +61,7 @@ func (s *Server) commitAppend(ctx *fasthttp.RequestCtx, w *work) (*state.Result,
 	write, err := readWrite(ctx, store.ErrInvalidMessage)
 	p := paramsOf(ctx)
 	write.Import, write.Create, write.Forwarded = p.flag("import"), p.flag("create"), w.forwarded
-	write.DefaultBudget = write.Create && p.flag(feature.DefaultBudgetParameter)
+	write.DefaultBudget = write.Create && p.flag(core.DefaultBudgetParameter)
 	if err = cmp.Or(err, p.err); err != nil {
 		return nil, err
 	}

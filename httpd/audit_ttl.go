@@ -6,6 +6,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/feature/core"
 	"github.com/fastpaca/context-store/internal/utf"
 	"github.com/fastpaca/context-store/shard/state"
 )
@@ -22,12 +23,12 @@ func (s *Server) noteShorterTTL(ctx *fasthttp.RequestCtx, w *work) {
 	if invalid != nil || put.TTLSeconds == 0 {
 		return
 	}
-	before, err := s.describe(w.ID, false)
+	before, err := s.describe(w.ID, core.Plain)
 	if errors.Is(err, client.ErrNotFound) {
 		return // a new context has nothing to lose
 	}
-	// After another error the earlier TTL is unknown. It is 0 then, as for a context without one.
-	if before.TTLSeconds == 0 || put.TTLSeconds < before.TTLSeconds {
+	// After another error the earlier TTL is unknown.
+	if err != nil || before.TTLSeconds == 0 || put.TTLSeconds < before.TTLSeconds {
 		w.shorterTTL = put.TTLSeconds
 	}
 }

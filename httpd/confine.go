@@ -14,6 +14,7 @@ import (
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/feature/core"
 	"github.com/fastpaca/context-store/httpd/access"
 	"github.com/fastpaca/context-store/internal/utf"
 	"github.com/fastpaca/context-store/shard/state"
@@ -160,11 +161,11 @@ func (s *Server) inReach(w *work) (bool, error) {
 	case !w.untrusted():
 		return true, nil
 	}
-	now, err := s.describe(w.ID, false)
+	now, err := s.describe(w.ID, core.Plain)
 	if errors.Is(err, client.ErrNotFound) {
 		return false, nil
 	}
-	return !now.deleted(), err
+	return err == nil && !now.Deleted(), err
 }
 
 // hide replaces the context id of the request with one that does not exist.

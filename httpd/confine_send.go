@@ -9,6 +9,7 @@ import (
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/feature/core"
 	"github.com/fastpaca/context-store/httpd/access"
 	"github.com/fastpaca/context-store/httpd/untrusted"
 	"github.com/fastpaca/context-store/internal/jsonscan"
@@ -71,12 +72,8 @@ func (s *Server) startChat(w *work, text []byte) (err error) {
 
 // createForToken creates a context with the metadata of a token, unless it exists.
 func (s *Server) createForToken(id string, g *access.Grant) error {
-	settings, _ := json.Marshal(map[string]any{"metadata": g.Metadata}) // it was read from JSON
-	_, err := feature.Call(context.Background(), s.self, fasthttp.MethodPost, feature.ContextPath(id, "/create"), settings)
-	if errors.Is(err, client.ErrExists) {
-		return nil
-	}
-	return err
+	metadata, _ := json.Marshal(g.Metadata) // it was read from JSON
+	return s.self.Chat(id).Ensure(context.Background(), core.Settings{Fields: jsonscan.Fields{{"metadata", metadata}}})
 }
 
 // checkSentIDs rejects the id of a message that is not a user's. Lookups find the newest message
@@ -86,13 +83,12 @@ func (s *Server) checkSentIDs(w *work, ids []string) error {
 		if id == "" || len(id) > body.MessageIDMax {
 			continue // no lookup can name it
 		}
-		var found struct{ Message json.RawMessage }
-		path := feature.ContextPath(string(w.ID), feature.LookupPath(id))
-		switch err := s.self.Do(context.Background(), client.Request{Path: path}, &found); {
+		found, err := s.self.Chat(string(w.ID)).LastStep(context.Background(), id)
+		switch {
 		case errors.Is(err, client.ErrMessageNotFound):
 		case err != nil:
 			return err
-		case !jsonscan.Equal(jsonscan.Lookup(found.Message, "role"), "user"):
+		case !jsonscan.Equal(jsonscan.Lookup(found.JSON, "role"), "user"):
 			return errForbidden.New("one of these ids belongs to a message that is not a user message; use a new id")
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/fastpaca/context-store/feature/core"
 	"github.com/fastpaca/context-store/httpd/access"
 	"github.com/fastpaca/context-store/httpd/untrusted"
 	"github.com/fastpaca/context-store/internal/jsonscan"
@@ -98,12 +99,15 @@ func (s *Server) serveForView(ctx *fasthttp.RequestCtx, w *work) (visible func(m
 	if err := s.serve(ctx, w, w.operation); err != nil {
 		return nil, err
 	}
-	now, err := s.describe(w.ID, true)
+	now, err := s.describe(w.ID, core.WithEdits)
+	if err != nil {
+		return nil, err
+	}
 	return func(m []byte) bool {
 		seq := untrusted.Seq(m) // the messages of a summary have none
-		_, live := now.edits.Place(seq)
+		_, live := now.Edits.Place(seq)
 		return seq > 0 && live && untrusted.Visible(m)
-	}, err
+	}, nil
 }
 
 // viewItem serves one item of a conversation.

@@ -7,7 +7,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/fastpaca/context-store/feature"
-	"github.com/fastpaca/context-store/feature/family"
+	"github.com/fastpaca/context-store/feature/core"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/utf"
 	"github.com/fastpaca/context-store/store/turn"
@@ -97,7 +97,7 @@ func maySetSharedSettings(text []byte) bool {
 }
 
 // routeMoves is one of the internalRoutes.
-const routeMoves = routeContext + family.MovesPath
+const routeMoves = routeContext + core.MovesPath
 
 // serveMoves serves the seqs that a message has had, and the one that it has in the live view.
 func (s *Server) serveMoves(ctx *fasthttp.RequestCtx, w *work) error {
@@ -118,5 +118,5 @@ func (s *Server) serveMoves(ctx *fasthttp.RequestCtx, w *work) error {
 	if err != nil {
 		return err
 	}
-	return respond(ctx, append(beginBody(ctx, fasthttp.StatusOK), jsonscan.Marshal(map[string]any{"seqs": seqs, "live": live})...))
+	return respond(ctx, append(beginBody(ctx, fasthttp.StatusOK), jsonscan.Marshal(core.Moves{Seqs: seqs, Live: live})...))
 }

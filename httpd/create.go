@@ -7,6 +7,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/feature/core"
 	"github.com/fastpaca/context-store/internal/utf"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/store"
@@ -57,8 +58,8 @@ func (s *Server) guardHolds(ctx *fasthttp.RequestCtx, w *work) error {
 	if s.router == nil || !w.Parser.HasMetadataGuard(text) {
 		return nil
 	}
-	switch now, err := s.describe(w.ID, false); {
-	case errors.Is(err, client.ErrNotFound) || now.MetadataVersion != nil:
+	switch now, err := s.describe(w.ID, core.Plain); {
+	case errors.Is(err, client.ErrNotFound), err == nil && now.HasMetadataVersion:
 		return nil // there is nothing to overwrite, or nobody who would
 	case err == nil:
 		return store.NeedsUpgrade(`"if_metadata_version"`)

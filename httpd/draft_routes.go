@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"net/url"
 	"slices"
 	"strconv"
 	"time"
@@ -12,7 +11,6 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/fastpaca/context-store/client"
-	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/httpd/draft"
 	"github.com/fastpaca/context-store/httpd/stream"
 	"github.com/fastpaca/context-store/shard/state"
@@ -184,13 +182,12 @@ func (s *Server) serveUIStream(ctx *fasthttp.RequestCtx, w *work) error {
 	if err != nil {
 		return err
 	}
-	var now struct{ Open bool }
+	open, err := s.self.Chat(string(w.ID)).IsDraftOpen(context.Background(), key)
 	var rejected *client.Error
-	path := feature.ContextPath(string(w.ID), "/"+draftsPath+url.PathEscape(key))
-	switch err := s.self.Do(context.Background(), client.Request{Path: path}, &now); {
+	switch {
 	case err != nil && (!errors.As(err, &rejected) || rejected.Status >= fasthttp.StatusInternalServerError):
 		return err // 204 would end useChat's wait
-	case !now.Open:
+	case !open:
 		ctx.Response.SetStatusCode(fasthttp.StatusNoContent)
 		return nil
 	}

@@ -30,7 +30,7 @@ func (s *Server) serveFork(ctx *fasthttp.RequestCtx, w *work) error {
 	if !w.who.Covers([]byte(want.ID)) {
 		return outsidePrefix(w)
 	}
-	job, err := s.forks.Start(s.clientFor(w), string(w.ID), fork.Request(want))
+	job, err := s.forks.Start(s.storeFor(w), string(w.ID), fork.Request(want))
 	if err != nil {
 		return err
 	}

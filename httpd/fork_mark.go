@@ -9,13 +9,14 @@ import (
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/feature/core"
 	"github.com/fastpaca/context-store/feature/family"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/store"
 )
 
 // routeForkMark is one of the internalRoutes. Package family describes the mark.
-const routeForkMark = routeContext + family.MarkPath
+const routeForkMark = routeContext + core.ForkMarkPath
 
 // serveForkMark serves the GET.
 func (s *Server) serveForkMark(ctx *fasthttp.RequestCtx, w *work) error {
@@ -50,7 +51,7 @@ func (s *Server) markRoot(ctx *fasthttp.RequestCtx, w *work) error {
 
 // isMarked is feature.Change.IsMarked.
 func (s *Server) isMarked(id string) (bool, error) {
-	forks, err := family.ReadMark(context.Background(), s.self, id)
+	forks, err := s.self.Chat(id).ForkMark(context.Background())
 	if errors.Is(err, client.ErrUnavailable) {
 		return false, store.Outcome(state.CodeUnavailable) // the error of a write
 	}

@@ -34,7 +34,7 @@ func newFamilyRig(t *testing.T, rules uint32, hasUpstream bool) *familyRig {
 	g := &familyRig{shards: &listCounter{memoryStore: newOldStore()}, forks: family.NewForks(hasUpstream, nil)}
 	g.shards.raise(rules)
 	g.rig = newIdleRig(t, func(c *Config) { c.Store, c.Copies = g.shards, g.forks })
-	t.Cleanup(g.forks.Start(g.s.Client(nodeItself)))
+	t.Cleanup(g.forks.Start(g.s.self.Retrying()))
 	g.serve()
 	return g
 }
@@ -140,8 +140,8 @@ func TestPurgeReachesFirstForkMadeMeanwhile(t *testing.T) {
 		finish, err := g.forks.Begin(change)
 		require.NoError(t, err)
 		g.succeeds("POST", root+"/fork", `{"id":"`+forkID+`"}`)
-		_, err = feature.Call(t.Context(), g.forks.Store(), "POST", root+below, nil)
-		require.NoError(t, err)
+		status, _ := g.inProcess(nodeItself, "POST", root+below, "")
+		require.Equal(t, 202, status)
 		require.Contains(t, g.do("GET", contextsPrefix+forkID+"/tail", "").body, "secret")
 		require.NoError(t, finish())
 		require.NotContains(t, g.do("GET", contextsPrefix+forkID+"/tail", "").body, "secret")

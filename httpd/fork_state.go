@@ -5,12 +5,12 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"github.com/fastpaca/context-store/feature/fork"
+	"github.com/fastpaca/context-store/feature/core"
 	"github.com/fastpaca/context-store/shard/state"
 )
 
 // routeForkState is one of the internalRoutes.
-const routeForkState = routeContext + fork.StatePath
+const routeForkState = routeContext + core.ForkStatePath
 
 // serveForkState serves the context as an export has it, and state.ForkState in the field
 // "fork" if the shard can import state.

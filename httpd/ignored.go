@@ -6,13 +6,9 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"github.com/fastpaca/context-store/feature"
-	"github.com/fastpaca/context-store/feature/fork"
-	"github.com/fastpaca/context-store/feature/purge"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/utf"
 	"github.com/fastpaca/context-store/store/body"
-	"github.com/fastpaca/context-store/store/turn"
 )
 
 // Parameters and fields that the server does not know are ignored, since clients send what later
@@ -36,7 +32,7 @@ var headerIgnored = []byte("X-Fastpaca-Ignored")
 // nameParameters names the parameters that the request's handler will ignore.
 func nameParameters(ctx *fasthttp.RequestCtx, w *work) {
 	_, query := target(ctx)
-	if len(query) == 0 || w.forwarded {
+	if len(query) == 0 || w.forwarded || w.local {
 		return
 	}
 	known := w.operation.query
@@ -60,10 +56,7 @@ func nameParameters(ctx *fasthttp.RequestCtx, w *work) {
 		}
 		filters := w.route == routeContexts || w.route == routeFeed || w.route == routeSearch
 		pairs := filters && bytes.HasPrefix(name, []byte("metadata["))
-		match := w.local && w.route == routePurge && string(name) == purge.MatchParameter
-		copier := w.local && (string(name) == fork.GuardParameter || string(name) == feature.LastStepParameter)
-		ofTurn := w.local && (string(name) == turn.GuardParameter || string(name) == feature.DefaultBudgetParameter)
-		if len(raw) > 0 && !pairs && !match && !copier && !ofTurn && (!slices.Contains(known, string(name)) || needsView(ctx, w, name)) {
+		if len(raw) > 0 && !pairs && (!slices.Contains(known, string(name)) || needsView(ctx, w, name)) {
 			ignored = append(ignored, raw)
 		}
 	}
@@ -83,7 +76,10 @@ func needsView(ctx *fasthttp.RequestCtx, w *work, name []byte) bool {
 
 // nameFields names the members of the body that the request's handler has ignored.
 func nameFields(ctx *fasthttp.RequestCtx, w *work) {
-	if w.route == routeTurn || w.operation.feature != nil && w.operation.feature.Generates {
+	if w.local {
+		return // its response has no headers
+	}
+	if w.generates() {
 		return // the gateway passes unknown fields on
 	}
 	text := ctx.Request.Body()

@@ -3,7 +3,7 @@ package httpd
 import (
 	"github.com/valyala/fasthttp"
 
-	"github.com/fastpaca/context-store/feature/fork"
+	"github.com/fastpaca/context-store/feature/core"
 )
 
 // An import is an append (POST .../messages?import=true) of messages that have a history elsewhere.
@@ -31,6 +31,6 @@ func (s *Server) serveImportState(ctx *fasthttp.RequestCtx, w *work) error {
 	if err != nil {
 		return err
 	}
-	r, err := w.ImportState(text, guardIn(ctx, w, fork.GuardParameter) != nil)
+	r, err := w.ImportState(text, guardIn(ctx, w, core.ForkParameter) != nil)
 	return respondWithContext(ctx, r, err)
 }

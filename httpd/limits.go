@@ -1,11 +1,9 @@
 package httpd
 
 import (
-	"context"
 	"fmt"
 	"time"
 
-	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/httpd/access"
 	"github.com/fastpaca/context-store/httpd/limit"
 	"github.com/fastpaca/context-store/httpd/stream"
@@ -57,14 +55,14 @@ func (s *Server) chargeRequest(w *work, size int) error {
 	return rateLimited(subject, wait)
 }
 
-// withCharge returns a context in which feature.Charge charges the caller of a request.
-func (s *Server) withCharge(parent context.Context, w *work) context.Context {
+// chargeFor returns the feature.Caller.Charge of a request.
+func (s *Server) chargeFor(w *work) func(requests int) {
 	ticket := w.ticket // a stream's handler outlives w
 	if ticket == (limit.Ticket{}) {
-		return parent
+		return func(int) {}
 	}
 	l, _ := s.limitsOf(&w.who)
-	return feature.WithCharge(parent, func(requests int) { s.limiter.Charge(ticket, l, requests, time.Now()) })
+	return func(requests int) { s.limiter.Charge(ticket, l, requests, time.Now()) }
 }
 
 // reserveResponse charges a large response to the caller before it is sent.

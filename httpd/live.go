@@ -5,7 +5,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/feature/core"
 	"github.com/fastpaca/context-store/store"
 	"github.com/fastpaca/context-store/store/body"
 )
@@ -62,7 +62,7 @@ func (s *Server) serveMessage(ctx *fasthttp.RequestCtx, w *work) error {
 	}
 	place, _ := w.View.Ext.Edits.Place(seq)
 	isInternal := w.local || w.forwarded
-	if !isInternal || !p.has(feature.LastStepParameter) {
+	if !isInternal || !p.has(core.LastStepParameter) {
 		return s.serveOne(ctx, w, store.Joined, place)
 	}
 	place, err = w.Reader(s.maxAnswer).Live().End(place, false)

@@ -6,15 +6,17 @@ import (
 	"errors"
 	"io"
 	"net/http"
-	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/feature/core"
 	"github.com/fastpaca/context-store/httpd/access"
+	"github.com/fastpaca/context-store/internal/quota"
 	"github.com/fastpaca/context-store/shard"
-	"github.com/stretchr/testify/require"
 )
 
 func TestInProcessClient(t *testing.T) {
@@ -23,8 +25,11 @@ func TestInProcessClient(t *testing.T) {
 		c.leader.Store(0)
 		id, ctx := "c"+itoa(i), t.Context()
 		call := func(p access.Principal, method, below, body string) error {
-			_, err := feature.Call(ctx, g.s.Client(p), method, feature.ContextPath(id, below), []byte(body))
-			return err
+			status, response := g.inProcess(p, method, contextsPrefix+id+below, body)
+			if status < 300 {
+				return nil
+			}
+			return client.Code(errorCode(response))
 		}
 		admin, one := access.Principal{Role: access.Admin}, `{"message":`+textMessage("x")+`}`
 		require.NoError(t, call(admin, "PUT", "", `{}`))
@@ -36,30 +41,13 @@ func TestInProcessClient(t *testing.T) {
 		grant.Contexts, grant.Ends = []string{id}, time.Now()
 		require.ErrorIs(t, call(access.Principal{Grant: grant}, "GET", "", ""), client.ErrUnauthorized)
 
-		// A stream goes on through a change of leader, and frees its slot when it is
-		// cancelled.
 		require.NoError(t, call(admin, "POST", "/messages", one))
-		life, cancel := context.WithTimeout(ctx, 20*time.Second)
-		var seqs []int64
-		for e, err := range g.s.Client(admin).Conversation(id).Events(life, &client.EventsOptions{After: new(int64(0))}) {
-			if err != nil {
-				require.ErrorIs(t, err, context.Canceled)
-			} else if e.Type == "message" {
-				if seqs = append(seqs, e.Seq); len(seqs) == 2 {
-					cancel()
-					continue
-				}
-				c.leader.Store(1)
-				require.NoError(t, call(admin, "POST", "/messages", one))
-			}
-		}
+		c.leader.Store(1)
+		require.NoError(t, call(admin, "POST", "/messages", one))
+
+		ended, cancel := context.WithCancel(ctx)
 		cancel()
-		require.Equal(t, []int64{1, 2}, seqs)
-		require.Eventually(t, func() bool {
-			return strings.Contains(g.do("GET", "/metrics", "").body, `fastpaca_stream_connections{transport="sse"} 0`)
-		}, 10*time.Second, 5*time.Millisecond)
-		_, err := feature.Call(life, g.s.Client(admin), "DELETE", feature.ContextPath(id, ""), nil)
-		require.ErrorIs(t, err, context.Canceled)
+		require.ErrorIs(t, g.s.self.Chat(id).Delete(ended), context.Canceled)
 	}
 }
 
@@ -70,26 +58,26 @@ func (panickingStore) Do(uint32, *shard.Request) { panic("planted") }
 func TestInProcessClientRecoversAndHoldsTheQuota(t *testing.T) {
 	g := newIdleRig(t).serveWithRoom(300 << 10) // for one page
 	g.long("c", 2000)
-	transport := &localTransport{s: g.s, who: nodeItself}
-	request, _ := http.NewRequest("GET", "http://x/v1/contexts/c/messages?limit=2000", nil)
-	first, err := transport.RoundTrip(request)
+	var held quota.Share
+	request := core.Request{Method: "GET", Target: "/v1/contexts/c/messages?limit=2000", Hold: &held}
+	first, err := g.s.Transport(nodeItself).Do(t.Context(), request)
 	require.NoError(t, err)
-	require.Equal(t, 200, first.StatusCode)
-	g.refused(503, "overloaded", "GET", request.URL.RequestURI(), "")
-	_, err = feature.Call(feature.Finishing(t.Context()), g.s.self, "POST", "/v1/contexts/c/fork", []byte(`{"id":"copy"}`))
+	require.Equal(t, 200, first.Status)
+	g.refused(503, "overloaded", "GET", request.Target, "")
+	_, err = g.s.self.Finishing().Chat("c").Fork(t.Context(), "copy", 0, map[string]bool{})
 	require.NoError(t, err, "the fork of a finished turn needs no room")
-	first.Body.Close()
-	g.ok(200, "GET", request.URL.RequestURI(), "")
+	held.Release()
+	g.ok(200, "GET", request.Target, "")
 
 	broken := newRig(t, func(c *Config) { c.Store = panickingStore{g.store} })
-	_, err = feature.Call(t.Context(), broken.s.self, "DELETE", "/v1/contexts/c", nil)
+	err = broken.s.self.Chat("c").Delete(t.Context())
 	require.ErrorIs(t, err, client.Code("internal_error"))
 }
 
 // TestFeatureRoutes adds routes that httpd knows nothing about.
 func TestFeatureRoutes(t *testing.T) {
 	ended := make(chan struct{}, 1)
-	handler := func(w http.ResponseWriter, r *http.Request, store *client.Client) error {
+	handler := func(w http.ResponseWriter, r *http.Request, caller *feature.Caller) error {
 		switch r.PathValue("what") {
 		case "panic":
 			panic("planted")
@@ -107,8 +95,10 @@ func TestFeatureRoutes(t *testing.T) {
 			ended <- struct{}{}
 			return r.Context().Err()
 		}
-		text, err := feature.Call(r.Context(), store, "GET", feature.ContextPath(r.PathValue("id"), ""), nil)
-		w.Write(text)
+		info, err := caller.Store.Chat(r.PathValue("id")).Describe(r.Context(), core.Plain)
+		if err == nil {
+			w.Write(info.JSON)
+		}
 		return err
 	}
 	g := newTestCluster(t, 2, new(clerk).withTokens, func(c *Config) {

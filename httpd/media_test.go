@@ -10,7 +10,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/store/turn"
 )
 
@@ -75,7 +74,7 @@ func TestFirstTurnCountsImagesByItsEstimator(t *testing.T) {
 		Format: "openai", Measure: true, New: turn.Defaults{Estimator: "gemini"},
 		Input: [][]byte{[]byte(`{"role":"user","content":[` + imagePart(128, 128) + `]}`)},
 	}
-	response, err := feature.Exchange(t.Context(), g.s.Client(nodeItself), "POST", "/v1/contexts/c/turns/k", request.Encode())
+	_, response, err := g.s.self.Chat("c").BeginTurn(t.Context(), "k", &request, "")
 	require.NoError(t, err)
 	window, err := turn.DecodeWindow(response)
 	require.NoError(t, err)

@@ -10,7 +10,6 @@ import (
 	"net/url"
 	"runtime/debug"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/valyala/fasthttp"
@@ -73,34 +72,31 @@ func (s *Server) serveFeature(ctx *fasthttp.RequestCtx, w *work) error {
 	if !setPathValues(ctx, r, w.route) {
 		return errInvalidRequest.New("the path has an invalid percent-encoding; write % as %25")
 	}
-	handler, store, route, id := w.operation.feature.Handler, s.clientFor(w), w.route, bytes.Clone(w.ID)
+	handler, route, id := w.operation.feature.Handler, w.route, bytes.Clone(w.ID)
 	parent, body := s.life, &bodyOf(ctx).share
 	var slot quota.Share
-	var call *feature.ModelCall
 	if w.operation.feature.Generates {
 		slot, err = s.admitCall(w, body, len(text))
 		if err != nil {
 			body.Release()
 			return s.rejectCall(ctx, err)
 		}
-		parent = feature.WithDelegate(s.replies.life, s.delegate(w, store))
-		call = &feature.ModelCall{}
-		parent = feature.WithModelCall(parent, call)
+		parent = s.replies.life
 	}
-	var relayed atomic.Bool
-	defer func() { w.relayed = relayed.Load() }()
-	parent = feature.WithRelayed(parent, &relayed)
-	parent = s.withCharge(parent, w)
-	life, cancel := context.WithCancel(feature.WithPrefix(parent, w.who.Prefix))
+	life, cancel := context.WithCancel(parent)
 	// A request may have waited for room, or for a frozen node, until its SDK gave up. It would be paid
 	// for, and could replace the reply that the SDK's next attempt has got.
 	if w.generates() && disconnected(ctx.Conn()) {
 		cancel()
 	}
 	out := newFeatureWriter(life)
-	out.call = call
+	caller := s.newCaller(w, &out.window)
+	if w.generates() {
+		out.call = &caller.ModelCall
+	}
+	defer func() { w.relayed = caller.ModelCall.Relayed.Load() }()
 	out.request = body.Move() // the handler may outlive the connection's request
-	r = r.WithContext(context.WithValue(life, windowKey{}, &out.window))
+	r = r.WithContext(life)
 	go func() {
 		defer slot.Release()
 		defer close(out.done)
@@ -112,7 +108,7 @@ func (s *Server) serveFeature(ctx *fasthttp.RequestCtx, w *work) error {
 				out.err = errors.New("the handler panicked")
 			}
 		}()
-		out.err = handler(out, r, store)
+		out.err = handler(out, r, caller)
 	}()
 	check := time.NewTicker(disconnectEvery)
 	defer check.Stop()
@@ -149,6 +145,16 @@ func (s *Server) serveFeature(ctx *fasthttp.RequestCtx, w *work) error {
 			}
 		}
 	}
+}
+
+// newCaller returns the caller of a feature's request. window gets the request memory of a turn's
+// window, which the gateway keeps until the model has it.
+func (s *Server) newCaller(w *work, window *quota.Share) *feature.Caller {
+	caller := &feature.Caller{Store: s.storeFor(w).HoldingWindowsIn(window), Prefix: w.who.Prefix, Charge: s.chargeFor(w)}
+	if g := w.who.Grant; w.generates() && g != nil && g.Scopes&access.Generate != 0 {
+		caller.Delegate = s.delegate(w, window)
+	}
+	return caller
 }
 
 // keepBody returns the text of the request's body for use after the handler has returned.

@@ -67,10 +67,10 @@ func TestPurgeByAgeKeepsFamiliesInUse(t *testing.T) {
 					}
 					switch rng.IntN(10) {
 					case 0:
-						g.ok(201, "POST", feature.ContextPath(id, "/messages"), rootMessage)
+						g.ok(201, "POST", contextsPrefix+id+"/messages", rootMessage)
 						inUse = true
 					case 1:
-						g.ok(200, "POST", feature.ContextPath(id, "/drafts/k"), `{"offset":0,"text":"Hel"}`)
+						g.ok(200, "POST", contextsPrefix+id+"/drafts/k", `{"offset":0,"text":"Hel"}`)
 						inUse = true
 					}
 				}
@@ -85,7 +85,7 @@ func TestPurgeByAgeKeepsFamiliesInUse(t *testing.T) {
 		require.ElementsMatch(t, goes, g.purges(200, "POST", "", filter+`,"dry_run":true}`).IDs, "seed %d", seed)
 		require.Equal(t, len(goes), g.purges(202, "POST", "", filter+`}`).Count, "seed %d", seed)
 		for _, id := range stays {
-			g.ok(200, "GET", feature.ContextPath(id, ""), "")
+			g.ok(200, "GET", contextsPrefix+id, "")
 		}
 	}
 }
@@ -114,11 +114,11 @@ func (s *afterLists) Search(shards state.ShardSet, q *state.ListQuery) (state.Li
 func TestPurgeByAgeChecksEachContextAgain(t *testing.T) {
 	store := &afterLists{memoryStore: newMemoryStore()}
 	g := newRig(t, func(c *Config) { c.Store = store })
-	other := g.s.Client(nodeItself)
+	other := g.s.self
 	store.putOld("alice", "drafted", "idle", "written")
 	store.then = sync.OnceFunc(func() {
 		store.putOwned("written", "bob")
-		_, err := feature.Call(t.Context(), other, "POST", "/v1/contexts/drafted/drafts/k", []byte(`{"offset":0,"text":"Hel"}`))
+		_, err := other.Chat("drafted").WriteDraft(t.Context(), "k", 0, []byte("Hel"), time.Minute)
 		if err != nil {
 			t.Error(err)
 		}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"github.com/fastpaca/context-store/feature/purge"
+	"github.com/fastpaca/context-store/feature/core"
 	"github.com/fastpaca/context-store/internal/utf"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/store"
@@ -48,11 +48,11 @@ func readPurge(ctx *fasthttp.RequestCtx, w *work) (guard store.Purge, err error)
 	if err != nil {
 		return reject("the query is malformed" + advice)
 	}
-	if w.route == routePurge && (w.local || w.forwarded) && values.Has(purge.MatchParameter) {
-		if guard.Match, err = hex.DecodeString(values.Get(purge.MatchParameter)); err != nil || !guard.Match.Valid() {
+	if w.route == routePurge && (w.local || w.forwarded) && values.Has(core.MatchParameter) {
+		if guard.Match, err = hex.DecodeString(values.Get(core.MatchParameter)); err != nil || !guard.Match.Valid() {
 			return reject("the query is malformed" + advice)
 		}
-		values.Del(purge.MatchParameter)
+		values.Del(core.MatchParameter)
 	}
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		if !slices.Contains(w.operation.query, name) && !slices.Contains(transportParameters, name) {

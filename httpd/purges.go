@@ -46,7 +46,7 @@ func (s *Server) servePurges(ctx *fasthttp.RequestCtx, w *work) error {
 	if s.bulkPurges.Add(1) > maxBulkPurges {
 		return store.ErrOverloaded.New("this node runs as many purges by filter as it can, and nothing was purged; retry after a pause")
 	}
-	job := &purge.Job{Request: request, Store: s.clientFor(w), Deadline: time.Now().Add(s.purgeTime), InUse: s.findInUse}
+	job := &purge.Job{Request: request, Store: s.storeFor(w), Prefix: w.who.Prefix, Deadline: time.Now().Add(s.purgeTime), InUse: s.findInUse}
 	if s.cfg.Copies != nil {
 		job.After = func(purged []feature.Incarnation) error { return s.cfg.Copies.Purged(w.who.Prefix, purged) }
 	}
@@ -62,7 +62,7 @@ func (s *Server) servePurges(ctx *fasthttp.RequestCtx, w *work) error {
 		return sum.ErasureTotals, err
 	}
 	key := string(ctx.Request.Header.PeekBytes(headerIdempotencyKey))
-	receipt, err := job.Run(feature.WithPrefix(s.life, w.who.Prefix), key)
+	receipt, err := job.Run(s.life, key)
 	if err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/fastpaca/context-store/feature/core"
 	"github.com/fastpaca/context-store/httpd/access"
 	"github.com/fastpaca/context-store/httpd/stream"
 	"github.com/fastpaca/context-store/httpd/untrusted"
@@ -28,9 +29,16 @@ func (s *Server) guard(w *work) *stream.Guard {
 		return nil
 	}
 	id, filters := bytes.Clone(w.ID), w.untrusted()
+	detail := core.Plain
+	if filters {
+		detail = core.WithEdits
+	}
 	g := &stream.Guard{Remote: func() (stream.Snapshot, bool) {
-		now, err := s.describe(id, filters)
-		return stream.Snapshot{Version: now.Version, Metadata: now.Metadata, Edits: now.edits}, err == nil
+		now, err := s.describe(id, detail)
+		if err != nil {
+			return stream.Snapshot{}, false
+		}
+		return stream.Snapshot{Version: now.Version, Metadata: now.Metadata, Edits: now.Edits}, true
 	}}
 	for _, p := range w.who.Grant.Pairs {
 		g.Pairs = append(g.Pairs, state.Pair{Name: []byte(p.Name), Value: []byte(p.Value)})

@@ -13,6 +13,7 @@ import (
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/feature/core"
 	"github.com/fastpaca/context-store/internal/fulltext"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/shard/state"
@@ -53,7 +54,7 @@ func (s *Server) addForks(within *search.Spec, current string) error {
 		if feature.IsForkID(id) { // a token for a fork does not reach the other forks
 			continue
 		}
-		root, err := s.describe([]byte(id), false)
+		root, err := s.describe([]byte(id), core.Plain)
 		if errors.Is(err, client.ErrNotFound) { // any forks may be those of a former owner
 			continue
 		}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/feature/core"
 	"github.com/fastpaca/context-store/httpd/access"
 	"github.com/fastpaca/context-store/internal/quota"
 	"github.com/fastpaca/context-store/shard/state"
@@ -95,16 +96,12 @@ func (r *replies) drain(ctx context.Context) {
 	r.interrupt(feature.ErrShutdown)
 }
 
-// delegate returns the feature.Delegate of a request whose own client is store.
-func (s *Server) delegate(w *work, store *client.Client) feature.Delegate {
+// delegate returns the feature.Caller.Delegate of a token's request.
+func (s *Server) delegate(w *work, window *quota.Share) func(id string, create bool) (core.Store, error) {
 	who, trace := w.who, w.trace
-	return func(id string, create bool) (*client.Client, error) {
-		g := who.Grant
-		if g == nil || g.Scopes&access.Generate == 0 {
-			return store, nil
-		}
+	return func(id string, create bool) (core.Store, error) {
 		if err := s.checkReach(&who, id, create); err != nil {
-			return nil, err
+			return core.Store{}, err
 		}
 		// The forks of a fork are named after the first context too.
 		root := id
@@ -112,8 +109,8 @@ func (s *Server) delegate(w *work, store *client.Client) feature.Delegate {
 		if at > 0 && who.Covers([]byte(id[:at])) {
 			root = id[:at]
 		}
-		writer := access.Principal{Role: access.Writer, Context: id, Prefix: root + feature.ForkInfix, OnBehalfOf: g}
-		return newLocalClient(&localTransport{s: s, who: writer, trace: trace}, true), nil
+		writer := access.Principal{Role: access.Writer, Context: id, Prefix: root + feature.ForkInfix, OnBehalfOf: who.Grant}
+		return core.New(&localTransport{s: s, who: writer, trace: trace}).HoldingWindowsIn(window), nil
 	}
 }
 

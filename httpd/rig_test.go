@@ -15,12 +15,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fastpaca/context-store/feature/conversations"
-	"github.com/fastpaca/context-store/shard/state"
-	"github.com/fastpaca/context-store/tokenize"
-
 	"github.com/stretchr/testify/require"
 	"github.com/valyala/fasthttp"
+
+	"github.com/fastpaca/context-store/feature/conversations"
+	"github.com/fastpaca/context-store/feature/core"
+	"github.com/fastpaca/context-store/httpd/access"
+	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/tokenize"
 )
 
 // rig is a server on a loopback port over a memoryStore.
@@ -240,4 +242,12 @@ func failureCodes() (codes []state.Code) {
 		}
 	}
 	return codes
+}
+
+// inProcess serves a request as a feature's call would be, and returns its status and body.
+func (g *rig) inProcess(who access.Principal, method, target, body string) (int, []byte) {
+	g.t.Helper()
+	response, err := g.s.Transport(who).Do(g.t.Context(), core.Request{Method: method, Target: target, Body: []byte(body)})
+	require.NoError(g.t, err)
+	return response.Status, response.Body
 }

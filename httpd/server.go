@@ -42,10 +42,10 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/cluster/backup"
 	"github.com/fastpaca/context-store/cluster/standby"
 	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/feature/core"
 	"github.com/fastpaca/context-store/feature/fork"
 	"github.com/fastpaca/context-store/httpd/access"
 	"github.com/fastpaca/context-store/httpd/limit"
@@ -199,7 +199,7 @@ type Server struct {
 	// nobody is the id of a context that does not exist: nobody can guess it.
 	nobody string
 
-	self *client.Client // acts as nodeItself
+	self core.Store // acts as nodeItself
 	// life is the parent of the contexts of feature handlers. It ends last in Shutdown.
 	life    context.Context
 	endLife context.CancelFunc
@@ -295,7 +295,7 @@ func New(cfg Config) *Server {
 	s.previews = preview.NewLists(s.store)
 	s.turns = turn.NewLeader(s.store, s.search, cfg.Sealer)
 	s.routes = newRouteTree(allOperations(cfg.Routes))
-	s.self = newLocalClient(&localTransport{s: s, who: nodeItself}, true)
+	s.self = core.New(s.Transport(nodeItself))
 	s.life, s.endLife = context.WithCancel(context.Background())
 	s.replies.life, s.replies.interrupt = context.WithCancelCause(s.life)
 	s.forks = fork.NewJobs(func(source string, v any, stack []byte) { s.log.panicked(routeFork, []byte(source), v, stack) })

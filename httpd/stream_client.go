@@ -2,9 +2,11 @@ package httpd
 
 import (
 	"bytes"
+	"net"
+
+	"github.com/valyala/fasthttp"
 
 	"github.com/fastpaca/context-store/httpd/stream"
-	"github.com/valyala/fasthttp"
 )
 
 // clientOf says how the client of a stream has to be answered.
@@ -48,4 +50,10 @@ func takesDeflate(extensions []byte) bool {
 		}
 	}
 	return false
+}
+
+// hijack has serve write the whole response, head included, after the handler has returned.
+func hijack(ctx *fasthttp.RequestCtx, serve func(net.Conn)) {
+	ctx.HijackSetNoResponse(true) // fasthttp would announce a body of length 0
+	ctx.Hijack(serve)
 }

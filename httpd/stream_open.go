@@ -9,6 +9,7 @@ import (
 	"github.com/fasthttp/websocket"
 	"github.com/valyala/fasthttp"
 
+	"github.com/fastpaca/context-store/feature/core"
 	"github.com/fastpaca/context-store/httpd/stream"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/store"
@@ -68,8 +69,8 @@ func (s *Server) beginStream(ctx *fasthttp.RequestCtx, w *work, kind stream.Kind
 
 // isClosed says whether nothing happened to a context since it was deleted at this version.
 func (s *Server) isClosed(id []byte, version uint64) bool {
-	now, err := s.describe(id, false)
-	return err == nil && now.deleted() && now.Version == version
+	now, err := s.describe(id, core.Plain)
+	return err == nil && now.Deleted() && now.Version == version
 }
 
 // parseStreamParams reads cursor, include_messages and, for SSE, Last-Event-ID, which comes from a

@@ -8,7 +8,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/store/turn"
@@ -42,13 +41,13 @@ func TestPeerMessagesOfAReply(t *testing.T) {
 	c := newTestCluster(t, 2, func(cfg *Config) { cfg.Store = quorumCounter{cfg.Store, &quorums} })
 	c.nodes[0].ok(201, "PUT", "/v1/contexts/c", "")
 	call := func(method, below, body string) []byte {
-		response, err := feature.Exchange(t.Context(), c.nodes[1].s.Client(nodeItself), method, "/v1/contexts/c"+below, []byte(body))
-		require.NoError(t, err)
+		status, response := c.nodes[1].inProcess(nodeItself, method, "/v1/contexts/c"+below, body)
+		require.Less(t, status, 300, "%s", response)
 		return response
 	}
 	now, err := turn.DecodeWindow(call(http.MethodGet, "/turns/k", ""))
 	require.NoError(t, err)
-	draft := "/drafts/k" + turn.Guard(now.Incarnation)
+	draft := "/drafts/k?if_incarnation=" + now.Incarnation
 
 	quorums.Store(0)
 	c.routes[1].forwarded.Store(0)

@@ -47,7 +47,7 @@ type work struct {
 	share     quota.Share  // of the response
 	room      responseRoom // that Op.Room points to
 	rewrites  bool         // the response is made from a first form of it, and so needs twice its room
-	finishing bool         // see feature.Finishing
+	finishing bool         // see core.Store.Finishing
 	allowance int          // of a forwarded request; see forward_room.go
 
 	decoded   [maxID]byte

@@ -5,7 +5,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/feature/core"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/store"
 	"github.com/fastpaca/context-store/store/body"
@@ -48,7 +48,7 @@ func putSettings(ctx *fasthttp.RequestCtx, w *work, put state.Put) error {
 	p := paramsOf(ctx)
 	withIncarnation := p.flag(incarnationParameter)
 	// An import, which has created_at, copies a budget that may have been a default.
-	put.BudgetChosen = !put.HasCreated && !p.flag(feature.DefaultBudgetParameter)
+	put.BudgetChosen = !put.HasCreated && !p.flag(core.DefaultBudgetParameter)
 	if err = cmp.Or(err, p.err); err != nil {
 		return err
 	}

@@ -2,19 +2,19 @@ package conversations
 
 import (
 	"bytes"
+	"context"
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
 	"fmt"
 	"net/http"
-	"net/url"
-	"slices"
 	"strconv"
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/feature/conversations/items"
+	"github.com/fastpaca/context-store/feature/core"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 )
 
@@ -27,11 +27,6 @@ type sentItems struct {
 	json [][]byte
 	ids  []string
 	own  bool // the client chose an id
-}
-
-// body returns the body of an append or upsert. fields is empty, or ends with a comma.
-func (l *sentItems) body(fields string) []byte {
-	return slices.Concat([]byte(`{`+fields+`"messages":[`), bytes.Join(l.json, []byte{','}), []byte(`]}`))
 }
 
 // readItems parses at least least items for the conversation id. list is valid JSON, or nil.
@@ -81,19 +76,19 @@ func parseItems(list []byte, least int, unique func(i int) string) (sent sentIte
 }
 
 // addItems serves POST /v1/conversations/{id}/items.
-func addItems(w http.ResponseWriter, r *http.Request, store *client.Client) error {
+func addItems(w http.ResponseWriter, r *http.Request, caller *feature.Caller) error {
 	_, list, err := readFields(r)
 	if err != nil {
 		return err
 	}
-	id := r.PathValue("id")
-	sent, err := readItems(r, id, list, 1)
+	chat := chatOf(r, caller, r.PathValue("id"))
+	sent, err := readItems(r, chat.ID, list, 1)
 	if err != nil {
 		return err
 	}
-	if earlier, ok := earlierAttempt(r, store, id, list, len(sent.ids)); ok {
+	if earlier, ok := earlierAttempt(r, chat, list, len(sent.ids)); ok {
 		sent = earlier
-	} else if err := sent.store(r, store, id); err != nil {
+	} else if err := sent.store(r.Context(), chat); err != nil {
 		return err
 	}
 	dst := append([]byte(`{"object":"list","data":[`), bytes.Join(sent.json, []byte{','})...)
@@ -102,49 +97,40 @@ func addItems(w http.ResponseWriter, r *http.Request, store *client.Client) erro
 
 // store writes the items. Items with ids of their own are upserted, so that a resent item is not
 // stored twice.
-func (l *sentItems) store(r *http.Request, store *client.Client, id string) error {
+func (l *sentItems) store(ctx context.Context, chat core.Chat) error {
 	if !l.own {
-		err := call(r, store, http.MethodPost, id, "/messages", l.body(""))
+		err := chat.Append(ctx, core.Write{Messages: l.json})
 		// During an upgrade an append rejects the shape of items. An upsert names the real
 		// cause.
-		if !errors.Is(err, client.Code("invalid_message")) && !errors.Is(err, client.Code("not_found")) {
+		if !errors.Is(err, client.Code("invalid_message")) && !errors.Is(err, core.ErrOlderLeader) {
 			return err
 		}
 	}
-	var upserted struct{ Results []struct{ Reason string } }
-	upsert := request(r, http.MethodPost, id, "/messages/upsert", l.body(""))
-	err := store.Do(r.Context(), upsert, &upserted)
+	deleted, err := chat.Upsert(ctx, l.json, core.Replace)
 	if errors.Is(err, client.ErrForbidden) {
 		// A token may insert, but never replace.
-		upsert.Body = l.body(`"on_same_id":"skip",`)
-		err = store.Do(r.Context(), upsert, &upserted)
+		deleted, err = chat.Upsert(ctx, l.json, core.Skip)
+	}
+	if err != nil || len(deleted) == 0 {
+		return err
 	}
 	// An upsert takes a deleted message for part of a stale copy of the chat, and skips it.
-	// Here the client has asked to add it again.
-	var again sentItems
-	for i, result := range upserted.Results {
-		if result.Reason == "removed" {
-			again.json = append(again.json, l.json[i])
-		}
-	}
-	if err == nil && len(again.json) > 0 {
-		_, err = feature.Call(r.Context(), store, http.MethodPost, feature.ContextPath(id, "/messages"), again.body(""))
-	}
-	return err
+	// Here the client has asked to add it again. The key belongs to the upsert.
+	return chat.WithKey("").Append(ctx, core.Write{Messages: deleted})
 }
 
 // removeItem serves DELETE /v1/conversations/{id}/items/{item_id}, and returns the conversation.
-func removeItem(w http.ResponseWriter, r *http.Request, store *client.Client) error {
-	id, item := r.PathValue("id"), r.PathValue("item_id")
-	if _, err := read(r, store, id); err != nil {
+func removeItem(w http.ResponseWriter, r *http.Request, caller *feature.Caller) error {
+	chat := chatOf(r, caller, r.PathValue("id"))
+	if _, err := read(r, chat); err != nil {
 		return err
 	}
-	below := "/messages/" + url.PathEscape(item)
-	if seq, made := items.Seq(item); made {
-		below = "/messages?seq=" + strconv.FormatUint(seq, 10)
+	item := core.Ref{ID: r.PathValue("item_id")}
+	if seq, made := items.Seq(item.ID); made {
+		item = core.Ref{Seq: seq}
 	}
-	if err := call(r, store, http.MethodDelete, id, below, nil); err != nil {
+	if err := chat.DeleteMessage(r.Context(), item); err != nil {
 		return err
 	}
-	return respond(w, r, store, id)
+	return respond(w, r, chat)
 }

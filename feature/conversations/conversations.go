@@ -4,13 +4,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"slices"
 	"strconv"
-	"time"
 	"unicode/utf8"
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/feature/core"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 )
 
@@ -21,37 +20,29 @@ const (
 	metadataValue = 512 // characters
 )
 
-// conversation holds the fields of a context that this API needs.
-type conversation struct {
-	Status          string          `json:"status"`
-	Created         time.Time       `json:"created_at"`
-	Metadata        json.RawMessage `json:"metadata"`
-	MetadataVersion *uint64         `json:"metadata_version"` // nil until all nodes know it
-}
-
 // read returns a conversation. One that was deleted is not found.
-func read(r *http.Request, store *client.Client, id string) (c conversation, err error) {
-	err = store.Do(r.Context(), client.Request{Path: feature.ContextPath(id, "")}, &c)
-	if err == nil && c.Status == "tombstoned" {
+func read(r *http.Request, chat core.Chat) (*core.Info, error) {
+	c, err := chat.Describe(r.Context(), core.Plain)
+	if err == nil && c.Deleted() {
 		err = feature.Reject(http.StatusNotFound, client.ErrNotFound, "the conversation was deleted")
 	}
 	return c, err
 }
 
 // respond writes the current state of a conversation.
-func respond(w http.ResponseWriter, r *http.Request, store *client.Client, id string) error {
-	c, err := read(r, store, id)
+func respond(w http.ResponseWriter, r *http.Request, chat core.Chat) error {
+	c, err := read(r, chat)
 	if err != nil {
 		return err
 	}
-	dst := append(jsonscan.AppendQuoted([]byte(`{"id":`), id), `,"object":"conversation","created_at":`...)
-	dst = append(strconv.AppendInt(dst, c.Created.Unix(), 10), `,"metadata":`...)
+	dst := append(jsonscan.AppendQuoted([]byte(`{"id":`), chat.ID), `,"object":"conversation","created_at":`...)
+	dst = append(strconv.AppendInt(dst, c.CreatedAt.Unix(), 10), `,"metadata":`...)
 	return feature.WriteJSON(w, http.StatusOK, append(append(dst, c.Metadata...), '}'))
 }
 
 // retrieve serves GET /v1/conversations/{id}.
-func retrieve(w http.ResponseWriter, r *http.Request, store *client.Client) error {
-	return respond(w, r, store, r.PathValue("id"))
+func retrieve(w http.ResponseWriter, r *http.Request, caller *feature.Caller) error {
+	return respond(w, r, chatOf(r, caller, r.PathValue("id")))
 }
 
 // checkMetadata returns an error unless OpenAI would accept the metadata.
@@ -71,7 +62,7 @@ func checkMetadata(metadata []byte) error {
 
 // create serves POST /v1/conversations. The items are written first, so that rejected items leave
 // no conversation behind.
-func create(w http.ResponseWriter, r *http.Request, store *client.Client) error {
+func create(w http.ResponseWriter, r *http.Request, caller *feature.Caller) error {
 	metadata, list, err := readFields(r)
 	if err != nil {
 		return err
@@ -82,25 +73,24 @@ func create(w http.ResponseWriter, r *http.Request, store *client.Client) error 
 	if err := checkMetadata(metadata); err != nil {
 		return err
 	}
-	id := feature.Prefix(r.Context()) + "conv_" + feature.RandomHex(24)
-	sent, err := readItems(r, id, list, 0)
+	chat := chatOf(r, caller, caller.Prefix+"conv_"+feature.RandomHex(24))
+	sent, err := readItems(r, chat.ID, list, 0)
 	if err != nil {
 		return err
 	}
-	settings := slices.Concat([]byte(`{"metadata":`), metadata, []byte{'}'})
 	if len(sent.ids) == 0 {
-		err = call(r, store, http.MethodPost, id, "/create", settings)
-	} else if err = call(r, store, http.MethodPost, id, "/messages?create=true", sent.body("")); err == nil && len(metadata) > len(`{}`) {
-		err = call(r, store, http.MethodPatch, id, "/metadata", settings)
+		err = chat.Create(r.Context(), core.Settings{Fields: jsonscan.Fields{{"metadata", metadata}}})
+	} else if err = chat.Append(r.Context(), core.Write{Messages: sent.json, Create: &core.Settings{}}); err == nil && len(metadata) > len(`{}`) {
+		_, err = chat.MergeMetadata(r.Context(), metadata, nil)
 	}
 	if err != nil {
 		return err
 	}
-	return respond(w, r, store, id)
+	return respond(w, r, chat)
 }
 
 // update serves POST /v1/conversations/{id}, which replaces the metadata.
-func update(w http.ResponseWriter, r *http.Request, store *client.Client) error {
+func update(w http.ResponseWriter, r *http.Request, caller *feature.Caller) error {
 	metadata, _, err := readFields(r)
 	if err != nil {
 		return err
@@ -111,20 +101,20 @@ func update(w http.ResponseWriter, r *http.Request, store *client.Client) error 
 	if err := checkMetadata(metadata); err != nil {
 		return err
 	}
-	id := r.PathValue("id")
-	c, err := read(r, store, id)
+	chat := chatOf(r, caller, r.PathValue("id"))
+	c, err := read(r, chat)
 	if err != nil {
 		return err
 	}
-	text := appendReplacement([]byte(`{"metadata":`), c.Metadata, metadata)
-	if c.MetadataVersion != nil {
+	var ifVersion *uint64
+	if c.HasMetadataVersion {
 		// Without the precondition, a field that is set in the meantime would stay.
-		text = strconv.AppendUint(append(text, `,"if_metadata_version":`...), *c.MetadataVersion, 10)
+		ifVersion = &c.MetadataVersion
 	}
-	if err := call(r, store, http.MethodPatch, id, "/metadata", append(text, '}')); err != nil {
+	if _, err := chat.MergeMetadata(r.Context(), appendReplacement(nil, c.Metadata, metadata), ifVersion); err != nil {
 		return err
 	}
-	return respond(w, r, store, id)
+	return respond(w, r, chat)
 }
 
 // appendReplacement appends what makes metadata of the old ones, when it is merged into them. Both
@@ -153,14 +143,14 @@ func appendReplacement(dst, old, metadata []byte) []byte {
 
 // remove serves DELETE /v1/conversations/{id}. That API promises to keep the items of a deleted
 // conversation, so this is a soft delete.
-func remove(w http.ResponseWriter, r *http.Request, store *client.Client) error {
-	id := r.PathValue("id")
-	if _, err := read(r, store, id); err != nil {
+func remove(w http.ResponseWriter, r *http.Request, caller *feature.Caller) error {
+	chat := chatOf(r, caller, r.PathValue("id"))
+	if _, err := read(r, chat); err != nil {
 		return err
 	}
-	if err := call(r, store, http.MethodDelete, id, "", nil); err != nil {
+	if err := chat.Delete(r.Context()); err != nil {
 		return err
 	}
-	dst := jsonscan.AppendQuoted([]byte(`{"id":`), id)
+	dst := jsonscan.AppendQuoted([]byte(`{"id":`), chat.ID)
 	return feature.WriteJSON(w, http.StatusOK, append(dst, `,"object":"conversation.deleted","deleted":true}`...))
 }

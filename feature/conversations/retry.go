@@ -3,15 +3,13 @@ package conversations
 import (
 	"crypto/sha256"
 	"encoding/hex"
-	"encoding/json"
 	"net/http"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	"github.com/fastpaca/context-store/client"
-	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/feature/core"
 )
 
 // OpenAI's packages retry after a lost response, and send no Idempotency-Key. They do send the
@@ -34,27 +32,22 @@ func digestOf(list []byte) string {
 
 // earlierAttempt returns the count items of list as an earlier attempt of r stored them. It
 // reports false if r is not a retry, or if the conversation does not end with them.
-func earlierAttempt(r *http.Request, store *client.Client, id string, list []byte, count int) (sentItems, bool) {
+func earlierAttempt(r *http.Request, chat core.Chat, list []byte, count int) (sentItems, bool) {
 	if attempt, _ := strconv.Atoi(r.Header.Get(retryCountHeader)); attempt < 1 || r.Header.Get("Idempotency-Key") != "" {
 		return sentItems{}, false
 	}
-	n := strconv.Itoa(count)
-	path := feature.ContextPath(id, "/messages?view=live&steps=true&from_seq=-"+n+"&limit="+n)
-	body, err := feature.Call(r.Context(), store, http.MethodGet, path, nil)
-	var page struct {
-		Messages []struct {
-			ID         string    `json:"id"`
-			InsertedAt time.Time `json:"inserted_at"`
-		}
-	}
+	page, err := chat.Page(r.Context(), core.Range{View: core.LiveSteps, Last: uint64(count), Limit: uint64(count)})
 	// A caller that may not read stores the items, as a first attempt does.
-	if err != nil || json.Unmarshal(body, &page) != nil || len(page.Messages) != count ||
-		time.Since(page.Messages[count-1].InsertedAt) > retryWindow {
+	if err != nil || len(page.Messages) != count {
+		return sentItems{}, false
+	}
+	inserted, err := time.Parse(time.RFC3339, page.Messages[count-1].Fields().Text("inserted_at"))
+	if err != nil || time.Since(inserted) > retryWindow {
 		return sentItems{}, false
 	}
 	var stored []string
 	for _, m := range page.Messages {
-		stored = append(stored, m.ID)
+		stored = append(stored, m.Fields().Text("id"))
 	}
 	digest := digestOf(list)
 	earlier, err := parseItems(list, 1, func(i int) string {

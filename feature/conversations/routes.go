@@ -6,13 +6,13 @@
 package conversations
 
 import (
-	"cmp"
 	"io"
 	"net/http"
 	"strings"
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/feature/core"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 )
 
@@ -86,13 +86,7 @@ func readFields(r *http.Request) (metadata, items []byte, err error) {
 	return metadata, items, nil
 }
 
-// request returns a request for a context with the caller's Idempotency-Key, if there is one.
-func request(r *http.Request, method, id, below string, body []byte) client.Request {
-	key := cmp.Or(r.Header.Get("Idempotency-Key"), feature.NoKey)
-	return client.Request{Method: method, Path: feature.ContextPath(id, below), Body: body, Key: key}
-}
-
-// call sends such a request, and discards the response.
-func call(r *http.Request, store *client.Client, method, id, below string, body []byte) error {
-	return store.Do(r.Context(), request(r, method, id, below, body), nil)
+// chatOf returns the conversation id. Its writes have the request's Idempotency-Key, if there is one.
+func chatOf(r *http.Request, caller *feature.Caller, id string) core.Chat {
+	return caller.Store.Chat(id).WithKey(r.Header.Get("Idempotency-Key"))
 }

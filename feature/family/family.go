@@ -14,16 +14,13 @@ package family
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"regexp"
 	"slices"
 	"strconv"
-	"time"
 
-	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
-	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/feature/core"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/store/turn/record"
 )
@@ -52,7 +49,7 @@ type family struct {
 
 // relative is a context whose id has a given root, and the family that it belongs to.
 type relative struct {
-	client.Info
+	*core.Info
 	family family
 	// branch is the id of the oldest ancestor of a legacy fork, and empty for other contexts.
 	branch string
@@ -79,11 +76,11 @@ func familyOf(id string, createdMs int64) family {
 }
 
 // findFamily is familyOf for any context. For a legacy fork, store needs the rights to its root.
-func findFamily(ctx context.Context, store *client.Client, id string, createdMs int64) (family, error) {
+func findFamily(ctx context.Context, store core.Store, id string, createdMs int64) (family, error) {
 	if _, isLegacy := lineageOf(id); !isLegacy {
 		return familyOf(id, createdMs), nil
 	}
-	fork, err := store.Conversation(id).Info(ctx)
+	fork, err := store.Chat(id).Describe(ctx, core.Plain)
 	if err != nil {
 		return family{}, err
 	}
@@ -94,9 +91,10 @@ func findFamily(ctx context.Context, store *client.Client, id string, createdMs 
 // CanFork reports whether the id of a context leaves room for the suffix of a fork.
 func CanFork(id string) bool { return len(familyOf(id, 0).root) <= maxRootID }
 
-// NewID returns the id for a new fork of the context id, which was created at createdMs.
-func (f *Forks) NewID(ctx context.Context, id string, createdMs int64) (fork string, err error) {
-	own, err := findFamily(ctx, f.store, id, createdMs) // the caller may have no rights to the root
+// NewID returns the id for a new fork of the context id, which was created at createdMs. store needs
+// the rights to its root.
+func NewID(ctx context.Context, store core.Store, id string, createdMs int64) (fork string, err error) {
+	own, err := findFamily(ctx, store, id, createdMs)
 	if err != nil {
 		return "", err
 	}
@@ -108,37 +106,28 @@ func (f *Forks) NewID(ctx context.Context, id string, createdMs int64) (fork str
 }
 
 // HasRoot reports whether a fork belongs to this root, and not to an earlier context with its id.
-func HasRoot(ctx context.Context, store *client.Client, fork string, root *client.Info) (has bool, err error) {
+func HasRoot(ctx context.Context, store core.Store, fork string, root *core.Info) (has bool, err error) {
 	own, err := findFamily(ctx, store, fork, 0)
 	return own.createdMs == root.CreatedAt.UnixMilli(), err
 }
 
 // Prefix begins the ids of the forks in the family of a member that is no legacy fork.
-func Prefix(member *client.Info) string {
+func Prefix(member *core.Info) string {
 	own := familyOf(member.ID, member.CreatedAt.UnixMilli())
 	return feature.ForkPrefix(own.root, own.createdMs)
 }
 
-// Describe returns a context, or nil if it does not exist.
-func Describe(ctx context.Context, store *client.Client, id string) (*client.Info, error) {
-	info, err := store.Conversation(id).Info(ctx)
-	if errors.Is(err, client.ErrNotFound) {
-		return nil, nil
-	}
-	return info, err
-}
-
 // listRelatives returns the members of all families with the root of the context id, without that
 // context.
-func listRelatives(ctx context.Context, store *client.Client, id string) (list []client.Info, err error) {
+func listRelatives(ctx context.Context, store core.Store, id string) (list []*core.Info, err error) {
 	rootID, isFork := RootOf(id)
 	if !isFork {
-		forks, err := ReadMark(ctx, store, id)
+		forks, err := store.Chat(id).ForkMark(ctx)
 		if forks == state.ForksNone || err != nil {
 			return nil, err
 		}
 	}
-	for info, err := range store.Conversations(ctx, &client.ListOptions{Prefix: rootID + forkInfix, Order: "id", PageSize: 1000}) {
+	for info, err := range store.List(ctx, core.Filter{Prefix: rootID + forkInfix, Order: "id", PageSize: core.MaxListPage}) {
 		if err != nil {
 			return nil, err
 		}
@@ -150,18 +139,18 @@ func listRelatives(ctx context.Context, store *client.Client, id string) (list [
 	if !isFork {
 		return list, nil
 	}
-	root, err := Describe(ctx, store, rootID)
+	root, err := store.Chat(rootID).Find(ctx, core.Plain)
 	if root != nil {
-		list = append(list, *root)
+		list = append(list, root)
 	}
 	return list, err
 }
 
 // relate returns the context id and its relatives, each with its family. named describes that
 // context as it is or was, and is nil if it is unknown.
-func relate(id string, named *client.Info, others []client.Info) (self relative, relatives []relative) {
+func relate(id string, named *core.Info, others []*core.Info) (self relative, relatives []relative) {
 	if named != nil {
-		all := withFamilies(append([]client.Info{*named}, others...))
+		all := withFamilies(append([]*core.Info{named}, others...))
 		return all[0], all[1:]
 	}
 	relatives = withFamilies(others)
@@ -176,7 +165,7 @@ func relate(id string, named *client.Info, others []client.Info) (self relative,
 }
 
 // findRelatives is listRelatives followed by relate.
-func findRelatives(ctx context.Context, store *client.Client, id string, named *client.Info) (self relative, relatives []relative, err error) {
+func findRelatives(ctx context.Context, store core.Store, id string, named *core.Info) (self relative, relatives []relative, err error) {
 	others, err := listRelatives(ctx, store, id)
 	self, relatives = relate(id, named, others)
 	return self, relatives, err
@@ -189,7 +178,7 @@ func lastFamily(root string, forks []relative) family {
 	for _, c := range forks {
 		last.createdMs = max(last.createdMs, c.family.createdMs)
 	}
-	if slices.ContainsFunc(forks, func(c relative) bool { return c.family == last && hasMark(c.Info, reusedMark) }) {
+	if slices.ContainsFunc(forks, func(c relative) bool { return c.family == last && c.HasMark(reusedMark) }) {
 		last.createdMs = noRootMs
 	}
 	return last
@@ -200,39 +189,22 @@ func lastFamily(root string, forks []relative) family {
 func (f *Forks) markOlderFamilies(ctx context.Context, purged family, relatives []relative) error {
 	for _, c := range relatives {
 		_, isFork := RootOf(c.ID)
-		if !isFork || c.family.createdMs >= purged.createdMs || hasMark(c.Info, reusedMark) {
+		if !isFork || c.family.createdMs >= purged.createdMs || c.HasMark(reusedMark) {
 			continue
 		}
-		err := f.send(ctx, http.MethodPatch, c.ID, "/metadata", []byte(`{"metadata":{"`+reusedMark+`":true}}`))
-		if err != nil {
+		err := f.store.Chat(c.ID).Mark(ctx, reusedMark, true)
+		if unlessMissing(err) != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// hasMark reports whether the metadata of a context has a field.
-func hasMark(c client.Info, name string) bool {
-	return jsonscan.ParseFields(c.Metadata).Get(name) != nil
-}
-
 // MarkThread notes that a linked context holds a part of the conversation, and no side request.
-func (f *Forks) MarkThread(ctx context.Context, id string) error {
-	info, err := Describe(ctx, f.store, id)
+func MarkThread(ctx context.Context, linked core.Chat) error {
+	info, err := linked.Find(ctx, core.Plain)
 	if info == nil || !record.IsSideRequest(info.Metadata) {
 		return err
 	}
-	return f.send(ctx, http.MethodPatch, id, "/metadata", []byte(`{"metadata":{"`+LinkedMark+`":"thread"}}`))
-}
-
-// Incarnation identifies the context that has an id now.
-type Incarnation struct {
-	Incarnation string    `json:"incarnation"` // empty if the leader is too old to name it
-	CreatedAt   time.Time `json:"created_at"`
-}
-
-// ReadIncarnation reads which context has an id.
-func ReadIncarnation(ctx context.Context, store *client.Client, id string) (now Incarnation, err error) {
-	err = store.Do(ctx, client.Request{Path: feature.ContextPath(id, "?incarnation=true")}, &now)
-	return now, err
+	return unlessMissing(linked.Mark(ctx, LinkedMark, "thread"))
 }

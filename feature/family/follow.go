@@ -13,7 +13,7 @@ import (
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
-	"github.com/fastpaca/context-store/store/turn"
+	"github.com/fastpaca/context-store/feature/core"
 )
 
 const (
@@ -45,7 +45,7 @@ var errFamilyBusy = feature.Reject(http.StatusServiceUnavailable, client.ErrUnav
 // An expiry reaches no other member: the conversation may go on in a fork while its root is idle.
 type Forks struct {
 	warn  func(message string, err error)
-	store *client.Client
+	store core.Store
 
 	// exist says that the store may have forks. Until then, a change costs no list.
 	exist atomic.Bool
@@ -64,8 +64,8 @@ func NewForks(enabled bool, warn func(message string, err error)) *Forks {
 	return f
 }
 
-// Start sets the client, which has the role admin. Call it before the server accepts requests.
-func (f *Forks) Start(store *client.Client) (stop func()) {
+// Start sets the store, which has the role admin. Call it before the server accepts requests.
+func (f *Forks) Start(store core.Store) (stop func()) {
 	f.store = store
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
@@ -76,8 +76,8 @@ func (f *Forks) Start(store *client.Client) (stop func()) {
 	}
 }
 
-// Store returns the client that Start has set.
-func (f *Forks) Store() *client.Client { return f.store }
+// Store returns the store that Start has set.
+func (f *Forks) Store() core.Store { return f.store }
 
 // lookForForks sets f.exist once the store has a fork. It searches in the background, while there are
 // changes. An error is ignored: in a store that has never had the gateway, no change may depend on
@@ -91,7 +91,7 @@ func (f *Forks) lookForForks(ctx context.Context) {
 			return
 		}
 		time.AfterFunc(firstLookWait, f.endFirstLook)
-		for _, err := range f.store.Conversations(ctx, &client.ListOptions{Metadata: map[string]string{ForkMark: "true"}}) {
+		for _, err := range f.store.List(ctx, core.Filter{Metadata: map[string]string{ForkMark: "true"}}) {
 			if err == nil {
 				f.exist.Store(true)
 			}
@@ -122,8 +122,9 @@ func (f *Forks) mayHaveFamily(id, callerPrefix string) bool {
 	return f.exist.Load()
 }
 
-// action applies a change to one member of a family.
-type action func(ctx context.Context, member client.Info) error
+// action applies a change to one member of a family. If the member is deleted or has nothing to
+// change, its error does not count.
+type action func(ctx context.Context, member *core.Info) error
 
 // Begin implements feature.Copies.
 func (f *Forks) Begin(c feature.Change) (finish func() error, err error) {
@@ -154,17 +155,18 @@ func (f *Forks) Begin(c feature.Change) (finish func() error, err error) {
 // changeOthers applies a change to all members but the one that it names. finish applies it to the
 // forks that are copied from that one in the meantime.
 func (f *Forks) changeOthers(ctx context.Context, c feature.Change) (finish func() error, err error) {
-	target, err := Describe(ctx, f.store, c.Context)
+	chat := f.store.Chat(c.Context)
+	target, err := chat.Find(ctx, core.Plain)
 	if err != nil {
 		return nil, err
 	}
-	if c.IfVersion != nil && (target == nil || uint64(target.Version) != *c.IfVersion) {
+	if c.IfVersion != nil && (target == nil || target.Version != *c.IfVersion) {
 		return nil, nil // the request will fail, or repeats one that has succeeded
 	}
 	if c.IfIncarnation != "" {
-		now, err := ReadIncarnation(ctx, f.store, c.Context)
+		now, err := chat.Describe(ctx, core.WithIncarnation)
 		// An older leader names no incarnation, and ignores the precondition.
-		replaced := now.Incarnation != "" && now.Incarnation != c.IfIncarnation
+		replaced := err == nil && now.Incarnation != "" && now.Incarnation != c.IfIncarnation
 		if replaced || err != nil {
 			return nil, unlessMissing(err) // the request will fail
 		}
@@ -190,13 +192,13 @@ func (f *Forks) changeOthers(ctx context.Context, c feature.Change) (finish func
 	// Only the message itself leads to its versions, so they go first. But their purge raises
 	// the context's version, so with that precondition they have to follow.
 	if c.IfVersion == nil {
-		if err := f.purgeEach(ctx, c.Context, replaced); err != nil {
+		if err := forEach(ctx, replaced, chat.PurgeMessage); err != nil {
 			return nil, err
 		}
 		replaced = nil
 	}
 	rest := func(ctx context.Context) error {
-		if err := f.purgeEach(ctx, c.Context, replaced); err != nil {
+		if err := forEach(ctx, replaced, chat.PurgeMessage); err != nil {
 			return err
 		}
 		return f.applyToAll(ctx, c.Context, target, own, done, apply)
@@ -206,37 +208,28 @@ func (f *Forks) changeOthers(ctx context.Context, c feature.Change) (finish func
 
 // actionFor returns the action for a change, or nil if there is nothing to do. target may be nil.
 // replaced is that of purgeCopies.
-func (f *Forks) actionFor(ctx context.Context, c feature.Change, target *client.Info) (apply action, replaced []loggedMessage, err error) {
+func (f *Forks) actionFor(ctx context.Context, c feature.Change, target *core.Info) (apply action, replaced []loggedMessage, err error) {
 	switch {
 	case c.Kind == feature.DeleteContext:
-		apply = f.request(http.MethodDelete, "")
+		apply = f.calling(core.Chat.Delete)
 	case c.Kind == feature.RestoreContext:
-		apply = f.request(http.MethodPost, "/restore")
+		apply = f.calling(core.Chat.Restore)
 	case c.Kind == feature.PurgeContext:
-		apply = f.request(http.MethodPost, "/purge")
+		apply = f.calling(core.Chat.Purge)
 	case target == nil:
 	case c.Kind == feature.PurgeSummary:
-		apply = f.request(http.MethodPost, "/summaries/purge")
+		apply = f.calling(core.Chat.PurgeSummary)
 	case c.Kind == feature.PurgeMessage:
-		return f.purgeCopies(ctx, c, hasMark(*target, LinkedMark))
-	case target.Status != StatusDeleted: // a deleted one rejects the deletion of a message
+		return f.purgeCopies(ctx, c, target.HasMark(LinkedMark))
+	case !target.Deleted(): // a deleted one rejects the deletion of a message
 		apply, err = f.deleteCopies(ctx, c)
 	}
 	return apply, nil, err
 }
 
-// StatusDeleted is the status of a soft-deleted context.
-const StatusDeleted = "tombstoned"
-
-// request returns the action that sends a request without a body to a member.
-func (f *Forks) request(method, below string) action {
-	return func(ctx context.Context, member client.Info) error { return f.send(ctx, method, member.ID, below, nil) }
-}
-
-// send changes a member. It is no error if there is nothing to change, or the member is deleted.
-func (f *Forks) send(ctx context.Context, method, id, below string, body []byte) error {
-	_, err := feature.Call(ctx, f.store, method, feature.ContextPath(id, below), body)
-	return unlessMissing(err)
+// calling returns the action that calls a method of each member.
+func (f *Forks) calling(method func(core.Chat, context.Context) error) action {
+	return func(ctx context.Context, member *core.Info) error { return method(f.store.Chat(member.ID), ctx) }
 }
 
 // unlessMissing returns err, or nil if that only says that a context or message does not exist.
@@ -249,7 +242,7 @@ func unlessMissing(err error) error {
 
 // applyToAll applies an action to the members other than id, until a list has no new one. named
 // is as in relate.
-func (f *Forks) applyToAll(ctx context.Context, id string, named *client.Info, own family, done map[string]bool, apply action) error {
+func (f *Forks) applyToAll(ctx context.Context, id string, named *core.Info, own family, done map[string]bool, apply action) error {
 	for range maxPasses {
 		_, relatives, err := findRelatives(ctx, f.store, id, named)
 		if err != nil {
@@ -270,7 +263,7 @@ func applyToNew(ctx context.Context, own family, relatives []relative, done map[
 	for _, c := range relatives {
 		if c.family == own && !done[c.ID] {
 			done[c.ID], found = true, true
-			workers.Go(func() error { return apply(ctx, c.Info) })
+			workers.Go(func() error { return unlessMissing(apply(ctx, c.Info)) })
 		}
 	}
 	return found, workers.Wait()
@@ -292,12 +285,12 @@ func (f *Forks) Purged(prefix string, contexts []feature.Incarnation) error {
 }
 
 func (f *Forks) purgeFamily(ctx context.Context, c feature.Incarnation) error {
-	named := &client.Info{ID: c.ID, CreatedAt: c.CreatedAt}
+	named := &core.Info{ID: c.ID, CreatedAt: c.CreatedAt}
 	self, relatives, err := findRelatives(ctx, f.store, c.ID, named)
 	if err != nil {
 		return err
 	}
-	own, done, purge := self.family, map[string]bool{}, f.request(http.MethodPost, "/purge")
+	own, done, purge := self.family, map[string]bool{}, f.calling(core.Chat.Purge)
 	if self.branch != "" && own.createdMs == unknownRootMs {
 		// The filter may just have purged the root of this legacy fork, which now looks like the
 		// forks of an earlier root. Only its own branch is surely of the same user.
@@ -330,10 +323,8 @@ func bounded(work func(context.Context) error) error {
 
 // Discard removes the fork of a turn that was not stored.
 func (f *Forks) Discard(id, incarnation string) {
-	err := bounded(func(ctx context.Context) error {
-		return f.send(ctx, http.MethodPost, id, "/purge"+turn.Guard(incarnation), nil)
-	})
-	if err != nil {
+	err := bounded(f.store.Chat(id).IfIncarnation(incarnation).Purge)
+	if unlessMissing(err) != nil {
 		f.warn("the fork of a failed turn could not be purged", err)
 	}
 }

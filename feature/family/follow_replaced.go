@@ -5,8 +5,8 @@ import (
 	"context"
 	"slices"
 
+	"github.com/fastpaca/context-store/feature/core"
 	"github.com/fastpaca/context-store/ring"
-	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/store/turn"
 )
 
@@ -25,11 +25,12 @@ const (
 
 // replacedVersions returns the versions of the purged messages that have left the live
 // view of a context. It returns none unless the gateway has stored a turn among those messages.
-func (f *Forks) replacedVersions(ctx context.Context, id string, purged []loggedMessage) (replaced []loggedMessage, err error) {
-	edits, err := f.readEdits(ctx, id)
-	if err != nil {
+func replacedVersions(ctx context.Context, chat core.Chat, purged []loggedMessage) (replaced []loggedMessage, err error) {
+	info, err := chat.Find(ctx, core.WithEdits)
+	if info == nil {
 		return nil, err
 	}
+	edits := info.Edits
 	isVersion := versionsOf(purged)
 	hasTurn, left := false, uint64(maxReplaced)
 	var known []ring.Range // they may be a long run of steps, and are not read again
@@ -45,7 +46,7 @@ func (f *Forks) replacedVersions(ctx context.Context, id string, purged []logged
 		if size == 0 || len(ring.Without([]ring.Range{run}, known)) == 0 {
 			continue
 		}
-		found, err := f.scan(ctx, id, "", run, func(m loggedMessage) bool {
+		found, err := collect(chat.Messages(ctx, core.Range{From: run.From, To: run.To, Limit: scanPage}), func(m loggedMessage) bool {
 			// A live one has moved to the place of an older message.
 			_, live := edits.Place(m.seq)
 			hasTurn = hasTurn || m.endsTurn
@@ -91,13 +92,4 @@ func versionsOf(purged []loggedMessage) func(m loggedMessage, successor uint64) 
 func shareEdge(a, b []byte) bool {
 	n := min(len(a), len(b), sharedEdge)
 	return n > 0 && (bytes.HasPrefix(a, b[:n]) || bytes.HasSuffix(a, b[len(b)-n:]))
-}
-
-// readEdits returns the edits of a context, or nil if it has none.
-func (f *Forks) readEdits(ctx context.Context, id string) (*ring.Edits, error) {
-	described, err := f.read(ctx, id, "?edits=true")
-	if err != nil || described.Edits == nil {
-		return nil, err
-	}
-	return state.ParseEdits(described.Edits)
 }

@@ -1,18 +1,16 @@
 package family
 
 import (
-	"io"
 	"net/http"
 	"path"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/feature/core/coretest"
 )
 
 // TestInterruptedChangeIsRepeated: a change fails while a fork is out of reach, so the server
@@ -22,7 +20,7 @@ func TestInterruptedChangeIsRepeated(t *testing.T) {
 	listed, reachable := `{"id":"`+first+`"},{"id":"chat~fork-999-00000000000c"}`, false
 	var deleted []string
 	forks := NewForks(true, nil)
-	forks.store = fakeStore(func(r *http.Request) (int, string) {
+	forks.store = coretest.Script(func(r *http.Request) (int, string) {
 		switch {
 		case r.URL.Path == "/v1/contexts":
 			return 200, `{"contexts":[` + listed + `]}`
@@ -33,7 +31,7 @@ func TestInterruptedChangeIsRepeated(t *testing.T) {
 		}
 		deleted = append(deleted, path.Base(r.URL.Path))
 		return 204, ""
-	}).client()
+	}).Store()
 	change := feature.Change{Kind: feature.DeleteContext, Context: "chat"}
 	_, err := forks.Begin(change)
 	require.ErrorContains(t, err, "send it again")
@@ -57,10 +55,10 @@ func TestSearchForForksDelaysOneChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		shardIsBack := make(chan struct{})
 		forks := NewForks(false, nil)
-		stop := forks.Start(fakeStore(func(*http.Request) (int, string) {
+		stop := forks.Start(coretest.Script(func(*http.Request) (int, string) {
 			<-shardIsBack
 			return 200, `{"contexts":[{"id":"chat~fork-1000-00000000000a"}]}`
-		}).client())
+		}).Store())
 		defer stop()
 
 		began := time.Now()
@@ -72,16 +70,4 @@ func TestSearchForForksDelaysOneChange(t *testing.T) {
 		synctest.Wait()
 		require.True(t, forks.mayHaveFamily("chat", ""))
 	})
-}
-
-// fakeStore responds to each request with a status and a body.
-type fakeStore func(*http.Request) (int, string)
-
-func (f fakeStore) RoundTrip(r *http.Request) (*http.Response, error) {
-	status, body := f(r)
-	return &http.Response{StatusCode: status, Header: http.Header{}, Body: io.NopCloser(strings.NewReader(body)), Request: r}, nil
-}
-
-func (f fakeStore) client() *client.Client {
-	return &client.Client{Addr: "in-process", Key: "ignored", NoRetry: true, HTTPClient: &http.Client{Transport: f}}
 }

@@ -3,7 +3,7 @@ package family
 import (
 	"regexp"
 
-	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/feature/core"
 )
 
 // An earlier release gave its forks ids without the creation time of the root:
@@ -34,10 +34,10 @@ func lineageOf(id string) (l lineage, isLegacy bool) {
 }
 
 // withFamilies returns the contexts, which have the same root id, each with its family.
-func withFamilies(contexts []client.Info) []relative {
+func withFamilies(contexts []*core.Info) []relative {
 	all := make([]relative, len(contexts))
 	rootTimes := map[int64]bool{}
-	legacy := map[string]client.Info{} // by OWN
+	legacy := map[string]*core.Info{} // by OWN
 	for i, c := range contexts {
 		all[i].Info = c
 		l, isLegacy := lineageOf(c.ID)
@@ -69,7 +69,7 @@ func withFamilies(contexts []client.Info) []relative {
 }
 
 // oldestAncestor follows the sources of a legacy fork for as long as they are among forks.
-func oldestAncestor(fork client.Info, forks map[string]client.Info) client.Info {
+func oldestAncestor(fork *core.Info, forks map[string]*core.Info) *core.Info {
 	for range len(forks) { // a client can make up ids that form a cycle
 		l, _ := lineageOf(fork.ID)
 		source, exists := forks[l.parent]

@@ -3,15 +3,13 @@ package fork
 import (
 	"bytes"
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
-	"strconv"
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
-	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/feature/core"
 	"github.com/fastpaca/context-store/internal/quota"
 	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard/state"
@@ -36,7 +34,7 @@ type copier struct {
 	*Job
 	jobs *Jobs
 
-	described source
+	described *core.Source
 	runs      []ring.Range // of seqs of the source, in the order of the copy
 	count     uint64       // messages in runs
 	end       uint64       // the last place that is copied
@@ -47,18 +45,13 @@ type copier struct {
 	began *copied // the copy when this job began to write to it
 }
 
-// get reads a path below a context.
-func (c *copier) get(id, below string) ([]byte, error) {
-	return feature.Call(c.jobs.ctx, c.store, http.MethodGet, feature.ContextPath(id, below), nil)
-}
-
-// getSource reads a path below the source into v.
-func (c *copier) getSource(below string, v any) error {
-	text, err := c.get(c.source, below)
-	if err == nil && json.Unmarshal(text, v) != nil {
-		return errUnreadable
+// current returns the JSON of the copy as it is now.
+func (c *copier) current() ([]byte, error) {
+	there, err := c.fork.Describe(c.jobs.ctx, core.Plain)
+	if err != nil {
+		return nil, err
 	}
-	return err
+	return there.JSON, nil
 }
 
 // run begins or resumes the copy, and returns its JSON.
@@ -77,13 +70,13 @@ func (c *copier) run() ([]byte, error) {
 		return nil, err
 	}
 	if !there.incomplete() {
-		return c.get(c.want.ID, "")
+		return c.current()
 	}
 	c.began = there
 	text, err := c.complete()
 	switch err {
 	case errComplete:
-		return c.get(c.want.ID, "")
+		return c.current()
 	case errReplaced:
 		return nil, conflict("the fork was purged or its metadata were replaced while it was being created; use another id")
 	}
@@ -105,19 +98,25 @@ func (c *copier) complete() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.update(http.MethodPatch, "/metadata", func(there *copied) []byte {
-		return fmt.Appendf(nil, `{"metadata":{%q:null},"if_metadata_version":%d}`, forkCopying, there.MetadataVersion)
+	var completed *core.Info
+	err = c.update(func(there *copied) (err error) {
+		completed, err = c.guarded().MergeMetadata(c.jobs.ctx, []byte(`{"`+core.ForkCopying+`":null}`), &there.MetadataVersion)
+		return err
 	})
+	if err != nil {
+		return nil, err
+	}
+	return completed.JSON, nil
 }
 
 // fillAll copies the messages that a copy with has messages lacks, and returns the source as it is
 // afterwards.
-func (c *copier) fillAll(has uint64) (*source, error) {
+func (c *copier) fillAll(has uint64) (*core.Source, error) {
 	if _, err := c.fill(has, c.count); err != nil {
 		return nil, err
 	}
-	now := &source{}
-	if err := c.readSource(now); err != nil {
+	now, err := c.source.Source(c.jobs.ctx)
+	if err != nil {
 		return nil, err
 	}
 	// The source may have been purged, and its id reused by a context whose messages were copied.
@@ -127,8 +126,8 @@ func (c *copier) fillAll(has uint64) (*source, error) {
 	}
 	// The source no longer shows messages that were purged since the plan.
 	for _, seq := range c.erased {
-		if _, err := c.send(http.MethodDelete, "/messages?seq="+strconv.FormatUint(seq, 10), nil); err != nil {
-			return nil, err
+		if err := c.guarded().DeleteMessage(c.jobs.ctx, core.Ref{Seq: seq}); err != nil {
+			return nil, c.explain(err)
 		}
 	}
 	return now, nil
@@ -136,18 +135,11 @@ func (c *copier) fillAll(has uint64) (*source, error) {
 
 // readTarget returns the context with the id of the copy, or nil if there is none.
 func (c *copier) readTarget() (*copied, error) {
-	text, err := c.get(c.want.ID, "")
-	if errors.Is(err, client.ErrNotFound) {
-		return nil, nil
-	}
-	if err != nil {
+	there, err := c.fork.Find(c.jobs.ctx, core.Plain)
+	if there == nil {
 		return nil, err
 	}
-	there, err := parseCopy(text)
-	if err != nil {
-		return nil, errUnreadable
-	}
-	return there, nil
+	return asCopy(there), nil
 }
 
 // target returns the copy that the job can begin with, or nil if it does not exist.
@@ -156,9 +148,9 @@ func (c *copier) target() (*copied, error) {
 	switch {
 	case there == nil:
 		return nil, err
-	case !there.isOf(c.source):
+	case !there.isOf(c.source.ID):
 		return nil, conflict(`a context with the new "id" already exists, is not a fork of this one, and was not changed; use another id`)
-	case there.Status == "tombstoned":
+	case there.Deleted():
 		return nil, feature.Reject(http.StatusConflict, client.ErrDeleted, "the fork with this id was deleted; restore it, or use another id")
 	}
 	return there, nil
@@ -195,7 +187,7 @@ func (c *copier) checkMessage(n uint64) error {
 	if err != nil {
 		return err
 	}
-	got, err := c.page(c.want.ID, n, 1)
+	got, err := c.page(c.fork, n, 1)
 	if err == nil && bytes.Equal(want[0], got[0]) {
 		return nil
 	}
@@ -221,27 +213,20 @@ func (c *copier) sourceRuns(after, through uint64) (runs []ring.Range) {
 
 // page reads 1 to limit messages from a seq on, without their opening braces and seqs. Those of
 // the source have their records of turns as the copy stores them.
-func (c *copier) page(id string, seq, limit uint64) (messages [][]byte, err error) {
-	text, err := c.get(id, "/messages?from_seq="+strconv.FormatUint(seq, 10)+"&limit="+strconv.FormatUint(limit, 10))
+func (c *copier) page(chat core.Chat, seq, limit uint64) (messages [][]byte, err error) {
+	page, err := chat.Page(c.jobs.ctx, core.Range{From: seq, Limit: limit})
 	if err != nil {
 		return nil, err
 	}
-	for m := jsonscan.Object(text, 0); m.Next(); {
-		if !jsonscan.Equal(m.Key(), "messages") {
-			continue
+	for i, m := range page.Messages {
+		if m.Seq != seq+uint64(i) {
+			return nil, errUnreadable
 		}
-		for all := m.Array(); all.Next(); seq++ {
-			stored := all.Value()
-			if id == c.source {
-				stored = c.numbering.Renumber(stored)
-			}
-			rest, ok := bytes.CutPrefix(stored, append(strconv.AppendUint([]byte(`{"seq":`), seq, 10), ','))
-			if !ok {
-				return nil, errUnreadable
-			}
-			messages = append(messages, rest)
+		if chat.ID == c.source.ID {
+			m.JSON = c.numbering.Renumber(m.JSON)
 		}
-		break
+		_, rest, _ := bytes.Cut(m.JSON, []byte{','})
+		messages = append(messages, rest)
 	}
 	if len(messages) == 0 {
 		return nil, errUnreadable
@@ -292,21 +277,11 @@ func isErased(rest []byte) bool {
 
 // write imports a batch into the copy, starting at the seq first.
 func (c *copier) write(first uint64, batch [][]byte) error {
-	text := []byte(`{"messages":[`)
-	if len(batch) == 1 {
-		text = []byte(`{"message":`)
+	numbered := make([][]byte, len(batch))
+	for i, rest := range batch {
+		numbered[i] = append(fmt.Appendf(nil, `{"seq":%d,`, first+uint64(i)), rest...)
 	}
-	for i, m := range batch {
-		if i > 0 {
-			text = append(text, ',')
-		}
-		text = append(strconv.AppendUint(append(text, `{"seq":`...), first+uint64(i), 10), ',')
-		text = append(text, m...)
-	}
-	if len(batch) > 1 {
-		text = append(text, ']')
-	}
-	_, err := c.send(http.MethodPost, "/messages?import=true", append(text, '}'))
+	err := c.explain(c.guarded().Import(c.jobs.ctx, numbered))
 	switch {
 	case errors.Is(err, client.ErrConflict):
 		return errAhead

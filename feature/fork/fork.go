@@ -20,6 +20,7 @@ import (
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/feature/core"
 )
 
 const (
@@ -66,9 +67,8 @@ func NewJobs(panicked func(source string, value any, stack []byte)) *Jobs {
 
 // Job is one fork. Equal requests share a job.
 type Job struct {
-	source string
-	want   Request
-	store  *client.Client
+	source, fork core.Chat
+	want         Request
 
 	done   chan struct{}
 	result []byte // set before done is closed
@@ -83,11 +83,11 @@ func (j *Job) Result() ([]byte, error) { return j.result, j.err }
 
 // Progress returns the JSON of the copy as it is now.
 func (j *Job) Progress(ctx context.Context) ([]byte, error) {
-	text, err := feature.Call(ctx, j.store, http.MethodGet, feature.ContextPath(j.want.ID, ""), nil)
-	if there, _ := parseCopy(text); err != nil || !there.isOf(j.source) {
+	there, err := j.fork.Describe(ctx, core.Plain)
+	if err != nil || !asCopy(there).isOf(j.source.ID) {
 		return nil, unavailable("the fork has not started yet, because its shards are slow to respond; send the same request again")
 	}
-	return text, nil
+	return there.JSON, nil
 }
 
 var errShutdown = unavailable("the node is shutting down; send the same request to another node")
@@ -101,15 +101,15 @@ func conflict(message string) error {
 }
 
 // Start begins a fork that acts through store, or returns the job of an equal request.
-func (j *Jobs) Start(store *client.Client, source string, want Request) (*Job, error) {
+func (j *Jobs) Start(store core.Store, source string, want Request) (*Job, error) {
 	if hasForkMembers(want.Metadata) || hasForkMembers(want.Merge) {
 		return nil, feature.Reject(http.StatusBadRequest, "invalid_metadata", `the server sets the fields "`+
-			forkedFrom+`", "`+forkedThrough+`" and "`+forkCopying+`" in a fork's metadata; omit them`)
+			core.ForkedFrom+`", "`+core.ForkedThrough+`" and "`+core.ForkCopying+`" in a fork's metadata; omit them`)
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	switch same := j.running[want.ID]; {
-	case same != nil && same.source == source && reflect.DeepEqual(same.want, want):
+	case same != nil && same.source.ID == source && reflect.DeepEqual(same.want, want):
 		return same, nil
 	case same != nil:
 		return nil, conflict("another fork to this id is in progress; use another id")
@@ -119,7 +119,7 @@ func (j *Jobs) Start(store *client.Client, source string, want Request) (*Job, e
 		return nil, feature.Reject(http.StatusServiceUnavailable, "overloaded",
 			"this node has reached its limit of concurrent forks and nothing was written; retry with backoff")
 	}
-	job := &Job{source: source, want: want, store: store, done: make(chan struct{})}
+	job := &Job{source: store.Chat(source), fork: store.Chat(want.ID), want: want, done: make(chan struct{})}
 	j.running[want.ID] = job
 	j.group.Go(func() { j.run(job) })
 	return job, nil
@@ -128,7 +128,7 @@ func (j *Jobs) Start(store *client.Client, source string, want Request) (*Job, e
 func (j *Jobs) run(job *Job) {
 	defer func() {
 		if v := recover(); v != nil {
-			j.panicked(job.source, v, debug.Stack())
+			j.panicked(job.source.ID, v, debug.Stack())
 			job.err = errors.New("the fork panicked")
 		}
 		j.mu.Lock()

@@ -1,19 +1,17 @@
 package fork
 
 import (
-	"encoding/json"
 	"errors"
 	"net/http"
-	"net/url"
 	"strconv"
-	"strings"
 
 	"github.com/fastpaca/context-store/client"
-	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/feature/core"
+	"github.com/fastpaca/context-store/internal/jsonscan"
 )
 
-// GuardParameter is the precondition of each write to a copy. It is not part of the API.
-const GuardParameter = "if_fork"
+// GuardParameter is the precondition of each write to a copy.
+const GuardParameter = core.ForkParameter
 
 // updateTries bounds the attempts of a write that meets others, such as those of a node that makes
 // the same copy.
@@ -31,54 +29,45 @@ func guard(createdMs int64, copying string) string {
 	return strconv.FormatInt(createdMs, 10) + "." + copying
 }
 
-// GuardHolds reports whether a context is the incomplete copy that a GuardParameter names.
+// GuardHolds reports whether a context is the incomplete copy that a core.ForkParameter names.
 func GuardHolds(parameter string, createdMs int64, metadata []byte) bool {
-	var there copied
-	if json.Unmarshal(metadata, &there.Metadata) != nil || !there.incomplete() {
-		return false
-	}
-	return parameter == guard(createdMs, there.text(forkCopying))
+	marks := jsonscan.ParseFields(metadata)
+	return marks.Get(core.ForkCopying) != nil && parameter == guard(createdMs, marks.Text(core.ForkCopying))
 }
 
-// send writes to a path below the copy, unless that was completed or replaced.
-func (c *copier) send(method, below string, body []byte) ([]byte, error) {
-	separator := "?"
-	if strings.Contains(below, "?") {
-		separator = "&"
-	}
-	below += separator + GuardParameter + "=" + url.QueryEscape(guard(c.began.Created.UnixMilli(), c.began.text(forkCopying)))
-	text, err := feature.Call(c.jobs.ctx, c.store, method, feature.ContextPath(c.want.ID, below), body)
+// guarded returns the copy for a write, which fails once that was completed or replaced.
+func (c *copier) guarded() core.Chat {
+	return c.fork.IfFork(guard(c.began.CreatedAt.UnixMilli(), c.began.marks.Text(core.ForkCopying)))
+}
+
+// explain returns errComplete or errReplaced if that is why such a write has failed, and otherwise err.
+func (c *copier) explain(err error) error {
 	var rejected *client.Error
 	if !errors.As(err, &rejected) || rejected.Status != http.StatusConflict && rejected.Status != http.StatusServiceUnavailable {
-		return text, err
+		return err
 	}
 	// The copy shows whether the precondition has failed, or the write itself.
 	_, changed := c.progress()
 	if changed == errComplete || changed == errReplaced {
-		return nil, changed
+		return changed
 	}
-	return nil, err
+	return err
 }
 
-// update sends a write whose body has a version of the copy, or its length. The leader checks the
-// GuardParameter before the write has its place in the log, and the version covers the time in
-// between. body returns nil if there is nothing to write.
-func (c *copier) update(method, below string, body func(there *copied) []byte) ([]byte, error) {
+// update makes a guarded write that also has a version of the copy, or its length, as a precondition.
+// The leader checks the guard before the write has its place in the log, and the version covers the
+// time in between.
+func (c *copier) update(write func(there *copied) error) error {
 	for range updateTries {
 		there, err := c.progress()
 		if err != nil {
-			return nil, err
+			return err
 		}
-		text := body(there)
-		if text == nil {
-			return nil, nil
-		}
-		text, err = c.send(method, below, text)
-		if !errors.Is(err, client.ErrConflict) {
-			return text, err
+		if err := c.explain(write(there)); !errors.Is(err, client.ErrConflict) {
+			return err
 		}
 	}
-	return nil, unavailable("the fork keeps changing while it is being created; send the same request again")
+	return unavailable("the fork keeps changing while it is being created; send the same request again")
 }
 
 // progress returns the incomplete copy as it is now, or else errComplete or errReplaced.
@@ -87,7 +76,7 @@ func (c *copier) progress() (*copied, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case there == nil || !there.isOf(c.source) || !there.Created.Equal(c.began.Created):
+	case there == nil || !there.isOf(c.source.ID) || !there.CreatedAt.Equal(c.began.CreatedAt):
 		return nil, errReplaced
 	case !there.incomplete():
 		return nil, errComplete

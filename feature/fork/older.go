@@ -2,17 +2,15 @@ package fork
 
 import (
 	"bytes"
-	"encoding/json"
 	"errors"
-	"fmt"
-	"net/http"
 	"slices"
 
 	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/feature/core"
 )
 
 // Before state machine version 3 no state can be imported, and older leaders do not serve
-// StatePath. In such a cluster a copy gets only the summary, which is read off the window of the
+// core.ForkStatePath. In such a cluster a copy gets only the summary, which is read off the window of the
 // source. Neither can occur from version 4 on.
 
 // copyOlder is copyWithState for such a cluster.
@@ -40,14 +38,6 @@ func (c *copier) copyOlder(has uint64) error {
 	return c.summarize()
 }
 
-// span is a segment of a window, or a range that the window leaves out.
-type span struct {
-	Type   string `json:"type"`
-	Reason string `json:"reason"`
-	From   uint64 `json:"from_seq"`
-	To     uint64 `json:"to_seq"`
-}
-
 // window is what compactions and summaries have done to the part of the source that is copied.
 // Both numbers count messages of the copy, and are zero if there is nothing to do.
 type window struct {
@@ -58,25 +48,21 @@ type window struct {
 
 // readWindow reads the window of the source.
 func (c *copier) readWindow() (w window, err error) {
-	var shown struct {
-		Messages []json.RawMessage `json:"messages"`
-		Segments []span            `json:"segments"`
-		LeftOut  []span            `json:"left_out"`
-	}
-	if err := c.getSource("/context?explain=true", &shown); err != nil {
+	shown, err := c.source.ExplainWindow(c.jobs.ctx)
+	if err != nil {
 		return w, err
 	}
-	compacted := slices.DeleteFunc(shown.LeftOut, func(s span) bool { return s.Reason != "summary" })
-	isSummary := func(s span) bool { return s.Type == "summary" }
+	compacted := slices.DeleteFunc(shown.LeftOut, func(s core.Span) bool { return s.Reason != "summary" })
+	isSummary := func(s core.Span) bool { return s.Type == "summary" }
 	if len(compacted) > 0 && !slices.ContainsFunc(shown.Segments, isSummary) {
 		// The budget may hide the summary. The whole window can be large, so it is read
 		// only now.
-		shown.LeftOut = nil
-		if err := c.getSource("/context?scope=all", &shown); err != nil {
+		shown, err = c.source.WholeWindow(c.jobs.ctx)
+		if err != nil {
 			return w, err
 		}
 	}
-	edits, oldest := c.described.edits, c.described.LastSeq+1
+	edits, oldest := c.described.Edits, c.described.LastSeq+1
 	for _, s := range shown.Segments {
 		oldest = min(oldest, s.From)
 		if isSummary(s) && s.To <= c.end {
@@ -100,13 +86,12 @@ func (c *copier) readWindow() (w window, err error) {
 // clear empties the window of a copy that has n messages. If it has more, another node makes the
 // same copy and is past this step.
 func (c *copier) clear(n uint64) error {
-	_, err := c.update(http.MethodPost, "/compact", func(there *copied) []byte {
+	return c.update(func(there *copied) error {
 		if there.LastSeq != n {
 			return nil
 		}
-		return fmt.Appendf(nil, `{"replacement":[],"if_version":%d}`, there.Version)
+		return c.guarded().ClearWindow(c.jobs.ctx, there.Version)
 	})
-	return err
 }
 
 // summarize gives the copy the summary of the source, if that stands for copied messages only. It
@@ -116,9 +101,8 @@ func (c *copier) summarize() error {
 	if err != nil || w.summarized == 0 {
 		return err
 	}
-	messages := bytes.Join(w.summary, []byte{','})
-	_, err = c.update(http.MethodPost, "/summaries", func(there *copied) []byte {
-		return fmt.Appendf(nil, `{"through_seq":%d,"if_version":%d,"messages":[%s]}`, w.summarized, there.Version, messages)
+	err = c.update(func(there *copied) error {
+		return c.guarded().Summarize(c.jobs.ctx, core.Summary{Messages: w.summary, ThroughSeq: w.summarized, IfVersion: &there.Version})
 	})
 	if errors.Is(err, client.ErrSummaryExists) {
 		return nil

@@ -1,47 +1,24 @@
 package fork
 
 import (
-	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
-	"net/http"
 	"slices"
 
-	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/feature/core"
+	"github.com/fastpaca/context-store/internal/jsonscan"
 )
 
 // A copy gets the state that is not in its log as an import does: from the fields of an export,
 // through POST .../import. This file only renumbers them, since a copy has no gaps. A copy of all
 // messages gets the tally of its source (state.ForkState), and so serves the same window.
 
-const (
-	// StatePath, after that of a context, reads a source. It is not part of the API.
-	StatePath = "/fork-state"
-
-	// purgedPage is the number of purged ids in one request: about 20 KiB.
-	purgedPage = 1000
-)
-
-// summary is the field "summary" of an export.
-type summary struct {
-	Through    uint64          `json:"through_seq"`
-	KeepSystem bool            `json:"keep_system"`
-	Messages   json.RawMessage `json:"messages"`
-}
-
-// readSource reads the source with its edits and its state.
-func (c *copier) readSource(d *source) error {
-	err := c.getSource(StatePath, d)
-	if errors.Is(err, client.Code("not_found")) { // the leader is older than the route
-		return c.getSource("?edits=true&stale_thinking=true", d)
-	}
-	return err
-}
+// purgedPage is the number of purged ids in one request: about 20 KiB.
+const purgedPage = 1000
 
 // copyWithState copies the messages that a copy with has messages lacks, and then the state.
 func (c *copier) copyWithState(has uint64) error {
-	d := &c.described
+	d := c.described
 	now, err := c.fillAll(has)
 	if err != nil {
 		return err
@@ -53,39 +30,35 @@ func (c *copier) copyWithState(has uint64) error {
 	if err := c.importPurgedIDs(now.PurgedIDs); err != nil {
 		return err
 	}
-	var fields []byte
+	var fields jsonscan.Fields
 	if d.Usage != nil {
-		fields = append([]byte(`,"usage":`), d.Usage...)
+		fields = fields.With("usage", d.Usage)
 	}
 	// The copy ignores the tally unless it has all messages, the settings and the summary that the
 	// source had at the plan.
-	if d.Fork.Tally != "" && d.edits.Up(c.end+1) > d.LastSeq {
-		fields = fmt.Appendf(fields, `,"tally":%q`, d.Fork.Tally)
+	if d.Fork.Tally != "" && d.Edits.Up(c.end+1) > d.LastSeq {
+		fields = fields.With("tally", jsonscan.Marshal(d.Fork.Tally))
 	}
 	return c.importState(c.appendSummary(c.appendStaleThinking(fields), now))
 }
 
-// importState sends fields of an export, each after a comma.
-func (c *copier) importState(fields []byte) error {
+// importState sends fields of an export.
+func (c *copier) importState(fields jsonscan.Fields) error {
 	if len(fields) == 0 {
 		return nil
 	}
-	_, err := c.update(http.MethodPost, "/import", func(there *copied) []byte {
-		return fmt.Appendf(nil, `{"context":{"last_seq":%d%s}}`, there.LastSeq, fields)
-	})
-	return err
+	return c.update(func(there *copied) error { return c.guarded().ImportState(c.jobs.ctx, fields, there.LastSeq) })
 }
 
 // importPurgedIDs sends the hashes of purged ids. The copy lacks their messages, so each gets seq 1
 // (state.PurgedMessageID).
 func (c *copier) importPurgedIDs(ids map[string]uint64) error {
 	for page := range slices.Chunk(slices.Sorted(maps.Keys(ids)), purgedPage) {
-		fields := []byte(`,"purged_ids":{`)
+		var seqs jsonscan.Fields
 		for _, hash := range page {
-			fields = fmt.Appendf(fields, `%q:1,`, hash)
+			seqs = append(seqs, jsonscan.Field{hash, []byte("1")})
 		}
-		fields[len(fields)-1] = '}'
-		if err := c.importState(fields); err != nil {
+		if err := c.importState(jsonscan.Fields{{"purged_ids", seqs.Encode()}}); err != nil {
 			return err
 		}
 	}
@@ -93,17 +66,17 @@ func (c *copier) importPurgedIDs(ids map[string]uint64) error {
 }
 
 // seqThrough returns the seq in the copy of the last message up to a place of the source.
-func (c *copier) seqThrough(place uint64) int { return c.described.edits.Count(1, min(place, c.end)) }
+func (c *copier) seqThrough(place uint64) int { return c.described.Edits.Count(1, min(place, c.end)) }
 
 // appendSummary appends the summary of now if that covers only copied messages. A copy that ends
 // earlier shows the chat as it was then, as far as the source knows: cleared, or with all messages.
-func (c *copier) appendSummary(dst []byte, now *source) []byte {
+func (c *copier) appendSummary(dst jsonscan.Fields, now *core.Source) jsonscan.Fields {
 	s := now.Summary
 	if s == nil || s.Through > c.end {
 		s = nil
 		for _, place := range now.Fork.Cleared {
 			if place <= c.end {
-				s = &summary{Through: place, Messages: []byte(`[]`)}
+				s = &core.StoredSummary{Through: place, Messages: []byte(`[]`)}
 			}
 		}
 	}
@@ -111,13 +84,14 @@ func (c *copier) appendSummary(dst []byte, now *source) []byte {
 		return dst
 	}
 	// Not json.Marshal, which would change the bytes of the messages.
-	return fmt.Appendf(dst, `,"summary":{"through_seq":%d,"keep_system":%t,"messages":%s}`, c.seqThrough(s.Through), s.KeepSystem, s.Messages)
+	summary := fmt.Appendf(nil, `{"through_seq":%d,"keep_system":%t,"messages":%s}`, c.seqThrough(s.Through), s.KeepSystem, s.Messages)
+	return dst.With("summary", summary)
 }
 
 // appendStaleThinking appends the messages whose signed thinking was invalid in the source. The
 // copy has none of the edits that invalidated it, and Claude would reject it there too.
-func (c *copier) appendStaleThinking(dst []byte) []byte {
-	stale := c.described.Stale
+func (c *copier) appendStaleThinking(dst jsonscan.Fields) jsonscan.Fields {
+	stale := c.described.StaleThinking
 	if stale[0] == 0 {
 		return dst
 	}
@@ -125,5 +99,5 @@ func (c *copier) appendStaleThinking(dst []byte) []byte {
 	if after == through {
 		return dst
 	}
-	return fmt.Appendf(dst, `,"stale_thinking":[%d,%d]`, after+1, through)
+	return dst.With("stale_thinking", jsonscan.Marshal([2]int{after + 1, through}))
 }

@@ -9,7 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/feature/core"
+	"github.com/fastpaca/context-store/feature/core/coretest"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/message/lineartest"
 	"github.com/fastpaca/context-store/internal/suite"
@@ -72,15 +73,15 @@ func TestWorkIsLinear(t *testing.T) {
 }
 
 // largeItems is a store in which every item has 1 MiB, and every page one item.
-func largeItems(calls *int) *client.Client {
+func largeItems(calls *int) core.Store {
 	item := `{"seq":1000000,"role":"user","content":"` + strings.Repeat("x", 1<<20) + `","token_count":1,"metadata":{},"inserted_at":"2026-01-24T12:00:15.120Z"}`
-	return fakeStore(func(r *http.Request) (int, string) {
+	return coretest.Script(func(r *http.Request) (int, string) {
 		*calls++
 		if strings.HasSuffix(r.URL.Path, "/messages") {
 			return http.StatusOK, fmt.Sprintf(`{"messages":[%s],"next_seq":%d}`, item, *calls+1)
 		}
 		return http.StatusOK, `{"message":` + item + `}`
-	}).client()
+	}).Store()
 }
 
 func TestReferencesLoadBoundedBytes(t *testing.T) {

@@ -11,7 +11,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/internal/upstream"
 	"github.com/fastpaca/context-store/store/turn"
 )
@@ -23,7 +22,7 @@ type attempt func() (p protocol, body [][]byte)
 // relayAsSent relays a request without a context. p only formats the errors of a stream.
 func (g *gateway) relayAsSent(w http.ResponseWriter, r *request, p protocol) error {
 	if r.Method == http.MethodPost { // a list of models costs nothing
-		feature.NoteRelayed(r.Context())
+		r.caller.ModelCall.Relayed.Store(true)
 	}
 	return g.relay(w, r, nil, func() (protocol, [][]byte) { return p, [][]byte{r.body} })
 }
@@ -108,7 +107,7 @@ func (x *exchange) call(body [][]byte) (err error) {
 		return upstream.ErrResend
 	}
 	if err != nil {
-		return upstreamFailed(x.ctx, err)
+		return x.upstreamFailed(err)
 	}
 	defer response.Body.Close()
 	x.status, x.header = response.StatusCode, response.Header
@@ -119,7 +118,7 @@ func (x *exchange) call(body [][]byte) (err error) {
 		x.w.WriteHeader(x.status)
 		_, err = io.Copy(flushing{x.w}, response.Body)
 		if err != nil {
-			return upstreamFailed(x.ctx, err)
+			return x.upstreamFailed(err)
 		}
 		x.replied = true
 		return nil
@@ -129,7 +128,7 @@ func (x *exchange) call(body [][]byte) (err error) {
 	}
 	x.held, err = upstream.ReadBody(response)
 	if err != nil {
-		return upstreamFailed(x.ctx, err)
+		return x.upstreamFailed(err)
 	}
 	reply := x.held
 	switch {

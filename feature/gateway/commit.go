@@ -6,14 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"net/http"
 	"slices"
-	"strconv"
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/feature/core"
 	"github.com/fastpaca/context-store/feature/family"
-	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/planted"
 	"github.com/fastpaca/context-store/store/turn"
 )
@@ -42,7 +40,8 @@ func (t *pendingTurn) commit(reply [][]byte, inputTokens uint64) (err error) {
 		return nil
 	}
 	defer t.end()
-	ctx, cancel := context.WithTimeout(feature.Finishing(context.Background()), commitWait)
+	t.beginFinishing()
+	ctx, cancel := context.WithTimeout(context.Background(), commitWait)
 	defer cancel()
 	// The reply is repaired now, since it gets the record. The input is only if its write fails.
 	messages := slices.Concat(t.input, turn.Storable(reply, "assistant"))
@@ -52,7 +51,6 @@ func (t *pendingTurn) commit(reply [][]byte, inputTokens uint64) (err error) {
 	if t.fork != "" {
 		err = t.commitToFork(ctx, messages)
 	} else {
-		t.keeper.stop()
 		err = t.commitHere(ctx, messages)
 	}
 	if t.reported.Declined() && t.stored {
@@ -68,6 +66,15 @@ func (t *pendingTurn) commit(reply [][]byte, inputTokens uint64) (err error) {
 	return err
 }
 
+// beginFinishing stops the keeper once the reply is complete. That is paid for, so the turn's later
+// calls need no request memory. It may be called again.
+func (t *pendingTurn) beginFinishing() {
+	if t.keeper != nil {
+		t.keeper.stop() // it reads t.store
+	}
+	t.store = t.store.Finishing()
+}
+
 // reportUsage calibrates the context by the provider's count. Tools and instructions change between
 // requests, so their share is taken out: the context would mistake it for its tokenizer's scale.
 func (t *pendingTurn) reportUsage(ctx context.Context, inputTokens uint64) {
@@ -79,9 +86,8 @@ func (t *pendingTurn) reportUsage(ctx context.Context, inputTokens uint64) {
 	if inputTokens == 0 || t.UsedTokens == 0 || differs <= inputTokens/usageTolerance {
 		return
 	}
-	report := jsonscan.Fields{{"used_tokens", encodeNumber(t.UsedTokens)}, {"input_tokens", encodeNumber(inputTokens)}}
 	// A failure does not concern the caller, and the next turn repeats the report.
-	_, _ = feature.Call(ctx, t.store, http.MethodPost, feature.ContextPath(t.id, "/usage"+turn.Guard(t.Incarnation)), report.Encode())
+	_ = t.guarded().ReportUsage(ctx, t.UsedTokens, inputTokens)
 }
 
 // plausibleUsage returns the most that a provider counts for text of so many of our tokens.
@@ -116,16 +122,11 @@ func (t *pendingTurn) commitHere(ctx context.Context, messages [][]byte) error {
 
 // writeAfter stores the messages of the turn if its context is still in the given state.
 func (t *pendingTurn) writeAfter(ctx context.Context, now turn.State, messages [][]byte) error {
-	below, body := "/messages", jsonscan.Fields{{"if_version", encodeNumber(now.Version)}}
-	if t.Cut > 0 {
-		below, body = "/rewrite", body.With("from_seq", encodeNumber(t.Cut))
-	} else if now.Incarnation == "" {
-		below += feature.DefaultBudget + "&create=true" // a context with chosen settings exists already
-		if len(t.settings) > 0 {
-			body = body.With("context", t.settings.Encode())
-		}
+	first := core.Write{IfVersion: &now.Version, ReplaceFrom: t.Cut}
+	if t.Cut == 0 && now.Incarnation == "" {
+		first.Create = &core.Settings{Fields: t.settings, DefaultBudget: true} // a context with chosen settings exists already
 	}
-	return t.writeAll(ctx, below, now.Incarnation, body, t.withRecord(messages, now.LastSeq))
+	return t.writeAll(ctx, t.chat().IfIncarnation(now.Incarnation), first, t.withRecord(messages, now.LastSeq))
 }
 
 // withRecord returns the messages of a turn whose write follows the seq last. The last one, which
@@ -147,7 +148,7 @@ func (t *pendingTurn) withRecord(messages [][]byte, last uint64) [][]byte {
 // Summaries, edits and appends through the API do no harm, but another turn does.
 func (t *pendingTurn) checkUnchanged(ctx context.Context) (turn.State, error) {
 	now, err := retry(ctx, func() (turn.Window, error) {
-		return t.call(ctx, http.MethodGet, "?anchor="+strconv.FormatUint(t.Anchor, 10))
+		return t.locked().RenewTurn(ctx, t.key, t.Anchor)
 	})
 	if err != nil {
 		return turn.State{}, err
@@ -167,13 +168,13 @@ func (t *pendingTurn) checkUnchanged(ctx context.Context) (turn.State, error) {
 }
 
 // writeAll stores the messages of a turn: in one write if the store accepts that, and otherwise in
-// several, since the reply is paid for. below and body describe the first write.
-func (t *pendingTurn) writeAll(ctx context.Context, below, incarnation string, body jsonscan.Fields, messages [][]byte) (result error) {
+// several, since the reply is paid for. next describes the first write.
+func (t *pendingTurn) writeAll(ctx context.Context, chat core.Chat, next core.Write, messages [][]byte) (result error) {
 	key, size, repaired := t.key, maxWriteMessages, false
 	for len(messages) > 0 {
 		size = countFitting(messages[:min(size, len(messages))])
-		batch := body.With("messages", jsonscan.AppendList(nil, messages[:size]))
-		err := t.write(ctx, below+turn.Guard(incarnation), key, batch)
+		next.Messages = messages[:size]
+		err := t.write(ctx, chat.WithKey(key), next)
 		invalid := errors.Is(err, codeInvalidMessage)
 		// A client with its own history resends such a message, which would fail every
 		// later write.
@@ -199,7 +200,7 @@ func (t *pendingTurn) writeAll(ctx context.Context, below, incarnation string, b
 		case err != nil:
 			return err
 		default:
-			below, body, key = "/messages", nil, "turn-"+feature.RandomHex(16)
+			next, key = core.Write{}, "turn-"+feature.RandomHex(16)
 		}
 		messages, size = messages[size:], maxWriteMessages
 	}
@@ -218,15 +219,14 @@ func countFitting(messages [][]byte) int {
 	return len(messages)
 }
 
-// write sends one write. The key makes a repetition safe, and that of the turn ends its draft.
-func (t *pendingTurn) write(ctx context.Context, below, key string, body jsonscan.Fields) error {
-	write := client.Request{Method: http.MethodPost, Path: feature.ContextPath(t.id, below), Body: body.Encode(), Key: key}
+// write sends one write. The key of chat makes a repetition safe, and that of the turn ends its draft.
+func (t *pendingTurn) write(ctx context.Context, chat core.Chat, w core.Write) error {
 	if planted.On(planted.CommitAssumed) {
-		if isTemporary(t.store.Do(ctx, write, nil)) {
+		if isTemporary(chat.Append(ctx, w)) {
 			return nil
 		}
 	}
-	_, err := retry(ctx, func() (any, error) { return nil, t.store.Do(ctx, write, nil) })
+	_, err := retry(ctx, func() (any, error) { return nil, chat.Append(ctx, w) })
 	// After a temporary error the write may still happen.
 	t.stored = t.stored || err == nil || isTemporary(err)
 	return err

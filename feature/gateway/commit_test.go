@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/fastpaca/context-store/feature/core/coretest"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/store/turn"
 	"github.com/fastpaca/context-store/store/turn/record"
@@ -39,7 +40,7 @@ func TestCallsOfACommit(t *testing.T) {
 	} {
 		var calls []string
 		stored := 0
-		store := fakeStore(func(r *http.Request) (int, string) {
+		store := coretest.Script(func(r *http.Request) (int, string) {
 			calls = append(calls, r.Method)
 			if path.Base(r.URL.Path) != "messages" {
 				return http.StatusOK, string((&turn.Window{State: c.now}).AppendTo(nil))
@@ -55,7 +56,7 @@ func TestCallsOfACommit(t *testing.T) {
 			}
 			stored += len(jsonscan.List(jsonscan.ParseFields(body).Get("messages")))
 			return http.StatusCreated, "{}"
-		}).client()
+		}).Store()
 		x := &pendingTurn{store: store, id: "c", key: "k", input: [][]byte{[]byte(c.input)}}
 		x.State = began
 		if !c.upgrading {

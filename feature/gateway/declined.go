@@ -3,14 +3,11 @@ package gateway
 import (
 	"context"
 	"errors"
-	"fmt"
-	"net/http"
 	"slices"
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
-	"github.com/fastpaca/context-store/internal/jsonscan"
-	"github.com/fastpaca/context-store/internal/message"
+	"github.com/fastpaca/context-store/feature/core"
 	"github.com/fastpaca/context-store/store/turn"
 	"github.com/fastpaca/context-store/store/turn/record"
 )
@@ -55,57 +52,50 @@ func startOfQuestion(input [][]byte) int {
 }
 
 // withdraw takes the declined messages out of the live view, and stores their stand-ins. The turn has stored so many.
-func (t *pendingTurn) withdraw(ctx context.Context, stored int) error {
-	call := func(method, below string, body []byte) ([]byte, error) {
-		return feature.Call(ctx, t.store, method, feature.ContextPath(t.id, below), body)
-	}
-	var page jsonscan.Fields
+func (t *pendingTurn) withdraw(ctx context.Context, stored int) (err error) {
+	var page core.Page
 	for _, count := range []int{stored + declinedReach, stored} {
-		below := fmt.Sprintf("/messages?from_seq=-%d&limit=%[1]d%s", min(count, turn.MaxCompared), liveView)
-		body, err := call(http.MethodGet, below, nil)
+		last := uint64(min(count, turn.MaxCompared))
+		page, err = t.chat().Page(ctx, core.Range{View: core.LiveSteps, Last: last, Limit: last})
 		if err != nil {
 			return err
 		}
-		page = jsonscan.ParseFields(body)
-		if page.Get("next_seq") == nil { // otherwise large older messages have filled the page
+		if page.NextSeq == 0 { // otherwise large older messages have filled the page
 			break
 		}
 	}
-	live := jsonscan.List(page.Get("messages"))
+	live := page.Messages
 	declined := findDeclined(live, t.storedQuestion)
 	if len(declined) == 0 {
 		return nil
 	}
-	endsView := declined[0]+len(declined) == len(live) && page.Get("next_seq") == nil
+	endsView := declined[0]+len(declined) == len(live) && page.NextSeq == 0
 	if endsView {
-		rewrite := jsonscan.Fields{{"from_seq", encodeNumber(message.SeqOf(live[declined[0]]))}, {"if_version", page.Get("version")}}
-		rewrite = rewrite.With("messages", jsonscan.AppendList(nil, t.standIns))
-		_, err := call(http.MethodPost, "/rewrite"+turn.Guard(t.Incarnation), rewrite.Encode())
+		err := t.guarded().Append(ctx, core.Write{ReplaceFrom: live[declined[0]].Seq, IfVersion: &page.Version, Messages: t.standIns})
 		if !errors.Is(err, client.ErrConflict) {
 			return err
 		}
 	}
 	// Another writer has appended, and a rewrite would take its messages too.
 	for _, i := range declined {
-		if _, err := call(http.MethodDelete, fmt.Sprint("/messages?seq=", message.SeqOf(live[i])), nil); err != nil {
+		if err := t.chat().DeleteMessage(ctx, core.Ref{Seq: live[i].Seq}); err != nil {
 			return err
 		}
 	}
 	if len(t.standIns) == 0 {
 		return nil
 	}
-	body := jsonscan.Fields{{"messages", jsonscan.AppendList(nil, t.standIns)}}
-	return t.write(ctx, "/messages"+turn.Guard(t.Incarnation), "turn-"+feature.RandomHex(16), body)
+	return t.write(ctx, t.guarded().WithKey("turn-"+feature.RandomHex(16)), core.Write{Messages: t.standIns})
 }
 
 // findDeclined returns the indexes of the declined messages at the end of a live view, in ascending
 // order. storedQuestion is that of the turn.
-func findDeclined(live [][]byte, storedQuestion turn.Print) (indexes []int) {
+func findDeclined(live []core.Message, storedQuestion turn.Print) (indexes []int) {
 	lacksQuestion := false // of a declined reply that an earlier release has stored without marks
 	for i, m := range slices.Backward(live) {
-		print, r := turn.Fingerprint(m), record.Of(m)
+		print, r := turn.Fingerprint(m.JSON), record.Of(m.JSON)
 		switch {
-		case turn.IsDeclined(m):
+		case turn.IsDeclined(m.JSON):
 		case len(indexes) == 0: // another writer has appended it after the turn
 			continue
 		case r != nil && r.Declined():
@@ -126,23 +116,22 @@ func findDeclined(live [][]byte, storedQuestion turn.Print) (indexes []int) {
 
 // findPrevious is findResponse for "previous_response_id". A declined response stands for the live
 // message before it. Its seq is 0 if there is none.
-func findPrevious(ctx context.Context, id string) (*storedResponse, error) {
-	s, err := findResponse(ctx, id, nil, liveView)
+func findPrevious(ctx context.Context, caller *feature.Caller, id string) (*storedResponse, error) {
+	s, err := findResponse(ctx, caller, id, core.LiveSteps)
 	if err != errNoResponse {
 		return s, err
 	}
-	s, err = findResponse(ctx, id, nil, wholeLog)
+	s, err = findResponse(ctx, caller, id, core.Log)
 	if err != nil {
 		return nil, err
 	}
 	if !s.declined {
 		return nil, errNoResponse
 	}
-	below := fmt.Sprintf("/messages?before_seq=%d&limit=1%s", s.seq, liveView)
-	body, err := feature.Call(ctx, s.store, http.MethodGet, feature.ContextPath(s.context, below), nil)
+	before, err := s.chat().Page(ctx, core.Range{View: core.LiveSteps, Before: s.seq, Limit: 1})
 	s.seq = 0
-	for _, m := range jsonscan.List(jsonscan.ParseFields(body).Get("messages")) {
-		s.seq = message.SeqOf(m)
+	for _, m := range before.Messages {
+		s.seq = m.Seq
 	}
 	return s, err
 }

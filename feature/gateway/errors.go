@@ -49,11 +49,11 @@ var (
 
 // upstreamFailed returns the error for the caller when a call to the upstream has failed. The cause
 // may name the upstream's address, so only the log gets it.
-func upstreamFailed(ctx context.Context, err error) error {
-	if ctx.Err() != nil {
-		return context.Cause(ctx)
+func (x *exchange) upstreamFailed(err error) error {
+	if x.ctx.Err() != nil {
+		return context.Cause(x.ctx)
 	}
-	feature.ModelCallOf(ctx).ConnectionError = err
+	x.modelCall().ConnectionError = err
 	switch {
 	case errors.Is(err, upstream.ErrTimeout):
 		return feature.Reject(http.StatusGatewayTimeout, codeUpstream, err.Error()+"; nothing was stored")

@@ -29,7 +29,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/feature/family"
 	"github.com/fastpaca/context-store/internal/ops"
@@ -150,12 +149,12 @@ func parameters(r *http.Request, names ...string) url.Values {
 }
 
 // rejectWebSocket serves GET /v1/responses, which opens OpenAI's WebSocket mode.
-func rejectWebSocket(http.ResponseWriter, *http.Request, *client.Client) error {
+func rejectWebSocket(http.ResponseWriter, *http.Request, *feature.Caller) error {
 	return unsupported(`the WebSocket mode of /v1/responses is not supported; send POST with "stream":true`)
 }
 
 // rejectShared serves the routes of files and batches.
-func rejectShared(http.ResponseWriter, *http.Request, *client.Client) error {
+func rejectShared(http.ResponseWriter, *http.Request, *feature.Caller) error {
 	return feature.Reject(http.StatusNotFound, codeUnsupported, "files and batches are not relayed, because all callers would share "+
 		"those of the provider's key; call the provider directly for them")
 }

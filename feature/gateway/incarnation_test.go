@@ -2,7 +2,6 @@ package gateway
 
 import (
 	"context"
-	"io"
 	"net/http"
 	"path"
 	"strings"
@@ -10,7 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/feature/core"
+	"github.com/fastpaca/context-store/feature/core/coretest"
 	"github.com/fastpaca/context-store/feature/family"
 	"github.com/fastpaca/context-store/store/turn"
 )
@@ -21,25 +21,25 @@ type writeRecorder struct {
 	writes []string
 }
 
-func (s *writeRecorder) RoundTrip(r *http.Request) (*http.Response, error) {
+func (s *writeRecorder) serve(r *http.Request) (int, string) {
 	body := "{}"
 	if r.Method == http.MethodPost {
 		s.writes = append(s.writes, r.URL.RequestURI())
 	} else {
 		body = string(s.state.AppendTo(nil))
 	}
-	return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(body))}, nil
+	return http.StatusOK, body
 }
 
 func TestEveryWriteOfATurnNamesItsIncarnation(t *testing.T) {
 	store := &writeRecorder{}
 	store.state.Incarnation, store.state.UsedTokens = "7.3", 10
-	x := &pendingTurn{store: &client.Client{Addr: "http://store", HTTPClient: &http.Client{Transport: store}}, id: "c", key: "k", Window: store.state}
+	x := &pendingTurn{store: coretest.Script(store.serve).Store(), id: "c", key: "k", Window: store.state}
 	x.keeper = &keeper{turn: x, quit: func() {}, done: make(chan struct{})}
 	close(x.keeper.done)
 	require.NoError(t, x.keeper.write(context.Background(), []byte("A reply"), turn.Lease))
 	require.NoError(t, x.commit([][]byte{[]byte(`{"role":"assistant","content":"A reply"}`)}, 100))
-	guard := turn.Guard("7.3")
+	const guard = "?if_incarnation=7.3"
 	require.Equal(t, []string{"/v1/contexts/c/drafts/k" + guard, "/v1/contexts/c/messages" + guard, "/v1/contexts/c/usage" + guard}, store.writes)
 }
 
@@ -56,7 +56,7 @@ func TestWritesToANewForkNameItsIncarnation(t *testing.T) {
 		"older":    {`"created_at":"1970-01-01T00:00:02Z"`, false, []string{"/messages", "/usage"}},
 	} {
 		var writes []string
-		store := fakeStore(func(r *http.Request) (int, string) {
+		store := coretest.Script(func(r *http.Request) (int, string) {
 			below, isFork := strings.CutPrefix(r.URL.RequestURI(), path)
 			switch {
 			case !isFork && r.Method == http.MethodPost:
@@ -71,7 +71,7 @@ func TestWritesToANewForkNameItsIncarnation(t *testing.T) {
 				return 404, `{"error":"context_not_found","message":"purged"}`
 			}
 			return 200, "{}"
-		}).client()
+		}).Store()
 		x := &pendingTurn{store: store, id: "c", fork: "c~fork-1000-00000000000a", forks: forksIn(t, store)}
 		x.Incarnation, x.UsedTokens = "1000.1", 10
 		err := x.commit([][]byte{[]byte(`{"role":"assistant","content":"A reply"}`)}, 100)
@@ -86,7 +86,7 @@ func TestForkOfAChangedSourceIsRejected(t *testing.T) {
 		`{"seq":3,"content":"a"},{"seq":4,"content":"appended"}`: nil,
 		`{"seq":4,"content":"appended"}`:                         errOvertaken,
 	} {
-		store := fakeStore(func(r *http.Request) (int, string) {
+		store := coretest.Script(func(r *http.Request) (int, string) {
 			switch {
 			case strings.HasSuffix(r.URL.Path, fork+"/messages"):
 				return 200, `{"messages":[{"seq":1,"content":"a"}]}`
@@ -94,14 +94,14 @@ func TestForkOfAChangedSourceIsRejected(t *testing.T) {
 				return 200, `{"messages":[` + live + `]}`
 			}
 			return 200, `{"id":"` + path.Base(r.URL.Path) + `","version":5,"last_seq":4,"created_at":"1970-01-01T00:00:01Z"}`
-		}).client()
+		}).Store()
 		x := &pendingTurn{store: store, id: "chat", fork: fork, forks: forksIn(t, store)}
 		x.Incarnation, x.Version = "1000.1", 4
-		require.Equal(t, want, x.checkFork(t.Context(), &client.Info{}))
+		require.Equal(t, want, x.checkFork(t.Context(), &core.Info{}))
 	}
 }
 
-func forksIn(t *testing.T, store *client.Client) *family.Forks {
+func forksIn(t *testing.T, store core.Store) *family.Forks {
 	forks := family.NewForks(true, nil)
 	t.Cleanup(forks.Start(store))
 	return forks

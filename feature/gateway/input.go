@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,6 +13,7 @@ import (
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/feature/conversations/items"
+	"github.com/fastpaca/context-store/feature/core"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/store/turn"
 )
@@ -101,27 +101,26 @@ func unknownReference(reference []byte) error {
 }
 
 // lookUp returns the live item that a reference names, and its seq. item is nil if there is none.
-func lookUp(ctx context.Context, store *client.Client, contextID string, reference []byte) (item []byte, seq uint64, err error) {
+func lookUp(ctx context.Context, chat core.Chat, reference []byte) (item []byte, seq uint64, err error) {
 	id := jsonscan.ParseFields(reference).Text("id")
 	if id == "" {
 		return nil, 0, badRequest(`an "item_reference" must have an "id"`)
 	}
-	body, err := feature.Call(ctx, store, http.MethodGet, feature.ContextPath(contextID, "/messages/"+url.PathEscape(id)), nil)
-	m := jsonscan.ParseFields(body).Object("message")
-	switch seq = m.Number("seq"); {
+	m, err := chat.Message(ctx, core.Ref{ID: id})
+	switch {
 	case errors.Is(err, client.ErrNotFound):
 		return nil, 0, unknownReference(reference)
-	case errors.Is(err, client.ErrMessageNotFound), err == nil && seq == 0:
+	case errors.Is(err, client.ErrMessageNotFound), err == nil && m.Seq == 0:
 		return nil, 0, nil
 	case err != nil:
 		return nil, 0, err
 	}
-	return asItem(m).Encode(), seq, nil
+	return asItem(m).Encode(), m.Seq, nil
 }
 
 // beginResolved begins a turn in a conversation. Its newest references become items, so that an
 // edit or a regeneration is recognized as in any resent history.
-func (g *gateway) beginResolved(r *request, store *client.Client, id string, want turn.Request) (*pendingTurn, error) {
+func (g *gateway) beginResolved(r *request, store core.Store, id string, want turn.Request) (*pendingTurn, error) {
 	if want.Mode == turn.Append { // a reference names what is stored already
 		want.Input = slices.DeleteFunc(want.Input, isReference)
 	}
@@ -133,7 +132,7 @@ func (g *gateway) beginResolved(r *request, store *client.Client, id string, wan
 		var item []byte
 		if known, resolved = max(known, i+1), resolved+1; resolved <= maxResolved {
 			var err error
-			if item, _, err = lookUp(r.Context(), store, id, input[i]); err != nil {
+			if item, _, err = lookUp(r.Context(), store.Chat(id), input[i]); err != nil {
 				return nil, err
 			}
 		}
@@ -167,7 +166,7 @@ func (s *storedResponse) resolveAfter(ctx context.Context, input [][]byte) (reso
 				" new messages; append the older ones with POST /v1/contexts/{id}/messages first")
 		}
 		if isReference(item) {
-			if item, seq, err = lookUp(ctx, s.store, s.context, item); err != nil {
+			if item, seq, err = lookUp(ctx, s.chat(), item); err != nil {
 				return nil, err
 			}
 			// A reference of a few bytes can stand for megabytes, and can be repeated.

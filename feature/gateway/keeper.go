@@ -3,15 +3,12 @@ package gateway
 import (
 	"context"
 	"errors"
-	"net/http"
-	"net/url"
 	"sync"
 	"time"
 	"unicode/utf8"
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
-	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/store/turn"
 )
 
@@ -156,7 +153,7 @@ func (k *keeper) endIfOver(err error) {
 // renew extends the lease. After a change of leader it takes the lock there, if that is free.
 func (k *keeper) renew(ctx context.Context) error {
 	t := k.turn
-	now, err := t.call(ctx, http.MethodGet, "")
+	now, err := t.locked().RenewTurn(ctx, t.key, 0)
 	if err == nil && t.Incarnation != "" && now.Incarnation != t.Incarnation {
 		return errPurged
 	}
@@ -219,20 +216,14 @@ func (k *keeper) feed(ctx context.Context) error {
 // write adds a piece to the draft, which expires after ttl without another. The same call renews
 // the lease.
 func (k *keeper) write(ctx context.Context, piece []byte, ttl time.Duration) error {
-	body := jsonscan.Fields{{"offset", encodeNumber(uint64(k.offset))}, {"ttl_ms", encodeNumber(uint64(ttl.Milliseconds()))}}
-	if len(piece) > 0 {
-		body = append(body, jsonscan.Field{"text", quote(string(piece))})
-	}
-	path := feature.ContextPath(k.turn.id, "/drafts/"+url.PathEscape(k.turn.key)+turn.Guard(k.turn.Incarnation))
-	response, err := feature.Exchange(ctx, k.turn.store, http.MethodPost, path, body.Encode())
+	draft, err := k.turn.guarded().WriteDraft(ctx, k.turn.key, k.offset, piece, ttl)
 	if err != nil {
 		return err
 	}
-	// An older leader sends neither field.
-	if string(jsonscan.Lookup(response, "followed")) != "false" {
+	if draft.MayBeFollowed {
 		k.pause = draftFollowed
 	}
-	if string(jsonscan.Lookup(response, "renewed")) == "true" {
+	if draft.Renewed {
 		k.renewed = time.Now()
 	}
 	return nil
@@ -245,8 +236,9 @@ func (k *keeper) completeDraft(text []byte) {
 		return
 	}
 	k.stop()
+	k.turn.beginFinishing()
 	k.show(text)
-	ctx, cancel := context.WithTimeout(feature.Finishing(context.Background()), draftFlush)
+	ctx, cancel := context.WithTimeout(context.Background(), draftFlush)
 	defer cancel()
 	for k.begun && !k.failed && k.isBehind() && ctx.Err() == nil {
 		_ = k.feed(ctx) // the commit finds out itself if the context is gone

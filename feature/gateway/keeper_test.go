@@ -14,6 +14,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/feature/core/coretest"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 )
 
@@ -57,7 +59,7 @@ func (l *draftLeader) after(d time.Duration, f func()) {
 
 func (l *draftLeader) start(t *testing.T) *keeper {
 	pending := turnIn("1.1")
-	pending.store = fakeStore(l.serve).client()
+	pending.store = coretest.Script(l.serve).Store()
 	k := startKeeper(pending)
 	t.Cleanup(k.stop)
 	return k
@@ -146,7 +148,7 @@ func (w *flushLog) Flush() {
 func newExchange(p protocol, w http.ResponseWriter) *exchange {
 	t := turnIn("1.1")
 	t.keeper = &keeper{turn: t, wake: make(chan struct{}, 1)}
-	return &exchange{w: w, request: &request{}, ctx: context.Background(), proto: p, turn: t}
+	return &exchange{w: w, request: &request{caller: &feature.Caller{}}, ctx: context.Background(), proto: p, turn: t}
 }
 
 func TestChunksThatArriveTogetherShareAWrite(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"encoding/hex"
 	"fmt"
 
-	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/feature/core"
 	"github.com/fastpaca/context-store/feature/family"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/message"
@@ -71,7 +71,7 @@ func (g *gateway) followPurges(r *request, parent *pendingTurn) (*pendingTurn, e
 
 // newLinkedTurn returns the turn of parent's request in the context that its opening names.
 func (g *gateway) newLinkedTurn(ctx context.Context, parent *pendingTurn) (*pendingTurn, error) {
-	info, err := parent.store.Conversation(parent.id).Info(ctx)
+	info, err := parent.chat().Describe(ctx, core.Plain)
 	if err != nil {
 		return nil, err
 	}
@@ -102,12 +102,12 @@ func (t *pendingTurn) seekThread(ctx context.Context, thread turn.Thread) (found
 		return err == nil, err
 	}
 	prefix := family.Prefix(t.parent)
-	filter := &client.ListOptions{Prefix: prefix, Status: "active", Order: "-updated_at", PageSize: maxSought}
-	newest, err := t.forks.Store().ConversationsPage(ctx, filter)
+	filter := core.Filter{Prefix: prefix, Status: "active", Order: "-updated_at", PageSize: maxSought}
+	newest, _, err := t.forks.Store().ListPage(ctx, filter)
 	if err != nil {
 		return false, err
 	}
-	for _, info := range newest.Conversations {
+	for _, info := range newest {
 		if info.ID == opened || info.ID == t.parent.ID {
 			continue
 		}
@@ -120,7 +120,7 @@ func (t *pendingTurn) seekThread(ctx context.Context, thread turn.Thread) (found
 }
 
 // linkedID returns the id of the context for a side thread that has these messages.
-func linkedID(parent *client.Info, variant string, thread [][]byte) string {
+func linkedID(parent *core.Info, variant string, thread [][]byte) string {
 	prefix := family.Prefix(parent)
 	hash := sha256.New()
 	hash.Write([]byte(prefix + variant))
@@ -144,16 +144,16 @@ func linkedID(parent *client.Info, variant string, thread [][]byte) string {
 
 // inherited returns the settings of a new linked context. It has the policy "budget", because no
 // model would read its summaries.
-func inherited(parent *client.Info) jsonscan.Fields {
+func inherited(parent *core.Info) jsonscan.Fields {
 	metadata := jsonscan.ParseFields(parent.Metadata).Without(family.OwnFields...).With(family.ForkMark, []byte("true")).With(family.LinkedMark, []byte("true"))
-	settings := encodeDefaults(turn.Defaults{TokenBudget: uint64(parent.TokenBudget), BudgetPolicy: true, Estimator: parent.TokenEstimator})
-	return settings.With("metadata", metadata.Encode()).With("ttl_seconds", encodeNumber(uint64(parent.TTLSeconds)))
+	settings := encodeDefaults(turn.Defaults{TokenBudget: parent.TokenBudget, BudgetPolicy: true, Estimator: parent.TokenEstimator})
+	return settings.With("metadata", metadata.Encode()).With("ttl_seconds", encodeNumber(parent.TTLSeconds))
 }
 
 // checkParent removes a new linked context again if its parent was deleted or purged before it
 // existed, and otherwise gives it the settings that the parent has got since.
 func (t *pendingTurn) checkParent(ctx context.Context) error {
-	parent, err := t.forks.Join(ctx, t.id, t.parent.ID, t.parent.CreatedAt.UnixMilli())
+	parent, err := family.Join(ctx, t.forks.Store(), t.id, t.parent.ID, t.parent.CreatedAt.UnixMilli())
 	if parent == nil && err == nil {
 		t.forks.Discard(t.id, "")
 		return errPurged
@@ -166,13 +166,13 @@ func (t *pendingTurn) checkParent(ctx context.Context) error {
 func (t *pendingTurn) markThread(ctx context.Context) {
 	continues := t.First > t.want.From && t.Cut == 0
 	if t.parent != nil && continues && t.want.Prompt != 0 && t.parentPrompt == t.want.Prompt {
-		_ = t.forks.MarkThread(ctx, t.id) // the next turn tries again
+		_ = family.MarkThread(ctx, t.forks.Store().Finishing().Chat(t.id)) // the next turn tries again
 	}
 }
 
 // keepDisplaced copies the side request that a turn displaces to a linked context.
 func (t *pendingTurn) keepDisplaced(ctx context.Context) error {
-	id, err := t.forks.NewID(ctx, t.id, t.createdMs())
+	id, err := family.NewID(ctx, t.forks.Store().Finishing(), t.id, t.createdMs())
 	if err == nil {
 		_, err = t.copyTo(ctx, id, 0, map[string]bool{family.ForkMark: true, family.LinkedMark: true})
 	}

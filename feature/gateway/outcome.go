@@ -16,9 +16,11 @@ import (
 // The server logs and measures each request when it ends. These methods tell it what the status of
 // the response does not show.
 
+func (x *exchange) modelCall() *feature.ModelCall { return &x.request.caller.ModelCall }
+
 // noteBegin notes a call to the provider.
 func (x *exchange) noteBegin() {
-	call := feature.ModelCallOf(x.ctx)
+	call := x.modelCall()
 	if x.turn != nil {
 		call.Context, _ = x.turn.target()
 	}
@@ -41,11 +43,11 @@ func (x *exchange) noteEnd(began time.Time) {
 
 // noteCommit takes the time of a commit, which is within the call, out of the provider's.
 func (x *exchange) noteCommit(began time.Time) {
-	feature.ModelCallOf(x.ctx).Upstream -= time.Since(began)
+	x.modelCall().Upstream -= time.Since(began)
 }
 
 func (x *exchange) noteResponse() *feature.ModelCall {
-	call := feature.ModelCallOf(x.ctx)
+	call := x.modelCall()
 	call.UpstreamStatus = x.status
 	call.UpstreamID = cmp.Or(x.header.Get("X-Request-Id"), x.header.Get("Request-Id"))
 	return call
@@ -64,7 +66,7 @@ func (x *exchange) noteEvent(e sse.Event) {
 	// All three protocols have this word in the events with output.
 	if !x.hasOutput && bytes.Contains(e.Data, []byte(`delta"`)) {
 		x.hasOutput = true
-		feature.ModelCallOf(x.ctx).FirstToken = time.Now()
+		x.modelCall().FirstToken = time.Now()
 	}
 	if x.turn != nil {
 		return // its protocol reads each event

@@ -3,13 +3,13 @@ package gateway
 import (
 	"bytes"
 	"context"
-	"errors"
 	"net/http"
 	"slices"
 	"strings"
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/feature/core"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 )
 
@@ -57,37 +57,33 @@ func (o *owner) label(settings jsonscan.Fields) jsonscan.Fields {
 }
 
 // check returns errNotOwner if the context exists and is another user's.
-func (o *owner) check(ctx context.Context, store *client.Client, id string) error {
+func (o *owner) check(ctx context.Context, chat core.Chat) error {
 	if o == nil {
 		return nil
 	}
-	body, err := feature.Call(ctx, store, http.MethodGet, feature.ContextPath(id, "?incarnation=true"), nil)
-	if errors.Is(err, client.ErrNotFound) {
-		return nil
-	}
-	if err != nil {
+	info, err := chat.Find(ctx, core.WithIncarnation)
+	if info == nil {
 		return err
 	}
-	info := jsonscan.ParseFields(body)
-	if !o.owns(info.Get("metadata")) {
+	if !o.owns(info.Metadata) {
 		return errNotOwner
 	}
-	o.id = id
-	o.incarnation = info.Text("incarnation")
+	o.id = chat.ID
+	o.incarnation = info.Incarnation
 	return nil
 }
 
 // confirm is check for the incarnation that a window has come from. Another user may have created
 // the context since the first check.
-func (o *owner) confirm(ctx context.Context, store *client.Client, id, incarnation string) error {
-	if o == nil || incarnation == "" || o.hasPassed(id, incarnation) {
+func (o *owner) confirm(ctx context.Context, chat core.Chat, incarnation string) error {
+	if o == nil || incarnation == "" || o.hasPassed(chat.ID, incarnation) {
 		return nil
 	}
-	if err := o.check(ctx, store, id); err != nil {
+	if err := o.check(ctx, chat); err != nil {
 		return err
 	}
 	// The leader of an older release names no incarnation.
-	if !o.hasPassed(id, incarnation) && !o.hasPassed(id, "") {
+	if !o.hasPassed(chat.ID, incarnation) && !o.hasPassed(chat.ID, "") {
 		return errPurged
 	}
 	return nil

@@ -191,7 +191,7 @@ func (x *exchange) stream(body io.Reader) error {
 	case err != nil && !x.flushed:
 		return err // a status lets the SDK retry
 	case err != nil:
-		feature.ModelCallOf(x.ctx).StreamError = err
+		x.modelCall().StreamError = err
 		x.held = x.proto.failure(feature.AsError(err))
 	}
 	x.send(x.held)
@@ -251,7 +251,7 @@ func (x *exchange) copyEvents(body io.Reader) (phase, error) {
 		case err == io.EOF:
 			return at, errBrokenStream
 		case err != nil:
-			return at, upstreamFailed(x.ctx, err)
+			return at, x.upstreamFailed(err)
 		}
 		size += len(e.Raw)
 		if size > maxStreamBytes || len(x.held) > upstream.ReplyMax {

@@ -20,9 +20,9 @@ import (
 // A client may also repeat a request to get another reply. If the first attempt of that repetition
 // never arrives, the SDK's retry looks the same, and gets the earlier reply.
 func repeatResponse(w http.ResponseWriter, r *request, t *pendingTurn) error {
-	s, stored, err := openResponse(r.Request, t.Response, nil)
+	s, stored, err := openResponse(r.Request, r.caller, t.Response)
 	// If the conversation has gone on from the response, that was not lost.
-	isOld := err == nil && (uint64(s.info.LastSeq) > s.seq || time.Since(s.info.UpdatedAt) > turn.RetryWindow)
+	isOld := err == nil && (s.info.LastSeq > s.seq || time.Since(s.info.UpdatedAt) > turn.RetryWindow)
 	if isOld || err == errNoResponse {
 		return errNoResponse
 	}

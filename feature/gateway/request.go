@@ -10,7 +10,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/upstream"
@@ -41,7 +40,7 @@ type request struct {
 	list     string   // the name of the field with the conversation
 	messages [][]byte // its elements
 
-	caller   *client.Client
+	caller   *feature.Caller
 	context  string // the id that the request names, apart from the fields of Responses
 	inferred bool   // context comes from Settings.ContextFrom
 	mode     turn.Mode
@@ -58,8 +57,8 @@ const opaque = "(opaque)"
 
 // reading returns a handler that reads the body, and chooses the upstream that speaks its protocol.
 // list is the name of the field with the conversation.
-func (g *gateway) reading(list string, serve func(http.ResponseWriter, *request) error) func(http.ResponseWriter, *http.Request, *client.Client) error {
-	return func(w http.ResponseWriter, httpRequest *http.Request, caller *client.Client) (err error) {
+func (g *gateway) reading(list string, serve func(http.ResponseWriter, *request) error) feature.Handler {
+	return func(w http.ResponseWriter, httpRequest *http.Request, caller *feature.Caller) (err error) {
 		r := &request{Request: httpRequest, to: g.OpenAI, list: list, caller: caller}
 		variable := "FASTPACA_OPENAI_BASE_URL"
 		if isAnthropic(httpRequest) {
@@ -73,7 +72,7 @@ func (g *gateway) reading(list string, serve func(http.ResponseWriter, *request)
 		if err == nil && list != opaque {
 			err = r.parse(&g.Settings)
 		}
-		call := feature.ModelCallOf(r.Context())
+		call := &caller.ModelCall
 		call.Context, call.Model = r.context, r.model.name
 		if err != nil {
 			return err
@@ -160,7 +159,7 @@ func (r *request) findContext(sources []Source) error {
 	for _, source := range sources {
 		if id := source.read(r); r.context == "" && id != "" {
 			// The client knows nothing of the store's rules for ids, or of the prefix of its key.
-			prefix := feature.Prefix(r.Context())
+			prefix := r.caller.Prefix
 			r.context = prefix + strings.TrimPrefix(strings.ReplaceAll(id, "/", "%2F"), prefix)
 			r.inferred = true
 		}

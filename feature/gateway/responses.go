@@ -147,10 +147,10 @@ func (g *gateway) beginResponse(r *request, p *responsesReply, want turn.Request
 		}
 		return g.beginResolved(r, store, p.conversation, want)
 	}
-	previous, err := findPrevious(r.Context(), p.previous)
+	previous, err := findPrevious(r.Context(), r.caller, p.previous)
 	var t *pendingTurn
 	if err == nil {
-		err = r.owner.check(r.Context(), previous.store, previous.context)
+		err = r.owner.check(r.Context(), previous.chat())
 	}
 	if err == nil {
 		want.Input, err = previous.resolveAfter(r.Context(), want.Input)

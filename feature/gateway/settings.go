@@ -11,6 +11,7 @@ import (
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/feature/core"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/store/turn"
 )
@@ -136,32 +137,30 @@ func decodeHeader(value string) (text []byte) {
 	return text
 }
 
-// storeFor returns the client for the work on a context. With create, a token for some metadata
+// storeFor returns the store for the work on a context. With create, a token for some metadata
 // gets the context if its id is free.
-func (g *gateway) storeFor(r *request, id string, create bool) (*client.Client, error) {
-	delegate := feature.DelegateOf(r.Context())
-	store, err := delegate(id, false)
-	isToken := store != r.caller
-	if isToken && len(r.settings) > 0 {
+func (g *gateway) storeFor(r *request, id string, create bool) (core.Store, error) {
+	if r.caller.Delegate == nil {
+		return r.caller.Store, r.owner.check(r.Context(), r.caller.Store.Chat(id))
+	}
+	if len(r.settings) > 0 {
 		// Metadata decides whose list a context is in, and which other tokens reach it.
-		return nil, feature.Reject(http.StatusForbidden, client.ErrForbidden,
+		return core.Store{}, feature.Reject(http.StatusForbidden, client.ErrForbidden,
 			"a token cannot choose the settings of a context; leave out the header "+headerSettings)
 	}
-	if err == nil {
-		return store, r.owner.check(r.Context(), store, id)
-	}
+	store, err := r.caller.Delegate(id, false)
 	if !create || !errors.Is(err, client.ErrNotFound) {
 		return store, err
 	}
-	if store, err = delegate(id, true); err != nil {
-		return nil, err
+	if store, err = r.caller.Delegate(id, true); err != nil {
+		return store, err
 	}
-	// The precondition keeps the PUT from creating a context that was purged meanwhile.
-	settings := encodeDefaults(g.defaultsFor(r)).With("if_metadata_version", encodeNumber(0))
-	_, err = feature.Call(r.Context(), store, http.MethodPut, feature.ContextPath(id, feature.DefaultBudget), settings.Encode())
+	settings := core.Settings{Fields: encodeDefaults(g.defaultsFor(r)), DefaultBudget: true}
+	err = store.Chat(id).Configure(r.Context(), settings, 0)
 	// An older leader knows fewer estimators.
 	if errors.Is(err, client.Code("invalid_context_config")) {
-		_, err = feature.Call(r.Context(), store, http.MethodPut, feature.ContextPath(id, feature.DefaultBudget), settings.Without("token_estimator").Encode())
+		settings.Fields = settings.Fields.Without("token_estimator")
+		err = store.Chat(id).Configure(r.Context(), settings, 0)
 	}
 	if errors.Is(err, client.ErrConflict) {
 		err = nil // the application has set it up meanwhile
@@ -171,13 +170,5 @@ func (g *gateway) storeFor(r *request, id string, create bool) (*client.Client, 
 
 // create creates the turn's context, unless it exists.
 func (t *pendingTurn) create(ctx context.Context) error {
-	below := "/create"
-	if !t.budgetChosen {
-		below += feature.DefaultBudget
-	}
-	_, err := feature.Call(ctx, t.store, http.MethodPost, feature.ContextPath(t.id, below), t.settings.Encode())
-	if errors.Is(err, client.ErrExists) {
-		return nil
-	}
-	return err
+	return t.chat().Ensure(ctx, core.Settings{Fields: t.settings, DefaultBudget: !t.budgetChosen})
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/feature/core"
 	"github.com/fastpaca/context-store/feature/family"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/store/turn"
@@ -58,7 +59,7 @@ func (t *thread) add(items [][]byte, prints *turn.Prints) {
 // beginStateless begins the turn of a request that names no context.
 func (g *gateway) beginStateless(r *request, want turn.Request) (*pendingTurn, error) {
 	owner := turn.Key([4]string{
-		feature.Prefix(r.Context()), r.Header.Get(headerSettings), r.fields.Text("user"), r.fields.Text("safety_identifier"),
+		r.caller.Prefix, r.Header.Get(headerSettings), r.fields.Text("user"), r.fields.Text("safety_identifier"),
 	})
 	history := thread{owner: owner, chain: owner}
 	history.add(want.Input, &g.prints)
@@ -76,7 +77,7 @@ func (g *gateway) beginStateless(r *request, want turn.Request) (*pendingTurn, e
 // continueThread begins a turn in the context that has the history. Without one it returns nil.
 func (g *gateway) continueThread(r *request, want turn.Request, history thread) (*pendingTurn, error) {
 	refers := slices.ContainsFunc(want.Input, isReference)
-	id := g.findThread(r.Context(), history)
+	id := g.findThread(r, history)
 	if id == "" {
 		return nil, nil
 	}
@@ -113,7 +114,7 @@ func (g *gateway) beginThread(r *request, want turn.Request) (*pendingTurn, erro
 	if i := slices.IndexFunc(want.Input, isReference); i >= 0 {
 		return nil, unknownReference(want.Input[i])
 	}
-	id := feature.Prefix(r.Context()) + "conv_" + feature.RandomHex(24)
+	id := r.caller.Prefix + "conv_" + feature.RandomHex(24)
 	store, err := g.storeFor(r, id, true)
 	if errors.Is(err, client.ErrNotFound) {
 		err = feature.Reject(http.StatusForbidden, client.ErrForbidden, `the token is for certain contexts; name one as "conversation"`)
@@ -128,7 +129,7 @@ func (g *gateway) beginThread(r *request, want turn.Request) (*pendingTurn, erro
 // findThread returns the context of the newest reply that the node remembers, or else the newest
 // context of the caller with the same first reply, or "". After an error the request only gets a new
 // context.
-func (g *gateway) findThread(ctx context.Context, history thread) string {
+func (g *gateway) findThread(r *request, history thread) string {
 	for _, key := range slices.Backward(history.keys) {
 		if id := g.threads.Get(key); id != "" {
 			return id
@@ -137,9 +138,12 @@ func (g *gateway) findThread(ctx context.Context, history thread) string {
 	if history.firstItem == "" {
 		return ""
 	}
-	filter := &client.ListOptions{Prefix: feature.Prefix(ctx) + "conv_", Metadata: map[string]string{threadMark: history.firstItem}, Status: "active"}
-	for info, err := range g.Forks.Store().Conversations(ctx, filter) {
-		if _, isFork := family.RootOf(info.ID); err != nil || !isFork {
+	filter := core.Filter{Prefix: r.caller.Prefix + "conv_", Metadata: map[string]string{threadMark: history.firstItem}, Status: "active"}
+	for info, err := range g.Forks.Store().List(r.Context(), filter) {
+		if err != nil {
+			return ""
+		}
+		if _, isFork := family.RootOf(info.ID); !isFork {
 			return info.ID
 		}
 	}
@@ -159,7 +163,7 @@ func (g *gateway) rememberThread(t *pendingTurn, reply [][]byte) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), commitWait)
 	defer cancel()
-	if _, err := t.store.Conversation(t.id).PatchMetadata(ctx, map[string]string{threadMark: history.firstItem}, nil); err != nil {
+	if err := t.chat().Mark(ctx, threadMark, history.firstItem); err != nil {
 		g.Warn("other nodes will not find the context of a response by its items", err)
 	}
 }

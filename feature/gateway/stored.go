@@ -8,16 +8,14 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"net/http"
-	"net/url"
 	"strconv"
 	"strings"
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/feature/conversations/items"
-	"github.com/fastpaca/context-store/feature/family"
+	"github.com/fastpaca/context-store/feature/core"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/store/turn"
 )
@@ -93,60 +91,54 @@ func responseRecord(inputs, outputs int, fields jsonscan.Fields) []byte {
 
 // storedResponse is a response that was found.
 type storedResponse struct {
-	store    *client.Client
+	store    core.Store
 	context  string
 	seq      uint64 // of its last item
 	record   jsonscan.Fields
 	declined bool
-	info     *client.Info // of its context; set by openResponse
+	info     *core.Info // of its context; set by openResponse
 }
 
-// The parameters of a page of messages. The steps of a reply stay apart, since a whole run can be huge.
-const liveView, wholeLog = "&view=live&steps=true", ""
+func (s *storedResponse) chat() core.Chat { return s.store.Chat(s.context) }
 
-// findResponse looks a response up with the caller's rights to its context. store is the caller's
-// client, or nil on a route that Generates.
-func findResponse(ctx context.Context, text string, store *client.Client, view string) (_ *storedResponse, err error) {
+// findResponse looks a response up with the caller's rights to its context.
+func findResponse(ctx context.Context, caller *feature.Caller, text string, view core.View) (*storedResponse, error) {
 	id, ok := parseResponseID(text)
 	if !ok {
 		return nil, errNoResponse
 	}
-	if store == nil {
-		if store, err = delegateFor(ctx, id.context); err != nil {
-			return nil, err
-		}
+	store, err := delegateFor(ctx, caller, id.context)
+	if err != nil {
+		return nil, err
 	}
 	quoted := quote(id.String())
 	for from, limit := id.from+1, uint64(4); from > 0 && limit <= responseSearchMax; limit *= 2 {
-		query := fmt.Sprintf("/messages?from_seq=%d&limit=%d%s", from, limit, view)
-		body, err := feature.Call(ctx, store, http.MethodGet, feature.ContextPath(id.context, query), nil)
+		page, err := store.Chat(id.context).Page(ctx, core.Range{View: view, From: from, Limit: limit})
 		if err != nil {
 			return nil, err
 		}
-		page := jsonscan.ParseFields(body)
-		for _, text := range jsonscan.List(page.Get("messages")) {
-			m := jsonscan.ParseFields(text)
-			if record := m.Object("metadata").Object("response"); bytes.Equal(record.Object("fields").Get("id"), quoted) {
-				return &storedResponse{store: store, context: id.context, seq: m.Number("seq"), record: record, declined: turn.IsDeclined(text)}, nil
+		for _, m := range page.Messages {
+			if record := m.Fields().Object("metadata").Object("response"); bytes.Equal(record.Object("fields").Get("id"), quoted) {
+				return &storedResponse{store: store, context: id.context, seq: m.Seq, record: record, declined: turn.IsDeclined(m.JSON)}, nil
 			}
 		}
-		from = page.Number("next_seq")
+		from = page.NextSeq
 	}
 	return nil, errNoResponse
 }
 
 // openResponse finds the response id in a context that is not deleted. It also returns the live ones
 // among its items: the output, or for a DELETE the input too.
-func openResponse(r *http.Request, id string, store *client.Client) (*storedResponse, []jsonscan.Fields, error) {
+func openResponse(r *http.Request, caller *feature.Caller, id string) (*storedResponse, []core.Message, error) {
 	owner, err := parseOwner(jsonscan.ParseFields(decodeHeader(r.Header.Get(headerSettings))))
 	if err != nil {
 		return nil, nil, err
 	}
-	s, err := findResponse(r.Context(), id, store, liveView)
+	s, err := findResponse(r.Context(), caller, id, core.LiveSteps)
 	if err == nil {
-		s.info, err = s.store.Conversation(s.context).Info(r.Context())
+		s.info, err = s.chat().Describe(r.Context(), core.Plain)
 	}
-	hidden := err == nil && (s.info.Status == family.StatusDeleted || !owner.owns(s.info.Metadata))
+	hidden := err == nil && (s.info.Deleted() || !owner.owns(s.info.Metadata))
 	if feature.IsMissing(err) || hidden {
 		err = errNoResponse
 	}
@@ -163,15 +155,14 @@ func openResponse(r *http.Request, id string, store *client.Client) (*storedResp
 
 // lastItems returns the live ones among the last count items of the response. An item that was
 // replaced has a later seq, and counts where it stands.
-func (s *storedResponse) lastItems(ctx context.Context, count uint64) (list []jsonscan.Fields, err error) {
+func (s *storedResponse) lastItems(ctx context.Context, count uint64) (list []core.Message, err error) {
 	// The count comes from metadata, which a client can write.
 	if count > maxResponseItems {
 		return nil, errNoResponse
 	}
 	count = min(max(count, 1), s.seq)
-	options := &client.HistoryOptions{Live: true, From: int64(s.seq + 1 - count), PageSize: int(count)}
 	loaded := 0
-	for m, err := range s.store.Conversation(s.context).Messages(ctx, options) {
+	for m, err := range s.chat().Messages(ctx, core.Range{View: core.LiveJoined, From: s.seq + 1 - count, Limit: count}) {
 		if err != nil {
 			return nil, err
 		}
@@ -179,8 +170,8 @@ func (s *storedResponse) lastItems(ctx context.Context, count uint64) (list []js
 		if loaded > maxLoadedBytes {
 			return nil, errLargeItems
 		}
-		list = append(list, jsonscan.ParseFields(m.JSON))
-		if uint64(m.Seq) == s.seq {
+		list = append(list, m)
+		if m.Seq == s.seq {
 			return list, nil
 		}
 	}
@@ -188,17 +179,17 @@ func (s *storedResponse) lastItems(ctx context.Context, count uint64) (list []js
 }
 
 // asItem returns a stored message as an item of Responses.
-func asItem(m jsonscan.Fields) jsonscan.Fields {
-	item, _ := items.Show(nil, m.Encode(), m.Number("seq"))
+func asItem(m core.Message) jsonscan.Fields {
+	item, _ := items.Show(nil, m.JSON, m.Seq)
 	return jsonscan.ParseFields(item).Without("metadata")
 }
 
 // retrieveResponse serves GET /v1/responses/{response_id}.
-func retrieveResponse(w http.ResponseWriter, r *http.Request, _ *client.Client) error {
+func retrieveResponse(w http.ResponseWriter, r *http.Request, caller *feature.Caller) error {
 	if r.URL.Query().Get("stream") == "true" {
 		return unsupported(`parameter "stream" is not supported, because it resumes a "background" response; follow the context's drafts instead`)
 	}
-	s, stored, err := openResponse(r, r.PathValue("response_id"), nil)
+	s, stored, err := openResponse(r, caller, r.PathValue("response_id"))
 	if err != nil {
 		return err
 	}
@@ -206,7 +197,7 @@ func retrieveResponse(w http.ResponseWriter, r *http.Request, _ *client.Client) 
 }
 
 // withOutput returns the response object, given its stored output.
-func (s *storedResponse) withOutput(stored []jsonscan.Fields) jsonscan.Fields {
+func (s *storedResponse) withOutput(stored []core.Message) jsonscan.Fields {
 	var output [][]byte
 	for _, m := range stored {
 		output = append(output, asItem(m).Encode())
@@ -216,14 +207,13 @@ func (s *storedResponse) withOutput(stored []jsonscan.Fields) jsonscan.Fields {
 
 // deleteResponse serves DELETE /v1/responses/{response_id}. It takes the items out of the live
 // view. The one with the record goes last, so that a retry finds what is left.
-func deleteResponse(w http.ResponseWriter, r *http.Request, store *client.Client) error {
-	s, stored, err := openResponse(r, r.PathValue("response_id"), store)
+func deleteResponse(w http.ResponseWriter, r *http.Request, caller *feature.Caller) error {
+	s, stored, err := openResponse(r, caller, r.PathValue("response_id"))
 	if err != nil {
 		return err
 	}
 	for _, m := range stored {
-		path := feature.ContextPath(s.context, "/messages?seq="+string(m.Get("seq")))
-		if _, err := feature.Call(r.Context(), store, http.MethodDelete, path, nil); err != nil && !errors.Is(err, client.ErrMessageNotFound) {
+		if err := s.chat().DeleteMessage(r.Context(), core.Ref{Seq: m.Seq}); err != nil && !errors.Is(err, client.ErrMessageNotFound) {
 			return err
 		}
 	}
@@ -233,25 +223,25 @@ func deleteResponse(w http.ResponseWriter, r *http.Request, store *client.Client
 
 // listInputItems serves GET /v1/responses/{response_id}/input_items: the items of the conversation
 // before the response's output.
-func listInputItems(w http.ResponseWriter, r *http.Request, _ *client.Client) error {
-	s, stored, err := openResponse(r, r.PathValue("response_id"), nil)
+func listInputItems(w http.ResponseWriter, r *http.Request, caller *feature.Caller) error {
+	s, stored, err := openResponse(r, caller, r.PathValue("response_id"))
 	if err != nil {
 		return err
 	}
-	end, query := asItem(stored[0]).Text("id"), parameters(r, "after", "limit", "order")
-	if query.Get("order") != "asc" && !query.Has("after") {
-		query.Set("after", items.IDOfSeq(s.seq+1-min(s.record.Number("outputs"), s.seq)))
+	end, asked := asItem(stored[0]).Text("id"), r.URL.Query()
+	query := core.ItemQuery{After: asked.Get("after"), Limit: asked.Get("limit"), Order: asked.Get("order")}
+	if query.Order != "asc" && query.After == "" {
+		query.After = items.IDOfSeq(s.seq + 1 - min(s.record.Number("outputs"), s.seq))
 	}
-	body, err := feature.Call(r.Context(), s.store, http.MethodGet, "/v1/conversations/"+url.PathEscape(s.context)+"/items?"+query.Encode(), nil)
+	page, more, err := s.chat().Items(r.Context(), query)
 	if err != nil {
 		return err
 	}
-	page := jsonscan.ParseFields(body)
 	var list [][]byte
-	first, last, more := "", "", page.IsTrue("has_more")
-	for _, text := range jsonscan.List(page.Get("data")) {
+	var first, last string
+	for _, text := range page {
 		item := jsonscan.ParseFields(text)
-		if item.Text("id") == end && query.Get("order") == "asc" {
+		if item.Text("id") == end && query.Order == "asc" {
 			more = false
 			break
 		}

@@ -3,14 +3,13 @@ package gateway
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"net/http"
-	"net/url"
 	"slices"
 	"time"
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/feature/core"
 	"github.com/fastpaca/context-store/feature/family"
 	"github.com/fastpaca/context-store/internal/backoff"
 	"github.com/fastpaca/context-store/internal/buffers"
@@ -42,7 +41,7 @@ var (
 
 // pendingTurn is one input and its reply, until they are stored in a context.
 type pendingTurn struct {
-	store *client.Client
+	store core.Store
 	id    string
 	key   string // of its lock, draft and write
 
@@ -67,7 +66,7 @@ type pendingTurn struct {
 	// responseID is the id of the reply in Responses.
 	responseID string
 	// parent is set if the context is a linked one. parentPrompt is that of its newest turn.
-	parent       *client.Info
+	parent       *core.Info
 	parentPrompt uint16
 	// thread is the history of a stateless client. Nobody knows its context before the reply, so
 	// nobody follows a draft.
@@ -83,7 +82,7 @@ type pendingTurn struct {
 }
 
 // begin takes the lock of the context id, and builds the window. The caller calls end.
-func (g *gateway) begin(r *request, store *client.Client, id string, want turn.Request) (*pendingTurn, error) {
+func (g *gateway) begin(r *request, store core.Store, id string, want turn.Request) (*pendingTurn, error) {
 	t, err := g.placeTurn(r, store, id, want)
 	if err != nil {
 		return nil, err
@@ -107,7 +106,7 @@ func (g *gateway) begin(r *request, store *client.Client, id string, want turn.R
 
 // placeTurn begins a turn in the context id or a linked one, with what earlier turns have shown of
 // the model.
-func (g *gateway) placeTurn(r *request, store *client.Client, id string, want turn.Request) (t *pendingTurn, err error) {
+func (g *gateway) placeTurn(r *request, store core.Store, id string, want turn.Request) (t *pendingTurn, err error) {
 	want.New, want.MustExist = g.defaultsFor(r), len(r.settings) > 0 && !want.ReadOnly
 	r.model.context = id
 	listed := r.listedLimit()
@@ -199,7 +198,7 @@ func (t *pendingTurn) start(ctx context.Context) (err error) {
 		if t.Window, err = t.awaitWindow(ctx); err != nil {
 			return err
 		}
-		if err = t.owner.confirm(ctx, t.store, t.id, t.Incarnation); err != nil {
+		if err = t.owner.confirm(ctx, t.chat(), t.Incarnation); err != nil {
 			return err
 		}
 		// During an upgrade, the context gets the server's estimator instead.
@@ -240,23 +239,9 @@ func (t *pendingTurn) start(ctx context.Context) (err error) {
 }
 
 // post makes the POST that package turn describes.
-func (t *pendingTurn) post(ctx context.Context) (turn.Window, error) {
-	below := "/turns/"
-	if t.want.Mode == turn.Append || t.want.Mode == turn.Record || t.want.Thread == turn.Extension {
-		below += turn.ModeInfix
-	}
-	below += url.PathEscape(t.key)
-	if t.recall != "" {
-		below += "?" + t.recall
-	}
-	body := t.want.Encode()
-	response, err := feature.Exchange(ctx, t.store, http.MethodPost, feature.ContextPath(t.id, below), body)
-	if err != nil {
-		return turn.Window{}, err
-	}
-	buffers.Recycle(body) // like any handler, the leader keeps no reference to a request
-	t.response = response
-	return turn.DecodeWindow(response)
+func (t *pendingTurn) post(ctx context.Context) (w turn.Window, err error) {
+	w, t.response, err = t.chat().BeginTurn(ctx, t.key, &t.want, t.recall)
+	return w, err
 }
 
 // hold prepares the turn for the time in which the model replies.
@@ -284,7 +269,7 @@ func (t *pendingTurn) hold(ctx context.Context) (err error) {
 	case t.want.ReadOnly:
 	case t.Place == turn.Fork:
 		t.source = t.id
-		t.fork, err = t.forks.NewID(ctx, t.id, t.createdMs())
+		t.fork, err = family.NewID(ctx, t.forks.Store(), t.id, t.createdMs())
 	default:
 		t.keeper = startKeeper(t)
 	}
@@ -314,14 +299,14 @@ func (t *pendingTurn) recycleWindow() {
 	t.response, t.Fields = nil, nil
 }
 
-// call makes one of the other calls that package turn describes.
-func (t *pendingTurn) call(ctx context.Context, method, query string) (turn.Window, error) {
-	response, err := feature.Exchange(ctx, t.store, method, feature.ContextPath(cmp.Or(t.source, t.id), "/turns/"+url.PathEscape(t.key)+query), nil)
-	if err != nil || method == http.MethodDelete {
-		return turn.Window{}, err
-	}
-	return turn.DecodeWindow(response)
-}
+// chat returns the turn's context.
+func (t *pendingTurn) chat() core.Chat { return t.store.Chat(t.id) }
+
+// guarded is chat for a write, which must not reach a later context with the same id.
+func (t *pendingTurn) guarded() core.Chat { return t.chat().IfIncarnation(t.Incarnation) }
+
+// locked returns the context whose leader knows of the turn.
+func (t *pendingTurn) locked() core.Chat { return t.store.Chat(cmp.Or(t.source, t.id)) }
 
 // awaitLock returns when the turn has the lock.
 func (t *pendingTurn) awaitLock(ctx context.Context, deadline time.Time) error {
@@ -329,7 +314,7 @@ func (t *pendingTurn) awaitLock(ctx context.Context, deadline time.Time) error {
 		if err := feature.Sleep(ctx, backoff.Delay(time.Millisecond, lockPollMax, polls)); err != nil {
 			return err
 		}
-		if now, err := t.call(ctx, http.MethodGet, ""); err != nil || !now.Busy {
+		if now, err := t.locked().RenewTurn(ctx, t.key, 0); err != nil || !now.Busy {
 			return err
 		}
 	}
@@ -364,13 +349,13 @@ func (t *pendingTurn) end() {
 // unlock tells the leader that the turn is over, and what a retry needs to know of it. If that
 // fails, the lease expires.
 func (t *pendingTurn) unlock() {
-	query := ""
+	var end core.TurnEnd
 	if !t.stored {
-		query = fmt.Sprintf("?failed=%d&overlapped=%t", t.want.Digest, t.Overlapped)
+		end = core.TurnEnd{Failed: t.want.Digest, Overlapped: t.Overlapped}
 	} else if t.want.After > 0 && t.reported.Finish != record.Stopped { // a retry needs a whole reply
-		query = fmt.Sprintf("?stored=%d&response=%s", t.want.Digest, t.responseID)
+		end = core.TurnEnd{Stored: t.want.Digest, Response: t.responseID}
 	}
-	_, _ = t.call(context.Background(), http.MethodDelete, query)
+	_ = t.locked().EndTurn(context.Background(), t.key, end)
 }
 
 func isTemporary(err error) bool { return err != nil && feature.AsError(err).Temporary() }

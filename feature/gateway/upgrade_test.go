@@ -12,6 +12,8 @@ import (
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/feature/core"
+	"github.com/fastpaca/context-store/feature/core/coretest"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/upstream"
 	"github.com/fastpaca/context-store/store/turn"
@@ -51,14 +53,17 @@ func TestNewContextGetsOnlyAnEstimatorThatItsLeaderKnows(t *testing.T) {
 	for _, way := range []string{"by the write", "with settings", "for a token"} {
 		for knows, want := range map[bool]string{true: chosen, false: ""} {
 			l := &leader{knowsEstimator: knows}
-			store := fakeStore(l.serve).client()
-			ctx := feature.WithDelegate(t.Context(), func(_ string, create bool) (*client.Client, error) {
-				if way == "for a token" && !create {
-					return nil, feature.Reject(http.StatusNotFound, client.ErrNotFound, "no such context")
+			store := coretest.Script(l.serve).Store()
+			caller := &feature.Caller{Store: store}
+			if way == "for a token" {
+				caller.Delegate = func(_ string, create bool) (core.Store, error) {
+					if !create {
+						return core.Store{}, feature.Reject(http.StatusNotFound, client.ErrNotFound, "no such context")
+					}
+					return store, nil
 				}
-				return store, nil
-			})
-			r := &request{Request: httptest.NewRequestWithContext(ctx, "POST", "/", nil), caller: store, model: modelKey{name: "claude-x"}}
+			}
+			r := &request{Request: httptest.NewRequestWithContext(t.Context(), "POST", "/", nil), caller: caller, model: modelKey{name: "claude-x"}}
 			// The URL has no scheme, so the lookup of the limit fails before it connects.
 			r.to = upstream.New(upstream.OpenAI, upstream.Config{BaseURL: &url.URL{}})
 			if way == "with settings" {

@@ -12,33 +12,20 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/feature/core/coretest"
 	"github.com/fastpaca/context-store/internal/upstream"
 )
 
-// fakeStore returns the status and body for a request.
-type fakeStore func(*http.Request) (int, string)
-
-func (f fakeStore) RoundTrip(r *http.Request) (*http.Response, error) {
-	status, body := f(r)
-	return &http.Response{StatusCode: status, Header: http.Header{}, Body: io.NopCloser(strings.NewReader(body)), Request: r}, nil
-}
-
-func (f fakeStore) client() *client.Client {
-	return &client.Client{Addr: "in-process", Key: "ignored", NoRetry: true, HTTPClient: &http.Client{Transport: f}}
-}
-
 func TestTurnGivesUpWaiting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store := fakeStore(func(*http.Request) (int, string) { return 200, `{"Busy":true}` + "\n" }).client()
-		ctx := feature.WithDelegate(t.Context(), func(string, bool) (*client.Client, error) { return store, nil })
-		r := httptest.NewRequestWithContext(ctx, "POST", "/v1/chat/completions", strings.NewReader(`{"messages":[]}`))
+		store := coretest.Script(func(*http.Request) (int, string) { return 200, `{"Busy":true}` + "\n" }).Store()
+		r := httptest.NewRequestWithContext(t.Context(), "POST", "/v1/chat/completions", strings.NewReader(`{"messages":[]}`))
 		r.Header.Set(headerContext, "chat")
 		// The URL has no scheme, so a call would fail before it connects.
 		g := &gateway{Config: Config{OpenAI: upstream.New(upstream.OpenAI, upstream.Config{BaseURL: &url.URL{}})}}
 		w, began := httptest.NewRecorder(), time.Now()
-		writeError(w, r, feature.AsError(g.reading("messages", g.chat)(w, r, nil)))
+		writeError(w, r, feature.AsError(g.reading("messages", g.chat)(w, r, &feature.Caller{Store: store})))
 		require.WithinDuration(t, began.Add(lockWait), time.Now(), lockPollMax)
 		require.Equal(t, []any{409, "1"}, []any{w.Code, w.Header().Get("Retry-After")})
 		require.Contains(t, w.Body.String(), "turn_in_progress")
@@ -50,7 +37,7 @@ func TestHeadersDoNotWaitForASlowFirstToken(t *testing.T) {
 	for _, before := range []string{"", opened} {
 		synctest.Test(t, func(t *testing.T) {
 			w := httptest.NewRecorder()
-			x := &exchange{w: w, request: &request{}, proto: &responsesReply{}, turn: &pendingTurn{}, ctx: t.Context()}
+			x := &exchange{w: w, request: &request{caller: &feature.Caller{}}, proto: &responsesReply{}, turn: &pendingTurn{}, ctx: t.Context()}
 			stream, provider := io.Pipe()
 			go func() {
 				_, _ = io.WriteString(provider, before)

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/feature/core/coretest"
 )
 
 func TestWithdrawalSparesAnotherWritersMessage(t *testing.T) {
@@ -13,12 +15,12 @@ func TestWithdrawalSparesAnotherWritersMessage(t *testing.T) {
 		{"seq":3,"role":"assistant","content":"","metadata":{"gateway_declined":true}},
 		{"seq":4,"role":"user","content":"note"}]}`
 	var writes []string
-	store := fakeStore(func(r *http.Request) (int, string) {
+	store := coretest.Script(func(r *http.Request) (int, string) {
 		if r.Method != http.MethodGet {
 			writes = append(writes, r.Method+" "+r.URL.RawQuery)
 		}
 		return http.StatusOK, page
-	}).client()
+	}).Store()
 	require.NoError(t, (&pendingTurn{store: store, id: "c"}).withdraw(t.Context(), 2))
 	require.Equal(t, []string{"DELETE seq=2", "DELETE seq=3"}, writes)
 }

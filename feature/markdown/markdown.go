@@ -18,7 +18,6 @@ import (
 	"golang.org/x/net/html"
 	"golang.org/x/net/html/atom"
 
-	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 )
@@ -46,7 +45,7 @@ func Routes() []feature.Route {
 	}}
 }
 
-func serve(w http.ResponseWriter, r *http.Request, _ *client.Client) error {
+func serve(w http.ResponseWriter, r *http.Request, _ *feature.Caller) error {
 	invalid := feature.Reject(http.StatusBadRequest, "invalid_json", `the body must be {"texts":["..."]}`)
 	var in struct{ Texts json.RawMessage }
 	if json.NewDecoder(r.Body).Decode(&in) != nil || !bytes.HasPrefix(in.Texts, []byte("[")) {

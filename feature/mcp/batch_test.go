@@ -1,6 +1,7 @@
 package mcp
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -13,20 +14,21 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/feature/core"
 )
 
 // slowStore counts calls, and those that began while another was in flight.
 type slowStore struct{ calls, inFlight, overlaps atomic.Int32 }
 
-func (s *slowStore) RoundTrip(*http.Request) (*http.Response, error) {
+func (s *slowStore) Do(context.Context, core.Request) (core.Response, error) {
 	s.calls.Add(1)
 	if s.inFlight.Add(1) > 1 {
 		s.overlaps.Add(1)
 	}
 	defer s.inFlight.Add(-1)
 	time.Sleep(time.Second)
-	return nil, errors.New("unavailable")
+	return core.Response{}, errors.New("unavailable")
 }
 
 func TestBatchRunsOneCallAtATime(t *testing.T) {
@@ -39,8 +41,8 @@ func TestBatchRunsOneCallAtATime(t *testing.T) {
 		r.Header.Set("Content-Type", "application/json")
 		r.Header.Set("Accept", "application/json, text/event-stream")
 		var slow slowStore
-		store := &client.Client{Addr: "in-process", Key: "ignored", NoRetry: true, HTTPClient: &http.Client{Transport: &slow}}
-		require.NoError(t, Routes("test")[0].Handler(httptest.NewRecorder(), r, store))
+		caller := &feature.Caller{Store: core.New(&slow), Charge: func(int) {}}
+		require.NoError(t, Routes("test")[0].Handler(httptest.NewRecorder(), r, caller))
 		require.EqualValues(t, 5, slow.calls.Load())
 		require.Zero(t, slow.overlaps.Load())
 	})

@@ -8,7 +8,6 @@ import (
 
 	sdk "github.com/modelcontextprotocol/go-sdk/mcp"
 
-	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
 )
 
@@ -16,16 +15,16 @@ import (
 // serves any request.
 func Routes(version string) []feature.Route {
 	schemas := sdk.NewSchemaCache()
-	serve := func(w http.ResponseWriter, r *http.Request, store *client.Client) error {
+	serve := func(w http.ResponseWriter, r *http.Request, caller *feature.Caller) error {
 		size, err := batchSize(r)
 		if err != nil {
 			return rejectRequest(w, err)
 		}
-		feature.Charge(r.Context(), max(size-1, 0))
+		caller.Charge(max(size-1, 0))
 
 		server := sdk.NewServer(&sdk.Implementation{Name: "fastpaca", Version: version}, &sdk.ServerOptions{SchemaCache: schemas})
 		server.AddReceivingMiddleware(oneAtATime)
-		t := tools{store}
+		t := tools{caller.Store}
 		sdk.AddTool(server, searchTool, t.search)
 		sdk.AddTool(server, readTool, t.read)
 		options := &sdk.StreamableHTTPOptions{Stateless: true, JSONResponse: true}

@@ -2,13 +2,15 @@ package mcp
 
 import (
 	"context"
-	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"unicode/utf8"
 
 	sdk "github.com/modelcontextprotocol/go-sdk/mcp"
+
+	"github.com/fastpaca/context-store/feature/core"
 )
 
 const (
@@ -52,20 +54,14 @@ func (t tools) read(ctx context.Context, _ *sdk.CallToolRequest, in readInput) (
 		return nil, out, fmt.Errorf(`"around" must be from 0 to %d, and "seq" and "offset" at least 0`, maxAround)
 	}
 	seq := max(in.Seq, 1)
-	stored, err := t.messagesAround(ctx, in.Context, seq, around)
+	stored, err := messagesAround(ctx, t.store.Chat(in.Context), uint64(seq), uint64(around))
 	if err != nil {
 		return nil, out, err
 	}
 	found := false
 	for _, m := range stored {
-		var quoted quotedMessage
-		if err := json.Unmarshal(m, &struct {
-			Seq  *int64  `json:"seq"`
-			Time *string `json:"inserted_at"`
-		}{&quoted.Seq, &quoted.Time}); err != nil {
-			return nil, out, err
-		}
-		role, text := readableText(m)
+		quoted := quotedMessage{Seq: int64(m.Seq), Time: m.Fields().Text("inserted_at")}
+		role, text := readableText(m.JSON)
 		offset := 0
 		if quoted.Seq == seq {
 			offset, found = in.Offset, true
@@ -84,18 +80,27 @@ func (t tools) read(ctx context.Context, _ *sdk.CallToolRequest, in readInput) (
 	return nil, out, nil
 }
 
-// messagesAround returns the messages of the live view at the place of seq, and around it.
-func (t tools) messagesAround(ctx context.Context, id string, seq int64, around int) ([]json.RawMessage, error) {
-	place, err := t.position(ctx, id, seq)
+// messagesAround returns the messages of the live view at the place of seq, and around it. Hits name
+// steps, so runs are not joined.
+func messagesAround(ctx context.Context, chat core.Chat, seq, around uint64) ([]core.Message, error) {
+	info, err := chat.Describe(ctx, core.WithEdits)
 	if err != nil {
 		return nil, err
 	}
-	stored, err := t.page(ctx, id, "from_seq", place, around+1)
-	if err != nil || around == 0 || place == 1 {
-		return stored, err
+	if info.Deleted() {
+		return nil, errors.New("this conversation was deleted")
 	}
-	before, err := t.page(ctx, id, "before_seq", place, around)
-	return slices.Concat(before, stored), err
+	// An edited message has a new seq, but the place of the one that it replaced.
+	place, live := info.Edits.Place(seq)
+	if !live {
+		place = seq
+	}
+	from, err := chat.Page(ctx, core.Range{View: core.LiveSteps, From: place, Limit: around + 1})
+	if err != nil || around == 0 || place == 1 {
+		return from.Messages, err
+	}
+	before, err := chat.Page(ctx, core.Range{View: core.LiveSteps, Before: place, Limit: around})
+	return slices.Concat(before.Messages, from.Messages), err
 }
 
 // setPart sets the text of m to at most maxText bytes of text from offset on. No character is

@@ -2,7 +2,6 @@ package mcp
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"net/http"
 	"strings"
@@ -10,7 +9,7 @@ import (
 	sdk "github.com/modelcontextprotocol/go-sdk/mcp"
 
 	"github.com/fastpaca/context-store/client"
-	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/feature/core"
 	"github.com/fastpaca/context-store/internal/fulltext"
 )
 
@@ -38,11 +37,10 @@ type searchHit struct {
 
 func (t tools) search(ctx context.Context, _ *sdk.CallToolRequest, in searchInput) (*sdk.CallToolResult, searchOutput, error) {
 	out := searchOutput{Hits: []searchHit{}}
-	options := &client.SearchOptions{
-		Context: in.Context, Status: "active", Limit: in.Limit, Cursor: in.Cursor,
+	result, err := t.store.Search(ctx, core.Search{
+		Query: in.Query, Context: in.Context, Limit: in.Limit, Cursor: in.Cursor,
 		PerContext: in.PerContext, After: in.After, Before: in.Before,
-	}
-	result, err := t.store.Search(ctx, in.Query, options)
+	})
 	if err != nil {
 		return nil, out, err
 	}
@@ -68,7 +66,8 @@ func (t tools) locate(ctx context.Context, q *fulltext.Query, hit client.SearchH
 	if q == nil || hit.Seq == 0 || !strings.Contains(hit.Snippet, "…") {
 		return 0, nil
 	}
-	stored, err := t.store.Conversation(hit.ContextID).Message(ctx, client.Ref{Seq: hit.Seq})
+	chat := t.store.Chat(hit.ContextID)
+	stored, err := chat.Message(ctx, core.Ref{Seq: uint64(hit.Seq)})
 	if err != nil {
 		return 0, err
 	}
@@ -76,8 +75,8 @@ func (t tools) locate(ctx context.Context, q *fulltext.Query, hit client.SearchH
 	if len(text) <= maxText {
 		return 0, nil
 	}
-	var info struct{ Metadata json.RawMessage }
-	if err := t.store.Do(ctx, client.Request{Path: feature.ContextPath(hit.ContextID, "")}, &info); err != nil {
+	info, err := chat.Describe(ctx, core.Plain)
+	if err != nil {
 		return 0, err
 	}
 	return runeStart(text, q.Locate(text, fulltext.LanguageOf(info.Metadata), maxText)), nil

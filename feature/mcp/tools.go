@@ -1,17 +1,9 @@
 package mcp
 
 import (
-	"context"
-	"encoding/json"
-	"errors"
-	"net/url"
-	"strconv"
-
 	sdk "github.com/modelcontextprotocol/go-sdk/mcp"
 
-	"github.com/fastpaca/context-store/client"
-	"github.com/fastpaca/context-store/feature"
-	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/feature/core"
 )
 
 var (
@@ -30,35 +22,4 @@ var (
 )
 
 // tools are the tools of one caller.
-type tools struct{ store *client.Client }
-
-// position returns where a message stands in the live view: an edited one has a new seq, but the
-// position of the one that it replaced.
-func (t tools) position(ctx context.Context, id string, seq int64) (int64, error) {
-	var info struct {
-		Status string
-		Edits  json.RawMessage
-	}
-	err := t.store.Do(ctx, client.Request{Path: feature.ContextPath(id, ""), Query: url.Values{"edits": {"true"}}}, &info)
-	switch {
-	case err != nil:
-		return 0, err
-	case info.Status != "active":
-		return 0, errors.New("this conversation was deleted")
-	case info.Edits == nil:
-		return seq, nil
-	}
-	edits, err := state.ParseEdits(info.Edits)
-	if place, live := edits.Place(uint64(seq)); live {
-		seq = int64(place)
-	}
-	return seq, err
-}
-
-// page reads messages of the live view from or before a seq. Hits name steps, so runs are not joined.
-func (t tools) page(ctx context.Context, id, parameter string, seq int64, limit int) ([]json.RawMessage, error) {
-	var page struct{ Messages []json.RawMessage }
-	query := url.Values{"view": {"live"}, "steps": {"true"}, parameter: {strconv.FormatInt(seq, 10)}, "limit": {strconv.Itoa(limit)}}
-	err := t.store.Do(ctx, client.Request{Path: feature.ContextPath(id, "/messages"), Query: query}, &page)
-	return page.Messages, err
-}
+type tools struct{ store core.Store }

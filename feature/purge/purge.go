@@ -15,13 +15,9 @@ package purge
 
 import (
 	"context"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"math"
-	"net/http"
-	"net/url"
-	"strconv"
 	"sync/atomic"
 	"time"
 
@@ -29,17 +25,13 @@ import (
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/feature/core"
 	"github.com/fastpaca/context-store/feature/family"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/store"
 )
 
 const (
-	// MatchParameter carries a state.Match, in hexadecimal, in the purge of one context. Only the
-	// server's own requests have it.
-	MatchParameter = "match"
-	// pageSize is the largest page of a list.
-	pageSize = 1000
 	// purgeWorkers bounds the purges that one request has in flight. They share syncs.
 	purgeWorkers = 64
 	// maxPasses bounds the passes over the list. A further pass finds the contexts that were
@@ -52,7 +44,8 @@ const (
 // Job is one request in flight.
 type Job struct {
 	*Request
-	Store *client.Client // acts as the caller
+	Store  core.Store // acts as the caller
+	Prefix string     // of the caller
 	// Deadline is the time after which no further page of matches is started.
 	Deadline time.Time
 	// Totals queries all shards. Run calls it once, after the last purge.
@@ -96,11 +89,11 @@ func (j *Job) Preview(ctx context.Context) (*Preview, error) {
 // Run purges the matches, and returns the receipt. Its count includes the purges of earlier
 // requests with the same filter and idempotency key.
 func (j *Job) Run(ctx context.Context, idempotencyKey string) (Receipt, error) {
-	batch := j.batch(idempotencyKey, feature.Prefix(ctx))
-	query := url.Values{MatchParameter: {hex.EncodeToString(j.match(batch))}}
+	batch := j.batch(idempotencyKey, j.Prefix)
+	match := j.match(batch)
 	for range maxPasses {
 		before := j.purged.Load()
-		if err := j.eachPage(ctx, func(matches []feature.Incarnation) error { return j.purgeAll(ctx, matches, query) }); err != nil {
+		if err := j.eachPage(ctx, func(matches []feature.Incarnation) error { return j.purgeAll(ctx, matches, match) }); err != nil {
 			return Receipt{}, j.interrupted(err)
 		}
 		if j.purged.Load() == before || j.hasAge() { // a context that was created meanwhile is not old
@@ -117,28 +110,27 @@ func (j *Job) Run(ctx context.Context, idempotencyKey string) (Receipt, error) {
 // eachPage lists the matches in the order of their ids, which writes do not change. It passes at
 // least one match to use before the deadline counts, so that retries make progress.
 func (j *Job) eachPage(ctx context.Context, use func([]feature.Incarnation) error) error {
-	query := j.query()
-	query.Set("order", "id")
-	query.Set("limit", strconv.Itoa(pageSize))
+	filter := j.filter()
 	for {
-		var page struct {
-			Contexts []feature.Incarnation
-			Next     string `json:"next_cursor"`
-		}
-		if err := j.Store.Do(ctx, client.Request{Path: "/v1/contexts", Query: query}, &page); err != nil {
-			return err
-		}
-		matches, err := j.withoutUsed(page.Contexts)
+		page, next, err := j.Store.ListPage(ctx, filter)
 		if err != nil {
 			return err
 		}
-		if err := use(matches); err != nil || page.Next == "" {
+		var listed []feature.Incarnation
+		for _, c := range page {
+			listed = append(listed, feature.Incarnation{ID: c.ID, CreatedAt: c.CreatedAt})
+		}
+		matches, err := j.withoutUsed(listed)
+		if err != nil {
+			return err
+		}
+		if err := use(matches); err != nil || next == "" {
 			return err
 		}
 		if len(matches) > 0 && time.Now().After(j.Deadline) {
 			return errDeadline
 		}
-		query.Set("cursor", page.Next)
+		filter.Cursor = next
 	}
 }
 
@@ -159,13 +151,13 @@ func (j *Job) withoutUsed(listed []feature.Incarnation) ([]feature.Incarnation, 
 }
 
 // purgeAll purges contexts concurrently, until the first error.
-func (j *Job) purgeAll(ctx context.Context, matches []feature.Incarnation, query url.Values) error {
+func (j *Job) purgeAll(ctx context.Context, matches []feature.Incarnation, match state.Match) error {
 	workers, healthy := errgroup.WithContext(context.Background())
 	workers.SetLimit(purgeWorkers)
 	failures, gone := make([]error, len(matches)), make([]bool, len(matches))
 	for i := 0; i < len(matches) && healthy.Err() == nil; i++ {
 		workers.Go(func() error {
-			gone[i], failures[i] = j.purgeOne(ctx, matches[i].ID, query)
+			gone[i], failures[i] = j.purgeOne(ctx, matches[i].ID, match)
 			return failures[i]
 		})
 	}
@@ -191,10 +183,8 @@ func (j *Job) purgeAll(ctx context.Context, matches []feature.Incarnation, query
 // errUnconfirmed is the only error code that tells clients that something may have been written.
 const errUnconfirmed client.Code = "raft_timeout"
 
-func (j *Job) purgeOne(ctx context.Context, id string, query url.Values) (gone bool, err error) {
-	err = j.Store.Do(ctx, client.Request{
-		Method: http.MethodPost, Path: feature.ContextPath(id, "/purge"), Query: query, Key: feature.NoKey,
-	}, nil)
+func (j *Job) purgeOne(ctx context.Context, id string, match state.Match) (gone bool, err error) {
+	err = j.Store.Chat(id).PurgeIfMatches(ctx, match)
 	switch {
 	case err == nil:
 		j.purged.Add(1)

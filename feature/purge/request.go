@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/feature/core"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/shard/state"
 	storebody "github.com/fastpaca/context-store/store/body"
@@ -137,18 +138,31 @@ func stringValue(value []byte) string {
 	return string(jsonscan.Text(nil, value))
 }
 
-// query returns the filter as the query of a list.
-func (r *Request) query() url.Values {
+// filter returns the list of the matches.
+func (r *Request) filter() core.Filter {
+	f := core.Filter{Metadata: map[string]string{}, Prefix: r.prefix, Status: r.status, Order: "id", PageSize: core.MaxListPage}
+	for _, p := range r.pairs {
+		f.Metadata[string(p.Name)] = string(p.Value)
+	}
+	if r.hasAge() {
+		f.UpdatedBefore = time.UnixMilli(r.cutoffMs)
+	}
+	return f
+}
+
+// canonical returns the filter as the text that batch hashes. A retry may reach a node of another
+// release, so the text of a released filter never changes.
+func (r *Request) canonical() string {
 	q := url.Values{}
 	for _, p := range r.pairs {
 		q.Set("metadata["+string(p.Name)+"]", string(p.Value))
 	}
-	q.Set("prefix", r.prefix) // a list ignores empty ones
+	q.Set("prefix", r.prefix)
 	q.Set("status", r.status)
 	if r.hasAge() {
 		q.Set("updated_before", time.UnixMilli(r.cutoffMs).UTC().Format(time.RFC3339Nano))
 	}
-	return q
+	return q.Encode()
 }
 
 func (r *Request) hasAge() bool { return r.cutoffMs != 0 }
@@ -167,6 +181,6 @@ func (r *Request) batch(idempotencyKey, callerPrefix string) uint64 {
 	if idempotencyKey == "" {
 		idempotencyKey = rand.Text()
 	}
-	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %s", idempotencyKey, callerPrefix, r.query().Encode()))
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %s", idempotencyKey, callerPrefix, r.canonical()))
 	return binary.LittleEndian.Uint64(sum[:]) | 1
 }

@@ -3,15 +3,15 @@ package summarizer
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
 	"runtime/debug"
 	"time"
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/feature/core"
+	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/ops"
 	"github.com/fastpaca/context-store/internal/upstream"
 	"github.com/fastpaca/context-store/shard/state"
@@ -134,7 +134,7 @@ func (j *job) summarize(ctx context.Context) (err error) {
 			err = fmt.Errorf("panic: %v\n%s", v, debug.Stack())
 		}
 	}()
-	info, err := j.cfg.Store.Conversation(j.due.ID).Info(ctx)
+	info, err := j.chat().Describe(ctx, core.Plain)
 	if err != nil {
 		return err
 	}
@@ -155,12 +155,9 @@ func (j *job) summarize(ctx context.Context) (err error) {
 	// The reply is paid for, so a shutdown does not drop it.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), settleTimeout)
 	defer cancel()
-	_, err = j.post(ctx, "/summaries", map[string]any{
-		"claim_id": j.claim.ID, "through_seq": j.claim.ThroughSeq,
-		// Not a system message: the text derives from what users and tools wrote.
-		"messages": []any{map[string]any{"role": "user", "content": heading + text, "metadata": map[string]bool{state.GeneratedKey: true}}},
-	})
-	return err
+	// Not a system message: the text derives from what users and tools wrote.
+	summary := jsonscan.Marshal(map[string]any{"role": "user", "content": heading + text, "metadata": map[string]bool{state.GeneratedKey: true}})
+	return j.chat().Summarize(ctx, core.Summary{Messages: [][]byte{summary}, ThroughSeq: uint64(j.claim.ThroughSeq), ClaimID: j.claim.ID})
 }
 
 // claimFitting claims as many messages as the model can read, and returns the call for them.
@@ -172,9 +169,11 @@ func (j *job) claimFitting(ctx context.Context) (request, size, error) {
 	limit = min(limit, cmp.Or(j.failed.halved, limit))
 	limit = max(limit>>min(j.failed.tooLarge, halvingsMax), 1)
 	for claims := 1; ; claims++ {
-		if err := j.claimUpTo(ctx, limit); err != nil {
+		claim, err := j.chat().Claim(ctx, limit, claimTTL)
+		if err != nil {
 			return request{}, size{}, err
 		}
+		j.claim = claim
 		trigger := j.cfg.Trigger(j.due.ID)
 		if trigger == 0 {
 			return request{}, size{}, client.ErrClaimLost // the context has moved to other nodes
@@ -196,15 +195,6 @@ func (j *job) claimFitting(ctx context.Context) (request, size, error) {
 			return request{}, size{}, err
 		}
 	}
-}
-
-// claimUpTo sets j.claim to the oldest messages that no summary covers, with at most limit tokens.
-func (j *job) claimUpTo(ctx context.Context, limit int) error {
-	claimed, err := j.post(ctx, fmt.Sprint("/summaries/claim?budget_tokens=", limit), map[string]any{"ttl_ms": claimTTL.Milliseconds()})
-	if err != nil {
-		return err
-	}
-	return json.Unmarshal(claimed, &j.claim)
 }
 
 func (j *job) claimedTokens() (tokens int) {
@@ -299,13 +289,10 @@ func (j *job) callClaimed(ctx context.Context, call request) (string, error) {
 
 // renew makes the claim end after ttl.
 func (j *job) renew(ctx context.Context, ttl time.Duration) error {
-	_, err := j.post(ctx, "/summaries/claim", map[string]any{"claim_id": j.claim.ID, "ttl_ms": ttl.Milliseconds()})
-	return err
+	return j.chat().RenewClaim(ctx, j.claim.ID, ttl)
 }
 
-func (j *job) post(ctx context.Context, below string, body map[string]any) ([]byte, error) {
-	return feature.Call(ctx, j.cfg.Store, http.MethodPost, feature.ContextPath(j.due.ID, below), encodeJSON(body))
-}
+func (j *job) chat() core.Chat { return j.cfg.Store.Chat(j.due.ID) }
 
 // size is the length of a summary, in tokens.
 type size struct {

@@ -14,7 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/feature/core"
 	"github.com/fastpaca/context-store/internal/ops"
 	"github.com/fastpaca/context-store/internal/upstream"
 	"github.com/fastpaca/context-store/shard/state"
@@ -44,7 +44,7 @@ type Settings struct {
 type Config struct {
 	Settings
 	Provider *upstream.Client
-	Store    *client.Client
+	Store    core.Store
 	// Due returns at most so many contexts that can be claimed now, the most urgent first.
 	Due func(most int) []state.Due
 	// Turns knows the contexts that have less room than their token_budget. It may be nil.

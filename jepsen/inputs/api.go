@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/fastpaca/context-store/feature/core"
 	"github.com/fastpaca/context-store/httpd"
 	"github.com/fastpaca/context-store/httpd/access"
 	"github.com/fastpaca/context-store/internal/ops"
@@ -18,7 +19,7 @@ import (
 // API is the HTTP API over a store, without a socket.
 type API struct {
 	server    *httpd.Server
-	transport http.RoundTripper
+	transport core.Transport
 	logger    *ops.Logger
 	log       bytes.Buffer
 }
@@ -33,17 +34,17 @@ func NewAPI(store httpd.Store) *API {
 	a := &API{}
 	a.logger = ops.NewLogger(&a.log, ops.LevelError)
 	a.server = httpd.New(httpd.Config{Store: store, Counter: counter, Logger: a.logger, Sealer: turn.NewSealer("a secret")})
-	a.transport = a.server.Client(access.Principal{Role: access.Admin}).HTTPClient.Transport
+	a.transport = a.server.Transport(access.Principal{Role: access.Admin})
 	return a
 }
 
 // Send serves a request on the caller's goroutine.
 func (a *API) Send(r unusual.Request) (status int, body []byte) {
-	status, body, err := RoundTrip(a.transport, "http://in-process", r)
+	response, err := a.transport.Do(context.Background(), core.Request{Method: r.Method, Target: r.Path, Body: []byte(r.Body)})
 	if err != nil {
 		panic(err) // there is no network
 	}
-	return status, body
+	return response.Status, response.Body
 }
 
 // Close stops the server, and returns the errors that it has logged, such as the stack of a panic.

@@ -24,6 +24,7 @@ import (
 	"github.com/fastpaca/context-store/cmd/fastpaca/cmdline"
 	"github.com/fastpaca/context-store/cmd/fastpaca/process"
 	"github.com/fastpaca/context-store/feature/conversations"
+	"github.com/fastpaca/context-store/feature/core"
 	"github.com/fastpaca/context-store/feature/family"
 	"github.com/fastpaca/context-store/feature/gateway"
 	"github.com/fastpaca/context-store/feature/markdown"
@@ -220,7 +221,7 @@ func serveClients(
 	node *cluster.Node, name string,
 ) (err error) {
 	say := log.Func()
-	defer cfg.forks.Start(srv.Client(gatewayItself))()
+	defer cfg.forks.Start(core.New(srv.Transport(gatewayItself)).Retrying())()
 	served := make(chan error, 1)
 	go func() { served <- srv.Serve(peer.SniffTLS(ln, certs.accept())) }()
 	serving := "serving"

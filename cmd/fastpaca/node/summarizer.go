@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/fastpaca/context-store/cluster"
+	"github.com/fastpaca/context-store/feature/core"
 	"github.com/fastpaca/context-store/feature/summarizer"
 	"github.com/fastpaca/context-store/httpd"
 	"github.com/fastpaca/context-store/httpd/access"
@@ -85,7 +86,7 @@ func (s *summaries) start(
 	}
 	s.running = summarizer.New(summarizer.Config{
 		Settings: s.Settings, Provider: provider, Count: counter.Count, Log: say, Turns: &srv.Turns().Budgets, Trigger: srv.Turns().SummaryTrigger,
-		Store: srv.Client(access.Principal{Role: access.Writer, Name: "summarizer"}),
+		Store: core.New(srv.Transport(access.Principal{Role: access.Writer, Name: "summarizer"})).Retrying(),
 		Due: func(most int) []state.Due {
 			ready, _ := node.SummariesDue(most)
 			return ready

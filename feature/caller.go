@@ -1,0 +1,30 @@
+package feature
+
+import (
+	"github.com/fastpaca/context-store/feature/core"
+)
+
+// Caller is the sender of a request, as its handler knows it.
+type Caller struct {
+	// Store has the caller's own rights.
+	Store core.Store
+	// Prefix begins the ids of the caller's contexts. A feature that generates ids starts them with it.
+	Prefix string
+	// Delegate is nil except for a token with the scope generate, on a route that Generates. It checks
+	// that the token is for a context, and returns a store that may write to it and its forks. With
+	// create, a token for some metadata first gets a context with them.
+	Delegate func(id string, create bool) (core.Store, error)
+	// Charge counts the request as so many further ones against the caller's limits. A handler's calls
+	// to the store are free, so a route that accepts a batch of requests has to charge for them.
+	Charge func(requests int)
+	// ModelCall is filled by the handler of a route that Generates.
+	ModelCall ModelCall
+}
+
+// StoreFor returns the store for the work on an existing context and its forks.
+func (c *Caller) StoreFor(id string) (core.Store, error) {
+	if c.Delegate == nil {
+		return c.Store, nil
+	}
+	return c.Delegate(id, false)
+}
