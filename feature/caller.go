@@ -2,6 +2,7 @@ package feature
 
 import (
 	"github.com/fastpaca/context-store/feature/core"
+	"github.com/fastpaca/context-store/internal/jsonscan"
 )
 
 // Caller is the sender of a request, as its handler knows it.
@@ -10,6 +11,10 @@ type Caller struct {
 	Store core.Store
 	// Prefix begins the ids of the caller's contexts. A feature that generates ids starts them with it.
 	Prefix string
+	// Settings are those of a context that the request creates, with the owner in their metadata. Both
+	// come from SettingsHeader, and may be nil.
+	Settings jsonscan.Fields
+	Owner    *Owner
 	// Delegate is nil except for a token with the scope generate, on a route that Generates. It checks
 	// that the token is for a context, and returns a store that may write to it and its forks. With
 	// create, a token for some metadata first gets a context with them.

@@ -40,6 +40,10 @@ type Route struct {
 	Generates bool
 	// Opaque marks such a route that passes a body of any media type on. It admits no tokens.
 	Opaque bool
+	// Settings marks a route of a provider's SDK on which SettingsHeader counts. If its pattern has
+	// {id}, the handler runs only for the owner of that context. A handler that finds its context
+	// elsewhere in the request has to call Caller.Owner.
+	Settings bool
 
 	// Handler runs on the node that accepted the connection. The body is empty, Opaque or has a JSON
 	// media type. r.Context() ends on disconnect or shutdown.

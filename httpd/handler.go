@@ -170,6 +170,9 @@ func (s *Server) dispatch(ctx *fasthttp.RequestCtx, w *work) error {
 	if err := s.confine(ctx, w); err != nil {
 		return err
 	}
+	if op.settings {
+		return s.runWithSettings(ctx, w)
+	}
 	return s.run(ctx, w)
 }
 

@@ -48,7 +48,7 @@ func allOperations(routes []feature.Route) []operation {
 		}
 		table = append(table, operation{
 			method: r.Method, route: route(r.Pattern), serve: (*Server).serveFeature, feature: &r,
-			role: needs.role, scopes: needs.scopes, query: r.Query,
+			role: needs.role, scopes: needs.scopes, query: r.Query, settings: r.Settings,
 		})
 	}
 	return table
@@ -150,7 +150,9 @@ func (s *Server) serveFeature(ctx *fasthttp.RequestCtx, w *work) error {
 // newCaller returns the caller of a feature's request. window gets the request memory of a turn's
 // window, which the gateway keeps until the model has it.
 func (s *Server) newCaller(w *work, window *quota.Share) *feature.Caller {
-	caller := &feature.Caller{Store: s.storeFor(w).HoldingWindowsIn(window), Prefix: w.who.Prefix, Charge: s.chargeFor(w)}
+	caller := &feature.Caller{
+		Store: s.storeFor(w).HoldingWindowsIn(window), Prefix: w.who.Prefix, Settings: w.settings, Owner: w.owner, Charge: s.chargeFor(w),
+	}
 	if g := w.who.Grant; w.generates() && g != nil && g.Scopes&access.Generate != 0 {
 		caller.Delegate = s.delegate(w, window)
 	}

@@ -25,6 +25,8 @@ type operation struct {
 	// confine checks and narrows the request of a token, or of a key with a prefix, on the node
 	// that accepted the connection.
 	confine handlerFunc
+	// settings is feature.Route.Settings, also for a core operation.
+	settings bool
 
 	// view serves the operation for a token that has only the scope view; nil serves it
 	// unchanged.
@@ -292,11 +294,11 @@ func streamOperations() []operation {
 
 func conversationOperations() []operation {
 	return []operation{
-		{method: "GET", route: routeItems, serve: (*Server).serveItems, runs: onLeader,
+		{method: "GET", route: routeItems, serve: (*Server).serveItems, runs: onLeader, settings: true,
 			role: access.Reader, scopes: access.Read | access.View, older: noSuchRoute,
 			query: []string{"after", "limit", "order", "include"}, view: (*Server).viewItems,
 			viewQuery: []string{"after", "limit", "order", "include"}},
-		{method: "GET", route: routeItem, serve: (*Server).serveItem, runs: onLeader,
+		{method: "GET", route: routeItem, serve: (*Server).serveItem, runs: onLeader, settings: true,
 			role: access.Reader, scopes: access.Read | access.View, query: []string{"include"}, older: noSuchRoute,
 			view: (*Server).viewItem, viewQuery: []string{"include"}},
 	}

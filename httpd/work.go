@@ -1,8 +1,10 @@
 package httpd
 
 import (
+	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/httpd/access"
 	"github.com/fastpaca/context-store/httpd/limit"
+	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/quota"
 	"github.com/fastpaca/context-store/store"
 )
@@ -54,6 +56,10 @@ type work struct {
 	rejection leaderError // of the last forward
 	answer    []byte      // scratch
 	tally     *tally
+
+	// From feature.SettingsHeader.
+	settings jsonscan.Fields
+	owner    *feature.Owner
 }
 
 // release drops what would keep other memory alive while w waits in the pool.
@@ -65,6 +71,7 @@ func (w *work) release() {
 	w.route, w.path, w.operation = routeNone, nil, nil
 	w.who, w.ticket, w.entered = access.Principal{}, limit.Ticket{}, false
 	w.hiddenID, w.tokenID, w.purge, w.shorterTTL, w.relayed = nil, "", nil, 0, false
+	w.settings, w.owner = nil, nil
 	w.local, w.byFeature, w.forwarded, w.unsure = false, false, false, false
 	w.ownResponse, w.windowField = false, ""
 	if cap(w.answer) > retainBody {

@@ -97,7 +97,7 @@ func addItems(w http.ResponseWriter, r *http.Request, caller *feature.Caller) er
 
 // store writes the items. Items with ids of their own are upserted, so that a resent item is not
 // stored twice.
-func (l *sentItems) store(ctx context.Context, chat core.Chat) error {
+func (l *sentItems) store(ctx context.Context, chat conversation) error {
 	if !l.own {
 		err := chat.Append(ctx, core.Write{Messages: l.json})
 		// During an upgrade an append rejects the shape of items. An upsert names the real

@@ -1,6 +1,7 @@
 package conversations
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -21,16 +22,21 @@ const (
 )
 
 // read returns a conversation. One that was deleted is not found.
-func read(r *http.Request, chat core.Chat) (*core.Info, error) {
+func read(r *http.Request, chat conversation) (*core.Info, error) {
 	c, err := chat.Describe(r.Context(), core.Plain)
-	if err == nil && c.Deleted() {
-		err = feature.Reject(http.StatusNotFound, client.ErrNotFound, "the conversation was deleted")
+	switch {
+	case err != nil:
+		return nil, err
+	case c.Deleted():
+		return nil, feature.Reject(http.StatusNotFound, client.ErrNotFound, "the conversation was deleted")
+	case !chat.owner.Owns(c.Metadata): // another user has got the id since the check
+		return nil, feature.ErrNotOwner
 	}
-	return c, err
+	return c, nil
 }
 
 // respond writes the current state of a conversation.
-func respond(w http.ResponseWriter, r *http.Request, chat core.Chat) error {
+func respond(w http.ResponseWriter, r *http.Request, chat conversation) error {
 	c, err := read(r, chat)
 	if err != nil {
 		return err
@@ -60,8 +66,7 @@ func checkMetadata(metadata []byte) error {
 		`names of at most %d characters and values of at most %d`, metadataPairs, metadataKey, metadataValue))
 }
 
-// create serves POST /v1/conversations. The items are written first, so that rejected items leave
-// no conversation behind.
+// create serves POST /v1/conversations.
 func create(w http.ResponseWriter, r *http.Request, caller *feature.Caller) error {
 	metadata, list, err := readFields(r)
 	if err != nil {
@@ -70,6 +75,7 @@ func create(w http.ResponseWriter, r *http.Request, caller *feature.Caller) erro
 	if metadata == nil || string(metadata) == "null" {
 		metadata = []byte(`{}`)
 	}
+	metadata = caller.Owner.Strip(metadata)
 	if err := checkMetadata(metadata); err != nil {
 		return err
 	}
@@ -78,18 +84,33 @@ func create(w http.ResponseWriter, r *http.Request, caller *feature.Caller) erro
 	if err != nil {
 		return err
 	}
-	if len(sent.ids) == 0 {
-		err = chat.Create(r.Context(), core.Settings{Fields: jsonscan.Fields{{"metadata", metadata}}})
-	} else if err = chat.Append(r.Context(), core.Write{Messages: sent.json, Create: &core.Settings{}}); err == nil && len(metadata) > len(`{}`) {
-		_, err = chat.MergeMetadata(r.Context(), metadata, nil)
-	}
-	if err != nil {
+	if err := chat.create(r.Context(), caller.Settings, metadata, sent.json); err != nil {
 		return err
 	}
 	return respond(w, r, chat)
 }
 
-// update serves POST /v1/conversations/{id}, which replaces the metadata.
+// create stores a new conversation. Rejected items leave none behind. fromHeader may be empty.
+func (c conversation) create(ctx context.Context, fromHeader jsonscan.Fields, metadata []byte, items [][]byte) error {
+	settings, err := feature.WithMetadata(fromHeader, jsonscan.ParseFields(metadata))
+	switch {
+	case err != nil:
+		return err
+	case len(items) == 0:
+		return c.Create(ctx, core.Settings{Fields: settings})
+	case len(fromHeader) > 0:
+		// One write, so that no crash leaves text which the erasure of its owner would miss.
+		return c.Append(ctx, core.Write{Messages: items, Create: &core.Settings{Fields: settings}})
+	}
+	// Two writes also work during an upgrade from a release whose appends have no settings.
+	err = c.Append(ctx, core.Write{Messages: items, Create: &core.Settings{}})
+	if err == nil && len(metadata) > len(`{}`) {
+		_, err = c.MergeMetadata(ctx, metadata, nil)
+	}
+	return err
+}
+
+// update serves POST /v1/conversations/{id}, which replaces all metadata but the owner's fields.
 func update(w http.ResponseWriter, r *http.Request, caller *feature.Caller) error {
 	metadata, _, err := readFields(r)
 	if err != nil {
@@ -98,6 +119,7 @@ func update(w http.ResponseWriter, r *http.Request, caller *feature.Caller) erro
 	if metadata == nil {
 		return badRequest("invalid_metadata", `the body must have a field "metadata", which replaces all existing metadata`)
 	}
+	metadata = caller.Owner.Strip(metadata)
 	if err := checkMetadata(metadata); err != nil {
 		return err
 	}
@@ -111,7 +133,8 @@ func update(w http.ResponseWriter, r *http.Request, caller *feature.Caller) erro
 		// Without the precondition, a field that is set in the meantime would stay.
 		ifVersion = &c.MetadataVersion
 	}
-	if _, err := chat.MergeMetadata(r.Context(), appendReplacement(nil, c.Metadata, metadata), ifVersion); err != nil {
+	replacement := appendReplacement(nil, caller.Owner.Strip(c.Metadata), metadata)
+	if _, err := chat.MergeMetadata(r.Context(), replacement, ifVersion); err != nil {
 		return err
 	}
 	return respond(w, r, chat)

@@ -32,7 +32,7 @@ func digestOf(list []byte) string {
 
 // earlierAttempt returns the count items of list as an earlier attempt of r stored them. It
 // reports false if r is not a retry, or if the conversation does not end with them.
-func earlierAttempt(r *http.Request, chat core.Chat, list []byte, count int) (sentItems, bool) {
+func earlierAttempt(r *http.Request, chat conversation, list []byte, count int) (sentItems, bool) {
 	if attempt, _ := strconv.Atoi(r.Header.Get(retryCountHeader)); attempt < 1 || r.Header.Get("Idempotency-Key") != "" {
 		return sentItems{}, false
 	}

@@ -30,6 +30,7 @@ func Routes() []feature.Route {
 	}
 	for i := range routes {
 		routes[i].WriteError, routes[i].Forwarded = writeError, strings.HasPrefix(routes[i].Pattern, one)
+		routes[i].Settings = true
 	}
 	return routes
 }
@@ -86,7 +87,13 @@ func readFields(r *http.Request) (metadata, items []byte, err error) {
 	return metadata, items, nil
 }
 
-// chatOf returns the conversation id. Its writes have the request's Idempotency-Key, if there is one.
-func chatOf(r *http.Request, caller *feature.Caller, id string) core.Chat {
-	return caller.Store.Chat(id).WithKey(r.Header.Get("Idempotency-Key"))
+// conversation is a context for the length of one request. httpd has checked its owner.
+type conversation struct {
+	core.Chat // its writes have the request's Idempotency-Key, if there is one
+	owner     *feature.Owner
+}
+
+func chatOf(r *http.Request, caller *feature.Caller, id string) conversation {
+	chat := caller.Store.Chat(id).WithKey(r.Header.Get("Idempotency-Key"))
+	return conversation{caller.Owner.Guard(chat), caller.Owner}
 }

@@ -17,7 +17,7 @@
 //	merge.go      deltas into messages            sse.go       writing events
 //	errors.go     errors as each SDK reads them   metrics.go   what the providers report
 //	outcome.go    how a call ended, for the log   extras.go    replies as text and tool calls
-//	declined.go   turns that a provider declines  owner.go     the user whose chat it is
+//	declined.go   turns that a provider declines
 //
 // Package store/turn is the part on the shard's leader, and package family looks after the forks.
 package gateway
@@ -109,6 +109,7 @@ func Routes(cfg Config) []feature.Route {
 	for i := range routes {
 		// No token deletes messages, whichever route it takes.
 		routes[i].WriteError, routes[i].Generates = writeError, routes[i].Method != "DELETE"
+		routes[i].Settings = !routes[i].Opaque && !strings.Contains(routes[i].Pattern, "/v1/models")
 	}
 	return routes
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"fmt"
 
+	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/feature/core"
 	"github.com/fastpaca/context-store/feature/family"
 	"github.com/fastpaca/context-store/internal/jsonscan"
@@ -75,8 +76,8 @@ func (g *gateway) newLinkedTurn(ctx context.Context, parent *pendingTurn) (*pend
 	if err != nil {
 		return nil, err
 	}
-	if !parent.owner.owns(info.Metadata) {
-		return nil, errNotOwner
+	if !parent.owner.Owns(info.Metadata) {
+		return nil, feature.ErrNotOwner
 	}
 	want := parent.want
 	want.Thread, want.MustExist, want.Overlapped = turn.Linked, true, false

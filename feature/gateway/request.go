@@ -20,7 +20,6 @@ import (
 const (
 	headerContext   = "X-Fastpaca-Context"
 	headerHistory   = "X-Fastpaca-History"
-	headerSettings  = "X-Fastpaca-Settings"
 	headerWindow    = "X-Fastpaca-Window"
 	headerDraft     = "X-Fastpaca-Draft"
 	headerTruncated = "X-Fastpaca-Truncated"
@@ -44,9 +43,7 @@ type request struct {
 	context  string // the id that the request names, apart from the fields of Responses
 	inferred bool   // context comes from Settings.ContextFrom
 	mode     turn.Mode
-	settings jsonscan.Fields // of a new context
-	owner    *owner          // nil unless the settings name one
-	recall   string          // the parameters of recall, as a query
+	recall   string // the parameters of recall, as a query
 	model    modelKey
 	maxReply uint64 // 0 if the request sets no limit
 }
@@ -129,13 +126,6 @@ func (r *request) parse(s *Settings) (err error) {
 	if r.mode, err = turn.ParseMode(cmp.Or(r.Header.Get(headerHistory), string(s.History), string(turn.Auto))); err != nil {
 		return badRequest("the header " + headerHistory + " " + err.Error())
 	}
-	if r.settings, err = r.readSettings(); err != nil {
-		return err
-	}
-	if r.owner, err = parseOwner(r.settings); err != nil {
-		return err
-	}
-	r.settings = r.owner.label(r.settings)
 	return r.findContext(s.ContextFrom)
 }
 

@@ -150,7 +150,7 @@ func (g *gateway) beginResponse(r *request, p *responsesReply, want turn.Request
 	previous, err := findPrevious(r.Context(), r.caller, p.previous)
 	var t *pendingTurn
 	if err == nil {
-		err = r.owner.check(r.Context(), previous.chat())
+		err = r.caller.Owner.Require(r.Context(), previous.chat())
 	}
 	if err == nil {
 		want.Input, err = previous.resolveAfter(r.Context(), want.Input)

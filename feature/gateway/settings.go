@@ -7,11 +7,11 @@ import (
 	"net/http"
 	"regexp"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/feature/core"
+	"github.com/fastpaca/context-store/feature/family"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/store/turn"
 )
@@ -110,43 +110,16 @@ func encodeDefaults(d turn.Defaults) (settings jsonscan.Fields) {
 	return settings
 }
 
-// readSettings reads the header with the settings of a new context. It returns nil without one.
-func (r *request) readSettings() (jsonscan.Fields, error) {
-	text := decodeHeader(r.Header.Get(headerSettings))
-	if len(text) == 0 {
-		return nil, nil
-	}
-	settings := jsonscan.ParseFields(text)
-	unknown := settings.Without("owner", "metadata", "ttl_seconds", "policy", "token_budget", "trigger_ratio", "token_estimator")
-	if settings == nil || len(unknown) > 0 {
-		return nil, badRequest("the header " + headerSettings + " must be a JSON object with any of owner, metadata, ttl_seconds, policy, " +
-			"token_budget, trigger_ratio and token_estimator")
-	}
-	return settings, nil
-}
-
-// decodeHeader returns the value of a header in UTF-8. JavaScript's fetch and Python's http.client
-// send Latin-1, whose accented letters are almost never valid UTF-8.
-func decodeHeader(value string) (text []byte) {
-	if utf8.ValidString(value) {
-		return []byte(value)
-	}
-	for _, b := range []byte(value) {
-		text = utf8.AppendRune(text, rune(b))
-	}
-	return text
-}
-
 // storeFor returns the store for the work on a context. With create, a token for some metadata
 // gets the context if its id is free.
 func (g *gateway) storeFor(r *request, id string, create bool) (core.Store, error) {
 	if r.caller.Delegate == nil {
-		return r.caller.Store, r.owner.check(r.Context(), r.caller.Store.Chat(id))
+		return r.caller.Store, r.checkOwner(id)
 	}
-	if len(r.settings) > 0 {
+	if len(r.caller.Settings) > 0 {
 		// Metadata decides whose list a context is in, and which other tokens reach it.
 		return core.Store{}, feature.Reject(http.StatusForbidden, client.ErrForbidden,
-			"a token cannot choose the settings of a context; leave out the header "+headerSettings)
+			"a token cannot choose the settings of a context; leave out the header "+feature.SettingsHeader)
 	}
 	store, err := r.caller.Delegate(id, false)
 	if !create || !errors.Is(err, client.ErrNotFound) {
@@ -166,6 +139,30 @@ func (g *gateway) storeFor(r *request, id string, create bool) (core.Store, erro
 		err = nil // the application has set it up meanwhile
 	}
 	return store, err
+}
+
+// checkOwner returns an error unless the context id is that of the request's owner, or may become so.
+func (r *request) checkOwner(id string) error {
+	owner, store := r.caller.Owner, r.caller.Store
+	isFree, err := owner.Check(r.Context(), store.Chat(id))
+	if !isFree {
+		return err
+	}
+	// Its id alone would make the new context a member of a family, whose metadata and deletions
+	// reach all other members.
+	rootID, isFork := family.RootOf(id)
+	if !isFork {
+		return nil
+	}
+	root, err := store.Chat(rootID).Find(r.Context(), core.Plain)
+	if err != nil {
+		return err
+	}
+	// The id of a root may have been another user's, whose forks are still there.
+	if root == nil || !owner.Owns(root.Metadata) || !strings.HasPrefix(id, family.Prefix(root)) {
+		return feature.ErrNotOwner
+	}
+	return nil
 }
 
 // create creates the turn's context, unless it exists.

@@ -59,7 +59,7 @@ func (t *thread) add(items [][]byte, prints *turn.Prints) {
 // beginStateless begins the turn of a request that names no context.
 func (g *gateway) beginStateless(r *request, want turn.Request) (*pendingTurn, error) {
 	owner := turn.Key([4]string{
-		r.caller.Prefix, r.Header.Get(headerSettings), r.fields.Text("user"), r.fields.Text("safety_identifier"),
+		r.caller.Prefix, r.Header.Get(feature.SettingsHeader), r.fields.Text("user"), r.fields.Text("safety_identifier"),
 	})
 	history := thread{owner: owner, chain: owner}
 	history.add(want.Input, &g.prints)

@@ -130,15 +130,11 @@ func findResponse(ctx context.Context, caller *feature.Caller, text string, view
 // openResponse finds the response id in a context that is not deleted. It also returns the live ones
 // among its items: the output, or for a DELETE the input too.
 func openResponse(r *http.Request, caller *feature.Caller, id string) (*storedResponse, []core.Message, error) {
-	owner, err := parseOwner(jsonscan.ParseFields(decodeHeader(r.Header.Get(headerSettings))))
-	if err != nil {
-		return nil, nil, err
-	}
 	s, err := findResponse(r.Context(), caller, id, core.LiveSteps)
 	if err == nil {
-		s.info, err = s.chat().Describe(r.Context(), core.Plain)
+		s.info, err = s.chat().Describe(r.Context(), core.WithIncarnation)
 	}
-	hidden := err == nil && (s.info.Deleted() || !owner.owns(s.info.Metadata))
+	hidden := err == nil && (s.info.Deleted() || caller.Owner.Admit(s.info) != nil)
 	if feature.IsMissing(err) || hidden {
 		err = errNoResponse
 	}
@@ -150,7 +146,10 @@ func openResponse(r *http.Request, caller *feature.Caller, id string) (*storedRe
 		count += s.record.Number("inputs")
 	}
 	stored, err := s.lastItems(r.Context(), count)
-	return s, stored, err
+	if err != nil {
+		return nil, nil, err
+	}
+	return s, stored, caller.Owner.Recheck(r.Context(), s.chat())
 }
 
 // lastItems returns the live ones among the last count items of the response. An item that was
@@ -212,8 +211,9 @@ func deleteResponse(w http.ResponseWriter, r *http.Request, caller *feature.Call
 	if err != nil {
 		return err
 	}
+	chat := caller.Owner.Guard(s.chat())
 	for _, m := range stored {
-		if err := s.chat().DeleteMessage(r.Context(), core.Ref{Seq: m.Seq}); err != nil && !errors.Is(err, client.ErrMessageNotFound) {
+		if err := chat.DeleteMessage(r.Context(), core.Ref{Seq: m.Seq}); err != nil && !errors.Is(err, client.ErrMessageNotFound) {
 			return err
 		}
 	}
@@ -234,6 +234,9 @@ func listInputItems(w http.ResponseWriter, r *http.Request, caller *feature.Call
 		query.After = items.IDOfSeq(s.seq + 1 - min(s.record.Number("outputs"), s.seq))
 	}
 	page, more, err := s.chat().Items(r.Context(), query)
+	if err == nil {
+		err = caller.Owner.Recheck(r.Context(), s.chat())
+	}
 	if err != nil {
 		return err
 	}

@@ -50,7 +50,7 @@ type pendingTurn struct {
 	settings jsonscan.Fields // of its context, if that has to be created
 	// budgetChosen says that the caller has put the token_budget there.
 	budgetChosen bool
-	owner        *owner
+	owner        *feature.Owner
 
 	turn.Window
 	response []byte   // of the POST; Window.Fields is a part of it
@@ -107,7 +107,7 @@ func (g *gateway) begin(r *request, store core.Store, id string, want turn.Reque
 // placeTurn begins a turn in the context id or a linked one, with what earlier turns have shown of
 // the model.
 func (g *gateway) placeTurn(r *request, store core.Store, id string, want turn.Request) (t *pendingTurn, err error) {
-	want.New, want.MustExist = g.defaultsFor(r), len(r.settings) > 0 && !want.ReadOnly
+	want.New, want.MustExist = g.defaultsFor(r), len(r.caller.Settings) > 0 && !want.ReadOnly
 	r.model.context = id
 	listed := r.listedLimit()
 	model := g.models.get(r.model, listed.Tokens)
@@ -119,9 +119,9 @@ func (g *gateway) placeTurn(r *request, store core.Store, id string, want turn.R
 			want.Fit = turn.CutResults
 		}
 	}
-	t = &pendingTurn{store: store, id: id, want: want, recall: r.recall, owner: r.owner, settings: encodeDefaults(want.New), forks: g.Forks}
-	t.model, t.budgetChosen = model, r.settings.Get("token_budget") != nil
-	for _, f := range r.settings {
+	t = &pendingTurn{store: store, id: id, want: want, recall: r.recall, owner: r.caller.Owner, settings: encodeDefaults(want.New), forks: g.Forks}
+	t.model, t.budgetChosen = model, r.caller.Settings.Get("token_budget") != nil
+	for _, f := range r.caller.Settings {
 		t.settings = t.settings.With(f.Name, f.Value)
 	}
 	if t.key, err = r.key(); err != nil {
@@ -198,7 +198,7 @@ func (t *pendingTurn) start(ctx context.Context) (err error) {
 		if t.Window, err = t.awaitWindow(ctx); err != nil {
 			return err
 		}
-		if err = t.owner.confirm(ctx, t.chat(), t.Incarnation); err != nil {
+		if err = t.owner.Confirm(ctx, t.chat(), t.Incarnation); err != nil {
 			return err
 		}
 		// During an upgrade, the context gets the server's estimator instead.

@@ -67,7 +67,7 @@ func TestNewContextGetsOnlyAnEstimatorThatItsLeaderKnows(t *testing.T) {
 			// The URL has no scheme, so the lookup of the limit fails before it connects.
 			r.to = upstream.New(upstream.OpenAI, upstream.Config{BaseURL: &url.URL{}})
 			if way == "with settings" {
-				r.settings = jsonscan.Fields{{"ttl_seconds", []byte("60")}}
+				r.caller.Settings = jsonscan.Fields{{"ttl_seconds", []byte("60")}}
 			}
 			g := &gateway{}
 			_, err := g.storeFor(r, "c", true)
