@@ -57,12 +57,18 @@ func (n *Node) EnterStandby(why place.Standby) { n.standby.wanted.Store(uint32(w
 // ArchiveChecked ends the wait that Options.AwaitArchive asks for.
 func (n *Node) ArchiveChecked() { n.standby.checked.Store(true) }
 
+// TrustsAges reports whether a context that looks idle is idle: the store is not in standby, and
+// this node knows that it need not be.
+func (n *Node) TrustsAges() bool {
+	// First, because a comparison with the archive may end in standby.
+	compared := !n.opt.AwaitArchive || n.standby.checked.Load()
+	return compared && n.Recovery().Standby == place.Promoted
+}
+
 // mayExpire reports whether contexts of a shard may be purged for their TTL.
 func (n *Node) mayExpire(m *member, shard uint32) bool {
-	r := n.Recovery()
 	// A node that has just joined may lead a shard before it has the map.
-	return r.Standby == place.Promoted && m.machine.picture().Node(m.id) != nil &&
-		m.store.FencedMs(shard) >= r.FencedMs && (!n.opt.AwaitArchive || n.standby.checked.Load())
+	return m.machine.picture().Node(m.id) != nil && n.TrustsAges() && m.store.FencedMs(shard) >= n.Recovery().FencedMs
 }
 
 // Sync waits until this node's replica of a group has everything that was committed before.

@@ -1,6 +1,9 @@
 package feature
 
-import "time"
+import (
+	"context"
+	"time"
+)
 
 // Copies makes the changes of a context reach the copies that a feature has made of it. The node
 // that accepted a client's request calls it, and responds only when it is done.
@@ -10,6 +13,10 @@ type Copies interface {
 	Begin(Change) (finish func() error, err error)
 	// Purged is called after a purge by filter has purged contexts for a caller with this prefix.
 	Purged(prefix string, contexts []Incarnation) error
+	// PreviewPurged returns the ids that Purged would purge.
+	PreviewPurged(ctx context.Context, prefix string, contexts []Incarnation) ([]string, error)
+	// PreviewChange returns the ids of the copies that a change of the context id would reach.
+	PreviewChange(ctx context.Context, prefix, id string) ([]string, error)
 }
 
 // Incarnation names one of the contexts that have had an id.

@@ -1,11 +1,14 @@
 package httpd
 
 import (
+	"context"
 	"encoding/json"
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/fastpaca/context-store/cluster/place"
 	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/feature/core"
 	"github.com/fastpaca/context-store/feature/family"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/shard/state"
@@ -24,10 +27,44 @@ func (s *Server) precheckCutoff(ctx *fasthttp.RequestCtx, _ *work) error {
 	return s.store.RequireOfAll(state.RulesAge, store.FilterByAge)
 }
 
+// restorableStore is a Store that can be in standby, as a cluster.Node can.
+type restorableStore interface {
+	Recovery() place.Recovery
+	TrustsAges() bool
+}
+
+// checkAges rejects a purge by age while the store holds expiry.
+func (s *Server) checkAges() error {
+	node, ok := s.node.(restorableStore)
+	switch {
+	case !ok || node.TrustsAges():
+		return nil
+	case node.Recovery().Standby != place.Promoted:
+		return store.ErrConflict.New("the store is in standby and may lack recent writes, so conversations in use can look old; " +
+			"purge by age after fastpaca promote; nothing was purged")
+	}
+	return store.ErrUnavailable.New("this node has not compared its data with the archive since its start, so conversations in use " +
+		"can look old; retry when the archive is reachable; nothing was purged")
+}
+
 // isReplying reports whether a context that this node leads has an open draft or a running turn.
 // Neither is in the log, so the precondition of a purge cannot see them.
 func (s *Server) isReplying(id string, cutoffMs int64) bool {
 	return s.drafts.book.HasOpen(id) || s.turns.IsReplying(id, cutoffMs)
+}
+
+// listWith is purge.Job.ListWith. It is an ordinary list, so older nodes serve their parts of it.
+func (s *Server) listWith(ctx context.Context, pair state.Pair, after string) (page []*core.Info, through string, _ error) {
+	filter := core.Filter{Metadata: map[string]string{string(pair.Name): string(pair.Value)}, Order: "id", PageSize: core.MaxListPage}
+	cursors := &listFilter{ListQuery: state.ListQuery{Pairs: []state.Pair{pair}, Order: state.ByID}, order: filter.Order}
+	if after != "" {
+		filter.Cursor = string(cursors.appendCursor(nil, &state.ListKey{ID: []byte(after)}))
+	}
+	page, next, err := s.self.ListPage(ctx, filter)
+	if err != nil || next == "" {
+		return page, "", err
+	}
+	return page, string(cursors.parseCursor([]byte(next)).ID), nil
 }
 
 // findInUse is purge.Job.InUse. It sees all contexts, since a key's prefix may cover only a part of

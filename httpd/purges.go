@@ -11,7 +11,6 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/feature/purge"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
@@ -46,15 +45,20 @@ func (s *Server) servePurges(ctx *fasthttp.RequestCtx, w *work) error {
 	if s.bulkPurges.Add(1) > maxBulkPurges {
 		return store.ErrOverloaded.New("this node runs as many purges by filter as it can, and nothing was purged; retry after a pause")
 	}
-	job := &purge.Job{Request: request, Store: s.storeFor(w), Prefix: w.who.Prefix, Deadline: time.Now().Add(s.purgeTime), InUse: s.findInUse}
-	if s.cfg.Copies != nil {
-		job.After = func(purged []feature.Incarnation) error { return s.cfg.Copies.Purged(w.who.Prefix, purged) }
+	job := &purge.Job{
+		Request: request, Store: s.storeFor(w), Prefix: w.who.Prefix, Deadline: time.Now().Add(s.purgeTime),
+		Copies: s.cfg.Copies, InUse: s.findInUse, ListWith: s.listWith, Bookmarks: &s.purgeBookmarks,
 	}
 	if request.DryRun {
 		return s.previewPurge(ctx, w, job)
 	}
 	if err := s.store.RequireOfAll(state.RulesKeep, store.PurgeByFilter); err != nil {
 		return err
+	}
+	if request.HasAge() {
+		if err := s.checkAges(); err != nil {
+			return err
+		}
 	}
 	var sum shard.ErasureSummary
 	job.Totals = func(q state.ErasureQuery) (_ state.ErasureTotals, err error) {

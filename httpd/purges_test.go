@@ -24,6 +24,9 @@ type purgeResponse struct {
 	Partial bool
 	DoneAt  *string  `json:"done_at"`
 	LeftOn  []string `json:"left_on"`
+
+	RelatedIDs []string `json:"related_ids"`
+	NextCursor string   `json:"next_cursor"`
 }
 
 // purges calls a route below /v1/purges, and checks the response against openapi.json.

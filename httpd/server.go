@@ -47,6 +47,7 @@ import (
 	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/feature/core"
 	"github.com/fastpaca/context-store/feature/fork"
+	"github.com/fastpaca/context-store/feature/purge"
 	"github.com/fastpaca/context-store/httpd/access"
 	"github.com/fastpaca/context-store/httpd/limit"
 	"github.com/fastpaca/context-store/httpd/stream"
@@ -243,8 +244,10 @@ type Server struct {
 	forks    *fork.Jobs
 	forkWait time.Duration // tests lower it
 
-	bulkPurges atomic.Int32  // in flight
-	purgeTime  time.Duration // tests lower it
+	bulkPurges atomic.Int32 // in flight
+
+	purgeBookmarks purge.Bookmarks
+	purgeTime      time.Duration // tests lower it
 
 	checks chan struct{} // semaphore for running checks of pairsLost
 

@@ -3,7 +3,6 @@ package family
 import (
 	"context"
 	"net/http"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -122,6 +121,21 @@ func (f *Forks) mayHaveFamily(id, callerPrefix string) bool {
 	return f.exist.Load()
 }
 
+// needsList is mayHaveFamily for a change that must miss no fork.
+func (f *Forks) needsList(id, callerPrefix string, isMarked func(id string) (bool, error)) (bool, error) {
+	if !f.exist.Load() {
+		// An import or another node may have made the store's first fork since the last search.
+		marked, err := isMarked(id)
+		if err != nil {
+			return false, err
+		}
+		if marked {
+			f.exist.Store(true)
+		}
+	}
+	return f.mayHaveFamily(id, callerPrefix), nil
+}
+
 // action applies a change to one member of a family. If the member is deleted or has nothing to
 // change, its error does not count.
 type action func(ctx context.Context, member *core.Info) error
@@ -132,18 +146,9 @@ func (f *Forks) Begin(c feature.Change) (finish func() error, err error) {
 		spread := func(ctx context.Context) error { return f.spreadSettings(ctx, c.Context, c.Prefix) }
 		return func() error { return bounded(spread) }, nil
 	}
-	if !f.exist.Load() {
-		// An import or another node may have made the store's first fork since the last search.
-		marked, err := c.IsMarked(c.Context)
-		if err != nil {
-			return nil, err
-		}
-		if marked {
-			f.exist.Store(true)
-		}
-	}
-	if !f.mayHaveFamily(c.Context, c.Prefix) {
-		return nil, nil
+	needed, err := f.needsList(c.Context, c.Prefix, c.IsMarked)
+	if !needed || err != nil {
+		return nil, err
 	}
 	err = bounded(func(ctx context.Context) (err error) {
 		finish, err = f.changeOthers(ctx, c)
@@ -267,45 +272,6 @@ func applyToNew(ctx context.Context, own family, relatives []relative, done map[
 		}
 	}
 	return found, workers.Wait()
-}
-
-// Purged implements feature.Copies. The filter is a precondition of each purge, so here the forks
-// come second. They have the metadata of their family, so a repetition of the request finds them.
-func (f *Forks) Purged(prefix string, contexts []feature.Incarnation) error {
-	return bounded(func(ctx context.Context) error {
-		var workers errgroup.Group
-		workers.SetLimit(followWorkers)
-		for _, c := range contexts {
-			if f.mayHaveFamily(c.ID, prefix) {
-				workers.Go(func() error { return f.purgeFamily(ctx, c) })
-			}
-		}
-		return workers.Wait()
-	})
-}
-
-func (f *Forks) purgeFamily(ctx context.Context, c feature.Incarnation) error {
-	named := &core.Info{ID: c.ID, CreatedAt: c.CreatedAt}
-	self, relatives, err := findRelatives(ctx, f.store, c.ID, named)
-	if err != nil {
-		return err
-	}
-	own, done, purge := self.family, map[string]bool{}, f.calling(core.Chat.Purge)
-	if self.branch != "" && own.createdMs == unknownRootMs {
-		// The filter may just have purged the root of this legacy fork, which now looks like the
-		// forks of an earlier root. Only its own branch is surely of the same user.
-		branch := slices.DeleteFunc(relatives, func(r relative) bool { return r.branch != self.branch })
-		_, err := applyToNew(ctx, own, branch, done, purge)
-		return err
-	}
-	if err := f.markOlderFamilies(ctx, own, relatives); err != nil {
-		return err
-	}
-	found, err := applyToNew(ctx, own, relatives, done, purge)
-	if !found || err != nil {
-		return err
-	}
-	return f.applyToAll(ctx, c.ID, named, own, done, purge)
 }
 
 // bounded runs work for at most followWait. A temporary error tells the client to send it again.

@@ -7,7 +7,7 @@
 //
 // The erasure of a user must miss nothing, so it also reaches the gateway's forks of each match. A
 // purge with an age must erase nothing that is in use. So it reaches only its matches, and skips
-// those whose family has a member in use.
+// those whose family has a member that is in use or spared. A dry run makes the same selection.
 //
 // No job is stored. An interrupted request fails, and its retry, on any node, finds the matches
 // that are left. Only a request that has finished returns a receipt.
@@ -37,8 +37,6 @@ const (
 	// maxPasses bounds the passes over the list. A further pass finds the contexts that were
 	// created during the one before, such as forks; an application may never stop creating them.
 	maxPasses = 3
-	// previewIDs bounds the ids in the response to a dry run.
-	previewIDs = 1000
 )
 
 // Job is one request in flight.
@@ -50,53 +48,30 @@ type Job struct {
 	Deadline time.Time
 	// Totals queries all shards. Run calls it once, after the last purge.
 	Totals func(state.ErasureQuery) (state.ErasureTotals, error)
-	// After carries the purges of a page over to the copies that features have made. May be
-	// nil.
-	After func([]feature.Incarnation) error
+	// Copies carries the purges over to the copies that features have made. May be nil.
+	Copies feature.Copies
+	// ListWith is a family.ListAfter of the contexts with a pair in their metadata, for all callers.
+	ListWith  func(ctx context.Context, pair state.Pair, after string) (page []*core.Info, through string, err error)
+	Bookmarks *Bookmarks
 	// InUse queries all shards. A purge with an age calls it for each page.
 	InUse func(family.UseQuery) ([]feature.Incarnation, error)
 
 	purged atomic.Int64 // by this request
 }
 
-// Preview is the response to a dry run.
-type Preview struct {
-	DryRun  bool     `json:"dry_run"`
-	Count   int      `json:"count"`
-	IDs     []string `json:"ids"`
-	Partial bool     `json:"partial"` // the deadline passed, so Count is a lower bound
-}
-
 // errDeadline ends a pass over the list.
 var errDeadline = errors.New("there are more matches than one request has time for")
-
-// Preview counts the matches.
-func (j *Job) Preview(ctx context.Context) (*Preview, error) {
-	p := &Preview{DryRun: true, IDs: []string{}}
-	err := j.eachPage(ctx, func(matches []feature.Incarnation) error {
-		p.Count += len(matches)
-		for _, c := range matches[:min(len(matches), previewIDs-len(p.IDs))] {
-			p.IDs = append(p.IDs, c.ID)
-		}
-		return nil
-	})
-	if p.Partial = errors.Is(err, errDeadline); p.Partial {
-		err = nil
-	}
-	return p, err
-}
 
 // Run purges the matches, and returns the receipt. Its count includes the purges of earlier
 // requests with the same filter and idempotency key.
 func (j *Job) Run(ctx context.Context, idempotencyKey string) (Receipt, error) {
 	batch := j.batch(idempotencyKey, j.Prefix)
-	match := j.match(batch)
 	for range maxPasses {
 		before := j.purged.Load()
-		if err := j.eachPage(ctx, func(matches []feature.Incarnation) error { return j.purgeAll(ctx, matches, match) }); err != nil {
+		if err := j.purgePages(ctx, batch); err != nil {
 			return Receipt{}, j.interrupted(err)
 		}
-		if j.purged.Load() == before || j.hasAge() { // a context that was created meanwhile is not old
+		if j.purged.Load() == before || j.HasAge() { // a context that was created meanwhile is not old
 			break
 		}
 	}
@@ -107,47 +82,29 @@ func (j *Job) Run(ctx context.Context, idempotencyKey string) (Receipt, error) {
 	return Receipt{Count: sum.InBatch, PurgedMs: max(time.Now().UnixMilli(), sum.PendingMs), throughMs: sum.PendingMs}, nil
 }
 
-// eachPage lists the matches in the order of their ids, which writes do not change. It passes at
-// least one match to use before the deadline counts, so that retries make progress.
-func (j *Job) eachPage(ctx context.Context, use func([]feature.Incarnation) error) error {
-	filter := j.filter()
+// purgePages is one pass over the list. It gets to at least one match before the deadline counts, so
+// that retries make progress.
+func (j *Job) purgePages(ctx context.Context, batch uint64) error {
+	cursor := j.Bookmarks.get(batch, time.Now())
 	for {
-		page, next, err := j.Store.ListPage(ctx, filter)
+		matches, next, err := j.selectPage(ctx, cursor)
 		if err != nil {
 			return err
 		}
-		var listed []feature.Incarnation
-		for _, c := range page {
-			listed = append(listed, feature.Incarnation{ID: c.ID, CreatedAt: c.CreatedAt})
-		}
-		matches, err := j.withoutUsed(listed)
-		if err != nil {
+		if err := j.purgeAll(ctx, matches, j.match(batch)); err != nil {
 			return err
 		}
-		if err := use(matches); err != nil || next == "" {
-			return err
+		cursor = next
+		if j.HasAge() { // the erasure of a user must also find what was created before the cursor
+			j.Bookmarks.set(batch, cursor, time.Now())
+		}
+		if cursor == "" {
+			return nil
 		}
 		if len(matches) > 0 && time.Now().After(j.Deadline) {
 			return errDeadline
 		}
-		filter.Cursor = next
 	}
-}
-
-// withoutUsed removes the contexts that a purge with an age skips.
-func (j *Job) withoutUsed(listed []feature.Incarnation) ([]feature.Incarnation, error) {
-	if !j.hasAge() || len(listed) == 0 {
-		return listed, nil
-	}
-	q := family.UseQuery{CutoffMs: j.cutoffMs}
-	for _, c := range listed {
-		q.IDs = append(q.IDs, c.ID)
-	}
-	inUse, err := j.InUse(q)
-	if err != nil {
-		return nil, err
-	}
-	return family.WithoutFamiliesOf(listed, inUse), nil
 }
 
 // purgeAll purges contexts concurrently, until the first error.
@@ -169,8 +126,8 @@ func (j *Job) purgeAll(ctx context.Context, matches []feature.Incarnation, match
 		}
 	}
 	var failure error
-	if len(done) > 0 && j.After != nil && !j.hasAge() { // also after a failure, since a retry would not list them
-		failure = j.After(done)
+	if len(done) > 0 && j.reachesCopies() { // also after a failure, since a retry would not list them
+		failure = j.Copies.Purged(j.Prefix, done)
 	}
 	for _, err := range failures {
 		if err != nil && !errors.Is(failure, errUnconfirmed) { // the caller must learn of that one
@@ -190,7 +147,7 @@ func (j *Job) purgeOne(ctx context.Context, id string, match state.Match) (gone 
 		j.purged.Add(1)
 	case errors.Is(err, client.ErrConflict), errors.Is(err, client.ErrNotFound):
 		return false, nil // it no longer matches
-	case errors.Is(err, client.ErrContextCorrupt) && j.hasAge():
+	case errors.Is(err, client.ErrContextCorrupt) && j.HasAge():
 		return false, nil // its age is unknown
 	}
 	return err == nil, err

@@ -1,12 +1,16 @@
 package purge
 
 import (
+	"bytes"
 	"encoding/json"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/shard/state"
 )
 
 func TestReceiptIDs(t *testing.T) {
@@ -32,6 +36,7 @@ func FuzzParse(f *testing.F) {
 		` {"metadata":{"user":"u\u00377","n":1.0,"b":true},"prefix":"p","status":"active","dry_run":true}`,
 		`{"metadata":{"user":"a","user":"b"}}`, `{"metadata":{}}`, `[]`, ``,
 		`{"updated_before":"2020-01-24"}`, `{"updated_before":"2020-01-24t12:00:00.0009+02:00"}`, `{"updated_before":"2020-01-24","metadata":{}}`,
+		`{"updated_before":"2020-01-24","except_metadata":{"a":true,"b":[ 1, "x" ]}}`, `{"context_id":"c","dry_run":true}`,
 	} {
 		f.Add([]byte(seed))
 	}
@@ -43,13 +48,29 @@ func FuzzParse(f *testing.F) {
 		var want struct {
 			Metadata       map[string]json.RawMessage
 			Prefix, Status string
-			DryRun         bool    `json:"dry_run"`
-			Before         *string `json:"updated_before"`
+			DryRun         bool           `json:"dry_run"`
+			Before         *string        `json:"updated_before"`
+			Except         map[string]any `json:"except_metadata"`
 		}
-		require.NoError(t, json.Unmarshal(body, &want))
+		decoder := json.NewDecoder(bytes.NewReader(body))
+		decoder.UseNumber()
+		require.NoError(t, decoder.Decode(&want))
+		exceptions := []state.Pair{}
+		for name, value := range want.Except {
+			values, isArray := value.([]any)
+			if !isArray {
+				values = []any{value}
+			}
+			for _, v := range values {
+				exceptions = append(exceptions, state.Pair{Name: []byte(name), Value: fmt.Append(nil, v)})
+			}
+		}
+		require.ElementsMatch(t, exceptions, r.exceptions)
 		require.Equal(t, []any{want.Prefix, want.Status, want.DryRun}, []any{r.prefix, r.status, r.DryRun})
-		require.Equal(t, want.Before != nil, r.hasAge())
-		if want.Before == nil || want.Metadata != nil {
+		require.Equal(t, want.Before != nil, r.HasAge())
+		if r.contextID != "" {
+			require.True(t, r.DryRun)
+		} else if want.Before == nil || want.Metadata != nil {
 			require.NotEmpty(t, r.pairs)
 		}
 		if want.Before != nil {

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/binary"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -21,6 +22,9 @@ import (
 // maxFilterBytes bounds the body of a request. The filter becomes the query of a list.
 const maxFilterBytes = 8 << 10
 
+// maxExceptions bounds the values in "except_metadata". Each costs a list for every page of matches.
+const maxExceptions = 64
+
 // Request is the body of POST /v1/purges.
 type Request struct {
 	DryRun bool
@@ -29,6 +33,13 @@ type Request struct {
 	cutoffMs int64        // of "updated_before"; 0: any age
 	prefix   string
 	status   string
+	// exceptions spare the contexts that have any one of them. Only with a cutoff.
+	exceptions []state.Pair
+
+	// Only in a dry run:
+	allIDs    bool
+	cursor    string
+	contextID string // in place of a filter
 }
 
 var statuses = map[string]state.ListStatus{"active": state.ActiveOnly, "tombstoned": state.TombstonedOnly}
@@ -52,14 +63,32 @@ func Parse(body []byte, now time.Time) (*Request, error) {
 	if err := eachField(body, r.setField); err != nil {
 		return nil, err
 	}
-	if len(r.pairs) == 0 && !r.hasAge() {
-		return nil, invalid(`a purge needs "metadata", as in {"metadata":{"user":"u7"}}, or "updated_before"`)
+	if err := r.checkCombination(); err != nil {
+		return nil, err
 	}
 	if r.cutoffMs >= now.UnixMilli() {
 		return nil, invalid(`"updated_before" must be in the past, and the server's time is %s`, now.UTC().Format(time.RFC3339))
 	}
 	slices.SortFunc(r.pairs, func(a, b state.Pair) int { return bytes.Compare(a.Name, b.Name) })
 	return r, nil
+}
+
+// checkCombination rejects fields that would have no effect.
+func (r *Request) checkCombination() error {
+	hasFilter := len(r.pairs) > 0 || r.HasAge()
+	switch {
+	case len(r.exceptions) > 0 && !r.HasAge():
+		return invalid(`"except_metadata" needs "updated_before"`)
+	case r.contextID != "" && (!r.DryRun || hasFilter || r.prefix+r.status+r.cursor != ""):
+		return invalid(`"context_id" needs "dry_run" and no filter; POST /v1/contexts/{id}/purge purges one context`)
+	case r.contextID == "" && !hasFilter:
+		return invalid(`a purge needs "metadata", as in {"metadata":{"user":"u7"}}, or "updated_before"`)
+	case r.allIDs && !r.DryRun:
+		return invalid(`"all_ids" needs "dry_run"`)
+	case r.cursor != "" && !r.allIDs:
+		return invalid(`"cursor" needs "dry_run" and "all_ids"`)
+	}
+	return nil
 }
 
 // eachField calls set for the fields of a valid JSON object, and rejects a repeated name.
@@ -96,27 +125,54 @@ func (r *Request) setField(name string, value []byte) error {
 			return invalid(`"updated_before" must be %s`, storebody.CutoffFormats)
 		}
 		r.cutoffMs = ms
+	case "except_metadata":
+		return r.setExceptions(value)
 	case "prefix":
-		if r.prefix = stringValue(value); r.prefix == "" {
-			return invalid(`"prefix" must be a string that is not empty, or be left out`)
-		}
+		return setText(&r.prefix, name, value)
+	case "cursor":
+		return setText(&r.cursor, name, value)
+	case "context_id":
+		return setText(&r.contextID, name, value)
 	case "status":
 		if r.status = stringValue(value); statuses[r.status] == state.AnyStatus {
 			return invalid(`"status" must be "active" or "tombstoned", or be left out`)
 		}
 	case "dry_run":
-		if r.DryRun = string(value) == "true"; !r.DryRun && string(value) != "false" {
-			return invalid(`"dry_run" must be true or false`)
-		}
+		return setBool(&r.DryRun, name, value)
+	case "all_ids":
+		return setBool(&r.allIDs, name, value)
 	default:
-		return invalid(`unknown field %.64q; the fields are "metadata", "updated_before", "prefix", "status" and "dry_run"`, name)
+		return invalid(`unknown field %.64q; the fields are "metadata", "updated_before", "except_metadata", "prefix", "status", `+
+			`"dry_run", "all_ids", "cursor" and "context_id"`, name)
 	}
 	return nil
 }
 
-// addPair adds a field of "metadata". As in a list, values are compared as text. The list also
-// limits the number of pairs.
+func setText(to *string, name string, value []byte) error {
+	*to = stringValue(value)
+	if *to == "" {
+		return invalid(`%q must be a string that is not empty, or be left out`, name)
+	}
+	return nil
+}
+
+func setBool(to *bool, name string, value []byte) error {
+	*to = string(value) == "true"
+	if !*to && string(value) != "false" {
+		return invalid(`%q must be true or false`, name)
+	}
+	return nil
+}
+
+// addPair adds a field of "metadata". The list limits the number of pairs.
 func (r *Request) addPair(name string, value []byte) error {
+	pair, err := parsePair("metadata", name, value)
+	r.pairs = append(r.pairs, pair)
+	return err
+}
+
+// parsePair reads a field of an object of metadata. As in a list, values are compared as text.
+func parsePair(object, name string, value []byte) (state.Pair, error) {
 	switch value[0] {
 	case '"':
 		value = jsonscan.Text(nil, value)
@@ -124,9 +180,36 @@ func (r *Request) addPair(name string, value []byte) error {
 		value = nil
 	}
 	if len(value) == 0 {
-		return invalid(`the field %.64q of "metadata" must be a number, true, false or a string that is not empty`, name)
+		return state.Pair{}, invalid(`the field %.64q of %q must be a number, true, false or a string that is not empty`, name, object)
 	}
-	r.pairs = append(r.pairs, state.Pair{Name: []byte(name), Value: value})
+	return state.Pair{Name: []byte(name), Value: value}, nil
+}
+
+func (r *Request) setExceptions(object []byte) error {
+	if object[0] == '{' {
+		if err := eachField(object, r.addExceptions); err != nil {
+			return err
+		}
+	}
+	if len(r.exceptions) == 0 || len(r.exceptions) > maxExceptions {
+		return invalid(`"except_metadata" must be an object with 1 to %d values, as in {"pinned":true}`, maxExceptions)
+	}
+	return nil
+}
+
+// addExceptions adds a field of "except_metadata", which has one value or an array of them.
+func (r *Request) addExceptions(name string, value []byte) error {
+	var values []json.RawMessage
+	if json.Unmarshal(value, &values) != nil || len(values) == 0 {
+		values = []json.RawMessage{value} // parsePair rejects null and an empty array
+	}
+	for _, v := range values {
+		pair, err := parsePair("except_metadata", name, v)
+		if err != nil {
+			return err
+		}
+		r.exceptions = append(r.exceptions, pair)
+	}
 	return nil
 }
 
@@ -144,7 +227,7 @@ func (r *Request) filter() core.Filter {
 	for _, p := range r.pairs {
 		f.Metadata[string(p.Name)] = string(p.Value)
 	}
-	if r.hasAge() {
+	if r.HasAge() {
 		f.UpdatedBefore = time.UnixMilli(r.cutoffMs)
 	}
 	return f
@@ -157,20 +240,24 @@ func (r *Request) canonical() string {
 	for _, p := range r.pairs {
 		q.Set("metadata["+string(p.Name)+"]", string(p.Value))
 	}
+	for _, p := range r.exceptions {
+		q.Add("except_metadata["+string(p.Name)+"]", string(p.Value))
+	}
 	q.Set("prefix", r.prefix)
 	q.Set("status", r.status)
-	if r.hasAge() {
+	if r.HasAge() {
 		q.Set("updated_before", time.UnixMilli(r.cutoffMs).UTC().Format(time.RFC3339Nano))
 	}
 	return q.Encode()
 }
 
-func (r *Request) hasAge() bool { return r.cutoffMs != 0 }
+// HasAge reports whether the filter has "updated_before".
+func (r *Request) HasAge() bool { return r.cutoffMs != 0 }
 
 // match returns the filter as the precondition of each purge.
 func (r *Request) match(batch uint64) state.Match {
 	m := state.NewMatch(batch, statuses[r.status], r.pairs)
-	if r.hasAge() {
+	if r.HasAge() {
 		return m.WithCutoff(r.cutoffMs)
 	}
 	return m

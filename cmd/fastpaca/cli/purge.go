@@ -17,10 +17,12 @@ const (
 	receiptPoll = time.Second
 	// purgeTimeout bounds a call with its retries, or the time in which a purge makes no progress.
 	purgeTimeout = 2 * time.Minute
+	// relativesTimeout bounds the delay of an erasure by the dry run that names its relatives.
+	relativesTimeout = 30 * time.Second
 )
 
 func purgeCommand() *cli.Command {
-	var receiptID string
+	var receiptID, idFile string
 	var filter client.PurgeFilter
 	addField := func(pair string) error {
 		name, value, ok := strings.Cut(pair, "=")
@@ -35,14 +37,16 @@ func purgeCommand() *cli.Command {
 	}
 	return &cli.Command{
 		Name: "purge", Usage: "erase all conversations of a user, or all that are older than an age",
-		Description: "This cannot be undone: try --dry-run first. For single conversations, use rm --purge.",
+		Description: "Only a backup can undo this: try --dry-run first. For single conversations, use rm --purge.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "metadata", Validator: addField, Usage: "`field=value` that the metadata must have; up to four different fields"},
 			&cli.StringFlag{Name: "older-than", Validator: setCutoff(&filter.UpdatedBefore), Usage: "only conversations without a write for this `AGE`, such as 365d"},
+			&cli.StringFlag{Name: "except-metadata", Validator: addException(&filter), Usage: "with --older-than: keep conversations with this `field=value`; repeatable, and one match suffices"},
 			&cli.StringFlag{Name: "prefix", Validator: setOnce(&filter.Prefix), Usage: "only conversations whose id starts with `TEXT`"},
 			&cli.StringFlag{Name: "status", Validator: setOnce(&filter.Status), Usage: "filter by `STATUS`: active or tombstoned (soft-deleted)"},
+			&cli.StringFlag{Name: "write-ids", Validator: setOnce(&idFile), Usage: "first add the ids of all that will go to this `FILE`, for restore --contexts-from"},
 			&cli.StringFlag{Name: "receipt", Validator: setOnce(&receiptID), Usage: "purge nothing, and show the receipt with this `ID`"},
-			&cli.BoolFlag{Name: "dry-run", Usage: "list the matches, and purge nothing"},
+			&cli.BoolFlag{Name: "dry-run", Usage: "list all that would go, and purge nothing"},
 			&cli.BoolFlag{Name: "wait", Usage: "wait until the text has left all nodes and the archive"},
 		},
 		Action: action(func(ctx context.Context, c *call) (err error) {
@@ -60,16 +64,22 @@ func purgeCommand() *cli.Command {
 			c.client.NoRetry, c.client.Timeout = false, purgeTimeout
 			var receipt *client.PurgeReceipt
 			switch {
-			case receiptID != "" && (c.flags.Bool("dry-run") || hasFilter || filter.Prefix+filter.Status != ""):
-				return cmdline.Usagef("--receipt cannot be combined with a filter or --dry-run")
+			case receiptID != "" && (c.flags.Bool("dry-run") || hasFilter || filter.Prefix+filter.Status+idFile != ""):
+				return cmdline.Usagef("--receipt cannot be combined with a filter, --write-ids or --dry-run")
+			case filter.ExceptMetadata != nil && !hasAge:
+				return cmdline.Usagef("--except-metadata needs --older-than")
+			case idFile == "-":
+				return cmdline.Usagef("--write-ids needs the name of a file")
 			case receiptID != "":
 				receipt, err = c.client.PurgeReceipt(ctx, receiptID)
 			case !hasFilter:
 				return cmdline.Usagef("--metadata is missing; to purge by age alone, give --older-than")
 			case c.flags.Bool("dry-run"):
-				return c.previewPurge(ctx, filter)
+				return c.previewPurge(ctx, filter, idFile)
+			case idFile != "":
+				receipt, err = c.recordAndPurge(ctx, filter, idFile)
 			default:
-				receipt, err = c.client.PurgeConversations(ctx, filter)
+				receipt, err = c.purge(ctx, filter)
 			}
 			if err != nil {
 				return err
@@ -93,31 +103,48 @@ func setOnce(to *string) func(string) error {
 	}
 }
 
-func (c *call) previewPurge(ctx context.Context, filter client.PurgeFilter) error {
-	preview, err := c.client.PreviewPurge(ctx, filter)
-	if err != nil {
-		return err
-	}
-	if c.json {
-		return c.printJSON(preview)
-	}
-	for _, id := range preview.IDs {
-		fmt.Fprintln(c.out, line(id))
-	}
-	count := fmt.Sprint(preview.Count)
-	switch {
-	case preview.Partial && !filter.UpdatedBefore.IsZero():
-		// A lower bound would hide that the age matches the whole store.
-		listed, err := c.countOlder(ctx, filter)
-		if err != nil {
-			return err
+// addException parses a value of --except-metadata.
+func addException(filter *client.PurgeFilter) func(string) error {
+	return func(pair string) error {
+		name, value, _ := strings.Cut(pair, "=")
+		if name == "" || value == "" {
+			return errors.New("write it as field=value, such as pinned=true")
 		}
-		count = fmt.Sprint("up to ", listed)
-	case preview.Partial:
-		count = "at least " + count
+		if filter.ExceptMetadata == nil {
+			filter.ExceptMetadata = map[string][]string{}
+		}
+		filter.ExceptMetadata[name] = append(filter.ExceptMetadata[name], value)
+		return nil
 	}
-	_, err = fmt.Fprintf(c.out, "matches: %s; nothing was purged\n", count)
-	return err
+}
+
+// purge runs a purge by filter, and names what it erases beyond its matches.
+func (c *call) purge(ctx context.Context, filter client.PurgeFilter) (*client.PurgeReceipt, error) {
+	if !filter.UpdatedBefore.IsZero() {
+		return c.client.PurgeConversations(ctx, filter) // it reaches only its matches
+	}
+	soon, cancel := context.WithTimeout(ctx, relativesTimeout)
+	defer cancel()
+	preview, previewErr := c.listPurge(soon, filter, "")
+	receipt, err := c.client.PurgeConversations(ctx, filter)
+	if err == nil || previewErr == nil { // a failed purge may have erased some
+		c.nameRelatives(preview, previewErr)
+	}
+	return receipt, err
+}
+
+// recordAndPurge is purge, after it has added the ids of all that will go to a file.
+func (c *call) recordAndPurge(ctx context.Context, filter client.PurgeFilter, idFile string) (*client.PurgeReceipt, error) {
+	preview, err := c.listPurge(ctx, filter, idFile)
+	if err != nil {
+		return nil, err
+	}
+	c.nameRelatives(preview, nil)
+	receipt, err := c.client.PurgeConversations(ctx, filter)
+	if err == nil && receipt.Count > preview.Count {
+		fmt.Fprintf(c.errs, "warning: %s lacks at least %d conversations that began to match during the purge\n", line(idFile), receipt.Count-preview.Count)
+	}
+	return receipt, err
 }
 
 // showReceipt prints a receipt, with wait once it is done.

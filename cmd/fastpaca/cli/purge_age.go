@@ -71,7 +71,7 @@ func (c *call) requireAges(ctx context.Context) error {
 }
 
 // countOlder counts the matches of a filter with an age, including those that a purge would skip
-// because they or their forks are in use.
+// because they or their forks are in use. It is for servers whose dry run has no cursor.
 func (c *call) countOlder(ctx context.Context, f client.PurgeFilter) (count int, _ error) {
 	options := &client.ListOptions{
 		Metadata: f.Metadata, Prefix: f.Prefix, Status: f.Status, UpdatedBefore: f.UpdatedBefore, Order: "id", PageSize: 1000,

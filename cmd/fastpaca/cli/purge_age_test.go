@@ -34,6 +34,9 @@ func purgeWith(rules int, responses []string, args ...string) (status int, outpu
 		if strings.Contains(response, "raft_timeout") {
 			w.WriteHeader(http.StatusServiceUnavailable)
 		}
+		if response == unknownField {
+			w.WriteHeader(http.StatusBadRequest)
+		}
 		fmt.Fprint(w, response)
 	}))
 	var out bytes.Buffer
@@ -87,8 +90,8 @@ func TestPurgeSpellsMisreadAges(t *testing.T) {
 
 func TestLongDryRunByAgeCountsAll(t *testing.T) {
 	const preview, page = `{"count":1,"ids":["a"],"partial":true}`, `{"contexts":[{"id":"a"},{"id":"b"}]`
-	_, output, _ := purgeWith(7, []string{preview, page + `,"filter":{"updated_before":"2025-01-24T12:00:15.120Z"}}`}, "--older-than", "1d", "--dry-run")
+	_, output, _ := purgeWith(7, []string{unknownField, preview, page + `,"filter":{"updated_before":"2025-01-24T12:00:15.120Z"}}`}, "--older-than", "1d", "--dry-run")
 	require.Contains(t, output, "matches: up to 2; nothing was purged")
-	_, output, _ = purgeWith(7, []string{preview, page + `}`}, "--older-than", "1d", "--dry-run")
+	_, output, _ = purgeWith(7, []string{unknownField, preview, page + `}`}, "--older-than", "1d", "--dry-run")
 	require.Contains(t, output, "this server ignores updated_before")
 }

@@ -1,40 +1,59 @@
 package cli
 
 import (
-	"bytes"
-	"io"
-	"net/http"
-	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"testing"
 
-	"github.com/fastpaca/context-store/cmd/fastpaca/cmdline"
 	"github.com/stretchr/testify/require"
 )
 
+const (
+	oneReceipt   = `{"id":"purge_x","count":1,"purged_at":"2026-01-24T12:00:15.120Z","left_on":["n1"]}`
+	unknownField = `{"error":"invalid_query","message":"unknown field \"all_ids\""}`
+)
+
 func TestPurgeContinuesAfterAnIncompleteRequest(t *testing.T) {
-	keys := make(chan string, 2)
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if keys <- r.Header.Get("Idempotency-Key"); len(keys) == 1 {
-			http.Error(w, `{"error":"raft_timeout","message":"the purge is incomplete"}`, http.StatusServiceUnavailable)
-			return
-		}
-		_, _ = io.WriteString(w, `{"id":"purge_x","count":10000,"purged_at":"2026-01-24T12:00:15.120Z","left_on":["n1"]}`)
-	}))
-	defer server.Close()
-	var out bytes.Buffer
-	root := cmdline.Root(&out, &out, Commands()...)
-	require.Zero(t, cmdline.Run(root, []string{"purge", "--addr", server.URL, "--metadata", "user=u7"}), out.String())
-	require.Equal(t, "receipt: purge_x\npurged:  10000\npending: n1\n", out.String())
-	require.Equal(t, <-keys, <-keys)
+	const incomplete = `{"error":"raft_timeout","message":"the purge is incomplete"}`
+	status, output, sent := purgeWith(7, []string{`{"ids":["a"]}`, incomplete, oneReceipt}, "--metadata", "user=u7")
+	require.Zero(t, status, output)
+	require.Equal(t, "receipt: purge_x\npurged:  1\npending: n1\n", output)
+	require.Equal(t, sent[1], sent[2])
 }
 
 func TestPurgeSaysThatNothingMatched(t *testing.T) {
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		_, _ = io.WriteString(w, `{"id":"purge_x","count":0,"purged_at":"2026-01-24T12:00:15.120Z"}`)
-	}))
-	defer server.Close()
-	var out, errs bytes.Buffer
-	require.Zero(t, cmdline.Run(cmdline.Root(&out, &errs, Commands()...), []string{"purge", "--addr", server.URL, "--metadata", "user=u7"}))
-	require.Contains(t, errs.String(), "nothing was erased")
-	require.Contains(t, out.String(), "purged:  0")
+	const receipt = `{"id":"purge_x","count":0,"purged_at":"2026-01-24T12:00:15.120Z"}`
+	status, output, _ := purgeWith(7, []string{`{"ids":[]}`, receipt}, "--metadata", "user=u7")
+	require.Zero(t, status)
+	require.Contains(t, output, "nothing was erased")
+	require.Contains(t, output, "purged:  0")
+}
+
+func TestPurgeWritesAllIDsFirst(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "ids")
+	pages := []string{`{"ids":["a","b"],"related_ids":["b"],"next_cursor":"more"}`, `{"ids":["a","b","c"],"related_ids":["a"]}`}
+	status, output, sent := purgeWith(7, pages, "--metadata", "user=u7", "--write-ids", file)
+	require.Equal(t, 1, status, "the purge itself fails")
+	require.Contains(t, sent[1][0], `"cursor":"more"`)
+	require.Contains(t, output, "includes 1 that you have not selected:\n  b\n")
+
+	status, output, _ = purgeWith(7, []string{`{"ids":["c","d"]}`, oneReceipt}, "--metadata", "user=u7", "--write-ids", file)
+	require.Zero(t, status, output)
+	text, err := os.ReadFile(file)
+	require.NoError(t, err)
+	require.Equal(t, "a\nb\nc\nd\n", string(text))
+
+	_, output, sent = purgeWith(7, pages[1:], "--metadata", "user=u7", "--write-ids", t.TempDir())
+	require.Contains(t, output, "nothing was purged")
+	require.Len(t, sent, 1)
+}
+
+func TestPurgeWithAnOlderServer(t *testing.T) {
+	responses := []string{unknownField, oneReceipt}
+	status, output, _ := purgeWith(7, responses, "--metadata", "user=u7")
+	require.Zero(t, status, output)
+	require.Contains(t, output, "has not listed the forks")
+	_, output, sent := purgeWith(7, responses, "--metadata", "user=u7", "--write-ids", filepath.Join(t.TempDir(), "ids"))
+	require.Contains(t, output, "upgrade it; nothing was purged")
+	require.Len(t, sent, 1)
 }

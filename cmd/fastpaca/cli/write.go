@@ -168,7 +168,11 @@ func (c *call) remove(ctx context.Context, id string, purge bool) error {
 		_, err := fmt.Fprintf(c.out, "%s is deleted\n", line(id))
 		return err
 	}
+	preview, previewErr := c.previewPurgeOf(ctx, id)
 	e, err := chat.Purge(ctx)
+	if err == nil || previewErr == nil { // the forks go first, and also if their chat has expired
+		c.nameRelatives(preview, previewErr)
+	}
 	if err != nil {
 		return err
 	}

@@ -2,7 +2,6 @@ package recovery_test
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -43,12 +42,14 @@ func TestUndoOfAPurge(t *testing.T) {
 		for _, id := range append(ids, "reused", "erased") {
 			say(g, id, "of "+id)
 		}
+		g.OK("PUT", "/v1/contexts/held-1", `{"metadata":{"hold":"a,b"}}`)
+		g.OK("PUT", "/v1/contexts/held-2", `{"metadata":{"hold":7}}`)
 		fastpaca(t, 0, "backup", backup)
 		say(g, "late", "after the backup")
 		g.OK("POST", "/v1/contexts/erased/purge", nil)
 		time.Sleep(2 * time.Second)
-		require.NoError(t, os.WriteFile(file, []byte(strings.Join(g.Listed(""), "\n")), 0o600))
-		fastpaca(t, 0, "purge", "--older-than", "1s")
+		fastpaca(t, 0, "purge", "--older-than", "1s", "--write-ids", file, "--except-metadata", "hold=a,b", "--except-metadata", "hold=7")
+		require.ElementsMatch(t, []string{"held-1", "held-2"}, g.Listed(""))
 		say(g, "reused", "after the purge")
 
 		said := fastpaca(t, 0, "restore", backup, "--context", ids[0], "--context", ids[1], "--context", ids[0])
@@ -74,6 +75,23 @@ func TestUndoOfAPurge(t *testing.T) {
 		fastpaca(t, 0, "restore", backup, "--context", ids[0], "--context", "reused", "--replace")
 		require.Len(t, g.History(ids[0]), 1)
 		require.Equal(t, []string{"of reused"}, g.History("reused"))
+	})
+}
+
+func TestStandbyRejectsAPurgeByAge(t *testing.T) {
+	t.Setenv("FASTPACA_API_KEY", testnode.AdminKey)
+	testnode.Run(t, func(t *testing.T, network *memnet.Network) {
+		g := testnode.New(t, network, 1, map[string]string{"FASTPACA_STANDBY": "true"}).Rig
+		t.Setenv("FASTPACA_ADDR", g.URL)
+		say(g, "idle", "Hi")
+		g.OK("PUT", "/v1/contexts/private", `{"metadata":{"user":"u7"}}`)
+		time.Sleep(2 * time.Second)
+		require.Contains(t, fastpaca(t, 1, "purge", "--older-than", "1s"), "after fastpaca promote")
+		fastpaca(t, 0, "purge", "--metadata", "user=u7")
+		require.Equal(t, []string{"idle"}, g.Listed(""))
+		fastpaca(t, 0, "promote")
+		fastpaca(t, 0, "purge", "--older-than", "1s")
+		require.Empty(t, g.Listed(""))
 	})
 }
 

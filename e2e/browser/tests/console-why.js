@@ -38,6 +38,7 @@ export default async ({ server, browser }) => {
   await changesBudget(await open('c/dinner?view=window', 'key-to-write'), api);
   await exportsExactly(open, server);
   await erasesUser(await open('c/dinner', 'secret', phone), api);
+  await namesTheFamily(open, api);
   assert.deepEqual(errors, []);
 };
 
@@ -224,6 +225,27 @@ async function exportsExactly(open, server) {
   assert.ok(JSON.parse(lines[3]).message_text.includes('{\n"a":1}'), lines[3]);
   assert.equal(JSON.parse(lines[1003]).message.seq, 1002);
   assert.deepEqual(lines.slice(1004), ['{"type":"end","contexts":1,"messages":1002}', '']);
+  await page.close();
+}
+
+/** The purge of a fork also erases its chat, and both dialogs say so first. */
+async function namesTheFamily(open, api) {
+  const chat = await api('supper', {}, 'PUT');
+  const fork = `supper~fork-${Date.parse(chat.created_at)}-00000000000a`;
+  await api(fork, { metadata: { user: 'u8' } }, 'PUT');
+  const page = await open(`c/${fork}`);
+  const warning = page.getByRole('dialog').getByText(/1 conversation that you have not selected:\s+supper$/);
+  await page.getByText('More', { exact: true }).click();
+  await page.getByRole('button', { name: 'Erase the user' }).click();
+  await warning.waitFor();
+  await page.keyboard.press('Escape');
+  await page.getByRole('button', { name: 'Delete…' }).click();
+  await page.getByText('Erase it permanently').click();
+  await warning.waitFor();
+  await page.getByLabel('Type its id').fill(fork);
+  await page.getByRole('button', { name: 'Purge permanently' }).click();
+  await page.getByText('Purged.').waitFor();
+  await assert.rejects(api('supper'), /404/);
   await page.close();
 }
 

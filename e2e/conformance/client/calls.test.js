@@ -111,10 +111,13 @@ test('list and purge by age', async () => {
   const listed = [];
   for await (const { id } of client.contexts({ prefix, updatedBefore })) listed.push(id);
   assert.deepEqual(listed, [old.id]);
-  for (const unset of [{ updatedBefore: undefined }, { updatedBefore: new Date(NaN) }, { metadata: undefined }, { metadata: {} }]) {
+  for (const unset of [{ updatedBefore: undefined }, { updatedBefore: new Date(NaN) }, { metadata: undefined }, { metadata: {} }, { exceptMetadata: undefined }]) {
     await assert.rejects(client.purgeContexts({ prefix, metadata, updatedBefore, ...unset }), { code: 'invalid_query' });
   }
   assert.deepEqual((await client.previewPurge({ metadata, updatedBefore })).ids, [old.id]);
+  assert.deepEqual((await client.previewPurge({ metadata, updatedBefore }, { allIds: true })).ids, [old.id]);
+  const exceptMetadata = { pinned: true, user: ['other', prefix] };
+  assert.equal((await client.purgeContexts({ prefix, updatedBefore, exceptMetadata })).count, 0);
   assert.equal((await client.purgeContexts({ prefix, updatedBefore })).count, 1);
   await recent.info();
 });

@@ -1,4 +1,4 @@
-// Erasing a user: a purge of all conversations that share a field of their metadata.
+// What a purge will erase, and erasing a user: a purge of all conversations that share a field of their metadata.
 
 import { ApiError, call } from './api.js';
 import { openDialog } from './details.js';
@@ -38,13 +38,51 @@ async function purgeAll(metadata) {
   }
 }
 
+/**
+ * Names ids; all but the first few are folded.
+ * @param {string[]} ids
+ * @param {number} total Includes those that the server has not listed.
+ */
+function named(ids, total) {
+  const codes = (/** @type {string[]} */ part) => part.flatMap(id => [' ', el('code', {}, foreign(id))]);
+  const rest = el('details', {}, el('summary', {}, `and ${count(total - idsShown)} more`),
+    el('p', {}, codes(ids.slice(idsShown))),
+    total > ids.length && el('p', {}, 'The command fastpaca purge --dry-run lists the rest.'));
+  return el('div', {}, codes(ids.slice(0, idsShown)), total > idsShown && rest);
+}
+
+/**
+ * Warns of the conversations that a purge erases although they are not selected.
+ * @param {any} found The response to a dry run.
+ */
+function relatives({ related_ids: ids = [] }) {
+  return ids.length > 0 && el('div', {},
+    el('strong', {}, `A chat and its forks are erased together. This includes ${some(ids.length, 'conversation')} that you have not selected:`),
+    named(ids, ids.length));
+}
+
+/**
+ * Shows what else the purge of one conversation erases.
+ * @param {HTMLElement} node
+ * @param {string} id
+ */
+export async function showRelatives(node, id) {
+  put(node, 'Looking for its forks…');
+  try {
+    put(node, relatives(await call('POST', '/v1/purges', { context_id: id, dry_run: true })));
+  } catch (error) {
+    put(node, `A chat and its forks are erased together, and they could not be listed: ${/** @type {Error} */ (error).message}`);
+  }
+}
+
 /** @param {any} context One conversation of the user. */
 export function eraseUser(context) {
   const fields = owners(context);
   /** @type {[string, string] | undefined} The field whose matches are shown. */
   let previewed;
+  let hasRelatives = false; // a receipt does not count them
   const choice = el('select', { onchange: preview }, fields.map(([name, value]) => el('option', {}, `${name} = ${value.slice(0, 60)}`)));
-  const matches = el('p', { role: 'status' });
+  const matches = el('div', { role: 'status' });
   const problem = el('p', { class: 'error', role: 'alert' });
   const again = el('input', { autocomplete: 'off', autocapitalize: 'off', spellcheck: 'false', oninput: enable });
   const erase = el('button', { class: 'danger', disabled: true, onclick: run }, 'Erase permanently');
@@ -66,9 +104,9 @@ export function eraseUser(context) {
     try {
       const found = await call('POST', '/v1/purges', { metadata: { [field[0]]: field[1] }, dry_run: true });
       if (field !== fields[choice.selectedIndex]) return;
-      const ids = found.ids.slice(0, idsShown).flatMap((/** @type {string} */ id) => [' ', el('code', {}, foreign(id))]);
-      put(matches, el('strong', {}, `${found.partial ? 'More than ' : ''}${some(found.count, 'conversation')}:`), ids,
-        found.count > idsShown && ` and ${count(found.count - idsShown)} more`);
+      put(matches, el('strong', {}, `${found.partial ? 'More than ' : ''}${some(found.count, 'conversation')}:`),
+        named(found.ids, found.count), relatives(found));
+      hasRelatives = Boolean(found.related_ids);
       previewed = field;
       enable();
     } catch (error) {
@@ -83,7 +121,8 @@ export function eraseUser(context) {
     put(problem);
     try {
       const receipt = await purgeAll({ [previewed[0]]: previewed[1] });
-      put(body, el('p', { role: 'status' }, `Purged ${some(receipt.count, 'conversation')}. This command says when the last copy is gone:`),
+      const purged = some(receipt.count, 'conversation') + (hasRelatives ? ', with the related chats and forks' : '');
+      put(body, el('p', { role: 'status' }, `Purged ${purged}. This command says when the last copy is gone:`),
         el('pre', {}, `fastpaca purge --receipt ${receipt.id} --wait`));
       location.hash = '#/';
       dialog.querySelector('button')?.focus();

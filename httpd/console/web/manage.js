@@ -4,7 +4,7 @@ import { may } from './access.js';
 import { call, contextPath, get } from './api.js';
 import { openDialog } from './details.js';
 import { count, el, foreign, notice } from './dom.js';
-import { eraseUser, owners } from './erase.js';
+import { eraseUser, owners, showRelatives } from './erase.js';
 import { exportConversation } from './export.js';
 
 /**
@@ -131,7 +131,17 @@ function rename(context, done) {
 function remove(context, done) {
   const path = contextPath(context.id);
   const deleted = context.status !== 'active';
-  const again = el('input', { autocomplete: 'off', spellcheck: 'false', oninput: () => (purge.disabled = again.value !== context.id) });
+  const relatives = el('div', { role: 'status' });
+  let previewed = false;
+  const enable = () => {
+    purge.disabled = !previewed || again.value !== context.id;
+  };
+  const preview = async () => {
+    await showRelatives(relatives, context.id);
+    previewed = true;
+    enable();
+  };
+  const again = el('input', { autocomplete: 'off', spellcheck: 'false', oninput: enable });
   const purge = el('button', { class: 'danger', disabled: true, onclick: () => attempt(dialog, () => call('POST', path + '/purge'), 'Purged.', () => (location.hash = '#/')) }, 'Purge permanently');
   /** @type {HTMLDialogElement} */
   const dialog = openDialog('Delete', el('p', {}, foreign(titleOf(context), 'strong')),
@@ -140,8 +150,8 @@ function remove(context, done) {
         el('button', { class: 'main', onclick: () => attempt(dialog, () => call('POST', path + '/restore'), 'Restored.', done) }, 'Restore')]
       : [el('p', {}, 'It will reject new messages. It stays readable, and you can restore it.'),
         el('button', { class: 'danger', onclick: () => attempt(dialog, () => call('DELETE', path), 'Deleted.', done) }, 'Delete')],
-    may.purge && el('details', {}, el('summary', {}, 'Erase it permanently'),
-      el('p', {}, 'Purging removes all messages from every node. This cannot be undone.'),
+    may.purge && el('details', { ontoggle: preview }, el('summary', {}, 'Erase it permanently'),
+      el('p', {}, 'Purging removes all messages from every node. This cannot be undone.'), relatives,
       el('label', {}, 'Type its id to confirm: ', foreign(context.id, 'id'), again), purge),
     el('p', { class: 'error', role: 'alert' }));
 }

@@ -174,6 +174,11 @@ class Calls(unittest.TestCase):
             wider = {**aged, "metadata": owner, **unset}
             self.refused("invalid_query", self.client.purge_contexts, **wider)
         self.assertEqual(self.client.preview_purge(**aged)["ids"], [self.chat.id])
+        self.assertEqual(self.client.preview_purge(**aged, all_ids=True)["ids"], [self.chat.id])
+        self.refused("invalid_query", self.client.purge_contexts, **aged, except_metadata=None)
+        spared = {**aged, "except_metadata": {"pinned": True, "age": ["other", self.chat.id]}}
+        self.assertEqual(self.client.preview_purge(**spared)["ids"], [])
+        self.assertEqual(self.client.purge_contexts(**spared)["count"], 0)
         self.assertEqual(self.client.purge_contexts(**aged)["count"], 1)
         self.assertEqual([c["id"] for c in self.client.contexts(metadata=owner)], [recent.id])
 

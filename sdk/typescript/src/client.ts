@@ -56,6 +56,13 @@ export interface PurgeFilter {
 /** Selects the contexts of a purge by their age, with or without metadata. */
 export interface AgeFilter extends Partial<PurgeFilter> {
   updatedBefore: string | Date;
+  /** Spares the conversations that have any one of these, as in `{ pinned: true, hold: ['tax', 'legal'] }`. */
+  exceptMetadata?: Record<string, MetadataFilter[string] | readonly MetadataFilter[string][]>;
+}
+
+export interface PreviewPurgeOptions extends CallOptions {
+  /** Lists all ids instead of the first 1000, which may take several requests. */
+  allIds?: boolean;
 }
 
 export interface FeedOptions {
@@ -188,8 +195,10 @@ export class FastpacaClient {
   }
 
   /** The dry run of `purgeContexts`. It changes nothing. */
-  previewPurge(filter: PurgeFilter | AgeFilter, options: CallOptions = {}): Promise<PurgePreview> {
-    return this.transport.send('POST', '/purges', { ...options, body: { ...purgeBody(filter), dry_run: true } }, expecting('ids'));
+  previewPurge(filter: PurgeFilter | AgeFilter, { allIds, ...options }: PreviewPurgeOptions = {}): Promise<PurgePreview> {
+    const body = { ...purgeBody(filter), dry_run: true };
+    const send = (more: object): Promise<PurgePreview> => this.transport.send('POST', '/purges', { ...options, body: { ...body, ...more } }, expecting('ids'));
+    return allIds ? wholePreview(send) : send({});
   }
 
   /** Returns a receipt. `done_at` is set once the text has left all nodes and the archive. */
@@ -268,8 +277,26 @@ function belowV1(path: string): string {
 function purgeBody(filter: PurgeFilter | AgeFilter): object {
   const omitted = ['undefined', 'function', 'symbol'];
   const text = JSON.stringify(filter, (_, value: unknown) => (omitted.includes(typeof value) ? null : value));
-  const { updatedBefore, ...others } = JSON.parse(text) as Record<string, unknown>;
-  return updatedBefore === undefined ? others : { ...others, updated_before: updatedBefore };
+  const { updatedBefore, exceptMetadata, ...body } = JSON.parse(text) as Record<string, unknown>;
+  if (updatedBefore !== undefined) body['updated_before'] = updatedBefore;
+  if (exceptMetadata !== undefined) body['except_metadata'] = exceptMetadata;
+  return body;
+}
+
+/** Joins the pages of a dry run. A chat and its forks can be on two of them. */
+async function wholePreview(send: (fields: object) => Promise<PurgePreview>): Promise<PurgePreview> {
+  const ids = new Set<string>();
+  const related: string[] = [];
+  let cursor: string | undefined;
+  do {
+    const page = await send({ all_ids: true, cursor });
+    for (const id of page.related_ids ?? []) {
+      if (!ids.has(id)) related.push(id);
+    }
+    for (const id of page.ids) ids.add(id);
+    cursor = page.next_cursor;
+  } while (cursor);
+  return { dry_run: true, count: ids.size, ids: [...ids], partial: false, related_ids: related };
 }
 
 function pairsOf(metadata: MetadataFilter = {}): Record<string, string> {

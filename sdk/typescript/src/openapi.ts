@@ -919,7 +919,7 @@ export interface components {
             /** @description With partial: the cursor for the rest, unless that is unreadable. */
             next_cursor?: string;
         };
-        /** @description Needs metadata, updated_before or both. */
+        /** @description Needs metadata, updated_before or both, unless it has context_id. */
         PurgeFilter: {
             /** @description One to four fields that a context's metadata must all have. Values are compared as text, as in a list. */
             metadata?: {
@@ -934,17 +934,31 @@ export interface components {
              * @enum {string}
              */
             status?: "active" | "tombstoned";
-            /** @description Count the matches, and purge nothing. */
+            /** @description With updated_before: spares each context whose metadata has any one of these values, with its chat and forks of the gateway. An array gives several values for a field; 64 in all. */
+            except_metadata?: {
+                [key: string]: string | number | boolean | (string | number | boolean)[];
+            };
+            /** @description List what would be erased, and purge nothing. */
             dry_run?: boolean;
+            /** @description With dry_run: list every id, in pages. count is then that of the page, and an id can be on two pages. */
+            all_ids?: boolean;
+            /** @description With all_ids: the next_cursor of the previous page. */
+            cursor?: string;
+            /** @description With dry_run, in place of a filter: list what the purge of this context would erase. */
+            context_id?: string;
         };
         PurgePreview: {
             /** @constant */
             dry_run: true;
             /** Format: int64 */
             count: number;
-            /** @description The first matches, in the order of their ids. */
+            /** @description The contexts that would be erased, in order. For a filter without all_ids, the first 1000. */
             ids: string[];
-            /** @description The server ran out of time, so count is a lower bound. */
+            /** @description Those that would be erased only as a gateway fork of a match, or as the chat of a matching fork. Omitted if there are none. */
+            related_ids?: string[];
+            /** @description With all_ids, unless this is the last page. */
+            next_cursor?: string;
+            /** @description The server has not reached the end of the matches, so count is a lower bound. */
             partial: boolean;
         };
         PurgeReceipt: {

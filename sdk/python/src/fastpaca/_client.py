@@ -190,13 +190,16 @@ class AsyncClient:
         prefix: str | None = None,
         status: Literal["active", "tombstoned"] | None = None,
         updated_before: str | date = _OMITTED,
+        except_metadata: Mapping[str, object] = _OMITTED,
     ) -> PurgeReceipt:
         """Permanently erases all conversations that match, for example those of a user.
 
         It needs an admin key, and `metadata` or `updated_before`, which are as for `contexts`.
+        With an age, `except_metadata` spares the conversations that have any one of its fields, as
+        in `{"pinned": True, "hold": ["tax", "legal"]}`.
         After an error some may be purged; call it again.
         """
-        body = _purge_filter(metadata, prefix, status, updated_before)
+        body = _purge_filter(metadata, prefix, status, updated_before, except_metadata)
         receipt: PurgeReceipt = await self._call("purged_at", "POST", "/v1/purges", body=body)
         return receipt
 
@@ -207,11 +210,32 @@ class AsyncClient:
         prefix: str | None = None,
         status: Literal["active", "tombstoned"] | None = None,
         updated_before: str | date = _OMITTED,
+        except_metadata: Mapping[str, object] = _OMITTED,
+        all_ids: bool = False,
     ) -> PurgePreview:
-        """The dry run of `purge_contexts`. It changes nothing."""
-        body = {**_purge_filter(metadata, prefix, status, updated_before), "dry_run": True}
+        """The dry run of `purge_contexts`. It changes nothing.
+
+        It lists the first 1000 ids. `all_ids` lists all, which may take several requests.
+        """
+        body = _purge_filter(metadata, prefix, status, updated_before, except_metadata)
+        body["dry_run"] = True
+        if all_ids:
+            return await self._preview_whole_purge({**body, "all_ids": True})
         preview: PurgePreview = await self._call("ids", "POST", "/v1/purges", body=body)
         return preview
+
+    async def _preview_whole_purge(self, body: dict[str, object]) -> PurgePreview:
+        ids: dict[str, None] = {}  # a chat and its forks can be on two pages
+        related: list[str] = []
+        while True:
+            page = await self._call("ids", "POST", "/v1/purges", body=body)
+            related += [id for id in page.get("related_ids", ()) if id not in ids]
+            ids.update(dict.fromkeys(page["ids"]))
+            if "next_cursor" not in page:
+                return PurgePreview(
+                    dry_run=True, count=len(ids), ids=list(ids), partial=False, related_ids=related
+                )
+            body = {**body, "cursor": page["next_cursor"]}
 
     async def purge_receipt(self, id: str) -> PurgeReceipt:
         """Returns a receipt. `done_at` is set once the text has left all nodes and the archive."""
@@ -311,13 +335,18 @@ class AsyncClient:
 
 
 def _purge_filter(
-    metadata: Mapping[str, object], prefix: str | None, status: str | None, before: str | date
+    metadata: Mapping[str, object],
+    prefix: str | None,
+    status: str | None,
+    before: str | date,
+    spared: Mapping[str, object],
 ) -> dict[str, object]:
     named = {
         "metadata": metadata,
         "prefix": _OMITTED if prefix is None else prefix,
         "status": _OMITTED if status is None else status,
         "updated_before": time_of(before),
+        "except_metadata": spared,
     }
     return {name: value for name, value in named.items() if value is not _OMITTED}
 

@@ -240,7 +240,11 @@ class PurgeReceipt(Erasure):
     count: int
 
 
-class PurgePreview(TypedDict):
+class _PurgePreview(TypedDict, total=False):
+    related_ids: list[str]
+
+
+class PurgePreview(_PurgePreview):
     dry_run: bool
     count: int
     ids: list[str]

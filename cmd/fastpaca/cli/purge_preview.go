@@ -1,0 +1,90 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/cmd/fastpaca/idfile"
+)
+
+// errOldPreview stands for the response of a server up to 0.7.0 to a field of a newer dry run.
+var errOldPreview = errors.New("the server is too old to list all that a purge erases, or to spare conversations; upgrade it; nothing was purged")
+
+// listPurge returns all that a purge would erase, and adds the ids to a file unless its name is empty.
+func (c *call) listPurge(ctx context.Context, filter client.PurgeFilter, idFile string) (*client.PurgePreview, error) {
+	preview, err := c.client.PreviewWholePurge(ctx, filter)
+	rejected, _ := errors.AsType[*client.Error](err)
+	if rejected != nil && strings.HasPrefix(rejected.Message, "unknown field") {
+		return nil, errOldPreview
+	}
+	if err != nil || idFile == "" {
+		return preview, err
+	}
+	if err := idfile.Add(idFile, preview.IDs); err != nil {
+		return nil, fmt.Errorf("%w; nothing was purged", err)
+	}
+	fmt.Fprintf(c.errs, "wrote %d ids to %s\n", len(preview.IDs), line(idFile))
+	return preview, nil
+}
+
+// previewPurge is the dry run.
+func (c *call) previewPurge(ctx context.Context, filter client.PurgeFilter, idFile string) error {
+	preview, err := c.listPurge(ctx, filter, idFile)
+	if errors.Is(err, errOldPreview) && idFile == "" && filter.ExceptMetadata == nil {
+		fmt.Fprintln(c.errs, "warning: this older server lists at most 1000 matches, and not the forks and chats that go with them")
+		preview, err = c.client.PreviewPurge(ctx, filter)
+	}
+	if err != nil {
+		return err
+	}
+	if c.json {
+		return c.printJSON(preview)
+	}
+	for _, id := range preview.IDs {
+		fmt.Fprintln(c.out, line(id))
+	}
+	count := fmt.Sprint(preview.Count)
+	switch {
+	case preview.Partial && !filter.UpdatedBefore.IsZero():
+		// A lower bound would hide that the age matches the whole store.
+		listed, err := c.countOlder(ctx, filter)
+		if err != nil {
+			return err
+		}
+		count = fmt.Sprint("up to ", listed)
+	case preview.Partial:
+		count = "at least " + count
+	}
+	fmt.Fprintf(c.out, "matches: %s; nothing was purged\n", count)
+	err = c.out.Flush() // so that a long list does not scroll the relatives away
+	c.nameRelatives(preview, nil)
+	return err
+}
+
+// previewPurgeOf is the dry run of the purge of one context.
+func (c *call) previewPurgeOf(ctx context.Context, id string) (*client.PurgePreview, error) {
+	preview := &client.PurgePreview{}
+	body := map[string]any{"context_id": id, "dry_run": true}
+	err := c.client.Do(ctx, client.Request{Method: http.MethodPost, Path: "/v1/purges", Body: body}, preview)
+	return preview, err
+}
+
+// nameRelatives names the contexts that a purge erases although it does not select them, given the
+// result of its dry run. That only informs, so its failure must not stop an erasure.
+func (c *call) nameRelatives(preview *client.PurgePreview, err error) {
+	if err != nil {
+		fmt.Fprintln(c.errs, "warning: the server has not listed the forks and chats that go with this purge")
+		return
+	}
+	if len(preview.RelatedIDs) > 0 {
+		fmt.Fprintf(c.errs, "a purge erases a chat together with the gateway's forks of it, so this one includes %d that you have not selected:\n",
+			len(preview.RelatedIDs))
+	}
+	for _, id := range preview.RelatedIDs {
+		fmt.Fprintln(c.errs, " ", line(id))
+	}
+}
