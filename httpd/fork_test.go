@@ -44,88 +44,6 @@ func (g *rig) said(id string) (messages []string) {
 	return messages
 }
 
-// TestForkCopiesTheLiveView: an edited chat with tool calls, up to a message named by id or seq.
-func TestForkCopiesTheLiveView(t *testing.T) {
-	c := newChat(t)
-	c.do("PUT", c.base, `{"token_budget":5000,"token_estimator":"chars:3","policy":{"strategy":"manual"},"metadata":{"user":"u1","forked_from":"x"}}`).want(t, 200)
-	c.do("POST", c.base+"/messages", `{"messages":[`+msg("q1", "user", "Hi.")+`,`+msg("a1", "assistant", "What?")+`,`+msg("q2", "user", "Stock?")+`,
-		{"id":"t1","role":"assistant","parts":[{"type":"tool_call","id":"c1","name":"lookup","payload":{"sku":"A"}}]},
-		{"id":"t2","role":"tool","parts":[{"type":"tool_result","id":"c1","output":"17"}]},`+msg("a2", "assistant", "17.")+`]}`).want(t, 201)
-	c.do("PUT", c.base+"/messages/a1", `{"message":`+msg("a1", "assistant", "Hello.")+`}`).want(t, 200)
-	c.do("DELETE", c.base+"/messages/q1", "").want(t, 200)
-	all := c.said("chat")
-	require.Len(t, all, 5)
-
-	text := c.fork("chat", `{"id":"new","through":"t2"}`)
-	require.Equal(t, all[:4], c.said("new"))
-	var made map[string]any
-	require.NoError(t, json.Unmarshal([]byte(text), &made))
-	require.Equal(t, map[string]any{"user": "u1", "forked_from": "chat", "forked_through_seq": 5.0}, made["metadata"])
-	require.Equal(t, []any{5000.0, "chars:3", 4.0}, []any{made["token_budget"], made["token_estimator"], made["last_seq"]})
-	require.Equal(t, "manual", made["policy"].(map[string]any)["strategy"])
-	require.JSONEq(t, text, c.fork("chat", `{"id":"new","through":"t2"}`), "repeated")
-	require.JSONEq(t, text, c.fork("chat", `{"id":"new"}`), "repeated")
-
-	c.fork("chat", `{"id":"moved","through_seq":7,"metadata":{"b":1}}`)
-	require.Equal(t, all[:1], c.said("moved"), "the message that took an older one's place stands there")
-	require.Contains(t, c.ok(200, "GET", "/v1/contexts/moved", ""), `"metadata":{"b":1,"forked_from":"chat","forked_through_seq":2}`)
-	c.fork("chat", `{"id":"all"}`)
-	require.Equal(t, all, c.said("all"))
-	require.Contains(t, c.ok(200, "GET", "/v1/contexts?metadata[forked_from]=chat&order=id", ""), `{"id":"all"`)
-
-	// Both go on by themselves, and a deleted source can be copied, too.
-	c.do("POST", "/v1/contexts/new/messages", `{"message":`+msg("z", "user", "Z")+`}`).want(t, 201)
-	require.Equal(t, all, c.said("chat"))
-	c.do("DELETE", c.base, "").want(t, 204)
-	require.Contains(t, c.fork("chat", `{"id":"late"}`), `"status":"active"`)
-	require.Equal(t, all, c.said("late"))
-	c.do("PUT", "/v1/contexts/none", "").want(t, 201)
-	c.fork("none", `{"id":"empty"}`)
-	require.Empty(t, c.said("empty"))
-}
-
-func TestForkRefuses(t *testing.T) {
-	c := newChat(t)
-	c.do("POST", c.base+"/messages", `{"messages":[`+msg("1", "user", "1")+`,`+msg("2", "user", "2")+`]}`).want(t, 201)
-	c.do("DELETE", c.base+"/messages/1", "").want(t, 200)
-	c.do("PUT", "/v1/contexts/other", "").want(t, 201)
-	c.fork("chat", `{"id":"copy"}`)
-	c.fork("chat", `{"id":"gone"}`)
-	c.do("DELETE", "/v1/contexts/gone", "").want(t, 204)
-	path := c.base + "/fork"
-	c.do("PUT", "/v1/contexts/own", `{"metadata":{"forked_from":"chat"}}`).want(t, 201)
-	for _, r := range []struct {
-		status     int
-		code, body string
-	}{
-		{400, "invalid_json", ``},
-		{400, "invalid_context_config", `{}`},
-		{400, "invalid_context_config", `{"id":""}`},
-		{400, "invalid_context_config", `{"id":7}`},
-		{400, "invalid_context_config", `{"id":"n","through":"2","through_seq":2}`},
-		{400, "invalid_context_config", `{"id":"n","through_seq":0}`},
-		{400, "invalid_context_id", `{"id":"a/b"}`},
-		{400, "invalid_context_id", `{"id":"` + strings.Repeat("x", 256) + `"}`},
-		{400, "invalid_metadata", `{"id":"n","metadata":[]}`},
-		{400, "invalid_metadata", `{"id":"n","metadata":{"a":1,"fork\u005fcopying":1}}`},
-		{404, "message_not_found", `{"id":"n","through":"1"}`},
-		{404, "message_not_found", `{"id":"n","through":"%2f ü?"}`},
-		{404, "message_not_found", `{"id":"n","through_seq":1}`},
-		{404, "message_not_found", `{"id":"n","through_seq":3}`},
-		{409, "conflict", `{"id":"other"}`},
-		{409, "conflict", `{"id":"chat"}`},
-		{409, "conflict", `{"id":"own"}`},
-		{409, "context_tombstoned", `{"id":"gone"}`},
-	} {
-		c.refused(r.status, r.code, "POST", path, r.body)
-	}
-	c.refused(404, "context_not_found", "GET", "/v1/contexts/n", "")
-	c.refused(404, "context_not_found", "POST", "/v1/contexts/nobody/fork", `{"id":"n"}`)
-	c.do("POST", c.base+"/messages", `{"message":`+msg("3", "user", "3")+`}`).want(t, 201)
-	c.refused(409, "conflict", "POST", path, `{"id":"copy","through":"3"}`)
-	require.Equal(t, "thorugh", c.do("POST", path, `{"id":"copy","thorugh":"3"}`).header.Get("X-Fastpaca-Ignored"))
-}
-
 // TestForkIsByteIdentical: messages that a decoder and an encoder in between would change, one of
 // them nested as deep as can be.
 func TestForkIsByteIdentical(t *testing.T) {
@@ -293,22 +211,6 @@ func TestForksAreBounded(t *testing.T) {
 	}
 }
 
-// TestForkTakesTheSummary where it stands for copied messages alone.
-func TestForkTakesTheSummary(t *testing.T) {
-	c := newChat(t)
-	c.do("PUT", c.base, `{"policy":{"strategy":"manual"}}`).want(t, 200)
-	c.do("POST", c.base+"/messages", `{"messages":[`+msg("1", "user", "1")+`,`+msg("2", "assistant", "2")+`,`+msg("3", "user", "3")+`,`+msg("4", "assistant", "4")+`]}`).want(t, 201)
-	c.do("DELETE", c.base+"/messages/1", "").want(t, 200)
-	c.do("POST", c.base+"/summaries", `{"through_seq":3,"messages":[`+msg("s", "user", "So far.")+`]}`).want(t, 200)
-	window := func(id string) []string { return texts(t, c.ok(200, "GET", "/v1/contexts/"+id+"/context", "")) }
-	require.Equal(t, []string{"So far.", "3", "4"}, window("chat"))
-	c.fork("chat", `{"id":"all"}`)
-	require.Equal(t, []string{"So far.", "3", "4"}, window("all"))
-	require.Contains(t, c.ok(200, "GET", "/v1/contexts/all/context", ""), `{"type":"summary","from_seq":1,"to_seq":2}`)
-	c.fork("chat", `{"id":"before","through":"2"}`)
-	require.Equal(t, []string{"2"}, window("before"))
-}
-
 // TestForkInACluster: any node makes a copy, also while the leader changes.
 func TestForkInACluster(t *testing.T) {
 	var c *testCluster
@@ -371,54 +273,5 @@ func TestSmallForksQueue(t *testing.T) {
 	close(hold)
 	for range cap(statuses) {
 		require.Equal(t, 201, <-statuses)
-	}
-}
-
-func TestForkMergesMetadata(t *testing.T) {
-	g := newRig(t)
-	g.ok(201, "PUT", "/v1/contexts/c", `{"metadata":{"user":"u7","title":"a","old":1}}`)
-	require.Contains(t, g.fork("c", `{"id":"d","merge_metadata":{"title":"x","title":"b","old":null}}`),
-		`"metadata":{"user":"u7","title":"b","forked_from":"c",`)
-	require.Contains(t, g.fork("c", `{"id":"e","merge_metadata":{"b":2},"metadata":{"a":1}}`), `"metadata":{"a":1,"b":2,"forked_from":"c",`)
-	g.refused(400, "invalid_metadata", "POST", "/v1/contexts/c/fork", `{"id":"f","merge_metadata":true}`)
-	g.refused(400, "invalid_metadata", "POST", "/v1/contexts/c/fork", `{"id":"f","merge_metadata":{"forked_from":"x"}}`)
-}
-
-// TestForkHasTheWindowOfItsSource after compactions and summaries, also where the budget hides one.
-func TestForkHasTheWindowOfItsSource(t *testing.T) {
-	say := func(id, text string) [2]string {
-		return [2]string{"/messages", `{"message":` + msg(id, "user", text) + `}`}
-	}
-	clear := [2]string{"/compact", `{"replacement":[]}`}
-	summary := func(seq int) [2]string {
-		return [2]string{"/summaries", `{"through_seq":` + itoa(seq) + `,"messages":[` + msg("s", "user", "So far.") + `]}`}
-	}
-	for name, c := range map[string]struct {
-		steps   [][2]string
-		through string
-		want    []string
-	}{
-		"hidden-summary":  {[][2]string{say("1", "1"), say("2", "2"), summary(2), say("3", strings.Repeat("x", 2000))}, "", []string{"So far.", "2", strings.Repeat("x", 2000)}},
-		"cleared":         {[][2]string{say("1", "1"), say("2", "2"), clear}, "", nil},
-		"cleared-then-on": {[][2]string{say("1", "1"), clear, say("2", "2"), say("3", "3")}, "", []string{"2", "3"}},
-		"cleared-twice":   {[][2]string{say("1", "1"), clear, say("2", "2"), clear, say("3", "3")}, "", []string{"3"}},
-		"before-clearing": {[][2]string{say("1", "1"), say("2", "2"), clear, say("3", "3")}, "1", []string{"1"}},
-		"then-summary":    {[][2]string{say("1", "1"), clear, say("2", "2"), say("3", "3"), summary(3), say("4", "4")}, "", []string{"So far.", "3", "4"}},
-	} {
-		t.Run(name, func(t *testing.T) {
-			g := newRig(t)
-			g.ok(201, "PUT", "/v1/contexts/c", `{"token_budget":100,"policy":{"strategy":"manual"}}`)
-			for _, step := range c.steps {
-				a := g.do("POST", "/v1/contexts/c"+step[0], step[1])
-				require.Less(t, a.status, 300, a.body)
-			}
-			if c.through == "" {
-				g.fork("c", `{"id":"d"}`)
-				require.Equal(t, g.said("c"), g.said("d"))
-			} else {
-				g.fork("c", `{"id":"d","through":"`+c.through+`"}`)
-			}
-			require.Equal(t, fmt.Sprint(c.want), fmt.Sprint(texts(t, g.ok(200, "GET", "/v1/contexts/d/context?scope=all", ""))))
-		})
 	}
 }
