@@ -36,7 +36,7 @@ var layer = map[string]int{
 	"shard": 10, "cluster/peer": 15, "cluster/place": 15, "archive": 15, "cluster": 20, "httpd": 30, "cmd/fastpaca": 40,
 	// The store reaches other nodes through an interface, so it and the cluster do not know each other.
 	"store": 20,
-	// Features compose operations through the client, and httpd mounts them.
+	// Features compose operations through feature/core, and httpd mounts them.
 	"feature": 25,
 	"bench":   50, "jepsen": 60, "cmd/lint": 60, "deploy": 60, "sdk": 60, "e2e": 60,
 }
@@ -140,15 +140,15 @@ func TestImportsPointDown(t *testing.T) {
 	}
 }
 
-// TestFeaturesUseTheClient: a feature reaches the store only through authorized calls.
-func TestFeaturesUseTheClient(t *testing.T) {
+// TestFeaturesUseTheirStore: a feature reaches the store only through authorized calls.
+func TestFeaturesUseTheirStore(t *testing.T) {
 	_, all := load(t)
 	for _, s := range all {
 		for _, imp := range s.file.Imports {
 			path, _ := strconv.Unquote(imp.Path.Value)
 			direct := strings.Contains(path, "fasthttp") || path == module+"/shard" || strings.HasPrefix(path, module+"/cluster")
 			if direct && strings.HasPrefix(s.pkg, "feature") {
-				t.Errorf("%s imports %s: use the client that the handler is given", s.path, path)
+				t.Errorf("%s imports %s: use the store that the handler is given", s.path, path)
 			}
 		}
 	}
