@@ -99,10 +99,10 @@ NO_RACE := $(E2E_PKGS) ./jepsen/... ./cmd/lint ./raft ./cluster/place ./cluster/
 $(REPORTER): deploy/tools/gotestsum/go.mod
 	$(STATIC) $(GO) build -modfile=$< -o $@ gotest.tools/gotestsum
 
-# Tests of servers often wait, so four packages run at a time.
+# Tests of servers often wait, so four packages run at a time. The second half also runs after a failure.
 test: $(REPORTER) ## the short tests; needs only Go, and reruns only what a change affects
-	@$(STATIC) $(call go-test,$@) -short -p 4 ./httpd $(call except,$(E2E_PKGS) $(FEW_SHARDS))
-	@$(STATIC) $(call go-test,$@-few) -short -p 4 -tags fewshards $(FEW_SHARDS)
+	@$(STATIC) $(call go-test,$@) -short -p 4 ./httpd $(call except,$(E2E_PKGS) $(FEW_SHARDS)); first=$$?; \
+	  $(STATIC) $(call go-test,$@-few) -short -p 4 -tags fewshards $(FEW_SHARDS) && exit $$first
 
 # The linters take a seventh less time if they collect less often.
 lint: vet-darwin ## gofmt, vet, staticcheck, and a type check for macOS

@@ -40,16 +40,22 @@ func TestWorkflowsCallExistingTargets(t *testing.T) {
 	}
 }
 
-// TestCIRunsEverySuite compares .ci/run with `make test-all`.
+// TestCIRunsEverySuite compares .ci/run and the jobs of the workflow with `make test-all`.
 func TestCIRunsEverySuite(t *testing.T) {
 	all := regexp.MustCompile(`(?m)^test-all:([^#\n]*)`).FindStringSubmatch(read(t, "../Makefile"))[1]
-	steps := regexp.MustCompile(`for target in (.*);`).FindStringSubmatch(read(t, "../.ci/run"))[1]
+	steps := regexp.MustCompile(`set -- (.*)`).FindStringSubmatch(read(t, "../.ci/run"))[1]
 	require.ElementsMatch(t, append(strings.Fields(all), "test-deps", "skips"), strings.Fields(steps))
+
+	var inJobs []string
+	for _, found := range regexp.MustCompile(`(?:run: make |steps: \[)([a-z0-9, -]+)`).FindAllStringSubmatch(read(t, "../.github/workflows/ci.yml"), -1) {
+		inJobs = append(inJobs, strings.Fields(strings.ReplaceAll(found[1], ",", ""))...)
+	}
+	require.Subset(t, inJobs, strings.Fields(steps))
 }
 
 func TestReleaseRequiresCI(t *testing.T) {
 	release := read(t, "../.github/workflows/release.yml")
 	require.Contains(t, release, "\n  ci:\n    uses: ./.github/workflows/ci.yml\n")
 	require.Contains(t, release, "\n  release:\n    needs: ci\n")
-	require.Contains(t, read(t, "../.github/workflows/ci.yml"), "run: .ci/run\n")
+	require.Contains(t, read(t, "../.github/workflows/ci.yml"), "run: .ci/run ${{ matrix.steps }}\n")
 }

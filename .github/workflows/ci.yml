@@ -24,10 +24,19 @@ jobs:
         with:
           go-version: 1.26.x
       - run: make test
+      - uses: actions/upload-artifact@v4
+        if: always()
+        with:
+          name: logs-test
+          path: bin/ci
 
-  test-all:
+  tier:
+    strategy:
+      fail-fast: false
+      matrix:
+        steps: [lint test-full, test-deps test-race, test-deps test-e2e]
     runs-on: ubuntu-latest
-    timeout-minutes: 90
+    timeout-minutes: 60
     # The suites install Debian packages, mount small disks and create network namespaces.
     container:
       image: golang:1.26-trixie
@@ -40,12 +49,32 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
-      - name: Every tier of make test-all
-        run: .ci/run
+      - run: .ci/run ${{ matrix.steps }}
+      - uses: actions/upload-artifact@v4
+        if: always()
+        with:
+          name: logs-${{ strategy.job-index }}
+          path: bin/ci
       - uses: actions/upload-artifact@v4
         if: failure()
         with:
-          name: logs
-          path: |
-            bin/ci
-            jepsen/out
+          name: jepsen-${{ strategy.job-index }}
+          path: jepsen/out
+          if-no-files-found: ignore
+
+  # Only the logs of all tiers show that a test ran in none.
+  skips:
+    needs: [test, tier]
+    runs-on: ubuntu-latest
+    timeout-minutes: 10
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-go@v6
+        with:
+          go-version: 1.26.x
+      - uses: actions/download-artifact@v4
+        with:
+          pattern: logs-*
+          merge-multiple: true
+          path: bin/ci
+      - run: make skips
