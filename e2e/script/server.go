@@ -117,6 +117,9 @@ func NewCluster(t testing.TB, nodes int) *Server {
 // Binary returns the path of the program, for its other commands.
 func (s *Server) Binary() string { return s.nodes[0].spec.Bin }
 
+// Dir returns the directory that has the data and the logs of all nodes.
+func (s *Server) Dir() string { return filepath.Dir(s.nodes[0].spec.Dir) }
+
 // Env is what a program needs to find the server.
 func (s *Server) Env() []string {
 	return []string{"FASTPACA_URL=" + s.URL, "FASTPACA_URLS=" + strings.Join(s.URLs, ","), "FASTPACA_CONTROL=" + s.control}
