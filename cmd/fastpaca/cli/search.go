@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/cmd/fastpaca/cmdline"
 	"github.com/urfave/cli/v3"
 )
 
@@ -28,6 +29,9 @@ Without --context, --metadata or --prefix it searches all active conversations.`
 			&cli.IntFlag{Name: "n", Destination: &opts.Limit, Value: 20, Usage: "`COUNT` of hits, at most 100"},
 		},
 		Action: action(func(ctx context.Context, c *call) error {
+			if len(c.args) == 0 && opts.After == "" && opts.Before == "" {
+				return cmdline.Usagef("give the words to search for, or a period with --after or --before")
+			}
 			if opts.Context == "" {
 				opts.Status = "active"
 			}

@@ -25,4 +25,7 @@ func TestSearchOfAPeriod(t *testing.T) {
 	require.Zero(t, cmdline.Run(cmdline.Root(&out, &out, Commands()...), args), out.String())
 	require.Equal(t, "after=2026-01-20&before=2026-01-21&limit=20&per_context=1&q=&status=active", <-queries)
 	require.Equal(t, "c: message 2, user, id m2, 2026-01-20T12:00:15Z, in \"Trip\"\n  Hi\n", out.String())
+
+	require.Equal(t, 2, cmdline.Run(cmdline.Root(&out, &out, Commands()...), args[:3]), "neither words nor a period")
+	require.Empty(t, queries)
 }
