@@ -23,8 +23,13 @@ FUZZTIME ?= 30s
 # The suites have deadlines, and share bin/.
 .NOTPARALLEL:
 
+FIRST_TARGETS := run|build|install|test|lint
+list-targets = awk -F':.*\#\# ' '/^[a-z0-9-]+:.*\#\# / && $(1)/^($(FIRST_TARGETS)):/ {printf "  %-15s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 help: ## list the targets
-	@awk -F':.*## ' '/^[a-z0-9-]+:.*## /{printf "  %-15s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@echo 'To begin with:'
+	@$(call list-targets,)
+	@echo 'For releases, longer suites and benchmarks (docs/developing.md):'
+	@$(call list-targets,!)
 
 # Without the history's stamp a checkout, an archive of it and deploy/Dockerfile give the same bytes.
 build: ## build the static binary bin/fastpaca
