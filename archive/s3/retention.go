@@ -20,12 +20,14 @@ const (
 	retainsUnknown = "unknown"
 )
 
+// retentionTimeout bounds one look at the bucket's configuration.
+const retentionTimeout = 30 * time.Second
+
 // retention returns the reasons for which the bucket keeps purged text. Missing permissions, and
 // servers without these calls, give retainsUnknown. An error is temporary.
-func (s *Store) retention(ctx context.Context) (reasons []string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
+func (c *client) retention(ctx context.Context) (reasons []string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, retentionTimeout)
 	defer cancel()
-	c := s.client
 	err = c.regions.do(func(core *minio.Core) error {
 		reasons = nil
 		versioning, err := core.GetBucketVersioning(ctx, c.bucket)
@@ -56,7 +58,7 @@ const retentionEvery = time.Minute
 func (s *Store) WatchRetention(ctx context.Context, logf func(event string, keyvals ...any)) {
 	for {
 		wait := retentionEvery
-		if reasons, err := s.retention(ctx); err != nil {
+		if reasons, err := s.client.retention(ctx); err != nil {
 			wait /= 10
 		} else if old := s.retained.Swap(&reasons); len(reasons) > 0 && (old == nil || !slices.Equal(*old, reasons)) {
 			logf("archive_keeps_purged_text", "retention", strings.Join(reasons, ","))
@@ -75,4 +77,10 @@ func (s *Store) Retained() []string {
 		return *reasons
 	}
 	return []string{retainsUnknown}
+}
+
+// IsVersioned reports whether the bucket is known to keep deleted objects as old versions.
+func (b *Bucket) IsVersioned(ctx context.Context) bool {
+	reasons, err := b.client.retention(ctx)
+	return err == nil && slices.Contains(reasons, retainsVersions)
 }

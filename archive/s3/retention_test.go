@@ -1,13 +1,14 @@
 package s3
 
 import (
+	"slices"
 	"testing"
-
-	"github.com/fastpaca/context-store/archive/testserver"
-	"github.com/fastpaca/context-store/internal/suite"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/archive/testserver"
+	"github.com/fastpaca/context-store/internal/suite"
 )
 
 func TestRetention(t *testing.T) {
@@ -20,9 +21,12 @@ func TestRetention(t *testing.T) {
 	cfg.Endpoint, cfg.Tries = "http://"+server.Addr(), 1
 	want := func(reasons ...string) {
 		t.Helper()
-		got, err := open(t, cfg).retention(ctx)
+		got, err := open(t, cfg).client.retention(ctx)
 		require.NoError(t, err)
 		require.Equal(t, reasons, got)
+		bucket, err := OpenBucket(cfg)
+		require.NoError(t, err)
+		require.Equal(t, slices.Contains(reasons, "versioning"), bucket.IsVersioned(ctx))
 	}
 	want()
 	require.NoError(t, client.EnableVersioning(ctx, cfg.Bucket))
@@ -38,6 +42,6 @@ func TestRetention(t *testing.T) {
 	want("unknown")
 
 	server.Kill()
-	_, err = open(t, cfg).retention(ctx)
+	_, err = open(t, cfg).client.retention(ctx)
 	require.Error(t, err, "an outage says nothing about the bucket")
 }

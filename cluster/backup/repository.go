@@ -67,6 +67,12 @@ func repositoryOn(s storage, location string) *Repository {
 	return r
 }
 
+// IsVersioned reports whether the location is a bucket that is known to keep deleted objects.
+func (r *Repository) IsVersioned(ctx context.Context) bool {
+	bucket, isBucket := r.storage.(*s3.Bucket)
+	return isBucket && bucket.IsVersioned(ctx)
+}
+
 // IsRepository reports whether a location is a bucket, or a directory to which a backup was begun.
 func IsRepository(location string) bool {
 	for _, name := range []string{manifestDir, objectDir} {

@@ -76,6 +76,9 @@ func (c *command) backup(ctx context.Context, cmd *cli.Command) error {
 		for _, id := range res.Deleted {
 			c.printf("deleted backup %s", id)
 		}
+		if repo.IsVersioned(ctx) {
+			c.printf("warning: the bucket has versioning, so deleted backups and their purged text stay in it until a lifecycle rule expires old versions")
+		}
 	}
 	if err == nil {
 		err = c.printUnreadable(res.Unreadable)
