@@ -8,6 +8,7 @@
 //	source.go     the shards as the archiver sees them
 //	catalog.go    the table of contexts, for analysts
 //	purges.go     purged contexts leave the store
+//	purge_audit.go  and leave it again after it has gone back in time: witness.go notices, purge_sweep.go finds them
 //	notes.go      what a restored store needs of an archive; journal.go: the purges that it repeats
 //	byid.go       a store that cannot purge
 //

@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -19,7 +20,7 @@ import (
 // rows alone would prove nothing: the archive may have been restored, too. A purge is written to
 // the journal before its rows are deleted, as a JSON array of PurgeRecord in the note
 //
-//	purges/<Unix ms of the newest purge, 13 digits>-<shard>-<hash of the value>
+//	purges/<Unix ms of the newest purge, 13 digits>-<its shard>-<hash of the value>
 
 const (
 	// JournalKeep is how long purges stay in the journal, and so the age of the oldest backup whose
@@ -110,8 +111,9 @@ func journalKey(ms int64) string { return fmt.Sprintf("purges/%013d", max(ms, 0)
 // journalEnd sorts after every key of the journal.
 const journalEnd = "purges/:"
 
-// writeJournal stores the purges of one shard, which are in the order of the log.
+// writeJournal sorts purges by time, and stores them.
 func writeJournal(ctx context.Context, notes Notebook, records []PurgeRecord) error {
+	slices.SortStableFunc(records, func(a, b PurgeRecord) int { return cmp.Compare(a.PurgedMs, b.PurgedMs) })
 	for part := range slices.Chunk(records, journalRecords) {
 		value := encodeRecords(part)
 		newest := part[len(part)-1]

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard/state"
 )
 
@@ -74,18 +73,15 @@ func (s sinceLive) Newest(ctx context.Context, tips []Tip) error {
 	return nil
 }
 
-func (s sinceLive) Purge(ctx context.Context, id string, before uint64) error {
-	if err := s.live(id); err != nil {
-		return err
+func (s sinceLive) PurgeAll(ctx context.Context, purges ...Purge) error {
+	named := slices.Clone(purges)
+	for i, x := range purges {
+		if err := s.live(x.ID); err != nil {
+			return err
+		}
+		_, named[i].Born = Birth(s.name(Named(x.ID, x.Born)))
 	}
-	return s.Purger.Purge(ctx, id, before)
-}
-
-func (s sinceLive) Erase(ctx context.Context, name string, seqs []ring.Range) error {
-	if err := s.live(ContextID(name)); err != nil {
-		return err
-	}
-	return s.Purger.Erase(ctx, s.name(name), seqs)
+	return s.Purger.PurgeAll(ctx, named...)
 }
 
 // live returns an error while older nodes may write to the store.

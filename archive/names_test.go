@@ -46,7 +46,7 @@ func TestBirthsCountSinceLive(t *testing.T) {
 		require.NoError(t, s.Newest(ctx, []archive.Tip{{Context: mine}}))
 		require.Equal(t, []string{want, want, want}, inner.names)
 
-		purged, erased := s.Purge(ctx, "a", 12), s.Erase(ctx, mine, []ring.Range{{From: 1, To: 1}})
+		purged, erased := s.PurgeAll(ctx, archive.ContextPurge("a", 12)), s.PurgeAll(ctx, archive.MessagePurge(mine, []ring.Range{{From: 1, To: 1}}))
 		if since == 0 {
 			require.ErrorIs(t, purged, archive.ErrNotReady)
 			require.ErrorIs(t, erased, archive.ErrNotReady)

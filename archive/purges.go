@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -24,22 +25,34 @@ import (
 // and go when the context stores its own.
 type Purger interface {
 	Store
-	// Purge deletes all rows of contexts that had this id and were born before. Where it fails, a
-	// part of them may be left.
-	Purge(ctx context.Context, id string, before uint64) error
-	// Erase puts the erased form (Erased) in the place of those messages of a context that are
-	// stored, and does nothing to others. name is as in Row. Where it fails, a part may be done.
-	Erase(ctx context.Context, name string, seqs []ring.Range) error
+	// PurgeAll carries out purges, which share their requests. Their order does not matter. After an
+	// error, a part of each may be done.
+	PurgeAll(ctx context.Context, purges ...Purge) error
 }
 
-// batchPurger is a Purger that deletes many contexts for about the cost of one.
-type batchPurger interface {
-	// PurgeAll is Purge for each id, with the number at the same place of before.
-	PurgeAll(ctx context.Context, ids []string, before []uint64) error
+// Purge names rows that have to leave the archive.
+type Purge struct {
+	ID     string
+	Before uint64 // see ContextPurge
+	Born   uint64 // of the context that has Seqs
+	Seqs   []ring.Range
 }
 
-// purgeBatch bounds the contexts of a PurgeAll.
-const purgeBatch = 500
+// ContextPurge deletes all rows of the contexts that had an id and were born before a log index.
+func ContextPurge(id string, before uint64) Purge { return Purge{ID: id, Before: before} }
+
+// MessagePurge replaces the stored ones of some messages by their erased form. name is as in Row.
+func MessagePurge(name string, seqs []ring.Range) Purge {
+	id, born := Birth(name)
+	return Purge{ID: id, Born: born, Seqs: seqs}
+}
+
+// Whole reports whether p is a ContextPurge.
+func (p Purge) Whole() bool { return p.Before > 0 }
+
+// PurgeBatch is the number of purges at which a batch for PurgeAll is closed. It is large because
+// each batch may rewrite most objects of a bucket, and bounded because a new purge waits for it.
+const PurgeBatch = 32768
 
 // preparer is a Purger that has to look through what it has before the first purge. One node begins
 // with that as soon as it can.
@@ -92,6 +105,8 @@ type PurgesConfig struct {
 	Node  PurgeNode
 	Notes Notebook // takes the journal of purges; nil: there is none
 	Logf  func(event string, keyvals ...any)
+	// OnPurged runs after a batch has left the store, and before its receipts say so. It may be nil.
+	OnPurged func(ctx context.Context)
 }
 
 // purgeEvery is the pause between two looks for purged contexts.
@@ -104,6 +119,10 @@ type Purges struct {
 	cfg PurgesConfig
 	// tried has the newest purge of each shard that was deleted, settled or not.
 	tried [state.Shards]uint64
+	// journaled has the newest purge of each shard that this node has written to the journal.
+	journaled [state.Shards]uint64
+	// next is the shard at which the next round begins, so that full rounds starve no shard.
+	next uint32
 
 	mu       sync.Mutex
 	left     int // contexts
@@ -137,7 +156,7 @@ func (p *Purges) Run(ctx context.Context) {
 	}
 }
 
-// Round deletes what is purged by now. After an error the next one goes on.
+// Round carries out one batch of the due purges of all shards. After an error the next one retries.
 func (p *Purges) Round(ctx context.Context) (err error) {
 	left := 0
 	if s, ok := p.cfg.Store.(preparer); ok && p.cfg.Node.Leads(0) {
@@ -145,9 +164,9 @@ func (p *Purges) Round(ctx context.Context) (err error) {
 	}
 	for g := range uint32(state.Shards) {
 		left += p.cfg.Node.LeftInArchive(g)
-		if err == nil {
-			err = p.shard(ctx, g)
-		}
+	}
+	if err == nil {
+		err = p.carryOut(ctx, p.gather())
 	}
 	if ctx.Err() != nil {
 		return err
@@ -166,67 +185,106 @@ func (p *Purges) Round(ctx context.Context) (err error) {
 	return err
 }
 
-// shard deletes what is purged in a shard.
-func (p *Purges) shard(ctx context.Context, group uint32) error {
-	tried := p.tried[group]
-	job := p.cfg.Node.PurgesInArchive(group, tried)
-	if err := p.journal(ctx, group, job.Purged); err != nil {
+// shardPurges are the due purges of one shard.
+type shardPurges struct {
+	group uint32
+	shard.ArchivePurge
+}
+
+// gather returns the next batch. It takes whole shards, each of which has at most
+// state.ErasuresMax purges.
+func (p *Purges) gather() (batch []shardPurges) {
+	size := 0
+	for range state.Shards {
+		group := p.next
+		p.next = (group + 1) % state.Shards
+		job := p.cfg.Node.PurgesInArchive(group, p.tried[group])
+		due := shardPurges{group: group}
+		due.Settled = job.Settled
+		for _, x := range job.Purged {
+			if x.Index <= job.Settled || x.Index > p.tried[group] {
+				due.Purged = append(due.Purged, x)
+			}
+		}
+		if len(due.Purged) == 0 {
+			p.cfg.Node.PurgedInArchive(group, job.Settled)
+			continue
+		}
+		batch = append(batch, due)
+		size += len(due.Purged)
+		if size >= PurgeBatch {
+			break
+		}
+	}
+	return batch
+}
+
+// carryOut journals and deletes a batch, and reports its shards as clean.
+func (p *Purges) carryOut(ctx context.Context, batch []shardPurges) error {
+	if len(batch) == 0 {
+		return nil
+	}
+	if err := p.journal(ctx, batch); err != nil {
 		return err
 	}
-	var due []state.PurgedID
-	for _, x := range job.Purged {
-		if x.Index <= job.Settled || x.Index > tried {
-			due = append(due, x)
-		}
+	var purges []Purge
+	for _, due := range batch {
+		purges = appendPurges(purges, due.Purged)
 	}
-	for len(due) > 0 {
-		n, err := p.deleteFirst(ctx, due)
-		if err != nil {
-			return err
-		}
-		p.tried[group] = max(p.tried[group], due[n-1].Index)
-		due = due[n:]
+	err := p.cfg.Store.PurgeAll(ctx, purges...)
+	causedByData := errors.Is(err, ErrDamaged) || errors.Is(err, ErrRefused)
+	if causedByData && len(batch) > 1 {
+		// One corrupt object must not hold up the purges of the shards that have no rows in it.
+		half := len(batch) / 2
+		return cmp.Or(p.carryOut(ctx, batch[:half]), p.carryOut(ctx, batch[half:]))
 	}
-	p.cfg.Node.PurgedInArchive(group, job.Settled)
+	if err != nil {
+		return err
+	}
+	if p.cfg.OnPurged != nil {
+		p.cfg.OnPurged(ctx)
+	}
+	for _, due := range batch {
+		p.tried[due.group] = max(p.tried[due.group], due.newest())
+		p.cfg.Node.PurgedInArchive(due.group, due.Settled)
+	}
 	return nil
 }
 
-// deleteFirst carries out the first n purges: one, or a batch of whole contexts.
-func (p *Purges) deleteFirst(ctx context.Context, due []state.PurgedID) (n int, err error) {
-	first := due[0]
-	store, takesBatches := p.cfg.Store.(batchPurger)
-	switch {
-	case len(first.Seqs) > 0:
-		return 1, p.cfg.Store.Erase(ctx, first.ID, first.Seqs)
-	case first.Within:
-		return 1, nil // it has erased no message
-	case !takesBatches:
-		return 1, p.cfg.Store.Purge(ctx, first.ID, first.Index)
-	}
-	var ids []string
-	var before []uint64
-	for _, x := range due[:min(len(due), purgeBatch)] {
-		if len(x.Seqs) > 0 || x.Within {
-			break
+func (s *shardPurges) newest() uint64 { return s.Purged[len(s.Purged)-1].Index }
+
+// appendPurges leaves out the purges of summaries, which an archive does not store.
+func appendPurges(dst []Purge, purged []state.PurgedID) []Purge {
+	for _, x := range purged {
+		if len(x.Seqs) > 0 {
+			dst = append(dst, MessagePurge(x.ID, x.Seqs))
+		} else if !x.Within {
+			dst = append(dst, ContextPurge(x.ID, x.Index))
 		}
-		ids = append(ids, x.ID)
-		before = append(before, x.Index)
 	}
-	return len(ids), store.PurgeAll(ctx, ids, before)
+	return dst
 }
 
-// journal records the purges of a shard that this node has not tried yet.
-func (p *Purges) journal(ctx context.Context, group uint32, purged []state.PurgedID) error {
+// journal records the purges of a batch that this node has not recorded yet.
+func (p *Purges) journal(ctx context.Context, batch []shardPurges) error {
 	if p.cfg.Notes == nil {
 		return nil
 	}
 	var records []PurgeRecord
-	for _, x := range purged {
-		if x.Index > p.tried[group] {
-			records = append(records, recordOf(group, &x))
+	for _, due := range batch {
+		for _, x := range due.Purged {
+			if x.Index > p.journaled[due.group] {
+				records = append(records, recordOf(due.group, &x))
+			}
 		}
 	}
-	return writeJournal(ctx, p.cfg.Notes, records)
+	if err := writeJournal(ctx, p.cfg.Notes, records); err != nil {
+		return err
+	}
+	for _, due := range batch {
+		p.journaled[due.group] = max(p.journaled[due.group], due.newest())
+	}
+	return nil
 }
 
 // WriteMetrics writes the series. Any goroutine.

@@ -48,38 +48,72 @@ func (n *purgeNode) ArchiveFault(err error) { n.fault = err }
 // purgeStore notes what is deleted.
 type purgeStore struct {
 	archive.Store
-	ids  []string
-	fail error
+	ids     []string
+	batches int
+	fail    error
 }
 
-func (s *purgeStore) Purge(_ context.Context, id string, _ uint64) error {
-	if s.fail == nil {
-		s.ids = append(s.ids, id)
+func (s *purgeStore) PurgeAll(_ context.Context, purges ...archive.Purge) error {
+	if s.fail != nil {
+		return s.fail
 	}
-	return s.fail
+	if slices.ContainsFunc(purges, func(x archive.Purge) bool { return x.ID == "corrupt" }) {
+		return archive.ErrDamaged
+	}
+	s.batches++
+	for _, x := range purges {
+		if x.Whole() {
+			s.ids = append(s.ids, x.ID)
+		} else {
+			s.ids = append(s.ids, fmt.Sprint(archive.Named(x.ID, x.Born), x.Seqs))
+		}
+	}
+	return nil
 }
 
-func (s *purgeStore) Erase(_ context.Context, name string, seqs []ring.Range) error {
-	return s.Purge(context.Background(), fmt.Sprint(name, seqs), 0)
+// busyNode leads all shards. Their purges are settled, and each round finds them again.
+type busyNode struct {
+	purgeNode
+	shards  map[uint32][]state.PurgedID
+	cleaned []uint32
 }
 
-type batchStore struct{ purgeStore }
-
-func (s *batchStore) PurgeAll(ctx context.Context, ids []string, before []uint64) error {
-	return s.Purge(ctx, fmt.Sprint(ids, before), 0)
+func (n *busyNode) PurgesInArchive(group uint32, _ uint64) shard.ArchivePurge {
+	return shard.ArchivePurge{Purged: n.shards[group], Settled: uint64(len(n.shards[group]))}
 }
 
-func TestBatchesHaveOnlyWholeContexts(t *testing.T) {
-	n := &purgeNode{purged: []state.PurgedID{
-		{ID: "a", Index: 1}, {ID: "b", Index: 2}, {ID: "c", Index: 3, Seqs: []ring.Range{{From: 3, To: 4}}},
-		{ID: "d", Index: 4}, {ID: "e", Index: 5, Within: true}, {ID: "f", Index: 6}, {ID: "g", Index: 7},
+func (n *busyNode) PurgedInArchive(group uint32, through uint64) {
+	if through > 0 {
+		n.cleaned = append(n.cleaned, group)
+	}
+}
+
+func TestShardsShareABatch(t *testing.T) {
+	n := &busyNode{shards: map[uint32][]state.PurgedID{
+		1: {{ID: "a", Index: 1}, {ID: "b", Index: 2, Within: true, Seqs: []ring.Range{{From: 3, To: 4}}}},
+		9: {{ID: "summary", Index: 1, Within: true}, {ID: "c", Index: 2}},
 	}}
-	s := &batchStore{}
+	s := &purgeStore{}
 	p := archive.NewPurges(archive.PurgesConfig{Store: s, Node: n})
-	for range 2 { // the second round has nothing to do
+	require.NoError(t, p.Round(t.Context()))
+	require.Equal(t, []string{"a", "b[{3 4}]", "c"}, s.ids)
+	require.Equal(t, 1, s.batches)
+
+	n.cleaned = nil
+	n.shards[5] = []state.PurgedID{{ID: "corrupt", Index: 1}}
+	require.ErrorIs(t, p.Round(t.Context()), archive.ErrDamaged)
+	require.Equal(t, []uint32{1, 9}, n.cleaned, "a corrupt object holds up only its shard")
+}
+
+func TestFullRoundsStarveNoShard(t *testing.T) {
+	half := slices.Repeat([]state.PurgedID{{ID: "a", Index: 1}}, archive.PurgeBatch/2)
+	n := &busyNode{shards: map[uint32][]state.PurgedID{1: half, 2: half, 3: half}}
+	p := archive.NewPurges(archive.PurgesConfig{Store: &purgeStore{}, Node: n})
+	for _, want := range [][]uint32{{1, 2}, {3, 1}} {
+		n.cleaned = nil
 		require.NoError(t, p.Round(t.Context()))
+		require.Equal(t, want, n.cleaned)
 	}
-	require.Equal(t, []string{"[a b] [1 2]", "c[{3 4}]", "[d] [4]", "[f g] [6 7]"}, s.ids)
 }
 
 // Purged contexts are deleted at once, and again when no node sends them any more. Only then the

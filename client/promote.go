@@ -21,6 +21,7 @@ type Promotion struct {
 	AdoptedMessages  int64 `json:"adopted_messages"`
 	MissingMessages  int64 `json:"missing_messages"`
 	ReplayedPurges   int64 `json:"replayed_purges"`
+	SkippedPurges    int64 `json:"skipped_purges"`
 	RevokedTokens    int64 `json:"revoked_tokens"`
 	DivergedContexts int64 `json:"diverged_contexts"`
 	// Recovered are the soft-deleted contexts that hold the lost messages of diverged ones.
@@ -47,6 +48,10 @@ type PromoteOptions struct {
 	DryRun bool `json:"dry_run,omitempty"`
 	// SkipPurges has the PurgeID of each step to leave out.
 	SkipPurges []string `json:"skip_purges,omitempty"`
+	// SkipPurgesFrom and SkipPurgesTo leave out all purges of whole contexts in a period, including
+	// both ends. Repeat the erasures that users requested in it.
+	SkipPurgesFrom time.Time `json:"skip_purges_from,omitzero"`
+	SkipPurgesTo   time.Time `json:"skip_purges_to,omitzero"`
 }
 
 // Promote starts to end the standby of a restored store. Call it again while State is "running".

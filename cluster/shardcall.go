@@ -37,6 +37,8 @@ const (
 	// them.
 	OpPromoteWith ShardOp = 7
 	OpPlanPurge   ShardOp = 8 // planSummaryPurge: ID, Key, Purge
+	// OpPromotePeriod is OpPromoteWith for options with a period, which commit 1b13e5f would ignore.
+	OpPromotePeriod ShardOp = 9
 )
 
 // ShardCall is a request that backups, restores and promotions make of the leader of a group.
@@ -192,7 +194,7 @@ func (n *Node) shardCall(m *member, c *ShardCall) *ShardReply {
 		submit(m.store, c, r)
 	case OpPlanPurge:
 		r.Data, err = n.planSummaryPurge(m.store, c)
-	case OpPromote, OpPromoteWith:
+	case OpPromote, OpPromoteWith, OpPromotePeriod:
 		if promote := n.standby.promote.Load(); promote == nil || !m.store.Leads(place.Group) {
 			err = shard.ErrNotLeading
 		} else {

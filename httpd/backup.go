@@ -49,9 +49,13 @@ func (s *Server) servePromote(ctx *fasthttp.RequestCtx, _ *work) error {
 // servePromotion serves POST /v1/cluster/promotion, which is servePromote with options. It has a
 // route of its own, because an older node would ignore them and promote.
 func (s *Server) servePromotion(ctx *fasthttp.RequestCtx, _ *work) error {
+	const fields = `"dry_run" (boolean), "skip_purges" (strings), "skip_purges_from" and "skip_purges_to" (RFC 3339 times)`
 	var opt standby.Options
-	if err := decodeOptions(ctx, &opt, `"dry_run" (boolean) and "skip_purges" (strings)`); err != nil {
+	if err := decodeOptions(ctx, &opt, fields); err != nil {
 		return err
+	}
+	if err := opt.Check(); err != nil {
+		return errInvalidJSON.New(err.Error() + "; nothing was done")
 	}
 	return s.promote(ctx, opt)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"sync"
 	"testing"
 
@@ -20,6 +21,7 @@ func Born(id string, born uint64) string {
 // RunPurges runs the tests of an archive.Purger. Where Place.Open gives none, they fail.
 func RunPurges(t *testing.T, newPlace func(t *testing.T) *Place) {
 	t.Run("Purge", func(t *testing.T) { purge(t, newPlace(t)) })
+	t.Run("Batch", func(t *testing.T) { purgeBatch(t, newPlace(t)) })
 	t.Run("OldRowsComeBack", func(t *testing.T) { oldRowsComeBack(t, newPlace(t)) })
 	t.Run("LatePurge", func(t *testing.T) { latePurge(t, newPlace(t)) })
 	t.Run("Erase", func(t *testing.T) { erase(t, newPlace(t)) })
@@ -39,13 +41,59 @@ func purge(t *testing.T, p *Place) {
 	put(t, s, rows("a", 1, 12000), 12000)
 	put(t, s, append(rows("a ", 1, 5), rows("A", 1, 5)...), 10)
 	for range 2 {
-		if err := s.Purge(ctx(t), "a", 7); err != nil {
+		if err := s.PurgeAll(ctx(t), archive.ContextPurge("a", 7)); err != nil {
 			t.Fatal(err)
 		}
 		wantRows(t, p.Open(), "a", 1, 99999, whole, nil)
 	}
 	wantRows(t, s, "a ", 1, 99, whole, rows("a ", 1, 5))
 	wantRows(t, s, "A", 1, 99, whole, rows("A", 1, 5))
+}
+
+// purgeBatch mixes both kinds of purges, with several for one id. It has more rows and ids than one
+// statement takes, and ids that mean something in JSON or in the text of an array.
+func purgeBatch(t *testing.T, p *Place) {
+	s := p.Open().(archive.Purger)
+	const last = 1300
+	gone := []string{"a,b", "NULL", ` {"a\`, Born("earlier", 4)}
+	kept := []string{"a", "b", Born("later", 4)}
+	var all []archive.Row
+	for _, name := range slices.Concat(gone, kept) {
+		all = append(all, named(name, rows("text", 1, last))...)
+	}
+	purges := []archive.Purge{
+		archive.ContextPurge("a,b", 1), archive.ContextPurge("NULL", 5), archive.ContextPurge(` {"a\`, 6),
+		archive.ContextPurge("earlier", 7), archive.ContextPurge("earlier", 2), archive.ContextPurge("later", 3),
+		archive.MessagePurge("NULL", []ring.Range{{From: 1, To: 1}}),
+		archive.MessagePurge("later", []ring.Range{{From: 1, To: 1}}), // of a predecessor
+	}
+	for _, name := range kept {
+		purges = append(purges, archive.MessagePurge(name, []ring.Range{{From: 9, To: 9}}))
+		purges = append(purges, archive.MessagePurge(name, []ring.Range{{From: 3, To: 3}}))
+	}
+	for i := range 1000 {
+		id := fmt.Sprint("short", i)
+		all = append(all, Row(id, 1))
+		purges = append(purges, archive.ContextPurge(id, 7))
+	}
+	Put(t, s, all)
+	if err := s.PurgeAll(ctx(t), purges...); err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range kept {
+		want := named(name, rows("text", 1, last))
+		want[2], want[8] = archive.Erased(want[2]), archive.Erased(want[8])
+		wantRows(t, s, name, 1, last, whole, want)
+	}
+	err := s.(archive.Recoverable).List(ctx(t), func(c *archive.Listed) error {
+		if !slices.Contains(kept, c.Name) {
+			return fmt.Errorf("%q is still there", c.Name)
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
 }
 
 // oldRowsComeBack: the store has rows of a purged context again, as after the restore of a backup.
@@ -87,11 +135,11 @@ func latePurge(t *testing.T, p *Place) {
 	s := p.Open().(archive.Purger)
 	mine := Born("a", 9)
 	put(t, s, named(mine, rows("a", 1, 10)), 10)
-	if err := s.Purge(ctx(t), "a", 7); err != nil {
+	if err := s.PurgeAll(ctx(t), archive.ContextPurge("a", 7)); err != nil {
 		t.Fatal(err)
 	}
 	wantRows(t, s, mine, 1, 99, whole, named(mine, rows("a", 1, 10)))
-	if err := s.Purge(ctx(t), "a", 12); err != nil {
+	if err := s.PurgeAll(ctx(t), archive.ContextPurge("a", 12)); err != nil {
 		t.Fatal(err)
 	}
 	wantRows(t, s, mine, 1, 99, whole, nil)
@@ -111,7 +159,7 @@ func erase(t *testing.T, p *Place) {
 	for range 2 {
 		s := p.Open().(archive.Purger)
 		seqs := []ring.Range{{From: 7, To: 7}, {From: 100, To: 2500}, {From: 3000, To: 3010}}
-		if err := s.Erase(ctx(t), "a", seqs); err != nil {
+		if err := s.PurgeAll(ctx(t), archive.MessagePurge("a", seqs)); err != nil {
 			t.Fatal(err)
 		}
 		wantRows(t, p.Open(), "a", 1, 9999, whole, want)
@@ -121,11 +169,11 @@ func erase(t *testing.T, p *Place) {
 
 	mine := Born("a", 9)
 	put(t, s, named(mine, rows("a", 1, 3)), 3)
-	if err := s.Erase(ctx(t), "a", []ring.Range{{From: 1, To: 3}}); err != nil {
+	if err := s.PurgeAll(ctx(t), archive.MessagePurge("a", []ring.Range{{From: 1, To: 3}})); err != nil {
 		t.Fatal(err)
 	}
 	wantRows(t, s, mine, 1, 99, whole, named(mine, rows("a", 1, 3)))
-	if err := s.Erase(ctx(t), mine, []ring.Range{{From: 2, To: 2}}); err != nil {
+	if err := s.PurgeAll(ctx(t), archive.MessagePurge(mine, []ring.Range{{From: 2, To: 2}})); err != nil {
 		t.Fatal(err)
 	}
 	fresh := named(mine, rows("a", 1, 3))
@@ -161,7 +209,7 @@ func purgeThroughBadNetwork(t *testing.T, p *Place) {
 		id := fmt.Sprint("goes", purged)
 		Put(t, good, rows(id, 1, last))
 		for try := 1; ; try++ {
-			err := bad.(archive.Purger).Purge(ctx(t), id, 7)
+			err := bad.(archive.Purger).PurgeAll(ctx(t), archive.ContextPurge(id, 7))
 			if err == nil {
 				break
 			}

@@ -12,7 +12,7 @@ import (
 	"github.com/fastpaca/context-store/ring"
 )
 
-// erasePage is what one transaction of Erase reads: an answer that grew under one id may have
+// erasePage is what one transaction of eraseMessages reads: an answer that grew under one id may have
 // hundreds of long versions.
 var erasePage = archive.Page{Rows: 1000, Bytes: 4 << 20}
 
@@ -22,12 +22,9 @@ const takeRows = `DELETE FROM messages WHERE context_id = $1 AND seq = ANY ($2)
 		AND $3 = coalesce((SELECT born FROM fastpaca_births WHERE context_id = $1), 0)
 	RETURNING seq`
 
-// Erase implements archive.Purger. It deletes and inserts, so that it needs no other rights than
-// Purge and Put do.
-func (s *Store) Erase(ctx context.Context, name string, seqs []ring.Range) error {
-	if err := s.seesAllRows(ctx); err != nil {
-		return err
-	}
+// eraseMessages carries out an archive.MessagePurge. It deletes and inserts, so that it needs no
+// right to update.
+func (s *Store) eraseMessages(ctx context.Context, name string, seqs []ring.Range) error {
 	for _, r := range seqs {
 		for from := r.From; from <= r.To; {
 			var page []archive.Row // those that are not erased

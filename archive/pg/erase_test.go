@@ -35,7 +35,7 @@ func TestErasedTextIsInNoColumn(t *testing.T) {
 	if found("my secret") != 1 || found("Anna") != 1 {
 		t.Fatal("the search does not find it")
 	}
-	if err := s.Erase(ctx, "a", []ring.Range{{From: 2, To: 2}}); err != nil {
+	if err := s.PurgeAll(ctx, archive.MessagePurge("a", []ring.Range{{From: 2, To: 2}})); err != nil {
 		t.Fatal(err)
 	}
 	if found("my secret") != 0 || found("Anna") != 0 || found("word") != 2 {

@@ -17,7 +17,7 @@ func TestReadOnlyConnectionsAreDropped(t *testing.T) {
 			_, err := s.Put(t.Context(), []archive.Row{conformance.Row("a", 2)})
 			return err
 		},
-		"purge": func(s *Store) error { return s.Purge(t.Context(), "a", 7) },
+		"purge": func(s *Store) error { return s.PurgeAll(t.Context(), archive.ContextPurge("a", 7)) },
 	} {
 		first, db := migrated(t)
 		require.NoError(t, first.MigrateContexts(t.Context()))

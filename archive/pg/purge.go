@@ -3,6 +3,7 @@ package pg
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/jackc/pgx/v5"
 
@@ -28,15 +29,36 @@ const deleteBirths = `DELETE FROM fastpaca_births USING unnest($1::text[], $2::b
 
 const deleteListed = `DELETE FROM fastpaca_contexts WHERE id = ANY(ARRAY(` + purgedIDs + `))`
 
-// Purge implements archive.Purger.
-func (s *Store) Purge(ctx context.Context, id string, before uint64) error {
-	return s.PurgeAll(ctx, []string{id}, []uint64{before})
+// purgeContexts bounds the ids of one statement.
+const purgeContexts = 500
+
+// PurgeAll implements archive.Purger.
+func (s *Store) PurgeAll(ctx context.Context, purges ...archive.Purge) error {
+	for part := range slices.Chunk(purges, purgeContexts) {
+		if err := s.purgePart(ctx, part); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
-// PurgeAll is Purge for many contexts, which share its transactions.
-func (s *Store) PurgeAll(ctx context.Context, ids []string, before []uint64) error {
+// purgePart carries out purges. Those of whole contexts share their transactions.
+func (s *Store) purgePart(ctx context.Context, purges []archive.Purge) error {
 	if err := s.seesAllRows(ctx); err != nil {
 		return err
+	}
+	var ids []string
+	var before []uint64
+	for _, x := range purges {
+		if x.Whole() {
+			ids = append(ids, x.ID)
+			before = append(before, x.Before)
+		} else if err := s.eraseMessages(ctx, archive.Named(x.ID, x.Born), x.Seqs); err != nil {
+			return err
+		}
+	}
+	if len(ids) == 0 {
+		return nil
 	}
 	return s.failed("deleting a purged context", ctx, s.erase(ctx, ids, before))
 }

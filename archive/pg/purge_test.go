@@ -9,7 +9,6 @@ import (
 	"github.com/fastpaca/context-store/archive"
 	"github.com/fastpaca/context-store/archive/conformance"
 	"github.com/fastpaca/context-store/archive/testserver"
-	"github.com/stretchr/testify/require"
 )
 
 func TestPurges(t *testing.T) {
@@ -25,31 +24,6 @@ func TestPurges(t *testing.T) {
 	})
 }
 
-// TestPurgeAll has more rows than one portion, and ids that mean something in the text of an array.
-func TestPurgeAll(t *testing.T) {
-	s, _ := migrated(t)
-	ctx := t.Context()
-	require.NoError(t, s.MigrateContexts(ctx))
-	stays := map[string]bool{
-		"a,b": false, "NULL": false, ` {"a\`: false, conformance.Born("earlier", 4): false,
-		"a": true, "b": true, conformance.Born("later", 4): true,
-	}
-	for name := range stays {
-		var rows []archive.Row
-		for seq := range uint64(1300) {
-			rows = append(rows, conformance.Row(name, seq+1))
-		}
-		_, err := s.Put(ctx, rows)
-		require.NoError(t, err)
-	}
-	require.NoError(t, s.PurgeAll(ctx, []string{"a,b", "earlier", "later", "NULL", ` {"a\`, "earlier"}, []uint64{1, 2, 3, 5, 6, 7}))
-	for name, stay := range stays {
-		var rows int
-		require.NoError(t, s.pool.QueryRow(ctx, "SELECT count(*) FROM messages WHERE context_id = $1", archive.ContextID(name)).Scan(&rows))
-		require.Equal(t, map[bool]int{true: 1300}[stay], rows, name)
-	}
-}
-
 // TestPurgeWithoutRights: a role that may only archive is told what it lacks, and archives on. What
 // needs the missing table waits by itself.
 func TestPurgeWithoutRights(t *testing.T) {
@@ -63,7 +37,7 @@ func TestPurgeWithoutRights(t *testing.T) {
 	}
 	fails := func(kind error, text string) {
 		t.Helper()
-		if err := s.Purge(ctx, "a", 5); !errors.Is(err, kind) || !strings.Contains(err.Error(), text) {
+		if err := s.PurgeAll(ctx, archive.ContextPurge("a", 5)); !errors.Is(err, kind) || !strings.Contains(err.Error(), text) {
 			t.Fatal(err)
 		}
 		born := conformance.Row(conformance.Born("b", 3), 1)
@@ -80,7 +54,7 @@ func TestPurgeWithoutRights(t *testing.T) {
 	server.Exec(t, db, createBirths)
 	fails(archive.ErrDenied, "GRANT SELECT, DELETE ON messages")
 	server.Exec(t, db, "GRANT DELETE ON messages TO "+db, "GRANT SELECT, INSERT, UPDATE, DELETE ON fastpaca_births, fastpaca_contexts TO "+db)
-	if err := s.Purge(ctx, "a", 5); err != nil {
+	if err := s.PurgeAll(ctx, archive.ContextPurge("a", 5)); err != nil {
 		t.Fatal(err)
 	}
 	got, err := conformance.ReadAll(ctx, s, "a", 1, 9, archive.Page{Rows: 9, Bytes: 1 << 20})

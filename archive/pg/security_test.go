@@ -65,7 +65,7 @@ func TestPurgeUnderRowSecurity(t *testing.T) {
 	server.Exec(t, db, "CREATE ROLE "+db+" LOGIN PASSWORD 'w'", "GRANT ALL ON ALL TABLES IN SCHEMA public TO "+db,
 		"ALTER TABLE messages ENABLE ROW LEVEL SECURITY")
 	s := open(t, urlOfRole(db))
-	for _, err := range []error{s.Purge(t.Context(), "a", 5), s.Erase(t.Context(), "a", []ring.Range{{From: 1, To: 1}})} {
+	for _, err := range []error{s.PurgeAll(t.Context(), archive.ContextPurge("a", 5)), s.PurgeAll(t.Context(), archive.MessagePurge("a", []ring.Range{{From: 1, To: 1}}))} {
 		require.ErrorIs(t, err, archive.ErrDenied)
 		require.ErrorContains(t, err, "BYPASSRLS")
 	}
@@ -94,9 +94,9 @@ func TestDocumentedGrants(t *testing.T) {
 					conformance.Put(t, s, []archive.Row{conformance.Row(context, 1), conformance.Row(context, 2), conformance.Row(context, 3)}[:seq+2])
 					require.NoError(t, s.PutContexts(ctx, []archive.ContextRow{{ID: "a", Status: "active", LastSeq: seq}}))
 				}
-				require.NoError(t, s.Erase(ctx, context, []ring.Range{{From: 1, To: 1}}))
+				require.NoError(t, s.PurgeAll(ctx, archive.MessagePurge(context, []ring.Range{{From: 1, To: 1}})))
 				_, born := archive.Birth(context)
-				require.NoError(t, s.Purge(ctx, "a", born+5))
+				require.NoError(t, s.PurgeAll(ctx, archive.ContextPurge("a", born+5)))
 			}
 			var left int
 			require.NoError(t, s.pool.QueryRow(ctx, "SELECT count(*) FROM fastpaca_messages").Scan(&left))

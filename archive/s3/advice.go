@@ -60,6 +60,8 @@ func classify(r *minio.ErrorResponse) (hint string, kind error) {
 	case http.StatusForbidden, http.StatusUnauthorized:
 		return " (check the AWS_* credentials and that they may get, put, delete and list objects)",
 			archive.ErrDenied
+	case http.StatusRequestedRangeNotSatisfiable:
+		return " (the object is shorter than the index says)", archive.ErrDamaged
 	case http.StatusInsufficientStorage:
 		return "", archive.ErrFull
 	}

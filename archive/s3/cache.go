@@ -41,6 +41,15 @@ func (c *cache) drop(key any) {
 	}
 }
 
+// reset forgets all values.
+func (c *cache) reset() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	clear(c.items)
+	c.order.Init()
+	c.size = 0
+}
+
 func (c *cache) remove(e *list.Element) {
 	old := c.order.Remove(e).(*cached)
 	delete(c.items, old.key)

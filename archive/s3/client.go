@@ -149,11 +149,7 @@ func (c *client) put(ctx context.Context, key string, b []byte, match string) (e
 	default:
 		opts.SetMatchETag(match)
 	}
-	var info minio.UploadInfo
-	err = c.regions.do(func(core *minio.Core) (err error) {
-		info, err = core.Client.PutObject(ctx, c.bucket, c.prefix+key, bytes.NewReader(b), int64(len(b)), opts)
-		return err
-	})
+	info, err := c.putPaced(ctx, key, b, opts)
 	if match != "" && minio.ToErrorResponse(err).StatusCode == http.StatusNotImplemented {
 		return "", fmt.Errorf("%w: %w", errUnconditional, err)
 	}
@@ -161,6 +157,29 @@ func (c *client) put(ctx context.Context, key string, b []byte, match string) (e
 		return "", c.failed("writing", key, ctx, err)
 	}
 	return info.ETag, nil
+}
+
+// keyWritePause is the time that R2 requires between two writes of one key.
+// https://developers.cloudflare.com/r2/platform/limits/
+const keyWritePause = time.Second
+
+// putPaced sends a write, and waits for the key's turn if the server limits its rate. The library's
+// own retries all fall within keyWritePause.
+func (c *client) putPaced(ctx context.Context, key string, b []byte, opts minio.PutObjectOptions) (info minio.UploadInfo, err error) {
+	for try := 1; ; try++ {
+		err = c.regions.do(func(core *minio.Core) (err error) {
+			info, err = core.Client.PutObject(ctx, c.bucket, c.prefix+key, bytes.NewReader(b), int64(len(b)), opts)
+			return err
+		})
+		if try >= c.tries || minio.ToErrorResponse(err).StatusCode != http.StatusTooManyRequests {
+			return info, err
+		}
+		select {
+		case <-time.After(keyWritePause):
+		case <-ctx.Done():
+			return info, err
+		}
+	}
 }
 
 // replace writes an object if it still has etag. It never writes without that condition.

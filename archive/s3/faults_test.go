@@ -45,7 +45,7 @@ func TestManifestKeepsItsConditionAfterALostResponse(t *testing.T) {
 		w.WriteHeader(http.StatusInternalServerError)
 		return true
 	})
-	require.NoError(t, s.Purge(t.Context(), ids[0], 7))
+	require.NoError(t, s.PurgeAll(t.Context(), archive.ContextPurge(ids[0], 7)))
 	conformance.Put(t, s, rowsOf(ids[1:], 2))
 	require.GreaterOrEqual(t, writes.Load(), int32(4))
 	require.Zero(t, unconditional.Load())

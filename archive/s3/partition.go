@@ -154,6 +154,7 @@ func (s *Store) load(ctx context.Context, p *partition, fresh bool) (*manifest, 
 	next.etag = etag
 	if m != nil && next.generation < m.generation {
 		p.manifest.Store(next) // the bucket was set back to an older state: what we knew is not so any more
+		s.cache.reset()
 		return next, nil
 	}
 	return p.publish(next), nil

@@ -6,14 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"hash/fnv"
+	"math/rand/v2"
 	"slices"
-	"time"
 
 	"github.com/fastpaca/context-store/archive"
-	"github.com/fastpaca/context-store/ring"
 )
 
-// A purge goes in this order, so that whoever finishes it after a crash finds what is left:
+// A batch of purges goes in this order, so that whoever finishes it after a crash finds what is left:
 //
 //  1. The rows leave the data objects: those that the index names, and those with a note.
 //  2. The rows leave the index. The manifest is replaced in any case: a late answer to an older
@@ -22,60 +21,13 @@ import (
 
 var _ archive.Purger = (*Store)(nil)
 
-// purge is what is to leave the archive.
-type purge struct {
-	id   string
-	hash uint64 // hashContext
-	edit edit   // of data objects
-	// has says whether an extent has some of it. Where whole is true, it has nothing else.
-	has   func(e *extent) bool
-	whole bool
-}
-
-// Purge implements archive.Purger.
-func (s *Store) Purge(ctx context.Context, id string, before uint64) error {
-	return s.purge(ctx, purgeOf(id, before))
-}
-
-// purgeOf returns the purge of all contexts with an id that were born before.
-func purgeOf(id string, before uint64) *purge {
-	quoted := appendContext(nil, id)
-	return &purge{id: id, hash: hashContext(quoted), whole: true,
-		edit: func(dst, line []byte) []byte {
-			if is, born, err := lineContext(line); err == nil && born < before && bytes.Equal(is, quoted) {
-				return dst
-			}
-			return append(dst, line...)
-		},
-		has: func(e *extent) bool {
-			is, born := archive.Birth(e.context)
-			return is == id && born < before
-		},
+// PurgeAll implements archive.Purger. Unless another node writes at the same time, it rewrites each
+// data object, segment and manifest at most once.
+func (s *Store) PurgeAll(ctx context.Context, purges ...archive.Purge) error {
+	if len(purges) == 0 {
+		return nil
 	}
-}
-
-// Erase implements archive.Purger.
-func (s *Store) Erase(ctx context.Context, name string, seqs []ring.Range) error {
-	id, born := archive.Birth(name)
-	quoted := appendContext(nil, id)
-	return s.purge(ctx, &purge{id: id, hash: hashContext(quoted),
-		edit: func(dst, line []byte) []byte {
-			is, of, err := lineContext(line)
-			if err != nil || of != born || !bytes.Equal(is, quoted) {
-				return append(dst, line...)
-			}
-			var r archive.Row
-			if _, mine, err := parseLine(line, name, &r); err != nil || !mine || !ring.Overlap(seqs, r.Seq, r.Seq) {
-				return append(dst, line...)
-			}
-			r = archive.Erased(r)
-			return appendLine(dst, &r)
-		},
-		has: func(e *extent) bool { return e.context == name && ring.Overlap(seqs, e.from, e.to) },
-	})
-}
-
-func (s *Store) purge(ctx context.Context, x *purge) error {
+	x := newPurgeSet(purges...)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(s.life, cancel)()
@@ -89,10 +41,15 @@ func (s *Store) purge(ctx context.Context, x *purge) error {
 	if err := eachOf(ctx, wholeObjects, len(left), func(i int) error { return s.purgeLeftover(ctx, left[i], x) }); err != nil {
 		return err
 	}
-	if err := s.foldFirst(ctx, &s.parts[partitionOf(x.id)]); err != nil {
-		return err
+	for i := range s.parts {
+		if len(x.ids[i]) == 0 {
+			continue
+		}
+		if err := s.foldFirst(ctx, &s.parts[i]); err != nil {
+			return err
+		}
 	}
-	if err := s.purgeIndexed(ctx, x); err != nil || !x.whole {
+	if err := s.purgeIndexed(ctx, x); err != nil || len(x.before) == 0 {
 		return err
 	}
 	return each(ctx, len(left), func(i int) error { return s.purgeSegment(ctx, left[i], x) })
@@ -104,17 +61,18 @@ func hashContext(quoted []byte) uint64 {
 	return h.Sum64()
 }
 
-// contextsIn names a data object in the cache, where the hashes of its contexts are, sorted. It
-// gets no new ones.
+// contextsIn names a data object in the cache, where the hashes of its contexts are. It gets no
+// new ones, unless the bucket is restored.
 type contextsIn id
 
-// scrub takes x out of a data object, unless that is known to have nothing of the context.
-func (s *Store) scrub(ctx context.Context, object id, x *purge) error {
-	if known, ok := s.cache.get(contextsIn(object)); ok {
-		if _, has := slices.BinarySearch(known.([]uint64), x.hash); !has {
-			return nil
-		}
-	}
+// isUntouched reports whether a data object is known to have none of the contexts of x.
+func (s *Store) isUntouched(object id, x *purgeSet) bool {
+	known, ok := s.cache.get(contextsIn(object))
+	return ok && !slices.ContainsFunc(known.([]uint64), func(hash uint64) bool { return x.hashes[hash] })
+}
+
+// scrub takes x out of a data object.
+func (s *Store) scrub(ctx context.Context, object id, x *purgeSet) error {
 	for {
 		b, etag, err := s.client.get(ctx, object.dataKey(), 0, 0, "")
 		if err != nil {
@@ -144,9 +102,9 @@ func (s *Store) scrub(ctx context.Context, object id, x *purge) error {
 }
 
 // purgeLeftover takes x out of a data object with a note.
-func (s *Store) purgeLeftover(ctx context.Context, l leftover, x *purge) error {
+func (s *Store) purgeLeftover(ctx context.Context, l leftover, x *purgeSet) error {
 	object, ok := parseDataKey(l.key)
-	if !ok {
+	if !ok || s.isUntouched(object, x) {
 		return nil
 	}
 	err := s.scrub(ctx, object, x)
@@ -161,9 +119,8 @@ func (s *Store) purgeLeftover(ctx context.Context, l leftover, x *purge) error {
 
 // purgeSegment takes the extents of x out of a segment with a note. Nobody has read it who does not
 // read it again: it was in use before x left the index, or is about to be.
-func (s *Store) purgeSegment(ctx context.Context, l leftover, x *purge) error {
-	p := &s.parts[partitionOf(x.id)]
-	name, ok := p.parseSegmentKey(l.key)
+func (s *Store) purgeSegment(ctx context.Context, l leftover, x *purgeSet) error {
+	name, ok := s.segmentOf(l.key, x)
 	if !ok {
 		return nil
 	}
@@ -193,57 +150,48 @@ func (s *Store) purgeSegment(ctx context.Context, l leftover, x *purge) error {
 	}
 }
 
-// without returns the extents of t that stay in the index.
-func (x *purge) without(t table) table {
-	if !x.whole {
-		return t
+// segmentOf returns the id in the key of a segment, if x has contexts in its partition.
+func (s *Store) segmentOf(key string, x *purgeSet) (id, bool) {
+	for i := range s.parts {
+		if name, ok := s.parts[i].parseSegmentKey(key); ok {
+			return name, len(x.ids[i]) > 0
+		}
 	}
-	return slices.DeleteFunc(slices.Clone(t), func(e extent) bool { return x.has(&e) })
+	return id{}, false
 }
 
 // purgeIndexed takes x out of the objects that the index names, and then out of the index.
-func (s *Store) purgeIndexed(ctx context.Context, x *purge) error {
-	p := &s.parts[partitionOf(x.id)]
-	clean := map[id]bool{}
-	r := rewriting{Store: s, part: p, purge: x}
-	for missing := 0; ; {
-		begun := time.Now()
-		m, err := s.load(ctx, p, true)
-		if err != nil {
-			return err
-		}
-		found, err := s.lookupAll(ctx, p, m, x.id, x.id+lastBirth)
-		if errors.Is(err, errMissing) {
-			if missing++; missing > staleTries {
-				return s.incomplete(p)
-			}
-			continue
-		}
-		if err != nil {
-			return err
-		}
-		var objects []id
-		for i := range found {
-			if e := &found[i]; x.has(e) && !clean[e.object] {
-				objects, clean[e.object] = append(objects, e.object), true
-			}
-		}
-		if err := eachOf(ctx, wholeObjects, len(objects), func(i int) error {
-			return ignore(s.scrub(ctx, objects[i], x), errMissing)
-		}); err != nil {
-			return err
-		}
-		if len(objects) > 0 {
-			continue // the manifest may be old by now
-		}
-		done, err := r.commit(ctx, m)
-		if done || err != nil {
-			return err
-		}
-		if err := pause(ctx, time.Since(begun)); err != nil {
-			return s.client.failed("purging", p.dir+"manifest", ctx, err)
+func (s *Store) purgeIndexed(ctx context.Context, x *purgeSet) error {
+	var parts []*rewriting
+	for i := range s.parts {
+		if len(x.ids[i]) > 0 {
+			parts = append(parts, newRewriting(s, &s.parts[i], x))
 		}
 	}
+	// An object has rows of all partitions, so they are searched before any object is rewritten.
+	found := make([][]id, len(parts))
+	err := each(ctx, len(parts), func(i int) (err error) {
+		_, found[i], err = parts[i].search(ctx)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if err := s.scrubAll(ctx, slices.Concat(found...), x); err != nil {
+		return err
+	}
+	return each(ctx, len(parts), func(i int) error { return parts[i].finish(ctx) })
+}
+
+// scrubAll takes x out of data objects, which may be listed more than once.
+func (s *Store) scrubAll(ctx context.Context, objects []id, x *purgeSet) error {
+	slices.SortFunc(objects, func(a, b id) int { return bytes.Compare(a[:], b[:]) })
+	objects = slices.Compact(objects)
+	// All nodes work on the same objects after a purge by age. In step, they would race for each.
+	rand.Shuffle(len(objects), func(i, j int) { objects[i], objects[j] = objects[j], objects[i] })
+	return eachOf(ctx, wholeObjects, len(objects), func(i int) error {
+		return ignore(s.scrub(ctx, objects[i], x), errMissing)
+	})
 }
 
 // foldFirst merges the index if that is overdue. A merge loses against any purge that comes

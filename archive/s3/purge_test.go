@@ -94,10 +94,10 @@ func TestPurgeCrashSweep(t *testing.T) {
 			require.Len(t, holding(t, cfg, secret), 4, "three data objects, and the index")
 
 			gate.Set(dying(dieAt, lostAnswer))
-			done = open(t, behind).Purge(context.Background(), secret, 7) == nil
+			done = open(t, behind).PurgeAll(context.Background(), archive.ContextPurge(secret, 7)) == nil
 			gate.Set(nil)
 			if !done {
-				require.NoError(t, s.Purge(context.Background(), secret, 7))
+				require.NoError(t, s.PurgeAll(context.Background(), archive.ContextPurge(secret, 7)))
 			}
 			require.Empty(t, holding(t, cfg, secret))
 			wantConversation(t, open(t, cfg), beside, 7)
@@ -156,7 +156,7 @@ func TestPurgeOfOldArchive(t *testing.T) {
 	require.Len(t, holding(t, cfg, secret), 4)
 	for dieAt, done := 0, false; !done; dieAt += 13 {
 		gate.Set(dying(dieAt, dieAt%2 == 0))
-		done = open(t, behind).Purge(context.Background(), secret, 7) == nil
+		done = open(t, behind).PurgeAll(context.Background(), archive.ContextPurge(secret, 7)) == nil
 	}
 	require.Empty(t, holding(t, cfg, secret))
 	wantConversation(t, s, beside, 5)
@@ -186,7 +186,7 @@ func TestPurgeWhileFolding(t *testing.T) {
 				segments = segments || isSegment
 				if !met && segments && r.Method == http.MethodPut && strings.HasSuffix(r.URL.Path, before) {
 					met = true
-					if err := open(t, cfg).Purge(context.Background(), secret, 7); err != nil {
+					if err := open(t, cfg).PurgeAll(context.Background(), archive.ContextPurge(secret, 7)); err != nil {
 						t.Error(err)
 					}
 				}

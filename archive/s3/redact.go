@@ -14,7 +14,8 @@ import (
 // Purged rows are taken out of data objects in their place. The blocks of other rows keep their
 // offsets and lengths, so the index needs no change for them: a block that has become shorter is
 // filled up with a skippable frame, which zstd passes over. If it has become longer, it goes behind
-// the last block, and its place tells where.
+// the last block, and its place tells where. An object without rows shrinks to one empty frame,
+// which keeps a late upload from taking its key.
 const (
 	frameFill  = 0x184D2A50
 	frameMoved = 0x184D2A51 // offset u32 | length u32 | zeros
@@ -101,6 +102,7 @@ func (c *codec) redact(b []byte, f edit) (out []byte, changed bool, err error) {
 		return nil, false, err
 	}
 	out = slices.Clone(b)
+	hasRows := false
 	for _, p := range list {
 		if !p.rows {
 			continue
@@ -113,6 +115,7 @@ func (c *codec) redact(b []byte, f edit) (out []byte, changed bool, err error) {
 		for line := range bytes.Lines(raw) {
 			block = f(block, line)
 		}
+		hasRows = hasRows || len(block) > 0
 		if bytes.Equal(block, raw) {
 			continue
 		}
@@ -120,6 +123,9 @@ func (c *codec) redact(b []byte, f edit) (out []byte, changed bool, err error) {
 		if out, err = c.replace(out, p, block); err != nil {
 			return nil, false, err
 		}
+	}
+	if !hasRows {
+		out = appendSkippable(nil, frameEmpty, frameHead)
 	}
 	return out, changed, nil
 }

@@ -97,7 +97,7 @@ func (s *Store) Put(ctx context.Context, rows []archive.Row, after ...archive.Ti
 		if !errors.As(err, &stale) {
 			return inserted, err
 		}
-		if err := s.purgeIndexed(ctx, purgeOf(stale.id, stale.before)); err != nil {
+		if err := s.purgeIndexed(ctx, newPurgeSet(archive.ContextPurge(stale.id, stale.before))); err != nil {
 			return 0, err
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"errors"
 	"math"
+	"slices"
 
 	"github.com/fastpaca/context-store/archive"
 	"github.com/fastpaca/context-store/cluster"
@@ -14,7 +15,24 @@ import (
 )
 
 // adoptAll reconciles every context of the archive with the store.
-func (p *promotion) adoptAll() error { return p.eachListed(p.adopt) }
+func (p *promotion) adoptAll() error {
+	if err := p.eachListed(p.adopt); err != nil {
+		return err
+	}
+	for batch := range slices.Chunk(p.dropped, archive.PurgeBatch) {
+		if err := p.archive.Store.PurgeAll(p.ctx, batch...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// drop has adoptAll delete the rows of a purged context, in one batch with the others.
+func (p *promotion) drop(id string, born uint64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.dropped = append(p.dropped, archive.ContextPurge(id, born+1))
+}
 
 // eachListed calls step for every context of which the archive has messages.
 func (p *promotion) eachListed(step func(c *archive.Listed) error) error {
@@ -54,11 +72,15 @@ const (
 // oldest row, unless they are own's.
 func (p *promotion) fateOf(c *archive.Listed, own *cluster.Found) (_ fate, first int64, err error) {
 	id, born := archive.Birth(c.Name)
+	purges := p.purgesOf(id)
+	halfPurged, err := purges.halfPurged(p.ctx, p.archive.Store, c)
+	if halfPurged || err != nil {
+		return dropRows, 0, err
+	}
 	if own.Exists && p.nameOf(id, own) == c.Name {
 		return mergeRows, 0, nil
 	}
 	first, err = firstMs(p.ctx, p.archive.Store, c)
-	purges := p.purgesOf(id)
 	// The journal knows best: a purge that was replayed here has the time of the replay.
 	purgedHere := purges.lastPurge() == 0 && own.PurgedMs != 0 && born <= own.PurgedBorn && (born != 0 || own.PurgedMs >= first)
 	successor := own.Exists && born > own.Born
@@ -87,7 +109,8 @@ func (p *promotion) adopt(c *archive.Listed) error {
 	case err != nil:
 		return err
 	case fate == dropRows:
-		return p.archive.Store.Purge(p.ctx, id, born+1)
+		p.drop(id, born)
+		return nil
 	case fate == replaceOwn:
 		return cmp.Or(p.purge(&own, encodePurge(id)), errRaced)
 	case !own.Exists:
@@ -139,7 +162,7 @@ func (p *promotion) merge(c *archive.Listed, id string, own *cluster.Found, fate
 		// Births are log indexes, and those of the lost period mean nothing here. The archiver
 		// stores the messages again, under the birth that the context has now.
 		_, born := archive.Birth(c.Name)
-		return p.archive.Store.Purge(p.ctx, id, born+1)
+		return p.archive.Store.PurgeAll(p.ctx, archive.ContextPurge(id, born+1))
 	} else if c.Last > own.Archived {
 		return p.submit(own, state.EncodeAckArchived(nil, []byte(id), c.Last, math.MaxUint64))
 	}

@@ -143,7 +143,7 @@ func (p *promotion) rewrite(key string, r *rewrite) error {
 // storeAgain carries out step 3.
 func (p *promotion) storeAgain(r *rewrite, aside *cluster.Found) error {
 	id, born := archive.Birth(string(r.Name))
-	if err := p.archive.Store.Purge(p.ctx, id, born+1); err != nil {
+	if err := p.archive.Store.PurgeAll(p.ctx, archive.ContextPurge(id, born+1)); err != nil {
 		return err
 	}
 	var rows []archive.Row

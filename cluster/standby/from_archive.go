@@ -133,7 +133,9 @@ func (b *rebuild) context(ctx context.Context, c *archive.Listed, apply func(cmd
 	id, born := archive.Birth(c.Name)
 	purges := journal(b.journal[archive.HashID(id)])
 	first, err := firstMs(ctx, b.store, c)
-	if err != nil {
+	// A bucket lists the rows of an interrupted purge, but cannot return them.
+	halfPurged := errors.Is(err, archive.ErrDamaged) && purges.purged(born, 0)
+	if err != nil && !halfPurged {
 		return err
 	}
 	if purges.purged(born, first) {

@@ -21,7 +21,7 @@ type Archive struct {
 	Store archive.Recoverable
 	// Named is Store under the names that shards use, which differ if LegacyNames is set: births
 	// from before state.RulesLive are then left out (archive.SinceLive).
-	Named       archive.Store
+	Named       archive.Purger
 	LegacyNames bool
 	Claim       *archive.Claim
 	// MarkEvery is how often a running store writes a new mark (place.Mark) to the archive.

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
@@ -27,6 +26,7 @@ type Report struct {
 	Adopted  uint64 `json:"adopted_messages"`
 	Missing  uint64 `json:"missing_messages"` // gaps in the archive, adopted as erased messages
 	Purges   uint64 `json:"replayed_purges"`
+	Skipped  uint64 `json:"skipped_purges,omitempty"` // by the options, also in a dry run
 	Revoked  uint64 `json:"revoked_tokens"`
 	Diverged uint64 `json:"diverged_contexts"`
 	// Recovered has the ids of the first contexts that hold lost messages of diverged ones.
@@ -36,25 +36,6 @@ type Report struct {
 	// Steps is the outcome of a dry run, the newest purge first.
 	Steps        []Step `json:"steps,omitempty"`
 	OmittedSteps uint64 `json:"omitted_steps,omitempty"`
-}
-
-// Options are the body of POST /v1/cluster/promotion.
-type Options struct {
-	DryRun bool `json:"dry_run,omitempty"`
-	// SkipPurges are the Step.Purge of purges that were mistakes.
-	SkipPurges []string `json:"skip_purges,omitempty"`
-}
-
-func (o *Options) skipped() map[string]bool {
-	ids := map[string]bool{}
-	for _, id := range o.SkipPurges {
-		ids[id] = true
-	}
-	return ids
-}
-
-func (o *Options) equal(other *Options) bool {
-	return o.DryRun == other.DryRun && slices.Equal(o.SkipPurges, other.SkipPurges)
 }
 
 const (
@@ -88,11 +69,13 @@ type Promoter struct {
 type promotion struct {
 	*Promoter
 	done    chan struct{}
-	report  Report // under Promoter.mu
-	steps   []Step // likewise
+	report  Report          // under Promoter.mu
+	steps   []Step          // likewise
+	dropped []archive.Purge // likewise
 	options Options
 	journal map[string][]archive.PurgeRecord
-	behind  bool // another copy of the store has written to the archive since
+	skipped map[string]bool // ids of the purges that the options skip
+	behind  bool            // another copy of the store has written to the archive since
 }
 
 // NewPromoter returns the promoter of a node, whose archive may be nil.
@@ -117,6 +100,9 @@ func (p *Promoter) Promote(opt Options) ([]byte, error) {
 	if !opt.equal(&Options{}) {
 		call.Op = cluster.OpPromoteWith
 		call.Cmd, _ = json.Marshal(opt) // strings do not fail
+	}
+	if opt.hasPeriod() {
+		call.Op = cluster.OpPromotePeriod
 	}
 	r, err := p.node.CallShard(call)
 	if err != nil {
@@ -200,7 +186,7 @@ func (p *promotion) promote() (outcome string, err error) {
 		return "active", nil
 	}
 	switch {
-	case p.archive == nil && len(p.options.SkipPurges) > 0:
+	case p.archive == nil && (len(p.options.SkipPurges) > 0 || p.options.hasPeriod()):
 		return "", errors.New("the store has no archive, so it has no purges to skip")
 	case p.options.DryRun && p.archive == nil:
 		return "planned", nil

@@ -270,6 +270,51 @@ func TestDryRunAndSkippedPurges(t *testing.T) {
 	require.True(t, r.found("mistake").Exists, "no later promotion repeats it")
 }
 
+func TestSkippedPeriod(t *testing.T) {
+	r := newRig(t)
+	for _, id := range []string{"before", "first", "redacted", "second", "after"} {
+		r.add(id, "a")
+	}
+	r.journal("before", "")
+	from := time.UnixMilli(tick())
+	r.journal("first", "")
+	r.journal("redacted", firstMessage)
+	r.journal("second", "")
+	to := time.UnixMilli(tick()).Add(time.Microsecond) // never a whole second
+	r.journal("after", "")
+	r.enterStandby()
+
+	plan := r.promote(Options{DryRun: true, SkipFrom: from, SkipTo: to})
+	require.EqualValues(t, 2, plan.Skipped, plan.Error)
+	require.Len(t, plan.Steps, 3)
+	require.Contains(t, plan.Warning, "repeat those erasures")
+	require.Len(t, r.promote(Options{DryRun: true}).Steps, 5, "the dry run has marked nothing")
+	wrongZone := Options{SkipFrom: from.Add(time.Hour), SkipTo: to.Add(time.Hour)}
+	require.Contains(t, r.promote(wrongZone).Error, "no whole context")
+
+	report := r.promote(Options{SkipFrom: from, SkipTo: to})
+	require.Equal(t, []uint64{2, 3}, []uint64{report.Skipped, report.Purges}, report.Error)
+	require.Equal(t, plan.Warning, report.Warning)
+	r.enterStandby()
+	require.Equal(t, "promoted", r.promote(Options{}).State)
+	for id, stays := range map[string]bool{"before": false, "first": true, "second": true, "after": false} {
+		require.Equal(t, stays, r.found(id).Exists, id)
+	}
+	require.NotEmpty(t, r.found("redacted").Erased)
+}
+
+func TestEndsOfAPeriod(t *testing.T) {
+	second := time.Unix(5, 0)
+	period := Options{SkipFrom: second, SkipTo: second}
+	require.NoError(t, period.Check())
+	for ms, want := range map[int64]bool{4999: false, 5000: true, 5999: true, 6000: false} {
+		require.Equal(t, want, period.inPeriod(&archive.PurgeRecord{PurgedMs: ms}), ms)
+	}
+	for _, bad := range []Options{{SkipFrom: second}, {SkipTo: second}, {SkipFrom: second, SkipTo: time.Unix(4, 0)}} {
+		require.Error(t, bad.Check())
+	}
+}
+
 func TestAttributesOfTheLostPeriod(t *testing.T) {
 	r := newRig(t)
 	put := func(id, metadata string, ttl uint64) {

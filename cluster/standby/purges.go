@@ -1,6 +1,7 @@
 package standby
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -23,11 +24,17 @@ func (p *promotion) readJournal(mark place.Mark) (err error) {
 	} else if err != nil {
 		return err
 	}
-	skip, unknown := p.options.skipped(), p.options.skipped()
+	p.skipped = p.options.skipped()
+	unknown := p.options.skipped()
+	periodMatches := false
 	for _, records := range p.journal {
 		for i := range records {
 			r := &records[i]
-			r.Skipped = r.Skipped || skip[r.ID()]
+			if p.options.inPeriod(r) {
+				p.skipped[r.ID()] = true
+				periodMatches = true
+			}
+			r.Skipped = r.Skipped || p.skipped[r.ID()]
 			delete(unknown, r.ID())
 		}
 	}
@@ -35,6 +42,15 @@ func (p *promotion) readJournal(mark place.Mark) (err error) {
 	for id := range unknown {
 		return fmt.Errorf("the lost period has no purge %q to skip: take the ids from a dry run", id)
 	}
+	if p.options.hasPeriod() && !periodMatches {
+		return errors.New("no whole context was purged in the period to skip: take the times from a dry run, with their time zone")
+	}
+	p.count(func(r *Report) {
+		r.Skipped = uint64(len(p.skipped))
+		if periodMatches {
+			r.Warning = periodWarning
+		}
+	})
 	return nil
 }
 
@@ -45,10 +61,10 @@ func (p *promotion) journalFrom() int64 {
 // recordSkipped marks the skipped purges in the archive, so that neither another attempt at this
 // promotion nor a later restore repeats them.
 func (p *promotion) recordSkipped() error {
-	if len(p.options.SkipPurges) == 0 {
+	if len(p.skipped) == 0 {
 		return nil
 	}
-	return archive.SkipPurges(p.ctx, p.archive.Store, p.journalFrom(), p.options.skipped())
+	return archive.SkipPurges(p.ctx, p.archive.Store, p.journalFrom(), p.skipped)
 }
 
 func (p *promotion) purgesOf(id string) journal { return p.journal[archive.HashID(id)] }
@@ -216,6 +232,28 @@ func (j journal) purged(born uint64, firstMs int64) bool {
 		}
 	}
 	return false
+}
+
+// halfPurged reports whether the original stopped in the middle of a purge of the rows c. The index
+// of a bucket then names rows that have left their objects. Such a purge has to be finished even if
+// it is skipped; the nodes then send again what they have.
+func (j journal) halfPurged(ctx context.Context, rows archive.Store, c *archive.Listed) (bool, error) {
+	_, born := archive.Birth(c.Name)
+	if !slices.ContainsFunc(j, func(r archive.PurgeRecord) bool { return r.Whole() && r.Index > born }) {
+		return false, nil
+	}
+	reader := copier{rows: rows, name: c.Name}
+	for from := uint64(1); from <= c.Last; {
+		page, err := reader.read(ctx, from, c.Last)
+		if errors.Is(err, archive.ErrDamaged) {
+			return true, nil
+		}
+		if err != nil {
+			return false, err
+		}
+		from += uint64(len(page))
+	}
+	return false, nil
 }
 
 // lastPurge returns the time of the newest purge of a whole context, or 0.

@@ -40,7 +40,7 @@ type archiving struct {
 	reader   *archive.Reader
 	guarded  *standby.Archive
 	archiver atomic.Pointer[archive.Archiver] // nil until the node has shards
-	purges   atomic.Pointer[archive.Purges]   // as archiver; nil: the store cannot forget
+	purges   atomic.Pointer[archive.Purges]   // as archiver
 	bucket   *s3.Store                        // nil for Postgres
 	cancel   context.CancelFunc
 	done     chan struct{}
@@ -110,12 +110,11 @@ func (cfg *archiveSettings) calmBytes() int {
 }
 
 // forAll returns store as nodes of all versions can use it at a time.
-func (cfg *archiveSettings) forAll(store archive.Store, shards func() *shard.Node) archive.Store {
-	purger, ok := store.(archive.Purger)
-	if !ok || cfg.adapter != "s3" {
+func (cfg *archiveSettings) forAll(store archive.Purger, shards func() *shard.Node) archive.Purger {
+	if cfg.adapter != "s3" {
 		return store
 	}
-	return archive.SinceLive(purger, func(group uint32) uint64 {
+	return archive.SinceLive(store, func(group uint32) uint64 {
 		if n := shards(); n != nil {
 			return n.LiveSince(group)
 		}
@@ -176,21 +175,26 @@ func (a *archiving) write(ctx context.Context, cfg *archiveSettings, node *clust
 	}
 	store, shards := a.guarded.Named, node.Shard()
 	trim := newTrimmer(cfg.keep, time.Now())
-	onLoss := func() { trim.doubt(time.Now()) }
+	forgetCatalog := func() {}
 	var onLoad func(shards []uint32)
 	if contexts, ok := store.(archive.ContextStore); ok {
 		c := archive.NewCatalog(archive.CatalogConfig{Store: contexts, Node: shards, Migrate: cfg.migrate, Interval: cfg.interval, Logf: logf})
-		onLoss = func() {
-			trim.doubt(time.Now())
-			c.Forget()
-		}
+		forgetCatalog = c.Forget
 		onLoad = c.Loaded
 		beside(func() { c.Run(ctx) })
 	}
-	if purger, ok := store.(archive.Purger); ok {
-		p := archive.NewPurges(archive.PurgesConfig{Store: purger, Notes: a.guarded.Store, Node: shards, Logf: logf})
-		a.purges.Store(p)
-		beside(func() { p.Run(ctx) })
+	audit := archive.NewPurgeAudit(archive.PurgeAuditConfig{
+		Store: a.guarded.Store, Named: store, Node: shards, NodeName: node.Name(),
+		Interval: a.guarded.MarkEvery / 2, OnRepeat: forgetCatalog, Logf: logf,
+	})
+	beside(func() { audit.Run(ctx) })
+	purges := archive.NewPurges(archive.PurgesConfig{Store: store, Notes: a.guarded.Store, Node: shards, OnPurged: audit.Purged, Logf: logf})
+	a.purges.Store(purges)
+	beside(func() { purges.Run(ctx) })
+	onLoss := func() {
+		trim.doubt(time.Now())
+		forgetCatalog()
+		audit.LostRows()
 	}
 	beside(func() { trim.run(ctx, shards, store) })
 	guard := &standby.Guard{Node: node, Archive: a.guarded, Logf: logf}

@@ -80,8 +80,12 @@ func (a crashingArchive) Put(ctx context.Context, rows []archive.Row, after ...a
 	return n, err
 }
 
-func (a crashingArchive) Purge(ctx context.Context, id string, before uint64) error {
-	return a.call("purge "+id, func() error { return a.Recoverable.Purge(ctx, id, before) })
+func (a crashingArchive) PurgeAll(ctx context.Context, purges ...archive.Purge) error {
+	what := "purge"
+	for _, x := range purges {
+		what += " " + x.ID
+	}
+	return a.call(what, func() error { return a.Recoverable.PurgeAll(ctx, purges...) })
 }
 
 func (a crashingArchive) SetNote(ctx context.Context, key string, value []byte) error {

@@ -26,7 +26,10 @@ func (c *command) printPlan(r *standby.Report) {
 	}
 	c.clearBar()
 	if r.OmittedSteps > 0 {
-		fmt.Fprintf(c.stderr, "%d more steps are not listed\n", r.OmittedSteps)
+		fmt.Fprintf(c.stderr, "%d more steps are not listed; to skip purges among them, use --skip-purges-from and --skip-purges-to\n", r.OmittedSteps)
+	}
+	if r.Skipped > 0 {
+		fmt.Fprintf(c.stderr, "%d purges would be skipped\n", r.Skipped)
 	}
 	if r.Warning != "" {
 		fmt.Fprintf(c.stderr, "warning: %s\n", r.Warning)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/cluster/standby"
@@ -21,6 +22,8 @@ writes to the archive. Stop the original store first. See docs/backup.md.`,
 		Flags: append([]cli.Flag{
 			&cli.BoolFlag{Name: "dry-run", Usage: "list what it would purge and adopt, and change nothing"},
 			&cli.StringFlag{Name: "skip-purges", Usage: "do not repeat the purges in this `FILE`, which has lines of --dry-run"},
+			&cli.StringFlag{Name: "skip-purges-from", OnlyOnce: true, Usage: "do not repeat the purges of whole contexts from this `TIME`, such as 2026-01-24T09:30:00Z"},
+			&cli.StringFlag{Name: "skip-purges-to", OnlyOnce: true, Usage: "the last `TIME` of that period"},
 		}, ask.Flags()...),
 		Action: action((*command).promote),
 	}
@@ -35,8 +38,11 @@ func (c *command) promote(ctx context.Context, cmd *cli.Command) (err error) {
 			return cmdline.UsageError(err.Error())
 		}
 	}
+	if err := readPeriod(cmd, &opt); err != nil {
+		return cmdline.UsageError(err.Error())
+	}
 	request := client.Request{Path: "/v1/cluster/promote"}
-	if opt.DryRun || skip != "" {
+	if opt.DryRun || !opt.SkipFrom.IsZero() || skip != "" {
 		request = client.Request{Path: "/v1/cluster/promotion", Body: opt}
 	}
 	store, err := connect(ctx, cmd)
@@ -55,6 +61,21 @@ func (c *command) promote(ctx context.Context, cmd *cli.Command) (err error) {
 	}
 }
 
+// readPeriod reads the period of purges to skip. An empty value, as from an unset shell variable, is
+// an error, since the promotion would repeat all purges.
+func readPeriod(cmd *cli.Command, opt *standby.Options) (err error) {
+	for name, end := range map[string]*time.Time{"skip-purges-from": &opt.SkipFrom, "skip-purges-to": &opt.SkipTo} {
+		if !cmd.IsSet(name) {
+			continue
+		}
+		*end, err = time.Parse(time.RFC3339, cmd.String(name))
+		if err != nil {
+			return fmt.Errorf("--%s needs a time with its zone, such as 2026-01-24T09:30:00Z", name)
+		}
+	}
+	return opt.Check()
+}
+
 func (c *command) promoted(r *standby.Report) error {
 	switch r.State {
 	case "active":
@@ -68,6 +89,9 @@ func (c *command) promoted(r *standby.Report) error {
 	}
 	c.printf("the store is promoted: adopted %d messages and %d new contexts, replayed %d purges and %d token revocations",
 		r.Adopted, r.Created, r.Purges, r.Revoked)
+	if r.Skipped > 0 {
+		c.printf("skipped %d purges", r.Skipped)
+	}
 	if r.Updated > 0 {
 		c.printf("%d contexts got newer metadata, soft deletions or TTLs from the archive", r.Updated)
 	}

@@ -1,0 +1,143 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/fastpaca/context-store/shard"
+	"github.com/fastpaca/context-store/shard/state"
+)
+
+const (
+	// sweepShare bounds what sweeps cost while leaders keep changing: the pause after one is this
+	// many times as long as it took.
+	sweepShare = 10
+	// lossSweepEvery bounds the sweeps that lost messages cause. Those that are lost for good are
+	// found again every minute.
+	lossSweepEvery = time.Hour
+)
+
+// ReceiptNode is what a PurgeAudit needs of a shard.Node.
+type ReceiptNode interface {
+	Leads(group uint32) bool
+	Barrier(group uint32) (uint64, state.Code)
+	State(shard uint32) *state.Machine
+	ArchiveClean(group uint32) uint64
+	LiveSince(group uint32) uint64
+	Current(id string, v *state.View) (found bool, err error)
+}
+
+// PurgeAuditConfig configures a PurgeAudit.
+type PurgeAuditConfig struct {
+	Store    Recoverable
+	Named    Purger // Store under the names that shards use (SinceLive)
+	Node     ReceiptNode
+	NodeName string
+	Interval time.Duration // between two looks at the witness
+	OnRepeat func()        // runs after purges were repeated
+	Logf     func(event string, keyvals ...any)
+}
+
+// PurgeAudit repeats the finished purges that an archive has lost, as in a failover or a restore.
+// Finding them takes a sweep over all ids of the archive, so that happens only for a reason:
+//
+//   - The witness has changed.
+//   - The archive has lost messages. This covers one without notes.
+//   - The node has begun to lead a shard, and does not know what the previous leader has seen.
+//
+// It runs apart from Purges, so that a long sweep delays no new purge.
+type PurgeAudit struct {
+	cfg      PurgeAuditConfig
+	witness  witness
+	wentBack atomic.Bool
+	lostRows atomic.Bool
+
+	lossSweptAt time.Time
+	swept       [state.Shards]bool // since this node leads the shard, and the archive last went back
+}
+
+// NewPurgeAudit returns a PurgeAudit that does nothing until Run.
+func NewPurgeAudit(cfg PurgeAuditConfig) *PurgeAudit {
+	return &PurgeAudit{cfg: cfg, witness: witness{notes: cfg.Store, key: "witness/" + HashID(cfg.NodeName)}}
+}
+
+// LostRows is for Config.OnLoss. Any goroutine.
+func (a *PurgeAudit) LostRows() { a.lostRows.Store(true) }
+
+// Purged is PurgesConfig.OnPurged. Any goroutine.
+func (a *PurgeAudit) Purged(ctx context.Context) {
+	_ = a.renewWitness(ctx) // a failure leads to a sweep, which reports it
+}
+
+func (a *PurgeAudit) renewWitness(ctx context.Context) error {
+	wentBack, err := a.witness.renew(ctx)
+	if wentBack {
+		a.wentBack.Store(true)
+	}
+	return err
+}
+
+// Run audits until ctx is done.
+func (a *PurgeAudit) Run(ctx context.Context) {
+	for {
+		sweep := purgeSweep{PurgeAudit: a, shards: a.dueShards(ctx, time.Now())}
+		began := time.Now()
+		err := sweep.run(ctx)
+		wait := max(a.cfg.Interval, sweepShare*time.Since(began))
+		switch {
+		case err == nil:
+			for group := range sweep.shards {
+				a.swept[group] = true
+			}
+		case errors.Is(err, ErrUnavailable), errors.Is(err, shard.ErrNotLeading):
+			// Both pass, and the archiver reports an outage.
+		case ctx.Err() == nil:
+			a.logFailure(err)
+			wait = max(wait, logEvery)
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(wait):
+		}
+	}
+}
+
+func (a *PurgeAudit) logFailure(err error) {
+	a.cfg.Logf("archive_purge_failed", "kind", Kind(err), "error", err)
+}
+
+// dueShards returns the shards that need a sweep.
+func (a *PurgeAudit) dueShards(ctx context.Context, now time.Time) map[uint32]bool {
+	if a.witness.check(ctx) || a.wentBack.Swap(false) {
+		clear(a.swept[:])
+	}
+	if now.Sub(a.lossSweptAt) >= lossSweepEvery && a.lostRows.Swap(false) {
+		a.lossSweptAt = now
+		clear(a.swept[:])
+	}
+	due := map[uint32]bool{}
+	for group := range uint32(state.Shards) {
+		if !a.cfg.Node.Leads(group) {
+			a.swept[group] = false
+			continue
+		}
+		if a.swept[group] {
+			continue
+		}
+		// A new leader may have yet to apply the newest receipts.
+		_, code := a.cfg.Node.Barrier(group)
+		m := a.cfg.Node.State(group)
+		if code != state.CodeOK || m == nil {
+			continue
+		}
+		if m.HasReceipts() {
+			due[group] = true
+		} else {
+			a.swept[group] = true
+		}
+	}
+	return due
+}

@@ -1,0 +1,178 @@
+package archive
+
+import (
+	"context"
+	"errors"
+
+	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard"
+	"github.com/fastpaca/context-store/shard/state"
+)
+
+// sweepPage bounds one read of messages that should be erased.
+var sweepPage = Page{Rows: 1000, Bytes: 1 << 20}
+
+// purgeSweep matches the ids in the archive against the receipts of some shards, which have only
+// their hashes. It repeats each finished purge whose rows it finds.
+type purgeSweep struct {
+	*PurgeAudit
+	shards map[uint32]bool
+	lost   []state.PurgedID // the next batch
+}
+
+func (s *purgeSweep) run(ctx context.Context) error {
+	if len(s.shards) == 0 {
+		return nil
+	}
+	// The new witness covers the deletions of other nodes that the sweep is about to see.
+	if err := s.renewWitness(ctx); err != nil {
+		return err
+	}
+	err := s.cfg.Store.List(ctx, func(c *Listed) error {
+		id, born := Birth(c.Name)
+		if err := s.matchContext(ctx, id, born); err != nil {
+			return err
+		}
+		return s.matchMessages(ctx, id)
+	})
+	if err == nil {
+		err = s.repeat(ctx)
+	}
+	table, hasTable := s.cfg.Store.(ContextLister)
+	if err != nil || !hasTable {
+		return err
+	}
+	// A context without archived messages still has its id and metadata in the table.
+	err = table.ListContexts(ctx, func(row *ContextRow) error { return s.matchRow(ctx, row) })
+	if err != nil {
+		return err
+	}
+	return s.repeat(ctx)
+}
+
+// receiptsOf returns the finished purges of an id. Purges carries out the others.
+func (s *purgeSweep) receiptsOf(id string) state.Receipts {
+	group := state.Of([]byte(id))
+	m := s.cfg.Node.State(group)
+	if !s.shards[group] || m == nil {
+		return state.Receipts{}
+	}
+	return m.FinishedPurges(id, s.cfg.Node.ArchiveClean(group))
+}
+
+// matchContext handles the rows of the context with an id and a birth.
+func (s *purgeSweep) matchContext(ctx context.Context, id string, born uint64) error {
+	purge := s.receiptsOf(id).Whole
+	if born >= purge.Index {
+		return nil
+	}
+	return s.add(ctx, purge, func(live *state.View) bool { return live == nil || s.survives(live, purge) })
+}
+
+// matchRow handles a row of the table of contexts, which has no birth.
+func (s *purgeSweep) matchRow(ctx context.Context, row *ContextRow) error {
+	purge := s.receiptsOf(row.ID).Whole
+	if purge.Index == 0 || row.CreatedMs > purge.PurgedMs {
+		return nil
+	}
+	return s.add(ctx, purge, func(live *state.View) bool {
+		// A context that was restored from a backup has kept its time of creation.
+		return live == nil || s.survives(live, purge) && live.CreatedMs() != row.CreatedMs
+	})
+}
+
+// survives reports whether the rows of a live context stay when a purge of its id is repeated. A
+// bucket has those of an early birth under the bare id, like those of the purged one (SinceLive).
+func (s *purgeSweep) survives(live *state.View, purge state.PurgedID) bool {
+	since := s.cfg.Node.LiveSince(state.Of([]byte(purge.ID)))
+	return since != 0 && live.Ext.Born >= max(since, purge.Index)
+}
+
+// matchMessages reads the purged messages of an id, to find those that have their text again.
+func (s *purgeSweep) matchMessages(ctx context.Context, id string) error {
+	for _, purge := range s.receiptsOf(id).Messages {
+		err := s.checkErased(ctx, purge.ID, purge.Seqs)
+		if errors.Is(err, errHasText) {
+			err = s.add(ctx, purge, func(live *state.View) bool {
+				// The receipt may be that of an earlier context, even with the same birth of 0.
+				return live != nil && live.HistoryID() == purge.ID && len(ring.Without(purge.Seqs, live.Ext.Erased)) == 0
+			})
+		} else if errors.Is(err, ErrDamaged) {
+			s.logFailure(err)
+			continue // it must not keep the text of all others in the archive
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+var errHasText = errors.New("a purged message has its text")
+
+// checkErased returns errHasText unless the stored ones of some messages are erased.
+func (s *purgeSweep) checkErased(ctx context.Context, name string, seqs []ring.Range) error {
+	for _, span := range seqs {
+		for from := span.From; from <= span.To; {
+			next := span.To + 1
+			err := s.cfg.Named.Read(ctx, name, from, span.To, sweepPage, func(row *Row) error {
+				if !state.IsErased(row.Seq, row.Message) {
+					return errHasText
+				}
+				next = row.Seq + 1
+				return nil
+			})
+			if err != nil {
+				return err
+			}
+			from = next
+		}
+	}
+	return nil
+}
+
+// add puts a purge in the batch if isSafe agrees. That gets a linearizable view of the context which
+// has the id now, or nil: a receipt alone must never cost a live context its rows.
+func (s *purgeSweep) add(ctx context.Context, purge state.PurgedID, isSafe func(live *state.View) bool) error {
+	id := ContextID(purge.ID)
+	live := &state.View{}
+	found, err := s.cfg.Node.Current(id, live)
+	if errors.As(err, new(*shard.CorruptError)) {
+		return nil // the rows may be its only copy
+	}
+	if err != nil {
+		return err
+	}
+	if !found {
+		live = nil
+	}
+	if isSafe(live) {
+		s.lost = append(s.lost, purge)
+	}
+	if len(s.lost) < PurgeBatch {
+		return nil
+	}
+	return s.repeat(ctx)
+}
+
+// repeat carries out the batch. The journal has gone back too, so it gets the purges again.
+func (s *purgeSweep) repeat(ctx context.Context) error {
+	if len(s.lost) == 0 {
+		return nil
+	}
+	var records []PurgeRecord
+	for _, x := range s.lost {
+		records = append(records, recordOf(state.Of([]byte(ContextID(x.ID))), &x))
+	}
+	if err := writeJournal(ctx, s.cfg.Store, records); err != nil {
+		return err
+	}
+	if err := s.cfg.Named.PurgeAll(ctx, appendPurges(nil, s.lost)...); err != nil {
+		return err
+	}
+	s.Purged(ctx)
+	s.cfg.OnRepeat()
+	s.cfg.Logf("archive_lost_purges", "purges", len(s.lost))
+	s.lost = nil
+	return nil
+}

@@ -1,0 +1,41 @@
+package state
+
+// Receipts are the finished purges of one id that a shard remembers.
+type Receipts struct {
+	Whole    PurgedID   // the newest of a whole context; its Index is 0 if there is none
+	Messages []PurgedID // those of messages since then
+}
+
+// HasReceipts reports whether the shard remembers any purge. Any goroutine.
+func (m *Machine) HasReceipts() bool {
+	e := &m.erasures
+	e.mu.RLock()
+	defer e.mu.RUnlock()
+	return len(e.list)+len(e.messages.list) > 0
+}
+
+// FinishedPurges returns the purges of an id that are done, or whose index is at most clean. Any
+// goroutine.
+func (m *Machine) FinishedPurges(id string, clean uint64) (r Receipts) {
+	e := &m.erasures
+	whole, _ := e.find([]byte(id))
+	if whole.DoneMs != 0 || whole.Index <= clean {
+		r.Whole = PurgedID{ID: id, Index: whole.Index, PurgedMs: whole.PurgedMs}
+	}
+	name := eraseName([]byte(id))
+	e.mu.RLock()
+	defer e.mu.RUnlock()
+	if e.messages.newest[name] <= whole.Index {
+		return r
+	}
+	for i := range e.messages.list {
+		x := &e.messages.list[i]
+		finished := x.DoneMs != 0 || x.Index <= clean
+		if x.Context == name && x.Index > whole.Index && finished {
+			r.Messages = append(r.Messages, PurgedID{
+				ID: historyID(id, x.Born), Index: x.Index, Within: true, Seqs: x.Seqs, Key: x.Key, PurgedMs: x.PurgedMs,
+			})
+		}
+	}
+	return r
+}
