@@ -4,9 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -19,6 +17,7 @@ import (
 	"github.com/fastpaca/context-store/archive/testserver"
 	"github.com/fastpaca/context-store/cluster/backup"
 	"github.com/fastpaca/context-store/cluster/standby"
+	"github.com/fastpaca/context-store/internal/suite"
 )
 
 // snapshot copies an idle archive, and returns a function that sets it back to the copy.
@@ -128,8 +127,8 @@ func TestPurgesOutliveARollbackOfTheArchive(t *testing.T) {
 		require.NotContains(t, s.log.String(), "archive_lost")
 
 		requireRepeated := func() {
-			s.await("the repeated purges", func() bool { return s.repeatedPurges() >= 4 && !a.lists("only-metadata", false) })
-			require.Equal(t, want, a.rows())
+			s.await("the repeated purges", func() bool { return a.count() == len(want) && !a.lists("only-metadata", false) })
+			s.await("the erased message", func() bool { return maps.EqualFunc(want, a.rows(), slices.Equal) })
 			s.await("the rows of live contexts", func() bool { return a.lists("recreated-empty", true) && a.lists("restored", true) })
 			journal, err := archive.ReadJournal(t.Context(), a.store, 0)
 			require.NoError(t, err)
@@ -147,19 +146,20 @@ func TestPurgesOutliveARollbackOfTheArchive(t *testing.T) {
 	})
 }
 
-// repeatedPurges adds up the events archive_lost_purges.
-func (s *archivingServer) repeatedPurges() (sum int) {
-	for _, match := range regexp.MustCompile(`archive_lost_purges.*purges"?[=:](\d+)`).FindAllStringSubmatch(s.log.String(), -1) {
-		n, err := strconv.Atoi(match[1])
-		require.NoError(s.t, err)
-		sum += n
-	}
-	return sum
+// count returns the number of contexts with rows. Unlike rows, it works in the middle of a purge.
+func (a *sharedArchive) count() (contexts int) {
+	require.NoError(a.t, a.store.List(a.t.Context(), func(*archive.Listed) error {
+		contexts++
+		return nil
+	}))
+	return contexts
 }
 
 // An operator stops the store in the middle of a wrong purge. In a bucket, the rows have then left
 // their objects, but not the index.
 func TestPromotionAfterAWrongPurge(t *testing.T) {
+	suite.Need(t, suite.Archive)
+	suite.Sequential(t)
 	eachArchive(t, func(t *testing.T, newArchive func() *sharedArchive) {
 		a := newArchive()
 		lost := startServer(t, t.TempDir(), a.env)

@@ -401,6 +401,9 @@ class Calls(unittest.TestCase):
         # An active store ignores the options, so only its refusals show that they arrive.
         self.refused("invalid_json", self.client.promote_with, dry_run="yes")
         self.refused("invalid_json", self.client.promote_with, skip_purges=[1])
+        moment = "2026-01-24T09:30:00Z"
+        self.client.promote_with(skip_purges_from=moment, skip_purges_to=moment)
+        self.refused("invalid_json", self.client.promote_with, skip_purges_to=moment)
 
     def test_others(self):
         self.client.ready()

@@ -94,6 +94,9 @@ export interface PromoteOptions extends CallOptions {
   dryRun?: boolean;
   /** The `purge_id` of each step to leave out. */
   skipPurges?: readonly string[];
+  /** With `skipPurgesTo`, leaves out all purges of whole contexts in a period. Repeat the erasures that users requested in it. */
+  skipPurgesFrom?: string | Date;
+  skipPurgesTo?: string | Date;
 }
 
 export class FastpacaClient {
@@ -237,8 +240,8 @@ export class FastpacaClient {
    * Plans a promotion, or promotes without some purges. Call it again with the same options while
    * `state` is `running`.
    */
-  promoteWith({ dryRun, skipPurges, ...options }: PromoteOptions): Promise<Promotion> {
-    const body = { dry_run: dryRun, skip_purges: skipPurges };
+  promoteWith({ dryRun, skipPurges, skipPurgesFrom, skipPurgesTo, ...options }: PromoteOptions): Promise<Promotion> {
+    const body = { dry_run: dryRun, skip_purges: skipPurges, skip_purges_from: timeOf(skipPurgesFrom), skip_purges_to: timeOf(skipPurgesTo) };
     return this.transport.send('POST', '/cluster/promotion', { ...options, body }, expecting('state'));
   }
 

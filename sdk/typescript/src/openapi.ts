@@ -1201,6 +1201,11 @@ export interface components {
             replayed_purges?: number;
             /**
              * Format: int64
+             * @description Purges that the options leave out.
+             */
+            skipped_purges?: number;
+            /**
+             * Format: int64
              * @description Revocations of the lost period that were repeated.
              */
             revoked_tokens?: number;

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import ssl
 from collections.abc import Mapping, Sequence
-from datetime import date
+from datetime import date, datetime
 from typing import TYPE_CHECKING, Any, Literal
 
 from ._address import addresses
@@ -291,14 +291,24 @@ class AsyncClient:
         return promotion
 
     async def promote_with(
-        self, *, dry_run: bool = False, skip_purges: Sequence[str] = ()
+        self,
+        *,
+        dry_run: bool = False,
+        skip_purges: Sequence[str] = (),
+        skip_purges_from: str | datetime | None = None,
+        skip_purges_to: str | datetime | None = None,
     ) -> Promotion:
         """Plans a promotion, or promotes without some purges.
 
         `dry_run` only lists the `steps`. `skip_purges` has the `purge_id` of each step to leave
-        out. Call it again with the same arguments while `state` is "running".
+        out. `skip_purges_from` and `skip_purges_to`, with their zone, leave out all purges of whole
+        contexts in a period; repeat the erasures that users requested in it.
+        Call it again with the same arguments while `state` is "running".
         """
         body = {"dry_run": dry_run, "skip_purges": skip_purges}
+        if skip_purges_from is not None or skip_purges_to is not None:  # older servers reject them
+            body["skip_purges_from"] = time_of(skip_purges_from)
+            body["skip_purges_to"] = time_of(skip_purges_to)
         promotion: Promotion = await self._call("state", "POST", "/v1/cluster/promotion", body=body)
         return promotion
 
