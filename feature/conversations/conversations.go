@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 	"unicode/utf8"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/feature/core"
 	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/internal/message"
 )
 
 // OpenAI's limits for the metadata of a conversation.
@@ -92,6 +94,8 @@ func create(w http.ResponseWriter, r *http.Request, caller *feature.Caller) erro
 
 // create stores a new conversation. Rejected items leave none behind. fromHeader may be empty.
 func (c conversation) create(ctx context.Context, fromHeader jsonscan.Fields, metadata []byte, items [][]byte) error {
+	isUnset := func(f jsonscan.Field) bool { return string(f.Value) == "null" } // such as an optional TTL
+	fromHeader = slices.DeleteFunc(slices.Clone(fromHeader), isUnset)
 	settings, err := feature.WithMetadata(fromHeader, jsonscan.ParseFields(metadata))
 	switch {
 	case err != nil:
@@ -120,12 +124,13 @@ func update(w http.ResponseWriter, r *http.Request, caller *feature.Caller) erro
 		return badRequest("invalid_metadata", `the body must have a field "metadata", which replaces all existing metadata`)
 	}
 	metadata = caller.Owner.Strip(metadata)
-	if err := checkMetadata(metadata); err != nil {
-		return err
-	}
 	chat := chatOf(r, caller, r.PathValue("id"))
 	c, err := read(r, chat)
 	if err != nil {
+		return err
+	}
+	// A client that adds a title sends the other fields back, which may be beyond OpenAI's limits.
+	if err := checkMetadata(changedFields(c.Metadata, metadata)); err != nil {
 		return err
 	}
 	var ifVersion *uint64
@@ -138,6 +143,19 @@ func update(w http.ResponseWriter, r *http.Request, caller *feature.Caller) erro
 		return err
 	}
 	return respond(w, r, chat)
+}
+
+// changedFields returns metadata without the fields that have the same value in old.
+func changedFields(old, metadata []byte) []byte {
+	stored, sent := jsonscan.ParseFields(old), jsonscan.ParseFields(metadata)
+	if sent == nil {
+		return metadata
+	}
+	isStored := func(f jsonscan.Field) bool {
+		value := stored.Get(f.Name)
+		return value != nil && message.Same(value, f.Value)
+	}
+	return slices.DeleteFunc(sent, isStored).Encode()
 }
 
 // appendReplacement appends what makes metadata of the old ones, when it is merged into them. Both

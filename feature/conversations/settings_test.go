@@ -1,6 +1,7 @@
 package conversations_test
 
 import (
+	"fmt"
 	"sync/atomic"
 	"testing"
 
@@ -75,5 +76,16 @@ func TestOwnerNarrowsAToken(t *testing.T) {
 		for _, guess := range []string{ann, bob} {
 			g.Want(404, "POST", "/v1/conversations/other/items", "{", settingsHeader, guess)
 		}
+	})
+}
+
+func TestMetadataFromTheHeaderCanBeSentBack(t *testing.T) {
+	const settings = `{"metadata":{"tier": 2, "tags": ["a", "b"]},"ttl_seconds":null}`
+	testnode.WithNode(t, nil, func(t *testing.T, node *testnode.Cluster) {
+		g := &node.Rig
+		created := g.OK("POST", "/v1/conversations", nil, settingsHeader, settings).Body()
+		path, renamed := fmt.Sprint("/v1/conversations/", created["id"]), testnode.With(created["metadata"].(doc), doc{"title": "T"})
+		require.Equal(t, renamed, g.OK("POST", path, doc{"metadata": renamed}, settingsHeader, settings).Body()["metadata"])
+		g.Want(400, "POST", path, `{"metadata":{"tier":3}}`, settingsHeader, settings)
 	})
 }
