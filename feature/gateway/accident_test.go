@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"flag"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"net/http"
 	"regexp"
@@ -14,15 +15,19 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/fastpaca/context-store/cmd/fastpaca/node/testnode"
+	"github.com/fastpaca/context-store/store/turn/record"
 )
 
-var accidentSeeds = flag.Uint64("accident-seeds", 600, "the conversations of TestOneBadTurnNeverCostsTheConversation")
+var accidentSeeds = flag.Uint64("accident-seeds", 440, "the conversations of TestOneBadTurnNeverCostsTheConversation")
 
 // The provider rejects each request that has rejectedField, and declines each that has declinedWord.
 const rejectedField, declinedWord = "x_rejected", "pesticide"
 
 // standInText is in the result that the model reads in place of a declined one.
 const standInText = "its result is withheld"
+
+// fetchedPage is in a part of a reply that clients do not resend.
+const fetchedPage = "FETCHED"
 
 // accidents are the ways in which a turn goes wrong. Each takes the place of the reply.
 var accidents = []struct {
@@ -34,45 +39,74 @@ var accidents = []struct {
 	{"empty", func(c *chatter, r *testnode.Reply) { c.say(r, testnode.Message{Role: "assistant"}, 0, nil) }},
 	{"broken", (*chatter).breakOff},
 	{"error", (*chatter).fail},
+	{"errors", (*chatter).failRepeatedly},
+	{"filter", func(c *chatter, r *testnode.Reply) { c.say(r, c.next, 0, asFiltered) }},
+	{"policy", (*chatter).block},
+	{"resent refusal", nil},
+	{"visit", nil},
 	{"usage", func(c *chatter, r *testnode.Reply) { c.say(r, c.next, 1<<c.rng.IntN(50), nil) }},
 }
 
-// chatter is a seeded client and its provider. It never resends what has gone wrong.
+// chatter is a seeded client and its provider.
 type chatter struct {
 	*rig
 	rng       *rand.Rand
 	api       *testnode.API
 	id, mode  string
-	sends     string // "new", "chained" (by previous_response_id), "recent" or "all"
+	sends     string // "new", "chained" (by previous_response_id), "recent", "last" (four messages) or "all"
 	headers   []string
 	history   []testnode.Message
 	previous  string // the id of the newest response
 	marks     int
+	input     testnode.Message                // of the current turn
 	next      testnode.Message                // what the model replies next
 	accident  func(*chatter, *testnode.Reply) // of the current turn, or nil
 	delivered *testnode.Message               // the complete reply to the current turn, or nil
 	calls     []string                        // the requests that the provider has got in the current turn
 	abandoned string                          // the id of the call whose declined result the client does not send again
+	visit     int                             // the index in history at which the client's own copy begins
+	hasPage   bool                            // a reply has the fetchedPage
 }
 
 // TestOneBadTurnNeverCostsTheConversation compares what the model reads with the client's own notes.
 func TestOneBadTurnNeverCostsTheConversation(t *testing.T) {
 	withGateway(t, nil, func(t *testing.T, g *rig) {
-		for seed := range sized(*accidentSeeds, 36) {
+		for seed := range sized(*accidentSeeds, 55) {
 			c, accident := newChatter(g, seed), accidents[seed%uint64(len(accidents))]
 			g.named(fmt.Sprintln(c.id, accident.name, c.api.Name, c.mode, c.sends, c.headers), func() {
 				g.Intercept(c.serve)
+				if accident.name == "visit" {
+					c.greet()
+					c.finishExchange()
+					c.finishExchange()
+				}
+				if strings.HasPrefix(accident.name, "error") {
+					c.accident = (*chatter).fetchPage
+					c.finishExchange()
+				}
 				for range c.rng.IntN(5) {
 					c.goOn("")
 				}
 				c.accident = accident.happen
-				if accident.name == "refusal" {
+				switch accident.name {
+				case "refusal":
 					c.getDeclined()
-				} else {
+				case "resent refusal":
+					c.resendDeclined()
+				case "visit":
+					c.finishExchange()
+					c.greet()
+				case "policy":
+					require.Contains(t, c.goOn("").Text, "forbidden")
+					require.Len(t, c.calls, 1)
+				default:
 					c.goOn("")
 				}
 				c.accident = nil
 				c.goOnUnharmed()
+				if accident.name == "field" { // a lesson needs a second rejection
+					c.goOnUnharmed()
+				}
 				for range 2 {
 					calls := g.Count()
 					c.goOnUnharmed()
@@ -86,7 +120,7 @@ func TestOneBadTurnNeverCostsTheConversation(t *testing.T) {
 func newChatter(g *rig, seed uint64) *chatter {
 	c := &chatter{rig: g, rng: rand.New(rand.NewPCG(seed, 0)), id: fmt.Sprintf("seed-%d.", seed)}
 	c.api = testnode.OneOf(c.rng, testnode.APIs...)
-	c.mode, c.sends, _ = strings.Cut(testnode.OneOf(c.rng, "append new", "auto new", "auto recent", "auto all", "record all"), " ")
+	c.mode, c.sends, _ = strings.Cut(testnode.OneOf(c.rng, "append new", "auto new", "auto recent", "auto last", "auto all", "record all"), " ")
 	if c.api == testnode.ResponsesAPI && c.sends == "new" {
 		c.sends = testnode.OneOf(c.rng, "new", "chained")
 	}
@@ -123,6 +157,59 @@ func (c *chatter) getDeclined() {
 	require.Contains(c.T, testnode.JSON(c.Logs(c.id)), declinedWord)
 }
 
+// resendDeclined has a client of the last messages keep each declined turn, with its own words as the
+// reply, until the question has left them. That happens twice.
+func (c *chatter) resendDeclined() {
+	c.mode, c.sends = "auto", "last"
+	for range 2 {
+		c.finishExchange()
+		accepted := len(c.history)
+		for _, word := range []string{declinedWord, "", ""} {
+			c.goOn(word)
+			require.Nil(c.T, c.delivered, "the model reads what the client resends")
+			c.history = append(c.history, c.input, testnode.Message{Role: "assistant", Text: "Sorry."})
+		}
+		c.history = slices.Delete(c.history, accepted, accepted+2)
+		c.goOnUnharmed()
+	}
+}
+
+// greet begins a visit. In the mode auto, the client forgets the earlier ones.
+func (c *chatter) greet() {
+	if c.mode == "auto" {
+		c.visit = len(c.history)
+		c.history = append(c.history, testnode.Message{Role: "assistant", Text: "Hello."})
+	}
+}
+
+// finishExchange makes turns until a reply calls no tool.
+func (c *chatter) finishExchange() {
+	c.goOn("")
+	for c.pendingCall() != "" {
+		c.goOn("")
+	}
+}
+
+// requireTrueRecord checks that the record of the newest turn names all that the model did not get.
+func (c *chatter) requireTrueRecord(id string) {
+	r, read := c.newestRecord(id), c.body()
+	require.NotNil(c.T, r)
+	for _, m := range c.Live(id) {
+		stored, seq := testnode.JSON(m), uint64(m["seq"].(float64))
+		if !r.Sent.Has(seq) && seq > r.Sent[len(r.Sent)-1][1] { // the reply itself
+			break
+		}
+		lacks := func(text string) bool { return strings.Contains(stored, text) && !strings.Contains(read, text) }
+		switch {
+		case slices.ContainsFunc(testnode.MarksIn(stored), lacks):
+			hasReason := slices.ContainsFunc(slices.Collect(maps.Values(r.LeftOut)), func(s record.Seqs) bool { return s.Has(seq) })
+			require.True(c.T, hasReason && !r.Sent.Has(seq), "%s is not in %s, and the record is %+v", stored, read, r)
+		case lacks(fetchedPage) && c.mode != "record" && r.Sent.Has(seq):
+			require.Positive(c.T, r.PartsLeftOut, "%s is not in %s", stored, read)
+		}
+	}
+}
+
 // goOn sends a question or the result of a pending call, and keeps it if the model replies.
 func (c *chatter) goOn(word string) testnode.Result {
 	input := testnode.Message{Role: "user", Text: c.mark("question") + word}
@@ -138,10 +225,13 @@ func (c *chatter) goOn(word string) testnode.Result {
 	if c.sends == "chained" && c.previous != "" {
 		body["previous_response_id"] = c.previous
 	}
-	c.delivered, c.calls = nil, nil
+	c.input, c.delivered, c.calls = input, nil, nil
 	res := c.Do("POST", c.api.Path, body, append(c.headers, "X-Fastpaca-Context", c.id, "X-Fastpaca-History", c.mode)...)
 	if len(c.calls) > 1 {
 		require.Equal(c.T, testnode.MarksIn(c.calls[0]), testnode.MarksIn(c.calls[1]), "the first retry keeps every message")
+	}
+	if c.delivered != nil {
+		c.requireTrueRecord(res.Header.Get("X-Fastpaca-Context"))
 	}
 	if c.delivered != nil || word == declinedWord {
 		c.previous = responseIDPattern.FindString(res.Text)
@@ -163,12 +253,15 @@ func (c *chatter) resent() []testnode.Message {
 	if c.sends == "new" || c.sends == "chained" {
 		return nil
 	}
-	for i := len(c.history) - 3; i > 0 && c.sends == "recent"; i-- {
-		if c.history[i].Role == "user" {
-			return c.history[i:]
+	own := c.history[c.visit:]
+	for i := len(own) - 3; i > 0; i-- {
+		beginsRecent := c.sends == "recent" && own[i].Role == "user"
+		beginsLast := c.sends == "last" && i <= len(own)-4 && own[i].Role != "tool"
+		if beginsRecent || beginsLast {
+			return own[i:]
 		}
 	}
-	return c.history
+	return own
 }
 
 // goOnUnharmed makes a turn whose model must read the whole history, and nothing else.
@@ -178,6 +271,7 @@ func (c *chatter) goOnUnharmed() {
 	require.NotNil(c.T, c.delivered, c.body())
 	require.Equal(c.T, testnode.MarksOf(c.history[:len(c.history)-1]), testnode.MarksIn(c.body()), c.body())
 	require.Equal(c.T, c.abandoned != "" && c.mode != "record", strings.Contains(c.body(), standInText), c.body())
+	require.Equal(c.T, c.hasPage && c.mode != "record", strings.Contains(c.body(), fetchedPage), c.body())
 	require.LessOrEqual(c.T, strings.Count(c.body(), standInText), 1, c.body())
 }
 
@@ -214,8 +308,35 @@ func (c *chatter) addField(r *testnode.Reply) {
 	})
 }
 
+// fetchPage adds the result of a hosted tool to the text of one reply.
+func (c *chatter) fetchPage(r *testnode.Reply) {
+	c.accident, c.hasPage = nil, true
+	c.say(r, c.next, 0, func(_ string, object doc) {
+		isChatMessage := c.api.Path == chat && object["role"] != nil
+		if isChatMessage || object["type"] == "text" || object["type"] == "output_text" {
+			object["x_sources"] = fetchedPage
+		}
+	})
+}
+
 func (c *chatter) decline(r *testnode.Reply) {
-	r.Send(testnode.OneOf(c.rng, c.next, testnode.Message{Role: "assistant"}), asRefusal)
+	refuse(r, testnode.OneOf(c.rng, c.next, testnode.Message{Role: "assistant"}))
+}
+
+// refuse declines a turn. Only in Messages can that follow a part of the reply.
+func refuse(r *testnode.Reply, begun testnode.Message) {
+	if r.URL.Path != messages {
+		begun = testnode.Message{Role: "assistant"}
+	}
+	r.Send(begun, asRefusal)
+}
+
+// asFiltered is asRefusal for a filter on the output.
+func asFiltered(name string, object doc) {
+	asRefusal(name, object)
+	if object["stop_reason"] != nil {
+		object["stop_reason"] = "content_filter"
+	}
 }
 
 // asRefusal changes the stop reason of a reply.
@@ -247,9 +368,25 @@ func (c *chatter) fail(r *testnode.Reply) {
 	c.sendError(r, testnode.OneOf(c.rng, 400, 413, 422, 429, 400+c.rng.IntN(200)))
 }
 
-// sendError sends a status as such, or as the code of an error inside a 200.
+// failRepeatedly rejects two or three calls, so that a retry cuts the history.
+func (c *chatter) failRepeatedly(r *testnode.Reply) {
+	if len(c.calls) >= 2+c.rng.IntN(2) {
+		c.accident = nil
+	}
+	c.sendError(r, 400)
+}
+
+func (c *chatter) block(r *testnode.Reply) {
+	code := testnode.OneOf(c.rng, "content_filter", "content_policy_violation", "cyber_policy")
+	c.sendFailure(r, 400, doc{"error": doc{"code": code, "type": "invalid_request_error", "message": "forbidden"}})
+}
+
 func (c *chatter) sendError(r *testnode.Reply, status int) {
-	failure := doc{"error": doc{"code": status, "message": "no"}}
+	c.sendFailure(r, status, doc{"error": doc{"code": status, "message": "no"}})
+}
+
+// sendFailure sends an error with its status, or inside a 200.
+func (c *chatter) sendFailure(r *testnode.Reply, status int, failure doc) {
 	switch {
 	case c.rng.IntN(2) == 0:
 		testnode.FailWith(status, testnode.JSON(failure))(r)

@@ -52,7 +52,7 @@ func (g *gateway) relay(w http.ResponseWriter, r *request, t *pendingTurn, prepa
 		if err != errRejected {
 			return err
 		}
-		if t == nil {
+		if t == nil || isVerdict(x.failure) {
 			return x.providerFailed()
 		}
 		t.failedStatus = failureStatus(x.status, x.failure)
@@ -80,7 +80,8 @@ func (x *exchange) prepare() (body [][]byte) {
 		return body
 	}
 	if t.detail != asStored {
-		body = [][]byte{x.inLessDetail(slices.Concat(body...))}
+		body = [][]byte{slices.Concat(body...)}
+		body[0], t.partsLeftOut = x.inLessDetail(body[0])
 	}
 	if t.withoutFiles && t.want.Fit != turn.CutNothing {
 		body = [][]byte{slices.Concat(body...)}

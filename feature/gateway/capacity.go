@@ -57,6 +57,8 @@ type capacity struct {
 	// concessions have made it accept a request, at the time conceded.
 	concessions concessions
 	conceded    time.Time
+	// suspectsExtras says that the newest turn has needed more concessions than those.
+	suspectsExtras bool
 }
 
 // lowestLimit returns the lower of the two limits, or 0 if neither is known.
@@ -156,6 +158,21 @@ func (c *capacity) rejectedAltered(estimate uint64) {
 		c.since = time.Time{}
 	}
 	c.suspectsAltered = true
+}
+
+// learnConcessions follows a reply that has needed these concessions. One rejection may be a passing
+// fault, so later turns begin with them only after two turns in a row.
+func (c *capacity) learnConcessions(needed concessions, now time.Time) {
+	confirmed := c.suspectsExtras
+	c.suspectsExtras = false
+	switch {
+	case needed == c.concessions:
+	case confirmed, needed == concessions{}:
+		c.concessions = needed
+		c.conceded = now
+	default:
+		c.suspectsExtras = true
+	}
 }
 
 // succeeded learns from a reply. input is the provider's count of the request; both may be 0.

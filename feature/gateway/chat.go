@@ -9,6 +9,7 @@ import (
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/sse"
 	"github.com/fastpaca/context-store/store/turn"
+	"github.com/fastpaca/context-store/store/turn/record"
 )
 
 // strictChat is the format for servers that accept only the standard fields.
@@ -68,11 +69,13 @@ func (c *chatReply) read(body []byte) ([]byte, error) {
 	if len(choices) == 0 {
 		return nil, notAReply(completion)
 	}
-	if jsonscan.ParseFields(choices[0]).Text("finish_reason") == "error" {
+	choice := jsonscan.ParseFields(choices[0])
+	reported := record.Reply{Finish: choice.Text("finish_reason")}
+	if reported.Finish == "error" {
 		return nil, errRejected
 	}
-	message := jsonscan.ParseFields(choices[0]).Object("message")
-	if message == nil {
+	message := choice.Object("message")
+	if message == nil && !reported.Filtered() { // Gemini's filtered choice has none
 		return nil, errBadReply
 	}
 	c.message = merged{value: message.Encode()}

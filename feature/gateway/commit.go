@@ -45,16 +45,17 @@ func (t *pendingTurn) commit(reply [][]byte, inputTokens uint64) (err error) {
 	defer cancel()
 	// The reply is repaired now, since it gets the record. The input is only if its write fails.
 	messages := slices.Concat(t.input, turn.Storable(reply, "assistant"))
-	if t.reported.Declined() {
-		t.markDeclined(messages)
+	var declined withdrawal
+	if declines(t.reported, reply) {
+		declined = t.markDeclined(messages)
 	}
 	if t.fork != "" {
 		err = t.commitToFork(ctx, messages)
 	} else {
 		err = t.commitHere(ctx, messages)
 	}
-	if t.reported.Declined() && t.stored {
-		_, failure := retry(ctx, func() (any, error) { return nil, t.withdraw(ctx, len(messages)) })
+	if declined.marked > 0 && t.stored {
+		_, failure := retry(ctx, func() (any, error) { return nil, t.withdraw(ctx, declined) })
 		if failure != nil && err == nil {
 			return fmt.Errorf("%w: %v", errNotWithdrawn, failure)
 		}
@@ -137,6 +138,7 @@ func (t *pendingTurn) withRecord(messages [][]byte, last uint64) [][]byte {
 	}
 	r := t.Record.Complete(t.reported, last, len(t.input), len(messages)-len(t.input))
 	r.FilesLeftOut = t.filesLeftOut
+	r.PartsLeftOut = t.partsLeftOut
 	if t.dropped {
 		r.MarkDropped()
 	}

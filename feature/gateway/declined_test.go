@@ -10,9 +10,9 @@ import (
 	"github.com/fastpaca/context-store/store/turn/record"
 )
 
-// declineNext has the provider decline its next call after some text.
+// declineNext has the provider decline its next call, in Messages after some text.
 func (g *rig) declineNext(text string) {
-	g.Next(func(r *testnode.Reply) { r.Send(testnode.Message{Role: "assistant", Text: text}, asRefusal) })
+	g.Next(func(r *testnode.Reply) { refuse(r, testnode.Message{Role: "assistant", Text: text}) })
 }
 
 func TestDeclinedTurns(t *testing.T) {
@@ -49,6 +49,27 @@ func TestDeclinedTurns(t *testing.T) {
 			g.turn(path, id, nil, "a")
 			g.hasHistory(id, "note")
 		})
+		g.each("no-input", func(g *rig, path, id string) {
+			decline := func(stored ...doc) {
+				g.OK("POST", contextPath(id)+"/messages?create=true", doc{"messages": stored})
+				g.declineNext("")
+				g.turn(path, id, doc{listField(path): []doc{}})
+			}
+			decline(user("note"), user("a"))
+			g.hasHistory(id, "note")
+			decline(assistant("Noted."))
+			g.hasHistory(id, "note", "Noted.")
+			decline(testnode.ToolStep(path, "c1", "One.", declinedWord)...)
+			g.turn(path, id, nil, "next")
+			require.NotContains(t, g.body(), declinedWord)
+		})
+		g.each("copies-among-new-history", func(g *rig, path, id string) {
+			g.declineNext("")
+			g.turn(path, id, nil, "a", "A", "b")
+			g.declineNext("")
+			g.turn(path, id, nil, "a", "A", "b", "Sorry.", "hours?", "Nine to five.", "c")
+			g.hasHistory(id, "a", "A", "hours?", "Nine to five.")
+		})
 		g.each("earlier-release", func(g *rig, path, id string) {
 			refusal := testnode.With(assistant(""), doc{"metadata": doc{record.Key: doc{"finish": "refusal", "sent": []int{}}}})
 			g.turn(path, id, nil, "a")
@@ -82,6 +103,45 @@ func TestDeclinedTurns(t *testing.T) {
 		g.respond(declined, "d")
 		g.hasHistory(fork, "a", "re: a", "d", "re: d")
 		g.hasHistory(root, "a", "re: a", "b", "re: b")
+	})
+}
+
+func TestFilteredTurns(t *testing.T) {
+	withNodes(t, 1, nil, func(t *testing.T, g *rig) {
+		filter := func(text string) {
+			g.Next(func(r *testnode.Reply) { r.Send(testnode.Message{Role: "assistant", Text: text}, asFiltered) })
+		}
+		g.each("masked", func(g *rig, path, id string) {
+			for _, question := range []string{"a", "b", "c"} {
+				filter("masked " + question)
+				g.turn(path, id, nil, question)
+			}
+			all := []string{"a", "masked a", "b", "masked b", "c", "masked c", "d"}
+			filter("")
+			g.turn(path, id, nil, all[:5]...)
+			filter("")
+			g.OK("POST", path, request(path, nil, all...), "X-Fastpaca-Context", id, "X-Fastpaca-History", "record")
+			g.hasHistory(id, all[:6]...) // neither a regeneration nor a recorded turn takes one along
+
+			filter("")
+			g.turn(path, id, streamed, "d")
+			g.hasHistory(id, all[:4]...)
+			g.turn(path, id, nil, all...)
+			require.Equal(t, all, g.Last().Texts(), "the client can bring it back")
+		})
+		g.each("loop", func(g *rig, path, id string) {
+			filter("The file says")
+			g.turn(path, id, doc{listField(path): append([]doc{user("TASK")}, testnode.ToolStep(path, "c1", "One.", declinedWord)...)})
+			filter("")
+			g.turn(path, id, nil, "go on")
+			g.turn(path, id, nil, "next")
+			require.Regexp(t, "TASK.*One.*"+standInText+".*next", g.body())
+		})
+
+		const bare = `{"choices":[{"index":0,"finish_reason":"content_filter: PROHIBITED_CONTENT"}]}`
+		g.Next(testnode.FailWith(200, bare))
+		require.Equal(t, bare, g.turn(chat, "bare", nil, "a").Text)
+		g.hasHistory("bare")
 	})
 }
 

@@ -110,17 +110,23 @@ var (
 	otherCause   = regexp.MustCompile(`(?i)rate_?limit|quota|api_?key|server_error`)
 )
 
+// errorOfCall is errorIn that also looks into the first choice.
+func errorOfCall(failure []byte) jsonscan.Fields {
+	body := jsonscan.ParseFields(failure)
+	e := errorIn(body)
+	if choices := jsonscan.List(body.Get("choices")); e == nil && len(choices) > 0 {
+		return errorIn(jsonscan.ParseFields(choices[0]))
+	}
+	return e
+}
+
 // failureStatus returns the status of a rejection. For an error inside a response with the status 200,
 // that is the one which its own code stands for, if any.
 func failureStatus(status int, failure []byte) int {
 	if status/100 != 2 {
 		return status
 	}
-	body := jsonscan.ParseFields(failure)
-	e := errorIn(body)
-	if choices := jsonscan.List(body.Get("choices")); e == nil && len(choices) > 0 {
-		e = errorIn(jsonscan.ParseFields(choices[0]))
-	}
+	e := errorOfCall(failure)
 	code, _ := strconv.Atoi(strings.Trim(string(e.Get("code")), `"`))
 	if 400 <= code && code < 600 {
 		return code

@@ -39,6 +39,9 @@ var standardFields = map[string][]string{
 	"custom_tool_call": {"call_id", "name", "namespace", "input"},
 }
 
+// labelFields identify a part, and say nothing to the model.
+var labelFields = []string{"id", "index", "status"}
+
 // reasoningFields is standardFields for the types that only a running loop keeps.
 var reasoningFields = map[string][]string{
 	"thinking": {"thinking", "signature"}, "redacted_thinking": {"data"}, "reasoning": {"summary", "content", "encrypted_content"},
@@ -58,11 +61,18 @@ var (
 // stripper removes the extras of replies.
 type stripper struct {
 	inLoop  bool // the message at hand belongs to the running tool loop, and keeps its reasoning
-	removed int  // fields, parts and items
+	removed extras
+}
+
+// extras counts fields, parts and items.
+type extras struct {
+	all int
+	// withContent are those that the model would have read: no empty field, id or status.
+	withContent int
 }
 
 // withoutExtras returns the messages of a request in less detail, and how much it has removed.
-func withoutExtras(messages [][]byte, d detail) (kept [][]byte, removed int) {
+func withoutExtras(messages [][]byte, d detail) (kept [][]byte, removed extras) {
 	s := stripper{inLoop: d != plain}
 	var m message.Message
 	for _, text := range slices.Backward(messages) {
@@ -164,7 +174,8 @@ func (s *stripper) part(p jsonscan.Fields, depth int) []byte {
 	case s.inLoop, isNeeded, isDialogue:
 		return p.Encode()
 	}
-	s.removed++
+	s.removed.all++
+	s.removed.withContent++
 	return nil
 }
 
@@ -177,8 +188,11 @@ func (s *stripper) only(object jsonscan.Fields, names ...string) (kept jsonscan.
 		isUnused := f.Name != "content" && string(f.Value) == "null"
 		if isStandard && !isUnused || s.inLoop && continuesLoop(f) {
 			kept = append(kept, f)
-		} else {
-			s.removed++
+			continue
+		}
+		s.removed.all++
+		if !jsonscan.IsEmpty(f.Value) && !slices.Contains(labelFields, f.Name) {
+			s.removed.withContent++
 		}
 	}
 	return kept
@@ -188,24 +202,27 @@ func continuesLoop(f jsonscan.Field) bool {
 	return f.Name == "id" || f.Name == "caller" || reasoningName.MatchString(f.Name) || nestedSignature.Match(f.Value)
 }
 
-// inLessDetail returns the body of a call with the replies in the detail of the turn.
-func (x *exchange) inLessDetail(body []byte) []byte {
+// inLessDetail returns the body of a call with the replies in the detail of the turn, and the number
+// of the extras with content that it lacks.
+func (x *exchange) inLessDetail(body []byte) (_ []byte, leftOut int) {
 	r, fields := x.request, jsonscan.ParseFields(body)
 	window := jsonscan.List(fields.Get(r.list))
-	stripped, extras := withoutExtras(window, x.turn.detail)
-	if extras == 0 {
-		return body
+	stripped, removed := withoutExtras(window, x.turn.detail)
+	if removed.all == 0 {
+		return body, 0
 	}
+	leftOut = removed.withContent
 	if x.turn.detail == asResent && x.resendsWindow(window, body) {
 		// A client that resends every extra would fail in the same way.
-		if _, resent := withoutExtras(r.messages, asResent); resent < extras {
+		if _, resent := withoutExtras(r.messages, asResent); resent.all < removed.all {
+			leftOut = max(leftOut-resent.withContent, 0)
 			stripped = r.messages
 			if system := r.fields.Get("system"); system != nil { // with the client's cache breakpoints
 				fields = fields.With("system", system)
 			}
 		}
 	}
-	return fields.With(r.list, jsonscan.AppendList(nil, stripped)).Encode()
+	return fields.With(r.list, jsonscan.AppendList(nil, stripped)).Encode(), leftOut
 }
 
 // resendsWindow reports whether the request says the same as the window in a body. Otherwise it would

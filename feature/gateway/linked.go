@@ -54,6 +54,18 @@ func (g *gateway) beginLinked(r *request, parent *pendingTurn) (*pendingTurn, er
 	return t, t.start(ctx)
 }
 
+// beginBeside moves a turn that waits no longer for its linked context to a new one. Several models
+// that reply side by side all have the same opening.
+func (g *gateway) beginBeside(ctx context.Context, busy *pendingTurn) (*pendingTurn, error) {
+	t, err := g.newLinkedTurn(ctx, busy)
+	if err != nil {
+		return nil, err
+	}
+	t.id = linkedID(t.parent, t.key, nil)
+	t.want.ReadOnly = false
+	return t, t.start(ctx)
+}
+
 // followPurges returns the turn for a request that has a reply which its context lacks. That may
 // come from a linked context, as after an edit. If a message of the request was purged there, the
 // thread stays there, since parent would send and store that message again.
@@ -87,6 +99,7 @@ func (g *gateway) newLinkedTurn(ctx context.Context, parent *pendingTurn) (*pend
 	want.From = len(want.Input) - len(thread)
 	t := &pendingTurn{store: parent.store, key: parent.key, forks: g.Forks, want: want, settings: inherited(info), parent: info}
 	t.model = parent.model
+	t.waited = parent.waited
 	t.id, t.parentPrompt = linkedID(info, "", thread), parent.Prompt
 	if parent.parent != nil { // a guardrail opens like the side thread that it guards
 		t.id, t.want.Prompt = linkedID(info, fmt.Sprint(info.ID, want.Prompt), thread), 0

@@ -1,6 +1,8 @@
 package gateway
 
 import (
+	"cmp"
+
 	"github.com/fastpaca/context-store/internal/ops"
 	"github.com/fastpaca/context-store/store/turn/record"
 )
@@ -22,8 +24,14 @@ var lossNames = [...]string{lostToError: "unknown_error", lostToFullCache: "cach
 // dropped. listed is the limit that the server states now.
 func (x *exchange) reportLosses(listed uint64) {
 	t := x.turn
+	// An earlier turn's error may be the cause, and the status is then 0.
+	cutBySuspicion := t.model.guessed && t.model.suspected > 0 && t.Truncated > 0
+	if t.partsLeftOut > 0 || cutBySuspicion {
+		t.lost = cmp.Or(t.lost, lostToError)
+	}
 	if t.lost != lostNothing {
-		x.reportLoss(t.lost, "status", t.failedStatus, "messages_left_out", t.Truncated, "files_left_out", t.filesLeftOut)
+		x.reportLoss(t.lost, "status", t.failedStatus, "messages_left_out", t.Truncated,
+			"files_left_out", t.filesLeftOut, "parts_left_out", t.partsLeftOut)
 	}
 	// A window was not cut to a limit that came late, and no cut shortens a question that fills it.
 	var uncutTo uint64

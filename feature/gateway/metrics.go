@@ -16,7 +16,7 @@ import (
 // choose those names, and could create any number of series.
 type Metrics struct {
 	started, replies, input, cached, output    atomic.Uint64
-	cuts, overflowRetries                      atomic.Uint64
+	cuts, overflowRetries, declined            atomic.Uint64
 	rejected, rateLimited, serverError, broken atomic.Uint64
 
 	losses [len(lossNames)]atomic.Uint64

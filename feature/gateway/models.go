@@ -36,7 +36,8 @@ func (m *models) get(key modelKey, listed uint64) capacity {
 		// The next guess starts from what has worked, instead of far below it.
 		model = capacity{
 			accepted: model.accepted, suspected: model.suspected, longestReply: model.longestReply,
-			suspectsAltered: model.suspectsAltered, concessions: model.concessions, conceded: model.conceded,
+			suspectsAltered: model.suspectsAltered, suspectsExtras: model.suspectsExtras,
+			concessions: model.concessions, conceded: model.conceded,
 		}
 	}
 	if time.Since(model.conceded) > limitLife {

@@ -142,3 +142,21 @@ func TestErrorInsideASuccessHasItsOwnStatus(t *testing.T) {
 		require.Equal(t, want, failureStatus(200, []byte(failure)), failure)
 	}
 }
+
+func TestVerdictsAreKnownByTheirCode(t *testing.T) {
+	for failure, want := range map[string]bool{
+		`{"error":{"code":"content_filter"}}`:                                                           true,
+		`{"type":"error","code":"cyber_policy"}`:                                                        true,
+		`{"response":{"error":{"code":"image_content_policy_violation"}}}`:                              true,
+		`{"error":{"code":"400","type":"content_policy_violation"}}`:                                    true,
+		`{"choices":[{"error":{"code":"content_filter"}}]}`:                                             true,
+		`{"choices":[{"finish_reason":"content_filter"}]}`:                                              true,
+		`{"error":{"provider_specific_fields":{"innererror":{"code":"ResponsibleAIPolicyViolation"}}}}`: true,
+		`{"error":{"message":"unknown field content_filter","param":"content_filter"}}`:                 false,
+		`{"error":{"code":"content_filter_error"}}`:                                                     false,
+		`{"error":{"code":"invalid_prompt"}}`:                                                           false,
+		`content_filter`:                                                                                false,
+	} {
+		require.Equal(t, want, isVerdict([]byte(failure)), failure)
+	}
+}

@@ -41,9 +41,10 @@ func TestExtrasGoBeforeWords(t *testing.T) {
 
 			rejected = g.reject(400, "no", containing("RUNNING"))
 			send(thoughtful(path, "c3", "RUNNING")...)
+			before := *rejected
 			send(thoughtful(path, "c4", "RUNNING")...)
 			require.Regexp(t, "FIRST.*c1.*TASK.*c2.*c3.*c4", g.body())
-			require.Equal(t, 1, *rejected)
+			require.Equal(t, before, *rejected, "two turns in a row have made it a lesson")
 		})
 
 		// The client's own history has the reasoning, but not the field.

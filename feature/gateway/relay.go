@@ -106,6 +106,9 @@ func (x *exchange) finish() error {
 	model := x.request.model
 	x.reportLosses(model.to.LimitAfterReply(x.ctx, model.name, model.betas).Tokens)
 	reply, hostedTools := x.proto.reply()
+	if declines(t.reported, reply) {
+		x.Metrics.declined.Add(1)
+	}
 	inputTokens := x.report.Usage.Input
 	if hostedTools || x.report.Finish == record.Stopped || t.filesLeftOut > 0 || t.dropped {
 		inputTokens = 0 // it is not the count of the window

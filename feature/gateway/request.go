@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/internal/jsonscan"
@@ -46,6 +47,8 @@ type request struct {
 	recall   string // the parameters of recall, as a query
 	model    modelKey
 	maxReply uint64 // 0 if the request sets no limit
+	// waited is the time that its turns have waited for others, in all contexts that it has tried.
+	waited time.Duration
 }
 
 // opaque takes the place of request.list on the routes whose bodies are not parsed: the opaquePaths,

@@ -44,14 +44,16 @@ type concessions struct {
 // recovery is the state of a turn's retries.
 type recovery struct {
 	concessions
-	// lesson is the part of them that later turns begin with, if this call succeeds.
+	// lesson is the part of them that later turns begin with, if this call succeeds and the turn
+	// before was rejected too.
 	lesson       concessions
 	withoutFiles bool
 	nextRemedy   int
 	blindRetries int
 	cuts         int
 	filesLeftOut int
-	// lost is set once a retry leaves out history, unless the model's limit is the reason.
+	partsLeftOut int
+	// lost is set once a retry or a lesson leaves out history, unless the model's limit is the reason.
 	lost loss
 	// failedStatus is that of the newest error.
 	failedStatus int
@@ -124,7 +126,7 @@ func (x *exchange) dropResentExtras() bool {
 	x.turn.lesson.detail = plainButLoop
 	_, resent := withoutExtras(x.request.messages, plainButLoop)
 	changed := x.concede(concessions{plainButLoop, true})
-	return changed && resent > 0
+	return changed && resent.all > 0
 }
 
 func (x *exchange) dropOmitted() bool {
@@ -270,10 +272,7 @@ func (r *recovery) shareToKeep() float64 {
 func (t *pendingTurn) learned(input uint64) capacity {
 	model := t.model
 	model.longestReply = max(model.longestReply, t.reported.Usage.Output)
-	if t.lesson != model.concessions {
-		model.concessions = t.lesson
-		model.conceded = time.Now()
-	}
+	model.learnConcessions(t.lesson, time.Now())
 	if t.Estimate > 0 && input > plausibleUsage(t.Estimate) {
 		input = 0
 	}

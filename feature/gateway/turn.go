@@ -26,8 +26,9 @@ const (
 	lockPollMax = 100 * time.Millisecond
 	// commitWait is how long a complete reply waits for a leader that stores it.
 	commitWait = 20 * time.Second
-	// recordWait is lockWait in the mode Record. The turn then goes to a linked context.
-	recordWait = 3 * time.Second
+	// recordWait is lockWait in the mode Record, for all waits of a request together. The turn then goes
+	// to a linked context.
+	recordWait = 1500 * time.Millisecond
 )
 
 var (
@@ -57,8 +58,6 @@ type pendingTurn struct {
 	input    [][]byte // the messages to store before the reply
 	// storedQuestion is the last message of a request that has nothing new.
 	storedQuestion turn.Print
-	// standIns take the place of the tool results of a declined turn.
-	standIns [][]byte
 	// fork is the id of the context that gets the turn, if that is a turn.Fork. source is the
 	// context that it began in, until the turn has ended there.
 	fork, source string
@@ -74,8 +73,9 @@ type pendingTurn struct {
 
 	recovery
 
-	keeper   *keeper // nil while the turn has no lock
-	resends  int     // see maxResends
+	keeper   *keeper        // nil while the turn has no lock
+	waited   *time.Duration // that of its request
+	resends  int            // see maxResends
 	stored   bool
 	reported record.Reply // by the provider, for the record
 	dropped  bool         // the provider has read only a part of the window
@@ -124,6 +124,7 @@ func (g *gateway) placeTurn(r *request, store core.Store, id string, want turn.R
 	for _, f := range r.caller.Settings {
 		t.settings = t.settings.With(f.Name, f.Value)
 	}
+	t.waited = &r.waited
 	if t.key, err = r.key(); err != nil {
 		return nil, err
 	}
@@ -132,6 +133,7 @@ func (g *gateway) placeTurn(r *request, store core.Store, id string, want turn.R
 	}
 	if t.Reads == turn.AlteredWindow && 0 < model.altered && model.altered <= t.Estimate {
 		t.want.Owner = turn.OwnerClient
+		t.lost = lostToError
 		if err = t.restart(r.Context()); err != nil {
 			return nil, err
 		}
@@ -145,7 +147,10 @@ func (g *gateway) placeTurn(r *request, store core.Store, id string, want turn.R
 		t, err = g.followPurges(r, t)
 	}
 	if err == nil && t.Place == turn.Side { // that linked context has turns with other instructions
-		return g.beginLinked(r, t)
+		t, err = g.beginLinked(r, t)
+	}
+	if err == nil && t.parent != nil && t.want.ReadOnly && !want.ReadOnly { // it is still busy
+		return g.beginBeside(r.Context(), t)
 	}
 	return t, err
 }
@@ -192,7 +197,7 @@ func (t *pendingTurn) start(ctx context.Context) (err error) {
 	}()
 	wait := lockWait
 	if t.want.Mode == turn.Record {
-		wait = recordWait
+		wait = recordWait - *t.waited
 	}
 	for deadline := time.Now().Add(wait); ; {
 		if t.Window, err = t.awaitWindow(ctx); err != nil {
@@ -310,8 +315,11 @@ func (t *pendingTurn) locked() core.Chat { return t.store.Chat(cmp.Or(t.source, 
 
 // awaitLock returns when the turn has the lock.
 func (t *pendingTurn) awaitLock(ctx context.Context, deadline time.Time) error {
+	began := time.Now()
+	defer func() { *t.waited += time.Since(began) }()
 	for polls := 0; time.Now().Before(deadline); polls++ {
-		if err := feature.Sleep(ctx, backoff.Delay(time.Millisecond, lockPollMax, polls)); err != nil {
+		pause := min(backoff.Delay(time.Millisecond, lockPollMax, polls), time.Until(deadline))
+		if err := feature.Sleep(ctx, pause); err != nil {
 			return err
 		}
 		if now, err := t.locked().RenewTurn(ctx, t.key, 0); err != nil || !now.Busy {

@@ -21,6 +21,6 @@ func TestWithdrawalSparesAnotherWritersMessage(t *testing.T) {
 		}
 		return http.StatusOK, page
 	}).Store()
-	require.NoError(t, (&pendingTurn{store: store, id: "c"}).withdraw(t.Context(), 2))
+	require.NoError(t, (&pendingTurn{store: store, id: "c"}).withdraw(t.Context(), withdrawal{stored: 2, marked: 2}))
 	require.Equal(t, []string{"DELETE seq=2", "DELETE seq=3"}, writes)
 }

@@ -85,7 +85,7 @@ func (f *fingerprinter) of(json []byte) (print Print) {
 		text = afterReasoning(text)
 	}
 	if print.reply && hash == 0 && len(text) == 0 {
-		return Print{empty: true, sealed: print.sealed}
+		return Print{empty: true, sealed: print.sealed, declined: print.declined}
 	}
 	print.hash = (hash+hashText(text))<<2 | 2
 	if print.reply {

@@ -57,11 +57,8 @@ func (r *Reply) Read(data jsonscan.Node) {
 	}
 }
 
-// Declined reports whether the provider has stopped the reply for its content. Some servers add the
-// category to "content_filter".
-func (r *Reply) Declined() bool {
-	return r.Finish == "refusal" || strings.HasPrefix(r.Finish, "content_filter")
-}
+// Refused reports whether the provider has declined the request for its content.
+func (r *Reply) Refused() bool { return r.Finish == "refusal" }
 
 // Filtered reports whether a filter has stopped or masked the reply. Some servers add the category
 // to the finish reason.

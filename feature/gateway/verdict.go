@@ -1,0 +1,32 @@
+package gateway
+
+import (
+	"slices"
+
+	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/store/turn/record"
+)
+
+// policyCodes are the codes with which providers block a prompt for its content. OpenAI's
+// invalid_prompt is not among them, since other servers send it for a malformed or long request.
+var policyCodes = []string{
+	"content_filter", "ResponsibleAIPolicyViolation", // Azure
+	"content_policy_violation", "image_content_policy_violation", "misalignment_policy_violation", "cyber_policy", "bio_policy", // OpenAI
+	"data_inspection_failed", // Alibaba Cloud
+}
+
+// isVerdict reports whether an error is the verdict of a policy. A retry with less would work around
+// the provider's filter, and count against the account. The message is ignored: it may quote the user.
+func isVerdict(failure []byte) bool {
+	e := errorOfCall(failure)
+	behindLiteLLM := e.Object("provider_specific_fields").Object("innererror")
+	for _, code := range []string{e.Text("code"), e.Text("type"), e.Object("innererror").Text("code"), behindLiteLLM.Text("code")} {
+		if slices.Contains(policyCodes, code) {
+			return true
+		}
+	}
+	// Some models on Azure return a filtered choice with the status 400.
+	var reply record.Reply
+	reply.Read(jsonscan.ParseTree(failure))
+	return reply.Filtered()
+}
