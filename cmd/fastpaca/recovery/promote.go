@@ -21,9 +21,9 @@ func PromoteCommand() *cli.Command {
 writes to the archive. Stop the original store first. See docs/backup.md.`,
 		Flags: append([]cli.Flag{
 			&cli.BoolFlag{Name: "dry-run", Usage: "list what it would purge and adopt, and change nothing"},
-			&cli.StringFlag{Name: "skip-purges", Usage: "do not repeat the purges in this `FILE`, which has lines of --dry-run"},
-			&cli.StringFlag{Name: "skip-purges-from", OnlyOnce: true, Usage: "do not repeat the purges of whole contexts from this `TIME`, such as 2026-01-24T09:30:00Z"},
-			&cli.StringFlag{Name: "skip-purges-to", OnlyOnce: true, Usage: "the last `TIME` of that period"},
+			&cli.StringFlag{Name: "skip-purges", Validator: cmdline.Once(), Usage: "do not repeat the purges in this `FILE`, which has lines of --dry-run"},
+			&cli.StringFlag{Name: "skip-purges-from", Validator: cmdline.Once(), Usage: "do not repeat the purges of whole contexts from this `TIME`, such as 2026-01-24T09:30:00Z"},
+			&cli.StringFlag{Name: "skip-purges-to", Validator: cmdline.Once(), Usage: "the last `TIME` of that period"},
 		}, ask.Flags()...),
 		Action: action((*command).promote),
 	}
