@@ -152,8 +152,10 @@ func changedFields(old, metadata []byte) []byte {
 		return metadata
 	}
 	isStored := func(f jsonscan.Field) bool {
+		// Same compares objects, however their text is spaced and escaped.
+		object := func(value []byte) []byte { return jsonscan.Fields{{"value", value}}.Encode() }
 		value := stored.Get(f.Name)
-		return value != nil && message.Same(value, f.Value)
+		return value != nil && message.Same(object(value), object(f.Value))
 	}
 	return slices.DeleteFunc(sent, isStored).Encode()
 }
