@@ -28,6 +28,17 @@ func TestMergeMetadata(t *testing.T) {
 	require.Contains(t, string(info.Metadata), `"title":"b"`)
 }
 
+func TestOpenCalls(t *testing.T) {
+	ctx, chat := t.Context(), (&client.Client{}).Conversation(t.Name())
+	call := json.RawMessage(`{"role":"assistant","content":[{"type":"tool_use","id":"c1","name":"refund","input":{}}]}`)
+	_, err := chat.Append(ctx, []any{client.User("Refund it."), call, client.User("Did it work?")}, &client.WriteOptions{Create: &client.Settings{}})
+	require.NoError(t, err)
+	window, err := chat.Window(ctx, &client.WindowOptions{Format: "openai", OpenCalls: "keep"})
+	require.NoError(t, err)
+	require.Len(t, window.Messages, 4)
+	require.Equal(t, []client.OpenCall{{Seq: 2, ID: "c1", Result: "(No result was recorded for this call. The tool may have run.)"}}, window.OpenCalls)
+}
+
 func TestProviderOptions(t *testing.T) {
 	ctx, chat := t.Context(), (&client.Client{}).Conversation(t.Name())
 	_, err := chat.Append(ctx, client.User("In stock?"), &client.WriteOptions{Create: &client.Settings{}})

@@ -1,8 +1,12 @@
 package httpd
 
 import (
+	"bytes"
+	"encoding/base64"
 	"encoding/json"
 	"fmt"
+	"image"
+	"image/png"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -134,6 +138,57 @@ func TestShortenResultsThatCannotHelp(t *testing.T) {
 		for query, status := range map[string]int{"explain=true": 200, "scope=all": 200, "budget_tokens=1000": 422} {
 			path := chat + "/context?" + query
 			require.Equal(t, g.ok(status, "GET", path, ""), g.ok(status, "GET", path+"&shorten_results=true", ""), path)
+		}
+	}
+}
+
+// Text goes first, and then only the files that do not fit. max_tool_result_tokens removes them all.
+func TestShortenResultsKeepsFiles(t *testing.T) {
+	const (
+		mcp    = `{"type":"image","data":"PNG","mimeType":"image/png"}`
+		text   = `{"type":"text","text":"TEXT"}`
+		claude = `{"type":"image","source":{"type":"base64","media_type":"image/png","data":"PNG"}}`
+		ui     = `{"role":"assistant","parts":[{"type":"tool-read","toolCallId":"c","state":"output-available","input":{},"output":`
+	)
+	var file bytes.Buffer
+	require.NoError(t, png.Encode(&file, image.NewGray(image.Rect(0, 0, 900, 800))))
+	data := base64.StdEncoding.EncodeToString(file.Bytes()[:90]) // the size is in its header
+	step := func(form int, output string) string {
+		f := stepForms[form]
+		f[1] = strings.Replace(f[1], `"TEXT"`, "OUTPUT", 1)
+		return strings.Replace(parallelStep(f, "c", []int{0}), "OUTPUT", output, 1)
+	}
+	g := newRig(t)
+	for name, form := range map[string][2]string{
+		"chat":      {step(0, `[`+text+`,FILES]`), `{"type":"image_url","image_url":{"url":"data:image/png;base64,PNG"}}`},
+		"responses": {step(1, `[FILES,{"type":"input_text","text":"TEXT"}]`), `{"type":"input_image","image_url":"data:image/png;base64,PNG"}`},
+		"claude":    {step(2, `[`+text+`,FILES]`), claude},
+		"mcp":       {ui + `{"content":[` + text + `,FILES]}}]}`, mcp},
+		"rows":      {ui + `{"rows":["HEAD",` + strings.Repeat(`{"n":1},`, 6000) + `"TAIL"],"shots":[FILES]}}]}`, `"PNG"`},
+		"model": {`{"role":"assistant","content":[{"type":"tool-call","toolCallId":"c","toolName":"f","input":{}}]},{"role":"tool","content":[` +
+			`{"type":"tool-result","toolCallId":"c","toolName":"f","output":{"type":"content","value":[` + text + `,FILES]}}]}`,
+			`{"type":"media","data":"PNG","mediaType":"image/png"}`},
+		"gemini": {`{"role":"model","parts":[{"functionCall":{"name":"f","args":{}}}]},` +
+			`{"role":"user","parts":[{"functionResponse":{"name":"f","response":{"page":"TEXT"},"parts":[FILES]}}]}`,
+			`{"inlineData":{"mimeType":"image/png","data":"PNG"}}`},
+		"bedrock": {`{"role":"assistant","content":[{"toolUse":{"toolUseId":"c","name":"f","input":{}}}]},` +
+			`{"role":"user","content":[{"toolResult":{"toolUseId":"c","content":[{"text":"TEXT"},FILES]}}]}`,
+			`{"image":{"format":"png","source":{"bytes":"PNG"}}}`},
+	} {
+		for files, want := range map[int]int{1: 1, 6: 6, 12: 7} {
+			chat := fmt.Sprint("/v1/contexts/", name, files)
+			list := strings.Join(slices.Repeat([]string{strings.Replace(form[1], "PNG", data, 1)}, files), " , ")
+			messages := strings.NewReplacer("FILES", list, "TEXT", "HEAD"+strings.Repeat(" word", 9000)+" TAIL").Replace(form[0])
+			g.ok(201, "POST", chat+"/messages?create=true", `{"messages":[`+unsavedQuestion+`,`+messages+`]}`)
+			read := chat + "/context?shorten_results=true&budget_tokens=8000&format=anthropic"
+			got := strings.ReplaceAll(g.ok(200, "GET", read, ""), data, "FILE")
+			require.Equal(t, want, strings.Count(got, `"data":"FILE"`), chat)
+			require.Regexp(t, "HEAD.*omitted.*TAIL", got, chat)
+			require.Less(t, strings.Count(got, "word")+900*want, 8000, chat)
+			require.Equal(t, want < files, strings.Contains(got, "files"), chat)
+
+			g.ok(200, "PUT", chat, `{"policy":{"strategy":"budget","config":{"max_tool_result_tokens":8500}}}`)
+			require.NotContains(t, g.ok(200, "GET", read, ""), data, chat)
 		}
 	}
 }

@@ -12,7 +12,8 @@ import (
 )
 
 // No cut removes the newest tool step. If that alone is too large, its results are shortened for one
-// model call, as by max_tool_result_tokens. The context keeps its policy and the whole results.
+// model call, as by max_tool_result_tokens, but with the files that fit. The context keeps its policy and
+// the whole results.
 
 // leastResultTokens is the smallest size to which a tool result is shortened.
 const leastResultTokens = 50
@@ -20,24 +21,44 @@ const leastResultTokens = 50
 // maxNotes bounds the system messages at the end of a chat before which a step is looked for.
 const maxNotes = 64
 
-// ShortenResults gives View ever shorter tool results, and calls build for each size until the window
-// fits. limit is the most that the window may have, by our count. A single result leaves a quarter
-// of it to the other messages.
-func (op *Op) ShortenResults(limit uint64, build func() (fits bool, err error)) error {
+// fileSteps is the number of steps in which the room for files goes down to nothing.
+const fileSteps = 8
+
+// ShortenResults gives View and r ever shorter tool results, and calls build for each size until the
+// window fits. Text goes first, and then files. limit is the most that the window may have, by our
+// count. The text of a single result leaves a quarter of it to the other messages.
+func (op *Op) ShortenResults(r *window.Request, limit uint64, build func() (fits bool, err error)) error {
 	put := state.Put{ID: op.ID, HasPolicy: true, Policy: op.View.Ext.Config.Policy}
-	most := min(limit*3/4, uint64(cmp.Or(put.Policy.MaxResult, math.MaxUint32)))
-	for most >= leastResultTokens {
-		put.Policy.MaxResult = uint32(most)
-		if err := op.Preview(state.EncodePut(nil, &put)); err != nil {
-			return err
-		}
-		fits, err := build()
-		if fits || err != nil || most == leastResultTokens {
-			return err
-		}
-		most = max(most/2, leastResultTokens)
+	longest := min(limit*3/4, uint64(cmp.Or(put.Policy.MaxResult, math.MaxUint32)))
+	if longest < leastResultTokens {
+		return nil
 	}
-	return nil
+	shortenText := func() (fits bool, err error) {
+		for most := longest; ; most = max(most/2, leastResultTokens) {
+			put.Policy.MaxResult = uint32(most)
+			if err := op.Preview(state.EncodePut(nil, &put)); err != nil {
+				return false, err
+			}
+			fits, err = build()
+			if fits || err != nil || most == leastResultTokens {
+				return fits, err
+			}
+		}
+	}
+	r.Files.Room, r.Files.MaxResult = math.MaxUint32, put.Policy.MaxResult
+	fits, err := shortenText()
+	if fits || err != nil {
+		return err
+	}
+	// The text is now as short as it gets.
+	for step := uint64(1); step <= fileSteps && !fits && err == nil; step++ {
+		r.Files.Room = limit * (fileSteps - step) / fileSteps
+		fits, err = build()
+	}
+	if fits && err == nil {
+		_, err = shortenText() // it gets the room that the files have left
+	}
+	return err
 }
 
 // BuildShortened calls build, which fills Window for r, and shortens the results of a newest step that
@@ -54,7 +75,7 @@ func (op *Op) BuildShortened(r *window.Request, build func() error) error {
 	}
 	whole, fits := op.View, false
 	op.Rules = whole.Rules() // a read has not looked them up
-	err = op.ShortenResults(whole.Ext.Usage.Ours(budget), func() (bool, error) {
+	err = op.ShortenResults(r, whole.Ext.Usage.Ours(budget), func() (bool, error) {
 		err := build()
 		if errors.Is(err, ErrBudgetTooSmall) {
 			return false, nil
@@ -67,6 +88,7 @@ func (op *Op) BuildShortened(r *window.Request, build func() error) error {
 	}
 	// Also after an error: a deleted context accepts no policy, but can be read.
 	op.View = whole
+	r.Files.Room = 0
 	return build()
 }
 

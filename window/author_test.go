@@ -205,7 +205,15 @@ func (a *author) read(ceiling uint64) (g got) {
 	if err := json.Unmarshal(append(facts, '}'), &g); err != nil {
 		a.t.Fatalf("seed %d: %v", a.seed, err)
 	}
-	w.Each(func(json []byte) { g.served = append(g.served, a.indexOf(message.SeqOf(json))) })
+	add := func(json []byte, _ uint64) { g.served = append(g.served, a.indexOf(message.SeqOf(json))) }
+	w.each(add, func(notes []message.StandIn) {
+		for range notes {
+			g.noted = append(g.noted, g.served[len(g.served)-1])
+		}
+	})
+	if a.format == "" {
+		g.Used += uint64(len(g.noted)) * message.ReplyStandInTokens
+	}
 	slices.Sort(g.served)
 	return g
 }

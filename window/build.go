@@ -35,6 +35,8 @@ type Request struct {
 	Room interface{ Reserve(bytes int) error }
 	// KeepOpenCalls keeps the calls that never got a result. A format adds a result that says so.
 	KeepOpenCalls bool
+	// Files lets shortened tool results keep their files.
+	Files selector.Files
 	// Record says that the window will be described for the record of a turn.
 	Record bool
 }
@@ -114,6 +116,7 @@ func (w *Window) choose(v *state.View, history state.History, r *Request) error 
 	w.selected.keepsTools = !r.Claim && message.CarriesToolChanges(r.Render.Format)
 	w.selected.unstored = r.Turn.Unstored
 	w.selected.keepOpenCalls = r.KeepOpenCalls
+	w.selected.files = r.Files
 	m := borrowMemo(v, w.selected.keepsTools)
 	if m == nil {
 		return w.selectFor(r)

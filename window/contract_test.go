@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/stretchr/testify/require"
 )
@@ -59,6 +60,9 @@ type got struct {
 	Truncated  int
 
 	served []int // indexes in the transcript, ascending; -1 is the summary
+	// noted are the questions after which a note stands for the reply. Used has these notes, also
+	// without a format, where they only keep their room free.
+	noted []int
 }
 
 func (g *got) has(i int) bool {
@@ -258,6 +262,9 @@ func (c *transcript) lostDialogue(g *got, budget uint64, applied map[string]int)
 			}
 		}
 	}
+	if len(g.noted) > 0 && !slices.ContainsFunc(c.msgs, written.isTool) {
+		return "a chat without tools has lost a reply"
+	}
 	// A policy may have removed the steps that are not served, and left a chat without tools.
 	limited := c.limit > 0 && n-c.covered > c.limit
 	hadTools := !limited && !c.strips && slices.ContainsFunc(c.msgs[c.covered:], written.isTool)
@@ -267,33 +274,70 @@ func (c *transcript) lostDialogue(g *got, budget uint64, applied map[string]int)
 
 	aim := budget - budget*uint64(math.Round(100-100*c.keep))/100
 	share := min(budget*30/100, aim/2)
-	var newer uint64
+	var questions, replies []claimant
+	isPartial := false // questions that the oracle does not list may come before the replies
 	for end := c.questionBefore(n); ; end = c.questionBefore(end) {
 		question, reply := c.questionBefore(end), c.replyBefore(end)
-		// Past a limit, the dialogue leaves in steps of a quarter of it.
-		if question < 0 || !c.available(question) || limited && !c.available(question-c.limit/4-2) {
-			return ""
+		if question < 0 {
+			break
 		}
-		size := c.msgs[question].tokens + c.tokens(reply, end)
-		missing := c.missingTokens(g, question, question+1) + c.missingTokens(g, reply, end)
-		if size > share {
-			applied["an exchange exceeds the share"]++
+		// A question comes with a note, or with a reply that is no longer than that.
+		note := min(c.tokens(reply, end), message.ReplyStandInTokens)
+		asked := claimant{question, c.msgs[question].tokens + note, g.has(question)}
+		// Past a limit, the dialogue leaves in steps of a quarter of it.
+		if !c.available(question) || limited && !c.available(question-c.limit/4-2) {
+			if asked.served {
+				questions = append(questions, asked)
+			}
+			isPartial = true
 			continue
 		}
-		newer += size
-		switch {
-		case missing == 0 && n-end > 2000:
+		hasReply := c.missingTokens(g, reply, end) == 0
+		noted := slices.Contains(g.noted, question)
+		if noted != (g.has(question) && !hasReply) {
+			return fmt.Sprintf("the question at %d needs either its reply or a note", question)
+		}
+		if noted {
+			applied["a note stands for a reply"]++
+		}
+		if g.has(question) && n-end > 2000 {
 			applied["the dialogue outlasts 1,000 steps"]++
-		case missing == 0:
-		case newer <= share && g.Used-olderSteps+missing <= budget:
-			return fmt.Sprintf("the exchange at %d is within the share", question)
-		case g.Used+size <= aim:
-			return fmt.Sprintf("the exchange at %d fits below keep", question)
-		default:
-			applied["the dialogue fills its room"]++
-			return ""
+		}
+		questions = append(questions, asked)
+		if g.has(question) {
+			replies = append(replies, claimant{reply, c.tokens(reply, end) - note, hasReply})
 		}
 	}
+
+	var taken uint64
+	skipped := false
+	for i, m := range slices.Concat(questions, replies) {
+		skipped = skipped || isPartial && i >= len(questions)
+		switch {
+		case m.tokens > share:
+			applied["a message exceeds the share"]++
+		case m.served:
+			taken += m.tokens
+			if skipped && i < len(questions) {
+				applied["a question outlasts a newer one"]++
+			}
+		case taken+m.tokens <= share && g.Used-olderSteps+m.tokens <= budget:
+			return fmt.Sprintf("the message at %d is within the share", m.index)
+		case !skipped && g.Used+m.tokens <= aim:
+			return fmt.Sprintf("the message at %d fits below keep", m.index)
+		default:
+			applied["the dialogue fills its room"]++
+			skipped = true
+		}
+	}
+	return ""
+}
+
+// claimant is a question or a reply that needs so many tokens of the dialogue's share.
+type claimant struct {
+	index  int
+	tokens uint64
+	served bool
 }
 
 // anySize returns a size from one token to twice the budget. A share of them is large.
@@ -360,7 +404,8 @@ func TestContract(t *testing.T) {
 	}
 	for _, rule := range []string{
 		"the previous exchange stays", "the previous reply stays", "a cut leaves less than half", "the summary makes room", "the planner claims",
-		"an exchange exceeds the share", "the dialogue outlasts 1,000 steps", "the dialogue fills its room",
+		"a message exceeds the share", "a note stands for a reply", "a question outlasts a newer one",
+		"the dialogue outlasts 1,000 steps", "the dialogue fills its room",
 	} {
 		require.Greater(t, applied[rule], int(seeds(240)/24), "the generator hardly reaches this case: %s", rule)
 	}

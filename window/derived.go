@@ -16,9 +16,10 @@ type derived struct {
 	history        state.History
 	count          selector.Counter
 	ignoreThinking bool
-	rendered       bool           // see selector.Options
-	unstored       bool           // see selector.Options
-	keepOpenCalls  bool           // see selector.Options
+	rendered       bool // see selector.Options
+	unstored       bool // see selector.Options
+	keepOpenCalls  bool // see selector.Options
+	files          selector.Files
 	keepsTools     bool           // the format has messages that change the tools
 	memo           *selector.Memo // only during Build; may be nil
 

@@ -55,6 +55,7 @@ func (d *derived) findCandidates(room uint64) error {
 	d.from.options.Rendered = d.rendered
 	d.from.options.Unstored = d.unstored
 	d.from.options.KeepOpenCalls = d.keepOpenCalls
+	d.from.options.Files = d.files
 	if p.CountsMessages() {
 		d.from.options.Limit = p.MessageLimit()
 		d.from.options.SkipsParts = p.Strategy == state.SkipParts

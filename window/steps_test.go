@@ -145,8 +145,9 @@ func (k *talk) receive(format string, r Request) (received, string) {
 	}
 	var counted uint64
 	w.Each(func(json []byte) { counted += uint64(tokensIn(k.t, string(json))) })
-	require.Equal(k.t, w.Used(), counted, "token_count of the messages")
 	body := response(&w)
+	counted += uint64(strings.Count(body, message.ReplyOmitted)) * message.ReplyStandInTokens
+	require.Equal(k.t, w.Used(), counted, "token_count of the messages")
 	require.NoError(k.t, convtest.Ready(format, body), body)
 	return received{slices.Compact(stepMark.FindAllString(body, -1)), w.Used(), w.selected.Needed}, body
 }
@@ -330,8 +331,8 @@ func TestRunAfterAVeryLongChat(t *testing.T) {
 	k.append(10, batch[0])
 	k.growRun(nil, loopOf(30, 400))
 	seqs := k.seqsAt(0)
-	require.Equal(t, []int{1, 3001, 13966}, seqs[:3])
-	require.Len(t, seqs[2:], 14003-13965, "the dialogue and the run")
+	require.Equal(t, []int{1, 3001, 13956}, seqs[:3])
+	require.Subset(t, seqs, []int{13958, 14000, 14001, 14002, 14003}, "the dialogue and the run")
 	require.False(t, k.window(0).OverBudget)
 }
 

@@ -36,6 +36,7 @@
 //	mastra.go        Mastra
 //	tokens.go        Tokens; meter.go: calls and results; sealed.go: encrypted reasoning
 //	output.go        reading and replacing the output of a tool
+//	output_files.go  shortening an output around its files
 //	embedded.go      files inside the JSON of a tool; stray.go: outputs in unknown fields
 //	steering.go      messages of the user inside a reply
 //	blocks.go        Blocks; blocks_search.go: the searchable values of a part

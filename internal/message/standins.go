@@ -10,14 +10,18 @@ import (
 
 // The texts of stand-ins.
 const (
+	ReplyOmitted  = "(Earlier reply omitted.)"
 	MayHaveRun    = "(No result was recorded for this call. The tool may have run.)"
 	NeverApproved = "(This call was never approved, and the tool did not run.)"
 )
 
-// ResultStandInTokens is what the stand-in for a result is counted as, with the provider's framing.
-const ResultStandInTokens = 30
+// The tokens that stand-ins are counted as. Those of a result include the provider's framing.
+const (
+	ReplyStandInTokens  = 6
+	ResultStandInTokens = 30
+)
 
-// StandIn takes the place of a tool result that was never stored.
+// StandIn takes the place of a tool result that was never stored, or of a reply that was cut.
 type StandIn struct {
 	Text string
 	// CallID is a JSON string, or nil for a call without an id.
@@ -27,6 +31,9 @@ type StandIn struct {
 	// native is the result as a message, if no other shape converts to it.
 	native []byte
 }
+
+// IsReply reports whether s stands for a reply, so that its question does not look open.
+func (s *StandIn) IsReply() bool { return s.Text == ReplyOmitted }
 
 // StandInFor returns the result for the call in part i. unapproved says that other parts show it to
 // lack its approval. ok is false if no provider accepts a result from the application in words.
@@ -77,6 +84,13 @@ func (s *StandIn) responsesItem(callType string) []byte {
 func (s *StandIn) appendStored(dst []byte, seq uint64, to Shape) []byte {
 	dst = strconv.AppendUint(append(dst, `{"seq":`...), seq, 10)
 	dst = append(dst, ',')
+	if s.IsReply() {
+		if to == AISDK { // an id that is made from the seq may be the question's
+			dst = strconv.AppendUint(append(dst, `"id":"omitted_`...), seq, 10)
+			dst = append(dst, `",`...)
+		}
+		return append(dst, `"role":"assistant","content":"`+ReplyOmitted+`"}`...)
+	}
 	json := s.native
 	if json == nil {
 		// A failure invites the model to try again. But the AI SDK passes any other output to the

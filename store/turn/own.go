@@ -18,7 +18,7 @@ import (
 // is not counted.
 const leastTokenBytes = 2
 
-// countedAtOnce is the number of messages after which ownFits looks at their sum.
+// countedAtOnce is the number of messages after which countOwn looks at their sum.
 const countedAtOnce = 32
 
 var budgetPolicy, _ = body.ParsePolicy("budget") // a name that it knows
@@ -50,16 +50,18 @@ func (t *start) selectOwn(r *window.Request) error {
 	if len(kept) == 0 {
 		return store.ErrInvalidMessage.New("all messages of the request were purged; send a new one")
 	}
+	policy := budgetPolicy
+	policy.First = t.config().Policy.First
 	t.op.View.Reset()
 	r.Turn.Unstored, r.Turn.AfterGap = true, t.gapsOfRequest()
-	t.op.Parser.ForPolicy(t.op.Rules, &budgetPolicy)
+	t.op.Parser.ForPolicy(t.op.Rules, &policy)
 	tokens := r.Turn.Tokens
 	for batch := range slices.Chunk(kept, MaxInput) {
 		if err := t.parse(batch); err != nil {
 			return uncounted(err)
 		}
 		tokens += t.parsedTokens()
-		if err := t.previewAppend(state.Defaults{TokenBudget: noBudget, Policy: budgetPolicy}); err != nil {
+		if err := t.previewAppend(state.Defaults{TokenBudget: noBudget, Policy: policy}); err != nil {
 			return err
 		}
 	}
@@ -85,9 +87,7 @@ func (t *start) selectOwn(r *window.Request) error {
 // the steps and not the questions. stored is the view without the turn.
 func (t *start) lacksResent(r *window.Request, stored *state.View) (bool, error) {
 	// Otherwise the window has no more than the request, which would be cut as much.
-	_, capacity := t.ownBudget()
-	hasMoreRoom := t.selfContained && capacity > t.op.View.Ext.Config.TokenBudget && t.Budget == 0
-	requestMayFit := t.out.Reads == AlteredWindow || hasMoreRoom
+	requestMayFit := t.out.Reads == AlteredWindow || t.hasMoreRoom()
 	if !requestMayFit || t.out.Truncated == 0 {
 		return false, nil
 	}
@@ -111,20 +111,32 @@ func (t *start) lacksResent(r *window.Request, stored *state.View) (bool, error)
 	return slices.ContainsFunc(places, isLost), log.err
 }
 
+// hasMoreRoom reports whether the request's own messages may exceed the budget of the context.
+func (t *start) hasMoreRoom() bool {
+	_, capacity := t.ownBudget()
+	return t.selfContained && capacity > t.op.View.Ext.Config.TokenBudget && t.Budget == 0
+}
+
 // ownFits reports whether the model can read all messages of the request.
 func (t *start) ownFits(r *window.Request) bool {
 	_, capacity := t.ownBudget()
 	if t.size() <= capacity*leastTokenBytes {
 		return true
 	}
-	tokens := r.Turn.Tokens
+	_, fits := t.countOwn(r, capacity)
+	return fits
+}
+
+// countOwn counts the request until it exceeds capacity, or has a message that the store cannot read.
+func (t *start) countOwn(r *window.Request, capacity uint64) (tokens uint64, fits bool) {
+	tokens = r.Turn.Tokens
 	for batch := range slices.Chunk(t.out.Unpurged(t.Input, 0), countedAtOnce) {
 		if tokens > capacity || t.parse(batch) != nil {
-			return false
+			return tokens, false
 		}
 		tokens += t.parsedTokens()
 	}
-	return tokens <= capacity
+	return tokens, tokens <= capacity
 }
 
 // parsedTokens returns the tokens of the messages in the parser.
@@ -138,10 +150,7 @@ func (t *start) parsedTokens() (tokens uint64) {
 // ownBudget returns the budget of the request's own messages, and the tokens up to which they are
 // left alone.
 func (t *start) ownBudget() (budget, capacity uint64) {
-	config := state.Config{TokenBudget: t.defaults().TokenBudget}
-	if e := t.op.View.Ext; e != nil {
-		config = *e.Config
-	}
+	config := t.config()
 	budget = config.TokenBudget
 	// The context does not bind a client that is only recorded, and neither does the gateway's
 	// default budget.
@@ -151,6 +160,15 @@ func (t *start) ownBudget() (budget, capacity uint64) {
 	}
 	budget = cmp.Or(t.Budget, budget)
 	return budget, min(budget, cmp.Or(t.Capacity, noBudget))
+}
+
+// config returns the settings that the context has, or will get if the turn creates it.
+func (t *start) config() state.Config {
+	if e := t.op.View.Ext; e != nil {
+		return *e.Config
+	}
+	defaults := t.defaults()
+	return state.Config{TokenBudget: defaults.TokenBudget, Policy: defaults.Policy}
 }
 
 // size returns the bytes of all that the model reads.

@@ -77,6 +77,12 @@ func (t *start) selectStored(r *window.Request, input [][]byte) error {
 	if err != nil {
 		return err
 	}
+	if lacks && t.isLoopAfterDialogue() {
+		lacks = false
+		if err := t.widenForLoop(r); err != nil {
+			return err
+		}
+	}
 	// A window has no empty messages, and a first turn may have no others.
 	empty := t.Mode != "" && t.Owner != OwnerStore && t.out.Anchor == 0 && len(input) > 0 && t.out.Truncated >= len(input)
 	altered := t.selfContained && t.repaired
@@ -113,7 +119,7 @@ func (t *start) build(r *window.Request) error {
 	if t.Fit != CutResults || t.out.Estimate <= max(t.Capacity, t.Limit) {
 		return nil
 	}
-	return t.op.ShortenResults(t.Limit, func() (bool, error) {
+	return t.op.ShortenResults(r, t.Limit, func() (bool, error) {
 		if err := t.op.BuildWindow(r); err != nil {
 			return false, err
 		}

@@ -33,6 +33,7 @@ type cutter struct {
 	chosen []outlined // that of the accepted one, while others are measured
 	// exchanges are those before the newest question, the newest first, as far as the search has needed them.
 	exchanges []exchange
+	asked     []int // indexes in exchanges; see chooseQuestions
 	pins      []int // positions that keep_first pins
 	// toolChanges are the positions of messages that add or remove tools, the newest first.
 	toolChanges []int

@@ -11,7 +11,7 @@ import "slices"
 //  3. A cut never leaves less than half of what it aims for, if the next older exchange would fit.
 //  4. Every response tells how many messages were left out.
 //  5. The earlier dialogue outlasts tool steps up to its share, and takes the room below the aim
-//     that whole steps cannot fill. An exchange that alone exceeds the share is skipped.
+//     that whole steps cannot fill. Questions come before replies, and what does not fit is skipped.
 //
 // chooseCut keeps rule 1, layOut rules 2 and 5, and package window rule 4. The lines of the grid must
 // not move, so they know nothing of the room that a large message leaves behind. widen fills that.

@@ -1,11 +1,18 @@
 package selector
 
-import "github.com/fastpaca/context-store/ring"
+import (
+	"slices"
+
+	"github.com/fastpaca/context-store/internal/message"
+	"github.com/fastpaca/context-store/ring"
+)
 
 // Tool steps are most of an agent's tokens, and matter least once the model has replied. So the
 // dialogue outlasts them: before every tail stand the questions and final replies of the earlier
-// exchanges, newest first, as far as an allowance goes. They follow from the start of the tail and
-// that allowance alone, and so change only when the cut moves.
+// exchanges, as far as an allowance goes. The questions fill it first, newest first, since only they
+// say what the user wants. Their replies get the rest, and a stand-in follows each question whose reply
+// does not fit. All this follows from the start of the tail and the allowance alone, and so changes only
+// when the cut moves.
 
 const (
 	// sharePercent is the dialogue's share of the ceiling. It is at most half of what a cut aims for.
@@ -13,6 +20,9 @@ const (
 	// dialogueDistance is how many messages before a tail are searched for the dialogue. It is
 	// enough for 1,000 steps with reasoning and four parallel calls each.
 	dialogueDistance = searchMax
+	// weightPercent is the most of the share that one question counts as in searchWeight. So the search
+	// goes past at least 66 long questions.
+	weightPercent = 5
 	// limitSteps is the number of steps in which the dialogue leaves within the limit of last_n. If
 	// each exchange left by itself, no prompt cache would hold.
 	limitSteps = 4
@@ -22,8 +32,9 @@ const (
 // served without the tool steps inside it.
 type outlined struct {
 	stretch
-	thin bool
-	size uint64 // its tokens, once exchangeAt has measured them; else 0
+	thin       bool
+	unanswered bool   // it is a question, and a stand-in takes the place of its reply
+	size       uint64 // its tokens, once they are measured; else 0
 }
 
 func (s *cutter) sizeOf(k outlined) uint64 {
@@ -38,13 +49,27 @@ func (s *cutter) sizeOf(k outlined) uint64 {
 
 // exchange is the dialogue of one exchange.
 type exchange struct {
-	opening outlined // the question, or all of an exchange without tool steps
-	reply   outlined // the final reply after tool steps; may be empty
-	end     int
+	opening  outlined // the question, or all of an exchange without tool steps
+	reply    outlined // the final reply after tool steps; may be empty
+	end      int
+	question uint64 // the tokens of that message
 	volume
 }
 
 func (e exchange) tokens() uint64 { return e.opening.size + e.reply.size }
+
+// least returns the tokens of the question with a stand-in, or with its reply if that has no more.
+func (e exchange) least() uint64 { return min(e.tokens(), e.question+message.ReplyStandInTokens) }
+
+// searchWeight returns what a question counts toward the end of the search for the dialogue, which comes
+// when the sum exceeds the ceiling. It never falls as the share grows, so a walk for a range of ceilings
+// (distant.go) finds all that each of them needs.
+func searchWeight(tokens, share uint64) uint64 {
+	if tokens > share {
+		return 0
+	}
+	return min(tokens, percentOf(share, weightPercent))
+}
 
 // shifted returns e at other positions.
 func (e exchange) shifted(by int) exchange {
@@ -75,30 +100,73 @@ func (s *reader) share(ceiling uint64) uint64 {
 // addDialogue adds the dialogue before the question at end to s.before, up to allowance tokens.
 func (s *cutter) addDialogue(c *candidate, end int, allowance uint64) {
 	q := &s.search
+	s.chooseQuestions(c, end, allowance)
+	for _, i := range s.asked {
+		e := &s.exchanges[i]
+		reply := e.tokens() - e.least()
+		isPrevious := e.end == q.user
+		if isPrevious && q.reserved != noExchange {
+			// addPrevious adds it at any size, so it is no reason to raise the allowance.
+			if c.dialogue+reply <= allowance {
+				s.takeFromAllowance(c, reply, allowance)
+			}
+			continue
+		}
+		hasReply := reply == 0 || !isPrevious && s.takeFromAllowance(c, reply, allowance)
+		switch {
+		case !hasReply:
+			question := stretch{e.opening.lo, e.opening.lo + 1}
+			s.before = append(s.before, outlined{stretch: question, unanswered: true, size: e.least()})
+		case e.reply.lo < e.reply.hi:
+			s.before = append(s.before, e.reply, e.opening)
+		default:
+			s.before = append(s.before, e.opening)
+		}
+	}
+}
+
+// chooseQuestions fills s.asked with the exchanges before end whose questions fit the allowance.
+func (s *cutter) chooseQuestions(c *candidate, end int, allowance uint64) {
+	q := &s.search
+	s.asked = s.asked[:0]
 	oldest := s.dialogueReach(c.start)
 	var seen volume
-	for i := s.exchangeEndingAt(end); !seen.endsReach() && s.hasExchange(i); i++ {
+	var weight uint64
+	for i := s.exchangeEndingAt(end); !seen.endsReach() && weight <= q.ceiling && s.hasExchange(i); i++ {
 		e := &s.exchanges[i]
 		if s.s.Place(e.opening.lo) < oldest || s.isBeyondLimit(e) {
 			return
 		}
+		tokens := e.least()
 		seen.add(e.volume)
-		if e.tokens() > q.share {
-			continue // a paste must not displace the task before it
+		weight += searchWeight(tokens, q.share)
+		if e.end == q.user && q.reserved == replyAlone {
+			continue // it does not fit beside its reply
 		}
-		if c.dialogue+e.tokens() > allowance {
-			c.next = e.tokens()
-			return
+		if e.end == q.user && q.reserved < replyAlone && q.squeezed {
+			continue // it needs no allowance
 		}
-		c.dialogue += e.tokens()
-		if e.end == q.user {
-			continue // addPrevious adds it, at any size
+		if slices.Contains(s.pins, e.opening.lo) {
+			tokens -= e.question // it has room of its own
 		}
-		if e.reply.lo < e.reply.hi {
-			s.before = append(s.before, e.reply)
+		if s.takeFromAllowance(c, tokens, allowance) {
+			s.asked = append(s.asked, i)
 		}
-		s.before = append(s.before, e.opening)
 	}
+}
+
+// takeFromAllowance adds tokens to the dialogue of c, and reports whether they fit.
+func (s *cutter) takeFromAllowance(c *candidate, tokens, allowance uint64) bool {
+	switch {
+	case tokens > s.search.share:
+		return false // under no allowance may a paste displace the task before it
+	case c.dialogue+tokens <= allowance:
+		c.dialogue += tokens
+		return true
+	case c.next == 0:
+		c.next = tokens
+	}
+	return false
 }
 
 // dialogueReach returns the oldest place of the dialogue before a tail that begins at start.
@@ -158,7 +226,7 @@ func (s *cutter) exchangeBefore(end int) (e exchange, ok bool) {
 
 // exchangeAt returns the dialogue of the messages [question, end).
 func (s *cutter) exchangeAt(question, end int) exchange {
-	e := exchange{opening: outlined{stretch: stretch{question, end}}, end: end}
+	e := exchange{opening: outlined{stretch: stretch{question, end}}, end: end, question: s.sum(question, question+1)}
 	if s.hasSteps(question, end) {
 		e.opening.hi = question + 1
 		e.reply, _ = s.finalReply(question+1, end)

@@ -38,8 +38,9 @@ const (
 
 // search is the state of the search for a cut.
 type search struct {
-	room uint64 // tokens for the candidate
-	grid uint64
+	ceiling uint64
+	room    uint64 // tokens for the candidate
+	grid    uint64
 	// periodSteps is the number of steps of the grid from one fixed line to the next.
 	periodSteps uint64
 	// clearing says that the lines lie where tool results are cleared.
@@ -64,6 +65,8 @@ type search struct {
 	reserved extent
 	// hasOpening says that a summary or a pinned message stands before the candidate.
 	hasOpening bool
+	// squeezed says that the allowance is what is left beside the reserved extent.
+	squeezed bool
 }
 
 // candidate is a cut with its dialogue, which is in cutter.before.
@@ -72,13 +75,13 @@ type candidate struct {
 	line       int    // the position of its line
 	amongTools bool   // otherwise it has no dialogue before its tail
 	dialogue   uint64 // tokens
-	next       uint64 // those of the exchange that has exceeded the allowance, or 0
+	next       uint64 // those of the first question or reply that has exceeded the allowance, or 0
 }
 
 // beginSearch prepares for candidates from lo on, where fixed tokens are taken already.
 func (s *cutter) beginSearch(ceiling, fixed uint64, lo, user, step int) {
 	q := &s.search
-	*q = search{room: ceiling - min(fixed, ceiling), grid: s.grid(ceiling), excess: 1<<64 - 1, lo: lo, user: user, step: step}
+	*q = search{ceiling: ceiling, room: ceiling - min(fixed, ceiling), grid: s.grid(ceiling), excess: 1<<64 - 1, lo: lo, user: user, step: step}
 	aim := ceiling - min(q.grid, ceiling)
 	q.aim = aim - min(fixed, aim)
 	q.share = s.share(ceiling)
@@ -301,8 +304,9 @@ func (s *cutter) layOut(line, start int, allowance uint64) candidate {
 // squeeze returns the cut where the newest step leaves less than the share: the dialogue gets the rest.
 func (s *cutter) squeeze() cut {
 	q := &s.search
+	q.squeezed = true
 	c := s.layOut(q.step, q.step, q.share)
-	// Bounded: each round drops an exchange.
+	// Bounded: each round lowers the allowance.
 	for !s.accepts(c.cut) && c.dialogue > 0 {
 		excess := s.sizeOfCut(c.cut) - q.room
 		c = s.layOut(q.step, q.step, c.dialogue-min(excess, c.dialogue))
@@ -399,6 +403,9 @@ func (s *cutter) keepMerged(c cut, state int) {
 	for _, k := range s.before {
 		if k.thin {
 			s.save(*s.thinned(k.lo))
+		}
+		if k.unanswered {
+			s.omitReply(k.lo)
 		}
 		s.keep(max(k.lo, end), k.hi)
 		end = max(end, k.hi)

@@ -55,7 +55,7 @@ type distantExchange struct {
 	// msgs are its dialogue if it is complete, and else at most its question. They may lack their JSON.
 	msgs     []ring.HeadMsg
 	complete bool
-	tokens   uint64
+	tokens   uint64 // see exchange.least
 	volume
 }
 
@@ -151,10 +151,10 @@ func (w *distantWalk) appendTo(dst []ring.HeadMsg) ([]ring.HeadMsg, error) {
 		return dst, err
 	}
 	var seen volume
-	var tokens uint64
+	var weight uint64
 	share := w.s.share(w.Least)
 	end := uint64(0) // of the exchange at hand; 0 for the one that has the horizon
-	for ; !seen.endsReach() && tokens <= w.Most; w.used++ {
+	for ; !seen.endsReach() && weight <= w.Most; w.used++ {
 		if w.used == len(w.exchanges) {
 			found, err := w.walkBack()
 			if err != nil {
@@ -178,9 +178,7 @@ func (w *distantWalk) appendTo(dst []ring.HeadMsg) ([]ring.HeadMsg, error) {
 			}
 			msgs = e.msgs
 			seen.add(e.volume)
-			if e.tokens <= share { // a cut skips the others
-				tokens += e.tokens
-			}
+			weight += searchWeight(e.tokens, share)
 		}
 		for i := len(msgs) - 1; i >= 0 && e.question < w.From; i-- {
 			if place, _ := w.edits.Place(msgs[i].Seq); place >= w.From {
@@ -280,7 +278,7 @@ func (w *distantWalk) complete(e *distantExchange, end uint64) error {
 	} else {
 		found.reply, _ = s.finalReply(0, s.s.Len())
 	}
-	e.complete, e.tokens, e.volume = true, found.tokens(), found.volume
+	e.complete, e.tokens, e.volume = true, found.least(), found.volume
 	for pos := len(e.msgs); pos < s.s.Len(); pos++ {
 		if pos < found.opening.hi || found.reply.lo <= pos && pos < found.reply.hi {
 			e.msgs = append(e.msgs, ring.HeadMsg{Seq: s.seqAt(pos)})

@@ -21,6 +21,7 @@
 //
 //	sizes.go          sums of tokens
 //	sizes_results.go  shortened and cleared tool results
+//	sizes_files.go    shortened results that keep their files
 //	sizes_recount.go  messages that older versions have counted too high
 //	sizes_runs.go     messages that hold several steps
 //	plan.go           the positions that stay, and since when

@@ -33,6 +33,7 @@ type memoKey struct {
 	size    int    // tells a message from its rewritten forms, which have its seq
 	step    int    // tells the steps of a run apart, which have its seq too
 	setting uint64 // the argument keep of reduce
+	files   Files  // sizes.files before reduce
 }
 
 type memoKind uint64
@@ -65,6 +66,7 @@ type memoEntry struct {
 	// Of reduce and thinned:
 	json       []byte
 	less       uint64
+	files      uint64
 	how        Reduction
 	results    int
 	unfinished bool

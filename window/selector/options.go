@@ -5,6 +5,7 @@ import "github.com/fastpaca/context-store/internal/message"
 // Options configure a Selection.
 type Options struct {
 	Retention
+	Files Files
 
 	// GridPPB is the share of the ceiling by which a cut moves, in parts per billion. 0 is
 	// gridPercent.

@@ -30,6 +30,9 @@ type Selection struct {
 	unfolding unfolding
 	segs      []ring.Segment
 	following []message.StandIn // see StandInsAfter
+	// unsent are the tokens of the stand-ins that only a format has. Their room stays free without one,
+	// since clients match the messages of both forms.
+	unsent uint64
 
 	// Scratch of distantWalk.
 	walked ring.Head
@@ -52,10 +55,10 @@ func (s *Selection) Reset() {
 func Select(t *ring.Tail, w ring.Window, ceiling uint64, s *Selection) {
 	s.selectUnder(t, w, ceiling)
 	// Only the repairer finds open calls, so the cutter has left no room for their stand-ins.
-	for lower := ceiling; lower > 1 && s.Used > ceiling && s.Needed == 0 && s.HasStandIns(); {
+	for lower := ceiling; lower > 1 && s.Used+s.unsent > ceiling && s.Needed == 0 && s.HasStandIns(); {
 		// The window has overflowed with a message, or when the user went on after its newest open call.
 		wentOn := s.s.Up(s.standIns[len(s.standIns)-1].after+1) + 1
-		changed := max(s.changed, s.exceededSince(s.Used, ceiling), wentOn)
+		changed := max(s.changed, s.exceededSince(s.Used+s.unsent, ceiling), wentOn)
 		lower = percentOf(lower, lowerPercent)
 		s.selectUnder(t, w, lower)
 		s.noteChange(changed)

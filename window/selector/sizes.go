@@ -18,6 +18,7 @@ type sizes struct {
 	reduced  []byte   // JSON of both
 	ahead    uint64   // tokens until tool results are cleared again
 	cleared  int      // results before this position are cleared
+	files    Files    // what newer results have left of Options.Files
 	shares   []uint64
 	text     []byte
 	drop     []bool // the parts that the message at hand loses
@@ -34,6 +35,7 @@ func (s *sizes) resetSizes() {
 	s.thins = s.thins[:0]
 	s.reduced = s.reduced[:0]
 	s.ahead, s.cleared = 0, 0
+	s.files = s.opt.Files
 }
 
 // sum returns the tokens of the positions [lo, hi).

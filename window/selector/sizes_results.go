@@ -33,6 +33,7 @@ type saving struct {
 	pos        int
 	how        Reduction
 	less       uint64
+	files      uint64    // the tokens that it has taken of Files.Room
 	cum        uint64    // less of this and all newer messages
 	from, to   int       // its JSON in sizes.reduced
 	lost       []stretch // the indexes of the parts that a cut has taken out of a run
@@ -97,6 +98,7 @@ func (s *sizes) reduceNewest(limit uint64, end int, near uint64) {
 	// The model has not yet seen the results of the step that was the newest at that point.
 	unseen := 0
 	s.cleared = 0
+	s.files = s.opt.Files
 	if end > s.fixed {
 		unseen = s.newestStep(s.fixed, end)
 	}
@@ -117,6 +119,7 @@ func (s *sizes) reduceNewest(limit uint64, end int, near uint64) {
 			continue
 		}
 		v, results := s.reduceAt(pos, keep)
+		s.files.Room -= v.files
 		if pos < end {
 			left = max(left-results, 0)
 		}
@@ -212,7 +215,7 @@ func (s *sizes) Shortened(msg ring.HeadMsg) ring.HeadMsg {
 // reduce writes a message with its long results shortened and, unless keep is -1, all but its last
 // keep results cleared. step is that of stepAt. results is the number of its results.
 func (s *sizes) reduce(msg *ring.HeadMsg, step, keep int) (v saving, results int) {
-	key := memoKey{of: memoReduce, seq: msg.Seq, size: len(msg.JSON), step: step, setting: uint64(keep)}
+	key := memoKey{of: memoReduce, seq: msg.Seq, size: len(msg.JSON), step: step, setting: uint64(keep), files: s.files}
 	if e := s.opt.Memo.get(key); e != nil {
 		return s.recall(e), e.results
 	}
@@ -224,7 +227,7 @@ func (s *sizes) reduce(msg *ring.HeadMsg, step, keep int) (v saving, results int
 // reduceAt is reduce for the message at pos. It needs the JSON only once, so that can stay on disk.
 func (s *sizes) reduceAt(pos, keep int) (v saving, results int) {
 	key := s.keyAt(pos, memoReduce)
-	key.setting = uint64(keep)
+	key.setting, key.files = uint64(keep), s.files
 	if e := s.opt.Memo.get(key); e != nil {
 		return s.recall(e), e.results
 	}
@@ -239,13 +242,13 @@ func (s *sizes) reduceAt(pos, keep int) (v saving, results int) {
 func (s *sizes) remember(key memoKey, v saving, results int) {
 	if s.opt.Memo != nil {
 		json := slices.Clone(s.reduced[v.from:])
-		s.opt.Memo.put(key, key.seq, memoEntry{json: json, less: v.less, how: v.how, results: results, unfinished: v.unfinished})
+		s.opt.Memo.put(key, key.seq, memoEntry{json: json, less: v.less, files: v.files, how: v.how, results: results, unfinished: v.unfinished})
 	}
 }
 
 // recall is the inverse of remember.
 func (s *sizes) recall(e *memoEntry) saving {
-	v := saving{how: e.how, less: e.less, unfinished: e.unfinished, from: len(s.reduced)}
+	v := saving{how: e.how, less: e.less, files: e.files, unfinished: e.unfinished, from: len(s.reduced)}
 	s.reduced = append(s.reduced, e.json...)
 	v.to = len(s.reduced)
 	return v
@@ -265,6 +268,11 @@ func (s *sizes) reduceAnew(msg *ring.HeadMsg, keep int) (v saving, results int) 
 		return v, 0 // nothing to reduce, and counting the files of a message is expensive
 	}
 	s.shareTokens(msg)
+	seq := msg.Seq
+	if s.opt.Unstored {
+		seq = 0
+	}
+	hasFiles := s.shortenAroundFiles(&v, seq)
 	newer := results
 	s.reduced = s.msg.AppendWithOutputs(s.reduced, func(i int) []byte {
 		tokens, most := s.shares[i], max(uint64(s.opt.MaxResult), noteTokens)
@@ -274,16 +282,12 @@ func (s *sizes) reduceAnew(msg *ring.HeadMsg, keep int) (v saving, results int) 
 			v.less, v.how = v.less+tokens-noteTokens, Cleared
 			s.text = append(s.text[:0], "[Tool result removed to save space: seq "...)
 			s.text = append(strconv.AppendUint(s.text, msg.Seq, 10), ']')
-		case s.opt.MaxResult > 0 && tokens > most:
+		case s.opt.MaxResult > 0 && tokens > most && !hasFiles[i]:
 			text, _ := s.msg.OutputText(i)
 			if len(text) == 0 {
 				return nil // a file has no head and tail
 			}
 			v.less, v.how = v.less+tokens-most, max(v.how, Shortened)
-			seq := msg.Seq
-			if s.opt.Unstored {
-				seq = 0
-			}
 			s.text = appendShortened(s.text[:0], text, tokens, most-noteTokens, seq)
 		default:
 			return nil

@@ -9,16 +9,39 @@ import (
 // standIn is a message.StandIn with its place in the window.
 type standIn struct {
 	message.StandIn
-	of    int // the position of its call
+	of    int // the position of its call, if it is a result
 	after int // that of the message which it follows
 	index int // of that message among those served
 }
 
+// omitReply puts a stand-in after the question at pos.
+func (s *plan) omitReply(pos int) {
+	s.standIns = append(s.standIns, standIn{StandIn: message.StandIn{Text: message.ReplyOmitted}, after: pos})
+}
+
+// foldStandIns moves the stand-ins of an unfolded window to stored positions. There is no place for one
+// inside a run, where the user has steered it and later steps stay.
+func (s *Selection) foldStandIns() {
+	s.standIns = slices.DeleteFunc(s.standIns, func(v standIn) bool {
+		for pos := v.after + 1; s.stepAt(pos) > 1; pos++ {
+			if s.served(pos) {
+				return true
+			}
+		}
+		return false
+	})
+	for i := range s.standIns {
+		s.standIns[i].after = s.storedAt(s.standIns[i].after)
+	}
+}
+
 // placeStandIns finds the index of each stand-in, puts them in that order, and counts their tokens.
 func (s *Selection) placeStandIns() {
+	s.unsent = 0
 	if len(s.standIns) == 0 {
 		return
 	}
+	s.standIns = slices.DeleteFunc(s.standIns, func(v standIn) bool { return s.isEmptied(v.after) })
 	// A late result is served out of order, so the walk has to search.
 	slices.SortStableFunc(s.standIns, func(a, b standIn) int { return a.after - b.after })
 	served := 0
@@ -32,9 +55,17 @@ func (s *Selection) placeStandIns() {
 	}
 	slices.SortStableFunc(s.standIns, func(a, b standIn) int { return a.index - b.index })
 
-	tokens := uint64(len(s.standIns)) * message.ResultStandInTokens
-	s.Used += tokens
-	s.Room -= min(tokens, s.Room)
+	for i := range s.standIns {
+		switch {
+		case !s.standIns[i].IsReply():
+			s.Used += message.ResultStandInTokens
+			s.Room -= min(message.ResultStandInTokens, s.Room)
+		case s.opt.Rendered:
+			s.Used += message.ReplyStandInTokens
+		default:
+			s.unsent += message.ReplyStandInTokens
+		}
+	}
 }
 
 // HasStandIns reports whether StandInsAfter returns any.
@@ -54,6 +85,8 @@ func (s *Selection) StandInsAfter(index int) []message.StandIn {
 // OpenCalls calls f for each call that Options.KeepOpenCalls has kept. seq is that of its message.
 func (s *Selection) OpenCalls(f func(seq uint64, result *message.StandIn)) {
 	for i := range s.standIns {
-		f(s.seqAt(s.standIns[i].of), &s.standIns[i].StandIn)
+		if v := &s.standIns[i]; !v.IsReply() {
+			f(s.seqAt(v.of), &v.StandIn)
+		}
 	}
 }

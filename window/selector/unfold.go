@@ -156,6 +156,7 @@ func (s *Selection) storedAt(pos int) int {
 // fold turns the plan of the unfolded window into one of w, the stored window.
 func (s *Selection) fold(t *ring.Tail, w ring.Window) {
 	s.foldSizes()
+	s.foldStandIns()
 	s.tail = s.storedAt(s.tail)
 	changed := s.storedAt(s.changed)
 	if s.stepAt(s.changed) > 1 {
