@@ -73,6 +73,8 @@ type options struct {
 	storage  storageOptions
 	portkey  string
 	steady   steadyOptions
+
+	recordings string
 }
 
 // scenario is one part of the benchmark.
@@ -118,6 +120,7 @@ func run(ctx context.Context, args []string) int {
 	o.storage.register(fs)
 	fs.StringVar(&o.portkey, "portkey", "", "first: the program of Portkey's gateway; default: it is left out")
 	o.steady.register(fs)
+	fs.StringVar(&o.recordings, "recordings", "bench/out/recordings", "recorded: the `directory` with a clone of each set, as OWNER/NAME")
 	if err := fs.Parse(args); err != nil {
 		if errors.Is(err, flag.ErrHelp) {
 			return 0
@@ -131,7 +134,7 @@ func run(ctx context.Context, args []string) int {
 	}
 	if o.list {
 		if o.only == "" {
-			picked = append(picked, wholeScenario, firstTokenScenario, steadyScenario, overloadScenario, backoffScenario, turnsScenario, peersScenario, storageScenario, replaceScenario)
+			picked = append(picked, wholeScenario, firstTokenScenario, steadyScenario, overloadScenario, backoffScenario, turnsScenario, peersScenario, storageScenario, replaceScenario, recordedScenario)
 		}
 		for _, s := range picked {
 			fmt.Printf("%-13s %s\n", s.name, s.about)
@@ -160,7 +163,7 @@ func pick(only string) ([]scenario, error) {
 	if only == "" {
 		return all, nil
 	}
-	all = append(all, wholeScenario, firstTokenScenario, steadyScenario, overloadScenario, backoffScenario, turnsScenario, peersScenario, storageScenario, replaceScenario)
+	all = append(all, wholeScenario, firstTokenScenario, steadyScenario, overloadScenario, backoffScenario, turnsScenario, peersScenario, storageScenario, replaceScenario, recordedScenario)
 	var names []string
 	for _, s := range all {
 		names = append(names, s.name)
