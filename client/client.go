@@ -54,7 +54,8 @@ type Client struct {
 	nodes []string // addresses without /v1
 	http  *http.Client
 
-	node atomic.Uint32 // index in nodes of the one that answered last
+	node   *atomic.Uint32 // index in nodes of the one that answered last; see preferred
+	probes sync.Map       // the *probeResult in flight, by node
 
 	throttle throttle
 	windows  windowCache
@@ -76,6 +77,7 @@ func (c *Client) prepare() error {
 			addr = "http://localhost:4000"
 		}
 		c.nodes, c.fault = parseAddr(addr)
+		c.node = preferredOf(c.nodes)
 		if c.key = c.Key; c.key == "" {
 			c.key = os.Getenv("FASTPACA_API_KEY")
 		}

@@ -96,12 +96,12 @@ func (c *Client) open(ctx context.Context, r *Request, first bool) (out *connect
 		limit = streamSilence
 	}
 	r.Header = http.Header{"Accept": {"text/event-stream"}, "Accept-Encoding": {"identity"}}
-	err = c.retry(within, func(node string, patience time.Duration) error {
+	err = c.retry(within, func(node string, silent silenceLimit) error {
 		live, cancel := context.WithCancelCause(ctx)
 		end := func() { cancel(errSilent) }
 		late := context.AfterFunc(within, end)
 		quiet := time.AfterFunc(limit, end)
-		resp, err := c.sendStream(live, node, patience, r)
+		resp, err := c.sendStream(live, node, silent, r)
 		if err == nil && !late() {
 			_ = resp.Body.Close()
 			err = &lostError{node: node, err: within.Err(), sent: true}
@@ -118,8 +118,8 @@ func (c *Client) open(ctx context.Context, r *Request, first bool) (out *connect
 }
 
 // sendStream sends the request for a stream. It returns errDone if the stream is over.
-func (c *Client) sendStream(ctx context.Context, node string, patience time.Duration, r *Request) (*http.Response, error) {
-	resp, err := c.send(ctx, node, patience, r, nil, "")
+func (c *Client) sendStream(ctx context.Context, node string, silent silenceLimit, r *Request) (*http.Response, error) {
+	resp, err := c.send(ctx, node, silent, r, nil, "")
 	if err != nil {
 		return nil, err
 	}

@@ -11,7 +11,6 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
-	"time"
 )
 
 // answerMax bounds an answer. A page ends at 32 MiB, or with one message that is larger: a reply
@@ -85,8 +84,8 @@ func (c *Client) do(ctx context.Context, r *Request) (status int, answer []byte,
 	if key == "" && r.method() != http.MethodGet && r.method() != http.MethodHead {
 		key = rand.Text()
 	}
-	err = c.retry(ctx, func(node string, patience time.Duration) error {
-		resp, err := c.send(ctx, node, patience, r, body, key)
+	err = c.retry(ctx, func(node string, limit silenceLimit) error {
+		resp, err := c.send(ctx, node, limit, r, body, key)
 		var incomplete *Error
 		if r.endsAtProgress && errors.As(err, &incomplete) && incomplete.Purged > 0 {
 			return progressError(incomplete.Purged)
@@ -111,7 +110,7 @@ func (c *Client) do(ctx context.Context, r *Request) (status int, answer []byte,
 
 // send sends r once, and returns an answer of 2xx whose body is to be closed.
 func (c *Client) send(
-	ctx context.Context, node string, patience time.Duration, r *Request, body []byte, key string,
+	ctx context.Context, node string, limit silenceLimit, r *Request, body []byte, key string,
 ) (*http.Response, error) {
 	target := node + r.Path
 	if len(r.Query) > 0 {
@@ -121,7 +120,10 @@ func (c *Client) send(
 	if len(body) > 0 {
 		reader = bytes.NewReader(body)
 	}
-	ctx, silence := watchSilence(ctx, patience)
+	ctx, silence := watchSilence(ctx, limit.patience)
+	if limit.probe {
+		silence.probeWith(func() bool { return c.responds(node) })
+	}
 	req, err := http.NewRequestWithContext(ctx, r.method(), target, reader)
 	if err != nil {
 		silence.end()

@@ -27,9 +27,9 @@ const (
 // After a failure the next node is asked at once. When all have failed there is a pause.
 // After "overloaded" there always is one, because the next node would forward to the same leader.
 //
-// patience is how long a node may be silent. One that hangs must not take the time in which others
+// limit is how long a node may be silent. One that hangs must not take the time in which others
 // could answer.
-func (c *Client) retry(ctx context.Context, attempt func(node string, patience time.Duration) error) error {
+func (c *Client) retry(ctx context.Context, attempt func(node string, limit silenceLimit) error) error {
 	if err := c.prepare(); err != nil {
 		return err
 	}
@@ -42,7 +42,9 @@ func (c *Client) retry(ctx context.Context, attempt func(node string, patience t
 		var at uint32
 		sent, err := c.throttled(ctx, tried == 1, func() error {
 			at = c.node.Load() // only now, since other calls may have failed over while this one waited
-			return attempt(c.nodes[int(at)%len(c.nodes)], c.patience(ctx, len(c.nodes)-tried))
+			others := len(c.nodes) - tried
+			limit := silenceLimit{patience: c.patience(ctx, others), probe: others > 0 && !c.NoRetry}
+			return attempt(c.nodes[int(at)%len(c.nodes)], limit)
 		})
 		if err == nil {
 			return nil

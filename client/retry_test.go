@@ -18,7 +18,7 @@ func TestOverloadBacksOffOnEveryNode(t *testing.T) {
 		overloaded := &Error{Status: 503, Code: "overloaded", RetryAfter: 3 * time.Second}
 		var times []time.Time
 		nodes := map[string]bool{}
-		err := c.retry(ctx, func(node string, _ time.Duration) error {
+		err := c.retry(ctx, func(node string, _ silenceLimit) error {
 			times = append(times, time.Now())
 			nodes[node] = true
 			return overloaded
@@ -42,7 +42,7 @@ func TestOverloadHoldsOtherCallsBack(t *testing.T) {
 		defer cancel()
 		places := make(chan struct{}, 40)
 		var served, rejected atomic.Int64
-		attempt := func(string, time.Duration) error {
+		attempt := func(string, silenceLimit) error {
 			select {
 			case places <- struct{}{}:
 			default:

@@ -12,6 +12,8 @@ import (
 // fullClient returns a client that has met an overload, and has as many requests in flight as it allows.
 func fullClient(t *testing.T) *Client {
 	c := &Client{Addr: "http://a.invalid,http://b.invalid"}
+	require.NoError(t, c.prepare())
+	c.node.Store(0) // earlier clients have shared it
 	require.True(t, c.throttle.enter(t.Context(), true))
 	c.throttle.leave(&Error{Status: 503, Code: codeOverloaded})
 	for range throttleMin {
@@ -27,7 +29,7 @@ func TestHeldCallsGoWhenAPlaceIsFree(t *testing.T) {
 			var order []int
 			var nodes []string
 			for i := range want {
-				go c.retry(t.Context(), func(node string, _ time.Duration) error {
+				go c.retry(t.Context(), func(node string, _ silenceLimit) error {
 					order = append(order, i)
 					nodes = append(nodes, node)
 					return &Error{Status: 404} // a success would raise the limit
@@ -52,7 +54,7 @@ func TestHeldCallsAreBounded(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 			defer cancel()
 			began := time.Now()
-			err := c.retry(ctx, func(string, time.Duration) error { return nil })
+			err := c.retry(ctx, func(string, silenceLimit) error { return nil })
 			return time.Since(began), err
 		}
 		took, err := call()

@@ -1,17 +1,17 @@
 // The driver of the TypeScript client for the shared transport cases; see e2e/transport.
 import { FastpacaError, createClient } from '@fastpaca/fastpaca';
 
-const [call, timeoutMs] = process.argv.slice(2);
+const [call, timeoutMs, clients] = process.argv.slice(2);
 const fetch = process.env.HTTP_PROXY && (await import('@fastpaca/fastpaca/proxy')).proxyFetch();
-const chat = createClient({ fetch, timeoutMs: Number(timeoutMs) }).conversation('c');
+const chat = () => createClient({ fetch, timeoutMs: Number(timeoutMs) }).conversation('c');
 const calls = {
-  append: () => chat.append({ role: 'user', content: 'hi' }),
-  delete: () => chat.delete(),
-  purge: () => chat.purge(),
-  window: () => chat.window(),
+  append: () => chat().append({ role: 'user', content: 'hi' }),
+  delete: () => chat().delete(),
+  purge: () => chat().purge(),
+  window: () => chat().window(),
 };
 try {
-  await calls[call]();
+  for (let i = 0; i < Number(clients); i++) await calls[call]();
   console.log('ok');
 } catch (error) {
   if (!(error instanceof FastpacaError)) throw error;

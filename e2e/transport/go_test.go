@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"strconv"
 	"testing"
 	"time"
 
@@ -14,10 +15,14 @@ import (
 // TestMain makes the test binary the driver of the Go client when its first argument is "driver".
 // net/http reads the proxy variables once, so each case needs a process of its own.
 func TestMain(m *testing.M) {
-	if len(os.Args) != 4 || os.Args[1] != "driver" {
+	if len(os.Args) != 5 || os.Args[1] != "driver" {
 		os.Exit(m.Run())
 	}
-	if err := drive(os.Args[2], os.Args[3]); err != nil {
+	clients, err := strconv.Atoi(os.Args[4])
+	for ; clients > 0 && err == nil; clients-- {
+		err = drive(os.Args[2], os.Args[3])
+	}
+	if err != nil {
 		fmt.Println("error:", err)
 	} else {
 		fmt.Println("ok")

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"context"
 	"crypto/tls"
 	"io"
 	"log"
@@ -11,6 +12,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 )
 
 const (
@@ -45,6 +47,10 @@ type node struct {
 	Down      bool // connections are refused
 	Responses []response
 	Repeat    bool // the last response repeats forever
+
+	DelayMs        int  // before each response
+	IgnoresProbes  bool // else it responds to them with 401, as a proxy might
+	ProbeEndsDelay bool
 }
 
 // response is a scripted response.
@@ -70,6 +76,7 @@ type mocks struct {
 	received []request // by the nodes
 	stored   []request // by the store, or by a node that acts as the store
 	proxied  bool
+	probed   bool
 }
 
 func startMocks(t *testing.T, c testCase) *mocks {
@@ -136,13 +143,30 @@ func (m *mocks) store(w http.ResponseWriter, r request) {
 
 func (m *mocks) node(n node) http.HandlerFunc {
 	count := 0
+	probed, noteProbe := context.WithCancel(context.Background())
 	return func(w http.ResponseWriter, r *http.Request) {
 		got := read(r)
+		if got.route == "GET /health/live" {
+			m.probe(n, w, r)
+			if n.ProbeEndsDelay {
+				// A client that takes the 401 for silence has left by then.
+				time.AfterFunc(200*time.Millisecond, noteProbe)
+			}
+			return
+		}
 		m.mu.Lock()
 		m.received = append(m.received, got)
 		i := count
 		count++
 		m.mu.Unlock()
+		if n.DelayMs > 0 {
+			select {
+			case <-time.After(time.Duration(n.DelayMs) * time.Millisecond):
+			case <-probed.Done():
+			case <-r.Context().Done():
+				return
+			}
+		}
 		if n.Repeat {
 			i = min(i, len(n.Responses)-1)
 		}
@@ -155,6 +179,16 @@ func (m *mocks) node(n node) http.HandlerFunc {
 		}
 		n.Responses[i].write(w)
 	}
+}
+
+func (m *mocks) probe(n node, w http.ResponseWriter, r *http.Request) {
+	m.mu.Lock()
+	m.probed = true
+	m.mu.Unlock()
+	if n.IgnoresProbes {
+		<-r.Context().Done()
+	}
+	w.WriteHeader(http.StatusUnauthorized)
 }
 
 func (r response) write(w http.ResponseWriter) {

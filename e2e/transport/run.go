@@ -28,12 +28,14 @@ type testCase struct {
 	Proxy     bool     // HTTP_PROXY and HTTPS_PROXY are set
 	NoProxy   string   // NO_PROXY; {port} is the port of the first node
 	TimeoutMs int
+	Clients   int // that make the call in one process; default: 1
 
 	Fails    bool   // the call must fail, and the store must not have been reached
 	Error    string // a part of the error message
 	Proxied  bool   // the proxy must have been used
 	Requests int    // the number of requests to the nodes, if it is not 0
 	NoKey    bool   // the store must not get the API key
+	Probed   *bool  // whether a node must have got a probe; default: either
 }
 
 func runCases(t *testing.T, drive driver) {
@@ -54,7 +56,8 @@ func runCases(t *testing.T, drive driver) {
 func (c testCase) run(t *testing.T, call string, drive driver) {
 	m := startMocks(t, c)
 	timeout := strconv.Itoa(cmp.Or(c.TimeoutMs, defaultTimeoutMs))
-	result := drive(t, m.env, call, timeout)
+	clients := cmp.Or(c.Clients, 1)
+	result := drive(t, m.env, call, timeout, strconv.Itoa(clients))
 
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -64,7 +67,7 @@ func (c testCase) run(t *testing.T, call string, drive driver) {
 		require.Empty(t, m.stored, "requests that reached the store")
 	} else {
 		require.Equal(t, "ok", result)
-		require.Len(t, m.stored, 1, "requests that reached the store")
+		require.Len(t, m.stored, clients, "requests that reached the store")
 		require.Equal(t, routes[call], m.stored[0].route)
 		require.Equal(t, !c.NoKey, m.stored[0].authorization == "Bearer "+apiKey, "the store got the API key")
 	}
@@ -72,6 +75,9 @@ func (c testCase) run(t *testing.T, call string, drive driver) {
 		require.Len(t, m.received, c.Requests)
 	}
 	require.Equal(t, c.Proxied, m.proxied, "the proxy was used")
+	if c.Probed != nil {
+		require.Equal(t, *c.Probed, m.probed, "a node got a probe")
+	}
 	if call == "append" {
 		for _, r := range slices.Concat(m.received, m.stored) {
 			require.JSONEq(t, `{"message":{"role":"user","content":"hi"}}`, r.body)

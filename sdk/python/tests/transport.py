@@ -11,7 +11,7 @@ import sys
 from fastpaca import AsyncClient, Client, FastpacaError
 
 
-def call(name: str, timeout_ms: str) -> str:
+def call(name: str, timeout_ms: str, clients: str) -> str:
     timeout = int(timeout_ms) / 1000
     arguments = [{"role": "user", "content": "hi"}] if name == "append" else []
 
@@ -20,10 +20,11 @@ def call(name: str, timeout_ms: str) -> str:
             await getattr(client.context("c"), name)(*arguments)
 
     try:
-        if sys.argv[1] == "asyncio":
-            asyncio.run(native())
-        else:
-            getattr(Client(timeout=timeout).context("c"), name)(*arguments)
+        for _ in range(int(clients)):
+            if sys.argv[1] == "asyncio":
+                asyncio.run(native())
+            else:
+                getattr(Client(timeout=timeout).context("c"), name)(*arguments)
     except FastpacaError as error:
         return f"error: {error}"
     return "ok"

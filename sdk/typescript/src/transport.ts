@@ -1,5 +1,6 @@
 /** Sends requests to the nodes of a cluster, and again where that may help. */
 import { FastpacaError, errorOf } from './errors.js';
+import { type Preferred, Probes, preferredOf } from './nodes.js';
 import { fetchWrite } from './redirect.js';
 import { Throttle } from './throttle.js';
 import { after, onAbort, overloadPauseOf, pauseOf, sleep, unless } from './wait.js';
@@ -107,8 +108,8 @@ export class Transport {
   readonly windows: WindowCache;
   private readonly bases: string[];
   private readonly config: FastpacaClientConfig;
-  /** Index of the address that calls try first: the last one that answered. */
-  private current = 0;
+  private readonly preferred: Preferred;
+  private readonly probes = new Probes();
   private readonly throttle = new Throttle();
   private readonly reported: Set<string>;
 
@@ -117,6 +118,7 @@ export class Transport {
     const apiKey = config.apiKey ?? (config.baseUrl === undefined ? environment('FASTPACA_API_KEY') : undefined);
     this.config = { ...config, apiKey };
     this.bases = addressesOf(config.baseUrl ?? addressInEnvironment() ?? DEFAULT_URL);
+    this.preferred = preferredOf(this.bases);
     const listener = config.onWarning ?? console;
     this.reported = reportedTo.get(listener) ?? new Set();
     reportedTo.set(listener, this.reported);
@@ -158,20 +160,21 @@ export class Transport {
     let repeated = false;
     let overloads = 0;
     for (let tries = 1; ; tries++) {
-      let node = this.current;
+      let node = this.preferred.index;
       // A node that hangs must not take the whole time while others could answer.
       const patience = tries < this.bases.length ? timeoutMs / 3 : Infinity;
+      const probe = tries < this.bases.length && !options.atMostOnce;
       const sent = await this.throttle.run(tries === 1, end, options.signal, () => {
-        node = this.current; // other calls may have failed over while this one waited
-        return this.attempt(request, this.bases[node]!, end, patience, read);
+        node = this.preferred.index; // other calls may have failed over while this one waited
+        return this.attempt(request, this.bases[node]!, end, { patience, probe }, read);
       });
       const result = sent ?? heldBack(request.call);
       if ('value' in result) return result.value;
       const { error, passing, elsewhere, uncertain, retryAfterMs } = result;
       error.repeated = repeated;
+      if (passing && elsewhere && this.preferred.index === node) this.preferred.index = (node + 1) % this.bases.length;
       if (!passing || (uncertain && options.atMostOnce)) throw error;
       repeated ||= uncertain;
-      if (elsewhere && this.current === node) this.current = (node + 1) % this.bases.length;
       const othersLeft = elsewhere && tries % this.bases.length !== 0;
       let pause = 0;
       if (error.code === 'overloaded') {
@@ -206,12 +209,12 @@ export class Transport {
     };
   }
 
-  /** Sends the request once. `patience` is the time for the head of the answer. */
+  /** Sends the request once. `patience` is the time for the head of the answer, which a `probe` may cut short. */
   private async attempt<T>(
     { call, target, init, signal, optional }: Prepared,
     base: string,
     end: number,
-    patience: number,
+    { patience, probe }: { patience: number; probe: boolean },
     read: (response: Response) => Promise<T>,
   ): Promise<{ value: T } | Failure> {
     const abort = new AbortController();
@@ -226,7 +229,9 @@ export class Transport {
       const send = this.config.fetch ?? fetch;
       const sent = { ...init, headers, signal: abort.signal };
       const request = isRead(init.method!) ? send(base + target, sent) : fetchWrite(send, base + target, sent);
-      const response = await unless(abort.signal, request);
+      const dead = () => abort.abort(new Error('it does not respond'));
+      const endWatch = probe ? this.probes.watch(send, base, dead) : undefined;
+      const response = await unless(abort.signal, request).finally(endWatch);
       clearTimeout(timer);
       timer = after(end - Date.now(), late);
       if (!response.ok) return refusal(call, response, await unless(abort.signal, response.text()));

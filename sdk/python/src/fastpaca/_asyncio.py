@@ -11,10 +11,16 @@ from typing import Any, cast
 
 import httpx
 
-from ._network import ONE_CONNECTION, Connection, Job, Sleeper
+from ._network import ONE_CONNECTION, PROBE_AFTER, Connection, Job, Probe, Sleeper
 
 #: Tasks that close discarded connections. An event loop holds only weak references to tasks.
 _closing: set[asyncio.Task[None]] = set()
+
+
+async def _probe_during(sending: asyncio.Task[httpx.Response], probe: Probe) -> None:
+    while not sending.done():
+        await asyncio.sleep(PROBE_AFTER)
+        await probe()
 
 
 class _Connection:
@@ -25,7 +31,22 @@ class _Connection:
         self._body: AsyncGenerator[bytes, None] | None = None
         self._reading: asyncio.Task[bytes] | None = None
 
-    async def send(self, request: httpx.Request) -> httpx.Response:
+    async def send(self, request: httpx.Request, probe: Probe | None = None) -> httpx.Response:
+        if probe is None:
+            return await self._send(request)
+        sending = self._loop.create_task(self._send(request))
+        probing = self._loop.create_task(_probe_during(sending, probe))
+        try:
+            await asyncio.wait([sending, probing], return_when=asyncio.FIRST_COMPLETED)
+            if not sending.done():
+                await probing  # raises its error
+            return sending.result()
+        finally:
+            sending.cancel()
+            probing.cancel()
+            await asyncio.gather(sending, probing, return_exceptions=True)
+
+    async def _send(self, request: httpx.Request) -> httpx.Response:
         response = await self._transport.handle_async_request(request)
         self._body = cast("AsyncGenerator[bytes, None]", response.aiter_bytes())
         return response

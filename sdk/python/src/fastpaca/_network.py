@@ -19,12 +19,19 @@ T = TypeVar("T")
 #: closes it; httpx notices that before it sends the next request.
 ONE_CONNECTION = httpx.Limits(max_connections=1, keepalive_expiry=None)
 
+#: The seconds of silence after which a call tests whether its node lives.
+PROBE_AFTER = 1.0
+Probe = Callable[[], Coroutine[Any, Any, None]]
+
 
 class Connection(Protocol):
     """An HTTP connection that carries one request at a time, and reconnects when necessary."""
 
-    async def send(self, request: httpx.Request) -> httpx.Response:
-        """Sends a request and returns the response, whose body is still unread."""
+    async def send(self, request: httpx.Request, probe: Probe | None = None) -> httpx.Response:
+        """Sends a request and returns the response, whose body is still unread.
+
+        Calls `probe` after each PROBE_AFTER of silence, and gives up if that raises.
+        """
 
     async def read_all(self, check: Callable[[], object]) -> bytes:
         """Returns the whole body. Calls `check`, which may raise, after each piece."""

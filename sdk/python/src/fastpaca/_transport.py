@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import random
 import re
 import time
@@ -11,7 +12,8 @@ from typing import Any, TypeVar
 import httpx
 
 from ._address import Address
-from ._network import Connection
+from ._network import Connection, Probe
+from ._nodes import Probes, preferred_of
 from ._pool import Lease, Pool
 from ._redirect import REDIRECTS_MAX, follow
 from ._request import Request
@@ -96,7 +98,8 @@ class Transport:
         self.nodes = nodes
         self.warnings = Warnings()
         self.windows = WindowCache(cache_bytes)
-        self._at = 0
+        self._preferred = preferred_of(nodes)
+        self._probes = Probes(pool)
         self._throttles = Throttles(pool.network)
         self._headers = {"User-Agent": f"fastpaca-python/{VERSION}"}
         if api_key := (api_key or "").strip():
@@ -169,18 +172,21 @@ class Transport:
                 error = FastpacaError(503, "overloaded", HELD_BACK)
                 error.repeated = repeated
                 raise error
-            at = self._at
+            at = self._preferred.index
             attempt += 1
+            probe = None
+            if attempt < len(self.nodes):  # the last node gets all its time
+                probe = functools.partial(self._probes.check, self.nodes[at])
             try:
-                value = await self._attempt(self.nodes[at], request, deadline, accept)
+                value = await self._attempt(self.nodes[at], request, deadline, accept, probe)
                 throttle.note_success()
                 return value
             except _Retryable as failed:
                 error, wait = failed.error, failed.wait
                 if error.code == "overloaded":
                     throttle.note_overload()
-                if self._at == at:  # otherwise another call has already moved on
-                    self._at = (at + 1) % len(self.nodes)
+                if self._preferred.index == at:  # otherwise another call has already moved on
+                    self._preferred.index = (at + 1) % len(self.nodes)
             except FastpacaError as final:
                 final.repeated = repeated
                 raise
@@ -203,13 +209,19 @@ class Transport:
             await self.pool.network.sleep(wait)
 
     async def _attempt(
-        self, node: Address, request: Request, deadline: _Deadline, accept: _Accept[T], hop: int = 0
+        self,
+        node: Address,
+        request: Request,
+        deadline: _Deadline,
+        accept: _Accept[T],
+        probe: Probe | None,
+        hop: int = 0,
     ) -> T:
         lease = self.pool.take(node)
         try:
             try:
                 sent = self._build(node, request, deadline)
-                response = await lease.connection.send(sent)
+                response = await lease.connection.send(sent, probe)
                 response.request = sent
                 # httpx looks the read timeout up again when it starts on the body.
                 sent.extensions["timeout"]["read"] = min(deadline.check(), SILENCE)
@@ -227,7 +239,7 @@ class Transport:
         await self.pool.put_back(lease)
         redirected = follow(node, request, response.status_code, response.headers.get("location"))
         if redirected is not None and hop < REDIRECTS_MAX:
-            return await self._attempt(*redirected, deadline, accept, hop + 1)
+            return await self._attempt(*redirected, deadline, accept, None, hop + 1)
         error = rejection(node, response, body)
         raise _Retryable(error, retry_after(response)) if error.status in PASSING else error
 

@@ -1,0 +1,75 @@
+package client
+
+import (
+	"context"
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// probeAfter is the silence after which a call tests whether its node lives.
+	probeAfter = time.Second
+	// probeTimeout allows for a new TLS connection to another continent.
+	probeTimeout = 1500 * time.Millisecond
+	// listsMax bounds the lists of addresses that a process remembers. Clients of others share nothing.
+	listsMax = 1024
+)
+
+// preferred has Client.node for each list of addresses, so that a new client does not start at a dead one.
+var preferred = struct {
+	sync.Mutex
+	byList map[string]*atomic.Uint32
+}{byList: map[string]*atomic.Uint32{}}
+
+func preferredOf(nodes []string) *atomic.Uint32 {
+	preferred.Lock()
+	defer preferred.Unlock()
+	list := strings.Join(nodes, ",")
+	if index := preferred.byList[list]; index != nil {
+		return index
+	}
+	index := new(atomic.Uint32)
+	if len(nodes) > 1 && len(preferred.byList) < listsMax {
+		preferred.byList[list] = index
+	}
+	return index
+}
+
+type probeResult struct {
+	done     chan struct{}
+	responds bool // valid after done
+}
+
+// responds reports whether a node sends any HTTP response. Concurrent calls share one probe.
+func (c *Client) responds(node string) bool {
+	own := &probeResult{done: make(chan struct{})}
+	running, shared := c.probes.LoadOrStore(node, own)
+	if !shared {
+		own.responds = c.probe(node)
+		c.probes.Delete(node)
+		close(own.done)
+	}
+	result := running.(*probeResult)
+	<-result.done
+	return result.responds
+}
+
+func (c *Client) probe(node string) bool {
+	ctx, cancel := context.WithTimeout(context.Background(), probeTimeout)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, node+"/health/live", nil)
+	if err != nil {
+		return false
+	}
+	direct := *c.http
+	direct.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	resp, err := direct.Do(req)
+	if err != nil {
+		return false
+	}
+	_ = resp.Body.Close()
+	return true
+}
