@@ -60,6 +60,7 @@ func (n *Node) assess(m *member) {
 	local.Stopping = n.leaving.Load()
 	view := h.state.Assess(n.uptime(), m.machine.picture(), n.live(m), local)
 	m.store.SetClusterTime(view.Time.ClusterTime)
+	m.store.SetDiskPlan(view.Disk)
 	before := h.view.Swap(view)
 	n.hints.follow(before, view)
 	h.mu.Unlock()

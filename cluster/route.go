@@ -256,6 +256,9 @@ func (n *Node) Stream(id []byte) (*state.Context, state.Code) {
 		return nil, state.CodeUnavailable
 	}
 	group := state.Of(id)
+	if m.store.AvoidsDisk() && !n.Local(group) {
+		return nil, state.CodeNotLeader // this replica stops at the next write to an idle context
+	}
 	if _, code := m.store.Replica(id); code == state.CodeUnavailable {
 		return nil, state.CodeNotLeader
 	}

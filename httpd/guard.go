@@ -56,7 +56,12 @@ func (s *Server) serveGuarded(ctx *fasthttp.RequestCtx, w *work, op *operation) 
 	}
 	w.room = responseRoom{s, w}
 	w.Room = &w.room
-	defer func() { err = w.ExplainLoad(err) }()
+	defer func() {
+		err = w.ExplainLoad(err)
+		if err == store.ErrSlowDisk && op.method == fasthttp.MethodGet {
+			err = store.ErrNotLeader // it has written nothing, so it can start again
+		}
+	}()
 	defer state.CatchUnread(&err)
 	return op.serve(s, ctx, w)
 }

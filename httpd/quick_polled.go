@@ -8,9 +8,9 @@ import (
 	"github.com/fastpaca/context-store/shard/state"
 )
 
-// resendWithin is how old an append may be that another node has not taken, to be sent again: with
-// the time that Router.Forward takes, it is answered within 3 s.
-const resendWithin = 500 * time.Millisecond
+// resendWithin is how old an append may be that another node has not taken, to be sent again. A leader
+// with a slow disk returns it after about a second. One that has used up store.RouteWait is not sent again.
+const resendWithin = 2 * time.Second
 
 // take submits the append that request is, or sends it to the shard's leader. It returns false if
 // it is not for the poller.

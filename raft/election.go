@@ -208,6 +208,7 @@ func (g *Group) resetRole(r Role, leader uint64) {
 func (g *Group) becomeLeader() {
 	g.resetRole(Leader, g.cfg.ID)
 	g.rejoin = nil
+	g.electedAt = g.ticks
 	for i := g.log.commit + 1; i <= g.log.last(); i++ {
 		g.uncommitted += g.log.entry(i).size()
 	}

@@ -38,6 +38,7 @@ type Group struct {
 
 	// election.go
 	ticks            uint64 // as leader, ever
+	electedAt        uint64 // in those ticks
 	electionElapsed  int
 	heartbeatElapsed int
 	electionTimeout  int

@@ -1,5 +1,7 @@
 package raft
 
+import "math"
+
 // Ready is what the shell has to do. Its slices are reused by the next Ready call with the same
 // value; the data of entries is immutable and may be kept.
 type Ready struct {
@@ -60,6 +62,9 @@ func (g *Group) HasReady() bool {
 // some entries at once cost less than each by itself.
 func (g *Group) Late(n int) { g.late = uint64(n) }
 
+// LateAll is the argument of Late with which all committed entries wait, also those of a leader.
+const LateAll = math.MaxInt
+
 // Postpone takes back the committed entries of the last Ready from index on, which the shell has not applied. They are
 // handed out again when Late allows it.
 func (g *Group) Postpone(index uint64) {
@@ -75,7 +80,7 @@ func (g *Group) Behind() bool { return g.log.handed < g.log.commit }
 
 // handsOut: the next Ready has Committed entries.
 func (g *Group) handsOut() bool {
-	return g.Behind() && (g.role == Leader || g.log.commit-g.log.handed > g.late)
+	return g.Behind() && g.late != LateAll && (g.role == Leader || g.log.commit-g.log.handed > g.late)
 }
 
 // Ready fills rd with everything there is to do and considers it handed over.

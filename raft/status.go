@@ -67,6 +67,7 @@ type PeerStatus struct {
 	State         string // probe, replicate, snapshot
 	Learner       bool
 	Active        bool // heard of within the last election period
+	Silent        bool // not Active, although this leader has led for a whole election period
 	Damaged       bool // neither votes nor campaigns before it has its log again, or may do so: not to be made a voter
 	Inflight      int  // appends on their way
 	InflightBytes int
@@ -83,6 +84,7 @@ func (g *Group) Peers(dst []PeerStatus) []PeerStatus {
 		dst = append(dst, PeerStatus{
 			ID: p.id, Match: p.match, Next: p.next, State: p.state.String(), Learner: !g.conf().Voter(p.id), Active: g.active(p), Damaged: p.damaged,
 			Inflight: p.inflight.len(), InflightBytes: p.bytes, Snapshot: p.pendingSnapshot,
+			Silent: !g.active(p) && g.ticks-g.electedAt >= uint64(g.cfg.ElectionTicks),
 		})
 	}
 	return dst

@@ -34,6 +34,7 @@ type applier struct {
 	mu        sync.Mutex
 	running   command
 	ticks     int64 // since running began
+	blamed    bool  // running was reported, and not for the disk
 	abandoned bool  // see supervise
 }
 
@@ -67,7 +68,7 @@ func (a *applier) run(c command, apply func() error) (err error) {
 func (a *applier) set(c command) (abandoned bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.running, a.ticks = c, 0
+	a.running, a.ticks, a.blamed = c, 0, false
 	return a.abandoned
 }
 
@@ -80,7 +81,8 @@ func (c command) fault(kind FaultKind, reason, stack string) *Fault {
 }
 
 // tick returns for how long the current command has been running, 0 if there is none. Once that is
-// applyStall, it also returns the fault, only this time.
+// applyStall, it also returns the fault, only this time. A command that waits for the disk is looked at
+// again after each applyStall.
 func (a *applier) tick() (running time.Duration, stuck *Fault) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -88,10 +90,21 @@ func (a *applier) tick() (running time.Duration, stuck *Fault) {
 		return 0, nil
 	}
 	a.ticks++
-	if a.ticks == ticksOf(applyStall) {
-		stuck = a.running.fault(FaultStuck, "it does not return", a.stack())
+	if a.ticks%ticksOf(applyStall) == 0 && !a.blamed {
+		stack := a.stack()
+		stuck = a.running.fault(FaultStuck, "it does not return", stack)
+		if waitsForDisk(stack) {
+			stuck.onDisk, stuck.Reason = true, "it waits for the disk"
+		}
+		a.blamed = !stuck.onDisk
 	}
 	return time.Duration(a.ticks) * tickInterval, stuck
+}
+
+// waitsForDisk reports whether a goroutine reads a file, or waits for another one's read of a body.
+// The disk's gauge cannot tell: its reads may belong to any goroutine.
+func waitsForDisk(stack string) bool {
+	return strings.Contains(stack, "/wal/diskwait.") || strings.Contains(stack, "/state.(*body).load(")
 }
 
 // stack returns that of the goroutine in a.run. It stops the process for a moment.
@@ -151,10 +164,11 @@ func supervise(opt *Options, work func(a *applier)) *Fault {
 		}
 		running, found := a.tick()
 		if found != nil {
+			found.logStuck(opt, stuck)
 			stuck = found
-			opt.Logf("apply_stuck", stuck.keyvals()...)
 		}
-		if running >= a.patience() && a.abandon(stuck) {
+		// The entry is sound if it waits for the disk, and nobody must be told to skip it.
+		if running >= a.patience() && !stuck.onDisk && a.abandon(stuck) {
 			stuck.Reason = fmt.Sprintf("it has not returned within %s", running)
 			return stuck
 		}

@@ -170,6 +170,9 @@ func (n *Node) ReadRun(id string, key, from, to uint64) ([]byte, error) {
 		return state.AppendRun(nil, msgs), nil
 	}
 	text, next, err := n.AppendHistory(nil, []byte(v.HistoryID()), from, min(to, v.First-1), BackupBytes)
+	if errors.Is(err, ErrAbandoned) {
+		return nil, ErrNotLeading
+	}
 	if next == from && errors.Is(err, state.ErrCorrupt) {
 		return nil, n.corruptError(id)
 	}

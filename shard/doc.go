@@ -16,6 +16,7 @@
 //	pacing.go         such work yields to requests
 //	memory.go         the least recently used contexts leave memory
 //	loads.go          and return when there is room
+//	disk_health.go    how slow the disk is; in abandon.go, requests leave a slow one
 //	compactor.go      garbage leaves the cold tier
 //	scrubber.go       corruption is found; heal.go and repair.go repair it
 //	spiller.go        old messages move from memory to history files
@@ -56,8 +57,8 @@
 // A turn on an evicted context loads it, and a later snapshot evicts it again. The load happens
 // outside the loop: on the request's goroutine, and on followers in prefetch.go. From then until it is
 // applied, the command holds the context in memory (state/holds.go). A write that waits for memory gives
-// its hold up, and loads again afterwards (held.go). Only a new leader still loads a context in its loop,
-// for the entries that it had not applied when it was elected.
+// its hold up, and loads again afterwards (held.go). A new leader loads like a follower for the entries that
+// it had not applied when it was elected.
 //
 // A stream keeps no context in memory. It waits at a placeholder for the next load (state/placeholders.go).
 //

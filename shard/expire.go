@@ -90,7 +90,7 @@ func (n *Node) Overdue(id []byte) bool {
 	if now < m.NextExpiry() {
 		return false
 	}
-	c, _ := m.Load(id, state.HeadOnly) // the request itself meets the error again
+	c, _ := g.load(m, id, state.HeadOnly) // the request itself meets the error again
 	return g.overdue(c, now)
 }
 

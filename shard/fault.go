@@ -36,6 +36,8 @@ type Fault struct {
 	Context string    `json:"context_id,omitempty"`
 	Reason  string    `json:"reason,omitempty"`
 	Stack   string    `json:"stack,omitempty"`
+
+	onDisk bool // the entry is sound, and blocks its loop until the disk responds
 }
 
 func (f *Fault) Error() string {
@@ -46,10 +48,20 @@ func (f *Fault) keyvals() []any {
 	return []any{"shard", f.Shard, "entry", f.Entry, "context_id", f.Context, "command", f.Command, "error", f.Reason, "stack", f.Stack}
 }
 
+// logStuck logs an entry that does not return, unless the fault before, which may be nil, says the same.
+func (f *Fault) logStuck(opt *Options, before *Fault) {
+	switch {
+	case !f.onDisk:
+		opt.Logf("apply_stuck", f.keyvals()...)
+	case before == nil || before.Shard != f.Shard || before.Entry != f.Entry:
+		opt.Logf("apply_waits_for_disk", "shard", f.Shard, "entry", f.Entry)
+	}
+}
+
 // Faults returns the faults of this node's replicas. Any goroutine; it waits for no loop.
 func (n *Node) Faults() (faults []Fault) {
 	for _, l := range n.loops {
-		if f := l.stuck.Load(); f != nil {
+		if f := l.stuck.Load(); f != nil && !f.onDisk {
 			faults = append(faults, *f)
 		}
 	}
@@ -83,8 +95,8 @@ func (l *loop) watch() {
 	n := l.node
 	running, found := l.applier.tick()
 	if found != nil {
-		l.stuck.Store(found)
-		n.opt.Logf("apply_stuck", found.keyvals()...)
+		before := l.stuck.Swap(found)
+		found.logStuck(&n.opt, before)
 	}
 	switch f := l.stuck.Load(); {
 	case f == nil:

@@ -3,6 +3,7 @@ package shard
 import (
 	"fmt"
 
+	"github.com/fastpaca/context-store/internal/buffers"
 	"github.com/fastpaca/context-store/shard/datadir"
 	"github.com/fastpaca/context-store/shard/history"
 	"github.com/fastpaca/context-store/shard/state"
@@ -11,7 +12,7 @@ import (
 // openHistory opens the cold tier.
 func (n *Node) openHistory() (err error) {
 	n.history, err = history.Open(history.Options{
-		FS: n.pacedFS(), Dir: datadir.HistoryDir(n.opt.Dir), Shards: state.Shards, Logf: n.opt.Logf,
+		FS: n.timeReads(n.pacedFS()), Dir: datadir.HistoryDir(n.opt.Dir), Shards: state.Shards, Logf: n.opt.Logf,
 		Heal: n.opt.FetchMessages != nil, OnDamage: n.heals.damaged,
 	})
 	if err != nil {
@@ -62,19 +63,44 @@ func (n *Node) checkEvicted(r *recovered) error {
 // there are none here. id is View.HistoryID. An error names the damaged file. Any goroutine.
 func (n *Node) AppendHistory(dst []byte, id []byte, from, to uint64, maxBytes int) (_ []byte, next uint64, err error) {
 	name, key := state.SplitHistoryID(string(id))
-	dst, next, err = n.history.Append(dst, state.Of([]byte(name)), key, from, to, maxBytes)
+	dst, next, err = n.groups[state.Of([]byte(name))].awaitHistory(dst, key, from, to, maxBytes)
 	if err == nil && next == from && from <= to {
 		err = n.missing(name, string(id), from)
 	}
 	return dst, next, n.markCorrupt(state.Of([]byte(name)), err)
 }
 
+// awaitHistory is history.Store.Append for a request.
+func (g *group) awaitHistory(dst []byte, key string, from, to uint64, maxBytes int) ([]byte, uint64, error) {
+	files := g.loop.node.history
+	if g.serving.Load() {
+		return files.Append(dst, g.id, key, from, to, maxBytes) // it is never abandoned, so it needs no copy
+	}
+	own := buffers.Get()
+	var next uint64
+	var readErr error
+	err := g.awaitRead(func() { *own, next, readErr = files.Append(*own, g.id, key, from, to, maxBytes) })
+	if err != nil {
+		return dst, from, err // the read keeps its buffer
+	}
+	defer buffers.Put(own)
+	return append(dst, *own...), next, readErr
+}
+
 // HistoryBlock returns the seqs of the block that has an old message, which one read decodes together.
 // stored is its size on disk. It is 0 if no history file has it, or after an error, which AppendHistory then meets too.
 func (n *Node) HistoryBlock(id []byte, seq uint64) (first, last uint64, stored int) {
 	name, key := state.SplitHistoryID(string(id))
-	first, last, stored, _ = n.history.Block(state.Of([]byte(name)), key, seq)
-	return first, last, stored
+	type block struct {
+		first, last uint64
+		stored      int
+	}
+	g := n.groups[state.Of([]byte(name))]
+	b, _ := awaitResult(g, func() (b block, err error) {
+		b.first, b.last, b.stored, err = n.history.Block(g.id, key, seq)
+		return b, err
+	})
+	return b.first, b.last, b.stored
 }
 
 func errNoFile(seq uint64, id, dir string) error {

@@ -1,6 +1,6 @@
 package shard
 
-import "math"
+import "github.com/fastpaca/context-store/raft"
 
 // A replica that follows applies late, some entries of a group at once: of an entry by itself, most of the work is to fetch
 // what it touches into the processor's caches, its group, its machine, often its context (a tenth of the processor time of three busy
@@ -16,10 +16,10 @@ const (
 	lateTicks = 4
 )
 
-// lateness is how many committed entries of g may wait to be applied. Those of a leader never do.
+// lateness is how many committed entries of g may wait to be applied. Those of a leader wait only for a load.
 func (g *group) lateness() int {
 	if g.prefetching.running {
-		return math.MaxInt
+		return raft.LateAll
 	}
 	if g.machine == nil || g.applied == 0 || g.hurry || len(g.waits) > 0 || g.pending.size > 0 || g.lateBytes > lateBytesMax || g.machine.Watched() || g.loop.node.hub.watches.Any() {
 		return 0

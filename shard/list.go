@@ -41,9 +41,13 @@ func (n *Node) List(group, from uint32, limit int, dst []*state.Context) (out []
 	if code != state.CodeOK {
 		return dst, false, code
 	}
-	began := len(dst)
-	if dst, more, err = m.ListHeaders(from, min(limit, ListMax), dst); err != nil {
-		return dst[:began], false, n.unread(g, err)
+	var hasMore bool
+	headers, err := awaitResult(g, func() (headers []*state.Context, err error) {
+		headers, hasMore, err = m.ListHeaders(from, min(limit, ListMax), nil)
+		return headers, err
+	})
+	if err != nil {
+		return dst, false, n.unread(g, err)
 	}
-	return dst, more, state.CodeOK
+	return append(dst, headers...), hasMore, state.CodeOK
 }

@@ -246,6 +246,10 @@ func (l *loop) propose(r *Request, now, at int64) {
 		l.reject(r, l.node.notLeader())
 		return
 	}
+	if g.lagsForDisk() { // it is about to hand over, and could not tell the outcome
+		l.reject(r, l.node.notLeader())
+		return
+	}
 	l.expireBefore(r, now, at)
 	if r.For != nil && g.raft.IsLeader() && !g.meets(r.For) {
 		r.Result.Conflict = state.ConflictEdited

@@ -19,6 +19,9 @@ func (l *loop) tick() {
 				g.pending.forget(g.raft.Status().Stable, l.release)
 			}
 		}
+		if g.lagsForDisk() {
+			g.abandonReads(l.node.notLeader())
+		}
 		if len(g.reads.list) > 0 {
 			g.reads.expire(l.now)
 		}

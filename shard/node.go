@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -49,6 +48,7 @@ type Node struct {
 	leaders      leaders
 	lossFound    chan struct{} // see LossFound
 	stats        stats
+	disk         diskState
 	mapRefused   atomic.Uint64 // index of the placement group's snapshot that was unreadable last
 	stalled      atomic.Bool   // the disk hangs; looked at once per tick
 	removed      atomic.Bool   // the files of the log were deleted; see logFailed
@@ -125,6 +125,8 @@ func (n *Node) start() {
 	if n.opt.Manual {
 		return
 	}
+	n.disk.closed = make(chan struct{})
+	go n.watchDisk()
 	go n.hub.run()
 	for _, s := range n.snaps {
 		go s.run()
@@ -180,6 +182,9 @@ func (n *Node) ticks() {
 // tick looks at the disk and the clock, and gives every loop a tick.
 func (n *Node) tick() {
 	n.stalled.Store(n.wal.Stalled() > diskStall)
+	if n.opt.Manual {
+		n.sampleDisk()
+	}
 	n.clock.now()
 	n.ticked.Add(1)
 	n.watchMemory()
@@ -336,8 +341,14 @@ func (n *Node) ReadyFor(matters func(group uint32) bool) (bool, string) {
 	if n.removed.Load() {
 		return false, "data_removed"
 	}
-	if slices.ContainsFunc(n.loops, func(l *loop) bool { return l.stuck.Load() != nil }) {
-		return false, "apply_stuck" // before disk_stalled, which can follow from it
+	for _, l := range n.loops { // before disk_stalled, which can follow from it
+		f := l.stuck.Load()
+		if f != nil && f.onDisk {
+			return false, "reads_hang"
+		}
+		if f != nil {
+			return false, "apply_stuck"
+		}
 	}
 	if n.wal.Stalled() > diskStall {
 		return false, "disk_stalled" // before raft_sync, which can follow from it
@@ -381,6 +392,7 @@ func (n *Node) Close() error {
 	if n.opt.Manual {
 		n.finish()
 	} else {
+		defer close(n.disk.closed)
 		n.shutdown()
 	}
 	for _, g := range n.groups {

@@ -57,6 +57,9 @@ type Options struct {
 	// Manual: no goroutine runs after Open; the owner calls StepLoops, StepWAL, StepSnapshots and TickAll, all from
 	// one goroutine, and uses Submit. Equal inputs in equal order then give equal outputs.
 	Manual bool
+	// DelayRead, with Manual, gets the reads that would have a goroutine of their own. The owner calls
+	// read when its disk responds. Default: they take no time, and loops load contexts themselves.
+	DelayRead func(read func())
 
 	Loops          int           // default GOMAXPROCS/2, at least 1
 	RequestTimeout time.Duration // how long a write may wait for its quorum; default 5 s

@@ -64,7 +64,7 @@ func (g *group) preload(cmd []byte) state.Code {
 	if code == state.CodeNotFound {
 		return state.CodeOK // it is about to be created, or Apply says so
 	}
-	if err := c.LoadBodiesFor(cmd); err != nil {
+	if err := m.AwaitBodiesFor(c, cmd); err != nil {
 		return g.loop.node.unread(g, err)
 	}
 	return code
@@ -73,6 +73,9 @@ func (g *group) preload(cmd []byte) state.Code {
 // unread handles an error of a context that was to be read from disk. One in the cold tier concerns
 // that context alone, and the healer has heard of it. Without its snapshot a shard cannot go on.
 func (n *Node) unread(g *group, err error) state.Code {
+	if errors.Is(err, ErrAbandoned) {
+		return state.CodeNotLeader
+	}
 	code, ok := LoadFailure(err)
 	if !ok {
 		n.fatal(fmt.Errorf("%s: %w", groupName(g.id), err))
@@ -89,7 +92,7 @@ func LoadFailure(err error) (code state.Code, ok bool) {
 	case errors.Is(err, state.ErrCorrupt):
 		return state.CodeCorrupt, true
 	}
-	return state.CodeUnavailable, errors.Is(err, state.ErrDropped) || coldError(err)
+	return state.CodeUnavailable, errors.Is(err, state.ErrDropped) || errors.Is(err, ErrAbandoned) || coldError(err)
 }
 
 func coldError(err error) bool {

@@ -13,8 +13,10 @@ import (
 // A follower stops before a committed entry whose context is evicted. Another goroutine loads the
 // context, and the group goes on from that entry (late.go), so the loop does not wait for the disk.
 //
-// A leader has its contexts loaded before it proposes (group.preload). It never stops, because the
-// reads of second.go rely on a leader having applied all that it has committed.
+// A leader has its contexts loaded before it proposes (group.preload). It never stops at an entry of
+// its own term, because the reads of second.go then rely on it having applied all that it has committed.
+// It does stop at those that it has inherited: a node whose reads hang may be the only one that can win an
+// election, and its loop has to go on replicating, voting and handing over.
 
 const (
 	// prefetchBytesMax is how much log may wait for a load, in memory. Beyond it the follower takes
@@ -33,7 +35,11 @@ type prefetching struct {
 
 // mustPrefetch reports whether a committed entry has to wait for a load.
 func (g *group) mustPrefetch(e *raft.Entry) bool {
-	if g.raft.IsLeader() || g.loop.node.opt.Manual {
+	opt := &g.loop.node.opt
+	if opt.Manual && opt.DelayRead == nil {
+		return false
+	}
+	if g.raft.IsLeader() && (e.Term == g.raft.Term() || g.raft.SoleVoter()) {
 		return false
 	}
 	// An entry waits only once. If its load has failed, Apply meets the error again and handles it.
@@ -63,7 +69,7 @@ func (g *group) prefetch(entries []raft.Entry) {
 	g.raft.Postpone(entries[0].Index)
 	g.raft.Late(g.lateness())
 	m := g.machine
-	go func() {
+	g.loop.node.goRead(func() {
 		before := m.Bytes()
 		for _, cmd := range loads {
 			err := m.Preload(cmd)
@@ -80,7 +86,7 @@ func (g *group) prefetch(entries []raft.Entry) {
 			g.prefetching.running, g.hurry = false, true
 			g.loop.touch(g)
 		})
-	}()
+	})
 }
 
 // prefetchFull reports whether too much log waits for a load.

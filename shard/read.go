@@ -92,12 +92,12 @@ func (n *Node) Intake(id []byte) (in state.Intake, ok bool) {
 
 // lookup waits for the disk if the context is only there.
 func (g *group) lookup(id []byte, extent state.Extent) (*state.Context, state.Code) {
-	if f := g.loop.stuck.Load(); f != nil && f.Context == string(id) {
+	if f := g.loop.stuck.Load(); f != nil && !f.onDisk && f.Context == string(id) {
 		return nil, state.CodeUnavailable // it may show a write that will be skipped
 	}
 	for {
 		m := g.live.Load()
-		c, err := m.Load(id, extent)
+		c, err := g.load(m, id, extent)
 		switch {
 		case err != nil && errors.Is(err, state.ErrDropped) && g.live.Load() != m:
 			continue // the machine in its place has it
@@ -124,6 +124,9 @@ func (n *Node) LoadReplica(id []byte, extent state.Extent) (*state.Context, stat
 		return nil, state.CodeUnavailable
 	}
 	c, code := g.lookup(id, extent)
+	if code == state.CodeNotLeader {
+		return nil, state.CodeUnavailable // the load was abandoned
+	}
 	if code == state.CodeNotFound && !g.member.Load() {
 		return nil, state.CodeUnavailable // see Context
 	}

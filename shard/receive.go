@@ -160,7 +160,7 @@ func (n *Node) download(m *raft.Message, r io.Reader) (*received, error) {
 	if err != nil {
 		return nil, err
 	}
-	in.loaded, _, err = loadFile(n.opt.FS, in.file.TempPath, true, n.coldReader(m.Group))
+	in.loaded, _, err = loadFile(n.timeReads(n.opt.FS), in.file.TempPath, true, n.coldReader(m.Group))
 	if err == nil {
 		err = in.matches(m)
 	}

@@ -437,7 +437,7 @@ func (n *Node) recover() error {
 	}
 	replay := newReplayer(&n.opt, groups, workers, &n.replay)
 	o := wal.Options{
-		FS: n.opt.FS, Dir: datadir.WALDir(n.opt.Dir), Groups: groupCount,
+		FS: n.opt.FS, Dir: datadir.WALDir(n.opt.Dir), Groups: groupCount, Syncs: &n.disk.syncs,
 		SegmentBytes: n.opt.SegmentBytes, SoftLimitBytes: n.opt.WALSoftBytes, HardLimitBytes: n.opt.WALHardBytes,
 		RequestSnapshot: n.requestSnapshots,
 		Fatal:           n.logFailed,

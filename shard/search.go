@@ -2,6 +2,7 @@ package shard
 
 import (
 	"errors"
+	"slices"
 	"sync"
 
 	"github.com/fastpaca/context-store/shard/state"
@@ -22,8 +23,10 @@ func (n *Node) Search(shards state.ShardSet, q *state.ListQuery) (page state.Lis
 			served.Add(uint32(id))
 		}
 	}
-	page, err := state.Search(machines, q)
+	page, err := n.awaitSearch(machines, served, q)
 	switch {
+	case errors.Is(err, ErrAbandoned):
+		return state.ListPage{}, state.ShardSet{}, state.CodeNotLeader
 	case errors.Is(err, state.ErrDropped):
 		return state.ListPage{}, state.ShardSet{}, n.notLeader() // another leader's snapshot came
 	case errors.Is(err, errNoRoom):
@@ -35,6 +38,30 @@ func (n *Node) Search(shards state.ShardSet, q *state.ListQuery) (page state.Lis
 		return state.ListPage{}, state.ShardSet{}, state.CodeUnavailable
 	}
 	return page, served, b.code
+}
+
+// awaitSearch is state.Search for a request. shards are those of the machines.
+func (n *Node) awaitSearch(machines []*state.Machine, shards state.ShardSet, q *state.ListQuery) (state.ListPage, error) {
+	groups := n.groups[:state.Shards]
+	replicated := slices.ContainsFunc(groups, func(g *group) bool { return shards.Has(g.id) && !g.serving.Load() })
+	if !replicated {
+		return state.Search(machines, q)
+	}
+	moved := func() bool {
+		return slices.ContainsFunc(groups, func(g *group) bool { return shards.Has(g.id) && g.follows() })
+	}
+	own, revoke := q.Detach()
+	defer revoke()
+	var page state.ListPage
+	var searchErr error
+	err := n.awaitRead(func() { page, searchErr = state.Search(machines, own) }, moved)
+	if err != nil {
+		return state.ListPage{}, err
+	}
+	if n.AvoidsDisk() && moved() {
+		return state.ListPage{}, ErrAbandoned // q.Describe may have abandoned a read, and left out messages
+	}
+	return page, searchErr
 }
 
 // passBarriers waits for the barriers of those shards that this node leads.

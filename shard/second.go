@@ -103,6 +103,8 @@ func (n *Node) Asks(group uint32) (ids [2]uint64) {
 		return ids
 	case n.stalled.Load(): // a follower takes no entries then, and falls behind
 		return ids
+	case n.AvoidsDisk():
+		return ids
 	case g.seconding.standing.Load() != 0:
 		ids[0] = g.leaderNow.Load()
 	default:

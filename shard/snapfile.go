@@ -48,7 +48,7 @@ func (w *idleWriter) Add(ref history.Ref, record []byte) error {
 
 // openRecords opens the snapshot at path for the contexts in it.
 func (n *Node) openRecords(path string) (*state.RecordFile, error) {
-	f, err := n.opt.FS.Open(path)
+	f, err := n.timeReads(n.opt.FS).Open(path)
 	if err != nil {
 		return nil, err
 	}

@@ -92,6 +92,8 @@ type Stats struct {
 	SnapshotsReceived uint64 // from other nodes, installed
 	ReceiveErrors     uint64
 
+	Disk DiskHealth
+
 	ClockJumps uint64 // of this machine's wall clock, by 10 s or more
 
 	Elections uint64 // sum of the terms of all shards
@@ -122,6 +124,7 @@ func (n *Node) Stats(s *Stats) {
 		ReceiveErrors: n.stats.receiveErrors.Load(),
 	}
 	s.ClockJumps = n.clock.jumps.Load()
+	s.Disk = n.DiskHealth()
 	s.Debt = n.pacing.Debt()
 	n.wal.Stats(&s.WAL)
 	for _, l := range n.loops {

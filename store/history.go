@@ -7,6 +7,7 @@ import (
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/ops"
+	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/store/edit"
 	"github.com/fastpaca/context-store/store/run"
@@ -211,6 +212,8 @@ func (h *History) appendOld(dst []byte, from, to uint64, maxBytes int) (_ []byte
 		return nil, from, ErrNotLeader
 	case next > from: // what was read before an error is good
 		return v.WithoutErased(dst, began, from), next, nil
+	case errors.Is(err, shard.ErrAbandoned):
+		return nil, from, ErrSlowDisk
 	case err == nil && lost != nil:
 		h.logUnreadable(from, lost)
 		through := lost.LostThrough()

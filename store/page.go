@@ -80,7 +80,7 @@ func (r *Reader) plan(w Walk, maxBytes int) (p Page, err error) {
 		place, err = r.extend(&p, live, w, place, maxBytes)
 	}
 	// The next page reports a message that cannot be read. A tail has no cursor, and would hide it.
-	isUnreadable := err != nil && err == r.history.err && !errors.Is(err, ErrNotLeader)
+	isUnreadable := err != nil && err == r.history.err && !errors.Is(err, ErrNotLeader) && err != ErrSlowDisk
 	if isUnreadable && p.Count > 0 && !w.Backward && w.Unit != Exchanges {
 		err = nil
 	}

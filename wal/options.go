@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/internal/pace"
+	"github.com/fastpaca/context-store/wal/diskwait"
 )
 
 // Defaults of Options, and limits that are no options.
@@ -96,6 +97,8 @@ type Options struct {
 	// Now is for Stalled, latencies and, with Manual, what is due. It must not go back: a retry would then be
 	// due only when it has caught up. Default time.Now, whose differences do not follow a wall clock that is turned.
 	Now func() time.Time
+	// Syncs measures the syncs that batches wait for. It may be nil.
+	Syncs *diskwait.Gauge
 }
 
 // MinSegmentBytes is the least SegmentBytes for a number of groups.

@@ -344,7 +344,9 @@ func (w *WAL) flush() error {
 	}
 	if a.direct != nil && !a.unsynced && len(a.enc.buf) > 0 {
 		began := w.o.Now()
+		op := w.o.Syncs.Begin()
 		done, err := a.writeDirect()
+		op.End()
 		if err != nil {
 			return fmt.Errorf("wal: write and sync of %d bytes at %d of %s: %w", len(a.enc.buf), a.enc.start, a.path, err)
 		}
@@ -416,7 +418,10 @@ func (w *WAL) wrote() {
 
 func (w *WAL) sync() error {
 	began := w.o.Now()
-	if err := w.act.file.Sync(); err != nil {
+	op := w.o.Syncs.Begin()
+	err := w.act.file.Sync()
+	op.End()
+	if err != nil {
 		return fmt.Errorf("wal: sync of %s: %w", w.act.path, err)
 	}
 	w.synced(began)

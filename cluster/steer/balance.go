@@ -23,7 +23,8 @@ type balancer struct {
 
 // balance hands leaderships to the nodes that should have them, and returns how many.
 func (l *Leads) balance(now time.Duration, n *Node) (transfers int) {
-	if now < l.nextRound {
+	// Requests wait for the leaderships to leave a slow disk.
+	if now < l.nextRound && !n.View.Disk.Avoid {
 		return 0
 	}
 	l.nextRound = now + l.Pace.Spread

@@ -3,6 +3,7 @@
 // lock: the caller passes in the time and what it knows (Node), and serializes its calls.
 //
 //	health.go       whether this node is fit to lead; link.go measures its peers
+//	disk.go         how its disk compares with theirs
 //	clock.go        the time that most nodes agree on
 //	ready.go        whether this node is ready, which also means that the next one may stop
 //	quorum.go       which groups have a leader, or can elect one

@@ -1,11 +1,14 @@
 package steer
 
-import "github.com/fastpaca/context-store/cluster/place"
+import (
+	"github.com/fastpaca/context-store/cluster/place"
+	"github.com/fastpaca/context-store/shard"
+)
 
 // Reason says why a node is unfit to lead. The numbers are on the wire: never reuse one.
 type Reason uint8
 
-// The reasons. Of several, a node reports the last.
+// The reasons. Health.Assess chooses among several.
 const (
 	Fit     Reason = iota
 	Freezes        // it has stopped responding several times within a minute
@@ -15,10 +18,14 @@ const (
 	MemoryFull
 	DiskFull
 	Stopping
-	Reasons // the number of reasons
+	SlowDisk  // its reads or syncs take much longer than those of the others
+	ReadsHang // and a quorum of the others have sound disks, so it is not ready either
+	Reasons   // the number of reasons
 )
 
-var reasonNames = [Reasons]string{"", "freezes", "slow", "wrong_clock", "missing_link", "memory_full", "disk_full", "stopping"}
+var reasonNames = [Reasons]string{
+	"", "freezes", "slow", "wrong_clock", "missing_link", "memory_full", "disk_full", "stopping", "slow_disk", "reads_hang",
+}
 
 // String returns the name in the status, the metrics and the log.
 func (r Reason) String() string {
@@ -41,7 +48,7 @@ type severity uint8
 const (
 	healthy severity = iota
 	degraded
-	failsOneNode // the requests of the node that it does not reach
+	failsSome // the requests of the node that it does not reach, or those that need its disk
 	rejectsWrites
 	exits
 )
@@ -54,9 +61,9 @@ func (f Fitness) severity() severity {
 		return exits
 	case f.Recovering:
 		return degraded
-	case f.Reason == MissingLink:
-		return failsOneNode
-	case f.Reason == MemoryFull || f.Reason == DiskFull:
+	case f.Reason == MissingLink || f.Reason == SlowDisk:
+		return failsSome
+	case f.Reason == MemoryFull || f.Reason == DiskFull || f.Reason == ReadsHang:
 		return rejectsWrites
 	}
 	return degraded
@@ -65,11 +72,15 @@ func (f Fitness) severity() severity {
 // NoRoom reports whether the node's log is full now, so that it cannot be counted on to follow.
 func (f Fitness) NoRoom() bool { return f == Fitness{Reason: DiskFull} }
 
+// cannotRead reports whether the node's reads hang now. It votes, but soon stops following.
+func (f Fitness) cannotRead() bool { return f == Fitness{Reason: ReadsHang} }
+
 // View is the result of Health.Assess. It is immutable, so any goroutine may read it.
 type View struct {
 	Unfit   []UnfitNode // this node included
 	Missing []uint64    // nodes that most peers reach and this node does not
 	Time    Time
+	Disk    shard.DiskPlan
 	// Zones has an entry for each member that this process has heard from. It is nil if none has a zone.
 	Zones place.Zones
 

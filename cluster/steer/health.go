@@ -33,6 +33,7 @@ const (
 type Local struct {
 	Stopping      bool
 	DiskFull      bool
+	Disk          shard.DiskHealth
 	MemoryPercent uint8 // of its limit; from 100 on it rejects writes
 	WallMs        int64 // the machine's clock
 	ClockMs       int64 // the same without the jumps that the node still doubts
@@ -41,7 +42,7 @@ type Local struct {
 
 // LocalOf returns the state of a node that is not stopping.
 func LocalOf(store *shard.Node) Local {
-	local := Local{DiskFull: store.Full(), MemoryPercent: store.MemoryPercent(), Groups: groupsOf(store)}
+	local := Local{DiskFull: store.Full(), Disk: store.DiskHealth(), MemoryPercent: store.MemoryPercent(), Groups: groupsOf(store)}
 	local.WallMs, local.ClockMs = store.Clock()
 	return local
 }
@@ -53,6 +54,7 @@ type Health struct {
 
 	peers  []*peer
 	memory uint8
+	disk   DiskReport
 	groups Groups
 	fuller lasting // than its peers
 	clock  clock
@@ -91,7 +93,7 @@ func (h *Health) peer(id uint64) *peer {
 // NoteFor returns the note for node to.
 func (h *Health) NoteFor(now time.Duration, to uint64) *Note {
 	note := &Note{Fitness: h.own, Complaint: h.peer(to).complaint, MemoryPercent: h.memory, ClockMs: h.clock.own + now.Milliseconds()}
-	note.Groups, note.Zone = h.groups, h.Zone
+	note.Groups, note.Zone, note.Disk = h.groups, h.Zone, h.disk
 	for _, p := range h.peers {
 		if p.live {
 			note.Reaches = append(note.Reaches, p.id)
@@ -105,7 +107,7 @@ func (h *Health) NoteFor(now time.Duration, to uint64) *Note {
 // Heard records the note in a peer's probe. It reports whether Assess should follow at once.
 func (h *Health) Heard(now time.Duration, from uint64, note *Note) (urgent bool) {
 	p := h.peer(from)
-	urgent = p.note == nil || p.note.Fitness != note.Fitness
+	urgent = p.note == nil || p.note.Fitness != note.Fitness || p.note.Disk.Reads != note.Disk.Reads
 	p.note, p.noteAt = note, now
 	p.zone = &note.Zone
 	h.learnZones(note.DownZones)
@@ -150,6 +152,8 @@ func (h *Health) Assess(now time.Duration, pm *place.Map, live func(id uint64) b
 	view.Zones = h.zones()
 	peersHaveRoom := h.mostPeers(func(n *Note) bool { return n.MemoryPercent <= memoryRoomPercent })
 	fullerFor := h.fuller.update(now, peersHaveRoom && local.MemoryPercent > memoryRoomPercent)
+	h.disk = DiskReport{Syncs: diskWaitOf(local.Disk.Syncs), Reads: diskWaitOf(local.Disk.Reads)}
+	disk := h.judgeDisk(local.Disk)
 
 	reason := complaint
 	switch {
@@ -157,16 +161,21 @@ func (h *Health) Assess(now time.Duration, pm *place.Map, live func(id uint64) b
 		// A single node leads whatever its state.
 	case local.Stopping:
 		reason = Stopping
+	case disk == ReadsHang:
+		reason = ReadsHang
 	case local.DiskFull:
 		reason = DiskFull
 	case local.MemoryPercent >= 100 && fullerFor >= fullerAfter:
 		reason = MemoryFull
 	case len(view.Missing) > 0:
 		reason = MissingLink
+	case disk == SlowDisk:
+		reason = SlowDisk
 	case view.Time.Wrong:
 		reason = WrongClock
 	}
 	h.setReason(now, reason)
+	view.Disk = h.planDisk()
 
 	if h.own.Reason != Fit {
 		view.Unfit = append(view.Unfit, UnfitNode{h.ID, h.own})

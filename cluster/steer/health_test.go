@@ -231,7 +231,7 @@ func TestWrongClockRespondsFirst(t *testing.T) {
 }
 
 func TestNoteOnTheWire(t *testing.T) {
-	note := &Note{Fitness{DiskFull, true}, Slow, 99, 0x0102, []uint64{7}, Groups{}, "", nil}
+	note := &Note{Fitness{DiskFull, true}, Slow, 99, 0x0102, []uint64{7}, Groups{}, "", nil, DiskReport{}}
 	wire := []byte{6, 1, 2, 99, 2, 1, 0, 0, 0, 0, 0, 0, 1, 7, 0, 0, 0, 0, 0, 0, 0}
 	require.Equal(t, note, DecodeNote(wire), "of commit a5f9ae6")
 	require.Nil(t, DecodeNote(wire[:len(wire)-1]))
@@ -244,6 +244,9 @@ func TestNoteOnTheWire(t *testing.T) {
 	wire = append(wire, 1, 'z')
 	note.DownZones = []place.NodeZone{{ID: 6, Zone: "y"}}
 	wire = append(wire, 1, 6, 1, 'y')
+	require.Equal(t, note, DecodeNote(wire), "of commit 1b13e5f")
+	note.Disk = DiskReport{Syncs: 1, Reads: 7}
+	wire = append(wire, 1, 7)
 	require.Equal(t, wire, note.Append(nil))
 	require.Equal(t, note, DecodeNote(append(wire, "of a later build"...)))
 	require.Nil(t, DecodeNote(wire[:len(wire)-1]))

@@ -13,11 +13,12 @@ import (
 //	note        | reason u8 | flags u8 (1: recovering) | complaint u8 | memory u8 | clock i64 |
 //	            | count u8 | reached id u64 ... |
 //	            | led [33] | count u16 | electorate ... | zone | count u8 | (id uvarint | zone) ... |
+//	            | syncs u8 | reads u8 |
 //	zone        | length u8 | name |
 //	electorate  | group u16 | index uvarint | voters ids | outgoing ids |
 //	ids         | count u8 | id uvarint ... |
 //
-// The notes of commit a5f9ae6 end before led. Later builds may append more.
+// The notes of commit a5f9ae6 end before led, and those of 1b13e5f before syncs. Later builds may append more.
 type Note struct {
 	Fitness
 	Complaint     Reason   // about the recipient, compared with the sender's other peers
@@ -29,6 +30,7 @@ type Note struct {
 	// DownZones has the zones of the members that the sender does not reach. A recipient that has
 	// started since they went down has no other way to learn them.
 	DownZones []place.NodeZone
+	Disk      DiskReport
 }
 
 const (
@@ -54,7 +56,8 @@ func (n *Note) Append(dst []byte) []byte {
 	}
 	dst = appendGroups(dst, &n.Groups)
 	dst = appendZone(dst, n.Zone)
-	return appendDownZones(dst, n.DownZones)
+	dst = appendDownZones(dst, n.DownZones)
+	return append(dst, byte(n.Disk.Syncs), byte(n.Disk.Reads))
 }
 
 func appendZone(dst []byte, zone string) []byte {
@@ -121,6 +124,9 @@ func DecodeNote(b []byte) *Note {
 		for range r.U8() {
 			n.DownZones = append(n.DownZones, place.NodeZone{ID: r.Uvarint(), Zone: string(r.Bytes8())})
 		}
+	}
+	if len(r.Rest) > 0 {
+		n.Disk = DiskReport{Syncs: DiskWait(r.U8()), Reads: DiskWait(r.U8())}
 	}
 	if r.Bad {
 		return nil

@@ -248,6 +248,8 @@ func (n *Node) Ready(phase Phase) (bool, string) {
 	switch {
 	case 2*unavailable.Len() >= place.Shards:
 		return false, "raft_sync"
+	case n.View.Of(n.ID).cannotRead():
+		return false, ReadsHang.String()
 	case len(n.View.Missing) > 1:
 		// The leaders move away from one broken link, but a shard may have no node left beside two.
 		return false, MissingLink.String()

@@ -43,7 +43,7 @@ func ReportOf(pm *place.Map, st *shard.MemberStatus) Report {
 	}
 	for i := range st.Peers {
 		p := &st.Peers[i]
-		r.Members = append(r.Members, MemberReport{p.ID, p.Match, p.Learner, p.Active || p.ID == st.ID})
+		r.Members = append(r.Members, MemberReport{p.ID, p.Match, p.Learner, !p.Silent})
 	}
 	return r
 }

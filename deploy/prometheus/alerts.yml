@@ -139,6 +139,15 @@ groups:
           summary: "{{ $labels.instance }} is unfit to lead: {{ $labels.reason }}."
           runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacanodeunfit
 
+      # Also for a single node, and for disks that are all slow, which make no node unfit.
+      - alert: FastpacaDiskSlow
+        expr: quantile_over_time(0.5, fastpaca_disk_wait_seconds[2m]) >= 0.2
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is slow to {{ $labels.operation }}."
+          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacadiskslow
+
       - alert: FastpacaDiskFilling
         expr: fastpaca_disk_free_bytes / fastpaca_disk_size_bytes < 0.15
         for: 15m

@@ -226,6 +226,21 @@ tests:
               summary: "n1 is unfit to lead: slow."
               runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacanodeunfit
 
+  - name: FastpacaDiskSlow, n1 is throttled; n2 has stalled once
+    interval: 1m
+    input_series:
+      - {series: 'fastpaca_disk_wait_seconds{job="fastpaca",instance="n1",operation="read"}', values: '0.3x10'}
+      - {series: 'fastpaca_disk_wait_seconds{job="fastpaca",instance="n2",operation="sync"}', values: '3 0x10'}
+    alert_rule_test:
+      - {alertname: FastpacaDiskSlow, eval_time: 4m}
+      - alertname: FastpacaDiskSlow
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: fastpaca, instance: n1, operation: read}
+            exp_annotations:
+              summary: "The disk of n1 is slow to read."
+              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacadiskslow
+
   - name: FastpacaDiskFilling
     interval: 1m
     input_series:

@@ -123,8 +123,23 @@ func (m *Machine) listsPiece(ref history.Ref) bool {
 	return !p.closed && p.pieces.Has(ref)
 }
 
-// ReadMessage returns the JSON of a message from v.First on. The error is a *RecordError.
-func (v *View) ReadMessage(seq uint64) (json []byte, err error) { return readMessage(&v.Tail, seq) }
+// ReadMessage returns the JSON of a message from v.First on. The error is a *RecordError, or that of
+// the AwaitFunc. Any goroutine but the loop.
+func (v *View) ReadMessage(seq uint64) (json []byte, err error) {
+	if !v.HasBodies() {
+		return readMessage(&v.Tail, seq)
+	}
+	var pins Pins // holds the page, so that readMessage finds it in body.recent
+	defer pins.Reset()
+	for _, b := range v.Bodies(seq, seq) {
+		page, err := b.Source.(*body).await()
+		if err != nil {
+			return nil, err
+		}
+		pins.pages = append(pins.pages, page)
+	}
+	return readMessage(&v.Tail, seq)
+}
 
 func readMessage(t *ring.Tail, seq uint64) (json []byte, err error) {
 	defer CatchUnread(&err)
@@ -151,7 +166,7 @@ func (c *Context) checkBodies() error {
 	var v View
 	c.View(&v)
 	for seq := range v.uncached(v.First, v.Last) {
-		if _, err := v.ReadMessage(seq); err != nil {
+		if _, err := readMessage(&v.Tail, seq); err != nil {
 			return err
 		}
 	}
@@ -177,8 +192,10 @@ func (p *Pins) Add(v *View, from, to uint64) {
 }
 
 // Load brings the bodies into the cache, after it has reserved the size of those that are missing. The
-// error is a *RecordError, or that of the LoadLimit. Any goroutine but the loop.
-func (p *Pins) Load() error {
+// error is a *RecordError, or that of the LoadLimit or the AwaitFunc. Any goroutine but the loop.
+func (p *Pins) Load() error { return p.loadBy((*body).await) }
+
+func (p *Pins) loadBy(load func(*body) (*[]byte, error)) error {
 	var missing int64
 	var limit LoadLimit
 	for _, b := range p.bodies {
@@ -194,7 +211,7 @@ func (p *Pins) Load() error {
 		defer limit.ReleaseLoad(missing)
 	}
 	for _, b := range p.bodies {
-		page, err := b.load()
+		page, err := load(b)
 		if err != nil {
 			return err
 		}

@@ -37,6 +37,7 @@ type parking struct {
 
 	flights flights
 	limit   LoadLimit // nil: none
+	await   AwaitFunc // nil: requests read bodies themselves
 
 	detached bool // whoever follows a context of it is to look elsewhere (Detach)
 

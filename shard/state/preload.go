@@ -58,7 +58,7 @@ func (c *Context) LoadBodiesFor(cmd []byte) error {
 			pins.Add(&v, from, to)
 		}
 	}
-	return pins.Load()
+	return pins.loadBy((*body).load)
 }
 
 // rehearse runs cmd on a copy of v, which reads the same bodies as Apply would.

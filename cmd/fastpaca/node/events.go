@@ -57,9 +57,13 @@ func eventTable() map[string]event {
 		"wal_close_failed":    {warn, "a log segment could not be closed; what is in it is on disk"},
 
 		// Groups.
-		"apply_failed":   {fail, "a bug keeps a log entry from being applied: its shard is stopped here; see docs/recovery.md, and please report it"},
-		"apply_stuck":    {fail, "a log entry does not finish, and blocks other shards of this node; if that lasts, see docs/recovery.md"},
-		"apply_resumed":  {info, "the log entry that blocked other shards has finished"},
+		"apply_failed":  {fail, "a bug keeps a log entry from being applied: its shard is stopped here; see docs/recovery.md, and please report it"},
+		"apply_stuck":   {fail, "a log entry does not finish, and blocks other shards of this node; if that lasts, see docs/recovery.md"},
+		"apply_resumed": {info, "the log entry that blocked other shards has finished"},
+
+		"apply_waits_for_disk": {fail, "a write waits for a read from the disk, and blocks other shards of this node"},
+		"disk_read_hangs":      {warn, "a read from the disk has not returned for 2 s"},
+
 		"group_diverged": {fail, "another node's history contradicts what is on this disk: the group is stopped here; copy this node's data, then replace it"},
 		"replica_rebuilding": {
 			warn, "this disk lost entries that it had confirmed, or is an old copy: the replica stops voting until it has fetched them from the others; check the disk",

@@ -34,6 +34,9 @@ func writeMetrics(w io.Writer, node *cluster.Node, lag *lagSampler, arch *archiv
 	for reason := steer.Fit + 1; reason < steer.Reasons; reason++ {
 		m.Gauge(`fastpaca_unfit{reason="`+reason.String()+`"}`, "1 while this node is unfit to lead shards, by reason.", bit(reason == unfit))
 	}
+	const diskHelp = "Longest wait for a read, or for a sync of the log, in the last 3 s, in steps of 0.05."
+	m.Gauge(`fastpaca_disk_wait_seconds{operation="read"}`, diskHelp, s.Disk.Reads.Longest.Seconds())
+	m.Gauge(`fastpaca_disk_wait_seconds{operation="sync"}`, diskHelp, s.Disk.Syncs.Longest.Seconds())
 	rules, newest := node.Rules()
 	m.Gauge("fastpaca_rules", "State machine version that this node's shards use.", float64(rules))
 	m.Gauge("fastpaca_rules_newest", "Newest state machine version that this node supports.", float64(newest))

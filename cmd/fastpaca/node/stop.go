@@ -44,6 +44,7 @@ func stop(cfg *settings, srv *httpd.Server, node *cluster.Node, say ops.LogFunc)
 	say(ops.LevelInfo, "stopping", "transferring leadership, then finishing requests in flight", "timeout", timeout)
 	whole, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
+	limitShutdown(whole, node)
 
 	// The hand-over leaves time for clients.
 	half, cancelHalf := context.WithTimeout(whole, cfg.shutdownWait/2)
@@ -55,8 +56,17 @@ func stop(cfg *settings, srv *httpd.Server, node *cluster.Node, say ops.LogFunc)
 	// A stalled upload must not keep the node for as long as a reply may.
 	rest, cancelRest := context.WithTimeout(whole, cfg.shutdownWait)
 	defer cancelRest()
+	limitShutdown(rest, node)
 	if err := srv.Shutdown(rest); err != nil {
 		say(ops.LevelWarn, "shutdown_incomplete", "connections were cut", "error", err.Error())
+	}
+}
+
+// limitShutdown keeps a slow disk from holding up the exit beyond the deadline of ctx.
+func limitShutdown(ctx context.Context, node *cluster.Node) {
+	deadline, _ := ctx.Deadline()
+	if store := node.Shard(); store != nil {
+		store.LimitShutdown(time.Until(deadline))
 	}
 }
 

@@ -29,6 +29,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -78,9 +79,10 @@ type Cluster struct {
 
 // member is what a node keeps between its starts.
 type member struct {
-	identity map[string]string // the settings that every start has
-	settings map[string]string
-	disk     *walfs.Mem
+	identity  map[string]string // the settings that every start has
+	settings  map[string]string
+	disk      *walfs.Mem
+	readDelay atomic.Int64 // see DelayReads
 	*process
 }
 
@@ -109,6 +111,7 @@ func New(t *testing.T, network *memnet.Network, nodes int, settings map[string]s
 	go provider.Serve(ln)
 	t.Cleanup(func() {
 		for _, m := range c.members {
+			m.readDelay.Store(0)
 			m.disconnect()
 			m.stop()
 		}
@@ -148,7 +151,7 @@ func (c *Cluster) Start(settings map[string]string, which ...int) {
 			m.settings = maps.Clone(m.identity)
 			maps.Copy(m.settings, settings)
 		}
-		m.process = startProcess(c.network, m.disk, m.settings, &c.log, &c.calls)
+		m.process = startProcess(c.network, m.slowDisk(), m.settings, &c.log, &c.calls)
 	}
 	for _, m := range c.chosen(which) {
 		probe := Rig{T: c.t, URL: "http://" + m.identity["FASTPACA_LISTEN"]}

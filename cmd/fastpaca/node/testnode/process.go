@@ -29,7 +29,7 @@ type process struct {
 	conns        []net.Conn
 }
 
-func startProcess(network *memnet.Network, disk *walfs.Mem, settings map[string]string, log io.Writer, calls *observer) *process {
+func startProcess(network *memnet.Network, disk walfs.FS, settings map[string]string, log io.Writer, calls *observer) *process {
 	ctx, stop := context.WithCancel(context.Background())
 	p := &process{stop: stop, done: make(chan struct{})}
 	build := node.Build{
