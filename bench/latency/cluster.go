@@ -24,6 +24,7 @@ const (
 type cluster struct {
 	binary, dir string
 	delay       time.Duration
+	faulty      bool // binary is jepsen/faulty
 	nodes       []*node
 	slow, cut   atomic.Bool // see linkDelay
 }
@@ -35,40 +36,38 @@ type node struct {
 	listen, advertise netip.AddrPort
 	child             *proc.Child
 	relay             net.Listener
-	starting          atomic.Bool // it has exited for a restart, and is not ready yet
+	unready           atomic.Bool // it restarts, or its readiness probe has failed
 }
 
-// startCluster returns once all nodes are ready. The caller closes the cluster, also after an
-// error.
-func startCluster(binary, dir string, delay time.Duration, relayed bool) (c *cluster, err error) {
-	c = &cluster{binary: binary, dir: dir, delay: delay}
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return c, err
+// start returns once all nodes are ready. The caller closes the cluster, also after an error.
+func (c *cluster) start(relayed bool) (err error) {
+	if err := os.MkdirAll(c.dir, 0o700); err != nil {
+		return err
 	}
 	for i := range nodeCount {
 		n := &node{cluster: c, name: fmt.Sprint("n", i+1)}
 		if n.listen, err = proc.FreeAddr(); err != nil {
-			return c, err
+			return err
 		}
 		n.advertise = n.listen
 		if relayed {
 			if n.advertise, err = proc.FreeAddr(); err != nil {
-				return c, err
+				return err
 			}
 		}
 		c.nodes = append(c.nodes, n)
 	}
 	for _, n := range c.nodes {
 		if err := n.start(); err != nil {
-			return c, err
+			return err
 		}
 	}
 	for _, n := range c.nodes {
 		if err := n.awaitReady(); err != nil {
-			return c, err
+			return err
 		}
 	}
-	return c, nil
+	return nil
 }
 
 // addrs returns the addresses for clients.
@@ -79,9 +78,9 @@ func (c *cluster) addrs() (addrs []string) {
 	return addrs
 }
 
-// isStarting reports whether a load balancer would still leave out the node with this index. A
+// isUnready reports whether a load balancer would leave out the node with this index. A
 // starting node holds its port, so a request would wait until it has read its log.
-func (c *cluster) isStarting(index int) bool { return c.nodes[index].starting.Load() }
+func (c *cluster) isUnready(index int) bool { return c.nodes[index].unready.Load() }
 
 func (c *cluster) close() {
 	for _, n := range c.nodes {
@@ -101,10 +100,14 @@ func (n *node) start() (err error) {
 		}
 	}
 	data := filepath.Join(c.dir, n.name)
+	env := []string{"FASTPACA_CLUSTER_SEED=" + strings.Join(seeds, ","), "FASTPACA_ADVERTISE=" + n.advertise.String()}
+	if c.faulty {
+		env = append(env, n.faultyEnv()...)
+	}
 	n.child, err = proc.Start(proc.Spec{
 		Name: n.name, Addr: n.listen, Log: data + ".log",
 		Args: []string{c.binary, "server", "--listen", n.listen.String(), "--node-name", n.name, "--raft-data-dir", data},
-		Env:  []string{"FASTPACA_CLUSTER_SEED=" + strings.Join(seeds, ","), "FASTPACA_ADVERTISE=" + n.advertise.String()},
+		Env:  env,
 	})
 	return err
 }
@@ -130,8 +133,8 @@ func (n *node) restart() error {
 	if err := n.stop(); err != nil {
 		return err
 	}
-	n.starting.Store(true)
-	defer n.starting.Store(false)
+	n.unready.Store(true)
+	defer n.unready.Store(false)
 	if err := n.start(); err != nil {
 		return err
 	}

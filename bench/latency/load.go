@@ -33,6 +33,7 @@ type load struct {
 	addrs  []string
 	skip   func(index int) bool // whether to leave out an address for now
 	client fasthttp.Client
+	lists  bool // some turns begin with a list of ten chats
 
 	requests, exchanges, retries atomic.Int64
 }
@@ -74,8 +75,14 @@ func (l *load) run(ctx context.Context) (turns []turn, err error) {
 	group.SetLimit(inFlightMax)
 	for due := time.Now(); ctx.Err() == nil; due = due.Add(time.Second / time.Duration(l.rate)) {
 		path, messages := contextPath(rand.IntN(l.contexts)), l.exchange()
+		lists := l.lists && l.exchanges.Load()%listEvery == 0
 		time.Sleep(time.Until(due))
 		group.Go(func() error {
+			if lists {
+				if err := l.send("GET", fmt.Sprint("/v1/contexts?limit=10&prefix=latency-", rand.IntN(10)), ""); err != nil {
+					return err
+				}
+			}
 			if err := l.send("POST", path+"/messages", messages); err != nil {
 				return err
 			}

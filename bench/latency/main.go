@@ -14,6 +14,10 @@
 // Other events leave one node sick: slow (200 ms away), throttle (runs for 100 ms in 400), flap
 // (freezes for 1.5 s in 9.5) and cut (one broken link). Turns go through the other two, and count
 // from 30 s after the fault began. Their baseline is the event healthy.
+//
+// The last events break the disk of one node: reads-hang, disk-slow (each operation takes 300 ms) and
+// disk-hangs. Their baseline is disk-sound. All chats are idle at first, every tenth turn begins with
+// a list, and requests go through all ready nodes. They always build and run jepsen/faulty.
 package main
 
 import (
@@ -36,7 +40,7 @@ import (
 // settleTime lets the work of filling the conversations end before the measurement.
 const settleTime = time.Second
 
-var allEvents = append([]string{"none", "stop", "rolling", "backup", "kill", "freeze"}, sickEvents...)
+var allEvents = slices.Concat([]string{"none", "stop", "rolling", "backup", "kill", "freeze"}, sickEvents, diskEvents)
 
 type options struct {
 	rate, contexts, tokens int
@@ -103,8 +107,8 @@ func compare(opt options, binary, dir string, events []string) error {
 		if err != nil {
 			return fmt.Errorf("%s: %w (the logs are in %s)", event, err, data)
 		}
-		fmt.Printf("%-8s %s\n", event, r.describe(baseline))
-		if event == "none" || event == "healthy" {
+		fmt.Printf("%-10s %s\n", event, r.describe(baseline))
+		if event == "none" || event == "healthy" || event == "disk-sound" {
 			baseline = r
 		}
 		if err := os.RemoveAll(data); err != nil {
@@ -116,10 +120,13 @@ func compare(opt options, binary, dir string, events []string) error {
 
 // measure runs turns on a new cluster while an event happens.
 func measure(opt options, binary, dir, event string) (*result, error) {
+	if slices.Contains(diskEvents, event) {
+		return measureDisk(opt, dir, event)
+	}
 	sick := slices.Contains(sickEvents, event)
-	c, err := startCluster(binary, dir, opt.delay, opt.delay > 0 || sick)
+	c := &cluster{binary: binary, dir: dir, delay: opt.delay}
 	defer c.close()
-	if err != nil {
+	if err := c.start(opt.delay > 0 || sick); err != nil {
 		return nil, err
 	}
 	addrs := c.addrs()
@@ -127,7 +134,7 @@ func measure(opt options, binary, dir, event string) (*result, error) {
 		// A load balancer would leave the frozen node out. Its shards still need new leaders.
 		addrs = addrs[:len(addrs)-1]
 	}
-	l := newLoad(opt, addrs, c.isStarting)
+	l := newLoad(opt, addrs, c.isUnready)
 	if err := l.fill(); err != nil {
 		return nil, err
 	}

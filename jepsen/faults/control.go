@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -32,6 +33,7 @@ const (
 // A connection carries one command, a line, and gets the answer: "ok", an error, or what it asked for.
 //
 //	slow 100ms          syncs take that much longer
+//	reads 300ms         reads take that much longer; with 1h they hang
 //	hang                writes and syncs block
 //	full                there is no room
 //	eio                 syncs fail
@@ -45,6 +47,8 @@ type Machine struct {
 	Clock Clock
 	// State writes what replicas hold of the contexts with these ids, for comparison; set before Serve.
 	State func(w io.Writer, ids []string)
+
+	readDelay atomic.Int64
 }
 
 // NewMachine returns a machine that nothing is wrong with.
@@ -54,6 +58,7 @@ func NewMachine() *Machine {
 	if os.Getenv(BlocksVar) == "1" {
 		m.FS = inblocks.Wrap(m.Disk)
 	}
+	m.FS = slowReads{m.FS, &m.readDelay}
 	return m
 }
 
@@ -109,6 +114,8 @@ func (m *Machine) do(words []string, more *bufio.Scanner, w io.Writer) error {
 	switch words[0] {
 	case "slow":
 		m.Disk.Slow(args[0])
+	case "reads":
+		m.readDelay.Store(int64(args[0]))
 	case "hang":
 		m.Disk.Hang()
 	case "full":
@@ -116,6 +123,7 @@ func (m *Machine) do(words []string, more *bufio.Scanner, w io.Writer) error {
 	case "eio":
 		m.Disk.FailSyncs()
 	case "heal":
+		m.readDelay.Store(0)
 		m.Disk.Heal()
 	case "power":
 		m.Disk.LosePower(rand.New(rand.NewPCG(seed, 0x706f776572)))

@@ -14,7 +14,7 @@ const readyPoll = 20 * time.Millisecond
 func replaceDisks(n *nemesis, ctx context.Context, _ time.Duration) (string, error) {
 	defer hold(n.c.nodes...)()
 	for _, v := range n.c.nodes {
-		if err := n.awaitReady(context.WithoutCancel(ctx)); err != nil {
+		if err := n.awaitReady(context.WithoutCancel(ctx), n.c.nodes...); err != nil {
 			return "", err
 		}
 		v.kill()
@@ -28,10 +28,10 @@ func replaceDisks(n *nemesis, ctx context.Context, _ time.Duration) (string, err
 	return "wiped " + names(n.c.nodes), nil
 }
 
-func (n *nemesis) awaitReady(ctx context.Context) error {
+func (n *nemesis) awaitReady(ctx context.Context, nodes ...*node) error {
 	ctx, cancel := context.WithTimeout(ctx, n.settleWithin())
 	defer cancel()
-	for _, v := range n.c.nodes {
+	for _, v := range nodes {
 		for n.cl.send(ctx, v, http.MethodGet, "/health/ready", "", nil).code != http.StatusOK {
 			if !wait(ctx, readyPoll) {
 				return fmt.Errorf("%s is not ready after %s", v.name, n.settleWithin())

@@ -79,6 +79,8 @@ var kinds = []fault{
 	{kind: "pause-kill", do: pause(0, true)},
 	{kind: "slow-disk", needs: layer, do: disk(slow)},
 	{kind: "hang-disk", needs: layer, do: disk(hang)},
+	{kind: "slow-reads", needs: layer, do: sickReads(300 * time.Millisecond)},
+	{kind: "hang-reads", needs: layer, do: sickReads(time.Hour)},
 	{kind: "no-room", needs: layer, blind: true, do: noRoom},
 	{kind: "fail-sync", needs: layer, do: failSync},
 
@@ -112,6 +114,7 @@ var kinds = []fault{
 
 	{kind: "wipe", class: alone, do: damage(nil)},
 	{kind: "replace-disks", class: alone, do: replaceDisks},
+	{kind: "hang-reads-rolling", class: alone, needs: layer, blind: true, do: restartBesideHangingReads},
 	{kind: "clock-ttl", class: alone, needs: layer, do: wrongClockWithTTLs},
 	{kind: "truncate-file", class: alone, do: damage(truncate)},
 	{kind: "flip-bit", class: alone, do: damage(flip)},

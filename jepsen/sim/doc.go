@@ -25,5 +25,6 @@
 //   - rollout.go: restarting by readiness costs no quorum, although peers have stale addresses.
 //   - zones.go: the voters of each group end up in as many zones as possible.
 //   - links.go: a node with a slow or broken link soon leads nothing, and no other node is unfit.
+//   - reads.go: a node whose reads hang leads nothing and is not ready, and the others can restart beside it.
 //   - porcupine on the histories of some contexts, which trusts none of the above.
 package sim

@@ -29,6 +29,7 @@ func (w *World) liveness() {
 	for _, m := range w.machines {
 		m.freeDisk()
 		m.older = false
+		m.readDelay = 0
 		m.diskErrors, m.disk.failIO, m.disk.failAt = false, nil, 0
 		m.pausedUntil, m.diskUntil, m.diskDelay, m.tickEvery = w.now, w.now, 2*millisecond, 50*millisecond
 		if !m.up() {
@@ -72,6 +73,9 @@ func (w *World) liveness() {
 		w.await(timeToConverge, w.notSpread)
 		w.checkSickLinks()
 		w.checkRollout()
+		if w.swarm.sickReads > 0 {
+			w.checkHangingReads()
+		}
 	}
 }
 

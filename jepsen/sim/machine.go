@@ -36,6 +36,7 @@ type machine struct {
 	pausedUntil int64
 	diskUntil   int64 // no sync ends before
 	diskDelay   int64 // how long a round of the log takes, at most
+	readDelay   int64 // see reads.go
 	tickEvery   int64 // 50 ms of its own time
 	clockOff    int64 // ms, of its wall clock
 	diskErrors  bool  // the next changes of its disk fail
@@ -114,7 +115,8 @@ func (m *machine) options() shard.Options {
 	o := &m.w.swarm
 	return shard.Options{
 		Dir: dataDir, FS: m.disk.fs(), ID: m.id, Genesis: m.w.genesis(m.id), Transport: &transport{m, m.life}, Placement: m.place,
-		Manual: true, Loops: o.loops, ElectionTicks: o.electionTicks, HeartbeatTicks: 2, RejoinTicks: o.rejoinTicks,
+		Manual: true, DelayRead: m.delayRead(),
+		Loops: o.loops, ElectionTicks: o.electionTicks, HeartbeatTicks: 2, RejoinTicks: o.rejoinTicks,
 		RequestTimeout: 2 * time.Second, InflightBytes: inflightBytes, SegmentBytes: segmentBytes,
 		MessageBytes: o.messageBytes, RetainBytes: o.retainBytes, WALSoftBytes: o.walSoft, WALHardBytes: o.walHard, SnapshotBytes: o.snapshotBytes,
 		TailKeep: o.tailKeep, SpillBytes: 1, ParkAfter: o.parkAfter, EraseDeadline: time.Duration(m.id%3) * time.Second,

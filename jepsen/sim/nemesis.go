@@ -16,7 +16,7 @@ func (w *World) startNemesis() {
 		{s.crash, w.crashOne}, {s.powerCut, w.powerCut}, {s.pause, w.pauseOne}, {s.partition, w.partition}, {s.clock, w.turnClock},
 		{s.diskSlow, w.slowDisk}, {s.diskHang, w.hangDisk}, {s.diskFull, w.fillDisk}, {s.diskError, w.failDisk},
 		{s.transfer, w.transfer}, {s.conf, w.changeMembers}, {s.rumour, w.rumour}, {s.wipe, w.wipeOrCrash},
-		{s.lose, w.loseSynced}, {s.link, w.disturbLinks},
+		{s.lose, w.loseSynced}, {s.link, w.disturbLinks}, {s.sickReads, w.disturbReads},
 	} {
 		if f.mean == 0 {
 			continue

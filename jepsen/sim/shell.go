@@ -97,6 +97,7 @@ func (m *machine) assess() {
 	s := m.shell
 	view := s.health.Assess(m.uptime(), m.place.m, m.live, steer.LocalOf(m.node))
 	m.node.SetClusterTime(view.Time.ClusterTime)
+	m.node.SetDiskPlan(view.Disk)
 	if s.view != nil && s.view.IsFit(m.id) && !view.IsFit(m.id) {
 		m.w.count.Unfit++
 		m.w.trace("%s is unfit: %s", m, view.Of(m.id).Reason)

@@ -36,6 +36,7 @@ type swarm struct {
 	operated                          bool // see operator.go
 	rejoinTicks                       int
 	link                              int64         // mean time between slow or broken links
+	sickReads                         int64         // the same for slow or hanging reads
 	allDown                           bool          // crashes may take a majority down
 	tailKeep                          int           // messages that a context keeps in memory, and in its window; 0: all
 	parkAfter                         time.Duration // contexts that nobody touches for so long are on disk only; 0: none ever

@@ -34,7 +34,7 @@ type Counts struct {
 	Raised, Summaries, Claims, Edits, States                                                                                   int
 	Purges, Expired, Erased, Searched, Lists                                                                                   int
 	PurgedMessages, ErasedMessages                                                                                             int
-	Seconded, Unusual, Balanced, Unfit, Operations, Restored, Sickened, StaleNames                                             int
+	Seconded, Unusual, Balanced, Unfit, Operations, Restored, Sickened, StaleNames, SlowReads                                  int
 }
 
 // Add sums up runs.
@@ -53,6 +53,7 @@ func (a *Counts) Add(b *Counts) {
 		{&a.PurgedMessages, &b.PurgedMessages}, {&a.ErasedMessages, &b.ErasedMessages},
 		{&a.Seconded, &b.Seconded}, {&a.Unusual, &b.Unusual}, {&a.Balanced, &b.Balanced}, {&a.Unfit, &b.Unfit},
 		{&a.Operations, &b.Operations}, {&a.Restored, &b.Restored}, {&a.Sickened, &b.Sickened}, {&a.StaleNames, &b.StaleNames},
+		{&a.SlowReads, &b.SlowReads},
 	} {
 		*p.a += *p.b
 	}
@@ -107,6 +108,7 @@ func draw(cfg Config) *World {
 	if cfg.Light {
 		w.swarm.big, w.swarm.parkAfter, w.swarm.think = 0, 0, 100*millisecond
 	}
+	drawReads(cfg.Seed, &w.swarm)
 	return w
 }
 
