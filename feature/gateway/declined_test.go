@@ -137,6 +137,7 @@ func TestFilteredTurns(t *testing.T) {
 			g.turn(path, id, nil, "next")
 			require.Regexp(t, "TASK.*One.*"+standInText+".*next", g.body())
 		})
+		require.EqualValues(t, 12, g.gatewayMetric("declined_turns_total"))
 
 		const bare = `{"choices":[{"index":0,"finish_reason":"content_filter: PROHIBITED_CONTENT"}]}`
 		g.Next(testnode.FailWith(200, bare))

@@ -85,6 +85,7 @@ func (m *Metrics) Write(w *ops.MetricsWriter) {
 	w.Counter("fastpaca_gateway_cuts_total", "Turns whose window lost messages to the budget or the policy since the turn before.", m.cuts.Load())
 	w.Counter("fastpaca_gateway_overflow_retries_total", "Calls that exceeded the model's context and were repeated with fewer messages.",
 		m.overflowRetries.Load())
+	w.Counter("fastpaca_gateway_declined_turns_total", "Turns that a provider refused, or filtered before any output.", m.declined.Load())
 	for l := lostToError; int(l) < len(lossNames); l++ {
 		w.Counter(`fastpaca_gateway_context_lost_total{reason="`+lossNames[l]+`"}`,
 			"Replies for which the model read less than the window, because of an error or because the provider dropped input.", m.losses[l].Load())
