@@ -172,6 +172,7 @@ func (s *purgeSweep) repeat(ctx context.Context) error {
 	}
 	s.Purged(ctx)
 	s.cfg.OnRepeat()
+	s.cfg.Logf("archive_lost_purges", "purges", len(s.lost))
 	s.lost = nil
 	return nil
 }

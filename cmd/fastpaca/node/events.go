@@ -154,6 +154,9 @@ func eventTable() map[string]event {
 		"archive_purge_failed": {
 			warn, "purged contexts could not be deleted from the archive, which keeps their text until that works; retrying",
 		},
+		"archive_lost_purges": {
+			warn, "purged text was back in the archive, as after a failover or the restore of a backup; the node has erased it again",
+		},
 		"archive_lost_rows": {
 			warn, "the archive has lost messages that it had confirmed, as after a failover or the restore of a backup; the nodes send them again",
 		},
