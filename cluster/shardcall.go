@@ -28,7 +28,7 @@ type ShardOp uint8
 // The operations, with the fields of ShardCall that they use.
 const (
 	OpList    ShardOp = 1 // shard.Node.ListForBackup: From, WithIDs
-	OpCapture ShardOp = 2 // shard.Node.Capture: Places, Bare
+	OpCapture ShardOp = 2 // shard.Node.Capture: Places, Bare, From
 	OpReadRun ShardOp = 3 // shard.Node.ReadRun: ID, Key, From, To
 	OpLookup  ShardOp = 4 // ID
 	OpSubmit  ShardOp = 5 // Cmd, which only nodes may encode: a malformed one stops the shard
@@ -185,7 +185,7 @@ func (n *Node) shardCall(m *member, c *ShardCall) *ShardReply {
 	case OpList:
 		r.Listing, err = m.store.ListForBackup(c.Shard, uint32(c.From), c.WithIDs)
 	case OpCapture:
-		r.Contexts, err = m.store.Capture(c.Shard, c.Places, c.Bare)
+		r.Contexts, err = m.store.Capture(c.Shard, c.Places, c.Bare, c.From)
 	case OpReadRun:
 		r.Data, err = m.store.ReadRun(c.ID, c.Key, c.From, c.To)
 	case OpLookup:

@@ -5,6 +5,9 @@ import "slices"
 // ErasedForm returns what stays of a purged message, and its FactFlags and FlagSystem.
 type ErasedForm func(seq uint64, json []byte) (erased []byte, facts uint16)
 
+// ErasedFlags are the flags that a message keeps when it is erased.
+const ErasedFlags = FlagEnd | FlagCut | FlagReplaces
+
 // Erase puts other JSON in the place of messages whose text is to be forgotten: form returns it.
 // What the log keeps beside them goes, too, except their tokens, which are in the sums of all that
 // follow. None of them may be in the live view.
@@ -77,7 +80,7 @@ func (e *entry) without(last uint64, seqs []Range, form ErasedForm) (pages []ent
 		list[i] = packed{stored: e.page[s.start():e.page.end(s)], json: int(s.len()), slot: s, flags: s.flags()}
 		if m := &list[i]; Overlap(seqs, seq, seq) {
 			json, facts := form(seq, m.stored[:m.json:m.json])
-			m.stored, m.json, m.flags = append(json[:len(json):len(json)], ','), len(json), m.flags&(FlagEnd|FlagCut|FlagReplaces)
+			m.stored, m.json, m.flags = append(json[:len(json):len(json)], ','), len(json), m.flags&ErasedFlags
 			m.flags |= facts
 		}
 		rest += list[i].size()

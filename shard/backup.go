@@ -40,6 +40,10 @@ type Listing struct {
 type Captured struct {
 	state.Portable // ID is empty if the context was purged
 	Run            []byte
+
+	// Nodes up to commit 1b13e5f leave the rest zero.
+	From   uint64       // if set, Run is what ReadRun would return from this seq on
+	Erased []ring.Range // the purged messages
 }
 
 // onLeader runs f on the loop of a shard after a barrier, and returns the machine that f saw.
@@ -82,8 +86,9 @@ func (n *Node) ListForBackup(shard, from uint32, withIDs bool) (l Listing, err e
 }
 
 // Capture returns the contexts at the first of the given places: at least one, in their order.
-// With bare, their runs are left out. The error is a *CorruptError if the first is corrupt.
-func (n *Node) Capture(shard uint32, places []uint32, bare bool) ([]Captured, error) {
+// With bare, their runs are left out. Unless from is 0, they begin there.
+// The error is a *CorruptError if the first is corrupt.
+func (n *Node) Capture(shard uint32, places []uint32, bare bool, from uint64) ([]Captured, error) {
 	m, err := n.onLeader(shard, func(*state.Machine) {})
 	if err != nil {
 		return nil, err
@@ -103,6 +108,7 @@ func (n *Node) Capture(shard uint32, places []uint32, bare bool) ([]Captured, er
 		for i, c := range contexts {
 			if c != nil && !m.Purged(c) {
 				out[i].Portable = c.Portable(&views[i])
+				out[i].Erased = views[i].Ext.Erased
 			}
 		}
 	})
@@ -111,7 +117,13 @@ func (n *Node) Capture(shard uint32, places []uint32, bare bool) ([]Captured, er
 	}
 	var msgs []ring.Stored
 	for i := range out {
-		if v := &views[i]; out[i].ID != "" && !bare {
+		v := &views[i]
+		if out[i].ID != "" && from != 0 {
+			// After an error the caller uses ReadRun, which reports it.
+			if run, err := n.runOf(v, from, v.Last); err == nil {
+				out[i].From, out[i].Run = from, run
+			}
+		} else if out[i].ID != "" && !bare {
 			msgs, err = v.AppendStored(msgs[:0], v.First, v.Last, BackupBytes)
 			if err != nil && i > 0 {
 				return out[:i], nil // the next call begins with it
@@ -155,8 +167,14 @@ func (n *Node) ReadRun(id string, key, from, to uint64) ([]byte, error) {
 	} else if !found || v.MessagesKey() != key {
 		return nil, ErrChanged
 	}
+	return n.runOf(&v, from, to)
+}
+
+// runOf is ReadRun for a view.
+func (n *Node) runOf(v *state.View, from, to uint64) ([]byte, error) {
+	id := v.ID()
 	if from <= v.Archived && from < v.First {
-		kept := n.history.Next(state.Of([]byte(id)), historyKey(&v), from)
+		kept := n.history.Next(state.Of([]byte(id)), historyKey(v), from)
 		if kept == 0 {
 			kept = v.First
 		}

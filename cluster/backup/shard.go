@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"maps"
+	"math"
 	"slices"
 	"time"
 
@@ -26,7 +27,8 @@ const (
 	continueBytes = 32 << 10
 	// spareRuns is how many small runs a context may collect before it is read again.
 	spareRuns = 32
-	// changeTries bounds the attempts at a context whose messages are purged or moved meanwhile.
+	// changeTries bounds the attempts in a row that get no closer to the end of a context, because
+	// its messages are purged or moved meanwhile.
 	changeTries = 8
 )
 
@@ -127,7 +129,7 @@ func (s *shardJob) contexts(ctx context.Context, listed []state.Stamped) error {
 // read stores the contexts at the given places. With bare, messages are requested separately.
 func (s *shardJob) read(ctx context.Context, places []uint32, stamps map[uint32]uint64, bare bool) error {
 	for len(places) > 0 {
-		got, err := s.capture(ctx, places[:min(len(places), shard.BackupContexts)], bare)
+		got, err := s.capture(ctx, places[:min(len(places), shard.BackupContexts)], bare, 0)
 		if err != nil {
 			if err := s.passCorrupt(ctx, places[0], err); err != nil {
 				return err
@@ -146,8 +148,8 @@ func (s *shardJob) read(ctx context.Context, places []uint32, stamps map[uint32]
 	return nil
 }
 
-func (s *shardJob) capture(ctx context.Context, places []uint32, bare bool) ([]shard.Captured, error) {
-	r, err := s.store.read(ctx, cluster.ShardCall{Op: cluster.OpCapture, Shard: s.id, Places: places, Bare: bare})
+func (s *shardJob) capture(ctx context.Context, places []uint32, bare bool, from uint64) ([]shard.Captured, error) {
+	r, err := s.store.read(ctx, cluster.ShardCall{Op: cluster.OpCapture, Shard: s.id, Places: places, Bare: bare, From: from})
 	if err != nil {
 		return nil, err
 	} else if len(r.Contexts) == 0 || len(r.Contexts) > len(places) {
@@ -156,46 +158,104 @@ func (s *shardJob) capture(ctx context.Context, places []uint32, bare bool) ([]s
 	return r.Contexts, nil
 }
 
-// context stores a captured context, and captures it again if it changes under the reads.
+// context stores a captured context. If that changes under the reads, it is captured again together
+// with its next run, so that even constant purges let the backup advance.
 func (s *shardJob) context(ctx context.Context, c *shard.Captured, place uint32, stamp uint64) error {
 	old := s.base.entries[place]
 	if !s.worthKeeping(old) {
 		old = nil
 	}
-	for try := 1; c.ID != ""; try++ { // a context without an id was purged since the listing
+	var runs []*run
+	erasedInRuns := c.Erased
+	tries := 0
+	leastLeft := uint64(math.MaxUint64)
+	for c.ID != "" { // a context without an id was purged since the listing
 		e := &entry{
 			ID: c.ID, Place: place, Stamp: stamp, CreatedMs: c.CreatedMs, Key: c.Key, First: c.First, Last: c.Last, Archived: c.Archived,
+			Runs: runs,
 		}
 		err := s.messages(ctx, c, e, old)
+		if err == nil {
+			err = s.eraseInRuns(ctx, e.Runs[:len(runs)], ring.Without(c.Erased, erasedInRuns))
+		}
 		if err == nil {
 			s.readContexts.Add(1)
 			s.next.entries[place], s.delta.Entries = e, append(s.delta.Entries, e)
 			return s.add(ctx, &e.Fields, c.Fields)
 		}
-		if !errors.Is(err, shard.ErrChanged) || try == changeTries {
+		if left := e.Last + 1 - e.next(); left < leastLeft {
+			leastLeft = left
+			tries = 0
+		}
+		tries++
+		if !errors.Is(err, shard.ErrChanged) || tries == changeTries {
 			return fmt.Errorf("context %q: %w", c.ID, err)
 		}
-		// From the start, a long context would never be read before its window has moved on.
-		if len(e.Runs) > 0 {
-			old = e
-		}
-		again, err := s.capture(ctx, []uint32{place}, false)
+		// No other context ever gets this place, so the runs stay valid except for purged messages.
+		again, err := s.capture(ctx, []uint32{place}, false, e.next())
 		if err != nil {
 			return err
 		}
 		c = &again[0]
+		runs = e.Runs
+		if c.Key != e.Key && len(c.Erased) == 0 {
+			runs = nil // an older node does not say which messages were purged
+		}
 	}
 	return nil
 }
 
-// messages stores the messages of c that the nodes have, and lists them in e. old, which may be
-// nil, has runs that are stored already.
+// next returns the seq after the runs of e.
+func (e *entry) next() uint64 {
+	if len(e.Runs) == 0 {
+		return 1
+	}
+	return e.Runs[len(e.Runs)-1].To + 1
+}
+
+// eraseInRuns replaces the stored runs that have purged messages. It does not read them from the
+// store again, where they may have newer purges than the captured context.
+func (s *shardJob) eraseInRuns(ctx context.Context, runs []*run, purged []ring.Range) error {
+	packs := packReader{Repository: s.Repository}
+	for i, r := range runs {
+		if !ring.Overlap(purged, r.From, r.To) {
+			continue
+		}
+		if r.Pack == "" {
+			if err := s.flush(ctx); err != nil {
+				return err
+			}
+		}
+		msgs, err := packs.run(ctx, r)
+		if err != nil {
+			return err
+		}
+		for k := range msgs {
+			if m := &msgs[k]; ring.Overlap(purged, m.Seq, m.Seq) {
+				m.JSON = state.AppendErased(nil, m.Seq, m.JSON)
+				m.Aux = nil
+				m.Flags &= ring.ErasedFlags
+			}
+		}
+		runs[i] = &run{From: r.From, To: r.To, Sum: crc32.ChecksumIEEE(msgs[len(msgs)-1].JSON)}
+		if err := s.add(ctx, &runs[i].frame, state.AppendRun(nil, msgs)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// messages stores the messages of c that the nodes have, and lists them in e. It continues the runs
+// of e, or else those of old, which is from the previous backup and may be nil.
 func (s *shardJob) messages(ctx context.Context, c *shard.Captured, e, old *entry) error {
 	tail, err := state.ParseRun(c.Run)
 	if err != nil {
 		return err
 	}
 	read := func(from uint64) ([]ring.Stored, error) {
+		if from == c.From && len(c.Run) > 0 {
+			return tail, nil
+		}
 		if len(tail) > 0 && from >= tail[0].Seq && from-tail[0].Seq < uint64(len(tail)) {
 			return tail[from-tail[0].Seq:], nil
 		}
@@ -213,7 +273,10 @@ func (s *shardJob) messages(ctx context.Context, c *shard.Captured, e, old *entr
 		}
 		return msgs, err
 	}
-	next, err := keepRuns(c, e, old, read)
+	next := e.next()
+	if len(e.Runs) == 0 {
+		next, err = keepRuns(c, e, old, read)
+	}
 	for err == nil && next <= c.Last {
 		var msgs []ring.Stored
 		if msgs, err = read(next); err != nil {

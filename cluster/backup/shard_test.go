@@ -33,7 +33,7 @@ func newShardJob(s *testStore, repo *Repository) *shardJob {
 func TestLastMessageLeavesMemoryDuringABackup(t *testing.T) {
 	s := compactedChat(t)
 	j := newShardJob(s, newRepository(t))
-	captured, err := j.capture(ctx, []uint32{0}, true)
+	captured, err := j.capture(ctx, []uint32{0}, true, 0)
 	require.NoError(t, err)
 	s.await("the captured messages have left memory", func() bool {
 		s.add("chat", strings.Repeat("later ", 5000))
