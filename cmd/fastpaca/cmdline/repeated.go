@@ -56,7 +56,7 @@ func seesEachValue(cmd *cli.Command, name string) bool {
 		case *cli.StringSliceFlag:
 			return f.Name == name
 		case *cli.StringFlag:
-			return f.Name == name && f.Validator != nil
+			return f.Name == name && (f.Validator != nil || f.OnlyOnce)
 		}
 		return false
 	})

@@ -99,7 +99,7 @@ func TestNoValueIsDroppedSilently(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for _, line := range []string{
 		"restore src --backup 1 --backup 2", "restore src --as a --as=b", "restore src --data-dir a --raft-data-dir b",
-		"import -i a -i b", "import --id a --id b", "purge --prefix a --prefix b",
+		"import -i a -i b", "import --id a --id b", "purge --prefix a --prefix b", "promote --skip-purges a --skip-purges b",
 	} {
 		require.Contains(t, fastpaca(t, 2, strings.Fields(line)...), "give it once", line)
 	}
