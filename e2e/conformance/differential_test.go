@@ -22,9 +22,12 @@ import (
 // Each generated chat is played twice by a real framework: with its own memory, and with our adapter.
 // While everything fits the budget, the provider gets the same requests. The intended differences:
 //
-//   - A result that exceeds the budget is shortened for the next call, and later windows are cut.
+//   - A result that exceeds the budget is shortened for the next call, and later windows are cut. A note
+//     then stands for a reply whose question stays.
 //   - AI SDK: the steps before the newest question, stopped or not, are sent as their text, and not as
 //     references to the provider's storage. Their reasoning is left out unless it is encrypted.
+//   - A call that never got a result stays, with a note as its result. On their own, the Agents SDKs
+//     drop the call, LangChain sends it alone, and the AI SDK fails. So only ours play openCallPlots.
 //
 // langchain.js and claude.js compare the two adapters that have no hook.
 
@@ -57,6 +60,8 @@ type plot struct {
 type plotTurn struct {
 	Question string `json:"question"`
 	Approves bool   `json:"approves"`
+	// Abandons has the user ask the next question instead of answering a request for approval.
+	Abandons bool `json:"abandons"`
 	// Stops has the user stop the run when GET ModelURL/stalled returns.
 	Stops bool `json:"stops"`
 }
@@ -116,15 +121,25 @@ func TestSameAsOwnMemory(t *testing.T) {
 			defer provider.Close()
 			plots := make([]*plot, 2**differentialSeeds)
 			for i := range plots {
-				p := generatePlot(i / 2)
-				p.Chat, p.Ours = fmt.Sprintf("same-%d-%d", n, i), i%2 == 1
+				plots[i] = generatePlot(i / 2)
+				plots[i].Ours = i%2 == 1
+			}
+			abandoned, wordy := openCallPlots(), longReplyPlots()
+			plots = slices.Concat(plots, abandoned, wordy)
+			for i, p := range plots {
+				p.Chat = fmt.Sprintf("same-%d-%d", n, i)
 				p.ModelURL = provider.URL + "/" + p.Chat
 				mux.Handle("/"+p.Chat+"/", p.model)
-				plots[i] = p
 			}
 			file := filepath.Join(t.TempDir(), "plots.json")
 			require.NoError(t, os.WriteFile(file, encode(plots), 0o644))
 			runApplication(t, dir, d.python, server.URL, provider.URL, d.program, file)
+			for _, p := range abandoned {
+				t.Run("open call", func(t *testing.T) { checkOpenCall(t, server.URL, p, strings.HasPrefix(d.name, "AI SDK")) })
+			}
+			for _, p := range wordy {
+				t.Run("omitted reply", func(t *testing.T) { checkOmittedReply(t, server.URL, p) })
+			}
 			for seed := range *differentialSeeds {
 				t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 					own, ours := plots[2*seed], plots[2*seed+1]

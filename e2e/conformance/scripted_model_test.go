@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/http"
 	"path"
+	"strings"
 	"sync"
 
 	"github.com/fastpaca/context-store/store/turn/record"
@@ -31,6 +32,7 @@ type scriptedModel struct {
 type scriptedReply struct {
 	calls             []scriptedCall
 	reasons, isSilent bool
+	words             int // that follow its text
 	// stalls leaves the text unfinished, and waits until the client gives up.
 	stalls bool
 }
@@ -52,7 +54,7 @@ func (r scriptedReply) text(n int) string {
 	if r.stalls {
 		return fmt.Sprintf("Reply %d, unfinished", n)
 	}
-	return fmt.Sprintf("Reply %d.", n)
+	return fmt.Sprintf("Reply %d.", n) + strings.Repeat(" word", r.words)
 }
 
 func (c scriptedCall) arguments() string { return fmt.Sprintf(`{"words":%d}`, c.words) }

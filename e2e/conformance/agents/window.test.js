@@ -296,3 +296,61 @@ test('a run that fails stores its input only if it is streamed', async () => {
     assert.equal(outline(await stored()), stream ? 'TASK PLAN go' : 'TASK PLAN');
   }
 });
+
+const refund = { type: 'function_call', callId: 'open', name: 'refund', arguments: '{"card":"secret"}' };
+
+for (const [name, later, input] of [['at the end', [], 'go'], ['before a stored question', [user('go')], []]]) {
+  test(`a call without a result ${name} passes the filter, and its note is never stored`, async () => {
+    for (const stream of [false, true]) {
+      const { ask, inputs, stored, session } = await setUp({ steps: 1, history: [user('TASK'), refund, ...later] });
+      const callModelInputFilter = ({ modelData }) => {
+        assert.match(JSON.stringify(modelData), /secret/);
+        return JSON.parse(JSON.stringify(modelData).replace('secret', 'XXX'));
+      };
+      const result = await ask(input, { stream, callModelInputFilter });
+      await result.completed;
+      assert.deepEqual(inputs, ['TASK call (No go', 'TASK call (No go call R1']);
+      assert.equal(outline(await stored()), 'TASK call go call R1 Done.');
+      assert.equal(outline(await session.getItems()), 'TASK go call R1 Done.');
+      assert.doesNotMatch(result.state.toString(), /No result/);
+    }
+  });
+}
+
+test('calls without a result: parallel, foreign, without a question, and on an older server', async () => {
+  const foreign = { role: 'assistant', content: 'Wait.', tool_calls: [{ id: 'f', type: 'function', function: { name: 'refund', arguments: '{}' } }] };
+  const sibling = [{ ...refund, callId: 'done' }, { type: 'function_call_result', callId: 'done', name: 'refund', status: 'completed', output: 'OK' }];
+  const older = (url, init) => fetch(url.replace('&open_calls=keep', ''), init);
+  for (const { own = [refund], others, input = 'go', want, ...options } of [
+    { own: [refund, ...sibling], want: 'TASK call call OK (No go' },
+    { own: [], others: [foreign], want: 'TASK Wait. call (No go' },
+    { own: [], others: [foreign, user('Well?')], want: 'TASK Wait. call (No Well? go' },
+    { input: [], want: 'TASK' },
+    { fetch: older, want: 'TASK go' },
+  ]) {
+    const { ask, inputs, chat, stored } = await setUp({ history: [user('TASK'), ...own], ...options });
+    if (others) await chat.append(others);
+    const { length } = await stored();
+    await ask(input);
+    assert.deepEqual(inputs, [want]);
+    assert.equal(outline((await stored()).slice(length)), `${input} Done.`.trim());
+  }
+});
+
+test('the note for a cut reply is in no history, also if the chat is foreign and a guardrail reads it', async () => {
+  const { ask, agent, inputs, chat, session, stored } = await setUp({ history: [user('TASK'), said(words(1200))] });
+  const step = [{ role: 'assistant', tool_calls: [{ id: 'f', type: 'function', function: { name: 'read', arguments: '{}' } }] }, { role: 'tool', tool_call_id: 'f', content: 'OK' }];
+  await chat.append([{ role: 'user', content: 'MORE' }, { role: 'assistant', content: words(1200) }, user('READ'), ...step, said('Yes.')]);
+  let history;
+  const execute = async () => {
+    history = outline(await session.getItems());
+    return { tripwireTriggered: false };
+  };
+  agent.outputGuardrails = [{ name: 'reads', execute }];
+  await ask('go');
+  assert.match(inputs[0], /^TASK \(Earlier MORE \(Earlier READ/);
+  assert.match(history, /^TASK MORE READ/);
+  assert.equal(outline((await stored()).slice(8)), 'go Done.');
+  await ask('go', { callModelInputFilter: ({ modelData }) => JSON.parse(JSON.stringify(modelData).replace('TASK', 'XXX')) });
+  assert.match(inputs[1], /^XXX \(Earlier MORE \(Earlier READ/);
+});

@@ -33,7 +33,7 @@ for (const plot of plots) {
       await (plot.ours ? stopChat(plot.chat, { owner }) : page.stop());
     });
     await page.sendMessage({ text: turn.question });
-    while (waiting()) {
+    while (waiting() && !turn.abandons) {
       await page.addToolApprovalResponse({ id: waiting().approval.id, approved: turn.approves });
       await page.sendMessage();
     }

@@ -519,7 +519,8 @@ test('a redacted run: a purged result whose call stays', async () => {
     { role: 'assistant', content: 'Read.' },
   ], { create: true });
   const prompts = await redactedRun(chat, [() => chat.purgeMessage(4)]);
-  assert.doesNotMatch(JSON.stringify(prompts.slice(1)), /<<purged>>|"two"/);
+  assert.doesNotMatch(JSON.stringify(prompts.slice(1)), /<<purged>>/);
+  assert.match(JSON.stringify(prompts.at(-1)), /"two".*"two".*may have run/);
 });
 
 test('a redacted run: an edit that keeps the id of a tool call', async () => {
@@ -537,4 +538,43 @@ test('the window of a program that knows no steps has a run as one message', asy
   await page.sendMessage({ text: 'Read.' });
   const { messages } = await client.conversation('joined').window({ format: 'ai-sdk' });
   assert.deepEqual(messages.map(({ id, role, parts }) => ({ id, role, parts })), json(page.messages));
+});
+
+test('an approval that comes after another question still runs its tool', async () => {
+  const { handle, calls } = backEnd(reads(1), { tools: { read: { ...tools.read, needsApproval: true } } });
+  const page = new Page('late-approval', handle);
+  await page.sendMessage({ text: 'Read.' });
+  await new Page('late-approval', handle).sendMessage({ text: 'Meanwhile?' });
+  assert.match(JSON.stringify(calls[1]), /never approved/);
+  await page.addToolApprovalResponse({ id: page.lastMessage.parts.at(-1).approval.id, approved: true });
+  await page.sendMessage();
+  assert.deepEqual(marks(calls[2]), ['<<1>>']);
+  assert.doesNotMatch(JSON.stringify([calls[2], await logOf('late-approval')]), /never approved|may have run/);
+});
+
+test('a long page keeps its screenshot, also if the application converts or redacts it', async () => {
+  const image = `iVBORw0KGgoA${'A'.repeat(2000)}`;
+  const execute = () => ({ page: JSON.stringify(`<<head>> secret ${'word '.repeat(20_000)}<<tail>>`), image });
+  // It would throw for a page with a note in it.
+  const convert = ({ output }) => ({ type: 'content', value: [{ type: 'text', text: JSON.parse(output.page) }, { type: 'image-data', mediaType: 'image/png', data: output.image }] });
+  const redact = ({ messages }) => ({ messages: JSON.parse(JSON.stringify(messages).replaceAll('secret', 'XXX')) });
+  for (const toModelOutput of [undefined, convert]) {
+    for (const prepareStep of [undefined, redact]) {
+      const { handle, calls } = backEnd(reads(1), { tools: { read: tool({ inputSchema, execute, toModelOutput }) }, prepareStep, budgetTokens: 5000 });
+      await new Page(crypto.randomUUID(), handle).sendMessage({ text: 'Look.' });
+      const [{ text }, file] = calls[1].at(-1).content[0].output.value;
+      assert.match(text, /<<head>>.{1000,12000}omitted.{1000,12000}<<tail>>/s);
+      assert.equal(text.includes('secret'), !prepareStep);
+      assert.equal(file.data.data ?? file.data, image);
+    }
+  }
+});
+
+test('each cut reply has its note, also in a redacted run, and none is stored', async () => {
+  const earlier = [0, 1, 2, 3].flatMap(n => [say(`q${n}`, 'user', `<<q${n}>> private`), say(`a${n}`, 'assistant', n < 3 ? 'word '.repeat(350) : 'Yes.')]);
+  await saveChat({ id: 'notes', messages: earlier }, { client, budgetTokens: 1500 });
+  const prompts = await redactedRun(client.conversation('notes'), Array(4));
+  for (const prompt of prompts) assert.match(prompt.map(({ role }) => role[0]).join(''), /^(ua){4}u(at)*$/);
+  assert.match(JSON.stringify(prompts.at(-1)), /<<q0>>.*reply omitted.*<<q1>>.*reply omitted.*<<q2>>/);
+  assert.doesNotMatch(JSON.stringify(await logOf('notes')), /reply omitted/);
 });

@@ -21,7 +21,7 @@ for (const plot of plots) {
       const session = new FastpacaSession({ sessionId: plot.chat, owner, budgetTokens: plot.budget });
       const result = await run(agent, input, plot.ours ? session.runOptions(options) : { ...options, session: memory });
       await result.completed;
-      if (signal.aborted || result.interruptions.length === 0) return;
+      if (signal.aborted || turn.abandons || result.interruptions.length === 0) return;
       input = await RunState.fromString(agent, result.state.toString());
       for (const request of input.getInterruptions()) input[turn.approves ? 'approve' : 'reject'](request);
     }

@@ -27,7 +27,7 @@ for (const plot of plots) {
       const stream = await agent.stream(input, config);
       input = undefined;
       for await (const [, update] of stream) {
-        if ('__interrupt__' in update) input = new Command({ resume: { decisions: [{ type: turn.approves ? 'approve' : 'reject' }] } });
+        if ('__interrupt__' in update && !turn.abandons) input = new Command({ resume: { decisions: [{ type: turn.approves ? 'approve' : 'reject' }] } });
       }
     }
   });

@@ -36,6 +36,8 @@ async def play(plot: Fields, turn: Fields) -> None:
     config = {"configurable": {"thread_id": plot["chat"]}}
     given = {"messages": [turn["question"]]}
     while "__interrupt__" in await agent.ainvoke(given, config, durability="sync"):
+        if turn["abandons"]:
+            return
         decision = {"type": "approve" if turn["approves"] else "reject"}
         given = Command(resume={"decisions": [decision]})
 

@@ -38,7 +38,7 @@ async def play(plot: Fields, turn: Fields) -> None:
                 pass
         else:
             result = await Runner.run(agent, given, **options)
-        if not result.interruptions:
+        if turn["abandons"] or not result.interruptions:
             return
         given = await RunState.from_string(agent, result.to_state().to_string())
         decide = given.approve if turn["approves"] else given.reject

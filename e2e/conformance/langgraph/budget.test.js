@@ -176,3 +176,15 @@ test('a large result that a reducer redacts never becomes a message', async () =
   const log = await all(contextOf(saver, thread).messages());
   assert.deepEqual(texts(log.filter(({ role }) => role === 'tool')), ['hidden']);
 });
+
+test('a call without a result gets a note only with agentOptions', async () => {
+  const calls = ['a', 'b'].map(id => ({ id, name: 'refund', args: {}, type: 'tool_call' }));
+  const messages = [new HumanMessage('Hi'), new AIMessage({ content: 'Both', tool_calls: calls }), toolStep('b')[1], new HumanMessage('Well?'), ...toolStep('a')];
+  const outline = window => window.map(({ content, tool_calls }) => tool_calls?.length ?? content.split(' ')[0]).join(' ');
+  for (const serde of [undefined, new FastpacaSaver({ client }).serde]) {
+    const saver = new FastpacaSaver({ client, serde });
+    const through = ({ wrapModelCall }) => wrapModelCall({ messages, state: { messages }, runtime: newThread() }, request => outline(request.messages));
+    assert.equal(await through(saver.agentOptions().middleware[0]), 'Hi 2 17 (No Well? 1 17');
+    assert.equal(await through(saver.middleware()), 'Hi 1 17 Well? 1 17');
+  }
+});

@@ -86,6 +86,29 @@ class Window(unittest.IsolatedAsyncioTestCase):
         found = [one["metadata"].get("fastpaca_turn") async for one in self.chat.messages()]
         return [record for record in found if record]
 
+    async def test_a_call_without_a_result_passes_the_filter(self):
+        call = {"type": "function_call", "call_id": "c", "name": "pay", "arguments": '"secret"'}
+        function = {"name": "pay", "arguments": '{"card":"secret"}'}
+        calls = [{"id": "f", "type": "function", "function": function}]
+        foreign = {"role": "assistant", "content": "Wait.", "tool_calls": calls}
+        for hook in (None, hide_secrets):
+            session = self.session_of("u7", uuid.uuid4())
+            await session.add_items([OPENING[0], foreign, GO, call])
+            config = RunConfig(call_model_input_filter=hook)
+            await Runner.run(self.agent(1), "Well?", **session.run_options(config))
+            for input in self.model.inputs:
+                self.assertIn("TASK Wait. call (No go call (No Well?", outline(input))
+                self.assertEqual("secret" in str(input), hook is None)
+            log = [one async for one in session.context.messages()]
+            self.assertEqual(len(log), 8)
+            self.assertNotIn("No result", str(log + await session.get_items()))
+
+    async def test_the_note_for_a_cut_reply_is_in_no_history(self):
+        report = {"role": "assistant", "content": "word " * 1200}
+        await self.session.add_items([{"role": "user", "content": "FIRST"}, report])
+        self.assertEqual((await self.ask(self.agent(1)))[-1], "FIRST (Earlier TASK PLAN go call R1")
+        self.assertEqual(outline(await self.session.get_items())[:15], "FIRST TASK PLAN")
+
     async def test_a_purge_and_a_summary_in_the_middle_of_a_run(self):
         async def change(n):
             if n == 1:
@@ -96,14 +119,15 @@ class Window(unittest.IsolatedAsyncioTestCase):
         inputs = await self.ask(self.agent(2, change))
         self.assertEqual(inputs, ["TASK PLAN go", "TASK go call R1", "SUMMARY call R2"])
 
-    async def test_a_call_leaves_with_its_purged_result(self):
+    async def test_a_call_gets_a_note_for_its_purged_result(self):
         async def purge_first_result(n):
             if n == 2:
                 await self.chat.purge_message(5)
 
         inputs = await self.ask(self.agent(3, purge_first_result))
-        self.assertEqual(inputs[2:], ["TASK PLAN go call R2", "TASK PLAN go call R2 call R3"])
-        self.assertEqual((await self.records())[2]["sent"], [[1, 3], [6, 7]])
+        noted = "TASK PLAN go call call R2 (No"
+        self.assertEqual(inputs[2:], [noted, noted + " call R3"])
+        self.assertEqual((await self.records())[2]["sent"], [[1, 4], [6, 7]])
 
     async def test_streamed_first_run_has_exact_records(self):
         result = Runner.run_streamed(self.agent(1), "go", **self.session.run_options())

@@ -102,6 +102,8 @@ export interface Limit {
    * Only ready arguments, such as those of `agentOptions`, set it: the single hooks send such a step whole.
    */
   shortenResults?: boolean;
+  /** Calls without a result stay, and the model gets all stand-ins. Only ready arguments set it: the application may store what a single hook returns. */
+  openCalls?: 'keep';
 }
 
 export function exceeds(window: ContextWindow, budgetTokens: number | undefined): boolean {

@@ -55,7 +55,7 @@ export function liftFiles(message: ModelMessage, tagged: boolean): ModelMessage 
 }
 
 /** Returns the JSON of a result with a note in the place of each file, and these files. */
-function splitFiles(result: unknown): { text: string; files: InlineFile[] } {
+export function splitFiles(result: unknown): { text: string; files: InlineFile[] } {
   const files: InlineFile[] = [];
   const text = JSON.stringify(result, function (this: unknown, field: string, value: unknown) {
     const file = Array.isArray(this) || FILE_FIELD.test(field) ? fileIn(value) : undefined;

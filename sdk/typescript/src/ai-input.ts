@@ -8,8 +8,8 @@
  */
 import type { ModelMessage } from 'ai';
 import { liftFiles } from './ai-files.js';
-import { isSame, type Part } from './ai-messages.js';
-import { shortenLike } from './ai-model.js';
+import { isNoteId, isSame, type Part } from './ai-messages.js';
+import { shortenAroundFiles, shortenLike } from './ai-model.js';
 import type { Losses } from './ai-record.js';
 
 /** An id that the server gives to a call whose own id is taken. */
@@ -135,7 +135,7 @@ export class Inputs {
         continue;
       }
       const entry = newEntry(unit); // a new summary or an edited message, for example
-      if (hides && unit.from !== reply) entry.own = undefined;
+      if (hides && unit.from !== reply && !isNoteId(unit.from)) entry.own = undefined;
       this.entries.unshift(entry);
       found.push(entry);
     }
@@ -255,7 +255,9 @@ function textKeyOf(message: ModelMessage): string {
 /** Reports whether `a` is the stored message `b`, as a later window has it. */
 function isVersionOf(a: Unit, b: Unit): boolean {
   const { role } = a.message;
-  if (role !== b.message.role || (role === 'user' && a.from !== b.from)) return false;
+  // All notes for omitted replies have the same text.
+  const isKnownById = role === 'user' || isNoteId(a.from);
+  if (role !== b.message.role || (isKnownById && a.from !== b.from)) return false;
   const [x] = toolPartsOf(a.message);
   const [y] = toolPartsOf(b.message);
   // The policy skip_parts drops the calls of an older step, and keeps its text.
@@ -279,8 +281,8 @@ function withServersChanges(own: ModelMessage, stored: ModelMessage, served: Mod
     const n = storedTools.findIndex(({ toolCallId }) => toolCallId === part.toolCallId);
     if (!servedTools[n]) return [part];
     const { toolCallId, output } = servedTools[n];
-    const shortened = typeof output?.value === 'string' && !isSame(output, storedTools[n].output);
-    if (!shortened) return [{ ...part, toolCallId }];
+    if (isSame(output, storedTools[n].output)) return [{ ...part, toolCallId }];
+    if (typeof output.value !== 'string') return [{ ...part, toolCallId, output: shortenAroundFiles(part.output, storedTools[n].output, output) }];
     return [{ ...part, toolCallId, output: { ...output, value: shortenLike(part.output, output.value) } }];
   });
   return { ...own, content } as ModelMessage;

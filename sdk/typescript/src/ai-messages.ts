@@ -29,6 +29,9 @@ export const isTool = (part: Part): boolean => part.type === 'dynamic-tool' || p
 
 export const isStepStart = (part: Part): boolean => part.type === 'step-start';
 
+/** Reports whether an id is that of the server's note for a reply that was cut. */
+export const isNoteId = (id = ''): boolean => /^omitted_\d+$/.test(id);
+
 /** Types of parts such as `tool_call` and `input_image`. Those of the AI SDK have an underscore only in a name. */
 const FOREIGN_PART = /^(?!tool-|data-).*_|^image$/;
 

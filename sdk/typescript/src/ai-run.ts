@@ -2,7 +2,7 @@
 import type { UIMessage } from 'ai';
 import { transportOf } from './adapters.js';
 import { isSame, isStepStart, isTool, type Part, type Stored } from './ai-messages.js';
-import type { Context } from './context.js';
+import { windowQuery, type Context } from './context.js';
 import { expecting } from './errors.js';
 import type { ContextWindow, TurnRecord } from './types.js';
 import type { WindowResponse } from './window-cache.js';
@@ -11,7 +11,7 @@ import type { WindowResponse } from './window-cache.js';
 export const SAVE_TIMEOUT_MS = 120_000;
 
 /** The window of a model call. With `steps`, a step changes only its end. `explain` adds the seqs of its messages. */
-export const WINDOW = { format: 'ai-sdk', record: true, steps: true, explain: true } as const;
+export const WINDOW = { format: 'ai-sdk', record: true, steps: true, explain: true, openCalls: 'keep' } as const;
 
 export interface StepOptions {
   /** The key of the draft of a reply that is still being written. Each step carries it. */
@@ -84,8 +84,8 @@ export class Run {
     const transport = transportOf(this.context);
     const path = `/contexts/${encodeURIComponent(this.context.id)}`;
     const held = read && transport.windows.get(transport.urlOf(path), WINDOW.format);
-    const query = read && { window: true, ...WINDOW, budget_tokens: read.budgetTokens, since: held?.id };
-    const request = { body, query, idempotencyKey, timeoutMs: SAVE_TIMEOUT_MS };
+    const query = read && { window: true, ...windowQuery({ ...WINDOW, budgetTokens: read.budgetTokens }), since: held?.id };
+    const request = { body, query, idempotencyKey, timeoutMs: SAVE_TIMEOUT_MS, optional: ['open_calls'] };
     const response: Written & { window?: WindowResponse<Stored> } = await transport.send('POST', `${path}/steps`, request, expecting('seq'));
     return { ...response, window: response.window && transport.windows.assemble(held, response.window) };
   }

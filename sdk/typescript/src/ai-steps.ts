@@ -3,7 +3,7 @@ import type { ModelMessage, ToolSet, UIMessage } from 'ai';
 import { exceeds, readWindow, requireStepFits, transportOf, warnOverBudget } from './adapters.js';
 import { liftFiles } from './ai-files.js';
 import { Inputs, unitsOf, type Unit } from './ai-input.js';
-import { joinSteps, toUI, type Part, type Stored } from './ai-messages.js';
+import { isNoteId, joinSteps, toUI, type Part, type Stored } from './ai-messages.js';
 import { converter, type Convert } from './ai-model.js';
 import { rangesOf, recordAfter, seqsIn, withSteps, withoutEdited, type Selection } from './ai-record.js';
 import { Run, WINDOW, type StepOptions, type Written } from './ai-run.js';
@@ -228,6 +228,11 @@ export class Steps {
     const { behind = [] } = (await placeOf(this.chat, { key: this.turn.key, anchor: newest.id! })) ?? {};
     const later = new Set(behind.map(message => toUI(message).id));
     const own = messages.filter(({ id }) => !later.has(id!));
+    // A note at the end stands for this reply, or for that to a later question.
+    while (isNoteId(own.at(-1)?.id)) own.pop();
+    // The server takes the calls of this reply for abandoned, but an approved one is about to run.
+    const isClosed = window.open_calls?.some(({ seq }) => seq === newest.seq);
+    if (isClosed) own[own.length - 1] = newest;
     const seqs = new Set(seqsIn(record?.sent));
     // To the server this reply is an earlier one, whose tool steps go first.
     if (record && !seqs.has(newest.seq)) own.push(newest);

@@ -72,6 +72,8 @@ export interface WindowOptions extends CallOptions {
   steps?: boolean;
   /** Shortens the results of the newest tool step, for this read, if that step alone exceeds the budget. */
   shortenResults?: boolean;
+  /** `keep` keeps an earlier tool call that never got a result, with a note in its place. Do not store that note. */
+  openCalls?: 'keep';
 }
 
 /** Options of the append and of the window. `ifVersion` is the precondition of the append. */
@@ -261,7 +263,7 @@ export class Context {
     const { windows } = this.transport;
     const held = windows.get(this.transport.urlOf(this.path), format);
     const query = { ...windowQuery(options), if_version: ifVersion, since: held?.id };
-    const request = { signal, timeoutMs, query, optional: ['since', 'record', 'steps', 'shorten_results'] };
+    const request = { signal, timeoutMs, query, optional: ['since', 'record', 'steps', 'shorten_results', 'open_calls'] };
     return windows.assemble(held, await this.call<WindowResponse<Message>>('GET', '/context', request, ['messages']));
   }
 
@@ -581,10 +583,11 @@ type AppendedWithWindow<Message> = Omit<AppendBatchResponse, 'window'> & { windo
 type UpsertedWithWindow<Message> = Omit<UpsertResponse, 'window'> & { window?: WindowResponse<Message> };
 
 /** The parameters of a window as the server names them. */
-function windowQuery(options: WindowOptions): RequestOptions['query'] {
+export function windowQuery(options: WindowOptions): RequestOptions['query'] {
   const { scope, format, cache, thinking, explain, record, steps } = options;
   const recall = { recall_tokens: options.recallTokens, recall_query: options.recallQuery, recall_scope: options.recallScope };
-  return { budget_tokens: options.budgetTokens, shorten_results: options.shortenResults || undefined, scope, format, cache, thinking, explain, record, steps, ...recall };
+  const tools = { shorten_results: options.shortenResults || undefined, open_calls: options.openCalls };
+  return { budget_tokens: options.budgetTokens, ...tools, scope, format, cache, thinking, explain, record, steps, ...recall };
 }
 
 /** The settings as the server names them. */

@@ -4,6 +4,7 @@
  */
 import { readWindow, type Limit } from './adapters.js';
 import type { Context, WindowOptions } from './context.js';
+import { isOmittedReply } from './stand-ins.js';
 
 type Format = NonNullable<WindowOptions['format']>;
 type Fields = Record<string, unknown>;
@@ -83,6 +84,7 @@ function bySeq(pages: Converted[]): Map<number, Fields[]> | undefined {
     if (!seqs) return undefined;
     for (const [n, message] of messages.entries()) {
       if (roleOf(message) === 'system') continue;
+      if (isOmittedReply({ messages, seqs }, n)) continue; // the application may store a history that it has read
       if (!converted.has(seqs[n])) converted.set(seqs[n], []);
       converted.get(seqs[n])!.push(message);
     }

@@ -1,9 +1,27 @@
 /** Applies the window's repair of tool steps to LangChain's messages, which keep calls in several places. */
-import { AIMessage, type BaseMessage } from '@langchain/core/messages';
+import { AIMessage, ToolMessage, type BaseMessage } from '@langchain/core/messages';
+import type { StepForm } from './stand-ins.js';
 
 interface Call {
   id?: string;
   call_id?: string;
+  name?: string;
+}
+
+export const MESSAGE_STEPS: StepForm<BaseMessage> = {
+  callsOf: message => [...toolsByCall(message).keys()],
+  answerOf: message => (message as ToolMessage).tool_call_id,
+  continues: () => false,
+  // Gemini pairs a result with its call by the name.
+  resultFor: (caller, id, content) => new ToolMessage({ tool_call_id: id, name: toolsByCall(caller).get(id), content }),
+  replyOf: text => new AIMessage(text),
+};
+
+/** Returns the tool of each call. One whose arguments were cut off may be only a block of the content. */
+function toolsByCall(message: BaseMessage): Map<string, string | undefined> {
+  const { content, tool_calls = [] } = message as AIMessage;
+  const blocks = Array.isArray(content) ? (content as Call[]).filter(({ name }) => name) : [];
+  return new Map([...blocks, ...tool_calls].map((call: Call) => [call.call_id ?? call.id ?? '', call.name]));
 }
 
 /** Returns the message without the calls that its entry in a window lacks, because they have no result. */

@@ -3,12 +3,13 @@ import { ToolMessage, type BaseMessage } from '@langchain/core/messages';
 import type { Limit } from './adapters.js';
 import { estimate } from './fit.js';
 import { convertForeign, windowSource } from './foreign.js';
-import { withCallsOf } from './langgraph-calls.js';
+import { MESSAGE_STEPS, withCallsOf } from './langgraph-calls.js';
 import { withId } from './langgraph-history.js';
 import { messageOf } from './langgraph-messages.js';
 import { RECORD_ROLE, type Entry, type Packer } from './langgraph-records.js';
 import type { Thread } from './langgraph-thread.js';
 import { isShortened, renumber, type Candidate } from './preview.js';
+import { withStandIns } from './stand-ins.js';
 import type { ContextWindow, TurnRecord } from './types.js';
 
 const ROLES: Record<string, string> = { system: 'system', human: 'user', tool: 'tool' };
@@ -24,14 +25,19 @@ export async function storedWindow(thread: Thread, packer: Packer, window: Conte
   const source = thread.foreign.of(entries.filter(({ seq }) => !own.has(seq)), windowSource(thread.context, limit));
   // Another writer may be a browser. Its metadata must not reach the serializer, or choose a role.
   const converted = await convertForeign(entries, ({ seq }) => own.has(seq), 'openai', source);
-  const served = entries.flatMap((entry, n) => withId(entry, converted[n]));
+  const served = entries.flatMap((entry, n) => withId(entry, converted[n]).map(form => ({ ...form, seq: entry.seq })));
   const restore = async (entry: Entry): Promise<BaseMessage> => {
     const message = await messageOf(entry, packer);
     // The packed form of a result has its whole text, even if the window has shortened it.
     const isPackedWhole = entry.metadata?.packed && ToolMessage.isInstance(message) && isShortened(window.record, entry.seq);
     return isPackedWhole ? withContent(message, entry.content) : withCallsOf(message, entry);
   };
-  return Promise.all(served.map(restore));
+  return forModel(await Promise.all(served.map(restore)), served, window, limit);
+}
+
+/** Adds the stand-ins, unless the messages are for a single hook, whose result may get into a checkpoint. */
+function forModel(messages: BaseMessage[], entries: Entry[], window: ContextWindow, { openCalls }: Limit): BaseMessage[] {
+  return openCalls ? withStandIns(messages, entries.map(({ seq }) => seq), window, MESSAGE_STEPS) : messages;
 }
 
 /**
@@ -58,7 +64,7 @@ export async function listWindow(
     if (!ToolMessage.isInstance(message) || !isShortened(window.record, entry.seq)) return withCallsOf(message, entry);
     return withContent(message, keys ? entry.content : shortenedLike(message, entry));
   });
-  return { messages: served, record: renumber(window.record!, read) };
+  return { messages: forModel(served, window.messages, window, limit), record: renumber(window.record!, read) };
 }
 
 function withContent({ id, name, status, artifact, tool_call_id }: ToolMessage, content: unknown): ToolMessage {

@@ -121,7 +121,7 @@ export class FastpacaSaver extends BaseCheckpointSaver {
   private async select(state: readonly BaseMessage[], input: readonly BaseMessage[], config: RunnableConfig, options: Limit): Promise<BaseMessage[]> {
     const thread = this.thread(needed(config, 'thread_id'));
     const budgetTokens = options.budgetTokens ?? this.options.budgetTokens;
-    const limit = { budgetTokens, shortenResults: options.shortenResults };
+    const limit = { budgetTokens, shortenResults: options.shortenResults, openCalls: options.openCalls };
     const settings = (): ContextConfig => this.settings(config, budgetTokens);
     const inSubgraph = namespaceOf(config).includes('|');
     const isState = input.length === state.length && input.every((message, n) => message === state[n]);
@@ -166,10 +166,10 @@ export class FastpacaSaver extends BaseCheckpointSaver {
   /**
    * Returns the options that connect LangChain's `createAgent`: the checkpointer, and the window before your own middleware.
    * Pass all your middleware here, because the result replaces an earlier `middleware` option. A tool result that exceeds the
-   * budget is shortened for that call.
+   * budget is shortened for that call, and an earlier call without a result gets a note.
    */
   agentOptions<const Others extends readonly unknown[]>(...middleware: Others): { checkpointer: FastpacaSaver; middleware: [WindowMiddleware, ...Others] } {
-    return { checkpointer: this, middleware: [this.middlewareWithin({ shortenResults: true }), ...middleware] };
+    return { checkpointer: this, middleware: [this.middlewareWithin({ shortenResults: true, openCalls: 'keep' }), ...middleware] };
   }
 
   /** Returns a `preModelHook` for `createReactAgent` that gives the model the window. */

@@ -76,6 +76,11 @@ export function overwrite(target: AgentInputItem, content: AgentInputItem): Agen
   return Object.assign(target, content);
 }
 
+/** The runner removes some ids when it stores or loads an item. */
+export function keyOf(item: AgentInputItem): string {
+  return canonical({ ...item, id: undefined, providerData: item.providerData && { ...item.providerData, id: undefined } });
+}
+
 export function kindOf(item: AgentInputItem): Kind {
   const { role, type = '' } = item as { role?: string; type?: string };
   if (role === 'user') return 'user';

@@ -10,14 +10,16 @@ import { QUESTION_PURGED, canonical, readWindow, warnOverBudget } from './adapte
 import type { Context } from './context.js';
 import { isEdited, isSummaryStale } from './edits.js';
 import { SourceCache, type Source } from './foreign.js';
-import { kindOf, type ModelInput } from './openai-agents-input.js';
+import { ITEM_STEPS } from './openai-agents-calls.js';
+import { keyOf, kindOf, type ModelInput } from './openai-agents-input.js';
 import { itemsOfEach, toMessage, type StoredItem } from './openai-agents-items.js';
 import { Preview, hasSeq, isShortened, renumber, union, type Candidate, type Numbering, type Previewed } from './preview.js';
+import { withStandIns } from './stand-ins.js';
 import type { ContextWindow, TurnRecord } from './types.js';
 
-/** Items that were read from the conversation. A summary has the seq 0. */
+/** Items that were read from the conversation. A summary has the seq 0. `isOpen` marks a call without a result, and its reasoning. */
 export interface History {
-  items: { item: AgentInputItem; seq: number }[];
+  items: { item: AgentInputItem; seq: number; isOpen?: boolean }[];
   /** That of the window, if it is one. */
   record?: TurnRecord;
   /** The window as the server has returned it. */
@@ -42,6 +44,8 @@ export interface Entry extends Candidate {
 /** The input of a model call after the application's filter. */
 interface Filtered extends ModelInput {
   unfiltered: readonly AgentInputItem[];
+  /** The items of open steps, which the runner does not have. */
+  restored: ReadonlySet<AgentInputItem>;
 }
 
 interface Call extends Numbering<Entry> {
@@ -66,8 +70,10 @@ export class Run {
   private version: number | undefined;
   private hasStale = false;
   private hasStaleSummary = false;
-  /** The keys of stored items that the last call has got although the runner lacked them. */
+  /** The keys of items that the last call has got although the runner lacked them. */
   private injected = new Set<string>();
+  /** Those of them that stand for missing results and replies. */
+  private standIns = new Set<string>();
   /** Items of the run's input, by the key of a shortened form. */
   private readonly originals = new Map<string, AgentInputItem>();
   private readonly preview: Preview;
@@ -75,7 +81,7 @@ export class Run {
 
   private constructor(
     private readonly context: Context,
-    private readonly window: History,
+    readonly window: History,
   ) {
     this.preview = new Preview(context);
     this.version = window.read?.version;
@@ -179,7 +185,7 @@ export class Run {
   }
 
   /** Returns the items that the model gets, or undefined if the input must pass `withoutStale` again. */
-  async select({ input, instructions, unfiltered }: Filtered, budgetTokens: number): Promise<AgentInputItem[] | undefined> {
+  async select({ input, instructions, unfiltered, restored }: Filtered, budgetTokens: number): Promise<AgentInputItem[] | undefined> {
     if (input.length === 0) return input;
     this.firstKeys ??= new Set(unfiltered.map(keyOf));
     const isNested = this.isNested(unfiltered);
@@ -191,24 +197,51 @@ export class Run {
     const candidates = entries.slice(history ? this.stored!.length : 0);
     for (const entry of candidates) entry.json ||= JSON.stringify(toMessage(items.get(entry)!));
     const summaries = this.window.items.filter(({ item, seq }) => seq === 0 && kindOf(item) === 'user' && !this.hasStaleSummary).length;
-    const options = { budgetTokens, shortenResults: true, instructions, history, summaries: history ? undefined : summaries };
+    const options = { budgetTokens, shortenResults: true, openCalls: 'keep' as const, instructions, history, summaries: history ? undefined : summaries };
     const read = await this.preview.read<StoredItem, Entry>(candidates, options);
     if (history) await this.requireQuestion(seq => !hasSeq(read.window.record!.sent, seq));
     const usesCopies = !history && !isNested;
     if (usesCopies && (await this.markStale(read.version, budgetTokens))) return undefined;
     const source: Source = async format => [(await this.preview.read<StoredItem, Entry>(candidates, { ...options, format })).window];
-    const served = await this.itemsOf(read, items, source);
+    const groups = await this.itemsOf(read, items, source);
+    const seqs = groups.flatMap((group, n) => group.map(() => read.window.messages[n].seq));
+    const selected = new Set(groups.flat());
+    const omitted = [...(read.window.omitted_replies ?? []), ...(usesCopies ? this.cutBefore(read.listed, items) : [])];
+    const served = withStandIns(groups.flat(), seqs, { ...read.window, omitted_replies: omitted }, ITEM_STEPS);
 
     if (isNested) return served;
     for (const entry of candidates) {
       if (entry.seq === undefined && !entry.isInput) entry.follows ??= this.lastCall;
     }
     const call = { listed: read.listed, offset: read.offset, record: read.window.record! };
-    const sent = this.withInput(served, items, call);
+    const ofRunner = new Set(input.filter(item => !restored.has(item)));
+    const injected = served.filter(item => !ofRunner.has(item));
+    this.injected = new Set(injected.map(keyOf));
+    // The server has added the result of a foreign call itself.
+    const isOpenResult = (item: AgentInputItem) => read.window.open_calls?.some(({ id = '' }) => id === resultId(item));
+    this.standIns = new Set(injected.filter(item => !selected.has(item) || isOpenResult(item)).map(keyOf));
+    const cut = entries.filter(entry => ofRunner.has(items.get(entry)!) && !selected.has(items.get(entry)!));
+    let sent = served;
+    if (this.endangersInput(cut, injected.length)) {
+      // Some cut replies return with the input, so no question gets a note.
+      sent = withStandIns(this.withInput([...selected], items, call), [], read.window, ITEM_STEPS);
+    }
     this.noteHistory(call, entries.filter(entry => !history && sent.includes(items.get(entry)!)));
     this.lastCall = call;
     this.lastSeq = read.lastSeq;
     return sent;
+  }
+
+  /** Returns the candidates whose replies the session's read had cut, by their seqs in the preview. The server cannot see that. */
+  private cutBefore(listed: Entry[], items: Map<Entry, AgentInputItem>): number[] {
+    const omitted = new Set<number | undefined>(this.window.read?.omitted_replies);
+    const kinds = listed.map(entry => kindOf(items.get(entry)!));
+    // A redacted question has lost its seq, and is known by its place among the questions.
+    const stored = this.window.items.filter(({ item }) => kindOf(item) === 'user');
+    const questions = [...kinds.keys()].filter(n => kinds[n] === 'user');
+    const cut = questions.filter((n, place) => omitted.has(listed[n].seq ?? stored[place]?.seq));
+    // A resumed run may still have the reply.
+    return cut.filter(n => n + 1 < kinds.length && kinds[n + 1] !== 'reply').map(n => n + 1);
   }
 
   /** Returns the entry of the newest user message in each input. */
@@ -234,8 +267,8 @@ export class Run {
     return entry;
   }
 
-  /** Returns the items of a window. The runner tracks its items by identity, so they are its own where possible. */
-  private async itemsOf(read: Previewed<StoredItem, Entry>, items: Map<Entry, AgentInputItem>, source: Source): Promise<AgentInputItem[]> {
+  /** Returns the items of each message of a window. The runner tracks its items by identity, so they are its own where possible. */
+  private async itemsOf(read: Previewed<StoredItem, Entry>, items: Map<Entry, AgentInputItem>, source: Source): Promise<AgentInputItem[][]> {
     const { messages, record } = read.window;
     const foreign = messages.filter(({ metadata }) => !metadata?.agents);
     const converted = await itemsOfEach(messages, this.foreign.of(foreign, source));
@@ -246,30 +279,28 @@ export class Run {
       unused.delete(entry);
       return items.get(entry)!;
     };
-    return messages.flatMap(({ seq = 0 }, n) => {
+    return messages.map(({ seq = 0 }, n) => {
       if (seq <= read.offset) return converted[n].map(item => ownCopy(item, seq));
       const entry = read.listed[seq - read.offset - 1];
       const own = items.get(entry)!;
-      if (!isShortened(record, seq)) return own;
+      if (!isShortened(record, seq)) return [own];
       if (entry.isInput) this.originals.set(keyOf(converted[n][0]), { ...own });
-      return Object.assign(own, converted[n][0]);
+      return [Object.assign(own, converted[n][0])];
     });
   }
 
   /**
-   * Puts back input of the run that the window has cut, if the runner would otherwise not store it.
+   * Reports whether the runner would not store input of the run that the window has cut.
    * It stores only input that some call has got. It also takes each item that it does not know for a
    * new version of the oldest one that is missing.
    */
+  private endangersInput(cut: Entry[], injected: number): boolean {
+    return (this.hasCalls ? cut.slice(0, injected) : cut).some(isUnsavedInput);
+  }
+
+  /** Puts back the input of the run that the window has cut. */
   private withInput(served: AgentInputItem[], items: Map<Entry, AgentInputItem>, call: Call): AgentInputItem[] {
-    const own = new Set(items.values());
     const kept = new Set(served);
-    const injected = served.filter(item => !own.has(item));
-    this.injected = new Set(injected.map(keyOf));
-    const cut = [...items.keys()].filter(entry => !kept.has(items.get(entry)!));
-    const isUnsavedInput = ({ isInput, seq }: Entry): boolean => Boolean(isInput) && seq === undefined;
-    const endangered = this.hasCalls ? cut.slice(0, injected.length) : cut;
-    if (!endangered.some(isUnsavedInput)) return served;
     warnOverBudget(this.context);
     const listed = new Set(call.listed.map(entry => items.get(entry)));
     const sent = served.filter(item => !listed.has(item));
@@ -287,6 +318,13 @@ export class Run {
     if (sent.some(({ seq }) => seq === 0)) record.summary = this.window.record?.summary;
     const seqs = sent.filter(({ shortened }) => shortened).map(entry => listed.indexOf(entry) + 1);
     if (seqs.length > 0) record.shortened = [...((record.shortened ?? []) as number[][]), ...seqs.map(seq => [seq, seq])];
+  }
+
+  /** Returns items that the runner stores without the stand-ins, and without the hook's other additions before them. */
+  withoutStandIns(items: AgentInputItem[]): AgentInputItem[] {
+    // A reply in which the model repeats a note has an id.
+    const last = items.map(item => item.id === undefined && this.standIns.has(keyOf(item))).lastIndexOf(true);
+    return items.filter((item, n) => n > last || !this.injected.has(keyOf(item)));
   }
 
   /**
@@ -342,6 +380,10 @@ export class Run {
   }
 }
 
+function isUnsavedInput({ isInput, seq }: Entry): boolean {
+  return Boolean(isInput) && seq === undefined;
+}
+
 function entriesOf({ items, record }: History): Entry[] {
   return items.map(({ item, seq }) => ({ ...entryOf(item), seq, shortened: isShortened(record, seq) }));
 }
@@ -360,11 +402,6 @@ function summaryOf({ messages }: ContextWindow<StoredItem>): StoredItem[] {
 /** `json` is set when the server first needs it. */
 function entryOf(item: AgentInputItem): Entry {
   return { key: keyOf(item), json: '', isStep: !('role' in item) };
-}
-
-/** The runner removes some ids when it stores or loads an item. */
-function keyOf(item: AgentInputItem): string {
-  return canonical({ ...item, id: undefined, providerData: item.providerData && { ...item.providerData, id: undefined } });
 }
 
 /** Removes a call that has lost its result. In the newest step the server would keep it, as one that still runs. */

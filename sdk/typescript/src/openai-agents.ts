@@ -8,11 +8,12 @@
  */
 import type { AgentInputItem, CallModelInputFilter, Session } from '@openai/agents';
 import { append, batches, canonical, claim, clientOf, collect, found, mayRead, readWindow, settingsFor, sha256, warnOverBudget } from './adapters.js';
-import type { AdapterOptions, OwnerOption } from './adapters.js';
+import type { AdapterOptions, Limit, OwnerOption } from './adapters.js';
 import type { FastpacaClient } from './client.js';
 import type { Context } from './context.js';
 import { FastpacaError } from './errors.js';
 import { liveSource, windowSource, type Source } from './foreign.js';
+import { restoreOpenSteps, withOpenSteps } from './openai-agents-calls.js';
 import { RunStart, fitInput, inOwnObjects, overwrite, type ModelInput } from './openai-agents-input.js';
 import { costOf, fitOldItems, itemsOf, itemsOfEach, markOperation, toMessage, type StoredItem } from './openai-agents-items.js';
 import { Run, type Entry, type History } from './openai-agents-run.js';
@@ -53,6 +54,8 @@ export class FastpacaSession implements Session {
   private start: RunStart | undefined;
   /** The current run, for `windowFilter`. */
   private run: Run | undefined;
+  /** The run of the last model call. Unlike `run`, it outlasts a `getItems` by a tool or a guardrail. */
+  private calling: Run | undefined;
   /** The last read has found no conversation. */
   private isNew = false;
   /** What the model has got in a run without `windowFilter`, unless that is not known exactly. */
@@ -74,20 +77,27 @@ export class FastpacaSession implements Session {
     const { budgetTokens } = this.options;
     const context = await this.context();
     if (limit === undefined && budgetTokens !== undefined) {
-      const window = await this.window(budgetTokens);
-      this.run = Run.begin(context, window);
-      return window.items.map(({ item }) => item);
+      const { plain, forModel } = await this.windows(budgetTokens);
+      this.run = Run.begin(context, forModel);
+      return plain.items.map(({ item }) => item);
     }
     if (limit !== undefined && limit <= 0) return [];
     const { items } = await this.live(limit && -limit);
     return items.slice(limit && -limit).map(({ item }) => item);
   }
 
-  private async window(budgetTokens: number): Promise<History> {
+  /** Returns the window, and the same with its open calls. That takes a second read only if the conversation has gone on after one. */
+  private async windows(budgetTokens: number): Promise<{ plain: History; forModel: History }> {
+    const kept = await this.window(budgetTokens, 'keep');
+    const plain = kept.read?.open_calls ? await this.window(budgetTokens) : kept;
+    return { plain, forModel: { ...plain, items: withOpenSteps(plain, kept) } };
+  }
+
+  private async window(budgetTokens: number, openCalls?: Limit['openCalls']): Promise<History> {
     const context = await this.context();
-    const read = (await this.mayRead()) ? await found(readWindow<StoredItem>(context, { budgetTokens, record: true, explain: true })) : undefined;
+    const read = (await this.mayRead()) ? await found(readWindow<StoredItem>(context, { budgetTokens, openCalls, record: true, explain: true })) : undefined;
     const messages = fitOldItems(read?.messages ?? [], budgetTokens);
-    const { items } = await historyOf(messages, windowSource(context, { budgetTokens }));
+    const { items } = await historyOf(messages, windowSource(context, { budgetTokens, openCalls }));
     this.isNew = read === undefined;
     if (read) this.record = messages.length === read.messages.length ? read.record : undefined;
     else this.record = { sent: [], budget: budgetTokens };
@@ -127,27 +137,32 @@ export class FastpacaSession implements Session {
     const { budgetTokens, owner } = this.options;
     if (budgetTokens === undefined) return (await filter?.(modelData)) ?? modelData;
     const context = await this.context();
+    const window = this.run?.window ?? (await this.windows(budgetTokens)).forModel;
+    const whole = restoreOpenSteps(modelData.input, window);
+    const ofRunner = new Set(modelData.input);
+    const restored = new Set(whole.filter(item => !ofRunner.has(item)));
     // A filter changes the runner's objects, and may have to run again.
-    const unfiltered = filter ? structuredClone(modelData.input) : modelData.input;
+    const unfiltered = filter ? structuredClone(whole) : whole;
     for (;;) {
       // Stale items leave before and after the filter: the history is stored as the filter gets it,
       // and the run's own input as the filter returns it.
       const dropped = new Set<Entry>();
-      const given = this.run?.withoutStale(modelData.input, dropped) ?? modelData.input;
+      const given = this.run?.withoutStale(whole, dropped) ?? whole;
       const data = { ...modelData, input: [...given] };
       const { input: returned, instructions = data.instructions } = (await filter?.(data)) ?? data;
       const own = inOwnObjects(returned, given);
-      const filtered = { input: this.run?.withoutStale(own, dropped) ?? own, instructions, unfiltered };
+      const filtered = { input: this.run?.withoutStale(own, dropped) ?? own, instructions, unfiltered, restored };
 
-      this.run ??= Run.resume(context, await this.window(budgetTokens), await this.live(-unfiltered.length - RESUME_REACH), filtered);
+      this.run ??= Run.resume(context, window, await this.live(-unfiltered.length - RESUME_REACH), filtered);
       const { run } = this;
+      this.calling = run;
       // The window depends on the settings, so a new conversation cannot wait for its first write.
       if (this.isNew) await context.getOrCreate({ ...this.options.context, owner });
       this.isNew = false;
       this.record = undefined;
       const input = await run.select(filtered, budgetTokens);
       if (input) return { input, instructions };
-      for (const [n, item] of modelData.input.entries()) overwrite(item, structuredClone(unfiltered[n]));
+      for (const [n, item] of whole.entries()) overwrite(item, structuredClone(unfiltered[n]));
     }
   }
 
@@ -164,7 +179,8 @@ export class FastpacaSession implements Session {
     return fitted;
   };
 
-  async addItems(items: AgentInputItem[]): Promise<void> {
+  async addItems(given: AgentInputItem[]): Promise<void> {
+    const items = this.withoutStandIns(given);
     if (items.length === 0) return;
     const settings = await this.claim();
     const run = this.run?.hasCalls ? this.run : undefined;
@@ -199,7 +215,7 @@ export class FastpacaSession implements Session {
 
   /** Puts the items in the place of all others, in one step. */
   async replaceHistoryWithCompaction(items: AgentInputItem[]): Promise<void> {
-    await (await this.context()).rewrite(1, items.map(toMessage), { create: true, context: await this.claim() });
+    await (await this.context()).rewrite(1, this.withoutStandIns(items).map(toMessage), { create: true, context: await this.claim() });
   }
 
   /**
@@ -209,7 +225,7 @@ export class FastpacaSession implements Session {
   async applyHistoryTransaction({ operationId, transaction }: HistoryTransaction): Promise<void> {
     const replaces = transaction.type === 'replace_suffix';
     const expected = replaces ? transaction.expectedSuffix : [];
-    const items = replaces ? transaction.replacement : transaction.items;
+    const items = this.withoutStandIns(replaces ? transaction.replacement : transaction.items);
     if (items.length === 0) {
       if (!replaces) return;
       throw new Error('a transaction of a session needs items to add; use popItem() to remove items');
@@ -237,6 +253,10 @@ export class FastpacaSession implements Session {
         if (!(error instanceof FastpacaError) || !CHANGED.has(error.code)) throw error;
       }
     }
+  }
+
+  private withoutStandIns(items: AgentInputItem[]): AgentInputItem[] {
+    return this.calling?.withoutStandIns(items) ?? items;
   }
 
   private async isDone(id: string, operation: string): Promise<boolean> {

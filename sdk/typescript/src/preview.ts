@@ -1,6 +1,6 @@
 /** Reads windows with messages that are not stored. The server holds those, so each is sent once. */
 import { batches, transportOf, warnOverBudget, type Limit } from './adapters.js';
-import type { Context, WindowOptions } from './context.js';
+import { windowQuery, type Context, type WindowOptions } from './context.js';
 import { FastpacaError, expecting, hasCode } from './errors.js';
 import type { ContextWindow, TurnRecord } from './types.js';
 import type { WindowResponse } from './window-cache.js';
@@ -87,11 +87,11 @@ export class Preview {
 
   /** Takes one request, unless the new messages are too large for that. */
   private async send<M>(listed: readonly Candidate[], held: Held, options: PreviewOptions): Promise<Response<M>> {
-    const { budgetTokens, shortenResults, format, history, summaries, instructions = '' } = options;
+    const { shortenResults, format, history, summaries, instructions = '' } = options;
     const transport = transportOf(this.context);
     const path = `/contexts/${encodeURIComponent(this.context.id)}`;
     const cached = transport.windows.get(transport.urlOf(path), format);
-    const query = { budget_tokens: budgetTokens, shorten_results: shortenResults || undefined, format, explain: format && true, record: true, since: cached?.id };
+    const query = { ...windowQuery(options), explain: format && true, record: true, since: cached?.id };
     for (;;) {
       const missing = listed.filter(({ json }) => !held.indexes.has(json));
       const [batch = []] = batches(missing, ({ json }) => json.length);
@@ -106,7 +106,7 @@ export class Preview {
         allow_over_budget: !shortenResults,
         more: later.size > 0,
       };
-      const request = { query, body, optional: ['shorten_results'] };
+      const request = { query, body, optional: ['shorten_results', 'open_calls'] };
       const response = await transport.send<Response<M>>('POST', `${path}/context/preview`, request, expecting('unsaved_id'));
       held = { id: response.unsaved_id, instructions, indexes: new Map(texts.map((json, n) => [json, n])) };
       if (body.more) continue;

@@ -99,6 +99,10 @@ export interface ContextWindow<Message = any> {
   omitted?: Schemas['RenderedWindow']['omitted'];
   /** With `explain` and `format`: for each message, the seq of the last stored one that it was made from. */
   seqs?: number[];
+  /** With `openCalls`: the calls without a stored result. Only with a `format` do the messages have their `result`. */
+  open_calls?: Schemas['OpenCall'][];
+  /** The seqs of the questions whose replies were cut. Only with a `format` do the messages have a note after each. */
+  omitted_replies?: number[];
   /** With `record`: pass it to the `append` of the reply. An older server sends none. */
   record?: TurnRecord;
   /** With `recallTokens`: the earlier messages that the window quotes. */

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from itertools import takewhile
-from typing import NamedTuple
+from typing import Literal, NamedTuple
 
 from ._context import AsyncContext
 from ._json import encode
@@ -27,6 +27,9 @@ class Limit(NamedTuple):
     #: Only ready arguments, such as those of `agent_options`, set this: the single hooks send such
     #: a step whole.
     shorten_results: bool = False
+    #: Calls without a result stay, and the model gets all stand-ins. Only ready arguments set
+    #: this: the application may store what a single hook returns.
+    open_calls: Literal["keep"] | None = None
 
 
 def settings_for(budget_tokens: int | None, given: Settings | None) -> Settings:
@@ -46,6 +49,7 @@ async def window_of(
     explain: bool = False,
     record: bool = False,
     shorten_results: bool = False,
+    open_calls: Literal["keep"] | None = None,
 ) -> Window:
     """Returns the window, even if its newest step alone exceeds the budget.
 
@@ -59,6 +63,7 @@ async def window_of(
                 explain=explain,
                 record=record,
                 shorten_results=shorten_results,
+                open_calls=open_calls,
             )
         except FastpacaError as error:
             needed = error.needed_tokens or 0

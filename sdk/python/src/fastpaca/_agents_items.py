@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import hashlib
+import json
 from collections.abc import Mapping
-from typing import Any
+from typing import Any, NamedTuple
 
 from ._fit import Kind
 from ._json import plain
-from .types import Message
+from .types import Message, Window
 
 #: Fields that the server writes.
 RESERVED = frozenset(("seq", "token_count", "inserted_at", "metadata"))
@@ -18,6 +20,20 @@ _FOREIGN_FIELDS = ("parts", "tool_calls", "function_call", "images", "callId", "
 _PART_TYPES = ("input_", "output_", "refusal", "reasoning_text")
 #: Steps of Gemini's Interactions, which have a type and no role as items do.
 _INTERACTION_TYPES = ("user_input", "model_output", "thought", "function_result")
+#: The runner removes these from some items when it stores or loads them.
+_UNSTABLE_FIELDS = ("id", "provider_data")
+
+
+class History(NamedTuple):
+    """Items that were read from the conversation, with their seqs. A summary has the seq 0."""
+
+    items: list[tuple[Any, int]]
+    #: That of the window, if it is one.
+    record: Mapping[str, Any]
+    #: The window as the server has returned it.
+    read: Window | None = None
+    #: The indexes of the calls without a result, and of their reasoning.
+    open: frozenset[int] = frozenset()
 
 
 def is_item(message: Message) -> bool:
@@ -36,6 +52,12 @@ def is_item(message: Message) -> bool:
 def fields_of(item: Any) -> Mapping[str, Any]:
     """Returns an item as a mapping. It may be an object of OpenAI's SDK."""
     return item if isinstance(item, Mapping) else dict(plain(item))
+
+
+def key_of(item: Any) -> bytes:
+    """Names an item by its content."""
+    fields = {name: one for name, one in fields_of(item).items() if name not in _UNSTABLE_FIELDS}
+    return hashlib.sha256(json.dumps(fields, sort_keys=True, default=plain).encode()).digest()
 
 
 def kind_of(item: Any) -> Kind:

@@ -7,37 +7,27 @@ server selects among the input alone.
 
 from __future__ import annotations
 
-import hashlib
-import json
 from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
-from typing import Any, NamedTuple
+from itertools import pairwise
+from typing import Any
 
 from ._adapters import QUESTION_PURGED, warn_over_budget, window_of
-from ._agents_items import fields_of, is_item, item_of, kind_of, message_of
+from ._agents_calls import ITEM_STEPS
+from ._agents_items import History, fields_of, is_item, item_of, kind_of, message_of
+from ._agents_items import key_of as _key
 from ._context import AsyncContext
 from ._edits import has_edit, has_lost_summary
 from ._foreign import Source, SourceCache, convert_foreign
-from ._json import encode, plain
+from ._json import encode
 from ._preview import Candidate, Preview, Selection, has_seq, union
+from ._stand_ins import with_stand_ins
 from .types import Message, Window
 
 #: The server's limit for `summaries`.
 SUMMARIES_MAX = 255
-#: The runner removes these from some items when it stores or loads them.
-_UNSTABLE_FIELDS = ("id", "provider_data")
-
-
-class History(NamedTuple):
-    """Items that were read from the conversation, with their seqs. A summary has the seq 0."""
-
-    items: list[tuple[Any, int]]
-    #: That of the window, if it is one.
-    record: Mapping[str, Any]
-    #: The window as the server has returned it.
-    read: Window | None = None
 
 
 @dataclass(eq=False)
@@ -56,7 +46,7 @@ class Run:
     def __init__(self, context: AsyncContext, window: History) -> None:
         """Begins a run whose runner has got this window."""
         self._context = context
-        self._window = window
+        self.window = window
         self._preview = Preview(context)
         self._foreign = SourceCache()
         # By key. Equal items have an entry each, in their order.
@@ -81,7 +71,7 @@ class Run:
     def resume(self, live: History, input: Sequence[Any], unfiltered: Sequence[Any]) -> None:
         """Finds the stored items in a run that another session has begun, as before an approval."""
         known: defaultdict[bytes, dict[int, bool]] = defaultdict(dict)  # shortened, by seq
-        for history in (live, self._window):
+        for history in (live, self.window):
             for item, seq in history.items:
                 known[_key(item)][seq] = has_seq(history.record, "shortened", seq)
         results = {_result_id(item): seq for item, seq in live.items if _result_id(item)}
@@ -103,7 +93,7 @@ class Run:
         originals = [(item, *known[_key(item)].popitem()) for item in changed if known[_key(item)]]
         for original in reversed(originals):
             self._add(*original)
-        lacking = {seq for _, seq in self._window.items if seq} - {one.seq for one in stored}
+        lacking = {seq for _, seq in self.window.items if seq} - {one.seq for one in stored}
         self._stored = stored if is_intact and not lacking else None
 
     def _add(self, item: Any, seq: int | None = None, shortened: bool = False) -> _Entry:
@@ -139,7 +129,7 @@ class Run:
         self._version = now["version"]
         live = [one for equal in self._entries.values() for one in equal if one not in self._stale]
         stale = [one for one in live if one.seq and has_edit(now, one.seq, one.seq)]
-        if self._window.read and has_lost_summary(self._window.read, now):
+        if self.window.read and has_lost_summary(self.window.read, now):
             stale += [one for one in live if one.seq == 0]
             self._summaries = 0
         if not stale:
@@ -199,6 +189,7 @@ class Run:
             candidates,
             budget,
             history=history,
+            open_calls="keep",
             summaries=min(self._summaries, SUMMARIES_MAX),
             instructions=instructions,
         )
@@ -208,10 +199,11 @@ class Run:
         uses_copies = not history and not is_nested
         if uses_copies and await self._mark_stale(call.version, budget):
             return None
-        if _has_open_call(window["messages"]):
-            # Its result was purged. Only a window for a provider drops a call of the newest step.
-            _, call = await read(format="responses")
+        if _has_open_call(window):
+            # Its result was purged. Only a window for a provider settles a call of the newest step.
+            rendered, call = await read(format="responses")
             window = _without_incomplete(window, call.record)
+            window["open_calls"] = rendered.get("open_calls", [])
         if window.get("over_budget"):
             warn_over_budget(self._context)
 
@@ -222,7 +214,26 @@ class Run:
             self._last_call, self._awaits_reply, self._last_seq = call, True, call.last_seq
             for entry in entries:
                 entry.seen = True
+        if uses_copies:
+            window.setdefault("omitted_replies", []).extend(self._cut_before(call, items))
         return await self._items_of(window, call, items, source)
+
+    def _cut_before(self, call: Selection[_Entry], items: Mapping[_Entry, Any]) -> list[int]:
+        """Returns the candidates whose replies the session's read had cut, by their seqs in `call`.
+
+        The server cannot see that. A resumed run may still have such a reply.
+        """
+        omitted = self.window.read.get("omitted_replies", ()) if self.window.read else ()
+        # A redacted question has lost its seq, and is known by its place among the questions.
+        stored = (seq for item, seq in self.window.items if kind_of(item) == "user")
+        found: list[int] = []
+        for number, (entry, following) in enumerate(pairwise(call.listed), 1):
+            if kind_of(items[entry]) != "user":
+                continue
+            by_place = next(stored, None)
+            if (entry.seq or by_place) in omitted and kind_of(items[following]) != "reply":
+                found.append(number)
+        return found
 
     async def _items_of(
         self, window: Window, call: Selection[_Entry], items: Mapping[_Entry, Any], source: Source
@@ -247,10 +258,10 @@ class Run:
         messages = window["messages"]
         foreign = [message for message in messages if not is_ready(message)]
         converted = await convert_foreign(messages, is_ready, self._foreign.of(foreign, source))
-        served: list[Any] = []
+        groups: list[list[Any]] = []
         for message, forms in zip(messages, converted, strict=True):
-            served.extend(own[message["seq"]] if is_own(message) else map(item_of, forms))
-        return served
+            groups.append(own[message["seq"]] if is_own(message) else [*map(item_of, forms)])
+        return with_stand_ins(groups, window, ITEM_STEPS)
 
     def messages_of(self, items: Sequence[Any]) -> list[Message]:
         """Returns the messages for items that are about to be appended, a reply with its record.
@@ -274,7 +285,7 @@ class Run:
         # The server cannot know these facts of stored items that it has got as candidates.
         sent = call.candidates_in(call.record["sent"])
         if any(entry.seq == 0 for entry in sent):
-            record["summary"] = self._window.record.get("summary")
+            record["summary"] = self.window.record.get("summary")
         shortened = [[entry.seq, entry.seq] for entry in sent if entry.seq and entry.shortened]
         if shortened:
             record["shortened"] = union(record.get("shortened", []) + shortened)
@@ -299,14 +310,12 @@ class Run:
         return next((entry for entry in self._entries[_key(item)] if entry.seq is None), None)
 
 
-def _key(item: Any) -> bytes:
-    fields = {name: one for name, one in fields_of(item).items() if name not in _UNSTABLE_FIELDS}
-    return hashlib.sha256(json.dumps(fields, sort_keys=True, default=plain).encode()).digest()
-
-
-def _has_open_call(messages: Sequence[Message]) -> bool:
+def _has_open_call(window: Window) -> bool:
+    """Reports whether a call has neither a result nor a note."""
+    messages = window["messages"]
+    noted = {call.get("id") for call in window.get("open_calls", ())}
     calls = {one.get("call_id") for one in messages if kind_of(one) == "reply"}
-    return bool(calls - {None, *map(_result_id, messages)})
+    return bool(calls - noted - {None, *map(_result_id, messages)})
 
 
 def _without_incomplete(window: Window, record: Mapping[str, Any]) -> Window:

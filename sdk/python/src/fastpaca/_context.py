@@ -463,6 +463,7 @@ class AsyncContext:
         recall_scope: str | None = None,
         record: bool = False,
         shorten_results: bool = False,
+        open_calls: Literal["keep"] | None = None,
         if_version: int | None = None,
     ) -> Window:
         """Returns the messages for the model, ready for a provider if you name its `format`.
@@ -475,6 +476,8 @@ class AsyncContext:
         message, or `recall_query`. `recall_scope` is a metadata key, such as "user": contexts with
         the same value are searched too. `record` adds the record for the `append` of the reply.
         `shorten_results` makes the results of the newest tool step fit the budget, for this read.
+        `open_calls="keep"` keeps an earlier tool call that never got a result, with a note in its
+        place. Do not store that note.
 
         Only messages that the client has not cached are transferred. The result is yours to modify.
         """
@@ -489,11 +492,12 @@ class AsyncContext:
             recall_query=recall_query,
             recall_scope=recall_scope,
             shorten_results=shorten_results,
+            open_calls=open_calls,
         )
         windows = self._transport.windows
         held = windows.get(self.id, format)
         params.update(record=record or None, if_version=if_version, since=held.id if held else None)
-        optional = ["since", "record", "shorten_results"]
+        optional = ["since", "record", "shorten_results", "open_calls"]
         response = await self._call(Window, "GET", "context", params=params, optional=optional)
         return windows.assemble(held, dict(response))
 

@@ -9,6 +9,7 @@ import copy
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Any
 
+from ._stand_ins import without_omitted_replies
 from .types import Message
 
 #: Reads the stored messages once more in a format, as windows or pages.
@@ -67,7 +68,7 @@ def _by_seq(pages: Sequence[Mapping[str, Any]]) -> dict[int, list[Message]] | No
     for page in pages:
         if "seqs" not in page:
             return None
-        for seq, message in zip(page["seqs"], page["messages"], strict=True):
+        for message, seq in without_omitted_replies(page):
             if message.get("role") not in _SYSTEM:
                 converted.setdefault(seq, []).append(message)
     return converted

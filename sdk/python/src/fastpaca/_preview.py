@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, Generic, NamedTuple, TypeVar
+from typing import Any, Generic, Literal, NamedTuple, TypeVar
 
 from ._adapters import BATCH
 from ._context import AsyncContext
@@ -104,6 +104,7 @@ class Preview:
         *,
         history: bool,
         shorten_results: bool = True,
+        open_calls: Literal["keep"] | None = None,
         summaries: int = 0,
         instructions: str = "",
         format: Format | None = None,
@@ -112,7 +113,7 @@ class Preview:
 
         Without `history` the candidates are the whole conversation, and begin with so many user
         messages that are `summaries`. The `instructions` take a part of the budget.
-        `shorten_results` is that of `Limit`.
+        `shorten_results` and `open_calls` are those of `Limit`.
         """
         listed = _within_limits(candidates)
         windows = self._context._transport.windows
@@ -120,6 +121,7 @@ class Preview:
         params = {
             "budget_tokens": budget_tokens,
             "shorten_results": shorten_results or None,
+            "open_calls": open_calls,
             "format": format,
             "explain": bool(format) or None,
             "record": True,
@@ -168,7 +170,7 @@ class Preview:
                 body["instructions"] = instructions
             asked = request("POST", route, params, body)
             response = await context._transport.call(
-                asked, context._timeout, "unsaved_id", optional=["shorten_results"]
+                asked, context._timeout, "unsaved_id", optional=["shorten_results", "open_calls"]
             )
             indexes = {text: at for at, text in enumerate(texts)}
             held = _Held(response["unsaved_id"], instructions, indexes)

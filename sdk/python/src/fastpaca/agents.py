@@ -15,20 +15,22 @@ import dataclasses
 import importlib
 import inspect
 from collections.abc import Mapping
-from typing import Any
+from typing import Any, Literal
 
 from ._adapters import BATCH as BATCH
 from ._adapters import batches, settings_for, warn_over_budget, window_of
+from ._agents_calls import restore_open_steps, with_open_steps
 from ._agents_items import OWN as OWN
 from ._agents_items import RESERVED as RESERVED
-from ._agents_items import fields_of, is_item, item_of, kind_of, message_of
-from ._agents_run import History, Run
+from ._agents_items import History, fields_of, is_item, item_of, kind_of, message_of
+from ._agents_run import Run
 from ._client import AsyncClient
 from ._context import AsyncContext
 from ._fit import Measure, estimate, fit
 from ._foreign import convert_foreign
 from ._owner import check_owner, stored_owner
 from ._preview import Candidate
+from ._stand_ins import without_omitted_replies
 from .errors import FastpacaError
 from .types import ContextInfo, Id, Message, Settings
 
@@ -86,20 +88,34 @@ class FastpacaSession:
         first = -limit if limit is not None and limit > 0 else None
         if limit != configured or self.budget_tokens is None:
             return [item for item, _ in (await self._live(first or 1)).items[first:]]
-        window = await self._window()
-        self._run = Run(self.context, window)
+        window, for_model = await self._windows()
+        self._run = Run(self.context, for_model)
         if len(window.items[first:]) < len(window.items):
             self._record = None
         return [item for item, _ in window.items[first:]]
 
-    async def _window(self) -> History:
+    async def _windows(self) -> tuple[History, History]:
+        """Returns the window, and the same with its open calls.
+
+        That takes a second read only if the conversation has gone on after one.
+        """
+        kept = await self._window("keep")
+        plain = await self._window() if kept.read and kept.read.get("open_calls") else kept
+        return plain, with_open_steps(plain, kept)
+
+    async def _window(self, open_calls: Literal["keep"] | None = None) -> History:
         self._record = {"sent": [], "budget": self.budget_tokens}
         if not await self._may_read():
             return History([], {})
         try:
             await self._configure()
             window = await window_of(
-                self.context, self.budget_tokens, "responses", explain=True, record=True
+                self.context,
+                self.budget_tokens,
+                "responses",
+                explain=True,
+                record=True,
+                open_calls=open_calls,
             )
         except FastpacaError as error:
             if error.code != "context_not_found":
@@ -107,10 +123,10 @@ class FastpacaSession:
             return History([], {})  # nothing has been added yet
         self._exists = True
         self._record = copy.deepcopy(window.get("record"))
-        items = [item_of(message) for message in window["messages"]]
-        self._scale = window["used_tokens"] / sum(map(estimate, items)) if items else 1.0
-        seqs = window.get("seqs") or [0] * len(items)  # an older server sends none
-        return History(list(zip(items, seqs, strict=True)), window.get("record", {}), window)
+        items = [(item_of(message), seq) for message, seq in without_omitted_replies(window)]
+        estimated = sum(estimate(item) for item, _ in items)
+        self._scale = window["used_tokens"] / estimated if items else 1.0
+        return History(items, window.get("record", {}), window)
 
     async def _live(self, from_seq: int) -> History:
         if not await self._may_read():
@@ -177,7 +193,10 @@ class FastpacaSession:
 
     async def _select(self, call: Any, own: Any) -> Any:
         """Returns the window for a model call, after the application's filter if there is one."""
-        unfiltered = call.model_data.input
+        if self.budget_tokens is None:
+            return await _filtered(call, call.model_data.input, own)
+        window = self._run.window if self._run else (await self._windows())[1]
+        unfiltered = restore_open_steps(call.model_data.input, window)
         while True:
             run = self._run
             # Stale items leave before and after the filter: a resumed run knows some results
@@ -186,11 +205,11 @@ class FastpacaSession:
             given = run.without_stale(unfiltered, dropped) if run else unfiltered
             data = await _filtered(call, given, own)
             input = run.without_stale(data.input, dropped) if run else data.input
-            if self.budget_tokens is None or not input:
+            if not input:
                 return dataclasses.replace(data, input=input)
             if run is None:
                 live = await self._live(-len(unfiltered) - _RESUME_REACH)
-                run = self._run = Run(self.context, await self._window())
+                run = self._run = Run(self.context, window)
                 run.resume(live, input, unfiltered)
             if not self._exists:  # the window depends on the settings
                 await self._create()

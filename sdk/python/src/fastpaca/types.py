@@ -181,6 +181,8 @@ class _Window(TypedDict, total=False):
     recalled: list[dict[str, Any]]  # with recall_tokens: context_id and seq
     omitted: list[dict[str, Any]]  # with explain=True and a format
     seqs: list[int]  # likewise: the last stored message that each one was made from
+    open_calls: list[dict[str, Any]]  # with open_calls="keep": seq, id and result
+    omitted_replies: list[int]  # the seqs of the questions whose replies were cut
     record: dict[str, Any]  # with record=True, unless the server is older
 
 
@@ -205,6 +207,7 @@ class WindowOptions(TypedDict, total=False):
     recall_query: str | None
     recall_scope: str | None
     shorten_results: bool
+    open_calls: Literal["keep"] | None
 
 
 class Turn(Window):

@@ -19,6 +19,7 @@ from langchain_core.messages import (
 )
 from langgraph.checkpoint.serde.base import SerializerProtocol
 
+from .._stand_ins import StepForm
 from ..types import Message
 from ._values import key_of, pack, unpack
 
@@ -116,6 +117,30 @@ def as_in_window(message: BaseMessage, stored: Message) -> BaseMessage:
 
 def _call_ids(message: AIMessage) -> set[str]:
     return {call["id"] or "" for call in (*message.tool_calls, *message.invalid_tool_calls)}
+
+
+def _tools_by_call(message: BaseMessage) -> dict[str, str | None]:
+    """Returns the tool of each call, also of one that is only a block of the content."""
+    if not isinstance(message, AIMessage):
+        return {}
+    content = message.content if isinstance(message.content, list) else []
+    blocks = [one for one in content if isinstance(one, dict) and one.get("type") in _CALL_BLOCKS]
+    calls: list[Any] = [*blocks, *message.tool_calls, *message.invalid_tool_calls]
+    return {call.get("call_id") or call.get("id") or "": call.get("name") for call in calls}
+
+
+def _result_for(caller: BaseMessage, id: str, text: str) -> BaseMessage:
+    name = _tools_by_call(caller)[id]  # Gemini pairs by it
+    return ToolMessage(text, tool_call_id=id, name=name)
+
+
+MESSAGE_STEPS: StepForm[BaseMessage] = StepForm(
+    calls_of=_tools_by_call,
+    answer_of=lambda message: getattr(message, "tool_call_id", None),
+    continues=lambda message, previous: False,
+    result_for=_result_for,
+    reply_of=AIMessage,
+)
 
 
 def _with_calls(message: AIMessage, kept: set[str]) -> AIMessage:

@@ -352,7 +352,11 @@ class FastpacaSaver(BaseCheckpointSaver[Any]):
             if not readable or (in_subgraph and not _extends(thread, messages)):
                 return list_window(thread, kept, limit, readable)[0]
             # LangGraph stores checkpoints in the background, so the live view may be behind.
-            options = WindowOptions(budget_tokens=budget, shorten_results=limit.shorten_results)
+            options = WindowOptions(
+                budget_tokens=budget,
+                shorten_results=limit.shorten_results,
+                open_calls=limit.open_calls,
+            )
             window = thread.show(serde, messages, None if is_changed else options)
             running = config["configurable"].get("checkpoint_map", {}).get("", "")
             thread.shown = max(thread.shown, running)
@@ -407,9 +411,10 @@ class FastpacaSaver(BaseCheckpointSaver[Any]):
         """Returns the arguments that connect LangChain's `create_agent`.
 
         These are the checkpointer, and the window before your own middleware. A tool result that
-        exceeds the budget is shortened for that call.
+        exceeds the budget is shortened for that call, and an earlier call without a result gets a
+        note.
         """
-        window = self._middleware(Limit(None, shorten_results=True))
+        window = self._middleware(Limit(None, shorten_results=True, open_calls="keep"))
         return {"checkpointer": self, "middleware": [window, *middleware]}
 
     # asyncio

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from itertools import chain
 from typing import Any
 
@@ -14,9 +14,10 @@ from .._foreign import convert_foreign
 from .._json import encode
 from .._network import run
 from .._preview import Candidate, has_seq
+from .._stand_ins import with_stand_ins
 from ..errors import FastpacaError
 from ..types import Message, Window
-from ._messages import as_in_window, foreign, visible, without_blocks
+from ._messages import MESSAGE_STEPS, as_in_window, foreign, visible, without_blocks
 from ._records import ROLE
 from ._thread import Thread
 from ._values import Keyed
@@ -53,17 +54,24 @@ def read_window(
 
     cached = thread.foreign.of([one for one in stored["messages"] if not is_ready(one)], source)
     converted = run(convert_foreign(stored["messages"], is_ready, cached))
-    window: list[BaseMessage] = []
-    for entry in chain.from_iterable(converted):
-        key = thread.keys.get(entry.get("seq", 0))
-        if key in by_key:
-            message = as_in_window(by_key[key], entry)
-            window.append(
-                without_blocks(message, _is_thinking) if entry["seq"] in invalid else message
-            )
-        elif entry.get("role") != ROLE and (other := foreign(entry)) is not None:
-            window.append(other)
-    return window
+
+    def restore(entries: list[Message]) -> Iterator[BaseMessage]:
+        for entry in entries:
+            key = thread.keys.get(entry.get("seq", 0))
+            if key in by_key:
+                message = as_in_window(by_key[key], entry)
+                yield without_blocks(message, _is_thinking) if entry["seq"] in invalid else message
+            elif entry.get("role") != ROLE and (other := foreign(entry)) is not None:
+                yield other
+
+    return _for_model([list(restore(entries)) for entries in converted], stored, limit)
+
+
+def _for_model(groups: list[list[BaseMessage]], window: Window, limit: Limit) -> list[BaseMessage]:
+    """Adds the stand-ins, except for a single hook, whose result may get into a checkpoint."""
+    if limit.open_calls:
+        return with_stand_ins(groups, window, MESSAGE_STEPS)
+    return list(chain.from_iterable(groups))
 
 
 async def _read(thread: Thread, limit: Limit, **options: Any) -> Window:
@@ -129,7 +137,7 @@ def _select(
         elif has_seq(selection.record, "shortened", entry["seq"]):
             message = _shortened_like(message, entry)
         served.append(message)
-    return served, selection.renumbered()
+    return _for_model([[message] for message in served], window, limit), selection.renumbered()
 
 
 def _outline(message: BaseMessage) -> Message:
