@@ -63,15 +63,16 @@ type Window struct {
 	// place for a cache breakpoint.
 	StableMessages int64       `json:"stable_messages"`
 	Segments       []Segment   `json:"segments"`
-	Truncated      int64       `json:"truncated"`            // number of messages left out
-	OverBudget     bool        `json:"over_budget"`          // the newest exchange alone is above the budget
-	LeftOut        []LeftOut   `json:"left_out"`             // with WindowOptions.Explain
-	Shortened      []Shortened `json:"shortened"`            // likewise
-	Omitted        []Omitted   `json:"omitted"`              // likewise, with a Format
-	Seqs           []int64     `json:"seqs"`                 // likewise; as in Page
-	Recalled       []Recalled  `json:"recalled"`             // with WindowOptions.RecallTokens
-	OpenCalls      []OpenCall  `json:"open_calls,omitempty"` // with WindowOptions.OpenCalls
-	Record         *Record     `json:"record,omitempty"`     // with WindowOptions.Record; nil from an older server
+	Truncated      int64       `json:"truncated"`                 // number of messages left out
+	OverBudget     bool        `json:"over_budget"`               // the newest exchange alone is above the budget
+	LeftOut        []LeftOut   `json:"left_out"`                  // with WindowOptions.Explain
+	Shortened      []Shortened `json:"shortened"`                 // likewise
+	Omitted        []Omitted   `json:"omitted"`                   // likewise, with a Format
+	Seqs           []int64     `json:"seqs"`                      // likewise; as in Page
+	Recalled       []Recalled  `json:"recalled"`                  // with WindowOptions.RecallTokens
+	OpenCalls      []OpenCall  `json:"open_calls,omitempty"`      // with WindowOptions.OpenCalls
+	OmittedReplies []int64     `json:"omitted_replies,omitempty"` // the seqs of the questions whose replies were cut
+	Record         *Record     `json:"record,omitempty"`          // with WindowOptions.Record; nil from an older server
 }
 
 // OpenCall is a tool call that is in the window although it never got a result.

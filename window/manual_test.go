@@ -45,6 +45,7 @@ func TestExampleOfTheManual(t *testing.T) {
 			if len(notes) == 0 {
 				return
 			}
+			require.Contains(t, string(w.AppendFacts(nil)), fmt.Sprintf(`"omitted_replies":[%d]`, seq))
 			reply := seq
 			for role(rows[reply][1]) != asReply {
 				reply++

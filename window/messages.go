@@ -171,7 +171,18 @@ var logSeed = maphash.MakeSeed()
 // it. Call it after AppendMessages, since a format changes the number of stable messages.
 func (w *Window) AppendFacts(dst []byte) []byte {
 	dst = w.selected.AppendFields(dst, w.selected.s.Segments())
-	return w.appendOpenCalls(dst)
+	dst = w.appendOpenCalls(dst)
+	return w.appendOmittedReplies(dst)
+}
+
+// appendOmittedReplies appends the field omitted_replies after a comma, unless there are none.
+func (w *Window) appendOmittedReplies(dst []byte) []byte {
+	before, end := `,"omitted_replies":[`, ""
+	w.selected.s.OmittedReplies(func(question uint64) {
+		dst = strconv.AppendUint(append(dst, before...), question, 10)
+		before, end = ",", "]"
+	})
+	return append(dst, end...)
 }
 
 // appendOpenCalls appends the field open_calls after a comma, unless there are none.

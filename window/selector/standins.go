@@ -90,3 +90,12 @@ func (s *Selection) OpenCalls(f func(seq uint64, result *message.StandIn)) {
 		}
 	}
 }
+
+// OmittedReplies calls f with the seq of each question that stays without its reply.
+func (s *Selection) OmittedReplies(f func(question uint64)) {
+	for i := range s.standIns {
+		if v := &s.standIns[i]; v.IsReply() {
+			f(s.seqAt(v.after))
+		}
+	}
+}

@@ -756,6 +756,8 @@ export interface components {
             over_budget?: boolean;
             /** @description With open_calls=keep: the calls that stay without a stored result. Absent if there are none. */
             open_calls?: components["schemas"]["OpenCall"][];
+            /** @description The seqs of the questions that stay without their replies. Absent if there are none. */
+            omitted_replies?: number[];
             /** @description With recall_tokens: the messages that the window quotes. */
             recalled?: {
                 context_id: string;
@@ -800,6 +802,8 @@ export interface components {
             over_budget?: boolean;
             /** @description With open_calls=keep: the calls that stay without a stored result. Absent if there are none. */
             open_calls?: components["schemas"]["OpenCall"][];
+            /** @description The seqs of the questions that stay without their replies. Absent if there are none. */
+            omitted_replies?: number[];
             /** @description With recall_tokens: the messages that the window quotes. */
             recalled?: {
                 context_id: string;
