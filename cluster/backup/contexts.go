@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/fastpaca/context-store/shard/state"
@@ -66,11 +67,20 @@ func (r *Repository) RestoreContexts(ctx context.Context, m *Manifest, store Tra
 			return err
 		}
 		for _, id := range slices.Sorted(maps.Keys(left)) {
-			absent := fmt.Errorf("backup %s has no context %q; choose another backup with --backup", m.ID, id)
-			reportAlone(Outcome{ID: id, Err: cmp.Or(err, absent)})
+			reportAlone(Outcome{ID: id, Err: cmp.Or(err, absentError(m, id))})
 		}
 		return nil
 	})
+}
+
+// absentError says that a backup lacks an id, and what to try.
+func absentError(m *Manifest, id string) error {
+	advice := "choose another backup with --backup"
+	if id != strings.Trim(strings.TrimSpace(id), `",;`) {
+		// A spreadsheet or a database's shell has probably added them.
+		advice = "the spaces, quotes or separators around it count as part of the id, so remove them, or " + advice
+	}
+	return fmt.Errorf("backup %s has no context %q; %s", m.ID, id, advice)
 }
 
 // restoreEntries restores the entries whose ids are in left, and removes those ids. It follows the

@@ -21,10 +21,10 @@ import (
 	"github.com/fastpaca/context-store/cluster/backup"
 )
 
-// Read returns the ids in r. It skips empty lines, and accepts the line ends and byte-order marks
-// of Windows.
+// Read returns the ids in r. It skips empty lines, and accepts any line ends and byte-order marks.
 func Read(r io.Reader) (ids []string, _ error) {
 	lines := bufio.NewScanner(transform.NewReader(r, unicode.BOMOverride(transform.Nop)))
+	lines.Split(scanLine)
 	for number := 1; lines.Scan(); number++ {
 		id := lines.Text()
 		if id == "" {
@@ -39,6 +39,15 @@ func Read(r io.Reader) (ids []string, _ error) {
 		return nil, errors.New("a line is too long for a context id; the file must have one id per line")
 	}
 	return ids, lines.Err()
+}
+
+// scanLine is bufio.ScanLines that also ends a line at a bare CR, which spreadsheets write on a Mac.
+func scanLine(data []byte, atEOF bool) (advance int, line []byte, err error) {
+	end := bytes.IndexAny(data, "\r\n")
+	if end >= 0 && data[end] == '\r' && end+1 < len(data) && data[end+1] != '\n' {
+		return end + 1, data[:end], nil
+	}
+	return bufio.ScanLines(data, atEOF)
 }
 
 // ReadFile is Read for the file with this name.

@@ -6,13 +6,14 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/iotest"
 
 	"github.com/stretchr/testify/require"
 )
 
 func TestRead(t *testing.T) {
-	for _, text := range []string{"#\n b \n", "\ufeff#\r\n\r\n b ", "\xff\xfe#\x00\n\x00 \x00b\x00 \x00"} {
-		ids, err := Read(strings.NewReader(text))
+	for _, text := range []string{"#\n b \n", "#\r\r b \r", "\ufeff#\r\n\r\n b ", "\xff\xfe#\x00\n\x00 \x00b\x00 \x00"} {
+		ids, err := Read(iotest.OneByteReader(strings.NewReader(text)))
 		require.NoError(t, err)
 		require.Equal(t, []string{"#", " b "}, ids)
 	}
@@ -20,6 +21,8 @@ func TestRead(t *testing.T) {
 		_, err := Read(strings.NewReader("a\n" + line))
 		require.ErrorContains(t, err, "one id per line")
 	}
+	_, err := Read(strings.NewReader("a\r\nb\rc\nd/e"))
+	require.ErrorContains(t, err, "line 4")
 }
 
 func FuzzAdd(f *testing.F) {

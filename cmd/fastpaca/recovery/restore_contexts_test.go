@@ -63,6 +63,10 @@ func TestUndoOfAPurge(t *testing.T) {
 		for _, part := range []string{"43 contexts are restored", "2 were in the store already", `"reused" is not restored`, `has no context "late"`} {
 			require.Contains(t, said, part)
 		}
+		require.NotContains(t, said, "part of the id")
+		for _, id := range []string{`"a,b"`, " chat-1", "chat-1;"} {
+			require.Contains(t, fastpaca(t, 1, "restore", backup, "--context", id), "count as part of the id")
+		}
 		for _, id := range ids {
 			require.Equal(t, []string{"of " + id}, g.History(id))
 		}
