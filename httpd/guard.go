@@ -6,6 +6,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/fastpaca/context-store/feature/core"
 	"github.com/fastpaca/context-store/feature/fork"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/shard/state"
@@ -20,7 +21,7 @@ import (
 // may be purged and created again for another user meanwhile. An import has the same problem, so its
 // routes accept the precondition from clients, which get its value with incarnationParameter.
 //
-// fork.GuardParameter says that the target of a copier is the one that it began with, and is still
+// core.ForkParameter says that the target of a copier is the one that it began with, and is still
 // incomplete. A client may repeat a fork on another node while the first one still copies.
 
 // incarnationParameter adds the field "incarnation" to the context in a response.
@@ -48,7 +49,7 @@ func (s *Server) serveGuarded(ctx *fasthttp.RequestCtx, w *work, op *operation) 
 	}
 	if text := guardIn(ctx, w, turn.GuardParameter); text != nil {
 		err = w.Guard(hasIncarnation(string(text)))
-	} else if text := guardIn(ctx, w, fork.GuardParameter); text != nil {
+	} else if text := guardIn(ctx, w, core.ForkParameter); text != nil {
 		err = w.Guard(isForkTarget(string(text)))
 	}
 	if err != nil {

@@ -10,9 +10,6 @@ import (
 	"github.com/fastpaca/context-store/internal/jsonscan"
 )
 
-// GuardParameter is the precondition of each write to a copy.
-const GuardParameter = core.ForkParameter
-
 // updateTries bounds the attempts of a write that meets others, such as those of a node that makes
 // the same copy.
 const updateTries = 10

@@ -55,14 +55,6 @@ const ModeInfix = "mode/"
 // The routes of an import accept it from clients too. An older leader ignores it.
 const GuardParameter = "if_incarnation"
 
-// Guard returns the query with that precondition. It is empty for a context that does not exist.
-func Guard(incarnation string) string {
-	if incarnation == "" {
-		return ""
-	}
-	return "?" + GuardParameter + "=" + incarnation
-}
-
 // Owner says whose history the model reads: the client's in the request, or the store's window.
 type Owner uint8
 
