@@ -278,6 +278,7 @@ class _Promotion(TypedDict, total=False):
     adopted_messages: int
     missing_messages: int
     replayed_purges: int
+    skipped_purges: int
     revoked_tokens: int
     diverged_contexts: int
     recovered: list[Any]
