@@ -1292,7 +1292,7 @@ export interface components {
                 ready?: boolean;
                 /** @description The responding node can reach it. */
                 alive: boolean;
-                /** @description Why the node is unfit to lead shards: `slow`, `freezes`, `missing_link`, `wrong_clock`, `memory_full`, `disk_full` or `stopping`. Absent if it is fit. */
+                /** @description Why the node is unfit to lead shards: `slow`, `slow_disk`, `reads_hang`, `freezes`, `missing_link`, `wrong_clock`, `memory_full`, `disk_full` or `stopping`. Absent if it is fit. */
                 unfit?: string;
                 /** @description Its FASTPACA_ZONE. Absent if it has none, or has been down since the responding node started. */
                 zone?: string;
