@@ -33,3 +33,63 @@ func TestVisitsWithOneGreetingKeepTheMemory(t *testing.T) {
 		})
 	})
 }
+
+func TestAPurgedQuestionDoesNotReturnAsANewVisit(t *testing.T) {
+	withNodes(t, 1, nil, func(t *testing.T, g *rig) {
+		g.each("purged-visit", func(g *rig, path, id string) {
+			said := []doc{assistant("Hello."), user("question-0001"), assistant("Noted."), user("question-0002")}
+			g.Next(func(r *testnode.Reply) { r.Say("Done.") })
+			g.OK("POST", path, unprompted(path, said...), "X-Fastpaca-Context", id)
+			g.OK("POST", "/v1/contexts/"+id+"/messages/purge?seq=2", nil)
+
+			res := g.Do("POST", path, unprompted(path, said[:2]...), "X-Fastpaca-Context", id)
+			require.Contains(t, res.Text, "message_purged")
+
+			g.OK("POST", path, unprompted(path, said[0], user("question-0003")), "X-Fastpaca-Context", id)
+			require.Equal(t, []string{"question-0002", "question-0003"}, testnode.MarksIn(g.body()))
+		})
+	})
+}
+
+func TestAVisitAfterAPurgedOneKeepsTheMemory(t *testing.T) {
+	withNodes(t, 1, nil, func(t *testing.T, g *rig) {
+		g.each("after-purged", func(g *rig, path, id string) {
+			greeting := assistant("Hello.")
+			ask := func(said ...doc) []string {
+				g.Next(func(r *testnode.Reply) { r.Say("Noted.") })
+				g.OK("POST", path, unprompted(path, said...), "X-Fastpaca-Context", id)
+				return testnode.MarksIn(g.body())
+			}
+			memory := ask(greeting, user("question-0001"), assistant("Yes."), user("question-0002"))
+			ask(greeting, user("question-0003"))
+			g.OK("POST", "/v1/contexts/"+id+"/messages/purge?seq=7", nil)
+			g.OK("POST", "/v1/contexts/"+id+"/messages/purge?seq=8", nil)
+
+			res := g.Do("POST", path, unprompted(path, greeting, user("question-0003")), "X-Fastpaca-Context", id)
+			require.Contains(t, res.Text, "message_purged")
+
+			require.Equal(t, memory, ask(greeting, user("Again.")))
+			require.Equal(t, memory, ask(greeting, user("Again."), assistant("Noted."), user("Thanks.")))
+		})
+	})
+}
+
+func TestAPurgedQuestionDoesNotReturnAfterALoneReply(t *testing.T) {
+	withNodes(t, 1, nil, func(t *testing.T, g *rig) {
+		g.each("lone-reply", func(g *rig, path, id string) {
+			request := unprompted(path, assistant("Hello."), user("A secret."))
+			g.OK("POST", path, request, "X-Fastpaca-Context", id)
+			g.OK("POST", "/v1/contexts/"+id+"/messages/purge?seq=2", nil)
+			g.OK("POST", "/v1/contexts/"+id+"/messages/purge?seq=3", nil)
+			require.Contains(t, g.Do("POST", path, request, "X-Fastpaca-Context", id).Text, "message_purged")
+		})
+	})
+}
+
+// unprompted returns a request without instructions, so that its seqs are the same in all protocols.
+func unprompted(path string, said ...doc) doc {
+	if path == testnode.Responses {
+		return doc{"model": "m", "input": said}
+	}
+	return doc{"model": "m", "messages": said}
+}

@@ -12,22 +12,32 @@ import "slices"
 //
 // Each visit stores its greeting, so its later requests are the end of the stored history.
 
-// isGreeting reports whether the sent entries from i on all open the stored chat, and that has more
-// than one exchange after them.
+// isGreeting reports whether the sent entries from i on open the stored chat, and that has more than
+// one exchange after them. Some of them may vary, as "Good evening" does after a fixed notice.
 func (m *matcher) isGreeting(i int) bool {
 	if m.Record || !m.sent.get(i).reply || m.sent.has(m.sent.firstQuestion(i)) {
 		return false
 	}
 	opening := m.storedOpening()
-	if slices.ContainsFunc(m.sent.list[i:m.sent.count()], func(e entry) bool { return opening[e.hash] == 0 }) {
+	sent := m.sent.list[i:m.sent.count()]
+	shared := slices.IndexFunc(sent, func(e entry) bool { return opening[e.hash] > 0 })
+	isHistory := func(e entry) bool { return opening[e.hash] == 0 && m.mayBeAnswer(e) }
+	if shared < 0 || slices.ContainsFunc(sent, isHistory) {
 		return false
 	}
-	place := opening[m.sent.list[i].hash]
+	place := opening[sent[shared].hash]
 	later := 0
 	for m.stored.get(later).at > place {
 		later++
 	}
 	return m.countQuestions(later) > 1
+}
+
+// mayBeAnswer reports whether a sent entry may be the model's reply to a stored or purged input. A
+// client that resends only its last messages may keep the greeting before them.
+func (m *matcher) mayBeAnswer(e entry) bool {
+	followsInput := func(j int) bool { return !m.stored.get(j + 1).reply }
+	return m.countPurged(0) > 0 || slices.ContainsFunc(m.stored.with(e.hash), followsInput)
 }
 
 // storedOpening returns the places of the live messages before the first question, by hash.
@@ -55,12 +65,19 @@ func (m *matcher) beginsVisit() bool {
 	return !continuesNewest && m.sent.get(m.quoted-1).asks() && m.isGreeting(m.quoted)
 }
 
+// repeatsPurgedVisit reports whether the question of what seems a new visit was purged after the same
+// greeting. The user then regenerates its reply.
+func (m *matcher) repeatsPurgedVisit() bool {
+	precedesCopy := func(j int) bool { return m.remembered(m.placesAfter(j))[m.sent.list[0].hash] }
+	return m.NewVisit && slices.ContainsFunc(m.stored.with(m.sent.list[m.quoted].hash), precedesCopy)
+}
+
 // sharedVisit finds the point for a request that shares no reply but its greeting, which ends with
 // sent entry i. It belongs to the newest visit if it has the first question of that, as when the
 // user has interrupted the first reply. Otherwise all of it is new.
 func (m *matcher) sharedVisit(i int) (at point, found bool) {
 	copies := m.stored.with(m.sent.list[i].hash)
-	if len(copies) == 0 { // the greeting is older than MaxCompared
+	if len(copies) == 0 { // that part of the greeting is new, or older than MaxCompared
 		return point{}, false
 	}
 	at = point{i, copies[0]}

@@ -323,9 +323,23 @@ func (m *matcher) hasCopies(at point) bool {
 	if after == at {
 		return false
 	}
+	if m.opensBeforePurged(at) {
+		return false
+	}
 	_, with := m.run(after)
 	_, without := m.run(at)
 	return with >= without
+}
+
+// opensBeforePurged reports whether the request opens with the live reply before the messages that were
+// purged at a point. It then has no input by which hasCopies could decide.
+func (m *matcher) opensBeforePurged(at point) bool {
+	if !m.equal(at) || !m.sent.list[at.i].reply {
+		return false
+	}
+	purged := m.remembered(m.placesAfter(at.j))
+	mayBeCopy := purged[0] || purged[m.sent.list[at.i].hash]
+	return !mayBeCopy && !m.sent.has(at.i+1) || m.isGreeting(at.i)
 }
 
 // sharedReply finds the newest sent reply that is stored after the same message. A reply that the
@@ -627,7 +641,7 @@ func (m *matcher) describeForeign() {
 		if count := m.sent.count(); count > 1 {
 			m.dropRemembered(1, count, m.rememberedAnywhere())
 		}
-		m.Revives = m.repeatsPurgedQuestion()
+		m.Revives = m.repeatsPurgedQuestion() || m.repeatsPurgedVisit()
 		return
 	}
 	m.Foreign = m.stored.has(m.stored.firstReply(0))
