@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"net/http"
+	"net/http/httptrace"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -60,6 +61,14 @@ func (c *Client) responds(node string) bool {
 func (c *Client) probe(node string) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), probeTimeout)
 	defer cancel()
+	// With MaxConnsPerHost, a probe may only have waited behind the calls. That says nothing about the node.
+	var queued atomic.Bool
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		GetConn:      func(string) { queued.Store(true) },
+		DNSStart:     func(httptrace.DNSStartInfo) { queued.Store(false) },
+		ConnectStart: func(_, _ string) { queued.Store(false) },
+		GotConn:      func(httptrace.GotConnInfo) { queued.Store(false) },
+	})
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, node+"/health/live", nil)
 	if err != nil {
 		return false
@@ -68,7 +77,7 @@ func (c *Client) probe(node string) bool {
 	direct.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	resp, err := direct.Do(req)
 	if err != nil {
-		return false
+		return queued.Load() && ctx.Err() != nil
 	}
 	_ = resp.Body.Close()
 	return true

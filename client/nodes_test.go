@@ -1,6 +1,10 @@
 package client
 
 import (
+	"bufio"
+	"context"
+	"io"
+	"net"
 	"net/http"
 	"sync"
 	"sync/atomic"
@@ -48,4 +52,29 @@ func TestProbes(t *testing.T) {
 			c.node.Store(0) // the next client shares it
 		})
 	}
+}
+
+// The probe waits for the connection that its own call is using.
+func TestAProbeWithoutAConnectionEndsNoCall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const delay = 4 * time.Second
+		var servers sync.WaitGroup
+		defer servers.Wait()
+		dial := func(context.Context, string, string) (net.Conn, error) {
+			near, far := net.Pipe()
+			servers.Go(func() {
+				_, _ = http.ReadRequest(bufio.NewReader(far))
+				time.Sleep(delay)
+				_, _ = io.WriteString(far, "HTTP/1.1 204 No Content\r\n\r\n")
+				_ = far.Close()
+			})
+			return near, nil
+		}
+		transport := &http.Transport{DialContext: dial, MaxConnsPerHost: 1}
+		c := &Client{Addr: "slow.invalid,other.invalid", HTTPClient: &http.Client{Transport: transport}}
+		began := time.Now()
+		assert.NoError(t, c.Do(t.Context(), Request{Path: "/v1/cluster"}, nil))
+		assert.Equal(t, delay, time.Since(began))
+		time.Sleep(probeTimeout) // the last probe ends
+	})
 }

@@ -266,6 +266,13 @@ const tests = {
     assert.equal((await failureOf(chat.reportUsage({ usedTokens: 1, inputTokens: 2 }))).code, 'no_answer');
     assert.equal(requests.length, 2);
   },
+  async 'a report of usage waits for a node that would fail a probe'() {
+    const slow = await serve(response => setTimeout(() => response.end('{"version":7}'), 1300), cut);
+    const other = await serve(cut);
+    const chat = await createClient({ baseUrl: `${slow.url},${other.url}` }).context('chat');
+    assert.equal((await chat.reportUsage({ usedTokens: 1, inputTokens: 2 })).version, 7);
+    assert.deepEqual([slow.requests.length, other.requests.length], [1, 0]);
+  },
   async 'events arrive in any pieces'() {
     const bytes = new TextEncoder().encode(
       ': ping\n\ndata: {"type":"message","version":1,\ndata: "seq":1,"message":{"content":"17 😀"}}\nid: 1\n\n' +
