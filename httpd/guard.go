@@ -59,7 +59,8 @@ func (s *Server) serveGuarded(ctx *fasthttp.RequestCtx, w *work, op *operation) 
 	w.Room = &w.room
 	defer func() {
 		err = w.ExplainLoad(err)
-		if err == store.ErrSlowDisk && op.method == fasthttp.MethodGet {
+		beginsTurn := op.route == routeTurn && op.method == fasthttp.MethodPost
+		if err == store.ErrSlowDisk && (op.method == fasthttp.MethodGet || beginsTurn) {
 			err = store.ErrNotLeader // it has written nothing, so it can start again
 		}
 	}()

@@ -179,7 +179,8 @@ func (s *Server) addWindow(ctx *fasthttp.RequestCtx, w *work, read func(dst []by
 	if err == nil {
 		err = s.takeRoom(w, len(dst), 0)
 	}
-	if neededRoom(err) > 0 { // the caller's node reads the window separately
+	if neededRoom(err) > 0 || err == store.ErrSlowDisk {
+		w.windowField = "" // the caller's node reads the window separately
 		buffers.Put(buf)
 		return
 	}

@@ -20,6 +20,9 @@ func (w *Window) findReplaced() (tokens uint64) {
 	if len(w.turn.Instructions) == 0 && w.turn.Prompt == nil {
 		return 0
 	}
+	if w.view.HasBodies() {
+		w.selected.s.EachRun(w.view.AwaitBodies) // the walk below could not leave a slow disk
+	}
 	index, leading := -1, true
 	w.selected.each(func(json []byte, _ uint64) {
 		index++

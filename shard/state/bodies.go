@@ -56,14 +56,31 @@ func (b *body) Read(use ring.Use, last uint64) []byte {
 	if err != nil {
 		panic(unreadBody{err})
 	}
-	if use == ring.Once {
-		return *page
+	if use != ring.Once {
+		b.keep(page, last)
 	}
+	return *page
+}
+
+// AwaitBodies caches the bodies of the messages [from, to] if memory has room. It panics like a use of
+// their JSON, but the request can abandon its reads. Any goroutine but the loop.
+func (v *View) AwaitBodies(from, to uint64) {
+	for _, of := range v.Bodies(from, to) {
+		b := of.Source.(*body)
+		page, err := b.await()
+		if err != nil {
+			panic(unreadBody{err})
+		}
+		b.keep(page, v.Last)
+	}
+}
+
+// keep notes a use of the page, and caches it if it may.
+func (b *body) keep(page *[]byte, last uint64) {
 	b.touch(last)
 	if b.cached.Load() == nil && b.mayCache() {
 		b.machine.cacheBody(b, page)
 	}
-	return *page
 }
 
 // mayCache reports whether memory has room for b, or Apply may be about to need it.

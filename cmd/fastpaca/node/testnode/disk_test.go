@@ -21,11 +21,15 @@ const (
 
 func chatPath(i int) string { return fmt.Sprint("/v1/contexts/chat-", i) }
 
-// startIdle returns a cluster whose chats are on disk only, and a rig for each node.
-func startIdle(t *testing.T, network *memnet.Network) (*testnode.Cluster, []testnode.Rig) {
+// startIdle returns a cluster whose chats are on disk only, and a rig for each node. Each chat has
+// a message for each text.
+func startIdle(t *testing.T, network *memnet.Network, texts ...string) (*testnode.Cluster, []testnode.Rig) {
 	c := testnode.New(t, network, 3, map[string]string{"FASTPACA_PARK_AFTER_MS": "1000"})
 	for i := range idleChats {
-		c.Rig.OK("POST", chatPath(i)+"/messages?create=true", `{"messages":[{"role":"user","content":"beagle"}],"context":{"metadata":{"user":"u"}}}`)
+		for _, text := range texts {
+			body := `{"messages":[{"role":"user","content":"` + text + `"}],"context":{"token_budget":100000,"metadata":{"user":"u"}}}`
+			c.Rig.OK("POST", chatPath(i)+"/messages?create=true", body)
+		}
 	}
 	rigs := []testnode.Rig{c.Rig, c.Rig, c.Rig}
 	for i := range rigs {
@@ -40,7 +44,7 @@ func startIdle(t *testing.T, network *memnet.Network) (*testnode.Cluster, []test
 // All requests begin before any node knows of the fault, and none is retried.
 func TestRequestsLeaveADiskThatHangs(t *testing.T) {
 	testnode.Run(t, func(t *testing.T, network *memnet.Network) {
-		c, rigs := startIdle(t, network)
+		c, rigs := startIdle(t, network, "beagle")
 		c.DelayReads(time.Hour, 2)
 		var clients sync.WaitGroup
 		expect := func(g *testnode.Rig, text string, count int, method, path string, body any, headers ...string) {
@@ -92,10 +96,40 @@ func TestRequestsLeaveADiskThatHangs(t *testing.T) {
 	})
 }
 
+// A large message stays on disk when its chat is loaded, so a turn reads it only after its write.
+func TestTheWindowOfAWriteLeavesADiskThatHangs(t *testing.T) {
+	testnode.Run(t, func(t *testing.T, network *memnet.Network) {
+		large := strings.Repeat(" something", 7000)
+		c, rigs := startIdle(t, network, "beagle"+large, large) // the newest page is always loaded
+		for i := range idleChats {
+			c.Rig.OK("POST", chatPath(i)+"/messages", hello)
+		}
+		c.DelayReads(time.Hour, 2)
+		var clients sync.WaitGroup
+		for i := range idleChats {
+			clients.Go(func() {
+				g := &rigs[i%3]
+				if i%2 == 0 {
+					turn := testnode.Prompted(testnode.Chat, "Be brief.", testnode.User("Hi"))
+					res := g.Do("POST", testnode.Chat, turn, "X-Fastpaca-Context", fmt.Sprint("chat-", i))
+					assert.Contains(t, res.Text, "re: Hi")
+					return
+				}
+				res := g.Do("POST", chatPath(i)+"/messages?window=true", hello)
+				assert.Equal(t, 1, strings.Count(res.Text, "beagle"), "%.300s", res.Text)
+				assert.Equal(t, 2, strings.Count(res.Text, "hello"), "%.300s", res.Text)
+			})
+		}
+		clients.Wait()
+		assert.Contains(t, c.Log(), "node_unfit")
+		c.DelayReads(0)
+	})
+}
+
 // Only one node has a reason to read, so the others have to find out that they are no faster.
 func TestEquallySlowDisksMakeNobodyUnfit(t *testing.T) {
 	testnode.Run(t, func(t *testing.T, network *memnet.Network) {
-		c, rigs := startIdle(t, network)
+		c, rigs := startIdle(t, network, "beagle")
 		c.DelayReads(300 * time.Millisecond)
 		for i := range 12 {
 			rigs[0].OK("GET", chatPath(i)+"/context", nil)
