@@ -110,6 +110,10 @@ func addException(filter *client.PurgeFilter) func(string) error {
 		if name == "" || value == "" {
 			return errors.New("write it as field=value, such as pinned=true")
 		}
+		// As one value, pinned=true,hold=x would spare nothing.
+		if _, rest, _ := strings.Cut(value, ","); strings.Contains(rest, "=") {
+			return errors.New("give one field=value, and repeat the flag for each further one")
+		}
 		if filter.ExceptMetadata == nil {
 			filter.ExceptMetadata = map[string][]string{}
 		}

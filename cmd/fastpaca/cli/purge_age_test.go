@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/cmd/fastpaca/cmdline"
 )
 
@@ -94,4 +95,11 @@ func TestLongDryRunByAgeCountsAll(t *testing.T) {
 	require.Contains(t, output, "matches: up to 2; nothing was purged")
 	_, output, _ = purgeWith(7, []string{unknownField, preview, page + `}`}, "--older-than", "1d", "--dry-run")
 	require.Contains(t, output, "this server ignores updated_before")
+}
+
+func TestListOfExceptionsIsNotOneValue(t *testing.T) {
+	var filter client.PurgeFilter
+	require.ErrorContains(t, addException(&filter)("pinned=true,hold=x"), "repeat the flag")
+	require.NoError(t, addException(&filter)("hold=Smith, Jones"))
+	require.Equal(t, map[string][]string{"hold": {"Smith, Jones"}}, filter.ExceptMetadata)
 }
