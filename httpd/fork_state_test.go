@@ -9,9 +9,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/shard/state"
-	"github.com/stretchr/testify/require"
 )
 
 var forkSeeds = flag.Uint64("fork-seeds", 30, "conversations of TestWholeForkServesTheSameWindow")
@@ -24,11 +26,16 @@ func storeAt(t *testing.T, rules uint32) *rig {
 }
 
 // ownFields matches the fields of a window that belong to one context: its numbering and its times.
-var ownFields = regexp.MustCompile(`"(seq|version)":\d+,| seq \d+|,"inserted_at":"[^"]*"|,"segments":\[[^]]*]`)
+var ownFields = regexp.MustCompile(`"(seq|version)":\d+,| seq \d+|,"inserted_at":"[^"]*"|,"(segments|omitted_replies)":\[[^]]*]`)
 
 // served returns the response to a read of the window, without ownFields.
 func (g *rig) served(id, query string) string {
-	return ownFields.ReplaceAllString(g.do("GET", "/v1/contexts/"+id+"/context"+query, "").body, "")
+	text := g.do("GET", "/v1/contexts/"+id+"/context"+query, "").body
+	// "omitted_replies" has seqs too, so a mark in each of those messages takes its place.
+	for _, seq := range jsonscan.List(jsonscan.Lookup([]byte(text), "omitted_replies")) {
+		text = strings.Replace(text, `{"seq":`+string(seq)+`,`, `{"reply_omitted":true,`, 1)
+	}
+	return ownFields.ReplaceAllString(text, "")
 }
 
 func TestForkKeepsUsageReports(t *testing.T) {

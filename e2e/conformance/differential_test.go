@@ -28,6 +28,7 @@ import (
 //     references to the provider's storage. Their reasoning is left out unless it is encrypted.
 //   - A call that never got a result stays, with a note as its result. On their own, the Agents SDKs
 //     drop the call, LangChain sends it alone, and the AI SDK fails. So only ours play openCallPlots.
+//     TypeScript's Agents SDK also saves no result if a run is stopped after a rejected approval.
 //
 // langchain.js and claude.js compare the two adapters that have no hook.
 
@@ -186,9 +187,25 @@ func compareRequests(t *testing.T, own, ours *plot) {
 		if input, ok := want["input"].([]any); ok {
 			want["input"] = withEarlierTexts(input, replies)
 		}
+		stopsAfterRejection := slices.ContainsFunc(ours.Turns, func(turn plotTurn) bool { return turn.Stops && !turn.Approves })
+		if input, ok := got["input"].([]any); ok && stopsAfterRejection {
+			got["input"] = withoutOpenCalls(input)
+		}
 		require.JSONEq(t, abridged(want), abridged(got), "call %d", n)
 	}
 	require.Equal(t, ours.Budget == roomyBudget, fits)
+}
+
+// withoutOpenCalls removes each call whose result is our note, and that note.
+func withoutOpenCalls(input []any) []any {
+	open := map[any]bool{}
+	for _, item := range input {
+		fields := item.(object)
+		if strings.HasPrefix(fmt.Sprint(fields["output"]), "(No result was recorded") {
+			open[fields["call_id"]] = true
+		}
+	}
+	return slices.DeleteFunc(input, func(item any) bool { return open[item.(object)["call_id"]] })
 }
 
 // abridged returns the JSON of a request in a size that suits a failure's message.
