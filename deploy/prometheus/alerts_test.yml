@@ -226,11 +226,12 @@ tests:
               summary: "n1 is unfit to lead: slow."
               runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacanodeunfit
 
-  - name: FastpacaDiskSlow, n1 is throttled; n2 has stalled once
+  - name: FastpacaDiskSlow, n1 is throttled; n2 has stalled once; n3 is below the limit
     interval: 1m
     input_series:
       - {series: 'fastpaca_disk_wait_seconds{job="fastpaca",instance="n1",operation="read"}', values: '0.3x10'}
       - {series: 'fastpaca_disk_wait_seconds{job="fastpaca",instance="n2",operation="sync"}', values: '3 0x10'}
+      - {series: 'fastpaca_disk_wait_seconds{job="fastpaca",instance="n3",operation="read"}', values: '0.15x10'}
     alert_rule_test:
       - {alertname: FastpacaDiskSlow, eval_time: 4m}
       - alertname: FastpacaDiskSlow
