@@ -9,8 +9,8 @@ import (
 var (
 	importLine = regexp.MustCompile(`(?m)^import (?:(\{[^}\n]*\}) from )?'\./([a-z]+)\.js';\n`)
 	exported   = regexp.MustCompile(`(?m)^export ((?:const|class|function|async function\*?) ([A-Za-z]+))`)
-	// docComment has lines of its own. It holds types, which only the type check needs.
-	docComment = regexp.MustCompile(`(?m)^ */\*\*(?:[^*]|\*+[^*/])*\*+/\n`)
+	// comment has lines of its own. Only readers and the type check need it.
+	comment = regexp.MustCompile(`(?m)^ *(?:/\*\*(?:[^*]|\*+[^*/])*\*+/|// .*)\n`)
 )
 
 // bundle returns the module with this name and all that it imports, as one script. Each module
@@ -33,7 +33,7 @@ func bundle(name string) (string, error) {
 		if err != nil {
 			return err
 		}
-		module = docComment.ReplaceAll(module, nil)
+		module = comment.ReplaceAll(module, nil)
 		for _, found := range importLine.FindAllSubmatch(module, -1) {
 			if err := add(string(found[2])); err != nil {
 				return fmt.Errorf("%s imports: %w", name, err)
