@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -59,12 +60,15 @@ func CheckExcept(t *testing.T, cases map[string]func(n int), file string, packag
 	}
 	for name := range cases {
 		before := count(name, small)
+		doubled := sync.OnceValue(func() map[string]int { return count(name, 2*large) })
 		worst, most := "", countMin
 		for block, after := range count(name, large) {
 			if file != "" && strings.Contains(block, file+":") {
 				continue
 			}
-			if after > most && after > growthMax*before[block] {
+			// Bounded work may begin between the two sizes, as in a window that is first cut there.
+			// At twice the size it has grown less than linear work does.
+			if after > most && after > growthMax*before[block] && doubled()[block] >= 2*after {
 				worst, most = block, after
 			}
 		}
