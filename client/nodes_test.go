@@ -76,5 +76,6 @@ func TestAProbeWithoutAConnectionEndsNoCall(t *testing.T) {
 		assert.NoError(t, c.Do(t.Context(), Request{Path: "/v1/cluster"}, nil))
 		assert.Equal(t, delay, time.Since(began))
 		time.Sleep(probeTimeout) // the last probe ends
+		synctest.Wait()
 	})
 }

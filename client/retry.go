@@ -50,7 +50,8 @@ func (c *Client) retry(ctx context.Context, attempt func(node string, limit sile
 			return nil
 		}
 		var refused *Error
-		if errors.As(err, &refused) {
+		// The cause of a canceled context may be the error of another call, which all calls share.
+		if errors.As(err, &refused) && !errors.Is(err, context.Cause(ctx)) {
 			refused.Repeated = uncertain
 		}
 		if ctx.Err() != nil {
