@@ -21,6 +21,7 @@ type matcher struct {
 	prefixes []prefixWord
 	known    map[string][]int // numbers of the words of texts
 	filter   stemFilter
+	classes  classSet // of the keys of english
 
 	endings []*phraseNode // by the number of a term's last word, less 1
 	longest int           // words of the longest term
@@ -101,6 +102,7 @@ func (m *matcher) addStems(w Word) int {
 	}
 	m.english[english] = number
 	m.filter.add(english)
+	m.classes.add(classOfStem(english))
 	if native == "" {
 		return number
 	}
@@ -135,6 +137,10 @@ func (m *matcher) lookUp(english, native string) int {
 // numbers returns the numbers of the current word of s, none if no term has it.
 func (m *matcher) numbers(s *splitter) []int {
 	if !m.filter.admits(s.word) {
+		return nil
+	}
+	onlyEnglishStems := len(m.native) == 0 && len(m.prefixes) == 0
+	if onlyEnglishStems && !m.classes.has(classOfWord(s.word)) {
 		return nil
 	}
 	// Words that fold alike may still have different stems in their own language.
