@@ -12,7 +12,7 @@ const (
 	TextMax = 4096
 )
 
-// Result is what a scan found in one context. Nodes exchange it as JSON.
+// Result is what a scan found in one context. result_codec.go has how nodes exchange it.
 type Result struct {
 	Context string `json:"id"`
 	// Language is the code of its language setting, if that has a stemmer.

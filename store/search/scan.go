@@ -73,6 +73,14 @@ type Spec struct {
 	parsed   *fulltext.Query // the result of Parse
 }
 
+// peerRequest is a Spec as another node gets it.
+type peerRequest struct {
+	*Spec
+	// Reads is the newest fulltext.ResultFormat that the sender can read. An older node neither sends
+	// nor heeds it, so the results to and from that node are JSON.
+	Reads int
+}
+
 // recallSpec is what a scan for recall leaves out, besides titles and system messages.
 type recallSpec struct {
 	Context  string // whose window is read
@@ -221,13 +229,14 @@ func (spec *Spec) HasFork(id string) bool {
 
 // gather adds the results of all nodes to found, for a spec with at most one of Contexts.
 func (s *Searcher) gather(spec *Spec, found *Found) error {
-	q := store.Question{Topic: store.TopicScan, Body: jsonscan.Marshal(spec), Wait: scanTime, Older: errOlderLeader, Deadline: spec.deadline}
+	body := jsonscan.Marshal(peerRequest{Spec: spec, Reads: fulltext.ResultFormat})
+	q := store.Question{Topic: store.TopicScan, Body: body, Wait: scanTime, Older: errOlderLeader, Deadline: spec.deadline}
 	if len(spec.Contexts) > 0 {
 		q.Shards.Add(state.Of([]byte(spec.Contexts[0])))
 	} else {
 		q.Shards = state.AllShards()
 	}
-	local := map[uint64]*fulltext.Result{} // by ListKey.Place; this node's results need no JSON
+	local := map[uint64]*fulltext.Result{} // by ListKey.Place; this node's results are not encoded
 	here := s.part(spec, func(item *state.ListItem, r *fulltext.Result) { local[item.Key.Place] = r })
 	items, next, err := s.store.GatherPage(q, spec.list(), math.MaxInt, here)
 	if err != nil {
@@ -239,8 +248,14 @@ func (s *Searcher) gather(spec *Spec, found *Found) error {
 	after := spec.From.After
 	for i := range items {
 		r := local[items[i].Key.Place]
-		if r == nil && json.Unmarshal(items[i].JSON, &r) != nil {
+		if r == nil && len(items[i].JSON) == 0 {
 			continue // a context whose id only starts with the one in Contexts
+		}
+		if r == nil {
+			r, err = fulltext.DecodeResult(items[i].JSON)
+			if err != nil {
+				return store.Outcome(state.CodeUnavailable)
+			}
 		}
 		if r.Version < scanVersion && spec.needsOptions() {
 			return errOlderScan
@@ -260,10 +275,17 @@ func (s *Searcher) gather(spec *Spec, found *Found) error {
 func (s *Searcher) Answer(dst, request []byte, deadline time.Time) ([]byte, error) {
 	shards, text := store.SplitRequest(request)
 	spec := &Spec{deadline: deadline}
-	if json.Unmarshal(text, spec) != nil || spec.Parse() == nil {
+	peer := peerRequest{Spec: spec}
+	if json.Unmarshal(text, &peer) != nil || spec.Parse() == nil {
 		return nil, store.Outcome(state.CodeUnavailable)
 	}
-	encode := func(item *state.ListItem, r *fulltext.Result) { item.JSON = jsonscan.Marshal(r) }
+	encode := func(item *state.ListItem, r *fulltext.Result) {
+		if peer.Reads >= fulltext.ResultFormat {
+			item.JSON = r.Encode()
+		} else {
+			item.JSON = jsonscan.Marshal(r)
+		}
+	}
 	return store.AnswerPage(dst, shards, s.part(spec, encode))
 }
 
