@@ -28,6 +28,7 @@ type recallPin struct {
 	selected []pinnedMessage
 	terms    []int     // of a long question: the indexes of the terms that stand for it
 	previous [2]uint64 // the seqs of the exchange before it
+	partial  bool      // Found.Partial of the scan that made the selection
 
 	served [sha256.Size]byte // hash of the last window served, up to the user message
 	// staleThrough is the last seq whose thinking may be signed with another quotation.
@@ -60,7 +61,7 @@ func (p *recallPin) record(v *state.View, served [sha256.Size]byte, differs bool
 }
 
 func (p *recallPin) bytes() int {
-	const pinBytes, messageBytes, termBytes = 232, 48, 8
+	const pinBytes, messageBytes, termBytes = 240, 48, 8
 	n := pinBytes + termBytes*len(p.terms)
 	for _, m := range p.selected {
 		n += messageBytes + len(m.context)

@@ -55,7 +55,7 @@ func (s *Searcher) quote(op *store.Op, r *Recall, room uint64) (quotation window
 	// A purge of the exchange before "Why?" leaves no query. The pin must still note that the quotation is gone.
 	if err == nil && selects && q != nil {
 		room = min(room, r.Tokens)
-		hits, err = s.rankOutsideWindow(spec, newShown(q, v, r.messages), &previous)
+		hits, pin.partial, err = s.rankOutsideWindow(spec, newShown(q, v, r.messages), &previous)
 	}
 	if err != nil {
 		return quotation, err
@@ -75,6 +75,7 @@ func (s *Searcher) quote(op *store.Op, r *Recall, room uint64) (quotation window
 	pin.record(v, served, pinned && served != pin.served || !pinned && !r.repeatable(op))
 	s.pins.put(key, pin)
 	r.Quoted, r.staleThrough = quoted, pin.staleThrough
+	r.partial = pin.partial
 	if text == nil {
 		return quotation, nil
 	}
@@ -156,12 +157,12 @@ func (r *Recall) repeatable(op *store.Op) bool {
 	return r.Scope == "" && op.View.Ext.Edits.Empty() && op.View.Ext.Usage == nil && stale <= r.user+1
 }
 
-// rankOutsideWindow returns the hits that the window does not show, best first.
-func (s *Searcher) rankOutsideWindow(spec *Spec, window *shown, previous *exchange) ([]fulltext.Hit, error) {
+// rankOutsideWindow returns the hits that the window does not show, best first, and Found.Partial.
+func (s *Searcher) rankOutsideWindow(spec *Spec, window *shown, previous *exchange) (hits []fulltext.Hit, partial bool, err error) {
 	spec.Recall.inWindow = window.seqs
 	found, err := s.Scan(spec)
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	q := spec.Parse()
 	for _, r := range found.Results {
@@ -172,7 +173,7 @@ func (s *Searcher) rankOutsideWindow(spec *Spec, window *shown, previous *exchan
 			}
 		}
 	}
-	return q.Recall(found.Results, window.repeats), nil
+	return q.Recall(found.Results, window.repeats), found.Partial, nil
 }
 
 func pinHits(hits []fulltext.Hit) (selected []pinnedMessage) {

@@ -30,6 +30,7 @@ type Recall struct {
 	messages     [][]byte // of the window
 	user         int      // index of the newest user message among them; -1: there is none
 	staleThrough uint64   // see recallPin
+	partial      bool     // see recallPin
 }
 
 // BuildWindow is op.BuildWindow with recall. Both together keep to the budget of request.
@@ -64,6 +65,7 @@ func (s *Searcher) Quote(op *store.Op, r *Recall, asked, ceiling uint64) (window
 
 // AddTo notes the quoted messages in the record of a turn of the context current.
 func (r *Recall) AddTo(pending *record.Pending, current string) {
+	pending.Record.RecallPartial = r.partial
 	for _, hit := range r.Quoted {
 		if hit.Context == current {
 			hit.Context = ""

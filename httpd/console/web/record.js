@@ -67,6 +67,7 @@ export class Turn {
     this.shortened = seqs(record.shortened);
     this.recalled = seqs(record.recalled);
     this.recalledFrom = entries(record.recalled_from).map(([id, list]) => ({ id, seqs: seqs(list) }));
+    this.recallPartial = record.recall_partial === true;
     this.leftOut = entries(record.left_out).map(([reason, list]) => ({ reason, seqs: seqs(list) }));
   }
 

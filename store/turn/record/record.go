@@ -46,6 +46,9 @@ type Record struct {
 	// Recalled are the messages that were quoted. RecalledFrom has those of other contexts, by id.
 	Recalled     Seqs            `json:"recalled,omitempty"`
 	RecalledFrom map[string]Seqs `json:"recalled_from,omitempty"`
+	// RecallPartial says that recall did not search its whole scope: it ran out of time, reached
+	// another limit of a search, or could not read some messages.
+	RecallPartial bool `json:"recall_partial,omitempty"`
 	// LeftOut has the other messages, by reason. To keep it short, a range may span messages that
 	// are in Sent, or had been replaced.
 	LeftOut map[string]Seqs `json:"left_out,omitempty"`
