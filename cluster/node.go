@@ -116,7 +116,7 @@ func Open(opt Options) (*Node, error) {
 	n.transport = peer.New(peer.Config{
 		Self: peer.Hello{Name: id.Name, Incarnation: id.Incarnation, Address: n.self.Address}, Secret: opt.Secret, TLS: opt.TLS,
 		Serve: n.serve, Take: n.take, ServeStream: n.serveStream, Exchange: n.exchange, Dial: opt.Dial, Now: opt.Now, Logf: opt.Logf,
-		MemoryBytes: n.opt.Shard.MemoryBytes, MaxStreams: max(peer.DefaultMaxStreams, 2*opt.Streams),
+		Memory: n.opt.Shard.Memory, MaxStreams: max(peer.DefaultMaxStreams, 2*opt.Streams),
 	})
 	if err := n.begin(); err != nil {
 		n.cancel()

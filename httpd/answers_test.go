@@ -16,7 +16,7 @@ import (
 // another one.
 func TestLargeAnswersAreBounded(t *testing.T) {
 	g := newIdleRig(t, func(cfg *Config) {
-		cfg.MaxBodyBytes, cfg.WriteTimeout, cfg.MemoryBytes = 16<<20, time.Hour, 1<<30
+		cfg.MaxBodyBytes, cfg.WriteTimeout, cfg.Memory.MessageLimit = 16<<20, time.Hour, 1<<30
 	})
 	require.EqualValues(t, 192<<20, g.s.room.Stats().Max, "it follows the memory")
 	g.serveWithRoom(18 << 20)

@@ -8,7 +8,6 @@ import (
 	"github.com/fastpaca/context-store/httpd/stream"
 	"github.com/fastpaca/context-store/internal/backoff"
 	"github.com/fastpaca/context-store/internal/pulse"
-	"github.com/fastpaca/context-store/internal/quota"
 	"github.com/fastpaca/context-store/shard/state"
 )
 
@@ -36,7 +35,9 @@ type drafts struct {
 }
 
 func newDrafts(s *Server) *drafts {
-	return &drafts{s: s, book: draft.NewBook(quota.Of(s.cfg.MemoryBytes)), stop: make(chan struct{})}
+	const least = draft.BytesMax + 1<<20 // the largest draft, beside some usual ones
+	size := max(s.cfg.Memory.Quota(), least)
+	return &drafts{s: s, book: draft.NewBook(size), stop: make(chan struct{})}
 }
 
 // leads says whether this node leads the shard of a context.

@@ -131,9 +131,8 @@ type Config struct {
 	MaxBodyBytes int
 	StreamMax    int // WebSocket and SSE connections of this node
 	MaxConns     int // TCP connections of this node; one more gets 503 overloaded
-	// MemoryBytes is how many bytes of messages the Store holds at most; 0: unknown. The room for
-	// large requests and responses follows it.
-	MemoryBytes int64
+	// Memory sizes the room for large requests and responses, the drafts and the caches.
+	Memory quota.Plan
 	// IndexFull is shard.Node.IndexFull; nil: never.
 	IndexFull func() bool
 
@@ -288,7 +287,7 @@ func New(cfg Config) *Server {
 	s := &Server{cfg: cfg, node: cfg.Store, router: cfg.Router, maxAnswer: maxAnswer, forkWait: forkWait, purgeTime: purgeTime}
 	below := store.Config{
 		Node: cfg.Store, Counter: cfg.Counter, MediaTokens: cfg.MediaTokens, Defaults: cfg.Defaults, Logger: cfg.Logger,
-		Archive: cfg.Archive, PurgeArchive: cfg.PurgeArchive, PurgeRules: cfg.PurgeRules,
+		Archive: cfg.Archive, PurgeArchive: cfg.PurgeArchive, PurgeRules: cfg.PurgeRules, Memory: cfg.Memory,
 	}
 	if cfg.Router != nil {
 		below.Peers = peers{cfg.Router, s}
@@ -304,7 +303,7 @@ func New(cfg Config) *Server {
 	s.forks = fork.NewJobs(func(source string, v any, stack []byte) { s.log.panicked(routeFork, []byte(source), v, stack) })
 	s.nobody = "none-" + rand.Text()
 	s.checks, s.reachEvery = make(chan struct{}, maxChecks), reachEvery
-	s.room, s.roomWait = quota.NewRoom(quota.RoomOf(cfg.MemoryBytes)), roomWait
+	s.room, s.roomWait = quota.NewRoom(cfg.Memory.Requests()), roomWait
 	s.largeForwards = quota.NewLanes(largeForwards)
 	s.replies.running = quota.NewRoom(maxReplies)
 	if cfg.APIKey != "" {

@@ -420,7 +420,7 @@ func TestSnapshotIsDue(t *testing.T) {
 		"idle, small part, for long":   {snapshotNeed{log: mb, idle: 2 * mb, rounds: 4, cost: 12 * mb}, true},
 		"idle, small part, pressure":   {snapshotNeed{log: mb, idle: 2 * mb, rounds: 1, cost: 12 * mb, pressure: true}, true},
 	} {
-		c.minLog, c.phase = 4*mb, 0.65
+		c.minLog, c.maxAge, c.phase = 4*mb, startLogBytes, 0.65
 		require.Equal(t, c.due, c.snapshotNeed.due(), name)
 	}
 }

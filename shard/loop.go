@@ -83,7 +83,7 @@ type batchMark struct {
 }
 
 func newLoop(n *Node) *loop {
-	l := &loop{node: n, box: newMailbox(), nanos: n.opt.Nanos, done: make(chan struct{})}
+	l := &loop{node: n, box: newMailbox(n.opt.Memory), nanos: n.opt.Nanos, done: make(chan struct{})}
 	l.applier.opt = &n.opt
 	l.lost = func(x proposal) {
 		if planted.On(planted.LostAnsweredOK) {

@@ -3,6 +3,7 @@ package shard
 import (
 	"sync"
 
+	"github.com/fastpaca/context-store/internal/quota"
 	"github.com/fastpaca/context-store/raft"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/wal"
@@ -60,13 +61,17 @@ func (m *mail) reset() {
 // mailbox hands work to one loop: a mutex and two sets of slices that swap, which takes
 // half the time of a lock-free queue or a channel with four producers. The loop is woken only when the mailbox turns from empty to not empty.
 type mailbox struct {
+	maxBytes int // a message of any size is accepted while fewer bytes wait
+
 	mu     sync.Mutex
 	in     mail
 	closed bool
 	wake   chan struct{}
 }
 
-func newMailbox() *mailbox { return &mailbox{wake: make(chan struct{}, 1)} }
+func newMailbox(plan quota.Plan) *mailbox {
+	return &mailbox{maxBytes: int(plan.Scale(messageBytesMax)), wake: make(chan struct{}, 1)}
+}
 
 // request leaves r for the loop. The answer is OK, or the code to give the client instead. first means that the
 // mailbox was empty: the caller must see to it that the loop passes (signal, or a pass of its own).
@@ -119,7 +124,7 @@ func (b *mailbox) deliver(msgs []raft.Message, mine func(*raft.Message) bool) (d
 		for j := range m.Entries {
 			size += len(m.Entries[j].Data) + messageCost/4
 		}
-		if len(b.in.messages) >= messagesMax || b.in.messageBytes+size > messageBytesMax {
+		if len(b.in.messages) >= messagesMax || b.in.messageBytes >= b.maxBytes {
 			dropped++
 			continue
 		}

@@ -24,7 +24,8 @@ const (
 func (n *Node) memoryUse() memoryUse {
 	cache := n.stats.cacheBytes.Load()
 	return memoryUse{
-		limit: n.opt.MemoryBytes, active: n.stats.activeBytes.Load() + cache, cache: cache,
+		limit: n.opt.MemoryBytes, withheld: n.opt.Memory.Withheld(),
+		active: n.stats.activeBytes.Load() + cache, cache: cache,
 		index: n.stats.indexBytes.Load() + n.idle.IndexBytes(), countedIndex: n.stats.countedIndexBytes.Load(),
 	}
 }

@@ -15,6 +15,7 @@ const (
 // memoryUse is a node's memory in bytes.
 type memoryUse struct {
 	limit        int64 // Options.MemoryBytes; 0: none
+	withheld     int64 // the part of limit that only the index may use
 	active       int64 // of the contexts in memory, and cache
 	cache        int64 // it has its own bound, and evictions free only a part of it
 	index        int64 // as the heap has it
@@ -26,13 +27,13 @@ func (u memoryUse) minActive() int64 { return u.limit*minActivePercent/100 + u.c
 
 // aboveTarget reports whether contexts would have to be evicted with so many more bytes.
 func (u memoryUse) aboveTarget(more int64) bool {
-	target := max((u.limit-u.index)*memoryTarget/100, u.minActive())
+	target := max((u.limit-u.withheld-u.index)*memoryTarget/100, u.minActive())
 	return u.limit > 0 && u.active+more > target
 }
 
 // room is the value of active above which writes wait. The target is always well below it.
 func (u memoryUse) room() int64 {
-	return max(u.limit-u.countedIndex, u.minActive()*100/memoryTarget, 1)
+	return max(u.limit-u.withheld-u.countedIndex, u.minActive()*100/memoryTarget, 1)
 }
 
 // activeFull reports whether writes have to wait for evictions.

@@ -31,6 +31,17 @@ func TestSharesOfMemory(t *testing.T) {
 	}
 }
 
+func TestWithheldMemoryIsLeftToTheIndex(t *testing.T) {
+	u := memoryUse{limit: 1000, withheld: 600, active: 301}
+	require.True(t, u.aboveTarget(0))
+	require.False(t, u.activeFull())
+	u.active = 401
+	require.True(t, u.activeFull())
+
+	u.active, u.index, u.countedIndex = 100, 1000, 1000
+	require.False(t, u.indexFull() || u.activeFull())
+}
+
 func TestIndexLeavesRoomForActiveContexts(t *testing.T) {
 	suite.Sequential(t)
 	r := newMemoryRig(t, func(o *Options) { o.MemoryBytes, o.SnapshotBytes = 100<<10, 1<<20 })

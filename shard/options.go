@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"time"
 
+	"github.com/fastpaca/context-store/internal/quota"
 	"github.com/fastpaca/context-store/raft"
 	"github.com/fastpaca/context-store/shard/history"
 	"github.com/fastpaca/context-store/wal"
@@ -65,6 +66,7 @@ type Options struct {
 	RequestTimeout time.Duration // how long a write may wait for its quorum; default 5 s
 	InflightBytes  int64         // commands between arrival and apply, all shards; default 32 MiB; past it: overloaded
 	MemoryBytes    int64         // message bytes held in memory; past it appends wait (memory.go); default: no limit
+	Memory         quota.Plan    // scales queues and the log; default: a large node
 
 	MaxCommandBytes int // largest command; default 9 MiB, room for a body of 8 MiB; at most InflightBytes and about SegmentBytes/2
 
@@ -160,7 +162,7 @@ func (o *Options) setDefaults() {
 	setDefault(&o.InflightBytes, 32<<20)
 	setDefault(&o.MaxCommandBytes, 9<<20)
 	setDefault(&o.MessageBytes, messageBytes)
-	setDefault(&o.RetainBytes, retainBytes)
+	setDefault(&o.RetainBytes, int(o.Memory.Scale(retainBytes)))
 	setDefault(&o.SegmentBytes, 64<<20)
 	setDefault(&o.WALSoftBytes, 1<<30)
 	setDefault(&o.WALHardBytes, 16<<30)

@@ -58,7 +58,7 @@ type pacing struct {
 func (n *Node) updateDebt() {
 	b := backlog{
 		urgent:  len(n.receiving) > 0 || n.wal.Full(),
-		log:     float64(n.longestWait()) / float64(min(backlogBytes, n.opt.WALSoftBytes/4)),
+		log:     float64(n.longestWait()) / float64(min(n.opt.Memory.Scale(backlogBytes), n.opt.WALSoftBytes/4)),
 		erasure: n.erases.debt(),
 		memory:  n.MemoryPercent(),
 	}

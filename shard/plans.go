@@ -3,7 +3,7 @@ package shard
 import "github.com/fastpaca/context-store/internal/message"
 
 // The cache of rendered windows takes at most planCacheMax bytes, and at most 1/planCacheShare of
-// Options.MemoryBytes, in which it counts.
+// the active contexts' part of Options.MemoryBytes, in which it counts.
 const (
 	planCacheMax   = 512 << 20
 	planCacheShare = 8
@@ -12,7 +12,8 @@ const (
 func newPlanCache(n *Node) *message.Cache {
 	limit := int64(planCacheMax)
 	if n.opt.MemoryBytes > 0 {
-		limit = min(limit, n.opt.MemoryBytes/planCacheShare)
+		active := n.opt.MemoryBytes - n.opt.Memory.Withheld()
+		limit = min(limit, active/planCacheShare)
 	}
 	return message.NewCache(limit, &n.stats.cacheBytes)
 }

@@ -59,7 +59,7 @@ func (g *group) prefetch(entries []raft.Entry) {
 	for i := range entries {
 		g.lateBytes += int64(len(entries[i].Data)) + entryOverhead
 		sameContext := func(cmd []byte) bool { return bytes.Equal(state.CommandID(cmd), state.CommandID(entries[i].Data)) }
-		hasRoom := len(loads) < prefetchMax && g.lateBytes <= prefetchBytesMax
+		hasRoom := len(loads) < prefetchMax && g.lateBytes <= g.prefetchLimit()
 		if hasRoom && g.needsLoad(&entries[i]) && !slices.ContainsFunc(loads, sameContext) {
 			loads = append(loads, bytes.Clone(entries[i].Data))
 		}
@@ -78,7 +78,7 @@ func (g *group) prefetch(entries []raft.Entry) {
 				time.Sleep(tickInterval)
 				err = m.Preload(cmd)
 			}
-			if m.Bytes()-before > prefetchBytesMax {
+			if m.Bytes()-before > g.prefetchLimit() {
 				break // further loads could evict these contexts before they are used
 			}
 		}
@@ -89,7 +89,10 @@ func (g *group) prefetch(entries []raft.Entry) {
 	})
 }
 
+// prefetchLimit is prefetchBytesMax on this node.
+func (g *group) prefetchLimit() int64 { return g.loop.node.opt.Memory.Scale(prefetchBytesMax) }
+
 // prefetchFull reports whether too much log waits for a load.
 func (g *group) prefetchFull() bool {
-	return g.prefetching.running && g.lateBytes > prefetchBytesMax
+	return g.prefetching.running && g.lateBytes > g.prefetchLimit()
 }

@@ -230,7 +230,7 @@ const (
 )
 
 // recoveryWorkers is how many goroutines rebuild the state: nobody else wants the processors yet.
-func recoveryWorkers() int { return runtime.GOMAXPROCS(0) }
+func (n *Node) recoveryWorkers() int { return n.opt.Memory.Workers(runtime.GOMAXPROCS(0)) }
 
 // replayer feeds the log, read by one goroutine, to recoveryWorkers appliers. Without workers it applies itself.
 type replayer struct {
@@ -428,7 +428,7 @@ func (n *Node) recover() error {
 	if err != nil {
 		return err
 	}
-	workers := recoveryWorkers()
+	workers := n.recoveryWorkers()
 	if n.opt.Manual && !n.opt.offline {
 		workers = 0 // a crash of the simulated machine, a panic out of its disk, must leave nothing behind
 		for _, r := range groups {
@@ -530,7 +530,7 @@ func (n *Node) raftConfig(group uint32) raft.Config {
 	return raft.Config{
 		ID: n.opt.ID, Group: group, ElectionTicks: n.opt.ElectionTicks, HeartbeatTicks: n.opt.HeartbeatTicks,
 		MaxEntryBytes: n.opt.MaxCommandBytes, MaxUncommittedBytes: int(n.opt.InflightBytes),
-		MaxInflightMsgs: windowMessages, MaxInflightBytes: windowBytes, MaxMessageBytes: n.opt.MessageBytes,
+		MaxInflightMsgs: windowMessages, MaxInflightBytes: int(n.opt.Memory.Scale(windowBytes)), MaxMessageBytes: n.opt.MessageBytes,
 		RetainBytes: n.opt.RetainBytes, LazyCommit: true, RejoinTicks: n.opt.RejoinTicks,
 		Rand: n.opt.Rand,
 	}

@@ -34,7 +34,7 @@ func (n *Node) loadSnapshots() ([]*recovered, error) {
 // parallel calls f for 0 to count-1 on all processors; in manual mode one after the other, so that the disk sees the
 // same calls in the same order every time.
 func (n *Node) parallel(count int, f func(i int)) {
-	workers := recoveryWorkers()
+	workers := n.recoveryWorkers()
 	if n.opt.Manual {
 		workers = 1
 	}
@@ -87,7 +87,7 @@ func (n *Node) loadGroup(id uint32, found datadir.Replica) (*recovered, int64, e
 	if in.machine != nil {
 		r.machine = in.machine
 		r.machine.KeepTail(uint64(n.opt.TailKeep))
-		r.machine.BeginReplay(n.opt.MemoryBytes / replayShare / state.Shards) // until setMachine
+		r.machine.BeginReplay(n.opt.Memory.Scale(n.opt.MemoryBytes / replayShare / state.Shards)) // until setMachine
 	} else if err := r.place.Load(in.placement); err != nil {
 		return nil, 0, fmt.Errorf("snapshot %s: %w", path, err)
 	}

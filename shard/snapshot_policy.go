@@ -25,6 +25,7 @@ type snapshotNeed struct {
 	age      int64 // of the node's log, since the first of those entries
 	cost     int64 // state.Machine.SnapshotCost
 	minLog   int64 // Options.SnapshotBytes
+	maxAge   int64 // startLogBytes on this node
 	idle     int64 // memory that waits for a snapshot
 	rounds   int64 // of the sweep, for which it has waited
 	pressure bool
@@ -39,7 +40,7 @@ func (s *snapshotNeed) due() bool {
 	wait := earliestShare + (latestShare-earliestShare)*s.phase
 	worth := int64(wait * float64(s.cost))
 	return s.log >= max(s.minLog, worth) ||
-		s.age >= int64(wait*startLogBytes) && worth <= max(s.log, cheapBytes) ||
+		s.age >= int64(wait*float64(s.maxAge)) && worth <= max(s.log, cheapBytes) ||
 		s.idle > 0 && s.idle*share*s.rounds >= s.cost+s.log-cheapBytes && s.rounds > 0
 }
 
@@ -47,6 +48,7 @@ func (s *snapshotNeed) due() bool {
 func (g *group) maybeSnapshot() {
 	n := g.loop.node
 	need := snapshotNeed{log: g.logBytes, minLog: n.opt.SnapshotBytes, phase: phase(n.opt.ID*state.Shards + uint64(g.id))}
+	need.maxAge = n.opt.Memory.Scale(startLogBytes)
 	if logged := n.stats.logged.Load(); g.logBytes == 0 {
 		g.snap.logFrom = logged
 	} else {

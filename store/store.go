@@ -31,6 +31,7 @@ package store
 import (
 	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/internal/ops"
+	"github.com/fastpaca/context-store/internal/quota"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/store/edit/ids"
@@ -95,6 +96,7 @@ type Config struct {
 	PurgeArchive bool
 	PurgeRules   uint32
 	Logger       *ops.Logger // nil: no logs
+	Memory       quota.Plan  // sizes the caches
 }
 
 // Store is what the operations on one node share. It keeps no durable state.
@@ -110,6 +112,7 @@ type Store struct {
 // New returns a Store. It starts no goroutine, and needs no closing.
 func New(cfg Config) *Store {
 	s := &Store{Config: cfg}
+	s.ids.Memory = cfg.Memory
 	s.estimators.server = Estimator{Count: cfg.Counter.Count, Images: message.Images(cfg.Counter.Images())}
 	return s
 }

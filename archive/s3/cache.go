@@ -3,6 +3,8 @@ package s3
 import (
 	"container/list"
 	"sync"
+
+	"github.com/fastpaca/context-store/internal/quota"
 )
 
 // cacheBytes bounds what of immutable objects is kept: the segments of some million extents, or 500 blocks.
@@ -10,6 +12,8 @@ const cacheBytes = 32 << 20
 
 // cache keeps the most recently used values, about cacheBytes of them. For any goroutine.
 type cache struct {
+	memory quota.Plan // scales cacheBytes
+
 	mu    sync.Mutex
 	items map[any]*list.Element
 	order list.List // of *cached, most recently used first
@@ -69,7 +73,8 @@ func (c *cache) add(key, value any, size int) {
 		return
 	}
 	c.items[key] = c.order.PushFront(&cached{key: key, value: value, size: size})
-	for c.size += size; c.size > cacheBytes; {
+	c.size += size
+	for int64(c.size) > c.memory.Scale(cacheBytes) {
 		c.remove(c.order.Back())
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 
 	"github.com/fastpaca/context-store/archive"
+	"github.com/fastpaca/context-store/internal/quota"
 )
 
 // Config says where the bucket is, and how to get in.
@@ -30,6 +31,7 @@ type Config struct {
 	Session  string        // AWS_SESSION_TOKEN
 	Timeout  time.Duration // of one Put, Read or Migrate; default 30 s
 	Tries    int           // how often a request is sent before its error counts; default 3: a blip should fail no reader
+	Memory   quota.Plan    // sizes the cache
 }
 
 // client is the few requests that the adapter makes.

@@ -53,6 +53,7 @@ func Open(cfg Config) (*Store, error) {
 		return nil, err
 	}
 	s := &Store{cfg: cfg, client: c, codec: newCodec(), putting: make(chan struct{}, 1)}
+	s.cache.memory = cfg.Memory
 	s.life, s.end = context.WithCancel(context.Background())
 	s.putting <- struct{}{}
 	for i := range s.parts {

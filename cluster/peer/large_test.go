@@ -116,7 +116,7 @@ func TestLargeAppendsDoNotOvertake(t *testing.T) {
 
 // TestLargeRequestsAreBounded: without room a large request is refused, and was not carried out.
 func TestLargeRequestsAreBounded(t *testing.T) {
-	a, b := pair(t, func(_ *rig, c *Config) { c.MemoryBytes = 1 << 30 })
+	a, b := pair(t, func(_ *rig, c *Config) { c.Memory.MessageLimit = 1 << 30 })
 	withLarge(t, a, b)
 	full, req := &b.tr.requestsIn, make([]byte, 1<<20)
 	taken := int(full.Max)

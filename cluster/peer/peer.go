@@ -9,6 +9,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/fastpaca/context-store/internal/quota"
 	"github.com/fastpaca/context-store/raft"
 )
 
@@ -84,9 +85,8 @@ type Config struct {
 
 	// SnapshotBytesPerSecond paces what all outgoing snapshots together send. 0: DefaultSnapshotRate.
 	SnapshotBytesPerSecond int64
-	// MemoryBytes is how many bytes of messages this node holds at most; 0: unknown. The quotas of
-	// large answers and requests follow it.
-	MemoryBytes int64
+	// Memory sizes the queues, and the quotas of large responses and requests.
+	Memory quota.Plan
 	// MaxStreams bounds the streams opened here and, separately, those served here. 0: DefaultMaxStreams.
 	MaxStreams int
 }

@@ -64,7 +64,7 @@ type session struct {
 
 func newSession(p *peer, l lane, c net.Conn, dialed bool) *session {
 	s := &session{
-		p: p, t: p.t, lane: l, dialed: dialed, conn: c, max: dataQueueMax,
+		p: p, t: p.t, lane: l, dialed: dialed, conn: c, max: int(p.t.cfg.Memory.Scale(dataQueueMax)),
 		wake: make(chan struct{}, 1), ended: make(chan struct{}),
 	}
 	if l == laneControl {

@@ -107,7 +107,7 @@ func New(cfg Config) *Transport {
 	t.pool.t = t
 	t.snapshots.in = make(chan struct{}, snapshotsInMax)
 	for _, r := range [...]*quota.Bytes{&t.answersOut, &t.answersIn, &t.requestsIn} {
-		r.Max = quota.Of(cfg.MemoryBytes)
+		r.Max = cfg.Memory.Quota()
 	}
 	t.pace.init(cfg.SnapshotBytesPerSecond)
 	t.group.Add(1)

@@ -1,4 +1,4 @@
-// Package quota bounds the bytes of large things that are under way at a time.
+// Package quota divides a node's memory (Plan), and bounds the bytes of large things that are in flight.
 package quota
 
 import "sync/atomic"
@@ -18,32 +18,4 @@ func (b *Bytes) Take(n int) bool {
 		return false
 	}
 	return true
-}
-
-// A node has four quotas: for large responses that it sends to other nodes and gets from them, for
-// their large requests, and for drafts. Its Room for clients is as large as three more. Messages
-// have 60% of the memory, unless the operator says otherwise, and these another 26% in all.
-const (
-	maxQuota   = 256 << 20 // eight of the largest pages
-	minQuota   = 32 << 20  // one
-	quotaShare = 16        // the part of the messages' memory, in between
-)
-
-// minRoom holds the largest request for a model.
-const minRoom = 96 << 20
-
-// RoomOf is Of for the size of the Room, which has no upper bound.
-func RoomOf(memory int64) int64 {
-	if memory <= 0 {
-		return 3 * maxQuota
-	}
-	return max(memory/quotaShare*3, minRoom)
-}
-
-// Of returns the Max on a node that holds up to memory bytes of messages; 0: unknown.
-func Of(memory int64) int64 {
-	if memory <= 0 {
-		return maxQuota
-	}
-	return min(max(memory/quotaShare, minQuota), maxQuota)
 }

@@ -48,7 +48,8 @@ func (h *Lists) Hold(l *List, previous string) {
 	h.drop(previous)
 	h.byID[id] = &heldList{list: l, element: h.order.PushBack(id), expiry: time.AfterFunc(holdTime, expire)}
 	h.bytes += l.bytes
-	for h.bytes > maxHeldBytes {
+	// The newest list stays, also if it is larger than the bound of a small node.
+	for int64(h.bytes) > h.store.Memory.Scale(maxHeldBytes) && h.order.Len() > 1 {
 		h.drop(h.order.Front().Value.(string))
 	}
 }

@@ -6,11 +6,14 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/internal/quota"
+	"github.com/fastpaca/context-store/store"
 )
 
 func TestListsAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		lists := NewLists(nil)
+		lists := NewLists(&store.Store{})
 		hold := func(id, previous string) { lists.Hold(&List{id: id, bytes: maxHeldBytes / 2}, previous) }
 		hold("oldest", "")
 		hold("replaced", "")
@@ -26,5 +29,15 @@ func TestListsAreBounded(t *testing.T) {
 		time.Sleep(holdTime/2 + time.Second)
 		require.Nil(t, lists.find("kept"))
 		require.NotNil(t, lists.find("newest"))
+	})
+}
+
+func TestSmallNodeHoldsOneLargeList(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lists := NewLists(&store.Store{Config: store.Config{Memory: quota.Plan{Total: quota.MinSize}}})
+		lists.Hold(&List{id: "older", bytes: 100}, "")
+		lists.Hold(&List{id: "large", bytes: maxBytes}, "")
+		require.Nil(t, lists.find("older"))
+		require.NotNil(t, lists.find("large"))
 	})
 }

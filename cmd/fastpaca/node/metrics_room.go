@@ -10,9 +10,9 @@ import (
 // settings: appends are refused when fastpaca_shard_state_bytes reaches the limit, or when the disk
 // is full.
 func roomMetrics(m *ops.MetricsWriter, cfg *settings) {
-	if cfg.memoryBytes > 0 {
+	if cfg.memory.Messages() > 0 {
 		m.Gauge("fastpaca_shard_state_limit_bytes", "Value of fastpaca_shard_state_bytes at which appends get 503 storage_full.",
-			float64(cfg.memoryBytes))
+			float64(cfg.memory.Messages()))
 	}
 	var fs syscall.Statfs_t
 	if err := syscall.Statfs(cfg.dataDir, &fs); err != nil {

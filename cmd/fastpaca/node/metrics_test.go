@@ -10,6 +10,7 @@ import (
 	"github.com/fastpaca/context-store/cluster"
 	"github.com/fastpaca/context-store/cluster/found"
 	"github.com/fastpaca/context-store/internal/ops"
+	"github.com/fastpaca/context-store/internal/quota"
 	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/raft"
 	"github.com/fastpaca/context-store/shard"
@@ -78,7 +79,7 @@ func TestMetricsOfRoom(t *testing.T) {
 		roomMetrics(&ops.MetricsWriter{W: &out}, cfg)
 		return out.String()
 	}
-	all := text(&settings{memoryBytes: 1 << 20, dataDir: t.TempDir()})
+	all := text(&settings{memory: quota.Plan{MessageLimit: 1 << 20}, dataDir: t.TempDir()})
 	require.Contains(t, all, "\nfastpaca_shard_state_limit_bytes 1.048576e+06\n")
 	require.Regexp(t, `\nfastpaca_disk_size_bytes [1-9]`, all)
 	require.Regexp(t, `\nfastpaca_disk_free_bytes [0-9]`, all)

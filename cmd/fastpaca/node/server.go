@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -106,21 +105,13 @@ func Run(build Build, flags map[string]string, stderr io.Writer) error {
 	return nil
 }
 
-// messagePercent is the default share of a node's memory that messages may use.
-const messagePercent = 60
-
-// nodeMemory returns the memory of the node for which the limit of messages is the default, or
-// that of the machine if it has less.
-func (s *settings) nodeMemory() int64 {
-	implied := s.memoryBytes / messagePercent * 100
-	return min(implied, cmp.Or(process.MemoryTotal(), implied))
-}
-
 // errStartAgain ends a life of a node whose store is superfluous (cluster.Node.Superfluous).
 var errStartAgain = errors.New("the node has to start again")
 
 // serve runs a node until ctx ends.
 func serve(ctx context.Context, cfg *settings, log *ops.Logger) error {
+	cfg.planMemory(process.MemoryTotal())
+	warnLowMemory(cfg.memory, log)
 	initial := *cfg // a life fills in more
 	initial.rebuilt = nil
 	for {
@@ -139,9 +130,6 @@ func serve(ctx context.Context, cfg *settings, log *ops.Logger) error {
 // order, so that nothing answers for what is closed already.
 func serveOnce(ctx context.Context, cfg *settings, log *ops.Logger) (err error) {
 	say := log.Func()
-	if cfg.memoryBytes == 0 {
-		cfg.memoryBytes = process.MemoryTotal() / 100 * messagePercent
-	}
 	stopProfile, err := profile(cfg.cpuProfile)
 	if err != nil {
 		return err
@@ -187,7 +175,7 @@ func serveOnce(ctx context.Context, cfg *settings, log *ops.Logger) (err error) 
 		return errors.Join(err, ln.Close())
 	}
 	if !cfg.build.sharesProcess {
-		stopPacing := process.PaceCollector(ctx, cfg.nodeMemory())
+		stopPacing := process.PaceCollector(ctx, cfg.memory)
 		defer stopPacing()
 	}
 	cfg.upstreams.openAIConfig.Dial = cfg.build.Dial
@@ -249,10 +237,12 @@ func serveClients(
 
 // rebuild opens the node, which reads the whole log, and makes the token counter meanwhile.
 func rebuild(cfg *settings, opt cluster.Options, log *ops.Logger) (*cluster.Node, *tokenize.Counter, error) {
+	log.Func()(ops.LevelInfo, "recovering", "rebuilding the state from the snapshots and the log",
+		"data_dir", cfg.dataDir, "memory_bytes", cfg.memory.Total)
 	counted := countInBackground(cfg.estimator)
 	recovered := func() {}
 	if !cfg.build.sharesProcess {
-		recovered = process.CollectForRecovery(cfg.nodeMemory())
+		recovered = process.CollectForRecovery(cfg.memory)
 	}
 	open := cfg.build.Open
 	if open == nil {
@@ -292,7 +282,7 @@ func newServer(
 		Router: node, Peer: node.ServePeer, Copies: cfg.forks, Sealer: turn.NewSealer(cfg.printSecret),
 		Routes:  slices.Concat(conversations.Routes(), markdown.Routes(), mcp.Routes(cfg.build.Version), gatewayRoutes(cfg, counter, log.Func())),
 		Counter: counter, MediaTokens: cfg.mediaTokens, NodeName: name, Advertise: cfg.advertise, Version: cfg.build.Version,
-		APIKey: cfg.apiKey, Origins: cfg.origins, NoConsole: !cfg.console, MaxBodyBytes: cfg.maxBodyBytes, StreamMax: cfg.streamMax, MaxConns: cfg.maxConns, MemoryBytes: cfg.memoryBytes,
+		APIKey: cfg.apiKey, Origins: cfg.origins, NoConsole: !cfg.console, MaxBodyBytes: cfg.maxBodyBytes, StreamMax: cfg.streamMax, MaxConns: cfg.maxConns, Memory: cfg.memory,
 		IdleTimeout: cfg.idleTimeout, Logger: log, Keys: cfg.keys, Limits: cfg.limits, Audit: cfg.auditLog, AuditLevel: cfg.audit,
 		HeadBytes: cfg.headBytes(), MetricsMoved: cfg.metricsListen != "",
 		Defaults: cfg.contextDefaults(),
@@ -356,7 +346,8 @@ func nodeOptions(cfg *settings, log *ops.Logger) shard.Options {
 		Dir:             cfg.dataDir,
 		RequestTimeout:  cfg.requestTimeout,
 		InflightBytes:   cfg.inflightBytes,
-		MemoryBytes:     cfg.memoryBytes,
+		Memory:          cfg.memory,
+		MemoryBytes:     cfg.memory.Messages(),
 		MaxCommandBytes: cfg.maxBodyBytes + commandSlack,
 		SegmentBytes:    cfg.segmentBytes,
 		WALSoftBytes:    cfg.walSoftBytes,

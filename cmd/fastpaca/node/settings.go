@@ -19,6 +19,7 @@ import (
 	"github.com/fastpaca/context-store/httpd/access"
 	"github.com/fastpaca/context-store/httpd/limit"
 	"github.com/fastpaca/context-store/internal/ops"
+	"github.com/fastpaca/context-store/internal/quota"
 	"github.com/fastpaca/context-store/internal/units"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/tokenize"
@@ -64,9 +65,11 @@ type settings struct {
 	shutdownWait   time.Duration
 	repliesWait    time.Duration // takes its place in a cluster, while models reply
 	inflightBytes  int64
-	memoryBytes    int64
+	inflightSet    bool // by the operator
+	memory         quota.Plan
 	segmentBytes   int64
 	walSoftBytes   int64
+	walSoftSet     bool // by the operator
 	walHardBytes   int64
 	snapshotBytes  int64
 
@@ -228,7 +231,7 @@ func storeSettings() []setting {
 		{"FASTPACA_INFLIGHT_BYTES", "inflight-bytes", "33554432", "maximum size of writes in flight; further writes get 503 overloaded",
 			byteSetting(func(s *settings, n int64) { s.inflightBytes = n }, 1<<20, 1<<30)},
 		{"FASTPACA_MEMORY_LIMIT_BYTES", "memory-limit-bytes", "0", "memory for messages, above which appends wait; 0: 60% of the memory of the machine, container or systemd unit",
-			byteSetting(func(s *settings, n int64) { s.memoryBytes = n }, 0, 1<<50)},
+			byteSetting(func(s *settings, n int64) { s.memory.MessageLimit = n }, 0, 1<<50)},
 		{"FASTPACA_WAL_SEGMENT_BYTES", "wal-segment-bytes", "67108864", "size of a write-ahead log segment",
 			byteSetting(func(s *settings, n int64) { s.segmentBytes = n / blockBytes * blockBytes }, 4<<20, 1<<30)},
 		{"FASTPACA_WAL_SOFT_LIMIT_BYTES", "wal-soft-limit-bytes", "1073741824", "log size at which shards write snapshots so that the log can shrink; grows with the snapshots, up to half of the hard limit",
@@ -356,6 +359,8 @@ func load(flags map[string]string, env func(string) (string, bool)) (s settings,
 	s.gateway.HasBudget = source["FASTPACA_DEFAULT_TOKEN_BUDGET"] != "defaults"
 	s.gateway.HasPolicy = source["FASTPACA_DEFAULT_POLICY"] != "defaults"
 	s.gateway.HasEstimator = source["FASTPACA_TOKEN_ESTIMATOR"] != "defaults"
+	s.inflightSet = source["FASTPACA_INFLIGHT_BYTES"] != "defaults"
+	s.walSoftSet = source["FASTPACA_WAL_SOFT_LIMIT_BYTES"] != "defaults"
 	s.expectsPeers = s.clusterSecret != ""
 	if s.clusterSecret == "" {
 		s.clusterSecret = s.apiKey

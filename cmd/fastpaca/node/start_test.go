@@ -224,7 +224,7 @@ func TestStartAtATerminal(t *testing.T) {
 		require.Regexp(t, `^\{"time":"[^"]+","level":"info","type":"[a-z]+",.*\}$`, line)
 		types = append(types, strings.Split(line, `"`)[11])
 	}
-	require.Equal(t, []string{"recovered", "listening", "stopping", "stopped"}, types)
+	require.Equal(t, []string{"recovering", "recovered", "listening", "stopping", "stopped"}, types)
 	require.Contains(t, pipe.String(), "the console is at http://127.0.0.1:")
 }
 

@@ -9,43 +9,36 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/internal/pulse"
+	"github.com/fastpaca/context-store/internal/quota"
 )
 
 // Nearly all that lives in the heap is message bytes without pointers. They cost a collection nothing to
 // keep, but with Go's default of 100 % garbage they would cost memory twice. A fixed lower percentage would
-// make a small heap collect all the time. So: garbage may gather up to garbageFloor or garbagePercent of
+// make a small heap collect all the time. So: garbage may gather up to Plan.Garbage or garbagePercent of
 // what lives, whichever is more. Chosen by measurement: PERF.md, "Memory".
 const (
-	garbageFloor   = 64 << 20
 	garbagePercent = 20
 	percentMax     = 800
 )
 
 // gcPercent is the GOGC that allows the garbage described above when live bytes are live.
-func gcPercent(live uint64) int {
+func gcPercent(plan quota.Plan, live uint64) int {
 	if live == 0 {
 		return percentMax
 	}
-	return max(garbagePercent, min(percentMax, int(garbageFloor*100/live)))
+	return max(garbagePercent, min(percentMax, int(uint64(plan.Garbage())*100/live)))
 }
 
-// Messages may take 60% of a node's memory. With buffers, garbage, and the free pages that Go keeps beside
-// that garbage, a busy node would pass 90%. So the collector works harder from ceilingPercent on.
-const (
-	ceilingPercent = 75
-	// ceilingLeast is for a low limit of messages, which says little about the memory of the process.
-	ceilingLeast = 400 << 20
-	// tightPercent takes the place of garbagePercent above the ceiling.
-	tightPercent = 10
-)
+// tightPercent takes the place of garbagePercent above Plan.Ceiling.
+const tightPercent = 10
 
-// softLimit is the GOMEMLIMIT of a node with total bytes of memory, 0 if that is unknown. It stays above the
-// needed bytes, which no collection frees: below them the collector would never stop.
-func softLimit(total, needed int64) int64 {
-	if total <= 0 {
+// softLimit is the GOMEMLIMIT of a node. It stays above the needed bytes, which no collection frees:
+// below them the collector would never stop.
+func softLimit(plan quota.Plan, needed int64) int64 {
+	if plan.Ceiling() == 0 {
 		return math.MaxInt64
 	}
-	return max(total/100*ceilingPercent, ceilingLeast, needed+max(garbageFloor, needed/100*tightPercent))
+	return max(plan.Ceiling(), needed+max(plan.Garbage(), needed/100*tightPercent))
 }
 
 // heapGauge reads the memory of the runtime.
@@ -94,21 +87,22 @@ func operatorPaces() bool {
 }
 
 // CollectForRecovery sets the collector for the time of a recovery. settleTime after done, it collects as usual again, and what
-// recovery used beyond the state goes back to the system. total is the memory of the node, 0 if that is unknown.
-func CollectForRecovery(total int64) (done func()) {
+// recovery used beyond the state goes back to the system.
+func CollectForRecovery(plan quota.Plan) (done func()) {
 	if operatorPaces() {
 		return func() {}
 	}
 	percent := debug.SetGCPercent(recoveryPercent)
-	limit := debug.SetMemoryLimit(-1)
-	if total > 0 {
+	if total := plan.Process(); total > 0 {
 		debug.SetMemoryLimit(int64(float64(total) * recoveryShare))
 	}
 	return func() {
 		time.AfterFunc(settleTime, func() {
 			debug.SetGCPercent(percent)
-			debug.SetMemoryLimit(limit)
 			debug.FreeOSMemory()
+			// Without a limit, the heap could double before PaceCollector begins.
+			_, needed := newHeapGauge().read()
+			debug.SetMemoryLimit(softLimit(plan, needed))
 		})
 	}
 }
@@ -117,9 +111,9 @@ func CollectForRecovery(total int64) (done func()) {
 const paceEvery = 200 * time.Millisecond
 
 // PaceCollector sets GOGC and GOMEMLIMIT from the live heap every paceEvery, unless the operator has set one of them. It begins
-// when what CollectForRecovery leaves to do must be done. total is as there.
+// when what CollectForRecovery leaves to do must be done.
 // Setting either stops the world for some microseconds, so that small changes are left alone.
-func PaceCollector(ctx context.Context, total int64) (stop func()) {
+func PaceCollector(ctx context.Context, plan quota.Plan) (stop func()) {
 	if operatorPaces() {
 		return func() {}
 	}
@@ -142,11 +136,11 @@ func PaceCollector(ctx context.Context, total int64) (stop func()) {
 				return
 			}
 			live, needed := gauge.read()
-			if want := softLimit(total, needed); max(want-limit, limit-want) > garbageFloor/8 {
+			if want := softLimit(plan, needed); max(want-limit, limit-want) > plan.Garbage()/8 {
 				debug.SetMemoryLimit(want)
 				limit = want
 			}
-			if want := gcPercent(live); want*5 < current*4 || want*4 > current*5 {
+			if want := gcPercent(plan, live); want*5 < current*4 || want*4 > current*5 {
 				debug.SetGCPercent(want)
 				current = want
 			}

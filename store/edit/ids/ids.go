@@ -11,6 +11,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/fastpaca/context-store/internal/quota"
 )
 
 const (
@@ -25,11 +27,12 @@ const (
 
 // Set has the indexes of a node. The zero value is ready to use.
 type Set struct {
+	Memory quota.Plan // scales memoryMax
+
 	mu     sync.Mutex
 	byName map[string]*list.Element // of *Index
 	used   list.List                // the one that was used last in front
 	bytes  int
-	max    int // memoryMax; tests lower it
 }
 
 // Index knows which messages of a context may have an id. Between Acquire and Release it belongs to
@@ -100,10 +103,7 @@ func (x *Index) Of(life Life) {
 func (s *Set) Release(x *Index) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	limit := s.max
-	if limit == 0 {
-		limit = memoryMax
-	}
+	limit := int(s.Memory.Scale(memoryMax))
 	size := overhead + len(x.name) + 8*(cap(x.old)+cap(x.recent))
 	s.bytes += size - x.size
 	x.size = size

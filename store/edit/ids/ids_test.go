@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/internal/quota"
 )
 
 func TestFind(t *testing.T) {
@@ -72,7 +74,8 @@ func TestOneOwner(t *testing.T) {
 }
 
 func TestMemoryIsBounded(t *testing.T) {
-	s := Set{max: 30_000}
+	const limit = 30_000
+	s := Set{Memory: quota.Plan{Total: limit * quota.FullSize / memoryMax}}
 	add := func(name string) {
 		x, ok := s.Acquire([]byte(name), 0)
 		require.True(t, ok)
@@ -87,5 +90,5 @@ func TestMemoryIsBounded(t *testing.T) {
 	add("c")
 	require.Len(t, s.byName, 2)
 	require.NotContains(t, s.byName, "b", "the one that was not used for longest")
-	require.LessOrEqual(t, s.bytes, s.max)
+	require.LessOrEqual(t, s.bytes, limit)
 }

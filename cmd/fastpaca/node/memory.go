@@ -1,0 +1,31 @@
+package node
+
+import (
+	"github.com/fastpaca/context-store/internal/ops"
+	"github.com/fastpaca/context-store/internal/quota"
+)
+
+// planMemory fits the settings that the operator has not set to a node with total bytes of memory,
+// 0 if that is unknown. Call it once.
+func (s *settings) planMemory(total int64) {
+	s.memory.Total = total
+	s.archive.s3.Memory = s.memory
+	if !s.inflightSet {
+		s.inflightBytes = s.memory.Queue(s.inflightBytes, int64(s.maxBodyBytes+commandSlack))
+	}
+	if !s.walSoftSet {
+		// The log shrinks by whole segments.
+		s.walSoftBytes = s.memory.Queue(s.walSoftBytes, s.segmentBytes)
+	}
+}
+
+// warnLowMemory logs a warning if the node has less memory than it needs.
+func warnLowMemory(plan quota.Plan, log *ops.Logger) {
+	if !plan.BelowMinimum() {
+		return
+	}
+	say := log.Func()
+	say(ops.LevelWarn, "memory_below_minimum",
+		"this node has too little memory, and may be killed under load; give it at least 256 MiB for text, or 512 MiB for images",
+		"memory_bytes", plan.Total)
+}
