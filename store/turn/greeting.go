@@ -30,7 +30,18 @@ func (m *matcher) isGreeting(i int) bool {
 	for m.stored.get(later).at > place {
 		later++
 	}
-	return m.countQuestions(later) > 1
+	return m.countQuestions(later)+m.countPurgedQuestions(later) > 1
+}
+
+// countPurgedQuestions counts the purges between two replies among the newest n stored entries.
+func (m *matcher) countPurgedQuestions(n int) (questions int) {
+	for j := 1; j < n; j++ {
+		endsAnswer := m.stored.list[j].reply && !m.stored.list[j].step
+		if endsAnswer && m.stored.list[j-1].reply && m.countPurged(j) > 0 {
+			questions++
+		}
+	}
+	return questions
 }
 
 // mayBeAnswer reports whether a sent entry may be the model's reply to a stored or purged input. A
@@ -62,7 +73,16 @@ func (m *matcher) storedOpening() map[uint64]uint64 {
 // beginsVisit reports whether a request has only a greeting before its question.
 func (m *matcher) beginsVisit() bool {
 	continuesNewest := m.equal(point{m.quoted, 0})
-	return !continuesNewest && m.sent.get(m.quoted-1).asks() && m.isGreeting(m.quoted)
+	return !continuesNewest && m.sent.get(m.quoted-1).asks() && m.isGreeting(m.quoted) && !m.mayRepeatForgotten()
+}
+
+// mayRepeatForgotten reports whether the only question of the newest visit was purged, and the leader
+// does not remember it (forgotten.go). The request may then regenerate its reply, so it is Suspect. An
+// older question does not count, or it would cost every later visit its memory.
+func (m *matcher) mayRepeatForgotten() bool {
+	copies := m.stored.with(m.sent.list[m.quoted].hash)
+	isNewest := len(copies) > 0 && copies[0] < m.stored.firstQuestion(0)
+	return isNewest && m.remembered(m.placesAfter(copies[0]))[0]
 }
 
 // repeatsPurgedVisit reports whether the question of what seems a new visit was purged after the same
