@@ -12,7 +12,7 @@ import (
 	"github.com/fastpaca/context-store/archive"
 )
 
-// A batch of purges goes in this order, so that whoever finishes it after a crash finds what is left:
+// A batch of purges goes in this order, so that a node that resumes it after a crash finds the remaining work:
 //
 //  1. The rows leave the data objects: those that the index names, and those with a note.
 //  2. The rows leave the index. The manifest is replaced in any case: a late answer to an older

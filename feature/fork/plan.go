@@ -52,7 +52,8 @@ func (c *copier) plan(there *copied) (err error) {
 	switch {
 	case seq > 0:
 		var live bool
-		if c.end, live = d.Edits.Place(seq); !live || seq > d.LastSeq {
+		c.end, live = d.Edits.Place(seq)
+		if !live || seq > d.LastSeq {
 			return feature.Reject(http.StatusNotFound, client.ErrMessageNotFound, "the history has no message with seq "+
 				strconv.FormatUint(seq, 10)+", or it was removed; GET .../messages?view=live lists the current messages")
 		}

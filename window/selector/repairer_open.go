@@ -61,7 +61,7 @@ func (s *repairer) unapprovedCalls(messages []int) map[uint64]bool {
 }
 
 // moveStandIns puts each stand-in after the real results of its step, since a result without an id
-// answers the first call that waits. The marks must be final.
+// belongs to the first open call. The marks must be final.
 func (s *repairer) moveStandIns() {
 	for _, step := range s.openSteps {
 		if step.standIns.lo == step.standIns.hi {
