@@ -204,11 +204,12 @@ func (s *cutter) hasExchange(i int) bool {
 // walk over its steps.
 func (s *cutter) exchangeBefore(end int) (e exchange, ok bool) {
 	lo, inLog := s.search.lo, len(s.s.Head)
-	var key memoKey
-	if s.opt.Memo != nil && end > inLog && len(s.recounts)+len(s.s.Holes) == 0 {
-		key = memoKey{of: memoExchange, seq: s.s.At(end)}
-		if known := s.opt.Memo.get(key); known != nil && end+known.exchange.opening.lo >= max(lo, inLog) {
-			return known.exchange.shifted(end), true
+	var seq uint64 // of the question at end, if the memo applies
+	if s.opt.Memo != nil && end > inLog && len(s.recounts)+len(s.s.Holes) == 0 && s.s.At(end) <= s.opt.Memo.last {
+		seq = s.s.At(end)
+		known := s.opt.Memo.exchanges.before(seq)
+		if known != nil && end+known.opening.lo >= max(lo, inLog) {
+			return known.shifted(end), true
 		}
 	}
 	question := s.userBefore(end, lo, searchMax)
@@ -218,8 +219,8 @@ func (s *cutter) exchangeBefore(end int) (e exchange, ok bool) {
 	e = s.exchangeAt(question, end)
 	// A reply that stays with its tool results may be shortened in one read, and cleared in the next.
 	sizeVaries := s.opt.Reduces() && e.reply.lo < e.reply.hi && !e.reply.thin && s.mayHaveResults(e.reply.hi-1)
-	if key.seq > 0 && question >= inLog && !sizeVaries {
-		s.opt.Memo.put(key, key.seq, memoEntry{exchange: new(e.shifted(-end))})
+	if seq > 0 && question >= inLog && !sizeVaries {
+		s.opt.Memo.exchanges.put(seq, e.shifted(-end))
 	}
 	return e, true
 }

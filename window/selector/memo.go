@@ -22,14 +22,15 @@ type Memo struct {
 	// noRun are seqs that are known to have no message with several steps.
 	noRun ring.Range
 	// noTool are places that are known to have no tool step.
-	noTool  ring.Range
-	distant distantDialogue
+	noTool    ring.Range
+	distant   distantDialogue
+	exchanges knownExchanges
 }
 
 // memoKey names a result.
 type memoKey struct {
 	of      memoKind
-	seq     uint64 // of the message, the first of the step, or the question after the exchange
+	seq     uint64 // of the message, or the first of the step
 	size    int    // tells a message from its rewritten forms, which have its seq
 	step    int    // tells the steps of a run apart, which have its seq too
 	setting uint64 // the argument keep of reduce
@@ -42,7 +43,6 @@ const (
 	memoReduce memoKind = iota
 	memoThinned
 	memoStrip
-	memoExchange
 	memoRun
 
 	// The questions of reader.ask:
@@ -77,9 +77,6 @@ type memoEntry struct {
 	// Of Strip:
 	step    stepID
 	changes []change
-
-	// Of exchangeBefore, with positions counted from its end:
-	exchange *exchange
 }
 
 // memoSlack is how many unused entries a Memo may have beyond the number of used ones.
@@ -94,9 +91,6 @@ func (e *memoEntry) size() int {
 	for i := range e.changes {
 		c := &e.changes[i]
 		size += int(unsafe.Sizeof(*c)) + len(c.left.JSON) + len(c.left.Aux)
-	}
-	if e.exchange != nil {
-		size += int(unsafe.Sizeof(*e.exchange))
 	}
 	if e.run != nil {
 		size += len(e.run.before) + len(e.run.after)
@@ -181,6 +175,7 @@ func (m *Memo) EndRead() {
 			}
 		}
 	}
+	m.exchanges.endRead()
 	m.read++
 	m.used = 0
 }
@@ -200,4 +195,4 @@ func (m *Memo) Shrink() {
 }
 
 // Bytes returns about the memory of m.
-func (m *Memo) Bytes() int { return m.bytes + m.distant.bytes() }
+func (m *Memo) Bytes() int { return m.bytes + m.distant.bytes() + m.exchanges.bytes() }
