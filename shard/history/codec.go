@@ -10,6 +10,35 @@ import (
 	"github.com/fastpaca/context-store/internal/pace"
 )
 
+const (
+	// encoderWindow covers a whole block of a record. An encoder keeps twice its window.
+	encoderWindow = partBytes
+	// memoryPerEncoder is how much of the memory limit allows one encoder and two decoders. They take
+	// about 3 MiB beside it.
+	memoryPerEncoder = 128 << 20
+)
+
+// codecCounts returns how many blocks may be compressed and decompressed at once. Requests wait for
+// decoders. Encoders work in the background, and leave them half of the cores.
+func codecCounts(cores int, memoryBytes int64) (encoders, decoders int) {
+	decoders = cores
+	if memoryBytes > 0 {
+		decoders = min(decoders, 2*int(memoryBytes/memoryPerEncoder))
+	}
+	decoders = max(decoders, 2)
+	return decoders / 2, decoders
+}
+
+func newCodecs(encoders, decoders int) (*zstd.Encoder, *zstd.Decoder, error) {
+	// The fastest level: what leaves memory is text of some 64 KiB at a time, and the processor is wanted elsewhere.
+	enc, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithWindowSize(encoderWindow), zstd.WithEncoderConcurrency(encoders))
+	if err != nil {
+		return nil, nil, err
+	}
+	dec, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(decoders), zstd.WithDecoderMaxMemory(maxRaw))
+	return enc, dec, err
+}
+
 // compress appends raw to dst as one zstd frame for each step. Every release reads consecutive frames
 // as one text.
 func compress(dst, raw []byte, enc *zstd.Encoder, steps pace.Stepper) []byte {

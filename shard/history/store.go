@@ -21,6 +21,10 @@ type Options struct {
 	Dir    string   // holds history files and nothing else; created if missing
 	Shards int      // shard numbers are 0..Shards-1
 
+	// Cores and MemoryBytes, the node's memory limit or 0 for none, size the codecs. Default: the fewest.
+	Cores       int
+	MemoryBytes int64
+
 	// Heal: Open does without damaged and lost files, and says so in Damage. Without it they are errors of Open.
 	Heal bool
 	// OnDamage is told of every damage that a read or a merge meets. It must not block; any goroutine.
@@ -107,11 +111,8 @@ func Open(o Options) (*Store, error) {
 	s := &Store{opt: o, growth: mergeGrowth, shards: make([]shardFiles, o.Shards)}
 	s.rooms.New = func() any { return &rooms{} }
 	var err error
-	// The fastest level: what leaves memory is text of some 64 KiB at a time, and the processor is wanted elsewhere.
-	if s.enc, err = zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1)); err != nil {
-		return nil, err
-	}
-	if s.dec, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(2), zstd.WithDecoderMaxMemory(maxRaw)); err != nil {
+	s.enc, s.dec, err = newCodecs(codecCounts(o.Cores, o.MemoryBytes))
+	if err != nil {
 		return nil, err
 	}
 	if err := s.load(); err != nil {
