@@ -101,10 +101,12 @@ func (a *applier) tick() (running time.Duration, stuck *Fault) {
 	return time.Duration(a.ticks) * tickInterval, stuck
 }
 
-// waitsForDisk reports whether a goroutine reads a file, or waits for another one's read of a body.
+// waitsForDisk reports whether a goroutine reads a file, or waits for another one's read.
 // The disk's gauge cannot tell: its reads may belong to any goroutine.
 func waitsForDisk(stack string) bool {
-	return strings.Contains(stack, "/wal/diskwait.") || strings.Contains(stack, "/state.(*body).load(")
+	return strings.Contains(stack, "/wal/diskwait.") ||
+		strings.Contains(stack, "/state.(*body).load(") ||
+		strings.Contains(stack, "/internal/readahead.")
 }
 
 // stack returns that of the goroutine in a.run. It stops the process for a moment.

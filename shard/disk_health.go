@@ -56,7 +56,9 @@ type diskState struct {
 }
 
 // timeReads returns fs for files from which contexts and messages are read.
-func (n *Node) timeReads(fs walfs.FS) walfs.FS { return diskwait.TimeReads(fs, &n.disk.reads) }
+func (n *Node) timeReads(fs walfs.FS) walfs.FS {
+	return diskwait.TimeReads(n.observeReads(fs), &n.disk.reads)
+}
 
 // DiskHealth returns the state of the disk. Any goroutine.
 func (n *Node) DiskHealth() DiskHealth {

@@ -141,6 +141,7 @@ func (g *group) setMachine(m *state.Machine) {
 	m.UseCache(g.loop.node.plans)
 	m.UseClock(&g.loop.node.ticked)
 	m.LimitLoads(g.loop.node.loads)
+	m.ReadAheadIn(g.loop.node.ahead)
 	m.AwaitBodiesWith(g.awaitRead)
 	m.UseHolds(&g.holds)
 	m.EndReplay()

@@ -38,6 +38,7 @@ type loadQueue struct {
 	mu         sync.Mutex
 	reserved   int64 // by the loads in flight
 	large      int   // those of them above smallLoadBytes
+	ahead      int64 // the part of reserved that is read ahead (read_ahead.go)
 	waiting    []*waitingLoad
 	now        int64 // in ticks
 	progressAt int64 // when memory last came free, or a large load was in flight

@@ -11,6 +11,7 @@ import (
 	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/internal/pace"
 	"github.com/fastpaca/context-store/internal/pulse"
+	"github.com/fastpaca/context-store/internal/readahead"
 	"github.com/fastpaca/context-store/shard/datadir"
 	"github.com/fastpaca/context-store/shard/history"
 	"github.com/fastpaca/context-store/shard/state"
@@ -29,6 +30,7 @@ type Node struct {
 	clock        *wallClock
 	loops        []*loop
 	groups       [groupCount]*group // the last is nil where there is no Placement
+	ahead        *readahead.Pool    // nil in manual mode
 	snaps        []*snapshotter
 	history      *history.Store
 	spills       *spiller
@@ -86,6 +88,9 @@ func Open(opt Options) (*Node, error) {
 	n.heals = newHealer(n) // before: history may be found damaged while it is opened
 	n.hub = newHub()
 	n.loads = newLoadQueue(n)
+	if !opt.Manual {
+		n.ahead = readahead.NewPool(n.loads)
+	}
 	n.plans = newPlanCache(n)
 	n.clock = newWallClock(&n.opt)
 	for range opt.Loops {

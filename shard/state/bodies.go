@@ -65,13 +65,11 @@ func (b *body) Read(use ring.Use, last uint64) []byte {
 // AwaitBodies caches the bodies of the messages [from, to] if memory has room. It panics like a use of
 // their JSON, but the request can abandon its reads. Any goroutine but the loop.
 func (v *View) AwaitBodies(from, to uint64) {
-	for _, of := range v.Bodies(from, to) {
-		b := of.Source.(*body)
-		page, err := b.await()
-		if err != nil {
-			panic(unreadBody{err})
-		}
-		b.keep(page, v.Last)
+	var wanted Pins
+	wanted.Add(v, from, to)
+	err := loadBodies(wanted.bodies, (*body).await, func(b *body, page *[]byte) { b.keep(page, v.Last) })
+	if err != nil {
+		panic(unreadBody{err})
 	}
 }
 
@@ -227,18 +225,13 @@ func (p *Pins) loadBy(load func(*body) (*[]byte, error)) error {
 		}
 		defer limit.ReleaseLoad(missing)
 	}
-	for _, b := range p.bodies {
-		page, err := load(b)
-		if err != nil {
-			return err
-		}
+	return loadBodies(p.bodies, load, func(b *body, page *[]byte) {
 		p.pages = append(p.pages, page)
 		if b.cached.Load() == nil {
 			b.touch(b.usedSeq.Load()) // it may have waited long for room
 			b.machine.cacheBody(b, page)
 		}
-	}
-	return nil
+	})
 }
 
 // Reset lets go of the bodies.

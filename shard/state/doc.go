@@ -20,4 +20,5 @@
 //	pieces.go         the messages of an idle conversation, in parts that are written once
 //	parking.go        idle conversations are on disk only: in the snapshot, or in the cold tier
 //	load.go           they return to memory; heads.go does that without their messages
+//	read_ahead.go     the reads of a load or a list that may start together
 package state

@@ -237,7 +237,7 @@ func (m *Machine) locate(l *load) (exists bool, err error) {
 
 // readContext carries out l.
 func (m *Machine) readContext(r *recordReader, l *load) (c *Context, err error) {
-	from := recordSource{file: l.file, cold: m.parking.cold, machine: m}
+	from := recordSource{file: l.file, cold: m.parking.cold, machine: m, bytes: l.bytes()}
 	switch {
 	case l.head != nil:
 		return m.complete(r, l.head, l.stored)

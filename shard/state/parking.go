@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/fastpaca/context-store/internal/readahead"
 	"github.com/fastpaca/context-store/shard/history"
 )
 
@@ -36,8 +37,9 @@ type parking struct {
 	stubs map[uint32][]byte // by ordinal, of the contexts that MoveToCold has taken out of a restored machine
 
 	flights flights
-	limit   LoadLimit // nil: none
-	await   AwaitFunc // nil: requests read bodies themselves
+	limit   LoadLimit       // nil: none
+	ahead   *readahead.Pool // nil: one read follows the other
+	await   AwaitFunc       // nil: requests read bodies themselves
 
 	detached bool // whoever follows a context of it is to look elsewhere (Detach)
 

@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 
 	"github.com/fastpaca/context-store/ring"
-	"github.com/fastpaca/context-store/shard/history"
 	"github.com/fastpaca/context-store/wal/walfs"
 )
 
@@ -25,6 +24,8 @@ type recordSource struct {
 	cold ColdReader
 	// machine reads the bodies of hollow pages when they are needed. nil: they are read with the record.
 	machine *Machine
+	// bytes is about the size of the record at hand with its pieces. It is set with machine.
+	bytes int64
 }
 
 // RecordFile is an open file with records. Whoever reads from it holds a reference; the last one closes it. The name may be
@@ -109,7 +110,7 @@ const recordsRetain = 4 << 20
 
 func releaseRecords(r *recordReader) {
 	r.file, r.pos.f, r.d.readPiece, r.d.bodyOf = nil, nil, nil, nil
-	r.c.steps = nil
+	r.c.steps, r.d.pieces = nil, piecesAhead{}
 	if cap(r.room)+cap(r.piece)+cap(r.d.scratch)+cap(r.c.buf)+cap(r.c.stored) > recordsRetain {
 		return
 	}
@@ -134,6 +135,7 @@ func (p *filePos) Read(b []byte) (int, error) {
 // seek places r at p in the snapshot.
 func (r *recordReader) seek(f *RecordFile, p place) error {
 	r.d.err, r.d.readPiece, r.d.bodyOf = nil, nil, nil
+	r.d.pieces = piecesAhead{}
 	chunk, off := int64(p.at>>chunkShift), int(p.at&(chunkMax-1))
 	if r.file != f || r.c.at != chunk {
 		r.file = nil
@@ -172,8 +174,9 @@ func (r *recordReader) decodeCold(from recordSource, ordinal uint32, raw []byte)
 	r.file, r.d.err = nil, nil
 	r.c.from(nil, 0)
 	r.c.raw, r.c.done = raw, true
+	r.d.pieces = piecesAhead{from: from, ordinal: ordinal}
 	r.d.readPiece = func(sum uint64) (_ []byte, err error) {
-		r.piece, err = from.cold(r.piece[:0], history.Ref{Ordinal: ordinal, Sum: sum})
+		r.piece, err = r.d.pieces.next(r.piece[:0], sum)
 		r.c.steps.Step()
 		return r.piece, err
 	}

@@ -3,6 +3,8 @@ package state
 import (
 	"cmp"
 	"slices"
+
+	"github.com/fastpaca/context-store/internal/readahead"
 )
 
 // ListHeaders appends up to limit contexts from a place on. Those that are on disk only stay there, and
@@ -12,8 +14,11 @@ func (m *Machine) ListHeaders(from uint32, limit int, dst []*Context) (_ []*Cont
 	r := acquireRecords()
 	defer releaseRecords(r)
 	i := min(int(from), total)
+	reads := readahead.Sequence[*Context]{Pool: m.parking.ahead, Count: min(total-i, limit)}
+	defer reads.Close()
+	plan := func(k int) (readahead.Read[*Context], int64) { return m.planPeek(from+uint32(k), headerOnly) }
 	for ; i < total && limit > 0; i++ {
-		c, err := m.peekOrStandIn(r, uint32(i), headerOnly)
+		c, err := reads.Next(plan, func() (*Context, error) { return m.peekOrStandIn(r, uint32(i), headerOnly) })
 		if err != nil {
 			return dst, false, err
 		}

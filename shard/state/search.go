@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/internal/readahead"
 )
 
 // ListQuery says which contexts a list has, and in which order. It is Search's.
@@ -130,9 +131,17 @@ func Search(machines []*Machine, q *ListQuery) (page ListPage, err error) {
 		}
 		s.cut()
 		page.More = s.more
+		reads := readahead.Sequence[*Context]{Count: len(s.found)}
+		defer reads.Close() // only the last round can end early
+		if len(s.found) > 0 {
+			reads.Pool = s.found[0].m.parking.ahead // the machines of a node share it
+		}
+		plan := func(i int) (readahead.Read[*Context], int64) {
+			return s.found[i].m.planPeek(s.found[i].ordinal, read)
+		}
 		for i := range s.found {
 			c := &s.found[i]
-			ctx, err := c.m.peekOrStandIn(r, c.ordinal, read)
+			ctx, err := reads.Next(plan, func() (*Context, error) { return c.m.peekOrStandIn(r, c.ordinal, read) })
 			if err != nil {
 				return ListPage{}, fmt.Errorf("shard %d: %w", c.m.shard, err)
 			}

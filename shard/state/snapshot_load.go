@@ -54,6 +54,8 @@ type stateDecoder struct {
 
 	// readPiece returns a piece of the context at hand, valid until the next call. nil: it has none.
 	readPiece func(sum uint64) ([]byte, error)
+	// pieces serves readPiece for a record of the cold tier.
+	pieces piecesAhead
 	// bodyOf returns the body of a hollow page. nil: readPiece reads the whole page in its place.
 	bodyOf func(first, sum uint64, size uint32) *ring.Body
 	// images are the pages of a record that has none encoded. It may be nil.
@@ -239,7 +241,10 @@ func (d *stateDecoder) contextWith(read Extent) *Context {
 
 // pages reads the end of a record into the log of ctx.
 func (d *stateDecoder) pages(ctx *Context) {
-	for n := d.u32(); n > 0 && d.err == nil; n-- {
+	n := d.u32()
+	d.pieces.begin(d.c.raw, n)
+	defer d.pieces.reads.Close()
+	for ; n > 0 && d.err == nil; n-- {
 		d.page(ctx)
 	}
 	if d.err == nil && d.images != nil {
