@@ -187,6 +187,12 @@ func TestShortenResultsKeepsFiles(t *testing.T) {
 			require.Less(t, strings.Count(got, "word")+900*want, 8000, chat)
 			require.Equal(t, want < files, strings.Contains(got, "files"), chat)
 
+			if strings.HasPrefix(form[0], ui) {
+				adapter := chat + "/context?shorten_results=true&budget_tokens=8000&format=ai-sdk&record=true"
+				require.Contains(t, g.ok(200, "GET", adapter, ""), `"output":"`, "the adapter of 0.7.0 needs a string")
+				require.Equal(t, want, strings.Count(g.ok(200, "GET", adapter+"&open_calls=keep", ""), data), chat)
+			}
+
 			g.ok(200, "PUT", chat, `{"policy":{"strategy":"budget","config":{"max_tool_result_tokens":8500}}}`)
 			require.NotContains(t, g.ok(200, "GET", read, ""), data, chat)
 		}

@@ -45,6 +45,10 @@ func (op *Op) ShortenResults(r *window.Request, limit uint64, build func() (fits
 			}
 		}
 	}
+	if needsTextResults(r) {
+		_, err := shortenText()
+		return err
+	}
 	r.Files.Room, r.Files.MaxResult = math.MaxUint32, put.Policy.MaxResult
 	fits, err := shortenText()
 	if fits || err != nil {
@@ -59,6 +63,12 @@ func (op *Op) ShortenResults(r *window.Request, limit uint64, build func() (fits
 		_, err = shortenText() // it gets the room that the files have left
 	}
 	return err
+}
+
+// needsTextResults reports whether r is as the AI SDK adapter of 0.7.0 sends it; later ones add
+// open_calls. That adapter knows a shortened result only as a string, and takes any other for whole.
+func needsTextResults(r *window.Request) bool {
+	return r.Render.Format == string(message.AISDK) && r.Record && !r.KeepOpenCalls
 }
 
 // BuildShortened calls build, which fills Window for r, and shortens the results of a newest step that

@@ -135,7 +135,8 @@ export class Steps {
     const all = this.usable.messages;
     const candidates = all.map(message => ({ seq: message.seq, json: JSON.stringify(toUI(message)), isStep: message.id === this.run.steps[0]?.id }));
     const summaries = all.filter(({ seq, role }) => seq === 0 && role === 'user').length;
-    const options = { budgetTokens: this.options.budgetTokens, shortenResults, history: false, summaries, format: WINDOW.format };
+    const { format, openCalls } = WINDOW;
+    const options = { budgetTokens: this.options.budgetTokens, shortenResults, history: false, summaries, format, openCalls };
     const read = await this.preview.read<Stored, (typeof candidates)[number]>(candidates, options);
     const messages = read.window.messages.map((message, n) => ({ ...message, seq: read.listed[read.window.seqs![n] - 1].seq }));
     const { sent, shortened } = renumber(read.window.record!, read);
