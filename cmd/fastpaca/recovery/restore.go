@@ -3,6 +3,7 @@ package recovery
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/fastpaca/context-store/cluster/backup"
 	"github.com/fastpaca/context-store/cluster/standby"
@@ -24,7 +25,10 @@ type restoreFlags struct {
 	context     backup.ContextOptions
 }
 
-func (f *restoreFlags) namesContexts() bool { return len(f.contexts)+len(f.idFiles) > 0 }
+// namesContexts takes a single empty --context for none, as a script passes it for a whole store.
+func (f *restoreFlags) namesContexts() bool {
+	return len(f.idFiles) > 0 || len(f.contexts) > 0 && !slices.Equal(f.contexts, []string{""})
+}
 
 // collect returns a validator that keeps each value of a flag as it is. Ids may have commas and spaces.
 func collect(values *[]string) func(string) error {
