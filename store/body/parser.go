@@ -84,6 +84,13 @@ func (p *Parser) For(rules uint32, count message.Count) {
 	p.intake.For(rules, nil)
 }
 
+// SwapCount replaces the counter that For has set, and returns it.
+func (p *Parser) SwapCount(count message.Count) message.Count {
+	old := p.count
+	p.count = count
+	return old
+}
+
 // ForPolicy follows For. It has the facts of the messages include what the policy of their context
 // would save in them.
 func (p *Parser) ForPolicy(rules uint32, policy *state.Policy) { p.intake.For(rules, policy) }

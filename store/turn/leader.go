@@ -26,6 +26,7 @@ type Leader struct {
 	sealer *Sealer
 	locks  Locks
 	prints Prints
+	counts tokenCounts
 	memory Memory[Print] // the fingerprints that must outlast the purge of their messages
 
 	sideTurns Memory[sideTurn] // the newest of each linked context

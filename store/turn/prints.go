@@ -50,7 +50,7 @@ func FingerprintQuestion(json []byte) (print Print, question []byte) {
 
 // Of is Fingerprint with the cache.
 func (p *Prints) Of(json []byte) Print {
-	key := keyOf(json)
+	key := KeyOfBytes(json)
 	print, ok := p.Get(key)
 	if !ok {
 		print = Fingerprint(json)
@@ -64,7 +64,7 @@ func (p *Prints) Of(json []byte) Print {
 func (p *Prints) OfAll(messages [][]byte) []Print {
 	keys := make([]uint64, len(messages))
 	for i, json := range messages {
-		keys[i] = keyOf(json)
+		keys[i] = KeyOfBytes(json)
 	}
 	prints := make([]Print, len(messages))
 	var missing []int
@@ -83,8 +83,8 @@ func (p *Prints) OfAll(messages [][]byte) []Print {
 	return prints
 }
 
-// keyOf hashes a message in one call, which is several times faster than maphash.Bytes.
-func keyOf(json []byte) uint64 { return Key(unsafe.String(unsafe.SliceData(json), len(json))) }
+// KeyOfBytes is Key for bytes. It hashes them in one call, which is several times faster than maphash.Bytes.
+func KeyOfBytes(json []byte) uint64 { return Key(unsafe.String(unsafe.SliceData(json), len(json))) }
 
 // Get returns what Put has stored, if it is still there.
 func (p *Prints) Get(key uint64) (print Print, ok bool) {

@@ -200,10 +200,13 @@ func (t *start) addInstructions(r *window.Request) error {
 	if e := t.op.View.Ext; e != nil {
 		estimator = e.Config.Estimator
 	}
-	r.Turn.Tokens = uint64(t.leader.store.Estimator(estimator).Count(t.Overhead))
+	count := t.leader.counts.cached(estimator, t.leader.store.Estimator(estimator).Count)
+	r.Turn.Tokens = uint64(count(t.Overhead))
 	if len(t.Instructions) == 0 {
 		return nil
 	}
+	uncached := t.op.Parser.SwapCount(count)
+	defer t.op.Parser.SwapCount(uncached)
 	if err := t.parse(t.Instructions); err != nil {
 		return err
 	}
