@@ -237,7 +237,7 @@ func (x *exchange) resendsWindow(window [][]byte, body []byte) bool {
 		for _, m := range messages {
 			d[0] = turn.Fingerprint(m).Chain(d[0])
 		}
-		d[1] = measureTexts(appendTexts(nil, bytes.TrimSpace(body), maxTextDepth), x.Count).Bytes
+		d[1] = measureTexts(appendTexts(nil, bytes.TrimSpace(body), maxTextDepth), 0, x.Count).Bytes
 		return d
 	}
 	return digest(window, body) == digest(r.messages, r.body)

@@ -18,6 +18,7 @@
 //	errors.go     errors as each SDK reads them   metrics.go   what the providers report
 //	outcome.go    how a call ended, for the log   extras.go    replies as text and tool calls
 //	declined.go   turns that a provider declines
+//	text_meter.go measuring only the new text
 //
 // Package store/turn is the part on the shard's leader, and package family looks after the forks.
 package gateway
@@ -59,6 +60,7 @@ type gateway struct {
 	models  models
 	threads turn.Memory[string] // the contexts of stateless clients, by the keys of their replies
 	prints  turn.Prints
+	texts   textMeter
 }
 
 // contextPrefix stands before the provider's path in a base URL that names a context.

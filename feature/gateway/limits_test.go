@@ -175,6 +175,18 @@ func TestGatewayReportsLostContext(t *testing.T) {
 			}
 		})
 		requireLosses("dropped", 6)
+
+		for _, mode := range []string{"auto", "record"} {
+			g.each("shrunk-"+mode, func(g *rig, path, id string) {
+				g.countAtMost(100_000)
+				history := g.talk(path, id, mode, nil, nil, filler(3000), "b", "c", "d")
+				require.True(g.T, g.newestRecord(id).Sent.Has(1))
+				g.countAtMost(1400)
+				g.talk(path, id, mode, nil, history, "e")
+				require.Empty(g.T, g.newestRecord(id).Sent, "the model has read as much before")
+			})
+		}
+		requireLosses("dropped", 12)
 	})
 }
 

@@ -15,37 +15,54 @@ const (
 	// Only samplePieces pieces of pieceBytes each are tokenized, evenly spread over the text, so that
 	// a long window costs little.
 	samplePieces, pieceBytes = 32, 256
+	// leastPieces are tokenized of any text that is added to a measured one.
+	leastPieces = 4
 	// maxTextDepth is how deep text is nested: in the parts of a tool result in a message of a request.
 	maxTextDepth = 8
 )
 
 // sentText measures the text of the turn's call.
 func (x *exchange) sentText() upstream.Text {
-	switch {
-	case x.request.fields.Get("context_management") != nil:
+	r := x.request
+	if r.fields.Get("context_management") != nil {
 		return upstream.Text{} // the client has told the provider to drop input
-	case x.turn.Reads == turn.WholeRequest:
-		return measureTexts(appendTexts(nil, bytes.TrimSpace(x.request.body), maxTextDepth), x.Count)
 	}
-	return measureTexts(textsOfWindow(x.turn.Fields), x.Count)
+	if x.turn.Reads != turn.WholeRequest {
+		prompt, list := splitWindow(x.turn.Fields)
+		return x.texts.measure(x.turn.id, prompt, list, x.Count)
+	}
+	prompt := r.fields.Get("system")
+	if prompt == nil {
+		prompt = r.fields.Get("instructions")
+	}
+	return x.texts.measure(x.turn.id, prompt, r.fields.Get(r.list), x.Count)
 }
 
-// textsOfWindow returns the texts of turn.Window.Fields, which are those of an object without its
+// splitWindow returns the values of turn.Window.Fields, which are those of an object without its
 // braces. The messages come last.
-func textsOfWindow(fields []byte) (texts [][]byte) {
-	for len(fields) > 0 {
-		name, rest, _ := bytes.Cut(fields, []byte(":"))
-		if string(name) != `"system"` {
-			return appendTexts(texts, rest, maxTextDepth)
-		}
+func splitWindow(fields []byte) (system, list []byte) {
+	if rest, found := bytes.CutPrefix(fields, []byte(`"system":`)); found {
 		end, err := jsonscan.Value(rest, 0)
 		if err != nil {
-			return nil
+			return nil, nil
 		}
-		texts = appendTexts(texts, rest[:end], maxTextDepth)
-		fields = bytes.TrimPrefix(rest[end:], []byte(","))
+		system, fields = rest[:end], rest[end:]
 	}
-	return texts
+	_, list, _ = bytes.Cut(fields, []byte(":"))
+	return system, list
+}
+
+// addText returns the size of a text that continues with these messages.
+func addText(before upstream.Text, messages [][]byte, count func([]byte) int) upstream.Text {
+	texts := [][]byte{[]byte(`""`)} // it stands for the text before, which a compaction clears
+	for _, m := range messages {
+		texts = appendTexts(texts, m, maxTextDepth)
+	}
+	if texts[0] == nil {
+		before = upstream.Text{}
+	}
+	added := measureTexts(texts, int(before.Bytes), count)
+	return upstream.Text{Bytes: before.Bytes + added.Bytes, Tokens: before.Tokens + added.Tokens}
 }
 
 // appendTexts appends the JSON strings with text in a valid value of any protocol. It skips what it
@@ -89,14 +106,16 @@ func appendTextsOfObject(texts [][]byte, object []byte, depth int) [][]byte {
 	return texts[:before]
 }
 
-// measureTexts returns the size of JSON strings. It skips nil.
-func measureTexts(texts [][]byte, count func([]byte) int) (size upstream.Text) {
+// measureTexts returns the size of JSON strings. It skips nil. If they continue a text of bytesBefore,
+// they get only their share of the sample.
+func measureTexts(texts [][]byte, bytesBefore int, count func([]byte) int) (size upstream.Text) {
 	encoded := 0
 	for _, raw := range texts {
 		encoded += len(raw)
 	}
-	stride := max(encoded/samplePieces, pieceBytes)
-	sample := make([]byte, 0, min(encoded, (samplePieces+1)*pieceBytes))
+	stride := min((bytesBefore+encoded)/samplePieces, encoded/leastPieces)
+	stride = max(stride, pieceBytes)
+	sample := make([]byte, 0, (encoded/stride+1)*pieceBytes)
 	var unescaped []byte
 	offset := 0 // within the current stride, whose start belongs to the sample
 	for _, raw := range texts {

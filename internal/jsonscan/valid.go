@@ -12,6 +12,11 @@ func ValidObject(b []byte, i int) Members { return Members{start(b, i, 0, '{', t
 // ValidArray is Array for text that is known to be valid.
 func ValidArray(b []byte, i int) Elements { return Elements{start(b, i, 0, '[', true)} }
 
+// ValidArrayAfter is ValidArray for the elements after the one that ends at the offset end.
+func ValidArrayAfter(b []byte, end int) Elements {
+	return Elements{walk{b: b, end: end, depth: 1, state: inside, valid: true}}
+}
+
 // AssumeValid makes m skip values without checking them, if other has walked the same object to its
 // end.
 func (m *Members) AssumeValid(other *Members) { m.valid = other.state == done && other.code == 0 }
