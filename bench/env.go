@@ -231,7 +231,12 @@ func (b *bench) awaitReady(s *server, start time.Time) (err error) {
 // startCluster starts three nodes that find one another, each with so many processors, and waits until all are ready.
 // Where that is what they choose by themselves (docs/deployment.md, "Several nodes on one machine"), nobody tells them.
 func (b *bench) startCluster(procs int, env ...string) (*server, error) {
-	var addrs [clusterNodes]netip.AddrPort
+	return b.startNodes(clusterNodes, procs, env...)
+}
+
+// startNodes is startCluster for any number of nodes.
+func (b *bench) startNodes(nodes, procs int, env ...string) (*server, error) {
+	addrs := make([]netip.AddrPort, nodes)
 	var seeds []string
 	for i := range addrs {
 		var err error
@@ -241,7 +246,7 @@ func (b *bench) startCluster(procs int, env ...string) (*server, error) {
 		seeds = append(seeds, addrs[i].String())
 	}
 	told := fmt.Sprintf("GOMAXPROCS=%d", procs)
-	if b.opt.maxprocs == runtime.NumCPU() && procs == b.share() {
+	if b.opt.maxprocs == runtime.NumCPU() && procs == b.shareOf(nodes) {
 		told = "GOMAXPROCS="
 	}
 	start := time.Now()
@@ -275,7 +280,9 @@ func (b *bench) startCluster(procs int, env ...string) (*server, error) {
 const clusterNodes = 3
 
 // share is what each of the nodes has of the processors.
-func (b *bench) share() int { return max(1, b.opt.maxprocs/clusterNodes) }
+func (b *bench) share() int { return b.shareOf(clusterNodes) }
+
+func (b *bench) shareOf(nodes int) int { return max(1, b.opt.maxprocs/nodes) }
 
 // startFloor starts the plain floor.
 func (b *bench) startFloor() (*server, error) { return b.floor(kindFloor) }

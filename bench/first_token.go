@@ -15,7 +15,7 @@ import (
 
 // firstTokenScenario runs only where -only names it, because it needs nginx.
 var firstTokenScenario = scenario{
-	"first", "time added before the first token under sustained load, beside nginx and Portkey; only with -only first", 900, 270, firstTokens,
+	"first", "time added before the first token under sustained load, beside nginx and Portkey; only with -only first", 900, 100, firstTokens,
 }
 
 const (
@@ -34,6 +34,7 @@ type firstTokenBench struct {
 	duration time.Duration // of each row
 	request  []byte        // with a whole window, for proxies that store nothing
 	directMs float64       // the median time to its first token without a proxy
+	header   http.Header   // of each call through a proxy
 }
 
 // firstTokens measures one gateway after the other, with the same replies.
@@ -46,7 +47,7 @@ func firstTokens(b *bench) error {
 	// By default, all but two connections would be closed after each reply.
 	b.http.Transport = &http.Transport{MaxIdleConnsPerHost: firstTokenChats}
 	defer func() { b.http.Transport = nil }()
-	f := &firstTokenBench{wholeBench: w, duration: time.Duration(b.pickInt(120, 30)) * time.Second}
+	f := &firstTokenBench{wholeBench: w, duration: time.Duration(b.pickInt(120, 10)) * time.Second}
 	b.rep.Table(fmt.Sprintf("Time added before the first token: a budget of %d, %v for each row", w.tokens, f.duration),
 		"through", "turns a second", "p50, ms", "p99, ms", "server CPU, ms")
 	provider := "FASTPACA_OPENAI_BASE_URL=" + w.model.URL + "/v1"
@@ -67,7 +68,7 @@ func firstTokens(b *bench) error {
 	return f.measureProxy(portkey(b.opt.portkey), lightRate)
 }
 
-// measureStore adds the rows of our gateway, whose clients send only their question.
+// measureStore adds the rows of our gateway, whose clients send no history.
 func (f *firstTokenBench) measureStore(name string, start func() (*server, error)) error {
 	s, err := f.filled(start)
 	if err != nil {
@@ -126,7 +127,7 @@ func (f *firstTokenBench) measureProxy(program proxyProgram, rates ...int) error
 func (f *firstTokenBench) sendWindow(base string) turnFunc {
 	return func(int) (time.Duration, error) {
 		began := time.Now()
-		first, err := f.streamReply(base, f.request, io.Discard)
+		first, err := f.streamReply(base, f.header, f.request, io.Discard)
 		return first.Sub(began), err
 	}
 }

@@ -134,7 +134,7 @@ func run(ctx context.Context, args []string) int {
 	}
 	if o.list {
 		if o.only == "" {
-			picked = append(picked, wholeScenario, firstTokenScenario, steadyScenario, overloadScenario, backoffScenario, turnsScenario, peersScenario, storageScenario, replaceScenario, recordedScenario)
+			picked = append(picked, wholeScenario, firstTokenScenario, steadyScenario, nodesScenario, overloadScenario, backoffScenario, turnsScenario, peersScenario, storageScenario, replaceScenario, recordedScenario)
 		}
 		for _, s := range picked {
 			fmt.Printf("%-13s %s\n", s.name, s.about)
@@ -163,7 +163,7 @@ func pick(only string) ([]scenario, error) {
 	if only == "" {
 		return all, nil
 	}
-	all = append(all, wholeScenario, firstTokenScenario, steadyScenario, overloadScenario, backoffScenario, turnsScenario, peersScenario, storageScenario, replaceScenario, recordedScenario)
+	all = append(all, wholeScenario, firstTokenScenario, steadyScenario, nodesScenario, overloadScenario, backoffScenario, turnsScenario, peersScenario, storageScenario, replaceScenario, recordedScenario)
 	var names []string
 	for _, s := range all {
 		names = append(names, s.name)

@@ -33,7 +33,8 @@ type steadyOptions struct {
 
 func (o *steadyOptions) register(fs *flag.FlagSet) {
 	fs.StringVar(&o.rows, "steady-rows", "redis,postgres,one,three,busy",
-		"the stores of the scenario steady; busy has an archive, expiries and a backup; cold is one node past its memory limit")
+		"the stores of the scenario steady; busy has an archive, expiries and a backup; cold is one node past its memory limit, "+
+			"and visits is cold with ten turns for each visit to a conversation")
 	fs.StringVar(&o.base, "steady-base", "", "also measure one node of this `binary`")
 	fs.IntVar(&o.rate, "steady-rate", 400, "turns a second")
 	fs.IntVar(&o.conversations, "steady-conversations", 2000, "conversations")
@@ -42,9 +43,10 @@ func (o *steadyOptions) register(fs *flag.FlagSet) {
 }
 
 const (
-	nameBusy = nameCluster + ", archive, expiries, backup"
-	nameBase = "base"
-	nameCold = nameOurs + ", past the memory limit"
+	nameBusy   = nameCluster + ", archive, expiries, backup"
+	nameBase   = "base"
+	nameCold   = nameOurs + ", past the memory limit"
+	nameVisits = nameCold + ", visits of ten turns"
 	// steadyConns is below the 100 connections that Postgres allows.
 	steadyConns = 64
 	settleTime  = 5 * time.Second
@@ -75,14 +77,14 @@ func steady(b *bench) error {
 	t := &turnBench{bench: b, agent: a, tokens: opt.tokens, conversations: opt.conversations}
 	stores := map[string]func() (*steadyRow, error){
 		"one": t.steadyOne, "base": t.steadyBase, "three": t.steadyThree, "busy": t.steadyBusy,
-		"redis": t.steadyRedis, "postgres": t.steadyPostgres, "cold": t.steadyCold,
+		"redis": t.steadyRedis, "postgres": t.steadyPostgres, "cold": t.steadyCold, "visits": t.steadyVisits,
 	}
 	names := strings.Split(opt.rows, ",")
 	if opt.base != "" {
 		names = append(names, "base")
 	}
 	if i := slices.IndexFunc(names, func(name string) bool { return stores[name] == nil }); i >= 0 {
-		return fmt.Errorf("-steady-rows: there is no row %q; there are redis, postgres, one, cold, three and busy", names[i])
+		return fmt.Errorf("-steady-rows: there is no row %q; there are redis, postgres, one, cold, visits, three and busy", names[i])
 	}
 	var rows []*steadyRow
 	for _, name := range names {
@@ -101,11 +103,15 @@ func (t *turnBench) steadyOne() (*steadyRow, error) {
 	return t.steadyOurs(nameOurs, func() (*server, error) { return t.startOurs("") })
 }
 
-// steadyCold has memory for about half of the conversations.
-func (t *turnBench) steadyCold() (*steadyRow, error) {
+func (t *turnBench) steadyCold() (*steadyRow, error) { return t.steadyOurs(nameCold, t.startCold) }
+
+func (t *turnBench) steadyVisits() (*steadyRow, error) { return t.steadyOurs(nameVisits, t.startCold) }
+
+// startCold starts a node with memory for about half of the conversations.
+func (t *turnBench) startCold() (*server, error) {
 	const bytesPerToken = 3
 	limit := fmt.Sprint("FASTPACA_MEMORY_LIMIT_BYTES=", t.conversations*t.tokens*bytesPerToken)
-	return t.steadyOurs(nameCold, func() (*server, error) { return t.startOurs("", limit) })
+	return t.startOurs("", limit)
 }
 
 func (t *turnBench) steadyBase() (*steadyRow, error) {
@@ -162,6 +168,7 @@ func (t *turnBench) steadyOurs(name string, start func() (*server, error), chore
 	if err != nil {
 		return nil, err
 	}
+	s.visits = name == nameVisits
 	if err := t.awaitSnapshots(s.server); err != nil {
 		return nil, err
 	}
@@ -214,15 +221,20 @@ func (t *turnBench) awaitArchive(s *server) error {
 // awaitSnapshots waits for a second without a snapshot. Those that the filling has made due can take
 // longer than settleTime, and are no part of a steady load.
 func (t *turnBench) awaitSnapshots(s *server) error {
+	return t.awaitConstant(s, "fastpaca_shard_snapshots_total", time.Second)
+}
+
+// awaitConstant waits until a counter has stood still for a period.
+func (t *turnBench) awaitConstant(s *server, metric string, period time.Duration) error {
 	before := -1.0
-	for deadline := time.Now().Add(startTimeout); time.Now().Before(deadline); time.Sleep(time.Second) {
-		taken, err := t.sumOverNodes(s, "fastpaca_shard_snapshots_total")
-		if err != nil || taken == before {
+	for deadline := time.Now().Add(startTimeout); time.Now().Before(deadline); time.Sleep(period) {
+		count, err := t.sumOverNodes(s, metric)
+		if err != nil || count == before {
 			return err
 		}
-		before = taken
+		before = count
 	}
-	return fmt.Errorf("snapshots have not ended after %v", startTimeout)
+	return fmt.Errorf("%s still grows after %v", metric, startTimeout)
 }
 
 // sumOverNodes adds up a metric. A node that lacks it adds nothing.

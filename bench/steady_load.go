@@ -16,6 +16,8 @@ const (
 	// stepsPerTurn make one exchange of the agent, about 6 KB.
 	stepsPerTurn  = 3
 	capacityConns = 128
+	// A user who opens a conversation has turnsPerVisit turns in it, and openVisits users do so at a time.
+	turnsPerVisit, openVisits = 10, 50
 )
 
 // outcome is how one turn of an open loop went.
@@ -57,6 +59,9 @@ func (s *store) openLoop(a *agent, how reading, conns int, phases ...phase) ([]o
 	began := time.Now()
 	for i := range outcomes {
 		o, c := &outcomes[i], rng.IntN(len(s.steps))
+		if s.visits {
+			c = visitedBy(i, len(s.steps))
+		}
 		messages := s.nextExchange(a, c)
 		time.Sleep(time.Until(began.Add(o.due)))
 		running.Go(func() {
@@ -68,6 +73,13 @@ func (s *store) openLoop(a *agent, how reading, conns int, phases ...phase) ([]o
 	}
 	running.Wait()
 	return outcomes, nil
+}
+
+// visitedBy returns the conversation of a turn, if each visit is to a random one.
+func visitedBy(turn, conversations int) int {
+	user, round := turn%openVisits, turn/openVisits
+	visit := (round + user) / turnsPerVisit // the users begin their visits in different rounds
+	return rand.New(rand.NewPCG(uint64(user), uint64(visit))).IntN(conversations)
 }
 
 // nextExchange returns what a conversation appends next.

@@ -46,3 +46,14 @@ func TestOpenLoopCountsTheWaitForAConnection(t *testing.T) {
 		require.InDelta(t, 1, quantileMs(between(outcomes, 3*time.Second, 4*time.Second), 0.99), 0.01)
 	})
 }
+
+func TestOneTurnInTenBeginsAVisit(t *testing.T) {
+	const rounds = 30
+	seen := map[int]bool{}
+	for round := range rounds {
+		for user := range openVisits {
+			seen[visitedBy(round*openVisits+user, 1<<30)] = true
+		}
+		require.Len(t, seen, openVisits+round*openVisits/turnsPerVisit)
+	}
+}

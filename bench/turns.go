@@ -136,7 +136,10 @@ func (t *turnBench) filled(start func() (*server, error)) (*store, error) {
 	if s.emptyResident, err = server.resident(); err != nil {
 		return nil, err
 	}
-	if err := t.putContexts(server, turnPrefix, t.conversations, fmt.Sprintf(`{"token_budget":%d,"policy":{"strategy":"budget"}}`, t.tokens)); err != nil {
+	settings := func(conversation int) string {
+		return fmt.Sprintf(`{"token_budget":%d,"policy":{"strategy":"budget"},"metadata":{"user":%q}}`, t.tokens, userOf(conversation))
+	}
+	if err := t.putEach(server, turnPrefix, t.conversations, settings); err != nil {
 		return nil, err
 	}
 	if err := s.fill(t.agent, t.tokens); err != nil {

@@ -19,6 +19,8 @@ type store struct {
 	dial   func(conn int, how reading) (peers.Session, error)
 	steps  []int // appended so far, by conversation
 	cursor int   // where the next round begins among the conversations
+	// visits makes an open loop return to each conversation for turnsPerVisit turns.
+	visits bool
 
 	emptyResident int64 // memory of our server before it was filled
 }

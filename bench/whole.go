@@ -3,7 +3,6 @@ package main
 import (
 	"errors"
 	"fmt"
-	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
@@ -37,8 +36,8 @@ const (
 type wholeBench struct {
 	*turnBench
 	model           *pacedModel
-	replies, length int         // concurrent replies, and the tokens of each
-	header          http.Header // added to each call of the model
+	replies, length int // concurrent replies, and the tokens of each
+	application     application
 }
 
 // wholeRow is one way to have a turn, with its figures by round.
@@ -77,7 +76,7 @@ func wholeTurns(b *bench) error {
 	rows := []*wholeRow{
 		peer,
 		{name: "gateway", store: one, turn: w.throughGateway(one.server)},
-		{name: "gateway, with a follower", store: one, turn: w.followed(one.server, w.throughGateway(one.server))},
+		{name: "gateway, with a subscriber", store: one, turn: w.followed(one.server, w.throughGateway(one.server))},
 		{name: "gateway, 3 nodes", store: three, turn: w.throughGateway(three.server)},
 		{name: "Go client", store: one, turn: w.throughClient(one.server)},
 		{name: "Go client, 3 nodes", store: three, turn: w.throughClient(three.server)},
@@ -107,7 +106,7 @@ func newWholeBench(b *bench, replies, length, rounds int) (*wholeBench, error) {
 	// An idle conversation serves for one turn. They follow the active ones.
 	conversations := replies + rounds*rowsOfAStore*replies/idleEvery
 	turns := &turnBench{bench: b, agent: a, tokens: wholeTokens, conversations: conversations}
-	return &wholeBench{turnBench: turns, model: model, replies: replies, length: length}, nil
+	return &wholeBench{turnBench: turns, model: model, replies: replies, length: length, application: newApplication(a)}, nil
 }
 
 // idleStore returns a filled store whose conversations have all left memory.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"io"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -33,4 +34,10 @@ func TestWholeTurnsAreStored(t *testing.T) {
 		stored += 2 * (2*idleEvery - 1) // each active conversation has had two turns
 		require.NoError(t, b.checkSeqs(s.server, turnPrefix, w.conversations, stored))
 	}
+
+	_, err = w.recallAcrossChats(s.server)(0)
+	require.NoError(t, err)
+	_, err = w.streamReply("http://"+s.server.Addr.String()+"/v1/gateway/"+contextID(turnPrefix, 0),
+		ownerHeader(chatsPerUser), w.application.request(w.question()), io.Discard)
+	require.ErrorContains(t, err, "no chat of this user", "the gateway checks the owner")
 }

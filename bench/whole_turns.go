@@ -24,9 +24,14 @@ const (
 	replyToken = " word"
 	replyChunk = `data: {"id":"chatcmpl-1","object":"chat.completion.chunk","created":1,"model":"m",` +
 		`"system_fingerprint":"fp_1","choices":[{"index":0,"delta":%s,"finish_reason":%s}]}` + "\n\n"
+	usageChunk = `data: {"choices":[],"usage":{"prompt_tokens":%d,"completion_tokens":%d}}` + "\n\n"
 )
 
-// pacedModel is a Chat Completions server on loopback. Its first token comes at once.
+// inputTokens is the mock's count of a request.
+func inputTokens(requestBytes int) int { return requestBytes / 4 }
+
+// pacedModel is a Chat Completions server on loopback. Its first token comes at once, and it reports
+// its usage.
 type pacedModel struct {
 	*httptest.Server
 	tokens    atomic.Int64 // of each reply
@@ -38,7 +43,7 @@ func (m *pacedModel) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.NotFound(w, r)
 		return
 	}
-	_, _ = io.Copy(io.Discard, r.Body) // the client notices a broken connection
+	size, _ := io.Copy(io.Discard, r.Body) // the client notices a broken connection
 	w.Header().Set("Content-Type", "text/event-stream")
 	for i := range m.tokens.Load() {
 		if i > 0 {
@@ -47,7 +52,8 @@ func (m *pacedModel) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprintf(w, replyChunk, `{"content":"`+replyToken+`"}`, "null")
 		w.(http.Flusher).Flush()
 	}
-	fmt.Fprintf(w, replyChunk+"data: [DONE]\n\n", `{}`, `"stop"`)
+	fmt.Fprintf(w, replyChunk, `{}`, `"stop"`)
+	fmt.Fprintf(w, usageChunk+"data: [DONE]\n\n", inputTokens(int(size)), m.tokens.Load())
 }
 
 func (m *pacedModel) reply() string { return strings.Repeat(replyToken, int(m.tokens.Load())) }
@@ -60,13 +66,13 @@ func (w *wholeBench) question() string {
 }
 
 // streamReply calls the model at a base URL, and writes each token to out. It returns when the first came.
-func (w *wholeBench) streamReply(base string, request []byte, out io.Writer) (first time.Time, _ error) {
+func (w *wholeBench) streamReply(base string, header http.Header, request []byte, out io.Writer) (first time.Time, _ error) {
 	call, err := http.NewRequest(http.MethodPost, base+"/v1/chat/completions", bytes.NewReader(request))
 	if err != nil {
 		return first, err
 	}
 	call.Header.Set("Content-Type", "application/json")
-	maps.Copy(call.Header, w.header)
+	maps.Copy(call.Header, header)
 	response, err := w.http.Do(call)
 	if err != nil {
 		return first, err
@@ -96,13 +102,14 @@ func (w *wholeBench) streamReply(base string, request []byte, out io.Writer) (fi
 	return first, nil
 }
 
-// throughGateway sends only the question, to each node in turn.
+// throughGateway sends the owner, tools, instructions and question, to each node in turn. Tools and
+// instructions count against the budget, so the model gets about as much as in the other rows.
 func (w *wholeBench) throughGateway(s *server) turnFunc {
 	addrs := s.addrs()
 	return func(conversation int) (time.Duration, error) {
 		began := time.Now()
 		base := fmt.Sprintf("http://%s/v1/gateway/%s", addrs[conversation%len(addrs)], contextID(turnPrefix, conversation))
-		first, err := w.streamReply(base, chatRequest(w.question()), io.Discard)
+		first, err := w.streamReply(base, ownerHeader(conversation), w.application.request(w.question()), io.Discard)
 		return first.Sub(began), err
 	}
 }
@@ -120,7 +127,7 @@ func (w *wholeBench) followed(s *server, turn turnFunc) turnFunc {
 	}
 }
 
-// throughClient calls the model itself, and writes the reply to a draft.
+// throughClient calls the model itself, writes the reply to a draft, and reports the usage.
 func (w *wholeBench) throughClient(s *server) turnFunc {
 	var clients []*client.Client
 	for _, addr := range s.addrs() {
@@ -139,11 +146,14 @@ func (w *wholeBench) throughClient(s *server) turnFunc {
 		}
 		draft := chat.Draft(w.ctx, fmt.Sprint("reply-", written.Seq))
 		defer draft.Close()
-		first, err := w.streamReply(w.model.URL, request, draft)
+		first, err := w.streamReply(w.model.URL, nil, request, draft)
 		if err != nil {
 			return 0, err
 		}
 		if _, err := draft.Save(w.ctx, nil); err != nil {
+			return 0, err
+		}
+		if _, err := chat.ReportUsage(w.ctx, window.UsedTokens, int64(inputTokens(len(request)))); err != nil {
 			return 0, err
 		}
 		return first.Sub(began), draft.Err()
@@ -173,7 +183,7 @@ func (w *wholeBench) peerRow() (*wholeRow, error) {
 			return 0, err
 		}
 		// A session discards the messages, and only their size matters to nginx.
-		first, err := w.streamReply("http://"+proxy.Addr.String(), make([]byte, size), io.Discard)
+		first, err := w.streamReply("http://"+proxy.Addr.String(), nil, make([]byte, size), io.Discard)
 		if err != nil {
 			return 0, err
 		}
