@@ -37,9 +37,8 @@ type timedWriter struct {
 func (w timedWriter) Write(p []byte) (int, error) {
 	sent := 0
 	// A token nearly always fits into the socket, and then needs no deadline.
-	if c := w.accepted; c != nil && c.quick.sock != nil {
-		sent = c.quick.sock.tryWrite(p[:min(len(p), movePiece)])
-		c.l.s.metrics.bytesOut.Add(sent)
+	if w.accepted != nil {
+		sent = w.accepted.TryWrite(p)
 	}
 	if sent == len(p) {
 		return sent, nil
@@ -47,4 +46,17 @@ func (w timedWriter) Write(p []byte) (int, error) {
 	w.conn.SetWriteDeadline(time.Now().Add(w.timeout))
 	n, err := w.conn.Write(p[sent:])
 	return sent + n, err
+}
+
+// TryWrite writes what the socket accepts at once, which is nothing with TLS. An error shows in the
+// Write of the rest.
+func (c *conn) TryWrite(p []byte) (sent int) {
+	if c.quick.sock == nil {
+		return 0
+	}
+	sent = c.quick.sock.tryWrite(p[:min(len(p), movePiece)])
+	if !c.peer.Load() {
+		c.l.s.metrics.bytesOut.Add(sent)
+	}
+	return sent
 }

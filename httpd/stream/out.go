@@ -27,6 +27,12 @@ type outlet struct {
 	buffer int      // SO_SNDBUF at the beginning
 	stall  time.Duration
 	slice  time.Duration // time between two calls of blocked
+	quick  tryWriter     // nil if conn has none
+}
+
+// tryWriter is a connection that can write without waiting, and so without a deadline.
+type tryWriter interface {
+	TryWrite(p []byte) (sent int)
 }
 
 // outletReserve is how much the send buffer grows for the last frames: the rest of a fragment, with
@@ -38,6 +44,9 @@ const farewell = time.Second
 
 func (o *outlet) open(conn net.Conn, opt *Options) {
 	o.conn, o.raw = conn, unwrap(conn)
+	if hijacked, ok := conn.(interface{ UnsafeConn() net.Conn }); ok {
+		o.quick, _ = hijacked.UnsafeConn().(tryWriter)
+	}
 	o.buffer, o.stall = opt.SendBuffer, opt.StallTimeout
 	o.slice = max(min(o.stall/4, time.Second), time.Millisecond)
 	if t, ok := o.raw.(interface{ SetWriteBuffer(int) error }); ok {
@@ -50,6 +59,12 @@ func (o *outlet) open(conn net.Conn, opt *Options) {
 // second by default). While the write is blocked, it calls blocked again and again, which may end
 // it with a cause of its own.
 func (o *outlet) write(p []byte, blocked func() cause) (written int, c cause) {
+	if o.quick != nil { // an event nearly always fits into the socket
+		written = o.quick.TryWrite(p)
+		if written == len(p) {
+			return written, causeNone
+		}
+	}
 	var began, moved time.Time
 	patience := 6 * o.stall * time.Duration(1+len(p)/batchBytes)
 	for {
@@ -57,6 +72,7 @@ func (o *outlet) write(p []byte, blocked func() cause) (written int, c cause) {
 		n, err := o.conn.Write(p[written:])
 		written += n
 		if err == nil {
+			o.conn.SetWriteDeadline(time.Time{}) // TryWrite would fail once it has passed
 			return written, causeNone
 		}
 		if !errors.Is(err, os.ErrDeadlineExceeded) {
