@@ -139,6 +139,8 @@ type memoryStream struct {
 	writerClosed  bool
 	readDeadline  time.Time
 	writeDeadline time.Time
+	delay         time.Duration // see Delay
+	inFlight      []packet      // the writes that are not in buffer yet, oldest first
 }
 
 func newMemoryStream() *memoryStream {
@@ -178,7 +180,7 @@ func (c *memoryConn) Read(p []byte) (int, error) {
 			return 0, os.ErrDeadlineExceeded
 		case s.buffer.Len() > 0:
 			return s.buffer.Read(p)
-		case s.writerClosed:
+		case s.writerClosed && len(s.inFlight) == 0:
 			return 0, io.EOF
 		}
 		s.wait()
@@ -196,6 +198,9 @@ func (c *memoryConn) Write(p []byte) (int, error) {
 		return 0, os.ErrDeadlineExceeded
 	case s.readerClosed:
 		return 0, syscall.EPIPE
+	case s.delay > 0:
+		s.sendLater(p)
+		return len(p), nil
 	}
 	s.changed.Broadcast()
 	return s.buffer.Write(p)

@@ -75,6 +75,7 @@ type Cluster struct {
 	killed  []*process
 	log     logBuffer
 	calls   observer
+	links   links
 }
 
 // member is what a node keeps between its starts.
@@ -89,6 +90,7 @@ type member struct {
 // New starts nodes and their provider, and waits until the leaders have settled. They end with the test.
 func New(t *testing.T, network *memnet.Network, nodes int, settings map[string]string) *Cluster {
 	c := &Cluster{t: t, network: network}
+	c.links.delays = map[string]time.Duration{}
 	var addrs []string
 	for range nodes {
 		ln := c.listen()
@@ -103,6 +105,7 @@ func New(t *testing.T, network *memnet.Network, nodes int, settings map[string]s
 			identity["FASTPACA_CLUSTER_SEED"] = strings.Join(addrs, ",")
 		}
 		c.members = append(c.members, &member{identity: identity, disk: walfs.NewMem()})
+		c.links.delays[addr] = 0
 		c.URLs = append(c.URLs, "http://"+addr)
 	}
 	c.Rig = Rig{Provider: NewProvider(t), T: t, URL: c.URLs[0], Key: AdminKey}
@@ -151,7 +154,7 @@ func (c *Cluster) Start(settings map[string]string, which ...int) {
 			m.settings = maps.Clone(m.identity)
 			maps.Copy(m.settings, settings)
 		}
-		m.process = startProcess(c.network, m.slowDisk(), m.settings, &c.log, &c.calls)
+		m.process = startProcess(c.network, m.slowDisk(), m.settings, &c.log, &c.calls, &c.links)
 	}
 	for _, m := range c.chosen(which) {
 		probe := Rig{T: c.t, URL: "http://" + m.identity["FASTPACA_LISTEN"]}
@@ -193,16 +196,27 @@ func (c *Cluster) Restart(which ...int) {
 // must be running. The balancer moves it back after four seconds.
 func (c *Cluster) MoveLeader(id string) {
 	c.t.Helper()
+	c.awaitLeader(id, c.beginTransfer(id), c.members)
+}
+
+// beginTransfer has the leader of a context's shard hand it over, and returns the successor's id.
+func (c *Cluster) beginTransfer(id string) uint64 {
+	c.t.Helper()
 	shard := state.Of([]byte(id))
-	from := slices.IndexFunc(c.members, func(m *member) bool { return m.node.Load().Local(shard) })
-	require.GreaterOrEqual(c.t, from, 0, "the shard has no leader")
-	old := c.members[from].node.Load()
+	old := c.members[c.LeaderOf(id)].node.Load()
 	replicas := old.Map().Replicas[shard]
 	to := replicas[(slices.Index(replicas, old.Leader(shard))+1)%len(replicas)]
 	require.NoError(c.t, old.Shard().Transfer(shard, to))
+	return to
+}
+
+// awaitLeader waits until nodes know that the one with the id to leads the shard of a context.
+func (c *Cluster) awaitLeader(id string, to uint64, nodes []*member) {
+	c.t.Helper()
+	shard := state.Of([]byte(id))
 	lags := func(m *member) bool { return m.node.Load().Leader(shard) != to }
 	// A short poll, so that the test acts before the next heartbeat of a turn.
-	for end := time.Now().Add(time.Second); slices.ContainsFunc(c.members, lags); time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(time.Second); slices.ContainsFunc(nodes, lags); time.Sleep(time.Millisecond) {
 		require.True(c.t, time.Now().Before(end), "the leader has not moved")
 	}
 }

@@ -29,12 +29,18 @@ type process struct {
 	conns        []net.Conn
 }
 
-func startProcess(network *memnet.Network, disk walfs.FS, settings map[string]string, log io.Writer, calls *observer) *process {
+func startProcess(network *memnet.Network, disk walfs.FS, settings map[string]string, log io.Writer, calls *observer, links *links) *process {
 	ctx, stop := context.WithCancel(context.Background())
 	p := &process{stop: stop, done: make(chan struct{})}
 	build := node.Build{
 		ObserveCall: calls.observe,
-		Dial:        func(ctx context.Context, addr string) (net.Conn, error) { return p.track(network.Dial(ctx, addr)) },
+		Dial: func(ctx context.Context, addr string) (net.Conn, error) {
+			conn, err := p.track(network.Dial(ctx, addr))
+			if err == nil {
+				links.add(link{conn, settings["FASTPACA_LISTEN"], addr})
+			}
+			return conn, err
+		},
 		Listen: func(addr string) (net.Listener, error) {
 			ln, err := network.Listen(addr)
 			return listener{ln, p}, err
