@@ -45,6 +45,14 @@ func (n *Node) Read(id []byte, v *state.View) state.Code {
 	return state.CodeUnavailable
 }
 
+// Peek is Read without asking another node, and may be stale; see shard.Node.
+func (n *Node) Peek(id []byte, v *state.View) state.Code {
+	if s := n.Shard(); s != nil {
+		return s.Peek(id, v)
+	}
+	return state.CodeUnavailable
+}
+
 // Intake returns what has to be known before messages are written to the context; see shard.Node.
 func (n *Node) Intake(id []byte) (in state.Intake, ok bool) {
 	if s := n.Shard(); s != nil {

@@ -47,12 +47,7 @@ func (s *Server) serveGuarded(ctx *fasthttp.RequestCtx, w *work, op *operation) 
 	if op.route == routeDraft && op.method == fasthttp.MethodPost {
 		return op.serve(s, ctx, w) // it writes nothing to the log, and checks the incarnation itself
 	}
-	if text := guardIn(ctx, w, turn.GuardParameter); text != nil {
-		err = w.Guard(hasIncarnation(string(text)))
-	} else if text := guardIn(ctx, w, core.ForkParameter); text != nil {
-		err = w.Guard(isForkTarget(string(text)))
-	}
-	if err != nil {
+	if err := checkGuard(ctx, w, op); err != nil {
 		return err
 	}
 	w.room = responseRoom{s, w}
@@ -66,6 +61,27 @@ func (s *Server) serveGuarded(ctx *fasthttp.RequestCtx, w *work, op *operation) 
 	}()
 	defer state.CatchUnread(&err)
 	return op.serve(s, ctx, w)
+}
+
+// checkGuard returns an error unless the request's precondition, if it has one, holds.
+func checkGuard(ctx *fasthttp.RequestCtx, w *work, op *operation) error {
+	if text := guardIn(ctx, w, turn.GuardParameter); text != nil {
+		holds := hasIncarnation(string(text))
+		if op.alwaysCommits() {
+			return w.GuardCommit(holds)
+		}
+		return w.Guard(holds)
+	}
+	if text := guardIn(ctx, w, core.ForkParameter); text != nil {
+		return w.Guard(isForkTarget(string(text)))
+	}
+	return nil
+}
+
+// alwaysCommits reports whether op is an append or a usage report. Each valid one ends in a commit.
+func (op *operation) alwaysCommits() bool {
+	appends := op.route == routeMessages || op.route == routeAppendWindow
+	return op.method == fasthttp.MethodPost && (appends || op.route == routeContext+"/usage")
 }
 
 func hasIncarnation(incarnation string) func(*state.View) error {

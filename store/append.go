@@ -69,13 +69,31 @@ func (op *Op) Append(w Write) (*state.Result, error) {
 	// Without settings the append creates the context by itself. An older node may have passed on
 	// the settings of a token; its append stays accepted, as by that node.
 	mayBeTokens := w.Forwarded && op.Rules < state.RulesKeep
+	cmd := op.withDefaults(r.Cmd)
 	if op.Parser.Ignored() && op.Parser.Settings(w.Body) != nil && !mayBeTokens {
-		guards := op.Parser.Guards()
-		if err := op.createFor(&guards); err != nil {
-			return nil, err
+		return op.commitWithSettings(cmd)
+	}
+	return op.Commit(cmd)
+}
+
+// commitWithSettings commits an append that has the settings for a missing context.
+func (op *Op) commitWithSettings(cmd []byte) (*state.Result, error) {
+	code := op.peekHead()
+	if code != state.CodeOK && code != state.CodeNotFound {
+		return nil, ReadOutcome(code)
+	}
+	// Clients send the settings with every append, so the context mostly exists.
+	if code == state.CodeOK {
+		result := op.submit(cmd, op.View.Context())
+		if result.Conflict != state.ConflictEdited {
+			return result, op.Check(result)
 		}
 	}
-	return op.Commit(op.withDefaults(r.Cmd))
+	guards := op.Parser.Guards()
+	if err := op.createFor(&guards); err != nil {
+		return nil, err
+	}
+	return op.Commit(cmd)
 }
 
 // EncodeAppend is the part of Append between Prepare and Commit, for callers that submit the request

@@ -32,7 +32,7 @@ func (op *Op) prepare(extent state.Extent, rules uint32, feature string) error {
 		if op.TryPrepare() {
 			return op.Require(rules, feature)
 		}
-		code := op.store.Node.Read(op.ID, &state.View{Wanted: extent})
+		code := op.peek(&state.View{Wanted: extent}) // loads an idle context
 		if code != state.CodeOK && code != state.CodeNotFound {
 			return ReadOutcome(code)
 		}

@@ -15,7 +15,7 @@ import (
 // next one, so that reads and appends in a steady state allocate nothing. It belongs to one
 // goroutine at a time, and must not be copied once it is in use.
 type Op struct {
-	// ID names the context. The caller sets it.
+	// ID names the context. The caller sets it before the first read or commit.
 	ID []byte
 	// Follower lets Read use this node's replica although another node leads. Whatever needs the
 	// leader then returns ErrNotLeader.
@@ -40,6 +40,8 @@ type Op struct {
 	guard  func(*state.View) error // see Guard
 	target *state.Context          // that guard has accepted
 
+	confirmed bool // a read or a commit has confirmed the leader; see confirm.go
+
 	reader  Reader
 	history History       // see pooledHistory
 	lookup  state.History // history.Lookup, which would otherwise be allocated for each window
@@ -55,6 +57,7 @@ func (op *Op) Reset() {
 	op.ID, op.Follower, op.Rules = nil, false, 0
 	op.View, op.write, op.history = state.View{}, Write{}, History{}
 	op.guard, op.target = nil, nil
+	op.confirmed = false
 	op.Deadline = time.Time{}
 	op.Room, op.reader = nil, Reader{}
 	op.Window.Reset()
@@ -65,13 +68,14 @@ func (op *Op) Reset() {
 	}
 }
 
-// Read fills View with the context, as of a moment during the call.
+// Read fills View with the context, as of a moment since the operation began. It shows the
+// operation's own commits.
 func (op *Op) Read() error {
 	var code state.Code
 	if op.Follower {
 		code = op.store.Peers.Follow(op.ID, &op.View)
 	} else {
-		code = op.store.Node.Read(op.ID, &op.View)
+		code = op.read(&op.View)
 	}
 	if code != state.CodeOK {
 		return ReadOutcome(code)
@@ -104,6 +108,22 @@ func (op *Op) Guard(holds func(*state.View) error) error {
 	return err
 }
 
+// GuardCommit is Guard for an operation that responds only with the result of a commit, and a
+// condition that cannot change while the context exists. The commit checks that the context is still
+// the same, so only a rejection needs a round trip of its own.
+func (op *Op) GuardCommit(holds func(*state.View) error) error {
+	code := op.peekHead()
+	if code != state.CodeOK && code != state.CodeNotFound {
+		return ReadOutcome(code)
+	}
+	if code == state.CodeNotFound || holds(&op.View) != nil {
+		return op.Guard(holds)
+	}
+	op.guard = holds
+	op.target = op.View.Context()
+	return nil
+}
+
 // Incarnation returns a value that differs between contexts that have had the same id. A version
 // does not tell them apart, since each counts from 0.
 func Incarnation(v *state.View) string {
@@ -134,6 +154,8 @@ func (op *Op) submit(cmd []byte, planned *state.Context) *state.Result {
 	began := time.Now()
 	op.store.Node.Do(state.Of(op.ID), r)
 	op.Waited += time.Since(began)
+	// A command may have failed because another node leads, which then carries out the write.
+	op.confirmed = r.Result.Code == state.CodeOK
 	// Apply sets the version, so this conflict is that of Request.For. The guarded context is
 	// gone, and a retry finds out why.
 	if op.target != nil && r.Result.Conflict == state.ConflictEdited && r.Result.Version == 0 {

@@ -69,11 +69,24 @@ func (op *Op) createFor(b *body.Edit) error {
 	if !op.write.Create {
 		return nil
 	}
-	// Only the second look is linearizable. Whatever else they find, the write finds too.
-	node := op.store.Node
-	if _, code := node.Context(op.ID); code != state.CodeNotFound || node.Read(op.ID, &op.View) != state.CodeNotFound {
-		return nil
+	code := op.peekHead()
+	if code == state.CodeNotFound && op.checkEmpty(b) == nil {
+		return op.create() // its commit finds out whether the context is really missing
 	}
+	if code == state.CodeOK || code == state.CodeNotFound {
+		code = op.read(&op.View)
+	}
+	if code != state.CodeNotFound {
+		return ReadOutcome(code)
+	}
+	if err := op.checkEmpty(b); err != nil {
+		return err
+	}
+	return op.create()
+}
+
+// checkEmpty returns an error unless the preconditions of a write hold for an empty context.
+func (op *Op) checkEmpty(b *body.Edit) error {
 	switch {
 	case b.HasIfVersion && b.IfVersion > 0:
 		return op.CheckVersion(b.IfVersion, 0)
@@ -82,6 +95,11 @@ func (op *Op) createFor(b *body.Edit) error {
 	case b.FromSeq > 1:
 		return seqConflict("from_seq is", b.FromSeq, 0, 0, "specify an existing message")
 	}
+	return nil
+}
+
+// create creates the context with the settings of the write, unless it exists.
+func (op *Op) create() error {
 	settings := op.Parser.Settings(op.write.Body)
 	if settings == nil {
 		settings = []byte("{}")
@@ -91,8 +109,15 @@ func (op *Op) createFor(b *body.Edit) error {
 	defer other.Reset()
 	other.ID = op.ID
 	_, err := other.Put(settings, state.Put{CreateOnly: true, BudgetChosen: !op.write.DefaultBudget})
-	if errors.Is(err, ErrExists) { // a concurrent request has created it first
+	op.confirmed = other.confirmed
+	if err == nil || errors.Is(err, ErrExists) { // a concurrent request may have created it first
 		return nil
+	}
+	// Settings that were rejected before their commit matter only if the context is really missing.
+	if other.request == nil {
+		if code := op.read(&op.View); code != state.CodeNotFound {
+			return ReadOutcome(code)
+		}
 	}
 	return err
 }

@@ -26,6 +26,7 @@
 //	newest.go    the newest changes, for feeds     erasures.go the progress of purges
 //	forks.go     the mark of a forked id           step.go     steps of a run
 //	reader.go    room for a response               page.go     pages of messages
+//	confirm.go   when a read needs a round trip
 package store
 
 import (
@@ -47,6 +48,9 @@ type Node interface {
 	// Read fills v with a linearizable view of the context: CodeOK, CodeNotFound, or a code of the
 	// runtime's. It may leave out what v.Wanted does not include.
 	Read(id []byte, v *state.View) state.Code
+	// Peek is Read without a round trip. It is no older than what this node has read or committed
+	// before, but stale on a deposed leader. CodeNotLeader: only Read can tell.
+	Peek(id []byte, v *state.View) state.Code
 	// Intake returns what has to be known before messages are written to the context. It waits for nothing: ok is
 	// false where this node cannot tell yet. After Context or Read has returned it can.
 	Intake(id []byte) (in state.Intake, ok bool)

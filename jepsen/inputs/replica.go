@@ -118,6 +118,9 @@ func (r *replica) Read(id []byte, v *state.View) state.Code {
 	return code
 }
 
+// Peek implements httpd.Store.
+func (r *replica) Peek(id []byte, v *state.View) state.Code { return r.Read(id, v) }
+
 // Intake implements httpd.Store.
 func (r *replica) Intake(id []byte) (state.Intake, bool) { return r.machine.Intake(id) }
 
