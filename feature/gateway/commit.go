@@ -1,12 +1,14 @@
 package gateway
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math"
 	"slices"
+	"sync"
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
@@ -49,6 +51,12 @@ func (t *pendingTurn) commit(reply [][]byte, inputTokens uint64) (err error) {
 	if declines(t.reported, reply) {
 		declined = t.markDeclined(messages)
 	}
+	reportsBeside := t.mayReportFirst(messages)
+	if reportsBeside {
+		var report sync.WaitGroup
+		defer report.Wait() // before the unlock, so that the next turn is calibrated
+		report.Go(func() { t.reportUsage(ctx, inputTokens) })
+	}
 	if t.fork != "" {
 		err = t.commitToFork(ctx, messages)
 	} else {
@@ -60,12 +68,33 @@ func (t *pendingTurn) commit(reply [][]byte, inputTokens uint64) (err error) {
 			return fmt.Errorf("%w: %v", errNotWithdrawn, failure)
 		}
 	}
-	if err == nil {
-		t.reportUsage(ctx, inputTokens)
-		t.markThread(ctx)
+	if err != nil {
+		return err
 	}
-	return err
+	if !reportsBeside {
+		t.reportUsage(ctx, inputTokens)
+	}
+	t.markThread(ctx)
+	return nil
 }
+
+// mayReportFirst reports whether the usage report may reach the log before the turn's messages.
+func (t *pendingTurn) mayReportFirst(messages [][]byte) bool {
+	// In these cases the commit creates or copies a context.
+	if t.Incarnation == "" || t.fork != "" || t.Place == turn.Displacing {
+		return false
+	}
+	// The leader may ignore turn.GuardParameter, so only the commit notices a purge.
+	if t.Record == nil {
+		return false
+	}
+	// A report that moves the window invalidates the signed thinking that is stored by then. Claude
+	// would reject the thinking that it has missed.
+	return !slices.ContainsFunc(messages, mayHaveThinking)
+}
+
+// mayHaveThinking is true for every message with a block of the type "thinking" or "redacted_thinking".
+func mayHaveThinking(message []byte) bool { return bytes.Contains(message, []byte(`thinking"`)) }
 
 // beginFinishing stops the keeper once the reply is complete. That is paid for, so the turn's later
 // calls need no request memory. It may be called again.
@@ -211,10 +240,10 @@ func (t *pendingTurn) writeAll(ctx context.Context, chat core.Chat, next core.Wr
 
 // countFitting returns how many messages from the first on have at most maxWriteBytes, at least 1.
 func countFitting(messages [][]byte) int {
-	bytes := 0
+	size := 0
 	for i, m := range messages {
-		bytes += len(m)
-		if bytes > maxWriteBytes {
+		size += len(m)
+		if size > maxWriteBytes {
 			return max(i, 1)
 		}
 	}
