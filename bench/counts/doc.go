@@ -3,6 +3,8 @@
 // and Raft messages with testdata/counts.json. Turns also pass through the HTTP server, one at a
 // time. Unlike times, counts do not depend on the machine. It ships nothing.
 //
+// TestRoundTrips runs three whole nodes in fake time, and has its counts in its own table.
+//
 // After a deliberate change, record the new counts and give the reason in the commit message:
 //
 //	go test ./bench/counts -update
