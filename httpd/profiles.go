@@ -42,6 +42,10 @@ func (s *Server) serveProfile(ctx *fasthttp.RequestCtx, w *work) error {
 		handler = pprof.Profile
 	case profilesPath + "trace":
 		handler = pprof.Trace
+	case profilesPath + "block":
+		handler = blockSampling.during(pprof.Index)
+	case profilesPath + "mutex":
+		handler = mutexSampling.during(pprof.Index)
 	default:
 		handler = pprof.Index // it serves the other profiles by their path
 	}
