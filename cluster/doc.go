@@ -16,6 +16,7 @@
 //	standby.go      a restored store waits for promotion    restored.go    its first start
 //	shardcall.go    calls of backups and promotions         health.go      probes of the other nodes
 //	ready.go        readiness                               second_cluster.go  a lost first disk
+//	witnesses.go    lists without a round in each shard
 //	separate_store.go  seeds that lead to another cluster
 //	rescue_groups.go   groups that have lost their quorum for good, by rescue_census.go
 //

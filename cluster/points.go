@@ -242,7 +242,12 @@ func (c *pointCall) point(group uint32) (p shard.ReadPoint) {
 	if len(c.answer) == 0 {
 		return p
 	}
-	b := c.answer[int(c.at[group]-1)*pointAnswer:]
+	return pointAt(c.answer, int(c.at[group]-1))
+}
+
+// pointAt returns the point at a position of an answer to KindReadPoints.
+func pointAt(answer []byte, position int) shard.ReadPoint {
+	b := answer[position*pointAnswer:]
 	return shard.ReadPoint{Term: binary.LittleEndian.Uint64(b), Index: binary.LittleEndian.Uint64(b[8:])}
 }
 

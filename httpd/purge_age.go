@@ -100,7 +100,7 @@ func (s *Server) serveInUse(ctx *fasthttp.RequestCtx, _ *work) error {
 		if err := json.Unmarshal(text, &q); err != nil {
 			return nil, err
 		}
-		return store.AnswerPage(dst, shards, s.store.ListPart(s.listInUse(q)))
+		return store.AnswerPage(dst, shards, nil, s.store.ListPart(s.listInUse(q)))
 	})
 }
 

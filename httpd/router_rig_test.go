@@ -182,6 +182,10 @@ func (r *testRouter) Follow(id []byte, v *state.View) state.Code {
 	return r.cluster.state.Read(id, v)
 }
 
+func (r *testRouter) Witnesses(state.ShardSet) func(state.ShardSet) state.Witnesses {
+	return func(state.ShardSet) state.Witnesses { return nil }
+}
+
 func (r *testRouter) Await(uint32, time.Time) bool {
 	r.awaited.Add(1)
 	r.believes.Store(0)

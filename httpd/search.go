@@ -25,14 +25,15 @@ func (s *Server) serveSearch(ctx *fasthttp.RequestCtx, w *work, f *listFilter) e
 	if w.forwarded {
 		f.MaxBytes = min(s.partBytes(ctx), maxPartBytes)
 		return servePart(ctx, func(dst, request []byte) ([]byte, error) {
-			shards, _ := store.SplitRequest(request)
-			return store.AnswerPage(dst, shards, here)
+			shards, witnesses := store.SplitRequest(request)
+			return store.AnswerPage(dst, shards, witnesses, here)
 		})
 	}
 	_, query := target(ctx)
 	gather := func(bytes int) ([]state.ListItem, *state.ListKey, error) {
 		f.MaxBytes = min(bytes, maxPartBytes)
 		q := store.Question{Topic: store.TopicList, Filter: partQuery(string(query), bytes), Shards: state.AllShards(), Older: errOlderList}
+		q.WitnessedBody = store.OnlyWitnesses
 		return s.store.GatherPage(q, &f.ListQuery, bytes, here)
 	}
 	items, next, err := gather(min(store.FreeLoad, s.maxAnswer))

@@ -41,6 +41,28 @@ import "github.com/fastpaca/context-store/internal/planted"
 //   - a member that is damaged, or that the leader suspects (Group.suspect).
 //   - a follower that has passed no heartbeat of this leader in this life: that is where a disk that
 //     lost what it had acknowledged, and maybe a vote, is noticed (ErrLost).
+//
+// # Reads of many groups
+//
+// A list reads every group at its leader. The node that accepts it first collects a witness for each
+// group: a follower F, which may be that node itself, and F's term. It sends them with its question:
+//
+//	accepting node   list arrives --- Standing() of F is T --- question
+//	leader                                                     F in Seconds() of term T? --- apply up to commit --- answer
+//
+// Proof. F and the leader both look at their term after the list arrived. The proof above needs no
+// more: not who carries F's term, nor how long that takes. So a witness holds for the whole request
+// that collected it, also if a question is sent again, and never for another request.
+//
+// The accepting node's map and leaders may be outdated, so only the leader judges a witness. It takes
+// the round in each group whose witness does not count, before it reads anything:
+//   - a leader that was replaced before the list arrived finds a later term, or no witness.
+//   - a new leader has no Seconds until it has committed an entry of its term.
+//   - a learner, a removed member and a node without a replica are not in Seconds.
+//   - the membership may change between the two looks, and that of the leader's look counts. It was
+//     appended after its predecessor was committed. So the first leader of a later term, if there is
+//     one by then, was elected under one of the two, by a quorum that includes F or this leader.
+//   - a node with an empty disk has a new id. One that has lost a part of its log has no Standing.
 type reads struct {
 	last    uint64 // newest round opened
 	open    uint64 // round that callers join at present, 0 none; not sent yet

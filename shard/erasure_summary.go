@@ -33,7 +33,7 @@ func (s *ErasureSummary) Add(other *ErasureSummary) {
 // Erasures summarizes the purges that q selects in those of the shards that this node leads. served
 // and code are as for Search.
 func (n *Node) Erasures(shards state.ShardSet, q state.ErasureQuery) (sum ErasureSummary, served state.ShardSet, code state.Code) {
-	b := n.passBarriers(shards)
+	b := n.passBarriers(shards, nil)
 	for group, m := range b.machines {
 		if m == nil {
 			continue

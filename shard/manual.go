@@ -46,6 +46,11 @@ func (n *Node) finish() {
 	}
 }
 
+// SubmitSearch is Search without waiting. done gets its results, in this call or in StepLoops.
+func (n *Node) SubmitSearch(shards state.ShardSet, q *state.ListQuery, done func(state.ListPage, state.ShardSet, state.Code)) {
+	n.submitBarriers(shards, q.Witnesses, func(b *searchBarrier) { done(n.searchAfter(b, q)) })
+}
+
 // SearchReplica returns what this replica of a shard has of the page that q asks for, without
 // asking anybody whether that is the newest. ok is false if it has none of the shard.
 func (n *Node) SearchReplica(group uint32, q *state.ListQuery) (page state.ListPage, ok bool, err error) {

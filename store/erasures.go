@@ -21,7 +21,7 @@ var errNoReceipt = ErrUnavailable.New("a receipt needs the leaders of all shards
 // SummarizeErasures collects the progress of purges from the leaders of all shards.
 func (s *Store) SummarizeErasures(q state.ErasureQuery) (sum shard.ErasureSummary, err error) {
 	body := binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(nil, uint64(q.ThroughMs)), q.Batch)
-	here := func(shards state.ShardSet) (shard.ErasureSummary, state.ShardSet, state.Code) {
+	here := func(shards state.ShardSet, _ state.Witnesses) (shard.ErasureSummary, state.ShardSet, state.Code) {
 		return s.Node.Erasures(shards, q)
 	}
 	parts, err := gather(s, Question{Topic: TopicErasures, Body: body, Shards: state.AllShards(), Older: errNoReceipt}, here, readErasures)

@@ -27,6 +27,9 @@ type Leaders interface {
 	// Follow fills v with the context as this node's replica has it, which follows and shows
 	// every write that was acknowledged before the call. CodeNotLeader: this node cannot tell.
 	Follow(id []byte, v *state.View) state.Code
+	// Witnesses starts to collect witnesses for a request that has arrived. The result waits for
+	// those of some of the shards. Any shard may be left without one.
+	Witnesses(shards state.ShardSet) func(some state.ShardSet) state.Witnesses
 	// Await is called after a local CodeNotLeader. It waits, until deadline at most, for a route that is
 	// worth trying, and at least a moment, so that a route that is wrong is not tried in a busy loop.
 	// false: time is up.
@@ -74,11 +77,26 @@ type Question struct {
 	Older  error         // the result if a leader does not know the question
 	// Deadline is Op.Deadline, if the question is a step of a forwarded request. It replaces Wait.
 	Deadline time.Time
+	// WitnessedBody, unless nil, replaces Body and spares the leaders their rounds. It returns a body
+	// with the witnesses of one leader, in a place that an older node ignores. Calls are concurrent.
+	WitnessedBody func(state.Witnesses) []byte
+}
+
+// OnlyWitnesses is the WitnessedBody of a question that needs no other body.
+func OnlyWitnesses(witnesses state.Witnesses) []byte { return witnesses }
+
+// request returns the request to the leader of some shards.
+func (q *Question) request(shards state.ShardSet, witnesses state.Witnesses) []byte {
+	body := q.Body
+	if q.WitnessedBody != nil {
+		body = q.WitnessedBody(witnesses)
+	}
+	return append(appendShards(nil, shards), body...)
 }
 
 // answerFunc answers a question on this node. served are those of the shards that it leads, and code
 // says why there are others.
-type answerFunc[T any] func(shards state.ShardSet) (part T, served state.ShardSet, code state.Code)
+type answerFunc[T any] func(shards state.ShardSet, witnesses state.Witnesses) (part T, served state.ShardSet, code state.Code)
 
 // gather returns a part from each node that leads some of q.Shards. decode reads the answer of
 // another node, and returns no shards for that of an older one. Leaders change: then the shards
@@ -102,6 +120,11 @@ func gather[T any](s *Store, q Question, here answerFunc[T], decode func([]byte)
 	if deadline.IsZero() {
 		deadline = time.Now().Add(RouteWait + q.Wait)
 	}
+	// Later passes reuse the witnesses. A leader that was elected meanwhile takes the round.
+	witnessesOf := func(state.ShardSet) state.Witnesses { return nil }
+	if s.Peers != nil && q.WitnessedBody != nil {
+		witnessesOf = s.Peers.Witnesses(q.Shards)
+	}
 	for {
 		before := left.Len()
 		failure = state.CodeOK
@@ -109,13 +132,13 @@ func gather[T any](s *Store, q Question, here answerFunc[T], decode func([]byte)
 		var wait sync.WaitGroup
 		for _, shards := range others {
 			wait.Go(func() {
-				answer, code := s.Peers.Ask(shards.First(), q.Topic, q.Filter, append(appendShards(nil, shards), q.Body...), deadline)
+				answer, code := s.Peers.Ask(shards.First(), q.Topic, q.Filter, q.request(shards, witnessesOf(shards)), deadline)
 				part, served := decode(answer)
 				take(part, served, code)
 			})
 		}
 		if own.Len() > 0 {
-			take(here(own))
+			take(here(own, witnessesOf(own)))
 		}
 		wait.Wait()
 		switch {

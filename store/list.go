@@ -24,8 +24,10 @@ type PageFunc = answerFunc[state.ListPage]
 
 // ListPart returns the PageFunc of a plain list.
 func (s *Store) ListPart(list *state.ListQuery) PageFunc {
-	return func(shards state.ShardSet) (state.ListPage, state.ShardSet, state.Code) {
-		return s.Node.Search(shards, list)
+	return func(shards state.ShardSet, witnesses state.Witnesses) (state.ListPage, state.ShardSet, state.Code) {
+		witnessed := *list
+		witnessed.Witnesses = witnesses
+		return s.Node.Search(shards, &witnessed)
 	}
 }
 
@@ -64,8 +66,8 @@ func SplitRequest(request []byte) (shards state.ShardSet, body []byte) {
 }
 
 // AnswerPage appends this node's part of another node's GatherPage.
-func AnswerPage(dst []byte, shards state.ShardSet, here PageFunc) ([]byte, error) {
-	page, served, code := here(shards)
+func AnswerPage(dst []byte, shards state.ShardSet, witnesses state.Witnesses, here PageFunc) ([]byte, error) {
+	page, served, code := here(shards, witnesses)
 	if served.Len() == 0 {
 		return nil, ReadOutcome(code)
 	}

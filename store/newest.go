@@ -60,7 +60,8 @@ func (s *Store) NewestOfLeaders() (newest *[state.Shards]uint64, ok bool) {
 // askLeaders is NewestOfLeaders for one question.
 func (s *Store) askLeaders() (newest *[state.Shards]uint64, ok bool) {
 	// Older stays nil: in the middle of an upgrade there is no promise for the shards of older nodes.
-	parts, err := gather(s, Question{Topic: TopicNewest, Shards: state.AllShards()}, s.newestHere, readNewest)
+	q := Question{Topic: TopicNewest, Shards: state.AllShards(), WitnessedBody: OnlyWitnesses}
+	parts, err := gather(s, q, s.newestHere, readNewest)
 	newest = new([state.Shards]uint64)
 	for _, part := range parts {
 		for shard, entry := range part {
@@ -74,9 +75,11 @@ func (s *Store) askLeaders() (newest *[state.Shards]uint64, ok bool) {
 var nothing = state.ListQuery{Pairs: []state.Pair{{Name: []byte{0}}}, Order: state.ByID, Limit: 1}
 
 // newestHere returns the newest change of those of the shards that this node leads, and 0 for others.
-func (s *Store) newestHere(shards state.ShardSet) (entries *[state.Shards]uint64, served state.ShardSet, code state.Code) {
+func (s *Store) newestHere(
+	shards state.ShardSet, witnesses state.Witnesses,
+) (entries *[state.Shards]uint64, served state.ShardSet, code state.Code) {
 	entries = new([state.Shards]uint64)
-	_, served, code = s.Node.Search(shards, &nothing)
+	_, served, code = s.ListPart(&nothing)(shards, witnesses)
 	if served.Len() == 0 {
 		return entries, served, code
 	}
@@ -88,8 +91,8 @@ func (s *Store) newestHere(shards state.ShardSet) (entries *[state.Shards]uint64
 
 // AnswerNewest appends the answer to another node's NewestOfLeaders.
 func (s *Store) AnswerNewest(dst, request []byte) ([]byte, error) {
-	shards, _ := SplitRequest(request)
-	entries, served, code := s.newestHere(shards)
+	shards, witnesses := SplitRequest(request)
+	entries, served, code := s.newestHere(shards, witnesses)
 	if served.Len() == 0 {
 		return nil, ReadOutcome(code)
 	}

@@ -104,7 +104,7 @@ func TestPartOfAPage(t *testing.T) {
 		Items: []state.ListItem{{Key: state.ListKey{Ms: 5, Place: 7 << 32}, JSON: []byte(`{"id":"a"}`)}, {Key: state.ListKey{ID: []byte("b")}, JSON: []byte(`{"id":"b"}`)}},
 		More:  true, Through: state.ListKey{ID: []byte("through")},
 	}
-	part, err := AnswerPage(nil, state.AllShards(), func(shards state.ShardSet) (state.ListPage, state.ShardSet, state.Code) {
+	part, err := AnswerPage(nil, state.AllShards(), nil, func(shards state.ShardSet, _ state.Witnesses) (state.ListPage, state.ShardSet, state.Code) {
 		return page, shards, state.CodeOK
 	})
 	require.NoError(t, err)

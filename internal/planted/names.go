@@ -17,7 +17,7 @@ var names = [End]string{
 	MessageNotErased: "message_not_erased", ErasedTooSoon: "erased_too_soon", IdleNotErased: "idle_not_erased",
 	ReadyWithoutData: "ready_without_data", OldCopyTrusted: "old_copy_trusted", OwnClockTrusted: "own_clock_trusted",
 	ReadyWithoutLink: "ready_without_link", ApplyPanics: "apply_panics", ApplyHangs: "apply_hangs",
-	CommitAssumed: "commit_assumed",
+	CommitAssumed: "commit_assumed", WitnessOfAnyTerm: "witness_of_any_term",
 }
 
 // String is the bug's name, for test output.

@@ -46,6 +46,7 @@ const (
 	LostAnsweredOK        // a proposal that lost its place is answered as if it had been written
 	UnknownAnsweredLost   // a leader that steps down says of what is under way that nothing was written
 	FollowerUnasked       // a follower answers reads at its own index, not at its leader's
+	WitnessOfAnyTerm      // a leader serves a list although its witness follows another leader
 	ApplyTwice            // the first entry after a restart is applied twice
 	GuardIgnored          // if_version is not compared
 	EditOfOldView         // an edit does not look whether others have edited since it was planned

@@ -40,6 +40,9 @@ func (c *client) act() {
 		c.append(ctx)
 		return
 	case r < 30:
+		if r%3 == 0 {
+			w.gatherList() // beside the read, so that a list which waits holds up no client
+		}
 		if r >= 15 || !c.readSeconded(ctx) {
 			c.read(ctx)
 		}

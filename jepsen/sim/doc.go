@@ -18,6 +18,7 @@
 //     nothing failed written; from what clients see, with the committed log as the witness of the order.
 //   - search.go: purged text is on no member's disk once the receipt says done.
 //   - lists.go: lists are what the log says, on every replica.
+//   - gather.go: a list and a search have every write that was acknowledged before they arrived.
 //   - check_replica.go: every replica's state is the model's at its version, also what has left memory for history files;
 //     streams have no repeat, and no gap but what left memory.
 //   - unusual.go: requests that no chat would send stop no replica, and leave all of them equal.

@@ -32,7 +32,7 @@ type Counts struct {
 	Writes, Acked, Refused, Unknown, Conflicts, Repeats, Reads, ReadsFailed, Events, Histories, Forgotten, Closed, Gaps, Older int
 	Losses, Rebuilt                                                                                                            int
 	Raised, Summaries, Claims, Edits, States                                                                                   int
-	Purges, Expired, Erased, Searched, Lists                                                                                   int
+	Purges, Expired, Erased, Searched, Lists, Gathered, Witnessed                                                              int
 	PurgedMessages, ErasedMessages                                                                                             int
 	Seconded, Unusual, Balanced, Unfit, Operations, Restored, Sickened, StaleNames, SlowReads                                  int
 }
@@ -53,7 +53,7 @@ func (a *Counts) Add(b *Counts) {
 		{&a.PurgedMessages, &b.PurgedMessages}, {&a.ErasedMessages, &b.ErasedMessages},
 		{&a.Seconded, &b.Seconded}, {&a.Unusual, &b.Unusual}, {&a.Balanced, &b.Balanced}, {&a.Unfit, &b.Unfit},
 		{&a.Operations, &b.Operations}, {&a.Restored, &b.Restored}, {&a.Sickened, &b.Sickened}, {&a.StaleNames, &b.StaleNames},
-		{&a.SlowReads, &b.SlowReads},
+		{&a.SlowReads, &b.SlowReads}, {&a.Gathered, &b.Gathered}, {&a.Witnessed, &b.Witnessed},
 	} {
 		*p.a += *p.b
 	}

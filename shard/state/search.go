@@ -30,6 +30,8 @@ type ListQuery struct {
 	Full func() bool
 	// Subset, unless nil, narrows a list in the ascending order of ids.
 	Subset *Subset
+	// Witnesses spare shard.Node.Search its rounds. They must have been collected for this request.
+	Witnesses Witnesses
 }
 
 // Subset selects contexts by rules that this package does not know.

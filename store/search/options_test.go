@@ -19,6 +19,12 @@ type olderLeader struct{ store.Peers }
 func (olderLeader) Local(uint32) bool    { return false }
 func (olderLeader) Leader(uint32) uint64 { return 2 }
 
+func (olderLeader) Witnesses(state.ShardSet) func(state.ShardSet) state.Witnesses {
+	return func(state.ShardSet) state.Witnesses {
+		return state.Witnesses(nil).Append(state.Witness{Node: 1, Term: 1})
+	}
+}
+
 func (olderLeader) Ask(_ uint32, _ store.Topic, _ string, request []byte, _ time.Time) ([]byte, state.Code) {
 	shards, body := store.SplitRequest(request)
 	var spec struct{ Query string }
@@ -28,7 +34,7 @@ func (olderLeader) Ask(_ uint32, _ store.Topic, _ string, request []byte, _ time
 	if _, err := fulltext.Parse(spec.Query); err != nil {
 		return nil, state.CodeUnavailable
 	}
-	answer, _ := store.AnswerPage(nil, shards, func(state.ShardSet) (state.ListPage, state.ShardSet, state.Code) {
+	answer, _ := store.AnswerPage(nil, shards, nil, func(state.ShardSet, state.Witnesses) (state.ListPage, state.ShardSet, state.Code) {
 		return state.ListPage{Items: []state.ListItem{{JSON: []byte(`{"id":"c","n":1,"words":4}`)}}}, shards, state.CodeOK
 	})
 	return answer, state.CodeOK

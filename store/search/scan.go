@@ -79,6 +79,8 @@ type peerRequest struct {
 	// Reads is the newest fulltext.ResultFormat that the sender can read. An older node neither sends
 	// nor heeds it, so the results to and from that node are JSON.
 	Reads int
+	// Witnesses are those of the receiver's shards. An older node ignores them, and takes the rounds.
+	Witnesses state.Witnesses `json:",omitempty"`
 }
 
 // recallSpec is what a scan for recall leaves out, besides titles and system messages.
@@ -229,8 +231,10 @@ func (spec *Spec) HasFork(id string) bool {
 
 // gather adds the results of all nodes to found, for a spec with at most one of Contexts.
 func (s *Searcher) gather(spec *Spec, found *Found) error {
-	body := jsonscan.Marshal(peerRequest{Spec: spec, Reads: fulltext.ResultFormat})
-	q := store.Question{Topic: store.TopicScan, Body: body, Wait: scanTime, Older: errOlderLeader, Deadline: spec.deadline}
+	q := store.Question{Topic: store.TopicScan, Wait: scanTime, Older: errOlderLeader, Deadline: spec.deadline}
+	q.WitnessedBody = func(witnesses state.Witnesses) []byte {
+		return jsonscan.Marshal(peerRequest{Spec: spec, Reads: fulltext.ResultFormat, Witnesses: witnesses})
+	}
 	if len(spec.Contexts) > 0 {
 		q.Shards.Add(state.Of([]byte(spec.Contexts[0])))
 	} else {
@@ -286,24 +290,27 @@ func (s *Searcher) Answer(dst, request []byte, deadline time.Time) ([]byte, erro
 			item.JSON = jsonscan.Marshal(r)
 		}
 	}
-	return store.AnswerPage(dst, shards, s.part(spec, encode))
+	return store.AnswerPage(dst, shards, peer.Witnesses, s.part(spec, encode))
 }
 
 // deliverFunc gets the result of a context, and its item in the page.
 type deliverFunc func(item *state.ListItem, r *fulltext.Result)
 
 func (s *Searcher) part(spec *Spec, deliver deliverFunc) store.PageFunc {
-	return func(shards state.ShardSet) (state.ListPage, state.ShardSet, state.Code) {
-		return s.scanShards(shards, spec, deliver)
+	return func(shards state.ShardSet, witnesses state.Witnesses) (state.ListPage, state.ShardSet, state.Code) {
+		return s.scanShards(shards, witnesses, spec, deliver)
 	}
 }
 
 // scanShards scans those of the shards that this node leads.
-func (s *Searcher) scanShards(shards state.ShardSet, spec *Spec, deliver deliverFunc) (page state.ListPage, served state.ShardSet, code state.Code) {
+func (s *Searcher) scanShards(
+	shards state.ShardSet, witnesses state.Witnesses, spec *Spec, deliver deliverFunc,
+) (page state.ListPage, served state.ShardSet, code state.Code) {
 	x := s.newScanner(spec)
 	defer x.close()
 	results := map[string]*fulltext.Result{}
 	q := spec.list()
+	q.Witnesses = witnesses
 	q.Full = x.exhausted
 	q.Describe = func(v *state.View) []byte {
 		if len(spec.Contexts) == 0 || slices.Contains(spec.Contexts, v.ID()) {

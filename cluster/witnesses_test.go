@@ -1,0 +1,94 @@
+package cluster
+
+import (
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/cluster/peer"
+	"github.com/fastpaca/context-store/shard/state"
+)
+
+// sent returns the Raft messages and the calls of all nodes so far.
+func (r *rig) sent() (messages, calls uint64) {
+	synctest.Wait()
+	for _, n := range r.nodes {
+		var st peer.Stats
+		n.PeerStats(&st)
+		messages += st.Control.MessagesOut + st.Data.MessagesOut
+		calls += st.Calls
+	}
+	return messages, calls
+}
+
+// listEverywhere has each node list the shards that it leads, and returns how many were served.
+func (r *rig) listEverywhere(witnesses state.Witnesses) (shards int) {
+	for _, n := range r.nodes {
+		_, served, _ := n.Search(state.AllShards(), &state.ListQuery{Limit: 1, Witnesses: witnesses})
+		shards += served.Len()
+	}
+	return shards
+}
+
+func (n *rigNode) allWitnesses() state.Witnesses {
+	return n.Witnesses(state.AllShards())(state.AllShards())
+}
+
+// leadersSettle is long enough for the balancer of a rig to finish.
+const leadersSettle = 5 * time.Second
+
+func TestWitnessesCoverShardsWithoutALocalReplica(t *testing.T) {
+	inFakeTime(t, func(t *testing.T, r *rig) {
+		r.found(nil, "a", "b", "c", "d", "e")
+		time.Sleep(leadersSettle)
+		for name, n := range r.nodes {
+			messagesBefore, callsBefore := r.sent()
+			require.EqualValues(t, state.Shards, r.listEverywhere(n.allWitnesses()))
+			messages, calls := r.sent()
+			require.Zero(t, messages-messagesBefore, "Raft messages through %s", name)
+			require.Less(t, int(calls-callsBefore), len(r.nodes), "calls through %s", name)
+		}
+	})
+}
+
+func TestSilentWitnessCostsOnlyTheRound(t *testing.T) {
+	inFakeTime(t, func(t *testing.T, r *rig) {
+		var network links
+		r.found(network.attach, "a", "b", "c")
+		time.Sleep(leadersSettle)
+		a := r.nodes["a"]
+		own, calls := a.planWitnesses(state.AllShards())
+		require.Len(t, calls, 1)
+		var followed state.ShardSet
+		for _, w := range own {
+			followed.Add(w.Shard)
+		}
+		silent := r.nodes[a.Map().Node(calls[0].node).Name]
+		network.set(a, silent, broken)
+
+		began := time.Now()
+		witnessesOf := a.Witnesses(state.AllShards())
+		require.Equal(t, own, slices.Collect(witnessesOf(followed).All()))
+		require.Zero(t, time.Since(began), "the questions to other leaders wait for no call")
+		require.EqualValues(t, state.Shards, r.listEverywhere(witnessesOf(state.AllShards())))
+		require.Less(t, time.Since(began), 2*pointWait)
+
+		r.wait("a notices", func() bool { return !a.transport.Alive(calls[0].node) })
+		began = time.Now()
+		a.allWitnesses()
+		require.Zero(t, time.Since(began))
+	})
+}
+
+func TestWitnessTooOldForTheCallCostsOnlyTheRound(t *testing.T) {
+	inFakeTime(t, func(t *testing.T, r *rig) {
+		r.found(func(o *Options) { o.oldBuild = true }, "a", "b", "c")
+		time.Sleep(leadersSettle)
+		witnesses := r.nodes["a"].allWitnesses()
+		require.Less(t, len(slices.Collect(witnesses.All())), int(state.Shards))
+		require.EqualValues(t, state.Shards, r.listEverywhere(witnesses))
+	})
+}
