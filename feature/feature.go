@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/internal/forkid"
 )
 
 // Route is one method on one path.
@@ -95,7 +96,7 @@ var ErrShutdown = Reject(http.StatusServiceUnavailable, client.ErrUnavailable,
 	"the node shut down before the reply was complete, and nothing was stored; retry")
 
 // ForkInfix separates the id of a context from the suffix of a fork that the gateway has made.
-const ForkInfix = "~fork-"
+const ForkInfix = forkid.Infix
 
 // ForkPrefix begins the ids of the gateway's forks of a context. The creation time tells them from
 // the forks of other contexts that have had the id.

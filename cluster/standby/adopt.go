@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
+	"maps"
 	"math"
 	"slices"
 
@@ -16,7 +17,7 @@ import (
 
 // adoptAll reconciles every context of the archive with the store.
 func (p *promotion) adoptAll() error {
-	if err := p.eachListed(p.adopt); err != nil {
+	if err := p.adoptRootsFirst(); err != nil {
 		return err
 	}
 	for batch := range slices.Chunk(p.dropped, archive.PurgeBatch) {
@@ -25,6 +26,40 @@ func (p *promotion) adoptAll() error {
 		}
 	}
 	return nil
+}
+
+// adoptRootsFirst adopts the gateway's forks after all other contexts. An adopted fork may leave the
+// archive for a while, and the next attempt at an interrupted promotion needs its id for its root.
+func (p *promotion) adoptRootsFirst() error {
+	p.roots = newFamilies(p.journalFrom(), p.node.Now())
+	forks := map[string]*archive.Listed{}
+	err := p.archive.Store.List(p.ctx, func(c *archive.Listed) error {
+		if p.roots.note(c) {
+			forks[c.Name] = c
+		}
+		return nil
+	})
+	if ignoreEmpty(err) != nil {
+		return err
+	}
+	err = p.eachListed(func(c *archive.Listed) error {
+		if forks[c.Name] != nil {
+			return nil
+		}
+		return p.adopt(c)
+	})
+	if err != nil {
+		return err
+	}
+	return p.parallel(func(do func(func() error) error) error {
+		for _, name := range slices.Sorted(maps.Keys(forks)) {
+			adopt := func() error { return p.adopt(forks[name]) }
+			if err := do(func() error { return retry(archive.ContextID(name), adopt) }); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
 }
 
 // drop has adoptAll delete the rows of a purged context, in one batch with the others.
@@ -114,8 +149,7 @@ func (p *promotion) adopt(c *archive.Listed) error {
 	case fate == replaceOwn:
 		return cmp.Or(p.purge(&own, encodePurge(id)), errRaced)
 	case !own.Exists:
-		// Dated after the purges of the id, so that replaying them again leaves it alone.
-		own, err = p.recreate(id, max(cmp.Or(c.CreatedMs, first), p.purgesOf(id).lastPurge()+1), c.Metadata, c.Deleted)
+		own, err = p.recreate(id, p.roots.createdMs(c, first, p.purgesOf(id)), metadataOf(c), c.Deleted)
 		if err != nil {
 			return err
 		}

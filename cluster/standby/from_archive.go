@@ -32,6 +32,7 @@ type rebuild struct {
 	Recovered
 	store   archive.Recoverable
 	journal map[string][]archive.PurgeRecord
+	roots   *families
 	files   *shard.Restorer
 	gap     func(id string, missing uint64)
 }
@@ -50,10 +51,13 @@ func FromArchive(
 	if b.journal, err = archive.ReadJournal(ctx, store, 0); err != nil && !errors.Is(err, archive.ErrNoNotes) {
 		return b.Recovered, err
 	}
+	now := time.UnixMilli(restored.Mark.Ms)
+	b.roots = newFamilies(now.Add(-archive.JournalKeep).UnixMilli(), now)
 	var contexts [state.Shards][]*archive.Listed
 	err = store.List(ctx, func(c *archive.Listed) error {
 		at := &contexts[state.Of([]byte(archive.ContextID(c.Name)))]
 		*at = append(*at, c)
+		b.roots.note(c)
 		return nil
 	})
 	if err != nil {
@@ -142,7 +146,7 @@ func (b *rebuild) context(ctx context.Context, c *archive.Listed, apply func(cmd
 		b.Purged++
 		return nil
 	}
-	if err := apply(state.EncodeRecreate(nil, id, max(cmp.Or(c.CreatedMs, first), purges.lastPurge()+1), c.Metadata)); err != nil {
+	if err := apply(state.EncodeRecreate(nil, id, b.roots.createdMs(c, first, purges), metadataOf(c))); err != nil {
 		return err
 	}
 	rows := copier{rows: b.store, name: c.Name, id: id, purges: purges.within(born), submit: apply}

@@ -73,6 +73,7 @@ type promotion struct {
 	steps   []Step          // likewise
 	dropped []archive.Purge // likewise
 	options Options
+	roots   *families
 	journal map[string][]archive.PurgeRecord
 	skipped map[string]bool // ids of the purges that the options skip
 	behind  bool            // another copy of the store has written to the archive since

@@ -15,12 +15,12 @@ package family
 import (
 	"context"
 	"net/http"
-	"regexp"
 	"slices"
 	"strconv"
 
 	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/feature/core"
+	"github.com/fastpaca/context-store/internal/forkid"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/store/turn/record"
 )
@@ -28,18 +28,18 @@ import (
 const (
 	forkInfix = feature.ForkInfix
 	// ForkMark is the metadata field by which a list finds the forks of all families.
-	ForkMark = "gateway_fork"
+	ForkMark = forkid.Mark
 	// LinkedMark is the metadata field of a linked context.
 	LinkedMark = record.LinkedMark
 	// reusedMark is the metadata field of a fork that the id of its root does not name any more.
 	reusedMark = "gateway_root_reused"
+	// FirstItemMark is the metadata field by which a stateless client's history finds its context.
+	FirstItemMark = "gateway_first_item"
 	// maxRootID leaves room for the suffix in an id of 255 bytes.
 	maxRootID = 210
 	// noRootMs is the createdMs of a family without members.
 	noRootMs = -1
 )
-
-var forkPattern = regexp.MustCompile(`^(.+)` + forkInfix + `([0-9]{1,15})-[0-9a-f]{12}$`)
 
 // family identifies a conversation.
 type family struct {
@@ -67,12 +67,11 @@ func RootOf(id string) (root string, isFork bool) {
 
 // familyOf returns the family of a context that was created at createdMs, and is no legacy fork.
 func familyOf(id string, createdMs int64) family {
-	m := forkPattern.FindStringSubmatch(id)
-	if m == nil {
+	root, rootMs, isFork := forkid.Parse(id)
+	if !isFork {
 		return family{id, createdMs}
 	}
-	createdMs, _ = strconv.ParseInt(m[2], 10, 64) // it has at most 15 digits
-	return family{m[1], createdMs}
+	return family{root, rootMs}
 }
 
 // findFamily is familyOf for any context. For a legacy fork, store needs the rights to its root.
