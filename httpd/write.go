@@ -52,6 +52,12 @@ func putSettings(ctx *fasthttp.RequestCtx, w *work, put state.Put) error {
 	if err = cmp.Or(err, p.err); err != nil {
 		return err
 	}
+	if !put.CreateOnly {
+		settings, err = withKeptFields(w, settings)
+		if err != nil {
+			return err
+		}
+	}
 	r, err := w.Put(settings, put)
 	if err != nil {
 		return err

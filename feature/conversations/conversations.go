@@ -12,6 +12,7 @@ import (
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/feature/core"
+	"github.com/fastpaca/context-store/feature/family"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/message"
 )
@@ -114,7 +115,8 @@ func (c conversation) create(ctx context.Context, fromHeader jsonscan.Fields, me
 	return err
 }
 
-// update serves POST /v1/conversations/{id}, which replaces all metadata but the owner's fields.
+// update serves POST /v1/conversations/{id}, which replaces all metadata but the owner's fields and
+// the gateway's.
 func update(w http.ResponseWriter, r *http.Request, caller *feature.Caller) error {
 	metadata, _, err := readFields(r)
 	if err != nil {
@@ -138,7 +140,10 @@ func update(w http.ResponseWriter, r *http.Request, caller *feature.Caller) erro
 		// Without the precondition, a field that is set in the meantime would stay.
 		ifVersion = &c.MetadataVersion
 	}
-	replacement := appendReplacement(nil, caller.Owner.Strip(c.Metadata), metadata)
+	kept := family.KeptFields(c.ID)
+	isKept := func(key, _ []byte) bool { return slices.Contains(kept, jsonscan.String(key)) }
+	replaced := jsonscan.AppendWithout(nil, caller.Owner.Strip(c.Metadata), isKept)
+	replacement := appendReplacement(nil, replaced, metadata)
 	if _, err := chat.MergeMetadata(r.Context(), replacement, ifVersion); err != nil {
 		return err
 	}

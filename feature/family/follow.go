@@ -202,6 +202,9 @@ func (f *Forks) changeOthers(ctx context.Context, c feature.Change) (finish func
 		}
 		replaced = nil
 	}
+	if c.Kind == feature.PurgeMessage {
+		apply = revisitLinked(relatives, done, apply)
+	}
 	rest := func(ctx context.Context) error {
 		if err := forEach(ctx, replaced, chat.PurgeMessage); err != nil {
 			return err
@@ -209,6 +212,26 @@ func (f *Forks) changeOthers(ctx context.Context, c feature.Change) (finish func
 		return f.applyToAll(ctx, c.Context, target, own, done, apply)
 	}
 	return func() error { return bounded(rest) }, nil
+}
+
+// revisitLinked takes the linked contexts out of done, and returns an action that skips those without
+// new messages. A side request may store a copy after its context was searched, and too early to
+// notice the purge itself.
+func revisitLinked(relatives []relative, done map[string]bool, apply action) action {
+	searched := map[string]uint64{}
+	for _, c := range relatives {
+		if c.HasMark(LinkedMark) {
+			searched[c.ID] = c.LastSeq
+			delete(done, c.ID)
+		}
+	}
+	return func(ctx context.Context, member *core.Info) error {
+		through, wasSearched := searched[member.ID]
+		if wasSearched && member.LastSeq == through {
+			return nil
+		}
+		return apply(ctx, member)
+	}
 }
 
 // actionFor returns the action for a change, or nil if there is nothing to do. target may be nil.

@@ -134,31 +134,50 @@ func readMoved(ctx context.Context, chat core.Chat, seq uint64) (*movedMessage, 
 
 // deleteCopies returns the action that deletes the copies of a message, or nil if it is not live.
 func (f *Forks) deleteCopies(ctx context.Context, c feature.Change) (action, error) {
-	named := f.store.Chat(c.Context)
-	if c.MessageID != "" {
-		if _, err := named.LastStep(ctx, c.MessageID); err != nil {
-			return nil, unlessMissing(err)
-		}
-		return func(ctx context.Context, member *core.Info) error {
-			return f.store.Chat(member.ID).DeleteMessage(ctx, core.Ref{ID: c.MessageID})
-		}, nil
-	}
-	moved, err := readMoved(ctx, named, c.Seq)
-	if moved == nil || !moved.isLive {
+	id, originals, err := deletedMessage(ctx, f.store.Chat(c.Context), c)
+	isMissing := id == "" && len(originals) == 0
+	if isMissing || err != nil {
 		return nil, err
 	}
 	contents := map[content]bool{}
-	for _, m := range moved.copies {
+	for _, m := range originals {
 		contents[m.content] = true
 	}
 	return func(ctx context.Context, member *core.Info) error {
 		chat := f.store.Chat(member.ID)
+		err := unlessMissing(changeByID(ctx, chat, id, chat.DeleteMessage))
+		if len(contents) == 0 || err != nil {
+			return err
+		}
 		copies, err := collect(chat.Messages(ctx, wholeLog), func(m loggedMessage) bool { return contents[m.content] })
 		if err != nil {
 			return err
 		}
 		return forEach(ctx, copies, chat.DeleteMessage)
 	}, nil
+}
+
+// deletedMessage returns the stored id that a delete names, and the messages whose copies have to be
+// found without an id. Both are empty if the message is not live.
+func deletedMessage(ctx context.Context, chat core.Chat, c feature.Change) (id string, originals []loggedMessage, err error) {
+	if c.MessageID == "" {
+		moved, err := readMoved(ctx, chat, c.Seq)
+		if moved == nil || !moved.isLive {
+			return "", nil, err
+		}
+		return "", moved.copies, nil
+	}
+	stored, err := chat.LastStep(ctx, c.MessageID)
+	if err != nil {
+		return "", nil, unlessMissing(err)
+	}
+	var versions []loggedMessage
+	if stored.Fields().Get("id") != nil {
+		id = c.MessageID
+		versions = []loggedMessage{{seq: stored.Seq}}
+	}
+	originals, err = readGenerated(ctx, chat, c.MessageID, versions)
+	return id, originals, err
 }
 
 // purgeCopies returns the action that purges the copies of a message, or nil if there is none.
@@ -169,24 +188,42 @@ func (f *Forks) purgeCopies(ctx context.Context, c feature.Change, linked bool) 
 	if len(versions) == 0 || err != nil {
 		return nil, nil, err
 	}
+	replaced, err = replacedVersions(ctx, named, versions)
+	if err != nil {
+		return nil, nil, err
+	}
 	contents, prints := map[content]bool{}, map[turn.Print]bool{}
+	storedID, needsScan := "", false
+	// In a linked context, a similar message that was replaced may be another question of the chat.
+	if !linked {
+		versions = append(versions, replaced...)
+	}
 	for _, m := range versions {
 		contents[m.content] = true
 		prints[m.print] = !m.print.IsBlank()
+		if m.id != "" && m.id == c.MessageID {
+			storedID = m.id
+		} else {
+			needsScan = true
+		}
 	}
 	apply = func(ctx context.Context, member *core.Info) (err error) {
 		chat := f.store.Chat(member.ID)
 		byText := linked || member.HasMark(LinkedMark)
-		if byText || c.MessageID == "" {
+		if byText || needsScan {
 			err = purgeMatching(ctx, chat, func(m loggedMessage) bool { return contents[m.content] || byText && prints[m.print] })
 		}
-		if err != nil || c.MessageID == "" {
+		if err != nil {
 			return err
 		}
-		return chat.PurgeMessage(ctx, core.Ref{ID: c.MessageID})
+		return changeByID(ctx, chat, storedID, chat.PurgeMessage)
 	}
-	replaced, err = replacedVersions(ctx, named, versions)
-	return apply, replaced, err
+	return apply, replaced, nil
+}
+
+// PurgeByText purges the messages of a linked context that have one of these fingerprints.
+func PurgeByText(ctx context.Context, linked core.Chat, prints map[turn.Print]bool) error {
+	return purgeMatching(ctx, linked, func(m loggedMessage) bool { return prints[m.print] })
 }
 
 // purgeMatching purges the copies in a member, after the versions that they have replaced.
@@ -205,7 +242,12 @@ func purgeMatching(ctx context.Context, chat core.Chat, isCopy func(loggedMessag
 // purgedVersions returns the messages that a purge erases in the context that it names.
 func purgedVersions(ctx context.Context, chat core.Chat, c feature.Change) ([]loggedMessage, error) {
 	if c.MessageID != "" {
-		return collect(chat.Versions(ctx, c.MessageID, 0), func(loggedMessage) bool { return true })
+		versions, err := readVersions(ctx, chat, c.MessageID)
+		if err != nil {
+			return nil, err
+		}
+		originals, err := readGenerated(ctx, chat, c.MessageID, versions)
+		return append(originals, versions...), err
 	}
 	moved, err := readMoved(ctx, chat, c.Seq)
 	if moved == nil {

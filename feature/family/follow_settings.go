@@ -4,9 +4,11 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"regexp"
 	"slices"
 
 	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/feature/core"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/message"
@@ -16,7 +18,22 @@ import (
 // the owner.
 
 // OwnFields are the metadata fields that the server has set for one member.
-var OwnFields = []string{ForkMark, LinkedMark, reusedMark, core.ForkCopying, core.ForkedFrom, core.ForkedThrough}
+var OwnFields = []string{ForkMark, LinkedMark, reusedMark, FirstItemMark, core.ForkCopying, core.ForkedFrom, core.ForkedThrough}
+
+// statelessID matches the ids that the gateway gives to the contexts of stateless clients.
+var statelessID = regexp.MustCompile(`conv_[0-9a-f]{48}$`)
+
+// KeptFields returns the OwnFields that stay when a client replaces the metadata of the context id,
+// because purges and tokens depend on them. A fork that a client has made keeps none of a fork's.
+func KeptFields(id string) []string {
+	if feature.IsForkID(id) {
+		return []string{ForkMark, LinkedMark, reusedMark, core.ForkedFrom, core.ForkedThrough}
+	}
+	if statelessID.MatchString(id) {
+		return []string{FirstItemMark}
+	}
+	return nil
+}
 
 // spreadSettings gives the other members the metadata and the TTL of the context id.
 func (f *Forks) spreadSettings(ctx context.Context, id, callerPrefix string) error {

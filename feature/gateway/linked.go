@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"slices"
 
 	"github.com/fastpaca/context-store/feature"
 	"github.com/fastpaca/context-store/feature/core"
@@ -100,6 +101,7 @@ func (g *gateway) newLinkedTurn(ctx context.Context, parent *pendingTurn) (*pend
 	t := &pendingTurn{store: parent.store, key: parent.key, forks: g.Forks, want: want, settings: inherited(info), parent: info}
 	t.model = parent.model
 	t.waited = parent.waited
+	t.compared = append(slices.Clip(parent.compared), comparedContext{parent.id, parent.Version})
 	t.id, t.parentPrompt = linkedID(info, "", thread), parent.Prompt
 	if parent.parent != nil { // a guardrail opens like the side thread that it guards
 		t.id, t.want.Prompt = linkedID(info, fmt.Sprint(info.ID, want.Prompt), thread), 0

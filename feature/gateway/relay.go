@@ -118,6 +118,9 @@ func (x *exchange) finish() error {
 	}
 	t.keeper.completeDraft(x.text)
 	err := t.commit(reply, inputTokens)
+	if failure := t.repeatPurges(); failure != nil {
+		x.Warn("a side request was stored without a check for messages that were purged meanwhile", failure)
+	}
 	if err == nil && t.thread != nil {
 		x.rememberThread(t, reply)
 	}

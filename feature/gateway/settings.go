@@ -122,6 +122,9 @@ func (g *gateway) storeFor(r *request, id string, create bool) (core.Store, erro
 			"a token cannot choose the settings of a context; leave out the header "+feature.SettingsHeader)
 	}
 	store, err := r.caller.Delegate(id, false)
+	if feature.IsForkID(id) && errors.Is(err, client.ErrNotFound) {
+		return r.storeForFork(id, err)
+	}
 	if !create || !errors.Is(err, client.ErrNotFound) {
 		return store, err
 	}
@@ -137,6 +140,19 @@ func (g *gateway) storeFor(r *request, id string, create bool) (core.Store, erro
 	}
 	if errors.Is(err, client.ErrConflict) {
 		err = nil // the application has set it up meanwhile
+	}
+	return store, err
+}
+
+// storeForFork returns the store for a fork of a token's context, or else notFound. The fork must
+// exist, since no token chooses the id of a new one.
+func (r *request) storeForFork(id string, notFound error) (core.Store, error) {
+	store, err := delegateFor(r.Context(), r.caller, id)
+	if err == nil {
+		_, err = store.Chat(id).Describe(r.Context(), core.Plain)
+	}
+	if err == errNoResponse || errors.Is(err, client.ErrNotFound) {
+		return core.Store{}, notFound
 	}
 	return store, err
 }

@@ -22,9 +22,6 @@ import (
 // So a client that resends replies without their ids gets a new context once on each node, and
 // after a restart.
 
-// threadMark is that metadata field.
-const threadMark = "gateway_first_item"
-
 // thread is a history whose keys are being computed.
 type thread struct {
 	// owner separates callers whose histories are equal.
@@ -138,7 +135,7 @@ func (g *gateway) findThread(r *request, history thread) string {
 	if history.firstItem == "" {
 		return ""
 	}
-	filter := core.Filter{Prefix: r.caller.Prefix + "conv_", Metadata: map[string]string{threadMark: history.firstItem}, Status: "active"}
+	filter := core.Filter{Prefix: r.caller.Prefix + "conv_", Metadata: map[string]string{family.FirstItemMark: history.firstItem}, Status: "active"}
 	for info, err := range g.Forks.Store().List(r.Context(), filter) {
 		if err != nil {
 			return ""
@@ -163,7 +160,7 @@ func (g *gateway) rememberThread(t *pendingTurn, reply [][]byte) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), commitWait)
 	defer cancel()
-	if err := t.chat().Mark(ctx, threadMark, history.firstItem); err != nil {
+	if err := t.chat().Mark(ctx, family.FirstItemMark, history.firstItem); err != nil {
 		g.Warn("other nodes will not find the context of a response by its items", err)
 	}
 }

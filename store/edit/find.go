@@ -130,7 +130,7 @@ func (f *Finder) EverHad(id string) (first, last uint64, err error) {
 // generated returns the message that an id names which the server made up for a message without
 // one: msg_7 in format=ai-sdk, msg_seq_7 in the Conversations API. seq is 0 for any other id.
 func (f *Finder) generated(id string) (seq uint64, err error) {
-	seq = generatedSeq(id)
+	seq = GeneratedSeq(id)
 	if seq == 0 || seq > f.View.Last {
 		return 0, nil
 	}
@@ -146,8 +146,8 @@ func (f *Finder) generated(id string) (seq uint64, err error) {
 	return seq, nil
 }
 
-// generatedSeq returns the seq in an id that has the form of a generated one, or 0.
-func generatedSeq(id string) uint64 {
+// GeneratedSeq returns the seq in an id that has the form of a generated one, or 0.
+func GeneratedSeq(id string) uint64 {
 	digits, found := strings.CutPrefix(id, "msg_")
 	digits = strings.TrimPrefix(digits, "seq_")
 	seq, err := strconv.ParseUint(digits, 10, 53)

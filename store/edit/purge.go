@@ -114,7 +114,7 @@ func (f *Finder) purgeSeq(seq uint64) (p Purge, err error) {
 // withOriginal adds to the versions of a message the one without an id that they have replaced. An
 // edit of msg_7 stores that id only in the new version.
 func (f *Finder) withOriginal(id string, versions []ring.Range) ([]ring.Range, error) {
-	original := generatedSeq(id)
+	original := GeneratedSeq(id)
 	if original == 0 || original >= versions[0].From || f.isLive(original) {
 		return versions, nil
 	}

@@ -11,6 +11,9 @@ import (
 // history the model reads.
 func (t *start) locate() error {
 	v, out := &t.op.View, &t.out
+	if t.FindsPurged {
+		return t.findPurgedTexts()
+	}
 	if t.After > 0 {
 		return t.locateAfter()
 	}

@@ -50,6 +50,23 @@ func (l *Leader) RememberPurged(op *store.Op, seqs []ring.Range) (prints []state
 	return prints
 }
 
+// findPurgedTexts is locate for Request.FindsPurged.
+func (t *start) findPurgedTexts() error {
+	t.out.Place = Side // it needs no window
+	if t.op.View.Ext == nil || len(t.op.View.Ext.Erased) == 0 {
+		return nil
+	}
+	log := t.log()
+	m := matcher{log: log}
+	purged := m.rememberedAnywhere()
+	for i, print := range t.inputPrints() {
+		if !print.IsBlank() && purged[print.hash] {
+			t.out.PurgedTexts = append(t.out.PurgedTexts, i)
+		}
+	}
+	return log.err
+}
+
 // hasTurns reports whether the gateway writes to the context. A purge in any other context leaves
 // no trace of the text.
 func (l *storedLog) hasTurns() bool {

@@ -142,6 +142,8 @@ type Request struct {
 	After uint64
 	// ReadOnly takes no lock, because the turn will not be stored.
 	ReadOnly bool
+	// FindsPurged, with ReadOnly, asks only for Window.PurgedTexts.
+	FindsPurged bool `json:",omitempty"`
 	// Retry says that the client has sent this request before, and Digest identifies it.
 	Retry  bool
 	Digest uint64
@@ -241,6 +243,9 @@ type Window struct {
 	Unseen bool
 	// Purged are the indexes in Request.Input of the copies of purged messages, in ascending order.
 	Purged []int
+	// PurgedTexts are the indexes in Request.Input of the messages that have the fingerprint of a purged
+	// one, in any position. An earlier release sends none.
+	PurgedTexts []int `json:",omitempty"`
 	// Merged is the result of FindMerged.
 	Merged map[int]int `json:",omitempty"`
 	// DeclinedCopies are the new messages that repeat declined ones, and the client's replies to those.
