@@ -204,6 +204,10 @@ func (r *recovered) own() {
 		r.tail[i].Data = append([]byte(nil), r.tail[i].Data...)
 	}
 	r.owned = len(r.tail)
+	// Otherwise each shard would keep one buffer alive. After a fault, Apply may still be running.
+	if r.machine != nil && r.fault == nil {
+		r.machine.ForgetCommand()
+	}
 }
 
 // replayItem is one thing that the log says, on its way to the worker of its group.

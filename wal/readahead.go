@@ -194,7 +194,7 @@ type scanner struct {
 	ra    *readAhead
 	spans []span
 	cur   int    // span being decoded
-	c     *chunk // rest's chunk, nil if rest has a buffer of its own
+	c     *chunk // rest's chunk
 	next  *chunk // first chunk of a later span
 	rest  []byte
 	off   int64 // of rest[0]
@@ -212,7 +212,9 @@ func newScanner(spans []span, held Releaser, ahead bool) *scanner {
 
 // enter begins the next span. The one before must have been read to its end, or the rest of it is skipped.
 func (s *scanner) enter(l life, limit int64) {
+	s.rest = nil
 	for s.fetch() { // skip
+		s.rest = nil
 	}
 	s.ra.release(s.c)
 	s.c, s.rest = nil, nil
@@ -220,8 +222,8 @@ func (s *scanner) enter(l life, limit int64) {
 	s.off, s.life, s.limit, s.eof = s.spans[s.cur].from, l, limit, false
 }
 
-// fetch makes the span's next chunk current, in front of what is left of the one before. It returns false
-// at the end of the span.
+// fetch makes the span's next chunk current, in front of what is left of the one before, which must fit
+// the headroom. It returns false at the end of the span.
 func (s *scanner) fetch() bool {
 	if s.cur < 0 {
 		return false
@@ -243,15 +245,6 @@ func (s *scanner) fetch() bool {
 		s.ioErr = fmt.Errorf("wal: read at %d of %s: %w", c.off+int64(c.n), s.spans[s.cur].path, c.err)
 	}
 	r := len(s.rest)
-	if r > headroom {
-		// A long record: join in a new buffer, which grows by doubling so that many chunks are not
-		// copied many times.
-		s.rest = append(s.rest[:r:cap(s.rest)], c.buf[headroom:headroom+c.n]...)
-		s.ra.release(s.c)
-		s.ra.release(c)
-		s.c = nil
-		return true
-	}
 	copy(c.buf[headroom-r:], s.rest)
 	s.rest = c.buf[headroom-r : headroom+c.n]
 	s.ra.release(s.c)
@@ -274,15 +267,34 @@ func (s *scanner) read(r *record) (off int64, ok bool) {
 		case bad:
 			return s.off, false
 		}
-		if len(s.rest) > headroom && s.c != nil {
-			// A record that does not fit the headroom: go on in a buffer of its own, so that the chunk
-			// can be read into again.
-			s.rest = append(make([]byte, 0, size+chunkBytes), s.rest...)
+		if len(s.rest) > headroom {
+			return s.readLong(r, size)
 		}
 		if !s.fetch() {
 			return s.off, false
 		}
 	}
+}
+
+// readLong is read for a record of size bytes whose front part does not fit the headroom. It joins
+// only that record in a buffer of its own. Those after it stay in their chunk, which is used again.
+func (s *scanner) readLong(r *record, size int) (off int64, ok bool) {
+	off = s.off
+	joined := make([]byte, 0, size)
+	for len(joined) < size {
+		if len(s.rest) == 0 && !s.fetch() {
+			return off, false
+		}
+		n := min(len(s.rest), size-len(joined))
+		joined = append(joined, s.rest[:n]...)
+		s.rest = s.rest[n:]
+	}
+	if v, _ := decodeRecord(joined, s.life, off, s.limit, r); v != valid {
+		return off, false
+	}
+	s.off += int64(size)
+	s.bytes += int64(size)
+	return off, true
 }
 
 // keep says that slices of the last record's payload are held by somebody.

@@ -7,6 +7,10 @@ func (m *Machine) BeginReplay(room int64) { m.parking.replay, m.parking.room = t
 // EndReplay ends what BeginReplay began.
 func (m *Machine) EndReplay() { m.parking.replay = false }
 
+// ForgetCommand drops the references to the last command, so that its buffer can be collected. Same
+// goroutine as Apply.
+func (m *Machine) ForgetCommand() { m.cmd = command{} }
+
 // lookup is find for the loop.
 func (m *Machine) lookup(id []byte, hash uint64, extent Extent) (*Context, error) {
 	if p := &m.parking; p.replay && (p.room == 0 || m.bytes.Load() < p.room) {
