@@ -6,7 +6,7 @@ import "cmp"
 //
 // Messages, requests and quotas get shares of the memory. Their floors, and the bounds of queues, caches and
 // the log, are chosen for a node of FullSize, and would add up to more than a smaller node has. So each
-// such size goes through Scale. The size of one request, entry or segment never does, because nodes of
+// such size goes through Scale. The size of one write, entry or segment never does, because nodes of
 // different sizes must accept the same ones.
 type Plan struct {
 	Total        int64 // the memory of the machine, container or systemd unit; 0: unknown
@@ -22,8 +22,8 @@ const (
 	// messagePercent is the default share of the index and the active contexts.
 	messagePercent = 60
 	// fixedBytes is about what does not shrink with a node: its code, the token tables, 256 shards,
-	// and the copies of one large request.
-	fixedBytes = 128 << 20
+	// and the copies of a few large requests.
+	fixedBytes = 192 << 20
 
 	maxQuota   = 256 << 20 // eight of the largest pages
 	minQuota   = 32 << 20  // one
@@ -80,6 +80,7 @@ func (p Plan) Withheld() int64 {
 	if p.MessageLimit > 0 {
 		return 0
 	}
+	// A third always stays, so that the smallest nodes do not load a context for each turn.
 	return min(fixedBytes-p.Scale(fixedBytes), p.Messages()/3*2)
 }
 
