@@ -19,11 +19,12 @@ const modelBodyFactor = 8
 
 // incomingBody is the body of the request that a connection reads or serves.
 type incomingBody struct {
-	share     quota.Share
-	public    bool // its path needs no credential
-	forModel  bool // it may be large, and is for the gateway
-	limit     int
-	rejection error // why it is not read, or not to its end
+	share       quota.Share
+	public      bool // its path needs no credential
+	forModel    bool // it may be large, and is for the gateway
+	limit       int
+	lacksMemory bool  // the limit is lower than that of a large node
+	rejection   error // why it is not read, or not to its end
 	// chunked is set while a body without a length is read. It takes its share as it arrives.
 	chunked  bool
 	received int
@@ -59,7 +60,8 @@ func (s *Server) admitBody(h *fasthttp.RequestHeader) fasthttp.RequestConfig {
 	case !mayBeLarge:
 	case s.isForModel(ctx):
 		b.forModel = true
-		b.limit *= modelBodyFactor
+		b.limit = s.modelBodyLimit()
+		b.lacksMemory = b.limit < s.cfg.MaxBodyBytes*modelBodyFactor
 	case bytes.Contains(h.RequestURI(), importQuery):
 		b.limit += importSlack
 	}
@@ -77,6 +79,25 @@ func (s *Server) admitBody(h *fasthttp.RequestHeader) fasthttp.RequestConfig {
 		ctx.Request.SwapBody(make([]byte, 0, length)) // fasthttp would round it up to a power of two
 	}
 	return fasthttp.RequestConfig{MaxRequestBodySize: b.limit}
+}
+
+// modelBodyLimit returns the size of the largest request for a model. A turn holds several copies of
+// its new messages, so a single one of the usual limit would get a small node killed.
+func (s *Server) modelBodyLimit() int {
+	limit := s.cfg.MaxBodyBytes * modelBodyFactor
+	if s.cfg.MaxBodyBytes > DefaultMaxBodyBytes {
+		return limit // the operator has raised it
+	}
+	fits := s.cfg.Memory.Scale(DefaultMaxBodyBytes * modelBodyFactor)
+	return min(limit, int(fits))
+}
+
+// roomSize returns the size of the Room. The largest request for a model fits into three quarters of
+// it. Otherwise its body would be the one share that may exceed the room, and its window would get none.
+func (s *Server) roomSize() int64 {
+	largest := callCost(min(s.modelBodyLimit(), DefaultMaxBodyBytes*modelBodyFactor))
+	quarter := int64(largest+2) / 3
+	return max(s.cfg.Memory.Requests(), 4*quarter)
 }
 
 // checkBody returns why the node should not read a body, or else takes its room. The buffer for an
@@ -150,6 +171,10 @@ func (b *incomingBody) release() {
 func (b *incomingBody) tooLarge() error {
 	if b.public {
 		return store.ErrTooLarge.New("only paths below " + apiPrefix + " accept a body of more than " + strconv.Itoa(b.limit) + " bytes; check the path")
+	}
+	if b.lacksMemory {
+		return store.ErrTooLarge.New("this node has too little memory for a body of more than " + strconv.Itoa(b.limit) +
+			" bytes; send less in one request or give the node 1 GiB")
 	}
 	return store.ErrTooLarge.New("the body is larger than " + strconv.Itoa(b.limit) + " bytes; send less in one request or raise FASTPACA_MAX_BODY_BYTES")
 }

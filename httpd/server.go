@@ -303,7 +303,7 @@ func New(cfg Config) *Server {
 	s.forks = fork.NewJobs(func(source string, v any, stack []byte) { s.log.panicked(routeFork, []byte(source), v, stack) })
 	s.nobody = "none-" + rand.Text()
 	s.checks, s.reachEvery = make(chan struct{}, maxChecks), reachEvery
-	s.room, s.roomWait = quota.NewRoom(cfg.Memory.Requests()), roomWait
+	s.room, s.roomWait = quota.NewRoom(s.roomSize()), roomWait
 	s.largeForwards = quota.NewLanes(largeForwards)
 	s.replies.running = quota.NewRoom(maxReplies)
 	if cfg.APIKey != "" {
