@@ -15,7 +15,7 @@ import (
 // which is how removed and purged ones disappear.
 
 // recallPinBytes bounds the memory for pins. At 50 quoted messages each, it holds those of the
-// 5,000 most recently read contexts or more.
+// 5,000 most recently read contexts or more. A small node scales it.
 const recallPinBytes = 48 << 20
 
 // pinKey is a hash of a context's id, the leader's term, and the parameters and rights of a recall.
@@ -85,10 +85,11 @@ func (p *recallPins) get(key pinKey) (pin recallPin, ok bool) {
 	return pin, ok
 }
 
-func (p *recallPins) put(key pinKey, pin recallPin) {
+// put stores a pin, and keeps about limit bytes of them.
+func (p *recallPins) put(key pinKey, pin recallPin, limit int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.newer == nil || p.bytes > recallPinBytes/2 {
+	if p.newer == nil || int64(p.bytes) > limit/2 {
 		p.newer, p.older, p.bytes = map[pinKey]recallPin{}, p.newer, 0
 	}
 	if old, ok := p.newer[key]; ok {

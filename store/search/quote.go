@@ -73,7 +73,7 @@ func (s *Searcher) quote(op *store.Op, r *Recall, room uint64) (quotation window
 	// Without a pin, another leader may have served this turn with another selection.
 	served := sha256.Sum256(append(bytes.Join(r.messages[:max(r.user, 0)], nil), text...))
 	pin.record(v, served, pinned && served != pin.served || !pinned && !r.repeatable(op))
-	s.pins.put(key, pin)
+	s.pins.put(key, pin, s.store.Memory.Scale(recallPinBytes))
 	r.Quoted, r.staleThrough = quoted, pin.staleThrough
 	r.partial = pin.partial
 	if text == nil {
