@@ -3,7 +3,8 @@
 # One static binary and nothing else: no shell, no libc, no package manager. `docker exec` can run /fastpaca only,
 # which is also the operator's tool (/fastpaca status, /fastpaca drain, /fastpaca wal dump /data).
 
-FROM --platform=$BUILDPLATFORM golang:1.26 AS build
+# Docker before version 23 needs DOCKER_BUILDKIT=1. The registry is named because Podman has no default.
+FROM --platform=$BUILDPLATFORM docker.io/library/golang:1.26 AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download
@@ -35,7 +36,7 @@ STOPSIGNAL SIGTERM
 # Healthy is ready: recovered, in a cluster, with a quorum. The start period is for the log of a node that was down
 # hard; it ends with the first success. An orchestrator that restarts what is unhealthy (Swarm) must not use it: a
 # restart does not bring back the other nodes. Kubernetes ignores it and has probes of its own (kubernetes.yaml).
-HEALTHCHECK --interval=10s --timeout=3s --start-period=10m --start-interval=1s --retries=3 CMD ["/fastpaca", "status", "--check"]
+HEALTHCHECK --interval=10s --timeout=3s --start-period=10m --retries=3 CMD ["/fastpaca", "status", "--check"]
 
 ENTRYPOINT ["/fastpaca"]
 CMD ["server"]
