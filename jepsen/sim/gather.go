@@ -33,7 +33,10 @@ func (w *World) gatherList() {
 		g.collectWitnesses(witness, accepting.id)
 		g.send(witness, accepting, func() {
 			for _, m := range w.machines {
-				g.send(accepting, m, func() { g.serve(m) })
+				// The question passes every partition, or it would hardly ever reach a deposed leader.
+				if m.up() {
+					m.in(0, func() { g.serve(m) })
+				}
 			}
 		})
 	})

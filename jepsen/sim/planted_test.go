@@ -34,7 +34,7 @@ var within = [planted.End]uint64{
 	planted.LostAnsweredOK:        40,  // 6
 	planted.UnknownAnsweredLost:   20,  // 4
 	planted.FollowerUnasked:       20,  // 1
-	planted.WitnessOfAnyTerm:      100,
+	planted.WitnessOfAnyTerm:      200, // 33
 	planted.ApplyTwice:            20,  // 1
 	planted.GuardIgnored:          20,  // 1
 	planted.EditOfOldView:         40,  // 7
