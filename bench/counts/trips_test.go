@@ -59,6 +59,7 @@ var visits = []struct {
 	{"answerChat, idle chat", idleChat, (*visit).answerChat, "3+1", "6+2", 16},
 	{"append with window, idle chat", idleChat, (*visit).appendWithWindow, "1", "2", 8},
 	{"gateway turn", warmChat, (*visit).gatewayTurn, "2+1", "4+3", 12},
+	{"gateway turn with recall", warmChat, (*visit).recallTurn, "3+1", "5+3", 12},
 	{"gateway turn, new chat", newChat, (*visit).gatewayTurn, "5+1", "10+3", 20},
 	{"answerChat", warmChat, (*visit).answerChat, "3+1", "6+2", 16},
 	{"answerChat, new chat", newChat, (*visit).answerChat, "3+1", "6+2", 24},
@@ -72,6 +73,11 @@ func (v *visit) endPhase() {
 }
 
 func (v *visit) gatewayTurn() { v.generate() }
+
+func (v *visit) recallTurn() {
+	v.generate("X-Fastpaca-Window", "recall_tokens=2000&recall_scope=user")
+	require.Contains(v.T, string(v.Last().Raw), "Biscuit")
+}
 
 // generate sends a turn with an owner, tools and instructions, whose usage needs a report.
 func (v *visit) generate(headers ...string) {
