@@ -19,7 +19,7 @@ FUZZTIME ?= 30s
 .PHONY: test lint test-full test-race test-e2e test-all test-long test-deps vet-darwin check unit race untimed searches skips slowest
 .PHONY: race-most race-few race-all-shards race-window integration test-archive test-sdk test-model test-browser test-packages e2e sim
 .PHONY: sim-long planted jepsen jepsen-long jepsen-short build-faults build-older jepsen-plant perturb upgrade-all
-.PHONY: archive-outage silence proxies bench bench-quick bench-peers fuzz
+.PHONY: test-image test-image-deps archive-outage silence proxies bench bench-quick bench-peers fuzz
 # The suites have deadlines, and share bin/.
 .NOTPARALLEL:
 
@@ -142,7 +142,7 @@ test-e2e: e2e integration test-archive jepsen-short ## all that needs the binary
 
 test-all: test lint test-full test-race test-e2e ## the five tiers above, as CI runs them
 
-test-long: upgrade-all jepsen planted sim searches ## before a release: more seeds, upgrades from every release, all faults
+test-long: upgrade-all jepsen planted sim searches test-image ## before a release: more seeds, upgrades from every release, all faults, the image
 
 test-deps: ## install what make test-all needs: Debian packages (as root or by sudo), Python environments, Helm, llama-server
 	.ci/install-packages
@@ -183,6 +183,14 @@ test-browser: build $(REPORTER) ## the console and the examples in Chromium
 
 test-packages: build $(REPORTER) ## deb, rpm, Helm chart, Dockerfile, Prometheus rules, workflows; needs root
 	$(SUITE) ./deploy
+
+test-image: build $(REPORTER) ## the image and the Compose file under Podman; needs make test-image-deps and root
+	$(GO) mod download
+	compose="$$(deploy/tools/compose.sh path)" && FASTPACA_TEST_COMPOSE="$$compose" $(SUITE) ./deploy -run '^TestImageUnderAnEngine$$'
+
+test-image-deps: ## install Podman and Docker Compose
+	.ci/install-packages image
+	deploy/tools/compose.sh install
 
 SEARCH = $(STATIC) $(GO) test -count=1 -timeout 1h
 searches: ## property tests with more seeds than make test-full

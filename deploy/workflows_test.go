@@ -56,6 +56,7 @@ func TestCIRunsEverySuite(t *testing.T) {
 func TestReleaseRequiresCI(t *testing.T) {
 	release := read(t, "../.github/workflows/release.yml")
 	require.Contains(t, release, "\n  ci:\n    uses: ./.github/workflows/ci.yml\n")
-	require.Contains(t, release, "\n  release:\n    needs: ci\n")
+	require.Contains(t, release, "\n  release:\n    needs: [ci, image]\n")
+	require.Contains(t, release, " make test-image\n")
 	require.Contains(t, read(t, "../.github/workflows/ci.yml"), "run: .ci/run ${{ matrix.steps }}\n")
 }

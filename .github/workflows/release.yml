@@ -11,8 +11,21 @@ jobs:
   ci:
     uses: ./.github/workflows/ci.yml
 
+  image:
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-go@v6
+        with:
+          go-version: 1.26.x
+          cache: false
+      - run: make test-image-deps
+      # The test creates network namespaces.
+      - run: sudo env "PATH=$PATH" make test-image
+
   release:
-    needs: ci
+    needs: [ci, image]
     runs-on: ubuntu-latest
     timeout-minutes: 60
     permissions:
