@@ -21,11 +21,8 @@ const (
 	// beatGrid aligns the beats of all drafts, so that several share one wake-up of the node and one
 	// write to their leader. A coarser grid would delay tokens by longer bursts.
 	beatGrid = 100 * time.Millisecond
-	// draftFollowed is the mean time between two writes to a draft that is followed.
+	// draftFollowed is the least time between two writes to a draft that is followed.
 	draftFollowed = 50 * time.Millisecond
-	// tokenWait is how long such a write waits for the next token once it is due. The token wakes the
-	// node anyway, and a wake-up costs more than the write.
-	tokenWait = 25 * time.Millisecond
 	// draftFlush is how long the end of a reply may begin writes to its draft.
 	draftFlush = 2 * time.Second
 	// createWait delays the draft of a context that does not exist yet, and so has no follower. A reply
@@ -52,8 +49,6 @@ type keeper struct {
 	mu      sync.Mutex
 	text    []byte // the reply so far; only appended to
 	streams bool   // the upstream has begun to stream
-	// due is when the pause ends. Earlier tokens do not wake the goroutine.
-	due time.Time
 
 	offset  int           // how much of text the draft has
 	begun   bool          // the draft exists
@@ -80,9 +75,8 @@ func (k *keeper) show(text []byte) {
 	k.mu.Lock()
 	changed := !k.streams || len(text) > len(k.text)
 	k.text, k.streams = text, true
-	due := k.due
 	k.mu.Unlock()
-	if changed && time.Until(due) <= 0 {
+	if changed {
 		select {
 		case k.wake <- struct{}{}:
 		default:
@@ -105,9 +99,7 @@ func (k *keeper) stop() {
 
 func (k *keeper) run(ctx context.Context) {
 	defer close(k.done)
-	timer := time.NewTimer(draftBeat)
-	defer timer.Stop()
-	for k.await(ctx, timer) {
+	for k.await(ctx) {
 		k.endIfOver(k.feed(ctx))
 		// That is the case without a draft, after a change of leader, and with an older leader.
 		if time.Since(k.renewed) >= renewEvery {
@@ -116,50 +108,27 @@ func (k *keeper) run(ctx context.Context) {
 	}
 }
 
-// await waits for the pause, and then for new text or the heartbeat. It returns false after stop.
-func (k *keeper) await(ctx context.Context, timer *time.Timer) bool {
-	now := time.Now()
-	untilBeat := draftBeat - time.Duration(now.UnixNano())%beatGrid
-	pause := k.beginPause(now)
-	if pause == 0 && k.isBehind() {
-		return ctx.Err() == nil
+// await waits for the pause, and then for new text or the heartbeat. Nothing waits for k.wake during
+// the pause, so that a token wakes no goroutine. It returns false after stop.
+func (k *keeper) await(ctx context.Context) bool {
+	untilBeat := draftBeat - time.Duration(time.Now().UnixNano())%beatGrid
+	if k.pause >= untilBeat {
+		return feature.Sleep(ctx, untilBeat) == nil
 	}
-	wait := untilBeat
-	if pause > 0 { // the model may fall silent after a token within the pause
-		wait = min(pause+tokenWait, untilBeat)
+	if feature.Sleep(ctx, k.pause) != nil {
+		return false
 	}
-	timer.Reset(wait)
-	for {
+	beat := time.After(untilBeat - k.pause)
+	for !k.isBehind() {
 		select {
 		case <-k.wake:
-		case <-timer.C:
+		case <-beat:
+			return true
 		case <-ctx.Done():
 			return false
 		}
-		waited := time.Since(now)
-		switch {
-		case waited >= untilBeat:
-			return ctx.Err() == nil
-		case waited < pause: // that token came during the last write
-		case k.isBehind():
-			return ctx.Err() == nil
-		default:
-			timer.Reset(untilBeat - waited)
-		}
 	}
-}
-
-// beginPause sets k.due, and returns the time until then.
-func (k *keeper) beginPause(now time.Time) time.Duration {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	pause := k.pause
-	late := now.Sub(k.due)
-	if pause == draftFollowed && 0 < late && late <= tokenWait {
-		pause -= late // it makes up for the last write's wait
-	}
-	k.due = now.Add(pause)
-	return pause
+	return ctx.Err() == nil
 }
 
 // isBehind reports whether the draft has yet to begin, or lacks text that it could have.

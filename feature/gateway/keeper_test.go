@@ -102,32 +102,6 @@ func TestRequestsOfAReply(t *testing.T) {
 	}
 }
 
-func TestFollowedDraftIsWrittenWithAToken(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		l := &draftLeader{fields: `,"followed":true,"renewed":true`}
-		k := l.start(t)
-		requireAfter := func(d time.Duration, text string) {
-			t.Helper()
-			l.after(d, func() { require.Equal(t, text, l.text) })
-		}
-		k.show([]byte("a"))
-		requireAfter(0, "a")
-		k.show([]byte("ab"))
-		requireAfter(draftFollowed, "a")
-		k.show([]byte("abc"))
-		requireAfter(0, "abc")
-
-		// No token follows this one.
-		k.show([]byte("abcd"))
-		requireAfter(draftFollowed+tokenWait, "abcd")
-
-		// After a silence, a token does not wait.
-		requireAfter(draftBeat/2, "abcd")
-		k.show([]byte("abcde"))
-		requireAfter(0, "abcde")
-	})
-}
-
 func TestDraftsShareTheirBeats(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const drafts = 9
