@@ -17,7 +17,7 @@ FUZZTIME ?= 30s
 .DEFAULT_GOAL := help
 .PHONY: help build install dist sdk run clean
 .PHONY: test lint test-full test-race test-e2e test-all test-long test-deps vet-darwin check unit race untimed searches skips slowest
-.PHONY: race-most race-few race-all-shards race-window integration test-archive test-sdk test-model test-browser test-packages e2e sim
+.PHONY: race-most race-few race-all-shards race-window integration test-archive test-sdk test-model test-browser test-packages e2e e2e-and-archive sim
 .PHONY: sim-long planted jepsen jepsen-long jepsen-short build-faults build-older jepsen-plant perturb upgrade-all
 .PHONY: test-image test-image-deps archive-outage silence proxies bench bench-quick bench-peers fuzz
 # The suites have deadlines, and share bin/.
@@ -119,8 +119,11 @@ lint: vet-darwin ## gofmt, vet, staticcheck, and a type check for macOS
 vet-darwin:
 	$(STATIC) $(GO) run ./internal/suite/typecheck darwin
 
+# test-e2e also runs these at full size, so .ci/run sets E2E_FOLLOWS to run them only there.
+FULL_IN_E2E := $(ARCHIVE_PKGS) ./bench ./cmd/fastpaca
 test-full: $(REPORTER) ## the tests of make test at full size, with 256 shards
-	@$(STATIC) $(call go-test,$@) -p 4 ./httpd $(FEW_SHARDS) $(call except,$(E2E_PKGS))
+	@$(STATIC) $(call go-test,$@) -p 4 ./httpd $(if $(E2E_FOLLOWS),$(filter-out ./cmd/%,$(FEW_SHARDS)),$(FEW_SHARDS)) \
+	  $(call except,$(E2E_PKGS) $(if $(E2E_FOLLOWS),$(FULL_IN_E2E)))
 
 test-race: race-most race-few race-all-shards race-window ## the short tests under the race detector, with those of the archive; needs make test-deps
 
@@ -138,7 +141,7 @@ race-all-shards: build $(REPORTER)
 race-window: build $(REPORTER)
 	@$(call race-test,$@) -run Concurrent ./window
 
-test-e2e: e2e integration test-archive jepsen-short ## all that needs the binary or another program; needs make test-deps and root
+test-e2e: e2e-and-archive integration jepsen-short ## all that needs the binary or another program; needs make test-deps and root
 
 test-all: test lint test-full test-race test-e2e ## the five tiers above, as CI runs them
 
@@ -165,6 +168,10 @@ slowest: ## list the 20 slowest tests of the tiers that have run
 
 e2e: build $(REPORTER) ## the real binary: upgrades, faults, a full disk (needs root), the manual's commands
 	$(SUITE) -parallel 4 $(BINARY_PKGS) ./bench ./cmd/fastpaca
+
+# The archive's tests run beside those of ./jepsen, which outlast the rest of e2e by minutes.
+e2e-and-archive: build $(REPORTER)
+	$(SUITE) -parallel 4 $(BINARY_PKGS) $(FULL_IN_E2E)
 
 integration: build $(REPORTER) ## test-sdk, test-browser and test-packages at once
 	$(SUITE) ./deploy $(CLIENT_PKGS)
