@@ -236,9 +236,9 @@ func (m *Metrics) write(w io.Writer) {
 	m.outcomes.write(&mw)
 	room := m.room.Stats()
 	mw.Gauge("fastpaca_admission_bytes", "Memory of the request bodies, windows and responses that are charged to callers.", float64(room.Used))
-	mw.Gauge("fastpaca_admission_limit_bytes", "Room for fastpaca_admission_bytes. One caller can use 7/8 of it.", float64(room.Max))
-	mw.Gauge("fastpaca_admission_waiting", "Requests that wait for room.", float64(room.Waiting))
-	mw.Counter("fastpaca_admission_rejected_total", "Attempts that found no room in time.", room.Rejected)
+	mw.Gauge("fastpaca_admission_limit_bytes", "The limit of fastpaca_admission_bytes. One caller can use 7/8 of it.", float64(room.Max))
+	mw.Gauge("fastpaca_admission_waiting", "Requests that wait for request memory.", float64(room.Waiting))
+	mw.Counter("fastpaca_admission_rejected_total", "Attempts that got no request memory in time.", room.Rejected)
 	if m.log != nil {
 		mw.Counter("fastpaca_log_dropped_total", metricsHelp["fastpaca_log_dropped_total"], m.log.Dropped()+m.audit.Dropped())
 		mw.Counter("fastpaca_log_write_errors_total", metricsHelp["fastpaca_log_write_errors_total"], m.log.WriteErrors()+m.audit.WriteErrors())

@@ -8,7 +8,7 @@ const (
 )
 
 // zeros pre-writes a file. Where the file can do it, past the page cache: a segment's worth of pages, on every node, is a tenth
-// of what a busy node spends where memory is dear (PERF.md, "Three nodes"), and writes of whole blocks (blocks.go) miss none of them.
+// of what a busy node spends where memory is dear, and writes of whole blocks (blocks.go) miss none of them.
 type zeros struct {
 	file   File
 	direct walfs.BlockWriter // nil: it cannot

@@ -12,7 +12,7 @@ import (
 //
 // What a log writes is not read again but by a node that catches up, so that its pages are memory that others could use. And
 // they are dear where memory that is new to a virtual machine is: 3 ms of processor time a megabyte where this was measured, 13% of
-// what three nodes spent while segments were pre-written (PERF.md, "Three nodes").
+// what three nodes spent while segments were pre-written.
 type direct struct {
 	f    *os.File
 	none bool // the file system has no such thing
