@@ -206,7 +206,7 @@ func (t *start) addInstructions(r *window.Request) error {
 		return nil
 	}
 	uncached := t.op.Parser.SwapCount(count)
-	defer t.op.Parser.SwapCount(uncached)
+	defer func() { t.op.Parser.SwapCount(uncached) }()
 	if err := t.parse(t.Instructions); err != nil {
 		return err
 	}
