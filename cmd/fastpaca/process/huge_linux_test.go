@@ -101,7 +101,9 @@ func TestHeapGrowsIntoHugePages(t *testing.T) {
 	require.Contains(t, marks(t, next.from), " nh")
 	before = kilobytes(t, "AnonHugePages")
 	state = append(state, grown(size/2)...)
-	require.LessOrEqual(t, kilobytes(t, "AnonHugePages"), before)
+	// The count is that of the whole process, which sometimes gains one page. This growth would take 24.
+	const hugePageKB = 2 << 10
+	require.LessOrEqual(t, kilobytes(t, "AnonHugePages"), before+hugePageKB)
 	runtime.KeepAlive(state)
 }
 
