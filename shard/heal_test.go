@@ -440,7 +440,9 @@ func TestCloseDuringReception(t *testing.T) {
 	c.spilled(1, 1)
 	n := c.node(1)
 	g := n.groups[state.Of([]byte("x"))]
-	require.NoError(t, g.loop.call(func() { g.tasks.begin(taskReceive) }))
+	require.Eventually(t, func() (begun bool) { // a follower may get the last write only now, and spill it
+		return g.loop.call(func() { begun = g.tasks.begin(taskReceive) }) == nil && begun
+	}, time.Minute, time.Millisecond)
 	w, err := n.history.Writer(g.id) // as history.Receive does
 	require.NoError(t, err)
 	defer w.Abort()
