@@ -11,6 +11,7 @@ import "cmp"
 type Plan struct {
 	Total        int64 // the memory of the machine, container or systemd unit; 0: unknown
 	MessageLimit int64 // FASTPACA_MEMORY_LIMIT_BYTES; 0: not set
+	NeverEvicts  bool  // FASTPACA_PARK_AFTER_MS=0
 }
 
 const (
@@ -80,9 +81,15 @@ func (p Plan) Withheld() int64 {
 	if p.MessageLimit > 0 {
 		return 0
 	}
+	if p.NeverEvicts {
+		return 0 // all contexts are active, so it would be full sooner
+	}
 	// A third always stays, so that the smallest nodes do not load a context for each turn.
 	return min(fixedBytes-p.Scale(fixedBytes), p.Messages()/3*2)
 }
+
+// Active returns the memory of the index and the active contexts from which writes wait for evictions.
+func (p Plan) Active() int64 { return p.Messages() - p.Withheld() }
 
 // Requests returns the size of the Room for clients, which is that of three quotas without their
 // upper bound.

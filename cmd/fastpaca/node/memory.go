@@ -9,6 +9,7 @@ import (
 // 0 if that is unknown. Call it once.
 func (s *settings) planMemory(total int64) {
 	s.memory.Total = total
+	s.memory.NeverEvicts = s.parkAfter == 0
 	s.archive.s3.Memory = s.memory
 	if !s.inflightSet {
 		s.inflightBytes = s.memory.Queue(s.inflightBytes, int64(s.maxBodyBytes+commandSlack))

@@ -25,6 +25,7 @@ func TestMemoryPlan(t *testing.T) {
 		{768, nil, sizes{460, 412, 86, 28, 26, 24, 784, 48, 575, 6}},
 		{256, allSet, sizes{100, 100, 24, 8, 32, 8, 1024, 16, 191, 2}},
 		{256, map[string]string{"max-body-bytes": "16MiB"}, sizes{153, 51, 28, 9, 20, 8, 304, 16, 191, 2}},
+		{256, map[string]string{"park-after-ms": "0"}, sizes{153, 153, 28, 9, 14, 8, 304, 16, 191, 2}},
 
 		// These are the values of 0.7.0.
 		{1024, nil, sizes{614, 614, 115, 38, 32, 32, 1024, 64, 767, 64}},
@@ -40,7 +41,7 @@ func TestMemoryPlan(t *testing.T) {
 		plan := cfg.memory
 		require.Equal(t, c.want, sizes{
 			messages: plan.Messages() >> 20,
-			active:   (plan.Messages() - plan.Withheld()) >> 20,
+			active:   plan.Active() >> 20,
 			requests: plan.Requests() >> 20,
 			quota:    plan.Quota() >> 20,
 			inflight: cfg.inflightBytes >> 20,

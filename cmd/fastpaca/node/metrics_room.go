@@ -12,7 +12,7 @@ import (
 func roomMetrics(m *ops.MetricsWriter, cfg *settings) {
 	if cfg.memory.Messages() > 0 {
 		m.Gauge("fastpaca_shard_state_limit_bytes", "Value of fastpaca_shard_state_bytes at which appends get 503 storage_full.",
-			float64(cfg.memory.Messages()))
+			float64(cfg.memory.Active()))
 	}
 	var fs syscall.Statfs_t
 	if err := syscall.Statfs(cfg.dataDir, &fs); err != nil {

@@ -84,4 +84,6 @@ func TestMetricsOfRoom(t *testing.T) {
 	require.Regexp(t, `\nfastpaca_disk_size_bytes [1-9]`, all)
 	require.Regexp(t, `\nfastpaca_disk_free_bytes [0-9]`, all)
 	require.Empty(t, text(&settings{dataDir: "/nowhere"}), "unknown limits")
+	small := text(&settings{memory: quota.Plan{Total: 250_000_000}})
+	require.Contains(t, small, "\nfastpaca_shard_state_limit_bytes 5e+07\n", "without what only the index may use")
 }
