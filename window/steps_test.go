@@ -332,7 +332,8 @@ func TestRunAfterAVeryLongChat(t *testing.T) {
 	k.growRun(nil, loopOf(30, 400))
 	seqs := k.seqsAt(0)
 	require.Equal(t, []int{1, 3001, 13956}, seqs[:3])
-	require.Subset(t, seqs, []int{13958, 14000, 14001, 14002, 14003}, "the dialogue and the run")
+	const questions = (13998 - 13956) / 2
+	require.Equal(t, []int{13998, 13999, 14000, 14001, 14002, 14003}, seqs[2+questions:], "the last exchanges and the run")
 	require.False(t, k.window(0).OverBudget)
 }
 

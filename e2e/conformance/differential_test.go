@@ -108,10 +108,11 @@ func TestSameAsOwnMemory(t *testing.T) {
 	for n, d := range []struct {
 		name, program, python string
 		hasUsage              bool
+		losesRejection        bool // if the run is then stopped
 	}{
 		{name: "AI SDK 6", program: "ai/differential.js", hasUsage: true},
 		{name: "AI SDK 7", program: "ai7/differential.js", hasUsage: true},
-		{name: "Agents TypeScript", program: "differential/agents.js"},
+		{name: "Agents TypeScript", program: "differential/agents.js", losesRejection: true},
 		{name: "Agents Python", program: "differential/openai_agents.py", python: "oldest"},
 		{name: "LangChain TypeScript", program: "differential/langchain.js", hasUsage: true},
 		{name: "LangChain Python", program: "differential/langchain_agent.py", python: "langgraph", hasUsage: true},
@@ -145,7 +146,7 @@ func TestSameAsOwnMemory(t *testing.T) {
 				t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 					own, ours := plots[2*seed], plots[2*seed+1]
 					t.Logf("%s\n%v", encode(ours), ours.model.replies)
-					compareRequests(t, own, ours)
+					compareRequests(t, own, ours, d.losesRejection)
 					checkReports(t, server.URL, ours, d.hasUsage)
 				})
 			}
@@ -165,7 +166,7 @@ func runApplication(t *testing.T, dir, python, storeURL, modelURL string, args .
 	run(t, ".", slices.Concat([]string{"env"}, env, []string{script.PythonOf(t, python)}, args)...)
 }
 
-func compareRequests(t *testing.T, own, ours *plot) {
+func compareRequests(t *testing.T, own, ours *plot, losesRejection bool) {
 	replies := ours.model.replies
 	require.Len(t, own.model.requests, len(replies))
 	require.Len(t, ours.model.requests, len(replies))
@@ -188,7 +189,7 @@ func compareRequests(t *testing.T, own, ours *plot) {
 			want["input"] = withEarlierTexts(input, replies)
 		}
 		stopsAfterRejection := slices.ContainsFunc(ours.Turns, func(turn plotTurn) bool { return turn.Stops && !turn.Approves })
-		if input, ok := got["input"].([]any); ok && stopsAfterRejection {
+		if input, ok := got["input"].([]any); ok && losesRejection && stopsAfterRejection {
 			got["input"] = withoutOpenCalls(input)
 		}
 		require.JSONEq(t, abridged(want), abridged(got), "call %d", n)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"os/exec"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,6 +16,8 @@ const (
 	idleChats = 24
 	// idleAfter is the time in which a chat leaves memory: twice FASTPACA_PARK_AFTER_MS, and a snapshot.
 	idleAfter = 8 * time.Second
+	// exitAtTimeout is the status of a node that stops while its background work waits for the disk.
+	exitAtTimeout = 3
 )
 
 // idleChat is a chat that only a fault of reads uses. Those of the workload are too busy to leave memory.
@@ -102,10 +105,15 @@ func restartBesideHangingReads(n *nemesis, ctx context.Context, _ time.Duration)
 		}
 	}
 	began := time.Now()
-	exit := sick.terminate() // its code is 3 if background work waits for the disk
+	exit := sick.terminate()
 	took := time.Since(began)
 	if took >= terminateWithin {
 		return "", fmt.Errorf("SIGTERM has not ended %s, whose reads hang: %w", sick.name, exit)
+	}
+	var failure *exec.ExitError
+	gaveUp := errors.As(exit, &failure) && failure.ExitCode() == exitAtTimeout
+	if exit != nil && !gaveUp {
+		return "", fmt.Errorf("%s, whose reads hang, has crashed after SIGTERM: %w", sick.name, exit)
 	}
 	return fmt.Sprintf("restarted all beside %s, which was gone %.1fs after SIGTERM", sick.name, took.Seconds()), sick.start()
 }

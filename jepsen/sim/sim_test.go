@@ -82,6 +82,10 @@ func TestSeeds(t *testing.T) {
 		}
 	})
 	t.Logf("%d seeds: %+v", n, total)
+	const seedsOfMakeSim = 100
+	if n >= seedsOfMakeSim && !*lightFlag && total.SlowReads == 0 {
+		t.Error("no world had a slow read")
+	}
 }
 
 // chooseSeeds returns the first n seeds that the flags select.
