@@ -92,8 +92,9 @@ BINARY_PKGS := ./jepsen ./jepsen/released ./client/...
 E2E_PKGS := $(CLIENT_PKGS) $(BINARY_PKGS) ./deploy
 # Some tests of these need Postgres or S3.
 ARCHIVE_PKGS := ./cmd/fastpaca/node ./archive/...
-# These run whole clusters in one process, and have 16 shards in the short tiers.
-FEW_SHARDS := ./cluster ./shard ./feature/gateway ./cmd/fastpaca/node/...
+# These run whole clusters in one process, and have 16 shards in the short tiers. The first mostly
+# waits, which the others make use of.
+FEW_SHARDS := ./cmd/fastpaca/node/... ./cluster ./shard ./feature/gateway
 # Every package runs under the race detector unless it is named here, because it only drives other
 # processes or has no concurrency. test-race adds the Go client and the concurrent tests of window,
 # and jepsen-short the fault harness.
@@ -169,9 +170,9 @@ slowest: ## list the 20 slowest tests of the tiers that have run
 e2e: build $(REPORTER) ## the real binary: upgrades, faults, a full disk (needs root), the manual's commands
 	$(SUITE) -parallel 4 $(BINARY_PKGS) ./bench ./cmd/fastpaca
 
-# The archive's tests run beside those of ./jepsen, which outlast the rest of e2e by minutes.
+# The tests of ./jepsen and of the node both begin with minutes of waiting, so a third package runs beside them.
 e2e-and-archive: build $(REPORTER)
-	$(SUITE) -parallel 4 $(BINARY_PKGS) $(FULL_IN_E2E)
+	$(SUITE) -p 3 -parallel 4 $(BINARY_PKGS) $(FULL_IN_E2E)
 
 integration: build $(REPORTER) ## test-sdk, test-browser and test-packages at once
 	$(SUITE) ./deploy $(CLIENT_PKGS)
