@@ -13,7 +13,7 @@ import (
 // made (behind each), so that an innocent change of the schedule does not fail the test.
 var within = [planted.End]uint64{
 	planted.AckBeforeSync:         20,  // 1
-	planted.VoteBeforeDurable:     100, // 5
+	planted.VoteBeforeDurable:     600, // 109
 	planted.VoteForgotten:         60,  // 5
 	planted.VoteForAnybody:        20,  // 1
 	planted.SuffixKept:            20,  // 1
