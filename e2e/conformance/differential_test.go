@@ -197,7 +197,7 @@ func compareRequests(t *testing.T, own, ours *plot, losesRejection bool) {
 	require.Equal(t, ours.Budget == roomyBudget, fits)
 }
 
-// withoutOpenCalls removes each call whose result is our note, and that note.
+// withoutOpenCalls removes each call whose result is our note, with that note and the call's reasoning.
 func withoutOpenCalls(input []any) []any {
 	open := map[any]bool{}
 	for _, item := range input {
@@ -206,7 +206,15 @@ func withoutOpenCalls(input []any) []any {
 			open[fields["call_id"]] = true
 		}
 	}
-	return slices.DeleteFunc(input, func(item any) bool { return open[item.(object)["call_id"]] })
+	isOpen := func(i int) bool { return i < len(input) && open[input[i].(object)["call_id"]] }
+	var kept []any
+	for i, item := range input {
+		leadsToOpen := item.(object)["type"] == "reasoning" && isOpen(i+1)
+		if !isOpen(i) && !leadsToOpen {
+			kept = append(kept, item)
+		}
+	}
+	return kept
 }
 
 // abridged returns the JSON of a request in a size that suits a failure's message.
