@@ -170,9 +170,9 @@ slowest: ## list the 20 slowest tests of the tiers that have run
 e2e: build $(REPORTER) ## the real binary: upgrades, faults, a full disk (needs root), the manual's commands
 	$(SUITE) -parallel 4 $(BINARY_PKGS) ./bench ./cmd/fastpaca
 
-# The tests of ./jepsen and of the node both begin with minutes of waiting, so a third package runs beside them.
+# The archive's tests run beside those of ./jepsen, which outlast the rest of e2e by minutes.
 e2e-and-archive: build $(REPORTER)
-	$(SUITE) -p 3 -parallel 4 $(BINARY_PKGS) $(FULL_IN_E2E)
+	$(SUITE) -parallel 4 $(BINARY_PKGS) $(FULL_IN_E2E)
 
 integration: build $(REPORTER) ## test-sdk, test-browser and test-packages at once
 	$(SUITE) ./deploy $(CLIENT_PKGS)
