@@ -19,6 +19,7 @@ var Releases = []Release{
 	{Commit: "a5f9ae6", Rules: state.RulesContract},
 	{Commit: "43fb269", Rules: state.RulesForks},
 	{Commit: "1b13e5f", Rules: state.RulesAge},
+	{Commit: "1acf861", Rules: state.RulesAge},
 }
 
 // Newest returns the newest release.
