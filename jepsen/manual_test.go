@@ -28,17 +28,17 @@ func TestReadme(t *testing.T) {
 	p.env = append(p.env, "FASTPACA_OPENAI_BASE_URL=http://"+p.at("8000")+"/v1")
 	p.start("make run")
 	compared := p.outputs
-	p.run(func(b pageBlock) bool { return b.kind == "json" || strings.Contains(b.text, "/chat-1/context?") })
+	p.run(func(b pageBlock) bool { return b.kind == "json" || strings.Contains(b.text, "/chat-2/context?") })
 	require.Equal(t, compared+1, p.outputs, "the window was not read again")
 
-	// The application code continues that conversation, with the tutorial's mock as its model.
+	// The application code has one conversation in both ways, with the tutorial's mock as its model.
 	p.start("python3 examples/tutorial/mock_model.py")
 	p.exports = append(p.exports, "export OPENAI_BASE_URL=http://127.0.0.1:8000/v1 OPENAI_API_KEY=mock")
 	p.python = "python3"
 	p.run(func(b pageBlock) bool { return b.kind == "python" })
 	history := p.shell("curl localhost:4000/v1/contexts/chat-1/messages")
-	require.Contains(t, history, "This is message 6 of the request.", "the reply through the gateway")
-	require.Contains(t, history, "This is message 8 of the request.", "the reply to the direct call")
+	require.Contains(t, history, "This is message 1 of the request.", "the reply through the gateway")
+	require.Contains(t, history, "This is message 3 of the request.", "the reply to the direct call")
 }
 
 // TestReadmeInstallsTheBinary runs the first row of the README's table of installations.

@@ -4,7 +4,7 @@ import "github.com/fastpaca/context-store/raft"
 
 // A replica that follows applies late, some entries of a group at once: of an entry by itself, most of the work is to fetch
 // what it touches into the processor's caches, its group, its machine, often its context (a tenth of the processor time of three busy
-// nodes, docs/developing.md, "Three nodes"). Nobody waits for it: an append is answered by the leader, and what is committed is in the log.
+// nodes). Nobody waits for it: an append is answered by the leader, and what is committed is in the log.
 // Where somebody does, a stream or a read on this node, the group applies at once. So it does where it has nothing yet: Replica
 // takes such a replica for one that is still being filled, and sends streams elsewhere.
 const (

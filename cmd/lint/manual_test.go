@@ -82,7 +82,10 @@ func TestLinksLead(t *testing.T) {
 // TestReadmeListsEveryPage keeps the table of pages in docs/README.md complete.
 func TestReadmeListsEveryPage(t *testing.T) {
 	pages := manual(t)
-	delete(pages, "docs/operations.md") // it only forwards the links of old releases
+	// These pages only forward the links of old releases.
+	for _, name := range []string{"operations", "other-frameworks", "proxies"} {
+		delete(pages, "docs/"+name+".md")
+	}
 	table, _, _ := strings.Cut(pages["docs/README.md"], "\n## Tasks\n")
 	for name := range pages {
 		page, inDocs := strings.CutPrefix(name, "docs/")

@@ -28,7 +28,7 @@ func TestFrameworkPages(t *testing.T) {
 		{"openai-agents", "oldest", "chat-1", twoTurns},
 		{"langgraph", "", "langgraph:chat-1", threeTurns},
 		{"langgraph", "langgraph", "langgraph:chat-1", threeTurns},
-		{"other-frameworks", "", "chat-1", twoTurns},
+		{"clients", "", "chat-1", twoTurns},
 	} {
 		language, file := "js", filepath.Join(dir, "page.mjs")
 		if c.python != "" {

@@ -15,7 +15,7 @@ import (
 // Nearly all that lives in the heap is message bytes without pointers. They cost a collection nothing to
 // keep, but with Go's default of 100 % garbage they would cost memory twice. A fixed lower percentage would
 // make a small heap collect all the time. So: garbage may gather up to Plan.Garbage or garbagePercent of
-// what lives, whichever is more. Chosen by measurement: docs/developing.md, "Garbage".
+// what lives, whichever is more. Both were chosen by measurement.
 const (
 	garbagePercent = 20
 	percentMax     = 800
