@@ -91,22 +91,15 @@ func (a *applier) tick() (running time.Duration, stuck *Fault) {
 	}
 	a.ticks++
 	if a.ticks%ticksOf(applyStall) == 0 && !a.blamed {
-		stack := a.stack()
-		stuck = a.running.fault(FaultStuck, "it does not return", stack)
-		if waitsForDisk(stack) {
-			stuck.onDisk, stuck.Reason = true, "it waits for the disk"
+		if a.running.machine.WaitsForDisk() {
+			stuck = a.running.fault(FaultStuck, "it waits for the disk", "")
+			stuck.onDisk = true
+		} else {
+			stuck = a.running.fault(FaultStuck, "it does not return", a.stack())
 		}
 		a.blamed = !stuck.onDisk
 	}
 	return time.Duration(a.ticks) * tickInterval, stuck
-}
-
-// waitsForDisk reports whether a goroutine reads a file, or waits for another one's read.
-// The disk's gauge cannot tell: its reads may belong to any goroutine.
-func waitsForDisk(stack string) bool {
-	return strings.Contains(stack, "/wal/diskwait.") ||
-		strings.Contains(stack, "/state.(*body).load(") ||
-		strings.Contains(stack, "/internal/readahead.")
 }
 
 // stack returns that of the goroutine in a.run. It stops the process for a moment.

@@ -17,32 +17,26 @@ func TestApplyThatWaitsForTheDisk(t *testing.T) { inFakeTime(t, testApplyThatWai
 
 func testApplyThatWaitsForTheDisk(t *testing.T) {
 	var events sync.Map
-	var reader atomic.Pointer[Node]
+	var hangs atomic.Bool
 	resume, fatal := make(chan struct{}), make(chan error, 1)
 	defer close(resume)
 	c := newTestCluster(t, 1, func(_ uint64, o *Options) {
 		o.Logf = func(event string, _ ...any) { events.Store(event, true) }
 		o.Fatal = func(err error) { fatal <- err }
 		o.FS = openHook{o.FS, func(path string) {
-			if path == "hangs" {
+			if hangs.Load() && strings.Contains(path, "/idle/") {
 				<-resume
 			}
 		}}
-		o.InApply = func([]byte) {
-			if n := reader.Load(); n != nil {
-				_, _ = n.openRecords("hangs")
-			}
-		}
+		o.ParkAfter = 4 * tickInterval
 	})
 	n := c.node(1)
 	c.put("chat")
-	time.Sleep(time.Second)
+	time.Sleep(5 * time.Second) // it moves to the cold tier
 	// The loop's own goroutine runs it, so that no other waits for a mutex, which would stop the fake clock.
-	reader.Store(n)
-	l := n.loops[0]
-	l.box.do(func() {
-		_ = l.applier.run(command{index: 1, data: encodeText(nil, "chat", "hi")}, func() error { return nil })
-	})
+	hangs.Store(true)
+	g := n.groups[state.Of([]byte("chat"))]
+	g.loop.box.do(func() { _ = g.apply(g.applied, encodeText(nil, "chat", "hi"), new(state.Result)) })
 	time.Sleep(4 * time.Second)
 
 	_, why := n.Ready()

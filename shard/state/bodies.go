@@ -107,6 +107,10 @@ func (b *body) load() (*[]byte, error) {
 	if page := b.cached.Load(); page != nil {
 		return page, nil
 	}
+	if waits := &b.machine.waits; waits.isChanging(b.ordinal) {
+		waits.begin()
+		defer waits.end()
+	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if page := b.recent.Value(); page != nil {

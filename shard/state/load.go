@@ -192,6 +192,10 @@ func (m *Machine) fetchOnce(r *recordReader, l load) (*Context, error) {
 		return nil, err
 	}
 	defer l.file.Release()
+	if l.mode == loadOnLoop {
+		m.waits.begin()
+		defer m.waits.end()
+	}
 	if l.mode == loadOnLoop || l.extent == headerOnly {
 		return m.readContext(r, &l)
 	}

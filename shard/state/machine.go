@@ -46,6 +46,7 @@ type Machine struct {
 
 	holds        *Holds // see UseHolds
 	placeholders placeholders
+	waits        applyWaits
 }
 
 // Scratch is what Apply works in, some 2 KiB, so that it is not on the heap. Machines to which one

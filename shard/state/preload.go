@@ -113,6 +113,8 @@ func (m *Machine) changeOrRewind(ctx *Context, res *Result) (changed bool, err e
 	if !ctx.hasBodies.Load() {
 		return m.change(ctx, res), nil
 	}
+	m.waits.changing.Store(ctx)
+	defer m.waits.changing.Store(nil)
 	mark := ctx.log.Mark()
 	defer func() {
 		if err != nil {

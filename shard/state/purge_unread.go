@@ -60,7 +60,9 @@ func (m *Machine) applyPurgeUnread(res *Result) error {
 	r := acquireRecords()
 	defer releaseRecords(r)
 	var o outline
+	m.waits.begin()
 	cold, err := m.readStub(r, place, &o)
+	m.waits.end()
 	if err != nil {
 		return err
 	}
