@@ -12,8 +12,7 @@ import (
 const (
 	// chunkBytes is a contextChunk and its catalogChunk, in the size classes of Go's allocator.
 	chunkBytes = 2688 + 1792
-	// The slots of the maps by ordinal, each with its control byte and the allocator's rounding.
-	ttlSlotBytes = 18
+	// dueSlotBytes is a slot of the map of due summaries, with its control byte and the allocator's rounding.
 	dueSlotBytes = 48
 )
 
@@ -34,7 +33,7 @@ func (m *Machine) IndexBytes() int64 {
 	bytes += m.catalog.bytes.Load() - places*catalogBytes // ids and pairs; the chunks have the rest
 	bytes += int64(cap(l.gaps)) * int64(unsafe.Sizeof(gap{}))
 	bytes += int64(cap(m.parking.pieces)) * int64(unsafe.Sizeof(history.Ref{}))
-	bytes += mapSlots(m.mostTTLs) * ttlSlotBytes
+	bytes += m.ttls.bytes()
 	bytes += mapSlots(len(m.due.entries)) * dueSlotBytes
 	if slots := m.table.slots.Load(); slots != nil {
 		bytes += int64(len(*slots)) * 8

@@ -34,7 +34,6 @@ type Machine struct {
 	erasures   erasures
 	departures departures
 	ttls       ttls
-	mostTTLs   int          // that ttls has had: a map keeps its memory
 	nextExpiry atomic.Int64 // see NextExpiry
 	due        dueIndex
 	fence      fence

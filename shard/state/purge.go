@@ -85,7 +85,7 @@ func (m *Machine) applyPurge(ctx *Context, res *Result) (changed bool) {
 func (m *Machine) admitRemoval(place uint32, archived uint64, res *Result) bool {
 	switch {
 	case archived > 0 && m.cmd.has&flagInArchive == 0:
-		delete(m.ttls, place) // it would be asked for again and again
+		m.ttls.remove(place) // it would be asked for again and again
 		res.Code = CodeArchived
 		return false
 	case m.erasures.full():
@@ -139,7 +139,7 @@ func (m *Machine) remove(ctx *Context) {
 	}
 	m.tails.forget(ctx)
 	m.heads.note(ctx, -1)
-	delete(m.ttls, ctx.ordinal)
+	m.ttls.remove(ctx.ordinal)
 	m.due.remove(ctx.ordinal)
 	m.bytes.Add(-bytes - seatBytes)
 	m.view = ring.View[Ext]{} // it may show ctx

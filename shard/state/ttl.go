@@ -8,30 +8,17 @@ import (
 	"github.com/fastpaca/context-store/internal/wire"
 )
 
-// ttls knows the contexts that are to be purged some time after their last write (Ext.TTLSeconds),
-// so that nobody has to look at all others. It is derived from them, and each replica has its own.
-// It belongs to the loop.
-//
-// A write moves the moment on, and the list is not told: it holds a moment that is not too late,
-// and looks again when that has come. Of a context on disk it cannot tell more; then the command
-// that purges it does (flagExpired).
-type ttls map[uint32]int64 // by ordinal: Unix ms
-
 // expiry returns when a context is due that was written to last at updatedMs.
 func expiry(updatedMs int64, ttlSeconds uint64) int64 { return updatedMs + 1000*int64(ttlSeconds) }
 
 // watchTTL notes or forgets when a context is due.
 func (m *Machine) watchTTL(ordinal uint32, updatedMs int64, ttlSeconds uint64) {
 	if ttlSeconds == 0 {
-		delete(m.ttls, ordinal)
+		m.ttls.remove(ordinal)
 		return
 	}
-	if m.ttls == nil {
-		m.ttls = ttls{}
-	}
 	due := m.fence.expiry(updatedMs, ttlSeconds)
-	m.ttls[ordinal] = due
-	m.mostTTLs = max(m.mostTTLs, len(m.ttls))
+	m.ttls.set(ordinal, due)
 	if due < m.NextExpiry() {
 		m.nextExpiry.Store(due)
 	}
@@ -68,22 +55,19 @@ func (m *Machine) Expired(nowMs int64, most int) (ordinals []uint32) {
 	}
 	m.heads.mu.Lock()
 	defer m.heads.mu.Unlock()
-	next := int64(Never)
-	for ordinal, due := range m.ttls {
-		if due <= nowMs {
-			if c := m.contexts.live(ordinal).Load(); c != nil {
-				ext, h := m.current(c, 0)
-				due = m.fence.expiry(ext.ttlFrom(&h), ext.TTLSeconds)
-				m.ttls[ordinal] = due
-			}
+	next := m.ttls.review(nowMs, func(ordinal uint32, due int64) int64 {
+		if c := m.contexts.live(ordinal).Load(); c != nil {
+			ext, h := m.current(c, 0)
+			due = m.fence.expiry(ext.ttlFrom(&h), ext.TTLSeconds)
 		}
-		if next = min(next, due); due <= nowMs {
+		if due <= nowMs {
 			ordinals = append(ordinals, ordinal)
 		}
-	}
+		return due
+	})
 	m.nextExpiry.Store(next)
 	slices.SortFunc(ordinals, func(a, b uint32) int {
-		return cmp.Or(cmp.Compare(m.ttls[a], m.ttls[b]), cmp.Compare(a, b))
+		return cmp.Or(cmp.Compare(m.ttls.dueAt(a), m.ttls.dueAt(b)), cmp.Compare(a, b))
 	})
 	return ordinals[:min(len(ordinals), most)]
 }
