@@ -160,13 +160,7 @@ func (n *Node) download(m *raft.Message, r io.Reader) (*received, error) {
 	if err != nil {
 		return nil, err
 	}
-	in.loaded, _, err = loadFile(n.timeReads(n.opt.FS), in.file.TempPath, true, n.coldReader(m.Group))
-	if err == nil {
-		err = in.matches(m)
-	}
-	if err == nil && in.info.Cold {
-		err = n.receiveIdle(n.groups[m.Group], in.machine, r)
-	}
+	err = n.loadReceived(in, m, r)
 	if err == nil && m.Group != PlacementGroup {
 		// Before the snapshot, which relies on it, gets its name. It is worth having even if the snapshot is refused: what is in a
 		// history file is committed, and the same on every node.
@@ -190,12 +184,32 @@ func (n *Node) download(m *raft.Message, r io.Reader) (*received, error) {
 	return in, nil
 }
 
-// receiveIdle takes the records that come with the snapshot of m, and verifies that this node has
-// all that m refers to. Those that it does not use already are read: an index may list what is
-// corrupt or was erased. The next inventory then leaves them out.
-func (n *Node) receiveIdle(g *group, m *state.Machine, r io.Reader) error {
+// loadReceived stores the records that follow the file in r, and then loads the file, which may need them.
+func (n *Node) loadReceived(in *received, m *raft.Message, r io.Reader) (err error) {
+	g, disk := n.groups[m.Group], n.timeReads(n.opt.FS)
+	header, err := loadHeader(disk, in.file.TempPath)
+	if err != nil {
+		return err
+	}
+	if err := header.matches(m); err != nil {
+		return err
+	}
+	if header.info.Cold {
+		if err := n.receiveIdle(g, r); err != nil {
+			return err
+		}
+	}
+	in.loaded, _, err = loadFile(disk, in.file.TempPath, true, n.coldReader(g.id))
+	if err != nil || !in.info.Cold {
+		return err
+	}
+	return n.checkReceived(g, in.machine)
+}
+
+// receiveIdle stores the records that come with a snapshot.
+func (n *Node) receiveIdle(g *group, r io.Reader) error {
 	var head [4]byte
-	if _, err := io.ReadFull(r, head[:]); err != nil || m == nil {
+	if _, err := io.ReadFull(r, head[:]); err != nil || g.id == PlacementGroup {
 		return cmp.Or(err, errors.New("the snapshot is of no shard"))
 	}
 	if relied := binary.LittleEndian.Uint32(head[:]); relied != 0 {
@@ -207,8 +221,14 @@ func (n *Node) receiveIdle(g *group, m *state.Machine, r io.Reader) error {
 	if history.SyncFailed(err) {
 		n.fatal(err)
 	}
+	return err
+}
+
+// checkReceived verifies that this node has all records that m refers to. Those that it does not use already
+// are read: an index may list what is corrupt or was erased. The next inventory then leaves them out.
+func (n *Node) checkReceived(g *group, m *state.Machine) (err error) {
 	var inUse history.Refs
-	if err := cmp.Or(err, g.loop.call(func() { inUse = g.machine.ColdRefs() })); err != nil {
+	if err := g.loop.call(func() { inUse = g.machine.ColdRefs() }); err != nil {
 		return err
 	}
 	for _, ref := range m.ColdRefs() {

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"fmt"
 	"io"
+	"math"
 
 	"github.com/fastpaca/context-store/raft"
 	"github.com/fastpaca/context-store/shard/state"
@@ -49,6 +50,21 @@ func loadFile(disk wal.FS, path string, foreign bool, cold state.ColdReader) (in
 		in.drop()
 	}
 	return in, size, err
+}
+
+// loadHeader is loadFile without the state.
+func loadHeader(disk wal.FS, path string) (in loaded, err error) {
+	f, err := disk.Open(path)
+	if err != nil {
+		return in, err
+	}
+	defer func() { _ = f.Close() }() // only read
+	in.info, err = state.ReadSnapshotInfo(io.NewSectionReader(f, 0, math.MaxInt64))
+	if err != nil {
+		return in, err
+	}
+	in.conf, err = snapshotConf(&in.info)
+	return in, err
 }
 
 // drop lets go of what in holds open, if it is not used.
