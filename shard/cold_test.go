@@ -288,7 +288,7 @@ func TestOutdatedInventory(t *testing.T) {
 	to := newReceiver(t, disk)
 	m, whole := r.offer(to)
 	require.Error(t, to.ReceiveSnapshot(m, bytes.NewReader(whole[:len(whole)/2])))
-	require.NoError(t, errors.Join(to.idle.Erase(r.g.id, nil), to.Close()))
+	require.NoError(t, errors.Join(to.idle.Judge(r.g.id, nil).Erase(confirmAll), to.Close()))
 	to = newReceiver(t, disk)
 	m, rest := r.offer(to)
 	require.ErrorIs(t, to.ReceiveSnapshot(m, bytes.NewReader(rest)), ErrRefused)

@@ -2,14 +2,9 @@ package shard
 
 import (
 	"errors"
-	"fmt"
-	"io"
-	"io/fs"
 	"time"
 
-	"github.com/fastpaca/context-store/internal/pace"
 	"github.com/fastpaca/context-store/shard/history"
-	"github.com/fastpaca/context-store/shard/state"
 )
 
 // compactor removes garbage from the files of idle contexts, for one shard at a time.
@@ -73,7 +68,7 @@ func (c *compactor) step() bool {
 	if !begun {
 		return true
 	}
-	worked, err := n.compactShard(g.id, inUse)
+	worked, err := n.compactShard(g, inUse)
 	_ = g.loop.call(func() {
 		if g.tasks.end(taskCompact); worked {
 			g.compactIn(0)
@@ -87,63 +82,27 @@ func (c *compactor) step() bool {
 }
 
 // compactShard does one compaction, if one is due. The caller holds taskCompact.
-func (n *Node) compactShard(shard uint32, inUse history.Refs) (worked bool, err error) {
+func (n *Node) compactShard(g *group, inUse history.Refs) (worked bool, err error) {
 	// Snapshot files only add live records, so they are read only if inUse leaves work.
-	if !n.idle.CompactionDue(shard, inUse) {
+	if !n.idle.Judge(g.id, inUse).CompactionDue() {
 		return false, nil
 	}
-	job := n.beginJob(shard)
-	live, err := n.liveRecords(shard, inUse, job.Yield)
+	job := n.beginJob(g.id)
+	verdict, err := g.judge(inUse, job.Yield)
 	if err != nil {
 		return false, err
 	}
-	worked, _, err = n.idle.Compact(n.filesOf(job), shard, live)
+	worked, _, err = verdict.Compact(n.filesOf(job), g.confirmGarbage)
 	if outOfSpace(err) {
-		worked, _, err = n.idle.Reclaim(shard, live)
+		worked, _, err = verdict.Reclaim(g.confirmGarbage)
 	}
 	return worked, err
-}
-
-// liveRecords returns the records of a shard that must stay: those that its machine has in use, and
-// those of every snapshot file from which a start could begin. No snapshot of the shard may be
-// written or received meanwhile.
-func (n *Node) liveRecords(shard uint32, inUse history.Refs, steps pace.Stepper) (history.Refs, error) {
-	snapshots, err := n.files.Snapshots(shard)
-	if err != nil {
-		return nil, err
-	}
-	for _, snapshot := range snapshots {
-		refs, err := n.readColdRefs(snapshot.Path, steps)
-		if err != nil && !errors.Is(err, fs.ErrNotExist) { // an older one, removed just now
-			return nil, err
-		}
-		inUse = append(inUse, refs...)
-	}
-	return history.SortRefs(inUse), nil
-}
-
-// readColdRefs is state.ReadColdRefs of the snapshot at path.
-func (n *Node) readColdRefs(path string, steps pace.Stepper) (history.Refs, error) {
-	f, err := n.opt.FS.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = f.Close() }() // only read
-	size, err := f.Size()
-	if err != nil {
-		return nil, err
-	}
-	refs, err := state.ReadColdRefs(io.NewSectionReader(f, 0, size), steps)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
-	}
-	return refs, nil
 }
 
 // idleFailed counts and logs an error of the files of idle contexts, if it is one. A failed sync
 // ends the process: nothing that the page cache says can be believed any more.
 func (n *Node) idleFailed(shard uint32, err error) {
-	if err == nil {
+	if err == nil || errors.Is(err, ErrClosed) {
 		return
 	}
 	if history.SyncFailed(err) {

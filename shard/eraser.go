@@ -437,19 +437,32 @@ func (e *eraser) eraseShard(j *eraseJob) (done bool, err error) {
 		more, err := n.history.Erase(g.id, purged)
 		return err == nil && !more, err
 	}
-	if err = n.files.KeepNewest(g.id); err == nil && !n.idle.Empty(g.id) {
-		inUse, err = n.liveRecords(g.id, inUse, n.beginJob(g.id).Yield)
+	err = e.eraseRecords(g, inUse)
+	j.state = err == nil
+	return false, err
+}
+
+// eraseRecords removes the older snapshots of a shard, and overwrites the records that are garbage then.
+func (e *eraser) eraseRecords(g *group, inUse history.Refs) error {
+	n := e.node
+	if err := n.files.KeepNewest(g.id); err != nil {
+		return err
 	}
-	if err == nil {
-		err = n.idle.Erase(g.id, inUse) // also without files: their removal may not be durable yet
+	verdict, err := g.judge(inUse, n.beginJob(g.id).Yield)
+	if err != nil {
+		return err
 	}
-	if j.state = err == nil; j.state && n.reserve.released {
+	// Also without files: their removal may not be durable yet.
+	if err := verdict.Erase(g.confirmGarbage); err != nil {
+		return err
+	}
+	if n.reserve.released {
 		// The disk is full, so the compactor has no room to turn the garbage into free
 		// space.
-		_, _, failed := n.idle.Reclaim(g.id, inUse)
+		_, _, failed := verdict.Reclaim(g.confirmGarbage)
 		n.idleFailed(g.id, failed)
 	}
-	return false, err
+	return nil
 }
 
 // purgedOf returns what the log of m's shard has purged up to an index, nil if that is nothing.

@@ -167,7 +167,7 @@ func TestReplicaGetsOnlyNewPieces(t *testing.T) {
 	to := newReceiver(t, disk)
 	m, whole := c.offer(to)
 	require.Error(t, to.ReceiveSnapshot(m, bytes.NewReader(whole[:len(whole)/2])))
-	require.NoError(t, to.idle.Erase(c.g.id, nil))
+	require.NoError(t, to.idle.Judge(c.g.id, nil).Erase(confirmAll))
 	require.NoError(t, to.Close())
 	to = newReceiver(t, disk)
 	m, rest := c.offer(to)

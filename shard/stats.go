@@ -25,6 +25,7 @@ type stats struct {
 	parks          atomic.Uint64
 	parkErrors     atomic.Uint64
 	repaired       atomic.Uint64
+	misjudged      atomic.Uint64
 	scrubs         atomic.Uint64
 	scrubbed       atomic.Uint64
 
@@ -72,6 +73,7 @@ type Stats struct {
 	Idle           history.IdleStats
 	Corrupt        int64  // idle contexts that are corrupt and not repaired
 	Repaired       uint64 // idle contexts
+	Misjudged      uint64 // times that a record in use was taken for garbage, and kept
 	Scrubs         uint64 // that were completed
 	ScrubbedBytes  uint64
 	Debt           float64 // of background work, from 0 to 1
@@ -134,6 +136,7 @@ func (n *Node) Stats(s *Stats) {
 	n.history.Stats(&s.History)
 	s.Idle, s.Repaired = n.idle.Stats(), n.stats.repaired.Load()
 	s.Scrubs, s.ScrubbedBytes = n.stats.scrubs.Load(), n.stats.scrubbed.Load()
+	s.Misjudged = n.stats.misjudged.Load()
 	s.HistoryErrors = n.stats.historyErrors.Load()
 	for _, g := range n.groups {
 		if g == nil {

@@ -94,10 +94,11 @@ type idleShard struct {
 
 // idleFile is the index of a file.
 type idleFile struct {
-	path       string
-	generation uint64
-	size       int64
-	records    []idleRecord // by Ref
+	path        string
+	generation  uint64
+	size        int64
+	recordBytes int64
+	records     []idleRecord // by Ref
 }
 
 // idleRecord is where the blocks of a record lie: 24 bytes of memory for each record.
@@ -217,6 +218,7 @@ func (f *idleFile) add(e *entry) bool {
 	if len(e.id) != RefBytes || e.count != 1 || e.offset > limit || e.length > limit-e.offset {
 		return false
 	}
+	f.recordBytes += int64(e.length)
 	ref, n := ParseRef([]byte(e.id)), len(f.records)
 	if e.first == 1 {
 		f.records = append(f.records, idleRecord{sum: ref.Sum, ordinal: ref.Ordinal, offset: uint32(e.offset), length: uint32(e.length)})

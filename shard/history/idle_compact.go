@@ -28,7 +28,7 @@ const (
 
 // fileUse is how much of a file is live.
 type fileUse struct {
-	file          *idleFile
+	fileVerdict
 	live, garbage int64
 	erased        int64 // a part of garbage
 }
@@ -37,37 +37,35 @@ func (u fileUse) wasteful() bool { return u.garbage >= u.live || 2*u.erased >= u
 
 // uses returns the files that can be compacted: not those with the only copy of a corrupt record,
 // which a rescue may still want.
-func uses(files []*idleFile, live Refs) (list []fileUse) {
-	counted := make([]bool, len(live))
-	for _, f := range slices.Backward(files) {
-		u, keep := fileUse{file: f}, false
-		for i := range f.records {
-			r := &f.records[i]
-			at, isLive := slices.BinarySearchFunc(live, r.ref(), Ref.Compare)
-			if isLive && r.usable() && !counted[at] {
-				counted[at] = true
-				u.live += int64(r.length)
-				continue
-			}
-			u.garbage += int64(r.length)
-			if r.state.Load() == recordErased {
-				u.erased += int64(r.length)
-			}
-			if isLive && !r.usable() {
-				_, other := usableCopy(files, r.ref())
-				keep = keep || other == nil
-			}
+func (v *Verdict) uses() (list []fileUse) {
+	files := v.d.list(v.shard)
+	for _, f := range v.files {
+		u, keep := fileUse{fileVerdict: f, live: f.file.recordBytes}, false
+		for r := range f.records(f.dead) {
+			u.addGarbage(r)
+		}
+		for r := range f.records(f.surplus) {
+			u.addGarbage(r)
+			_, usable := usableCopy(files, r.ref())
+			keep = keep || usable == nil
 		}
 		if !keep {
 			list = append(list, u)
 		}
 	}
-	slices.Reverse(list)
 	return list
 }
 
+func (u *fileUse) addGarbage(r *idleRecord) {
+	u.live -= int64(r.length)
+	u.garbage += int64(r.length)
+	if r.state.Load() == recordErased {
+		u.erased += int64(r.length)
+	}
+}
+
 // pickVictims chooses the files to compact next, with about idleFileBytes of live records at most.
-func pickVictims(list []fileUse) (victims []*idleFile) {
+func pickVictims(list []fileUse) (victims []fileVerdict) {
 	var wasteful []fileUse
 	var classes [sizeClasses][]fileUse
 	for _, u := range list {
@@ -85,7 +83,7 @@ func pickVictims(list []fileUse) (victims []*idleFile) {
 	total := int64(0)
 	for _, u := range wasteful {
 		if total < idleFileBytes || u.live == 0 {
-			victims, total = append(victims, u.file), total+u.live
+			victims, total = append(victims, u.fileVerdict), total+u.live
 		}
 	}
 	return victims
@@ -100,45 +98,58 @@ func sizeClass(size int64) int {
 	return class
 }
 
-// CompactionDue reports whether Compact would have work if exactly these records were live. It
-// reads no file.
-func (d *Idle) CompactionDue(shard uint32, live Refs) bool {
-	return d.unreadable(shard) != nil || len(pickVictims(uses(d.list(shard), live))) > 0
+// CompactionDue reports whether Compact may have work. It reads no file.
+func (v *Verdict) CompactionDue() bool {
+	return v.d.unreadable(v.shard) != nil || len(pickVictims(v.uses())) > 0
 }
 
-// Compact does one compaction in a shard, if one is due, and returns the bytes that it wrote. live
-// must hold every record that a snapshot of the shard refers to, on disk or in use. disk paces it.
-func (d *Idle) Compact(disk walfs.FS, shard uint32, live Refs) (worked bool, wrote int64, err error) {
-	if d.unreadable(shard) != nil && len(d.Missing(shard, live)) == 0 {
-		return true, 0, d.removeUnlisted(shard)
+// Compact does one compaction, if one is due, and returns the bytes that it wrote. disk paces it. The next
+// one needs a new Verdict.
+func (v *Verdict) Compact(disk walfs.FS, confirm Confirm) (worked bool, wrote int64, err error) {
+	if v.d.unreadable(v.shard) != nil && v.complete {
+		return true, 0, v.d.removeUnlisted(v.shard)
 	}
-	victims := pickVictims(uses(d.list(shard), live))
+	victims := pickVictims(v.uses())
 	if len(victims) == 0 {
 		return false, 0, nil
 	}
-	return d.rewrite(disk, shard, victims, live)
+	return v.d.rewrite(disk, v.shard, victims, confirm)
 }
 
 // Reclaim is Compact for a full disk. It rewrites the wasteful files one at a
 // time, those with the fewest live bytes first, so that each makes room for the next. A file
 // without live records needs no room. It stops after about idleFileBytes.
-func (d *Idle) Reclaim(shard uint32, live Refs) (worked bool, wrote int64, err error) {
-	list := uses(d.list(shard), live)
+func (v *Verdict) Reclaim(confirm Confirm) (worked bool, wrote int64, err error) {
+	list := v.uses()
 	slices.SortStableFunc(list, func(a, b fileUse) int { return cmp.Compare(a.live, b.live) })
 	for _, u := range list {
-		if u.wasteful() && err == nil && wrote < idleFileBytes {
-			done, n, failed := d.rewrite(d.store.opt.FS, shard, []*idleFile{u.file}, live)
+		listed := slices.Contains(v.d.list(v.shard), u.file) // a Compact may have failed at its very end
+		if listed && u.wasteful() && err == nil && wrote < idleFileBytes {
+			done, n, failed := v.d.rewrite(v.d.store.opt.FS, v.shard, []fileVerdict{u.fileVerdict}, confirm)
 			worked, wrote, err = worked || done, wrote+n, failed
 		}
 	}
 	return worked, wrote, err
 }
 
-// rewrite replaces victims by files with their live records.
-func (d *Idle) rewrite(disk walfs.FS, shard uint32, victims []*idleFile, live Refs) (worked bool, wrote int64, err error) {
+// rewrite replaces some files by new ones with their live records.
+func (d *Idle) rewrite(disk walfs.FS, shard uint32, files []fileVerdict, confirm Confirm) (worked bool, wrote int64, err error) {
+	if err := confirmDead(files, confirm); err != nil {
+		return false, 0, err
+	}
+	var victims []*idleFile
+	var live []Ref
+	for _, f := range files {
+		victims = append(victims, f.file)
+		for i := range f.file.records {
+			if !f.dead.has(i) {
+				live = append(live, f.file.records[i].ref())
+			}
+		}
+	}
 	w := &IdleWriter{d: d, disk: disk, shard: shard, counter: &d.compacted}
 	defer w.Abort()
-	if wrote, err = d.copyLive(w, d.list(shard), victims, live); err == nil {
+	if wrote, err = d.copyLive(w, d.list(shard), victims, SortRefs(live)); err == nil {
 		err = w.Commit()
 	}
 	if err != nil {
@@ -157,17 +168,9 @@ func (d *Idle) rewrite(disk walfs.FS, shard uint32, victims []*idleFile, live Re
 // copyLive writes the live records of victims, except those with an intact copy in a file that
 // stays. That copy is read: its index alone does not show corruption or an earlier erasure.
 func (d *Idle) copyLive(w *IdleWriter, files, victims []*idleFile, live Refs) (wrote int64, err error) {
-	var refs []Ref
-	for _, f := range victims {
-		for i := range f.records {
-			if ref := f.records[i].ref(); live.Has(ref) {
-				refs = append(refs, ref)
-			}
-		}
-	}
 	staying := slices.DeleteFunc(slices.Clone(files), func(f *idleFile) bool { return slices.Contains(victims, f) })
 	room := rooms{steps: pace.StepperOf(w.disk)}
-	for _, ref := range SortRefs(refs) {
+	for _, ref := range live {
 		intact := func(stored []byte) string { return checkBlocks(ref, stored) }
 		if f, r := usableCopy(staying, ref); r != nil && d.useCopy(f, r, &room, intact) == nil {
 			continue

@@ -18,39 +18,40 @@ const eraseChunk = 256 << 10
 //
 // This is the one write into a finished file. It needs no free space and copies nothing. A crash
 // in the middle harms nothing, since only dead records change and nobody relies on those.
-func (d *Idle) Erase(shard uint32, live Refs) error {
+func (v *Verdict) Erase(confirm Confirm) error {
 	if planted.On(planted.IdleNotErased) {
 		return nil
 	}
-	if d.unreadable(shard) != nil && len(d.Missing(shard, live)) > 0 {
+	if v.d.unreadable(v.shard) != nil && !v.complete {
 		return ErrDamaged
 	}
-	for _, f := range d.list(shard) {
-		if err := d.eraseDead(f, live); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := confirmDead(v.files, confirm); err != nil {
+		return err
+	}
+	for _, f := range v.files {
+		if err := v.d.eraseDead(f.file, f.unerased()); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
-	return d.removeUnlisted(shard)
+	return v.d.removeUnlisted(v.shard)
 }
 
 // eraseDead is Erase for one file.
-func (d *Idle) eraseDead(f *idleFile, live Refs) error {
-	var dead []*idleRecord
-	for i := range f.records {
-		if r := &f.records[i]; r.state.Load() != recordErased && !live.Has(r.ref()) {
-			r.state.Store(recordCorrupt) // from the first write on it is no copy
-			dead = append(dead, r)
-		}
-	}
+func (d *Idle) eraseDead(f *idleFile, dead []*idleRecord) error {
 	if len(dead) == 0 {
 		return nil
+	}
+	longest := uint32(0)
+	for _, r := range dead {
+		r.state.Store(recordCorrupt) // from the first write on it is no copy
+		longest = max(longest, min(r.length, eraseChunk))
 	}
 	file, err := d.store.opt.FS.Open(f.path)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = file.Close() }() // synced, or failed already
-	room, zeros := make([]byte, eraseChunk), make([]byte, eraseChunk)
+	room, zeros := make([]byte, longest), make([]byte, longest)
 	for _, r := range dead {
 		for at := int64(r.offset); at < int64(r.end()); at += eraseChunk {
 			// After a start it is not known what was erased before: reading is cheaper.

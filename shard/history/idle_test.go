@@ -98,7 +98,7 @@ func idleText(t *testing.T, disk walfs.FS) (text []byte) {
 
 func compactAll(d *Idle, live Refs) error {
 	for {
-		if worked, _, err := d.Compact(d.store.opt.FS, 0, live); !worked || err != nil {
+		if worked, _, err := d.Judge(0, live).Compact(d.store.opt.FS, confirmAll); !worked || err != nil {
 			return err
 		}
 	}
@@ -178,12 +178,12 @@ func TestErasuresReturnSpace(t *testing.T) {
 	d, live := openIdle(t, walfs.NewMem()), someRefs(0, records, 1)
 	require.NoError(t, addRecords(d, live...))
 	full := d.Stats().Bytes
-	require.False(t, d.CompactionDue(0, live[:records*6/10]), "other garbage waits until it is half of a file")
+	require.False(t, d.Judge(0, live[:records*6/10]).CompactionDue(), "other garbage waits until it is half of a file")
 	rng := rand.New(rand.NewPCG(4, 4))
 	for len(live) > 5 {
 		gone := rng.IntN(len(live))
 		live = slices.Delete(live, gone, gone+1)
-		require.NoError(t, d.Erase(0, live))
+		require.NoError(t, d.Judge(0, live).Erase(confirmAll))
 		require.NoError(t, compactAll(d, live))
 		liveBytes := full * int64(len(live)) / records
 		require.Less(t, d.Stats().Bytes, liveBytes*155/100)
@@ -207,7 +207,7 @@ func TestEraseWritesWhatItRemoves(t *testing.T) {
 	live := slices.Delete(slices.Clone(all), 77, 78)
 	require.Contains(t, string(idleText(t, mem)), markOf(all[77]))
 	for range 2 { // the next life writes nothing
-		require.NoError(t, openIdle(t, disk).Erase(0, live))
+		require.NoError(t, openIdle(t, disk).Judge(0, live).Erase(confirmAll))
 		require.InDelta(t, 2500, written, 1000)
 	}
 	after := mem.Crash(rand.New(rand.NewPCG(1, 1)), walfs.CrashOptions{})
@@ -221,11 +221,11 @@ func TestErasedRecordComesBack(t *testing.T) {
 	disk := walfs.NewMem()
 	d, stay, back := openIdle(t, disk), someRefs(0, 9, 1), Ref{9, 1}
 	require.NoError(t, addRecords(d, append(slices.Clone(stay), back)...))
-	require.NoError(t, d.Erase(0, stay))
+	require.NoError(t, d.Judge(0, stay).Erase(confirmAll))
 	require.NotContains(t, d.Held(0), back)
 	require.NoError(t, addRecords(d, append(someRefs(20, 30, 1), back)...)) // mostly garbage
 	d, live := openIdle(t, disk), append(stay, back)
-	require.NoError(t, d.Erase(0, live))
+	require.NoError(t, d.Judge(0, live).Erase(confirmAll))
 	require.NoError(t, compactAll(d, live))
 	requireRecords(t, openIdle(t, disk), live)
 }
@@ -246,13 +246,13 @@ func TestCrashAtEveryFileOperation(t *testing.T) {
 		return walfs.Fault{}
 	}))
 	require.NoError(t, addRecords(d, someRefs(50, 55, 1)...))
-	require.NoError(t, d.Erase(0, live))
+	require.NoError(t, d.Judge(0, live).Erase(confirmAll))
 	require.NoError(t, compactAll(d, live))
 	require.Greater(t, len(crashed), 30)
 	for _, disk := range crashed {
 		d := openIdle(t, disk)
 		requireRecords(t, d, live)
-		require.NoError(t, d.Erase(0, live))
+		require.NoError(t, d.Judge(0, live).Erase(confirmAll))
 		require.Equal(t, len(live), bytes.Count(idleText(t, disk), []byte("/1>"))-duplicates(d, live))
 		require.NoError(t, compactAll(d, live))
 		requireRecords(t, d, live)

@@ -157,24 +157,7 @@ func ReadColdRefs(r io.Reader, steps pace.Stepper) (refs history.Refs, err error
 }
 
 // ColdRefs returns the records that m can still ask for. Same goroutine as Apply.
-func (m *Machine) ColdRefs() (refs history.Refs) {
-	m.parking.mu.Lock()
-	defer m.parking.mu.Unlock()
-	m.contexts.eachPlace(func(ordinal uint32, c *Context) {
-		at := m.contexts.seat(ordinal).place
-		if c != nil {
-			at = c.home
-		}
-		if at.cold() {
-			refs = append(refs, at.ref(ordinal))
-		}
-		partial := c != nil && (c.isHead() || c.hasBodies.Load()) // it needs its pieces after a change, too
-		if at.cold() || partial {
-			refs = append(refs, m.parking.pieces.Of(ordinal)...)
-		}
-	})
-	return history.SortRefs(refs)
-}
+func (m *Machine) ColdRefs() history.Refs { return m.Records().all() }
 
 // ColdID returns the id of the context that a record belongs to. Any goroutine.
 func (m *Machine) ColdID(ref history.Ref) string {
