@@ -74,7 +74,8 @@
 // # The end of the log
 //
 // See recovery_rule.go: the table that tells a torn tail from rot. See end.go for how a
-// missing or truncated newest segment is noticed, and removed.go for files deleted while in use.
+// missing or truncated newest segment is noticed, removed.go for files deleted while in use, and
+// second_writer.go for another process in the directory.
 //
 // # Rot is the log's, not a group's
 //

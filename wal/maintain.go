@@ -71,6 +71,10 @@ func (w *WAL) maintainOnce(tick bool) (again bool) {
 	if w.failed.Load() {
 		return false
 	}
+	if err := w.checkSoleWriter(); err != nil {
+		w.fail(err)
+		return false
+	}
 	w.reclaim()
 	w.prepare()
 	w.updateFull() // appends may be waiting, and the next steps can take seconds

@@ -53,7 +53,7 @@ type Options struct {
 	// rotation but one, a bigger one after nine requests.
 	RequestSnapshot func(groups []uint32)
 
-	// Fatal hears once that a write or a sync failed, or ErrRemoved.
+	// Fatal hears once that a write or a sync failed, that the log has a second writer, or ErrRemoved.
 	// The state of the disk is unknown from then on, so it
 	// must not return in the product: the process exits and recovery believes only what it reads. If it
 	// does return (tests), nothing submitted since is ever reported done.

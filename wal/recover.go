@@ -524,6 +524,10 @@ func (r *recovery) checkpoint(s *foundSegment, off int64, rec *record, first, ne
 func (r *recovery) seal() error {
 	w := r.w
 	newest := r.segs[len(r.segs)-1]
+	w.newestID.Store(newest.h.id)
+	if err := w.checkSoleWriter(); err != nil {
+		return err
+	}
 	if err := newest.file.Sync(); err != nil {
 		return fmt.Errorf("wal: sync of %s: %w", newest.path, err)
 	}

@@ -30,9 +30,9 @@ func (w *WAL) checkLinked() error {
 	return nil
 }
 
-// checkNames fails the log if a live segment is not under its name. That covers what checkLinked
-// cannot see: an idle log, older segments, a moved directory, and files that have another link. It
-// belongs to maintenance, which alone removes segments.
+// checkNames fails the log if it has a second writer, or a live segment is not under its name. That
+// covers what checkLinked cannot see: an idle log, older segments, a moved directory, and files that
+// have another link. It belongs to maintenance, which alone removes segments.
 func (w *WAL) checkNames() {
 	w.tab.mu.Lock()
 	segs := slices.Clone(w.tab.segs) // before the list: a segment has its name before it is here
@@ -40,6 +40,10 @@ func (w *WAL) checkNames() {
 	names, err := w.o.FS.List(w.o.Dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return // no descriptor, for example; a failing disk shows at the next write
+	}
+	if err := w.checkNoNewerSegment(names); err != nil {
+		w.fail(err)
+		return
 	}
 	for _, s := range segs {
 		path := segmentPath(w.o.Dir, s.id)
@@ -50,8 +54,16 @@ func (w *WAL) checkNames() {
 	}
 }
 
-// asRemoved adds ErrRemoved to the error of a file operation that missed a file of the log.
-func asRemoved(err error) error {
+// withCause explains the error of an operation that found a file of the log missing, or its name
+// taken. Either a second writer has renamed files, or they were removed.
+func (w *WAL) withCause(err error) error {
+	namesChanged := errors.Is(err, ErrRemoved) || errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrExist)
+	if !namesChanged {
+		return err // the disk has failed, and a listing might hang
+	}
+	if second := w.checkSoleWriter(); second != nil {
+		return second
+	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%w: %w", ErrRemoved, err)
 	}

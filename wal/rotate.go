@@ -83,12 +83,16 @@ func (w *WAL) rotate() error {
 
 // publishSegment makes a spare the segment at path: steps 2 to 4 of rotate.
 func (w *WAL) publishSegment(sp spare, path string, h *header, preamble []byte) error {
+	if err := w.checkSoleWriter(); err != nil {
+		return err
+	}
 	if _, err := sp.file.WriteAt(preamble, 0); err != nil {
 		return fmt.Errorf("wal: write of the preamble of %s: %w", path, err)
 	}
 	if err := sp.file.Sync(); err != nil {
 		return fmt.Errorf("wal: sync of the preamble of %s: %w", path, err)
 	}
+	w.newestID.Store(h.id)
 	if err := w.o.FS.Rename(sp.path, path); err != nil {
 		return fmt.Errorf("wal: naming of %s: %w", path, err)
 	}

@@ -67,6 +67,8 @@ type WAL struct {
 	failed  atomic.Bool
 	failErr atomic.Pointer[error]
 
+	newestID atomic.Uint64 // the newest segment that Open found, or that a rotation is about to name
+
 	markTimer *time.Timer
 	markArmed atomic.Bool
 	markSyncs uint64 // syncs until the timer was set; whoever sets it or hears of it has this

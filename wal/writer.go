@@ -101,6 +101,9 @@ func (w *WAL) serve(job *job) error {
 
 // finish ends the log cleanly: later corruption or truncation cannot be mistaken for a torn tail.
 func (w *WAL) finish() error {
+	if err := w.checkSoleWriter(); err != nil {
+		return err
+	}
 	a := &w.act
 	end := a.enc.durable.offset() // without the last mark, whose loss is harmless
 	if err := w.writeMark(); err != nil {
@@ -508,7 +511,7 @@ func (w *WAL) fail(err error) {
 	if w.failed.Swap(true) {
 		return
 	}
-	err = asRemoved(err)
+	err = w.withCause(err)
 	w.failErr.Store(&err)
 	w.pool.abort() // a writer that waits for a segment shall end
 	w.o.Fatal(err)
