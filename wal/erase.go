@@ -72,7 +72,7 @@ type erasures struct {
 	wantsBarrier atomic.Pointer[Erasure]
 	blocked      bool // by a journal that Open could not apply
 
-	outlines map[life]outline // belongs to maintenance
+	outlines map[outlineKey]outline // belongs to maintenance
 }
 
 // extent is how far a segment has been written. Its lock excludes the writer's file operations from
@@ -191,7 +191,7 @@ func (w *WAL) endErasure(e *Erasure) {
 	w.erasures.mu.Lock()
 	w.erasures.queue = slices.Delete(w.erasures.queue, 0, 1)
 	w.erasures.mu.Unlock()
-	maps.DeleteFunc(w.erasures.outlines, func(_ life, o outline) bool { return o.pass != e })
+	maps.DeleteFunc(w.erasures.outlines, func(_ outlineKey, o outline) bool { return o.pass != e })
 	e.done.Store(true)
 	w.kickMaintenance()
 }

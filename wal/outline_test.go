@@ -31,6 +31,49 @@ func about(subject string) Selector {
 	return func(tag uint32) bool { return tag == testTag(0, []byte(subject)) }
 }
 
+// readBy runs a pass, and returns how many bytes it read.
+func (r *eraseRig) readBy(selects Selector) (read int) {
+	r.fault = func(c walfs.Call) walfs.Fault {
+		if c.Op == walfs.OpRead {
+			read += c.Len
+		}
+		return walfs.Fault{}
+	}
+	r.finish(r.w.Erase(selects))
+	return read
+}
+
+func TestLaterErasuresSkipEmptyTails(t *testing.T) {
+	for name, prepare := range map[string]func(r *eraseRig){
+		// The next segment is a spare of the earlier run, whose content is unknown.
+		"after a restart": func(r *eraseRig) {
+			r.append(1, 1, "other")
+			require.NoError(r.t, r.w.Close())
+			r.w, _ = recoverState(r.t, r.o)
+		},
+		"recycled while nearly empty": func(r *eraseRig) {
+			for range 5 {
+				r.append(0, 1, "secret")
+				r.truncate(0)
+				r.w.q.ask(func(q *queue) { q.rotate = true })
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newOutlineRig(t)
+			prepare(r)
+			require.Greater(t, r.readBy(about("nobody")), 3*stretchBytes)
+			for range 3 {
+				r.append(0, 1, "secret")
+				r.truncate(0)
+				require.Less(t, r.readBy(secrets), stretchBytes/4)
+				r.requireErased()
+			}
+			r.reopen(r.mem)
+		})
+	}
+}
+
 func TestLaterErasuresReadOnlyWhatConcernsThem(t *testing.T) {
 	r := newOutlineRig(t)
 	fillWith := func(bytes int) {
@@ -44,20 +87,10 @@ func TestLaterErasuresReadOnlyWhatConcernsThem(t *testing.T) {
 	r.append(0, 1, "secret")
 	fillWith(5 * stretchBytes)
 	r.truncate(0)
-	readBy := func(selects Selector) (read int) {
-		r.fault = func(c walfs.Call) walfs.Fault {
-			if c.Op == walfs.OpRead {
-				read += c.Len
-			}
-			return walfs.Fault{}
-		}
-		r.finish(r.w.Erase(selects))
-		return read
-	}
-	require.Greater(t, readBy(about("nobody")), 16*stretchBytes)
-	require.Less(t, readBy(about("nobody")), 3*stretchBytes/2, "only where the writer has cut into the remains")
+	require.Greater(t, r.readBy(about("nobody")), 16*stretchBytes)
+	require.Less(t, r.readBy(about("nobody")), 3*stretchBytes/2, "only where the writer has cut into the remains")
 	require.NotEmpty(t, filesWith(t, r.mem, "secret"))
-	require.Less(t, readBy(secrets), 3*stretchBytes)
+	require.Less(t, r.readBy(secrets), 3*stretchBytes)
 	r.requireErased()
 }
 

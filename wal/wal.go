@@ -119,7 +119,7 @@ func Open(o Options, h Handler) (*WAL, error) {
 	}
 	w.q.init()
 	w.pool.init(o.Manual)
-	w.erasures.outlines = map[life]outline{}
+	w.erasures.outlines = map[outlineKey]outline{}
 	w.tab.groups = make([]group, o.Groups)
 	if err := w.recover(h); err != nil {
 		for _, sp := range w.pool.drain() {
