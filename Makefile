@@ -16,7 +16,7 @@ FUZZTIME ?= 30s
 
 .DEFAULT_GOAL := help
 .PHONY: help build install dist sdk run clean
-.PHONY: test lint test-full test-race test-e2e test-all test-long test-deps vet-darwin check unit race untimed searches skips slowest
+.PHONY: test test-mac lint test-full test-race test-e2e test-all test-long test-deps vet-darwin check unit race untimed searches skips slowest
 .PHONY: race-most race-few race-all-shards race-window integration test-archive test-sdk test-model test-browser test-packages e2e e2e-and-archive sim
 .PHONY: sim-long planted jepsen jepsen-long jepsen-short build-faults build-older jepsen-plant perturb upgrade-all
 .PHONY: test-image test-image-deps archive-outage silence proxies bench bench-quick bench-peers fuzz
@@ -120,6 +120,15 @@ lint: vet-darwin ## gofmt, vet, staticcheck, and a type check for macOS
 vet-darwin:
 	$(STATIC) $(GO) run ./internal/suite/typecheck darwin
 
+# httpd has no files for macOS, but serves its connections in another way there.
+mac-test = $(STATIC) $(call go-test,$(1)) -short -p 4 -overlay bin/as-mac/overlay.json
+test-mac: $(REPORTER) ## on Linux, the short tests of the packages that differ on macOS, with its source files
+	$(STATIC) GOOS=darwin GOARCH=arm64 $(GO) build ./internal/macos
+	@mkdir -p bin/as-mac && $(GO) list -f '{{.Dir}}' $(FEW_SHARDS) >bin/as-mac/few
+	@$(RUNNER) as-mac bin/as-mac $$($(GO) list -f '{{.Dir}}' ./...) >bin/as-mac/changed
+	@$(call mac-test,$@) ./httpd $$(grep -vxFf bin/as-mac/few bin/as-mac/changed); first=$$?; \
+	  $(call mac-test,$@-few) -tags fewshards $$(grep -xFf bin/as-mac/few bin/as-mac/changed) && exit $$first
+
 # test-e2e also runs these at full size, so .ci/run sets E2E_FOLLOWS to run them only there.
 FULL_IN_E2E := $(ARCHIVE_PKGS) ./bench ./cmd/fastpaca
 test-full: $(REPORTER) ## the tests of make test at full size, with 256 shards
@@ -144,7 +153,7 @@ race-window: build $(REPORTER)
 
 test-e2e: e2e-and-archive integration jepsen-short ## all that needs the binary or another program; needs make test-deps and root
 
-test-all: test lint test-full test-race test-e2e ## the five tiers above, as CI runs them
+test-all: test lint test-mac test-full test-race test-e2e ## the six tiers above, as CI runs them
 
 test-long: upgrade-all jepsen planted sim searches test-image ## before a release: more seeds, upgrades from every release, all faults, the image
 

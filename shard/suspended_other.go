@@ -2,5 +2,7 @@
 
 package shard
 
-// suspendedMs is not known: after a suspension the clock is doubted for a while.
-func suspendedMs() int64 { return 0 }
+import "github.com/fastpaca/context-store/internal/macos"
+
+// suspendedMs is known on a Mac. On other systems, the clock is doubted for a while after a suspension.
+func suspendedMs() int64 { return macos.SuspendedMs() }

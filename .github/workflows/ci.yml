@@ -34,7 +34,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        steps: [lint test-full, test-deps test-race, test-deps test-e2e]
+        steps: [lint test-mac test-full, test-deps test-race, test-deps test-e2e]
     runs-on: ubuntu-latest
     timeout-minutes: 60
     # The suites install Debian packages, mount small disks and create network namespaces.

@@ -105,3 +105,6 @@ func (s *Set) At(i int) (fd uintptr, ended bool) {
 
 // Close ends Wait.
 func (s *Set) Close() error { return s.file.Close() }
+
+// Supported says that the server reads and writes its sockets through this package.
+const Supported = true

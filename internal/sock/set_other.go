@@ -27,3 +27,6 @@ func (s *Set) At(int) (fd uintptr, ended bool) { return 0, false }
 
 // Close is Set.Close.
 func (s *Set) Close() error { return nil }
+
+// Supported says that the server reads and writes its sockets through this package.
+const Supported = false

@@ -1,12 +1,6 @@
 package sock
 
-import (
-	"runtime"
-	"syscall"
-)
-
-// Supported says that the server reads and writes its sockets through this package.
-const Supported = runtime.GOOS == "linux"
+import "syscall"
 
 // Read is read(2). A signal does not interrupt it.
 func Read(fd uintptr, b []byte) (int, syscall.Errno) { return retried(syscall.Read, fd, b) }

@@ -2,15 +2,12 @@
 // compile on other systems.
 package testos
 
-import (
-	"runtime"
-	"testing"
-)
+import "testing"
 
 // NeedLinux skips the test on other systems.
 func NeedLinux(t testing.TB) {
 	t.Helper()
-	if runtime.GOOS != "linux" {
+	if !IsLinux {
 		t.Skip("needs Linux")
 	}
 }

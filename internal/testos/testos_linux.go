@@ -6,6 +6,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// IsLinux says whether the build has the source files for Linux. In make test-mac it has not.
+const IsLinux = true
+
 // DieWithParent returns attributes of a child process that gets sig when its parent dies.
 func DieWithParent(sig syscall.Signal) *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Pdeathsig: sig}

@@ -7,6 +7,9 @@ import (
 	"syscall"
 )
 
+// IsLinux says whether the build has the source files for Linux. In make test-mac it has not.
+const IsLinux = false
+
 // DieWithParent returns empty attributes: only Linux signals a child when its parent dies.
 func DieWithParent(syscall.Signal) *syscall.SysProcAttr { return &syscall.SysProcAttr{} }
 

@@ -55,7 +55,7 @@ type FS interface {
 	Rename(oldName, newName string) error
 	// Remove deletes a file's name.
 	Remove(name string) error
-	// List returns the names (not paths) of the files in dir, sorted.
+	// List returns the names (not paths) of the files in dir, sorted. [OS] leaves out [IsMacMetadata].
 	List(dir string) ([]string, error)
 	// SyncDir makes the names in dir durable.
 	SyncDir(dir string) error

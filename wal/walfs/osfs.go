@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 
 	"golang.org/x/sys/unix"
 )
@@ -52,6 +53,10 @@ func (osFS) Rename(oldName, newName string) error {
 
 func (osFS) Remove(name string) error { return os.Remove(name) }
 
+// IsMacMetadata reports whether a file name is one that the Finder, or tar on macOS, leaves in any
+// folder. Other unknown files must stay visible: they may have a newer format, or purged text.
+func IsMacMetadata(name string) bool { return name == ".DS_Store" || strings.HasPrefix(name, "._") }
+
 func (osFS) List(dir string) ([]string, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -59,7 +64,7 @@ func (osFS) List(dir string) ([]string, error) {
 	}
 	names := make([]string, 0, len(entries))
 	for _, e := range entries {
-		if e.Type().IsRegular() {
+		if e.Type().IsRegular() && !IsMacMetadata(e.Name()) {
 			names = append(names, e.Name())
 		}
 	}

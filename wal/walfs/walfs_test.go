@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/internal/testos"
 )
 
 // TestSameBehaviour runs one list of calls on the operating system's file system, the memory one and a
@@ -52,7 +54,12 @@ func TestSameBehaviour(t *testing.T) {
 			require.NoError(t, f.Allocate(10))
 			size, err := f.Size()
 			require.NoError(t, err)
-			require.Equal(t, int64(10), size)
+			if size == 4 && name == "os" && !testos.IsLinux {
+				// Without fallocate, Allocate does nothing.
+				require.NoError(t, f.Truncate(10))
+			} else {
+				require.Equal(t, int64(10), size)
+			}
 			require.NoError(t, f.Allocate(6))
 			_, err = f.ReadAt(b, 0)
 			require.NoError(t, err)
@@ -253,4 +260,16 @@ func TestFaults(t *testing.T) {
 	require.NoError(t, <-done)
 	require.Equal(t, 8, f.Calls())
 	require.Equal(t, "write", OpWrite.String())
+}
+
+func TestListLeavesOutOnlyMacMetadata(t *testing.T) {
+	dir := t.TempDir()
+	for _, name := range []string{".DS_Store", "._1.snap", ".nfs0001", "1.snap", "a._b"} {
+		f, err := OS().Create(filepath.Join(dir, name))
+		require.NoError(t, err)
+		require.NoError(t, f.Close())
+	}
+	names, err := OS().List(dir)
+	require.NoError(t, err)
+	require.Equal(t, []string{".nfs0001", "1.snap", "a._b"}, names)
 }

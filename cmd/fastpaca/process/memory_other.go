@@ -2,5 +2,7 @@
 
 package process
 
-// MemoryTotal is unknown here: set FASTPACA_MEMORY_LIMIT_BYTES.
-func MemoryTotal() int64 { return 0 }
+import "github.com/fastpaca/context-store/internal/macos"
+
+// MemoryTotal is the memory of a Mac. On other systems it is 0, for unknown.
+func MemoryTotal() int64 { return macos.MemoryBytes() }
