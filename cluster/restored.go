@@ -15,7 +15,7 @@ import (
 )
 
 // RestoreFile is the name of the file that holds a RestoreState.
-const RestoreFile = "restore.json"
+const RestoreFile = found.RestoreFile
 
 // RestoreState is the first file that a restore writes to a data directory. While it is incomplete,
 // no node starts there. The first start turns the directory into a new cluster of one, under
@@ -59,6 +59,32 @@ func (s *RestoreState) Write(dir string) error {
 	return durable.WriteFile(filepath.Join(dir, RestoreFile), text)
 }
 
+func (s *RestoreState) checkComplete(dir string) error {
+	if s.Complete {
+		return nil
+	}
+	return fmt.Errorf("data directory %s holds an unfinished restore of %s: run the same fastpaca restore command again", dir, s.Source)
+}
+
+// VerifyRestored is Verify for a directory that a restore has filled, before its first start.
+func VerifyRestored(dir string) (shard.Contents, error) {
+	s, err := ReadRestoreState(dir)
+	if err != nil {
+		return shard.Contents{}, err
+	}
+	if s == nil {
+		return shard.Contents{}, fmt.Errorf("a node has started on %s: stop it first", dir)
+	}
+	if err := s.checkComplete(dir); err != nil {
+		return shard.Contents{}, err
+	}
+	contents, err := shard.VerifyRestored(dir)
+	if err != nil {
+		return contents, fmt.Errorf("%w; empty the directory and restore again", err)
+	}
+	return contents, nil
+}
+
 // enterRestored completes a restore at the first start. Every step can be repeated after a crash.
 func enterRestored(opt *Options) error {
 	dir := opt.Dir
@@ -66,8 +92,8 @@ func enterRestored(opt *Options) error {
 	if s == nil {
 		return err
 	}
-	if !s.Complete {
-		return fmt.Errorf("data directory %s holds an unfinished restore of %s: run the same fastpaca restore command again", dir.Path, s.Source)
+	if err := s.checkComplete(dir.Path); err != nil {
+		return err
 	}
 	if id := dir.Identity; id.ClusterID == "" {
 		g, err := found.NewGenesis(found.NewUUID(), []found.Seen{{Name: id.Name, Incarnation: id.Incarnation, Address: opt.Advertise}})

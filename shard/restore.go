@@ -112,9 +112,14 @@ func (r *Restorer) BeginLog(placement []byte, segmentBytes int64) error {
 	if len(indexes) != groupCount {
 		return errors.New("snapshots of the restore are missing from " + datadir.SnapDir(r.files.Path) + ": empty the directory and restore again")
 	}
+	return writeRestoredLog(r.files.FS, datadir.WALDir(r.files.Path), indexes, segmentBytes)
+}
+
+// writeRestoredLog writes a log that continues after the snapshots of the first len(indexes) groups.
+func writeRestoredLog(fs wal.FS, dir string, indexes map[uint32]uint64, segmentBytes int64) error {
 	var failed error
 	w, err := wal.Open(wal.Options{
-		FS: r.files.FS, Dir: datadir.WALDir(r.files.Path), Groups: groupCount, SegmentBytes: segmentBytes,
+		FS: fs, Dir: dir, Groups: groupCount, SegmentBytes: segmentBytes,
 		Manual: true, Fatal: func(err error) { failed = err },
 	}, nil)
 	if err != nil {
@@ -122,9 +127,9 @@ func (r *Restorer) BeginLog(placement []byte, segmentBytes int64) error {
 	}
 	done := false
 	b := wal.NewBatch(func(*wal.Batch) { done = true })
-	for group := range uint32(groupCount) {
+	for group := range uint32(len(indexes)) {
 		b.State(group, wal.HardState{Term: restoredTerm, Commit: indexes[group]})
-		b.Snapshot(group, indexes[group], restoredTerm, info.Meta)
+		b.Snapshot(group, indexes[group], restoredTerm, soleVoterMeta())
 	}
 	w.Submit(b)
 	for w.Step() && failed == nil && !done {

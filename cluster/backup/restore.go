@@ -2,10 +2,9 @@ package backup
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -109,18 +108,20 @@ func beginRestore(dir string, s *cluster.RestoreState) error {
 		return err
 	}
 	if earlier != nil {
-		if _, err := os.Stat(filepath.Join(dir, "wal")); earlier.Source != s.Source || !errors.Is(err, os.ErrNotExist) {
+		if earlier.Source != s.Source || found.HasContents(filepath.Join(dir, "wal")) {
 			return fmt.Errorf("%s holds a restore of %s: continue that one, or empty the directory", dir, earlier.Source)
 		}
 		s.FencedMs, s.Mark = earlier.FencedMs, earlier.Mark
 		return nil
 	}
-	entries, err := os.ReadDir(dir)
+	names, err := found.Contents(dir)
 	if err != nil {
 		return err
 	}
-	for _, e := range entries {
-		if name := e.Name(); name != "lost+found" && name != "LOCK" && !strings.HasPrefix(name, cluster.RestoreFile) {
+	for _, name := range names {
+		path := filepath.Join(dir, name)
+		emptyVolume := slices.Contains(found.StoreFolders(dir), path) && !found.HasContents(path)
+		if !emptyVolume && name != "LOCK" && !strings.HasPrefix(name, cluster.RestoreFile) {
 			return fmt.Errorf("%s is not empty (it has %s): a restore never overwrites data; choose an empty directory", dir, name)
 		}
 	}

@@ -90,7 +90,7 @@ func (d *Directory) identify(name string) error {
 			"to join a cluster, a node needs an empty one", d.Path, id.Name, name)
 	}
 	// A node enters its cluster in node.json first and starts its log then: a log without a cluster is not ours to explain.
-	if d.Identity.ClusterID == "" && d.hasLog() {
+	if d.Identity.ClusterID == "" && d.hasStore() {
 		return fmt.Errorf("node identity %s names no cluster, but there is a log beside it: the file is older than the log, restore the newest one", file)
 	}
 	if err := d.missesLog(); err != nil {
@@ -120,22 +120,17 @@ func (d *Directory) missesLog() error {
 
 // hasSegments reports whether the log has any.
 func (d *Directory) hasSegments() (bool, error) {
-	entries, err := os.ReadDir(filepath.Join(d.Path, "wal"))
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	names, err := Contents(filepath.Join(d.Path, "wal"))
+	if err != nil {
 		return false, fmt.Errorf("data directory %s: %w", d.Path, err)
 	}
-	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return filepath.Ext(e.Name()) == ".wal" }), nil
+	return slices.ContainsFunc(names, func(name string) bool { return filepath.Ext(name) == ".wal" }), nil
 }
 
-func (d *Directory) hasLog() bool {
-	_, err := os.Stat(filepath.Join(d.Path, "wal"))
-	return err == nil
-}
-
-// create gives a new directory its identity. A directory that holds a log but no identity is not new.
+// create gives a new directory its identity. A directory that holds data but no identity is not new.
 func (d *Directory) create(name string) error {
-	if d.hasLog() {
-		return fmt.Errorf("data directory %s holds a log but no node.json: %s", d.Path, lostIdentityAdvice)
+	if d.hasStore() {
+		return fmt.Errorf("data directory %s holds data but no node.json: %s", d.Path, lostIdentityAdvice)
 	}
 	if name == "" {
 		name = NewUUID()

@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 
 	"github.com/fastpaca/context-store/internal/durable"
-	"github.com/fastpaca/context-store/shard/datadir"
 	"github.com/fastpaca/context-store/wal/walfs"
 )
 
@@ -34,13 +33,28 @@ func (d *Directory) finishDiscard() error {
 	if !errors.Is(err, fs.ErrNotExist) {
 		return durable.Remove(mark) // an older build, or a rescue, has put the directory to use since
 	}
-	for _, dir := range []func(string) string{datadir.WALDir, datadir.SnapDir, datadir.HistoryDir, datadir.IdleDir} {
-		if err := os.RemoveAll(dir(d.Path)); err != nil {
+	for _, folder := range StoreFolders(d.Path) {
+		if err := emptyFolder(folder); err != nil {
 			return err
 		}
 	}
-	if err := walfs.OS().SyncDir(d.Path); err != nil {
+	return durable.Remove(mark)
+}
+
+// emptyFolder durably deletes the Contents of a folder. The folder stays, since it may be a volume.
+func emptyFolder(folder string) error {
+	names, err := Contents(folder)
+	if err != nil {
 		return err
 	}
-	return durable.Remove(mark)
+	for _, name := range names {
+		if err := os.RemoveAll(filepath.Join(folder, name)); err != nil {
+			return err
+		}
+	}
+	err = walfs.OS().SyncDir(folder)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
 }

@@ -67,11 +67,41 @@ func TestDamagedIdentityIsRefused(t *testing.T) {
 	f(`{"version":2,"cluster_id":"c","name":"n","incarnation":"i","raft_id":2,"joined":true,"genesis":{"cluster_id":"c","nodes":[`+founder+`]}}`, "names it a founder")
 }
 
-func TestLogWithoutIdentityIsRefused(t *testing.T) {
+// touch creates an empty file below dir, with its folders.
+func touch(t *testing.T, dir, name string) {
+	path := filepath.Join(dir, name)
+	require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o700))
+	require.NoError(t, os.WriteFile(path, nil, 0o600))
+}
+
+func TestDataWithoutIdentityIsRefused(t *testing.T) {
+	for _, name := range []string{"wal/1.wal", "snap/1.snap", "history/1.hist", "idle/1.hist"} {
+		dir := t.TempDir()
+		touch(t, dir, name)
+		_, err := OpenDirectory(dir, "")
+		require.ErrorContains(t, err, "no node.json", name)
+	}
+}
+
+func TestNewVolumesHoldNoData(t *testing.T) {
 	dir := t.TempDir()
-	require.NoError(t, os.Mkdir(filepath.Join(dir, "wal"), 0o700))
-	_, err := OpenDirectory(dir, "")
-	require.ErrorContains(t, err, "no node.json")
+	for _, name := range []string{"wal/lost+found/1", "wal/._0000000000000001.wal", "snap/.DS_Store"} {
+		touch(t, dir, name)
+	}
+	d, err := OpenDirectory(dir, "")
+	require.NoError(t, err)
+	hasSegments, err := d.hasSegments()
+	require.NoError(t, err)
+	require.False(t, hasSegments)
+
+	touch(t, dir, "wal/1.wal")
+	require.NoError(t, d.Discard())
+	require.NoError(t, d.Close())
+	d, err = OpenDirectory(dir, "")
+	require.NoError(t, err)
+	require.NoError(t, d.Close())
+	require.NoFileExists(t, filepath.Join(dir, "wal/1.wal"))
+	require.DirExists(t, filepath.Join(dir, "wal"), "a mount point cannot be removed")
 }
 
 func TestNames(t *testing.T) {
@@ -143,7 +173,7 @@ func TestLogWithoutClusterIsRefused(t *testing.T) {
 	d, err := OpenDirectory(dir, "a")
 	require.NoError(t, err)
 	require.NoError(t, d.Close())
-	require.NoError(t, os.Mkdir(filepath.Join(dir, "wal"), 0o700))
+	touch(t, dir, "wal/1.wal")
 	_, err = OpenDirectory(dir, "a")
 	require.ErrorContains(t, err, "older than the log")
 }

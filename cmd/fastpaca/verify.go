@@ -30,6 +30,13 @@ func verify(ctx context.Context, cmd *cli.Command) error {
 	if backup.IsRepository(path) {
 		return recovery.Verify(ctx, cmd)
 	}
+	if found.IsRestored(path) {
+		contents, err := cluster.VerifyRestored(path)
+		if err == nil {
+			printIntact(stdout, path, contents)
+		}
+		return err
+	}
 	dir, err := found.Inspect(path)
 	if err != nil {
 		return err
@@ -42,8 +49,7 @@ func verify(ctx context.Context, cmd *cli.Command) error {
 		return cmdline.ErrReported
 	}
 	if err == nil {
-		fmt.Fprintf(stdout, "%s is intact: %d contexts in %d snapshots, %d log entries and %d history files\n",
-			dir.Path, c.Contexts, c.Snapshots, c.Entries, c.HistoryFiles)
+		printIntact(stdout, dir.Path, c)
 		return nil
 	}
 	fmt.Fprintf(cmd.ErrWriter, "fastpaca verify: %v\n", err)
@@ -53,6 +59,11 @@ func verify(ctx context.Context, cmd *cli.Command) error {
 		fmt.Fprintln(stdout, "with replicas or a backup, use those; otherwise fastpaca rescue salvages the rest")
 	}
 	return cmdline.ErrReported
+}
+
+func printIntact(w io.Writer, path string, c shard.Contents) {
+	fmt.Fprintf(w, "%s is intact: %d contexts in %d snapshots, %d log entries and %d history files\n",
+		path, c.Contexts, c.Snapshots, c.Entries, c.HistoryFiles)
 }
 
 // printLoss says what is wrong with a data directory, and what a salvage makes of it.
