@@ -98,7 +98,11 @@ networkPolicy:
 metrics: {port: 9100}
 extraVolumes: [{name: keys, secret: {secretName: fastpaca-keys}}]
 extraVolumeMounts: [{name: keys, mountPath: /keys}]
-serviceMonitor: {enabled: true, interval: 30s, labels: {release: prometheus}}
+serviceMonitor:
+  enabled: true
+  interval: 30s
+  labels: {release: prometheus}
+  metricRelabelings: [{sourceLabels: [context_id], regex: .+, action: drop}]
 spread: {machines: ScheduleAnyway, zones: DoNotSchedule}
 serviceAccountName: archive
 priorityClassName: high
@@ -167,6 +171,7 @@ func TestChartValues(t *testing.T) {
 	set := all["StatefulSet/fastpaca"]
 	want(t, set, 5, "spec", "replicas")
 	want(t, all["ServiceMonitor/fastpaca"], "prometheus", "metadata", "labels", "release")
+	want(t, all["ServiceMonitor/fastpaca"], "drop", "spec", "endpoints", 0, "metricRelabelings", 0, "action")
 	require.NotContains(t, all, "Secret/fastpaca")
 	want(t, all["Service/fastpaca"], "tcp", "spec", "ports", 0, "appProtocol")
 	want(t, all["Service/fastpaca-peers"], "tcp", "spec", "ports", 0, "appProtocol")

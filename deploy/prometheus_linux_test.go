@@ -33,9 +33,10 @@ import (
 	"github.com/fastpaca/context-store/internal/suite"
 )
 
-// alert is a rule of prometheus/alerts.yml.
+// alert is a rule of prometheus/alerts.yml. A recording rule has Record in place of Alert.
 type alert struct {
-	Alert       string            `json:"alert"`
+	Alert       string            `json:"alert,omitempty"`
+	Record      string            `json:"record,omitempty"`
 	Expr        string            `json:"expr"`
 	For         string            `json:"for,omitempty"`
 	Labels      map[string]string `json:"labels"`
@@ -43,6 +44,11 @@ type alert struct {
 }
 
 func alerts(t *testing.T) []alert {
+	t.Helper()
+	return slices.DeleteFunc(allRules(t), func(a alert) bool { return a.Record != "" })
+}
+
+func allRules(t *testing.T) []alert {
 	t.Helper()
 	var file struct{ Groups []struct{ Rules []alert } }
 	require.NoError(t, yaml.Unmarshal([]byte(read(t, "prometheus/alerts.yml")), &file))
@@ -147,13 +153,6 @@ func TestAlertTestsNotice(t *testing.T) {
 func writeAlertTests(t *testing.T, rules []alert) (paths []string) {
 	t.Helper()
 	dir := t.TempDir()
-	write := func(name string, content object) string {
-		text, err := json.Marshal(content) // JSON is YAML, too
-		require.NoError(t, err)
-		path := filepath.Join(dir, name)
-		require.NoError(t, os.WriteFile(path, text, 0o600))
-		return path
-	}
 	var file object
 	require.NoError(t, yaml.Unmarshal([]byte(read(t, "prometheus/alerts_test.yml")), &file))
 	for i, test := range file["tests"].([]any) {
@@ -162,20 +161,37 @@ func writeAlertTests(t *testing.T, rules []alert) (paths []string) {
 			return !strings.Contains(text, a.Alert) && !strings.Contains(text, "ALERTS")
 		})
 		groups := object{"groups": []any{object{"name": "fastpaca", "rules": needed}}}
-		file["rule_files"] = []string{write(fmt.Sprint("rules", i), groups)}
+		file["rule_files"] = []string{writeYAML(t, dir, fmt.Sprint("rules", i), groups)}
 		file["tests"] = []any{test}
-		paths = append(paths, write(fmt.Sprint("test", i), file))
+		paths = append(paths, writeYAML(t, dir, fmt.Sprint("test", i), file))
 	}
 	return paths
+}
+
+func writeYAML(t *testing.T, dir, name string, content object) (path string) {
+	t.Helper()
+	text, err := json.Marshal(content) // JSON is YAML, too
+	require.NoError(t, err)
+	path = filepath.Join(dir, name)
+	require.NoError(t, os.WriteFile(path, text, 0o600))
+	return path
 }
 
 // panel is a panel of Grafana, or a row of panels.
 type panel struct {
 	Title, Type, Description string
 	Targets                  []struct{ Expr string }
-	FieldConfig              struct{ Defaults struct{ Unit string } }
+	FieldConfig              struct{ Defaults fieldDefaults }
 	Panels                   []panel
 }
+
+type fieldDefaults struct {
+	Unit       string
+	Thresholds struct{ Steps []struct{ Color string } }
+}
+
+// dashboardValues fills in the variables of a query.
+var dashboardValues = strings.NewReplacer("$__rate_interval", "1m", "$namespace", ".*", "$job", "fastpaca", "$node", ".*")
 
 type dashboard struct {
 	Panels     []panel
@@ -226,6 +242,7 @@ func newWatched(t *testing.T) *watched {
 		require.Contains(t, config, name)
 		config = strings.ReplaceAll(config, name, strings.TrimPrefix(node, "http://"))
 	}
+	config = strings.Replace(config, "# metric_relabel_configs:", "metric_relabel_configs:", 1)
 	config = strings.ReplaceAll(config, "_interval: 15s", "_interval: 500ms")
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "prometheus.yml"), []byte(config), 0o600))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "alerts.yml"), []byte(read(t, "prometheus/alerts.yml")), 0o600))
@@ -319,7 +336,6 @@ func dashboardQueries(t *testing.T) map[string]string {
 	t.Helper()
 	var d dashboard
 	require.NoError(t, json.Unmarshal([]byte(read(t, "grafana/fastpaca.json")), &d))
-	values := strings.NewReplacer("$__rate_interval", "1m", "$namespace", ".*", "$job", "fastpaca", "$node", ".*")
 	queries := map[string]string{}
 	var visit func(list []panel)
 	visit = func(list []panel) {
@@ -332,7 +348,7 @@ func dashboardQueries(t *testing.T) map[string]string {
 			require.NotEmpty(t, p.Description, p.Title)
 			require.NotEmpty(t, p.FieldConfig.Defaults.Unit, p.Title)
 			for _, target := range p.Targets {
-				queries[values.Replace(target.Expr)] = "the panel " + p.Title
+				queries[dashboardValues.Replace(target.Expr)] = "the panel " + p.Title
 			}
 		}
 	}
@@ -342,7 +358,7 @@ func dashboardQueries(t *testing.T) map[string]string {
 		if v.Type == "query" && v.Name != "namespace" { // which only Kubernetes has
 			m := regexp.MustCompile(`^label_values\((.+), (\w+)\)$`).FindStringSubmatch(v.Definition)
 			require.NotNil(t, m, v.Definition)
-			queries["count by ("+m[2]+") ("+values.Replace(m[1])+")"] = "the variable " + v.Name
+			queries["count by ("+m[2]+") ("+dashboardValues.Replace(m[1])+")"] = "the variable " + v.Name
 		}
 	}
 	return queries
@@ -396,6 +412,8 @@ func TestDashboardAndAlerts(t *testing.T) {
 	})
 
 	w.checkReference(t)
+	require.True(t, w.answers(t, "scrape_samples_scraped > scrape_samples_post_metric_relabeling"))
+	require.False(t, w.answers(t, `{context_id=~".+"}`), "chat ids are dropped")
 
 	for _, name := range []string{"FastpacaUnavailable", "FastpacaNoSpareNode", "FastpacaNodeDown", "FastpacaDiskFull"} {
 		require.Eventually(t, func() bool { return !w.answers(t, expressions[name]) }, time.Minute, 50*time.Millisecond,
@@ -406,4 +424,23 @@ func TestDashboardAndAlerts(t *testing.T) {
 		expressions["FastpacaUnavailable"]: "FastpacaUnavailable, with two of three nodes dead,",
 		expressions["FastpacaNodeDown"]:    "FastpacaNodeDown, with two of three nodes dead,",
 	}, func() {})
+
+	w.Kill(0)
+	w.await(t, map[string]string{"absent(fastpaca_ready)": "the test, with all nodes dead,"}, func() {})
+	w.checkTilesWithoutData(t)
+}
+
+// checkTilesWithoutData requires that no tile shows a number, and that "No data" is not green.
+func (w *watched) checkTilesWithoutData(t *testing.T) {
+	var d dashboard
+	require.NoError(t, json.Unmarshal([]byte(read(t, "grafana/fastpaca.json")), &d))
+	tiles := slices.DeleteFunc(d.Panels, func(p panel) bool { return p.Type != "stat" })
+	require.NotEmpty(t, tiles)
+	for _, tile := range tiles {
+		// Grafana gives a missing value the color of the first step.
+		require.Equal(t, "red", tile.FieldConfig.Defaults.Thresholds.Steps[0].Color, tile.Title)
+		for _, target := range tile.Targets {
+			require.False(t, w.answers(t, dashboardValues.Replace(target.Expr)), tile.Title)
+		}
+	}
 }

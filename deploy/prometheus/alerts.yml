@@ -11,6 +11,9 @@
 # severity critical: route to on-call. Clients get errors, or will after one more fault.
 # severity warning: can wait for working hours.
 #
+# An incident pages once: the page for a cause holds back those for its symptoms. Causes come first,
+# so keep the rules in one group and in this order.
+#
 # Point each runbook_url at your copy of docs/monitoring.md, which shows how.
 #
 # The nodes of one cluster have the same job and namespace. A job with two clusters hides the
@@ -39,57 +42,80 @@ groups:
           summary: "{{ $value }} of the 256 shards of {{ $labels.job }} have no leader. Their conversations are unavailable."
           runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacashardsunavailable
 
-      # Each shard has three replicas. With more nodes, others take the replicas of a lost one
-      # after five minutes. A node counts if it was ready at some time in five minutes, so that the
-      # restarts of an upgrade do not add up. A stopping node counts too: it still votes while it
-      # finishes its replies.
-      - alert: FastpacaNoSpareNode
-        expr: |
-          sum by (namespace, job) (max without (reason) (
-            max_over_time(fastpaca_ready[5m]) or max_over_time(fastpaca_unfit{reason="stopping"}[5m]))) < 3 > 0
-          and max by (namespace, job) (count by (namespace, job, instance) (fastpaca_peer_connected)) >= 2
-        for: 5m
-        labels: {severity: critical}
-        annotations:
-          summary: Only {{ $value }} nodes of {{ $labels.job }} are ready. One more loss stops the cluster.
-          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacanosparenode
-
       # Replicas grow alike: where one disk is full, the next is soon.
       - alert: FastpacaDiskFull
-        expr: fastpaca_wal_full == 1
+        expr: count by (namespace, job) (fastpaca_wal_full == 1)
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: The log of {{ $labels.instance }} is out of disk space. The node rejects appends.
+          summary: The log is out of disk space on {{ $value }} of the nodes of {{ $labels.job }}. A full node rejects appends.
           runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacadiskfull
 
-      # Single errors are elections, which clients retry. Load balancers get 503 from
-      # /health/ready, so only the API counts. The 503s of a caller that exceeds its own share are
-      # subtracted.
-      - alert: FastpacaErrors
+      # A page has reported that the store fails requests. One full disk of three fails none. The
+      # two minutes let the rates of errors fall after the repair.
+      - record: fastpaca:outage_paged
         expr: |
-          sum by (namespace, job) (rate(fastpaca_http_requests_total{route=~"/v1/.+",code=~"5.."}[5m])
-            or -rate(fastpaca_http_unsuccessful_total{outcome="throttled"}[5m]))
-          / sum by (namespace, job) (rate(fastpaca_http_requests_total{route=~"/v1/.+"}[5m])) > 0.01
-          and sum by (namespace, job) (increase(fastpaca_http_requests_total{route=~"/v1/.+",code=~"5.."}[5m])) > 10
+          max by (namespace, job) (max_over_time(ALERTS{alertname=~"FastpacaUnavailable|FastpacaShardsUnavailable",alertstate="firing"}[2m]))
+          or max by (namespace, job) (max_over_time(ALERTS{alertname="FastpacaDiskFull",alertstate="firing"}[2m]))
+          and (sum by (namespace, job) (max_over_time(fastpaca_wal_full[2m])) >= 2 or count by (namespace, job) (fastpaca_wal_full) < 3)
+
+      # A rolling restart makes progress: a node has become ready in the last five minutes. The next
+      # one may stop before a scrape sees the cluster whole. That excuses no crash loop, no more
+      # than an hour, and no fault that has already paged.
+      - record: fastpaca:rolling_restart
+        expr: |
+          max by (namespace, job) (fastpaca_ready == 1 unless fastpaca_ready offset 5m == 1
+            unless changes(process_start_time_seconds[30m]) > 2)
+          and max by (namespace, job) (max_over_time(fastpaca_can_lose{failure="node"}[1h])) == 1
+          unless on (namespace, job) ALERTS{alertname="FastpacaNoSpareNode",alertstate="firing"}
+
+      # A cluster of three or more members says "can lose nothing", as with a dead node or a broken
+      # link. Or fewer than three nodes are ready, since one that is not may still vote. A node
+      # counts if it was ready or stopping at some time in five minutes, so that the restarts of an
+      # upgrade do not add up. Only ready nodes are asked for the members: a drained one is out of date.
+      - alert: FastpacaNoSpareNode
+        expr: |
+          (
+            max by (namespace, job) (max_over_time(fastpaca_can_lose{failure="node"}[5m])) == 0
+            unless fastpaca:rolling_restart
+            unless on (namespace, job) max_over_time(ALERTS{alertname="FastpacaDiskFull",alertstate="firing"}[2m])
+          or
+            sum by (namespace, job) (max without (reason) (
+              max_over_time(fastpaca_ready[5m]) or max_over_time(fastpaca_unfit{reason="stopping"}[5m]))) < 3
+          )
+          and max by (namespace, job) (count by (namespace, job, instance) (fastpaca_peer_connected)
+            and on (namespace, job, instance) max_over_time(fastpaca_ready[5m]) == 1) >= 2
+          unless fastpaca:outage_paged
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $value | humanizePercentage }} of the requests to {{ $labels.job }} fail."
-          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacaerrors
+          summary: "{{ $labels.job }} has no node to spare. One more loss makes conversations unavailable."
+          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacanosparenode
 
       # A revoked key has the status 401, and an error within a stream 200, so FastpacaErrors sees
-      # neither. SDKs retry the occasional error of a provider.
+      # neither. SDKs retry the occasional error of a provider. The calls to one that hangs may
+      # time out after FastpacaNoReplies has paged.
       - alert: FastpacaModelCallsFailing
         expr: |
           sum by (namespace, job) (rate(fastpaca_gateway_calls_total{outcome=~"provider_error|failed"}[5m]))
           / sum by (namespace, job) (rate(fastpaca_gateway_calls_total[5m])) > 0.2
           and sum by (namespace, job) (increase(fastpaca_gateway_calls_total{outcome=~"provider_error|failed"}[5m])) > 4
+          unless fastpaca:outage_paged
+          unless on (namespace, job) ALERTS{alertname="FastpacaNoReplies",alertstate="firing"}
         for: 5m
         labels: {severity: critical}
         annotations:
           summary: "Many model calls of {{ $labels.job }} fail."
           runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacamodelcallsfailing
+
+      # FastpacaModelCallsFailing has paged, or is about to: its higher limit makes it later than
+      # FastpacaErrors. If it keeps hovering at that limit, it holds nothing back.
+      - record: fastpaca:model_calls_paged
+        expr: |
+          max by (namespace, job) (
+            max_over_time(ALERTS{alertname="FastpacaModelCallsFailing",alertstate="firing"}[2m])
+            or ALERTS{alertname="FastpacaModelCallsFailing",alertstate="pending"}
+            unless max_over_time(ALERTS{alertname="FastpacaModelCallsFailing",alertstate="pending"}[10m] offset 6m))
 
       # A provider that hangs causes no error: its calls stay open, or users cancel them. A reply
       # can take five minutes, so replies lag when traffic rises. They are compared with the calls
@@ -101,11 +127,31 @@ groups:
             < sum by (namespace, job) (rate(fastpaca_gateway_calls_started_total[5m] offset 5m))
             or sum by (namespace, job) (rate(fastpaca_gateway_calls_started_total[5m] offset 5m))) < 0.2
           and sum by (namespace, job) (increase(fastpaca_gateway_calls_started_total[5m])) > 4
+          unless fastpaca:outage_paged
+          unless fastpaca:model_calls_paged
         for: 5m
         labels: {severity: critical}
         annotations:
           summary: "Model calls of {{ $labels.job }} begin, but few replies complete."
           runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacanoreplies
+
+      # Single errors are elections, which clients retry. Load balancers get 503 from
+      # /health/ready, so only the API counts. The 503s of a caller that exceeds its own share are
+      # subtracted, and so are failed model calls that have a page of their own.
+      - alert: FastpacaErrors
+        expr: |
+          sum by (namespace, job) (rate(fastpaca_http_requests_total{route=~"/v1/.+",code=~"5.."}[5m])
+            or -rate(fastpaca_http_unsuccessful_total{outcome="throttled"}[5m])
+            or -rate(fastpaca_gateway_calls_total{outcome=~"provider_error|failed"}[5m]) and on (namespace, job)
+              (fastpaca:model_calls_paged or ALERTS{alertname="FastpacaNoReplies",alertstate="firing"}))
+          / sum by (namespace, job) (rate(fastpaca_http_requests_total{route=~"/v1/.+"}[5m])) > 0.01
+          and sum by (namespace, job) (increase(fastpaca_http_requests_total{route=~"/v1/.+",code=~"5.."}[5m])) > 10
+          unless fastpaca:outage_paged
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the requests to {{ $labels.job }} fail."
+          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacaerrors
 
       # Other replicas repair a context sooner. FastpacaDiskErrors reports that.
       - alert: FastpacaCorruption
@@ -128,6 +174,15 @@ groups:
         annotations:
           summary: "{{ or $labels.peer $labels.instance }} is down or not ready."
           runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacanodedown
+
+      # Each return of a node in a crash loop resets FastpacaNodeDown. An upgrade, its rollback and
+      # another attempt are three starts. Other programs have the first metric too.
+      - alert: FastpacaNodeRestarting
+        expr: changes(process_start_time_seconds[1h]) > 3 and last_over_time(fastpaca_ready[1h])
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has restarted {{ $value }} times within an hour."
+          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacanoderestarting
 
       # Clients notice little, since the other nodes lead. The two minutes bridge the short times
       # in which a node that keeps relapsing is fit.

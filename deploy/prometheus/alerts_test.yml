@@ -2,7 +2,7 @@
 #
 # Each alert is tested with values just above and just below its limits, and a minute before it
 # may fire. "1x9" is 1 for ten minutes, "0+15x9" grows by 15 a minute, and "stale" ends a series, as
-# when Prometheus no longer reaches a node.
+# when Prometheus no longer reaches a node. ../incidents_linux_test.go tests the rules together.
 rule_files: [alerts.yml]
 evaluation_interval: 1m
 
@@ -133,6 +133,10 @@ tests:
       - {series: 'fastpaca_peer_connected{job="four",instance="n1",peer="n2"}', values: '1x30'}
       - {series: 'fastpaca_peer_connected{job="four",instance="n1",peer="n3"}', values: '1x30'}
       - {series: 'fastpaca_peer_connected{job="four",instance="n1",peer="n4"}', values: '1x9 0x30'}
+      - {series: 'fastpaca_can_lose{job="four",instance="n1",failure="node"}', values: '1x9 0x6 1x13'}
+      - {series: 'fastpaca_ready{job="two",instance="drained"}', values: '0x30'}
+      - {series: 'fastpaca_peer_connected{job="two",instance="drained",peer="n1"}', values: '0x30'}
+      - {series: 'fastpaca_peer_connected{job="two",instance="drained",peer="n2"}', values: '0x30'}
       - {series: 'fastpaca_ready{job="two",instance="n1"}', values: '1x30'}
       - {series: 'fastpaca_ready{job="two",instance="n2"}', values: '1x9 stale'}
       - {series: 'fastpaca_peer_connected{job="two",instance="n1",peer="n2"}', values: '1x9 0x30'}
@@ -143,7 +147,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: three}
             exp_annotations:
-              summary: Only 2 nodes of three are ready. One more loss stops the cluster.
+              summary: three has no node to spare. One more loss makes conversations unavailable.
               runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacanosparenode
 
   - name: FastpacaDiskFull
@@ -156,9 +160,9 @@ tests:
       - alertname: FastpacaDiskFull
         eval_time: 6m
         exp_alerts:
-          - exp_labels: {severity: critical, job: fastpaca, instance: n1}
+          - exp_labels: {severity: critical, job: fastpaca}
             exp_annotations:
-              summary: The log of n1 is out of disk space. The node rejects appends.
+              summary: The log is out of disk space on 1 of the nodes of fastpaca. A full node rejects appends.
               runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacadiskfull
 
   - name: FastpacaErrors, by share and by number; load balancers may get any
@@ -210,6 +214,22 @@ tests:
             exp_annotations:
               summary: n4 is down or not ready.
               runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacanodedown
+
+  - name: FastpacaNodeRestarting, at the fourth restart, and not for other programs
+    interval: 1m
+    input_series:
+      - {series: 'process_start_time_seconds{job="fastpaca",instance="n1"}', values: '0+60x4 stale'}
+      - {series: 'fastpaca_ready{job="fastpaca",instance="n1"}', values: '0x4 stale'}
+      - {series: 'process_start_time_seconds{job="other",instance="n1"}', values: '0+60x9'}
+    alert_rule_test:
+      - {alertname: FastpacaNodeRestarting, eval_time: 3m}
+      - alertname: FastpacaNodeRestarting
+        eval_time: 9m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: fastpaca, instance: n1}
+            exp_annotations:
+              summary: n1 has restarted 4 times within an hour.
+              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacanoderestarting
 
   - name: FastpacaNodeUnfit, n1 keeps relapsing; n2 has recovered
     interval: 1m

@@ -121,6 +121,8 @@ serviceMonitor:
   enabled: false
   interval: 15s
   labels: {} # those that your Prometheus selects, such as release: kube-prometheus-stack
+  # To keep chat ids out of Prometheus: [{sourceLabels: [context_id], regex: .+, action: drop}]
+  metricRelabelings: []
 
 # DoNotSchedule: a pod waits rather than share a machine, or fill zones unevenly. ScheduleAnyway:
 # it shares. Zones must be near, because every write crosses them.

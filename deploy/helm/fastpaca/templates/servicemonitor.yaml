@@ -19,4 +19,8 @@ spec:
       relabelings:
         - sourceLabels: [__meta_kubernetes_pod_name]
           targetLabel: instance
+      {{- with .Values.serviceMonitor.metricRelabelings }}
+      metricRelabelings:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
 {{- end }}
