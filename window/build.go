@@ -106,9 +106,7 @@ func (w *Window) choose(v *state.View, history state.History, r *Request) error 
 	w.view = v
 	w.turn = r.Turn
 	w.render = r.Render
-	// A purge in another context would not clear a quotation from the cache, and a claim would
-	// displace the window there.
-	w.cached = r.Recall == 0 && !r.Claim
+	w.cached = !r.Claim // a claim would displace the window in the cache
 	w.selected.begin(v, history)
 	w.selected.count = r.Count
 	w.selected.ignoreThinking = r.Recall == 0 && !w.dropsStaleThinking()

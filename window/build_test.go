@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/fastpaca/context-store/internal/memfind"
 	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/stretchr/testify/require"
@@ -142,9 +143,10 @@ func TestQuotationStandsAtItsIndexAndStaysOutOfTheCache(t *testing.T) {
 			w.Quote(Quotation{Message: quotation, Tokens: 5, At: at})
 			require.Equal(t, want, texts(t, w))
 			require.EqualValues(t, 7, w.Used())
+			require.False(t, memfind.Has(c.view().Cache(), "quoted"))
 		}
 	}
-	require.Zero(t, c.cacheBytes.Load())
+	require.Positive(t, c.cacheBytes.Load(), "the other messages have a plan")
 }
 
 // A purge clears the cache when it is applied. A read that began before must not fill it again.

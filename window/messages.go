@@ -22,6 +22,9 @@ type Quotation struct {
 	StaleBefore int
 }
 
+// is reports whether a message of Window.each is the quotation.
+func (q *Quotation) is(json []byte) bool { return q.Message != nil && &q.Message[0] == &json[0] }
+
 // Quote adds the result of recall to a window that was built with Request.Recall.
 func (w *Window) Quote(q Quotation) {
 	w.quotation, w.quoted = q, true
@@ -157,6 +160,9 @@ func (w *Window) addTo(r *message.Renderer) {
 			r.Add(json)
 		} else {
 			r.AddNamed(json, log+seq)
+		}
+		if w.quotation.is(json) {
+			r.MarkQuotation()
 		}
 		if w.render.Gateway && seams.isSeam(json) {
 			r.MarkSeam()

@@ -46,7 +46,7 @@ func (e *OverheadError) Error() string {
 func (w *Window) selectForTurn(r *Request) error {
 	t, budget := &r.Turn, w.budget(r)
 	if t.Recall > 0 { // as in Build
-		w.cached, w.selected.ignoreThinking = false, false
+		w.selected.ignoreThinking = false
 	}
 	if err := w.selected.upTo(budget); err != nil {
 		return err

@@ -334,3 +334,12 @@ func (p *Plan) isWithinLimits(size int) bool {
 	}
 	return files == fileCount{} || p.to.limits.allow(files, size)
 }
+
+// erase removes the text of the segment that has the message at this position, and makes that
+// segment match no window. The next window renders it again.
+func (p *Plan) erase(position int) {
+	clear(p.literal[len(p.literal):cap(p.literal)]) // a patch that was discarded may have left it there
+	i := slices.IndexFunc(p.segments, func(s segment) bool { return position < int(s.end.keys) })
+	clear(p.literal[p.start(i).literal:p.segments[i].end.literal])
+	p.keys[position] = key{} // no message is empty
+}

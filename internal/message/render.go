@@ -175,6 +175,7 @@ type Renderer struct {
 	messages [][]byte
 	names    []uint64 // of the messages; 0: none
 	seams    []bool   // before the messages; see MarkSeam
+	quoted   []int    // positions of messages; see MarkQuotation
 	options  Options
 	to       *format
 
@@ -213,6 +214,10 @@ func (r *Renderer) AddNamed(json []byte, name uint64) {
 	r.names = append(r.names, name)
 	r.seams = append(r.seams, false)
 }
+
+// MarkQuotation says that the last message added has text of other conversations. A purge there would
+// not clear the plan, so the plan keeps nothing of it.
+func (r *Renderer) MarkQuotation() { r.quoted = append(r.quoted, len(r.messages)-1) }
 
 // Borrow lets the next Append use the free capacity of its dst as scratch, which it needs only before it
 // writes there. A huge message is then in memory twice instead of three times.
@@ -260,6 +265,9 @@ func (r *Renderer) Append(dst []byte, o Options, plan *Plan) ([]byte, Result, er
 	if o.Explain {
 		result.Seqs = r.seqs(plan)
 	}
+	for _, position := range r.quoted {
+		plan.erase(position)
+	}
 	if !r.reusable {
 		*plan = Plan{entangled: true}
 	}
@@ -296,7 +304,7 @@ func (r *Renderer) release() {
 	}
 	clear(r.messages)
 	r.messages, r.names, r.omitted = r.messages[:0], r.names[:0], nil
-	r.seams = r.seams[:0]
+	r.seams, r.quoted = r.seams[:0], r.quoted[:0]
 	r.standIns, r.standInsAfter = r.standIns[:0], r.standInsAfter[:0]
 	r.peek.Forget()
 	clear(r.copier.open[:cap(r.copier.open)])

@@ -4,6 +4,8 @@ import (
 	"crypto/sha256"
 	"sync"
 
+	"github.com/zeebo/xxh3"
+
 	"github.com/fastpaca/context-store/shard/state"
 )
 
@@ -30,7 +32,7 @@ type recallPin struct {
 	previous [2]uint64 // the seqs of the exchange before it
 	partial  bool      // Found.Partial of the scan that made the selection
 
-	served [sha256.Size]byte // hash of the last window served, up to the user message
+	served xxh3.Uint128 // hash of the last window served, up to the user message
 	// staleThrough is the last seq whose thinking may be signed with another quotation.
 	staleThrough uint64
 }
@@ -51,7 +53,7 @@ func (p *recallPin) isFor(question []byte) bool {
 
 // record notes the hash of a window of v. If that may differ from the last one, all thinking so far
 // is stale.
-func (p *recallPin) record(v *state.View, served [sha256.Size]byte, differs bool) {
+func (p *recallPin) record(v *state.View, served xxh3.Uint128, differs bool) {
 	edits := v.Ext.Edits
 	// A reply that grows under one id gets a new seq with each step, and keeps its old thinking.
 	if _, live := edits.Place(p.staleThrough); differs || p.staleThrough > 0 && !live {

@@ -7,6 +7,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/zeebo/xxh3"
+
 	"github.com/fastpaca/context-store/internal/fulltext"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/shard/state"
@@ -71,7 +73,7 @@ func (s *Searcher) quote(op *store.Op, r *Recall, room uint64) (quotation window
 		pin.selected = pinHits(quoted)
 	}
 	// Without a pin, another leader may have served this turn with another selection.
-	served := sha256.Sum256(append(bytes.Join(r.messages[:max(r.user, 0)], nil), text...))
+	served := r.hashServed(text)
 	pin.record(v, served, pinned && served != pin.served || !pinned && !r.repeatable(op))
 	s.pins.put(key, pin, s.store.Memory.Scale(recallPinBytes))
 	r.Quoted, r.staleThrough = quoted, pin.staleThrough
@@ -84,6 +86,16 @@ func (s *Searcher) quote(op *store.Op, r *Recall, room uint64) (quotation window
 	fields := jsonscan.AppendQuoted([]byte(`"role":"user","parts":[{"type":"text","text":`), string(text))
 	quotation.Message = state.StoredLike(question, append(fields, `}],"metadata":{"recalled":true}`...), uint32(tokens)+quotationOverhead)
 	return quotation, nil
+}
+
+// hashServed returns recallPin.served for the window with a quotation.
+func (r *Recall) hashServed(quotation []byte) xxh3.Uint128 {
+	hash := xxh3.New()
+	for _, m := range r.messages[:max(r.user, 0)] {
+		_, _ = hash.Write(m) // it cannot fail
+	}
+	_, _ = hash.Write(quotation)
+	return hash.Sum128()
 }
 
 // completeQuery replaces the question in spec with the terms to scan for, and returns their query,

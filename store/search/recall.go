@@ -27,7 +27,7 @@ type Recall struct {
 	Quoted []fulltext.Hit
 
 	ceiling      uint64   // budget_tokens; 0: the budget of the context
-	messages     [][]byte // of the window
+	messages     [][]byte // of the window, and valid as long as that
 	user         int      // index of the newest user message among them; -1: there is none
 	staleThrough uint64   // see recallPin
 	partial      bool     // see recallPin
@@ -96,7 +96,7 @@ func (r *Recall) place() (at, staleBefore int) {
 
 // readWindow takes the messages of op.Window, and finds the newest one of the user.
 func (r *Recall) readWindow(op *store.Op) {
-	op.Window.Each(func(json []byte) { r.messages = append(r.messages, bytes.Clone(json)) })
+	op.Window.Each(func(json []byte) { r.messages = append(r.messages, json) })
 	var m message.Message
 	for r.user = len(r.messages) - 1; r.user >= 0; r.user-- {
 		if stored := r.messages[r.user]; m.Read(stored) == nil && isQuestion(&m) {
