@@ -146,6 +146,9 @@ func (g *group) setMachine(m *state.Machine) {
 	m.UseHolds(&g.holds)
 	m.EndReplay()
 	m.Watch(&g.loop.node.hub.watches)
+	if g.machine != nil {
+		g.machine.StopCaching()
+	}
 	g.machine = m
 	g.live.Store(m)
 	g.loop.node.plans.Clear() // the old state may have had text that the new one has purged

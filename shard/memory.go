@@ -107,6 +107,7 @@ type shedding struct {
 func (l *loop) shed() {
 	n, s := l.node, &l.shedding
 	if n.opt.ParkAfter == 0 {
+		n.shedDigests()
 		return
 	}
 	looks := 0

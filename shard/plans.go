@@ -3,7 +3,8 @@ package shard
 import "github.com/fastpaca/context-store/internal/message"
 
 // The cache of rendered windows takes at most planCacheMax bytes, and at most 1/planCacheShare of
-// the active contexts' part of Options.MemoryBytes, in which it counts.
+// the active contexts' part of Options.MemoryBytes, in which it counts. So do the digests of search,
+// which take half as much again.
 const (
 	planCacheMax   = 512 << 20
 	planCacheShare = 8
@@ -16,4 +17,15 @@ func newPlanCache(n *Node) *message.Cache {
 		limit = min(limit, active/planCacheShare)
 	}
 	return message.NewCache(limit, &n.stats.cacheBytes)
+}
+
+// Cache returns what reads on this node have derived from messages.
+func (n *Node) Cache() *message.Cache { return n.plans }
+
+// shedDigests gives the memory of the digests to the contexts of a node that evicts none. That node
+// would otherwise be full sooner.
+func (n *Node) shedDigests() {
+	if n.memoryShort() {
+		n.plans.Digests().Clear()
+	}
 }

@@ -8,6 +8,7 @@
 //	prose.go     makes a query of a user's message
 //	previous.go  adds the exchange before that message to the query
 //	match.go     finds the terms of a query in a text
+//	digest.go    a text that is split into words already; digest_match.go finds the terms in it
 //	text.go      the searchable text of a stored message
 //	plain.go     its fast path, for a message that is only text
 //	scan.go      collects statistics and candidates, context by context

@@ -17,17 +17,23 @@ func (q *Query) Excerpt(text []byte, language string, size int) string {
 	if len(text) <= size {
 		return validText(text)
 	}
-	from := q.Locate(text, language, size)
+	return q.excerpt(source{text: text}, language, size)
+}
+
+// excerpt is Excerpt for a text with more than size bytes.
+func (q *Query) excerpt(src source, language string, size int) string {
+	text := src.text
+	from := q.locate(src, language, size)
 	to := wordBoundary(text, from+size)
 	from = wordBoundary(text, from)
-	out := strings.TrimSpace(validText(text[from:to]))
+	var before, after string
 	if from > 0 {
-		out = "…" + out
+		before = "…"
 	}
 	if to < len(text) {
-		out += "…"
+		after = "…"
 	}
-	return out
+	return before + strings.TrimSpace(validText(text[from:to])) + after
 }
 
 // validText returns text as valid UTF-8. Nearly all text is, and checking is much faster than repairing.
@@ -42,10 +48,14 @@ func validText(text []byte) string {
 // counts the more the rarer it is in the text, so that an id outweighs the words that every row of
 // a table has. Among equal places, the one whose terms are closest together wins.
 func (q *Query) Locate(text []byte, language string, size int) int {
-	m := q.in(language)
+	return q.locate(source{text: text}, language, size)
+}
+
+func (q *Query) locate(src source, language string, size int) int {
+	text, m := src.text, q.in(language)
 	counts := make([]int, len(q.terms))
 	var present []int
-	m.match(text, func(term, _, _ int) {
+	m.matchSource(src, func(term, _, _ int) {
 		if counts[term] == 0 {
 			present = append(present, term)
 		}
@@ -65,7 +75,7 @@ func (q *Query) Locate(text []byte, language string, size int) int {
 		score      float64
 		from, span int
 	}
-	m.match(text, func(term, from, to int) {
+	m.matchBytes(src, func(term, from, to int) {
 		latest[term] = from
 		score, first := 0.0, term
 		for _, other := range present {

@@ -184,16 +184,23 @@ func (m *matcher) match(text []byte, found func(term, from, to int)) (words int)
 			recent = recent[:0]
 			continue
 		}
-		if len(recent) == 2*m.longest {
-			recent = append(recent[:0], recent[m.longest:]...)
-		}
-		recent = append(recent, seenWord{numbers, s.from})
-		for _, number := range numbers {
-			m.endings[number-1].report(recent, s.to, found)
-		}
+		recent = m.see(recent, seenWord{numbers, s.from}, s.to, found)
 	}
 	s.text, m.recent = nil, recent
 	return words
+}
+
+// see appends a word that ends at to to the words right before it, and calls found for the terms that
+// end with it.
+func (m *matcher) see(recent []seenWord, word seenWord, to int, found func(term, from, to int)) []seenWord {
+	if len(recent) == 2*m.longest {
+		recent = append(recent[:0], recent[m.longest:]...)
+	}
+	recent = append(recent, word)
+	for _, number := range word.numbers {
+		m.endings[number-1].report(recent, to, found)
+	}
+	return recent
 }
 
 // report calls found for the terms that start at n, the node of the last of words, or at a word

@@ -1,6 +1,9 @@
 package fulltext
 
-import "slices"
+import (
+	"slices"
+	"unsafe"
+)
 
 const (
 	// CandidatesKept is how many of its best messages a node keeps for the final ranking. It is
@@ -62,6 +65,10 @@ type Scan struct {
 	held      int // candidates in Results
 	matches   int // since the last Prune
 
+	matcher *matcher                // of the current context
+	numbers []*wordNumbers          // for each vocabulary of its lexicon
+	uncut   map[candidateKey]source // see Finish; the cache of digests bounds it
+
 	// In a census: for each term the messages that have it, and the last of them, counted from 1.
 	having, lastIn []int
 	scanned        int
@@ -81,12 +88,13 @@ type Scan struct {
 // waitingDoc is a message that becomes a candidate if a match follows soon.
 type waitingDoc struct {
 	Doc
-	start []byte // of its text
+	src   source
+	start []byte // the memory of src.text, unless that is lasting
 }
 
 // NewScan returns an empty scan. With neighbors, messages near a match share its score.
 func NewScan(q *Query, neighbors bool) *Scan {
-	return &Scan{q: q, neighbors: neighbors, counts: make([]int, len(q.terms))}
+	return &Scan{q: q, neighbors: neighbors, counts: make([]int, len(q.terms)), uncut: map[candidateKey]source{}}
 }
 
 // NewCensus returns a scan that keeps no candidates, and only counts the messages that have each
@@ -106,15 +114,16 @@ func (s *Scan) Begin(context, language string) *Result {
 	}
 	s.Results = append(s.Results, r)
 	s.beyond = 0
+	s.matcher, s.numbers = s.q.in(r.Language), s.numbers[:0]
 	return r
 }
 
 // count is Add for a census.
-func (s *Scan) count(text []byte) {
+func (s *Scan) count(src source) {
 	s.scanned++
 	r := s.Results[len(s.Results)-1]
 	r.Messages++
-	s.q.in(r.Language).match(text, func(term, _, _ int) {
+	s.matcher.matchSource(src, func(term, _, _ int) {
 		if s.lastIn[term] != s.scanned {
 			s.lastIn[term] = s.scanned
 			s.having[term]++
@@ -124,9 +133,11 @@ func (s *Scan) count(text []byte) {
 
 // Add scans a message of the current context. Of d, the caller sets Seq, Role and Ms. If the message
 // matches and may be among the best, Add returns its candidate, which is valid until the next call.
-func (s *Scan) Add(d Doc, text []byte) *Doc {
+func (s *Scan) Add(d Doc, text []byte) *Doc { return s.add(d, source{text: text}) }
+
+func (s *Scan) add(d Doc, src source) *Doc {
 	if s.having != nil {
-		s.count(text)
+		s.count(src)
 		return nil
 	}
 	// Ranking costs as much as there are contexts and candidates, so it waits for as many new ones.
@@ -134,9 +145,9 @@ func (s *Scan) Add(d Doc, text []byte) *Doc {
 		s.Prune()
 	}
 	r := s.Results[len(s.Results)-1]
-	matched := len(s.q.terms) == 0 && len(text) > 0
+	matched := len(s.q.terms) == 0 && len(src.text) > 0
 	clear(s.counts)
-	d.Words = s.q.in(r.Language).match(text, func(term, _, _ int) { s.counts[term], matched = s.counts[term]+1, true })
+	d.Words = s.matcher.matchSource(src, func(term, _, _ int) { s.counts[term], matched = s.counts[term]+1, true })
 	if d.Words == 0 && !matched {
 		return nil
 	}
@@ -155,24 +166,28 @@ func (s *Scan) Add(d Doc, text []byte) *Doc {
 	}
 	switch {
 	case matched:
-		return s.addMatch(d, text)
+		return s.addMatch(d, src)
 	case !s.neighbors:
 	case d.Number < s.beyond:
-		s.Keep(d, opening(text))
+		s.keep(d, src.opening())
 	default:
 		w := &s.waiting[d.Number%len(s.waiting)]
-		w.Doc, w.start = d, append(w.start[:0], opening(text)...)
+		w.Doc, w.src = d, src.opening()
+		if !src.lasting {
+			w.start = append(w.start[:0], w.src.text...)
+			w.src.text = w.start
+		}
 	}
 	return nil
 }
 
 // addMatch makes candidates of a message whose terms are in s.counts, and of the neighbors before
 // it.
-func (s *Scan) addMatch(d Doc, text []byte) *Doc {
+func (s *Scan) addMatch(d Doc, src source) *Doc {
 	if s.neighbors {
 		for n := max(d.Number-len(s.waiting), s.beyond); n < d.Number; n++ {
 			w := &s.waiting[n%len(s.waiting)]
-			s.Keep(w.Doc, w.start)
+			s.keep(w.Doc, w.src)
 		}
 		s.beyond = d.Number + len(s.waiting) + 1
 	}
@@ -182,7 +197,7 @@ func (s *Scan) addMatch(d Doc, text []byte) *Doc {
 		return nil
 	}
 	d.Counts = slices.Clone(s.counts)
-	return s.Keep(d, text)
+	return s.keep(d, src)
 }
 
 // maySurvive reports whether the next Prune may keep a match. Most matches of a common word fail.
@@ -197,16 +212,27 @@ func (s *Scan) maySurvive(d *Doc) bool {
 }
 
 // Keep makes a message a candidate of the current context, whether it matches or not.
-func (s *Scan) Keep(d Doc, text []byte) *Doc {
+func (s *Scan) Keep(d Doc, text []byte) *Doc { return s.keep(d, source{text: text}) }
+
+func (s *Scan) keep(d Doc, src source) *Doc {
 	r := s.Results[len(s.Results)-1]
-	d.Text = s.q.Excerpt(text, r.Language, TextMax)
+	switch {
+	case !src.lasting:
+		d.Text = s.q.Excerpt(src.text, r.Language, TextMax)
+	case len(src.text) <= TextMax:
+		d.Text = unsafe.String(unsafe.SliceData(src.text), len(src.text))
+	default:
+		s.uncut[candidateKey{r, d.Number}] = src
+	}
 	r.Candidates = append(r.Candidates, d)
 	s.held++
 	return &r.Candidates[len(r.Candidates)-1]
 }
 
 // opening returns enough of a text without a match to make the same excerpt as all of it.
-func opening(text []byte) []byte { return text[:min(len(text), TextMax+2*boundaryReach)] }
+func (src source) opening() source {
+	return source{text: src.text[:min(len(src.text), TextMax+2*boundaryReach)], lasting: src.lasting}
+}
 
 // Prune drops all but the best candidates.
 func (s *Scan) Prune() {

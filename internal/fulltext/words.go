@@ -201,9 +201,18 @@ func (f *stemFilter) addScript(first byte) {
 }
 
 // admits reports whether a folded word may have one of the stems.
-func (f *stemFilter) admits(word []byte) bool {
-	last := len(word) - 1
-	return f.has(word[0], word[min(1, last)], word[min(2, last)])
+func (f *stemFilter) admits(word []byte) bool { return f.admitsStart(startOf(word)) }
+
+func (f *stemFilter) admitsStart(s wordStart) bool { return f[s>>10][s>>5%32]>>(s%32)&1 != 0 }
+
+// wordStart is the number of a word's bit in a stemFilter.
+type wordStart uint16
+
+func startOf(folded []byte) wordStart {
+	last := len(folded) - 1
+	first, second, third := folded[0], folded[min(1, last)], folded[min(2, last)]
+	row := first/utf8.RuneSelf*32 + first%32
+	return wordStart(row)<<10 | wordStart(second%32)<<5 | wordStart(third%32)
 }
 
 // stem returns the English stem of a folded word: refunds and refunded become refund.

@@ -5,6 +5,8 @@ import (
 	"hash/maphash"
 	"sync"
 	"sync/atomic"
+
+	"github.com/fastpaca/context-store/internal/scancache"
 )
 
 const (
@@ -14,6 +16,8 @@ const (
 	plansPerEntry = 2
 	// entryBytes is what an entry takes beside its plans and its id.
 	entryBytes = 512
+	// digestShare is the part of the limit of the plans that digests get on top of it.
+	digestShare = 2
 )
 
 // Cache keeps the plans of the conversations that were read last. It is safe for concurrent use. A
@@ -25,6 +29,7 @@ type Cache struct {
 	stripeLimit int
 	bytes       *atomic.Int64
 	stripes     [cacheStripes]stripe
+	digests     *scancache.Cache
 }
 
 type stripe struct {
@@ -84,9 +89,18 @@ func (c *Cache) Keep(id string, kept Kept) {
 	c.resize(s, e, e.planned+kept.Bytes())
 }
 
-// NewCache returns a cache of at most limit bytes. It adds what it holds to the counter.
+// NewCache returns a cache of at most limit bytes, beside its Digests. It adds what it holds to the counter.
 func NewCache(limit int64, counter *atomic.Int64) *Cache {
-	return &Cache{stripeLimit: int(limit / cacheStripes), bytes: counter}
+	return &Cache{stripeLimit: int(limit / cacheStripes), bytes: counter, digests: scancache.New(limit/digestShare, counter)}
+}
+
+// Digests returns the part of the cache for search and recall. It has its own limit, so it displaces
+// no plan. Forget and Clear apply to it, and Shrink does not.
+func (c *Cache) Digests() *scancache.Cache {
+	if c == nil {
+		return nil
+	}
+	return c.digests
 }
 
 func (c *Cache) stripe(id string) *stripe {
@@ -171,6 +185,7 @@ func (c *Cache) Forget(id string) {
 	if c == nil {
 		return
 	}
+	c.digests.Forget(id)
 	s := c.stripe(id)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -207,6 +222,7 @@ func (c *Cache) Shrink(id string) {
 
 // Clear drops all plans.
 func (c *Cache) Clear() {
+	c.digests.Clear()
 	for i := range c.stripes {
 		s := &c.stripes[i]
 		s.mu.Lock()

@@ -73,6 +73,7 @@ func (q *ListQuery) Detach() (own *ListQuery, revoke func()) {
 		return q.Full != nil && q.Full()
 	}
 	own.Describe = withPermit(taken, q.Describe)
+	own.Known = withPermit(taken, q.Known)
 	if s := q.Subset; s != nil {
 		own.Subset = &Subset{End: bytes.Clone(s.End), HasID: withPermit(taken, s.HasID), Has: withPermit(taken, s.Has)}
 	}

@@ -11,6 +11,20 @@ type Cache interface {
 // UseCache gives reads of the machine's contexts a cache. Call it before the machine is shared.
 func (m *Machine) UseCache(cache Cache) { m.cache = cache }
 
+// StopCaching keeps the reads in flight from adding to the cache. Call it before clearing the cache
+// for the machine that replaces m.
+func (m *Machine) StopCaching() { m.removals.Or(cachingStopped) }
+
+// cachingStopped is a bit of shared.removals.
+const cachingStopped = 1 << 63
+
+// MayCache reports whether it is certain that no text of v has been purged. It turns false before
+// the cache is told to Forget that text. v is no Preview.
+func (v *View) MayCache() bool {
+	now := v.ctx.of.removals.Load()
+	return v.removals == now+1 && now&cachingStopped == 0
+}
+
 // Cache returns the cache of the context, nil if there is none.
 func (v *View) Cache() Cache {
 	if v.ctx.of == nil {
@@ -29,10 +43,10 @@ func (v *View) ForgetOutdated() {
 	}
 	var now View
 	v.ctx.View(&now)
-	if now.Ext == v.Ext && !v.ctx.Replaced() {
+	if now.Ext == v.Ext && !v.ctx.Replaced() && of.removals.Load()&cachingStopped == 0 {
 		return
 	}
-	if v.removals == of.removals.Load()+1 {
+	if v.MayCache() {
 		of.cache.Shrink(v.ID())
 	} else {
 		of.cache.Forget(v.ID())

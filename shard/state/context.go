@@ -157,6 +157,7 @@ type View struct {
 	rules uint32 // by which the window is read
 	// removals is shared.removals from before the view, plus 1. It is 0 if the context was Replaced by then.
 	removals uint64
+	entry    uint64 // see Revision
 
 	// Wanted tells a node that fills the view how much of an idle context to load.
 	Wanted Extent
@@ -166,7 +167,7 @@ type View struct {
 func (c *Context) View(v *View) {
 	v.removals = c.removalsSeen()
 	c.log.View(&v.View)
-	v.ctx, v.rules = c, 0
+	v.ctx, v.rules, v.entry = c, 0, 0
 	if c.of != nil {
 		v.rules = c.of.rules.Load()
 	}

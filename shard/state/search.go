@@ -26,6 +26,9 @@ type ListQuery struct {
 	// Describe, unless nil, returns the JSON of a context's item in place of View.AppendContext.
 	// The view is valid during the call only.
 	Describe func(v *View) []byte
+	// Known, unless nil, may return View.WithoutMessages of the same revision. Describe then gets
+	// that, and nothing is read from disk. It does not go with CutoffMs or Subset.
+	Known func(Idle) *Context
 	// Full, unless nil, is asked after each context, and ends the page early.
 	Full func() bool
 	// Subset, unless nil, narrows a list in the ascending order of ids.
@@ -138,12 +141,21 @@ func Search(machines []*Machine, q *ListQuery) (page ListPage, err error) {
 		if len(s.found) > 0 {
 			reads.Pool = s.found[0].m.parking.ahead // the machines of a node share it
 		}
+		before := q.noteBeforeReads(s.found)
 		plan := func(i int) (readahead.Read[*Context], int64) {
+			if before[i].known != nil {
+				return nil, 0
+			}
 			return s.found[i].m.planPeek(s.found[i].ordinal, read)
 		}
 		for i := range s.found {
 			c := &s.found[i]
-			ctx, err := reads.Next(plan, func() (*Context, error) { return c.m.peekOrStandIn(r, c.ordinal, read) })
+			ctx, err := reads.Next(plan, func() (*Context, error) {
+				if before[i].known != nil {
+					return before[i].known, nil
+				}
+				return c.m.peekOrStandIn(r, c.ordinal, read)
+			})
 			if err != nil {
 				return ListPage{}, fmt.Errorf("shard %d: %w", c.m.shard, err)
 			}
@@ -152,7 +164,7 @@ func Search(machines []*Machine, q *ListQuery) (page ListPage, err error) {
 				continue // purged meanwhile
 			}
 			var v View
-			ctx.View(&v)
+			before[i].view(ctx, &v)
 			if key := q.keyOf(&v, c.Place); q.takes(&v) && (q.After == nil || q.Compare(&key, q.After) > 0) {
 				page.Items = append(page.Items, ListItem{Key: key, JSON: q.describe(&v)})
 				size += len(page.Items[len(page.Items)-1].JSON)

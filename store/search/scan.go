@@ -8,6 +8,7 @@
 //	recall.go   windows with recall        quote.go    what a window quotes
 //	options.go  what narrows a search      previous.go the exchange before a question
 //	shown.go    what a quotation need not repeat
+//	digest.go   the words of the contexts that are scanned again and again
 //	pins.go     keeps a quotation the same during a turn
 package search
 
@@ -34,6 +35,7 @@ type Searcher struct {
 	store   *store.Store
 	visible func(stored []byte) bool
 	slots   chan struct{} // one element for each large scan in flight
+	waiting atomic.Int32  // scans that wait for a slot
 	pins    recallPins
 }
 
@@ -68,6 +70,8 @@ type Spec struct {
 	Recall *recallSpec // nil: a search
 	// Options is nil for recall, and for a search that an older node has accepted.
 	Options *Options `json:",omitempty"`
+	// Late says that earlier parts of the scan have used up buildTime. Older nodes build no digests anyway.
+	Late bool `json:",omitempty"`
 
 	deadline time.Time       // store.Op.Deadline
 	parsed   *fulltext.Query // the result of Parse
@@ -192,7 +196,8 @@ func (s *Searcher) Scan(spec *Spec) (*Found, error) {
 	if len(spec.Contexts) == 0 {
 		return found, s.gather(spec, found)
 	}
-	until := time.Now().Add(spec.timeLeft())
+	late := time.Now().Add(spec.timeToBuild())
+	until := late.Add(spec.timeLeft())
 	for i, id := range spec.Contexts {
 		if id < spec.From.Context || !strings.HasPrefix(id, string(spec.Prefix)) {
 			continue
@@ -203,6 +208,7 @@ func (s *Searcher) Scan(spec *Spec) (*Found, error) {
 		}
 		one := *spec
 		one.Contexts = spec.Contexts[i : i+1]
+		one.Late = time.Now().After(late)
 		if err := s.gather(&one, found); err != nil {
 			return nil, err
 		}
@@ -217,6 +223,7 @@ func (s *Searcher) Scan(spec *Spec) (*Found, error) {
 		}
 		forks := *spec
 		forks.Contexts, forks.Forks, forks.Prefix = nil, nil, []byte(prefix)
+		forks.Late = time.Now().After(late)
 		if err := s.gather(&forks, found); err != nil {
 			return nil, err
 		}
@@ -312,6 +319,9 @@ func (s *Searcher) scanShards(
 	q := spec.list()
 	q.Witnesses = witnesses
 	q.Full = x.exhausted
+	if !spec.LiveOnly { // Searcher.visible needs the stored messages
+		q.Known = x.known
+	}
 	q.Describe = func(v *state.View) []byte {
 		if len(spec.Contexts) == 0 || slices.Contains(spec.Contexts, v.ID()) {
 			results[v.ID()] = x.context(v)
@@ -322,6 +332,7 @@ func (s *Searcher) scanShards(
 	if spec.Recall == nil || spec.Recall.Only == nil {
 		x.scan.Prune() // only now is it known which candidates are worth sending
 	}
+	x.scan.Finish()
 	census := x.scan.Census()
 	for i := range page.Items {
 		item := &page.Items[i]

@@ -41,13 +41,21 @@ type scanner struct {
 	until   time.Time
 	yielder oneproc.Yielder
 
-	bytes, checked int  // read so far, and when the limits were last checked
-	slot, over     bool // it holds one of Searcher.slots; it has reached a limit
+	digest    openDigest // of view
+	digester  *fulltext.Digester
+	byHeader  map[*state.Context]*digest // those that stand in for idle contexts
+	buildLeft time.Duration
+
+	bytes         int  // of the messages so far
+	work, checked int  // bytes with a discount for digests: now, and when the limits were last checked
+	slot, over    bool // it holds one of Searcher.slots; it has reached a limit
 }
 
 func (s *Searcher) newScanner(spec *Spec) *scanner {
 	x := &scanner{s: s, spec: spec, scan: spec.newScan(), until: time.Now().Add(spec.timeLimit())}
 	x.history = s.store.History(&x.view)
+	x.byHeader = map[*state.Context]*digest{}
+	x.buildLeft = spec.timeToBuild()
 	return x
 }
 
@@ -58,15 +66,23 @@ func (x *scanner) close() {
 	}
 }
 
+// count notes that so many stored bytes were scanned, so many times faster than usual.
+func (x *scanner) count(bytes, speedup int) {
+	x.bytes += bytes
+	x.work += bytes / speedup
+}
+
 // exhausted reports whether the scan has to end.
 func (x *scanner) exhausted() bool {
 	x.over = x.over || x.bytes >= cmp.Or(int(x.s.MaxBytes.Load()), scanBytes)
-	if x.over || x.bytes-x.checked < scanSlice {
+	if x.over || x.work-x.checked < scanSlice {
 		return x.over
 	}
-	x.checked = x.bytes
+	x.checked = x.work
 	x.yielder.Yield()
-	if x.bytes > smallScan && !x.slot {
+	if x.work > smallScan && !x.slot {
+		x.s.waiting.Add(1)
+		defer x.s.waiting.Add(-1)
 		late := time.NewTimer(time.Until(x.until))
 		defer late.Stop()
 		select {
@@ -86,13 +102,14 @@ func (x *scanner) context(v *state.View) *fulltext.Result {
 	edits, recall := v.Ext.Edits, x.spec.Recall
 	x.view = *v
 	x.history.Forget()
-	x.bytes += 256 + len(v.Ext.Metadata) // an empty context is not free
+	x.count(256+len(v.Ext.Metadata), 1) // an empty context is not free
 	forBrowser := x.spec.LiveOnly && len(x.spec.Pairs) > 0
 	// A side request quotes its chat, also the messages that were purged there since.
 	forOtherChat := recall != nil && recall.Context != v.ID()
 	if (forBrowser || forOtherChat) && record.IsSideRequest(v.Ext.Metadata) {
 		return r
 	}
+	x.beginDigest()
 	if recall != nil && recall.Only != nil {
 		x.fetch(v, recall.Only[v.ID()])
 		return r
@@ -111,42 +128,69 @@ func (x *scanner) context(v *state.View) *fulltext.Result {
 			r.Rest = place
 			break
 		}
-		seq := edits.Shown(place)
-		stored, ok := x.history.Lookup(seq)
-		if !ok {
+		if !x.message(edits.Shown(place), current) {
 			r.Unreadable = true
 			break
 		}
-		x.bytes += len(stored)
-		d := fulltext.Doc{Seq: seq}
-		_, d.Ms, _ = state.StoredFacts(stored)
-		afterQuestion := recall != nil && !current && d.Ms > recall.BeforeMs
-		if afterQuestion || x.spec.Options.excludes(d.Ms) {
-			continue
-		}
-		if x.spec.LiveOnly && !x.s.visible(stored) {
-			continue
-		}
-		var text []byte
-		d.Role, text = x.text.Text(stored)
-		if d.Role == "system" && recall != nil {
-			continue
-		}
-		candidate := x.scan.Add(d, text)
-		switch {
-		case candidate == nil:
-		case recall == nil:
-			candidate.ID = idOf(stored)
-		case current && recall.inWindow[seq]:
-			// A long window on the previous topic would take the places of all other candidates.
-			x.spec.Parse().IgnorePrevious(candidate)
-		}
 	}
+	x.endDigest(place == v.Last && r.Rest == 0 && !r.Unreadable)
 	if recall == nil && len(r.Candidates) > 0 {
 		title := titleOf(v)
 		r.Title = strings.ToValidUTF8(string(title[:min(len(title), labelMax)]), "")
 	}
 	return r
+}
+
+// message scans a message of x.view, and returns false if it cannot be read. current says that the
+// context is the one whose window recalls.
+func (x *scanner) message(seq uint64, current bool) (readable bool) {
+	recall := x.spec.Recall
+	d := fulltext.Doc{Seq: seq}
+	m := x.digest.message(seq)
+	var stored, text []byte
+	if m == nil || x.spec.LiveOnly {
+		stored, readable = x.history.Lookup(seq)
+		if !readable {
+			return false
+		}
+		x.count(len(stored), 1)
+		_, d.Ms, _ = state.StoredFacts(stored)
+	} else {
+		x.count(m.size, digestSpeedup)
+		d.Ms = m.ms
+	}
+	afterQuestion := recall != nil && !current && d.Ms > recall.BeforeMs
+	excluded := afterQuestion || x.spec.Options.excludes(d.Ms) || x.spec.LiveOnly && !x.s.visible(stored)
+	if m == nil && !excluded {
+		d.Role, text = x.text.Text(stored)
+		m = x.addToDigest(&d, stored, text)
+	}
+	if m == nil {
+		x.digest.gaps = true
+	} else {
+		d.Role = m.role
+	}
+	if excluded || d.Role == "system" && recall != nil {
+		return true
+	}
+
+	var candidate *fulltext.Doc
+	if m == nil {
+		candidate = x.scan.Add(d, text)
+	} else {
+		candidate = x.scan.AddDigest(d, &m.Digest, x.digest.lexicon)
+	}
+	switch {
+	case candidate == nil:
+	case recall == nil && m == nil:
+		candidate.ID = idOf(stored)
+	case recall == nil:
+		candidate.ID = m.id
+	case current && recall.inWindow[seq]:
+		// A long window on the previous topic would take the places of all other candidates.
+		x.spec.Parse().IgnorePrevious(candidate)
+	}
+	return true
 }
 
 // fetch makes candidates of those of the seqs that are in the live view.
@@ -155,7 +199,9 @@ func (x *scanner) fetch(v *state.View, seqs []uint64) {
 		if _, live := v.Ext.Edits.Place(seq); !live || seq > v.Last {
 			continue
 		}
-		if stored, ok := x.history.Lookup(seq); ok {
+		if m := x.digest.message(seq); m != nil {
+			x.scan.Keep(fulltext.Doc{Seq: seq, Role: m.role, Ms: m.ms}, m.Text())
+		} else if stored, ok := x.history.Lookup(seq); ok {
 			role, text := x.text.Text(stored)
 			_, ms, _ := state.StoredFacts(stored)
 			x.scan.Keep(fulltext.Doc{Seq: seq, Role: role, Ms: ms}, text)
