@@ -36,7 +36,7 @@ func TestOpenCalls(t *testing.T) {
 	window, err := chat.Window(ctx, &client.WindowOptions{Format: "openai", OpenCalls: "keep"})
 	require.NoError(t, err)
 	require.Len(t, window.Messages, 4)
-	require.Equal(t, []client.OpenCall{{Seq: 2, ID: "c1", Result: "(No result was recorded for this call. The tool may have run.)"}}, window.OpenCalls)
+	require.Equal(t, []client.OpenCall{{Seq: 2, ID: "c1", Result: "(No result was recorded for this call. The tool may have run, or may not have been approved.)"}}, window.OpenCalls)
 }
 
 func TestProviderOptions(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 // The texts of stand-ins.
 const (
 	ReplyOmitted  = "(Earlier reply omitted.)"
-	MayHaveRun    = "(No result was recorded for this call. The tool may have run.)"
+	MayHaveRun    = "(No result was recorded for this call. The tool may have run, or may not have been approved.)"
 	NeverApproved = "(This call was never approved, and the tool did not run.)"
 )
 
