@@ -193,9 +193,13 @@ func (a *author) indexOf(seq uint64) int {
 }
 
 // read returns the messages that are selected for the format.
-func (a *author) read(ceiling uint64) (g got) {
+func (a *author) read(ceiling uint64) got {
+	return a.readWith(&Request{Budget: ceiling, KeepOpenCalls: a.format == "", Render: message.Options{Format: a.format}})
+}
+
+func (a *author) readWith(r *Request) (g got) {
 	w := &a.reused
-	err := w.Build(a.view(), a.history(new(int)), &Request{Budget: ceiling, Render: message.Options{Format: a.format}})
+	err := w.Build(a.view(), a.history(new(int)), r)
 	_, tooSmall := err.(*BudgetError)
 	if err != nil && !tooSmall {
 		a.t.Fatalf("seed %d: %v", a.seed, err)
@@ -212,7 +216,7 @@ func (a *author) read(ceiling uint64) (g got) {
 		}
 	})
 	if a.format == "" {
-		g.Used += uint64(len(g.noted)) * message.ReplyStandInTokens
+		g.Used += g.noteTokens()
 	}
 	slices.Sort(g.served)
 	return g
@@ -224,6 +228,9 @@ func (a *author) checkWindows() (own got) {
 		own = a.read(ceiling)
 		if broken := a.c.violation(&own, ceiling, a.applied); broken != "" {
 			a.t.Fatalf("seed %d, %s, %s as %q, ceiling %d: rule %s\n%+v\n%v", a.seed, a.policy.Name(), a.shape, a.format, ceiling, broken, own, &a.c)
+		}
+		if a.format == "" {
+			a.checkPlain(&own, ceiling)
 		}
 	}
 	return own

@@ -39,7 +39,7 @@ func TestWindowsAreCached(t *testing.T) {
 					if i < 200 || i%2 == 1 {
 						continue
 					}
-					now := k.window(0)
+					now := k.windowWithNotes()
 					if before.Messages != nil {
 						equal := 0
 						for equal < len(before.Messages) && string(before.Messages[equal]) == string(now.Messages[equal]) {

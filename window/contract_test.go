@@ -70,6 +70,8 @@ func (g *got) has(i int) bool {
 	return found
 }
 
+func (g *got) noteTokens() uint64 { return uint64(len(g.noted)) * message.ReplyStandInTokens }
+
 func (g *got) hasSummary() bool { return g.has(-1) }
 
 func (c *transcript) tokens(lo, hi int) (n uint64) {
@@ -405,7 +407,7 @@ func TestContract(t *testing.T) {
 	for _, rule := range []string{
 		"the previous exchange stays", "the previous reply stays", "a cut leaves less than half", "the summary makes room", "the planner claims",
 		"a message exceeds the share", "a note stands for a reply", "a question outlasts a newer one",
-		"the dialogue outlasts 1,000 steps", "the dialogue fills its room",
+		"the dialogue outlasts 1,000 steps", "the dialogue fills its room", "a lone question goes",
 	} {
 		require.Greater(t, applied[rule], int(seeds(240)/24), "the generator hardly reaches this case: %s", rule)
 	}

@@ -55,6 +55,8 @@ func (d *derived) findCandidates(room uint64) error {
 	d.from.options.Rendered = d.rendered
 	d.from.options.Unstored = d.unstored
 	d.from.options.KeepOpenCalls = d.keepOpenCalls
+	// A summary replaces the questions of its claim, so its writer has to see them.
+	d.from.options.DropLoneQuestions = !d.rendered && !d.keepOpenCalls && !d.claimed
 	d.from.options.Files = d.files
 	if p.CountsMessages() {
 		d.from.options.Limit = p.MessageLimit()

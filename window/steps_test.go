@@ -330,7 +330,8 @@ func TestRunAfterAVeryLongChat(t *testing.T) {
 	}
 	k.append(10, batch[0])
 	k.growRun(nil, loopOf(30, 400))
-	seqs := k.seqsAt(0)
+	require.Equal(t, []int{1, 3001, 13998, 13999, 14000, 14001, 14002, 14003}, k.seqsAt(0))
+	seqs := convtest.Seqs(k.windowWithNotes().texts())
 	require.Equal(t, []int{1, 3001, 13956, 13958}, seqs[:4])
 	const questions = (13998 - 13956) / 2
 	require.Equal(t, []int{13998, 13999, 14000, 14001, 14002, 14003}, seqs[2+questions:], "the last exchanges and the run")

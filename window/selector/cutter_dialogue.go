@@ -34,6 +34,7 @@ type outlined struct {
 	stretch
 	thin       bool
 	unanswered bool   // it is a question, and a stand-in takes the place of its reply
+	lone       bool   // see dropLoneQuestions
 	size       uint64 // its tokens, once they are measured; else 0
 }
 

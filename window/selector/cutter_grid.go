@@ -396,6 +396,9 @@ func (s *cutter) keepMerged(c cut, state int) {
 	}
 	slices.Reverse(s.before) // the dialogue was added newest first, and is now sorted
 	slices.SortFunc(s.before, func(a, b outlined) int { return a.lo - b.lo })
+	if s.opt.DropLoneQuestions {
+		s.dropLoneQuestions()
+	}
 	end := 0
 	if len(s.kept) > 0 {
 		end = s.kept[len(s.kept)-1].hi

@@ -28,6 +28,8 @@ type Options struct {
 	Rendered bool
 	// KeepOpenCalls gives the calls that never got a result a stand-in, instead of dropping them.
 	KeepOpenCalls bool
+	// DropLoneQuestions leaves out the questions whose replies are cut, unless they are pinned.
+	DropLoneQuestions bool
 	// ToolRoom is how many tokens of messages that change the tools stay even if they exceed
 	// the ceiling. It is 0 unless the messages are converted to a format that has such
 	// messages.

@@ -46,11 +46,24 @@ func (c *call) window(ctx context.Context, id string, budget int64, format strin
 	}
 	if explain {
 		query.Set("explain", "true")
-		// The history beside it has each step. A server that ignores the parameter has no steps,
-		// so that needs no warning.
-		query.Set("steps", "true")
-		c.client.Logger = slog.New(slog.DiscardHandler)
+		query.Set("steps", "true") // the history beside it has each step
 	}
+	if format != "" {
+		return c.readWindow(ctx, id, query)
+	}
+	// A server that ignores steps or open_calls hides nothing without them, so that needs no warning.
+	c.client.Logger = slog.New(slog.DiscardHandler)
+	query.Set("open_calls", "keep") // for the questions whose replies were cut
+	w, raw, err = c.readWindow(ctx, id, query)
+	if err != nil || len(w.OpenCalls) == 0 || len(w.OmittedReplies) > 0 {
+		return w, raw, err
+	}
+	// The parameter has added only calls without a result, which a model does not get by default.
+	query.Del("open_calls")
+	return c.readWindow(ctx, id, query)
+}
+
+func (c *call) readWindow(ctx context.Context, id string, query url.Values) (w *windowAnswer, raw json.RawMessage, err error) {
 	segment := url.PathEscape(id)
 	if id == "." || id == ".." { // proxies would take them for a way up
 		segment = strings.ReplaceAll(id, ".", "%2E")

@@ -11,8 +11,7 @@ import { Log } from './log.js';
 import { changeBudget, controls, titleOf, views } from './manage.js';
 import { Rows } from './rows.js';
 import { gone, nthShown, shownThrough, size } from './seqs.js';
-import { getMessages } from './text.js';
-import { Window } from './window.js';
+import { getWindow, Window } from './window.js';
 
 /** @typedef {import('./text.js').Preview} Preview */
 /** @typedef {{text: string, ended?: string}} Draft */
@@ -78,10 +77,9 @@ export class Conversation extends HTMLElement {
 
   /** Reads the context and its window. */
   async read() {
-    const budget = this.budget.budget ? `&budget_tokens=${this.budget.budget}` : '';
     const turn = ++this.turn;
     const [context, answer] = await Promise.all([
-      get(`${contextPath(this.id_)}?edits=true`), getMessages(`${contextPath(this.id_)}/context?explain=true&steps=true${budget}`)]);
+      get(`${contextPath(this.id_)}?edits=true`), getWindow(contextPath(this.id_), this.budget.budget)]);
     this.langGraph ||= await this.isLangGraph(context, answer);
     if (turn !== this.turn) return;
     this.context = context;

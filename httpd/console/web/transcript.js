@@ -15,7 +15,7 @@ import { Turn, fates } from './record.js';
 import { getMessages } from './text.js';
 import { Usage } from './usage.js';
 import { because, why } from './why.js';
-import { Window } from './window.js';
+import { getWindow, Window } from './window.js';
 
 /** @typedef {import('./reasons.js').Fate} Fate */
 
@@ -264,7 +264,7 @@ export class Transcript extends HTMLElement {
    */
   async read(range, limit) {
     const turn = ++this.turn;
-    const [context, answer, page] = await Promise.all([get(this.path + '?edits=true'), may.inspect && getMessages(this.path + '/context?explain=true&steps=true'),
+    const [context, answer, page] = await Promise.all([get(this.path + '?edits=true'), may.inspect && getWindow(this.path),
       getMessages(`${this.path}/messages?view=live&steps=true&limit=${limit}&${range}`)]);
     if (turn !== this.turn) return;
     this.context = context;

@@ -2,7 +2,7 @@
 
 import { count, some } from './dom.js';
 import { cutsByBudget, expectsSummaries, explain } from './reasons.js';
-import { preview } from './text.js';
+import { getMessages, preview } from './text.js';
 
 /** @typedef {import('./text.js').Preview} Preview */
 
@@ -20,6 +20,19 @@ function rangeOf(ranges, seq) {
     else high = middle;
   }
   return ranges[low]?.from_seq <= seq ? ranges[low] : undefined;
+}
+
+/**
+ * Reads the window of a context, with the questions whose replies were cut.
+ * @param {string} path Of the context.
+ * @param {number} [budget]
+ */
+export async function getWindow(path, budget) {
+  const url = `${path}/context?explain=true&steps=true${budget ? `&budget_tokens=${budget}` : ''}`;
+  const kept = await getMessages(url + '&open_calls=keep');
+  // By default a model does not get the calls without a result.
+  const addsOnlyCalls = kept.open_calls && !kept.omitted_replies;
+  return addsOnlyCalls ? getMessages(url) : kept;
 }
 
 /** An answer of GET .../context?explain=true. */
