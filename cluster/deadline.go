@@ -3,37 +3,33 @@ package cluster
 import (
 	"time"
 
+	"github.com/fastpaca/context-store/cluster/peer"
 	"github.com/fastpaca/context-store/shard/state"
 )
 
 // A forwarded request tells the leader how long its caller still waits. That is a duration, since
 // clocks differ, and it is less with each attempt. It travels in the kind of the call, so that the
-// request is neither copied nor changed.
+// request is neither copied nor changed: kind - peer.FirstDeadlineKind is the number of steps left.
 const (
-	// kindHTTPWithin and all higher kinds are KindHTTP with (kind - kindHTTPWithin) steps left.
-	kindHTTPWithin uint8 = 128
 	// deadlineStep is the precision of the transport's timeouts.
 	deadlineStep = 50 * time.Millisecond
 	// maxDeadlineSteps is 6.35 s, more than any request waits for a leader.
 	maxDeadlineSteps = 127
 )
 
-// IsHTTP reports whether a call carries a request for httpd.
-func IsHTTP(kind uint8) bool { return kind == KindHTTP || kind >= kindHTTPWithin }
-
 // httpKind returns the kind of call for a request with so much time left. Nodes from before
 // state.RulesForks know only KindHTTP, and may be members until the map has that version.
 func httpKind(rules uint32, left time.Duration) uint8 {
 	if rules < state.RulesForks {
-		return KindHTTP
+		return peer.KindHTTP
 	}
-	return kindHTTPWithin + uint8(min(left/deadlineStep, maxDeadlineSteps))
+	return peer.FirstDeadlineKind + uint8(min(left/deadlineStep, maxDeadlineSteps))
 }
 
 // deadlineOf returns the deadline of a request that arrives now, or zero if its kind has none.
 func deadlineOf(kind uint8, now time.Time) time.Time {
-	if kind < kindHTTPWithin {
+	if kind < peer.FirstDeadlineKind {
 		return time.Time{}
 	}
-	return now.Add(time.Duration(kind-kindHTTPWithin) * deadlineStep)
+	return now.Add(time.Duration(kind-peer.FirstDeadlineKind) * deadlineStep)
 }

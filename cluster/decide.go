@@ -75,9 +75,9 @@ func (n *Node) servePlacement(kind uint8, req, dst []byte) []byte {
 	var err error
 	dst = append(dst, placementDone)
 	switch kind {
-	case KindJoin:
+	case peer.KindJoin:
 		dst, err = n.serveJoin(m, req, dst)
-	case KindDrain:
+	case peer.KindDrain:
 		err = n.drain(m, req)
 		dst = appendDecision(dst, err)
 	default:
@@ -138,7 +138,7 @@ func (n *Node) decide(cmd place.Command) error {
 	if err != nil {
 		return err
 	}
-	answer, err := n.toPlacement(KindPropose, req)
+	answer, err := n.toPlacement(peer.KindPropose, req)
 	if err != nil {
 		return err
 	}
@@ -204,7 +204,7 @@ func (n *Node) setDraining(name string, on bool) error {
 	if on {
 		req[0] = 1
 	}
-	answer, err := n.toPlacement(KindDrain, append(req, name...))
+	answer, err := n.toPlacement(peer.KindDrain, append(req, name...))
 	if err != nil {
 		return err
 	}

@@ -235,7 +235,7 @@ func (n *Node) admit(s found.Seen) (*found.Welcome, string) {
 		n.refused.Store(true) // the next rounds look for it behind the seeds, and tell it its address
 		return nil, err.Error()
 	}
-	answer, err := n.toPlacement(KindJoin, found.EncodeExchange(&s))
+	answer, err := n.toPlacement(peer.KindJoin, found.EncodeExchange(&s))
 	if err != nil {
 		return nil, err.Error()
 	}

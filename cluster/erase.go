@@ -3,6 +3,7 @@ package cluster
 import (
 	"encoding/binary"
 
+	"github.com/fastpaca/context-store/cluster/peer"
 	"github.com/fastpaca/context-store/cluster/place"
 	"github.com/fastpaca/context-store/shard/state"
 )
@@ -11,14 +12,6 @@ import (
 // of its shard asks all nodes how far they are, once a second while something is left, and writes
 // their answers to the shard's log. So the receipt of a purge survives its leader, and a purge is
 // done when each member has said so.
-
-// KindErased asks a node which purges it has erased. Request: nothing. Answer, for each shard with
-// a purge:
-//
-//	| shard u16 | index of the newest purge up to which its files are clean u64 |
-//
-// A node of an older version answers nothing. No shard takes a purge while there is one.
-const KindErased uint8 = 18
 
 const erasedAnswer = 2 + 8
 
@@ -64,7 +57,7 @@ func (n *Node) noteErased(m *member) {
 	for _, g := range due {
 		clean[nodeShard{state.ArchiveNode, g}] = m.store.ArchiveClean(g)
 	}
-	n.askMembers(m, m.machine.picture(), KindErased, callWait, take)
+	n.askMembers(m, m.machine.picture(), peer.KindErased, callWait, take)
 	t := tries{m: m}
 	for _, g := range due {
 		t.submit(g, func(dst []byte) []byte {

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/fastpaca/context-store/cluster/peer"
 	"github.com/fastpaca/context-store/shard"
 )
 
@@ -14,10 +15,6 @@ import (
 // has no quorum. The last replica never applies it, and would only miss its leader. So a node tells
 // the others of its faults for as long as it has them. They are pushed, because the goroutine that
 // would answer a question may be the one that is stuck.
-
-// KindFaults carries the faults of the node that calls. Request: []shard.Fault in JSON. Answer:
-// nothing. Nodes up to commit 39acc05 ignore it.
-const KindFaults uint8 = 13
 
 const (
 	// faultsBelieved is how long a node's faults count after it has last told of them.
@@ -56,7 +53,7 @@ func (n *Node) tellFaults(m *member) {
 	n.every(n.opt.pace.Lead, func() {
 		if faults := n.ownFaults(m); len(faults) > 0 {
 			req, _ := json.Marshal(faults) // strings and numbers
-			n.callMembers(m, m.machine.picture(), KindFaults, req, callWait, func(uint64, []byte) {})
+			n.callMembers(m, m.machine.picture(), peer.KindFaults, req, callWait, func(uint64, []byte) {})
 		}
 	})
 }

@@ -38,7 +38,7 @@ func (n *Node) FlushForwards() { n.transport.Flush() }
 // returned. CodeNotLeader: nothing was written, and another attempt is worth it.
 func Forwarded(answer []byte, err error) ([]byte, state.Code) {
 	switch {
-	case err == nil && len(answer) > 0 && answer[0] == AnswerDone:
+	case err == nil && len(answer) > 0 && answer[0] == peer.AnswerDone:
 		return answer[1:], state.CodeOK
 	case err == nil || errors.Is(err, peer.ErrNotSent):
 		return nil, state.CodeNotLeader

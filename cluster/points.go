@@ -23,13 +23,6 @@ import (
 // A read that comes while a call is under way cannot join it: a write may have been acknowledged
 // since the leader answered.
 
-// KindReadPoints asks a node for its word on some groups (shard.ReadPoint). An older node gives an
-// empty answer; then reads are forwarded, and leaders ask by a round. Little endian:
-//
-//	request: group u16 ...
-//	answer:  term u64, index u64 ... in the same order; term 0: none
-const KindReadPoints uint8 = 31
-
 const (
 	pointGroup  = 2
 	pointAnswer = 8 + 8
@@ -217,7 +210,7 @@ func (n *Node) askPoints(to uint64, x *pointNode) {
 	if silent {
 		return // the call before this one got no answer
 	}
-	answer, err := n.transport.Call(to, KindReadPoints, c.request, c.answer[:0], pointWait)
+	answer, err := n.transport.Call(to, peer.KindReadPoints, c.request, c.answer[:0], pointWait)
 	c.answer = answer
 	until := int64(0)
 	if err != nil || len(answer) != len(c.request)/pointGroup*pointAnswer {
@@ -260,7 +253,7 @@ func (c *pointCall) reset() {
 func (n *Node) takePoints(from uint64, calls []peer.Incoming) {
 	for i := range calls {
 		c := &calls[i]
-		if c.Kind != KindReadPoints {
+		if c.Kind != peer.KindReadPoints {
 			continue
 		}
 		buf, _ := n.pointAnswers.Get().(*[]byte)

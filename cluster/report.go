@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/fastpaca/context-store/cluster/peer"
 	"github.com/fastpaca/context-store/cluster/place"
 	"github.com/fastpaca/context-store/cluster/steer"
 	"github.com/fastpaca/context-store/shard"
@@ -135,7 +136,7 @@ func (n *Node) collect(m *member, wait time.Duration) *steer.Reports {
 	if err := addReport(all, m.id, n.appendReport(nil)); err != nil {
 		panic(err) // its own encoding: mend appendReport
 	}
-	n.askMembers(m, m.machine.picture(), KindReport, wait, func(id uint64, b []byte) {
+	n.askMembers(m, m.machine.picture(), peer.KindReport, wait, func(id uint64, b []byte) {
 		if err := addReport(all, id, b); err != nil {
 			n.opt.Logf("report_failed", "node", id, "error", err.Error())
 		}

@@ -6,15 +6,12 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/fastpaca/context-store/cluster/peer"
 	"github.com/fastpaca/context-store/cluster/place"
 	"github.com/fastpaca/context-store/cluster/steer"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
 )
-
-// KindRescue carries a rescueCall to a survivor, and a rescueReply back. Both are in encoding/gob:
-// add fields, never rename them. Nodes up to commit a5f9ae6 respond with nothing.
-const KindRescue uint8 = 41
 
 // rescueCall asks a node for its replicas, after it has seized some groups.
 type rescueCall struct {
@@ -63,7 +60,7 @@ func (n *Node) callSurvivor(m *member, x *place.Node, call *rescueCall) (_ *resc
 	if x.ID == m.id {
 		response = n.serveRescue(appendGob(nil, call), nil)
 	} else {
-		response, err = n.transport.Call(x.ID, KindRescue, appendGob(nil, call), nil, shardCallWait)
+		response, err = n.transport.Call(x.ID, peer.KindRescue, appendGob(nil, call), nil, shardCallWait)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("node %s does not respond: %w", x.Name, err)

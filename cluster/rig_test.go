@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/cluster/found"
+	"github.com/fastpaca/context-store/cluster/peer"
 	"github.com/fastpaca/context-store/cluster/steer"
 	"github.com/fastpaca/context-store/internal/proc"
 	"github.com/fastpaca/context-store/shard"
@@ -206,9 +207,9 @@ func (n *rigNode) forwarded(req, dst []byte, _ time.Time) []byte {
 	}
 	code := n.serveLocal(req)
 	if code == state.CodeNotLeader {
-		return append(dst, AnswerNotLeader)
+		return append(dst, peer.AnswerNotLeader)
 	}
-	return append(dst, AnswerDone, byte(code))
+	return append(dst, peer.AnswerDone, byte(code))
 }
 
 func (n *rigNode) serveLocal(req []byte) state.Code {

@@ -156,7 +156,7 @@ func (n *Node) Forward(group uint32, req, dst []byte, again bool, deadline time.
 			answer, err := n.transport.CallUnless(to, kind, req, dst, left, obsolete)
 			dst = answer[:base]
 			switch {
-			case err == nil && len(answer) > base && answer[base] == AnswerDone:
+			case err == nil && len(answer) > base && answer[base] == peer.AnswerDone:
 				n.hints.leader[group].Store(to)
 				return cutFirst(answer, base), state.CodeOK, unknown
 			case err == nil:
@@ -299,7 +299,7 @@ func (n *Node) barrier(m *member, group uint32, deadline time.Time) (uint64, sta
 				return index, code
 			}
 		default:
-			answer, err := n.transport.Call(to, KindBarrier, req, nil, min(left, callWait))
+			answer, err := n.transport.Call(to, peer.KindBarrier, req, nil, min(left, callWait))
 			if err == nil && len(answer) == barrierSize && state.Code(answer[0]) == state.CodeOK {
 				n.hints.leader[group].Store(to)
 				return binary.LittleEndian.Uint64(answer[1:]), state.CodeOK

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fastpaca/context-store/cluster/peer"
 	"github.com/fastpaca/context-store/cluster/steer"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/stretchr/testify/require"
@@ -19,7 +20,7 @@ func TestForwardAllocatesNothing(t *testing.T) {
 	r.found(func(o *Options) { o.pace = steer.DefaultPace() }, "a", "b", "c")
 	_, group := r.led("a")
 	for _, n := range r.nodes {
-		n.SetHandlers(func(req, dst []byte, _ time.Time) []byte { return append(append(dst, AnswerDone), req...) }, nil)
+		n.SetHandlers(func(req, dst []byte, _ time.Time) []byte { return append(append(dst, peer.AnswerDone), req...) }, nil)
 	}
 	req := binary.LittleEndian.AppendUint32(make([]byte, 0, 64), 7)
 	dst := make([]byte, 0, 256)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/cluster/found"
+	"github.com/fastpaca/context-store/cluster/peer"
 	"github.com/fastpaca/context-store/cluster/place"
 	"github.com/fastpaca/context-store/shard/state"
 )
@@ -18,14 +19,6 @@ import (
 // The first step decides for the whole cluster at one index of the placement group's log. Joins
 // are in the same log, so a node that knows less either joins before, and the raise is refused, or
 // asks after it, and the join is refused.
-
-// KindRules asks a node for the newest rules that it knows. Request: nothing. Answer:
-//
-//	| newest u32 | flags u8 (1: hold) |
-//
-// Nodes of commit a39b9c2 answer nothing, as to every kind that they do not know: they know
-// rules 0.
-const KindRules uint8 = 9
 
 const (
 	rulesHold   = 1
@@ -127,7 +120,7 @@ func (n *Node) raiseShards(m *member) {
 // askRules asks all members at once and returns their answers.
 func (n *Node) askRules(m *member, pm *place.Map, wait time.Duration) func(id uint64) place.Word {
 	words := map[uint64]place.Word{m.id: n.rules(m)}
-	n.askMembers(m, pm, KindRules, wait, func(id uint64, b []byte) {
+	n.askMembers(m, pm, peer.KindRules, wait, func(id uint64, b []byte) {
 		w := place.Word{Heard: true}
 		if len(b) >= rulesAnswer {
 			w.Newest, w.Hold = binary.LittleEndian.Uint32(b), b[4]&rulesHold != 0

@@ -3,14 +3,10 @@ package cluster
 import (
 	"encoding/binary"
 
+	"github.com/fastpaca/context-store/cluster/peer"
 	"github.com/fastpaca/context-store/cluster/place"
 	"github.com/fastpaca/context-store/cluster/steer"
 )
-
-// KindStopped asks a node which of its replicas are stopped (shard.Node.Stopped). Only the node
-// itself knows: its leaders just do not hear of it. Request: nothing. Answer: group u16 for each,
-// little endian. Nodes of commit a39b9c2 answer nothing.
-const KindStopped uint8 = 10
 
 // appendStopped answers KindStopped.
 func (n *Node) appendStopped(dst []byte) []byte {
@@ -29,7 +25,7 @@ func (n *Node) appendStopped(dst []byte) []byte {
 // askStopped returns the groups whose replica is stopped, by node.
 func (n *Node) askStopped(m *member, pm *place.Map) map[uint64][]uint32 {
 	stopped := map[uint64][]uint32{m.id: stoppedGroups(n.appendStopped(nil))}
-	n.askMembers(m, pm, KindStopped, callWait, func(id uint64, b []byte) { stopped[id] = stoppedGroups(b) })
+	n.askMembers(m, pm, peer.KindStopped, callWait, func(id uint64, b []byte) { stopped[id] = stoppedGroups(b) })
 	return stopped
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/fastpaca/context-store/cluster/peer"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
 )
@@ -117,7 +118,7 @@ func (n *Node) callWitness(node uint64, groups []uint32) []state.Witness {
 	for _, group := range groups {
 		request = binary.LittleEndian.AppendUint16(request, uint16(group))
 	}
-	answer, err := n.transport.Call(node, KindReadPoints, request, nil, pointWait)
+	answer, err := n.transport.Call(node, peer.KindReadPoints, request, nil, pointWait)
 	if err != nil || len(answer) != len(groups)*pointAnswer {
 		return nil // it is down, slow, or too old for the call
 	}

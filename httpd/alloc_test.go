@@ -100,7 +100,7 @@ func TestTakingAllocatesNothing(t *testing.T) {
 	calls := make([]cluster.Incoming, 2)
 	run := func() {
 		for i := range calls {
-			calls[i] = cluster.Incoming{Kind: cluster.KindHTTP, Request: frame, Caller: caller}
+			calls[i] = cluster.Incoming{Kind: peer.KindHTTP, Request: frame, Caller: caller}
 		}
 		s.TakeForwarded(calls)
 	}

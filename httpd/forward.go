@@ -9,7 +9,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"github.com/fastpaca/context-store/cluster"
+	"github.com/fastpaca/context-store/cluster/peer"
 	"github.com/fastpaca/context-store/internal/ops"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/store"
@@ -157,7 +157,7 @@ func (s *Server) forwardedAnswer(ctx *fasthttp.RequestCtx, w *work, op *operatio
 }
 
 // ServeForwarded answers a request that another node sent by Router.Forward: it appends
-// cluster.AnswerDone and the answer to dst, or cluster.AnswerNotLeader if this node does not lead
+// peer.AnswerDone and the answer to dst, or peer.AnswerNotLeader if this node does not lead
 // the shard, and nothing was written. It never forwards. req is valid during the call only; nothing
 // of it is kept. deadline becomes store.Op.Deadline.
 func (s *Server) ServeForwarded(req, dst []byte, deadline time.Time) []byte {
@@ -171,11 +171,11 @@ func (s *Server) ServeForwarded(req, dst []byte, deadline time.Time) []byte {
 	w.share.Release() // from here on the transport bounds it
 	s.metrics.forward.answered(reroute)
 	if body := ctx.Response.Body(); reroute {
-		dst = append(dst, cluster.AnswerNotLeader)
+		dst = append(dst, peer.AnswerNotLeader)
 	} else if len(body) > retainBody && len(dst) == 0 { // its memory is not ctx's: endBody
-		dst = putBefore(appendAnswerHead(append(dst, cluster.AnswerDone), &ctx.Response), body)
+		dst = putBefore(appendAnswerHead(append(dst, peer.AnswerDone), &ctx.Response), body)
 	} else {
-		dst = appendAnswer(append(dst, cluster.AnswerDone), &ctx.Response)
+		dst = appendAnswer(append(dst, peer.AnswerDone), &ctx.Response)
 	}
 	if bad {
 		return dst // nobody knows what state ctx and w are in

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fastpaca/context-store/cluster"
+	"github.com/fastpaca/context-store/cluster/peer"
 	"github.com/fastpaca/context-store/store"
 
 	"github.com/stretchr/testify/require"
@@ -91,7 +91,7 @@ func TestForwardedOfAnotherVersion(t *testing.T) {
 		var q forwarded
 		require.ErrorIs(t, q.decode(frame), want)
 		answer := s.ServeForwarded(frame, nil, time.Time{})
-		require.Equal(t, cluster.AnswerDone, answer[0])
+		require.Equal(t, peer.AnswerDone, answer[0])
 		require.Contains(t, string(answer), `"unavailable"`)
 	}
 	change := func(at int, to byte) []byte { b := bytes.Clone(good); b[at] = to; return b }
@@ -123,7 +123,7 @@ func FuzzServeForwarded(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, frame []byte) {
 		answer := s.ServeForwarded(frame, nil, time.Time{})
-		if answer[0] != cluster.AnswerDone {
+		if answer[0] != peer.AnswerDone {
 			t.Fatalf("a store that always leads was taken for one that does not: %q", answer)
 		}
 		ctx := &fasthttp.RequestCtx{}

@@ -7,6 +7,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/fastpaca/context-store/cluster"
+	"github.com/fastpaca/context-store/cluster/peer"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/store"
@@ -53,7 +54,7 @@ func (s *Server) TakeForwarded(calls []cluster.Incoming) {
 	subs := s.submissions.Get().(*submissions)
 	for i := range calls {
 		c := &calls[i]
-		if !cluster.IsHTTP(c.Kind) {
+		if !peer.IsHTTP(c.Kind) {
 			continue
 		}
 		if a := s.takeAppend(c.Request); a != nil {
@@ -148,14 +149,14 @@ func (a *takenAppend) finish(r *shard.Request) {
 	}
 	reroute := false
 	if r.Result.Code == state.CodeOK {
-		dst := appendJSONHead(append(a.answer[:0], cluster.AnswerDone), fasthttp.StatusCreated)
+		dst := appendJSONHead(append(a.answer[:0], peer.AnswerDone), fasthttp.StatusCreated)
 		a.answer = s.finishAppend(dst, w, &r.Result)
 	} else {
 		ctx := s.acquireContext()
 		if reroute = s.endForwarded(ctx, w, w.Check(&r.Result)); reroute {
-			a.answer = append(a.answer[:0], cluster.AnswerNotLeader)
+			a.answer = append(a.answer[:0], peer.AnswerNotLeader)
 		} else {
-			a.answer = appendAnswer(append(a.answer[:0], cluster.AnswerDone), &ctx.Response)
+			a.answer = appendAnswer(append(a.answer[:0], peer.AnswerDone), &ctx.Response)
 		}
 		s.releaseContext(ctx)
 	}

@@ -46,7 +46,7 @@ func takingRig(t *testing.T) (*rig, *held) {
 func incoming(t *testing.T, answers *[]string, method, path, body string, headers ...string) cluster.Incoming {
 	frame, ok := appendRequest(nil, requestCtx(method, path, body, headers...))
 	require.True(t, ok)
-	return cluster.Incoming{Kind: cluster.KindHTTP, Request: frame, Caller: peer.CallerFunc(func(b []byte) { *answers = append(*answers, string(b)) })}
+	return cluster.Incoming{Kind: peer.KindHTTP, Request: frame, Caller: peer.CallerFunc(func(b []byte) { *answers = append(*answers, string(b)) })}
 }
 
 // TestTakenAppends: what is taken is answered as ServeForwarded would, whatever the outcome is, later, in any order, and from
@@ -121,9 +121,9 @@ func TestWhatIsNotTaken(t *testing.T) {
 		incoming(t, &answers, "POST", "/v1/contexts/c/messages", one, "Idempotency-Key: "+strings.Repeat("k", maxIdempotencyKey+1)),
 		incoming(t, &answers, "POST", "/v1/contexts/c/messages", one, "Content-Encoding: gzip"),
 		incoming(t, &answers, "POST", "/v1/contexts/c/messages", one, "Content-Type: text/plain"),
-		{Kind: cluster.KindBarrier, Request: make([]byte, 4)},
-		{Kind: cluster.KindHTTP},
-		{Kind: cluster.KindHTTP, Request: []byte{forwardVersion + 1, forwardPost, 0}},
+		{Kind: peer.KindBarrier, Request: make([]byte, 4)},
+		{Kind: peer.KindHTTP},
+		{Kind: peer.KindHTTP, Request: []byte{forwardVersion + 1, forwardPost, 0}},
 	}
 	g.s.TakeForwarded(calls)
 	for i := range calls {

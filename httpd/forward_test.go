@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/fastpaca/context-store/cluster"
+	"github.com/fastpaca/context-store/cluster/peer"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
 )
@@ -111,7 +111,7 @@ func TestOnlyTheLeaderAnswersForwarded(t *testing.T) {
 	} {
 		frame, ok := appendRequest(nil, requestCtx(r.method, r.path, r.body))
 		require.True(t, ok)
-		require.Equal(t, []byte{'x', cluster.AnswerNotLeader}, c.nodes[1].s.ServeForwarded(frame, []byte("x"), time.Time{}), r.path)
+		require.Equal(t, []byte{'x', peer.AnswerNotLeader}, c.nodes[1].s.ServeForwarded(frame, []byte("x"), time.Time{}), r.path)
 	}
 	require.Equal(t, before, c.state.writes.Load())
 	for _, r := range c.routes {
@@ -120,7 +120,7 @@ func TestOnlyTheLeaderAnswersForwarded(t *testing.T) {
 	// What is wrong in itself is answered, whoever leads.
 	frame, _ := appendRequest(nil, requestCtx("POST", "/v1/contexts/c/messages", `{`))
 	answer := c.nodes[1].s.ServeForwarded(frame, nil, time.Time{})
-	require.Equal(t, cluster.AnswerDone, answer[0])
+	require.Equal(t, peer.AnswerDone, answer[0])
 	require.Contains(t, string(answer), "invalid_json")
 }
 
@@ -181,7 +181,7 @@ func TestLeaderThatStops(t *testing.T) {
 		{"GET", "/v1/contexts/c", ""}, {"POST", "/v1/contexts/c/messages", `{"message":` + textMessage("x") + `}`},
 	} {
 		frame, _ := appendRequest(nil, requestCtx(r.method, r.path, r.body))
-		require.Equal(t, []byte{cluster.AnswerNotLeader}, g.s.ServeForwarded(frame, nil, time.Time{}))
+		require.Equal(t, []byte{peer.AnswerNotLeader}, g.s.ServeForwarded(frame, nil, time.Time{}))
 		g.refused(503, "unavailable", r.method, r.path, r.body)
 	}
 }
@@ -296,7 +296,7 @@ func TestPanicOfTheLeader(t *testing.T) {
 	frame, _ := appendRequest(nil, requestCtx("GET", "/v1/contexts/c", ""))
 	for range 3 {
 		answer := s.ServeForwarded(frame, nil, time.Time{})
-		require.Equal(t, cluster.AnswerDone, answer[0])
+		require.Equal(t, peer.AnswerDone, answer[0])
 		ctx := requestCtx("GET", "/v1/contexts/c", "")
 		require.NoError(t, takeAnswer(ctx, answer[1:]))
 		require.Equal(t, 500, ctx.Response.StatusCode())

@@ -6,7 +6,7 @@ import (
 	"runtime"
 	"testing"
 
-	"github.com/fastpaca/context-store/cluster"
+	"github.com/fastpaca/context-store/cluster/peer"
 	"github.com/stretchr/testify/require"
 )
 
@@ -50,7 +50,7 @@ func TestPolledForwardsAllocateNothing(t *testing.T) {
 		}
 		cfg.FlushForwards = func() { flushed <- struct{}{} }
 	}).nodes[1]
-	answer := append(appendJSONHead([]byte{cluster.AnswerDone}, 201), `{"seq":1,"version":1}`...)
+	answer := append(appendJSONHead([]byte{peer.AnswerDone}, 201), `{"seq":1,"version":1}`...)
 	calls := 0
 	go func() {
 		for range flushed {

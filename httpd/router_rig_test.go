@@ -52,7 +52,7 @@ func submitTo(cfg *Config) func([]shard.Submission) {
 
 // answerForwarded has s answer a forwarded request as cluster.Node does.
 func answerForwarded(s *Server, req []byte) (answer []byte) {
-	calls := []cluster.Incoming{{Kind: cluster.KindHTTP, Request: bytes.Clone(req), Caller: peer.CallerFunc(func(b []byte) { answer = bytes.Clone(b) })}}
+	calls := []cluster.Incoming{{Kind: peer.KindHTTP, Request: bytes.Clone(req), Caller: peer.CallerFunc(func(b []byte) { answer = bytes.Clone(b) })}}
 	s.TakeForwarded(calls)
 	if !calls[0].Taken {
 		return s.ServeForwarded(req, nil, time.Time{})
@@ -166,7 +166,7 @@ func (r *testRouter) Forward(shard uint32, req, dst []byte, again bool, _ time.T
 			return dst, state.CodeUnavailable, r.unsure.Load()
 		}
 		answer := answerForwarded(r.cluster.nodes[leader].s, req)
-		if answer[0] == cluster.AnswerDone {
+		if answer[0] == peer.AnswerDone {
 			return append(dst, answer[1:]...), state.CodeOK, r.unsure.Load()
 		}
 		r.believes.Store(0)
