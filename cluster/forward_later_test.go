@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fastpaca/context-store/cluster/route"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/stretchr/testify/require"
 )
@@ -19,7 +20,7 @@ func (n *rigNode) later(key string, again bool) (answer string, code state.Code,
 	req := append(binary.LittleEndian.AppendUint32([]byte{'w'}, group), key...)
 	ended := make(chan struct{})
 	sent = n.ForwardLater(group, req, again, func(b []byte, err error) {
-		b, code = Forwarded(b, err)
+		b, code = route.Forwarded(b, err)
 		answer = string(b)
 		close(ended) // a second call panics
 	})

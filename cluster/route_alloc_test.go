@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/cluster/peer"
+	"github.com/fastpaca/context-store/cluster/route"
 	"github.com/fastpaca/context-store/cluster/steer"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/stretchr/testify/require"
@@ -44,7 +45,7 @@ func TestForwardAllocatesNothing(t *testing.T) {
 
 	ended := make(chan bool, 1)
 	done := func(answer []byte, err error) {
-		answer, code := Forwarded(answer, err)
+		answer, code := route.Forwarded(answer, err)
 		ended <- code == state.CodeOK && string(answer) == string(req)
 	}
 	later := func() {

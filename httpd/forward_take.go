@@ -8,6 +8,7 @@ import (
 
 	"github.com/fastpaca/context-store/cluster"
 	"github.com/fastpaca/context-store/cluster/peer"
+	routing "github.com/fastpaca/context-store/cluster/route"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/store"
@@ -167,7 +168,7 @@ func (a *takenAppend) finish(r *shard.Request) {
 
 // finishLater answers the append with what another node has answered.
 func (a *takenAppend) finishLater(answer []byte, err error) {
-	answer, code := cluster.Forwarded(answer, err)
+	answer, code := routing.Forwarded(answer, err)
 	a.conn.answerPolledForward(a, answer, code)
 	a.release()
 }
