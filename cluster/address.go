@@ -23,31 +23,31 @@ func startAddress(opt *Options) string {
 }
 
 // address returns the host:port that this node advertises now.
-func (n *Node) address() string {
-	if learned := n.learned.Load(); learned != nil {
+func (d *discovery) address() string {
+	if learned := d.learned.Load(); learned != nil {
 		return *learned
 	}
-	return n.self.Address
+	return d.self.Address
 }
 
 // learnAddress adopts the address at which the asker reaches this node. It does so once per start,
 // so that peers which disagree cannot move the node back and forth. mu is held.
-func (n *Node) learnAddress(a *found.Ask) error {
-	i := slices.IndexFunc(a.Unreached, func(s found.Seen) bool { return s.Incarnation == n.self.Incarnation })
-	if i < 0 || !n.opt.Guessed || n.learned.Load() != nil {
+func (d *discovery) learnAddress(a *found.Ask) error {
+	i := slices.IndexFunc(a.Unreached, func(s found.Seen) bool { return s.Incarnation == d.self.Incarnation })
+	if i < 0 || !d.opt.Guessed || d.learned.Load() != nil {
 		return nil
 	}
 	address := a.Unreached[i].Address
 	if err := found.CheckAddress(address); err != nil {
 		return err
 	}
-	id := n.opt.Dir.Identity
+	id := d.opt.Dir.Identity
 	id.Address = address
-	if err := n.opt.Dir.Store(id); err != nil {
+	if err := d.opt.Dir.Store(id); err != nil {
 		return err
 	}
-	n.learned.Store(&address)
-	n.disc.Advertise(address)
-	n.opt.Logf("address_learned", "guessed", n.self.Address, "advertise", address, "says", a.From.Name)
+	d.learned.Store(&address)
+	d.disc.Advertise(address)
+	d.opt.Logf("address_learned", "guessed", d.self.Address, "advertise", address, "says", a.From.Name)
 	return nil
 }

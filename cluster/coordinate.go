@@ -60,11 +60,11 @@ func (c *coordinator) tick(now time.Duration) {
 // moveIn has the map know this node's address.
 func (c *coordinator) moveIn(pm *place.Map) {
 	own := pm.Node(c.m.id)
-	if own == nil || !own.Member() || own.Addr == c.n.address() {
+	if own == nil || !own.Member() || own.Addr == c.n.discovery.address() {
 		return
 	}
-	err := c.n.decide(&place.SetAddress{ID: c.m.id, From: own.Addr, To: c.n.address()})
-	c.said(err, "address_changed", "from", own.Addr, "to", c.n.address())
+	err := c.n.decide(&place.SetAddress{ID: c.m.id, From: own.Addr, To: c.n.discovery.address()})
+	c.said(err, "address_changed", "from", own.Addr, "to", c.n.discovery.address())
 }
 
 // move has the map changed, and says so in one line for all that have the same reason: moving in a node is hundreds of them.

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"sync"
@@ -31,109 +30,98 @@ const (
 )
 
 // discover runs the rounds until Close.
-func (n *Node) discover() {
-	defer n.tasks.Done()
+func (d *discovery) discover() {
 	var last time.Time
-	for n.ctx.Err() == nil {
-		wait := roundAlone + time.Duration(n.opt.Rand()%uint64(roundAlone/4)) // nodes that started together drift apart
-		m := n.member.Load()
-		refused := n.refused.Swap(false)
-		if m == nil || refused || n.opt.Now().Sub(last) >= roundMember || n.misses(m) || n.watchesSeeds(m) {
-			n.round()
-			last = n.opt.Now()
+	for d.ctx.Err() == nil {
+		wait := roundAlone + time.Duration(d.opt.Rand()%uint64(roundAlone/4)) // nodes that started together drift apart
+		m := d.node.member()
+		refused := d.refused.Swap(false)
+		if m == nil || refused || d.opt.Now().Sub(last) >= roundMember || d.misses(m) || d.watchesSeeds(m) {
+			d.round()
+			last = d.opt.Now()
 		}
-		if n.member.Load() != nil {
+		if d.node.member() != nil {
 			wait = roundMissing
 		}
 		select {
 		case <-time.After(wait):
-		case <-n.ctx.Done():
+		case <-d.ctx.Done():
 		}
 	}
 }
 
 // misses: somebody, this node included, is not where the map says.
-func (n *Node) misses(m *member) bool {
+func (d *discovery) misses(m *member) bool {
 	own := m.machine.picture().Node(m.id)
-	return own == nil || own.Addr != n.address() || len(n.missed(m)) > 0
+	return own == nil || own.Addr != d.address() || len(d.missed(m)) > 0
 }
 
 // round asks everybody once and does what follows from the answers.
-func (n *Node) round() {
-	seeds, missing := resolveSeeds(n.ctx, n.opt.Seeds, n.opt.Resolve)
+func (d *discovery) round() {
+	seeds, missing := resolveSeeds(d.ctx, d.opt.Seeds, d.opt.Resolve)
 	var missed []found.Seen
-	n.mu.Lock()
-	if m := n.member.Load(); m != nil {
-		missed = n.missed(m)
-		n.disc.Forget(func(incarnation string) bool { return n.connected(m, incarnation) })
-		n.disc.Learn(missed)
-		n.disc.Learn(n.witnesses(m))
+	d.mu.Lock()
+	if m := d.node.member(); m != nil {
+		missed = d.missed(m)
+		d.disc.Forget(func(incarnation string) bool { return d.connected(m, incarnation) })
+		d.disc.Learn(missed)
+		d.disc.Learn(d.witnesses(m))
 	}
-	targets := n.disc.BeginRound(seeds, missing)
-	q := n.disc.Question()
+	targets := d.disc.BeginRound(seeds, missing)
+	q := d.disc.Question()
 	q.Missed = missed
-	n.mu.Unlock()
+	d.mu.Unlock()
 
-	n.askAll(someOf(targets, targetsMax, n.opt.Rand()), &q)
+	d.askAll(someOf(targets, targetsMax, d.opt.Rand()), &q)
 
-	n.mu.Lock()
-	n.checkSeeds()
-	s, err := n.disc.EndRound()
-	if err == nil && s.Join == "" && !s.Entered && len(n.opt.Seeds) == 0 && n.uptime() >= rejoinWait {
-		err = n.disc.FoundAlone() // the next round finds it entered
+	d.mu.Lock()
+	d.checkSeeds()
+	s, err := d.disc.EndRound()
+	if err == nil && s.Join == "" && !s.Entered && len(d.opt.Seeds) == 0 && d.opt.Now().Sub(d.opened) >= rejoinWait {
+		err = d.disc.FoundAlone() // the next round finds it entered
 	}
-	n.mu.Unlock()
+	d.mu.Unlock()
 	switch {
 	case err != nil:
-		n.opt.Logf("identity_failed", "error", err.Error())
+		d.opt.Logf("identity_failed", "error", err.Error())
 	case s.Join != "":
-		n.join(s.Join)
-	case s.Entered && n.member.Load() == nil:
-		n.startOrDie(nil)
+		d.join(s.Join)
+	case s.Entered && d.node.member() == nil:
+		d.node.start(nil)
 	case s.Entered:
-		n.wake() // addresses may have changed
+		d.node.wake() // addresses may have changed
 	}
 }
 
 // askAll puts q to all targets at once and hands over the answers as they come.
-func (n *Node) askAll(targets []string, q *found.Ask) {
+func (d *discovery) askAll(targets []string, q *found.Ask) {
 	req := found.EncodeExchange(q)
 	var all sync.WaitGroup
 	for _, addr := range targets {
 		all.Go(func() {
-			ctx, cancel := context.WithTimeout(n.ctx, askWait)
+			ctx, cancel := context.WithTimeout(d.ctx, askWait)
 			defer cancel()
-			r, err := n.ask(ctx, addr, req)
-			n.mu.Lock()
-			defer n.mu.Unlock()
+			r, err := d.ask(ctx, addr, req)
+			d.mu.Lock()
+			defer d.mu.Unlock()
 			switch {
 			case errors.Is(err, peer.ErrSelf):
-				n.disc.HeardSelf(addr)
+				d.disc.HeardSelf(addr)
 			case err == nil:
-				n.keepMissed(&r)
-				if err := n.disc.Heard(addr, q, &r); err != nil {
-					n.opt.Logf("identity_failed", "error", err.Error())
+				d.keepMissed(&r)
+				if err := d.disc.Heard(addr, q, &r); err != nil {
+					d.opt.Logf("identity_failed", "error", err.Error())
 				}
-				n.heardOfCluster(&r)
+				d.node.heardOfCluster(&r)
 			}
 		})
 	}
 	all.Wait()
 }
 
-// heardOfCluster: a node of the own cluster may know that this one has no place in it any more. mu is held.
-func (n *Node) heardOfCluster(r *found.Reply) {
-	if m := n.member.Load(); m != nil && r.ClusterID == m.clusterID && r.Standing == found.StandingRemoved && !n.removed.Swap(true) {
-		// Two nodes that a rescue gave up still are a majority of some shards' old voters.
-		n.tasks.Go(m.store.Halt)
-		n.opt.Logf("node_removed", "cluster", m.clusterID, "raft_id", m.id, "says", r.From.Name,
-			"advice", "this node was drained and removed, or another one took its name; to let it join again, stop it and remove its data directory")
-	}
-}
-
 // ask is one exchange.
-func (n *Node) ask(ctx context.Context, addr string, req []byte) (found.Reply, error) {
-	h, data, err := n.transport.Ask(ctx, addr, req)
+func (d *discovery) ask(ctx context.Context, addr string, req []byte) (found.Reply, error) {
+	h, data, err := d.transport.Ask(ctx, addr, req)
 	if err != nil {
 		return found.Reply{}, err
 	}
@@ -145,74 +133,61 @@ func (n *Node) ask(ctx context.Context, addr string, req []byte) (found.Reply, e
 }
 
 // join asks the node at addr for a place in its cluster.
-func (n *Node) join(addr string) {
-	n.mu.Lock()
-	a, ok := n.disc.Join()
-	n.mu.Unlock()
+func (d *discovery) join(addr string) {
+	d.mu.Lock()
+	a, ok := d.disc.Join()
+	d.mu.Unlock()
 	if !ok {
 		return
 	}
-	ctx, cancel := context.WithTimeout(n.ctx, joinWait)
+	ctx, cancel := context.WithTimeout(d.ctx, joinWait)
 	defer cancel()
-	r, err := n.ask(ctx, addr, found.EncodeExchange(&a))
+	r, err := d.ask(ctx, addr, found.EncodeExchange(&a))
 	if err == nil && r.Welcome == nil && r.Refused != "" {
-		n.mu.Lock()
-		n.disc.Warn("join_refused", r.Refused, "at", addr, "why", r.Refused)
-		n.mu.Unlock()
+		d.warn("join_refused", r.Refused, "at", addr, "why", r.Refused)
 	}
-	n.mu.Lock()
-	err = n.disc.Joined(r.Welcome)
-	n.mu.Unlock()
+	d.mu.Lock()
+	err = d.disc.Joined(r.Welcome)
+	d.mu.Unlock()
 	if err != nil {
-		n.opt.Logf("identity_failed", "error", err.Error())
+		d.opt.Logf("identity_failed", "error", err.Error())
 	} else if r.Welcome != nil {
-		n.startOrDie(r.Welcome.Nodes)
-	}
-}
-
-// startOrDie starts the shards in the background of a node that was opened long ago. There is nobody to return an error to.
-func (n *Node) startOrDie(contacts []place.Node) {
-	if err := n.start(contacts); err != nil {
-		err = fmt.Errorf("the node has a cluster but cannot start its shards: %w", err)
-		if n.opt.Shard.Fatal == nil {
-			panic(err)
-		}
-		n.opt.Shard.Fatal(err)
+		d.node.start(r.Welcome.Nodes)
 	}
 }
 
 // exchange answers what other nodes ask before they are peers (peer.Config.Exchange).
-func (n *Node) exchange(h peer.Hello, req []byte) []byte {
+func (d *discovery) exchange(h peer.Hello, req []byte) []byte {
 	a, err := found.DecodeAsk(req)
 	if err == nil && (a.From.Name != h.Name || a.From.Incarnation != h.Incarnation) {
 		err = errors.New("the exchange does not come from the node of the handshake")
 	}
 	var r found.Reply
 	if err == nil {
-		n.mu.Lock()
-		err = n.learnAddress(&a)
+		d.mu.Lock()
+		err = d.learnAddress(&a)
 		if err == nil {
-			r, err = n.disc.Answer(&a)
+			r, err = d.disc.Answer(&a)
 		}
-		n.mu.Unlock()
+		d.mu.Unlock()
 	}
 	if err != nil {
-		n.opt.Logf("exchange_failed", "with", h.Name, "at", h.Address, "error", err.Error())
+		d.opt.Logf("exchange_failed", "with", h.Name, "at", h.Address, "error", err.Error())
 		return nil
 	}
-	m := n.member.Load()
+	m := d.node.member()
 	switch {
 	case m == nil && a.Join:
 		r.Refused = "this node is starting: retry"
 	case m == nil:
 	case a.Join:
-		r.Welcome, r.Refused = n.admit(a.From)
+		r.Welcome, r.Refused = d.node.admit(a.From)
 	case a.ClusterID == m.clusterID:
 		r.Standing = standingOf(m.machine.picture(), a.From.Incarnation, a.RaftID)
-		r.View = n.whereabouts(m)
+		r.View = d.whereabouts(m)
 	default:
-		n.checkSecondCluster(m, &a)
-		r.Yields = n.yields(m)
+		d.node.checkSecondCluster(m, &a)
+		r.Yields = d.yields(m)
 	}
 	return found.EncodeExchange(&r)
 }
@@ -227,83 +202,4 @@ func standingOf(pm *place.Map, incarnation string, id uint64) found.Standing {
 		return found.StandingRemoved
 	}
 	return "" // this node's map may be behind
-}
-
-// admit gets a place for a node, from the leader of the placement group.
-func (n *Node) admit(s found.Seen) (*found.Welcome, string) {
-	if err := n.reach(s); err != nil {
-		n.refused.Store(true) // the next rounds look for it behind the seeds, and tell it its address
-		return nil, err.Error()
-	}
-	answer, err := n.toPlacement(peer.KindJoin, found.EncodeExchange(&s))
-	if err != nil {
-		return nil, err.Error()
-	}
-	var out joinAnswer
-	if err := json.Unmarshal(answer, &out); err != nil {
-		return nil, err.Error()
-	}
-	return out.Welcome, out.Refused
-}
-
-// joinAnswer is the answer to KindJoin, whose request is a Seen; both in JSON, like the exchange that they are part of.
-type joinAnswer struct {
-	Welcome *found.Welcome `json:"welcome,omitempty"`
-	Refused string         `json:"refused,omitempty"`
-}
-
-// serveJoin is the leader's half of admit. errNotPlacementLeader is the only error; others are in the answer.
-func (n *Node) serveJoin(m *member, req, dst []byte) ([]byte, error) {
-	var s found.Seen
-	var out joinAnswer
-	err := json.Unmarshal(req, &s)
-	if err == nil {
-		err = s.Check()
-	}
-	if err == nil {
-		out.Welcome, err = n.decideJoin(m, s)
-	}
-	if errors.Is(err, errNotPlacementLeader) {
-		return dst, err
-	}
-	if err != nil {
-		out.Refused = err.Error()
-	}
-	return append(dst, found.EncodeExchange(&out)...), nil
-}
-
-// decideJoin gives s an id. A name whose owner is alive is not given away; one whose owner is gone is, since the disk
-// behind it was wiped.
-func (n *Node) decideJoin(m *member, s found.Seen) (*found.Welcome, error) {
-	if err := n.checkRules(m, s); err != nil {
-		return nil, err
-	}
-	cmd := place.Join{Name: s.Name, Incarnation: s.Incarnation, Addr: s.Address}
-	if m.machine.picture().Rules > 0 {
-		cmd.Rules = s.Rules
-	}
-	if old := m.machine.picture().ByName(s.Name); old != nil && old.Incarnation != s.Incarnation {
-		if old.ID == m.id || n.transport.Alive(old.ID) {
-			return nil, fmt.Errorf("node name %q belongs to another node, at %s, which is alive: give one of the two another FASTPACA_NODE_NAME", s.Name, old.Addr)
-		}
-		cmd.Replaces = old.ID
-	}
-	if err := n.decideHere(m, &cmd); err != nil {
-		return nil, err
-	}
-	// What was decided here is applied here: the map has the node.
-	w := &found.Welcome{ClusterID: m.clusterID, Genesis: m.genesis}
-	pm := m.machine.picture()
-	for i := range pm.Nodes {
-		switch x := &pm.Nodes[i]; {
-		case x.Incarnation == s.Incarnation:
-			w.RaftID = x.ID
-		case x.Member():
-			w.Nodes = append(w.Nodes, *x)
-		}
-	}
-	if w.RaftID == 0 {
-		return nil, errMoved
-	}
-	return w, nil
 }

@@ -187,7 +187,7 @@ func testOtherClusterIsRefused(t *testing.T, r *rig) {
 	a.start([]string{x.addr})
 	r.wait("it is logged", func() bool { return a.logged("other_cluster") > 0 })
 	for range 3 {
-		a.round()
+		a.discovery.round()
 	}
 	require.Equal(t, 1, a.logged("other_cluster"))
 	require.NotEqual(t, a.ClusterID(), x.ClusterID())

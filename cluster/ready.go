@@ -29,7 +29,7 @@ func (n *Node) Ready() (bool, string) {
 	case m == nil, m.young.Load():
 		return false, "raft_sync"
 	}
-	switch n.seedCheckOf(m) {
+	switch n.discovery.seedCheckOf(m) {
 	case seedsUnchecked:
 		return false, "raft_sync"
 	case seedsDisagree:

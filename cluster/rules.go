@@ -161,9 +161,7 @@ func (n *Node) checkRules(m *member, s found.Seen) error {
 	if s.Rules >= rules {
 		return nil
 	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.disc.Warn("join_too_old", s.Incarnation, "name", s.Name, "at", s.Address, "knows", s.Rules, "rules", rules)
+	n.discovery.warn("join_too_old", s.Incarnation, "name", s.Name, "at", s.Address, "knows", s.Rules, "rules", rules)
 	return fmt.Errorf("node %q is too old for this cluster: it supports state machine version %d, and the shards use %d: start the version that the other nodes run (%s)",
 		s.Name, s.Rules, rules, n.opt.Version)
 }

@@ -21,7 +21,7 @@ func (n *Node) checkSecondCluster(m *member, a *found.Ask) {
 	}
 	earlierDisk := func(s found.Seen) bool {
 		// A default name is lost with the disk.
-		renamed := s.Address == n.address() && found.IsDefaultName(s.Name) && found.IsDefaultName(n.self.Name)
+		renamed := s.Address == n.discovery.address() && found.IsDefaultName(s.Name) && found.IsDefaultName(n.self.Name)
 		return s.Incarnation != n.self.Incarnation && (s.Name == n.self.Name || renamed)
 	}
 	if !slices.ContainsFunc(a.Missed, earlierDisk) || n.displaced.Swap(true) {

@@ -26,7 +26,7 @@ const (
 )
 
 // isAloneWithSeeds reports whether this node has seeds, and is the only member of its cluster.
-func (n *Node) isAloneWithSeeds(m *member) bool { return len(n.opt.Seeds) > 0 && m.isAlone() }
+func (d *discovery) isAloneWithSeeds(m *member) bool { return len(d.opt.Seeds) > 0 && m.isAlone() }
 
 func (m *member) isAlone() bool {
 	isPeer := func(x place.Node) bool { return x.Member() && x.ID != m.id }
@@ -34,48 +34,48 @@ func (m *member) isAlone() bool {
 }
 
 // seedCheckOf returns the result that counts for readiness.
-func (n *Node) seedCheckOf(m *member) seedCheck {
-	if !n.isAloneWithSeeds(m) {
+func (d *discovery) seedCheckOf(m *member) seedCheck {
+	if !d.isAloneWithSeeds(m) {
 		return seedsAgree
 	}
-	return seedCheck(n.seedCheck.Load())
+	return seedCheck(d.seedCheck.Load())
 }
 
 // checkSeeds records the result of a round of discovery. mu is held.
-func (n *Node) checkSeeds() {
-	m := n.member.Load()
+func (d *discovery) checkSeeds() {
+	m := d.node.member()
 	rival := ""
-	if m != nil && n.isAloneWithSeeds(m) {
-		rival = n.disc.RivalSeed(m.isEmpty())
+	if m != nil && d.isAloneWithSeeds(m) {
+		rival = d.disc.RivalSeed(m.isEmpty())
 	}
 	if rival == "" {
-		n.seedCheck.Store(uint32(seedsAgree))
-		n.separateLogged = false
+		d.seedCheck.Store(uint32(seedsAgree))
+		d.separateLogged = false
 		return
 	}
-	n.seedCheck.Store(uint32(seedsDisagree))
+	d.seedCheck.Store(uint32(seedsDisagree))
 	looksUnused := m.hasUnusedMap() && m.store.NeverHadContexts()
 	switch {
-	case n.isSuperfluous():
+	case d.isSuperfluous():
 	case looksUnused && m.store.Unused():
-		n.opt.Logf("unused_store", "other_at", rival)
-		close(n.superfluous)
+		d.opt.Logf("unused_store", "other_at", rival)
+		close(d.superfluous)
 	case looksUnused:
 		// Its shards are still starting, so a later round decides.
-	case !n.separateLogged:
-		n.separateLogged = true
-		n.opt.Logf("separate_store", "other_at", rival, "empty", m.isEmpty())
+	case !d.separateLogged:
+		d.separateLogged = true
+		d.opt.Logf("separate_store", "other_at", rival, "empty", m.isEmpty())
 	}
 }
 
 // Superfluous is closed when this node's store is unused, and its seeds lead to another. The caller
 // then closes the node and its directory, and opens both again. Close discards the store, unless it
 // has been used meanwhile.
-func (n *Node) Superfluous() <-chan struct{} { return n.superfluous }
+func (n *Node) Superfluous() <-chan struct{} { return n.discovery.superfluous }
 
-func (n *Node) isSuperfluous() bool {
+func (d *discovery) isSuperfluous() bool {
 	select {
-	case <-n.superfluous:
+	case <-d.superfluous:
 		return true
 	default:
 		return false
@@ -90,19 +90,19 @@ func (m *member) hasUnusedMap() bool {
 
 // haltSuperfluous reports whether Close discards the store. No write and no join is acknowledged
 // after the halt.
-func (n *Node) haltSuperfluous(m *member) bool {
-	return n.isSuperfluous() && m.store.HaltUnused() && m.hasUnusedMap()
+func (d *discovery) haltSuperfluous(m *member) bool {
+	return d.isSuperfluous() && m.store.HaltUnused() && m.hasUnusedMap()
 }
 
 // watchesSeeds reports whether another store may appear behind a seed at any moment.
-func (n *Node) watchesSeeds(m *member) bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.seedCheckOf(m) != seedsAgree || n.isAloneWithSeeds(m) && !n.disc.OnlySeed()
+func (d *discovery) watchesSeeds(m *member) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.seedCheckOf(m) != seedsAgree || d.isAloneWithSeeds(m) && !d.disc.OnlySeed()
 }
 
 // yields is found.Reply.Yields.
-func (n *Node) yields(m *member) bool { return n.seedCheckOf(m) != seedsAgree && m.isEmpty() }
+func (d *discovery) yields(m *member) bool { return d.seedCheckOf(m) != seedsAgree && m.isEmpty() }
 
 // isEmpty reports whether this node stores no context.
 func (m *member) isEmpty() bool {

@@ -34,7 +34,7 @@ func TestSeparateStoresAreNotReady(t *testing.T) {
 		b.start(r.seeds)
 		r.waitReady("a", "b")
 		c.start(r.seeds).staysUnready("separate_store")
-		a.round()
+		a.discovery.round()
 		ready, _ := a.Ready()
 		require.True(t, ready, "an established cluster keeps serving")
 		r.holds("a", 3, "b")
@@ -66,12 +66,12 @@ func TestUnusedStoreIsDiscarded(t *testing.T) {
 		b.start(r.seeds)
 		r.waitReady("b")
 		a.start(r.seeds)
-		r.wait("b gives up", b.isSuperfluous)
+		r.wait("b gives up", b.discovery.isSuperfluous)
 		b.stop()
 		b.start(r.seeds)
 		r.wait("b joins", func() bool { return b.ClusterID() == a.ClusterID() })
 		r.holds("a", 3, "b")
-		require.False(t, a.isSuperfluous())
+		require.False(t, a.discovery.isSuperfluous())
 	})
 }
 
@@ -89,6 +89,6 @@ func TestUnusedStoreThatStartsSlowlyIsNotReported(t *testing.T) {
 		return walfs.Fault{}
 	})
 	b.start(r.seeds, func(o *Options) { o.Shard.FS = slow })
-	r.wait("b gives up", b.isSuperfluous)
+	r.wait("b gives up", b.discovery.isSuperfluous)
 	require.Zero(t, b.logged("separate_store"))
 }

@@ -85,7 +85,7 @@ func (n *Node) appendAlone(dst []byte) []byte {
 	dst = appendInt(dst, `,"rules":{"in_force":0,"newest":`, uint64(n.opt.newestRules()))
 	dst = append(dst, `,"waits_for":[]},"nodes":[{"name":`...)
 	dst = appendName(dst, n.self.Name)
-	dst = appendName(append(dst, `,"id":0,"address":`...), n.address())
+	dst = appendName(append(dst, `,"id":0,"address":`...), n.discovery.address())
 	dst = append(dst, `,"self":true,"state":"active","alive":true,"incarnation":`...)
 	dst = appendName(dst, n.self.Incarnation)
 	dst = append(dst, `,"replicas":0,"leading":0,"lag":0,"stopped":[]}],"shards":{"count":`...)
