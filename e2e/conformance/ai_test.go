@@ -48,7 +48,7 @@ func TestAISevenTypes(t *testing.T) {
 
 var sevenOnce sync.Once
 
-// aiSeven returns a directory below dir with the same tests, where ai is version 7.
+// aiSeven returns a directory below dir with the same tests, where ai is version 7, with its provider.
 func aiSeven(t *testing.T, dir string) string {
 	t.Helper()
 	seven := filepath.Join(dir, "ai7")
@@ -58,6 +58,8 @@ func aiSeven(t *testing.T, dir string) string {
 		own := filepath.Join(seven, "node_modules/@fastpaca/fastpaca")
 		require.NoError(t, os.CopyFS(own, os.DirFS(filepath.Join(dir, "node_modules/@fastpaca/fastpaca"))))
 		require.NoError(t, os.Symlink(filepath.Join(dir, "node_modules/ai7"), filepath.Join(seven, "node_modules/ai")))
+		require.NoError(t, os.Mkdir(filepath.Join(seven, "node_modules/@ai-sdk"), 0o755))
+		require.NoError(t, os.Symlink(filepath.Join(dir, "node_modules/ai7-openai"), filepath.Join(seven, "node_modules/@ai-sdk/openai")))
 	})
 	return seven
 }

@@ -186,7 +186,9 @@ func compareRequests(t *testing.T, own, ours *plot, losesRejection bool) {
 			continue
 		}
 		if input, ok := want["input"].([]any); ok {
-			want["input"] = withEarlierTexts(input, replies)
+			// The AI SDK's package for OpenAI sends such a text as a string from version 4 on.
+			asString := strings.Contains(text, `"content":"Reply`)
+			want["input"] = withEarlierTexts(input, replies, asString)
 		}
 		stopsAfterRejection := slices.ContainsFunc(ours.Turns, func(turn plotTurn) bool { return turn.Stops && !turn.Approves })
 		if input, ok := got["input"].([]any); ok && losesRejection && stopsAfterRejection {
@@ -223,7 +225,7 @@ func abridged(request object) string {
 }
 
 // withEarlierTexts replaces the references before the newest question by their text.
-func withEarlierTexts(input []any, replies []scriptedReply) (items []any) {
+func withEarlierTexts(input []any, replies []scriptedReply, asString bool) (items []any) {
 	question := 0
 	for i, item := range input {
 		if strings.Contains(string(encode(item)), " question ") {
@@ -238,6 +240,8 @@ func withEarlierTexts(input []any, replies []scriptedReply) (items []any) {
 		switch {
 		case fields["type"] != "item_reference" || i > question:
 			items = append(items, item)
+		case kind == "msg" && asString:
+			items = append(items, object{"role": "assistant", "content": replies[n].text(n)})
 		case kind == "msg":
 			items = append(items, object{"role": "assistant", "content": []object{{"type": "output_text", "text": replies[n].text(n)}}})
 		}

@@ -7,4 +7,5 @@
 //
 // package-lock.json pins the versions of npm; after a change of package.json write it anew with
 // npm install --omit-lockfile-registry-resolved. In claude also add --legacy-peer-deps.
+// earlierDependencies in package.json has the versions for make test-earlier.
 package conformance

@@ -27,6 +27,8 @@ func Install(t testing.TB) string {
 	must(t, err)
 	lock, err := os.ReadFile("package-lock.json")
 	must(t, err)
+	earlier := earlierPackages(t)
+	want := append(lock, strings.Join(earlier, "\n")...)
 	installed := filepath.Join(dir, "installed.json") // written last
 	have, _ := os.ReadFile(installed)
 	for _, pattern := range []string{"*.js", "*.ts", "*.json", "*/*.js"} {
@@ -40,9 +42,14 @@ func Install(t testing.TB) string {
 		}
 	}
 	must(t, os.WriteFile(filepath.Join(dir, "server.js"), serverJS, 0o644))
-	if !bytes.Equal(have, lock) {
+	if !bytes.Equal(have, want) {
+		must(t, os.RemoveAll(installed)) // a failure may leave a mix of versions
 		run(t, dir, "npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund")
-		must(t, os.WriteFile(installed, lock, 0o644))
+		if len(earlier) > 0 {
+			flags := []string{"install", "--no-save", "--ignore-scripts", "--no-audit", "--no-fund"}
+			run(t, dir, "npm", append(flags, earlier...)...)
+		}
+		must(t, os.WriteFile(installed, want, 0o644))
 	}
 	return dir
 }

@@ -53,6 +53,7 @@ func TestPackage(t *testing.T) {
 		server := script.NewServer(t)
 		require.NoError(t, server.Start(settings))
 		test(t, script.PythonOf(t, "langgraph"), server, "test_langgraph_size", "test_langgraph", "test_langgraph_budget", "test_langgraph_purge")
+		test(t, script.PythonOf(t, "langgraph"), server, "test_objects") // with the newest SDK of Anthropic
 	})
 	t.Run("cluster", func(t *testing.T) {
 		t.Parallel()

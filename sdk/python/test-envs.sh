@@ -9,13 +9,14 @@
 set -eu
 
 # spec prints the Python version and the packages of an environment. LangGraph has its own because
-# conda-forge's langsmith conflicts with current releases of openai-agents.
+# conda-forge's langsmith conflicts with current releases of openai-agents. It also has the newest
+# anthropic, which needs Python 3.11.
 spec() {
 	case $1 in
 	oldest) echo 3.10 httpx==0.28.1 hatchling==1.32.0 python-build==1.6.1 ruff==0.16.9 \
 		openai==2.29.0 openai-agents==0.10.5 anthropic==0.86.0 ;;
 	langgraph) echo 3.12 httpx==0.28.1 langgraph==1.1.3 langchain==1.2.13 \
-		langchain-openai==1.1.11 mypy==1.20.0 ;;
+		langchain-openai==1.1.11 mypy==1.20.0 openai==2.29.0 anthropic==1.4.0 ;;
 	newest) echo 3.15 httpx==0.28.1 ;;
 	*) echo "unknown environment '$1': use oldest, langgraph or newest" >&2 && exit 2 ;;
 	esac

@@ -270,6 +270,9 @@ function isVersionOf(a: Unit, b: Unit): boolean {
 /** Returns the application's form of a message, with the changes that have made `served` of `stored`. */
 function withServersChanges(own: ModelMessage, stored: ModelMessage, served: ModelMessage): ModelMessage {
   if (isSame(served, stored)) return own;
+  // The SDK converts a stored denial to an error, which some providers' packages word differently.
+  const [result] = partsOf(own);
+  if (result?.output?.type === 'execution-denied' && result.toolCallId === partsOf(served)[0].toolCallId) return own;
   if (isSame(own, stored)) return served;
   if (typeof own.content === 'string') return own;
   const has = (message: ModelMessage, type: string) => partsOf(message).some(part => part.type === type);
