@@ -19,7 +19,7 @@ FUZZTIME ?= 30s
 .PHONY: test test-mac lint test-full test-race test-e2e test-all test-long test-deps vet-darwin check unit race untimed searches skips slowest
 .PHONY: race-most race-few race-all-shards race-window integration test-archive test-sdk test-model test-browser test-packages e2e e2e-and-archive sim
 .PHONY: sim-long planted jepsen jepsen-long jepsen-short build-faults build-older jepsen-plant perturb upgrade-all
-.PHONY: test-image test-image-deps archive-outage silence proxies bench bench-quick bench-peers fuzz
+.PHONY: test-earlier test-image test-image-deps archive-outage silence proxies bench bench-quick bench-peers fuzz
 # The suites have deadlines, and share bin/.
 .NOTPARALLEL:
 
@@ -155,7 +155,7 @@ test-e2e: e2e-and-archive integration jepsen-short ## all that needs the binary 
 
 test-all: test lint test-mac test-full test-race test-e2e ## the six tiers above, as CI runs them
 
-test-long: upgrade-all jepsen planted sim searches test-image ## before a release: more seeds, upgrades from every release, all faults, the image
+test-long: upgrade-all jepsen planted sim searches test-earlier test-image ## before a release: more seeds, upgrades from every release, all faults, earlier SDKs, the image
 
 test-deps: ## install what make test-all needs: Debian packages (as root or by sudo), Python environments, Helm, llama-server
 	.ci/install-packages
@@ -191,6 +191,9 @@ test-archive: build $(REPORTER) ## Postgres, PgBouncer and S3
 
 test-sdk: build $(REPORTER) ## the TypeScript and Python clients, and their linters
 	$(SUITE) $(filter-out %/e2e/browser,$(shell $(GO) list $(CLIENT_PKGS)))
+
+test-earlier: build $(REPORTER) ## the adapters and the gateway with earlier versions of the frameworks and SDKs
+	FASTPACA_TEST_EARLIER=1 $(SUITE) ./e2e/conformance ./e2e/gateway ./e2e/agents
 
 test-model: build $(REPORTER) ## conversations with llama-server, or with the provider in FASTPACA_TEST_MODEL_URL; part of test-sdk
 	$(SUITE) ./e2e/gateway -run '^TestModel$$'
