@@ -5,6 +5,6 @@ import (
 	"syscall"
 )
 
-// blockBytes returns the unit of a file system's block counts. Bsize is the preferred size of a
+// statfsUnit returns the unit of a file system's block counts. Bsize is the preferred size of a
 // transfer, which is 256 times as large on virtiofs.
-func blockBytes(fs *syscall.Statfs_t) float64 { return float64(cmp.Or(fs.Frsize, fs.Bsize)) }
+func statfsUnit(fs *syscall.Statfs_t) float64 { return float64(cmp.Or(fs.Frsize, fs.Bsize)) }

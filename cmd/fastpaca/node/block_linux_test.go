@@ -7,6 +7,6 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestBlockBytesOnVirtiofs(t *testing.T) {
-	require.EqualValues(t, 4096, blockBytes(&syscall.Statfs_t{Bsize: 1 << 20, Frsize: 4096}))
+func TestStatfsUnitOnVirtiofs(t *testing.T) {
+	require.EqualValues(t, 4096, statfsUnit(&syscall.Statfs_t{Bsize: 1 << 20, Frsize: 4096}))
 }

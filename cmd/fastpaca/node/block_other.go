@@ -4,5 +4,5 @@ package node
 
 import "syscall"
 
-// blockBytes returns the unit of a file system's block counts.
-func blockBytes(fs *syscall.Statfs_t) float64 { return float64(fs.Bsize) }
+// statfsUnit returns the unit of a file system's block counts.
+func statfsUnit(fs *syscall.Statfs_t) float64 { return float64(fs.Bsize) }

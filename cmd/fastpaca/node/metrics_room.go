@@ -18,7 +18,7 @@ func roomMetrics(m *ops.MetricsWriter, cfg *settings) {
 	if err := syscall.Statfs(cfg.dataDir, &fs); err != nil {
 		return // an alert on a missing series is better than one on a wrong number
 	}
-	block := blockBytes(&fs)
+	block := statfsUnit(&fs)
 	m.Gauge("fastpaca_disk_size_bytes", "Size of the file system that has the data directory.", float64(fs.Blocks)*block)
 	m.Gauge("fastpaca_disk_free_bytes", "Bytes that this process may still write to the data directory.", float64(fs.Bavail)*block)
 }
