@@ -17,7 +17,7 @@ func Python(t testing.TB) string {
 }
 
 // PythonOf returns the interpreter of an environment that sdk/python/test-envs.sh has created:
-// oldest, langgraph or newest. FASTPACA_TEST_PYTHON names one to use in place of all three.
+// oldest, langgraph, providers or newest. FASTPACA_TEST_PYTHON names one to use in place of them all.
 func PythonOf(t testing.TB, environment string) string {
 	t.Helper()
 	suite.Need(t, suite.SDK)

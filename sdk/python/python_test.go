@@ -48,12 +48,17 @@ func TestPackage(t *testing.T) {
 		require.NoError(t, server.Start(settings))
 		test(t, script.PythonOf(t, "newest"), server, "test_wire", "test_throttle", "test_draft", "test_calls", "test_kill")
 	})
+	t.Run("newest SDKs", func(t *testing.T) {
+		t.Parallel()
+		server := script.NewServer(t)
+		require.NoError(t, server.Start(settings))
+		test(t, script.PythonOf(t, "providers"), server, "test_objects")
+	})
 	t.Run("LangGraph", func(t *testing.T) {
 		t.Parallel()
 		server := script.NewServer(t)
 		require.NoError(t, server.Start(settings))
 		test(t, script.PythonOf(t, "langgraph"), server, "test_langgraph_size", "test_langgraph", "test_langgraph_budget", "test_langgraph_purge")
-		test(t, script.PythonOf(t, "langgraph"), server, "test_objects") // with the newest SDK of Anthropic
 	})
 	t.Run("cluster", func(t *testing.T) {
 		t.Parallel()

@@ -9,16 +9,16 @@
 set -eu
 
 # spec prints the Python version and the packages of an environment. LangGraph has its own because
-# conda-forge's langsmith conflicts with current releases of openai-agents. It also has the newest
-# anthropic, which needs Python 3.11.
+# conda-forge's langsmith conflicts with current releases of openai-agents.
 spec() {
 	case $1 in
 	oldest) echo 3.10 httpx==0.28.1 hatchling==1.32.0 python-build==1.6.1 ruff==0.16.9 \
 		openai==2.29.0 openai-agents==0.10.5 anthropic==0.86.0 ;;
 	langgraph) echo 3.12 httpx==0.28.1 langgraph==1.1.3 langchain==1.2.13 \
-		langchain-openai==1.1.11 mypy==1.20.0 openai==2.29.0 anthropic==1.4.0 ;;
+		langchain-openai==1.1.11 mypy==1.20.0 ;;
+	providers) echo 3.12 openai==2.29.0 anthropic==1.4.0 ;; # this anthropic needs Python 3.11
 	newest) echo 3.15 httpx==0.28.1 ;;
-	*) echo "unknown environment '$1': use oldest, langgraph or newest" >&2 && exit 2 ;;
+	*) echo "unknown environment '$1': use oldest, langgraph, providers or newest" >&2 && exit 2 ;;
 	esac
 }
 
@@ -56,7 +56,7 @@ if [ "${1:-}" = path ]; then
 	exit
 fi
 
-for name in oldest langgraph newest; do
+for name in oldest langgraph providers newest; do
 	dir=$(directory $name)
 	# shellcheck disable=SC2046 # the spec is a list of words
 	[ -e "$dir/complete" ] || create "$dir" $(spec $name)
