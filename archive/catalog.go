@@ -3,6 +3,7 @@ package archive
 import (
 	"bytes"
 	"context"
+	"errors"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -21,10 +22,34 @@ type ContextRow struct {
 	// TTLSeconds is 0 if the context never expires. Without HasTTL it is unknown.
 	HasTTL     bool
 	TTLSeconds uint64
+	// Replaces is the OutdatedRow.Version that PutContexts may overwrite.
+	Replaces string
 }
+
+// OutdatedRow describes a stored row that differs from its context, or is missing.
+type OutdatedRow struct {
+	Index   int    // among the compared rows
+	Version string // changes with each write of the row; empty if the row is missing
+	Ahead   bool   // it has a later date or more messages, and is not of an unfinished restore
+}
+
+// Comparison selects the columns that OutdatedContexts compares.
+type Comparison uint8
+
+const (
+	// IndexColumns are those that a shard's index has: status, UpdatedMs, LastSeq and TTL. The row of
+	// an unfinished restore always differs.
+	IndexColumns Comparison = iota
+	// AllColumns adds Metadata and CreatedMs.
+	AllColumns
+)
 
 // Deleted reports whether the context is soft-deleted.
 func (r *ContextRow) Deleted() bool { return r.Status == "tombstoned" }
+
+// Loading reports whether the row was written in the middle of a restore, as releases up to 0.8.0
+// do. Its status, metadata and TTL are then not those of the context.
+func (r *ContextRow) Loading() bool { return state.IsLoading(r.Deleted(), r.Metadata) }
 
 // ContextLister is a ContextStore whose table a promotion can read.
 type ContextLister interface {
@@ -36,16 +61,18 @@ type ContextLister interface {
 type ContextStore interface {
 	// MigrateContexts makes the table where there is none.
 	MigrateContexts(ctx context.Context) error
-	// PutContexts adds or replaces rows. An older state never replaces a newer one.
-	PutContexts(ctx context.Context, rows []ContextRow) error
-	// OutdatedContexts returns the indexes of the rows that the table lacks, or has with another status,
-	// UpdatedMs, LastSeq or TTL. It reaches the table even without rows.
-	OutdatedContexts(ctx context.Context, rows []ContextRow) ([]int, error)
+	// PutContexts adds the missing rows, and replaces those that have the version in Replaces. It
+	// returns how many it has stored.
+	PutContexts(ctx context.Context, rows []ContextRow) (stored int, err error)
+	// OutdatedContexts compares rows with the table. It reaches the table even without rows.
+	OutdatedContexts(ctx context.Context, rows []ContextRow, columns Comparison) ([]OutdatedRow, error)
 }
 
 // CatalogNode is what a Catalog needs of a shard.Node.
 type CatalogNode interface {
 	Leads(group uint32) bool
+	Leader(group uint32) (id, term uint64)
+	Barrier(group uint32) (uint64, state.Code)
 	State(shard uint32) *state.Machine
 	Index(shard uint32) ([]state.IndexEntry, state.Code)
 	Header(shard, place uint32) (*state.Context, state.Code)
@@ -59,6 +86,9 @@ type CatalogConfig struct {
 	Migrate  bool // make the table first (MIGRATE_ON_BOOT)
 	Interval time.Duration
 	Logf     func(event string, keyvals ...any)
+	// CheckCurrent returns ErrReadOnly if the store is in standby or outdated. isProven is false if
+	// the archive has no mark that could tell.
+	CheckCurrent func(ctx context.Context) (isProven bool, err error)
 }
 
 const (
@@ -102,7 +132,9 @@ func (c *Catalog) Forget() { c.forget.Store(true) }
 // cataloged is what the table has of a shard, as far as this node knows.
 type cataloged struct {
 	compared bool     // with the table; otherwise the other fields are empty
-	hasTTL   bool     // listsTTL at that time
+	term     uint64   // of this node's leadership at that time
+	rules    uint32   // the state machine version at that time
+	since    uint64   // the entry of the newest change at that time
 	through  uint64   // the changes up to this entry of the log are in the table, or in pending
 	pending  []uint32 // places of the contexts whose rows have to be written
 }
@@ -131,6 +163,7 @@ func (c *Catalog) Run(ctx context.Context) {
 		switch kind := Kind(err); {
 		case err == nil:
 			logged = ""
+		case errors.Is(err, ErrReadOnly): // the node reports its standby
 		case ctx.Err() == nil && kind != "unavailable":
 			wait = stuckRetry
 			if kind != logged {
@@ -168,7 +201,7 @@ func (c *Catalog) followLoads(ctx context.Context, wait time.Duration, hasTable 
 func (c *Catalog) Update(ctx context.Context) error {
 	if c.failed {
 		// Nothing is read for a table that is still unreachable.
-		if _, err := c.cfg.Store.OutdatedContexts(ctx, nil); err != nil {
+		if _, err := c.cfg.Store.OutdatedContexts(ctx, nil, IndexColumns); err != nil {
 			return err
 		}
 	}
@@ -183,7 +216,7 @@ func (c *Catalog) Update(ctx context.Context) error {
 func (c *Catalog) updateShards(ctx context.Context, isDue func(shard uint32) bool) error {
 	defer c.cfg.Node.BeginSending()()
 	var b catalogBatch
-	defer b.giveBack()
+	defer func() { c.retryLater(b.origins...) }()
 	for shard := range uint32(state.Shards) {
 		if err := ctx.Err(); err != nil {
 			return err
@@ -202,33 +235,47 @@ func (c *Catalog) updateShards(ctx context.Context, isDue func(shard uint32) boo
 			return err
 		}
 	}
-	return b.put(ctx, c.cfg.Store)
+	return c.flush(ctx, &b)
 }
 
 // findChanges brings the pending contexts of a shard up to date.
 func (c *Catalog) findChanges(ctx context.Context, shard uint32) error {
 	s, m := &c.shards[shard], c.cfg.Node.State(shard)
 	newest := m.Newest() // before the contexts: later changes count as not seen
-	hasTTL := listsTTL(m.Rules())
-	if s.compared && s.hasTTL == hasTTL && s.through <= newest {
-		if s.through < newest {
-			s.pending = append(s.pending, m.ChangedAfter(s.through)...)
-			slices.Sort(s.pending)
-			s.pending = slices.Compact(s.pending)
-			s.through = newest
-		}
-		return nil
+	_, term := c.cfg.Node.Leader(shard)
+	// The end of an upgrade needs a new comparison too: a deposed leader of a release up to 0.8.0
+	// overwrites any row with an earlier date.
+	if !s.compared || s.term != term || s.rules != m.Rules() || s.through > newest {
+		return c.compareShard(ctx, shard, term)
 	}
-	*s = cataloged{}
+	if s.through < newest {
+		s.pending = append(s.pending, m.ChangedAfter(s.through)...)
+		s.through = newest
+	}
+	slices.Sort(s.pending)
+	s.pending = slices.Compact(s.pending)
+	return nil
+}
+
+// compareShard finds the pending contexts of a shard by comparing its index with the table.
+func (c *Catalog) compareShard(ctx context.Context, shard uint32, term uint64) error {
+	c.shards[shard] = cataloged{}
+	if !c.leadsIn(shard, term) {
+		return nil // the next update tries again
+	}
+	m := c.cfg.Node.State(shard)
+	newest := m.Newest()
+	rules := m.Rules()
 	entries, code := c.cfg.Node.Index(shard)
 	if code != state.CodeOK {
 		return nil // the state was replaced: the next update has it
 	}
-	pending, err := c.outdated(ctx, entries, hasTTL)
-	if err == nil {
-		*s = cataloged{compared: true, hasTTL: hasTTL, through: newest, pending: pending}
+	pending, err := c.outdated(ctx, entries, listsTTL(rules))
+	if err != nil {
+		return err
 	}
-	return err
+	c.shards[shard] = cataloged{compared: true, term: term, rules: rules, since: newest, through: newest, pending: pending}
+	return nil
 }
 
 // outdated returns the places of the entries whose rows have to be written. The index has no metadata,
@@ -251,12 +298,12 @@ func (c *Catalog) outdated(ctx context.Context, entries []state.IndexEntry, hasT
 				HasTTL: hasTTL, TTLSeconds: e.TTLSeconds,
 			}
 		}
-		found, err := c.cfg.Store.OutdatedContexts(ctx, rows)
+		found, err := c.cfg.Store.OutdatedContexts(ctx, rows, IndexColumns)
 		if err != nil {
 			return nil, err
 		}
-		for _, i := range found {
-			places = append(places, part[i].Place)
+		for _, row := range found {
+			places = append(places, part[row.Index].Place)
 		}
 	}
 	return places, nil
@@ -272,12 +319,12 @@ func (c *Catalog) writePending(ctx context.Context, shard uint32, b *catalogBatc
 		if later {
 			s.pending = append(s.pending, place)
 		} else if row != nil {
-			b.add(row, rowOrigin{s, place})
+			b.add(row, rowOrigin{shard, place})
 		}
 		if len(b.rows) < catalogRows && b.bytes < catalogBytes {
 			continue
 		}
-		if err := b.put(ctx, c.cfg.Store); err != nil {
+		if err := c.flush(ctx, b); err != nil {
 			s.pending = append(s.pending, places[i+1:]...)
 			return err
 		}
@@ -300,6 +347,9 @@ func (c *Catalog) readRow(shard, place uint32) (_ *ContextRow, later bool) {
 	}
 	var v state.View
 	header.View(&v)
+	if state.IsLoading(v.Ext.Tombstoned, v.Ext.Metadata) {
+		return nil, false // the end of the restore is another change
+	}
 	if awaitsPurge(m, &v) {
 		return nil, true
 	}
@@ -321,41 +371,3 @@ func statusOf(tombstoned bool) string {
 // listsTTL reports whether rows may have the TTL. While an older node may lead the shard, it would
 // update a row and leave an outdated TTL in it.
 func listsTTL(rules uint32) bool { return rules >= state.RulesTally }
-
-// catalogBatch is rows that the table lacks.
-type catalogBatch struct {
-	rows    []ContextRow
-	origins []rowOrigin // one for each row
-	bytes   int         // of metadata
-}
-
-// rowOrigin names the context of a row.
-type rowOrigin struct {
-	shard *cataloged
-	place uint32
-}
-
-func (b *catalogBatch) add(row *ContextRow, origin rowOrigin) {
-	b.rows = append(b.rows, *row)
-	b.origins = append(b.origins, origin)
-	b.bytes += len(row.Metadata)
-}
-
-// put stores the rows, and empties b.
-func (b *catalogBatch) put(ctx context.Context, store ContextStore) error {
-	if len(b.rows) == 0 {
-		return nil
-	}
-	if err := store.PutContexts(ctx, b.rows); err != nil {
-		return err
-	}
-	*b = catalogBatch{}
-	return nil
-}
-
-// giveBack makes the rows that were not stored pending again.
-func (b *catalogBatch) giveBack() {
-	for _, o := range b.origins {
-		o.shard.pending = append(o.shard.pending, o.place)
-	}
-}

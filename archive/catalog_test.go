@@ -78,7 +78,7 @@ func TestCatalog(t *testing.T) {
 		t.Fatal(err)
 	}
 	catalog := func(n archive.CatalogNode) *archive.Catalog {
-		return archive.NewCatalog(archive.CatalogConfig{Store: store, Node: n})
+		return archive.NewCatalog(archive.CatalogConfig{Store: store, Node: n, CheckCurrent: isCurrent})
 	}
 	first := catalog(n)
 	check := func(c *archive.Catalog, sql string, want ...string) {
@@ -101,24 +101,29 @@ func TestCatalog(t *testing.T) {
 	// The next leader writes no row that is there already.
 	const versions = "SELECT xmin::text || xmax::text FROM fastpaca_contexts ORDER BY id"
 	check(catalog(n), versions, query(t, db, versions)...)
-	if err := store.PutContexts(ctx, []archive.ContextRow{{ID: "c", Status: "active", LastSeq: 1}}); err != nil {
+	if _, err := store.PutContexts(ctx, []archive.ContextRow{{ID: "c", Status: "active", LastSeq: 1}}); err != nil {
 		t.Fatal(err)
 	}
 	check(first, projects, after...) // an older state has not replaced the newer one
 
 	// A row is outdated if it differs in anything that the index has.
 	row := archive.ContextRow{ID: `d"é`, Status: "active", UpdatedMs: 1_760_000_000_123, LastSeq: 2, HasTTL: true}
-	require.NoError(t, store.PutContexts(ctx, []archive.ContextRow{row}))
+	_, err = store.PutContexts(ctx, []archive.ContextRow{row})
+	require.NoError(t, err)
 	rows := slices.Repeat([]archive.ContextRow{row}, 6)
 	rows[0].ID = "new"
 	rows[2].Status = "tombstoned"
 	rows[3].UpdatedMs++
 	rows[4].LastSeq++
 	rows[5].TTLSeconds++
-	outdated, err := store.OutdatedContexts(ctx, rows)
+	outdated, err := store.OutdatedContexts(ctx, rows, archive.IndexColumns)
 	require.NoError(t, err)
-	require.Equal(t, []int{0, 2, 3, 4, 5}, outdated)
-	_, err = store.OutdatedContexts(ctx, nil)
+	var indexes []int
+	for _, row := range outdated {
+		indexes = append(indexes, row.Index)
+	}
+	require.Equal(t, []int{0, 2, 3, 4, 5}, indexes)
+	_, err = store.OutdatedContexts(ctx, nil, archive.IndexColumns)
 	require.NoError(t, err)
 
 	// Released servers stop archiving where they find a higher version.
@@ -168,24 +173,27 @@ type countedTable struct {
 	batches, rows int
 }
 
-func (c *countedTable) PutContexts(_ context.Context, rows []archive.ContextRow) error {
+func (c *countedTable) PutContexts(_ context.Context, rows []archive.ContextRow) (int, error) {
 	if c.down {
-		return archive.ErrUnavailable
+		return 0, archive.ErrUnavailable
 	}
 	c.batches++
 	c.rows += len(rows)
-	return nil
+	return len(rows), nil
 }
 
-func (c *countedTable) OutdatedContexts(context.Context, []archive.ContextRow) ([]int, error) {
-	return nil, nil
+func (c *countedTable) OutdatedContexts(_ context.Context, rows []archive.ContextRow, _ archive.Comparison) (all []archive.OutdatedRow, _ error) {
+	for i := range rows {
+		all = append(all, archive.OutdatedRow{Index: i})
+	}
+	return all, nil
 }
 
 func TestShardsShareTheBatchesOfTheCatalog(t *testing.T) {
 	n := openNode(t, t.TempDir())
 	defer n.Close()
 	table := &countedTable{}
-	c := archive.NewCatalog(archive.CatalogConfig{Store: table, Node: n})
+	c := archive.NewCatalog(archive.CatalogConfig{Store: table, Node: n, CheckCurrent: isCurrent})
 	require.NoError(t, c.Update(t.Context()))
 	for i := range 40 {
 		describe(t, n, fmt.Sprint("chat-", i), `{}`)

@@ -6,7 +6,7 @@
 //	gather.go     which rows go into the next batch
 //	stats.go      what it counts, and the series it is shown as
 //	source.go     the shards as the archiver sees them
-//	catalog.go    the table of contexts, for analysts
+//	catalog.go    the table of contexts, for analysts and promotions; catalog_batch.go: who may replace a row
 //	purges.go     purged contexts leave the store
 //	purge_audit.go  and leave it again after it has gone back in time: witness.go notices, purge_sweep.go finds them
 //	notes.go      what a restored store needs of an archive; journal.go: the purges that it repeats

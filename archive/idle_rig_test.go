@@ -52,25 +52,26 @@ func (s *tables) Newest(_ context.Context, tips []archive.Tip) error {
 	return s.readErr
 }
 
-func (s *tables) PutContexts(_ context.Context, rows []archive.ContextRow) error {
+func (s *tables) PutContexts(_ context.Context, rows []archive.ContextRow) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.writeErr != nil {
-		return s.writeErr
+		return 0, s.writeErr
 	}
 	for _, r := range rows {
 		s.contexts[r.ID] = r
 	}
-	return nil
+	return len(rows), nil
 }
 
-func (s *tables) OutdatedContexts(_ context.Context, rows []archive.ContextRow) (outdated []int, _ error) {
+func (s *tables) OutdatedContexts(_ context.Context, rows []archive.ContextRow, columns archive.Comparison) (outdated []archive.OutdatedRow, _ error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i, r := range rows {
 		old := s.contexts[r.ID]
-		if old.Status != r.Status || old.UpdatedMs != r.UpdatedMs || old.LastSeq != r.LastSeq || old.TTLSeconds != r.TTLSeconds {
-			outdated = append(outdated, i)
+		indexDiffers := old.Status != r.Status || old.UpdatedMs != r.UpdatedMs || old.LastSeq != r.LastSeq || old.TTLSeconds != r.TTLSeconds
+		if indexDiffers || columns == archive.AllColumns && string(old.Metadata) != string(r.Metadata) {
+			outdated = append(outdated, archive.OutdatedRow{Index: i})
 		}
 	}
 	return outdated, s.readErr
@@ -149,7 +150,7 @@ func (s auditedSource) Archived(shard uint32, f func(*archive.Backlog)) {
 func (r *idleRig) workers(migrate bool) (*archive.Archiver, *archive.Catalog) {
 	logf := func(string, ...any) {}
 	source := auditedSource{archive.NewShardSource(r.node, 0, logf), r}
-	catalog := archive.NewCatalog(archive.CatalogConfig{Store: r.store, Node: r.node, Interval: 5 * time.Second, Logf: logf})
+	catalog := archive.NewCatalog(archive.CatalogConfig{Store: r.store, Node: r.node, Interval: 5 * time.Second, Logf: logf, CheckCurrent: isCurrent})
 	archiver := archive.New(archive.Config{
 		Store: r.store, Source: source, BatchRows: 20, Migrate: migrate, OnLoad: catalog.Loaded, Rand: func() float64 { return 0.5 },
 	})

@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/fastpaca/context-store/archive"
+	"github.com/fastpaca/context-store/shard/state"
 )
 
 //go:embed migrations/optional/contexts.sql
@@ -66,32 +67,35 @@ func (s *Store) createOptional(ctx context.Context, table, sql string) error {
 	})
 }
 
-// putContexts leaves out what is there already: an upsert would lock, and so write, each row. The
-// last condition keeps a node that was the leader from undoing what the new one has written.
+// putContexts gets the versions that it may replace in $2, by id. A row's version is its xmin, the
+// transaction that wrote it, so the table needs no column for it and older releases change it too.
 // The parts in braces are for a table with ttl_seconds.
 const putContexts = `INSERT INTO fastpaca_contexts AS c (id, metadata, status, created_at, updated_at, last_seq{, ttl_seconds})
 	SELECT id, metadata, status, to_timestamp(created / 1000.0), to_timestamp(updated / 1000.0), last_seq{, ttl}
 	FROM json_to_recordset($1::json)
 		AS n (id text, metadata jsonb, status text, created bigint, updated bigint, last_seq bigint, ttl bigint)
-	WHERE NOT EXISTS (SELECT FROM fastpaca_contexts o WHERE o.id = n.id COLLATE "C"
-		AND (o.metadata, o.status, o.updated_at, o.last_seq)
-			= (n.metadata, n.status, to_timestamp(n.updated / 1000.0), n.last_seq){ AND o.ttl_seconds IS NOT DISTINCT FROM n.ttl})
 	ORDER BY id COLLATE "C"
-	ON CONFLICT (id) DO UPDATE SET metadata = excluded.metadata, status = excluded.status,
+	ON CONFLICT (id) DO UPDATE SET metadata = excluded.metadata, status = excluded.status, created_at = excluded.created_at,
 		updated_at = excluded.updated_at, last_seq = excluded.last_seq{, ttl_seconds = excluded.ttl_seconds}
-	WHERE excluded.updated_at >= c.updated_at AND excluded.last_seq >= c.last_seq`
+	WHERE c.xmin::text = $2::jsonb ->> c.id`
 
 var ttlParts = regexp.MustCompile(`\{([^}]*)\}`)
 
 // PutContexts implements archive.ContextStore.
-func (s *Store) PutContexts(ctx context.Context, rows []archive.ContextRow) error {
+func (s *Store) PutContexts(ctx context.Context, rows []archive.ContextRow) (int, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()
 	sql, err := s.forTable(ctx, putContexts)
-	if err == nil {
-		_, err = s.pool.Exec(ctx, sql, string(encodeContexts(rows)))
+	if err != nil {
+		return 0, s.failed("storing contexts", ctx, err)
 	}
-	return s.failed("storing contexts", ctx, err)
+	versions := make(map[string]string, len(rows))
+	for i := range rows {
+		versions[rows[i].ID] = rows[i].Replaces
+	}
+	encoded, _ := json.Marshal(versions) // strings do not fail
+	tag, err := s.pool.Exec(ctx, sql, string(encodeContexts(rows)), string(encoded))
+	return int(tag.RowsAffected()), s.failed("storing contexts", ctx, err)
 }
 
 // forTable returns sql with its parts in braces if the table has ttl_seconds, and otherwise without them.
@@ -103,26 +107,28 @@ func (s *Store) forTable(ctx context.Context, sql string) (string, error) {
 	return ttlParts.ReplaceAllString(sql, ""), err
 }
 
-// outdatedContexts looks each row up by its key. A join could scan the table for every batch.
-const outdatedContexts = `SELECT n.ordinality - 1
-	FROM ROWS FROM (json_to_recordset($1::json) AS (id text, status text, updated bigint, last_seq bigint, ttl bigint))
-		WITH ORDINALITY AS n
-	WHERE (SELECT (o.status, o.updated_at, o.last_seq)
+// outdatedContexts compares all columns if $2 is true. The LIMIT makes it look each row up by its
+// key: a plain join could scan the table for every batch.
+const outdatedContexts = `SELECT n.ordinality - 1, coalesce(o.version, ''),
+		(NOT o.loading AND (o.updated_at > to_timestamp(n.updated / 1000.0) OR o.last_seq > n.last_seq)) IS TRUE
+	FROM ROWS FROM (json_to_recordset($1::json)
+		AS (id text, metadata jsonb, status text, created bigint, updated bigint, last_seq bigint, ttl bigint)) WITH ORDINALITY AS n
+	LEFT JOIN LATERAL (SELECT metadata, status, created_at, updated_at, last_seq{, ttl_seconds}, xmin::text AS version,
+			status = 'tombstoned' AND metadata ? '` + state.LoadField + `' AS loading
+		FROM fastpaca_contexts WHERE id = n.id COLLATE "C" LIMIT 1) o ON true
+	WHERE ((o.status, o.updated_at, o.last_seq)
 			= (n.status, to_timestamp(n.updated / 1000.0), n.last_seq){ AND o.ttl_seconds IS NOT DISTINCT FROM n.ttl}
-		FROM fastpaca_contexts o WHERE o.id = n.id COLLATE "C") IS NOT TRUE`
+		AND CASE WHEN $2::boolean THEN (o.metadata, o.created_at) = (n.metadata, to_timestamp(n.created / 1000.0))
+			ELSE NOT o.loading END) IS NOT TRUE`
 
 // OutdatedContexts implements archive.ContextStore.
-func (s *Store) OutdatedContexts(ctx context.Context, rows []archive.ContextRow) ([]int, error) {
-	var found []struct{ Index int }
+func (s *Store) OutdatedContexts(ctx context.Context, rows []archive.ContextRow, columns archive.Comparison) ([]archive.OutdatedRow, error) {
+	var found []archive.OutdatedRow
 	sql, err := s.forTable(ctx, outdatedContexts)
 	if err == nil {
-		found, err = collect[struct{ Index int }](ctx, s, sql, string(encodeContexts(rows)))
+		found, err = collect[archive.OutdatedRow](ctx, s, sql, string(encodeContexts(rows)), columns == archive.AllColumns)
 	}
-	indexes := make([]int, len(found))
-	for i := range found {
-		indexes[i] = found[i].Index
-	}
-	return indexes, s.failed("comparing contexts", ctx, err)
+	return found, s.failed("comparing contexts", ctx, err)
 }
 
 // listRows reads ttl_seconds through to_jsonb, because the column may be missing.

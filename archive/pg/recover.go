@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/fastpaca/context-store/archive"
+	"github.com/fastpaca/context-store/shard/state"
 )
 
 //go:embed migrations/optional/notes.sql
@@ -154,9 +155,11 @@ func (s *Store) List(ctx context.Context, f func(c *archive.Listed) error) error
 			break
 		}
 		for _, r := range rows {
-			c := archive.Listed{Name: archive.Named(r.ID, r.Born), Last: r.Last, Deleted: r.Deleted, CreatedMs: r.CreatedMs}
-			if r.Metadata != "" {
+			c := archive.Listed{Name: archive.Named(r.ID, r.Born), Last: r.Last, CreatedMs: r.CreatedMs}
+			// A row from the middle of a restore has only placeholders (archive.ContextRow.Loading).
+			if r.Metadata != "" && !state.IsLoading(r.Deleted, []byte(r.Metadata)) {
 				c.Metadata = []byte(r.Metadata)
+				c.Deleted = r.Deleted
 			}
 			if err := f(&c); err != nil {
 				return err

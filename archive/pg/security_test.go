@@ -92,7 +92,7 @@ func TestDocumentedGrants(t *testing.T) {
 			for _, context := range []string{"a", conformance.Born("a", 5)} {
 				for seq := range uint64(2) { // the second batch repeats a row
 					conformance.Put(t, s, []archive.Row{conformance.Row(context, 1), conformance.Row(context, 2), conformance.Row(context, 3)}[:seq+2])
-					require.NoError(t, s.PutContexts(ctx, []archive.ContextRow{{ID: "a", Status: "active", LastSeq: seq}}))
+					putContext(t, s, archive.ContextRow{ID: "a", Status: "active", LastSeq: seq})
 				}
 				require.NoError(t, s.PurgeAll(ctx, archive.MessagePurge(context, []ring.Range{{From: 1, To: 1}})))
 				_, born := archive.Birth(context)

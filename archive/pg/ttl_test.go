@@ -27,10 +27,10 @@ func TestContextsOfEarlierRelease(t *testing.T) {
 	row := archive.ContextRow{ID: "a", Metadata: []byte(`{"user": "u1"}`), Status: "active", CreatedMs: 1798312075679, UpdatedMs: 1798312075681}
 	withTTL := row
 	withTTL.HasTTL, withTTL.TTLSeconds = true, 60
-	require.NoError(t, s.PutContexts(ctx, []archive.ContextRow{withTTL}))
+	putContext(t, s, withTTL)
 	require.Equal(t, []archive.ContextRow{row}, list())
 
 	require.NoError(t, s.MigrateContexts(ctx))
-	require.NoError(t, s.PutContexts(ctx, []archive.ContextRow{withTTL}))
+	putContext(t, s, withTTL)
 	require.Equal(t, []archive.ContextRow{withTTL}, list())
 }

@@ -27,7 +27,8 @@ func (a *attributes) differs(own *cluster.Found) bool {
 	return a.patch != nil || a.ttl != own.TTLSeconds || a.deleted != own.Deleted
 }
 
-// eachRow calls step for every row of the archive's table of contexts, if it has one.
+// eachRow calls step for every row of the archive's table of contexts, if it has one. It
+// skips the rows that were written in the middle of a restore.
 func (p *promotion) eachRow(step func(row *archive.ContextRow, own *cluster.Found) error) error {
 	table, ok := p.archive.Store.(archive.ContextLister)
 	if !ok {
@@ -35,6 +36,9 @@ func (p *promotion) eachRow(step func(row *archive.ContextRow, own *cluster.Foun
 	}
 	return p.parallel(func(do func(func() error) error) error {
 		return table.ListContexts(p.ctx, func(row *archive.ContextRow) error {
+			if row.Loading() {
+				return nil
+			}
 			return do(func() error {
 				return retry(row.ID, func() error {
 					own, err := lookup(p.node, row.ID)
@@ -59,7 +63,9 @@ func (p *promotion) createListed() error {
 		if own.Exists || p.purgedSince(row, own) {
 			return nil
 		}
-		created, err := p.recreate(row.ID, row.CreatedMs, row.Metadata, row.Deleted())
+		// A restored context is older than its purge, which must leave it alone if it is replayed again.
+		createdMs := max(row.CreatedMs, p.purgesOf(row.ID).lastPurge()+1)
+		created, err := p.recreate(row.ID, createdMs, row.Metadata, row.Deleted())
 		if err != nil {
 			return err
 		}
@@ -72,15 +78,22 @@ func (p *promotion) createListed() error {
 // purgedSince reports whether the context of a row was purged, in the lost period or here.
 func (p *promotion) purgedSince(row *archive.ContextRow, own *cluster.Found) bool {
 	// The journal knows best: a purge that was replayed here has the time of the replay.
-	return cmp.Or(p.purgesOf(row.ID).lastPurge(), own.PurgedMs) >= row.CreatedMs
+	purgedMs := p.purgesOf(row.ID).lastPurge()
+	if purgedMs == 0 && own.PurgedMs >= p.node.Recovery().FencedMs {
+		// The original knew nothing of a purge during the standby, and may have written after it.
+		return own.PurgedMs >= row.CreatedMs
+	}
+	// A row that has changed after the purge is of a successor, even of a restored one with the
+	// same time of creation.
+	return cmp.Or(purgedMs, own.PurgedMs) >= max(row.CreatedMs, row.UpdatedMs)
 }
 
 func (p *promotion) update(row *archive.ContextRow, own *cluster.Found) error {
-	want := p.lostAttributes(row, own)
-	if !want.differs(own) {
-		return nil
+	want, err := p.lostAttributes(row, own)
+	if err != nil || !want.differs(own) {
+		return err
 	}
-	err := p.setAttributes(row.ID, own, &want)
+	err = p.setAttributes(row.ID, own, &want)
 	if err == nil {
 		p.count(func(r *Report) { r.Updated++ })
 	}
@@ -88,17 +101,25 @@ func (p *promotion) update(row *archive.ContextRow, own *cluster.Found) error {
 }
 
 // lostAttributes returns what a context takes from its row.
-func (p *promotion) lostAttributes(row *archive.ContextRow, own *cluster.Found) attributes {
+func (p *promotion) lostAttributes(row *archive.ContextRow, own *cluster.Found) (attributes, error) {
 	want := attributes{ttl: own.TTLSeconds, deleted: own.Deleted}
 	r := p.node.Recovery()
 	switch {
 	case !own.Exists || own.CreatedMs != row.CreatedMs || own.UpdatedMs == 0:
 		// Another incarnation, or a leader of an older release, which does not report its times.
-	case own.UpdatedMs < r.FencedMs && row.UpdatedMs >= own.UpdatedMs:
-		want.patch, want.deleted = metadataPatch(own.Metadata, row.Metadata), row.Deleted()
-		if row.HasTTL {
-			want.ttl = row.TTLSeconds
+	case state.IsLoading(own.Deleted, own.Metadata):
+		// The backup was made in the middle of a restore, whose end moves the date back. An unfinished
+		// one keeps its marker, so that the same command resumes it.
+		isComplete, err := p.hasAllMessages(row, own)
+		if err != nil || !isComplete {
+			return want, err
 		}
+		want.takeRow(row, own)
+	case own.PurgedMs < r.FencedMs && row.UpdatedMs < own.PurgedMs:
+		// The context was purged and restored before the backup, and the row has not changed since.
+		// If they differ, the archive had yet to delete the row of the purged one.
+	case own.UpdatedMs < r.FencedMs && row.UpdatedMs >= own.UpdatedMs:
+		want.takeRow(row, own)
 	case own.UpdatedMs >= r.FencedMs && p.behind && row.UpdatedMs > r.Mark.Ms:
 		// It was written to both in the lost period and during the standby. Metadata that were set
 		// during the standby stay. Of the rest it is unknown who changed it, so the choice that
@@ -111,7 +132,26 @@ func (p *promotion) lostAttributes(row *archive.ContextRow, own *cluster.Found) 
 			want.ttl = row.TTLSeconds
 		}
 	}
-	return want
+	return want, nil
+}
+
+// takeRow sets all attributes that the row of own has.
+func (a *attributes) takeRow(row *archive.ContextRow, own *cluster.Found) {
+	a.patch = metadataPatch(own.Metadata, row.Metadata)
+	a.deleted = row.Deleted()
+	if row.HasTTL {
+		a.ttl = row.TTLSeconds
+	}
+}
+
+// hasAllMessages reports whether own has as many messages as its row says, or is going to adopt them.
+func (p *promotion) hasAllMessages(row *archive.ContextRow, own *cluster.Found) (bool, error) {
+	if own.Last >= row.LastSeq {
+		return true, nil
+	}
+	tips := []archive.Tip{{Context: p.nameOf(row.ID, own), Seq: row.LastSeq}}
+	err := p.archive.Store.Newest(p.ctx, tips)
+	return tips[0].Seq == row.LastSeq, err
 }
 
 func (p *promotion) setAttributes(id string, own *cluster.Found, want *attributes) error {

@@ -42,7 +42,7 @@ func MarkInterval(flush time.Duration) time.Duration {
 //   - The archive has more messages of a context than the store. This is checked at each start. It
 //     covers archives without marks, and copies that are younger than one interval of marks.
 //
-// Its methods are for one goroutine at a time.
+// Its methods, except CheckCurrent, are for one goroutine at a time.
 type Guard struct {
 	Node    *cluster.Node
 	Archive *Archive
@@ -128,6 +128,12 @@ func (g *Guard) checkMark(ctx context.Context) (mark place.Mark, raw []byte, err
 		return mark, raw, nil // this node's map was behind
 	}
 	return mark, nil, g.ahead("written_at", time.UnixMilli(mark.Ms).UTC().Format(time.RFC3339))
+}
+
+// CheckCurrent is archive.CatalogConfig.CheckCurrent.
+func (g *Guard) CheckCurrent(ctx context.Context) (isProven bool, err error) {
+	_, raw, err := g.checkMark(ctx)
+	return raw != nil, err
 }
 
 // ahead puts the store in standby.

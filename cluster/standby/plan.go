@@ -103,7 +103,10 @@ func (p *promotion) survives(id string, own *cluster.Found) bool {
 
 func (p *promotion) planRow(row *archive.ContextRow, own *cluster.Found) error {
 	survives := p.survives(row.ID, own)
-	want := p.lostAttributes(row, own)
+	want, err := p.lostAttributes(row, own)
+	if err != nil {
+		return err
+	}
 	switch {
 	case survives && want.differs(own):
 		p.note(Step{Action: "update", Context: row.ID})

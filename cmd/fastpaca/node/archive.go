@@ -175,10 +175,13 @@ func (a *archiving) write(ctx context.Context, cfg *archiveSettings, node *clust
 	}
 	store, shards := a.guarded.Named, node.Shard()
 	trim := newTrimmer(cfg.keep, time.Now())
+	guard := &standby.Guard{Node: node, Archive: a.guarded, Logf: logf}
 	forgetCatalog := func() {}
 	var onLoad func(shards []uint32)
 	if contexts, ok := store.(archive.ContextStore); ok {
-		c := archive.NewCatalog(archive.CatalogConfig{Store: contexts, Node: shards, Migrate: cfg.migrate, Interval: cfg.interval, Logf: logf})
+		c := archive.NewCatalog(archive.CatalogConfig{
+			Store: contexts, Node: shards, Migrate: cfg.migrate, Interval: cfg.interval, Logf: logf, CheckCurrent: guard.CheckCurrent,
+		})
 		forgetCatalog = c.Forget
 		onLoad = c.Loaded
 		beside(func() { c.Run(ctx) })
@@ -197,7 +200,6 @@ func (a *archiving) write(ctx context.Context, cfg *archiveSettings, node *clust
 		audit.LostRows()
 	}
 	beside(func() { trim.run(ctx, shards, store) })
-	guard := &standby.Guard{Node: node, Archive: a.guarded, Logf: logf}
 	beside(func() {
 		guard.Watch(ctx)
 		stop()
