@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -11,17 +10,14 @@ import (
 	"unicode/utf8"
 
 	"github.com/fastpaca/context-store/cluster"
+	"github.com/fastpaca/context-store/internal/shellword"
 	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
 )
 
-const (
-	// markerField is the only field in the metadata of a context that is being restored.
-	markerField = "fastpaca_restoring"
-	// loadBytes is about the size of one step of a load. It fits a small limit on request bodies.
-	loadBytes = 48 << 10
-)
+// loadBytes is about the size of one step of a load. It fits a small limit on request bodies.
+const loadBytes = 48 << 10
 
 // CheckID reports what is wrong with a context id.
 func CheckID(id string) error {
@@ -69,7 +65,7 @@ func (c *contextLoad) open(ctx context.Context, e *entry) (err error) {
 			return err
 		}
 	}
-	c.load = state.Load{ID: c.As, Marker: fmt.Appendf(nil, `{%q:"%x"}`, markerField, c.entry.Stamp)}
+	c.load = state.Load{ID: c.As, Marker: fmt.Appendf(nil, `{%q:"%x"}`, state.LoadField, c.entry.Stamp)}
 	c.fields, err = c.packs.portable(ctx, c.entry)
 	return err
 }
@@ -103,9 +99,9 @@ func (c *contextLoad) restore(ctx context.Context) error {
 	switch {
 	case taken && !c.Replace:
 		// The unfinished load of another backup has the same creation time.
-		isLoading := bytes.HasPrefix(target.Metadata, []byte(`{"`+markerField+`"`))
+		isLoading := state.IsLoading(target.Deleted, target.Metadata)
 		c.present = target.CreatedMs == c.entry.CreatedMs && target.Last >= c.entry.Last && !isLoading
-		return fmt.Errorf("the store has a context %q: restore under another id with --as, or purge and replace it with --replace", c.As)
+		return c.takenError()
 	case absent > 0 && !c.inStore && !c.AllowMissing:
 		return fmt.Errorf("%d messages of %q were only in the archive when the backup was made. If the store still has the context, "+
 			"--as restores it with them under another id; --allow-missing restores it without them", absent, c.ID)
@@ -116,6 +112,18 @@ func (c *contextLoad) restore(ctx context.Context) error {
 		return err
 	}
 	return c.under(stagingID(c.As)).discard(ctx) // this run may have resumed a replacement
+}
+
+// takenError says that the id is in use. Its advice names the context, because --replace with a whole
+// list of ids would also roll back the others.
+func (c *contextLoad) takenError() error {
+	alone := "--context " + shellword.Quote(c.ID)
+	replace := alone
+	if c.As != c.ID {
+		replace += " --as " + shellword.Quote(c.As)
+	}
+	return fmt.Errorf("the store has a context %q. In a command without --contexts-from or other ids, %s --as NEW_ID keeps both, "+
+		"and %s --replace erases the one in the store", c.As, alone, replace)
 }
 
 // run creates the context, or finds how far an earlier attempt got, and loads the rest.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/fastpaca/context-store/cluster"
+	"github.com/fastpaca/context-store/internal/shellword"
 )
 
 // A store cannot rename a context, so a replacement cannot be swapped in. It is loaded twice:
@@ -39,7 +40,8 @@ func (c *contextLoad) replace(ctx context.Context, live *cluster.Found) error {
 		err = c.run(ctx)
 	}
 	if err != nil {
-		return fmt.Errorf("%w; the complete replacement is in context %q: run the same command again", err, staged.As)
+		return fmt.Errorf("%w; the complete replacement is in context %q: run the same command again, with only --context %s",
+			err, staged.As, shellword.Quote(c.ID))
 	}
 	return staged.discard(ctx)
 }

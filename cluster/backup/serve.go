@@ -218,7 +218,7 @@ func (s *Server) command(req *request) ([]byte, error) {
 		return nil, cluster.ErrOlder
 	}
 	var marker map[string]string
-	if CheckID(req.Load.ID) != nil || json.Unmarshal(req.Load.Marker, &marker) != nil || marker[markerField] == "" ||
+	if CheckID(req.Load.ID) != nil || json.Unmarshal(req.Load.Marker, &marker) != nil || marker[state.LoadField] == "" ||
 		!state.ValidLoadNumber(uint64(req.Ms)) || !state.ValidLoadNumber(req.LiveFrom) {
 		return nil, ErrRequest
 	}

@@ -24,7 +24,7 @@ func TestLoadOfMessagesWithoutDetails(t *testing.T) {
 	// The server adds the facts. A run that comes without them must leave a valid slot, too.
 	const trusted = ring.FlagRead | ring.FlagCurrent
 	for id, want := range map[string]uint16{"served": trusted, "bare": 0} {
-		c := &contextLoad{store: s.transport, load: state.Load{ID: id, Marker: []byte(`{"` + markerField + `":"1"}`)}}
+		c := &contextLoad{store: s.transport, load: state.Load{ID: id, Marker: []byte(`{"` + state.LoadField + `":"1"}`)}}
 		c.packs = &packReader{Repository: newRepository(t)}
 		s.submit(c.load.Begin(nil, 1))
 		if id == "bare" {
@@ -41,7 +41,7 @@ func TestLoadOfMessagesWithoutDetails(t *testing.T) {
 // A store that is held at an older version may yet be rolled back to a build that cannot read it.
 func TestLoadFromANewerBackup(t *testing.T) {
 	s := startStore(t, t.TempDir(), shard.Options{})
-	load := state.Load{ID: "c", Marker: []byte(`{"` + markerField + `":"1"}`)}
+	load := state.Load{ID: "c", Marker: []byte(`{"` + state.LoadField + `":"1"}`)}
 	c := &contextLoad{store: s.transport, load: load, rules: state.NewestRules + 1}
 	c.packs = &packReader{Repository: newRepository(t)}
 	_, err := c.step(ctx, &request{Op: opBegin, Ms: 1}, nil)

@@ -39,7 +39,8 @@ func purgeCommand() *cli.Command {
 	}
 	return &cli.Command{
 		Name: "purge", Usage: "erase all conversations of a user, or all that are older than an age",
-		Description: "Only a backup can undo this: try --dry-run first. For single conversations, use rm --purge.",
+		Description: "Only a backup can undo this: try --dry-run first. For single conversations, use rm --purge.\n" +
+			"--except-metadata is a filter of this one purge. A client that replaces the metadata removes its mark.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "metadata", Validator: addField, Usage: "`field=value` that the metadata must have; up to four different fields"},
 			&cli.StringFlag{Name: "older-than", Validator: setCutoff(&filter.UpdatedBefore), Usage: "only conversations without a write for this `AGE`, such as 365d"},

@@ -119,12 +119,14 @@ func (c *command) restoreMany(ctx context.Context, repo *backup.Repository, m *b
 	})
 	c.printf("%d contexts are restored from backup %s: %d messages", restored, m.ID, messages)
 	if present > 0 {
-		c.printf("%d were in the store already, and are unchanged; --replace would roll them back", present)
+		c.printf("%d were in the store already, and are unchanged", present)
 	}
 	if restored > 0 {
 		c.warnOfErasures(m)
 	}
 	switch {
+	case err != nil && opt.Replace:
+		return fmt.Errorf("%w; the same command would roll back the restored contexts again, and erase their new messages", err)
 	case err != nil:
 		return fmt.Errorf("%w; the same command resumes", err)
 	case failed > 0:

@@ -64,6 +64,9 @@ func TestUndoOfAPurge(t *testing.T) {
 			require.Contains(t, said, part)
 		}
 		require.NotContains(t, said, "part of the id")
+		require.Contains(t, said, "--context reused --replace")
+		require.Equal(t, 1, strings.Count(said, "--replace"), "with the whole file, it would roll back all chats")
+		require.Contains(t, fastpaca(t, 1, "restore", backup, "--context", " spaces ", "--as", "#1"), "--context ' spaces ' --as '#1' --replace")
 		for _, id := range []string{`"a,b"`, " chat-1", "chat-1;"} {
 			require.Contains(t, fastpaca(t, 1, "restore", backup, "--context", id), "count as part of the id")
 		}

@@ -129,4 +129,8 @@ func (m *importer) report(w io.Writer) {
 		format = "would import %d contexts with %d messages; %d of them are there already; nothing was written\n"
 	}
 	fmt.Fprintf(w, format, m.bar.contexts.Load(), m.bar.messages.Load(), m.skipped.Load())
+	hasWritten := !m.dryRun && m.bar.messages.Load() > m.skipped.Load()
+	if hasWritten && m.hasExport && m.only != nil {
+		fmt.Fprintln(w, "warning: erased text may be back; repeat the erasures that users have requested since the export")
+	}
 }

@@ -30,7 +30,7 @@ const (
 	// importWorkers is how many contexts are written at the same time: each waits for the disks of
 	// its shard's quorum.
 	importWorkers = 8
-	// problemsShown is how many errors are printed. The others are counted.
+	// problemsShown is how many errors are printed, unless more contexts are named. The others are counted.
 	problemsShown = 1000
 )
 
@@ -63,6 +63,7 @@ type importer struct {
 	read       chatfile.Summary
 	seen       map[string]string // the places of conversations, by id
 	firstID    string
+	hasExport  bool // one of the files is an export
 	unsent     unsentParts
 	duplicates int
 	continued  int // sessions that keep the form in which an earlier release has imported them
@@ -146,6 +147,7 @@ func (m *importer) stream(f *feed, r io.Reader) error {
 	if m.id != "" {
 		return errors.New("an export has its own ids; use --context and --prefix instead of --id")
 	}
+	m.hasExport = true
 	return f.run()
 }
 
@@ -207,7 +209,11 @@ func (m *importer) work(parent context.Context, read func(*feed) error) error {
 				if err == nil || ctx.Err() != nil {
 					continue
 				}
-				if err = fmt.Errorf("%s: context %q: %w", t.at, t.entry.ID, err); (t.foreign || m.dryRun) && concernsOne(err) {
+				err = fmt.Errorf("%s: context %q: %w", t.at, t.entry.ID, err)
+				// A conflict with a whole export suggests the wrong store. With named contexts, as in the
+				// undo of a purge, it only means that a user has returned to that chat.
+				mayContinue := t.foreign || m.dryRun || m.only != nil
+				if mayContinue && concernsOne(err) {
 					m.problem(err)
 				} else {
 					cancel(err)
@@ -219,6 +225,10 @@ func (m *importer) work(parent context.Context, read func(*feed) error) error {
 	close(jobs)
 	group.Wait()
 	missing := slices.DeleteFunc(slices.Clone(m.only), func(id string) bool { return m.found[id] })
+	var missingErr error
+	if len(missing) > 0 {
+		missingErr = fmt.Errorf("the file has no context %q", missing)
+	}
 	switch n := m.problems.Load(); {
 	case ctx.Err() != nil: // the first failure, or the interruption; others follow from it
 		return context.Cause(ctx)
@@ -226,23 +236,26 @@ func (m *importer) work(parent context.Context, read func(*feed) error) error {
 		return err
 	case n > 0 && m.dryRun:
 		return fmt.Errorf("found %d errors", n)
+	case n > 0 && m.only != nil && m.hasExport:
+		return errors.Join(fmt.Errorf("found %d errors, which are named above, and imported the other contexts", n), missingErr)
 	case n > 0:
 		return fmt.Errorf("found %d errors, and left out the conversations that they may concern; fix them and repeat the command", n)
-	case len(missing) > 0:
-		return fmt.Errorf("the file has no context %q", missing)
 	}
-	return nil
+	return missingErr
 }
 
 // concernsOne reports whether other contexts may succeed after err.
 func concernsOne(err error) bool {
+	if errors.Is(err, client.ErrNotFound) {
+		return true // it was purged during the import
+	}
 	var refused *client.Error
 	return !errors.Is(err, errGivenUp) && (!errors.As(err, &refused) || slices.Contains([]int{400, 409, 410, 413}, refused.Status))
 }
 
 // problem reports an error that the import goes on after.
 func (m *importer) problem(err error) {
-	if m.problems.Add(1) <= problemsShown {
+	if m.problems.Add(1) <= uint64(max(problemsShown, len(m.only))) {
 		m.bar.say(err.Error())
 	}
 }

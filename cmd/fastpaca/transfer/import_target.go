@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/internal/shellword"
 )
 
 // batch is a run of messages with the seqs first, first+1, ...
@@ -177,9 +178,18 @@ func (t *target) compare(ctx context.Context, seq uint64, want json.RawMessage) 
 		return err
 	}
 	if !sameMessage(seq, got[0], want) {
-		return fmt.Errorf("message %d differs in the store; nothing was overwritten. Import into an empty store, or export under another id", seq)
+		return fmt.Errorf("message %d differs in the store; nothing was overwritten. To keep both, %s", seq, t.conflictAdvice())
 	}
 	return nil
+}
+
+// conflictAdvice says how to import a context of an export whose id is in use.
+func (t *target) conflictAdvice() string {
+	if t.m.only == nil {
+		return "import into an empty store, or under other ids with --prefix"
+	}
+	id := strings.TrimPrefix(t.entry.ID, t.m.prefix)
+	return "import it alone with --context " + shellword.Quote(id) + " --prefix TEXT"
 }
 
 // configure creates or updates the context.
@@ -318,7 +328,7 @@ func (t *target) end(ctx context.Context) error {
 		return nil
 	}
 	if deleted && !t.entry.tombstoned() {
-		return errors.New("it is deleted in the store; restore it with POST /v1/contexts/{id}/restore, or import into an empty store")
+		return errors.New("it is deleted in the store; restore it with POST /v1/contexts/{id}/restore, or " + t.conflictAdvice())
 	}
 	if t.entry.Edits != nil && !deleted {
 		if err := t.edit(ctx); err != nil {
