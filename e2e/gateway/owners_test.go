@@ -19,6 +19,13 @@ func TestTwoOwnersWithOpenAIsSDK(t *testing.T) {
 	g.run(t, dir, append([]string{"node", "owners.js"}, g.server.URLs...)...)
 	require.NotContains(t, testnode.JSON(g.Logs("conv_")), "secret-of-ann")
 
+	filesWith := g.filesWithSecrets(t)
+	require.Empty(t, filesWith["ann"])
+	require.GreaterOrEqual(t, len(filesWith["bob"]), 3, "the search finds text that was not erased")
+}
+
+// filesWithSecrets stops the nodes, and returns their files that have the text of ann and of bob.
+func (g *rig) filesWithSecrets(t *testing.T) map[string][]string {
 	g.server.Kill() // so that no file changes during the search
 	filesWith := map[string][]string{}
 	require.NoError(t, filepath.WalkDir(g.server.Dir(), func(path string, entry fs.DirEntry, err error) error {
@@ -36,6 +43,5 @@ func TestTwoOwnersWithOpenAIsSDK(t *testing.T) {
 		}
 		return nil
 	}))
-	require.Empty(t, filesWith["ann"])
-	require.GreaterOrEqual(t, len(filesWith["bob"]), 3, "the search finds text that was not erased")
+	return filesWith
 }
