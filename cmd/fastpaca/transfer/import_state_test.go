@@ -13,6 +13,8 @@ import (
 
 	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/shard"
+	"github.com/fastpaca/context-store/shard/state"
+	"github.com/fastpaca/context-store/store"
 	"github.com/stretchr/testify/require"
 )
 
@@ -156,6 +158,16 @@ func TestImportIntoAnOlderStore(t *testing.T) {
 		require.True(t, m.stateless.Load())
 		source.contents().sameAs(t, store.contents())
 	}
+}
+
+// No code tells a held upgrade from an outage, so released importers look for a word in the message.
+func TestWordingOfAHeldUpgrade(t *testing.T) {
+	held := openStoreWithRules(t, shard.Options{}, state.RulesKeep-1)
+	held.do("PUT", contextPath("a"), "")
+	_, err := held.api.send(t.Context(), "POST", contextPath("a")+statePath, []byte(`{"context":{"last_seq":0}}`))
+	require.ErrorContains(t, err, "upgrade")
+	require.True(t, awaitsUpgrade(err), err)
+	require.NotContains(t, store.Outcome(state.CodeUnavailable).Error(), "upgrade", "an outage must be retried")
 }
 
 func TestPurgedIDsSurvive(t *testing.T) {
