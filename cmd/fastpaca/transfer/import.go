@@ -102,8 +102,9 @@ func (m *importer) report(w io.Writer) {
 		{m.read.Deleted, "left out %d deleted messages\n"},
 		{m.read.Subagents, "left out %d messages of subagents\n"},
 		{m.read.Tied, "kept the order of the file for %d messages with equal times; --column order=NAME gives another\n"},
-		{m.continued, "continued %d sessions as an earlier release has imported them, in the file's order and without what was typed during a step; " +
+		{m.continued, "continued %d sessions as an earlier release has imported them, which has left out or misplaced some messages; " +
 			"import them with --prefix to get all\n"},
+		{m.emptyFiles, "skipped %d empty files\n"},
 		{m.duplicates, "left out %d conversations that the file has twice\n"},
 		{int(m.undated.Load()), "the file does not say when %d conversations were last used; their updated_at is the time of the import\n"},
 		{int(m.renewed.Load()), "the ttl_seconds of %d contexts had run out since the export; they count from now\n"},

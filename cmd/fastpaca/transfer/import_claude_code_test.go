@@ -2,6 +2,8 @@ package transfer
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -19,6 +21,10 @@ func claudeCodeFile(entries string) string {
 		'a': `"uuid":"NAME","type":"assistant","message":{"content":"[NAME]"}`,
 		'c': `"uuid":"NAME","type":"assistant","message":{"content":[{"type":"tool_use","id":"tNUMBER","name":"read","input":{"f":"[NAME]"}}]}`,
 		'r': `"uuid":"NAME","type":"user","message":{"content":[{"type":"tool_result","tool_use_id":"tNUMBER","content":"[NAME]"}]}`,
+		'm': `"uuid":"NAME","type":"user","isMeta":true,"message":{"content":"[NAME]"}`,
+		'l': `"uuid":"NAME","type":"user","message":{"content":"<command-name>/[NAME]</command-name>"}`,
+		'o': `"uuid":"NAME","type":"user","message":{"content":"<local-command-stdout>[NAME]</local-command-stdout>"}`,
+		'h': `"uuid":"NAME","type":"user","message":{"content":[{"type":"text","text":"<bash-input>[NAME]</bash-input>"}]}`,
 		's': `"uuid":"NAME","type":"system"`,
 		'q': `"uuid":"NAME",` + queue + `"commandMode":"prompt","prompt":"[NAME]"}`,
 		'b': `"uuid":"NAME",` + queue + `"prompt":[{"type":"text","text":"[NAME]"}]}`,
@@ -34,6 +40,26 @@ func claudeCodeFile(entries string) string {
 	return file.String()
 }
 
+func TestEmptyFilesAmongOthers(t *testing.T) {
+	s := openTestStore(t, shard.Options{})
+	var empty []string
+	for _, text := range []string{"", "\ufeff\r\n"} {
+		name := filepath.Join(t.TempDir(), "session.jsonl")
+		require.NoError(t, os.WriteFile(name, []byte(text), 0o600))
+		empty = append(empty, name)
+	}
+	code, said := s.importText(claudeCodeFile("u1"), empty...)
+	require.Zero(t, code, said)
+	require.Contains(t, said, "skipped 2 empty files")
+
+	// A failed export must not look like a finished import.
+	for _, others := range [][]string{nil, empty} {
+		code, said = s.importText("", others...)
+		require.Equal(t, 1, code, said)
+		require.Contains(t, said, "empty")
+	}
+}
+
 func TestClaudeCodeWindow(t *testing.T) {
 	s := openTestStore(t, shard.Options{})
 	const typedInStep = "u1 c1<u1 r1<c1 q1<r1 a1<q1 u2<a1"
@@ -47,6 +73,15 @@ func TestClaudeCodeWindow(t *testing.T) {
 		{name: "parallel calls", file: "u1 c1<u1 r2<c2 c2<c1 r1<c1 a1<r1", want: "u1 c1 c2 r2 r1 a1"},
 		{name: "backwards", file: "a1<r2 r2<c2 c2<c1 r1<c1 c1<u1 u1", want: "u1 c1 c2 r1 r2 a1"},
 		{name: "a cycle", file: "u1 a1<u1 s1<a2 u2<s1 a2<u2 u3<a2", want: "u1 a1 u2 a2 u3", said: "left out 1 notices"},
+		{name: "commands on one notice", file: "m1 l1<m1 u1<l1 a1<u1 h1<m1 l2<m1 o2<l2 u2<o2", want: "m1 l1 u1 a1 h1 l2 o2 u2"},
+		{name: "only commands", file: "m1 l1<m1 o1<l1 l2<m1", want: "m1 l1 o1 l2"},
+		{name: "a command beside the chain", file: "u1 a1<u1 l1<a1 o1<l1 u2<a1", want: "u1 a1 l1 o1 u2"},
+		{name: "a last command on an old entry", file: "u1 a1<u1 u2<a1 a2<u2 m1<a1 l1<m1 h1", want: "u1 a1 u2 a2 m1 l1 h1"},
+		{name: "a rewind, a command and a prompt", file: "u1 a1<u1 u2<a1 a2<u2 m1<a1 l1<m1 u3<l1", want: "u1 a1 m1 l1 u3"},
+		{name: "a rewind past a command", file: "m1 l1<m1 u1<l1 a1<u1 u2<a1 l2<m1 u3<a1", want: "m1 l1 u1 a1 u3"},
+		{name: "a rewound command with a reply", file: "u1 a1<u1 l1<a1 m1<l1 a2<m1 l2<a1 a3<l2", want: "u1 a1 l2 a3"},
+		{name: "commands after 0.8.0", before: "m1 l2<m1 q1<l2", file: "m1 l1<m1 l2<m1 q1<l2 u1<q1", want: "m1 l2 q1 u1", said: "earlier release"},
+		{name: "commands after 0.7.0", before: "m1 l2<m1 u1<l2", file: "m1 l1<m1 l2<m1 q1<l2 u1<q1", want: "m1 l2 u1", said: "earlier release"},
 		{name: "a session that has grown", before: "u1 c1<u1 r1<c1", file: typedInStep, want: "u1 c1 r1 q1 a1 u2"},
 		{name: "a purged prompt", before: typedInStep, purged: "q1", file: typedInStep + " a2<u2", want: "u1 c1 r1 a1 u2 a2"},
 		{name: "an earlier release", before: "u1 c1<u1 r1<c1 a1<r1", file: typedInStep, want: "u1 c1 r1 a1 u2", said: "earlier release"},

@@ -10,12 +10,27 @@ import (
 	"github.com/fastpaca/context-store/shard/state"
 )
 
-// hasEarlierImport reports whether the context id has c as an earlier release has read it. A log
-// cannot be reordered, so the import can only continue in that form.
-func (m *importer) hasEarlierImport(ctx context.Context, id string, c *chatfile.Conversation) (bool, error) {
-	if c.Earlier == nil || m.offline {
-		return false, nil
+// storedForm returns c, or the one of c.Earlier that the context id has. A log cannot be reordered,
+// so the import can only continue in that form.
+func (m *importer) storedForm(ctx context.Context, id string, c *chatfile.Conversation) (*chatfile.Conversation, error) {
+	form := c
+	if m.offline {
+		return form, nil
 	}
+	for _, old := range c.Earlier {
+		isStored, err := m.hasEarlierImport(ctx, id, form, old)
+		if err != nil {
+			return nil, err
+		}
+		if isStored {
+			form = old
+		}
+	}
+	return form, nil
+}
+
+// hasEarlierImport reports whether the context id has the message of old where that first differs from c.
+func (m *importer) hasEarlierImport(ctx context.Context, id string, c, old *chatfile.Conversation) (bool, error) {
 	there, err := m.api.describe(ctx, id, "")
 	if isStatus(err, http.StatusNotFound) {
 		return false, nil
@@ -27,7 +42,7 @@ func (m *importer) hasEarlierImport(ctx context.Context, id string, c *chatfile.
 	defer stop()
 	seq := uint64(0)
 	isPurged := false
-	for earlier, earlierErr := range c.Earlier.Messages {
+	for earlier, earlierErr := range old.Messages {
 		current, currentErr, _ := next()
 		if err := errors.Join(earlierErr, currentErr); err != nil {
 			return false, err
@@ -49,5 +64,5 @@ func (m *importer) hasEarlierImport(ctx context.Context, id string, c *chatfile.
 		isPurged = true
 	}
 	// If only purged messages could tell, the longer form might append one of them again.
-	return isPurged && there.LastSeq <= uint64(c.Earlier.Len), nil
+	return isPurged && there.LastSeq <= uint64(old.Len), nil
 }

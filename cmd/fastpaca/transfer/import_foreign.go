@@ -56,12 +56,12 @@ func (f *foreignFeed) Conversation(c *chatfile.Conversation) error {
 		return f.Problem(c.At.Wrap(fmt.Errorf(`%.300q cannot be an id, which has at most %d bytes and no "/" or control characters`, id, idMax)))
 	}
 	m.seen[id], m.firstID = f.place+c.At.String(), cmp.Or(m.firstID, id)
-	isEarlier, err := m.hasEarlierImport(f.ctx, id, c)
+	form, err := m.storedForm(f.ctx, id, c)
 	if err != nil {
 		return f.Problem(c.At.Wrap(err))
 	}
-	if isEarlier {
-		c.Len, c.Messages = c.Earlier.Len, c.Earlier.Messages
+	if form != c {
+		c.Len, c.Messages = form.Len, form.Messages
 		m.continued++
 	}
 	entry := &contextEntry{ID: id, LastSeq: uint64(c.Len), Metadata: c.Metadata}

@@ -66,6 +66,7 @@ type importer struct {
 	hasExport  bool // one of the files is an export
 	unsent     unsentParts
 	duplicates int
+	emptyFiles int
 	continued  int // sessions that keep the form in which an earlier release has imported them
 	preview    *preview
 }
@@ -103,9 +104,14 @@ func (m *importer) files(ctx context.Context, names []string) error {
 			if f.ctx.Err() != nil {
 				return err
 			}
-			if err != nil {
+			if err == chatfile.ErrEmpty { // not wrapped: an empty entry of a zip file hides those after it
+				m.emptyFiles++
+			} else if err != nil {
 				m.problem(fmt.Errorf("%s: %w", name, err))
 			}
+		}
+		if m.emptyFiles == len(names) {
+			return fmt.Errorf("all %d files are empty", len(names))
 		}
 		return nil
 	})

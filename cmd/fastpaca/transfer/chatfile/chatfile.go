@@ -81,8 +81,8 @@ type Conversation struct {
 	Len                  int
 	// Messages yields them in order, and can be used repeatedly until Handler.Conversation returns.
 	Messages iter.Seq2[Message, error]
-	// Earlier has the Len and the Messages that an earlier release has imported; nil if they are the same.
-	Earlier *Conversation
+	// Earlier has the Len and the Messages that earlier releases have imported, newest first, where they differ.
+	Earlier []*Conversation
 }
 
 // Message is one message, in a shape that the store accepts if the file is right.
@@ -164,6 +164,9 @@ func (s *Summary) skip(name string, count int) {
 // ErrUnknown is in the error for a file of no known format.
 var ErrUnknown = errors.New("the file is neither an export, JSON with messages, nor CSV with a role and a content column")
 
+// ErrEmpty is the error for a file that has at most white space.
+var ErrEmpty = fmt.Errorf("%w: it is empty", ErrUnknown)
+
 const columnAdvice = "for other names use --column role=NAME --column content=NAME, " +
 	"or --column question=NAME --column reply=NAME if each row has both"
 
@@ -189,10 +192,12 @@ func Read(src io.Reader, opt Options, h Handler) (Summary, error) {
 	r := &reader{opt: opt, h: h, names: map[string]string{}, columns: columnNames(opt.Columns), used: map[Column]bool{}}
 	r.rows.byKey = map[groupKey]*group{}
 	defer r.rows.texts.close()
-	head, _ := in.Peek(sniffBytes) // an error of src comes again
+	head, peekErr := in.Peek(sniffBytes) // an error of src comes again
 	switch first := bytes.TrimSpace(head); {
+	case len(first) == 0 && peekErr == io.EOF:
+		return r.summary, ErrEmpty
 	case len(first) == 0:
-		return r.summary, fmt.Errorf("%w: it is empty", ErrUnknown)
+		return r.summary, cmp.Or(peekErr, ErrUnknown)
 	case first[0] == '{' || first[0] == '[':
 		err = r.readJSON(in, head)
 	default:

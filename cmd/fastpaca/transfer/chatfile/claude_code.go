@@ -87,6 +87,8 @@ func (r *claudeCodeReader) add(at Position, entry object) error {
 	}
 	s.hasMessages = s.hasMessages || !e.omitted()
 	e.typed = isMessage && e.speaker == speakerUser && !isSummary && !isSet(entry.get("isMeta")) && entry.index("toolUseResult") < 0
+	e.command = e.typed && isCommand(entry.get("message").object().get("content"))
+	e.notice = kind == "user" && isSet(entry.get("isMeta"))
 	s.ids[e.ids[0]] = id != ""
 	s.entries = append(s.entries, e)
 	return nil
@@ -148,12 +150,16 @@ func (r *claudeCodeReader) addMessage(row *row, entry object, role string, sourc
 
 func (r *claudeCodeReader) finish() error {
 	for _, s := range r.sessions {
-		rows, dropped := s.entries.parentsFirst().lastBranch()
+		sorted := s.entries.parentsFirst()
+		rows, dropped := sorted.withLocalCommands().lastBranch()
 		r.summary.Branches += dropped
 		g := &group{id: s.id, metadata: s.metadata, rows: rows}
-		earlier, _ := s.entries.withoutQueued().lastBranch()
-		if !slices.EqualFunc(earlier, rows, func(a, b row) bool { return a.offset == b.offset }) {
-			g.earlier = earlier
+		// These are the logs as 0.8.0 has read them, and the releases before it.
+		for _, log := range []claudeCodeLog{sorted, s.entries.withoutQueued()} {
+			earlier, _ := log.lastBranch()
+			if !slices.EqualFunc(earlier, rows, func(a, b row) bool { return a.offset == b.offset }) {
+				g.earlier = append(g.earlier, earlier)
+			}
 		}
 		if err := r.emitGroup(g); err != nil {
 			return err

@@ -7,7 +7,14 @@ type claudeCodeEntry struct {
 	row
 	typed  bool // it is a prompt that the user has typed between two runs
 	queued bool // the same during a step
+
+	command bool // it is typed, and a command or its output
+	notice  bool // the program has written it in the user's name
+	local   bool // it is one of those two, and the model has not replied; see withLocalCommands
 }
+
+// beginsBranch reports whether e replaces its earlier siblings.
+func (e *claudeCodeEntry) beginsBranch() bool { return e.typed && !e.local }
 
 // claudeCodeLog has the entries of one session.
 type claudeCodeLog []claudeCodeEntry
@@ -94,13 +101,13 @@ func (l claudeCodeLog) withoutQueued() claudeCodeLog {
 func (l claudeCodeLog) lastBranch() (branch []row, dropped int) {
 	parents := l.links()
 	for i, e := range l {
-		rewindsAll := e.parent == 0 && e.typed && l[0].typed
+		rewindsAll := e.parent == 0 && e.beginsBranch() && l[0].typed
 		if parents[i] < 0 && !rewindsAll {
 			parents[i] = i - 1 // the chain has a gap
 		}
 	}
 	leaf := len(l) - 1
-	for leaf >= 0 && l[leaf].omitted() {
+	for leaf > 0 && (l[leaf].omitted() || l[leaf].local) {
 		leaf--
 	}
 	kept := make([]bool, len(l))
@@ -108,7 +115,7 @@ func (l claudeCodeLog) lastBranch() (branch []row, dropped int) {
 		kept[i] = true
 	}
 	for i, e := range l {
-		kept[i] = kept[i] || !e.typed && parents[i] >= 0 && kept[parents[i]]
+		kept[i] = kept[i] || !e.beginsBranch() && parents[i] >= 0 && kept[parents[i]]
 		switch {
 		case e.omitted():
 		case kept[i]:

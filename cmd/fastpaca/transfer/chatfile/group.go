@@ -19,8 +19,8 @@ type group struct {
 	askers    []string // the owner columns that a question has filled
 	constants []constant
 	rows      []row
-	earlier   []row  // the rows that an earlier release has imported; nil if they are the same
-	identity  []byte // the metadata that goes into a derived id
+	earlier   [][]row // see Conversation.Earlier
+	identity  []byte  // the metadata that goes into a derived id
 
 	parentColumn string
 	linkColumn   string // an unknown column from which rows have their parent
@@ -298,8 +298,8 @@ func (g *group) deliver(h Handler, c *Conversation, texts *spool) error {
 	}
 	c.UpdatedMs = g.lastUse(c.UpdatedMs)
 	c.Messages = messagesOfRows(g.rows, texts)
-	if g.earlier != nil {
-		c.Earlier = &Conversation{Len: len(g.earlier), Messages: messagesOfRows(g.earlier, texts)}
+	for _, rows := range g.earlier {
+		c.Earlier = append(c.Earlier, &Conversation{Len: len(rows), Messages: messagesOfRows(rows, texts)})
 	}
 	c.Derived = c.ID == ""
 	if c.Derived {
