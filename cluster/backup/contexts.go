@@ -58,6 +58,11 @@ func (r *Repository) RestoreContexts(ctx context.Context, m *Manifest, store Tra
 		if len(left) == 0 {
 			return nil
 		}
+		release, err := r.memory.reserve(ctx, top.contextsIn(shard))
+		if err != nil {
+			return err
+		}
+		defer release()
 		index, err := r.listing(ctx, top.Shards[shard].Contexts)
 		if err == nil {
 			shared := contextLoad{ContextOptions: opt, packs: &packReader{Repository: r}, store: store, rules: top.Rules}

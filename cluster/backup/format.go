@@ -56,6 +56,8 @@ type Info struct {
 type root struct {
 	Info
 	Shards []shardRoot `json:"shards"`
+
+	contexts uint64 // from the manifest
 }
 
 type shardRoot struct {

@@ -114,6 +114,16 @@ func (j *job) applyRetention(ctx context.Context, newest *Manifest) (expired []s
 func (j *job) markNeeded(ctx context.Context, roots []*root) error {
 	var mu sync.Mutex
 	return eachShard(ctx, workers, func(ctx context.Context, shard uint32) error {
+		var largest int64
+		for _, top := range roots {
+			largest = max(largest, top.contextsIn(shard))
+		}
+		chains := int64(1 + len(roots)/indexDepth) // each begins with a whole index
+		release, err := j.memory.reserve(ctx, chains*largest)
+		if err != nil {
+			return err
+		}
+		defer release()
 		read := map[string]*index{} // backups share most of their chains
 		for _, top := range roots {
 			l, err := j.cachedListing(ctx, top.Shards[shard].Contexts, read)

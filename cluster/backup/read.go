@@ -207,9 +207,14 @@ func (r *Repository) Verify(ctx context.Context, id string, progress func(shards
 	}
 	done := 0
 	err = eachShard(ctx, 2, func(ctx context.Context, shard uint32) error {
+		release, err := r.memory.reserve(ctx, top.contextsIn(shard))
+		if err != nil {
+			return err
+		}
+		defer release()
 		p := &packReader{Repository: r, cold: noFiles{}}
 		var t Totals
-		err := r.withContent(ctx, shard, &top.Shards[shard], lost, func(c shardContent) (err error) {
+		err = r.withContent(ctx, shard, &top.Shards[shard], lost, func(c shardContent) (err error) {
 			var rest []older
 			_, rest, t, err = p.loadShard(ctx, shard, &top.Shards[shard], c)
 			if err != nil {

@@ -47,6 +47,7 @@ type storage interface {
 type Repository struct {
 	storage  storage
 	location string
+	memory   memoryGate
 	encoder  func() *zstd.Encoder
 	decoder  func() *zstd.Decoder
 }
@@ -268,7 +269,7 @@ func (r *Repository) Manifest(ctx context.Context, id string) (*Manifest, error)
 
 // root reads the root object of a backup.
 func (r *Repository) root(ctx context.Context, m *Manifest) (*root, error) {
-	top := &root{}
+	top := &root{contexts: m.Contexts}
 	if err := r.getJSON(ctx, m.Root, top); err != nil {
 		return nil, err
 	}

@@ -45,28 +45,47 @@ type shardJob struct {
 	pending []*frame // in pack
 }
 
+// list returns the state of a shard, and the stamps of its contexts.
+func (j *job) list(ctx context.Context, id uint32) (top shardRoot, listed []state.Stamped, _ error) {
+	for from, more := uint32(0), true; more; more = from != 0 {
+		r, err := j.store.read(ctx, cluster.ShardCall{Op: cluster.OpList, Shard: id, From: uint64(from)})
+		if err != nil {
+			return top, nil, err
+		}
+		if from == 0 {
+			top.PortableShard = r.Listing.Shard
+		}
+		listed = append(listed, r.Listing.Contexts...)
+		from = r.Listing.Next
+	}
+	return top, listed, nil
+}
+
 // shard backs up one shard.
 func (j *job) shard(ctx context.Context, id uint32) error {
+	top, listed, err := j.list(ctx, id)
+	if err != nil {
+		return err
+	}
+	contexts := int64(len(listed))
+	if j.previous != nil {
+		// After a large purge, the previous index is the larger one.
+		contexts = max(contexts, j.previous.contextsIn(id))
+	}
+	release, err := j.memory.reserve(ctx, contexts)
+	if err != nil {
+		return err
+	}
+	defer release()
 	j.mu.Lock()
 	old := j.root.Shards[id]
 	j.mu.Unlock()
 	s := &shardJob{job: j, id: id, next: newListing(), delta: index{Packs: map[string]pack{}}}
 	s.loadBase(ctx, old.Contexts)
-	var top shardRoot
-	for from, more := uint32(0), true; more; more = from != 0 {
-		r, err := j.store.read(ctx, cluster.ShardCall{Op: cluster.OpList, Shard: id, From: uint64(from)})
-		if err != nil {
-			return err
-		}
-		if from == 0 {
-			top.PortableShard = r.Listing.Shard
-		}
-		if err := s.contexts(ctx, r.Listing.Contexts); err != nil {
-			return err
-		}
-		from = r.Listing.Next
+	if err := s.contexts(ctx, listed); err != nil {
+		return err
 	}
-	err := s.flush(ctx)
+	err = s.flush(ctx)
 	if err == nil {
 		top.Contexts, err = s.putIndex(ctx)
 	}

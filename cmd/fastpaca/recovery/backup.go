@@ -45,7 +45,7 @@ func (c *command) backup(ctx context.Context, cmd *cli.Command) error {
 	opt.Keep.Count = cmd.Int("keep")
 	days, rate := cmd.Int("keep-days"), cmd.Float("max-rate")
 	id, contexts, archived := cmd.String("backup"), cmd.Bool("list-contexts"), cmd.Bool("list-archived")
-	repo, err := backup.Open(cmd.Args().First(), getenv)
+	repo, err := openRepository(cmd.Args().First())
 	switch {
 	case err != nil:
 		return cmdline.UsageError(err.Error())

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
+	"runtime/debug"
 	"strings"
 	"syscall"
 	"time"
@@ -18,6 +19,7 @@ import (
 	"github.com/fastpaca/context-store/cluster/backup"
 	"github.com/fastpaca/context-store/cmd/fastpaca/ask"
 	"github.com/fastpaca/context-store/cmd/fastpaca/cmdline"
+	"github.com/fastpaca/context-store/cmd/fastpaca/process"
 	"github.com/fastpaca/context-store/internal/ops"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/urfave/cli/v3"
@@ -79,6 +81,21 @@ func (c *command) printf(format string, args ...any) {
 // getenv returns a variable, or the content of the file that NAME_FILE names.
 func getenv(name string) (string, error) { return ask.Secret(os.LookupEnv, name) }
 
+// openRepository opens the backups at a location, within the memory of the container or GOMEMLIMIT.
+func openRepository(location string) (*backup.Repository, error) {
+	repo, err := backup.Open(location, getenv)
+	if err != nil {
+		return nil, err
+	}
+	memory := debug.SetMemoryLimit(-1) // only reads it
+	total := process.MemoryTotal()
+	if total > 0 {
+		memory = min(memory, total)
+	}
+	repo.LimitMemory(memory)
+	return repo, nil
+}
+
 // connect returns a client that retries, after it has checked that a node responds at all.
 func connect(ctx context.Context, cmd *cli.Command) (*client.Client, error) {
 	probe, err := ask.ClientOfAll(cmd)
@@ -137,7 +154,7 @@ var Verify = action(func(c *command, ctx context.Context, cmd *cli.Command) erro
 })
 
 func (c *command) verify(ctx context.Context, location, id string) error {
-	repo, err := backup.Open(location, getenv)
+	repo, err := openRepository(location)
 	if err != nil {
 		return cmdline.UsageError(err.Error())
 	}

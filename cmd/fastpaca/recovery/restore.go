@@ -100,7 +100,7 @@ func (c *command) restore(ctx context.Context, f *restoreFlags, rest []string) e
 	} else if f.dryRun {
 		return c.verify(ctx, rest[0], f.id)
 	}
-	repo, err := backup.Open(rest[0], getenv)
+	repo, err := openRepository(rest[0])
 	if err != nil {
 		return cmdline.UsageError(err.Error())
 	}
