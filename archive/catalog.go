@@ -53,8 +53,8 @@ func (r *ContextRow) Loading() bool { return state.IsLoading(r.Deleted(), r.Meta
 
 // ContextLister is a ContextStore whose table a promotion can read.
 type ContextLister interface {
-	// ListContexts calls f for every row. Without the table there are none.
-	ListContexts(ctx context.Context, f func(row *ContextRow) error) error
+	// ListContexts calls f for every row whose id is above after, in their order. Without the table there are none.
+	ListContexts(ctx context.Context, after string, f func(row *ContextRow) error) error
 }
 
 // ContextStore is a Store that has a table of contexts, too.

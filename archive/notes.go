@@ -42,6 +42,7 @@ type Recoverable interface {
 	Notebook
 	// Owner returns the id of the store that the archive belongs to, or "". It changes nothing.
 	Owner(ctx context.Context) (string, error)
-	// List calls f for every context. f may change the archive.
-	List(ctx context.Context, f func(c *Listed) error) error
+	// List calls f for every context, in an order of its own. f may change the archive. after is
+	// empty, or a name from an earlier call, after which this one resumes.
+	List(ctx context.Context, after string, f func(c *Listed) error) error
 }

@@ -3,6 +3,7 @@ package archive
 import (
 	"context"
 	"errors"
+	"maps"
 	"sync/atomic"
 	"time"
 
@@ -17,6 +18,10 @@ const (
 	// lossSweepEvery bounds the sweeps that lost messages cause. Those that are lost for good are
 	// found again every minute.
 	lossSweepEvery = time.Hour
+	// settleTime is how long a node must have gained no shard before it sweeps for the new ones, so
+	// that those of one restart share a sweep. settleMax bounds that wait.
+	settleTime = 10 * time.Second
+	settleMax  = time.Minute
 )
 
 // ReceiptNode is what a PurgeAudit needs of a shard.Node.
@@ -56,6 +61,10 @@ type PurgeAudit struct {
 
 	lossSweptAt time.Time
 	swept       [state.Shards]bool // since this node leads the shard, and the archive last went back
+	sweep       *purgeSweep        // the unfinished one, or nil
+
+	waiting             map[uint32]bool // the due shards that wait for leaders to settle
+	firstGain, lastGain time.Time       // when the first and the newest of them became due
 }
 
 // NewPurgeAudit returns a PurgeAudit that does nothing until Run.
@@ -82,21 +91,7 @@ func (a *PurgeAudit) renewWitness(ctx context.Context) error {
 // Run audits until ctx is done.
 func (a *PurgeAudit) Run(ctx context.Context) {
 	for {
-		sweep := purgeSweep{PurgeAudit: a, shards: a.dueShards(ctx, time.Now())}
-		began := time.Now()
-		err := sweep.run(ctx)
-		wait := max(a.cfg.Interval, sweepShare*time.Since(began))
-		switch {
-		case err == nil:
-			for group := range sweep.shards {
-				a.swept[group] = true
-			}
-		case errors.Is(err, ErrUnavailable), errors.Is(err, shard.ErrNotLeading):
-			// Both pass, and the archiver reports an outage.
-		case ctx.Err() == nil:
-			a.logFailure(err)
-			wait = max(wait, logEvery)
-		}
+		wait := max(a.cfg.Interval, a.round(ctx))
 		select {
 		case <-ctx.Done():
 			return
@@ -105,19 +100,96 @@ func (a *PurgeAudit) Run(ctx context.Context) {
 	}
 }
 
+// round begins a sweep if one is due, or resumes one. It returns the least pause before the next round.
+func (a *PurgeAudit) round(ctx context.Context) time.Duration {
+	a.planSweep(ctx, time.Now())
+	sweep := a.sweep
+	if sweep == nil {
+		return 0
+	}
+	began := time.Now()
+	err := sweep.run(ctx)
+	took := time.Since(began)
+	sweep.spent += took
+	switch {
+	case err == nil:
+		for group := range sweep.shards {
+			a.swept[group] = true
+		}
+		a.sweep = nil
+		return sweepShare * sweep.spent
+	case errors.Is(err, ErrUnavailable), errors.Is(err, shard.ErrNotLeading):
+		// Both pass, and the archiver reports an outage.
+		return min(sweepShare*took, logEvery)
+	case ctx.Err() == nil:
+		a.logFailure(err)
+	}
+	return logEvery
+}
+
+// planSweep sets a.sweep to the sweep that should run now.
+func (a *PurgeAudit) planSweep(ctx context.Context, now time.Time) {
+	wentBack := a.mayHaveGoneBack(ctx, now)
+	if wentBack {
+		clear(a.swept[:])
+		a.sweep = nil // the ids that it has passed may have rows again
+	}
+	due := a.dueShards()
+	if a.sweep != nil {
+		// A shard that was gained meanwhile needs all ids, so it waits for the next sweep.
+		maps.DeleteFunc(a.sweep.shards, func(group uint32, _ bool) bool { return !due[group] })
+		if len(a.sweep.shards) > 0 {
+			return
+		}
+		a.sweep = nil
+	}
+	a.noteGains(due, now)
+	hasSettled := now.Sub(a.lastGain) >= settleTime || now.Sub(a.firstGain) >= settleMax || a.leadsAll()
+	if len(due) > 0 && (wentBack || hasSettled) {
+		a.sweep = &purgeSweep{PurgeAudit: a, shards: due}
+		a.waiting = nil
+	}
+}
+
+// noteGains makes due the waiting shards.
+func (a *PurgeAudit) noteGains(due map[uint32]bool, now time.Time) {
+	if len(a.waiting) == 0 {
+		a.firstGain = now
+	}
+	for group := range due {
+		if !a.waiting[group] {
+			a.lastGain = now
+		}
+	}
+	a.waiting = due
+}
+
+// leadsAll reports whether the node has no shard left to gain.
+func (a *PurgeAudit) leadsAll() bool {
+	for group := range uint32(state.Shards) {
+		if !a.cfg.Node.Leads(group) {
+			return false
+		}
+	}
+	return true
+}
+
 func (a *PurgeAudit) logFailure(err error) {
 	a.cfg.Logf("archive_purge_failed", "kind", Kind(err), "error", err)
 }
 
-// dueShards returns the shards that need a sweep.
-func (a *PurgeAudit) dueShards(ctx context.Context, now time.Time) map[uint32]bool {
-	if a.witness.check(ctx) || a.wentBack.Swap(false) {
-		clear(a.swept[:])
-	}
+// mayHaveGoneBack reports whether there is a new sign that the archive has lost deletions.
+func (a *PurgeAudit) mayHaveGoneBack(ctx context.Context, now time.Time) bool {
+	wentBack := a.witness.check(ctx) || a.wentBack.Swap(false)
 	if now.Sub(a.lossSweptAt) >= lossSweepEvery && a.lostRows.Swap(false) {
 		a.lossSweptAt = now
-		clear(a.swept[:])
+		return true
 	}
+	return wentBack
+}
+
+// dueShards returns the shards that need a sweep.
+func (a *PurgeAudit) dueShards() map[uint32]bool {
 	due := map[uint32]bool{}
 	for group := range uint32(state.Shards) {
 		if !a.cfg.Node.Leads(group) {

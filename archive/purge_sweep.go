@@ -3,6 +3,7 @@ package archive
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard"
@@ -16,34 +17,79 @@ var sweepPage = Page{Rows: 1000, Bytes: 1 << 20}
 // their hashes. It repeats each finished purge whose rows it finds.
 type purgeSweep struct {
 	*PurgeAudit
-	shards map[uint32]bool
-	lost   []state.PurgedID // the next batch
+	shards   map[uint32]bool
+	suspects []suspect // the next batch
+
+	// The progress, from which run resumes after an error:
+	witnessed    bool   // the witness is renewed
+	lastName     string // of the messages that are matched
+	messagesDone bool
+	lastRow      string // in the table of contexts
+	spent        time.Duration
+}
+
+// suspect is a finished purge whose id has rows.
+type suspect struct {
+	purge state.PurgedID
+	// isSafe gets a linearizable view of the context which has the id now, or nil: a receipt alone
+	// must never cost a live context its rows.
+	isSafe func(live *state.View) bool
 }
 
 func (s *purgeSweep) run(ctx context.Context) error {
-	if len(s.shards) == 0 {
-		return nil
+	if !s.witnessed {
+		// The new witness covers the deletions of other nodes that the sweep is about to see.
+		if err := s.renewWitness(ctx); err != nil {
+			return err
+		}
+		s.witnessed = true
 	}
-	// The new witness covers the deletions of other nodes that the sweep is about to see.
-	if err := s.renewWitness(ctx); err != nil {
+	// The batch of a failed attempt comes first, so that it cannot grow with each one.
+	if err := s.repeat(ctx); err != nil {
 		return err
 	}
-	err := s.cfg.Store.List(ctx, func(c *Listed) error {
+	if !s.messagesDone {
+		if err := s.sweepMessages(ctx); err != nil {
+			return err
+		}
+	}
+	return s.sweepTable(ctx)
+}
+
+// sweepMessages matches the contexts of which the archive has messages.
+func (s *purgeSweep) sweepMessages(ctx context.Context) error {
+	err := s.cfg.Store.List(ctx, s.lastName, func(c *Listed) error {
 		id, born := Birth(c.Name)
 		if err := s.matchContext(ctx, id, born); err != nil {
 			return err
 		}
-		return s.matchMessages(ctx, id)
+		if err := s.matchMessages(ctx, id); err != nil {
+			return err
+		}
+		s.lastName = c.Name
+		return nil
 	})
-	if err == nil {
-		err = s.repeat(ctx)
-	}
-	table, hasTable := s.cfg.Store.(ContextLister)
-	if err != nil || !hasTable {
+	if err != nil {
 		return err
 	}
-	// A context without archived messages still has its id and metadata in the table.
-	err = table.ListContexts(ctx, func(row *ContextRow) error { return s.matchRow(ctx, row) })
+	s.messagesDone = true
+	return s.repeat(ctx)
+}
+
+// sweepTable matches the table of contexts, which also has the id and metadata of a context without
+// archived messages.
+func (s *purgeSweep) sweepTable(ctx context.Context) error {
+	table, hasTable := s.cfg.Store.(ContextLister)
+	if !hasTable {
+		return nil
+	}
+	err := table.ListContexts(ctx, s.lastRow, func(row *ContextRow) error {
+		if err := s.matchRow(ctx, row); err != nil {
+			return err
+		}
+		s.lastRow = row.ID
+		return nil
+	})
 	if err != nil {
 		return err
 	}
@@ -131,48 +177,64 @@ func (s *purgeSweep) checkErased(ctx context.Context, name string, seqs []ring.R
 	return nil
 }
 
-// add puts a purge in the batch if isSafe agrees. That gets a linearizable view of the context which
-// has the id now, or nil: a receipt alone must never cost a live context its rows.
+// add puts a purge in the batch.
 func (s *purgeSweep) add(ctx context.Context, purge state.PurgedID, isSafe func(live *state.View) bool) error {
-	id := ContextID(purge.ID)
-	live := &state.View{}
-	found, err := s.cfg.Node.Current(id, live)
-	if errors.As(err, new(*shard.CorruptError)) {
-		return nil // the rows may be its only copy
-	}
-	if err != nil {
-		return err
-	}
-	if !found {
-		live = nil
-	}
-	if isSafe(live) {
-		s.lost = append(s.lost, purge)
-	}
-	if len(s.lost) < PurgeBatch {
+	s.suspects = append(s.suspects, suspect{purge, isSafe})
+	if len(s.suspects) < PurgeBatch {
 		return nil
 	}
 	return s.repeat(ctx)
 }
 
+// safePurges returns the purges of the batch that may be repeated. Each attempt checks them again,
+// because an outage can last long.
+func (s *purgeSweep) safePurges() (safe []state.PurgedID, _ error) {
+	for _, x := range s.suspects {
+		id := ContextID(x.purge.ID)
+		if !s.shards[state.Of([]byte(id))] {
+			continue // the shard's new leader sweeps it
+		}
+		live := &state.View{}
+		found, err := s.cfg.Node.Current(id, live)
+		if errors.As(err, new(*shard.CorruptError)) {
+			continue // the rows may be its only copy
+		}
+		if err != nil {
+			return nil, err
+		}
+		if !found {
+			live = nil
+		}
+		if x.isSafe(live) {
+			safe = append(safe, x.purge)
+		}
+	}
+	return safe, nil
+}
+
 // repeat carries out the batch. The journal has gone back too, so it gets the purges again.
 func (s *purgeSweep) repeat(ctx context.Context) error {
-	if len(s.lost) == 0 {
+	lost, err := s.safePurges()
+	if err != nil {
+		return err
+	}
+	if len(lost) == 0 {
+		s.suspects = nil
 		return nil
 	}
 	var records []PurgeRecord
-	for _, x := range s.lost {
+	for _, x := range lost {
 		records = append(records, recordOf(state.Of([]byte(ContextID(x.ID))), &x))
 	}
 	if err := writeJournal(ctx, s.cfg.Store, records); err != nil {
 		return err
 	}
-	if err := s.cfg.Named.PurgeAll(ctx, appendPurges(nil, s.lost)...); err != nil {
+	if err := s.cfg.Named.PurgeAll(ctx, appendPurges(nil, lost)...); err != nil {
 		return err
 	}
 	s.Purged(ctx)
 	s.cfg.OnRepeat()
-	s.cfg.Logf("archive_lost_purges", "purges", len(s.lost))
-	s.lost = nil
+	s.cfg.Logf("archive_lost_purges", "purges", len(lost))
+	s.suspects = nil
 	return nil
 }

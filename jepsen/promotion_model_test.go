@@ -192,7 +192,7 @@ func (d *disaster) settle() {
 func (d *disaster) awaitTable(table archive.ContextLister) {
 	require.Eventually(d.t, func() bool {
 		current := 0
-		require.NoError(d.t, table.ListContexts(context.Background(), func(row *archive.ContextRow) error {
+		require.NoError(d.t, table.ListContexts(context.Background(), "", func(row *archive.ContextRow) error {
 			l := d.lives[row.ID]
 			if l != nil && strings.Contains(string(row.Metadata), l.Owner) && row.Deleted() == l.Deleted {
 				current++
@@ -207,7 +207,7 @@ func (d *disaster) awaitTable(table archive.ContextLister) {
 func archiveText(t *testing.T, store archive.Recoverable) string {
 	var all strings.Builder
 	ctx := context.Background()
-	require.NoError(t, store.List(ctx, func(c *archive.Listed) error {
+	require.NoError(t, store.List(ctx, "", func(c *archive.Listed) error {
 		return store.Read(ctx, c.Name, 1, c.Last, archive.Page{Rows: 1000, Bytes: 1 << 30}, func(r *archive.Row) error {
 			_, err := all.Write(r.Message)
 			return err

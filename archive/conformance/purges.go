@@ -24,6 +24,7 @@ func RunPurges(t *testing.T, newPlace func(t *testing.T) *Place) {
 	t.Run("Batch", func(t *testing.T) { purgeBatch(t, newPlace(t)) })
 	t.Run("OldRowsComeBack", func(t *testing.T) { oldRowsComeBack(t, newPlace(t)) })
 	t.Run("LatePurge", func(t *testing.T) { latePurge(t, newPlace(t)) })
+	t.Run("ListResumes", func(t *testing.T) { listResumes(t, newPlace(t)) })
 	t.Run("Erase", func(t *testing.T) { erase(t, newPlace(t)) })
 	t.Run("BadNetwork", func(t *testing.T) { purgeThroughBadNetwork(t, newPlace(t)) })
 }
@@ -85,7 +86,7 @@ func purgeBatch(t *testing.T, p *Place) {
 		want[2], want[8] = archive.Erased(want[2]), archive.Erased(want[8])
 		wantRows(t, s, name, 1, last, whole, want)
 	}
-	err := s.(archive.Recoverable).List(ctx(t), func(c *archive.Listed) error {
+	err := s.(archive.Recoverable).List(ctx(t), "", func(c *archive.Listed) error {
 		if !slices.Contains(kept, c.Name) {
 			return fmt.Errorf("%q is still there", c.Name)
 		}
@@ -93,6 +94,36 @@ func purgeBatch(t *testing.T, p *Place) {
 	})
 	if err != nil {
 		t.Fatal(err)
+	}
+}
+
+// listResumes: after any name, List continues with exactly the rest.
+func listResumes(t *testing.T, p *Place) {
+	s := p.Open().(archive.Recoverable)
+	var stored []archive.Row
+	for i := range 6 {
+		stored = append(stored, Row(fmt.Sprint("a", i), 1), Row(Born(fmt.Sprint("B", i), 9), 1))
+	}
+	Put(t, s, stored)
+	list := func(after string) (names []string) {
+		err := s.List(ctx(t), after, func(c *archive.Listed) error {
+			names = append(names, c.Name)
+			return nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return names
+	}
+	all := list("")
+	if len(all) != len(stored) {
+		t.Fatalf("listed %q", all)
+	}
+	for i, name := range all {
+		rest := list(name)
+		if !slices.Equal(rest, all[i+1:]) {
+			t.Errorf("after %q: %q, want %q", name, rest, all[i+1:])
+		}
 	}
 }
 

@@ -137,14 +137,14 @@ const listRows = `SELECT id, metadata::text, status, (extract(epoch FROM created
 	FROM fastpaca_contexts c WHERE id > $1 ORDER BY id LIMIT $2`
 
 // ListContexts implements archive.ContextLister.
-func (s *Store) ListContexts(ctx context.Context, f func(row *archive.ContextRow) error) error {
+func (s *Store) ListContexts(ctx context.Context, after string, f func(row *archive.ContextRow) error) error {
 	type listed struct {
 		ID, Metadata, Status string
 		CreatedMs, UpdatedMs int64
 		LastSeq              uint64
 		TTL                  int64
 	}
-	for after := ""; ; {
+	for {
 		rows, err := collect[listed](ctx, s, listRows, after, recoverPage)
 		if unusable(err) {
 			return nil

@@ -29,7 +29,7 @@ func TestRowOfAnUnfinishedRestore(t *testing.T) {
 	putContext(t, s, row)
 
 	var listed []archive.Listed
-	require.NoError(t, s.List(t.Context(), func(c *archive.Listed) error {
+	require.NoError(t, s.List(t.Context(), "", func(c *archive.Listed) error {
 		listed = append(listed, *c)
 		return nil
 	}))

@@ -140,7 +140,7 @@ func (s *Store) listQuery(ctx context.Context) (string, error) {
 }
 
 // List implements archive.Recoverable.
-func (s *Store) List(ctx context.Context, f func(c *archive.Listed) error) error {
+func (s *Store) List(ctx context.Context, after string, f func(c *archive.Listed) error) error {
 	type listed struct {
 		ID         string
 		Last, Born uint64
@@ -149,7 +149,8 @@ func (s *Store) List(ctx context.Context, f func(c *archive.Listed) error) error
 		CreatedMs  int64
 	}
 	sql, err := s.listQuery(ctx)
-	for after := ""; err == nil; {
+	after = archive.ContextID(after)
+	for err == nil {
 		var rows []listed
 		if rows, err = collect[listed](ctx, s, sql, after, recoverPage); len(rows) == 0 {
 			break

@@ -14,7 +14,7 @@ func TestContextsOfEarlierRelease(t *testing.T) {
 	ctx := context.Background()
 	s, db := migrated(t)
 	list := func() (rows []archive.ContextRow) {
-		require.NoError(t, s.ListContexts(ctx, func(r *archive.ContextRow) error {
+		require.NoError(t, s.ListContexts(ctx, "", func(r *archive.ContextRow) error {
 			rows = append(rows, *r)
 			return nil
 		}))

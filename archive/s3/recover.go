@@ -101,8 +101,12 @@ func (s *Store) DropNotes(ctx context.Context, from, to string) error {
 }
 
 // List implements archive.Recoverable. It holds the names of one partition at a time.
-func (s *Store) List(ctx context.Context, f func(c *archive.Listed) error) error {
-	for i := range s.parts {
+func (s *Store) List(ctx context.Context, after string, f func(c *archive.Listed) error) error {
+	first := 0
+	if after != "" {
+		first = partitionOf(after)
+	}
+	for i := first; i < len(s.parts); i++ {
 		newest, err := s.newestRows(ctx, &s.parts[i])
 		for try := 0; errors.Is(err, errMissing); try++ { // the index was folded meanwhile
 			if try == staleTries {
@@ -114,6 +118,9 @@ func (s *Store) List(ctx context.Context, f func(c *archive.Listed) error) error
 			return err
 		}
 		for _, name := range slices.Sorted(maps.Keys(newest)) {
+			if i == first && name <= after {
+				continue
+			}
 			if err := f(&archive.Listed{Name: name, Last: newest[name]}); err != nil {
 				return err
 			}

@@ -33,7 +33,7 @@ func (p *promotion) adoptAll() error {
 func (p *promotion) adoptRootsFirst() error {
 	p.roots = newFamilies(p.journalFrom(), p.node.Now())
 	forks := map[string]*archive.Listed{}
-	err := p.archive.Store.List(p.ctx, func(c *archive.Listed) error {
+	err := p.archive.Store.List(p.ctx, "", func(c *archive.Listed) error {
 		if p.roots.note(c) {
 			forks[c.Name] = c
 		}
@@ -73,7 +73,7 @@ func (p *promotion) drop(id string, born uint64) {
 func (p *promotion) eachListed(step func(c *archive.Listed) error) error {
 	return p.parallel(func(do func(func() error) error) error {
 		listed := false
-		err := p.archive.Store.List(p.ctx, func(c *archive.Listed) error {
+		err := p.archive.Store.List(p.ctx, "", func(c *archive.Listed) error {
 			listed = true
 			p.count(func(r *Report) { r.Checked++ })
 			return do(func() error { return retry(archive.ContextID(c.Name), func() error { return step(c) }) })

@@ -35,7 +35,7 @@ func (p *promotion) eachRow(step func(row *archive.ContextRow, own *cluster.Foun
 		return nil
 	}
 	return p.parallel(func(do func(func() error) error) error {
-		return table.ListContexts(p.ctx, func(row *archive.ContextRow) error {
+		return table.ListContexts(p.ctx, "", func(row *archive.ContextRow) error {
 			if row.Loading() {
 				return nil
 			}

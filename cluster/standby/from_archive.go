@@ -54,7 +54,7 @@ func FromArchive(
 	now := time.UnixMilli(restored.Mark.Ms)
 	b.roots = newFamilies(now.Add(-archive.JournalKeep).UnixMilli(), now)
 	var contexts [state.Shards][]*archive.Listed
-	err = store.List(ctx, func(c *archive.Listed) error {
+	err = store.List(ctx, "", func(c *archive.Listed) error {
 		at := &contexts[state.Of([]byte(archive.ContextID(c.Name)))]
 		*at = append(*at, c)
 		b.roots.note(c)

@@ -31,8 +31,8 @@ type notesAndRows struct {
 	rows  []archive.ContextRow
 }
 
-func (*notesAndRows) Owner(context.Context) (string, error)                   { return "", nil }
-func (*notesAndRows) List(context.Context, func(*archive.Listed) error) error { return nil }
+func (*notesAndRows) Owner(context.Context) (string, error)                           { return "", nil }
+func (*notesAndRows) List(context.Context, string, func(*archive.Listed) error) error { return nil }
 
 func (a *notesAndRows) Note(_ context.Context, key string) ([]byte, error) {
 	a.mu.Lock()
@@ -66,7 +66,7 @@ func (a *notesAndRows) Notes(_ context.Context, from, to string, f func(string, 
 	return nil
 }
 
-func (a *notesAndRows) ListContexts(_ context.Context, f func(*archive.ContextRow) error) error {
+func (a *notesAndRows) ListContexts(_ context.Context, _ string, f func(*archive.ContextRow) error) error {
 	for i := range a.rows {
 		if err := f(&a.rows[i]); err != nil {
 			return err

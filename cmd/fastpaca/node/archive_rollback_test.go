@@ -81,7 +81,7 @@ func (a *sharedArchive) lists(id string, otherwise bool) (found bool) {
 	if !hasTable {
 		return otherwise
 	}
-	require.NoError(a.t, table.ListContexts(a.t.Context(), func(row *archive.ContextRow) error {
+	require.NoError(a.t, table.ListContexts(a.t.Context(), "", func(row *archive.ContextRow) error {
 		found = found || row.ID == id
 		return nil
 	}))
@@ -148,7 +148,7 @@ func TestPurgesOutliveARollbackOfTheArchive(t *testing.T) {
 
 // count returns the number of contexts with rows. Unlike rows, it works in the middle of a purge.
 func (a *sharedArchive) count() (contexts int) {
-	require.NoError(a.t, a.store.List(a.t.Context(), func(*archive.Listed) error {
+	require.NoError(a.t, a.store.List(a.t.Context(), "", func(*archive.Listed) error {
 		contexts++
 		return nil
 	}))

@@ -61,7 +61,7 @@ func (a *sharedArchive) awaitRows(s *archivingServer) {
 	want := s.headers()
 	require.EventuallyWithT(a.t, func(t *assert.CollectT) {
 		got := map[string]chatHeader{}
-		require.NoError(t, table.ListContexts(a.t.Context(), func(row *archive.ContextRow) error {
+		require.NoError(t, table.ListContexts(a.t.Context(), "", func(row *archive.ContextRow) error {
 			c := chatHeader{
 				ID: row.ID, Status: row.Status, LastSeq: row.LastSeq,
 				CreatedAt: time.UnixMilli(row.CreatedMs).UTC(), UpdatedAt: time.UnixMilli(row.UpdatedMs).UTC(),

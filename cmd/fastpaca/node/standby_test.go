@@ -71,7 +71,7 @@ func firstArchives(t *testing.T, count int, test func(t *testing.T, newArchive f
 // rows returns all messages of the archive by the names of their contexts.
 func (a *sharedArchive) rows() map[string][]string {
 	all, ctx := map[string][]string{}, context.Background()
-	require.NoError(a.t, a.store.List(ctx, func(c *archive.Listed) error {
+	require.NoError(a.t, a.store.List(ctx, "", func(c *archive.Listed) error {
 		return a.store.Read(ctx, c.Name, 1, c.Last, archive.Page{Rows: 1000, Bytes: 1 << 30}, func(r *archive.Row) error {
 			all[c.Name] = append(all[c.Name], string(r.Message))
 			return nil
