@@ -56,7 +56,7 @@ export interface PurgeFilter {
 /** Selects the contexts of a purge by their age, with or without metadata. */
 export interface AgeFilter extends Partial<PurgeFilter> {
   updatedBefore: string | Date;
-  /** Spares the conversations that have any one of these, as in `{ pinned: true, hold: ['tax', 'legal'] }`. */
+  /** Spares the conversations that have any one of these, as in `{ pinned: true, plan: ['pro', 'team'] }`. */
   exceptMetadata?: Record<string, MetadataFilter[string] | readonly MetadataFilter[string][]>;
 }
 

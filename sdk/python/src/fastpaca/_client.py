@@ -196,7 +196,7 @@ class AsyncClient:
 
         It needs an admin key, and `metadata` or `updated_before`, which are as for `contexts`.
         With an age, `except_metadata` spares the conversations that have any one of its fields, as
-        in `{"pinned": True, "hold": ["tax", "legal"]}`.
+        in `{"pinned": True, "plan": ["pro", "team"]}`.
         After an error some may be purged; call it again.
         """
         body = _purge_filter(metadata, prefix, status, updated_before, except_metadata)
