@@ -59,6 +59,8 @@ func (n *Node) SearchReplica(group uint32, q *state.ListQuery) (page state.ListP
 	if m == nil || !g.member.Load() || g.appliedNow.Load() == 0 {
 		return page, false, nil
 	}
-	page, err = state.Search([]*state.Machine{m}, q)
+	machines := []*state.Machine{m}
+	page, err = state.Search(machines, q)
+	n.sortIDs(machines)
 	return page, err == nil, err
 }

@@ -68,6 +68,8 @@ type Node struct {
 	ticked           atomic.Uint32 // ticks since the start
 	memoryBefore     atomic.Int64  // see watchMemory
 	memoryStuckTicks atomic.Int64
+
+	idSorter idSorter
 }
 
 // Open recovers the node's state from its directory (newest snapshot of each shard, then the log) and
@@ -433,6 +435,7 @@ func (n *Node) shutdown() {
 	n.erases.close()
 	close(n.stop)
 	n.ticker.Wait()
+	n.idSorter.close()
 	for _, l := range n.loops {
 		<-l.done
 	}

@@ -30,6 +30,7 @@ func (n *Node) searchAfter(b *searchBarrier, q *state.ListQuery) (page state.Lis
 		}
 	}
 	page, err := n.awaitSearch(machines, served, q)
+	n.sortIDs(machines)
 	switch {
 	case errors.Is(err, ErrAbandoned):
 		return state.ListPage{}, state.ShardSet{}, state.CodeNotLeader

@@ -110,3 +110,31 @@ func TestSearchOfOneNode(t *testing.T) {
 	check()
 	require.NoError(t, n.Close())
 }
+
+func TestListByIDStartsTheSort(t *testing.T) {
+	c := newTestCluster(t, 1, noSnapshots)
+	for i, count := 0, 0; count < 100; i++ {
+		id := fmt.Sprint("ctx-", i)
+		if state.Of([]byte(id)) == 0 {
+			c.put(id)
+			count++
+		}
+	}
+	n := c.node(c.leader(0))
+	list := func() {
+		page, _, code := n.Search(state.AllShards(), &state.ListQuery{Order: state.ByID, Limit: 200, MaxBytes: 1 << 20})
+		require.Equal(t, state.CodeOK, code)
+		require.Len(t, page.Items, 100)
+		require.IsIncreasing(t, listedIDs(t, &page))
+	}
+	n.idSorter.running.Lock() // as during the sort of another shard
+	list()
+	n.idSorter.running.Unlock()
+	require.True(t, state.WantsSortedIDs(n.groups[0].live.Load()))
+
+	list()
+	n.idSorter.running.Lock() // waits for the sort
+	defer n.idSorter.running.Unlock()
+	list()
+	require.False(t, state.WantsSortedIDs(n.groups[0].live.Load()))
+}

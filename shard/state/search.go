@@ -304,14 +304,29 @@ func (s *selection) searchPairs(m *Machine, n uint32) {
 // searchIDs looks at the ids that begin with the prefix.
 func (s *selection) searchIDs(m *Machine, n uint32) {
 	l := &m.catalog
-	l.sortIDs()
 	l.ids.mu.RLock()
-	defer l.ids.mu.RUnlock()
-	for i := l.ids.through; i < n; i++ {
-		if bytes.HasPrefix(l.id(i), s.q.Prefix) {
-			s.consider(m, i)
+	through := l.ids.through
+	if n > through+uint32(max(idsLeast, len(l.ids.run)/idsShare)) {
+		l.ids.wanted.Store(true)
+	}
+	s.searchSortedIDs(m)
+	l.ids.mu.RUnlock()
+
+	// After a start this scans all ids, so it runs outside the lock.
+	for i := through; i < n; i++ {
+		ordinal := i
+		if s.q.Descending {
+			ordinal = n - 1 - (i - through) // ids and times often rise with the ordinal
+		}
+		if bytes.HasPrefix(l.id(ordinal), s.q.Prefix) {
+			s.consider(m, ordinal)
 		}
 	}
+}
+
+// searchSortedIDs is searchIDs for the ids that are sorted. The caller holds their lock.
+func (s *selection) searchSortedIDs(m *Machine) {
+	l := &m.catalog
 	run := l.idRange(s.q.Prefix)
 	if s.q.Order != ByID {
 		for _, ordinal := range run {

@@ -170,7 +170,7 @@ func TestListsEqualAPlainScan(t *testing.T) {
 			for range 4 {
 				q := r.query()
 				want := r.plain(q)
-				require.Equal(t, want, r.walk(q, func() {}), "seed %d: %+v", seed, q)
+				require.Equal(t, want, r.walk(q, func() { SortIDs(r.m) }), "seed %d: %+v", seed, q)
 				if len(want) > 20 {
 					long++
 				}
@@ -269,6 +269,7 @@ func TestListsBesideTheLoop(t *testing.T) {
 				}
 				q := own.query()
 				q.Limit = 10
+				SortIDs(r.m)
 				if _, err := Search([]*Machine{r.m}, q); err != nil {
 					done <- err
 					return
