@@ -171,7 +171,7 @@ func (c *Client) Get(ctx context.Context, id string, owner map[string]any) (*Con
 	if err != nil {
 		return nil, err
 	}
-	if info.Status != "active" || !info.has(owner) {
+	if info.Status != "active" || !info.hasOwner(owner) {
 		return nil, &Error{Status: http.StatusNotFound, Code: ErrNotFound, Message: "no chat of this user has this id"}
 	}
 	return chat, nil

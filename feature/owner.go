@@ -111,14 +111,24 @@ func (o *Owner) Owns(metadata []byte) bool {
 	}
 	stored := jsonscan.ParseFields(metadata)
 	for _, f := range o.fields {
-		value := stored.Get(f.Name)
-		bothStrings := len(value) > 0 && value[0] == '"' && f.Value[0] == '"'
-		sameText := bothStrings && jsonscan.String(value) == jsonscan.String(f.Value)
-		if !sameText && !bytes.Equal(value, f.Value) {
+		if !sameOwnerValue(stored.Get(f.Name), f.Value) {
 			return false
 		}
 	}
 	return true
+}
+
+// sameOwnerValue compares two JSON values. An integer equals its decimal string, as in the filter of a
+// list: an import stores user 7 as "7".
+func sameOwnerValue(stored, wanted []byte) bool {
+	if bytes.Equal(stored, wanted) {
+		return true
+	}
+	if len(stored) > 0 && stored[0] == '"' && wanted[0] == '"' {
+		return jsonscan.String(stored) == jsonscan.String(wanted)
+	}
+	integer := jsonscan.Decimal(wanted)
+	return integer != "" && integer == jsonscan.Decimal(stored)
 }
 
 // Strip returns metadata without the fields of the owner: the part that the request may change. A

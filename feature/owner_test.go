@@ -2,6 +2,7 @@ package feature
 
 import (
 	"net/http"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -26,6 +27,26 @@ func TestOwnerIsConfirmedForEachIncarnation(t *testing.T) {
 		stored = now
 		require.NoError(t, ann.Confirm(t.Context(), chat, "1"))
 		require.Equal(t, want, ann.Confirm(t.Context(), chat, "2"), now)
+	}
+}
+
+func TestIntegerOwnerEqualsItsDecimalString(t *testing.T) {
+	users := [][]string{
+		{`7`, `"7"`, `"\u0037"`}, {`-7`, `"-7"`}, {`0`, `"0"`},
+		{`18446744073709551616`, `"18446744073709551616"`}, {`18446744073709551617`},
+		{`"07"`}, {`"+7"`}, {`" 7"`}, {`7.0`}, {`"7.0"`}, {`7e0`}, {`"7e0"`}, {`-0`}, {`"-0"`},
+		{`true`}, {`"true"`}, {`1`}, {`""`}, {`"-"`}, {`"null"`},
+	}
+	stored := append(slices.Concat(users...), `null`, `[7]`)
+	for _, spellings := range users {
+		for _, spelling := range spellings {
+			_, owner, err := ParseSettings([]byte(`{"owner":{"user":` + spelling + `}}`))
+			require.NoError(t, err)
+			require.False(t, owner.Owns([]byte(`{}`)))
+			for _, value := range stored {
+				require.Equal(t, slices.Contains(spellings, value), owner.Owns([]byte(`{"user": `+value+` }`)), "%s and %s", spelling, value)
+			}
+		}
 	}
 }
 

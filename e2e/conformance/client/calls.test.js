@@ -26,6 +26,17 @@ test('getOrCreate checks the owner', async () => {
   for (const owner of [{}, { customer: undefined }]) await assert.rejects(client.getOrCreate(id, { owner }), TypeError);
 });
 
+test('an integer owner equals its decimal string', async () => {
+  const open = async (stored, user) => {
+    const chat = await client.getOrCreate(crypto.randomUUID(), { metadata: { org: 'o', user: stored } });
+    return client.get(chat.id, { org: 'o', user });
+  };
+  for (const pair of [['7', 7], [-7, '-7'], ['0', 0]]) await assert.doesNotReject(open(...pair));
+  for (const pair of [['07', 7], ['7.5', 7.5], ['', 0], ['true', true], ['null', null], [[7], '7'], [String(2 ** 53), 2 ** 53]]) {
+    await assert.rejects(open(...pair), { code: 'context_not_found' });
+  }
+});
+
 test('get opens only an active chat of its owner', async () => {
   const chat = client.conversation(crypto.randomUUID());
   const owner = { user: 'u7' };

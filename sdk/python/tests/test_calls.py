@@ -42,6 +42,14 @@ class Calls(unittest.TestCase):
         self.assertEqual(failed.exception.code, code)
         return failed.exception
 
+    def test_integer_owner_equals_its_decimal_string(self):
+        for stored, wanted in [("7", 7), (-7, "-7"), (str(2**64), 2**64), (True, True)]:
+            chat = self.client.get_or_create(uuid.uuid4(), owner={"user": stored})
+            self.assertEqual(self.client.get(chat.id, owner={"user": wanted}).id, chat.id)
+        for stored, wanted in [("07", 7), (7.0, "7"), ("7.5", 7.5), ("True", True), (1, True)]:
+            chat = self.client.get_or_create(uuid.uuid4(), owner={"user": stored})
+            self.refused("context_not_found", self.client.get, chat.id, owner={"user": wanted})
+
     def test_context(self):
         chat = self.chat
         error = self.refused("context_not_found", chat.info)

@@ -625,7 +625,12 @@ export function checkOwner(info: ContextInfo, owner: Owner, { active = false } =
 
 /** Reports whether a conversation is that of this user. */
 export function hasOwner({ metadata }: ContextInfo, owner: Owner): boolean {
-  return Object.entries(owner).every(([name, value]) => metadata?.[name] === value);
+  return Object.entries(owner).every(([name, value]) => ownerValue(metadata?.[name]) === ownerValue(value));
+}
+
+/** An integer equals its decimal string, as in lists. One above 2^53 may have been rounded to another user's id. */
+function ownerValue(value: unknown): unknown {
+  return Number.isSafeInteger(value) ? String(value) : value;
 }
 
 function nameOf(message: MessageName, id: string, seq: string): object {

@@ -21,7 +21,16 @@ def stored_owner(owner: Mapping[str, object]) -> dict[str, object]:
 
 def has_owner(info: ContextInfo, owner: Mapping[str, object]) -> bool:
     """Reports whether a conversation is that of this user."""
-    return all(info["metadata"].get(name) == value for name, value in owner.items())
+    return all(_same(info["metadata"].get(name), value) for name, value in owner.items())
+
+
+def _same(stored: object, wanted: object) -> bool:
+    """An integer equals its decimal string, as in lists."""
+    if isinstance(stored, bool) or isinstance(wanted, bool):
+        return stored is wanted  # to Python, True is the integer 1
+    if {type(stored), type(wanted)} == {int, str}:
+        return str(stored) == str(wanted)
+    return stored == wanted
 
 
 def check_owner(info: ContextInfo, owner: Mapping[str, object], *, active: bool = False) -> None:
