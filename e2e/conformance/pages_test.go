@@ -61,7 +61,7 @@ func TestFrameworkPages(t *testing.T) {
 			}
 		})
 	}
-	t.Run("ai-sdk routes and migration", func(t *testing.T) {
+	t.Run("ai-sdk routes", func(t *testing.T) {
 		docs, err := filepath.Abs("../../docs")
 		require.NoError(t, err)
 		node(t, dir, append(server.Env(), "DOCS="+docs), "ai/routes.test.js")

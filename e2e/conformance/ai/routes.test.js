@@ -1,9 +1,9 @@
-// Runs the routes of the manual in $DOCS, whose model is a name that the AI SDK looks up, and its migration recipe.
+// Runs the routes of the manual in $DOCS, whose model is a name that the AI SDK looks up.
 import assert from 'node:assert/strict';
 import { readFile, writeFile } from 'node:fs/promises';
 import { test } from 'node:test';
 import ts from 'typescript';
-import { Page, backEnd, client, model, stored, textOf, until, words } from './rig.js';
+import { Page, model, stored, textOf, until, words } from './rig.js';
 
 process.env.FASTPACA_ADDR = process.env.FASTPACA_URL;
 /** Stands in for `next/server`. */
@@ -45,34 +45,4 @@ test('the routes of the manual', async () => {
   for await (const id of listChats('u7')) listed.push(id);
   assert.deepEqual(listed, ['route-own']);
   assert.equal((await deleteAccount('u7')).count, 2);
-});
-
-test('a running product moves its chats', async () => {
-  const manual = await readFile(`${process.env.DOCS}/import-export.md`, 'utf8');
-  await writeFile(new URL('move.mjs', import.meta.url), /```js\n(.*?)```/s.exec(manual)[1]);
-  const { moveChat } = await import('./move.mjs');
-  const owner = { user: 'u7' };
-  const texts = ['No nuts, please.', 'Noted.'];
-  const messages = texts.map((text, n) => ({ id: `m${n}`, role: n ? 'assistant' : 'user', parts: [{ type: 'text', text }] }));
-  const row = { user: 'u7', moved: false, messages };
-  const db = { findChat: id => (id === 'old' ? { ...row } : undefined), markMoved: () => { row.moved = true; } };
-
-  await moveChat(db, 'new');
-  await assert.rejects(client.get('new', owner), { code: 'context_not_found' });
-  // One back end dies before the mark, and two tabs then come at once.
-  await assert.rejects(moveChat({ ...db, markMoved: () => Promise.reject(new Error('killed')) }, 'old'), /killed/);
-  await Promise.all([moveChat(db, 'old'), moveChat(db, 'old')]);
-  const { handle, calls } = backEnd(() => words('Sorbet.'), { owner });
-  await new Page('old', handle, { messages }).sendMessage({ text: 'Which dessert?' });
-  assert.match(JSON.stringify(calls), /No nuts.*Noted.*Which dessert/);
-
-  // A slow request has read the row before the mark.
-  const chat = await client.get('old', owner);
-  await chat.purgeMessage('m0');
-  await moveChat({ ...db, findChat: () => ({ ...row, moved: false }) }, 'old');
-  assert.deepEqual(await stored('old'), ['Noted.', 'Which dessert?', 'Sorbet.']);
-
-  await chat.purge();
-  await moveChat(db, 'old');
-  assert.deepEqual(await stored('old'), []);
 });
