@@ -22,6 +22,8 @@ type Caller struct {
 	// Charge counts the request as so many further ones against the caller's limits. A handler's calls
 	// to the store are free, so a route that accepts a batch of requests has to charge for them.
 	Charge func(requests int)
+	// MaxNewBytes bounds the new messages of a turn. On a small node, its request may be larger.
+	MaxNewBytes int
 	// ModelCall is filled by the handler of a route that Generates.
 	ModelCall ModelCall
 }

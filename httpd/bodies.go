@@ -17,12 +17,17 @@ import (
 // It can hold a whole history, and providers accept up to 50 MB.
 const modelBodyFactor = 8
 
+// resentEighths is the size of a request on a small node, in eighths of the most new messages. A turn holds
+// fewer copies of a resent history, but still several if that has to be cut or the provider rejects it.
+const resentEighths = 11
+
 // incomingBody is the body of the request that a connection reads or serves.
 type incomingBody struct {
 	share       quota.Share
 	public      bool // its path needs no credential
 	forModel    bool // it may be large, and is for the gateway
 	limit       int
+	turnLimit   int   // see Server.turnLimit
 	lacksMemory bool  // the limit is lower than that of a large node
 	rejection   error // why it is not read, or not to its end
 	// chunked is set while a body without a length is read. It takes its share as it arrives.
@@ -61,6 +66,7 @@ func (s *Server) admitBody(h *fasthttp.RequestHeader) fasthttp.RequestConfig {
 	case s.isForModel(ctx):
 		b.forModel = true
 		b.limit = s.modelBodyLimit()
+		b.turnLimit = s.turnLimit()
 		b.lacksMemory = b.limit < s.cfg.MaxBodyBytes*modelBodyFactor
 	case bytes.Contains(h.RequestURI(), importQuery):
 		b.limit += importSlack
@@ -81,9 +87,16 @@ func (s *Server) admitBody(h *fasthttp.RequestHeader) fasthttp.RequestConfig {
 	return fasthttp.RequestConfig{MaxRequestBodySize: b.limit}
 }
 
-// modelBodyLimit returns the size of the largest request for a model. A turn holds several copies of
-// its new messages, so a single one of the usual limit would get a small node killed.
+// modelBodyLimit returns the size of the largest request for a model.
 func (s *Server) modelBodyLimit() int {
+	return min(s.cfg.MaxBodyBytes*modelBodyFactor, s.turnLimit()*resentEighths/8)
+}
+
+// turnLimit returns the most bytes of new messages in a request for a model. A turn holds several copies
+// of them, so a single one of the usual limit would get a small node killed.
+//
+// A larger request takes only the room of one of this size, which keeps other large ones out.
+func (s *Server) turnLimit() int {
 	limit := s.cfg.MaxBodyBytes * modelBodyFactor
 	if s.cfg.MaxBodyBytes > DefaultMaxBodyBytes {
 		return limit // the operator has raised it
@@ -95,7 +108,7 @@ func (s *Server) modelBodyLimit() int {
 // roomSize returns the size of the Room. The largest request for a model fits into three quarters of
 // it. Otherwise its body would be the one share that may exceed the room, and its window would get none.
 func (s *Server) roomSize() int64 {
-	largest := callCost(min(s.modelBodyLimit(), DefaultMaxBodyBytes*modelBodyFactor))
+	largest := callCost(min(s.turnLimit(), DefaultMaxBodyBytes*modelBodyFactor))
 	quarter := int64(largest+2) / 3
 	return max(s.cfg.Memory.Requests(), 4*quarter)
 }
@@ -129,7 +142,7 @@ func (s *Server) checkBody(h *fasthttp.RequestHeader, b *incomingBody) (err erro
 // cost returns the room for a buffer of this size.
 func (b *incomingBody) cost(size int) int {
 	if b.forModel {
-		return callCost(size)
+		return callCost(min(size, b.turnLimit))
 	}
 	return size
 }

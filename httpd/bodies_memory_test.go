@@ -1,20 +1,23 @@
 package httpd
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/quota"
 )
 
 func TestModelBodyLimit(t *testing.T) {
 	// In MiB.
-	for _, c := range []struct{ memory, maxBody, want, room int }{
-		{0, 8, 64, 768}, {1024, 8, 64, 115}, {512, 8, 32, 57}, {256, 8, 16, 32}, {256, 1, 8, 28}, {256, 16, 128, 96},
+	for _, c := range []struct{ memory, maxBody, want, turn, room int }{
+		{0, 8, 64, 64, 768}, {1024, 8, 64, 64, 115}, {512, 8, 44, 32, 57}, {256, 8, 22, 16, 32}, {256, 1, 8, 8, 28}, {256, 16, 128, 128, 96},
 	} {
 		s := Server{cfg: Config{MaxBodyBytes: c.maxBody << 20, Memory: quota.Plan{Total: int64(c.memory) << 20}}}
 		require.Equal(t, c.want<<20, s.modelBodyLimit(), "%+v", c)
+		require.Equal(t, c.turn<<20, s.turnLimit(), "%+v", c)
 		require.EqualValues(t, c.room, s.roomSize()>>20, "%+v", c)
 	}
 }
@@ -29,4 +32,27 @@ func TestModelBodyThatCannotFitIsRejected(t *testing.T) {
 
 	accepted := g.do("POST", chatPathOf("chat"), chatBody("fast", false, photo(250<<10)))
 	require.Equal(t, 200, accepted.status)
+}
+
+func TestSmallNodeAcceptsResentHistory(t *testing.T) {
+	provider, withGateway := newThinker(t)
+	g := newRig(t, withGateway, func(c *Config) { c.Memory.Total = 4 << 20 }).serve()
+	var history []string
+	for range 5 { // beyond the limit of new messages
+		history = append(history, photo(60<<10))
+		got := g.do("POST", chatPathOf("chat"), chatBody("fast", false, strings.Join(history, ",")))
+		require.Equal(t, 200, got.status, got.body)
+		choices := jsonscan.List(jsonscan.Lookup([]byte(got.body), "choices"))
+		history = append(history, string(jsonscan.Lookup(choices[0], "message")))
+	}
+	resent := strings.Join(history, ",") + ","
+
+	allNew := g.do("POST", chatPathOf("other"), chatBody("fast", false, resent+shortQuestion))
+	require.Equal(t, 413, allNew.status)
+	require.Contains(t, allNew.body, "bytes of new messages")
+
+	tooLarge := g.do("POST", chatPathOf("chat"), chatBody("fast", false, resent+photo(100<<10)))
+	require.Equal(t, 413, tooLarge.status)
+	require.Contains(t, tooLarge.body, "too little memory for a body")
+	require.EqualValues(t, 5, provider.calls.Load())
 }

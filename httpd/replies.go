@@ -65,7 +65,7 @@ func (s *Server) admitCall(w *work, body *quota.Share, size int) (slot quota.Sha
 	if body.Size() == 0 { // a small body was read without room
 		*body = s.room.Share(caller)
 	}
-	if !body.Admit(callCost(size), s.roomWait) {
+	if !body.Admit(callCost(min(size, s.turnLimit())), s.roomWait) {
 		return slot, errNoRoom
 	}
 	slot = s.replies.running.Share(caller)

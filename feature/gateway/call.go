@@ -80,11 +80,13 @@ func (x *exchange) prepare() (body [][]byte) {
 		return body
 	}
 	if t.detail != asStored {
-		body = [][]byte{slices.Concat(body...)}
+		t.want.FreeCopies()
+		body = [][]byte{joined(body)}
 		body[0], t.partsLeftOut = x.inLessDetail(body[0])
 	}
 	if t.withoutFiles && t.want.Fit != turn.CutNothing {
-		body = [][]byte{slices.Concat(body...)}
+		t.want.FreeCopies()
+		body = [][]byte{joined(body)}
 		body[0], t.filesLeftOut = withoutOlderFiles(body[0], x.request.list, t.input)
 	}
 	return body

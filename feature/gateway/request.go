@@ -207,6 +207,7 @@ func (r *request) window(format string, overhead ...string) (w turn.Request, err
 		Format: format, Cache: true, Retry: attempts > 0, Mode: r.mode, Tools: len(r.fields.Get("tools")) > len("[ ]"),
 		Repairs: true, Digest: uint64(len(r.body))<<32 | uint64(crc32.ChecksumIEEE(r.body)),
 	}
+	w.MaxNewBytes = r.maxNewBytes()
 	for _, name := range overhead {
 		value := r.fields.Get(name)
 		if name == "tools" {
@@ -243,6 +244,14 @@ func (r *request) window(format string, overhead ...string) (w turn.Request, err
 			"recall_tokens=N, recall_query, recall_scope and, for Chat Completions, format=openai-strict; join them with &")
 	}
 	return w, nil
+}
+
+// maxNewBytes returns turn.Request.MaxNewBytes.
+func (r *request) maxNewBytes() int {
+	if len(r.body) <= r.caller.MaxNewBytes {
+		return 0 // the ids that its items get must not take it over the limit
+	}
+	return r.caller.MaxNewBytes
 }
 
 // maxToolDepth is how deep tools are nested: in Responses, a namespace has tools of its own.

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/zeebo/xxh3"
+
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/store/turn"
 )
@@ -96,9 +98,26 @@ func (x *exchange) retry(o *overflow) bool {
 
 // concede makes these the concessions of the turn, and reports whether that changes its request.
 func (x *exchange) concede(c concessions) bool {
-	before := slices.Concat(x.prepare()...)
+	before := hashPieces(x.prepare())
 	x.turn.concessions = c
-	return !bytes.Equal(before, slices.Concat(x.prepare()...))
+	return before != hashPieces(x.prepare())
+}
+
+// hashPieces identifies a body without copying it.
+func hashPieces(body [][]byte) xxh3.Uint128 {
+	hash := xxh3.New()
+	for _, piece := range body {
+		_, _ = hash.Write(piece) // it never fails
+	}
+	return hash.Sum128()
+}
+
+// joined returns the pieces of a body as one, which may be the only piece itself.
+func joined(body [][]byte) []byte {
+	if len(body) == 1 {
+		return body[0]
+	}
+	return slices.Concat(body...)
 }
 
 func (x *exchange) dropExtras() bool {
@@ -165,7 +184,7 @@ func (x *exchange) dropBlamedReasoning() bool {
 }
 
 func (x *exchange) dropLoopReasoning() bool {
-	sent := jsonscan.ParseFields(slices.Concat(x.prepare()...)).Get(x.request.list)
+	sent := jsonscan.ParseFields(joined(x.prepare())).Get(x.request.list)
 	if !reasoningName.Match(sent) && !hasLoopParts(jsonscan.List(sent)) { // its ids alone are not worth a retry
 		return false
 	}
@@ -176,7 +195,7 @@ func (x *exchange) dropLoopReasoning() bool {
 // keepHistory repeats the request, so that an error that passes by itself costs no message.
 func (x *exchange) keepHistory() bool {
 	t := x.turn
-	sent := jsonscan.List(jsonscan.Lookup(slices.Concat(x.prepare()...), x.request.list))
+	sent := jsonscan.List(jsonscan.Lookup(joined(x.prepare()), x.request.list))
 	canBeCut := t.want.Fit != turn.CutNothing && len(sent)-countInstructions(sent) > 1
 	return t.blindRetries == 1 && canBeCut
 }

@@ -31,9 +31,11 @@ func Put(buf *[]byte) {
 
 // Sized returns an empty buffer for about so many bytes, for a caller that holds it for long.
 func Sized(size int) []byte {
-	size = min(size, maxPooled)
 	if size < minSized {
 		return make([]byte, 0, size)
+	}
+	if size > maxPooled { // with room for a low estimate, since growing would copy all of it
+		return make([]byte, 0, size+minSized)
 	}
 	if buf := *Get(); size <= cap(buf) && cap(buf) <= maxExcess*size {
 		return buf

@@ -20,6 +20,10 @@ func (v *View) Preview(rules uint32, cmd []byte) (after View, res Result) {
 		return after, res
 	}
 	stored := *v
+	// A preview of a preview must not keep that one alive, since each has its own copy of a page.
+	if of := v.ctx.of; of != nil && of.previewOf != nil {
+		stored = *of.previewOf
+	}
 	m.cache, m.previewOf = v.Cache(), &stored
 	ctx := &Context{id: v.ctx.id, hash: v.ctx.hash, createdMs: v.ctx.createdMs, of: &m.shared}
 	ctx.hasBodies.Store(v.HasBodies())

@@ -56,7 +56,7 @@ func (t *start) selectOwn(r *window.Request) error {
 	r.Turn.Unstored, r.Turn.AfterGap = true, t.gapsOfRequest()
 	t.op.Parser.ForPolicy(t.op.Rules, &policy)
 	tokens := r.Turn.Tokens
-	for batch := range slices.Chunk(kept, MaxInput) {
+	for batch := range batchesOf(kept, MaxInput) {
 		if err := t.parse(batch); err != nil {
 			return uncounted(err)
 		}
@@ -64,6 +64,7 @@ func (t *start) selectOwn(r *window.Request) error {
 		if err := t.previewAppend(state.Defaults{TokenBudget: noBudget, Policy: policy}); err != nil {
 			return err
 		}
+		t.FreeCopies()
 	}
 	if intact && tokens <= capacity {
 		t.out.Estimate = tokens
@@ -130,7 +131,7 @@ func (t *start) ownFits(r *window.Request) bool {
 // countOwn counts the request until it exceeds capacity, or has a message that the store cannot read.
 func (t *start) countOwn(r *window.Request, capacity uint64) (tokens uint64, fits bool) {
 	tokens = r.Turn.Tokens
-	for batch := range slices.Chunk(t.out.Unpurged(t.Input, 0), countedAtOnce) {
+	for batch := range batchesOf(t.out.Unpurged(t.Input, 0), countedAtOnce) {
 		if tokens > capacity || t.parse(batch) != nil {
 			return tokens, false
 		}
@@ -172,13 +173,7 @@ func (t *start) config() state.Config {
 }
 
 // size returns the bytes of all that the model reads.
-func (t *start) size() uint64 {
-	size := len(t.Overhead)
-	for _, m := range slices.Concat(t.Instructions, t.Input) {
-		size += len(m)
-	}
-	return uint64(size)
-}
+func (t *start) size() uint64 { return uint64(t.sizeFrom(0)) }
 
 func (t *start) sendAsIs() error {
 	t.out.Reads = WholeRequest

@@ -136,6 +136,9 @@ type Request struct {
 	Repairs bool
 	// Tools says that the model may call tools.
 	Tools bool
+	// MaxNewBytes is the most that the caller's node has memory for beside a resent history. It is 0
+	// unless the whole request is larger.
+	MaxNewBytes int `json:",omitempty"`
 
 	// After is the seq of the message that the turn continues from, or 0 for the newest. With it,
 	// all of Input is new.

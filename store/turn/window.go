@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
-	"slices"
 	"strconv"
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
@@ -21,6 +20,9 @@ const noBudget = 1 << 32
 // selectWindow builds the window of the turn: the one that the context would have if the input were
 // stored, or else one of the request's own messages.
 func (t *start) selectWindow() error {
+	if err := t.CheckSize(t.out.First); err != nil {
+		return err
+	}
 	input := t.out.Unpurged(t.Input, t.out.First)
 	if len(input) > MaxInput && !t.out.Reads.IsRequest() {
 		return store.ErrInvalidMessage.New("this turn stores at most " + strconv.Itoa(MaxInput) + " new messages, and has " +
@@ -190,7 +192,11 @@ func (t *start) parse(messages [][]byte) error {
 }
 
 func appendBodyOf(messages [][]byte) []byte {
-	return slices.Concat([]byte(`{"messages":[`), bytes.Join(messages, []byte{','}), []byte(`]}`))
+	const head = `{"messages":`
+	text := make([]byte, 0, len(head)+sizeOf(messages)+len(messages)+len("[]}"))
+	text = append(text, head...)
+	text = jsonscan.AppendList(text, messages)
+	return append(text, '}')
 }
 
 // addInstructions gives r the instructions in the form of stored messages, and the tokens of all
