@@ -28,10 +28,9 @@ func (g *gateway) messages(w http.ResponseWriter, r *request) error {
 	if err != nil {
 		return err
 	}
-	if system := r.fields.Get("system"); len(jsonscan.String(system)) > 0 || len(jsonscan.List(system)) > 0 {
-		want.Instructions = [][]byte{jsonscan.Fields{{"role", quote("system")}, {"content", system}}.Encode()}
-	} else if system != nil && system[0] != '"' && system[0] != '[' {
-		return badRequest(`field "system" must be a string or an array of text blocks`)
+	want.Instructions, err = r.systemMessages()
+	if err != nil {
+		return err
 	}
 	// With automatic caching the provider places the breakpoint, for as long as the client says.
 	want.Input, want.Cache = r.messages, want.Cache && r.fields.Get("cache_control") == nil
@@ -52,6 +51,18 @@ func (g *gateway) messages(w http.ResponseWriter, r *request) error {
 		}
 		return &anthropicReply{}, fields.Around(rendered)
 	})
+}
+
+// systemMessages returns the field "system" as a message, or nil if it is empty.
+func (r *request) systemMessages() ([][]byte, error) {
+	system := r.fields.Get("system")
+	if system != nil && system[0] != '"' && system[0] != '[' {
+		return nil, badRequest(`field "system" must be a string or an array of text blocks`)
+	}
+	if jsonscan.String(system) == "" && len(jsonscan.List(system)) == 0 {
+		return nil, nil
+	}
+	return [][]byte{jsonscan.Fields{{"role", quote("system")}, {"content", system}}.Encode()}, nil
 }
 
 // The breakpoint that a window has, and one that lasts for an hour.

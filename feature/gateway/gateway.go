@@ -19,6 +19,7 @@
 //	outcome.go    how a call ended, for the log   extras.go    replies as text and tool calls
 //	declined.go   turns that a provider declines
 //	text_meter.go measuring only the new text
+//	unpurged.go   compactions and counts of tokens
 //
 // Package store/turn is the part on the shard's leader, and package family looks after the forks.
 package gateway
@@ -86,9 +87,10 @@ func Routes(cfg Config) []feature.Route {
 		{Method: "GET", Pattern: response + "/input_items", Handler: listInputItems, Needs: feature.Read,
 			Query: []string{"after", "limit", "order", "include"}},
 		{Method: "GET", Pattern: "/v1/models", Handler: g.reading(opaque, g.relayOnly), Needs: feature.Write, Query: []string{"limit", "after_id", "before_id", "beta"}},
-	}
-	for _, path := range []string{"/v1/messages/count_tokens", "/v1/embeddings", "/v1/responses/compact", "/v1/responses/input_tokens"} {
-		routes = append(routes, feature.Route{Method: "POST", Pattern: path, Handler: g.reading("", g.relayOnly), Needs: feature.Write, Query: []string{"beta"}})
+		{Method: "POST", Pattern: "/v1/messages/count_tokens", Handler: g.reading("messages", g.relayHistory), Needs: feature.Write, Query: []string{"beta"}},
+		{Method: "POST", Pattern: "/v1/embeddings", Handler: g.reading("", g.relayOnly), Needs: feature.Write, Query: []string{"beta"}},
+		{Method: "POST", Pattern: "/v1/responses/compact", Handler: g.reading("input", g.relayHistory), Needs: feature.Write, Query: []string{"beta"}},
+		{Method: "POST", Pattern: "/v1/responses/input_tokens", Handler: g.reading("input", g.relayHistory), Needs: feature.Write, Query: []string{"beta"}},
 	}
 	for _, path := range opaquePaths {
 		routes = append(routes, feature.Route{Method: "POST", Pattern: path, Handler: g.reading(opaque, g.relayOnly), Needs: feature.Write, Opaque: true})
@@ -136,10 +138,6 @@ func providerPath(r *http.Request) string {
 func (g *gateway) relayOnly(w http.ResponseWriter, r *request) error {
 	if _, model, _ := strings.Cut(r.URL.Path, "/v1/models/"); strings.Contains(model, "..") {
 		return badRequest(`the name of a model cannot contain ".."`)
-	}
-	if _, ours := parseResponseID(r.fields.Text("previous_response_id")); ours {
-		return unsupported(`field "previous_response_id" is not supported on this route, because the provider does not know ` +
-			`the responses of this server; send the items of the conversation as "input"`)
 	}
 	return g.relayAsSent(w, r, &chatReply{})
 }

@@ -31,13 +31,15 @@ var (
 
 	// storelessRoutes make no call to the store.
 	storelessRoutes = []string{
-		"GET /v1/responses", "POST /v1/responses/compact", "POST /v1/responses/input_tokens", "POST /v1/messages/count_tokens",
-		"GET /v1/models", "GET /v1/models/{model}", "GET /v1/models/{model}/{second}", "GET /v1/models/{model}/{second}/{third}",
+		"GET /v1/responses", "GET /v1/models", "GET /v1/models/{model}", "GET /v1/models/{model}/{second}", "GET /v1/models/{model}/{second}/{third}",
 		"GET /v1/models/{model}/{second}/{third}/{fourth}", "POST /v1/embeddings", "POST /v1/moderations", "POST /v1/completions",
 		"POST /v1/audio/speech", "POST /v1/audio/transcriptions", "POST /v1/audio/translations",
 		"POST /v1/images/generations", "POST /v1/images/edits", "POST /v1/images/variations",
 		"GET /v1/files", "POST /v1/files", "GET /v1/batches", "POST /v1/batches", "GET /v1/messages/batches", "POST /v1/messages/batches",
 	}
+
+	// comparingRoutes only look for the purged messages of a chat; see TestHistoryOfAnotherCaller.
+	comparingRoutes = []string{"POST /v1/responses/compact", "POST /v1/responses/input_tokens", "POST /v1/messages/count_tokens"}
 
 	// creatingRoutes only create a chat.
 	creatingRoutes = []string{"POST /v1/conversations"}
@@ -118,6 +120,8 @@ func TestOwnerHoldsOnEveryRoute(t *testing.T) {
 				before := storeCalls.Load()
 				require.NoError(t, bystander.send(route, `{"conversation":"{id}"}`, ownedBy("bob")).Err)
 				require.Equal(t, before, storeCalls.Load(), route)
+			case slices.Contains(comparingRoutes, class):
+				require.Contains(t, historyRoutes, strings.TrimPrefix(class, "POST "))
 			case slices.Contains(creatingRoutes, class):
 				require.Contains(t, bystander.send(route, `{}`, ownedBy("bob")).Text, `"user":"bob"`, route)
 			default:

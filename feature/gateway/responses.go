@@ -116,9 +116,14 @@ func (r *request) withTrigger(input []byte) []byte {
 	return jsonscan.AppendList(nil, append(jsonscan.List(input), last))
 }
 
+// conversation returns the id in the field "conversation", or "".
+func (r *request) conversation() string {
+	return cmp.Or(r.fields.Text("conversation"), r.fields.Object("conversation").Text("id"))
+}
+
 // continues returns the conversation or the response that a request continues, if any.
 func (r *request) continues() (conversation, previous string, err error) {
-	conversation = cmp.Or(r.fields.Text("conversation"), r.fields.Object("conversation").Text("id"))
+	conversation = r.conversation()
 	previous = r.fields.Text("previous_response_id")
 	switch {
 	case conversation == "" && r.fields.Get("conversation") != nil:

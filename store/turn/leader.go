@@ -91,7 +91,10 @@ func (t *start) run(key string) error {
 	if waits && t.Mode != Record {
 		return nil
 	}
-	if err := readState(t.op, &t.out.State); err != nil {
+	err := readState(t.op, &t.out.State)
+	// A soft delete stops turns, but not the requests that only need to know what was purged.
+	readsDeleted := t.AllHistory && err == store.Outcome(state.CodeTombstoned)
+	if err != nil && !readsDeleted {
 		return err
 	}
 	if c := t.op.View.Context(); c != nil {
@@ -108,7 +111,7 @@ func (t *start) run(key string) error {
 	if waits || t.out.Place == Side || awaitsCreation {
 		return nil
 	}
-	err := t.selectWindow()
+	err = t.selectWindow()
 	if t.out.Record != nil {
 		t.out.Record.Record.Prompt = t.Prompt
 	}
@@ -124,11 +127,12 @@ func readState(op *store.Op, st *State) error {
 		return nil // the turn creates the context
 	case err != nil:
 		return err
-	case v.Ext.Tombstoned:
-		return store.Outcome(state.CodeTombstoned)
 	}
 	st.Incarnation = store.Incarnation(v)
 	st.Version, st.LastSeq, st.Anchor = v.Version, v.Last, v.Ext.Edits.Down(v.Last)
+	if v.Ext.Tombstoned {
+		return store.Outcome(state.CodeTombstoned)
+	}
 	return nil
 }
 

@@ -14,6 +14,9 @@ func (t *start) locate() error {
 	if t.FindsPurged {
 		return t.findPurgedTexts()
 	}
+	if t.AllHistory {
+		return t.locateHistory()
+	}
 	if t.After > 0 {
 		return t.locateAfter()
 	}
@@ -137,9 +140,7 @@ func (t *start) match() (Result, error) {
 		Record: t.Mode == Record || linked, Tools: t.Tools, Seeks: t.Thread >= Sought, Retry: out.Retry || linked, Overlapped: out.Overlapped,
 		Linked: linked, Shortened: t.Shortened, Forgotten: t.Forgotten,
 	}
-	if t.Format == "anthropic" && len(v.Ext.Erased) > 0 {
-		out.Merged = FindMerged(t.Input, t.inputPrints(), log)
-	}
+	t.findMerged(log)
 	result := Match(t.inputPrints(), log, options)
 	// A guardrail and its agent both send the first question. Neither must read the other's reply.
 	if t.Thread == Main && t.mayReadRequest() && t.contestsOpening(&result) {
@@ -157,6 +158,13 @@ func (t *start) match() (Result, error) {
 		t.leader.memory.Put(log.resentKey(version.Place), version.Print)
 	}
 	return result, log.err
+}
+
+// findMerged sets Window.Merged.
+func (t *start) findMerged(log Log) {
+	if t.Format == "anthropic" && len(t.op.View.Ext.Erased) > 0 {
+		t.out.Merged = FindMerged(t.Input, t.inputPrints(), log)
+	}
 }
 
 // inputPrints returns the fingerprints of t.Input.

@@ -42,6 +42,8 @@ type Options struct {
 	// Overlapped says that the client cannot have known the newest turn. Leaving that out is then
 	// no edit.
 	Overlapped bool
+	// allHistory is set by MatchHistory.
+	allHistory bool
 }
 
 // Result is the relation of a request to the stored history.
@@ -127,7 +129,7 @@ func Match(sent []Print, log Log, o Options) Result {
 		// seem to have a copy in its position.
 		m.Tentative = at.i <= m.quoted && m.countQuestions(at.j) > 1 && !m.editsPurgedInput(at)
 	}
-	if m.Quotes || m.Record || m.compacted {
+	if m.Quotes || m.Record || m.compacted || m.allHistory {
 		m.review(at)
 	}
 	if m.First > 0 && m.Cut == 0 {

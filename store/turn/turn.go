@@ -147,6 +147,9 @@ type Request struct {
 	ReadOnly bool
 	// FindsPurged, with ReadOnly, asks only for Window.PurgedTexts.
 	FindsPurged bool `json:",omitempty"`
+	// AllHistory, with ReadOnly, says that no reply is wanted, as in a compaction. The newest messages
+	// are then compared like the others. An earlier release may return ErrMessagePurged for them.
+	AllHistory bool `json:",omitempty"`
 	// Retry says that the client has sent this request before, and Digest identifies it.
 	Retry  bool
 	Digest uint64

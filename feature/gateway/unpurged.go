@@ -1,0 +1,89 @@
+package gateway
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"net/http"
+
+	"github.com/fastpaca/context-store/client"
+	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/feature/family"
+	"github.com/fastpaca/context-store/store/turn"
+)
+
+// relayHistory serves the routes that compact a history or count its tokens. They store nothing, and
+// their request goes upstream as it is, unless it has messages that were purged from its context.
+func (g *gateway) relayHistory(w http.ResponseWriter, r *request) error {
+	if _, ours := parseResponseID(r.fields.Text("previous_response_id")); ours {
+		return unsupported(`field "previous_response_id" is not supported on this route, because the provider does not know ` +
+			`the responses of this server; send the items of the conversation as "input"`)
+	}
+	id := cmp.Or(r.context, r.conversation())
+	if id == "" || r.fields.Get(r.list) == nil {
+		return g.relayAsSent(w, r, &chatReply{})
+	}
+	t, err := g.compareHistory(r, id)
+	switch {
+	case errors.Is(err, client.ErrNotFound), errors.Is(err, client.ErrForbidden), errors.Is(err, client.Code("invalid_context_id")):
+		// The caller has no such context. A comparison would let it test guesses of another user's purged text.
+	case err != nil:
+		return err
+	case t.Reads == turn.WholeRequest:
+	case isAnthropic(r.Request):
+		r.body = bytes.Join(r.fields.Without("messages", "system").Around(t.Fields), nil)
+	default:
+		input := bytes.TrimPrefix(t.Fields, []byte(`"messages":`))
+		r.body = r.fields.With("input", r.withTrigger(input)).Encode()
+	}
+	return g.relayAsSent(w, r, &chatReply{})
+}
+
+// compareHistory returns a turn without a lock, whose window is the request less its purged messages.
+func (g *gateway) compareHistory(r *request, id string) (*pendingTurn, error) {
+	want, err := r.history()
+	if err != nil {
+		return nil, err
+	}
+	store, err := g.storeFor(r, id, false)
+	if err != nil {
+		return nil, err
+	}
+	t := &pendingTurn{store: store, id: id, key: "turn-" + feature.RandomHex(16), want: want, owner: r.caller.Owner, waited: &r.waited}
+	if err := t.start(r.Context()); err != nil {
+		return nil, err
+	}
+	// Beyond one new question, the messages that the context lacks may be a thread in a linked context.
+	mayBeLinked := len(want.Input)-t.First > 1 && t.Incarnation != "" && family.CanFork(id)
+	if !mayBeLinked {
+		return t, nil
+	}
+	linked, err := g.followPurges(r, t)
+	if feature.IsMissing(err) || errors.Is(err, client.ErrForbidden) { // what t has found still holds
+		return t, nil
+	}
+	return linked, err
+}
+
+// history returns the request for the leader on the routes of relayHistory.
+func (r *request) history() (want turn.Request, err error) {
+	want = turn.Request{
+		AllHistory: true, ReadOnly: true, Mode: turn.Auto, Owner: turn.OwnerClient, Fit: turn.CutNothing,
+		Repairs: true, MaxNewBytes: r.maxNewBytes(),
+	}
+	if r.mode == turn.Record {
+		want.Mode = turn.Record
+	}
+	if isAnthropic(r.Request) {
+		want.Format, want.Input = "anthropic", r.messages
+		want.Instructions, err = r.systemMessages()
+		return want, cmp.Or(err, r.checkMessages())
+	}
+	items, err := r.inputItems()
+	if err != nil {
+		return want, err
+	}
+	lead := countInstructions(r.messages)
+	want.Format, want.Instructions, want.Input = "responses", r.messages[:lead], items[lead:]
+	return want, nil
+}
