@@ -62,6 +62,12 @@ func (n *Node) AppendStatus(dst []byte) []byte {
 	return s.appendShards(append(dst, ']'))
 }
 
+// StorageFull is shard.Node.StorageFull.
+func (n *Node) StorageFull(group uint32) bool {
+	s := n.Shard()
+	return s != nil && s.StorageFull(group)
+}
+
 // IndexFull is shard.Node.IndexFull.
 func (n *Node) IndexFull() bool {
 	s := n.Shard()

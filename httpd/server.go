@@ -135,6 +135,8 @@ type Config struct {
 	Memory quota.Plan
 	// IndexFull is shard.Node.IndexFull; nil: never.
 	IndexFull func() bool
+	// StorageFull is shard.Node.StorageFull; nil: never.
+	StorageFull func(shard uint32) bool
 
 	ReadTimeout  time.Duration
 	WriteTimeout time.Duration

@@ -8,6 +8,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/fastpaca/context-store/internal/buffers"
+	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/store/turn"
 )
 
@@ -40,6 +41,7 @@ func (s *Server) serveBeginTurn(ctx *fasthttp.RequestCtx, w *work) error {
 	s.metrics.phases.observe(phaseBegin, time.Since(began))
 	switch {
 	case err == nil:
+		result.Full = s.isStorageFull(w.ID)
 		err = s.respondWithTurn(ctx, w, result)
 	case err != errNoRoom && neededRoom(err) == 0: // a window on disk takes its room during Begin
 		return err
@@ -76,7 +78,13 @@ func (s *Server) serveRenewTurn(ctx *fasthttp.RequestCtx, w *work) error {
 	if err != nil {
 		return err
 	}
+	result.Full = s.isStorageFull(w.ID)
 	return respond(ctx, result.AppendTo(beginBody(ctx, fasthttp.StatusOK)))
+}
+
+// isStorageFull returns turn.State.Full for a context that this node leads.
+func (s *Server) isStorageFull(id []byte) bool {
+	return s.cfg.StorageFull != nil && s.cfg.StorageFull(state.Of(id))
 }
 
 // serveEndTurn serves the DELETE. The parameter failed is the digest of a request that stored

@@ -20,6 +20,7 @@
 //	declined.go   turns that a provider declines
 //	text_meter.go measuring only the new text
 //	unpurged.go   compactions and counts of tokens
+//	full.go       turns in a full store
 //
 // Package store/turn is the part on the shard's leader, and package family looks after the forks.
 package gateway

@@ -128,7 +128,11 @@ func (g *gateway) storeFor(r *request, id string, create bool) (core.Store, erro
 	if !create || !errors.Is(err, client.ErrNotFound) {
 		return store, err
 	}
-	if store, err = r.caller.Delegate(id, true); err != nil {
+	err = r.retryWhileFull(func() (err error) {
+		store, err = r.caller.Delegate(id, true)
+		return err
+	})
+	if err != nil {
 		return store, err
 	}
 	settings := core.Settings{Fields: encodeDefaults(g.defaultsFor(r)), DefaultBudget: true}

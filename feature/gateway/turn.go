@@ -77,7 +77,8 @@ type pendingTurn struct {
 
 	keeper   *keeper        // nil while the turn has no lock
 	waited   *time.Duration // that of its request
-	resends  int            // see maxResends
+	storage  storageWait
+	resends  int // see maxResends
 	stored   bool
 	reported record.Reply // by the provider, for the record
 	dropped  bool         // the provider has read only a part of the window
@@ -218,6 +219,8 @@ func (t *pendingTurn) start(ctx context.Context) (err error) {
 		switch {
 		case t.Place == turn.Side:
 			return nil
+		case t.Full && t.mustBeStored():
+			err = t.awaitStorage(ctx)
 		case t.Busy && needsLock:
 			t.Overlapped, t.want.Overlapped = true, true
 			err = t.awaitLock(ctx, deadline)

@@ -20,6 +20,9 @@ func (g *gateway) relayHistory(w http.ResponseWriter, r *request) error {
 			`the responses of this server; send the items of the conversation as "input"`)
 	}
 	id := cmp.Or(r.context, r.conversation())
+	if r.inferred { // as in a turn, the field outranks Settings.ContextFrom
+		id = cmp.Or(r.conversation(), r.context)
+	}
 	if id == "" || r.fields.Get(r.list) == nil {
 		return g.relayAsSent(w, r, &chatReply{})
 	}

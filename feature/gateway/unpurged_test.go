@@ -36,6 +36,12 @@ func (g *rig) purgeSeq(id string, seq any) {
 	g.OK("POST", fmt.Sprint(contextPath(id), "/messages/purge?seq=", seq), nil)
 }
 
+// withTokenOf returns the rig for a token that reaches the chats of a user.
+func (g *rig) withTokenOf(name string) *rig {
+	grant := doc{"metadata": doc{"user": name}, "scopes": []string{"generate"}}
+	return g.as(g.OK("POST", "/v1/tokens", grant).Fields().Text("token"))
+}
+
 var threeExchanges = []string{"question 1", "reply 1", "question 2", "reply 2", "question 3", "reply 3"}
 
 func TestHistoryLosesPurgedMessages(t *testing.T) {
@@ -73,7 +79,7 @@ func TestHistoryKeepsCallsAndResultsPaired(t *testing.T) {
 			id := strings.ReplaceAll(route, "/", "-")
 			said := slices.Concat([]doc{user("look it up")}, testnode.ToolStep(path, "call_1", "looking", "the secret"),
 				testnode.ToolStep(path, "call_2", "once more", "the weather"))
-			body := testnode.Prompted(path, "Be brief.", said...)
+			body := testnode.Prompted(path, "Be brief.", append(said, assistant("sunny"), user("thanks"))...)
 			g.OK("POST", path, body, "X-Fastpaca-Context", id)
 			g.purgeSeq(id, len(said)/2+1)
 			sent := g.relayed(route, id, body)
@@ -103,10 +109,6 @@ func TestHistoryOfALinkedContext(t *testing.T) {
 
 func TestHistoryOfAnotherCaller(t *testing.T) {
 	withNodes(t, 3, nil, func(t *testing.T, g *rig) {
-		tokenOf := func(name string) *rig {
-			grant := doc{"metadata": doc{"user": name}, "scopes": []string{"generate"}}
-			return g.as(g.OK("POST", "/v1/tokens", grant).Fields().Text("token"))
-		}
 		for route, path := range historyRoutes {
 			id := strings.ReplaceAll(route, "/", "-")
 			g.converse(path, id, threeExchanges, ownedBy("ann")...)
@@ -114,12 +116,12 @@ func TestHistoryOfAnotherCaller(t *testing.T) {
 			g.server.MoveLeader(id)
 			body := request(path, nil, threeExchanges...)
 			require.NotContains(t, g.relayed(route, id, body, ownedBy("ann")...), "question 2")
-			require.NotContains(t, tokenOf("ann").relayed(route, id, body), "question 2")
+			require.NotContains(t, g.withTokenOf("ann").relayed(route, id, body), "question 2")
 
 			// A count must not tell Bob that he has guessed the purged text.
 			for _, id := range []string{id, "missing", "in/valid"} {
 				require.Equal(t, testnode.JSON(body), g.relayed(route, id, body, ownedBy("bob")...))
-				require.Equal(t, testnode.JSON(body), tokenOf("bob").relayed(route, id, body))
+				require.Equal(t, testnode.JSON(body), g.withTokenOf("bob").relayed(route, id, body))
 			}
 		}
 		require.Len(t, g.Listed(""), len(historyRoutes), "none was created")

@@ -175,6 +175,8 @@ type Defaults struct {
 type State struct {
 	// Busy says that another turn has the lock. Held says that this turn has had it since its POST.
 	Busy, Held bool
+	// Full says that a write would get storage_full now. An earlier release never sets it.
+	Full bool `json:",omitempty"`
 	// Incarnation differs between contexts that had the same id. It is empty if there is none.
 	Incarnation string
 	Version     uint64

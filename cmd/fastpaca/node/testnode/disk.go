@@ -13,6 +13,22 @@ func (c *Cluster) DelayReads(delay time.Duration, which ...int) {
 	}
 }
 
+// FillDisks leaves the disks of nodes no free space, until free is called. Their logs are full once
+// they need another segment.
+func (c *Cluster) FillDisks(which ...int) (free func()) {
+	for _, m := range c.chosen(which) {
+		m.disk.SetCapacity(1)
+	}
+	return func() {
+		for _, m := range c.chosen(which) {
+			m.disk.SetCapacity(0)
+		}
+	}
+}
+
+// IsFull reports whether the log of a node is full.
+func (c *Cluster) IsFull(node int) bool { return c.members[node].process.node.Load().Shard().Full() }
+
 func (m *member) slowDisk() walfs.FS { return slowFS{m.disk, m} }
 
 type slowFS struct {
