@@ -12,6 +12,7 @@ var (
 	pageCode    = regexp.MustCompile("(?ms)^```.*?^```$")
 	pageLink    = regexp.MustCompile(`\]\(([^)\s]+)\)`)
 	pageHeading = regexp.MustCompile(`(?m)^#+ (.*)$`)
+	pageAnchor  = regexp.MustCompile(`<a id="([^"]+)"></a>`)
 	linkedText  = regexp.MustCompile(`\[([^]]*)\]\([^)]*\)`)
 	notInAnchor = regexp.MustCompile(`[^\p{L}\p{N}_ -]`)
 )
@@ -38,10 +39,14 @@ func manual(t *testing.T) map[string]string {
 }
 
 // anchors returns the headings of a page as links name them: "At 3 a.m." is at-3-am.
+// It includes the <a id> elements that stand in for removed headings.
 func anchors(page string) map[string]bool {
 	all := map[string]bool{}
 	for _, m := range pageHeading.FindAllStringSubmatch(pageCode.ReplaceAllString(page, ""), -1) {
 		all[anchorOf(m[1])] = true
+	}
+	for _, m := range pageAnchor.FindAllStringSubmatch(page, -1) {
+		all[m[1]] = true
 	}
 	return all
 }
