@@ -156,10 +156,15 @@ func (w *Window) addTo(r *message.Renderer) {
 	log, stored := maphash.Comparable(logSeed, logStateOf(w.view)), w.view.StoredLast()
 	seams := seamFinder{turn: &w.turn, replaced: len(w.replaced)}
 	add := func(json []byte, seq uint64) {
-		if seq == 0 || seq > stored {
-			r.Add(json)
-		} else {
+		isInstruction := seams.index < len(w.turn.Instructions)
+		switch {
+		case seq > 0 && seq <= stored:
 			r.AddNamed(json, log+seq)
+		case w.render.Gateway && (isInstruction || message.SeqOf(json) > stored):
+			r.Add(w.turn.asSent(json))
+			r.MarkNew()
+		default:
+			r.Add(json)
 		}
 		if w.quotation.is(json) {
 			r.MarkQuotation()

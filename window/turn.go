@@ -1,6 +1,10 @@
 package window
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/fastpaca/context-store/internal/jsonscan"
+)
 
 // InstructionsMark is the field that marks the system messages of a context's first gateway turn.
 // The instructions of a later turn take their place.
@@ -29,6 +33,20 @@ type Turn struct {
 	// AfterGap, if set, reports whether a message may have lost the one before it although no seq
 	// is missing.
 	AfterGap func(seq uint64) bool
+	// AsSent has the new messages that no context can hold, by the JSON of the "content" that the view
+	// has in their place.
+	AsSent map[string][]byte
+}
+
+// asSent returns a new message of the view as the model gets it.
+func (t *Turn) asSent(json []byte) []byte {
+	if len(t.AsSent) == 0 {
+		return json
+	}
+	if sent := t.AsSent[string(jsonscan.Lookup(json, "content"))]; sent != nil {
+		return sent
+	}
+	return json
 }
 
 func (t *Turn) empty() bool {

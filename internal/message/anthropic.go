@@ -59,6 +59,12 @@ var _ = register(provider{
 	}},
 })
 
+// hasOnlyOutputConfig reports whether the message changes the effort, and has an empty string as its
+// content. Claude rejects that string, which an older gateway has added.
+func (m *Message) hasOnlyOutputConfig() bool {
+	return m.Role == RoleSystem && m.isPart(m.Content) && m.Parts[0].Empty && m.hasField("output_config")
+}
+
 func fitsAnthropic(m *Message) bool {
 	// A system message stays among the others only if "system" cannot say the same.
 	if m.Role == RoleSystem && (m.hasField("clear_at") || slices.ContainsFunc(m.Parts, func(p Part) bool { return p.Kind == KindOther })) {

@@ -1,6 +1,7 @@
 package message
 
 import (
+	"bytes"
 	"slices"
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
@@ -81,6 +82,28 @@ func keepsChat(_ *Message, key, value []byte) bool {
 		return value[jsonscan.SkipSpace(value, 1)] != ']'
 	}
 	return !isBookkeeping(key) && !isMember(key, "id", "type", "status", "parts", "tool_name", "thinking")
+}
+
+// withoutParsedArguments returns the message without the copy of each call's arguments that OpenAI's
+// SDKs add, nil if it has none.
+func (m *Message) withoutParsedArguments() (out []byte) {
+	done := 0
+	for _, p := range m.Parts {
+		if p.Kind != KindCall || p.Shape != Chat || p.Raw.From < done {
+			continue
+		}
+		function := Lookup(m.b, p.Raw, "function")
+		if !bytes.Contains(function.Of(m.b), []byte(`"parsed_arguments"`)) || m.b[function.From] != '{' {
+			continue
+		}
+		out = append(out, m.b[done:function.From]...)
+		out = append(out, omit(function.Of(m.b), "parsed_arguments")...)
+		done = function.To
+	}
+	if out == nil {
+		return nil
+	}
+	return append(out, m.b[done:]...)
 }
 
 // isChatCall reports whether a call has the form that Chat Completions requires. Ollama's have no

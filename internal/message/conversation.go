@@ -26,7 +26,7 @@ type conversation struct {
 	// compacted is the newest message with a compaction block of Claude, if any.
 	compacted *stored
 	approvals []approvalPart
-	seams     []bool // of the whole window; see Renderer.MarkSeam
+	origins   []origin // of the whole window
 
 	// late is the place of a turn whose calls may still get results: the user went on, but the
 	// model did not. It counts from the end of the turns, and is -1 if there is none.
@@ -141,10 +141,14 @@ func (c *conversation) read(json []byte) error {
 	if c.explain {
 		from.types = m.partTypes()
 	}
-	c.decode(from)
-	c.adapt(from)
-	c.noteApprovals(from)
-	c.checkFiles(from)
+	if c.isOpaque(from) {
+		c.keepOpaque(from)
+	} else {
+		c.decode(from)
+		c.adapt(from)
+		c.noteApprovals(from)
+		c.checkFiles(from)
+	}
 	c.stored = append(c.stored, from)
 	return nil
 }
@@ -197,6 +201,8 @@ func (c *conversation) addPieces(role Role, pieces []Piece, from *stored) {
 		case kind == KindResult:
 			if c.answer(p) {
 				answered = p.call.turn
+			} else if p.ties.Alone && p.raw(c.to.shape) != nil {
+				c.begin(&turn{role: RoleTool, pieces: []*Piece{p}})
 			} else if role != RoleAssistant {
 				later = append(later, p)
 			}
@@ -318,6 +324,9 @@ func (c *conversation) say(p *Piece, from *stored) {
 		c.calls.add(p)
 		if p.ties.Running {
 			c.runInBackground(p)
+		}
+		if p.ties.Alone && p.raw(c.to.shape) != nil {
+			p.runsOn = true
 		}
 	}
 }

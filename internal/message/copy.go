@@ -79,7 +79,7 @@ func (r *Renderer) scanSegment(at, to int) (end int, regular bool) {
 		if last.awaitsReply() && (known && o.isReply() || !known && r.isReply(end)) {
 			break
 		}
-		if !known || end > at && r.seams[end] {
+		if !known || end > at && r.origins[end].seam {
 			return end, false
 		}
 		next := copied{fields: o.sent, role: r.to.unchanged(c, o), thought: o.is(fieldType, `"reasoning"`)}

@@ -62,6 +62,7 @@
 //	compaction.go    Claude's compaction block
 //	turns.go         the order of turns, and which of them become one
 //	seams.go         the order of roles where the store has cut or added messages
+//	request.go       the unknown parts and fields of a gateway's new messages
 //	write.go         for the providers' encoders
 //
 // In its own format, Render corrects only what the provider is known to reject. It removes fields

@@ -17,6 +17,9 @@ func (m *Message) Fits() bool {
 			return false
 		}
 	}
+	if m.Role == RoleSystem && m.Shape == Anthropic && !m.hasField("content", "parts") {
+		return true // it may only change the effort
+	}
 	if m.Content.None() { // "content" is null or left out where an answer has nothing but calls
 		return m.Role == RoleAssistant && (len(m.Parts) > 0 || m.hasNull("content") || m.isEmptyGemini())
 	}

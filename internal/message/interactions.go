@@ -1,9 +1,14 @@
 package message
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/fastpaca/context-store/internal/jsonscan"
+)
 
 // Interactions is Gemini's Interactions API: a list of steps, whose type implies their role. A step
-// of the type "user_input" or "model_output" has a list of parts; any other is one part by itself.
+// of the type "user_input", "system_input" or "model_output" has a list of parts; any
+// other is one part by itself.
 const Interactions Shape = "gemini-interactions"
 
 var _ = register(provider{formats: []*format{&interactionsFormat}, claim: (*Message).readStep})
@@ -14,7 +19,7 @@ func (m *Message) readStep() bool {
 	if !m.RoleRaw.None() || !r.isString(r.typ) {
 		return false
 	}
-	if r.is(r.typ, "user_input") || r.is(r.typ, "model_output") {
+	if isMember(r.typ.Of(r.b), "user_input", "system_input", "model_output") {
 		if !m.readStepContent() {
 			return false
 		}
@@ -29,17 +34,33 @@ func (m *Message) readStep() bool {
 	switch {
 	case r.is(r.typ, "user_input"):
 		m.Role = RoleUser
+	case r.is(r.typ, "system_input"):
+		m.Role = RoleSystem
+		m.addChangedTools()
 	case r.is(r.typ, "function_result"):
 		m.Role = RoleTool
 	default:
 		m.Role = RoleAssistant
 	}
 	m.Shape, m.RoleRaw, m.Library = Interactions, r.typ, true
-	m.Item = m.Role != RoleUser
+	m.Item = m.Role != RoleUser && m.Role != RoleSystem
 	return true
 }
 
-// readStepContent reads the parts of a "user_input" or "model_output". It reports whether they have
+// addChangedTools adds a part for each tool that a "system_input" adds or removes.
+func (m *Message) addChangedTools() {
+	for _, name := range [...]string{"added_tools", "removed_tools"} {
+		tools := m.find(m.top, name)
+		if !m.isArray(tools) {
+			continue
+		}
+		for list := jsonscan.ValidArray(m.b, tools.From); list.Next(); {
+			m.Parts = append(m.Parts, Part{Shape: Interactions, Raw: Span{list.Start(), list.Start() + len(list.Value())}})
+		}
+	}
+}
+
+// readStepContent reads the parts of a step that has a list of them. It reports whether they have
 // the form that the API gives them.
 func (m *Message) readStepContent() bool {
 	r := &m.reader
@@ -88,10 +109,26 @@ func (r *reader) stepPart(raw Span, fields []field) (p Part, ok bool) {
 		}
 	case r.is(typ, "file_search_call") && (has("status") || has("queries") || !has("signature")):
 		// OpenAI's item of this type.
+	case r.is(typ, "tool_search_call") && !r.isGoogleToolSearch(fields):
 	case isMember(typ.Of(r.b), googleToolSteps...):
 		p.Kind = KindCallResult
 	}
 	return p, p.Kind != KindOther
+}
+
+// isGoogleToolSearch tells Gemini's "tool_search_call" from OpenAI's item of that type.
+func (r *reader) isGoogleToolSearch(fields []field) bool {
+	has := func(name string) bool { return !r.find(fields, name).None() }
+	id := r.find(fields, "id")
+	if !r.isString(id) || has("call_id") || has("callId") || has("execution") || has("status") {
+		return false
+	}
+	arguments := r.find(fields, "arguments").Of(r.b)
+	if has("signature") || member(arguments, "function_names") != nil {
+		return true
+	}
+	// Both fields are optional. The gateway gives OpenAI's item an id if it has none.
+	return jsonscan.IsEmpty(arguments) && !jsonscan.HasPrefix(id.Of(r.b), "ts") && !jsonscan.HasPrefix(id.Of(r.b), "item_")
 }
 
 // googleToolSteps are the calls and results of tools that run at Google. Both are part of the
@@ -101,6 +138,7 @@ var googleToolSteps = []string{
 	"url_context_call", "url_context_result", "code_execution_call", "code_execution_result",
 	"file_search_call", "file_search_result", "mcp_server_tool_call", "mcp_server_tool_result",
 	"processing_call", "processing_result", "retrieval_call", "retrieval_result",
+	"tool_search_call", "tool_search_result",
 }
 
 func decodeInteractions(m *Message, p *Part) []Piece {

@@ -52,10 +52,10 @@ type segment struct {
 
 // key identifies a stored message.
 type key struct {
-	hash  uint64
-	size  uint32
-	stale bool // see Options.StaleThinking
-	seam  bool // see Renderer.MarkSeam
+	hash   uint64
+	size   uint32
+	stale  bool // see Options.StaleThinking
+	origin origin
 }
 
 // output is a rendered message, or the system text.
@@ -155,7 +155,7 @@ func (p *Plan) matches(i int, window []key, at int) bool {
 	}
 	for k, want := range keys {
 		got := window[at+k]
-		if got.hash != want.hash || got.seam != want.seam || got.size != want.size || s.thinks && got.stale != want.stale {
+		if got.hash != want.hash || got.origin != want.origin || got.size != want.size || s.thinks && got.stale != want.stale {
 			return false
 		}
 	}
@@ -180,7 +180,7 @@ func (r *Renderer) hashMessages() (size int) {
 			}
 		}
 		r.unnumbered = append(r.unnumbered, unnumbered)
-		r.keys = append(r.keys, key{hash, uint32(len(json)), r.options.StaleThinking.has(i), r.seams[i]})
+		r.keys = append(r.keys, key{hash, uint32(len(json)), r.options.StaleThinking.has(i), r.origins[i]})
 		size += len(json)
 	}
 	return size

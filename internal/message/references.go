@@ -26,6 +26,8 @@ type Ties struct {
 	// Running marks a call or a result after which the model goes on while the tool runs. The
 	// final result comes later.
 	Running bool
+	// Alone marks a call or a result that its provider accepts without a counterpart.
+	Alone bool
 }
 
 // MayNameProgram reports whether a part of a message may have a Ties.Caller without being a result.
@@ -70,6 +72,7 @@ func (m *Message) Ties(i int) Ties {
 	case p.Kind == KindCall, p.Kind == KindResult, p.Kind == KindCallResult:
 		t.Caller = callerOf(raw)
 		t.Running = p.Kind == KindCall && isTrue(raw, "async")
+		t.Alone = standsAlone(raw)
 	case p.Kind == KindOther && hasType(raw, "program"):
 		t.Program = hashID(text(raw, "call_id", "callId"))
 	case p.Kind == KindOther && hasType(raw, "program_output"):
@@ -123,17 +126,27 @@ func (t *turn) changesSettings() bool {
 	return t.role == RoleSystem && hasType(t.newest().Raw, settingsItem)
 }
 
+// canMergeSettings reports whether t and next are each a settingsItem, and one item can say both. Two
+// changes of tools apply one after the other.
+func (t *turn) canMergeSettings(next *turn) bool {
+	if !t.changesSettings() || !next.changesSettings() {
+		return false
+	}
+	return member(t.newest().Raw, "tools") == nil || member(next.newest().Raw, "tools") == nil
+}
+
 // mergeSettings makes one settingsItem of two that a cut has left side by side. The settings of
 // next replace those of t.
 func (t *turn) mergeSettings(next *turn) {
 	older, newer := t.newest(), next.newest()
-	set := without(newer.Raw, func(key, value []byte) bool { return value[0] == 'n' || isMember(key, "id") })
+	isNoSetting := func(key, value []byte) bool { return value[0] == 'n' || isMember(key, "id") }
+	set := without(newer.Raw, isNoSetting)
 	for _, group := range [...]string{"reasoning", "text"} {
 		if settings := member(set, group); len(settings) > 0 && settings[0] == '{' {
 			set = with(set, group, merged(settings, member(older.Raw, group)))
 		}
 	}
-	newer.Raw = merged(set, jsonObject("reasoning", member(older.Raw, "reasoning"), "text", member(older.Raw, "text")))
+	newer.Raw = merged(set, without(older.Raw, isNoSetting))
 	older.Raw = nil
 	t.pieces = append(t.pieces, newer)
 }

@@ -15,6 +15,8 @@ func (m *Message) refine() {
 		// Claude's block may have "encrypted_content" too.
 		case p.Shape == Responses && m.ReplacesEarlier(i):
 			p.Shape, m.Shape = Anthropic, Anthropic
+		case p.Kind == KindMedia && p.Shape == Chat && m.isResponsesAudio(i):
+			p.Shape, m.Shape = Responses, Responses
 		case p.Kind == KindOther && m.inContent(p) && isMember(m.partField(i, "type"), "reasoning_content"):
 			p.Kind, p.Shape = KindReasoning, Bedrock // as LangChain stores it
 		case p.Shape == Any && m.list == "parts" && m.compactionItem(i) != nil:

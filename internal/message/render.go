@@ -174,7 +174,7 @@ func (r *Result) AppendExplanation(dst []byte) []byte {
 type Renderer struct {
 	messages [][]byte
 	names    []uint64 // of the messages; 0: none
-	seams    []bool   // before the messages; see MarkSeam
+	origins  []origin // of the messages
 	quoted   []int    // positions of messages; see MarkQuotation
 	options  Options
 	to       *format
@@ -212,7 +212,7 @@ func (r *Renderer) Add(json []byte) { r.AddNamed(json, 0) }
 func (r *Renderer) AddNamed(json []byte, name uint64) {
 	r.messages = append(r.messages, json)
 	r.names = append(r.names, name)
-	r.seams = append(r.seams, false)
+	r.origins = append(r.origins, origin{})
 }
 
 // MarkQuotation says that the last message added has text of other conversations. A purge there would
@@ -304,7 +304,7 @@ func (r *Renderer) release() {
 	}
 	clear(r.messages)
 	r.messages, r.names, r.omitted = r.messages[:0], r.names[:0], nil
-	r.seams, r.quoted = r.seams[:0], r.quoted[:0]
+	r.origins, r.quoted = r.origins[:0], r.quoted[:0]
 	r.standIns, r.standInsAfter = r.standIns[:0], r.standInsAfter[:0]
 	r.peek.Forget()
 	clear(r.copier.open[:cap(r.copier.open)])

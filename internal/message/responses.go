@@ -205,11 +205,38 @@ func decodeResponses(m *Message, p *Part) []Piece {
 			return decodeWrappedMessage(member(raw, "content"))
 		}
 	case KindMedia:
-		if f := responsesFile(raw); f != nil {
+		f := responsesFile(raw)
+		if typ == "input_audio" {
+			f = chatFile(raw) // it reads "audio_url"
+		}
+		if f != nil {
 			return []Piece{{Kind: KindMedia, Media: *f}}
 		}
 	}
 	return nil
+}
+
+// isResponsesAudio reports whether part i is the audio of Responses. That of Chat Completions has the
+// same type, but its data is in an object "input_audio".
+func (m *Message) isResponsesAudio(i int) bool {
+	hasSource := len(m.partField(i, "audio_url")) > 0 || len(m.partField(i, "file_id")) > 0
+	return hasSource && isMember(m.partField(i, "type"), "input_audio")
+}
+
+// standsAlone reports whether a call or a result of Responses needs no counterpart. Codex starts a
+// scheduled task with an output that has no "call_id", and a call without one has run at the provider.
+func standsAlone(item []byte) bool {
+	if member(item, "call_id", "callId") != nil {
+		return false
+	}
+	switch typ := plain(text(item, "type")); typ {
+	case "local_shell_call_output": // its "id" names the call
+		return false
+	case "function_call", "custom_tool_call", "computer_call", "local_shell_call", "shell_call", "apply_patch_call", "tool_search_call":
+		return false
+	default:
+		return strings.HasSuffix(typ, "_call") || strings.HasSuffix(typ, "_call_output")
+	}
 }
 
 // decodeWrappedMessage returns the texts and files of a "message" item that was stored as a part.

@@ -15,7 +15,7 @@ import (
 
 // MarkSeam says that the message added last does not follow the one before it in the conversation.
 // For the first message, it says that the conversation begins with another.
-func (r *Renderer) MarkSeam() { r.seams[len(r.seams)-1] = true }
+func (r *Renderer) MarkSeam() { r.origins[len(r.origins)-1].seam = true }
 
 // repairSeams joins the turns of one role around each seam, or adds the turn that is missing there.
 func (c *conversation) repairSeams() {
@@ -55,6 +55,7 @@ func (c *conversation) appendAcrossSeam(turns []*turn, t *turn) []*turn {
 	last := turns[len(turns)-1]
 	switch {
 	case t.has(KindResult): // results must begin their message
+	case last.isOpaque(), t.isOpaque():
 	case last.role == RoleTool && t.role == RoleUser:
 		if c.hasSeam(last, t) {
 			turns = append(turns, fillerBetween(last, t))
@@ -101,7 +102,7 @@ func (c *conversation) hasSeam(last, t *turn) bool {
 	default:
 		before = last.newest().from.index
 	}
-	return from.index != before && (from.index != before+1 || c.seams[from.index])
+	return from.index != before && (from.index != before+1 || c.origins[from.index].seam)
 }
 
 // absorb makes t a part of the turn before it.
@@ -165,7 +166,11 @@ func (t *turn) systemRole() string {
 }
 
 // markedText returns a text part of a joined turn as it was stored, if it has a cache breakpoint.
+// It also returns a new one with any further field.
 func (t *turn) markedText(p *Piece, shape Shape) []byte {
+	if p.Kind == KindText && p.hasOwnFields(shape) {
+		return p.Raw
+	}
 	if t.joined && p.Kind == KindText && member(p.raw(shape), "cache_control", "prompt_cache_breakpoint") != nil {
 		return p.Raw
 	}

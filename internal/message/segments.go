@@ -14,7 +14,7 @@ func (r *Renderer) render(plan *Plan, from, to int) (ok bool, err error) {
 	c := &conversation{to: r.to, ids: &r.ids, begun: from > 0, first: from, stale: r.options.StaleThinking}
 	c.m, c.explain, c.last = &r.peek, r.options.Explain, len(r.messages)-1
 	c.room, c.calls, c.slabs = r.room[:0], r.calls, &r.slabs
-	c.seams = r.seams
+	c.origins = r.origins
 	defer func() {
 		r.room, r.calls = c.room, c.calls.emptied()
 		r.slabs.stored.reset()
@@ -121,6 +121,7 @@ func (r *Renderer) addSegment(plan *Plan, c *conversation, turns []*turn, at run
 			t.pieces[0].from.writeTo(&w)
 		} else {
 			r.to.write(&w, t)
+			w.addUnknownFields(t)
 		}
 		add(t, output{role: t.role, settled: i < settled})
 	}

@@ -24,6 +24,11 @@ type stored struct {
 	// too.
 	native, fits bool
 
+	// isNew says that a client has just sent it in this format. Only then are the next two set (request.go).
+	isNew         bool
+	opaque        bool   // it is sent whole, and joins no other message
+	unknownFields []byte // an object, or nil
+
 	// content is the value that json lacks at contentAt, or nil. See takeFields.
 	content   []byte
 	contentAt int
@@ -99,6 +104,9 @@ func (s *stored) takeFields(room []byte, m *Message, to *format) []byte {
 		case jsonscan.Equal(key, "id") && len(value) > 2 && value[0] == '"':
 			s.id = value
 		}
+		if s.native && s.unknownFields != nil && m.isUnknownField(key, value) {
+			return false
+		}
 		return !s.native || to.keeps != nil && !to.keeps(m, key, value)
 	})
 	// A plain reply needs no conversion, but a type all the same: see messageType.
@@ -166,6 +174,11 @@ func (s *stored) omitPieces(why Reason, drop func(p *Piece) bool) {
 func (c *conversation) prepare(from *stored) error {
 	m, json := c.m, from.original
 	err := m.Read(json)
+	// No protocol has the messages of libraries, so these are always converted.
+	from.isNew = c.to.gateway && c.origins[from.index].isNew && !m.Library && m.list != "parts"
+	if err == nil && m.hasOnlyOutputConfig() {
+		err = m.Read(omit(json, "content"))
+	}
 	if err == nil && m.isAgentsItem() {
 		err = m.Read(fromAgents(json))
 	}
@@ -180,12 +193,18 @@ func (c *conversation) prepare(from *stored) error {
 		}
 	}
 	if err == nil && c.to.rejects != nil {
-		if clean := m.withoutRejected(c.to); clean != nil {
+		if clean := m.withoutRejected(c.to, from.isNew); clean != nil {
+			err = m.Read(clean)
+		}
+	}
+	if err == nil && c.to.shape == Chat {
+		if clean := m.withoutParsedArguments(); clean != nil {
 			err = m.Read(clean)
 		}
 	}
 	if err == nil {
 		m.refine()
+		c.adoptNew(from)
 		c.adoptUnknown()
 	}
 	if err == nil && c.to.gateway && c.to.shape == Anthropic {
@@ -196,12 +215,15 @@ func (c *conversation) prepare(from *stored) error {
 
 // withoutRejected returns the message without the fields of parts that the provider rejects, nil if
 // it has none.
-func (m *Message) withoutRejected(to *format) (out []byte) {
+func (m *Message) withoutRejected(to *format, isNew bool) (out []byte) {
 	done := 0
 	for i := range m.Parts {
 		p := &m.Parts[i]
 		if p.Shape != Any && p.Shape != to.shape || !m.inContent(p) || i >= len(m.parts) || m.parts[i].raw != p.Raw {
 			continue
+		}
+		if isNew && p.Kind == KindOther && p.Shape == Any {
+			continue // in an unknown part, "state" may be the content
 		}
 		fields := m.fields[m.parts[i].from:m.parts[i].to]
 		rejected := slices.ContainsFunc(fields, func(f field) bool { return to.rejects(f.key.Of(m.b), f.value.Of(m.b)) })
@@ -258,6 +280,8 @@ func (c *conversation) isOwn(p *Part) bool {
 		return c.shape == shape
 	case member(raw, plain(typ)) != nil:
 		return shape == Chat
+	case shape == Responses:
+		return jsonscan.HasPrefix(typ, "input_")
 	}
 	return shape == Anthropic || shape == Chat && member(raw, "source") == nil
 }

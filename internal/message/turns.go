@@ -341,7 +341,7 @@ func (c *conversation) join(turns []*turn, t *turn) []*turn {
 	if n := len(turns); n > 0 && t.role == RoleUser && c.to.separates != nil && turns[n-1].results && c.to.separates(t) {
 		return append(turns, fillerBetween(turns[n-1], t), t)
 	}
-	if n := len(turns); n > 0 && c.to.shape == Responses && t.changesSettings() && turns[n-1].changesSettings() {
+	if n := len(turns); n > 0 && c.to.shape == Responses && turns[n-1].canMergeSettings(t) {
 		turns[n-1].mergeSettings(t)
 		return turns
 	}

@@ -56,7 +56,9 @@ type start struct {
 	// selfContained says that the model can reply to the request alone: it holds a history, or
 	// none is stored.
 	selfContained bool
-	repaired      bool // parse has put another message in the place of one
+	// asSent is window.Turn.AsSent.
+	asSent   map[string][]byte
+	repaired bool // parse has put another message in the place of one
 }
 
 func (t *start) log() *storedLog { return t.leader.newLog(t.op, &t.history, t.out.Incarnation) }

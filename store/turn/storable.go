@@ -1,8 +1,12 @@
 package turn
 
 import (
+	"bytes"
+
 	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/store/body"
+	"github.com/fastpaca/context-store/window/selector"
 )
 
 // An append rejects a message that looks like a mistake, such as a question with "content":[]. Some
@@ -21,6 +25,31 @@ func Storable(messages [][]byte, role string) [][]byte {
 		}
 	}
 	return storable
+}
+
+// previewable is Storable for the window of the turn. Where a message would become a text or lose all
+// that it says, the view gets a text of its size, and t.asSent the message.
+func (t *start) previewable(messages [][]byte) [][]byte {
+	previewed := Storable(messages, "user")
+	var m message.Message
+	for i, sent := range messages {
+		if bytes.Equal(sent, previewed[i]) || m.Read(sent) != nil || t.Format == "openai-strict" {
+			continue
+		}
+		fields := jsonscan.ParseFields(previewed[i])
+		isQuotedItem := t.Format == "responses" && m.Item && m.RoleRaw.None() && fields.Get("role") != nil
+		lacksContent := m.Role != message.RoleAssistant && string(fields.Get("content")) == `""` && selector.HasUnknownContent(&m, sent)
+		if !isQuotedItem && !lacksContent {
+			continue
+		}
+		if t.asSent == nil {
+			t.asSent = map[string][]byte{}
+		}
+		content := quote(string(sent))
+		t.asSent[string(content)] = sent
+		previewed[i] = fields.With("content", content).Encode()
+	}
+	return previewed
 }
 
 // standIn changes as little as possible: the fields that the store reads, then the content, and

@@ -114,6 +114,7 @@ func (t *start) selectStored(r *window.Request, input [][]byte) error {
 // build builds and measures the window of op.View. No cut removes the newest step, so if that alone
 // is too large for the model, its results are shortened for this call as by max_tool_result_tokens.
 func (t *start) build(r *window.Request) error {
+	r.Turn.AsSent = t.asSent
 	if err := t.op.BuildWindow(r); err != nil {
 		return err
 	}
@@ -186,7 +187,7 @@ func (t *start) parse(messages [][]byte) error {
 	err := t.op.Parser.ParseAppend(appendBodyOf(messages))
 	if invalid, ok := errors.AsType[*body.Error](err); ok && invalid.Kind == body.InvalidMessage && t.Repairs {
 		t.repaired = true
-		return t.op.Parser.ParseAppend(appendBodyOf(Storable(messages, "user")))
+		return t.op.Parser.ParseAppend(appendBodyOf(t.previewable(messages)))
 	}
 	return err
 }

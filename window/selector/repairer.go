@@ -254,6 +254,10 @@ func (s *repairer) answer(pos int, parts []pairedPart) (inStep bool) {
 			continue
 		}
 		apart++
+		if s.resultAt(partAt{pos, i}).alone {
+			s.endStep() // it is new input, as a question is
+			continue
+		}
 		if s.staysLater(partAt{pos, i}, p.ID) {
 			continue
 		}

@@ -31,6 +31,7 @@ type history struct {
 type resultFacts struct {
 	shape   message.Shape
 	running bool
+	alone   bool
 	output  uint64 // a hash
 }
 
@@ -123,7 +124,8 @@ func (s *repairer) resultAt(at partAt) resultFacts {
 			if !isText {
 				output = p.Raw.Of(s.s.JSON(at.pos))
 			}
-			list = append(list, resultFacts{p.Shape, s.msg.Ties(i).Running, maphash.Bytes(outputSeed, output)})
+			ties := s.msg.Ties(i)
+			list = append(list, resultFacts{p.Shape, ties.Running, ties.Alone, maphash.Bytes(outputSeed, output)})
 		}
 		if h.results == nil {
 			h.results = map[int][]resultFacts{}
@@ -136,17 +138,18 @@ func (s *repairer) resultAt(at partAt) resultFacts {
 	return list[at.part]
 }
 
-// releaseRunning takes the calls that run in the background out of those that the step at hand
-// waits for.
+// releaseRunning takes the calls that run in the background, or need no result, out of those that the
+// step at hand waits for.
 func (s *repairer) releaseRunning() {
 	t := &s.step
 	for _, pos := range t.messages {
 		json := s.s.JSON(pos)
-		if !bytes.Contains(json, []byte(`"async"`)) {
+		if !bytes.Contains(json, []byte(`"async"`)) && !bytes.Contains(json, []byte(`_call"`)) {
 			continue
 		}
 		for i, p := range s.partsOf(json) {
-			if p.Kind == message.KindCall && s.msg.Ties(i).Running && t.open.remove(p.ID) {
+			ties := s.msg.Ties(i)
+			if p.Kind == message.KindCall && (ties.Running || ties.Alone) && t.open.remove(p.ID) {
 				t.finished = true
 				s.history.running.add(p.ID)
 			}

@@ -1,0 +1,146 @@
+package gateway_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// inputSample is a case of testdata/inputs.txt.
+type inputSample struct {
+	path, name string
+	messages   []doc
+}
+
+func inputSamples(t *testing.T) (samples []inputSample) {
+	text, err := os.ReadFile("testdata/inputs.txt")
+	require.NoError(t, err)
+	for _, block := range strings.Split(strings.TrimSpace(string(text)), "\n\n")[1:] {
+		lines := strings.Split(block, "\n")
+		path, name, _ := strings.Cut(lines[0], " ")
+		samples = append(samples, inputSample{path, name + strings.ReplaceAll(path, "/", "-"), docsOf(t, lines[1:]...)})
+	}
+	return samples
+}
+
+func docsOf(t *testing.T, texts ...string) (docs []doc) {
+	require.NoError(t, json.Unmarshal([]byte("["+strings.Join(texts, ",")+"]"), &docs))
+	return docs
+}
+
+// addUnknownField adds a field to a message and to each of its parts.
+func addUnknownField(m doc) {
+	m["novel"] = "value"
+	parts, _ := m["content"].([]any)
+	for _, part := range parts {
+		addUnknownField(part.(map[string]any))
+	}
+}
+
+// sendInput takes a turn. It returns the messages that the provider got, and its reply.
+func (g *rig) sendInput(path, id, mode string, input ...doc) (got []doc, reply doc) {
+	g.OK("POST", path, doc{"model": "m", listField(path): input}, "X-Fastpaca-Context", id, "X-Fastpaca-History", mode, "X-Fastpaca-Window", "cache=false")
+	require.NoError(g.T, json.Unmarshal(g.Last().Fields().Get(listField(path)), &got))
+	return got, assistant(fmt.Sprintf("answer %d.", g.Count()))
+}
+
+// assertEndsWith checks that the last messages of got have all fields of want. Items get an id and a status.
+func assertEndsWith(t *testing.T, got, want []doc, name string) {
+	t.Helper()
+	if !assert.GreaterOrEqual(t, len(got), len(want), "%s: %v", name, got) {
+		return
+	}
+	for i, m := range got[len(got)-len(want):] {
+		if !assert.Subset(t, m, want[i], "%s: %v", name, got) {
+			return
+		}
+	}
+}
+
+func TestNewInputReachesTheProvider(t *testing.T) {
+	withGateway(t, nil, func(t *testing.T, g *rig) {
+		for _, s := range inputSamples(t) {
+			for _, client := range []string{"resends", "appends", "novel"} {
+				id := s.name + "-" + client
+				if client == "novel" {
+					for _, m := range s.messages {
+						addUnknownField(m)
+					}
+				}
+				_, greeting := g.sendInput(s.path, id, "auto", user("Hello."))
+				history := append([]doc{user("Hello."), greeting}, s.messages...)
+				mode, input := "append", s.messages
+				if client == "resends" {
+					mode, input = "auto", history
+				}
+				got, reply := g.sendInput(s.path, id, mode, input...)
+				assertEndsWith(t, got, s.messages, id)
+
+				g.sendInput(s.path, id, "auto", append(history, reply, user("Next."))...)
+				assert.Len(t, g.logged(id, ""), len(history)+3, "%s: each message is stored once", id)
+			}
+		}
+	})
+}
+
+// A question joins the one before it if the reply between them is gone.
+func TestJoinedInputKeepsItsUnknownFields(t *testing.T) {
+	withGateway(t, nil, func(t *testing.T, g *rig) {
+		g.each("joined", func(g *rig, path, id string) {
+			stored := []doc{{"role": "user", "content": "Hello."}, assistant("")}
+			g.OK("POST", contextPath(id)+"/messages?create=true", doc{"messages": stored})
+			part := map[string]any{"type": "text", "text": "Again."}
+			if path == responses {
+				part["type"] = "input_text"
+			}
+			question := doc{"role": "user", "content": []any{part}}
+			addUnknownField(question)
+			got, _ := g.sendInput(path, id, "auto", question)
+			require.Len(t, got, 1)
+			require.Contains(t, got[0], "novel")
+			require.Contains(t, got[0]["content"], part)
+		})
+	})
+}
+
+func TestStoredFieldsAndKnownMistakesAreStillRepaired(t *testing.T) {
+	withGateway(t, nil, func(t *testing.T, g *rig) {
+		stored := docsOf(t, `{"role":"user","content":"Hello.","color":"GONE"}`, `{"role":"assistant","content":"Yes."}`)
+		g.OK("POST", contextPath("c")+"/messages?create=true", doc{"messages": stored})
+		g.sendInput(messages, "c", "append", docsOf(t,
+			`{"role":"user","id":"GONE","createdAt":"GONE","content":[{"type":"image_url","image_url":{"url":"https://example.com/a.png"}}]}`,
+			`{"type":"message","role":"assistant","content":"A cat.","stop_reason":"end_turn","container":{"id":"GONE"}}`,
+			`{"role":"user","content":[{"type":"tool_result","tool_use_id":"GONE"},{"type":"text","text":""},{"type":"text","text":"Sure?"}]}`)...)
+		require.NotRegexp(t, `GONE|image_url|"text":""`, g.body())
+		require.Regexp(t, `Hello.*a\.png.*A cat.*Sure`, g.body())
+	})
+}
+
+// Release 0.8.0 has stored these inputs in this form, and has not sent them.
+func TestConversationContinuesAfterDroppedInput(t *testing.T) {
+	const audio = `"role":"user","content":[{"type":"input_audio","audio_url":"data:audio/wav;base64,UklGRg=="}]}`
+	const output = `"type":"function_call_output","name":"timer","output":"Job 7 is due."}`
+	const effort = `{"role":"system","output_config":{"effort":"low"}`
+	withGateway(t, nil, func(t *testing.T, g *rig) {
+		for id, c := range map[string]struct{ path, sent, stored string }{
+			"audio":  {responses, "{" + audio, `{"id":"msg_a","type":"message","status":"completed",` + audio},
+			"output": {responses, "{" + output, `{"id":"fco_a","status":"completed",` + output},
+			"effort": {messages, effort + "}", effort + `,"content":""}`},
+		} {
+			before, after := []doc{user("Hello.")}, []doc{assistant("Done."), user("Next.")}
+			g.OK("POST", contextPath(id)+"/messages?create=true", doc{"messages": slices.Concat(before, docsOf(t, c.stored), after[:1])})
+			got, _ := g.sendInput(c.path, id, "auto", slices.Concat(before, docsOf(t, c.sent), after)...)
+			require.Len(t, got, 4, id)
+			require.Subset(t, got[1], docsOf(t, c.sent)[0], id)
+			require.NotEqual(t, "", got[1]["content"], id)
+			require.Len(t, g.logged(id, ""), 5, id)
+		}
+		require.Len(t, g.Listed(""), 3, "no fork")
+	})
+}
