@@ -20,6 +20,7 @@ func (c *conversation) adapt(from *stored) {
 	case from.role == RoleSystem, from.role == RoleTool:
 	case from.role == RoleAssistant, from.item:
 		c.guardSteering(from.pieces)
+		c.keepBackgroundCalls(from)
 		c.restoreReasoning(from)
 		c.joinSentences(from)
 		c.keepSpeaker(from)

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/fastpaca/context-store/internal/jsonscan"
 )
 
 // Most providers accept one result for each call, before the model goes on. But a tool may run in
@@ -35,6 +37,36 @@ func (c *conversation) runInBackground(call *Piece) {
 	}
 	from := &stored{seq: call.from.seq, index: call.from.index}
 	call.done = &Piece{Kind: KindResult, Output: []Piece{stillRunning(call.ID)}, call: call, from: from, provisional: true}
+}
+
+// BackgroundCalls returns the Part.ID of each call that the AI SDK has started in the background. The mark
+// at the start of its step has the first result, which says so.
+func (m *Message) BackgroundCalls() (ids map[uint64]bool) {
+	for i, p := range m.Parts {
+		if p.Kind != KindMarker || p.Shape != AISDK {
+			continue
+		}
+		for _, result := range jsonscan.List(m.partField(i, "runningToolResults")) {
+			if ids == nil {
+				ids = map[uint64]bool{}
+			}
+			ids[hashID(text(result, "toolCallId"))] = true
+		}
+	}
+	return ids
+}
+
+// keepBackgroundCalls lets the BackgroundCalls of the message at hand stay open in the AI SDK's own format.
+func (c *conversation) keepBackgroundCalls(from *stored) {
+	if c.to.shape != AISDK {
+		return
+	}
+	ids := c.m.BackgroundCalls()
+	for i := range from.pieces {
+		if p := &from.pieces[i]; p.Kind == KindCall && ids[c.m.Parts[p.part].ID] {
+			p.runsOn = true
+		}
+	}
 }
 
 // answer ties a result to its call, as the first one. It returns false if no call waits for it.

@@ -13,6 +13,7 @@ const (
 	ReplyOmitted  = "(Earlier reply omitted.)"
 	MayHaveRun    = "(No result was recorded for this call. The tool may have run, or may not have been approved.)"
 	NeverApproved = "(This call was never approved, and the tool did not run.)"
+	StillRuns     = "(This call is still running. Its result will follow.)"
 )
 
 // The tokens that stand-ins are counted as. Those of a result include the provider's framing.
@@ -114,7 +115,9 @@ func (r *Renderer) AddStandIns(format string, list []StandIn) {
 	for i := range list {
 		s := &list[i]
 		if s.InCall && Shape(format) == AISDK {
-			inCalls[hashID(s.CallID)] = s.Text
+			if s.Text != StillRuns { // the message says that itself
+				inCalls[hashID(s.CallID)] = s.Text
+			}
 			continue
 		}
 		start := len(r.standIns)

@@ -44,6 +44,7 @@ type cutter struct {
 func (s *cutter) beginCut(p *plan) {
 	s.plan = p
 	s.Needed, s.Room, s.Cut = 0, 0, false
+	s.search.newestTool = -1
 	s.before = s.before[:0]
 	s.pins = s.pins[:0]
 	s.toolChanges = s.toolChanges[:0]

@@ -52,6 +52,7 @@ type distantDialogue struct {
 type distantExchange struct {
 	question uint64 // the place of its first message
 	asks     bool   // that is a question, and no greeting or the rest of an exchange after its summary
+	steers   bool   // the question is inside a reply
 	// msgs are its dialogue if it is complete, and else at most its question. They may lack their JSON.
 	msgs     []ring.HeadMsg
 	complete bool
@@ -230,7 +231,8 @@ func (w *distantWalk) visit(place uint64, index int) (found bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	e := distantExchange{question: place, asks: w.s.begins(0)}
+	e := distantExchange{question: place, steers: w.s.hasSteering(0)}
+	e.asks = e.steers || w.s.begins(0)
 	if e.asks {
 		e.msgs = append(make([]ring.HeadMsg, 0, 2), ring.HeadMsg{Seq: msg.Seq})
 	} else if place > w.edits.Up(w.s.opt.Origin) {
@@ -279,6 +281,10 @@ func (w *distantWalk) complete(e *distantExchange, end uint64) error {
 		found.reply, _ = s.finalReply(0, s.s.Len())
 	}
 	e.complete, e.tokens, e.volume = true, found.least(), found.volume
+	if e.steers {
+		// The cutter counts the message without its steps, and the walk must not end before the cutter does.
+		e.tokens, e.volume = 0, volume{messages: 1}
+	}
 	for pos := len(e.msgs); pos < s.s.Len(); pos++ {
 		if pos < found.opening.hi || found.reply.lo <= pos && pos < found.reply.hi {
 			e.msgs = append(e.msgs, ring.HeadMsg{Seq: s.seqAt(pos)})

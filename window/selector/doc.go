@@ -52,7 +52,7 @@
 //
 //	select.go    Select
 //	options.go   its settings
-//	unfold.go    cuts between the steps inside a message
+//	unfold.go    cuts between the steps inside a message; unfold_steering.go: the user's words there
 //	output.go    the messages served
 //	standins.go  the notes between them
 //	explain.go   why the others are missing

@@ -25,6 +25,7 @@ type Memo struct {
 	noTool    ring.Range
 	distant   distantDialogue
 	exchanges knownExchanges
+	steering  knownSteering
 }
 
 // memoKey names a result.
@@ -52,6 +53,7 @@ const (
 	memoNamesProgram
 	memoEmptyBesideCalls
 	memoHasText
+	memoSteered
 )
 
 // memoEntry is immutable but for read.

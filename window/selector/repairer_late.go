@@ -135,7 +135,7 @@ func (s *repairer) dropOpenCalls() {
 		if s.need.len() == 0 {
 			continue
 		}
-		if s.opt.KeepOpenCalls && !step.repeated {
+		if !step.repeated && (s.opt.KeepOpenCalls || slices.ContainsFunc(messages, s.mayStillRun)) {
 			step.standIns = s.keepOpenCalls(messages)
 		}
 		if step.finished || step.standIns.lo < step.standIns.hi {

@@ -1,8 +1,10 @@
 package selector
 
 import (
+	"bytes"
 	"slices"
 
+	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/ring"
 )
 
@@ -18,14 +20,22 @@ func (s *repairer) keepOpenCalls(messages []int) stretch {
 	var dropped []uint64
 	for _, pos := range slices.Backward(messages) {
 		json := s.s.JSON(pos)
+		var running map[uint64]bool
+		if s.mayStillRun(pos) && s.read(json) {
+			running = s.msg.BackgroundCalls()
+		}
 		for i, p := range slices.Backward(s.partsOf(json)) {
 			if kindOf(&p) != ring.PartCall || !s.unanswered(json, i) {
 				continue
 			}
 			result, ok := s.msg.StandInFor(i, unapproved[p.ID])
+			if running[p.ID] {
+				result.Text = message.StillRuns
+			}
+			isWanted := s.opt.KeepOpenCalls || running[p.ID]
 			original, _ := s.firstCall(p.ID)
 			isCopy := p.ID != 0 && (original.pos != pos || original.raw != p.IDRaw) // a retry has stored it twice
-			if !ok || isCopy {
+			if !ok || isCopy || !isWanted {
 				dropped = append(dropped, p.ID)
 				continue
 			}
@@ -37,6 +47,12 @@ func (s *repairer) keepOpenCalls(messages []int) stretch {
 	}
 	slices.Reverse(s.standIns[first:])
 	return stretch{first, len(s.standIns)}
+}
+
+// mayStillRun reports whether the message at pos may have a call that the AI SDK runs in the background.
+// Such a call stays in every read. It ends with its reply, so a later question shows that it was abandoned.
+func (s *repairer) mayStillRun(pos int) bool {
+	return bytes.Contains(s.s.JSON(pos), []byte(`"runningToolResults"`)) && s.newestUser(pos) < 0
 }
 
 // unapprovedCalls returns the ids of the calls of a step that have asked for an approval in vain.

@@ -54,6 +54,11 @@ func (s *sizes) runAt(pos int) *run {
 	if !s.holdsSteps(pos) {
 		return nil
 	}
+	return s.splitAt(pos)
+}
+
+// splitAt is runAt for a message that has to be read.
+func (s *sizes) splitAt(pos int) *run {
 	key := s.keyAt(pos, memoRun)
 	if e := s.opt.Memo.get(key); e != nil {
 		return e.run
@@ -66,7 +71,7 @@ func (s *sizes) runAt(pos int) *run {
 	return r
 }
 
-// split is runAt without the memo.
+// split is splitAt without the memo.
 func (s *sizes) split(msg *ring.HeadMsg) *run {
 	m := &s.msg
 	if !s.read(msg.JSON) || m.Role != message.RoleAssistant {
@@ -83,7 +88,8 @@ func (s *sizes) split(msg *ring.HeadMsg) *run {
 		r.list = fieldOf(msg.JSON, r.field)
 		r.steps = numberedSteps(m, msg.JSON, r.list)
 	}
-	if len(r.steps) < 2 {
+	onlySteers := len(r.steps) == 1 && m.IsSteering(0)
+	if len(r.steps) < 2 && !onlySteers {
 		return nil
 	}
 	r.before = slices.Clone(msg.JSON[:r.list.From+len("[")])
@@ -217,7 +223,7 @@ func (s *reader) findSteps() []runStep {
 		}
 		loops = loops || called
 	}
-	if !loops {
+	if !loops && !isSteered(m) {
 		return nil
 	}
 	return append(steps, runStep{parts: stretch{first, len(m.Parts)}})

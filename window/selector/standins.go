@@ -85,7 +85,7 @@ func (s *Selection) StandInsAfter(index int) []message.StandIn {
 // OpenCalls calls f for each call that Options.KeepOpenCalls has kept. seq is that of its message.
 func (s *Selection) OpenCalls(f func(seq uint64, result *message.StandIn)) {
 	for i := range s.standIns {
-		if v := &s.standIns[i]; !v.IsReply() {
+		if v := &s.standIns[i]; !v.IsReply() && v.Text != message.StillRuns {
 			f(s.seqAt(v.of), &v.StandIn)
 		}
 	}

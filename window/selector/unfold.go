@@ -11,7 +11,8 @@ import (
 // like any other. Its plan is then folded back: a run stays if one of its steps does, and is served
 // without the others. The repairer and the output see stored messages only.
 //
-// Runs that are older than any tail stay folded. At most their final reply is served (thinned).
+// Runs that are older than any tail stay folded, unless the user has steered them. At most their final
+// reply is served (thinned).
 
 // unfolding is the memory of unfold and fold.
 type unfolding struct {
@@ -76,8 +77,15 @@ func (s *Selection) unfold(t *ring.Tail, w ring.Window, ceiling uint64) (_ ring.
 	u.release()
 	horizon := s.s.Down(s.suffix(s.fixed, s.s.Len(), s.lookBack(ceiling)) - 1)
 	// The messages of a summary stay whole, also where the cutter has taken it for the chat.
-	horizon = s.s.Up(max(horizon, s.fixed, s.s.Lead+s.s.Summary))
+	first := max(s.fixed, s.s.Lead+s.s.Summary)
+	horizon = s.s.Up(max(horizon, first))
 	s.findRuns(horizon)
+	// Only the AI SDK has steering, so other conversations are spared the search.
+	if tool := s.search.newestTool; tool >= 0 && s.holdsSteps(tool) {
+		s.findSteeredRuns(s.s.Up(max(s.after(s.dialogueReach(horizon)-1), first)))
+	}
+	// The steps of a recounted message would have its old count.
+	u.runs = slices.DeleteFunc(u.runs, func(r placedRun) bool { return s.less(r.stored, r.stored+1) > 0 })
 	if len(u.runs) == 0 {
 		return w, false
 	}
@@ -110,8 +118,6 @@ func (s *Selection) findRuns(lo int) {
 	if remembers && len(u.runs) == 0 {
 		m.noRun = ring.Range{From: s.s.Seq(inLog), To: min(s.s.Last, m.last)}
 	}
-	// The steps of a recounted message would have its old count.
-	u.runs = slices.DeleteFunc(u.runs, func(r placedRun) bool { return s.less(r.stored, r.stored+1) > 0 })
 }
 
 // fillHead gathers the messages of the unfolded head, and returns their sources. It skips the
