@@ -23,7 +23,7 @@ export interface Stored {
   inserted_at?: string;
 }
 
-const INTERRUPTED = 'This tool was interrupted, and may or may not have taken effect.';
+export const INTERRUPTED = 'This tool was interrupted, and may or may not have taken effect.';
 
 export const isTool = (part: Part): boolean => part.type === 'dynamic-tool' || part.type.startsWith('tool-');
 

@@ -10,8 +10,11 @@ const SHORTENED = /\n\[\.\.\. \d+ tokens omitted(?: from seq (\d+))? \.\.\.\]\n/
 const SHORTENED_INSIDE = /\d+ (tokens|items|files) omitted|"files_omitted"/;
 const TEXT_OMITTED = '\n[... text omitted ...]\n';
 
-/** Converts one message. */
-export type Convert = (message: Stored) => Promise<ModelMessage[]>;
+/** Converts one message, or steps of one reply that depend on each other. Returns the messages of each. */
+export type Convert = (steps: Stored[]) => Promise<ModelMessage[][]>;
+
+/** Stands between two steps. The SDK converts it to a user message without content. */
+const DIVIDER = { type: 'steering-message', parts: [] };
 
 /**
  * Returns a conversion that applies `toModelOutput` of the tools. That function cannot read a result
@@ -19,13 +22,26 @@ export type Convert = (message: Stored) => Promise<ModelMessage[]>;
  * from `partsAt`, and its output is shortened alike.
  */
 export function converter(tools: ToolSet = {}, partsAt: (seq: number) => Promise<Part[]>): Convert {
-  return async message => convertToModelMessages([toUI(message)], { tools: guard(tools, seq => partsAt(seq ?? message.seq)) });
+  return async steps => {
+    const stepOf = (id: string) => steps.find(step => step.parts?.some(({ toolCallId }) => toolCallId === id)) ?? steps[0];
+    const options = { tools: guard(tools, (id, seq) => partsAt(seq ?? stepOf(id).seq)) };
+    if (steps.length === 1) return [await convertToModelMessages([toUI(steps[0])], options)];
+
+    const parts = steps.flatMap(step => [DIVIDER, ...(step.parts ?? [])]).slice(1);
+    const converted: ModelMessage[][] = [[]];
+    for (const message of await convertToModelMessages([toUI({ ...steps[0], parts })], options)) {
+      const isDivider = message.role === 'user' && message.content.length === 0 && converted.length < steps.length;
+      if (isDivider) converted.push([]);
+      else converted.at(-1)!.push(message);
+    }
+    return converted;
+  };
 }
 
 /** `partsAt` gets no seq for the note of a preview, which names none. */
-function guard(tools: ToolSet, partsAt: (seq?: number) => Promise<Part[]>): ToolSet {
+function guard(tools: ToolSet, partsAt: (toolCallId: string, seq?: number) => Promise<Part[]>): ToolSet {
   const guarded = { ...tools };
-  const storedPart = async (call: { toolCallId: string }, seq?: number) => (await partsAt(seq)).find(({ toolCallId }) => toolCallId === call.toolCallId);
+  const storedPart = async ({ toolCallId }: { toolCallId: string }, seq?: number) => (await partsAt(toolCallId, seq)).find(part => part.toolCallId === toolCallId);
   for (const [name, tool] of Object.entries(tools)) {
     const own = tool.toModelOutput?.bind(tool);
     if (!own) continue;
@@ -90,7 +106,7 @@ function piecesOf({ type, value = '' }: Part): { text: string; files: unknown[] 
   return { text, files: files.map(({ mediaType, data }) => `data:${mediaType};base64,${data}`) };
 }
 
-function withoutMiddle(text: string, length: number, note: string): string {
+export function withoutMiddle(text: string, length: number, note: string): string {
   if (text.length <= length) return text;
   const half = Math.max(Math.floor((length - note.length) / 2), 0);
   // Providers reject half a surrogate pair.

@@ -24,12 +24,15 @@ export function rangesOf(seqs: Iterable<number>): number[][] {
   return union([...seqs].map(seq => [seq, seq]));
 }
 
-/** Returns a selection that ends with these steps, and lacks their earlier versions. */
+/** Returns a selection with these steps. The first of them take the places of `replaced`, and the others come last. */
 export function withSteps(selection: Selection, steps: Stored[], replaced: Stored[]): Selection {
   const old = replaced.map(({ seq }) => seq);
   const record = recordAfter(selection, { whole: old, partial: [] }, 'edited');
+  const updated = selection.messages.map(message => steps[old.indexOf(message.seq)] ?? message);
+  // A background call may finish after its step was cut. That step is older than the others.
+  const isNewer = (step: Stored) => !updated.some(({ id, fastpaca_step }) => id === step.id && fastpaca_step! > step.fastpaca_step!);
   return {
-    messages: [...selection.messages.filter(({ seq }) => !old.includes(seq)), ...steps],
+    messages: [...updated, ...steps.filter(step => !updated.includes(step) && isNewer(step))],
     record: record && { ...record, sent: union([...record.sent, ...steps.map(({ seq }) => [seq, seq])]) },
   };
 }

@@ -1,6 +1,7 @@
 /** The steps of a reply: stores each one, and gets the window for the next from the same request. */
 import type { ModelMessage, ToolSet, UIMessage } from 'ai';
 import { exceeds, readWindow, requireStepFits, transportOf, warnOverBudget } from './adapters.js';
+import { dependentSteps, hasBackgroundCall, withAwaitedSteps } from './ai-background.js';
 import { liftFiles } from './ai-files.js';
 import { Inputs, unitsOf, type Unit } from './ai-input.js';
 import { isNoteId, joinSteps, toUI, type Part, type Stored } from './ai-messages.js';
@@ -9,6 +10,8 @@ import { rangesOf, recordAfter, seqsIn, withSteps, withoutEdited, type Selection
 import { Run, WINDOW, type StepOptions, type Written } from './ai-run.js';
 import { SAVE_TRIES, isCode, placeOf, save, type Chat, type Turn } from './ai-turn.js';
 import { detachEarlier, detachUnfinished } from './ai-unfinished.js';
+import { isEdited } from './edits.js';
+import { estimate } from './fit.js';
 import { Preview, isShortened, renumber } from './preview.js';
 import type { Report } from './report.js';
 import type { ContextWindow, TurnRecord } from './types.js';
@@ -93,9 +96,12 @@ export class Steps {
     const added = after.filter((step, n) => step !== before[n]);
     const replaced = before.filter((step, n) => step !== after[n]);
     this.usable = withSteps(this.usable, added, replaced);
-    const changed = await this.toModel(added);
+    const { units } = await this.toModel(after.filter(step => added.includes(step) || hasBackgroundCall(step)));
+    const unitsIn = (steps: Stored[]) => units.filter(unit => steps.some(({ seq }) => seq === unit.seq));
     const known = await this.toModel(replaced);
-    this.inputs.expect(changed.units, known.units);
+    this.inputs.expect(unitsIn(added.slice(0, replaced.length)), known.units);
+    // A new step may have the second result of a call that is known.
+    this.inputs.expect(unitsIn(added.slice(replaced.length)));
   }
 
   /** Returns the part of a model call's input that the window has. */
@@ -113,11 +119,23 @@ export class Steps {
       this.usable = selection;
       this.usableWindow = window;
     }
+    selection = this.withBackgroundCalls(selection, window);
     const { units } = await this.toModel(selection.messages);
     const { messages, notStored, losses } = this.inputs.merge(compared, units, call.carries, this.run.steps[0]?.id);
     const record = recordAfter(selection, losses, 'client');
     this.record = record && { ...record, not_stored: notStored || undefined };
     return messages;
+  }
+
+  /** Adds the steps with background calls that the model still needs. The server has not counted them. */
+  private withBackgroundCalls(selection: Selection, window: ContextWindow<Stored>): Selection {
+    if (!this.run.steps.some(hasBackgroundCall)) return selection;
+    const budget = this.options.budgetTokens ?? Number(window.record?.budget ?? Infinity);
+    const live = this.run.steps.filter(({ seq }) => !isEdited(window, seq));
+    const { messages, added } = withAwaitedSteps(selection.messages, live, budget);
+    if (added.length === 0) return selection;
+    if (window.used_tokens + estimate(added) > budget) warnOverBudget(this.chat.context);
+    return { messages, record: withSteps(selection, added, []).record };
   }
 
   /** Call it once the model is known to get the window as it was read. */
@@ -247,11 +265,12 @@ export class Steps {
     const units: Unit[] = [];
     const messages: ModelMessage[] = [];
     const errors: unknown[] = [];
-    for (const message of stored) {
+    for (const steps of dependentSteps(stored)) {
       try {
-        const converted = await this.convert(message);
-        messages.push(...converted);
-        units.push(...unitsOf(toUI(message).id, message.seq, converted));
+        for (const [n, converted] of (await this.convert(steps)).entries()) {
+          messages.push(...converted);
+          units.push(...unitsOf(toUI(steps[n]).id, steps[n].seq, converted));
+        }
       } catch (error) {
         errors.push(error);
       }

@@ -8,7 +8,8 @@
  */
 import type { UIMessage } from 'ai';
 import { QUESTION_PURGED, found } from './adapters.js';
-import { abandonApproved, hasUIRole, isTool, isUI, joinSteps, mergeTools, toReply, toUI, type Stored } from './ai-messages.js';
+import { abandonRunning } from './ai-background.js';
+import { INTERRUPTED, abandonApproved, hasUIRole, isTool, isUI, joinSteps, mergeTools, toReply, toUI, type Stored } from './ai-messages.js';
 import { Run, SAVE_TIMEOUT_MS, WINDOW } from './ai-run.js';
 import type { FastpacaClient } from './client.js';
 import type { Context } from './context.js';
@@ -269,8 +270,9 @@ async function goOn(chat: Chat, sent: UIMessage, again: boolean, budgetTokens?: 
       throw refuse(400, 'invalid_message', 'the last message must be a user message or a stored reply');
     }
     const stored = place.anchor.flatMap(step => step.parts ?? []);
-    // With a key, the approvals that are stored were handed to a writer.
-    const { parts, news } = mergeTools(newest.answer_key ? abandonApproved(stored) : stored, sent.parts);
+    // With a key, the approvals that are stored were handed to a writer. Background calls end with theirs.
+    const ended = abandonRunning(stored, INTERRUPTED);
+    const { parts, news } = mergeTools(newest.answer_key ? abandonApproved(ended) : ended, sent.parts);
     if (!news && !again) {
       if (await chat.isOpen(newest.answer_key)) return { running: newest.answer_key! };
       const last = parts.at(-1);

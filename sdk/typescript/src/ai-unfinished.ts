@@ -7,6 +7,7 @@
  * the newest question or has no other form. Otherwise it gets the content.
  */
 import type { UIMessage } from 'ai';
+import { abandonRunning } from './ai-background.js';
 import { isStepStart, isTool, type Part, type Stored } from './ai-messages.js';
 import { splitSteps } from './ai-run.js';
 import type { Report } from './report.js';
@@ -22,7 +23,7 @@ const METADATA = ['providerMetadata', 'callProviderMetadata', 'resultProviderMet
  * would make every following request fail.
  */
 export function settle<M extends UIMessage>(message: M): M {
-  const parts = splitSteps(message.parts).flatMap(step => {
+  const parts = splitSteps(abandonRunning(message.parts, STOPPED)).flatMap(step => {
     const settled = step.filter(part => !(isTool(part) && part.state === 'input-streaming')).map(settlePart);
     return [...step, ...settled].some(isCutOff) ? selfContained(settled) : settled;
   });
