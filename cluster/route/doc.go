@@ -10,7 +10,8 @@
 //     the later attempts end. Any other failure means that nothing was proposed.
 //  2. A request that may have been proposed is sent again only if its caller says that it is idempotent.
 //  3. Follow serves a read only after a quorum that includes the leader has confirmed the term, and the
-//     local replica has applied the leader's commit index. There are no leader leases.
+//     local replica has applied the leader's commit index. That term and index are the read point.
+//     There are no leader leases.
 //  4. That confirmation is requested after the read has arrived. So reads share the next call to a
 //     node, but never the call in flight.
 //  5. The replica that is read is the one that has caught up. If it was dropped meanwhile, even "not
