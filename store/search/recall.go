@@ -96,13 +96,8 @@ func (r *Recall) place() (at, staleBefore int) {
 
 // readWindow takes the messages of op.Window, and finds the newest one of the user.
 func (r *Recall) readWindow(op *store.Op) {
-	op.Window.Each(func(json []byte) { r.messages = append(r.messages, json) })
-	var m message.Message
-	for r.user = len(r.messages) - 1; r.user >= 0; r.user-- {
-		if stored := r.messages[r.user]; m.Read(stored) == nil && isQuestion(&m) {
-			return
-		}
-	}
+	m := message.Message{Valid: true}
+	r.messages, r.user = op.Window.FindQuestion(func(stored []byte) bool { return m.Read(stored) == nil && isQuestion(&m) })
 }
 
 // seqOf returns the seq of a stored message, 0 for one of a summary.
