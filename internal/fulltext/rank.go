@@ -49,6 +49,11 @@ func newestFirst(results []*Result) (hits []Hit) {
 
 // rankBy is Rank with these weights of the first terms.
 func rankBy(weights []float64, meanWords float64, results []*Result, neighbors bool) (hits []Hit) {
+	candidates := 0
+	for _, r := range results {
+		candidates += len(r.Candidates)
+	}
+	hits = slices.Grow(hits, candidates)
 	var own []float64
 	for _, r := range results {
 		own = own[:0]
@@ -75,14 +80,26 @@ func rankBy(weights []float64, meanWords float64, results []*Result, neighbors b
 // sortByScore puts the best hits first, and keeps the order of equal ones. A stable sort would move
 // each hit many times.
 func sortByScore(hits []Hit) {
-	order := make([]int, len(hits))
-	for i := range order {
-		order[i] = i
+	type ranked struct {
+		score float64
+		index int
 	}
-	slices.SortFunc(order, func(x, y int) int { return cmp.Or(cmp.Compare(hits[y].Score, hits[x].Score), x-y) })
+	order := make([]ranked, len(hits))
+	for i := range order {
+		order[i] = ranked{hits[i].Score, i}
+	}
+	slices.SortFunc(order, func(x, y ranked) int {
+		switch {
+		case x.score > y.score:
+			return -1
+		case x.score < y.score:
+			return 1
+		}
+		return x.index - y.index
+	})
 	unsorted := slices.Clone(hits)
 	for to, from := range order {
-		hits[to] = unsorted[from]
+		hits[to] = unsorted[from.index]
 	}
 }
 

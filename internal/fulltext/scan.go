@@ -239,7 +239,7 @@ func (s *Scan) Prune() {
 	if s.held <= previousKept {
 		return
 	}
-	keep := map[*Doc]bool{}
+	keep := make(map[*Doc]bool, CandidatesKept+2*previousKept)
 	keepFirst := func(hits []Hit, n int) {
 		for _, h := range hits[:min(len(hits), n)] {
 			keep[h.Doc] = true
@@ -263,8 +263,9 @@ func (s *Scan) Prune() {
 		keep[&last.Candidates[k]] = true
 	}
 	s.held, s.matches = len(keep), 0
+	room := make([]Doc, len(keep))
 	for _, r := range s.Results {
-		var kept []Doc
+		kept := room[:0]
 		for k := range r.Candidates {
 			if d := &r.Candidates[k]; keep[d] {
 				if s.neighbors {
@@ -273,9 +274,10 @@ func (s *Scan) Prune() {
 				kept = append(kept, *d)
 			}
 		}
-		r.Candidates = kept
-		if kept == nil {
-			r.Title = ""
+		room = room[len(kept):]
+		r.Candidates = slices.Clip(kept)
+		if len(kept) == 0 {
+			r.Candidates, r.Title = nil, ""
 		}
 	}
 }

@@ -12,10 +12,10 @@ type shown struct {
 	language string // its setting
 	q        *fulltext.Query
 
-	seqs     map[uint64]bool    // of the window
-	unread   map[int64][][]byte // its messages by time, until another context has one of that time
-	contents map[content]bool   // of its other messages
-	firstIn  map[content]string // the context whose copy is quoted
+	seqs     map[uint64]bool             // of the window
+	unread   map[int64][][]byte          // its messages by time, until another context has one of that time
+	contents map[content]bool            // of its other messages
+	quoted   map[likeness][]fulltext.Hit // one copy of each message
 }
 
 // content is equal for a message and its copy in a fork.
@@ -24,10 +24,21 @@ type content struct {
 	role, text string
 }
 
+// likeness tells most messages apart without a hash of their whole text.
+type likeness struct {
+	ms    int64
+	size  int
+	start string
+}
+
+// likenessBytes bounds likeness.start.
+const likenessBytes = 32
+
 func newShown(q *fulltext.Query, v *state.View, window [][]byte) *shown {
 	s := &shown{
 		current: v.ID(), language: fulltext.LanguageOf(v.Ext.Metadata), q: q,
-		seqs: map[uint64]bool{}, unread: map[int64][][]byte{}, contents: map[content]bool{}, firstIn: map[content]string{},
+		seqs: map[uint64]bool{}, unread: map[int64][][]byte{}, contents: map[content]bool{},
+		quoted: make(map[likeness][]fulltext.Hit, fulltext.CandidatesKept),
 	}
 	for _, m := range window {
 		_, ms, _ := state.StoredFacts(m)
@@ -55,10 +66,13 @@ func (s *shown) repeats(h fulltext.Hit) bool {
 	if s.has(h.Context, h.Doc) {
 		return true
 	}
-	key := content{h.Ms, h.Role, h.Text}
-	first, seen := s.firstIn[key]
-	if !seen {
-		s.firstIn[key] = h.Context
+	key := likeness{h.Ms, len(h.Text), h.Text[:min(len(h.Text), likenessBytes)]}
+	alike := s.quoted[key]
+	for _, first := range alike {
+		if first.Role == h.Role && first.Text == h.Text {
+			return first.Context != h.Context
+		}
 	}
-	return seen && first != h.Context
+	s.quoted[key] = append(alike, h)
+	return false
 }
