@@ -339,14 +339,17 @@ func tail(path string) string {
 	return string(data[max(0, len(data)-2000):])
 }
 
-// call is one request off the hot path; it fails unless the status is want.
-func (b *bench) call(s *server, method, path string, body []byte, want int) ([]byte, error) {
+// call is one request off the hot path; it fails unless the status is want. headers are names and values.
+func (b *bench) call(s *server, method, path string, body []byte, want int, headers ...string) ([]byte, error) {
 	req, err := http.NewRequestWithContext(b.ctx, method, "http://"+s.Addr.String()+path, bytes.NewReader(body))
 	if err != nil {
 		return nil, err
 	}
 	if len(body) > 0 {
 		req.Header.Set("Content-Type", "application/json")
+	}
+	for i := 0; i < len(headers); i += 2 {
+		req.Header.Set(headers[i], headers[i+1])
 	}
 	resp, err := b.http.Do(req)
 	if err != nil {

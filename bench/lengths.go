@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -316,7 +315,7 @@ func (l *lengthRun) publish() error {
 	if err != nil {
 		return err
 	}
-	return l.writeFiles("lengths", markdown(head, rows), svg)
+	return l.writeFiles("lengths", report.Markdown(head, rows), svg)
 }
 
 // writeFiles puts a table for PERF.md beside the results, and its chart where -charts says.
@@ -333,13 +332,4 @@ func (b *bench) writeFiles(name, table string, svg []byte) error {
 		}
 	}
 	return nil
-}
-
-// markdown is a table for PERF.md.
-func markdown(head []string, rows [][]string) string {
-	var b strings.Builder
-	for _, row := range append([][]string{head, slices.Repeat([]string{"---"}, len(head))}, rows...) {
-		b.WriteString("| " + strings.Join(row, " | ") + " |\n")
-	}
-	return b.String()
 }

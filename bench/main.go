@@ -4,6 +4,7 @@
 //	go run ./bench                     all of it, about five minutes
 //	go run ./bench -quick              a minute; rougher, same shape
 //	go run ./bench -only appends,lengths
+//	go run ./bench -perf all           the speed tables of PERF.md as Markdown; -list shows its sections
 //
 // Every server is a process of its own with the same GOMAXPROCS: the floors (this program executed again), and ours.
 // Floor and ours take turns, round by round, and the claims are medians of the ratios of each round. PERF.md says how
@@ -61,6 +62,7 @@ type options struct {
 	quick    bool
 	strict   bool
 	only     string
+	perf     string
 	bin      string
 	dir      string
 	out      string
@@ -102,8 +104,16 @@ func scenarios() []scenario {
 	}
 }
 
-func run(ctx context.Context, args []string) int {
-	var o options
+// optionalScenarios run only where -only names them.
+func optionalScenarios() []scenario {
+	return []scenario{
+		wholeScenario, firstTokenScenario, stepsScenario, recallScenario, steadyScenario, nodesScenario, overloadScenario,
+		backoffScenario, turnsScenario, peersScenario, storageScenario, replaceScenario, recordedScenario,
+	}
+}
+
+// parseOptions prints its error. Of a flag that occurs twice, the last value counts.
+func parseOptions(args []string) (o options, err error) {
 	fs := flag.NewFlagSet("bench", flag.ContinueOnError)
 	fs.BoolVar(&o.quick, "quick", false, "a short run: fewer rounds, a tenth of the data")
 	fs.BoolVar(&o.strict, "strict", false, "exit with status 2 where a target is missed")
@@ -121,11 +131,25 @@ func run(ctx context.Context, args []string) int {
 	fs.StringVar(&o.portkey, "portkey", "", "first: the program of Portkey's gateway; default: it is left out")
 	o.steady.register(fs)
 	fs.StringVar(&o.recordings, "recordings", "bench/out/recordings", "recorded: the `directory` with a clone of each set, as OWNER/NAME")
-	if err := fs.Parse(args); err != nil {
+	fs.StringVar(&o.perf, "perf", "", "measure these comma-separated `sections` of PERF.md, or all, and print their tables as Markdown")
+	err = fs.Parse(args)
+	return o, err
+}
+
+func run(ctx context.Context, args []string) int {
+	o, err := parseOptions(args)
+	if err != nil {
 		if errors.Is(err, flag.ErrHelp) {
 			return 0
 		}
 		return 1
+	}
+	if o.perf != "" {
+		if err := measurePerf(ctx, os.Stdout, o, args); err != nil {
+			fmt.Fprintln(os.Stderr, "bench:", err)
+			return 1
+		}
+		return 0
 	}
 	picked, err := pick(o.only)
 	if err != nil {
@@ -134,7 +158,7 @@ func run(ctx context.Context, args []string) int {
 	}
 	if o.list {
 		if o.only == "" {
-			picked = append(picked, wholeScenario, firstTokenScenario, steadyScenario, nodesScenario, overloadScenario, backoffScenario, turnsScenario, peersScenario, storageScenario, replaceScenario, recordedScenario)
+			picked = append(picked, optionalScenarios()...)
 		}
 		for _, s := range picked {
 			fmt.Printf("%-13s %s\n", s.name, s.about)
@@ -163,7 +187,7 @@ func pick(only string) ([]scenario, error) {
 	if only == "" {
 		return all, nil
 	}
-	all = append(all, wholeScenario, firstTokenScenario, steadyScenario, nodesScenario, overloadScenario, backoffScenario, turnsScenario, peersScenario, storageScenario, replaceScenario, recordedScenario)
+	all = append(all, optionalScenarios()...)
 	var names []string
 	for _, s := range all {
 		names = append(names, s.name)

@@ -126,16 +126,10 @@ func (t *turnBench) listChats(s *server) turnFunc {
 
 // recallAcrossChats appends a question, and gets a window that quotes other chats of the user.
 func (t *turnBench) recallAcrossChats(s *server) turnFunc {
-	const query = "?window=true&format=" + storedFormat + "&recall_tokens=2000&recall_scope=user"
 	nodes := s.nodes()
 	return func(conversation int) (time.Duration, error) {
-		id := contextID(turnPrefix, conversation)
-		question := fmt.Appendf(nil, `{"message":{"role":"user","content":%s}}`, t.agent.questions[conversation])
 		began := time.Now()
-		window, err := t.call(nodes[conversation%len(nodes)], http.MethodPost, messagesPath(id)+query, question, http.StatusCreated)
-		if err == nil && !bytes.Contains(window, []byte(", another conversation]")) {
-			err = fmt.Errorf("the window of %s quotes no other chat", id)
-		}
+		err := t.recallTurn(nodes[conversation%len(nodes)], contextID(turnPrefix, conversation), t.agent.questions[conversation])
 		return time.Since(began), err
 	}
 }

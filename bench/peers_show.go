@@ -86,7 +86,7 @@ func peersTable(one, three, reads comparison) string {
 		memory := report.Number(appends[i].named(name).memory, "") + " bytes"
 		rows = append(rows, append(row, cell(barOf(reads, name, last)), cost(appends[i], name), memory))
 	}
-	return markdown(head, rows)
+	return report.Markdown(head, rows)
 }
 
 func cell(v chart.Range) string {

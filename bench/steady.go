@@ -21,7 +21,7 @@ import (
 
 // steadyScenario runs only where -only names it, because it needs Redis and Postgres.
 var steadyScenario = scenario{
-	"steady", "latency of turns at a fixed rate for minutes, beside Redis and Postgres; only with -only steady", 3200, 200, steady,
+	"steady", "latency of turns at a fixed rate for minutes, beside Redis and Postgres; only with -only steady", 3850, 280, steady,
 }
 
 // steadyOptions are the flags of that scenario.
@@ -32,9 +32,9 @@ type steadyOptions struct {
 }
 
 func (o *steadyOptions) register(fs *flag.FlagSet) {
-	fs.StringVar(&o.rows, "steady-rows", "redis,postgres,one,three,busy",
-		"the stores of the scenario steady; busy has an archive, expiries and a backup; cold is one node past its memory limit, "+
-			"and visits is cold with ten turns for each visit to a conversation")
+	fs.StringVar(&o.rows, "steady-rows", "redis,postgres,one,three,archive,backup",
+		"the stores of the scenario steady; archive, expiries and backup are three nodes with that, and busy has all of it; "+
+			"cold is one node past its memory limit, and visits is cold with ten turns for each visit to a conversation")
 	fs.StringVar(&o.base, "steady-base", "", "also measure one node of this `binary`")
 	fs.IntVar(&o.rate, "steady-rate", 400, "turns a second")
 	fs.IntVar(&o.conversations, "steady-conversations", 2000, "conversations")
@@ -43,10 +43,13 @@ func (o *steadyOptions) register(fs *flag.FlagSet) {
 }
 
 const (
-	nameBusy   = nameCluster + ", archive, expiries, backup"
-	nameBase   = "base"
-	nameCold   = nameOurs + ", past the memory limit"
-	nameVisits = nameCold + ", visits of ten turns"
+	nameBusy     = nameCluster + ", archive, expiries, backup"
+	nameArchive  = nameCluster + ", archive"
+	nameExpiries = nameCluster + ", an expiry a second"
+	nameBackup   = nameCluster + ", one backup"
+	nameBase     = "base"
+	nameCold     = nameOurs + ", past the memory limit"
+	nameVisits   = nameCold + ", visits of ten turns"
 	// steadyConns is below the 100 connections that Postgres allows.
 	steadyConns = 64
 	settleTime  = 5 * time.Second
@@ -78,13 +81,14 @@ func steady(b *bench) error {
 	stores := map[string]func() (*steadyRow, error){
 		"one": t.steadyOne, "base": t.steadyBase, "three": t.steadyThree, "busy": t.steadyBusy,
 		"redis": t.steadyRedis, "postgres": t.steadyPostgres, "cold": t.steadyCold, "visits": t.steadyVisits,
+		"archive": t.steadyArchive, "expiries": t.steadyExpiries, "backup": t.steadyBackup,
 	}
 	names := strings.Split(opt.rows, ",")
 	if opt.base != "" {
 		names = append(names, "base")
 	}
 	if i := slices.IndexFunc(names, func(name string) bool { return stores[name] == nil }); i >= 0 {
-		return fmt.Errorf("-steady-rows: there is no row %q; there are redis, postgres, one, cold, visits, three and busy", names[i])
+		return fmt.Errorf("-steady-rows: there is no row %q; there are redis, postgres, one, cold, visits, three, archive, expiries, backup and busy", names[i])
 	}
 	var rows []*steadyRow
 	for _, name := range names {
@@ -121,10 +125,26 @@ func (t *turnBench) steadyBase() (*steadyRow, error) {
 }
 
 func (t *turnBench) steadyThree() (*steadyRow, error) {
-	return t.steadyOurs(nameCluster, func() (*server, error) { return t.startCluster(t.share()) })
+	return t.steadyOurs(nameCluster, t.startThree)
 }
 
+func (t *turnBench) startThree() (*server, error) { return t.startCluster(t.share()) }
+
+func (t *turnBench) steadyExpiries() (*steadyRow, error) {
+	return t.steadyOurs(nameExpiries, t.startThree, t.expireEachSecond)
+}
+
+func (t *turnBench) steadyBackup() (*steadyRow, error) {
+	return t.steadyOurs(nameBackup, t.startThree, t.backUpOnce)
+}
+
+func (t *turnBench) steadyArchive() (*steadyRow, error) { return t.steadyWithArchive(nameArchive) }
+
 func (t *turnBench) steadyBusy() (*steadyRow, error) {
+	return t.steadyWithArchive(nameBusy, t.expireEachSecond, t.backUpOnce)
+}
+
+func (t *turnBench) steadyWithArchive(name string, chores ...chore) (*steadyRow, error) {
 	pg, err := testserver.StartPostgres()
 	if err != nil {
 		return nil, err
@@ -136,7 +156,7 @@ func (t *turnBench) steadyBusy() (*steadyRow, error) {
 	start := func() (*server, error) {
 		return t.startCluster(t.share(), "FASTPACA_ARCHIVER_ENABLED=true", "DATABASE_URL="+pg.URL("postgres"))
 	}
-	return t.steadyOurs(nameBusy, start, t.expireEachSecond, t.backUpOnce)
+	return t.steadyOurs(name, start, chores...)
 }
 
 // sharingSettings are for an archive that shares the nodes' machine, as docs/archive.md advises.

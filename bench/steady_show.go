@@ -40,7 +40,7 @@ func (t *turnBench) showSteady(rows []*steadyRow) error {
 	if err != nil {
 		return err
 	}
-	return t.writeFiles("steady", markdown(head, table), picture)
+	return t.writeFiles("steady", report.Markdown(head, table), picture)
 }
 
 // claimSteady makes the claims whose rows were measured.
@@ -81,7 +81,7 @@ func steadyChart(note string, rows []*steadyRow, duration time.Duration) *chart.
 		c.X = append(c.X, ((i + 1) * step).Seconds())
 	}
 	for _, r := range rows {
-		if len(rows) > 2 && (r.name == nameBusy || r.name == nameBase) {
+		if len(rows) > 2 && slices.Contains([]string{nameArchive, nameExpiries, nameBackup, nameBusy, nameBase}, r.name) {
 			continue // they are compared with one row only
 		}
 		line := chart.Line{Name: r.name}

@@ -45,17 +45,20 @@ func newAgentOf(texts int, packages ...string) (*agent, error) {
 	for prose.Len() < 256*texts {
 		prose.WriteString(words[rng.IntN(len(words))] + " ")
 	}
-	excerpts := func(text string, mean int) (all []string) {
-		for range texts {
-			n := min(20+int(rng.ExpFloat64()*float64(mean)), 10*mean)
-			at := rng.IntN(len(text) - n)
-			// A string always encodes.
-			quoted, _ := json.Marshal(strings.ToValidUTF8(text[at:at+n], ""))
-			all = append(all, string(quoted))
-		}
-		return all
-	}
+	excerpts := func(text string, mean int) []string { return excerptsOf(text, rng, texts, mean) }
 	return &agent{excerpts(prose.String(), 200), excerpts(code.String(), 2000), excerpts(prose.String(), 1000)}, nil
+}
+
+// excerptsOf returns so many random parts of a text as JSON strings, of about mean bytes on average.
+func excerptsOf(text string, rng *rand.Rand, count, mean int) (all []string) {
+	for range count {
+		n := min(20+int(rng.ExpFloat64()*float64(mean)), 10*mean)
+		at := rng.IntN(len(text) - n)
+		// A string always encodes.
+		quoted, _ := json.Marshal(strings.ToValidUTF8(text[at:at+n], ""))
+		all = append(all, string(quoted))
+	}
+	return all
 }
 
 // step returns what a conversation appends before its model request number n. All stores get the

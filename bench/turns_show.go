@@ -56,5 +56,5 @@ func (t *turnBench) showRows(what string, rows turnRows) string {
 		t.rep.Row(row...)
 		table = append(table, row)
 	}
-	return markdown(head, table)
+	return report.Markdown(head, table)
 }

@@ -140,10 +140,10 @@ func (w *wholeBench) idleStore(start func(env string) (*server, error)) (*store,
 }
 
 // awaitIdle waits until no node has a conversation in memory.
-func (w *wholeBench) awaitIdle(s *server) error {
-	want := w.conversations * len(s.nodes())
+func (t *turnBench) awaitIdle(s *server) error {
+	want := t.conversations * len(s.nodes())
 	for deadline := time.Now().Add(startTimeout); ; time.Sleep(100 * time.Millisecond) {
-		parked, err := w.sumOverNodes(s, "fastpaca_shard_contexts_parked")
+		parked, err := t.sumOverNodes(s, "fastpaca_shard_contexts_parked")
 		if err != nil || int(parked) >= want {
 			return err
 		}
@@ -237,5 +237,5 @@ func (w *wholeBench) showWhole(rows []*wholeRow) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
-	return os.WriteFile(filepath.Join(dir, "whole.md"), []byte(markdown(head, table)), 0o644)
+	return os.WriteFile(filepath.Join(dir, "whole.md"), []byte(report.Markdown(head, table)), 0o644)
 }

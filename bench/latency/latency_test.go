@@ -50,8 +50,8 @@ func TestSummary(t *testing.T) {
 	}
 	r, err := summarize(turns, 3, time.Second)
 	require.NoError(t, err)
-	require.Equal(t, "p50 100.0, p99 198.0, slowest 200.0 ms; 200 turns, 3 retries; event 1.0 s; p99 2.0 x, slowest 0.5 x",
-		r.describe(&result{p99: 99 * time.Millisecond, slowest: 400 * time.Millisecond}))
+	require.Equal(t, []string{"stop", "100.0", "198.0", "200.0", "200", "3", "1.0", "2.0", "0.5"},
+		r.row("stop", &result{p99: 99 * time.Millisecond, slowest: 400 * time.Millisecond}))
 	_, err = summarize(nil, 0, 0)
 	require.Error(t, err)
 }

@@ -34,6 +34,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/fastpaca/context-store/bench/report"
 	"github.com/fastpaca/context-store/internal/proc"
 )
 
@@ -89,7 +90,7 @@ func run(opt options, delayList string, events []string) error {
 		return err
 	}
 	for _, delay := range delays {
-		fmt.Printf("%v added between the nodes\n", delay)
+		fmt.Printf("\nWith %v added between the nodes:\n\n%s", delay, report.Markdown(tableHead, nil))
 		opt.delay = delay
 		if err := compare(opt, binary, dir, events); err != nil {
 			return err
@@ -98,7 +99,7 @@ func run(opt options, delayList string, events []string) error {
 	return os.RemoveAll(dir)
 }
 
-// compare measures each event and prints its line.
+// compare measures each event and prints its row of a Markdown table.
 func compare(opt options, binary, dir string, events []string) error {
 	var baseline *result
 	for _, event := range events {
@@ -107,10 +108,10 @@ func compare(opt options, binary, dir string, events []string) error {
 		if err != nil {
 			return fmt.Errorf("%s: %w (the logs are in %s)", event, err, data)
 		}
-		fmt.Printf("%-10s %s\n", event, r.describe(baseline))
 		if event == "none" || event == "healthy" || event == "disk-sound" {
 			baseline = r
 		}
+		fmt.Print(report.MarkdownRow(r.row(event, baseline)))
 		if err := os.RemoveAll(data); err != nil {
 			return err
 		}

@@ -28,13 +28,17 @@ func summarize(turns []turn, retries int64, event time.Duration) (*result, error
 	return &result{turns: len(took), p50: took[last/2], p99: took[last*99/100], slowest: took[last], retries: retries, event: event}, nil
 }
 
-// describe returns r as a line, with ratios to baseline unless that is nil.
-func (r *result) describe(baseline *result) string {
-	ms := func(d time.Duration) float64 { return d.Seconds() * 1000 }
-	line := fmt.Sprintf("p50 %.1f, p99 %.1f, slowest %.1f ms; %d turns, %d retries; event %.1f s",
-		ms(r.p50), ms(r.p99), ms(r.slowest), r.turns, r.retries, r.event.Seconds())
-	if baseline != nil {
-		line += fmt.Sprintf("; p99 %.1f x, slowest %.1f x", ms(r.p99)/ms(baseline.p99), ms(r.slowest)/ms(baseline.slowest))
+var tableHead = []string{
+	"event", "p50, ms", "p99, ms", "slowest, ms", "turns", "retries", "event, s", "p99, of the undisturbed run's", "slowest, of that run's",
+}
+
+// row returns the cells under tableHead, with ratios to baseline unless that is nil.
+func (r *result) row(event string, baseline *result) []string {
+	in := func(d, unit time.Duration) string { return fmt.Sprintf("%.1f", float64(d)/float64(unit)) }
+	const ms = time.Millisecond
+	cells := []string{event, in(r.p50, ms), in(r.p99, ms), in(r.slowest, ms), fmt.Sprint(r.turns), fmt.Sprint(r.retries), in(r.event, time.Second)}
+	if baseline == nil {
+		return append(cells, "", "")
 	}
-	return line
+	return append(cells, in(r.p99, baseline.p99), in(r.slowest, baseline.slowest))
 }

@@ -15,7 +15,7 @@ events { worker_connections 8192; }
 http {
 	access_log off;
 	client_body_temp_path tmp; proxy_temp_path tmp; fastcgi_temp_path tmp; uwsgi_temp_path tmp; scgi_temp_path tmp;
-	client_body_buffer_size 1m;
+	client_max_body_size 8m; client_body_buffer_size 8m;
 	server {
 		listen %s;
 		location = /ready { return 200; }
