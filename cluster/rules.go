@@ -173,14 +173,18 @@ func (n *Node) Rules() (inForce, newest uint32) {
 	if m == nil {
 		return 0, n.opt.newestRules()
 	}
+	return m.rulesInForce(), n.opt.newestRules()
+}
+
+func (m *member) rulesInForce() uint32 {
 	pm := m.machine.picture()
-	inForce = pm.Rules
+	inForce := pm.Rules
 	for g := range uint32(place.Shards) {
 		if slices.Contains(pm.Set(g), m.id) {
 			inForce = min(inForce, m.store.Rules(g))
 		}
 	}
-	return inForce, n.opt.newestRules()
+	return inForce
 }
 
 // appendRules appends the member "rules" of the status.

@@ -220,3 +220,19 @@ func testRulesBetweenTheSteps(t *testing.T, r *rig) {
 	r.follows(state.NewestRules, "a")
 	r.holds("before", 20, "a")
 }
+
+// HoldRules leaves the directory as a crash does between the first segment and the raise.
+func TestAnInterruptedFirstStartIsReadyOnlyWithTheNewestRules(t *testing.T) {
+	inFakeTime(t, func(t *testing.T, r *rig) {
+		a := r.listen("a").start(nil, func(o *Options) { o.HoldRules = true })
+		r.waitReady("a")
+		a.stop()
+		a.start(nil, func(o *Options) {
+			o.HoldRules = false
+			o.pace.Coordinate = time.Hour // the periodic raise would hide the gap
+		})
+		r.waitReady("a")
+		inForce, newest := a.Rules()
+		require.Equal(t, newest, inForce)
+	})
+}
