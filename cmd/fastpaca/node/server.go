@@ -119,7 +119,7 @@ func serve(ctx context.Context, cfg *settings, log *ops.Logger) error {
 		err := serveOnce(life, cfg, log)
 		end()
 		if !errors.Is(err, errStartAgain) {
-			return err
+			return withDiskRemedy(err)
 		}
 		next := initial
 		cfg = &next
@@ -364,7 +364,7 @@ func nodeOptions(cfg *settings, log *ops.Logger) shard.Options {
 		// After a failed write or fsync nothing the page cache says can be believed (DESIGN.md, promise 7):
 		// no cleaning up, the next start reads what the disk really has.
 		Fatal: func(err error) {
-			fmt.Fprintf(os.Stderr, "fastpaca: fatal: %v\n", err)
+			fmt.Fprintf(os.Stderr, "fastpaca: fatal: %v\n", withDiskRemedy(err))
 			os.Exit(3)
 		},
 	}
