@@ -53,6 +53,9 @@ func (c *coordinator) tick(now time.Duration) {
 	moves, drained := c.Plan(now, known, func() *steer.Reports { return c.n.collect(c.m, callWait) })
 	c.move(moves)
 	for _, x := range drained {
+		if !c.MayRemove(now, known, x.ID, c.requestRelease(x.ID)) {
+			continue
+		}
 		c.said(c.n.decide(&place.Remove{ID: x.ID}), "node_drained", "node", x.Name, "raft_id", x.ID)
 	}
 }

@@ -14,6 +14,9 @@ func (n *Node) watchReadiness(m *member) {
 		m.phase.Store(uint32(readiness.Tick(n.uptime(), n.known(m), collect)))
 		lost := readiness.Lost
 		m.lost.Store(&lost)
+		if n.release.begun.Load() {
+			n.release.followMap(n.known(m))
+		}
 	})
 }
 
@@ -28,6 +31,8 @@ func (n *Node) Ready() (bool, string) {
 		return false, "removed"
 	case m == nil, m.young.Load():
 		return false, "raft_sync"
+	case n.release.begun.Load() && !m.machine.picture().Departed(m.id):
+		return false, "drained"
 	}
 	switch n.discovery.seedCheckOf(m) {
 	case seedsUnchecked:

@@ -29,7 +29,7 @@ func (s *Server) handle(ctx *fasthttp.RequestCtx) {
 	}
 	forbidCaching(ctx)
 	s.share(ctx)
-	if framing.closes || s.stopping() {
+	if framing.closes || s.isLastResponse(ctx.Response.StatusCode()) {
 		ctx.SetConnectionClose()
 	}
 	writeDirectly(ctx)
@@ -88,6 +88,9 @@ func (s *Server) finish(ctx *fasthttp.RequestCtx, w *work) {
 	}
 	passes := status == fasthttp.StatusTooManyRequests || status == fasthttp.StatusServiceUnavailable
 	if passes && w.streams() && isEventSource(&ctx.Request.Header) {
+		if s.isLastResponse(status) { // before the status becomes 200
+			ctx.SetConnectionClose()
+		}
 		comeBack(ctx)
 	}
 	w.release()

@@ -3,7 +3,9 @@ package httpd
 import (
 	"errors"
 	"io"
+	"maps"
 	"net"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -130,30 +132,36 @@ func (l *listener) Close() (err error) {
 // closeQuick closes the connections that wait for a request in the quick way, where fasthttp does not see that they are
 // idle.
 func (l *listener) closeQuick() {
-	l.mu.Lock()
-	var idle []*conn
-	for c := range l.conns {
-		c.evict(io.EOF)
-		if c.quick.stage.CompareAndSwap(quickWaiting, quickClosed) {
-			idle = append(idle, c)
-		}
+	for _, c := range l.openConns() {
+		c.closeIfIdle()
 	}
-	l.mu.Unlock()
-	for _, c := range idle {
+}
+
+// closeIfIdle closes a connection that waits for its next request.
+func (c *conn) closeIfIdle() {
+	c.evict(io.EOF)
+	if c.quick.stage.CompareAndSwap(quickWaiting, quickClosed) {
 		c.Close()
 	}
+}
+
+func (l *listener) openConns() []*conn {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Collect(maps.Keys(l.conns))
+}
+
+func (l *listener) has(c *conn) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	_, open := l.conns[c]
+	return open
 }
 
 // closeConns closes what is still open, and waits for the goroutines of the listener.
 func (l *listener) closeConns() {
 	l.sweptOnce.Do(func() { close(l.swept) })
-	l.mu.Lock()
-	open := make([]*conn, 0, len(l.conns))
-	for c := range l.conns {
-		open = append(open, c)
-	}
-	l.mu.Unlock()
-	for _, c := range open {
+	for _, c := range l.openConns() {
 		c.Conn.Close()
 		c.evict(io.EOF)
 	}

@@ -188,7 +188,8 @@ func (c *conn) beginQuick(status, bodyLen int) {
 	if id := c.quick.trace.id(); len(id) > 0 {
 		out = append(append(append(out, "X-Request-Id: "...), id...), "\r\n"...)
 	}
-	if c.quick.last = c.l.s.stopping(); c.quick.last {
+	c.quick.last = c.l.s.isLastResponse(status)
+	if c.quick.last {
 		out = append(out, "Connection: close\r\n"...)
 	}
 	c.quick.out = out

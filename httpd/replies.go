@@ -48,7 +48,8 @@ type replies struct {
 // nginx has no health checks, and cannot tell a 503 before a turn from one within it. So a stopping
 // node gives the request back to the named location of deploy/proxy/nginx.conf, which sets the header.
 func (s *Server) rejectCall(ctx *fasthttp.RequestCtx, err error) error {
-	if !s.replies.elsewhere.Load() || string(ctx.Request.Header.Peek("X-Fastpaca-Proxy")) != "nginx" {
+	elsewhere := s.replies.elsewhere.Load() || s.release.finishing.Load()
+	if !elsewhere || string(ctx.Request.Header.Peek("X-Fastpaca-Proxy")) != "nginx" {
 		return err
 	}
 	ctx.Response.Header.Set("X-Accel-Redirect", "@fastpaca")
@@ -56,9 +57,12 @@ func (s *Server) rejectCall(ctx *fasthttp.RequestCtx, err error) error {
 	return nil
 }
 
+// rejectsCalls reports whether the node is finishing its replies, before its exit or its removal.
+func (s *Server) rejectsCalls() bool { return s.replies.closed.Load() || s.release.finishing.Load() }
+
 // admitCall admits a request for a model, whose body has size bytes. The caller releases the slot.
 func (s *Server) admitCall(w *work, body *quota.Share, size int) (slot quota.Share, err error) {
-	if s.replies.closed.Load() { // another node may have room at once
+	if s.rejectsCalls() { // another node may have room at once
 		return slot, errStopping
 	}
 	caller := callerOf(&w.who)
@@ -73,7 +77,7 @@ func (s *Server) admitCall(w *work, body *quota.Share, size int) (slot quota.Sha
 		return slot, errManyCalls
 	}
 	// In this order, either drain sees the slot or the request sees closed.
-	if s.replies.closed.Load() {
+	if s.rejectsCalls() {
 		slot.Release()
 		return slot, errStopping
 	}

@@ -241,6 +241,7 @@ type Server struct {
 	longBuffers  sync.Pool    // *longBuffer
 
 	replies replies
+	release release
 
 	forks    *fork.Jobs
 	forkWait time.Duration // tests lower it

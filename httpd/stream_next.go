@@ -2,6 +2,7 @@ package httpd
 
 import (
 	"net"
+	"net/http"
 	"time"
 
 	"github.com/fastpaca/context-store/httpd/stream"
@@ -11,7 +12,7 @@ import (
 // connection, which fasthttp closes when its handler returns: so the socket gets a new conn.
 func (s *Server) serveNext(hijacked net.Conn, st *stream.Stream) {
 	wrapped, ok := hijacked.(interface{ UnsafeConn() net.Conn })
-	if !ok || !st.Whole() || s.stopping() {
+	if !ok || !st.Whole() || s.isLastResponse(http.StatusOK) {
 		return
 	}
 	if old, ok := wrapped.UnsafeConn().(*conn); ok {

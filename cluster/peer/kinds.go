@@ -94,6 +94,12 @@ const (
 	//	response: for each shard with a purge, shard u16 | index up to which its files are clean u64
 	KindErased uint8 = 18
 
+	// KindRelease requests that a drained node release its clients. An older node (up to commit
+	// 1acf861) is removed at once.
+	//
+	//	response: steer.ReleaseStep u8
+	KindRelease uint8 = 19
+
 	// KindFeed requests the changes of some shards. Request and response are farAsk and farAnswer in
 	// JSON. Feeds exist only once no member is older (state.RulesLive).
 	KindFeed uint8 = 30

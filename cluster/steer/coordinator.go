@@ -27,6 +27,7 @@ type Coordinator struct {
 	running  lasting
 	last     time.Duration // of Plan
 	down     []downNode
+	stalled  []stalledRelease
 	unwanted [place.Shards]lasting
 }
 
@@ -36,11 +37,12 @@ type downNode struct {
 	since time.Duration
 }
 
-// Plan returns the changes that the map needs, and the drained nodes that can be removed. It calls
-// collect for the leaders' reports only if there is work.
+// Plan returns the changes that the map needs, and the drained nodes that are empty (see MayRemove).
+// It calls collect for the leaders' reports only if there is work.
 func (c *Coordinator) Plan(now time.Duration, n *Node, collect func() *Reports) (moves []place.Move, drained []place.Node) {
 	c.watchNodes(now, n)
 	pm := n.Map
+	c.forgetStalled(pm)
 	if c.running.update(now, true) < c.Pace.SettleIn || place.Coordinator(pm, n.Up) != n.ID {
 		return nil, nil
 	}

@@ -300,6 +300,7 @@ func newServer(
 	})
 	node.SetHandlers(srv.ServeForwarded, srv.ServeRemoteStream)
 	node.SetTake(srv.TakeForwarded)
+	node.SetClients(srv, cfg.shutdownDelay, cfg.repliesWait)
 	return srv
 }
 
