@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/fastpaca/context-store/e2e/script"
+	"github.com/fastpaca/context-store/internal/message"
 	"github.com/fastpaca/context-store/store/turn/record"
 )
 
@@ -54,12 +55,22 @@ type plot struct {
 	Redacts bool       `json:"redacts"`
 	Adds    bool       `json:"adds"`
 	Turns   []plotTurn `json:"turns"`
+	// Protocol is "chat" or "responses". By default LangChain uses the first, and the others the second.
+	Protocol string `json:"protocol"`
+	// OutputVersion is LangChain's layout of a reply.
+	OutputVersion string `json:"output_version,omitempty"`
+	// Bare uses an Agents session without its run options, and LangChain's single hook.
+	Bare bool `json:"bare"`
+	// Early has the application redact before the adapter's hook: in an Agents session's input
+	// callback, or in an earlier middleware of LangChain.
+	Early bool `json:"early"`
 
 	model *scriptedModel
 }
 
 type plotTurn struct {
 	Question string `json:"question"`
+	Image    string `json:"image"` // a data URL that goes with the question
 	Approves bool   `json:"approves"`
 	// Abandons has the user ask the next question instead of answering a request for approval.
 	Abandons bool `json:"abandons"`
@@ -100,42 +111,53 @@ func generatePlot(seed int) *plot {
 	return p
 }
 
+// plotDriver is a program that plays plots with one framework.
+type plotDriver struct {
+	name, program, python string
+	hasUsage              bool
+	losesRejection        bool // if the run is then stopped
+}
+
+var plotDrivers = []plotDriver{
+	{name: "AI SDK 6", program: "ai/differential.js", hasUsage: true},
+	{name: "AI SDK 7", program: "ai7/differential.js", hasUsage: true},
+	{name: "Agents TypeScript", program: "differential/agents.js", losesRejection: true},
+	{name: "Agents Python", program: "differential/openai_agents.py", python: "oldest"},
+	{name: "LangChain TypeScript", program: "differential/langchain.js", hasUsage: true},
+	{name: "LangChain Python", program: "differential/langchain_agent.py", python: "langgraph", hasUsage: true},
+}
+
+// play runs the plots with the adapters that are installed in dir, and returns the driver's output.
+func (d plotDriver) play(t *testing.T, dir, storeURL string, plots []*plot) string {
+	t.Helper()
+	mux := http.NewServeMux()
+	provider := httptest.NewServer(mux)
+	defer provider.Close()
+	for i, p := range plots {
+		// A test that plays again continues its chats.
+		p.Chat = fmt.Sprintf("%s-%d", strings.ReplaceAll(t.Name(), "/", "-"), i)
+		p.ModelURL = provider.URL + "/" + p.Chat
+		mux.Handle("/"+p.Chat+"/", p.model)
+	}
+	file := filepath.Join(t.TempDir(), "plots.json")
+	require.NoError(t, os.WriteFile(file, encode(plots), 0o644))
+	return runApplication(t, dir, d.python, storeURL, provider.URL, d.program, file)
+}
+
 func TestSameAsOwnMemory(t *testing.T) {
 	dir, server := installClient(t), script.NewServer(t)
 	aiSeven(t, dir)
 	t.Parallel()
 	require.NoError(t, server.Start(nil))
-	for n, d := range []struct {
-		name, program, python string
-		hasUsage              bool
-		losesRejection        bool // if the run is then stopped
-	}{
-		{name: "AI SDK 6", program: "ai/differential.js", hasUsage: true},
-		{name: "AI SDK 7", program: "ai7/differential.js", hasUsage: true},
-		{name: "Agents TypeScript", program: "differential/agents.js", losesRejection: true},
-		{name: "Agents Python", program: "differential/openai_agents.py", python: "oldest"},
-		{name: "LangChain TypeScript", program: "differential/langchain.js", hasUsage: true},
-		{name: "LangChain Python", program: "differential/langchain_agent.py", python: "langgraph", hasUsage: true},
-	} {
+	for _, d := range plotDrivers {
 		t.Run(d.name, func(t *testing.T) {
-			mux := http.NewServeMux()
-			provider := httptest.NewServer(mux)
-			defer provider.Close()
 			plots := make([]*plot, 2**differentialSeeds)
 			for i := range plots {
 				plots[i] = generatePlot(i / 2)
 				plots[i].Ours = i%2 == 1
 			}
 			abandoned, wordy := openCallPlots(), longReplyPlots()
-			plots = slices.Concat(plots, abandoned, wordy)
-			for i, p := range plots {
-				p.Chat = fmt.Sprintf("same-%d-%d", n, i)
-				p.ModelURL = provider.URL + "/" + p.Chat
-				mux.Handle("/"+p.Chat+"/", p.model)
-			}
-			file := filepath.Join(t.TempDir(), "plots.json")
-			require.NoError(t, os.WriteFile(file, encode(plots), 0o644))
-			runApplication(t, dir, d.python, server.URL, provider.URL, d.program, file)
+			d.play(t, dir, server.URL, slices.Concat(plots, abandoned, wordy))
 			for _, p := range abandoned {
 				t.Run("open call", func(t *testing.T) { checkOpenCall(t, server.URL, p, strings.HasPrefix(d.name, "AI SDK")) })
 			}
@@ -155,15 +177,17 @@ func TestSameAsOwnMemory(t *testing.T) {
 }
 
 // runApplication runs a program of Node.js, or of this Python environment, with a store and a model.
-func runApplication(t *testing.T, dir, python, storeURL, modelURL string, args ...string) {
+// It returns the program's output.
+func runApplication(t *testing.T, dir, python, storeURL, modelURL string, args ...string) string {
 	t.Helper()
+	// Only the directory of a release has a Python package of its own.
+	pythonPath := filepath.Join(dir, "sdk/python/src") + ":../../sdk/python/src:."
 	env := []string{"FASTPACA_URL=" + storeURL, "FASTPACA_ADDR=" + storeURL, "OPENAI_BASE_URL=" + modelURL, "OPENAI_API_KEY=mock",
-		"OPENAI_AGENTS_DISABLE_TRACING=1", "LANGSMITH_TRACING=false", "PYTHONPATH=../../sdk/python/src:.", "PYTHONDONTWRITEBYTECODE=1"}
+		"OPENAI_AGENTS_DISABLE_TRACING=1", "LANGSMITH_TRACING=false", "PYTHONPATH=" + pythonPath, "PYTHONDONTWRITEBYTECODE=1"}
 	if python == "" {
-		node(t, dir, env, args...)
-		return
+		return node(t, dir, env, args...)
 	}
-	run(t, ".", slices.Concat([]string{"env"}, env, []string{script.PythonOf(t, python)}, args)...)
+	return run(t, ".", slices.Concat([]string{"env"}, env, []string{script.PythonOf(t, python)}, args)...)
 }
 
 func compareRequests(t *testing.T, own, ours *plot, losesRejection bool) {
@@ -199,12 +223,12 @@ func compareRequests(t *testing.T, own, ours *plot, losesRejection bool) {
 	require.Equal(t, ours.Budget == roomyBudget, fits)
 }
 
-// withoutOpenCalls removes each call whose result is our note, with that note and the call's reasoning.
+// withoutOpenCalls removes each call whose result is exactly our note, with that note and the call's reasoning.
 func withoutOpenCalls(input []any) []any {
 	open := map[any]bool{}
 	for _, item := range input {
 		fields := item.(object)
-		if strings.HasPrefix(fmt.Sprint(fields["output"]), "(No result was recorded") {
+		if fields["output"] == message.MayHaveRun {
 			open[fields["call_id"]] = true
 		}
 	}

@@ -57,12 +57,13 @@ var shortLived = []string{"--no-opt", "--no-wasm-tier-up", "--no-wasm-dynamic-ti
 // noExtraCerts spares a process that reaches only loopback the parsing of the machine's certificates.
 const noExtraCerts = "NODE_EXTRA_CA_CERTS="
 
-func run(t *testing.T, dir string, command ...string) {
+func run(t *testing.T, dir string, command ...string) string {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), command[0], command[1:]...)
 	cmd.Dir = dir
 	out, err := cmd.CombinedOutput()
 	require.NoError(t, err, "%v:\n%s", command, out)
+	return string(out)
 }
 
 // node runs a program of Node.js and returns what it prints.

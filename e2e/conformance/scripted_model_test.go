@@ -35,6 +35,8 @@ type scriptedReply struct {
 	words             int // that follow its text
 	// stalls leaves the text unfinished, and waits until the client gives up.
 	stalls bool
+	// item comes first in the output of Responses, and fields are added to a message of Chat Completions.
+	item, fields object
 }
 
 type scriptedCall struct {
@@ -111,6 +113,7 @@ func (r scriptedReply) asChat(n int) (whole object, events []object) {
 	if !r.isSilent {
 		message["content"] = r.text(n)
 	}
+	maps.Copy(message, r.fields)
 	var calls []object
 	for i, c := range r.calls {
 		function := object{"name": c.tool, "arguments": c.arguments()}
@@ -130,6 +133,9 @@ func (r scriptedReply) asChat(n int) (whole object, events []object) {
 
 func (r scriptedReply) asResponse(n int) (whole object, events []object) {
 	var items []object
+	if r.item != nil {
+		items = append(items, r.item)
+	}
 	if r.reasons {
 		items = append(items, object{"type": "reasoning", "id": fmt.Sprint("rs_", n), "summary": []object{}})
 	}

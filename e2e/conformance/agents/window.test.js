@@ -349,8 +349,13 @@ test('the note for a cut reply is in no history, also if the chat is foreign and
   agent.outputGuardrails = [{ name: 'reads', execute }];
   await ask('go');
   assert.match(inputs[0], /^TASK \(Earlier MORE \(Earlier READ/);
-  assert.match(history, /^TASK MORE READ/);
+  assert.equal(history, 'READ call OK Yes.');
   assert.equal(outline((await stored()).slice(8)), 'go Done.');
   await ask('go', { callModelInputFilter: ({ modelData }) => JSON.parse(JSON.stringify(modelData).replace('TASK', 'XXX')) });
   assert.match(inputs[1], /^XXX \(Earlier MORE \(Earlier READ/);
+
+  await chat.update({ policy: { strategy: 'budget', config: { keep_first: 1 } } });
+  await ask('go');
+  assert.match(history, /^TASK READ/, 'a pinned question stays');
+  assert.match(inputs[2], /^TASK \(Earlier MORE \(Earlier READ/);
 });

@@ -15,7 +15,9 @@ for (const plot of plots) {
     const notes = plot.adds ? [{ role: 'user', content: 'NOTE' }] : [];
     return { activeTools, messages: [...(plot.redacts ? redact(messages) : messages), ...notes] };
   };
-  const agent = new ToolLoopAgent({ model: createOpenAI({ baseURL: plot.model_url })('gpt-5'), instructions: 'Be brief.', tools, prepareStep });
+  // With storage at the provider, the SDK sends references in place of the items that a test measures.
+  const providerOptions = plot.protocol ? { openai: { store: false } } : undefined;
+  const agent = new ToolLoopAgent({ model: createOpenAI({ baseURL: plot.model_url })('gpt-5'), providerOptions, instructions: 'Be brief.', tools, prepareStep });
   const own = async request => {
     const { messages } = await request.json();
     const result = await agent.stream({ messages: await convertToModelMessages(messages), abortSignal: request.signal });
@@ -32,7 +34,8 @@ for (const plot of plots) {
       await until(() => page.text.at(-1).endsWith('unfinished'));
       await (plot.ours ? stopChat(plot.chat, { owner }) : page.stop());
     });
-    await page.sendMessage({ text: turn.question });
+    const files = turn.image ? [{ type: 'file', mediaType: 'image/png', url: turn.image }] : undefined;
+    await page.sendMessage({ text: turn.question, files });
     while (waiting() && !turn.abandons) {
       await page.addToolApprovalResponse({ id: waiting().approval.id, approved: turn.approves });
       await page.sendMessage();

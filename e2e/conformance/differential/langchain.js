@@ -15,15 +15,19 @@ for (const plot of plots) {
     messages: [...(plot.redacts ? request.messages.map(redacted) : request.messages), ...(plot.adds ? [new HumanMessage('NOTE')] : [])],
   });
   const middleware = [humanInTheLoopMiddleware({ interruptOn: { deploy: true } }), { name: 'Own', wrapModelCall }];
-  const model = new ChatOpenAI({ model: 'mock', configuration: { baseURL: plot.model_url } });
+  const layout = { useResponsesApi: plot.protocol === 'responses', outputVersion: plot.output_version };
+  const model = new ChatOpenAI({ model: 'mock', ...layout, configuration: { baseURL: plot.model_url } });
   const memory = new MemorySaver();
 
   await playTurns(plot, async (turn, signal) => {
     const saver = new FastpacaSaver({ prefix: '', owner, budgetTokens: plot.budget });
     const options = plot.ours ? saver.agentOptions(...middleware) : { checkpointer: memory, middleware };
+    if (plot.bare) options.middleware = [saver.middleware()];
+    if (plot.early) options.middleware.reverse();
     const agent = createAgent({ model, tools, systemPrompt: 'Be brief.', ...options });
     const config = { configurable: { thread_id: plot.chat }, signal, durability: 'sync', streamMode: plot.streams ? ['updates', 'messages'] : ['updates'] };
-    for (let input = { messages: turn.question }; input; ) {
+    const content = [{ type: 'text', text: turn.question }, { type: 'image_url', image_url: { url: turn.image } }];
+    for (let input = { messages: turn.image ? [new HumanMessage({ content })] : turn.question }; input; ) {
       const stream = await agent.stream(input, config);
       input = undefined;
       for await (const [, update] of stream) {

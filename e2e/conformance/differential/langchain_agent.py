@@ -31,10 +31,23 @@ async def play(plot: Fields, turn: Fields) -> None:
     if plot["ours"]:
         saver = FastpacaSaver(prefix="", owner=OWNER, budget_tokens=plot["budget"])
         options = saver.agent_options(*middleware)
-    model = ChatOpenAI(model="mock", base_url=plot["model_url"], streaming=plot["streams"])
+        if plot["bare"]:
+            options["middleware"] = [saver.middleware()]
+        if plot["early"]:
+            options["middleware"].reverse()
+    model = ChatOpenAI(
+        model="mock",
+        base_url=plot["model_url"],
+        streaming=plot["streams"],
+        use_responses_api=plot["protocol"] == "responses",
+        output_version=plot.get("output_version"),
+    )
     agent = create_agent(model, tools, system_prompt="Be brief.", **options)
     config = {"configurable": {"thread_id": plot["chat"]}}
     given = {"messages": [turn["question"]]}
+    if turn["image"]:
+        image = {"type": "image_url", "image_url": {"url": turn["image"]}}
+        given = {"messages": [HumanMessage([{"type": "text", "text": turn["question"]}, image])]}
     while "__interrupt__" in await agent.ainvoke(given, config, durability="sync"):
         if turn["abandons"]:
             return

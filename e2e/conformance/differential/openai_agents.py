@@ -11,6 +11,12 @@ from rig import OWNER, TOOLS, Fields, execute, play_turns, redact
 memory_of = functools.cache(SQLiteSession)
 
 
+def redact_history(history: list[Fields], added: list[Fields]) -> list[Fields]:
+    for item in history:
+        item.update(redact(item))  # the runner stores every other object as new input
+    return history + added
+
+
 async def play(plot: Fields, turn: Fields) -> None:
     def own_filter(call: CallModelData) -> ModelInputData:
         data = call.model_data
@@ -26,12 +32,17 @@ async def play(plot: Fields, turn: Fields) -> None:
     model = OpenAIProvider(base_url=plot["model_url"]).get_model("mock")
     agent = Agent(name="Clerk", instructions="Be brief.", model=model, tools=tools)
     config = RunConfig(call_model_input_filter=own_filter)
+    if plot["early"]:
+        config = RunConfig(session_input_callback=redact_history)
     given = turn["question"]
+    if turn["image"]:
+        image = {"type": "input_image", "image_url": turn["image"]}
+        given = [{"role": "user", "content": [{"type": "input_text", "text": given}, image]}]
     while True:
         options = {"session": memory_of(plot["chat"]), "run_config": config}
         if plot["ours"]:
             session = FastpacaSession(plot["chat"], owner=OWNER, budget_tokens=plot["budget"])
-            options = session.run_options(config)
+            options = {"session": session} if plot["bare"] else session.run_options(config)
         if plot["streams"]:
             result = Runner.run_streamed(agent, given, **options)
             async for _ in result.stream_events():

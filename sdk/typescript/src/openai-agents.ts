@@ -14,7 +14,7 @@ import type { Context } from './context.js';
 import { FastpacaError } from './errors.js';
 import { liveSource, windowSource, type Source } from './foreign.js';
 import { restoreOpenSteps, withOpenSteps } from './openai-agents-calls.js';
-import { RunStart, fitInput, inOwnObjects, overwrite, type ModelInput } from './openai-agents-input.js';
+import { RunStart, fitInput, inOwnObjects, kindOf, overwrite, type ModelInput } from './openai-agents-input.js';
 import { costOf, fitOldItems, itemsOf, itemsOfEach, markOperation, toMessage, type StoredItem } from './openai-agents-items.js';
 import { Run, type Entry, type History } from './openai-agents-run.js';
 import type { RequestOptions } from './transport.js';
@@ -60,6 +60,8 @@ export class FastpacaSession implements Session {
   private isNew = false;
   /** What the model has got in a run without `windowFilter`, unless that is not known exactly. */
   private record: TurnRecord | undefined;
+  /** The run options have a `sessionInputCallback`. It may redact the history, so it must see every question that the model gets. */
+  private hasInputCallback = false;
 
   constructor(options: FastpacaSessionOptions = {}) {
     const { sessionId, budgetTokens, context, owner, ...client } = options;
@@ -79,18 +81,21 @@ export class FastpacaSession implements Session {
     if (limit === undefined && budgetTokens !== undefined) {
       const { plain, forModel } = await this.windows(budgetTokens);
       this.run = Run.begin(context, forModel);
-      return plain.items.map(({ item }) => item);
+      const items = this.hasInputCallback ? forModel.items.filter(({ item, isOpen }) => !isOpen || kindOf(item) === 'user') : plain.items;
+      return items.map(({ item }) => item);
     }
     if (limit !== undefined && limit <= 0) return [];
     const { items } = await this.live(limit && -limit);
     return items.slice(limit && -limit).map(({ item }) => item);
   }
 
-  /** Returns the window, and the same with its open calls. That takes a second read only if the conversation has gone on after one. */
+  /** Returns the window, and the same with its open calls and lone questions. That takes a second read only if there are any. */
   private async windows(budgetTokens: number): Promise<{ plain: History; forModel: History }> {
     const kept = await this.window(budgetTokens, 'keep');
-    const plain = kept.read?.open_calls ? await this.window(budgetTokens) : kept;
-    return { plain, forModel: { ...plain, items: withOpenSteps(plain, kept) } };
+    const needsNotes = kept.read?.open_calls || kept.read?.omitted_replies;
+    const plain = needsNotes ? await this.window(budgetTokens) : kept;
+    // With the first read's version, the run also notices a purge between the two.
+    return { plain, forModel: { ...plain, read: kept.read, items: withOpenSteps(plain, kept) } };
   }
 
   private async window(budgetTokens: number, openCalls?: Limit['openCalls']): Promise<History> {
@@ -123,6 +128,7 @@ export class FastpacaSession implements Session {
     options?: Options & { callModelInputFilter?: CallModelInputFilter },
   ): Omit<Options, 'callModelInputFilter'> & { session: Session; callModelInputFilter: CallModelInputFilter } {
     const filter = options?.callModelInputFilter;
+    this.hasInputCallback = Boolean(options && 'sessionInputCallback' in options && options.sessionInputCallback);
     const callModelInputFilter: CallModelInputFilter = call => this.select(call.modelData, filter && (modelData => filter({ ...call, modelData })));
     return { ...options!, session: this, callModelInputFilter };
   }

@@ -32,7 +32,7 @@ class History(NamedTuple):
     record: Mapping[str, Any]
     #: The window as the server has returned it.
     read: Window | None = None
-    #: The indexes of the calls without a result, and of their reasoning.
+    #: The indexes of the calls without a result, their reasoning, and questions without a reply.
     open: frozenset[int] = frozenset()
 
 

@@ -19,7 +19,7 @@ from typing import Any, Literal
 
 from ._adapters import BATCH as BATCH
 from ._adapters import batches, settings_for, warn_over_budget, window_of
-from ._agents_calls import restore_open_steps, with_open_steps
+from ._agents_calls import lone_questions, restore_open_steps, with_open_steps
 from ._agents_items import OWN as OWN
 from ._agents_items import RESERVED as RESERVED
 from ._agents_items import History, fields_of, is_item, item_of, kind_of, message_of
@@ -74,6 +74,9 @@ class FastpacaSession:
         self._scale = 1.0  # the server's count for each estimated token of the last window
         # What the model has got in a run without window_filter, unless that is not known exactly.
         self._record: dict[str, Any] | None = None
+        # The run options have a session_input_callback. It may redact the history, so it must see
+        # every question that the model gets.
+        self._has_input_callback = False
 
     async def get_items(self, limit: int | None = None) -> list[Any]:
         """Returns the newest items, oldest first.
@@ -95,13 +98,27 @@ class FastpacaSession:
         return [item for item, _ in window.items[first:]]
 
     async def _windows(self) -> tuple[History, History]:
-        """Returns the window, and the same with its open calls.
+        """Returns the window, and the same with its open calls and lone questions.
 
-        That takes a second read only if the conversation has gone on after one.
+        Each of the two takes another read, if there are any.
         """
         kept = await self._window("keep")
-        plain = await self._window() if kept.read and kept.read.get("open_calls") else kept
-        return plain, with_open_steps(plain, kept)
+        window = await self._window() if kept.read and kept.read.get("open_calls") else kept
+        for_model = with_open_steps(window, kept)
+        if self._has_input_callback or not window.read or not window.read.get("omitted_replies"):
+            return window, for_model
+        # Only the server knows which of these questions are pinned, and stay without their note.
+        try:
+            plain = await window_of(self.context, self.budget_tokens, record=True)
+        except FastpacaError as error:
+            if error.code != "context_not_found":
+                raise
+            return await self._windows()  # it was purged between the reads
+        is_same = plain["version"] == window.read["version"]
+        self._record = copy.deepcopy(plain.get("record")) if is_same else None
+        lone = lone_questions(window, plain)
+        bare = window._replace(items=[one for n, one in enumerate(window.items) if n not in lone])
+        return bare, for_model._replace(open=for_model.open | lone_questions(for_model, plain))
 
     async def _window(self, open_calls: Literal["keep"] | None = None) -> History:
         self._record = {"sent": [], "budget": self.budget_tokens}
@@ -177,6 +194,7 @@ class FastpacaSession:
         """
         config = run_config or importlib.import_module("agents").RunConfig()
         own = config.call_model_input_filter
+        self._has_input_callback = bool(getattr(config, "session_input_callback", None))
 
         async def both(call: Any) -> Any:
             return await self._select(call, own)
