@@ -107,7 +107,7 @@ class Window(unittest.IsolatedAsyncioTestCase):
         report = {"role": "assistant", "content": "word " * 1200}
         await self.session.add_items([{"role": "user", "content": "FIRST"}, report])
         self.assertEqual((await self.ask(self.agent(1)))[-1], "FIRST (Earlier TASK PLAN go call R1")
-        self.assertEqual(outline(await self.session.get_items())[:15], "FIRST TASK PLAN")
+        self.assertEqual(outline(await self.session.get_items())[:12], "TASK PLAN go")
 
     async def test_a_purge_and_a_summary_in_the_middle_of_a_run(self):
         async def change(n):
@@ -296,6 +296,30 @@ class Window(unittest.IsolatedAsyncioTestCase):
         with self.assertWarnsRegex(FastpacaWarning, "max_tool_result_tokens"):
             await Runner.run(self.agent(1), "go", session=self.session, run_config=config)
         self.assertEqual(outline(self.model.inputs[-1]), "go call R1")
+
+    async def test_input_filter_counts_encrypted_reasoning(self):
+        reasoning = {"type": "reasoning", "summary": [], "encrypted_content": "g" * 3300}
+        items = [GO]
+        for id in "abc":
+            call = {"type": "function_call", "call_id": id, "name": "read", "arguments": "{}"}
+            result = {"type": "function_call_output", "call_id": id, "output": "OK"}
+            items += [reasoning, call, result]
+        data = self.session.input_filter(SimpleNamespace(model_data=ModelInputData(items, None)))
+        self.assertEqual(data.input.count(reasoning), 2)
+
+    async def test_only_a_pinned_question_stays_without_its_reply(self):
+        long = {"role": "assistant", "content": " word" * 1200}
+        call = {"type": "function_call", "call_id": "c", "name": "read", "arguments": "{}"}
+        result = {"type": "function_call_output", "call_id": "c", "output": "OK"}
+        task, plan = OPENING
+        more = {"role": "user", "content": "MORE"}
+        await self.session.add_items([task, long, more, more, long, GO, call, result, plan])
+        self.assertEqual(outline(await self.session.get_items()), "go call OK PLAN")
+        policy = {"strategy": "budget", "config": {"keep_first": 1}}
+        await self.chat.put(token_budget=1000, policy=policy)
+        self.assertEqual(outline(await self.session.get_items()), "TASK go call OK PLAN")
+        await Runner.run(self.agent(0), "go", **self.session.run_options())
+        self.assertRegex(outline(self.model.inputs[0]), r"^TASK \(Earlier MORE MORE \(Earlier go")
 
     async def test_owner(self):
         await self.session.add_items(OPENING)

@@ -34,7 +34,25 @@ const ITEM_TOKENS = 4;
 const PIECE = /[A-Z]?[a-z]{1,6}|[A-Z]{1,2}|\d{1,3}|[!-/:-@[-`{-~]{1,2}|\s{2,16}|[^ ]/g;
 const INLINE_FILE = /^(?:data:[\w/.+-]*;base64,|[A-Za-z0-9+/]{1024})/;
 /** Fields that cost no tokens. */
-const FREE = /^(?:id|call_?id|tool_?call_?id|type|role|status|signature|encrypted_?content|provider_?(?:data|options|metadata))$/i;
+const FREE = /^(?:id|call_?id|tool_?call_?id|type|role|status|provider_?(?:data|options|metadata))$/i;
+
+/** The characters of encrypted reasoning that hold no text, and the tokens for each further one, as the server counts them. */
+const SEALS = [
+  { field: /^encrypted_?content$/i, envelope: 830, tokens: 0.16 },
+  { field: /^(?:thought_?)?signature$/i, envelope: 300, tokens: 0.23 },
+];
+
+/** Returns the tokens of a field with encrypted reasoning, or undefined for any other field. */
+export function sealedTokens(name: string, value: unknown): number | undefined {
+  const seal = SEALS.find(({ field }) => field.test(name));
+  if (!seal || typeof value !== 'string') return undefined;
+  return Math.ceil(Math.max(value.length - seal.envelope, 0) * seal.tokens);
+}
+
+/** Estimates the tokens of a text or an inline file. */
+export function textTokens(text: string): number {
+  return INLINE_FILE.test(text) ? FILE_TOKENS : (text.match(PIECE)?.length ?? 0);
+}
 
 /** Estimates the tokens of an item, and errs on the high side. */
 export function estimate(item: unknown): number {
@@ -47,17 +65,18 @@ const OWN_DEPTH = 2;
 function tokensIn(value: unknown, depth: number): number {
   if (value === undefined || value === null) return 0;
   if (ArrayBuffer.isView(value) || value instanceof ArrayBuffer || value instanceof URL) return FILE_TOKENS;
-  if (typeof value !== 'object') {
-    const text = String(value);
-    return INLINE_FILE.test(text) ? FILE_TOKENS : (text.match(PIECE)?.length ?? 0);
-  }
+  if (typeof value !== 'object') return textTokens(String(value));
   let tokens = 0;
+  let encrypted = 0;
   for (const [name, field] of Object.entries(value)) {
     if (depth <= OWN_DEPTH && FREE.test(name)) continue;
     const isNamed = depth > OWN_DEPTH && !Array.isArray(value);
-    tokens += tokensIn(field, depth + 1) + (isNamed ? tokensIn(name, 0) + 2 : 0);
+    const sealed = depth <= OWN_DEPTH ? sealedTokens(name, field) : undefined;
+    if (sealed !== undefined) encrypted += sealed;
+    else tokens += tokensIn(field, depth + 1) + (isNamed ? tokensIn(name, 0) + 2 : 0);
   }
-  return tokens;
+  // The text beside encrypted reasoning is its summary or its copy.
+  return Math.max(tokens, encrypted);
 }
 
 /**

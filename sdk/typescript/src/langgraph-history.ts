@@ -13,6 +13,7 @@ import { append, batches, claim, clientOf, collect, found, mayRead, settingsFor,
 import type { FastpacaClient } from './client.js';
 import { convertForeign, liveSource, windowSource } from './foreign.js';
 import { withCallsOf } from './langgraph-calls.js';
+import { withCount } from './langgraph-resent.js';
 import type { ContextConfig } from './types.js';
 
 export interface FastpacaChatMessageHistoryOptions extends AdapterOptions, OwnerOption {
@@ -64,7 +65,7 @@ export class FastpacaChatMessageHistory extends BaseListChatMessageHistory {
 
   async addMessages(messages: BaseMessage[]): Promise<void> {
     const { sessionId, context, owner } = this.options;
-    const stored = messages.map(message => toMessage(message.toDict()));
+    const stored = messages.map(message => withCount(toMessage(message.toDict()), message));
     const settings = await claim(this.client.conversation(sessionId), owner, context);
     for (const batch of batches(stored)) await append(this.client, sessionId, batch, settings);
   }
@@ -89,7 +90,9 @@ function toMessage(stored: StoredMessage): Members {
 /** Returns a message in the Chat Completions format, or undefined if it has no such form. */
 export function visibleFields(type: string, { id, content, tool_call_id, tool_calls = [] }: Members): Members | undefined {
   const role = ROLES[type];
-  if (role === undefined || !isContent(content)) return undefined;
+  // On Responses, a reply that only calls tools has no blocks. Without its calls, a window would drop their results.
+  const hasOnlyCalls = Array.isArray(content) && content.length === 0 && tool_calls.length > 0;
+  if (role === undefined || !(isContent(content) || hasOnlyCalls)) return undefined;
   const beside = tool_calls.filter((call: Members) => !(Array.isArray(content) && content.some(block => block.id === call.id)));
   const calls = beside.map(({ id, name, args }: Members) => ({ id, type: 'function', function: { name, arguments: JSON.stringify(args) } }));
   return { id, role, content, tool_call_id, tool_calls: calls.length > 0 ? calls : undefined };

@@ -7,6 +7,7 @@ import { planEdits, type List, type LiveEntry } from './langgraph-diff.js';
 import { keyOf, messageOf, reportOf } from './langgraph-messages.js';
 import { PurgedMessages } from './langgraph-purged.js';
 import { RECORD_ROLE, type CheckpointRecord, type Entry, type Packer } from './langgraph-records.js';
+import { withCount } from './langgraph-resent.js';
 import { Preview } from './preview.js';
 import type { ContextConfig, ContextInfo, ContextWindow, Owner, TurnRecord } from './types.js';
 import { pauseOf, sleep } from './wait.js';
@@ -269,12 +270,21 @@ export class Thread {
     }
     for (const { entry, key } of edits) await this.edit(live, entry, key);
     for (const key of keys.slice(kept)) {
-      const message = JSON.parse(key) as Entry;
+      const message = await this.entryOf(key);
       const seq = this.lastSeq + this.pending.push(message);
       live.push({ seq, id: message.id, key: this.remember(seq, key) });
     }
     // A message may be known under an older seq too. The live one is cheaper to load.
     for (const { seq, key } of live) if (key) this.seqs.set(key, seq);
+  }
+
+  /** Returns the entry to store for a key. */
+  private async entryOf(key: string): Promise<Entry> {
+    const entry = JSON.parse(key) as Entry;
+    // A reply without text and calls has the role `langchain`.
+    if (entry.role !== 'assistant' && entry.role !== 'langchain') return entry;
+    // From a copy, because LangChain's constructor may add to the content.
+    return withCount(entry, await messageOf(JSON.parse(key) as Entry, this.packer));
   }
 
   private async edit(live: LiveEntry[], entry: LiveEntry, key: string | undefined): Promise<void> {
@@ -284,7 +294,7 @@ export class Thread {
       live.splice(live.indexOf(entry), 1);
       return;
     }
-    const { seq, version } = await this.context.putMessage(entry.id!, JSON.parse(key) as Entry, guard);
+    const { seq, version } = await this.context.putMessage(entry.id!, await this.entryOf(key), guard);
     [this.version, this.lastSeq] = [version, Math.max(seq, this.lastSeq)];
     Object.assign(entry, { seq, key: this.remember(seq, key) });
   }

@@ -7,6 +7,7 @@ import { MESSAGE_STEPS, withCallsOf } from './langgraph-calls.js';
 import { withId } from './langgraph-history.js';
 import { messageOf } from './langgraph-messages.js';
 import { RECORD_ROLE, type Entry, type Packer } from './langgraph-records.js';
+import { countOf, leewayOf } from './langgraph-resent.js';
 import type { Thread } from './langgraph-thread.js';
 import { isShortened, renumber, type Candidate } from './preview.js';
 import { withStandIns } from './stand-ins.js';
@@ -53,11 +54,12 @@ export async function listWindow(
   if (messages.length === 0) return { messages: [] };
   const candidates = messages.map((message, n) => ({
     message,
-    json: keys?.[n] ?? outlineOf(message),
+    json: keys ? countedKey(keys[n], message) : outlineOf(message),
     isStep: message.type === 'tool' || Boolean((message as ToolFields).tool_calls?.length),
     seq: keys && thread.seqs.get(keys[n]),
   }));
-  const read = await thread.preview.read<Entry, Candidate & { message: BaseMessage }>(candidates, { ...limit, history: false });
+  const options = { ...limit, history: false, leeway: leewayOf(messages, { isOutline: !keys }) };
+  const read = await thread.preview.read<Entry, Candidate & { message: BaseMessage }>(candidates, options);
   const { window, listed } = read;
   const served = window.messages.map(entry => {
     const { message } = listed[entry.seq - 1];
@@ -65,6 +67,11 @@ export async function listWindow(
     return withContent(message, keys ? entry.content : shortenedLike(message, entry));
   });
   return { messages: forModel(served, window.messages, window, limit), record: renumber(window.record!, read) };
+}
+
+function countedKey(key: string, message: BaseMessage): string {
+  const tokens = countOf(message);
+  return tokens === undefined ? key : JSON.stringify({ ...JSON.parse(key), token_count: tokens });
 }
 
 function withContent({ id, name, status, artifact, tool_call_id }: ToolMessage, content: unknown): ToolMessage {
@@ -83,6 +90,6 @@ function shortenedLike({ content, text }: ToolMessage, outline: Entry & { token_
 function outlineOf(message: BaseMessage): string {
   const { type, content, tool_call_id, tool_calls } = message as BaseMessage & ToolFields;
   const calls = tool_calls?.map(({ id }) => ({ id, type: 'function', function: { name: 'tool', arguments: '{}' } }));
-  const token_count = estimate({ content, tool_calls });
+  const token_count = countOf(message) ?? estimate({ content, tool_calls });
   return JSON.stringify({ role: ROLES[type] ?? 'assistant', content: '-', tool_call_id, tool_calls: calls?.length ? calls : undefined, token_count });
 }

@@ -30,6 +30,7 @@ import { replayMessages, unwrapSnapshot, type DeltaHistory } from './langgraph-d
 import { isMessageList, keysOf } from './langgraph-messages.js';
 import { Reader, configOf } from './langgraph-reader.js';
 import { Packer, idOf, record, type CheckpointRecord } from './langgraph-records.js';
+import { leewayOf } from './langgraph-resent.js';
 import { areLargeResults, showResults, withIds } from './langgraph-results.js';
 import { Thread } from './langgraph-thread.js';
 import { Values, type Snapshot } from './langgraph-values.js';
@@ -143,11 +144,17 @@ export class FastpacaSaver extends BaseCheckpointSaver {
       // LangGraph saves checkpoints in the background, so the live view may be a step behind.
       const running: string = config.configurable?.checkpoint_map?.[''] ?? '';
       if (inputKeys.length === keys.length && startsWith(keys, inputKeys)) {
-        const window = await thread.showAndRead(settings, keys, limit);
+        let window = await thread.showAndRead(settings, keys, limit);
         thread.hookCheckpoint = running;
-        if (limit.shortenResults) requireStepFits(window, budgetTokens);
+        const leeway = limit.shortenResults && exceeds(window, budgetTokens) ? leewayOf(state) : 0;
+        const allowed = { ...limit, budgetTokens: budgetTokens && budgetTokens + leeway };
+        // A step that cannot fit has come back whole, so its results may still need shortening.
+        if (leeway > 0 && window.used_tokens > (allowed.budgetTokens ?? Infinity)) {
+          window = await thread.showAndRead(settings, keys, allowed);
+        }
+        if (limit.shortenResults) requireStepFits(window, allowed.budgetTokens);
         if (exceeds(window, budgetTokens)) warnOverBudget(thread.context);
-        return storedWindow(thread, this.packer, window, limit);
+        return storedWindow(thread, this.packer, window, allowed);
       }
       await thread.write(settings, () => thread.show(keys));
       thread.hookCheckpoint = running;

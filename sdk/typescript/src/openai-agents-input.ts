@@ -2,6 +2,8 @@
 import type { AgentInputItem } from '@openai/agents';
 import { canonical } from './adapters.js';
 import { estimate, fit, type Kind, type Measure } from './fit.js';
+import { countOf } from './openai-agents-resent.js';
+import { responsesForm } from './openai-agents-responses.js';
 
 /** The input of a model call, as `callModelInputFilter` gets and returns it. */
 export interface ModelInput {
@@ -17,7 +19,7 @@ export class RunStart {
   private readonly scale: number;
 
   constructor(items: readonly AgentInputItem[], tokens: number) {
-    const estimated = items.reduce((sum, item) => sum + estimate(item), 0);
+    const estimated = items.reduce((sum, item) => sum + estimateItem(item), 0);
     this.length = items.length;
     this.known = new Set(items.map(item => JSON.stringify(item)));
     this.scale = estimated > 0 ? tokens / estimated : 1;
@@ -35,9 +37,22 @@ export class RunStart {
   }
 }
 
+function estimateItem(item: AgentInputItem): number {
+  // These keep most of their tokens in `providerData`, which `estimate` skips.
+  const form = item.type === 'reasoning' || item.type === 'hosted_tool_call' ? responsesForm(item) : undefined;
+  return countOf(item) ?? estimate(form ?? item);
+}
+
+/** Returns the items of the model's newest reply. */
+export function newestReply(input: readonly AgentInputItem[]): AgentInputItem[] {
+  const isReply = input.map(item => kindOf(item) === 'reply');
+  const last = isReply.lastIndexOf(true);
+  return input.slice(isReply.lastIndexOf(false, last) + 1, last + 1);
+}
+
 /** Returns the part of a call's input that fits. `start` is undefined if the run was resumed. */
 export function fitInput({ input, instructions }: ModelInput, budgetTokens: number, start: RunStart | undefined): ModelInput & { overBudget: boolean } {
-  const measures = input.map((item): Measure => ({ kind: kindOf(item), tokens: estimate(item), call: (item as { callId?: string }).callId }));
+  const measures = input.map((item): Measure => ({ kind: kindOf(item), tokens: estimateItem(item), call: (item as { callId?: string }).callId }));
   start?.correct(input, measures);
   const room = budgetTokens - (instructions ? estimate(instructions) : 0);
   const kept = fit([...input.keys()], measures, room);

@@ -5,6 +5,7 @@
  */
 import type { AgentInputItem } from '@openai/agents';
 import { convertForeign, type Source } from './foreign.js';
+import { countOf } from './openai-agents-resent.js';
 import { responsesForm, restore, skeletonOf, type Skeleton } from './openai-agents-responses.js';
 
 type Members = Record<string, any>;
@@ -35,6 +36,10 @@ const CHARACTERS_PER_TOKEN = 4;
 const MEDIA_CHARACTERS = 6000;
 
 export function toMessage(item: AgentInputItem): Members {
+  return { token_count: countOf(item), ...storedForm(item) };
+}
+
+function storedForm(item: AgentInputItem): Members {
   const { providerData, ...rest } = item as Members;
   const hidden: Hidden = { item: { providerData } };
   const about = { metadata: { agents: hidden } };

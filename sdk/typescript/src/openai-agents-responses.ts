@@ -3,6 +3,7 @@
  * OpenAI's Responses API. Only in that form does the server count their tokens, and keep a call
  * together with its result and its reasoning.
  */
+import { rawReasoningOf } from './openai-agents-resent.js';
 
 type Fields = Record<string, unknown>;
 type Path = (string | number)[];
@@ -30,13 +31,16 @@ export function responsesForm(item: Fields): Fields | undefined {
   const provider = (item.providerData ?? {}) as Fields;
   const output = (item.output ?? {}) as Fields;
   switch (item.type) {
-    case 'reasoning':
+    case 'reasoning': {
+      const content = rawReasoningOf(item).map(text => ({ type: 'reasoning_text', text }));
       return {
         type: 'reasoning',
         id,
         summary: textsOf(item.content).map(text => ({ type: 'summary_text', text })),
+        content: content.length > 0 ? content : undefined,
         encrypted_content: provider.encrypted_content ?? provider.encryptedContent,
       };
+    }
     case 'computer_call_result':
       return { type: 'computer_call_output', id, call_id: item.callId, output: { type: 'computer_screenshot', image_url: output.data } };
     case 'function_call_result':

@@ -11,13 +11,17 @@ import type { Context } from './context.js';
 import { isEdited, isSummaryStale } from './edits.js';
 import { SourceCache, type Source } from './foreign.js';
 import { ITEM_STEPS } from './openai-agents-calls.js';
-import { keyOf, kindOf, type ModelInput } from './openai-agents-input.js';
+import { keyOf, kindOf, newestReply, type ModelInput } from './openai-agents-input.js';
 import { itemsOfEach, toMessage, type StoredItem } from './openai-agents-items.js';
+import { leewayOf } from './openai-agents-resent.js';
 import { Preview, hasSeq, isShortened, renumber, union, type Candidate, type Numbering, type Previewed } from './preview.js';
 import { withStandIns } from './stand-ins.js';
 import type { ContextWindow, TurnRecord } from './types.js';
 
-/** Items that were read from the conversation. A summary has the seq 0. `isOpen` marks a call without a result, and its reasoning. */
+/**
+ * Items that were read from the conversation. A summary has the seq 0. `isOpen` marks a call without a
+ * result, its reasoning, and a question whose reply was cut.
+ */
 export interface History {
   items: { item: AgentInputItem; seq: number; isOpen?: boolean }[];
   /** That of the window, if it is one. */
@@ -44,7 +48,7 @@ export interface Entry extends Candidate {
 /** The input of a model call after the application's filter. */
 interface Filtered extends ModelInput {
   unfiltered: readonly AgentInputItem[];
-  /** The items of open steps, which the runner does not have. */
+  /** The open items, which the runner does not have. */
   restored: ReadonlySet<AgentInputItem>;
 }
 
@@ -197,7 +201,8 @@ export class Run {
     const candidates = entries.slice(history ? this.stored!.length : 0);
     for (const entry of candidates) entry.json ||= JSON.stringify(toMessage(items.get(entry)!));
     const summaries = this.window.items.filter(({ item, seq }) => seq === 0 && kindOf(item) === 'user' && !this.hasStaleSummary).length;
-    const options = { budgetTokens, shortenResults: true, openCalls: 'keep' as const, instructions, history, summaries: history ? undefined : summaries };
+    const limit = { budgetTokens, shortenResults: true, openCalls: 'keep' as const, leeway: leewayOf(newestReply(input)) };
+    const options = { ...limit, instructions, history, summaries: history ? undefined : summaries };
     const read = await this.preview.read<StoredItem, Entry>(candidates, options);
     if (history) await this.requireQuestion(seq => !hasSeq(read.window.record!.sent, seq));
     const usesCopies = !history && !isNested;

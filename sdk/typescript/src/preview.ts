@@ -21,6 +21,8 @@ export interface PreviewOptions extends Limit, Pick<WindowOptions, 'format'> {
   history: boolean;
   /** Without history: so many user messages at the start are summaries. */
   summaries?: number;
+  /** A tool step that cannot fit may exceed the budget by so many tokens, with a warning. */
+  leeway?: number;
 }
 
 /** The seqs in a preview: `listed[n]` has the seq `offset + 1 + n`. */
@@ -80,6 +82,10 @@ export class Preview {
         return { window, listed, version, lastSeq: last_seq, offset: options.history ? last_seq : 0 };
       } catch (error) {
         if (hasCode(error, 'not_found')) throw new FastpacaError(NEEDS_SERVER, { status: 404, code: 'not_found', cause: error });
+        if (hasCode(error, 'budget_too_small') && options.leeway && options.budgetTokens) {
+          warnOverBudget(this.context);
+          return this.read(candidates, { ...options, budgetTokens: options.budgetTokens + options.leeway, leeway: 0 });
+        }
         if (!hasCode(error, 'conflict') || attempt === MAX_ATTEMPTS) throw error;
       }
     }

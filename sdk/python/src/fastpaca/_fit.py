@@ -26,9 +26,13 @@ OWN_DEPTH = 2
 _PIECE = re.compile(r"[A-Z]?[a-z]{1,6}|[A-Z]{1,2}|\d{1,3}|[!-/:-@\[-`{-~]{1,2}|\s{2,16}|[^ ]")
 _INLINE_FILE = re.compile(r"data:[\w/.+-]*;base64,|[A-Za-z0-9+/]{1024}")
 #: Fields that cost no tokens.
-_FREE = frozenset(
-    ("id", "call_id", "type", "role", "status", "signature", "encrypted_content", "provider_data")
-)
+_FREE = frozenset(("id", "call_id", "type", "role", "status", "provider_data"))
+#: By field: the characters of encrypted reasoning that hold no text, and the tokens for each
+#: further one, as the server counts them.
+_SEALS: dict[object, tuple[int, float]] = {
+    "encrypted_content": (830, 0.16),
+    "signature": (300, 0.23),
+}
 
 
 class Measure(NamedTuple):
@@ -59,6 +63,31 @@ def estimate(item: object) -> int:
     return ITEM_TOKENS + _tokens_in(item, 0)
 
 
+def sealed_tokens(name: object, value: object) -> int | None:
+    """Returns the tokens of a field with encrypted reasoning, or None for any other field."""
+    if name not in _SEALS or not isinstance(value, str):
+        return None
+    envelope, tokens = _SEALS[name]
+    return math.ceil(max(len(value) - envelope, 0) * tokens)
+
+
+def text_tokens(text: str) -> int:
+    """Estimates the tokens of a text or an inline file."""
+    return FILE_TOKENS if _INLINE_FILE.match(text) else len(_PIECE.findall(text))
+
+
+def _own_tokens(fields: Mapping[object, object], depth: int) -> int:
+    readable = encrypted = 0
+    for name, value in fields.items():
+        sealed = sealed_tokens(name, value)
+        if sealed is not None:
+            encrypted += sealed
+        elif name not in _FREE:
+            readable += _tokens_in(value, depth + 1)
+    # The text beside encrypted reasoning is its summary or its copy.
+    return max(readable, encrypted)
+
+
 def _tokens_in(value: object, depth: int) -> int:
     if value is None:
         return 0
@@ -67,10 +96,9 @@ def _tokens_in(value: object, depth: int) -> int:
     if isinstance(value, (list, tuple)):
         return sum(_tokens_in(element, depth + 1) for element in value)
     if not isinstance(value, Mapping):
-        text = str(value)
-        return FILE_TOKENS if _INLINE_FILE.match(text) else len(_PIECE.findall(text))
+        return text_tokens(str(value))
     if depth <= OWN_DEPTH:
-        return sum(_tokens_in(one, depth + 1) for name, one in value.items() if name not in _FREE)
+        return _own_tokens(value, depth)
     return sum(_tokens_in(field, depth) + 2 for field in value.items())
 
 

@@ -21,6 +21,7 @@ from langgraph.checkpoint.serde.base import SerializerProtocol
 
 from .._stand_ins import StepForm
 from ..types import Message
+from ._resent import count_of
 from ._values import key_of, pack, unpack
 
 M = TypeVar("M", bound=BaseMessage)
@@ -192,6 +193,9 @@ def visible(message: BaseMessage, text_only: bool) -> Message:
         invalid = [(call, call["args"] or "") for call in message.invalid_tool_calls]
         if calls or invalid:
             stored["tool_calls"] = [_tool_call(*pair) for pair in (*calls, *invalid)]
+    tokens = count_of(message)
+    if tokens is not None:
+        stored["token_count"] = tokens
     return stored
 
 

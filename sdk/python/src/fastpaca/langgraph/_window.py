@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
+from functools import partial
 from itertools import chain
 from typing import Any
 
@@ -19,6 +20,7 @@ from ..errors import FastpacaError
 from ..types import Message, Window
 from ._messages import MESSAGE_STEPS, as_in_window, foreign, visible, without_blocks
 from ._records import ROLE
+from ._resent import with_leeway
 from ._thread import Thread
 from ._values import Keyed
 
@@ -39,6 +41,8 @@ def read_window(
     by_key = dict(messages)
     if stored is None:
         stored = run(_read(thread, limit, record=True))
+    if limit.budget_tokens and stored["used_tokens"] > limit.budget_tokens:
+        stored, limit = _within_leeway(thread, messages, limit, stored)
     thread.expect(stored["version"])
     check_fit(thread.context._core, stored, limit)
     thread.turn_record = stored.get("record")
@@ -65,6 +69,20 @@ def read_window(
                 yield other
 
     return _for_model([list(restore(entries)) for entries in converted], stored, limit)
+
+
+def _within_leeway(
+    thread: Thread, messages: Sequence[Keyed], limit: Limit, window: Window
+) -> tuple[Window, Limit]:
+    """Returns the window to serve in place of one that exceeds its budget, and its limit."""
+    allowed = with_leeway(limit, messages)
+    if allowed == limit:
+        return window, limit
+    warn_over_budget(thread.context._core)
+    # A step that cannot fit has come back whole, so its results may still need shortening.
+    if window["used_tokens"] > (allowed.budget_tokens or 0):
+        window = run(_read(thread, allowed, record=True))
+    return window, allowed
 
 
 def _for_model(groups: list[list[BaseMessage]], window: Window, limit: Limit) -> list[BaseMessage]:
@@ -125,8 +143,15 @@ def _select(
         form = form_of(message)
         is_step = "tool_calls" in form or "tool_call_id" in form
         originals[Candidate(encode(form), is_step, thread.seqs.get(key))] = message
-    read = thread.preview.read(list(originals), history=False, **limit._asdict())
-    window, selection = run(read)
+    read = partial(thread.preview.read, list(originals), history=False)
+    try:
+        window, selection = run(read(**limit._asdict()))
+    except FastpacaError as error:
+        allowed = with_leeway(limit, messages, is_outline=form_of is _outline)
+        if error.code != "budget_too_small" or allowed == limit:
+            raise
+        window, selection = run(read(**allowed._asdict()))
+        warn_over_budget(thread.context._core)
     if window.get("over_budget"):
         warn_over_budget(thread.context._core)
     served: list[BaseMessage] = []
@@ -143,7 +168,7 @@ def _select(
 def _outline(message: BaseMessage) -> Message:
     """Returns the role, the ids of the calls and the estimated size of a message, but no text."""
     fields = {"content": message.content, "tool_calls": getattr(message, "tool_calls", None)}
-    outline = {**visible(message, True), "content": "-", "token_count": estimate(fields)}
+    outline = {"token_count": estimate(fields), **visible(message, True), "content": "-"}
     outline.pop("id", None)
     for call in outline.get("tool_calls", ()):
         call["function"] = {"name": "tool", "arguments": "{}"}
