@@ -66,6 +66,15 @@ func declarationsIn(source string) declarations {
 	return all
 }
 
+// resolve returns the full name of a type that the declaration of user names.
+func (d declarations) resolve(name, user string) string {
+	namespace, _, _ := strings.Cut(user, ".")
+	if d[name] == nil {
+		return namespace + "." + name
+	}
+	return name
+}
+
 // tagsOf returns the types and roles that a declaration allows, as JSON fields, and with withParts
 // also those of its parts.
 func (d declarations) tagsOf(t *testing.T, name string, withParts bool) (tags []string) {
@@ -83,7 +92,7 @@ func (d declarations) tagsOf(t *testing.T, name string, withParts bool) (tags []
 		}
 		for _, inner := range typeName.FindAllStringSubmatch(line, -1) {
 			if inner[1] != "Array" {
-				tags = append(tags, d.tagsOf(t, inner[1], withParts && isAlias)...)
+				tags = append(tags, d.tagsOf(t, d.resolve(inner[1], name), withParts && isAlias)...)
 			}
 		}
 	}
