@@ -3,8 +3,8 @@ package shard
 import "github.com/fastpaca/context-store/internal/message"
 
 // The cache of rendered windows takes at most planCacheMax bytes, and at most 1/planCacheShare of
-// the active contexts' part of Options.MemoryBytes, in which it counts. So do the digests of search,
-// which take half as much again.
+// the active contexts' part of Options.MemoryBytes, in which it counts. So do the digests of search
+// and the previous requests of the gateway, which each take half as much again.
 const (
 	planCacheMax   = 512 << 20
 	planCacheShare = 8
@@ -22,10 +22,11 @@ func newPlanCache(n *Node) *message.Cache {
 // Cache returns what reads on this node have derived from messages.
 func (n *Node) Cache() *message.Cache { return n.plans }
 
-// shedDigests gives the memory of the digests to the contexts of a node that evicts none. That node
-// would otherwise be full sooner.
+// shedDigests gives the memory of the digests and requests to the contexts of a node that evicts none.
+// That node would otherwise be full sooner.
 func (n *Node) shedDigests() {
 	if n.memoryShort() {
 		n.plans.Digests().Clear()
+		n.plans.Requests().Clear()
 	}
 }

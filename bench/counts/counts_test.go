@@ -33,7 +33,7 @@ const baseline = "testdata/counts.json"
 // the Go version.
 var tolerance = map[string]float64{
 	"syncs": 0.02, "file_calls": 0.02, "bytes_written": 0.02, "raft_messages": 0.02, "allocations": 0.10,
-	"socket_calls": 0.02, "bytes_sent": 0.02,
+	"socket_calls": 0.02, "bytes_sent": 0.02, "bytes_parsed": 0.02, "bytes_tokenized": 0.02,
 }
 
 // workload returns its counts by their names in tolerance.
@@ -56,6 +56,15 @@ var workloads = map[string]workload{
 	"200 turns, three nodes":      turns{nodes: 3, policy: plainPolicy, query: plainQuery},
 	"200 recorded turns":          turns{nodes: 1, policy: clearingPolicy, query: recordedQuery},
 	"200 turns of the AI SDK":     turns{nodes: 1, policy: clearingPolicy, query: aiSDKQuery},
+
+	"resent step 100, Chat Completions":  steps{format: "openai", history: 100},
+	"resent step 1000, Chat Completions": steps{format: "openai", history: 1000},
+	"resent step 100, Messages":          steps{format: "anthropic", history: 100},
+	"resent step 1000, Messages":         steps{format: "anthropic", history: 1000},
+	"resent step 100, Responses":         steps{format: "responses", history: 100},
+	"resent step 1000, Responses":        steps{format: "responses", history: 1000},
+	"resent step 100, cut":               steps{format: "openai", history: 100, exceedsLimit: true},
+	"resent step 1000, cut":              steps{format: "openai", history: 1000, exceedsLimit: true},
 }
 
 func TestCounts(t *testing.T) {

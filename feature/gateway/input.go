@@ -3,8 +3,9 @@ package gateway
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
+	"encoding/hex"
 	"errors"
-	"fmt"
 	"net/http"
 	"slices"
 	"strconv"
@@ -29,6 +30,16 @@ const maxBareReference = 256
 // The rest is its index, so a resent history has the same bytes in each turn.
 const placeholderMark = "00000000000000000000000000000000ffffffff"
 
+// addedItemBytes is about what an item grows by when it is stored: its id and status.
+const addedItemBytes = 96
+
+// placeholderFor returns the unique part of the id of the item with this index.
+func placeholderFor(index int) string {
+	var encoded [4]byte
+	binary.BigEndian.PutUint32(encoded[:], uint32(index))
+	return placeholderMark + hex.EncodeToString(encoded[:])
+}
+
 func isPlaceholder(id string) bool { return strings.Contains(id, placeholderMark) }
 
 // setFreshIDs replaces the placeholders in the items that a turn stores.
@@ -38,7 +49,7 @@ func setFreshIDs(input [][]byte) error {
 		if id := fields.Text("id"); id != "" && !isPlaceholder(id) {
 			continue
 		}
-		stored, err := storeItem(fields.Without("id").Encode(), feature.RandomHex(24))
+		stored, err := storeItem(nil, fields.Without("id").Encode(), feature.RandomHex(24))
 		if err != nil {
 			return badRequest(`an item of field "input" ` + err.Error())
 		}
@@ -58,21 +69,30 @@ func (r *request) inputItems() (stored [][]byte, err error) {
 			return nil, badRequest(`field "input" must be a string or an array of objects`)
 		}
 	}
+	// One buffer holds all items. One that does not fit any more gets its own.
+	room := make([]byte, len(r.fields.Get("input"))+addedItemBytes*len(r.messages))
+	stored = make([][]byte, len(r.messages))
 	for i, item := range r.messages {
-		if !isReference(item) {
-			if item, err = storeItem(item, fmt.Sprintf("%s%08x", placeholderMark, i)); err != nil {
-				return nil, badRequest(`field "input[` + strconv.Itoa(i) + `]" ` + err.Error())
-			}
+		if isReference(item) {
+			stored[i] = item
+			r.refers = true
+			continue
 		}
-		stored = append(stored, item)
+		item, err = storeItem(room[:0], item, placeholderFor(i))
+		if err != nil {
+			return nil, badRequest(`field "input[` + strconv.Itoa(i) + `]" ` + err.Error())
+		}
+		stored[i] = slices.Clip(item)
+		room = room[min(len(item), len(room)):]
 	}
 	return stored, nil
 }
 
-// storeItem returns an item as it is stored. unique becomes a part of its id, if it needs one.
-func storeItem(item []byte, unique string) ([]byte, error) {
-	stored, _, own, err := items.Store(nil, item, unique)
-	if err != nil || own || !bytes.Contains(stored, []byte(`"output_text"`)) {
+// storeItem returns an item as it is stored, if possible in the empty buffer room. unique becomes a
+// part of its id, if it needs one.
+func storeItem(room, item []byte, unique string) ([]byte, error) {
+	stored, id, own, err := items.Store(room, item, unique)
+	if err != nil || own || isStepID(id) || !bytes.Contains(stored, []byte(`"output_text"`)) {
 		return stored, err
 	}
 	// The window leaves out an empty reply unless its id looks like one of OpenAI's.
@@ -83,6 +103,9 @@ func storeItem(item []byte, unique string) ([]byte, error) {
 	return stored, nil
 }
 
+// isStepID reports whether a generated id is that of a function call or its output.
+func isStepID(id string) bool { return strings.HasPrefix(id, "fc_") || strings.HasPrefix(id, "fco_") }
+
 // isReference reports whether an item only names a stored one. The AI SDK resends replies that way.
 func isReference(item []byte) bool {
 	if len(item) <= maxBareReference && bytes.Contains(item, []byte(`"id"`)) {
@@ -92,7 +115,8 @@ func isReference(item []byte) bool {
 			return true
 		}
 	}
-	return bytes.Contains(item, []byte(`"item_reference"`)) && jsonscan.ParseFields(item).Text("type") == "item_reference"
+	// The search stops at each copy of its first byte, and JSON has many quotes.
+	return bytes.Contains(item, []byte(`_reference"`)) && jsonscan.ParseFields(item).Text("type") == "item_reference"
 }
 
 func unknownReference(reference []byte) error {
@@ -121,6 +145,9 @@ func lookUp(ctx context.Context, chat core.Chat, reference []byte) (item []byte,
 // beginResolved begins a turn in a conversation. Its newest references become items, so that an
 // edit or a regeneration is recognized as in any resent history.
 func (g *gateway) beginResolved(r *request, store core.Store, id string, want turn.Request) (*pendingTurn, error) {
+	if !r.refers {
+		return g.begin(r, store, id, want)
+	}
 	if want.Mode == turn.Append { // a reference names what is stored already
 		want.Input = slices.DeleteFunc(want.Input, isReference)
 	}

@@ -39,6 +39,7 @@ type request struct {
 	fields   jsonscan.Fields
 	list     string   // the name of the field with the conversation
 	messages [][]byte // its elements
+	refers   bool     // inputItems has found a reference among them
 
 	caller   *feature.Caller
 	context  string // the id that the request names, apart from the fields of Responses

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"net/http"
-	"slices"
 	"strconv"
 
 	"github.com/zeebo/xxh3"
@@ -46,7 +45,7 @@ func (g *gateway) responses(w http.ResponseWriter, r *request) (err error) {
 	want.ReadOnly = !asked.store && want.Mode != turn.Record
 	// With these fields, or with references, the request relies on the stored history.
 	stateful := asked.previous != "" || r.fields.Get("conversation") != nil
-	relies := stateful || slices.ContainsFunc(want.Input, isReference)
+	relies := stateful || r.refers
 	cannotRecord := relies && want.Mode == turn.Record
 	if anonymous || cannotRecord {
 		want.Mode = turn.Auto
@@ -285,7 +284,7 @@ func (p *responsesReply) reply() (stored [][]byte, hostedTools bool) {
 		if call := jsonscan.ParseFields(item); call.Text("type") == "function_call" && hasBrokenArguments(call) {
 			item = call.With("arguments", quote("{}")).Encode()
 		}
-		if item, err := storeItem(item, feature.RandomHex(24)); err == nil {
+		if item, err := storeItem(nil, item, feature.RandomHex(24)); err == nil {
 			stored = append(stored, item)
 		}
 	}

@@ -73,7 +73,6 @@ func (g *gateway) beginStateless(r *request, want turn.Request) (*pendingTurn, e
 
 // continueThread begins a turn in the context that has the history. Without one it returns nil.
 func (g *gateway) continueThread(r *request, want turn.Request, history thread) (*pendingTurn, error) {
-	refers := slices.ContainsFunc(want.Input, isReference)
 	id := g.findThread(r, history)
 	if id == "" {
 		return nil, nil
@@ -82,7 +81,7 @@ func (g *gateway) continueThread(r *request, want turn.Request, history thread) 
 	var t *pendingTurn
 	switch {
 	case err != nil:
-	case refers:
+	case r.refers:
 		t, err = g.beginResolved(r, store, id, want)
 	default:
 		// Earlier responses must stay, so a request that edits the history gets a new context.

@@ -18,6 +18,8 @@ const (
 	entryBytes = 512
 	// digestShare is the part of the limit of the plans that digests get on top of it.
 	digestShare = 2
+	// requestShare is the same for the previous requests of the gateway.
+	requestShare = 2
 )
 
 // Cache keeps the plans of the conversations that were read last. It is safe for concurrent use. A
@@ -30,6 +32,7 @@ type Cache struct {
 	bytes       *atomic.Int64
 	stripes     [cacheStripes]stripe
 	digests     *scancache.Cache
+	requests    *Cache
 }
 
 type stripe struct {
@@ -89,9 +92,23 @@ func (c *Cache) Keep(id string, kept Kept) {
 	c.resize(s, e, e.planned+kept.Bytes())
 }
 
-// NewCache returns a cache of at most limit bytes, beside its Digests. It adds what it holds to the counter.
+// NewCache returns a cache of at most limit bytes, beside its Digests and Requests. It adds
+// what it holds to the counter.
 func NewCache(limit int64, counter *atomic.Int64) *Cache {
-	return &Cache{stripeLimit: int(limit / cacheStripes), bytes: counter, digests: scancache.New(limit/digestShare, counter)}
+	return &Cache{
+		stripeLimit: int(limit / cacheStripes), bytes: counter,
+		digests:  scancache.New(limit/digestShare, counter),
+		requests: &Cache{stripeLimit: int(limit / requestShare / cacheStripes), bytes: counter},
+	}
+}
+
+// Requests returns the part of the cache in which the gateway keeps what it has derived from the previous
+// request of a conversation. The rules of Digests apply to it.
+func (c *Cache) Requests() *Cache {
+	if c == nil {
+		return nil
+	}
+	return c.requests
 }
 
 // Digests returns the part of the cache for search and recall. It has its own limit, so it displaces
@@ -185,7 +202,10 @@ func (c *Cache) Forget(id string) {
 	if c == nil {
 		return
 	}
-	c.digests.Forget(id)
+	if c.requests != nil { // otherwise c is that part
+		c.digests.Forget(id)
+		c.requests.Forget(id)
+	}
 	s := c.stripe(id)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -222,7 +242,10 @@ func (c *Cache) Shrink(id string) {
 
 // Clear drops all plans.
 func (c *Cache) Clear() {
-	c.digests.Clear()
+	if c.requests != nil { // otherwise c is that part
+		c.digests.Clear()
+		c.requests.Clear()
+	}
 	for i := range c.stripes {
 		s := &c.stripes[i]
 		s.mu.Lock()

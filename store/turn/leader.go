@@ -57,11 +57,19 @@ type start struct {
 	// none is stored.
 	selfContained bool
 	// asSent is window.Turn.AsSent.
-	asSent   map[string][]byte
-	repaired bool // parse has put another message in the place of one
+	asSent  map[string][]byte
+	repairs int // how often parse has put another message in the place of one
+
+	estimator string // that of the context, or the one that it will get
+	// sent describes the request, and previous the one before it, if that is remembered.
+	sent, previous resent
 }
 
-func (t *start) log() *storedLog { return t.leader.newLog(t.op, &t.history, t.out.Incarnation) }
+func (t *start) log() *storedLog {
+	log := t.leader.newLog(t.op, &t.history, t.out.Incarnation)
+	log.known, log.work = t.sent.stored, &t.out.Work
+	return log
+}
 
 // Begin takes the lock of the context for the turn with this key, compares the request with the
 // stored history, and selects what the model reads. It writes nothing. recall may be nil. The result
@@ -104,6 +112,14 @@ func (t *start) run(key string) error {
 			return store.ErrKeyReused.New("the turn with this Idempotency-Key is stored already, and the model was not called; " +
 				"read its reply from the context, or send a new key")
 		}
+	}
+	t.estimator = t.New.Estimator
+	if e := t.op.View.Ext; e != nil {
+		t.estimator = e.Config.Estimator
+	}
+	if t.isWorthRemembering() {
+		t.takePrevious()
+		defer t.remember(t.op.View)
 	}
 	if err := t.locate(); err != nil {
 		return err

@@ -1,6 +1,7 @@
 package turn
 
 import (
+	"slices"
 	"time"
 
 	"github.com/fastpaca/context-store/shard/state"
@@ -163,16 +164,9 @@ func (t *start) match() (Result, error) {
 // findMerged sets Window.Merged.
 func (t *start) findMerged(log Log) {
 	if t.Format == "anthropic" && len(t.op.View.Ext.Erased) > 0 {
-		t.out.Merged = FindMerged(t.Input, t.inputPrints(), log)
+		t.prints = slices.Clone(t.inputPrints()) // the next request inherits them unchanged
+		t.out.Merged = FindMerged(t.Input, t.prints, log)
 	}
-}
-
-// inputPrints returns the fingerprints of t.Input.
-func (t *start) inputPrints() []Print {
-	if t.prints == nil {
-		t.prints = t.leader.prints.OfAll(t.Input)
-	}
-	return t.prints
 }
 
 // choosePlace decides whether the request belongs in this context.

@@ -14,8 +14,12 @@ type storedLog struct {
 	op       *store.Op
 	history  *store.History
 	identity uint64 // differs between contexts, even those with the same id
-	firstKey uint64 // of the cached fingerprints; set by print
+	firstKey uint64 // see firstPrintKey
 	err      error  // of the read that has failed
+
+	// known and work are those of a turn, or empty.
+	known storedPrints
+	work  *Work
 
 	// purged are the purged seqs that purgedSeqs has found so far. unread are the other seqs
 	// outside the live view that it has yet to read. Both are set once listed is.
@@ -120,11 +124,28 @@ func (l *storedLog) purgedSeqs(from uint64) []ring.Range {
 
 // print returns the fingerprint of a message. One that has left memory is read only once.
 func (l *storedLog) print(seq uint64) Print {
-	prints := &l.leader.prints
+	slot := l.known.slot(seq)
+	if slot == nil {
+		return l.sharedPrint(seq)
+	}
+	if *slot == (Print{}) {
+		*slot = l.sharedPrint(seq)
+	}
+	return *slot
+}
+
+// firstPrintKey returns the key in Prints of the seq 0. It changes when seqs may get other messages.
+func (l *storedLog) firstPrintKey() uint64 {
 	if l.firstKey == 0 {
 		l.firstKey = Key([3]uint64{l.identity, l.op.View.Ext.PriorVersion})
 	}
-	key := l.firstKey + seq // so a history is read from adjacent slots
+	return l.firstKey
+}
+
+// sharedPrint is print by the cache that all contexts share.
+func (l *storedLog) sharedPrint(seq uint64) Print {
+	prints := &l.leader.prints
+	key := l.firstPrintKey() + seq // so a history is read from adjacent slots
 	print, known := prints.Get(key)
 	if known || l.err != nil {
 		return print
@@ -133,6 +154,9 @@ func (l *storedLog) print(seq uint64) Print {
 	if err != nil {
 		l.err = err
 		return Print{}
+	}
+	if l.work != nil {
+		l.work.Parsed += len(json)
 	}
 	print = prints.Of(json)
 	prints.Put(key, print)

@@ -18,9 +18,6 @@ import (
 // is not counted.
 const leastTokenBytes = 2
 
-// countedAtOnce is the number of messages after which countOwn looks at their sum.
-const countedAtOnce = 32
-
 var budgetPolicy, _ = body.ParsePolicy("budget") // a name that it knows
 
 // selectOwn is selectWindow for a turn whose model reads the messages of the request.
@@ -43,10 +40,18 @@ func (t *start) selectOwn(r *window.Request) error {
 	if err := t.addInstructions(r); err != nil {
 		return uncounted(err)
 	}
-	kept := t.out.Unpurged(t.Input, 0)
-	if len(kept) == 0 && intact {
+	if intact && len(t.Input) == 0 {
 		return t.sendAsIs()
 	}
+	if intact {
+		tokens, fits := t.countOwn(r, capacity)
+		if fits {
+			t.out.Estimate = tokens
+			t.out.Fixed = r.Turn.Tokens
+			return t.sendAsIs()
+		}
+	}
+	kept := t.out.Unpurged(t.Input, 0)
 	if len(kept) == 0 {
 		return store.ErrInvalidMessage.New("all messages of the request were purged; send a new one")
 	}
@@ -65,11 +70,6 @@ func (t *start) selectOwn(r *window.Request) error {
 			return err
 		}
 		t.FreeCopies()
-	}
-	if intact && tokens <= capacity {
-		t.out.Estimate = tokens
-		t.out.Fixed = r.Turn.Tokens
-		return t.sendAsIs()
 	}
 	r.Turn.Limit = min(cmp.Or(t.Limit, noBudget), budget)
 	if tokens <= capacity {
@@ -126,26 +126,6 @@ func (t *start) ownFits(r *window.Request) bool {
 	}
 	_, fits := t.countOwn(r, capacity)
 	return fits
-}
-
-// countOwn counts the request until it exceeds capacity, or has a message that the store cannot read.
-func (t *start) countOwn(r *window.Request, capacity uint64) (tokens uint64, fits bool) {
-	tokens = r.Turn.Tokens
-	for batch := range batchesOf(t.out.Unpurged(t.Input, 0), countedAtOnce) {
-		if tokens > capacity || t.parse(batch) != nil {
-			return tokens, false
-		}
-		tokens += t.parsedTokens()
-	}
-	return tokens, tokens <= capacity
-}
-
-// parsedTokens returns the tokens of the messages in the parser.
-func (t *start) parsedTokens() (tokens uint64) {
-	for i := range t.op.Parser.Len() {
-		tokens += uint64(t.op.Parser.Message(i).Tokens)
-	}
-	return tokens
 }
 
 // ownBudget returns the budget of the request's own messages, and the tokens up to which they are

@@ -49,8 +49,10 @@ func FingerprintQuestion(json []byte) (print Print, question []byte) {
 }
 
 // Of is Fingerprint with the cache.
-func (p *Prints) Of(json []byte) Print {
-	key := KeyOfBytes(json)
+func (p *Prints) Of(json []byte) Print { return p.ofKeyed(KeyOfBytes(json), json) }
+
+// ofKeyed is Of for a caller that has the KeyOfBytes.
+func (p *Prints) ofKeyed(key uint64, json []byte) Print {
 	print, ok := p.Get(key)
 	if !ok {
 		print = Fingerprint(json)
@@ -59,26 +61,11 @@ func (p *Prints) Of(json []byte) Print {
 	return print
 }
 
-// OfAll is Of for a list. Its lookups miss the processor's cache, so it makes them in one loop, in
-// which they do not wait for each other.
+// OfAll is Of for a list.
 func (p *Prints) OfAll(messages [][]byte) []Print {
-	keys := make([]uint64, len(messages))
-	for i, json := range messages {
-		keys[i] = KeyOfBytes(json)
-	}
 	prints := make([]Print, len(messages))
-	var missing []int
-	p.mu.Lock()
-	for i, key := range keys {
-		if p.slots != nil && p.slots[key%printSlots].key == key {
-			prints[i] = p.slots[key%printSlots].print
-		} else {
-			missing = append(missing, i)
-		}
-	}
-	p.mu.Unlock()
-	for _, i := range missing {
-		prints[i] = p.Of(messages[i])
+	for i, json := range messages {
+		prints[i] = p.Of(json)
 	}
 	return prints
 }

@@ -274,8 +274,19 @@ type Window struct {
 	Record *record.Pending `json:",omitempty"`
 	// Fields are the rendered window: "messages":[...], perhaps after "system".
 	Fields []byte `json:"-"`
+	// Work is set only on the leader.
+	Work Work `json:"-"`
 
 	selected *window.Window // on the leader, in place of Fields; nil if there are none
+}
+
+// Work counts the bytes of messages that Begin has handled one by one. Unlike a time, it shows on any
+// machine whether a step costs what is new.
+type Work struct {
+	// Parsed are those that it has checked, or whose fingerprints it had to look up or compute.
+	Parsed int
+	// Tokenized are those of the texts that it has counted.
+	Tokenized int
 }
 
 // HasPurged reports whether the request has the copy of a purged message.
@@ -284,6 +295,7 @@ func (w *Window) HasPurged() bool { return len(w.Purged)+len(w.Merged) > 0 }
 // Unpurged returns the messages of Request.Input from an index on, without those in Purged and the
 // blocks in Merged.
 func (w *Window) Unpurged(input [][]byte, from int) (kept [][]byte) {
+	kept = slices.Grow(kept, max(len(input)-from, 0))
 	for i := from; i < len(input); i++ {
 		if _, purged := slices.BinarySearch(w.Purged, i); !purged {
 			kept = append(kept, withoutBlocks(input[i], w.Merged[i]))

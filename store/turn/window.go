@@ -87,7 +87,7 @@ func (t *start) selectStored(r *window.Request, input [][]byte) error {
 	}
 	// A window has no empty messages, and a first turn may have no others.
 	empty := t.Mode != "" && t.Owner != OwnerStore && t.out.Anchor == 0 && len(input) > 0 && t.out.Truncated >= len(input)
-	altered := t.selfContained && t.repaired
+	altered := t.selfContained && t.repairs > 0
 	prefersRequest := empty || altered || lacks && t.ownFits(r)
 	if prefersRequest {
 		t.op.View, t.out = stored, located
@@ -183,10 +183,16 @@ func (t *start) defaults() state.Defaults {
 }
 
 // parse checks messages as the write of the turn will, and leaves them in the parser.
-func (t *start) parse(messages [][]byte) error {
+func (t *start) parse(messages [][]byte) error { return t.parseWith(t.countText, messages) }
+
+// parseWith is parse with another cache before the estimator.
+func (t *start) parseWith(count message.Count, messages [][]byte) error {
+	uncached := t.op.Parser.SwapCount(count)
+	defer t.op.Parser.SwapCount(uncached)
+	t.out.Work.Parsed += sizeOf(messages)
 	err := t.op.Parser.ParseAppend(appendBodyOf(messages))
 	if invalid, ok := errors.AsType[*body.Error](err); ok && invalid.Kind == body.InvalidMessage && t.Repairs {
-		t.repaired = true
+		t.repairs++
 		return t.op.Parser.ParseAppend(appendBodyOf(t.previewable(messages)))
 	}
 	return err
@@ -203,18 +209,12 @@ func appendBodyOf(messages [][]byte) []byte {
 // addInstructions gives r the instructions in the form of stored messages, and the tokens of all
 // that the request has beside the window.
 func (t *start) addInstructions(r *window.Request) error {
-	estimator := t.New.Estimator
-	if e := t.op.View.Ext; e != nil {
-		estimator = e.Config.Estimator
-	}
-	count := t.leader.counts.cached(estimator, t.leader.store.Estimator(estimator).Count)
+	count := t.leader.counts.cached(t.estimator, t.tokenize)
 	r.Turn.Tokens = uint64(count(t.Overhead))
 	if len(t.Instructions) == 0 {
 		return nil
 	}
-	uncached := t.op.Parser.SwapCount(count)
-	defer func() { t.op.Parser.SwapCount(uncached) }()
-	if err := t.parse(t.Instructions); err != nil {
+	if err := t.parseWith(count, t.Instructions); err != nil {
 		return err
 	}
 	for i := range t.Instructions {

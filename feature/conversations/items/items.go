@@ -24,7 +24,8 @@ type item struct {
 
 // take reads the members of a JSON object that is known to be valid.
 func take(json []byte) (it item) {
-	for m := jsonscan.Object(json, jsonscan.SkipSpace(json, 0)); m.Next(); {
+	it.rest = make([][2][]byte, 0, 3) // the fields of a call
+	for m := jsonscan.ValidObject(json, jsonscan.SkipSpace(json, 0)); m.Next(); {
 		name, value := m.Key(), m.Value()
 		if known := it.member(name); known == nil {
 			it.rest = append(it.rest, [2][]byte{name, value})
