@@ -1,12 +1,15 @@
 package httpd
 
 import (
+	"io"
+	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/feature/gateway"
 	"github.com/fastpaca/context-store/internal/quota"
 )
 
@@ -35,15 +38,20 @@ func TestModelBodyThatCannotFitIsRejected(t *testing.T) {
 }
 
 func TestSmallNodeAcceptsResentHistory(t *testing.T) {
-	provider, withGateway := newThinker(t)
+	const reply = `{"role":"assistant","content":"Noted."}`
+	var calls atomic.Int64
+	withGateway := withProvider(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		calls.Add(1)
+		_, _ = io.Copy(io.Discard, r.Body)
+		_, _ = io.WriteString(w, `{"choices":[{"message":`+reply+`,"finish_reason":"stop"}]}`)
+	}), &gateway.Metrics{})
 	g := newRig(t, withGateway, func(c *Config) { c.Memory.Total = 4 << 20 }).serve()
 	var history []string
 	for range 5 { // beyond the limit of new messages
 		history = append(history, photo(60<<10))
 		got := g.do("POST", chatPathOf("chat"), chatBody("fast", false, strings.Join(history, ",")))
 		require.Equal(t, 200, got.status, got.body)
-		choices := jsonscan.List(jsonscan.Lookup([]byte(got.body), "choices"))
-		history = append(history, string(jsonscan.Lookup(choices[0], "message")))
+		history = append(history, reply)
 	}
 	resent := strings.Join(history, ",") + ","
 
@@ -54,5 +62,5 @@ func TestSmallNodeAcceptsResentHistory(t *testing.T) {
 	tooLarge := g.do("POST", chatPathOf("chat"), chatBody("fast", false, resent+photo(100<<10)))
 	require.Equal(t, 413, tooLarge.status)
 	require.Contains(t, tooLarge.body, "too little memory for a body")
-	require.EqualValues(t, 5, provider.calls.Load())
+	require.EqualValues(t, 5, calls.Load())
 }
