@@ -113,6 +113,7 @@ func (w *Window) choose(v *state.View, history state.History, r *Request) error 
 	w.selected.rendered = r.Render.Format != ""
 	w.selected.keepsTools = !r.Claim && message.CarriesToolChanges(r.Render.Format)
 	w.selected.unstored = r.Turn.Unstored
+	w.selected.afterGap = r.Turn.AfterGap
 	w.selected.keepOpenCalls = r.KeepOpenCalls
 	w.selected.files = r.Files
 	m := borrowMemo(v, w.selected.keepsTools)

@@ -18,6 +18,7 @@ type derived struct {
 	ignoreThinking bool
 	rendered       bool // see selector.Options
 	unstored       bool // see selector.Options
+	afterGap       func(seq uint64) bool
 	keepOpenCalls  bool // see selector.Options
 	files          selector.Files
 	keepsTools     bool           // the format has messages that change the tools
@@ -46,6 +47,7 @@ func (d *derived) begin(v *state.View, history state.History) {
 func (d *derived) reset() {
 	d.view, d.history, d.count, d.memo = nil, nil, nil, nil
 	d.from = candidates{}
+	d.afterGap = nil
 	d.claimed, d.cut, d.slides = false, false, false
 	d.absent, d.explained = nil, false
 	d.live.reset()

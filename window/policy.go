@@ -54,6 +54,7 @@ func (d *derived) findCandidates(room uint64) error {
 	d.from.options.Memo = d.memo
 	d.from.options.Rendered = d.rendered
 	d.from.options.Unstored = d.unstored
+	d.from.options.AfterGap = d.afterGap
 	d.from.options.KeepOpenCalls = d.keepOpenCalls
 	// A summary replaces the questions of its claim, so its writer has to see them.
 	d.from.options.DropLoneQuestions = !d.rendered && !d.keepOpenCalls && !d.claimed

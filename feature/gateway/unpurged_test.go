@@ -79,7 +79,7 @@ func TestHistoryKeepsCallsAndResultsPaired(t *testing.T) {
 			id := strings.ReplaceAll(route, "/", "-")
 			said := slices.Concat([]doc{user("look it up")}, testnode.ToolStep(path, "call_1", "looking", "the secret"),
 				testnode.ToolStep(path, "call_2", "once more", "the weather"))
-			body := testnode.Prompted(path, "Be brief.", append(said, assistant("sunny"), user("thanks"))...)
+			body := testnode.Prompted(path, "Be brief.", said...)
 			g.OK("POST", path, body, "X-Fastpaca-Context", id)
 			g.purgeSeq(id, len(said)/2+1)
 			sent := g.relayed(route, id, body)

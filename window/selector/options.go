@@ -36,6 +36,8 @@ type Options struct {
 	ToolRoom uint64
 	// Unstored says that the seqs of the messages are not those of a context, so no note names one.
 	Unstored bool
+	// AfterGap, if set, reports whether an Unstored message may have lost the one before it.
+	AfterGap func(seq uint64) bool
 	// Trimmed means that a policy has removed messages from the window.
 	Trimmed bool
 	// Compacted means that a compaction block of Claude has replaced the messages before it.

@@ -39,6 +39,14 @@ type openCall struct {
 // move says that the late result at pos is served right after the message at position after.
 type move struct{ pos, after int }
 
+// mayFollowRemoved is removedBefore that also knows the purged messages of a client's own history.
+func (s *repairer) mayFollowRemoved(pos int) bool {
+	if s.opt.Unstored && s.opt.AfterGap != nil {
+		return s.opt.AfterGap(s.s.Place(pos))
+	}
+	return s.removedBefore(pos)
+}
+
 // abandonsCalls reports whether the step at the end of the window has calls that will get no
 // result, although the conversation has not gone on.
 func (s *repairer) abandonsCalls() bool {
@@ -47,7 +55,7 @@ func (s *repairer) abandonsCalls() bool {
 		return false
 	}
 	// Their result may be the message that was removed.
-	if s.opt.Rendered && slices.ContainsFunc(t.messages[1:], s.removedBefore) {
+	if s.opt.Rendered && slices.ContainsFunc(t.messages[1:], s.mayFollowRemoved) {
 		return true
 	}
 	s.need.reset() // the results
