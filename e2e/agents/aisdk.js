@@ -18,5 +18,7 @@ for (const [i, question] of questions.entries()) {
   const call = i % 2 === 0 ? generateText : streamText;
   const result = await call({ model, messages, system: 'You sell saddles.', tools: { lookup }, stopWhen: stepCountIs(3), maxRetries: 0 });
   console.log(await result.text);
-  messages.push(...(await result.response).messages);
+  // From version 7 on, the response has only the messages of the last step.
+  const added = (await result.responseMessages) ?? (await result.response).messages;
+  messages.push(...added);
 }
