@@ -347,7 +347,7 @@ func (c *Catalog) readRow(shard, place uint32) (_ *ContextRow, later bool) {
 	}
 	var v state.View
 	header.View(&v)
-	if state.IsLoading(v.Ext.Tombstoned, v.Ext.Metadata) {
+	if isRestoring(&v) {
 		return nil, false // the end of the restore is another change
 	}
 	if awaitsPurge(m, &v) {

@@ -85,6 +85,9 @@ func (s *ShardSource) Scan(all bool, f func(b *Backlog)) {
 		m := s.node.State(group)
 		active := func(c *state.Context) {
 			c.View(v)
+			if isRestoring(v) {
+				return // its last step is a new entry, so the shard is scanned again
+			}
 			if v.Last > v.Archived {
 				last.clean = false
 			} else if !all {
@@ -112,6 +115,12 @@ func awaitsPurge(m *state.Machine, v *state.View) bool {
 	return v.Ext.Born != 0 && m.ArchiveHasPurged(v.ID())
 }
 
+// isRestoring reports whether the restore of v is unfinished. The archive gets nothing of it until then,
+// or a promotion would adopt its first messages as an active context without an owner.
+func isRestoring(v *state.View) bool {
+	return state.IsLoading(v.Ext.Tombstoned, v.Ext.Metadata)
+}
+
 func backlogOf(shard uint32, v *state.View) Backlog {
 	return Backlog{
 		Context: v.HistoryID(), Order: order(shard, v.Context().Place()),
@@ -132,7 +141,7 @@ func (s *ShardSource) Load(id string) (b Backlog, ok bool) {
 	v := &s.view
 	c.View(v)
 	defer v.Reset()
-	return backlogOf(shard, v), !awaitsPurge(s.node.State(shard), v)
+	return backlogOf(shard, v), !awaitsPurge(s.node.State(shard), v) && !isRestoring(v)
 }
 
 // Read implements Source: out of memory, or, where the store has not answered for so long that messages had to leave it,
