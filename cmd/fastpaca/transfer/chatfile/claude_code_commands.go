@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// commandTag begins the entries for a slash command, a shell command, and their output.
-var commandTag = regexp.MustCompile(`^\s*<(command-(name|message)|local-command-std(out|err)|bash-(input|stdout|stderr))>`)
+// commandTag begins the entries for a slash command, a shell command, a "#" note for the memory, and their output.
+var commandTag = regexp.MustCompile(`^\s*<(command-(name|message)|local-command-std(out|err)|bash-(input|stdout|stderr)|user-memory-input)>`)
 
 // isCommand reports whether the content of a user's entry is a command or its output.
 func isCommand(content value) bool {
