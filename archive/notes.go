@@ -31,9 +31,10 @@ type Listed struct {
 	Name string // as in Row
 	Last uint64 // seq of its newest row
 	// The rest is known only if the archive has a table of contexts.
-	Metadata  []byte
-	Deleted   bool
-	CreatedMs int64
+	Metadata   []byte
+	Deleted    bool
+	CreatedMs  int64
+	TTLSeconds uint64
 }
 
 // Recoverable is a Store from which a cluster can recover what it has lost. Postgres and S3 are.

@@ -112,14 +112,14 @@ func (s *Store) DropNotes(ctx context.Context, from, to string) error {
 }
 
 // listContexts skips from one id to the next in the primary key, so its cost follows the number of
-// contexts and not that of their messages.
+// contexts and not that of their messages. It reads ttl_seconds as listRows does.
 const listContexts = `WITH RECURSIVE ids (id, n) AS (
 		SELECT (SELECT min(context_id) FROM messages WHERE context_id > $1), 1
 		UNION ALL
 		SELECT (SELECT min(context_id) FROM messages WHERE context_id > ids.id), n + 1 FROM ids WHERE ids.id IS NOT NULL AND n < $2)
 	SELECT ids.id, (SELECT max(seq) FROM messages WHERE context_id = ids.id), coalesce(b.born, 0),
 		coalesce(c.metadata::text, ''), coalesce(c.status = 'tombstoned', false),
-		coalesce((extract(epoch FROM c.created_at) * 1000)::bigint, 0)
+		coalesce((extract(epoch FROM c.created_at) * 1000)::bigint, 0), coalesce((to_jsonb(c) ->> 'ttl_seconds')::bigint, 0)
 	FROM ids LEFT JOIN fastpaca_births b ON b.context_id = ids.id LEFT JOIN fastpaca_contexts c ON c.id = ids.id
 	WHERE ids.id IS NOT NULL ORDER BY n`
 
@@ -147,6 +147,7 @@ func (s *Store) List(ctx context.Context, after string, f func(c *archive.Listed
 		Metadata   string
 		Deleted    bool
 		CreatedMs  int64
+		TTL        uint64
 	}
 	sql, err := s.listQuery(ctx)
 	after = archive.ContextID(after)
@@ -161,6 +162,7 @@ func (s *Store) List(ctx context.Context, after string, f func(c *archive.Listed
 			if r.Metadata != "" && !state.IsLoading(r.Deleted, []byte(r.Metadata)) {
 				c.Metadata = []byte(r.Metadata)
 				c.Deleted = r.Deleted
+				c.TTLSeconds = r.TTL
 			}
 			if err := f(&c); err != nil {
 				return err

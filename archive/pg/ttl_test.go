@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/fastpaca/context-store/archive"
+	"github.com/fastpaca/context-store/archive/conformance"
 )
 
 // TestContextsOfEarlierRelease uses the table of contexts without ttl_seconds, and migrates it.
@@ -20,7 +21,16 @@ func TestContextsOfEarlierRelease(t *testing.T) {
 		}))
 		return rows
 	}
+	conformance.Put(t, s, []archive.Row{conformance.Row("a", 1)})
+	listedTTL := func() (seconds uint64) {
+		require.NoError(t, s.List(ctx, "", func(c *archive.Listed) error {
+			seconds = c.TTLSeconds
+			return nil
+		}))
+		return seconds
+	}
 	require.Empty(t, list(), "the table is optional")
+	require.Zero(t, listedTTL())
 	require.NoError(t, s.MigrateContexts(ctx))
 	server.Exec(t, db, "ALTER TABLE fastpaca_contexts DROP COLUMN ttl_seconds")
 
@@ -29,8 +39,10 @@ func TestContextsOfEarlierRelease(t *testing.T) {
 	withTTL.HasTTL, withTTL.TTLSeconds = true, 60
 	putContext(t, s, withTTL)
 	require.Equal(t, []archive.ContextRow{row}, list())
+	require.Zero(t, listedTTL())
 
 	require.NoError(t, s.MigrateContexts(ctx))
 	putContext(t, s, withTTL)
 	require.Equal(t, []archive.ContextRow{withTTL}, list())
+	require.Equal(t, withTTL.TTLSeconds, listedTTL())
 }

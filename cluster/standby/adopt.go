@@ -154,6 +154,11 @@ func (p *promotion) adopt(c *archive.Listed) error {
 			return err
 		}
 		p.count(func(r *Report) { r.Created++ })
+		// createListed leaves out a row whose dates are before a purge, as after an undo by import.
+		want := attributes{ttl: c.TTLSeconds, deleted: own.Deleted}
+		if err := p.setAttributes(id, &own, &want); err != nil {
+			return err
+		}
 	}
 	return p.merge(c, id, &own, fate)
 }

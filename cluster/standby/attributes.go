@@ -120,6 +120,12 @@ func (p *promotion) lostAttributes(row *archive.ContextRow, own *cluster.Found) 
 		// If they differ, the archive had yet to delete the row of the purged one.
 	case own.UpdatedMs < r.FencedMs && row.UpdatedMs >= own.UpdatedMs:
 		want.takeRow(row, own)
+		// The backup has every undeletion from before its start. An active row of that age was written
+		// in the middle of an import, which then deleted the context and moved its date back.
+		predatesBackup := row.UpdatedMs < r.Mark.Ms && row.LastSeq <= own.Last
+		if own.Deleted && predatesBackup {
+			want.deleted = true
+		}
 	case own.UpdatedMs >= r.FencedMs && p.behind && row.UpdatedMs > r.Mark.Ms:
 		// It was written to both in the lost period and during the standby. Metadata that were set
 		// during the standby stay. Of the rest it is unknown who changed it, so the choice that
