@@ -2,6 +2,7 @@ package shard
 
 import (
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"github.com/fastpaca/context-store/shard/history"
@@ -15,10 +16,11 @@ type compactor struct {
 	background
 }
 
-// compactState belongs to the group's loop.
+// compactState belongs to the group's loop, except for judged.
 type compactState struct {
 	at     int64 // tick from which a compaction is due; 0: none is
 	queued bool
+	judged atomic.Pointer[judgment] // nil: the next verdict looks at everything
 }
 
 // resumeWithin is how long the records of a broken transfer wait for the next attempt.
@@ -57,10 +59,9 @@ func (c *compactor) step() bool {
 		return false
 	}
 	n, begun := c.node, false
-	var inUse history.Refs
 	_ = g.loop.call(func() { // closed: nothing is begun
 		if g.compact.queued = false; !n.reserve.exclusive.Load() && g.tasks.begin(taskCompact) {
-			begun, inUse = true, g.machine.ColdRefs()
+			begun = true
 		} else if g.compact.at == 0 {
 			g.compactIn(retryAfter)
 		}
@@ -68,7 +69,7 @@ func (c *compactor) step() bool {
 	if !begun {
 		return true
 	}
-	worked, err := n.compactShard(g, inUse)
+	worked, err := n.compactShard(g)
 	_ = g.loop.call(func() {
 		if g.tasks.end(taskCompact); worked {
 			g.compactIn(0)
@@ -82,13 +83,17 @@ func (c *compactor) step() bool {
 }
 
 // compactShard does one compaction, if one is due. The caller holds taskCompact.
-func (n *Node) compactShard(g *group, inUse history.Refs) (worked bool, err error) {
-	// Snapshot files only add live records, so they are read only if inUse leaves work.
-	if !n.idle.Judge(g.id, inUse).CompactionDue() {
-		return false, nil
+func (n *Node) compactShard(g *group) (worked bool, err error) {
+	if !g.live.Load().Records().InParts() {
+		// Snapshot files only add live records, so a whole index is read only if the machine leaves work.
+		var inUse history.Refs
+		err := g.loop.call(func() { inUse = g.machine.ColdRefs() })
+		if err != nil || !n.idle.Judge(g.id, inUse).CompactionDue() {
+			return false, err
+		}
 	}
 	job := n.beginJob(g.id)
-	verdict, err := g.judge(inUse, job.Yield)
+	verdict, err := g.judge(job.Yield)
 	if err != nil {
 		return false, err
 	}

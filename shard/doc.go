@@ -79,6 +79,12 @@
 //   - Rollback: pieces are written from state machine version 5 on, which no older release opens.
 //     Older records stay valid, and are cut into pieces when their context next changes.
 //
+// # The index in parts
+//
+// From state machine version 8 on, a large shard keeps its index entries and receipts in the cold tier too,
+// and a snapshot writes only the parts that have changed. state/parts.go has the format and its invariants,
+// garbage.go says what is erased, and parts_damage.go what becomes of a lost part.
+//
 // # Loads
 //
 // A context is on disk only, in memory as its head, or in memory with its window and tail. The head is

@@ -402,7 +402,7 @@ func (e *eraser) eraseShard(j *eraseJob) (done bool, err error) {
 	}
 	busy := true
 	var purged *history.Purged
-	var inUse history.Refs
+	var oldParts bool
 	err = g.loop.call(func() {
 		if busy = !g.tasks.begin(step); !busy {
 			upTo := j.upTo
@@ -413,8 +413,9 @@ func (e *eraser) eraseShard(j *eraseJob) (done bool, err error) {
 			if planted.On(planted.MessageNotErased) {
 				purged = &history.Purged{Context: g.machine.PurgedKeys(upTo)}
 			}
-			if !j.state {
-				inUse = g.machine.ColdRefs()
+			oldParts = g.machine.Records().PartsPredate(j.upTo)
+			if oldParts {
+				g.snap.wanted = true
 			}
 			g.raft.Release(j.upTo) // a learner gets a snapshot in place of the text
 		}
@@ -436,19 +437,22 @@ func (e *eraser) eraseShard(j *eraseJob) (done bool, err error) {
 	case j.state:
 		more, err := n.history.Erase(g.id, purged)
 		return err == nil && !more, err
+	case oldParts:
+		// The machine could not switch to the snapshot (snapJob.inFile), and its runs have the purged ids.
+		return false, errors.New("the index from before the purge is in use until the next snapshot")
 	}
-	err = e.eraseRecords(g, inUse)
+	err = e.eraseRecords(g)
 	j.state = err == nil
 	return false, err
 }
 
 // eraseRecords removes the older snapshots of a shard, and overwrites the records that are garbage then.
-func (e *eraser) eraseRecords(g *group, inUse history.Refs) error {
+func (e *eraser) eraseRecords(g *group) error {
 	n := e.node
 	if err := n.files.KeepNewest(g.id); err != nil {
 		return err
 	}
-	verdict, err := g.judge(inUse, n.beginJob(g.id).Yield)
+	verdict, err := g.judge(n.beginJob(g.id).Yield)
 	if err != nil {
 		return err
 	}

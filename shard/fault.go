@@ -80,14 +80,19 @@ func (l *loop) stopFor(g *group, f *Fault) {
 	g.halt() // first: readers must not mistake the empty machine for the shard
 	g.tasks.under |= taskFailed
 
-	// The empty machine keeps the version, or the cluster would seem to wait for an upgrade.
-	empty := l.node.newMachine(g.id)
-	if err := empty.Apply(0, state.EncodeRaiseRules(nil, g.machine.Rules()), new(state.Result)); err != nil {
+	g.lives.Add(1)
+	g.setMachine(l.node.emptyMachine(g.id, g.machine.Rules()))
+	l.node.opt.Logf("apply_failed", f.keyvals()...)
+}
+
+// emptyMachine returns the machine of a replica that has halted without a state. It keeps the version,
+// or the cluster would seem to wait for an upgrade.
+func (n *Node) emptyMachine(shard, rules uint32) *state.Machine {
+	empty := n.newMachine(shard)
+	if err := empty.Apply(0, state.EncodeRaiseRules(nil, rules), new(state.Result)); err != nil {
 		panic(err) // it has just been encoded
 	}
-	g.lives.Add(1)
-	g.setMachine(empty)
-	l.node.opt.Logf("apply_failed", f.keyvals()...)
+	return empty
 }
 
 // watch looks whether the loop is stuck in an entry. It runs on the ticker's goroutine.

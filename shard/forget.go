@@ -98,6 +98,7 @@ func (g *group) endForget(before replicaState, complete bool) {
 	case before == stopped && empty:
 		g.become(running) // what went wrong has gone with the data
 	case before == unreadable && complete:
+		g.tasks.end(taskUnloaded)
 		g.become(lost)
 	}
 }
@@ -152,6 +153,7 @@ func (g *group) beginAnew() {
 	g.applied, g.appliedTerm, g.oldApplied, g.campaignAt = 0, 0, 0, 0
 	g.logBytes, g.lateBytes = 0, 0
 	g.snap = snapState{}
+	g.judgeAllNext()
 	g.clean.Store(0) // made a member anew, it may get what is to be erased
 	g.eraseTo.Store(0)
 	if g.state() == rebuilding { // forget gave up waiting for a stalled disk

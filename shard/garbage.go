@@ -8,22 +8,73 @@ import (
 	"slices"
 
 	"github.com/fastpaca/context-store/internal/pace"
+	"github.com/fastpaca/context-store/shard/datadir"
 	"github.com/fastpaca/context-store/shard/history"
 	"github.com/fastpaca/context-store/shard/state"
 )
 
+// A record is garbage if neither the machine nor a snapshot file of its shard refers to it. Without parts,
+// each verdict walks the whole shard. With parts, a run is settled if the machine and all those files have
+// the same part for it. A part is named by its content, so a run that is settled on the same part as at the
+// last verdict has the same live records, and is skipped unless the cold tier has new records for it.
+
+// judgment is the last verdict on a shard with parts.
+type judgment struct {
+	verdict *history.Verdict
+	settled state.Runs
+}
+
+// judgeAllNext makes the next verdict skip nothing. Any goroutine.
+func (g *group) judgeAllNext() { g.compact.judged.Store(nil) }
+
 // judge finds the garbage among the group's records, for the eraser and the compactor. The caller holds
 // taskErase or taskCompact.
-func (g *group) judge(inUse history.Refs, steps pace.Stepper) (*history.Verdict, error) {
+func (g *group) judge(steps pace.Stepper) (*history.Verdict, error) {
 	n := g.loop.node
 	if n.idle.Empty(g.id) {
 		return n.idle.Judge(g.id, nil), nil
 	}
-	live, err := n.liveRecords(g.id, inUse, steps)
+	var skip state.Runs
+	last := g.compact.judged.Load()
+	if last != nil {
+		outdated := last.verdict.Outdated()
+		skip = last.settled.Without(func(r state.Run) bool { return outdated(r.Span) })
+	}
+	audit := g.beginVerdictAudit()
+	live, skipped, err := g.liveOutside(skip, steps)
 	if err != nil {
 		return nil, err
 	}
-	return n.idle.Judge(g.id, live), nil
+	var verdict *history.Verdict
+	if len(skipped) == 0 {
+		verdict = n.idle.Judge(g.id, live.Refs)
+	} else {
+		verdict = last.verdict.Revise(skipped.Spans(), live.Refs)
+		audit(verdict)
+	}
+	if len(live.Runs) == 0 {
+		g.judgeAllNext()
+	} else {
+		g.compact.judged.CompareAndSwap(last, &judgment{verdict, live.Runs}) // unless a scrub has just asked for all
+	}
+	return verdict, nil
+}
+
+// liveOutside returns the live records and the settled runs. It skips those of the given runs that are settled.
+func (g *group) liveOutside(skip state.Runs, steps pace.Stepper) (live state.Use, skipped state.Runs, err error) {
+	// Bounded: each round skips less. A second one is needed only while the files differ from the machine.
+	for {
+		if err := g.loop.call(func() { live = g.machine.Records().Use(skip) }); err != nil {
+			return live, nil, err
+		}
+		skip = skip.Intersect(live.Runs)
+		live, err = g.loop.node.addSnapshots(g.id, live, skip, steps)
+		skipped = skip.Intersect(live.Runs)
+		if err != nil || len(skipped) == len(skip) {
+			return live, skipped, err
+		}
+		skip = skipped
+	}
 }
 
 // confirmStep is how many records one pass of the loop confirms: some tens of microseconds.
@@ -39,6 +90,8 @@ func (g *group) confirmGarbage(doomed []history.Ref) error {
 		err := g.loop.call(func() {
 			misjudged = slices.ContainsFunc(refs, g.machine.Records().Has)
 			if misjudged {
+				g.machine.Records().CaptureAll()
+				g.judgeAllNext()
 				g.snap.wanted = true
 			}
 		})
@@ -57,34 +110,46 @@ func (g *group) confirmGarbage(doomed []history.Ref) error {
 // those of every snapshot file from which a start could begin. No snapshot of the shard may be
 // written or received meanwhile.
 func (n *Node) liveRecords(shard uint32, inUse history.Refs, steps pace.Stepper) (history.Refs, error) {
-	snapshots, err := n.files.Snapshots(shard)
-	if err != nil {
-		return nil, err
-	}
-	for _, snapshot := range snapshots {
-		refs, err := n.readColdRefs(snapshot.Path, steps)
-		if err != nil && !errors.Is(err, fs.ErrNotExist) { // an older one, removed just now
-			return nil, err
-		}
-		inUse = append(inUse, refs...)
-	}
-	return history.SortRefs(inUse), nil
+	live, err := n.addSnapshots(shard, state.Use{Refs: inUse}, nil, steps)
+	return live.Refs, err
 }
 
-// readColdRefs is state.ReadColdRefs of the snapshot at path.
-func (n *Node) readColdRefs(path string, steps pace.Stepper) (history.Refs, error) {
-	f, err := n.opt.FS.Open(path)
+// addSnapshots adds the records of all snapshot files to use, and keeps only the runs that each of them has.
+func (n *Node) addSnapshots(shard uint32, use state.Use, skip state.Runs, steps pace.Stepper) (state.Use, error) {
+	snapshots, err := n.files.Snapshots(shard)
 	if err != nil {
-		return nil, err
+		return state.Use{}, err
+	}
+	refs, files := slices.Clip(use.Refs), 0
+	for _, snapshot := range snapshots {
+		own, err := n.readUse(snapshot, skip, steps)
+		if errors.Is(err, fs.ErrNotExist) {
+			continue // an older one, removed just now
+		}
+		if err != nil {
+			return state.Use{}, fmt.Errorf("%s: %w", snapshot.Path, err)
+		}
+		refs = append(refs, own.Refs...)
+		use.Runs = use.Runs.Intersect(own.Runs)
+		files++
+	}
+	if files == 0 {
+		use.Runs = nil // a machine alone needs fewer records of a run with each change
+	}
+	use.Refs = history.SortRefs(refs)
+	return use, nil
+}
+
+// readUse is state.ReadUse of a snapshot file.
+func (n *Node) readUse(snapshot datadir.Snapshot, skip state.Runs, steps pace.Stepper) (state.Use, error) {
+	f, err := n.opt.FS.Open(snapshot.Path)
+	if err != nil {
+		return state.Use{}, err
 	}
 	defer func() { _ = f.Close() }() // only read
 	size, err := f.Size()
 	if err != nil {
-		return nil, err
+		return state.Use{}, err
 	}
-	refs, err := state.ReadColdRefs(io.NewSectionReader(f, 0, size), steps)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
-	}
-	return refs, nil
+	return state.ReadUse(io.NewSectionReader(f, 0, size), n.coldReader(snapshot.Group), skip, steps)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/fastpaca/context-store/internal/quota"
 	"github.com/fastpaca/context-store/raft"
 	"github.com/fastpaca/context-store/shard/history"
+	"github.com/fastpaca/context-store/shard/state"
 	"github.com/fastpaca/context-store/wal"
 )
 
@@ -136,6 +137,8 @@ type Options struct {
 	// InApply runs as the last step of each command of a shard, so that tests can make it panic or
 	// hang.
 	InApply func(cmd []byte)
+	// Parts lets tests have snapshots in parts with few contexts.
+	Parts state.PartOptions
 
 	giveUp  time.Duration // default applyGiveUp, and at least applyStall
 	offline bool          // the node only reads its directory: see openOffline

@@ -14,8 +14,19 @@ import (
 
 // The simulation rarely brings a former member back with purged text, so a test that does must find this bug.
 func TestPlantedReturnedNotErased(t *testing.T) {
+	requireFinds(t, "TestReturnedReplicaErasesMessages", planted.ReturnedNotErased, "the files are never clean")
+}
+
+func TestPlantedBugsOfParts(t *testing.T) {
+	requireFinds(t, "TestPurgeWritesOnlyItsRun", planted.RunNotMarked, "audit of")
+	requireFinds(t, "TestPurgeWritesOnlyItsRun", planted.RunNotErased, "Not equal")
+	requireFinds(t, "TestErasedPartComesBack", planted.ErasedPartReused, "the files are never clean")
+}
+
+// requireFinds runs a test without a bug, and then with it.
+func requireFinds(t *testing.T, test string, bug planted.Bug, symptom string) {
 	run := func(bug planted.Bug) (string, error) {
-		cmd := exec.Command(os.Args[0], "-test.run=^TestReturnedReplicaErasesMessages$")
+		cmd := exec.Command(os.Args[0], "-test.run=^"+test+"$")
 		cmd.Env = append(os.Environ(), planted.Variable+"="+bug.String())
 		out, err := cmd.CombinedOutput()
 		return string(out), err
@@ -23,7 +34,7 @@ func TestPlantedReturnedNotErased(t *testing.T) {
 	out, err := run(planted.None)
 	require.NoError(t, err, out)
 
-	out, err = run(planted.ReturnedNotErased)
+	out, err = run(bug)
 	require.Error(t, err, out)
-	require.Contains(t, out, "the files are never clean")
+	require.Contains(t, out, symptom)
 }

@@ -200,6 +200,9 @@ func (n *Node) loadReceived(in *received, m *raft.Message, r io.Reader) (err err
 		}
 	}
 	in.loaded, _, err = loadFile(disk, in.file.TempPath, true, n.coldReader(g.id))
+	if lostPart(err) != nil {
+		n.checkHeldParts(g.id)
+	}
 	if err != nil || !in.info.Cold {
 		return err
 	}
@@ -217,6 +220,7 @@ func (n *Node) receiveIdle(g *group, r io.Reader) error {
 			return cmp.Or(err, errors.New("the history files here have changed since the sender asked for them"))
 		}
 	}
+	g.judgeAllNext()
 	err := n.idle.Receive(g.id, r)
 	if history.SyncFailed(err) {
 		n.fatal(err)
@@ -317,6 +321,7 @@ func (l *loop) install(g *group, rd *raft.Ready) {
 	g.applied, g.appliedTerm, g.oldApplied = s.Index, s.Term, s.Index
 	g.logBytes, g.lateBytes = 0, 0
 	g.snap.index, g.snap.term, g.snap.wanted = s.Index, s.Term, false
+	g.snap.unconfirmed = nil
 	// Nothing of what was proposed here is in the log any more, and whether it is in the snapshot nobody can tell.
 	g.pending.abandon(l.late, l.release)
 

@@ -51,6 +51,7 @@ type recovered struct {
 
 	opt      *Options
 	corrupt  error    // why the replay has stopped at applied, in a replica that can be rebuilt
+	unloaded bool     // corrupt is about a part of the snapshot, and machine is empty
 	fault    *Fault   // the same, for a bug
 	logBytes int64    // of the log behind the snapshot
 	applier  *applier // of the goroutine that has the group now
@@ -506,6 +507,10 @@ func (n *Node) addGroup(r *recovered) error {
 	if r.fault != nil {
 		g.machine = r.machine
 		l.stopFor(g, r.fault)
+	} else if r.unloaded {
+		if err := n.startUnloaded(g, r); err != nil {
+			return err
+		}
 	} else if r.machine != nil {
 		if err := n.dropLeftovers(r); err != nil {
 			return err

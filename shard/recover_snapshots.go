@@ -75,6 +75,10 @@ func (n *Node) loadGroup(id uint32, found datadir.Replica) (*recovered, int64, e
 		return r, 0, nil
 	}
 	in, size, err := loadFile(n.timeReads(n.opt.FS), path, false, n.coldReader(id))
+	if lostPart(err) != nil {
+		r.corrupt, r.unloaded = fmt.Errorf("snapshot %s: %w", path, err), true
+		in, err = n.loadWithoutParts(path)
+	}
 	if err != nil {
 		return nil, 0, fmt.Errorf("snapshot %s is corrupt: %w; restore it from a backup or a replica: the node needs it, because the log before it is truncated", path, err)
 	}

@@ -3,6 +3,7 @@ package shard
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/fastpaca/context-store/shard/history"
 	"github.com/fastpaca/context-store/shard/state"
@@ -45,13 +46,20 @@ func (h *healer) repair(job hurt) error {
 	defer func() { _ = g.loop.call(func() { g.tasks.end(taskHeal) }) }()
 	// The snapshot's records count, too: a start would replay the log on them.
 	live, err := n.liveRecords(g.id, inUse, nil)
-	if err != nil {
+	part := lostPart(err)
+	if part != nil {
+		live = history.SortRefs(append(inUse, part.Ref))
+	} else if err != nil {
 		return err
 	}
+	g.judgeAllNext()
 	left, err := h.restoreRecords(g, n.idle.Missing(g.id, live), alone, job.tries == 0)
 	g.corrupt.Store(&left)
 	if m := g.live.Load(); m != nil {
 		m.SetDamaged(len(left) > 0)
+	}
+	if len(left) == 0 && part != nil {
+		return ErrBusy // the next attempt can read the rest of the snapshot
 	}
 	if len(left) == 0 {
 		return err
@@ -122,6 +130,9 @@ func (n *Node) Record(shard uint32, ref history.Ref) []byte {
 	if g == nil || shard == PlacementGroup {
 		return nil
 	}
+	if ref.HasTwin() && !n.idle.Has(shard, ref) {
+		ref = ref.Twin()
+	}
 	if n.idle.Has(shard, ref) {
 		if record, err := n.idle.Read(nil, shard, ref); err == nil {
 			return record
@@ -159,7 +170,9 @@ func (n *Node) checkIdle(r *recovered) error {
 	if len(missing) == 0 {
 		return nil
 	}
-	if n.opt.FetchRecord != nil && !r.solo {
+	// The snapshot has loaded, so each missing part has an intact twin.
+	missing = slices.DeleteFunc(missing, history.Ref.HasTwin)
+	if len(missing) == 0 || n.opt.FetchRecord != nil && !r.solo {
 		n.heals.recordDamaged(r.id)
 		return nil
 	}

@@ -267,6 +267,8 @@ func (s *salvager) snapshot(id uint32) (base loaded, blind bool, err error) {
 			return base, false, errors.Join(s.out.link(path), s.out.linkIdle(id))
 		} else if errors.As(err, &damage) && !damage.Newer {
 			s.loss.Files = append(s.loss.Files, fmt.Sprintf("%s is corrupt at offset %d", path, damage.Offset))
+		} else if part, ok := errors.AsType[*state.PartError](err); ok && !walfs.UsedUp(part.Cause) {
+			s.loss.Files = append(s.loss.Files, fmt.Sprintf("%s: %v", path, part))
 		} else if err != nil {
 			return base, false, err
 		}
@@ -317,7 +319,7 @@ func (s *salvager) idleIntact(id uint32, m *state.Machine) bool {
 }
 
 // rewriteSnapshot returns a snapshot that holds all contexts which are left of file and of the cold
-// tier, and whether one that is known was lost. corrupt says that file itself has lost something.
+// tier, and whether the cold tier has lost one. corrupt says that file itself has lost something.
 func (s *salvager) rewriteSnapshot(id uint32, index uint64, file []byte, corrupt bool) (_ []byte, someLost bool, err error) {
 	g := &s.log.Groups[id]
 	info := state.SnapshotInfo{Term: max(g.CutTerm, 1), Meta: g.CutMeta}
@@ -325,15 +327,29 @@ func (s *salvager) rewriteSnapshot(id uint32, index uint64, file []byte, corrupt
 		info = own
 	}
 	all, bySum := s.idle.All(id), map[uint64]history.Ref{}
+	parts := state.PartSalvage{Sums: map[uint32][]uint64{}}
 	for _, ref := range all {
 		bySum[ref.Sum] = ref
+		parts.Sums[ref.Ordinal] = append(parts.Sums[ref.Ordinal], ref.Sum)
 	}
 	find := func(sum uint64) []byte {
-		record, _ := s.idle.Salvage(nil, id, bySum[sum]) // what is wrong fails the sum
-		return state.Matching(record, sum)
+		ref := bySum[sum]
+		record := s.record(id, ref, sum)
+		if record == nil && ref.HasTwin() {
+			record = s.record(id, ref.Twin(), sum)
+		}
+		return record
 	}
-	m, lost := state.SalvageSnapshot(file, id, index, s.rules, find)
-	for i := 0; (corrupt || len(lost) > 0) && i < len(all); i++ {
+	m, lost := state.SalvageSnapshot(file, id, index, s.rules, find, &parts)
+	for _, context := range parts.Unsure {
+		s.loss.affect(context, "its index entry is rebuilt from its newest intact copy in the cold tier; later writes may be lost")
+	}
+	if parts.ReceiptsLost {
+		s.loss.Files = append(s.loss.Files, fmt.Sprintf("the receipts of shard %d are lost: repeat the purges that had not finished", id))
+	}
+	someLost = len(lost) > 0 || parts.Incomplete
+	all = slices.DeleteFunc(all, history.Ref.IsPart)
+	for i := 0; (corrupt || someLost) && i < len(all); i++ {
 		if context := m.SalvageRecord(all[i].Sum, find); context != "" {
 			s.loss.affect(context, "it is restored from its newest intact copy in the cold tier; later writes may be lost")
 		}
@@ -348,7 +364,13 @@ func (s *salvager) rewriteSnapshot(id uint32, index uint64, file []byte, corrupt
 	c.SetMeta(info.Meta)
 	var out bytes.Buffer
 	_, err = c.WriteTo(&out)
-	return out.Bytes(), len(lost) > 0, err
+	return out.Bytes(), someLost, err
+}
+
+// record returns a record of the cold tier if it has this sum, and otherwise nil.
+func (s *salvager) record(id uint32, ref history.Ref, sum uint64) []byte {
+	record, _ := s.idle.Salvage(nil, id, ref) // what is wrong fails the sum
+	return state.Matching(record, sum)
 }
 
 // shardHistory keeps the history files of a shard, or writes one anew with exactly the messages

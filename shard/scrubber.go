@@ -63,7 +63,15 @@ func (s *scrubber) pace(bytes int) error {
 // means that the node is being closed.
 func (s *scrubber) shard(g *group) error {
 	n := s.node
+	defer g.judgeAllNext()
 	refs, err := n.liveRecords(g.id, nil, s.job.Yield)
+	for try := 1; lostPart(err) != nil && try < openTries; try++ {
+		refs, err = n.liveRecords(g.id, nil, s.job.Yield) // a purge may have replaced the snapshot
+	}
+	if lostPart(err) != nil {
+		// The healer has heard of it. The machine knows the records, too.
+		_ = g.loop.call(func() { refs = g.machine.ColdRefs() })
+	}
 	if damage := (*state.SnapshotError)(nil); errors.As(err, &damage) {
 		s.found(g, err)
 		g.loop.box.do(func() {

@@ -135,11 +135,11 @@ func (n *Node) openSnapshot(path string, have *history.Inventory) (meta raft.Sna
 // openCold adds to s what a snapshot needs of the cold tier, and returns its length.
 func (n *Node) openCold(s *snapshotStream, snapshot io.Reader, info *state.SnapshotInfo, have *history.Inventory) (size int64, err error) {
 	if info.Cold {
-		refs, err := state.ReadColdRefs(snapshot, nil)
+		use, err := state.ReadUse(snapshot, n.coldReader(info.Shard), nil, nil)
 		if err != nil {
 			return 0, err
 		}
-		records, length, err := n.idle.Transfer(info.Shard, have.Lacking(refs))
+		records, length, err := n.idle.Transfer(info.Shard, have.Lacking(use.Refs))
 		if err != nil {
 			return 0, err
 		}

@@ -27,6 +27,7 @@ func loadFile(disk wal.FS, path string, foreign bool, cold state.ColdReader) (in
 		return in, 0, err
 	}
 	file := state.NewRecordFile(f, path)
+	file.ReadPartsWith(cold)
 	defer file.Release()
 	if size, err = f.Size(); err != nil {
 		return in, 0, err

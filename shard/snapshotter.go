@@ -21,6 +21,9 @@ type snapState struct {
 
 	covered uint64 // index up to which this life has told the WAL to forget
 	told    uint64 // the same, when the WAL has it durably
+
+	// unconfirmed is a capture in parts whose file got its name, although its attempt failed afterwards.
+	unconfirmed *state.Captured
 }
 
 // captureStep is how many contexts one pass captures: a few tens of microseconds, so that a snapshot of a
@@ -47,6 +50,20 @@ type snapJob struct {
 	captured capture
 	meta     []byte // the membership at the snapshot's index, encoded
 	file     datadir.Written
+
+	unconfirmed *state.Captured // see snapState
+}
+
+// inFile returns the capture whose bytes the job's file has, or nil if that is unknown. An earlier attempt
+// at the same index may have left the file.
+func (j *snapJob) inFile() *state.Captured {
+	if c, ok := j.captured.(*state.Captured); ok && j.file.Named {
+		return c
+	}
+	if j.unconfirmed != nil && j.unconfirmed.Info().Index == j.file.Index {
+		return j.unconfirmed
+	}
+	return nil
 }
 
 // snapStage says whose turn it is.
@@ -175,7 +192,8 @@ func (s *snapshotter) begin(g *group) {
 			return
 		}
 		j.machine = g.machine
-		g.machine.BeginSnapshot(g.applied, g.appliedTerm)
+		g.machine.BeginChanges(g.applied, g.appliedTerm, s.node.opt.Parts)
+		j.unconfirmed = g.snap.unconfirmed
 		g.capture(j)
 	})
 }
@@ -196,7 +214,9 @@ func (s *snapshotter) cut(j *snapJob) {
 	var err error
 	j.file, err = s.node.writeSnapshot(g.id, j.captured)
 	var file *state.RecordFile // for the contexts that stay in it
-	if err == nil && j.machine != nil && j.file.Fresh {
+	inFile := j.inFile()
+	if err == nil && inFile != nil {
+		s.node.auditSnapshot(inFile, j.file.Path)
 		file, err = s.node.openRecords(j.file.Path)
 	}
 	captured := j.captured
@@ -209,19 +229,23 @@ func (s *snapshotter) cut(j *snapJob) {
 			if c, ok := captured.(*state.Captured); ok {
 				c.Release()
 			}
+			if inFile != nil && inFile.InParts() {
+				// A purge has to wait until the machine has left its old parts, and the shard may get
+				// no further entry for which another file could be written.
+				g.snap.unconfirmed = inFile
+			}
 			g.tasks.end(taskSnapshot)
 			s.drop()
 			return
 		}
-		if c, ok := captured.(*state.Captured); ok {
-			// What is in a file that was there already may lie elsewhere than in what was captured now: contexts stay in the
-			// files that they are in, which are open, until the next snapshot.
-			if g.machine == j.machine && j.file.Fresh {
-				g.machine.EndSnapshot(c, file)
-				s.node.stats.parks.Add(uint64(c.Moved()))
-			} else {
-				file.Release()
-			}
+		g.snap.unconfirmed = nil
+		// What is in an unknown file may lie elsewhere than in what was captured now: contexts stay in the
+		// files that they are in, which are open, until the next snapshot.
+		if g.machine == j.machine && inFile != nil {
+			g.machine.EndSnapshot(inFile, file)
+			s.node.stats.countCapture(inFile)
+		} else {
+			file.Release()
 		}
 		b := g.loop.current()
 		b.wal.Snapshot(g.id, g.snap.index, g.snap.term, j.meta)

@@ -23,6 +23,8 @@ type stats struct {
 	healed         atomic.Uint64
 	trimmed        atomic.Uint64
 	parks          atomic.Uint64
+	partsWritten   atomic.Uint64
+	partsReused    atomic.Uint64
 	parkErrors     atomic.Uint64
 	repaired       atomic.Uint64
 	misjudged      atomic.Uint64
@@ -40,6 +42,14 @@ type stats struct {
 	snapshotsSent     atomic.Uint64
 	snapshotsReceived atomic.Uint64
 	receiveErrors     atomic.Uint64
+}
+
+// countCapture counts what a snapshot has written to the cold tier.
+func (s *stats) countCapture(c *state.Captured) {
+	written, reused := c.Parts()
+	s.parks.Add(uint64(c.Moved()))
+	s.partsWritten.Add(uint64(written))
+	s.partsReused.Add(uint64(reused))
 }
 
 // ReplayStats says what the last start read and how long it took.
@@ -70,8 +80,10 @@ type Stats struct {
 	HistoryHealed  uint64 // times that a shard's history was made whole by what other replicas have
 	Parks          uint64 // contexts written to the cold tier
 	ParkErrors     uint64
+	PartsWritten   uint64 // of snapshots
+	PartsReused    uint64
 	Idle           history.IdleStats
-	Corrupt        int64  // idle contexts that are corrupt and not repaired
+	Corrupt        int64  // idle contexts and parts that are corrupt and not repaired
 	Repaired       uint64 // idle contexts
 	Misjudged      uint64 // times that a record in use was taken for garbage, and kept
 	Scrubs         uint64 // that were completed
@@ -136,6 +148,7 @@ func (n *Node) Stats(s *Stats) {
 	n.history.Stats(&s.History)
 	s.Idle, s.Repaired = n.idle.Stats(), n.stats.repaired.Load()
 	s.Scrubs, s.ScrubbedBytes = n.stats.scrubs.Load(), n.stats.scrubbed.Load()
+	s.PartsWritten, s.PartsReused = n.stats.partsWritten.Load(), n.stats.partsReused.Load()
 	s.Misjudged = n.stats.misjudged.Load()
 	s.HistoryErrors = n.stats.historyErrors.Load()
 	for _, g := range n.groups {
@@ -157,7 +170,7 @@ func (n *Node) Stats(s *Stats) {
 			s.Parked += parked
 			s.ParkedBytes += bytes
 		}
-		s.Corrupt += int64(len(g.corruptIDs()))
+		s.Corrupt += int64(len(g.corruptIDs()) + g.corruptParts())
 		s.Elections += g.termNow.Load()
 		s.Applied += g.appliedNow.Load()
 	}

@@ -16,6 +16,9 @@ const (
 	// taskFailed never ends, and keeps all others from beginning: the group's machine no longer
 	// matches its files (fault.go).
 	taskFailed
+	// taskUnloaded is taskFailed for a snapshot that could not be loaded (parts_damage.go). It admits
+	// taskForget, and ends when that has removed the snapshot.
+	taskUnloaded
 )
 
 // tasksApart lists, for each task, those that must have ended before it begins.
@@ -39,7 +42,7 @@ type tasks struct{ under task }
 
 // begin begins t unless one of those that it must wait for is under way; then it returns false.
 func (s *tasks) begin(t task) bool {
-	if s.any(tasksApart[t] | taskFailed) {
+	if s.any(tasksApart[t]|taskFailed) || s.any(taskUnloaded) && t != taskForget {
 		return false
 	}
 	s.under |= t

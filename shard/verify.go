@@ -72,7 +72,11 @@ const maxVerifySegment = 4<<30 - 4096
 // verifyRecords checks all records and pieces of a shard, since the load of a context leaves out its bodies.
 func (n *Node) verifyRecords(g *group) error {
 	for _, ref := range g.machine.ColdRefs() {
-		if _, err := n.idle.Check(g.id, ref); err != nil {
+		_, err := n.idle.Check(g.id, ref)
+		if err != nil && ref.IsPart() {
+			return &state.PartError{Ref: ref, Cause: err}
+		}
+		if err != nil {
 			return &state.RecordError{Cold: true, ID: g.machine.ColdID(ref), Err: err}
 		}
 	}

@@ -40,6 +40,7 @@ func Behind(name string, file []byte) (raw []byte, err error) {
 // snapshot joins the chunks of a snapshot: shard/state, snapshot_chunk.go.
 func snapshot(b []byte) (raw []byte, err error) {
 	const head, chunk = 36, 12
+	const list = 1 << 31 // the size of a chunk that only names parts in idle/
 	at := head + int(binary.LittleEndian.Uint32(b[head-4:])) + 4
 	for {
 		size, stored := binary.LittleEndian.Uint32(b[at:]), int(binary.LittleEndian.Uint32(b[at+4:]))
@@ -47,6 +48,10 @@ func snapshot(b []byte) (raw []byte, err error) {
 			return raw, nil
 		}
 		at += chunk
+		if size == list {
+			at += stored
+			continue
+		}
 		out, err := s2.Decode(nil, b[at:at+stored])
 		if err != nil {
 			return nil, err

@@ -18,6 +18,7 @@ var names = [End]string{
 	ReadyWithoutData: "ready_without_data", OldCopyTrusted: "old_copy_trusted", OwnClockTrusted: "own_clock_trusted",
 	ReadyWithoutLink: "ready_without_link", ApplyPanics: "apply_panics", ApplyHangs: "apply_hangs",
 	CommitAssumed: "commit_assumed", WitnessOfAnyTerm: "witness_of_any_term",
+	RunNotMarked: "run_not_marked", ErasedPartReused: "erased_part_reused", RunNotErased: "run_not_erased",
 }
 
 // String is the bug's name, for test output.

@@ -55,6 +55,9 @@ const (
 	MessageNotErased      // history files keep the text of a message that was purged
 	ErasedTooSoon         // history goes while the newest snapshot still relies on it
 	IdleNotErased         // the cold tier keeps the records of a purged context
+	RunNotMarked          // a snapshot keeps the part of the index in which a context has changed
+	ErasedPartReused      // a snapshot relies on any part that the cold tier lists
+	RunNotErased          // the old part of the index keeps the id of a purged context
 
 	// Bugs that only an operator or a wrong clock brings out.
 

@@ -20,6 +20,8 @@ type Written struct {
 	// that far, and its file stays. That has the same state, but not always the same bytes: messages
 	// may have left memory since.
 	Fresh bool
+	// Named is Fresh, but also if the name could not be made durable.
+	Named bool
 }
 
 // Write makes the output of fill a durable snapshot. A failure leaves at most a temporary file, which
@@ -75,6 +77,7 @@ func (d Dir) writeTemp(s Snapshot, suffix kind, fill func(io.Writer) error) (Wri
 func (d Dir) Publish(w *Written) error {
 	err := d.FS.Rename(w.TempPath, w.Path)
 	fresh := err == nil
+	w.Named = fresh
 	if errors.Is(err, fs.ErrExist) {
 		err = d.remove(w.TempPath)
 	}

@@ -66,6 +66,13 @@ func (s Refs) Of(ordinal uint32) Refs {
 	return s[from:to:to]
 }
 
+// Within returns the Refs of the contexts in a span.
+func (s Refs) Within(span Span) Refs {
+	from, _ := slices.BinarySearchFunc(s, Ref{Ordinal: span.From}, Ref.Compare)
+	to, _ := slices.BinarySearchFunc(s, Ref{Ordinal: span.To}, Ref.Compare)
+	return s[from:to:to]
+}
+
 // SortRefs makes a set of refs, in place.
 func SortRefs(refs []Ref) Refs {
 	slices.SortFunc(refs, Ref.Compare)
@@ -83,6 +90,7 @@ type Idle struct {
 
 	files, bytes, records      atomic.Int64
 	written, compacted, erased atomic.Uint64
+	erasedParts                atomic.Uint64
 }
 
 type idleShard struct {
@@ -139,11 +147,12 @@ func (f *idleFile) find(ref Ref) *idleRecord {
 type IdleStats struct {
 	Files, Bytes                              int64
 	WrittenBytes, CompactedBytes, ErasedBytes uint64
+	ErasedParts                               uint64
 }
 
 // Stats returns the current figures.
 func (d *Idle) Stats() IdleStats {
-	return IdleStats{d.files.Load(), d.bytes.Load(), d.written.Load(), d.compacted.Load(), d.erased.Load()}
+	return IdleStats{d.files.Load(), d.bytes.Load(), d.written.Load(), d.compacted.Load(), d.erased.Load(), d.erasedParts.Load()}
 }
 
 // IndexBytes returns the memory of the files' indexes.

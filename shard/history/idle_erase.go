@@ -67,6 +67,9 @@ func (d *Idle) eraseDead(f *idleFile, dead []*idleRecord) error {
 				return err
 			}
 			d.erased.Add(uint64(n))
+			if r.ref().IsPart() && at == int64(r.offset) {
+				d.erasedParts.Add(1)
+			}
 		}
 	}
 	if err := file.Sync(); err != nil { // also without a write: a killed process may have made it

@@ -5,6 +5,8 @@ import (
 	"math/bits"
 	"slices"
 	"sort"
+
+	"github.com/fastpaca/context-store/internal/planted"
 )
 
 // Verdict says which records of a shard are garbage. Erasure and compaction act on nothing else, so a
@@ -151,6 +153,11 @@ func confirmDead(files []fileVerdict, confirm Confirm) error {
 // unerased returns the dead records that may still have their content.
 func (v fileVerdict) unerased() (list []*idleRecord) {
 	for r := range v.records(v.dead) {
+		if planted.On(planted.RunNotErased) {
+			if r.ref().IsPart() {
+				continue
+			}
+		}
 		if r.state.Load() != recordErased {
 			list = append(list, r)
 		}

@@ -109,9 +109,14 @@ func (l *contextList) each(f func(ordinal uint32, c *Context) bool) {
 	}
 }
 
-// eachPlace is each without the chunks whose contexts were all purged. Writer only.
-func (l *contextList) eachPlace(f func(ordinal uint32, c *Context)) {
+// eachPlace is each without some runs, and without the chunks whose contexts were all purged. Writer only.
+func (l *contextList) eachPlace(without Runs, f func(ordinal uint32, c *Context)) {
 	for i := uint32(0); i < l.n.Load(); i++ {
+		if len(without) > 0 && i >= without[0].From {
+			i = without[0].To - 1
+			without = without[1:]
+			continue
+		}
 		if l.purged(i) {
 			i += chunkContexts - 1
 			continue
@@ -125,6 +130,7 @@ func (l *contextList) eachPlace(f func(ordinal uint32, c *Context)) {
 func (m *Machine) add(ctx *Context) {
 	m.contexts.add(ctx, ctx.hash, place{})
 	m.catalog.add(ctx.ordinal, ctx.listed())
+	m.marks.mark(ctx.ordinal)
 	m.watchNew(ctx)
 	if ctx.log.Ext().Config.Policy.Summarize {
 		m.noteDue(ctx)

@@ -75,6 +75,9 @@ func (m *Machine) readStub(r *recordReader, ordinal uint32, o *outline) (found b
 		return false, nil
 	}
 	err = r.stub(f, at, o)
+	if part, ok := errors.AsType[*PartError](err); ok && !m.Records().HasPart(part.Ref) {
+		return m.readStub(r, ordinal, o) // bounded: a snapshot has replaced the run meanwhile
+	}
 	return err == nil, err
 }
 

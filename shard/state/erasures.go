@@ -237,18 +237,31 @@ func (m *Machine) appendPurged(dst []byte) []byte {
 	return dst
 }
 
-// purged reads what appendPurged wrote, for a shard with so many places.
-func (d *stateDecoder) purged(m *Machine, places uint32) (gaps []gap) {
-	r := wire.Reader{Rest: d.own(uint64(d.u32()))}
+const invalidPurged = "its list of purged contexts is invalid"
+
+// readGaps reads the length and the beginning of what appendPurged wrote, for a shard with so many
+// places. It returns the length of the rest.
+func (d *stateDecoder) readGaps(places uint32) (rest uint64) {
+	length, count := uint64(d.u32()), uint64(d.u32())
+	if length < 4+8*count {
+		d.fail(invalidPurged)
+		return 0
+	}
 	last := uint32(0)
-	for n := r.U32(); n > 0 && !r.Bad; n-- {
-		g := gap{r.U32(), r.U32()}
+	for n := count; n > 0 && d.err == nil; n-- {
+		g := gap{d.u32(), d.u32()}
 		if g.from < last || g.to <= g.from || g.to > places || last > 0 && g.from == last {
-			r.Bad = true
+			d.fail(invalidPurged)
 		}
 		last = g.to
-		gaps = append(gaps, g)
+		d.gaps = append(d.gaps, g)
 	}
+	return length - 4 - 8*count
+}
+
+// receipts reads that rest.
+func (d *stateDecoder) receipts(m *Machine, length uint64) {
+	r := wire.Reader{Rest: d.own(length)}
 	e := &m.erasures
 	for n := r.U32(); n > 0 && !r.Bad; n-- {
 		e.nodes = append(e.nodes, NodeClean{Node: r.U64(), Clean: r.U64()})
@@ -268,8 +281,7 @@ func (d *stateDecoder) purged(m *Machine, places uint32) (gaps []gap) {
 		e.list[i].Batch = r.U64()
 	}
 	if r.Bad || len(r.Rest) > 0 {
-		d.fail("its list of purged contexts is invalid")
+		d.fail(invalidPurged)
 	}
 	e.note()
-	return gaps
 }

@@ -54,3 +54,6 @@ package state
 // that is restored by itself gets a time of renewal also if it has no TTL (apply_recover.go).
 // The note of a message with whole tool steps says how it ends (ring/note.go). Older messages lack
 // that, and are judged by their flags.
+//
+// Version 8 adds nothing to commands and backups. The next snapshot of a large shard moves its index to
+// the cold tier, in parts (parts.go).

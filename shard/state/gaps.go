@@ -81,7 +81,11 @@ func (l *contextList) previous(ordinal uint32) (_ uint32, is bool) {
 // skip adds n places whose contexts were purged. Nobody else may have the list yet.
 func (l *contextList) skip(n uint32) {
 	from := l.n.Load()
-	l.gaps = append(l.gaps, gap{from, from + n})
+	if last := len(l.gaps) - 1; last >= 0 && l.gaps[last].to == from {
+		l.gaps[last].to += n // a salvage has lost the context beside a gap
+	} else {
+		l.gaps = append(l.gaps, gap{from, from + n})
+	}
 	for i := from; i < from+n; {
 		if i%chunkContexts == 0 && from+n-i >= chunkContexts {
 			var chunks []*contextChunk

@@ -86,7 +86,12 @@ func ExtentOf(cmd []byte) Extent {
 // head builds the head of the context at p, which is in pieces.
 func (r *recordReader) head(from recordSource, p place, ordinal uint32) (*Context, error) {
 	var o outline
-	if err := r.stub(from.file, p, &o); err != nil {
+	err := r.stub(from.file, p, &o)
+	if isPartError(err) {
+		// The purge of a neighbor may just have erased the run. The whole context needs no stub.
+		return r.context(from, p, ordinal, AllMessages)
+	}
+	if err != nil {
 		return nil, err
 	}
 	c, err := r.context(from, p, ordinal, HeadOnly)

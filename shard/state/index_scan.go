@@ -75,7 +75,7 @@ type IndexEntry struct {
 func (e *IndexEntry) HistoryID() string { return historyID(e.ID, e.Born) }
 
 // Index returns an entry for each context, in the order of their places. It reads the snapshot at most
-// once, and nothing of the cold tier.
+// once, and no record of a context unless its run is gone.
 func (m *Machine) Index() ([]IndexEntry, error) {
 	r := acquireRecords()
 	defer releaseRecords(r)
@@ -98,18 +98,22 @@ func (m *Machine) indexEntry(r *recordReader, place uint32, o *outline) (_ Index
 	l := load{ordinal: place, extent: headerOnly}
 	exists, err = m.locate(&l)
 	if l.head != nil { // it is in memory
-		var v View
-		l.head.View(&v)
-		return IndexEntry{
-			ID: v.ID(), Born: v.Ext.Born, Last: v.Last, Archived: v.Archived, UpdatedMs: v.UpdatedMs,
-			TTLSeconds: v.Ext.TTLSeconds, Place: place, Tombstoned: v.Ext.Tombstoned,
-		}, true, nil
+		return indexEntryOf(l.head, false), true, nil
 	}
 	if !exists {
 		return IndexEntry{}, false, err
 	}
 	defer l.file.Release()
-	if err := r.seek(l.file, l.at); err != nil {
+	err = r.seek(l.file, l.at)
+	if isPartError(err) {
+		// The run is corrupt, or was erased just now. The record has the same facts.
+		c, err := m.fetchBy(r, place, headerOnly, loadCopy)
+		if c == nil {
+			return IndexEntry{}, false, err
+		}
+		return indexEntryOf(c, true), true, nil
+	}
+	if err != nil {
 		return IndexEntry{}, false, err
 	}
 	if l.at.cold() {
@@ -124,4 +128,13 @@ func (m *Machine) indexEntry(r *recordReader, place uint32, o *outline) (_ Index
 		ID: string(o.id), Born: o.born, Last: o.Last, Archived: o.Archived, UpdatedMs: o.updatedMs,
 		TTLSeconds: o.ttl, Place: place, Tombstoned: o.tombstoned, Idle: true,
 	}, true, nil
+}
+
+func indexEntryOf(c *Context, idle bool) IndexEntry {
+	var v View
+	c.View(&v)
+	return IndexEntry{
+		ID: v.ID(), Born: v.Ext.Born, Last: v.Last, Archived: v.Archived, UpdatedMs: v.UpdatedMs,
+		TTLSeconds: v.Ext.TTLSeconds, Place: c.ordinal, Tombstoned: v.Ext.Tombstoned, Idle: idle,
+	}
 }

@@ -25,6 +25,7 @@ type Machine struct {
 	capture   *Captured // the snapshot being captured, nil if none
 	table     table
 	contexts  contextList
+	marks     changeMarks
 	tails     tails
 	catalog   catalog
 

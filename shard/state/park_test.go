@@ -29,6 +29,7 @@ type lot struct {
 	names []string // files that are there
 	cold  coldRecords
 	clock atomic.Uint32
+	parts PartOptions
 }
 
 func newLot(t testing.TB, seed uint64, fs walfs.FS) *lot { return newLotAt(t, NewestRules, seed, fs) }
@@ -98,7 +99,7 @@ func (l *lot) park(all bool, between func()) {
 
 // snapshot takes one, with something else going on between any two steps, and gives its bytes and file.
 func (l *lot) snapshot(between func()) ([]byte, *RecordFile, int64) {
-	l.m.BeginSnapshot(l.m.index, 1)
+	l.m.BeginChanges(l.m.index, 1, l.parts)
 	var c *Captured
 	for c == nil {
 		between()
@@ -115,8 +116,12 @@ func (l *lot) snapshot(between func()) ([]byte, *RecordFile, int64) {
 	require.NoError(l.t, err)
 	file := NewRecordFile(f, l.names[len(l.names)-1])
 	l.m.EndSnapshot(c, file)
-	live, err := ReadColdRefs(bytes.NewReader(b.Bytes()), nil)
+	if c.InParts() && l.parts.Audit {
+		require.NoError(l.t, c.Audit(l.open(b.Bytes())))
+	}
+	use, err := ReadUse(bytes.NewReader(b.Bytes()), l.cold.read, nil, nil)
 	require.NoError(l.t, err)
+	live := use.Refs
 	for _, ref := range l.m.ColdRefs() {
 		require.True(l.t, live.Has(ref))
 	}
@@ -181,6 +186,7 @@ func TestParkedMachineAnswersTheSame(t *testing.T) {
 	for seed := range uint64(rounds(12)) {
 		r := newRigAt(t, 5000+seed, modelVersion(seed))
 		l := newLotAt(t, modelVersion(seed), seed, walfs.NewMem())
+		l.parts = partsOfSeed(seed)
 		keys := uint64(0)
 		follow := func() {
 			for l.m.index < r.index {

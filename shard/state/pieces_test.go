@@ -106,7 +106,7 @@ func TestSalvageFindsPieces(t *testing.T) {
 		record, _ := w.cold.read(nil, history.Ref{Sum: sum})
 		return record
 	}
-	m, lost := SalvageSnapshot(file, Of([]byte("chat")), w.m.index, RulesContract, find)
+	m, lost := SalvageSnapshot(file, Of([]byte("chat")), w.m.index, RulesContract, find, nil)
 	require.Empty(t, lost)
 	var want, got View
 	w.whole.Lookup([]byte("chat")).View(&want)
@@ -116,7 +116,7 @@ func TestSalvageFindsPieces(t *testing.T) {
 	piece := w.m.parking.pieces[0]
 	require.Empty(t, NewMachine(5).SalvageRecord(piece.Sum, find), "a piece is no context")
 	w.cold.Delete(piece)
-	_, lost = SalvageSnapshot(file, Of([]byte("chat")), w.m.index, RulesContract, find)
+	_, lost = SalvageSnapshot(file, Of([]byte("chat")), w.m.index, RulesContract, find, nil)
 	require.Equal(t, []string{"chat"}, lost)
 }
 

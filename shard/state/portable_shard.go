@@ -104,7 +104,8 @@ func RestoreMachine(shard uint32, p *PortableShard) (*Machine, error) {
 	m.live.Store(p.LiveSince)
 	if len(p.Purges) > 0 {
 		d := stateDecoder{c: &chunkReader{raw: appendBytes(nil, append(make([]byte, 8), p.Purges...)), done: true}}
-		if d.purged(m, 0); d.err != nil {
+		d.receipts(m, d.readGaps(0))
+		if d.err != nil {
 			return nil, errors.New("its list of purges is malformed")
 		}
 	}

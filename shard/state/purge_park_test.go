@@ -21,6 +21,7 @@ func TestPurgesBesideParking(t *testing.T) {
 		rng := rand.New(rand.NewPCG(seed, 9))
 		r := newPurgeRig(t, 1)
 		l := newLot(t, seed, walfs.NewMem())
+		l.parts = partsOfSeed(seed)
 		l.m = NewMachine(0)
 		l.m.ReadColdWith(l.cold.read)
 		apply := func(cmd []byte) {

@@ -16,6 +16,8 @@ import (
 // or in the cold tier, and then the snapshot has its stub (snapshot_cold.go). place.at says where:
 //
 //	offset of the chunk << chunkShift | offset in its raw bytes
+//
+// A stub in a run has an addressInRun instead.
 const chunkShift = 20 // chunkMax is 1 << chunkShift
 
 // recordSource is where the records of a machine are.
@@ -34,6 +36,10 @@ type RecordFile struct {
 	f    walfs.File
 	path string
 	refs atomic.Int32
+
+	// Immutable once the file is shared.
+	parts partSet
+	cold  ColdReader
 }
 
 // NewRecordFile returns f, opened at path, with one reference.
@@ -42,6 +48,9 @@ func NewRecordFile(f walfs.File, path string) *RecordFile {
 	r.refs.Store(1)
 	return r
 }
+
+// ReadPartsWith sets where OpenSnapshot finds the parts of the file.
+func (f *RecordFile) ReadPartsWith(cold ColdReader) { f.cold = cold }
 
 // Retain adds a reference. A nil file has none.
 func (f *RecordFile) Retain() *RecordFile {
@@ -67,7 +76,7 @@ type RecordError struct {
 }
 
 func (e *RecordError) Error() string {
-	if e.Cold {
+	if e.Cold && !isPartError(e.Err) {
 		return fmt.Sprintf("the idle context %q cannot be read: %v", e.ID, e.Err)
 	}
 	return fmt.Sprintf("the snapshot %s cannot be read: %v", e.Path, e.Err)
@@ -110,7 +119,7 @@ const recordsRetain = 4 << 20
 
 func releaseRecords(r *recordReader) {
 	r.file, r.pos.f, r.d.readPiece, r.d.bodyOf = nil, nil, nil, nil
-	r.c.steps, r.d.pieces = nil, piecesAhead{}
+	r.c.steps, r.c.parts, r.d.pieces = nil, partReader{}, piecesAhead{}
 	if cap(r.room)+cap(r.piece)+cap(r.d.scratch)+cap(r.c.buf)+cap(r.c.stored) > recordsRetain {
 		return
 	}
@@ -136,6 +145,9 @@ func (p *filePos) Read(b []byte) (int, error) {
 func (r *recordReader) seek(f *RecordFile, p place) error {
 	r.d.err, r.d.readPiece, r.d.bodyOf = nil, nil, nil
 	r.d.pieces = piecesAhead{}
+	if p.at&inRun != 0 {
+		return r.seekInRun(f, p)
+	}
 	chunk, off := int64(p.at>>chunkShift), int(p.at&(chunkMax-1))
 	if r.file != f || r.c.at != chunk {
 		r.file = nil

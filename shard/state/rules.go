@@ -35,8 +35,11 @@ const (
 	// A summary keeps the question until its final reply, in every message shape
 	// (tally.Tally.FindsReply).
 	RulesAge = 7
+	// RulesParts is state machine version 8. It changes no command, and allows snapshot version 4
+	// (parts.go).
+	RulesParts = 8
 	// NewestRules are the newest that this build knows.
-	NewestRules = RulesAge
+	NewestRules = RulesParts
 )
 
 // Rules returns the rules of the shard. Any goroutine.

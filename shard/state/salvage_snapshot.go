@@ -12,7 +12,7 @@ import (
 )
 
 // RepairSnapshot corrects single flipped bits in a snapshot file, in place: at most one in the
-// header and one in each chunk. It reports whether the file loads then.
+// header and one in each chunk. It reports whether the file loads then, given its parts.
 func RepairSnapshot(file []byte) bool {
 	le := binary.LittleEndian
 	at := 0
@@ -36,6 +36,9 @@ func RepairSnapshot(file []byte) bool {
 		if b == nil || !bitfix.Repair(b[chunkHeaderSize:], chunkCRC(b), le.Uint32(b[8:])) {
 			return false
 		}
+	}
+	if c, err := newChunkReader(bytes.NewReader(file)); err == nil && c.version >= snapshotParts {
+		return c.intactWithoutParts()
 	}
 	m, _, err := OpenSnapshot(NewRecordFile(walfs.Bytes(file), ""), int64(len(file)), true)
 	if err == nil {
@@ -61,6 +64,9 @@ func chunkAt(file []byte, at int) []byte {
 		return nil
 	}
 	raw, stored := binary.LittleEndian.Uint32(file[at:]), int(binary.LittleEndian.Uint32(file[at+4:]))
+	if raw == listMark {
+		raw = listMax
+	}
 	if raw > chunkMax || stored == 0 || stored > max(maxBlockLen(int(raw)), trailerSize) || at+chunkHeaderSize+stored > len(file) {
 		return nil
 	}
@@ -76,13 +82,13 @@ func intactChunk(file []byte, at int) bool {
 // chunks, as of index. lost are the ids of others, as far as they can still be made out. rules is
 // its state machine version if the file does not tell. find returns the record with a sum from the
 // cold tier, or nil: after a corrupt chunk the ordinals are not known.
-func SalvageSnapshot(file []byte, shard uint32, index uint64, rules uint32, find func(sum uint64) []byte) (m *Machine, lost []string) {
+func SalvageSnapshot(file []byte, shard uint32, index uint64, rules uint32, find func(sum uint64) []byte, parts *PartSalvage) (m *Machine, lost []string) {
 	m = NewMachine(shard)
 	m.index = index
 	d := stateDecoder{}
 	one := func() {
 		ctx, id := d.salvage(find)
-		if id != "" {
+		if id != "" && id != unknownID {
 			lost = append(lost, id)
 		}
 		if ctx != nil && Of([]byte(ctx.id)) == shard && m.Lookup([]byte(ctx.id)) == nil {
@@ -94,7 +100,13 @@ func SalvageSnapshot(file []byte, shard uint32, index uint64, rules uint32, find
 	if c, err := newChunkReader(bytes.NewReader(file)); err == nil {
 		if at = int(c.offset); intactChunk(file, at) {
 			d.c, rules = c, 0
-			_ = d.state(m, one) // as far as it goes
+			c.parts.cold = parts.reader(&d, m, find)
+			_ = d.state(m, func() { // as far as it goes
+				one()
+				if d.err == nil {
+					m.skipTo(uint32(d.n) + 1) // the contexts after a lost one keep their places
+				}
+			})
 			at = max(int(c.at), at+1)
 		}
 	}
@@ -110,7 +122,7 @@ func SalvageSnapshot(file []byte, shard uint32, index uint64, rules uint32, find
 		// A chunk begins with a context, unless it continues a long one.
 		d = stateDecoder{c: &chunkReader{}}
 		d.c.from(bytes.NewReader(file[at:]), int64(at))
-		d.c.version = snapshotCold
+		d.c.version, d.c.parts = snapshotParts, intactRuns(find)
 		for end, err := d.c.atEnd(); !end && err == nil && d.err == nil; end, err = d.c.atEnd() {
 			one()
 		}

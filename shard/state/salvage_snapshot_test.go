@@ -44,7 +44,7 @@ func TestSalvageKeepsContextsOfIntactChunks(t *testing.T) {
 		corrupt := bytes.Clone(file)
 		clear(chunkAt(corrupt, at)[chunkHeaderSize:])
 
-		salvaged, _ := SalvageSnapshot(corrupt, 0, m.index, NewestRules, nil)
+		salvaged, _ := SalvageSnapshot(corrupt, 0, m.index, NewestRules, nil, nil)
 		for _, id := range ids {
 			require.Equal(t, !bytes.Contains(raw, id), salvaged.Lookup(id) != nil, "%s without the chunk at %d", id, at)
 		}

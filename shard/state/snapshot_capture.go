@@ -1,8 +1,10 @@
 package state
 
 import (
+	"cmp"
 	"fmt"
 	"io"
+	"iter"
 
 	"github.com/fastpaca/context-store/internal/pace"
 	"github.com/fastpaca/context-store/internal/planted"
@@ -23,13 +25,15 @@ type Captured struct {
 	id        uint32
 	next      int // contexts before it are captured
 	places    int
-	slots     []int32 // of each chunk of contexts: where it begins in items and marks; -1: all were purged
+	stride    int     // places that share an element of slots: a chunk, or a run if that is shorter
+	slots     []int32 // of each stride: where it begins in items and marks; -1: all were purged, or are kept
 	items     []capturedContext
 	marks     []captureMark
 	file      *RecordFile  // that marks refer to
 	oldPieces history.Refs // of the stubs in file
 	pieces    history.Refs // of the stubs that were written
 	purged    []byte       // encoded, see erasures.go; nil: nothing was ever purged
+	plan      partPlan
 
 	activeFrom uint64 // contexts changed after this entry stay in the snapshot
 	steps      pace.Stepper
@@ -69,24 +73,40 @@ func (k *captureMark) taken() bool { return k.ctx != nil || k.was.known() }
 
 // slot returns where the context with this ordinal is in items and marks; -1: nowhere.
 func (c *Captured) slot(ordinal int) int {
-	if ordinal >= c.places || c.slots[ordinal/chunkContexts] < 0 {
+	if ordinal >= c.places || c.slots[ordinal/c.stride] < 0 {
 		return -1
 	}
-	return int(c.slots[ordinal/chunkContexts]) + ordinal%chunkContexts
+	return int(c.slots[ordinal/c.stride]) + ordinal%c.stride
+}
+
+// taken yields the captured places of a span, each with its slot.
+func (c *Captured) taken(span history.Span) iter.Seq2[uint32, int] {
+	return func(yield func(uint32, int) bool) {
+		for ordinal := int(span.From); ordinal < int(span.To); ordinal++ {
+			i := c.slot(ordinal)
+			if i < 0 {
+				ordinal += c.stride - 1
+			} else if c.marks[i].taken() && !yield(uint32(ordinal), i) {
+				return
+			}
+		}
+	}
 }
 
 // makeSlots makes room for what contexts has.
 func (c *Captured) makeSlots(contexts *contextList) {
 	c.places = contexts.len()
-	c.slots = make([]int32, 0, c.places/chunkContexts+1)
+	c.stride = int(min(cmp.Or(c.plan.runPlaces, chunkContexts), chunkContexts))
+	c.slots = make([]int32, 0, c.places/c.stride+1)
 	n := 0
-	for from := 0; from < c.places; from += chunkContexts {
-		if contexts.purged(uint32(from)) {
+	for from := 0; from < c.places; from += c.stride {
+		_, kept := c.plan.kept.find(uint32(from))
+		if kept || contexts.purged(uint32(from-from%chunkContexts)) {
 			c.slots = append(c.slots, -1)
 			continue
 		}
 		c.slots = append(c.slots, int32(n))
-		n += min(chunkContexts, c.places-from)
+		n += min(c.stride, c.places-from)
 	}
 	c.items, c.marks = make([]capturedContext, n), make([]captureMark, n)
 }
@@ -122,8 +142,11 @@ const activeShare = 8
 
 // BeginSnapshot starts capturing the state as it is now, which is that after the entry at index and term.
 // CaptureSome does the work. A capture that was under way is abandoned.
-func (m *Machine) BeginSnapshot(index, term uint64) {
+func (m *Machine) BeginSnapshot(index, term uint64) { m.beginCapture(index, term, partPlan{}) }
+
+func (m *Machine) beginCapture(index, term uint64, plan partPlan) {
 	m.captures++
+	m.marks.beginCapture()
 	m.capture = &Captured{
 		info:   SnapshotInfo{Shard: m.shard, Index: index, Term: term},
 		lastMs: m.lastMs,
@@ -133,6 +156,7 @@ func (m *Machine) BeginSnapshot(index, term uint64) {
 		forks:  m.encodeForkMarks(),
 		id:     m.captures,
 		purged: m.appendPurged(nil),
+		plan:   plan,
 
 		activeFrom: index - (index-min(m.parking.index, index))/activeShare,
 		coldReader: m.parking.cold,
@@ -156,7 +180,7 @@ func (m *Machine) CaptureSome(n int) *Captured {
 	for n > 0 && c.next < c.places {
 		i := c.slot(c.next)
 		if i < 0 {
-			c.next += chunkContexts
+			c.next += c.stride
 			continue
 		}
 		if !c.marks[i].taken() {
@@ -188,6 +212,10 @@ func (m *Machine) beforeChange(ctx *Context) {
 	}
 	ctx.home, ctx.idle = place{}, false
 	ctx.changes++
+	if planted.On(planted.RunNotMarked) {
+		return
+	}
+	m.marks.mark(ctx.ordinal)
 }
 
 // rewriteBytes is how much of the record at p a snapshot encodes again after c has changed.
@@ -244,12 +272,16 @@ func (m *Machine) EndSnapshot(c *Captured, f *RecordFile) {
 	m.heads.mu.Lock()
 	defer m.heads.mu.Unlock()
 	p := &m.parking
+	f.parts, f.cold = c.plan.result, p.cold
+	if c.id == m.captures { // otherwise a later capture has taken over marks that c does not cover
+		m.marks.endCapture()
+	}
 	p.mu.Lock()
 	old := p.file
 	p.file, p.index, p.cost, p.whole = f, c.info.Index, c.rawBytes, c.coldWriter == nil
 	p.pieces = c.pieces
 	var leaving []*Context
-	m.contexts.eachPlace(func(ordinal uint32, live *Context) {
+	m.contexts.eachPlace(c.plan.kept, func(ordinal uint32, live *Context) {
 		k := &captureMark{} // of what is younger than the snapshot
 		if at := c.slot(int(ordinal)); at >= 0 {
 			k = &c.marks[at]
@@ -300,7 +332,9 @@ func (m *Machine) rehome(ordinal uint32, live *Context, k *captureMark) bool {
 func (c *Captured) WriteTo(w io.Writer) (int64, error) {
 	defer c.Release()
 	version := uint32(snapshotVersion)
-	if c.coldWriter != nil {
+	if c.InParts() {
+		version = snapshotParts
+	} else if c.coldWriter != nil {
 		version = snapshotCold
 	} else if c.rules > 0 {
 		version = snapshotRules
@@ -310,7 +344,7 @@ func (c *Captured) WriteTo(w io.Writer) (int64, error) {
 	if err := e.state(c, out); err != nil {
 		return out.written, err
 	}
-	c.rawBytes = int64(out.rawBytes())
+	c.rawBytes = int64(out.rawBytes()) + c.plan.result.bytes
 	return out.finish(uint64(c.places))
 }
 

@@ -1,12 +1,10 @@
 package state
 
 import (
-	"bufio"
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 
 	"github.com/fastpaca/context-store/internal/pace"
@@ -135,29 +133,8 @@ func (d *stateDecoder) stub(o *outline) (p place) {
 	return p
 }
 
-// ReadColdRefs reads a snapshot file, verifies its checksums, and returns the records that it
-// refers to.
-func ReadColdRefs(r io.Reader, steps pace.Stepper) (refs history.Refs, err error) {
-	c, err := newChunkReader(bufio.NewReaderSize(r, recordBuffer))
-	if err != nil {
-		return nil, err
-	}
-	c.steps = steps
-	d := stateDecoder{c: c}
-	var o outline
-	err = d.state(NewMachine(c.info.Shard), func() {
-		if !d.atStub() {
-			d.outline(&o)
-			return
-		}
-		refs = append(refs, d.stub(&o).ref(uint32(d.n)))
-		refs = o.appendPieces(refs, uint32(d.n))
-	})
-	return history.SortRefs(refs), err
-}
-
 // ColdRefs returns the records that m can still ask for. Same goroutine as Apply.
-func (m *Machine) ColdRefs() history.Refs { return m.Records().all() }
+func (m *Machine) ColdRefs() history.Refs { return m.Records().Use(nil).Refs }
 
 // ColdID returns the id of the context that a record belongs to. Any goroutine.
 func (m *Machine) ColdID(ref history.Ref) string {
@@ -174,7 +151,7 @@ func (m *Machine) CheckCold(ref history.Ref) error {
 	r := acquireRecords()
 	defer releaseRecords(r)
 	var err error
-	if m.parking.pieces.Has(ref) {
+	if ref.IsPart() || m.parking.pieces.Has(ref) {
 		r.room, err = m.parking.cold(r.room[:0], ref)
 	} else {
 		_, err = m.fetchBy(r, ref.Ordinal, AllMessages, loadCopy)
@@ -226,11 +203,19 @@ type rawBuffer struct{ b []byte }
 
 func (r *rawBuffer) write(b []byte) { r.b = append(r.b, b...) }
 
+// entryWriter takes records and stubs: the snapshot file, or one of its runs.
+type entryWriter interface {
+	rawWriter
+	place() uint64
+	rawBytes() uint64
+	failure() error
+}
+
 // slotWriter writes the contexts of a capture: each into the snapshot, or to the cold tier.
 type slotWriter struct {
 	stateEncoder
 	c       *Captured
-	file    *chunkWriter
+	file    entryWriter
 	records *recordReader
 	record  rawBuffer
 	piece   rawBuffer
@@ -245,26 +230,79 @@ const wholeMax = 16 << 20
 // than a tail of keepBytes grows to between two spills.
 const activeMax = 4 << 20
 
+// writeSpan writes the contexts of a span, which begins with a stride.
+func (w *slotWriter) writeSpan(to entryWriter, span history.Span) error {
+	w.file = to
+	for ordinal, i := range w.c.taken(span) {
+		if to.failure() != nil {
+			break
+		}
+		if err := w.slot(ordinal, &w.c.items[i], &w.c.marks[i]); err != nil {
+			return err
+		}
+		w.c.items[i] = capturedContext{} // its pages may go as soon as they are written
+		w.c.steps.Step()
+	}
+	return to.failure()
+}
+
+// entryForm says how a context is written.
+type entryForm uint8
+
+const (
+	wholeRecord entryForm = iota
+	restoredStub
+	copiedStub
+	stubOfHead
+	newStub
+)
+
+func (w *slotWriter) formOf(ordinal uint32, item *capturedContext, was place) entryForm {
+	switch {
+	case w.c.stubs[ordinal] != nil:
+		return restoredStub
+	case w.c.coldWriter == nil:
+		return wholeRecord
+	case was.cold() && !item.spilled:
+		return copiedStub
+	case item.stored != nil:
+		return stubOfHead
+	case w.goesCold(ordinal, item, was):
+		return newStub
+	}
+	return wholeRecord
+}
+
+// onlyStubs reports whether writeSpan would write no whole record.
+func (w *slotWriter) onlyStubs(span history.Span) bool {
+	for ordinal, i := range w.c.taken(span) {
+		if w.formOf(ordinal, &w.c.items[i], w.c.marks[i].was) == wholeRecord {
+			return false
+		}
+	}
+	return true
+}
+
 // slot writes one context, and notes where it lies then.
 func (w *slotWriter) slot(ordinal uint32, item *capturedContext, mark *captureMark) (err error) {
 	defer CatchUnread(&err) // only a snapshot without the cold tier reads bodies
 	inMemory := item.view.Ext != nil
 	at := w.file.place()
-	switch cold := w.c.coldWriter != nil; {
-	case w.c.stubs[ordinal] != nil:
+	switch w.formOf(ordinal, item, mark.was) {
+	case restoredStub:
 		w.file.write(w.c.stubs[ordinal])
-	case cold && mark.was.cold() && !item.spilled:
+	case copiedStub:
 		mark.now, err = mark.was, w.records.copyStub(w.file, w.c.file, mark.was)
 		w.c.pieces = append(w.c.pieces, w.c.oldPieces.Of(ordinal)...)
-	case cold && item.stored != nil:
+	case stubOfHead:
 		mark.now, err = w.headToCold(ordinal, item)
-	case cold && w.goesCold(ordinal, item, mark.was):
+	case newStub:
 		mark.now, err = w.toCold(ordinal, item, mark.was)
 		if inMemory && item.layout != nil {
 			mark.bodies = item.layout.bodies
 			mark.ctx.sums.Store(item.layout.known)
 		}
-	default:
+	case wholeRecord:
 		before := w.file.rawBytes()
 		err = w.emit(w.file, ordinal, item, mark.was)
 		mark.now.size = w.file.rawBytes() - before

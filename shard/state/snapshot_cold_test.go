@@ -68,10 +68,10 @@ func FuzzSnapshotStubs(f *testing.F) {
 	f.Add(raw)
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		file := wrap(snapshotCold, raw, 1)
-		refs, listErr := ReadColdRefs(bytes.NewReader(file), nil)
+		use, listErr := ReadUse(bytes.NewReader(file), nil, nil, nil)
 		if m, _, err := OpenSnapshot(NewRecordFile(walfs.Bytes(file), ""), int64(len(file)), true); err == nil {
 			require.NoError(t, listErr)
-			require.Equal(t, refs, m.ColdRefs())
+			require.Equal(t, use.Refs, m.ColdRefs())
 		}
 	})
 }

@@ -23,6 +23,7 @@ func OpenSnapshot(f *RecordFile, size int64, verify bool) (_ *Machine, _ Snapsho
 	if err != nil {
 		return nil, SnapshotInfo{}, err
 	}
+	c.parts.cold = f.cold
 	m := NewMachine(c.info.Shard)
 	m.index = c.info.Index
 	m.parking.file, m.parking.index, m.parking.whole = f, c.info.Index, !c.info.Cold
@@ -56,7 +57,8 @@ func OpenSnapshot(f *RecordFile, size int64, verify bool) (_ *Machine, _ Snapsho
 	if err != nil {
 		return nil, SnapshotInfo{}, err
 	}
-	m.parking.cost = int64(c.info.RawBytes)
+	f.parts = c.parts.result()
+	m.parking.cost = int64(c.info.RawBytes) + f.parts.bytes
 	return m, c.info, nil
 }
 

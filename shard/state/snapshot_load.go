@@ -43,9 +43,10 @@ func LoadMachine(r io.Reader) (*Machine, SnapshotInfo, error) {
 
 // stateDecoder is the inverse of stateEncoder. The first error sticks; after it every value is zero.
 type stateDecoder struct {
-	c   *chunkReader
-	n   int // contexts before the one at hand
-	err error
+	c    *chunkReader
+	n    int // contexts before the one at hand
+	err  error
+	gaps []gap // from n on
 
 	sharing
 	scratch []byte // values that span chunks
@@ -121,6 +122,17 @@ func (d *stateDecoder) fail(format string, args ...any) {
 
 // state reads all of a snapshot. one is to read a context, however it likes, and to fail if that fails.
 func (d *stateDecoder) state(m *Machine, one func()) error {
+	places := d.preamble(m, func(n uint64) { d.receipts(m, n) })
+	m.catalog.pairs.load(func() {
+		d.entries(places, m.contexts.skip, one)
+		m.catalog.fill(m.contexts.n.Load())
+	})
+	m.forgetDepartures()
+	return d.end(places)
+}
+
+// shardFields reads what comes before the number of places.
+func (d *stateDecoder) shardFields(m *Machine) {
 	m.lastMs = int64(d.u64())
 	if d.c.version >= snapshotRules {
 		word := d.u32()
@@ -139,25 +151,35 @@ func (d *stateDecoder) state(m *Machine, one func()) error {
 			m.forks.decode(d)
 		}
 	}
-	n := d.u32()
-	var gaps []gap
-	if d.c.version >= snapshotRules && n&hasPurged != 0 {
-		n &^= hasPurged
-		gaps = d.purged(m, n)
+}
+
+// preamble reads all that comes before the first context. receipts is to read the n bytes after the gaps.
+func (d *stateDecoder) preamble(m *Machine, receipts func(n uint64)) (places uint32) {
+	d.shardFields(m)
+	places = d.u32()
+	if d.c.version >= snapshotRules && places&hasPurged != 0 {
+		places &^= hasPurged
+		receipts(d.readGaps(places))
 	}
-	m.catalog.pairs.load(func() {
-		for d.n = 0; uint32(d.n) < n && d.err == nil; d.n++ {
-			if len(gaps) > 0 && gaps[0].from == uint32(d.n) {
-				m.contexts.skip(gaps[0].to - gaps[0].from)
-				d.n = int(gaps[0].to) - 1
-				gaps = gaps[1:]
-				continue
-			}
+	return places
+}
+
+// entries calls one for each context, and purged with the length of each gap.
+func (d *stateDecoder) entries(places uint32, purged func(n uint32), one func()) {
+	for d.n = 0; uint32(d.n) < places && d.err == nil; {
+		if len(d.gaps) > 0 && d.gaps[0].from <= uint32(d.n) {
+			purged(d.gaps[0].to - d.gaps[0].from)
+			d.n = max(d.n, int(d.gaps[0].to)) // the gap may lie in runs that were skipped
+			d.gaps = d.gaps[1:]
+		} else if d.reachEntry() {
 			one()
+			d.n++
 		}
-		m.catalog.fill(m.contexts.n.Load())
-	})
-	m.forgetDepartures()
+	}
+}
+
+// end reads the trailer of a snapshot with n places.
+func (d *stateDecoder) end(n uint32) error {
 	if d.err != nil {
 		return d.err
 	}
@@ -166,6 +188,8 @@ func (d *stateDecoder) state(m *Machine, one func()) error {
 		return err
 	case !end:
 		return d.c.fail("bytes follow the last context")
+	case d.c.parts.run.To > n:
+		return d.c.fail("a run ends after the last place")
 	case d.c.info.Contexts != uint64(n):
 		return d.c.fail(fmt.Sprintf("it holds %d contexts, its trailer says %d", n, d.c.info.Contexts))
 	}

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 
 	"github.com/fastpaca/context-store/ring"
+	"github.com/fastpaca/context-store/shard/history"
 )
 
 // The raw bytes of a snapshot (snapshot_chunk.go has the file around them), all integers little-endian:
@@ -73,30 +74,21 @@ func (e *stateEncoder) state(c *Captured, out *chunkWriter) error {
 	e.b = append(e.b, c.forks...)
 	if len(c.purged) > 0 {
 		e.b = binary.LittleEndian.AppendUint32(e.b, uint32(c.places)|hasPurged)
-		e.b = appendBytes(e.b, c.purged)
+		e.b = binary.LittleEndian.AppendUint32(e.b, uint32(len(c.purged)))
 	} else {
 		e.b = binary.LittleEndian.AppendUint32(e.b, uint32(c.places))
 	}
 	out.write(e.b)
-	w := slotWriter{c: c, file: out, records: acquireRecords()}
+	w := slotWriter{c: c, records: acquireRecords()}
 	defer releaseRecords(w.records)
 	w.records.c.steps = c.steps
-	for ordinal := 0; ordinal < c.places && out.err == nil; ordinal++ {
-		i := c.slot(ordinal)
-		if i < 0 {
-			ordinal += chunkContexts - 1
-			continue
-		}
-		if !c.marks[i].taken() {
-			continue // purged
-		}
-		if err := w.slot(uint32(ordinal), &c.items[i], &c.marks[i]); err != nil {
-			return err
-		}
-		c.items[i] = capturedContext{} // its pages may go as soon as they are written
-		c.steps.Step()
+	c.pieces = make(history.Refs, 0, len(c.oldPieces))
+	if c.InParts() {
+		parts := partWriter{partPlan: &c.plan, slots: &w, file: out}
+		return parts.writeAll()
 	}
-	return out.err
+	out.write(c.purged)
+	return w.writeSpan(out, history.Span{To: uint32(c.places)})
 }
 
 func (e *stateEncoder) context(c *capturedContext) {

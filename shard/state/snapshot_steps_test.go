@@ -54,7 +54,7 @@ func TestSnapshotsWorkInSteps(t *testing.T) {
 		require.Equal(t, pace.StepBytes, whole.largest)
 
 		steps = 0
-		_, err = ReadColdRefs(&whole, func() { steps++ })
+		_, err = ReadUse(&whole, nil, nil, func() { steps++ })
 		require.NoError(t, err)
 		require.GreaterOrEqual(t, steps, total/pace.StepBytes, "a read for the scrub or a compaction")
 

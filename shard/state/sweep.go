@@ -91,7 +91,8 @@ func (m *Machine) Waiting() (bytes, rounds int64) {
 }
 
 // SnapshotCost estimates the raw bytes that a snapshot would write besides what the log has added
-// since the last one: the index, the active contexts, and idle ones that have changed again.
+// since the last one: the index, the active contexts, and idle ones that have changed again. All parts
+// count, since changes may be spread over all of them, and the purge reserve has to hold that.
 func (m *Machine) SnapshotCost() int64 { return m.parking.cost }
 
 // Migrates reports whether the last snapshot holds all contexts, although the next one can move the

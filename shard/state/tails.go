@@ -213,6 +213,7 @@ func (m *Machine) EndSpill(sp *Spill) {
 			continue // it left as a whole, these messages included
 		}
 		r.ctx.spilled = true
+		m.marks.mark(r.ctx.ordinal)
 		before := r.ctx.log.Bytes()
 		r.ctx.log.EvictBefore(r.to + 1)
 		r.ctx.log.Pending(&m.view)

@@ -359,6 +359,7 @@ func nodeOptions(cfg *settings, log *ops.Logger) shard.Options {
 		PurgeRules:      cfg.archive.purgeRules(),
 		ReserveBytes:    shard.DefaultReserveBytes,
 		EraseDeadline:   cfg.eraseDeadline,
+		Parts:           cfg.parts,
 		ParkAfter:       cfg.parkAfter,
 		ScrubEvery:      cfg.scrubEvery,
 		Logf:            nodeEvents(log),

@@ -92,6 +92,7 @@ type settings struct {
 	tailKeep      int
 	parkAfter     time.Duration
 	eraseDeadline time.Duration
+	parts         state.PartOptions
 	scrubEvery    time.Duration
 
 	upstreams upstreams
@@ -370,6 +371,10 @@ func load(flags map[string]string, env func(string) (string, bool)) (s settings,
 	s.tokens.Provider.On = s.jwksURL != "" || s.jwksFile != "" || s.discoversKeys()
 	if s.archiver {
 		notes = nil
+	}
+	s.parts, err = loadPartOptions(env)
+	if err != nil {
+		return s, nil, err
 	}
 	err = s.refuse()
 	return s, notes, err
