@@ -121,6 +121,7 @@ func (n *node) start() (err error) {
 	}
 	at := n.at.Load()
 	env := append(slices.Concat(n.env, at.env), fmt.Sprintf("%s=%d", faults.BlocksVar, (n.id+n.starts)%2))
+	env = append(env, n.partsEnv())
 	n.starts++
 	n.host.Do(func() {
 		n.child, err = proc.Server{Name: n.name, Bin: n.bin, Dir: n.dir, Addr: at.listen, Log: n.log, Env: env}.Start()

@@ -49,15 +49,16 @@ func (l *clients) judgeErased(ctx context.Context, v *check.Verdict, patience fl
 		return nil
 	}
 	for _, n := range l.c.nodes {
-		if err := n.search(v, gone); err != nil {
+		err := n.eachFile(func(path string, file []byte) { check.Erased(v, n.name, path, file, gone) })
+		if err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// search looks into all files of a node.
-func (n *node) search(v *check.Verdict, gone map[uint64]bool) error {
+// eachFile gives look all files of a node, decompressed.
+func (n *node) eachFile(look func(path string, file []byte)) error {
 	return filepath.WalkDir(n.dir, func(path string, d fs.DirEntry, err error) error {
 		if errors.Is(err, fs.ErrNotExist) || err == nil && !d.Type().IsRegular() {
 			return nil
@@ -79,7 +80,7 @@ func (n *node) search(v *check.Verdict, gone map[uint64]bool) error {
 		if raw != nil {
 			file = raw
 		}
-		check.Erased(v, n.name, path, file, gone)
+		look(path, file)
 		return nil
 	})
 }

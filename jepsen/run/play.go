@@ -14,7 +14,9 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/fastpaca/context-store/jepsen/released"
 	"github.com/fastpaca/context-store/jepsen/run/check"
+	"github.com/fastpaca/context-store/shard/state"
 )
 
 func split(dice *rand.Rand) *rand.Rand { return rand.New(rand.NewPCG(dice.Uint64(), dice.Uint64())) }
@@ -41,6 +43,10 @@ func (o *options) play(r *result, dir string) error {
 		return err
 	}
 	r.chats = cl.chats
+	idle, err := newCrowd(ctx, cl)
+	if err != nil {
+		return err
+	}
 	subs, stopFollow := n.c.follow(o.seed)
 	defer stopFollow()
 	stopWatch := cl.watch()
@@ -50,7 +56,9 @@ func (o *options) play(r *result, dir string) error {
 
 	faultCtx, done := context.WithTimeout(ctx, o.duration)
 	defer done()
+	stopPurges := idle.thin(faultCtx, o.duration)
 	r.Periods = n.schedule(faultCtx, deck, o.short)
+	stopPurges()
 	n.c.net.Heal()
 	wait(ctx, 2*time.Second)
 	r.Ended = cl.now()
@@ -70,8 +78,14 @@ func (o *options) play(r *result, dir string) error {
 		answers.Add("%v", cl.other)
 	}
 	verdicts, err := cl.judge(context.Background(), n, subs, r.Periods, r.Ended)
+	parts := &check.Verdict{Name: "parts of the index are written, reused and erased, and match the state"}
+	if err == nil {
+		held := n.older != "" && released.Newest().Rules < state.RulesParts
+		err = idle.judge(context.Background(), parts, held)
+	}
+	err = errors.Join(err, n.c.judgeAudits(parts))
 	r.Followed = n.c.followed()
-	r.Verdicts = append([]*check.Verdict{whole, answers}, verdicts...)
+	r.Verdicts = append([]*check.Verdict{whole, answers, parts}, verdicts...)
 	r.Longest, r.Packets = longestSilences(byContext(r.history), r.Periods, r.Ended), n.c.net.Stats()
 	stopFollow()
 	for _, s := range subs {

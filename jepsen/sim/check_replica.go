@@ -74,6 +74,7 @@ func (m *machine) checkStats() {
 	w := m.w
 	var s shard.Stats
 	m.node.Stats(&s)
+	m.checkParts(&s)
 	for _, f := range m.node.Faults() {
 		w.violate("%s: %v\n%s", m, &f, f.Stack)
 	}

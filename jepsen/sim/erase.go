@@ -108,7 +108,7 @@ func (w *World) erased(g *truth, e *raft.Entry) bool {
 			if ctx.shard == g.id && l.until > 0 && l.until <= what.done && !l.gone {
 				l.gone = true
 				w.count.Erased++
-				w.searchDisks(g, l.writers, false)
+				w.searchDisks(g, l.writers, ctx.indexEntry(l), false)
 			}
 		}
 	}

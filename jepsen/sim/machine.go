@@ -54,6 +54,7 @@ type machine struct {
 	loopsDue, walDue, snapDue bool
 	appliedTo                 map[uint32]uint64 // by group, in this life; looked up only
 	verified                  []verified        // by context
+	parts                     partCounts
 }
 
 // verified is how far a replica's context was compared with the model.
@@ -80,6 +81,7 @@ func (m *machine) boot() {
 	m.bootedAt = m.w.now
 	m.life++
 	m.pausedUntil = 0
+	m.parts = partCounts{}
 	m.appliedTo = map[uint32]uint64{}
 	m.verified = make([]verified, len(m.w.model.contexts))
 	m.loopsDue, m.walDue, m.snapDue, m.mute, m.hurry = false, false, false, false, false
@@ -115,7 +117,7 @@ func (m *machine) options() shard.Options {
 	o := &m.w.swarm
 	return shard.Options{
 		Dir: dataDir, FS: m.disk.fs(), ID: m.id, Genesis: m.w.genesis(m.id), Transport: &transport{m, m.life}, Placement: m.place,
-		Manual: true, DelayRead: m.delayRead(),
+		Manual: true, DelayRead: m.delayRead(), Parts: m.partOptions(),
 		Loops: o.loops, ElectionTicks: o.electionTicks, HeartbeatTicks: 2, RejoinTicks: o.rejoinTicks,
 		RequestTimeout: 2 * time.Second, InflightBytes: inflightBytes, SegmentBytes: segmentBytes,
 		MessageBytes: o.messageBytes, RetainBytes: o.retainBytes, WALSoftBytes: o.walSoft, WALHardBytes: o.walHard, SnapshotBytes: o.snapshotBytes,

@@ -43,6 +43,9 @@ var within = [planted.End]uint64{
 	planted.MessageNotErased:      60,  // 8
 	planted.ErasedTooSoon:         600, // 105
 	planted.IdleNotErased:         60,
+	planted.RunNotMarked:          40,  // 3
+	planted.ErasedPartReused:      200, // 29
+	planted.RunNotErased:          100, // 5
 	planted.ReadyWithoutData:      100,
 	planted.OldCopyTrusted:        400,
 	planted.OwnClockTrusted:       100,
@@ -58,6 +61,8 @@ func (s *swarm) canShow(b planted.Bug) bool {
 	switch b {
 	case planted.ErasedTooSoon:
 		return s.purge > 0 && s.tailKeep > 0
+	case planted.ErasedPartReused, planted.RunNotErased:
+		return s.purge > 0 && s.parts.from > 0
 	case planted.OldCopyTrusted:
 		return s.operated
 	default:

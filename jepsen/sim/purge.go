@@ -122,5 +122,5 @@ func (w *World) erasedMessages(g *truth, done uint64) {
 			}
 		}
 	}
-	w.searchDisks(g, ops, false)
+	w.searchDisks(g, ops, nil, false)
 }

@@ -17,15 +17,15 @@ var dataDirs = [...]string{"wal", "snap", "idle", "history"}
 
 // searchDisks looks for purged text, all that these ops have sent, on the disks of all members of a
 // shard, as somebody would who has the disks after a power cut. The receipts say that nothing is
-// left.
-func (w *World) searchDisks(g *truth, ops []*op, lost bool) {
+// left. entry, unless nil, is the indexEntry of a purged context.
+func (w *World) searchDisks(g *truth, ops []*op, entry []byte, lost bool) {
 	purged := map[uint64]bool{}
 	for _, o := range ops {
 		if o.sent == 1 { // another attempt may have come after the purge
 			purged[o.id] = true
 		}
 	}
-	if len(purged) == 0 {
+	if len(purged) == 0 && entry == nil {
 		return
 	}
 	for _, m := range w.machines {
@@ -40,7 +40,7 @@ func (w *World) searchDisks(g *truth, ops []*op, lost bool) {
 			}
 			for _, name := range names {
 				path := filepath.Join(dataDir, dir, name)
-				if id, around, err := searchFile(disk, path, purged); err != nil || id != 0 {
+				if id, around, err := searchFile(disk, path, purged, entry); err != nil || id != 0 {
 					w.violate("%s has text of op %d in %s, though it was purged and all replicas of shard %d are done: %q %v",
 						m, id, path, g.id, around, err)
 					return
@@ -67,12 +67,12 @@ func (w *World) searchAgain() {
 				gone = append(gone, ctx.erasures[i].writer)
 			}
 		}
-		w.searchDisks(g, gone, true)
+		w.searchDisks(g, gone, nil, true)
 	}
 }
 
 // searchFile returns the first op whose text or metadata stand in a file, 0 if there is none.
-func searchFile(disk *walfs.Mem, path string, purged map[uint64]bool) (id uint64, around []byte, err error) {
+func searchFile(disk *walfs.Mem, path string, purged map[uint64]bool, entry []byte) (id uint64, around []byte, err error) {
 	f, err := disk.Open(path)
 	if err != nil {
 		return 0, nil, err
@@ -91,6 +91,9 @@ func searchFile(disk *walfs.Mem, path string, purged map[uint64]bool) (id uint64
 	}
 	if raw != nil { // compressed, a number may be cut off
 		all = raw
+	}
+	if entry != nil && bytes.Contains(all, entry) {
+		return 0, entry, errors.New("the id of the context is still there")
 	}
 	id, around = searchText(all, purged)
 	return id, around, nil

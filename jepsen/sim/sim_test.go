@@ -86,6 +86,10 @@ func TestSeeds(t *testing.T) {
 	if n >= seedsOfMakeSim && !*lightFlag && total.SlowReads == 0 {
 		t.Error("no world had a slow read")
 	}
+	const seedsWithParts = 4
+	if n >= seedsWithParts && !*lightFlag && min(total.PartsWritten, total.PartsReused, total.PartsErased) == 0 {
+		t.Error("parts of snapshots were not written, reused and erased")
+	}
 }
 
 // chooseSeeds returns the first n seeds that the flags select.

@@ -41,6 +41,7 @@ type swarm struct {
 	tailKeep                          int           // messages that a context keeps in memory, and in its window; 0: all
 	parkAfter                         time.Duration // contexts that nobody touches for so long are on disk only; 0: none ever
 	purge                             int           // 1/1000 of what clients do to whole contexts is a purge
+	parts                             partsSwarm
 }
 
 // segmentBytes is the least that the log takes for all the groups that a node has room for.

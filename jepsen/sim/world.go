@@ -33,6 +33,7 @@ type Counts struct {
 	Losses, Rebuilt                                                                                                            int
 	Raised, Summaries, Claims, Edits, States                                                                                   int
 	Purges, Expired, Erased, Searched, Lists, Gathered, Witnessed                                                              int
+	PartsWritten, PartsReused, PartsErased                                                                                     int
 	PurgedMessages, ErasedMessages                                                                                             int
 	Seconded, Unusual, Balanced, Unfit, Operations, Restored, Sickened, StaleNames, SlowReads                                  int
 }
@@ -54,6 +55,7 @@ func (a *Counts) Add(b *Counts) {
 		{&a.Seconded, &b.Seconded}, {&a.Unusual, &b.Unusual}, {&a.Balanced, &b.Balanced}, {&a.Unfit, &b.Unfit},
 		{&a.Operations, &b.Operations}, {&a.Restored, &b.Restored}, {&a.Sickened, &b.Sickened}, {&a.StaleNames, &b.StaleNames},
 		{&a.SlowReads, &b.SlowReads}, {&a.Gathered, &b.Gathered}, {&a.Witnessed, &b.Witnessed},
+		{&a.PartsWritten, &b.PartsWritten}, {&a.PartsReused, &b.PartsReused}, {&a.PartsErased, &b.PartsErased},
 	} {
 		*p.a += *p.b
 	}
@@ -102,6 +104,7 @@ func draw(cfg Config) *World {
 	w.swarm.tailKeep = drawTail(cfg.Seed)
 	w.swarm.parkAfter = drawPark(cfg.Seed)
 	w.swarm.purge = drawPurge(cfg.Seed)
+	w.swarm.parts = drawParts(cfg.Seed)
 	w.swarm.zones = drawZones(cfg.Seed)
 	drawLoss(cfg.Seed, cfg.Lose, &w.swarm)
 	drawOperator(cfg.Seed, &w.swarm)
