@@ -108,6 +108,9 @@ type Stats struct {
 
 	Disk DiskHealth
 
+	OldestErasure time.Duration // the age of the oldest purge that is not done everywhere
+	EraseDeadline time.Duration // see Options
+
 	ClockJumps uint64 // of this machine's wall clock, by 10 s or more
 
 	Elections uint64 // sum of the terms of all shards
@@ -151,6 +154,7 @@ func (n *Node) Stats(s *Stats) {
 	s.PartsWritten, s.PartsReused = n.stats.partsWritten.Load(), n.stats.partsReused.Load()
 	s.Misjudged = n.stats.misjudged.Load()
 	s.HistoryErrors = n.stats.historyErrors.Load()
+	s.OldestErasure, s.EraseDeadline = n.oldestErasure(), n.opt.EraseDeadline
 	for _, g := range n.groups {
 		if g == nil {
 			continue
@@ -174,6 +178,19 @@ func (n *Node) Stats(s *Stats) {
 		s.Elections += g.termNow.Load()
 		s.Applied += g.appliedNow.Load()
 	}
+}
+
+func (n *Node) oldestErasure() time.Duration {
+	oldest := int64(state.Never)
+	for _, g := range n.groups[:state.Shards] {
+		if g.member.Load() { // a former member hears of no receipt
+			oldest = min(oldest, g.live.Load().OldestPurgeMs())
+		}
+	}
+	if oldest == state.Never {
+		return 0
+	}
+	return time.Duration(max(n.NowMs()-oldest, 0)) * time.Millisecond
 }
 
 // Status is where every shard of the node stands, for /v1/cluster.

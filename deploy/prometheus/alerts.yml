@@ -229,6 +229,22 @@ groups:
           summary: The index of stored contexts takes {{ $value | humanizePercentage }} of the memory limit of {{ $labels.instance }}.
           runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacaindexgrowing
 
+      # Each replica knows of an unfinished erasure, so it counts once for the cluster.
+      - alert: FastpacaErasureLate
+        expr: max by (namespace, job) (fastpaca_erasure_oldest_seconds > fastpaca_erasure_deadline_seconds + 900)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Purged or expired data is still not erased after {{ $value | humanizeDuration }}.
+          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacaerasurelate
+
+      - alert: FastpacaIndexMismatch
+        expr: increase(fastpaca_idle_misjudged_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} took data in use for garbage, and has kept it."
+          runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacaindexmismatch
+
       # One failure is enough: a healthy disk has none.
       - alert: FastpacaDiskErrors
         expr: |

@@ -313,6 +313,37 @@ tests:
               summary: The index of stored contexts takes 55% of the memory limit of n1.
               runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacaindexgrowing
 
+  - name: FastpacaErasureLate, unless the deadline is long
+    interval: 1m
+    input_series:
+      - {series: 'fastpaca_erasure_oldest_seconds{job="fastpaca",instance="n1"}', values: '0+60x30'}
+      - {series: 'fastpaca_erasure_deadline_seconds{job="fastpaca",instance="n1"}', values: '60x30'}
+      - {series: 'fastpaca_erasure_oldest_seconds{job="hourly",instance="n1"}', values: '0+60x30'}
+      - {series: 'fastpaca_erasure_deadline_seconds{job="hourly",instance="n1"}', values: '3600x30'}
+    alert_rule_test:
+      - {alertname: FastpacaErasureLate, eval_time: 21m}
+      - alertname: FastpacaErasureLate
+        eval_time: 22m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: fastpaca}
+            exp_annotations:
+              summary: Purged or expired data is still not erased after 22m 0s.
+              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacaerasurelate
+
+  - name: FastpacaIndexMismatch
+    interval: 1m
+    input_series:
+      - {series: 'fastpaca_idle_misjudged_total{job="fastpaca",instance="n1"}', values: '0x4 1x9'}
+    alert_rule_test:
+      - {alertname: FastpacaIndexMismatch, eval_time: 4m}
+      - alertname: FastpacaIndexMismatch
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: fastpaca, instance: n1}
+            exp_annotations:
+              summary: n1 took data in use for garbage, and has kept it.
+              runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacaindexmismatch
+
   - name: FastpacaDiskErrors, one failure of each kind
     interval: 1m
     input_series:

@@ -14,6 +14,22 @@ func (m *Machine) HasReceipts() bool {
 	return len(e.list)+len(e.messages.list) > 0
 }
 
+// OldestPurgeMs returns the time of the oldest purge that is not done everywhere, or Never. Any goroutine.
+func (m *Machine) OldestPurgeMs() int64 {
+	e := &m.erasures
+	e.mu.RLock()
+	defer e.mu.RUnlock()
+	oldest := int64(Never)
+	// Purges are done in the order of their lists.
+	if e.pending > 0 {
+		oldest = e.list[len(e.list)-e.pending].PurgedMs
+	}
+	if l := &e.messages; l.pending > 0 {
+		oldest = min(oldest, l.list[len(l.list)-l.pending].PurgedMs)
+	}
+	return oldest
+}
+
 // FinishedPurges returns the purges of an id that are done, or whose index is at most clean. Any
 // goroutine.
 func (m *Machine) FinishedPurges(id string, clean uint64) (r Receipts) {

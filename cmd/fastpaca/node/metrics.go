@@ -83,6 +83,8 @@ func shardMetrics(m *ops.MetricsWriter, s *shard.Stats) {
 	m.Counter("fastpaca_shard_snapshots_total", "Snapshots written.", s.Snapshots)
 	m.Counter("fastpaca_shard_snapshot_bytes_total", "Bytes of snapshot files written.", s.SnapshotBytes)
 	m.Counter("fastpaca_shard_snapshot_errors_total", "Snapshots that failed.", s.SnapshotErrors)
+	m.Gauge("fastpaca_erasure_oldest_seconds", "Age of the oldest purge or expiry whose receipt is not done; 0 if there is none.", s.OldestErasure.Seconds())
+	m.Gauge("fastpaca_erasure_deadline_seconds", "Time within which expired contexts should leave the files.", s.EraseDeadline.Seconds())
 	m.Gauge("fastpaca_background_debt", "How far background work is behind, from 0 to 1. At 1 it no longer yields to requests.", s.Debt)
 	m.Gauge("fastpaca_shard_replay_seconds", "Time the last start took to rebuild the state.", s.Replay.Took.Seconds())
 }
@@ -106,6 +108,7 @@ func idleMetrics(m *ops.MetricsWriter, s *shard.Stats) {
 	m.Counter("fastpaca_idle_compacted_bytes_total", "Bytes written by compacting files of idle contexts.", s.Idle.CompactedBytes)
 	m.Counter("fastpaca_idle_erased_bytes_total", "Bytes overwritten in files of idle contexts after purges.", s.Idle.ErasedBytes)
 	m.Gauge("fastpaca_idle_corrupt_contexts", "Idle contexts and parts of the index that are corrupt on this node and not repaired.", float64(s.Corrupt))
+	m.Counter("fastpaca_idle_misjudged_total", "Times that data in use was taken for garbage, and kept by the last check.", s.Misjudged)
 	m.Counter("fastpaca_idle_repaired_total", "Corrupt idle contexts that were repaired.", s.Repaired)
 	m.Counter("fastpaca_index_parts_written_total", "Parts of the index that snapshots of large shards have written.", s.PartsWritten)
 	m.Counter("fastpaca_index_parts_reused_total", "Unchanged parts of the index that snapshots did not write again.", s.PartsReused)
