@@ -120,14 +120,15 @@ lint: vet-darwin ## gofmt, vet, staticcheck, and a type check for macOS
 vet-darwin:
 	$(STATIC) $(GO) run ./internal/suite/typecheck darwin
 
-# httpd has no files for macOS, but serves its connections in another way there.
+# httpd has no files for macOS, but serves its connections in another way there, so those tests run too.
 mac-test = $(STATIC) $(call go-test,$(1)) -short -p 4 -overlay bin/as-mac/overlay.json
 test-mac: $(REPORTER) ## on Linux, the short tests of the packages that differ on macOS, with its source files
 	$(STATIC) GOOS=darwin GOARCH=arm64 $(GO) build ./internal/macos
 	@mkdir -p bin/as-mac && $(GO) list -f '{{.Dir}}' $(FEW_SHARDS) >bin/as-mac/few
 	@$(RUNNER) as-mac bin/as-mac $$($(GO) list -f '{{.Dir}}' ./...) >bin/as-mac/changed
-	@$(call mac-test,$@) ./httpd $$(grep -vxFf bin/as-mac/few bin/as-mac/changed); first=$$?; \
-	  $(call mac-test,$@-few) -tags fewshards $$(grep -xFf bin/as-mac/few bin/as-mac/changed) && exit $$first
+	@failed=0; $(call mac-test,$@-httpd) -run 'Quick|Conn|Shutdown|Leave' ./httpd || failed=1; \
+	  $(call mac-test,$@) $$(grep -vxFf bin/as-mac/few bin/as-mac/changed) || failed=1; \
+	  $(call mac-test,$@-few) -tags fewshards $$(grep -xFf bin/as-mac/few bin/as-mac/changed) && exit $$failed
 
 # test-e2e also runs these at full size, so .ci/run sets E2E_FOLLOWS to run them only there.
 FULL_IN_E2E := $(ARCHIVE_PKGS) ./bench ./cmd/fastpaca
