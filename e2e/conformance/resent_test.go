@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"image"
 	"image/png"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -108,12 +109,16 @@ func loadCases(driver string) []loadCase {
 		return cases // it sends OpenAI's hosted tools only as references
 	}
 	cases = append(cases, []loadCase{{kind: "encrypted"}, {kind: "summary"}, {kind: "interpreter"}, {kind: "file search"}}...)
+	// In this layout, the earlier @langchain/openai does not send encrypted reasoning again.
+	if driver == "LangChain TypeScript" && os.Getenv("FASTPACA_TEST_EARLIER") == "" {
+		cases = append(cases, loadCase{kind: "encrypted", outputVersion: "v1"})
+	}
 	return append(cases, map[string][]loadCase{
 		// It sends the call of an MCP tool without the output.
 		"Agents TypeScript": {{kind: "reasoning"}, {kind: "reasoning_content"}, {kind: "reasoning", isOversized: true}},
 		"Agents Python":     {{kind: "mcp"}},
 		"LangChain TypeScript": {
-			{kind: "mcp"}, {kind: "mcp", early: true}, {kind: "encrypted", outputVersion: "v1"},
+			{kind: "mcp"}, {kind: "mcp", early: true},
 			{kind: "mcp", isOversized: true}, {kind: "encrypted", isOversized: true, early: true},
 		},
 		"LangChain Python": {
