@@ -92,7 +92,7 @@ func TestNodeAtItsMemoryLimitLeadsNothing(t *testing.T) {
 	inFakeTime(t, func(t *testing.T, r *rig) {
 		r.found(func(o *Options) {
 			if o.Dir.Identity.Name == "c" {
-				o.Shard.MemoryBytes = 1 << 20
+				o.Shard.Memory.MessageLimit = 1 << 20
 			}
 		}, "a", "b", "c")
 		a, c := r.nodes["a"], r.nodes["c"]

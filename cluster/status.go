@@ -80,7 +80,7 @@ func (n *Node) appendIndex(dst []byte) []byte {
 	n.Stats(&s)
 	dst = appendInt(dst, `,"index":{"contexts":`, uint64(s.Contexts))
 	dst = appendInt(dst, `,"bytes":`, uint64(s.IndexBytes))
-	dst = appendInt(dst, `,"memory_limit_bytes":`, uint64(n.opt.Shard.MemoryBytes))
+	dst = appendInt(dst, `,"memory_limit_bytes":`, uint64(n.opt.Shard.Memory.Messages()))
 	dst = strconv.AppendBool(append(dst, `,"full":`...), n.IndexFull())
 	return append(dst, '}')
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/internal/jsonscan"
+	"github.com/fastpaca/context-store/internal/quota"
 	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/stretchr/testify/require"
@@ -86,7 +87,7 @@ func TestLimitedMemoryChangesNoResponse(t *testing.T) {
 	for seed := range seeds {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 80))
-			limited := newPhotoRig(t, shard.Options{MemoryBytes: limit, ParkAfter: time.Hour, TailKeep: 4})
+			limited := newPhotoRig(t, shard.Options{Memory: quota.Plan{MessageLimit: limit}, ParkAfter: time.Hour, TailKeep: 4})
 			unlimited := newPhotoRig(t, shard.Options{SnapshotBytes: 1 << 30})
 			both := func(method, path, body string) (status int) {
 				want, got := unlimited.do(method, path, body), limited.do(method, path, body)

@@ -15,7 +15,7 @@ func (n *Node) openHistory() (err error) {
 	n.history, err = history.Open(history.Options{
 		FS: n.timeReads(n.pacedFS()), Dir: datadir.HistoryDir(n.opt.Dir), Shards: state.Shards, Logf: n.opt.Logf,
 		Heal: n.opt.FetchMessages != nil, OnDamage: n.heals.damaged,
-		Cores: runtime.GOMAXPROCS(0), MemoryBytes: n.opt.MemoryBytes,
+		Cores: runtime.GOMAXPROCS(0), MemoryBytes: n.opt.Memory.Messages(),
 	})
 	if err != nil {
 		return fmt.Errorf("history: %w", err)

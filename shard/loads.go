@@ -55,7 +55,7 @@ func newLoadQueue(n *Node) *loadQueue {
 	q := &loadQueue{timeout: n.timeoutTicks, resident: n.residentNow, stop: n.stop}
 	// In manual mode no tick comes while a caller waits, and without ParkAfter nothing is evicted.
 	if !n.opt.Manual && n.opt.ParkAfter > 0 {
-		q.ceiling = n.opt.MemoryBytes / 100 * loadCeiling
+		q.ceiling = n.opt.Memory.Messages() / 100 * loadCeiling
 	}
 	return q
 }

@@ -76,7 +76,7 @@ func TestConcurrentLoadsStayWithinTheLimit(t *testing.T) {
 		parked(t, n, chats)
 		require.NoError(t, n.Close())
 
-		o.ParkAfter, o.MemoryBytes = time.Hour, 4<<20
+		o.ParkAfter, o.Memory.MessageLimit = time.Hour, 4<<20
 		n = openNode(t, o)
 		var readers sync.WaitGroup
 		for i := range chats {
@@ -86,7 +86,7 @@ func TestConcurrentLoadsStayWithinTheLimit(t *testing.T) {
 				for _, g := range n.groups[:state.Shards] {
 					resident += g.live.Load().Bytes()
 				}
-				if code != state.CodeOK || resident > o.MemoryBytes {
+				if code != state.CodeOK || resident > o.Memory.MessageLimit {
 					t.Errorf("chat %d: %v, with %d bytes in memory", i, code, resident)
 				}
 			})

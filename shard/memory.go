@@ -7,7 +7,7 @@ import (
 	"github.com/fastpaca/context-store/shard/state"
 )
 
-// This file keeps a node within Options.MemoryBytes. From a target on (memory_use.go), the least recently used
+// This file keeps a node within the memory limit. From a target on (memory_use.go), the least recently used
 // contexts and bodies leave memory, as many as it takes to get below it again. Above the limit writes
 // wait for that (held.go). They fail with storage_full only if no memory comes free.
 
@@ -24,7 +24,7 @@ const (
 func (n *Node) memoryUse() memoryUse {
 	cache := n.stats.cacheBytes.Load()
 	return memoryUse{
-		limit: n.opt.MemoryBytes, withheld: n.opt.Memory.Withheld(),
+		limit: n.opt.Memory.Messages(), withheld: n.opt.Memory.Withheld(),
 		active: n.stats.activeBytes.Load() + cache, cache: cache,
 		index: n.stats.indexBytes.Load() + n.idle.IndexBytes(), countedIndex: n.stats.countedIndexBytes.Load(),
 	}

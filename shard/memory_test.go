@@ -92,7 +92,7 @@ func TestTailsAreBoundedInBytes(t *testing.T) {
 func TestLeastRecentlyUsedContextsLeaveMemory(t *testing.T) {
 	suite.Sequential(t)
 	const limit, contexts = 1 << 20, 150
-	r := newMemoryRig(t, func(o *Options) { o.MemoryBytes = limit })
+	r := newMemoryRig(t, func(o *Options) { o.Memory.MessageLimit = limit })
 	for range contexts {
 		id := r.newID()
 		r.do(state.EncodePut(nil, &state.Put{ID: []byte(id)}))
@@ -112,7 +112,7 @@ func TestLeastRecentlyUsedContextsLeaveMemory(t *testing.T) {
 
 func TestWritesWaitForMemory(t *testing.T) {
 	suite.Sequential(t)
-	r := newMemoryRig(t, func(o *Options) { o.MemoryBytes = 256 << 10 })
+	r := newMemoryRig(t, func(o *Options) { o.Memory.MessageLimit = 256 << 10 })
 	greedy, other := r.newID(), r.newID()
 	r.do(state.EncodePut(nil, &state.Put{ID: []byte(greedy)}))
 	r.do(state.EncodePut(nil, &state.Put{ID: []byte(other)}))
@@ -146,7 +146,7 @@ func TestWritesWaitForMemory(t *testing.T) {
 func TestWatchedContextsShrinkToTheirWindowsAtTheLimit(t *testing.T) {
 	suite.Sequential(t)
 	const images, imageBytes = 24, 512 << 10
-	r := newMemoryRig(t, func(o *Options) { o.TailKeep, o.MemoryBytes = 1000, 8<<20 })
+	r := newMemoryRig(t, func(o *Options) { o.TailKeep, o.Memory.MessageLimit = 1000, 8<<20 })
 	id := r.newID()
 	r.do(encodeBudget(id, 2000))
 	watched, _ := r.n.Context([]byte(id))
@@ -162,7 +162,7 @@ func TestWatchedContextsShrinkToTheirWindowsAtTheLimit(t *testing.T) {
 
 func TestPlannedWriteOutlastsAnEviction(t *testing.T) {
 	suite.Sequential(t)
-	r := newMemoryRig(t, func(o *Options) { o.MemoryBytes = 256 << 10 })
+	r := newMemoryRig(t, func(o *Options) { o.Memory.MessageLimit = 256 << 10 })
 	id := r.newID()
 	r.do(state.EncodePut(nil, &state.Put{ID: []byte(id)}))
 	planned, _ := r.n.Context([]byte(id))
@@ -178,7 +178,7 @@ func TestPlannedWriteOutlastsAnEviction(t *testing.T) {
 
 func TestSmallMessagesOfWatchedContextsLeaveMemory(t *testing.T) {
 	suite.Sequential(t)
-	r := newMemoryRig(t, func(o *Options) { o.MemoryBytes = 256 << 10 })
+	r := newMemoryRig(t, func(o *Options) { o.Memory.MessageLimit = 256 << 10 })
 	for range 6 {
 		id := r.newID()
 		r.do(state.EncodePut(nil, &state.Put{ID: []byte(id), HasPolicy: true, Policy: state.Policy{Strategy: state.Manual}}))
@@ -196,7 +196,7 @@ func TestSmallMessagesOfWatchedContextsLeaveMemory(t *testing.T) {
 func TestWriteThatWaitedForMemoryLoadsOutsideTheLoop(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {
 		o := testOptions(walfs.NewMem())
-		o.MemoryBytes, o.ParkAfter = 256<<10, time.Hour
+		o.Memory.MessageLimit, o.ParkAfter = 256<<10, time.Hour
 		o.FS = walfs.NewFaulty(o.FS, func(call walfs.Call) walfs.Fault {
 			if call.Op == walfs.OpRead && strings.Contains(string(debug.Stack()), "(*loop).apply") {
 				t.Errorf("the loop reads %s", call.Path)

@@ -14,7 +14,7 @@ const (
 
 // memoryUse is a node's memory in bytes.
 type memoryUse struct {
-	limit        int64 // Options.MemoryBytes; 0: none
+	limit        int64 // quota.Plan.Messages; 0: none
 	withheld     int64 // the part of limit that only the index may use
 	active       int64 // of the contexts in memory, and cache
 	cache        int64 // it has its own bound, and evictions free only a part of it

@@ -44,7 +44,7 @@ func TestWithheldMemoryIsLeftToTheIndex(t *testing.T) {
 
 func TestIndexLeavesRoomForActiveContexts(t *testing.T) {
 	suite.Sequential(t)
-	r := newMemoryRig(t, func(o *Options) { o.MemoryBytes, o.SnapshotBytes = 100<<10, 1<<20 })
+	r := newMemoryRig(t, func(o *Options) { o.Memory.MessageLimit, o.SnapshotBytes = 100<<10, 1<<20 })
 	create := func() {
 		for range 10 {
 			r.submit(state.EncodePut(nil, &state.Put{ID: []byte(r.newID())}))

@@ -400,7 +400,7 @@ func testFailedSyncIsFatal(t *testing.T) {
 // TestMemoryLimit: past it, appends are refused and nothing is written; reads go on.
 func TestMemoryLimit(t *testing.T) {
 	o := testOptions(walfs.NewMem())
-	o.MemoryBytes = 200 << 10
+	o.Memory.MessageLimit = 200 << 10
 	n := openNode(t, o)
 	require.Equal(t, state.CodeOK, put(n, "x"))
 	acked := 0

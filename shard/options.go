@@ -66,8 +66,7 @@ type Options struct {
 	Loops          int           // default GOMAXPROCS/2, at least 1
 	RequestTimeout time.Duration // how long a write may wait for its quorum; default 5 s
 	InflightBytes  int64         // commands between arrival and apply, all shards; default 32 MiB; past it: overloaded
-	MemoryBytes    int64         // message bytes held in memory; past it appends wait (memory.go); default: no limit
-	Memory         quota.Plan    // scales queues and the log; default: a large node
+	Memory         quota.Plan    // limits the contexts in memory (memory.go), scales queues and the log; default: no limit
 
 	MaxCommandBytes int // largest command; default 9 MiB, room for a body of 8 MiB; at most InflightBytes and about SegmentBytes/2
 

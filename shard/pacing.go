@@ -15,7 +15,7 @@ const (
 	backlogBytes = 256 << 20
 	// quietTicks without a write let work run at full speed.
 	quietTicks = 4
-	// Between these percentages of Options.MemoryBytes the debt rises from none to full.
+	// Between these percentages of the memory limit the debt rises from none to full.
 	memoryCalm, memoryUrgent = 88, 98
 	// backupDebt gives a backup about a seventh of the time.
 	backupDebt = 0.35

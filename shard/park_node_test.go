@@ -121,7 +121,7 @@ func TestPressureParksSooner(t *testing.T) { inFakeTime(t, testPressureParksSoon
 func testPressureParksSooner(t *testing.T) {
 	o := testOptions(walfs.NewMem())
 	o.ParkAfter = time.Hour
-	o.MemoryBytes = 200 << 10
+	o.Memory.MessageLimit = 200 << 10
 	n := openNode(t, o)
 	for i := range 300 { // three times what the limit allows
 		id := fmt.Sprint("c", i)

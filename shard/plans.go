@@ -3,7 +3,7 @@ package shard
 import "github.com/fastpaca/context-store/internal/message"
 
 // The cache of rendered windows takes at most planCacheMax bytes, and at most 1/planCacheShare of
-// the active contexts' part of Options.MemoryBytes, in which it counts. So do the digests of search
+// the active contexts' part of the memory limit, in which it counts. So do the digests of search
 // and the previous requests of the gateway, which each take half as much again.
 const (
 	planCacheMax   = 512 << 20
@@ -12,9 +12,8 @@ const (
 
 func newPlanCache(n *Node) *message.Cache {
 	limit := int64(planCacheMax)
-	if n.opt.MemoryBytes > 0 {
-		active := n.opt.MemoryBytes - n.opt.Memory.Withheld()
-		limit = min(limit, active/planCacheShare)
+	if n.opt.Memory.Messages() > 0 {
+		limit = min(limit, n.opt.Memory.Active()/planCacheShare)
 	}
 	return message.NewCache(limit, &n.stats.cacheBytes)
 }

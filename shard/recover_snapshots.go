@@ -51,7 +51,7 @@ func (n *Node) parallel(count int, f func(i int)) {
 	wg.Wait()
 }
 
-// replayShare: a start fills so much of Options.MemoryBytes with contexts that only lie beside those which the log touches.
+// replayShare: a start fills so much of the memory limit with contexts that only lie beside those which the log touches.
 const replayShare = 4
 
 // loadGroup starts a group from its newest snapshot, if it has one, and returns the size of that.
@@ -91,7 +91,7 @@ func (n *Node) loadGroup(id uint32, found datadir.Replica) (*recovered, int64, e
 	if in.machine != nil {
 		r.machine = in.machine
 		r.machine.KeepTail(uint64(n.opt.TailKeep))
-		r.machine.BeginReplay(n.opt.Memory.Scale(n.opt.MemoryBytes / replayShare / state.Shards)) // until setMachine
+		r.machine.BeginReplay(n.opt.Memory.Scale(n.opt.Memory.Messages() / replayShare / state.Shards)) // until setMachine
 	} else if err := r.place.Load(in.placement); err != nil {
 		return nil, 0, fmt.Errorf("snapshot %s: %w", path, err)
 	}

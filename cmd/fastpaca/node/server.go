@@ -348,7 +348,6 @@ func nodeOptions(cfg *settings, log *ops.Logger) shard.Options {
 		RequestTimeout:  cfg.requestTimeout,
 		InflightBytes:   cfg.inflightBytes,
 		Memory:          cfg.memory,
-		MemoryBytes:     cfg.memory.Messages(),
 		MaxCommandBytes: cfg.maxBodyBytes + commandSlack,
 		SegmentBytes:    cfg.segmentBytes,
 		WALSoftBytes:    cfg.walSoftBytes,
