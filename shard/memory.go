@@ -106,8 +106,8 @@ type shedding struct {
 // shed evicts the least recently used contexts while memory is short. Once a tick.
 func (l *loop) shed() {
 	n, s := l.node, &l.shedding
+	n.shedDigests()
 	if n.opt.ParkAfter == 0 {
-		n.shedDigests()
 		return
 	}
 	looks := 0

@@ -25,6 +25,9 @@ type memoryUse struct {
 // minActive is the value of active up to which nothing is evicted.
 func (u memoryUse) minActive() int64 { return u.limit*minActivePercent/100 + u.cache }
 
+// cacheExceedsLimit reports whether the index leaves no room for the cache, whatever is evicted.
+func (u memoryUse) cacheExceedsLimit() bool { return u.limit > 0 && u.index+u.minActive() > u.limit }
+
 // aboveTarget reports whether contexts would have to be evicted with so many more bytes.
 func (u memoryUse) aboveTarget(more int64) bool {
 	target := max((u.limit-u.withheld-u.index)*memoryTarget/100, u.minActive())

@@ -3,6 +3,7 @@ package shard
 import (
 	"math/rand/v2"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -74,4 +75,24 @@ func TestIndexLeavesRoomForActiveContexts(t *testing.T) {
 	}
 	r.run(200)
 	r.do(encodeText(nil, id, "again"))
+}
+
+func TestDigestsGiveWayWhereNoEvictionHelps(t *testing.T) {
+	const limit = 64 << 20
+	f := func(parkAfter time.Duration, index, active int64, wantKept bool) {
+		t.Helper()
+		r := newMemoryRig(t, func(o *Options) { o.Memory.MessageLimit = limit })
+		r.n.opt.ParkAfter = parkAfter
+		digests := r.n.plans.Digests()
+		digests.Swap("chat", nil, "words", 1000, func() bool { return true })
+		r.n.stats.indexBytes.Add(index)
+		r.n.stats.activeBytes.Add(active)
+		r.run(100)
+		digest, _ := digests.Get("chat")
+		require.Equal(t, wantKept, digest != nil)
+	}
+	f(time.Hour, limit/2, limit/2, true)
+	f(time.Hour, limit*9/10, 0, false)
+	f(0, 0, limit/2, true)
+	f(0, 0, limit*9/10, false)
 }

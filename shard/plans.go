@@ -21,10 +21,11 @@ func newPlanCache(n *Node) *message.Cache {
 // Cache returns what reads on this node have derived from messages.
 func (n *Node) Cache() *message.Cache { return n.plans }
 
-// shedDigests gives the memory of the digests and requests to the contexts of a node that evicts none.
-// That node would otherwise be full sooner.
+// shedDigests drops the digests and requests where no eviction makes room for them. A node that evicts
+// nothing would otherwise be full sooner, and one with a nearly full index would exceed its limit.
 func (n *Node) shedDigests() {
-	if n.memoryShort() {
+	cannotEvict := n.opt.ParkAfter == 0 && n.memoryShort()
+	if cannotEvict || n.memoryUse().cacheExceedsLimit() {
 		n.plans.Digests().Clear()
 		n.plans.Requests().Clear()
 	}
