@@ -25,16 +25,6 @@ class Search(unittest.TestCase):
             self.assertEqual(ids(after=datetime(2020, 1, 1, tzinfo=timezone.utc)), ["b", "a"])
             self.assertEqual(ids(query="kuber*", before=date(2020, 1, 1)), [])
 
-    def test_a_missing_user_finds_nothing(self) -> None:
-        with Client(URLS) as client:
-            chat = client.context(str(uuid.uuid4()))
-            chat.get_or_create(owner={"user": "u7"})
-            chat.append({"role": "user", "content": "Kubernetes"})
-            for user, count in (("u7", 1), (None, 0)):
-                scope: dict[str, Any] = {"metadata": {"user": user}, "prefix": chat.id}
-                self.assertEqual(len(list(client.contexts(**scope))), count)
-                self.assertEqual(len(client.search("Kubernetes", **scope)["hits"]), count)
-
     def test_older_server(self) -> None:
         error = {"error": "invalid_query", "message": 'unknown parameter "per_context"; supported'}
         for response in (

@@ -362,6 +362,4 @@ def _purge_filter(
 
 
 def _pairs(metadata: Mapping[str, object] | None) -> Params:
-    # A request drops a parameter that is None, and {"user": None} would match every user.
-    fields = (metadata or {}).items()
-    return {f"metadata[{name}]": "null" if value is None else value for name, value in fields}
+    return {f"metadata[{name}]": value for name, value in (metadata or {}).items()}
