@@ -51,7 +51,8 @@ func TestLeaderEndsItsScanAtTheDeadline(t *testing.T) {
 		cfg.Router = &lateRouter{c.routes[1], leader.s}
 	})
 	// A scan begins with the newest message, and looks at the time after 16 KiB, or 128 KiB of digests.
-	for _, text := range []string{"My parrot is Ferdinand.", strings.Repeat("Nice weather. ", 10000), "Who is my parrot?"} {
+	filler := strings.Repeat("Nice weather. ", 4000)
+	for _, text := range []string{"My parrot is Ferdinand.", filler, filler, filler, "Who is my parrot?"} {
 		late.ok(201, "POST", "/v1/contexts/c/messages?create=true", `{"message":{"role":"user","content":"`+text+`"}}`)
 	}
 
