@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"regexp"
+	"slices"
 	"time"
 
 	"github.com/fastpaca/context-store/jepsen/run/check"
@@ -134,14 +136,21 @@ func (c *crowd) judge(ctx context.Context, v *check.Verdict, held bool) error {
 
 // judgeAudits reports what the servers' own checks have logged. A later fault may have restarted a node that
 // has ended for one.
-func (c *cluster) judgeAudits(v *check.Verdict) error {
+func (c *cluster) judgeAudits(v *check.Verdict, periods []period) error {
+	symptoms := "shard: audit of|taken for garbage"
+	damaging := regexp.MustCompile("flip-bit|truncate-file|old-disk")
+	if !slices.ContainsFunc(periods, func(p period) bool { return damaging.MatchString(p.Kind) }) {
+		// The node has then destroyed the record itself, and a repair by its peers would hide that.
+		symptoms += "|idle_context_corrupt|replica_rebuilding.*a part of the index"
+	}
+	symptom := regexp.MustCompile(symptoms)
 	for _, n := range c.nodes {
 		log, err := os.ReadFile(n.log)
 		if err != nil {
 			return err
 		}
 		for line := range bytes.Lines(log) {
-			if bytes.Contains(line, []byte("shard: audit of")) || bytes.Contains(line, []byte("taken for garbage")) {
+			if symptom.Match(line) {
 				v.Add("%s: %s", n.name, bytes.TrimSpace(line))
 			}
 		}

@@ -83,7 +83,7 @@ func (o *options) play(r *result, dir string) error {
 		held := n.older != "" && released.Newest().Rules < state.RulesParts
 		err = idle.judge(context.Background(), parts, held)
 	}
-	err = errors.Join(err, n.c.judgeAudits(parts))
+	err = errors.Join(err, n.c.judgeAudits(parts, r.Periods))
 	r.Followed = n.c.followed()
 	r.Verdicts = append([]*check.Verdict{whole, answers, parts}, verdicts...)
 	r.Longest, r.Packets = longestSilences(byContext(r.history), r.Periods, r.Ended), n.c.net.Stats()
