@@ -284,7 +284,8 @@ func TestOperations(t *testing.T) {
 	if len(words) < 40 {
 		t.Errorf("only %d names found: the pattern is broken", len(words))
 	}
-	fields := map[string]bool{"context_id": true, "runbook_url": true, "go_sched_latencies_seconds": true} // the last is a library's
+	// All but the first are names of Prometheus or of a library.
+	fields := map[string]bool{"context_id": true, "runbook_url": true, "metric_relabel_configs": true, "go_sched_latencies_seconds": true}
 	for _, m := range words {
 		if !strings.HasPrefix(m[1], "fastpaca_") && !fields[m[1]] && !strings.Contains(source.String(), `"`+m[1]+`"`) {
 			t.Errorf("nothing in the server says %q", m[1])
