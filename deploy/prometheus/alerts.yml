@@ -231,11 +231,11 @@ groups:
 
       # Each replica knows of an unfinished erasure, so it counts once for the cluster.
       - alert: FastpacaErasureLate
-        expr: max by (namespace, job) (fastpaca_erasure_oldest_seconds > fastpaca_erasure_deadline_seconds + 900)
+        expr: max by (namespace, job) (fastpaca_erasure_oldest_seconds - fastpaca_erasure_deadline_seconds) > 900
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: Purged or expired data is still not erased after {{ $value | humanizeDuration }}.
+          summary: Purged or expired data is still not erased {{ $value | humanizeDuration }} after its deadline.
           runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacaerasurelate
 
       - alert: FastpacaIndexMismatch

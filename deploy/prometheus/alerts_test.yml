@@ -327,7 +327,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: fastpaca}
             exp_annotations:
-              summary: Purged or expired data is still not erased after 22m 0s.
+              summary: Purged or expired data is still not erased 21m 0s after its deadline.
               runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacaerasurelate
 
   - name: FastpacaIndexMismatch
