@@ -188,7 +188,7 @@ func (t *start) parse(messages [][]byte) error { return t.parseWith(t.countText,
 // parseWith is parse with another cache before the estimator.
 func (t *start) parseWith(count message.Count, messages [][]byte) error {
 	uncached := t.op.Parser.SwapCount(count)
-	defer t.op.Parser.SwapCount(uncached)
+	defer func() { t.op.Parser.SwapCount(uncached) }()
 	t.out.Work.Parsed += sizeOf(messages)
 	err := t.op.Parser.ParseAppend(appendBodyOf(messages))
 	if invalid, ok := errors.AsType[*body.Error](err); ok && invalid.Kind == body.InvalidMessage && t.Repairs {
