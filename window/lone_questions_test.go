@@ -86,7 +86,9 @@ func (a *author) checkPlain(noted *got, ceiling uint64) {
 	for _, i := range noted.served {
 		if i >= 0 && a.c.isLone(noted, i) {
 			want.Used -= a.c.msgs[i].tokens
-			want.Truncated++
+			if i >= a.c.covered { // otherwise the summary stands for it
+				want.Truncated++
+			}
 			a.applied["a lone question goes"]++
 		} else {
 			want.served = append(want.served, i)
