@@ -180,7 +180,8 @@ func installRelease(t *testing.T, dir, commit string) string {
 	for _, drivers := range []string{"ai", "differential"} {
 		require.NoError(t, os.CopyFS(filepath.Join(release, drivers), os.DirFS(drivers)))
 	}
-	run(t, "../..", "git", "archive", "--output", filepath.Join(release, "sdk.tar"), commit, "sdk")
+	// Go files would stay below bin/, where a later `go test ./...` finds them.
+	run(t, "../..", "git", "archive", "--output", filepath.Join(release, "sdk.tar"), commit, "sdk", ":!*.go")
 	run(t, release, "tar", "-xf", "sdk.tar")
 	source := filepath.Join(release, "sdk/typescript")
 	node(t, dir, nil, "node_modules/typescript/bin/tsc", "--project", source, "--noCheck", "--noResolve",
