@@ -93,7 +93,7 @@ func (c *crowd) thin(ctx context.Context, over time.Duration) (stop func()) {
 
 // judge is for a cluster that is whole again. held says that it has an older state machine version.
 func (c *crowd) judge(ctx context.Context, v *check.Verdict, held bool) error {
-	// The counters begin anew with each start, whose first snapshot may cut all runs again.
+	// The counters are reset at each start, whose first snapshot may cut all runs again.
 	for range 2 {
 		if err := c.purgeNext(ctx); err != nil {
 			return err
