@@ -42,13 +42,19 @@ groups:
           summary: "{{ $value }} of the 256 shards of {{ $labels.job }} have no leader. Their conversations are unavailable."
           runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacashardsunavailable
 
-      # Replicas grow alike: where one disk is full, the next is soon.
+      # Replicas grow alike: where one disk is full, the next is soon. So it fires once for a
+      # cluster. For routes, it has the labels of the first full node. It takes them from its own
+      # last evaluation, because other labels would page again.
       - alert: FastpacaDiskFull
-        expr: count by (namespace, job) (fastpaca_wal_full == 1)
+        expr: |
+          count by (namespace, job) (fastpaca_wal_full == 1)
+          * on (namespace, job) group_right () (
+            max without (alertname, alertstate, severity) (ALERTS{alertname="FastpacaDiskFull"})
+            or on (namespace, job) topk by (namespace, job) (1, fastpaca_wal_full))
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: The log is out of disk space on {{ $value }} of the nodes of {{ $labels.job }}. A full node rejects appends.
+          summary: The log is out of disk space on {{ $value }} of the nodes of {{ $labels.job }}, first on {{ $labels.instance }}. A full node rejects appends.
           runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacadiskfull
 
       # A page has reported that the store fails requests. One full disk of three fails none. The

@@ -160,10 +160,22 @@ tests:
       - alertname: FastpacaDiskFull
         eval_time: 6m
         exp_alerts:
-          - exp_labels: {severity: critical, job: fastpaca}
+          - exp_labels: {severity: critical, job: fastpaca, instance: n1}
             exp_annotations:
-              summary: The log is out of disk space on 1 of the nodes of fastpaca. A full node rejects appends.
+              summary: The log is out of disk space on 1 of the nodes of fastpaca, first on n1. A full node rejects appends.
               runbook_url: https://github.com/fastpaca/context-store/blob/main/docs/monitoring.md#fastpacadiskfull
+
+  - name: FastpacaDiskFull keeps the labels of the first full node until all have space
+    interval: 1m
+    input_series:
+      - {series: 'fastpaca_wal_full{job="fastpaca",instance="n1",team="chat"}', values: '0x2 1x5 0 1x2'}
+      - {series: 'fastpaca_wal_full{job="fastpaca",instance="n2",team="chat"}', values: '1x4 stale 0x6'}
+    promql_expr_test:
+      - expr: count_over_time(ALERTS{alertname="FastpacaDiskFull",alertstate="firing"}[1h])
+        eval_time: 12m
+        exp_samples:
+          - {labels: '{alertname="FastpacaDiskFull",alertstate="firing",severity="critical",job="fastpaca",instance="n2",team="chat"}', value: 8}
+          - {labels: '{alertname="FastpacaDiskFull",alertstate="firing",severity="critical",job="fastpaca",instance="n1",team="chat"}', value: 2}
 
   - name: FastpacaErrors, by share and by number; load balancers may get any
     interval: 1m
