@@ -118,7 +118,7 @@ func (l *loop) run(stop <-chan struct{}) {
 		select {
 		case <-l.box.wake:
 			// The goroutine that woke this loop runs it next, before those that are about to bring more.
-			// Letting them go first turned 1.1 commands a pass into 6 at 64 connections (PERF.md).
+			// Letting them go first puts several commands into each pass.
 			runtime.Gosched()
 			l.token.Lock()
 			l.pass()

@@ -157,8 +157,8 @@ func (o *Options) setDefaults() {
 		alone := raft.Conf{Voters: []uint64{o.ID}}
 		o.Genesis = func(uint32) raft.Conf { return alone.Clone() }
 	}
-	// Half of the processors: the other half parses, counts and answers. With two loops on two processors the
-	// same load cost 7% more processor time (PERF.md): twice the wake-ups, batches half as large.
+	// Half of the processors: the other half parses, counts and answers. A loop for each processor
+	// costs more CPU time for the same load: twice the wake-ups, batches half as large.
 	setDefault(&o.Loops, max(1, runtime.GOMAXPROCS(0)/2))
 	setDefault(&o.RequestTimeout, 5*time.Second)
 	setDefault(&o.InflightBytes, 32<<20)

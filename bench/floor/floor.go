@@ -24,7 +24,7 @@ import (
 const ControlPath = "/_floor"
 
 // writeBuffer lets an answer of 50 messages leave in one write: fasthttp default of 4 KiB splits it in two, which
-// costs the floor 15 to 25% (PERF.md). The floor is meant to be hard to reach.
+// slows the floor. The floor is meant to be hard to reach.
 const writeBuffer = 32 << 10
 
 // Config says what a floor server does.
