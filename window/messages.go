@@ -162,7 +162,7 @@ func (w *Window) addTo(r *message.Renderer) {
 			r.AddNamed(json, log+seq)
 		case w.render.Gateway && (isInstruction || message.SeqOf(json) > stored):
 			r.Add(w.turn.asSent(json))
-			r.MarkNew()
+			r.MarkNew(w.turn.StandardFields)
 		default:
 			r.Add(json)
 		}

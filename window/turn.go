@@ -36,6 +36,8 @@ type Turn struct {
 	// AsSent has the new messages that no context can hold, by the JSON of the "content" that the view
 	// has in their place.
 	AsSent map[string][]byte
+	// StandardFields is the argument of message.Renderer.MarkNew.
+	StandardFields bool
 }
 
 // asSent returns a new message of the view as the model gets it.

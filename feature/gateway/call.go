@@ -64,6 +64,9 @@ func (g *gateway) relay(w http.ResponseWriter, r *request, t *pendingTurn, prepa
 			// An error such as a rate limit says nothing about the request, and the SDK retries it.
 			return x.providerFailed()
 		}
+		if overflow == nil && x.retryWithStandardFields() {
+			continue
+		}
 		// The later errors are about requests that the client has not made.
 		first = cmp.Or(first, x)
 		if !x.retry(overflow) {

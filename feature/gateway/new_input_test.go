@@ -10,6 +10,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/fastpaca/context-store/cmd/fastpaca/node/testnode"
 )
 
 // inputSample is a case of testdata/inputs.txt.
@@ -142,5 +144,35 @@ func TestConversationContinuesAfterDroppedInput(t *testing.T) {
 			require.Len(t, g.logged(id, ""), 5, id)
 		}
 		require.Len(t, g.Listed(""), 3, "no fork")
+	})
+}
+
+func TestRejectedFieldOfANewMessageIsLeftOut(t *testing.T) {
+	const question = `{"role":"user","content":"LAST","sender":"bob"}`
+	withGateway(t, nil, func(t *testing.T, g *rig) {
+		for id, c := range map[string]struct {
+			blamed string
+			input  []string
+		}{
+			"user":   {"sender", []string{question}},
+			"system": {"sender", []string{`{"role":"system","content":"Be brief.","sender":"bob"}`, question}},
+			"role":   {"role", []string{`{"role":"bob","content":"LAST"}`}},
+			"part":   {"sender", []string{`{"role":"user","content":[{"type":"data-novel","data":"LAST"}],"sender":"bob"}`}},
+		} {
+			g.sendInput(messages, id, "append", user("FIRST"))
+			rejected := g.reject(400, "messages.2."+c.blamed+": Extra inputs are not permitted", containing("bob"))
+			g.sendInput(messages, id, "append", docsOf(t, c.input...)...)
+			require.Regexp(t, "FIRST.*LAST", g.body(), id)
+			require.Equal(t, 1, *rejected, id)
+		}
+	})
+}
+
+func TestUnrelatedErrorCostsNoFieldOfANewMessage(t *testing.T) {
+	withGateway(t, nil, func(t *testing.T, g *rig) {
+		g.sendInput(messages, "c", "append", user("FIRST"))
+		g.Next(testnode.FailWith(400, `{"error":{"type":"invalid_request_error","message":"no"}}`))
+		g.sendInput(messages, "c", "append", doc{"role": "user", "content": "LAST", "id": "m2", "novel": 1})
+		require.Regexp(t, "FIRST.*novel", g.body())
 	})
 }

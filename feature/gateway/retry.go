@@ -223,6 +223,35 @@ func (x *exchange) retryOverflow(o overflow) bool {
 	return x.cut(o)
 }
 
+// retryWithStandardFields is retry for an error that names a field of the client's messages. Only the
+// provider can tell its own new field from one of the application, such as "sender". No content is
+// lost, so this comes before the blind retries, and is not one of them.
+func (x *exchange) retryWithStandardFields() bool {
+	t, ctx := x.turn, x.request.Context()
+	if t.want.StandardFields || t.Reads == turn.WholeRequest || !x.blamesMessageField() {
+		return false
+	}
+	if t.restart(ctx) != nil {
+		return false
+	}
+	before := hashPieces(x.prepare())
+	t.want.StandardFields = true
+	return t.restart(ctx) == nil && before != hashPieces(x.prepare())
+}
+
+// blamesMessageField reports whether the error has the name of a field of the request's messages.
+func (x *exchange) blamesMessageField() bool {
+	for _, m := range x.request.messages {
+		for _, f := range jsonscan.ParseFields(m) {
+			inMostErrors := f.Name == "type" || f.Name == "id" || f.Name == "content"
+			if !inMostErrors && bytes.Contains(x.failure, []byte(f.Name)) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // retryWithoutFiles is retry for a 5xx that reports no overflow. llama-server rejects an image for a
 // text model in that way. An outage looks the same, so no message is cut.
 func (x *exchange) retryWithoutFiles() bool {

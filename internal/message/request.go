@@ -10,13 +10,19 @@ import (
 // to have. But a client of the gateway writes the new messages of a request for this very provider,
 // which may know more than this package does. So what cannot be converted is sent as it came.
 
-// MarkNew says that the message added last comes from the request of a gateway turn.
-func (r *Renderer) MarkNew() { r.origins[len(r.origins)-1].isNew = true }
+// MarkNew says that the message added last comes from the request of a gateway turn. With
+// standardFields, it keeps its unknown parts, but its role and fields are converted as if it were stored.
+func (r *Renderer) MarkNew(standardFields bool) {
+	o := &r.origins[len(r.origins)-1]
+	o.isNew = true
+	o.standardFields = standardFields
+}
 
 // origin tells how a message has come into the window of a gateway turn.
 type origin struct {
-	seam  bool // see Renderer.MarkSeam
-	isNew bool // see Renderer.MarkNew
+	seam           bool // see Renderer.MarkSeam
+	isNew          bool // see Renderer.MarkNew
+	standardFields bool // see Renderer.MarkNew
 }
 
 // adoptNew keeps the unknown parts and fields of the message at hand, if it is new.
@@ -33,6 +39,9 @@ func (c *conversation) adoptNew(from *stored) {
 		}
 	}
 	m.summarize()
+	if c.origins[from.index].standardFields {
+		return
+	}
 	if m.hasStopReason() {
 		return // of its own whole response, Claude accepts only the role and the content
 	}
@@ -89,6 +98,8 @@ func (c *conversation) isOpaque(from *stored) bool {
 		return from.unknownFields != nil && !from.fits // "system" has no place for these
 	case m.RoleRaw.None():
 		return c.to.shape != Responses && m.Parts[0].Kind == KindOther
+	case c.origins[from.index].standardFields:
+		return false
 	}
 	return m.Role == RoleNone && !m.Has(KindCall) && !m.Has(KindResult)
 }

@@ -134,6 +134,9 @@ type Request struct {
 	Prompt uint16
 	// Repairs says that the caller will store the messages as Storable returns them.
 	Repairs bool
+	// StandardFields converts the roles and fields of new messages like those of stored ones, because the
+	// provider has rejected one. An earlier release always does that.
+	StandardFields bool `json:",omitempty"`
 	// Tools says that the model may call tools.
 	Tools bool
 	// MaxNewBytes is the most that the caller's node has memory for beside a resent history. It is 0

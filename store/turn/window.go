@@ -115,6 +115,7 @@ func (t *start) selectStored(r *window.Request, input [][]byte) error {
 // is too large for the model, its results are shortened for this call as by max_tool_result_tokens.
 func (t *start) build(r *window.Request) error {
 	r.Turn.AsSent = t.asSent
+	r.Turn.StandardFields = t.StandardFields
 	if err := t.op.BuildWindow(r); err != nil {
 		return err
 	}
