@@ -154,6 +154,9 @@ func (w *Window) appendRendered(dst []byte) []byte {
 // them in its plan.
 func (w *Window) addTo(r *message.Renderer) {
 	log, stored := maphash.Comparable(logSeed, logStateOf(w.view)), w.view.StoredLast()
+	if w.turn.FirstNew > 0 {
+		stored = w.turn.FirstNew - 1
+	}
 	seams := seamFinder{turn: &w.turn, replaced: len(w.replaced)}
 	add := func(json []byte, seq uint64) {
 		isInstruction := seams.index < len(w.turn.Instructions)

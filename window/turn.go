@@ -36,6 +36,8 @@ type Turn struct {
 	// AsSent has the new messages that no context can hold, by the JSON of the "content" that the view
 	// has in their place.
 	AsSent map[string][]byte
+	// FirstNew is the seq of the first new message, if the view is not that of a stored context. Otherwise it is 0.
+	FirstNew uint64
 	// StandardFields is the argument of message.Renderer.MarkNew.
 	StandardFields bool
 }

@@ -156,7 +156,9 @@ func TestStandInsHaveNothingOfADeclinedTurn(t *testing.T) {
 		results = append(results, doc{"type": "text", "text": declinedWord})
 		said := []doc{user("TASK"), {"role": "assistant", "content": calls}, {"role": "user", "content": results, "note": declinedWord}}
 		g.declineNext("")
+		g.Lenient = true // the provider gets the unknown field of a new message
 		g.OK("POST", messages, doc{"model": "m", "messages": said}, "X-Fastpaca-Context", "c")
+		g.Lenient = false
 		g.OK("POST", contextPath("c")+"/messages/purge?seq=3", nil)
 		require.NotContains(t, testnode.JSON(g.Log("c")), declinedWord)
 		g.turn(messages, "c", nil, "next")

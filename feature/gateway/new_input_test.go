@@ -164,6 +164,9 @@ func TestRejectedFieldOfANewMessageIsLeftOut(t *testing.T) {
 			g.sendInput(messages, id, "append", docsOf(t, c.input...)...)
 			require.Regexp(t, "FIRST.*LAST", g.body(), id)
 			require.Equal(t, 1, *rejected, id)
+
+			g.sendInput(messages, id+"-first", "auto", docsOf(t, c.input...)...)
+			require.Contains(t, g.body(), "LAST", id)
 		}
 	})
 }
@@ -174,5 +177,19 @@ func TestUnrelatedErrorCostsNoFieldOfANewMessage(t *testing.T) {
 		g.Next(testnode.FailWith(400, `{"error":{"type":"invalid_request_error","message":"no"}}`))
 		g.sendInput(messages, "c", "append", doc{"role": "user", "content": "LAST", "id": "m2", "novel": 1})
 		require.Regexp(t, "FIRST.*novel", g.body())
+	})
+}
+
+func TestNewInputNeedsNoStoredWindow(t *testing.T) {
+	question := docsOf(t, `{"role":"user","content":[{"type":"text","text":"Look."},{"type":"data-novel","data":1}],"novel":1}`)
+	withGateway(t, nil, func(t *testing.T, g *rig) {
+		got, _ := g.sendInput(messages, "first", "auto", question...)
+		assertEndsWith(t, got, question, "the turn creates its context")
+
+		history := []doc{user("OLD" + strings.Repeat(" word", 3000)), assistant("A"), user("b"), assistant("B"), question[0]}
+		g.OK("POST", messages, doc{"model": "m", "messages": history},
+			"X-Fastpaca-Context", "cut", "X-Fastpaca-History", "record", "X-Fastpaca-Window", "budget_tokens=500")
+		assert.NotContains(t, g.body(), "OLD")
+		assert.Contains(t, g.body(), "data-novel", "the client's own history is cut")
 	})
 }

@@ -59,6 +59,8 @@ func (t *start) selectOwn(r *window.Request) error {
 	policy.First = t.config().Policy.First
 	t.op.View.Reset()
 	r.Turn.Unstored, r.Turn.AfterGap = true, t.gapsOfRequest()
+	known := len(kept) - len(t.out.Unpurged(t.Input, t.out.First))
+	r.Turn.FirstNew = uint64(known) + 1
 	t.op.Parser.ForPolicy(t.op.Rules, &policy)
 	tokens := r.Turn.Tokens
 	for batch := range batchesOf(kept, MaxInput) {

@@ -51,6 +51,7 @@ func (t *start) selectWindow() error {
 func (t *start) selectStored(r *window.Request, input [][]byte) error {
 	if t.op.View.Ext == nil {
 		t.recall = nil
+		r.Turn.FirstNew = 1
 	}
 	if t.recall != nil {
 		r.Turn.Recall = t.recall.Tokens
