@@ -89,38 +89,32 @@ func checkCutChat(t *testing.T, p *plot, want string) {
 
 // TestCutChat checks that a question whose reply was cut reaches the model with its note, or not at all.
 func TestCutChat(t *testing.T) {
-	dir, server := installClient(t), script.NewServer(t)
-	aiSeven(t, dir)
-	t.Parallel()
-	require.NoError(t, server.Start(nil))
-	for _, d := range plotDrivers {
-		t.Run(d.name, func(t *testing.T) {
-			plots := []*plot{cutChat(plot{}, numberedQuestion)}
-			if !strings.HasPrefix(d.name, "AI SDK") {
-				plots = append(plots, cutChat(plot{Bare: true}, numberedQuestion), cutChat(plot{Redacts: true, Early: true}, numberedQuestion))
-			}
-			isAgents := strings.HasPrefix(d.name, "Agents")
-			if isAgents { // their runners know items by content
-				plots = append(plots, cutChat(plot{Redacts: true, Streams: true}, numberedQuestion),
-					cutChat(plot{Streams: true}, repeatedQuestion), cutChat(plot{Redacts: true}, repeatedQuestion))
-			}
-			d.play(t, dir, server.URL, plots)
-			for i, p := range plots {
-				t.Run(fmt.Sprint(i), func(t *testing.T) {
-					want := withNotes
-					if p.Bare {
-						want = wholeExchanges
-					}
-					checkCutChat(t, p, want)
-					if isAgents {
-						log, err := send("GET", server.URL+"/v1/contexts/"+p.Chat+"/messages?limit=1000", "")
-						require.NoError(t, err)
-						require.Equal(t, strings.Repeat("QR", cutChatTurns), dialogueOf(log), "the stored chat")
-					}
-				})
-			}
-		})
-	}
+	forEachDriver(t, func(t *testing.T, d plotDriver, dir, storeURL string) {
+		plots := []*plot{cutChat(plot{}, numberedQuestion)}
+		if !strings.HasPrefix(d.name, "AI SDK") {
+			plots = append(plots, cutChat(plot{Bare: true}, numberedQuestion), cutChat(plot{Redacts: true, Early: true}, numberedQuestion))
+		}
+		isAgents := strings.HasPrefix(d.name, "Agents")
+		if isAgents { // their runners know items by content
+			plots = append(plots, cutChat(plot{Redacts: true, Streams: true}, numberedQuestion),
+				cutChat(plot{Streams: true}, repeatedQuestion), cutChat(plot{Redacts: true}, repeatedQuestion))
+		}
+		d.play(t, dir, storeURL, plots)
+		for i, p := range plots {
+			t.Run(fmt.Sprint(i), func(t *testing.T) {
+				want := withNotes
+				if p.Bare {
+					want = wholeExchanges
+				}
+				checkCutChat(t, p, want)
+				if isAgents {
+					log, err := send("GET", storeURL+"/v1/contexts/"+p.Chat+"/messages?limit=1000", "")
+					require.NoError(t, err)
+					require.Equal(t, strings.Repeat("QR", cutChatTurns), dialogueOf(log), "the stored chat")
+				}
+			})
+		}
+	})
 }
 
 // TestCutChatOfReleases plays that chat with released adapters and this server.

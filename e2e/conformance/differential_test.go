@@ -144,36 +144,42 @@ func (d plotDriver) play(t *testing.T, dir, storeURL string, plots []*plot) stri
 	return runApplication(t, dir, d.python, storeURL, provider.URL, d.program, file)
 }
 
-func TestSameAsOwnMemory(t *testing.T) {
+// forEachDriver installs the adapters, starts a server, and runs a subtest for each driver. It makes t parallel.
+func forEachDriver(t *testing.T, test func(t *testing.T, d plotDriver, dir, storeURL string)) {
+	t.Helper()
 	dir, server := installClient(t), script.NewServer(t)
 	aiSeven(t, dir)
-	t.Parallel()
+	t.Parallel() // not before: the installation writes files that others read
 	require.NoError(t, server.Start(nil))
 	for _, d := range plotDrivers {
-		t.Run(d.name, func(t *testing.T) {
-			plots := make([]*plot, 2**differentialSeeds)
-			for i := range plots {
-				plots[i] = generatePlot(i / 2)
-				plots[i].Ours = i%2 == 1
-			}
-			abandoned, wordy := openCallPlots(), longReplyPlots()
-			d.play(t, dir, server.URL, slices.Concat(plots, abandoned, wordy))
-			for _, p := range abandoned {
-				t.Run("open call", func(t *testing.T) { checkOpenCall(t, server.URL, p, strings.HasPrefix(d.name, "AI SDK")) })
-			}
-			for _, p := range wordy {
-				t.Run("omitted reply", func(t *testing.T) { checkOmittedReply(t, server.URL, p) })
-			}
-			for seed := range *differentialSeeds {
-				t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-					own, ours := plots[2*seed], plots[2*seed+1]
-					t.Logf("%s\n%v", encode(ours), ours.model.replies)
-					compareRequests(t, own, ours, d.losesRejection)
-					checkReports(t, server.URL, ours, d.hasUsage)
-				})
-			}
-		})
+		t.Run(d.name, func(t *testing.T) { test(t, d, dir, server.URL) })
 	}
+}
+
+func TestSameAsOwnMemory(t *testing.T) {
+	forEachDriver(t, func(t *testing.T, d plotDriver, dir, storeURL string) {
+		plots := make([]*plot, 2**differentialSeeds)
+		for i := range plots {
+			plots[i] = generatePlot(i / 2)
+			plots[i].Ours = i%2 == 1
+		}
+		abandoned, wordy := openCallPlots(), longReplyPlots()
+		d.play(t, dir, storeURL, slices.Concat(plots, abandoned, wordy))
+		for _, p := range abandoned {
+			t.Run("open call", func(t *testing.T) { checkOpenCall(t, storeURL, p, strings.HasPrefix(d.name, "AI SDK")) })
+		}
+		for _, p := range wordy {
+			t.Run("omitted reply", func(t *testing.T) { checkOmittedReply(t, storeURL, p) })
+		}
+		for seed := range *differentialSeeds {
+			t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+				own, ours := plots[2*seed], plots[2*seed+1]
+				t.Logf("%s\n%v", encode(ours), ours.model.replies)
+				compareRequests(t, own, ours, d.losesRejection)
+				checkReports(t, storeURL, ours, d.hasUsage)
+			})
+		}
+	})
 }
 
 // runApplication runs a program of Node.js, or of this Python environment, with a store and a model.

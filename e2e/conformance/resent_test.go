@@ -132,33 +132,27 @@ func loadCases(driver string) []loadCase {
 // TestRequestsFitBudget measures the requests that the provider gets from each adapter, in chats with
 // reasoning, hosted tools and files.
 func TestRequestsFitBudget(t *testing.T) {
-	dir, server := installClient(t), script.NewServer(t)
-	aiSeven(t, dir)
-	t.Parallel()
-	require.NoError(t, server.Start(nil))
-	for _, d := range plotDrivers {
-		t.Run(d.name, func(t *testing.T) {
-			cases := loadCases(d.name)
-			var plots []*plot
-			for _, c := range cases {
-				plots = append(plots, c.plot(t))
-			}
-			output := d.play(t, dir, server.URL, plots)
-			for i, c := range cases {
-				t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
-					model := plots[i].model
-					require.Len(t, model.requests, len(model.replies))
-					if c.isOversized {
-						checkOversized(t, model)
-					} else {
-						checkLoads(t, model)
-					}
-				})
-			}
-			hasOversized := slices.ContainsFunc(cases, func(c loadCase) bool { return c.isOversized })
-			require.Equal(t, hasOversized, strings.Contains(output, "exceeds the budget"), output)
-		})
-	}
+	forEachDriver(t, func(t *testing.T, d plotDriver, dir, storeURL string) {
+		cases := loadCases(d.name)
+		var plots []*plot
+		for _, c := range cases {
+			plots = append(plots, c.plot(t))
+		}
+		output := d.play(t, dir, storeURL, plots)
+		for i, c := range cases {
+			t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
+				model := plots[i].model
+				require.Len(t, model.requests, len(model.replies))
+				if c.isOversized {
+					checkOversized(t, model)
+				} else {
+					checkLoads(t, model)
+				}
+			})
+		}
+		hasOversized := slices.ContainsFunc(cases, func(c loadCase) bool { return c.isOversized })
+		require.Equal(t, hasOversized, strings.Contains(output, "exceeds the budget"), output)
+	})
 }
 
 // TestUncountedThreadsContinue continues LangGraph threads whose loads release 0.8.0 did not count.
