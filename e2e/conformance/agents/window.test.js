@@ -1,7 +1,7 @@
 // What the model gets and what is stored, when a run has the server's window before each call.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Agent, Usage, run, setTracingDisabled, tool } from '@openai/agents';
+import { Agent, Runner, Usage, run, setTracingDisabled, tool } from '@openai/agents';
 import { createClient } from '@fastpaca/fastpaca';
 import { FastpacaSession } from '@fastpaca/fastpaca/openai-agents';
 import { z } from 'zod';
@@ -349,13 +349,28 @@ test('the note for a cut reply is in no history, also if the chat is foreign and
   agent.outputGuardrails = [{ name: 'reads', execute }];
   await ask('go');
   assert.match(inputs[0], /^TASK \(Earlier MORE \(Earlier READ/);
-  assert.equal(history, 'READ call OK Yes.');
+  assert.match(history, /^TASK MORE READ/);
+  const bare = new FastpacaSession({ baseUrl, budgetTokens: 1000, sessionId: chat.id });
+  assert.equal(outline(await bare.getItems()), 'READ call OK Yes. go Done.');
   assert.equal(outline((await stored()).slice(8)), 'go Done.');
   await ask('go', { callModelInputFilter: ({ modelData }) => JSON.parse(JSON.stringify(modelData).replace('TASK', 'XXX')) });
   assert.match(inputs[1], /^XXX \(Earlier MORE \(Earlier READ/);
 
   await chat.update({ policy: { strategy: 'budget', config: { keep_first: 1 } } });
   await ask('go');
-  assert.match(history, /^TASK READ/, 'a pinned question stays');
+  assert.match(outline(await bare.getItems()), /^TASK READ/, 'a pinned question stays');
   assert.match(inputs[2], /^TASK \(Earlier MORE \(Earlier READ/);
 });
+
+const sessionInputCallback = (history, added) => [...history.map(item => (item.content === 'SECRET' ? Object.assign(item, user('XXX')) : item)), ...added];
+for (const [name, ask] of Object.entries({
+  'of a Runner': (agent, session) => new Runner({ sessionInputCallback }).run(agent, 'go', session.runOptions()),
+  'beside the run options': (agent, session) => run(agent, 'go', { ...session.runOptions(), sessionInputCallback }),
+})) {
+  test(`a question whose reply was cut passes an input callback ${name}`, async () => {
+    const step = [{ type: 'function_call', callId: 'f', name: 'read', arguments: '{}' }, { type: 'function_call_result', callId: 'f', name: 'read', status: 'completed', output: 'OK' }];
+    const { agent, inputs, session } = await setUp({ history: [user('SECRET'), said(words(1200)), user('READ'), ...step, said('Yes.')] });
+    await ask(agent, session);
+    assert.match(inputs[0], /^XXX .*READ call OK Yes. go$/);
+  });
+}

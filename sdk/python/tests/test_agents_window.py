@@ -107,7 +107,23 @@ class Window(unittest.IsolatedAsyncioTestCase):
         report = {"role": "assistant", "content": "word " * 1200}
         await self.session.add_items([{"role": "user", "content": "FIRST"}, report])
         self.assertEqual((await self.ask(self.agent(1)))[-1], "FIRST (Earlier TASK PLAN go call R1")
-        self.assertEqual(outline(await self.session.get_items())[:12], "TASK PLAN go")
+        self.assertEqual(outline(await self.session.get_items())[:15], "FIRST TASK PLAN")
+        bare = self.session_of("u7", self.chat.id)
+        self.assertEqual(outline(await bare.get_items())[:12], "TASK PLAN go")
+
+    async def test_a_question_without_its_reply_passes_the_input_callback(self):
+        def redact(history, added):
+            for item in history:
+                item.update(json.loads(json.dumps(item).replace("secret", "X")))
+            return history + added
+
+        report = {"role": "assistant", "content": "word " * 1200}
+        await self.session.add_items([{"role": "user", "content": "secret"}, report])
+        await self.ask(self.agent(1))
+        options = self.session_of("u7", self.chat.id).run_options()
+        options["run_config"].session_input_callback = redact
+        await Runner.run(self.agent(0), "go", **options)
+        self.assertRegex(outline(self.model.inputs[0]), r"^X .*TASK PLAN")
 
     async def test_a_purge_and_a_summary_in_the_middle_of_a_run(self):
         async def change(n):

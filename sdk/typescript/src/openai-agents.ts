@@ -60,8 +60,11 @@ export class FastpacaSession implements Session {
   private isNew = false;
   /** What the model has got in a run without `windowFilter`, unless that is not known exactly. */
   private record: TurnRecord | undefined;
-  /** The run options have a `sessionInputCallback`. It may redact the history, so it must see every question that the model gets. */
-  private hasInputCallback = false;
+  /**
+   * `runOptions` was called, so the history keeps the questions whose reply was cut. A `sessionInputCallback` may
+   * have to redact them, and the options do not show that of a `Runner`.
+   */
+  private hasRunOptions = false;
 
   constructor(options: FastpacaSessionOptions = {}) {
     const { sessionId, budgetTokens, context, owner, ...client } = options;
@@ -81,8 +84,7 @@ export class FastpacaSession implements Session {
     if (limit === undefined && budgetTokens !== undefined) {
       const { plain, forModel } = await this.windows(budgetTokens);
       this.run = Run.begin(context, forModel);
-      const items = this.hasInputCallback ? forModel.items.filter(({ item, isOpen }) => !isOpen || kindOf(item) === 'user') : plain.items;
-      return items.map(({ item }) => item);
+      return plain.items.map(({ item }) => item);
     }
     if (limit !== undefined && limit <= 0) return [];
     const { items } = await this.live(limit && -limit);
@@ -95,7 +97,14 @@ export class FastpacaSession implements Session {
     const needsNotes = kept.read?.open_calls || kept.read?.omitted_replies;
     const plain = needsNotes ? await this.window(budgetTokens) : kept;
     // With the first read's version, the run also notices a purge between the two.
-    return { plain, forModel: { ...plain, read: kept.read, items: withOpenSteps(plain, kept) } };
+    const forModel = { ...plain, read: kept.read, items: withOpenSteps(plain, kept) };
+    if (!this.hasRunOptions) return { plain, forModel };
+
+    // The runner gets the lone questions, so the hook must not add them again.
+    forModel.items = forModel.items.map(one => (kindOf(one.item) === 'user' ? { ...one, isOpen: false } : one));
+    const served = new Set(plain.items.map(({ item }) => item));
+    const items = forModel.items.filter(({ item, isOpen }) => !isOpen || served.has(item));
+    return { plain: { ...plain, items }, forModel };
   }
 
   private async window(budgetTokens: number, openCalls?: Limit['openCalls']): Promise<History> {
@@ -128,7 +137,7 @@ export class FastpacaSession implements Session {
     options?: Options & { callModelInputFilter?: CallModelInputFilter },
   ): Omit<Options, 'callModelInputFilter'> & { session: Session; callModelInputFilter: CallModelInputFilter } {
     const filter = options?.callModelInputFilter;
-    this.hasInputCallback = Boolean(options && 'sessionInputCallback' in options && options.sessionInputCallback);
+    this.hasRunOptions = true;
     const callModelInputFilter: CallModelInputFilter = call => this.select(call.modelData, filter && (modelData => filter({ ...call, modelData })));
     return { ...options!, session: this, callModelInputFilter };
   }

@@ -74,9 +74,9 @@ class FastpacaSession:
         self._scale = 1.0  # the server's count for each estimated token of the last window
         # What the model has got in a run without window_filter, unless that is not known exactly.
         self._record: dict[str, Any] | None = None
-        # The run options have a session_input_callback. It may redact the history, so it must see
-        # every question that the model gets.
-        self._has_input_callback = False
+        # run_options was called, so the history keeps the questions whose reply was cut. A
+        # session_input_callback may have to redact them, and can be set after that call.
+        self._has_run_options = False
 
     async def get_items(self, limit: int | None = None) -> list[Any]:
         """Returns the newest items, oldest first.
@@ -105,7 +105,7 @@ class FastpacaSession:
         kept = await self._window("keep")
         window = await self._window() if kept.read and kept.read.get("open_calls") else kept
         for_model = with_open_steps(window, kept)
-        if self._has_input_callback or not window.read or not window.read.get("omitted_replies"):
+        if self._has_run_options or not window.read or not window.read.get("omitted_replies"):
             return window, for_model
         # Only the server knows which of these questions are pinned, and stay without their note.
         try:
@@ -194,7 +194,7 @@ class FastpacaSession:
         """
         config = run_config or importlib.import_module("agents").RunConfig()
         own = config.call_model_input_filter
-        self._has_input_callback = bool(getattr(config, "session_input_callback", None))
+        self._has_run_options = True
 
         async def both(call: Any) -> Any:
             return await self._select(call, own)
