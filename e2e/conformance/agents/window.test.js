@@ -374,3 +374,14 @@ for (const [name, ask] of Object.entries({
     assert.match(inputs[0], /^XXX .*READ call OK Yes. go$/);
   });
 }
+
+test('the bare hook gives the model no question that the input callback has not seen', async () => {
+  const step = [{ ...refund, callId: 'f' }, { type: 'function_call_result', callId: 'f', name: 'refund', status: 'completed', output: 'OK' }];
+  const history = [user('TASK'), said(words(1200)), user('SECRET'), said(words(1200)), user('READ'), ...step, said('Yes.')];
+  for (const [keep_first, start] of [[0, 'READ'], [1, 'TASK (Earlier READ']]) {
+    const { agent, inputs, session, stored } = await setUp({ steps: 1, history, context: { policy: { strategy: 'budget', config: { keep_first } } } });
+    await run(agent, 'go', { session, sessionInputCallback, callModelInputFilter: session.windowFilter });
+    assert.deepEqual(inputs, [`${start} call OK Yes. go`, `${start} call OK Yes. go call R1`]);
+    assert.equal(outline((await stored()).slice(history.length)), 'go call R1 Done.');
+  }
+});

@@ -125,6 +125,15 @@ class Window(unittest.IsolatedAsyncioTestCase):
         await Runner.run(self.agent(0), "go", **options)
         self.assertRegex(outline(self.model.inputs[0]), r"^X .*TASK PLAN")
 
+        # Without run options the callback does not get the question, so neither does the model.
+        bare = self.session_of("u7", self.chat.id)
+        history = outline(await bare.get_items())
+        self.assertRegex(history, r"^TASK PLAN")
+        config = RunConfig(session_input_callback=redact)
+        config.call_model_input_filter = bare.window_filter
+        await Runner.run(self.agent(0), "go", session=bare, run_config=config)
+        self.assertEqual(outline(self.model.inputs[0]), f"{history} go")
+
     async def test_a_purge_and_a_summary_in_the_middle_of_a_run(self):
         async def change(n):
             if n == 1:

@@ -1,6 +1,6 @@
 /**
- * Calls without a result, and questions whose reply was cut. The runner's history lacks them, so the hook puts
- * them back: before the application's filter, which may have to redact them. Their notes are added after the cut.
+ * Calls without a result. The runner drops them from a session's history, so the hook puts them back: before
+ * the application's filter, which may have to redact them. Their results are added after the cut.
  */
 import type { AgentInputItem } from '@openai/agents';
 import { keyOf, kindOf } from './openai-agents-input.js';
@@ -40,21 +40,31 @@ function hostedTypeOf(item: AgentInputItem): string | undefined {
   return item.type === 'hosted_tool_call' ? (item.providerData?.type ?? item.name) : undefined;
 }
 
-/** Returns the items of a window, and the open steps and lone questions that only `kept` has. All that the runner may lack have `isOpen`. */
+/** Returns the items of a window, and those of open steps that only `kept` has. All that the runner may lack have `isOpen`. */
 export function withOpenSteps(window: History, kept: History): Items {
   const items = markWaiting(window.items);
   if (kept === window) return items;
   const { incomplete = [] } = (window.record?.left_out ?? {}) as Record<string, number[][]>;
   const ids = new Set(kept.read?.open_calls?.map(({ id }) => id));
-  const lone = loneQuestions(kept);
   for (const { item, seq } of kept.items) {
     // A foreign message may have stayed without its call.
-    const isOpenStep = hasSeq(incomplete, seq) || ITEM_STEPS.callsOf(item).some(id => ids.has(id));
-    const isOpen = kindOf(item) === 'reply' ? isOpenStep : lone.has(seq);
-    if (!isOpen) continue;
+    const isOpen = hasSeq(incomplete, seq) || ITEM_STEPS.callsOf(item).some(id => ids.has(id));
+    if (!isOpen || kindOf(item) !== 'reply') continue;
     if (items.some(other => other.seq === seq && keyOf(other.item) === keyOf(item))) continue;
     const next = items.findIndex(other => other.seq > seq);
     items.splice(next < 0 ? items.length : next, 0, { item, seq, isOpen });
+  }
+  return items;
+}
+
+/** Returns the items of a window, and the questions that only `kept` has because their reply was cut. */
+export function withLoneQuestions(window: History, kept: History): Items {
+  const lone = loneQuestions(kept);
+  for (const { seq } of window.items) lone.delete(seq);
+  const items = [...window.items];
+  for (const question of kept.items.filter(({ seq }) => lone.has(seq))) {
+    const next = items.findIndex(({ seq }) => seq > question.seq);
+    items.splice(next < 0 ? items.length : next, 0, question);
   }
   return items;
 }
@@ -83,24 +93,17 @@ function markWaiting(items: Items): Items {
   return marked.reverse();
 }
 
-/** Returns the runner's input with copies of the window's open items. An input that lacks other items too, as after a handoff's filter, stays as it is. */
+/** Returns the runner's input with copies of the window's open steps. An input that lacks other items too, as after a handoff's filter, stays as it is. */
 export function restoreOpenSteps(input: AgentInputItem[], { items }: History): AgentInputItem[] {
   if (!items.some(({ isOpen }) => isOpen)) return input;
   const keys = input.map(keyOf);
   const question = input.map(kindOf).lastIndexOf('user');
   const restored: AgentInputItem[] = [];
-  const expected = items.map(({ item, isOpen }) => (isOpen ? undefined : keyOf(item)));
   let next = 0;
-  for (const [n, { item, seq, isOpen }] of items.entries()) {
+  for (const { item, seq, isOpen } of items) {
     if (next > question) break; // the server gives a call its note only once the conversation has gone on
-    const key = keyOf(item);
-    const place = keys.indexOf(key, next);
-    let isMissing = isOpen && place !== next;
-    if (isOpen && kindOf(item) === 'user') {
-      // Users repeat themselves. The runner has this "go on" only if it has more of them than the later exchanges.
-      isMissing = copiesOf(key, keys.slice(next, question)) <= copiesOf(key, expected.slice(n));
-    }
-    if (isMissing) {
+    const place = keys.indexOf(keyOf(item), next);
+    if (isOpen && place !== next) {
       restored.push(structuredClone(item));
     } else if (place >= 0) {
       // A resumed run may have items that the window has cut since.
@@ -111,8 +114,4 @@ export function restoreOpenSteps(input: AgentInputItem[], { items }: History): A
     }
   }
   return [...restored, ...input.slice(next)];
-}
-
-function copiesOf(key: string, keys: readonly (string | undefined)[]): number {
-  return keys.filter(other => other === key).length;
 }

@@ -18,10 +18,7 @@ import { Preview, hasSeq, isShortened, renumber, union, type Candidate, type Num
 import { withStandIns } from './stand-ins.js';
 import type { ContextWindow, TurnRecord } from './types.js';
 
-/**
- * Items that were read from the conversation. A summary has the seq 0. `isOpen` marks a call without a
- * result, its reasoning, and a question whose reply was cut.
- */
+/** Items that were read from the conversation. A summary has the seq 0. `isOpen` marks a call without a result, and its reasoning. */
 export interface History {
   items: { item: AgentInputItem; seq: number; isOpen?: boolean }[];
   /** That of the window, if it is one. */
@@ -30,6 +27,8 @@ export interface History {
   read?: ContextWindow<StoredItem>;
   /** The server's counts of the stored items are too low. */
   isMiscounted?: boolean;
+  /** Questions whose reply was cut are left out. No input callback has seen them, so the server must not add them. */
+  lacksQuestions?: boolean;
 }
 
 /** An item of the run. The runner copies its items for each call, so they are known by their content. */
@@ -48,7 +47,7 @@ export interface Entry extends Candidate {
 /** The input of a model call after the application's filter. */
 interface Filtered extends ModelInput {
   unfiltered: readonly AgentInputItem[];
-  /** The open items, which the runner does not have. */
+  /** The items of open steps, which the runner does not have. */
   restored: ReadonlySet<AgentInputItem>;
 }
 
@@ -197,7 +196,7 @@ export class Run {
     const entries = [...items.keys()];
     if (!this.hasCalls) this.question = this.newestQuestions(unfiltered, input);
     const isUnchanged = this.stored?.every((entry, n) => entry === entries[n]) ?? false;
-    const history = isUnchanged && !this.window.isMiscounted;
+    const history = isUnchanged && !this.window.isMiscounted && !this.window.lacksQuestions;
     const candidates = entries.slice(history ? this.stored!.length : 0);
     for (const entry of candidates) entry.json ||= JSON.stringify(toMessage(items.get(entry)!));
     const summaries = this.window.items.filter(({ item, seq }) => seq === 0 && kindOf(item) === 'user' && !this.hasStaleSummary).length;

@@ -13,8 +13,8 @@ import type { FastpacaClient } from './client.js';
 import type { Context } from './context.js';
 import { FastpacaError } from './errors.js';
 import { liveSource, windowSource, type Source } from './foreign.js';
-import { restoreOpenSteps, withOpenSteps } from './openai-agents-calls.js';
-import { RunStart, fitInput, inOwnObjects, kindOf, overwrite, type ModelInput } from './openai-agents-input.js';
+import { restoreOpenSteps, withLoneQuestions, withOpenSteps } from './openai-agents-calls.js';
+import { RunStart, fitInput, inOwnObjects, overwrite, type ModelInput } from './openai-agents-input.js';
 import { costOf, fitOldItems, itemsOf, itemsOfEach, markOperation, toMessage, type StoredItem } from './openai-agents-items.js';
 import { Run, type Entry, type History } from './openai-agents-run.js';
 import type { RequestOptions } from './transport.js';
@@ -91,20 +91,16 @@ export class FastpacaSession implements Session {
     return items.slice(limit && -limit).map(({ item }) => item);
   }
 
-  /** Returns the window, and the same with its open calls and lone questions. That takes a second read only if there are any. */
+  /** Returns the runner's window, and the same with its open calls. Only open calls and lone questions take a second read. */
   private async windows(budgetTokens: number): Promise<{ plain: History; forModel: History }> {
     const kept = await this.window(budgetTokens, 'keep');
     const needsNotes = kept.read?.open_calls || kept.read?.omitted_replies;
-    const plain = needsNotes ? await this.window(budgetTokens) : kept;
+    const bare = needsNotes ? await this.window(budgetTokens) : kept;
+    const items = withLoneQuestions(bare, kept);
+    const plain = this.hasRunOptions ? { ...bare, items } : bare;
+    const lacksQuestions = plain.items.length < items.length;
     // With the first read's version, the run also notices a purge between the two.
-    const forModel = { ...plain, read: kept.read, items: withOpenSteps(plain, kept) };
-    if (!this.hasRunOptions) return { plain, forModel };
-
-    // The runner gets the lone questions, so the hook must not add them again.
-    forModel.items = forModel.items.map(one => (kindOf(one.item) === 'user' ? { ...one, isOpen: false } : one));
-    const served = new Set(plain.items.map(({ item }) => item));
-    const items = forModel.items.filter(({ item, isOpen }) => !isOpen || served.has(item));
-    return { plain: { ...plain, items }, forModel };
+    return { plain, forModel: { ...plain, read: kept.read, items: withOpenSteps(plain, kept), lacksQuestions } };
   }
 
   private async window(budgetTokens: number, openCalls?: Limit['openCalls']): Promise<History> {

@@ -1,7 +1,7 @@
-"""Calls without a result, and questions whose reply was cut.
+"""Calls without a result.
 
-The runner's history lacks them, so the hook puts them back: before the application's filter, which
-may have to redact them. Their notes are added after the cut.
+The runner drops them from a session's history, so the hook puts them back: before the application's
+filter, which may have to redact them. Their results are added after the cut.
 """
 
 from __future__ import annotations
@@ -11,7 +11,6 @@ from typing import Any
 from ._agents_items import History, fields_of, key_of, kind_of
 from ._preview import has_seq
 from ._stand_ins import StepForm
-from .types import Window
 
 
 def _calls_of(item: Any) -> list[str]:
@@ -67,13 +66,6 @@ def with_open_steps(window: History, kept: History) -> History:
     return window._replace(items=items, open=frozenset(n for n, mark in enumerate(marks) if mark))
 
 
-def lone_questions(window: History, plain: Window) -> frozenset[int]:
-    """Returns the indexes of the questions that the window without a format leaves out."""
-    served = {0, *(message.get("seq", 0) for message in plain["messages"])}
-    missing = (n for n, (_, seq) in enumerate(window.items) if seq not in served)
-    return frozenset(n for n in missing if kind_of(window.items[n][0]) == "user")
-
-
 def _mark_waiting(window: History) -> list[bool]:
     """Marks the calls that wait at the end of a window, and the reasoning before them."""
     answered: set[str | None] = set()
@@ -88,7 +80,7 @@ def _mark_waiting(window: History) -> list[bool]:
 
 
 def restore_open_steps(input: list[Any], window: History) -> list[Any]:
-    """Returns the runner's input with the window's open items.
+    """Returns the runner's input with the window's open steps.
 
     An input that lacks other items too, as after a handoff's filter, stays as it is.
     """
@@ -97,19 +89,13 @@ def restore_open_steps(input: list[Any], window: History) -> list[Any]:
     keys = [key_of(item) for item in input]
     question = max((n for n, item in enumerate(input) if kind_of(item) == "user"), default=-1)
     restored: list[Any] = []
-    expected = [n not in window.open and key_of(item) for n, (item, _) in enumerate(window.items)]
     start = 0
     for n, (item, seq) in enumerate(window.items):
         if start > question:
             break  # the server gives a call its note only once the conversation has gone on
         key = key_of(item)
         place = next((at for at in range(start, len(keys)) if keys[at] == key), None)
-        is_missing = n in window.open and place != start
-        if n in window.open and kind_of(item) == "user":
-            # Users repeat themselves. The runner has this "go on" only if it has more of them than
-            # the later exchanges.
-            is_missing = keys[start:question].count(key) <= expected[n:].count(key)
-        if is_missing:
+        if n in window.open and place != start:
             restored.append(item)
         elif place is not None:
             # A resumed run may have items that the window has cut since.

@@ -32,8 +32,11 @@ class History(NamedTuple):
     record: Mapping[str, Any]
     #: The window as the server has returned it.
     read: Window | None = None
-    #: The indexes of the calls without a result, their reasoning, and questions without a reply.
+    #: The indexes of the calls without a result, and of their reasoning.
     open: frozenset[int] = frozenset()
+    #: Questions whose reply was cut are left out. No input callback has seen them, so the server
+    #: must not add them.
+    lacks_questions: bool = False
 
 
 def is_item(message: Message) -> bool:

@@ -180,7 +180,7 @@ class Run:
             known = (one for one in equal if one not in items and one not in self._stale)
             items[next(known, None) or self._add(item)] = item
         entries, count = list(items), len(self._stored or ())
-        history = entries[:count] == self._stored
+        history = entries[:count] == self._stored and not self.window.lacks_questions
         candidates = entries[count:] if history else entries
         for entry in candidates:
             entry.json = entry.json or encode(message_of(items[entry]))

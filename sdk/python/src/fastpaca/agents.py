@@ -19,7 +19,7 @@ from typing import Any, Literal
 
 from ._adapters import BATCH as BATCH
 from ._adapters import batches, settings_for, warn_over_budget, window_of
-from ._agents_calls import lone_questions, restore_open_steps, with_open_steps
+from ._agents_calls import restore_open_steps, with_open_steps
 from ._agents_items import OWN as OWN
 from ._agents_items import RESERVED as RESERVED
 from ._agents_items import History, fields_of, is_item, item_of, kind_of, message_of
@@ -98,15 +98,14 @@ class FastpacaSession:
         return [item for item, _ in window.items[first:]]
 
     async def _windows(self) -> tuple[History, History]:
-        """Returns the window, and the same with its open calls and lone questions.
+        """Returns the runner's window, and the same with its open calls.
 
-        Each of the two takes another read, if there are any.
+        Open calls and lone questions each take another read.
         """
         kept = await self._window("keep")
         window = await self._window() if kept.read and kept.read.get("open_calls") else kept
-        for_model = with_open_steps(window, kept)
         if self._has_run_options or not window.read or not window.read.get("omitted_replies"):
-            return window, for_model
+            return window, with_open_steps(window, kept)
         # Only the server knows which of these questions are pinned, and stay without their note.
         try:
             plain = await window_of(self.context, self.budget_tokens, record=True)
@@ -116,9 +115,10 @@ class FastpacaSession:
             return await self._windows()  # it was purged between the reads
         is_same = plain["version"] == window.read["version"]
         self._record = copy.deepcopy(plain.get("record")) if is_same else None
-        lone = lone_questions(window, plain)
-        bare = window._replace(items=[one for n, one in enumerate(window.items) if n not in lone])
-        return bare, for_model._replace(open=for_model.open | lone_questions(for_model, plain))
+        served = {0, *(message.get("seq", 0) for message in plain["messages"])}
+        items = [(one, seq) for one, seq in window.items if seq in served or kind_of(one) != "user"]
+        bare = window._replace(items=items, lacks_questions=len(items) < len(window.items))
+        return bare, with_open_steps(bare, kept)
 
     async def _window(self, open_calls: Literal["keep"] | None = None) -> History:
         self._record = {"sent": [], "budget": self.budget_tokens}
