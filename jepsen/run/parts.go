@@ -92,7 +92,7 @@ func (c *crowd) thin(ctx context.Context, over time.Duration) (stop func()) {
 }
 
 // judge is for a cluster that is whole again. held says that it has an older state machine version.
-func (c *crowd) judge(ctx context.Context, v *check.Verdict, held bool) error {
+func (c *crowd) judge(ctx context.Context, v *check.Verdict, held, archived bool) error {
 	// The counters are reset at each start, whose first snapshot may cut all runs again.
 	for range 2 {
 		if err := c.purgeNext(ctx); err != nil {
@@ -118,10 +118,15 @@ func (c *crowd) judge(ctx context.Context, v *check.Verdict, held bool) error {
 		}
 	}
 	v.Note += "since the last starts"
+	erased := c.ids[:c.purged]
+	if archived {
+		// The archive's rows are found by id, so a purge's own snapshot has it. The next one must not.
+		erased = erased[:len(erased)-1]
+	}
 	for _, n := range c.l.c.nodes {
 		err := n.eachFile(func(path string, file []byte) {
 			v.Checked++
-			for _, id := range c.ids[:c.purged] {
+			for _, id := range erased {
 				if bytes.Contains(file, []byte(id)) {
 					v.Add("%s has the id %s in %s, though its receipt says done", n.name, id, path)
 				}

@@ -81,7 +81,7 @@ func (o *options) play(r *result, dir string) error {
 	parts := &check.Verdict{Name: "parts of the index are written, reused and erased, and match the state"}
 	if err == nil {
 		held := n.older != "" && released.Newest().Rules < state.RulesParts
-		err = idle.judge(context.Background(), parts, held)
+		err = idle.judge(context.Background(), parts, held, n.pg != nil)
 	}
 	err = errors.Join(err, n.c.judgeAudits(parts, r.Periods))
 	r.Followed = n.c.followed()
