@@ -32,8 +32,8 @@ const (
 	settlingTurns = 3
 )
 
-// keyword matches words that are too long to be stop words.
-var keyword = regexp.MustCompile(` [a-z]{7,} `)
+// keyword matches words that are longer than the common stop words of Postgres, such as "through".
+var keyword = regexp.MustCompile(` [a-z]{8,} `)
 
 // recallBench is the scenario for one size of a user's chats.
 type recallBench struct {
