@@ -40,6 +40,7 @@ func (b *bench) printUsage(name string, n *node, work func() error) error {
 	b.print(name+": duration, s", time.Since(began).Seconds())
 	b.print(name+": CPU of the node, s", (after.cpu - before.cpu).Seconds())
 	b.print(name+": written by the node, MB", megabytes(after.written-before.written))
+	b.print(name+": resident memory at the end, MB", megabytes(after.memory.RSS))
 	b.print(name+": peak memory of the node, MB", megabytes(after.memory.HWM))
 	return nil
 }
