@@ -1,7 +1,7 @@
 // Command scale measures one node that stores millions of small chats. It needs Linux, and about
 // 3 GB of disk for a million chats with their backup.
 //
-//	go run ./bench/scale -dir /var/tmp/scale -chats 10000000 fill turns backup
+//	go run ./bench/scale -dir bench/out/scale -chats 10000000 fill turns backup
 //
 // Each step starts a node on the same directory, and prints its rows of a Markdown table:
 //
@@ -56,7 +56,7 @@ func main() {
 
 func (b *bench) run(names []string) (err error) {
 	if b.dir == "" || len(names) == 0 {
-		return errors.New("name a directory and the steps, as in: -dir /var/tmp/scale fill turns backup")
+		return errors.New("name a directory and the steps, as in: -dir bench/out/scale fill turns backup")
 	}
 	if b.chats < 2 || b.rate < 1 || b.expiries < 1 || b.duration < time.Second {
 		return errors.New("-chats must be at least 2, -rate and -expiries 1, and -duration 1s")
