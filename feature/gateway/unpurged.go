@@ -5,10 +5,13 @@ import (
 	"cmp"
 	"errors"
 	"net/http"
+	"slices"
 
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/feature"
+	"github.com/fastpaca/context-store/feature/core"
 	"github.com/fastpaca/context-store/feature/family"
+	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/store/turn"
 )
 
@@ -27,6 +30,15 @@ func (g *gateway) relayHistory(w http.ResponseWriter, r *request) error {
 		return g.relayAsSent(w, r, &chatReply{})
 	}
 	t, err := g.compareHistory(r, id)
+	if isInputError(err) {
+		// The provider may accept what the store cannot compare.
+		switch edited, findErr := g.hasEdits(r, id); {
+		case findErr != nil:
+			err = findErr
+		case !edited:
+			return g.relayAsSent(w, r, &chatReply{})
+		}
+	}
 	switch {
 	case errors.Is(err, client.ErrNotFound), errors.Is(err, client.ErrForbidden), errors.Is(err, client.Code("invalid_context_id")):
 		// The caller has no such context. A comparison would let it test guesses of another user's purged text.
@@ -41,6 +53,35 @@ func (g *gateway) relayHistory(w http.ResponseWriter, r *request) error {
 	}
 	return g.relayAsSent(w, r, &chatReply{})
 }
+
+// isInputError reports whether the store has rejected the form or the size of a request.
+func isInputError(err error) bool {
+	var rejected *client.Error
+	if !errors.As(err, &rejected) {
+		return false
+	}
+	return rejected.Status == http.StatusBadRequest || rejected.Status == http.StatusRequestEntityTooLarge
+}
+
+// hasEdits reports whether a context that compareHistory reads has edits. Every purge of a message leaves one.
+func (g *gateway) hasEdits(r *request, id string) (bool, error) {
+	store, err := g.storeFor(r, id, false)
+	if err != nil {
+		return false, err
+	}
+	info, err := store.Chat(id).Describe(r.Context(), core.Plain)
+	if err != nil {
+		return false, err
+	}
+	if isEdited(info) || !family.CanFork(id) {
+		return isEdited(info), nil
+	}
+	filter := core.Filter{Prefix: family.Prefix(info), Status: "active", Order: "-updated_at", PageSize: maxSought}
+	linked, _, err := g.Forks.Store().ListPage(r.Context(), filter)
+	return slices.ContainsFunc(linked, isEdited), err
+}
+
+func isEdited(info *core.Info) bool { return string(jsonscan.Lookup(info.JSON, "edited")) == "true" }
 
 // compareHistory returns a turn without a lock, whose window is the request less its purged messages.
 func (g *gateway) compareHistory(r *request, id string) (*pendingTurn, error) {

@@ -127,3 +127,29 @@ func TestHistoryOfAnotherCaller(t *testing.T) {
 		require.Len(t, g.Listed(""), len(historyRoutes), "none was created")
 	})
 }
+
+func TestHistoryThatCannotBeCompared(t *testing.T) {
+	withNodes(t, 1, map[string]string{"FASTPACA_GATEWAY_HISTORY": "record"}, func(t *testing.T, g *rig) {
+		for route, path := range historyRoutes {
+			list, malformed := "input", []any{"text", doc{"role": "user", "content": "Hello.", "id": 7}}
+			if path == messages { // a message with a numeric id can be compared there
+				list, malformed = "messages", []any{"text", 7}
+			}
+			for n, odd := range malformed {
+				id := fmt.Sprint(strings.ReplaceAll(route, "/", "-"), n)
+				body := doc{"model": "m", list: []any{user("question 1"), odd}}
+				require.Equal(t, testnode.JSON(body), g.relayed(route, id, body), "without a context")
+
+				root := g.converse(path, id, threeExchanges, ownedBy("ann")...)
+				linked := g.converse(path, id, []string{"a task", "done"}, ownedBy("ann")...)
+				require.NotEqual(t, root, linked)
+				require.Equal(t, testnode.JSON(body), g.relayed(route, id, body), "without a purge")
+
+				g.purgeSeq([]string{linked, root}[n], 1)
+				require.Equal(t, testnode.JSON(body), g.relayed(route, id, body, ownedBy("bob")...))
+				require.Equal(t, testnode.JSON(body), g.withTokenOf("bob").relayed(route, id, body))
+				require.Equal(t, 400, g.Do("POST", route, body, "X-Fastpaca-Context", id).Status, "%s: %v", route, odd)
+			}
+		}
+	})
+}
