@@ -29,3 +29,12 @@ func TestLangGraph(t *testing.T) {
 	require.Equal(t, 718+8, tests.NumTotalTests)
 	require.Equal(t, tests.NumTotalTests, tests.NumPassedTests, "some were skipped")
 }
+
+// TestRestoredMessages continues threads whose messages would be stored in another form today.
+func TestRestoredMessages(t *testing.T) {
+	dir, server := installClient(t), script.NewServer(t)
+	t.Parallel()
+	require.NoError(t, server.Start(nil))
+	saver := filepath.Join(installRelease(t, dir, "1acf861"), "node_modules/@fastpaca/fastpaca/dist/langgraph.js")
+	t.Log(node(t, dir, append(server.Env(), "RELEASED_SAVER="+saver), "langgraph/restored.test.js"))
+}

@@ -91,6 +91,6 @@ export function planEdits(live: readonly LiveEntry[], keys: readonly string[]): 
 }
 
 /** Reports whether a request that names the entry's id reaches this entry. */
-function isAddressable(entry: LiveEntry, live: readonly LiveEntry[]): boolean {
+export function isAddressable(entry: LiveEntry, live: readonly LiveEntry[]): boolean {
   return /^[\w-]{1,255}$/.test(entry.id ?? '') && live.every(other => other === entry || other.id !== entry.id);
 }

@@ -3,11 +3,12 @@ import { appendAndRead, batches, found, readWindow, type Limit } from './adapter
 import { checkOwner, hasOwner, type Context } from './context.js';
 import { hasCode } from './errors.js';
 import { SourceCache } from './foreign.js';
-import { planEdits, type List, type LiveEntry } from './langgraph-diff.js';
+import { isAddressable, planEdits, type List, type LiveEntry, type Plan } from './langgraph-diff.js';
 import { keyOf, messageOf, reportOf } from './langgraph-messages.js';
 import { PurgedMessages } from './langgraph-purged.js';
 import { RECORD_ROLE, type CheckpointRecord, type Entry, type Packer } from './langgraph-records.js';
 import { withCount } from './langgraph-resent.js';
+import { countSummarized, findRestored } from './langgraph-restored.js';
 import { Preview } from './preview.js';
 import type { ContextConfig, ContextInfo, ContextWindow, Owner, TurnRecord } from './types.js';
 import { pauseOf, sleep } from './wait.js';
@@ -263,7 +264,7 @@ export class Thread {
   async show(wanted: readonly string[]): Promise<void> {
     const live = await this.liveView();
     const keys = await this.purged.dropFrom(wanted);
-    const { cut, edits, kept } = planEdits(live, keys);
+    const { cut, edits, kept } = await this.plan(live, keys);
     if (cut) {
       this.version = (await this.context.rewrite(cut.seq, [], { ifVersion: this.version })).version;
       live.length = live.indexOf(cut);
@@ -276,6 +277,23 @@ export class Thread {
     }
     // A message may be known under an older seq too. The live one is cheaper to load.
     for (const { seq, key } of live) if (key) this.seqs.set(key, seq);
+  }
+
+  /** Returns the edits of the live view, after it has updated the entries that were only restored. */
+  private async plan(live: LiveEntry[], keys: readonly string[]): Promise<Plan> {
+    const plan = planEdits(live, keys);
+    if (!plan.cut && plan.edits.length === 0) return plan;
+    const restored = await findRestored(live, keys, this.packer);
+    const summarized = restored.some(({ hidesCalls }) => hidesCalls) ? await countSummarized(this.context, live) : 0;
+    for (const { entry, place, key, hidesCalls } of restored) {
+      if (!hidesCalls || place < summarized) {
+        entry.key = this.remember(entry.seq, key);
+      } else if (isAddressable(entry, live)) {
+        // One at a time, however many there are: a rewrite would drop the messages of other programs.
+        await this.edit(live, entry, key);
+      }
+    }
+    return planEdits(live, keys);
   }
 
   /** Returns the entry to store for a key. */
