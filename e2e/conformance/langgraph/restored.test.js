@@ -3,9 +3,11 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { AIMessage, HumanMessage, ToolMessage } from '@langchain/core/messages';
 import { FastpacaSaver } from '@fastpaca/fastpaca/langgraph';
-import { chatGraph, client, contextOf, liveView, newThread } from './rig.js';
+import { baseUrl, chatGraph, client, contextOf, liveView, newThread } from './rig.js';
 
 const STEPS = 40;
+const released = await import(process.env.RELEASED_SAVER);
+const releasedSaver = new released.FastpacaSaver({ baseUrl });
 
 /** A question, and tool steps whose calls have no text, as on OpenAI's Responses. */
 function task(name) {
@@ -17,8 +19,7 @@ function task(name) {
 }
 
 test('a thread of 0.8.0 keeps its summary, and shows the calls after it', async () => {
-  const released = await import(process.env.RELEASED_SAVER);
-  const saver = new released.FastpacaSaver({ baseUrl: process.env.FASTPACA_URL });
+  const saver = releasedSaver;
   const thread = newThread();
   const context = contextOf(saver, thread);
   await chatGraph(saver).invoke({ messages: task('old') }, thread);
@@ -54,4 +55,41 @@ test('a packed message is stored again only if it has changed', async () => {
   assert.deepEqual(after.slice(0, 2), before.slice(0, 2));
   const { values } = await chatGraph(new FastpacaSaver({ client })).getState(thread);
   assert.equal(values.messages[2].additional_kwargs.tag, 'b');
+});
+
+test('a return to a checkpoint below the summary shows the calls of 0.8.0', async () => {
+  const thread = newThread();
+  const graph = chatGraph(releasedSaver);
+  await graph.invoke({ messages: task('first') }, thread);
+  const { config: earlier } = await graph.getState(thread);
+  await graph.invoke({ messages: task('second') }, thread);
+  const context = contextOf(releasedSaver, thread);
+  await context.summarize([{ role: 'user', content: 'Summary.' }], { throughSeq: (await liveView(releasedSaver, thread)).at(-1).seq });
+
+  const current = chatGraph(new FastpacaSaver({ client }));
+  await current.invoke({ messages: 'Go on.' }, thread);
+  await current.invoke({ messages: 'Once more.' }, earlier);
+  const { messages } = await context.window({ format: 'openai' });
+  assert.equal(messages.filter(({ role }) => role === 'tool').length, STEPS);
+});
+
+test('a run does not store a restored message again after its purge', async () => {
+  const thread = newThread();
+  const saver = new FastpacaSaver({ client });
+  const context = contextOf(saver, thread);
+  const secret = () => new HumanMessage({ id: 'secret', content: 'Secret.', additional_kwargs: { at: new Date(0) } });
+  const hasSecret = async () => (await liveView(saver, thread)).some(({ id }) => id === 'secret');
+  await chatGraph(saver).invoke({ messages: [secret()] }, thread);
+  const graph = chatGraph(saver, async () => {
+    await context.append({ role: 'assistant', content: 'From another program.' });
+    await graph.getState(thread); // reads the live view again
+    await context.purgeMessage('secret');
+    return { messages: new AIMessage('Done.') };
+  });
+  await graph.invoke({ messages: 'Go on.' }, { ...thread, durability: 'sync' });
+  assert.equal(await hasSecret(), false);
+
+  await chatGraph(new FastpacaSaver({ client })).invoke({ messages: [secret()] }, thread);
+  await chatGraph(saver).invoke({ messages: 'Go on.' }, thread);
+  assert.equal(await hasSecret(), true, 'another process has stored it on purpose');
 });

@@ -55,6 +55,8 @@ export interface LiveEntry {
   key?: string;
   /** Another program wrote it. */
   foreign?: boolean;
+  /** Windows lack the tool calls that its key has. Clients up to 0.8 stored calls without text in that way. */
+  hidesCalls?: boolean;
 }
 
 /** The edits that turn the live view into a prefix of a list, in the order to apply them. */

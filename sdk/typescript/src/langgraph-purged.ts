@@ -5,18 +5,23 @@ import type { Entry } from './langgraph-records.js';
 /** The purged messages of one thread. A key has the message's text, so only its digest is kept. */
 export class PurgedMessages {
   private readonly ids = new Set<string | undefined>();
-  private readonly digests = new Set<string>();
+  /** Each digest leads to those of both keys of its message. */
+  private readonly digests = new Map<string, string[]>();
 
-  async add(key: string): Promise<void> {
+  /** Notes a message by its stored key and by the key that it has once restored. A run may hold either. */
+  async add(key: string, restored: string): Promise<void> {
     const { id } = JSON.parse(key) as Entry;
     // Without an id, a purged message cannot be told from a new one with the same text.
     if (!id) return;
     this.ids.add(id);
-    this.digests.add(await sha256(key));
+    const digests = [await sha256(key), await sha256(restored)];
+    for (const digest of digests) this.digests.set(digest, digests);
   }
 
   async forget(keys: readonly string[]): Promise<void> {
-    for (const [key] of await this.among(keys)) this.digests.delete(await sha256(key));
+    for (const [key] of await this.among(keys)) {
+      for (const digest of this.digests.get(await sha256(key)) ?? []) this.digests.delete(digest);
+    }
   }
 
   /** Returns the ids of the purged messages among these, by key. */

@@ -3,12 +3,12 @@ import { appendAndRead, batches, found, readWindow, type Limit } from './adapter
 import { checkOwner, hasOwner, type Context } from './context.js';
 import { hasCode } from './errors.js';
 import { SourceCache } from './foreign.js';
-import { isAddressable, planEdits, type List, type LiveEntry, type Plan } from './langgraph-diff.js';
+import { isAddressable, planEdits, type List, type LiveEntry } from './langgraph-diff.js';
 import { keyOf, messageOf, reportOf } from './langgraph-messages.js';
 import { PurgedMessages } from './langgraph-purged.js';
 import { RECORD_ROLE, type CheckpointRecord, type Entry, type Packer } from './langgraph-records.js';
 import { withCount } from './langgraph-resent.js';
-import { countSummarized, findRestored } from './langgraph-restored.js';
+import { countSummarized, findRestored, restoredKey } from './langgraph-restored.js';
 import { Preview } from './preview.js';
 import type { ContextConfig, ContextInfo, ContextWindow, Owner, TurnRecord } from './types.js';
 import { pauseOf, sleep } from './wait.js';
@@ -135,7 +135,7 @@ export class Thread {
     for (const { seq } of live) gone.delete(seq);
     // The log still has those that were only removed or replaced.
     for (const { seq } of await this.entries(gone.keys())) gone.delete(seq);
-    for (const key of gone.values()) await this.purged.add(key);
+    for (const key of gone.values()) await this.purged.add(key, await restoredKey(key, this.packer));
     // Another process may have stored one again.
     await this.purged.forget(live.flatMap(({ key }) => key ?? []));
     this.formerLive = [];
@@ -264,12 +264,7 @@ export class Thread {
   async show(wanted: readonly string[]): Promise<void> {
     const live = await this.liveView();
     const keys = await this.purged.dropFrom(wanted);
-    const { cut, edits, kept } = await this.plan(live, keys);
-    if (cut) {
-      this.version = (await this.context.rewrite(cut.seq, [], { ifVersion: this.version })).version;
-      live.length = live.indexOf(cut);
-    }
-    for (const { entry, key } of edits) await this.edit(live, entry, key);
+    const kept = await this.keepPrefix(live, keys);
     for (const key of keys.slice(kept)) {
       const message = await this.entryOf(key);
       const seq = this.lastSeq + this.pending.push(message);
@@ -279,21 +274,32 @@ export class Thread {
     for (const { seq, key } of live) if (key) this.seqs.set(key, seq);
   }
 
-  /** Returns the edits of the live view, after it has updated the entries that were only restored. */
-  private async plan(live: LiveEntry[], keys: readonly string[]): Promise<Plan> {
+  /** Edits the live view until it is a prefix of `keys`, and returns the length of that prefix. */
+  private async keepPrefix(live: LiveEntry[], keys: readonly string[]): Promise<number> {
     const plan = planEdits(live, keys);
-    if (!plan.cut && plan.edits.length === 0) return plan;
-    const restored = await findRestored(live, keys, this.packer);
-    const summarized = restored.some(({ hidesCalls }) => hidesCalls) ? await countSummarized(this.context, live) : 0;
-    for (const { entry, place, key, hidesCalls } of restored) {
-      if (!hidesCalls || place < summarized) {
-        entry.key = this.remember(entry.seq, key);
-      } else if (isAddressable(entry, live)) {
-        // One at a time, however many there are: a rewrite would drop the messages of other programs.
-        await this.edit(live, entry, key);
-      }
+    if (!plan.cut && plan.edits.length === 0) return plan.kept;
+    for (const { entry, key, hidesCalls } of await findRestored(live, keys, this.packer)) {
+      entry.key = this.remember(entry.seq, key);
+      entry.hidesCalls ||= hidesCalls;
     }
-    return planEdits(live, keys);
+    const { cut, edits, kept } = planEdits(live, keys);
+    if (cut) {
+      this.version = (await this.context.rewrite(cut.seq, [], { ifVersion: this.version })).version;
+      live.length = live.indexOf(cut);
+    }
+    for (const { entry, key } of edits) await this.edit(live, entry, key);
+    // This comes last, because those changes may have withdrawn the summary.
+    await this.showHiddenCalls(live);
+    return kept;
+  }
+
+  /** Stores the entries that hide their calls again, unless the summary covers them. */
+  private async showHiddenCalls(live: LiveEntry[]): Promise<void> {
+    if (!live.some(({ hidesCalls }) => hidesCalls)) return;
+    // One at a time, however many there are: a rewrite would drop the messages of other programs.
+    for (const entry of live.slice(await countSummarized(this.context, live))) {
+      if (entry.hidesCalls && isAddressable(entry, live)) await this.edit(live, entry, entry.key);
+    }
   }
 
   /** Returns the entry to store for a key. */
@@ -314,7 +320,7 @@ export class Thread {
     }
     const { seq, version } = await this.context.putMessage(entry.id!, await this.entryOf(key), guard);
     [this.version, this.lastSeq] = [version, Math.max(seq, this.lastSeq)];
-    Object.assign(entry, { seq, key: this.remember(seq, key) });
+    Object.assign(entry, { seq, key: this.remember(seq, key), hidesCalls: false });
   }
 
   /** Takes the records of format 1 out of the live view. That saver had no context settings. */
