@@ -20,7 +20,7 @@ import (
 
 const (
 	// places is how many marks Claude accepts in a request, and at how many OpenAI writes its cache.
-	places = 4
+	places = message.MaxMarks
 	// leastOpenAIRoom is left beside the request's marks in any case. OpenAI rejects none, and also
 	// needs marks to find what earlier requests have written.
 	leastOpenAIRoom = 2
@@ -90,15 +90,12 @@ type mark struct {
 	inPrompt bool
 }
 
-// isLong reports whether a mark of Claude lasts an hour, and not five minutes.
-func (m mark) isLong() bool { return bytes.Contains(m.value, []byte(`"1h"`)) }
-
 // excludes reports whether a request cannot have both marks. Claude rejects a short one before a long one.
 func (m mark) excludes(other mark) bool {
 	if other.before(m.position) {
 		m, other = other, m
 	}
-	return m.position == other.position || !m.isLong() && other.isLong()
+	return m.position == other.position || !message.IsLongMark(m.value) && message.IsLongMark(other.value)
 }
 
 // Place gives the messages of a window their marks. It replaces the elements that change, and writes

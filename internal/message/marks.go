@@ -7,11 +7,11 @@ import (
 	"github.com/fastpaca/context-store/internal/jsonscan"
 )
 
-// maxMarks is how many cache breakpoints Claude accepts in a request.
-const maxMarks = 4
+// MaxMarks is how many cache breakpoints Claude accepts in a request.
+const MaxMarks = 4
 
 // placedMarks is how many of them Options.Cache uses. That leaves one for the caller's tools.
-const placedMarks = maxMarks - 1
+const placedMarks = MaxMarks - 1
 
 // markSyntax is how a format writes cache breakpoints.
 type markSyntax struct {
@@ -39,12 +39,12 @@ func (s *markSyntax) count(json []byte) (n int) {
 	return n
 }
 
-// isLong reports whether a mark lasts an hour, and not five minutes.
-func isLong(mark []byte) bool { return bytes.Contains(mark, []byte(`"1h"`)) }
+// IsLongMark reports whether a mark lasts an hour, and not five minutes.
+func IsLongMark(mark []byte) bool { return bytes.Contains(mark, []byte(`"1h"`)) }
 
 // hasLong reports whether a rendered message or system text has a long mark.
 func (s *markSyntax) hasLong(json []byte) (found bool) {
-	s.each(json, 0, 0, func(mark Span) { found = found || isLong(mark.Of(json)) })
+	s.each(json, 0, 0, func(mark Span) { found = found || IsLongMark(mark.Of(json)) })
 	return found
 }
 
@@ -81,7 +81,7 @@ type marking struct {
 	active bool
 	// dropSystem and drop are how many of the oldest marks go, in the system text and after it.
 	dropSystem, drop int
-	add              [maxMarks]int // outputs that get a mark, -1 for none
+	add              [MaxMarks]int // outputs that get a mark, -1 for none
 	// lastLong is the last output with a long mark, -1 for none. Claude rejects a short mark
 	// before a long one, which caches the same messages anyway.
 	lastLong int
@@ -110,8 +110,8 @@ func (r *Renderer) chooseMarks(plan *Plan, stable int) marking {
 	rest -= system
 	if !r.options.Cache || s.add == "" {
 		m.lastLong = lastLong
-		m.drop = max(rest-(maxMarks-min(system, 1)), 0)
-		m.dropSystem = max(system+rest-m.drop-maxMarks, 0)
+		m.drop = max(rest-(MaxMarks-min(system, 1)), 0)
+		m.dropSystem = max(system+rest-m.drop-MaxMarks, 0)
 		m.active = m.drop+m.dropSystem > 0 || lastLong >= 0
 		return m
 	}
@@ -157,7 +157,7 @@ func (m *marking) changes(i int, out *output) bool {
 
 // apply changes the marks of output i, which is dst[start:].
 func (m *marking) apply(dst []byte, start, i int, out *output) []byte {
-	var buf [2 * maxMarks]Span
+	var buf [2 * MaxMarks]Span
 	drop := &m.drop
 	if i == 0 && out.role == RoleSystem && (out.apart || m.markSyntax.add == "") {
 		drop = &m.dropSystem
@@ -169,10 +169,10 @@ func (m *marking) apply(dst []byte, start, i int, out *output) []byte {
 	}
 	if i <= m.lastLong && out.marks > 0 {
 		marks := m.list(buf[:0], dst, start)
-		for i == m.lastLong && len(marks) > 0 && !isLong(marks[len(marks)-1].Of(dst)) {
+		for i == m.lastLong && len(marks) > 0 && !IsLongMark(marks[len(marks)-1].Of(dst)) {
 			marks = marks[:len(marks)-1]
 		}
-		dst = removeMarks(dst, start, slices.DeleteFunc(marks, func(mark Span) bool { return isLong(mark.Of(dst)) }))
+		dst = removeMarks(dst, start, slices.DeleteFunc(marks, func(mark Span) bool { return IsLongMark(mark.Of(dst)) }))
 	}
 	if slices.Contains(m.add[:], i) {
 		dst = m.insert(dst, start)
