@@ -61,9 +61,8 @@ func (p Print) withoutMarks(wanted func(hash uint64) bool) (_ Print, found bool)
 
 // printsToSeal returns the two fingerprints that the purge of a message stores. version is that of the
 // client's version, or blank. After a rollback they match a copy with or without its breakpoint.
-func printsToSeal(json []byte, version Print) (stored, resent Print) {
-	var f fingerprinter
-	print := f.of(json)
+// print is the result of the latest call of f.of.
+func (f *fingerprinter) printsToSeal(print, version Print) (stored, resent Print) {
 	stored = print.withMarks(f.marks)
 	switch {
 	case !version.IsBlank(), !f.hasOtherParts:

@@ -32,13 +32,14 @@ func TestPurgedMessageMatchesWithAnyBreakpoints(t *testing.T) {
 			upgraded, _ := currentPrints(releasedPrint(json), Print{}, isSent)
 			require.Equal(t, unmarked, upgraded, "0.9.0 has purged %s", json)
 
-			stored, resent := printsToSeal([]byte(json), Print{})
+			var f fingerprinter
+			stored, resent := f.printsToSeal(f.of([]byte(json)), Print{})
 			require.Subset(t, []Print{stored, resent}, []Print{releasedPrint(json), unmarked}, "0.9.0 reads the purge of %s", json)
 			stored, resent = currentPrints(stored, resent, isSent)
 			require.Equal(t, []Print{unmarked, {}}, []Print{stored, resent}, json)
 
 			version := Fingerprint(parse("version")[0])
-			stored, resent = printsToSeal([]byte(json), version)
+			stored, resent = f.printsToSeal(f.of([]byte(json)), version)
 			stored, resent = currentPrints(stored, resent, isSent)
 			require.Equal(t, []Print{unmarked, version}, []Print{stored, resent}, json)
 		}
@@ -46,6 +47,7 @@ func TestPurgedMessageMatchesWithAnyBreakpoints(t *testing.T) {
 }
 
 func TestRollbackKnowsAPurgedMessageThatGetsABreakpoint(t *testing.T) {
-	_, resent := printsToSeal([]byte(strings.ReplaceAll(markedSamples[0], "MARK", "")), Print{})
+	var f fingerprinter
+	_, resent := f.printsToSeal(f.of([]byte(strings.ReplaceAll(markedSamples[0], "MARK", ""))), Print{})
 	require.Equal(t, releasedPrint(strings.ReplaceAll(markedSamples[0], "MARK", markForms[1])), resent)
 }

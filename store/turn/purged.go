@@ -27,6 +27,7 @@ func (l *Leader) RememberPurged(op *store.Op, seqs []ring.Range) (prints []state
 	log := l.newLog(op, &history, store.Incarnation(&op.View))
 	stores := l.sealer != nil && op.View.Rules() >= state.RulesTally && log.hasTurns()
 	left, bytesLeft := maxFingerprinted, maxFingerprintedBytes
+	var f fingerprinter
 	for _, r := range slices.Backward(seqs) {
 		for seq := min(r.To, op.View.Last); seq >= max(r.From, 1) && left > 0 && bytesLeft > 0; seq-- {
 			left--
@@ -36,13 +37,13 @@ func (l *Leader) RememberPurged(op *store.Op, seqs []ring.Range) (prints []state
 				return prints
 			}
 			bytesLeft -= len(json)
-			print := Fingerprint(json)
+			print := f.of(json)
 			if print.IsErased() { // the purge is repeated
 				continue
 			}
 			l.memory.Put(log.readKey(seq), print)
 			if stores && !print.IsBlank() {
-				sealed := l.sealer.Seal(printsToSeal(json, log.Resent(seq)))
+				sealed := l.sealer.Seal(f.printsToSeal(print, log.Resent(seq)))
 				prints = slices.Insert(prints, 0, state.SealedPrint{Seq: seq, Sealed: sealed})
 			}
 		}
