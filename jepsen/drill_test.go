@@ -49,7 +49,7 @@ func TestDrill(t *testing.T) {
 	t.Setenv("DRILL_PORT", strconv.Itoa(firstPort))
 	stop := make(chan struct{})
 	load := c.load(ws, stop)
-	p.run(func(b pageBlock) bool { return strings.Contains(b.text, "drill.sh") })
+	p.run(func(b pageBlock) bool { return strings.Contains(b.text, "drill.sh /backup/") })
 	require.Equal(t, 2, p.commands)
 	close(stop)
 	load.Wait()

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/fastpaca/context-store/client"
@@ -44,7 +45,11 @@ func rescueCluster(ctx context.Context, cmd *cli.Command) error {
 		fmt.Fprintln(w, "done: the nodes that were down are removed, and can join again with empty data directories")
 	case opt.Confirm:
 		fmt.Fprintln(w, "done")
-	case len(report.Groups) > 0:
+	case len(report.Groups) == stopped:
+		// With --yes, the command would rescue nothing.
+	case len(report.Down) == 0:
+		fmt.Fprintln(w, "nothing was changed; to start the rescue, add: --yes")
+	default:
 		flags := strings.Join(append([]string{"--yes"}, report.Down...), " --lost ")
 		fmt.Fprintf(w, "nothing was changed; if the disks are gone for good, add: %s\n", flags)
 	}
@@ -83,10 +88,26 @@ func printRescuePlan(w io.Writer, report *cluster.RescueReport) (stopped int) {
 			fmt.Fprintf(w, "%d shards %s: %s\n", len(list), cost.text, numbers(list))
 		}
 	}
+	printStoppedRemedy(w, report.Groups)
 	if report.Standby {
 		fmt.Fprintln(w, standbyAfterRescue)
 	}
 	return len(shards[steer.ReplicaStopped])
+}
+
+// printStoppedRemedy names the nodes whose stopped replicas keep groups down. No flag passes over
+// them: their rebuild would drop the writes that only they have.
+func printStoppedRemedy(w io.Writer, groups []cluster.RescuedGroup) {
+	var nodes []string
+	for _, g := range groups {
+		if g.Replica == steer.ReplicaStopped && !slices.Contains(nodes, g.From) {
+			nodes = append(nodes, g.From)
+		}
+	}
+	if len(nodes) > 0 {
+		fmt.Fprintf(w, "  wipe no disk: %s may have acknowledged writes that no working replica has\n", strings.Join(nodes, ", "))
+		fmt.Fprintln(w, "  after replica_rebuilding, save them and continue as in docs/recovery.md#the-newest-replica-has-stopped")
+	}
 }
 
 const standbyAfterRescue = "the store enters standby, which protects its archive and backups until you run fastpaca promote"

@@ -35,3 +35,31 @@ func TestRescueOfARunningCluster(t *testing.T) {
 		require.Equal(t, 2, code, said)
 	}
 }
+
+func TestRescueNamesTheNextStep(t *testing.T) {
+	rescue := func(report string, flags ...string) (int, string) {
+		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			_, _ = io.WriteString(w, report)
+		}))
+		defer s.Close()
+		return command(append([]string{"rescue", "--cluster", "--addr", s.URL}, flags...)...)
+	}
+
+	_, said := rescue(`{"down":[],"groups":[{"group":4,"from":"a","replica":"voter"}]}`)
+	require.Contains(t, said, "nothing was changed; to start the rescue, add: --yes\n")
+	require.NotContains(t, said, "stop")
+
+	const behind = `{"down":[],"groups":[{"group":4,"from":"b","replica":"stopped"}]}`
+	_, said = rescue(behind)
+	require.Contains(t, said, "wipe no disk: b may have acknowledged writes")
+	require.Contains(t, said, "docs/recovery.md#the-newest-replica-has-stopped")
+	require.NotContains(t, said, "--yes", "which would rescue nothing")
+
+	code, said := rescue(behind, "--yes")
+	require.Equal(t, 1, code)
+	require.Contains(t, said, "wipe no disk: b may")
+
+	_, said = rescue(`{"down":["b"],"groups":[{"group":4,"from":"c","replica":"stopped"},{"group":5,"from":"c","replica":"stopped"}]}`)
+	require.Contains(t, said, "wipe no disk: c may")
+	require.NotContains(t, said, "--yes", "which would only remove b")
+}
