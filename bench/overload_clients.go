@@ -14,13 +14,13 @@ import (
 )
 
 var backoffScenario = scenario{
-	"backoff", "replies, appends and 32 Go clients at twice the capacity of three nodes; only with -only backoff", 230, 110, overloadThroughClients,
+	"backoff", "replies, appends and 32 Go clients at twice the capacity of three nodes with a CPU limit; only with -only backoff", 260, 110, overloadThroughClients,
 }
 
 const (
 	// The windows of these conversations fit into the clients' caches.
 	backoffConversations = 256
-	backoffTokens        = 16_000
+	backoffTokens        = 8000
 	// backoffExchanges is prime, so that each conversation gets all of them.
 	backoffExchanges = 1021
 	// balancedAfter this time without a new term, a new cluster has spread its leaders.
@@ -53,7 +53,7 @@ func overloadThroughClients(b *bench) error {
 		return err
 	}
 	t := &turnBench{bench: b, agent: a, tokens: backoffTokens, conversations: b.pickInt(backoffConversations, 64)}
-	t.rep.Table("Go clients at twice the capacity; the shares are of the capacity, and leave out the first third of the load",
+	t.rep.Table("Go clients at twice the capacity; the shares are of the capacity, and leave out the first fifth of the load",
 		"load", "release", "capacity a second", "served", fmt.Sprintf("within %v", patience), "replies dropped", "503s", "503s at half the capacity")
 	for _, load := range clientLoads {
 		t.stepOf(1/float64(len(clientLoads)), "%s", load.name)
@@ -73,14 +73,15 @@ func (t *turnBench) overloadWith(load clientLoad, pairings []pairing) error {
 	if err != nil {
 		return err
 	}
-	possible := float64(closed[1].Served)
-	capacity := int(possible / span.Seconds())
+	capacity := int(float64(closed[1].Served) / span.Seconds())
 	if capacity == 0 {
 		return errors.New("a closed loop served less than one call a second")
 	}
+	counted := 2 * span
+	possible := float64(capacity) * counted.Seconds()
 	for i, p := range pairings {
 		counts, err := t.runCallers(load, p, callers.Phase{Rate: capacity / 2, Duration: span / 5},
-			callers.Phase{Rate: 2 * capacity, Duration: span / 2}, callers.Phase{Rate: 2 * capacity, Duration: span})
+			callers.Phase{Rate: 2 * capacity, Duration: span / 2}, callers.Phase{Rate: 2 * capacity, Duration: counted})
 		if err != nil {
 			return err
 		}
@@ -114,7 +115,7 @@ func (t *turnBench) runCallers(load clientLoad, p pairing, phases ...callers.Pha
 	defer func(bin string) { t.bin = bin }(t.bin)
 	t.bin = p.server
 	defer t.stopAll()
-	s, _, err := t.activeStore(func() (*server, error) { return t.startCluster(t.share()) })
+	s, _, err := t.activeStore(func() (*server, error) { return t.startCluster(1) })
 	if err != nil {
 		return nil, err
 	}
@@ -127,9 +128,16 @@ func (t *turnBench) runCallers(load clientLoad, p pairing, phases ...callers.Pha
 	}
 	cmd := exec.CommandContext(t.ctx, p.callers)
 	cmd.Stdin, cmd.Stderr = bytes.NewReader(plan), os.Stderr
+	lift := s.server.limitCPU(t.ctx)
 	out, err := cmd.Output()
+	lift()
 	if err != nil {
 		return nil, err
+	}
+	for _, n := range s.server.nodes() {
+		if !n.Alive() {
+			return nil, t.explain(n, errors.New("a node has exited under the load"))
+		}
 	}
 	err = json.Unmarshal(out, &counts)
 	return counts, err
