@@ -32,6 +32,8 @@ func TestOneVersion(t *testing.T) {
 		"deploy/helm/fastpaca/Chart.yaml":     "\nversion: X\n(#.*\n)*appVersion: vX\n",
 		"deploy/kubernetes.yaml":              "context-store:vX\n",
 		"deploy/package/version.sh":           "printf 'X-dev",
+		"docs/clients.md":                     "fastpaca-X.tgz",
+		"sdk/typescript/README.md":            "fastpaca-X.tgz",
 		"sdk/python/src/fastpaca/_version.py": `VERSION = "X"`,
 		"sdk/typescript/package.json":         `"version": "X"`,
 	} {
