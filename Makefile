@@ -94,9 +94,11 @@ E2E_PKGS := $(CLIENT_PKGS) $(BINARY_PKGS) ./deploy
 TOOL_PKGS := ./bench/... ./jepsen/... ./internal/suite/... ./tokenize/internal/vocabgen ./cmd/lint
 # Some tests of these need Postgres or S3.
 ARCHIVE_PKGS := ./cmd/fastpaca/node ./archive/...
-# These run whole clusters in one process, and have 16 shards in the short tiers. The first mostly
-# waits, which the others make use of.
+# These run whole clusters in one process, and have 16 shards also in test-mac and test-race. The first
+# mostly waits, which the others make use of.
 FEW_SHARDS := ./cmd/fastpaca/node/... ./cluster ./shard ./feature/gateway
+# Adds the tests that compare the tokenizer with a library that is slow to compile.
+ORACLE := -tags oracle
 # Every package runs under the race detector unless it is named here, because it only drives other
 # processes or has no concurrency. test-race adds the Go client and the concurrent tests of window,
 # and jepsen-short the fault harness.
@@ -107,17 +109,18 @@ NO_RACE := $(E2E_PKGS) ./jepsen/... ./cmd/lint ./raft ./cluster/place ./cluster/
 $(REPORTER): deploy/tools/gotestsum/go.mod
 	$(STATIC) $(GO) build -modfile=$< -o $@ gotest.tools/gotestsum
 
-# Tests of servers often wait, so four packages run at a time. The second half also runs after a failure.
+# Tests of servers often wait, so four packages run at a time. One set of tags compiles each package once.
+# ./cmd/fastpaca does not compile with fewshards, so its tests wait for test-full.
 test: $(REPORTER) ## the short tests; needs only Go, and reruns only what a change affects
-	@$(STATIC) $(call go-test,$@) -short -p 4 ./httpd $(call except,$(E2E_PKGS) $(FEW_SHARDS) $(TOOL_PKGS)); first=$$?; \
-	  $(STATIC) $(call go-test,$@-few) -short -p 4 -tags fewshards $(FEW_SHARDS) && exit $$first
+	@$(STATIC) $(call go-test,$@) -short -p 4 -tags fewshards ./httpd $(FEW_SHARDS) \
+	  $(call except,$(E2E_PKGS) $(TOOL_PKGS) ./cmd/fastpaca)
 
 # The linters take a seventh less time if they collect less often.
 lint: vet-darwin ## gofmt, vet, staticcheck, our own rules, and a type check for macOS
 	@out="$$(find . \( -name bin -o -name node_modules \) -prune -o -name '*.go' -print | xargs "$$($(GO) env GOROOT)/bin/gofmt" -l)" && \
 	  if [ -n "$$out" ]; then echo "gofmt wants to change:"; echo "$$out"; exit 1; fi
-	$(STATIC) GOGC=400 $(GO) vet ./...
-	$(STATIC) GOGC=400 $(GO) tool staticcheck ./...
+	$(STATIC) GOGC=400 $(GO) vet $(ORACLE) ./...
+	$(STATIC) GOGC=400 $(GO) tool staticcheck $(ORACLE) ./...
 	$(STATIC) $(GO) test -vet=off ./cmd/lint
 
 vet-darwin:
@@ -135,14 +138,14 @@ test-mac: $(REPORTER) ## on Linux, the short tests of the packages that differ o
 
 # test-e2e also runs these at full size, so .ci/run sets E2E_FOLLOWS to run them only there.
 FULL_IN_E2E := $(ARCHIVE_PKGS) ./bench ./cmd/fastpaca
-test-full: $(REPORTER) ## the tests of make test at full size, with 256 shards, and those of the project's tools
-	@$(STATIC) $(call go-test,$@) -p 4 ./httpd $(if $(E2E_FOLLOWS),$(filter-out ./cmd/%,$(FEW_SHARDS)),$(FEW_SHARDS)) \
+test-full: $(REPORTER) ## the tests of make test at full size, with 256 shards, and those of the command line, the tokenizer's oracle and our tools
+	@$(STATIC) $(call go-test,$@) -p 4 $(ORACLE) ./httpd $(if $(E2E_FOLLOWS),$(filter-out ./cmd/%,$(FEW_SHARDS)),$(FEW_SHARDS)) \
 	  $(call except,$(E2E_PKGS) $(if $(E2E_FOLLOWS),$(FULL_IN_E2E)))
 
 test-race: race-most race-few race-all-shards race-window ## the short tests under the race detector, with those of the archive; needs make test-deps
 
 race-most: build $(REPORTER)
-	@$(call race-test,$@) -p 3 ./httpd ./client/... ./e2e/transport $(call except,$(NO_RACE) $(FEW_SHARDS))
+	@$(call race-test,$@) -p 3 $(ORACLE) ./httpd ./client/... ./e2e/transport $(call except,$(NO_RACE) $(FEW_SHARDS))
 
 race-few: build $(REPORTER)
 	@$(call race-test,$@) -p 3 -tags fewshards $(FEW_SHARDS)
@@ -298,8 +301,8 @@ PEERS ?=
 
 fuzz: ## every fuzz target in turn, FUZZTIME each
 	@set -e; for p in $$($(GO) list ./...); do \
-	  for f in $$($(GO) test -list '^Fuzz' $$p | grep '^Fuzz' || true); do \
-	    echo "== $$p $$f"; $(GO) test -run '^$$' -fuzz "^$$f$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 10x $$p; done; done
+	  for f in $$($(GO) test $(ORACLE) -list '^Fuzz' $$p | grep '^Fuzz' || true); do \
+	    echo "== $$p $$f"; $(GO) test $(ORACLE) -run '^$$' -fuzz "^$$f$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 10x $$p; done; done
 
 clean: ## remove what was built (not the data)
 	rm -rf bin dist bench/out

@@ -304,6 +304,7 @@ func (g *photoRig) measure(t *testing.T, id string, r idleRequest) idleCost {
 }
 
 func TestRequestsOnIdleChatsReadWhatTheyNeed(t *testing.T) {
+	suite.AllShards(t) // each request takes two shards, so 16 would need many nodes
 	suite.Sequential(t)
 	for batch := range slices.Chunk(idleRequests, state.Shards/2) {
 		compareHistories(t, batch)

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/stretchr/testify/require"
@@ -81,6 +82,7 @@ func (s *watchedStore) Do(group uint32, r *shard.Request) {
 }
 
 func TestPurgeByFilter(t *testing.T) {
+	suite.AllShards(t) // its ids must be in different shards
 	c := newTestCluster(t, 3)
 	g := c.nodes[1]
 	for _, id := range []string{"..", "a b?%", "deleted", "source"} {

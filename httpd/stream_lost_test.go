@@ -9,11 +9,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/stretchr/testify/require"
 )
 
 func TestStreamsEndWhenTheirShardsAreLost(t *testing.T) {
+	suite.AllShards(t) // its ids must be in different shards
 	c := newTestCluster(t, 1)
 	g := c.nodes[0]
 	open := func(path string) *bufio.Reader {

@@ -1,3 +1,5 @@
+//go:build oracle
+
 package tokenize
 
 import (
@@ -10,7 +12,7 @@ import (
 // BenchmarkCount counts texts of some kinds in both encodings. Each line also has the library's speed on the
 // same text, taken in the same run just before, and how many times that ours is ("x"):
 //
-//	go test -run xxx -bench Count ./tokenize
+//	go test -tags oracle -run xxx -bench Count ./tokenize
 func BenchmarkCount(b *testing.B) {
 	texts := corpus(b)
 	cjk := bytes.Join(bytes.Split(texts["scripts.txt"], []byte("\n"))[29:33], nil)

@@ -25,29 +25,6 @@ func corpus(t testing.TB) map[string][]byte {
 	return texts
 }
 
-// Whole files, lines, and windows of every length at every place, which cuts characters, words and runs of
-// white space in all ways, and puts every piece near the end of the text, where loads of 16 bytes are unsafe.
-func TestCorpus(t *testing.T) {
-	t.Parallel()
-	for name, text := range corpus(t) {
-		t.Run(name, func(t *testing.T) {
-			compareAll(t, text)
-			for line := range bytes.Lines(text) {
-				compareAll(t, line)
-			}
-			step := 3
-			if testing.Short() {
-				step = 31
-			}
-			for i, n := 0, 1; i < len(text); i, n = i+step, n%40+1 {
-				if !compareAll(t, text[i:min(i+n, len(text))]) && t.Failed() {
-					return
-				}
-			}
-		})
-	}
-}
-
 // What comes after the text in memory is not counted, and the text is not written to.
 func TestTextIsNotTouched(t *testing.T) {
 	t.Parallel()

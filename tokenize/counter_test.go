@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/fastpaca/context-store/internal/models"
-	"github.com/fastpaca/context-store/internal/suite"
 )
 
 func TestModels(t *testing.T) {
@@ -85,41 +84,6 @@ func TestChars(t *testing.T) {
 		require.Equal(t, c.spec, n.Name())
 		require.Equal(t, "chars", n.Encoding())
 		require.Equal(t, c.want, n.Count([]byte(c.text)), "%s %q", c.spec, c.text)
-	}
-}
-
-// The embedded vocabularies are the library's, token by token, and every token is found as a piece.
-func TestVocabularyIsTheLibrarys(t *testing.T) {
-	suite.Sequential(t)
-	if testing.Short() {
-		t.Skip("it compares whole vocabularies")
-	}
-	t.Parallel()
-	for i := range encodings {
-		e := &encodings[i]
-		v := parseVocabulary(vocabularyFile(e.name))
-		lib := e.oracle()
-		pieces := &e.ours().bpe.pieces
-		for id := range v.size() {
-			want, err := lib.Decode([]uint{uint(id)})
-			require.NoError(t, err)
-			if want != string(v.token(uint32(id))) {
-				t.Fatalf("%s: token %d is %q in the library, %q here: run go generate", e.name, id, want, v.token(uint32(id)))
-			}
-			token := []byte(want)
-			found := false
-			if len(token) <= maxShort {
-				found = pieces.hasShort(shortKey(token))
-			} else {
-				found = pieces.hasLong(token)
-			}
-			require.True(t, found, "%s: %q", e.name, token)
-		}
-		_, err := lib.Decode([]uint{uint(v.size())})
-		require.Error(t, err, "the library knows more tokens than the file: run go generate")
-		// Near misses: a token with a NUL behind it, which the key's padding must not hide.
-		require.False(t, pieces.hasShort(shortKey([]byte("the\x00"))))
-		require.False(t, pieces.hasShort(shortKey([]byte("\x00the"))))
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A cache of one bucket, or two, that many goroutines fight for: every count is the library's. The pieces are of
+// A cache of one bucket, or two, that many goroutines fight for: every count is tiktoken's. The pieces are of
 // few lengths, so that most keys differ only in one word, and in the number of tokens.
 func TestTinyCacheIsExact(t *testing.T) {
 	t.Parallel()
@@ -31,9 +31,7 @@ func TestTinyCacheIsExact(t *testing.T) {
 	for i := range encodings {
 		want := make([]int, len(texts))
 		for k, text := range texts {
-			n, err := encodings[i].oracle().Count(string(text))
-			require.NoError(t, err)
-			want[k] = n
+			want[k], _ = writtenEncodings[encodings[i].name]().count(t, string(text))
 		}
 		c := mustNew("tiktoken:" + encodings[i].name)
 		for bits := range uint(2) {

@@ -57,20 +57,6 @@ func repeated(unit string, n int) []byte {
 	return []byte(strings.Repeat(unit, n/len(unit)+1)[:n])
 }
 
-// Worst cases have the library's counts, at lengths around those at which the way changes.
-func TestWorstCasesEqualTheLibrary(t *testing.T) {
-	suite.Sequential(t)
-	t.Parallel()
-	for _, w := range worstCases {
-		for _, n := range []int{1, 2, 3, 7, 8, 9, 14, 15, 16, 17, 31, 32, 33, 63, 64, 65, 66, 95, 96, 97, 127, 128, 129, 130, 255, 256, 257, 600, 2500} {
-			if n > 300 && testing.Short() {
-				continue
-			}
-			compareAll(t, repeated(w.unit, n))
-		}
-	}
-}
-
 // A quarter of a megabyte of each is counted. Anything quadratic would take minutes for some of them, and the
 // test would run into its time limit.
 func TestWorstCasesFinish(t *testing.T) {

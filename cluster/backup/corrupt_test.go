@@ -35,6 +35,7 @@ func restorable(t *testing.T, repo *Repository, m *Manifest) (ids []string) {
 
 // TestEveryFileCorrupt corrupts each file of an incremental backup in turn.
 func TestEveryFileCorrupt(t *testing.T) {
+	suite.AllShards(t) // its ids must be in different shards
 	suite.Sequential(t)
 	s, intact := startStore(t, t.TempDir(), shard.Options{}), newRepository(t)
 	all := []string{"a", "b", sameShard("a")}

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/fastpaca/context-store/internal/suite"
 )
 
 func TestApply(t *testing.T) {
@@ -165,6 +167,7 @@ func TestBounds(t *testing.T) {
 }
 
 func TestGenesis(t *testing.T) {
+	suite.AllShards(t)
 	list := founders(3)
 	slices.Reverse(list)
 	g, err := NewGenesis("c", list)

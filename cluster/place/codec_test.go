@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/internal/suite/golden"
 )
 
@@ -30,6 +31,7 @@ var rulesCommands = []Command{
 var liveCommands = []Command{&Revoke{Key: [16]byte{1, 15: 16}, Ends: 0x01020304, Now: 5}}
 
 func TestCommandEncoding(t *testing.T) {
+	suite.AllShards(t)
 	encoding(t, "commands.golden", commands)
 	encoding(t, "commands_rules.golden", rulesCommands)
 	encoding(t, "commands_live.golden", liveCommands)
@@ -65,6 +67,7 @@ func encoding(t *testing.T, file string, commands []Command) {
 }
 
 func TestSnapshotEncoding(t *testing.T) {
+	suite.AllShards(t)
 	m := genesis(t, 5).Map()
 	join(t, m, "n03", 2)
 	applied(t, m, &Drain{2})

@@ -4,10 +4,13 @@ import (
 	"hash/fnv"
 	"slices"
 	"testing"
+
+	"github.com/fastpaca/context-store/internal/suite"
 )
 
 // The hash decides where clusters that exist have their data. Do not change it: add another beside it.
 func TestScoreIsFixedForEver(t *testing.T) {
+	suite.AllShards(t)
 	h := fnv.New64a()
 	for s := range uint32(2 * Shards) {
 		for id := range uint64(64) {
@@ -51,6 +54,7 @@ func TestInitialIsEven(t *testing.T) {
 
 // The placement of five founders, for ever.
 func TestInitialIsFixedForEver(t *testing.T) {
+	suite.AllShards(t)
 	h := fnv.New64a()
 	for _, set := range Initial([]uint64{1, 2, 3, 4, 5}) {
 		for _, id := range set {

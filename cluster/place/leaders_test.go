@@ -3,6 +3,8 @@ package place
 import (
 	"slices"
 	"testing"
+
+	"github.com/fastpaca/context-store/internal/suite"
 )
 
 func countLeaders(lead [Shards]uint64) map[uint64]int {
@@ -114,6 +116,7 @@ func fits(m *Map, limit int) bool {
 
 // Small changes move few leaders: a leader that moves costs its clients a moment.
 func TestLeadersAreStable(t *testing.T) {
+	suite.AllShards(t)
 	changed := func(a, b [Shards]uint64) (n int) {
 		for s := range a {
 			if a[s] != b[s] {

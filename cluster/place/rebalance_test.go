@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+
+	"github.com/fastpaca/context-store/internal/suite"
 )
 
 // settle applies what Rebalance wants until it wants nothing, as if every group followed at once, and returns the
@@ -199,6 +201,7 @@ func TestDeadPlacementVoterIsReplaced(t *testing.T) {
 
 // Groups that still move count, unless the node they wait for is dead.
 func TestPacing(t *testing.T) {
+	suite.AllShards(t)
 	m := genesis(t, 3).Map()
 	join(t, m, "n04", 1)
 	first := Rebalance(m, nil, all, none, nil, 8)
@@ -306,6 +309,7 @@ func movingUnless(settled func(group uint32) bool) func(uint32) Progress {
 
 // Groups without a leader keep their sets, and do not use up the moves of the others.
 func TestLeaderlessGroupsDoNotMove(t *testing.T) {
+	suite.AllShards(t)
 	m := genesis(t, 5).Map()
 	applied(t, m, &Drain{1})
 	progress := func(group uint32) Progress {

@@ -3,6 +3,7 @@ package place
 import (
 	"testing"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/internal/suite/golden"
 )
 
@@ -28,6 +29,7 @@ func TestSetRecovery(t *testing.T) {
 }
 
 func TestRecoveryGolden(t *testing.T) {
+	suite.AllShards(t)
 	m := genesis(t, 3).Map()
 	applied(t, m, &RaiseRules{Rules: RecoveryRules, NextID: m.NextID})
 	want := Recovery{Revision: 1, Standby: Restored, FencedMs: 2, BackupMs: 3, Mark: Mark{4, 5, 6}, StoreID: "store"}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/internal/suite/golden"
 )
 
@@ -34,8 +35,9 @@ func TestPlace(t *testing.T) {
 
 // TestPlaceFormat: clients keep cursors for long.
 func TestPlaceFormat(t *testing.T) {
+	suite.AllShards(t)
 	p := Place{Store: StoreHash("cluster")}
-	p.Entries[0], p.Entries[255] = 5, 1
+	p.Entries[0], p.Entries[len(p.Entries)-1] = 5, 1
 	golden.Equal(t, "place-1.txt", p.Append(nil))
 }
 

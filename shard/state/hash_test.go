@@ -12,6 +12,7 @@ import (
 // The published vectors of xxHash64 (seed 0), one per branch of the function, and the shard of a few
 // ids. If this test fails, contexts would be looked for in shards that do not hold them.
 func TestHashIsPinned(t *testing.T) {
+	suite.AllShards(t)
 	for _, c := range []struct {
 		in   string
 		want uint64

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/fastpaca/context-store/internal/suite"
 	"github.com/fastpaca/context-store/shard"
 	"github.com/stretchr/testify/require"
 )
@@ -144,6 +145,7 @@ func TestPurgeDuringExport(t *testing.T) {
 
 // Wherever an export was interrupted, it resumes after some of its contexts were purged.
 func TestPurgeBeforeResumption(t *testing.T) {
+	suite.AllShards(t) // its ids must be in different shards
 	s := openTestStore(t, shard.Options{})
 	for _, id := range []string{"a", "b", "c", "d"} {
 		s.long(id, 3)
