@@ -137,7 +137,7 @@ test-mac: $(REPORTER) ## on Linux, the short tests of the packages that differ o
 	  $(call mac-test,$@-few) -tags fewshards $$(grep -xFf bin/as-mac/few bin/as-mac/changed) && exit $$failed
 
 # test-e2e also runs these at full size, so .ci/run sets E2E_FOLLOWS to run them only there.
-FULL_IN_E2E := $(ARCHIVE_PKGS) ./bench ./cmd/fastpaca
+FULL_IN_E2E := $(ARCHIVE_PKGS) ./bench ./bench/scale ./cmd/fastpaca
 test-full: $(REPORTER) ## the tests of make test at full size, with 256 shards, and those of the command line, the tokenizer's oracle and our tools
 	@$(STATIC) $(call go-test,$@) -p 4 $(ORACLE) ./httpd $(if $(E2E_FOLLOWS),$(filter-out ./cmd/%,$(FEW_SHARDS)),$(FEW_SHARDS)) \
 	  $(call except,$(E2E_PKGS) $(if $(E2E_FOLLOWS),$(FULL_IN_E2E)))
@@ -184,7 +184,7 @@ slowest: ## list the 20 slowest tests of the tiers that have run
 	$(RUNNER) slowest bin/ci/*.jsonl
 
 e2e: build $(REPORTER) ## the real binary: upgrades, faults, a full disk (needs root), the manual's commands
-	$(SUITE) -parallel 4 $(BINARY_PKGS) ./bench ./cmd/fastpaca
+	$(SUITE) -parallel 4 $(BINARY_PKGS) ./bench ./bench/scale ./cmd/fastpaca
 
 # The archive's tests run beside those of ./jepsen, which outlast the rest of e2e by minutes.
 e2e-and-archive: build $(REPORTER)

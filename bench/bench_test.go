@@ -83,24 +83,13 @@ func TestByProcessor(t *testing.T) {
 func TestPick(t *testing.T) {
 	all, err := pick("")
 	require.NoError(t, err)
-	some, err := pick("tokens,appends")
+	some, err := pick("costs,appends")
 	require.NoError(t, err)
 	require.Len(t, some, 2)
 	require.Equal(t, "appends", some[0].name, "in their own order")
 	require.Greater(t, len(all), len(some))
 	_, err = pick("appends,typo")
 	require.ErrorContains(t, err, `no scenario "typo"`)
-}
-
-func TestPieces(t *testing.T) {
-	text := []byte(strings.Repeat("word ", 1000))
-	var joined []byte
-	ps := pieces(text)
-	for _, p := range ps {
-		joined = append(joined, p...)
-	}
-	require.Equal(t, text, joined)
-	require.Len(t, ps, 5)
 }
 
 // newTestBench is a benchmark against the fake.

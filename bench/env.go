@@ -537,3 +537,6 @@ func output(name string, args ...string) string {
 	}
 	return strings.TrimSpace(string(out))
 }
+
+// goroot is where Go is installed, "" where that cannot be found out.
+func goroot() string { return output("go", "env", "GOROOT") }

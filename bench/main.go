@@ -73,7 +73,7 @@ type options struct {
 	keep     bool
 	profiles string
 	replies  int
-	storage  storageOptions
+	replace  replaceOptions
 	portkey  string
 	steady   steadyOptions
 
@@ -97,11 +97,9 @@ func scenarios() []scenario {
 		{"halfload", "latency of appends at half load (open loop) against a bare fdatasync and the floor", 24, 6, halfLoad},
 		{"lengths", "a window read and an append at 10 to 1 million messages of history, one node and three", 200, 35, lengths},
 		{"lists", "first pages of a user's conversations among 1 million contexts on disk", 100, 20, lists},
-		{"search", "one user's 10 and 100 MB among 100,000 contexts, one node and three; appends beside searches", 100, 80, search},
 		{"drafts", "1,000 readers of an answer that is being written; appends beside 1,000 such answers", 75, 20, drafts},
 		{"gateway", "time added to the first token of a 100,000-token request; memory of 500 concurrent streams", 20, 15, gateway},
 		{"costs", "billed tokens, cache share and invalid requests of one agent run, by window and setting", 90, 25, costs},
-		{"tokens", "token counting against the reference library, in process", 8, 3, tokens},
 	}
 }
 
@@ -109,7 +107,7 @@ func scenarios() []scenario {
 func optionalScenarios() []scenario {
 	return []scenario{
 		wholeScenario, firstTokenScenario, stepsScenario, recallScenario, steadyScenario, nodesScenario, overloadScenario,
-		backoffScenario, turnsScenario, peersScenario, storageScenario, replaceScenario, recordedScenario,
+		backoffScenario, turnsScenario, peersScenario, replaceScenario, recordedScenario,
 	}
 }
 
@@ -129,7 +127,7 @@ func parseOptions(args []string) (o options, err error) {
 	fs.BoolVar(&o.keep, "keep", false, "keep data directories and logs")
 	fs.StringVar(&o.profiles, "profiles", "", "write the CPU profile of every server into this `directory`")
 	fs.IntVar(&o.replies, "whole-replies", 100, "whole: replies that stream at the same time")
-	o.storage.register(fs)
+	o.replace.register(fs)
 	fs.StringVar(&o.portkey, "portkey", "", "first: the program of Portkey's gateway; default: it is left out")
 	o.steady.register(fs)
 	fs.StringVar(&o.recordings, "recordings", "bench/out/recordings", "recorded: the `directory` with a clone of each set, as OWNER/NAME")

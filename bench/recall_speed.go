@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
@@ -10,9 +11,13 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/fastpaca/context-store/archive/testserver"
+	"github.com/fastpaca/context-store/bench/hist"
 	"github.com/fastpaca/context-store/bench/peers"
 	"github.com/fastpaca/context-store/internal/jsonscan"
 	"github.com/fastpaca/context-store/internal/proc"
@@ -27,6 +32,8 @@ var recallScenario = scenario{
 const (
 	// recallHits is about how many messages a quotation has at most.
 	recallHits = 50
+	// searchHits is the size of a page of results.
+	searchHits = 20
 	// settlingTurns of each user come between the second and the later ones, since a large scope gets
 	// its digests over several turns.
 	settlingTurns = 3
@@ -153,7 +160,55 @@ func (t *recallBench) measureOurs() (cells []string, _ error) {
 			cells = append(cells, cell)
 		}
 	}
-	return cells, nil
+	if t.opt.perf != "" {
+		return cells, nil // PERF.md has only the table
+	}
+	return cells, t.appendsBeside(s, search)
+}
+
+// appendsBeside compares the p99 of one client's appends with and without a client that searches
+// without a pause.
+func (t *recallBench) appendsBeside(s *server, search func(i int) error) error {
+	const rounds, appendsOfARound = 3, 1000
+	w := newWriter(1)
+	path := messagesPath("unsearched") + "?create=true"
+	appendAll := func(took *hist.H) error {
+		for range appendsOfARound {
+			message := append(w.message([]byte(`{"message":`)), '}')
+			began := time.Now()
+			if _, err := t.call(s, http.MethodPost, path, message, http.StatusCreated); err != nil {
+				return err
+			}
+			took.Record(time.Since(began))
+		}
+		return nil
+	}
+	var alone, beside hist.H
+	for range rounds {
+		if err := appendAll(&alone); err != nil {
+			return err
+		}
+		var done atomic.Bool
+		var searcher errgroup.Group
+		searcher.Go(func() error {
+			for i := 0; !done.Load(); i++ {
+				if err := search(i % t.measured); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+		err := appendAll(&beside)
+		done.Store(true)
+		if err := errors.Join(err, searcher.Wait()); err != nil {
+			return err
+		}
+	}
+	megabytes := t.tokens / nodesTokens
+	what := fmt.Sprintf("append p99 beside searches of %d MB, of the usual", megabytes)
+	ratio := float64(beside.Quantile(0.99)) / float64(alone.Quantile(0.99))
+	t.claim(fmt.Sprint("recall.appends.", megabytes), what, []float64{ratio}, "x", atMost(2))
+	return nil
 }
 
 // recallTurn appends a question, which is a JSON string, and gets a window that quotes other chats of the user.

@@ -9,9 +9,11 @@
 //   - turns serves store turns in random chats while the oldest chats expire. It then kills the node,
 //     starts it again, and checks that each turn is there and each expired chat is gone.
 //   - backup takes a first backup, and deletes it.
+//   - idle reads the windows of chats that nothing has touched since the start.
+//   - purge purges the oldest chat, and waits until its receipt is done.
 //
 // FASTPACA_BIN names a server to use instead of building one. To measure an upgrade, run all steps
-// with the older release, and then the last two with the newer one.
+// with the older release, and then all but fill with the newer one.
 package main
 
 import (
@@ -39,6 +41,8 @@ var steps = map[string]func(*bench) error{
 	"fill":   (*bench).fill,
 	"turns":  (*bench).turns,
 	"backup": (*bench).backup,
+	"idle":   (*bench).idle,
+	"purge":  (*bench).purge,
 }
 
 func main() {
@@ -63,7 +67,7 @@ func (b *bench) run(names []string) (err error) {
 	}
 	for _, name := range names {
 		if steps[name] == nil {
-			return fmt.Errorf("unknown step %q; use fill, turns or backup", name)
+			return fmt.Errorf("unknown step %q; use fill, turns, backup, idle or purge", name)
 		}
 	}
 	if err := os.MkdirAll(b.dir, 0o700); err != nil {

@@ -7,10 +7,13 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/fastpaca/context-store/internal/proc"
+	"github.com/fastpaca/context-store/internal/suite"
+	"github.com/fastpaca/context-store/internal/testos"
 )
 
 func TestVerifyFindsLostTurnsAndChatsThatAreBack(t *testing.T) {
@@ -35,4 +38,15 @@ func TestVerifyFindsLostTurnsAndChatsThatAreBack(t *testing.T) {
 	require.ErrorContains(t, verify(map[int]int{stored: 8}), "ends at seq 6, but 8 was acknowledged")
 	require.ErrorIs(t, verify(map[int]int{erased: 6}), errNotFound)
 	require.ErrorContains(t, verify(nil, stored), "did not get 404")
+}
+
+func TestIdleReadsAndPurges(t *testing.T) {
+	testos.NeedLinux(t)
+	suite.Need(t, suite.E2E)
+	var out strings.Builder
+	b := &bench{dir: t.TempDir(), chats: 2, rate: 1, expiries: 1, duration: time.Second, out: &out}
+	err := b.run([]string{"fill", "purge", "idle", "purge"})
+	require.ErrorContains(t, err, "no old chat is left", "the first purge has erased the older half")
+	require.Regexp(t, `purge: peak memory of the node, MB \| [1-9]`, out.String())
+	require.Regexp(t, `idle: first window, p99, us \| [1-9]`, out.String())
 }

@@ -65,11 +65,7 @@ func (b *bench) turns() error {
 func (b *bench) serve(n *node, t *traffic) error {
 	half := b.chats / 2
 	seconds := int(b.duration.Seconds())
-	// An earlier run has let the first chats expire.
-	oldest := sort.Search(half, func(chat int) bool {
-		_, err := n.send("GET", chatPath(chat), "")
-		return !errors.Is(err, errNotFound)
-	})
+	oldest := b.oldestChat(n)
 	if oldest+seconds*b.expiries > half {
 		return errors.New("too few chats are left to expire; fill a new directory, or lower -duration")
 	}
@@ -81,6 +77,15 @@ func (b *bench) serve(n *node, t *traffic) error {
 		return atRate(b.rate, seconds, func(_ int, due time.Time) error { return t.turn(n, half+rand.IntN(half), due) })
 	})
 	return group.Wait()
+}
+
+// oldestChat returns the first chat of the older half that no earlier step has erased, or the size
+// of that half if none is left.
+func (b *bench) oldestChat(n *node) int {
+	return sort.Search(b.chats/2, func(chat int) bool {
+		_, err := n.send("GET", chatPath(chat), "")
+		return !errors.Is(err, errNotFound)
+	})
 }
 
 // atRate starts rate calls a second, and waits for them.

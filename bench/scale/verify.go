@@ -46,5 +46,5 @@ func (n *node) awaitErasure(chat int, deadline time.Time) error {
 		}
 		time.Sleep(retryPause)
 	}
-	return fmt.Errorf("%s has expired, but is not erased after %v", chatPath(chat), nodeWait)
+	return fmt.Errorf("%s is not erased after %v", chatPath(chat), nodeWait)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"flag"
 	"fmt"
 	"net/http"
 	"os"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/fastpaca/context-store/bench/hist"
+	"github.com/fastpaca/context-store/bench/report"
 	"github.com/fastpaca/context-store/client"
 	"github.com/fastpaca/context-store/internal/proc"
 )
@@ -25,25 +27,47 @@ const (
 	loadWriters       = 16
 	loadPause         = 40 * time.Millisecond // 400 appends a second in all
 	loadConversations = 1000
+	// targetSize is the number of conversations (6 GB) that the targets are set for. Smaller stores
+	// report the same figures without targets.
+	targetSize = 100_000
 )
+
+// smallMachine gives a server the memory limits that it would choose on a machine with 4 GB.
+var smallMachine = []string{"GOMEMLIMIT=2800MiB", "FASTPACA_MEMORY_LIMIT_BYTES=2400000000"}
+
+// replaceOptions are the flags of the scenario.
+type replaceOptions struct {
+	conversations int
+	rest, timeout time.Duration
+}
+
+func (o *replaceOptions) register(fs *flag.FlagSet) {
+	fs.IntVar(&o.conversations, "conversations", targetSize, "replace: the size of the store, in conversations of 63 KB")
+	fs.DurationVar(&o.rest, "rest", 10*time.Second, "replace: the idle time after filling")
+	fs.DurationVar(&o.timeout, "timeout", 30*time.Minute, "replace: the longest wait for the new node")
+}
 
 // replace fills three nodes, kills one and starts it again with an empty disk, while clients append
 // through the other two.
 func replace(b *bench) error {
+	o := b.opt.replace
+	if o.conversations < 1 {
+		return errors.New("-conversations must be at least 1")
+	}
 	f, err := newFiller(b)
 	if err != nil {
 		return err
 	}
-	o := b.opt.storage
 	b.stepOf(0.6, "filling three nodes")
 	cluster, err := b.startCluster(b.share(), smallMachine...)
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(f.grow(cluster, o.sizes[len(o.sizes)-1]), sleep(b.ctx, o.rest)); err != nil {
+	if err := errors.Join(f.grow(cluster, o.conversations), sleep(b.ctx, o.rest)); err != nil {
 		return err
 	}
 	f.figure("stored", "messages stored", float64(f.bytes.Load())/1e6, "MB")
+	f.figure("rejected", "writes of the fill that were retried after 503", float64(f.rejected.Load()), "")
 
 	b.stepOf(0.4, "replacing a node")
 	nodes := cluster.nodes()
@@ -64,10 +88,23 @@ func replace(b *bench) error {
 	return writes.check(b, fresh)
 }
 
+// figure reports a value. It is also printed at once, since a run is long and
+// one that fails has no report.
+func (f *filler) figure(id, what string, value float64, unit string, goal ...target) {
+	id = fmt.Sprintf("%s.%d.%s", f.cur.name, f.count, id)
+	what = fmt.Sprintf("%d conversations: %s", f.count, what)
+	fmt.Fprintf(os.Stderr, "%s: %s\n", what, report.Number(value, unit))
+	if len(goal) > 0 && f.count >= targetSize {
+		f.claim(id, what, []float64{value}, unit, goal[0])
+	} else {
+		f.rep.Fact(id, what, value, unit)
+	}
+}
+
 // replaceNode replaces old with an empty node of the same name, and waits until observer reports
 // that node as a voter of every shard.
 func (f *filler) replaceNode(old, observer *server) (*server, error) {
-	ctx, cancel := context.WithTimeout(f.ctx, f.opt.storage.timeout)
+	ctx, cancel := context.WithTimeout(f.ctx, f.opt.replace.timeout)
 	defer cancel()
 	status := &client.Client{Addr: "http://" + observer.Addr.String()}
 	before, err := status.Cluster(ctx)
