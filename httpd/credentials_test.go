@@ -138,8 +138,11 @@ func TestEveryRouteWithEveryCredential(t *testing.T) {
 			continue
 		}
 		name := op.method + " " + strings.Replace(string(op.route), string(routeContext), "C", 1)
-		for _, c := range credentials {
+		for i, c := range credentials {
 			for node, g := range cluster.nodes {
+				if testing.Short() && node != i%len(cluster.nodes) {
+					continue // each credential tries one node
+				}
 				if id == "" {
 					contexts++
 					id = "app-" + itoa(contexts)

@@ -30,8 +30,12 @@ var unusualMessages = []string{
 // Two nodes get the same requests, and one of them forgets each.
 func TestFactsChangeNoCutRequest(t *testing.T) {
 	suite.Sequential(t)
+	seeds := 4
+	if testing.Short() {
+		seeds = 2
+	}
 	cheapSteps := 0
-	for seed := range uint64(4) {
+	for seed := range uint64(seeds) {
 		warm, warmParsed := cutRequests(t, seed, false)
 		cold, coldParsed := cutRequests(t, seed, true)
 		for step := range cold {
@@ -41,7 +45,7 @@ func TestFactsChangeNoCutRequest(t *testing.T) {
 			}
 		}
 	}
-	require.Greater(t, cheapSteps, 20, "the others follow a purge or new settings, or have a PDF")
+	require.Greater(t, cheapSteps, 5*seeds, "the others follow a purge or new settings, or have a PDF")
 }
 
 // cutRequests returns the result and the parsed bytes of each step of a client that changes its history.
