@@ -3,9 +3,11 @@
 import json
 import unittest
 import uuid
+from unittest import mock
 
 from agents import Agent, RunConfig, Runner, SessionSettings, SQLiteSession, function_tool
 from agents.memory import Session
+from agents.models.chatcmpl_converter import Converter
 from begun import watch_begun
 from budget import BUDGET, QUESTIONS, STEPS, check_prompts, shelf
 from conversations import Scripted, stock
@@ -14,6 +16,7 @@ from openai.types.responses import ResponseFunctionToolCall
 from stage import URLS
 
 from fastpaca import AsyncClient
+from fastpaca._agents_calls import ITEM_STEPS
 from fastpaca.agents import FastpacaSession
 
 ITEMS = [
@@ -29,6 +32,29 @@ ITEMS = [
     {"role": "user", "content": "x", "metadata": {}, "seq": "a", "token_count": None},
     {"type": "something_new", "text": None},
 ]
+
+
+NOTE = {"role": "assistant", "content": "Cut."}
+
+
+class Note(unittest.TestCase):
+    def test_has_a_type_and_converts_to_chat(self) -> None:
+        note = ITEM_STEPS.reply_of("Cut.")
+        self.assertEqual((note["type"], note.get("id")), ("message", None))
+        self.assertEqual(Converter.items_to_messages([note]), [NOTE])
+
+    def test_sdk_that_needs_a_string_without_an_id(self) -> None:
+        def like_0_22(items: list[dict[str, object]]) -> list[dict[str, str]]:
+            if "status" in items[0] or not isinstance(items[0]["content"], str):
+                raise ValueError("unhandled item")
+            return [NOTE]
+
+        with mock.patch.object(Converter, "items_to_messages", like_0_22):
+            self.assertEqual(ITEM_STEPS.reply_of("Cut."), {"type": "message", **NOTE})
+
+    def test_sdk_without_the_converter(self) -> None:
+        with mock.patch.dict("sys.modules", {Converter.__module__: None}):
+            self.assertEqual(ITEM_STEPS.reply_of("Cut."), NOTE)
 
 
 class BegunWork(unittest.IsolatedAsyncioTestCase):

@@ -6,6 +6,7 @@ filter, which may have to redact them. Their results are added after the cut.
 
 from __future__ import annotations
 
+from importlib import import_module
 from typing import Any
 
 from ._agents_items import History, fields_of, key_of, kind_of
@@ -38,18 +39,36 @@ def _result_for(call: Any, id: str, text: str) -> dict[str, Any]:
     return result
 
 
+def _reply_of(text: str) -> dict[str, Any]:
+    """Returns a reply that suits both Responses and Chat Completions in the installed SDK.
+
+    llama-server's Responses rejects a reply without a type. With a type and no id, the SDK converts
+    only a list as content in 0.10, and only a string in 0.22. Old SDKs send a fake id to OpenAI.
+    """
+    plain = {"role": "assistant", "content": text}
+    typed = {"type": "message", **plain}
+    part = {"type": "output_text", "text": text, "annotations": []}
+    output = {**typed, "status": "completed", "content": [part]}
+    for reply in typed, output:
+        if _converts_to_chat(reply):
+            return reply
+    return plain  # every version converts it
+
+
+def _converts_to_chat(item: object) -> bool:
+    try:
+        converter = import_module("agents.models.chatcmpl_converter").Converter
+        return bool(converter.items_to_messages([item]))
+    except Exception:  # noqa: BLE001 - each version fails in its own way, or lacks the module
+        return False
+
+
 ITEM_STEPS: StepForm[Any] = StepForm(
     calls_of=_calls_of,
     answer_of=_answer_of,
     continues=lambda item, previous: kind_of(item) == kind_of(previous) == "reply",
     result_for=_result_for,
-    # llama-server rejects a reply without its type.
-    reply_of=lambda text: {
-        "type": "message",
-        "role": "assistant",
-        "status": "completed",
-        "content": [{"type": "output_text", "text": text, "annotations": []}],
-    },
+    reply_of=_reply_of,
 )
 
 
