@@ -26,11 +26,13 @@ func TestClientTypes(t *testing.T) {
 // TestClientOriginal has programs for the client of the original system compile and run with ours.
 func TestClientOriginal(t *testing.T) {
 	dir, server := installClient(t), script.NewServer(t)
-	source, err := os.ReadFile("client/original.ts")
-	require.NoError(t, err)
-	require.NoError(t, os.WriteFile(filepath.Join(dir, "client/original.ts"), source, 0o644))
+	for _, name := range []string{"client/original.ts", "client/subclasses.ts"} {
+		source, err := os.ReadFile(name)
+		require.NoError(t, err)
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), source, 0o644))
+	}
 	node(t, dir, nil, "node_modules/typescript/bin/tsc", "--strict", "--skipLibCheck", "--target", "es2022",
-		"--module", "nodenext", "--types", "node", "client/original.ts")
+		"--module", "nodenext", "--types", "node", "client/original.ts", "client/subclasses.ts")
 	require.NoError(t, server.Start(map[string]string{"FASTPACA_API_KEY": "secret"}))
 	env := append(server.Env(), "FASTPACA_API_KEY=secret")
 	require.Equal(t, allAsExpected, node(t, dir, env, "client/original.js"))
@@ -47,6 +49,7 @@ func TestClientChecks(t *testing.T) {
 	require.NoError(t, server.Start(map[string]string{"FASTPACA_API_KEY": "secret", "FASTPACA_TOKEN_SECRET": strings.Repeat("s", 40)}))
 	node(t, dir, server.Env(), "client/checks.test.js")
 	node(t, dir, server.Env(), "client/adapter-checks.test.js")
+	node(t, dir, server.Env(), "client/doubles.test.js")
 }
 
 // TestClientQueue runs the shared cases of the queue, and has each adapter store a reply.

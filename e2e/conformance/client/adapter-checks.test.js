@@ -38,7 +38,7 @@ for (const [name, call] of ENTRY_POINTS) {
     assert.equal(await warningOf(call, { owner, context: { ttlSeconds: 600 } }), '');
     assert.equal(await warningOf(call, { ownr: owner }), `fastpaca: ${name}() has no option "ownr" here; write "owner"`);
     assert.match(await warningOf(call, { user: 'u7' }), /write "owner"/);
-    assert.match(await warningOf(call, { owner: undefined }), /checks no owner/);
+    assert.equal(await warningOf(call, { owner: undefined }), ''); // a guest
     assert.match(await warningOf(call, { budget: 500 }), name === 'FastpacaSessionStore' ? /no option "budget"/ : /write "budgetTokens"/);
     assert.match(await warningOf(own => call({ client: createClient(own), apiKey: 'other' })), /ignores "apiKey"/);
   });

@@ -36,7 +36,7 @@ const DESTRUCTIVE = /^(delete|purge(?!Receipt)|revoke|drain|promote|compact|rewr
 
 test('the table has every method', () => {
   // These are private, or have no options.
-  const others = `constructor checks sendCreate ownedOrCreate infoOrCreate sendAppend call save guarded
+  const others = `constructor infoOrCreate sendAppend call save guarded
     stopped write close path length flush clearTimers sendNew send schedule sendAll piece recover`.split(/\s+/);
   for (const [kind, { prototype }] of Object.entries({ client: FastpacaClient, chat: Context, draft: Draft })) {
     const methods = Object.getOwnPropertyNames(prototype).filter(name => !others.includes(name));
@@ -182,4 +182,23 @@ test('the result of info is valid as settings, except for its TTL', async () => 
   const copy = await client.conversation('copy').create(info);
   assert.deepEqual([copy.token_budget, copy.metadata], [500, owner]);
   warnsOnce({ warnings }, /write "ttlSeconds"/);
+});
+
+test('a write warns of the owner in its settings only if it drops it', async () => {
+  const options = { create: true, context: { owner } };
+  for (const [write, stores] of [
+    [chat => chat.append(message, options), true],
+    [chat => chat.turn(message, options), true],
+    [chat => chat.draft().end(message, options), true],
+    [chat => chat.putMessage('m', message, options), false],
+    [chat => chat.upsert([message], options), false],
+    [chat => chat.upsertAndRead([message], options), false],
+    [chat => chat.rewrite(1, [message], options), false],
+  ]) {
+    const { client, warnings } = watched();
+    const chat = client.conversation(crypto.randomUUID());
+    await write(chat);
+    const { metadata } = await chat.info();
+    assert.deepEqual([metadata, warnings.length], stores ? [owner, 0] : [{}, 1], String(write));
+  }
 });

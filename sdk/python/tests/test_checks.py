@@ -6,10 +6,11 @@ import uuid
 import warnings
 from collections.abc import Callable, Iterator
 from typing import Any
+from unittest import mock
 
 from stage import URLS
 
-from fastpaca import AsyncClient, Client, FastpacaWarning
+from fastpaca import AsyncClient, AsyncContext, Client, FastpacaWarning
 from fastpaca.agents import FastpacaSession
 
 MESSAGE = {"id": "m", "role": "user", "content": "salary"}
@@ -170,12 +171,15 @@ class Asyncio(Blocking):
     kind = AsyncClient
 
 
-class Session(unittest.TestCase):
-    def test_only_an_explicit_none_as_owner_warns(self) -> None:
-        client = AsyncClient(URLS)
-        with warnings.catch_warnings(record=True) as caught:
-            warnings.simplefilter("always")
-            FastpacaSession("chat", client)
-            self.assertEqual(caught, [])
-            FastpacaSession("chat", client, owner=None)
-        self.assertIn("FastpacaSession() checks no owner", str(caught[0].message))
+class Session(unittest.IsolatedAsyncioTestCase):
+    def test_none_is_no_owner(self) -> None:
+        with warnings.catch_warnings():
+            warnings.simplefilter("error", FastpacaWarning)
+            FastpacaSession("chat", AsyncClient(URLS), owner=None)
+
+    async def test_mocked_client(self) -> None:
+        for chat in mock.AsyncMock(), mock.AsyncMock(spec=AsyncContext, id="chat"):
+            client = mock.Mock(spec=AsyncClient)
+            client.context.return_value = chat
+            await FastpacaSession("chat", client).add_items([MESSAGE])
+            self.assertIn("salary", str(chat.mock_calls))

@@ -497,15 +497,17 @@ class Window(Case):
         self.assertEqual((len(window), [text for text in live if text]), (2, ["a"]))
 
 
-if __name__ == "__main__":
-    unittest.main()
-
-
 class Options(Case):
-    def test_only_an_explicit_none_as_owner_warns(self) -> None:
+    def test_none_is_no_owner(self) -> None:
         with warnings.catch_warnings(record=True) as caught:
             warnings.simplefilter("always")
-            FastpacaSaver(self.client)
-            self.assertEqual(caught, [])
             FastpacaSaver(self.client, owner=None)
-        self.assertIn("FastpacaSaver() checks no owner", str(caught[0].message))
+        self.assertEqual([w for w in caught if "owner" in str(w.message)], [])
+
+    def test_mocked_client(self) -> None:
+        saver = FastpacaSaver(mock.Mock(spec=type(self.client)))
+        self.assertEqual(saver.context_id("t"), "langgraph:t")
+
+
+if __name__ == "__main__":
+    unittest.main()

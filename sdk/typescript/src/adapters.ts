@@ -1,10 +1,10 @@
 /** Shared by the adapters for frameworks. */
-import type { Checks } from './checks.js';
+import { Checks } from './checks.js';
 import { FastpacaClient } from './client.js';
 import { checkOwner, requireOwner, type AppendOptions, type Context, type WindowOptions } from './context.js';
 import { FastpacaError } from './errors.js';
 import { CONFIG, type Names } from './option-names.js';
-import { environment, type FastpacaClientConfig, type Transport } from './transport.js';
+import { Transport, environment, type FastpacaClientConfig } from './transport.js';
 import type { AppendBatchResponse, ContextConfig, ContextWindow, Owner, TurnRecord } from './types.js';
 
 /**
@@ -28,9 +28,15 @@ export function clientOf(method: string, options: AdapterOptions, names: object,
   return client;
 }
 
-/** Gives the adapters the checks of a client, which are no part of the public API. */
-export function checksOf(client: FastpacaClient): Checks {
-  return client['checks'];
+/** Returns the transport, unless a program has passed a fake or mock, which only imitates the public methods. */
+export function realTransportOf(holder: FastpacaClient | Context): Transport | undefined {
+  const transport: unknown = Object(holder).transport;
+  return transport instanceof Transport ? transport : undefined;
+}
+
+/** Gives the adapters the checks of a client, which are no part of the public API. A fake gets no warnings. */
+export function checksOf(holder: FastpacaClient | Context): Checks {
+  return realTransportOf(holder)?.checks ?? new Checks(() => {});
 }
 
 /** Gives the adapters the transport of a conversation, which is no part of the public API. */
@@ -40,7 +46,8 @@ export function transportOf(context: Context): Transport {
 
 /** Runs a task that stores a reply. Under overload, all its calls to the conversation go before new turns. */
 export function asBegunWork<T>(context: Context, task: () => Promise<T>): Promise<T> {
-  return transportOf(context).classifier.asBegunWork(context.id, task);
+  const transport = realTransportOf(context);
+  return transport ? transport.classifier.asBegunWork(context.id, task) : task();
 }
 
 export interface OwnerOption {

@@ -1,7 +1,7 @@
 /** Writes an answer: to the page that asked, to its draft, and step by step into the conversation. */
 import * as ai from 'ai';
 import type { ModelMessage, PrepareStepFunction, ToolSet, UIMessage, UIMessageChunk } from 'ai';
-import { asBegunWork, transportOf } from './adapters.js';
+import { asBegunWork, realTransportOf } from './adapters.js';
 import { keepingCache } from './ai-cache.js';
 import { toChunks } from './ai-chunks.js';
 import { hasContent } from './ai-messages.js';
@@ -82,7 +82,7 @@ export class AnswerWriter<T extends ToolSet> {
   private ended = false;
   /** A step has got a model that adds the cache breakpoints of recall. */
   private keepsCache = false;
-  private readonly warn = (text: string): void => transportOf(this.chat.context).warnOnce(text, text);
+  private readonly warn = (text: string): void => realTransportOf(this.chat.context)?.warnOnce(text, text);
 
   constructor(
     private readonly chat: Chat,

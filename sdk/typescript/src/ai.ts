@@ -9,7 +9,7 @@
  * is a draft while it is written: pages come back to it after a refresh, from any back end.
  */
 import type { PrepareStepFunction, ToolSet, UIMessage } from 'ai';
-import { asBegunWork, clientOf, found, settingsFor, transportOf, type AdapterOptions, type OwnNames } from './adapters.js';
+import { asBegunWork, checksOf, clientOf, found, settingsFor, transportOf, type AdapterOptions, type OwnNames } from './adapters.js';
 import { AnswerWriter, type Answer, type AnswerInput } from './ai-answer.js';
 import { streamOf, toChunks } from './ai-chunks.js';
 import { hasContent, isStepStart, toReply } from './ai-messages.js';
@@ -143,7 +143,7 @@ export async function saveChat<M extends UIMessage = UIMessage>(
   const chat = await chatOf('saveChat', name, options, { hasReply });
   // Other fields are harmless: the first argument may be a whole request, or the event of `onFinish`.
   const misplaced = ['owner', 'replace'].filter(option => option in others && !(option in options));
-  for (const option of misplaced) transportOf(chat.context).checks.warn('saveChat', `ignores "${option}" in its first argument; pass it in the second`);
+  for (const option of misplaced) checksOf(chat.context).warn('saveChat', `ignores "${option}" in its first argument; pass it in the second`);
   const write = () => save(chat, messages, { config: creation(options), replace, keepSystem });
   await (hasReply ? asBegunWork(chat.context, write) : write());
 }

@@ -14,6 +14,8 @@ interface Owned {
 }
 
 const EXAMPLE = "as in owner: { user: 'u7' }";
+/** The methods that store the `owner` of their settings. The writes among them create a chat with `getOrCreate`. */
+const STORES_OWNER: Method[] = ['create', 'getOrCreate', 'append', 'turn', 'end'];
 
 export class Checks {
   constructor(private readonly warnOnce: (topic: string, message: string) => void) {}
@@ -22,14 +24,15 @@ export class Checks {
   options<T>(method: Method, given: T): T {
     const names = OPTIONS[method];
     if (DESTRUCTIVE.includes(method)) rejectDryRun(method, given, names);
-    if ('create' in names) this.settings(method, (given as Fields | undefined)?.context);
-    return this.known(method, given, names);
+    const options = this.known(method, given, names);
+    if (!('create' in names) || !isObject(options)) return options;
+    const context = this.settings(method, options.context);
+    return context === options.context ? options : { ...options, context };
   }
 
   /** Like `options`, for the settings of a conversation. */
   settings<T extends ContextConfig | undefined>(method: Method, given: T): T {
-    const acceptsOwner = method === 'create' || method === 'getOrCreate';
-    const names = acceptsOwner ? { ...SETTINGS, owner: 1 } : SETTINGS;
+    const names = STORES_OWNER.includes(method) ? { ...SETTINGS, owner: 1 } : SETTINGS;
     // The result of `info` is valid as settings. Its counters mean nothing here, but its `ttl_seconds` does.
     const isInfo = isObject(given) && 'last_seq' in given;
     const isCounter = (name: string) => isInfo && !rightSpelling(name, [...Object.keys(SETTINGS), 'owner']);
@@ -56,7 +59,6 @@ export class Checks {
   /** Checks the options of an adapter: its own `names`, and a client or the settings for one. */
   adapter(method: string, given: Fields, names: object): void {
     this.known(method, given, { ...names, client: 1, ...CONFIG });
-    if (lacksOwner(given)) this.warn(method, `checks no owner, because it is ${given.owner}; name the user, ${EXAMPLE}, or leave it out`);
     if (!given.client) return;
     for (const name of Object.keys(CONFIG)) {
       if (given[name] !== undefined) this.warn(method, `ignores "${name}", because it has a client; pass it to createClient()`);

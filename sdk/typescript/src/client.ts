@@ -1,5 +1,5 @@
 /** The entrance: a client makes contexts, and has the calls that belong to no single one. */
-import { type Checks, isOmittedByJSON, rejectDryRun } from './checks.js';
+import { isOmittedByJSON, rejectDryRun } from './checks.js';
 import { Context, checkOwner, requireOwner } from './context.js';
 import { FastpacaError, expecting, jsonOf } from './errors.js';
 import { follow } from './follow.js';
@@ -129,11 +129,7 @@ export class FastpacaClient {
 
   constructor(config: FastpacaClientConfig = {}) {
     this.transport = new Transport(config);
-    this.checks.options('createClient', config);
-  }
-
-  private get checks(): Checks {
-    return this.transport.checks;
+    this.transport.checks.options('createClient', config);
   }
 
   /**
@@ -141,16 +137,16 @@ export class FastpacaClient {
    * replaces what it had. Use `getOrCreate` to leave an existing one as it is.
    */
   async context(id: string, settings?: ContextConfig, options: CallOptions = {}): Promise<Context> {
-    options = this.checks.options('context', options);
+    options = this.transport.checks.options('context', options);
     const context = new Context(this.transport, id);
-    if (settings) await context.update(this.checks.settings('context', settings), options);
+    if (settings) await context.update(this.transport.checks.settings('context', settings), options);
     return context;
   }
 
   /** Returns a handle for the conversation with this id, which need not exist. It sends nothing. */
   conversation(id: string): Context {
     // JavaScript lets a caller add an owner, as for `get`. A callback of `map` gets an index there.
-    if (typeof arguments[1] === 'object') this.checks.options('conversation', arguments[1]);
+    if (typeof arguments[1] === 'object') this.transport.checks.options('conversation', arguments[1]);
     return new Context(this.transport, id);
   }
 
@@ -159,7 +155,7 @@ export class FastpacaClient {
    * A conversation that is missing, deleted or another user's fails with `context_not_found`.
    */
   async get(id: string, owner: Owner, options: CallOptions = {}): Promise<Context> {
-    options = this.checks.options('get', options);
+    options = this.transport.checks.options('get', options);
     requireOwner(owner, { allowsNull: true });
     const context = new Context(this.transport, id);
     checkOwner(await context.info(options), owner, { active: true });
@@ -175,7 +171,7 @@ export class FastpacaClient {
 
   /** Marks a conversation as deleted: it takes no more messages and stays readable. */
   async deleteContext(id: string, options: CallOptions = {}): Promise<void> {
-    options = this.checks.options('deleteContext', options);
+    options = this.transport.checks.options('deleteContext', options);
     await new Context(this.transport, id).delete(options);
   }
 
@@ -183,8 +179,8 @@ export class FastpacaClient {
    * Yields the contexts that match. Deleted ones are among them, unless `status` leaves them out.
    */
   async *contexts(options: ContextsOptions = {}): AsyncGenerator<ContextInfo, void> {
-    const { prefix, status, updatedBefore, order, fold, pageSize, ...rest } = this.checks.options('contexts', options);
-    const metadata = this.checks.filter('contexts', options);
+    const { prefix, status, updatedBefore, order, fold, pageSize, ...rest } = this.transport.checks.options('contexts', options);
+    const metadata = this.transport.checks.filter('contexts', options);
     let cursor: string | null | undefined;
     do {
       const query: RequestOptions['query'] = { ...pairsOf(metadata), prefix, status, updated_before: timeOf(updatedBefore), order, limit: pageSize, cursor };
@@ -209,8 +205,8 @@ export class FastpacaClient {
    * It shows their newest state: several quick changes may be one event.
    */
   async *events(options: FeedOptions = {}): AsyncGenerator<FeedEvent, void> {
-    const { needsCompaction, cursor, signal } = this.checks.options('client.events', options);
-    const metadata = this.checks.filter('client.events', options);
+    const { needsCompaction, cursor, signal } = this.transport.checks.options('client.events', options);
+    const metadata = this.transport.checks.filter('client.events', options);
     const query = { ...pairsOf(metadata), needs_compaction: needsCompaction, cursor };
     for await (const next of follow<FeedEvent>(this.transport, '/events', query, signal)) {
       if (next !== 'reopened') yield next.cursor === undefined ? next.event : { ...next.event, cursor: next.cursor };
@@ -222,8 +218,8 @@ export class FastpacaClient {
    * words that begin so. With `after` or `before`, `q` may be empty: the newest messages then come first.
    */
   async search(q: string, options: SearchOptions = {}): Promise<SearchResult> {
-    const { context, prefix, status, limit, cursor, perContext, after, before, ...rest } = this.checks.options('search', options);
-    const metadata = this.checks.filter('search', options);
+    const { context, prefix, status, limit, cursor, perContext, after, before, ...rest } = this.transport.checks.options('search', options);
+    const metadata = this.transport.checks.filter('search', options);
     const query = { q, context, ...pairsOf(metadata), prefix, status, limit, cursor, per_context: perContext, after: timeOf(after), before: timeOf(before) };
     return sendSearch(this.transport, query, rest);
   }
@@ -232,43 +228,42 @@ export class FastpacaClient {
    * Permanently erases all contexts that match, for example those of a user. It needs an admin key.
    * After an error some may be purged; call it again.
    */
-  purgeContexts(filter: AnyFilter, options?: CallOptions & { dryRun?: false }): Promise<PurgeReceipt>;
-  purgeContexts(filter: AnyFilter, options: PurgeContextsOptions & { dryRun: true }): Promise<PurgePreview>;
-  purgeContexts(filter: AnyFilter, options: PurgeContextsOptions & { dryRun: boolean | undefined }): Promise<PurgeReceipt | PurgePreview>;
-  // `ReturnType` and `Parameters` read the last overload.
-  purgeContexts(filter: AnyFilter, options?: CallOptions): Promise<PurgeReceipt>;
+  purgeContexts<Dry extends boolean | undefined>(filter: AnyFilter, options: PurgeContextsOptions & { dryRun: Dry }): Promise<Dry extends true ? PurgePreview : PurgeReceipt>;
+  // An override or mock that only returns a receipt fits both overloads, because the compiler compares them with `any` for
+  // `Dry`. It infers a mock's parameters only if both have that type parameter. `ReturnType` and `Parameters` read the last.
+  purgeContexts<_Dry extends boolean | undefined>(filter: AnyFilter, options?: CallOptions): Promise<PurgeReceipt>;
   async purgeContexts(filter: AnyFilter, options: PurgeContextsOptions = {}): Promise<PurgeReceipt | PurgePreview> {
-    options = this.checks.options('purgeContexts', options);
+    options = this.transport.checks.options('purgeContexts', options);
     if (options?.dryRun) return this.previewPurge(filter, options);
-    const body = purgeBody(this.checks.purge(filter));
+    const body = purgeBody(this.transport.checks.purge(filter));
     return this.transport.send('POST', '/purges', { ...options, body }, expecting('purged_at'));
   }
 
   /** The dry run of `purgeContexts`. It changes nothing. */
   async previewPurge(filter: AnyFilter, options: PreviewPurgeOptions = {}): Promise<PurgePreview> {
-    const { allIds, ...rest } = this.checks.options('previewPurge', options);
-    const body = { ...purgeBody(this.checks.purge(filter)), dry_run: true };
+    const { allIds, ...rest } = this.transport.checks.options('previewPurge', options);
+    const body = { ...purgeBody(this.transport.checks.purge(filter)), dry_run: true };
     const send = (more: object): Promise<PurgePreview> => this.transport.send('POST', '/purges', { ...rest, body: { ...body, ...more } }, expecting('ids'));
     return allIds ? wholePreview(send) : send({});
   }
 
   /** Returns a receipt. `done_at` is set once the text has left all nodes and the archive. */
   purgeReceipt(id: string, options: CallOptions = {}): Promise<PurgeReceipt> {
-    this.checks.options('purgeReceipt', options);
+    this.transport.checks.options('purgeReceipt', options);
     return this.transport.send('GET', `/purges/${encodeURIComponent(id)}`, options, expecting('purged_at'));
   }
 
   /** Makes a token for a page, which then needs no API key. */
   async createToken(options: TokenOptions): Promise<Token> {
-    const { contexts, scopes, subject, expiresIn, ...rest } = this.checks.options('createToken', options);
-    const metadata = this.checks.token(options);
+    const { contexts, scopes, subject, expiresIn, ...rest } = this.transport.checks.options('createToken', options);
+    const metadata = this.transport.checks.token(options);
     const body = { contexts, metadata, scopes, subject, expires_in: expiresIn };
     return this.transport.send('POST', '/tokens', { ...rest, body }, expecting('token'));
   }
 
   /** Ends a token early: the token itself, or its id. */
   async revokeToken(token: { token: string } | { id: string }, options: CallOptions = {}): Promise<void> {
-    this.checks.options('revokeToken', options);
+    this.transport.checks.options('revokeToken', options);
     rejectDryRun('revokeToken', token);
     const body = 'token' in token ? { token: token.token } : { id: token.id };
     await this.transport.send('POST', '/tokens/revoke', { ...options, body }, expecting());
@@ -276,19 +271,19 @@ export class FastpacaClient {
 
   /** Returns the nodes and shards of the cluster. */
   cluster(options: CallOptions = {}): Promise<ClusterInfo> {
-    this.checks.options('cluster', options);
+    this.transport.checks.options('cluster', options);
     return this.transport.send('GET', '/cluster', options, expecting('nodes'));
   }
 
   /** Starts moving all replicas off a node. Resolves before the moves are complete. */
   async drain(node: string, options: CallOptions = {}): Promise<NodeState> {
-    this.checks.options('drain', options);
+    this.transport.checks.options('drain', options);
     return this.transport.send('POST', `/cluster/nodes/${encodeURIComponent(node)}/drain`, options, expecting('state'));
   }
 
   /** Starts to end the standby of a restored store. Call it again while `state` is `running`. */
   async promote(options: CallOptions = {}): Promise<Promotion> {
-    this.checks.options('promote', options);
+    this.transport.checks.options('promote', options);
     return this.transport.send('POST', '/cluster/promote', options, expecting('state'));
   }
 
@@ -297,14 +292,14 @@ export class FastpacaClient {
    * `state` is `running`.
    */
   async promoteWith(options: PromoteOptions): Promise<Promotion> {
-    const { dryRun, skipPurges, skipPurgesFrom, skipPurgesTo, ...rest } = this.checks.options('promoteWith', options);
+    const { dryRun, skipPurges, skipPurgesFrom, skipPurgesTo, ...rest } = this.transport.checks.options('promoteWith', options);
     const body = { dry_run: dryRun, skip_purges: skipPurges, skip_purges_from: timeOf(skipPurgesFrom), skip_purges_to: timeOf(skipPurgesTo) };
     return this.transport.send('POST', '/cluster/promotion', { ...rest, body }, expecting('state'));
   }
 
   /** Cancels `drain`. */
   undrain(node: string, options: CallOptions = {}): Promise<NodeState> {
-    this.checks.options('undrain', options);
+    this.transport.checks.options('undrain', options);
     return this.transport.send('POST', `/cluster/nodes/${encodeURIComponent(node)}/undrain`, options, expecting('state'));
   }
 
@@ -314,14 +309,14 @@ export class FastpacaClient {
    */
   async request<T = any>(method: string, path: string, options: RequestOptions = {}): Promise<T> {
     if (!isRead(method)) rejectDryRun('request', options);
-    this.checks.options('request', options);
+    this.transport.checks.options('request', options);
     return this.transport.send(method, belowV1(path), options, jsonOf);
   }
 
   /** The same, but returns the answer itself, whose body may be a stream. */
   async open(method: string, path: string, options: RequestOptions = {}): Promise<Response> {
     if (!isRead(method)) rejectDryRun('open', options);
-    this.checks.options('open', options);
+    this.transport.checks.options('open', options);
     return this.transport.send(method, belowV1(path), options, async response => response);
   }
 }

@@ -1,5 +1,4 @@
 /** One conversation. */
-import type { Checks } from './checks.js';
 import { Draft, type DraftOptions } from './draft.js';
 import { FastpacaError, expecting, hasCode } from './errors.js';
 import { follow } from './follow.js';
@@ -155,33 +154,23 @@ export class Context {
     this.path = `/contexts/${encodeURIComponent(id)}`;
   }
 
-  private get checks(): Checks {
-    return this.transport.checks;
-  }
-
   /** Returns settings, metadata and counters; with `edits`, also what was replaced and removed. */
   info(options: CallOptions & { edits?: boolean } = {}): Promise<ContextInfo> {
-    const { edits, ...rest } = this.checks.options('info', options);
+    const { edits, ...rest } = this.transport.checks.options('info', options);
     return this.call('GET', '', { ...rest, query: { edits } }, ['id']);
   }
 
   /** Creates the conversation. Fails with `context_exists`, and changes nothing, if it exists. */
   async create(settings: OwnedConfig = {}, options: CallOptions = {}): Promise<ContextInfo> {
-    this.checks.options('create', options);
-    return this.sendCreate(this.checks.creation(settings), options);
-  }
-
-  private sendCreate(settings: ContextConfig, options: CallOptions): Promise<ContextInfo> {
-    return this.call('POST', '/create', { ...options, body: settingsOf(settings) }, ['id']);
+    this.transport.checks.options('create', options);
+    const body = settingsOf(this.transport.checks.creation(settings));
+    return this.call('POST', '/create', { ...options, body }, ['id']);
   }
 
   /** Creates the conversation unless it exists. An existing one keeps its settings and metadata. */
   async getOrCreate(settings?: OwnedConfig, options: CallOptions = {}): Promise<ContextInfo> {
-    options = this.checks.options('getOrCreate', options);
-    return this.ownedOrCreate(this.checks.settings('getOrCreate', settings), options);
-  }
-
-  private async ownedOrCreate(settings: OwnedConfig | undefined, options: CallOptions): Promise<ContextInfo> {
+    options = this.transport.checks.options('getOrCreate', options);
+    settings = this.transport.checks.settings('getOrCreate', settings);
     const owner = settings?.owner;
     if (owner === undefined) return this.infoOrCreate(settings, options);
     requireOwner(owner);
@@ -197,7 +186,7 @@ export class Context {
       if (!hasCode(error, 'context_not_found')) throw error;
     }
     try {
-      return await this.sendCreate(settings ?? {}, options);
+      return await this.create(withoutOwner(settings), options);
     } catch (error) {
       if (!hasCode(error, 'context_exists')) throw error;
       return this.info(options); // another caller created it first
@@ -206,8 +195,8 @@ export class Context {
 
   /** Changes settings, and `metadata` as a whole. */
   update(settings: ContextConfig, options: CallOptions = {}): Promise<ContextInfo> {
-    options = this.checks.options('update', options);
-    this.checks.settings('update', settings);
+    options = this.transport.checks.options('update', options);
+    this.transport.checks.settings('update', settings);
     return this.guarded('PUT', '', settingsOf(settings), options);
   }
 
@@ -216,7 +205,7 @@ export class Context {
     metadata: Record<string, any>,
     options: CallOptions & { ifMetadataVersion?: number } = {},
   ): Promise<ContextInfo> {
-    const { ifMetadataVersion, ...rest } = this.checks.options('updateMetadata', options);
+    const { ifMetadataVersion, ...rest } = this.transport.checks.options('updateMetadata', options);
     return this.guarded('PATCH', '/metadata', { metadata, if_metadata_version: ifMetadataVersion }, rest);
   }
 
@@ -224,9 +213,9 @@ export class Context {
   append(messages: readonly NewMessage[], options?: Omit<AppendOptions, 'tokenCount'>): Promise<AppendBatchResponse>;
   append(message: NewMessage, options?: AppendOptions): Promise<AppendResponse>;
   async append(message: NewMessage, appendOptions: AppendOptions = {}): Promise<any> {
-    const { tokenCount, record, ...options } = this.checks.options('append', appendOptions);
+    const { tokenCount, record, ...options } = this.transport.checks.options('append', appendOptions);
     if (tokenCount !== undefined && Array.isArray(message)) {
-      this.checks.warn('append', 'ignores "tokenCount" for a list; set "token_count" in each message');
+      this.transport.checks.warn('append', 'ignores "tokenCount" for a list; set "token_count" in each message');
     }
     const counted = tokenCount === undefined ? message : { ...message, token_count: tokenCount };
     return this.sendAppend(Array.isArray(message) ? { messages: message, record } : { message: counted, record }, options);
@@ -243,7 +232,7 @@ export class Context {
     } catch (error) {
       if (!create || !context || !hasCode(error, 'context_not_found')) throw error;
     }
-    const make = () => this.ownedOrCreate(context, { signal: options.signal, timeoutMs: options.timeoutMs });
+    const make = () => this.getOrCreate(context, { signal: options.signal, timeoutMs: options.timeoutMs });
     await (endsInOutput(body) ? this.transport.classifier.asBegunWork(this.id, make) : make());
     return write();
   }
@@ -256,7 +245,7 @@ export class Context {
     messages: NewMessage | readonly NewMessage[],
     options: TurnOptions = {},
   ): Promise<Turn<Message>> {
-    const { ifVersion, create, context, idempotencyKey, ...rest } = this.checks.options('turn', options);
+    const { ifVersion, create, context, idempotencyKey, ...rest } = this.transport.checks.options('turn', options);
     const read = { ...rest, record: rest.record ? true : undefined };
     const { signal, timeoutMs } = read;
     const { windows } = this.transport;
@@ -283,7 +272,7 @@ export class Context {
    * transferred. The result is yours to modify.
    */
   async window<Message = any>(options: WindowOptions = {}): Promise<ContextWindow<Message>> {
-    const { signal, timeoutMs, ifVersion, format } = this.checks.options('window', options);
+    const { signal, timeoutMs, ifVersion, format } = this.transport.checks.options('window', options);
     const { windows } = this.transport;
     const held = windows.get(this.transport.urlOf(this.path), format);
     const query = { ...windowQuery(options), if_version: ifVersion, since: held?.id };
@@ -301,7 +290,7 @@ export class Context {
     messages: readonly NewMessage[],
     options: GuardedOptions = {},
   ): Promise<{ version: number }> {
-    const { ifVersion, ...rest } = this.checks.options('compact', options);
+    const { ifVersion, ...rest } = this.transport.checks.options('compact', options);
     return this.call('POST', '/compact', { ...rest, body: { replacement: messages, if_version: ifVersion } });
   }
 
@@ -314,7 +303,7 @@ export class Context {
   claimSummary<Message = any>(
     options: CallOptions & Pick<WindowOptions, 'budgetTokens' | 'format'> & { ttlMs?: number; claimId?: string } = {},
   ): Promise<SummaryClaim<Message>> {
-    const { ttlMs, claimId, budgetTokens, format, ...rest } = this.checks.options('claimSummary', options);
+    const { ttlMs, claimId, budgetTokens, format, ...rest } = this.transport.checks.options('claimSummary', options);
     const query = { budget_tokens: budgetTokens, format };
     return this.call('POST', '/summaries/claim', { ...rest, query, body: { ttl_ms: ttlMs, claim_id: claimId } });
   }
@@ -327,7 +316,7 @@ export class Context {
     messages: readonly NewMessage[],
     options: GuardedOptions & { throughSeq: number; claimId?: string },
   ): Promise<{ version: number }> {
-    const { throughSeq, claimId, ifVersion, ...rest } = this.checks.options('summarize', options);
+    const { throughSeq, claimId, ifVersion, ...rest } = this.transport.checks.options('summarize', options);
     const body = { messages, through_seq: throughSeq, claim_id: claimId, if_version: ifVersion };
     return this.call('POST', '/summaries', { ...rest, body });
   }
@@ -337,8 +326,8 @@ export class Context {
    * `usedTokens`: as `inputTokens`, or as the `usage` object of the provider's response.
    */
   reportUsage(report: UsageReport, options: CallOptions = {}): Promise<ContextInfo> {
-    this.checks.options('reportUsage', options);
-    this.checks.known('reportUsage', report, { usedTokens: 1, inputTokens: 1, usage: 1 });
+    this.transport.checks.options('reportUsage', options);
+    this.transport.checks.known('reportUsage', report, { usedTokens: 1, inputTokens: 1, usage: 1 });
     const body = { used_tokens: report.usedTokens, input_tokens: report.inputTokens, usage: report.usage };
     // Twice would count twice
     return this.call('POST', '/usage', { ...options, body, atMostOnce: true });
@@ -346,7 +335,7 @@ export class Context {
 
   /** Returns the newest messages, or those before them, oldest first. */
   getTail<Message = FastpacaMessage>(options: TailOptions = {}): Promise<{ messages: Message[]; version: number }> {
-    const { offset, limit, beforeSeq, ...rest } = this.checks.options('getTail', options);
+    const { offset, limit, beforeSeq, ...rest } = this.transport.checks.options('getTail', options);
     return this.call('GET', '/tail', { ...rest, query: { offset, limit, before_seq: beforeSeq } }, ['messages']);
   }
 
@@ -354,7 +343,7 @@ export class Context {
    * Yields all messages, oldest first. It reads page by page, so the history may be of any length.
    */
   async *messages<Message = FastpacaMessage>(options: MessagesOptions = {}): AsyncGenerator<Message, void> {
-    options = this.checks.options('messages', options);
+    options = this.transport.checks.options('messages', options);
     for (let fromSeq: number | null | undefined = options.fromSeq; fromSeq !== null; ) {
       const page: MessagePage<Message> = await this.page({ ...options, fromSeq });
       yield* page.messages;
@@ -364,7 +353,7 @@ export class Context {
 
   /** Returns one page of the history. */
   page<Message = FastpacaMessage>(options: PageOptions = {}): Promise<MessagePage<Message>> {
-    const { fromSeq, beforeSeq, view, format, pageSize, ...rest } = this.checks.options('page', options);
+    const { fromSeq, beforeSeq, view, format, pageSize, ...rest } = this.transport.checks.options('page', options);
     const query = { from_seq: fromSeq, before_seq: beforeSeq, view, format, limit: pageSize };
     return this.call('GET', '/messages', { ...rest, query }, ['messages']);
   }
@@ -374,7 +363,7 @@ export class Context {
     id: string,
     options: CallOptions & { beforeSeq?: number; pageSize?: number } = {},
   ): AsyncGenerator<Message, void> {
-    const { beforeSeq, pageSize, ...rest } = this.checks.options('versions', options);
+    const { beforeSeq, pageSize, ...rest } = this.transport.checks.options('versions', options);
     const [path] = messagePath(id);
     for (let before: number | null | undefined = beforeSeq; before !== null; ) {
       let page: MessagePage<Message>;
@@ -392,7 +381,7 @@ export class Context {
 
   /** Returns the newest message with this id, or the one with this seq, or undefined. */
   async message<Message = FastpacaMessage>(id: MessageName, options: CallOptions = {}): Promise<Message | undefined> {
-    this.checks.options('message', options);
+    this.transport.checks.options('message', options);
     const [path, query] = messagePath(id);
     try {
       return (await this.call<{ message: Message }>('GET', path, { ...options, query }, ['message'])).message;
@@ -404,7 +393,7 @@ export class Context {
 
   /** Appends a message with this id, or replaces the newest one that has it. */
   putMessage(id: string, message: NewMessage, options: SaveOptions = {}): Promise<PutMessageResponse> {
-    this.checks.options('putMessage', options);
+    this.transport.checks.options('putMessage', options);
     return this.save(messagePath(id)[0], { message }, options, 'PUT');
   }
 
@@ -413,7 +402,7 @@ export class Context {
     messages: readonly NewMessage[],
     options: SaveOptions & { /** `skip` replaces none. */ onSameId?: 'replace' | 'skip' } = {},
   ): Promise<UpsertResponse> {
-    const { onSameId, ...rest } = this.checks.options('upsert', options);
+    const { onSameId, ...rest } = this.transport.checks.options('upsert', options);
     return this.save('/messages/upsert', { messages, on_same_id: onSameId }, rest);
   }
 
@@ -425,7 +414,7 @@ export class Context {
     messages: readonly NewMessage[],
     options: TurnOptions & { record?: boolean; /** `skip` replaces none. */ onSameId?: 'replace' | 'skip' } = {},
   ): Promise<Omit<UpsertResponse, 'window'> & { window?: ContextWindow<Message> }> {
-    const { onSameId, ifVersion, create, context, idempotencyKey, ...read } = this.checks.options('upsertAndRead', options);
+    const { onSameId, ifVersion, create, context, idempotencyKey, ...read } = this.transport.checks.options('upsertAndRead', options);
     const { signal, timeoutMs } = read;
     const { windows } = this.transport;
     const held = windows.get(this.transport.urlOf(this.path), read.format);
@@ -447,13 +436,13 @@ export class Context {
     messages: readonly NewMessage[] = [],
     options: SaveOptions = {},
   ): Promise<AppendBatchResponse> {
-    this.checks.options('rewrite', options);
+    this.transport.checks.options('rewrite', options);
     return this.save('/rewrite', { ...nameOf(from, 'from', 'from_seq'), messages }, options);
   }
 
   /** Takes a message out of the conversation. The history keeps it. */
   async remove(message: MessageName, options: GuardedOptions = {}): Promise<{ version: number }> {
-    const { ifVersion, ...rest } = this.checks.options('remove', options);
+    const { ifVersion, ...rest } = this.transport.checks.options('remove', options);
     const [path, query] = messagePath(message);
     const request = { ...rest, query: { ...query, if_version: ifVersion } };
     return this.transport.send('DELETE', this.path + path, request, response =>
@@ -463,20 +452,20 @@ export class Context {
 
   /** Deletes a message for good, from the history, too. */
   async purgeMessage(message: MessageName, options: PurgeOptions = {}): Promise<Erasure> {
-    const { ifVersion, ...rest } = this.checks.options('purgeMessage', options);
+    const { ifVersion, ...rest } = this.transport.checks.options('purgeMessage', options);
     const [path, query] = messagePath(message);
     return this.call('POST', path + '/purge', { ...rest, query: { ...query, if_version: ifVersion } }, ['purged_at']);
   }
 
   /** Erases the summary or compaction. The messages that it covered return to the window. */
   async purgeSummary(options: PurgeOptions = {}): Promise<Erasure> {
-    const { ifVersion, ...rest } = this.checks.options('purgeSummary', options);
+    const { ifVersion, ...rest } = this.transport.checks.options('purgeSummary', options);
     return this.call('POST', '/summaries/purge', { ...rest, query: { if_version: ifVersion } }, ['purged_at']);
   }
 
   /** Copies the conversation into a new context, up to the message `through`. */
   async fork(id: string, options: ForkOptions = {}): Promise<Context> {
-    const { through, metadata, mergeMetadata, ...rest } = this.checks.options('fork', options);
+    const { through, metadata, mergeMetadata, ...rest } = this.transport.checks.options('fork', options);
     const end = through === undefined ? {} : nameOf(through, 'through', 'through_seq');
     const body = { id, metadata, merge_metadata: mergeMetadata, ...end };
     let status: number;
@@ -492,19 +481,19 @@ export class Context {
 
   /** Marks the conversation as deleted: it takes no more messages and stays readable. */
   async delete(options: CallOptions = {}): Promise<void> {
-    this.checks.options('delete', options);
+    this.transport.checks.options('delete', options);
     await this.call('DELETE', '', options, []);
   }
 
   /** Takes the deletion back. */
   restore(options: CallOptions = {}): Promise<ContextInfo> {
-    this.checks.options('restore', options);
+    this.transport.checks.options('restore', options);
     return this.call('POST', '/restore', options);
   }
 
   /** Deletes the conversation for good, and frees its id. */
   async purge(options: PurgeOptions = {}): Promise<Erasure> {
-    const { ifVersion, ...rest } = this.checks.options('purge', options);
+    const { ifVersion, ...rest } = this.transport.checks.options('purge', options);
     // An older server would ignore the precondition on /purge, but it rejects /purge/if.
     const path = ifVersion === undefined ? '/purge' : '/purge/if';
     return this.call('POST', path, { ...rest, query: { if_version: ifVersion } }, ['purged_at']);
@@ -512,26 +501,26 @@ export class Context {
 
   /** Says who may still have the text of the newest purge. */
   erasure(options: CallOptions = {}): Promise<Erasure> {
-    this.checks.options('erasure', options);
+    this.transport.checks.options('erasure', options);
     return this.call('GET', '/erasure', options, ['purged_at']);
   }
 
   /** Begins an answer that all who follow the conversation see while it is written. */
   draft(options?: DraftOptions): Draft {
-    this.checks.options('draft', options);
+    this.transport.checks.options('draft', options);
     const end = (message: NewMessage, rest: GuardedOptions) => this.transport.classifier.asBegunWork(this.id, () => this.append(message, rest));
     return new Draft(this.transport, this.path, end, options);
   }
 
   /** Returns how far a draft has been written, and whether it is still open. */
   draftState(key: string, options: CallOptions = {}): Promise<{ offset: number; open: boolean }> {
-    this.checks.options('draftState', options);
+    this.transport.checks.options('draftState', options);
     return this.call('GET', `/drafts/${encodeURIComponent(key)}`, options, ['offset']);
   }
 
   /** Stops a draft. Its writer's `signal` aborts. */
   async stopDraft(key: string, options: CallOptions = {}): Promise<void> {
-    this.checks.options('stopDraft', options);
+    this.transport.checks.options('stopDraft', options);
     await this.call('DELETE', `/drafts/${encodeURIComponent(key)}`, options, []);
   }
 
@@ -540,7 +529,7 @@ export class Context {
    * network do not show: each message comes once, in order.
    */
   async *events(options: EventsOptions = {}): AsyncGenerator<ContextEvent, void> {
-    const { cursor, drafts, includeMessages, signal } = this.checks.options('events', options);
+    const { cursor, drafts, includeMessages, signal } = this.transport.checks.options('events', options);
     const start = cursor ?? (await this.info({ signal })).version;
     const query = { cursor: String(start), drafts, include_messages: includeMessages };
     const open = new Map<string, number>(); // drafts that have not ended, with their offsets
@@ -646,6 +635,13 @@ export function settingsOf(settings: ContextConfig) {
     ttl_seconds: settings.ttlSeconds,
     if_metadata_version: settings.ifMetadataVersion,
   };
+}
+
+/** `getOrCreate` has put the owner into the metadata, and accepts owners that `create` would warn of or reject. */
+function withoutOwner(settings: OwnedConfig | undefined): ContextConfig | undefined {
+  if (!settings || !Object.hasOwn(settings, 'owner')) return settings;
+  const { owner: _, ...rest } = settings;
+  return rest;
 }
 
 /** Rejects an owner without a user: every conversation that lacks an owner would match it. */

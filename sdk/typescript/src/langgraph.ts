@@ -93,8 +93,7 @@ const MAX_CACHED_CHARACTERS = 64 << 20;
 export class FastpacaSaver extends BaseCheckpointSaver {
   private readonly client: FastpacaClient;
   private readonly prefix: string;
-  private readonly given: FastpacaSaverOptions;
-  private readonly options: Pick<FastpacaSaverOptions, 'messagesKey' | 'budgetTokens' | 'context' | 'owner'>;
+  private readonly options: Pick<FastpacaSaverOptions, 'messagesKey' | 'budgetTokens' | 'context' | 'owner'> & { given: FastpacaSaverOptions };
   private readonly packer = new Packer(() => this.serde);
   /** Least recently used first. */
   private readonly threads = new Map<string, Thread>();
@@ -102,11 +101,10 @@ export class FastpacaSaver extends BaseCheckpointSaver {
   constructor(options: FastpacaSaverOptions = {}) {
     super(options.serde);
     const { url, prefix = 'langgraph:', serde, messagesKey, budgetTokens, context, owner } = options;
-    this.given = options;
     this.client = clientOf('FastpacaSaver', options, NAMES, url);
     this.prefix = prefix;
     // A custom serializer may encrypt, so nothing bypasses it unless the caller asks for that.
-    this.options = { messagesKey: messagesKey ?? (serde ? undefined : 'messages'), budgetTokens, context, owner };
+    this.options = { given: options, messagesKey: messagesKey ?? (serde ? undefined : 'messages'), budgetTokens, context, owner };
   }
 
   /** Returns the id of the context that holds a thread. */
@@ -121,13 +119,7 @@ export class FastpacaSaver extends BaseCheckpointSaver {
    */
   async window(messages: readonly BaseMessage[], config: RunnableConfig, options: ModelWindowOptions = {}): Promise<BaseMessage[]> {
     if (!isMessageList(messages)) throw new TypeError('window needs the messages of the state: window(state.messages, config)');
-    return this.select(messages, messages, config, this.limitOf('window', options));
-  }
-
-  /** Checks the options of a window. They may repeat those of the saver, since programs share one object. */
-  private limitOf(method: string, options: ModelWindowOptions): Limit {
-    const isShared = (name: string) => Reflect.get(options, name) === Reflect.get(Object(this.given), name);
-    return checksOf(this.client).known(`saver.${method}`, options, WINDOW_NAMES, isShared);
+    return this.select(messages, messages, config, limitOf(this.client, this.options.given, 'window', options));
   }
 
   /** Returns the window of `input`: the state's messages, or what a middleware has made of them. */
@@ -195,7 +187,7 @@ export class FastpacaSaver extends BaseCheckpointSaver {
   preModelHook(
     options: ModelWindowOptions = {},
   ): (state: object, config: RunnableConfig) => Promise<{ llmInputMessages: BaseMessage[] }> {
-    const limit = this.limitOf('preModelHook', options);
+    const limit = limitOf(this.client, this.options.given, 'preModelHook', options);
     return async (state, config) => {
       const messages = (state as Record<string, BaseMessage[]>)[this.options.messagesKey ?? 'messages'];
       return { llmInputMessages: await this.window(messages, config, limit) };
@@ -207,7 +199,7 @@ export class FastpacaSaver extends BaseCheckpointSaver {
    * middleware has changed the messages, the window is a part of those, without the thread's summary.
    */
   middleware(options: ModelWindowOptions = {}): WindowMiddleware {
-    return this.middlewareWithin(this.limitOf('middleware', options));
+    return this.middlewareWithin(limitOf(this.client, this.options.given, 'middleware', options));
   }
 
   private middlewareWithin(limit: Limit): WindowMiddleware {
@@ -396,4 +388,10 @@ function needed(config: RunnableConfig, name: 'thread_id' | 'checkpoint_id'): st
   const value = config.configurable?.[name];
   if (value === undefined) throw new Error(`LangGraph's config has no configurable.${name}, which says what to save`);
   return value;
+}
+
+/** Checks the options of a window. They may repeat those of the saver, since programs share one object. */
+function limitOf(client: FastpacaClient, shared: FastpacaSaverOptions, method: string, options: ModelWindowOptions): Limit {
+  const isShared = (name: string) => Reflect.get(options, name) === Reflect.get(Object(shared), name);
+  return checksOf(client).known(`saver.${method}`, options, WINDOW_NAMES, isShared);
 }

@@ -193,28 +193,22 @@ export class FastpacaSession implements Session {
   };
 
   async addItems(given: AgentInputItem[]): Promise<void> {
-    await this.asBegunWork(() => this.appendItems(given));
-  }
-
-  /** A run begins with the read of its history, so all that it stores is begun work. */
-  private asBegunWork<T>(task: () => Promise<T>): Promise<T> {
-    return asBegunWork(this.client.conversation(this.id), task);
-  }
-
-  private async appendItems(given: AgentInputItem[]): Promise<void> {
     const items = this.withoutStandIns(given);
     if (items.length === 0) return;
-    const settings = await this.claim();
-    const run = this.run?.hasCalls ? this.run : undefined;
-    // Unless the items get the seqs that the run expects, its next call reads them anew.
-    this.run = undefined;
-    for (const batch of batches(run ? run.messagesOf(run.restore(items)) : items.map(toMessage))) {
-      const { results, version } = await append(this.client, this.id, batch, settings, { record: this.record });
-      run?.noteAppend(version);
-      // A run may store its question and its steps before the reply.
-      this.record?.sent.push([results[0].seq, results.at(-1)!.seq]);
-      if (run?.endsAt(results.at(-1)!.seq)) this.run ??= run;
-    }
+    // A run begins with the read of its history, so all that it stores is begun work.
+    await asBegunWork(await this.context(), async () => {
+      const settings = await this.claim();
+      const run = this.run?.hasCalls ? this.run : undefined;
+      // Unless the items get the seqs that the run expects, its next call reads them anew.
+      this.run = undefined;
+      for (const batch of batches(run ? run.messagesOf(run.restore(items)) : items.map(toMessage))) {
+        const { results, version } = await append(this.client, this.id, batch, settings, { record: this.record });
+        run?.noteAppend(version);
+        // A run may store its question and its steps before the reply.
+        this.record?.sent.push([results[0].seq, results.at(-1)!.seq]);
+        if (run?.endsAt(results.at(-1)!.seq)) this.run ??= run;
+      }
+    });
   }
 
   async popItem(): Promise<AgentInputItem | undefined> {
@@ -237,7 +231,7 @@ export class FastpacaSession implements Session {
 
   /** Puts the items in the place of all others, in one step. */
   async replaceHistoryWithCompaction(items: AgentInputItem[]): Promise<void> {
-    await this.asBegunWork(async () => {
+    await asBegunWork(await this.context(), async () => {
       await (await this.context()).rewrite(1, this.withoutStandIns(items).map(toMessage), { create: true, context: await this.claim() });
     });
   }
@@ -246,11 +240,7 @@ export class FastpacaSession implements Session {
    * Changes the history once, however often it is asked to. The runner saves tool calls this way
    * whose answer a guardrail has blocked.
    */
-  async applyHistoryTransaction(change: HistoryTransaction): Promise<void> {
-    await this.asBegunWork(() => this.applyTransaction(change));
-  }
-
-  private async applyTransaction({ operationId, transaction }: HistoryTransaction): Promise<void> {
+  async applyHistoryTransaction({ operationId, transaction }: HistoryTransaction): Promise<void> {
     const replaces = transaction.type === 'replace_suffix';
     const expected = replaces ? transaction.expectedSuffix : [];
     const items = this.withoutStandIns(replaces ? transaction.replacement : transaction.items);
@@ -260,27 +250,29 @@ export class FastpacaSession implements Session {
     }
     const id = `operation-${operationId}`;
     const operation = await sha256(canonical(transaction));
-    const settings = await this.claim();
-    const messages = (this.run?.restore(items) ?? items).map(toMessage);
-    messages[0] = markOperation(messages[0], id, operation);
-    while (!(await this.isDone(id, operation))) {
-      try {
-        if (expected.length === 0) {
-          await append(this.client, this.id, messages, settings, { idempotencyKey: id });
-        } else {
-          const newest = await this.newest(expected.length);
-          const suffix = await itemsOf(newest.messages, liveSource(await this.context(), -expected.length));
-          if (canonical(suffix) !== canonical(expected)) {
-            throw new Error('the newest items of the session are not those that the transaction replaces');
+    await asBegunWork(await this.context(), async () => {
+      const settings = await this.claim();
+      const messages = (this.run?.restore(items) ?? items).map(toMessage);
+      messages[0] = markOperation(messages[0], id, operation);
+      while (!(await this.isDone(id, operation))) {
+        try {
+          if (expected.length === 0) {
+            await append(this.client, this.id, messages, settings, { idempotencyKey: id });
+          } else {
+            const newest = await this.newest(expected.length);
+            const suffix = await itemsOf(newest.messages, liveSource(await this.context(), -expected.length));
+            if (canonical(suffix) !== canonical(expected)) {
+              throw new Error('the newest items of the session are not those that the transaction replaces');
+            }
+            await (await this.context()).rewrite(newest.messages[0].seq!, messages, { ifVersion: newest.version });
           }
-          await (await this.context()).rewrite(newest.messages[0].seq!, messages, { ifVersion: newest.version });
+          return;
+        } catch (error) {
+          // Else look again
+          if (!(error instanceof FastpacaError) || !CHANGED.has(error.code)) throw error;
         }
-        return;
-      } catch (error) {
-        // Else look again
-        if (!(error instanceof FastpacaError) || !CHANGED.has(error.code)) throw error;
       }
-    }
+    });
   }
 
   private withoutStandIns(items: AgentInputItem[]): AgentInputItem[] {

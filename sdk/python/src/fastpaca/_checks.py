@@ -8,14 +8,13 @@ from __future__ import annotations
 
 import difflib
 from collections.abc import Mapping
-from typing import Any, TypeVar
+from typing import Any
 
 from ._json import plain
 from ._warnings import Warnings
 from .types import Settings
 
 Fields = Mapping[str, object]
-T = TypeVar("T")
 
 #: The default of an argument for which None is a mistake, such as a missing login.
 OMITTED: Any = object()
@@ -58,12 +57,6 @@ class Checks:
         metadata = _with_owner(owner, settings.get("metadata"))
         _reject_conflict(owner, settings.get("merge_metadata"))  # the server applies it last
         return {**settings, "metadata": metadata}
-
-    def adapter_owner(self, adapter: str, owner: T) -> T | None:
-        """Returns the owner that an adapter was given, or None if it has none."""
-        if owner is None:
-            self._missing_owner(f"{adapter}() checks no owner")
-        return None if owner is OMITTED else owner
 
     def filter(
         self, method: str, owner: Fields | None, metadata: Fields | None

@@ -24,7 +24,6 @@ from ._agents_items import OWN as OWN
 from ._agents_items import RESERVED as RESERVED
 from ._agents_items import History, fields_of, is_item, item_of, kind_of, message_of
 from ._agents_run import Run
-from ._checks import OMITTED
 from ._client import AsyncClient
 from ._context import AsyncContext
 from ._fit import Measure, estimate, fit
@@ -62,14 +61,13 @@ class FastpacaSession:
         budget_tokens: int | None = None,
         session_settings: Any = None,
         context: Settings | None = None,
-        owner: Mapping[str, object] | None = OMITTED,
+        owner: Mapping[str, object] | None = None,
     ) -> None:
         self.context: AsyncContext = (client or AsyncClient()).context(session_id)
         self.session_id = self.context.id
         self.session_settings = session_settings
         self.budget_tokens = budget_tokens
         self._settings = context
-        owner = self.context._transport.checks.adapter_owner("FastpacaSession", owner)
         self._owner = None if owner is None else stored_owner(owner)
         self._exists = False  # with this owner, as of the last read
         self._run: Run | None = None
@@ -264,9 +262,9 @@ class FastpacaSession:
     async def add_items(self, items: list[Any]) -> None:
         """Appends items. The first ones create the conversation."""
         with begun_work():  # a run begins with the read of its history
-            await self._add_items(items)
+            await self.__add_items(items)
 
-    async def _add_items(self, items: list[Any]) -> None:
+    async def __add_items(self, items: list[Any]) -> None:
         if self._owner and not self._exists:
             await self._create()
         create = not self._owner and not settings_for(self.budget_tokens, self._settings)

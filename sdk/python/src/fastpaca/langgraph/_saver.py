@@ -29,7 +29,6 @@ from langgraph.checkpoint.serde.base import SerializerProtocol
 from langgraph.checkpoint.serde.jsonplus import JsonPlusSerializer
 
 from .._adapters import QUESTION_PURGED, Limit, settings_for
-from .._checks import OMITTED
 from .._client import AsyncClient
 from .._owner import has_owner, stored_owner
 from .._sync import Client
@@ -81,7 +80,7 @@ class FastpacaSaver(BaseCheckpointSaver[Any]):
         serde: SerializerProtocol | None = None,
         owner: Mapping[str, object]
         | Callable[[RunnableConfig], Mapping[str, object]]
-        | None = OMITTED,
+        | None = None,
     ) -> None:
         super().__init__(serde=serde)
         if messages_key is None and type(self.serde) is JsonPlusSerializer:
@@ -93,7 +92,7 @@ class FastpacaSaver(BaseCheckpointSaver[Any]):
         self._messages_key = messages_key
         self._budget_tokens = budget_tokens
         self._context = context
-        self._owner = self._client._core._transport.checks.adapter_owner("FastpacaSaver", owner)
+        self._owner = owner
         self._lock = threading.Lock()
         self._threads: weakref.WeakValueDictionary[str, Thread] = weakref.WeakValueDictionary()
         self._recent: OrderedDict[str, Thread] = OrderedDict()
@@ -102,7 +101,7 @@ class FastpacaSaver(BaseCheckpointSaver[Any]):
         # does not stall the event loop. The loop's own executor may be full of slow sync nodes.
         self._workers = ThreadPoolExecutor(WORKERS, thread_name_prefix="fastpaca")
         # Begun work has its own pool. Under overload, the reads of new runs fill the other one.
-        self._writers = ThreadPoolExecutor(WORKERS, thread_name_prefix="fastpaca-write")
+        self.__writers = ThreadPoolExecutor(WORKERS, thread_name_prefix="fastpaca-write")
 
     def context_id(self, thread_id: object) -> str:
         """Returns the id of the context that holds a thread."""
@@ -408,7 +407,7 @@ class FastpacaSaver(BaseCheckpointSaver[Any]):
         from ._middleware import WindowMiddleware
 
         return WindowMiddleware(
-            lambda state, input: self._prepare_window(state, None, limit, input), self._in_writer
+            lambda state, input: self._prepare_window(state, None, limit, input), self.__in_writer
         )
 
     def agent_options(self, *middleware: AgentMiddleware[Any, Any]) -> dict[str, Any]:
@@ -445,7 +444,7 @@ class FastpacaSaver(BaseCheckpointSaver[Any]):
         metadata: CheckpointMetadata,
         new_versions: ChannelVersions,
     ) -> RunnableConfig:
-        return await self._in_writer(self._prepare_put(config, checkpoint, metadata))
+        return await self.__in_writer(self._prepare_put(config, checkpoint, metadata))
 
     async def aput_writes(
         self,
@@ -454,7 +453,7 @@ class FastpacaSaver(BaseCheckpointSaver[Any]):
         task_id: str,
         task_path: str = "",
     ) -> None:
-        await self._in_writer(self._prepare_writes(config, writes, task_id, task_path))
+        await self.__in_writer(self._prepare_writes(config, writes, task_id, task_path))
 
     async def adelete_thread(self, thread_id: str, config: RunnableConfig | None = None) -> None:
         await self._in_worker(lambda: self.delete_thread(thread_id, config))
@@ -467,13 +466,13 @@ class FastpacaSaver(BaseCheckpointSaver[Any]):
         budget_tokens: int | None = None,
     ) -> builtins.list[BaseMessage]:
         """The same as `window`, for async nodes. Python 3.10 needs the config to be passed."""
-        return await self._in_writer(self._prepare_window(messages, config, Limit(budget_tokens)))
+        return await self.__in_writer(self._prepare_window(messages, config, Limit(budget_tokens)))
 
     async def _in_worker(self, call: Callable[[], T]) -> T:
         return await _run_in(self._workers, call)
 
-    async def _in_writer(self, call: Callable[[], T]) -> T:
-        return await _run_in(self._writers, call)
+    async def __in_writer(self, call: Callable[[], T]) -> T:
+        return await _run_in(self.__writers, call)
 
     def _thread(self, thread_id: object) -> Thread:
         id = self.context_id(thread_id)
