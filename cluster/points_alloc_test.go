@@ -19,11 +19,15 @@ func TestFollowAllocatesNothing(t *testing.T) {
 	require.Equal(t, state.CodeOK, r.answer("a put", func() state.Code { return r.nodes["a"].put(key) }))
 	id, b := []byte(key), r.nodes["b"]
 	var v state.View
-	read := func() { b.Follow(id, &v) }
-	r.wait("b can follow a", func() bool { return b.Follow(id, &v) == state.CodeOK })
+	served := func() bool { return b.Follow(id, &v) == state.CodeOK }
+	// After a late read point, b leaves reads to the leader for a while. Those must not count.
+	read := func() {
+		if !served() {
+			r.wait("b can follow a", served)
+		}
+	}
 	for range 200 {
 		read()
 	}
 	require.Less(t, testing.AllocsPerRun(2000, read), 0.1)
-	require.Equal(t, state.CodeOK, b.Follow(id, &v), "it was served here")
 }
