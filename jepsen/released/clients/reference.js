@@ -26,12 +26,14 @@ while (pairs.length > 0) {
   const source = ts.createSourceFile(file, readFileSync(file, 'utf8'), ts.ScriptTarget.Latest, true);
   const declaration = source.statements.find((s) => ts.isClassDeclaration(s) && s.name?.text === name);
   const listed = new Set();
-  for (const method of declaration.members.filter(isPublicMethod)) {
-    // The first overload has the comment.
+  const methods = declaration.members.filter(isPublicMethod);
+  for (const method of methods) {
+    // The first overload has the comment, and the implementation has the parameters of all.
     if (listed.has(method.name.text)) continue;
     listed.add(method.name.text);
     const comment = ts.getTextOfJSDocComment(ts.getJSDocCommentsAndTags(method).at(-1)?.comment) ?? '';
-    const call = `${method.name.text}(${method.parameters.map(describe).join(', ')})`;
+    const { parameters } = methods.findLast((other) => other.name.text === method.name.text);
+    const call = `${method.name.text}(${parameters.map(describe).join(', ')})`;
     console.log([name, call, comment.replaceAll(/\s+/g, ' ')].join('\t'));
   }
 }
