@@ -20,6 +20,11 @@ function isPublicMethod(member) {
   );
 }
 
+/** @type {(method: ts.MethodDeclaration) => number} */
+function countRequired(method) {
+  return method.parameters.filter((parameter) => !describe(parameter).endsWith('?')).length;
+}
+
 const pairs = process.argv.slice(2);
 while (pairs.length > 0) {
   const [file, name] = pairs.splice(0, 2);
@@ -28,11 +33,12 @@ while (pairs.length > 0) {
   const listed = new Set();
   const methods = declaration.members.filter(isPublicMethod);
   for (const method of methods) {
-    // The first overload has the comment, and the implementation has the parameters of all.
+    // The first overload has the comment, but may require what another leaves optional.
     if (listed.has(method.name.text)) continue;
     listed.add(method.name.text);
     const comment = ts.getTextOfJSDocComment(ts.getJSDocCommentsAndTags(method).at(-1)?.comment) ?? '';
-    const { parameters } = methods.findLast((other) => other.name.text === method.name.text);
+    const overloads = methods.filter((other) => other.name.text === method.name.text);
+    const [{ parameters }] = overloads.toSorted((a, b) => countRequired(a) - countRequired(b));
     const call = `${method.name.text}(${parameters.map(describe).join(', ')})`;
     console.log([name, call, comment.replaceAll(/\s+/g, ' ')].join('\t'));
   }
