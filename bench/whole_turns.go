@@ -160,7 +160,7 @@ func (w *wholeBench) throughClient(s *server) turnFunc {
 	}
 }
 
-// peerRow keeps the messages in Redis, which returns as many as our windows have, and calls the
+// peerRow keeps the messages in Redis, which returns as many bytes as our windows have, and calls the
 // model through nginx. Nothing counts tokens, and no page could resume the reply.
 func (w *wholeBench) peerRow() (*wholeRow, error) {
 	redis, err := w.redis()
