@@ -5,8 +5,9 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"syscall"
 	"time"
+
+	"github.com/fastpaca/context-store/internal/proc"
 )
 
 // sickEvents last for the whole run, and affect the last node. The first is their baseline.
@@ -45,24 +46,9 @@ func (c *cluster) sicken(ctx context.Context, event string) error {
 	case "cut":
 		c.cut.Store(true)
 	case "throttle":
-		return last.stutter(ctx, 300*time.Millisecond, 100*time.Millisecond)
+		return proc.Stutter(ctx, 300*time.Millisecond, 100*time.Millisecond, last.child)
 	case "flap":
-		return last.stutter(ctx, 1500*time.Millisecond, 8*time.Second)
-	}
-	return nil
-}
-
-// stutter freezes and resumes the node until ctx ends.
-func (n *node) stutter(ctx context.Context, frozen, running time.Duration) error {
-	for ctx.Err() == nil {
-		if err := n.child.Signal(syscall.SIGSTOP); err != nil {
-			return err
-		}
-		time.Sleep(frozen)
-		if err := n.child.Signal(syscall.SIGCONT); err != nil {
-			return err
-		}
-		time.Sleep(running)
+		return proc.Stutter(ctx, 1500*time.Millisecond, 8*time.Second, last.child)
 	}
 	return nil
 }
