@@ -421,6 +421,7 @@ func TestContract(t *testing.T) {
 	for _, seed := range []uint64{7439, 7983} { // rule 3 brings back a paste that follows skipped steps
 		newAuthor(t, seed, applied).converse()
 	}
+	newAuthor(t, 5579, applied).converse() // two questions stay beside a summary
 	for _, rule := range []string{
 		"the previous exchange stays", "the previous reply stays", "a cut leaves less than half", "the summary makes room", "the planner claims",
 		"a message exceeds the share", "a note stands for a reply", "a question outlasts a newer one",

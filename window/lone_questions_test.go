@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/fastpaca/context-store/internal/convtest"
+	"github.com/fastpaca/context-store/ring"
 	"github.com/fastpaca/context-store/shard/state"
 	"github.com/stretchr/testify/require"
 )
@@ -84,7 +85,7 @@ func (a *author) checkPlain(noted *got, ceiling uint64) {
 	want := got{Used: noted.Used, OverBudget: noted.OverBudget, Truncated: noted.Truncated}
 	want.Used -= noted.noteTokens()
 	for _, i := range noted.served {
-		if i >= 0 && a.c.isLone(noted, i) {
+		if i >= 0 && a.isLone(noted, i) {
 			want.Used -= a.c.msgs[i].tokens
 			if i >= a.c.covered { // otherwise the summary stands for it
 				want.Truncated++
@@ -98,14 +99,22 @@ func (a *author) checkPlain(noted *got, ceiling uint64) {
 }
 
 // isLone reports whether message i is a question, and a note stands for the first final reply after it.
-func (c *transcript) isLone(g *got, i int) bool {
+// A reply that a summary has replaced does not count, since no read has cut it.
+func (a *author) isLone(g *got, i int) bool {
+	c := &a.c
 	if c.msgs[i].role != asQuestion {
 		return false
 	}
 	for end := i + 1; end < len(c.msgs); end++ {
-		if c.msgs[end].role == asQuestion && c.replyBefore(end) < end {
+		if c.msgs[end].role == asQuestion && c.replyBefore(end) < end && !a.isReplaced(end-1) {
 			return slices.Contains(g.noted, c.questionBefore(end))
 		}
 	}
 	return false
+}
+
+// isReplaced reports whether the summary covers message i, and has no copy of it at its side.
+func (a *author) isReplaced(i int) bool {
+	isCopy := func(m ring.HeadMsg) bool { return m.Seq == a.c.msgs[i].seq }
+	return i < a.c.covered && !slices.ContainsFunc(a.view().Ext.Head.Msgs, isCopy)
 }

@@ -85,7 +85,11 @@ func TestKnownDialogueChangesNoWindow(t *testing.T) {
 	}
 	shapes := append(slices.Clone(separateShapes), "run")
 	var w Window
+	all := []uint64{22} // the limit of last_n reaches a remembered dialogue
 	for seed := range seeds(8) {
+		all = append(all, seed)
+	}
+	for _, seed := range all {
 		rng := rand.New(rand.NewPCG(seed, 127))
 		k := &oldChat{
 			editor:  &editor{rng: rng, talk: newTalk(t, settings(1000+rng.Uint64N(2000), policies[seed%7]))},
