@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -135,4 +136,20 @@ func TestUpgradeAndClose(t *testing.T) {
 	require.Equal(t, 101, head.StatusCode)
 	_, err = r.ReadByte() // the first event
 	require.NoError(t, err)
+}
+
+// TestUpgradeOverHTTP10 sends the handshake of an nginx that lacks proxy_http_version 1.1.
+func TestUpgradeOverHTTP10(t *testing.T) {
+	g := newRig(t)
+	g.ok(201, "PUT", "/v1/contexts/c", "")
+	for options, status := range map[string]int{"upgrade": 400, "keep-alive, upgrade": 101} {
+		request := g.request("GET", "/v1/contexts/c/stream", "", "Connection: "+options, "Upgrade: websocket",
+			"Sec-WebSocket-Version: 13", "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==")
+		c := g.dial()
+		io.WriteString(c, strings.Replace(request, "HTTP/1.1", "HTTP/1.0", 1))
+		head, err := http.ReadResponse(bufio.NewReader(c), nil)
+		require.NoError(t, err)
+		require.Equal(t, status, head.StatusCode, options)
+		c.Close()
+	}
 }

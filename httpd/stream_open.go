@@ -160,6 +160,11 @@ func (s *Server) answerStream(ctx *fasthttp.RequestCtx, st *stream.Stream, kind 
 		})
 		return nil
 	}
+	// fasthttp would confirm the handshake, and then close the connection without serving st.
+	if ctx.Request.ConnectionClose() && websocket.FastHTTPIsWebSocketUpgrade(ctx) {
+		st.Release()
+		return store.ErrInvalidQuery.New("a WebSocket requires HTTP/1.1; behind nginx, set proxy_http_version 1.1")
+	}
 	shake := &upgrader
 	if st.Deflates() {
 		shake = &deflatingUpgrader
