@@ -86,7 +86,7 @@ export class Budget extends HTMLElement {
       event && el('span', {}, `│ ${event} at ${compact(trigger)} tokens`)));
     put(this.facts, window.stable
       ? [`The first ${window.stable === 1 ? 'message stays' : count(window.stable) + ' messages stay'} the same in the next requests. `,
-        `With a prompt cache this input costs about ${Math.max(1, Math.round(window.price * 100))}% of its full price.`]
+        `With cache reads and writes, the input costs about ${Math.max(1, Math.round(window.price * 100))}% of its full price.`]
       : 'No prefix is stable yet, so a prompt cache saves nothing.');
   }
 }
