@@ -119,3 +119,30 @@ func TestLatePromptKeepsTheStoredPrompt(t *testing.T) {
 		}
 	})
 }
+
+func TestLatePromptBringsBackNoPurgedDocument(t *testing.T) {
+	withGateway(t, nil, func(t *testing.T, g *rig) {
+		for _, mode := range []string{"auto", "record"} {
+			g.each(mode, func(g *rig, path, id string) {
+				_, first := g.sendInput(path, id, mode, user("QUESTION 0"))
+				history := []doc{user("QUESTION 0"), first, system("KEPT"), system("SECRET")}
+				for n := 1; n < 5; n++ {
+					if n == 3 {
+						require.Contains(t, g.body(), "SECRET")
+						require.Equal(t, 1, g.purge(id, g.Live(id), "SECRET"))
+					}
+					question := user(fmt.Sprint("QUESTION ", n))
+					input := append(slices.Clone(history), system(fmt.Sprint("RULES ", n)), question)
+					_, reply := g.sendInput(path, id, mode, input...)
+					history = append(history, question, reply)
+					if n < 3 {
+						continue
+					}
+					for text, count := range map[string]int{"SECRET": 0, "KEPT": 1, "QUESTION": n + 1, "RULES": 1} {
+						require.Equal(t, count, strings.Count(g.body(), text), "%s in %s", text, g.body())
+					}
+				}
+			})
+		}
+	})
+}

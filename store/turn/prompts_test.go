@@ -31,3 +31,28 @@ func TestRemovedPromptChangesTheHistory(t *testing.T) {
 		assert.Zero(t, got.Cut, c.name)
 	}
 }
+
+// A stored message that the client omits must not make up for a purged one that it resends.
+func TestPurgedBlankBesideAnOmittedOne(t *testing.T) {
+	for _, c := range []struct {
+		name, stored, sent string
+		purged             []int
+	}{
+		{"a document beside a prompt", "a A x sys1 b B", "a A sysDoc b B sys2 c", []int{2}},
+		{"a remembered document", "a A x:sysDoc sys1 b B", "a A sysDoc b B sys2 c", []int{2}},
+		{"a document beside a note", "a A sysNote x b B", "a A sysDoc b B c", []int{2}},
+		{"a document beside reasoning", "a x think A b sys1 B", "a sysDoc A b B c sys2", []int{1}},
+		{"reasoning beside a prompt", "a sys1 x A b sys2 B", "a think A b B c sys3", []int{1}},
+		{"a live document stays", "a A sysKept x sys1 b B", "a A sysKept sysDoc b B sys2 c", []int{3}},
+		{"live reasoning stays", "a x sys1 think A", "a sysDoc think A b sys2", []int{1}},
+		{"an omitted prompt was purged", "a A x b B", "a A b B sys2 c", nil},
+		{"the new prompt stays after a purged reply", "a sys1 x:A", "a A sys2 b", []int{1}},
+		{"and after a forgotten one", "a A b sys1 x", "a A b B sys2 c", []int{3}},
+		{"and after its reasoning", "a A b sys1 x x:B", "a A b think B sys2 c", []int{3, 4}},
+		{"and after a purged note", "a A sysNote x", "a A sys2 b", nil},
+		{"a changed opening prompt stays", "sys1 x:a A b B", "sys2 a A b B c", []int{1}},
+	} {
+		got := Match(testPrints.OfAll(parse(c.sent)), newLog(c.stored), Options{})
+		assert.ElementsMatch(t, c.purged, got.Purged, c.name)
+	}
+}

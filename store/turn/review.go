@@ -115,11 +115,12 @@ func (m *matcher) judge(g gap) {
 		sentHashes[e.hash] = true
 	}
 
-	var slots []slot                                  // live and purged, oldest first
-	live := map[uint64]bool{}                         // the texts of the live slots
-	stale := map[uint64]bool{}                        // deleted or replaced through the API
-	var steps, replies, questions, blanks, purged int // the first three count what the client lacks
-	prompts := map[uint64]bool{}                      // the texts of the system messages, also of stale ones
+	var slots []slot                          // live and purged, oldest first
+	live := map[uint64]bool{}                 // the texts of the live slots
+	stale := map[uint64]bool{}                // deleted or replaced through the API
+	var steps, replies, questions, purged int // the first three count what the client lacks
+	var blanks []Print                        // the live ones
+	prompts := map[uint64]bool{}              // the texts of the system messages, also of stale ones
 	forgotten := 0
 	discarded := false // the client has discarded the reply to the newest slot
 	for place := max(g.placeFrom, g.placeEnd-min(g.placeEnd, MaxCompared)); place < g.placeEnd; place++ {
@@ -148,7 +149,7 @@ func (m *matcher) judge(g gap) {
 		discarded = false
 		shown := m.log.Shown(place)
 		if shown.hash == 0 {
-			blanks++
+			blanks = append(blanks, shown)
 			prompts[shown.arguments] = true
 			continue
 		}
@@ -169,7 +170,7 @@ func (m *matcher) judge(g gap) {
 	isCopy := make([]bool, len(sent))
 	if purged > 0 {
 		m.markCopies(sent, slots, isCopy, g.sentFrom == 1)
-		m.dropBlanks(g, sent, blanks)
+		m.dropBlanks(g, blanks, forgotten > 0)
 		m.placedForgotten += min(len(sent), forgotten)
 	}
 	for k, e := range sent {
@@ -288,17 +289,37 @@ func (m *matcher) hasAllTexts(sent []entry, slots []slot) bool {
 	return true
 }
 
+// blankKind tells blank messages apart: system messages by their text, and the others only by
+// whether the model has written them.
+type blankKind struct {
+	prompt uint64
+	empty  bool
+}
+
+func kindOf(blank Print) blankKind { return blankKind{blank.arguments, blank.empty} }
+
 // dropBlanks takes the blank messages of a gap for purged ones, such as reasoning, if the request
-// has more of them than the live view.
-func (m *matcher) dropBlanks(g gap, sent []entry, live int) {
-	if int(g.sentEnd-g.sentFrom)-len(sent) <= live {
+// has more of their kind than the live view. hadBlank says that a purged one may have been blank.
+func (m *matcher) dropBlanks(g gap, live []Print, hadBlank bool) {
+	sent := m.request[g.sentFrom-1 : g.sentEnd-1]
+	surplus, total := map[blankKind]int{}, -len(live)
+	for _, print := range live {
+		surplus[kindOf(print)]--
+	}
+	for _, print := range sent {
+		if print.IsBlank() {
+			surplus[kindOf(print)]++
+			total++
+		}
+	}
+	// The total proves nothing after the purge of a blank message, since the client may omit a live
+	// one, such as an outdated prompt. Otherwise it has only changed the text of a prompt.
+	if total <= 0 && !hadBlank {
 		return
 	}
-	for at := g.sentEnd - 1; at >= g.sentFrom; at-- {
-		if len(sent) > 0 && sent[0].at == at {
-			sent = sent[1:]
-		} else {
-			m.Purged = append(m.Purged, int(at)-1)
+	for i, print := range sent {
+		if print.IsBlank() && surplus[kindOf(print)] > 0 {
+			m.Purged = append(m.Purged, int(g.sentFrom)-1+i)
 		}
 	}
 }
