@@ -164,7 +164,6 @@ test("an owner restricts each call to the user's chats", async () => {
   const browser = createClient({ baseUrl, apiKey: (await client.createToken(filter)).token });
   await browser.conversation('of-7').info();
   await assert.rejects(browser.conversation('of-8').info());
-  await assert.rejects(client.createToken({ owner, contexts: ['of-8'] }), { code: 'invalid_token' });
   for (const wrong of [{ dryRun: true }, { prefx: 'a' }]) {
     await assert.rejects(client.purgeContexts({ ...filter, ...wrong }), { code: 'invalid_query' });
   }
@@ -174,6 +173,17 @@ test("an owner restricts each call to the user's chats", async () => {
   await client.context('of-8', { owner });
   await client.conversation('of-8').update({ owner });
   await client.get('of-8', { user: 8 });
+});
+
+test('a token for named chats warns of an owner, and opens only those', async () => {
+  const { client, warnings } = watched();
+  for (const id of ['named', 'unnamed']) await client.conversation(id).create({ owner });
+  const { token } = await client.createToken({ owner, contexts: ['named'] });
+  warnsOnce({ warnings }, /ignores "owner" beside "contexts"/);
+  const browser = createClient({ baseUrl, apiKey: token });
+  await browser.conversation('named').info();
+  await assert.rejects(browser.conversation('unnamed').info());
+  await assert.rejects(client.createToken({ owner, metadata: owner, contexts: ['named'] }), { code: 'invalid_token' });
 });
 
 test('the result of info is valid as settings, except for its TTL', async () => {

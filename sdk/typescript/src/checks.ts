@@ -87,8 +87,13 @@ export class Checks {
   }
 
   /** Returns the metadata of the conversations that a token opens. */
-  token(given: Owned): Fields | undefined {
+  token(given: Owned & { contexts?: unknown }): Fields | undefined {
     const metadata = 'owner' in given ? withOwner(given) : given.metadata;
+    // The server rejects both together, but programs spread their adapter's options beside `contexts`.
+    if (given.owner && given.contexts != null) {
+      this.warn('createToken', 'ignores "owner" beside "contexts"; check their owner with get(), or leave out "contexts"');
+      return given.metadata;
+    }
     for (const [name, value] of Object.entries(metadata ?? {})) {
       if (isOmittedByJSON(value)) this.warn('createToken', `ignores metadata.${name}, which has no value, so the token opens more; use owner, which fails without one`);
     }

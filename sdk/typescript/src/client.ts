@@ -104,7 +104,7 @@ export interface TokenOptions extends CallOptions {
   contexts?: readonly string[];
   /** In their place: the token opens all contexts with these members. */
   metadata?: MetadataFilter;
-  /** Like `metadata`, but it fails if a value is missing. Use it for a user's token. */
+  /** Like `metadata`, but it fails if a value is missing. Use it for a user's token. Beside `contexts`, it only causes a warning. */
   owner?: Owner;
   /** `view` and `send` are for browsers, the others for trusted code. Default: read */
   scopes?: readonly ('view' | 'send' | 'read' | 'append' | 'draft' | 'generate')[];
