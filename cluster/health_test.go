@@ -95,9 +95,11 @@ func TestNodeAtItsMemoryLimitLeadsNothing(t *testing.T) {
 				o.Shard.Memory.MessageLimit = 1 << 20
 			}
 		}, "a", "b", "c")
-		a, c := r.nodes["a"], r.nodes["c"]
+		c := r.nodes["c"]
 		for i := range 100 {
-			a.fill(fmt.Sprint("fill", i))
+			for _, n := range r.nodes { // only the shard's leader writes
+				n.fill(fmt.Sprint("fill", i))
+			}
 		}
 		r.awaitUnfit(steer.MemoryFull, c)
 		r.wait("the others share its shards", func() bool { return r.even(place.Shards/2, "a", "b") })
