@@ -20,8 +20,16 @@ type joiningUI struct {
 	turns    int
 }
 
+// bareStep is the step in which the model calls a tool without any text.
+const bareStep = 2
+
 // textOf is what the model writes in a step of a turn. Step 3 is the final reply.
-func textOf(turn, step int) string { return fmt.Sprintf("Text %d.%d. ", turn, step) }
+func textOf(turn, step int) string {
+	if step == bareStep {
+		return ""
+	}
+	return fmt.Sprintf("Text %d.%d. ", turn, step)
+}
 
 // ask runs a turn with three calls. It returns all requests that the model has read.
 func (c *joiningUI) ask() (read string) {
@@ -31,7 +39,8 @@ func (c *joiningUI) ask() (read string) {
 	joined := testnode.Message{Role: "assistant"}
 	for step := range 4 {
 		reply := testnode.Message{Role: "assistant", Text: textOf(c.turns, step)}
-		call := testnode.ToolCall{ID: fmt.Sprintf("call_%d_%d", c.turns, step), Name: "lookup", Arguments: "{}"}
+		arguments := testnode.JSON(doc{"sku": fmt.Sprintf("Article %d.%d.", c.turns, step)})
+		call := testnode.ToolCall{ID: fmt.Sprintf("call_%d_%d", c.turns, step), Name: "lookup", Arguments: arguments}
 		if step < 3 {
 			reply.Calls = []testnode.ToolCall{call}
 		}
@@ -69,7 +78,7 @@ func (g *rig) withJoiningUIs(name string, test func(c *joiningUI)) {
 
 func TestJoinedReplyBringsBackNoPurgedText(t *testing.T) {
 	withGateway(t, nil, func(t *testing.T, g *rig) {
-		for step := range 4 {
+		for _, step := range []int{0, 1, 3} {
 			g.withJoiningUIs(fmt.Sprint("step", step), func(c *joiningUI) {
 				purged := textOf(2, step)
 				require.Equal(t, 1, c.purge(c.id, c.Live(c.id), purged))
@@ -97,5 +106,33 @@ func TestJoinedReplyOutlastsThePurgeOfAResult(t *testing.T) {
 			require.NotContains(t, read, "Result 2.1.")
 			require.Contains(t, read, textOf(2, 3))
 		})
+	})
+}
+
+// The bare call is purged first, so the leader has already found the joined reply harmless.
+func TestJoinedReplyIsJudgedAgainAfterEachPurge(t *testing.T) {
+	withGateway(t, nil, func(t *testing.T, g *rig) {
+		g.withJoiningUIs("again", func(c *joiningUI) {
+			require.Equal(t, 1, c.purge(c.id, c.Live(c.id), "Article 2.2."))
+			read := c.ask()
+			require.NotContains(t, read, "Article 2.2.")
+			require.Contains(t, read, textOf(2, 3))
+
+			require.Equal(t, 1, c.purge(c.id, c.Live(c.id), textOf(2, 1)))
+			require.NotContains(t, c.ask(), textOf(2, 1))
+		})
+	})
+}
+
+func TestJoinedReplyBringsNoPurgedTextToACount(t *testing.T) {
+	withGateway(t, nil, func(t *testing.T, g *rig) {
+		c := &joiningUI{rig: g, api: testnode.AnthropicAPI, id: "count", mode: "auto"}
+		for range 3 {
+			c.ask()
+		}
+		require.Equal(t, 1, g.purge(c.id, g.Live(c.id), textOf(2, 1)))
+		read := g.relayed(messages+"/count_tokens", c.id, testnode.With(c.api.Encode(c.shown, nil), doc{"model": "m"}))
+		require.NotContains(t, read, textOf(2, 1))
+		require.Contains(t, read, textOf(3, 1))
 	})
 }

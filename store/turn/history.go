@@ -8,12 +8,13 @@ import "slices"
 // nextQuestion stands for the question of that turn. No message has its hash, except by chance.
 var nextQuestion = Print{hash: 2}
 
-// MatchHistory is Match for a request with Request.AllHistory. It returns Result.First and Result.Purged.
-func MatchHistory(sent []Print, log Log, o Options) (first int, purged []int) {
+// MatchHistory is Match for a request with Request.AllHistory. Only First, Purged and Joined apply.
+func MatchHistory(sent []Print, log Log, o Options) Result {
 	o.allHistory = true
 	result := Match(append(slices.Clip(sent), nextQuestion), log, o)
-	purged = slices.DeleteFunc(result.Purged, func(i int) bool { return i == len(sent) })
-	return min(result.First, len(sent)), purged
+	result.Purged = slices.DeleteFunc(result.Purged, func(i int) bool { return i == len(sent) })
+	result.First = min(result.First, len(sent))
+	return result
 }
 
 // locateHistory is locate for Request.AllHistory.
@@ -25,7 +26,9 @@ func (t *start) locateHistory() error {
 		log := t.log()
 		t.findMerged(log)
 		options := Options{Record: t.Mode == Record || seeks, Seeks: seeks, Linked: seeks, Shortened: t.Shortened}
-		out.First, out.Purged = MatchHistory(t.inputPrints(), log, options)
+		result := MatchHistory(t.inputPrints(), log, options)
+		t.dropJoined(log, &result)
+		out.First, out.Purged = result.First, result.Purged
 		if log.err != nil {
 			return log.err
 		}

@@ -3,7 +3,8 @@ package turn
 import "slices"
 
 // A chat UI may resend all texts of an answer as one reply, without the tool steps between them.
-// That reply has a hash of its own, so only its position says that it holds a purged text.
+// That reply has a hash of its own, so only its position says that it may hold a purged text. It
+// does not if the live replies have all of its text, as when the purged step was a bare call.
 
 // stretch is a question, or all replies and steps between two questions, as indexes into a list.
 type stretch struct {
@@ -24,57 +25,74 @@ func stretchesOf(n int, asks func(i int) bool) (all []stretch) {
 	return all
 }
 
-// markJoined marks the sent replies of a gap that stand alone for an answer with a purged text. Its
-// arguments are those of markCopies.
-func markJoined(sent []entry, slots []slot, isCopy []bool, begins bool) {
+// findJoined adds those replies of a gap to Joined that stand alone for an answer with a purged
+// reply. sent is newest first, and slots oldest first.
+func (m *matcher) findJoined(g gap, sent []entry, slots []slot) {
 	slots = slices.Clone(slots)
 	slices.Reverse(slots)
 	shown := stretchesOf(len(sent), func(i int) bool { return sent[i].asks() })
 	stored := stretchesOf(len(slots), func(i int) bool { return slots[i].asks() })
-	isComplete := len(shown) == len(stored)
-	// The client may have deleted the very answer with the purged text.
-	if !isComplete && !begins {
+	// A request may begin with a summary, and the client may have deleted any exchange.
+	if g.sentFrom == 1 || !slices.EqualFunc(shown, stored, func(a, b stretch) bool { return a.asks == b.asks }) {
 		return
 	}
-	hadText := func(s slot) bool {
-		// A forgotten message may be a question, unless the request has none in its place.
-		mayBeReply := s.hash == 0 && isComplete
-		return s.purged && (s.reply || mayBeReply)
-	}
-	for n := range min(len(shown), len(stored)) {
-		if shown[n].asks != stored[n].asks {
-			return // the positions say no more
-		}
-		k := shown[n].from
-		standsAlone := shown[n].end == k+1 && sent[k].reply && !sent[k].step
-		if standsAlone && slices.ContainsFunc(slots[stored[n].from:stored[n].end], hadText) {
-			isCopy[k] = true
+	for n, own := range shown {
+		e, answer := sent[own.from], slots[stored[n].from:stored[n].end]
+		standsAlone := own.end == own.from+1 && e.reply && !e.step
+		if standsAlone && slices.ContainsFunc(answer, func(s slot) bool { return s.purged && s.reply }) {
+			newest, oldest := answer[0], answer[len(answer)-1]
+			m.Joined = append(m.Joined, Retold{Index: int(e.at) - 1, From: oldest.place, End: newest.place + 1})
 		}
 	}
 }
 
-// mayJoinPurged reports whether a version of stored entry j may hold the text of a purged step. Such
-// a version has only steps between it and the message before it; see noteVersions.
-func (m *matcher) mayJoinPurged(j int) bool {
+// findJoinedVersion adds the client's version of stored entry j to Joined, if that is a reply and
+// one of the calls that have led to it was purged.
+func (m *matcher) findJoinedVersion(j int, version Print) {
 	e := m.stored.list[j]
 	if !e.reply || e.step {
-		return false
+		return
 	}
 	before := j + 1
 	for m.stored.get(before).step {
 		before++
 	}
-	for place := e.at - 1; place > m.stored.get(before).at && e.at-place < MaxCompared; place-- {
+	from := max(m.stored.get(before).at+1, e.at-min(e.at, MaxCompared))
+	if !m.hasPurgedCall(from, e.at) {
+		return
+	}
+	for _, i := range m.sent.with(version.hash) {
+		m.Joined = append(m.Joined, Retold{Index: int(m.sent.list[i].at) - 1, From: from, End: e.at + 1})
+	}
+}
+
+// hasPurgedCall reports whether a call was purged among the steps right before the place end.
+func (m *matcher) hasPurgedCall(from, end uint64) bool {
+	for place := end - 1; place >= from; place-- {
 		if m.log.CountPurged(place, place) == 0 {
 			continue
 		}
 		former, _ := m.log.Former(place)
-		switch {
-		case former.hash == 0, former.step && former.reply:
+		if former.asks() {
+			return false // older steps belong to another answer
+		}
+		if former.step && former.reply {
 			return true
-		case !former.step:
-			return false // a purged question or reply
 		}
 	}
 	return false
+}
+
+// dropJoined adds those of result.Joined to result.Purged whose text the stored replies lack.
+func (t *start) dropJoined(log *storedLog, result *Result) {
+	if len(result.Joined) == 0 {
+		return
+	}
+	replies := t.storedReplies(log)
+	for _, r := range result.Joined {
+		if !replies.have(r) {
+			result.Purged = append(result.Purged, r.Index)
+		}
+	}
+	result.Purged = slices.Compact(slices.Sorted(slices.Values(result.Purged)))
 }

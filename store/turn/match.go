@@ -85,6 +85,8 @@ type Result struct {
 	Omits bool
 	// Retold are the replies that it has sent in the place of tool steps.
 	Retold []Retold
+	// Joined are the replies that may hold a purged text beside others; see joined.go.
+	Joined []Retold
 	// Versions are for Log.Resent.
 	Versions []Version
 }

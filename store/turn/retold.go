@@ -19,26 +19,52 @@ type Retold struct {
 
 // hasRetold reports whether the stored replies have the text of each retold one.
 func (t *start) hasRetold(log *storedLog, all []Retold) bool {
-	bytesLeft := maxRetoldBytes
-	var read Retold // the places of shown and written
-	var shown, written []byte
+	if len(all) == 0 {
+		return true
+	}
+	replies := t.storedReplies(log)
 	for _, r := range all {
-		print := t.inputPrints()[r.Index]
-		key := Key([3]uint64{log.identity, r.From, print.hash})
-		if t.leader.retold.Get(key) {
-			continue
-		}
-		if r.From != read.From {
-			read = r
-			shown, written = t.repliesAt(log, r, &bytesLeft)
-		}
-		text := appendReply(nil, t.Input[r.Index])
-		bytesLeft -= len(shown)
-		if bytesLeft < 0 || !bytes.Contains(shown, text) && !bytes.Contains(written, text) {
+		if !replies.have(r) {
 			return false
 		}
-		t.leader.retold.Put(key, true)
 	}
+	return true
+}
+
+// storedReplies compares the replies of one request with the stored ones.
+type storedReplies struct {
+	turn           *start
+	log            *storedLog
+	bytesLeft      int
+	read           Retold // the places of shown and written
+	shown, written []byte
+}
+
+func (t *start) storedReplies(log *storedLog) *storedReplies {
+	return &storedReplies{turn: t, log: log, bytesLeft: maxRetoldBytes}
+}
+
+// have reports whether the replies at the places of r have its text.
+func (s *storedReplies) have(r Retold) bool {
+	t := s.turn
+	purges := uint64(s.log.CountPurged(r.From, r.End-1)) // each one outdates the result
+	key := Key([4]uint64{s.log.identity, r.From, purges, t.inputPrints()[r.Index].hash})
+	if t.leader.retold.Get(key) {
+		return true
+	}
+	if r.From != s.read.From || r.End != s.read.End {
+		s.read = r
+		s.shown, s.written = t.repliesAt(s.log, r, &s.bytesLeft)
+	}
+	s.bytesLeft -= len(s.shown)
+	if s.bytesLeft < 0 {
+		return false
+	}
+	text := appendReply(nil, t.Input[r.Index])
+	if !bytes.Contains(s.shown, text) && !bytes.Contains(s.written, text) {
+		return false
+	}
+	t.leader.retold.Put(key, true)
 	return true
 }
 

@@ -170,7 +170,7 @@ func (m *matcher) judge(g gap) {
 	isCopy := make([]bool, len(sent))
 	if purged > 0 {
 		m.markCopies(sent, slots, isCopy, g.sentFrom == 1)
-		markJoined(sent, slots, isCopy, g.sentFrom == 1)
+		m.findJoined(g, sent, slots)
 		m.dropBlanks(g, blanks, forgotten > 0)
 		m.placedForgotten += min(len(sent), forgotten)
 	}

@@ -52,8 +52,8 @@ func (m *matcher) adoptVersions(j int) (adopted bool) {
 		}
 		// A purged message may have moved to the place of one that the client has deleted.
 		version := m.log.Resent(e.at)
-		isResent := len(m.sent.with(version.hash)) > 0 && !version.guessed
-		if isResent && !m.rememberedAnywhere()[version.hash] && !m.mayJoinPurged(j) {
+		if len(m.sent.with(version.hash)) > 0 && !version.guessed && !m.rememberedAnywhere()[version.hash] {
+			m.findJoinedVersion(j, version)
 			e.hash, adopted = version.hash, true
 		}
 	}
