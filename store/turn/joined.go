@@ -28,13 +28,15 @@ func stretchesOf(n int, asks func(i int) bool) (all []stretch) {
 // findJoined adds those replies of a gap to Joined that stand alone for an answer with a purged
 // reply. sent is newest first, and slots oldest first.
 func (m *matcher) findJoined(g gap, sent []entry, slots []slot) {
+	if g.sentFrom == 1 {
+		return // the request may begin with a summary
+	}
 	slots = slices.Clone(slots)
 	slices.Reverse(slots)
 	shown := stretchesOf(len(sent), func(i int) bool { return sent[i].asks() })
 	stored := stretchesOf(len(slots), func(i int) bool { return slots[i].asks() })
-	// A request may begin with a summary, and the client may have deleted any exchange.
-	if g.sentFrom == 1 || !slices.EqualFunc(shown, stored, func(a, b stretch) bool { return a.asks == b.asks }) {
-		return
+	if !slices.EqualFunc(shown, stored, func(a, b stretch) bool { return a.asks == b.asks }) {
+		return // the client may have deleted the very answer with the purged text
 	}
 	for n, own := range shown {
 		e, answer := sent[own.from], slots[stored[n].from:stored[n].end]

@@ -8,7 +8,7 @@ import (
 // all of that. A library for structured output resends a call as text, which the window lacks.
 // Fingerprints do not tell these apart, so the leader compares the texts, once for each answer.
 
-// maxRetoldBytes bounds the stored messages that one turn reads for that.
+// maxRetoldBytes bounds the stored messages that one storedReplies reads. A turn has at most two.
 const maxRetoldBytes = 32 << 20
 
 // Retold is a reply of a request, and the places from From and before End that it stands for.
@@ -19,9 +19,6 @@ type Retold struct {
 
 // hasRetold reports whether the stored replies have the text of each retold one.
 func (t *start) hasRetold(log *storedLog, all []Retold) bool {
-	if len(all) == 0 {
-		return true
-	}
 	replies := t.storedReplies(log)
 	for _, r := range all {
 		if !replies.have(r) {
